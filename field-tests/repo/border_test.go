@@ -56,7 +56,7 @@ var rows = [][]string{
 	{"node/chat", "node/api/listen"},
 	{"node/chat/history"},
 	{"node/chat/epochs"},
-	{"node/chat/rooms"},
+	{"node/chat/rooms", "node/chat/tallies"},
 	{"node/chat/delivery"},
 	{"node/chat/users"},
 	{"node/home"},

@@ -181,6 +181,24 @@ type ChainRanges struct {
 // Received returns what was accepted of others in an epoch.
 func (k *Keyring) Received(id EpochID) []ChainRanges { return k.ranges(id, (*ratchet).received) }
 
+// Accepted returns what was accepted of some messages.
+func (k *Keyring) Accepted(of ChainRanges) (out []Range) {
+	k.lock()
+	defer k.mu.Unlock()
+	e := k.epochs.byID[of.Epoch]
+	if e == nil || int(of.Slot) >= len(e.roster) || e.member(int(of.Slot)).load(k.box) != nil {
+		return nil
+	}
+	for _, have := range e.member(int(of.Slot)).ranges((*ratchet).received) {
+		for _, r := range of.Ranges {
+			if both := (Range{max(r.From, have.From), min(r.To, have.To)}); both.From <= both.To {
+				out = append(out, both)
+			}
+		}
+	}
+	return out
+}
+
 // Missing returns what was given up in an epoch: ask its sender for it.
 func (k *Keyring) Missing(id EpochID) []ChainRanges {
 	return k.ranges(id, func(r *ratchet) []Range { return r.lost })
@@ -198,16 +216,20 @@ func (k *Keyring) ranges(id EpochID, of func(*ratchet) []Range) (out []ChainRang
 		if slot == e.slot || c.load(k.box) != nil {
 			continue
 		}
-		var rs []Range
-		c.each(func(r *ratchet, live bool) error {
-			for _, x := range of(r) {
-				rs = append(rs, Range{c.at(live, x.From).index, c.at(live, x.To).index})
-			}
-			return nil
-		})
-		if len(rs) > 0 {
+		if rs := c.ranges(of); len(rs) > 0 {
 			out = append(out, ChainRanges{id, uint16(slot), rs})
 		}
 	}
 	return out
+}
+
+// ranges gives counters of both ratchets as indexes.
+func (c *chains) ranges(of func(*ratchet) []Range) (rs []Range) {
+	c.each(func(r *ratchet, live bool) error {
+		for _, x := range of(r) {
+			rs = append(rs, Range{c.at(live, x.From).index, c.at(live, x.To).index})
+		}
+		return nil
+	})
+	return rs
 }

@@ -23,6 +23,9 @@ type chains struct {
 	mail   ratchet
 	live   ratchet
 
+	leaf     branch // in a large epoch: see seeds.go
+	sprouted bool   // they come from a seed that is still in the vault
+
 	recordStale bool   // the record lists gaps that are closed
 	version     uint64 // counts changes of the gaps
 }
@@ -55,12 +58,16 @@ func (c *chains) load(box strongbox) error {
 		return nil
 	}
 	v, err := box.Get(box.chainsID(c.epoch, c.slot), chainsSize)
+	defer clear(v)
+	if err == nil {
+		c.mail.key, c.mail.next = key(v[:32]), binary.BigEndian.Uint32(v[32:])
+		c.live.key, c.live.next = key(v[36:68]), binary.BigEndian.Uint32(v[68:])
+	} else if isNone(err) && c.leaf != 0 {
+		err = c.sprout(box)
+	}
 	if err != nil {
 		return fmt.Errorf("envelope: load chains: %w", err)
 	}
-	defer clear(v)
-	c.mail.key, c.mail.next = key(v[:32]), binary.BigEndian.Uint32(v[32:])
-	c.live.key, c.live.next = key(v[36:68]), binary.BigEndian.Uint32(v[68:])
 	c.loaded = true
 	// A record can be ahead of the vault after a crash.
 	return c.each(func(r *ratchet, _ bool) error {
@@ -73,7 +80,12 @@ func (c *chains) load(box strongbox) error {
 func (c *chains) putFrontier(box strongbox) error {
 	mail := binary.BigEndian.AppendUint32(nil, c.mail.next)
 	live := binary.BigEndian.AppendUint32(nil, c.live.next)
-	return box.Put(box.chainsID(c.epoch, c.slot), c.mail.key[:], mail, c.live.key[:], live)
+	err := box.Put(box.chainsID(c.epoch, c.slot), c.mail.key[:], mail, c.live.key[:], live)
+	if err == nil && c.sprouted {
+		err = c.prune(box)
+		c.sprouted = err != nil
+	}
+	return err
 }
 
 // store brings vault and record up to the memory: gaps first, then the

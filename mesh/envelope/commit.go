@@ -64,7 +64,7 @@ type wrongProof struct {
 func wrongSecret(e *epoch, device identity.DeviceID, number uint32, header, enc []byte, f frame, opener key) error {
 	proof, err := identity.Marshal(wrongProof{
 		Op: f.Op, Device: device[:], Number: number, Header: header, Enc: enc, Leaf: f.Leaf, Leaves: f.Leaves, Path: f.Path,
-		Signature: f.Signature, Secret: f.Secret, Reply: f.Reply, Opener: opener[:],
+		Signature: f.Signature, Secret: f.Secret, Reply: f.rest(), Opener: opener[:],
 	})
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
@@ -22,6 +23,16 @@ func (k *Keyring) EpochFor(c ConversationID, members []Member) (EpochID, bool) {
 	return e.id, true
 }
 
+// Newest returns the newest epoch in use of a conversation, due or not.
+func (k *Keyring) Newest(c ConversationID) (EpochID, bool) {
+	k.lock()
+	defer k.mu.Unlock()
+	if e := k.epochs.newest(c); e != nil {
+		return e.id, true
+	}
+	return EpochID{}, false
+}
+
 // Info describes an epoch that is held.
 func (k *Keyring) Info(id EpochID) (EpochInfo, bool) {
 	k.lock()
@@ -38,6 +49,7 @@ func (t *epochTable) info(e *epoch) EpochInfo {
 	return EpochInfo{
 		ID: e.id, Conversation: e.op.Conversation, Group: group, Issuer: e.op.Issuer, Sent: e.op.Sent,
 		Members: slices.Clone(e.roster), Slot: e.slot, Age: t.age.Since(e.learned), Due: t.due(e), Superseded: e.superseded != 0,
+		Large: e.op.Kind == OpLarge,
 	}
 }
 
@@ -106,11 +118,23 @@ func (t *epochTable) newest(c ConversationID) *epoch {
 
 // due reports whether an epoch should be replaced.
 func (t *epochTable) due(e *epoch) bool {
-	return e.refresh || t.age.Since(e.learned) >= RefreshAge || t.messages(e) >= RefreshMessages
+	return e.refresh || t.aged(e) >= RefreshAge || t.messages(e) >= RefreshMessages
 }
 
-// messages counts the messages of an epoch as far as they are known here.
+// aged is for how long an epoch, or what its secret went under, has been in use.
+func (t *epochTable) aged(e *epoch) time.Duration {
+	return max(0, t.age.Since(e.learned)) + time.Duration(e.op.Aged)*time.Second // the age on record may be behind
+}
+
+// messages counts the messages of an epoch as far as they are known here. In a large one
+// it is the most of one device, of those that were heard since the start.
 func (t *epochTable) messages(e *epoch) (n int) {
+	if e.op.Kind == OpLarge {
+		for _, c := range e.members {
+			n = max(n, int(c.mail.next)+int(c.live.next))
+		}
+		return n
+	}
 	for slot := range e.roster {
 		c := e.member(slot)
 		if c.load(t.box) == nil {
@@ -205,11 +229,16 @@ func (t *epochTable) destroy(e *epoch) error {
 			return err
 		}
 	}
+	if e.op.Kind == OpLarge {
+		if err := t.shredTrees(e); err != nil {
+			return err
+		}
+	}
 	if err := errors.Join(t.box.Shred(t.box.epochID(e.id)), t.box.Commit()); err != nil {
 		return err
 	}
-	for _, c := range e.members {
-		if err := t.rec.PutRecord(c.recordKey(), nil); err != nil {
+	for name := range t.rec.Records(gapsPrefix + e.id.String()) {
+		if err := t.rec.PutRecord(name, nil); err != nil {
 			return fmt.Errorf("envelope: delete record of gaps: %w", err)
 		}
 	}

@@ -57,6 +57,9 @@ func (e *epoch) member(slot int) *chains {
 	c := e.members[slot]
 	if c == nil {
 		c = &chains{epoch: e.id, slot: slot}
+		if e.op.Kind == OpLarge {
+			c.leaf = leafOf(slot, len(e.roster))
+		}
 		e.members[slot] = c
 	}
 	return c

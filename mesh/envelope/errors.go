@@ -43,6 +43,9 @@ var (
 	// ErrWrongSecret: the issuer of an epoch gave this device a secret that is
 	// not the one it signed for everybody. See WrongSecret.
 	ErrWrongSecret = errors.New("not the secret that the others got")
+	// ErrOpening: it is the secret of an epoch whose opening has not come. Watch
+	// Tags anew, and open it again when an opening was opened.
+	ErrOpening = errors.New("the opening of the epoch is missing")
 	// ErrBusy: too many messages are opened and not accepted. Accept them first.
 	ErrBusy = errors.New("too many messages not accepted")
 )

@@ -33,9 +33,11 @@ func groupBody(group identity.Conversation) []byte {
 	return append(slices.Clone(group.ID[:]), group.Kind...)
 }
 
+func (o Op) ofGroup() bool { return o.Kind == OpGroup || o.Kind == OpLarge }
+
 // group reads the group that an operation names; zero for a direct one.
 func (o Op) group() (g identity.Conversation, err error) {
-	if o.Kind != OpGroup {
+	if !o.ofGroup() {
 		return g, nil
 	}
 	if len(o.Body) <= len(g.ID) {
@@ -51,7 +53,7 @@ func (o Op) group() (g identity.Conversation, err error) {
 // readable tells whether this keyring knows what to do with an operation that
 // starts an epoch.
 func (s *Self) readable(o Op) bool {
-	return o.Kind == OpDirect || o.Kind == OpGroup && s.Group != nil
+	return o.Kind == OpDirect || o.ofGroup() && s.Group != nil
 }
 
 // named checks that an epoch names the conversation that it belongs to: that of
@@ -100,7 +102,7 @@ func (s *Self) conversationOf(r roster, group identity.Conversation) (op Op, err
 
 // recordKey is the name of an epoch's record.
 func (e *epoch) recordKey() string {
-	if e.op.Kind == OpGroup {
+	if e.op.ofGroup() {
 		return groupPrefix + e.id.String()
 	}
 	return epochPrefix + e.id.String()

@@ -2,6 +2,7 @@ package envelope
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -76,6 +77,8 @@ type Keyring struct {
 	gaps    *gapTable   // messages of theirs that are missing or not accepted
 	prekeys *prekey.Own // with which others start epochs
 	replies replyKeys   // that others gave this device
+
+	expected map[identity.Tag]expected // by the tags of their openings
 }
 
 // base is what the parts of a keyring have in common: the device, where its
@@ -111,7 +114,7 @@ func NewKeyring(v secret.Vault, r secret.Records, self Self, clock func() time.T
 	b := &base{box: strongbox{secret.NewBox(v, self.Key)}, rec: r, self: self, now: clock, age: age}
 	gaps := &gapTable{base: b, stale: map[*chains]bool{}}
 	k := &Keyring{
-		base: b, gaps: gaps, replies: replyKeys{},
+		base: b, gaps: gaps, replies: replyKeys{}, expected: map[identity.Tag]expected{},
 		epochs: &epochTable{
 			base: b, gaps: gaps, byID: map[EpochID]*epoch{}, later: map[EpochID]bool{}, tags: map[identity.Tag]*epoch{},
 			conversations: map[ConversationID][]*epoch{}, once: map[EpochID]bool{},
@@ -150,11 +153,11 @@ func (k *Keyring) SetTagKeys(keys [][32]byte) {
 
 // Tags returns all tags to watch for this device, in ascending order: inbox
 // tags of the newest prekeys, the last resort and reply keys, for each tag
-// key; and those of all days of all epochs.
+// key; those of all days of all epochs; and those of openings that are missing.
 func (k *Keyring) Tags() []identity.Tag {
 	k.lock()
 	defer k.mu.Unlock()
-	tags := slices.Collect(k.prekeys.Tags())
+	tags := slices.AppendSeq(slices.Collect(k.prekeys.Tags()), maps.Keys(k.expected))
 	for t := range k.epochs.tags {
 		tags = append(tags, t)
 	}

@@ -61,8 +61,10 @@ const (
 	maxRecent = 256
 	// maxEpochs is the number of epochs a keyring holds.
 	maxEpochs = 4096
-	// maxConversationEpochs is the number of epochs held per conversation.
+	// maxConversationEpochs is the number of epochs held per direct conversation.
 	maxConversationEpochs = 64
+	// maxGroupEpochs is the number held per group, where each change of members begins one.
+	maxGroupEpochs = 1024
 
 	// RefreshAge and RefreshMessages are when an epoch should be replaced.
 	RefreshAge      = 7 * 24 * time.Hour

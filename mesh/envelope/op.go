@@ -66,6 +66,7 @@ const (
 	OpLeave     OpKind = 8
 	OpDirect    OpKind = 9
 	OpGroup     OpKind = 10 // like OpDirect, of the group that the body names
+	OpLarge     OpKind = 11 // like OpGroup, with any transport: see large.go
 )
 
 // A Transport says how the secret of an epoch reaches the roster.
@@ -77,6 +78,7 @@ const (
 	TransportCold    Transport = 1 // a wrap for each device, under its prekey
 	TransportWarm    Transport = 2 // sealed under pairwise chains
 	TransportSubtree Transport = 3 // one broadcast under tree keys
+	TransportParent  Transport = 4 // one message in an epoch of which nobody is left out
 )
 
 type opHash [32]byte
@@ -99,6 +101,9 @@ type Op struct {
 	// Commit is the hash of the secret that every wrap of the epoch carries;
 	// zero if an earlier version wrote the operation. See commit.go.
 	Commit [32]byte
+	// Aged is for how many seconds the keys have been in use that its secret goes under.
+	Aged    uint32
+	Holders []uint16 // slots that get the whole tree
 }
 
 type wireOp struct {
@@ -113,6 +118,8 @@ type wireOp struct {
 	Transport    uint64   `cbor:"9,keyasint,omitempty"`
 	Body         []byte   `cbor:"10,keyasint,omitempty"`
 	Commit       []byte   `cbor:"11,keyasint,omitempty"`
+	Aged         uint32   `cbor:"12,keyasint,omitempty"`
+	Holders      []uint16 `cbor:"13,keyasint,omitempty"`
 }
 
 const maxOpBody = 2048
@@ -123,7 +130,7 @@ func (o Op) encode() ([]byte, error) {
 	}
 	w := wireOp{
 		Suite: Suite, Kind: uint64(o.Kind), Conversation: o.Conversation[:], Issuer: o.Issuer[:], Nonce: o.Nonce[:],
-		Sent: o.Sent, Transport: uint64(o.Transport), Body: o.Body,
+		Sent: o.Sent, Transport: uint64(o.Transport), Body: o.Body, Aged: o.Aged, Holders: o.Holders,
 	}
 	for _, p := range o.Parents {
 		w.Parents = append(w.Parents, p[:])
@@ -151,7 +158,7 @@ func ParseOp(raw []byte) (Op, error) {
 	}
 	o := Op{
 		Kind: OpKind(w.Kind), Conversation: ConversationID(w.Conversation), Issuer: identity.DeviceID(w.Issuer),
-		Nonce: [16]byte(w.Nonce), Sent: w.Sent, Transport: Transport(w.Transport), Body: w.Body,
+		Nonce: [16]byte(w.Nonce), Sent: w.Sent, Transport: Transport(w.Transport), Body: w.Body, Aged: w.Aged, Holders: w.Holders,
 	}
 	for _, p := range w.Parents {
 		o.Parents = append(o.Parents, [32]byte(p))
@@ -170,7 +177,7 @@ func (w wireOp) wellFormed() bool {
 		len(w.Conversation) == 16 && len(w.Issuer) == 16 && len(w.Nonce) == 16 &&
 		(w.RosterHash == nil || len(w.RosterHash) == 32) &&
 		(w.Commit == nil || len(w.Commit) == 32 && [32]byte(w.Commit) != [32]byte{}) &&
-		len(w.Body) <= maxOpBody && len(w.Parents) <= MaxOpParents &&
+		len(w.Body) <= maxOpBody && len(w.Parents) <= MaxOpParents && len(w.Holders) <= MaxHolders &&
 		!slices.ContainsFunc(w.Parents, func(p []byte) bool { return len(p) != 32 })
 }
 

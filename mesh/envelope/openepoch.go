@@ -16,12 +16,16 @@ import (
 //
 // ErrUnknownSender: keep the bundle and try again when certificates arrive.
 // ErrNoPrekey: the secret was destroyed on schedule; publish Prekeys.
+// ErrOpening: keep the bundle. An opening is opened here too.
 // ErrUnsupported: an operation of a later version.
 // ErrWrongSecret: the issuer gave this device another secret than the others;
 // the error has the proof.
 func (k *Keyring) OpenEpoch(tag identity.Tag, header, payload []byte) (EpochInfo, error) {
 	k.lock()
 	defer k.mu.Unlock()
+	if _, ok := k.expected[tag]; ok {
+		return k.openOpening(tag, header, payload)
+	}
 	number, ok := k.prekeys.Number(tag)
 	if !ok {
 		return EpochInfo{}, fmt.Errorf("envelope: open epoch: %w", ErrNotForUs)
@@ -31,6 +35,22 @@ func (k *Keyring) OpenEpoch(tag identity.Tag, header, payload []byte) (EpochInfo
 		return EpochInfo{}, err
 	}
 	defer in.clear()
+	if in.epoch.roster == nil && k.epochs.byID[in.epoch.id] == nil {
+		return EpochInfo{}, k.expect(in.wrapped)
+	}
+	info, err := k.adopt(in)
+	if err == nil && number&prekey.ReplyBit != 0 {
+		err = k.spendReply(number, info.ID)
+	}
+	if err != nil {
+		return EpochInfo{}, err
+	}
+	info.Number, info.PurgeKey = number, in.purge
+	return info, nil
+}
+
+// adopt keeps an authentic epoch, unless it is held or not permitted.
+func (k *Keyring) adopt(in *incoming) (EpochInfo, error) {
 	known := k.epochs.byID[in.epoch.id]
 	if known == nil {
 		if err := k.self.permit(in.epoch); err != nil {
@@ -41,14 +61,11 @@ func (k *Keyring) OpenEpoch(tag identity.Tag, header, payload []byte) (EpochInfo
 		}
 		known = in.epoch
 	}
-	if number&prekey.ReplyBit != 0 {
-		if err := k.spendReply(number, known.id); err != nil {
-			return EpochInfo{}, err
-		}
+	if err := k.epochs.keepShare(known, in.share); err != nil {
+		return EpochInfo{}, err
 	}
 	info := k.epochs.info(known)
-	info.Known, info.Number, info.PurgeKey = known != in.epoch, number, in.purge
-	if !info.Known {
+	if info.Known = known != in.epoch; !info.Known {
 		info.Secret = in.epoch.toPass(in.wrapped)
 	}
 	return info, nil
@@ -89,12 +106,15 @@ func (s *Self) permit(e *epoch) error {
 type incoming struct {
 	epoch   *epoch
 	wrapped key
-	keys    epochKeys
+	share   []byte
 	reply   []byte
 	purge   PurgeKey
 }
 
-func (in *incoming) clear() { in.wrapped, in.keys = key{}, epochKeys{} }
+func (in *incoming) clear() {
+	in.wrapped = key{}
+	clear(in.share)
+}
 
 // openWrap opens a wrap and believes it only when seal, signature, path and
 // authorisation hold. It changes nothing.
@@ -127,7 +147,7 @@ func (s *Self) openWrap(number uint32, seed key, header, payload []byte) (*incom
 	if err != nil {
 		return nil, err
 	}
-	leaf := wrapLeaf(s.Device, number, header, enc, f.Secret, f.Reply)
+	leaf := wrapLeaf(s.Device, number, header, enc, f.Secret, f.rest())
 	root, ok := climb(leaf, f.Path, int(f.Leaf), int(f.Leaves))
 	if !ok || !signer.Verify(identity.DomainEpoch, epochSigned(e.hash, root), f.Signature) {
 		return nil, forged("open epoch: signature")
@@ -139,29 +159,34 @@ func (s *Self) openWrap(number uint32, seed key, header, payload []byte) (*incom
 	case f.Passer != nil && !ok:
 		return nil, forged("open epoch: not its secret was passed on")
 	case f.Passer != nil:
-		e.proof = f.Issued
+		e.proof, f.Share = f.Issued, nil
 	case !ok: // and the issuer has signed it
 		return nil, wrongSecret(e, s.Device, number, header, enc, f, opener)
 	}
-	keys := expand(epochSecret(wrapped, nil, e.hash, e.op.RosterHash))
-	return &incoming{epoch: e, wrapped: wrapped, keys: keys, reply: f.Reply, purge: w.purge()}, nil
+	return &incoming{epoch: e, wrapped: wrapped, share: f.Share, reply: f.Reply, purge: w.purge()}, nil
 }
 
 // readStart reads operation and roster of a frame and checks that they fit
-// each other and this device.
+// each other and this device. The roster is nil if it is in an opening.
 func (s *Self) readStart(f frame) (*epoch, error) {
 	op, err := ParseOp(f.Op)
 	if err != nil {
 		return nil, err
 	}
-	if !s.readable(op) || op.Transport != TransportCold || len(op.Parents) > 0 || f.Roster == nil {
+	if !s.readable(op) || len(op.Parents) > 0 || op.Kind != OpLarge && (op.Transport != TransportCold || f.Roster == nil) {
 		return nil, fmt.Errorf("envelope: open epoch: operation %d by transport %d: %w", op.Kind, op.Transport, ErrUnsupported)
+	}
+	hash := hashOp(s.Network, f.Op)
+	if op.Kind == OpLarge && !op.committed() {
+		return nil, malformed("open epoch: no hash of the secret")
+	}
+	if f.Roster == nil {
+		return &epoch{id: hash.epoch(), op: op, hash: hash}, nil
 	}
 	ros, err := parseRoster(f.Roster)
 	if err != nil {
 		return nil, err
 	}
-	hash := hashOp(s.Network, f.Op)
 	e := &epoch{
 		id: hash.epoch(), op: op, opRaw: f.Op, hash: hash, roster: ros, slot: ros.slot(s.Device), members: map[int]*chains{},
 	}
@@ -177,6 +202,13 @@ func (s *Self) readStart(f frame) (*epoch, error) {
 // issuer returns the key of the device that started an epoch, if it was
 // entitled to.
 func (s *Self) issuer(e *epoch) (identity.PublicKey, error) {
+	if e.roster == nil { // the rest is checked with the opening
+		d, known := s.Lookup.Device(e.op.Issuer)
+		if !known {
+			return d.Key, &UnknownDevice{e.op.Issuer}
+		}
+		return d.Key, nil
+	}
 	slot := e.roster.slot(e.op.Issuer)
 	if slot < 0 || e.op.Issuer == s.Device || e.roster[slot].Flags&MemberCompliance != 0 {
 		return identity.PublicKey{}, forged("open epoch: issuer is no sending member")
@@ -202,11 +234,11 @@ func (s *Self) issuer(e *epoch) (identity.PublicKey, error) {
 // join keeps an epoch that was opened for the first time.
 func (k *Keyring) join(in *incoming) error {
 	e := in.epoch
-	if err := k.epochs.makeRoom(e.op.Conversation); err != nil {
+	if err := k.epochs.makeRoom(e.op, e.roster); err != nil {
 		return err
 	}
 	e.learned = k.age.Now
-	if err := k.epochs.keep(e, in.keys); err != nil {
+	if err := k.epochs.keep(e, expand(epochSecret(in.wrapped, nil, e.hash, e.op.RosterHash))); err != nil {
 		return err
 	}
 	if in.reply != nil {

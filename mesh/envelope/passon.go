@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"math/rand/v2"
 	"slices"
 
 	"outrider/mesh/identity"
@@ -11,6 +12,9 @@ import (
 // an epoch with a reader in it makes a wrap for the reader too. The operation has
 // the hash of the secret, so nobody can pass a wrong one.
 
+// passers is how many members of a large epoch pass it on, on average.
+const passers = 8
+
 // An EpochSecret is what was in the wrap of an epoch that a device has just
 // opened. PassOn uses it up.
 type EpochSecret struct {
@@ -20,8 +24,12 @@ type EpochSecret struct {
 
 // toPass returns the secret of an epoch that its readers should get from this
 // device as well. What an earlier version started has no hash of it, and could
-// not be told from a wrong one.
+// not be told from a wrong one. In a large epoch each device throws a die of its
+// own, so that few do it and the issuer cannot tell who.
 func (e *epoch) toPass(wrapped key) *EpochSecret {
+	if e.op.Kind == OpLarge && rand.N(len(e.roster)) >= passers {
+		return nil
+	}
 	if !e.op.committed() || e.roster[e.slot].Flags&MemberCompliance != 0 ||
 		!slices.ContainsFunc(e.roster, func(m Member) bool { return m.Flags&MemberCompliance != 0 }) {
 		return nil

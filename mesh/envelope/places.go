@@ -2,6 +2,7 @@ package envelope
 
 import (
 	"encoding/binary"
+	"errors"
 
 	"outrider/mesh/envelope/secret"
 )
@@ -19,3 +20,9 @@ func (s strongbox) gapID(e EpochID, at position) secret.ID {
 	b := at.bytes()
 	return s.ID(secret.Gap, e[:], b[:])
 }
+
+func (s strongbox) seedID(e EpochID, b branch) secret.ID { return s.ID(secret.Seed, e[:], b.bytes()) }
+
+func (s strongbox) treeID(e EpochID, b branch) secret.ID { return s.ID(secret.Tree, e[:], b.bytes()) }
+
+func isNone(err error) bool { return errors.Is(err, secret.ErrNone) }

@@ -111,3 +111,50 @@ func (r roster) same(members []Member) bool {
 	other, err := newRoster(members)
 	return err == nil && slices.Equal(r, other)
 }
+
+func (r roster) has(m Member) bool {
+	slot := r.slot(m.Device)
+	return slot >= 0 && r[slot] == m
+}
+
+// within reports whether all members are in another roster too.
+func (r roster) within(other roster) bool {
+	return !slices.ContainsFunc(r, func(m Member) bool { return !other.has(m) })
+}
+
+// since tells a roster by one before: the slots of that which are gone (2 B each,
+// ascending), and the roster of those who have come.
+func (r roster) since(before roster) (gone, come []byte) {
+	for slot, m := range before {
+		if !r.has(m) {
+			gone = binary.BigEndian.AppendUint16(gone, uint16(slot))
+		}
+	}
+	if added := slices.DeleteFunc(slices.Clone(r), before.has); len(added) > 0 {
+		come = added.encode()
+	}
+	return gone, come
+}
+
+// changed undoes since.
+func (r roster) changed(gone, come []byte) (roster, error) {
+	var members []Member
+	for slot, m := range r {
+		if len(gone) >= 2 && int(binary.BigEndian.Uint16(gone)) == slot {
+			gone = gone[2:]
+		} else {
+			members = append(members, m)
+		}
+	}
+	if len(gone) > 0 {
+		return nil, malformed("roster: no such slot is gone")
+	}
+	if len(come) > 0 {
+		added, err := parseRoster(come)
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, added...)
+	}
+	return newRoster(members)
+}

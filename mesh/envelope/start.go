@@ -56,12 +56,14 @@ type EpochInfo struct {
 	Age          time.Duration // since this device learnt of it
 	Due          bool          // time to start the next one
 	Superseded   bool          // a newer one is in use
+	Large        bool          // of StartLarge
 
 	// What only OpenEpoch fills in.
 	Known    bool         // it was held already
 	Number   uint32       // of the prekey the wrap was made for; 0 is the last resort
 	PurgeKey PurgeKey     // of the wrap
 	Secret   *EpochSecret // to be given to PassOn; nil if nobody needs it
+	Opening  bool         // the bundle is for many, and has no purge key
 }
 
 // StartEpoch makes an epoch of a conversation. All recipients of a direct one
@@ -82,21 +84,29 @@ func (k *Keyring) StartEpoch(to []Recipient, opts EpochOptions) (EpochID, []Wrap
 	if err != nil {
 		return EpochID{}, nil, err
 	}
+	if err := k.begin(s, nil); err != nil {
+		return EpochID{}, nil, err
+	}
+	return s.id, wraps, nil
+}
+
+// begin makes an epoch of this device durable, with the tree that it deals.
+func (k *Keyring) begin(s *starting, tree []byte) error {
 	k.lock()
 	defer k.mu.Unlock()
 	e := s.epoch
 	e.pending, e.learned = true, k.age.Now
-	if err := k.epochs.keep(e, s.keys); err != nil {
-		return EpochID{}, nil, err
+	if err := errors.Join(k.epochs.keep(e, s.keys), k.epochs.keepShare(e, tree)); err != nil {
+		return err
 	}
 	if err := k.box.Commit(); err != nil {
-		return EpochID{}, nil, err
+		return err
 	}
 	k.epochs.add(e)
-	if s.once() {
-		return e.id, wraps, k.epochs.noteOnce(e.id)
+	if e.op.Kind != OpLarge && s.once() {
+		return k.epochs.noteOnce(e.id)
 	}
-	return e.id, wraps, nil
+	return nil
 }
 
 // A starting is an epoch in the making.
@@ -132,34 +142,48 @@ func (s *starting) clear() {
 // prepare checks the recipients, fixes operation and roster and sets reply
 // keys aside.
 func (k *Keyring) prepare(to []Recipient, opts EpochOptions) (*starting, error) {
-	if opts.Header == nil {
-		return nil, errors.New("envelope: start epoch: no header function")
-	}
-	members := []Member{{User: k.self.User, Device: k.self.Device}}
-	for _, r := range to {
-		members = append(members, Member{r.User, r.Device, r.Flags})
-	}
-	ros, err := newRoster(members)
+	op, ros, err := k.self.firstOp(to, opts)
 	if err != nil {
-		return nil, fmt.Errorf("envelope: start epoch: %w", err)
-	}
-	if len(ros) > maxDirect && opts.Group.Kind == identity.Direct {
-		return nil, fmt.Errorf("envelope: start epoch: %d devices in a conversation, at most %d: %w", len(ros), maxDirect, ErrTooLarge)
-	}
-	op, err := k.self.conversationOf(ros, opts.Group)
-	if err != nil {
-		return nil, fmt.Errorf("envelope: start epoch: %w", err)
+		return nil, err
 	}
 	k.lock()
 	defer k.mu.Unlock()
-	if err := k.epochs.makeRoom(op.Conversation); err != nil {
+	if err := k.epochs.makeRoom(op, ros); err != nil {
 		return nil, err
 	}
-	s := &starting{}
-	if s.outgoing, err = k.outgoing(to); err != nil {
+	op.Transport = TransportCold
+	return k.draw(op, ros, to)
+}
+
+// firstOp returns the roster of a new epoch, and its operation as far as that follows from it.
+func (s *Self) firstOp(to []Recipient, opts EpochOptions) (op Op, ros roster, err error) {
+	if opts.Header == nil {
+		return op, nil, errors.New("envelope: start epoch: no header function")
+	}
+	members := []Member{{User: s.User, Device: s.Device}}
+	for _, r := range to {
+		members = append(members, Member{r.User, r.Device, r.Flags})
+	}
+	if ros, err = newRoster(members); err != nil {
+		return op, nil, fmt.Errorf("envelope: start epoch: %w", err)
+	}
+	if len(ros) > maxDirect && opts.Group.Kind == identity.Direct {
+		return op, nil, fmt.Errorf("envelope: start epoch: %d devices in a conversation, at most %d: %w", len(ros), maxDirect, ErrTooLarge)
+	}
+	if op, err = s.conversationOf(ros, opts.Group); err != nil {
+		return op, nil, fmt.Errorf("envelope: start epoch: %w", err)
+	}
+	op.Issuer, op.RosterHash = s.Device, hashRoster(ros.encode())
+	return op, ros, nil
+}
+
+// draw completes an operation with a new secret, which is to be wrapped for some.
+func (k *Keyring) draw(op Op, ros roster, wrapFor []Recipient) (s *starting, err error) {
+	s = &starting{}
+	if s.outgoing, err = k.outgoing(wrapFor); err != nil {
 		return nil, err
 	}
-	op.Issuer, op.Sent, op.RosterHash, op.Transport = k.self.Device, k.epochs.nextSent(op.Conversation), hashRoster(ros.encode()), TransportCold
+	op.Sent = k.epochs.nextSent(op.Conversation)
 	rand.Read(op.Nonce[:])
 	rand.Read(s.wrapped[:])
 	op.Commit = commitment(s.wrapped)
@@ -277,14 +301,20 @@ func (s *starting) wrapAll(k *Keyring) (wraps []Wrap, err error) {
 	}
 	for i, o := range s.outgoing {
 		f.Leaf, f.Path, f.Secret = uint64(i), treePath(levels, i), o.secret
-		plain, err := f.encode(k.self.Padding)
-		if err != nil {
+		if err := o.seal(f, k.self.Padding); err != nil {
 			return nil, err
 		}
-		o.wrap.Payload = o.wrapper.frameKey().seal(slices.Clip(o.enc), plain, frameAAD(o.wrap.Header))
 		wraps = append(wraps, o.wrap)
 	}
 	return wraps, nil
+}
+
+func (o *outgoing) seal(f frame, p Padding) error {
+	plain, err := f.encode(p)
+	if err == nil {
+		o.wrap.Payload = o.wrapper.frameKey().seal(slices.Clip(o.enc), plain, frameAAD(o.wrap.Header))
+	}
+	return err
 }
 
 // keep puts a new epoch into vault and records: its tag, header and control
@@ -292,13 +322,8 @@ func (s *starting) wrapAll(k *Keyring) (wraps []Wrap, err error) {
 // nor the carry: direct epochs have no children.
 func (t *epochTable) keep(e *epoch, keys epochKeys) error {
 	e.tag, e.header = keys.tag, keys.header
-	for slot, m := range e.roster {
-		c := e.member(slot)
-		c.mail.key, c.live.key = keys.chainStart(m.Device, false), keys.chainStart(m.Device, true)
-		c.loaded = true
-		if err := c.putFrontier(t.box); err != nil {
-			return err
-		}
+	if err := t.keepChains(e, keys); err != nil {
+		return err
 	}
 	if err := t.box.Put(t.box.epochID(e.id), keys.tag[:], keys.header[:], keys.control[:]); err != nil {
 		return err
@@ -306,22 +331,17 @@ func (t *epochTable) keep(e *epoch, keys epochKeys) error {
 	return t.putRecord(e)
 }
 
-// makeRoom sees to it that one more epoch fits, giving up the one of the
-// conversation that has been here longest if it has too many: whoever floods
-// one has only that to flood. The issuers' dates have no say in it, nor does it
-// take the epoch that is written in.
-func (t *epochTable) makeRoom(c ConversationID) error {
-	if es := t.conversations[c]; len(es) >= maxConversationEpochs {
-		newest, oldest := t.newest(c), (*epoch)(nil)
-		for _, e := range es {
-			if e != newest && (oldest == nil || e.learned < oldest.learned) {
-				oldest = e
-			}
-		}
-		return t.destroy(oldest)
+func (t *epochTable) keepChains(e *epoch, keys epochKeys) error {
+	if e.op.Kind == OpLarge {
+		return t.box.Put(t.box.seedID(e.id, top), keys.root[:])
 	}
-	if len(t.byID) >= maxEpochs {
-		return fmt.Errorf("envelope: %d epochs held: %w", len(t.byID), ErrFull)
+	for slot, m := range e.roster {
+		c := e.member(slot)
+		c.mail.key, c.live.key = keys.chainStart(m.Device, false), keys.chainStart(m.Device, true)
+		c.loaded = true
+		if err := c.putFrontier(t.box); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/hpke"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
@@ -100,7 +101,7 @@ func decapsulate(network identity.NetworkID, device identity.DeviceID, number ui
 // A frame is the sealed part of a wrap.
 type frame struct {
 	Op        []byte `cbor:"1,keyasint"`
-	Roster    []byte `cbor:"2,keyasint,omitempty"` // absent: known by its hash
+	Roster    []byte `cbor:"2,keyasint,omitempty"` // absent: it is in the opening
 	Leaf      uint64 `cbor:"3,keyasint"`           // place of this wrap in the tree
 	Leaves    uint64 `cbor:"4,keyasint"`           // number of wraps
 	Path      []byte `cbor:"5,keyasint,omitempty"`
@@ -109,6 +110,16 @@ type frame struct {
 	Reply     []byte `cbor:"8,keyasint,omitempty"`
 	Passer    []byte `cbor:"9,keyasint,omitempty"`  // a member who passes the epoch on and has signed this wrap in place of its issuer
 	Issued    []byte `cbor:"10,keyasint,omitempty"` // then: what the issuer has signed
+	Share     []byte `cbor:"11,keyasint,omitempty"` // the reader's keys of the epoch's tree
+}
+
+// rest is what a leaf has behind the wrapped secret.
+func (f frame) rest() []byte {
+	if f.Share == nil {
+		return f.Reply
+	}
+	sum := identity.Hash(identity.LabelTreeShare, f.Share)
+	return slices.Concat(f.Reply, sum[:])
 }
 
 const wrappedSize = 32 + aeadExtra

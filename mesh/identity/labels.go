@@ -149,6 +149,11 @@ const (
 	LabelConversation Label = "conversation" // SHA-256 prefix of a direct conversation's users
 	LabelMessageHash  Label = "message-hash" // SHA-256 prefix of a signed message
 	LabelEnvelopeID   Label = "envelope-id"  // from a device key; HMAC prefix of a keyring's vault ids
+	LabelEpochBranch  Label = "epoch-branch" // from the seed above it, in a large epoch
+	LabelOpening      Label = "opening"      // AAD prefix, from what a large epoch's wraps carry
+	LabelOpeningTag   Label = "opening-tag"  // HMAC prefix
+	LabelTreeBranch   Label = "tree-branch"  // AAD prefix, from the key of a whole tree
+	LabelTreeShare    Label = "tree-share"   // SHA-256 prefix of a device's keys of a tree
 )
 
 // What the archive of a network derives (offline/compliance).

@@ -14,9 +14,8 @@ const KindRoom identity.ConversationKind = "room"
 
 // Limits of groups and rooms.
 const (
-	// MaxInRoom is how many people this version lets into one. Every reader sends
-	// receipts to all, so the cost grows with the square of the number.
-	MaxInRoom = 64
+	// MaxInRoom is how many people are in one at most.
+	MaxInRoom = room.MaxMembers
 	// MaxRooms is how many a user keeps, and MaxRoomsOfOne how many of them may have
 	// come from one other person.
 	MaxRooms      = 1024
@@ -41,6 +40,13 @@ type Room struct {
 	MayWrite bool
 	Members  []RoomMember // by name
 	Steps    []RoomStep   // the oldest first
+	Removal  *Removal     // the last one
+}
+
+// A Removal is known to all members but some. Those who were removed read what these write.
+type Removal struct {
+	Of      []Person
+	Unaware []Person // members who have not said that they know
 }
 
 // A RoomMember is a person in a room.

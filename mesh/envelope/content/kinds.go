@@ -29,6 +29,9 @@ const (
 	TypeCall       envelope.Type = 10 // CallSignal: a step of a call
 	TypeCallRecord envelope.Type = 11 // CallRecord: how a call went
 	TypeRoom       envelope.Type = 12 // RoomNews: operations of a room
+
+	TypeStart               = envelope.TypeStart // see envelope.Keyring.OpenStart
+	TypeTally envelope.Type = 21                 // Tally: receipts of a large room
 )
 
 // Understood are the kinds that this version understands. A device tells
@@ -37,6 +40,7 @@ const (
 var Understood = identity.KindsOf(
 	uint64(TypeText), uint64(TypeFile), uint64(TypeLocation), uint64(TypeReceipt), uint64(TypeRecall), uint64(TypeRead),
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
+	uint64(TypeStart), uint64(TypeTally),
 )
 
 // maxSeconds is the longest span that a body can name, in seconds.

@@ -49,6 +49,8 @@ const (
 	Chains     Kind = 3 // epoch (8 B), slot (2 B): mail key, counter, live key, counter
 	Gap        Kind = 4 // epoch (8 B), slot (2 B), index (4 B): message key
 	LastResort Kind = 5 // which one (4 B): KEM seed of a last resort after the first
+	Seed       Kind = 6 // epoch (8 B), branch (2 B): seed of the chains below it
+	Tree       Kind = 7 // epoch (8 B), branch (2 B): key of a branch; 0: of the whole tree
 )
 
 // A Box is a device's place in a vault. The ids it uses are MACs, so that they

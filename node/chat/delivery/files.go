@@ -175,8 +175,7 @@ func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error
 		fs.hist.Change(t, r)
 	}
 	if !r.Sole && r.File.Done && r.Arch == nil {
-		fs.receipts.noteIndex(t, history.RecFiles, r)
-		fs.receipts.owe(t, r.Sealed.Epoch, oweFiles)
+		fs.receipts.confirmRow(t, content.TypeComplete, r)
 	}
 	if err := fs.hist.Commit(ctx, t); err != nil {
 		fs.Cfg.Log.Warn("chat: note that a file is complete", "err", err)

@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/tallies"
 )
 
 // recHeld + bundle id: a receipt that is held back.
@@ -97,7 +98,7 @@ func (ib *inbox) Free(ctx context.Context) {
 		case ib.rules.holds(h):
 			continue
 		case !h.Sole:
-			ib.receipts.owe(o.T, h.Epoch, oweReceipt)
+			ib.receipts.confirm(o.T, tallies.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: h.Epoch, Slot: h.Slot, Index: h.Index}})
 		case ok:
 			o.purges = append(o.purges, release{chat.Arrived{ID: h.Bundle}, rec})
 		}

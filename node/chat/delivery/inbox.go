@@ -29,6 +29,8 @@ type Opening struct {
 	later    []chat.Arrived
 	visible  []*history.Record       // what users see, to be put in order of sending
 	deferred []func() error          // what speaks of other messages, done when those are put
+	tallies  []func() error          // done after those
+	tallied  map[chat.MessageID]bool // rows that tallies have changed
 	shares   map[string]*shareRecord // of live positions that are archived, as this batch leaves them
 }
 
@@ -75,6 +77,7 @@ func (ib *inbox) OpenBatch(ctx context.Context, batch []chat.Arrived) {
 // FollowRooms does what a change of a room makes possible or necessary.
 func (ib *inbox) FollowRooms(ctx context.Context) {
 	for !ib.hist.Closed() && ib.rooms.Changed() {
+		ib.announce(ctx)
 		ib.shares.endOutside(ctx)
 		ib.retry(ctx)
 		ib.rooms.Look(ctx)
@@ -164,6 +167,8 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	m, err := ib.epochs.Ring.Open(b.Header.Tag, b.Header.Raw(), b.Payload)
 	var twice *envelope.Repeated
 	switch {
+	case err == nil && m.Inner.Type == content.TypeStart:
+		ib.takeStart(ctx, o, ev, b, m)
 	case err == nil:
 		ib.take(ctx, o, ev, b, m)
 	case errors.As(err, &twice):
@@ -228,23 +233,11 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	var wrong *envelope.WrongSecret
 	switch {
 	case err == nil:
-		ib.oneSecret.PassOn(ctx, info) // before the epoch is kept: after a crash it is opened again
-		ib.arch.LetIn(info.Issuer)
-		o.epochs = true
-		ib.owePurge(o, ev, b, bundle.PurgeKey(info.PurgeKey))
-		if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
-			ib.epochs.NoteTags(o.T, info.ID)
-			// Watching makes the agent deliver what came before the start.
-			o.T.Finally(func(ctx context.Context) {
-				if err := ib.epochs.Watch(ctx); err != nil {
-					ib.Cfg.Log.Warn("chat: watch a new epoch", "err", err)
-				}
-			})
+		ib.began(ctx, o, info)
+		if !info.Opening { // which stays unconsumed: who else on this node needs it is not known
+			ib.owePurge(o, ev, b, bundle.PurgeKey(info.PurgeKey))
 		}
-		if !info.Known {
-			ib.rooms.NoteEpoch(o.T, info)
-			ib.replyKeys.Offer(o.T, info.ID, info.Issuer, epochs.OffersForStart)
-		}
+	case errors.Is(err, envelope.ErrNotForUs): // the tag is watched no more
 	case errors.Is(err, envelope.ErrNoPrekey):
 		// Opened before a crash with a key that serves once, or made for a key
 		// destroyed on schedule: current ones are published all the time.
@@ -255,15 +248,44 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	case errors.Is(err, epochs.ErrReaderSends):
 		ib.Cfg.Log.Warn("chat: dropped an epoch of an archive reader, who may not send", "bundle", ev.ID)
 		o.done = append(o.done, ev)
-	case errors.Is(err, epochs.ErrUnarchived), errors.Is(err, epochs.ErrUnknownReader):
-		ib.Cfg.Log.Info("chat: an epoch waits", "bundle", ev.ID, "err", err)
-		ib.arch.NoteRefused(ev.ID, err)
-		o.later = append(o.later, ev)
-	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed), errors.Is(err, envelope.ErrNotForUs):
+	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped an epoch start that does not open", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
 	default:
-		o.later = append(o.later, ev)
+		ib.startWaits(o, ev, err)
+	}
+}
+
+// began sees to an epoch that was opened.
+func (ib *inbox) began(ctx context.Context, o *Opening, info envelope.EpochInfo) {
+	ib.oneSecret.PassOn(ctx, info) // before the epoch is kept: after a crash it is opened again
+	ib.arch.LetIn(info.Issuer)
+	o.epochs = true
+	if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
+		ib.epochs.NoteTags(o.T, info.ID)
+		o.T.Finally(ib.watch)
+	}
+	if !info.Known {
+		ib.rooms.NoteEpoch(o.T, info)
+		ib.replyKeys.Offer(o.T, info.ID, info.Issuer, epochs.OffersForStart)
+	}
+}
+
+// watch makes the agent deliver what came before its tag was known.
+func (ib *inbox) watch(ctx context.Context) {
+	if err := ib.epochs.Watch(ctx); err != nil {
+		ib.Cfg.Log.Warn("chat: watch a new epoch", "err", err)
+	}
+}
+
+// startWaits keeps the start of an epoch for later.
+func (ib *inbox) startWaits(o *Opening, ev chat.Arrived, why error) {
+	switch o.later = append(o.later, ev); {
+	case errors.Is(why, envelope.ErrOpening):
+		o.T.Finally(ib.watch)
+	case errors.Is(why, epochs.ErrUnarchived), errors.Is(why, epochs.ErrUnknownReader):
+		ib.Cfg.Log.Info("chat: an epoch waits", "bundle", ev.ID, "err", why)
+		ib.arch.NoteRefused(ev.ID, why)
 	}
 }
 

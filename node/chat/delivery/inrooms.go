@@ -46,8 +46,8 @@ func (ob *outbox) addressees(r *history.Record) []identity.UserID {
 	if !ob.rooms.Inside(r.To()) {
 		return nil
 	}
-	meant := r.People()
-	return slices.DeleteFunc(others, func(u identity.UserID) bool { return !slices.Contains(meant, u) })
+	meant := r.States()
+	return slices.DeleteFunc(others, func(u identity.UserID) bool { _, is := meant[u]; return !is })
 }
 
 // excuse stops a message from waiting for those who are in its room no more.
@@ -55,10 +55,11 @@ func (pr *progress) excuse(ctx context.Context, r *history.Record) error {
 	if r.Kind != chat.KindRoom || !r.Out || r.Synced || r.Gone || r.Sealed == nil {
 		return nil
 	}
-	still := pr.outbox.addressees(r)
-	gone := func(d history.DeviceRecord) bool {
-		return !d.Own && !slices.Contains(still, d.User) && r.StateWith(d.User) == ""
+	still, states := map[identity.UserID]bool{}, r.States()
+	for _, u := range pr.outbox.addressees(r) {
+		still[u] = true
 	}
+	gone := func(d history.DeviceRecord) bool { return !d.Own && !still[d.User] && states[d.User] == "" }
 	left := slices.DeleteFunc(slices.Clone(r.Devices), gone)
 	if len(still) == 0 || len(left) == len(r.Devices) || r.Sole && gone(r.Devices[0]) { // a purge is the receipt of the first
 		return nil

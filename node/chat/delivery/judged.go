@@ -78,8 +78,10 @@ func (pr *progress) stranded(r *history.Record) bool {
 	if r.Kind == identity.Direct {
 		return !pr.hasDevice(r, identity.UserID{}, r.In) && pr.epochs.Reachable(r.To())
 	}
+	states := r.States()
 	return slices.ContainsFunc(pr.outbox.addressees(r), func(u identity.UserID) bool {
-		return slices.Contains(r.People(), u) && r.StateWith(u) == "" && !pr.hasDevice(r, u, u) && pr.epochs.Reachable(identity.With(u)) && !pr.people.Outgrown(u)
+		st, meant := states[u]
+		return meant && st == "" && !pr.hasDevice(r, u, u) && pr.epochs.Reachable(identity.With(u)) && !pr.people.Outgrown(u)
 	}) && pr.epochs.Reachable(r.To())
 }
 

@@ -263,21 +263,25 @@ func (ob *outbox) keepSealed(ctx context.Context, r *history.Record, b epochs.Se
 // of them from an earlier sealing.
 func (ob *outbox) readers(e envelope.EpochID, r *history.Record) (out []history.DeviceRecord) {
 	info, _ := ob.epochs.Ring.Info(e)
+	known, sealedFor := map[identity.DeviceID]history.DeviceRecord{}, map[identity.UserID]bool{}
+	for _, d := range r.Devices {
+		known[d.ID] = d
+	}
 	for i, m := range info.Members {
 		if i == info.Slot || m.Flags&envelope.MemberCompliance != 0 {
 			continue
 		}
-		d := r.Device(m.User, m.Device, ob.User)
-		if i := slices.IndexFunc(r.Devices, func(o history.DeviceRecord) bool { return o.ID == m.Device }); i >= 0 {
-			d = r.Devices[i]
+		d, ok := known[m.Device]
+		if !ok {
+			d = r.Device(m.User, m.Device, ob.User)
 		}
-		out = append(out, d)
+		out, sealedFor[d.User] = append(out, d), true
 	}
 	if r.Kind == identity.Direct {
 		return out
 	}
 	for _, u := range ob.addressees(r) { // it is sealed again once their keys are here: see stranded
-		if !slices.ContainsFunc(out, func(d history.DeviceRecord) bool { return d.User == u }) {
+		if !sealedFor[u] {
 			out = append(out, history.DeviceRecord{User: u})
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/tallies"
 )
 
 // Parts send, receive and end messages.
@@ -43,7 +44,7 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	u.Undelivered = &undelivered{Owner: own, Ids: make(map[chat.MessageID]bool), hist: u.Hist}
 	u.Receipts = &receipts{
 		Owner: own, owed: make(map[envelope.EpochID]owing), hist: u.Hist, recs: u.Recs, board: u.Board, epochs: u.Epochs,
-		rules: u.Rules,
+		rules: u.Rules, tallies: tallies.New(own, below),
 	}
 	u.Files = &Files{
 		Owner: own, blobs: make(map[[32]byte]bundle.ID), checking: make(map[chat.MessageID]bool), hist: u.Hist,

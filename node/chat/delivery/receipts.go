@@ -13,6 +13,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/tallies"
 )
 
 // owing is what receipts are owed in an epoch, as bits.
@@ -36,6 +37,7 @@ var receiptKinds = []struct {
 }
 
 func (rc *receipts) Load() error {
+	rc.tallies.Load()
 	for p, err := range rc.Cfg.Store.List(history.BucketChat, rc.hist.Key(history.KindReceipt)) {
 		if err != nil {
 			return fmt.Errorf("read owed receipts: %w", err)
@@ -47,6 +49,29 @@ func (rc *receipts) Load() error {
 		rc.owed[envelope.EpochID([]byte(id))] = owing(p.Value[0])
 	}
 	return nil
+}
+
+// confirm adds to a tx that the author of a message is to be told that it is here.
+func (rc *receipts) confirm(t *history.Tx, n tallies.Note) {
+	if !rc.tallies.Note(t, n) {
+		rc.owe(t, n.At.Epoch, oweReceipt)
+	}
+}
+
+// confirmRow is confirm for what happens later: the message was read, or its file is complete.
+func (rc *receipts) confirmRow(t *history.Tx, kind envelope.Type, r *history.Record) {
+	n := tallies.Note{Kind: kind, At: envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}, Prec: r.Prec}
+	name, what := history.RecShown, oweRead
+	if kind == content.TypeComplete {
+		name, what = history.RecFiles, oweFiles
+		if f, err := content.ParseFile(r.File.Body); err == nil {
+			n.Size = int64(f.Seal.Blob.Length)
+		}
+	}
+	if !rc.tallies.Note(t, n) {
+		rc.noteIndex(t, name, r)
+		rc.owe(t, r.Sealed.Epoch, what)
+	}
 }
 
 // owe adds to a tx that receipts are owed in an epoch. They are gathered for a
@@ -214,11 +239,12 @@ func (rc *receipts) readChains(name string) []envelope.ChainRanges {
 // receipts tells authors what has arrived, was read, or is held back by a policy.
 type receipts struct {
 	history.Owner
-	hist   *history.History
-	recs   *history.Records
-	board  *epochs.Board
-	epochs *epochs.Epochs
-	rules  *Rules
+	hist    *history.History
+	recs    *history.Records
+	board   *epochs.Board
+	epochs  *epochs.Epochs
+	rules   *Rules
+	tallies *tallies.Tallies
 
 	owed   map[envelope.EpochID]owing
 	owedAt time.Duration // when they are sent, by Elapsed
@@ -229,4 +255,5 @@ func (rc *receipts) SendDue(ctx context.Context) {
 	if len(rc.owed) > 0 && rc.Cfg.Clock.Elapsed() >= rc.owedAt {
 		rc.sendReceipts(ctx)
 	}
+	rc.tallies.SendDue(ctx)
 }

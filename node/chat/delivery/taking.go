@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/tallies"
 )
 
 // maxUnknown is how many messages of unknown types wait unopened for a later
@@ -73,7 +74,7 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	}
 	o.done = append(o.done, ev)
 	if visible && !held {
-		ib.receipts.owe(o.T, m.Epoch, oweReceipt)
+		ib.receipts.confirm(o.T, tallies.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Prec: b.Header.Precedence, Size: int64(len(b.Payload))})
 	}
 }
 
@@ -92,6 +93,8 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return ib.takeVisible(o, ev, b, m, late)
 	case t == content.TypeReceipt, t == content.TypeRead, t == content.TypeComplete:
 		return ib.takeReceipt(o, m)
+	case t == content.TypeTally:
+		return ib.takeTally(o, m)
 	case t == content.TypeRecall:
 		return ib.takeRecall(o, m)
 	case t == content.TypeNeedRekey:
@@ -174,7 +177,7 @@ func (ib *inbox) place(o *Opening) error {
 			return err
 		}
 	}
-	return nil
+	return ib.takeTallies(o)
 }
 
 // takeVisible makes the record of a text, file or location, unless it is here.
@@ -386,9 +389,19 @@ func (ib *inbox) takeReceived(o *Opening, m *envelope.Opened, key string) error 
 	case content.TypeComplete:
 		d.File = true
 	}
+	ib.confirmed(o, r)
+	return nil
+}
+
+// confirmed writes what a reader has said of a message. Of tallies it is written once for
+// the batch: their rows are long.
+func (ib *inbox) confirmed(o *Opening, r *history.Record) {
+	if o.tallied != nil {
+		o.T.Rows[r.Msg], o.tallied[r.Msg] = r, true
+		return
+	}
 	ib.progress.delivered(o.T, r)
 	o.T.Finally(func(ctx context.Context) { ib.progress.afterReceipt(ctx, r) })
-	return nil
 }
 
 // recRecalled + epoch/slot/index: recalled before it came; the value is until
@@ -474,8 +487,7 @@ func (ib *inbox) NoteRead(ctx context.Context, r *history.Record) error {
 	}
 	t := ib.hist.Begin()
 	ib.lifetimes.markRead(t, r)
-	ib.receipts.noteIndex(t, history.RecShown, r)
-	ib.receipts.owe(t, r.Sealed.Epoch, oweRead)
+	ib.receipts.confirmRow(t, content.TypeRead, r)
 	if err := ib.hist.Commit(ctx, t); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ package epochs
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -87,8 +88,11 @@ func (ep *Epochs) recipients(others []identity.UserID) (out []envelope.Recipient
 
 // Reachable tells whether a message in a conversation could be sealed now.
 func (ep *Epochs) Reachable(c identity.Conversation) bool {
-	_, ok := ep.Recipients(c)
-	return ok
+	usable := func(d chat.Device) bool { return ep.PrekeyOf(d) != nil }
+	_, archived := ep.ReaderRecipients(nil)
+	return archived && slices.ContainsFunc(ep.people.Others(c), func(u identity.UserID) bool {
+		return u != ep.User && slices.ContainsFunc(ep.Cfg.Roster.Devices(u), usable)
+	})
 }
 
 // EpochFor returns the epoch to write to a conversation in, starting one if
@@ -135,7 +139,7 @@ func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []
 	if err := ep.board.MayWrite(); err != nil {
 		return envelope.EpochID{}, err // the other board could not read it, and would be written to in it
 	}
-	id, wraps, err := ep.Ring.StartEpoch(to, envelope.EpochOptions{
+	opts := envelope.EpochOptions{
 		Group: c,
 		Header: func(tag identity.Tag, purge envelope.PurgeKey) ([]byte, error) {
 			// Nothing of the epoch can be read without it, so it goes ahead of
@@ -143,7 +147,11 @@ func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []
 			h, err := ep.Header(tag, max(p, bundle.Priority), ep.Cfg.MaxTTL, bundle.PurgeKey(purge), bundle.KindEpoch, 0)
 			return h.Raw(), err
 		},
-	})
+	}
+	if ep.large(c, to) {
+		return ep.startLarge(ctx, to, opts, max(p, bundle.Priority))
+	}
+	id, wraps, err := ep.Ring.StartEpoch(to, opts)
 	if err != nil {
 		return id, fmt.Errorf("chat: start epoch: %w", err)
 	}
@@ -184,6 +192,13 @@ func (ep *Epochs) noteWraps(ctx context.Context, id envelope.EpochID, wraps []en
 		}
 	}
 	return bundles, ep.hist.Commit(ctx, t)
+}
+
+// noteWeak marks a large epoch whose secret goes under a last resort, or under keys that did.
+func (ep *Epochs) noteWeak(t *history.Tx, s envelope.Start) {
+	if s.Step != nil && ep.IsWeak(s.In) || slices.ContainsFunc(s.Wraps, func(w envelope.Wrap) bool { return w.NoFS }) {
+		ep.recs.Set(t, history.RecWeak+s.ID.String(), true)
+	}
 }
 
 func (ep *Epochs) IsWeak(id envelope.EpochID) bool { return ep.recs.Has(history.RecWeak + id.String()) }
@@ -273,6 +288,7 @@ func New(own history.Owner, below history.Parts, watched *Watched) Parts {
 	u.Epochs = &Epochs{
 		Owner: own, Offered: make(map[identity.DeviceID][]identity.PrekeyBundle), Wraps: make(map[bundle.ID]wrapRecord),
 		hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, Watched: watched,
+		verified: make(map[identity.DeviceID][32]byte),
 	}
 	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offers), arch: u.Arch, epochs: u.Epochs}
 	u.OneSecret = &OneSecret{Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs}
@@ -296,6 +312,8 @@ type Epochs struct {
 	Offered map[identity.DeviceID][]identity.PrekeyBundle // prekeys that came inside a seal
 	Wraps   map[bundle.ID]wrapRecord                      // own wraps that are not acknowledged
 	Unshown bool                                          // the prekeys could not be published; tried again soon
+
+	verified map[identity.DeviceID][32]byte // hash of the prekey whose signature was checked last
 }
 
 // OfEpoch is the conversation that an epoch belongs to; zero if the epoch is
@@ -345,8 +363,14 @@ func (ep *Epochs) ReaderRecipients(out []envelope.Recipient) ([]envelope.Recipie
 func (ep *Epochs) PrekeyOf(d chat.Device) *identity.PrekeyBundle {
 	known := append(slices.Clone(ep.Offered[d.ID]), d.Prekeys...)
 	p := prekey.Choose(known, ep.Cfg.Clock.Now(), ep.Cfg.MaxDelay, !ep.Cfg.NoLastResort)
-	if p == nil || !p.Verify(ep.Cfg.Network, d.Key) {
+	if p == nil {
 		return nil
+	}
+	if sum := sha256.Sum256(p.Raw()); ep.verified[d.ID] != sum {
+		if !p.Verify(ep.Cfg.Network, d.Key) {
+			return nil
+		}
+		ep.verified[d.ID] = sum
 	}
 	return p
 }

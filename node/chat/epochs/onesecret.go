@@ -63,11 +63,7 @@ func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 }
 
 func (x *OneSecret) Submit(ctx context.Context, w envelope.Wrap) error {
-	h, err := bundle.ParseHeader(w.Header)
-	if err != nil {
-		return err
-	}
-	return x.Cfg.Agent.Submit(ctx, bundle.Bundle{Hop: bundle.Hop{Count: x.hist.FirstHops(h.Tag)}, Header: h, Payload: w.Payload}, nil)
+	return x.epochs.submit(ctx, w, nil)
 }
 
 // Keep remembers the proof that a device gave this one another secret.

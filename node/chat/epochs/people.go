@@ -29,6 +29,8 @@ type Rooms interface {
 	chat.Group
 	// JudgeEpoch says whether an epoch may be opened. It must not call the keyring.
 	JudgeEpoch(c identity.Conversation, issuer identity.UserID) error
+	// Removers are those who are likely to remove others.
+	Removers(c identity.Conversation) []identity.UserID
 }
 
 // Group returns who knows the conversations of a kind, nil if nobody does.

@@ -228,31 +228,47 @@ func (c *ConvRecord) To() identity.Conversation {
 // People are those whom a message is for. In a direct conversation that is one,
 // with the zero id.
 func (r *Record) People() (out []identity.UserID) {
+	listed := make(map[identity.UserID]bool, len(r.Devices))
 	for _, d := range r.Devices {
-		if !d.Own && !slices.Contains(out, d.User) {
-			out = append(out, d.User)
+		if !d.Own && !listed[d.User] {
+			out, listed[d.User] = append(out, d.User), true
 		}
 	}
 	return out
 }
 
-// StateWith is how far a message has come with one of its people: StateRead,
+// States is how far a message has come with each of its people: StateRead,
 // StateDelivered, or "" for neither. One device is enough.
-func (r *Record) StateWith(u identity.UserID) (st chat.State) {
-	read := false
+func (r *Record) States() map[identity.UserID]chat.State {
+	states, read := make(map[identity.UserID]chat.State, len(r.Devices)), map[identity.UserID]bool{}
 	for _, d := range r.Devices {
-		if d.Own || d.User != u {
+		if d.Own {
 			continue
 		}
+		st := states[d.User]
 		if r.has(d) {
 			st = chat.StateDelivered
 		}
-		read = read || d.Read
+		if d.Read {
+			read[d.User] = true
+		}
+		if st != "" && read[d.User] {
+			st = chat.StateRead
+		}
+		states[d.User] = st
 	}
-	if read && st != "" {
-		return chat.StateRead
+	return states
+}
+
+// all tells whether a message has people, and has come as far with each as one of some states.
+func (r *Record) all(in ...chat.State) bool {
+	states := r.States()
+	for _, st := range states {
+		if !slices.Contains(in, st) {
+			return false
+		}
 	}
-	return st
+	return len(states) > 0
 }
 
 // has tells whether a device has all of a message.
@@ -270,16 +286,10 @@ func (r *Record) Device(u identity.UserID, id identity.DeviceID, self identity.U
 }
 
 // AllGot tells whether everybody whom a message is for has it on a device.
-func (r *Record) AllGot() bool {
-	people := r.People()
-	return len(people) > 0 && !slices.ContainsFunc(people, func(u identity.UserID) bool { return r.StateWith(u) == "" })
-}
+func (r *Record) AllGot() bool { return r.all(chat.StateDelivered, chat.StateRead) }
 
 // AllRead tells whether everybody whom a message is for has looked at it.
-func (r *Record) AllRead() bool {
-	people := r.People()
-	return len(people) > 0 && !slices.ContainsFunc(people, func(u identity.UserID) bool { return r.StateWith(u) != chat.StateRead })
-}
+func (r *Record) AllRead() bool { return r.all(chat.StateRead) }
 
 // Unsent tells whether something of the message must still be given to the
 // agent.

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -11,6 +12,9 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/history"
 )
+
+// ErrElsewhere is the error of what belongs in a room, and came in another conversation.
+var ErrElsewhere = fmt.Errorf("chat: not in a room: %w", envelope.ErrMalformed)
 
 // A guest is an epoch that was opened although its issuer is not known to be a member:
 // it may be what brings the room here, or have the last words of somebody who has left.
@@ -55,6 +59,7 @@ func (rs *Rooms) JudgeEpoch(c identity.Conversation, issuer identity.UserID) err
 
 // NoteEpoch counts an epoch that was opened for the first time.
 func (rs *Rooms) NoteEpoch(t *history.Tx, e envelope.EpochInfo) {
+	rs.changed = rs.changed || e.Opening // what has brought its secret waits
 	i := slices.IndexFunc(e.Members, func(m envelope.Member) bool { return m.Device == e.Issuer })
 	if e.Group.Kind != chat.KindRoom || rs.arch.Archives() || rs.isMember(e.Group.ID, e.Members[i].User) {
 		return

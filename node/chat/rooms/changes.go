@@ -51,8 +51,12 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 		return c, false, err
 	}
 	rs.judge(r)
-	if others := slices.DeleteFunc(slices.Clone(d.Members), func(u identity.UserID) bool { return u == rs.User }); len(others) > 0 {
-		add, err := rs.draft(r, room.Change{Kind: envelope.OpAdd, Users: others, Role: room.Member})
+	others := slices.DeleteFunc(distinct(d.Members), func(u identity.UserID) bool { return u == rs.User })
+	if err := rs.mayAdd(r, others); err != nil {
+		return c, false, err
+	}
+	for some := range slices.Chunk(others, room.MaxNamed) {
+		add, err := rs.draft(r, room.Change{Kind: envelope.OpAdd, Users: some, Role: room.Member})
 		if err != nil {
 			return c, false, err
 		}
@@ -95,11 +99,34 @@ func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change roo
 			return nil, err
 		}
 	}
-	if err := rs.change(ctx, r, change); err != nil {
-		return nil, err
+	if err := rs.changeAll(ctx, r, change); err != nil {
+		return nil, err // what was done of it is owed, and Look comes back to that
 	}
 	rs.deliver(ctx, r)
 	return added, nil
+}
+
+// changeAll makes as many operations as it takes to name all of a change.
+func (rs *Rooms) changeAll(ctx context.Context, r *replica, c room.Change) error {
+	users := distinct(c.Users)
+	if len(users) <= room.MaxNamed {
+		return rs.change(ctx, r, c)
+	}
+	if c.Kind == envelope.OpAdd {
+		if err := rs.mayAdd(r, users); err != nil {
+			return err
+		}
+	}
+	for c.Users = range slices.Chunk(users, room.MaxNamed) {
+		if err := rs.change(ctx, r, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func distinct(users []identity.UserID) []identity.UserID {
+	return slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))
 }
 
 // handOn lets the owner of a group leave like anybody else: its members need not know
@@ -170,7 +197,7 @@ func (rs *Rooms) sign(op envelope.Op) (envelope.SignedOp, error) {
 }
 
 func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
-	users = slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))
+	users = distinct(users)
 	if n := len(r.now.Members) + len(users); n > chat.MaxInRoom {
 		return &chat.Plain{Text: fmt.Sprintf("that would be %d people; a group or room has at most %d", n, chat.MaxInRoom), Is: chat.ErrInvalid}
 	}

@@ -46,6 +46,18 @@ func (rs *Rooms) giveOwed(ctx context.Context, r *replica) error {
 	return rs.giveIn(ctx, r, e)
 }
 
+// Removers implements epochs.Rooms: the owner and the moderators.
+func (rs *Rooms) Removers(c identity.Conversation) (out []identity.UserID) {
+	if r := rs.of(c); r != nil {
+		for _, s := range r.now.Members {
+			if s.Role >= room.Moderator {
+				out = append(out, s.User)
+			}
+		}
+	}
+	return out
+}
+
 // hostsLack tells whether operations are missing on a device of this user, or of somebody
 // whom this user has added; the owner stands in for who has left. Were all members to
 // answer for all, each would send the same.
@@ -84,10 +96,8 @@ func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID) err
 	for _, m := range readers {
 		least = min(least, r.Given[m.Device])
 	}
-	all := !slices.ContainsFunc(rs.people.Others(r.in()), func(u identity.UserID) bool {
-		return !slices.ContainsFunc(readers, func(m envelope.Member) bool { return m.User == u }) && rs.epochs.Reachable(identity.With(u))
-	})
-	if least == len(r.ops) && r.Epoch == e && !(r.Owed && all) {
+	all := r.Owed && rs.reachesAll(r, readers)
+	if least == len(r.ops) && r.Epoch == e && !all {
 		return nil
 	}
 	if err := rs.send(ctx, r, e, r.ops[least:], r.log.Tips(content.MaxRoomTips)); err != nil {
@@ -99,6 +109,15 @@ func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID) err
 	r.Epoch, r.Owed = e, r.Owed && !all
 	rs.trimGiven(r, readers)
 	return rs.save(ctx, r)
+}
+
+// reachesAll tells whether some devices are of all members who can be written to.
+func (rs *Rooms) reachesAll(r *replica, readers []envelope.Member) bool {
+	in := map[identity.UserID]bool{}
+	for _, m := range readers {
+		in[m.User] = true
+	}
+	return !slices.ContainsFunc(rs.people.Others(r.in()), func(u identity.UserID) bool { return !in[u] && rs.epochs.Reachable(identity.With(u)) })
 }
 
 // trimGiven forgets devices that are gone, once they are many.

@@ -67,6 +67,7 @@ type replica struct {
 	facts  room.Facts // that now was judged by
 	stored int        // of ops
 	quiet  int64      // since when nothing has changed, s of Clock.Elapsed
+	said   [16]said   // read as needed
 }
 
 type heldOp struct {

@@ -64,7 +64,7 @@ func (rs *Rooms) Load(chain identity.Chain) error {
 	}
 	for id, vs := range values {
 		if r := rs.restore(id, vs); r.now != nil {
-			rs.kept[id] = r
+			rs.kept[id], rs.changed = r, true // a crash may have come before all was done that follows from it
 		}
 	}
 	return nil
@@ -142,5 +142,5 @@ func (rs *Rooms) forget(ctx context.Context, r *replica) error {
 	}
 	delete(rs.kept, r.id)
 	rs.tell(r)
-	return nil
+	return rs.recs.Forget(recKnown + r.id.String())
 }

@@ -31,6 +31,7 @@ func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 		return chat.Room{}, errNoRoom
 	}
 	v := rs.view(r)
+	v.Removal = rs.removal(r)
 	for _, s := range r.now.Steps {
 		step := chat.RoomStep{Change: s.Change, By: rs.people.Person(s.By), Void: !s.Stood}
 		step.At = time.UnixMilli(int64(min(s.Sent, uint64(max(0, rs.NowMS()))))) // nothing was done tomorrow

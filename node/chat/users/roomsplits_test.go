@@ -10,19 +10,28 @@ import (
 	"testing"
 	"time"
 
+	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
 
 // TestRoomsUnderSplits lets six people change a group or room and write in it while the
 // network splits anew at each turn. Once all have written again, those inside see the same and
 // hear each other. Nobody has a message whose author did not count them in. ROOM_SEEDS sets how often.
+// With every third seed eight who say nothing make the room large.
 func TestRoomsUnderSplits(t *testing.T) {
 	seeds, _ := strconv.Atoi(os.Getenv("ROOM_SEEDS"))
 	for seed := range max(seeds, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inSquad(t, 6, func(t *testing.T, q *squad) {
-				meant := q.churn(rand.New(rand.NewPCG(uint64(seed), 12)), seed%2 == 0)
+				var silent []identity.UserID
+				for i := range 8 * (seed % 3 / 2) {
+					d := q.device(q.user("z"), q.nodes[i%len(q.nodes)])
+					d.unlock()
+					silent = append(silent, d.user.id)
+				}
+				meant := q.churn(rand.New(rand.NewPCG(uint64(seed), 12)), seed%2 == 0, silent)
 				for round := range 2 {
 					q.settle()
 					for _, l := range everybody {
@@ -41,10 +50,13 @@ func TestRoomsUnderSplits(t *testing.T) {
 const everybody = "ABCDEF"
 
 // churn returns, for each text, who was in the room for its author.
-func (q *squad) churn(r *rand.Rand, group bool) map[string]string {
+func (q *squad) churn(r *rand.Rand, group bool, silent []identity.UserID) map[string]string {
 	meant := map[string]string{}
 	anyone := func() string { return string(everybody[r.IntN(len(everybody))]) }
 	q.create(group, "BCD")
+	if silent != nil {
+		q.do("A", room.Change{Kind: envelope.OpAdd, Users: silent, Role: room.Member})
+	}
 	if !group {
 		q.do("A", q.role("BC", room.Moderator))
 	}
@@ -91,7 +103,7 @@ func (q *squad) converged(meant map[string]string) {
 			inside, view = inside+string(l), q.members(d)
 		}
 	}
-	if !strings.HasSuffix(view, ":"+inside) {
+	if !strings.HasSuffix(strings.TrimRight(view, "z"), ":"+inside) {
 		q.t.Errorf("%s think that they are inside, and the last of them sees %s", inside, view)
 	}
 	q.wantMembers(inside, view)
@@ -102,7 +114,7 @@ func (q *squad) converged(meant map[string]string) {
 	for _, l := range inside {
 		last[string(l)] = q.says(string(l), "last of "+string(l))
 	}
-	q.settle()
+	q.tallied(len(q.users))
 	for by, m := range last {
 		q.one(by).wantState(m.ID, chat.StateDelivered)
 		for _, l := range everybody {

@@ -415,12 +415,14 @@ func (vw *views) readersOf(r *history.Record) (out []chat.Reader) {
 	if r.Kind == identity.Direct || !r.Out {
 		return nil
 	}
-	for _, u := range r.People() {
-		st := cmp.Or(r.StateWith(u), r.State)
-		if slices.Contains(r.Devices, history.DeviceRecord{User: u}) {
-			st = chat.StateWaiting
+	states := r.States()
+	for _, d := range r.Devices {
+		if d == (history.DeviceRecord{User: d.User}) {
+			states[d.User] = chat.StateWaiting
 		}
-		out = append(out, chat.Reader{Person: vw.people.Person(u), State: st})
+	}
+	for u, st := range states {
+		out = append(out, chat.Reader{Person: vw.people.Person(u), State: cmp.Or(st, r.State)})
 	}
 	slices.SortFunc(out, func(a, b chat.Reader) int { return a.ID.Compare(b.ID) })
 	return out

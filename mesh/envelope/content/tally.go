@@ -1,0 +1,135 @@
+package content
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+)
+
+// MaxTallied is how many ranges a tally has at most.
+const MaxTallied = 4096
+
+// A Tally is the body of TypeTally: all that a device has to confirm in one room since its
+// last one. A range takes about three bytes.
+type Tally struct {
+	// Marks are in the order of kind, epoch and slot, each once.
+	Marks []Mark
+	// Removal is how the hash of the last removal begins that the device knows; zero says nothing.
+	Removal [8]byte
+}
+
+// A Mark says of some messages what a receipt of its kind would.
+type Mark struct {
+	Kind envelope.Type // TypeReceipt, TypeRead or TypeComplete
+	envelope.ChainRanges
+}
+
+// Compare orders marks.
+func (m Mark) Compare(o Mark) int {
+	return cmp.Or(cmp.Compare(m.Kind, o.Kind), slices.Compare(m.Epoch[:], o.Epoch[:]), cmp.Compare(m.Slot, o.Slot))
+}
+
+// Ranges counts the ranges of all marks.
+func (t Tally) Ranges() (n int) {
+	for _, m := range t.Marks {
+		n += len(m.Ranges)
+	}
+	return n
+}
+
+type wireTally struct {
+	Lists   []wireMarks `cbor:"1,keyasint,omitempty"`
+	Removal []byte      `cbor:"2,keyasint,omitempty"`
+}
+
+// wireMarks has three uvarints for each range: by how much its slot is above that of the range
+// before, its first index counted from the end of the range before in that slot, its length minus one.
+type wireMarks struct {
+	_      struct{} `cbor:",toarray"`
+	Kind   envelope.Type
+	Epoch  []byte
+	Ranges []byte
+}
+
+// Encode makes the body.
+func (t Tally) Encode() ([]byte, error) {
+	if t.Ranges() > MaxTallied {
+		return nil, fmt.Errorf("envelope: encode a tally: %w", envelope.ErrTooLarge)
+	}
+	w, slot := wireTally{}, uint16(0)
+	if t.Removal != [8]byte{} {
+		w.Removal = t.Removal[:]
+	}
+	for i, m := range t.Marks {
+		if len(m.Ranges) == 0 || i > 0 && t.Marks[i-1].Compare(m) >= 0 {
+			return nil, malformed("encode a tally: not in order")
+		}
+		if i == 0 || m.Kind != t.Marks[i-1].Kind || m.Epoch != t.Marks[i-1].Epoch {
+			w.Lists, slot = append(w.Lists, wireMarks{Kind: m.Kind, Epoch: m.Epoch[:]}), 0
+		}
+		list, next := &w.Lists[len(w.Lists)-1], uint64(0)
+		for _, r := range m.Ranges {
+			if uint64(r.From) < next || r.To < r.From {
+				return nil, malformed("encode a tally: ranges not ascending")
+			}
+			for _, n := range []uint64{uint64(m.Slot - slot), uint64(r.From) - next, uint64(r.To - r.From)} {
+				list.Ranges = binary.AppendUvarint(list.Ranges, n)
+			}
+			slot, next = m.Slot, uint64(r.To)+1
+		}
+	}
+	return identity.Marshal(w)
+}
+
+// ParseTally reads the body of TypeTally. Marks of kinds that it does not know are passed over.
+func ParseTally(body []byte) (t Tally, err error) {
+	var w wireTally
+	if identity.UnmarshalOpen(body, &w) != nil || w.Removal != nil && len(w.Removal) != len(t.Removal) {
+		return t, malformed("tally")
+	}
+	copy(t.Removal[:], w.Removal)
+	left := MaxTallied
+	for _, list := range w.Lists {
+		if list.Kind != TypeReceipt && list.Kind != TypeRead && list.Kind != TypeComplete {
+			continue
+		}
+		marks, ok := list.marks(&left)
+		if !ok || len(t.Marks) > 0 && t.Marks[len(t.Marks)-1].Compare(Mark{list.Kind, envelope.ChainRanges{Epoch: marks[0].Epoch}}) >= 0 {
+			return Tally{}, malformed("tally: ranges")
+		}
+		t.Marks = append(t.Marks, marks...)
+	}
+	return t, nil
+}
+
+func (w wireMarks) marks(left *int) (out []Mark, ok bool) {
+	if len(w.Epoch) != len(envelope.EpochID{}) {
+		return nil, false
+	}
+	var slot, next uint64
+	for b := w.Ranges; len(b) > 0; {
+		var n [3]uint64
+		for i := range n {
+			v, size := binary.Uvarint(b)
+			if size <= 0 || v >= 1<<32 {
+				return nil, false
+			}
+			n[i], b = v, b[size:]
+		}
+		if slot += n[0]; n[0] > 0 || out == nil {
+			out, next = append(out, Mark{w.Kind, envelope.ChainRanges{Epoch: envelope.EpochID(w.Epoch), Slot: uint16(slot)}}), 0
+		}
+		from := next + n[1]
+		next = from + n[2] + 1
+		if *left--; *left < 0 || slot >= envelope.MaxMembers || next > 1<<32 {
+			return nil, false
+		}
+		m := &out[len(out)-1]
+		m.Ranges = append(m.Ranges, envelope.Range{From: uint32(from), To: uint32(next - 1)})
+	}
+	return out, out != nil
+}

@@ -1,0 +1,98 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
+	"outrider/node/chat"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+	"outrider/node/chat/rooms"
+)
+
+// takeStart takes a message that starts an epoch of a large room.
+func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
+	switch info, err := ib.epochs.Ring.OpenStart(m); {
+	case err == nil:
+		ib.began(ctx, o, info)
+	case errors.Is(err, envelope.ErrNotForUs), errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed), errors.Is(err, epochs.ErrReaderSends):
+	default:
+		ib.epochs.Ring.Refuse(m)
+		ib.startWaits(o, ev, err)
+		return
+	}
+	o.msgs, o.done = append(o.msgs, m), append(o.done, ev)
+	if m.ReaderPurges && !ib.epochs.IsArchive(m.Epoch) {
+		ib.owePurge(o, ev, b, bundle.PurgeKey(m.PurgeKey))
+	}
+}
+
+// takeTally acts on a tally as on the receipts that it stands for.
+func (ib *inbox) takeTally(o *Opening, m *envelope.Opened) error {
+	tally, err := content.ParseTally(m.Inner.Body)
+	if err != nil {
+		return err
+	}
+	if ib.epochs.OfEpoch(m.Epoch).Kind != chat.KindRoom {
+		return rooms.ErrElsewhere
+	}
+	ib.rooms.TakeRemoval(o.T, m, tally.Removal)
+	o.tallies = append(o.tallies, func() error { return ib.takeMarks(o, m, tally.Marks) })
+	return nil
+}
+
+func (ib *inbox) takeTallies(o *Opening) error {
+	rows := map[chat.MessageID]bool{}
+	o.tallied = rows
+	for _, do := range o.tallies {
+		if err := do(); err != nil {
+			return err
+		}
+	}
+	o.tallied = nil
+	for id := range rows {
+		ib.confirmed(o, o.T.Rows[id])
+	}
+	return nil
+}
+
+func (ib *inbox) takeMarks(o *Opening, m *envelope.Opened, marks []content.Mark) error {
+	var info envelope.EpochInfo
+	var member bool
+	left := content.MaxTallied * 4
+	for _, c := range marks {
+		if c.Epoch != info.ID {
+			info, _ = ib.epochs.Ring.Info(c.Epoch)
+			member = epochs.IsMember(info, m.Device)
+		}
+		if !member || int(c.Slot) >= len(info.Members) || info.Members[c.Slot].User != ib.User && m.User != ib.User {
+			continue
+		}
+		if m.User != ib.User && ib.epochs.Ring.Ahead([]envelope.ChainRanges{c.ChainRanges}) {
+			o.T.Finally(func(ctx context.Context) { ib.copies.wentBack(ctx, false) })
+		}
+		receipt := *m
+		receipt.Inner.Type = c.Kind
+		for n := range epochs.News(c.Ranges, nil) {
+			if left--; left < 0 {
+				return nil
+			}
+			if err := ib.takeReceived(o, &receipt, ib.hist.PlaceKey(c.Epoch, c.Slot, n)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// announce has the members of rooms told of which removals this device has learnt.
+func (ib *inbox) announce(ctx context.Context) {
+	t := ib.hist.Begin()
+	ib.rooms.Announce(t, ib.receipts.tallies.NoteRemoval)
+	if err := ib.hist.CommitRows(ctx, t); err != nil && !history.Quiet(err) {
+		ib.Cfg.Log.Warn("chat: note that a removal is known", "err", err)
+	}
+}
