@@ -130,10 +130,7 @@ func (t *epochTable) aged(e *epoch) time.Duration {
 // it is the most of one device, of those that were heard since the start.
 func (t *epochTable) messages(e *epoch) (n int) {
 	if e.op.Kind == OpLarge {
-		for _, c := range e.members {
-			n = max(n, int(c.mail.next)+int(c.live.next))
-		}
-		return n
+		return e.most
 	}
 	for slot := range e.roster {
 		c := e.member(slot)

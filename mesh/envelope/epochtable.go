@@ -45,6 +45,7 @@ type epoch struct {
 	pending    bool   // started here, nothing drafted in it yet
 	refresh    bool   // to be replaced whatever its age
 
+	most        int // messages of one device, as far as they came or went since the start
 	tag, header key
 	members     map[int]*chains
 	out         [2]block // indexes set aside for mail and for live positions

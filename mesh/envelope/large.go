@@ -10,7 +10,7 @@ import (
 )
 
 // An epoch of a large group does not send its roster to each device, and its secret
-// takes the cheapest way to each. ENVELOPE.md, section 14.
+// takes the cheapest way to each. See LARGE.md.
 
 // LargeOptions say how to start an epoch of a large group.
 type LargeOptions struct {

@@ -116,6 +116,7 @@ func (a *attempt) ahead() (*Opened, error) {
 	}
 	r.advance(c, passed, next, k.age.Now)
 	r.gaps[c] = &gap{key: message, since: k.age.Now, opened: true, seen: []digest{o.digest}}
+	a.epoch.most = max(a.epoch.most, int(c)+1)
 	a.chains.dirty = true
 	a.chains.version++
 	k.gaps.unaccepted++

@@ -28,7 +28,7 @@ func (b *bin) UnmarshalText(t []byte) (err error) { *b, err = hex.DecodeString(s
 // classes are the failure classes that vectors name.
 var classes = map[string]error{
 	"ok": nil, "malformed": ErrMalformed, "forged": ErrForged, "unsupported": ErrUnsupported, "duplicate": ErrDuplicate,
-	"unknown-epoch": ErrUnknownEpoch, "unknown-sender": ErrUnknownSender, "too-far-ahead": ErrTooFarAhead,
+	"unknown-epoch": ErrUnknownEpoch, "opening": ErrOpening, "unknown-sender": ErrUnknownSender, "too-far-ahead": ErrTooFarAhead,
 	"not-for-us": ErrNotForUs, "no-prekey": ErrNoPrekey, "own": ErrOwn,
 }
 

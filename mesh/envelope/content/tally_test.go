@@ -15,7 +15,7 @@ var sampleTally = Tally{Removal: [8]byte{9, 9, 9, 9, 9, 9, 9, 9}, Marks: []Mark{
 	{TypeRead, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: 7, Ranges: []envelope.Range{{From: 3, To: 4}}}},
 }}
 
-// The example of ENVELOPE.md.
+// The example of LARGE.md.
 const sampleTallyHex = "a20182" + "8304480100000000000000" + "4e" + "000002" + "000200" + "ac02" + "8080808008" + "00" +
 	"8306480100000000000000" + "43" + "070301" + "02480909090909090909"
 
