@@ -200,6 +200,10 @@ func (ib *inbox) tookPlace(o *Opening, ev chat.Arrived, at envelope.Ref) {
 		ib.again(o, ev)
 		return
 	}
+	if ib.watched.Had(ib.User, ev.ID) {
+		o.done = append(o.done, ev)
+		return
+	}
 	r, err := ib.hist.At(o.T, ib.hist.PlaceKey(at.Epoch, at.Slot, at.Index))
 	if err != nil {
 		o.T.Err = errors.Join(o.T.Err, err)

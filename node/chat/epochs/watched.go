@@ -1,10 +1,10 @@
 package epochs
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -33,11 +33,15 @@ type Watched struct {
 	cfg    *chat.Config
 	mu     sync.Mutex
 	tags   map[identity.Tag][]identity.UserID
-	doneBy map[bundle.ID][]identity.UserID // bundles for several users that some have opened
+	doneBy map[bundle.ID][]identity.UserID // what bucketDone is to have; nil: nothing
+	swept  time.Duration                   // when that was looked through last, by Clock.Elapsed
+	// consumed are such bundles of this minute and the one before: word of them may be under way.
+	consumed [2]map[bundle.ID]bool
+	turned   time.Duration
 }
 
 func NewWatched(cfg *chat.Config) *Watched {
-	return &Watched{cfg: cfg, tags: make(map[identity.Tag][]identity.UserID), doneBy: make(map[bundle.ID][]identity.UserID)}
+	return &Watched{cfg: cfg, tags: make(map[identity.Tag][]identity.UserID), doneBy: make(map[bundle.ID][]identity.UserID), consumed: [2]map[bundle.ID]bool{{}}}
 }
 
 // Load reads the clear index and watches for everybody.
@@ -104,41 +108,4 @@ func (w *Watched) By(t identity.Tag) []identity.UserID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.tags[t])
-}
-
-// Finished notes that a user is done with bundles, and tells the agent about
-// those that nobody else here waits for. Two users of one conversation on one
-// node watch the same tags, and one of them may not know the epoch yet: others
-// names the users of this node that a bundle is for besides those who watch.
-func (w *Watched) Finished(ctx context.Context, user identity.UserID, evs []chat.Arrived, others func(identity.Tag) []identity.UserID) error {
-	var ids []bundle.ID
-	for _, ev := range evs {
-		if w.doneWith(user, ev, others(ev.Tag)) {
-			ids = append(ids, ev.ID)
-		}
-	}
-	if len(ids) == 0 {
-		return nil
-	}
-	return w.cfg.Agent.Consumed(ctx, ids)
-}
-
-func (w *Watched) doneWith(user identity.UserID, ev chat.Arrived, others []identity.UserID) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	done := w.doneBy[ev.ID]
-	if !slices.Contains(done, user) {
-		done = append(done, user)
-	}
-	for _, u := range slices.Concat(w.tags[ev.Tag], others) {
-		if slices.Contains(done, u) {
-			continue
-		}
-		if len(w.doneBy) < chat.MaxPending {
-			w.doneBy[ev.ID] = done // forgotten over a restart, then it is delivered again
-		}
-		return false
-	}
-	delete(w.doneBy, ev.ID)
-	return true
 }

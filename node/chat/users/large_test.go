@@ -57,6 +57,10 @@ func (q *squad) unaware(at string) (names string) {
 func TestLargeRoomFromFirstToLast(t *testing.T) {
 	inSquad(t, 12, func(t *testing.T, q *squad) {
 		q.create(false, ten+"K")
+		for range 3 { // a past that is not worth sending to all
+			q.do("A", set(room.Edit{Description: new(strings.Repeat("long ", 200) + time.Now().String()[14:20])}))
+			q.rest(time.Second)
+		}
 		q.settle()
 		first := q.says("C", "first")
 		q.settle()
@@ -64,14 +68,14 @@ func TestLargeRoomFromFirstToLast(t *testing.T) {
 		q.tallied(11)
 		q.one("C").wantState(first.ID, chat.StateDelivered)
 
-		if starts, _ := q.kinds(func() { q.do("A", q.add("L")) }); starts != 1 {
-			t.Errorf("%d wraps to add one", starts)
+		if starts, messages := q.kinds(func() { q.do("A", q.add("L")) }); starts != 2 || messages != 3 {
+			t.Errorf("%d wraps and %d messages to add one, want a step, the news and a wrap, and a wrap and the past for L alone", starts, messages)
 		}
 		q.settle()
 		second := q.says("L", "second")
 		q.settle()
-		if starts, messages := q.kinds(func() { q.do("A", q.remove("KL")) }); starts != 2 || messages != 4 {
-			t.Errorf("%d wraps and %d messages to remove two, want a step and the news, and a wrap and the news for each of the two", starts, messages)
+		if starts, messages := q.kinds(func() { q.do("A", q.remove("KL")) }); starts != 1 || messages != 4 {
+			t.Errorf("%d wraps and %d messages to remove two, want a step and the news, the news for each of the two, and a wrap for K", starts, messages)
 		}
 		q.among("ABCDEFGHKL")
 		third := q.says("B", "third")
@@ -125,7 +129,9 @@ func TestTallies(t *testing.T) {
 		second := q.join(q.one("B").user)
 		q.meetFor(time.Minute)
 		b := q.one("B").session()
-		count := func(m chat.Message, st chat.State) int { return strings.Count(reach(q.one("A").message(m.ID)), string(st)) }
+		count := func(m chat.Message, st chat.State) int {
+			return strings.Count(reach(q.one("A").message(m.ID)), string(st))
+		}
 		routine := q.says("A", "routine")
 		q.settle()
 		must(b.Read(t.Context(), q.messages(q.one("B"))[0].ID))
@@ -284,3 +290,26 @@ func TestLargeEpochSurvivesCrashes(t *testing.T) {
 	})
 }
 
+// What waits for a locked user is delivered to the others of the node again. They must not take
+// it for the second message in one place, and ask the whole room for it.
+func TestSharedNodeRaisesNoAlarm(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		late := q.device(q.user("D"), q.b)
+		q.all = append(q.all, late)
+		late.unlock()
+		q.settle()
+		q.create(true, "BCD")
+		q.settle()
+		q.b.svc.Lock(late.user.id)
+		q.do("A", set(room.Edit{Title: new("Renamed")}))
+		q.settle()
+		q.a = q.b
+		if starts, messages := q.kinds(func() { q.b.restart(); q.rest(5 * time.Second) }); starts+messages > 0 {
+			t.Errorf("%d bundles after a restart", starts+messages)
+		}
+		q.wantMembers("BD", "Renamed:ABCD")
+		for p := range (storeOf{q.b}).List("chat-done", "") {
+			t.Errorf("%x is noted, and all have had it", p.Key)
+		}
+	})
+}

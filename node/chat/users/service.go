@@ -70,6 +70,12 @@ func New(cfg chat.Config) *Service {
 // bounded by what it holds, and progress of one blob replaces earlier progress.
 func (s *Service) Handle(ev chat.Event) { s.inbox.put(ev) }
 
+func (s *Service) flush(ctx context.Context) {
+	if err := s.watched.Flush(ctx); err != nil && !history.Quiet(err) {
+		s.cfg.Log.Debug("chat: note who has had a bundle", "err", err) // tried again in a second
+	}
+}
+
 // Run serves until ctx ends: it opens what arrives for unlocked users, sends
 // what waits, sends receipts, and shreds what has expired. When it returns,
 // all users are locked.
@@ -126,7 +132,9 @@ func (s *Service) Run(ctx context.Context) error {
 				u.tick(ctx)
 			}
 			s.refreshBanner()
+			s.flush(ctx)
 		case <-ctx.Done():
+			s.flush(context.WithoutCancel(ctx))
 			return nil
 		}
 	}
@@ -344,10 +352,14 @@ func (s *Service) refreshBanner() {
 // together, so that one commit serves many.
 func (s *Service) dispatch(ctx context.Context, evs []any) {
 	arrived := make(map[identity.UserID][]chat.Arrived)
+	seen := map[bundle.ID]bool{} // each user who begins to watch a tag has it delivered once more
 	for _, ev := range evs {
 		switch ev := ev.(type) {
 		case chat.Arrived:
-			s.sort(ev, arrived)
+			if !seen[ev.ID] {
+				seen[ev.ID] = true
+				s.sort(ev, arrived)
+			}
 		case chat.ContactsChanged:
 			s.refreshBanner()
 		case resumeSession:
