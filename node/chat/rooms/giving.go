@@ -92,6 +92,11 @@ func (rs *Rooms) Precede(ctx context.Context, c identity.Conversation, e envelop
 func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID) error {
 	info, _ := rs.epochs.Ring.Info(e)
 	readers := slices.DeleteFunc(info.Members, func(m envelope.Member) bool { return m.Device == rs.Device })
+	if info.Large && len(readers) > 0 {
+		if err := rs.catchUp(ctx, r, readers); err != nil {
+			return err
+		}
+	}
 	least := len(r.ops)
 	for _, m := range readers {
 		least = min(least, r.Given[m.Device])
@@ -109,6 +114,51 @@ func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID) err
 	r.Epoch, r.Owed = e, r.Owed && !all
 	rs.trimGiven(r, readers)
 	return rs.save(ctx, r)
+}
+
+// directBytes is about what it takes to begin a direct conversation.
+const directBytes = 2000
+
+// catchUp sends newcomers the past of a large room in direct conversations, if they are few.
+// In the room it would travel to everybody.
+func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Member) error {
+	given := make([]int, len(readers))
+	for i, m := range readers {
+		given[i] = min(r.Given[m.Device], len(r.ops))
+	}
+	slices.Sort(given)
+	most := given[len(given)/8]
+	behind := map[identity.UserID]int{}
+	for _, m := range readers {
+		if n, ok := behind[m.User]; r.Given[m.Device] < most && m.Flags == 0 && (!ok || r.Given[m.Device] < n) {
+			behind[m.User] = r.Given[m.Device]
+		}
+	}
+	for u, has := range behind {
+		size := 0
+		for _, o := range r.ops[has:most] {
+			size += len(o.Raw)
+		}
+		if size < directBytes {
+			continue
+		}
+		e, err := rs.direct(ctx, u)
+		if errors.Is(err, epochs.ErrNoKeys) {
+			continue
+		}
+		if err == nil {
+			err = rs.send(ctx, r, e, r.ops[has:], r.log.Tips(content.MaxRoomTips))
+		}
+		if err != nil {
+			return err
+		}
+		for _, m := range readers {
+			if m.User == u {
+				r.Given[m.Device] = len(r.ops)
+			}
+		}
+	}
+	return nil
 }
 
 // reachesAll tells whether some devices are of all members who can be written to.

@@ -536,12 +536,8 @@ func (r roster) Understands(id identity.UserID, kind uint64) bool {
 func (r roster) Device(id identity.DeviceID) (chat.Device, bool) {
 	r.n.w.mu.Lock()
 	defer r.n.w.mu.Unlock()
-	for _, u := range r.n.w.users {
-		for _, d := range u.devices {
-			if d.id == id && !d.dead && r.see(u) {
-				return r.view(d), true
-			}
-		}
+	if d := r.n.w.devices[id]; d != nil && !d.dead && r.see(d.user) && slices.Contains(d.user.devices, d) {
+		return r.view(d), true
 	}
 	return chat.Device{}, false
 }

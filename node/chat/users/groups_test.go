@@ -60,7 +60,7 @@ func TestRestoredGroupWaitsForTheAuthor(t *testing.T) {
 }
 
 // locked does something with the parts of a session.
-func locked(t *testing.T, s *Session, do func(*Session) error) {
+func locked(t testing.TB, s *Session, do func(*Session) error) {
 	t.Helper()
 	if err := s.enter(); err != nil {
 		t.Fatal(err)

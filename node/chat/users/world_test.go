@@ -25,7 +25,7 @@ import (
 // A world is a few nodes with fakes for everything beneath chat. What the
 // fakes keep survives a crash of their node; everything else does not.
 type world struct {
-	t       *testing.T
+	t       testing.TB
 	network identity.NetworkID
 	admin   identity.PrivateKey
 	root    *identity.RootRecord
@@ -33,6 +33,7 @@ type world struct {
 	start   time.Time
 	nodes   []*node
 	users   map[identity.UserID]*user
+	devices map[identity.DeviceID]*device
 	invited map[identity.UserID]string // whose join links are open
 	mu      sync.Mutex                 // guards who there is and what is known of them
 	prekeys map[identity.DeviceID][]identity.PrekeyBundle
@@ -70,7 +71,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func newWorld(t *testing.T) *world {
+func newWorld(t testing.TB) *world {
 	start := time.Now().UTC().Truncate(time.Minute)
 	root, rootKey, err := identity.CreateRoot("test", identity.PresetStandard, start)
 	if err != nil {
@@ -78,7 +79,7 @@ func newWorld(t *testing.T) *world {
 	}
 	w := &world{
 		t: t, network: root.ID(), root: root, admin: must(identity.NewPrivateKey()), start: start,
-		users: make(map[identity.UserID]*user), prekeys: make(map[identity.DeviceID][]identity.PrekeyBundle),
+		users: make(map[identity.UserID]*user), devices: make(map[identity.DeviceID]*device), prekeys: make(map[identity.DeviceID][]identity.PrekeyBundle),
 	}
 	w.cert = must(rootKey.IssueAdmin(w.network, w.year(identity.Certificate{Key: w.admin.Public(), Roles: identity.RoleAdmin, Generation: 1})))
 	return w
@@ -107,7 +108,7 @@ func (w *world) device(u *user, n *node) *device {
 		User: u.key, Device: key, Chain: append(identity.Chain{c}, u.chain...), KEK: history.NewKey(),
 	}}
 	w.change(func() {
-		u.devices = append(u.devices, d)
+		u.devices, w.devices[d.id] = append(u.devices, d), d
 		n.hosted = append(n.hosted, d)
 	})
 	return d
