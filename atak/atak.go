@@ -4,6 +4,7 @@
 //
 //	position (own SA event)         <-> live location
 //	GeoChat to one person           <-> text
+//	GeoChat to a group, team or all <-> text in a group or room
 //	data package sent to somebody   <-> file
 //
 // A client proves itself with a certificate that this node's own CA issued for
@@ -47,6 +48,7 @@ const (
 	maxRemembered  = 1024             // sent messages whose receipts go back to a client
 	maxReplay      = 500              // unread messages given to a client that returns
 	maxMarks       = 100              // marks given to a client that connects
+	maxGroups      = 100              // groups that a client is told of; others come with their first text
 	spoolTime      = 24 * time.Hour   // how long an upload is kept
 	linger         = 5 * time.Second  // how long a user stays open when nobody is there: receipts of what was read still go out
 	handshakeTime  = 10 * time.Second // of TLS
@@ -95,6 +97,12 @@ type User interface {
 	SpoolKey() [32]byte
 	People(ctx context.Context) ([]Person, error)
 
+	// Groups lists the user's groups and rooms, those that the user has left last.
+	Groups(ctx context.Context) ([]Group, error)
+	// MakeGroup and ChangeGroup return when that is durable; once is as in sending.
+	MakeGroup(ctx context.Context, title string, members []PersonID, once string) (ConversationID, error)
+	ChangeGroup(ctx context.Context, in ConversationID, c GroupChange) error
+
 	// The Send calls return when the message is durable. once names the act of
 	// sending: repeated, it makes no second message.
 	SendText(ctx context.Context, to ConversationID, text, once string) (MessageID, error)
@@ -118,6 +126,23 @@ type Person struct {
 	Name    string
 	Keys    bool // a message could be sealed to them now
 	Archive bool // they get a copy of everything and are written to by nobody
+}
+
+// A Group is a group or a room as the user sees it.
+type Group struct {
+	In       ConversationID
+	Title    string
+	Members  []Person // with the user; none when the user is not inside
+	Inside   bool
+	MayWrite bool
+	Changes  int // how often it was changed
+}
+
+// A GroupChange is what is to be different in a group.
+type GroupChange struct {
+	Add, Remove []PersonID
+	Title       string // empty: as it is
+	Leave       bool
 }
 
 // A Kind tells what a message carries.
@@ -147,13 +172,14 @@ type Message struct {
 	Unread    bool
 	Delivered bool
 	Read      bool
+	Caveat    string // what its reader should know before acting on it
 	Failed    string // why it will not arrive, empty while it may
 	// Withheld says what keeps the content from the user, a file or a position;
 	// empty while nothing does.
 	Withheld string
 }
 
-// A Forbidden error is a rule of the user's group, in words for the user.
+// A Forbidden error is a rule of a policy or of a room, in words for the user.
 type Forbidden struct{ Rule string }
 
 func (f *Forbidden) Error() string { return f.Rule }
@@ -184,7 +210,7 @@ type Config struct {
 	Stream, HTTPS string   // addresses to listen on, with ports
 	Name          string   // of the node, for people
 	Version       string   // of the program
-	ShareWith     []string // names or ids of those who get positions; "*" is everybody
+	ShareWith     []string // names or ids of those who get positions, or group:TITLE; "*" is everybody
 	Interval      time.Duration
 	TLS12         bool // accept TLS 1.2, which shows certificates to whoever listens
 

@@ -296,7 +296,7 @@ func TestL03WhatCannotBeCarriedIsSaid(t *testing.T) {
 	all := a.chat("x", "1", "to all")
 	all.Find("__chat").Attrs[3], all.Find("__chat").Attrs[4] = cot.Attr{Name: "chatroom", Value: "All Chat Rooms"}, cot.Attr{Name: "id", Value: "All Chat Rooms"}
 	a.send(all)
-	a.waitText("groups, teams and missions")
+	a.waitText("you are in no room called")
 	empty := a.chat(nodes[1].user.self.ID, "2", "")
 	a.send(empty)
 	a.waitText("no text")
@@ -552,7 +552,7 @@ func TestL03UserIsGivenBack(t *testing.T) {
 	if open != 0 {
 		t.Errorf("the user is held %d times", open)
 	}
-	d := newDesk(nodes[0].srv, nodes[0].user, nil, nil)
+	d := newDesk(nodes[0].srv, nodes[0].user, nil, nil, nil)
 	d.leave()
 	if d.forgotten() {
 		t.Error("forgotten at once")

@@ -23,6 +23,7 @@ type client struct {
 	uid      string // of the device, empty while nobody knows it
 	callsign string
 	proof    proof     // of these
+	colour   string    // of its team, empty while nobody knows it
 	hushed   time.Time // since when the device is made to say who it is; zero when it is not
 	missed   bool      // something was not shown meanwhile
 	last     sending   // the last that was told of
@@ -32,6 +33,8 @@ type client struct {
 	closed   bool
 	told     map[string]bool // kinds of events the client was told about
 	wake     chan struct{}
+	taken    chan struct{} // the writer has emptied the queue, or has ended
+	regroup  chan struct{} // groups may be other than the device was told
 }
 
 // An outgoing event waits for the writer. Switch makes frames of all that
@@ -43,7 +46,18 @@ type outgoing struct {
 }
 
 func newClient(d *desk, conn net.Conn) *client {
-	return &client{desk: d, conn: conn, heard: time.Now(), told: make(map[string]bool), wake: make(chan struct{}, 1)}
+	return &client{
+		desk: d, conn: conn, heard: time.Now(), told: make(map[string]bool),
+		wake: make(chan struct{}, 1), taken: make(chan struct{}), regroup: make(chan struct{}, 1),
+	}
+}
+
+// signal wakes who waits at a channel with room for one.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
 }
 
 func (c *client) heardAt() time.Time {
@@ -57,11 +71,8 @@ func (c *client) run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var writer sync.WaitGroup
-	writer.Add(1)
-	go func() {
-		defer writer.Done()
-		c.write(ctx)
-	}()
+	writer.Go(func() { c.write(ctx) })
+	writer.Go(func() { c.desk.roll.announce(ctx, c) })
 	go func() { // closing the connection ends the reader
 		<-ctx.Done()
 		c.conn.Close()
@@ -160,10 +171,7 @@ func (c *client) put(o outgoing) {
 	full := !c.closed && (len(c.queue) >= maxQueue || c.bytes+o.size > maxQueueBytes)
 	if c.closed = c.closed || full; !c.closed {
 		c.queue, c.bytes = append(c.queue, o), c.bytes+o.size
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
+		signal(c.wake)
 	}
 	c.mu.Unlock()
 	if full { // not under mu: who counts the clients may wait for it, and has the server's lock
@@ -174,12 +182,27 @@ func (c *client) put(o outgoing) {
 }
 
 // sizeOf is about what an event needs in memory.
-func sizeOf(e cot.Event) int {
-	n := 512 + len(e.UID)
-	for _, d := range e.Detail {
-		n += 64*(1+len(d.Attrs)+len(d.Children)) + len(d.Text)
+func sizeOf(e cot.Event) int { return 512 + len(e.UID) + sizeOfAll(e.Detail) }
+
+func sizeOfAll(list []cot.Element) (n int) {
+	for _, d := range list {
+		n += 64*(1+len(d.Attrs)) + len(d.Text) + sizeOfAll(d.Children)
 	}
 	return n
+}
+
+// pace waits until the queue is half empty. Who has much to say at once calls it
+// between events, or the queue would close a client that takes all in good time.
+func (c *client) pace(ctx context.Context) {
+	c.mu.Lock()
+	full, taken := !c.closed && (len(c.queue) > maxQueue/2 || c.bytes > maxQueueBytes/2), c.taken
+	c.mu.Unlock()
+	if full {
+		select {
+		case <-taken:
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (c *client) take() []outgoing {
@@ -187,11 +210,19 @@ func (c *client) take() []outgoing {
 	defer c.mu.Unlock()
 	q := c.queue
 	c.queue, c.bytes = nil, 0
+	close(c.taken)
+	c.taken = make(chan struct{})
 	return q
 }
 
 // write writes what is queued, in order, in the form that was agreed on.
 func (c *client) write(ctx context.Context) {
+	defer func() {
+		c.mu.Lock()
+		c.closed = true
+		c.mu.Unlock()
+		c.take()
+	}()
 	frames := false
 	for {
 		for _, o := range c.take() {

@@ -23,6 +23,7 @@ type desk struct {
 	user     User
 	self     Person
 	spool    *spool
+	roll     *roll
 	inbox    *mailbox // what the node tells
 	packages *mailbox // packages to be looked at
 	kick     chan struct{}
@@ -62,12 +63,12 @@ type ownPosition struct {
 // state is how far a message has come.
 type state struct{ delivered, read bool }
 
-func newDesk(s *Server, u User, sp *spool, known *memories) *desk {
+func newDesk(s *Server, u User, sp *spool, made *madeGroups, known *memories) *desk {
 	if known == nil {
 		known = &memories{newMemory[bool](), newMemory[bool](), newMemory[sent](), newMemory[state]()}
 	}
 	d := &desk{
-		srv: s, user: u, self: u.Self(), spool: sp, inbox: newMailbox(), packages: newMailbox(), kick: make(chan struct{}, 1),
+		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), packages: newMailbox(), kick: make(chan struct{}, 1),
 		over: make(chan struct{}), workers: 1, clients: make(map[*client]bool), tracks: make(map[PersonID]Position),
 		memories: known, marks: newMemory[mark](),
 	}
@@ -219,7 +220,7 @@ func (d *desk) update(ctx context.Context, m Message) {
 	case m.Kind == Mark:
 		d.marked(m)
 	case m.Kind == Text && m.Unread && d.given.add(m.ID, true):
-		d.deliver(m, d.all()...)
+		d.deliver(ctx, m, d.all()...)
 	case m.Kind == Package && m.Unread && m.File.Complete && d.given.add(m.ID, true):
 		d.packages.put(m)
 	}
@@ -251,9 +252,9 @@ func (d *desk) moved(ctx context.Context, m Message) {
 	}
 	d.mu.Unlock()
 	if newer {
-		e := d.srv.track(m.Peer, d.honest(ctx, m))
+		at := d.honest(ctx, m)
 		for _, c := range d.all() {
-			c.show(e)
+			c.show(d.srv.track(m.Peer, d.roll.teamOf(ctx, m.Peer.ID, c), at))
 		}
 	}
 }
@@ -292,7 +293,7 @@ func (d *desk) welcome(ctx context.Context, c *client) {
 			m.Position = old
 		}
 		d.mu.Unlock()
-		c.send(d.srv.track(m.Peer, d.honest(ctx, m)))
+		c.send(d.srv.track(m.Peer, d.roll.teamOf(ctx, m.Peer.ID, c), d.honest(ctx, m)))
 	}
 }
 
@@ -310,7 +311,8 @@ func (d *desk) replay(ctx context.Context, c *client) {
 			d.withheld(m, c)
 		case m.Kind == Text:
 			d.given.add(m.ID, true)
-			d.deliver(m, c)
+			c.pace(ctx)
+			d.deliver(ctx, m, c)
 		case m.Kind == Package && m.File.Complete:
 			d.given.add(m.ID, true)
 			d.packages.put(m)
@@ -320,10 +322,10 @@ func (d *desk) replay(ctx context.Context, c *client) {
 
 // deliver gives a text to clients. One whose device has not said who it is is
 // made to say it.
-func (d *desk) deliver(m Message, to ...*client) {
+func (d *desk) deliver(ctx context.Context, m Message, to ...*client) {
 	for _, c := range to {
-		if uid, callsign, ok := c.identity(); ok {
-			c.send(d.srv.chat(m, uid, callsign))
+		if _, _, ok := c.identity(); ok {
+			c.send(d.srv.chat(m, d.roll.venueFor(ctx, m, c)))
 		} else {
 			c.hush()
 		}
@@ -335,7 +337,11 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 	if e.Find("_flow-tags_").Attr(d.srv.tag) != "" {
 		return // it has been here
 	}
-	if c.identify(speaker(&e)) {
+	news := c.identify(speaker(&e))
+	if isOwn(&e) {
+		c.joinTeam(&e)
+	}
+	if news {
 		d.named(ctx, c)
 	}
 	switch kind := e.Type; {
@@ -366,7 +372,7 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 // something to somebody, hears it each time; of what a device tells everybody
 // by itself, again and again, once.
 func (d *desk) declined(c *client, e *cot.Event) {
-	const others = "Markers, drawings, routes and other tracks are not carried yet: they stay on your device. Positions, chats to one person and data packages are carried."
+	const others = "Markers, drawings, routes and other tracks are not carried yet: they stay on your device. Positions, chats and data packages are carried."
 	d.srv.note(func(st *Stats) { st.Ignored++ })
 	callsigns, uids, group := e.Dests()
 	switch {
@@ -417,10 +423,7 @@ func (d *desk) setPosition(p Position, to []Person) {
 		d.own.at, d.own.to, d.own.dirty = p, to, true
 	}
 	d.mu.Unlock()
-	select {
-	case d.kick <- struct{}{}:
-	default:
-	}
+	signal(d.kick)
 }
 
 // share sends the newest position when the last one that went is old enough.
@@ -449,7 +452,7 @@ func (d *desk) share(ctx context.Context, interval time.Duration) {
 		switch {
 		case errors.As(err, &rule):
 			for _, c := range d.all() {
-				c.tellOnce("forbidden", "Your position is not sent: "+rule.Rule+".")
+				c.tellOnce("forbidden: "+rule.Rule, "Your position is not sent: "+rule.Rule+".")
 			}
 		case err != nil:
 			failed++
@@ -461,14 +464,17 @@ func (d *desk) share(ctx context.Context, interval time.Duration) {
 	}
 }
 
-// audience is who gets positions by the settings: only people a message can be
+// audience is who gets positions by the settings: groups, and people a message can be
 // sealed to now, for a position that waits for keys is of no use.
 func (d *desk) audience(ctx context.Context) ([]Person, error) {
 	people, err := d.contacts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var out []Person
+	out, err := d.roll.named(ctx, d.srv.cfg.ShareWith)
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range people {
 		if p.Keys && len(out) < MaxRecipients && slices.ContainsFunc(d.srv.cfg.ShareWith, func(s string) bool {
 			return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID)
@@ -486,11 +492,11 @@ func (d *desk) contacts(ctx context.Context) ([]Person, error) {
 }
 
 // act names an act of sending, so that an event that comes twice is sent once.
-func act(kind string, e cot.Event, to Person) string {
+func act(kind, uid string, to Person) string {
 	whom := string(to.ID)
 	if whom == "" {
 		whom = string(to.In)
 	}
-	h := sha256.Sum256([]byte(kind + "\x00" + e.UID + "\x00" + whom))
+	h := sha256.Sum256([]byte(kind + "\x00" + uid + "\x00" + whom))
 	return "atak-" + hex.EncodeToString(h[:])
 }

@@ -3,6 +3,7 @@ package atak
 import (
 	"bytes"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -98,6 +99,24 @@ func (c *client) identity() (uid, callsign string, ok bool) {
 	return c.uid, callsign, c.uid != ""
 }
 
+// joinTeam notes the team that a device's own position names.
+func (c *client) joinTeam(e *cot.Event) {
+	team := e.Find("__group").Attr("name")
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.UID == c.uid && team != c.colour && slices.Contains(teams, team) {
+		c.colour = team
+		signal(c.regroup)
+	}
+}
+
+// team returns the colour of the device's team, empty while nobody knows it.
+func (c *client) team() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.colour
+}
+
 // hushTime is for how long a client is shown nothing, so that its device says
 // who it is: ATAK sends a sign of life after 15 s without a word of its server.
 const hushTime = 20 * time.Second
@@ -136,6 +155,7 @@ func (d *desk) named(ctx context.Context, c *client) {
 	if missed {
 		d.welcome(ctx, c)
 	}
+	signal(c.regroup)
 	d.replay(ctx, c)
 }
 

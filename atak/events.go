@@ -44,6 +44,8 @@ func personOf(uid string) (PersonID, bool) {
 // nodeUID is the node itself, when it has something to say.
 const nodeUID = "OUTRIDER.node"
 
+var theNode = Person{Name: "Outrider"}
+
 // viaServer is the endpoint of everybody who is reached through the server.
 const viaServer = "*:-1:stcp"
 
@@ -83,7 +85,7 @@ func (s *Server) pong() cot.Event { return s.event("takPong", "t-x-c-t-r", "m-g"
 
 // track is where somebody is. Its times are those of the fix, so that a client
 // shows its true age and grays it when it is over.
-func (s *Server) track(p Person, at Position) cot.Event {
+func (s *Server) track(p Person, team string, at Position) cot.Event {
 	callsign := p.Name
 	if at.Callsign != "" {
 		callsign = at.Callsign
@@ -93,7 +95,7 @@ func (s *Server) track(p Person, at Position) cot.Event {
 		span = defaultSpan
 	}
 	e := s.event(uidOf(p.ID), "a-f-G-U-C", "h-e", span, cot.E("contact", "callsign", callsign, "endpoint", viaServer), cot.E("uid", "Droid", callsign),
-		cot.E("__group", "name", "Cyan", "role", "Team Member"), cot.E("takv", "device", "node", "platform", "Outrider", "os", "linux", "version", s.cfg.Version))
+		cot.E("__group", "name", team, "role", "Team Member"), cot.E("takv", "device", "node", "platform", "Outrider", "os", "linux", "version", s.cfg.Version))
 	if fix := at.Time.UTC().Truncate(time.Millisecond); !at.Time.IsZero() && fix.Before(e.Time) { // a clock ahead of ours makes nothing newer than now
 		e.Time, e.Start, e.Stale = fix, fix, fix.Add(span)
 	}
@@ -148,34 +150,39 @@ type conversation struct {
 	chatroom, id, parent, owner string
 }
 
-// chat is a text for the person at a device. One that was said in a group stands
-// in the group's chat, where an answer goes to all.
-func (s *Server) chat(m Message, uid, callsign string) cot.Event {
+// chat is a text for the person at a device, in one of its chats.
+func (s *Server) chat(m Message, v venue) cot.Event {
 	who, id, sent := nodeUID, string(m.ID), m.Sent
 	if m.Peer.ID != "" {
 		who = m.Peer.uid()
 	}
-	room, in := callsign, uid
-	if m.Group.In != "" {
-		room, in = m.Group.Name, m.Group.uid()
+	members := cot.E("chatgrp", "uid0", who)
+	for _, uid := range v.members {
+		if uid != who {
+			members.Attrs = append(members.Attrs, cot.Attr{Name: "uid" + strconv.Itoa(len(members.Attrs)), Value: uid})
+		}
 	}
-	e := s.event("GeoChat."+who+"."+in+"."+id, "b-t-f", "h-g-i-g-o", chatTime,
-		cot.E("__chat", "parent", "RootContactGroup", "groupOwner", "false", "messageId", id, "chatroom", room, "id", in, "senderCallsign", m.Peer.Name).
-			With(cot.E("chatgrp", "uid0", who, "uid1", uid, "id", in)),
-		cot.E("link", "uid", who, "type", "a-f-G-U-C", "relation", "p-p"))
+	members.Attrs = append(members.Attrs, cot.Attr{Name: "id", Value: v.id})
+	chat := cot.E("__chat", "parent", v.parent, "groupOwner", v.owner, "messageId", id, "chatroom", v.chatroom, "id", v.id, "senderCallsign", m.Peer.Name).With(members)
+	if v.tree != nil {
+		chat = chat.With(*v.tree)
+	}
+	e := s.event("GeoChat."+who+"."+v.id+"."+id, "b-t-f", "h-g-i-g-o", chatTime, chat, cot.E("link", "uid", who, "type", "a-f-G-U-C", "relation", "p-p"))
 	at := sent.UTC().Truncate(time.Millisecond)
 	if !sent.IsZero() && at.Before(e.Time) {
 		e.Time, e.Start = at, at // the original time; stale stays a day from now, or a late message would be dropped
 	}
-	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+who, "to", in, "time", e.Time.Format(time.RFC3339Nano))
-	remarks.Text = m.Text
+	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+who, "to", v.id, "time", e.Time.Format(time.RFC3339Nano))
+	if remarks.Text = m.Text; m.Caveat != "" {
+		remarks.Text = "[" + m.Caveat + "] " + m.Text
+	}
 	e.Detail = append(e.Detail, remarks)
 	return e
 }
 
 // notice is a text of the node itself.
 func (s *Server) notice(uid, callsign, id, text string) cot.Event {
-	return s.chat(Message{ID: MessageID(id), Peer: Person{Name: "Outrider"}, Text: text}, uid, callsign)
+	return s.chat(Message{ID: MessageID(id), Peer: theNode, Text: text}, direct(uid, callsign))
 }
 
 // receipt tells a device how far its message has come: b-t-f-d or b-t-f-r.

@@ -22,7 +22,7 @@ func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 	}
 	to, err := d.dests(ctx, e)
 	if err == nil && len(to) == 0 {
-		err = errGroups
+		err = errUnaddressed
 	}
 	var f entry
 	if err == nil {
@@ -49,7 +49,7 @@ func (d *desk) sendFile(ctx context.Context, device string, to Person, e cot.Eve
 		return err
 	}
 	defer r.Close()
-	id, err := d.user.SendFile(ctx, to.In, f.Name, act("file", e, to), io.NewSectionReader(r, 0, f.Size))
+	id, err := d.user.SendFile(ctx, to.In, f.Name, act("file", e.UID, to), io.NewSectionReader(r, 0, f.Size))
 	if err != nil {
 		return err
 	}

@@ -32,10 +32,7 @@ func (m *mailbox) put(msg Message) {
 		m.order = append(m.order, msg.ID)
 	}
 	m.by[msg.ID] = msg
-	select {
-	case m.ready <- struct{}{}:
-	default:
-	}
+	signal(m.ready)
 }
 
 func (m *mailbox) take() []Message {

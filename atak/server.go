@@ -260,7 +260,11 @@ func (s *Server) newDesk(user User) (*desk, error) {
 		return nil, err
 	}
 	self := user.Self().ID
-	d, ctx := newDesk(s, user, sp, s.known[self]), s.running
+	made, err := openMade(filepath.Join(s.cfg.Dir, "groups", string(self)), sp)
+	if err != nil {
+		return nil, err
+	}
+	d, ctx := newDesk(s, user, sp, made, s.known[self]), s.running
 	s.known[self] = d.memories
 	s.wg.Add(1)
 	go func() {
@@ -284,6 +288,20 @@ func (s *Server) Update(user PersonID, m Message) {
 	s.mu.Unlock()
 	if d != nil {
 		d.inbox.put(m)
+	}
+}
+
+// Regroup tells that a user's groups, or the names of their members, have changed. It
+// never blocks.
+func (s *Server) Regroup(user PersonID) {
+	s.mu.Lock()
+	d := s.desks[user]
+	s.mu.Unlock()
+	if d != nil {
+		d.roll.stale.Store(true)
+		for _, c := range d.all() {
+			signal(c.regroup)
+		}
 	}
 }
 

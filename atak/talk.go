@@ -27,11 +27,12 @@ type sent struct {
 
 // Errors about whom an event is for.
 var (
-	errNobody    = errors.New("nobody of that name is known at this node yet")
-	errAmbiguous = errors.New("several people have that name; write to the person's own contact")
-	errGroups    = errors.New("groups, teams and missions are not carried yet; write to one person")
-	errTwo       = errors.New("it names two different people; write to the person's own contact")
-	errMany      = fmt.Errorf("at most %d people at once", MaxRecipients)
+	errNobody      = errors.New("nobody of that name is known at this node yet")
+	errAmbiguous   = errors.New("several people have that name; write to the person's own contact")
+	errGroups      = errors.New("roles, channels and missions are not carried; write to a person, a group or your team")
+	errUnaddressed = errors.New("it is addressed to nobody; choose who gets it")
+	errTwo         = errors.New("it names two different people; write to the person's own contact")
+	errMany        = fmt.Errorf("at most %d people at once", MaxRecipients)
 )
 
 // dests returns whom an event is addressed to; nil means everybody.
@@ -104,21 +105,50 @@ func (d *desk) byCallsign(people []Person, callsign string) (Person, error) {
 	return Person{}, errAmbiguous
 }
 
-// partner finds the one person, or the group of ours, that a chat is with. A client says a group's chat once
-// for each member, each time to that one alone, and names all members: what tells
-// it apart is the conversation, which is with none of them.
+// addressee finds whom a chat is for; said is false for one that only changes a group. A
+// client says a group's chat once for each member, each time to that one alone: what
+// tells it apart is the conversation, which is with none of them.
+func (d *desk) addressee(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
+	chat := e.Find("__chat")
+	id, text := chat.Attr("id"), e.Find("remarks").Text
+	in, ours := groupOf(id)
+	if id == oldAllChat {
+		id = allChat
+	}
+	_, person := personOf(id)
+	_, _, mission := e.Dests()
+	switch {
+	case mission:
+		return to, false, errGroups
+	case person:
+	case ours && (text == updatedText || text == kickedText):
+		return to, false, errFixedGroup
+	case ours:
+		return Person{In: in, Name: chat.Attr("chatroom")}, true, nil
+	case id == allChat || chat.Attr("parent") == teamsFolder:
+		groups, err := d.roll.all(ctx)
+		if err != nil {
+			return to, false, err
+		}
+		g, err := standing(groups, id)
+		return g.address(), true, err
+	case isOwnGroup(chat):
+		return d.ownGroup(ctx, c, device, e)
+	}
+	to, err = d.partner(ctx, e)
+	return to, true, err
+}
+
+// partner finds the one person that a chat is with.
 func (d *desk) partner(ctx context.Context, e cot.Event) (Person, error) {
 	people, err := d.user.People(ctx)
 	if err != nil {
 		return Person{}, err
 	}
 	chat := e.Find("__chat")
-	if in, ok := groupOf(chat.Attr("id")); ok {
-		return Person{In: in, Name: chat.Attr("chatroom")}, nil
-	}
 	members := chat.Child("chatgrp")
 	to, toErr := d.dests(ctx, e)
-	if members.Attr("uid2") != "" || errors.Is(toErr, errGroups) || len(to) > 1 {
+	if members.Attr("uid2") != "" || len(to) > 1 {
 		return Person{}, errGroups
 	}
 	with := chat.Attr("id")
@@ -146,9 +176,6 @@ func (d *desk) partner(ctx context.Context, e cot.Event) (Person, error) {
 // isPrivate tells whether a conversation that bears no uid of ours is between
 // two: it has no name, that of its sender, or that of the one it is addressed to.
 func isPrivate(chat *cot.Element, e cot.Event) bool {
-	if p := chat.Attr("parent"); p == "UserGroups" || p == "TeamGroups" {
-		return false
-	}
 	callsigns, uids, _ := e.Dests()
 	id := chat.Attr("id")
 	return id == "" || id == chat.Child("chatgrp").Attr("uid0") || slices.ContainsFunc(append(callsigns, uids...), func(to string) bool {
@@ -171,11 +198,19 @@ func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
 		c.tell("Nobody reads what is written to the node itself.")
 		return
 	}
-	to, err := d.partner(ctx, e)
-	if err == nil {
+	if gone := chat.Attr("deleteChild"); gone != "" {
+		d.deleted(ctx, c, gone)
+		return
+	}
+	to, said, err := d.addressee(ctx, c, device, e)
+	if err == nil && said {
 		err = d.sendChat(ctx, device, to, e)
 	}
-	if err != nil {
+	switch text := e.Find("remarks").Text; {
+	case err == nil:
+	case text == updatedText || text == kickedText:
+		c.tellAct(&e, "“"+chat.Attr("chatroom")+"” has changed on your device only: "+err.Error())
+	default:
 		c.tellAct(&e, "Your message was not sent: "+err.Error())
 	}
 }
@@ -186,7 +221,11 @@ func (d *desk) sendChat(ctx context.Context, device string, to Person, e cot.Eve
 	if id == "" { // old clients have it in the uid only
 		id = e.UID[strings.LastIndexByte(e.UID, '.')+1:]
 	}
-	msg, err := d.user.SendText(ctx, to.In, e.Find("remarks").Text, act("chat", e, to))
+	name := e.UID
+	if to.ID == "" { // some clients give the copy for each member a uid of its own
+		name = device + "." + id
+	}
+	msg, err := d.user.SendText(ctx, to.In, e.Find("remarks").Text, act("chat", name, to))
 	if err != nil {
 		return err
 	}

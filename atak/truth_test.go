@@ -32,23 +32,27 @@ func (d *device) team(id, room, parent, to string, members ...PersonID) cot.Even
 func isChat(e cot.Event) bool { return e.Type == "b-t-f" }
 
 // L03: a chat for a group reaches nobody as a private one, whoever is a member
-// and however few they are; its sender is told once for each time it was sent.
+// and however few they are. If it is not carried, its sender is told once for each time.
 func TestL03GroupChatReachesNobodyPrivately(t *testing.T) {
 	nodes := world(t, "alpha", "bravo", "carol")
 	a, b, c := nodes[0].device("ANDROID-aa", "alpha"), nodes[1].device("ANDROID-bb", "bravo"), nodes[2].device("ANDROID-cc", "carol")
 	bravo, carol := nodes[1].user.self.ID, nodes[2].user.self.ID
-	for id, said := range map[string][]cot.Event{
-		"two":    {a.team("two", "patrol", "UserGroups", "bravo", bravo, carol), a.team("two", "patrol", "UserGroups", "carol", bravo, carol)},
-		"one":    {a.team("one", "patrol", "UserGroups", "carol", carol)},
-		"team":   {a.team("team", "Cyan", "TeamGroups", "bravo", bravo)},
-		"named":  {a.team("named", "bravo", "UserGroups", "bravo", bravo)},
-		"nested": {a.team("nested", "first", "patrol-1", "carol", carol)},
+	foreign := a.team("foreign", "bravo", "UserGroups", "bravo", bravo)
+	set(foreign.Find("__chat"), "groupOwner", "false")
+	for id, c := range map[string]struct {
+		why  string
+		said []cot.Event
+	}{
+		"role":    {"roles, channels and missions", []cot.Event{a.team("role", "HQ", "RootContactGroup", "bravo", bravo, carol), a.team("role", "HQ", "RootContactGroup", "carol", bravo, carol)}},
+		"team":    {"you are in no room called", []cot.Event{a.team("team", "Cyan", "TeamGroups", "bravo", bravo)}},
+		"foreign": {"made on another device", []cot.Event{foreign}},
+		"nested":  {"roles, channels and missions", []cot.Event{a.team("nested", "first", "patrol-1", "carol", carol)}},
 	} {
 		for range 2 { // sent again it is said again
-			for _, e := range said {
+			for _, e := range c.said {
 				a.send(e)
 			}
-			a.waitText("groups, teams and missions are not carried yet")
+			a.waitText(c.why)
 			a.quiet(id+": a second word, or a receipt", func(e cot.Event) bool { return isChat(e) || e.Type == "b-t-f-d" })
 		}
 	}
@@ -63,6 +67,10 @@ func TestL03GroupChatReachesNobodyPrivately(t *testing.T) {
 	byName.Detail = append(byName.Detail, cot.E("marti").With(cot.E("dest", "callsign", "bravo")))
 	a.send(byName)
 	b.waitText("by callsign alone")
+	a.send(a.team("named", "bravo", "UserGroups", "bravo", bravo)) // a group of one, with that one's name
+	if chat := new(b.waitText("to the ford")).Find("__chat"); chat.Attr("parent") != "UserGroups" {
+		t.Errorf("a group's chat came as %+v", chat)
+	}
 }
 
 // thing is something on the map that is not the device.

@@ -2,6 +2,7 @@ package atak
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -44,13 +45,13 @@ const patience = time.Minute
 // A mesh is an honest stand-in for chat and the network: messages are kept per
 // user, cross when it is not cut, once, and every change is told.
 type mesh struct {
-	mu    sync.Mutex
-	cut   bool
-	next  int
-	users map[PersonID]*fakeUser
-	group []PersonID // who is in theGroup
-	acts  map[string]MessageID
-	held  []func() // what waits for the cut to end
+	mu     sync.Mutex
+	cut    bool
+	next   int
+	users  map[PersonID]*fakeUser
+	groups []*fakeGroup
+	acts   map[string]MessageID
+	held   []func() // what waits for the cut to end
 
 	toArchive int // messages to a reader of the archive, which were refused
 }
@@ -86,8 +87,80 @@ func (u *fakeUser) People(context.Context) ([]Person, error) {
 	return out, nil
 }
 
-// theGroup is the one group that there is.
-var theGroup = Person{In: "the-group", Name: "Convoy"}
+// A fakeGroup is changed for all at once, cut or not.
+type fakeGroup struct {
+	in            ConversationID
+	title, once   string
+	members, ever []PersonID
+	changes       int
+	refuse        error // every change
+}
+
+func (u *fakeUser) Groups(context.Context) (out []Group, err error) {
+	u.mesh.mu.Lock()
+	defer u.mesh.mu.Unlock()
+	for _, f := range u.mesh.groups {
+		g := Group{In: f.in, Title: f.title, Inside: slices.Contains(f.members, u.self.ID), Changes: f.changes}
+		if g.MayWrite = g.Inside; g.Inside {
+			for _, id := range slices.Sorted(slices.Values(f.members)) {
+				g.Members = append(g.Members, u.mesh.users[id].self)
+			}
+		}
+		if slices.Contains(f.ever, u.self.ID) {
+			out = append(out, g)
+		}
+	}
+	return out, nil
+}
+
+func (u *fakeUser) MakeGroup(_ context.Context, title string, members []PersonID, once string) (ConversationID, error) {
+	w := u.mesh
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if i := slices.IndexFunc(w.groups, func(g *fakeGroup) bool { return once != "" && g.once == once }); i >= 0 {
+		return w.groups[i].in, nil
+	}
+	g := &fakeGroup{in: ConversationID("room:" + strconv.Itoa(len(w.groups))), title: title, once: once}
+	w.groups = append(w.groups, g)
+	w.change(g, GroupChange{Add: append(slices.Clone(members), u.self.ID)})
+	return g.in, nil
+}
+
+func (u *fakeUser) ChangeGroup(_ context.Context, in ConversationID, c GroupChange) error {
+	u.mesh.mu.Lock()
+	defer u.mesh.mu.Unlock()
+	g, err := u.group(in)
+	if err == nil {
+		err = g.refuse
+	}
+	if err != nil {
+		return err
+	}
+	if c.Leave {
+		c.Remove = []PersonID{u.self.ID}
+	}
+	u.mesh.change(g, c)
+	return nil
+}
+
+// group finds a group that the user is in; the caller holds mu.
+func (u *fakeUser) group(in ConversationID) (*fakeGroup, error) {
+	for _, g := range u.mesh.groups {
+		if g.in == in && slices.Contains(g.members, u.self.ID) {
+			return g, nil
+		}
+	}
+	return nil, &Forbidden{"you have left it or were removed"}
+}
+
+func (w *mesh) change(g *fakeGroup, c GroupChange) {
+	g.members = slices.DeleteFunc(g.members, func(id PersonID) bool { return slices.Contains(c.Remove, id) || slices.Contains(c.Add, id) })
+	g.members, g.ever, g.title = append(g.members, c.Add...), append(g.ever, c.Add...), cmp.Or(c.Title, g.title)
+	g.changes++
+	for _, id := range g.ever {
+		w.users[id].node.Regroup(id)
+	}
+}
 
 func (u *fakeUser) SendText(_ context.Context, to ConversationID, text, once string) (MessageID, error) {
 	return u.send(to, once, Message{Kind: Text, Text: text}, nil)
@@ -110,11 +183,15 @@ func (u *fakeUser) send(in ConversationID, once string, m Message, body []byte) 
 	w := u.mesh
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if in != theGroup.In {
+	if !strings.HasPrefix(string(in), "room:") {
 		return u.sendTo(PersonID(in), once, m, body)
 	}
-	m.Group = theGroup
-	for _, to := range w.group {
+	g, err := u.group(in)
+	if err != nil {
+		return "", err
+	}
+	m.Group = Person{In: in, Name: g.title}
+	for _, to := range g.members {
 		if to != u.self.ID {
 			id, err = u.sendTo(to, once+string(to), m, body)
 		}
@@ -364,6 +441,7 @@ func (n *node) tls(cert ...tls.Certificate) *tls.Config {
 type device struct {
 	*node
 	uid, callsign string
+	colour        string // of its team
 	cert          tls.Certificate
 	conn          net.Conn
 	events        chan cot.Event
@@ -438,6 +516,9 @@ func (d *device) here(lat, lon float64) {
 	d.t.Helper()
 	e := made(d.uid, "a-f-G-U-C", "m-g", 75*time.Second, cot.E("contact", "callsign", d.callsign, "endpoint", viaServer),
 		cot.E("takv", "device", "x", "platform", "test", "os", "1", "version", "1"), cot.E("track", "speed", "1.5", "course", "90"))
+	if d.colour != "" {
+		e.Detail = append(e.Detail, cot.E("__group", "name", d.colour, "role", "Team Member"))
+	}
 	e.Point = cot.Point{Lat: lat, Lon: lon, HAE: 41.5, CE: 5, LE: cot.Unknown}
 	d.send(e)
 }

@@ -33,8 +33,18 @@ type Somebody struct{ UID, Callsign string }
 // Chat writes a text to one person. id names the message: sent again under it,
 // it is the same message.
 func (c *Client) Chat(to Somebody, id, text string) error {
+	return c.chat("RootContactGroup", to, id, text)
+}
+
+// Answer writes a text in the group in which a chat came.
+func (c *Client) Answer(in Received, id, text string) error {
+	chat := in.Find("__chat")
+	return c.chat(chat.Attr("parent"), Somebody{chat.Attr("id"), chat.Attr("chatroom")}, id, text)
+}
+
+func (c *Client) chat(folder string, to Somebody, id, text string) error {
 	e := Event("GeoChat."+c.o.UID+"."+to.UID+"."+id, "b-t-f", "h-g-i-g-o", 24*time.Hour,
-		cot.E("__chat", "parent", "RootContactGroup", "groupOwner", "false", "messageId", id, "chatroom", to.Callsign, "id", to.UID, "senderCallsign", c.o.Callsign).
+		cot.E("__chat", "parent", folder, "groupOwner", "false", "messageId", id, "chatroom", to.Callsign, "id", to.UID, "senderCallsign", c.o.Callsign).
 			With(cot.E("chatgrp", "uid0", c.o.UID, "uid1", to.UID, "id", to.UID)),
 		cot.E("link", "uid", c.o.UID, "type", "a-f-G-U-C", "relation", "p-p"))
 	r := cot.E("remarks", "source", "BAO.F.ATAK."+c.o.UID, "to", to.UID)

@@ -1,7 +1,7 @@
 // Package takclient is a TAK client for scenarios, as a device of the field
 // would be at a node: it imports a connection package, connects with the
 // certificate in it, speaks XML or asks for protobuf, says where it is, chats
-// with one person and exchanges data packages.
+// with one person or in a group, and exchanges data packages.
 //
 // It reads and writes events with the product's own codecs. That these are
 // right is proven elsewhere, with a library that others wrote (field-tests/atak);

@@ -32,7 +32,7 @@ who has one, and withdraws them. The bridge itself is turned on in outrider.toml
   [atak]
   enabled = true
 
-Positions, chats to one person and data packages of a client then travel as that
+Positions, chats, groups and data packages of a client then travel as that
 user's own sealed messages, and what others send the user is shown in the client.`,
 		Example: "  outrider atak enroll alice --to alice.zip\n  outrider atak list",
 	}

@@ -27,6 +27,9 @@ func messageOf(m chat.Message) atak.Message {
 	if m.State == chat.StateFailed || m.State == chat.StateExpired {
 		out.Failed = m.Reason.Text
 	}
+	if m.Reason.Code == "late_author" {
+		out.Caveat = m.Reason.Text
+	}
 	if m.Withheld != "" && !m.Out {
 		out.Withheld = m.Reason.Text
 	}

@@ -56,8 +56,8 @@ func (u *account) People(ctx context.Context) ([]atak.Person, error) {
 }
 
 // failed ends the clients of a user whose keys were closed under the bridge:
-// what they say could not be kept. A policy's refusal is said in the bridge's
-// words.
+// what they say could not be kept. A refusal of a policy or a room is said in the
+// bridge's words.
 func (u *account) failed(err error) error {
 	if errors.Is(err, chat.ErrLocked) {
 		u.bridge.srv.Drop(atak.PersonID(u.id.String()))
@@ -65,6 +65,9 @@ func (u *account) failed(err error) error {
 	var rule *chat.PolicyError
 	if errors.As(err, &rule) {
 		return &atak.Forbidden{Rule: rule.Error()}
+	}
+	if plain, ok := errors.AsType[*chat.Plain](err); ok {
+		return &atak.Forbidden{Rule: plain.Text}
 	}
 	return err
 }

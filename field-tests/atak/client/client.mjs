@@ -104,13 +104,30 @@ const verbs = {
         },
     } })),
     chat: ({ from, to, text }) => write(new DirectChat({ from, to, message: text })),
-    share: async ({ file, uid, callsign, to }) => {
+    // As ATAK writes in a group: once for each callsign in `to`, with the members if the group is its own.
+    group: ({ from, uid, title, parent, id, text, to, members }) => {
+        for (const callsign of to ?? [undefined]) {
+            const cot = new DirectChat({ from, to: { uid, callsign: title }, message: text, messageId: id, parent, groupOwner: Boolean(members) });
+            if (members) {
+                const contact = [from, ...members].map((m) => ({ _attributes: { uid: m.uid, name: m.callsign } }));
+                cot.raw.event.detail.__chat.hierarchy = { group: { _attributes: { uid: 'UserGroups', name: 'Groups' }, group: { _attributes: { uid, name: title }, contact } } };
+            }
+            if (callsign) cot.addDest({ callsign });
+            write(cot);
+        }
+    },
+    read: ({ id }) => write(new CoT({ event: {
+        _attributes: { version: '2.0', uid: id, type: 'b-t-f-r', how: 'm-g', ...times(86400) },
+        point: { _attributes: { lat: 0, lon: 0, hae: 0, ce: 9999999, le: 9999999 } },
+        detail: {},
+    } })),
+    share: async ({ file, uid, callsign, to, toUID }) => {
         const body = readFileSync(file);
         const hash = createHash('sha256').update(body).digest('hex');
         const url = await api.Files.uploadPackage({ name: 'ao.zip', creatorUid: uid, hash }, body);
         const cot = new FileShare({ filename: 'ao.zip', senderUrl: url, sizeInBytes: body.length, sha256: hash, senderUid: uid, senderCallsign: callsign, name: 'ao' });
         cot.raw.event.detail.ackrequest = { _attributes: { uid: 'ack-' + hash.slice(0, 8), ackrequested: 'true', tag: 'ao' } };
-        cot.addDest({ callsign: to });
+        cot.addDest(toUID ? { uid: toUID } : { callsign: to });
         write(cot);
         print({ event: 'shared', hash, url });
     },

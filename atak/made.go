@@ -1,0 +1,105 @@
+package atak
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+)
+
+// A madeGroup is a group that a device has made, as that device knows it.
+type madeGroup struct {
+	In     ConversationID `json:"in"`
+	Device string         `json:"device"` // uid
+	Title  string         `json:"title"`
+	Listed []PersonID     `json:"listed"` // whom it has added, and not removed
+	At     int64          `json:"at"`     // ms by its clock: lists from before are out of date
+}
+
+// madeGroups are those of one user, by the uids that their devices gave them. They lie
+// in one file: nonce (12), then JSON under AES-256-GCM, by the user's spool key.
+type madeGroups struct {
+	path string
+	keys *spool
+
+	changing sync.Mutex   // one change of a group at a time
+	naming   sync.RWMutex // held while a group is there and its uid is not noted yet
+
+	mu sync.Mutex
+	by map[string]madeGroup
+}
+
+const madePurpose = "groups"
+
+// openMade reads the file. One that no key opens counts as empty: each group is found
+// again by its device's next chat.
+func openMade(path string, keys *spool) (*madeGroups, error) {
+	m := &madeGroups{path: path, keys: keys, by: map[string]madeGroup{}}
+	b, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("atak: read groups: %w", err)
+	}
+	for i, key := range append([][32]byte{keys.key}, keys.earlier...) {
+		if len(b) < 12 {
+			break
+		}
+		plain, err := (&spool{key: key}).seal(nil, madePurpose).Open(nil, b[:12], b[12:], nil)
+		if err != nil || json.Unmarshal(plain, &m.by) != nil {
+			continue
+		}
+		if i > 0 { // earlier keys are not kept for ever
+			return m, m.write(m.by)
+		}
+		break
+	}
+	return m, nil
+}
+
+func (m *madeGroups) write(by map[string]madeGroup) error {
+	plain, err := json.Marshal(by)
+	if err = errors.Join(err, os.MkdirAll(filepath.Dir(m.path), 0o700)); err != nil {
+		return fmt.Errorf("atak: keep groups: %w", err)
+	}
+	nonce := make([]byte, 12)
+	rand.Read(nonce) // never fails, says its documentation
+	return writeFile(m.path, m.keys.seal(nil, madePurpose).Seal(nonce, nonce, plain, nil))
+}
+
+func (m *madeGroups) get(uid string) (madeGroup, bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	g, ok := m.by[uid]
+	return g, ok
+}
+
+// edit changes what is noted; on return that is durable.
+func (m *madeGroups) edit(do func(by map[string]madeGroup)) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	by := maps.Clone(m.by)
+	do(by)
+	err := m.write(by)
+	if err == nil {
+		m.by = by
+	}
+	return err
+}
+
+// uidOf returns the uid of a group at the device that has made it.
+func (m *madeGroups) uidOf(in ConversationID, device string) (string, bool) {
+	m.naming.RLock()
+	defer m.naming.RUnlock()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for uid, g := range m.by {
+		if g.In == in && g.Device == device {
+			return uid, true
+		}
+	}
+	return "", false
+}

@@ -1,0 +1,108 @@
+package tak
+
+import (
+	"context"
+	"slices"
+
+	"outrider/atak"
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/room"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+)
+
+// Regroup tells the clients of a user of groups that are new or have changed, and of
+// their members' names.
+func (b *Bridge) Regroup(user identity.UserID) {
+	if b != nil {
+		b.srv.Regroup(atak.PersonID(user.String()))
+	}
+}
+
+func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
+	rooms, err := u.session.Rooms(ctx)
+	if err != nil {
+		return nil, u.failed(err)
+	}
+	var inside, outside []atak.Group
+	for _, r := range rooms {
+		if whole, err := u.session.Room(ctx, r.In); err == nil { // it may be forgotten since
+			r = whole
+		}
+		g := atak.Group{In: atak.ConversationID(r.In.String()), Title: r.Title, Inside: r.Role != room.Outside, MayWrite: r.MayWrite, Changes: len(r.Steps)}
+		if !g.Inside {
+			outside = append(outside, g)
+			continue
+		}
+		for _, m := range r.Members {
+			g.Members = append(g.Members, personOf(m.Person))
+		}
+		inside = append(inside, g)
+	}
+	return slices.Concat(inside, outside), nil
+}
+
+func (u *account) MakeGroup(ctx context.Context, title string, members []atak.PersonID, once string) (atak.ConversationID, error) {
+	if err := u.bridge.permitted(u.id); err != nil {
+		return "", err
+	}
+	ids, err := userIDs(members)
+	if err != nil {
+		return "", err
+	}
+	r, err := u.session.CreateRoom(ctx, chat.RoomDraft{Group: true, Edit: room.Edit{Title: &title}, Members: ids, Once: once})
+	return atak.ConversationID(r.In.String()), u.failed(err)
+}
+
+func (u *account) ChangeGroup(ctx context.Context, in atak.ConversationID, c atak.GroupChange) error {
+	id, err := u.address(in)
+	if err != nil {
+		return err
+	}
+	changes, err := changesOf(c)
+	if err != nil {
+		return err
+	}
+	for _, change := range changes {
+		if _, err := u.session.ChangeRoom(ctx, id, change); err != nil {
+			return u.failed(err)
+		}
+	}
+	return nil
+}
+
+// changesOf puts the removal first: it holds even if the rest is refused.
+func changesOf(c atak.GroupChange) (out []room.Change, err error) {
+	remove, err := userIDs(c.Remove)
+	if err != nil {
+		return nil, err
+	}
+	add, err := userIDs(c.Add)
+	if err != nil {
+		return nil, err
+	}
+	if len(remove) > 0 {
+		out = append(out, room.Change{Kind: envelope.OpRemove, Users: remove})
+	}
+	if len(add) > 0 {
+		out = append(out, room.Change{Kind: envelope.OpAdd, Users: add, Role: room.Member})
+	}
+	if c.Title != "" {
+		out = append(out, room.Change{Kind: envelope.OpSetPolicy, Edit: room.Edit{Title: &c.Title}})
+	}
+	if c.Leave {
+		out = append(out, room.Change{Kind: envelope.OpLeave})
+	}
+	return out, nil
+}
+
+func userIDs(people []atak.PersonID) ([]identity.UserID, error) {
+	ids := make([]identity.UserID, len(people))
+	for i, p := range people {
+		var err error
+		if ids[i], err = identity.ParseUserID(string(p)); err != nil {
+			return nil, &atak.Forbidden{Rule: "one of its contacts is nobody of this network"}
+		}
+	}
+	return ids, nil
+}
