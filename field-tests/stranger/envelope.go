@@ -27,7 +27,9 @@ func deviceID(public []byte) []byte { h := hash("device-id", public); return h[:
 
 type epoch struct {
 	op     []byte // hash
+	room   []byte // id; nil in a conversation of two
 	slots  [][]byte
+	users  []ID // by slot
 	header []byte
 	chains map[uint32]*chain // slot<<1 | live
 }
@@ -94,9 +96,15 @@ func (d *device) openWrap(tag, head, payload []byte) (purge []byte, err error) {
 		Conversation []byte `cbor:"3,keyasint"`
 		Issuer       []byte `cbor:"4,keyasint"`
 		RosterHash   []byte `cbor:"8,keyasint"`
+		Body         []byte `cbor:"10,keyasint"`
+		Commit       []byte `cbor:"11,keyasint"`
 	}
-	if err := cbor.Unmarshal(f.Op, &op); err != nil || op.Suite != 1 || op.Kind != 9 {
+	if err := cbor.Unmarshal(f.Op, &op); err != nil || op.Suite != 1 {
 		return nil, fmt.Errorf("%w: operation: %v", errEnvelope, err)
+	}
+	room, err := d.roomOf(op.Kind, op.Conversation, op.Body)
+	if err != nil {
+		return nil, err
 	}
 	opHash, rosterHash := hash("epoch-id", d.network, f.Op), hash("roster-hash", f.Roster)
 	issuer, known := d.keys[string(op.Issuer)]
@@ -111,7 +119,21 @@ func (d *device) openWrap(tag, head, payload []byte) (purge []byte, err error) {
 	if err = errors.Join(err, oerr); err != nil {
 		return nil, err
 	}
-	return purge[:16], d.begin(w, opHash[:], rosterHash[:], f.Roster)
+	if commit := hash("epoch-commit", w); op.Commit != nil && !bytes.Equal(commit[:], op.Commit) {
+		return nil, fmt.Errorf("%w: wrong secret", errEnvelope)
+	}
+	return purge[:16], d.begin(w, opHash[:], rosterHash[:], f.Roster, room)
+}
+
+// roomOf returns the room that an epoch's operation is of, nil for a conversation of two (section 4).
+func (d *device) roomOf(kind uint64, conversation, body []byte) ([]byte, error) {
+	if kind == 9 {
+		return nil, nil
+	}
+	if h := hash("conversation", d.network, body); kind != 10 || len(body) < 16 || string(body[16:]) != "room" || !bytes.Equal(h[:16], conversation) {
+		return nil, fmt.Errorf("%w: operation of kind %d", errEnvelope, kind)
+	}
+	return body[:16], nil
 }
 
 // climb computes the root of RFC 9162's tree from a leaf and its path.
@@ -137,16 +159,16 @@ func climb(node []byte, place, size uint64, path []byte) ([]byte, bool) {
 }
 
 // begin derives an epoch's keys (section 6).
-func (d *device) begin(w, op, rosterHash, roster []byte) error {
+func (d *device) begin(w, op, rosterHash, roster, room []byte) error {
 	s := derive(w, nil, "epoch-child", op, rosterHash)
 	root, tagKey := derive(s, nil, "epoch-expand"), derive(s, nil, "epoch-tag")
-	e := &epoch{op: op, header: derive(s, nil, "epoch-header"), chains: map[uint32]*chain{}}
+	e := &epoch{op: op, room: room, header: derive(s, nil, "epoch-header"), chains: map[uint32]*chain{}}
 	if len(roster) < 2 || len(roster) != 2+33*int(binary.BigEndian.Uint16(roster)) {
 		return errEnvelope
 	}
 	for r := roster[2:]; len(r) > 0; r = r[33:] {
 		slot := uint32(len(e.slots))
-		e.slots = append(e.slots, r[16:32])
+		e.slots, e.users = append(e.slots, r[16:32]), append(e.users, ID(r[:16]))
 		for live := range byte(2) {
 			e.chains[slot<<1|uint32(live)] = &chain{key: derive(root, nil, "epoch-chain", r[16:32], []byte{live}), gaps: map[uint32][]byte{}}
 		}
@@ -164,6 +186,7 @@ type content struct {
 	Body    []byte `cbor:"7,keyasint"`
 	Packing uint64 `cbor:"8,keyasint"`
 
+	epoch  *epoch
 	device []byte
 	index  uint32
 	purge  []byte
@@ -201,7 +224,7 @@ func (d *device) openMessage(tag, head, payload []byte) (*content, error) {
 	if !verify(d.keys[string(sender)], "message", signature, e.op, sender, u32(index), u16(len(head)), head, fields) {
 		return nil, errEnvelope
 	}
-	out := &content{device: sender, index: index, purge: derive(mk, nil, "message-purge")[:16]}
+	out := &content{epoch: e, device: sender, index: index, purge: derive(mk, nil, "message-purge")[:16]}
 	if err := cbor.Unmarshal(fields, out); err != nil {
 		return nil, err
 	}

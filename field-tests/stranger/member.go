@@ -20,6 +20,12 @@ type member struct {
 	chain   []byte // CBOR array: node, delegate, admin
 	salt    [16]byte
 	gen     uint64
+
+	// What a user of the node needs.
+	secret          []byte // of the network
+	ticket          ed25519.PrivateKey
+	delegate, admin certificate
+	delegateRaw     []byte
 }
 
 func (m *member) id() []byte { return m.key.Public().(ed25519.PublicKey) }
@@ -123,7 +129,7 @@ func redeem(link, password string, fits func(id []byte) bool) (*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &member{network: j.Network, gen: j.Generation}
+	m := &member{network: j.Network, gen: j.Generation, secret: j.Secret, ticket: ticket, delegate: d, admin: admin, delegateRaw: delegate}
 	for {
 		_, m.key, err = ed25519.GenerateKey(nil)
 		if err != nil {

@@ -7,7 +7,8 @@
 //
 // It redeems a join link, connects to a real node, is admitted, finds out by
 // coded symbols what each lacks, takes bundles into custody and hands one over;
-// it opens the envelopes of the vectors, and judges who is in a room.
+// it opens the envelopes of the vectors, and judges who is in a room. As a user
+// it publishes its keys, is added to a room, and reads what is said there.
 package stranger
 
 import (
