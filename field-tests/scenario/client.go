@@ -29,6 +29,9 @@ func NewClient(path string) *Client {
 	}}}}
 }
 
+// ShowRooms makes lists and events have groups and rooms from now on.
+func (c *Client) ShowRooms() { c.api.Rooms = true }
+
 // What answers say.
 type (
 	APIError = wire.Error
