@@ -21,6 +21,7 @@ type Rooms interface {
 	Room(ctx context.Context, c identity.Conversation) (chat.Room, error)
 	CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error)
 	ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error)
+	RoomDesk() chat.RoomDesk
 }
 
 type roomRoutes struct{}
@@ -28,6 +29,7 @@ type roomRoutes struct{}
 func (c roomRoutes) add(m *router) {
 	m.user("GET /v1/rooms", c.list)
 	m.user("POST /v1/rooms", c.create)
+	m.user("GET /v1/rooms/security-groups", c.securityGroups)
 	m.user("GET /v1/rooms/{in}", c.one)
 	m.user("POST /v1/rooms/{in}/settings", changing(envelope.OpSetPolicy))
 	m.user("POST /v1/rooms/{in}/add", changing(envelope.OpAdd))
@@ -81,7 +83,7 @@ func (roomRoutes) create(w http.ResponseWriter, r *http.Request, ses *session) (
 	if d.Edit, err = editOf(in.RoomSettings); err != nil {
 		return err
 	}
-	if d.Members, err = membersOf(r.Context(), ses.user, in.Members); err != nil {
+	if d.Members, err = membersOf(r.Context(), ses.user, in.Members, in.SecurityGroups); err != nil {
 		return err
 	}
 	if d.Once, err = onceOf(r); err != nil {
@@ -116,7 +118,7 @@ func changing(kind envelope.OpKind) userHandler {
 	}
 }
 
-func changeOf(r *http.Request, u People, kind envelope.OpKind) (c room.Change, err error) {
+func changeOf(r *http.Request, u User, kind envelope.OpKind) (c room.Change, err error) {
 	c.Kind = kind
 	switch kind {
 	case envelope.OpLeave:
@@ -136,13 +138,16 @@ func changeOf(r *http.Request, u People, kind envelope.OpKind) (c room.Change, e
 	if err := decodeJSON(r, &in); err != nil {
 		return c, err
 	}
-	if len(in.Members) == 0 {
+	switch {
+	case len(in.SecurityGroups) > 0 && kind != envelope.OpAdd:
+		return c, badRequest("security groups are added; to remove people or give roles, name them")
+	case len(in.Members)+len(in.SecurityGroups) == 0:
 		return c, badRequest("members must name at least one person")
 	}
 	if c.Role, err = roleOf(kind, in); err != nil {
 		return c, err
 	}
-	c.Users, err = membersOf(r.Context(), u, in.Members)
+	c.Users, err = membersOf(r.Context(), u, in.Members, in.SecurityGroups)
 	return c, err
 }
 
@@ -173,7 +178,7 @@ func editOf(s wire.RoomSettings) (room.Edit, error) {
 	return room.Edit{Title: s.Title, Description: s.Description, Lifetime: s.TTLS, Burn: s.BurnS, ModeratorsOnly: s.ModeratorsOnly}, nil
 }
 
-func membersOf(ctx context.Context, u People, names []string) (ids []identity.UserID, err error) {
+func membersOf(ctx context.Context, u User, names, groups []string) (ids []identity.UserID, err error) {
 	if len(names) > chat.MaxInRoom {
 		return nil, badRequest("members names %d people; a group or room has at most %d", len(names), chat.MaxInRoom)
 	}
@@ -187,7 +192,39 @@ func membersOf(ctx context.Context, u People, names []string) (ids []identity.Us
 		}
 		ids = append(ids, id)
 	}
+	if len(groups) == 0 {
+		return ids, nil
+	}
+	known, err := u.RoomDesk().SecurityGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(groups))) {
+		i := slices.IndexFunc(known, func(g chat.SecurityGroup) bool { return strings.EqualFold(g.Name, name) })
+		if i < 0 {
+			return nil, fail(http.StatusNotFound, "not_found", "no security group of that name has a policy at this node", "outrider config list shows those that have")
+		}
+		if len(known[i].Members) == 0 {
+			return nil, badRequest("the security group %s has nobody who can be in a room", known[i].Name)
+		}
+		ids = append(ids, known[i].Members...)
+		slices.SortFunc(ids, identity.UserID.Compare)
+		ids = slices.Compact(ids)
+	}
 	return ids, nil
+}
+
+func (roomRoutes) securityGroups(w http.ResponseWriter, r *http.Request, ses *session) error {
+	all, err := ses.user.RoomDesk().SecurityGroups(r.Context())
+	if err != nil {
+		return err
+	}
+	out := wire.SecurityGroups{Groups: make([]wire.SecurityGroup, len(all))}
+	for i, g := range all {
+		out.Groups[i] = wire.SecurityGroup{Name: g.Name, People: len(g.Members)}
+	}
+	writeJSON(w, http.StatusOK, out)
+	return nil
 }
 
 // namedConversation reads KIND:ID, or the title of a group or room after "group:" or "room:".

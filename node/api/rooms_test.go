@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -46,6 +47,26 @@ func (f *fakeRooms) ChangeRoom(_ context.Context, c identity.Conversation, chang
 	defer f.roomMu.Unlock()
 	f.changed, f.change = c, change
 	return chat.Room{In: c}, nil
+}
+
+func (f *fakeRooms) RoomDesk() chat.RoomDesk { return fakeDesk{} }
+
+type fakeDesk struct{}
+
+func (fakeDesk) SecurityGroups(context.Context) ([]chat.SecurityGroup, error) {
+	return []chat.SecurityGroup{{Name: "convoy", Members: []identity.UserID{bob, {9}}}, {Name: "empty"}}, nil
+}
+
+func TestSecurityGroupIsAdded(t *testing.T) {
+	b := newBench(t)
+	token, u := b.login("Alice"), b.chat.users["Alice"]
+	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"security_groups":["nobody"]}`).bearer(token).want(404, "not_found")
+	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"security_groups":["empty"]}`).bearer(token).want(400, "bad_request")
+	b.socket("POST", "/v1/rooms/room:Convoy/remove", `{"security_groups":["convoy"]}`).bearer(token).want(400, "bad_request")
+	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"members":["Bob"],"security_groups":["Convoy"]}`).bearer(token).want(200, "")
+	if got := u.change.Users; len(got) != 2 || !slices.Contains(got, bob) || !slices.Contains(got, identity.UserID{9}) {
+		t.Errorf("added: %v", got)
+	}
 }
 
 func TestRoomsByTitle(t *testing.T) {

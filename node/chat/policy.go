@@ -18,14 +18,27 @@ import "outrider/mesh/identity"
 type Policy struct {
 	NoFiles    string
 	NoLocation string
+	// NoReadReceipts: the user tells nobody what they have read, and is told by nobody.
+	NoReadReceipts string
 }
 
 // UnknownGroup is the name of no group.
 const UnknownGroup = "?"
 
+// A SecurityGroup is the people whom one policy is for.
+type SecurityGroup struct {
+	Name    string
+	Members []identity.UserID // by id
+	// Rest is true of the group of all who are in no other. It has everybody but Except.
+	Rest   bool
+	Except []identity.UserID // by id
+}
+
 // Policies is what chat needs to know of the network's policies.
 type Policies interface {
 	Policy(user identity.UserID) Policy
+	// Groups returns the security groups by name; none while policies are lost.
+	Groups() []SecurityGroup
 	// Changed returns a channel that is closed at the next change.
 	Changed() <-chan struct{}
 }

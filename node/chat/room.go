@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -66,6 +67,12 @@ type RoomDraft struct {
 	Edit    room.Edit // with a title
 	Members []identity.UserID
 	Once    string // as in Draft
+}
+
+// A RoomDesk is what a user does about rooms beside making and changing them.
+type RoomDesk interface {
+	// SecurityGroups returns each with the Members who can be in a room.
+	SecurityGroups(ctx context.Context) ([]SecurityGroup, error)
 }
 
 // A RoomState is what the archive notes of a room.

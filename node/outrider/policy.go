@@ -31,6 +31,7 @@ var configDesk func(ctx context.Context, dir string, use func(api.Configs) error
 type configFlags struct {
 	members                 []string
 	files, location         string
+	readReceipts            string
 	compliance, ttl, maxAge string
 	adminFile, passwordFile string
 	out, qrFile             string
@@ -53,6 +54,8 @@ was in the version before; a new group allows everything.
 
   --files off      no file attachments and no voice memos: none is sent, none opened
   --location off   no positions are shared and none shown
+  --read-receipts off
+                   nobody is told who has read a message, only that it arrived
   --compliance U   the user U archives everything said from the next full minute on;
                    all members see that
 
@@ -128,6 +131,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringSliceVar(&f.members, "member", nil, "a member of the group, name or id; all of them: those not named are no members any more")
 	fl.StringVar(&f.files, "files", "", "on or off: file attachments and voice memos")
 	fl.StringVar(&f.location, "location", "", "on or off: sharing positions")
+	fl.StringVar(&f.readReceipts, "read-receipts", "", "on or off: telling who has read a message")
 	fl.StringVar(&f.compliance, "compliance", "", "the user who archives everything, name or id; none: nobody")
 	fl.StringVar(&f.ttl, "ttl", "", "how long it can be applied, for example 36h or 5d (default 7d; with a reader 24h; pushed: no end)")
 	fl.StringVar(&f.maxAge, "max-age", "", "refuse it when older than this by any time an admin has signed, whatever the clock says")
@@ -141,6 +145,9 @@ func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 		return q, err
 	}
 	if q.Location, err = onOff("--location", f.location); err != nil {
+		return q, err
+	}
+	if q.ReadReceipts, err = onOff("--read-receipts", f.readReceipts); err != nil {
 		return q, err
 	}
 	if cmd.Flags().Changed("compliance") {
@@ -282,6 +289,9 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 func (a *app) showSwitches(v wire.Config) {
 	word := map[bool]string{true: "on", false: "off"}
 	a.printf("files      %s\nlocation   %s\n", word[v.Files], word[v.Location])
+	if v.NoReadReceipts {
+		a.printf("receipts   nobody is told who has read a message\n")
+	}
 	if v.Group == "default" {
 		a.printf("members    everybody who is in no other group\n")
 	} else {
@@ -370,6 +380,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		a.printf("%s archives everything that is said\n", clean(r.Name))
 	}
 	for _, c := range list {
+		if c.NoReadReceipts {
+			a.printf("read receipts are off in group %s\n", clean(c.Group))
+		}
 		if c.Conflict {
 			a.printf("ALARM: two versions of group %s carry the number %d and differ; the stricter value of each field is in force\n", clean(c.Group), c.Sequence)
 		}

@@ -61,12 +61,13 @@ var roomExits = []exitCode{exitNotRunning, exitLogin, exitRefused, exitMissing, 
 func (v roomVerbs) create() *cobra.Command {
 	var f roomFlags
 	var once string
+	var groups []string
 	c := &cobra.Command{
 		Use:   "create TITLE [USER...]",
 		Short: "Make a " + v.word,
 		Long: "Create makes a " + v.word + ` of you and the users. It returns when that is safe on this
 node's disk; the others learn of it with the next contact.`,
-		Example:     v.example("create Convoy bravo charlie", `create "2nd section" bravo --description "callsign 21"`),
+		Example:     v.example("create Convoy bravo charlie", `create "2nd section" bravo --description "callsign 21"`, "create Convoy --security-group convoy"),
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: exits(roomExits...),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -78,12 +79,17 @@ node's disk; the others learn of it with the next contact.`,
 				return usageError("--once: at most %d characters", onceMax)
 			}
 			settings.Title = &args[0]
-			return v.make(cmd.Context(), wire.NewRoom{RoomSettings: settings, Group: v.group(), Members: args[1:]}, once)
+			return v.make(cmd.Context(), wire.NewRoom{RoomSettings: settings, Group: v.group(), Members: args[1:], SecurityGroups: groups}, once)
 		},
 	}
 	f.add(c, v.group())
+	securityGroupFlag(c, &groups)
 	c.Flags().StringVar(&once, "once", "", "name this act: repeated under the same name it makes no second "+v.word)
 	return c
+}
+
+func securityGroupFlag(c *cobra.Command, groups *[]string) {
+	c.Flags().StringSliceVar(groups, "security-group", nil, "add everybody who is in this security group now")
 }
 
 func (v roomVerbs) make(ctx context.Context, in wire.NewRoom, once string) error {
@@ -169,13 +175,21 @@ func (v roomVerbs) changing(c *cobra.Command, body func(args []string) (any, err
 func people(names []string) (any, error) { return wire.RoomPeople{Members: names}, nil }
 
 func (v roomVerbs) add() *cobra.Command {
-	return v.changing(&cobra.Command{
-		Use:     "add TITLE USER...",
+	var groups []string
+	c := &cobra.Command{
+		Use:     "add TITLE [USER...]",
 		Short:   "Add people",
 		Long:    "Add lets people in. They read what is written from now on, and nothing from before.",
-		Example: v.example("add Convoy delta echo"),
-		Args:    cobra.MinimumNArgs(2),
-	}, people)
+		Example: v.example("add Convoy delta echo", "add Convoy --security-group medics"),
+		Args:    cobra.MinimumNArgs(1),
+	}
+	securityGroupFlag(c, &groups)
+	return v.changing(c, func(names []string) (any, error) {
+		if len(names)+len(groups) == 0 {
+			return nil, &failure{exit: exitUsage, code: "usage", message: "add whom? Name people, or a --security-group", next: c.CommandPath() + " --help"}
+		}
+		return wire.RoomPeople{Members: names, SecurityGroups: groups}, nil
+	})
 }
 
 func (v roomVerbs) remove() *cobra.Command {

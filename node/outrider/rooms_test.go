@@ -32,3 +32,5 @@ func (u *fakeUser) CreateRoom(ctx context.Context, _ chat.RoomDraft) (chat.Room,
 func (u *fakeUser) ChangeRoom(ctx context.Context, c identity.Conversation, _ room.Change) (chat.Room, error) {
 	return u.Room(ctx, c)
 }
+
+func (u *fakeUser) RoomDesk() chat.RoomDesk { return nil }

@@ -170,7 +170,10 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 			was  bool
 			is   bool
 			by   string
-		}{{"send or open files", a.Files, b.Files, b.NoFiles}, {"share or see positions", a.Location, b.Location, b.NoLocation}} {
+		}{
+			{"send or open files", a.Files, b.Files, b.NoFiles}, {"share or see positions", a.Location, b.Location, b.NoLocation},
+			{"send or see read receipts", !a.NoReadReceipts, !b.NoReadReceipts, b.NoReceipts},
+		} {
 			switch {
 			case s.was && !s.is:
 				lines = append(lines, fmt.Sprintf("%s may no longer %s (group %s)", name, s.what, s.by))
@@ -221,7 +224,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 	c := api.ConfigState{
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
-		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance),
+		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts,
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()
@@ -250,7 +253,7 @@ func (d Desk) Policy(_ context.Context, user identity.UserID) (out api.Policy, e
 	r := st.Policy(user)
 	if !user.IsZero() {
 		out.Files, out.Location = api.Switch{Allowed: r.Files, Group: r.NoFiles}, api.Switch{Allowed: r.Location, Group: r.NoLocation}
-		out.Groups = r.Groups
+		out.NoReadReceipts, out.Groups = r.NoReceipts, r.Groups
 	}
 	for _, g := range st.Groups {
 		if !user.IsZero() && !slices.Contains(r.Groups, g.Group) {

@@ -226,6 +226,9 @@ func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
 	if q.Location != nil {
 		c.Switches.Location = *q.Location
 	}
+	if q.ReadReceipts != nil {
+		c.Switches.NoReadReceipts = !*q.ReadReceipts
+	}
 	if q.Compliance != nil {
 		c.Compliance = identity.UserID{}
 		if *q.Compliance != "" {

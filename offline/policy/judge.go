@@ -46,6 +46,8 @@ type Group struct {
 	// Against are the hashes of the versions that claim the same sequence and
 	// differ; the stricter value of each field is in force then.
 	Against [][32]byte
+	// Disputed are the members whom only some of those versions list.
+	Disputed []identity.UserID
 }
 
 // A State is what follows from all versions known.
@@ -134,7 +136,17 @@ func merge(list []Version, seen uint64) Group {
 	}
 	slices.SortFunc(g.Members, identity.UserID.Compare)
 	g.Members = slices.Compact(g.Members)
+	for _, m := range g.Members {
+		if slices.ContainsFunc(list, func(v Version) bool { return !v.lists(m) }) {
+			g.Disputed = append(g.Disputed, m)
+		}
+	}
 	return g
+}
+
+func (c Config) lists(user identity.UserID) bool {
+	_, in := slices.BinarySearchFunc(c.Members, user, identity.UserID.Compare)
+	return in
 }
 
 // A Ruling is what one user may do, and which groups say so.
@@ -142,7 +154,7 @@ type Ruling struct {
 	Switches
 	Groups []string // that the user is in, or "default"; none: no policy is known
 	// The group that forbids it, empty where it is allowed.
-	NoFiles, NoLocation string
+	NoFiles, NoLocation, NoReceipts string
 }
 
 // Policy returns what holds for a user: the stricter value of each switch of
@@ -153,7 +165,7 @@ func (s State) Policy(user identity.UserID) Ruling {
 	for i, g := range s.Groups {
 		if g.Group == Default {
 			rest = &s.Groups[i]
-		} else if _, in := slices.BinarySearchFunc(g.Members, user, identity.UserID.Compare); in {
+		} else if g.lists(user) {
 			r.add(g)
 		}
 	}
@@ -161,8 +173,8 @@ func (s State) Policy(user identity.UserID) Ruling {
 		r.add(*rest)
 	}
 	if s.Lost {
-		r.Switches = Switches{}
-		r.NoFiles, r.NoLocation = cmp.Or(r.NoFiles, Unknown), cmp.Or(r.NoLocation, Unknown)
+		r.Switches = Switches{NoReadReceipts: true}
+		r.NoFiles, r.NoLocation, r.NoReceipts = cmp.Or(r.NoFiles, Unknown), cmp.Or(r.NoLocation, Unknown), cmp.Or(r.NoReceipts, Unknown)
 	}
 	return r
 }
@@ -175,6 +187,9 @@ func (r *Ruling) add(g Group) {
 	}
 	if !g.Switches.Location && r.NoLocation == "" {
 		r.NoLocation = g.Group
+	}
+	if g.Switches.NoReadReceipts && r.NoReceipts == "" {
+		r.NoReceipts = g.Group
 	}
 }
 

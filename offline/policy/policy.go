@@ -6,7 +6,7 @@
 // whose scope is the group's name: CBOR, a map with integer keys.
 //
 //	1  members    user ids, 16 bytes each, ascending; absent for the group "default"
-//	2  switches   map of what is forbidden: 1 files, 2 location; absent: everything is allowed
+//	2  switches   map of what is forbidden: 1 files, 2 location, 3 read receipts; absent: everything is allowed
 //	3  compliance user id of the reader of everything; absent: none
 //	4  withdrawn  true: this version and all before it count no more
 //
@@ -48,10 +48,12 @@ const Default = "default"
 // ErrMalformed is wrapped by every error about a form that is not right.
 var ErrMalformed = identity.ErrMalformed
 
-// Switches say what a user may do; true is allowed.
+// Switches say what a user may do.
 type Switches struct {
 	Files    bool // file attachments, voice memos among them
 	Location bool // sharing positions
+
+	NoReadReceipts bool // nobody is told what the user has read, and the user of nobody
 }
 
 // Allowed is what holds where no policy says otherwise.
@@ -59,7 +61,7 @@ var Allowed = Switches{Files: true, Location: true}
 
 // Stricter returns the stricter value of each switch.
 func (s Switches) Stricter(t Switches) Switches {
-	return Switches{Files: s.Files && t.Files, Location: s.Location && t.Location}
+	return Switches{Files: s.Files && t.Files, Location: s.Location && t.Location, NoReadReceipts: s.NoReadReceipts || t.NoReadReceipts}
 }
 
 // A Config is one version of a group's policy.
@@ -91,10 +93,11 @@ type body struct {
 type forbidden struct {
 	Files    bool `cbor:"1,keyasint,omitempty"`
 	Location bool `cbor:"2,keyasint,omitempty"`
+	Receipts bool `cbor:"3,keyasint,omitempty"`
 }
 
 // The highest keys known here.
-const knownKeys, knownSwitches = 4, 2
+const knownKeys, knownSwitches = 4, 3
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -109,7 +112,7 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 		b.Members = append(b.Members, m[:]...)
 	}
 	if c.Switches != Allowed {
-		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location}
+		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts}
 	}
 	if !c.Compliance.IsZero() {
 		b.Compliance = c.Compliance[:]
@@ -168,7 +171,7 @@ func (c *Config) readBody(raw []byte) error {
 		c.Members = append(c.Members, identity.UserID(id))
 	}
 	if f := b.Forbidden; f != nil {
-		c.Switches = Switches{Files: !f.Files, Location: !f.Location}
+		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts}
 	}
 	copy(c.Compliance[:], b.Compliance)
 	c.Withdrawn = b.Withdrawn

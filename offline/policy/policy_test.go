@@ -408,7 +408,7 @@ func TestVectors(t *testing.T) {
 		for _, m := range c.Members {
 			members = append(members, m.String())
 		}
-		if c.Group != v.Group || c.Sequence != v.Sequence || c.Pushed != v.Pushed || c.Switches != (Switches{v.Files, v.Location}) || !slices.Equal(members, v.Members) {
+		if c.Group != v.Group || c.Sequence != v.Sequence || c.Pushed != v.Pushed || c.Switches != (Switches{Files: v.Files, Location: v.Location}) || !slices.Equal(members, v.Members) {
 			t.Errorf("%s reads as %+v", v.Name, c)
 		}
 		again, err := c.Sign(network, adminA)

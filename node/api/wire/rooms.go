@@ -20,12 +20,27 @@ type NewRoom struct {
 	RoomSettings
 	Group   bool     `json:"group,omitempty"`
 	Members []string `json:"members,omitempty"` // ids or unique names
+
+	SecurityGroups []string `json:"security_groups,omitempty"` // whose people are members too
 }
 
 // RoomPeople is the body of the calls that add, remove and give roles.
 type RoomPeople struct {
 	Members []string `json:"members"`
 	Role    string   `json:"role,omitempty"`
+
+	SecurityGroups []string `json:"security_groups,omitempty"` // for add
+}
+
+// SecurityGroups answers GET /v1/rooms/security-groups.
+type SecurityGroups struct {
+	Groups []SecurityGroup `json:"security_groups"`
+}
+
+// A SecurityGroup is one that a room can be made of.
+type SecurityGroup struct {
+	Name   string `json:"name"`
+	People int    `json:"people"`
 }
 
 // A Room is a group or a room.

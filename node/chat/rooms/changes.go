@@ -51,8 +51,12 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 		return c, false, err
 	}
 	rs.judge(r)
-	if others := slices.DeleteFunc(slices.Clone(d.Members), func(u identity.UserID) bool { return u == rs.User }); len(others) > 0 {
-		add, err := rs.draft(r, room.Change{Kind: envelope.OpAdd, Users: others, Role: room.Member})
+	others := slices.DeleteFunc(distinct(d.Members), func(u identity.UserID) bool { return u == rs.User })
+	if err := rs.mayAdd(r, others); err != nil {
+		return c, false, err
+	}
+	for some := range slices.Chunk(others, room.MaxNamed) {
+		add, err := rs.draft(r, room.Change{Kind: envelope.OpAdd, Users: some, Role: room.Member})
 		if err != nil {
 			return c, false, err
 		}
@@ -85,9 +89,12 @@ func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change roo
 		return nil, errOutside
 	}
 	if change.Kind == envelope.OpAdd && len(change.Users) > 0 {
-		change.Users = slices.DeleteFunc(slices.Clone(change.Users), func(u identity.UserID) bool { return r.now.Role(u) != room.Outside })
+		change.Users = slices.DeleteFunc(distinct(change.Users), func(u identity.UserID) bool { return r.now.Role(u) != room.Outside })
 		if added = change.Users; len(added) == 0 {
 			return nil, nil
+		}
+		if err := rs.mayAdd(r, added); err != nil {
+			return nil, err
 		}
 	}
 	if change.Kind == envelope.OpLeave && r.now.Role(rs.User) == room.Owner {
@@ -95,11 +102,39 @@ func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change roo
 			return nil, err
 		}
 	}
-	if err := rs.change(ctx, r, change); err != nil {
+	parts, err := inParts(r.now, rs.User, change)
+	if err != nil {
 		return nil, err
+	}
+	for _, part := range parts {
+		if err := rs.change(ctx, r, part); err != nil {
+			return nil, err
+		}
 	}
 	rs.deliver(ctx, r)
 	return added, nil
+}
+
+// inParts cuts a change into those that fit one operation each. If one is refused, all are.
+func inParts(now *room.Room, by identity.UserID, c room.Change) (parts []room.Change, err error) {
+	users := distinct(c.Users)
+	if len(users) <= room.MaxNamed {
+		return []room.Change{c}, nil
+	}
+	if i := slices.Index(users, by); i >= 0 { // last, since it may take the right to the rest
+		users = append(slices.Delete(users, i, i+1), by)
+	}
+	for c.Users = range slices.Chunk(users, room.MaxNamed) {
+		if _, err := now.Draft(by, c); err != nil {
+			return nil, inWords(err)
+		}
+		parts = append(parts, c)
+	}
+	return parts, nil
+}
+
+func distinct(users []identity.UserID) []identity.UserID {
+	return slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))
 }
 
 // handOn lets the owner of a group leave like anybody else: its members need not know
@@ -151,11 +186,6 @@ func (rs *Rooms) undo(r *replica) {
 }
 
 func (rs *Rooms) draft(r *replica, c room.Change) (envelope.SignedOp, error) {
-	if c.Kind == envelope.OpAdd {
-		if err := rs.mayAdd(r, c.Users); err != nil {
-			return envelope.SignedOp{}, err
-		}
-	}
 	op, err := r.now.Draft(rs.User, c)
 	if err != nil {
 		return envelope.SignedOp{}, inWords(err)
@@ -170,7 +200,6 @@ func (rs *Rooms) sign(op envelope.Op) (envelope.SignedOp, error) {
 }
 
 func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
-	users = slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))
 	if n := len(r.now.Members) + len(users); n > chat.MaxInRoom {
 		return &chat.Plain{Text: fmt.Sprintf("that would be %d people; a group or room has at most %d", n, chat.MaxInRoom), Is: chat.ErrInvalid}
 	}
@@ -180,7 +209,7 @@ func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
 			return &chat.Plain{Text: "an archive reader gets a copy of everything and is a member of nothing", Is: chat.ErrInvalid}
 		case rs.Cfg.Roster.Revoked(u):
 			return &chat.Plain{Text: "the certificates of " + u.String() + " were revoked", Is: chat.ErrInvalid}
-		case rs.people.Unknown(u):
+		case rs.people.Unknown(u) && !listed(rs.Cfg.Policies, u):
 			return &chat.Plain{Text: "nobody with the identifier " + u.String() + " is known at this node", Is: chat.ErrNotFound}
 		}
 	}

@@ -144,6 +144,7 @@ type fakeStore struct {
 	damages byte // how often it was damaged
 	rows    map[string]chat.Row
 	kv      map[string][]byte // bucket \x00 key
+	groups  []chat.SecurityGroup
 }
 
 func newFakeStore() *fakeStore {
@@ -428,6 +429,12 @@ func (b blobsOf) Drop(_ context.Context, root blob.Root) error {
 		delete(b.n.blobs, root)
 		return nil
 	})
+}
+
+func (r rulesOf) Groups() []chat.SecurityGroup {
+	r.n.mu.Lock()
+	defer r.n.mu.Unlock()
+	return slices.Clone(r.n.store.groups)
 }
 
 // The roster: everybody, but for those whose certificates this node lacks.

@@ -19,7 +19,7 @@ export function createDialog() {
   const kinds = choice(t('room.kind'), 'room-kind', [{ value: 'group', label: t('room.group') }, { value: 'room', label: t('room.room') }], 'group', pick);
   const once = api.newKey();
   const create = async () => {
-    const room = await api.rooms('POST', '', '', { ...settings.read(), group: settings.rules.hidden, members: people.read() }, once);
+    const room = await api.rooms('POST', '', '', { ...settings.read(), group: settings.rules.hidden, ...people.read() }, once);
     soon('conversations');
     close();
     location.hash = `#/chats/c/${encodeURIComponent(room.conversation)}`;

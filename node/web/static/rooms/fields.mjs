@@ -2,6 +2,7 @@
 // The fields of the forms that make and change a room.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
+import * as api from '../lib/api.mjs';
 import * as text from '../lib/text.mjs';
 import { currentLanguage, span, t } from '../lib/i18n.mjs';
 import { state } from '../model.mjs';
@@ -39,13 +40,28 @@ export function peopleField(inside) {
   search.addEventListener('input', () => people.forEach((u, i) => {
     rows[i].hidden = !chosen.has(u.id) && !text.sameness(u.name).includes(text.sameness(search.value));
   }));
+  const groups = groupsField();
   return {
-    el: h('fieldset', { class: 'choice', id: 'room-people' }, h('legend', t('room.people')), search, rows.length ? rows : h('p', { class: 'quiet' }, t('room.nobody'))),
+    el: [h('fieldset', { class: 'choice', id: 'room-people' }, h('legend', t('room.people')), search, rows.length ? rows : h('p', { class: 'quiet' }, t('room.nobody'))), groups.el],
     read() {
       if (inside.length + chosen.size > MOST_PEOPLE) throw new Mistake(t('room.too_many', { n: MOST_PEOPLE }));
-      return [...chosen];
+      return { members: [...chosen], security_groups: [...groups.chosen] };
     },
   };
+}
+
+/** The security groups to choose from. It stays hidden in a network that has none. */
+function groupsField() {
+  /** @type {Set<string>} */
+  const chosen = new Set();
+  const el = h('fieldset', { class: 'choice', id: 'room-groups', hidden: true });
+  api.rooms('GET', 'security-groups').then((/** @type {{security_groups: {name: string, people: number}[]}} */ answer) => {
+    const groups = answer.security_groups.filter((g) => g.people > 0);
+    replace(el, h('legend', t('room.security_groups')), groups.map((g) => h('label', { class: 'check' },
+      h('input', { type: 'checkbox', value: g.name, onchange: () => chosen.delete(g.name) || chosen.add(g.name) }), t('room.security_group', { name: g.name, n: g.people }))));
+    el.hidden = groups.length === 0;
+  }, () => {}); // people can be chosen one by one
+  return { el, chosen };
 }
 
 /**

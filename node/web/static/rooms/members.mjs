@@ -109,9 +109,9 @@ const ask = (view, question, label, call, body) => step(view, h('p', question), 
 function adding(view) {
   const people = peopleField(view.room.members.map((m) => m.id));
   step(view, [h('p', { class: 'quiet' }, t('room.add.what')), people.el], t('room.add_chosen'), 'add', () => {
-    const members = people.read();
-    if (!members.length) throw new Mistake(t('room.choose'));
-    return { members };
+    const chosen = people.read();
+    if (!chosen.members.length && !chosen.security_groups.length) throw new Mistake(t('room.choose'));
+    return chosen;
   });
 }
 

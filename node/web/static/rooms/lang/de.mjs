@@ -13,6 +13,8 @@ export default {
   'room.description_long': 'Die Beschreibung ist zu lang.',
   'room.search': 'Personen suchen',
   'room.people': 'Personen',
+  'room.security_groups': 'Sicherheitsgruppen',
+  'room.security_group': { one: '{name}: {n} Person', other: '{name}: {n} Personen' },
   'room.nobody': 'Hier ist sonst niemand bekannt.',
   'room.too_many': 'Eine Gruppe oder ein Raum hat höchstens {n} Personen.',
   'room.create': 'Anlegen',

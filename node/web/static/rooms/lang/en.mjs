@@ -13,6 +13,8 @@ export default {
   'room.description_long': 'The description is too long.',
   'room.search': 'Search people',
   'room.people': 'People',
+  'room.security_groups': 'Security groups',
+  'room.security_group': { one: '{name}: {n} person', other: '{name}: {n} people' },
   'room.nobody': 'Nobody else is known here.',
   'room.too_many': 'A group or room has at most {n} people.',
   'room.create': 'Create',

@@ -1,0 +1,43 @@
+package rooms
+
+import (
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+)
+
+// SecurityGroups returns the network's, each with the Members who can be in a room.
+func SecurityGroups(rs *Rooms) []chat.SecurityGroup {
+	groups := rs.Cfg.Policies.Groups()
+	for i, g := range groups {
+		groups[i].Members = peopleOf(rs, g)
+	}
+	return groups
+}
+
+// peopleOf returns who of a security group can be in a room, by id.
+func peopleOf(rs *Rooms, g chat.SecurityGroup) []identity.UserID {
+	users := slices.Clone(g.Members)
+	if g.Rest {
+		for _, u := range rs.Cfg.Roster.Users() {
+			if !has(g.Except, u.ID) {
+				users = append(users, u.ID)
+			}
+		}
+		slices.SortFunc(users, identity.UserID.Compare)
+	}
+	return slices.DeleteFunc(users, func(u identity.UserID) bool { return rs.arch.Reader(u) != nil || rs.Cfg.Roster.Revoked(u) })
+}
+
+// listed tells whether a policy names a user. Such an id is not mistyped, even if
+// nothing else of its user has arrived here.
+func listed(p chat.Policies, u identity.UserID) bool {
+	return slices.ContainsFunc(p.Groups(), func(g chat.SecurityGroup) bool { return has(g.Members, u) })
+}
+
+// has searches users who are in the order of their ids.
+func has(users []identity.UserID, u identity.UserID) bool {
+	_, found := slices.BinarySearchFunc(users, u, identity.UserID.Compare)
+	return found
+}
