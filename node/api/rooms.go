@@ -268,6 +268,7 @@ func roomView(r chat.Room) wire.Room {
 	v := wire.Room{
 		In: r.In.String(), Conversation: r.Conversation.String(), Group: r.Group, Title: r.Title, Description: r.Description, TTLS: r.Lifetime,
 		BurnS: r.Burn, ModeratorsOnly: r.ModeratorsOnly, Role: roles[r.Role], MayWrite: r.MayWrite, Members: make([]wire.RoomMember, len(r.Members)),
+		Default: (*wire.DefaultRoom)(r.Default),
 	}
 	for i, m := range r.Members {
 		v.Members[i] = wire.RoomMember{

@@ -8,9 +8,15 @@ import (
 	"outrider/offline/compliance"
 )
 
+// policySender stands for who changes a default room, since no user does.
+const policySender = "(policy)"
+
 // roomRecords tells how a room differs from what the archive has of it.
 func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.Record) {
 	before, after := e.Room.Before, e.Room.After
+	if after.Default {
+		r.Sender, r.Outrider.From = policySender, ""
+	}
 	names := func(users []identity.UserID, but ...identity.UserID) (names []string) {
 		for _, u := range users {
 			if !slices.Contains(but, u) {

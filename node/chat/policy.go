@@ -1,6 +1,10 @@
 package chat
 
-import "outrider/mesh/identity"
+import (
+	"time"
+
+	"outrider/mesh/identity"
+)
 
 // What a policy forbids is enforced on both ends. The sender's node sends nothing of
 // the kind. The receiver's node withholds it,
@@ -32,6 +36,10 @@ type SecurityGroup struct {
 	// Rest is true of the group of all who are in no other. It has everybody but Except.
 	Rest   bool
 	Except []identity.UserID // by id
+	Issued time.Time         // of the newest policy that says who is in it, to the minute
+
+	// Rooms and NetworkRooms are the titles of default rooms: for its people, and for everybody.
+	Rooms, NetworkRooms []string
 }
 
 // Policies is what chat needs to know of the network's policies.

@@ -42,6 +42,14 @@ type Room struct {
 	MayWrite bool
 	Members  []RoomMember // by name
 	Steps    []RoomStep   // the oldest first
+	Default  *DefaultRoom // nil unless a policy names it
+}
+
+// A DefaultRoom says why a room is there that nobody has made.
+type DefaultRoom struct {
+	Group  string // the security group; empty: everybody of the network
+	Frozen bool   // nobody writes: no policy names it any more, or it has a Crowd
+	Crowd  int    // the number of its people, if that is above MaxInRoom
 }
 
 // A RoomMember is a person in a room.
@@ -83,6 +91,7 @@ type RoomState struct {
 	Burn        uint32            `cbor:"5,keyasint,omitempty"`
 	Members     []identity.UserID `cbor:"6,keyasint"`
 	Moderators  []identity.UserID `cbor:"7,keyasint,omitempty"` // with the owner
+	Default     bool              `cbor:"8,keyasint,omitempty"` // a policy names it and its members
 }
 
 // A RoomEntry is a change of a room for the archive.

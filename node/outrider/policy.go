@@ -30,6 +30,7 @@ var configDesk func(ctx context.Context, dir string, use func(api.Configs) error
 // configFlags are the flags of config new and config push.
 type configFlags struct {
 	members                 []string
+	rooms, networkRooms     []string
 	files, location         string
 	readReceipts            string
 	compliance, ttl, maxAge string
@@ -58,6 +59,9 @@ was in the version before; a new group allows everything.
                    nobody is told who has read a message, only that it arrived
   --compliance U   the user U archives everything said from the next full minute on;
                    all members see that
+  --room TITLE     every member is in this room, and nobody else
+  --network-room TITLE
+                   everybody of the network is in this room
 
 A link may go without a password (--no-password): then only nodes of this network
 can open it. A file or a code to print needs one. With a compliance reader a link
@@ -90,7 +94,7 @@ it goes right behind FLASH to every node. What was pushed outranks every link an
 file of the group. Without a running node it leaves with the next outrider up.
 What is not given stays as it was in the version before. A user named with
 --compliance archives everything said from the next full minute on.`,
-		Example:     "  outrider config push convoy --files on\n  outrider config push default --compliance archive",
+		Example:     "  outrider config push convoy --files on\n  outrider config push default --compliance archive\n  outrider config push convoy --room Convoy",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -132,6 +136,8 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringVar(&f.files, "files", "", "on or off: file attachments and voice memos")
 	fl.StringVar(&f.location, "location", "", "on or off: sharing positions")
 	fl.StringVar(&f.readReceipts, "read-receipts", "", "on or off: telling who has read a message")
+	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
+	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "the same for a room of everybody in the network")
 	fl.StringVar(&f.compliance, "compliance", "", "the user who archives everything, name or id; none: nobody")
 	fl.StringVar(&f.ttl, "ttl", "", "how long it can be applied, for example 36h or 5d (default 7d; with a reader 24h; pushed: no end)")
 	fl.StringVar(&f.maxAge, "max-age", "", "refuse it when older than this by any time an admin has signed, whatever the clock says")
@@ -140,7 +146,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 
 // request turns flags into what is asked of the API.
 func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig, err error) {
-	q = wire.NewConfig{Group: group, Members: f.members, Open: f.open, Again: f.again}
+	q = wire.NewConfig{Group: group, Members: f.members, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms)}
 	if q.Files, err = onOff("--files", f.files); err != nil {
 		return q, err
 	}
@@ -171,6 +177,14 @@ func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 		*d.to = int(v / time.Minute)
 	}
 	return q, nil
+}
+
+// orNone makes the word none an empty list, which unlike nil changes what was before.
+func orNone(titles []string) []string {
+	if len(titles) == 1 && titles[0] == "none" {
+		return []string{}
+	}
+	return titles
 }
 
 func onOff(flag, s string) (*bool, error) {
@@ -297,6 +311,7 @@ func (a *app) showSwitches(v wire.Config) {
 	} else {
 		a.printf("members    %s\n", clean(memberNames(v.Members)))
 	}
+	a.showDefaultRooms(v)
 	switch {
 	case v.Reader != "":
 		a.printf("archived   by %s\n", clean(v.Reader))
@@ -305,6 +320,15 @@ func (a *app) showSwitches(v wire.Config) {
 	}
 	if v.Later {
 		a.printf("note: a later version made it; what this one does not know is not enforced here\n")
+	}
+}
+
+func (a *app) showDefaultRooms(v wire.Config) {
+	for _, title := range v.Rooms {
+		a.printf("room       %s, for group %s\n", clean(title), clean(v.Group))
+	}
+	for _, title := range v.NetworkRooms {
+		a.printf("room       %s, for everybody\n", clean(title))
 	}
 }
 
@@ -380,6 +404,7 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		a.printf("%s archives everything that is said\n", clean(r.Name))
 	}
 	for _, c := range list {
+		a.showDefaultRooms(c)
 		if c.NoReadReceipts {
 			a.printf("read receipts are off in group %s\n", clean(c.Group))
 		}

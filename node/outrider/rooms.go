@@ -342,14 +342,35 @@ func (a *app) showRoom(r wire.Room) {
 	if r.ModeratorsOnly {
 		row("writing", "moderators only")
 	}
+	if r.Default != nil {
+		row("by policy", defaultText(*r.Default))
+	}
 	if r.Role == "outside" {
 		row("you", "are not in it any more")
 	}
 	rows := [][]string{}
 	for _, m := range r.Members {
-		rows = append(rows, []string{m.Label(), roleText(r, m.Role), m.AddedBy.Label(), memberNote(m)})
+		by := m.AddedBy.Label()
+		if r.Default != nil {
+			by = "the policy"
+		}
+		rows = append(rows, []string{m.Label(), roleText(r, m.Role), by, memberNote(m)})
 	}
 	a.tableOr("no members", []string{"MEMBER", "ROLE", "ADDED BY", ""}, rows)
+}
+
+func defaultText(d wire.DefaultRoom) string {
+	text := "for everybody of the network"
+	if d.Group != "" {
+		text = "for the security group " + d.Group
+	}
+	switch {
+	case d.Crowd > 0:
+		text += fmt.Sprintf("; frozen: that is %d people, and a room has at most %d", d.Crowd, chat.MaxInRoom)
+	case d.Frozen:
+		text += "; frozen: no policy names it any more"
+	}
+	return text
 }
 
 func memberNote(m wire.RoomMember) string {

@@ -196,6 +196,7 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 			lines = append(lines, fmt.Sprintf("%s no longer reads along", d.nameOf(id)))
 		}
 	}
+	lines = append(lines, roomChanges(before, after)...)
 	if v.Withdrawn {
 		lines = append(lines, fmt.Sprintf("the policy of group %s is withdrawn, up to version %d", v.Group, v.Sequence))
 	}
@@ -225,6 +226,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts,
+		Rooms: g.Rooms, NetworkRooms: g.NetworkRooms,
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()

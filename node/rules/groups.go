@@ -1,9 +1,12 @@
 package rules
 
 import (
+	"fmt"
 	"slices"
 
+	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
+	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 )
@@ -17,7 +20,7 @@ func (r *Rules) Groups() (out []chat.SecurityGroup) {
 		return nil
 	}
 	for _, g := range st.Groups {
-		s := chat.SecurityGroup{Name: g.Group, Rest: g.Group == policy.Default}
+		s := chat.SecurityGroup{Name: g.Group, Rest: g.Group == policy.Default, Issued: g.NotBefore, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms}
 		s.Members = slices.DeleteFunc(slices.Clone(g.Members), func(u identity.UserID) bool {
 			_, disputed := slices.BinarySearchFunc(g.Disputed, u, identity.UserID.Compare)
 			return disputed
@@ -25,10 +28,67 @@ func (r *Rules) Groups() (out []chat.SecurityGroup) {
 		if s.Rest {
 			for _, other := range st.Groups {
 				s.Except = append(s.Except, other.Members...)
+				if other.NotBefore.After(s.Issued) {
+					s.Issued = other.NotBefore
+				}
 			}
 			slices.SortFunc(s.Except, identity.UserID.Compare)
 		}
 		out = append(out, s)
 	}
 	return out
+}
+
+// fillRooms enters the default rooms that are asked for.
+func fillRooms(c *policy.Config, q api.NewConfig) (err error) {
+	if c.Rooms, err = titles(c.Rooms, q.Rooms); err != nil {
+		return err
+	}
+	if c.NetworkRooms, err = titles(c.NetworkRooms, q.NetworkRooms); err != nil {
+		return err
+	}
+	if len(c.Rooms) > 0 && len(c.Members) > chat.MaxInRoom {
+		return &chat.Plain{Text: fmt.Sprintf("a group with default rooms has at most %d members; this one has %d", chat.MaxInRoom, len(c.Members)), Is: chat.ErrInvalid}
+	}
+	return nil
+}
+
+func titles(before, asked []string) (out []string, err error) {
+	if asked == nil {
+		return before, nil
+	}
+	for _, s := range asked {
+		if s, err = room.Title(s); err != nil {
+			return nil, &chat.Plain{Text: fmt.Sprintf("a room's title has 1 to %d bytes", room.MaxTitle), Is: chat.ErrInvalid}
+		}
+		out = append(out, s)
+	}
+	return out, nil
+}
+
+// roomChanges says in plain words which default rooms begin and end.
+func roomChanges(before, after policy.State) (lines []string) {
+	named := func(st policy.State) (rooms []string) {
+		for _, g := range st.Groups {
+			for _, title := range g.Rooms {
+				rooms = append(rooms, fmt.Sprintf("the room %q of group %s", title, g.Group))
+			}
+			for _, title := range g.NetworkRooms {
+				rooms = append(rooms, fmt.Sprintf("the room %q of everybody", title))
+			}
+		}
+		return slices.Compact(slices.Sorted(slices.Values(rooms)))
+	}
+	was, is := named(before), named(after)
+	for _, r := range is {
+		if !slices.Contains(was, r) {
+			lines = append(lines, r+" opens")
+		}
+	}
+	for _, r := range was {
+		if !slices.Contains(is, r) {
+			lines = append(lines, r+" is frozen")
+		}
+	}
+	return lines
 }

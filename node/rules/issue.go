@@ -199,10 +199,14 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 		c.Supersedes = prev.Signed.Hash()
 		if !q.Withdraw {
 			c.Switches, c.Members, c.Compliance = prev.Switches, prev.Members, prev.Compliance
+			c.Rooms, c.NetworkRooms = prev.Rooms, prev.NetworkRooms
 		}
 	}
 	if !q.Withdraw {
 		if err := d.fill(&c, q); err != nil {
+			return c, err
+		}
+		if err := fillRooms(&c, q); err != nil {
 			return c, err
 		}
 	}

@@ -113,7 +113,7 @@ func compare(list []Version, v Version) int {
 // merge makes one of the versions that claim one place. Normally there is one;
 // of several the stricter value of each field holds: who is in any of them is
 // a member, what any forbids is forbidden, and nobody reads along whom not all
-// name.
+// name. A room that any names goes on.
 func merge(list []Version, seen uint64) Group {
 	slices.SortFunc(list, func(a, b Version) int {
 		x, y := a.Signed.Hash(), b.Signed.Hash()
@@ -132,6 +132,7 @@ func merge(list []Version, seen uint64) Group {
 		if g.Compliance != v.Compliance {
 			g.Compliance = identity.UserID{}
 		}
+		g.Rooms, g.NetworkRooms = titles(g.Rooms, v.Rooms), titles(g.NetworkRooms, v.NetworkRooms)
 		g.Later = g.Later || v.Later
 	}
 	slices.SortFunc(g.Members, identity.UserID.Compare)

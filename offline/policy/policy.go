@@ -9,6 +9,8 @@
 //	2  switches   map of what is forbidden: 1 files, 2 location, 3 read receipts; absent: everything is allowed
 //	3  compliance user id of the reader of everything; absent: none
 //	4  withdrawn  true: this version and all before it count no more
+//	5  rooms      titles of the default rooms of the group's members, ascending
+//	6  rooms of all  the same for everybody of the network
 //
 // Keys that are not known here are skipped and noticed: a later version may
 // forbid more, and what is known is enforced all the same.
@@ -24,6 +26,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
 )
 
@@ -33,6 +36,8 @@ const (
 	MaxGroups = 100
 	// MaxMembers is how many members a group lists at most.
 	MaxMembers = 2048
+	// MaxRooms is how many default rooms a version names at most.
+	MaxRooms = 8
 	// MaxName is the longest name of a group: it is a file's name too.
 	MaxName = identity.MaxScope
 	// MaxExpiry is the longest time for which a version may be handed out.
@@ -78,6 +83,9 @@ type Config struct {
 	Compliance identity.UserID // archives everything; zero: nobody
 	Withdrawn  bool
 
+	// Rooms and NetworkRooms are the titles of default rooms: for the members, and for everybody.
+	Rooms, NetworkRooms []string
+
 	// Later is set by Read: a later program has written more than is known
 	// here, which cannot be enforced.
 	Later bool
@@ -88,6 +96,8 @@ type body struct {
 	Forbidden  *forbidden `cbor:"2,keyasint,omitempty"`
 	Compliance []byte     `cbor:"3,keyasint,omitempty"`
 	Withdrawn  bool       `cbor:"4,keyasint,omitempty"`
+	Rooms      []string   `cbor:"5,keyasint,omitempty"`
+	OfAll      []string   `cbor:"6,keyasint,omitempty"`
 }
 
 type forbidden struct {
@@ -97,17 +107,18 @@ type forbidden struct {
 }
 
 // The highest keys known here.
-const knownKeys, knownSwitches = 4, 3
+const knownKeys, knownSwitches = 6, 3
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
 	c.Members = slices.Clone(c.Members)
 	slices.SortFunc(c.Members, identity.UserID.Compare)
 	c.Members = slices.Compact(c.Members)
+	c.Rooms, c.NetworkRooms = titles(c.Rooms), titles(c.NetworkRooms)
 	if err := c.check(); err != nil {
 		return identity.SignedConfig{}, fmt.Errorf("policy: sign: %w", err)
 	}
-	b := body{Withdrawn: c.Withdrawn}
+	b := body{Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms}
 	for _, m := range c.Members {
 		b.Members = append(b.Members, m[:]...)
 	}
@@ -174,7 +185,7 @@ func (c *Config) readBody(raw []byte) error {
 		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts}
 	}
 	copy(c.Compliance[:], b.Compliance)
-	c.Withdrawn = b.Withdrawn
+	c.Withdrawn, c.Rooms, c.NetworkRooms = b.Withdrawn, b.Rooms, b.OfAll
 	if c.Later {
 		return nil // only the program that wrote it knows its one form
 	}
@@ -225,8 +236,8 @@ func (c Config) check() error {
 			return fmt.Errorf("members out of order: %w", ErrMalformed)
 		}
 	}
-	if c.Pushed {
-		return nil
+	if err := c.checkRooms(); err != nil || c.Pushed {
+		return err
 	}
 	window, longest := c.Expires.Sub(c.NotBefore), MaxExpiry
 	if !c.Compliance.IsZero() {
@@ -234,6 +245,25 @@ func (c Config) check() error {
 	}
 	if window > longest {
 		return fmt.Errorf("%w: %v, at most %v are possible: %w", ErrWindow, window, longest, ErrMalformed)
+	}
+	return nil
+}
+
+func titles(lists ...[]string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
+}
+
+func (c Config) checkRooms() error {
+	if n := len(c.Rooms) + len(c.NetworkRooms); n > MaxRooms {
+		return fmt.Errorf("%d default rooms, a group names at most %d: %w", n, MaxRooms, ErrMalformed)
+	}
+	if !slices.Equal(c.Rooms, titles(c.Rooms)) || !slices.Equal(c.NetworkRooms, titles(c.NetworkRooms)) {
+		return fmt.Errorf("rooms out of order: %w", ErrMalformed)
+	}
+	for _, s := range slices.Concat(c.Rooms, c.NetworkRooms) {
+		if tidy, err := room.Title(s); err != nil || tidy != s {
+			return fmt.Errorf("a room's title is one line of 1 to %d bytes: %w", room.MaxTitle, ErrMalformed)
+		}
 	}
 	return nil
 }

@@ -57,6 +57,15 @@ type Room struct {
 	MayWrite       bool         `json:"may_write"`
 	Members        []RoomMember `json:"members"`
 	Steps          []RoomStep   `json:"steps,omitempty"`
+
+	Default *DefaultRoom `json:"default,omitempty"`
+}
+
+// A DefaultRoom says which policy names a room.
+type DefaultRoom struct {
+	Group  string `json:"security_group,omitempty"` // empty: everybody
+	Frozen bool   `json:"frozen,omitempty"`
+	Crowd  int    `json:"crowd,omitempty"` // the number of its people, if that is too many
 }
 
 // A RoomMember is a person in a room.

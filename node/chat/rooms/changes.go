@@ -80,7 +80,7 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change room.Change) (added []identity.UserID, err error) {
 	r := rs.of(c)
 	if r == nil {
-		return nil, errNoRoom
+		return nil, notChangeable(rs, c)
 	}
 	if err := errors.Join(rs.mayAct(), checkTimers(change.Edit)); err != nil {
 		return nil, err
@@ -239,8 +239,19 @@ var (
 	errOutside = &chat.Plain{Text: "you have left it or were removed; a member can add you again", Is: chat.ErrRole}
 )
 
+// notChangeable says why a conversation has no operations here.
+func notChangeable(rs *Rooms, c identity.Conversation) error {
+	if rs.defaults.of(c) != nil {
+		return errDefault
+	}
+	return errNoRoom
+}
+
 // MayWrite refuses a message that the members of a room would not show.
 func (rs *Rooms) MayWrite(c identity.Conversation) error {
+	if d := rs.defaults.of(c); d != nil {
+		return rs.defaults.mayWrite(d)
+	}
 	switch r := rs.of(c); {
 	case r == nil:
 		return errNoRoom

@@ -32,6 +32,7 @@ type Rooms struct {
 	chain    identity.Chain // of this device
 	kept     map[envelope.ConversationID]*replica
 	arriving []*replica // whose operations have not named this user yet; in memory only
+	defaults defaults
 	guests   []guest
 	wants    map[want]wanted
 	pauses   map[pause]paused
@@ -44,12 +45,13 @@ func New(own history.Owner, below epochs.Parts) *Rooms {
 		Owner: own, hist: below.Hist, recs: below.Recs, stamps: below.Stamps, people: below.People, board: below.Board, arch: below.Arch,
 		epochs: below.Epochs, kept: map[envelope.ConversationID]*replica{}, wants: map[want]wanted{}, pauses: map[pause]paused{},
 	}
+	rs.defaults.rs = rs
 	below.People.Rooms = rs
 	drop := below.Hist.Drop
 	below.Hist.Drop = func() {
 		drop()
 		clear(rs.kept)
-		rs.arriving = nil
+		rs.arriving, rs.defaults.rooms = nil, nil
 	}
 	return rs
 }
@@ -121,6 +123,9 @@ func (rs *Rooms) of(c identity.Conversation) *replica {
 
 // Inside tells whether the user is a member of a room.
 func (rs *Rooms) Inside(c identity.Conversation) bool {
+	if d := rs.defaults.of(c); d != nil {
+		return d.open(rs.User)
+	}
 	return c.Kind == chat.KindRoom && rs.isMember(c.ID, rs.User)
 }
 
@@ -164,10 +169,20 @@ func (rs *Rooms) factsOf(r *replica) room.Facts {
 }
 
 // tell notes that a room is not what it was.
-func (rs *Rooms) tell(r *replica) {
+func (rs *Rooms) tell(r *replica) { tell(rs, r.in()) }
+
+func tell(rs *Rooms, c identity.Conversation) {
 	rs.changed = true
 	if !rs.arch.Archives() {
-		rs.Cfg.Notify(rs.User, chat.Update{Kind: chat.UpdateRoom, Room: r.in()})
+		rs.Cfg.Notify(rs.User, chat.Update{Kind: chat.UpdateRoom, Room: c})
+	}
+}
+
+// enlist puts a room among the user's conversations.
+func enlist(rs *Rooms, t *history.Tx, in identity.Conversation) {
+	if rs.hist.Convs[rs.hist.ConvOf(in)] == nil && !rs.arch.Archives() {
+		_, c := rs.hist.Conv(t, in)
+		c.AtMS, c.At = rs.NowMS(), rs.Cfg.Clock.Elapsed().Milliseconds()
 	}
 }
 
@@ -182,12 +197,18 @@ func (rs *Rooms) Name(c identity.Conversation) string {
 	if r := rs.of(c); r != nil {
 		return r.now.Title
 	}
+	if d := rs.defaults.of(c); d != nil {
+		return d.Title
+	}
 	return c.String()
 }
 
 // Members implements chat.Group. Who is outside has nobody to seal for, once the
 // others have been told.
 func (rs *Rooms) Members(c identity.Conversation) (out []identity.UserID) {
+	if d := rs.defaults.of(c); d != nil && d.open(rs.User) {
+		return slices.Clone(d.Members)
+	}
 	r := rs.of(c)
 	if r == nil || !rs.inside(r) && !r.Owed {
 		return nil

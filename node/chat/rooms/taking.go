@@ -33,6 +33,9 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	if inRoom && (news.Ask || info.Group != identity.Conversation{Kind: chat.KindRoom, ID: news.Room}) {
 		return news, fmt.Errorf("chat: news of a room in the wrong place: %w", envelope.ErrMalformed)
 	}
+	if IsDefault(rs, news.Room) {
+		return content.RoomNews{Room: news.Room}, nil
+	}
 	if news.Ask {
 		rs.asked(t, m, news)
 		return news, nil

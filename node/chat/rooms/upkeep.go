@@ -19,6 +19,7 @@ import (
 
 // Look takes in what the network says of people, and sends what others wait for.
 func (rs *Rooms) Look(ctx context.Context) {
+	rs.defaults.look(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil {
 			return
@@ -43,6 +44,12 @@ func (rs *Rooms) Minute(ctx context.Context) {
 	}
 }
 
+// remembered is for how many seconds a room stays in which the user writes no more: until
+// its last message has come and ended.
+func remembered(maxTTL time.Duration) int64 {
+	return int64((2*maxTTL + history.ExpiredNote) / time.Second)
+}
+
 func (rs *Rooms) tend(ctx context.Context, r *replica) error {
 	switch inside := rs.inside(r); {
 	case inside && r.Out == 0:
@@ -51,7 +58,7 @@ func (rs *Rooms) tend(ctx context.Context, r *replica) error {
 		r.Out = 0
 	case r.Out == 0:
 		r.Out = max(1, rs.Elapsed())
-	case rs.Elapsed()-r.Out > 2*rs.longest()+int64(history.ExpiredNote/time.Second): // the last message has come and ended
+	case rs.Elapsed()-r.Out > remembered(rs.Cfg.MaxTTL):
 		return rs.forget(ctx, r)
 	default:
 		return nil

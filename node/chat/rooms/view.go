@@ -20,12 +20,20 @@ func (rs *Rooms) List() (out []chat.Room) {
 	for _, r := range rs.sorted() {
 		out = append(out, rs.view(r))
 	}
-	slices.SortStableFunc(out, func(a, b chat.Room) int { return cmp.Compare(strings.ToLower(a.Title), strings.ToLower(b.Title)) })
+	for _, d := range rs.defaults.all() {
+		out = append(out, rs.defaults.view(d))
+	}
+	slices.SortFunc(out, func(a, b chat.Room) int {
+		return cmp.Or(cmp.Compare(strings.ToLower(a.Title), strings.ToLower(b.Title)), a.In.Compare(b.In))
+	})
 	return out
 }
 
 // Room returns one, with its steps.
 func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
+	if d := rs.defaults.of(c); d != nil && !rs.arch.Archives() {
+		return rs.defaults.view(d), nil
+	}
 	r := rs.of(c)
 	if r == nil || rs.arch.Archives() {
 		return chat.Room{}, errNoRoom
@@ -52,12 +60,20 @@ func (rs *Rooms) view(r *replica) chat.Room {
 		by[s.Hash] = s.By
 	}
 	for _, s := range r.now.Members {
-		m := chat.RoomMember{Person: rs.people.WithKey(rs.people.Person(s.User)), Role: s.Role, AddedBy: rs.people.Person(by[s.Since]), Old: rs.Old(s.User)}
-		m.HasKeys = m.Self || rs.epochs.Reachable(identity.With(s.User))
-		v.Members = append(v.Members, m)
+		v.Members = append(v.Members, member(rs, s.User, s.Role, by[s.Since]))
 	}
-	slices.SortStableFunc(v.Members, func(a, b chat.RoomMember) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	slices.SortStableFunc(v.Members, byName)
 	return v
+}
+
+func member(rs *Rooms, u identity.UserID, role room.Role, addedBy identity.UserID) chat.RoomMember {
+	m := chat.RoomMember{Person: rs.people.WithKey(rs.people.Person(u)), Role: role, AddedBy: rs.people.Person(addedBy), Old: rs.Old(u)}
+	m.HasKeys = m.Self || rs.epochs.Reachable(identity.With(u))
+	return m
+}
+
+func byName(a, b chat.RoomMember) int {
+	return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name))
 }
 
 // Old tells whether a person has said what their devices understand, and rooms are not among it.
@@ -67,6 +83,9 @@ func (rs *Rooms) Old(u identity.UserID) bool {
 
 // State returns a room for the archive, with the maker of its newest change; nil if it is not here.
 func (rs *Rooms) State(c identity.Conversation) (*chat.RoomState, identity.UserID) {
+	if d := rs.defaults.of(c); d != nil {
+		return &chat.RoomState{Title: d.Title, Members: slices.Clone(d.Members), Default: true}, identity.UserID{}
+	}
 	r := rs.of(c)
 	if r == nil {
 		return nil, identity.UserID{}

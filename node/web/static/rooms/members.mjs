@@ -41,15 +41,21 @@ function show(view, ...children) {
 /** @param {Room} room */
 const mayChange = (room) => room.role !== 'outside' && (room.group || room.role !== 'member');
 
+/** @param {Room} room */
+function whoDecides(room) {
+  if (!room.default) return t(room.group ? 'room.group.what' : 'room.room.what');
+  return room.default.security_group ? t('room.default.group', { name: room.default.security_group }) : t('room.default.all');
+}
+
 /** @param {View} view */
 function overview(view) {
   const { room } = view;
   const owns = !room.group && room.role === 'owner';
-  const mayLeave = room.role !== 'outside' && !owns && room.members.length > 1;
+  const mayLeave = room.role !== 'outside' && !owns && !room.default && room.members.length > 1;
   view.busy = false;
   show(view,
     room.description ? h('p', { class: 'text', dir: 'auto' }, text.plain(room.description)) : null,
-    facts([[t('room.kind'), t(room.group ? 'room.group.what' : 'room.room.what')], [t('room.ttl'), room.ttl_s ? span(room.ttl_s) : ''], [t('room.burn'), room.burn_s ? span(room.burn_s) : '']]),
+    facts([[t('room.kind'), whoDecides(room)], [t('room.ttl'), room.ttl_s ? span(room.ttl_s) : ''], [t('room.burn'), room.burn_s ? span(room.burn_s) : '']]),
     room.moderators_only ? h('p', { class: 'quiet' }, t('room.read_only')) : null,
     h('h3', t('room.members', { n: room.members.length })),
     h('ul', { class: 'rows', id: 'room-members' }, room.members.map((m) => memberRow(view, m))),

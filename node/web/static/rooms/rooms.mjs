@@ -13,7 +13,8 @@ export { membersDialog } from './members.mjs';
 /** @typedef {Person & {role: string, added_by: Person, has_keys: boolean, key_changed?: boolean, outdated?: boolean}} Member */
 /** @typedef {{title?: string, description?: string, ttl_s?: number, burn_s?: number, moderators_only?: boolean}} Settings */
 /** @typedef {Settings & {kind: string, by: Person, people?: Person[], role?: string, time: string, void?: boolean}} Step */
-/** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[]}} Room */
+/** @typedef {{security_group?: string, frozen?: boolean, crowd?: number}} Default */
+/** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[], default?: Default}} Room */
 
 /** Loads the words in the user's language. */
 export const prepare = () => addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default);
@@ -44,6 +45,7 @@ export function follow(to, take) {
  */
 export function silence(room) {
   if (room.role === 'outside') return t('room.outside');
+  if (room.default?.frozen) return room.default.crowd ? t('room.crowd', { n: room.default.crowd }) : t('room.frozen');
   if (!room.may_write) return t('room.read_only');
   return room.members.length < 2 ? t('room.alone') : '';
 }
