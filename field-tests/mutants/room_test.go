@@ -51,6 +51,8 @@ func TestRoom(t *testing.T) {
 		{"view.go", "first(a.Role == Owner, b.Role == Owner),", "", "TestCapCountsMembers"},
 		{"view.go", "&& !j.facts.Ended[u]", "", "TestNetworkOverrides"},
 		{"view.go", "i >= front", "false", "TestForksCrowdNoChangeOut"},
+		{"view.go", "!o.Delete || j.byOwner[o.index]", "true", "TestOnlyTheOwnerDeletes"},
+		{"view.go", "!r.Deleted && (", "(", "TestOnlyTheOwnerDeletes"},
 		{"draft.go", "parents[len(parents)-1] = grant", "", "TestGrantIsAmongTheParents"},
 		{"settings.go", "cmp.Compare(rank(a), rank(b)),", "cmp.Compare(rank(a), rank(a)),", "TestLastEditWins"},
 		{"settings.go", "cmp.Compare(a.sent, b.sent),", "", "TestLastEditWins"},

@@ -11,33 +11,63 @@ import (
 	"outrider/field-tests/scenario"
 )
 
+// A phone has Alice logged in. ROOM_PICTURES names a folder for pictures of its screens.
+type phone struct {
+	*browser.Page
+	t *testing.T
+}
+
+func (u unit) phone() phone {
+	t := u.t
+	b, err := browser.Start(context.WithoutCancel(t.Context()), browser.Options{})
+	must(t, err)
+	t.Cleanup(func() { b.Close() })
+	p, err := b.Page(browser.PageOptions{Width: 390, Height: 844, Mobile: true})
+	must(t, err)
+	must(t, p.Open(u.Alpha.PageURL()))
+	must(t, p.Login("alice", scenario.UserPassword))
+	return phone{p, t}
+}
+
+func (p phone) shows(selector, text string) {
+	p.t.Helper()
+	must(p.t, p.Wait(text, `[...document.querySelectorAll(`+strconv.Quote(selector)+`)].some((e) => e.getClientRects().length && e.textContent.replace(/[\u2068\u2069]/g, '').includes(`+strconv.Quote(text)+`))`))
+}
+
+func (p phone) fits(screen string) {
+	p.t.Helper()
+	must(p.t, p.Wait(screen+" to fit", `[document.documentElement, ...document.querySelectorAll('.dialog-body')].every((e) => e.scrollWidth <= e.clientWidth)`))
+	if dir := os.Getenv("ROOM_PICTURES"); dir != "" {
+		must(p.t, p.SaveScreenshot(filepath.Join(dir, screen+".png")))
+	}
+}
+
+func (p phone) choose(label string) {
+	p.t.Helper()
+	must(p.t, p.Wait(label+" to be chosen", `((l) => l && (l.click(), true))([...document.querySelectorAll('dialog label')].find((l) => l.textContent.replace(/[\u2068\u2069]/g, '') === '`+label+`'))`))
+}
+
+func (p phone) click(labels ...string) {
+	p.t.Helper()
+	for _, l := range labels {
+		must(p.t, p.ClickText(l))
+	}
+}
+
+// link is the one that the page hands out.
+func (p phone) link() (link string) {
+	p.t.Helper()
+	must(p.t, p.Wait("a link", `!!document.querySelector('#room-link-out')`))
+	must(p.t, p.Eval(`document.querySelector('#room-link-out').value`, &link))
+	return link
+}
+
 // Alice makes a room on a phone, and changes it; the others use the command.
-// ROOM_PICTURES names a folder for pictures of the screens.
 func TestRoomOnThePage(t *testing.T) {
 	t.Parallel()
 	u := newUnit(t)
-	b, err := browser.Start(context.WithoutCancel(t.Context()), browser.Options{})
-	must(t, err)
-	defer b.Close()
-	p, err := b.Page(browser.PageOptions{Width: 390, Height: 844, Mobile: true})
-	must(t, err)
-	shows := func(selector, text string) {
-		t.Helper()
-		must(t, p.Wait(text, `[...document.querySelectorAll(`+strconv.Quote(selector)+`)].some((e) => e.getClientRects().length && e.textContent.replace(/[\u2068\u2069]/g, '').includes(`+strconv.Quote(text)+`))`))
-	}
-	fits := func(screen string) {
-		t.Helper()
-		must(t, p.Wait(screen+" to fit", `[document.documentElement, ...document.querySelectorAll('.dialog-body')].every((e) => e.scrollWidth <= e.clientWidth)`))
-		if dir := os.Getenv("ROOM_PICTURES"); dir != "" {
-			must(t, p.SaveScreenshot(filepath.Join(dir, screen+".png")))
-		}
-	}
-	choose := func(name string) {
-		t.Helper()
-		must(t, p.Wait(name+" to be chosen", `((l) => l && (l.click(), true))([...document.querySelectorAll('#room-people label')].find((l) => l.textContent === '`+name+`'))`))
-	}
-	must(t, p.Open(u.Alpha.PageURL()))
-	must(t, p.Login("alice", scenario.UserPassword))
+	p := u.phone()
+	shows, fits, choose := p.shows, p.fits, p.choose
 	must(t, p.ClickText("New group or room"))
 	must(t, p.ClickText("Create"))
 	shows("dialog .error", "Give it a title.")
@@ -81,7 +111,91 @@ func TestRoomOnThePage(t *testing.T) {
 	must(t, p.Go("#/chats"))
 	shows("#chat-list", title)
 	fits("list")
+
+	p.joinsByLink(u, title)
+	p.ownsAgain(u, title)
+	p.followsPolicy(u)
 	if problems := p.Problems(); len(problems) > 0 {
 		t.Errorf("the browser complains: %q", problems)
 	}
+}
+
+// Alice, who was removed, asks to come back.
+func (p phone) joinsByLink(u unit, title string) {
+	ask := func(link string) {
+		must(p.t, p.Go("#/chats"))
+		p.click("New group or room", "Join by link")
+		must(p.t, p.Fill("#room-link", link))
+		p.click("Ask to join")
+	}
+	link := linkIn(p.t, u.run(u.Bravo, "room", "link", title))
+	ask(link[:60])
+	p.shows("dialog .error", "This link is damaged")
+	p.fits("join")
+	must(p.t, p.Press("\u001b"))
+	ask(link)
+	p.shows("#chat-silence", "wait for an answer")
+	u.until(u.Bravo, "alice, by a link of bob", "room", "show", title)
+	u.run(u.Bravo, "room", "refuse", title, "alice")
+	p.shows("#chat-silence", "Your request to join was refused.")
+	ask(linkIn(p.t, u.run(u.Bravo, "room", "link", title)))
+	u.until(u.Bravo, "alice, by a link of bob", "room", "show", title)
+	u.run(u.Bravo, "room", "approve", title, "alice")
+	p.shows("#messages .change", "bob added alice. Newcomers read no message from before.")
+}
+
+// An admin makes her the owner. She lets Carol in by a code on her screen, and deletes the room.
+func (p phone) ownsAgain(u unit, title string) {
+	p.click("Members and settings", "Owner lost?")
+	p.fits("lost")
+	p.click("Make the link")
+	answer := linkIn(p.t, u.admin("room", "sign", p.link()))
+	must(p.t, p.Fill("#room-link", answer))
+	p.fits("petition")
+	p.click("Take the answer")
+	p.shows("#room-members", "aliceOwner")
+
+	u.run(u.Charlie, "room", "leave", title)
+	p.click("Invite by link", "Make the link")
+	p.link()
+	p.fits("invite")
+	photo := filepath.Join(p.t.TempDir(), "photo.png")
+	must(p.t, p.SaveScreenshot(photo))
+	p.click("Done")
+	p.shows("#messages .change", "carol left")
+	u.run(u.Charlie, "room", "join", photo)
+	p.shows("#room-asking", "carol")
+	p.shows("#room-links", "Holds until")
+	p.fits("asking")
+	p.click("Answer \u2068carol\u2069", "Approve")
+	p.shows("#room-members", "carol")
+	p.click("Delete for all")
+	p.shows("dialog form", "Nobody writes there again")
+	p.click("Delete for all")
+	p.shows("dialog", "It was deleted for all.")
+	must(p.t, p.Press("\u001b"))
+	p.shows("#messages .change", "An admin of the network gave alice the role Owner")
+	p.fits("deleted")
+	u.until(u.Charlie, "alice deleted it", "room", "show", title)
+}
+
+func (p phone) followsPolicy(u unit) {
+	u.admin("config", "push", "convoy", "--member", "alice,carol", "--room", "Convoy")
+	must(p.t, p.Go("#/chats"))
+	p.shows("#chat-list", "Convoy")
+	p.click("New group or room")
+	must(p.t, p.Fill("#room-title", "Of the convoy"))
+	p.choose("convoy: 2 people")
+	p.fits("security-group")
+	p.click("Create")
+	p.shows("#messages .change", "alice added carol")
+	must(p.t, p.Go("#/chats"))
+	must(p.t, p.Wait("the room to open", `((a) => a && (a.click(), true))([...document.querySelectorAll('#chat-list a')].find((a) => a.textContent.includes('Convoy')))`))
+	p.shows("#messages .change", "A policy says who is here.")
+	p.click("Members and settings")
+	p.shows("dialog", "everybody of the security group convoy")
+	p.fits("default")
+	must(p.t, p.Press("\u001b"))
+	u.admin("config", "push", "convoy", "--room", "none")
+	p.shows("#chat-silence", "This room is frozen")
 }

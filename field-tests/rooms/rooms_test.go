@@ -6,6 +6,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -84,6 +85,23 @@ func (u unit) run(b *scenario.Box, args ...string) string {
 	return out
 }
 
+// admin runs a command that needs the admin's key.
+func (u unit) admin(args ...string) string {
+	u.t.Helper()
+	out, err := u.Alpha.CLI(u.ctx, scenario.AdminPassword+"\n", append(args, "--admin-password-file", "-")...)
+	must(u.t, err)
+	return out
+}
+
+func linkIn(t *testing.T, out string) string {
+	t.Helper()
+	link := regexp.MustCompile(`outrider://r/#\w+`).FindString(out)
+	if link == "" {
+		t.Fatalf("no link in %s", out)
+	}
+	return link
+}
+
 // until repeats a command until it prints something.
 func (u unit) until(b *scenario.Box, want string, args ...string) (out string) {
 	u.t.Helper()
@@ -143,6 +161,59 @@ func TestGroupByCommand(t *testing.T) {
 	u.refused(alice, "exit status 6: outrider: person 2 of 2: nobody known here has that name", "group", "add", "Convoy", "bob", "nobody")
 	u.run(alice, "room", "create", "convoy", "--ttl", "1h")
 	u.refused(alice, "exit status 7: outrider: 2 groups and rooms have that title", "send", "room:CONVOY", "which?")
+
+	u.byPolicy()
+	u.byLink()
+}
+
+func (u unit) byPolicy() {
+	alice, bob, carol := u.Alpha, u.Bravo, u.Charlie
+	u.t.Log(u.admin("config", "push", "medics", "--member", "bob,carol", "--room", "Aid, forward", "--network-room", "All", "--read-receipts", "off"))
+	u.until(carol, "read receipts are off in group medics", "config", "list")
+	u.t.Log(u.until(carol, "for the security group medics", "room", "show", "Aid, forward"))
+	u.run(carol, "send", "room:Aid, forward", "stretcher")
+	u.run(carol, "send", "room:All", "to everybody")
+	u.until(bob, "stretcher", "inbox", "list", "room:Aid, forward")
+	u.until(alice, "to everybody", "inbox", "list", "room:All")
+	u.refused(alice, "no group or room of that title", "room", "show", "Aid, forward")
+	u.refused(bob, "a policy says who is in this room", "room", "add", "Aid, forward", "alice")
+	u.refused(alice, "no security group of that name", "room", "create", "Ward", "--security-group", "nobody")
+	if out := u.run(alice, "room", "create", "Ward", "--security-group", "medics"); !strings.Contains(out, "bob") || !strings.Contains(out, "carol") {
+		u.t.Errorf("the room of the medics:\n%s", out)
+	}
+	u.admin("config", "push", "medics", "--member", "alice,carol")
+	u.until(bob, "are not in it any more", "room", "show", "Aid, forward")
+	u.until(alice, "carol", "room", "show", "Aid, forward")
+	u.admin("config", "expire", "medics")
+	u.until(carol, "frozen", "room", "show", "All")
+	u.refused(carol, "it is frozen", "send", "room:All", "hello?")
+}
+
+func (u unit) byLink() {
+	alice, bob, carol := u.Alpha, u.Bravo, u.Charlie
+	u.run(bob, "room", "create", "Post", "alice")
+	u.until(alice, "Post", "room", "list")
+	code := filepath.Join(u.t.TempDir(), "post.png")
+	revoked := linkIn(u.t, u.run(alice, "room", "link", "Post"))
+	u.run(alice, "room", "revoke", "Post")
+	u.t.Log(u.run(alice, "room", "link", "Post", "--ttl", "1h", "--qr-file", code))
+	u.run(carol, "room", "join", revoked)
+	u.until(carol, "link ended", "room", "list")
+	u.t.Log(u.run(carol, "room", "join", code))
+	u.t.Log(u.until(bob, "carol, by a link of alice", "room", "show", "Post"))
+	u.run(bob, "room", "approve", "Post", "carol")
+	u.until(carol, "bob added carol", "room", "show", "Post")
+
+	petition := linkIn(u.t, u.run(carol, "room", "petition", "Post", "carol"))
+	u.refused(bob, "admin", "room", "sign", petition, "--dry-run")
+	u.refused(carol, "for an admin to sign", "room", "accept", petition)
+	answer := u.admin("room", "sign", petition)
+	u.t.Log(answer)
+	u.run(carol, "room", "accept", linkIn(u.t, answer))
+	u.until(bob, "an admin of the network gave carol the role owner", "room", "show", "Post")
+	u.refused(bob, "only its owner deletes it", "room", "delete", "Post")
+	u.run(carol, "room", "delete", "Post")
+	u.t.Log(u.until(alice, "carol deleted it", "room", "show", "Post"), u.run(alice, "room", "list"))
 }
 
 // The members of a room at each moment follow from the archive's records alone.
@@ -163,7 +234,7 @@ func TestRoomInTheArchive(t *testing.T) {
 	}
 	out := t.TempDir()
 	// archived waits for the next records, and returns them.
-	seen := 0
+	seen, room := 0, 0 // records so far, and the first of the room at hand
 	archived := func(want ...compliance.MsgType) (all []*compliance.Record) {
 		t.Helper()
 		must(t, scenario.Poll(u.ctx, "the records", func() (bool, error) {
@@ -182,7 +253,7 @@ func TestRoomInTheArchive(t *testing.T) {
 			return len(all) >= seen+len(want), nil
 		}))
 		for i, r := range all[seen:] {
-			if i >= len(want) || r.MsgType != want[i] || r.VGroupID != all[0].VGroupID {
+			if i >= len(want) || r.MsgType != want[i] || r.VGroupID != all[room].VGroupID {
 				t.Fatalf("record %d is %+v, want %v", seen+i, r, want)
 			}
 		}
@@ -215,6 +286,20 @@ func TestRoomInTheArchive(t *testing.T) {
 	u.run(alice, "room", "remove", "Orders 2", "carol")
 	if c := archived(compliance.TypeMembers)[0].Control; strings.Join(c.DeletedUsers, " ") != "carol" || c.AddedUsers != nil {
 		t.Errorf("4002: %+v", c)
+	}
+	u.run(alice, "room", "delete", "Orders 2")
+	if r := archived(compliance.TypeDeleteRoom)[0]; r.Sender != "alice" || r.Control != nil {
+		t.Errorf("4005: %+v", r)
+	}
+
+	u.admin("config", "push", "default", "--network-room", "All")
+	for _, b := range []*scenario.Box{keeper, carol} {
+		u.until(b, "All, for everybody", "config", "list")
+	}
+	u.run(carol, "send", "room:All", "by policy")
+	room = seen
+	if r := archived(compliance.TypeCreateRoom, compliance.TypeText)[0]; r.Sender != "(policy)" || strings.Join(r.Control.Members, " ") != "alice carol" {
+		t.Errorf("4001 of a default room: %+v", r)
 	}
 	u.run(keeper, "compliance", "verify", out)
 }

@@ -25,6 +25,7 @@ func TestRoomVectors(t *testing.T) {
 			Operations, Void []string
 			Refused          map[string]string
 			Members          map[string]int
+			Deleted          bool
 		}
 	}
 	if err := json.Unmarshal(raw, &v); err != nil || len(v.Rooms) == 0 {
@@ -60,7 +61,7 @@ func TestRoomVectors(t *testing.T) {
 		for _, h := range want.Void {
 			voided[Hash(unhex(h))] = true
 		}
-		if got := l.Judge(Facts{}); got.Title != want.Title || !maps.Equal(got.Members, members) || !maps.Equal(got.Void, voided) {
+		if got := l.Judge(Facts{}); got.Title != want.Title || got.Deleted != want.Deleted || !maps.Equal(got.Members, members) || !maps.Equal(got.Void, voided) {
 			t.Errorf("%s: %q, members %x, void %v; want %q, %x, %v", want.Name, got.Title, got.Members, got.Void, want.Title, members, voided)
 		}
 	}

@@ -55,15 +55,16 @@ type opFields struct {
 }
 
 type opBody struct {
-	Grant          []byte  `cbor:"1,keyasint"`
-	Users          []byte  `cbor:"2,keyasint"`
-	Role           int     `cbor:"3,keyasint"`
-	Title          *string `cbor:"4,keyasint"`
-	Description    *string `cbor:"5,keyasint"`
-	Lifetime       *uint32 `cbor:"6,keyasint"`
-	Burn           *uint32 `cbor:"7,keyasint"`
-	ModeratorsOnly *bool   `cbor:"8,keyasint"`
-	Group          bool    `cbor:"9,keyasint"`
+	Grant          []byte          `cbor:"1,keyasint"`
+	Users          []byte          `cbor:"2,keyasint"`
+	Role           int             `cbor:"3,keyasint"`
+	Title          *string         `cbor:"4,keyasint"`
+	Description    *string         `cbor:"5,keyasint"`
+	Lifetime       *uint32         `cbor:"6,keyasint"`
+	Burn           *uint32         `cbor:"7,keyasint"`
+	ModeratorsOnly *bool           `cbor:"8,keyasint"`
+	Group          bool            `cbor:"9,keyasint"`
+	Delete         cbor.RawMessage `cbor:"10,keyasint"`
 }
 
 // An operation is one step of a room's history.

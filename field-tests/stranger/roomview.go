@@ -14,6 +14,7 @@ type Room struct {
 	Settings
 	Members map[ID]int // to the role
 	Void    map[Hash]bool
+	Deleted bool
 	// Met counts by the number of a rule how often it decided something, so that
 	// a test can tell whether its histories reach the hard ones.
 	Met map[string]int
@@ -35,7 +36,9 @@ func (j *judgement) room(f Facts, group bool) *Room {
 		ModeratorsOnly: setting(j, func(o *operation) *bool { return o.ModeratorsOnly }),
 	}}
 	for _, o := range j.ops {
-		if j.verdicts[o] == void {
+		deletes := o.Kind == kindSetPolicy && bytes.Equal(o.Delete, []byte{0xf5})
+		r.Deleted = r.Deleted || deletes && j.asOwner[o]
+		if j.verdicts[o] == void || deletes && !j.asOwner[o] {
 			r.Void[o.hash] = true
 		}
 	}

@@ -30,12 +30,19 @@ func (c roomRoutes) add(m *router) {
 	m.user("GET /v1/rooms", c.list)
 	m.user("POST /v1/rooms", c.create)
 	m.user("GET /v1/rooms/security-groups", c.securityGroups)
-	m.user("GET /v1/rooms/{in}", c.one)
+	m.user("GET /v1/rooms/{in}", inRoom(oneRoom))
 	m.user("POST /v1/rooms/{in}/settings", changing(envelope.OpSetPolicy))
 	m.user("POST /v1/rooms/{in}/add", changing(envelope.OpAdd))
 	m.user("POST /v1/rooms/{in}/remove", changing(envelope.OpRemove))
 	m.user("POST /v1/rooms/{in}/role", changing(envelope.OpSetRole))
 	m.user("POST /v1/rooms/{in}/leave", changing(envelope.OpLeave))
+	m.user("POST /v1/rooms/{in}/delete", inRoom(deleteRoom))
+	m.user("POST /v1/rooms/{in}/link", makeLink)
+	m.user("POST /v1/rooms/{in}/revoke", inRoom(revokeLink))
+	m.user("POST /v1/rooms/{in}/refuse", inRoom(refuse))
+	m.user("POST /v1/rooms/{in}/petition", petition)
+	m.user("POST /v1/rooms/join", byLink(chat.RoomDesk.Join))
+	m.user("POST /v1/rooms/accept", byLink(chat.RoomDesk.Accept))
 }
 
 // hidden reports whether a conversation is kept out of the lists and events of a request:
@@ -61,17 +68,31 @@ func (roomRoutes) list(w http.ResponseWriter, r *http.Request, ses *session) err
 	return nil
 }
 
-func (roomRoutes) one(w http.ResponseWriter, r *http.Request, ses *session) error {
-	c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
-	if err != nil {
-		return err
+// inRoom makes the handler of a call that names a room, and answers with it.
+func inRoom(do func(*http.Request, User, identity.Conversation) (chat.Room, error)) userHandler {
+	return func(w http.ResponseWriter, r *http.Request, ses *session) error {
+		c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
+		if err != nil {
+			return err
+		}
+		v, err := do(r, ses.user, c)
+		if err != nil {
+			return err
+		}
+		writeJSON(w, http.StatusOK, roomView(v))
+		return nil
 	}
-	v, err := ses.user.Room(r.Context(), c)
-	if err != nil {
-		return err
+}
+
+func oneRoom(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+	return u.Room(r.Context(), c)
+}
+
+func deleteRoom(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+	if err := emptyBody(r); err != nil {
+		return chat.Room{}, err
 	}
-	writeJSON(w, http.StatusOK, roomView(v))
-	return nil
+	return u.ChangeRoom(r.Context(), c, room.Change{Kind: envelope.OpSetPolicy, Delete: true})
 }
 
 func (roomRoutes) create(w http.ResponseWriter, r *http.Request, ses *session) (err error) {
@@ -100,22 +121,13 @@ func (roomRoutes) create(w http.ResponseWriter, r *http.Request, ses *session) (
 
 // changing makes the handler of one kind of change.
 func changing(kind envelope.OpKind) userHandler {
-	return func(w http.ResponseWriter, r *http.Request, ses *session) error {
-		c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
+	return inRoom(func(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+		change, err := changeOf(r, u, kind)
 		if err != nil {
-			return err
+			return chat.Room{}, err
 		}
-		change, err := changeOf(r, ses.user, kind)
-		if err != nil {
-			return err
-		}
-		v, err := ses.user.ChangeRoom(r.Context(), c, change)
-		if err != nil {
-			return err
-		}
-		writeJSON(w, http.StatusOK, roomView(v))
-		return nil
-	}
+		return u.ChangeRoom(r.Context(), c, change)
+	})
 }
 
 func changeOf(r *http.Request, u User, kind envelope.OpKind) (c room.Change, err error) {
@@ -268,7 +280,13 @@ func roomView(r chat.Room) wire.Room {
 	v := wire.Room{
 		In: r.In.String(), Conversation: r.Conversation.String(), Group: r.Group, Title: r.Title, Description: r.Description, TTLS: r.Lifetime,
 		BurnS: r.Burn, ModeratorsOnly: r.ModeratorsOnly, Role: roles[r.Role], MayWrite: r.MayWrite, Members: make([]wire.RoomMember, len(r.Members)),
-		Default: (*wire.DefaultRoom)(r.Default),
+		Default: (*wire.DefaultRoom)(r.Default), Deleted: r.Deleted, Request: string(r.Request),
+	}
+	for _, l := range r.Links {
+		v.Links = append(v.Links, roomLinkView(l))
+	}
+	for _, a := range r.Asking {
+		v.Asking = append(v.Asking, wire.RoomAsker{Person: personView(a.Person), Via: personView(a.Via), Time: wire.At(a.At)})
 	}
 	for i, m := range r.Members {
 		v.Members[i] = wire.RoomMember{
@@ -279,7 +297,10 @@ func roomView(r chat.Room) wire.Room {
 		e := s.Edit
 		step := wire.RoomStep{
 			RoomSettings: wire.RoomSettings{Title: e.Title, Description: e.Description, TTLS: e.Lifetime, BurnS: e.Burn, ModeratorsOnly: e.ModeratorsOnly},
-			Kind:         stepKinds[s.Kind], By: personView(s.By), Time: wire.At(s.At), Void: s.Void,
+			Kind:         stepKinds[s.Kind], By: personView(s.By), Time: wire.At(s.At), Void: s.Void, Admin: s.Admin,
+		}
+		if s.Delete {
+			step.Kind = "delete"
 		}
 		if s.Role != room.Outside {
 			step.Role = roles[s.Role]

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
@@ -57,6 +58,25 @@ func (fakeDesk) SecurityGroups(context.Context) ([]chat.SecurityGroup, error) {
 	return []chat.SecurityGroup{{Name: "convoy", Members: []identity.UserID{bob, {9}}}, {Name: "empty"}}, nil
 }
 
+func (fakeDesk) MakeLink(context.Context, identity.Conversation, time.Duration) (chat.RoomLink, error) {
+	return chat.RoomLink{}, nil
+}
+
+func (fakeDesk) RevokeLink(context.Context, identity.Conversation, string) (chat.Room, error) {
+	return chat.Room{}, nil
+}
+
+func (fakeDesk) Refuse(context.Context, identity.Conversation, []identity.UserID) (chat.Room, error) {
+	return chat.Room{}, nil
+}
+
+func (fakeDesk) Petition(context.Context, identity.Conversation, identity.UserID) (string, error) {
+	return "", nil
+}
+
+func (fakeDesk) Join(context.Context, string) (chat.Room, error)   { return chat.Room{}, nil }
+func (fakeDesk) Accept(context.Context, string) (chat.Room, error) { return chat.Room{}, nil }
+
 func TestSecurityGroupIsAdded(t *testing.T) {
 	b := newBench(t)
 	token, u := b.login("Alice"), b.chat.users["Alice"]
@@ -96,6 +116,7 @@ func TestBadChangesOfRooms(t *testing.T) {
 		{"add", `{"members":["Bob"` + strings.Repeat(`,"Bob"`, 599) + `]}`},
 		{"remove", `{"members":["Bob"],"role":"member"}`}, {"role", `{"members":["Bob"]}`}, {"role", `{"members":["Bob"],"role":"king"}`},
 		{"role", `{"members":["Bob","Bob"],"role":"owner"}`}, {"leave", `{"members":["Bob"]}`},
+		{"delete", `{"members":["Bob"]}`}, {"link", `{"ttl_s":-1}`}, {"refuse", `{}`}, {"petition", `{"members":["Bob","Bob"]}`},
 	} {
 		b.socket("POST", "/v1/rooms/room:Convoy/"+c[0], c[1]).bearer(token).want(400, "bad_request")
 	}

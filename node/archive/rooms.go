@@ -43,9 +43,9 @@ func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.R
 			Masters: names(after.Moderators), Members: names(after.Members),
 		}
 	}
-	if before == nil {
+	if before == nil || before.Deleted && !after.Deleted { // a deletion can turn out void
 		add(compliance.TypeCreateRoom, settings(compliance.ChangeMasters|compliance.ChangeTTL|compliance.ChangeTitle|compliance.ChangeDescription|compliance.ChangeBOR))
-		return out
+		before = &after
 	}
 	if added, deleted := names(after.Members, before.Members...), names(before.Members, append(slices.Clip(after.Members), e.From.ID)...); len(added)+len(deleted) > 0 {
 		add(compliance.TypeMembers, &compliance.Control{AddedUsers: added, DeletedUsers: deleted})
@@ -55,6 +55,9 @@ func roomRecords(r *compliance.Record, e chat.ArchiveEntry) (out []*compliance.R
 	}
 	if slices.Contains(before.Members, e.From.ID) && !slices.Contains(after.Members, e.From.ID) {
 		add(compliance.TypeLeaveRoom, nil)
+	}
+	if after.Deleted && (e.Room.Before == nil || !e.Room.Before.Deleted) {
+		add(compliance.TypeDeleteRoom, nil)
 	}
 	if len(out) == 0 { // the first news after a login may change nothing, and every entry has a record
 		add(compliance.TypeRoomSettings, settings(0))

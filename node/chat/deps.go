@@ -234,6 +234,8 @@ type Roster interface {
 	// Authentic tells whether the network has issued a chain, whatever its dates, and
 	// whether it was revoked or not.
 	Authentic(identity.Chain) bool
+	// AdminChain returns the chain of an admin, nil if none was heard of, and whether the key is revoked.
+	AdminChain(id identity.KeyID) (chain identity.Chain, revoked bool)
 	// Understands tells whether a user has devices, and all understand a type of content.
 	Understands(user identity.UserID, kind uint64) bool
 	// NodesOf returns the nodes that were issued for a user.

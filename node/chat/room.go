@@ -22,6 +22,10 @@ const (
 	// come from one other person.
 	MaxRooms      = 1024
 	MaxRoomsOfOne = 128
+	// MaxRoomLinks is how many links to one room a device has out at once, and MaxLinkLife
+	// how long one holds at most.
+	MaxRoomLinks = 16
+	MaxLinkLife  = 30 * 24 * time.Hour
 )
 
 // Why something is not done in a room.
@@ -43,7 +47,36 @@ type Room struct {
 	Members  []RoomMember // by name
 	Steps    []RoomStep   // the oldest first
 	Default  *DefaultRoom // nil unless a policy names it
+	Deleted  bool         // by its owner, for all
+
+	Links   []RoomLink   // that this device has made, and that hold
+	Asking  []RoomAsker  // whom the user may approve or refuse
+	Request RequestState // the user's own, while outside
 }
+
+// A RoomLink lets outsiders ask to join.
+type RoomLink struct {
+	ID   string
+	Link string
+	Ends time.Time
+}
+
+// A RoomAsker is somebody who asks to join.
+type RoomAsker struct {
+	Person
+	Via Person // whose link it was
+	At  time.Time
+}
+
+// A RequestState is what has come of the user's wish to join.
+type RequestState string
+
+// The states. A request that was approved is gone: the user is a member.
+const (
+	RequestWaits     RequestState = "waiting"
+	RequestRefused   RequestState = "refused"
+	RequestLinkEnded RequestState = "link_ended"
+)
 
 // A DefaultRoom says why a room is there that nobody has made.
 type DefaultRoom struct {
@@ -66,6 +99,7 @@ type RoomStep struct {
 	By     Person
 	People []Person  // the Users of the change
 	At     time.Time // by the clock of who made it
+	Admin  bool      // made it; By is empty
 	Void   bool      // its maker had lost the right to it meanwhile
 }
 
@@ -81,6 +115,16 @@ type RoomDraft struct {
 type RoomDesk interface {
 	// SecurityGroups returns each with the Members who can be in a room.
 	SecurityGroups(ctx context.Context) ([]SecurityGroup, error)
+	// MakeLink makes a link that holds for a time. RevokeLink ends one by its ID, or all for "".
+	MakeLink(ctx context.Context, c identity.Conversation, life time.Duration) (RoomLink, error)
+	RevokeLink(ctx context.Context, c identity.Conversation, id string) (Room, error)
+	// Join asks to be let in by the link in a text. Whoever adds the user approves.
+	Join(ctx context.Context, text string) (Room, error)
+	Refuse(ctx context.Context, c identity.Conversation, users []identity.UserID) (Room, error)
+	// Petition returns the link by which an admin is asked to make a member the owner.
+	// Accept takes the admin's answer.
+	Petition(ctx context.Context, c identity.Conversation, owner identity.UserID) (string, error)
+	Accept(ctx context.Context, text string) (Room, error)
 }
 
 // A RoomState is what the archive notes of a room.
@@ -92,6 +136,7 @@ type RoomState struct {
 	Members     []identity.UserID `cbor:"6,keyasint"`
 	Moderators  []identity.UserID `cbor:"7,keyasint,omitempty"` // with the owner
 	Default     bool              `cbor:"8,keyasint,omitempty"` // a policy names it and its members
+	Deleted     bool              `cbor:"9,keyasint,omitempty"`
 }
 
 // A RoomEntry is a change of a room for the archive.

@@ -49,7 +49,8 @@ func (v roomVerbs) command(short, long string) *cobra.Command {
 		Use: v.word, GroupID: groupUser, Short: short, Long: long,
 		Example: v.example("create Convoy bravo charlie") + "\n  outrider send " + v.word + ":Convoy \"we leave at six\"\n  outrider inbox list " + v.word + ":Convoy",
 	}
-	c.AddCommand(v.create(), v.list(), v.show(), v.add(), v.remove(), v.leave(), v.set())
+	c.AddCommand(v.create(), v.list(), v.show(), v.add(), v.remove(), v.leave(), v.set(), v.delete())
+	c.AddCommand(v.link(), v.revoke(), v.join(), v.refuse(), v.petition(), v.sign(), v.accept())
 	if !v.group() {
 		c.AddCommand(v.role())
 	}
@@ -128,7 +129,7 @@ func (v roomVerbs) list() *cobra.Command {
 			return v.do(cmd.Context(), http.MethodGet, "/v1/rooms", nil, &out, func() {
 				rows := [][]string{}
 				for _, r := range out.Rooms {
-					rows = append(rows, []string{r.Title, roomWord(r), strconv.Itoa(len(r.Members)), roleText(r, r.Role), r.In})
+					rows = append(rows, []string{r.Title, roomWord(r), strconv.Itoa(len(r.Members)), standing(r), r.In})
 				}
 				v.tableOr("no groups or rooms yet; outrider "+v.word+" create TITLE USER... makes one", []string{"TITLE", "KIND", "PEOPLE", "YOU", "ID"}, rows)
 			})
@@ -178,7 +179,8 @@ func (v roomVerbs) add() *cobra.Command {
 	var groups []string
 	c := &cobra.Command{
 		Use:     "add TITLE [USER...]",
-		Short:   "Add people",
+		Aliases: []string{"approve"},
+		Short:   "Add people, or approve who asks to join",
 		Long:    "Add lets people in. They read what is written from now on, and nothing from before.",
 		Example: v.example("add Convoy delta echo", "add Convoy --security-group medics"),
 		Args:    cobra.MinimumNArgs(1),
@@ -208,8 +210,20 @@ func (v roomVerbs) leave() *cobra.Command {
 		Use:   "leave TITLE",
 		Short: "Leave it",
 		Long: `Leave takes you out and tells the others. Your messages there stay until they end.
-The owner of a room first hands it over: outrider room role TITLE owner USER.`,
+The owner of a room first hands it over: outrider room role TITLE owner USER.
+An only member who leaves deletes it.`,
 		Example: v.example("leave Convoy"),
+		Args:    cobra.ExactArgs(1),
+	}, func([]string) (any, error) { return nil, nil })
+}
+
+func (v roomVerbs) delete() *cobra.Command {
+	return v.changing(&cobra.Command{
+		Use:   "delete TITLE",
+		Short: "End it for all",
+		Long: `Delete ends it for all members, for good. Only its owner can: who made it, unless it
+was handed over. Nobody writes there again; its messages stay until they end.`,
+		Example: v.example("delete Convoy"),
 		Args:    cobra.ExactArgs(1),
 	}, func([]string) (any, error) { return nil, nil })
 }
@@ -319,6 +333,27 @@ func roleText(r wire.Room, role string) string {
 	return role
 }
 
+// standing is where the user stands with a room, in a word or two.
+func standing(r wire.Room) string {
+	switch {
+	case r.Deleted:
+		return "deleted"
+	case r.Request != "":
+		return strings.ReplaceAll(r.Request, "_", " ")
+	case r.Default != nil && r.Default.Frozen:
+		return "frozen"
+	case len(r.Asking) > 0:
+		return fmt.Sprintf("%s, asked by %d", roleText(r, r.Role), len(r.Asking))
+	}
+	return roleText(r, r.Role)
+}
+
+var requestTexts = map[string]string{
+	"waiting":    "have asked to join, and wait for an answer",
+	"refused":    "have asked to join, and were refused",
+	"link_ended": "have asked by a link that holds no more; ask a member for a new one",
+}
+
 func timerText(s uint32) string {
 	if s == 0 {
 		return "off"
@@ -345,8 +380,17 @@ func (a *app) showRoom(r wire.Room) {
 	if r.Default != nil {
 		row("by policy", defaultText(*r.Default))
 	}
-	if r.Role == "outside" {
+	switch {
+	case r.Deleted:
+		row("deleted", "by its owner, for all")
+		return
+	case r.Request != "":
+		row("you", requestTexts[r.Request])
+		return
+	case r.Role == "outside":
 		row("you", "are not in it any more")
+	default:
+		row("newcomers", "read what is written after they came, and no message from before")
 	}
 	rows := [][]string{}
 	for _, m := range r.Members {
@@ -357,6 +401,12 @@ func (a *app) showRoom(r wire.Room) {
 		rows = append(rows, []string{m.Label(), roleText(r, m.Role), by, memberNote(m)})
 	}
 	a.tableOr("no members", []string{"MEMBER", "ROLE", "ADDED BY", ""}, rows)
+	for _, p := range r.Asking {
+		row("asks", fmt.Sprintf("%s, by a link of %s: outrider %s approve %s %s, or refuse", p.Label(), p.Via.Label(), roomWord(r), r.In, p.ID))
+	}
+	for _, l := range r.Links {
+		row("link", fmt.Sprintf("%s, until %s: %s", l.ID, when(l.Ends.Time), l.Link))
+	}
 }
 
 func defaultText(d wire.DefaultRoom) string {
@@ -391,8 +441,12 @@ func stepText(s wire.RoomStep) string {
 		names = append(names, p.Label())
 	}
 	whom := strings.Join(names, ", ")
-	text := s.By.Label() + " " + map[string]string{
-		"create": "made it", "add": "added " + whom, "remove": "removed " + whom, "leave": "left",
+	by := s.By.Label()
+	if s.Admin {
+		by = "an admin of the network"
+	}
+	text := by + " " + map[string]string{
+		"create": "made it", "add": "added " + whom, "remove": "removed " + whom, "leave": "left", "delete": "deleted it",
 		"role": "gave " + whom + " the role " + s.Role, "settings": "set " + settingsText(s.RoomSettings),
 	}[s.Kind]
 	if s.Void {

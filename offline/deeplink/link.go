@@ -1,6 +1,7 @@
 package deeplink
 
 import (
+	"bytes"
 	"encoding/base32"
 	"encoding/base64"
 	"fmt"
@@ -92,6 +93,20 @@ type Code struct {
 
 // Black reports whether the module in column x and row y is dark.
 func (c Code) Black(x, y int) bool { return c.black(x, y) }
+
+// Rows returns the modules from the top, as 1 for dark and 0 for light.
+func (c Code) Rows() (rows []string) {
+	for y := range c.Size {
+		row := bytes.Repeat([]byte{'0'}, c.Size)
+		for x := range row {
+			if c.Black(x, y) {
+				row[x] = '1'
+			}
+		}
+		rows = append(rows, string(row))
+	}
+	return rows
+}
 
 // QR makes the smallest QR code of level M, at most version 20, that holds a
 // link in two segments: the part up to the # as bytes, the base32 behind it

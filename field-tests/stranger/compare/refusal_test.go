@@ -25,6 +25,7 @@ func TestRoomRefusalsAgree(t *testing.T) {
 	bodies := []map[int]any{
 		{}, {2: b[:]}, {2: b[:], 3: 1}, {2: b[:], 3: 2}, {2: b[:], 3: 3}, {2: b[:], 3: 4}, {2: append(b[:], c[:]...), 3: 3},
 		{2: append(c[:], b[:]...)}, {2: b[:], 4: "x"}, {4: "x"}, {4: ""}, {4: "a\nb"}, {5: "a\nb"}, {6: 1}, {6: 1 << 32}, {4: "x", 9: true}, {20: 1},
+		{10: true}, {10: "x"}, {2: b[:], 10: true},
 	}
 	for _, group := range []bool{false, true} {
 		p := &play{t: t, Rand: rand.New(rand.NewPCG(0, 0))}

@@ -2,6 +2,7 @@ package compare
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -49,6 +50,9 @@ func differences(ours *room.Room, theirs *stranger.Room) (lines []string) {
 	if stranger.Settings(ours.Settings) != theirs.Settings {
 		lines = append(lines, fmt.Sprintf("settings: product %+v, stranger %+v", ours.Settings, theirs.Settings))
 	}
+	if ours.Deleted != theirs.Deleted {
+		lines = append(lines, fmt.Sprintf("deleted: product %t, stranger %t", ours.Deleted, theirs.Deleted))
+	}
 	if len(ours.Members) != len(theirs.Members) {
 		lines = append(lines, fmt.Sprintf("members: product %d, stranger %d", len(ours.Members), len(theirs.Members)))
 	}
@@ -79,6 +83,19 @@ func (h history) shrunk(t *testing.T) history {
 	return h
 }
 
+// withDeletion lets whoever owned the room at some time delete it, beside all that came later.
+func (h history) withDeletion(t *testing.T, seed uint64) history {
+	p := &play{history: h, t: t, Rand: rand.New(rand.NewPCG(seed, 1))}
+	then := history{ops: h.ops[:1+p.IntN(len(h.ops))]}.product(t)
+	for _, d := range devices[:users] {
+		if op, err := then.Draft(d.User, room.Change{Kind: envelope.OpSetPolicy, Delete: true}); err == nil {
+			p.sign(d, op)
+			break
+		}
+	}
+	return p.history
+}
+
 // TestRoomJudgesAgree: ROOMS.md says all that the product does. ROOM_SEEDS asks for more histories.
 func TestRoomJudgesAgree(t *testing.T) {
 	const least = 60
@@ -97,12 +114,16 @@ func TestRoomJudgesAgree(t *testing.T) {
 			h = h.shrunk(t)
 			t.Fatalf("seed %d: %q\n%v", seed, differences(h.product(t), h.stranger(t)), h)
 		}
+		if h = h.withDeletion(t, seed); differences(h.product(t), h.stranger(t)) != nil {
+			t.Fatalf("seed %d, with a deletion: %q\n%v", seed, differences(h.product(t), h.stranger(t)), h)
+		}
+		met[fmt.Sprint("deleted ", h.product(t).Deleted)]++
 		for rule := range theirs.Met {
 			met[rule]++
 		}
 	}
 	t.Logf("of %d histories, those in which a rule decided: %v", seeds, met)
-	for _, rule := range []string{"1", "3", "6a", "6b", "6c", "7"} {
+	for _, rule := range []string{"1", "3", "6a", "6b", "6c", "7", "deleted true", "deleted false"} {
 		if met[rule] < seeds/30 {
 			t.Errorf("too tame: rule %s decided in %d of %d histories", rule, met[rule], seeds)
 		}

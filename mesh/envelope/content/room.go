@@ -10,9 +10,10 @@ import (
 
 // Limits of one RoomNews.
 const (
-	MaxRoomTips    = 16
-	MaxRoomOps     = 256
-	MaxRoomSigners = 64
+	MaxRoomTips     = 16
+	MaxRoomOps      = 256
+	MaxRoomSigners  = 64
+	MaxRoomRequests = 64
 )
 
 // RoomNews is the body of TypeRoom: operations of a room, for devices that may lack them.
@@ -25,7 +26,29 @@ type RoomNews struct {
 	Tips [][32]byte
 	// Ask is a request for what lies beyond Tips.
 	Ask bool
+	// Knock is the token of a link by which the sender asks to join; zero: none.
+	Knock [24]byte `json:",omitzero"`
+	// Requests tell who asks to join, or what has come of it.
+	Requests []RoomRequest `json:",omitzero"`
 }
+
+// A RoomRequest is somebody's wish to join a room.
+type RoomRequest struct {
+	User   identity.UserID `cbor:"1,keyasint"`
+	Link   [8]byte         `cbor:"2,keyasint"` // the beginning of its token
+	At     uint64          `cbor:"3,keyasint"` // when the link's maker took it, ms since 1970
+	Answer RoomAnswer      `cbor:"4,keyasint,omitempty"`
+}
+
+// A RoomAnswer is what has come of a request.
+type RoomAnswer uint8
+
+// The answers.
+const (
+	RoomWaits     RoomAnswer = 0
+	RoomRefused   RoomAnswer = 1
+	RoomLinkEnded RoomAnswer = 2 // its time is over, it was revoked, or it has served this user
+)
 
 type wireRoomNews struct {
 	Room    []byte   `cbor:"1,keyasint"`
@@ -33,17 +56,20 @@ type wireRoomNews struct {
 	Signers [][]byte `cbor:"3,keyasint,omitempty"`
 	Tips    []byte   `cbor:"4,keyasint,omitempty"`
 	Ask     bool     `cbor:"5,keyasint,omitempty"`
+
+	Knock    [24]byte      `cbor:"6,keyasint,omitzero"`
+	Requests []RoomRequest `cbor:"7,keyasint,omitempty"`
 }
 
 const tipSize = 32
 
 func (w wireRoomNews) fits() bool {
-	return len(w.Ops) <= MaxRoomOps && len(w.Signers) <= MaxRoomSigners && len(w.Tips) <= MaxRoomTips*tipSize
+	return len(w.Ops) <= MaxRoomOps && len(w.Signers) <= MaxRoomSigners && len(w.Tips) <= MaxRoomTips*tipSize && len(w.Requests) <= MaxRoomRequests
 }
 
 // Encode makes the body.
 func (n RoomNews) Encode() ([]byte, error) {
-	w := wireRoomNews{Room: n.Room[:], Ops: n.Ops, Signers: n.Signers, Ask: n.Ask}
+	w := wireRoomNews{Room: n.Room[:], Ops: n.Ops, Signers: n.Signers, Ask: n.Ask, Knock: n.Knock, Requests: n.Requests}
 	for _, h := range n.Tips {
 		w.Tips = append(w.Tips, h[:]...)
 	}
@@ -60,6 +86,7 @@ func ParseRoomNews(body []byte) (n RoomNews, err error) {
 		return n, malformed("news of a room")
 	}
 	n = RoomNews{Room: envelope.ConversationID(w.Room), Ask: w.Ask, Ops: append(n.Ops, w.Ops...), Signers: append(n.Signers, w.Signers...)}
+	n.Knock, n.Requests = w.Knock, append(n.Requests, w.Requests...)
 	for h := range slices.Chunk(w.Tips, tipSize) {
 		n.Tips = append(n.Tips, [32]byte(h))
 	}

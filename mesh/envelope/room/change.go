@@ -1,7 +1,10 @@
 package room
 
 import (
+	"bytes"
 	"slices"
+
+	"github.com/fxamacker/cbor/v2"
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
@@ -33,6 +36,8 @@ type Change struct {
 	// Group makes OpCreate start a group: every member may add, remove and rename,
 	// and there are neither moderators nor timers for all.
 	Group bool
+	// Delete makes an OpSetPolicy of the owner end the room for all.
+	Delete bool
 }
 
 // removes reports whether a change takes a role from somebody.
@@ -84,7 +89,7 @@ func (c Change) check() error {
 		return refuse(envelope.ErrTooLarge, "%d users in one change, at most %d", len(c.Users), MaxNamed)
 	case users != (len(c.Users) > 0) || !slices.Contains(roles, c.Role) || c.handsOver() && len(c.Users) > 1:
 		return malformed("users or role do not fit kind %d", c.Kind)
-	case !edit && c.Edit != Edit{} || c.Group && (c.Kind != envelope.OpCreate || c.Edit.binds()):
+	case !edit && c.Edit != Edit{} || c.Delete && c.Kind != envelope.OpSetPolicy || c.Group && (c.Kind != envelope.OpCreate || c.Edit.binds()):
 		return malformed("settings do not fit kind %d", c.Kind)
 	case c.Kind == envelope.OpCreate && c.Edit.Title == nil:
 		return malformed("a title is needed")
@@ -107,7 +112,11 @@ type wireBody struct {
 	Burn           *uint32 `cbor:"7,keyasint,omitempty"`
 	ModeratorsOnly *bool   `cbor:"8,keyasint,omitempty"`
 	Group          bool    `cbor:"9,keyasint,omitempty"`
+	// Delete may be anything: nodes that do not know the key take the operation, so all must.
+	Delete cbor.RawMessage `cbor:"10,keyasint,omitempty"`
 }
+
+var cborTrue = cbor.RawMessage{0xf5}
 
 // encode makes the body of an operation whose issuer acts by a grant, or by none.
 func (c Change) encode(grant Hash) ([]byte, error) {
@@ -118,6 +127,9 @@ func (c Change) encode(grant Hash) ([]byte, error) {
 	}
 	if grant != (Hash{}) {
 		w.Grant = grant[:]
+	}
+	if c.Delete {
+		w.Delete = cborTrue
 	}
 	for _, u := range c.Users {
 		w.Users = append(w.Users, u[:]...)
@@ -136,6 +148,7 @@ func parseBody(kind envelope.OpKind, body []byte) (c Change, grant Hash, err err
 	}
 	copy(grant[:], w.Grant)
 	c = Change{Kind: kind, Role: Role(w.Role), Edit: Edit{w.Title, w.Description, w.Lifetime, w.Burn, w.ModeratorsOnly}, Group: w.Group}
+	c.Delete = kind == envelope.OpSetPolicy && bytes.Equal(w.Delete, cborTrue)
 	for u := range slices.Chunk(w.Users, idSize) {
 		c.Users = append(c.Users, identity.UserID(u))
 	}

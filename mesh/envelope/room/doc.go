@@ -45,6 +45,8 @@ var (
 	ErrNotAllowed = errors.New("not allowed")
 	// ErrOwner: the change would take the owner out, or the owner's rights.
 	ErrOwner = errors.New("the owner stays; hand the room over first")
+	// ErrDeleted: the owner has ended the room.
+	ErrDeleted = errors.New("its owner has deleted it")
 	// ErrFull: the room would have more than MaxMembers.
 	ErrFull = errors.New("too many members")
 )

@@ -45,6 +45,40 @@ func (r *Room) Appoint(owner identity.UserID) (envelope.Op, error) {
 	return r.draft(Change{Kind: envelope.OpSetRole, Users: []identity.UserID{owner}, Role: Owner}, nil)
 }
 
+// A Petition is what an admin is asked to sign, read without the room.
+type Petition struct {
+	Title string // that the room had at first
+	Op    envelope.Op
+}
+
+// ReadPetition drafts what Appoint did from its parts, so that an admin signs nothing
+// else. The room's id is the hash of create, which vouches for the title.
+func ReadPetition(network identity.NetworkID, create []byte, owner identity.UserID, parents []Hash) (p Petition, err error) {
+	s, err := envelope.ParseSignedOp(network, create)
+	if err != nil {
+		return p, err
+	}
+	first, _, err := parseBody(s.Kind, s.Body)
+	if err != nil {
+		return p, err
+	}
+	if s.Kind != envelope.OpCreate || len(parents) == 0 || len(parents) > envelope.MaxOpParents {
+		return p, malformed("a petition")
+	}
+	p = Petition{*first.Edit.Title, envelope.Op{Kind: envelope.OpSetRole, Conversation: Of(s), Parents: parents}}
+	p.Op.Body, err = Change{Users: []identity.UserID{owner}, Role: Owner}.encode(Hash{})
+	return p, err
+}
+
+// Appointed returns whom an admin's operation makes the owner.
+func Appointed(s envelope.SignedOp) (identity.UserID, error) {
+	o, err := newOp(s, Signer{Admin: true})
+	if err != nil {
+		return identity.UserID{}, err
+	}
+	return o.Users[0], nil
+}
+
 // heaviest is the most that an operation weighs.
 const heaviest = 6
 
@@ -55,6 +89,10 @@ func (r *Room) permits(by identity.UserID, c Change) error {
 		return refuse(ErrNotAllowed, "the room is there already")
 	case r.Role(by) == Outside:
 		return refuse(ErrNotMember, "who makes the change")
+	case r.Deleted && !c.idle():
+		return ErrDeleted
+	case c.Delete && r.Role(by) < Owner:
+		return refuse(ErrNotAllowed, "only its owner deletes it for all")
 	case !possible:
 		return errGroup
 	case r.Role(by) < need && need == Owner:

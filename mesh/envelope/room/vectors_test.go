@@ -40,6 +40,7 @@ type vectorRoom struct {
 	Title      string            `json:"title"`
 	Members    map[string]Role   `json:"members"`
 	Void       []string          `json:"void,omitempty"` // hashes of changes
+	Deleted    bool              `json:"deleted,omitempty"`
 }
 
 func class(err error) string {
@@ -52,7 +53,7 @@ func class(err error) string {
 }
 
 func (v *vectorRoom) judged(r *Room) {
-	v.Title, v.Members, v.Void = r.Title, map[string]Role{}, nil
+	v.Title, v.Members, v.Void, v.Deleted = r.Title, map[string]Role{}, nil, r.Deleted
 	for _, m := range r.Members {
 		v.Members[hex.EncodeToString(m.User[:])] = m.Role
 	}
@@ -66,10 +67,22 @@ func (v *vectorRoom) judged(r *Room) {
 func writeVectors(t *testing.T) {
 	v := vectors{Network: hex.EncodeToString(network[:])}
 	start := company(t)
-	for _, c := range []struct {
+	type story struct {
 		name string
 		play func(a, b side)
-	}{
+	}
+	tell := func(c story) {
+		a, b := start.fork(), start.fork()
+		c.play(a, b)
+		a.hear(b)
+		r := vectorRoom{Name: c.name, ID: a.id.String()}
+		for _, o := range a.ops {
+			r.Operations = append(r.Operations, hex.EncodeToString(o.raw))
+		}
+		r.judged(a.room())
+		v.Rooms = append(v.Rooms, r)
+	}
+	for _, c := range []story{
 		{"a removal wins over an add beside it", func(a, b side) { a.do("anna", a.remove("hans")); b.do("olga", b.add(Moderator, "hans")) }},
 		{"backdated operations are void", func(a, b side) {
 			a.do("anna", a.remove("max"))
@@ -91,15 +104,7 @@ func writeVectors(t *testing.T) {
 		{"handed to two", func(a, b side) { a.do("olga", a.make(Owner, "hans")); b.do("olga", b.make(Owner, "wim")) }},
 		{"an admin names the owner", func(a, b side) { a.appoint("admin", "hans"); b.do("olga", b.make(Owner, "wim")) }},
 	} {
-		a, b := start.fork(), start.fork()
-		c.play(a, b)
-		a.hear(b)
-		r := vectorRoom{Name: c.name, ID: a.id.String()}
-		for _, o := range a.ops {
-			r.Operations = append(r.Operations, hex.EncodeToString(o.raw))
-		}
-		r.judged(a.room())
-		v.Rooms = append(v.Rooms, r)
+		tell(c)
 	}
 	s, anna := start, start.grantOf("anna")
 	v.Rooms[0].Refused = map[string]string{}
@@ -110,6 +115,9 @@ func writeVectors(t *testing.T) {
 	} {
 		v.Rooms[0].Refused[hex.EncodeToString(raw)] = class(s.Add(raw))
 	}
+	tell(story{"the owner deletes it", func(a, b side) { a.do("olga", deletion); b.do("anna", b.remove("hans")) }})
+	tell(story{"a moderator does not", func(a, _ side) { a.put("anna", a.forge(deletion, anna)) }})
+	tell(story{"nor does a former owner", func(a, b side) { a.do("olga", a.make(Owner, "hans")); b.do("olga", deletion) }})
 	for _, who := range s.signers {
 		v.Signers = append(v.Signers, vectorSigner{hex.EncodeToString(who.Key[:]), hex.EncodeToString(who.User[:]), who.Admin})
 	}

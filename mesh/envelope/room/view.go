@@ -14,6 +14,9 @@ type View struct {
 	ID    envelope.ConversationID
 	Group bool
 	Settings
+	// Deleted is true when the owner has ended the room. Nobody writes; the Members
+	// still pass that on, and confirm it.
+	Deleted bool
 	// Members are in the order of their ids. More than one is the owner only after the
 	// room was handed to two at once.
 	Members []Seat
@@ -72,7 +75,7 @@ func (r *Room) Role(u identity.UserID) Role { return r.seats[u].Role }
 
 // MayWrite reports whether a user may send messages.
 func (r *Room) MayWrite(u identity.UserID) bool {
-	return r.Role(u) >= Moderator || r.Role(u) == Member && !r.ModeratorsOnly
+	return !r.Deleted && (r.Role(u) >= Moderator || r.Role(u) == Member && !r.ModeratorsOnly)
 }
 
 func (j *judge) room() *Room {
@@ -82,6 +85,7 @@ func (j *judge) room() *Room {
 	}
 	r.Branches, r.Unconfirmed = len(r.heads), j.unconfirmed()
 	r.Unsettled = j.unsettled()
+	r.Deleted = slices.ContainsFunc(r.Steps, func(s Step) bool { return s.Delete && s.Stood })
 	for i, s := range j.seats() {
 		if i >= MaxMembers {
 			r.Over = append(r.Over, s.Seat)
@@ -172,7 +176,7 @@ func (j *judge) steps() (steps []Step) {
 		if o.idle() || !j.vouched[o.index] { // replicas hold different parts of a flood
 			continue
 		}
-		s := Step{Change: o.Change, Hash: o.hash, Sent: o.sent, Stood: j.of(o) == stands}
+		s := Step{Change: o.Change, Hash: o.hash, Sent: o.sent, Stood: j.of(o) == stands && (!o.Delete || j.byOwner[o.index])}
 		if s.Stood && o.removes() {
 			s.Users = slices.DeleteFunc(slices.Clone(o.Users), func(u identity.UserID) bool { return !j.hits(o, u) })
 		}

@@ -59,6 +59,54 @@ type Room struct {
 	Steps          []RoomStep   `json:"steps,omitempty"`
 
 	Default *DefaultRoom `json:"default,omitempty"`
+	Deleted bool         `json:"deleted,omitempty"`
+	Links   []RoomLink   `json:"links,omitempty"`
+	Asking  []RoomAsker  `json:"asking,omitempty"`
+	Request string       `json:"request,omitempty"` // the user's own: waiting, refused, link_ended
+}
+
+// A RoomLink lets outsiders ask to join.
+type RoomLink struct {
+	ID   string   `json:"id"`
+	Link string   `json:"link"`
+	Ends Time     `json:"ends"`
+	QR   []string `json:"qr,omitempty"` // rows of 0 and 1, which is dark
+}
+
+// A RoomAsker is somebody who asks to join.
+type RoomAsker struct {
+	Person
+	Via  Person `json:"via"`
+	Time Time   `json:"time"`
+}
+
+// NewRoomLink is the body of POST /v1/rooms/{in}/link.
+type NewRoomLink struct {
+	TTLS uint32 `json:"ttl_s,omitempty"`
+}
+
+// RevokedRoomLink is the body of POST /v1/rooms/{in}/revoke.
+type RevokedRoomLink struct {
+	ID string `json:"id,omitempty"` // empty: all
+}
+
+// A GivenRoomLink is a text that holds a link of a room.
+type GivenRoomLink struct {
+	Link string `json:"link"`
+}
+
+// A GivenPetition is the body of POST /v1/petitions/read and /sign.
+type GivenPetition struct {
+	Link          string `json:"link"`
+	AdminPassword string `json:"admin_password,omitempty"`
+}
+
+// A Petition asks an admin to name the owner of a room.
+type Petition struct {
+	In    string     `json:"in"`
+	Title string     `json:"title"` // that the room had at first
+	Owner ConfigUser `json:"owner"`
+	Link  string     `json:"link,omitempty"` // the signed answer
 }
 
 // A DefaultRoom says which policy names a room.
@@ -87,6 +135,7 @@ type RoomStep struct {
 	Role   string   `json:"role,omitempty"`
 	Time   Time     `json:"time"`
 	Void   bool     `json:"void,omitempty"`
+	Admin  bool     `json:"admin,omitempty"` // made it, and By is nobody
 }
 
 // Rooms answers GET /v1/rooms.

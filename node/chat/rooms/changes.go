@@ -78,15 +78,12 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 // Change changes a room, as durably as Create makes one. Adding who is in it already
 // changes nothing; added are those who were not.
 func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change room.Change) (added []identity.UserID, err error) {
-	r := rs.of(c)
-	if r == nil {
-		return nil, notChangeable(rs, c)
-	}
-	if err := errors.Join(rs.mayAct(), checkTimers(change.Edit)); err != nil {
+	r, err := changeable(rs, c)
+	if err != nil {
 		return nil, err
 	}
-	if !rs.inside(r) {
-		return nil, errOutside
+	if err := checkTimers(change.Edit); err != nil {
+		return nil, err
 	}
 	if change.Kind == envelope.OpAdd && len(change.Users) > 0 {
 		change.Users = slices.DeleteFunc(distinct(change.Users), func(u identity.UserID) bool { return r.now.Role(u) != room.Outside })
@@ -98,7 +95,9 @@ func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change roo
 		}
 	}
 	if change.Kind == envelope.OpLeave && r.now.Role(rs.User) == room.Owner {
-		if err := rs.handOn(ctx, r); err != nil {
+		if len(r.now.Members) == 1 { // nobody is there to own it
+			change = room.Change{Kind: envelope.OpSetPolicy, Delete: true}
+		} else if err := rs.handOn(ctx, r); err != nil {
 			return nil, err
 		}
 	}
@@ -140,13 +139,10 @@ func distinct(users []identity.UserID) []identity.UserID {
 // handOn lets the owner of a group leave like anybody else: its members need not know
 // that it has one. The owner of a room chooses who follows.
 func (rs *Rooms) handOn(ctx context.Context, r *replica) error {
-	i := slices.IndexFunc(r.now.Members, func(s room.Seat) bool { return s.User != rs.User })
-	if i < 0 {
-		return &chat.Plain{Text: "you are its only member, and the last one cannot leave", Is: chat.ErrRoomState}
-	}
 	if !r.now.Group {
 		return nil
 	}
+	i := slices.IndexFunc(r.now.Members, func(s room.Seat) bool { return s.User != rs.User })
 	return rs.change(ctx, r, room.Change{Kind: envelope.OpSetRole, Users: []identity.UserID{r.now.Members[i].User}, Role: room.Owner})
 }
 
@@ -156,6 +152,11 @@ func (rs *Rooms) change(ctx context.Context, r *replica, c room.Change) error {
 	if err != nil {
 		return err
 	}
+	return commit(ctx, rs, r, op)
+}
+
+// commit makes an operation durable that this device brings into a room.
+func commit(ctx context.Context, rs *Rooms, r *replica, op envelope.SignedOp) error {
 	if err := r.log.Add(op.Raw); err != nil {
 		return err
 	}
@@ -237,12 +238,34 @@ func (rs *Rooms) mayAct() error {
 var (
 	errNoRoom  = &chat.Plain{Text: "you are in no such group or room", Is: chat.ErrNotFound}
 	errOutside = &chat.Plain{Text: "you have left it or were removed; a member can add you again", Is: chat.ErrRole}
+	errDeleted = &chat.Plain{Text: room.ErrDeleted.Error(), Is: chat.ErrRoomState}
+	errAsked   = &chat.Plain{Text: "you have asked to join it, and are not in it", Is: chat.ErrRole}
 )
+
+// changeable returns a room in which the user can act.
+func changeable(rs *Rooms, c identity.Conversation) (*replica, error) {
+	r := rs.of(c)
+	if r == nil {
+		return nil, notChangeable(rs, c)
+	}
+	switch err := rs.mayAct(); {
+	case err != nil:
+		return nil, err
+	case r.now.Deleted:
+		return nil, errDeleted
+	case !rs.inside(r):
+		return nil, errOutside
+	}
+	return r, nil
+}
 
 // notChangeable says why a conversation has no operations here.
 func notChangeable(rs *Rooms, c identity.Conversation) error {
 	if rs.defaults.of(c) != nil {
 		return errDefault
+	}
+	if _, ok := rs.requests.of(c); ok {
+		return errAsked
 	}
 	return errNoRoom
 }
@@ -254,7 +277,9 @@ func (rs *Rooms) MayWrite(c identity.Conversation) error {
 	}
 	switch r := rs.of(c); {
 	case r == nil:
-		return errNoRoom
+		return notChangeable(rs, c)
+	case r.now.Deleted:
+		return errDeleted
 	case !rs.inside(r):
 		return errOutside
 	case !r.now.MayWrite(rs.User):
@@ -275,7 +300,7 @@ func inWords(err error) error {
 		text, class = room.ErrOwner.Error(), chat.ErrRole
 	case errors.Is(err, room.ErrNotMember):
 		text, class = "somebody whom you name is not a member", chat.ErrNotFound
-	case errors.Is(err, room.ErrFlood), errors.Is(err, room.ErrWorn):
+	case errors.Is(err, room.ErrFlood), errors.Is(err, room.ErrWorn), errors.Is(err, room.ErrDeleted):
 		class = chat.ErrRoomState
 	default:
 		text = strings.TrimSuffix(text, ": "+errors.Unwrap(err).Error())

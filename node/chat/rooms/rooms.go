@@ -33,6 +33,7 @@ type Rooms struct {
 	kept     map[envelope.ConversationID]*replica
 	arriving []*replica // whose operations have not named this user yet; in memory only
 	defaults defaults
+	requests requests
 	guests   []guest
 	wants    map[want]wanted
 	pauses   map[pause]paused
@@ -45,13 +46,13 @@ func New(own history.Owner, below epochs.Parts) *Rooms {
 		Owner: own, hist: below.Hist, recs: below.Recs, stamps: below.Stamps, people: below.People, board: below.Board, arch: below.Arch,
 		epochs: below.Epochs, kept: map[envelope.ConversationID]*replica{}, wants: map[want]wanted{}, pauses: map[pause]paused{},
 	}
-	rs.defaults.rs = rs
+	rs.defaults.rs, rs.requests.rs = rs, rs
 	below.People.Rooms = rs
 	drop := below.Hist.Drop
 	below.Hist.Drop = func() {
 		drop()
 		clear(rs.kept)
-		rs.arriving, rs.defaults.rooms = nil, nil
+		rs.arriving, rs.defaults.rooms, rs.requests.kept = nil, nil, nil
 	}
 	return rs
 }
@@ -87,7 +88,7 @@ func (rs *Rooms) newReplica(id envelope.ConversationID) *replica {
 			return room.Signer{}, false
 		}
 		r.signers[d] = chain
-		return room.Signer{Key: chain.Leaf().Key, User: chain.Leaf().UserID()}, true
+		return room.Signer{Key: chain.Leaf().Key, User: chain.Leaf().UserID(), Admin: isAdmin(chain)}, true
 	})
 	return r
 }
@@ -121,12 +122,13 @@ func (rs *Rooms) of(c identity.Conversation) *replica {
 	return rs.kept[c.ID]
 }
 
-// Inside tells whether the user is a member of a room.
+// Inside tells whether the user is a member of a room that goes on.
 func (rs *Rooms) Inside(c identity.Conversation) bool {
 	if d := rs.defaults.of(c); d != nil {
 		return d.open(rs.User)
 	}
-	return c.Kind == chat.KindRoom && rs.isMember(c.ID, rs.User)
+	r := rs.of(c)
+	return r != nil && rs.inside(r) && !r.now.Deleted
 }
 
 func (rs *Rooms) inside(r *replica) bool { return r.now.Role(rs.User) != room.Outside }
@@ -160,8 +162,12 @@ func (rs *Rooms) factsOf(r *replica) room.Facts {
 			f.Ended[u] = true
 		}
 	}
-	for d := range r.signers {
-		if _, valid := rs.epochs.LookupDevice(d); !valid && d != rs.Device {
+	for d, chain := range r.signers {
+		_, valid := rs.epochs.LookupDevice(d)
+		if isAdmin(chain) {
+			valid = !adminEnded(rs, chain)
+		}
+		if !valid && d != rs.Device {
 			f.Revoked[d] = true
 		}
 	}
@@ -199,6 +205,9 @@ func (rs *Rooms) Name(c identity.Conversation) string {
 	}
 	if d := rs.defaults.of(c); d != nil {
 		return d.Title
+	}
+	if q, ok := rs.requests.of(c); ok {
+		return q.Title
 	}
 	return c.String()
 }

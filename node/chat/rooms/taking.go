@@ -36,6 +36,9 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	if IsDefault(rs, news.Room) {
 		return content.RoomNews{Room: news.Room}, nil
 	}
+	if news.Knock != [24]byte{} || len(news.Requests) > 0 {
+		return content.RoomNews{Room: news.Room}, DoorsOf(rs).take(ctx, m, news, inRoom)
+	}
 	if news.Ask {
 		rs.asked(t, m, news)
 		return news, nil
@@ -94,7 +97,7 @@ func (rs *Rooms) add(r *replica, news content.RoomNews) (whole bool) {
 	r.offered = map[identity.DeviceID]identity.Chain{}
 	defer func() { r.offered = nil }()
 	for _, raw := range news.Signers {
-		if chain, err := identity.ParseChain(raw); err == nil && chain.Leaf().Class == identity.ClassDevice {
+		if chain, err := identity.ParseChain(raw); err == nil && (chain.Leaf().Class == identity.ClassDevice || isAdmin(chain)) {
 			r.offered[chain.Leaf().Key.DeviceID()] = chain
 		}
 	}

@@ -20,6 +20,7 @@ import (
 // Look takes in what the network says of people, and sends what others wait for.
 func (rs *Rooms) Look(ctx context.Context) {
 	rs.defaults.look(ctx)
+	rs.requests.look(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil {
 			return
@@ -28,6 +29,7 @@ func (rs *Rooms) Look(ctx context.Context) {
 			rs.tell(r)
 		}
 		rs.deliver(ctx, r)
+		DoorsOf(rs).look(ctx, r)
 	}
 }
 
@@ -51,19 +53,33 @@ func remembered(maxTTL time.Duration) int64 {
 }
 
 func (rs *Rooms) tend(ctx context.Context, r *replica) error {
-	switch inside := rs.inside(r); {
+	if r.now.Deleted && rs.inside(r) {
+		if err := rs.confirm(ctx, r); err != nil {
+			return err
+		}
+	}
+	switch inside := rs.Inside(r.in()); {
 	case inside && r.Out == 0:
 		return rs.confirm(ctx, r)
 	case inside:
 		r.Out = 0
+	case r.now.Deleted && len(slices.Collect(r.log.Users())) == 1: // nothing was ever written there
+		return forget(ctx, rs, r)
 	case r.Out == 0:
 		r.Out = max(1, rs.Elapsed())
 	case rs.Elapsed()-r.Out > remembered(rs.Cfg.MaxTTL):
-		return rs.forget(ctx, r)
+		return forget(ctx, rs, r)
 	default:
 		return nil
 	}
 	return rs.save(ctx, r)
+}
+
+func forget(ctx context.Context, rs *Rooms, r *replica) error {
+	if err := DoorsOf(rs).write(r, door{}); err != nil {
+		return err
+	}
+	return rs.forget(ctx, r)
 }
 
 // confirm builds on the changes of others, and repeats removals that hang by a thread:
@@ -74,7 +90,7 @@ func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 		return nil
 	}
 	c := room.Change{Kind: envelope.OpMerge}
-	if i := slices.IndexFunc(r.now.Unsettled, func(u identity.UserID) bool { return u != rs.User }); i >= 0 && (r.now.Group || r.now.Role(rs.User) >= room.Moderator) &&
+	if i := slices.IndexFunc(r.now.Unsettled, func(u identity.UserID) bool { return u != rs.User }); i >= 0 && decides(r, rs.User) &&
 		rs.epochs.RekeyDue("room/again/"+r.now.Unsettled[i].String()+"/"+r.in().String()) {
 		c = room.Change{Kind: envelope.OpRemove, Users: r.now.Unsettled[i : i+1]}
 		if r.now.Role(c.Users[0]) != room.Outside {
@@ -164,9 +180,5 @@ func (rs *Rooms) ask(ctx context.Context, w want) error {
 	if r := rs.kept[w.room]; r != nil {
 		news.Tips = r.log.Tips(content.MaxRoomTips)
 	}
-	e, err := rs.direct(ctx, w.of)
-	if err != nil {
-		return err
-	}
-	return rs.seal(ctx, e, news)
+	return sendTo(ctx, rs, w.of, news)
 }

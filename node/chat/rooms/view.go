@@ -23,6 +23,11 @@ func (rs *Rooms) List() (out []chat.Room) {
 	for _, d := range rs.defaults.all() {
 		out = append(out, rs.defaults.view(d))
 	}
+	for id, q := range rs.requests.all() {
+		if rs.kept[id] == nil && !IsDefault(rs, id) {
+			out = append(out, rs.requests.view(q))
+		}
+	}
 	slices.SortFunc(out, func(a, b chat.Room) int {
 		return cmp.Or(cmp.Compare(strings.ToLower(a.Title), strings.ToLower(b.Title)), a.In.Compare(b.In))
 	})
@@ -35,13 +40,18 @@ func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 		return rs.defaults.view(d), nil
 	}
 	r := rs.of(c)
+	if q, ok := rs.requests.of(c); ok && r == nil {
+		return rs.requests.view(q), nil
+	}
 	if r == nil || rs.arch.Archives() {
 		return chat.Room{}, errNoRoom
 	}
 	v := rs.view(r)
 	for _, s := range r.now.Steps {
-		step := chat.RoomStep{Change: s.Change, By: rs.people.Person(s.By), Void: !s.Stood}
-		step.At = time.UnixMilli(int64(min(s.Sent, uint64(max(0, rs.NowMS()))))) // nothing was done tomorrow
+		step := chat.RoomStep{Change: s.Change, Admin: s.By.IsZero(), At: notAfterNow(rs, s.Sent), Void: !s.Stood}
+		if !step.Admin {
+			step.By = rs.people.Person(s.By)
+		}
 		for _, u := range s.Users {
 			step.People = append(step.People, rs.people.Person(u))
 		}
@@ -50,15 +60,36 @@ func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 	return v, nil
 }
 
+// notAfterNow reads a time by somebody else's clock: nothing was done tomorrow.
+func notAfterNow(rs *Rooms, ms uint64) time.Time {
+	return time.UnixMilli(int64(min(ms, uint64(max(0, rs.NowMS())))))
+}
+
+// makers returns who has made each step. The new owner stands for an admin, who is no user.
+func makers(r *replica) map[room.Hash]identity.UserID {
+	by := map[room.Hash]identity.UserID{}
+	for _, s := range r.now.Steps {
+		if by[s.Hash] = s.By; s.By.IsZero() {
+			by[s.Hash] = s.Users[0]
+		}
+	}
+	return by
+}
+
 func (rs *Rooms) view(r *replica) chat.Room {
 	v := chat.Room{
 		In: r.in(), Conversation: rs.hist.ConvOf(r.in()), Group: r.now.Group, Settings: r.now.Settings, Role: r.now.Role(rs.User),
-		MayWrite: r.now.MayWrite(rs.User),
+		MayWrite: r.now.MayWrite(rs.User), Deleted: r.now.Deleted,
 	}
-	by := map[room.Hash]identity.UserID{}
-	for _, s := range r.now.Steps {
-		by[s.Hash] = s.By
+	if v.Deleted {
+		v.Role = room.Outside
+		return v
 	}
+	if q, ok := rs.requests.of(v.In); ok && v.Role == room.Outside {
+		v.Request = requestStates[q.Answer]
+	}
+	DoorsOf(rs).show(r, &v)
+	by := makers(r)
 	for _, s := range r.now.Members {
 		v.Members = append(v.Members, member(rs, s.User, s.Role, by[s.Since]))
 	}
@@ -91,16 +122,16 @@ func (rs *Rooms) State(c identity.Conversation) (*chat.RoomState, identity.UserI
 		return nil, identity.UserID{}
 	}
 	v := r.now
-	s := &chat.RoomState{Title: v.Title, Description: v.Description, Lifetime: v.Lifetime, Burn: v.Burn}
+	s := &chat.RoomState{Title: v.Title, Description: v.Description, Lifetime: v.Lifetime, Burn: v.Burn, Deleted: v.Deleted}
 	for _, m := range v.Members {
 		if s.Members = append(s.Members, m.User); m.Role >= room.Moderator {
 			s.Moderators = append(s.Moderators, m.User)
 		}
 	}
-	by := map[room.Hash]identity.UserID{}
-	for _, step := range v.Steps {
-		by[step.Hash] = step.By
+	if i := slices.IndexFunc(v.Steps, func(s room.Step) bool { return s.Delete && s.Stood }); i >= 0 {
+		return s, v.Steps[i].By
 	}
+	by := makers(r)
 	for _, o := range slices.Backward(r.ops) {
 		if u, ok := by[o.Hash]; ok {
 			return s, u

@@ -144,7 +144,9 @@ type fakeStore struct {
 	damages byte // how often it was damaged
 	rows    map[string]chat.Row
 	kv      map[string][]byte // bucket \x00 key
-	groups  []chat.SecurityGroup
+
+	groups       []chat.SecurityGroup
+	adminRevoked bool
 }
 
 func newFakeStore() *fakeStore {
@@ -532,6 +534,12 @@ func (r roster) view(d *device) chat.Device {
 }
 
 func (r roster) Authentic(c identity.Chain) bool { return c.Authenticate(r.n.w.root) == nil }
+
+func (r roster) AdminChain(identity.KeyID) (identity.Chain, bool) {
+	r.n.mu.Lock()
+	defer r.n.mu.Unlock()
+	return nil, r.n.store.adminRevoked
+}
 
 func (r roster) Understands(id identity.UserID, kind uint64) bool {
 	known := len(r.Devices(id)) > 0

@@ -4,8 +4,9 @@ import { h, replace } from '../lib/dom.mjs';
 import * as api from '../lib/api.mjs';
 import { t } from '../lib/i18n.mjs';
 import { soon, state } from '../model.mjs';
-import { choice, dialog } from '../ui/parts.mjs';
+import { button, choice, dialog } from '../ui/parts.mjs';
 import { form, peopleField, settingsFields } from './fields.mjs';
+import { linkField } from './links.mjs';
 
 export function createDialog() {
   const { body, close } = dialog(t('chats.new_group'), { cls: 'sheet' });
@@ -18,12 +19,17 @@ export function createDialog() {
   };
   const kinds = choice(t('room.kind'), 'room-kind', [{ value: 'group', label: t('room.group') }, { value: 'room', label: t('room.room') }], 'group', pick);
   const once = api.newKey();
-  const create = async () => {
-    const room = await api.rooms('POST', '', '', { ...settings.read(), group: settings.rules.hidden, ...people.read() }, once);
+  const enter = (/** @type {import('./rooms.mjs').Room} */ room) => {
     soon('conversations');
     close();
     location.hash = `#/chats/c/${encodeURIComponent(room.conversation)}`;
   };
+  const create = async () => enter(await api.rooms('POST', '', '', { ...settings.read(), group: settings.rules.hidden, ...people.read() }, once));
+  const join = () => {
+    const link = linkField(t('room.link'));
+    replace(body, form([h('p', { class: 'quiet' }, t('room.join.what')), link.el], t('room.join.ask'), async () => enter(await link.give('join'))));
+    body.querySelector('textarea')?.focus();
+  };
   pick('group');
-  replace(body, form([kinds, what, settings.el, people.el], t('room.create'), create));
+  replace(body, form([kinds, what, settings.el, people.el], t('room.create'), create, button(t('room.join'), join)));
 }

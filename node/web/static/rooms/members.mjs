@@ -6,8 +6,9 @@ import * as api from '../lib/api.mjs';
 import * as text from '../lib/text.mjs';
 import { span, t } from '../lib/i18n.mjs';
 import { changed, state } from '../model.mjs';
-import { button, dialog, facts, hasTwin, iconButton, name, nameText, shortID } from '../ui/parts.mjs';
+import { button, choice, dialog, facts, hasTwin, iconButton, name, nameText, shortID } from '../ui/parts.mjs';
 import { form, Mistake, peopleField, settingsFields } from './fields.mjs';
+import { handOut, lifeField, linkField, until } from './links.mjs';
 
 /** @typedef {import('./rooms.mjs').Room} Room */
 /** @typedef {import('./rooms.mjs').Member} Member */
@@ -51,19 +52,85 @@ function whoDecides(room) {
 function overview(view) {
   const { room } = view;
   const owns = !room.group && room.role === 'owner';
-  const mayLeave = room.role !== 'outside' && !owns && !room.default && room.members.length > 1;
+  const acts = room.role !== 'outside' && !room.default;
+  const title = { name: text.label(room.title, 60) };
   view.busy = false;
   show(view,
     room.description ? h('p', { class: 'text', dir: 'auto' }, text.plain(room.description)) : null,
     facts([[t('room.kind'), whoDecides(room)], [t('room.ttl'), room.ttl_s ? span(room.ttl_s) : ''], [t('room.burn'), room.burn_s ? span(room.burn_s) : '']]),
+    room.request ? h('p', t(`room.request.${room.request}`)) : null,
+    room.deleted ? h('p', t('room.deleted')) : null,
     room.moderators_only ? h('p', { class: 'quiet' }, t('room.read_only')) : null,
-    h('h3', t('room.members', { n: room.members.length })),
+    room.asking ? [h('h3', t('room.asking')), h('ul', { class: 'rows', id: 'room-asking' }, room.asking.map((a) => askerRow(view, a)))] : null,
+    room.members.length ? h('h3', t('room.members', { n: room.members.length })) : null,
     h('ul', { class: 'rows', id: 'room-members' }, room.members.map((m) => memberRow(view, m))),
+    room.links ? [h('h3', t('room.links')), h('ul', { class: 'rows', id: 'room-links' }, room.links.map((l) => linkRow(view, l)))] : null,
     owns ? h('p', { class: 'quiet' }, t('room.owner_stays')) : null,
     h('div', { class: 'actions' },
       mayChange(room) ? [button(t('room.add'), () => adding(view), { kind: 'primary' }), button(t('room.settings'), () => setting(view))] : null,
-      mayLeave ? button(t('room.leave'), () => ask(view, t('room.leave.ask', { name: text.label(room.title, 60) }), t('room.leave'), 'leave')) : null));
+      acts ? button(t('room.invite'), () => inviting(view)) : null,
+      acts && !owns && room.members.length > 1 ? button(t('room.leave'), () => ask(view, t('room.leave.ask', title), t('room.leave'), 'leave')) : null,
+      room.role === 'owner' ? button(t('room.delete'), () => ask(view, t('room.delete.ask', title), t('room.delete'), 'delete')) : null,
+      acts && room.role !== 'owner' ? button(t('room.lost'), () => petitioning(view), { kind: 'quiet' }) : null));
 }
+
+/**
+ * @param {View} view
+ * @param {import('./rooms.mjs').Asker} a
+ */
+function askerRow(view, a) {
+  const [members, who] = [[a.id], { name: nameText(a), via: nameText(a.via) }];
+  const answer = () => step(view, [h('p', t('room.asks', who)), h('p', { class: 'quiet' }, t('room.add.what'))], t('room.approve'), 'add', () => ({ members }),
+    button(t('room.refuse'), () => ask(view, t('room.refuse.ask', who), t('room.refuse'), 'refuse', { members })));
+  return h('li', { class: 'person' },
+    h('div', { class: 'row' }, h('span', { class: 'row-main' }, h('span', { class: 'row-top' }, name(a, 'row-name'), h('code', { class: 'row-id' }, shortID(a.id))))),
+    iconButton('more', t('room.answer', who), answer));
+}
+
+/**
+ * @param {View} view
+ * @param {import('./rooms.mjs').Link} l
+ */
+function linkRow(view, l) {
+  return h('li', { class: 'person' },
+    h('div', { class: 'row' }, h('span', { class: 'row-main' }, h('span', { class: 'row-top' }, h('code', l.id)), h('span', { class: 'row-bottom' }, until(l)))),
+    iconButton('more', t('room.link.show', { id: l.id }), () => step(view, [handOut(l), h('p', { class: 'quiet' }, until(l))], t('room.link.revoke'), 'revoke', () => ({ id: l.id }))));
+}
+
+/** @param {View} view */
+function inviting(view) {
+  const life = lifeField();
+  const make = async () => {
+    const link = await api.rooms('POST', view.room.in, 'link', life.read());
+    show(view, handOut(link), h('p', { class: 'quiet' }, until(link)), h('div', { class: 'actions' }, back(view, 'room.done')));
+  };
+  view.busy = true;
+  show(view, form([h('p', t(view.room.group ? 'room.invite.group' : 'room.invite.room')), life.el], t('room.link.make'), make, back(view, 'room.cancel')));
+}
+
+/** @param {View} view */
+function petitioning(view) {
+  let owner = /** @type {{id?: string}} */ (state.me ?? {}).id;
+  const heirs = view.room.members.filter((m) => m.role !== 'owner').map((m) => ({ value: m.id, label: nameText(m) }));
+  const answering = (/** @type {unknown} */ above) => {
+    const answer = linkField(t('room.lost.answer'));
+    const accept = async () => {
+      view.room = await answer.give('accept');
+      overview(view);
+    };
+    show(view, form([above, answer.el], t('room.lost.accept'), accept, back(view, 'room.cancel')));
+  };
+  const make = async () => answering([h('p', t('room.lost.give')), handOut(await api.rooms('POST', view.room.in, 'petition', { members: [owner] }))]);
+  view.busy = true;
+  show(view, form([h('p', t('room.lost.what')), choice(t('room.lost.heir'), 'room-heir', heirs, owner, (/** @type {string} */ id) => { owner = id; })],
+    t('room.link.make'), make, [button(t('room.lost.have'), () => answering(null)), back(view, 'room.cancel')]));
+}
+
+/**
+ * @param {View} view
+ * @param {string} word
+ */
+const back = (view, word) => button(t(word), () => overview(view));
 
 /**
  * @param {View} view
@@ -99,7 +166,7 @@ function step(view, fields, label, call, body, ...others) {
     overview(view);
   };
   view.busy = true;
-  show(view, form(fields, label, act, [others, button(t('room.cancel'), () => overview(view))]));
+  show(view, form(fields, label, act, [others, back(view, 'room.cancel')]));
 }
 
 /**

@@ -12,9 +12,12 @@ export { membersDialog } from './members.mjs';
 /** @typedef {{id: string, name?: string}} Person */
 /** @typedef {Person & {role: string, added_by: Person, has_keys: boolean, key_changed?: boolean, outdated?: boolean}} Member */
 /** @typedef {{title?: string, description?: string, ttl_s?: number, burn_s?: number, moderators_only?: boolean}} Settings */
-/** @typedef {Settings & {kind: string, by: Person, people?: Person[], role?: string, time: string, void?: boolean}} Step */
+/** @typedef {Settings & {kind: string, by: Person, people?: Person[], role?: string, time: string, void?: boolean, admin?: boolean}} Step */
 /** @typedef {{security_group?: string, frozen?: boolean, crowd?: number}} Default */
-/** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[], default?: Default}} Room */
+/** @typedef {{id: string, link: string, ends: string, qr?: string[]}} Link */
+/** @typedef {Person & {via: Person, time: string}} Asker */
+/** @typedef {{deleted?: boolean, links?: Link[], asking?: Asker[], request?: string}} Door */
+/** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[], default?: Default} & Door} Room */
 
 /** Loads the words in the user's language. */
 export const prepare = () => addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default);
@@ -44,6 +47,8 @@ export function follow(to, take) {
  * @param {Room} room
  */
 export function silence(room) {
+  if (room.deleted) return t('room.deleted');
+  if (room.request) return t(`room.request.${room.request}`);
   if (room.role === 'outside') return t('room.outside');
   if (room.default?.frozen) return room.default.crowd ? t('room.crowd', { n: room.default.crowd }) : t('room.frozen');
   if (!room.may_write) return t('room.read_only');
@@ -51,14 +56,26 @@ export function silence(room) {
 }
 
 /**
- * The changes of a room as lines for its conversation.
+ * The changes of a room as lines for its conversation, then what holds now.
  * @param {Room} room
  */
 export function lines(room) {
-  return (room.steps ?? []).filter((s) => !room.group || s.kind !== 'role').map((s) => {
+  const now = new Date().toISOString();
+  return [
+    ...steps(room),
+    ...(room.asking ?? []).map((a) => ({ sent: a.time, line: t('room.asks', { name: nameText(a), via: nameText(a.via) }) })),
+    ...room.members.filter((m) => m.key_changed).map((m) => ({ sent: now, line: t('room.key_changed', { name: nameText(m) }) })),
+    ...(room.default ? [{ sent: now, line: t('room.default.newcomers') }] : []),
+  ];
+}
+
+/** @param {Room} room */
+function steps(room) {
+  return (room.steps ?? []).filter((s) => !room.group || s.kind !== 'role' || s.admin).map((s) => {
     const said = t(`room.step.${s.kind === 'settings' && s.title ? 'title' : s.kind}`, {
-      by: nameText(s.by), people: (s.people ?? []).map(nameText).join(', '), title: text.label(s.title, 60), role: s.role ? t(`room.role.${s.role}`) : '',
+      by: s.admin ? t('room.admin') : nameText(s.by), people: (s.people ?? []).map(nameText).join(', '), title: text.label(s.title, 60), role: s.role ? t(`room.role.${s.role}`) : '',
     });
-    return { sent: s.time, line: s.void ? t('room.step_void', { step: said }) : said };
+    if (s.void) return { sent: s.time, line: t('room.step_void', { step: said }) };
+    return { sent: s.time, line: s.kind === 'add' ? t('room.step_newcomers', { step: said }) : said };
   });
 }

@@ -1,0 +1,161 @@
+package rooms
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/envelope/room"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+	"outrider/offline/deeplink"
+)
+
+// requests are this user's own wishes to join. Each is listed as a conversation, which
+// becomes the room or says why not.
+type requests struct {
+	rs   *Rooms
+	kept map[envelope.ConversationID]ownRequest // nil until they are read
+}
+
+type ownRequest struct {
+	deeplink.Invitation
+	Answer content.RoomAnswer `cbor:"10,keyasint,omitempty"`
+	Since  int64              `cbor:"11,keyasint"`           // it was made or answered, s of Clock.Elapsed
+	Owed   bool               `cbor:"12,keyasint,omitempty"` // it has not been sent
+}
+
+// recRequest + id is the record of an ownRequest.
+const recRequest = "room/request/"
+
+// maxOwnRequests is how many a user has at once.
+const maxOwnRequests = 64
+
+var requestStates = map[content.RoomAnswer]chat.RequestState{
+	content.RoomWaits: chat.RequestWaits, content.RoomRefused: chat.RequestRefused, content.RoomLinkEnded: chat.RequestLinkEnded,
+}
+
+func (q ownRequest) in() identity.Conversation {
+	return identity.Conversation{Kind: chat.KindRoom, ID: q.Room}
+}
+
+func (qs *requests) all() map[envelope.ConversationID]ownRequest {
+	if qs.kept == nil && !qs.rs.hist.Closed() {
+		qs.kept = map[envelope.ConversationID]ownRequest{}
+		for name := range qs.rs.recs.Records(recRequest) {
+			if q := new(ownRequest); qs.rs.recs.Read(name, q) {
+				qs.kept[q.Room] = *q
+			}
+		}
+	}
+	return qs.kept
+}
+
+func (qs *requests) of(c identity.Conversation) (q ownRequest, ok bool) {
+	q, ok = qs.all()[c.ID]
+	return q, ok && c.Kind == chat.KindRoom
+}
+
+// Join asks to be let in by the link in a text. That is durable on return, and goes with
+// the next Look. A member asks nothing.
+func (ds Doors) Join(ctx context.Context, text string) (c identity.Conversation, err error) {
+	rs, qs := ds.rs, &ds.rs.requests
+	if err := rs.mayAct(); err != nil {
+		return c, err
+	}
+	invalid := func(why string) error { return &chat.Plain{Text: why, Is: chat.ErrInvalid} }
+	link, err := deeplink.FindRoomLink[deeplink.Invitation](text)
+	if err != nil {
+		return c, invalid(err.Error())
+	}
+	q := ownRequest{Invitation: link, Since: rs.Elapsed(), Owed: true}
+	if q.Title, err = room.Title(q.Title); err != nil {
+		return c, invalid(deeplink.ErrDamaged.Error())
+	}
+	_, again := qs.of(q.in())
+	switch r := rs.kept[q.Room]; {
+	case q.Network != [8]byte(rs.Cfg.Network[:]):
+		return c, invalid("this link is of another network")
+	case IsDefault(rs, q.Room):
+		return c, errDefault
+	case r != nil && r.now.Deleted:
+		return c, errDeleted
+	case rs.Inside(q.in()):
+		return q.in(), nil
+	case rs.NowMS()/1000 >= q.Ends:
+		return c, invalid(deeplink.ErrExpired.Error())
+	case q.Maker == rs.User || rs.Cfg.Roster.Revoked(q.Maker):
+		return c, invalid("who made this link is no member any more: ask a member for a new one")
+	case !again && len(qs.all()) >= maxOwnRequests:
+		return c, &chat.Plain{Text: fmt.Sprintf("you have asked to join %d groups and rooms, which is the limit; a request is forgotten a week after its answer", maxOwnRequests), Is: chat.ErrRoomState}
+	}
+	return q.in(), qs.put(ctx, q)
+}
+
+func (qs *requests) put(ctx context.Context, q ownRequest) error {
+	rs := qs.rs
+	t := rs.hist.Begin()
+	rs.recs.Set(t, recRequest+envelope.ConversationID(q.Room).String(), q)
+	enlist(rs, t, q.in())
+	if err := rs.hist.CommitRows(ctx, t); err != nil {
+		return err
+	}
+	qs.all()[q.Room] = q
+	tell(rs, q.in())
+	return nil
+}
+
+// answered takes a refusal. The asker cannot tell who moderates, so it counts from
+// whoever knows the link; it keeps no add from coming.
+func (qs *requests) answered(ctx context.Context, id envelope.ConversationID, told content.RoomRequest) error {
+	q, ok := qs.all()[id]
+	if !ok || told.User != qs.rs.User || told.Link != [8]byte(q.Token[:]) || told.Answer == content.RoomWaits || requestStates[told.Answer] == "" {
+		return nil
+	}
+	q.Answer, q.Since, q.Owed = told.Answer, qs.rs.Elapsed(), false
+	return qs.put(ctx, q)
+}
+
+// look sends requests, and forgets those that are over.
+func (qs *requests) look(ctx context.Context) {
+	rs := qs.rs
+	for _, q := range qs.all() {
+		var err error
+		switch age := rs.Elapsed() - q.Since; {
+		case rs.hist.Closed():
+			return
+		case rs.Inside(q.in()), age > requestLife(rs), q.Answer != content.RoomWaits && age > int64(history.ExpiredNote/time.Second):
+			err = qs.forget(ctx, q)
+		case q.Owed && rs.mayAct() == nil:
+			if err = sendTo(ctx, rs, q.Maker, content.RoomNews{Room: q.Room, Knock: q.Token}); err == nil {
+				q.Owed = false
+				err = qs.put(ctx, q)
+			}
+		}
+		if unlessNoKeys(err) != nil && !history.Quiet(err) {
+			rs.Cfg.Log.Warn("chat: a request to join a room waits", "err", err)
+		}
+	}
+}
+
+func (qs *requests) forget(ctx context.Context, q ownRequest) error {
+	rs := qs.rs
+	t := rs.hist.Begin()
+	rs.recs.Set(t, recRequest+envelope.ConversationID(q.Room).String(), nil)
+	if rs.kept[q.Room] == nil && !IsDefault(rs, q.Room) {
+		rs.hist.DropConv(t, q.in())
+	}
+	if err := rs.hist.CommitRows(ctx, t); err != nil {
+		return err
+	}
+	delete(qs.kept, q.Room)
+	tell(rs, q.in())
+	return nil
+}
+
+func (qs *requests) view(q ownRequest) chat.Room {
+	return chat.Room{In: q.in(), Conversation: qs.rs.hist.ConvOf(q.in()), Group: q.Group, Settings: room.Settings{Title: q.Title}, Request: requestStates[q.Answer]}
+}

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"cmp"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/offline/deeplink"
+	"outrider/offline/typed"
+)
+
+func (v roomVerbs) link() *cobra.Command {
+	var ttl, qrFile string
+	c := &cobra.Command{
+		Use:   "link TITLE",
+		Short: "Make a link by which others ask to join",
+		Long: `Link prints a link, on a terminal as a QR code too. Whoever opens it asks to join,
+and is in only when a moderator approves; in a group any member does. Requests go
+through you: they reach the others while you are logged in on this node.`,
+		Example:     v.example("link Convoy", "link Convoy --ttl 2h --qr-file convoy.png"),
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(roomExits...),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			life, err := parseSpan(ttl, time.Minute, chat.MaxLinkLife)
+			if err != nil {
+				return usageError("--ttl %q: %v", shorten(ttl), err)
+			}
+			if qrFile != "" && qrWriter(qrFile) == nil {
+				return usageError("--qr-file %q: the name ends in .png or .svg", shorten(qrFile))
+			}
+			var l wire.RoomLink
+			err = v.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/link"), wire.NewRoomLink{TTLS: uint32(life / time.Second)}, &l, func() {
+				v.showLink("with this link others ask to join: outrider "+v.word+" join LINK", l.Link)
+				v.printf("id    %s\nends  %s\n", clean(l.ID), when(l.Ends.Time))
+			})
+			if err != nil || qrFile == "" {
+				return err
+			}
+			return writeQR(qrFile, l.Link)
+		},
+	}
+	c.Flags().StringVar(&ttl, "ttl", "7d", "how long it holds, 1m to 30d")
+	c.Flags().StringVar(&qrFile, "qr-file", "", "write the QR code to this file, .png or .svg")
+	return c
+}
+
+func (v roomVerbs) showLink(what, link string) {
+	v.printf("%s\n\n%s\n\n", what, clean(link))
+	v.showQR(link)
+}
+
+func (v roomVerbs) revoke() *cobra.Command {
+	return v.changing(&cobra.Command{
+		Use:     "revoke TITLE [ID]",
+		Short:   "End a link of yours",
+		Long:    "Revoke ends the link with that id, or all that you have made on this node. Who has\nasked by it already still waits for an answer.",
+		Example: v.example("revoke Convoy 3fa94c01", "revoke Convoy"),
+		Args:    cobra.RangeArgs(1, 2),
+	}, func(args []string) (any, error) { return wire.RevokedRoomLink{ID: cmp.Or(args...)}, nil })
+}
+
+func (v roomVerbs) refuse() *cobra.Command {
+	return v.changing(&cobra.Command{
+		Use:     "refuse TITLE USER...",
+		Short:   "Refuse who asks to join",
+		Long:    "Refuse tells people who ask to join that they stay out. To ask again they need a new link.",
+		Example: v.example("refuse Convoy delta"),
+		Args:    cobra.MinimumNArgs(2),
+	}, people)
+}
+
+// byLink is a verb whose link says which room is meant.
+func (v roomVerbs) byLink(c *cobra.Command) *cobra.Command {
+	c.Args, c.Annotations = cobra.ExactArgs(1), exits(roomExits...)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		link, err := v.linkText(args[0])
+		if err != nil {
+			return err
+		}
+		var r wire.Room
+		return v.do(cmd.Context(), http.MethodPost, "/v1/rooms/"+cmd.Name(), wire.GivenRoomLink{Link: link}, &r, func() { v.showRoom(r) })
+	}
+	return c
+}
+
+// linkText is the argument itself, or what a file, a picture or standard input holds.
+func (v roomVerbs) linkText(arg string) (string, error) {
+	var raw []byte
+	var err error
+	switch {
+	case strings.Contains(strings.ToLower(arg), "outrider:"):
+		return arg, nil
+	case arg == "-":
+		raw, err = io.ReadAll(io.LimitReader(v.lines(), deeplink.MaxRoomLink+1))
+	default:
+		raw, _, err = readLinkFile(arg, deeplink.MaxRoomLink)
+	}
+	if err == nil && len(raw) > deeplink.MaxRoomLink {
+		err = usageError("%v", deeplink.ErrNoRoomLink)
+	}
+	return typed.Loose(raw), err
+}
+
+func (v roomVerbs) join() *cobra.Command {
+	return v.byLink(&cobra.Command{
+		Use:   "join LINK|FILE|-",
+		Short: "Ask to join, by a member's link",
+		Long: `Join asks to be let in. It takes the link, a file that holds it, or a picture (PNG or
+JPEG) of its QR code. The answer shows in "outrider ` + v.word + ` list".`,
+		Example: v.example("join 'outrider://r/#...'", "join photo.jpg"),
+	})
+}
+
+func (v roomVerbs) petition() *cobra.Command {
+	return &cobra.Command{
+		Use:   "petition TITLE USER",
+		Short: "Ask an admin to name a new owner",
+		Long: `Petition is for a ` + v.word + ` whose owner is lost or revoked. It prints a link that asks
+an admin of the network to make the member USER the owner. The admin answers with
+"outrider ` + v.word + ` sign", and you take that in with "outrider ` + v.word + ` accept".`,
+		Example:     v.example("petition Convoy bravo"),
+		Args:        cobra.ExactArgs(2),
+		Annotations: exits(roomExits...),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var out wire.GivenRoomLink
+			return v.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/petition"), wire.RoomPeople{Members: args[1:]}, &out, func() {
+				v.showLink("give this to an admin of the network: outrider "+v.word+" sign LINK", out.Link)
+			})
+		},
+	}
+}
+
+func (v roomVerbs) sign() *cobra.Command {
+	var adminFile string
+	var dry bool
+	c := &cobra.Command{
+		Use:   "sign LINK|FILE|-",
+		Short: "Answer a petition, as an admin",
+		Long: `Sign makes the person whom a petition names the only owner, on the node that has the
+admin key. It says who and where before it asks for the password. Anybody who was
+ever a member can write a petition: make sure that the owner is really lost.`,
+		Example:     v.example("sign petition.txt --dry-run", "sign petition.txt"),
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			link, err := v.linkText(args[0])
+			if err != nil {
+				return err
+			}
+			c, err := v.client()
+			if err != nil {
+				return err
+			}
+			var p wire.Petition
+			raw, err := c.call(cmd.Context(), http.MethodPost, "/v1/petitions/read", wire.GivenPetition{Link: link}, &p)
+			if err != nil {
+				return err
+			}
+			if !v.json {
+				v.printf("new owner    %s (%s)\nof           %s\nfirst title  %s\n", clean(p.Owner.Name), clean(p.Owner.UserID), clean(p.In), clean(p.Title))
+			}
+			if dry {
+				return v.answer(raw, func() {})
+			}
+			admin, err := v.password(cmd.Context(), adminFile, "Admin password")
+			if err != nil {
+				return err
+			}
+			return v.do(cmd.Context(), http.MethodPost, "/v1/petitions/sign", wire.GivenPetition{Link: link, AdminPassword: string(admin)}, &p, func() {
+				v.showLink("\ngive this back to who asked: outrider "+v.word+" accept LINK", p.Link)
+			})
+		},
+	}
+	passwordFlag(c, &adminFile, "admin-password-file", "the admin password")
+	c.Flags().BoolVar(&dry, "dry-run", false, "say what is asked for, and sign nothing")
+	return c
+}
+
+func (v roomVerbs) accept() *cobra.Command {
+	return v.byLink(&cobra.Command{
+		Use:     "accept LINK|FILE|-",
+		Short:   "Take an admin's answer to a petition",
+		Long:    "Accept tells all members whom the admin has made the owner. A former owner stays as a\nmoderator, in a group as a member, and can be removed.",
+		Example: v.example("accept answer.txt"),
+	})
+}

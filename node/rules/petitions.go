@@ -1,0 +1,68 @@
+package rules
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/room"
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/home"
+	"outrider/offline/deeplink"
+)
+
+var _ api.Petitions = Desk{}
+
+// ReadPetition says whom a link asks to make the owner of which room.
+func (d Desk) ReadPetition(_ context.Context, q wire.GivenPetition) (wire.Petition, error) {
+	out, _, err := d.petition(q.Link)
+	return out, configError(err)
+}
+
+// SignPetition answers it. The admin learns neither who is in the room nor what is said there.
+func (d Desk) SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error) {
+	out, op, err := d.petition(q.Link)
+	if err != nil {
+		return out, configError(err)
+	}
+	a, err := d.Admin(ctx, []byte(q.AdminPassword))
+	if err != nil {
+		return out, configError(err)
+	}
+	rand.Read(op.Nonce[:])
+	op.Sent = uint64(d.Clock.Now().UnixMilli())
+	signed, err := envelope.SignOp(d.Home.Network().ID, a.Key, op)
+	if err != nil {
+		return out, err
+	}
+	out.Link, err = deeplink.RoomLink(deeplink.Appointment{Op: signed.Raw, Admin: identity.Chain{a.Cert}.Marshal()})
+	return out, err
+}
+
+func (d Desk) petition(text string) (out wire.Petition, op envelope.Op, err error) {
+	invalid := func(why string) error { return &chat.Plain{Text: why, Is: chat.ErrInvalid} }
+	m := d.Home.Network()
+	switch {
+	case m == nil:
+		return out, op, fmt.Errorf("rules: name an owner: %w", home.ErrNoNetwork)
+	case !d.Home.IsAdmin():
+		return out, op, fmt.Errorf("rules: name an owner: %w", api.ErrNotAdmin)
+	}
+	link, err := deeplink.FindRoomLink[deeplink.Petition](text)
+	if err != nil {
+		return out, op, invalid(err.Error())
+	}
+	if link.Network != [8]byte(m.ID[:]) {
+		return out, op, invalid("this link is of another network")
+	}
+	p, err := room.ReadPetition(m.ID, link.Create, link.Owner, link.Parents)
+	if err != nil {
+		return out, op, invalid(deeplink.ErrDamaged.Error())
+	}
+	in := identity.Conversation{Kind: chat.KindRoom, ID: p.Op.Conversation}
+	return wire.Petition{In: in.String(), Title: p.Title, Owner: wire.ConfigUser{UserID: link.Owner.String(), Name: d.nameOf(link.Owner)}}, p.Op, nil
+}

@@ -1,0 +1,120 @@
+package deeplink
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"outrider/mesh/identity"
+)
+
+// RoomScheme is how a link about a group or room begins. None is sealed: none lets
+// anybody in by itself.
+const RoomScheme = "outrider://r/#"
+
+// MaxRoomLink is the most text in which one is looked for, in bytes.
+const MaxRoomLink = 16 << 10
+
+// ErrNoRoomLink means that a text holds none, or is longer than MaxRoomLink.
+var ErrNoRoomLink = errors.New("that is no link of a group or room: those begin with " + RoomScheme)
+
+// An Invitation lets its holder ask to join a room.
+type Invitation struct {
+	Network [8]byte         `cbor:"1,keyasint"` // the beginning of its id
+	Room    [16]byte        `cbor:"2,keyasint"`
+	Maker   identity.UserID `cbor:"3,keyasint"` // who is asked
+	Token   [24]byte        `cbor:"4,keyasint"`
+	Ends    int64           `cbor:"5,keyasint"` // s since 1970
+	Title   string          `cbor:"6,keyasint"` // by the maker's word
+	Group   bool            `cbor:"7,keyasint,omitempty"`
+}
+
+// A Petition asks an admin to name the owner of a room.
+type Petition struct {
+	Network [8]byte         `cbor:"1,keyasint"`
+	Create  []byte          `cbor:"2,keyasint"` // the first operation, whose hash is the room's id
+	Owner   identity.UserID `cbor:"3,keyasint"`
+	Parents [][32]byte      `cbor:"4,keyasint"`
+}
+
+// An Appointment is the admin's answer.
+type Appointment struct {
+	Op    []byte `cbor:"1,keyasint"`
+	Admin []byte `cbor:"2,keyasint"` // the chain of its issuer
+}
+
+// An AboutRoom is what such a link can hold.
+type AboutRoom interface {
+	Invitation | Petition | Appointment
+	kind() byte
+}
+
+func (Invitation) kind() byte  { return 1 }
+func (Petition) kind() byte    { return 2 }
+func (Appointment) kind() byte { return 3 }
+
+// roomKinds say what to do with a link that was given in the wrong place.
+var roomKinds = map[byte]string{
+	1: "this link invites to a room: outrider room join takes it",
+	2: "this link is for an admin to sign: outrider room sign takes it",
+	3: "this link names a room's owner: outrider room accept takes it",
+}
+
+const roomHeader, roomCheck = 3, 4
+
+// RoomLink makes the link.
+func RoomLink[T AboutRoom](v T) (string, error) {
+	body, err := identity.Marshal(v)
+	if err != nil {
+		return "", fmt.Errorf("deeplink: link of a room: %w", err)
+	}
+	frame := append(binary.BigEndian.AppendUint16([]byte{v.kind()}, uint16(len(body))), body...)
+	sum := sha256.Sum256(frame)
+	link := RoomScheme + upper32.EncodeToString(append(frame, sum[:roomCheck]...))
+	if len(link) > MaxRoomLink {
+		return "", fmt.Errorf("deeplink: link of a room: %w", ErrTooLarge)
+	}
+	return link, nil
+}
+
+var roomHead = regexp.MustCompile(`(?i)outrider://r/?(?:#|%23)([a-z2-7]*)`)
+
+// FindRoomLink reads the first such link of a text, as tolerant as Find. Its errors are for people.
+func FindRoomLink[T AboutRoom](text string) (v T, err error) {
+	if len(text) > MaxRoomLink {
+		return v, ErrNoRoomLink
+	}
+	found := roomHead.FindStringSubmatch(squeeze(quoted.ReplaceAllString(softBreak.ReplaceAllString(text, ""), "")).text)
+	if found == nil {
+		return v, ErrNoRoomLink
+	}
+	letters := strings.ToUpper(found[1])
+	first := func(n int) []byte { // words may follow
+		b, _ := upper32.DecodeString(letters[:min(len(letters), upper32.EncodedLen(n))]) // what is missing shows in the length
+		return b
+	}
+	header := first(roomHeader)
+	if len(header) < roomHeader {
+		return v, ErrDamaged
+	}
+	end := roomHeader + int(binary.BigEndian.Uint16(header[1:]))
+	frame := first(end + roomCheck)
+	if len(frame) < end+roomCheck {
+		return v, ErrDamaged
+	}
+	switch sum := sha256.Sum256(frame[:end]); {
+	case !bytes.Equal(sum[:roomCheck], frame[end:]):
+		return v, ErrDamaged
+	case roomKinds[frame[0]] == "":
+		return v, ErrVersion
+	case frame[0] != v.kind():
+		return v, errors.New(roomKinds[frame[0]])
+	case identity.UnmarshalOpen(frame[roomHeader:end], &v) != nil:
+		return v, ErrDamaged
+	}
+	return v, nil
+}
