@@ -55,10 +55,11 @@ func (p phone) click(labels ...string) {
 }
 
 // link is the one that the page hands out.
-func (p phone) link() (link string) {
+func (p phone) link() string {
 	p.t.Helper()
 	must(p.t, p.Wait("a link", `!!document.querySelector('#room-link-out')`))
-	must(p.t, p.Eval(`document.querySelector('#room-link-out').value`, &link))
+	link, err := browser.Eval[string](p.Page, `document.querySelector('#room-link-out').value`)
+	must(p.t, err)
 	return link
 }
 

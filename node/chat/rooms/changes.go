@@ -253,6 +253,8 @@ func changeable(rs *Rooms, c identity.Conversation) (*replica, error) {
 		return nil, err
 	case r.now.Deleted:
 		return nil, errDeleted
+	case r.damaged():
+		return nil, errDamaged
 	case !rs.inside(r):
 		return nil, errOutside
 	}
@@ -280,6 +282,8 @@ func (rs *Rooms) MayWrite(c identity.Conversation) error {
 		return notChangeable(rs, c)
 	case r.now.Deleted:
 		return errDeleted
+	case r.damaged():
+		return errDamaged
 	case !rs.inside(r):
 		return errOutside
 	case !r.now.MayWrite(rs.User):

@@ -37,6 +37,7 @@ type Rooms struct {
 	guests   []guest
 	wants    map[want]wanted
 	pauses   map[pause]paused
+	tried    map[identity.UserID]int // operations of this minute in news that has to wait, by sender
 	changed  bool
 }
 
@@ -45,6 +46,7 @@ func New(own history.Owner, below epochs.Parts) *Rooms {
 	rs := &Rooms{
 		Owner: own, hist: below.Hist, recs: below.Recs, stamps: below.Stamps, people: below.People, board: below.Board, arch: below.Arch,
 		epochs: below.Epochs, kept: map[envelope.ConversationID]*replica{}, wants: map[want]wanted{}, pauses: map[pause]paused{},
+		tried: map[identity.UserID]int{},
 	}
 	rs.defaults.rs, rs.requests.rs = rs, rs
 	below.People.Rooms = rs
@@ -69,7 +71,8 @@ type replica struct {
 	now    *room.Room // nil until the first operation is here
 	facts  room.Facts // that now was judged by
 	stored int        // of ops
-	quiet  int64      // since when nothing has changed, s of Clock.Elapsed
+	lost   loss
+	quiet  int64 // since when nothing has changed, s of Clock.Elapsed
 }
 
 type heldOp struct {

@@ -21,6 +21,10 @@ var ErrBehind = errors.New("chat: a message waits for news of its room")
 // maxArriving is how many rooms are held in memory before they name this user.
 const maxArriving = 8
 
+// maxTried is how many operations of one sender are looked at in a minute although their
+// news has to wait. Such news is tried again and again, and each try checks signatures.
+const maxTried = 4096
+
 // Take takes a message of content.TypeRoom. What it brought is durable when Take returns
 // nil; a question in it is answered when t is.
 func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (content.RoomNews, error) {
@@ -43,9 +47,16 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 		rs.asked(t, m, news)
 		return news, nil
 	}
+	if rs.tried[m.User] >= maxTried {
+		return news, ErrBehind
+	}
 	r := rs.replicaFor(news.Room)
 	whole := rs.add(r, news)
 	changed := rs.judge(r)
+	floods := r.now != nil && slices.Contains(r.now.Flooders, m.User) // what they have more never counts
+	if !whole && !floods || rs.kept[r.id] == nil {
+		rs.tried[m.User] += len(news.Ops)
+	}
 	if rs.kept[r.id] == nil && !rs.keep(r, m.User) {
 		if inRoom {
 			rs.want(r.id, m)
@@ -63,7 +74,7 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 			return news, err
 		}
 	}
-	if !whole {
+	if !whole && !floods {
 		rs.want(r.id, m)
 		return news, ErrBehind
 	}

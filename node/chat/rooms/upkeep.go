@@ -35,6 +35,7 @@ func (rs *Rooms) Look(ctx context.Context) {
 
 // Minute does what is due by time, and Look.
 func (rs *Rooms) Minute(ctx context.Context) {
+	clear(rs.tried)
 	rs.Look(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil || rs.arch.Archives() {
@@ -53,6 +54,10 @@ func remembered(maxTTL time.Duration) int64 {
 }
 
 func (rs *Rooms) tend(ctx context.Context, r *replica) error {
+	if r.damaged() {
+		wantBack(rs, r)
+		return nil
+	}
 	if r.now.Deleted && rs.inside(r) {
 		if err := rs.confirm(ctx, r); err != nil {
 			return err
