@@ -21,6 +21,7 @@ type Rooms interface {
 	Room(ctx context.Context, c identity.Conversation) (chat.Room, error)
 	CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error)
 	ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error)
+	RoomDesk() chat.RoomDesk
 }
 
 type roomRoutes struct{}
@@ -28,12 +29,20 @@ type roomRoutes struct{}
 func (c roomRoutes) add(m *router) {
 	m.user("GET /v1/rooms", c.list)
 	m.user("POST /v1/rooms", c.create)
-	m.user("GET /v1/rooms/{in}", c.one)
+	m.user("GET /v1/rooms/security-groups", c.securityGroups)
+	m.user("GET /v1/rooms/{in}", inRoom(oneRoom))
 	m.user("POST /v1/rooms/{in}/settings", changing(envelope.OpSetPolicy))
 	m.user("POST /v1/rooms/{in}/add", changing(envelope.OpAdd))
 	m.user("POST /v1/rooms/{in}/remove", changing(envelope.OpRemove))
 	m.user("POST /v1/rooms/{in}/role", changing(envelope.OpSetRole))
 	m.user("POST /v1/rooms/{in}/leave", changing(envelope.OpLeave))
+	m.user("POST /v1/rooms/{in}/delete", inRoom(deleteRoom))
+	m.user("POST /v1/rooms/{in}/link", makeLink)
+	m.user("POST /v1/rooms/{in}/revoke", inRoom(revokeLink))
+	m.user("POST /v1/rooms/{in}/refuse", inRoom(refuse))
+	m.user("POST /v1/rooms/{in}/petition", petition)
+	m.user("POST /v1/rooms/join", byLink(chat.RoomDesk.Join))
+	m.user("POST /v1/rooms/accept", byLink(chat.RoomDesk.Accept))
 }
 
 // hidden reports whether a conversation is kept out of the lists and events of a request:
@@ -59,17 +68,31 @@ func (roomRoutes) list(w http.ResponseWriter, r *http.Request, ses *session) err
 	return nil
 }
 
-func (roomRoutes) one(w http.ResponseWriter, r *http.Request, ses *session) error {
-	c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
-	if err != nil {
-		return err
+// inRoom makes the handler of a call that names a room, and answers with it.
+func inRoom(do func(*http.Request, User, identity.Conversation) (chat.Room, error)) userHandler {
+	return func(w http.ResponseWriter, r *http.Request, ses *session) error {
+		c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
+		if err != nil {
+			return err
+		}
+		v, err := do(r, ses.user, c)
+		if err != nil {
+			return err
+		}
+		writeJSON(w, http.StatusOK, roomView(v))
+		return nil
 	}
-	v, err := ses.user.Room(r.Context(), c)
-	if err != nil {
-		return err
+}
+
+func oneRoom(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+	return u.Room(r.Context(), c)
+}
+
+func deleteRoom(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+	if err := emptyBody(r); err != nil {
+		return chat.Room{}, err
 	}
-	writeJSON(w, http.StatusOK, roomView(v))
-	return nil
+	return u.ChangeRoom(r.Context(), c, room.Change{Kind: envelope.OpSetPolicy, Delete: true})
 }
 
 func (roomRoutes) create(w http.ResponseWriter, r *http.Request, ses *session) (err error) {
@@ -81,7 +104,7 @@ func (roomRoutes) create(w http.ResponseWriter, r *http.Request, ses *session) (
 	if d.Edit, err = editOf(in.RoomSettings); err != nil {
 		return err
 	}
-	if d.Members, err = membersOf(r.Context(), ses.user, in.Members); err != nil {
+	if d.Members, err = membersOf(r.Context(), ses.user, in.Members, in.SecurityGroups); err != nil {
 		return err
 	}
 	if d.Once, err = onceOf(r); err != nil {
@@ -98,25 +121,16 @@ func (roomRoutes) create(w http.ResponseWriter, r *http.Request, ses *session) (
 
 // changing makes the handler of one kind of change.
 func changing(kind envelope.OpKind) userHandler {
-	return func(w http.ResponseWriter, r *http.Request, ses *session) error {
-		c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
+	return inRoom(func(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+		change, err := changeOf(r, u, kind)
 		if err != nil {
-			return err
+			return chat.Room{}, err
 		}
-		change, err := changeOf(r, ses.user, kind)
-		if err != nil {
-			return err
-		}
-		v, err := ses.user.ChangeRoom(r.Context(), c, change)
-		if err != nil {
-			return err
-		}
-		writeJSON(w, http.StatusOK, roomView(v))
-		return nil
-	}
+		return u.ChangeRoom(r.Context(), c, change)
+	})
 }
 
-func changeOf(r *http.Request, u People, kind envelope.OpKind) (c room.Change, err error) {
+func changeOf(r *http.Request, u User, kind envelope.OpKind) (c room.Change, err error) {
 	c.Kind = kind
 	switch kind {
 	case envelope.OpLeave:
@@ -136,13 +150,16 @@ func changeOf(r *http.Request, u People, kind envelope.OpKind) (c room.Change, e
 	if err := decodeJSON(r, &in); err != nil {
 		return c, err
 	}
-	if len(in.Members) == 0 {
+	switch {
+	case len(in.SecurityGroups) > 0 && kind != envelope.OpAdd:
+		return c, badRequest("security groups are added; to remove people or give roles, name them")
+	case len(in.Members)+len(in.SecurityGroups) == 0:
 		return c, badRequest("members must name at least one person")
 	}
 	if c.Role, err = roleOf(kind, in); err != nil {
 		return c, err
 	}
-	c.Users, err = membersOf(r.Context(), u, in.Members)
+	c.Users, err = membersOf(r.Context(), u, in.Members, in.SecurityGroups)
 	return c, err
 }
 
@@ -173,7 +190,7 @@ func editOf(s wire.RoomSettings) (room.Edit, error) {
 	return room.Edit{Title: s.Title, Description: s.Description, Lifetime: s.TTLS, Burn: s.BurnS, ModeratorsOnly: s.ModeratorsOnly}, nil
 }
 
-func membersOf(ctx context.Context, u People, names []string) (ids []identity.UserID, err error) {
+func membersOf(ctx context.Context, u User, names, groups []string) (ids []identity.UserID, err error) {
 	if len(names) > chat.MaxInRoom {
 		return nil, badRequest("members names %d people; a group or room has at most %d", len(names), chat.MaxInRoom)
 	}
@@ -187,7 +204,39 @@ func membersOf(ctx context.Context, u People, names []string) (ids []identity.Us
 		}
 		ids = append(ids, id)
 	}
+	if len(groups) == 0 {
+		return ids, nil
+	}
+	known, err := u.RoomDesk().SecurityGroups(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(groups))) {
+		i := slices.IndexFunc(known, func(g chat.SecurityGroup) bool { return strings.EqualFold(g.Name, name) })
+		if i < 0 {
+			return nil, fail(http.StatusNotFound, "not_found", "no security group of that name has a policy at this node", "outrider config list shows those that have")
+		}
+		if len(known[i].Members) == 0 {
+			return nil, badRequest("the security group %s has nobody who can be in a room", known[i].Name)
+		}
+		ids = append(ids, known[i].Members...)
+		slices.SortFunc(ids, identity.UserID.Compare)
+		ids = slices.Compact(ids)
+	}
 	return ids, nil
+}
+
+func (roomRoutes) securityGroups(w http.ResponseWriter, r *http.Request, ses *session) error {
+	all, err := ses.user.RoomDesk().SecurityGroups(r.Context())
+	if err != nil {
+		return err
+	}
+	out := wire.SecurityGroups{Groups: make([]wire.SecurityGroup, len(all))}
+	for i, g := range all {
+		out.Groups[i] = wire.SecurityGroup{Name: g.Name, People: len(g.Members)}
+	}
+	writeJSON(w, http.StatusOK, out)
+	return nil
 }
 
 // namedConversation reads KIND:ID, or the title of a group or room after "group:" or "room:".
@@ -231,6 +280,13 @@ func roomView(r chat.Room) wire.Room {
 	v := wire.Room{
 		In: r.In.String(), Conversation: r.Conversation.String(), Group: r.Group, Title: r.Title, Description: r.Description, TTLS: r.Lifetime,
 		BurnS: r.Burn, ModeratorsOnly: r.ModeratorsOnly, Role: roles[r.Role], MayWrite: r.MayWrite, Members: make([]wire.RoomMember, len(r.Members)),
+		Default: (*wire.DefaultRoom)(r.Default), Deleted: r.Deleted, Request: string(r.Request),
+	}
+	for _, l := range r.Links {
+		v.Links = append(v.Links, roomLinkView(l))
+	}
+	for _, a := range r.Asking {
+		v.Asking = append(v.Asking, wire.RoomAsker{Person: personView(a.Person), Via: personView(a.Via), Time: wire.At(a.At)})
 	}
 	for i, m := range r.Members {
 		v.Members[i] = wire.RoomMember{
@@ -241,7 +297,10 @@ func roomView(r chat.Room) wire.Room {
 		e := s.Edit
 		step := wire.RoomStep{
 			RoomSettings: wire.RoomSettings{Title: e.Title, Description: e.Description, TTLS: e.Lifetime, BurnS: e.Burn, ModeratorsOnly: e.ModeratorsOnly},
-			Kind:         stepKinds[s.Kind], By: personView(s.By), Time: wire.At(s.At), Void: s.Void,
+			Kind:         stepKinds[s.Kind], By: personView(s.By), Time: wire.At(s.At), Void: s.Void, Admin: s.Admin,
+		}
+		if s.Delete {
+			step.Kind = "delete"
 		}
 		if s.Role != room.Outside {
 			step.Role = roles[s.Role]

@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
@@ -48,6 +50,45 @@ func (f *fakeRooms) ChangeRoom(_ context.Context, c identity.Conversation, chang
 	return chat.Room{In: c}, nil
 }
 
+func (f *fakeRooms) RoomDesk() chat.RoomDesk { return fakeDesk{} }
+
+type fakeDesk struct{}
+
+func (fakeDesk) SecurityGroups(context.Context) ([]chat.SecurityGroup, error) {
+	return []chat.SecurityGroup{{Name: "convoy", Members: []identity.UserID{bob, {9}}}, {Name: "empty"}}, nil
+}
+
+func (fakeDesk) MakeLink(context.Context, identity.Conversation, time.Duration) (chat.RoomLink, error) {
+	return chat.RoomLink{}, nil
+}
+
+func (fakeDesk) RevokeLink(context.Context, identity.Conversation, string) (chat.Room, error) {
+	return chat.Room{}, nil
+}
+
+func (fakeDesk) Refuse(context.Context, identity.Conversation, []identity.UserID) (chat.Room, error) {
+	return chat.Room{}, nil
+}
+
+func (fakeDesk) Petition(context.Context, identity.Conversation, identity.UserID) (string, error) {
+	return "", nil
+}
+
+func (fakeDesk) Join(context.Context, string) (chat.Room, error)   { return chat.Room{}, nil }
+func (fakeDesk) Accept(context.Context, string) (chat.Room, error) { return chat.Room{}, nil }
+
+func TestSecurityGroupIsAdded(t *testing.T) {
+	b := newBench(t)
+	token, u := b.login("Alice"), b.chat.users["Alice"]
+	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"security_groups":["nobody"]}`).bearer(token).want(404, "not_found")
+	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"security_groups":["empty"]}`).bearer(token).want(400, "bad_request")
+	b.socket("POST", "/v1/rooms/room:Convoy/remove", `{"security_groups":["convoy"]}`).bearer(token).want(400, "bad_request")
+	b.socket("POST", "/v1/rooms/room:Convoy/add", `{"members":["Bob"],"security_groups":["Convoy"]}`).bearer(token).want(200, "")
+	if got := u.change.Users; len(got) != 2 || !slices.Contains(got, bob) || !slices.Contains(got, identity.UserID{9}) {
+		t.Errorf("added: %v", got)
+	}
+}
+
 func TestRoomsByTitle(t *testing.T) {
 	b := newBench(t)
 	token, u := b.login("Alice"), b.chat.users["Alice"]
@@ -75,6 +116,7 @@ func TestBadChangesOfRooms(t *testing.T) {
 		{"add", `{"members":["Bob"` + strings.Repeat(`,"Bob"`, 599) + `]}`},
 		{"remove", `{"members":["Bob"],"role":"member"}`}, {"role", `{"members":["Bob"]}`}, {"role", `{"members":["Bob"],"role":"king"}`},
 		{"role", `{"members":["Bob","Bob"],"role":"owner"}`}, {"leave", `{"members":["Bob"]}`},
+		{"delete", `{"members":["Bob"]}`}, {"link", `{"ttl_s":-1}`}, {"refuse", `{}`}, {"petition", `{"members":["Bob","Bob"]}`},
 	} {
 		b.socket("POST", "/v1/rooms/room:Convoy/"+c[0], c[1]).bearer(token).want(400, "bad_request")
 	}

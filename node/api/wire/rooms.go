@@ -20,12 +20,27 @@ type NewRoom struct {
 	RoomSettings
 	Group   bool     `json:"group,omitempty"`
 	Members []string `json:"members,omitempty"` // ids or unique names
+
+	SecurityGroups []string `json:"security_groups,omitempty"` // whose people are members too
 }
 
 // RoomPeople is the body of the calls that add, remove and give roles.
 type RoomPeople struct {
 	Members []string `json:"members"`
 	Role    string   `json:"role,omitempty"`
+
+	SecurityGroups []string `json:"security_groups,omitempty"` // for add
+}
+
+// SecurityGroups answers GET /v1/rooms/security-groups.
+type SecurityGroups struct {
+	Groups []SecurityGroup `json:"security_groups"`
+}
+
+// A SecurityGroup is one that a room can be made of.
+type SecurityGroup struct {
+	Name   string `json:"name"`
+	People int    `json:"people"`
 }
 
 // A Room is a group or a room.
@@ -42,6 +57,63 @@ type Room struct {
 	MayWrite       bool         `json:"may_write"`
 	Members        []RoomMember `json:"members"`
 	Steps          []RoomStep   `json:"steps,omitempty"`
+
+	Default *DefaultRoom `json:"default,omitempty"`
+	Deleted bool         `json:"deleted,omitempty"`
+	Links   []RoomLink   `json:"links,omitempty"`
+	Asking  []RoomAsker  `json:"asking,omitempty"`
+	Request string       `json:"request,omitempty"` // the user's own: waiting, refused, link_ended
+}
+
+// A RoomLink lets outsiders ask to join.
+type RoomLink struct {
+	ID   string   `json:"id"`
+	Link string   `json:"link"`
+	Ends Time     `json:"ends"`
+	QR   []string `json:"qr,omitempty"` // rows of 0 and 1, which is dark
+}
+
+// A RoomAsker is somebody who asks to join.
+type RoomAsker struct {
+	Person
+	Via  Person `json:"via"`
+	Time Time   `json:"time"`
+}
+
+// NewRoomLink is the body of POST /v1/rooms/{in}/link.
+type NewRoomLink struct {
+	TTLS uint32 `json:"ttl_s,omitempty"`
+}
+
+// RevokedRoomLink is the body of POST /v1/rooms/{in}/revoke.
+type RevokedRoomLink struct {
+	ID string `json:"id,omitempty"` // empty: all
+}
+
+// A GivenRoomLink is a text that holds a link of a room.
+type GivenRoomLink struct {
+	Link string `json:"link"`
+}
+
+// A GivenPetition is the body of POST /v1/petitions/read and /sign.
+type GivenPetition struct {
+	Link          string `json:"link"`
+	AdminPassword string `json:"admin_password,omitempty"`
+}
+
+// A Petition asks an admin to name the owner of a room.
+type Petition struct {
+	In    string     `json:"in"`
+	Title string     `json:"title"` // that the room had at first
+	Owner ConfigUser `json:"owner"`
+	Link  string     `json:"link,omitempty"` // the signed answer
+}
+
+// A DefaultRoom says which policy names a room.
+type DefaultRoom struct {
+	Group  string `json:"security_group,omitempty"` // empty: everybody
+	Frozen bool   `json:"frozen,omitempty"`
+	Crowd  int    `json:"crowd,omitempty"` // the number of its people, if that is too many
 }
 
 // A RoomMember is a person in a room.
@@ -63,6 +135,7 @@ type RoomStep struct {
 	Role   string   `json:"role,omitempty"`
 	Time   Time     `json:"time"`
 	Void   bool     `json:"void,omitempty"`
+	Admin  bool     `json:"admin,omitempty"` // made it, and By is nobody
 }
 
 // Rooms answers GET /v1/rooms.

@@ -78,51 +78,58 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 // Change changes a room, as durably as Create makes one. Adding who is in it already
 // changes nothing; added are those who were not.
 func (rs *Rooms) Change(ctx context.Context, c identity.Conversation, change room.Change) (added []identity.UserID, err error) {
-	r := rs.of(c)
-	if r == nil {
-		return nil, errNoRoom
-	}
-	if err := errors.Join(rs.mayAct(), checkTimers(change.Edit)); err != nil {
+	r, err := changeable(rs, c)
+	if err != nil {
 		return nil, err
 	}
-	if !rs.inside(r) {
-		return nil, errOutside
+	if err := checkTimers(change.Edit); err != nil {
+		return nil, err
 	}
 	if change.Kind == envelope.OpAdd && len(change.Users) > 0 {
-		change.Users = slices.DeleteFunc(slices.Clone(change.Users), func(u identity.UserID) bool { return r.now.Role(u) != room.Outside })
+		change.Users = slices.DeleteFunc(distinct(change.Users), func(u identity.UserID) bool { return r.now.Role(u) != room.Outside })
 		if added = change.Users; len(added) == 0 {
 			return nil, nil
 		}
-	}
-	if change.Kind == envelope.OpLeave && r.now.Role(rs.User) == room.Owner {
-		if err := rs.handOn(ctx, r); err != nil {
+		if err := rs.mayAdd(r, added); err != nil {
 			return nil, err
 		}
 	}
-	if err := rs.changeAll(ctx, r, change); err != nil {
-		return nil, err // what was done of it is owed, and Look comes back to that
+	if change.Kind == envelope.OpLeave && r.now.Role(rs.User) == room.Owner {
+		if len(r.now.Members) == 1 { // nobody is there to own it
+			change = room.Change{Kind: envelope.OpSetPolicy, Delete: true}
+		} else if err := rs.handOn(ctx, r); err != nil {
+			return nil, err
+		}
+	}
+	parts, err := inParts(r.now, rs.User, change)
+	if err != nil {
+		return nil, err
+	}
+	for _, part := range parts {
+		if err := rs.change(ctx, r, part); err != nil {
+			return nil, err
+		}
 	}
 	rs.deliver(ctx, r)
 	return added, nil
 }
 
-// changeAll makes as many operations as it takes to name all of a change.
-func (rs *Rooms) changeAll(ctx context.Context, r *replica, c room.Change) error {
+// inParts cuts a change into those that fit one operation each. If one is refused, all are.
+func inParts(now *room.Room, by identity.UserID, c room.Change) (parts []room.Change, err error) {
 	users := distinct(c.Users)
 	if len(users) <= room.MaxNamed {
-		return rs.change(ctx, r, c)
+		return []room.Change{c}, nil
 	}
-	if c.Kind == envelope.OpAdd {
-		if err := rs.mayAdd(r, users); err != nil {
-			return err
-		}
+	if i := slices.Index(users, by); i >= 0 { // last, since it may take the right to the rest
+		users = append(slices.Delete(users, i, i+1), by)
 	}
 	for c.Users = range slices.Chunk(users, room.MaxNamed) {
-		if err := rs.change(ctx, r, c); err != nil {
-			return err
+		if _, err := now.Draft(by, c); err != nil {
+			return nil, inWords(err)
 		}
+		parts = append(parts, c)
 	}
-	return nil
+	return parts, nil
 }
 
 func distinct(users []identity.UserID) []identity.UserID {
@@ -132,13 +139,10 @@ func distinct(users []identity.UserID) []identity.UserID {
 // handOn lets the owner of a group leave like anybody else: its members need not know
 // that it has one. The owner of a room chooses who follows.
 func (rs *Rooms) handOn(ctx context.Context, r *replica) error {
-	i := slices.IndexFunc(r.now.Members, func(s room.Seat) bool { return s.User != rs.User })
-	if i < 0 {
-		return &chat.Plain{Text: "you are its only member, and the last one cannot leave", Is: chat.ErrRoomState}
-	}
 	if !r.now.Group {
 		return nil
 	}
+	i := slices.IndexFunc(r.now.Members, func(s room.Seat) bool { return s.User != rs.User })
 	return rs.change(ctx, r, room.Change{Kind: envelope.OpSetRole, Users: []identity.UserID{r.now.Members[i].User}, Role: room.Owner})
 }
 
@@ -148,6 +152,11 @@ func (rs *Rooms) change(ctx context.Context, r *replica, c room.Change) error {
 	if err != nil {
 		return err
 	}
+	return commit(ctx, rs, r, op)
+}
+
+// commit makes an operation durable that this device brings into a room.
+func commit(ctx context.Context, rs *Rooms, r *replica, op envelope.SignedOp) error {
 	if err := r.log.Add(op.Raw); err != nil {
 		return err
 	}
@@ -178,11 +187,6 @@ func (rs *Rooms) undo(r *replica) {
 }
 
 func (rs *Rooms) draft(r *replica, c room.Change) (envelope.SignedOp, error) {
-	if c.Kind == envelope.OpAdd {
-		if err := rs.mayAdd(r, c.Users); err != nil {
-			return envelope.SignedOp{}, err
-		}
-	}
 	op, err := r.now.Draft(rs.User, c)
 	if err != nil {
 		return envelope.SignedOp{}, inWords(err)
@@ -197,7 +201,6 @@ func (rs *Rooms) sign(op envelope.Op) (envelope.SignedOp, error) {
 }
 
 func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
-	users = distinct(users)
 	if n := len(r.now.Members) + len(users); n > chat.MaxInRoom {
 		return &chat.Plain{Text: fmt.Sprintf("that would be %d people; a group or room has at most %d", n, chat.MaxInRoom), Is: chat.ErrInvalid}
 	}
@@ -207,7 +210,7 @@ func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
 			return &chat.Plain{Text: "an archive reader gets a copy of everything and is a member of nothing", Is: chat.ErrInvalid}
 		case rs.Cfg.Roster.Revoked(u):
 			return &chat.Plain{Text: "the certificates of " + u.String() + " were revoked", Is: chat.ErrInvalid}
-		case rs.people.Unknown(u):
+		case rs.people.Unknown(u) && !listed(rs.Cfg.Policies, u):
 			return &chat.Plain{Text: "nobody with the identifier " + u.String() + " is known at this node", Is: chat.ErrNotFound}
 		}
 	}
@@ -235,13 +238,52 @@ func (rs *Rooms) mayAct() error {
 var (
 	errNoRoom  = &chat.Plain{Text: "you are in no such group or room", Is: chat.ErrNotFound}
 	errOutside = &chat.Plain{Text: "you have left it or were removed; a member can add you again", Is: chat.ErrRole}
+	errDeleted = &chat.Plain{Text: room.ErrDeleted.Error(), Is: chat.ErrRoomState}
+	errAsked   = &chat.Plain{Text: "you have asked to join it, and are not in it", Is: chat.ErrRole}
 )
+
+// changeable returns a room in which the user can act.
+func changeable(rs *Rooms, c identity.Conversation) (*replica, error) {
+	r := rs.of(c)
+	if r == nil {
+		return nil, notChangeable(rs, c)
+	}
+	switch err := rs.mayAct(); {
+	case err != nil:
+		return nil, err
+	case r.now.Deleted:
+		return nil, errDeleted
+	case r.damaged():
+		return nil, errDamaged
+	case !rs.inside(r):
+		return nil, errOutside
+	}
+	return r, nil
+}
+
+// notChangeable says why a conversation has no operations here.
+func notChangeable(rs *Rooms, c identity.Conversation) error {
+	if rs.defaults.of(c) != nil {
+		return errDefault
+	}
+	if _, ok := rs.requests.of(c); ok {
+		return errAsked
+	}
+	return errNoRoom
+}
 
 // MayWrite refuses a message that the members of a room would not show.
 func (rs *Rooms) MayWrite(c identity.Conversation) error {
+	if d := rs.defaults.of(c); d != nil {
+		return rs.defaults.mayWrite(d)
+	}
 	switch r := rs.of(c); {
 	case r == nil:
-		return errNoRoom
+		return notChangeable(rs, c)
+	case r.now.Deleted:
+		return errDeleted
+	case r.damaged():
+		return errDamaged
 	case !rs.inside(r):
 		return errOutside
 	case !r.now.MayWrite(rs.User):
@@ -262,7 +304,7 @@ func inWords(err error) error {
 		text, class = room.ErrOwner.Error(), chat.ErrRole
 	case errors.Is(err, room.ErrNotMember):
 		text, class = "somebody whom you name is not a member", chat.ErrNotFound
-	case errors.Is(err, room.ErrFlood), errors.Is(err, room.ErrWorn):
+	case errors.Is(err, room.ErrFlood), errors.Is(err, room.ErrWorn), errors.Is(err, room.ErrDeleted):
 		class = chat.ErrRoomState
 	default:
 		text = strings.TrimSuffix(text, ": "+errors.Unwrap(err).Error())

@@ -32,9 +32,12 @@ type Rooms struct {
 	chain    identity.Chain // of this device
 	kept     map[envelope.ConversationID]*replica
 	arriving []*replica // whose operations have not named this user yet; in memory only
+	defaults defaults
+	requests requests
 	guests   []guest
 	wants    map[want]wanted
 	pauses   map[pause]paused
+	tried    map[identity.UserID]int // operations of this minute in news that has to wait, by sender
 	changed  bool
 }
 
@@ -43,13 +46,15 @@ func New(own history.Owner, below epochs.Parts) *Rooms {
 	rs := &Rooms{
 		Owner: own, hist: below.Hist, recs: below.Recs, stamps: below.Stamps, people: below.People, board: below.Board, arch: below.Arch,
 		epochs: below.Epochs, kept: map[envelope.ConversationID]*replica{}, wants: map[want]wanted{}, pauses: map[pause]paused{},
+		tried: map[identity.UserID]int{},
 	}
+	rs.defaults.rs, rs.requests.rs = rs, rs
 	below.People.Rooms = rs
 	drop := below.Hist.Drop
 	below.Hist.Drop = func() {
 		drop()
 		clear(rs.kept)
-		rs.arriving = nil
+		rs.arriving, rs.defaults.rooms, rs.requests.kept = nil, nil, nil
 	}
 	return rs
 }
@@ -66,8 +71,9 @@ type replica struct {
 	now    *room.Room // nil until the first operation is here
 	facts  room.Facts // that now was judged by
 	stored int        // of ops
-	quiet  int64      // since when nothing has changed, s of Clock.Elapsed
 	said   [16]said   // read as needed
+	lost   loss
+	quiet  int64 // since when nothing has changed, s of Clock.Elapsed
 }
 
 type heldOp struct {
@@ -86,7 +92,7 @@ func (rs *Rooms) newReplica(id envelope.ConversationID) *replica {
 			return room.Signer{}, false
 		}
 		r.signers[d] = chain
-		return room.Signer{Key: chain.Leaf().Key, User: chain.Leaf().UserID()}, true
+		return room.Signer{Key: chain.Leaf().Key, User: chain.Leaf().UserID(), Admin: isAdmin(chain)}, true
 	})
 	return r
 }
@@ -120,9 +126,13 @@ func (rs *Rooms) of(c identity.Conversation) *replica {
 	return rs.kept[c.ID]
 }
 
-// Inside tells whether the user is a member of a room.
+// Inside tells whether the user is a member of a room that goes on.
 func (rs *Rooms) Inside(c identity.Conversation) bool {
-	return c.Kind == chat.KindRoom && rs.isMember(c.ID, rs.User)
+	if d := rs.defaults.of(c); d != nil {
+		return d.open(rs.User)
+	}
+	r := rs.of(c)
+	return r != nil && rs.inside(r) && !r.now.Deleted
 }
 
 func (rs *Rooms) inside(r *replica) bool { return r.now.Role(rs.User) != room.Outside }
@@ -156,8 +166,12 @@ func (rs *Rooms) factsOf(r *replica) room.Facts {
 			f.Ended[u] = true
 		}
 	}
-	for d := range r.signers {
-		if _, valid := rs.epochs.LookupDevice(d); !valid && d != rs.Device {
+	for d, chain := range r.signers {
+		_, valid := rs.epochs.LookupDevice(d)
+		if isAdmin(chain) {
+			valid = !adminEnded(rs, chain)
+		}
+		if !valid && d != rs.Device {
 			f.Revoked[d] = true
 		}
 	}
@@ -165,10 +179,20 @@ func (rs *Rooms) factsOf(r *replica) room.Facts {
 }
 
 // tell notes that a room is not what it was.
-func (rs *Rooms) tell(r *replica) {
+func (rs *Rooms) tell(r *replica) { tell(rs, r.in()) }
+
+func tell(rs *Rooms, c identity.Conversation) {
 	rs.changed = true
 	if !rs.arch.Archives() {
-		rs.Cfg.Notify(rs.User, chat.Update{Kind: chat.UpdateRoom, Room: r.in()})
+		rs.Cfg.Notify(rs.User, chat.Update{Kind: chat.UpdateRoom, Room: c})
+	}
+}
+
+// enlist puts a room among the user's conversations.
+func enlist(rs *Rooms, t *history.Tx, in identity.Conversation) {
+	if rs.hist.Convs[rs.hist.ConvOf(in)] == nil && !rs.arch.Archives() {
+		_, c := rs.hist.Conv(t, in)
+		c.AtMS, c.At = rs.NowMS(), rs.Cfg.Clock.Elapsed().Milliseconds()
 	}
 }
 
@@ -183,12 +207,21 @@ func (rs *Rooms) Name(c identity.Conversation) string {
 	if r := rs.of(c); r != nil {
 		return r.now.Title
 	}
+	if d := rs.defaults.of(c); d != nil {
+		return d.Title
+	}
+	if q, ok := rs.requests.of(c); ok {
+		return q.Title
+	}
 	return c.String()
 }
 
 // Members implements chat.Group. Who is outside has nobody to seal for, once the
 // others have been told.
 func (rs *Rooms) Members(c identity.Conversation) (out []identity.UserID) {
+	if d := rs.defaults.of(c); d != nil && d.open(rs.User) {
+		return slices.Clone(d.Members)
+	}
 	r := rs.of(c)
 	if r == nil || !rs.inside(r) && !r.Owed {
 		return nil

@@ -21,6 +21,10 @@ var ErrBehind = errors.New("chat: a message waits for news of its room")
 // maxArriving is how many rooms are held in memory before they name this user.
 const maxArriving = 8
 
+// maxTried is how many operations of one sender are looked at in a minute although their
+// news has to wait. Such news is tried again and again, and each try checks signatures.
+const maxTried = 4096
+
 // Take takes a message of content.TypeRoom. What it brought is durable when Take returns
 // nil; a question in it is answered when t is.
 func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (content.RoomNews, error) {
@@ -33,13 +37,26 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	if inRoom && (news.Ask || info.Group != identity.Conversation{Kind: chat.KindRoom, ID: news.Room}) {
 		return news, fmt.Errorf("chat: news of a room in the wrong place: %w", envelope.ErrMalformed)
 	}
+	if IsDefault(rs, news.Room) {
+		return content.RoomNews{Room: news.Room}, nil
+	}
+	if news.Knock != [24]byte{} || len(news.Requests) > 0 {
+		return content.RoomNews{Room: news.Room}, DoorsOf(rs).take(ctx, m, news, inRoom)
+	}
 	if news.Ask {
 		rs.asked(t, m, news)
 		return news, nil
 	}
+	if rs.tried[m.User] >= maxTried {
+		return news, ErrBehind
+	}
 	r := rs.replicaFor(news.Room)
 	whole := rs.add(r, news)
 	changed := rs.judge(r)
+	floods := r.now != nil && slices.Contains(r.now.Flooders, m.User) // what they have more never counts
+	if !whole && !floods || rs.kept[r.id] == nil {
+		rs.tried[m.User] += len(news.Ops)
+	}
 	if rs.kept[r.id] == nil && !rs.keep(r, m.User) {
 		if inRoom {
 			rs.want(r.id, m)
@@ -57,7 +74,7 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 			return news, err
 		}
 	}
-	if !whole {
+	if !whole && !floods {
 		rs.want(r.id, m)
 		return news, ErrBehind
 	}
@@ -91,7 +108,7 @@ func (rs *Rooms) add(r *replica, news content.RoomNews) (whole bool) {
 	r.offered = map[identity.DeviceID]identity.Chain{}
 	defer func() { r.offered = nil }()
 	for _, raw := range news.Signers {
-		if chain, err := identity.ParseChain(raw); err == nil && chain.Leaf().Class == identity.ClassDevice {
+		if chain, err := identity.ParseChain(raw); err == nil && (chain.Leaf().Class == identity.ClassDevice || isAdmin(chain)) {
 			r.offered[chain.Leaf().Key.DeviceID()] = chain
 		}
 	}

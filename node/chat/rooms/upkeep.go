@@ -19,6 +19,8 @@ import (
 
 // Look takes in what the network says of people, and sends what others wait for.
 func (rs *Rooms) Look(ctx context.Context) {
+	rs.defaults.look(ctx)
+	rs.requests.look(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil {
 			return
@@ -27,11 +29,13 @@ func (rs *Rooms) Look(ctx context.Context) {
 			rs.tell(r)
 		}
 		rs.deliver(ctx, r)
+		DoorsOf(rs).look(ctx, r)
 	}
 }
 
 // Minute does what is due by time, and Look.
 func (rs *Rooms) Minute(ctx context.Context) {
+	clear(rs.tried)
 	rs.Look(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil || rs.arch.Archives() {
@@ -43,20 +47,44 @@ func (rs *Rooms) Minute(ctx context.Context) {
 	}
 }
 
+// remembered is for how many seconds a room stays in which the user writes no more: until
+// its last message has come and ended.
+func remembered(maxTTL time.Duration) int64 {
+	return int64((2*maxTTL + history.ExpiredNote) / time.Second)
+}
+
 func (rs *Rooms) tend(ctx context.Context, r *replica) error {
-	switch inside := rs.inside(r); {
+	if r.damaged() {
+		wantBack(rs, r)
+		return nil
+	}
+	if r.now.Deleted && rs.inside(r) {
+		if err := rs.confirm(ctx, r); err != nil {
+			return err
+		}
+	}
+	switch inside := rs.Inside(r.in()); {
 	case inside && r.Out == 0:
 		return rs.confirm(ctx, r)
 	case inside:
 		r.Out = 0
+	case r.now.Deleted && len(slices.Collect(r.log.Users())) == 1: // nothing was ever written there
+		return forget(ctx, rs, r)
 	case r.Out == 0:
 		r.Out = max(1, rs.Elapsed())
-	case rs.Elapsed()-r.Out > 2*rs.longest()+int64(history.ExpiredNote/time.Second): // the last message has come and ended
-		return rs.forget(ctx, r)
+	case rs.Elapsed()-r.Out > remembered(rs.Cfg.MaxTTL):
+		return forget(ctx, rs, r)
 	default:
 		return nil
 	}
 	return rs.save(ctx, r)
+}
+
+func forget(ctx context.Context, rs *Rooms, r *replica) error {
+	if err := DoorsOf(rs).write(r, door{}); err != nil {
+		return err
+	}
+	return rs.forget(ctx, r)
 }
 
 // confirm builds on the changes of others, and repeats removals that hang by a thread:
@@ -67,7 +95,7 @@ func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 		return nil
 	}
 	c := room.Change{Kind: envelope.OpMerge}
-	if i := slices.IndexFunc(r.now.Unsettled, func(u identity.UserID) bool { return u != rs.User }); i >= 0 && (r.now.Group || r.now.Role(rs.User) >= room.Moderator) &&
+	if i := slices.IndexFunc(r.now.Unsettled, func(u identity.UserID) bool { return u != rs.User }); i >= 0 && decides(r, rs.User) &&
 		rs.epochs.RekeyDue("room/again/"+r.now.Unsettled[i].String()+"/"+r.in().String()) {
 		c = room.Change{Kind: envelope.OpRemove, Users: r.now.Unsettled[i : i+1]}
 		if r.now.Role(c.Users[0]) != room.Outside {
@@ -157,9 +185,5 @@ func (rs *Rooms) ask(ctx context.Context, w want) error {
 	if r := rs.kept[w.room]; r != nil {
 		news.Tips = r.log.Tips(content.MaxRoomTips)
 	}
-	e, err := rs.direct(ctx, w.of)
-	if err != nil {
-		return err
-	}
-	return rs.seal(ctx, e, news)
+	return sendTo(ctx, rs, w.of, news)
 }

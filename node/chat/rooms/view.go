@@ -20,21 +20,39 @@ func (rs *Rooms) List() (out []chat.Room) {
 	for _, r := range rs.sorted() {
 		out = append(out, rs.view(r))
 	}
-	slices.SortStableFunc(out, func(a, b chat.Room) int { return cmp.Compare(strings.ToLower(a.Title), strings.ToLower(b.Title)) })
+	for _, d := range rs.defaults.all() {
+		out = append(out, rs.defaults.view(d))
+	}
+	for id, q := range rs.requests.all() {
+		if rs.kept[id] == nil && !IsDefault(rs, id) {
+			out = append(out, rs.requests.view(q))
+		}
+	}
+	slices.SortFunc(out, func(a, b chat.Room) int {
+		return cmp.Or(cmp.Compare(strings.ToLower(a.Title), strings.ToLower(b.Title)), a.In.Compare(b.In))
+	})
 	return out
 }
 
 // Room returns one, with its steps.
 func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
+	if d := rs.defaults.of(c); d != nil && !rs.arch.Archives() {
+		return rs.defaults.view(d), nil
+	}
 	r := rs.of(c)
+	if q, ok := rs.requests.of(c); ok && r == nil {
+		return rs.requests.view(q), nil
+	}
 	if r == nil || rs.arch.Archives() {
 		return chat.Room{}, errNoRoom
 	}
 	v := rs.view(r)
 	v.Removal = rs.removal(r)
 	for _, s := range r.now.Steps {
-		step := chat.RoomStep{Change: s.Change, By: rs.people.Person(s.By), Void: !s.Stood}
-		step.At = time.UnixMilli(int64(min(s.Sent, uint64(max(0, rs.NowMS()))))) // nothing was done tomorrow
+		step := chat.RoomStep{Change: s.Change, Admin: s.By.IsZero(), At: notAfterNow(rs, s.Sent), Void: !s.Stood}
+		if !step.Admin {
+			step.By = rs.people.Person(s.By)
+		}
 		for _, u := range s.Users {
 			step.People = append(step.People, rs.people.Person(u))
 		}
@@ -43,22 +61,51 @@ func (rs *Rooms) Room(c identity.Conversation) (chat.Room, error) {
 	return v, nil
 }
 
+// notAfterNow reads a time by somebody else's clock: nothing was done tomorrow.
+func notAfterNow(rs *Rooms, ms uint64) time.Time {
+	return time.UnixMilli(int64(min(ms, uint64(max(0, rs.NowMS())))))
+}
+
+// makers returns who has made each step. The new owner stands for an admin, who is no user.
+func makers(r *replica) map[room.Hash]identity.UserID {
+	by := map[room.Hash]identity.UserID{}
+	for _, s := range r.now.Steps {
+		if by[s.Hash] = s.By; s.By.IsZero() {
+			by[s.Hash] = s.Users[0]
+		}
+	}
+	return by
+}
+
 func (rs *Rooms) view(r *replica) chat.Room {
 	v := chat.Room{
 		In: r.in(), Conversation: rs.hist.ConvOf(r.in()), Group: r.now.Group, Settings: r.now.Settings, Role: r.now.Role(rs.User),
-		MayWrite: r.now.MayWrite(rs.User),
+		MayWrite: r.now.MayWrite(rs.User), Deleted: r.now.Deleted,
 	}
-	by := map[room.Hash]identity.UserID{}
-	for _, s := range r.now.Steps {
-		by[s.Hash] = s.By
+	if v.Deleted {
+		v.Role = room.Outside
+		return v
 	}
+	if q, ok := rs.requests.of(v.In); ok && v.Role == room.Outside {
+		v.Request = requestStates[q.Answer]
+	}
+	DoorsOf(rs).show(r, &v)
+	by := makers(r)
 	for _, s := range r.now.Members {
-		m := chat.RoomMember{Person: rs.people.WithKey(rs.people.Person(s.User)), Role: s.Role, AddedBy: rs.people.Person(by[s.Since]), Old: rs.Old(s.User)}
-		m.HasKeys = m.Self || rs.epochs.Reachable(identity.With(s.User))
-		v.Members = append(v.Members, m)
+		v.Members = append(v.Members, member(rs, s.User, s.Role, by[s.Since]))
 	}
-	slices.SortStableFunc(v.Members, func(a, b chat.RoomMember) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	slices.SortStableFunc(v.Members, byName)
 	return v
+}
+
+func member(rs *Rooms, u identity.UserID, role room.Role, addedBy identity.UserID) chat.RoomMember {
+	m := chat.RoomMember{Person: rs.people.WithKey(rs.people.Person(u)), Role: role, AddedBy: rs.people.Person(addedBy), Old: rs.Old(u)}
+	m.HasKeys = m.Self || rs.epochs.Reachable(identity.With(u))
+	return m
+}
+
+func byName(a, b chat.RoomMember) int {
+	return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name))
 }
 
 // Old tells whether a person has said what their devices understand, and rooms are not among it.
@@ -68,21 +115,24 @@ func (rs *Rooms) Old(u identity.UserID) bool {
 
 // State returns a room for the archive, with the maker of its newest change; nil if it is not here.
 func (rs *Rooms) State(c identity.Conversation) (*chat.RoomState, identity.UserID) {
+	if d := rs.defaults.of(c); d != nil {
+		return &chat.RoomState{Title: d.Title, Members: slices.Clone(d.Members), Default: true}, identity.UserID{}
+	}
 	r := rs.of(c)
 	if r == nil {
 		return nil, identity.UserID{}
 	}
 	v := r.now
-	s := &chat.RoomState{Title: v.Title, Description: v.Description, Lifetime: v.Lifetime, Burn: v.Burn}
+	s := &chat.RoomState{Title: v.Title, Description: v.Description, Lifetime: v.Lifetime, Burn: v.Burn, Deleted: v.Deleted}
 	for _, m := range v.Members {
 		if s.Members = append(s.Members, m.User); m.Role >= room.Moderator {
 			s.Moderators = append(s.Moderators, m.User)
 		}
 	}
-	by := map[room.Hash]identity.UserID{}
-	for _, step := range v.Steps {
-		by[step.Hash] = step.By
+	if i := slices.IndexFunc(v.Steps, func(s room.Step) bool { return s.Delete && s.Stood }); i >= 0 {
+		return s, v.Steps[i].By
 	}
+	by := makers(r)
 	for _, o := range slices.Backward(r.ops) {
 		if u, ok := by[o.Hash]; ok {
 			return s, u

@@ -144,6 +144,9 @@ type fakeStore struct {
 	damages byte // how often it was damaged
 	rows    map[string]chat.Row
 	kv      map[string][]byte // bucket \x00 key
+
+	groups       []chat.SecurityGroup
+	adminRevoked bool
 }
 
 func newFakeStore() *fakeStore {
@@ -430,6 +433,12 @@ func (b blobsOf) Drop(_ context.Context, root blob.Root) error {
 	})
 }
 
+func (r rulesOf) Groups() []chat.SecurityGroup {
+	r.n.mu.Lock()
+	defer r.n.mu.Unlock()
+	return slices.Clone(r.n.store.groups)
+}
+
 // The roster: everybody, but for those whose certificates this node lacks.
 type roster struct{ n *node }
 
@@ -525,6 +534,12 @@ func (r roster) view(d *device) chat.Device {
 }
 
 func (r roster) Authentic(c identity.Chain) bool { return c.Authenticate(r.n.w.root) == nil }
+
+func (r roster) AdminChain(identity.KeyID) (identity.Chain, bool) {
+	r.n.mu.Lock()
+	defer r.n.mu.Unlock()
+	return nil, r.n.store.adminRevoked
+}
 
 func (r roster) Understands(id identity.UserID, kind uint64) bool {
 	known := len(r.Devices(id)) > 0
