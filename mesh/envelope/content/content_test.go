@@ -42,7 +42,7 @@ func contents(t testing.TB) map[string]struct {
 		value  interface{ Encode() ([]byte, error) }
 		decode func([]byte) (any, error)
 	}{
-		"text":        {Text{"grüße an alle"}, func(b []byte) (any, error) { return ParseText(b) }},
+		"text":        {Text{Text: "grüße an alle"}, func(b []byte) (any, error) { return ParseText(b) }},
 		"empty text":  {Text{}, func(b []byte) (any, error) { return ParseText(b) }},
 		"file":        {sampleFile(), func(b []byte) (any, error) { return ParseFile(b) }},
 		"packed file": {packed, func(b []byte) (any, error) { return ParseFile(b) }},
@@ -131,8 +131,8 @@ func TestContentLimits(t *testing.T) {
 	longer := sampleFile()
 	longer.Seal.Stream, longer.Seal.Size = 5001, 5001
 	for name, v := range map[string]interface{ Encode() ([]byte, error) }{
-		"text":               Text{strings.Repeat("x", MaxText+1)},
-		"text not UTF-8":     Text{"\xff"},
+		"text":               Text{Text: strings.Repeat("x", MaxText+1)},
+		"text not UTF-8":     Text{Text: "\xff"},
 		"file name":          long,
 		"media type":         badType,
 		"file too small":     bomb,
@@ -172,7 +172,7 @@ func TestContentLimits(t *testing.T) {
 	if _, err := (Receipt{[]envelope.ChainRanges{{Ranges: ranges(MaxRanges)}}}).Encode(); err != nil {
 		t.Errorf("ranges at the limit: %v", err)
 	}
-	if body, err := (Text{strings.Repeat("x", MaxText)}).Encode(); err != nil || len(body) > envelope.MaxBody {
+	if body, err := (Text{Text: strings.Repeat("x", MaxText)}).Encode(); err != nil || len(body) > envelope.MaxBody {
 		t.Errorf("text at the limit: %d bytes, %v", len(body), err)
 	}
 }

@@ -29,6 +29,10 @@ const (
 	TypeCall       envelope.Type = 10 // CallSignal: a step of a call
 	TypeCallRecord envelope.Type = 11 // CallRecord: how a call went
 	TypeRoom       envelope.Type = 12 // RoomNews: operations of a room
+	TypeEdit       envelope.Type = 13 // Edit
+	TypeReaction   envelope.Type = 14 // Reaction
+	TypeAck        envelope.Type = 15 // Ack: a person acknowledges a message
+	TypeMark       envelope.Type = 16 // Mark: among the devices of one user
 )
 
 // Understood are the kinds that this version understands. A device tells
@@ -37,6 +41,7 @@ const (
 var Understood = identity.KindsOf(
 	uint64(TypeText), uint64(TypeFile), uint64(TypeLocation), uint64(TypeReceipt), uint64(TypeRecall), uint64(TypeRead),
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
+	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark),
 )
 
 // maxSeconds is the longest span that a body can name, in seconds.

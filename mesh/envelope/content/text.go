@@ -2,6 +2,8 @@ package content
 
 import (
 	"fmt"
+	"math"
+	"slices"
 	"unicode/utf8"
 
 	"outrider/mesh/envelope"
@@ -11,13 +13,24 @@ import (
 // MaxText is the longest text, in bytes.
 const MaxText = 32 << 10
 
-// Text is the body of TypeText.
+// MaxMentions is how many people a text mentions.
+const MaxMentions = 64
+
+// Text is the body of TypeText. Readers from before replies see only the text.
 type Text struct {
-	Text string
+	Text     string
+	Reply    *MessageName      `json:",omitempty"` // what it answers; none of that is repeated here
+	Mentions []identity.UserID `json:",omitempty"`
+	Ask      bool              `json:",omitempty"` // readers are asked to acknowledge it
+	Again    int64             `json:",omitempty"` // Sent of the message of this device that it repeats
 }
 
 type wireText struct {
-	Text string `cbor:"1,keyasint"`
+	Text     string `cbor:"1,keyasint"`
+	Reply    []byte `cbor:"2,keyasint,omitempty"`
+	Mentions []byte `cbor:"3,keyasint,omitempty"`
+	Ask      bool   `cbor:"4,keyasint,omitempty"`
+	Again    uint64 `cbor:"5,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -25,7 +38,14 @@ func (t Text) Encode() ([]byte, error) {
 	if len(t.Text) > MaxText || !utf8.ValidString(t.Text) {
 		return nil, fmt.Errorf("envelope: encode text of %d bytes, at most %d of UTF-8: %w", len(t.Text), MaxText, envelope.ErrTooLarge)
 	}
-	return identity.Marshal(wireText(t))
+	if len(t.Mentions) > MaxMentions {
+		return nil, fmt.Errorf("envelope: encode text with %d mentions, at most %d: %w", len(t.Mentions), MaxMentions, envelope.ErrTooLarge)
+	}
+	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again)}
+	for _, u := range t.Mentions {
+		w.Mentions = append(w.Mentions, u[:]...)
+	}
+	return identity.Marshal(w)
 }
 
 // ParseText reads the body of TypeText.
@@ -34,5 +54,14 @@ func ParseText(body []byte) (Text, error) {
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.Text) > MaxText {
 		return Text{}, malformed("text")
 	}
-	return Text(w), nil
+	const size = len(identity.UserID{})
+	reply, ok := parseName(w.Reply)
+	if !ok || len(w.Mentions)%size != 0 || len(w.Mentions) > MaxMentions*size || w.Again > math.MaxInt64 {
+		return Text{}, malformed("text")
+	}
+	t := Text{Text: w.Text, Reply: reply, Ask: w.Ask, Again: int64(w.Again)}
+	for u := range slices.Chunk(w.Mentions, size) {
+		t.Mentions = append(t.Mentions, identity.UserID(u))
+	}
+	return t, nil
 }

@@ -94,6 +94,10 @@ var decoders = map[string]func([]byte) (any, error){
 	"call":       func(b []byte) (any, error) { return ParseCall(b) },
 	"room":       func(b []byte) (any, error) { return ParseRoomNews(b) },
 	"record":     func(b []byte) (any, error) { return ParseCallRecord(b) },
+	"edit":       func(b []byte) (any, error) { return ParseEdit(b) },
+	"reaction":   func(b []byte) (any, error) { return ParseReaction(b) },
+	"ack":        func(b []byte) (any, error) { return ParseAck(b) },
+	"mark":       func(b []byte) (any, error) { return ParseMark(b) },
 }
 
 func writeContent(t *testing.T, v *contentVectors) {

@@ -1,0 +1,88 @@
+package content
+
+import (
+	"fmt"
+	"slices"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+)
+
+// A MarkKind is what a user can note of a conversation or a message.
+type MarkKind uint8
+
+// The kinds of marks. The last two are of a message.
+const (
+	MarkMute MarkKind = iota + 1
+	MarkPin
+	MarkBlock
+	MarkDecline
+	MarkStar
+	MarkDelete
+)
+
+// MaxKept is how many rooms a block names.
+const MaxKept = 1024
+
+// A Mark is the body of TypeMark: what a user tells their other devices. Of two
+// marks of one kind and subject, that of the higher Turn counts, then that of the
+// higher Value.
+type Mark struct {
+	Kind MarkKind
+	In   identity.Conversation
+	Of   *MessageName
+	Turn uint32
+	// Value is 0 for off and 1 for on. Of MarkDecline it is how often the user had been added.
+	Value uint32
+	// Kept are the rooms that the blocked person had brought before.
+	Kept [][16]byte
+}
+
+type wireMark struct {
+	Kind   MarkKind `cbor:"1,keyasint"`
+	In     []byte   `cbor:"2,keyasint"`
+	InKind string   `cbor:"3,keyasint,omitempty"`
+	Of     []byte   `cbor:"4,keyasint,omitempty"`
+	Turn   uint32   `cbor:"5,keyasint,omitempty"`
+	Value  uint32   `cbor:"6,keyasint,omitempty"`
+	Kept   []byte   `cbor:"7,keyasint,omitempty"`
+}
+
+func (m Mark) fits() bool {
+	in, err := identity.ParseConversation(m.In.String())
+	return err == nil && in == m.In && m.Kind > 0 && (m.Of != nil) == (m.Kind >= MarkStar) && len(m.Kept) <= MaxKept &&
+		(m.Kind != MarkBlock || in.Kind == identity.Direct)
+}
+
+// Encode makes the body.
+func (m Mark) Encode() ([]byte, error) {
+	if !m.fits() {
+		return nil, fmt.Errorf("envelope: encode mark: %w", envelope.ErrMalformed)
+	}
+	w := wireMark{Kind: m.Kind, In: m.In.ID[:], InKind: string(m.In.Kind), Of: m.Of.Bytes(), Turn: m.Turn, Value: m.Value}
+	for _, id := range m.Kept {
+		w.Kept = append(w.Kept, id[:]...)
+	}
+	return identity.Marshal(w)
+}
+
+// ParseMark reads the body of TypeMark.
+func ParseMark(body []byte) (m Mark, err error) {
+	var w wireMark
+	const size = len(m.In.ID)
+	if identity.UnmarshalOpen(body, &w) != nil || len(w.In) != size || len(w.Kept)%size != 0 {
+		return m, malformed("mark")
+	}
+	if w.Kind > MarkDelete {
+		return m, fmt.Errorf("envelope: mark of kind %d: %w", w.Kind, envelope.ErrUnsupported)
+	}
+	of, ok := parseName(w.Of)
+	m = Mark{Kind: w.Kind, In: identity.Conversation{Kind: identity.ConversationKind(w.InKind), ID: [size]byte(w.In)}, Of: of, Turn: w.Turn, Value: w.Value}
+	for id := range slices.Chunk(w.Kept, size) {
+		m.Kept = append(m.Kept, [size]byte(id))
+	}
+	if !ok || !m.fits() {
+		return Mark{}, malformed("mark")
+	}
+	return m, nil
+}
