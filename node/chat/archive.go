@@ -83,7 +83,8 @@ type ArchiveEntry struct {
 	Location     *Location
 	Call         *Call
 	Room         *RoomEntry
-	About        *Ref // recall: what was recalled; live position: what opened the share
+	Talk         ArchiveTalk
+	About        *Ref // recall, remark, mark: of what; live position: what opened the share
 	Sent         time.Time
 	Received     time.Time
 	Age          time.Duration // the bundle's, carried

@@ -201,6 +201,7 @@ type Message struct {
 	// Withheld is the group whose policy keeps the content from this user;
 	// File and Location are then nil.
 	Withheld string
+	Said
 }
 
 // A Conversation is a list of messages with one other person, or in a group.
@@ -210,6 +211,8 @@ type Conversation struct {
 	With   Person                // of a group only the name
 	Last   *Message
 	Unread int
+	Loud   int // of the unread ones: FLASH, IMMEDIATE, and mentions of the user, which are never muted
+	Marks
 }
 
 // A Draft is what a user wants to say. The zero Precedence is Routine; a zero
@@ -221,6 +224,8 @@ type Draft struct {
 	TTL        time.Duration
 	Burn       time.Duration // shred so long after reading, 0 = keep until TTL
 	Once       string        // names the act of sending: repeated, it makes no second message
+	ReplyTo    MessageID     // of the same conversation; zero: none
+	Ask        bool          // readers are asked to acknowledge it
 }
 
 // A FileDraft is a file to be sent; its bytes come from a reader.
@@ -294,15 +299,17 @@ const (
 	UpdateArchive UpdateKind = "archive" // who archives has changed, or something waits to be archived
 	UpdatePolicy  UpdateKind = "policy"  // what the user may do changed, and what is withheld
 	UpdateRoom    UpdateKind = "room"    // a group or room is new, gone, or has other members or settings
+	UpdateMarks   UpdateKind = "marks"   // a conversation has other marks, or the user has deleted a message of it
 )
 
 // An Update tells a user's screens what changed. Message is set for message,
-// state and file updates, Banner for banner updates, Room for room updates.
+// state and file updates, Banner for banner updates, Room for room and marks updates.
 type Update struct {
 	Kind    UpdateKind
 	Message *Message
 	Banner  *Banner
 	Room    identity.Conversation
+	Deleted MessageID
 }
 
 // Errors that callers tell apart.

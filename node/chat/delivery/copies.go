@@ -250,7 +250,7 @@ func (c *copies) take(ctx context.Context, m *envelope.Opened, n content.NeedRek
 		c.wentBack(ctx, false)
 	}
 	if len(n.Epochs) > 0 {
-		if err := c.outbox.rekey(ctx, in, m.Device, n); err != nil {
+		if err := c.outbox.rekeyAll(ctx, in, m.Device, n); err != nil {
 			return err
 		}
 	} else if len(n.Missing) == 0 { // a call: they have written to a device that was restored
@@ -354,27 +354,23 @@ func refsOf(r *history.Record) (refs []envelope.Ref) {
 // lacking goes through our messages in a conversation, the oldest first: again are
 // those that a device does not have, gone those that it has and should not.
 func (c *copies) lacking(in identity.Conversation, device identity.DeviceID, have []envelope.ChainRanges) (again, gone []*history.Record, err error) {
-	for before := uint64(math.MaxUint64); ; {
-		rows, err := c.Cfg.Store.Rows(c.User, c.hist.ConvOf(in), before, chat.MaxPage)
-		if err != nil || len(rows) == 0 {
-			return Reversed(again), Reversed(gone), err
+	for r, err := range c.hist.Newest(c.hist.RemarksOf(in), c.hist.ConvOf(in)) {
+		if err != nil {
+			return nil, nil, err
 		}
-		for _, row := range rows {
-			before = row.Order
-			r, err := c.hist.Read(row)
-			if err != nil || !r.Out || r.Synced || c.Elapsed() >= r.Ends || !c.outbox.wasFor(r, device) {
-				continue
-			}
-			there := slices.ContainsFunc(r.Sealings(), func(b history.SealedRecord) bool { return holds(have, b) })
-			burned := r.BurnedOn(device)
-			switch {
-			case there && (burned || r.State == chat.StateRecalled):
-				gone = append(gone, r)
-			case !there && !burned && c.outbox.canGive(r):
-				again = append(again, r)
-			}
+		if !r.Out || r.Synced || c.Elapsed() >= r.Ends || !c.outbox.wasFor(r, device) {
+			continue
+		}
+		there := slices.ContainsFunc(r.Sealings(), func(b history.SealedRecord) bool { return holds(have, b) })
+		burned := r.BurnedOn(device)
+		switch {
+		case there && (burned || r.State == chat.StateRecalled):
+			gone = append(gone, r)
+		case !there && !burned && c.outbox.canGive(r):
+			again = append(again, r)
 		}
 	}
+	return Reversed(again), Reversed(gone), nil
 }
 
 // holds tells whether ranges name a sealing.

@@ -12,6 +12,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
 // An Opening is a batch of arrived bundles on its way into rows. Order of
@@ -62,6 +63,8 @@ type inbox struct {
 	copies    *copies
 	shares    *shares
 	rooms     *rooms.Rooms
+	remarks   *talk.Remarks
+	marks     *talk.Marks
 
 	pending map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 }
@@ -75,6 +78,7 @@ func (ib *inbox) OpenBatch(ctx context.Context, batch []chat.Arrived) {
 // FollowRooms does what a change of a room makes possible or necessary.
 func (ib *inbox) FollowRooms(ctx context.Context) {
 	for !ib.hist.Closed() && ib.rooms.Changed() {
+		ib.marks.FollowRooms(ctx)
 		ib.shares.endOutside(ctx)
 		ib.retry(ctx)
 		ib.rooms.Look(ctx)

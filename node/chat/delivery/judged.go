@@ -71,6 +71,9 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 // stranded tells whether a message was sealed only for devices that are gone,
 // and could be sealed for others.
 func (pr *progress) stranded(r *history.Record) bool {
+	if pr.outbox.remarks.Updated(r) {
+		return true
+	}
 	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || r.Settled() || r.AllGot() || pr.Elapsed() >= r.Ends ||
 		r.State == chat.StateRecalled || r.SealedInVain() {
 		return false

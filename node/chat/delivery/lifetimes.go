@@ -10,6 +10,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/talk"
 )
 
 // Lifetimes ends messages: when their time is over, and what is left of them.
@@ -22,6 +23,8 @@ type Lifetimes struct {
 	screens     *screens
 	undelivered *undelivered
 	files       *Files
+	remarks     *talk.Remarks
+	marks       *talk.Marks
 	forgot      int64 // the day, from 1, on which ForgetEnded was done
 }
 
@@ -45,6 +48,8 @@ func (lt *Lifetimes) Ending(r *history.Record) ending {
 		return endsWhole // a note that was wrong: it was read, and the word came late
 	case now < r.Over():
 		return EndsLater
+	case r.Remark():
+		return endsWhole
 	case r.BurnEnds > 0 && now >= r.BurnEnds && now < r.Ends:
 		return endsBurned
 	case r.Out && !r.Synced && !r.Gone && !r.AllGot():
@@ -64,10 +69,13 @@ func (lt *Lifetimes) Lapsed(r *history.Record) bool {
 	return lt.Ending(r) == endsUnread
 }
 
-// Shown is get for a user's eyes: a row whose time is over is not there.
+// Over tells whether not even a note is left of a message.
+func (lt *Lifetimes) Over(r *history.Record) bool { return lt.Ending(r) == endsWhole }
+
+// Shown is get for a user's eyes: a row that is over or hidden is not there.
 func (lt *Lifetimes) Shown(id chat.MessageID) (*history.Record, error) {
 	r, err := lt.hist.Get(id)
-	if err == nil && lt.Ending(r) == endsWhole {
+	if err == nil && (lt.Over(r) || r.Remark() || !r.Out && lt.marks.Hides(r.To())) {
 		return nil, chat.ErrNotFound
 	}
 	return r, err
@@ -120,9 +128,7 @@ func (lt *Lifetimes) Page(conv chat.ConversationID, before uint64, n int) (out [
 
 // markRead notes that a message was shown and starts its burn time.
 func (lt *Lifetimes) markRead(t *history.Tx, r *history.Record) {
-	if _, c := lt.hist.Conv(t, r.To()); c.Unread > 0 {
-		c.Unread--
-	}
+	lt.hist.CountRead(t, r)
 	r.Read = true
 	if r.Burn > 0 {
 		if ends := lt.Elapsed() + r.Burn; ends < r.Ends {
@@ -180,9 +186,7 @@ func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	}
 	lt.files.dropFile(t, r)
 	if !r.Out && !r.Read {
-		if _, c := lt.hist.Conv(t, r.To()); c.Unread > 0 {
-			c.Unread--
-		}
+		lt.hist.CountRead(t, r)
 	}
 	delete(t.Rows, r.Msg)
 	t.Then(func() {
@@ -197,13 +201,12 @@ func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 // the key is gone; a crash between the two is mended at the next unlocking.
 func (lt *Lifetimes) empty(t *history.Tx, r *history.Record, state chat.State) {
 	if !r.Out && !r.Read {
-		if _, c := lt.hist.Conv(t, r.To()); c.Unread > 0 {
-			c.Unread--
-		}
+		lt.hist.CountRead(t, r)
 		r.Read = true
 	}
 	lt.files.dropFile(t, r)
 	r.Text, r.Loc, r.Call, r.File, r.State, r.Gone, r.Fail = "", nil, nil, nil, state, true, ""
+	r.Talk = r.Talk.Left()
 	if r.BurnEnds > 0 { // the note stays until the message's own end
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 		r.BurnEnds = 0
@@ -274,6 +277,7 @@ func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due,
 	case err != nil:
 		return err
 	case !due:
+		lt.remarks.Mend(t, r)
 		if all && r.Gone { // a crash may have come before the key was shredded
 			return lt.hist.ShredLeft(t, id)
 		}

@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
 // unknownKind is the ErrKind that users read.
@@ -51,6 +52,7 @@ type Address struct {
 	To   identity.Conversation
 	Prec bundle.Precedence
 	Ttl  time.Duration
+	Ack  bool // an acknowledgement, which goes to somebody who is blocked too
 }
 
 // An outbox sends: it writes a message down, seals it and gives it to the agent.
@@ -67,6 +69,8 @@ type outbox struct {
 	undelivered *undelivered
 	lifetimes   *Lifetimes
 	rooms       *rooms.Rooms
+	remarks     *talk.Remarks
+	marks       *talk.Marks
 }
 
 // Send is the way of every new message: row first, durable as queued; then
@@ -116,6 +120,9 @@ func (ob *outbox) CheckAddress(a *Address) error {
 	case len(ob.undelivered.Ids) >= chat.MaxOutstanding:
 		return chat.ErrTooMany
 	}
+	if err := ob.marks.MayWriteTo(a.To); err != nil && !a.Ack {
+		return err
+	}
 	if err := ob.maySayIn(a.To); err != nil {
 		return err
 	}
@@ -133,6 +140,7 @@ func (ob *outbox) newOutgoing(a Address) *history.Record {
 // putOutgoing writes the row of a new message, and that it is to be sent.
 func (ob *outbox) putOutgoing(ctx context.Context, t *history.Tx, r *history.Record) error {
 	ob.address(r)
+	r.Narrow()
 	if !ob.epochs.Reachable(r.To()) {
 		r.State = chat.StateWaiting
 	}
@@ -208,6 +216,9 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	others := ob.addressees(r)
 	if len(others) == 0 && r.Kind == chat.KindRoom {
 		return false, ob.setState(ctx, r, chat.StateFailed, history.FailOutside)
+	}
+	if ob.remarks.Holds(r, others) {
+		return false, ob.setState(ctx, r, chat.StateWaiting, "")
 	}
 	epoch, err := ob.epochs.EpochAmong(ctx, r.To(), others, r.Prec)
 	if err == nil {
@@ -436,6 +447,9 @@ func (ob *outbox) SendCall(ctx context.Context, to identity.UserID, c chat.CallS
 	}
 	if to == ob.User || to.IsZero() {
 		return fmt.Errorf("chat: a call is with somebody else: %w", chat.ErrInvalid)
+	}
+	if err := ob.marks.MayWriteTo(identity.With(to)); err != nil {
+		return err
 	}
 	ctx = context.WithoutCancel(ctx)
 	epoch, err := ob.epochs.EpochFor(ctx, identity.With(to), bundle.Immediate)

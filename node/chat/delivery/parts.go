@@ -12,6 +12,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
 // Parts send, receive and end messages.
@@ -19,6 +20,8 @@ type Parts struct {
 	epochs.Parts
 
 	Rooms       *rooms.Rooms
+	Remarks     *talk.Remarks
+	Marks       *talk.Marks
 	Rules       *Rules
 	Screens     *screens
 	Undelivered *undelivered
@@ -38,8 +41,10 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	var u Parts
 	u.Parts = below
 	u.Rooms = rooms.New(own, below)
+	var rows talk.Rows
+	u.Remarks, u.Marks = talk.New(own, below, u.Rooms, &rows)
 	u.Rules = &Rules{Owner: own, people: u.People}
-	u.Screens = &screens{Owner: own, hist: u.Hist}
+	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks}
 	u.Undelivered = &undelivered{Owner: own, Ids: make(map[chat.MessageID]bool), hist: u.Hist}
 	u.Receipts = &receipts{
 		Owner: own, owed: make(map[envelope.EpochID]owing), hist: u.Hist, recs: u.Recs, board: u.Board, epochs: u.Epochs,
@@ -52,11 +57,12 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	}
 	u.Lifetimes = &Lifetimes{
 		Owner: own, hist: u.Hist, stamps: u.Stamps, epochs: u.Epochs, rules: u.Rules, screens: u.Screens,
-		undelivered: u.Undelivered, files: u.Files,
+		undelivered: u.Undelivered, files: u.Files, remarks: u.Remarks, marks: u.Marks,
 	}
 	u.Outbox = &outbox{
 		Owner: own, hist: u.Hist, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
 		rules: u.Rules, screens: u.Screens, undelivered: u.Undelivered, lifetimes: u.Lifetimes, rooms: u.Rooms,
+		remarks: u.Remarks, marks: u.Marks,
 	}
 	u.Progress = &progress{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, screens: u.Screens,
@@ -68,7 +74,7 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	}
 	u.Queue = &queue{
 		Owner: own, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, arch: u.Arch, epochs: u.Epochs,
-		files: u.Files, lifetimes: u.Lifetimes, naps: u.Hist.Naps, rooms: u.Rooms,
+		files: u.Files, lifetimes: u.Lifetimes, naps: u.Hist.Naps, rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks,
 		queued: make(map[identity.Conversation]*chat.RoomState),
 	}
 	u.Copies = &copies{
@@ -85,8 +91,9 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 		arch: u.Arch, epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rules: u.Rules,
 		screens: u.Screens, receipts: u.Receipts, files: u.Files, lifetimes: u.Lifetimes, outbox: u.Outbox,
 		progress: u.Progress, queue: u.Queue, copies: u.Copies, naps: u.Hist.Naps, watched: u.Epochs.Watched, rooms: u.Rooms,
-		shares: u.Shares,
+		shares: u.Shares, remarks: u.Remarks, marks: u.Marks,
 	}
+	rows = talk.Rows{Show: u.Screens.Changed, Erase: u.Lifetimes.erase, Recall: u.Outbox.Recall}
 	u.Files.lifetimes = u.Lifetimes
 	u.Copies.lostRows = u.LostRows
 	return u

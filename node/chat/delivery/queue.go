@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
 // A queue holds what a compliance reader's device has opened until it is archived.
@@ -32,6 +33,8 @@ type queue struct {
 	files     *Files
 	lifetimes *Lifetimes
 	rooms     *rooms.Rooms
+	remarks   *talk.Remarks
+	marks     *talk.Marks
 
 	queued map[identity.Conversation]*chat.RoomState // as the newest entry of this session has it
 }
@@ -72,7 +75,11 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return nil
 	case content.TypeRoom:
 		return qu.archiveRoom(ctx, o, m, r)
-	case content.TypeText, content.TypeFile, content.TypeLocation, content.TypeCallRecord:
+	case content.TypeMark:
+		if kept, err := qu.marks.Archive(r, m); !kept {
+			return err
+		}
+	case content.TypeText, content.TypeFile, content.TypeLocation, content.TypeCallRecord, content.TypeEdit, content.TypeReaction, content.TypeAck:
 	default:
 		return nil // receipts and requests for keys say nothing
 	}
@@ -196,9 +203,10 @@ func (qu *queue) Next(n int) ([]chat.ArchiveEntry, error) {
 	var out []chat.ArchiveEntry
 	noted := roomsNoted{}
 	err := qu.eachArchived(func(r *history.Record) bool {
-		if !qu.awaitsFile(r) {
+		if !qu.awaitsFile(r) && !qu.remarks.Awaits(r) {
 			e := qu.archiveEntry(r)
 			e.Room = qu.roomEntry(noted, r)
+			qu.remarks.Describe(&e, r)
 			out = append(out, e)
 		}
 		return len(out) < n

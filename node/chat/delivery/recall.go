@@ -18,6 +18,9 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	if !r.Out || r.Synced || r.Gone || r.State == chat.StateRecalled || ob.lifetimes.StateOf(r) == chat.StateExpired {
 		return fmt.Errorf("chat: this message cannot be recalled: %w", chat.ErrState)
 	}
+	if err := ob.remarks.Withdraw(ctx, r); err != nil { // first: nothing would find them after a crash
+		return err
+	}
 	var fileBlob *history.SealedRecord
 	if b := r.Blob(); b != nil {
 		c := *b

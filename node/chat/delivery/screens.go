@@ -3,12 +3,14 @@ package delivery
 import (
 	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/talk"
 )
 
 // screens tells a user's screens what has changed.
 type screens struct {
 	history.Owner
-	hist *history.History
+	hist    *history.History
+	remarks *talk.Remarks
 
 	View func(*history.Record) chat.Message
 }
@@ -17,6 +19,9 @@ func (sc *screens) Tell(u chat.Update) { sc.Cfg.Notify(sc.User, u) }
 
 // show tells the screens of a message.
 func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
+	if r = sc.remarks.Shown(r); r == nil {
+		return
+	}
 	m := sc.View(r)
 	sc.Tell(chat.Update{Kind: kind, Message: &m})
 }

@@ -77,9 +77,9 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	}
 }
 
-// isVisible tells whether content of a type makes a row.
+// isVisible tells whether people see content of a type, or what it does to a message.
 func isVisible(t envelope.Type) bool {
-	return t == content.TypeText || t == content.TypeFile || t == content.TypeLocation || t == content.TypeCallRecord
+	return t == content.TypeText || t == content.TypeFile || t == content.TypeLocation || t == content.TypeCallRecord || history.IsRemark(t)
 }
 
 func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) error {
@@ -101,6 +101,8 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case t == content.TypeRoom:
 		_, err := ib.rooms.Take(ctx, o.T, m)
 		return err
+	case t == content.TypeMark:
+		return ib.marks.Take(ctx, o.T, m)
 	case len(ib.pending) < maxUnknown:
 		return envelope.ErrUnsupported
 	}
@@ -150,6 +152,13 @@ func (ib *inbox) place(o *Opening) error {
 			ib.queue.placeArchive(o, r)
 			continue
 		}
+		if r.Remark() { // before recalls, which may name it
+			o.deferred = slices.Insert(o.deferred, 0, func() error { return ib.remarks.Take(o.T, r) })
+			continue
+		}
+		if err := ib.remarks.Adopt(o.T, r); err != nil {
+			return err
+		}
 		if r.Live() {
 			if newer, err := ib.replaceLive(o, r); err != nil {
 				return err
@@ -184,7 +193,7 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 		return err
 	}
 	r.Late = late && !r.Out
-	if ib.recalledBefore(m) {
+	if ib.recalledBefore(m) || ib.marks.Deleted(r.To(), r.Name()) {
 		return nil
 	}
 	old, err := ib.hist.Known(m.Device, m.Inner.Sent)
@@ -263,6 +272,8 @@ func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error
 		return err
 	case m.User == ib.User:
 		return nil // said by another device of this user
+	case ib.marks.Hides(identity.With(m.User)):
+		return nil
 	case ib.epochs.OfEpoch(m.Epoch).Kind != identity.Direct:
 		return nil // calls of many are for a later version
 	case ib.stamps.Remaining(m.Inner, b.Hop) <= 0 || m.Inner.TTL > CallLife:
@@ -294,7 +305,7 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	c := ib.epochs.OfEpoch(m.Epoch)
 	o.T.Finally(func(ctx context.Context) {
 		if ib.epochs.RekeyDue("by/" + history.DeviceIn(m.Device, c)) {
-			if err := ib.outbox.rekey(ctx, c, m.Device, n); err != nil && !history.Quiet(err) {
+			if err := ib.outbox.rekeyAll(ctx, c, m.Device, n); err != nil && !history.Quiet(err) {
 				ib.Cfg.Log.Warn("chat: seal again", "err", err)
 			}
 		}
@@ -375,7 +386,7 @@ func (ib *inbox) takeReceived(o *Opening, m *envelope.Opened, key string) error 
 		}
 		return nil
 	}
-	if r.State == chat.StateRecalled {
+	if r.State == chat.StateRecalled || ib.remarks.Outdated(r, key) {
 		return nil
 	}
 	d := r.Reader(m, ib.User)
@@ -435,7 +446,7 @@ func (ib *inbox) takeRecallOf(o *Opening, ref envelope.Ref) error {
 		return nil
 	}
 	ib.lifetimes.empty(o.T, r, chat.StateRecalled)
-	o.T.Finally(func(context.Context) { ib.screens.Changed(r) })
+	o.T.Finally(func(ctx context.Context) { ib.recalled(ctx, r) })
 	return nil
 }
 

@@ -25,7 +25,9 @@ func (r *Record) FillContent(in envelope.Inner) error {
 		if len(t.Text) > chat.MaxText || !utf8.ValidString(t.Text) {
 			return fmt.Errorf("chat: text: %w", envelope.ErrMalformed)
 		}
-		r.Type, r.Text = chat.TypeText, t.Text
+		r.fillText(t)
+	case content.TypeEdit, content.TypeReaction, content.TypeAck:
+		return r.fillRemark(in)
 	case content.TypeFile:
 		f, err := content.ParseFile(in.Body)
 		if err != nil {
@@ -53,7 +55,10 @@ func (r *Record) Inner() (envelope.Inner, error) {
 	switch r.Type {
 	case chat.TypeText:
 		in.Type = content.TypeText
-		in.Body, err = content.Text{Text: r.Text}.Encode()
+		in.Body, err = r.textBody()
+	case chat.TypeEdit, chat.TypeReaction, chat.TypeAck:
+		in.Type = RemarkKinds[r.Type]
+		in.Body, err = r.remarkBody()
 	case chat.TypeFile:
 		in.Type, in.Body = content.TypeFile, r.File.Body
 	case chat.TypeLocation:

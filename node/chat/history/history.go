@@ -208,7 +208,7 @@ func (h *History) At(t *Tx, key string) (*Record, error) {
 	return r, err
 }
 
-// Known returns a received message that is here already, also if only a note
+// Known returns a message that is here already, also if only a note
 // of it is left, nil if it is new.
 func (h *History) Known(from identity.DeviceID, sentMS uint64) (*Record, error) {
 	return h.FindOrNil(nameSender, from[:], Uint64Bytes(sentMS))

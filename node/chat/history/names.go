@@ -27,6 +27,7 @@ const (
 	KindReceipt = 'q' // epoch: empty; receipts are owed in it
 	KindEnded   = 'e' // keyed name: day of Elapsed (4 B, in the clear) on which a message that was read ended
 	KindRoom    = 'r' // keyed name: an operation of a room, or the room's state; see package rooms
+	kindAbout   = 'm' // keyed name of a message, another message: the other's id; see About
 )
 
 // KindArchive + order (8 B): message id; what waits to be archived.
@@ -35,19 +36,21 @@ const KindArchive = 'a'
 // What an entry of the index is a name of. Together with the names key they
 // make kindIndex keys.
 const (
-	nameConv   = 'c' // user; or group, kind
-	nameRecord = 'k' // record name
-	NameBundle = 'b' // bundle id
-	namePlace  = 'p' // epoch, slot, index: a message
-	NameRoot   = 'f' // blob root: the message of a file
-	nameSender = 's' // device, hlc: a message that came
-	namePurge  = 'd' // bundle id
-	NameLive   = 'l' // sender's device, conversation: the newest live location
-	NameAct    = 'a' // name of an act of sending: the message it made
-	nameHops   = 'h' // tag: no entry, see FirstHops
-	nameSum    = 'm' // content: no entry, see Sum
-	nameEnded  = 'e' // device, hlc, conversation: no entry, see EndedKey
-	nameRoom   = 'r' // room, operation: no entry, see RoomKey
+	nameConv    = 'c' // user; or group, kind
+	nameRecord  = 'k' // record name
+	NameBundle  = 'b' // bundle id
+	namePlace   = 'p' // epoch, slot, index: a message
+	NameRoot    = 'f' // blob root: the message of a file
+	nameSender  = 's' // device, hlc: a message
+	namePurge   = 'd' // bundle id
+	NameLive    = 'l' // sender's device, conversation: the newest live location
+	NameAct     = 'a' // name of an act of sending: the message it made
+	nameHops    = 'h' // tag: no entry, see FirstHops
+	nameSum     = 'm' // content: no entry, see Sum
+	nameEnded   = 'e' // device, hlc, conversation: no entry, see EndedKey
+	nameRoom    = 'r' // room, operation: no entry, see RoomKey
+	nameAbout   = 'o' // device, hlc: no entry, see About
+	nameRemarks = 't' // conversation: no entry, see RemarksOf
 )
 
 // Name returns a keyed hash: the same for the same thing, and nothing to
@@ -67,6 +70,9 @@ func (h *History) Sum(r *Record) [16]byte {
 	parts := [][]byte{[]byte(r.Type)}
 	for _, p := range [][]byte{[]byte(r.Text), r.Loc, r.Call, file} {
 		parts = append(parts, Uint32Bytes(uint32(len(p))), p)
+	}
+	if r.Talk.About != nil && r.Type != chat.TypeText {
+		parts = append(parts, r.Talk.About.Bytes())
 	}
 	return h.Name(nameSum, parts...)
 }
@@ -205,8 +211,9 @@ func (h *History) PlaceKey(e envelope.EpochID, slot uint16, index uint32) string
 
 // allNames are all names of a row, to be put or dropped.
 func (h *History) allNames(r *Record) (keys []string) {
-	if !r.Out || r.Synced {
-		keys = append(keys, h.indexKey(nameSender, r.From[:], Uint64Bytes(uint64(r.SentMS))))
+	keys = append(keys, h.indexKey(nameSender, r.From[:], Uint64Bytes(uint64(r.SentMS))))
+	if r.Talk.About != nil {
+		keys = append(keys, h.aboutKey(*r.Talk.About)+string(r.Msg[:]))
 	}
 	if r.File != nil {
 		keys = append(keys, h.indexKey(NameRoot, r.File.Root[:]))

@@ -64,6 +64,9 @@ type Record struct {
 	Kind   identity.ConversationKind `cbor:"46,keyasint,omitempty"`
 	Author identity.UserID           `cbor:"47,keyasint,omitzero"`  // who wrote it, if another user did
 	Late   bool                      `cbor:"48,keyasint,omitempty"` // it came when its author might write in the room no more
+
+	Talk Talk `cbor:"60,keyasint,omitzero"`
+	Loud bool `cbor:"61,keyasint,omitempty"` // it came unread and is never muted
 }
 
 // FileRecord is what a reader needs to open a file whose leaves are here.
@@ -395,8 +398,8 @@ func (r *Record) AnyGot() bool {
 
 // Settled tells whether all readers have all of the message.
 func (r *Record) Settled() bool {
-	if slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID.IsZero() }) {
-		return false // somebody in the group had no keys yet
+	if len(r.Talk.Old) > 0 || slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID.IsZero() }) {
+		return false // somebody in the group had no keys yet, or needs an update
 	}
 	if r.Sole {
 		return len(r.Devices) > 0 && r.Devices[0].Got && (r.File == nil || r.File.Arrived)

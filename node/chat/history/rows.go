@@ -3,7 +3,9 @@ package history
 import (
 	"context"
 	"errors"
+	"slices"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
@@ -12,16 +14,11 @@ import (
 // the conversation. The row's key goes into the vault with putKeys, after the
 // tx is durable: a row without a key was never there.
 func (h *History) Put(t *Tx, r *Record) {
-	conv, c := h.Conv(t, r.To())
-	r.Conv, r.Order = conv, c.place(r)
-	if r.Order == c.Order {
-		c.Last = r.Msg
+	if r.Remark() {
+		h.placeRemark(r)
+	} else {
+		h.placeMessage(t, r)
 	}
-	c.AtMS, c.At = h.NowMS(), h.Cfg.Clock.Elapsed().Milliseconds()
-	if !r.Out && !r.Read {
-		c.Unread++
-	}
-	r.At = c.At
 	if r.Run == 0 {
 		r.Run = h.Naps.Began()
 	}
@@ -33,6 +30,22 @@ func (h *History) Put(t *Tx, r *Record) {
 	}
 	h.Change(t, r)
 	t.Add(h.ExpiryOp(r))
+}
+
+func (h *History) placeMessage(t *Tx, r *Record) {
+	conv, c := h.Conv(t, r.To())
+	r.Conv, r.Order = conv, c.place(r)
+	if r.Order == c.Order {
+		c.Last = r.Msg
+	}
+	c.AtMS, c.At = h.NowMS(), h.Cfg.Clock.Elapsed().Milliseconds()
+	if !r.Out && !r.Read {
+		c.Unread++
+		if r.Loud = r.Prec >= bundle.Immediate || slices.Contains(r.Talk.Mentions, h.User); r.Loud {
+			c.Loud++
+		}
+	}
+	r.At = c.At
 }
 
 func (h *History) rowOp(key [32]byte, r *Record) (chat.Op, error) {
@@ -74,4 +87,5 @@ type ConvRecord struct {
 	At     int64          `cbor:"7,keyasint,omitempty"` // AtMS in ms of Clock.Elapsed; 0: an earlier version wrote it
 
 	Kind identity.ConversationKind `cbor:"8,keyasint,omitempty"`
+	Loud int                       `cbor:"20,keyasint,omitempty"` // of Unread, see Record.Loud
 }

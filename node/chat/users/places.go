@@ -28,8 +28,8 @@ func (s *Session) Places(ctx context.Context) ([]chat.Message, error) {
 	since := s.Cfg.Clock.Now().Add(-placesAge)
 	var out []chat.Message
 	for id, c := range s.parts.Hist.Convs {
-		if c.To() == identity.With(s.User) {
-			continue // the archive's queue
+		if c.To() == identity.With(s.User) || s.parts.Marks.Hides(c.To()) {
+			continue // the first is the archive's queue
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err

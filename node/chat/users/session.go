@@ -62,7 +62,7 @@ func (s *Service) assemble(own history.Owner, vault chat.Vault) *Session {
 	u.parts = delivery.New(own, epochs.New(own, history.New(own, vault, s.naps), s.watched), s.pins, s.jobs)
 	u.views = &views{
 		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
-		files: u.parts.Files, lifetimes: u.parts.Lifetimes,
+		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks,
 	}
 	u.parts.Screens.View, u.parts.Files.Checked = u.views.view, u.fileChecked
 	return u
@@ -139,7 +139,7 @@ func (s *Session) resume(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
-	s.each(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Progress.JudgeOutgoing)
+	s.each(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
 	for id := range s.parts.Undelivered.Ids {
 		if s.parts.Hist.Closed() || ctx.Err() != nil {
 			return
@@ -200,7 +200,7 @@ func (s *Session) minute(ctx context.Context) {
 	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Inbox.ForgetRecalls(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
-	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds)
+	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed)
 }
 
 // rosterChanged sends what waited for keys and opens what waited for

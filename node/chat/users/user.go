@@ -50,27 +50,29 @@ func (s *Session) post(ctx context.Context, a delivery.Address, by delivery.Act,
 	m := s.views.view(r)
 	if fresh {
 		s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
+		talker{s}.askOld(context.WithoutCancel(ctx), r)
 	}
 	return m, nil
 }
 
 // Send sends a text. When it returns, the message is durable.
 func (s *Session) Send(ctx context.Context, d chat.Draft) (chat.Message, error) {
-	if d.Text == "" || len(d.Text) > chat.MaxText || !utf8.ValidString(d.Text) {
-		return chat.Message{}, fmt.Errorf("chat: a text has 1 to %d bytes of UTF-8, this one has %d: %w", chat.MaxText, len(d.Text), chat.ErrInvalid)
+	if err := checkText(d.Text); err != nil {
+		return chat.Message{}, err
 	}
 	if d.Burn < 0 || d.Burn > delivery.EnvelopeMax {
 		return chat.Message{}, fmt.Errorf("chat: burn time is out of range: %w", chat.ErrInvalid)
 	}
 	to := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: d.TTL}
-	a, err := delivery.NewAct(d.Once, chat.TypeText, to, []byte(d.Text), history.Uint64Bytes(uint64(d.Burn)))
+	what := [][]byte{[]byte(d.Text), history.Uint64Bytes(uint64(d.Burn))}
+	if d.Ask || !d.ReplyTo.IsZero() { // without these the act is the same as before there were any
+		what = append(what, d.ReplyTo[:], history.Uint32Bytes(value(d.Ask)))
+	}
+	a, err := delivery.NewAct(d.Once, chat.TypeText, to, what...)
 	if err != nil {
 		return chat.Message{}, err
 	}
-	return s.post(ctx, to, a, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Text, r.Burn = chat.TypeText, d.Text, int64(d.Burn/time.Second)
-		return nil
-	})
+	return s.post(ctx, to, a, func(r *history.Record, _ *history.Tx) error { return talker{s}.fillText(r, d) })
 }
 
 // SendLocation sends a position. A live one takes the place of the earlier
@@ -116,7 +118,7 @@ func (s *Session) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	if known, err := s.mayPost(a, d.Once); err != nil {
 		return chat.Message{}, err
 	} else if known {
-		return s.repeatFile(ctx, d, a, r)
+		return repeatFile(ctx, s, d, a, r)
 	}
 	sum := sha256.New()
 	body, root, err := s.parts.Files.WriteFile(ctx, d, io.TeeReader(r, sum))
@@ -159,7 +161,7 @@ func (s *Session) mayPost(a delivery.Address, once string) (known bool, err erro
 
 // repeatFile answers an act of sending a file that was done before: the file
 // is read to its end to see that it is the same, and goes nowhere.
-func (s *Session) repeatFile(ctx context.Context, d chat.FileDraft, a delivery.Address, r io.Reader) (chat.Message, error) {
+func repeatFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Address, r io.Reader) (chat.Message, error) {
 	h := sha256.New()
 	if _, err := io.Copy(h, delivery.CtxReader{Ctx: ctx, R: r}); err != nil {
 		return chat.Message{}, fmt.Errorf("chat: read file: %w", err)
@@ -284,6 +286,9 @@ func (s *Session) ShareLive(ctx context.Context, d chat.LiveDraft) (chat.LiveSha
 		return chat.LiveShare{}, err
 	}
 	defer s.mu.Unlock()
+	if err := s.parts.Marks.MayWriteTo(d.To); err != nil {
+		return chat.LiveShare{}, err
+	}
 	return s.parts.Shares.Start(ctx, d)
 }
 

@@ -15,14 +15,15 @@ import (
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/talk"
 	"outrider/offline/typed"
 )
 
-// view makes what a user sees of a record.
-func (vw *views) view(r *history.Record) chat.Message {
+// bare is a message without what was said about it.
+func (vw *views) bare(r *history.Record) chat.Message {
 	now, elapsed := vw.Cfg.Clock.Now(), vw.Elapsed()
 	m := chat.Message{
-		ID: r.Msg, Conversation: r.Conv, In: r.To(), Out: r.Out, Type: r.Type, Text: r.Text, Precedence: r.Prec,
+		ID: r.Msg, Conversation: r.Conv, In: r.To(), Out: r.Out, Type: r.Type, Text: r.Words(), Precedence: r.Prec,
 		Sent: vw.stamps.Wrote(r), Expires: now.Add(time.Duration(r.Ends-elapsed) * time.Second).Truncate(time.Second),
 		BurnAfter: time.Duration(r.Burn) * time.Second, State: vw.lifetimes.StateOf(r), Hops: r.Hops, Place: r.Order,
 	}
@@ -139,7 +140,7 @@ func (vw *views) incomingReason(r *history.Record) chat.Reason {
 		return chat.Reason{Code: "burned", Text: "it was shredded after reading, as its sender asked", Hint: ""}
 	case r.Clone:
 		return chat.Reason{Code: "cloned", Text: "two different messages claim one place: the sender's device was copied or rolled back", Hint: "ask the sender by another way, and have the device revoked"}
-	case r.Late:
+	case r.Late || r.Talk.Edit != nil && r.Talk.Edit.Late:
 		return chat.Reason{Code: "late_author", Text: "its author may write here no more, and dates it before that", Hint: "ask a moderator before you act on it"}
 	case r.File != nil && r.File.Bad:
 		return chat.Reason{Code: "file_bad", Text: "the file is not what its sender announced", Hint: "ask for it again"}
@@ -236,7 +237,7 @@ func which(found []chat.User) string {
 	return strings.Join(out, ", ")
 }
 
-// Conversations lists all conversations, the newest first.
+// Conversations lists all conversations: the pinned ones, then the others, each the newest first.
 func (s *Session) Conversations(context.Context) ([]chat.Conversation, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -247,7 +248,10 @@ func (s *Session) Conversations(context.Context) ([]chat.Conversation, error) {
 		if c.To() == identity.With(s.User) {
 			continue // the archive's queue
 		}
-		conv := chat.Conversation{ID: id, To: c.To(), With: s.parts.People.Partner(c.To()), Unread: c.Unread}
+		if s.parts.Marks.Hides(c.To()) {
+			continue
+		}
+		conv := chat.Conversation{ID: id, To: c.To(), With: s.parts.People.Partner(c.To()), Unread: c.Unread, Loud: min(c.Loud, c.Unread), Marks: s.parts.Marks.Of(c.To())}
 		last, err := s.views.newest(id, c)
 		if err != nil {
 			return nil, err
@@ -260,7 +264,7 @@ func (s *Session) Conversations(context.Context) ([]chat.Conversation, error) {
 	}
 	slices.SortFunc(out, func(a, b chat.Conversation) int {
 		ca, cb := s.parts.Hist.Convs[a.ID], s.parts.Hist.Convs[b.ID] // by lived time: a clock that stood ahead holds none on top
-		return cmp.Or(cmp.Compare(cb.At, ca.At), cmp.Compare(cb.AtMS, ca.AtMS), a.To.Compare(b.To))
+		return cmp.Or(cmp.Compare(value(b.Pinned), value(a.Pinned)), cmp.Compare(cb.At, ca.At), cmp.Compare(cb.AtMS, ca.AtMS), a.To.Compare(b.To))
 	})
 	return out, nil
 }
@@ -288,7 +292,7 @@ func (s *Session) Messages(_ context.Context, conv chat.ConversationID, before c
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	if s.parts.Hist.Convs[conv] == nil {
+	if c := s.parts.Hist.Convs[conv]; c == nil || s.parts.Marks.Hides(c.To()) {
 		return nil, chat.ErrNotFound
 	}
 	from := uint64(math.MaxUint64)
@@ -332,7 +336,7 @@ func (s *Session) Failures(context.Context) ([]chat.Message, error) {
 		if err != nil {
 			return nil, fmt.Errorf("chat: list failures: %w", err)
 		}
-		if st := s.parts.Lifetimes.StateOf(r); stuck(st) && r.Aside != st {
+		if st := s.parts.Lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() {
 			out = append(out, s.views.view(r))
 		}
 	}
@@ -373,7 +377,7 @@ func (s *Session) Files(_ context.Context, before chat.MessageID, limit int) ([]
 		case err != nil:
 			return nil, fmt.Errorf("chat: list files: %w", err)
 		}
-		if r.File == nil || r.Arch != nil || s.parts.Rules.Withheld(r) != "" || s.parts.Lifetimes.Ending(r) != delivery.EndsLater || end != nil && s.views.newer(r, end) >= 0 {
+		if r.File == nil || r.Arch != nil || s.parts.Marks.Hides(r.To()) || s.parts.Rules.Withheld(r) != "" || s.parts.Lifetimes.Ending(r) != delivery.EndsLater || end != nil && s.views.newer(r, end) >= 0 {
 			continue
 		}
 		found = append(found, r)
@@ -408,6 +412,9 @@ type views struct {
 	rules     *delivery.Rules
 	files     *delivery.Files
 	lifetimes *delivery.Lifetimes
+	hist      *history.History
+	remarks   *talk.Remarks
+	marks     *talk.Marks
 }
 
 // readersOf lists the people of a group and how far a message has come with them.

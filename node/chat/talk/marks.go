@@ -1,0 +1,215 @@
+package talk
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+)
+
+// Marks are what a user notes for themselves, alike on all their devices.
+type Marks struct {
+	base
+	entries map[identity.Conversation]entry // as the rooms are now
+}
+
+// recMark + kind, subject: a markRecord.
+const recMark = "mark/"
+
+type markRecord struct {
+	Body  []byte `cbor:"1,keyasint"`           // content.Mark
+	Owed  bool   `cbor:"2,keyasint,omitempty"` // the other devices were not told yet
+	Until int64  `cbor:"3,keyasint,omitempty"` // s of Clock.Elapsed; of a message: when that is gone for certain
+}
+
+func kindName(k content.MarkKind) string { return recMark + string('0'+rune(k)) }
+
+func markName(m content.Mark) string {
+	return kindName(m.Kind) + m.In.String() + "/" + fmt.Sprintf("%x", m.Of.Bytes())
+}
+
+func (mk *Marks) read(name string) (rec markRecord, m content.Mark) {
+	if mk.recs.Read(name, &rec) {
+		m, _ = content.ParseMark(rec.Body) // one of a later version is as good as none
+	}
+	return rec, m
+}
+
+func (mk *Marks) get(k content.MarkKind, in identity.Conversation, of *content.MessageName) content.Mark {
+	_, m := mk.read(markName(content.Mark{Kind: k, In: in, Of: of}))
+	return m
+}
+
+// Is tells whether a conversation has a mark.
+func (mk *Marks) Is(k content.MarkKind, in identity.Conversation) bool {
+	return mk.get(k, in, nil).Value > 0
+}
+
+// Starred tells whether a message has a star.
+func (mk *Marks) Starred(r *history.Record) bool {
+	return mk.get(content.MarkStar, r.To(), new(r.Name())).Value > 0
+}
+
+// Deleted tells whether the user has deleted a message.
+func (mk *Marks) Deleted(in identity.Conversation, of content.MessageName) bool {
+	return mk.get(content.MarkDelete, in, &of).Value > 0
+}
+
+// All lists the marks of some kinds that are on.
+func (mk *Marks) All(kinds ...content.MarkKind) (out []content.Mark) {
+	for _, k := range kinds {
+		for name := range mk.recs.Records(kindName(k)) {
+			if _, m := mk.read(name); m.Value > 0 {
+				out = append(out, m)
+			}
+		}
+	}
+	return out
+}
+
+// Of returns the marks of a conversation.
+func (mk *Marks) Of(in identity.Conversation) chat.Marks {
+	return chat.Marks{Muted: mk.Is(content.MarkMute, in), Pinned: mk.Is(content.MarkPin, in), Blocked: mk.Is(content.MarkBlock, in), Declined: mk.declined(in)}
+}
+
+// Set makes a mark of the user's own durable, and tells the other devices and the archive.
+func (mk *Marks) Set(ctx context.Context, m content.Mark) error {
+	if mk.arch.Archives() {
+		return chat.ErrReceiveOnly
+	}
+	old := mk.get(m.Kind, m.In, m.Of)
+	if old.Value == m.Value {
+		return nil
+	}
+	if !mk.fits(m) {
+		return &chat.Plain{Text: fmt.Sprintf("you have %d marks, which is the limit; those of messages end with them", chat.MaxMarks), Is: chat.ErrState}
+	}
+	m.Turn = NextTurn(old.Turn)
+	if err := mk.keep(ctx, m, true); err != nil {
+		return err
+	}
+	mk.TellOwed(ctx)
+	return nil
+}
+
+// NextTurn outranks a turn. At the end of the count the other fields decide.
+func NextTurn(turn uint32) uint32 { return min(turn, math.MaxUint32-1) + 1 }
+
+func (mk *Marks) fits(m content.Mark) bool {
+	if len(mk.recs.Vals) < chat.MaxMarks || mk.recs.Has(markName(m)) {
+		return true
+	}
+	n := 0
+	for name := range mk.recs.Vals {
+		if strings.HasPrefix(name, recMark) {
+			n++
+		}
+	}
+	return n < chat.MaxMarks
+}
+
+// Take takes a mark from another device. It is durable when Take returns nil.
+func (mk *Marks) Take(ctx context.Context, t *history.Tx, from *envelope.Opened) error {
+	m, err := content.ParseMark(from.Inner.Body)
+	if err != nil || from.User != mk.User {
+		return err // nobody marks for another
+	}
+	rec, old := mk.read(markName(m))
+	order := cmp.Or(cmp.Compare(m.Turn, old.Turn), cmp.Compare(m.Value, old.Value), slices.Compare(from.Inner.Body, rec.Body))
+	if order <= 0 || !mk.fits(m) {
+		return nil
+	}
+	if err := mk.write(m, false); err != nil {
+		return err
+	}
+	t.Finally(func(ctx context.Context) { // the batch may bring the message, or the room
+		if err := mk.follow(ctx, m); err != nil && !history.Quiet(err) {
+			mk.Cfg.Log.Warn("chat: a mark of another device takes effect later", "err", err)
+		}
+	})
+	return nil
+}
+
+func (mk *Marks) keep(ctx context.Context, m content.Mark, owed bool) error {
+	if err := mk.write(m, owed); err != nil {
+		return err
+	}
+	return mk.follow(ctx, m)
+}
+
+func (mk *Marks) write(m content.Mark, owed bool) error {
+	body, err := m.Encode()
+	if err != nil {
+		return fmt.Errorf("chat: mark: %w", err)
+	}
+	rec := markRecord{Body: body, Owed: owed}
+	if m.Of != nil {
+		rec.Until = mk.Elapsed() + int64((mk.Cfg.MaxTTL+history.ExpiredNote)/time.Second)
+	}
+	return mk.save(markName(m), rec)
+}
+
+func (mk *Marks) save(name string, rec markRecord) error {
+	b, err := identity.Marshal(rec)
+	if err != nil {
+		return err
+	}
+	return mk.recs.PutRecord(name, b)
+}
+
+// follow does what a mark means, and tells the screens.
+func (mk *Marks) follow(ctx context.Context, m content.Mark) error {
+	if m.Of == nil {
+		mk.FollowRooms(ctx)
+		mk.Cfg.Notify(mk.User, chat.Update{Kind: chat.UpdateMarks, Room: m.In})
+		return nil
+	}
+	r, err := mk.hist.Named(nil, *m.Of)
+	switch {
+	case err != nil:
+		return err
+	case m.Kind == content.MarkDelete && m.Value > 0:
+		return mk.erase(ctx, m, r)
+	case r != nil:
+		mk.rows.Show(r)
+	}
+	return nil
+}
+
+// erase shreds a message that was deleted, with the edits that have its words.
+func (mk *Marks) erase(ctx context.Context, m content.Mark, r *history.Record) error {
+	about, err := mk.hist.About(*m.Of)
+	if err != nil {
+		return err
+	}
+	t := mk.hist.Begin()
+	for _, e := range about {
+		if e.Type == chat.TypeEdit && e.To() == m.In {
+			mk.rows.Erase(t, e)
+		}
+	}
+	if r != nil && r.To() == m.In {
+		mk.rows.Erase(t, r)
+		t.Then(func() { mk.Cfg.Notify(mk.User, chat.Update{Kind: chat.UpdateMarks, Room: m.In, Deleted: r.Msg}) })
+	}
+	return mk.hist.Commit(ctx, t)
+}
+
+// Resume finishes what a crash may have cut short.
+func (mk *Marks) Resume(ctx context.Context) {
+	for _, m := range mk.All(content.MarkDelete) {
+		if err := mk.follow(ctx, m); err != nil || mk.hist.Closed() {
+			return // the next login tries again
+		}
+	}
+	mk.FollowRooms(ctx)
+}

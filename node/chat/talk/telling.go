@@ -1,0 +1,112 @@
+package talk
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+)
+
+// TellOwed sends the marks that the user's other devices and the archive were not told
+// yet, and forgets those of messages that are gone. What fails is tried again in a minute.
+func (mk *Marks) TellOwed(ctx context.Context) {
+	for name := range mk.recs.Records(recMark) {
+		var err error
+		switch rec, _ := mk.read(name); {
+		case mk.hist.Closed():
+			return
+		case rec.Until > 0 && rec.Until < mk.Elapsed():
+			err = mk.recs.PutRecord(name, nil)
+		case rec.Owed:
+			err = mk.tell(ctx, name, rec)
+		}
+		if err != nil {
+			mk.Cfg.Log.Debug("chat: marks wait", "err", err)
+			return
+		}
+	}
+}
+
+func (mk *Marks) tell(ctx context.Context, name string, rec markRecord) error {
+	to, err := mk.recipients()
+	if err != nil {
+		return err
+	}
+	if len(to) > 0 {
+		e, err := mk.ownEpoch(ctx, to)
+		if err != nil {
+			return err
+		}
+		if _, err := mk.epochs.SendControl(ctx, e, content.TypeMark, rec.Body, bundle.Routine, mk.Cfg.MaxTTL); err != nil {
+			return err
+		}
+	}
+	rec.Owed = false
+	return mk.save(name, rec)
+}
+
+// recipients are the user's other devices and the archive's, once all of them understand marks.
+func (mk *Marks) recipients() (to []envelope.Recipient, err error) {
+	for _, d := range mk.Cfg.Roster.Devices(mk.User) {
+		if p := mk.epochs.PrekeyOf(d); p != nil && d.ID != mk.Device {
+			to = append(to, envelope.Recipient{User: d.User, Device: d.ID, DeviceKey: d.Key, Prekey: p})
+		}
+	}
+	to, ok := mk.epochs.ReaderRecipients(to)
+	if !ok || slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !mk.Cfg.Roster.Understands(r.User, uint64(content.TypeMark)) }) {
+		return nil, epochs.ErrNoKeys
+	}
+	return to, mk.board.MayWrite()
+}
+
+// ownLife is how long an epoch of the user's own devices is written in. Nobody follows
+// whether its start has arrived, and marks must not long outlive what opens them.
+const ownLife = 24 * time.Hour
+
+// ownEpoch returns an epoch of the direct conversation of the user with themselves.
+func (mk *Marks) ownEpoch(ctx context.Context, to []envelope.Recipient) (envelope.EpochID, error) {
+	members := []envelope.Member{{User: mk.User, Device: mk.Device}}
+	for _, r := range to {
+		members = append(members, envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags})
+	}
+	if id, ok := mk.epochs.Ring.EpochFor(mk.epochs.SealedAs(identity.With(mk.User)), members); ok {
+		if info, _ := mk.epochs.Ring.Info(id); info.Age < ownLife {
+			return id, nil
+		}
+	}
+	id, wraps, err := mk.epochs.Ring.StartEpoch(to, envelope.EpochOptions{Header: func(tag identity.Tag, purge envelope.PurgeKey) ([]byte, error) {
+		h, err := mk.epochs.Header(tag, bundle.Priority, mk.Cfg.MaxTTL, bundle.PurgeKey(purge), bundle.KindEpoch, 0)
+		return h.Raw(), err
+	}})
+	if err != nil {
+		return id, err
+	}
+	t := mk.hist.Begin()
+	mk.epochs.NoteTags(t, id)
+	if err := mk.hist.Commit(ctx, t); err != nil {
+		return id, err
+	}
+	if err := mk.epochs.Watch(ctx); err != nil {
+		return id, err
+	}
+	return id, submit(ctx, mk.hist, wraps)
+}
+
+func submit(ctx context.Context, h *history.History, wraps []envelope.Wrap) error {
+	for _, w := range wraps {
+		head, err := bundle.ParseHeader(w.Header)
+		if err != nil {
+			return err
+		}
+		if err := h.Cfg.Agent.Submit(ctx, bundle.Bundle{Hop: bundle.Hop{Count: h.FirstHops(head.Tag)}, Header: head, Payload: w.Payload}, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+package users
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/delivery"
+	"outrider/node/chat/history"
+)
+
+// view makes what a user sees of a record.
+func (vw *views) view(r *history.Record) chat.Message {
+	m := vw.bare(r)
+	m.Ask, m.Again, m.Answers = r.Talk.Ask, r.Again(), vw.answers(r, m)
+	m.Muted = !r.Out && !r.Loud && r.Prec < bundle.Immediate && vw.marks.Is(content.MarkMute, r.To())
+	if !vw.readable(r) {
+		return m
+	}
+	m.Starred, m.Reactions = vw.marks.Starred(r), vw.reactions(r)
+	for _, u := range r.Talk.Mentions {
+		m.Mentions = append(m.Mentions, vw.people.Person(u))
+	}
+	if e := r.Talk.Edit; e != nil {
+		m.Edited, m.EditPending = vw.since(m, e.AtMS), vw.editPending(r)
+	}
+	if r.Talk.Reply != nil {
+		m.Quote = vw.quote(r)
+	}
+	return m
+}
+
+func (vw *views) readable(r *history.Record) bool {
+	return !r.Gone && vw.lifetimes.Ending(r) == delivery.EndsLater && !vw.board.Doubts(r)
+}
+
+// since believes somebody's clock about what followed a message.
+func (vw *views) since(m chat.Message, ms int64) time.Time {
+	return time.UnixMilli(max(min(ms, vw.NowMS()), m.Sent.UnixMilli()))
+}
+
+// quote looks the original up each time, so that nothing of it outlives its row.
+func (vw *views) quote(r *history.Record) *chat.Quote {
+	of, _ := vw.hist.Named(nil, *r.Talk.Reply) // one that cannot be read is gone
+	if of == nil || of.To() != r.To() || vw.lifetimes.Over(of) {
+		return &chat.Quote{Gone: true}
+	}
+	m := vw.bare(of)
+	q := &chat.Quote{ID: m.ID, From: m.From, Type: m.Type, Gone: !vw.readable(of), Expires: m.Expires}
+	if m.File != nil {
+		m.Text = m.File.Name
+	}
+	if m.Unread && m.BurnAfter > 0 {
+		return q // it would be read and not burn
+	}
+	n := 0
+	for at := range m.Text {
+		if n++; n > chat.MaxQuote {
+			m.Text = m.Text[:at] + "…"
+			break
+		}
+	}
+	q.Text = m.Text
+	return q
+}
+
+func (vw *views) editPending(r *history.Record) bool {
+	if r.Talk.EditRow.IsZero() {
+		return false
+	}
+	e, err := vw.hist.Get(r.Talk.EditRow)
+	return err == nil && !e.Gone && e.Fail != history.FailOutside && (!e.AllGot() || len(e.Talk.Old) > 0)
+}
+
+// reactions are in one order everywhere: the most frequent first.
+func (vw *views) reactions(r *history.Record) (out []chat.Reaction) {
+	for _, s := range r.Talk.Reactions {
+		if s.Text == "" {
+			continue
+		}
+		i := slices.IndexFunc(out, func(o chat.Reaction) bool { return o.Sign == s.Text })
+		if i < 0 {
+			i, out = len(out), append(out, chat.Reaction{Sign: s.Text})
+		}
+		out[i].By = append(out[i].By, vw.people.Person(s.By))
+	}
+	slices.SortFunc(out, func(a, b chat.Reaction) int { return cmp.Or(len(b.By)-len(a.By), cmp.Compare(a.Sign, b.Sign)) })
+	return out
+}
+
+// answers lists who is asked, those first who have not answered.
+func (vw *views) answers(r *history.Record, m chat.Message) (out []chat.Answer) {
+	if !r.Talk.Ask || r.State == chat.StateRecalled {
+		return nil
+	}
+	asked := []identity.UserID{vw.User}
+	if r.Out {
+		asked = vw.remarks.Readers(r)
+	}
+	acks, _ := vw.remarks.Acks(r) // what cannot be read is no answer
+	for _, u := range asked {
+		a := chat.Answer{Person: vw.people.Person(u)}
+		if i, found := history.SaidBy(acks, u); found {
+			a.At = vw.since(m, acks[i].AtMS)
+		} else if r.Out {
+			a.Old = vw.remarks.Old(u, content.TypeAck)
+		}
+		out = append(out, a)
+	}
+	slices.SortFunc(out, func(a, b chat.Answer) int {
+		return cmp.Or(cmp.Compare(value(!a.At.IsZero()), value(!b.At.IsZero())), cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID))
+	})
+	return out
+}
