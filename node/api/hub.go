@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 )
@@ -49,6 +50,8 @@ func (h *Hub) Update(user identity.UserID, u chat.Update) {
 		h.one(user, "policy", struct{}{})
 	case chat.UpdateRoom:
 		h.about(user, u.Room, "room", wire.RoomChanged{In: u.Room.String()})
+	case chat.UpdateMarks:
+		h.about(user, u.Room, "marks", talk.Changed(u))
 	default:
 		if u.Message != nil {
 			h.about(user, u.Message.In, string(u.Kind), messageView(*u.Message))

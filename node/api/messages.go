@@ -10,6 +10,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 )
@@ -28,6 +29,7 @@ type Mail interface {
 	Read(ctx context.Context, id chat.MessageID) (chat.Message, error)
 	Failures(ctx context.Context) ([]chat.Message, error)
 	Dismiss(ctx context.Context, id chat.MessageID) (chat.Message, error)
+	Talk() chat.Talk
 }
 
 type messageRoutes struct{}
@@ -43,6 +45,7 @@ func (c messageRoutes) add(m *router) {
 	m.user("POST /v1/messages/{id}/read", action(Mail.Read))
 	m.user("POST /v1/messages/{id}/dismiss", action(Mail.Dismiss))
 	m.user("GET /v1/failures", c.failures)
+	talkRoutes(m)
 }
 
 func (messageRoutes) conversations(w http.ResponseWriter, r *http.Request, ses *session) error {
@@ -113,9 +116,11 @@ func (messageRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) 
 	if err != nil {
 		return err
 	}
-	m, err := ses.user.Send(r.Context(), chat.Draft{
-		Once: once, To: to, Text: in.Text, Precedence: prec, TTL: ttl, Burn: time.Duration(in.BurnS) * time.Second,
-	})
+	d := chat.Draft{Once: once, To: to, Text: in.Text, Precedence: prec, TTL: ttl, Burn: time.Duration(in.BurnS) * time.Second, Ask: in.AskAck}
+	if in.ReplyTo != "" && d.ReplyTo.UnmarshalText([]byte(in.ReplyTo)) != nil {
+		return badRequest("reply_to must be the id of a message")
+	}
+	m, err := ses.user.Send(r.Context(), d)
 	return created(w, m, err)
 }
 
@@ -246,7 +251,7 @@ func messageView(m chat.Message) wire.Message {
 		Outgoing: m.Out, Type: string(m.Type), Precedence: m.Precedence.String(), Sent: wire.At(m.Sent),
 		Received: wire.At(m.Received), Expires: wire.At(m.Expires), BurnS: int64(m.BurnAfter / time.Second),
 		State: string(m.State), ReasonCode: m.Reason.Code, Reason: m.Reason.Text, Hint: m.Reason.Hint, Unread: m.Unread, Place: fmt.Sprintf("%016x", m.Place), Dismissed: m.Dismissed,
-		Withheld: m.Withheld,
+		Withheld: m.Withheld, Said: talk.Said(m.Said),
 	}
 	if m.Type == chat.TypeText && m.State != chat.StateRecalled {
 		v.Text = &m.Text
@@ -280,7 +285,7 @@ func messageViews(ms []chat.Message) []wire.Message {
 }
 
 func conversationView(c chat.Conversation) wire.Conversation {
-	v := wire.Conversation{ID: c.ID.String(), Kind: c.To.Kind.String(), In: c.To.String(), With: personView(c.With), Unread: c.Unread}
+	v := wire.Conversation{ID: c.ID.String(), Kind: c.To.Kind.String(), In: c.To.String(), With: personView(c.With), Unread: c.Unread, Loud: c.Loud, Marks: wire.Marks(c.Marks)}
 	if c.Last != nil {
 		m := messageView(*c.Last)
 		v.Last = &m

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 )
@@ -59,13 +60,7 @@ func (peopleRoutes) trustKey(w http.ResponseWriter, r *http.Request, ses *sessio
 	return nil
 }
 
-// personView writes a person, or a group in a person's place, which has only a name.
-func personView(p chat.Person) wire.Person {
-	if p.ID.IsZero() {
-		return wire.Person{Name: p.Name}
-	}
-	return wire.Person{ID: p.ID.String(), Name: p.Name}
-}
+func personView(p chat.Person) wire.Person { return talk.Person(p) }
 
 func userView(p chat.Person) wire.User {
 	return wire.User{

@@ -48,6 +48,7 @@ func (s Recorder) Records(e chat.ArchiveEntry) []*compliance.Record {
 		return roomRecords(r, e)
 	}
 	s.fill(r, e, at)
+	s.talk(r, e)
 	return []*compliance.Record{r}
 }
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/csv"
 	"encoding/json"
@@ -222,7 +223,7 @@ func links(r *compliance.Record) (out []string) {
 // kinds are the words of a table for the types of records.
 var kinds = map[compliance.MsgType]string{
 	compliance.TypeText: "text", compliance.TypeFile: "file", compliance.TypeLocation: "position", compliance.TypeEdit: "live position",
-	compliance.TypeRecall: "recall", compliance.TypeCall: "call",
+	compliance.TypeRecall: "recall", compliance.TypeCall: "call", compliance.TypeAttributes: "star", compliance.TypePrivate: "pin",
 }
 
 var tableHead = []string{"record", "time (UTC)", "type", "sender", "receiver", "text", "file", "latitude", "longitude", "about", "message id", "conversation"}
@@ -230,7 +231,7 @@ var tableHead = []string{"record", "time (UTC)", "type", "sender", "receiver", "
 func tableRow(r *compliance.Record) []string {
 	n, kind, copied, lat, lon, about := "", kinds[r.MsgType], "", "", "", ""
 	if r.Outrider != nil {
-		n, about = strconv.FormatUint(r.Outrider.N, 10), r.Outrider.Share
+		n, about = strconv.FormatUint(r.Outrider.N, 10), cmp.Or(r.Outrider.Share, r.Outrider.ReplyTo, r.Outrider.About)
 	}
 	if kind == "" {
 		kind = strconv.Itoa(int(r.MsgType))
@@ -245,8 +246,10 @@ func tableRow(r *compliance.Record) []string {
 		place(r.Location.Latitude, r.Location.Longitude)
 	case r.Edit != nil && r.Edit.Latitude != nil && r.Edit.Longitude != nil:
 		place(*r.Edit.Latitude, *r.Edit.Longitude)
+	case r.Edit != nil && r.Edit.OriginalMessageID != "":
+		kind, about = strings.Replace(r.Edit.Type, "text", "edit", 1), r.Edit.OriginalMessageID
 	case r.Control != nil:
-		about = r.Control.MsgID
+		kind, about = controlRow(kind, r.Control)
 	case r.Call != nil && r.Call.Duration != nil:
 		about = r.Call.StartMsgID
 	}
@@ -257,6 +260,21 @@ func tableRow(r *compliance.Record) []string {
 		}
 	}
 	return row
+}
+
+// controlRow is the word for a control record, and the message that it is about.
+func controlRow(kind string, c *compliance.Control) (word, about string) {
+	switch {
+	case c.IsRecall != nil && !*c.IsRecall:
+		kind = "delete"
+	case c.Pinned != nil && !*c.Pinned:
+		kind = "unpin"
+	case len(c.Attributes) > 0 && !c.Attributes[0].IsStarred:
+		return "unstar", c.Attributes[0].MsgID
+	case len(c.Attributes) > 0:
+		return kind, c.Attributes[0].MsgID
+	}
+	return kind, c.MsgID
 }
 
 // inert keeps a spreadsheet from taking what somebody wrote for a formula.

@@ -24,6 +24,7 @@ func (a *app) inboxCmd() *cobra.Command {
 		Example: "  outrider inbox list\n  outrider inbox list bravo\n  outrider inbox watch",
 	}
 	c.AddCommand(a.inboxListCmd(), a.inboxWatchCmd(), a.inboxDismissCmd())
+	c.AddCommand(markVerbs{a}.all()...)
 	return c
 }
 
@@ -73,6 +74,9 @@ func (a *app) listConversations(ctx context.Context) error {
 		rows := [][]string{}
 		for _, c := range out.Conversations {
 			row := []string{labelIn(c.In, c.With), strconv.Itoa(c.Unread), "", ""}
+			if marks := marksText(c.Marks); marks != "" {
+				row[0] += " (" + marks + ")"
+			}
 			if c.Last != nil {
 				row[2], row[3] = when(c.Last.Sent.Time), gist(*c.Last)
 			}
@@ -157,7 +161,7 @@ func labelIn(in string, p wire.Person) string {
 }
 
 func (a *app) showLine(m wire.Message) {
-	a.printf("%s  %s > %s  %s  [%s %s]\n", when(m.Sent.Time), clean(m.From.Label()), clean(labelIn(m.In, m.To)), clean(gist(m)), clean(stateText(m)), clean(m.ID))
+	a.printf("%s  %s > %s  %s  [%s %s]\n", when(m.Sent.Time), clean(m.From.Label()), clean(labelIn(m.In, m.To)), clean(gist(m)+saidText(m)), clean(stateText(m)), clean(m.ID))
 }
 
 func (a *app) inboxDismissCmd() *cobra.Command {
@@ -217,6 +221,10 @@ func (a *app) watch(ctx context.Context, count int) error {
 				a.printf("(some events were missed; see outrider inbox list)\n")
 				return true, a.werr
 			}
+		}
+		var m wire.Said
+		if !a.json && json.Unmarshal(e.Data, &m) == nil && m.Muted {
+			return true, nil
 		}
 		if err := a.showEvent(e); err != nil {
 			return false, err

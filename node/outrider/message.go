@@ -19,8 +19,8 @@ func (a *app) messageCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "message",
 		GroupID: groupUser,
-		Short:   "Show a message",
-		Long:    "Message shows one message with all that is known about it.",
+		Short:   "Show, answer, edit or mark a message",
+		Long:    "Message shows one message with all that is known about it, or does something with it.",
 		Example: "  outrider message show k3v7x2ma5qhd6yw2nfzj4tbe4u",
 	}
 	var read reading
@@ -65,6 +65,7 @@ that is shown on a terminal counts as read; with --json or in a pipe only if
 	}
 	read.add(show)
 	c.AddCommand(show)
+	c.AddCommand(messageVerbs{a}.all()...)
 	return c
 }
 
@@ -106,6 +107,7 @@ func (a *app) showMessage(m wire.Message) {
 	for _, r := range m.Readers {
 		row("  with", r.Label()+": "+r.State)
 	}
+	saidRows(m, row)
 	row("reason", m.Reason)
 	row("to do", m.Hint)
 	if m.Hops != nil && *m.Hops > 0 {

@@ -93,7 +93,7 @@ func TestLostAnswersAreAskedAgain(t *testing.T) {
 	}
 	sends := map[string]func(a *app) error{
 		"text": func(a *app) error {
-			return a.send(context.Background(), "bravo", []string{"hello"}, sendFlags{}, burnFlag{})
+			return a.send(context.Background(), "bravo", []string{"hello"}, textFlags{})
 		},
 		"file": func(a *app) error {
 			return a.sendFile(context.Background(), "bravo", file, "", sendFlags{}, burnFlag{})
@@ -141,13 +141,13 @@ func only(keys map[string]bool) string {
 func TestNodeThatBeganAnew(t *testing.T) {
 	l := &losing{lose: 1, after: "no_session"}
 	a, _ := l.serve(t, nil)
-	err := a.send(context.Background(), "bravo", []string{"x"}, sendFlags{once: "mine"}, burnFlag{})
+	err := a.send(context.Background(), "bravo", []string{"x"}, textFlags{sendFlags: sendFlags{once: "mine"}})
 	if _, keys, _ := l.seen(); !coded(err, "unsure") || !keys["mine"] || len(keys) != 1 {
 		t.Errorf("%v, acts %v", err, keys)
 	}
 	l = &losing{after: "no_session"} // the first answer is an answer
 	a, _ = l.serve(t, nil)
-	if err := a.send(context.Background(), "bravo", []string{"x"}, sendFlags{}, burnFlag{}); !coded(err, "no_session") {
+	if err := a.send(context.Background(), "bravo", []string{"x"}, textFlags{}); !coded(err, "no_session") {
 		t.Errorf("%v", err)
 	}
 }

@@ -116,9 +116,22 @@ func (b burnFlag) seconds() (int64, error) {
 	return int64(d / time.Second), nil
 }
 
+// textFlags are those of a text.
+type textFlags struct {
+	sendFlags
+	burn    burnFlag
+	askAck  bool
+	replyTo string
+}
+
+func (f *textFlags) add(c *cobra.Command) {
+	f.sendFlags.add(c)
+	f.burn.add(c)
+	c.Flags().BoolVar(&f.askAck, "ask-ack", false, "ask each reader to acknowledge it; outrider message show names who has not")
+}
+
 func (a *app) sendCmd() *cobra.Command {
-	var f sendFlags
-	var burn burnFlag
+	var f textFlags
 	c := &cobra.Command{
 		Use:     "send TO TEXT...",
 		GroupID: groupUser,
@@ -134,47 +147,55 @@ as they do.`,
 		Args:        cobra.MinimumNArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.send(cmd.Context(), args[0], args[1:], f, burn)
+			return a.send(cmd.Context(), args[0], args[1:], f)
 		},
 	}
 	f.add(c)
-	burn.add(c)
 	return c
 }
 
-func (a *app) send(ctx context.Context, to string, words []string, f sendFlags, burn burnFlag) error {
+func (a *app) send(ctx context.Context, to string, words []string, f textFlags) error {
 	precedence, ttl, err := f.parse()
 	if err != nil {
 		return err
 	}
-	burnS, err := burn.seconds()
+	burnS, err := f.burn.seconds()
 	if err != nil {
 		return err
 	}
+	text, err := a.textOf(words)
+	if err != nil {
+		return err
+	}
+	return a.post(ctx, "/v1/messages", f.sendFlags, wire.NewText{Draft: draftTo(to, precedence, ttl), Text: text, BurnS: burnS, ReplyTo: f.replyTo, AskAck: f.askAck})
+}
+
+// textOf joins words, or reads standard input for a dash.
+func (a *app) textOf(words []string) (string, error) {
 	text := strings.Join(words, " ")
 	if text == "-" {
 		const most = 2*textMax + 4 // UTF-16 needs up to twice the bytes
 		b, err := io.ReadAll(io.LimitReader(a.in, most+1))
 		if err != nil {
-			return fmt.Errorf("read standard input: %w", err)
+			return "", fmt.Errorf("read standard input: %w", err)
 		}
 		if len(b) > most {
-			return usageError("the text is longer than %d KiB; send it as a file", textMax>>10)
+			return "", usageError("the text is longer than %d KiB; send it as a file", textMax>>10)
 		}
 		if text, err = typed.Text(b); err != nil {
-			return usageError("the text: %v; or send it as a file", err)
+			return "", usageError("the text: %v; or send it as a file", err)
 		}
 		text = strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
 	}
 	switch {
 	case text == "":
-		return usageError("the text is empty")
+		return "", usageError("the text is empty")
 	case len(text) > textMax:
-		return usageError("the text is longer than %d KiB; send it as a file", textMax>>10)
+		return "", usageError("the text is longer than %d KiB; send it as a file", textMax>>10)
 	case !utf8.ValidString(text):
-		return usageError("the text is not UTF-8; send it as a file")
+		return "", usageError("the text is not UTF-8; send it as a file")
 	}
-	return a.post(ctx, "/v1/messages", f, wire.NewText{Draft: draftTo(to, precedence, ttl), Text: text, BurnS: burnS})
+	return text, nil
 }
 
 // whom tells a person, by name or identifier, from a conversation, KIND:ID or

@@ -163,14 +163,14 @@ type Location struct {
 	Longitude Degrees `json:"longitude"`
 }
 
-// An Edit changes a text or goes on with a live share.
+// An Edit changes a text, goes on with a live share, or answers a message.
 type Edit struct {
 	Latitude          *Degrees `json:"latitude,omitempty"`
 	Longitude         *Degrees `json:"longitude,omitempty"`
 	OriginalMessageID string   `json:"originalmessageid,omitempty"`
 	ShareExpiration   *string  `json:"shareexpiriation,omitempty"` // misspelled in the original; empty when no end is set
 	Text              *string  `json:"text,omitempty"`
-	Type              string   `json:"type"` // text or location
+	Type              string   `json:"type"` // text or location; ours too: reaction, acknowledgement
 }
 
 // Extensions is what Outrider adds. It stands under one key, so that other readers
@@ -184,14 +184,19 @@ type Extensions struct {
 	Hops     *int     `json:"hops,omitempty"`
 	Path     []string `json:"path,omitempty"`
 	Sig      string   `json:"sig,omitempty"`
-	Sent     string   `json:"sent,omitempty"`   // RFC 3339, UTC: what the author's clock said, where msg_ts is not that
-	Share    string   `json:"share,omitempty"`  // live update: the message that opened the share
-	From     string   `json:"from,omitempty"`   // user id of the sender
-	To       string   `json:"to,omitempty"`     // user id of the receiver
-	File     string   `json:"file,omitempty"`   // "missing": its content never came, or was not what was announced
-	SHA256   string   `json:"sha256,omitempty"` // of the attachment
-	N        uint64   `json:"n,omitempty"`      // number of the record in the archive, from 1
-	Prev     string   `json:"prev,omitempty"`   // SHA-256 of the line before; of Genesis in the first
+	Sent     string   `json:"sent,omitempty"`     // RFC 3339, UTC: what the author's clock said, where msg_ts is not that
+	Share    string   `json:"share,omitempty"`    // live update: the message that opened the share
+	From     string   `json:"from,omitempty"`     // user id of the sender
+	To       string   `json:"to,omitempty"`       // user id of the receiver
+	File     string   `json:"file,omitempty"`     // "missing": its content never came, or was not what was announced
+	SHA256   string   `json:"sha256,omitempty"`   // of the attachment
+	ReplyTo  string   `json:"reply_to,omitempty"` // text: the message that it answers, if that is in the archive
+	Mentions []string `json:"mentions,omitempty"` // text: user ids
+	AskAck   bool     `json:"ask_ack,omitempty"`  // text: it asks for acknowledgement
+	About    string   `json:"about,omitempty"`    // text: the message that it repeats
+	Original string   `json:"original,omitempty"` // "missing": the id of the message that it is about names no record
+	N        uint64   `json:"n,omitempty"`        // number of the record in the archive, from 1
+	Prev     string   `json:"prev,omitempty"`     // SHA-256 of the line before; of Genesis in the first
 }
 
 // Encode makes the line of a record, without its line feed.

@@ -11,8 +11,10 @@ type Draft struct {
 // NewText is the body of POST /v1/messages.
 type NewText struct {
 	Draft
-	Text  string `json:"text"`
-	BurnS int64  `json:"burn_s,omitempty"`
+	Text    string `json:"text"`
+	BurnS   int64  `json:"burn_s,omitempty"`
+	ReplyTo string `json:"reply_to,omitempty"` // a message of the same conversation
+	AskAck  bool   `json:"ask_ack,omitempty"`
 }
 
 // NewLocation is the body of POST /v1/locations: a position, or with Here the
@@ -56,6 +58,7 @@ type Message struct {
 	Place        string     `json:"place"`
 	Dismissed    bool       `json:"dismissed,omitempty"`
 	Withheld     string     `json:"withheld,omitempty"` // the group whose policy keeps the content back
+	Said
 }
 
 // Words returns the text of a message, empty for one without.
@@ -122,6 +125,8 @@ type Conversation struct {
 	With   Person   `json:"with"` // of a group only the name
 	Last   *Message `json:"last"`
 	Unread int      `json:"unread"`
+	Loud   int      `json:"loud,omitempty"` // of the unread ones, those that are never muted
+	Marks
 }
 
 // Conversations answers GET /v1/conversations.

@@ -1,0 +1,54 @@
+package talk
+
+import (
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+)
+
+// Person writes a person, or a group in a person's place, which has only a name.
+func Person(p chat.Person) wire.Person {
+	if p.ID.IsZero() {
+		return wire.Person{Name: p.Name}
+	}
+	return wire.Person{ID: p.ID.String(), Name: p.Name}
+}
+
+func people(all []chat.Person) (out []wire.Person) {
+	for _, p := range all {
+		out = append(out, Person(p))
+	}
+	return out
+}
+
+// Said writes what was said about a message.
+func Said(s chat.Said) wire.Said {
+	v := wire.Said{
+		Mentions: people(s.Mentions), Edited: wire.At(s.Edited), EditPending: s.EditPending, AskAck: s.Ask, Again: s.Again, Starred: s.Starred, Muted: s.Muted,
+	}
+	if q := s.Quote; q != nil {
+		v.ReplyTo = &wire.Quote{Type: string(q.Type), Text: q.Text, Expires: wire.At(q.Expires), Gone: q.Gone}
+		if !q.ID.IsZero() {
+			v.ReplyTo.ID, v.ReplyTo.From = q.ID.String(), new(Person(q.From))
+		}
+	}
+	for _, r := range s.Reactions {
+		v.Reactions = append(v.Reactions, wire.Reaction{Reaction: r.Sign, By: people(r.By)})
+	}
+	for _, a := range s.Answers {
+		v.Acks = append(v.Acks, wire.Ack{Person: Person(a.Person), Time: wire.At(a.At), Outdated: a.Old})
+	}
+	return v
+}
+
+func markedView(m chat.Marked) wire.Marked {
+	return wire.Marked{In: m.In.String(), With: Person(m.With), Marks: wire.Marks(m.Marks)}
+}
+
+// Changed writes the event of a mark.
+func Changed(u chat.Update) wire.MarksChanged {
+	v := wire.MarksChanged{In: u.Room.String()}
+	if !u.Deleted.IsZero() {
+		v.Deleted = u.Deleted.String()
+	}
+	return v
+}

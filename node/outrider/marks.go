@@ -1,0 +1,76 @@
+package main
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+)
+
+// markVerbs builds the verbs of "outrider inbox" that mark a conversation.
+type markVerbs struct{ *app }
+
+func (v markVerbs) all() []*cobra.Command {
+	return []*cobra.Command{
+		v.verb("mute WHOM", "bravo", "Keep a conversation from calling for attention", `Mute keeps a person, group:TITLE or room:TITLE out of "outrider inbox watch" and of the
+page's count. FLASH, IMMEDIATE and what mentions you are never muted.`, func(c *wire.MarkChange, on *bool) { c.Muted = on }),
+		v.verb("pin WHOM", "group:Convoy", "Keep a conversation at the top of the list", "Pin puts a person, group:TITLE or room:TITLE before the others, on all your devices.",
+			func(c *wire.MarkChange, on *bool) { c.Pinned = on }),
+		v.verb("block USER", "bravo", "Hide a person's direct mail, calls and new groups", `Block hides your conversation with a person, FLASH too, and declines groups that they
+add you to from now on. They are not told. What they write in groups that you are in
+is shown. With --undo all that has not ended meanwhile is there again.`, func(c *wire.MarkChange, on *bool) { c.Blocked = on }),
+		v.verb("decline GROUP", "group:Convoy", "Leave a group or room and take it from the list", `Decline leaves group:TITLE or room:TITLE and hides it until somebody adds you again.
+With --undo and its id it is listed again; you stay outside.`, func(c *wire.MarkChange, on *bool) { c.Declined = on }),
+		v.list(),
+	}
+}
+
+func (v markVerbs) verb(use, example, short, long string, set func(*wire.MarkChange, *bool)) *cobra.Command {
+	var undo bool
+	c := &cobra.Command{Use: use, Short: short, Long: long, Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy)}
+	c.Example = "  outrider inbox " + c.Name() + " " + example
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		var in wire.MarkChange
+		in.To, in.In = whom(args[0])
+		set(&in, new(!undo))
+		var m wire.Marked
+		return v.do(cmd.Context(), http.MethodPost, "/v1/marks", in, &m, func() {
+			if marks := marksText(m.Marks); marks != "" {
+				v.printf("%s: %s\n", clean(labelIn(m.In, m.With)), marks)
+			} else {
+				v.printf("%s has no mark\n", clean(labelIn(m.In, m.With)))
+			}
+		})
+	}
+	c.Flags().BoolVar(&undo, "undo", false, "take the mark off")
+	return c
+}
+
+func (v markVerbs) list() *cobra.Command {
+	return &cobra.Command{
+		Use: "marks", Short: "What is muted, pinned, blocked or declined", Long: "Marks lists the conversations that you have muted, pinned, blocked or declined.",
+		Example: "  outrider inbox marks", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var out wire.AllMarked
+			return v.do(cmd.Context(), http.MethodGet, "/v1/marks", nil, &out, func() {
+				var rows [][]string
+				for _, m := range out.Marks {
+					rows = append(rows, []string{labelIn(m.In, m.With), marksText(m.Marks), m.In})
+				}
+				v.tableOr("nothing is muted, pinned, blocked or declined", []string{"WITH", "MARKS", "ID"}, rows)
+			})
+		},
+	}
+}
+
+func marksText(m wire.Marks) string {
+	var words []string
+	for i, on := range []bool{m.Pinned, m.Muted, m.Blocked, m.Declined} {
+		if on {
+			words = append(words, []string{"pinned", "muted", "blocked", "declined"}[i])
+		}
+	}
+	return strings.Join(words, ", ")
+}

@@ -1,0 +1,255 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+)
+
+// messageVerbs builds the verbs of "outrider message" that do something with one.
+type messageVerbs struct{ *app }
+
+const someMessage = "k3v7x2ma5qhd6yw2nfzj4tbe4u"
+
+func (v messageVerbs) all() []*cobra.Command {
+	return []*cobra.Command{v.reply(), v.edit(), v.react(), v.acknowledge(), v.again(), v.star(), v.starred(), v.remove()}
+}
+
+// verb completes a command whose first argument is a message. Each example is what follows that.
+func (v messageVerbs) verb(c *cobra.Command, run func(ctx context.Context, path string, args []string) error, examples ...string) *cobra.Command {
+	for i, e := range examples {
+		examples[i] = strings.TrimRight("  outrider message "+c.Name()+" "+someMessage+" "+e, " ")
+	}
+	c.Example, c.Annotations = strings.Join(examples, "\n"), exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		path, err := messagePath(args[0], "")
+		if err != nil {
+			return err
+		}
+		return run(cmd.Context(), path, args[1:])
+	}
+	return c
+}
+
+// change calls the node and prints the message as it is then.
+func (v messageVerbs) change(ctx context.Context, path string, body any) error {
+	var m wire.Message
+	return v.do(ctx, http.MethodPost, path, body, &m, func() { v.showLine(m) })
+}
+
+func (v messageVerbs) reply() *cobra.Command {
+	var f textFlags
+	c := v.verb(&cobra.Command{
+		Use: "reply MESSAGE TEXT...", Short: "Answer a message, in its conversation", Args: cobra.MinimumNArgs(2),
+		Long: `Reply sends a text that names a message. Readers see the beginning of that above it,
+for as long as they have it. @NAME in any text mentions a member.`,
+	}, func(ctx context.Context, path string, words []string) error {
+		c, err := v.client()
+		if err != nil {
+			return err
+		}
+		var m wire.Message
+		if _, err := c.call(ctx, http.MethodGet, path, nil, &m); err != nil {
+			return err
+		}
+		f.replyTo = m.ID
+		return v.send(ctx, m.In, words, f)
+	}, `"@bravo takes the north road"`)
+	f.add(c)
+	return c
+}
+
+func (v messageVerbs) edit() *cobra.Command {
+	return v.verb(&cobra.Command{
+		Use: "edit MESSAGE TEXT...", Short: "Give your own text other words", Args: cobra.MinimumNArgs(2),
+		Long: `Edit changes a text for all who got it. It is marked as edited, and ends when it
+would have. An archive keeps every wording. With - for TEXT that is read from
+standard input.`,
+	}, func(ctx context.Context, path string, words []string) error {
+		text, err := v.textOf(words)
+		if err != nil {
+			return err
+		}
+		return v.change(ctx, path+"/edit", wire.NewWords{Text: text})
+	}, `"we leave at seven"`)
+}
+
+func (v messageVerbs) react() *cobra.Command {
+	var undo bool
+	c := v.verb(&cobra.Command{
+		Use: "react MESSAGE [SIGN]", Short: "Put a sign or a short word under a message", Args: cobra.RangeArgs(1, 2),
+		Long: "React sets your reaction to a message, in place of your earlier one.",
+	}, func(ctx context.Context, path string, args []string) error {
+		if undo == (len(args) > 0) {
+			return usageError("give a sign, or --undo")
+		}
+		return v.change(ctx, path+"/react", wire.NewReaction{Reaction: new(strings.Join(args, ""))})
+	}, "+1", "--undo")
+	c.Flags().BoolVar(&undo, "undo", false, "take your reaction back")
+	return c
+}
+
+func (v messageVerbs) acknowledge() *cobra.Command {
+	return v.verb(&cobra.Command{
+		Use: "acknowledge MESSAGE", Short: "Tell its sender that you have understood it", Args: cobra.ExactArgs(1), Aliases: []string{"ack"},
+		Long: "Acknowledge answers a message that was sent with --ask-ack. Only its sender is told.\nIt cannot be taken back.",
+	}, func(ctx context.Context, path string, _ []string) error {
+		return v.change(ctx, path+"/acknowledge", nil)
+	}, "")
+}
+
+func (v messageVerbs) again() *cobra.Command {
+	var f sendFlags
+	c := v.verb(&cobra.Command{
+		Use: "again MESSAGE", Short: "Send it again to who has not acknowledged it", Args: cobra.ExactArgs(1),
+		Long: `Again sends a message that asks for acknowledgement to each who has not answered, as
+a direct message. An answer to either counts. "outrider message show" names them.`,
+	}, func(ctx context.Context, path string, _ []string) error {
+		precedence, _, err := f.parse()
+		if err != nil {
+			return err
+		}
+		c, err := v.client()
+		if err != nil {
+			return err
+		}
+		var out wire.Messages
+		var raw json.RawMessage
+		err = c.sendOnce(ctx, f.once, func() (err error) {
+			raw, err = c.call(ctx, http.MethodPost, path+"/again", wire.AskAgain{Precedence: precedence}, &out)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return v.answer(raw, func() { v.lines(out, "nobody is left to ask") })
+	}, "", "--precedence flash")
+	c.Flags().StringVarP(&f.precedence, "precedence", "p", "", "priority, immediate or flash, if that is higher than the message's")
+	c.Flags().StringVar(&f.once, "once", "", "name this act: repeated under the same name it sends nothing twice")
+	return c
+}
+
+func (v messageVerbs) lines(list wire.Messages, none string) {
+	if len(list.Messages) == 0 {
+		v.printf("%s\n", none)
+	}
+	for _, m := range list.Messages {
+		v.showLine(m)
+	}
+}
+
+func (v messageVerbs) star() *cobra.Command {
+	var undo bool
+	c := v.verb(&cobra.Command{
+		Use: "star MESSAGE", Short: "Mark a message to find it again", Args: cobra.ExactArgs(1),
+		Long: "Star marks a message on all your devices. It ends when it would have.",
+	}, func(ctx context.Context, path string, _ []string) error {
+		return v.change(ctx, path+"/star", wire.NewStar{Starred: new(!undo)})
+	}, "", "--undo")
+	c.Flags().BoolVar(&undo, "undo", false, "take the star off")
+	return c
+}
+
+func (v messageVerbs) starred() *cobra.Command {
+	return &cobra.Command{
+		Use: "starred", Short: "Your messages with a star", Long: "Starred lists the newest 200 messages that you have given a star.",
+		Example: "  outrider message starred", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var out wire.Messages
+			return v.do(cmd.Context(), http.MethodGet, "/v1/starred", nil, &out, func() { v.lines(out, "no message has a star") })
+		},
+	}
+}
+
+func (v messageVerbs) remove() *cobra.Command {
+	return v.verb(&cobra.Command{
+		Use: "delete MESSAGE", Short: "Shred a message on your own devices", Args: cobra.ExactArgs(1),
+		Long: `Delete shreds a message on all your devices. Others keep it: "outrider recall" takes
+your own message back from them.`,
+	}, func(ctx context.Context, path string, _ []string) error {
+		return v.do(ctx, http.MethodDelete, path, nil, nil, func() { v.printf("deleted on your devices\n") })
+	}, "")
+}
+
+// quoteText is the message that a reply answers, in one line.
+func quoteText(q wire.Quote) string {
+	switch {
+	case q.Gone || q.From == nil:
+		return "a message that is not here"
+	case q.Text == "":
+		return q.From.Label() + ": [" + q.Type + "]"
+	}
+	return q.From.Label() + ": " + shorten(q.Text)
+}
+
+func labels(all []wire.Person) string {
+	var names []string
+	for _, p := range all {
+		names = append(names, p.Label())
+	}
+	return strings.Join(names, ", ")
+}
+
+// saidText is what stands after a message's gist in a list.
+func saidText(m wire.Message) (s string) {
+	add := func(when bool, text string) {
+		if when {
+			s += " (" + text + ")"
+		}
+	}
+	if m.ReplyTo != nil {
+		add(true, "reply to "+quoteText(*m.ReplyTo))
+	}
+	add(!m.Edited.IsZero(), "edited")
+	for _, r := range m.Reactions {
+		add(true, fmt.Sprintf("%s %d", r.Reaction, len(r.By)))
+	}
+	answered := 0
+	for _, a := range m.Acks {
+		if !a.Time.IsZero() {
+			answered++
+		}
+	}
+	add(len(m.Acks) > 0 && m.Outgoing, fmt.Sprintf("acknowledged by %d of %d", answered, len(m.Acks)))
+	add(len(m.Acks) > 0 && !m.Outgoing && answered == 0, "please acknowledge")
+	add(!m.Outgoing && answered > 0, "acknowledged")
+	add(m.Starred, "starred")
+	return s
+}
+
+// saidRows are the rows of "outrider message show" for what was said about a message.
+func saidRows(m wire.Message, row func(name, value string)) {
+	if m.ReplyTo != nil {
+		row("reply to", quoteText(*m.ReplyTo))
+	}
+	row("mentions", labels(m.Mentions))
+	edited := when(m.Edited.Time)
+	if m.EditPending {
+		edited += "; not all readers have the new words yet"
+	}
+	row("edited", edited)
+	for _, r := range m.Reactions {
+		row("reaction", r.Reaction+" "+labels(r.By))
+	}
+	for _, a := range m.Acks {
+		switch {
+		case !a.Time.IsZero():
+			row("answered", a.Label()+", "+when(a.Time.Time))
+		case !m.Outgoing:
+			row("to do", "outrider message acknowledge "+m.ID)
+		case a.Outdated:
+			row("no answer", a.Label()+", whose node needs an update for it")
+		default:
+			row("no answer", a.Label())
+		}
+	}
+	if m.Starred {
+		row("starred", "yes")
+	}
+}
