@@ -16,39 +16,39 @@ const MaxTallied = 4096
 // A Tally is the body of TypeTally: all that a device has to confirm in one room since its
 // last one. A range takes about three bytes.
 type Tally struct {
-	// Marks are in the order of kind, epoch and slot, each once.
-	Marks []Mark
+	// Ticks are in the order of kind, epoch and slot, each once.
+	Ticks []Tick
 	// Removal is how the hash of the last removal begins that the device knows; zero says nothing.
 	Removal [8]byte
 }
 
-// A Mark says of some messages what a receipt of its kind would.
-type Mark struct {
+// A Tick says of some messages what a receipt of its kind would.
+type Tick struct {
 	Kind envelope.Type // TypeReceipt, TypeRead or TypeComplete
 	envelope.ChainRanges
 }
 
-// Compare orders marks.
-func (m Mark) Compare(o Mark) int {
+// Compare orders ticks.
+func (m Tick) Compare(o Tick) int {
 	return cmp.Or(cmp.Compare(m.Kind, o.Kind), slices.Compare(m.Epoch[:], o.Epoch[:]), cmp.Compare(m.Slot, o.Slot))
 }
 
-// Ranges counts the ranges of all marks.
+// Ranges counts the ranges of all ticks.
 func (t Tally) Ranges() (n int) {
-	for _, m := range t.Marks {
+	for _, m := range t.Ticks {
 		n += len(m.Ranges)
 	}
 	return n
 }
 
 type wireTally struct {
-	Lists   []wireMarks `cbor:"1,keyasint,omitempty"`
+	Lists   []wireTicks `cbor:"1,keyasint,omitempty"`
 	Removal []byte      `cbor:"2,keyasint,omitempty"`
 }
 
-// wireMarks has three uvarints for each range: by how much its slot is above that of the range
+// wireTicks has three uvarints for each range: by how much its slot is above that of the range
 // before, its first index counted from the end of the range before in that slot, its length minus one.
-type wireMarks struct {
+type wireTicks struct {
 	_      struct{} `cbor:",toarray"`
 	Kind   envelope.Type
 	Epoch  []byte
@@ -64,12 +64,12 @@ func (t Tally) Encode() ([]byte, error) {
 	if t.Removal != [8]byte{} {
 		w.Removal = t.Removal[:]
 	}
-	for i, m := range t.Marks {
-		if len(m.Ranges) == 0 || i > 0 && t.Marks[i-1].Compare(m) >= 0 {
+	for i, m := range t.Ticks {
+		if len(m.Ranges) == 0 || i > 0 && t.Ticks[i-1].Compare(m) >= 0 {
 			return nil, malformed("encode a tally: not in order")
 		}
-		if i == 0 || m.Kind != t.Marks[i-1].Kind || m.Epoch != t.Marks[i-1].Epoch {
-			w.Lists, slot = append(w.Lists, wireMarks{Kind: m.Kind, Epoch: m.Epoch[:]}), 0
+		if i == 0 || m.Kind != t.Ticks[i-1].Kind || m.Epoch != t.Ticks[i-1].Epoch {
+			w.Lists, slot = append(w.Lists, wireTicks{Kind: m.Kind, Epoch: m.Epoch[:]}), 0
 		}
 		list, next := &w.Lists[len(w.Lists)-1], uint64(0)
 		for _, r := range m.Ranges {
@@ -85,7 +85,7 @@ func (t Tally) Encode() ([]byte, error) {
 	return identity.Marshal(w)
 }
 
-// ParseTally reads the body of TypeTally. Marks of kinds that it does not know are passed over.
+// ParseTally reads the body of TypeTally. Ticks of kinds that it does not know are passed over.
 func ParseTally(body []byte) (t Tally, err error) {
 	var w wireTally
 	if identity.UnmarshalOpen(body, &w) != nil || w.Removal != nil && len(w.Removal) != len(t.Removal) {
@@ -97,16 +97,16 @@ func ParseTally(body []byte) (t Tally, err error) {
 		if list.Kind != TypeReceipt && list.Kind != TypeRead && list.Kind != TypeComplete {
 			continue
 		}
-		marks, ok := list.marks(&left)
-		if !ok || len(t.Marks) > 0 && t.Marks[len(t.Marks)-1].Compare(Mark{list.Kind, envelope.ChainRanges{Epoch: marks[0].Epoch}}) >= 0 {
+		ticks, ok := list.ticks(&left)
+		if !ok || len(t.Ticks) > 0 && t.Ticks[len(t.Ticks)-1].Compare(Tick{list.Kind, envelope.ChainRanges{Epoch: ticks[0].Epoch}}) >= 0 {
 			return Tally{}, malformed("tally: ranges")
 		}
-		t.Marks = append(t.Marks, marks...)
+		t.Ticks = append(t.Ticks, ticks...)
 	}
 	return t, nil
 }
 
-func (w wireMarks) marks(left *int) (out []Mark, ok bool) {
+func (w wireTicks) ticks(left *int) (out []Tick, ok bool) {
 	if len(w.Epoch) != len(envelope.EpochID{}) {
 		return nil, false
 	}
@@ -121,7 +121,7 @@ func (w wireMarks) marks(left *int) (out []Mark, ok bool) {
 			n[i], b = v, b[size:]
 		}
 		if slot += n[0]; n[0] > 0 || out == nil {
-			out, next = append(out, Mark{w.Kind, envelope.ChainRanges{Epoch: envelope.EpochID(w.Epoch), Slot: uint16(slot)}}), 0
+			out, next = append(out, Tick{w.Kind, envelope.ChainRanges{Epoch: envelope.EpochID(w.Epoch), Slot: uint16(slot)}}), 0
 		}
 		from := next + n[1]
 		next = from + n[2] + 1

@@ -9,7 +9,7 @@ import (
 	"outrider/mesh/envelope"
 )
 
-var sampleTally = Tally{Removal: [8]byte{9, 9, 9, 9, 9, 9, 9, 9}, Marks: []Mark{
+var sampleTally = Tally{Removal: [8]byte{9, 9, 9, 9, 9, 9, 9, 9}, Ticks: []Tick{
 	{TypeReceipt, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: 0, Ranges: []envelope.Range{{From: 0, To: 2}, {From: 5, To: 5}}}},
 	{TypeReceipt, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: 300, Ranges: []envelope.Range{{From: 1 << 31, To: 1 << 31}}}},
 	{TypeRead, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: 7, Ranges: []envelope.Range{{From: 3, To: 4}}}},

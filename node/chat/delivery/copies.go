@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/receipts"
 )
 
 // A node's folder can be put back from a copy: by outrider restore, with cp, or
@@ -388,7 +389,7 @@ const reusedPause = time.Minute
 // is held of it, by which the author sees that it went back.
 func (c *copies) tellReused(ctx context.Context, e envelope.EpochID) error {
 	now := c.Cfg.Clock.Elapsed()
-	missing := c.receipts.noted(epochs.RecReused, e)
+	missing := c.receipts.Noted(epochs.RecReused, e)
 	if last, ok := c.told[e]; len(missing) == 0 || ok && now-last < reusedPause {
 		return nil
 	}
@@ -495,7 +496,7 @@ type copies struct {
 	epochs      *epochs.Epochs
 	screens     *screens
 	undelivered *undelivered
-	receipts    *receipts
+	receipts    *receipts.Receipts
 	lifetimes   *Lifetimes
 	outbox      *outbox
 	progress    *progress

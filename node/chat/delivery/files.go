@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/receipts"
 )
 
 // WriteFile seals a file into the blob store and returns its manifest.
@@ -175,7 +176,7 @@ func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error
 		fs.hist.Change(t, r)
 	}
 	if !r.Sole && r.File.Done && r.Arch == nil {
-		fs.receipts.confirmRow(t, content.TypeComplete, r)
+		fs.receipts.ConfirmRow(t, content.TypeComplete, r)
 	}
 	if err := fs.hist.Commit(ctx, t); err != nil {
 		fs.Cfg.Log.Warn("chat: note that a file is complete", "err", err)
@@ -305,7 +306,7 @@ type Files struct {
 	epochs    *epochs.Epochs
 	rules     *Rules
 	screens   *screens
-	receipts  *receipts
+	receipts  *receipts.Receipts
 	lifetimes *Lifetimes
 
 	blobs    map[[32]byte]bundle.ID                                    // blob bundles that arrived, by root

@@ -11,7 +11,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
-	"outrider/node/chat/tallies"
+	"outrider/node/chat/receipts"
 )
 
 // recHeld + bundle id: a receipt that is held back.
@@ -20,6 +20,13 @@ const recHeld = "held/"
 // MaxHeld bounds the receipts held back for one user. What comes beyond is
 // withheld all the same, and its author told that it has arrived.
 const MaxHeld = 4096
+
+// holds keeps back the receipts of what a policy keeps from the user.
+type holds struct {
+	history.Owner
+	recs  *history.Records
+	rules *Rules
+}
 
 // A HeldReceipt is what must be told when a message comes free.
 type HeldReceipt struct {
@@ -38,31 +45,31 @@ var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, conte
 
 // holdBack notes the receipt of a message that is withheld, and reports
 // whether it is.
-func (rc *receipts) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened) bool {
+func (hs *holds) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened) bool {
 	h := HeldReceipt{
 		Bundle: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index, From: m.User, Type: typesOf[m.Inner.Type], Sole: m.ReaderPurges,
-		Barred: rc.rules.barred(m), Ends: rc.Elapsed() + int64(rc.Cfg.MaxTTL.Seconds()),
+		Barred: hs.rules.barred(m), Ends: hs.Elapsed() + int64(hs.Cfg.MaxTTL.Seconds()),
 	}
-	if !rc.rules.holds(h) || rc.heldCount() >= MaxHeld {
+	if !hs.rules.holds(h) || hs.heldCount() >= MaxHeld {
 		return false
 	}
-	rc.recs.Set(t, HeldName(ev.ID), h)
+	hs.recs.Set(t, HeldName(ev.ID), h)
 	return true
 }
 
 func HeldName(id bundle.ID) string { return recHeld + hex.EncodeToString(id[:]) }
 
-func (rc *receipts) heldCount() (n int) {
-	for range rc.recs.Records(recHeld) {
+func (hs *holds) heldCount() (n int) {
+	for range hs.recs.Records(recHeld) {
 		n++
 	}
 	return n
 }
 
 // held lists the receipts held back, by the names they are kept under.
-func (rc *receipts) held() map[string]HeldReceipt {
+func (hs *holds) held() map[string]HeldReceipt {
 	out := make(map[string]HeldReceipt)
-	for name, raw := range rc.recs.Records(recHeld) {
+	for name, raw := range hs.recs.Records(recHeld) {
 		var h HeldReceipt
 		if identity.UnmarshalOpen(raw, &h) == nil {
 			out[name] = h
@@ -72,8 +79,8 @@ func (rc *receipts) held() map[string]HeldReceipt {
 }
 
 // withoutHeld takes from what was received what nobody was shown.
-func (rc *receipts) withoutHeld(e envelope.EpochID, chains []envelope.ChainRanges) (out []envelope.ChainRanges) {
-	held := rc.held()
+func (hs *holds) withoutHeld(e envelope.EpochID, chains []envelope.ChainRanges) (out []envelope.ChainRanges) {
+	held := hs.held()
 	for _, c := range chains {
 		for _, h := range held {
 			if h.Epoch == e && h.Slot == c.Slot {
@@ -92,13 +99,13 @@ func (rc *receipts) withoutHeld(e envelope.EpochID, chains []envelope.ChainRange
 func (ib *inbox) Free(ctx context.Context) {
 	o := &Opening{T: ib.hist.Begin()}
 	var shown []string
-	for name, h := range ib.receipts.held() {
+	for name, h := range ib.holds.held() {
 		switch rec, ok := ib.hist.PurgeFor(h.Bundle); {
 		case ib.Elapsed() >= h.Ends:
 		case ib.rules.holds(h):
 			continue
 		case !h.Sole:
-			ib.receipts.confirm(o.T, tallies.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: h.Epoch, Slot: h.Slot, Index: h.Index}})
+			ib.receipts.Confirm(o.T, receipts.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: h.Epoch, Slot: h.Slot, Index: h.Index}})
 		case ok:
 			o.purges = append(o.purges, release{chat.Arrived{ID: h.Bundle}, rec})
 		}

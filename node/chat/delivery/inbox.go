@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
@@ -56,7 +57,8 @@ type inbox struct {
 	oneSecret *epochs.OneSecret
 	rules     *Rules
 	screens   *screens
-	receipts  *receipts
+	receipts  *receipts.Receipts
+	holds     *holds
 	files     *Files
 	lifetimes *Lifetimes
 	outbox    *outbox
@@ -217,7 +219,7 @@ func (ib *inbox) tookPlace(o *Opening, ev chat.Arrived, at envelope.Ref) {
 	if r != nil && slices.ContainsFunc(r.Sealings(), func(b history.SealedRecord) bool { return b.ID == ev.ID }) {
 		return
 	}
-	ib.receipts.noteIndex(o.T, epochs.RecReused, &history.Record{Sealed: &history.SealedRecord{Epoch: at.Epoch, Slot: at.Slot, Index: at.Index}})
+	ib.receipts.NoteIndex(o.T, epochs.RecReused, &history.Record{Sealed: &history.SealedRecord{Epoch: at.Epoch, Slot: at.Slot, Index: at.Index}})
 	o.T.Finally(func(ctx context.Context) {
 		if err := ib.copies.tellReused(ctx, at.Epoch); err != nil && !history.Quiet(err) {
 			ib.Cfg.Log.Warn("chat: tell an author of messages that cannot be read", "err", err)

@@ -40,7 +40,7 @@ func (ib *inbox) takeTally(o *Opening, m *envelope.Opened) error {
 		return rooms.ErrElsewhere
 	}
 	ib.rooms.TakeRemoval(o.T, m, tally.Removal)
-	o.tallies = append(o.tallies, func() error { return ib.takeMarks(o, m, tally.Marks) })
+	o.tallies = append(o.tallies, func() error { return ib.takeTicks(o, m, tally.Ticks) })
 	return nil
 }
 
@@ -59,11 +59,11 @@ func (ib *inbox) takeTallies(o *Opening) error {
 	return nil
 }
 
-func (ib *inbox) takeMarks(o *Opening, m *envelope.Opened, marks []content.Mark) error {
+func (ib *inbox) takeTicks(o *Opening, m *envelope.Opened, ticks []content.Tick) error {
 	var info envelope.EpochInfo
 	var member bool
 	left := content.MaxTallied * 4
-	for _, c := range marks {
+	for _, c := range ticks {
 		if c.Epoch != info.ID {
 			info, _ = ib.epochs.Ring.Info(c.Epoch)
 			member = epochs.IsMember(info, m.Device)
@@ -91,7 +91,7 @@ func (ib *inbox) takeMarks(o *Opening, m *envelope.Opened, marks []content.Mark)
 // announce has the members of rooms told of which removals this device has learnt.
 func (ib *inbox) announce(ctx context.Context) {
 	t := ib.hist.Begin()
-	ib.rooms.Announce(t, ib.receipts.tallies.NoteRemoval)
+	ib.rooms.Announce(t, ib.receipts.NoteRemoval)
 	if err := ib.hist.CommitRows(ctx, t); err != nil && !history.Quiet(err) {
 		ib.Cfg.Log.Warn("chat: note that a removal is known", "err", err)
 	}

@@ -54,7 +54,7 @@ func (lt *Lifetimes) Ending(r *history.Record) ending {
 		return endsBurned
 	case r.Out && !r.Synced && !r.Gone && !r.AllGot():
 		return endsUndelivered
-	case r.Unread() && lt.rules.Withheld(r) == "":
+	case r.Unread() && lt.rules.Withheld(r) == "" && !lt.rules.readUntold(r):
 		return endsUnread
 	}
 	return endsWhole

@@ -11,9 +11,9 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
-	"outrider/node/chat/tallies"
 )
 
 // Parts send, receive and end messages.
@@ -26,7 +26,7 @@ type Parts struct {
 	Rules       *Rules
 	Screens     *screens
 	Undelivered *undelivered
-	Receipts    *receipts
+	Receipts    *receipts.Receipts
 	Files       *Files
 	Lifetimes   *Lifetimes
 	Outbox      *outbox
@@ -47,10 +47,8 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	u.Rules = &Rules{Owner: own, people: u.People}
 	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks}
 	u.Undelivered = &undelivered{Owner: own, Ids: make(map[chat.MessageID]bool), hist: u.Hist}
-	u.Receipts = &receipts{
-		Owner: own, owed: make(map[envelope.EpochID]owing), hist: u.Hist, recs: u.Recs, board: u.Board, epochs: u.Epochs,
-		rules: u.Rules, tallies: tallies.New(own, below),
-	}
+	held := &holds{Owner: own, recs: u.Recs, rules: u.Rules}
+	u.Receipts = receipts.New(own, below)
 	u.Files = &Files{
 		Owner: own, blobs: make(map[[32]byte]bundle.ID), checking: make(map[chat.MessageID]bool), hist: u.Hist,
 		epochs: u.Epochs, rules: u.Rules, screens: u.Screens, receipts: u.Receipts, jobs: jobs, pins: pins,
@@ -95,6 +93,7 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 		shares: u.Shares, remarks: u.Remarks, marks: u.Marks,
 	}
 	rows = talk.Rows{Show: u.Screens.Changed, Erase: u.Lifetimes.erase, Recall: u.Outbox.Recall}
+	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Inbox.holds = held.withoutHeld, u.Marks.OwnEpoch, held
 	u.Files.lifetimes = u.Lifetimes
 	u.Copies.lostRows = u.LostRows
 	return u

@@ -1,6 +1,8 @@
 package delivery
 
 import (
+	"slices"
+
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -35,6 +37,12 @@ func (ru *Rules) Withheld(r *history.Record) string {
 		return g
 	}
 	return ru.Cfg.Policies.Policy(r.By()).Forbids(r.Type)
+}
+
+// readUntold tells whether a policy may have kept the author of a message from hearing that it was read.
+func (ru *Rules) readUntold(r *history.Record) bool {
+	off := func(u identity.UserID) bool { return ru.Cfg.Policies.Policy(u).NoReadReceipts != "" }
+	return r.Out && r.Burn == 0 && (off(ru.User) || r.Kind == identity.Direct && off(r.In) || r.Kind != identity.Direct && slices.ContainsFunc(r.People(), off))
 }
 
 // Stopped returns the group whose policy keeps an outgoing message from going

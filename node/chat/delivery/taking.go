@@ -16,8 +16,8 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
-	"outrider/node/chat/tallies"
 )
 
 // maxUnknown is how many messages of unknown types wait unopened for a later
@@ -64,7 +64,7 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	if visible {
 		ib.replyKeys.Offer(o.T, m.Epoch, m.Device, epochs.OffersForMessage)
 	}
-	held := visible && ib.receipts.holdBack(o.T, ev, m)
+	held := visible && ib.holds.holdBack(o.T, ev, m)
 	if m.ReaderPurges {
 		ib.owePurge(o, ev, b, bundle.PurgeKey(m.PurgeKey))
 		if !held {
@@ -74,7 +74,7 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	}
 	o.done = append(o.done, ev)
 	if visible && !held {
-		ib.receipts.confirm(o.T, tallies.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Prec: b.Header.Precedence, Size: int64(len(b.Payload))})
+		ib.receipts.Confirm(o.T, receipts.Note{Kind: content.TypeReceipt, At: envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Prec: b.Header.Precedence, Size: int64(len(b.Payload))})
 	}
 }
 
@@ -396,7 +396,7 @@ func (ib *inbox) takeReceived(o *Opening, m *envelope.Opened, key string) error 
 	d.Got = true
 	switch m.Inner.Type {
 	case content.TypeRead:
-		d.Read = true
+		d.Read = d.Read || r.Burn > 0 || ib.Cfg.Policies.Policy(ib.User).NoReadReceipts == ""
 	case content.TypeComplete:
 		d.File = true
 	}
@@ -498,7 +498,7 @@ func (ib *inbox) NoteRead(ctx context.Context, r *history.Record) error {
 	}
 	t := ib.hist.Begin()
 	ib.lifetimes.markRead(t, r)
-	ib.receipts.confirmRow(t, content.TypeRead, r)
+	ib.receipts.ConfirmRow(t, content.TypeRead, r)
 	if err := ib.hist.Commit(ctx, t); err != nil {
 		return err
 	}

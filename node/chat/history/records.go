@@ -92,6 +92,7 @@ const (
 	RecAsked  = "asked/"   // + device: when it was last asked to rekey, or asked us
 	RecAcked  = "acked/"   // + epoch, kind, slot, device: ranges that were acted on
 	RecShown  = "shown/"   // + epoch: what was read here
+	RecSeen   = "seen/"    // + epoch: the same, while read receipts were off
 	RecFiles  = "files/"   // + epoch: files that are complete here
 	RecWeak   = "weak/"    // + epoch: without forward secrecy
 	RecNewest = "receipt/" // + epoch, kind: purge record of our newest receipt

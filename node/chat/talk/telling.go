@@ -65,6 +65,19 @@ func (mk *Marks) recipients() (to []envelope.Recipient, err error) {
 	return to, mk.board.MayWrite()
 }
 
+// OwnEpoch returns the epoch in which the user's other devices are told something; it is
+// epochs.ErrNoKeys if there are none.
+func (mk *Marks) OwnEpoch(ctx context.Context) (envelope.EpochID, error) {
+	to, err := mk.recipients()
+	if err == nil && !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return r.User == mk.User }) {
+		err = epochs.ErrNoKeys
+	}
+	if err != nil {
+		return envelope.EpochID{}, err
+	}
+	return mk.ownEpoch(ctx, to)
+}
+
 // ownLife is how long an epoch of the user's own devices is written in. Nobody follows
 // whether its start has arrived, and marks must not long outlive what opens them.
 const ownLife = 24 * time.Hour

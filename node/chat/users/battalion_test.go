@@ -16,7 +16,7 @@ import (
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/node/chat/tallies"
+	"outrider/node/chat/receipts"
 )
 
 // A battalion is many people on fewer nodes, and one room of the first. That one and the next four moderate.
@@ -113,12 +113,12 @@ func TestADayOfABattalion(t *testing.T) {
 			}
 			d.meetIn(1 + d.r.IntN(3))
 			if d.turn%5 == 0 {
-				d.sleep(tallies.Patience(people) / 2)
+				d.sleep(receipts.Patience(people) / 2)
 			}
 		}
 		for range 2 { // what was learnt is confirmed
 			d.meetIn(1)
-			d.sleep(tallies.Patience(people))
+			d.sleep(receipts.Patience(people))
 		}
 		d.meetIn(1)
 		d.check()

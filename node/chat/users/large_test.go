@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/room"
 	"outrider/node/chat"
-	"outrider/node/chat/tallies"
+	"outrider/node/chat/receipts"
 )
 
 // ten are the members of a room that is just large, but for A, who makes it.
@@ -39,7 +39,7 @@ func (q *squad) kinds(do func()) (starts, messages int) {
 // tallied lets the tallies of a room of so many go and arrive.
 func (q *squad) tallied(people int) {
 	q.settle()
-	q.rest(tallies.Patience(people))
+	q.rest(receipts.Patience(people))
 	q.settle()
 }
 
@@ -79,7 +79,7 @@ func TestLargeRoomFromFirstToLast(t *testing.T) {
 		}
 		q.among("ABCDEFGHKL")
 		third := q.says("B", "third")
-		q.rest(tallies.Patience(10))
+		q.rest(receipts.Patience(10))
 		q.among("ABCDEFGHKL")
 		for _, at := range []string{"A", "H"} {
 			if got := q.unaware(at); !strings.HasSuffix(got, ":IJ") {

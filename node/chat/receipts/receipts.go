@@ -1,19 +1,22 @@
-package delivery
+// Package receipts tells authors what has arrived and what was read: at once among a few,
+// and summed up in a large room.
+package receipts
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
-	"outrider/node/chat/tallies"
 )
 
 // owing is what receipts are owed in an epoch, as bits.
@@ -23,7 +26,10 @@ const (
 	oweReceipt owing = 1 << iota // opened and durable, where there are several readers
 	oweRead                      // shown
 	oweFiles                     // files are complete, where there are several readers
+	oweSeen                      // shown, which only the user's other devices may hear
 )
+
+const ownOnly = "s/"
 
 // The types of receipts and the letters their records are kept under.
 var receiptKinds = []struct {
@@ -34,10 +40,12 @@ var receiptKinds = []struct {
 	{oweReceipt, content.TypeReceipt, "d/"},
 	{oweRead, content.TypeRead, "r/"},
 	{oweFiles, content.TypeComplete, "f/"},
+	{oweSeen, content.TypeRead, ownOnly},
 }
 
-func (rc *receipts) Load() error {
-	rc.tallies.Load()
+// Load finds what was owed before the last lock or crash.
+func (rc *Receipts) Load() error {
+	rc.tallies.load()
 	for p, err := range rc.Cfg.Store.List(history.BucketChat, rc.hist.Key(history.KindReceipt)) {
 		if err != nil {
 			return fmt.Errorf("read owed receipts: %w", err)
@@ -51,16 +59,17 @@ func (rc *receipts) Load() error {
 	return nil
 }
 
-// confirm adds to a tx that the author of a message is to be told that it is here.
-func (rc *receipts) confirm(t *history.Tx, n tallies.Note) {
-	if !rc.tallies.Note(t, n) {
+// Confirm adds to a tx that the author of a message is to be told that it is here.
+func (rc *Receipts) Confirm(t *history.Tx, n Note) {
+	if !rc.tallies.note(t, n) {
 		rc.owe(t, n.At.Epoch, oweReceipt)
 	}
 }
 
-// confirmRow is confirm for what happens later: the message was read, or its file is complete.
-func (rc *receipts) confirmRow(t *history.Tx, kind envelope.Type, r *history.Record) {
-	n := tallies.Note{Kind: kind, At: envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}, Prec: r.Prec}
+// ConfirmRow is Confirm for what happens later: the message was read, or its file is complete.
+// That a message burns is told whatever the policy: its author must not give it again.
+func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Record) {
+	n := Note{Kind: kind, At: envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}, Prec: r.Prec}
 	name, what := history.RecShown, oweRead
 	if kind == content.TypeComplete {
 		name, what = history.RecFiles, oweFiles
@@ -68,15 +77,18 @@ func (rc *receipts) confirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 			n.Size = int64(f.Seal.Blob.Length)
 		}
 	}
-	if !rc.tallies.Note(t, n) {
-		rc.noteIndex(t, name, r)
+	if kind == content.TypeRead && r.Burn == 0 && rc.Cfg.Policies.Policy(rc.User).NoReadReceipts != "" {
+		name, what = history.RecSeen, oweSeen
+	}
+	if what == oweSeen || !rc.tallies.note(t, n) {
+		rc.NoteIndex(t, name, r)
 		rc.owe(t, r.Sealed.Epoch, what)
 	}
 }
 
 // owe adds to a tx that receipts are owed in an epoch. They are gathered for a
 // moment, then sent.
-func (rc *receipts) owe(t *history.Tx, e envelope.EpochID, what owing) {
+func (rc *Receipts) owe(t *history.Tx, e envelope.EpochID, what owing) {
 	all := rc.owed[e] | what
 	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:]), Value: []byte{byte(all)}})
 	t.Then(func() {
@@ -88,7 +100,7 @@ func (rc *receipts) owe(t *history.Tx, e envelope.EpochID, what owing) {
 }
 
 // sendReceipts sends what is owed in every epoch.
-func (rc *receipts) sendReceipts(ctx context.Context) {
+func (rc *Receipts) sendReceipts(ctx context.Context) {
 	if rc.board.MayWrite() != nil {
 		return
 	}
@@ -105,7 +117,7 @@ func (rc *receipts) sendReceipts(ctx context.Context) {
 	}
 }
 
-func (rc *receipts) sendReceiptsIn(ctx context.Context, e envelope.EpochID, what owing) error {
+func (rc *Receipts) sendReceiptsIn(ctx context.Context, e envelope.EpochID, what owing) error {
 	info, ok := rc.epochs.Ring.Info(e)
 	if ok {
 		for _, k := range receiptKinds {
@@ -125,15 +137,17 @@ func (rc *receipts) sendReceiptsIn(ctx context.Context, e envelope.EpochID, what
 }
 
 // sendReceipt sends one cumulative receipt and withdraws the one before.
-func (rc *receipts) sendReceipt(ctx context.Context, info envelope.EpochInfo, kind envelope.Type, name string) error {
+func (rc *Receipts) sendReceipt(ctx context.Context, info envelope.EpochInfo, kind envelope.Type, name string) error {
 	var chains []envelope.ChainRanges
-	switch kind {
-	case content.TypeReceipt:
-		chains = rc.withoutHeld(info.ID, rc.epochs.Ring.Received(info.ID))
-	case content.TypeRead:
-		chains = rc.noted(history.RecShown, info.ID)
+	switch {
+	case name == ownOnly:
+		chains = rc.Noted(history.RecSeen, info.ID)
+	case kind == content.TypeReceipt:
+		chains = rc.WithoutHeld(info.ID, rc.epochs.Ring.Received(info.ID))
+	case kind == content.TypeRead:
+		chains = rc.Noted(history.RecShown, info.ID)
 	default:
-		chains = rc.noted(history.RecFiles, info.ID)
+		chains = rc.Noted(history.RecFiles, info.ID)
 	}
 	part := ""
 	for some := range slices.Chunk(chains, content.MaxChains) { // a room has more writers than one receipt names
@@ -145,18 +159,21 @@ func (rc *receipts) sendReceipt(ctx context.Context, info envelope.EpochInfo, ki
 	return nil
 }
 
-func (rc *receipts) sendChains(ctx context.Context, info envelope.EpochInfo, kind envelope.Type, name string, chains []envelope.ChainRanges) error {
+func (rc *Receipts) sendChains(ctx context.Context, info envelope.EpochInfo, kind envelope.Type, name string, chains []envelope.ChainRanges) error {
 	body, err := content.Receipt{Chains: chains}.Encode()
 	if err != nil {
 		return fmt.Errorf("chat: receipt: %w", err)
 	}
 	in := info.ID
-	if rc.epochs.Ring.Spent(in) { // it can still be spoken of in a newer one
-		if in, err = rc.epochs.EpochFor(ctx, rc.epochs.OfEpoch(in), bundle.Priority); errors.Is(err, epochs.ErrNoKeys) {
-			return nil // nobody is left to be told
-		} else if err != nil {
-			return err
-		}
+	if strings.HasPrefix(name, ownOnly) {
+		in, err = rc.OwnEpoch(ctx)
+	} else if rc.epochs.Ring.Spent(in) { // it can still be spoken of in a newer one
+		in, err = rc.epochs.EpochFor(ctx, rc.epochs.OfEpoch(in), bundle.Priority)
+	}
+	if errors.Is(err, epochs.ErrNoKeys) {
+		return nil // nobody is there to be told
+	} else if err != nil {
+		return err
 	}
 	b, err := rc.epochs.SendControl(ctx, in, kind, body, bundle.Priority, epochs.ReceiptLife)
 	if errors.Is(err, envelope.ErrUnknownEpoch) || errors.Is(err, envelope.ErrReceiveOnly) {
@@ -170,7 +187,7 @@ func (rc *receipts) sendChains(ctx context.Context, info envelope.EpochInfo, kin
 
 // supersedeReceipt purges our previous receipt of a kind, where its readers
 // cannot do that themselves.
-func (rc *receipts) supersedeReceipt(ctx context.Context, name string, b epochs.SealedBundle) error {
+func (rc *Receipts) supersedeReceipt(ctx context.Context, name string, b epochs.SealedBundle) error {
 	if b.Sole {
 		return nil
 	}
@@ -187,9 +204,9 @@ func (rc *receipts) supersedeReceipt(ctx context.Context, name string, b epochs.
 	return rc.hist.CommitRows(ctx, t)
 }
 
-// noteIndex adds a received message to the ranges kept under a name, to be
+// NoteIndex adds a received message to the ranges kept under a name, to be
 // told to its author.
-func (rc *receipts) noteIndex(t *history.Tx, name string, r *history.Record) {
+func (rc *Receipts) NoteIndex(t *history.Tx, name string, r *history.Record) {
 	e := r.Sealed.Epoch
 	name = bandName(name, e, int(r.Sealed.Slot))
 	chains := rc.readChains(name)
@@ -215,7 +232,8 @@ func bandName(name string, e envelope.EpochID, slot int) string {
 	return fmt.Sprintf("%s%v/%d", name, e, slot/content.MaxChains)
 }
 
-func (rc *receipts) noted(name string, e envelope.EpochID) []envelope.ChainRanges {
+// Noted returns the ranges kept under a name.
+func (rc *Receipts) Noted(name string, e envelope.EpochID) []envelope.ChainRanges {
 	chains := rc.readChains(name + e.String())
 	info, _ := rc.epochs.Ring.Info(e)
 	for slot := content.MaxChains; slot < len(info.Members) && name != epochs.RecReused; slot += content.MaxChains {
@@ -224,7 +242,7 @@ func (rc *receipts) noted(name string, e envelope.EpochID) []envelope.ChainRange
 	return chains
 }
 
-func (rc *receipts) readChains(name string) []envelope.ChainRanges {
+func (rc *Receipts) readChains(name string) []envelope.ChainRanges {
 	var body []byte
 	if !rc.recs.Read(name, &body) {
 		return nil
@@ -236,24 +254,36 @@ func (rc *receipts) readChains(name string) []envelope.ChainRanges {
 	return r.Chains
 }
 
-// receipts tells authors what has arrived, was read, or is held back by a policy.
-type receipts struct {
+// Receipts are those that one device owes. The session's lock guards them.
+type Receipts struct {
 	history.Owner
+	// WithoutHeld takes from what was received what a policy keeps from the user.
+	WithoutHeld func(envelope.EpochID, []envelope.ChainRanges) []envelope.ChainRanges
+	// OwnEpoch returns an epoch that only the user's devices write in, or epochs.ErrNoKeys.
+	OwnEpoch func(context.Context) (envelope.EpochID, error)
+
 	hist    *history.History
 	recs    *history.Records
 	board   *epochs.Board
 	epochs  *epochs.Epochs
-	rules   *Rules
-	tallies *tallies.Tallies
+	tallies *tallies
 
 	owed   map[envelope.EpochID]owing
 	owedAt time.Duration // when they are sent, by Elapsed
 }
 
+// New returns the receipts of a user, to be loaded.
+func New(own history.Owner, below epochs.Parts) *Receipts {
+	return &Receipts{
+		Owner: own, hist: below.Hist, recs: below.Recs, board: below.Board, epochs: below.Epochs, owed: map[envelope.EpochID]owing{},
+		tallies: &tallies{Owner: own, below: below, due: map[identity.Conversation]time.Duration{}},
+	}
+}
+
 // SendDue sends receipts when they have been gathered for long enough.
-func (rc *receipts) SendDue(ctx context.Context) {
+func (rc *Receipts) SendDue(ctx context.Context) {
 	if len(rc.owed) > 0 && rc.Cfg.Clock.Elapsed() >= rc.owedAt {
 		rc.sendReceipts(ctx)
 	}
-	rc.tallies.SendDue(ctx)
+	rc.tallies.sendDue(ctx)
 }
