@@ -91,6 +91,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeHealth(n.figures.Health), api.ServeBundles(n.post), api.ServeCarrier(carrier{n}), api.ServePage(d.page), api.ServeAccounts(n.accounts),
 			api.ServeCalls(n.calls), api.ServeArchive(archive.Recorder{Network: n.root.ID(), Node: n.home.ID().Short()}.Records, n.seals.Sign),
 			api.ServeCore(n.core), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
+			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
 		},
 	})
 }

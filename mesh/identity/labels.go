@@ -67,6 +67,7 @@ const (
 	LabelVersionHash   Label = "version-hash"     // SHA-256 prefix of a signed config
 	LabelSparedBy      Label = "spared-by"        // SHA-256 prefix of a revocation
 	LabelKindsOf       Label = "kinds-of"         // SHA-256 prefix of the prekey bundle that a list of kinds goes with
+	LabelDefaultRoom   Label = "default-room"     // SHA-256 prefix of a room that a policy names
 	LabelWrap          Label = "wrap"             // HPKE info of an epoch wrap
 	LabelWrapKey       Label = "wrap-key"         // HPKE export of an epoch wrap
 	LabelWrapAAD       Label = "wrap-aad"         // AAD prefix of an epoch wrap

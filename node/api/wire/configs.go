@@ -10,6 +10,8 @@ type Switch struct {
 type Switches struct {
 	Files    Switch `json:"files"`
 	Location Switch `json:"location"`
+
+	NoReadReceipts string `json:"no_read_receipts,omitempty"` // the group that forbids them
 }
 
 // A ConfigUser is a member of a group, or who archives.
@@ -43,6 +45,10 @@ type Config struct {
 	Later      bool         `json:"later,omitempty"`
 	Compliance string       `json:"compliance,omitempty"` // who archives
 	Reader     string       `json:"compliance_name,omitempty"`
+
+	NoReadReceipts bool     `json:"no_read_receipts,omitempty"`
+	Rooms          []string `json:"rooms,omitempty"`
+	NetworkRooms   []string `json:"network_rooms,omitempty"`
 }
 
 // An IssuedConfig is one that was issued on the node.
@@ -89,6 +95,10 @@ type NewConfig struct {
 	Password      string   `json:"password,omitempty"`
 	Again         bool     `json:"again,omitempty"`
 	AdminPassword string   `json:"admin_password,omitempty"`
+
+	ReadReceipts *bool    `json:"read_receipts,omitempty"`
+	Rooms        []string `json:"rooms,omitzero"`
+	NetworkRooms []string `json:"network_rooms,omitzero"`
 }
 
 // A GivenConfig is the body of POST /v1/configs/read and /v1/configs/apply.

@@ -21,8 +21,8 @@ const recHeld = "held/"
 // withheld all the same, and its author told that it has arrived.
 const MaxHeld = 4096
 
-// holds keeps back the receipts of what a policy keeps from the user.
-type holds struct {
+// heldReceipts keeps back the receipts of what a policy keeps from the user.
+type heldReceipts struct {
 	history.Owner
 	recs  *history.Records
 	rules *Rules
@@ -45,7 +45,7 @@ var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, conte
 
 // holdBack notes the receipt of a message that is withheld, and reports
 // whether it is.
-func (hs *holds) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened) bool {
+func (hs *heldReceipts) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened) bool {
 	h := HeldReceipt{
 		Bundle: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index, From: m.User, Type: typesOf[m.Inner.Type], Sole: m.ReaderPurges,
 		Barred: hs.rules.barred(m), Ends: hs.Elapsed() + int64(hs.Cfg.MaxTTL.Seconds()),
@@ -59,7 +59,7 @@ func (hs *holds) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened) bo
 
 func HeldName(id bundle.ID) string { return recHeld + hex.EncodeToString(id[:]) }
 
-func (hs *holds) heldCount() (n int) {
+func (hs *heldReceipts) heldCount() (n int) {
 	for range hs.recs.Records(recHeld) {
 		n++
 	}
@@ -67,7 +67,7 @@ func (hs *holds) heldCount() (n int) {
 }
 
 // held lists the receipts held back, by the names they are kept under.
-func (hs *holds) held() map[string]HeldReceipt {
+func (hs *heldReceipts) held() map[string]HeldReceipt {
 	out := make(map[string]HeldReceipt)
 	for name, raw := range hs.recs.Records(recHeld) {
 		var h HeldReceipt
@@ -79,7 +79,7 @@ func (hs *holds) held() map[string]HeldReceipt {
 }
 
 // withoutHeld takes from what was received what nobody was shown.
-func (hs *holds) withoutHeld(e envelope.EpochID, chains []envelope.ChainRanges) (out []envelope.ChainRanges) {
+func (hs *heldReceipts) withoutHeld(e envelope.EpochID, chains []envelope.ChainRanges) (out []envelope.ChainRanges) {
 	held := hs.held()
 	for _, c := range chains {
 		for _, h := range held {

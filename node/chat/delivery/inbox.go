@@ -58,7 +58,7 @@ type inbox struct {
 	rules     *Rules
 	screens   *screens
 	receipts  *receipts.Receipts
-	holds     *holds
+	holds     *heldReceipts
 	files     *Files
 	lifetimes *Lifetimes
 	outbox    *outbox

@@ -47,7 +47,7 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	u.Rules = &Rules{Owner: own, people: u.People}
 	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks}
 	u.Undelivered = &undelivered{Owner: own, Ids: make(map[chat.MessageID]bool), hist: u.Hist}
-	held := &holds{Owner: own, recs: u.Recs, rules: u.Rules}
+	held := &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
 	u.Receipts = receipts.New(own, below)
 	u.Files = &Files{
 		Owner: own, blobs: make(map[[32]byte]bundle.ID), checking: make(map[chat.MessageID]bool), hist: u.Hist,

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/rooms"
 )
 
 // The archive notes states of a room, not operations: one that stood can become void when
@@ -18,7 +19,7 @@ import (
 // archiveRoom makes an entry of a room as news has left it.
 func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened, r *history.Record) error {
 	news, err := qu.rooms.Take(ctx, o.T, m)
-	if err != nil || len(news.Ops) == 0 {
+	if err != nil || len(news.Ops) == 0 && !rooms.IsDefault(qu.rooms, news.Room) {
 		return err
 	}
 	in := identity.Conversation{Kind: chat.KindRoom, ID: news.Room}

@@ -30,7 +30,7 @@ const maxGuests = 16
 
 func (rs *Rooms) isMember(id envelope.ConversationID, u identity.UserID) bool {
 	r := rs.kept[id]
-	return r != nil && r.now.Role(u) != room.Outside
+	return r != nil && r.now.Role(u) != room.Outside || rs.defaults.isMember(id, u)
 }
 
 // JudgeEpoch implements epochs.Rooms. Who else is in the epoch does not matter: this
@@ -84,6 +84,9 @@ func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) 
 	if c.Kind != chat.KindRoom || m.Inner.Type == content.TypeRoom {
 		return false, nil
 	}
+	if d := rs.defaults.of(c); d != nil {
+		return rs.defaults.admit(d, m, visible)
+	}
 	r := rs.of(c)
 	if r == nil {
 		rs.want(c.ID, m)
@@ -119,7 +122,7 @@ func (r *replica) silenced(u identity.UserID) *room.Step {
 	for i, s := range slices.Backward(r.now.Steps) {
 		named := slices.Contains(s.Users, u)
 		left := s.Kind == envelope.OpRemove && named || s.Kind == envelope.OpLeave && s.By == u
-		muted := s.Kind == envelope.OpSetRole && s.Role == room.Member && named || s.Edit.ModeratorsOnly != nil && *s.Edit.ModeratorsOnly
+		muted := s.Kind == envelope.OpSetRole && s.Role == room.Member && named || s.Edit.ModeratorsOnly != nil && *s.Edit.ModeratorsOnly || s.Delete
 		if s.Stood && (outside && left || !outside && muted) {
 			return &r.now.Steps[i]
 		}

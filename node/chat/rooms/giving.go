@@ -23,7 +23,7 @@ const newsBytes = 48 << 10
 // deliver sends what others are waiting for from this device. What cannot go now is
 // durable, and Look comes back to it.
 func (rs *Rooms) deliver(ctx context.Context, r *replica) {
-	if rs.mayAct() != nil {
+	if rs.mayAct() != nil || r.damaged() {
 		return
 	}
 	err := errors.Join(rs.giveOwed(ctx, r), rs.tellOutside(ctx, r))
@@ -84,12 +84,15 @@ func (rs *Rooms) Precede(ctx context.Context, c identity.Conversation, e envelop
 	if r := rs.of(c); r != nil {
 		return rs.giveIn(ctx, r, e)
 	}
-	return nil
+	return rs.defaults.precede(ctx, c, e)
 }
 
 // giveIn sends the operations that some device of an epoch was not sent. In a new epoch
 // it sends the tips at least, by which a device finds out that something never came.
 func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID) error {
+	if r.damaged() {
+		return epochs.ErrNoKeys // the message waits
+	}
 	info, _ := rs.epochs.Ring.Info(e)
 	readers := slices.DeleteFunc(info.Members, func(m envelope.Member) bool { return m.Device == rs.Device })
 	if info.Large && len(readers) > 0 {
@@ -204,7 +207,7 @@ func (rs *Rooms) fill(r *replica, ops []heldOp) (content.RoomNews, []heldOp) {
 	for ; len(ops) > 0 && size < newsBytes && len(news.Ops) < content.MaxRoomOps && len(news.Signers) < content.MaxRoomSigners; ops = ops[1:] {
 		o := ops[0]
 		news.Ops, size = append(news.Ops, o.Raw), size+len(o.Raw)
-		if r.facts.Revoked[o.Issuer] && !signed[o.Issuer] {
+		if (r.facts.Revoked[o.Issuer] || isAdmin(r.signers[o.Issuer])) && !signed[o.Issuer] {
 			chain := r.signers[o.Issuer].Marshal()
 			signed[o.Issuer], news.Signers, size = true, append(news.Signers, chain), size+len(chain)
 		}

@@ -85,6 +85,7 @@ func (rs *Rooms) restore(id envelope.ConversationID, vs []value) *replica {
 	for _, v := range slices.Backward(vs) { // as room.Log.All has them
 		_ = r.log.Add(v.Op) // seen below
 	}
+	r.lost = lossOf(r, len(vs))
 	for i, v := range vs {
 		s, err := envelope.ParseSignedOp(rs.Cfg.Network, v.Op)
 		if err != nil || v.Number != i || r.log.Get(s.Hash) == nil {
@@ -118,10 +119,7 @@ func (rs *Rooms) save(ctx context.Context, r *replica) error {
 		}
 	}
 	t.AddErr(rs.hist.SealValue(rs.hist.RoomKey(r.id, nil), value{Room: r.id, State: &r.state}))
-	if rs.hist.Convs[rs.hist.ConvOf(r.in())] == nil && !rs.arch.Archives() {
-		_, c := rs.hist.Conv(t, r.in())
-		c.AtMS, c.At = rs.NowMS(), rs.Cfg.Clock.Elapsed().Milliseconds()
-	}
+	enlist(rs, t, r.in())
 	if err := rs.hist.CommitRows(ctx, t); err != nil {
 		return err
 	}

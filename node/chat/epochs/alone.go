@@ -1,0 +1,20 @@
+package epochs
+
+import (
+	"context"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+)
+
+// EpochAlone starts an epoch in a room that has no other member: for this user's other
+// devices, and for the archive.
+func (ep *Epochs) EpochAlone(ctx context.Context, c identity.Conversation) (envelope.EpochID, error) {
+	own, _ := ep.recipients(nil)
+	to, ok := ep.ReaderRecipients(own)
+	if !ok || len(to) == 0 {
+		return envelope.EpochID{}, ErrNoKeys
+	}
+	return ep.startEpoch(ctx, c, to, bundle.Priority)
+}
