@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -323,7 +321,7 @@ func TestRefusedRooms(t *testing.T) {
 			"a title of 1048576 bytes, at most 128":     {Edit: room.Edit{Title: new(strings.Repeat("x", 1<<20))}},
 			"make a room":                               {Group: true, Edit: room.Edit{Title: new("T"), Burn: new(uint32(5))}},
 			"a minute at least":                         {Edit: room.Edit{Title: new("T"), Lifetime: new(uint32(5))}},
-			"65 people; a group or room has at most 64": {Edit: title, Members: crowd},
+			"501 people; a group or room has at most 500": {Edit: title, Members: crowd},
 			"is known at this node":                     {Edit: title, Members: []identity.UserID{{7}}},
 			"were revoked":                              {Edit: title, Members: q.ids("BC")},
 		} {
@@ -605,7 +603,7 @@ func TestLeftRoomIsForgotten(t *testing.T) {
 	})
 }
 
-// More people write than one receipt names.
+// More people write than one receipt names, in a room with a device that knows no tallies.
 func TestReceiptsOfALargeRoom(t *testing.T) {
 	const n = content.MaxChains + 2
 	inSquad(t, n, func(t *testing.T, q *squad) {
@@ -613,6 +611,7 @@ func TestReceiptsOfALargeRoom(t *testing.T) {
 		for _, d := range q.all[1:] {
 			others = append(others, d.user.id)
 		}
+		q.change(func() { q.all[1].user.old = true })
 		q.in = must(q.all[0].session().CreateRoom(t.Context(), chat.RoomDraft{Edit: room.Edit{Title: new("T")}, Members: others})).In
 		reader := q.all[0]
 		var sent []chat.Message
@@ -725,10 +724,9 @@ func (q *squad) made(do func()) (size int) {
 	return size
 }
 
-// TestCostOfARoom prints what field-tests/bench/FIGURES.md says. ROOM_SIZE sets the number of people.
+// TestCostOfARoom is of the largest group that has a wrap and a receipt for each.
 func TestCostOfARoom(t *testing.T) {
-	n, _ := strconv.Atoi(os.Getenv("ROOM_SIZE"))
-	n = max(n, 10)
+	const n = 8
 	inSquad(t, n, func(t *testing.T, q *squad) {
 		d := chat.RoomDraft{Group: true, Edit: room.Edit{Title: new("Convoy")}}
 		for _, m := range q.all[2:] {
