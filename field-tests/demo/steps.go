@@ -36,6 +36,7 @@ var steps = []step{
 	rules(),
 	compliance(),
 	sealedCall(),
+	group(),
 }
 
 // prepare lets all steps set up what they need.
