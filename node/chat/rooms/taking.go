@@ -37,7 +37,10 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	if inRoom && (news.Ask || info.Group != identity.Conversation{Kind: chat.KindRoom, ID: news.Room}) {
 		return news, fmt.Errorf("chat: news of a room in the wrong place: %w", envelope.ErrMalformed)
 	}
-	if IsDefault(rs, news.Room) {
+	if d := rs.defaults.all()[news.Room]; d != nil {
+		if inRoom {
+			d.noted = m.Epoch
+		}
 		return content.RoomNews{Room: news.Room}, nil
 	}
 	if news.Knock != [24]byte{} || len(news.Requests) > 0 {

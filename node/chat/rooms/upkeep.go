@@ -29,7 +29,23 @@ func (rs *Rooms) Look(ctx context.Context) {
 			rs.tell(r)
 		}
 		rs.deliver(ctx, r)
+		lastWord(ctx, rs, r)
 		DoorsOf(rs).look(ctx, r)
+	}
+}
+
+// lastWord tells the archive and the user's other devices of a deletion that no other
+// member is left to be sent.
+func lastWord(ctx context.Context, rs *Rooms, r *replica) {
+	if !r.now.Deleted || !r.Owed || len(rs.people.Others(r.in())) > 0 || rs.hist.Closed() || rs.mayAct() != nil {
+		return
+	}
+	e, err := rs.epochs.EpochAlone(ctx, r.in())
+	if err == nil {
+		err = rs.Precede(ctx, r.in(), e)
+	}
+	if unlessNoKeys(err) != nil && !history.Quiet(err) {
+		rs.Cfg.Log.Warn("chat: the deletion of a room waits", "err", err)
 	}
 }
 

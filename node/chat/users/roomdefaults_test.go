@@ -2,6 +2,7 @@ package users
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -156,6 +157,28 @@ func TestDefaultRoomOfEverybody(t *testing.T) {
 		q.rest(2 * time.Second)
 		_, err := q.write("A", "x")
 		q.wantRefusal(err, chat.ErrRoomState, "a room has at most")
+	})
+}
+
+func TestDefaultRoomInTheArchive(t *testing.T) {
+	inSquad(t, 4, func(t *testing.T, q *squad) {
+		q.nameEverywhere(q.one("D").user)
+		for _, members := range []string{"ABD", "ABCD"} {
+			q.hear("ABCD", q.convoy(members, "Convoy"))
+			q.says("A", "one")
+			q.settle()
+			q.says("B", "two")
+			q.settle()
+		}
+		var got []string
+		for _, e := range q.one("D").queue(t) {
+			if e.Room != nil {
+				got = append(got, strings.Join(slices.Sorted(maps.Values(e.Room.Names)), ""))
+			}
+		}
+		if !slices.Equal(got, []string{"AB", "ABC"}) {
+			t.Errorf("the archive has the rooms %q", got)
+		}
 	})
 }
 

@@ -57,6 +57,28 @@ func TestOnlyMemberLeaves(t *testing.T) {
 	})
 }
 
+func TestLastMembersDeletionIsArchived(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		second := q.join(q.one("A").user)
+		q.settle()
+		q.nameEverywhere(q.one("C").user)
+		q.meetFor(time.Minute)
+		q.create(true, "B")
+		q.settle()
+		q.do("A", q.remove("B"))
+		q.settle()
+		q.do("A", leave)
+		q.meetFor(time.Minute)
+		entries := q.one("C").queue(t)
+		if last := entries[len(entries)-1]; !last.Room.After.Deleted || last.Room.Before.Deleted || last.From.Name != "A" {
+			t.Errorf("the archive ends with %+v", last.Room)
+		}
+		if r, _ := second.session().Room(t.Context(), q.in); !r.Deleted || q.room("B").Deleted {
+			t.Errorf("A's other device sees %+v, and B %+v", r, q.room("B"))
+		}
+	})
+}
+
 // signs answers a petition as an admin's node does.
 func (q *squad) signs(petition string, key identity.PrivateKey, chain identity.Chain) string {
 	p := must(deeplink.FindRoomLink[deeplink.Petition](petition))
