@@ -252,6 +252,7 @@ func TestRoomInTheArchive(t *testing.T) {
 			}
 			return len(all) >= seen+len(want), nil
 		}))
+		slices.SortStableFunc(all[seen:], func(a, b *compliance.Record) int { return int(b.MsgType) - int(a.MsgType) }) // bundles overtake each other
 		for i, r := range all[seen:] {
 			if i >= len(want) || r.MsgType != want[i] || r.VGroupID != all[room].VGroupID {
 				t.Fatalf("record %d is %+v, want %v", seen+i, r, want)

@@ -37,7 +37,7 @@ func (rs *Rooms) Look(ctx context.Context) {
 // lastWord tells the archive and the user's other devices of a deletion that no other
 // member is left to be sent.
 func lastWord(ctx context.Context, rs *Rooms, r *replica) {
-	if !r.now.Deleted || !r.Owed || len(rs.people.Others(r.in())) > 0 || rs.hist.Closed() || rs.mayAct() != nil {
+	if !r.now.Deleted || !r.Owed || r.damaged() || len(rs.people.Others(r.in())) > 0 || rs.hist.Closed() || rs.mayAct() != nil {
 		return
 	}
 	e, err := rs.epochs.EpochAlone(ctx, r.in())

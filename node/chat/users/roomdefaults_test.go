@@ -174,10 +174,12 @@ func TestDefaultRoomInTheArchive(t *testing.T) {
 		for _, e := range q.one("D").queue(t) {
 			if e.Room != nil {
 				got = append(got, strings.Join(slices.Sorted(maps.Values(e.Room.Names)), ""))
+			} else {
+				got = append(got, e.Text)
 			}
 		}
-		if !slices.Equal(got, []string{"AB", "ABC"}) {
-			t.Errorf("the archive has the rooms %q", got)
+		if !slices.Equal(got, []string{"AB", "one", "two", "ABC", "one", "two"}) {
+			t.Errorf("the archive has %q", got)
 		}
 	})
 }

@@ -237,6 +237,29 @@ func TestRosterOf600AndTwoDirectionsOfWriting(t *testing.T) {
 	})
 }
 
+// One operation names room.MaxNamed people; a change names as many as a room has.
+func TestChangesOfAFullRoom(t *testing.T) {
+	inSquad(t, 2, func(t *testing.T, q *squad) {
+		var crowd []identity.UserID
+		for i := range chat.MaxInRoom - 2 {
+			crowd = append(crowd, identity.UserID{1, byte(i >> 8), byte(i)})
+		}
+		q.hear("A", chat.SecurityGroup{Name: "crowd", Members: crowd})
+		q.in = must(q.one("A").session().CreateRoom(t.Context(), chat.RoomDraft{Edit: room.Edit{Title: new("T")}, Members: append(q.ids("B"), crowd...)})).In
+		has := func(want int) {
+			t.Helper()
+			if q.settle(); len(q.room("B").Members) != want {
+				t.Errorf("%d members, want %d", len(q.room("B").Members), want)
+			}
+		}
+		has(chat.MaxInRoom)
+		q.do("A", room.Change{Kind: envelope.OpRemove, Users: crowd})
+		has(2)
+		q.do("A", room.Change{Kind: envelope.OpAdd, Users: crowd, Role: room.Member})
+		has(chat.MaxInRoom)
+	})
+}
+
 func TestRoomShowsAChangedKey(t *testing.T) {
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		q.create(true, "BC")
