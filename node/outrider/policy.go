@@ -311,7 +311,7 @@ func (a *app) showSwitches(v wire.Config) {
 	} else {
 		a.printf("members    %s\n", clean(memberNames(v.Members)))
 	}
-	a.showDefaultRooms(v)
+	showDefaultRooms(a, v)
 	switch {
 	case v.Reader != "":
 		a.printf("archived   by %s\n", clean(v.Reader))
@@ -323,7 +323,7 @@ func (a *app) showSwitches(v wire.Config) {
 	}
 }
 
-func (a *app) showDefaultRooms(v wire.Config) {
+func showDefaultRooms(a *app, v wire.Config) {
 	for _, title := range v.Rooms {
 		a.printf("room       %s, for group %s\n", clean(title), clean(v.Group))
 	}
@@ -404,7 +404,7 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		a.printf("%s archives everything that is said\n", clean(r.Name))
 	}
 	for _, c := range list {
-		a.showDefaultRooms(c)
+		showDefaultRooms(a, c)
 		if c.NoReadReceipts {
 			a.printf("read receipts are off in group %s\n", clean(c.Group))
 		}

@@ -263,7 +263,7 @@ func TestChangesOfAFullRoom(t *testing.T) {
 func TestRoomShowsAChangedKey(t *testing.T) {
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		q.create(true, "BC")
-		q.settle()
+		q.meetFor(time.Minute) // until all have seen the first key
 		q.change(func() { q.one("C").user.key = must(identity.NewPrivateKey()) })
 		for _, m := range q.room("B").Members {
 			if m.KeyChanged != (m.Name == "C") || m.AddedBy.Name != "A" {

@@ -193,6 +193,7 @@ func (q *squad) forge(by, readers, text string, sent time.Time) {
 
 // off lets a long time pass with all nodes switched off: one that runs ticks every second.
 func (q *squad) off(d time.Duration) {
+	q.rest(time.Millisecond) // what the fake agent delivers a moment later
 	for _, n := range q.nodes {
 		n.down()
 	}
