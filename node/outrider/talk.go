@@ -208,7 +208,7 @@ func saidText(m wire.Message) (s string) {
 	}
 	add(!m.Edited.IsZero(), "edited")
 	for _, r := range m.Reactions {
-		add(true, fmt.Sprintf("%s %d", r.Reaction, len(r.By)))
+		add(true, fmt.Sprintf("%s ×%d", r.Reaction, len(r.By)))
 	}
 	answered := 0
 	for _, a := range m.Acks {

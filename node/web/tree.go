@@ -127,14 +127,14 @@ func treeHash(files map[string][]byte) string {
 }
 
 // preloads links every module but the entry, which the document names itself,
-// the languages other than English, and calls, rooms and the map, which are
-// fetched when asked for.
+// the languages other than English, and calls, rooms, talk, details and the map,
+// which are fetched when asked for.
 func preloads(files map[string][]byte) []byte {
 	var names []string
 	for name := range files {
 		lang := strings.HasPrefix(name, "lang/") && name != "lang/en.mjs"
 		folder, _, _ := strings.Cut(name, "/")
-		if path.Ext(name) == ".mjs" && name != "app.mjs" && !lang && !slices.Contains([]string{"door", "call", "map", "rooms"}, folder) {
+		if path.Ext(name) == ".mjs" && name != "app.mjs" && name != "ui/details.mjs" && !lang && !slices.Contains([]string{"door", "call", "map", "rooms", "talk"}, folder) {
 			names = append(names, name)
 		}
 	}

@@ -331,7 +331,7 @@ var (
 // nobody can ask for. The door has words of its own.
 func TestWordsAreUsedAndExist(t *testing.T) {
 	for _, c := range []struct{ words, more, modules, without string }{
-		{"static/lang/en.mjs", "static/map/lang/en.mjs static/rooms/lang/en.mjs", "static", "static/door"},
+		{"static/lang/en.mjs", "static/map/lang/en.mjs static/rooms/lang/en.mjs static/talk/lang/en.mjs", "static", "static/door"},
 		{"static/door/lang/en.mjs", "", "static/door", "-"},
 	} {
 		have := wordsOf(t, c.words)
@@ -373,7 +373,7 @@ func TestLanguagesAreEqual(t *testing.T) {
 		}
 		return strings.Join(slices.Sorted(maps.Keys(seen)), " ")
 	}
-	for _, dir := range []string{"static/lang/", "static/door/lang/", "static/map/lang/", "static/rooms/lang/"} {
+	for _, dir := range []string{"static/lang/", "static/door/lang/", "static/map/lang/", "static/rooms/lang/", "static/talk/lang/"} {
 		en, de := wordsOf(t, dir+"en.mjs"), wordsOf(t, dir+"de.mjs")
 		for key, words := range en {
 			other, ok := de[key]
@@ -502,6 +502,7 @@ func FuzzHandler(f *testing.F) {
 // The handbook is there without a login, and leads nowhere else.
 func TestHandbook(t *testing.T) {
 	link := regexp.MustCompile(`(?:href|src)="([^"]+)"`)
+	holes := regexp.MustCompile(strings.Join(regexp.MustCompile(`@\w+`).FindAllString(handbookPage, -1), "|"))
 	pages := 0
 	for path := range site().assets {
 		if !strings.HasPrefix(path, handbookPath) {
@@ -509,7 +510,7 @@ func TestHandbook(t *testing.T) {
 		}
 		pages++
 		text := string(body(t, get(t, Handler(), "GET", path, nil)))
-		if strings.Contains(text, "@") || !strings.Contains(text, "<h1>") {
+		if holes.MatchString(text) || !strings.Contains(text, "<h1>") {
 			t.Errorf("%s: %s", path, text)
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {

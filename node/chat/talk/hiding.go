@@ -17,22 +17,24 @@ import (
 
 // An entry is how the user came into a room.
 type entry struct {
-	times uint32
-	by    identity.UserID // the last time
+	times  uint32
+	by     identity.UserID // the last time
+	inside bool
 }
 
 func (mk *Marks) entry(in identity.Conversation) entry {
 	e, known := mk.entries[in]
-	if known {
+	if known && e.inside == mk.rooms.Inside(in) { // else the batch that is being opened has changed it
 		return e
 	}
+	e = entry{inside: mk.rooms.Inside(in)}
 	r, err := mk.rooms.Room(in)
 	if err != nil {
 		return e // no room of this user, so far
 	}
 	for _, s := range r.Steps {
 		if !s.Void && (s.Kind == envelope.OpCreate && s.By.Self || s.Kind == envelope.OpAdd && slices.Contains(s.Users, mk.User)) {
-			e = entry{e.times + 1, s.By.ID}
+			e.times, e.by = e.times+1, s.By.ID
 		}
 	}
 	mk.entries[in] = e
@@ -55,11 +57,19 @@ func (mk *Marks) declined(in identity.Conversation) bool {
 
 // unwanted tells whether the user is in a room that somebody has brought while blocked.
 func (mk *Marks) unwanted(in identity.Conversation) bool {
-	if !mk.rooms.Inside(in) {
+	if !mk.blocks() || !mk.rooms.Inside(in) {
 		return false
 	}
 	block := mk.get(content.MarkBlock, identity.With(mk.entry(in).by), nil)
 	return block.Value > 0 && !slices.Contains(block.Kept, in.ID)
+}
+
+// blocks tells whether anybody is blocked. Most users are spared a look at their rooms by it.
+func (mk *Marks) blocks() bool {
+	if mk.blocking == nil {
+		mk.blocking = new(len(mk.All(content.MarkBlock)) > 0)
+	}
+	return *mk.blocking
 }
 
 // MayWriteTo refuses somebody whose answer would not be shown.
@@ -108,7 +118,7 @@ func (mk *Marks) inside() (out []identity.Conversation) {
 // have brought.
 func (mk *Marks) FollowRooms(ctx context.Context) {
 	clear(mk.entries)
-	if len(mk.All(content.MarkBlock)) == 0 {
+	if !mk.blocks() {
 		return
 	}
 	for _, in := range mk.inside() {

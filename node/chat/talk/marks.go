@@ -19,7 +19,8 @@ import (
 // Marks are what a user notes for themselves, alike on all their devices.
 type Marks struct {
 	base
-	entries map[identity.Conversation]entry // as the rooms are now
+	entries  map[identity.Conversation]entry // as the rooms are now
+	blocking *bool                           // see blocks; nil: not known
 }
 
 // recMark + kind, subject: a markRecord.
@@ -94,11 +95,11 @@ func (mk *Marks) Set(ctx context.Context, m content.Mark) error {
 		return &chat.Plain{Text: fmt.Sprintf("you have %d marks, which is the limit; those of messages end with them", chat.MaxMarks), Is: chat.ErrState}
 	}
 	m.Turn = NextTurn(old.Turn)
-	if err := mk.keep(ctx, m, true); err != nil {
+	if err := mk.write(m, true); err != nil {
 		return err
 	}
-	mk.TellOwed(ctx)
-	return nil
+	defer mk.TellOwed(ctx)
+	return mk.follow(ctx, m)
 }
 
 // NextTurn outranks a turn. At the end of the count the other fields decide.
@@ -139,19 +140,13 @@ func (mk *Marks) Take(ctx context.Context, t *history.Tx, from *envelope.Opened)
 	return nil
 }
 
-func (mk *Marks) keep(ctx context.Context, m content.Mark, owed bool) error {
-	if err := mk.write(m, owed); err != nil {
-		return err
-	}
-	return mk.follow(ctx, m)
-}
-
 func (mk *Marks) write(m content.Mark, owed bool) error {
 	body, err := m.Encode()
 	if err != nil {
 		return fmt.Errorf("chat: mark: %w", err)
 	}
 	rec := markRecord{Body: body, Owed: owed}
+	mk.blocking = nil
 	if m.Of != nil {
 		rec.Until = mk.Elapsed() + int64((mk.Cfg.MaxTTL+history.ExpiredNote)/time.Second)
 	}

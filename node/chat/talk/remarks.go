@@ -163,6 +163,17 @@ func (rm *Remarks) Acks(r *history.Record) ([]history.Said, error) {
 	return own.Talk.Acks, err
 }
 
+// FailedAck is this device's acknowledgement of a message if that cannot go on, else nil.
+func (rm *Remarks) FailedAck(of *history.Record) *history.Record {
+	rows, _ := rm.hist.About(Asked(of)) // what cannot be read cannot be tried again
+	for _, r := range rows {
+		if r.Type == chat.TypeAck && r.State == chat.StateFailed {
+			return r
+		}
+	}
+	return nil
+}
+
 // Withdraw recalls what this device has sent of a message's words beside the message
 // itself: edits, repetitions, and corrections for old devices.
 func (rm *Remarks) Withdraw(ctx context.Context, of *history.Record) error {

@@ -104,7 +104,7 @@ func (vw *views) answers(r *history.Record, m chat.Message) (out []chat.Answer) 
 	acks, _ := vw.remarks.Acks(r) // what cannot be read is no answer
 	for _, u := range asked {
 		a := chat.Answer{Person: vw.people.Person(u)}
-		if i, found := history.SaidBy(acks, u); found {
+		if i, found := history.SaidBy(acks, u); found && (r.Out || vw.remarks.FailedAck(r) == nil) {
 			a.At = vw.since(m, acks[i].AtMS)
 		} else if r.Out {
 			a.Old = vw.remarks.Old(u, content.TypeAck)

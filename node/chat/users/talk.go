@@ -205,6 +205,10 @@ func (tk talker) Acknowledge(ctx context.Context, id chat.MessageID) (chat.Messa
 		case st == chat.StateRecalled || st == chat.StateExpired: // one that has burnt was read
 			return errEnded
 		}
+		if failed := p.Remarks.FailedAck(r); failed != nil {
+			defer p.Screens.Changed(r)
+			return p.Outbox.Retry(ctx, failed)
+		}
 		if acks, err := p.Remarks.Acks(r); err != nil || len(acks) > 0 {
 			return err
 		}

@@ -541,3 +541,43 @@ func TestRemarksAndMarksInTheArchive(t *testing.T) {
 		}
 	})
 }
+
+// An acknowledgement that nobody will open is not shown as given.
+func TestFailedAcknowledgementIsAskedForAgain(t *testing.T) {
+	archived(t, func(t *testing.T, p *pair, keeper *device) {
+		order := p.da.send(chat.Draft{To: with(p.bob.id), Text: "move", Ask: true})
+		p.settle()
+		p.a.designate(time.Now(), keeper.user)
+		id := p.db.with(p.alice)[0].ID
+		must(p.db.talk().Acknowledge(t.Context(), id))
+		p.b.designate(time.Now(), keeper.user)
+		p.settle()
+		if got := answers(p.db.message(id)) + answers(p.da.message(order.ID)); got != "Bob?Bob?" {
+			t.Error(got)
+		}
+		must(p.db.talk().Acknowledge(t.Context(), id))
+		p.settle()
+		if got := answers(p.db.message(id)) + answers(p.da.message(order.ID)); got != "Bob!Bob!" {
+			t.Error(got)
+		}
+	})
+}
+
+// A device that has lost the keys of an epoch gets its remarks once more.
+func TestRemarksAreSealedAgainOnRequest(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		m := p.da.text(p.bob, "at six")
+		p.settle()
+		p.a.lose(func() { must(p.da.talk().Edit(t.Context(), m.ID, "at seven")) })
+		var epoch envelope.EpochID
+		for _, r := range p.da.rows() {
+			if r.Remark() {
+				epoch = r.Sealed.Epoch
+			}
+		}
+		p.db.says(with(p.alice.id), content.TypeNeedRekey, content.NeedRekey{Reason: content.RekeyKeyGone, Epochs: []envelope.EpochID{epoch}})
+		p.settle()
+		p.settle()
+		wantSeen(t, with(p.alice.id), []*device{p.db}, "at seven [edited]")
+	})
+}

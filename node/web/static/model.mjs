@@ -16,7 +16,7 @@ const blank = () => ({
   connection: 'connecting', // live, polling, down
   conversations: null, users: null, calls: null, nodes: null, contacts: null, files: null, failures: [], policy: null, archive: null,
   threads: new Map(), // conversation id -> {messages, more, fresh}
-  drafts: new Map(), // what is written to, see lib/conversation.mjs -> {text, precedence, ttl}
+  drafts: new Map(), // what is written to, see lib/conversation.mjs -> {text, precedence, ttl, more: further fields of the request}
   uploads: new Map(), // the same -> [{name, size, sent, error, abort}]
   open: null, // the conversation on the screen
 });
@@ -154,6 +154,7 @@ function onEvent(event) {
     case 'banner': setBanner(data.banner ?? data); break;
     case 'contact': soon('users'); soon('conversations'); break;
     case 'room': soon('conversations'); changed('rooms'); break;
+    case 'marks': dropMessage(data.deleted); break;
     case 'link': soon('nodes'); soon('contacts'); soon('status'); break;
     case 'call': onCall(data); break;
     case 'archive': soon('archive'); break;
@@ -167,18 +168,38 @@ function onMessage(type, m) {
   if (!m || typeof m.id !== 'string') return;
   const thread = m.conversation ? state.threads.get(m.conversation) : threadOf(m.id);
   const known = thread?.messages.find((x) => x.id === m.id);
-  if (known) put(thread, { ...known, ...m });
+  if (m.type) requote(m.id, m.unread && m.burn_s ? '' : m.text ?? m.file?.name);
+  if (known) put(thread, m.type ? m : { ...known, ...m }); // what a whole message lacks is gone
   else if (type === 'message' && thread && m.type) put(thread, m);
   else if (thread) soon('thread');
   const conversation = (state.conversations ?? []).find((c) => c.last?.id === m.id);
   if (conversation) {
-    conversation.last = { ...conversation.last, ...m };
+    conversation.last = m.type ? m : { ...conversation.last, ...m };
     changed('conversations');
   }
   if (type !== 'file') soon('conversations');
   if (state.files && (m.type === 'file' || state.files.messages.some((x) => x.id === m.id))) soon('files');
   onFailure(m);
   if (type === 'state') soon('failures');
+}
+
+/** Shows a message as a call has answered it. */
+export const take = (m) => onMessage('state', m);
+
+/** Gives the replies to a message its words of now, so that no quote outlives them. */
+function requote(id, text) {
+  for (const thread of state.threads.values()) {
+    for (const x of thread.messages) if (x.reply_to?.id === id) x.reply_to.text = text;
+  }
+  changed('thread');
+}
+
+/** Forgets a message that the user has deleted. */
+export function dropMessage(id) {
+  for (const thread of state.threads.values()) thread.messages = thread.messages.filter((m) => m.id !== id);
+  if (id) requote(id, '');
+  if (state.files) soon('files');
+  soon('conversations');
 }
 
 const STUCK = ['failed', 'expired', 'waiting-for-keys'];
@@ -363,7 +384,10 @@ export async function loadOlder(conversation) {
 /** The conversation that a draft to "to" goes to, null before its first message. */
 export const conversationIn = (to) => (state.conversations ?? []).find((c) => c.in === to) ?? null;
 
-export const unread = () => (state.conversations ?? []).reduce((n, c) => n + (Number(c.unread) || 0), 0);
+/** The unread messages of a conversation that call for attention. */
+export const loud = (c) => Number(c.muted ? c.loud : c.unread) || 0;
+
+export const unread = () => (state.conversations ?? []).reduce((n, c) => n + loud(c), 0);
 
 const readAsked = new Set();
 
@@ -419,19 +443,19 @@ function sent(m) {
  */
 export async function sendDraft(to) {
   const d = draftFor(to);
-  const { text, precedence, ttl } = d;
-  const body = { in: to, text, ...options(d) };
+  const { text, precedence, ttl, more } = d;
+  const body = { in: to, text, ...options(d), ...more };
   const known = new Set((state.threads.get(conversationIn(to)?.id)?.messages ?? []).map((m) => m.id));
   if (d.key?.of !== JSON.stringify(body)) d.key = { of: JSON.stringify(body), once: api.newKey() }; // sent again unchanged, it is the same act
   const { key } = d;
-  Object.assign(d, { text: '', precedence: 'ROUTINE', ttl: 0, unsure: null });
+  Object.assign(d, { text: '', precedence: 'ROUTINE', ttl: 0, unsure: null, more: null });
   changed('drafts');
   try {
     const m = await api.send(body, key.once);
     d.key = null; // the same words again are another message
     return sent(m);
   } catch (e) {
-    Object.assign(d, { text: d.text ? `${text}\n${d.text}` : text, precedence, ttl, key });
+    Object.assign(d, { text: d.text ? `${text}\n${d.text}` : text, precedence, ttl, key, more });
     d.unsure = e.code === 'unreachable' ? { text, known } : null;
     for (const thread of state.threads.values()) settleDrafts(thread.messages); // its event may have been faster than the failure
     changed('drafts');
@@ -449,7 +473,7 @@ function settleDrafts(messages) {
     if (!messages.some((m) => isOwn(m) && m.in === to && m.text === text && !known.has(m.id))) continue;
     if (d.text === text) Object.assign(d, { text: '', precedence: 'ROUTINE', ttl: 0 });
     else if (d.text.startsWith(`${text}\n`)) d.text = d.text.slice(text.length + 1);
-    Object.assign(d, { unsure: null, key: null });
+    Object.assign(d, { unsure: null, key: null, more: null });
     changed('drafts');
   }
 }

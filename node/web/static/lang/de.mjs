@@ -103,6 +103,10 @@ export default {
   'banner.reload': 'Neue Seite laden',
 
   'chats.new_group': 'Neue Gruppe oder neuer Raum',
+  'chats.marked': 'Gemerkt und blockiert',
+  'chats.muted': 'stumm',
+  'chats.pinned': 'angeheftet',
+  'chat.marks': 'Anheften, stummschalten und mehr',
   'chats.group': 'Gruppe',
   'chats.title': 'Chats',
   'chats.search': 'Chats und Personen suchen',

@@ -104,6 +104,10 @@ export default {
   'banner.reload': 'Load the new page',
 
   'chats.new_group': 'New group or room',
+  'chats.marked': 'Starred and blocked',
+  'chats.muted': 'muted',
+  'chats.pinned': 'pinned',
+  'chat.marks': 'Pin, mute and more',
   'chats.group': 'Group',
   'chats.title': 'Chats',
   'chats.search': 'Search chats and people',

@@ -32,7 +32,7 @@ async function failure(response) {
     Number.isFinite(wait) && wait > 0 ? Math.min(wait, 86400) : 0, body);
 }
 
-async function call(method, path, { body, quiet, once, last } = {}) {
+export async function call(method, path, { body, quiet, once, last } = {}) {
   const [mine, asked] = [sessions, Date.now()];
   const headers = { Accept: 'application/json', 'X-Outrider': '1', 'Outrider-Rooms': '1', 'Outrider-Idle': String(idleSeconds()) };
   if (once) headers['Idempotency-Key'] = once;

@@ -7,7 +7,7 @@ import * as api from '../lib/api.mjs';
 import { addWords, ago, clock, currentLanguage, now, number, t } from '../lib/i18n.mjs';
 import { between, formatLatLon, toMGRS } from '../lib/position.mjs';
 import * as model from '../model.mjs';
-import { aged, emptyState, iconButton, nameText } from '../ui/parts.mjs';
+import { aged, emptyState, iconButton, nameText, styles } from '../ui/parts.mjs';
 import { bearingText, fit, frame, gridLines, legend, marksOf, metresText, NEAREST, spacing, way, WIDEST } from './grid.mjs';
 import { forget, ownCard, ownPlace, refreshShares, sharesCard, whenOwn } from './share.mjs';
 
@@ -21,19 +21,8 @@ const look = { view: null, chosen: null };
 
 const pieces = { en: () => import('./lang/en.mjs'), de: () => import('./lang/de.mjs') };
 
-/** The map's own styles, which the page's first load does not carry. */
-function styles() {
-  if (document.getElementById('map-styles')) return null;
-  return new Promise((resolve, reject) => {
-    const link = h('link', { id: 'map-styles', rel: 'stylesheet', href: new URL('./map.css', import.meta.url).pathname });
-    link.addEventListener('load', resolve);
-    link.addEventListener('error', () => { link.remove(); reject(new Error('map: no styles')); });
-    document.head.append(link);
-  });
-}
-
 /** Loads what the map says in the user's language, and how it looks. */
-export const prepare = () => Promise.all([addWords(async (code) => (await pieces[code]()).default), styles()]);
+export const prepare = () => Promise.all([addWords(async (code) => (await pieces[code]()).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname)]);
 
 /** The screen. */
 export function mapView() {

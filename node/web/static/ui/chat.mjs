@@ -5,7 +5,7 @@ import { currentLanguage, day, t } from '../lib/i18n.mjs';
 import { isRoom, personIn } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
-import { announce, button, errorText, iconButton, isOwn, name, nameText, nameWarning, roomModules, shortID } from './parts.mjs';
+import { announce, button, errorText, iconButton, isOwn, name, nameText, nameWarning, roomModules, shortID, talkModules } from './parts.mjs';
 import { compareKey, keyNotice } from './person.mjs';
 import { avatar, roomAvatar } from './chats.mjs';
 import { foldAll, messageItem, signature } from './message.mjs';
@@ -41,6 +41,11 @@ export function chatView(to, conversation) {
   paintHead(view);
   paintMessages(view);
   if (isRoom(to)) followRoom(view, stop);
+  talkModules().then((talk) => { // without them a conversation has plain messages
+    if (!view.el.isConnected) return;
+    stop.push(talk.compose(view.composer, () => view.room?.members ?? []));
+    paintMessages(view);
+  }, () => {});
   return view;
 }
 
@@ -111,7 +116,8 @@ function paintHead(view) {
   replace(view.head,
     h('div', { class: 'chat-title' },
       h('a', { class: 'icon-button back', href: '#/chats', 'aria-label': t('chat.back') }, icon('back')),
-      isRoom(view.to) ? roomAvatar() : avatar(p), h('div', { class: 'chat-who' }, h('h1', name(p)), p.id ? h('code', shortID(p.id)) : null),
+      isRoom(view.to) ? roomAvatar() : avatar(p), h('div', { class: 'chat-who' }, h('h1', name(p)), p.id ? h('code', shortID(p.id)) : null,
+        iconButton('down_small', t('chat.marks'), () => talkModules().then((talk) => talk.marksDialog(view.to, p), () => announce(t('error.unreachable'))), { id: 'chat-marks' })),
       view.room ? iconButton('people', t('chat.members'), () => { view.members = view.rooms.membersDialog(view.room); }, { id: 'room-open', class: 'icon-button end' }) : null,
       state.calls && known(view) && !known(view).self ? iconButton('call', t('call.start', { name: nameText(p) }), () => call(p), { id: 'call-start', 'data-focus': 'call', class: 'icon-button end' }) : null,
       known(view)?.fingerprint ? iconButton(known(view).verified ? 'shield' : 'key', t('key.title', { name: nameText(p) }), () => compareKey(p.id), { class: known(view).verified ? 'icon-button set end' : 'icon-button end' }) : null),
@@ -157,7 +163,7 @@ function paintMessages(view) {
   if (stick) toBottom(view);
   else if (fresh.length) view.below += fresh.filter((m) => !isOwn(m)).length;
   paintBelow(view);
-  const incoming = fresh.filter((m) => !isOwn(m)).at(-1);
+  const incoming = fresh.filter((m) => !isOwn(m) && !m.muted).at(-1);
   if (incoming) announce(t('chat.announce', { name: nameText(incoming.from) }));
   read(view);
 }

@@ -4,9 +4,9 @@ import { icon } from '../lib/icons.mjs';
 import { isRoom } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
 import { currentLanguage, number, shortTime, t } from '../lib/i18n.mjs';
-import { on, state } from '../model.mjs';
+import { loud, on, state } from '../model.mjs';
 import { preview } from './line.mjs';
-import { announce, emptyState, hasTwin, iconButton, isOwn, linkButton, name, nameText, precedenceOf, roomModules, shortID, stateMark } from './parts.mjs';
+import { announce, emptyState, hasTwin, iconButton, isOwn, linkButton, name, nameText, precedenceOf, roomModules, shortID, stateMark, talkModules } from './parts.mjs';
 
 /** Builds the list pane. Returns {el, search, leave} where search is its input. */
 export function chatList() {
@@ -14,7 +14,7 @@ export function chatList() {
   const list = h('ul', { class: 'rows', id: 'chat-list' });
   const note = h('div', { hidden: true });
   const el = h('section', { class: 'list-pane', 'aria-label': t('chats.title') },
-    h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('plus', t('chats.new_group'), newGroup, { id: 'new-group' }),
+    h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('star', t('chats.marked'), marked, { id: 'marked' }), iconButton('plus', t('chats.new_group'), newGroup, { id: 'new-group' }),
       h('div', { class: 'search' }, icon('search'), search)), list, note);
   const update = () => paint(list, note, search.value);
   search.addEventListener('input', update);
@@ -25,6 +25,8 @@ export function chatList() {
 }
 
 const newGroup = () => roomModules().then((rooms) => rooms.createDialog(), () => announce(t('error.unreachable')));
+
+const marked = () => talkModules().then((talk) => talk.markedDialog(), () => announce(t('error.unreachable')));
 
 function searchKey(e, search, list, update) {
   if (e.key === 'Escape' && search.value) {
@@ -70,7 +72,7 @@ function conversationRow(c, here) {
   const href = hrefOf({ c });
   const m = c.last;
   const p = m ? precedenceOf(m) : 'ROUTINE';
-  return h('li', h('a', { class: c.unread ? 'row unread' : 'row', href, 'data-focus': 'row', 'aria-current': href === here ? 'page' : null },
+  return h('li', h('a', { class: loud(c) ? 'row unread' : 'row', href, 'data-focus': 'row', 'aria-current': href === here ? 'page' : null },
     isRoom(c.in) ? roomAvatar() : avatar(c.with),
     h('span', { class: 'row-main' },
       h('span', { class: 'row-top' }, name(c.with, 'row-name'), hasTwin(c.with ?? {}) ? h('code', { class: 'row-id' }, shortID(c.with.id)) : null, h('span', { class: 'row-time' }, m ? shortTime(m.sent) : '')),
@@ -79,7 +81,8 @@ function conversationRow(c, here) {
         typeIcon(m),
         h('bdi', { class: 'row-text' }, m ? (isOwn(m) ? t('chats.you', { text: preview(m) }) : preview(m)) : t('chats.no_messages')),
         m && isOwn(m) ? stateMark(m) : null,
-        c.unread ? h('span', { class: 'badge' }, h('span', { 'aria-hidden': 'true' }, number(c.unread)), h('span', { class: 'vh' }, t('nav.unread', { n: c.unread }))) : null))));
+        ['pinned', 'muted'].map((mark) => c[mark] && [icon(mark), h('span', { class: 'vh' }, t(`chats.${mark}`))]),
+        c.unread ? h('span', { class: loud(c) ? 'badge' : 'quiet' }, h('span', { 'aria-hidden': 'true' }, number(c.unread)), h('span', { class: 'vh' }, t('nav.unread', { n: c.unread }))) : null))));
 }
 
 function personRow(u, here) {

@@ -5,14 +5,8 @@ import * as text from '../lib/text.mjs';
 import { ago, bytes, fullTime, has, number, span, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { act, on, state } from '../model.mjs';
-import { aged, announce, button, dialog, errorText, facts, isOwn, hintText, name, precedenceOf, reasonText, shortID, stateMark, stateMeaning, stateWord } from './parts.mjs';
+import { aged, announce, button, canRecall, canRetry, dialog, errorText, facts, isOwn, hintText, name, precedenceOf, reasonText, shortID, stateMark, stateMeaning, stateWord, talk } from './parts.mjs';
 import { preview } from './line.mjs';
-
-const ENDED = new Set(['expired', 'recalled']);
-
-/** What retry and recall apply to (decisions 22); the node has the last word. */
-export const canRetry = (m) => isOwn(m) && (m.state === 'queued' || m.state === 'failed');
-export const canRecall = (m) => isOwn(m) && !ENDED.has(m.state);
 
 /** The newest that the page knows of a message. */
 function known(id) {
@@ -55,7 +49,7 @@ async function ask(view, body, close, quiet = false) {
 function paint(view, body, close) {
   const m = view.why?.message ?? known(view.id);
   const focus = body.contains(document.activeElement) ? document.activeElement.dataset.focus : null;
-  replace(body, m ? summary(m) : null, m ? way(m) : null, explanation(view, m),
+  replace(body, m ? summary(m) : null, m ? talk?.actions(m, view, close) : null, m ? way(m) : null, explanation(view, m),
     view.outcome ? h('p', { class: 'notice', role: 'status' }, view.outcome) : null, m ? actions(view, m, body, close) : null, m ? rows(m) : null);
   if (focus) body.querySelector(`[data-focus="${CSS.escape(focus)}"]`)?.focus();
 }

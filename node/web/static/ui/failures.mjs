@@ -3,9 +3,8 @@ import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { ago, t } from '../lib/i18n.mjs';
 import { act, on, stuck, writeAgain } from '../model.mjs';
-import { aged, announce, button, dialog, errorText, hintText, name, nameText, precedenceChip, precedenceOf, reasonText, stateMark, stateMeaning } from './parts.mjs';
+import { aged, announce, button, canRecall, canRetry, dialog, errorText, hintText, name, nameText, precedenceChip, precedenceOf, reasonText, stateMark, stateMeaning } from './parts.mjs';
 import { preview } from './line.mjs';
-import { canRecall, canRetry } from './details.mjs';
 
 let open = false;
 

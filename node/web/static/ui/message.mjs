@@ -7,8 +7,7 @@ import { ago, clock, fullTime, now, number, t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { changed } from '../model.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
-import { aged, announce, button, bytes, errorText, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord } from './parts.mjs';
-import { details } from './details.mjs';
+import { aged, announce, button, bytes, details, errorText, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { wayTo } from './readplace.mjs';
 
@@ -18,7 +17,9 @@ const MAX_PREVIEW = 8 << 20; // bytes
 const PICTURES = new Set(['image/png', 'image/jpeg', 'image/webp', 'image/gif']); // what the browser decodes for certain, nothing that is a document
 
 /** What decides whether a message must be drawn again. */
-export const signature = (m, language) => JSON.stringify([m, language, pictures.has(m.id)]);
+export const signature = (m, language) => JSON.stringify([m, language, pictures.has(m.id), hasTalk(m)]);
+
+const hasTalk = (m) => Boolean(talk && (m.reply_to || m.mentions || m.edited || m.reactions || m.acks || m.starred));
 
 export function messageItem(m) {
   const own = isOwn(m);
@@ -27,7 +28,7 @@ export function messageItem(m) {
   const bubble = h('article', { class: `bubble ${p.toLowerCase()}`, 'aria-label': who },
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
     own || personIn(m.in) ? null : h('div', { class: 'bubble-head' }, name(m.from, 'author')),
-    h('div', { class: 'content' }, content(m)),
+    talk?.above(m), h('div', { class: 'content' }, content(m)), talk?.below(m),
     (m.state === 'failed' || m.reason_code === 'late_author') && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
     h('footer', { class: 'meta' }, h('time', { datetime: isoOrNull(m.sent), title: fullTime(m.sent) }, clock(m.sent)), expiryChip(m), stateButton(m)));
   bubble.addEventListener('click', (e) => {
@@ -45,7 +46,7 @@ function stateButton(m) {
 
 function content(m) {
   if (m.reason_code === 'expired_unread') return h('p', { class: 'quiet' }, h('bdi', reasonText(m)));
-  if (m.type === 'text') return textContent(m);
+  if (m.type === 'text' && m.state !== 'recalled') return textContent(m);
   if (m.type === 'file' && m.file) return fileContent(m);
   if (m.type === 'location' && m.location) return positionContent(m);
   if (m.type === 'call' && m.call) return callContent(m);

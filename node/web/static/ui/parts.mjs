@@ -200,6 +200,35 @@ export async function roomModules() {
   return rooms;
 }
 
+const ENDED = new Set(['expired', 'recalled']);
+
+/** What retry and recall apply to; the node has the last word. */
+export const canRetry = (m) => isOwn(m) && (m.state === 'queued' || m.state === 'failed');
+export const canRecall = (m) => isOwn(m) && !ENDED.has(m.state);
+
+/** Opens the details of a message. Their module comes with those of talk, so it is here when the node is away. */
+export const details = (id) => (talk ? talk.details(id) : talkModules().then((modules) => modules.details(id), () => announce(t('error.unreachable'))));
+
+/** The modules of replies, reactions and marks once they are here. */
+export let talk = null;
+
+export async function talkModules() {
+  const modules = await import('../talk/talk.mjs');
+  await modules.prepare();
+  return talk = modules;
+}
+
+/** Loads styles that the page's first load does not carry. */
+export function styles(id, href) {
+  if (document.getElementById(id)) return null;
+  return new Promise((resolve, reject) => {
+    const link = h('link', { id, rel: 'stylesheet', href });
+    link.addEventListener('load', resolve);
+    link.addEventListener('error', () => { link.remove(); reject(new Error('no styles')); });
+    document.head.append(link);
+  });
+}
+
 const live = () => document.getElementById('announce');
 
 /** Says something to screen readers. */

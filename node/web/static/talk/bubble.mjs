@@ -1,0 +1,63 @@
+// @ts-check
+// What stands in a message's bubble above and below its content.
+import { h } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
+import * as text from '../lib/text.mjs';
+import { number, t, until } from '../lib/i18n.mjs';
+import { state } from '../model.mjs';
+import { aged, button, name, nameText } from '../ui/parts.mjs';
+import { change, pressed } from './calls.mjs';
+
+/** @typedef {import('./calls.mjs').Message} Message */
+
+/** @param {import('./calls.mjs').Person} p */
+export const isMe = (p) => p.id === /** @type {{id?: string}} */ (state.me ?? {}).id;
+
+/**
+ * What a reply answers. Its words go when the original's time is over.
+ * @param {import('./calls.mjs').Quote} q
+ */
+export function quote(q) {
+  const words = () => {
+    if (q.gone || until(q.expires) <= 0) return t('talk.quote.text');
+    return text.label(q.text, 200) || t(`talk.quote.${['file', 'location', 'call'].includes(q.type ?? '') ? q.type : 'text'}`);
+  };
+  const said = aged(q.expires, words);
+  said.removeAttribute('title');
+  return h('blockquote', { class: 'quote reply' }, q.from ? name(q.from, 'author') : null, h('bdi', said));
+}
+
+/** @param {Message} m */
+export const above = (m) => [
+  m.mentions?.some(isMe) ? h('p', { class: 'said' }, h('span', { class: 'chip mention' }, t('talk.mentioned'))) : null,
+  m.reply_to ? quote(m.reply_to) : null,
+];
+
+/** @param {Message} m */
+export function below(m) {
+  const chips = [
+    ...(m.reactions ?? []).map((r) => h('span', { class: r.by.some(isMe) ? 'chip reaction mine' : 'chip reaction', title: r.by.map(nameText).join(', ') },
+      h('bdi', sign(r.reaction)), r.by.length > 1 ? ` ×${number(r.by.length)}` : null)),
+    m.edited ? h('span', { class: 'chip' }, t(m.edit_pending ? 'talk.edit_pending' : 'talk.edited')) : null,
+    m.starred ? h('span', { class: 'chip' }, icon('star'), t('talk.starred')) : null,
+  ].filter(Boolean);
+  return [chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m)];
+}
+
+/** @param {string} reaction */
+export const sign = (reaction) => text.plain(reaction);
+
+/** @param {Message} m */
+function acknowledgement(m) {
+  if (!m.acks?.length) return null;
+  const have = m.acks.filter((a) => a.time).length;
+  const done = have === m.acks.length;
+  if (m.outgoing || done) {
+    return h('p', { class: done ? 'acks done' : 'acks' }, icon(done ? 'delivered' : 'expiry'),
+      h('span', m.outgoing ? t('talk.ack.count', { have, all: m.acks.length }) : t('talk.ack.given')));
+  }
+  if (m.state === 'expired') return null;
+  const error = h('p', { class: 'error', role: 'alert' });
+  return h('div', { class: 'ask' }, h('p', { class: 'acks' }, t(m.again ? 'talk.ack.asked_again' : 'talk.ack.asked')),
+    button(t('talk.ack.give'), pressed(error, () => change(m, 'acknowledge')), /** @type {object} */ ({ kind: 'primary', iconName: 'delivered', 'data-focus': 'ack' })), error);
+}

@@ -1,0 +1,68 @@
+// @ts-check
+// The calls of these modules, and their types.
+import { replace } from '../lib/dom.mjs';
+import { call } from '../lib/api.mjs';
+import { conversationIn, soon, take } from '../model.mjs';
+import { errorText } from '../ui/parts.mjs';
+
+/** @typedef {{id: string, name?: string}} Person */
+/** @typedef {{id?: string, from?: Person, type?: string, text?: string, expires?: string, gone?: boolean}} Quote */
+/** @typedef {Person & {time?: string, outdated?: boolean}} Ack */
+/** @typedef {{muted?: boolean, pinned?: boolean, blocked?: boolean, declined?: boolean}} Marks */
+/**
+ * @typedef {object} Message
+ * @property {string} id
+ * @property {string} in
+ * @property {string} conversation
+ * @property {string} type
+ * @property {string} state
+ * @property {Person} from
+ * @property {boolean} outgoing
+ * @property {string} [text]
+ * @property {object} [file]
+ * @property {{live?: boolean, note?: string}} [location]
+ * @property {Quote} [reply_to]
+ * @property {Person[]} [mentions]
+ * @property {string} [edited]
+ * @property {boolean} [edit_pending]
+ * @property {{reaction: string, by: Person[]}[]} [reactions]
+ * @property {Ack[]} [acks]
+ * @property {boolean} [again]
+ * @property {boolean} [starred]
+ */
+
+/** @type {(method: string, path: string, options?: {body?: object, once?: string}) => Promise<any>} */
+export const ask = call;
+
+/**
+ * Does something with a message, and shows it as it is then.
+ * @param {Message} m
+ * @param {string} verb
+ * @param {object} [body]
+ */
+export const change = async (m, verb, body) => take(await ask('POST', `/messages/${encodeURIComponent(m.id)}/${verb}`, { body }));
+
+/**
+ * Sets marks of a conversation.
+ * @param {string} to
+ * @param {Marks} marks
+ */
+export async function mark(to, marks) {
+  await ask('POST', '/marks', { body: { in: to, ...marks } });
+  Object.assign(conversationIn(to) ?? {}, marks);
+  soon('conversations');
+}
+
+/**
+ * Makes what a button does: it rests meanwhile, and a refusal is written into error.
+ * @param {HTMLElement} error
+ * @param {() => Promise<unknown>} work
+ */
+export const pressed = (error, work) => async (/** @type {Event} */ e) => {
+  const b = /** @type {HTMLButtonElement} */ (e.currentTarget);
+  if (b.ariaBusy) return;
+  b.ariaBusy = 'true';
+  replace(error);
+  await work().catch((why) => replace(error, errorText(why)));
+  b.ariaBusy = null;
+};
