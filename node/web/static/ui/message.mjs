@@ -46,7 +46,7 @@ function stateButton(m) {
 
 function content(m) {
   if (m.reason_code === 'expired_unread') return h('p', { class: 'quiet' }, h('bdi', reasonText(m)));
-  if (m.type === 'text' && m.state !== 'recalled') return textContent(m);
+  if (m.type === 'text' && (m.text || m.state !== 'recalled')) return textContent(m);
   if (m.type === 'file' && m.file) return fileContent(m);
   if (m.type === 'location' && m.location) return positionContent(m);
   if (m.type === 'call' && m.call) return callContent(m);
