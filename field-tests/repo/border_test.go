@@ -61,6 +61,7 @@ var rows = [][]string{
 	{"node/chat/delivery"},
 	{"node/chat/users"},
 	{"node/home"},
+	{"node/api/talk"},
 	{"node/api"},
 	{"node/web", "node/config", "node/metrics", "node/report"},
 	{"node/doctor", "node/page", "node/reach", "node/rules", "node/admin", "node/uplink", "node/tak", "node/calls", "node/live",

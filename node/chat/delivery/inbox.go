@@ -256,8 +256,8 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		ib.oneSecret.Keep(o.T, wrong)
 		o.done = append(o.done, ev)
 	case errors.Is(err, epochs.ErrReaderSends):
-		ib.Cfg.Log.Warn("chat: dropped an epoch of an archive reader, who may not send", "bundle", ev.ID)
-		o.done = append(o.done, ev)
+		ib.Cfg.Log.Info("chat: an epoch waits that has an archive reader as a member", "bundle", ev.ID) // the designation may have ended
+		o.later = append(o.later, ev)
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
 		ib.Cfg.Log.Debug("chat: dropped an epoch start that does not open", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)

@@ -18,7 +18,7 @@ func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	switch info, err := ib.epochs.Ring.OpenStart(m); {
 	case err == nil:
 		ib.began(ctx, o, info)
-	case errors.Is(err, envelope.ErrNotForUs), errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed), errors.Is(err, epochs.ErrReaderSends):
+	case errors.Is(err, envelope.ErrNotForUs), errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
 	default:
 		ib.epochs.Ring.Refuse(m)
 		ib.startWaits(o, ev, err)

@@ -31,6 +31,10 @@ func (qu *queue) archiveRoom(ctx context.Context, o *Opening, m *envelope.Opened
 	}
 	delete(qu.queued, in)
 	o.T.Finally(func(context.Context) { qu.queued[in] = r.Arch.Room })
+	if r.Arch.Room.Default { // it was sent ahead of its messages
+		qu.placeArchive(o, r)
+		return nil
+	}
 	// After the rows of the batch so far, whatever the clocks of their authors say.
 	o.deferred = append(o.deferred, func() error {
 		qu.placeArchive(o, r)

@@ -178,6 +178,9 @@ func TestDecline(t *testing.T) {
 		q.wantMembers("AC", "Convoy:AC")
 		b.wantListed("")
 		second.wantListed("")
+		if rooms := must(b.session().Rooms(t.Context())); len(rooms) > 0 {
+			t.Errorf("still listed: %+v", rooms)
+		}
 		q.do("A", q.add("B"))
 		q.settle()
 		b.wantListed("Convoy 0/1")

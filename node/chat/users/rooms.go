@@ -3,6 +3,7 @@ package users
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
@@ -17,7 +18,7 @@ func (s *Session) Rooms(context.Context) ([]chat.Room, error) {
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	return s.parts.Rooms.List(), nil
+	return slices.DeleteFunc(s.parts.Rooms.List(), func(r chat.Room) bool { return s.parts.Marks.Hides(r.In) }), nil
 }
 
 // Room returns a group or room with all its changes.

@@ -317,14 +317,14 @@ func TestRefusedRooms(t *testing.T) {
 		q.revoke(q.one("C").user)
 		title := room.Edit{Title: new("T")}
 		for want, d := range map[string]chat.RoomDraft{
-			"a title is needed":                         {},
-			"the title is empty":                        {Edit: room.Edit{Title: new(" \u202e ")}},
-			"a title of 1048576 bytes, at most 128":     {Edit: room.Edit{Title: new(strings.Repeat("x", 1<<20))}},
-			"make a room":                               {Group: true, Edit: room.Edit{Title: new("T"), Burn: new(uint32(5))}},
-			"a minute at least":                         {Edit: room.Edit{Title: new("T"), Lifetime: new(uint32(5))}},
+			"a title is needed":                           {},
+			"the title is empty":                          {Edit: room.Edit{Title: new(" \u202e ")}},
+			"a title of 1048576 bytes, at most 128":       {Edit: room.Edit{Title: new(strings.Repeat("x", 1<<20))}},
+			"make a room":                                 {Group: true, Edit: room.Edit{Title: new("T"), Burn: new(uint32(5))}},
+			"a minute at least":                           {Edit: room.Edit{Title: new("T"), Lifetime: new(uint32(5))}},
 			"501 people; a group or room has at most 500": {Edit: title, Members: crowd},
-			"is known at this node":                     {Edit: title, Members: []identity.UserID{{7}}},
-			"were revoked":                              {Edit: title, Members: q.ids("BC")},
+			"is known at this node":                       {Edit: title, Members: []identity.UserID{{7}}},
+			"were revoked":                                {Edit: title, Members: q.ids("BC")},
 		} {
 			if _, err := q.one("A").session().CreateRoom(t.Context(), d); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%v, want %q", err, want)
@@ -638,6 +638,7 @@ func TestReceiptsOfALargeRoom(t *testing.T) {
 				t.Errorf("%s: %.40s", d.user.name, got)
 			}
 		}
+		q.rest(time.Second)
 	})
 }
 
