@@ -127,7 +127,7 @@ func (d *largeDevice) hold(op *largeOp, w []byte, members [][]byte) (*largeEpoch
 	if e := d.held[string(op.hash[:8])]; e != nil {
 		return e, nil
 	}
-	if err := d.begin(w, op.hash, op.RosterHash, roster); err != nil {
+	if err := d.begin(w, op.hash, op.RosterHash, roster, nil); err != nil {
 		return nil, err
 	}
 	if op.Kind == 11 {

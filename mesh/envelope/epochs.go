@@ -33,6 +33,28 @@ func (k *Keyring) Newest(c ConversationID) (EpochID, bool) {
 	return EpochID{}, false
 }
 
+// Issuers lists the devices whose starts a reader needs to get to an epoch.
+func (k *Keyring) Issuers(id EpochID) (out []identity.DeviceID) {
+	k.lock()
+	defer k.mu.Unlock()
+	e := k.epochs.byID[id]
+	if e == nil {
+		return nil
+	}
+	es := k.epochs.conversations[e.op.Conversation]
+	needs := TransportParent // any epoch before; TransportSubtree: the last with a tree
+	for _, o := range slices.Backward(es[:slices.Index(es, e)+1]) {
+		if needs == TransportSubtree && !o.op.dealt() {
+			continue
+		}
+		out = append(out, o.op.Issuer)
+		if needs = o.op.Transport; needs != TransportParent && needs != TransportSubtree {
+			break
+		}
+	}
+	return out
+}
+
 // Info describes an epoch that is held.
 func (k *Keyring) Info(id EpochID) (EpochInfo, bool) {
 	k.lock()

@@ -126,6 +126,9 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 		return cold
 	}
 	p := &plan{transport: TransportWarm}
+	if newest != nil {
+		p.aged = t.aged(newest)
+	}
 	if newest != nil && !t.spent(newest) && newest.roster.within(ros) {
 		p = &plan{transport: TransportParent, from: newest, aged: t.aged(newest)}
 	} else if e, tree := t.usableTree(c, ros); e != nil {

@@ -430,3 +430,18 @@ func BenchmarkEpochs1000(b *testing.B) {
 	b.ReportMetric(with-heap(), "heap-MB")
 	runtime.KeepAlive(c)
 }
+
+func TestWarmEpochsDoNotPutTheColdOneOff(t *testing.T) {
+	c := newCompany(t, 8)
+	c.change(c.all[2], TransportCold, 7)
+	for _, want := range []Transport{TransportWarm, TransportCold} {
+		c.pass(RefreshAge - time.Hour)
+		c.drop(c.in[len(c.in)-1])
+		for _, n := range c.in[1:] {
+			c.direct[n] = c.all[0].start(n)
+		}
+		if s := c.change(c.all[0], 0, 0); s.Transport != want {
+			t.Fatalf("transport %d, want %d", s.Transport, want)
+		}
+	}
+}

@@ -36,7 +36,7 @@ func (k *Keyring) OpenEpoch(tag identity.Tag, header, payload []byte) (EpochInfo
 	}
 	defer in.clear()
 	if in.epoch.roster == nil && k.epochs.byID[in.epoch.id] == nil {
-		return EpochInfo{}, k.expect(in.wrapped)
+		return EpochInfo{}, k.expect(in.wrapped, in.epoch.op.Issuer)
 	}
 	info, err := k.adopt(in)
 	if err == nil && number&prekey.ReplyBit != 0 {
@@ -65,7 +65,7 @@ func (k *Keyring) adopt(in *incoming) (EpochInfo, error) {
 		return EpochInfo{}, err
 	}
 	info := k.epochs.info(known)
-	if info.Known = known != in.epoch; !info.Known {
+	if info.Known = known != in.epoch; !info.Known && k.self.passes(in.epoch) {
 		info.Secret = in.epoch.toPass(in.wrapped)
 	}
 	return info, nil

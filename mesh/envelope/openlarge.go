@@ -48,33 +48,45 @@ func openingAAD(header []byte) []byte { return append(identity.LabelOpening.Pref
 // An expected secret waits for its opening, in memory: what brought it is not used up.
 type expected struct {
 	wrapped key
+	by      identity.DeviceID
 	asked   int64 // by the keyring's age
 }
 
 const (
-	maxExpected = 256
+	// maxExpected is how many are watched for, and maxExpectedOfOne how many of one sender.
+	maxExpected, maxExpectedOfOne = 256, 16
 	// expectFor is how long an opening is watched for after its secret was opened last.
 	expectFor = time.Hour
 )
 
 // expect has the tag of a secret's opening watched.
-func (k *Keyring) expect(wrapped key) error {
+func (k *Keyring) expect(wrapped key, by identity.DeviceID) error {
 	maps.DeleteFunc(k.expected, func(_ identity.Tag, x expected) bool { return k.age.Since(x.asked) > expectFor })
 	tag := wrapped.openingTag()
-	if _, have := k.expected[tag]; !have && len(k.expected) >= maxExpected {
+	_, have := k.expected[tag]
+	others := 0
+	for _, x := range k.expected {
+		if x.by == by {
+			others++
+		}
+	}
+	if !have && others >= maxExpectedOfOne {
+		return fmt.Errorf("envelope: open epoch: %w", ErrBusy)
+	}
+	if !have && len(k.expected) >= maxExpected {
 		for other := range k.expected { // any: so nobody can keep all places
 			delete(k.expected, other)
 			break
 		}
 	}
-	k.expected[tag] = expected{wrapped, k.age.Now}
+	k.expected[tag] = expected{wrapped, by, k.age.Now}
 	return fmt.Errorf("envelope: open epoch: %w", ErrOpening)
 }
 
 // OpenStart takes an opened message of TypeStart, as OpenEpoch takes a wrap. The message is
 // to be accepted only if the error is nil or one that drops it.
 //
-// ErrOpening, ErrUnknownEpoch: refuse it, and open it again later.
+// ErrOpening, ErrUnknownEpoch, ErrBusy: refuse it, and open it again later.
 // ErrNotForUs: this device is not in the epoch, or gets it another way.
 func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 	body, err := parseStartBody(m.Inner.Body)
@@ -108,7 +120,7 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 		if k.epochs.startedBy(wrapped) {
 			return EpochInfo{}, forged("open start: the secret of another epoch")
 		}
-		return EpochInfo{}, k.expect(wrapped)
+		return EpochInfo{}, k.expect(wrapped, m.Device)
 	}
 	fields, err := wrapped.openingKey().open(body.Opening, identity.LabelOpening.Prefix())
 	if err != nil {

@@ -12,8 +12,23 @@ import (
 // an epoch with a reader in it makes a wrap for the reader too. The operation has
 // the hash of the secret, so nobody can pass a wrong one.
 
-// passers is how many members of a large epoch pass it on, on average.
-const passers = 8
+// Up to allPass devices each passes an epoch on; of more, passers do on average.
+const allPass, passers = 64, 8
+
+// passes tells whether this device is among them. It throws a die of its own, so that the
+// issuer cannot tell who is, and counts no device that the issuer may have made up.
+func (s *Self) passes(e *epoch) bool {
+	if e.op.Kind != OpLarge || len(e.roster) <= allPass {
+		return true
+	}
+	known := 0
+	for _, m := range e.roster {
+		if _, ok := s.Lookup.Device(m.Device); ok {
+			known++
+		}
+	}
+	return known <= allPass || rand.N(known) < passers
+}
 
 // An EpochSecret is what was in the wrap of an epoch that a device has just
 // opened. PassOn uses it up.
@@ -24,12 +39,8 @@ type EpochSecret struct {
 
 // toPass returns the secret of an epoch that its readers should get from this
 // device as well. What an earlier version started has no hash of it, and could
-// not be told from a wrong one. In a large epoch each device throws a die of its
-// own, so that few do it and the issuer cannot tell who.
+// not be told from a wrong one.
 func (e *epoch) toPass(wrapped key) *EpochSecret {
-	if e.op.Kind == OpLarge && rand.N(len(e.roster)) >= passers {
-		return nil
-	}
 	if !e.op.committed() || e.roster[e.slot].Flags&MemberCompliance != 0 ||
 		!slices.ContainsFunc(e.roster, func(m Member) bool { return m.Flags&MemberCompliance != 0 }) {
 		return nil

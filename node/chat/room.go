@@ -57,7 +57,7 @@ type Room struct {
 // A Removal is known to all members but some. Those who were removed read what these write.
 type Removal struct {
 	Of      []Person
-	Unaware []Person // members who have not said that they know
+	Unaware []Person // members with a device that has not said that it knows
 }
 
 // A RoomLink lets outsiders ask to join.

@@ -223,7 +223,7 @@ func (c *copies) callDevice(ctx context.Context, in identity.Conversation, d cha
 	var seen, given uint32
 	c.recs.Read(epochs.RecBackSeen+name, &seen)
 	c.recs.Read(epochs.RecBackGiven+name, &given)
-	if another(at, max(seen, given)) && !c.arch.Archives() && c.epochs.Reachable(in) {
+	if another(at, max(seen, given)) && !c.arch.Archives() && c.epochs.Reachable(in) && c.calls(in) {
 		if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(in)); err != nil {
 			return err
 		}
@@ -235,6 +235,13 @@ func (c *copies) callDevice(ctx context.Context, in identity.Conversation, d cha
 		return c.note(epochs.RecBackSeen+name, at)
 	}
 	return nil
+}
+
+// calls tells whether it is for this user to call a restored device. In a large room two do
+// it for all: each call has a wrap for everybody.
+func (c *copies) calls(in identity.Conversation) bool {
+	few := c.people.Rooms.Removers(in)
+	return !c.epochs.InLarge(in) || slices.Contains(few[:min(2, len(few))], c.User)
 }
 
 // take answers a device that speaks of copies.
@@ -287,7 +294,7 @@ func (c *copies) giveMissing(ctx context.Context, in identity.Conversation, devi
 		return nil
 	}
 	c.epochs.Offered[device] = n.Prekeys
-	if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(in)); err != nil {
+	if err := c.epochs.Renew(in); err != nil {
 		return err
 	}
 	return c.giveAgain(ctx, device, again)
@@ -322,7 +329,7 @@ func (c *copies) give(ctx context.Context, in identity.Conversation, device iden
 		return nil
 	}
 	c.epochs.Offered[device] = n.Prekeys
-	if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(in)); err != nil {
+	if err := c.epochs.Renew(in); err != nil {
 		return err
 	}
 	again, gone, err := c.lacking(in, device, n.Have)
@@ -337,8 +344,10 @@ func (c *copies) give(ctx context.Context, in identity.Conversation, device iden
 	if err := c.giveAgain(ctx, device, again); err != nil {
 		return err
 	}
-	if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil { // that was all
-		return err
+	if len(gone)+len(again) > 0 || !c.epochs.InLarge(in) {
+		if err := c.epochs.SendRekey(ctx, content.NeedRekey{Reason: content.RekeyCloned}, in); err != nil { // that was all
+			return err
+		}
 	}
 	return c.note(epochs.RecBackGiven+history.DeviceIn(device, in), n.Restored)
 }

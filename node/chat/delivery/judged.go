@@ -53,7 +53,7 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 			pr.Regrouped = true
 			continue
 		}
-		if err != nil || !pr.stranded(r) {
+		if err != nil || !pr.stranded(r) && !pr.overtaken(ctx, r) {
 			continue // a row that cannot be read is somebody else's to report
 		}
 		if pr.people.Outgrown(r.To().User()) {

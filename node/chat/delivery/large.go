@@ -39,6 +39,7 @@ func (ib *inbox) takeTally(o *Opening, m *envelope.Opened) error {
 	if ib.epochs.OfEpoch(m.Epoch).Kind != chat.KindRoom {
 		return rooms.ErrElsewhere
 	}
+	o.T.Then(func() { ib.progress.heardIn(m) })
 	ib.rooms.TakeRemoval(o.T, m, tally.Removal)
 	o.tallies = append(o.tallies, func() error { return ib.takeTicks(o, m, tally.Ticks) })
 	return nil
@@ -70,9 +71,6 @@ func (ib *inbox) takeTicks(o *Opening, m *envelope.Opened, ticks []content.Tick)
 		}
 		if !member || int(c.Slot) >= len(info.Members) || info.Members[c.Slot].User != ib.User && m.User != ib.User {
 			continue
-		}
-		if m.User != ib.User && ib.epochs.Ring.Ahead([]envelope.ChainRanges{c.ChainRanges}) {
-			o.T.Finally(func(ctx context.Context) { ib.copies.wentBack(ctx, false) })
 		}
 		receipt := *m
 		receipt.Inner.Type = c.Kind

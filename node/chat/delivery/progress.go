@@ -24,6 +24,8 @@ type progress struct {
 	undelivered *undelivered
 	outbox      *outbox
 
+	heard map[speaker]uint64 // the date of the newest epoch in which each has sent a tally
+
 	Regrouped bool // devices may have come or gone since the last look for stranded messages
 }
 

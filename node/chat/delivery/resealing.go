@@ -19,7 +19,7 @@ const maxResealed = 500
 // has not acknowledged again.
 func (ob *outbox) rekey(ctx context.Context, c identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
 	ob.epochs.Offered[device] = n.Prekeys // not believed: their signatures are checked when they are used
-	if err := ob.epochs.Ring.Refresh(ob.epochs.SealedAs(c)); err != nil {
+	if err := ob.epochs.Renew(c); err != nil {
 		return err
 	}
 	old := make(map[envelope.EpochID]bool)
@@ -80,7 +80,7 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	}
 	old, oldBlob, sole := *r.Sealed, r.Blob(), r.Sole
 	r.Past = append([]history.SealedRecord{old}, r.Past[:min(len(r.Past), maxPast-1)]...)
-	r.Sealed = nil
+	r.Sealed, r.Doubt = nil, nil
 	t := ob.hist.Begin()
 	t.Add(ob.hist.DropName(history.NameBundle, old.ID[:]))
 	if r.File != nil && oldBlob != nil {

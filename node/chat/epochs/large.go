@@ -2,6 +2,7 @@ package epochs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -56,6 +57,9 @@ func (ep *Epochs) warm(to []envelope.Recipient) map[identity.DeviceID]envelope.E
 
 // startLarge is startEpoch for a large room.
 func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts envelope.EpochOptions, p bundle.Precedence) (envelope.EpochID, error) {
+	if err := ep.HandOver(ctx); err != nil { // there is room for the bundles of one
+		return envelope.EpochID{}, err
+	}
 	direct, warm := ep.warm(to), map[identity.DeviceID]bool{}
 	for d := range direct {
 		warm[d] = true
@@ -68,60 +72,97 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 	defer clear(s.Secret)
 	t := ep.hist.Begin()
 	ep.NoteTags(t, s.ID)
-	ep.noteWeak(t, s)
+	ep.noteWeak(t, s, direct)
 	if err := ep.hist.Commit(ctx, t); err != nil {
 		return s.ID, err
 	}
 	if err := ep.Watch(ctx); err != nil {
 		return s.ID, err
 	}
-	if err := ep.sendStart(ctx, s, direct, p); err != nil {
+	parcels, err := ep.sealStart(s, direct, p)
+	if err == nil {
+		err = ep.storeParcels(ctx, parcels)
+	}
+	if err == nil {
+		err = ep.HandOver(ctx)
+	}
+	if err != nil {
 		return s.ID, fmt.Errorf("chat: hand over epoch start: %w", err)
 	}
 	return s.ID, nil
 }
 
-// sendStart hands everything over. Nobody waits for wraps to be confirmed: among many
-// somebody is always away, and the next cold start has one for everybody.
-func (ep *Epochs) sendStart(ctx context.Context, s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) error {
-	if s.Step != nil {
-		if _, err := ep.SendControl(ctx, s.In, envelope.TypeStart, s.Step, p, ep.Cfg.MaxTTL); err != nil {
-			return err
+// sealStart makes the bundles of a start. Nobody waits for its wraps to be confirmed: among
+// many somebody is always away. See overtaken in delivery for who misses one.
+func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) (out []parcel, err error) {
+	message := func(e envelope.EpochID, body []byte) {
+		b, failed := ep.sealControl(e, envelope.TypeStart, body, p, ep.Cfg.MaxTTL)
+		if err = errors.Join(err, failed); failed == nil {
+			out = append(out, parcel{b.Bundle.Append(nil), ep.Readers(e)})
 		}
+	}
+	wrap := func(w envelope.Wrap, to ...identity.DeviceID) {
+		b, failed := ep.bundleOf(w)
+		if err = errors.Join(err, failed); failed == nil {
+			out = append(out, parcel{b.Append(nil), ep.nodesOfAll(to)})
+		}
+	}
+	if s.Step != nil {
+		message(s.In, s.Step)
 	}
 	if s.Opening != nil {
 		devices := slices.Clone(s.Warm)
 		for _, w := range s.Wraps {
 			devices = append(devices, w.Device)
 		}
-		if err := ep.submit(ctx, *s.Opening, ep.nodesOfAll(devices)); err != nil {
-			return err
-		}
+		wrap(*s.Opening, devices...)
 	}
 	told := map[envelope.EpochID]bool{}
 	for _, d := range s.Warm {
 		if e := direct[d]; !told[e] {
 			told[e] = true
-			if _, err := ep.SendControl(ctx, e, envelope.TypeStart, s.Secret, p, ep.Cfg.MaxTTL); err != nil {
-				return err
-			}
+			message(e, s.Secret)
 		}
 	}
 	for _, w := range s.Wraps {
-		if err := ep.submit(ctx, w, ep.nodesOfAll([]identity.DeviceID{w.Device})); err != nil {
-			return err
-		}
+		wrap(w, w.Device)
 	}
-	return nil
+	return out, err
 }
 
-// submit gives the agent the bundle of a wrap or an opening.
-func (ep *Epochs) submit(ctx context.Context, w envelope.Wrap, readers []identity.NodeID) error {
-	h, err := bundle.ParseHeader(w.Header)
-	if err != nil {
-		return err
+// Renew makes the next message of a conversation start an epoch, because a device has asked
+// for one. In a large room all would; there the asker has started one to ask in.
+func (ep *Epochs) Renew(c identity.Conversation) error {
+	if ep.InLarge(c) {
+		return nil
 	}
-	return ep.Cfg.Agent.Submit(ctx, bundle.Bundle{Hop: bundle.Hop{Count: ep.hist.FirstHops(h.Tag)}, Header: h, Payload: w.Payload}, readers)
+	return ep.Ring.Refresh(ep.SealedAs(c))
+}
+
+// InLarge tells whether a conversation is in an epoch of a large group.
+func (ep *Epochs) InLarge(c identity.Conversation) bool {
+	e, _ := ep.Ring.Newest(ep.SealedAs(c))
+	info, _ := ep.Ring.Info(e)
+	return info.Large
+}
+
+// Current returns the newest epoch of a conversation, and whether that has exactly the devices of now.
+func (ep *Epochs) Current(c identity.Conversation) (envelope.EpochID, bool) {
+	e, _ := ep.Ring.Newest(ep.SealedAs(c))
+	info, _ := ep.Ring.Info(e)
+	to, _ := ep.Recipients(c)
+	in := map[envelope.Member]bool{}
+	for _, m := range info.Members {
+		in[m] = true
+	}
+	return e, len(to)+1 == len(in) && !slices.ContainsFunc(to, func(r envelope.Recipient) bool {
+		return !in[envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags}]
+	})
+}
+
+func (ep *Epochs) bundleOf(w envelope.Wrap) (bundle.Bundle, error) {
+	h, err := bundle.ParseHeader(w.Header)
+	return bundle.Bundle{Hop: bundle.Hop{Count: ep.hist.FirstHops(h.Tag)}, Header: h, Payload: w.Payload}, err
 }
 
 // nodesOfAll lists the nodes of devices, nil if one is not known.

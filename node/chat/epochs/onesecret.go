@@ -63,7 +63,11 @@ func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 }
 
 func (x *OneSecret) Submit(ctx context.Context, w envelope.Wrap) error {
-	return x.epochs.submit(ctx, w, nil)
+	b, err := x.epochs.bundleOf(w)
+	if err != nil {
+		return err
+	}
+	return x.Cfg.Agent.Submit(ctx, b, nil)
 }
 
 // Keep remembers the proof that a device gave this one another secret.

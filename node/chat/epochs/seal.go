@@ -82,8 +82,7 @@ func (ep *Epochs) PurgeRecord(b history.SealedRecord) (bundle.PurgeRecord, error
 // SendControl seals and submits a message that users do not see. It is not
 // kept: whoever calls keeps what makes it be sent again.
 func (ep *Epochs) SendControl(ctx context.Context, e envelope.EpochID, kind envelope.Type, body []byte, p bundle.Precedence, life time.Duration) (SealedBundle, error) {
-	life = min(life, ep.Cfg.MaxTTL)
-	b, err := ep.Seal(e, p, life, envelope.Inner{Type: kind, Sent: uint64(ep.stamps.Next()), TTL: life.Truncate(time.Second), Body: body}, false)
+	b, err := ep.sealControl(e, kind, body, p, life)
 	if err != nil {
 		return b, err
 	}
@@ -91,6 +90,11 @@ func (ep *Epochs) SendControl(ctx context.Context, e envelope.EpochID, kind enve
 		return b, fmt.Errorf("chat: hand over: %w", err)
 	}
 	return b, nil
+}
+
+func (ep *Epochs) sealControl(e envelope.EpochID, kind envelope.Type, body []byte, p bundle.Precedence, life time.Duration) (SealedBundle, error) {
+	life = min(life, ep.Cfg.MaxTTL)
+	return ep.Seal(e, p, life, envelope.Inner{Type: kind, Sent: uint64(ep.stamps.Next()), TTL: life.Truncate(time.Second), Body: body}, false)
 }
 
 // ReceiptLife is how long receipts live. Newer ones say all that older ones do.

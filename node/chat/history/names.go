@@ -27,6 +27,7 @@ const (
 	KindReceipt = 'q' // epoch: empty; receipts are owed in it
 	KindEnded   = 'e' // keyed name: day of Elapsed (4 B, in the clear) on which a message that was read ended
 	KindRoom    = 'r' // keyed name: an operation of a room, or the room's state; see package rooms
+	KindParcel  = 'p' // number (2 B): a bundle of an epoch's start that the agent may not have yet
 	kindAbout   = 'm' // keyed name of a message, another message: the other's id; see About
 )
 

@@ -64,9 +64,16 @@ type Record struct {
 	Kind   identity.ConversationKind `cbor:"46,keyasint,omitempty"`
 	Author identity.UserID           `cbor:"47,keyasint,omitzero"`  // who wrote it, if another user did
 	Late   bool                      `cbor:"48,keyasint,omitempty"` // it came when its author might write in the room no more
+	Doubt  *Doubt                    `cbor:"49,keyasint,omitempty"`
 
 	Talk Talk `cbor:"60,keyasint,omitzero"`
 	Loud bool `cbor:"61,keyasint,omitempty"` // it came unread and is never muted
+}
+
+// A Doubt is a device that has gone on to a later epoch without confirming a message.
+type Doubt struct {
+	Device identity.DeviceID `cbor:"1,keyasint"`
+	Since  int64             `cbor:"2,keyasint"` // s of Clock.Elapsed
 }
 
 // FileRecord is what a reader needs to open a file whose leaves are here.

@@ -153,18 +153,39 @@ func (ts *tallies) send(ctx context.Context, c identity.Conversation) error {
 	var o owed
 	ts.below.Recs.Read(owedName(c), &o)
 	tally, _ := content.ParseTally(o.Body)
-	body, err := ts.accepted(tally).Encode()
-	if err != nil {
-		return err
+	tally = ts.accepted(tally)
+	parts := map[envelope.EpochID]content.Tally{}
+	if e, right := ts.below.Epochs.Current(c); right {
+		parts[e] = tally
+	} else { // authors may not be in it, and who was removed may
+		if tally.Removal != [8]byte{} {
+			parts[e] = content.Tally{Removal: tally.Removal}
+		}
+		for _, m := range tally.Ticks {
+			part := parts[m.Epoch]
+			part.Ticks = append(part.Ticks, m)
+			parts[m.Epoch] = part
+		}
 	}
-	e, err := ts.epochFor(ctx, c)
-	if err == nil {
-		_, err = ts.below.Epochs.SendControl(ctx, e, content.TypeTally, body, bundle.Priority, ts.Cfg.MaxTTL) // no later one repeats it
-	}
-	if err != nil && !errors.Is(err, epochs.ErrNoKeys) { // else nobody is left to be told
-		return err
+	for e, part := range parts {
+		if err := ts.sendIn(ctx, c, e, part); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) { // else nobody is left to be told
+			return err
+		}
 	}
 	return ts.below.Recs.PutRecord(owedName(c), nil)
+}
+
+// sendIn starts no epoch if it can be helped: all members would.
+func (ts *tallies) sendIn(ctx context.Context, c identity.Conversation, e envelope.EpochID, tally content.Tally) error {
+	ep := ts.below.Epochs
+	body, err := tally.Encode()
+	if err == nil && ep.Ring.Spent(e) {
+		e, err = ep.EpochFor(ctx, c, bundle.Priority)
+	}
+	if err == nil {
+		_, err = ep.SendControl(ctx, e, content.TypeTally, body, bundle.Priority, ts.Cfg.MaxTTL) // no later one repeats it
+	}
+	return err
 }
 
 // accepted leaves out what a crash has kept from becoming durable. It is noted anew when it is opened again.
@@ -176,13 +197,4 @@ func (ts *tallies) accepted(t content.Tally) content.Tally {
 	}
 	t.Ticks = slices.DeleteFunc(t.Ticks, func(m content.Tick) bool { return len(m.Ranges) == 0 })
 	return t
-}
-
-// epochFor starts no epoch if it can be helped: all members would.
-func (ts *tallies) epochFor(ctx context.Context, c identity.Conversation) (envelope.EpochID, error) {
-	ep := ts.below.Epochs
-	if e, ok := ep.Ring.Newest(ep.SealedAs(c)); ok && !ep.Ring.Spent(e) {
-		return e, nil
-	}
-	return ep.EpochFor(ctx, c, bundle.Priority)
 }

@@ -12,37 +12,37 @@ import (
 	"outrider/node/chat/history"
 )
 
-// Who was removed reads on what those write who have not heard of it. So each member says
+// Who was removed reads on what those write who have not heard of it. So each device says
 // in a tally which removal is the last that it knows, and all can count.
 
-// recKnown + room + band: what some members have said, a map from user to removal. A band
-// has the users whose ids begin with one digit, so that a word is a small write.
+// recKnown + room + band: what some devices have said, a map from device to removal. A band
+// has the devices whose ids begin with one digit, so that a word is a small write.
 const recKnown = "known/"
 
-func knownName(id envelope.ConversationID, u identity.UserID) string {
-	return fmt.Sprintf("%s%v/%x", recKnown, id, u[0]>>4)
+func knownName(id envelope.ConversationID, d identity.DeviceID) string {
+	return fmt.Sprintf("%s%v/%x", recKnown, id, d[0]>>4)
 }
 
-type said map[identity.UserID][8]byte
+type said map[identity.DeviceID][8]byte
 
-// saidBy returns the band of a user.
-func (rs *Rooms) saidBy(r *replica, u identity.UserID) said {
-	band := &r.said[u[0]>>4]
-	if *band == nil && !rs.recs.Read(knownName(r.id, u), band) || *band == nil {
+// saidBy returns the band of a device.
+func (rs *Rooms) saidBy(r *replica, d identity.DeviceID) said {
+	band := &r.said[d[0]>>4]
+	if *band == nil && !rs.recs.Read(knownName(r.id, d), band) || *band == nil {
 		*band = said{}
 	}
 	return *band
 }
 
-func (rs *Rooms) noteSaid(t *history.Tx, r *replica, u identity.UserID, removal [8]byte) {
-	band := rs.saidBy(r, u)
+func (rs *Rooms) noteSaid(t *history.Tx, r *replica, d identity.DeviceID, removal [8]byte) {
+	band := rs.saidBy(r, d)
 	for other := range band {
-		if r.now.Role(other) == room.Outside {
+		if of, _ := rs.Cfg.Roster.Device(other); r.now.Role(of.User) == room.Outside {
 			delete(band, other)
 		}
 	}
-	band[u] = removal
-	rs.recs.Set(t, knownName(r.id, u), band)
+	band[d] = removal
+	rs.recs.Set(t, knownName(r.id, d), band)
 }
 
 // lastRemoval is nil if nobody is outside by one.
@@ -58,14 +58,19 @@ func (r *replica) lastRemoval() *room.Step {
 // TakeRemoval notes of which removal the author of a tally knows.
 func (rs *Rooms) TakeRemoval(t *history.Tx, m *envelope.Opened, removal [8]byte) {
 	r := rs.of(rs.epochs.OfEpoch(m.Epoch))
-	if r == nil || removal == [8]byte{} || m.User == rs.User || r.now.Role(m.User) == room.Outside {
+	if r == nil || removal == [8]byte{} || r.now.Role(m.User) == room.Outside {
 		return
 	}
-	if last := r.lastRemoval(); last != nil && rs.saidBy(r, m.User)[m.User] == [8]byte(last.Hash[:]) && r.holds(removal) {
+	if last := r.lastRemoval(); last != nil && rs.knows(r, m.Device, last) && r.holds(removal) {
 		return // it was overtaken
 	}
-	rs.noteSaid(t, r, m.User, removal)
+	rs.noteSaid(t, r, m.Device, removal)
 	t.Then(func() { rs.Cfg.Notify(rs.User, chat.Update{Kind: chat.UpdateRoom, Room: r.in()}) })
+}
+
+// knows tells whether a device has made a removal, or said that it is the last.
+func (rs *Rooms) knows(r *replica, d identity.DeviceID, removal *room.Step) bool {
+	return rs.saidBy(r, d)[d] == [8]byte(removal.Hash[:]) || slices.ContainsFunc(r.ops, func(o heldOp) bool { return o.Issuer == d && o.Hash == removal.Hash })
 }
 
 func (r *replica) holds(begins [8]byte) bool {
@@ -76,10 +81,10 @@ func (r *replica) holds(begins [8]byte) bool {
 func (rs *Rooms) Announce(t *history.Tx, tell func(t *history.Tx, c identity.Conversation, members int, removal [8]byte)) {
 	for _, r := range rs.kept {
 		last := r.lastRemoval()
-		if last == nil || last.By == rs.User || !rs.inside(r) || rs.arch.Archives() || rs.saidBy(r, rs.User)[rs.User] == [8]byte(last.Hash[:]) {
+		if last == nil || !rs.inside(r) || rs.arch.Archives() || rs.knows(r, rs.Device, last) {
 			continue
 		}
-		rs.noteSaid(t, r, rs.User, [8]byte(last.Hash[:]))
+		rs.noteSaid(t, r, rs.Device, [8]byte(last.Hash[:]))
 		if rs.Cfg.Roster.Understands(last.By, uint64(content.TypeTally)) {
 			tell(t, r.in(), len(r.now.Members), [8]byte(last.Hash[:]))
 		}
@@ -97,7 +102,7 @@ func (rs *Rooms) removal(r *replica) *chat.Removal {
 		out.Of = append(out.Of, rs.people.Person(u))
 	}
 	for _, s := range r.now.Members {
-		if s.User != rs.User && s.User != last.By && rs.saidBy(r, s.User)[s.User] != [8]byte(last.Hash[:]) {
+		if slices.ContainsFunc(rs.Cfg.Roster.Devices(s.User), func(d chat.Device) bool { return d.ID != rs.Device && !rs.knows(r, d.ID, last) }) {
 			out.Unaware = append(out.Unaware, rs.people.Person(s.User))
 		}
 	}

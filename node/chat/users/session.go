@@ -139,7 +139,7 @@ func (s *Session) resume(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Progress.Regrouped = true
-	s.each(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
+	s.each(ctx, s.meetPeople, s.parts.Epochs.PublishPrekeys, s.parts.Epochs.ResumeStart, s.parts.Inbox.SweepPurges, s.parts.Rooms.Look, s.parts.Marks.Resume, s.parts.Progress.JudgeOutgoing)
 	for id := range s.parts.Undelivered.Ids {
 		if s.parts.Hist.Closed() || ctx.Err() != nil {
 			return
@@ -179,6 +179,7 @@ func (s *Session) tick(ctx context.Context) {
 	if !s.parts.Hist.Closed() && now-s.tickets.hour >= time.Hour {
 		if s.tickets.hour > 0 { // the first time resume has just done it
 			s.parts.Epochs.PublishPrekeys(ctx)
+			s.parts.Progress.Ripen()
 		}
 		s.tickets.hour = now
 	}
@@ -200,7 +201,7 @@ func (s *Session) minute(ctx context.Context) {
 	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Inbox.ForgetRecalls(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
-	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed)
+	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed)
 }
 
 // rosterChanged sends what waited for keys and opens what waited for
