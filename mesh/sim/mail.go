@@ -29,6 +29,9 @@ type Mail struct {
 	served map[identity.Tag]bool
 	byID   map[bundle.ID]*Letter
 	byRoot map[blob.Root]*Letter
+
+	rooms    map[int]*room           // by their first node
+	receipts map[bundle.ID][]*Letter // of rooms: what each tells of
 }
 
 // A Letter is a message on its way.
@@ -38,18 +41,45 @@ type Letter struct {
 	Refused bool          // by the sender's node
 	Arrived time.Duration // trace.Never until it has
 
-	others  []*Letter // of a letter to a room: the same for each further reader
-	tag     identity.Tag
-	room    bool
-	further bool // it is among the others of another
-	seed    uint64
-	bundle  bundle.Bundle
-	key     bundle.PurgeKey
+	tag  identity.Tag
+	seed uint64
+	parcel
+
+	// of a letter to a room
+	room       *room
+	first      *Letter   // the one that is sent
+	others     []*Letter // of the first: the same for each further reader
+	unanswered int       // of the first: readers whose receipt the author lacks
+	answered   bool
+}
+
+// A parcel is a bundle with what purges it.
+type parcel struct {
+	bundle bundle.Bundle
+	key    bundle.PurgeKey
+	at     time.Duration // when it was made
+}
+
+func (p *parcel) wrap(h bundle.Header, payload []byte) {
+	h.Version, h.Commitment = bundle.Version, p.key.Commit(h.Tag)
+	var err error
+	if p.bundle, err = bundle.New(h, payload, 0); err != nil {
+		panic(err) // sizes and lifetimes are bounded when they are read
+	}
+}
+
+func (p *parcel) purge(n *Node) {
+	rec := bundle.NewPurgeRecord(p.bundle, p.key)
+	rec.Hop.Age = uint32((n.World.now - p.at) / time.Second)
+	n.Call(func(req uint64) mesh.Input { return mesh.PurgeAsked{Req: req, Record: rec} }, func(error) {})
 }
 
 // NewMail lets users live in a world. It takes the hook for events.
 func NewMail(w *World) *Mail {
-	m := &Mail{w: w, rand: w.Rand("mail", 0), served: map[identity.Tag]bool{}, byID: map[bundle.ID]*Letter{}, byRoot: map[blob.Root]*Letter{}}
+	m := &Mail{
+		w: w, rand: w.Rand("mail", 0), served: map[identity.Tag]bool{}, byID: map[bundle.ID]*Letter{}, byRoot: map[blob.Root]*Letter{},
+		rooms: map[int]*room{}, receipts: map[bundle.ID][]*Letter{},
+	}
 	w.Hooks.Event = m.event
 	return m
 }
@@ -63,32 +93,13 @@ func tagOf(a, b int) (t identity.Tag) {
 // Letter prepares a message, and its conversation if it is the first.
 func (m *Mail) Letter(msg trace.Message) *Letter {
 	tag := tagOf(msg.From, msg.To)
-	m.serve(tag, []int{msg.From, msg.To})
-	return &Letter{Message: msg, Arrived: trace.Never, tag: tag, seed: m.rand.Uint64()}
-}
-
-// LetterToRoom prepares a message to all others of a room of the sender. It returns a
-// letter for each; to send the first is to send all. No reader can purge what others
-// have to read too, so it stays for its lifetime.
-func (m *Mail) LetterToRoom(msg trace.Message, room []int) (each []*Letter) {
-	tag := tagOf(-1, room[0])
-	m.serve(tag, room)
-	for _, msg.To = range room {
-		if msg.To != msg.From {
-			each = append(each, &Letter{Message: msg, Arrived: trace.Never, tag: tag, room: true, further: len(each) > 0})
-		}
-	}
-	each[0].others, each[0].seed = each[1:], m.rand.Uint64()
-	return each
-}
-
-func (m *Mail) serve(tag identity.Tag, nodes []int) {
 	if !m.served[tag] {
 		m.served[tag] = true
-		for _, i := range nodes {
+		for _, i := range []int{msg.From, msg.To} {
 			m.w.Nodes[i].Step(mesh.Watched{Add: []identity.Tag{tag}})
 		}
 	}
+	return &Letter{Message: msg, Arrived: trace.Never, tag: tag, seed: m.rand.Uint64()}
 }
 
 // Send hands a letter to its sender's node as a program does: as one bundle, or
@@ -113,14 +124,8 @@ func (m *Mail) Send(l *Letter) {
 		file, payload, kind = &d, raw, bundle.KindBlob
 		m.byRoot[d.Root] = l
 	}
-	b, err := bundle.New(bundle.Header{
-		Version: bundle.Version, Tag: l.tag, Kind: kind, Commitment: l.key.Commit(l.tag),
-		Lifetime: (l.TTL + time.Minute - 1).Truncate(time.Minute),
-	}, payload, 0)
-	if err != nil {
-		panic(err)
-	}
-	l.bundle, l.ID = b, b.ID()
+	l.wrap(bundle.Header{Tag: l.tag, Kind: kind, Lifetime: (l.TTL + time.Minute - 1).Truncate(time.Minute)}, payload)
+	l.ID, l.at = l.bundle.ID(), l.At
 	if file == nil {
 		m.byID[l.ID] = l
 	}
@@ -128,7 +133,7 @@ func (m *Mail) Send(l *Letter) {
 	for _, o := range l.others {
 		o.ID, near = l.ID, append(near, m.w.Nodes[o.To].ID)
 	}
-	n.Submit(b, file, mesh.SubmitOptions{Near: near}, func(err error) { l.Refused = err != nil })
+	n.Submit(l.bundle, file, mesh.SubmitOptions{Near: near}, func(err error) { l.Refused = err != nil })
 }
 
 // event is the part of the reader.
@@ -136,6 +141,9 @@ func (m *Mail) event(n *Node, ev mesh.Event) {
 	var l *Letter
 	switch ev := ev.(type) {
 	case mesh.Arrived:
+		if letters, ok := m.receipts[ev.ID]; ok {
+			n.Later(readTime, func() { m.answered(n, ev.ID, letters) })
+		}
 		l = m.byID[ev.ID]
 	case mesh.BlobComplete:
 		l = m.byRoot[ev.Root]
@@ -152,14 +160,16 @@ func (m *Mail) event(n *Node, ev mesh.Event) {
 	n.Later(readTime, func() { m.read(n, l) })
 }
 
-// read marks a message as read and releases its purge record, which is the
-// receipt.
+// read marks a message as read and answers. A sole reader's receipt is the purge record.
 func (m *Mail) read(n *Node, l *Letter) {
-	n.Call(func(req uint64) mesh.Input { return mesh.ConsumedAsked{Req: req, IDs: []bundle.ID{l.ID}} }, func(error) {})
-	if l.room {
+	consume(n, l.ID)
+	if l.room != nil {
+		m.owe(n, l)
 		return
 	}
-	rec := bundle.NewPurgeRecord(l.bundle, l.key)
-	rec.Hop.Age = uint32((m.w.now - l.At) / time.Second)
-	n.Call(func(req uint64) mesh.Input { return mesh.PurgeAsked{Req: req, Record: rec} }, func(error) {})
+	l.purge(n)
+}
+
+func consume(n *Node, id bundle.ID) {
+	n.Call(func(req uint64) mesh.Input { return mesh.ConsumedAsked{Req: req, IDs: []bundle.ID{id}} }, func(error) {})
 }

@@ -105,7 +105,7 @@ func (p *player) report() *Report {
 			continue // stopped before
 		}
 		bound, copies := paths.Reach(l.Message, l.TTL, p.o.Rate)
-		if !l.further { // once for all readers of a room
+		if l.room == nil || l == l.first { // once for all readers of a room
 			r.FloodBytes += int64(copies) * int64(l.Size)
 		}
 		if l.Refused {

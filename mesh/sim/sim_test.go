@@ -111,11 +111,44 @@ func TestPlayRooms(t *testing.T) {
 	o.Rooms = 12
 	r := Play(context.Background(), tr, tr.Draw(1), o)
 	t.Logf("%.3f of the oracle's deliveries for %.2f times the bytes", r.OfOracle, float64(r.Bytes.Total)/float64(one.Bytes.Total))
-	if r.Messages != 11*one.Messages || r.FloodBytes != one.FloodBytes || r.Bytes.Purge != 0 || r.Delivered > r.Oracle {
+	if r.Messages != 11*one.Messages || r.FloodBytes != one.FloodBytes || r.Delivered > r.Oracle {
 		t.Errorf("%+v", r)
 	}
 	if r.OfOracle < 0.98 || r.Bytes.Total > 11*one.Bytes.Total*60/100 {
 		t.Errorf("%d of %d arrive for %d B, where one reader takes %d", r.Delivered, r.Oracle, r.Bytes.Total, one.Bytes.Total)
+	}
+}
+
+// In a room each reader answers, only its last receipt stays, and the author purges a
+// message when all have it.
+func TestRoomAnswersAndPurges(t *testing.T) {
+	w := NewWorld(1)
+	mail := NewMail(w)
+	for range 4 {
+		n := w.AddNode()
+		n.Boot(n.Config())
+	}
+	join := func(a, b int) {
+		w.Connect(w.Nodes[a], w.Nodes[b], MediumOf(250_000))
+		for end := w.Now() + 5*time.Minute; w.Next(end); {
+		}
+	}
+	write := func() *Letter {
+		l := mail.LetterToRoom(trace.Message{At: w.Now(), Size: 500, TTL: time.Hour}, []int{0, 2, 3})[0]
+		mail.Send(l)
+		return l
+	}
+	relay, first := w.Nodes[1], write()
+	join(0, 1)
+	join(1, 2)
+	if !relay.Store.Holds(first.ID) || first.Arrived == trace.Never {
+		t.Fatal("the message is not kept for the reader who is away")
+	}
+	second := write()
+	join(2, 3)
+	st := relay.Machine.Status(relay.Time())
+	if !relay.Store.Tombed(first.ID) || !relay.Store.Tombed(second.ID) || st.Held != 2 {
+		t.Errorf("the relay holds %d bundles, not one receipt of each reader", st.Held)
 	}
 }
 

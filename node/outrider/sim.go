@@ -41,8 +41,9 @@ seed: 70 % have 1 kB, 22 % 5 to 20 kB, 6 % 50 to 150 kB and 2 % 500 kB. What is
 larger than 32 KiB goes as a file.
 
 With --rooms 12 the nodes are drawn into rooms of 12, and each message is for all
-others in its sender's room. It then counts once for each reader, and stays on its
-way for its whole lifetime; receipts are left out.
+others in its sender's room. It then counts once for each reader. Each reader
+answers with a receipt, whose bytes count as payload, and the sender purges the
+message when all have answered.
 
 Times are seconds, 08:30 (24:10 is after midnight) or 2026-05-04T08:30, all of one
 form. Lines may be in any order, columns separated by commas, semicolons, tabs or
