@@ -39,12 +39,10 @@ func (m *Machine) peerUp(in PeerUp) {
 	m.send(l, stateFrame{
 		Min: protocolMin, Max: protocolMax, Heads: m.heads, Generation: m.cfg.Generation, Features: m.features(), Mark: m.terms.mark,
 		Epoch: m.cfg.Epoch, Seq: l.sentSeq, KnownEpoch: p.known.epoch, KnownSeq: p.known.seq, KnownSpray: p.known.spray,
-		Root: l.told, FreeKiB: m.freeKiB(), AckEvery: l.pace.ackEvery,
+		Root: l.told, FreeKiB: m.freeKiB(), AckEvery: l.pace.ackEvery, KnownTags: tagsDigest(m.cfg.Salt, p.tags, p.allTags, p.archive),
 	})
 	l.gather.toldFull = m.freeKiB() == 0
-	if !m.cfg.Opsec {
-		m.tellTags(l)
-	}
+	m.greetTags(l)
 	m.tellPartials(l)
 }
 
@@ -63,6 +61,9 @@ func (m *Machine) peerDown(in PeerDown) {
 	m.slots[l.slot] = nil
 	if l.peer.links--; l.peer.links == 0 {
 		l.peer.together.Turn(m.now.secs(), false)
+	}
+	if m.recalls(l) {
+		l.peer.toldTags = l.tagsVersion
 	}
 	m.idlePartials(l.id)
 	m.unask(l)
@@ -244,6 +245,7 @@ func (m *Machine) receivedState(l *link, f stateFrame) {
 	}
 	m.beginContact(l)
 	m.walkSpray(l)
+	m.recallTags(l)
 	m.blobUp(l)
 	m.directUp(l.peer)
 	m.queries.soon(m)

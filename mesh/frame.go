@@ -31,6 +31,7 @@ const (
 	featureGather     = 1 << 1 // compares by sums, spreads along useful links, takes several frames in one
 	featureGeneration = 1 << 2 // goes over to another generation of the network secret with its links up
 	featureRoute      = 1 << 3 // carries the leaves of a blob only when it reads them or was invited
+	featureRecall     = 1 << 4 // remembers a neighbour's tags from one link to the next
 )
 
 // The frame types.
@@ -105,6 +106,7 @@ type (
 		FreeKiB    uint64
 		AckEvery   uint64
 		Mark       uint32 // of the salt, with featureGeneration
+		KnownTags  uint32 // digest of the receiver's, with featureRecall
 	}
 	syncFrame struct {
 		Seq     uint64

@@ -115,6 +115,9 @@ func appendState(dst []byte, f stateFrame) []byte {
 	if f.Features&featureGeneration != 0 {
 		dst = binary.BigEndian.AppendUint32(dst, f.Mark)
 	}
+	if f.Features&featureRecall != 0 {
+		dst = binary.BigEndian.AppendUint32(dst, f.KnownTags)
+	}
 	return dst
 }
 

@@ -205,6 +205,9 @@ func parseState(r *reader) Frame {
 	if f.Features&featureGeneration != 0 {
 		f.Mark = r.u32()
 	}
+	if f.Features&featureRecall != 0 {
+		f.KnownTags = r.u32()
+	}
 	r.rest()
 	return f
 }

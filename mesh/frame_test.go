@@ -106,6 +106,7 @@ func samples() []sample {
 		sample{"bundle", nil, append(appendTransfer(nil, false, head, 0), payload...)},
 		sample{"begin", nil, append(appendTransfer(nil, true, head, 8), payload[8:16]...)},
 		sample{"purge", nil, record.Append(appendNum([]byte{typePurge}, 6))},
+		sample{"state-recall", stateFrame{Min: 1, Max: 1, Heads: []byte{}, Features: featureGeneration | featureRecall, Generation: 2, AckEvery: 1, Mark: 0x01020304, KnownTags: 0x05060708}, nil},
 	)
 	return list
 }

@@ -70,7 +70,7 @@ func (m *Machine) features() uint64 {
 	case m.cfg.Blind:
 		return 0 // a stick: see routes
 	}
-	return featureDirect | featureGather | featureGeneration | featureRoute
+	return featureDirect | featureGather | featureGeneration | featureRoute | featureRecall
 }
 
 // turns reports whether a link outlasts a change of generation.

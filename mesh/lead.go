@@ -26,6 +26,15 @@ func newCarryLink() carryLink {
 	return carryLink{asked: map[uint32]Time{}, leads: map[uint32]routing.Lead{}, invited: map[ref]invitation{}, here: map[ref]bool{}}
 }
 
+// shared notes that replicas have just gone over the link and that the neighbour has some:
+// to an invitation it would say no.
+func (c *carryLink) shared(now Time, at ref) {
+	if inv := c.invited[at]; inv.again != never {
+		inv.again = now.Add(refusedFor)
+		c.invited[at] = inv
+	}
+}
+
 // routes reports whether the neighbour understands LEADS and CARRY.
 func (l *link) routes() bool { return l.remote.Features&featureRoute != 0 }
 
@@ -107,11 +116,14 @@ func (m *Machine) askLeads(tags []identity.Tag) {
 	}
 }
 
+// leadLife is how long a neighbour's lead is believed: it fades by an eighth in that time.
+const leadLife = 20 * time.Minute
+
 // forget ends what a neighbour told some time ago: it says nothing of a tag to whose
 // readers it is no longer nearer.
 func (c *carryLink) forget(now Time) {
 	for hash, at := range c.asked {
-		if now >= at.Add(pathLife) {
+		if now >= at.Add(leadLife) {
 			delete(c.asked, hash)
 			delete(c.leads, hash)
 		}

@@ -3,6 +3,7 @@ package mesh
 import (
 	"time"
 
+	"outrider/mesh/cla"
 	"outrider/mesh/reconcile"
 	"outrider/mesh/routing"
 )
@@ -22,6 +23,7 @@ import (
 type gatherLink struct {
 	worth    routing.Worth
 	spare    Time // until when the link is taken not to be the only way to the neighbour
+	rests    Time // before which no new root is told
 	toldFull bool
 	turned   bool       // the other way round than at first: see yields
 	sums     []uint64   // the neighbour's, as far as told
@@ -67,10 +69,19 @@ func (m *Machine) yields(l *link) time.Duration {
 	return 0
 }
 
+// rest lets the other links of a node have their turn. On a LAN comparing is what mends
+// the tree, and costs nothing that is scarce.
+func (l *link) rest(now Time, links int) {
+	if l.info.Class != cla.LAN {
+		l.gather.rests = now.Add(routing.Rest(links, l.pace.settle))
+	}
+}
+
 // tellLevel says where this side stands. Whether there is room here goes with
 // the root in a SYNC when it has changed.
 func (m *Machine) tellLevel(l *link) {
 	l.told, l.gather.turned = m.currentRoot(), !m.decodes(l)
+	l.rest(m.now, m.readyLinks())
 	if full := m.freeKiB() == 0; full != l.gather.toldFull {
 		l.gather.toldFull = full
 		m.send(l, syncFrame{Seq: m.settledSeq(), Root: l.told, FreeKiB: m.freeKiB()})
@@ -93,6 +104,7 @@ func (m *Machine) receivedLevel(l *link, f levelFrame) {
 	}
 	crossed := l.told == m.currentRoot() // both spoke at once: back to the first order
 	l.told, l.syncAt, l.gather.turned = m.currentRoot(), never, m.decodes(l) && !crossed
+	l.rest(m.now, m.readyLinks())
 	// To say nothing says that ours is the same.
 	m.inSync(l)
 }

@@ -164,7 +164,7 @@ func (m *Machine) settle() {
 	moved := m.rootStale
 	for _, l := range m.slots {
 		if l != nil && l.ready && moved && l.syncAt == never && m.currentRoot() != l.told {
-			l.syncAt = m.now.Add(l.pace.settle + m.yields(l))
+			l.syncAt = max(m.now.Add(l.pace.settle), l.gather.rests).Add(m.yields(l))
 		}
 	}
 	for _, l := range m.slots {

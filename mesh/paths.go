@@ -9,20 +9,22 @@ import (
 
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/mesh/routing"
 )
 
 const (
 	pathLife    = 10 * time.Minute // that a path is believed
 	stuckLife   = 2 * pathLife     // that a bundle is taken for stuck; it is said again after half of it
 	queryEvery  = 2 * time.Minute  // between two turns of a flow to be asked for
-	othersAsk   = 2 * queryEvery   // that a carrier leaves the asking to another
-	wideEvery   = 6                // at one turn of so many the query is wide
+	wideEvery   = 3                // one query of so many for a flow is wide
 	maxQueries  = 48               // asked at once: fewer than neighbours let through in a minute
 	maxSeen     = 2048             // queries of others remembered
 	maxPaths    = 4096
 	queryDelay  = time.Second      // so that a contact's own tags come first
 	queryMinute = 60               // queries that one neighbour may send in a minute
 	queryAgain  = 30 * time.Second // in which a query for the same bundle is not passed on again
+
+	openLife = (routing.MaxQueryTurns + 1) * queryEvery // that a query is remembered: until the next has come
 )
 
 // The upper half of a query's number is the mark of its errand. These are its lowest
@@ -67,8 +69,8 @@ type queryTable struct {
 	spreadAt Time // when they did last
 	waits    Time // when the last answer is due that some wait for
 	asked    map[flow]flowAsked
-	heard    map[errand]Time // passed on for others
-	stuck    map[errand]Time // said to be so, here or by others
+	heard    map[errand]heardQuery // passed on for others
+	stuck    map[errand]Time       // said to be so, here or by others
 	seen     map[uint64]*seenQuery
 	paths    map[errand]path
 	flows    map[flow]path     // the last one found for each
@@ -78,7 +80,16 @@ type queryTable struct {
 // flowAsked is the last turn of a flow to be asked for.
 type flowAsked struct {
 	at    Time
-	turns int
+	sent  int  // queries
+	since Time // the last of them, or the turn at which none was needed
+}
+
+// A heardQuery is the last that was passed on for an errand. Without an answer it stays
+// open: the reader may come by before anybody asks again.
+type heardQuery struct {
+	number uint64
+	hash   uint32 // of the tag
+	at     Time
 }
 
 type seenQuery struct {
@@ -101,7 +112,7 @@ func (p path) holds(now Time) bool { return p.link != 0 && p.fresh(now) }
 
 func newQueryTable() queryTable {
 	return queryTable{
-		next: never, spread: never, asked: map[flow]flowAsked{}, heard: map[errand]Time{}, stuck: map[errand]Time{},
+		next: never, spread: never, asked: map[flow]flowAsked{}, heard: map[errand]heardQuery{}, stuck: map[errand]Time{},
 		seen: map[uint64]*seenQuery{}, paths: map[errand]path{}, flows: map[flow]path{}, authors: map[uint32]author{},
 	}
 }
@@ -121,6 +132,12 @@ func (q *queryTable) way(now Time, e *entry) LinkID {
 func lately(noted map[errand]Time, x errand, now Time, d time.Duration) bool {
 	at, ok := noted[x]
 	return ok && now < at.Add(d)
+}
+
+// heardIn reports whether a query of another node for an errand was passed on within d.
+func (q *queryTable) heardIn(x errand, now Time, d time.Duration) bool {
+	h, ok := q.heard[x]
+	return ok && now < h.at.Add(d)
 }
 
 // linkDown ends the paths over a link. Since when their readers were in reach stays
@@ -145,9 +162,9 @@ func (q *queryTable) soon(m *Machine) {
 // are too many.
 func (q *queryTable) forget(now Time) {
 	maps.DeleteFunc(q.asked, func(_ flow, last flowAsked) bool { return now >= last.at.Add(pathLife) })
-	maps.DeleteFunc(q.heard, func(_ errand, at Time) bool { return now >= at.Add(othersAsk) })
+	maps.DeleteFunc(q.heard, func(_ errand, h heardQuery) bool { return now >= h.at.Add(openLife) })
 	maps.DeleteFunc(q.stuck, func(_ errand, at Time) bool { return now >= at.Add(stuckLife) })
-	maps.DeleteFunc(q.seen, func(_ uint64, s *seenQuery) bool { return now >= s.at.Add(pathLife) })
+	maps.DeleteFunc(q.seen, func(_ uint64, s *seenQuery) bool { return now >= s.at.Add(openLife) })
 	maps.DeleteFunc(q.authors, func(_ uint32, a author) bool { return now >= a.at.Add(authorLife) })
 	maps.DeleteFunc(q.paths, func(_ errand, p path) bool { return !p.fresh(now) })
 	maps.DeleteFunc(q.flows, func(_ flow, p path) bool { return !p.fresh(now) })
@@ -212,7 +229,8 @@ func (m *Machine) askPaths() {
 func (m *Machine) askPath(f flow, slots []uint32) {
 	q := &m.queries
 	last := q.asked[f]
-	q.asked[f] = flowAsked{m.now, last.turns + 1}
+	q.asked[f] = flowAsked{m.now, last.sent + 1, m.now}
+	newest := slices.MaxFunc(slots, func(a, b uint32) int { return cmp.Compare(m.idx.entries[a].seq, m.idx.entries[b].seq) })
 	i := slices.IndexFunc(slots, func(slot uint32) bool {
 		p, ok := q.paths[m.idx.entries[slot].errand()]
 		return ok && p.found >= last.at
@@ -220,21 +238,23 @@ func (m *Machine) askPath(f flow, slots []uint32) {
 	lacked := i >= 0
 	switch {
 	case lacked:
-	case last.turns < 2 || last.turns%3 == 0: // old ones may have arrived, and wait there for a login
-		i = slices.Index(slots, slices.MaxFunc(slots, func(a, b uint32) int { return cmp.Compare(m.idx.entries[a].seq, m.idx.entries[b].seq) }))
+	case last.sent < 2 || last.sent%3 == 2: // old ones may have arrived, and wait there for a login
+		i = slices.Index(slots, newest)
 	default:
 		i = int(m.rand.Uint64() % uint64(len(slots)))
 	}
 	e := &m.idx.entries[slots[i]]
+	pause := time.Duration(routing.QueryTurns(len(q.heard))) * queryEvery
 	switch {
-	case last.turns == 0 && (m.readByPeer(e) || q.way(m.now, e) != 0):
+	case last.sent == 0 && (m.readByPeer(e) || q.way(m.now, e) != 0):
 	case lacked:
 		m.query(e, wideQuery)
-	case !e.is(flagOwn) && lately(q.heard, e.errand(), m.now, othersAsk):
-		q.asked[f] = flowAsked{at: m.now} // it begins anew when they stop
-	case last.turns%wideEvery == 1:
+	case !e.is(flagOwn) && q.heardIn(e.errand(), m.now, pause):
+		q.asked[f] = flowAsked{at: m.now, sent: max(last.sent, 2)} // it goes on when they stop
+	case last.sent > 1 && last.since != 0 && m.now < last.since.Add(pause) && m.idx.entries[newest].stored <= last.since.secs():
+		q.asked[f] = flowAsked{m.now, last.sent, last.since} // who was not there twice will be away for some time
+	case last.sent%wideEvery == 1:
 		m.query(e, wideQuery)
-	case last.turns > 1 && last.turns%2 == 0: // who was not there twice will be away for some time
 	default:
 		m.query(e, 0)
 	}
@@ -315,16 +335,34 @@ func (m *Machine) receivedQuery(l *link, f queryFrame) {
 	case p.link != 0 && p.link != l.id && m.now < p.found.Add(queryAgain): // an older one might lead in a circle
 		m.send(l, pathFrame{Query: f.Query, Tag: f.Tag, Hops: min(p.hops+1, maxQueryHops)})
 		return
-	case lately(q.heard, x, m.now, queryAgain):
+	case q.heardIn(x, m.now, queryAgain):
 		return // whoever asked just now will know the way
 	}
+	if f.Hops <= 1 || f.Hops > maxQueryHops {
+		return
+	}
 	if len(q.heard) < maxSeen {
-		q.heard[x] = m.now
+		q.heard[x] = heardQuery{f.Query, m.tags.hash(m, f.Tag), m.now}
 	}
-	if f.Hops > 1 && f.Hops <= maxQueryHops {
-		f.Hops--
-		m.floodQuery(f, l)
+	f.Hops--
+	m.floodQuery(f, l)
+}
+
+// openFor lists the queries without an answer that a neighbour may be able to give. They
+// are for it alone, and fewer than it lets through.
+func (q *queryTable) openFor(now Time, p *peer) (list []queryFrame) {
+	for x, h := range q.heard { // sorted below
+		if p.allTags || !p.serves(h.hash) || q.authors[h.hash].peer == p || now >= h.at.Add(openLife) {
+			continue
+		}
+		if s := q.seen[h.number]; s != nil && !s.answered && s.flow.ingress != p.index {
+			list = append(list, queryFrame{Query: h.number, Tag: x.tag, Hops: 1})
+		}
 	}
+	slices.SortFunc(list, func(a, b queryFrame) int {
+		return cmp.Or(cmp.Compare(q.seen[b.Query].at, q.seen[a.Query].at), cmp.Compare(a.Query, b.Query))
+	})
+	return list[:min(len(list), queryMinute-maxQueries)]
 }
 
 // receivedPath notes the first answer to a query and passes it back.
@@ -341,10 +379,18 @@ func (m *Machine) receivedPath(l *link, f pathFrame) {
 		p.since = before.since
 	}
 	q.paths[s.errand], q.flows[s.flow] = p, p
-	if s.from == 0 {
+	f.Hops++
+	switch back := m.links[s.from]; {
+	case s.from == 0:
 		m.judgePath(l, s.errand, p)
-	} else if back := m.links[s.from]; back != nil && back.ready {
-		m.send(back, pathFrame{Query: f.Query, Tag: f.Tag, Hops: f.Hops + 1})
+	case back != nil && back.ready:
+		m.send(back, f)
+	default: // another neighbour that heard the query may still know the way back
+		for _, other := range m.slots {
+			if other != nil && other.ready && other != l {
+				m.send(other, f)
+			}
+		}
 	}
 	m.offerReaders(l)
 	m.invite(l, m.carriedHere())

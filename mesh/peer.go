@@ -33,6 +33,8 @@ type peer struct {
 	allTags bool
 	archive bool // some of its tags are a compliance reader's
 
+	toldTags uint64 // version of ours that it had when its last link ended, if it remembers them
+
 	together routing.Together
 }
 

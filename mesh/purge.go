@@ -161,6 +161,7 @@ func (m *Machine) tombWritten(slot uint32, seq uint64, teller *peer, t Tombstone
 	e.seq, e.has = seq, m.bitsOf(teller)
 	m.purgedBack(slot, teller)
 	m.forgetAuthor(e)
+	delete(m.queries.heard, e.errand())
 	m.idx.alias(slot)
 	m.join(slot)
 	if t.Back && !e.is(flagBack) { // it was heard of meanwhile

@@ -230,7 +230,10 @@ func (m *Machine) stored(a *arrival, at ref, victims []uint32, err error) {
 		m.ack(a.link, a.head.Num, CodeDurable)
 		m.accepted(a, e)
 		if l := m.links[a.link]; l != nil {
-			l.backoff = l.pace.settle // comparing was of use
+			l.backoff = l.pace.settle                            // comparing was of use
+			if e.budget > 1 && m.idx.scope(e) == routing.Spray { // the giver keeps as many
+				l.carry.shared(m.now, at)
+			}
 		}
 	}
 	if e.state != pending {

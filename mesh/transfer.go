@@ -349,6 +349,9 @@ func (m *Machine) answeredTransfer(l *link, o *outgoing, code Code) {
 		if !o.purged {
 			m.carried(l, e)
 		}
+		if o.spray {
+			l.carry.shared(m.now, o.at)
+		}
 		return
 	case CodeRestart:
 		m.refund(o)

@@ -44,6 +44,7 @@ func (m *Machine) spreadOver(l *link, slot uint32, neighbours int) {
 		way = routing.Spread(routing.Hop{
 			Served: e.served(), Urgent: e.is(flagUrgent), Purge: e.state == purged, Reads: reads, Size: int(e.size),
 			Neighbours: neighbours, Full: full, Worth: l.gather.worth, Compared: m.comparesSoon(l), Fat: l.info.Class == cla.LAN,
+			Spared: l.info.Class != cla.LAN && !routing.OffersOffTree(neighbours, m.rand.Uint64),
 		})
 	case routing.Push(e.served(), e.state == purged, reads, int(e.size), neighbours, full):
 		way = routing.WayPush

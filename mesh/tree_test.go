@@ -192,3 +192,83 @@ func TestNewcomerGetsOneCopy(t *testing.T) {
 		t.Errorf("it holds %d of 3 texts, for %d copies", got, copies)
 	}
 }
+
+// A reader who comes by for a moment between two queries gets the only copy, also when
+// the link that the last query came over has ended.
+func TestOpenQueryMeetsItsReader(t *testing.T) {
+	for _, broken := range []bool{false, true} {
+		r := newRig(t)
+		author, left, right, far, reader := r.node(1, nil), r.node(2, nil), r.node(3, nil), r.node(4, nil), r.node(5, nil)
+		reader.watch(tagOf(9))
+		r.connect(author, left, cla.WiFi)
+		r.connect(author, right, cla.WiFi)
+		cut := r.connect(left, far, cla.WiFi)
+		r.advance(2 * time.Hour) // they belong together, so no copy is given away
+		x := msg(t, 1, 9000, bundle.Routine)
+		if err := author.submit(x, mesh.SubmitOptions{Budget: 1}); err != nil {
+			t.Fatal(err)
+		}
+		r.advance(3 * time.Minute)
+		if broken {
+			r.connect(right, far, cla.WiFi)
+			cut()
+		}
+		r.advance(5 * time.Second)
+		asked := author.sentFrames("QUERY")
+		r.meet(far, reader, 5*time.Second)
+		if reader.arrivals(x.ID()) != 1 || author.sentFrames("QUERY") != asked {
+			t.Errorf("way back broken: %v; %d arrivals, %d more queries", broken, reader.arrivals(x.ID()), author.sentFrames("QUERY")-asked)
+		}
+	}
+}
+
+// Where many bundles are looked for, each is asked for less often, but never given up.
+func TestQueriesShareAPace(t *testing.T) {
+	asks := func(others int) int {
+		r := newRig(t)
+		a, b := r.node(1, nil), r.node(2, nil)
+		r.connect(a, b, cla.WiFi)
+		for i, tag := range manyTags(1, others) {
+			x, _ := makeBundle(t, tag, uint64(10+i), 5000, bundle.Routine)
+			b.submitOnly(x, mesh.SubmitOptions{Budget: 1})
+		}
+		a.submitOnly(msg(t, 1, 5000, bundle.Routine), mesh.SubmitOptions{Budget: 1})
+		r.advance(59 * time.Minute)
+		return a.sentFrames("QUERY")
+	}
+	if alone, among := asks(0), asks(40); alone != 16 || among != 4 {
+		t.Errorf("%d queries in an hour alone, %d among 40 others", alone, among)
+	}
+}
+
+// In a large group on the air a text costs far less than a word on every link, and what
+// the tree misses still comes.
+func TestManyLinksShareAPace(t *testing.T) {
+	const nodes, texts = 20, 20
+	p := newPlatoon(t, nodes, cla.WiFi)
+	words := func() int { return p.sent("LEVEL") + p.sent("OFFER") }
+	before := words()
+	for range texts {
+		p.tell(bundle.Routine)
+		p.advance(20 * time.Second)
+	}
+	if n, links := (words()-before)/texts, nodes*(nodes-1)/2; n > links/2 {
+		t.Errorf("%d offers and roots for a text, with %d links", n, links)
+	}
+	p.cutTree()
+	b, _ := p.tell(bundle.Flash)
+	if !p.all(b.ID(), "held") {
+		t.Error("FLASH waits")
+	}
+	b, key := p.tell(bundle.Routine)
+	if p.advance(5 * time.Minute); !p.all(b.ID(), "held") {
+		t.Error("a text is not everywhere after 5 minutes")
+	}
+	p.cutTree()
+	if err := p.nodes[0].purge(bundle.NewPurgeRecord(b, key)); err != nil {
+		t.Fatal(err)
+	}
+	if p.advance(5 * time.Minute); !p.all(b.ID(), "purged") {
+		t.Error("a purge record is not everywhere after 5 minutes")
+	}
+}

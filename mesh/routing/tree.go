@@ -35,6 +35,7 @@ type Hop struct {
 	Worth      Worth
 	Compared   bool // the sets are compared as often as the link's class has it
 	Fat        bool // that is within a second
+	Spared     bool // offers go over other links of the node
 }
 
 // Spread finds, without a word of control, a tree in whatever links there are:
@@ -50,7 +51,7 @@ func Spread(h Hop) Way {
 		return WayOffer
 	case h.Worth == Useful:
 		return WayPush
-	case h.Worth == Useless && h.Compared && !h.Urgent && (h.Fat && h.Served < bundle.Flash || h.Purge && h.Served < bundle.Immediate):
+	case h.Worth == Useless && h.Compared && !h.Urgent && (h.Fat && h.Served < bundle.Flash || (h.Purge || h.Spared) && h.Served < bundle.Immediate):
 		return WayCompare
 	case h.Worth == Useless:
 		return WayOffer
