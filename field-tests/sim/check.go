@@ -147,6 +147,8 @@ func (w *World) checkNow() {
 			continue
 		}
 		st := n.Machine.Status(n.Time())
+		w.strike(clockDrifts, n.Drift != 0)
+		w.strike(storeRefuses, w.faults.Small && !w.faults.DiskFull && st.Counters.Dropped[mesh.DropNoSpace]+st.Counters.Dropped[mesh.DropShare] > 0)
 		if st.Bytes > st.MaxByte || st.BlobBytes > st.MaxBlobBytes {
 			w.fail("node %d: %d of %d bytes, %d of %d blob bytes", n.Index, st.Bytes, st.MaxByte, st.BlobBytes, st.MaxBlobBytes)
 		}

@@ -35,6 +35,7 @@ type contact struct {
 func (w *World) meet(a, b int, k sim.Medium, length time.Duration, seed uint64) {
 	key := [2]int{min(a, b), max(a, b)}
 	x, y := w.nodes[key[0]], w.nodes[key[1]]
+	w.strike(partitionParts, w.apart(a, b))
 	if w.pairs[key] != nil || x.Machine == nil || y.Machine == nil || w.apart(a, b) {
 		return
 	}
@@ -96,6 +97,7 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 	if w.faults.Replay && !w.healed && r.IntN(200) == 0 {
 		give(frame)
 		if past := c.past[e]; len(past) > 0 {
+			w.strike(frameReplayed, true)
 			give(past[r.IntN(len(past))])
 		}
 	}
@@ -105,7 +107,9 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 	if w.faults.Flip && !w.healed && r.IntN(300) == 0 {
 		frame = append([]byte(nil), frame...)
 		frame[r.IntN(len(frame))] ^= 1 << r.IntN(8)
+		w.strike(frameFlipped, true)
 		if r.IntN(4) == 0 {
+			w.strike(frameCut, true)
 			frame = frame[:r.IntN(len(frame))+1]
 		}
 	}

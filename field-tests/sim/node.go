@@ -23,6 +23,7 @@ type node struct {
 	generation uint64 // of the network secret
 
 	diskFull bool
+	doom     time.Duration      // if not 0, the power goes for so long amid the next write
 	consumed map[bundle.ID]bool // durably
 	applied  map[[16]byte]uint64
 }
@@ -36,14 +37,25 @@ func (w *World) newNode(i int) *node {
 	if w.faults.Drift {
 		n.Drift = w.Rand("drift", i).Int64N(2001) - 1000
 	}
-	n.WriteTime = func() time.Duration { return time.Duration(1+n.rand.IntN(20)) * time.Millisecond }
+	n.WriteTime = n.writeTime
 	n.Store.Fail = func([]mesh.Op) error {
 		if n.diskFull {
+			w.strike(diskRefuses, true)
 			return mesh.ErrStoreFull
 		}
 		return nil
 	}
 	return n
+}
+
+// writeTime is asked when a write begins.
+func (n *node) writeTime() time.Duration {
+	d := time.Duration(1+n.rand.IntN(20)) * time.Millisecond
+	if off := n.doom; off > 0 {
+		n.doom = 0
+		n.Later(d/2, func() { n.kill(off) })
+	}
+	return d
 }
 
 // boot starts the agent from what is on disk.
@@ -63,6 +75,7 @@ func (n *node) boot() {
 	n.Step(mesh.Watched{Add: []identity.Tag{n.tag, controlTag}})
 	n.SaveTime()
 	if n.Boots > 1 {
+		n.w.strike(clockForgets, n.Forgetful)
 		n.w.checkBoot(n)
 	}
 }
@@ -75,9 +88,16 @@ func (n *node) kill(off time.Duration) {
 	}
 	n.w.say("kill %d for %v", n.Index, off)
 	n.w.count.Kills++
-	n.Off(n.rand.IntN(2) == 0)
+	written := n.rand.IntN(2) == 0
+	commit, leaves := n.Writing()
+	n.w.strike(killAtRest, !commit && !leaves)
+	n.w.strike(killBeforeSync, commit && !written)
+	n.w.strike(killAfterSync, commit && written)
+	n.w.strike(killAmidLeaves, leaves)
+	n.Off(written)
 	for _, c := range sortedContacts(n.w.pairs) {
 		if c.link.Ends[0].Node == n.Node || c.link.Ends[1].Node == n.Node {
+			n.w.strike(killInContact, true)
 			c.cut(20 * time.Second)
 		}
 	}

@@ -42,6 +42,7 @@ func (n *node) goOver(generation uint64) {
 	n.Step(mesh.GenerationChanged{Salt: saltOf(generation), Generation: generation})
 	for _, c := range sortedContacts(n.w.pairs) {
 		if c.link.Ends[0].Node == n.Node || c.link.Ends[1].Node == n.Node {
+			n.w.strike(secretInContact, true)
 			c.handOver(c.w.Rand("hand over", c.key[0]<<20|c.key[1]<<8|int(generation)))
 		}
 	}
@@ -49,7 +50,11 @@ func (n *node) goOver(generation uint64) {
 
 // handOver makes the generations of both ends equal, a few kilobytes later.
 func (c *contact) handOver(r *rand.Rand) {
-	if !c.w.faults.Secrets || !c.w.healed && r.IntN(8) == 0 {
+	if !c.w.faults.Secrets {
+		return
+	}
+	if !c.w.healed && r.IntN(8) == 0 {
+		c.w.strike(secretLost, c.w.nodes[c.key[0]].generation != c.w.nodes[c.key[1]].generation)
 		return
 	}
 	took := 4*c.link.Medium.Delay + time.Duration(3000*int64(time.Second)/c.link.Medium.Rate) + time.Duration(r.IntN(500))*time.Millisecond

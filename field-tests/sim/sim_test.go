@@ -9,6 +9,14 @@ import (
 	"time"
 )
 
+var pointNames = [points]string{
+	killAtRest: "kill at rest", killInContact: "kill in a contact", killBeforeSync: "kill before a sync",
+	killAfterSync: "kill between a sync and its answer", killAmidLeaves: "kill amid the leaves of a file",
+	clockForgets: "clock stood still while off", clockDrifts: "clock drifts", diskRefuses: "disk full", storeRefuses: "store at its limit",
+	partitionParts: "partition", frameReplayed: "frame replayed", frameFlipped: "bit flipped", frameCut: "frame cut short",
+	secretInContact: "new secret in a contact", secretLost: "new secret not handed over",
+}
+
 // The first simulation of every commit: 30 nodes, two hours of faults, and
 // forty minutes in which the healed network must deliver the rest.
 func standard(seed uint64) Config {
@@ -28,7 +36,8 @@ func env(t testing.TB, name string, def int) int {
 }
 
 // TestSeeds plays SIM_SEEDS seeds (default 20). A failing one is printed;
-// SIM_SEED=n plays it alone and tells what happens.
+// SIM_SEED=n plays it alone and tells what happens. From 100 seeds on, every fault
+// point has to be reached.
 func TestSeeds(t *testing.T) {
 	if os.Getenv("SIM_SEED") != "" {
 		c := standard(uint64(env(t, "SIM_SEED", 0)))
@@ -67,6 +76,12 @@ func TestSeeds(t *testing.T) {
 	if total.Delivered == 0 || total.Purged == 0 || total.Expired == 0 || total.BlobsDone == 0 {
 		t.Errorf("nothing happened: %+v", total)
 	}
+	for p, n := range total.Struck {
+		if n == 0 && count >= 100 {
+			t.Errorf("no seed has reached the fault point %q", pointNames[p])
+		}
+		t.Logf("%9d  %s", n, pointNames[p])
+	}
 	t.Logf("%d seeds in %v: %+v", count, time.Since(begin).Round(time.Millisecond), total)
 }
 
@@ -83,6 +98,9 @@ func (s *Stats) add(o Stats) {
 	s.Expired += o.Expired
 	s.Blobs += o.Blobs
 	s.BlobsDone += o.BlobsDone
+	for p, n := range o.Struck {
+		s.Struck[p] += n
+	}
 }
 
 // One seed must give one event log, whatever maps and schedulers do.

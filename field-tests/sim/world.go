@@ -50,6 +50,7 @@ type Stats struct {
 	Expired                              int
 	Blobs, BlobsDone                     int
 	Faults                               string
+	Struck                               [points]int
 }
 
 // faults are the kinds of trouble a seed draws.
@@ -171,6 +172,11 @@ func (w *World) planFaults() {
 			at := time.Duration(r.Int64N(int64(w.cfg.Faulty)))
 			n, off := w.nodes[r.IntN(len(w.nodes))], time.Duration(1+r.IntN(900))*time.Second
 			w.After(at, func() { n.kill(off) })
+		}
+		for range len(w.nodes) / 2 { // chance alone seldom hits a write
+			at := time.Duration(r.Int64N(int64(w.cfg.Faulty)))
+			n, off := w.nodes[r.IntN(len(w.nodes))], time.Duration(1+r.IntN(900))*time.Second
+			w.After(at, func() { n.doom = off })
 		}
 	}
 	if w.faults.DiskFull {

@@ -144,6 +144,9 @@ func (n *Node) Off(written bool) {
 	n.Store.Crash()
 }
 
+// Writing tells what the disk is busy with.
+func (n *Node) Writing() (commit, leaves bool) { return n.writing, n.blobbing }
+
 // Step gives the agent an input and does what it decides.
 func (n *Node) Step(in mesh.Input) {
 	if n.Machine == nil {
