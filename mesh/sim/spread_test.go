@@ -123,3 +123,34 @@ func BenchmarkSpread(b *testing.B) {
 		})
 	}
 }
+
+// Nodes of the first release link to everybody and know no feature. They get what is for
+// all, and cost by their own number: the others keep their tree.
+func TestOldNodesBringNoOldCost(t *testing.T) {
+	const nodes, texts = 40, 5
+	cost := func(old int) float64 {
+		c := newWired(t, nodes-old)
+		isOld := func(n *Node) bool { return n.Index >= nodes-old }
+		c.Hooks.Alter = func(e *End, _ mesh.Send, frame []byte) []byte {
+			if mesh.FrameName(frame[0]) == "STATE" && (isOld(e.Node) || isOld(e.Peer.Node)) {
+				frame[4] = 0 // the features, with no heads before them
+			}
+			return frame
+		}
+		for range old {
+			n := c.AddNode()
+			n.Boot(n.Config())
+			for _, other := range c.Nodes[:n.Index] {
+				c.Connect(n, other, wire)
+			}
+		}
+		c.pass(time.Minute)
+		_, bytes, _ := c.spread(t, texts)
+		return bytes
+	}
+	none, some, all := cost(0), cost(4), cost(nodes)
+	t.Logf("a text for all: %.0f B among new nodes, %.0f B with 4 old ones, %.0f B among old ones", none, some, all)
+	if some-none > (all-none)/4 { // they have a fifth of all links that can be
+		t.Errorf("4 old nodes of %d raise the cost from %.0f B to %.0f B; all old it is %.0f B", nodes, none, some, all)
+	}
+}
