@@ -13,8 +13,8 @@ import (
 
 const (
 	// Links that began together are kept alive together. So idle traffic and texts are
-	// each measured over that period.
-	idleTime = 90 * time.Second
+	// each measured over the longest such period.
+	idleTime = 3 * time.Minute
 	texts    = 60
 	textTime = idleTime / texts
 )
@@ -42,7 +42,7 @@ func BenchmarkLAN(b *testing.B) {
 
 func measure(b *testing.B, n int, bin string) {
 	for b.Loop() {
-		ctx, cancel := context.WithTimeout(b.Context(), 15*time.Minute)
+		ctx, cancel := context.WithTimeout(b.Context(), 20*time.Minute)
 		c := newCrowd(b, ctx, n, func(int) string { return bin })
 		c.must(c.up(ctx, c.members[:1]))
 		b.ReportMetric(c.meet(ctx, c.members[1:], n).Seconds(), "contact-s")

@@ -111,7 +111,7 @@ func (g *gate) set(id identity.NodeID, allowed bool) {
 func calm(c cla.Class, quic bool) Profile {
 	p := ProfileOf(c)
 	p.QUIC = quic
-	p.KeepAlive, p.WriteTimeout = 20*time.Second, time.Minute
+	p.KeepAlive, p.KeepAliveTCP, p.WriteTimeout = 20*time.Second, 0, time.Minute
 	p.DialTimeout, p.HelloTimeout = 30*time.Second, 30*time.Second
 	p.Silence = 0
 	return p

@@ -16,6 +16,7 @@ type Profile struct {
 	HelloTimeout time.Duration // from the first byte to admission, and for a stranger in all
 	WriteTimeout time.Duration // a write without progress for so long ends the link
 	KeepAlive    time.Duration // between probes of a quiet connection
+	KeepAliveTCP time.Duration // the same over TCP, if that is longer
 	IdleClose    time.Duration // a link without frames for so long is closed, 0 for never
 	Silence      time.Duration // nothing at all comes back from a peer for so long after a frame, and the link ends; 0 for never
 
@@ -49,8 +50,9 @@ func ProfileOf(c cla.Class) Profile {
 			Class: cla.LAN, RateBps: 100_000_000, QUIC: true,
 			DialTimeout: 5 * time.Second, HelloTimeout: 10 * time.Second,
 			WriteTimeout: time.Minute, Silence: 6 * time.Second,
-			KeepAlive: 90 * time.Second, // Linux firewalls forget a UDP flow after 120
-			Unsent:    256 << 10, Message: 64 << 10, Window: 1 << 20,
+			KeepAlive:    90 * time.Second, // Linux firewalls forget a UDP flow after 120
+			KeepAliveTCP: 3 * time.Minute,  // a probe costs twice the bytes of one over QUIC
+			Unsent:       256 << 10, Message: 64 << 10, Window: 1 << 20,
 		}
 	}
 }

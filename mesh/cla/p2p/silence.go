@@ -9,7 +9,7 @@ import (
 )
 
 // A peer that has lost its power says nothing, and a quiet link may be quiet for long:
-// keeping it open costs one packet in 90 s. So whoever sends listens for a while
+// keeping it open costs one probe in minutes. So whoever sends listens for a while
 // whether anything comes back. Over TCP the kernel does that (endSilent).
 
 // A listener notices that nothing has come from a peer since the last frame went

@@ -242,7 +242,7 @@ func (t *transport) yamuxConfig() *yamux.Config {
 	c := yamux.DefaultConfig()
 	c.AcceptBacklog = maxPeerStreams
 	c.MaxIncomingStreams = maxPeerStreams
-	c.KeepAliveInterval = t.profile.KeepAlive
+	c.KeepAliveInterval = max(t.profile.KeepAlive, t.profile.KeepAliveTCP)
 	c.ConnectionWriteTimeout = t.profile.WriteTimeout
 	c.MeasureRTTInterval = time.Hour
 	c.MaxMessageSize = uint32(t.profile.Message)
