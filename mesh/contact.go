@@ -42,7 +42,7 @@ func (m *Machine) peerUp(in PeerUp) {
 		Root: l.told, FreeKiB: m.freeKiB(), AckEvery: l.pace.ackEvery, KnownTags: tagsDigest(m.cfg.Salt, p.tags, p.allTags, p.archive),
 	})
 	l.gather.toldFull = m.freeKiB() == 0
-	m.greetTags(l)
+	l.greetTags(m)
 	m.tellPartials(l)
 }
 
@@ -62,7 +62,7 @@ func (m *Machine) peerDown(in PeerDown) {
 	if l.peer.links--; l.peer.links == 0 {
 		l.peer.together.Turn(m.now.secs(), false)
 	}
-	if m.recalls(l) {
+	if l.recalls(m) {
 		l.peer.toldTags = l.tagsVersion
 	}
 	m.idlePartials(l.id)
@@ -245,7 +245,7 @@ func (m *Machine) receivedState(l *link, f stateFrame) {
 	}
 	m.beginContact(l)
 	m.walkSpray(l)
-	m.recallTags(l)
+	l.recallTags(m)
 	m.blobUp(l)
 	m.directUp(l.peer)
 	m.queries.soon(m)

@@ -81,7 +81,7 @@ type queryTable struct {
 type flowAsked struct {
 	at    Time
 	sent  int  // queries
-	since Time // the last of them, or the turn at which none was needed
+	since Time // the last of them; 0 while others ask
 }
 
 // A heardQuery is the last that was passed on for an errand. Without an answer it stays

@@ -222,7 +222,7 @@ func (m *Machine) receivedTags(l *link, f tagsFrame) {
 	p.archive = f.Archive
 	l.kept = nil // what was offered in vain may be wanted now
 	if f.All || len(f.Add) > 0 {
-		m.metReader(l)
+		l.metReader(m)
 	}
 }
 

@@ -20,25 +20,25 @@ func tagsDigest(salt reconcile.Salt, hashes []uint32, all, archive bool) uint32 
 }
 
 // recalls reports whether both ends of a link remember each other's tags.
-func (m *Machine) recalls(l *link) bool { return l.remote.Features&m.features()&featureRecall != 0 }
+func (l *link) recalls(m *Machine) bool { return l.remote.Features&m.features()&featureRecall != 0 }
 
 // greetTags tells a new neighbour what is served here. One that was told the same on
 // its last link has the word first.
-func (m *Machine) greetTags(l *link) {
+func (l *link) greetTags(m *Machine) {
 	if !m.cfg.Opsec && l.peer.toldTags != m.tags.version {
 		m.tellTags(l)
 	}
 }
 
 // recallTags goes by what both ends remember, when the neighbour's STATE has come.
-func (m *Machine) recallTags(l *link) {
+func (l *link) recallTags(m *Machine) {
 	p := l.peer
-	if m.recalls(l) && m.agrees(l) {
+	if l.recalls(m) && m.agrees(l) {
 		if l.tagsVersion == 0 && l.remote.KnownTags == tagsDigest(m.cfg.Salt, m.tags.told, m.tags.all, m.tags.archive) {
 			l.tagsTold, l.tagsVersion = m.tags.told, m.tags.version
 		}
 		if p.allTags || len(p.tags) > 0 {
-			m.metReader(l)
+			l.metReader(m)
 		}
 	}
 	if !m.cfg.Opsec {
@@ -47,7 +47,7 @@ func (m *Machine) recallTags(l *link) {
 }
 
 // metReader follows when a neighbour is known to serve some tags.
-func (m *Machine) metReader(l *link) {
+func (l *link) metReader(m *Machine) {
 	m.offerReaders(l)
 	for _, f := range m.queries.openFor(m.now, l.peer) {
 		m.send(l, f)
