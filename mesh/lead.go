@@ -3,6 +3,7 @@ package mesh
 import (
 	"time"
 
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/routing"
 )
@@ -97,7 +98,7 @@ func (m *Machine) askLeads(tags []identity.Tag) {
 		if l == nil || !l.ready || !m.routes(l) || !m.agrees(l) {
 			continue
 		}
-		l.carry.forget(m.now)
+		l.carry.forget(m.now, leadLife(l.info.Class))
 		f := leadsFrame{Ask: true}
 		for _, t := range tags {
 			hash := m.tags.hash(m, t)
@@ -116,14 +117,20 @@ func (m *Machine) askLeads(tags []identity.Tag) {
 	}
 }
 
-// leadLife is how long a neighbour's lead is believed: it fades by an eighth in that time.
-const leadLife = 20 * time.Minute
+// leadLife is how long a neighbour's lead is believed. On a radio a file needs every
+// chance that there is.
+func leadLife(c cla.Class) time.Duration {
+	if c == cla.Radio {
+		return pathLife
+	}
+	return 2 * pathLife
+}
 
 // forget ends what a neighbour told some time ago: it says nothing of a tag to whose
 // readers it is no longer nearer.
-func (c *carryLink) forget(now Time) {
+func (c *carryLink) forget(now Time, life time.Duration) {
 	for hash, at := range c.asked {
-		if now >= at.Add(leadLife) {
+		if now >= at.Add(life) {
 			delete(c.asked, hash)
 			delete(c.leads, hash)
 		}

@@ -245,6 +245,9 @@ func (m *Machine) askPath(f flow, slots []uint32) {
 	}
 	e := &m.idx.entries[slots[i]]
 	pause := time.Duration(routing.QueryTurns(len(q.heard))) * queryEvery
+	if m.queryWait() == queryWaits[cla.Radio] { // there a file needs all the time that a path lasts
+		pause = 2 * queryEvery
+	}
 	switch {
 	case last.sent == 0 && (m.readByPeer(e) || q.way(m.now, e) != 0):
 	case lacked:
