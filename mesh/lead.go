@@ -3,6 +3,7 @@ package mesh
 import (
 	"time"
 
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/routing"
 )
@@ -24,6 +25,15 @@ type invitation struct {
 
 func newCarryLink() carryLink {
 	return carryLink{asked: map[uint32]Time{}, leads: map[uint32]routing.Lead{}, invited: map[ref]invitation{}, here: map[ref]bool{}}
+}
+
+// shared notes that replicas have just gone over the link and that the neighbour has some:
+// to an invitation it would say no.
+func (c *carryLink) shared(now Time, at ref) {
+	if inv := c.invited[at]; inv.again != never {
+		inv.again = now.Add(refusedFor)
+		c.invited[at] = inv
+	}
 }
 
 // routes reports whether the neighbour understands LEADS and CARRY.
@@ -88,7 +98,7 @@ func (m *Machine) askLeads(tags []identity.Tag) {
 		if l == nil || !l.ready || !m.routes(l) || !m.agrees(l) {
 			continue
 		}
-		l.carry.forget(m.now)
+		l.carry.forget(m.now, leadLife(l.info.Class))
 		f := leadsFrame{Ask: true}
 		for _, t := range tags {
 			hash := m.tags.hash(m, t)
@@ -107,11 +117,20 @@ func (m *Machine) askLeads(tags []identity.Tag) {
 	}
 }
 
+// leadLife is how long a neighbour's lead is believed. On a radio a file needs every
+// chance that there is.
+func leadLife(c cla.Class) time.Duration {
+	if c == cla.Radio {
+		return pathLife
+	}
+	return 2 * pathLife
+}
+
 // forget ends what a neighbour told some time ago: it says nothing of a tag to whose
 // readers it is no longer nearer.
-func (c *carryLink) forget(now Time) {
+func (c *carryLink) forget(now Time, life time.Duration) {
 	for hash, at := range c.asked {
-		if now >= at.Add(pathLife) {
+		if now >= at.Add(life) {
 			delete(c.asked, hash)
 			delete(c.leads, hash)
 		}
