@@ -41,6 +41,9 @@ func (m *Machine) spreadOver(l *link, slot uint32, neighbours int) {
 	full := l.remote.FreeKiB == 0
 	switch {
 	case m.gathers(l):
+		if reads && l.info.Class == cla.LAN && l.gather.worth == routing.Useless && e.served() < bundle.Immediate {
+			reads = !m.manyRead(e)
+		}
 		way = routing.Spread(routing.Hop{
 			Served: e.served(), Urgent: e.is(flagUrgent), Purge: e.state == purged, Reads: reads, Size: int(e.size),
 			Neighbours: neighbours, Full: full, Worth: l.gather.worth, Compared: m.comparesSoon(l), Fat: l.info.Class == cla.LAN,
@@ -58,6 +61,18 @@ func (m *Machine) spreadOver(l *link, slot uint32, neighbours int) {
 	if way != routing.WayPush {
 		l.gather.spare = m.now.Add(spareLife)
 	}
+}
+
+// manyRead reports whether an entry is of a room: more neighbours read it than two people
+// account for. It goes by the tree then, or each node would get a copy from every neighbour.
+func (m *Machine) manyRead(e *entry) bool {
+	hash, readers := m.tags.hash(m, e.tag), 0
+	for _, l := range m.slots {
+		if l != nil && l.ready && l.peer.serves(hash) {
+			readers++
+		}
+	}
+	return readers > 2
 }
 
 const (

@@ -106,6 +106,19 @@ func TestOneCopyANode(t *testing.T) {
 	}
 }
 
+// The same holds in a room, where every node reads it.
+func TestOneCopyANodeOfARoom(t *testing.T) {
+	c := newWired(t, 50)
+	for _, n := range c.Nodes {
+		n.Step(mesh.Watched{Add: []identity.Tag{{1}}})
+	}
+	c.pass(time.Minute)
+	c.spread(t, 1) // by which the nodes find their tree
+	if copies, _, percent := c.spread(t, 10); copies > 1.05*50 || percent > 130 {
+		t.Errorf("a text to 50 readers takes %.1f copies and %.0f %% of their bytes", copies, percent)
+	}
+}
+
 // BenchmarkSpread states what a text of 512 bytes for everybody on one wire costs
 // all nodes together.
 func BenchmarkSpread(b *testing.B) {
