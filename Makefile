@@ -41,10 +41,10 @@ bin/nats-server: go.mod
 help:
 	@echo 'make                build bin/outrider'
 	@echo 'make run            build, then show three nodes at work; stays up until Ctrl-C'
-	@echo 'make test           everything: set-up, check, scenario, lan, browser'
-	@echo 'make check          format, vet, staticcheck, JavaScript, race tests, fuzz, FIPS, simulation, weeks, kills, repository'
+	@echo 'make test           set-up, check, scenario'
+	@echo 'make check          format, vet, staticcheck, JavaScript, race tests, fuzz, FIPS, simulation, kills, repository'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
-	@echo 'make field          the long field tests, hours; make field-short is what CI adds'
+	@echo 'make field          the long field tests, hours; make field-short is what CI adds, with weeks, lan and browser'
 	@echo 'make soak SEEDS=n   the simulation over n seeds'
 	@echo 'make shake SHAKE=p  the tests of packages p with goroutines stopped at random, RUNS times: finds what fails by chance'
 	@echo 'make release        static binaries and .deb packages for amd64, arm64 and armv7 (armhf), with checksums, in bin/release'
@@ -68,12 +68,10 @@ test: go
 	@$(MAKE) --no-print-directory setup
 	@$(MAKE) --no-print-directory check
 	@$(MAKE) --no-print-directory scenario
-	@$(MAKE) --no-print-directory lan
-	@$(MAKE) --no-print-directory browser
 	@sh .ci/stage --summary
 
 check: go
-	@for s in fmt vet staticcheck page repo race fuzz fips sim weeks kills; do $(MAKE) --no-print-directory $$s || exit 1; done
+	@for s in fmt vet staticcheck page repo race fuzz fips sim kills; do $(MAKE) --no-print-directory $$s || exit 1; done
 
 fmt:
 	$(STAGE) format sh .ci/format
@@ -131,6 +129,7 @@ attack: build
 	$(STAGE) attack $(GO) test -count=1 -timeout 15m ./field-tests/attack
 
 field: build release
+	@for s in weeks lan browser; do $(MAKE) --no-print-directory $$s || exit 1; done
 	$(STAGE) field-attack env ATTACK=long $(GO) test -count=1 -timeout 0 ./field-tests/attack
 	$(STAGE) field-kills env KILLS=1000 $(GO) test -count=1 -timeout 0 ./field-tests/faults/...
 	$(STAGE) field-rooms env ROOM_SEEDS=10000 MUTANTS=all $(GO) test -count=1 -timeout 0 ./mesh/envelope/room ./field-tests/mutants
@@ -151,6 +150,7 @@ field: build release
 	@sh .ci/stage --summary
 
 field-short: build release attack
+	@for s in weeks lan browser; do $(MAKE) --no-print-directory $$s || exit 1; done
 	$(STAGE) field-kills env KILLS=200 $(GO) test -count=1 -timeout 30m ./field-tests/faults/...
 	$(STAGE) field-boards $(GO) test -tags field -count=1 -timeout 30m -run ThreeBoards ./field-tests/scenario/...
 	$(STAGE) field-sim-boards $(GO) test -tags field -count=1 -timeout 30m -run SameLogOnAllBoards ./field-tests/sim

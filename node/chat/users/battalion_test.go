@@ -29,7 +29,7 @@ type battalion struct {
 func newBattalion(t testing.TB, people, nodes int) *battalion {
 	b := &battalion{pair: &pair{world: newWorld(t)}}
 	for i := range nodes {
-		b.world.node(fmt.Sprint("node ", i))
+		b.world.node(fmt.Sprint("node ", i)).store.shelves = map[string]map[string][]byte{}
 	}
 	for i := range people {
 		b.all = append(b.all, b.device(b.user(fmt.Sprint(i)), b.nodes[i%nodes]))

@@ -18,6 +18,7 @@ import (
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/history"
 )
 
 // The agent.
@@ -141,12 +142,27 @@ func (a agent) Contacts() chat.Contacts {
 
 // The store.
 type fakeStore struct {
+	// shelves has kv once more by shelfOf, if a test sets it that changes kv only by commits.
+	shelves map[string]map[string][]byte
+
 	damages byte // how often it was damaged
 	rows    map[string]chat.Row
 	kv      map[string][]byte // bucket \x00 key
 
 	groups       []chat.SecurityGroup
 	adminRevoked bool
+}
+
+// shelfOf is the bucket of a key, its user and, in the bucket of chat, its kind.
+func shelfOf(bucket, key string) string {
+	return bucket + "\x00" + key[:min(len(key), shelfKey(bucket))]
+}
+
+func shelfKey(bucket string) int {
+	if bucket == history.BucketChat {
+		return 17
+	}
+	return 16
 }
 
 func newFakeStore() *fakeStore {
@@ -197,7 +213,14 @@ func (s storeOf) Commit(_ context.Context, ops ...chat.Op) error {
 					return errors.New("test: value is too large")
 				}
 				st.kv[op.Bucket+"\x00"+op.Key] = bytes.Clone(op.Value)
+				if shelf := shelfOf(op.Bucket, op.Key); st.shelves != nil {
+					if st.shelves[shelf] == nil {
+						st.shelves[shelf] = map[string][]byte{}
+					}
+					st.shelves[shelf][op.Bucket+"\x00"+op.Key] = st.kv[op.Bucket+"\x00"+op.Key]
+				}
 			case chat.DeleteKV:
+				delete(st.shelves[shelfOf(op.Bucket, op.Key)], op.Bucket+"\x00"+op.Key)
 				delete(st.kv, op.Bucket+"\x00"+op.Key)
 			}
 		}
@@ -242,7 +265,11 @@ func (s storeOf) List(bucket, prefix string) iter.Seq2[chat.Pair, error] {
 		s.n.mu.Lock()
 		var found []chat.Pair
 		begin := bucket + "\x00" + prefix
-		for k, v := range s.n.store.kv {
+		kv := s.n.store.kv
+		if s.n.store.shelves != nil && len(prefix) >= shelfKey(bucket) {
+			kv = s.n.store.shelves[shelfOf(bucket, prefix)]
+		}
+		for k, v := range kv {
 			if strings.HasPrefix(k, begin) {
 				found = append(found, chat.Pair{Key: k[len(bucket)+1:], Value: v})
 			}
