@@ -6,10 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/receipts"
 	"outrider/node/chat/say"
 )
 
@@ -89,7 +91,18 @@ func (vw *views) whySent(ctx context.Context, w *chat.Why, r *history.Record) {
 	if m.Devices > 1 || m.Delivered > 0 {
 		fact(w, "devices_have", args{"have": m.Delivered, "n": m.Devices, "name": m.To.Name})
 	}
+	vw.tallyFact(w, r)
 	vw.reasonOf(w)
+}
+
+// tallyFact says so where a missing tick need not mean a missing message.
+func (vw *views) tallyFact(w *chat.Why, r *history.Record) {
+	if r.Sealed == nil || r.Prec >= bundle.Immediate || w.Message.State != chat.StateDelivered && !slices.Contains(goesOn, w.Message.State) {
+		return
+	}
+	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); info.Large {
+		fact(w, "tallied", args{"left_s": int64(receipts.Patience(len(info.Members)) / time.Second)})
+	}
 }
 
 // reasonOf adds the message's reason, and what can be done, where neither is

@@ -383,6 +383,7 @@ export default {
   'why.file_untaken': 'Noch kein anderer Knoten hat begonnen, die Datei zu übernehmen.',
   'why.file_taken': { one: '1 Knoten hat die Ankündigung der Datei und übernimmt ihre Teile.', other: '{n} Knoten haben die Ankündigung der Datei und übernehmen ihre Teile.' },
   'why.devices_have': { one: '{have} von 1 Gerät von {name} hat sie.', other: '{have} von {n} Geräten von {name} haben sie.' },
+  'why.tallied': 'In einem großen Raum werden Bestätigungen gesammelt; jede kann daher bis zu {left_s} später kommen.',
   'why.writing': 'Der Speicher schreibt sie gerade.',
   'why.sending': 'Sie wird gerade an {node} gesendet: {sent_bytes} von {size_bytes} Bytes.',
   'why.on_its_way': 'Sie ist auf dem Weg zu {node}.',

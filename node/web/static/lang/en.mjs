@@ -384,6 +384,7 @@ export default {
   'why.file_untaken': 'No other node has begun to take the file.',
   'why.file_taken': { one: '1 node has the file\'s announcement and takes its parts.', other: '{n} nodes have the file\'s announcement and take its parts.' },
   'why.devices_have': { one: '{have} of 1 device of {name} has it.', other: '{have} of {n} devices of {name} have it.' },
+  'why.tallied': 'Readers in a large room sum up their receipts, so each can come up to {left_s} late.',
   'why.writing': 'The store is writing it.',
   'why.sending': 'It is being sent to {node}: {sent_bytes} of {size_bytes} bytes.',
   'why.on_its_way': 'It is on its way to {node}.',

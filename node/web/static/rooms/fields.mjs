@@ -10,7 +10,7 @@ import { choice, errorText, hasTwin, name, shortID } from '../ui/parts.mjs';
 
 /** @typedef {import('./rooms.mjs').Settings} Settings */
 
-const MOST_PEOPLE = 64;
+const MOST_PEOPLE = 500; // chat.MaxInRoom
 const MOST_TITLE = 128; // bytes
 const MOST_DESCRIPTION = 1024;
 const TTLS = [0, 3600, 86400, 7 * 86400]; // seconds
