@@ -276,11 +276,27 @@ var stepKinds = map[envelope.OpKind]string{
 	envelope.OpSetPolicy: "settings", envelope.OpLeave: "leave",
 }
 
+func removalView(r chat.Room) *wire.RoomRemoval {
+	if r.Removal == nil {
+		return nil
+	}
+	v := &wire.RoomRemoval{Known: len(r.Members), Unaware: []wire.Person{}}
+	for _, p := range r.Removal.Of {
+		v.Of = append(v.Of, personView(p))
+	}
+	for _, m := range r.Members { // for their order
+		if slices.ContainsFunc(r.Removal.Unaware, func(p chat.Person) bool { return p.ID == m.ID }) {
+			v.Known, v.Unaware = v.Known-1, append(v.Unaware, personView(m.Person))
+		}
+	}
+	return v
+}
+
 func roomView(r chat.Room) wire.Room {
 	v := wire.Room{
 		In: r.In.String(), Conversation: r.Conversation.String(), Group: r.Group, Title: r.Title, Description: r.Description, TTLS: r.Lifetime,
 		BurnS: r.Burn, ModeratorsOnly: r.ModeratorsOnly, Role: roles[r.Role], MayWrite: r.MayWrite, Members: make([]wire.RoomMember, len(r.Members)),
-		Default: (*wire.DefaultRoom)(r.Default), Deleted: r.Deleted, Request: string(r.Request),
+		Default: (*wire.DefaultRoom)(r.Default), Deleted: r.Deleted, Request: string(r.Request), Removal: removalView(r),
 	}
 	for _, l := range r.Links {
 		v.Links = append(v.Links, roomLinkView(l))

@@ -150,3 +150,29 @@ func TestEventsOfRoomsAreForWhoAsks(t *testing.T) {
 	}
 	events.want("message", "to you")
 }
+
+func TestRemovalIsCounted(t *testing.T) {
+	person := func(n byte, name string) chat.Person { return chat.Person{ID: identity.UserID{n}, Name: name} }
+	a, b, c, gone := person(3, "A"), person(2, "B"), person(1, "C"), person(4, "D")
+	r := chat.Room{Members: []chat.RoomMember{{Person: a}, {Person: b}, {Person: c}}}
+	if got := roomView(r).Removal; got != nil {
+		t.Errorf("without a removal: %+v", got)
+	}
+	r.Removal = &chat.Removal{Of: []chat.Person{gone}, Unaware: []chat.Person{c, b}}
+	want := &wire.RoomRemoval{Of: []wire.Person{personView(gone)}, Known: 1, Unaware: []wire.Person{personView(b), personView(c)}}
+	if got := roomView(r).Removal; !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	r.Removal.Unaware, want.Known, want.Unaware = nil, 3, []wire.Person{}
+	if got := roomView(r).Removal; !reflect.DeepEqual(got, want) {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
+func TestRequestHoldsAFullRoom(t *testing.T) {
+	b := newBench(t)
+	token := b.login("Alice")
+	members := func(n int) string { return `{"members":["Bob"` + strings.Repeat(`,"`+bob.String()+`"`, n-1) + `]}` }
+	b.socket("POST", "/v1/rooms/room:Convoy/add", members(chat.MaxInRoom)).bearer(token).want(200, "")
+	b.socket("POST", "/v1/rooms/room:Convoy/add", members(chat.MaxInRoom+1)).bearer(token).want(400, "bad_request")
+}

@@ -392,6 +392,13 @@ func (a *app) showRoom(r wire.Room) {
 	default:
 		row("newcomers", "read what is written after they came, and no message from before")
 	}
+	if gone := r.Removal; gone != nil {
+		row("removal", fmt.Sprintf("of %s: known to %d of %d", labels(gone.Of), gone.Known, len(r.Members)))
+		if len(gone.Unaware) > 0 {
+			row("unconfirmed", labels(gone.Unaware))
+			row("", "until these hear of it, the removed read what they write")
+		}
+	}
 	rows := [][]string{}
 	for _, m := range r.Members {
 		by := m.AddedBy.Label()
@@ -435,12 +442,16 @@ func memberNote(m wire.RoomMember) string {
 	return ""
 }
 
-func stepText(s wire.RoomStep) string {
+func labels(people []wire.Person) string {
 	var names []string
-	for _, p := range s.People {
+	for _, p := range people {
 		names = append(names, p.Label())
 	}
-	whom := strings.Join(names, ", ")
+	return strings.Join(names, ", ")
+}
+
+func stepText(s wire.RoomStep) string {
+	whom := labels(s.People)
 	by := s.By.Label()
 	if s.Admin {
 		by = "an admin of the network"

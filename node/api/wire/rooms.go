@@ -57,12 +57,21 @@ type Room struct {
 	MayWrite       bool         `json:"may_write"`
 	Members        []RoomMember `json:"members"`
 	Steps          []RoomStep   `json:"steps,omitempty"`
+	Removal        *RoomRemoval `json:"removal,omitempty"`
 
 	Default *DefaultRoom `json:"default,omitempty"`
 	Deleted bool         `json:"deleted,omitempty"`
 	Links   []RoomLink   `json:"links,omitempty"`
 	Asking  []RoomAsker  `json:"asking,omitempty"`
 	Request string       `json:"request,omitempty"` // the user's own: waiting, refused, link_ended
+}
+
+// A RoomRemoval says how far the last removal is known. Those who were removed read
+// what a member writes who has not heard of it.
+type RoomRemoval struct {
+	Of      []Person `json:"of"`
+	Known   int      `json:"known"`   // to so many of the members
+	Unaware []Person `json:"unaware"` // the others, who have not confirmed it
 }
 
 // A RoomLink lets outsiders ask to join.

@@ -48,6 +48,19 @@ function whoDecides(room) {
   return room.default.security_group ? t('room.default.group', { name: room.default.security_group }) : t('room.default.all');
 }
 
+/** Up to so many who have not confirmed a removal are named without a tap. */
+const FEW = 20;
+
+/** @param {Room} room */
+function removal({ removal: last, members }) {
+  if (!last) return null;
+  const n = last.unaware.length;
+  return h('div', { id: 'room-removal' },
+    h('p', t('room.removal', { names: last.of.map((p) => nameText(p)).join(', '), known: last.known, all: members.length })),
+    n ? [h('details', { open: n <= FEW }, h('summary', t('room.removal.unaware', { n })), h('p', last.unaware.map((p) => nameText(p)).join(', '))),
+      h('p', { class: 'quiet' }, t('room.removal.what'))] : null);
+}
+
 /** @param {View} view */
 function overview(view) {
   const { room } = view;
@@ -61,6 +74,7 @@ function overview(view) {
     room.request ? h('p', t(`room.request.${room.request}`)) : null,
     room.deleted ? h('p', t('room.deleted')) : null,
     room.moderators_only ? h('p', { class: 'quiet' }, t('room.read_only')) : null,
+    removal(room),
     room.asking ? [h('h3', t('room.asking')), h('ul', { class: 'rows', id: 'room-asking' }, room.asking.map((a) => askerRow(view, a)))] : null,
     room.members.length ? h('h3', t('room.members', { n: room.members.length })) : null,
     h('ul', { class: 'rows', id: 'room-members' }, room.members.map((m) => memberRow(view, m))),

@@ -14,10 +14,11 @@ export { membersDialog } from './members.mjs';
 /** @typedef {{title?: string, description?: string, ttl_s?: number, burn_s?: number, moderators_only?: boolean}} Settings */
 /** @typedef {Settings & {kind: string, by: Person, people?: Person[], role?: string, time: string, void?: boolean, admin?: boolean}} Step */
 /** @typedef {{security_group?: string, frozen?: boolean, crowd?: number}} Default */
+/** @typedef {{of: Person[], known: number, unaware: Person[]}} Removal */
 /** @typedef {{id: string, link: string, ends: string, qr?: string[]}} Link */
 /** @typedef {Person & {via: Person, time: string}} Asker */
 /** @typedef {{deleted?: boolean, links?: Link[], asking?: Asker[], request?: string}} Door */
-/** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[], default?: Default} & Door} Room */
+/** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[], removal?: Removal, default?: Default} & Door} Room */
 
 /** Loads the words in the user's language. */
 export const prepare = () => addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default);
