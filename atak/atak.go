@@ -135,7 +135,8 @@ type Group struct {
 	Members  []Person // with the user; none when the user is not inside
 	Inside   bool
 	MayWrite bool
-	Changes  int // how often it was changed
+	Default  bool // a policy names it, so no user has chosen its title
+	Changes  int  // how often it was changed
 }
 
 // A GroupChange is what is to be different in a group.

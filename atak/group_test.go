@@ -192,6 +192,27 @@ func TestAllChatRoomsAndTeams(t *testing.T) {
 	s.want("all chat rooms[alpha bravo carol] Red[alpha bravo] RED[alpha carol]", "radio check")
 }
 
+func TestDefaultRoomKeepsItsChat(t *testing.T) {
+	policy := Group{In: "room:policy", Title: allChat, Inside: true, Default: true}
+	made, second, former := policy, policy, policy
+	made.In, made.Title, made.Default = "room:made", "all chat rooms", false
+	second.In = "room:second"
+	former.Inside = false
+	for _, c := range []struct {
+		groups []Group
+		want   ConversationID
+	}{
+		{[]Group{made, policy}, policy.In},
+		{[]Group{policy, made, made}, policy.In},
+		{[]Group{policy, made, second}, ""},
+		{[]Group{former, made}, made.In},
+	} {
+		if g, err := standing(c.groups, allChat); g.In != c.want || (err != nil) != (c.want == "") {
+			t.Errorf("of %+v: %q, %v; want %q", c.groups, g.In, err, c.want)
+		}
+	}
+}
+
 // A group that a device makes and changes is made and changed in the network, also over
 // a restart. What others change there stands, though the device never takes it in.
 func TestGroupOfADevice(t *testing.T) {

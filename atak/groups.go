@@ -35,9 +35,12 @@ const defaultTeam = "Cyan"
 
 // standing finds the group behind a chat that clients have by themselves, "All Chat
 // Rooms" or a team's: the user's one group or room of that title. Anybody can add the
-// user to another of the same title, so of two neither is taken.
+// user to another of the same title, so of two neither is taken, unless a policy names one.
 func standing(groups []Group, title string) (Group, error) {
 	found := slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Inside || !typed.SameName(g.Title, title) })
+	if slices.ContainsFunc(found, func(g Group) bool { return g.Default }) {
+		found = slices.DeleteFunc(found, func(g Group) bool { return !g.Default })
+	}
 	switch len(found) {
 	case 0:
 		return Group{}, fmt.Errorf("you are in no room called %[1]q. Ask to be added to it, or make it on the node's page or with: outrider room create %[1]q NAME NAME", title)

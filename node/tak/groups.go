@@ -30,6 +30,7 @@ func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
 			r = whole
 		}
 		g := atak.Group{In: atak.ConversationID(r.In.String()), Title: r.Title, Inside: r.Role != room.Outside, MayWrite: r.MayWrite, Changes: len(r.Steps)}
+		g.Default = r.Default != nil && !r.Default.Frozen
 		if !g.Inside {
 			outside = append(outside, g)
 			continue
