@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"outrider/field-tests/browser"
@@ -17,12 +18,14 @@ type phone struct {
 	t *testing.T
 }
 
-func (u unit) phone() phone {
+func (u unit) phone() phone { return u.phoneIn("") }
+
+func (u unit) phoneIn(lang string) phone {
 	t := u.t
 	b, err := browser.Start(context.WithoutCancel(t.Context()), browser.Options{})
 	must(t, err)
 	t.Cleanup(func() { b.Close() })
-	p, err := b.Page(browser.PageOptions{Width: 390, Height: 844, Mobile: true})
+	p, err := b.Page(browser.PageOptions{Width: 390, Height: 844, Mobile: true, Lang: lang})
 	must(t, err)
 	must(t, p.Open(u.Alpha.PageURL()))
 	must(t, p.Login("alice", scenario.UserPassword))
@@ -199,4 +202,39 @@ func (p phone) followsPolicy(u unit) {
 	must(p.t, p.Press("\u001b"))
 	u.admin("config", "push", "convoy", "--room", "none")
 	p.shows("#chat-silence", "This room is frozen")
+}
+
+// Carol's node is off when Alice removes Bob.
+func TestRemovalIsKnownToSome(t *testing.T) {
+	t.Parallel()
+	u := newUnit(t)
+	u.run(u.Alpha, "room", "create", "Convoy", "bob", "carol")
+	u.until(u.Charlie, "Convoy", "room", "list")
+	u.Charlie.Kill()
+	u.run(u.Alpha, "room", "remove", "Convoy", "bob")
+	out := u.run(u.Alpha, "room", "show", "Convoy")
+	for _, want := range []string{"removal     of bob: known to 1 of 2\n", "unconfirmed carol\n", "the removed read what they write"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+	members := func(lang, button string) phone {
+		p := u.phoneIn(lang)
+		p.shows("#chat-list", "Convoy")
+		must(t, p.Click("#chat-list a"))
+		p.click(button)
+		return p
+	}
+	de := members("de", "Mitglieder und Einstellungen")
+	de.shows("#room-removal", "Entfernt: bob. Das wissen 1 von 2.1 Mitglied hat es nicht bestätigtcarolBis ein Mitglied")
+	de.fits("removal")
+	en := members("", "Members and settings")
+	en.shows("#room-removal", "Removal of bob: known to 1 of 2.1 member has not confirmed itcarolUntil a member hears")
+
+	must(t, u.Charlie.Up(u.ctx))
+	u.login(u.Charlie, "carol")
+	en.shows("#room-removal", "known to 2 of 2.")
+	if out := u.run(u.Alpha, "room", "show", "Convoy"); !strings.Contains(out, "known to 2 of 2") || strings.Contains(out, "unconfirmed") {
+		t.Errorf("when all know:\n%s", out)
+	}
 }

@@ -149,6 +149,7 @@ func TestGroupByCommand(t *testing.T) {
 	t.Log(u.until(bob, "alice removed carol", "group", "show", "Convoy"))
 	u.run(bob, "send", "group:Convoy", "understood")
 	u.until(bob, "understood  [delivered to 1 of 1", "inbox", "list", "group:Convoy")
+	u.until(bob, "of carol: known to 2 of 2", "group", "show", "Convoy")
 	u.run(bob, "link", "up", u.CharlieID)
 	u.until(carol, "are not in it any more", "group", "show", "Convoy")
 	u.refused(carol, "exit status 5: outrider: you have left it or were removed", "send", "group:Convoy", "hello?")
