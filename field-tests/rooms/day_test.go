@@ -353,6 +353,10 @@ func (d *day) split() {
 	d.say("alice", "Company", "dave's radio is taken", rest, "")
 	d.say("dave", "Company", "come to the quarry", "dave", "")
 	d.say("erin", "Company", "anybody seen dave?", rest, "dave") // she has not heard
+	d.change("carol", "add", "Patrol", "grace")
+	d.say("carol", "Patrol", "grace guides us", "bob carol erin grace", "dave")
+	d.hear("grace", "Patrol", "grace guides us")
+	d.change("carol", "remove", "Patrol", "grace")
 	d.change("carol", "add", "Patrol", "frank")
 	d.say("carol", "Patrol", "frank joins us", scouts, "dave")
 	d.post("erin", "/v1/rooms/"+d.in["Patrol"]+"/settings", wire.RoomSettings{Title: new("Scouts")}, nil)

@@ -84,7 +84,7 @@ var Fields = []Field{
 		"Where TAK clients fetch and hand in files, TLS. Without a port: TAK's own."},
 	{"atak.share_with", "list of names or ids, at most 64; \"*\" is everybody",
 		"Who gets the positions of this node's TAK clients, each sealed for its reader.\n" +
-			"An empty list shares none."},
+			"group:TITLE sends them once to a group or room. An empty list shares none."},
 	{"atak.interval_s", "seconds, 1 to 3600",
 		"The least time between two positions of one user. Only the newest is sent."},
 	{"atak.tls12", "true or false",

@@ -37,6 +37,7 @@ type queue struct {
 	marks     *talk.Marks
 
 	queued map[identity.Conversation]*chat.RoomState // as the newest entry of this session has it
+	batch  roomBatch
 }
 
 // recArchived names where the archive ended when the archiver last said so.

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"strings"
@@ -122,6 +123,76 @@ func (rs *Rooms) State(c identity.Conversation) (*chat.RoomState, identity.UserI
 	if r == nil {
 		return nil, identity.UserID{}
 	}
+	return r.forArchive()
+}
+
+// A Passed state is a room as one change left it.
+type Passed struct {
+	State *chat.RoomState
+	By    identity.UserID
+	At    time.Time
+	Op    room.Hash
+}
+
+// Limits of Since, which checks each operation of the room again and judges once for each state.
+const (
+	maxPassed   = 64
+	maxReplayed = 1024
+)
+
+// Taken is how many operations of a room are here.
+func Taken(rs *Rooms, c identity.Conversation) int {
+	if r := rs.of(c); r != nil {
+		return len(r.ops)
+	}
+	return 0
+}
+
+// Since returns the state after each of the last maxPassed changes behind the first n operations.
+// With n of 0 the first state is the one that news brings. It returns none where State
+// says it all, and none for a room of more than maxReplayed operations.
+func Since(rs *Rooms, c identity.Conversation, n int, news content.RoomNews) (out []Passed) {
+	r := rs.of(c)
+	if r == nil || len(r.ops) > maxReplayed {
+		return nil
+	}
+	if n == 0 {
+		for i, o := range r.ops {
+			if slices.ContainsFunc(news.Ops, func(raw []byte) bool { return bytes.Equal(raw, o.Raw) }) {
+				n = i
+			}
+		}
+	}
+	sent := map[room.Hash]uint64{}
+	for _, s := range r.now.Steps {
+		sent[s.Hash] = s.Sent
+	}
+	var changes []int
+	for i := n; i < len(r.ops); i++ {
+		if _, ok := sent[r.ops[i].Hash]; ok {
+			changes = append(changes, i)
+		}
+	}
+	if len(changes) < 2 {
+		return nil
+	}
+	then := rs.newReplica(r.id)
+	then.signers = r.signers
+	for _, i := range changes[max(0, len(changes)-maxPassed):] {
+		for _, o := range r.ops[len(then.ops) : i+1] {
+			_ = then.log.Add(o.Raw) // it was taken before
+		}
+		then.ops, then.now = r.ops[:i+1], then.log.Judge(r.facts)
+		if then.now == nil {
+			continue
+		}
+		state, by := then.forArchive()
+		out = append(out, Passed{state, by, notAfterNow(rs, sent[r.ops[i].Hash]), r.ops[i].Hash})
+	}
+	return out
+}
+
+func (r *replica) forArchive() (*chat.RoomState, identity.UserID) {
 	v := r.now
 	s := &chat.RoomState{Title: v.Title, Description: v.Description, Lifetime: v.Lifetime, Burn: v.Burn, Deleted: v.Deleted}
 	for _, m := range v.Members {
