@@ -442,14 +442,6 @@ func memberNote(m wire.RoomMember) string {
 	return ""
 }
 
-func labels(people []wire.Person) string {
-	var names []string
-	for _, p := range people {
-		names = append(names, p.Label())
-	}
-	return strings.Join(names, ", ")
-}
-
 func stepText(s wire.RoomStep) string {
 	whom := labels(s.People)
 	by := s.By.Label()
