@@ -55,7 +55,7 @@ const FEW = 20;
 function removal({ removal: last, members }) {
   if (!last) return null;
   const n = last.unaware.length;
-  return h('div', { id: 'room-removal' },
+  return h('div', { id: 'room-removal' }, h('h3', t('room.removal.last')),
     h('p', t('room.removal', { names: last.of.map((p) => nameText(p)).join(', '), known: last.known, all: members.length })),
     n ? [h('details', { open: n <= FEW }, h('summary', t('room.removal.unaware', { n })), h('p', last.unaware.map((p) => nameText(p)).join(', '))),
       h('p', { class: 'quiet' }, t('room.removal.what'))] : null);

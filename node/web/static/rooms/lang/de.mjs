@@ -45,6 +45,7 @@ export default {
   'room.make_owner.ask': 'Den Raum an {name} übergeben? Sie bleiben in der Moderation und können ihn nicht zurücknehmen.',
   'room.remove': 'Entfernen',
   'room.remove.ask': '{name} entfernen? Wer abgeschnitten ist, schreibt weiter an die Person, bis die Änderung ankommt.',
+  'room.removal.last': 'Letzte Entfernung eines Mitglieds',
   'room.removal': 'Entfernt: {names}. Das wissen {known} von {all}.',
   'room.removal.unaware': { one: '{n} Mitglied hat es nicht bestätigt', other: '{n} Mitglieder haben es nicht bestätigt' },
   'room.removal.what': 'Bis ein Mitglied davon erfährt, lesen die Entfernten mit, was es schreibt.',

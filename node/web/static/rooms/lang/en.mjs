@@ -45,6 +45,7 @@ export default {
   'room.make_owner.ask': 'Hand the room to {name}? You become a moderator, and cannot take it back.',
   'room.remove': 'Remove',
   'room.remove.ask': 'Remove {name}? Members who are cut off go on writing to them until they hear of it.',
+  'room.removal.last': 'Last removal',
   'room.removal': 'Removal of {names}: known to {known} of {all}.',
   'room.removal.unaware': { one: '{n} member has not confirmed it', other: '{n} members have not confirmed it' },
   'room.removal.what': 'Until a member hears of it, the removed read what that member writes.',
