@@ -46,22 +46,6 @@ type sent struct {
 	warm map[identity.DeviceID]mail
 }
 
-func (s sent) size() (n int) {
-	for _, w := range s.Wraps {
-		n += sampleHopSize + len(w.Header) + len(w.Payload)
-	}
-	if s.Opening != nil {
-		n += sampleHopSize + len(s.Opening.Header) + len(s.Opening.Payload)
-	}
-	if s.step != nil {
-		n += sampleHopSize + len(s.step.header) + len(s.step.payload)
-	}
-	for _, m := range s.warm {
-		n += sampleHopSize + len(m.header) + len(m.payload)
-	}
-	return n
-}
-
 func (n *node) sealStart(e EpochID, body []byte) mail {
 	n.world.t.Helper()
 	d, err := n.Draft(e)

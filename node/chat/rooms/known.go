@@ -99,7 +99,9 @@ func (rs *Rooms) removal(r *replica) *chat.Removal {
 	}
 	out := &chat.Removal{}
 	for _, u := range last.Users {
-		out.Of = append(out.Of, rs.people.Person(u))
+		if r.now.Role(u) == room.Outside {
+			out.Of = append(out.Of, rs.people.Person(u))
+		}
 	}
 	for _, s := range r.now.Members {
 		if slices.ContainsFunc(rs.Cfg.Roster.Devices(s.User), func(d chat.Device) bool { return d.ID != rs.Device && !rs.knows(r, d.ID, last) }) {
