@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"outrider/mesh/envelope"
@@ -36,10 +37,11 @@ func (rs *Rooms) saidBy(r *replica, d identity.DeviceID) said {
 
 func (rs *Rooms) noteSaid(t *history.Tx, r *replica, d identity.DeviceID, removal [8]byte) {
 	band := rs.saidBy(r, d)
-	for other := range band {
-		if of, _ := rs.Cfg.Roster.Device(other); r.now.Role(of.User) == room.Outside {
-			delete(band, other)
-		}
+	if len(band) > envelope.MaxMembers/8 { // twice what members can fill
+		maps.DeleteFunc(band, func(other identity.DeviceID, _ [8]byte) bool {
+			of, _ := rs.Cfg.Roster.Device(other)
+			return r.now.Role(of.User) == room.Outside
+		})
 	}
 	band[d] = removal
 	rs.recs.Set(t, knownName(r.id, d), band)
