@@ -18,8 +18,8 @@ import (
 
 // A receipt travels to all members, so in a large room those of one text would cost as much
 // as a text from each. A tally names everything since the last one, and waits until the
-// messages that it confirms have cost as much as a tally from everybody does. What is urgent,
-// and a room in which little is said, do not wait for that.
+// messages that it confirms have cost as much as a tally from everybody does. It waits for
+// Patience at most, and not at all with something urgent in it.
 
 // Patience is how long a tally waits at most among so many devices. Its cost grows with
 // their square, and so does this: 17 s among 10, 11 minutes among 64, 12 hours among 500.

@@ -35,7 +35,7 @@ func newBattalion(t testing.TB, people, nodes int) *battalion {
 		b.all = append(b.all, b.device(b.user(fmt.Sprint(i)), b.nodes[i%nodes]))
 	}
 	b.up()
-	for published := 0; published < people; time.Sleep(time.Millisecond) {
+	for published := 0; published < people; time.Sleep(time.Millisecond) { // polls: benchmarks have no bubble to wait in
 		b.change(func() { published = len(b.prekeys) })
 	}
 	return b

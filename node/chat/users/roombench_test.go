@@ -194,7 +194,7 @@ func BenchmarkRoomBacklog(b *testing.B) {
 		}
 		began := time.Now()
 		give(of.nodes[0], reader.node)
-		for n := 0; n < texts; time.Sleep(time.Millisecond) {
+		for n := 0; n < texts; time.Sleep(time.Millisecond) { // polls: benchmarks have no bubble to wait in
 			if cs := must(reader.session().Conversations(b.Context())); len(cs) > 0 {
 				n = cs[0].Unread
 			}
