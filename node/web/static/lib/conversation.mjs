@@ -20,3 +20,9 @@ export const personIn = (to) => (to.startsWith(DIRECT) ? to.slice(DIRECT.length)
  * @param {string} to
  */
 export const isRoom = (to) => String(to).startsWith('room:');
+
+/**
+ * The address that opens a conversation at a message.
+ * @param {{conversation: string, id: string}} m
+ */
+export const messageLink = (m) => `#/chats/c/${encodeURIComponent(m.conversation)}/${encodeURIComponent(m.id)}`;

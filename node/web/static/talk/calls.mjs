@@ -2,10 +2,10 @@
 // The calls of these modules, and their types.
 import { replace } from '../lib/dom.mjs';
 import { call } from '../lib/api.mjs';
-import { conversationIn, soon, take } from '../model.mjs';
+import { conversationIn, take, takeRow } from '../model.mjs';
 import { errorText } from '../ui/parts.mjs';
 
-/** @typedef {{id: string, name?: string}} Person */
+/** @typedef {import('../model/state.mjs').Person} Person */
 /** @typedef {{id?: string, from?: Person, type?: string, text?: string, expires?: string, gone?: boolean}} Quote */
 /** @typedef {Person & {time?: string, outdated?: boolean}} Ack */
 /** @typedef {{muted?: boolean, pinned?: boolean, blocked?: boolean, declined?: boolean}} Marks */
@@ -49,8 +49,8 @@ export const change = async (m, verb, body) => take(await ask('POST', `/messages
  */
 export async function mark(to, marks) {
   await ask('POST', '/marks', { body: { in: to, ...marks } });
-  Object.assign(conversationIn(to) ?? {}, marks);
-  soon('conversations');
+  const row = conversationIn(to);
+  takeRow(row ? { ...row, ...marks } : undefined);
 }
 
 /**

@@ -30,7 +30,7 @@ export function compose(c, members) {
   const paint = () => {
     const { reply_to: id, ask_ack: asks } = draftFor(c.to).more ?? {};
     const here = /** @type {{id?: string}} */ (conversationIn(c.to) ?? {});
-    const m = state.threads.get(here.id)?.messages.find((/** @type {{id: string}} */ x) => x.id === id);
+    const m = state.threads.get(here.id ?? '')?.messages.find((/** @type {{id: string}} */ x) => x.id === id);
     const q = id && (m ? { from: m.from, text: preview(m), expires: m.expires } : { gone: true });
     box.checked = Boolean(asks);
     bar.hidden = !id;

@@ -3,6 +3,7 @@ import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { currentLanguage, day, t } from '../lib/i18n.mjs';
 import { isRoom, personIn } from '../lib/conversation.mjs';
+import * as api from '../lib/api.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { announce, button, errorText, iconButton, isOwn, name, nameText, nameWarning, roomModules, shortID, talkModules } from './parts.mjs';
@@ -19,7 +20,7 @@ const NEAR_BOTTOM = 80; // px; nearer than this and new messages scroll the view
  * Returns {el, leave, focus, lastMessage}.
  */
 export function chatView(to, conversation) {
-  const view = { to, conversation, error: null, seen: null, below: 0, end: true };
+  const view = { to, conversation, error: null, seen: null, below: 0, asked: new Set(), end: true };
   build(view);
   const stop = [
     model.on(['thread', 'preview'], () => paintMessages(view)),
@@ -94,6 +95,8 @@ function build(view) {
   view.composer = composer(view.to, () => person(view), () => toBottom(view));
   view.silence = h('p', { class: 'notice', id: 'chat-silence', role: 'status', hidden: true });
   view.el = h('section', { class: 'chat', id: 'chat', 'data-peer': personIn(view.to) }, view.head, h('div', { class: 'chat-body' }, view.scroller, view.more), view.composer.el, view.silence);
+  if (view.composer.waiting) view.scroller.append(view.composer.waiting);
+  view.composer.dropOn?.(view.el);
   view.focus = () => view.composer.focus();
   view.lastMessage = () => state.threads.get(view.conversation)?.messages.at(-1)?.id ?? null;
 }
@@ -104,7 +107,7 @@ function adopt(view) {
   if (c) view.conversation = c.id;
   if (!view.conversation || state.open === view.conversation) return;
   state.open = view.conversation;
-  model.loadNewest(view.conversation).then(() => { view.error = null; }, (e) => { view.error = e; }).finally(() => paintMessages(view));
+  model.moveTo(view.conversation).then(() => { view.error = null; }, (e) => { view.error = e; }).finally(() => paintMessages(view));
 }
 
 function paintHead(view) {
@@ -194,7 +197,12 @@ function paintBelow(view) {
 }
 
 function read(view) {
-  if (view.conversation && view.el.isConnected && document.visibilityState === 'visible' && document.hasFocus()) model.markRead(view.conversation);
+  if (view.conversation && view.el.isConnected && document.visibilityState === 'visible' && document.hasFocus()) {
+    for (const m of state.threads.get(view.conversation)?.messages ?? []) {
+      if (m.unread && !view.asked.has(m.id)) api.read(m.id).catch(() => view.asked.delete(m.id));
+      view.asked.add(m.id);
+    }
+  }
 }
 
 async function older(view) {
@@ -202,7 +210,7 @@ async function older(view) {
   const before = view.scroller.scrollHeight - view.scroller.scrollTop;
   view.seen = null; // what comes now is old, not news
   try {
-    await model.loadOlder(view.conversation);
+    await model.extend(view.conversation, 'before');
     view.error = null;
   } catch (e) {
     announce(errorText(e));

@@ -4,18 +4,9 @@ import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
 import { ago, bytes, fullTime, has, number, span, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
-import { act, on, state } from '../model.mjs';
+import { act, held, on } from '../model.mjs';
 import { aged, announce, button, canRecall, canRetry, dialog, errorText, facts, isOwn, hintText, name, precedenceOf, reasonText, shortID, stateMark, stateMeaning, stateWord, talk } from './parts.mjs';
 import { preview } from './line.mjs';
-
-/** The newest that the page knows of a message. */
-function known(id) {
-  for (const thread of state.threads.values()) {
-    const m = thread.messages.find((x) => x.id === id);
-    if (m) return m;
-  }
-  return state.failures.find((m) => m.id === id) ?? null;
-}
 
 /** Opens the details of a message and keeps them true while they are open. */
 export function details(id) {
@@ -47,7 +38,7 @@ async function ask(view, body, close, quiet = false) {
 }
 
 function paint(view, body, close) {
-  const m = view.why?.message ?? known(view.id);
+  const m = view.why?.message ?? held(view.id);
   const focus = body.contains(document.activeElement) ? document.activeElement.dataset.focus : null;
   replace(body, m ? summary(m) : null, m ? talk?.actions(m, view, close) : null, m ? way(m) : null, explanation(view, m),
     view.outcome ? h('p', { class: 'notice', role: 'status' }, view.outcome) : null, m ? actions(view, m, body, close) : null, m ? rows(m) : null);

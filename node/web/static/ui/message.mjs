@@ -9,6 +9,7 @@ import { changed } from '../model.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
 import { aged, announce, button, bytes, details, errorText, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
+import { slots } from './slots.mjs';
 import { wayTo } from './readplace.mjs';
 
 const LONG_TEXT = 1500; // characters shown at first
@@ -17,7 +18,7 @@ const MAX_PREVIEW = 8 << 20; // bytes
 const PICTURES = new Set(['image/png', 'image/jpeg', 'image/webp', 'image/gif']); // what the browser decodes for certain, nothing that is a document
 
 /** What decides whether a message must be drawn again. */
-export const signature = (m, language) => JSON.stringify([m, language, pictures.has(m.id), hasTalk(m)]);
+export const signature = (m, language) => JSON.stringify([m, language, pictures.has(m.id), hasTalk(m), m.type in slots, m.location && 'position' in slots]);
 
 const hasTalk = (m) => Boolean(talk && (m.reply_to || m.mentions || m.edited || m.reactions || m.acks || m.starred));
 
@@ -47,7 +48,7 @@ function stateButton(m) {
 function content(m) {
   if (m.reason_code === 'expired_unread') return h('p', { class: 'quiet' }, h('bdi', reasonText(m)));
   if (m.type === 'text' && (m.text || m.state !== 'recalled')) return textContent(m);
-  if (m.type === 'file' && m.file) return fileContent(m);
+  if (m.type === 'file' && m.file) return slots.file ? slots.file(m, () => fileContent(m)) : fileContent(m);
   if (m.type === 'location' && m.location) return positionContent(m);
   if (m.type === 'call' && m.call) return callContent(m);
   if (m.withheld && m.state !== 'recalled') return h('p', { class: 'notice withheld' }, icon('lock'), h('span', ruled(m.type === 'location' ? 'policy.withheld_location' : 'policy.withheld_file', m.withheld)));
@@ -169,7 +170,7 @@ function positionContent(m) {
       accuracy > 0 ? h('span', { class: 'accuracy' }, ` · ${t('position.accuracy', { m: number(Math.round(accuracy)) })}`) : null),
     isOwn(m) ? null : wayTo(lat, lon),
     note ? h('p', { class: 'note', dir: 'auto' }, text.label(note, 200)) : null,
-    copyButton(mgrs));
+    slots.position?.(m), copyButton(mgrs));
 }
 
 function copyButton(value) {

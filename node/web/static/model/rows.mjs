@@ -1,0 +1,50 @@
+// @ts-check
+// The list of conversations. Events bring its rows one by one.
+import { changed, state } from './state.mjs';
+
+/** @typedef {import('./state.mjs').Row} Row */
+
+/** @param {Row} c */
+const time = (c) => Date.parse(c.last?.sent ?? '') || 0;
+
+/**
+ * Puts a row where it belongs: pinned ones first, then the newest.
+ * @param {Row} row
+ * @param {boolean} [newest] a message has just come, whatever its sender's clock says
+ */
+export function putRow(row, newest = false) {
+  const rows = state.conversations;
+  if (!rows) return;
+  const i = rows.findIndex((c) => c.id === row.id);
+  if (i >= 0 && !newest && !rows[i].pinned === !row.pinned) rows[i] = row;
+  else {
+    if (i >= 0) rows.splice(i, 1);
+    const next = rows.findIndex((c) => (Boolean(c.pinned) === Boolean(row.pinned) ? newest || time(c) <= time(row) : row.pinned));
+    rows.splice(next < 0 ? rows.length : next, 0, row);
+  }
+  changed('conversations');
+}
+
+/** Gives the rows the names that people have now. */
+export function rename() {
+  const names = new Map((state.users ?? []).map((/** @type {import('./state.mjs').Person} */ u) => [u.id, u.name]));
+  state.conversations?.forEach((c, i, rows) => {
+    const name = names.get(c.with?.id);
+    if (name && name !== c.with.name) rows[i] = { ...c, with: { ...c.with, name } };
+  });
+  changed('conversations');
+}
+
+/**
+ * The conversation that a draft to "to" goes to, null before its first message.
+ * @param {string} to
+ */
+export const conversationIn = (to) => state.conversations?.find((c) => c.in === to) ?? null;
+
+/**
+ * The unread messages of a conversation that call for attention. One that is marked as unread counts as one.
+ * @param {Row} c
+ */
+export const loud = (c) => Number(c.muted ? c.loud : c.unread) || Number(c.marked_unread === true);
+
+export const unread = () => (state.conversations ?? []).reduce((n, c) => n + loud(c), 0);
