@@ -60,6 +60,7 @@ func (p placeRoutes) add(m *router) {
 	p.sessions = m.sessions
 	m.user("POST /v1/locations", p.send)
 	m.user("GET /v1/locations", p.places)
+	pictureRoutes(m)
 	if p.own == nil {
 		return
 	}

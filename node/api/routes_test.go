@@ -68,6 +68,8 @@ var calls = []struct {
 	{"GET", "/v1/files/" + msg7, "", 200, "user"},
 	{"POST", "/v1/locations", `{"to":"Bob","lat":1.5,"lon":-2.5}`, 201, "user"},
 	{"GET", "/v1/locations", "", 200, "user"},
+	{"GET", "/v1/tracks", "", 200, "user"},
+	{"GET", "/v1/picture?format=kml", "", 200, "user"},
 	{"GET", "/v1/failures", "", 200, "user"},
 	{"POST", "/v1/messages/" + msg7 + "/edit", `{"text":"new"}`, 200, "user"},
 	{"POST", "/v1/messages/" + msg7 + "/react", `{"reaction":""}`, 200, "user"},

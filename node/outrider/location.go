@@ -28,7 +28,7 @@ where this node is. Where it is the node knows from a receiver: see
 position.source in outrider config show.`,
 		Example: "  outrider location share bravo 48.13743 11.57549\n  outrider location share bravo --live 30m\n  outrider location here",
 	}
-	c.AddCommand(a.locationHereCmd(), a.locationShareCmd(), a.locationLiveCmd(), a.locationStopCmd())
+	c.AddCommand(a.locationHereCmd(), a.locationShareCmd(), a.locationLiveCmd(), a.locationStopCmd(), pictureCmd(a))
 	return c
 }
 

@@ -206,7 +206,7 @@ func (lt *Lifetimes) empty(t *history.Tx, r *history.Record, state chat.State) {
 	}
 	lt.files.dropFile(t, r)
 	r.Text, r.Loc, r.Call, r.File, r.State, r.Gone, r.Fail = "", nil, nil, nil, state, true, ""
-	r.Talk = r.Talk.Left()
+	r.Talk, r.Trail = r.Talk.Left(), nil
 	if r.BurnEnds > 0 { // the note stays until the message's own end
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 		r.BurnEnds = 0

@@ -433,6 +433,7 @@ func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Recor
 		return
 	}
 	if old != nil {
+		r.Follow(old, ob.NowMS(), ob.Elapsed())
 		ob.lifetimes.erase(t, old)
 		if old.Taken() && !old.Settled() {
 			t.Then(func() { ob.PurgeOwn(ctx, *old.Sealed) })

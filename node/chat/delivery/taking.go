@@ -259,6 +259,7 @@ func (ib *inbox) replaceLive(o *Opening, r *history.Record) (newer bool, err err
 	case old != nil && old.SentMS > r.SentMS:
 		return true, nil
 	case old != nil:
+		r.Follow(old, r.SentMS-r.Ahead, ib.Elapsed())
 		ib.lifetimes.erase(o.T, old)
 	}
 	o.T.Add(ib.hist.NameOp(r.Msg, history.NameLive, liveKey(r.From[:], conv[:])...))

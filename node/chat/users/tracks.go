@@ -1,0 +1,93 @@
+package users
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+)
+
+// Tracks implements chat.Tracker. Of a device that shares in several conversations
+// the track that has the newest position counts, and of those the longest.
+func (tk talker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Track, error) {
+	s := tk.s
+	if err := s.enter(); err != nil {
+		return nil, err
+	}
+	defer s.mu.Unlock()
+	best := map[identity.DeviceID]chat.Track{}
+	for id, c := range s.parts.Hist.Convs {
+		if c.To() == identity.With(s.User) || s.parts.Marks.Hides(c.To()) {
+			continue // the first is the archive's queue
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		err := s.views.eachLive(id, func(r *history.Record) {
+			t := s.views.track(r)
+			t.Points = slices.DeleteFunc(t.Points, func(p chat.TrackPoint) bool { return p.Time.Before(since) || !until.IsZero() && p.Time.After(until) })
+			if old, ok := best[r.From]; len(t.Points) > 0 && (!ok || compareTracks(t, old) > 0) {
+				best[r.From] = t
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return slices.SortedFunc(maps.Values(best), func(a, b chat.Track) int {
+		return cmp.Or(cmp.Compare(a.Who.Name, b.Who.Name), slices.Compare(a.Device[:], b.Device[:]))
+	}), nil
+}
+
+func compareTracks(a, b chat.Track) int {
+	end := func(t chat.Track) int64 { return t.Points[len(t.Points)-1].Time.Unix() }
+	return cmp.Or(cmp.Compare(end(a), end(b)), cmp.Compare(len(a.Points), len(b.Points)))
+}
+
+// eachLive goes through the live positions among a conversation's newest messages.
+func (vw *views) eachLive(conv chat.ConversationID, do func(*history.Record)) error {
+	const scan, page = 1000, 100
+	before := uint64(math.MaxUint64)
+	for range scan / page {
+		rows, err := vw.lifetimes.Page(conv, before, page)
+		for _, r := range rows {
+			if before = r.Order; r.Live() {
+				do(r)
+			}
+		}
+		if err != nil || len(rows) < page {
+			return err
+		}
+	}
+	return nil
+}
+
+// track has no points when the user may not see the position.
+func (vw *views) track(r *history.Record) chat.Track {
+	m := vw.bare(r)
+	t := chat.Track{Who: m.From, Device: r.From, In: m.In}
+	l := m.Location
+	if l == nil {
+		return t
+	}
+	at := m.Sent
+	if l.Fix != nil {
+		if t.Callsign = l.Fix.Callsign; !l.Fix.At.IsZero() && l.Fix.At.Before(at) {
+			at = l.Fix.At
+		}
+	}
+	for _, s := range slices.Backward(r.Trail.Steps()) {
+		if r.Ends-s.Sooner > vw.Elapsed() {
+			const perDegree = 1 / history.StepDegrees
+			t.Points = append(t.Points, chat.TrackPoint{Lat: float64(s.Lat) / perDegree, Lon: float64(s.Lon) / perDegree, Time: at.Add(-time.Duration(s.Before) * time.Second)})
+		}
+	}
+	t.Points = append(t.Points, chat.TrackPoint{Lat: l.Lat, Lon: l.Lon, Time: at})
+	return t
+}

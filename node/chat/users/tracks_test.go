@@ -1,0 +1,99 @@
+package users
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"outrider/node/chat"
+)
+
+// way lists the latitudes of the tracks that a device knows.
+func (d *device) way(t *testing.T, since, until time.Time) (lats []float64) {
+	t.Helper()
+	tracks, err := d.talk().(chat.Tracker).Tracks(t.Context(), since, until)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tr := range tracks {
+		for _, p := range tr.Points {
+			lats = append(lats, p.Lat)
+		}
+	}
+	return lats
+}
+
+func TestTracksLiveNoLongerThanTheirPositions(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		var all time.Time
+		step := func(lat float64) chat.Message {
+			t.Helper()
+			m, err := p.da.session().SendLocation(t.Context(), chat.LocationDraft{To: with(p.bob.id), TTL: time.Hour, Location: chat.Location{Lat: lat, Lon: 11, Live: true}})
+			if err != nil {
+				t.Fatal(err)
+			}
+			p.settle()
+			p.rest(10 * time.Minute)
+			return m
+		}
+		want := func(when string, lats ...float64) {
+			t.Helper()
+			for _, d := range []*device{p.da, p.db} {
+				if got := d.way(t, all, all); !slices.Equal(got, lats) {
+					t.Errorf("%s: %v, want %v", when, got, lats)
+				}
+			}
+		}
+		step(48.1)
+		mid := step(48.2).Sent
+		step(48.3)
+		p.db.node.restart()
+		want("after a restart", 48.1, 48.2, 48.3)
+		if got := p.db.way(t, mid.Add(-time.Minute), mid.Add(time.Minute)); !slices.Equal(got, []float64{48.2}) {
+			t.Errorf("by time: %v", got)
+		}
+		p.b.rule(p.bob, chat.Policy{NoLocation: "quiet"})
+		if got := p.db.way(t, all, all); got != nil {
+			t.Errorf("withheld: %v", got)
+		}
+		p.b.rule(p.bob, chat.Policy{})
+		p.rest(35 * time.Minute)
+		want("when the first has ended", 48.2, 48.3)
+		p.rest(20 * time.Minute)
+		want("when all have ended")
+
+		step(49.1)
+		if _, err := p.da.session().Recall(t.Context(), step(49.2).ID); err != nil {
+			t.Fatal(err)
+		}
+		p.settle()
+		want("after a recall")
+		for _, r := range append(p.da.rows(), p.db.rows()...) {
+			if r.Trail != nil {
+				t.Errorf("a row keeps its trail: %+v", r)
+			}
+		}
+	})
+}
+
+func TestStoppingAShareTakesItsTrackBack(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		var all time.Time
+		for _, lat := range []float64{48.1, 48.2} {
+			if _, err := p.shares(time.Hour, lat); err != nil {
+				t.Fatal(err)
+			}
+			p.settle()
+		}
+		if got := p.db.way(t, all, all); len(got) != 2 {
+			t.Fatalf("while it goes on: %v", got)
+		}
+		if _, err := p.da.session().StopLive(t.Context(), with(p.bob.id)); err != nil {
+			t.Fatal(err)
+		}
+		p.settle()
+		if got := p.db.way(t, all, all); !slices.Equal(got, []float64{48.2}) {
+			t.Errorf("after its end: %v", got)
+		}
+	})
+}

@@ -1,0 +1,93 @@
+package main
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+type pictureFlags struct {
+	format, since, until, output string
+	force                        bool
+}
+
+func pictureCmd(a *app) *cobra.Command {
+	var f pictureFlags
+	c := &cobra.Command{
+		Use:   "export",
+		Short: "Write positions, tracks and map objects as KML or GeoJSON",
+		Long: `Export writes what you know of the map for other programs: where everybody is, the
+way they came, and what was marked. --since and --until take a span before now or
+a time. What is written is in the clear, and does not end with the positions.`,
+		Example:     "  outrider location export --output now.kml\n  outrider location export --format geojson --since 2h --until 2026-03-01T12:00:00Z",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return f.export(cmd.Context(), a) },
+	}
+	c.Flags().StringVar(&f.format, "format", "", "kml or geojson (default kml; geojson with --json)")
+	c.Flags().StringVar(&f.since, "since", "", "leave out what is older")
+	c.Flags().StringVar(&f.until, "until", "", "leave out what is newer")
+	c.Flags().StringVarP(&f.output, "output", "o", "-", "write to this file; - is standard output")
+	c.Flags().BoolVar(&f.force, "force", false, "replace an existing file")
+	return c
+}
+
+func (f pictureFlags) query(asJSON bool) (url.Values, error) {
+	switch {
+	case f.format == "" && asJSON:
+		f.format = "geojson"
+	case f.format == "":
+		f.format = "kml"
+	case f.format != "kml" && f.format != "geojson":
+		return nil, usageError("--format is kml or geojson")
+	case f.format == "kml" && asJSON && f.output == "-":
+		return nil, usageError("KML is no JSON: add --output, or leave out --json")
+	}
+	q := url.Values{"format": {f.format}}
+	for name, v := range map[string]string{"since": f.since, "until": f.until} {
+		if span, err := parseDuration(v); err == nil {
+			v = time.Now().Add(-span).Format(time.RFC3339)
+		}
+		if _, err := time.Parse(time.RFC3339, v); err == nil {
+			q.Set(name, v)
+		} else if v != "" {
+			return nil, usageError("--%s takes a span such as 2h, or a time such as 2026-03-01T12:00:00Z", name)
+		}
+	}
+	return q, nil
+}
+
+func (f pictureFlags) export(ctx context.Context, a *app) error {
+	q, err := f.query(a.json)
+	if err != nil {
+		return err
+	}
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	resp, err := c.request(ctx, http.MethodGet, "/v1/picture?"+q.Encode(), "", nil, 0)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if f.output == "-" {
+		if _, err := io.Copy(a.out, resp.Body); err != nil {
+			return c.transportError(ctx, err)
+		}
+		return nil
+	}
+	n, err := writeWhole(f.output, resp, f.force)
+	if err != nil {
+		return err
+	}
+	if a.json {
+		return a.emit(map[string]any{"path": f.output, "bytes": n})
+	}
+	a.printf("%s, %s\n", clean(f.output), bytesText(n))
+	return nil
+}
