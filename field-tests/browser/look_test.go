@@ -480,9 +480,10 @@ func TestFirstLoadBytes(t *testing.T) {
 	if total > limit {
 		t.Errorf("first load takes %d bytes, more than %d: %v", total, limit, kinds)
 	}
-	before := len(st.Requests())
 	st.must(st.Login(account, password))
-	for _, name := range []string{"people", "files", "mesh", "status", "settings"} {
+	st.must(st.Wait("the other screens, unasked", called(`return (`+module("ui/parts.mjs")+`).talk && performance.getEntriesByType('resource').some((r) => r.name.endsWith('/mgrs.mjs'));`)))
+	before := len(st.Requests())
+	for _, name := range []string{"people", "files", "more", "mesh", "status", "settings"} {
 		st.must(st.Go("#/" + name))
 	}
 	for _, r := range st.Requests()[before:] {

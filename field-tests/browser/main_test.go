@@ -65,22 +65,7 @@ func newStage(t *testing.T, o PageOptions) *stage {
 
 func newPage(t *testing.T, o PageOptions) *Page {
 	t.Helper()
-	p, err := chromium.Page(o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		for _, problem := range p.Problems() {
-			t.Errorf("the page: %s", problem)
-		}
-		if t.Failed() {
-			if shown, err := Eval[string](p, `document.body.innerText.slice(0, 1500)`); err == nil {
-				t.Logf("the page shows:\n%s", shown)
-			}
-		}
-		p.Close()
-	})
-	return p
+	return chromium.Window(t, o)
 }
 
 // in is newStage with the page open and the account logged in; the page knows

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"sort"
 	"strings"
@@ -126,18 +127,21 @@ func treeHash(files map[string][]byte) string {
 	return hex.EncodeToString(h.Sum(nil)[:8])
 }
 
-// preloads links every module but the entry, which the document names itself,
-// the languages other than English, and calls, rooms, talk, details and the map,
-// which are fetched when asked for.
+// staticImport finds what a module needs before it runs; import() is not that.
+var staticImport = regexp.MustCompile(`(?m)^(?:import|export)\s(?:[^;'()]*\sfrom\s)?'(\.[^']+)';`)
+
+// preloads links every module that the entry needs before it runs. The document
+// names the entry itself, and all others are fetched when asked for.
 func preloads(files map[string][]byte) []byte {
-	var names []string
-	for name := range files {
-		lang := strings.HasPrefix(name, "lang/") && name != "lang/en.mjs"
-		folder, _, _ := strings.Cut(name, "/")
-		if path.Ext(name) == ".mjs" && name != "app.mjs" && name != "ui/details.mjs" && !lang && !slices.Contains([]string{"door", "call", "map", "rooms", "talk"}, folder) {
-			names = append(names, name)
+	names := []string{"app.mjs"}
+	for i := 0; i < len(names); i++ {
+		for _, m := range staticImport.FindAllSubmatch(files[names[i]], -1) {
+			if name := path.Join(path.Dir(names[i]), string(m[1])); !slices.Contains(names, name) {
+				names = append(names, name)
+			}
 		}
 	}
+	names = names[1:]
 	sort.Strings(names)
 	var buf bytes.Buffer
 	for i, name := range names {

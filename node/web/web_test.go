@@ -248,7 +248,8 @@ func TestTreeChangesWithAnyFile(t *testing.T) {
 	files := func() fstest.MapFS {
 		return fstest.MapFS{
 			"s/index.html": {Data: []byte(`<link href="@assets/a.css">@modules`)}, "s/a.css": {Data: []byte("a{}")},
-			"s/app.mjs": {Data: []byte("1")}, "s/x/y.mjs": {Data: []byte("1")},
+			"s/app.mjs": {Data: []byte("import {\n  y,\n} from './x/y.mjs';\nimport('./later.mjs');")}, "s/later.mjs": {},
+			"s/x/y.mjs": {Data: []byte("export * from '../app.mjs';")},
 		}
 	}
 	first, err := load(files(), "s")
@@ -331,7 +332,7 @@ var (
 // nobody can ask for. The door has words of its own.
 func TestWordsAreUsedAndExist(t *testing.T) {
 	for _, c := range []struct{ words, more, modules, without string }{
-		{"static/lang/en.mjs", "static/map/lang/en.mjs static/rooms/lang/en.mjs static/talk/lang/en.mjs", "static", "static/door"},
+		{"static/lang/en.mjs", strings.Join(laterWords(t, "en.mjs"), " "), "static", "static/door"},
 		{"static/door/lang/en.mjs", "", "static/door", "-"},
 	} {
 		have := wordsOf(t, c.words)
@@ -373,7 +374,8 @@ func TestLanguagesAreEqual(t *testing.T) {
 		}
 		return strings.Join(slices.Sorted(maps.Keys(seen)), " ")
 	}
-	for _, dir := range []string{"static/lang/", "static/door/lang/", "static/map/lang/", "static/rooms/lang/", "static/talk/lang/"} {
+	for _, name := range append(laterWords(t, "en.mjs"), "static/lang/en.mjs", "static/door/lang/en.mjs") {
+		dir := strings.TrimSuffix(name, "en.mjs")
 		en, de := wordsOf(t, dir+"en.mjs"), wordsOf(t, dir+"de.mjs")
 		for key, words := range en {
 			other, ok := de[key]
@@ -383,7 +385,7 @@ func TestLanguagesAreEqual(t *testing.T) {
 				t.Errorf("%s %s: %q against %q", dir, key, words, other)
 			}
 		}
-		if len(en) != len(de) || len(en) < 20 {
+		if len(en) != len(de) || len(en) == 0 {
 			t.Errorf("%s: %d words in English, %d in German", dir, len(en), len(de))
 		}
 	}
@@ -429,12 +431,23 @@ func TestEveryCodeHasWords(t *testing.T) {
 	}
 	for _, lang := range []string{"en.mjs", "de.mjs"} {
 		page, door := wordsOf(t, "static/lang/"+lang), wordsOf(t, "static/door/lang/"+lang)
+		maps.Copy(page, wordsOf(t, "static/screens/lang/"+lang))
 		for key, need := range needed {
 			if need && page[key] == "" && door[key] == "" {
 				t.Errorf("%s: no words for %s", lang, key)
 			}
 		}
 	}
+}
+
+// laterWords names the catalogues of the parts that the page fetches on demand.
+func laterWords(t *testing.T, file string) []string {
+	t.Helper()
+	names, err := fs.Glob(static, "static/*/lang/"+file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, "static/door/") })
 }
 
 // wordsOf reads a catalogue: the rest of the line by key.

@@ -7,9 +7,11 @@ import { t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { touched } from '../lib/idle.mjs';
 import { changed, on, state } from '../model.mjs';
-import { announce, button, errorText, nameText } from '../ui/parts.mjs';
+import { announce, button, errorText, nameText, screenModules } from '../ui/parts.mjs';
 import * as keys from './keys.mjs';
 import { CallMedia, microphone, missing } from './media.mjs';
+
+await screenModules(); // they bring the words
 
 const NOTE_MS = 8000; // how long the outcome of a call is shown
 const TICK_MS = 1000;

@@ -8,6 +8,7 @@ import { state } from '../model.mjs';
 import { carried, history } from './contacts.mjs';
 import { aged, emptyState, shortID } from './parts.mjs';
 import { picture, wide } from './picture.mjs';
+import { headBelowMore } from '../screens/more.mjs';
 
 export function meshView() {
   const image = h('div', { class: 'mesh-picture' });
@@ -15,7 +16,7 @@ export function meshView() {
   const past = h('div', { class: 'past' });
   const [near, lately] = [h('h2', t('mesh.near')), h('h2', t('mesh.contacts'))];
   const note = h('div', { hidden: true });
-  const el = h('section', { class: 'page mesh' }, h('header', { class: 'pane-head' }, h('h1', t('mesh.title'))), note,
+  const el = h('section', { class: 'page mesh' }, headBelowMore(t('mesh.title')), note,
     h('div', { class: 'mesh-top' }, image, h('section', { class: 'mesh-past' }, lately, past)), near, list);
   const paint = () => {
     const nodes = sorted(state.nodes ?? []);

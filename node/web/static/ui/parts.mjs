@@ -3,7 +3,7 @@ import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { isRoom } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
-import { ago, bytes, fullTime, has, number, span, t, until } from '../lib/i18n.mjs';
+import { ago, bytes, currentLanguage, fullTime, has, number, span, t, until } from '../lib/i18n.mjs';
 import { isOwn, state } from '../model.mjs';
 
 /** Somebody's name as a text that cannot reorder or hide anything around it. */
@@ -194,11 +194,7 @@ export function dialog(title, { cls = '', onclose = () => {} } = {}) {
 let dialogs = 0;
 
 /** The modules of groups and rooms, which are fetched when one is opened first. */
-export async function roomModules() {
-  const rooms = await import('../rooms/rooms.mjs');
-  await rooms.prepare();
-  return rooms;
-}
+export const roomModules = onDemand('../rooms/rooms.mjs');
 
 const ENDED = new Set(['expired', 'recalled']);
 
@@ -213,10 +209,40 @@ export const details = (id) => (talk ? talk.details(id) : talkModules().then((mo
 export let talk = null;
 
 export async function talkModules() {
-  const modules = await import('../talk/talk.mjs');
-  await modules.prepare();
-  return talk = modules;
+  [talk] = await Promise.all([talkAlone(), screenModules()]); // those bring the words of the details
+  return talk;
 }
+
+/**
+ * Gives a function that fetches a module and has it prepare itself, once for each language. After a failure it asks
+ * under another address: a browser remembers that a module did not load. Its here() is the module once it is ready.
+ */
+export function onDemand(path) {
+  let again = '';
+  let held = null;
+  const get = () => {
+    if (held?.language === currentLanguage()) return held.ready;
+    const mine = { language: currentLanguage() };
+    mine.ready = import(path + again).catch((e) => { again = `?${Date.now()}`; throw e; })
+      .then(async (module) => { await module.prepare?.(); return mine.module = module; })
+      .catch((e) => { held = null; throw e; });
+    held = mine;
+    return mine.ready;
+  };
+  get.here = () => (held?.language === currentLanguage() ? held.module : undefined);
+  return get;
+}
+
+const talkAlone = onDemand('../talk/talk.mjs');
+export const screenModules = onDemand('../screens/screens.mjs');
+
+const QUIET = ['age_uncertain', 'clock_unconfirmed']; // warnings that many nodes have for ever, and nobody loses by
+
+/** Whether the node warns of something that somebody has to look at. */
+export const warned = () => Array.isArray(state.status?.warnings) && state.status.warnings.some((w) => !QUIET.includes(w.code));
+
+/** A count as a badge has room for it. */
+export const badgeText = (n) => (n > 999 ? `${number(999)}+` : number(n));
 
 /** Loads styles that the page's first load does not carry. */
 export function styles(id, href) {

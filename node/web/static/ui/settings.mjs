@@ -5,13 +5,14 @@ import { accountCards } from './account.mjs';
 import { button, choice } from './parts.mjs';
 import { help } from './help.mjs';
 import { policyCard } from './policy.mjs';
+import { headBelowMore } from '../screens/more.mjs';
 
 const THEMES = ['auto', 'day', 'night', 'red'];
 
 export function settingsView({ onlanguage, onlogout }) {
   const theme = document.documentElement.dataset.themeChoice ?? 'auto';
   const setTheme = (v) => dispatchEvent(new CustomEvent('outrider:theme', { detail: v }));
-  const el = h('section', { class: 'page settings' }, h('header', { class: 'pane-head' }, h('h1', t('settings.title'))),
+  const el = h('section', { class: 'page settings' }, headBelowMore(t('settings.title')),
     h('section', { class: 'card' },
       choice(t('settings.theme'), 'theme', THEMES.map((x) => ({ value: x, label: t(`settings.theme.${x}`), icon: x })), theme, setTheme),
       h('p', { class: 'quiet' }, t('settings.theme.note'))),

@@ -2,27 +2,20 @@
 // address names.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
-import { number, t } from '../lib/i18n.mjs';
+import { t } from '../lib/i18n.mjs';
 import { withPerson } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { shortcuts } from '../lib/keys.mjs';
-import { button, details, retellAges } from './parts.mjs';
+import { badgeText, button, details, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
 import { banner } from './banner.mjs';
 import { chatList } from './chats.mjs';
-import { chatView } from './chat.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
-import { filesView } from './files.mjs';
-import { help } from './help.mjs';
-import { meshView } from './mesh.mjs';
-import { peopleView } from './people.mjs';
-import { settingsView } from './settings.mjs';
-import { statusView } from './status.mjs';
 
-const SCREENS = { people: peopleView, map: mapLater, files: filesView, mesh: meshView, status: statusView, settings: settingsView };
-const NAV = ['chats', 'people', 'map', 'files', 'mesh', 'status', 'settings'];
-const BADGES = { chats: 'nav-badge', status: 'nav-warn' };
-const QUIET = ['age_uncertain', 'clock_unconfirmed']; // warnings that many nodes have for ever, and nobody loses by
+const NAV = ['chats', 'map', 'people', 'files', 'more'];
+const BELOW_MORE = ['mesh', 'status', 'settings'];
+const SCREENS = [...NAV.slice(1), ...BELOW_MORE];
+const BADGES = { chats: 'nav-badge', more: 'nav-warn' };
 const AGES_MS = 15000;
 
 /** Builds the frame in root. actions: {onlanguage, onlogout}. Returns {render, leave}. */
@@ -34,15 +27,22 @@ export function shell(root, actions) {
   addEventListener('hashchange', onhash);
   const timer = setInterval(() => retellAges(), AGES_MS);
   s.parts.push({ leave: model.on(['conversations', 'session'], () => { paintUnread(s); if (state.me && waits(s)) go(s); }) },
+    { leave: model.on(['conversations', 'connection'], fetchTheRest) },
     { leave: model.on(['status', 'session'], () => paintWarnings(s)) },
     { leave: model.on(['calls', 'session'], () => showCalls(s)) },
     { leave: shortcuts(bindings(s), () => !state.me || s.el.closest('[hidden]') !== null || document.querySelector('dialog[open]') !== null) },
     { leave: () => { removeEventListener('hashchange', onhash); clearInterval(timer); } });
   showCalls(s);
+  fetchTheRest();
   return {
     render: () => { s.route = null; go(s); },
     leave: () => { s.screen?.leave?.(); s.parts.forEach((p) => p.leave()); },
   };
+}
+
+/** The chats go first on a thin line. What fails here is tried again with the next news. */
+function fetchTheRest() {
+  if (state.conversations) Promise.all([chatModules(), talkModules()]).catch(() => {}); // talk brings the other screens
 }
 
 function build(s) {
@@ -65,15 +65,14 @@ function paintUnread(s) {
   const n = model.unread();
   const badge = s.nav.querySelector('#nav-badge');
   badge.hidden = n === 0;
-  replace(badge, h('span', { 'aria-hidden': 'true' }, number(n)), h('span', { class: 'vh' }, t('nav.unread', { n })));
+  replace(badge, h('span', { 'aria-hidden': 'true' }, badgeText(n)), h('span', { class: 'vh' }, t('nav.unread', { n })));
   document.title = n ? `(${n}) ${t('app.name')}` : t('app.name'); // a count only: titles are seen on locked screens
 }
 
 /** Marks the way to the status screen when somebody has to look at it. */
 function paintWarnings(s) {
   const badge = s.nav.querySelector('#nav-warn');
-  const list = state.status?.warnings;
-  badge.hidden = !(Array.isArray(list) && list.some((w) => !QUIET.includes(w.code)));
+  badge.hidden = !warned();
   replace(badge, badge.hidden ? null : [h('span', { 'aria-hidden': 'true' }, '!'), h('span', { class: 'vh' }, t('warn.badge'))]);
 }
 
@@ -93,7 +92,7 @@ function parse(hash) {
   try {
     id = decodeURIComponent(raw ?? '');
   } catch { /* a broken address shows the list */ }
-  if (Object.hasOwn(SCREENS, screen)) return { screen };
+  if (SCREENS.includes(screen)) return { screen };
   return id && (kind === 'c' || kind === 'u') ? { screen: 'chats', kind, id } : { screen: 'chats' };
 }
 
@@ -111,7 +110,7 @@ function go(s) {
   s.el.dataset.screen = route.screen;
   s.el.classList.toggle('deep', route.screen === 'chats' && Boolean(route.id));
   for (const a of s.nav.querySelectorAll('a')) {
-    if (a.dataset.nav === route.screen) a.setAttribute('aria-current', 'page');
+    if (a.dataset.nav === (BELOW_MORE.includes(route.screen) ? 'more' : route.screen)) a.setAttribute('aria-current', 'page');
     else a.removeAttribute('aria-current');
   }
   replace(s.main, s.screen?.el ?? nothing(route));
@@ -121,30 +120,36 @@ function go(s) {
 }
 
 function screenOf(s, { screen, kind, id }) {
-  if (screen !== 'chats') return SCREENS[screen](s.actions);
+  if (screen === 'map') return fetched(screen, mapModules, (map) => map.mapView());
+  if (screen !== 'chats') return fetched(screen, screenModules, (screens) => screens[screen](s.actions));
+  const chatView = (to, conversation) => fetched(screen, chatModules, (chat) => chat.chatView(to, conversation));
   if (kind === 'u') return chatView(withPerson(id), model.conversationIn(withPerson(id))?.id ?? null);
   const c = kind === 'c' ? (state.conversations ?? []).find((x) => x.id === id) : null;
   return c?.in ? chatView(c.in, c.id) : null;
 }
 
-/** The map, whose modules are fetched when it is opened first. */
-function mapLater() {
-  const el = h('section', { class: 'page map' });
-  const view = { el, leave: () => { view.left = true; view.inner?.leave(); }, focus: () => view.inner?.focus() };
-  const load = async (again) => {
-    replace(el, h('header', { class: 'pane-head' }, h('h1', t('nav.map'))), h('p', { class: 'empty' }, t('chats.loading')));
-    try {
-      const map = await import(`../map/map.mjs${again}`);
-      await map.prepare();
-      if (view.left) return;
-      view.inner = map.mapView();
-      el.replaceWith(view.inner.el);
-    } catch {
-      replace(el, h('header', { class: 'pane-head' }, h('h1', t('nav.map'))), h('p', { class: 'error', role: 'alert' }, icon('warn'), h('span', t('map_load.failed'))),
-        button(t('map_load.again'), () => load(`?${Date.now()}`))); // a browser remembers that a module did not load, under its address
+const chatModules = onDemand('./chat.mjs');
+const mapModules = onDemand('../map/map.mjs');
+
+/** A screen whose modules are not part of the first load; make builds it from them. */
+function fetched(screen, modules, make) {
+  if (modules.here()) return make(modules.here());
+  const el = h('section', { class: 'page waiting' });
+  const head = () => h('header', { class: 'pane-head' }, h('h1', t(`nav.${screen}`)));
+  const view = { el, leave: () => { view.left = true; }, focus: () => { view.from = document.activeElement; } };
+  const load = async () => {
+    replace(el, head(), h('p', { class: 'empty' }, t('chats.loading')));
+    const module = await modules().catch(() => null);
+    if (view.left) return;
+    if (!module) {
+      const why = h('p', { class: 'error', role: 'alert' }, icon('warn'), h('span', t(screen === 'map' ? 'map_load.failed' : 'error.unreachable')));
+      replace(el, head(), h('div', { class: 'empty-state' }, why, button(t('map_load.again'), load)));
+      return;
     }
+    el.replaceWith(Object.assign(view, make(module)).el);
+    if (view.from && [view.from, document.body].includes(document.activeElement)) view.focus?.(); // unless the user has gone on
   };
-  load('');
+  load();
   return view;
 }
 
@@ -166,7 +171,7 @@ function bindings(s) {
     input.select();
   };
   return {
-    '/': search, '?': help, 'g x': stepThrough,
+    '/': search, '?': () => screenModules().then((screens) => screens.help(), () => {}), 'g x': stepThrough,
     'g c': () => { visit('#/chats'); s.list.el.querySelector('.row')?.focus(); },
     'g p': to('#/people'), 'g l': to('#/map'), 'g f': to('#/files'), 'g m': to('#/mesh'), 'g s': to('#/status'), 'g e': to('#/settings'),
     r: () => s.screen?.focus?.(), i: () => { const id = s.screen?.lastMessage?.(); if (id) details(id); },

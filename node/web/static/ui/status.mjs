@@ -6,12 +6,13 @@ import { ago, has, now, number, span, t } from '../lib/i18n.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { aged, bytes, facts, percent, percentText, progress } from './parts.mjs';
+import { headBelowMore } from '../screens/more.mjs';
 
 const NEARLY_FULL = 90; // percent
 
 export function statusView() {
   const body = h('div', { class: 'status-body' });
-  const el = h('section', { class: 'page status' }, h('header', { class: 'pane-head' }, h('h1', t('status.title')), h('a', { class: 'button to-settings', href: '#/settings' }, icon('settings'), h('span', t('nav.settings')))), body);
+  const el = h('section', { class: 'page status' }, headBelowMore(t('status.title')), body);
   const paint = () => replace(body, state.status ? content(state.status) : h('p', { class: 'empty' }, t('chats.loading')));
   const leave = model.on(['status', 'connection', 'session'], paint);
   const timer = setInterval(() => model.soon('status'), 5000);

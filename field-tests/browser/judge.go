@@ -1,0 +1,79 @@
+package browser
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/chromedp"
+
+	"outrider/field-tests/scenario"
+)
+
+// Window opens a window for the length of a test. Whatever it does that no good
+// page does fails the test: an exception, a violation of the content policy, a
+// request to another origin.
+func (b *Browser) Window(tb testing.TB, o PageOptions) *Page {
+	tb.Helper()
+	p, err := b.Page(o)
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() {
+		for _, problem := range p.Problems() {
+			tb.Errorf("the page: %s", problem)
+		}
+		if tb.Failed() {
+			if shown, err := Eval[string](p, `document.body.innerText.slice(0, 1500)`); err == nil {
+				tb.Logf("the page shows:\n%s", shown)
+			}
+		}
+		p.Close()
+	})
+	return p
+}
+
+var axeSource = sync.OnceValues(func() (string, error) {
+	root, err := scenario.Root()
+	if err != nil {
+		return "", err
+	}
+	source, err := os.ReadFile(filepath.Join(root, "bin", "axe", "node_modules", "axe-core", "axe.min.js"))
+	if err != nil {
+		return "", fmt.Errorf("browser: axe-core is not here (%w): run `make setup`, which needs the npm registry once", err)
+	}
+	return string(source), nil
+})
+
+// Axe holds what the window shows to the rules of axe-core, WCAG 2.2 AA and its
+// best practices, and returns a line for each element that breaks one.
+func (p *Page) Axe() ([]string, error) {
+	source, err := axeSource()
+	if err != nil {
+		return nil, err
+	}
+	if there, _ := Eval[bool](p, `'axe' in window`); !there {
+		if _, err := Eval[bool](p, source+"\n;true"); err != nil {
+			return nil, err
+		}
+	}
+	// Without preload axe fetches no style sheets, which the page's policy would count against the page.
+	return Eval[[]string](p, `axe.run(document, { preload: false, resultTypes: ['violations'], rules: { 'target-size': { enabled: true }, 'label-content-name-mismatch': { enabled: true } } })
+		.then((r) => r.violations.flatMap((v) => v.nodes.map((n) => v.id + ' at ' + n.target.join(' ') + ': ' + n.failureSummary.replace(/\s+/g, ' '))))`)
+}
+
+// Throttle makes the window a cheap phone at the edge of the Wi-Fi: a processor
+// six times slower, and a line of 256 kb/s each way that answers after 50 ms.
+func (p *Page) Throttle() error {
+	const bytesPerSecond = 256_000 / 8
+	p.plain = false
+	return chromedp.Do(p.ctx,
+		do(emulation.SetCPUThrottlingRate, emulation.SetCPUThrottlingRateParams{Rate: 6}),
+		do(network.EmulateNetworkConditionsByRule, network.EmulateNetworkConditionsByRuleParams{
+			MatchedNetworkConditions: []*network.Conditions{{Latency: 50, DownloadThroughput: bytesPerSecond, UploadThroughput: bytesPerSecond}},
+		}))
+}

@@ -1,0 +1,198 @@
+// Package rig gives a test real nodes that are linked, a person logged in at
+// each by the command, and their pages in a real Chromium.
+//
+//	func TestMain(m *testing.M) { rig.Main(m) }
+//
+//	alice, bob := rig.Two(t)
+//	phone := alice.Phone()
+//	bob.Run("send", "alice", "hello")
+//	phone.Shows("#chat-list", "hello")
+package rig
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"outrider/field-tests/browser"
+	"outrider/field-tests/scenario"
+	"outrider/node/api/wire"
+)
+
+// Options are those of the Chromium that the tests of a package share. Set them before Main.
+var Options browser.Options
+
+var chromium struct {
+	once sync.Once
+	*browser.Browser
+	err error
+}
+
+// Main runs the tests of a package and clears up after them.
+func Main(m *testing.M) {
+	sessions, err := os.MkdirTemp("", "outrider-rig-")
+	if err != nil {
+		panic(err)
+	}
+	os.Setenv("XDG_RUNTIME_DIR", sessions) // where the command keeps its logins
+	code := m.Run()
+	if chromium.Browser != nil {
+		chromium.Close()
+	}
+	scenario.Clean()
+	os.RemoveAll(sessions)
+	os.Exit(code)
+}
+
+// Must ends the test on an error.
+func Must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
+
+// A Person is logged in at their own node by the command.
+type Person struct {
+	*scenario.Box
+	User string
+	TB   testing.TB
+	Ctx  context.Context
+}
+
+const patience = 5 * time.Minute
+
+// Two returns alice at alpha, who is the network's admin, and bob at bravo. Each has the other's keys.
+func Two(tb testing.TB) (alice, bob Person) {
+	tb.Helper()
+	ctx, newBox := begin(tb)
+	box := func(name string) *scenario.Box {
+		b, err := newBox(name)
+		Must(tb, err)
+		_, err = b.Init(ctx)
+		Must(tb, err)
+		Must(tb, b.Configure("lan", ""))
+		return b
+	}
+	alice, bob = Person{box("alpha"), "alice", tb, ctx}, Person{box("bravo"), "bob", tb, ctx}
+	Must(tb, alice.CreateNetwork(ctx, "eagle"))
+	Must(tb, alice.HostUser(ctx, alice.User))
+	invitation, err := alice.Invite(ctx, bob.User, alice.GossipAddr())
+	Must(tb, err)
+	Must(tb, bob.Join(ctx, invitation))
+	raise(alice, bob)
+	return alice, bob
+}
+
+// Three returns alice, bob and carol on three nodes in a row.
+func Three(tb testing.TB) (alice, bob, carol Person) {
+	tb.Helper()
+	ctx, newBox := begin(tb)
+	trio, err := scenario.NewTrio(ctx, newBox, [3]string{"alice", "bob", "carol"})
+	Must(tb, err)
+	alice, bob, carol = Person{trio.Alpha, "alice", tb, ctx}, Person{trio.Bravo, "bob", tb, ctx}, Person{trio.Charlie, "carol", tb, ctx}
+	raise(alice, bob, carol)
+	return alice, bob, carol
+}
+
+func begin(tb testing.TB) (context.Context, func(name string) (*scenario.Box, error)) {
+	tb.Helper()
+	bin, dir := scenario.Binary(tb), tb.TempDir()
+	ctx, cancel := context.WithTimeout(tb.Context(), patience)
+	tb.Cleanup(cancel)
+	return ctx, func(name string) (*scenario.Box, error) { return scenario.NewBox(dir, name, bin, "127.0.0.1") }
+}
+
+func raise(all ...Person) {
+	for _, p := range all {
+		Must(p.TB, p.Up(p.Ctx))
+		p.TB.Cleanup(func() {
+			if p.Kill(); p.TB.Failed() {
+				p.TB.Logf("%s said:\n%s", p.Name, p.Tail())
+			}
+		})
+	}
+	for _, p := range all {
+		p.Login()
+	}
+	for _, p := range all {
+		p.Poll("all keys", func() (bool, error) {
+			out, err := p.CLI(p.Ctx, "", "--json", "user", "list")
+			return strings.Count(out, `"has_keys":true`) == len(all), err
+		})
+	}
+}
+
+// Login logs the command in, as is needed again after a restart of the node.
+func (p Person) Login() {
+	p.TB.Helper()
+	p.Poll("a login", func() (bool, error) {
+		_, err := p.CLI(p.Ctx, scenario.UserPassword+"\n", "login", p.User, "--password-file", "-")
+		return err == nil, err
+	})
+}
+
+// Poll asks until something holds.
+func (p Person) Poll(what string, done func() (bool, error)) {
+	p.TB.Helper()
+	Must(p.TB, scenario.Poll(p.Ctx, what+" at "+p.Name, done))
+}
+
+// Run runs a command and returns what it printed.
+func (p Person) Run(args ...string) string {
+	p.TB.Helper()
+	out, err := p.CLI(p.Ctx, "", args...)
+	Must(p.TB, err)
+	return out
+}
+
+// Admin runs a command that needs the admin's key, which alice's node has.
+func (p Person) Admin(args ...string) string {
+	p.TB.Helper()
+	out, err := p.CLI(p.Ctx, scenario.AdminPassword+"\n", append(args, "--admin-password-file", "-")...)
+	Must(p.TB, err)
+	return out
+}
+
+// Until repeats a command until it prints something.
+func (p Person) Until(want string, args ...string) (out string) {
+	p.TB.Helper()
+	err := scenario.Poll(p.Ctx, want+" at "+p.Name, func() (_ bool, err error) {
+		out, err = p.CLI(p.Ctx, "", args...)
+		return strings.Contains(out, want), err
+	})
+	if err != nil {
+		p.TB.Fatalf("%v\n%s", err, out)
+	}
+	return out
+}
+
+// Has waits for a text in a conversation, and returns its id.
+func (p Person) Has(in, text string) string {
+	p.TB.Helper()
+	var list wire.Messages
+	at := -1
+	p.Poll(text, func() (bool, error) {
+		out, err := p.CLI(p.Ctx, "", "--json", "--rooms", "inbox", "list", in)
+		if err != nil {
+			return false, err
+		}
+		err = json.Unmarshal([]byte(out), &list)
+		at = slices.IndexFunc(list.Messages, func(m wire.Message) bool { return m.Words() == text })
+		return at >= 0, err
+	})
+	return list.Messages[at].ID
+}
+
+// Refused runs a command that must fail with these words.
+func (p Person) Refused(want string, args ...string) {
+	p.TB.Helper()
+	if _, err := p.CLI(p.Ctx, "", args...); err == nil || !strings.Contains(err.Error(), want) {
+		p.TB.Errorf("%v: %v, want %q", args, err, want)
+	}
+}

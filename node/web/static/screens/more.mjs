@@ -1,0 +1,27 @@
+// @ts-check
+// The way to the screens that few need often.
+import { h } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
+import { t } from '../lib/i18n.mjs';
+import { on } from '../model.mjs';
+import { warned } from '../ui/parts.mjs';
+
+export function moreView() {
+  const warning = h('span', { class: 'row-warning' }, icon('warn'), t('warn.badge'));
+  const paint = () => { warning.hidden = !warned(); };
+  const row = (/** @type {string} */ screen) => h('li', h('a', { class: 'row', href: `#/${screen}` }, h('span', { class: 'file-icon-box' }, icon(screen)),
+    h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, t(`nav.${screen}`)), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t(`more.${screen}`))), screen === 'status' ? warning : null),
+    icon('back', 'onward')));
+  paint();
+  return {
+    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row))),
+    leave: on('status', paint),
+  };
+}
+
+/**
+ * The head of a screen that More leads to.
+ * @param {string} title
+ */
+export const headBelowMore = (title) => h('header', { class: 'pane-head below' },
+  h('a', { class: 'icon-button', href: '#/more', 'aria-label': t('nav.more') }, icon('back')), h('h1', title));
