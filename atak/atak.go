@@ -92,6 +92,7 @@ type Accounts interface {
 
 // A User is one unlocked user: what the bridge may do in their name.
 type User interface {
+	Shelf
 	Self() Person
 	// SpoolKey seals files at rest; it is the same for every client of the user.
 	SpoolKey() [32]byte

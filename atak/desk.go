@@ -26,6 +26,7 @@ type desk struct {
 	roll     *roll
 	inbox    *mailbox // what the node tells
 	packages *mailbox // packages to be looked at
+	changes  *changes // what the node tells of items
 	kick     chan struct{}
 	over     chan struct{} // closed by shut
 	shut     func()
@@ -68,7 +69,7 @@ func newDesk(s *Server, u User, sp *spool, made *madeGroups, known *memories) *d
 		known = &memories{newMemory[bool](), newMemory[bool](), newMemory[sent](), newMemory[state]()}
 	}
 	d := &desk{
-		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), packages: newMailbox(), kick: make(chan struct{}, 1),
+		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), packages: newMailbox(), changes: newChanges(), kick: make(chan struct{}, 1),
 		over: make(chan struct{}), workers: 1, clients: make(map[*client]bool), tracks: make(map[PersonID]Position),
 		memories: known, marks: newMemory[mark](),
 	}
@@ -164,6 +165,10 @@ func (d *desk) run(ctx context.Context) {
 		case <-d.inbox.ready:
 			for _, m := range d.inbox.take() {
 				d.update(ctx, m)
+			}
+		case <-d.changes.ready:
+			for _, it := range d.changes.take() {
+				d.itemChanged(ctx, it)
 			}
 		case <-d.kick:
 			d.share(ctx, d.srv.cfg.Interval)

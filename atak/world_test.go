@@ -62,6 +62,8 @@ type fakeUser struct {
 	self     Person
 	key      [32]byte
 	messages []*fakeMessage
+	items    []Item
+	drafts   []ItemDraft // all that were put
 	open     int
 	fail     error
 }

@@ -77,6 +77,9 @@ func (n *member) notify(user identity.UserID, u chat.Update) {
 	if u.Message != nil {
 		n.bridge.Update(user, *u.Message)
 	}
+	if u.Item != nil {
+		n.bridge.Item(user, u)
+	}
 	if u.Kind == chat.UpdateRoom || u.Kind == chat.UpdateContact {
 		n.bridge.Regroup(user)
 	}

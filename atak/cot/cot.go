@@ -10,8 +10,8 @@
 //   - An event that is returned is valid by the rule that ATAK itself applies:
 //     uid, type and how are there, and the point lies on Earth. Heights and
 //     errors that are no numbers are unknown; a time that is none is now.
-//   - Attributes and elements that the package does not know survive: reading
-//     one form and writing the other loses none of them.
+//   - Attributes and elements of the detail that the package does not know survive:
+//     reading one form and writing another loses none of them.
 //   - Whatever is written can be read back.
 package cot
 
@@ -56,6 +56,8 @@ type Event struct {
 
 	Access, QOS, Opex, Caveat, ReleaseableTo string
 
+	More []Attr // other attributes of <event>; the protobuf form has no place for them
+
 	Detail []Element // the children of <detail>
 }
 
@@ -91,6 +93,17 @@ func (e *Element) Attr(name string) string {
 		}
 	}
 	return ""
+}
+
+// Set gives an attribute a value.
+func (e *Element) Set(name, value string) {
+	for i := range e.Attrs {
+		if e.Attrs[i].Name == name {
+			e.Attrs[i].Value = value
+			return
+		}
+	}
+	e.Attrs = append(e.Attrs, Attr{name, value})
 }
 
 // Child returns the first child of a name, nil when there is none.

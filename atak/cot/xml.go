@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -138,11 +139,26 @@ func rawName(n xml.Name) string {
 	return n.Local
 }
 
+// eventAttrs are those that an Event has fields for. Clients write releasableTo; the
+// protobuf form and some servers have one more e.
+var eventAttrs = []string{"version", "uid", "type", "how", "time", "start", "stale", "access", "qos", "opex", "caveat", "releasableTo", "releaseableTo"}
+
+// optional are the attributes that not every event has.
+func (e *Event) optional() []Attr {
+	known := []Attr{{"access", e.Access}, {"qos", e.QOS}, {"opex", e.Opex}, {"caveat", e.Caveat}, {"releasableTo", e.ReleaseableTo}}
+	return append(slices.DeleteFunc(known, func(a Attr) bool { return a.Value == "" }), e.More...)
+}
+
 // eventOf reads the tree of an event.
 func eventOf(root *Element) (Event, error) {
 	e := Event{
 		UID: root.Attr("uid"), Type: root.Attr("type"), How: root.Attr("how"), Access: root.Attr("access"), QOS: root.Attr("qos"),
-		Opex: root.Attr("opex"), Caveat: root.Attr("caveat"), ReleaseableTo: root.Attr("releaseableTo"),
+		Opex: root.Attr("opex"), Caveat: root.Attr("caveat"), ReleaseableTo: cmp.Or(root.Attr("releasableTo"), root.Attr("releaseableTo")),
+	}
+	for _, a := range root.Attrs {
+		if !slices.Contains(eventAttrs, a.Name) {
+			e.More = append(e.More, a)
+		}
 	}
 	e.Time, e.Start, e.Stale = timesOf(root)
 	point := root.Child("point")
@@ -200,11 +216,7 @@ const timeLayout = "2006-01-02T15:04:05.000Z"
 func (e *Event) XML() []byte {
 	root := E("event", "version", "2.0", "uid", e.UID, "type", e.Type, "how", e.How,
 		"time", e.Time.UTC().Format(timeLayout), "start", e.Start.UTC().Format(timeLayout), "stale", e.Stale.UTC().Format(timeLayout))
-	for _, a := range []Attr{{"access", e.Access}, {"qos", e.QOS}, {"opex", e.Opex}, {"caveat", e.Caveat}, {"releaseableTo", e.ReleaseableTo}} {
-		if a.Value != "" {
-			root.Attrs = append(root.Attrs, a)
-		}
-	}
+	root.Attrs = append(root.Attrs, e.optional()...)
 	point := E("point", "lat", number(e.Point.Lat), "lon", number(e.Point.Lon), "hae", number(e.Point.HAE), "ce", number(e.Point.CE), "le", number(e.Point.LE))
 	root.Children = []Element{point, {Name: "detail", Children: e.Detail}}
 	return root.appendXML(nil)

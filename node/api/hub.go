@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/objects"
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -37,6 +38,9 @@ func NewHub() *Hub {
 // Update publishes what changed for a user. Banner updates go to everybody.
 // It is what chat.Config.Notify takes.
 func (h *Hub) Update(user identity.UserID, u chat.Update) {
+	if o, is := objects.Changed(u); is {
+		h.one(user, string(chat.UpdateItem), o)
+	}
 	switch u.Kind {
 	case chat.UpdateBanner:
 		if u.Banner != nil {

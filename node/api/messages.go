@@ -46,6 +46,7 @@ func (c messageRoutes) add(m *router) {
 	m.user("POST /v1/messages/{id}/dismiss", action(Mail.Dismiss))
 	m.user("GET /v1/failures", c.failures)
 	talkRoutes(m)
+	objectRoutes(m)
 }
 
 func (messageRoutes) conversations(w http.ResponseWriter, r *http.Request, ses *session) error {

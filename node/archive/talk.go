@@ -33,6 +33,8 @@ func (s Recorder) talk(r *compliance.Record, e chat.ArchiveEntry) {
 		r.MsgType, r.Edit = compliance.TypeEdit, &compliance.Edit{Type: "reaction", OriginalMessageID: about, Text: &e.Text}
 	case chat.TypeAck:
 		r.MsgType, r.Edit = compliance.TypeEdit, &compliance.Edit{Type: "acknowledgement", OriginalMessageID: about}
+	case chat.TypeItem:
+		item(r, e.Item)
 	case chat.TypeDelete:
 		control(compliance.TypeRecall, compliance.Control{IsRecall: new(false), MsgID: about})
 	case chat.TypeStar:

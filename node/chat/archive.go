@@ -84,7 +84,8 @@ type ArchiveEntry struct {
 	Call         *Call
 	Room         *RoomEntry
 	Talk         ArchiveTalk
-	About        *Ref // recall, remark, mark: of what; live position: what opened the share
+	Item         *Item // only its names and body
+	About        *Ref  // recall, remark, mark: of what; live position: what opened the share
 	Sent         time.Time
 	Received     time.Time
 	Age          time.Duration // the bundle's, carried

@@ -299,6 +299,7 @@ const (
 	UpdateArchive UpdateKind = "archive" // who archives has changed, or something waits to be archived
 	UpdatePolicy  UpdateKind = "policy"  // what the user may do changed, and what is withheld
 	UpdateRoom    UpdateKind = "room"    // a group or room is new, gone, or has other members or settings
+	UpdateItem    UpdateKind = "object"  // a shared item is new, replaced, deleted or over
 	UpdateMarks   UpdateKind = "marks"   // a conversation has other marks, or the user has deleted a message of it
 )
 
@@ -310,6 +311,7 @@ type Update struct {
 	Banner  *Banner
 	Room    identity.Conversation
 	Deleted MessageID
+	Item    *ItemChange // of object and state updates
 }
 
 // Errors that callers tell apart.

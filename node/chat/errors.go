@@ -52,6 +52,9 @@ func (e *PolicyError) Error() string {
 	if e.Type == TypeLocation {
 		what = "sharing positions"
 	}
+	if e.Type == TypeItem {
+		what = "sharing positions, and with them map objects"
+	}
 	if e.Group == UnknownGroup {
 		return "this node's policies were damaged on its disk; until they come again it refuses " + what
 	}

@@ -56,7 +56,7 @@ func (p Policy) Forbids(t Type) string {
 	switch t {
 	case TypeFile:
 		return p.NoFiles
-	case TypeLocation:
+	case TypeLocation, TypeItem: // items say where things are
 		return p.NoLocation
 	}
 	return ""

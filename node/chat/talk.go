@@ -31,6 +31,8 @@ const (
 // Talk is what a user does with messages and conversations that exist. Each call is
 // durable when it returns, and does nothing when it is repeated.
 type Talk interface {
+	// Items are what conversations keep beside their messages.
+	Items() Items
 	// Edit gives an own text other words, for all who got it.
 	Edit(ctx context.Context, id MessageID, text string) (Message, error)
 	// React sets the user's reaction to a message; "" takes it back.

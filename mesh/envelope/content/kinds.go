@@ -33,6 +33,7 @@ const (
 	TypeReaction   envelope.Type = 14 // Reaction
 	TypeAck        envelope.Type = 15 // Ack: a person acknowledges a message
 	TypeMark       envelope.Type = 16 // Mark: among the devices of one user
+	TypeItem       envelope.Type = 17 // Item: a version of something shared
 
 	TypeStart               = envelope.TypeStart // see envelope.Keyring.OpenStart
 	TypeTally envelope.Type = 21                 // Tally: receipts of a large room
@@ -44,7 +45,7 @@ const (
 var Understood = identity.KindsOf(
 	uint64(TypeText), uint64(TypeFile), uint64(TypeLocation), uint64(TypeReceipt), uint64(TypeRecall), uint64(TypeRead),
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
-	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark),
+	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem),
 	uint64(TypeStart), uint64(TypeTally),
 )
 

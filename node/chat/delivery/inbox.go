@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/items"
 	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
@@ -69,6 +70,7 @@ type inbox struct {
 	rooms     *rooms.Rooms
 	remarks   *talk.Remarks
 	marks     *talk.Marks
+	items     *items.Shelf
 
 	pending map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 }

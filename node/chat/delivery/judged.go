@@ -44,6 +44,9 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 
 // FreeStranded looks for such messages after devices may have come or gone.
 func (pr *progress) FreeStranded(ctx context.Context) {
+	if !pr.items.Give(ctx) {
+		pr.Regrouped = true // goes on in a minute
+	}
 	for id := range pr.undelivered.Ids {
 		if pr.hist.Closed() || ctx.Err() != nil {
 			return

@@ -38,6 +38,7 @@ const (
 	endsBurned             // its content, as it was read long enough ago; a note stays
 	endsUndelivered        // its content; a note stays, so that its sender learns of it
 	endsUnread             // its content; a note stays at both ends: it was delivered, and nobody read it
+	endsItem               // its content; a note stays, which older versions do not replace
 	endsWhole              // all of it
 )
 
@@ -48,6 +49,8 @@ func (lt *Lifetimes) Ending(r *history.Record) ending {
 		return endsWhole // a note that was wrong: it was read, and the word came late
 	case now < r.Over():
 		return EndsLater
+	case r.Remark() && r.Item != nil && !r.Gone:
+		return endsItem
 	case r.Remark():
 		return endsWhole
 	case r.BurnEnds > 0 && now >= r.BurnEnds && now < r.Ends:
@@ -157,6 +160,8 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 			t.Then(func() { delete(lt.undelivered.Ids, r.Msg) })
 		}
 		lt.noteExpired(t, r)
+	case endsItem:
+		lt.endItem(t, r)
 	case endsWhole:
 		lt.noteEnded(t, r)
 		lt.erase(t, r)
@@ -206,7 +211,7 @@ func (lt *Lifetimes) empty(t *history.Tx, r *history.Record, state chat.State) {
 	}
 	lt.files.dropFile(t, r)
 	r.Text, r.Loc, r.Call, r.File, r.State, r.Gone, r.Fail = "", nil, nil, nil, state, true, ""
-	r.Talk, r.Trail = r.Talk.Left(), nil
+	r.Talk, r.Item, r.Trail = r.Talk.Left(), r.Item.Left(), nil
 	if r.BurnEnds > 0 { // the note stays until the message's own end
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 		r.BurnEnds = 0

@@ -53,6 +53,8 @@ type Address struct {
 	Prec bundle.Precedence
 	Ttl  time.Duration
 	Ack  bool // an acknowledgement, which goes to somebody who is blocked too
+	// Stays: it is given to later members, so a room may have nobody else yet.
+	Stays bool
 }
 
 // An outbox sends: it writes a message down, seals it and gives it to the agent.
@@ -123,7 +125,7 @@ func (ob *outbox) CheckAddress(a *Address) error {
 	if err := ob.marks.MayWriteTo(a.To); err != nil && !a.Ack {
 		return err
 	}
-	if err := ob.maySayIn(a.To); err != nil {
+	if err := ob.maySayIn(a.To); err != nil && !(a.Stays && rooms.Alone(ob.rooms, a.To)) {
 		return err
 	}
 	return ob.mayWrite()

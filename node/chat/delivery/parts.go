@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/items"
 	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
@@ -23,6 +24,7 @@ type Parts struct {
 	Rooms       *rooms.Rooms
 	Remarks     *talk.Remarks
 	Marks       *talk.Marks
+	Items       *items.Shelf
 	Rules       *Rules
 	Screens     *screens
 	Undelivered *undelivered
@@ -96,5 +98,6 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Inbox.holds = held.withoutHeld, u.Marks.OwnEpoch, held
 	u.Files.lifetimes = u.Lifetimes
 	u.Copies.lostRows = u.LostRows
+	u.Items = newShelf(own, &u)
 	return u
 }

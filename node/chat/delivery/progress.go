@@ -10,6 +10,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/items"
 )
 
 // progress follows what was sent, until all its readers have it.
@@ -23,6 +24,7 @@ type progress struct {
 	screens     *screens
 	undelivered *undelivered
 	outbox      *outbox
+	items       *items.Shelf
 
 	heard map[speaker]uint64 // the date of the newest epoch in which each has sent a tally
 

@@ -3,6 +3,7 @@ package delivery
 import (
 	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/items"
 	"outrider/node/chat/talk"
 )
 
@@ -11,6 +12,7 @@ type screens struct {
 	history.Owner
 	hist    *history.History
 	remarks *talk.Remarks
+	items   *items.Shelf
 
 	View func(*history.Record) chat.Message
 }
@@ -19,6 +21,13 @@ func (sc *screens) Tell(u chat.Update) { sc.Cfg.Notify(sc.User, u) }
 
 // show tells the screens of a message.
 func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
+	if r.Type == chat.TypeItem {
+		if kind == chat.UpdateMessage {
+			kind = chat.UpdateItem
+		}
+		sc.items.Show(kind, r)
+		return
+	}
 	if r = sc.remarks.Shown(r); r == nil {
 		return
 	}

@@ -36,7 +36,7 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	}
 	visible := isVisible(m.Inner.Type)
 	switch err := ib.takeContent(ctx, o, ev, b, m); {
-	case errors.Is(err, rooms.ErrBehind):
+	case errors.Is(err, rooms.ErrBehind), errors.Is(err, errNoRoom):
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 		return
@@ -115,6 +115,9 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 // errLate means that a message's own time was over when it came.
 var errLate = errors.New("chat: message came after its time")
 
+// errNoRoom means that the author of an item has too many here.
+var errNoRoom = errors.New("chat: too many items of one author")
+
 // admit judges a message that was opened in an epoch that was permitted.
 func (ib *inbox) admit(m *envelope.Opened) error {
 	if ib.arch.Reader(m.User) != nil && m.User != ib.User {
@@ -153,6 +156,10 @@ func (ib *inbox) place(o *Opening) error {
 	for _, r := range all {
 		if r.Arch != nil {
 			ib.queue.placeArchive(o, r)
+			continue
+		}
+		if r.Item != nil {
+			ib.items.Take(o.T, r)
 			continue
 		}
 		if r.Remark() { // before recalls, which may name it
@@ -209,6 +216,9 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 	}
 	if ended, err := ib.lifetimes.hasEnded(r); ended || err != nil {
 		return err
+	}
+	if r.Item != nil && !ib.items.Admit(r) {
+		return errNoRoom
 	}
 	o.visible = append(o.visible, r)
 	return nil

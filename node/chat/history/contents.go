@@ -28,6 +28,8 @@ func (r *Record) FillContent(in envelope.Inner) error {
 		r.fillText(t)
 	case content.TypeEdit, content.TypeReaction, content.TypeAck:
 		return r.fillRemark(in)
+	case content.TypeItem:
+		return r.fillItem(in.Body)
 	case content.TypeFile:
 		f, err := content.ParseFile(in.Body)
 		if err != nil {
@@ -59,6 +61,9 @@ func (r *Record) Inner() (envelope.Inner, error) {
 	case chat.TypeEdit, chat.TypeReaction, chat.TypeAck:
 		in.Type = RemarkKinds[r.Type]
 		in.Body, err = r.remarkBody()
+	case chat.TypeItem:
+		in.Type = content.TypeItem
+		in.Body, err = r.Item.Encode()
 	case chat.TypeFile:
 		in.Type, in.Body = content.TypeFile, r.File.Body
 	case chat.TypeLocation:
@@ -74,7 +79,7 @@ func (r *Record) Inner() (envelope.Inner, error) {
 // Same tells whether two records of one sender and time have one content.
 func (r *Record) Same(o *Record) bool {
 	return r.Type == o.Type && r.Text == o.Text && bytes.Equal(r.Loc, o.Loc) && bytes.Equal(r.Call, o.Call) && (r.File == nil) == (o.File == nil) &&
-		(r.File == nil || r.File.Root == o.File.Root)
+		(r.File == nil || r.File.Root == o.File.Root) && r.Item.same(o.Item)
 }
 
 // Repeats tells whether a record says again what another one of its sender and time

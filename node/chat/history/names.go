@@ -75,6 +75,10 @@ func (h *History) Sum(r *Record) [16]byte {
 	if r.Talk.About != nil && r.Type != chat.TypeText {
 		parts = append(parts, r.Talk.About.Bytes())
 	}
+	if r.Item != nil {
+		body, _ := r.Item.Encode() // it was parsed
+		parts = append(parts, body)
+	}
 	return h.Name(nameSum, parts...)
 }
 
@@ -218,6 +222,9 @@ func (h *History) allNames(r *Record) (keys []string) {
 	}
 	if r.File != nil {
 		keys = append(keys, h.indexKey(NameRoot, r.File.Root[:]))
+	}
+	if r.Item != nil && r.Item.Place != nil {
+		keys = append(keys, h.Key(kindItem, r.Item.Place, r.Msg[:]))
 	}
 	if r.Act != nil {
 		keys = append(keys, h.Key(kindIndex, r.Act.Name[:]))

@@ -69,7 +69,8 @@ type Record struct {
 	Talk Talk `cbor:"60,keyasint,omitzero"`
 	Loud bool `cbor:"61,keyasint,omitempty"` // it came unread and is never muted
 
-	Trail Trail `cbor:"75,keyasint,omitempty"` // of a live position
+	Trail Trail       `cbor:"75,keyasint,omitempty"` // of a live position
+	Item  *ItemRecord `cbor:"70,keyasint,omitempty"`
 }
 
 // A Doubt is a device that has gone on to a later epoch without confirming a message.

@@ -53,12 +53,12 @@ func SaidBy(list []Said, u identity.UserID) (int, bool) {
 	return slices.BinarySearchFunc(list, u, func(s Said, u identity.UserID) int { return s.By.Compare(u) })
 }
 
-// RemarkKinds are the types of remarks with their content.
-var RemarkKinds = map[chat.Type]envelope.Type{chat.TypeEdit: content.TypeEdit, chat.TypeReaction: content.TypeReaction, chat.TypeAck: content.TypeAck}
+// RemarkKinds are the types of remarks with their content. Items travel as they do.
+var RemarkKinds = map[chat.Type]envelope.Type{chat.TypeEdit: content.TypeEdit, chat.TypeReaction: content.TypeReaction, chat.TypeAck: content.TypeAck, chat.TypeItem: content.TypeItem}
 
 // IsRemark tells whether content of a type is about a message.
 func IsRemark(t envelope.Type) bool {
-	return t == content.TypeEdit || t == content.TypeReaction || t == content.TypeAck
+	return t == content.TypeEdit || t == content.TypeReaction || t == content.TypeAck || t == content.TypeItem
 }
 
 // Remark tells whether a row is a remark: one of ours, or one that waits for its

@@ -112,6 +112,7 @@ func (ds *defaults) follow() {
 			}
 		}
 	}
+	named[everybodyID(rs)] = everybody(rs)
 	people := map[string][]identity.UserID{}
 	peopleIn := func(group string) []identity.UserID {
 		if _, known := people[group]; !known {
@@ -173,7 +174,7 @@ func (ds *defaults) look(ctx context.Context) {
 	ds.follow()
 	for _, d := range ds.rooms {
 		over := d.Out > 0 && d.Crowd == 0 && rs.Elapsed()-d.Out > remembered(rs.Cfg.MaxTTL)
-		if rs.hist.Closed() || !d.dirty && !over {
+		if rs.hist.Closed() || !d.dirty && !over || ds.silent(d) {
 			continue
 		}
 		t := rs.hist.Begin()

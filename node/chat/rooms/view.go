@@ -22,7 +22,9 @@ func (rs *Rooms) List() (out []chat.Room) {
 		out = append(out, rs.view(r))
 	}
 	for _, d := range rs.defaults.all() {
-		out = append(out, rs.defaults.view(d))
+		if !rs.defaults.silent(d) {
+			out = append(out, rs.defaults.view(d))
+		}
 	}
 	for id, q := range rs.requests.all() {
 		if rs.kept[id] == nil && !IsDefault(rs, id) {

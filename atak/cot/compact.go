@@ -1,0 +1,275 @@
+package cot
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The compact form is ours, for thin links: the tree of an event, with one byte for a
+// well-known word, and numbers, times and ids in binary. A text takes a short form only if
+// that gives it back to the letter. mesh/envelope/ENVELOPE.md, section 15, has the layout.
+const compactVersion = 1
+
+// What the first byte of a value says; a smaller one is the number of a word.
+const (
+	asText     = 0xf0 + iota // length, bytes
+	asBefore                 // number of an earlier value
+	asUUID                   // 16 bytes, in small letters
+	asBigUUID                // in capitals
+	asHex                    // length, bytes
+	asTime                   // ms from the event's time
+	asPrefixed               // number of a word, the value that follows it
+	asNumbers                // and the two after it: 1 to 3 times digits after the point, all digits
+)
+
+// Compact writes the event without its uid, which whoever keeps it has as its name. Times
+// are kept to the millisecond.
+func (e *Event) Compact() []byte {
+	at, start := e.Time.UnixMilli(), e.Start.UnixMilli()
+	w := compactor{b: []byte{compactVersion}, at: at, before: map[string]int{e.UID: 0}}
+	w.b = binary.AppendVarint(binary.AppendVarint(binary.AppendVarint(w.b, at), start-at), e.Stale.UnixMilli()-start)
+	for _, s := range []string{e.Type, e.How, number(e.Point.Lat), number(e.Point.Lon), number(e.Point.HAE), number(e.Point.CE), number(e.Point.LE)} {
+		w.value(s)
+	}
+	w.inside(&Element{Attrs: e.optional(), Children: e.Detail})
+	return w.b
+}
+
+type compactor struct {
+	b      []byte
+	at     int64
+	before map[string]int
+}
+
+func (w *compactor) count(n int) { w.b = binary.AppendUvarint(w.b, uint64(n)) }
+
+// inside writes all of an element but its name.
+func (w *compactor) inside(e *Element) {
+	w.count(len(e.Attrs)<<2 | min(len(e.Text), 1)<<1 | min(len(e.Children), 1))
+	for _, a := range e.Attrs {
+		w.value(a.Name)
+		w.value(a.Value)
+	}
+	if e.Text != "" {
+		w.value(e.Text)
+	}
+	if len(e.Children) > 0 {
+		w.count(len(e.Children))
+	}
+	for i := range e.Children {
+		w.value(e.Children[i].Name)
+		w.inside(&e.Children[i])
+	}
+}
+
+func (w *compactor) value(s string) {
+	if n, ok := wordNumbers[s]; ok {
+		w.b = append(w.b, n)
+		return
+	}
+	if n, ok := w.before[s]; ok {
+		w.b = append(w.b, asBefore)
+		w.count(n)
+		return
+	}
+	w.before[s] = len(w.before)
+	if i := slices.IndexFunc(prefixes, func(p string) bool { return strings.HasPrefix(s, p) }); i >= 0 {
+		w.b, s = append(w.b, asPrefixed, wordNumbers[prefixes[i]]), s[len(prefixes[i]):]
+	}
+	w.spell(s)
+}
+
+func (w *compactor) spell(s string) {
+	if b, ok := appendNumbers(w.b, s); ok {
+		w.b = b
+		return
+	}
+	raw, err := hex.DecodeString(strings.ReplaceAll(s, "-", ""))
+	t, notTime := time.Parse(timeLayout, s)
+	switch {
+	case err == nil && len(raw) == 16 && uuid(raw) == s:
+		w.b = append(append(w.b, asUUID), raw...)
+	case err == nil && len(raw) == 16 && strings.ToUpper(uuid(raw)) == s:
+		w.b = append(append(w.b, asBigUUID), raw...)
+	case err == nil && hex.EncodeToString(raw) == s:
+		w.b = append(binary.AppendUvarint(append(w.b, asHex), uint64(len(raw))), raw...)
+	case notTime == nil && t.Format(timeLayout) == s:
+		w.b = binary.AppendVarint(append(w.b, asTime), t.UnixMilli()-w.at)
+	default:
+		w.b = append(binary.AppendUvarint(append(w.b, asText), uint64(len(s))), s...)
+	}
+}
+
+func uuid(b []byte) string {
+	h := hex.EncodeToString(b)
+	return h[:8] + "-" + h[8:12] + "-" + h[12:16] + "-" + h[16:20] + "-" + h[20:]
+}
+
+// maxPlaces is the most digits after the point.
+const maxPlaces = 24
+
+func appendNumbers(b []byte, s string) ([]byte, bool) {
+	parts := strings.SplitN(s, ",", 3)
+	b = append(b, asNumbers+byte(len(parts)-1))
+	for _, p := range parts {
+		whole, places, _ := strings.Cut(p, ".")
+		digits, err := strconv.ParseInt(whole+places, 10, 64)
+		if err != nil || len(places) > maxPlaces || decimal(digits, len(places)) != p {
+			return nil, false
+		}
+		b = binary.AppendVarint(append(b, byte(len(places))), digits)
+	}
+	return b, true
+}
+
+func decimal(digits int64, places int) string {
+	s, minus := strings.CutPrefix(strconv.FormatInt(digits, 10), "-")
+	if places > 0 {
+		s = strings.Repeat("0", max(0, places+1-len(s))) + s
+		s = s[:len(s)-places] + "." + s[len(s)-places:]
+	}
+	if minus {
+		return "-" + s
+	}
+	return s
+}
+
+// ParseCompact undoes Compact, under the limits of an event.
+func ParseCompact(uid string, b []byte) (Event, error) {
+	if len(b) == 0 || b[0] != compactVersion {
+		return Event{}, malformed("its form is not known to this version")
+	}
+	r := expander{b: b[1:], before: []string{uid}}
+	r.at = r.signed()
+	start := r.at + r.signed()
+	stale := start + r.signed()
+	root := E("event", "uid", uid, "type", r.value(), "how", r.value(), "time", stamp(r.at), "start", stamp(start), "stale", stamp(stale))
+	point := E("point", "lat", r.value(), "lon", r.value(), "hae", r.value(), "ce", r.value(), "le", r.value())
+	detail := Element{Name: "detail"}
+	r.inside(&detail, 2)
+	if r.bad || len(r.b) > 0 {
+		return Event{}, malformed("its compact form is damaged, or too large")
+	}
+	root.Attrs, detail.Attrs = append(root.Attrs, detail.Attrs...), nil
+	root.Children = []Element{point, detail}
+	return ParseXML(root.appendXML(nil)) // one judge of what names and texts may be
+}
+
+func stamp(ms int64) string { return time.UnixMilli(ms).UTC().Format(timeLayout) }
+
+// An expander reads the compact form. After a fault it yields nothing but zeros.
+type expander struct {
+	b      []byte
+	at     int64
+	before []string
+	size   int // of all values so far
+	bad    bool
+}
+
+func (r *expander) fail() { r.b, r.bad = nil, true }
+
+func (r *expander) take(n int) []byte {
+	if n > len(r.b) {
+		r.fail()
+		return make([]byte, min(n, 16))
+	}
+	b := r.b[:n]
+	r.b = r.b[n:]
+	return b
+}
+
+func (r *expander) signed() int64 {
+	v, n := binary.Varint(r.b)
+	if n <= 0 {
+		r.fail()
+		return 0
+	}
+	r.b = r.b[n:]
+	return v
+}
+
+func (r *expander) count() int {
+	v, n := binary.Uvarint(r.b)
+	if n <= 0 || v > MaxEvent {
+		r.fail()
+		return 0
+	}
+	r.b = r.b[n:]
+	return int(v)
+}
+
+func (r *expander) inside(e *Element, depth int) {
+	head := r.count()
+	if depth > MaxDepth {
+		r.fail()
+	}
+	for n := head >> 2; n > 0 && !r.bad; n-- {
+		e.Attrs = append(e.Attrs, Attr{r.value(), r.value()})
+	}
+	if head&2 != 0 {
+		e.Text = r.value()
+	}
+	if head&1 == 0 {
+		return
+	}
+	for n := r.count(); n > 0 && !r.bad; n-- {
+		child := Element{Name: r.value()}
+		r.inside(&child, depth+1)
+		e.Children = append(e.Children, child)
+	}
+}
+
+func (r *expander) pick(list []string, n int) string {
+	if n >= len(list) {
+		r.fail()
+		return ""
+	}
+	return list[n]
+}
+
+func (r *expander) value() (s string) {
+	switch form := r.take(1)[0]; {
+	case form < asText:
+		s = r.pick(words, int(form))
+	case form == asBefore:
+		s = r.pick(r.before, r.count())
+	default:
+		if form == asPrefixed {
+			s, form = r.pick(words, int(r.take(1)[0])), r.take(1)[0]
+		}
+		s += r.spelt(form)
+		r.before = append(r.before, s)
+	}
+	if r.size += len(s) + 1; r.size > MaxEvent {
+		r.fail()
+	}
+	return s
+}
+
+func (r *expander) spelt(form byte) string {
+	switch form {
+	case asText:
+		return string(r.take(r.count()))
+	case asUUID:
+		return uuid(r.take(16))
+	case asBigUUID:
+		return strings.ToUpper(uuid(r.take(16)))
+	case asHex:
+		return hex.EncodeToString(r.take(r.count()))
+	case asTime:
+		return stamp(r.at + r.signed())
+	case asNumbers, asNumbers + 1, asNumbers + 2:
+		parts := make([]string, form-asNumbers+1)
+		for i := range parts {
+			places := int(r.take(1)[0])
+			parts[i] = decimal(r.signed(), min(places, maxPlaces))
+		}
+		return strings.Join(parts, ",")
+	}
+	r.fail()
+	return ""
+}

@@ -1,0 +1,226 @@
+package object
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"outrider/atak/cot"
+)
+
+// Limits of an Object.
+const (
+	MaxPoints  = 1000
+	MaxLabel   = 256    // bytes
+	MaxRemarks = 16_000 // bytes
+	maxRadius  = 20e6   // metres: half way round the Earth
+)
+
+// holds is when an object goes stale whose maker does not say.
+const holds = 30 * 24 * time.Hour
+
+// types are those of new objects.
+var types = map[Kind]string{Marker: "b-m-p-s-m", Line: "u-d-f", Area: "u-d-f", Circle: "u-d-c-c", Route: "b-m-r", Emergency: "b-a-o-tbl"}
+
+// alerts are what clients call the types of alerts.
+var alerts = map[string]string{"b-a-o-tbl": "911 Alert", "b-a-o-pan": "Ring The Bell", "b-a-o-opn": "In Contact", "b-a-g": "Geo-fence Breached"}
+
+var typeForm = regexp.MustCompile(`^\w+(-\w+)*$`)
+
+// check judges what differs from before: clients may have made more than a page can.
+func (o Object) check(was Object) error {
+	least, path := map[Kind]int{Line: 2, Route: 2, Area: 3}[o.Kind]
+	_, colour := argb(o.Colour)
+	_, fill := argb(o.Fill)
+	switch n := len(o.Points); {
+	case types[o.Kind] == "":
+		return invalid("kind is marker, line, area, circle, route or emergency")
+	case path && (n < least || n > max(MaxPoints, len(was.Points))):
+		return invalid("this kind has %d to %d points", least, MaxPoints)
+	case !path && n != 1:
+		return invalid("this kind has one point")
+	case slices.ContainsFunc(o.Points, func(p [2]float64) bool { return !onEarth(p) }):
+		return invalid("a point is [latitude, longitude], in degrees on Earth")
+	case o.Kind == Circle && !(o.Radius > 0 && o.Radius <= maxRadius):
+		return invalid("a circle has a radius above 0 and of at most %.0f m", maxRadius)
+	case len(o.Label) > max(MaxLabel, len(was.Label)) || len(o.Remarks) > max(MaxRemarks, len(was.Remarks)):
+		return invalid("a label has at most %d bytes, remarks %d", MaxLabel, MaxRemarks)
+	case o.Colour != "" && !colour || o.Fill != "" && !fill:
+		return invalid("a colour is written #rrggbb")
+	case o.Type != was.Type && !typeForm.MatchString(o.Type):
+		return invalid("type is a CoT type, such as a-h-G")
+	}
+	return nil
+}
+
+// Event makes the event of an object as of now. Of old, which may be nil, all stays that
+// the object does not say otherwise.
+func (o Object) Event(uid string, old *cot.Event, now time.Time) (cot.Event, error) {
+	var was Object
+	e := cot.Event{UID: uid, How: "h-g-i-g-o", Point: cot.NoPoint}
+	if old != nil {
+		was, e = Of(old), *old
+		e.Detail = clone(e.Detail)
+	} else if o.Kind != Emergency {
+		e.Detail = []cot.Element{cot.E("archive")}
+	}
+	moved := o.Kind != was.Kind || !slices.Equal(o.Points, was.Points)
+	if o.Kind == was.Kind {
+		o.Type = cmp.Or(o.Type, was.Type)
+	}
+	if o.Type == "" || o.Type == was.Type && (o.Kind != was.Kind || moved && o.Type == "u-d-r") { // a rectangle with a corner moved is none
+		o.Type = types[o.Kind]
+	}
+	if err := o.check(was); err != nil {
+		return e, err
+	}
+	now = now.UTC().Truncate(time.Millisecond)
+	e.Type, e.Time, e.Start, e.Stale = o.Type, now, now, cmp.Or(o.Stale, now.Add(holds))
+	if o.Type != was.Type {
+		drop(&e, "usericon") // it would go on showing what it was
+	}
+	if o.Kind != was.Kind {
+		drop(&e, "shape", "link_attr", "emergency")
+	}
+	if moved {
+		o.place(&e)
+	}
+	o.describe(&e, was)
+	if Of(&e).Kind != o.Kind {
+		return e, invalid("its type or points are not those of its kind")
+	}
+	return e, cmp.Or(check(&e), e.Check())
+}
+
+func clone(list []cot.Element) []cot.Element {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].Attrs, list[i].Children = slices.Clone(list[i].Attrs), clone(list[i].Children)
+	}
+	return list
+}
+
+func drop(e *cot.Event, names ...string) {
+	e.Detail = slices.DeleteFunc(e.Detail, func(d cot.Element) bool { return slices.Contains(names, d.Name) })
+}
+
+// need finds an element or adds it, and sets attributes: names and values in turn.
+func need(list *[]cot.Element, name string, attrs ...string) *cot.Element {
+	i := slices.IndexFunc(*list, func(d cot.Element) bool { return d.Name == name })
+	if i < 0 {
+		i, *list = len(*list), append(*list, cot.E(name))
+	}
+	for ; len(attrs) > 1; attrs = attrs[2:] {
+		(*list)[i].Set(attrs[0], attrs[1])
+	}
+	return &(*list)[i]
+}
+
+func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+// place writes the points. One that stays keeps what was said of it, and so does one that
+// has moved among as many as before.
+func (o Object) place(e *cot.Event) {
+	var links, before []cot.Element
+	at := map[[2]float64]int{}
+	e.Detail = slices.DeleteFunc(e.Detail, func(d cot.Element) bool {
+		p, is := vertex(&d)
+		if is {
+			at[p], before = len(before), append(before, d)
+		}
+		return is
+	})
+	e.Point = cot.NoPoint
+	e.Point.Lat, e.Point.Lon = o.Points[0][0], o.Points[0][1]
+	points := o.Points
+	switch o.Kind {
+	case Area:
+		points = append(slices.Clone(points), points[0])
+	case Line, Route:
+	default:
+		return
+	}
+	taken := make([]bool, len(before))
+	links = make([]cot.Element, len(points))
+	for i, p := range points {
+		if j, stays := at[p]; stays && !taken[j] {
+			links[i], taken[j] = before[j], true
+		}
+	}
+	for i, p := range points {
+		if l := &links[i]; l.Name == "" {
+			if *l = cot.E("link"); len(before) == len(points) && !taken[i] {
+				*l = before[i]
+			}
+			l.Set("point", decimal(p[0])+","+decimal(p[1]))
+		}
+		if o.Kind == Route && links[i].Attr("uid") == "" {
+			links[i] = waypoint(links[i].Attr("point"), i, len(points))
+		}
+	}
+	e.Detail = append(links, e.Detail...)
+}
+
+// waypoint is the point i of a route of n. Its ends have names; the others only bend it.
+func waypoint(point string, i, n int) cot.Element {
+	var id [16]byte
+	rand.Read(id[:]) // never fails, says its documentation
+	name, kind := map[int]string{0: "SP", n - 1: "TGT"}[i], "b-m-p-w"
+	if name == "" {
+		kind = "b-m-p-c"
+	}
+	return cot.E("link", "uid", fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:]), "callsign", name, "type", kind, "point", point, "remarks", "", "relation", "c")
+}
+
+// describe writes words, colours and sizes that are not as they were.
+func (o Object) describe(e *cot.Event, was Object) {
+	d, anew := &e.Detail, o.Kind != was.Kind || o.Type != was.Type
+	if o.Label != was.Label {
+		need(d, "contact", "callsign", o.Label)
+	}
+	if o.Remarks != was.Remarks {
+		need(d, "remarks").Text = o.Remarks
+	}
+	if fill, _ := argb(cmp.Or(o.Fill, "#00000000")); !strings.EqualFold(o.Fill, was.Fill) {
+		need(d, "fillColor", "value", fill)
+	}
+	if o.Kind == Circle && o.Radius != was.Radius {
+		need(&need(d, "shape").Children, "ellipse", "major", decimal(o.Radius), "minor", decimal(o.Radius), "angle", "360")
+	}
+	if o.Kind == Emergency && anew {
+		need(d, "emergency", "type", cmp.Or(alerts[o.Type], "Custom")).Text = o.Label
+	}
+	if o.Kind == Route && anew {
+		need(d, "link_attr", "method", "Walking", "direction", "Infil", "routetype", "Primary", "order", "Ascending Check Points", "prefix", "CP")
+	}
+	if anew || !strings.EqualFold(o.Colour, was.Colour) {
+		o.paint(e)
+	}
+}
+
+// paint writes the colour where clients look for that of the kind.
+func (o Object) paint(e *cot.Event) {
+	drop(e, "color", "strokeColor")
+	d := &e.Detail
+	colour, has := argb(o.Colour)
+	switch {
+	case o.Kind == Route:
+		need(d, "link_attr", "color", map[bool]string{true: colour, false: "-1"}[has])
+	case !has:
+	case o.Kind != Marker && o.Kind != Emergency:
+		need(d, "strokeColor", "value", colour)
+		if e.Find("strokeWeight") == nil {
+			need(d, "strokeWeight", "value", "3.0")
+		}
+	default:
+		need(d, "color", "argb", colour)
+		if icon := e.Find("usericon").Attr("iconsetpath"); o.Type == types[Marker] && (icon == "" || strings.HasPrefix(icon, "COT_MAPPING_SPOTMAP")) {
+			need(d, "usericon", "iconsetpath", "COT_MAPPING_SPOTMAP/b-m-p-s-m/"+colour)
+		}
+	}
+}

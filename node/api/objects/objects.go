@@ -1,0 +1,187 @@
+// Package objects has the calls of the HTTP interface for the shared map. Package api
+// binds them, and API.md describes them.
+//
+// One id may stand in several conversations, since a TAK client sends a marker to one
+// person after the other. Users see one object: an alert before all else, then the newest.
+package objects
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/object"
+	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+)
+
+// A Request is one call of a user who is logged in.
+type Request struct {
+	*http.Request
+	User chat.Items
+	Now  time.Time
+
+	Body func(into any) error // nil: there must be none
+	Whom func(to, in string) (identity.Conversation, error)
+}
+
+// A Call returns the answer, or nil for none.
+type Call func(Request) (any, error)
+
+// Calls are the calls by their patterns.
+func Calls() map[string]Call {
+	return map[string]Call{"GET /v1/objects": list, "PUT /v1/objects/{id}": put, "DELETE /v1/objects/{id}": remove}
+}
+
+// A held object is an item that stands and can be read.
+type held struct {
+	chat.Item
+	event cot.Event
+}
+
+// standing reads items, and puts last the one that users see of each id.
+func standing(items []chat.Item) (out []held) {
+	for _, i := range items {
+		if e, err := object.Unpack(i.Key, i.Body); err == nil && i.Space == object.Space && i.Personal == object.IsAlert(e.Type) {
+			out = append(out, held{i, e})
+		}
+	}
+	slices.SortStableFunc(out, func(a, b held) int { return object.Compare(a.Personal, a.Version, b.Personal, b.Version) })
+	return out
+}
+
+func about(i chat.Item) wire.Object {
+	return wire.Object{
+		ID: i.Key, In: i.In.String(), Everybody: i.Everybody, Author: i.Author.ID.String(), AuthorName: i.Author.Name, Mine: i.Author.Self,
+		Points: [][]float64{}, Changed: wire.Time{Time: i.Changed}, Deleted: i.Deleted, Readers: i.Readers, Reached: len(i.Reached),
+	}
+}
+
+func (h held) view() wire.Object {
+	v, o := about(h.Item), object.Of(&h.event)
+	v.Kind, v.Type, v.Label, v.Remarks, v.Colour, v.Fill, v.RadiusM = string(o.Kind), o.Type, o.Label, o.Remarks, o.Colour, o.Fill, o.Radius
+	for _, p := range o.Points {
+		v.Points = append(v.Points, []float64{p[0], p[1]})
+	}
+	if v.Stale.Time = o.Stale; h.Personal {
+		v.Stale.Time = h.Expires // an alert holds until it is cancelled, whatever its event says
+	}
+	return v
+}
+
+// Changed is the event of an update; false if it has none.
+func Changed(u chat.Update) (wire.Object, bool) {
+	c := u.Item
+	if c == nil || c.Space != object.Space || u.Kind != chat.UpdateItem && !c.Personal { // only of alerts each receipt is news
+		return wire.Object{}, false
+	}
+	if all := standing(append(slices.Clone(c.Beside), c.Item)); len(all) > 0 {
+		return all[len(all)-1].view(), true
+	}
+	gone := about(c.Item)
+	gone.Deleted = true
+	return gone, true
+}
+
+func list(r Request) (any, error) {
+	items, err := r.User.List(r.Context(), object.Space, "")
+	out, seen := wire.Objects{Objects: []wire.Object{}}, map[string]bool{}
+	for _, h := range slices.Backward(standing(items)) {
+		if !seen[h.Key] {
+			out.Objects, seen[h.Key] = append(out.Objects, h.view()), true
+		}
+	}
+	slices.Reverse(out.Objects)
+	return out, err
+}
+
+func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
+
+var errOthersAlert = &chat.Plain{Text: "only who has raised an alert changes or cancels it", Is: chat.ErrState}
+
+// read reads the body and finds what stands under the id.
+func (r Request) read(body any) ([]held, error) {
+	if err := r.Body(body); err != nil {
+		return nil, err
+	}
+	items, err := r.User.List(r.Context(), object.Space, r.PathValue("id"))
+	return standing(items), err
+}
+
+func objectOf(in wire.Object) (object.Object, error) {
+	o := object.Object{
+		Kind: object.Kind(in.Kind), Type: in.Type, Label: in.Label, Remarks: in.Remarks, Colour: in.Colour, Fill: in.Fill, Radius: in.RadiusM, Stale: in.Stale.Time,
+	}
+	for _, p := range in.Points {
+		if len(p) != 2 {
+			return o, invalid("a point is [latitude, longitude]")
+		}
+		o.Points = append(o.Points, [2]float64(p))
+	}
+	return o, nil
+}
+
+func put(r Request) (any, error) {
+	var in wire.Object
+	before, err := r.read(&in)
+	if err != nil {
+		return nil, err
+	}
+	d := chat.ItemDraft{Space: object.Space, Key: r.PathValue("id"), Personal: in.Kind == string(object.Emergency)}
+	var old *cot.Event
+	if n := len(before) - 1; n >= 0 {
+		switch old, d.To = &before[n].event, before[n].In; { // unless it is told to, it goes to nobody new
+		case before[n].Personal && !before[n].Author.Self:
+			return nil, errOthersAlert
+		case before[n].Personal != d.Personal:
+			return nil, invalid("an alert stays an alert, and another object does not become one: give it a new id")
+		}
+	}
+	switch {
+	case in.ID != "" && in.ID != d.Key || in.Deleted:
+		return nil, invalid("the body names another id, or a deleted object; DELETE deletes")
+	case in.In == wire.Everybody && in.To == "":
+		d.To = identity.Conversation{}
+	case in.To != "" || in.In != "":
+		if d.To, err = r.Whom(in.To, in.In); err != nil {
+			return nil, err
+		}
+	}
+	o, err := objectOf(in)
+	if err != nil {
+		return nil, err
+	}
+	e, err := o.Event(d.Key, old, r.Now)
+	if err == nil {
+		d.Body, err = object.Pack(e)
+	}
+	if err != nil {
+		return nil, invalid(err.Error())
+	}
+	if d.TTL = object.Life(&e); d.Personal {
+		d.Precedence = bundle.Flash
+	}
+	i, err := r.User.Put(r.Context(), d)
+	return held{i, e}.view(), err
+}
+
+// remove deletes an id wherever it stands.
+func remove(r Request) (any, error) {
+	all, err := r.read(nil)
+	if err == nil && len(all) == 0 {
+		err = &chat.Plain{Text: "no object has that id", Is: chat.ErrNotFound}
+	}
+	for _, h := range all {
+		if h.Personal && !h.Author.Self {
+			err = errors.Join(err, errOthersAlert)
+			continue
+		}
+		_, failed := r.User.Put(r.Context(), chat.ItemDraft{To: h.In, Space: h.Space, Key: h.Key, Personal: h.Personal, Precedence: h.Precedence, TTL: object.Life(&h.event)})
+		err = errors.Join(err, failed)
+	}
+	return nil, err
+}

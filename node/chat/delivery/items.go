@@ -1,0 +1,61 @@
+package delivery
+
+import (
+	"context"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+	"outrider/node/chat/items"
+)
+
+// newShelf makes the items of a user, once the parts are there that send and end rows.
+func newShelf(own history.Owner, u *Parts) *items.Shelf {
+	sh := items.New(own, u.Parts, u.Rooms, items.Rows{Withheld: u.Rules.Withheld, Hidden: u.Marks.Hides, Drop: u.Outbox.dropItems, Give: u.Outbox.giveItem})
+	u.Screens.items, u.Progress.items, u.Inbox.items = sh, sh, sh
+	return sh
+}
+
+func (ob *outbox) dropItems(ctx context.Context, rows []*history.Record) error {
+	t := ob.hist.Begin()
+	for _, r := range rows {
+		ob.lifetimes.erase(t, r)
+		if r.Out && !r.Synced && !r.Gone && r.Taken() && !r.Settled() {
+			t.Then(func() { ob.PurgeOwn(ctx, *r.Sealed) })
+		}
+	}
+	return ob.hist.Commit(ctx, t)
+}
+
+func (ob *outbox) giveItem(ctx context.Context, r *history.Record, to []identity.UserID) error {
+	for _, u := range to {
+		r.Devices = append(r.Devices, history.DeviceRecord{User: u})
+	}
+	if r.Sealed != nil {
+		return ob.reseal(ctx, r)
+	}
+	if err := ob.hist.Save(ctx, r); err != nil {
+		return err
+	}
+	return ob.advance(ctx, r)
+}
+
+// endItem shreds a version whose time is over. Its note stays for as long as an older
+// version can come.
+func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
+	was := *r
+	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
+	if r.Out {
+		t.Add(lt.undelivered.openDrops(r)...)
+	}
+	r.Ends, r.Run = lt.Elapsed()+int64(lt.Cfg.MaxTTL/time.Second), lt.hist.Naps.Began()
+	lt.empty(t, r, chat.StateExpired)
+	t.Add(lt.hist.ExpiryOp(r))
+	t.Then(func() {
+		delete(lt.undelivered.Ids, r.Msg)
+		if len(was.Item.Body) > 0 {
+			lt.screens.items.Show(chat.UpdateItem, &was)
+		}
+	})
+}

@@ -1,0 +1,234 @@
+// Package items has what the people of a conversation keep together under names. Each
+// version of an item is a hidden row, sent and ended as a text is. Of an item's versions
+// the same one counts on every device, in any order of arrival, and the others are shredded.
+//
+// mesh/envelope/ENVELOPE.md, section 15, has the rules.
+package items
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+	"outrider/node/chat/rooms"
+)
+
+// Rows is what only package delivery knows of a row, or can do with it.
+type Rows struct {
+	Withheld func(*history.Record) string
+	Hidden   func(identity.Conversation) bool
+	// Drop shreds rows, and takes those of this device off the mesh.
+	Drop func(context.Context, []*history.Record) error
+	// Give sends a row of this device again, for more people.
+	Give func(context.Context, *history.Record, []identity.UserID) error
+}
+
+// A Shelf holds the items of one user. The session's lock guards it.
+type Shelf struct {
+	history.Owner
+	hist   *history.History
+	stamps *history.Stamps
+	people *epochs.People
+	epochs *epochs.Epochs
+	rooms  *rooms.Rooms
+	rows   Rows
+
+	usage   map[identity.UserID]usage
+	counted int64                                       // when usage was, s of Clock.Elapsed
+	given   map[identity.Conversation][]identity.UserID // see Give
+}
+
+// New returns the shelf of a user.
+func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, rows Rows) *Shelf {
+	return &Shelf{Owner: own, hist: below.Hist, stamps: below.Stamps, people: below.People, epochs: below.Epochs, rooms: rs, rows: rows}
+}
+
+func (sh *Shelf) author(r *history.Record) identity.UserID {
+	if r.Out {
+		return sh.User
+	}
+	return r.By()
+}
+
+// compare orders the versions of an item. At the same version a deletion wins: nobody
+// makes an item stay by giving it the highest.
+func compare(a, b *history.Record) int {
+	void := func(r *history.Record) int { return 1 - min(len(r.Item.Body), 1) }
+	return cmp.Or(cmp.Compare(a.Version(), b.Version()), void(a)-void(b), cmp.Compare(a.SentMS, b.SentMS),
+		bytes.Compare(a.From[:], b.From[:]), bytes.Compare(a.Item.Body, b.Item.Body))
+}
+
+func (sh *Shelf) over(r *history.Record) bool { return r.Gone || sh.Elapsed() >= r.Ends }
+
+func (sh *Shelf) stands(r *history.Record) bool { return !sh.over(r) && len(r.Item.Body) > 0 }
+
+// current returns the row that counts at each place that begins so. One that a policy
+// withholds replaces nothing meanwhile.
+func (sh *Shelf) current(prefix []byte) (out []*history.Record, err error) {
+	for r, err := range sh.hist.Items(prefix) {
+		switch last := len(out) - 1; {
+		case err != nil:
+			return nil, fmt.Errorf("chat: read items: %w", err)
+		case sh.rows.Withheld(r) != "":
+		case last < 0 || !bytes.Equal(out[last].Item.Place, r.Item.Place):
+			out = append(out, r)
+		case compare(r, out[last]) > 0:
+			out[last] = r
+		}
+	}
+	return out, nil
+}
+
+// List is chat.Items.List.
+func (sh *Shelf) List(space, key string) (out []chat.Item, err error) {
+	rows, err := sh.current(sh.hist.ItemPrefix(space, key))
+	slices.SortFunc(rows, compare)
+	for _, r := range rows {
+		if !sh.over(r) && !sh.rows.Hidden(r.To()) && strings.HasPrefix(r.Item.Space+"/", space+"/") {
+			out = append(out, sh.View(r))
+		}
+	}
+	return out, err
+}
+
+// View is what a user sees of a row that has its content.
+func (sh *Shelf) View(r *history.Record) chat.Item {
+	v := chat.Item{
+		In: r.To(), Everybody: rooms.OfEverybody(sh.rooms, r.To()), Space: r.Item.Space, Key: r.Item.Key, Deleted: !sh.stands(r), Personal: r.Item.Personal,
+		Version: r.Version(), Author: sh.people.Person(sh.author(r)), Precedence: r.Prec,
+		Changed: sh.stamps.Wrote(r), Expires: sh.Cfg.Clock.Now().Add(r.Left(sh.Elapsed())),
+	}
+	if !v.Deleted {
+		v.Body = r.Item.Body
+	}
+	if !r.Out || r.Synced {
+		return v
+	}
+	states := r.States()
+	v.Readers, v.Failed = len(states), r.State == chat.StateFailed
+	if r.Kind == identity.Direct {
+		v.Readers, states = 1, map[identity.UserID]chat.State{r.In: states[identity.UserID{}]}
+	}
+	for u, st := range states {
+		if st != "" {
+			v.Reached = append(v.Reached, sh.people.Person(u))
+		}
+	}
+	slices.SortFunc(v.Reached, func(a, b chat.Person) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
+	return v
+}
+
+// Show tells the screens of a row, if it is the one that counts.
+func (sh *Shelf) Show(kind chat.UpdateKind, r *history.Record) {
+	if r.Gone || sh.hist.Closed() || sh.rows.Hidden(r.To()) || sh.rows.Withheld(r) != "" {
+		return
+	}
+	rows, err := sh.current(sh.hist.ItemPrefix(r.Item.Space, r.Item.Key))
+	if err != nil {
+		return // screens ask again by themselves
+	}
+	change := chat.ItemChange{Item: sh.View(r)}
+	for _, o := range rows {
+		switch here := bytes.Equal(o.Item.Place, r.Item.Place); {
+		case here && o.Msg != r.Msg:
+			return
+		case !here && !sh.over(o) && !sh.rows.Hidden(o.To()):
+			change.Beside = append(change.Beside, sh.View(o))
+		}
+	}
+	sh.Cfg.Notify(sh.User, chat.Update{Kind: kind, Item: &change})
+}
+
+// Take gives a version that has arrived its row. What it replaces goes only when it is
+// durable, so that no crash leaves neither.
+func (sh *Shelf) Take(t *history.Tx, r *history.Record) {
+	r.Item.Place = sh.hist.ItemPlace(r.To(), sh.author(r), r.Item.Item)
+	sh.hist.Put(t, r)
+	t.Add(sh.hist.NameOps(r)...)
+	t.Finally(func(ctx context.Context) { sh.Settle(ctx, r) })
+}
+
+// Settle shreds the versions that do not count beside a new one, and tells the screens.
+// Of those that are withheld the newest stays, for when a policy allows it.
+func (sh *Shelf) Settle(ctx context.Context, r *history.Record) {
+	var all, lost []*history.Record
+	for o, err := range sh.hist.Items(r.Item.Place) {
+		if err == nil { // what cannot be read now loses when it can
+			all = append(all, o)
+		}
+	}
+	slices.SortFunc(all, compare)
+	counts := false
+	for i, o := range slices.Backward(all) {
+		withheld := sh.rows.Withheld(o) != ""
+		if counts || withheld && i < len(all)-1 {
+			lost = append(lost, o)
+			sh.use(o, -1)
+		}
+		counts = counts || !withheld
+	}
+	if len(lost) > 0 {
+		if err := sh.rows.Drop(ctx, lost); err != nil && !history.Quiet(err) {
+			sh.Cfg.Log.Warn("chat: earlier versions of an item stay until they end", "err", err)
+		}
+	}
+	if !slices.ContainsFunc(lost, func(o *history.Record) bool { return o.Msg == r.Msg }) {
+		sh.Show(chat.UpdateItem, r)
+	}
+}
+
+// A Plan says how a draft is to be sent.
+type Plan struct {
+	Same  *history.Record // it says nothing that this row does not: nothing is sent
+	TTL   time.Duration
+	after uint64 // the version that it has to pass
+	item  history.ItemRecord
+}
+
+// Plan looks at what a draft replaces.
+func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
+	p.item.Space, p.item.Key, p.item.Body, p.item.Personal = d.Space, d.Key, d.Body, d.Personal
+	p.item.Place, p.TTL = sh.hist.ItemPlace(d.To, sh.User, p.item.Item), cmp.Or(d.TTL, sh.Cfg.MaxTTL)
+	rows, err := sh.current(sh.hist.ItemPrefix(d.Space, d.Key))
+	more := usage{min(len(d.Body), 1), len(d.Body)}
+	for _, r := range rows {
+		here := bytes.Equal(r.Item.Place, p.item.Place)
+		if here || !d.Personal {
+			p.after = max(p.after, r.Version())
+		}
+		if !here || sh.over(r) {
+			continue
+		}
+		left := r.Left(sh.Elapsed())
+		if r.Out && bytes.Equal(r.Item.Body, d.Body) && r.Prec >= d.Precedence && 2*left > min(p.TTL, sh.Cfg.MaxTTL) {
+			p.Same = r
+		}
+		if p.TTL = max(p.TTL, left); r.Out {
+			more = more.plus(r, -1)
+		}
+	}
+	if err == nil && !sh.fits(sh.User, more, 1, 0) {
+		err = errFull
+	}
+	return p, err
+}
+
+// Fill makes a new row of this device what was planned.
+func (sh *Shelf) Fill(r *history.Record, p Plan) {
+	if sent := uint64(r.SentMS); p.after >= sent {
+		p.item.Lead = p.after + 1 - sent
+	}
+	r.Type, r.Item = chat.TypeItem, &p.item
+	sh.use(r, 1)
+	if _, known := sh.given[r.To()]; sh.given != nil && r.Kind == chat.KindRoom && (!known || len(sh.people.Others(r.To())) != len(sh.given[r.To()])) {
+		sh.given[r.To()] = nil
+	}
+}

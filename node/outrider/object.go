@@ -1,0 +1,135 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+)
+
+func (a *app) objectCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use: "object", GroupID: groupUser, Short: "Markers, drawings and alerts on the shared map",
+		Long: `Object lists, makes, changes and deletes what stands on the shared map. The page and
+TAK clients show the same objects.`,
+		Example: "  outrider object put rv1 48.137,11.575 --label \"Rally point\"\n  outrider object list",
+	}
+	v := objectVerbs{a}
+	c.AddCommand(v.list(), v.put(), v.remove())
+	return c
+}
+
+// objectVerbs builds the verbs of "outrider object".
+type objectVerbs struct{ *app }
+
+func objectPath(id string) string { return "/v1/objects/" + url.PathEscape(id) }
+
+func (v objectVerbs) list() *cobra.Command {
+	return &cobra.Command{
+		Use: "list", Short: "What stands on the map", Long: "List shows the objects of all your conversations, the newest last.",
+		Example: "  outrider object list --json", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var out wire.Objects
+			return v.do(cmd.Context(), http.MethodGet, "/v1/objects", nil, &out, func() {
+				var rows [][]string
+				for _, o := range out.Objects {
+					rows = append(rows, []string{o.ID, o.Kind, o.Label, fmt.Sprintf("%.5f,%.5f", o.Points[0][0], o.Points[0][1]), o.AuthorName})
+				}
+				v.tableOr("nothing stands on the map", []string{"ID", "KIND", "LABEL", "AT", "BY"}, rows)
+			})
+		},
+	}
+}
+
+func (v objectVerbs) put() *cobra.Command {
+	var said wire.Object
+	c := &cobra.Command{
+		Use: "put ID [LAT,LON]...", Short: "Make or change an object",
+		Long: `Put makes an object, or changes what you name of the one with that id. A new one goes
+to everybody, unless --to names a person, group:TITLE or room:TITLE. Points are in
+degrees; write -- before the first that begins with a minus. An emergency goes at
+FLASH and alerts every TAK client until you delete it, for a day at most.`,
+		Example: "  outrider object put t1 48.137,11.575 --type a-h-G --label Tank\n  outrider object put r1 48.1,11.5 48.2,11.6 --kind route --to group:Convoy",
+		Args:    cobra.MinimumNArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
+	}
+	f := c.Flags()
+	f.StringVar(&said.To, "to", "", "who gets it: a person, group:TITLE or room:TITLE")
+	f.StringVar(&said.Kind, "kind", "", "marker (the default), line, area, circle, route or emergency")
+	f.StringVar(&said.Type, "type", "", "CoT type, such as a-h-G")
+	f.StringVar(&said.Label, "label", "", "what the map calls it")
+	f.StringVar(&said.Remarks, "remarks", "", "more words")
+	f.StringVar(&said.Colour, "colour", "", "#rrggbb")
+	f.StringVar(&said.Fill, "fill", "", "#rrggbb or #rrggbbaa")
+	f.Float64Var(&said.RadiusM, "radius", 0, "of a circle, in metres")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		points, err := pointsOf(args[1:])
+		if err != nil {
+			return err
+		}
+		o, err := v.find(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		for name, field := range map[string][2]*string{
+			"kind": {&o.Kind, &said.Kind}, "type": {&o.Type, &said.Type}, "label": {&o.Label, &said.Label},
+			"remarks": {&o.Remarks, &said.Remarks}, "colour": {&o.Colour, &said.Colour}, "fill": {&o.Fill, &said.Fill},
+		} {
+			if f.Changed(name) {
+				*field[0] = *field[1]
+			}
+		}
+		if f.Changed("radius") {
+			o.RadiusM = said.RadiusM
+		}
+		if points != nil {
+			o.Points = points
+		}
+		o.To, o.In = whom(said.To)
+		o.Stale = wire.Time{}
+		var out wire.Object
+		return v.do(cmd.Context(), http.MethodPut, objectPath(args[0]), o, &out, func() { v.printf("%s %s is on the map\n", clean(out.Kind), clean(out.ID)) })
+	}
+	return c
+}
+
+// find returns the object of an id, or a new marker.
+func (v objectVerbs) find(cmd *cobra.Command, id string) (wire.Object, error) {
+	c, err := v.client()
+	var all wire.Objects
+	if err == nil {
+		_, err = c.call(cmd.Context(), http.MethodGet, "/v1/objects", nil, &all)
+	}
+	if i := slices.IndexFunc(all.Objects, func(o wire.Object) bool { return o.ID == id }); i >= 0 {
+		return all.Objects[i], nil
+	}
+	return wire.Object{Kind: "marker"}, err
+}
+
+func pointsOf(args []string) (points [][]float64, err error) {
+	for _, arg := range args {
+		first, second, _ := strings.Cut(arg, ",")
+		lat, err1 := strconv.ParseFloat(first, 64)
+		lon, err2 := strconv.ParseFloat(second, 64)
+		if err1 != nil || err2 != nil || !(lat >= -90 && lat <= 90 && lon >= -180 && lon <= 180) {
+			return nil, usageError("a point is LAT,LON in degrees, such as 48.137,11.575")
+		}
+		points = append(points, []float64{lat, lon})
+	}
+	return points, nil
+}
+
+func (v objectVerbs) remove() *cobra.Command {
+	return &cobra.Command{
+		Use: "delete ID", Short: "Take an object off all maps", Long: "Delete takes an object off the maps of all who got it. It cancels an emergency of yours.",
+		Example: "  outrider object delete t1", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return v.do(cmd.Context(), http.MethodDelete, objectPath(args[0]), nil, nil, func() { v.printf("%s is deleted\n", clean(args[0])) })
+		},
+	}
+}

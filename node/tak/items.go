@@ -1,0 +1,60 @@
+package tak
+
+import (
+	"context"
+
+	"outrider/atak"
+	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+)
+
+func itemOf(i chat.Item) atak.Item {
+	out := atak.Item{
+		In: atak.ConversationID(i.In.String()), Everybody: i.Everybody, Space: i.Space, Key: i.Key, Body: i.Body, Deleted: i.Deleted, Personal: i.Personal,
+		Mine: i.Author.Self, Version: i.Version, Author: personOf(i.Author), Changed: i.Changed, Expires: i.Expires, Readers: i.Readers, Failed: i.Failed,
+	}
+	for _, p := range i.Reached {
+		out.Reached = append(out.Reached, personOf(p))
+	}
+	return out
+}
+
+// Item tells the clients of a user of an item that has changed, or has come further.
+func (b *Bridge) Item(user identity.UserID, u chat.Update) {
+	if b != nil && (u.Kind == chat.UpdateItem || u.Item.Personal) {
+		b.srv.ItemChanged(atak.PersonID(user.String()), itemOf(u.Item.Item))
+	}
+}
+
+func (u *account) PutItem(ctx context.Context, d atak.ItemDraft) (atak.Item, error) {
+	draft := chat.ItemDraft{Space: d.Space, Key: d.Key, Body: d.Body, Personal: d.Personal, TTL: d.TTL}
+	if d.Flash {
+		draft.Precedence = bundle.Flash
+	}
+	var err error
+	if d.To == "" {
+		err = u.bridge.permitted(u.id)
+	} else {
+		draft.To, err = u.address(d.To)
+	}
+	if err != nil {
+		return atak.Item{}, err
+	}
+	i, err := u.session.Talk().Items().Put(ctx, draft)
+	return itemOf(i), u.failed(err)
+}
+
+func (u *account) DeleteItem(ctx context.Context, d atak.ItemDraft) (atak.Item, error) {
+	d.Body = nil
+	return u.PutItem(ctx, d)
+}
+
+func (u *account) Items(ctx context.Context, space, key string) ([]atak.Item, error) {
+	list, err := u.session.Talk().Items().List(ctx, space, key)
+	out := make([]atak.Item, len(list))
+	for n, i := range list {
+		out[n] = itemOf(i)
+	}
+	return out, u.failed(err)
+}
