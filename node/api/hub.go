@@ -55,12 +55,25 @@ func (h *Hub) Update(user identity.UserID, u chat.Update) {
 	case chat.UpdateRoom:
 		h.about(user, u.Room, "room", wire.RoomChanged{In: u.Room.String()})
 	case chat.UpdateMarks:
-		h.about(user, u.Room, "marks", talk.Changed(u))
+		h.about(user, u.Room, "marks", talk.Changed(u, rowOf(u)))
+	case chat.UpdateRead:
+		h.about(user, u.Room, "read", wire.Skipped{In: u.Room.String(), UpTo: u.UpTo.String(), Changed: rowOf(u)})
 	default:
 		if u.Message != nil {
-			h.about(user, u.Message.In, string(u.Kind), messageView(*u.Message))
+			v := wire.MessageChanged{Message: messageView(*u.Message), Changed: rowOf(u)}
+			if v.IsLast = v.Row != nil && v.Row.Last != nil && v.Row.Last.ID == v.ID; v.IsLast {
+				v.Row.Last = nil
+			}
+			h.about(user, u.Message.In, string(u.Kind), v)
 		}
 	}
+}
+
+func rowOf(u chat.Update) (c wire.Changed) {
+	if u.Row != nil {
+		c.Row = new(conversationView(*u.Row))
+	}
+	return c
 }
 
 // Link publishes a change of a link.
@@ -92,7 +105,7 @@ func (h *Hub) all(kind string, data any) {
 func encode(v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(fmt.Sprintf("api: encode event: %v", err)) // our own types
+		panic(fmt.Sprintf("api: encode: %v", err)) // our own types
 	}
 	return b
 }

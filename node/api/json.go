@@ -1,9 +1,7 @@
 package api
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"mime"
 	"net/http"
@@ -12,20 +10,35 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"outrider/node/api/listen"
+	"outrider/node/api/squeeze"
 	"outrider/node/api/wire"
 )
 
 // writeJSON answers with v. Encoding our own types does not fail.
 func writeJSON(w http.ResponseWriter, status int, v any) {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Sprintf("api: encode answer: %v", err))
+	writeBody(w, status, append(encode(v), '\n'))
+}
+
+// writeSqueezed is writeJSON for lists of messages and conversations, which go compressed to who asks for that.
+func writeSqueezed(w http.ResponseWriter, r *http.Request, v any) {
+	b := append(encode(v), '\n')
+	w.Header().Add("Vary", "Accept-Encoding")
+	if len(b) > 1024 && !listen.From(r).Operator && squeeze.Accepted(r.Header.Get("Accept-Encoding")) {
+		if short := squeeze.JSON(b); len(short) < len(b) {
+			w.Header().Set("Content-Encoding", "gzip")
+			b = short
+		}
 	}
+	writeBody(w, http.StatusOK, b)
+}
+
+func writeBody(w http.ResponseWriter, status int, b []byte) {
 	h := w.Header()
 	h.Set("Content-Type", "application/json; charset=utf-8")
-	h.Set("Content-Length", strconv.Itoa(len(b)+1))
+	h.Set("Content-Length", strconv.Itoa(len(b)))
 	w.WriteHeader(status)
-	_, _ = w.Write(append(b, '\n')) // a client that is gone needs no answer
+	_, _ = w.Write(b) // a client that is gone needs no answer
 }
 
 // decodeJSON reads one JSON object into v: UTF-8, at most MaxJSON bytes, no

@@ -10,6 +10,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/api/find"
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -59,7 +60,7 @@ func (messageRoutes) conversations(w http.ResponseWriter, r *http.Request, ses *
 	for i, c := range cs {
 		out.Conversations[i] = conversationView(c)
 	}
-	writeJSON(w, http.StatusOK, out)
+	writeSqueezed(w, r, out)
 	return nil
 }
 
@@ -68,15 +69,29 @@ func (messageRoutes) conversation(w http.ResponseWriter, r *http.Request, ses *s
 	if err != nil {
 		return err
 	}
-	before, limit, err := pageOf(r)
+	q, err := queryOf(r, "before", "after", "around", "at", "limit")
 	if err != nil {
 		return err
 	}
-	ms, err := ses.user.Messages(r.Context(), conv, before, limit)
+	at, err := find.Where(q)
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.MessagePage{Messages: messageViews(ms), More: len(ms) == limit})
+	var part chat.Window
+	if at == (chat.Where{Limit: at.Limit, Before: at.Before}) {
+		part.Messages, err = ses.user.Messages(r.Context(), conv, at.Before, at.Limit)
+		part.Older, part.Newer = len(part.Messages) == at.Limit, !at.Before.IsZero()
+	} else {
+		part, err = ses.user.Talk().Find().Window(r.Context(), conv, at)
+	}
+	if err != nil {
+		return err
+	}
+	out := wire.Window{MessagePage: wire.MessagePage{Messages: messageViews(part.Messages), More: part.Older}, Newer: part.Newer}
+	if !part.At.IsZero() {
+		out.At = part.At.String()
+	}
+	writeSqueezed(w, r, out)
 	return nil
 }
 
@@ -242,7 +257,7 @@ func (messageRoutes) failures(w http.ResponseWriter, r *http.Request, ses *sessi
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.Messages{Messages: messageViews(shown(r, ms))})
+	writeSqueezed(w, r, wire.Messages{Messages: messageViews(shown(r, ms))})
 	return nil
 }
 

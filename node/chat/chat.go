@@ -301,6 +301,7 @@ const (
 	UpdateRoom    UpdateKind = "room"    // a group or room is new, gone, or has other members or settings
 	UpdateItem    UpdateKind = "object"  // a shared item is new, replaced, deleted or over
 	UpdateMarks   UpdateKind = "marks"   // a conversation has other marks, or the user has deleted a message of it
+	UpdateRead    UpdateKind = "read"    // see Finder.Skip
 )
 
 // An Update tells a user's screens what changed. Message is set for message,
@@ -312,6 +313,9 @@ type Update struct {
 	Room    identity.Conversation
 	Deleted MessageID
 	Item    *ItemChange // of object and state updates
+	Emptied bool
+	UpTo    MessageID     // of a read update
+	Row     *Conversation // as it is now, where the update may have changed it
 }
 
 // Errors that callers tell apart.

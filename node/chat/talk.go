@@ -50,6 +50,7 @@ type Talk interface {
 	Mark(ctx context.Context, c identity.Conversation, change MarkChange) (Marked, error)
 	// Marked lists the conversations that have a mark.
 	Marked(ctx context.Context) ([]Marked, error)
+	Find() Finder
 }
 
 // Said is what people have said about a message, and what it says about others.
@@ -94,6 +95,7 @@ type Marks struct {
 	Muted, Pinned bool
 	Blocked       bool // of a direct one
 	Declined      bool // of a group or room
+	MarkedUnread  bool // on this device
 }
 
 // Marked is a conversation with its marks.
@@ -104,7 +106,7 @@ type Marked struct {
 }
 
 // A MarkChange sets the marks that are not nil.
-type MarkChange struct{ Muted, Pinned, Blocked, Declined *bool }
+type MarkChange struct{ Muted, Pinned, Blocked, Declined, Unread *bool }
 
 // ArchiveTalk is what an entry of the archive says about messages.
 type ArchiveTalk struct {

@@ -24,6 +24,7 @@ func (a *app) inboxCmd() *cobra.Command {
 		Example: "  outrider inbox list\n  outrider inbox list bravo\n  outrider inbox watch",
 	}
 	c.AddCommand(a.inboxListCmd(), a.inboxWatchCmd(), a.inboxDismissCmd())
+	c.AddCommand(findVerbs{a}.all()...)
 	c.AddCommand(markVerbs{a}.all()...)
 	return c
 }

@@ -67,9 +67,9 @@ func (v markVerbs) list() *cobra.Command {
 
 func marksText(m wire.Marks) string {
 	var words []string
-	for i, on := range []bool{m.Pinned, m.Muted, m.Blocked, m.Declined} {
+	for i, on := range []bool{m.Pinned, m.Muted, m.Blocked, m.Declined, m.MarkedUnread} {
 		if on {
-			words = append(words, []string{"pinned", "muted", "blocked", "declined"}[i])
+			words = append(words, []string{"pinned", "muted", "blocked", "declined", "marked unread"}[i])
 		}
 	}
 	return strings.Join(words, ", ")

@@ -37,6 +37,9 @@ const (
 
 	TypeStart               = envelope.TypeStart // see envelope.Keyring.OpenStart
 	TypeTally envelope.Type = 21                 // Tally: receipts of a large room
+
+	// KindNotes has no body. It says that messages are taken in an epoch of one user's devices alone.
+	KindNotes envelope.Type = 22
 )
 
 // Understood are the kinds that this version understands. A device tells
@@ -46,7 +49,7 @@ var Understood = identity.KindsOf(
 	uint64(TypeText), uint64(TypeFile), uint64(TypeLocation), uint64(TypeReceipt), uint64(TypeRecall), uint64(TypeRead),
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem),
-	uint64(TypeStart), uint64(TypeTally),
+	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes),
 )
 
 // maxSeconds is the longest span that a body can name, in seconds.

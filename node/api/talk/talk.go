@@ -24,6 +24,10 @@ type Request struct {
 	Whom   func(to, in string) (identity.Conversation, error)
 	Hidden func(identity.Conversation) bool // from the lists of this request
 	View   func(chat.Message) wire.Message
+	Row    func(chat.Conversation) wire.Conversation
+	Query  func(known ...string) (map[string]string, error)
+	// Patiently does work that may take longer than a call has.
+	Patiently func(work func())
 }
 
 // A Call returns the answer, or nil for none.
@@ -55,7 +59,8 @@ func (r Request) read(body any) (chat.MessageID, error) {
 	return id, r.Body(body)
 }
 
-func (r Request) list(ms []chat.Message) wire.Messages {
+// List writes the messages that this request may see.
+func (r Request) List(ms []chat.Message) wire.Messages {
 	out := wire.Messages{Messages: []wire.Message{}}
 	for _, m := range ms {
 		if !r.Hidden(m.In) {
@@ -134,7 +139,7 @@ func again(r Request) (any, error) {
 		return nil, err
 	}
 	sent, err := r.User.AskAgain(r.Context(), id, p, once)
-	return r.list(sent), err
+	return r.List(sent), err
 }
 
 func remove(r Request) (any, error) {
@@ -147,7 +152,7 @@ func remove(r Request) (any, error) {
 
 func starred(r Request) (any, error) {
 	ms, err := r.User.Starred(r.Context())
-	return r.list(ms), err
+	return r.List(ms), err
 }
 
 func marked(r Request) (any, error) {
@@ -164,9 +169,9 @@ func mark(r Request) (any, error) {
 	if err := r.Body(&in); err != nil {
 		return nil, err
 	}
-	change := chat.MarkChange{Muted: in.Muted, Pinned: in.Pinned, Blocked: in.Blocked, Declined: in.Declined}
+	change := chat.MarkChange{Muted: in.Muted, Pinned: in.Pinned, Blocked: in.Blocked, Declined: in.Declined, Unread: in.Unread}
 	if change == (chat.MarkChange{}) {
-		return nil, invalid("name at least one of muted, pinned, blocked and declined")
+		return nil, invalid("name at least one of muted, pinned, blocked, declined and unread")
 	}
 	c, err := r.Whom(in.To, in.In)
 	if err != nil {

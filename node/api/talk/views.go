@@ -45,8 +45,8 @@ func markedView(m chat.Marked) wire.Marked {
 }
 
 // Changed writes the event of a mark.
-func Changed(u chat.Update) wire.MarksChanged {
-	v := wire.MarksChanged{In: u.Room.String()}
+func Changed(u chat.Update, row wire.Changed) wire.MarksChanged {
+	v := wire.MarksChanged{In: u.Room.String(), Emptied: u.Emptied, Changed: row}
 	if !u.Deleted.IsZero() {
 		v.Deleted = u.Deleted.String()
 	}

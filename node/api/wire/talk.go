@@ -44,6 +44,8 @@ type Marks struct {
 	Pinned   bool `json:"pinned,omitempty"`
 	Blocked  bool `json:"blocked,omitempty"`
 	Declined bool `json:"declined,omitempty"`
+
+	MarkedUnread bool `json:"marked_unread,omitempty"`
 }
 
 // Marked is a conversation with its marks.
@@ -66,12 +68,15 @@ type MarkChange struct {
 	Pinned   *bool  `json:"pinned,omitempty"`
 	Blocked  *bool  `json:"blocked,omitempty"`
 	Declined *bool  `json:"declined,omitempty"`
+	Unread   *bool  `json:"unread,omitempty"`
 }
 
 // MarksChanged is the data of the event marks.
 type MarksChanged struct {
 	In      string `json:"in"`
 	Deleted string `json:"deleted,omitempty"` // a message
+	Emptied bool   `json:"emptied,omitempty"`
+	Changed
 }
 
 // The bodies of POST /v1/messages/{id}/edit, /react, /star and /again.

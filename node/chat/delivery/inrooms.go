@@ -17,6 +17,9 @@ func (ob *outbox) maySayIn(c identity.Conversation) error {
 	if c.Kind == chat.KindRoom {
 		return cmp.Or(ob.mayWrite(), ob.rooms.MayWrite(c))
 	}
+	if c == identity.With(ob.User) {
+		return nil // a note
+	}
 	return ob.mayWriteIn(c)
 }
 
@@ -88,7 +91,7 @@ func (ob *outbox) recallEpoch(ctx context.Context, r *history.Record) (envelope.
 			return r.Sealed.Epoch, nil
 		}
 	}
-	return ob.epochs.EpochFor(ctx, r.To(), r.Prec)
+	return ob.epochAmong(ctx, r, ob.people.Others(r.To()))
 }
 
 // endOutside ends the live shares to rooms that the user is in no more. They would go on

@@ -197,6 +197,7 @@ func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	t.Then(func() {
 		delete(lt.undelivered.Ids, r.Msg)
 		lt.forgetKeys(r)
+		lt.hist.Watch.Erased(r)
 	})
 	lt.hist.Shred(t, r.Msg)
 }
@@ -282,6 +283,7 @@ func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due,
 	case err != nil:
 		return err
 	case !due:
+		lt.hist.Watch.Stored(r)
 		lt.remarks.Mend(t, r)
 		if all && r.Gone { // a crash may have come before the key was shredded
 			return lt.hist.ShredLeft(t, id)

@@ -143,13 +143,18 @@ func (ob *outbox) newOutgoing(a Address) *history.Record {
 func (ob *outbox) putOutgoing(ctx context.Context, t *history.Tx, r *history.Record) error {
 	ob.address(r)
 	r.Narrow()
-	if !ob.epochs.Reachable(r.To()) {
+	if ob.isNote(r) {
+		r.Devices, r.Alone = ob.withWriter(r, nil), ob.alone()
+	} else if !ob.epochs.Reachable(r.To()) {
 		r.State = chat.StateWaiting
 	}
 	ob.hist.Put(t, r)
 	t.Add(ob.hist.NameOps(r)...)
-	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: ob.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{1}})
 	ob.stamps.KeepCount(t)
+	if r.Alone {
+		return ob.hist.Commit(ctx, t)
+	}
+	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: ob.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{1}})
 	if err := ob.hist.Commit(ctx, t); err != nil {
 		return err
 	}
@@ -196,6 +201,8 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		return errors.Join(err, ob.setState(ctx, r, chat.StateFailed, history.FailFull))
 	case err != nil || !ok:
 		return err
+	case ob.isNote(r):
+		return ob.settleNote(ctx, r)
 	case ob.people.All(r.To(), ob.hostedHere):
 		return ob.raise(ctx, r, chat.StateAtNode) // this is a node that serves the recipients
 	case r.State == chat.StateFailed || r.State == chat.StateWaiting:
@@ -222,7 +229,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if ob.remarks.Holds(r, others) {
 		return false, ob.setState(ctx, r, chat.StateWaiting, "")
 	}
-	epoch, err := ob.epochs.EpochAmong(ctx, r.To(), others, r.Prec)
+	epoch, err := ob.epochAmong(ctx, r, others)
 	if err == nil {
 		err = ob.rooms.Precede(ctx, r.To(), epoch)
 	}
@@ -253,7 +260,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 // so that whatever is sent again is the same bundle.
 func (ob *outbox) keepSealed(ctx context.Context, r *history.Record, b epochs.SealedBundle) error {
 	r.Sealed, r.Sole, r.Weak, r.Carriers = &b.Rec, b.Sole, ob.epochs.IsWeak(b.Rec.Epoch), nil
-	r.Devices = ob.readers(b.Rec.Epoch, r)
+	r.Devices = ob.withWriter(r, ob.readers(b.Rec.Epoch, r))
 	t := ob.hist.Begin()
 	t.AddErr(ob.undelivered.outboxOp(r.Msg, partMessage, b.Bundle))
 	if r.File != nil {

@@ -94,7 +94,7 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 		progress: u.Progress, queue: u.Queue, copies: u.Copies, naps: u.Hist.Naps, watched: u.Epochs.Watched, rooms: u.Rooms,
 		shares: u.Shares, remarks: u.Remarks, marks: u.Marks,
 	}
-	rows = talk.Rows{Show: u.Screens.Changed, Erase: u.Lifetimes.erase, Recall: u.Outbox.Recall}
+	rows = talk.Rows{Show: u.Screens.Changed, Tell: u.Screens.Tell, Erase: u.Lifetimes.erase, Recall: u.Outbox.Recall}
 	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Inbox.holds = held.withoutHeld, u.Marks.OwnEpoch, held
 	u.Files.lifetimes = u.Lifetimes
 	u.Copies.lostRows = u.LostRows

@@ -15,9 +15,13 @@ type screens struct {
 	items   *items.Shelf
 
 	View func(*history.Record) chat.Message
+	Row  func(chat.Update) *chat.Conversation
 }
 
-func (sc *screens) Tell(u chat.Update) { sc.Cfg.Notify(sc.User, u) }
+func (sc *screens) Tell(u chat.Update) {
+	u.Row = sc.Row(u)
+	sc.Cfg.Notify(sc.User, u)
+}
 
 // show tells the screens of a message.
 func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {

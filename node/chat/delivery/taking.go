@@ -240,7 +240,9 @@ func (ib *inbox) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Opene
 		r.Run = ib.naps.Began() - 1 // its time began before this run
 	}
 	c := ib.epochs.OfEpoch(m.Epoch)
-	if c.IsZero() {
+	if c.IsZero() && m.User == ib.User {
+		c = identity.With(ib.User) // a note
+	} else if c.IsZero() {
 		return nil, fmt.Errorf("chat: conversation without another member: %w", envelope.ErrMalformed)
 	}
 	r.SetTo(c)

@@ -56,6 +56,14 @@ type History struct {
 	shredded bool                        // the vault has something to commit
 	dead     atomic.Bool                 // closed
 	Drop     func()                      // of the keys that others hold
+	Watch    Watcher
+}
+
+// A Watcher hears of every row at a login, and of each change when it is durable.
+type Watcher interface {
+	Stored(*Record)
+	Erased(*Record)
+	Close()
 }
 
 // LoadKeys reads the two keys that everything outside the vault is sealed and
@@ -129,6 +137,7 @@ func (h *History) Shut() {
 	clear(h.Names[:])
 	clear(h.Fresh)
 	h.Convs = nil
+	h.Watch.Close()
 	h.Drop()
 }
 

@@ -69,6 +69,8 @@ type Record struct {
 	Talk Talk `cbor:"60,keyasint,omitzero"`
 	Loud bool `cbor:"61,keyasint,omitempty"` // it came unread and is never muted
 
+	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
+
 	Trail Trail       `cbor:"75,keyasint,omitempty"` // of a live position
 	Item  *ItemRecord `cbor:"70,keyasint,omitempty"`
 }
@@ -310,7 +312,7 @@ func (r *Record) Unsent() bool {
 	if r.State == chat.StateRecalled {
 		return r.Owed
 	}
-	if !r.Out || r.Synced || r.Gone || r.State == chat.StateExpired {
+	if !r.Out || r.Synced || r.Gone || r.Alone || r.State == chat.StateExpired {
 		return false
 	}
 	b := r.Blob()

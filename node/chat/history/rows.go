@@ -66,6 +66,7 @@ func (h *History) Change(t *Tx, r *Record) {
 	}
 	t.Rows[r.Msg] = r
 	t.AddErr(h.rowOp(key, r))
+	t.Then(func() { h.Watch.Stored(r) })
 }
 
 // Save changes one row, durably.

@@ -86,10 +86,25 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 	}
 }
 
+// ConfirmSeen adds to a tx that the user's other devices, and nobody else, are to take a message for read.
+func (rc *Receipts) ConfirmSeen(t *history.Tx, r *history.Record) {
+	rc.NoteIndex(t, history.RecSeen, r)
+	rc.owe(t, r.Sealed.Epoch, oweSeen)
+}
+
+// stage forgets what an earlier tx has noted.
+func (rc *Receipts) stage(t *history.Tx) {
+	if rc.tx != t {
+		rc.tx, rc.noted, rc.owing = t, map[string][]envelope.ChainRanges{}, map[envelope.EpochID]owing{}
+	}
+}
+
 // owe adds to a tx that receipts are owed in an epoch. They are gathered for a
 // moment, then sent.
 func (rc *Receipts) owe(t *history.Tx, e envelope.EpochID, what owing) {
-	all := rc.owed[e] | what
+	rc.stage(t)
+	rc.owing[e] |= what
+	all := rc.owed[e] | rc.owing[e]
 	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rc.hist.Key(history.KindReceipt, e[:]), Value: []byte{byte(all)}})
 	t.Then(func() {
 		if len(rc.owed) == 0 {
@@ -209,13 +224,18 @@ func (rc *Receipts) supersedeReceipt(ctx context.Context, name string, b epochs.
 func (rc *Receipts) NoteIndex(t *history.Tx, name string, r *history.Record) {
 	e := r.Sealed.Epoch
 	name = bandName(name, e, int(r.Sealed.Slot))
-	chains := rc.readChains(name)
+	rc.stage(t)
+	chains, staged := rc.noted[name]
+	if !staged {
+		chains = rc.readChains(name)
+	}
 	i := slices.IndexFunc(chains, func(c envelope.ChainRanges) bool { return c.Slot == r.Sealed.Slot })
 	if i < 0 {
 		chains = append(chains, envelope.ChainRanges{Epoch: e, Slot: r.Sealed.Slot})
 		i = len(chains) - 1
 	}
 	chains[i].Ranges = epochs.AddIndex(chains[i].Ranges, r.Sealed.Index)
+	rc.noted[name] = chains
 	body, err := content.Receipt{Chains: epochs.Trim(chains)}.Encode()
 	if err != nil {
 		t.Err = errors.Join(t.Err, err)
@@ -270,6 +290,11 @@ type Receipts struct {
 
 	owed   map[envelope.EpochID]owing
 	owedAt time.Duration // when they are sent, by Elapsed
+
+	// What the transaction tx has noted and owes so far.
+	tx    *history.Tx
+	noted map[string][]envelope.ChainRanges
+	owing map[envelope.EpochID]owing
 }
 
 // New returns the receipts of a user, to be loaded.

@@ -3,6 +3,7 @@ package talk
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -79,7 +80,7 @@ func (mk *Marks) All(kinds ...content.MarkKind) (out []content.Mark) {
 
 // Of returns the marks of a conversation.
 func (mk *Marks) Of(in identity.Conversation) chat.Marks {
-	return chat.Marks{Muted: mk.Is(content.MarkMute, in), Pinned: mk.Is(content.MarkPin, in), Blocked: mk.Is(content.MarkBlock, in), Declined: mk.declined(in)}
+	return chat.Marks{Muted: mk.Is(content.MarkMute, in), Pinned: mk.Is(content.MarkPin, in), Blocked: mk.Is(content.MarkBlock, in), Declined: mk.declined(in), MarkedUnread: mk.markedUnread(in)}
 }
 
 // Set makes a mark of the user's own durable, and tells the other devices and the archive.
@@ -165,7 +166,7 @@ func (mk *Marks) save(name string, rec markRecord) error {
 func (mk *Marks) follow(ctx context.Context, m content.Mark) error {
 	if m.Of == nil {
 		mk.FollowRooms(ctx)
-		mk.Cfg.Notify(mk.User, chat.Update{Kind: chat.UpdateMarks, Room: m.In})
+		mk.rows.Tell(chat.Update{Kind: chat.UpdateMarks, Room: m.In})
 		return nil
 	}
 	r, err := mk.hist.Named(nil, *m.Of)
@@ -182,21 +183,24 @@ func (mk *Marks) follow(ctx context.Context, m content.Mark) error {
 
 // erase shreds a message that was deleted, with the edits that have its words.
 func (mk *Marks) erase(ctx context.Context, m content.Mark, r *history.Record) error {
-	about, err := mk.hist.About(*m.Of)
-	if err != nil {
-		return err
-	}
 	t := mk.hist.Begin()
+	mk.EraseEdits(t, m.In, *m.Of)
+	if r != nil && r.To() == m.In {
+		mk.rows.Erase(t, r)
+		t.Then(func() { mk.rows.Tell(chat.Update{Kind: chat.UpdateMarks, Room: m.In, Deleted: r.Msg}) })
+	}
+	return mk.hist.Commit(ctx, t)
+}
+
+// EraseEdits adds the end of a message's edits to a tx.
+func (mk *Marks) EraseEdits(t *history.Tx, in identity.Conversation, of content.MessageName) {
+	about, err := mk.hist.About(of)
+	t.Err = errors.Join(t.Err, err)
 	for _, e := range about {
-		if e.Type == chat.TypeEdit && e.To() == m.In {
+		if e.Type == chat.TypeEdit && e.To() == in {
 			mk.rows.Erase(t, e)
 		}
 	}
-	if r != nil && r.To() == m.In {
-		mk.rows.Erase(t, r)
-		t.Then(func() { mk.Cfg.Notify(mk.User, chat.Update{Kind: chat.UpdateMarks, Room: m.In, Deleted: r.Msg}) })
-	}
-	return mk.hist.Commit(ctx, t)
 }
 
 // Resume finishes what a crash may have cut short.

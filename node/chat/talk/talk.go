@@ -10,6 +10,7 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
+	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
@@ -18,6 +19,7 @@ import (
 // Rows is what only package delivery can do with a row.
 type Rows struct {
 	Show   func(*history.Record)
+	Tell   func(chat.Update)
 	Erase  func(*history.Tx, *history.Record)
 	Recall func(context.Context, *history.Record) error
 }

@@ -78,6 +78,19 @@ func (mk *Marks) OwnEpoch(ctx context.Context) (envelope.EpochID, error) {
 	return mk.ownEpoch(ctx, to)
 }
 
+// NotesEpoch returns the epoch for notes to oneself; it is epochs.ErrNoKeys until the user's
+// other devices or the archive can be written to, and the user's all understand notes.
+func (mk *Marks) NotesEpoch(ctx context.Context) (envelope.EpochID, error) {
+	to, err := mk.recipients()
+	if err == nil && (len(to) == 0 || !mk.Cfg.Roster.Understands(mk.User, uint64(content.KindNotes))) {
+		err = epochs.ErrNoKeys
+	}
+	if err != nil {
+		return envelope.EpochID{}, err
+	}
+	return mk.ownEpoch(ctx, to)
+}
+
 // ownLife is how long an epoch of the user's own devices is written in. Nobody follows
 // whether its start has arrived, and marks must not long outlive what opens them.
 const ownLife = 24 * time.Hour

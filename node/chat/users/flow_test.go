@@ -450,7 +450,6 @@ func TestLimitsOfSending(t *testing.T) {
 			"empty":         {To: with(p.bob.id)},
 			"too long":      {To: with(p.bob.id), Text: strings.Repeat("x", chat.MaxText+1)},
 			"not UTF-8":     {To: with(p.bob.id), Text: "\xff"},
-			"to oneself":    {To: with(p.alice.id), Text: "x"},
 			"to nobody":     {Text: "x"},
 			"short TTL":     {To: with(p.bob.id), Text: "x", TTL: chat.MinTTL - 1},
 			"negative TTL":  {To: with(p.bob.id), Text: "x", TTL: -time.Hour},
@@ -474,7 +473,6 @@ func TestLimitsOfSending(t *testing.T) {
 			"long name":  {To: with(p.bob.id), Name: strings.Repeat("x", chat.MaxFileName+1)},
 			"bad name":   {To: with(p.bob.id), Name: "\xff"},
 			"media type": {To: with(p.bob.id), Name: "x", MediaType: strings.Repeat("x", chat.MaxMediaType+1)},
-			"to oneself": {To: with(p.alice.id), Name: "x"},
 		} {
 			if _, err := s.SendFile(t.Context(), d, strings.NewReader("x")); !errors.Is(err, chat.ErrInvalid) {
 				t.Errorf("file, %s: %v", name, err)

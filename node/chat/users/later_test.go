@@ -64,6 +64,7 @@ func TestRowsOfALaterVersionStay(t *testing.T) {
 		p.b.restart()
 		p.db.putRow(kind)
 		p.db.putRow(form)
+		p.b.restart() // as the later version, which reads them
 		p.db.wantTexts(p.alice, "one", "two", "three")
 		p.db.rewrite(ms[0].ID, func(_ *Session, row *chat.Row) { row.Data[0] = 'q' })
 		p.world.rest(3 * time.Hour)

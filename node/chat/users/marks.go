@@ -51,8 +51,7 @@ func (tk talker) Starred(context.Context) (out []chat.Message, err error) {
 func (tk talker) Delete(ctx context.Context, id chat.MessageID) error {
 	p := tk.s.parts
 	_, err := tk.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
-		_, underway := p.Undelivered.Ids[id]
-		if underway && !r.Gone || r.Unsent() || tk.s.views.editPending(r) {
+		if tk.underway(r) {
 			return notNow("it has not reached all its readers: recall it, or delete it when it has")
 		}
 		return p.Marks.Set(ctx, content.Mark{Kind: content.MarkDelete, In: r.To(), Of: new(r.Name()), Value: 1})
@@ -60,12 +59,18 @@ func (tk talker) Delete(ctx context.Context, id chat.MessageID) error {
 	return err
 }
 
+// underway tells whether a reader would lose a message, or its edit, if it were shredded here.
+func (tk talker) underway(r *history.Record) bool {
+	_, open := tk.s.parts.Undelivered.Ids[r.Msg]
+	return open && !r.Gone || r.Unsent() || tk.s.views.editPending(r)
+}
+
 // mayMark refuses a change as a whole.
 func (tk talker) mayMark(c identity.Conversation, ch chat.MarkChange) error {
 	invalid := func(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 	switch {
-	case c.IsZero() || c == identity.With(tk.s.User):
-		return invalid("marks are of conversations with others")
+	case c.IsZero() || c == identity.With(tk.s.User) && ch.Blocked != nil:
+		return invalid("name a conversation; nobody blocks themselves")
 	case ch.Blocked != nil && c.Kind != identity.Direct:
 		return invalid("only a person is blocked; a group or room is declined")
 	case ch.Declined != nil && c.Kind != chat.KindRoom:
@@ -95,6 +100,12 @@ func (tk talker) Mark(ctx context.Context, c identity.Conversation, ch chat.Mark
 		if tk.s.parts.Inbox.FollowRooms(ctx); tk.s.parts.Hist.Closed() {
 			return chat.Marked{}, chat.ErrLocked
 		}
+	}
+	if ch.Unread != nil {
+		if err := tk.s.parts.Marks.SetUnread(c, *ch.Unread); err != nil {
+			return chat.Marked{}, err
+		}
+		tk.s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateMarks, Room: c})
 	}
 	return tk.marked(c), nil
 }
@@ -129,6 +140,9 @@ func (tk talker) Marked(context.Context) (out []chat.Marked, err error) {
 		if h := tk.s.parts.Hist; m.In.Kind == identity.Direct || h.Convs[h.ConvOf(m.In)] != nil { // not of a room that is forgotten
 			all = append(all, m.In)
 		}
+	}
+	for _, c := range tk.s.parts.Hist.Convs {
+		all = append(all, c.To()) // it may be marked as unread
 	}
 	slices.SortFunc(all, identity.Conversation.Compare)
 	for _, c := range slices.Compact(all) {

@@ -18,6 +18,7 @@ import (
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/search"
 	"outrider/offline/typed"
 )
 
@@ -30,6 +31,7 @@ type Service struct {
 	watched *epochs.Watched
 	pins    *delivery.Pins
 	jobs    *delivery.Jobs
+	words   search.Budget
 
 	unlocking sync.Mutex // one change of who is unlocked at a time
 

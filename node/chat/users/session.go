@@ -16,6 +16,7 @@ import (
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/search"
 )
 
 // A Session is one unlocked user. All its methods return ErrLocked once the
@@ -35,6 +36,7 @@ type Session struct {
 
 	parts delivery.Parts
 	views *views
+	index *index
 }
 
 // ticks is when periodic work was done last, by Elapsed.
@@ -51,6 +53,7 @@ func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys
 	}
 	u := s.assemble(history.Owner{Cfg: &s.cfg, User: user, Device: keys.Device.Public().DeviceID()}, vault)
 	if err := u.load(ctx, keys); err != nil {
+		u.index.Close()
 		return nil, errors.Join(err, vault.Close())
 	}
 	return u, nil
@@ -65,6 +68,8 @@ func (s *Service) assemble(own history.Owner, vault chat.Vault) *Session {
 		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks,
 	}
 	u.parts.Screens.View, u.parts.Files.Checked = u.views.view, u.fileChecked
+	u.index = &index{Index: search.New(&s.words), stamps: u.parts.Stamps}
+	u.views.index, u.parts.Hist.Watch, u.parts.Screens.Row = u.index, u.index, u.views.rowAfter
 	return u
 }
 
@@ -96,7 +101,8 @@ func (s *Session) load(ctx context.Context, keys chat.Keys) error {
 	if err := s.parts.Rooms.Load(keys.Chain); err != nil {
 		return err
 	}
-	if err := s.unlessFull(s.parts.Lifetimes.Sweep(ctx, true)); err != nil {
+	err = s.parts.Lifetimes.Sweep(ctx, true)
+	if err := errors.Join(s.unlessFull(err), s.index.load(s.parts.Hist, err == nil)); err != nil {
 		return err
 	}
 	return errors.Join(s.parts.Undelivered.Load(), s.parts.Epochs.LoadWraps(), s.parts.Receipts.Load(), s.parts.Copies.Open(),

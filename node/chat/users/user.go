@@ -121,11 +121,16 @@ func (s *Session) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 		return repeatFile(ctx, s, d, a, r)
 	}
 	sum := sha256.New()
-	body, root, err := s.parts.Files.WriteFile(ctx, d, io.TeeReader(r, sum))
+	return postFile(ctx, s, d, a, io.TeeReader(r, sum), func() (delivery.Act, error) { return delivery.FileAct(d, a, sum) })
+}
+
+// postFile seals a file and sends it. Its act is named when all was read.
+func postFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Address, r io.Reader, act func() (delivery.Act, error)) (chat.Message, error) {
+	body, root, err := s.parts.Files.WriteFile(ctx, d, r)
 	if err != nil {
 		return chat.Message{}, err
 	}
-	by, err := delivery.FileAct(d, a, sum)
+	by, err := act()
 	var m chat.Message
 	if err == nil {
 		m, err = s.post(ctx, a, by, func(r *history.Record, t *history.Tx) error {
@@ -288,6 +293,9 @@ func (s *Session) ShareLive(ctx context.Context, d chat.LiveDraft) (chat.LiveSha
 	defer s.mu.Unlock()
 	if err := s.parts.Marks.MayWriteTo(d.To); err != nil {
 		return chat.LiveShare{}, err
+	}
+	if d.To == identity.With(s.User) {
+		return chat.LiveShare{}, fmt.Errorf("chat: a live position is shared with somebody else: %w", chat.ErrInvalid)
 	}
 	return s.parts.Shares.Start(ctx, d)
 }

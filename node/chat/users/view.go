@@ -24,7 +24,7 @@ func (vw *views) bare(r *history.Record) chat.Message {
 	now, elapsed := vw.Cfg.Clock.Now(), vw.Elapsed()
 	m := chat.Message{
 		ID: r.Msg, Conversation: r.Conv, In: r.To(), Out: r.Out, Type: r.Type, Text: r.Words(), Precedence: r.Prec,
-		Sent: vw.stamps.Wrote(r), Expires: now.Add(time.Duration(r.Ends-elapsed) * time.Second).Truncate(time.Second),
+		Sent: sentOf(vw.stamps, r), Expires: now.Add(time.Duration(r.Ends-elapsed) * time.Second).Truncate(time.Second),
 		BurnAfter: time.Duration(r.Burn) * time.Second, State: vw.lifetimes.StateOf(r), Hops: r.Hops, Place: r.Order,
 	}
 	m.From, m.To = vw.people.Person(vw.User), vw.people.Partner(r.To())
@@ -34,9 +34,6 @@ func (vw *views) bare(r *history.Record) chat.Message {
 		}
 		m.From = vw.people.Person(r.By())
 		m.Received, m.Unread = vw.stamps.Got(r), !r.Read && m.State != chat.StateExpired
-		if m.Sent.After(m.Received) {
-			m.Sent = m.Received // a sender's clock may be a little ahead; nothing comes before it was sent
-		}
 	}
 	if r.State == chat.StateExpired {
 		m.Expires = m.Sent.Add(time.Duration(r.TTL) * time.Second)
@@ -245,20 +242,12 @@ func (s *Session) Conversations(context.Context) ([]chat.Conversation, error) {
 	defer s.mu.Unlock()
 	var out []chat.Conversation
 	for id, c := range s.parts.Hist.Convs {
-		if c.To() == identity.With(s.User) {
-			continue // the archive's queue
-		}
-		if s.parts.Marks.Hides(c.To()) {
+		if s.views.unlisted(c) {
 			continue
 		}
-		conv := chat.Conversation{ID: id, To: c.To(), With: s.parts.People.Partner(c.To()), Unread: c.Unread, Loud: min(c.Loud, c.Unread), Marks: s.parts.Marks.Of(c.To())}
-		last, err := s.views.newest(id, c)
+		conv, err := s.views.row(id, nil)
 		if err != nil {
 			return nil, err
-		}
-		if last != nil {
-			m := s.views.view(last)
-			conv.Last = &m
 		}
 		out = append(out, conv)
 	}
@@ -267,6 +256,50 @@ func (s *Session) Conversations(context.Context) ([]chat.Conversation, error) {
 		return cmp.Or(cmp.Compare(value(b.Pinned), value(a.Pinned)), cmp.Compare(cb.At, ca.At), cmp.Compare(cb.AtMS, ca.AtMS), a.To.Compare(b.To))
 	})
 	return out, nil
+}
+
+// unlisted tells whether a conversation is hidden, or is one with oneself without a note, as the archive's queue is.
+func (vw *views) unlisted(c *history.ConvRecord) bool {
+	return c.To() == identity.With(vw.User) && len(vw.index.Of(vw.hist.ConvOf(c.To()))) == 0 || vw.marks.Hides(c.To())
+}
+
+// row is a conversation as the list has it. A message that is at hand is not read again.
+func (vw *views) row(id chat.ConversationID, atHand *chat.Message) (chat.Conversation, error) {
+	c := vw.hist.Convs[id]
+	conv := chat.Conversation{ID: id, To: c.To(), With: vw.people.Partner(c.To()), Unread: c.Unread, Loud: min(c.Loud, c.Unread), Marks: vw.marks.Of(c.To())}
+	if atHand != nil && atHand.ID == c.Last {
+		conv.Last = atHand
+		return conv, nil
+	}
+	last, err := vw.newest(id, c)
+	if last != nil {
+		conv.Last = new(vw.view(last))
+	}
+	return conv, err
+}
+
+// rowAfter is the row that an update may have changed, or nil.
+func (vw *views) rowAfter(u chat.Update) *chat.Conversation {
+	var id chat.ConversationID
+	switch m := u.Message; {
+	case vw.hist.Closed():
+		return nil
+	case m != nil:
+		id = m.Conversation
+		if l := vw.index.Of(id); (u.Kind == chat.UpdateFile || u.Kind == chat.UpdateState && m.Out) && len(l) > 0 && l[len(l)-1].Order > m.Place {
+			return nil // a tick or a part of an earlier message
+		}
+	case u.Kind == chat.UpdateMarks || u.Kind == chat.UpdateRead:
+		id = vw.hist.ConvOf(u.Room)
+	}
+	if c := vw.hist.Convs[id]; c == nil || vw.unlisted(c) {
+		return nil
+	}
+	row, err := vw.row(id, u.Message)
+	if err != nil {
+		return nil // who asks for the list is told why
+	}
+	return &row
 }
 
 // newest is the newest message of a conversation that is still there.
@@ -284,34 +317,9 @@ func (vw *views) newest(id chat.ConversationID, c *history.ConvRecord) (*history
 
 // Messages returns the newest limit messages of a conversation, or those
 // before a message; the newest is last.
-func (s *Session) Messages(_ context.Context, conv chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error) {
-	if limit < 1 || limit > chat.MaxPage {
-		return nil, fmt.Errorf("chat: a page has 1 to %d messages: %w", chat.MaxPage, chat.ErrInvalid)
-	}
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
-	defer s.mu.Unlock()
-	if c := s.parts.Hist.Convs[conv]; c == nil || s.parts.Marks.Hides(c.To()) {
-		return nil, chat.ErrNotFound
-	}
-	from := uint64(math.MaxUint64)
-	if !before.IsZero() {
-		row, err := s.Cfg.Store.Row(s.User, before)
-		if err != nil || row.Conv != conv {
-			return nil, cmp.Or(history.NotFound(err), chat.ErrNotFound)
-		}
-		from = row.Order
-	}
-	rows, err := s.parts.Lifetimes.Page(conv, from, limit)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]chat.Message, 0, len(rows))
-	for _, r := range delivery.Reversed(rows) {
-		out = append(out, s.views.view(r))
-	}
-	return out, nil
+func (s *Session) Messages(ctx context.Context, conv chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error) {
+	w, err := finder{s}.Window(context.WithoutCancel(ctx), conv, chat.Where{Before: before, Limit: limit})
+	return w.Messages, err
 }
 
 // Message returns one message.
@@ -353,8 +361,8 @@ func stuck(st chat.State) bool {
 // at most limit of those older than before. A file whose content was shredded
 // is not among them.
 func (s *Session) Files(_ context.Context, before chat.MessageID, limit int) ([]chat.Message, error) {
-	if limit < 1 || limit > chat.MaxPage {
-		return nil, fmt.Errorf("chat: a page has 1 to %d messages: %w", chat.MaxPage, chat.ErrInvalid)
+	if err := checkLimit(limit); err != nil {
+		return nil, err
 	}
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -415,6 +423,7 @@ type views struct {
 	hist      *history.History
 	remarks   *talk.Remarks
 	marks     *talk.Marks
+	index     *index
 }
 
 // readersOf lists the people of a group and how far a message has come with them.

@@ -1,0 +1,184 @@
+// Package search knows, in memory, where the messages of one unlocked user stand and which
+// words they have. Nothing of it is written to a disk.
+//
+// It only says where to look. Whoever asks reads the row, and judges by that.
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"outrider/node/chat"
+)
+
+// MaxWords is how many bytes of words the indexes of a node keep together.
+const MaxWords = 32 << 20
+
+// A Budget counts those bytes. The zero one is ready.
+type Budget struct{ used atomic.Int64 }
+
+func (b *Budget) take(n int) bool {
+	if b.used.Add(int64(n)) > MaxWords {
+		b.used.Add(-int64(n))
+		return false
+	}
+	return true
+}
+
+// A Place is where a message stands in its conversation.
+type Place struct {
+	Order uint64
+	ID    chat.MessageID
+}
+
+// Compare orders places. Ids count as the texts that clients have of them.
+func (p Place) Compare(o Place) int {
+	if p.Order != o.Order || p.ID == o.ID {
+		return cmp.Compare(p.Order, o.Order)
+	}
+	return strings.Compare(p.ID.String(), o.ID.String())
+}
+
+// An Entry is one message.
+type Entry struct {
+	Place
+	Sent   int64 // ms since 1970
+	Ends   int64 // s of Clock.Elapsed
+	Unread bool
+	Alert  bool // unread, and FLASH or IMMEDIATE
+	// Unkept: it has words that only its row tells. So it is with all beyond the budget.
+	Unkept bool
+
+	words []byte // folded
+}
+
+// May tells whether a query could match the message.
+func (e *Entry) May(q Query) bool { return e.Unkept || q.matches(e.words) }
+
+// A List is a conversation in its order. It holds until the index changes.
+type List []*Entry
+
+// Find returns where a place is, or would be.
+func (l List) Find(p Place) (int, bool) {
+	return slices.BinarySearchFunc(l, p, func(e *Entry, p Place) int { return e.Compare(p) })
+}
+
+// After is the part that follows a place; all of it for the zero one.
+func (l List) After(p Place) List {
+	i, found := l.Find(p)
+	if found {
+		i++
+	}
+	return l[i:]
+}
+
+// An Index has the messages of one user. It has no lock of its own.
+type Index struct {
+	budget *Budget
+	convs  map[chat.ConversationID]List
+	alerts map[chat.MessageID]bool
+	loose  map[chat.MessageID]looseEntry // until Sort
+}
+
+type looseEntry struct {
+	*Entry
+	conv chat.ConversationID
+}
+
+// New returns an index that takes messages in any order, and answers after Sort.
+func New(b *Budget) *Index {
+	return &Index{budget: b, convs: map[chat.ConversationID]List{}, alerts: map[chat.MessageID]bool{}, loose: map[chat.MessageID]looseEntry{}}
+}
+
+// Sort ends the loading.
+func (ix *Index) Sort() {
+	for _, e := range ix.loose {
+		ix.convs[e.conv] = append(ix.convs[e.conv], e.Entry)
+	}
+	for _, l := range ix.convs {
+		slices.SortFunc(l, func(a, b *Entry) int { return a.Compare(b.Place) })
+	}
+	ix.loose = nil
+}
+
+// Put enters a message with its text, or enters it anew.
+func (ix *Index) Put(conv chat.ConversationID, e Entry, text string) {
+	at := ix.slot(conv, e.Place)
+	ix.release(at)
+	if !e.Unkept && text != "" {
+		if w := Fold(text); ix.budget.take(len(w)) {
+			e.words = bytes.Clone(w)
+		} else {
+			e.Unkept = true
+		}
+	}
+	if *at = e; e.Alert {
+		ix.alerts[e.ID] = true
+	}
+}
+
+// slot finds the entry of a place, or makes it.
+func (ix *Index) slot(conv chat.ConversationID, p Place) *Entry {
+	if ix.loose != nil {
+		if ix.loose[p.ID].Entry == nil {
+			ix.loose[p.ID] = looseEntry{&Entry{Place: p}, conv}
+		}
+		return ix.loose[p.ID].Entry
+	}
+	i, found := ix.convs[conv].Find(p)
+	if !found {
+		ix.convs[conv] = slices.Insert(ix.convs[conv], i, &Entry{Place: p})
+	}
+	return ix.convs[conv][i]
+}
+
+// Drop forgets a message.
+func (ix *Index) Drop(conv chat.ConversationID, p Place) {
+	if e, is := ix.loose[p.ID]; is {
+		ix.release(e.Entry)
+		delete(ix.loose, p.ID)
+	}
+	l := ix.convs[conv]
+	if i, found := l.Find(p); found {
+		ix.release(l[i])
+		if ix.convs[conv] = slices.Delete(l, i, i+1); len(l) == 1 {
+			delete(ix.convs, conv)
+		}
+	}
+}
+
+func (ix *Index) release(e *Entry) {
+	ix.budget.used.Add(-int64(len(e.words)))
+	clear(e.words)
+	e.words = nil
+	delete(ix.alerts, e.ID)
+}
+
+// Close overwrites all words, and gives their bytes back to the budget.
+func (ix *Index) Close() {
+	for _, e := range ix.loose {
+		ix.release(e.Entry)
+	}
+	for _, l := range ix.convs {
+		for _, e := range l {
+			ix.release(e)
+		}
+	}
+	ix.loose = nil
+	clear(ix.convs)
+}
+
+// Of returns a conversation.
+func (ix *Index) Of(conv chat.ConversationID) List { return ix.convs[conv] }
+
+// Alerts returns the messages with Entry.Alert, in no order.
+func (ix *Index) Alerts() []chat.MessageID {
+	out := make([]chat.MessageID, 0, len(ix.alerts))
+	for id := range ix.alerts {
+		out = append(out, id)
+	}
+	return out
+}

@@ -1,0 +1,399 @@
+package users
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+	"outrider/node/chat/search"
+)
+
+// How much is done at a time under the user's lock: some milliseconds of a small board.
+const (
+	entriesAtOnce = 4096
+	rowsAtOnce    = 64
+)
+
+func (tk talker) Find() chat.Finder { return finder(tk) }
+
+type finder struct{ s *Session }
+
+// locked does something under the user's lock.
+func (f finder) locked(ctx context.Context, do func() error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := f.s.enter(); err != nil {
+		return err
+	}
+	defer f.s.mu.Unlock()
+	return do()
+}
+
+// listed refuses a conversation that the user does not see.
+func (f finder) listed(conv chat.ConversationID) error {
+	if c := f.s.parts.Hist.Convs[conv]; c == nil || f.s.views.unlisted(c) {
+		return chat.ErrNotFound
+	}
+	return nil
+}
+
+func (f finder) convOf(ctx context.Context, c identity.Conversation) (conv chat.ConversationID, err error) {
+	err = f.locked(ctx, func() error {
+		conv = f.s.parts.Hist.ConvOf(c)
+		return f.listed(conv)
+	})
+	return conv, err
+}
+
+// shown reads a message for the user's eyes; nil if it is not there for them.
+func (f finder) shown(id chat.MessageID) (*history.Record, error) {
+	r, err := f.s.parts.Lifetimes.Shown(id)
+	if errors.Is(history.NotFound(err), chat.ErrNotFound) || err == nil && f.s.parts.Marks.Hides(r.To()) {
+		return nil, nil
+	}
+	return r, err
+}
+
+// eachEntry goes through a conversation in its order, and lets others have the lock in between.
+func (f finder) eachEntry(ctx context.Context, conv chat.ConversationID, do func(*search.Entry)) (err error) {
+	var at search.Place
+	for more := true; more && err == nil; {
+		err = f.locked(ctx, func() error {
+			l := f.s.index.Of(conv).After(at)
+			more = len(l) > entriesAtOnce
+			for _, e := range l[:min(len(l), entriesAtOnce)] {
+				at = e.Place
+				do(e)
+			}
+			return nil
+		})
+	}
+	return err
+}
+
+// idsOf lists the messages of a conversation that keep wants.
+func (f finder) idsOf(ctx context.Context, conv chat.ConversationID, keep func(*search.Entry) bool) (ids []chat.MessageID, err error) {
+	err = f.eachEntry(ctx, conv, func(e *search.Entry) {
+		if keep(e) {
+			ids = append(ids, e.ID)
+		}
+	})
+	return ids, err
+}
+
+func every(*search.Entry) bool { return true }
+
+// eachRow reads those of some messages that are there, a few under each lock.
+func (f finder) eachRow(ctx context.Context, ids []chat.MessageID, do func([]*history.Record) error) error {
+	for some := range slices.Chunk(ids, rowsAtOnce) {
+		err := f.locked(ctx, func() error {
+			var rows []*history.Record
+			for _, id := range some {
+				if r, err := f.shown(id); err != nil {
+					return err
+				} else if r != nil {
+					rows = append(rows, r)
+				}
+			}
+			return do(rows)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// redate gives the entries of a conversation their times anew if the clock was set since.
+func (f finder) redate(ctx context.Context, conv chat.ConversationID) error {
+	ix, base, set := f.s.index, clockBase(f.s.Cfg.Clock), false
+	err := f.locked(ctx, func() error {
+		f.s.parts.Stamps.Look()
+		set = base.Sub(cmp.Or(ix.dated[conv], ix.loaded)).Abs() > time.Minute
+		return nil
+	})
+	if err != nil || !set {
+		return err
+	}
+	ids, err := f.idsOf(ctx, conv, every)
+	if err != nil {
+		return err
+	}
+	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
+		for _, r := range rows {
+			ix.Stored(r)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return f.locked(ctx, func() error { ix.dated[conv] = base; return nil })
+}
+
+func checkLimit(limit int) error {
+	if limit < 1 || limit > chat.MaxPage {
+		return fmt.Errorf("chat: a page has 1 to %d messages: %w", chat.MaxPage, chat.ErrInvalid)
+	}
+	return nil
+}
+
+func (f finder) Conversation(ctx context.Context, c identity.Conversation) (row chat.Conversation, err error) {
+	err = f.locked(ctx, func() error {
+		conv := f.s.parts.Hist.ConvOf(c)
+		if err := f.listed(conv); err != nil {
+			return err
+		}
+		row, err = f.s.views.row(conv, nil)
+		return err
+	})
+	return row, err
+}
+
+func (f finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
+	if err := checkLimit(w.Limit); err != nil {
+		return out, err
+	}
+	if !w.At.IsZero() {
+		if err := f.redate(ctx, conv); err != nil {
+			return out, err
+		}
+	}
+	err = f.locked(ctx, func() error {
+		if err := f.listed(conv); err != nil {
+			return err
+		}
+		out, err = f.window(conv, w)
+		return err
+	})
+	return out, err
+}
+
+func (f finder) window(conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
+	l := f.s.index.Of(conv)
+	cut, err := f.cut(conv, l, w)
+	if err != nil {
+		return out, err
+	}
+	ahead, behind := w.Limit-w.Limit/2, true // around something
+	switch {
+	case !w.Before.IsZero():
+		ahead = 0
+	case !w.After.IsZero() || w.Start:
+		ahead, behind = w.Limit, false
+	}
+	later, end, err := f.walk(l, cut, 1, ahead)
+	if err != nil {
+		return out, err
+	}
+	if len(later) > 0 && behind {
+		out.At = later[0].ID
+	}
+	start := cut - 1
+	if behind {
+		if out.Messages, start, err = f.walk(l, start, -1, w.Limit-len(later)); err != nil {
+			return out, err
+		}
+		slices.Reverse(out.Messages)
+	}
+	out.Messages, out.Older, out.Newer = append(out.Messages, later...), start >= 0, end < len(l)
+	return out, nil
+}
+
+// cut is where in a conversation a window's later half begins.
+func (f finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int, error) {
+	i := -1
+	switch id := cmp.Or(w.Before, w.After, w.Around); {
+	case !id.IsZero():
+		row, err := f.s.Cfg.Store.Row(f.s.User, id)
+		if err != nil || row.Conv != conv {
+			return 0, cmp.Or(history.NotFound(err), chat.ErrNotFound)
+		}
+		at := search.Place{Order: row.Order, ID: id}
+		if i, _ = l.Find(at); id == w.After {
+			i = len(l) - len(l.After(at))
+		}
+	case w.Start:
+		i = 0
+	case w.Unread:
+		for j, left := len(l)-1, f.s.parts.Hist.Convs[conv].Unread; j >= 0 && left > 0; j-- {
+			if l[j].Unread {
+				i, left = j, left-1
+			}
+		}
+	case !w.At.IsZero(): // places do not rise with times everywhere, so halving would miss some
+		ms := w.At.UnixMilli()
+		i = slices.IndexFunc(l, func(e *search.Entry) bool { return e.Sent >= ms })
+	}
+	if i < 0 {
+		return len(l), nil
+	}
+	return i, nil
+}
+
+// walk reads up to n messages from i on in one direction, and returns where it would go on.
+func (f finder) walk(l search.List, i, step, n int) (out []chat.Message, next int, err error) {
+	for ; i >= 0 && i < len(l) && len(out) < n; i += step {
+		if r, err := f.shown(l[i].ID); err != nil {
+			return nil, 0, err
+		} else if r != nil {
+			out = append(out, f.s.views.view(r))
+		}
+	}
+	return out, i, nil
+}
+
+func (f finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
+	var ids []chat.MessageID
+	if err := f.locked(ctx, func() error { ids = f.s.index.Alerts(); return nil }); err != nil {
+		return nil, err
+	}
+	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
+		for _, r := range rows {
+			if !r.Read && f.open(r) {
+				out = append(out, f.s.views.view(r))
+			}
+		}
+		slices.SortFunc(out, func(a, b chat.Message) int {
+			return cmp.Or(cmp.Compare(b.Precedence, a.Precedence), b.Sent.Compare(a.Sent), cmp.Compare(b.Place, a.Place))
+		})
+		out = out[:min(len(out), chat.MaxPage)]
+		return nil
+	})
+	return out, err
+}
+
+// open tells whether the user may see the content of a message now.
+func (f finder) open(r *history.Record) bool {
+	return f.s.views.readable(r) && f.s.parts.Rules.Withheld(r) == ""
+}
+
+func (f finder) Days(ctx context.Context, c identity.Conversation, zone *time.Location) ([]chat.Day, error) {
+	conv, err := f.convOf(ctx, c)
+	if err == nil {
+		err = f.redate(ctx, conv)
+	}
+	if err != nil {
+		return nil, err
+	}
+	const day = 24 * 60 * 60
+	days, now := map[int64]*chat.Day{}, f.s.Elapsed()
+	err = f.eachEntry(ctx, conv, func(e *search.Entry) {
+		if e.Ends <= now && !e.Unread { // the sweep has not come by yet
+			return
+		}
+		at := time.UnixMilli(e.Sent).In(zone)
+		_, east := at.Zone()
+		n := (at.Unix() + int64(east)) / day
+		if days[n] == nil {
+			days[n] = &chat.Day{Date: at.Format(time.DateOnly), First: e.ID}
+		}
+		days[n].Count++
+	})
+	var out []chat.Day
+	for _, n := range slices.Sorted(maps.Keys(days)) {
+		out = append(out, *days[n])
+	}
+	return out, err
+}
+
+// A hit is a message that may match. As a text it says where a search goes on, also when that message has gone.
+type hit struct {
+	sent int64
+	search.Place
+}
+
+func (h hit) compare(o hit) int {
+	if h.sent != o.sent {
+		return cmp.Compare(h.sent, o.sent)
+	}
+	return h.Compare(o.Place)
+}
+
+func (h hit) String() string { return fmt.Sprintf("%d.%d.%v", h.sent, h.Order, h.ID) }
+
+func parseHit(s string) (h hit, err error) {
+	if parts := strings.SplitN(s, ".", 3); len(parts) == 3 {
+		var errs [3]error
+		h.sent, errs[0] = strconv.ParseInt(parts[0], 10, 64)
+		h.Order, errs[1] = strconv.ParseUint(parts[1], 10, 64)
+		h.ID, errs[2] = chat.ParseMessageID(parts[2])
+		if errors.Join(errs[:]...) == nil {
+			return h, nil
+		}
+	}
+	return h, &chat.Plain{Text: "before must be what a search gave as next", Is: chat.ErrInvalid}
+}
+
+var errEnough = errors.New("enough")
+
+func (f finder) Search(ctx context.Context, s chat.Search) (found []chat.Message, next string, err error) {
+	q, err := search.Parse(s.Query)
+	if err = cmp.Or(err, checkLimit(s.Limit)); err != nil {
+		return nil, "", err
+	}
+	hits, err := f.hits(ctx, s, q)
+	if err != nil {
+		return nil, "", err
+	}
+	ids := make([]chat.MessageID, len(hits))
+	for i, h := range hits {
+		ids[i] = h.ID
+	}
+	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
+		for _, r := range rows {
+			unopened := r.Burn > 0 && !r.Out && !r.Read // to find it would be to read it without burning
+			switch {
+			case unopened || !f.open(r) || !q.Matches(wordsOf(r)):
+			case len(found) == s.Limit:
+				next = hits[slices.Index(ids, found[len(found)-1].ID)].String()
+				return errEnough
+			default:
+				found = append(found, f.s.views.view(r))
+			}
+		}
+		return nil
+	})
+	if err != nil && !errors.Is(err, errEnough) {
+		return nil, "", err
+	}
+	return found, next, nil
+}
+
+// hits are the messages that may match, the newest first.
+func (f finder) hits(ctx context.Context, s chat.Search, q search.Query) (hits []hit, err error) {
+	var before hit
+	if s.Before != "" {
+		if before, err = parseHit(s.Before); err != nil {
+			return nil, err
+		}
+	}
+	var convs []chat.ConversationID
+	err = f.locked(ctx, func() error {
+		for id, c := range f.s.parts.Hist.Convs {
+			if (s.In == c.To() || s.In.IsZero() && (s.Except == nil || !s.Except(c.To()))) && f.listed(id) == nil {
+				convs = append(convs, id)
+			}
+		}
+		return nil
+	})
+	for _, conv := range convs {
+		err = cmp.Or(err, f.redate(ctx, conv), f.eachEntry(ctx, conv, func(e *search.Entry) {
+			if h := (hit{e.Sent, e.Place}); e.May(q) && (s.Before == "" || h.compare(before) < 0) {
+				hits = append(hits, h)
+			}
+		}))
+	}
+	slices.SortFunc(hits, func(a, b hit) int { return b.compare(a) })
+	return hits, err
+}
