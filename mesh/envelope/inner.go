@@ -41,6 +41,8 @@ type Inner struct {
 	Body    []byte // see package content
 	// FirstHops is the hop count with which the bundle left its author.
 	FirstHops uint8 `json:",omitempty"`
+	// Moment is where it stands in its conversation, in milliseconds: Written or later. 0 says nothing.
+	Moment uint64 `json:",omitempty"`
 }
 
 // Written is when it was written by the sender's clock, milliseconds since 1970.
@@ -69,6 +71,7 @@ type wireInner struct {
 	Ahead   uint64 `cbor:"9,keyasint,omitempty"`
 	Unsure  bool   `cbor:"10,keyasint,omitempty"`
 	Hops    uint64 `cbor:"11,keyasint,omitempty"`
+	After   uint64 `cbor:"12,keyasint,omitempty"` // 1 + Moment - Written
 }
 
 // encode makes the fields of an Inner, packing a text if the sealed message
@@ -82,6 +85,9 @@ func (in Inner) encode(p Padding) ([]byte, error) {
 		return nil, fmt.Errorf("envelope: seal: %d parents, at most %d: %w", len(in.Parents), MaxParents, ErrTooLarge)
 	case in.TTL < 0 || in.Burn < 0 || w.TTL > maxSeconds || w.Burn > maxSeconds:
 		return nil, fmt.Errorf("envelope: seal: time to live out of range: %w", ErrTooLarge)
+	}
+	if in.Moment != 0 {
+		w.After = 1 + in.Moment - min(in.Written(), in.Moment)
 	}
 	for _, h := range in.Parents {
 		w.Parents = append(w.Parents, h[:]...)
@@ -112,6 +118,9 @@ func parseInner(fields []byte) (Inner, error) {
 	in := Inner{
 		Type: Type(w.Type), Sent: w.Sent, Ahead: w.Ahead, Unsure: w.Unsure, Body: w.Body,
 		TTL: time.Duration(w.TTL) * time.Second, Burn: time.Duration(w.Burn) * time.Second, FirstHops: uint8(min(w.Hops, math.MaxUint8)),
+	}
+	if w.After != 0 {
+		in.Moment = in.Written() + min(w.After-1, math.MaxUint64-in.Written())
 	}
 	for p := w.Parents; len(p) > 0; p = p[8:] {
 		in.Parents = append(in.Parents, MessageHash(p[:8]))

@@ -12,10 +12,10 @@ import (
 	"outrider/node/chat"
 )
 
-// FillContent reads the body of a message that came into its record, and by how
-// much its stamp is ahead.
+// FillContent reads the body of a message that came into its record, by how
+// much its stamp is ahead, and where it stands.
 func (r *Record) FillContent(in envelope.Inner) error {
-	r.Ahead = int64(min(in.Ahead, in.Sent, math.MaxInt64))
+	r.Ahead, r.Moment = int64(min(in.Ahead, in.Sent, math.MaxInt64)), in.Moment
 	switch in.Type {
 	case content.TypeText:
 		t, err := content.ParseText(in.Body)
@@ -51,7 +51,7 @@ func (r *Record) FillContent(in envelope.Inner) error {
 // sending and TTL stay those of the first sealing.
 func (r *Record) Inner() (envelope.Inner, error) {
 	in := envelope.Inner{
-		Sent: uint64(r.SentMS), Ahead: uint64(r.Ahead), Unsure: r.Unsure, TTL: time.Duration(r.TTL) * time.Second, Burn: time.Duration(r.Burn) * time.Second,
+		Sent: uint64(r.SentMS), Ahead: uint64(r.Ahead), Moment: r.Moment, Unsure: r.Unsure, TTL: time.Duration(r.TTL) * time.Second, Burn: time.Duration(r.Burn) * time.Second,
 	}
 	var err error
 	switch r.Type {

@@ -71,8 +71,12 @@ type Record struct {
 
 	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
 
-	Trail Trail       `cbor:"75,keyasint,omitempty"` // of a live position
-	Item  *ItemRecord `cbor:"70,keyasint,omitempty"`
+	Trail  Trail       `cbor:"75,keyasint,omitempty"` // of a live position
+	Item   *ItemRecord `cbor:"70,keyasint,omitempty"`
+	Trail  Trail       `cbor:"75,keyasint,omitempty"` // of a live position
+	Item   *ItemRecord `cbor:"70,keyasint,omitempty"`
+	Trail  Trail       `cbor:"75,keyasint,omitempty"` // of a live position
+	Moment uint64      `cbor:"62,keyasint,omitempty"` // where its writer says it stands: see order.go
 }
 
 // A Doubt is a device that has gone on to a later epoch without confirming a message.

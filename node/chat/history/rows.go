@@ -34,7 +34,8 @@ func (h *History) Put(t *Tx, r *Record) {
 
 func (h *History) placeMessage(t *Tx, r *Record) {
 	conv, c := h.Conv(t, r.To())
-	r.Conv, r.Order = conv, c.place(r)
+	r.Conv = conv
+	r.Order = h.order(t, c, r)
 	if r.Order == c.Order {
 		c.Last = r.Msg
 	}

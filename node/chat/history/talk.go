@@ -151,7 +151,7 @@ func (h *History) RemarksOf(c identity.Conversation) chat.ConversationID {
 func (h *History) placeRemark(r *Record) {
 	r.Conv, r.Order, r.At = h.RemarksOf(r.To()), uint64(r.SentMS), h.Cfg.Clock.Elapsed().Milliseconds()
 	if !r.Out || r.Synced {
-		r.Order = 1 + rand.Uint64N(lastOrder)
+		r.Order = 1 + rand.Uint64N(1<<62)
 	}
 }
 

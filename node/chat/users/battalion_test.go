@@ -248,6 +248,18 @@ func (d *day) check() {
 			d.t.Errorf("%s sees %d members, the owner %d", dev.user.name, len(got), len(want))
 		}
 	}
+	var seen [][]string
+	for i := 0; i < len(d.all); i += 1 + len(d.all)/50 {
+		var all []string
+		locked(d.t, d.all[i].session(), func(s *Session) error {
+			for r, err := range s.parts.Hist.Newest(s.parts.Hist.ConvOf(d.in)) {
+				all = append(all, must(r, err).Text)
+			}
+			return nil
+		})
+		seen = append(seen, all)
+	}
+	wantOneOrder(d.t, seen)
 	for _, l := range d.letters {
 		for _, r := range l.by.message(l.id).Readers {
 			if want[r.ID] && r.State != chat.StateRead {

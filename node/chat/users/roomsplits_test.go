@@ -90,10 +90,33 @@ func (q *squad) tries(meant map[string]string, by, text string) {
 	}
 }
 
+// wantOneOrder fails if two people have the texts that both have in different orders.
+func wantOneOrder(t testing.TB, seen [][]string) {
+	t.Helper()
+	for i, one := range seen {
+		at := make(map[string]int, len(one))
+		for n, text := range one {
+			at[text] = n
+		}
+		for j, other := range seen[:i] {
+			last := 0
+			for _, text := range other {
+				if n, both := at[text]; both && n < last {
+					t.Fatalf("person %d has %q before %q, and person %d after it", i, text, one[last], j)
+				} else if both {
+					last = n
+				}
+			}
+		}
+	}
+}
+
 func (q *squad) converged(meant map[string]string) {
 	var inside, view string
+	var seen [][]string
 	for _, l := range everybody {
 		d := q.one(string(l))
+		seen = append(seen, texts(q.messages(d)))
 		for _, text := range texts(q.messages(d)) {
 			if !strings.ContainsRune(meant[text], l) {
 				q.t.Errorf("%c has %q, which was for %s", l, text, meant[text])
@@ -107,6 +130,7 @@ func (q *squad) converged(meant map[string]string) {
 		q.t.Errorf("%s think that they are inside, and the last of them sees %s", inside, view)
 	}
 	q.wantMembers(inside, view)
+	wantOneOrder(q.t, seen)
 	if len(inside) < 2 {
 		return
 	}
