@@ -102,14 +102,18 @@ func (rs *Rooms) exitOps(r *replica, u identity.UserID) int {
 	return min(r.Exits[u].Ops, len(r.ops))
 }
 
-// tellOutside sends what is owed of that. Who cannot be reached now is told when a message
-// of theirs comes.
+// tellOutside sends what is owed of that. Who cannot be sealed for yet stays owed.
 func (rs *Rooms) tellOutside(ctx context.Context, r *replica) error {
-	for len(r.Tell) > 0 && !rs.hist.Closed() {
-		if err := rs.tellOne(ctx, r, r.Tell[0]); err != nil && !errors.Is(err, epochs.ErrNoKeys) {
+	for _, u := range r.Tell {
+		if rs.hist.Closed() {
+			return nil
+		}
+		if err := rs.tellOne(ctx, r, u); errors.Is(err, epochs.ErrNoKeys) {
+			continue
+		} else if err != nil {
 			return err
 		}
-		r.Tell = r.Tell[1:]
+		r.Tell = slices.DeleteFunc(slices.Clone(r.Tell), func(o identity.UserID) bool { return o == u })
 		if err := rs.save(ctx, r); err != nil {
 			return err
 		}

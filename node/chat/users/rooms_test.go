@@ -695,6 +695,22 @@ func TestWhoIsOutsideIsTold(t *testing.T) {
 	})
 }
 
+// The remover's node cannot seal for the removed at that moment.
+func TestRemovedIsToldWhenKeysCome(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		q.create(true, "BC")
+		q.settle()
+		q.change(func() { q.one("C").user.old = true })
+		q.do("A", q.remove("C"))
+		q.settle()
+		q.wantMembers("C", "Convoy:ABC")
+		q.change(func() { q.one("C").user.old = false })
+		q.a.restart()
+		q.meetFor(2 * time.Minute)
+		q.wantMembers("C", "Convoy:AB")
+	})
+}
+
 // made is the size of the bundles that all nodes make while something is done and settles.
 func (q *squad) made(do func()) (size int) {
 	before := map[*node]int{}
