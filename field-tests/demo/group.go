@@ -102,24 +102,19 @@ func sayInGroup(ctx context.Context, s *scenario.Story, g wire.Room, text string
 	return nil
 }
 
-// shutOut brings carol all that Bravo holds of the group, and says whether the news was among it.
+// shutOut brings carol the news, and with it all that Bravo holds of the group.
 func shutOut(ctx context.Context, s *scenario.Story, g wire.Room) error {
 	var texts []string
-	told := false
-	err := s.Meet(ctx, s.CharlieID, func() (bool, error) {
+	err := s.Ferry(ctx, s.CharlieID, func() (bool, error) {
 		seen, all, err := viewOf(ctx, s.Charlie, g.In)
-		texts, told = all, err == nil && seen.Role == "outside"
-		return told, err
+		texts = all
+		return err == nil && seen.Role == "outside", err
 	})
 	if err != nil {
 		return err
 	}
 	if !slices.Equal(texts, []string{groupText}) {
 		return fmt.Errorf("%s was removed, and has %q", s.People[2], texts)
-	}
-	if !told {
-		s.Say("charlie", "%s has not heard of it yet, and has only what was written before: %q", s.People[2], texts[0])
-		return nil
 	}
 	s.Say("charlie", "%s is not in %s any more, and has only what was written before: %q", s.People[2], g.Title, texts[0])
 	return nil
