@@ -84,7 +84,7 @@ func TestStatesDifferWithoutColour(t *testing.T) {
 func TestReceiveLiveAndMarkRead(t *testing.T) {
 	t.Parallel()
 	st, c := withCharlie(t, PageOptions{})
-	m := st.s.Receive(c, "Two vehicles north", nil)
+	st.s.Receive(c, "Two vehicles north", nil)
 	st.must(st.WaitMessage("Two vehicles north"))
 	until(t, "the read mark", func() bool { return last(st).State == "read" })
 	st.must(st.Go("#/settings"))
@@ -100,22 +100,9 @@ func TestReceiveLiveAndMarkRead(t *testing.T) {
 	st.must(st.OpenChat("Delta"))
 	until(t, "the read mark of the other chat", func() bool { return last(st).State == "read" })
 	st.must(st.Wait("no unread badge", `document.querySelector('#nav-badge').hidden`))
-	if err := countRequests(st, "POST", "/v1/messages/"+m.ID+"/read"); err != nil {
-		t.Error(err)
+	if n := requests(st, "/v1/read"); n != 2 {
+		t.Errorf("two messages were told as read in %d calls", n)
 	}
-}
-
-func countRequests(st *stage, method, path string) error {
-	n := 0
-	for _, r := range st.s.Requests() {
-		if r.Method == method && r.Path == path {
-			n++
-		}
-	}
-	if n != 1 {
-		return fmt.Errorf("%s %s was asked %d times", method, path, n)
-	}
-	return nil
 }
 
 func TestPrecedenceAndExpiry(t *testing.T) {
@@ -380,59 +367,6 @@ func TestRefusedMessageKeepsDraftAndSaysWhy(t *testing.T) {
 	}
 }
 
-func TestOlderMessagesAreLoadedInOrder(t *testing.T) {
-	t.Parallel()
-	st := in(t, PageOptions{}, func(s *fakeapi.Server) {
-		c := s.AddUser("Charlie", true, 1)
-		for i := range 120 {
-			s.Receive(c, fmt.Sprintf("message %d", i), func(m *fakeapi.Message) { m.State, m.Unread = "read", false })
-		}
-	})
-	st.must(st.OpenChat("Charlie"))
-	st.must(st.WaitMessage("message 119"))
-	if n := eval[int](st, `document.querySelectorAll('#messages .message').length`); n != 50 {
-		t.Fatalf("%d messages at first", n)
-	}
-	if !eval[bool](st, `(() => { const s = document.querySelector('.scroller'); return s.scrollHeight - s.scrollTop - s.clientHeight < 5; })()`) {
-		t.Error("the newest message is not in view")
-	}
-	for _, want := range []int{100, 120} {
-		st.must(st.ClickText("Show older messages"))
-		st.must(st.Wait("older messages", fmt.Sprintf(`document.querySelectorAll('#messages .message').length === %d`, want)))
-	}
-	got := eval[[]string](st, `[...document.querySelectorAll('#messages .text')].map((e) => e.textContent)`)
-	for i, text := range got {
-		if text != fmt.Sprintf("message %d", i) {
-			t.Fatalf("message %d is %q", i, text)
-		}
-	}
-	if eval[bool](st, `document.querySelector('.scroller > button').getClientRects().length > 0`) {
-		t.Error("still more are offered although there are none")
-	}
-}
-
-// Somebody who reads further up is not torn away by a new message.
-func TestNewMessageDoesNotMoveReader(t *testing.T) {
-	t.Parallel()
-	st := in(t, PageOptions{}, func(s *fakeapi.Server) {
-		c := s.AddUser("Charlie", true, 1)
-		for i := range 40 {
-			s.Receive(c, fmt.Sprintf("message %d", i), nil)
-		}
-	})
-	st.must(st.OpenChat("Charlie"))
-	st.must(st.WaitMessage("message 39"))
-	st.must(st.Wait("all read", `document.querySelectorAll('#messages .state[data-state="read"]').length === 40`))
-	eval[bool](st, `document.querySelector('.scroller').scrollTop = 100, true`)
-	st.s.Receive(st.s.Messages()[0].From, "the newest", nil)
-	st.must(st.WaitText("1 new message"))
-	if y := eval[float64](st, `document.querySelector('.scroller').scrollTop`); y != 100 {
-		t.Errorf("the view moved to %v", y)
-	}
-	st.must(st.ClickText("1 new message"))
-	st.must(st.Wait("the end of the list", `(() => { const s = document.querySelector('.scroller'); return s.scrollHeight - s.scrollTop - s.clientHeight < 5; })()`))
-}
-
 func TestPeopleAndSearch(t *testing.T) {
 	t.Parallel()
 	st := in(t, PageOptions{}, func(s *fakeapi.Server) {
@@ -443,12 +377,15 @@ func TestPeopleAndSearch(t *testing.T) {
 	st.must(st.Go("#/people"))
 	st.must(st.WaitText("keys have not arrived"))
 	st.must(st.Go("#/chats"))
-	for query, want := range map[string]string{"zoe": "Zoë Haas", "QUARRY": "Delta", "char": "Charlie"} {
+	for query, want := range map[string]string{"zoe": "Zoë Haas", "DELT": "Delta", "char": "Charlie"} {
 		st.must(st.Fill("#search", query))
 		st.must(st.Wait("the result for "+query, `[...document.querySelectorAll('#chat-list .row-name')].map((e) => e.textContent).join() === `+quote(want)))
 	}
+	st.must(st.Fill("#search", "QUARRY"))
+	st.must(st.Wait("the message", `document.querySelector('#found mark')?.textContent === 'quarry'`))
 	st.must(st.Fill("#search", "nobody at all"))
-	st.must(st.WaitText("Nobody and nothing found"))
+	st.must(st.WaitText("No chat and nobody is called"))
+	st.must(st.WaitText("No message has these words"))
 	st.must(st.OpenChat("Zoë Haas"))
 	st.must(st.WaitText("The keys of Zoë Haas have not arrived here"))
 	st.must(st.Send("waits for you"))

@@ -210,7 +210,7 @@ func TestListOnItsWayHidesNoNewerMessage(t *testing.T) {
 			t.Fatal("the older list took the newer message off the screen")
 		}
 	}
-	st.must(st.WaitState("second", "read"))
+	until(t, "the second one read", func() bool { return last(st).State == "read" })
 }
 
 // requests counts those whose path ends so.

@@ -150,6 +150,9 @@ func (s *Server) wake() {
 
 // publish adds an event. The lock is held.
 func (s *Server) publish(kind string, data any) {
+	if m, ok := data.(Message); ok {
+		data = s.withRow(m)
+	}
 	s.events = append(s.events, event{kind, data})
 	s.wake()
 }
@@ -191,7 +194,7 @@ func (s *Server) base(with Person, outgoing bool) *Message {
 	now := time.Now().UTC().Truncate(time.Millisecond)
 	m := &Message{
 		ID: NewID(), Conversation: conversationOf(with), In: "dm:" + with.ID, Outgoing: outgoing, Type: "text", Precedence: "routine",
-		Sent: wire.At(now), Expires: wire.At(now.Add(30 * 24 * time.Hour)),
+		Place: fmt.Sprintf("%016d", len(s.messages)), Sent: wire.At(now), Expires: wire.At(now.Add(30 * 24 * time.Hour)),
 	}
 	if outgoing {
 		m.From, m.To, m.State, m.Delivered = s.me, with, "queued", &Delivered{M: 1}

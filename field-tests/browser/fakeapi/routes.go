@@ -48,6 +48,8 @@ var calls = map[string]call{
 	"POST /v1/messages/{id}/dismiss":      act("dismiss"),
 	"GET /v1/conversations":               (*Server).getConversations,
 	"GET /v1/conversations/{id}/messages": (*Server).getMessages,
+	"POST /v1/read":                       (*Server).postRead,
+	"GET /v1/search":                      (*Server).getSearch,
 	"POST /v1/messages":                   (*Server).postMessage,
 	"POST /v1/locations":                  (*Server).postLocation,
 	"GET /v1/position":                    (*Server).getPosition,
@@ -264,53 +266,6 @@ func (s *Server) getPeers(*http.Request) (int, any, *wire.Error) {
 		out.Peers = append(out.Peers, wire.Peer{ID: l.Node, Name: l.Name, Addrs: []string{l.Addr}, Up: l.Up, Blocked: l.Blocked, LastHeard: l.LastHeard})
 	}
 	return 200, out, nil
-}
-
-func (s *Server) getConversations(*http.Request) (int, any, *wire.Error) {
-	out := []wire.Conversation{}
-	for _, m := range s.messages {
-		i := slices.IndexFunc(out, func(c wire.Conversation) bool { return c.ID == m.Conversation })
-		if i < 0 {
-			with := m.From
-			if m.Outgoing {
-				with = m.To
-			}
-			if name, ok := s.groups[m.In]; ok {
-				with = Person{Name: name}
-			}
-			kind, _, _ := strings.Cut(m.In, ":")
-			out = append(out, wire.Conversation{ID: m.Conversation, Kind: kind, In: m.In, With: with})
-			i = len(out) - 1
-		}
-		out[i].Last = m
-		if m.Unread {
-			out[i].Unread++
-		}
-	}
-	slices.SortStableFunc(out, func(a, b wire.Conversation) int { return b.Last.Sent.Compare(a.Last.Sent.Time) })
-	return 200, wire.Conversations{Conversations: out}, nil
-}
-
-func (s *Server) getMessages(r *http.Request) (int, any, *wire.Error) {
-	limit := 50
-	if l := r.URL.Query().Get("limit"); l != "" {
-		n, err := strconv.Atoi(l)
-		if err != nil || n < 1 || n > 200 {
-			return 0, nil, refuse(400, "bad_request", "limit must be 1 to 200")
-		}
-		limit = n
-	}
-	all := []Message{}
-	for _, m := range s.messages {
-		if m.ID == r.URL.Query().Get("before") {
-			break
-		}
-		if m.Conversation == r.PathValue("id") {
-			all = append(all, *m)
-		}
-	}
-	page := all[max(0, len(all)-limit):]
-	return 200, wire.MessagePage{Messages: page, More: len(page) == limit}, nil
 }
 
 // person finds whom to, or in, names; -1 is nobody.

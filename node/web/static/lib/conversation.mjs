@@ -26,3 +26,12 @@ export const isRoom = (to) => String(to).startsWith('room:');
  * @param {{conversation: string, id: string}} m
  */
 export const messageLink = (m) => `#/chats/c/${encodeURIComponent(m.conversation)}/${encodeURIComponent(m.id)}`;
+
+/**
+ * The message that an address names; id is '' when it names none.
+ * @param {string} hash
+ */
+export function messageIn(hash) {
+  const [, conversation = '', id = ''] = /^#\/chats\/c\/(\w+)\/(\w+)$/.exec(hash) ?? [];
+  return { conversation, id };
+}

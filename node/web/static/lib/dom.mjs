@@ -84,7 +84,7 @@ export function reconcile(parent, items, keyOf, signatureOf, make) {
     const signature = signatureOf(item);
     let el = old.get(key);
     old.delete(key);
-    if (!el || el.signature !== signature) el = remake(el, make(item), key, signature, (gone) => { if (gone === next) next = next.nextElementSibling; });
+    if (!el || el.signature !== signature) el = remake(el, () => make(item), key, signature, (gone) => { if (gone === next) next = next.nextElementSibling; });
     if (el === next) next = next.nextElementSibling;
     else parent.insertBefore(el, next);
   }
@@ -97,17 +97,18 @@ export function reconcile(parent, items, keyOf, signatureOf, make) {
   if (active && active !== document.activeElement && parent.contains(active)) active.focus({ preventScroll: true }); // moving an element blurs it
 }
 
-function remake(old, el, key, signature, leaving) {
+function remake(old, make, key, signature, leaving) {
+  const active = old?.contains(document.activeElement) ? document.activeElement : null;
+  const el = make(); // may take parts of the old one
   el.dataset.key = key;
   el.signature = signature;
   if (!old) return el;
-  const active = old.contains(document.activeElement) ? document.activeElement : null;
   leaving(old);
   old.replaceWith(el);
   if (active) {
     const name = active.dataset.focus;
     const heir = name ? el.querySelector(`[data-focus="${CSS.escape(name)}"]`) : null;
-    (heir || (active === old ? el : null))?.focus({ preventScroll: true });
+    (el.contains(active) ? active : heir || (active === old ? el : null))?.focus({ preventScroll: true });
   }
   return el;
 }

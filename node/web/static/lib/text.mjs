@@ -63,3 +63,14 @@ export function mixedAlphabets(name) {
 export function sameness(name) {
   return String(name ?? '').normalize('NFKC').replace(INVISIBLE, '').replace(JOINER, '').trim().toLowerCase();
 }
+
+/** A text as a search compares it: without case, accents and width. */
+export const fold = (text) => String(text ?? '').normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase();
+
+const prints = new WeakMap();
+
+/** An object that is never changed as a text, made once: to tell cheaply whether it must be drawn again. */
+export function print(o) {
+  if (!prints.has(o)) prints.set(o, JSON.stringify(o));
+  return prints.get(o);
+}

@@ -58,22 +58,23 @@ function placeAmongFiles(m) {
 /**
  * Takes the row that came with an event or an answer; without one the list is asked for.
  * @param {Row | undefined} row
- * @param {boolean} [newest] see putRow
+ * @param {{newest?: boolean, told?: boolean}} [how] newest: see putRow. told: it is of an answer, and the stream tells the same in its order
  */
-export function takeRow(row, newest) {
+export function takeRow(row, { newest = false, told = false } = {}) {
+  if (told && state.connection === 'live') return;
   if (typeof row?.id === 'string') happen(() => putRow(row, newest));
   else soon('conversations');
 }
 
 /**
- * Takes the event of a message.
+ * Takes the event of a message. It has its conversation's row if that may have changed.
  * @param {string} type
  * @param {Message} data
  */
-export function onMessage(type, { row, ...rest }) {
+export function onMessage(type, { row, is_last: last, ...rest }) {
   const m = /** @type {Message} */ (rest);
   take(m);
-  if (row || type !== 'file') takeRow(row?.is_last ? { ...row, last: m } : row, type === 'message');
+  if (row || type === 'message') takeRow(last ? { ...row, last: m } : row, { newest: type === 'message' && last });
 }
 
 /**

@@ -98,6 +98,13 @@ function cut(thread) {
 }
 
 /**
+ * The node's order: by place, then by id.
+ * @param {Message} a
+ * @param {Message} b
+ */
+const later = (a, b) => (a.place === b.place ? Boolean(a.place) && a.id > b.id : String(a.place) > String(b.place));
+
+/**
  * Puts a message where the node's order has it, if that is within the window.
  * @param {Message} m
  */
@@ -109,7 +116,7 @@ export function put(m) {
   if (i >= 0 && messages[i].place === m.place) messages[i] = m;
   else {
     if (i >= 0) messages.splice(i, 1);
-    const at = messages.findLastIndex((x) => !(String(x.place) > String(m.place))) + 1;
+    const at = messages.findLastIndex((x) => !later(x, m)) + 1;
     const outside = (at === 0 && thread.more) || (at === messages.length && thread.newer);
     if (!outside) messages.splice(at, 0, m);
     cut(thread);

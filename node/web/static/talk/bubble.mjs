@@ -2,6 +2,7 @@
 // What stands in a message's bubble above and below its content.
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
+import { messageLink } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
 import { number, t, until } from '../lib/i18n.mjs';
 import { state } from '../model.mjs';
@@ -27,10 +28,25 @@ export function quote(q) {
   return h('blockquote', { class: 'quote reply' }, q.from ? name(q.from, 'author') : null, h('bdi', said));
 }
 
+/**
+ * Lets a touch on a quote lead to its original. For keys the details have a link.
+ * @param {HTMLElement} el
+ * @param {Message} m
+ */
+function leading(el, { conversation, reply_to: q }) {
+  const id = q?.gone ? '' : q?.id;
+  if (!id) return el;
+  el.addEventListener('click', (e) => {
+    e.stopPropagation();
+    location.hash = messageLink({ conversation, id });
+  });
+  return el;
+}
+
 /** @param {Message} m */
 export const above = (m) => [
   m.mentions?.some(isMe) ? h('p', { class: 'said' }, h('span', { class: 'chip mention' }, t('talk.mentioned'))) : null,
-  m.reply_to ? quote(m.reply_to) : null,
+  m.reply_to ? leading(quote(m.reply_to), m) : null,
 ];
 
 /** @param {Message} m */

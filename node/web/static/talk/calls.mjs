@@ -8,7 +8,7 @@ import { errorText } from '../ui/parts.mjs';
 /** @typedef {import('../model/state.mjs').Person} Person */
 /** @typedef {{id?: string, from?: Person, type?: string, text?: string, expires?: string, gone?: boolean}} Quote */
 /** @typedef {Person & {time?: string, outdated?: boolean}} Ack */
-/** @typedef {{muted?: boolean, pinned?: boolean, blocked?: boolean, declined?: boolean}} Marks */
+/** @typedef {{muted?: boolean, pinned?: boolean, blocked?: boolean, declined?: boolean, unread?: boolean}} Marks */
 /**
  * @typedef {object} Message
  * @property {string} id
@@ -18,6 +18,8 @@ import { errorText } from '../ui/parts.mjs';
  * @property {string} state
  * @property {Person} from
  * @property {boolean} outgoing
+ * @property {string} sent
+ * @property {number} [burn_s]
  * @property {string} [text]
  * @property {object} [file]
  * @property {{live?: boolean, note?: string}} [location]
@@ -49,9 +51,17 @@ export const change = async (m, verb, body) => take(await ask('POST', `/messages
  */
 export async function mark(to, marks) {
   await ask('POST', '/marks', { body: { in: to, ...marks } });
-  const row = conversationIn(to);
-  takeRow(row ? { ...row, ...marks } : undefined);
+  takeRow(undefined, { told: true });
 }
+
+/**
+ * Clears the unread messages of a conversation, as far as the page knows of them.
+ * @param {string} to
+ */
+export const readAll = async (to) => takeRow((await ask('POST', '/read', { body: { in: to, up_to: conversationIn(to)?.last?.id } })).row, { told: true });
+
+/** This device's time zone as the node takes it: minutes east of UTC. */
+export const zone = () => String(-new Date().getTimezoneOffset());
 
 /**
  * Makes what a button does: it rests meanwhile, and a refusal is written into error.

@@ -1,5 +1,5 @@
 // @ts-check
-// What people do with messages: replies, reactions, edits, acknowledgements, marks.
+// The messages of a conversation, and what people do with them.
 // Fetched with the first conversation that is opened.
 import { addWords } from '../lib/i18n.mjs';
 import { styles } from '../ui/parts.mjs';
@@ -8,7 +8,10 @@ export { details } from '../ui/details.mjs';
 export { above, below } from './bubble.mjs';
 export { actions } from './actions.mjs';
 export { compose } from './compose.mjs';
-export { markedDialog, marksDialog } from './marks.mjs';
+export { markedDialog } from './marks.mjs';
+export { menuDialog } from './menu.mjs';
+export { hits } from './search.mjs';
+export { Timeline } from './timeline.mjs';
 
 /** Loads the words in the user's language, and the looks. */
 export const prepare = () => Promise.all([

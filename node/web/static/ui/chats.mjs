@@ -1,27 +1,51 @@
 // The list of conversations, with a search over conversations and people.
 import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
-import { isRoom } from '../lib/conversation.mjs';
+import { isRoom, withPerson } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
-import { currentLanguage, number, shortTime, t } from '../lib/i18n.mjs';
+import { now, shortTime, t } from '../lib/i18n.mjs';
 import { loud, on, state } from '../model.mjs';
 import { preview } from './line.mjs';
-import { announce, emptyState, hasTwin, iconButton, isOwn, linkButton, name, nameText, precedenceOf, roomModules, shortID, stateMark, talkModules } from './parts.mjs';
+import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, precedenceOf, roomModules, shortID, stateMark, talkModules } from './parts.mjs';
+
+const STEP = 50; // rows that are drawn at once; scrolling brings the next
+const AHEAD = 800; // px
 
 /** Builds the list pane. Returns {el, search, leave} where search is its input. */
 export function chatList() {
-  const search = h('input', { type: 'search', id: 'search', class: 'search-input', placeholder: t('chats.search'), 'aria-label': t('chats.search'), autocomplete: 'off', spellcheck: 'false', maxlength: 100 });
-  const list = h('ul', { class: 'rows', id: 'chat-list' });
-  const note = h('div', { hidden: true });
+  const search = h('input', { type: 'search', id: 'search', class: 'search-input', placeholder: t('chats.search_all'), 'aria-label': t('chats.search_all'), autocomplete: 'off', spellcheck: 'false', maxlength: 100 });
+  const view = { search, list: h('ul', { class: 'rows', id: 'chat-list' }), note: h('div', { hidden: true }), shown: STEP, hits: null };
+  const scroller = h('div', { class: 'rows list-body' }, view.list, view.note);
   const el = h('section', { class: 'list-pane', 'aria-label': t('chats.title') },
     h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('star', t('chats.marked'), marked, { id: 'marked' }), iconButton('plus', t('chats.new_group'), newGroup, { id: 'new-group' }),
-      h('div', { class: 'search' }, icon('search'), search)), list, note);
-  const update = () => paint(list, note, search.value);
+      h('div', { class: 'search' }, icon('search'), search)), scroller);
+  const update = () => {
+    view.shown = STEP;
+    paint(view);
+    findMessages(view, scroller);
+  };
   search.addEventListener('input', update);
-  search.addEventListener('keydown', (e) => searchKey(e, search, list, update));
-  const leave = on(['conversations', 'users', 'session', 'route'], update);
-  update();
-  return { el, search, leave };
+  search.addEventListener('keydown', (e) => searchKey(e, search, scroller, update));
+  scroller.addEventListener('scroll', () => {
+    if (view.list.childElementCount < view.shown || scroller.scrollHeight - scroller.scrollTop - scroller.clientHeight > AHEAD) return;
+    view.shown += STEP;
+    paint(view);
+  }, { passive: true });
+  const off = on(['conversations', 'users', 'session', 'route', 'drafts'], () => paint(view));
+  const forget = on('forgotten', () => { search.value = ''; update(); });
+  paint(view);
+  return { el, search, leave: () => { off(); forget(); view.hits?.leave(); } };
+}
+
+/** Shows the messages that have the words below the chats that have them in their names. */
+async function findMessages(view, scroller) {
+  if (!view.hits) {
+    const talk = view.search.value && await talkModules().catch(() => null);
+    if (!talk) return;
+    view.hits ??= talk.hits('');
+    scroller.append(view.hits.el);
+  }
+  view.hits.find(view.search.value);
 }
 
 const newGroup = () => roomModules().then((rooms) => rooms.createDialog(), () => announce(t('error.unreachable')));
@@ -42,21 +66,38 @@ function searchKey(e, search, list, update) {
   }
 }
 
-const fold = (s) => String(s ?? '').normalize('NFKD').replace(/\p{M}/gu, '').toLowerCase();
+const { fold } = text;
 
-function paint(list, note, search) {
-  const wanted = fold(search.trim());
+function paint({ search, list, note, shown }) {
+  const wanted = fold(search.value.trim());
   const all = state.conversations ?? [];
-  const conversations = all.filter((c) => !wanted || fold(c.with?.name).includes(wanted) || fold(preview(c.last)).includes(wanted));
-  const talked = new Set(all.map((c) => c.with?.id));
-  const people = wanted ? (state.users ?? []).filter((u) => !u.self && !talked.has(u.id) && fold(u.name).includes(wanted)) : [];
-  const items = [...conversations.map((c) => ({ c })), ...people.map((u) => ({ u }))];
-  const here = location.hash;
-  reconcile(list, items, (i) => (i.c ? `c${i.c.id}` : `u${i.u.id}`),
-    (i) => JSON.stringify([i, here === hrefOf(i), currentLanguage(), i.c?.last && shortTime(i.c.last.sent), hasTwin(i.c?.with ?? i.u)]), (i) => (i.c ? conversationRow(i.c, here) : personRow(i.u, here)));
+  const named = (c) => fold(title(c)).includes(wanted) || fold(c.with?.name).includes(wanted);
+  const talked = new Set(wanted ? all.map((c) => c.with?.id) : []);
+  const people = wanted ? (state.users ?? []).filter((u) => !talked.has(u.id)).map((u) => ({ in: withPerson(u.id), with: u })) : [];
+  const items = (wanted ? [...all, ...people].filter(named) : all).slice(0, shown);
+  const here = location.hash.split('/').slice(0, 4).join('/');
+  const today = new Date(now()).toDateString();
+  reconcile(list, items, (c) => c.in, (c) => `${text.print(c)}${here === hrefOf(c)}${today}${twin(c.with)}${draft(c, here)}`, (c) => (c.id ? conversationRow(c, here) : personRow(c, here)));
   note.hidden = items.length > 0;
-  if (!items.length) replace(note, nothing(wanted, search));
+  if (!items.length) replace(note, nothing(wanted, search.value));
 }
+
+const namesakes = new WeakMap(); // by the list of users: how many read like each name
+
+/** As hasTwin, without a look at all users for each row. */
+function twin(person) {
+  const users = state.users;
+  if (!users || !person) return false;
+  if (!namesakes.has(users)) {
+    const ids = new Map();
+    for (const u of users) ids.set(text.sameness(u.name), [...ids.get(text.sameness(u.name)) ?? [], u.id]);
+    namesakes.set(users, ids);
+  }
+  return Boolean(person.name && namesakes.get(users).get(text.sameness(person.name))?.some((id) => id !== person.id));
+}
+
+/** What was typed to a conversation and not sent; the open one shows it itself. */
+const draft = (c, here) => (here === hrefOf(c) || here === `#/chats/u/${c.with?.id}` ? '' : text.label(state.drafts.get(c.in)?.text?.trim(), 120));
 
 function nothing(wanted, typed) {
   if (state.conversations === null) return h('p', { class: 'empty' }, t('chats.loading'));
@@ -64,35 +105,54 @@ function nothing(wanted, typed) {
   return emptyState('chats', t('chats.empty_title'), t('chats.empty'), linkButton(t('nav.people'), '#/people', { kind: 'primary', iconName: 'people' }));
 }
 
-const hrefOf = (i) => (i.c ? `#/chats/c/${encodeURIComponent(i.c.id)}` : `#/chats/u/${encodeURIComponent(i.u.id)}`);
+const hrefOf = (c) => (c.id ? `#/chats/c/${encodeURIComponent(c.id)}` : `#/chats/u/${encodeURIComponent(c.with.id)}`);
 
 const typeIcon = (m) => (m?.type === 'file' ? icon('files') : m?.type === 'location' ? icon('position') : m?.type === 'call' ? icon('call') : null);
 
 function conversationRow(c, here) {
-  const href = hrefOf({ c });
-  const m = c.last;
-  const p = m ? precedenceOf(m) : 'ROUTINE';
+  const href = hrefOf(c);
+  const typed = draft(c, here);
   return h('li', h('a', { class: loud(c) ? 'row unread' : 'row', href, 'data-focus': 'row', 'aria-current': href === here ? 'page' : null },
-    isRoom(c.in) ? roomAvatar() : avatar(c.with),
+    face(c),
     h('span', { class: 'row-main' },
-      h('span', { class: 'row-top' }, name(c.with, 'row-name'), hasTwin(c.with ?? {}) ? h('code', { class: 'row-id' }, shortID(c.with.id)) : null, h('span', { class: 'row-time' }, m ? shortTime(m.sent) : '')),
+      h('span', { class: 'row-top' }, h('bdi', { class: 'row-name' }, title(c)), twin(c.with) ? h('code', { class: 'row-id' }, shortID(c.with.id)) : null, h('span', { class: 'row-time' }, c.last ? shortTime(c.last.sent) : '')),
       h('span', { class: 'row-bottom' },
-        m && p !== 'ROUTINE' ? h('span', { class: `row-precedence ${p.toLowerCase()}` }, icon(p), h('span', { class: 'vh' }, t(`precedence.${p}`))) : null,
-        typeIcon(m),
-        h('bdi', { class: 'row-text' }, m ? (isOwn(m) ? t('chats.you', { text: preview(m) }) : preview(m)) : t('chats.no_messages')),
-        m && isOwn(m) ? stateMark(m) : null,
+        typed && !c.unread ? [h('span', { class: 'mark wait draft' }, t('chats.draft')), h('bdi', { class: 'row-text' }, typed)] : [typed ? h('span', { class: 'mark wait draft' }, t('chats.draft')) : null, lastLine(c)],
         ['pinned', 'muted'].map((mark) => c[mark] && [icon(mark), h('span', { class: 'vh' }, t(`chats.${mark}`))]),
-        c.unread ? h('span', { class: loud(c) ? 'badge' : 'quiet' }, h('span', { 'aria-hidden': 'true' }, number(c.unread)), h('span', { class: 'vh' }, t('nav.unread', { n: c.unread }))) : null))));
+        c.unread ? count(c.unread, loud(c) ? 'badge' : 'quiet') : null,
+        !c.unread && c.marked_unread ? h('span', { class: 'badge' }, h('span', { class: 'vh' }, t('chats.marked_unread'))) : null))));
 }
 
-function personRow(u, here) {
-  const href = hrefOf({ u });
-  return h('li', h('a', { class: 'row', href, 'data-focus': 'row', 'aria-current': href === here ? 'page' : null },
-    avatar(u),
-    h('span', { class: 'row-main' },
-      h('span', { class: 'row-top' }, name(u, 'row-name'), h('code', { class: 'row-id' }, shortID(u.id))),
-      h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t('people.write', { name: nameText(u) }))))));
+function lastLine(c) {
+  const m = c.last;
+  if (!m) return h('span', { class: 'row-text' }, t('chats.no_messages'));
+  const p = precedenceOf(m);
+  const mine = isOwn(m) && !isNotes(c);
+  return [
+    p === 'ROUTINE' ? null : h('span', { class: `row-precedence ${p.toLowerCase()}` }, icon(p), h('span', { class: 'vh' }, t(`precedence.${p}`))),
+    typeIcon(m), h('bdi', { class: 'row-text' }, mine ? t('chats.you', { text: preview(m) }) : preview(m)), mine ? stateMark(m) : null,
+  ];
 }
+
+/** A number of unread messages. */
+export const count = (n, cls) => h('span', { class: `${cls} count` }, h('span', { 'aria-hidden': 'true' }, badgeText(n)), h('span', { class: 'vh' }, t('nav.unread', { n })));
+
+function personRow(c, here) {
+  const href = hrefOf(c);
+  return h('li', h('a', { class: 'row', href, 'data-focus': 'row', 'aria-current': href === here ? 'page' : null },
+    face(c),
+    h('span', { class: 'row-main' },
+      h('span', { class: 'row-top' }, h('bdi', { class: 'row-name' }, title(c)), isNotes(c) ? null : h('code', { class: 'row-id' }, shortID(c.with.id))),
+      h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, isNotes(c) ? t('chats.notes_what') : t('people.write', { name: title(c) }))))));
+}
+
+const isNotes = (c) => c.in === withPerson(state.me?.id);
+
+/** What a conversation, {in, with}, is called. */
+export const title = (c) => (isNotes(c) ? t('chats.notes') : nameText(c.with));
+
+/** Its picture. Notes have one that no person can have, whatever their name. */
+export const face = (c) => (isNotes(c) ? h('span', { class: 'avatar' }, icon('files')) : isRoom(c.in) ? roomAvatar() : avatar(c.with));
 
 /** What stands for a group, so that none passes for a person of its name. */
 export const roomAvatar = () => h('span', { class: 'avatar' }, icon('people'), h('span', { class: 'vh' }, t('chats.group')));

@@ -4,15 +4,21 @@ import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
 import { ago, bytes, fullTime, has, number, span, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
-import { act, held, on } from '../model.mjs';
+import { act, held, listen, on } from '../model.mjs';
 import { aged, announce, button, canRecall, canRetry, dialog, errorText, facts, isOwn, hintText, name, precedenceOf, reasonText, shortID, stateMark, stateMeaning, stateWord, talk } from './parts.mjs';
 import { preview } from './line.mjs';
 
 /** Opens the details of a message and keeps them true while they are open. */
 export function details(id) {
   const { body, close } = dialog(t('details.title'), { cls: 'sheet', onclose: () => off() });
-  const view = { id, why: null, error: null, asking: false, acting: false, outcome: null };
-  const off = on(['thread', 'failures'], () => ask(view, body, close, true));
+  const view = { id, m: held(id), why: null, error: null, asking: false, acting: false, outcome: null };
+  const offs = [
+    listen((type, data) => {
+      if (data.id === id || data.deleted === id || ['reset', 'link', 'banner', 'policy'].includes(type)) ask(view, body, close, true);
+    }),
+    on(['thread', 'failures'], () => { if (view.m !== (view.m = held(id))) ask(view, body, close, true); }),
+  ];
+  const off = () => offs.forEach((f) => f());
   ask(view, body, close);
 }
 
@@ -28,6 +34,7 @@ async function ask(view, body, close, quiet = false) {
     view.error = null;
   } catch (e) {
     view.error = e;
+    if (e.status === 404) view.why = null; // its words go with it
   }
   view.asking = false;
   if (body.isConnected) paint(view, body, close);
@@ -45,7 +52,8 @@ function paint(view, body, close) {
   if (focus) body.querySelector(`[data-focus="${CSS.escape(focus)}"]`)?.focus();
 }
 
-function summary(m) {
+function summary(whole) {
+  const m = !isOwn(whole) && whole.state === 'read' ? { ...whole, state: 'delivered' } : whole; // "read" is said of own messages only
   return h('section', { class: 'details-state' },
     h('blockquote', { class: 'quote', dir: 'auto' }, preview(m)),
     h('p', { class: 'big-state' }, stateMark(m)), h('p', stateMeaning(m)));

@@ -1,6 +1,7 @@
 // Stepping through the messages that cannot go on.
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
+import { messageLink } from '../lib/conversation.mjs';
 import { ago, t } from '../lib/i18n.mjs';
 import { act, on, stuck, writeAgain } from '../model.mjs';
 import { aged, announce, button, canRecall, canRetry, dialog, errorText, hintText, name, nameText, precedenceChip, precedenceOf, reasonText, stateMark, stateMeaning } from './parts.mjs';
@@ -11,13 +12,15 @@ let open = false;
 /** The bar that says how many messages cannot go on; hidden when there are none. */
 export function failuresBar() {
   const el = h('button', { type: 'button', class: 'failures-bar', id: 'failures-bar', hidden: true, onclick: stepThrough });
-  let shown = 0;
+  let shown = '';
   const paint = () => {
-    const n = stuck().length;
-    el.hidden = n === 0;
-    if (n === shown) return; // what is made anew under a finger is not pressed
-    shown = n;
-    if (n) replace(el, icon('warn'), h('span', { class: 'failures-words' }, t('failures.bar', { n })), h('span', { class: 'failures-go' }, t('failures.step')));
+    const all = stuck().length;
+    const n = stuck().filter((m) => m.state !== 'waiting-for-keys').length; // those go by themselves
+    const words = n ? t('failures.bar', { n }) : t('failures.waiting', { n: all });
+    el.hidden = all === 0;
+    if (words === shown) return; // what is made anew under a finger is not pressed
+    shown = words;
+    replace(el, icon(n ? 'warn' : 'waiting-for-keys'), h('span', { class: 'failures-words' }, words), h('span', { class: 'failures-go' }, t('failures.step')));
   };
   const leave = on(['failures', 'session'], paint);
   paint();
@@ -90,9 +93,23 @@ function buttons(view, m, body, close) {
     view.outcome = null;
     paint(view, body, close);
   };
+  const waits = m.state === 'waiting-for-keys';
+  const like = stuck().filter((x) => (x.state === 'waiting-for-keys') === waits);
+  const aside = async () => {
+    like.forEach((x) => view.acting.add(x.id));
+    paint(view, body, close);
+    try {
+      for (const x of like) await act('dismiss', x.id).catch((e) => { if (e.status !== 409 && e.status !== 404) throw e; }); // it went on meanwhile
+      view.outcome = t('failures.aside_done');
+    } catch (error) {
+      view.outcome = errorText(error);
+    }
+    view.acting.clear();
+    paint(view, body, close);
+  };
   const open = () => {
     close();
-    location.hash = m.conversation ? `#/chats/c/${encodeURIComponent(m.conversation)}` : `#/chats/u/${encodeURIComponent(m.to?.id)}`;
+    location.hash = m.conversation ? messageLink(m) : `#/chats/u/${encodeURIComponent(m.to?.id)}`;
   };
   return [
     h('div', { class: 'actions' },
@@ -103,5 +120,6 @@ function buttons(view, m, body, close) {
       button(t('failures.dismiss'), run('dismiss', t('failures.dismissed')), { iconName: 'close', disabled, 'data-focus': 'dismiss' })),
     stuck().length > 1 ? h('div', { class: 'actions steps' },
       button(t('failures.previous'), step(-1), { 'data-focus': 'previous' }), button(t('failures.next'), step(1), { 'data-focus': 'next' })) : null,
+    like.length > 1 ? h('div', { class: 'actions' }, button(t(waits ? 'failures.aside_waiting' : 'failures.aside_all', { n: like.length }), aside, { kind: 'quiet', disabled, 'data-focus': 'all' })) : null,
   ];
 }

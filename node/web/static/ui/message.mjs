@@ -3,7 +3,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { personIn } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
-import { ago, clock, fullTime, now, number, t } from '../lib/i18n.mjs';
+import { ago, clock, day, fullTime, now, number, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { changed } from '../model.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
@@ -17,10 +17,20 @@ const STALE_MS = 3600000; // a position older than this is marked
 const MAX_PREVIEW = 8 << 20; // bytes
 const PICTURES = new Set(['image/png', 'image/jpeg', 'image/webp', 'image/gif']); // what the browser decodes for certain, nothing that is a document
 
-/** What decides whether a message must be drawn again. */
-export const signature = (m, language) => JSON.stringify([m, language, pictures.has(m.id), hasTalk(m), m.type in slots, m.location && 'position' in slots]);
+const DAY_S = 86400;
+const LATE_MS = 300000; // what took longer says when it came
 
-const hasTalk = (m) => Boolean(talk && (m.reply_to || m.mentions || m.edited || m.reactions || m.acks || m.starred));
+const endsSoon = (m) => until(m.expires) <= DAY_S;
+const late = (m) => !isOwn(m) && Date.parse(m.received) - Date.parse(m.sent) > LATE_MS;
+
+/** What decides whether a message must be drawn again. */
+export const signature = (m) => `${text.print(m)}${endsSoon(m)}${extras(m)}`;
+
+const extras = (m) => [pictures.has(m.id), m.type === 'file' && 'file' in slots, m.type === 'location' && 'position' in slots].join();
+
+/** Whether a message's last line tells something that the one of the next does not. */
+export const remarkable = (m, next) => (isOwn(m) && stateWord(m) !== stateWord(next)) || late(m) !== late(next) || m.burn_s > 0 ||
+  ((endsSoon(m) || endsSoon(next)) && !(Math.abs(until(m.expires) - until(next.expires)) < 60));
 
 export function messageItem(m) {
   const own = isOwn(m);
@@ -28,10 +38,10 @@ export function messageItem(m) {
   const who = own ? t('message.from_you', { time: fullTime(m.sent) }) : t('message.from', { name: nameText(m.from), time: fullTime(m.sent) });
   const bubble = h('article', { class: `bubble ${p.toLowerCase()}`, 'aria-label': who },
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
-    own || personIn(m.in) ? null : h('div', { class: 'bubble-head' }, name(m.from, 'author')),
-    talk?.above(m), h('div', { class: 'content' }, content(m)), talk?.below(m),
-    (m.state === 'failed' || m.reason_code === 'late_author') && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
-    h('footer', { class: 'meta' }, h('time', { datetime: isoOrNull(m.sent), title: fullTime(m.sent) }, clock(m.sent)), expiryChip(m), stateButton(m)));
+    own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author')),
+    talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
+      (m.state === 'failed' || m.reason_code === 'late_author') && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
+      lastLine(m)));
   bubble.addEventListener('click', (e) => {
     if (e.target.closest('a, button, input, label') || String(getSelection()) !== '') return;
     details(m.id); // the whole bubble is the target for a thumb; the state button is it for keys
@@ -41,8 +51,21 @@ export function messageItem(m) {
 
 const isoOrNull = (time) => (Number.isNaN(Date.parse(time)) ? null : new Date(time).toISOString());
 
-function stateButton(m) {
-  return h('button', { type: 'button', class: 'state-button', 'data-focus': 'state', 'aria-label': t('state.details', { state: stateWord(m) }), onclick: () => details(m.id) }, stateMark(m));
+/** The time, and of an own message the state: "read" on a received one would be taken for "they have read mine". */
+function lastLine(m) {
+  const sameDay = new Date(m.received).toDateString() === new Date(m.sent).toDateString();
+  return h('footer', { class: 'meta' },
+    late(m) ? h('span', { class: 'late' }, icon('carried'), t('talk.came', { time: sameDay ? clock(m.received) : `${day(m.received)}, ${clock(m.received)}` })) : null,
+    endsSoon(m) ? expiryChip(m) : null,
+    h('button', { type: 'button', class: 'state-button', 'data-focus': 'state', onclick: () => details(m.id) },
+      h('time', { datetime: isoOrNull(m.sent), title: fullTime(m.sent) }, clock(m.sent)), isOwn(m) && personIn(m.in) !== m.from?.id ? stateMark(m) : null, h('span', { class: 'vh' }, t('details.title'))));
+}
+
+/** The content, taken from the bubble that this one replaces if it is the same: a voice note plays on, a selection stays. */
+function kept(m) {
+  const is = JSON.stringify([m.type, m.text, m.file, m.location, m.call, m.withheld, m.state === 'recalled', m.reason_code === 'expired_unread', extras(m)]);
+  const old = document.querySelector(`#messages > [data-id="${CSS.escape(m.id)}"] .content`);
+  return old?.is === is ? old : Object.assign(h('div', { class: 'content' }, content(m)), { is });
 }
 
 function content(m) {

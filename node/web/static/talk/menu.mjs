@@ -1,0 +1,67 @@
+// @ts-check
+// What can be done with a conversation as a whole.
+import { h, replace } from '../lib/dom.mjs';
+import { isRoom } from '../lib/conversation.mjs';
+import { t } from '../lib/i18n.mjs';
+import { conversationIn, state } from '../model.mjs';
+import { title } from '../ui/chats.mjs';
+import { dialog } from '../ui/parts.mjs';
+import { mark, pressed, readAll, zone } from './calls.mjs';
+import { daysDialog } from './days.mjs';
+import { emptyDialog } from './delete.mjs';
+import { icon } from './icons.mjs';
+import { searchDialog } from './search.mjs';
+import { select } from './select.mjs';
+
+const FORMATS = ['html', 'txt', 'json'];
+
+/**
+ * @param {string} name of the icon
+ * @param {string} words
+ * @param {string} [hint]
+ */
+const face = (name, words, hint) => [icon(name), h('span', { class: 'row-main' }, h('span', { class: 'strong' }, words), hint ? h('span', { class: 'quiet' }, hint) : null)];
+
+/**
+ * @param {string} to
+ * @param {import('./calls.mjs').Person} person
+ */
+export function menuDialog(to, person) {
+  const { body, close } = dialog(title({ in: to, with: person }), { cls: 'sheet' });
+  const row = conversationIn(to);
+  const error = h('p', { class: 'error', role: 'alert' });
+  const item = (/** @type {string} */ id, /** @type {unknown[]} */ looks, /** @type {(e: Event) => unknown} */ onclick, cls = '') => h('li', h('button', { type: 'button', class: `menu-item ${cls}`, id: `menu-${id}`, onclick }, looks));
+  const then = (/** @type {() => void} */ next) => () => { close(); next(); };
+  const call = (/** @type {() => Promise<unknown>} */ work, leaves = false) => pressed(error, async () => {
+    await work();
+    close();
+    if (leaves) location.hash = '#/chats';
+  });
+  const toggle = (/** @type {'pinned' | 'muted' | 'blocked' | 'declined'} */ what, /** @type {string} */ name, hides = false) => {
+    const set = Boolean(/** @type {import('./calls.mjs').Marks | null} */ (row)?.[what]);
+    return item(what, face(name, t(`talk.mark.${what}${set ? '.off' : ''}`), what === 'pinned' ? '' : t(`talk.mark.${what}.what`)), call(() => mark(to, { [what]: !set }), hides), hides ? 'danger' : '');
+  };
+  const self = person.id === state.me?.id;
+  const group = (/** @type {unknown[]} */ ...items) => (items.some(Boolean) ? h('ul', { class: 'menu' }, items) : null);
+  replace(body, error,
+    row?.last ? group(
+      item('search', face('search', t('talk.search.here')), then(() => searchDialog(to))),
+      item('days', face('calendar', t('talk.days')), then(() => daysDialog(row))),
+      item('select', face('select', t('talk.select')), then(select))) : null,
+    group(
+      row?.unread ? item('read', face('read', t('talk.read_all'), t('talk.read_all.what')), call(() => readAll(to))) : null,
+      row && !row.unread ? item('unread', face('unread', t('talk.mark.unread')), call(() => mark(to, { unread: true }), true)) : null,
+      toggle('pinned', 'pinned'), self ? null : toggle('muted', 'muted')),
+    group(
+      row?.last ? item('export', face('download', t('talk.export')), then(() => exportDialog(to))) : null,
+      row?.last ? item('empty', face('bin', t('talk.empty')), then(() => emptyDialog(to)), 'danger') : null,
+      self ? null : toggle(isRoom(to) ? 'declined' : 'blocked', 'blocked', true)));
+}
+
+/** @param {string} to */
+function exportDialog(to) {
+  const { body } = dialog(t('talk.export'), { cls: 'sheet' });
+  replace(body, h('p', { class: 'notice' }, icon('warn'), h('span', t('talk.export.what'))),
+    h('ul', { class: 'menu' }, FORMATS.map((format) => h('li', h('a', { class: 'menu-item', id: `export-${format}`, href: `/v1/export?${new URLSearchParams({ in: to, format, tz: zone() })}`, download: '' },
+      face('download', t(`talk.export.${format}`), t(`talk.export.${format}.what`)))))));
+}
