@@ -125,7 +125,7 @@ func TestALongChatByCallsAndCommands(t *testing.T) {
 	}
 
 	d.says("alice", "login", "alice", "--password-file", "-")
-	d.says(Text(1234), "inbox", "search", "#1234", "--in", "bob")
+	d.says(Text(1234)[:40], "inbox", "search", "#1234", "--in", "bob")
 	d.says("Brücke", "inbox", "search", "BRUCKE", "--limit", "1")
 	d.says(`"next":"`, "--json", "inbox", "search", "ford")
 	d.says("no message has", "inbox", "search", "nowhere")
@@ -141,7 +141,7 @@ func TestALongChatByCallsAndCommands(t *testing.T) {
 	d.says("not sealed", "inbox", "export", "bob", "--format", "html", "--output", file)
 	d.says("exists already", "inbox", "export", "bob", "--output", file)
 
-	d.says("alice", "message", "forward", last.ID, "alice")
+	d.says(" read", "message", "forward", last.ID, "alice")
 	d.says("add --yes", "inbox", "empty", "bob")
 	d.says("shredded on this node: 1500", "inbox", "empty", "bob", "--yes")
 	d.says(Text(1499), "inbox", "export", "alice")

@@ -84,7 +84,7 @@ messages do. Messages that burn are left out. Files are named and not included.`
 			case format != "txt" && format != "html" && format != "json":
 				return usageError("--format: txt, html or json")
 			case v.json && output == "-" && format != "json":
-				return usageError("with --json, --format " + format + " needs --output")
+				return usageError("with --json, --format %s needs --output", format)
 			}
 			q := whomQuery(args[0])
 			_, east := time.Now().Zone()
