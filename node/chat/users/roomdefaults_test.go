@@ -160,6 +160,43 @@ func TestDefaultRoomOfEverybody(t *testing.T) {
 	})
 }
 
+func TestOldNodeInADefaultRoom(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		q.change(func() { q.one("C").user.old = true })
+		q.hear("ABC", q.convoy("ABC", "Convoy"))
+		q.says("A", "one")
+		q.a.restart()
+		q.says("A", "two")
+		q.settle()
+		if got := texts(q.one("C").with(q.one("A").user)); len(got) != 1 || !strings.Contains(got[0], "written in “Convoy”") {
+			t.Errorf("C was told %q", got)
+		}
+		q.one("B").wantTexts(q.one("A").user)
+	})
+}
+
+// A board is put back from a copy while its large default room goes on.
+func TestRestoredDeviceInALargeDefaultRoom(t *testing.T) {
+	const all = "ABCDEFGHIJKL"
+	inSquad(t, len(all), func(t *testing.T, q *squad) {
+		convoy := q.convoy(all, "Convoy")
+		q.hear(all, convoy)
+		early := q.one("C").node.copyFolder()
+		q.says("A", "one")
+		q.meetFor(3 * time.Minute)
+		q.one("C").node.putBack(early, true)
+		q.hear("C", convoy)
+		for _, n := range q.nodes {
+			n.rosterChanged()
+		}
+		q.meetFor(3 * time.Minute)
+		q.says("B", "two")
+		q.says("C", "three")
+		q.meetFor(15 * time.Minute)
+		q.wantTexts("ABCL", "one", "two", "three")
+	})
+}
+
 func TestDefaultRoomInTheArchive(t *testing.T) {
 	inSquad(t, 4, func(t *testing.T, q *squad) {
 		q.nameEverywhere(q.one("D").user)

@@ -10,6 +10,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/rooms"
 )
 
 // Rooms lists the user's groups and rooms, those too that the user has left.
@@ -64,7 +65,7 @@ func (s *Session) ChangeRoom(ctx context.Context, c identity.Conversation, chang
 func (s *Session) roomChanged(ctx context.Context, c identity.Conversation, added []identity.UserID) (chat.Room, error) {
 	for _, u := range added {
 		if !s.parts.Hist.Closed() && s.parts.Rooms.Old(u) {
-			s.tellOld(ctx, c, u)
+			s.tellOld(ctx, c, u, "I have added you to “%s”.")
 		}
 	}
 	s.parts.Inbox.FollowRooms(ctx)
@@ -74,17 +75,34 @@ func (s *Session) roomChanged(ctx context.Context, c identity.Conversation, adde
 	return s.parts.Rooms.Room(c)
 }
 
-// tellOld writes a plain text to a new member whose device shows no rooms.
-func (s *Session) tellOld(ctx context.Context, c identity.Conversation, u identity.UserID) {
+// recToldOld + user: they were told of a default room.
+const recToldOld = "room/told-old/"
+
+// tellOldOfDefault is for a message in a default room, to which nobody adds anybody. Each
+// writer tells each member with an old node once.
+func tellOldOfDefault(ctx context.Context, s *Session, r *history.Record) {
+	if r.Kind != chat.KindRoom || r.Live() || !rooms.IsDefault(s.parts.Rooms, r.In) {
+		return
+	}
+	for _, u := range s.parts.People.Others(r.To()) {
+		if name := recToldOld + u.String(); !s.parts.Hist.Closed() && s.parts.Rooms.Old(u) && !s.parts.Recs.Has(name) && s.tellOld(ctx, r.To(), u, "I have written in “%s”.") {
+			_ = s.parts.Recs.PutRecord(name, []byte{1}) // else they are told again
+		}
+	}
+}
+
+// tellOld writes a plain text to a member whose device shows no rooms. news has a place for the room's name.
+func (s *Session) tellOld(ctx context.Context, c identity.Conversation, u identity.UserID, news string) bool {
 	r, _, err := s.parts.Outbox.Send(ctx, delivery.Address{To: identity.With(u)}, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
 		r.Type = chat.TypeText
-		r.Text = fmt.Sprintf("I have added you to “%s”. Your node needs an update to show groups and rooms; what is written there waits for it.", s.parts.Rooms.Name(c))
+		r.Text = fmt.Sprintf(news, s.parts.Rooms.Name(c)) + " Your node needs an update to show groups and rooms; what is written there waits for it."
 		return nil
 	})
 	if err != nil {
 		s.Cfg.Log.Warn("chat: a member with an old node is not told of a room", "err", err) // the list of members shows it
-		return
+		return false
 	}
 	m := s.views.view(r)
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
+	return true
 }

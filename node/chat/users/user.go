@@ -51,6 +51,7 @@ func (s *Session) post(ctx context.Context, a delivery.Address, by delivery.Act,
 	if fresh {
 		s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
 		talker{s}.askOld(context.WithoutCancel(ctx), r)
+		tellOldOfDefault(context.WithoutCancel(ctx), s, r)
 	}
 	return m, nil
 }
