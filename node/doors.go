@@ -17,6 +17,7 @@ import (
 	"outrider/node/archive"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/maps"
 	"outrider/node/page"
 	"outrider/node/rules"
 )
@@ -92,6 +93,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeCalls(n.calls), api.ServeArchive(archive.Recorder{Network: n.root.ID(), Node: n.home.ID().Short()}.Records, n.seals.Sign),
 			api.ServeCore(n.core), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
 			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
+			api.ServeMaps(maps.In(n.home.Path("maps"))),
 		},
 	})
 }

@@ -94,12 +94,12 @@ func TestL01MapZoomsAndMoves(t *testing.T) {
 	})
 	st.must(st.Wait("both", `document.querySelectorAll('#map .place-mark').length === 2`))
 	const bar = `document.querySelector('#map .scale text').textContent + document.querySelector('#map .scale path').getAttribute('d')`
-	look := func() string { return eval[string](st, bar+` + document.querySelector('#map .own').innerHTML`) }
+	look := func() string { return eval[string](st, bar+` + document.querySelector('#map .own').outerHTML`) }
 	was := look()
 	step := func(what string, do func() error) {
 		t.Helper()
 		st.must(do())
-		st.must(st.Wait(what, bar+` + document.querySelector('#map .own').innerHTML !== `+asJSON(t, was)))
+		st.must(st.Wait(what, bar+` + document.querySelector('#map .own').outerHTML !== `+asJSON(t, was)))
 		was = look()
 	}
 	key := func(k string) func() error {
@@ -116,9 +116,9 @@ func TestL01MapZoomsAndMoves(t *testing.T) {
 	step("down by key", key("ArrowDown"))
 	st.must(st.Go("#/chats"))
 	st.must(st.Go("#/map"))
-	st.must(st.Wait("the same view", `document.querySelector('#map .scale') && `+bar+` + document.querySelector('#map .own').innerHTML === `+asJSON(t, was)))
+	st.must(st.Wait("the same view", `document.querySelector('#map .scale') && `+bar+` + document.querySelector('#map .own').outerHTML === `+asJSON(t, was)))
 	st.must(key("0")())
-	st.must(st.Wait("everybody, as at first", bar+` + document.querySelector('#map .own').innerHTML === `+asJSON(t, start)))
+	st.must(st.Wait("everybody, as at first", bar+` + document.querySelector('#map .own').outerHTML === `+asJSON(t, start)))
 	for range 40 {
 		st.must(key("-")())
 	}

@@ -15,6 +15,7 @@ import (
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/twomachines"
 	"outrider/node/handbook"
+	"outrider/node/maps/mapstest"
 )
 
 // A reader carries out the handbook, page by page, on machines that stay.
@@ -43,10 +44,13 @@ func TestHandbook(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(r.dir, "map.pdf"), []byte("%PDF-1.7 a map"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.WriteFile(filepath.Join(r.dir, "valley.pmtiles"), mapstest.Vector(), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	r.found()
 	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "messages", "groups", "joining", "phones", "atak", "position", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
+	order := []string{"members", "messages", "groups", "joining", "phones", "atak", "position", "maps", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		if !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)

@@ -99,6 +99,9 @@ func load(fsys fs.FS, dir string) (*tree, error) {
 func read(fsys fs.FS, dir string) (map[string][]byte, error) {
 	files := make(map[string][]byte)
 	err := fs.WalkDir(fsys, dir, func(name string, d fs.DirEntry, err error) error {
+		if name == vendorDir {
+			return fs.SkipDir
+		}
 		if err != nil || d.IsDir() {
 			return err
 		}

@@ -7,6 +7,7 @@
 //	/                 the document; revalidated on every load (ETag)
 //	/c/               the door, a document for who has no password here yet
 //	/handbook/        the handbook, a document for each of its pages
+//	/v/...            libraries of others, with their versions in their names
 //	/a/<tree>/...     everything else; <tree> is a hash over all assets, so a
 //	                  path never changes its bytes and may be cached for ever
 //
@@ -85,6 +86,9 @@ func partHeaders(h http.Header) {
 
 // ServeHTTP implements http.Handler.
 func (t *tree) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if serveVendor(w, r) {
+		return
+	}
 	a, ok := t.assets[r.URL.Path]
 	if ok && a.worker {
 		w.Header().Set("Content-Security-Policy", WorkerCSP)

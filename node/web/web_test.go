@@ -294,6 +294,9 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 	address := regexp.MustCompile(`(?i)\b(?:https?|wss?|ftp|data):(?://)?[^\s'"` + "`" + `]*`)
 	allowed := map[string]bool{"http://www.w3.org/2000/svg": true, "https://": true}
 	err := fs.WalkDir(static, "static", func(name string, d fs.DirEntry, err error) error {
+		if name == vendorDir { // not ours: TestVendoredLibrariesAreListed
+			return fs.SkipDir
+		}
 		if err != nil || d.IsDir() {
 			return err
 		}

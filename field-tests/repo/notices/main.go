@@ -21,7 +21,7 @@ import (
 )
 
 func main() {
-	program := "./node/outrider"
+	program := ourProgram
 	if len(os.Args) > 1 {
 		program = os.Args[1]
 	}
@@ -108,7 +108,11 @@ func collect(root, program string) ([]text, error) {
 			}
 		}
 	}
-	return out, nil
+	if program != ourProgram {
+		return out, nil
+	}
+	page, err := ofThePage(root)
+	return append(out, page...), err
 }
 
 // above finds the notices in a package's folder and those above it, up to the
@@ -162,7 +166,7 @@ func goFiles(files map[string][]string) []string {
 const head = `This file holds the licence of Outrider and the notices of all libraries in its
 program, as they stand in go.mod. None of the libraries was changed. The source
 of each is at the address that is its name, in the version beside it, and
-"go mod download NAME@VERSION" gets it.
+"go mod download NAME@VERSION" gets it. Those marked npm are in the web page.
 `
 
 func write(to io.Writer, texts []text) error {

@@ -42,7 +42,7 @@ func TestNoticesOfAllThatIsLinked(t *testing.T) {
 	}
 	for _, part := range []string{
 		"\noutrider\n", "\ngo\n", "Version 2.0, January 2004", "Copyright 2009 The Go Authors", "Mozilla Public License, version 2.0", "by Kevin Atkinson",
-		"github.com/hashicorp/memberlist v", "github.com/klauspost/compress v",
+		"\nnpm maplibre-gl ", "\nnpm pmtiles ", "\nnpm @protomaps/basemaps ", "\nnpm milsymbol ", "Built into it: fflate", "github.com/hashicorp/memberlist v", "github.com/klauspost/compress v",
 	} {
 		if !strings.Contains(file, part) {
 			t.Errorf("no %q", part)

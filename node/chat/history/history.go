@@ -57,6 +57,10 @@ type History struct {
 	dead     atomic.Bool                 // closed
 	Drop     func()                      // of the keys that others hold
 	Watch    Watcher
+
+	// Positions are the rows that may be on a map; nil until somebody has looked for
+	// them. They are in memory alone: the store must not tell which rows are positions.
+	Positions map[chat.MessageID]bool
 }
 
 // A Watcher hears of every row at a login, and of each change when it is durable.

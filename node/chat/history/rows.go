@@ -28,6 +28,7 @@ func (h *History) Put(t *Tx, r *Record) {
 	for _, b := range r.Sealings() {
 		t.places[h.PlaceKey(b.Epoch, b.Slot, b.Index)] = r
 	}
+	h.notePosition(r)
 	h.Change(t, r)
 	t.Add(h.ExpiryOp(r))
 }

@@ -2,44 +2,52 @@ package users
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
 )
 
 const (
-	placesScan = 1000           // newest messages of a conversation that are looked through for positions
-	placesPage = 100            // of them at a time
+	placesPage = 100            // messages that are looked through at a time
 	placesAge  = 24 * time.Hour // for how long a position is a place
 	maxPlaces  = 200            // in one answer
 )
 
 // Places returns the positions of others that can be shown on a map, the newest
-// first: those of the last day, of live ones the newest.
+// first: those of the last day, of live ones the newest. The first call looks
+// through the messages of a day, later ones read positions alone.
 func (s *Session) Places(ctx context.Context) ([]chat.Message, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	since := s.Cfg.Clock.Now().Add(-placesAge)
+	hist, since := s.parts.Hist, s.Cfg.Clock.Now().Add(-placesAge)
+	if hist.Positions == nil {
+		found := make(map[chat.MessageID]bool)
+		for id := range hist.Convs {
+			if err := s.views.positions(ctx, id, since, found); err != nil {
+				return nil, err
+			}
+		}
+		hist.Positions = found
+	}
 	var out []chat.Message
-	for id, c := range s.parts.Hist.Convs {
-		if c.To() == identity.With(s.User) || s.parts.Marks.Hides(c.To()) {
-			continue // the first is the archive's queue
-		}
-		if err := ctx.Err(); err != nil {
+	for id := range hist.Positions {
+		r, err := hist.Get(id)
+		switch {
+		case err != nil && !errors.Is(history.NotFound(err), chat.ErrNotFound):
 			return nil, err
-		}
-		rows, err := s.views.positions(id, since)
-		if err != nil {
-			return nil, err
-		}
-		for _, r := range rows {
-			if m := s.views.view(r); m.Location != nil && s.parts.Rules.Withheld(r) == "" {
+		case err != nil || r.Gone || !s.views.stamps.Wrote(r).After(since):
+			delete(hist.Positions, id)
+		case r.To() == identity.With(s.User) || s.parts.Marks.Hides(r.To()) || s.parts.Rules.Withheld(r) != "" || s.parts.Lifetimes.Ending(r) != delivery.EndsLater:
+		default:
+			if m := s.views.view(r); m.Location != nil {
 				out = append(out, m)
 			}
 		}
@@ -48,23 +56,22 @@ func (s *Session) Places(ctx context.Context) ([]chat.Message, error) {
 	return out[:min(len(out), maxPlaces)], nil
 }
 
-// positions are those in a conversation that another has sent since a time. Of
+// positions adds those of a conversation that another has sent since a time. Of
 // live ones only the newest of each device is kept in the first place.
-func (vw *views) positions(conv chat.ConversationID, since time.Time) (out []*history.Record, err error) {
-	before := uint64(math.MaxUint64)
-	for seen := 0; seen < placesScan; {
+func (vw *views) positions(ctx context.Context, conv chat.ConversationID, since time.Time, found map[chat.MessageID]bool) error {
+	for before := uint64(math.MaxUint64); ctx.Err() == nil; {
 		rows, err := vw.lifetimes.Page(conv, before, placesPage)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, r := range rows {
-			if before = r.Order; r.Type == chat.TypeLocation && !r.Out && vw.stamps.Wrote(r).After(since) {
-				out = append(out, r)
+			if before = r.Order; r.IsPosition() {
+				found[r.Msg] = true
 			}
 		}
-		if seen += len(rows); len(rows) < placesPage || vw.stamps.Wrote(rows[len(rows)-1]).Before(since) {
+		if len(rows) < placesPage || vw.stamps.Wrote(rows[len(rows)-1]).Before(since) {
 			break
 		}
 	}
-	return out, nil
+	return ctx.Err()
 }

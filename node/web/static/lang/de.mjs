@@ -224,6 +224,8 @@ export default {
   'position.accuracy': '± {m} m',
   'position.square': 'Quadrat von {size} m',
   'position.send': 'Teilen',
+  'position.show': 'Auf der Karte zeigen',
+  'file.use_as_map': 'Als Karte nutzen',
   'position.copy': 'MGRS kopieren',
   'position.copied': 'Kopiert',
   'position.copy_failed': 'Kopieren ging nicht; markieren Sie den Text.',

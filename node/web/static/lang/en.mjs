@@ -225,6 +225,8 @@ export default {
   'position.accuracy': '± {m} m',
   'position.square': 'square of {size} m',
   'position.send': 'Share',
+  'position.show': 'Show on the map',
+  'file.use_as_map': 'Use as map',
   'position.copy': 'Copy MGRS',
   'position.copied': 'Copied',
   'position.copy_failed': 'Could not copy; select the text instead.',

@@ -9,7 +9,7 @@ import { ago, clock, number, t } from '../lib/i18n.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
 import { on, state } from '../model.mjs';
 import { aged, button, choice, dialog, errorText, nameText } from '../ui/parts.mjs';
-import { readPlace } from '../ui/readplace.mjs';
+import { measureFrom, readPlace } from '../ui/readplace.mjs';
 
 const LOCATE_MS = 30000;
 const TELL_MS = 10000; // at most so often this device tells the node where it is
@@ -41,10 +41,12 @@ const tell = () => observers.forEach((fn) => fn());
 /** The place to measure from: {lat, lon, accuracy, time, source}, or null. */
 export function ownPlace() {
   const r = here.receiver?.fix;
-  const receiver = typeof r?.lat === 'number' ? { lat: r.lat, lon: r.lon, accuracy: r.accuracy_m, time: r.time, source: 'receiver' } : null;
+  const receiver = typeof r?.lat === 'number' ? { lat: r.lat, lon: r.lon, accuracy: r.accuracy_m, time: r.time, course: r.course_deg, source: 'receiver' } : null;
   const own = { device: here.device && { ...here.device, source: 'device' }, typed: here.typed && { ...here.typed, source: 'entered' } };
   return own[here.use] ?? receiver ?? own.device ?? own.typed;
 }
+
+measureFrom(ownPlace);
 
 let asked = 0;
 let taken = 0;

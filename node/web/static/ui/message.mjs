@@ -10,7 +10,7 @@ import { formatLatLon, toMGRS } from '../lib/position.mjs';
 import { aged, announce, button, bytes, details, errorText, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { slots } from './slots.mjs';
-import { wayTo } from './readplace.mjs';
+import { mapKey, useAsMap, wayTo } from './readplace.mjs';
 
 const LONG_TEXT = 1500; // characters shown at first
 const STALE_MS = 3600000; // a position older than this is marked
@@ -115,7 +115,7 @@ function fileProgress(f, shown) {
 
 function fileActions(m, shown) {
   const place = h('div', { class: 'picture' });
-  return h('div', { class: 'file-actions' },
+  return h('div', { class: 'file-actions' }, useAsMap(m),
     h('a', { class: 'button', href: api.fileURL(m.id), download: text.fileName(m.file.name), 'data-focus': 'download', 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))),
     PICTURES.has(m.file.media_type) && Number(m.file.size) <= MAX_PREVIEW ? previewButton(m, place) : null, place);
 }
@@ -193,7 +193,7 @@ function positionContent(m) {
       accuracy > 0 ? h('span', { class: 'accuracy' }, ` · ${t('position.accuracy', { m: number(Math.round(accuracy)) })}`) : null),
     isOwn(m) ? null : wayTo(lat, lon),
     note ? h('p', { class: 'note', dir: 'auto' }, text.label(note, 200)) : null,
-    slots.position?.(m), copyButton(mgrs));
+    mapKey(m), slots.position?.(m), copyButton(mgrs));
 }
 
 function copyButton(value) {

@@ -4,13 +4,21 @@ import { h, replace } from '../lib/dom.mjs';
 import { ago, currentLanguage, number, t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { between, formatLatLon, readPosition, toMGRS } from '../lib/position.mjs';
-import { aged } from './parts.mjs';
+import { aged, announce, button } from './parts.mjs';
 
 const OWN_MS = 15000; // for so long the node's own position is not asked for again
 let own = { at: 0, fix: null };
 
-/** The node's own position, null when it does not know. */
+let chosen = () => null;
+
+/** Takes from the map where the user has said that they are. */
+export function measureFrom(place) {
+  chosen = place;
+}
+
+/** Where the user has said that they are, else the node's own position; null when nobody knows. */
 function ownFix() {
+  if (chosen() && chosen().source !== 'receiver') return Promise.resolve(chosen());
   if (Date.now() - own.at > OWN_MS) own = { at: Date.now(), fix: api.position().then((p) => p?.fix ?? null, () => null) };
   return own.fix;
 }
@@ -28,6 +36,16 @@ export function wayTo(lat, lon) {
   });
   return el;
 }
+
+/** Fetches the map, and does something with its module. */
+export const withMap = (act) => import('../map/map.mjs').then(async (map) => { await map.prepare(); act(map); }).catch(() => announce(t('map_load.failed')));
+
+/** The key that shows a message's position on the map. */
+export const mapKey = (m) => button(t('position.show'), () => withMap((map) => map.showMessage(m)), { iconName: 'map', 'data-focus': 'map' });
+
+/** The key that makes a message's file a map; null when it is none, or burns. */
+export const useAsMap = (m) => (m.file?.complete && /\.pmtiles$/i.test(m.file.name) && !m.burn_s
+  ? button(t('file.use_as_map'), () => withMap((map) => map.useAsMap(m)), { iconName: 'map', 'data-focus': 'map' }) : null);
 
 /** Reads a typed position and shows in el what it is read as, or why it is none; returns it or null. */
 export function readPlace(text, el) {

@@ -1,0 +1,39 @@
+package users
+
+import (
+	"slices"
+	"testing"
+
+	"outrider/node/chat"
+)
+
+// A position stays on the map however many messages follow it, and what arrives
+// after the first look is there without another search.
+func TestPlacesOutlastABusyChat(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		a, b := p.da.session(), p.db.session()
+		send := func(lat float64, live bool) {
+			must(a.SendLocation(t.Context(), chat.LocationDraft{To: with(p.bob.id), Location: chat.Location{Lat: lat, Lon: 2, Live: live, Fix: &chat.Fix{}}}))
+			p.settle()
+		}
+		shows := func(want ...float64) {
+			t.Helper()
+			var got []float64
+			for _, m := range must(b.Places(t.Context())) {
+				got = append(got, m.Location.Lat)
+			}
+			if slices.Sort(got); !slices.Equal(got, want) || len(b.parts.Hist.Positions) != len(want) {
+				t.Errorf("places at %v, want %v; %d rows are read for them", got, want, len(b.parts.Hist.Positions))
+			}
+		}
+		send(1, false)
+		for range 1050 {
+			must(b.Send(t.Context(), chat.Draft{To: with(p.alice.id), Text: "x"}))
+		}
+		shows(1)
+		send(2, true)
+		shows(1, 2)
+		send(3, true)
+		shows(1, 3)
+	})
+}

@@ -1,0 +1,310 @@
+// Package maps keeps the map files of a node: PMTiles, version 3, in one folder.
+// The folder is all the state there is, so a file that is copied into it is a map
+// at once. Maps are for all users of the node and are not sealed.
+package maps
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/sys/unix"
+)
+
+// Limits of a folder.
+const (
+	Ext      = ".pmtiles"
+	MaxMaps  = 32
+	MaxSize  = 16 << 30  // bytes of a map that is added
+	MaxName  = 100       // bytes
+	KeptFree = 256 << 20 // of the disk: a map never takes the room of messages
+)
+
+// Why a map is refused.
+var (
+	ErrNotMap   = errors.New("maps: this is no PMTiles map")
+	ErrName     = errors.New("maps: the name of a map ends in .pmtiles, has at most 100 bytes and no slash, and does not begin with a dot")
+	ErrExists   = errors.New("maps: a map of this name is here already")
+	ErrNotFound = errors.New("maps: there is no map of this name")
+	ErrTooLarge = errors.New("maps: a map has at most 16 GiB")
+	ErrTooMany  = errors.New("maps: a node holds at most 32 maps")
+	ErrNoRoom   = errors.New("maps: with this map the disk would have less than 256 MiB for messages")
+	ErrBusy     = errors.New("maps: another map is being added")
+	ErrNotYours = errors.New("maps: somebody else has added this map")
+)
+
+// A Map is a file of the folder.
+type Map struct {
+	Facts
+	Name    string
+	Size    int64
+	Tag     string // changes when the file does
+	By      string // who added it; "" is the operator
+	Problem error  // why it cannot be shown
+}
+
+// A Folder holds maps.
+type Folder struct {
+	dir    string
+	free   func() (int64, error)
+	adding sync.Mutex
+}
+
+// incoming is the map that is being added. One at a time makes the limits exact,
+// and what a power cut has left is overwritten by the next.
+const incoming = ".incoming"
+
+// In returns the folder at dir, which is made with the first map.
+func In(dir string) *Folder {
+	return &Folder{dir: dir, free: func() (int64, error) {
+		var st unix.Statfs_t
+		err := unix.Statfs(dir, &st)
+		return int64(st.Bavail) * int64(st.Bsize), err
+	}}
+}
+
+// Named reports whether a map may have this name.
+func Named(name string) bool {
+	odd := func(r rune) bool { return r == '/' || r == '\\' || !unicode.IsPrint(r) }
+	return strings.EqualFold(filepath.Ext(name), Ext) && name[0] != '.' && len(name) <= MaxName && utf8.ValidString(name) && !strings.ContainsFunc(name, odd)
+}
+
+func (f *Folder) path(name string) string { return filepath.Join(f.dir, name) }
+
+// byPath is the file that says who added a map.
+func (f *Folder) byPath(name string) string { return f.path("." + name + ".by") }
+
+func (f *Folder) by(name string) string {
+	b, _ := os.ReadFile(f.byPath(name)) // none: the operator's
+	return string(b)
+}
+
+func (f *Folder) names() (names []string, err error) {
+	entries, err := os.ReadDir(f.dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("maps: list: %w", err)
+	}
+	for _, e := range entries {
+		if Named(e.Name()) && !e.IsDir() {
+			names = append(names, e.Name())
+		}
+	}
+	return names, nil
+}
+
+// List returns the maps by name. Files that cannot be shown are among them, with
+// their problem.
+func (f *Folder) List() ([]Map, error) {
+	names, err := f.names()
+	list, shown := make([]Map, len(names)), 0
+	for i, name := range names {
+		if list[i] = (Map{Name: name, Problem: ErrTooMany}); shown == MaxMaps {
+			continue
+		}
+		if list[i] = f.describe(name); list[i].Problem == nil {
+			shown++
+		}
+	}
+	return list, err
+}
+
+var errUnreadable = errors.New("maps: the node cannot read this file: check its owner and mode")
+
+func (f *Folder) describe(name string) Map {
+	file, m, err := f.open(name)
+	if err != nil {
+		return Map{Name: name, Problem: errUnreadable}
+	}
+	defer file.Close()
+	m.By = f.by(name)
+	m.Facts, m.Problem = Read(file, m.Size)
+	return m
+}
+
+func (f *Folder) open(name string) (*os.File, Map, error) {
+	if !Named(name) {
+		return nil, Map{}, ErrNotFound
+	}
+	file, err := os.OpenFile(f.path(name), os.O_RDONLY|unix.O_NONBLOCK, 0) // a pipe of that name must not hold us
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, Map{}, ErrNotFound
+	}
+	if err != nil {
+		return nil, Map{}, failed("open", err)
+	}
+	info, err := file.Stat()
+	if err != nil || !info.Mode().IsRegular() {
+		file.Close()
+		return nil, Map{}, ErrNotFound
+	}
+	return file, Map{Name: name, Size: info.Size(), Tag: fmt.Sprintf("%x-%x", info.Size(), info.ModTime().UnixNano())}, nil
+}
+
+// Open returns a map's file, with its name, size and tag. A link may lead to a map
+// on another disk, but what does not begin as a map is never given out.
+func (f *Folder) Open(name string) (*os.File, Map, error) {
+	file, m, err := f.open(name)
+	if err != nil {
+		return nil, m, err
+	}
+	head := make([]byte, headerSize)
+	n, _ := file.ReadAt(head, 0) // too few bytes are no map
+	if err := checkStart(head[:n]); err != nil {
+		file.Close()
+		return nil, m, err
+	}
+	return file, m, nil
+}
+
+// Add stores a map under a name that no other has. size is -1 when it is not known.
+// What can be refused is refused before the bytes are read.
+func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
+	if !f.adding.TryLock() {
+		return Map{}, ErrBusy
+	}
+	defer f.adding.Unlock()
+	if err := f.prepare(name, size); err != nil {
+		return Map{}, err
+	}
+	head := make([]byte, headerSize)
+	n, err := io.ReadFull(r, head)
+	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
+		return Map{}, failed("add", err)
+	}
+	if err := checkStart(head[:n]); err != nil {
+		return Map{}, err
+	}
+	defer os.Remove(f.path(incoming))
+	if err := f.receive(io.MultiReader(bytes.NewReader(head), r)); err != nil {
+		return Map{}, err
+	}
+	if err := f.publish(name, by); err != nil {
+		return Map{}, failed("add", err)
+	}
+	return f.describe(name), nil
+}
+
+// Takes tells why Add would refuse a map of this name and size now; nil if it would not.
+func (f *Folder) Takes(name string, size int64) error {
+	if !f.adding.TryLock() {
+		return ErrBusy
+	}
+	defer f.adding.Unlock()
+	return f.prepare(name, size)
+}
+
+func (f *Folder) prepare(name string, size int64) error {
+	if !Named(name) {
+		return ErrName
+	}
+	if size > MaxSize {
+		return ErrTooLarge
+	}
+	if err := os.MkdirAll(f.dir, 0o700); err != nil {
+		return failed("add", err)
+	}
+	if _, err := os.Lstat(f.path(name)); err == nil {
+		return ErrExists
+	}
+	names, err := f.names()
+	if err != nil {
+		return err
+	}
+	if len(names) >= MaxMaps {
+		return ErrTooMany
+	}
+	_ = os.Remove(f.path(incoming)) // there only after a power cut
+	return f.roomFor(max(size, 0))
+}
+
+func (f *Folder) roomFor(n int64) error {
+	free, err := f.free()
+	if err != nil {
+		return failed("add", err)
+	}
+	if free-n < KeptFree {
+		return ErrNoRoom
+	}
+	return nil
+}
+
+// receive writes the incoming file, piece by piece: messages fill the disk meanwhile
+// too, and their own writes must not wait behind gigabytes.
+func (f *Folder) receive(r io.Reader) error {
+	const piece = 8 << 20
+	file, err := os.OpenFile(f.path(incoming), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return failed("add", err)
+	}
+	defer file.Close()
+	for size := int64(0); ; {
+		n, err := io.CopyN(file, r, piece)
+		if size += n; size > MaxSize {
+			return ErrTooLarge
+		}
+		if err != nil && err != io.EOF {
+			return failed("add", err)
+		}
+		if err := file.Sync(); err != nil {
+			return failed("add", err)
+		}
+		if err := f.roomFor(0); err != nil {
+			return err
+		}
+		if n < piece {
+			_, err := Read(file, size)
+			return err
+		}
+	}
+}
+
+func (f *Folder) publish(name, by string) error {
+	if err := os.WriteFile(f.byPath(name), []byte(by), 0o600); err != nil {
+		return err
+	}
+	if err := os.Rename(f.path(incoming), f.path(name)); err != nil {
+		return err
+	}
+	dir, err := os.Open(f.dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	return dir.Sync()
+}
+
+// Remove deletes a map, for the one who added it or for the operator ("").
+func (f *Folder) Remove(name, by string) error {
+	if _, err := os.Lstat(f.path(name)); !Named(name) || err != nil {
+		return ErrNotFound
+	}
+	if by != "" && by != f.by(name) {
+		return ErrNotYours
+	}
+	_ = os.Remove(f.byPath(name)) // a map that was copied here has none
+	if err := os.Remove(f.path(name)); err != nil {
+		return failed("remove", err)
+	}
+	return nil
+}
+
+// failed leaves the path out: the name of a map tells where people are, and errors are logged.
+func failed(what string, err error) error {
+	if p, ok := errors.AsType[*fs.PathError](err); ok {
+		err = p.Err
+	} else if l, ok := errors.AsType[*os.LinkError](err); ok {
+		err = l.Err
+	}
+	if errors.Is(err, unix.ENOSPC) {
+		return ErrNoRoom
+	}
+	return fmt.Errorf("maps: %s: %w", what, err)
+}

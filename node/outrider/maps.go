@@ -1,0 +1,163 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/node/maps"
+)
+
+func (a *app) mapCmd() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "map",
+		GroupID: groupNode,
+		Short:   "Add, list and remove the map files of the page",
+		Long: `The page draws its map from PMTiles files in the folder maps of the node. They
+are for all users of the node, and are not sealed. "outrider help maps" tells
+where such files come from.`,
+		Example: "  outrider map add /media/stick\n  outrider map list",
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:   "add FILE|FOLDER",
+		Short: "Copy a map file, or all of a stick, to the node",
+		Long: `Add checks a .pmtiles file and copies it to the node. Of a folder it takes every
+such file there and in its folder maps, but for those whose names the node has.`,
+		Example:     "  outrider map add valley.pmtiles\n  outrider map add /media/stick",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitMissing, exitConflict, exitBusy),
+		RunE:        func(cmd *cobra.Command, args []string) error { return a.addMaps(cmd.Context(), args[0]) },
+	}, &cobra.Command{
+		Use:         "list",
+		Short:       "List the maps of the node",
+		Long:        "List shows each map with its area, and why a file cannot be shown.",
+		Example:     "  outrider map list",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitNotRunning),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var out wire.Maps
+			return a.do(cmd.Context(), http.MethodGet, "/v1/maps", nil, &out, func() { a.showMaps(out.Maps, "no maps: the page shows a grid") })
+		},
+	}, &cobra.Command{
+		Use:         "remove NAME",
+		Short:       "Remove a map from the node",
+		Long:        "Remove deletes a map, whoever has added it.",
+		Example:     "  outrider map remove valley.pmtiles",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitMissing),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.do(cmd.Context(), http.MethodDelete, mapPath(args[0]), nil, nil, func() { a.printf("removed %s\n", clean(args[0])) })
+		},
+	})
+	return cmd
+}
+
+func mapPath(name string) string { return "/v1/maps/" + url.PathEscape(name) }
+
+func (a *app) showMaps(list []wire.Map, none string) {
+	if len(list) == 0 {
+		a.printf("%s\n", none)
+		return
+	}
+	rows := make([][]string, len(list))
+	for i, m := range list {
+		b := m.Bounds
+		rows[i] = []string{m.Name, bytesText(m.Size), m.Kind, fmt.Sprintf("%d-%d", m.MinZoom, m.MaxZoom), fmt.Sprintf("%.2f,%.2f to %.2f,%.2f", b[1], b[0], b[3], b[2])}
+		if m.Problem != "" {
+			rows[i] = append(rows[i][:2], "-", "-", m.Problem)
+		}
+	}
+	a.table([]string{"NAME", "SIZE", "KIND", "ZOOM", "AREA"}, rows)
+}
+
+// mapFiles returns the file, or the maps of the folder.
+func mapFiles(from string) (files []string, folder bool, err error) {
+	info, err := os.Stat(from)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, false, &failure{exit: exitMissing, code: "not_found", message: "there is no file or folder " + from}
+	}
+	if err != nil || !info.IsDir() {
+		return []string{from}, false, err
+	}
+	for _, dir := range []string{from, filepath.Join(from, "maps")} {
+		entries, _ := os.ReadDir(dir) // what cannot be listed has no maps, which is said below
+		for _, e := range entries {
+			if strings.EqualFold(filepath.Ext(e.Name()), maps.Ext) && e.Name()[0] != '.' && !e.IsDir() {
+				files = append(files, filepath.Join(dir, e.Name()))
+			}
+		}
+	}
+	if len(files) == 0 {
+		err = &failure{exit: exitMissing, code: "not_found", message: "no .pmtiles file can be read in " + from, next: "outrider help maps"}
+	}
+	return files, true, err
+}
+
+func (a *app) addMaps(ctx context.Context, from string) error {
+	files, folder, err := mapFiles(from)
+	if err != nil {
+		return err
+	}
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	var first error // one bad file on a stick does not keep the others away
+	added := wire.Maps{Maps: []wire.Map{}}
+	for _, file := range files {
+		m, err := c.addMap(ctx, file)
+		f, refused := errors.AsType[*failure](err)
+		switch {
+		case err == nil:
+			added.Maps = append(added.Maps, m)
+		case refused && folder && f.code == "exists":
+		case first == nil:
+			if first = err; refused && folder {
+				f.message = filepath.Base(file) + ": " + f.message
+			}
+		}
+	}
+	if a.json && first == nil {
+		return a.emit(added)
+	}
+	if !a.json && (first == nil || len(added.Maps) > 0) {
+		a.showMaps(added.Maps, "the node has these maps already")
+	}
+	return first
+}
+
+func (c *client) addMap(ctx context.Context, path string) (m wire.Map, err error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return m, err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return m, err
+	}
+	if _, err := maps.Read(file, info.Size()); errors.Is(err, maps.ErrNotMap) {
+		return m, &failure{exit: exitUsage, code: "bad_request", message: strings.TrimPrefix(err.Error(), "maps: "), next: "outrider help maps"}
+	}
+	call := mapPath(filepath.Base(path))
+	if _, err := c.call(ctx, http.MethodPost, fmt.Sprintf("%s?fits=%d", call, info.Size()), nil, nil); err != nil {
+		return m, err
+	}
+	resp, err := c.request(ctx, http.MethodPost, call, "application/octet-stream", file, info.Size())
+	if err != nil {
+		return m, err
+	}
+	defer resp.Body.Close()
+	return m, json.NewDecoder(io.LimitReader(resp.Body, answerMax)).Decode(&m)
+}

@@ -1,0 +1,158 @@
+// @ts-check
+// The picture: which ground is in view, and all that is drawn on it. Map files lie
+// below, and everything else is SVG above them, the same with and without them.
+import { h, replace, svg } from '../lib/dom.mjs';
+import { t } from '../lib/i18n.mjs';
+import { toMGRS } from '../lib/position.mjs';
+import * as text from '../lib/text.mjs';
+import { iconButton } from '../ui/parts.mjs';
+import { Base, hasWebGL2 } from './base.mjs';
+import { isPlace, middle, RAD, wrap } from './geometry.mjs';
+import { gestures } from './gestures.mjs';
+import { frame, gridLines, legend, metresText, NEAREST, spacing, WIDEST } from './grid.mjs';
+import { drawingsOf, marksOf, tracksOf, wayLine } from './marks.mjs';
+import { mercator, mercatorLines, POLAR } from './mercator.mjs';
+import { look } from './things.mjs';
+
+/**
+ * @typedef {import('./geometry.mjs').Place} Place
+ * @typedef {import('./mercator.mjs').Frame} Frame
+ * @typedef {import('./things.mjs').Thing} Thing
+ * @typedef {import('./files.mjs').MapFile} MapFile
+ * @typedef {{own: Thing | null, things: Thing[], tracks: any[], files: MapFile[], sketch: import('./sketch.mjs').Sketch | null}} Scene
+ */
+
+const PAN = 0.25; // of the view, for a key
+const NUDGE = 0.02; // with Shift
+
+/** @param {MapFile} file */
+export const cornersOf = ({ bounds: [west, south, east, north] }) => [{ lat: south, lon: west }, { lat: (south + north) / 2, lon: (west + east) / 2 }, { lat: north, lon: east }];
+
+export class Ground {
+  /** null while there is nothing to show. @type {Frame | null} */
+  frame = null;
+  /** @type {Scene} */
+  #scene = { own: null, things: [], tracks: [], files: [], sketch: null };
+  /** What is kept in view until the user moves it. @type {Place[] | null} */
+  #wanted = null;
+  #size = [0, 0];
+  #where = h('p', { class: 'map-where' });
+  #credit = h('p', { class: 'map-credit', dir: 'auto' });
+  #watcher;
+
+  /** @param {{changed: () => void, tap: (at: Place, mark: string) => void, pull: (handle: string, at: Place) => void, nowhere: () => void}} on */
+  constructor(on) {
+    this.base = new Base(on.changed);
+    this.canvas = h('div', { class: 'map-canvas', id: 'map', tabindex: '0', role: 'application', 'aria-label': t('map.label'), 'aria-describedby': 'map-keys' });
+    const zoom = (/** @type {number} */ by) => this.#carry(this.#middle(), this.#middle(), by);
+    const pan = (/** @type {number} */ x, /** @type {number} */ y) => this.#carry(this.#middle(x, y), this.#middle(), 1);
+    const own = () => (this.#scene.own ? this.#look(this.#scene.own, Math.min(this.frame?.scale ?? 5, 10)) : on.nowhere());
+    gestures(this.canvas, {
+      carry: (from, to, by) => this.#carry(from, to, by),
+      tap: ([x, y], mark) => { if (this.frame) on.tap(this.frame.ground(x, y), mark); },
+      pull: (handle, [x, y]) => { if (this.frame) on.pull(handle, this.frame.ground(x, y)); },
+    });
+    this.canvas.addEventListener('keydown', (/** @type {KeyboardEvent} */ e) => {
+      const by = e.shiftKey ? NUDGE : PAN;
+      const move = {
+        '+': () => zoom(0.5), '=': () => zoom(0.5), '-': () => zoom(2), 0: () => this.show(null), Home: own, Enter: () => this.frame && on.tap(this.frame.center, ''),
+        ArrowLeft: () => pan(-by, 0), ArrowRight: () => pan(by, 0), ArrowUp: () => pan(0, -by), ArrowDown: () => pan(0, by),
+      }[e.key];
+      if (!move || e.ctrlKey || e.metaKey || e.altKey) return;
+      e.preventDefault();
+      e.stopPropagation();
+      move();
+    });
+    this.el = h('div', { class: 'map-ground' }, this.base.el, this.canvas, this.#where, this.#credit, h('p', { class: 'vh', id: 'map-keys' }, t('map.keys')),
+      h('div', { class: 'map-tools' }, iconButton('plus', t('map.nearer'), () => zoom(0.5), { id: 'map-nearer' }), iconButton('minus', t('map.wider'), () => zoom(2), { id: 'map-wider' }),
+        iconButton('fit', t('map.all'), () => this.show(null), { id: 'map-all' }), iconButton('position', t('map.own'), own, { id: 'map-own' })));
+    this.#watcher = new ResizeObserver(() => {
+      this.#size = [this.canvas.clientWidth, this.canvas.clientHeight];
+      this.draw();
+    });
+    this.#watcher.observe(this.canvas);
+  }
+
+  leave() {
+    if (this.#wanted) this.hold();
+    this.#watcher.disconnect();
+    this.base.leave();
+  }
+
+  /** Brings places into view; null stands for everybody. @param {Place[] | null} places */
+  show(places) {
+    [this.#wanted, look.view] = [places, null];
+    this.draw();
+  }
+
+  /** Keeps the view as it is, whatever arrives. */
+  hold() {
+    if (this.frame) look.view = { center: this.frame.center, scale: this.frame.scale };
+  }
+
+  #middle(x = 0, y = 0) {
+    return [this.#size[0] * (0.5 + x), this.#size[1] * (0.5 + y)];
+  }
+
+  /** @type {(center: Place, scale: number) => void} */
+  #look({ lat, lon }, scale) {
+    const center = { lat, lon: wrap(lon) };
+    if (!isPlace(center)) return;
+    look.view = { center, scale: Math.min(WIDEST, Math.max(NEAREST, scale)) };
+    this.draw();
+  }
+
+  /** @type {(from: number[], to: number[], by: number) => void} */
+  #carry(from, to, by) {
+    const f = this.frame;
+    if (!f) return;
+    const k = Math.min(WIDEST, Math.max(NEAREST, f.scale * by)) / f.scale;
+    const center = f.ground(from[0] + (f.width / 2 - to[0]) * k, from[1] + (f.height / 2 - to[1]) * k);
+    const stretch = f.zoom === undefined ? 1 : Math.cos(center.lat * RAD) / Math.cos(f.center.lat * RAD); // tiles keep their size on the way north
+    this.#look(center, f.scale * k * stretch);
+  }
+
+  /** @type {(center: Place, scale: number) => Frame} */
+  #frameAt(center, scale) {
+    const tiles = this.#scene.files.length > 0 && this.base.state !== '' && this.base.state !== 'failed' && Math.abs(center.lat) < POLAR;
+    return (tiles ? mercator : frame)(center, scale, this.#size[0], this.#size[1]);
+  }
+
+  /** The view of what was asked for, else of all that is fresh, else of a map file. */
+  #fitted() {
+    const { own, things, files } = this.#scene;
+    const all = [...(own ? [own] : []), ...things];
+    const fresh = all.filter((m) => !m.old);
+    const places = this.#wanted ?? (all.length ? (fresh.length ? fresh : all).slice(0, 1000).flatMap((m) => m.outline?.filter((_, i, line) => i % Math.ceil(line.length / 30) === 0) ?? [m]) : files.slice(0, 1).flatMap(cornersOf));
+    if (!places.length) return null;
+    const f = this.#frameAt(middle(places), 1);
+    const at = places.map((p) => f.place(p.lat, p.lon));
+    const [[x0, x1], [y0, y1]] = [0, 1].map((axis) => [Math.min(...at.map((p) => p[axis])), Math.max(...at.map((p) => p[axis]))]);
+    const scale = Math.min(WIDEST, Math.max((x1 - x0) / Math.max(60, f.width - 190), (y1 - y0) / Math.max(60, f.height - 150), places.length > 1 ? 1 : 3));
+    return this.#frameAt(f.ground((x0 + x1) / 2, (y0 + y1) / 2), scale);
+  }
+
+  /** @param {Scene} scene */
+  draw(scene = this.#scene) {
+    this.#scene = scene;
+    const [[width, height], { own, things, tracks, files, sketch }] = [this.#size, scene];
+    if (files.length && this.base.state === '' && hasWebGL2()) this.base.start();
+    if (width < 50 || height < 50) return;
+    const f = this.frame = look.view ? this.#frameAt(look.view.center, look.view.scale) : this.#fitted();
+    const sheet = { class: 'map-svg', width, height, viewBox: `0 0 ${width} ${height}` };
+    this.base.follow(f, files);
+    replace(this.#credit, [...new Set(this.base.shown.map((m) => text.label(m.attribution, 200)).filter(Boolean))].join(' · '));
+    replace(this.#where, f && [h('span', { class: 'map-square' }, toMGRS(f.center.lat, f.center.lon, f.scale < 3 ? 5 : f.scale < 30 ? 4 : 3)), ' ', h('span', t('map.grid', { size: metresText(spacing(f.scale)) }))]);
+    if (!f) {
+      const lines = Array.from({ length: Math.max(width, height) / 60 }, (_, i) => `M${60 * i + 60} 0V${height}M0 ${60 * i + 60}H${width}`);
+      replace(this.canvas, svg('svg', { ...sheet, 'aria-hidden': 'true' }, svg('path', { class: 'grid-fine', d: lines.join('') || 'M0 0' })));
+      return;
+    }
+    const chosen = things.find((m) => m.id === look.chosen);
+    const drawn = [...new Set([...(chosen ? [chosen] : []), ...(own ? [own] : []), ...things])].filter((m) => !m.object || m.object.id !== sketch?.object?.id);
+    replace(this.canvas, svg('svg', { ...sheet, role: 'img', 'aria-label': t('map.picture', { n: things.length }) },
+      f.zoom === undefined ? gridLines(f) : look.grid && mercatorLines(f), drawingsOf(f, drawn, look.chosen), tracksOf(f, tracks),
+      chosen && own && !sketch ? wayLine(f, own, chosen) : null, marksOf(f, drawn, look.chosen), sketch?.picture(f),
+      svg('path', { class: sketch ? 'map-cross aiming' : 'map-cross', d: `M${width / 2} ${height / 2}m-14 0h9m10 0h9m-14-14v9m0 10v9` }), legend(f)));
+  }
+}

@@ -1,0 +1,50 @@
+// @ts-check
+// The map's own icons, its keys, and its questions.
+import { h, replace, svg } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
+import { t } from '../lib/i18n.mjs';
+import { dialog, errorText } from '../ui/parts.mjs';
+
+/** @type {Record<string, string>} */
+const PATHS = {
+  marker: 'M12 21s7-6.200 7-11a7 7 0 0 0-14 0c0 4.800 7 11 7 11zM12 12a2 2 0 1 0 0-4 2 2 0 0 0 0 4z',
+  line: 'M3 18l6-10 6 8 6-11',
+  area: 'M4 9l9-5 7 6-3 10-11-2z',
+  circle: 'M12 21a9 9 0 1 0 0-18 9 9 0 0 0 0 18zM12 12h9',
+  route: 'M4 20h8a4 4 0 0 0 0-8H9a3 3 0 0 1 0-6h11M17 3l3 3-3 3',
+  emergency: 'M12 3l10 18H2zM12 10v5M12 18v.1',
+  measure: 'M3 16L16 3l5 5L8 21zM8 11l2 2M12 7l2 2',
+  layers: 'M12 3l9 5-9 5-9-5zM3 12.500l9 5 9-5M3 17l9 5 9-5',
+  undo: 'M8 5L3 10l5 5M3 10h12a5 5 0 0 1 0 10h-3',
+  cross: 'M12 3v6M12 15v6M3 12h6M15 12h6',
+  move: 'M12 3v18M3 12h18M9 6l3-3 3 3M9 18l3 3 3-3M6 9l-3 3 3 3M18 9l3 3-3 3',
+  edit: 'M4 20l1-5L16 4l4 4L9 19z',
+  remove: 'M4 7h16M9 7V4h6v3M6 7l1 13h10l1-13',
+  done: 'M4 13l5 5L20 6',
+};
+
+/** @param {string} name */
+export const mapIcon = (name) => (PATHS[name] ? svg('svg', { class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: PATHS[name] })) : icon(name));
+
+/** @type {(name: string, words: string, onclick: () => unknown, attributes?: Record<string, unknown>) => HTMLButtonElement} */
+export const key = (name, words, onclick, attributes = {}) => h('button', { type: 'button', class: 'button', onclick, ...attributes }, mapIcon(name), h('span', words));
+
+/** A place for what went wrong. */
+export const errorLine = () => h('p', { class: 'error', role: 'alert' });
+
+/** @type {(el: HTMLElement, words: string) => void} */
+export const say = (el, words) => { replace(el, icon('warn'), h('span', words)); };
+
+/**
+ * Asks before something is done, and stays open with the reason if it fails.
+ * @param {{title: string, words: string, yes: string, kind: string, act: () => Promise<unknown>, why?: (e: any) => string}} question
+ */
+export function confirm({ title, words, yes, kind, act, why = errorText }) {
+  const [d, error] = [dialog(title, { cls: 'map-dialog' }), errorLine()];
+  const go = key('done', yes, async () => {
+    go.disabled = true;
+    await act().then(d.close, (e) => say(error, why(e)));
+    go.disabled = false;
+  }, { class: `button ${kind}`, id: 'map-yes' });
+  replace(d.body, h('p', words), error, h('div', { class: 'map-pair' }, key('close', t('map.cancel'), d.close), go));
+}

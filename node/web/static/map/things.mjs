@@ -1,0 +1,206 @@
+// @ts-check
+// What there is on the map, and how that is kept true: people's positions and
+// tracks, shared objects, map files.
+import * as api from '../lib/api.mjs';
+import { now, t } from '../lib/i18n.mjs';
+import * as text from '../lib/text.mjs';
+import * as model from '../model.mjs';
+import { nameText } from '../ui/parts.mjs';
+import { isPlace, middle, ring, way } from './geometry.mjs';
+import { ownPlace, refreshShares } from './share.mjs';
+
+/**
+ * @typedef {import('./geometry.mjs').Place} Place
+ * @typedef {object} Thing
+ * @property {string} id
+ * @property {string} kind own, live or once for people, else the object's
+ * @property {string} name
+ * @property {number} lat
+ * @property {number} lon
+ * @property {string} time
+ * @property {boolean} old
+ * @property {string} [type] of CoT
+ * @property {number} [accuracy]
+ * @property {number} [course] degrees from true north
+ * @property {boolean} [ended] a live position that is sent no more
+ * @property {Place[]} [outline] of a drawing
+ * @property {any} [message] of a person
+ * @property {any} [object] as the node has it
+ */
+
+const STALE_MS = 15 * 60000; // a position whose sender did not say when it is out of date
+const ASK_MS = 15000;
+const GATHER_MS = 250; // events of so long cost one question
+const MOVED_M = 10; // less is a receiver's noise, and no course
+export const KINDS = ['marker', 'line', 'area', 'circle', 'route', 'emergency'];
+
+/** What the user has chosen stays while the page is open. */
+const unchosen = () => ({ view: /** @type {{center: Place, scale: number} | null} */ (null), chosen: '', grid: true, trackHours: 1, hidden: new Set(), to: '' });
+export const look = unchosen();
+export const forgetLook = () => Object.assign(look, unchosen());
+
+/** @param {any} o */
+export const pointsOf = (o) => /** @type {Place[]} */ ((Array.isArray(o.points) ? o.points : []).map((/** @type {number[]} */ p) => ({ lat: p?.[0], lon: p?.[1] })).filter(isPlace));
+
+/** @param {string} kind */
+export const isSpot = (kind) => kind === 'marker' || kind === 'emergency';
+
+/** @type {(o: any) => Thing | null} */
+function objectThing(o) {
+  const points = pointsOf(o);
+  if (!points.length || o.deleted) return null;
+  const kind = KINDS.includes(o.kind) ? o.kind : 'marker';
+  const outline = kind === 'circle' ? ring(points[0], Number(o.radius_m) || 0) : points;
+  const at = isSpot(kind) || kind === 'circle' ? points[0] : kind === 'area' ? middle(points) : points[Math.floor((points.length - 1) / 2)];
+  return { id: `object ${o.id}`, object: o, kind, ...at, outline: isSpot(kind) ? undefined : outline, type: String(o.type ?? ''), name: text.label(o.label, 80) || t(`map.kind.${kind}`), time: o.changed, old: false };
+}
+
+/** @type {(track: Place[] | undefined) => number | undefined} */
+function courseOf(track) {
+  const [a, b] = track?.slice(-2) ?? [];
+  return a && b && way(a, b).metres >= MOVED_M ? way(a, b).bearing : undefined;
+}
+
+/** @type {(m: any, tracks: any[]) => Thing} */
+function personThing(m, tracks) {
+  const l = m.location;
+  const time = l.time ?? m.sent;
+  const ended = l.live === true && Date.parse(l.live_until) <= now();
+  const old = ended || (Date.parse(l.stale_at) || Date.parse(time) + STALE_MS) <= now();
+  const track = tracks.find((x) => x.user_id === m.from?.id && x.points.length && way(x.points.at(-1), l).metres < 1);
+  const course = old || !l.live || l.speed_ms === 0 ? undefined : l.course_deg ?? courseOf(track?.points);
+  return { id: m.id, message: m, kind: l.live === true ? 'live' : 'once', name: nameText(m.from), lat: l.lat, lon: l.lon, accuracy: Number(l.accuracy_m) || 0, type: String(l.type ?? ''), time, ended, old, course };
+}
+
+/** One's own place, null when nobody knows. @returns {Thing | null} */
+export function ownThing() {
+  const own = /** @type {any} */ (ownPlace());
+  if (!isPlace(own)) return null;
+  const course = own.course ?? own.coords?.heading;
+  return { id: 'own', kind: 'own', name: t('map.me'), lat: own.lat, lon: own.lon, accuracy: own.accuracy ?? 0, time: own.time, old: false, course: Number.isFinite(course) ? course : undefined };
+}
+
+export class Things {
+  /** null until the node has answered. @type {any[] | null} */
+  places = null;
+  /** A message that was asked for from its chat, however old. @type {any} */
+  pinned = null;
+  /** @type {any[]} */
+  tracks = [];
+  /** @type {import('./files.mjs').MapFile[]} */
+  files = [];
+  unreachable = false;
+  /** @type {Map<string, Thing>} */
+  #objects = new Map();
+  /** Events that came while the list of objects was on its way. @type {any[] | null} */
+  #meanwhile = null;
+  #objectsKnown = false;
+  /** @type {Map<string, number>} */
+  #taken = new Map();
+  #asked = 0;
+  #gather = 0;
+  #changed;
+  #stop;
+
+  /** @param {() => void} changed */
+  constructor(changed) {
+    this.#changed = changed;
+    const timer = setInterval(() => { if (!document.hidden) this.ask(); }, ASK_MS);
+    const deaf = model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#heard(type, data));
+    this.#stop = () => { clearInterval(timer); deaf(); };
+    this.ask();
+  }
+
+  leave() {
+    this.#stop();
+    clearTimeout(this.#gather);
+    this.#changed = () => {};
+  }
+
+  /** @type {(type: string, data: any) => void} */
+  #heard(type, data) {
+    const m = data?.message ?? data;
+    if (this.pinned && (m?.id === this.pinned.id || data?.deleted === this.pinned.id)) this.pinned = m.location ? m : null;
+    if (type === 'object') this.take(data);
+    else if (type === 'reset' || type === 'policy') {
+      this.#objectsKnown = false;
+      this.ask();
+    } else if (type === 'marks' || m?.type === 'location' || this.places?.some((p) => p.id === m?.id)) {
+      this.#gather ||= setTimeout(() => { this.#gather = 0; this.#askPlaces(); refreshShares().then(() => this.#changed()); }, GATHER_MS);
+    }
+  }
+
+  /** Asks, and drops an answer that a later question has overtaken. @type {(what: string, question: Promise<any>, use: (answer: any) => void) => Promise<void>} */
+  async #get(what, question, use) {
+    const mine = ++this.#asked;
+    const answer = await question.catch(() => null);
+    if (mine < (this.#taken.get(what) ?? 0)) return;
+    if (what === 'places') this.unreachable = !answer;
+    if (answer) {
+      this.#taken.set(what, mine);
+      use(answer);
+    }
+    this.#changed();
+  }
+
+  #askPlaces() {
+    return this.#get('places', api.places(), (places) => { this.places = places; });
+  }
+
+  askFiles() {
+    return this.#get('files', api.call('GET', '/maps'), ({ maps }) => { this.files = maps ?? []; });
+  }
+
+  askTracks() {
+    const since = new Date(now() - look.trackHours * 3600000).toISOString();
+    return this.#get('tracks', look.trackHours ? api.call('GET', `/tracks?since=${since}`) : Promise.resolve({}), ({ tracks }) => {
+      this.tracks = (tracks ?? []).map((/** @type {any} */ x) => ({ ...x, points: (x.points ?? []).filter(isPlace) }));
+    });
+  }
+
+  async #askObjects() {
+    if (this.#meanwhile) return;
+    const meanwhile = this.#meanwhile = /** @type {any[]} */ ([]);
+    await this.#get('objects', api.call('GET', '/objects'), ({ objects }) => {
+      this.#objects.clear();
+      [...objects ?? [], ...meanwhile].forEach((o) => this.#put(o));
+      this.#objectsKnown = true;
+    });
+    this.#meanwhile = null;
+  }
+
+  ask() {
+    this.#askPlaces();
+    this.askFiles();
+    this.askTracks();
+    refreshShares().then(() => this.#changed());
+    if (!this.#objectsKnown || model.state.connection !== 'live') this.#askObjects();
+  }
+
+  /** @param {any} o */
+  #put(o) {
+    const thing = objectThing(o);
+    if (thing) this.#objects.set(o.id, thing);
+    else this.#objects.delete(o.id);
+  }
+
+  /** Takes an object that is new, changed or deleted. @param {any} o */
+  take(o) {
+    this.#meanwhile?.push(o);
+    this.#put(o);
+    this.#changed();
+  }
+
+  /** The fresh ones first, then the newest. */
+  people() {
+    const pinned = this.pinned && !this.places?.some((m) => m.id === this.pinned.id) ? [this.pinned] : [];
+    return [...pinned, ...this.places ?? []].filter((m) => isPlace(m.location)).map((m) => personThing(m, this.tracks)).sort(byNews);
+  }
+
+  objects() {
+    return [...this.#objects.values()].map((x) => ({ ...x, old: Date.parse(x.object.stale) <= now() })).sort(byNews);
+  }
+}
+
+/** @type {(a: Thing, b: Thing) => number} */
+const byNews = (a, b) => Number(a.old) - Number(b.old) || Date.parse(b.time) - Date.parse(a.time) || a.id.localeCompare(b.id);
