@@ -111,8 +111,11 @@ func bubble(text string, own bool) string {
 }
 
 // Attach sends a file of this machine through the open conversation's picker.
-func (p *Page) Attach(paths ...string) error {
-	err := chromedp.Do(p.ctx, chromedp.SetUploadFiles(chromedp.CSS("#compose-files"), paths))
+func (p *Page) Attach(paths ...string) error { return p.Choose("#compose-files", paths...) }
+
+// Choose gives files of this machine to a picker.
+func (p *Page) Choose(selector string, paths ...string) error {
+	err := chromedp.Do(p.ctx, chromedp.SetUploadFiles(chromedp.CSS(selector), paths))
 	if err != nil {
 		return fmt.Errorf("browser: attach: %w", err)
 	}

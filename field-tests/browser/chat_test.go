@@ -409,8 +409,8 @@ func TestMeshShowsNeighbours(t *testing.T) {
 	t.Parallel()
 	st := in(t, PageOptions{}, func(s *fakeapi.Server) { fillWorld(s) })
 	st.must(st.Go("#/mesh"))
-	st.must(st.Wait("for how long", upFor47(`up for `, ``)))
-	for _, words := range []string{"Bravo", "heard", "6.1 MB", "843 kB", "LAN", "Radio", "blocked by the operator", "down for 7 h", "7 contacts in detail"} {
+	st.must(st.Wait("for how long", upFor47(`linked for `, ``)))
+	for _, words := range []string{"Bravo", "heard", "6.1 MB", "843 kB", "LAN", "Radio", "blocked by the operator", "out of reach for 7 h", "7 contacts in detail"} {
 		st.must(st.WaitText(words))
 	}
 	if got := eval[string](st, `document.querySelectorAll('.strip-svg')[1].getAttribute('aria-label').replace(/[\u2068\u2069]/g, '')`); got != "Bravo: 2 contacts, 5 h in all" {

@@ -32,7 +32,7 @@ type configFlags struct {
 	members                 []string
 	rooms, networkRooms     []string
 	files, location         string
-	readReceipts            string
+	readReceipts, previews  string
 	compliance, ttl, maxAge string
 	adminFile, passwordFile string
 	out, qrFile             string
@@ -57,6 +57,7 @@ was in the version before; a new group allows everything.
   --location off   no positions are shared and none shown
   --read-receipts off
                    nobody is told who has read a message, only that it arrived
+  --previews off   notifications of phones show no text, at most the sender
   --compliance U   the user U archives everything said from the next full minute on;
                    all members see that
   --room TITLE     every member is in this room, and nobody else
@@ -136,6 +137,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringVar(&f.files, "files", "", "on or off: file attachments and voice memos")
 	fl.StringVar(&f.location, "location", "", "on or off: sharing positions")
 	fl.StringVar(&f.readReceipts, "read-receipts", "", "on or off: telling who has read a message")
+	fl.StringVar(&f.previews, "previews", "", "on or off: the text of a message in a notification")
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
 	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "the same for a room of everybody in the network")
 	fl.StringVar(&f.compliance, "compliance", "", "the user who archives everything, name or id; none: nobody")
@@ -151,6 +153,9 @@ func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 		return q, err
 	}
 	if q.Location, err = onOff("--location", f.location); err != nil {
+		return q, err
+	}
+	if q.Previews, err = onOff("--previews", f.previews); err != nil {
 		return q, err
 	}
 	if q.ReadReceipts, err = onOff("--read-receipts", f.readReceipts); err != nil {
@@ -303,6 +308,9 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 func (a *app) showSwitches(v wire.Config) {
 	word := map[bool]string{true: "on", false: "off"}
 	a.printf("files      %s\nlocation   %s\n", word[v.Files], word[v.Location])
+	if v.NoPreviews {
+		a.printf("previews   notifications show no text\n")
+	}
 	if v.NoReadReceipts {
 		a.printf("receipts   nobody is told who has read a message\n")
 	}
@@ -405,6 +413,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 	}
 	for _, c := range list {
 		showDefaultRooms(a, c)
+		if c.NoPreviews {
+			a.printf("notifications show no text in group %s\n", clean(c.Group))
+		}
 		if c.NoReadReceipts {
 			a.printf("read receipts are off in group %s\n", clean(c.Group))
 		}

@@ -173,6 +173,7 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 		}{
 			{"send or open files", a.Files, b.Files, b.NoFiles}, {"share or see positions", a.Location, b.Location, b.NoLocation},
 			{"send or see read receipts", !a.NoReadReceipts, !b.NoReadReceipts, b.NoReceipts},
+			{"see texts in notifications", !a.NoPreviews, !b.NoPreviews, b.NoPreview},
 		} {
 			switch {
 			case s.was && !s.is:
@@ -226,7 +227,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts,
-		Rooms: g.Rooms, NetworkRooms: g.NetworkRooms,
+		NoPreviews: g.Switches.NoPreviews, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms,
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()
@@ -255,7 +256,7 @@ func (d Desk) Policy(_ context.Context, user identity.UserID) (out api.Policy, e
 	r := st.Policy(user)
 	if !user.IsZero() {
 		out.Files, out.Location = api.Switch{Allowed: r.Files, Group: r.NoFiles}, api.Switch{Allowed: r.Location, Group: r.NoLocation}
-		out.NoReadReceipts, out.Groups = r.NoReceipts, r.Groups
+		out.NoReadReceipts, out.NoPreviews, out.Groups = r.NoReceipts, r.NoPreview, r.Groups
 	}
 	for _, g := range st.Groups {
 		if !user.IsZero() && !slices.Contains(r.Groups, g.Group) {

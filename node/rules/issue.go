@@ -233,6 +233,9 @@ func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
 	if q.ReadReceipts != nil {
 		c.Switches.NoReadReceipts = !*q.ReadReceipts
 	}
+	if q.Previews != nil {
+		c.Switches.NoPreviews = !*q.Previews
+	}
 	if q.Compliance != nil {
 		c.Compliance = identity.UserID{}
 		if *q.Compliance != "" {

@@ -75,7 +75,7 @@ func Headers(h http.Header) {
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
-	h.Set("Permissions-Policy", "geolocation=(self), camera=(), microphone=(self), usb=(), serial=()")
+	h.Set("Permissions-Policy", "geolocation=(self), camera=(self), microphone=(self), usb=(), serial=()")
 }
 
 // partHeaders are those of a script or style sheet.

@@ -308,6 +308,12 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		if name == "static/theme.js" {
 			code = strings.ReplaceAll(code, "localStorage.", "") // the theme, and nothing else, is stored
 		}
+		if name == "static/alerts/choices.mjs" {
+			code = strings.ReplaceAll(code, "localStorage.", "") // how the device alerts
+		}
+		if name == "static/alerts/notify.mjs" {
+			code = strings.ReplaceAll(code, "serviceWorker?.getRegistration(", "") // phones notify through it alone
+		}
 		if strings.HasPrefix(name, "static/call/") {
 			code = strings.ReplaceAll(code, "postMessage(", "") // to and from the worker that seals, which is ours
 		}

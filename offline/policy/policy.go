@@ -6,7 +6,7 @@
 // whose scope is the group's name: CBOR, a map with integer keys.
 //
 //	1  members    user ids, 16 bytes each, ascending; absent for the group "default"
-//	2  switches   map of what is forbidden: 1 files, 2 location, 3 read receipts; absent: everything is allowed
+//	2  switches   map of what is forbidden: 1 files, 2 location, 3 read receipts, 4 previews; absent: everything is allowed
 //	3  compliance user id of the reader of everything; absent: none
 //	4  withdrawn  true: this version and all before it count no more
 //	5  rooms      titles of the default rooms of the group's members, ascending
@@ -59,6 +59,7 @@ type Switches struct {
 	Location bool // sharing positions
 
 	NoReadReceipts bool // nobody is told what the user has read, and the user of nobody
+	NoPreviews     bool // a device's notifications show no text of a message
 }
 
 // Allowed is what holds where no policy says otherwise.
@@ -66,7 +67,10 @@ var Allowed = Switches{Files: true, Location: true}
 
 // Stricter returns the stricter value of each switch.
 func (s Switches) Stricter(t Switches) Switches {
-	return Switches{Files: s.Files && t.Files, Location: s.Location && t.Location, NoReadReceipts: s.NoReadReceipts || t.NoReadReceipts}
+	return Switches{
+		Files: s.Files && t.Files, Location: s.Location && t.Location,
+		NoReadReceipts: s.NoReadReceipts || t.NoReadReceipts, NoPreviews: s.NoPreviews || t.NoPreviews,
+	}
 }
 
 // A Config is one version of a group's policy.
@@ -104,10 +108,11 @@ type forbidden struct {
 	Files    bool `cbor:"1,keyasint,omitempty"`
 	Location bool `cbor:"2,keyasint,omitempty"`
 	Receipts bool `cbor:"3,keyasint,omitempty"`
+	Previews bool `cbor:"4,keyasint,omitempty"`
 }
 
 // The highest keys known here.
-const knownKeys, knownSwitches = 6, 3
+const knownKeys, knownSwitches = 6, 4
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -123,7 +128,7 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 		b.Members = append(b.Members, m[:]...)
 	}
 	if c.Switches != Allowed {
-		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts}
+		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts, Previews: c.Switches.NoPreviews}
 	}
 	if !c.Compliance.IsZero() {
 		b.Compliance = c.Compliance[:]
@@ -182,7 +187,7 @@ func (c *Config) readBody(raw []byte) error {
 		c.Members = append(c.Members, identity.UserID(id))
 	}
 	if f := b.Forbidden; f != nil {
-		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts}
+		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts, NoPreviews: f.Previews}
 	}
 	copy(c.Compliance[:], b.Compliance)
 	c.Withdrawn, c.Rooms, c.NetworkRooms = b.Withdrawn, b.Rooms, b.OfAll

@@ -66,6 +66,7 @@ type Server struct {
 	content  map[string][]byte
 	why      map[string]Why
 	links    []Link
+	inReach  []string
 	contacts []Contact
 	banner   Banner
 	fix      *wire.Fix // the node's own position; nil: none
@@ -323,6 +324,9 @@ func (s *Server) SetLinks(links ...Link) {
 		s.publish("link", l)
 	}
 }
+
+// SetInReach says which nodes could be linked at once.
+func (s *Server) SetInReach(nodes ...string) { s.mu.Lock(); defer s.mu.Unlock(); s.inReach = nodes }
 
 // SetName names the node; SetVersion its version, as after an upgrade.
 func (s *Server) SetName(name string) { s.mu.Lock(); defer s.mu.Unlock(); s.name = name }

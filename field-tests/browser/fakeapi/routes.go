@@ -263,7 +263,7 @@ func (s *Server) SetFix(lat, lon float64) {
 func (s *Server) getPeers(*http.Request) (int, any, *wire.Error) {
 	out := wire.Peers{Peers: []wire.Peer{}, Refused: []wire.Offender{}}
 	for _, l := range s.links {
-		out.Peers = append(out.Peers, wire.Peer{ID: l.Node, Name: l.Name, Addrs: []string{l.Addr}, Up: l.Up, Blocked: l.Blocked, LastHeard: l.LastHeard})
+		out.Peers = append(out.Peers, wire.Peer{ID: l.Node, Name: l.Name, Addrs: []string{l.Addr}, Up: l.Up, InReach: slices.Contains(s.inReach, l.Node), Blocked: l.Blocked, LastHeard: l.LastHeard})
 	}
 	return 200, out, nil
 }

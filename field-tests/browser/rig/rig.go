@@ -34,7 +34,10 @@ var chromium struct {
 }
 
 // Main runs the tests of a package and clears up after them.
-func Main(m *testing.M) {
+func Main(m *testing.M) { os.Exit(Run(m)) }
+
+// Run is Main for a package that has more to clear up.
+func Run(m *testing.M) int {
 	sessions, err := os.MkdirTemp("", "outrider-rig-")
 	if err != nil {
 		panic(err)
@@ -46,7 +49,7 @@ func Main(m *testing.M) {
 	}
 	scenario.Clean()
 	os.RemoveAll(sessions)
-	os.Exit(code)
+	return code
 }
 
 // Must ends the test on an error.

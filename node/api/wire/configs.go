@@ -12,6 +12,7 @@ type Switches struct {
 	Location Switch `json:"location"`
 
 	NoReadReceipts string `json:"no_read_receipts,omitempty"` // the group that forbids them
+	NoPreviews     string `json:"no_previews,omitempty"`      // the group that keeps texts out of notifications
 }
 
 // A ConfigUser is a member of a group, or who archives.
@@ -47,6 +48,7 @@ type Config struct {
 	Reader     string       `json:"compliance_name,omitempty"`
 
 	NoReadReceipts bool     `json:"no_read_receipts,omitempty"`
+	NoPreviews     bool     `json:"no_previews,omitempty"`
 	Rooms          []string `json:"rooms,omitempty"`
 	NetworkRooms   []string `json:"network_rooms,omitempty"`
 }
@@ -97,6 +99,7 @@ type NewConfig struct {
 	AdminPassword string   `json:"admin_password,omitempty"`
 
 	ReadReceipts *bool    `json:"read_receipts,omitempty"`
+	Previews     *bool    `json:"previews,omitempty"`
 	Rooms        []string `json:"rooms,omitzero"`
 	NetworkRooms []string `json:"network_rooms,omitzero"`
 }

@@ -207,6 +207,20 @@ function hangUp() {
   else media?.close();
 }
 
+let awake = null; // the promise of a lock on the screen
+
+/** A phone whose screen goes dark puts the page to sleep, and the call with it. */
+function keepAwake() {
+  if (own && !awake && document.visibilityState === 'visible') {
+    const mine = navigator.wakeLock?.request('screen').catch(() => null);
+    awake = mine;
+    mine?.then((lock) => lock?.addEventListener('release', () => { if (awake === mine) awake = null; }));
+  } else if (!own && awake) {
+    awake.then((lock) => lock?.release());
+    awake = null;
+  }
+}
+
 // ---- the bar -----------------------------------------------------------------
 
 /** Calls that ring here and are not the own one. */
@@ -219,6 +233,7 @@ function clock(since) {
 
 /** What is shown: the own call, else one that rings, else how the last one went. */
 function paint() {
+  keepAwake();
   if (!bar) return;
   const rings = own ? null : ringing()[0];
   const kind = own ? 'own' : rings ? 'ringing' : note ? 'note' : '';

@@ -12,6 +12,7 @@ export default {
   'nav.mesh': 'Netz',
   'nav.status': 'Status',
   'nav.settings': 'Optionen',
+  'nav.beside': 'Karte daneben',
   'nav.unread': { one: '{n} ungelesene Nachricht', other: '{n} ungelesene Nachrichten' },
 
   'login.title': 'Anmelden',
@@ -157,7 +158,7 @@ export default {
   'precedence.FLASH.what': 'Blitz. Nur bei Feindberührung und Lebensgefahr. Geht vor allem; jeder Knoten nimmt nur wenige in der Minute.',
 
   'state.waiting-for-keys': 'wartet auf Schlüssel',
-  'state.queued': 'eingereiht',
+  'state.queued': 'noch hier',
   'state.carried': 'unterwegs',
   'state.at-core': 'in der Zentrale',
   'state.at-node': 'am Zielknoten',
@@ -332,6 +333,11 @@ export default {
   'key.untrusted': 'Zurückgenommen: Dieser Schlüssel gilt als nicht verglichen.',
   'key.noted': 'Nur zur Kenntnis',
   'key.noted_done': 'Vermerkt: Das ist jetzt der bekannte Schlüssel.',
+  'key.scan': 'Code scannen',
+  'key.show': 'Meinen Code zeigen',
+  'key.hide': 'Meinen Code verbergen',
+  'key.code': 'Der eigene Schlüssel als QR-Code',
+  'key.differs': 'Das ist NICHT der Schlüssel, der hier für {name} bekannt ist. Entweder gehört der Code jemand anderem, oder jemand gibt sich als diese Person aus.',
   'key.compare': 'Vergleichen',
 
   'files.title': 'Dateien',

@@ -1,5 +1,4 @@
 // English. A message with plural forms is an object by CLDR category, chosen by n.
-// State names are the network's words (the same in the API, the CLI and here).
 export default {
   'app.name': 'Outrider',
   'app.skip': 'Skip to content',
@@ -13,6 +12,7 @@ export default {
   'nav.mesh': 'Mesh',
   'nav.status': 'Status',
   'nav.settings': 'Settings',
+  'nav.beside': 'Map beside',
   'nav.unread': { one: '{n} unread message', other: '{n} unread messages' },
 
   'login.title': 'Log in',
@@ -157,11 +157,11 @@ export default {
   'precedence.IMMEDIATE.what': 'For what cannot wait. Goes before PRIORITY.',
   'precedence.FLASH.what': 'Only for contact with the enemy and danger to life. Goes before everything; each node takes only a few a minute.',
 
-  'state.waiting-for-keys': 'waiting-for-keys',
-  'state.queued': 'queued',
-  'state.carried': 'carried',
-  'state.at-core': 'at-core',
-  'state.at-node': 'at-node',
+  'state.waiting-for-keys': 'waits for their key',
+  'state.queued': 'still here',
+  'state.carried': 'on its way',
+  'state.at-core': 'at the core',
+  'state.at-node': 'at their node',
   'state.delivered': 'delivered',
   'state.reached': 'delivered to {have} of {all}, read by {read}',
   'state.delivered_n': 'delivered {have}/{all}',
@@ -333,6 +333,11 @@ export default {
   'key.untrusted': 'Taken back: this key counts as not compared.',
   'key.noted': 'Noted, not compared',
   'key.noted_done': 'Noted: this key is the known one now.',
+  'key.scan': 'Scan their code',
+  'key.show': 'Show my code',
+  'key.hide': 'Hide my code',
+  'key.code': 'Your key as a QR code',
+  'key.differs': 'This is NOT the key that is known here for {name}. Either the code is somebody else’s, or somebody poses as this person.',
   'key.compare': 'Compare',
 
   'files.title': 'Files',

@@ -11,7 +11,7 @@ export function banner() {
   const el = h('div', { class: 'banner', id: 'banner' }, words);
   const paint = () => {
     const [kind, content] = say();
-    el.className = `banner ${kind}`;
+    el.className = `banner ${kind}${state.outdated ? ' outdated' : ''}`;
     el.dataset.state = kind;
     replace(words, content);
     el.querySelector('.banner-action')?.remove();

@@ -6,7 +6,7 @@ import * as text from '../lib/text.mjs';
 import { now, shortTime, t } from '../lib/i18n.mjs';
 import { loud, on, state } from '../model.mjs';
 import { preview } from './line.mjs';
-import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, precedenceOf, roomModules, shortID, stateMark, talkModules } from './parts.mjs';
+import { announce, badgeText, emptyState, iconButton, isOwn, linkButton, nameText, precedenceOf, roomModules, shortID, stateMark, talkModules, tone } from './parts.mjs';
 
 const STEP = 50; // rows that are drawn at once; scrolling brings the next
 const AHEAD = 800; // px
@@ -161,5 +161,5 @@ export const roomAvatar = () => h('span', { class: 'avatar' }, icon('people'), h
 export function avatar(person) {
   const words = nameText(person).replace(/‹U\+[0-9A-F]+›/g, '').split(/[\s._-]+/).filter(Boolean);
   const letters = words.slice(0, 2).map((w) => [...w][0]).join('') || '?';
-  return h('span', { class: 'avatar', 'aria-hidden': 'true' }, letters.toLocaleUpperCase());
+  return h('span', { class: `avatar ${tone(person?.id)}`, 'aria-hidden': 'true' }, letters.toLocaleUpperCase());
 }

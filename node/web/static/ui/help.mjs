@@ -21,5 +21,6 @@ export function help() {
   if (open) return;
   open = true;
   const { body } = dialog(t('help.title'), { cls: 'help', onclose: () => { open = false; } });
+  body.tabIndex = 0; // it holds no key by which it could be scrolled
   body.append(h('dl', { class: 'keys' }, KEYS.map(([k, words]) => h('div', h('dt', keys(k)), h('dd', t(words))))));
 }

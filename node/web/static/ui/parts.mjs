@@ -4,7 +4,7 @@ import { icon } from '../lib/icons.mjs';
 import { isRoom } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
 import { ago, bytes, currentLanguage, fullTime, has, number, span, t, until } from '../lib/i18n.mjs';
-import { isOwn, state } from '../model.mjs';
+import { changed, isOwn, state } from '../model.mjs';
 
 /** Somebody's name as a text that cannot reorder or hide anything around it. */
 export function name(person, cls = 'name') {
@@ -77,7 +77,7 @@ const counted = (m) => Number.isFinite(m.delivered?.n) && Number.isFinite(m.deli
 
 export { isOwn };
 
-/** The words for a message's state: the network's own names, delivered with its count. */
+/** The words for a message's state: delivered with its count. */
 export function stateWord(m) {
   if (!STATES.includes(m.state)) return text.label(m.state || '?', 40);
   if (!isOwn(m) && m.state === 'delivered') return t('state.received');
@@ -174,7 +174,7 @@ export function facts(rows) {
 
 /**
  * Opens a dialog in the top layer. The browser keeps focus inside it and gives
- * it back after; Escape and the close button close it.
+ * it back after; Escape, the browser's Back and the close button close it.
  */
 export function dialog(title, { cls = '', onclose = () => {} } = {}) {
   const body = h('div', { class: 'dialog-body' });
@@ -183,15 +183,45 @@ export function dialog(title, { cls = '', onclose = () => {} } = {}) {
     h('header', { class: 'dialog-head' }, h('h2', { id: titleID }, title), iconButton('close', t('close'), () => el.close(), { class: 'icon-button close' })), body);
   el.addEventListener('close', () => {
     el.remove();
+    changed('dialogs');
     onclose();
   });
   el.addEventListener('click', (e) => { if (e.target === el) el.close(); }); // the backdrop
   document.body.append(el);
   el.showModal();
+  standOnSheet();
+  changed('dialogs');
   return { el, body, close: () => el.close() };
 }
 
 let dialogs = 0;
+
+// A dialog has an entry in the history, so that Back closes it and not the screen under it. Closed otherwise, it
+// leaves the entry to the next dialog, and Back passes over it: going back by script would race with the user.
+let sheetAt = history.state?.sheet ? location.href : '';
+
+function standOnSheet() {
+  if (!history.state?.sheet) {
+    history.replaceState({ underSheet: true }, '');
+    history.pushState({ sheet: true }, '');
+  }
+  sheetAt = location.href;
+}
+
+addEventListener('popstate', () => {
+  const steppedOff = sheetAt === location.href && history.state?.underSheet;
+  sheetAt = history.state?.sheet ? location.href : '';
+  if (!steppedOff) return;
+  const open = [...document.querySelectorAll('dialog[open]')];
+  if (open.length === 0) history.back();
+  open.pop()?.close();
+  if (open.length > 0) standOnSheet();
+});
+
+const TONES = 8;
+
+/** The class that gives somebody's avatar its colour and, for red light, its shape. */
+export const tone = (id) => `tone-${[...String(id)].reduce((sum, c) => (sum * 31 + c.charCodeAt(0)) % 65521, 0) % TONES}`;
 
 /** The modules of groups and rooms, which are fetched when one is opened first. */
 export const roomModules = onDemand('../rooms/rooms.mjs');

@@ -56,7 +56,7 @@ function row(u) {
         h('span', { class: 'row-text' }, facts.join(' · '))),
       mixed || hasTwin(u) ? h('span', { class: 'row-warning' }, icon('warn'), t(mixed ? 'chat.mixed' : 'chat.twin')) : null),
   ];
-  const row = u.self ? h('div', { class: 'row' }, inside) : h('a', { class: 'row', href, 'aria-label': t('people.write', { name: nameText(u) }), 'data-focus': 'row' }, inside);
+  const row = u.self ? h('div', { class: 'row' }, inside) : h('a', { class: 'row', href, title: t('people.write', { name: nameText(u) }), 'data-focus': 'row' }, inside);
   return h('li', { class: 'person' }, row,
     u.fingerprint ? iconButton('key', t('key.title', { name: nameText(u) }), () => compareKey(u.id), { 'data-focus': 'key' }) : null);
 }

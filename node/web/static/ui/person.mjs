@@ -30,7 +30,7 @@ export function compareKey(id) {
   const u = known(id);
   if (!u) return;
   const { body } = dialog(t('key.title', { name: nameText(u) }), { cls: 'sheet', onclose: () => off() });
-  const view = { id, outcome: null, acting: false };
+  const view = { id, outcome: null, acting: false, code: null };
   const off = on('users', () => paint(view, body));
   paint(view, body);
 }
@@ -46,7 +46,8 @@ function paint(view, body) {
     fingerprint(u, s === 'self' ? t('key.yours') : nameText(u)),
     s === 'self' || !self ? null : fingerprint(self, t('key.yours')),
     h('p', { class: 'quiet' }, t('key.how')),
-    view.outcome ? h('p', { class: 'notice', role: 'status' }, view.outcome) : null,
+    view.code, codeKeys(view, u, self, body),
+    view.outcome ? h('p', { class: 'notice', id: 'key-outcome', role: 'status' }, view.outcome) : null,
     s === 'self' ? null : actions(view, u, s, body));
   if (focus) (body.querySelector(`[data-focus="${CSS.escape(focus)}"]`) ?? body.querySelector('button'))?.focus();
 }
@@ -54,6 +55,30 @@ function paint(view, body) {
 function fingerprint(u, label) {
   const groups = text.label(u.fingerprint, 60).split(' ').filter(Boolean);
   return h('figure', { class: 'fingerprint' }, h('figcaption', label), h('code', { class: 'groups' }, groups.map((g) => [h('span', g), ' '])));
+}
+
+/** Comparing by camera: each shows their code and scans the other's. */
+function codeKeys(view, u, self, body) {
+  const withCodes = (act) => async () => {
+    try {
+      await act(await import('../qr/keys.mjs'));
+    } catch (error) {
+      view.outcome = error.code ? errorText(error) : t('error.unreachable');
+    }
+    paint(view, body);
+    body.querySelector('#key-outcome')?.scrollIntoView({ block: 'nearest' });
+  };
+  const show = withCodes((codes) => { view.code = view.code ? null : codes.ownCode(self); });
+  const scan = withCodes(async (codes) => {
+    const same = await codes.scanKey(u);
+    if (same === null) return;
+    if (same) await trust(u, true);
+    view.outcome = same ? t('key.matched') : h('strong', { class: 'error' }, t('key.differs', { name: nameText(u) }));
+    announce(view.outcome.textContent ?? view.outcome);
+  });
+  return h('div', { class: 'actions' },
+    u.self ? null : button(t('key.scan'), scan, { iconName: 'qr', 'data-focus': 'scan' }),
+    self?.fingerprint ? button(t(view.code ? 'key.hide' : 'key.show'), show, { 'data-focus': 'show' }) : null);
 }
 
 function actions(view, u, s, body) {

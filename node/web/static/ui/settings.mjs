@@ -5,6 +5,7 @@ import { accountCards } from './account.mjs';
 import { button, choice } from './parts.mjs';
 import { help } from './help.mjs';
 import { policyCard } from './policy.mjs';
+import { alertingCard } from '../screens/alerting.mjs';
 import { headBelowMore } from '../screens/more.mjs';
 
 const THEMES = ['auto', 'day', 'night', 'red'];
@@ -12,6 +13,7 @@ const THEMES = ['auto', 'day', 'night', 'red'];
 export function settingsView({ onlanguage, onlogout }) {
   const theme = document.documentElement.dataset.themeChoice ?? 'auto';
   const setTheme = (v) => dispatchEvent(new CustomEvent('outrider:theme', { detail: v }));
+  const alerting = alertingCard();
   const el = h('section', { class: 'page settings' }, headBelowMore(t('settings.title')),
     h('section', { class: 'card' },
       choice(t('settings.theme'), 'theme', THEMES.map((x) => ({ value: x, label: t(`settings.theme.${x}`), icon: x })), theme, setTheme),
@@ -19,9 +21,9 @@ export function settingsView({ onlanguage, onlogout }) {
     h('section', { class: 'card' },
       choice(t('settings.language'), 'language', LANGUAGES.map((l) => ({ value: l.code, label: l.name })), currentLanguage(), onlanguage),
       h('p', { class: 'quiet' }, t('settings.language.note'))),
-    accountCards({ onlogout }), policyCard(),
+    alerting.el, accountCards({ onlogout }), policyCard(),
     h('section', { class: 'card' }, h('h2', t('settings.keys')), button(t('settings.keys_show'), help)),
     h('section', { class: 'card' }, h('h2', t('settings.handbook')), h('p', { class: 'quiet' }, t('settings.handbook.note')),
       h('a', { class: 'button', href: '/handbook/', target: '_blank' }, t('settings.handbook_open'))));
-  return { el, leave() {} };
+  return { el, leave: alerting.leave };
 }

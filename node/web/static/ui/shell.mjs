@@ -17,6 +17,11 @@ const BELOW_MORE = ['mesh', 'status', 'settings'];
 const SCREENS = [...NAV.slice(1), ...BELOW_MORE];
 const BADGES = { chats: 'nav-badge', more: 'nav-warn' };
 const AGES_MS = 15000;
+const WIDE = matchMedia('(min-width: 87.5em)'); // room for list, chat and map
+
+const alertModules = onDemand('../alerts/alerts.mjs');
+const chatModules = onDemand('./chat.mjs');
+const mapModules = onDemand('../map/map.mjs');
 
 /** Builds the frame in root. actions: {onlanguage, onlogout}. Returns {render, leave}. */
 export function shell(root, actions) {
@@ -24,37 +29,79 @@ export function shell(root, actions) {
   build(s);
   replace(root, s.el);
   const onhash = () => { if (state.me) go(s); };
+  const onwide = () => placeMap(s);
   addEventListener('hashchange', onhash);
+  WIDE.addEventListener('change', onwide);
   const timer = setInterval(() => retellAges(), AGES_MS);
   s.parts.push({ leave: model.on(['conversations', 'session'], () => { paintUnread(s); if (state.me && waits(s)) go(s); }) },
-    { leave: model.on(['conversations', 'connection'], fetchTheRest) },
+    { leave: model.on('alarm', () => paintUnread(s)) },
+    { leave: model.on(['conversations', 'connection'], () => fetchTheRest(s)) },
     { leave: model.on(['status', 'session'], () => paintWarnings(s)) },
     { leave: model.on(['calls', 'session'], () => showCalls(s)) },
     { leave: shortcuts(bindings(s), () => !state.me || s.el.closest('[hidden]') !== null || document.querySelector('dialog[open]') !== null) },
-    { leave: () => { removeEventListener('hashchange', onhash); clearInterval(timer); } });
+    { leave: () => { removeEventListener('hashchange', onhash); WIDE.removeEventListener('change', onwide); clearInterval(timer); } });
   showCalls(s);
-  fetchTheRest();
+  fetchTheRest(s);
   return {
     render: () => { s.route = null; go(s); },
-    leave: () => { s.screen?.leave?.(); s.parts.forEach((p) => p.leave()); },
+    leave: () => { s.left = true; s.screen?.leave?.(); s.map?.leave(); s.parts.forEach((p) => p.leave()); },
   };
 }
 
-/** The chats go first on a thin line. What fails here is tried again with the next news. */
-function fetchTheRest() {
-  if (state.conversations) Promise.all([chatModules(), talkModules()]).catch(() => {}); // talk brings the other screens
+/** On a thin line the list goes first, then alerts and chats, then all else. What fails is tried again with the next news. */
+async function fetchTheRest(s) {
+  if (!state.conversations || s.fetching) return;
+  s.fetching = true;
+  const watch = (alerts) => {
+    if (!s.left && !s.watching) s.parts.push(s.watching = { leave: alerts.watch(s.alerts, s.soundHint) });
+  };
+  try {
+    await Promise.all([alertModules().then(watch), chatModules()]);
+    await talkModules(); // with the other screens
+    s.fetched = true;
+    placeMap(s);
+  } catch {
+    s.fetching = false;
+  }
 }
 
 function build(s) {
   const [top, bar] = [banner(), failuresBar()];
   s.list = chatList();
+  s.alerts = h('div', { class: 'alert-bar', id: 'alert', role: 'alert' });
+  s.soundHint = h('p', { class: 'sound-hint', id: 'sound-hint' });
   s.calls = h('div', { class: 'call-bar', id: 'call', role: 'region', 'aria-label': t('call.title'), hidden: true });
   s.parts.push(top, bar, s.list);
-  s.main = h('main', { class: 'main', id: 'main', tabindex: '-1' });
-  s.nav = h('nav', { class: 'nav', 'aria-label': t('nav.label') }, NAV.map((n) => navItem(n)));
+  s.main = h('div', { class: 'main', id: 'main', tabindex: '-1' });
+  s.side = h('section', { class: 'side', id: 'side', 'aria-label': t('nav.beside'), hidden: true });
+  s.sideKey = h('button', { type: 'button', class: 'nav-item side-key', id: 'side-key', hidden: true, onclick: () => { beside = !beside; placeMap(s); } },
+    h('span', { class: 'nav-icon' }, icon('beside')), h('span', { class: 'nav-word' }, t('nav.beside')));
+  s.nav = h('nav', { class: 'nav', 'aria-label': t('nav.label') }, NAV.map((n) => navItem(n)), s.sideKey);
+  const skip = (e) => {
+    e.preventDefault();
+    (s.main.getClientRects().length ? s.main : s.list.search).focus();
+  };
   s.el = h('div', { class: 'shell', id: 'shell' },
-    h('a', { class: 'skip', href: '#main', onclick: (e) => { e.preventDefault(); s.main.focus(); } }, t('app.skip')),
-    h('div', { class: 'top' }, top.el, s.calls, bar.el), s.nav, s.list.el, s.main);
+    h('header', { class: 'top' }, h('a', { class: 'skip', href: '#main', onclick: skip }, t('app.skip')), h('div', { class: 'bars' }, s.alerts, s.calls, top.el, bar.el, s.soundHint)),
+    s.nav, h('main', { class: 'panes' }, s.list.el, s.main, s.side));
+}
+
+let beside = true;
+
+/** Puts the map beside the chats where there is room for it, and takes it away elsewhere. */
+function placeMap(s) {
+  const room = WIDE.matches && s.route?.screen === 'chats' && !s.left;
+  s.sideKey.hidden = !room;
+  s.sideKey.setAttribute('aria-pressed', String(beside));
+  s.side.hidden = !(room && beside);
+  if (s.side.hidden) {
+    s.map?.leave();
+    s.map = null;
+    replace(s.side);
+  } else if (s.fetched && !s.map) {
+    s.map = fetched('map', mapModules, (map) => map.mapView({ beside: true }));
+    replace(s.side, s.map.el);
+  }
 }
 
 function navItem(n) {
@@ -66,7 +113,7 @@ function paintUnread(s) {
   const badge = s.nav.querySelector('#nav-badge');
   badge.hidden = n === 0;
   replace(badge, h('span', { 'aria-hidden': 'true' }, badgeText(n)), h('span', { class: 'vh' }, t('nav.unread', { n })));
-  document.title = n ? `(${n}) ${t('app.name')}` : t('app.name'); // a count only: titles are seen on locked screens
+  document.title = [state.alarm, n ? `(${n})` : '', t('app.name')].filter(Boolean).join(' '); // no name, no text: titles are seen on locked screens
 }
 
 /** Marks the way to the status screen when somebody has to look at it. */
@@ -106,6 +153,7 @@ function go(s) {
   if (sameRoute(s.route, route) && s.screen) return;
   s.screen?.leave?.();
   s.route = route;
+  placeMap(s); // first: there is one map at a time
   s.screen = screenOf(s, route);
   s.el.dataset.screen = route.screen;
   s.el.classList.toggle('deep', route.screen === 'chats' && Boolean(route.id));
@@ -127,9 +175,6 @@ function screenOf(s, { screen, kind, id }) {
   const c = kind === 'c' ? (state.conversations ?? []).find((x) => x.id === id) : null;
   return c?.in ? chatView(c.in, c.id) : null;
 }
-
-const chatModules = onDemand('./chat.mjs');
-const mapModules = onDemand('../map/map.mjs');
 
 /** A screen whose modules are not part of the first load; make builds it from them. */
 function fetched(screen, modules, make) {

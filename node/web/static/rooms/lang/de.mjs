@@ -78,6 +78,7 @@ export default {
   'room.link.bad': 'Dieser Link ist beschädigt, abgelaufen oder für etwas anderes gedacht. Bitten Sie um einen neuen.',
   'room.link.life': 'Der Link gilt',
   'room.link.make': 'Link erstellen',
+  'room.link.scan': 'Code scannen',
   'room.link.copy': 'Kopieren',
   'room.link.code': 'Der Link als QR-Code',
   'room.link.until': 'Gilt bis {time}',

@@ -1,0 +1,128 @@
+package browser
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"outrider/field-tests/browser/fakeapi"
+)
+
+// Contrasts do not depend on this: TestContrasts computes them in each theme.
+func TestAxeOnEveryScreen(t *testing.T) {
+	for name, o := range map[string]PageOptions{"phone": phone, "wide": {Width: 1440, Height: 900, Light: true}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			eachScreen(t, "en", o, func(st *stage, where string) {
+				broken, err := st.Axe()
+				st.must(err)
+				for _, line := range broken {
+					st.t.Errorf("%s: %s", where, line)
+				}
+			})
+		})
+	}
+}
+
+func TestAxeFindsABrokenRule(t *testing.T) {
+	t.Parallel()
+	st := in(t, phone, nil)
+	eval[bool](st, `document.querySelector('main').append(document.createElement('button')), true`)
+	if broken, err := st.Axe(); err != nil || !strings.Contains(strings.Join(broken, "\n"), "button-name") {
+		t.Errorf("%q, %v", broken, err)
+	}
+}
+
+// SHOTS=folder go test -run Pictures writes every screen in every size and theme. A window of
+// 640 px is a laptop's at 200 %.
+func TestPictures(t *testing.T) {
+	if os.Getenv("SHOTS") == "" {
+		t.Skip("on request: SHOTS names the folder")
+	}
+	for _, o := range []PageOptions{phone, {Width: 640, Height: 400}, {Width: 768, Height: 1024, Mobile: true}, {Width: 1440, Height: 900}} {
+		t.Run(fmt.Sprint(o.Width), func(t *testing.T) {
+			eachScreen(t, "en", o, func(st *stage, where string) {
+				for _, theme := range []string{"day", "red"} {
+					st.must(st.SetTheme(theme))
+					keep(st, where+"-"+theme)
+				}
+				st.must(st.SetTheme("night")) // eachScreen keeps this one
+			})
+		})
+	}
+}
+
+func TestBadgesHoldAnyNumber(t *testing.T) {
+	t.Parallel()
+	st := in(t, phone, func(s *fakeapi.Server) { s.Receive(s.AddUser("Charlie", true, 1), "one", nil) })
+	for n, want := range map[int]string{7: "7", 335: "335", 100_000: "999+"} {
+		eval[bool](st, called(fmt.Sprintf(`const { state, changed } = %s;
+			state.conversations = state.conversations.map((c) => ({ ...c, unread: %d })); changed('conversations'); return true;`, module("model.mjs"), n)))
+		st.must(st.Wait("badges that hold "+want, `((all) => all.length === 2 && all.every((b) => {
+			const digits = document.createRange(); digits.selectNodeContents(b.querySelector('[aria-hidden]') ?? b);
+			const [inner, outer] = [digits.getBoundingClientRect(), b.getBoundingClientRect()];
+			return digits.toString() === `+quote(want)+` && inner.height <= outer.height && inner.width <= outer.width && outer.right <= innerWidth;
+		}))([...document.querySelectorAll('#nav-badge, #chat-list .badge')])`))
+	}
+}
+
+func TestBackClosesTheSheetThenTheChat(t *testing.T) {
+	t.Parallel()
+	st := in(t, phone, func(s *fakeapi.Server) { s.Sent(s.AddUser("Charlie", true, 1), "one", nil) })
+	open := func() {
+		st.must(st.Click(".message .state-button"))
+		st.must(st.Wait("the sheet", `document.querySelector('dialog[open]')`))
+	}
+	back := func(what, condition string) {
+		eval[bool](st, `history.back(), true`)
+		st.must(st.Wait(what, condition))
+	}
+	st.must(st.OpenChat("Charlie"))
+	open()
+	back("the chat alone", `!document.querySelector('dialog') && document.querySelector('#shell.deep #compose')`)
+	for range 2 { // closed by hand, it costs no press of Back
+		open()
+		st.must(st.Click("dialog .close"))
+	}
+	back("the list", `location.hash === '#/chats' && !document.querySelector('#compose')`)
+}
+
+func TestMapStandsBesideTheChat(t *testing.T) {
+	t.Parallel()
+	st := in(t, PageOptions{Width: 1440, Height: 900}, func(s *fakeapi.Server) { fillWorld(s) })
+	const beside = `((chat, map) => chat?.width >= 450 && map?.width >= 400 && chat.right <= map.left)(...['#chat', '#side .map'].map((s) => document.querySelector(s)?.getBoundingClientRect()))`
+	const none = `!document.querySelector('#map')`
+	st.must(st.OpenChat("Charlie"))
+	st.must(st.Wait("both", beside))
+	st.must(st.Go("#/map"))
+	st.must(st.Wait("one map, large", `document.querySelectorAll('#map').length === 1 && document.querySelector('#main #map')`))
+	st.must(st.OpenChat("Charlie"))
+	st.must(st.Click("#side-key"))
+	st.must(st.Wait("no map", none))
+	st.must(st.Click("#side-key"))
+	st.must(st.Wait("both again", beside))
+	st.must(st.Resize(1024, 768, false))
+	st.must(st.Wait("no map in a smaller window", none))
+}
+
+func TestNeighboursLinkedAndInReach(t *testing.T) {
+	t.Parallel()
+	far, near, linked := fakeapi.Link{Node: "far", Name: "Far"}, fakeapi.Link{Node: "near", Name: "Near"}, fakeapi.Link{Node: "linked", Name: "Linked", Up: true}
+	st := in(t, phone, func(s *fakeapi.Server) {
+		s.SetInReach("near", "linked")
+		s.SetLinks(far, near, linked)
+	})
+	listed := func(want string) {
+		t.Helper()
+		st.must(st.Wait(want, `[...document.querySelectorAll('#mesh-list .node')].map((n) => n.querySelector('.node-name').textContent + ': ' + n.querySelector('.mark').textContent).join(', ') === `+quote(want)))
+	}
+	st.must(st.Click(`[data-nav="more"]`))
+	st.must(st.Click(`.more a[href="#/mesh"]`))
+	listed("Linked: linked, Near: in reach, Far: out of reach")
+	st.must(st.WaitText("in reach, linked when there is something for it"))
+	st.must(st.Wait("the same in the picture", `['up', 'reach', 'down'].every((c) => document.querySelectorAll('.mesh-svg .neighbour.' + c).length === 1)`))
+	near.Up, linked.Up = true, false
+	st.s.SetLinks(far, near, linked)
+	listed("Near: linked, Linked: in reach, Far: out of reach")
+}
