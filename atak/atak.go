@@ -37,14 +37,12 @@ import (
 
 // Limits of the bridge.
 const (
-	MaxConns       = 64               // connections of each listener
+	MaxConns       = 256              // connections of each listener
 	MaxSourceConns = 16               // of one source address
 	MaxUserClients = 8                // event streams of one user
 	MaxRecipients  = 64               // people one position or event goes to
 	MaxPackage     = 256 << 20        // bytes of one uploaded file
 	maxSpool       = 1 << 30          // bytes of one user's uploads and packages to fetch
-	maxQueue       = 512              // events that wait for one slow client
-	maxQueueBytes  = 4 << 20          // and their bytes
 	maxRemembered  = 1024             // sent messages whose receipts go back to a client
 	maxReplay      = 500              // unread messages given to a client that returns
 	maxMarks       = 100              // marks given to a client that connects
@@ -54,8 +52,6 @@ const (
 	handshakeTime  = 10 * time.Second // of TLS
 	idleTime       = 5 * time.Minute  // of a stream without a byte
 	silentTime     = 25 * time.Second // of a stream that makes room for another; ATAK gives up a silent one after that
-	deafTime       = 45 * time.Second // for what was sent to be taken by the device's network
-	writeTime      = 20 * time.Second // for one event to be taken
 	offerTime      = 10 * time.Second // an offer of a file goes stale, as ATAK's own do
 	chatTime       = 24 * time.Hour   // a chat message goes stale
 	defaultSpan    = 75 * time.Second // a position goes stale when its sender said nothing, as ATAK's own do

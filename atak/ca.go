@@ -1,6 +1,7 @@
 package atak
 
 import (
+	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
@@ -16,6 +17,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
@@ -48,7 +50,13 @@ type Credential struct {
 type CA struct {
 	cert *x509.Certificate
 	key  *rsa.PrivateKey
+
+	mu        sync.Mutex
+	serverKey *rsa.PrivateKey // of this start; making one takes seconds on a small board
 }
+
+// Certificate is what clients trust.
+func (ca *CA) Certificate() *x509.Certificate { return ca.cert }
 
 // id tells one node's CA from another's; eight digits.
 func (ca *CA) id() string { return hex.EncodeToString(ca.cert.SerialNumber.Bytes()[:4]) }
@@ -77,7 +85,7 @@ func OpenCA(dir string) (*CA, error) {
 	if err != nil || !ok {
 		return nil, fmt.Errorf("atak: read CA: %s holds no CA of ours", dir)
 	}
-	return &CA{cert, key}, nil
+	return &CA{cert: cert, key: key}, nil
 }
 
 // makeCA writes the key first: a certificate without a key is never found.
@@ -129,31 +137,41 @@ func newSerial() (*big.Int, error) {
 	return new(big.Int).SetBytes(b), nil
 }
 
-// issue makes a key and its certificate.
-func (ca *CA) issue(t *x509.Certificate) (*x509.Certificate, *rsa.PrivateKey, error) {
-	key, err := rsa.GenerateKey(rand.Reader, keyBits)
-	if err != nil {
-		return nil, nil, fmt.Errorf("atak: make certificate: %w", err)
-	}
+// issue makes the certificate of a key.
+func (ca *CA) issue(t *x509.Certificate, key crypto.PublicKey) (cert *x509.Certificate, err error) {
 	if t.SerialNumber == nil {
 		if t.SerialNumber, err = newSerial(); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	t.NotBefore, t.NotAfter, t.BasicConstraintsValid = validFrom, validUntil, true
-	der, err := x509.CreateCertificate(rand.Reader, t, ca.cert, &key.PublicKey, ca.key)
-	if err != nil {
-		return nil, nil, fmt.Errorf("atak: make certificate: %w", err)
+	der, err := x509.CreateCertificate(rand.Reader, t, ca.cert, key, ca.key)
+	if err == nil {
+		cert, err = x509.ParseCertificate(der)
 	}
-	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return nil, nil, fmt.Errorf("atak: make certificate: %w", err)
+		return nil, fmt.Errorf("atak: make certificate: %w", err)
 	}
-	return cert, key, nil
+	return cert, nil
 }
 
-// server makes the certificate of one start of the bridge.
-func (ca *CA) server(hosts []string) (tls.Certificate, error) {
+func newKey() (*rsa.PrivateKey, error) {
+	key, err := rsa.GenerateKey(rand.Reader, keyBits)
+	if err != nil {
+		return nil, fmt.Errorf("atak: make certificate: %w", err)
+	}
+	return key, nil
+}
+
+// ServerCertificate makes what a port of the bridge shows. Its key is never on disk.
+func (ca *CA) ServerCertificate(hosts []string) (_ tls.Certificate, err error) {
+	ca.mu.Lock()
+	defer ca.mu.Unlock()
+	if ca.serverKey == nil {
+		if ca.serverKey, err = newKey(); err != nil {
+			return tls.Certificate{}, err
+		}
+	}
 	t := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Outrider TAK bridge"}, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
@@ -165,11 +183,11 @@ func (ca *CA) server(hosts []string) (tls.Certificate, error) {
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
-	cert, key, err := ca.issue(t)
+	cert, err := ca.issue(t, ca.serverKey.Public())
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	return tls.Certificate{Certificate: [][]byte{cert.Raw, ca.cert.Raw}, PrivateKey: key}, nil
+	return tls.Certificate{Certificate: [][]byte{cert.Raw, ca.cert.Raw}, PrivateKey: ca.serverKey}, nil
 }
 
 // NewCredential draws serial and secret of a new client certificate.
@@ -191,18 +209,28 @@ type credentialDER struct {
 	Secret []byte
 }
 
-// client makes a client's certificate. It names nobody: over TLS 1.2 anyone
-// on the way can read it.
+// client makes a client's key and its certificate.
 func (ca *CA) client(c Credential) (*x509.Certificate, *rsa.PrivateKey, error) {
+	key, err := newKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	cert, err := ca.Sign(c, key.Public())
+	return cert, key, err
+}
+
+// Sign makes a client's certificate. It names nobody: over TLS 1.2 anyone
+// on the way can read it.
+func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error) {
 	value, err := asn1.Marshal(credentialDER{string(c.User), c.Secret[:]})
 	serial, ok := new(big.Int).SetString(c.Serial, 16)
 	if err != nil || !ok {
-		return nil, nil, errors.New("atak: make certificate: no such credential")
+		return nil, errors.New("atak: make certificate: no such credential")
 	}
 	return ca.issue(&x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "outrider-" + c.Serial[:8]}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, ExtraExtensions: []pkix.Extension{{Id: oidCredential, Value: value}},
-	})
+	}, key)
 }
 
 // credentialOf reads what a verified client certificate says.
@@ -223,7 +251,7 @@ func credentialOf(cert *x509.Certificate) (Credential, error) {
 
 // tlsConfig lets in who has a certificate of this CA.
 func (ca *CA) tlsConfig(hosts []string, tls12 bool) (*tls.Config, error) {
-	cert, err := ca.server(hosts)
+	cert, err := ca.ServerCertificate(hosts)
 	if err != nil {
 		return nil, err
 	}
@@ -250,11 +278,15 @@ func (ca *CA) keyStores(c Credential) (trust, client []byte, err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if trust, err = pkcs12.LegacyDES.EncodeTrustStore([]*x509.Certificate{ca.cert}, Password); err == nil {
+	if trust, err = ca.trustStore(); err == nil {
 		client, err = pkcs12.LegacyDES.Encode(key, cert, []*x509.Certificate{ca.cert}, Password)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("atak: make key store: %v", err)
 	}
 	return trust, client, nil
+}
+
+func (ca *CA) trustStore() ([]byte, error) {
+	return pkcs12.LegacyDES.EncodeTrustStore([]*x509.Certificate{ca.cert}, Password)
 }

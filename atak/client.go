@@ -1,55 +1,50 @@
 package atak
 
 import (
+	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
+	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/stream"
 	"outrider/atak/tak"
 )
 
 // A client is one event stream. One goroutine reads, one writes; the desk
 // puts events into the queue.
 type client struct {
-	desk *desk
-	conn net.Conn
+	desk   *desk
+	conn   net.Conn
+	queue  *stream.Queue
+	serial string // of its certificate
+	since  time.Time
 
 	mu       sync.Mutex
 	uid      string // of the device, empty while nobody knows it
 	callsign string
-	proof    proof     // of these
-	colour   string    // of its team, empty while nobody knows it
-	hushed   time.Time // since when the device is made to say who it is; zero when it is not
-	missed   bool      // something was not shown meanwhile
-	last     sending   // the last that was told of
-	heard    time.Time // the last message of the client
-	queue    []outgoing
-	bytes    int
-	closed   bool
-	told     map[string]bool // kinds of events the client was told about
-	wake     chan struct{}
-	taken    chan struct{} // the writer has emptied the queue, or has ended
-	regroup  chan struct{} // groups may be other than the device was told
-}
-
-// An outgoing event waits for the writer. Switch makes frames of all that
-// follow.
-type outgoing struct {
-	event  cot.Event
-	frames bool // switch to version 1 behind this one
-	size   int
+	proof    proof             // of these
+	colour   string            // of its team, empty while nobody knows it
+	hushed   time.Time         // since when the device is made to say who it is; zero when it is not
+	missed   bool              // something was not shown meanwhile
+	last     sending           // the last that was told of
+	heard    time.Time         // the last message of the client
+	closed   bool              // for taking nothing
+	told     map[string]repeat // kinds of events the client was told about
+	regroup  chan struct{}     // groups may be other than the device was told
 }
 
 func newClient(d *desk, conn net.Conn) *client {
-	return &client{
-		desk: d, conn: conn, heard: time.Now(), told: make(map[string]bool),
-		wake: make(chan struct{}, 1), taken: make(chan struct{}), regroup: make(chan struct{}, 1),
-	}
+	c := &client{desk: d, conn: conn, since: time.Now(), heard: time.Now(), told: make(map[string]repeat), regroup: make(chan struct{}, 1)}
+	c.queue = stream.NewQueue(&d.srv.losses, c.tell)
+	return c
 }
 
 // signal wakes who waits at a channel with room for one.
@@ -71,7 +66,11 @@ func (c *client) run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var writer sync.WaitGroup
-	writer.Go(func() { c.write(ctx) })
+	writer.Go(func() {
+		if c.queue.Write(ctx, c.conn) != nil {
+			c.conn.Close()
+		}
+	})
 	writer.Go(func() { c.desk.roll.announce(ctx, c) })
 	go func() { // closing the connection ends the reader
 		<-ctx.Done()
@@ -88,33 +87,30 @@ func (c *client) run(ctx context.Context) {
 	writer.Wait()
 }
 
-// patient gives each read a new deadline.
-type patient struct{ net.Conn }
-
-func (p patient) Read(b []byte) (int, error) {
-	if err := p.SetReadDeadline(time.Now().Add(idleTime)); err != nil {
-		return 0, err
-	}
-	return p.Conn.Read(b)
-}
-
 // read handles one event after the other. Events that are malformed are told
 // about and passed over; what breaks the stream ends it.
 func (c *client) read(ctx context.Context) {
-	r := tak.NewReader(patient{c.conn})
+	r := stream.Patient(c.conn, idleTime)
 	srv := c.desk.srv
 	defer func() { srv.note(func(st *Stats) { st.Junk += r.Junk() }) }()
-	for ctx.Err() == nil {
+	for known := ""; ctx.Err() == nil; {
+		if uid, _, _ := c.identity(); uid != known {
+			known = uid
+			c.replaceOlder(uid)
+		}
 		m, err := r.Next()
 		if errors.Is(err, tak.ErrSkipped) {
 			srv.note(func(st *Stats) { st.Broken++ })
+			srv.lose(stream.Other, stream.TooLarge)
 			c.tell("An event of your device has more than 1 MiB and was not sent. Send pictures in a data package.")
 			continue
 		}
 		if err != nil {
 			if errors.Is(err, tak.ErrTooLarge) || errors.Is(err, tak.ErrJunk) {
 				srv.note(func(st *Stats) { st.Broken++ })
+				srv.lose(stream.Connection, stream.Malformed)
 				srv.log.Warn("atak: a client's stream was ended", "err", err)
+				c.lastWord("The connection was ended: your device sent an event of more than 16 MiB, or what is no event.")
 			} else if !errors.Is(err, io.EOF) && ctx.Err() == nil {
 				srv.log.Debug("atak: a client's stream ended", "err", err)
 			}
@@ -123,7 +119,7 @@ func (c *client) read(ctx context.Context) {
 		c.mu.Lock()
 		c.heard = time.Now()
 		c.mu.Unlock()
-		e, auth, err := parseMessage(m)
+		e, auth, err := stream.Parse(m)
 		switch {
 		case auth: // the certificate has said whose it is
 			if c.identify(e.UID, "", byPing) {
@@ -131,6 +127,7 @@ func (c *client) read(ctx context.Context) {
 			}
 		case err != nil:
 			srv.note(func(st *Stats) { st.Broken++ })
+			srv.lose(kindIn(m.Data), stream.Malformed)
 			srv.log.Warn("atak: an event was refused", "err", err)
 			text := "An event of your device was refused and not sent: " + err.Error()
 			if mayBeAct(m.Data) {
@@ -144,121 +141,131 @@ func (c *client) read(ctx context.Context) {
 	}
 }
 
-func parseMessage(m tak.Message) (e cot.Event, auth bool, err error) {
-	if m.Proto {
-		e, err = cot.ParseProto(m.Data)
-		return e, false, err
+// negotiate answers a request for a version.
+func (c *client) negotiate(e *cot.Event) {
+	if e.Find("TakControl").Child("TakRequest").Attr("version") == "1" {
+		c.put(stream.Switch(c.desk.srv.answerVersion(true)))
+	} else {
+		c.send(c.desk.srv.answerVersion(false))
 	}
-	root, err := cot.ParseElement(m.Data)
-	if err == nil && root.Name == "auth" {
-		e.UID = root.Child("cot").Attr("uid")
-		return e, true, nil
-	}
-	if err != nil {
-		return e, false, err
-	}
-	e, err = cot.ParseXML(m.Data)
-	return e, false, err
 }
 
-// send queues an event. A client that takes nothing is closed: what it missed
-// is given to it when it returns.
-func (c *client) send(e cot.Event) { c.put(outgoing{event: e}) }
+// kindIn guesses what bytes that are no event were meant to be.
+func kindIn(data []byte) stream.Kind {
+	_, rest, _ := bytes.Cut(data, []byte(" type="))
+	return stream.KindOf(strings.TrimLeft(string(rest[:min(len(rest), 16)]), `"'`))
+}
 
-func (c *client) put(o outgoing) {
-	o.size = sizeOf(o.event)
+// replaceOlder closes the earlier connections of the same device: it has come back by
+// another way, and would not notice them. The last one from the same address stays, for
+// a program may open the next before it has read that one to its end.
+func (c *client) replaceOlder(uid string) {
+	older := slices.DeleteFunc(c.desk.all(), func(o *client) bool {
+		other, _, _ := o.identity()
+		return other != uid || uid == everyone || o.serial != c.serial || !o.since.Before(c.since)
+	})
+	slices.SortFunc(older, func(a, b *client) int { return b.since.Compare(a.since) })
+	if len(older) > 0 && older[0].host() == c.host() {
+		older = older[1:]
+	}
+	for _, o := range older {
+		c.desk.srv.lose(stream.Connection, stream.Replaced)
+		c.desk.exit(o)
+		o.hangUp()
+	}
+}
+
+func (c *client) host() string {
+	host, _, _ := net.SplitHostPort(c.conn.RemoteAddr().String())
+	return host
+}
+
+// hangUp closes the connection without the goodbye of TLS, which waits for a device
+// that takes nothing.
+func (c *client) hangUp() {
+	conn := c.conn
+	if t, ok := conn.(*tls.Conn); ok {
+		conn = t.NetConn()
+	}
+	conn.Close()
+}
+
+// lastWord says why the connection is about to be closed. Closing one with unread
+// bytes would reset it and lose the word, so the client has a moment to take it.
+func (c *client) lastWord(text string) {
+	c.tell(text)
+	if c.conn.SetReadDeadline(time.Now().Add(lastWordTime)) == nil {
+		_, _ = io.Copy(io.Discard, c.conn) // until then
+	}
+}
+
+const lastWordTime = time.Second
+
+// turnAway serves a client that has no place: it hears why, and nothing else.
+func (c *client) turnAway(ctx context.Context, why string) {
+	ctx, stop := context.WithCancel(ctx)
+	var writer sync.WaitGroup
+	writer.Go(func() { _ = c.queue.Write(ctx, c.conn) }) // it is closed anyway
+	c.lastWord(why)
+	stop()
+	c.conn.Close()
+	writer.Wait()
+}
+
+// send queues an event.
+func (c *client) send(e cot.Event) { c.put(stream.Pack(e)) }
+
+// put queues an event that other clients may get too. A client that takes nothing is
+// closed: what it missed is given to it when it returns.
+func (c *client) put(p *stream.Packet) {
+	if !c.queue.Put(p) {
+		return
+	}
 	c.mu.Lock()
-	full := !c.closed && (len(c.queue) >= maxQueue || c.bytes+o.size > maxQueueBytes)
-	if c.closed = c.closed || full; !c.closed {
-		c.queue, c.bytes = append(c.queue, o), c.bytes+o.size
-		signal(c.wake)
-	}
+	c.closed = true
 	c.mu.Unlock()
-	if full { // not under mu: who counts the clients may wait for it, and has the server's lock
-		c.conn.Close()
-		c.desk.srv.note(func(st *Stats) { st.Overflow++ })
-		c.desk.srv.log.Warn("atak: a client takes nothing and was closed")
-	}
-}
-
-// sizeOf is about what an event needs in memory.
-func sizeOf(e cot.Event) int { return 512 + len(e.UID) + sizeOfAll(e.Detail) }
-
-func sizeOfAll(list []cot.Element) (n int) {
-	for _, d := range list {
-		n += 64*(1+len(d.Attrs)) + len(d.Text) + sizeOfAll(d.Children)
-	}
-	return n
+	c.hangUp() // not under mu: who counts the clients may wait for it, and has the server's lock
+	c.desk.srv.note(func(st *Stats) { st.Overflow++ })
+	c.desk.srv.log.Warn("atak: a client takes nothing and was closed")
 }
 
 // pace waits until the queue is half empty. Who has much to say at once calls it
 // between events, or the queue would close a client that takes all in good time.
-func (c *client) pace(ctx context.Context) {
-	c.mu.Lock()
-	full, taken := !c.closed && (len(c.queue) > maxQueue/2 || c.bytes > maxQueueBytes/2), c.taken
-	c.mu.Unlock()
-	if full {
-		select {
-		case <-taken:
-		case <-ctx.Done():
-		}
-	}
+func (c *client) pace(ctx context.Context) { c.queue.Pace(ctx) }
+
+// A repeat is something that goes wrong again and again.
+type repeat struct {
+	told  time.Time
+	times int // since
 }
 
-func (c *client) take() []outgoing {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	q := c.queue
-	c.queue, c.bytes = nil, 0
-	close(c.taken)
-	c.taken = make(chan struct{})
-	return q
-}
+// repeatTime is how long a person is spared the same words.
+const repeatTime = 5 * time.Minute
 
-// write writes what is queued, in order, in the form that was agreed on.
-func (c *client) write(ctx context.Context) {
-	defer func() {
-		c.mu.Lock()
-		c.closed = true
-		c.mu.Unlock()
-		c.take()
-	}()
-	frames := false
-	for {
-		for _, o := range c.take() {
-			var b []byte
-			if frames {
-				b = tak.AppendFrame(nil, o.event.Proto())
-			} else {
-				b = tak.AppendDocument(nil, o.event.XML())
-			}
-			err := c.conn.SetWriteDeadline(time.Now().Add(writeTime))
-			if err == nil {
-				_, err = c.conn.Write(b)
-			}
-			if err != nil {
-				c.conn.Close()
-				return
-			}
-			frames = frames || o.frames
-		}
-		select {
-		case <-c.wake:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// tellOnce says something to the person at the device, once for each kind.
+// tellOnce says something about what a device does by itself, again and again: at
+// once, and then now and then with how often it was.
 func (c *client) tellOnce(kind, text string) {
 	c.mu.Lock()
-	done := c.told[kind]
-	c.told[kind] = true
+	r := c.told[kind]
+	r.times++
+	times, due := r.times, r.told.IsZero() || time.Since(r.told) >= repeatTime
+	if due {
+		r = repeat{told: time.Now()}
+	}
+	c.told[kind] = r
 	c.mu.Unlock()
-	if !done {
+	if times > 1 {
+		text += fmt.Sprintf(" (%d times since you were last told)", times)
+	}
+	if due {
 		c.tell(text)
 	}
+}
+
+// refuse counts an event that is not carried, and says so.
+func (c *client) refuse(e *cot.Event, reason stream.Reason, text string) {
+	c.desk.srv.lose(stream.KindOf(e.Type), reason)
+	c.tellAct(e, text)
 }
 
 // A sending is an event that a person has sent, and whom it was addressed to.

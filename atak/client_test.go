@@ -1,13 +1,26 @@
 package atak
 
 import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/tls"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
+	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/stream"
+	"outrider/atak/tak"
 )
+
+const maxQueue, deafTime = stream.MaxQueue, stream.DeafTime
+
+var listen, parseMessage = stream.Listen, stream.Parse
 
 // Who closes a client that takes nothing waits for the server's lock, and whoever
 // has that may wait for the client's.
@@ -41,5 +54,171 @@ func TestClientThatTakesNothingLocksNobodyOut(t *testing.T) {
 	<-asked
 	if n := srv.Stats().Overflow; n != 1 {
 		t.Errorf("%d clients took nothing", n)
+	}
+}
+
+// dialFrom connects from an address of loopback, reads nothing by itself, and says
+// which device it is.
+func (n *node) dialFrom(host byte, cert tls.Certificate) (*tls.Conn, *tak.Reader) {
+	n.t.Helper()
+	addr, _ := n.srv.Addrs()
+	conn, err := tls.DialWithDialer(&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, host)}}, "tcp", addr.String(), n.tls(cert))
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	n.t.Cleanup(func() { conn.NetConn().Close() })
+	ping := made("ANDROID-aa-ping", stream.TypePing, "m-g", time.Minute)
+	if _, err := conn.Write(ping.XML()); err != nil {
+		n.t.Fatal(err)
+	}
+	r := stream.Patient(conn, patience)
+	for n.next(r).Type != stream.TypePong {
+	}
+	return conn, r
+}
+
+func (n *node) next(r *tak.Reader) cot.Event {
+	n.t.Helper()
+	m, err := r.Next()
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	e, _, err := stream.Parse(m)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return e
+}
+
+// A phone at the edge of its network comes back from ever new addresses and closes
+// nothing. It is never locked out, however fast it does so.
+func TestNewestConnectionOfADeviceReplacesTheOlder(t *testing.T) {
+	n := world(t, "alpha")[0]
+	cert, _ := n.enrol()
+	other := n.device("ANDROID-aa", "alpha") // the same uid by another certificate proves nothing
+	const times = 3 * MaxUserClients
+	for i := range byte(times) {
+		n.dialFrom(2+i, cert)
+	}
+	n.eventually("one stream of each certificate", func(st Stats) bool { return st.Clients == 2 })
+	other.quiet("an end", func(cot.Event) bool { return false })
+	if got := n.srv.Losses().Of(stream.Connection, stream.Replaced); got != times-1 {
+		t.Errorf("%v", n.srv.Losses().All())
+	}
+	for range times {
+		n.dialFrom(1, cert)
+	}
+	n.eventually("two streams of one address", func(st Stats) bool { return st.Clients == 3 })
+}
+
+// quickCertificate has a key that signs faster than RSA.
+func (n *node) quickCertificate() tls.Certificate {
+	public, key, _ := ed25519.GenerateKey(nil)
+	cred, _ := NewCredential(n.user.self.ID)
+	cert, err := n.ca.Sign(cred, public)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key}
+}
+
+func TestAThousandConnectionsLeaveNothingBehind(t *testing.T) {
+	n := world(t, "alpha")[0]
+	cert := n.quickCertificate()
+	files := func() int { list, _ := os.ReadDir("/proc/self/fd"); return len(list) }
+	before := files()
+	for i := range 1000 {
+		conn, _ := n.dialFrom(byte(2+i%8), cert)
+		conn.Close()
+	}
+	n.eventually("all to be closed", func(st Stats) bool { return st.Clients == 0 && files() <= before })
+	if n.srv.Losses().Of(stream.Connection, stream.TooMany) > 0 {
+		t.Errorf("%v", n.srv.Losses().All())
+	}
+}
+
+// Over a real socket: who stops reading loses positions, hears of it, and gets every chat.
+func TestStalledClientGetsEveryChat(t *testing.T) {
+	n := world(t, "alpha")[0]
+	cert, _ := n.enrol()
+	_, r := n.dialFrom(2, cert)
+	n.srv.mu.Lock()
+	c := n.srv.desks[n.user.self.ID].all()[0]
+	n.srv.mu.Unlock()
+	chats := 0
+	for ; n.srv.Losses().Of(stream.Position, stream.Slow) == 0 || chats < 20; chats++ {
+		for i := range 1000 {
+			c.send(made(fmt.Sprint("plane-", i%50), "a-n-A", "m-f", time.Minute))
+		}
+		c.tell(fmt.Sprint("text ", chats))
+	}
+	for got, told := 0, false; got < chats || !told; {
+		switch e := n.next(r); {
+		case e.Type != "b-t-f":
+		case strings.Contains(e.Find("remarks").Text, "too slow"):
+			told = true
+		case e.Find("remarks").Text != fmt.Sprint("text ", got):
+			t.Fatalf("%q came as number %d", e.Find("remarks").Text, got)
+		default:
+			got++
+		}
+	}
+}
+
+func TestWhoIsTurnedAwayHearsWhy(t *testing.T) {
+	n := world(t, "alpha")[0]
+	cert, _ := n.enrol()
+	junk := n.connect("ANDROID-j", "alpha", cert)
+	junk.raw([]byte(`<event uid="x" type="b-t-f" how="h"><point lat="none" lon="0"/></event>`))
+	junk.raw(bytes.Repeat([]byte("j"), 100<<10))
+	junk.waitText("The connection was ended")
+	junk.waitEnd()
+	n.eventually("it to be gone", func(st Stats) bool { return st.Clients == 0 })
+	for i := range MaxUserClients {
+		n.connect("", "", cert)
+		n.eventually("it to be there", func(st Stats) bool { return st.Clients == i+1 })
+	}
+	n.connect("", "", cert).waitText("Close one of them")
+	if got, want := fmt.Sprint(n.srv.Losses().All()), "[{chat malformed 1} {connection malformed 1} {connection too_many 1}]"; got != want {
+		t.Errorf("counted %s", got)
+	}
+}
+
+func TestWhatIsRepeatedIsToldAgainWithItsCount(t *testing.T) {
+	n := world(t, "alpha")[0]
+	a := n.device("ANDROID-aa", "alpha")
+	a.quiet("nothing", func(cot.Event) bool { return false })
+	n.srv.mu.Lock()
+	c := n.srv.desks[n.user.self.ID].all()[0]
+	n.srv.mu.Unlock()
+	for range 3 {
+		c.tellOnce("k", "No.")
+	}
+	c.mu.Lock()
+	c.told["k"] = repeat{time.Now().Add(-repeatTime), c.told["k"].times}
+	c.mu.Unlock()
+	c.tellOnce("k", "No.")
+	for _, want := range []string{"No.", "No. (3 times since you were last told)"} {
+		if e := a.waitText("No."); e.Find("remarks").Text != want {
+			t.Errorf("told %s, not %q", e.XML(), want)
+		}
+	}
+}
+
+func TestWithdrawalBreaksOffAnUpload(t *testing.T) {
+	n := world(t, "alpha")[0]
+	cert, cred := n.enrol()
+	_, files := n.srv.Addrs()
+	conn, err := tls.Dial("tcp", files.String(), n.tls(cert))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	fmt.Fprint(conn, "POST /Marti/sync/upload?name=a.zip HTTP/1.1\r\nHost: node\r\nContent-Length: 1000\r\n\r\nPK")
+	n.eventually("the upload to begin", func(st Stats) bool { return st.Users == 1 })
+	n.srv.Withdraw(cred.User, cred.Serial)
+	_ = conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+	if _, err := io.ReadAll(conn); os.IsTimeout(err) {
+		t.Error("the upload goes on")
 	}
 }

@@ -353,8 +353,7 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 	case kind == "t-x-c-t":
 		c.send(d.srv.pong())
 	case kind == "t-x-takp-q":
-		yes := e.Find("TakControl").Child("TakRequest").Attr("version") == "1"
-		c.put(outgoing{event: d.srv.answerVersion(yes), frames: yes})
+		c.negotiate(&e)
 	case kind == "b-t-f":
 		d.chatted(ctx, c, e)
 	case kind == "b-t-f-r":

@@ -1,8 +1,12 @@
 package atak
 
 import (
+	"archive/zip"
 	"bytes"
+	"crypto/x509"
+	"encoding/pem"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -18,6 +22,25 @@ type Enrolment struct {
 	Node       string // what the connection is called in the client
 	Host       string // where clients reach this node
 	StreamPort uint16
+	Layout     Layout
+}
+
+// A Layout says which client a package is for.
+type Layout string
+
+// The layouts. The empty one is ATAK's.
+const (
+	ForATAK Layout = "atak" // and WinTAK: a data package with its files in a folder
+	ForITAK Layout = "itak" // a plain zip file with its files at the root
+	ForTool Layout = "pem"  // a plain zip file with ca.pem, client.pem and client.key
+)
+
+// Check refuses a layout that is none.
+func (l Layout) Check() error {
+	if l != "" && l != ForATAK && l != ForITAK && l != ForTool {
+		return errors.New("atak: a package's layout is atak, itak or pem")
+	}
+	return nil
 }
 
 // CheckHost tells whether clients can be told to connect to a host. Their settings
@@ -59,23 +82,91 @@ func notInName(r rune) bool {
 // with the CA, a client certificate with its key, and the settings. Whoever
 // has it is that user's client.
 func (ca *CA) ConnectionPackage(e Enrolment) ([]byte, error) {
-	if err := CheckHost(e.Host); err != nil {
+	if err := errors.Join(CheckHost(e.Host), e.Layout.Check()); err != nil {
 		return nil, err
+	}
+	if e.Layout == ForTool {
+		return ca.toolPackage(e.Credential)
 	}
 	trust, client, err := ca.keyStores(e.Credential)
 	if err != nil {
 		return nil, err
 	}
-	id := e.Credential.Serial[:8]
-	trustName, clientName := "outrider-"+id+"-ca.p12", "outrider-"+id+".p12"
-	pref, err := preferences(e, trustName, clientName)
+	name := "outrider-" + e.Credential.Serial[:8]
+	pref, err := preferences(e, name+"-ca.p12", name+".p12")
 	if err != nil {
 		return nil, err
 	}
+	return e.pack("outrider-"+e.Credential.Serial, name, pref, datapkg.File{Path: name + "-ca.p12", Data: trust}, datapkg.File{Path: name + ".p12", Data: client})
+}
+
+// TrustPackage makes what a client imports before it enrols: the CA, and where to
+// connect. It holds no secret, but has to come by a way that nobody can change it on:
+// who swaps it is given the one-time password.
+func (ca *CA) TrustPackage(e Enrolment) ([]byte, error) {
+	if err := errors.Join(CheckHost(e.Host), e.Layout.Check()); err != nil {
+		return nil, err
+	}
+	if e.Layout == ForTool {
+		return plainZip(pemFile("ca.pem", "CERTIFICATE", ca.cert.Raw))
+	}
+	trust, err := ca.trustStore()
+	if err != nil {
+		return nil, fmt.Errorf("atak: make key store: %v", err)
+	}
+	name := "outrider-" + ca.id()
+	pref, err := preferences(e, name+"-ca.p12", "")
+	if err != nil {
+		return nil, err
+	}
+	return e.pack(name+"-trust", name, pref, datapkg.File{Path: name + "-ca.p12", Data: trust})
+}
+
+// pack lays settings and key stores out for the client.
+func (e Enrolment) pack(uid, name string, pref []byte, stores ...datapkg.File) ([]byte, error) {
+	if e.Layout == ForITAK {
+		return plainZip(append(stores, datapkg.File{Path: "config.pref", Data: pref})...)
+	}
+	files := append([]datapkg.File{{Path: name + ".pref", Data: pref}}, stores...)
+	for i := range files {
+		files[i].Path = "certs/" + files[i].Path
+	}
 	var b bytes.Buffer
-	err = datapkg.Make(&b, datapkg.Manifest{UID: "outrider-" + e.Credential.Serial, Name: "Outrider " + e.Node}, []datapkg.File{
-		{Path: "certs/outrider-" + id + ".pref", Data: pref}, {Path: "certs/" + trustName, Data: trust}, {Path: "certs/" + clientName, Data: client},
-	}, "onReceiveDelete", "true")
+	err := datapkg.Make(&b, datapkg.Manifest{UID: uid, Name: "Outrider " + e.Node}, files, "onReceiveDelete", "true")
+	return b.Bytes(), err
+}
+
+func (ca *CA) toolPackage(c Credential) ([]byte, error) {
+	cert, key, err := ca.client(c)
+	if err != nil {
+		return nil, err
+	}
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return nil, fmt.Errorf("atak: make package: %v", err)
+	}
+	return plainZip(pemFile("ca.pem", "CERTIFICATE", ca.cert.Raw), pemFile("client.pem", "CERTIFICATE", cert.Raw), pemFile("client.key", "PRIVATE KEY", der))
+}
+
+func pemFile(name, kind string, der []byte) datapkg.File {
+	return datapkg.File{Path: name, Data: pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})}
+}
+
+func plainZip(files ...datapkg.File) ([]byte, error) {
+	var b bytes.Buffer
+	z := zip.NewWriter(&b)
+	for _, f := range files {
+		h := &zip.FileHeader{Name: f.Path, Method: zip.Deflate}
+		h.SetMode(0o600)
+		w, err := z.CreateHeader(h)
+		if err == nil {
+			_, err = w.Write(f.Data)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("atak: make package: %w", err)
+		}
+	}
+	err := z.Close()
 	return b.Bytes(), err
 }
 
@@ -97,21 +188,32 @@ type prefEntry struct {
 	Value string `xml:",chardata"`
 }
 
+// preferences writes the settings. Without a key store of its own the client enrols.
 func preferences(e Enrolment, trustName, clientName string) ([]byte, error) {
 	text := func(k, v string) prefEntry { return prefEntry{k, "class java.lang.String", v} }
-	x := prefsXML{Groups: []prefsSet{
-		{"1", "cot_streams", []prefEntry{
-			{"count", "class java.lang.Integer", "1"}, text("description0", "Outrider "+e.Node), {"enabled0", "class java.lang.Boolean", "true"},
-			text("connectString0", e.Host+":"+strconv.Itoa(int(e.StreamPort))+":ssl"),
-			text("caLocation0", "cert/"+trustName), text("caPassword0", Password),
-			text("certificateLocation0", "cert/"+clientName), text("clientPassword0", Password),
-		}},
-		{"1", "com.atakmap.app_preferences", []prefEntry{
-			text("caLocation", "cert/"+trustName), text("caPassword", Password),
-			text("certificateLocation", "cert/"+clientName), text("clientPassword", Password),
-			text("locationCallsign", e.Callsign),
-		}},
-	}}
+	yes := func(k string) prefEntry { return prefEntry{k, "class java.lang.Boolean", "true"} }
+	folder := "cert/" // where ATAK puts key stores that it imports
+	if e.Layout == ForITAK {
+		folder = ""
+	}
+	stores := func(index string) []prefEntry {
+		list := []prefEntry{text("caLocation"+index, folder+trustName), text("caPassword"+index, Password)}
+		if clientName != "" {
+			list = append(list, text("certificateLocation"+index, folder+clientName), text("clientPassword"+index, Password))
+		}
+		return list
+	}
+	streams := append([]prefEntry{
+		{"count", "class java.lang.Integer", "1"}, text("description0", "Outrider "+e.Node), yes("enabled0"),
+		text("connectString0", e.Host+":"+strconv.Itoa(int(e.StreamPort))+":ssl"),
+	}, stores("0")...)
+	app := stores("")
+	if clientName == "" {
+		streams = append(streams, yes("enrollForCertificateWithTrust0"), yes("useAuth0"), text("cacheCreds0", "Cache credentials"))
+	} else {
+		app = append(app, text("locationCallsign", e.Callsign))
+	}
+	x := prefsXML{Groups: []prefsSet{{"1", "cot_streams", streams}, {"1", "com.atakmap.app_preferences", app}}}
 	b, err := xml.Marshal(x)
 	if err != nil {
 		return nil, fmt.Errorf("atak: write settings: %v", err)

@@ -3,19 +3,20 @@ package atak
 import (
 	"context"
 	"crypto/tls"
-	"errors"
+	"encoding/hex"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
+
+	"outrider/atak/stream"
 )
 
 // A Server is the bridge. It opens its listeners in Run.
@@ -25,21 +26,24 @@ type Server struct {
 	listens func() // closes ready
 	tag     string // of _flow-tags_: an event that carries it has been here
 	ready   chan struct{}
+	losses  stream.Losses
 
-	mu      sync.Mutex
-	addrs   [2]net.Addr // stream, https
-	desks   map[PersonID]*desk
-	known   map[PersonID]*memories // of the users' last desks
-	running context.Context        // nil while Run does not run
-	stats   Stats
-	wg      sync.WaitGroup // desks and connections
+	mu       sync.Mutex
+	addrs    [2]net.Addr // stream, https
+	desks    map[PersonID]*desk
+	known    map[PersonID]*memories // of the users' last desks
+	running  context.Context        // nil while Run does not run
+	stats    Stats
+	drops    uint64               // how often Drop was called
+	fetching map[*tls.Conn]string // connections for files, and their certificates
+	wg       sync.WaitGroup       // desks and connections
 }
 
 // Stats counts what an operator asks for. The counts are since the start.
 type Stats struct {
 	Clients  int    // event streams that are open now
 	Users    int    // users that are open for the bridge now
-	Refused  uint64 // connections without a certificate that is accepted, or too many
+	Refused  uint64 // connections without a certificate that is accepted
 	OldTLS   uint64 // connections of clients that speak no TLS that is taken
 	Broken   uint64 // streams ended for what they carried
 	Ignored  uint64 // events of kinds that are not carried
@@ -59,6 +63,7 @@ func New(cfg Config) *Server {
 		cfg.Interval = 30 * time.Second
 	}
 	s := &Server{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.id(), ready: make(chan struct{}), desks: make(map[PersonID]*desk), known: make(map[PersonID]*memories)}
+	s.fetching = make(map[*tls.Conn]string)
 	s.listens = sync.OnceFunc(func() { close(s.ready) })
 	return s
 }
@@ -101,18 +106,18 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer s.wg.Wait()
 	defer stop()
-	stream, err := listen(s.cfg.Stream)
+	events, err := stream.Listen(s.cfg.Stream)
 	if err != nil {
 		return err
 	}
-	defer stream.Close()
-	files, err := listen(s.cfg.HTTPS)
+	defer events.Close()
+	files, err := stream.Listen(s.cfg.HTTPS)
 	if err != nil {
 		return err
 	}
 	defer files.Close()
 	s.mu.Lock()
-	s.addrs, s.running = [2]net.Addr{stream.Addr(), files.Addr()}, ctx
+	s.addrs, s.running = [2]net.Addr{events.Addr(), files.Addr()}, ctx
 	s.mu.Unlock()
 	defer func() {
 		s.mu.Lock()
@@ -121,39 +126,36 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	}()
 	s.listens()
 	g, gctx := errgroup.WithContext(ctx)
-	g.Go(func() error { <-gctx.Done(); return errors.Join(stream.Close(), files.Close()) })
-	g.Go(func() error { return s.serveStreams(gctx, newGuard(stream, s.refused), conf) })
-	g.Go(func() error { return s.serveHTTPS(gctx, newGuard(files, s.refused), onOldTLS(conf, s.oldTLS)) })
+	g.Go(func() error {
+		return stream.Serve(gctx, s.guard(events), func(ctx context.Context, conn net.Conn) { s.serveStream(ctx, conn, conf) })
+	})
+	g.Go(func() error { return s.serveHTTPS(gctx, s.guard(files), onOldTLS(conf, s.oldTLS)) })
 	if err := g.Wait(); err != nil && ctx.Err() == nil {
 		return err
 	}
 	return nil
 }
 
-// listen opens a port. A device that was lost without a word holds its
-// connection for deafTime at most, not for the quarter of an hour that is usual.
-func listen(addr string) (net.Listener, error) {
-	conf := net.ListenConfig{
-		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: deafTime / 3, Interval: deafTime / 3, Count: 2},
-		Control: func(_, _ string, raw syscall.RawConn) error {
-			var set error
-			err := raw.Control(func(fd uintptr) { // connections inherit it
-				set = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(deafTime.Milliseconds()))
-			})
-			return errors.Join(err, set)
-		},
-	}
-	l, err := conf.Listen(context.Background(), "tcp", addr)
-	if err != nil {
-		return nil, fmt.Errorf("atak: listen: %w", err)
-	}
-	return l, nil
+// Losses counts what was refused or shed since the start, by kind and reason.
+func (s *Server) Losses() *stream.Losses { return &s.losses }
+
+func (s *Server) lose(kind stream.Kind, reason stream.Reason) { s.losses.Add(kind, reason, 1) }
+
+// guard bounds a listener's connections.
+func (s *Server) guard(l net.Listener) net.Listener {
+	return stream.Guard(l, MaxConns, MaxSourceConns, s.tooMany)
 }
 
-func (s *Server) refused() { s.note(func(st *Stats) { st.Refused++ }) }
+func (s *Server) refused() {
+	s.note(func(st *Stats) { st.Refused++ })
+	s.lose(stream.Connection, stream.Certificate)
+}
+
+func (s *Server) tooMany() { s.lose(stream.Connection, stream.TooMany) }
 
 func (s *Server) oldTLS() {
 	s.note(func(st *Stats) { st.OldTLS++ })
+	s.lose(stream.Connection, stream.OldTLS)
 	s.log.Warn("atak: a client was refused: it speaks no TLS 1.3; update it, or set atak.tls12")
 }
 
@@ -167,25 +169,6 @@ func onOldTLS(conf *tls.Config, old func()) *tls.Config {
 		return nil, nil
 	}
 	return c
-}
-
-// serveStreams accepts event streams.
-func (s *Server) serveStreams(ctx context.Context, l net.Listener, conf *tls.Config) error {
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			if ctx.Err() != nil {
-				return nil
-			}
-			return fmt.Errorf("atak: accept: %w", err)
-		}
-		s.wg.Add(1)
-		go func() {
-			defer s.wg.Done()
-			defer conn.Close()
-			s.serveStream(ctx, conn, conf)
-		}()
-	}
 }
 
 // serveStream serves one connection: certificate first, then its user.
@@ -207,9 +190,11 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 	}
 	defer d.leave()
 	c := newClient(d, conn)
+	c.serial = serialOf(conn)
 	if !d.enter(c) {
-		s.refused()
+		s.tooMany()
 		s.log.Warn("atak: a user has too many clients at once")
+		c.turnAway(ctx, fmt.Sprintf("You have %d clients at this node already. Close one of them.", MaxUserClients))
 		return
 	}
 	defer d.exit(c)
@@ -226,11 +211,23 @@ func (s *Server) desk(ctx context.Context, state tls.ConnectionState) (*desk, er
 	if err != nil {
 		return nil, err
 	}
+	return s.deskOf(ctx, cred)
+}
+
+func (s *Server) deskOf(ctx context.Context, cred Credential) (*desk, error) {
+	s.mu.Lock()
+	drops := s.drops
+	s.mu.Unlock()
 	user, err := s.cfg.Accounts.Open(ctx, cred) // each time: it may have been withdrawn
 	if err != nil {
 		return nil, err
 	}
 	s.mu.Lock()
+	if drops != s.drops { // withdrawn just now, maybe, when there was no desk to close
+		s.mu.Unlock()
+		defer user.Close()
+		return s.deskOf(ctx, cred)
+	}
 	d := s.desks[cred.User]
 	if d == nil || !d.join() {
 		if s.running == nil {
@@ -309,6 +306,7 @@ func (s *Server) Regroup(user PersonID) {
 // whose certificate is good connect again.
 func (s *Server) Drop(user PersonID) {
 	s.mu.Lock()
+	s.drops++
 	d := s.desks[user]
 	s.mu.Unlock()
 	if d != nil {
@@ -316,59 +314,45 @@ func (s *Server) Drop(user PersonID) {
 	}
 }
 
-// A guard bounds a listener's connections, in all and by source.
-type guard struct {
-	net.Listener
-	over func()
-
-	mu  sync.Mutex
-	all int
-	by  map[string]int
-}
-
-func newGuard(l net.Listener, over func()) *guard {
-	return &guard{Listener: l, over: over, by: make(map[string]int)}
-}
-
-// Accept returns the next connection that is not one too many.
-func (g *guard) Accept() (net.Conn, error) {
-	for {
-		c, err := g.Listener.Accept()
-		if err != nil {
-			return nil, err
+// Withdraw is Drop for a certificate that opens nothing any more: its uploads and
+// downloads break off too.
+func (s *Server) Withdraw(user PersonID, serial string) {
+	s.Drop(user)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for conn, has := range s.fetching {
+		if has == serial {
+			conn.NetConn().Close()
 		}
-		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
-		g.mu.Lock()
-		full := g.all >= MaxConns || g.by[host] >= MaxSourceConns
-		if !full {
-			g.all, g.by[host] = g.all+1, g.by[host]+1
-		}
-		g.mu.Unlock()
-		if !full {
-			return &guarded{Conn: c, leave: sync.OnceFunc(func() { g.leave(host) })}, nil
-		}
-		g.over()
-		c.Close()
 	}
 }
 
-func (g *guard) leave(host string) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.all--
-	if g.by[host]--; g.by[host] == 0 {
-		delete(g.by, host)
+// Open returns the users that are open for the bridge now.
+func (s *Server) Open() []PersonID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.desks))
+}
+
+// serialOf names the certificate of a connection whose handshake is done.
+func serialOf(conn *tls.Conn) string {
+	if list := conn.ConnectionState().PeerCertificates; len(list) > 0 {
+		return hex.EncodeToString(list[0].SerialNumber.Bytes())
 	}
+	return ""
 }
 
-type guarded struct {
-	net.Conn
-	leave func()
-}
-
-func (c *guarded) Close() error {
-	c.leave()
-	return c.Conn.Close()
+// noteFetching keeps track of the connections for files.
+func (s *Server) noteFetching(c net.Conn, state http.ConnState) {
+	conn, serial := c.(*tls.Conn), ""
+	if state == http.StateActive {
+		serial = serialOf(conn)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if delete(s.fetching, conn); serial != "" {
+		s.fetching[conn] = serial
+	}
 }
 
 // serveHTTPS serves files and lists.
@@ -376,6 +360,7 @@ func (s *Server) serveHTTPS(ctx context.Context, l net.Listener, conf *tls.Confi
 	srv := &http.Server{
 		Handler: s.routes(), TLSConfig: conf, ReadHeaderTimeout: handshakeTime, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 16 << 10,
 		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){}, // HTTP/1.1 as TAK servers speak it: one request, one connection
+		ConnState:    s.noteFetching,
 		ErrorLog:     slog.NewLogLogger(s.log.Handler(), slog.LevelDebug),
 	}
 	done := make(chan struct{})

@@ -15,7 +15,7 @@ func (n *member) forFigures() figures.Member {
 		Rest: func(h *wire.Health) {
 			n.coreHealth(h)
 			tak := n.bridge.Stats()
-			h.TAKRefused, h.TAKOldTLS = tak.Refused, tak.OldTLS
+			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.bridge.Losses()
 			h.Calls, h.Archives, h.Carry = n.calls.Health(), archive.Health(n.chat.ArchiveHealth()), n.lastCarry.Load()
 		},
 	}

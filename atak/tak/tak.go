@@ -25,6 +25,8 @@ import (
 const (
 	PortStream = 8089 // events, TLS
 	PortHTTPS  = 8443 // files and lists, TLS
+	PortEnroll = 8446 // certificates for a password, TLS
+	PortPlain  = 8087 // events in the clear, TCP and UDP
 )
 
 // Limits of a stream.
@@ -166,6 +168,22 @@ func (e *ender) step(b []byte) bool {
 		e.inside = c == 't' && bytes.HasSuffix(b, ends[0]) || c == 'h' && bytes.HasSuffix(b, ends[1])
 		return false
 	}
+}
+
+// Datagram returns the one message of a datagram, which shares its bytes. In version 1 the
+// payload follows 0xBF 0x01 0xBF. has is false for a payload that only names versions.
+func Datagram(b []byte) (m Message, has bool) {
+	payload, proto := bytes.CutPrefix(b, []byte{magic, 1, magic})
+	if !proto {
+		return Message{Data: bytes.TrimRight(bytes.TrimPrefix(b, []byte("\xEF\xBB\xBF")), "\x00")}, true
+	}
+	const control = 1<<3 | 2 // field 1, with a length
+	if len(payload) >= 2 && payload[0] == control {
+		if size, n := binary.Uvarint(payload[1:]); n > 0 && size == uint64(len(payload)-1-n) {
+			return Message{}, false
+		}
+	}
+	return Message{Proto: true, Data: payload}, true
 }
 
 // AppendFrame adds a version 1 frame to b.

@@ -78,12 +78,13 @@ type Store struct {
 
 // ATAK is the bridge for TAK clients.
 type ATAK struct {
-	Enabled     bool     `toml:"enabled"`
-	Listen      string   `toml:"listen"`
-	ListenHTTPS string   `toml:"listen_https"`
-	ShareWith   []string `toml:"share_with"`
-	IntervalS   int      `toml:"interval_s"`
-	TLS12       bool     `toml:"tls12"`
+	Enabled      bool     `toml:"enabled"`
+	Listen       string   `toml:"listen"`
+	ListenHTTPS  string   `toml:"listen_https"`
+	ListenEnroll string   `toml:"listen_enroll"`
+	ShareWith    []string `toml:"share_with"`
+	IntervalS    int      `toml:"interval_s"`
+	TLS12        bool     `toml:"tls12"`
 }
 
 // Calls is where the media of calls meets.
@@ -216,6 +217,17 @@ func (c Config) ATAKAddrs() (stream, https netip.AddrPort) {
 	stream, _ = parseAddr(c.ATAK.Listen, tak.PortStream)
 	https, _ = parseAddr(c.ATAK.ListenHTTPS, tak.PortHTTPS)
 	return stream, https
+}
+
+// ATAKEnrollAddr returns where TAK clients enrol: where they connect, if nothing else
+// is said.
+func (c Config) ATAKEnrollAddr() netip.AddrPort {
+	if c.ATAK.ListenEnroll != "" {
+		a, _ := parseAddr(c.ATAK.ListenEnroll, tak.PortEnroll)
+		return a
+	}
+	stream, _ := c.ATAKAddrs()
+	return netip.AddrPortFrom(stream.Addr(), tak.PortEnroll)
 }
 
 // CallsAddr returns where the media of calls is taken, udp and tcp: where the

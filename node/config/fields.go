@@ -77,11 +77,14 @@ var Fields = []Field{
 
 	{"atak.enabled", "true or false",
 		"Whether ATAK, WinTAK and iTAK can use this node as their TAK server. Each\n" +
-			"client needs a connection package: outrider atak enroll."},
+			"client is enrolled first: on the page, or by outrider atak enroll."},
 	{"atak.listen", "address[:port]",
 		"Where TAK clients connect, TLS. Without a port: TAK's own."},
 	{"atak.listen_https", "address[:port]",
 		"Where TAK clients fetch and hand in files, TLS. Without a port: TAK's own."},
+	{"atak.listen_enroll", "address[:port], or empty",
+		"Where TAK clients get a certificate for a one-time password, TLS; open only\n" +
+			"while one is good. Empty: where they connect, at TAK's own port."},
 	{"atak.share_with", "list of names or ids, at most 64; \"*\" is everybody",
 		"Who gets the positions of this node's TAK clients, each sealed for its reader.\n" +
 			"group:TITLE sends them once to a group or room. An empty list shares none."},

@@ -36,7 +36,7 @@ type Port struct {
 }
 
 // spare says whether the node does without the port where another socket has it.
-func (p Port) spare() bool { return p.Name == portAnnounce }
+func (p Port) spare() bool { return p.Name == portAnnounce || p.Name == atakEnroll }
 
 // Outside says whether other machines have to reach the port, so that a
 // firewall must let it in.
@@ -95,9 +95,11 @@ func (c Config) atakPorts() []Port {
 		return nil
 	}
 	stream, https := c.ATAKAddrs()
+	enroll := c.ATAKEnrollAddr()
 	return []Port{
 		{"atak", "tcp", stream.Port(), stream.Addr(), "atak.listen", true, "events of TAK clients, TLS"},
 		{"atak-https", "tcp", https.Port(), https.Addr(), "atak.listen_https", true, "files of TAK clients, TLS"},
+		{atakEnroll, "tcp", enroll.Port(), enroll.Addr(), "atak.listen_enroll", true, "certificates for TAK clients, TLS; open while a one-time password is good"},
 	}
 }
 
@@ -145,6 +147,7 @@ func (c Config) pagePorts() []Port {
 
 const (
 	pageCA       = "page-ca"
+	atakEnroll   = "atak-enroll"
 	portAnnounce = "announce"
 )
 
@@ -176,7 +179,7 @@ func (c Config) NextPort(n uint16) uint16 {
 	}
 	stream, https := c.ATAKAddrs()
 	metrics, _ := c.MetricsAddr()
-	taken := []uint16{uint16(c.Page.CAPort), c.GossipAddr().Port(), c.CallsAddr().Port(), stream.Port(), https.Port(), metrics.Port()}
+	taken := []uint16{uint16(c.Page.CAPort), c.GossipAddr().Port(), c.CallsAddr().Port(), stream.Port(), https.Port(), c.ATAKEnrollAddr().Port(), metrics.Port()}
 	for _, l := range c.Page.Listeners() {
 		taken = append(taken, l.Addr.Port())
 	}

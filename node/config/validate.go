@@ -62,6 +62,9 @@ func (c Config) Validate() error {
 	v.within("store.free_floor_mb", c.Store.FreeFloorMB, 0, 1_000_000)
 	v.addrs("atak.listen", []string{c.ATAK.Listen}, tak.PortStream)
 	v.addrs("atak.listen_https", []string{c.ATAK.ListenHTTPS}, tak.PortHTTPS)
+	if c.ATAK.ListenEnroll != "" {
+		v.addrs("atak.listen_enroll", []string{c.ATAK.ListenEnroll}, tak.PortEnroll)
+	}
 	v.count("atak.share_with", len(c.ATAK.ShareWith), 0, shareMax)
 	v.within("atak.interval_s", c.ATAK.IntervalS, 1, 3600)
 	if c.Calls.Listen != "" {

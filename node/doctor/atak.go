@@ -6,6 +6,9 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strings"
+
+	"outrider/atak/stream"
 )
 
 // checkATAK looks at the TAK bridge when the settings turn it on: its CA, its
@@ -35,6 +38,9 @@ func checkATAK(ctx context.Context, e Env) (out []Finding) {
 	if n := e.Running.TAKOldTLS; n > 0 {
 		out = append(out, found("atak-client-old-tls", "count", number(n)))
 	}
+	if what := lossesOf(e.Running.TAKLosses); what != "" {
+		out = append(out, found("atak-losses", "what", what))
+	}
 	if e.Running.Answers && e.Running.Enrolled {
 		stream, https := e.Config.ATAKAddrs()
 		for _, at := range []netip.AddrPort{stream, https} {
@@ -53,4 +59,25 @@ func knockATAK(ctx context.Context, at netip.AddrPort) []Finding {
 		return []Finding{found("atak-silent", "address", at.String(), "why", reason(err))}
 	}
 	return nil
+}
+
+// A Loss counts what the TAK bridge has refused or shed.
+type Loss struct {
+	Kind, Reason string
+	Count        uint64
+}
+
+// lossesOf puts losses into words, but those that have a finding of their own or are
+// what the settings ask for.
+func lossesOf(list []Loss) string {
+	var parts []string
+	for _, l := range list {
+		switch reason := stream.Reason(l.Reason); {
+		case reason == stream.Certificate, reason == stream.OldTLS, reason == stream.Replaced, reason == stream.Thinned:
+		case reason == stream.Rate && stream.Kind(l.Kind) == stream.Position:
+		default:
+			parts = append(parts, number(l.Count)+" "+l.Kind+" ("+l.Reason+")")
+		}
+	}
+	return strings.Join(parts, ", ")
 }

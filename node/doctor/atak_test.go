@@ -53,6 +53,14 @@ func TestL03ATAK(t *testing.T) {
 	if !find("atak-client-old-tls") {
 		t.Error("old clients that are turned away are not seen")
 	}
+	e.Running.TAKLosses = []Loss{{"position", "rate", 9}, {"connection", "old_tls", 1}}
+	if find("atak-losses") {
+		t.Error("what the settings ask for, or what has its own finding, is a loss")
+	}
+	e.Running.TAKLosses = append(e.Running.TAKLosses, Loss{"chat", "forbidden", 2})
+	if !find("atak-losses") || lossesOf(e.Running.TAKLosses) != "2 chat (forbidden)" {
+		t.Errorf("a refused chat is not seen: %q", lossesOf(e.Running.TAKLosses))
+	}
 	e.Running.TAKRefused = 0
 	if find("atak-refused") {
 		t.Error("turned away, and nobody was")

@@ -95,6 +95,8 @@ type Running struct {
 	TAKRefused uint64
 	// TAKOldTLS counts those that speak no TLS the bridge takes.
 	TAKOldTLS uint64
+	// TAKLosses counts what the bridge has refused or shed.
+	TAKLosses []Loss
 	// ClockHidden: the node may not ask the kernel how the clock is kept.
 	ClockHidden bool
 }

@@ -43,6 +43,12 @@ func (f *Figures) collect(ctx context.Context) *metrics.Set {
 	s.Add("outrider_core_messages_total", float64(h.Core.Present), "present")
 	s.Add("outrider_core_messages_total", float64(h.Core.Resent), "resent")
 	s.Add("outrider_core_messages_total", float64(h.Core.Pulled), "pulled")
+	if len(h.TAKLosses) == 0 { // a series that is there from the start
+		s.Add("outrider_tak_lost_total", 0, "connection", "certificate")
+	}
+	for _, l := range h.TAKLosses {
+		s.Add("outrider_tak_lost_total", float64(l.Count), l.Kind, l.Reason)
+	}
 	s.Add("outrider_calls_running", float64(h.Calls.Running))
 	s.Add("outrider_calls_participants", float64(h.Calls.Participants))
 	s.Add("outrider_calls_packets_forwarded_total", float64(h.Calls.Forwarded))

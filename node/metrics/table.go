@@ -47,6 +47,7 @@ var Table = []Metric{
 	{"outrider_core_contacts", Gauge, nil, "1 while the core is in reach; 0 too when none is configured."},
 	{"outrider_core_last_reached_timestamp_seconds", Gauge, nil, "When the core was in reach last, in seconds since 1970; 0 if it never was."},
 	{"outrider_core_messages_total", Counter, []string{"outcome"}, "Messages to and from the core: stored there, found present, sent again, pulled from it."},
+	{"outrider_tak_lost_total", Counter, []string{"kind", "reason"}, "What the TAK bridge has refused or shed, by kind and reason (atak/stream/losses.go)."},
 	{"outrider_calls_running", Gauge, nil, "Calls of this node's users: those that ring, and those that are answered."},
 	{"outrider_calls_participants", Gauge, nil, "Participants whose media is connected to this node."},
 	{"outrider_calls_packets_forwarded_total", Counter, nil, "Sealed packets of calls that were handed on."},

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -26,8 +27,9 @@ func (a *app) atakCmd() *cobra.Command {
 		Use:     "atak",
 		GroupID: groupUser,
 		Short:   "Let ATAK, WinTAK and iTAK use this node as their TAK server",
-		Long: `Atak gives users of this node connection packages for their TAK clients, lists
-who has one, and withdraws them. The bridge itself is turned on in outrider.toml:
+		Long: `Atak enrols the TAK clients of this node's users, by a package or by a one-time
+password, lists them, and withdraws them. The bridge itself is turned on in
+outrider.toml:
 
   [atak]
   enabled = true
@@ -36,11 +38,17 @@ Positions, chats, groups and data packages of a client then travel as that
 user's own sealed messages, and what others send the user is shown in the client.`,
 		Example: "  outrider atak enroll alice --to alice.zip\n  outrider atak list",
 	}
-	c.AddCommand(a.atakEnrollCmd(), a.atakListCmd(), a.atakWithdrawCmd())
+	c.AddCommand(a.atakEnrollCmd(), a.atakInviteCmd(), a.atakGatewayCmd(), a.atakListCmd(), a.atakWithdrawCmd(), a.atakServeCmd())
 	return c
 }
 
-type atakEnrolment struct{ to, address, passwordFile string }
+type atakEnrolment struct{ to, address, layout, passwordFile string }
+
+func (e *atakEnrolment) flags(c *cobra.Command) {
+	c.Flags().StringVar(&e.address, "address", "", "IPv4 address or host name at which the client reaches this node (default the node's best one)")
+	c.Flags().StringVar(&e.layout, "for", "", "atak (also WinTAK; the default), itak, or pem for programs")
+	passwordFlag(c, &e.passwordFile, "password-file", "the user's password")
+}
 
 func (a *app) atakEnrollCmd() *cobra.Command {
 	var e atakEnrolment
@@ -62,8 +70,7 @@ import, and withdraw it when the device is lost.`,
 		},
 	}
 	c.Flags().StringVar(&e.to, "to", "", "write the package to this file (default outrider-NAME.zip here)")
-	c.Flags().StringVar(&e.address, "address", "", "IPv4 address or host name at which the client reaches this node (default the node's best one)")
-	passwordFlag(c, &e.passwordFile, "password-file", "the user's password")
+	e.flags(c)
 	return c
 }
 
@@ -99,7 +106,8 @@ func (a *app) atakEnroll(ctx context.Context, name string, e atakEnrolment) erro
 	if a.json {
 		return a.emit(map[string]string{"id": id, "file": e.to})
 	}
-	a.printf("%s is %s's client %s. Import it in ATAK (Import Manager, Local SD), then delete it.\n", clean(e.to), clean(name), clean(id[:min(8, len(id))]))
+	how := cmp.Or(map[string]string{"itak": "Import it in iTAK as a server package", "pem": "Unpack it for the program"}[e.layout], "Import it in ATAK (Import Manager, Local SD)")
+	a.printf("%s is %s's client %s. %s, then delete it.\n", clean(e.to), clean(name), clean(id[:min(8, len(id))]), how)
 	return a.werr
 }
 
@@ -109,7 +117,7 @@ func (a *app) writeATAKPackage(ctx context.Context, c *client, f *os.File, name 
 	if err != nil {
 		return "", err
 	}
-	body, err := json.Marshal(wire.NewTAKClient{Name: name, Password: string(password), Host: e.address})
+	body, err := json.Marshal(wire.NewTAKClient{Name: name, Password: string(password), Host: e.address, Layout: e.layout})
 	if err != nil {
 		return "", fmt.Errorf("encode request: %w", err)
 	}
@@ -142,6 +150,9 @@ func (a *app) atakListCmd() *cobra.Command {
 					name := c.Name
 					if name == "" {
 						name = c.User
+					}
+					if c.Gateway {
+						name += " (gateway)"
 					}
 					rows = append(rows, []string{c.ID, name, when(c.Since.Time)})
 				}

@@ -13,10 +13,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"outrider/atak"
+	"outrider/atak/enrol"
 	"outrider/mesh/identity"
+	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/config"
@@ -59,6 +62,7 @@ type Bridge struct {
 	node Deps
 	ca   *atak.CA
 	srv  *atak.Server
+	door *enrol.Door
 }
 
 // New makes the bridge when the settings turn it on. The CA is made at the first
@@ -82,6 +86,7 @@ func New(d Deps) (*Bridge, error) {
 		Interval: time.Duration(d.Settings.ATAK.IntervalS) * time.Second, TLS12: d.Settings.ATAK.TLS12,
 		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now,
 	})
+	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
 	d.Unlocks.drop = b.Drop
 	return b, nil
 }
@@ -119,6 +124,10 @@ func (b *Bridge) Run(ctx context.Context) error {
 	if b == nil {
 		return nil
 	}
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	defer b.door.Close()
+	beside.Go(func() { b.watch(ctx) })
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
 		err := b.srv.Run(ctx)
 		if ctx.Err() != nil {
@@ -146,6 +155,17 @@ func (b *Bridge) Stats() atak.Stats {
 		return atak.Stats{}
 	}
 	return b.srv.Stats()
+}
+
+// Losses counts what the bridge has refused or shed.
+func (b *Bridge) Losses() (out []wire.HealthLoss) {
+	if b == nil {
+		return nil
+	}
+	for _, l := range b.srv.Losses().All() {
+		out = append(out, wire.HealthLoss{Kind: string(l.Kind), Reason: string(l.Reason), Count: l.Count})
+	}
+	return out
 }
 
 // clientPath is where the keys that a certificate opens lie, sealed under the
@@ -214,9 +234,13 @@ func (b *Bridge) permitted(user identity.UserID) error {
 	if err != nil {
 		return err
 	}
-	u, ok := b.node.Roster.User(user)
-	if !ok || u.Frozen || b.node.Roster.Revoked(user) || !slices.Contains(hosted, user) {
+	if !b.inGoodStanding(user) || !slices.Contains(hosted, user) {
 		return atak.ErrRefused
 	}
 	return nil
+}
+
+func (b *Bridge) inGoodStanding(user identity.UserID) bool {
+	u, ok := b.node.Roster.User(user)
+	return ok && !u.Frozen && !b.node.Roster.Revoked(user)
 }

@@ -37,52 +37,76 @@ func (e *refusal) Unwrap() error { return e.class }
 // package. The user's password opens the keys once, to seal them under the
 // certificate's secret.
 func (b *Bridge) Enroll(ctx context.Context, e api.NewTAKClient) ([]byte, api.TAKClient, error) {
-	if b == nil {
-		return nil, api.TAKClient{}, errOff
-	}
-	host, err := b.clientHost(e.Host)
+	at, err := b.enrolment(e.Host, e.Layout)
 	if err != nil {
 		return nil, api.TAKClient{}, err
 	}
+	g, err := b.grant(ctx, e)
+	if err != nil {
+		return nil, api.TAKClient{}, err
+	}
+	at.Credential, at.Callsign = g.cred, g.name
+	pkg, err := b.ca.ConnectionPackage(at)
+	if err == nil {
+		err = b.keep(g)
+	}
+	if err != nil {
+		return nil, api.TAKClient{}, err
+	}
+	return pkg, g.client(), nil
+}
+
+// A grant is a user's keys, sealed under the secret of a certificate that is yet to count.
+type grant struct {
+	cred     atak.Credential
+	user     identity.UserID
+	name     string
+	wrap     []byte
+	keystore []byte // that the password has opened
+}
+
+func (g grant) client() api.TAKClient {
+	return api.TAKClient{ID: g.cred.Serial, User: g.user, Name: g.name, Since: time.Now()}
+}
+
+func (b *Bridge) grant(ctx context.Context, e api.NewTAKClient) (grant, error) {
 	hosted := b.node.Chat.Hosted()
 	found := typed.Named(hosted, func(h chat.Hosted) string { return h.Name }, e.Name)
 	if at := slices.IndexFunc(hosted, func(h chat.Hosted) bool { return h.User.String() == e.Name }); at >= 0 {
 		found = hosted[at : at+1]
 	}
 	if len(found) > 1 {
-		return nil, api.TAKClient{}, &refusal{chat.ErrAmbiguous, "several users of this node have that name: use the id", "outrider status lists the users of this node"}
+		return grant{}, &refusal{chat.ErrAmbiguous, "several users of this node have that name: use the id", "outrider status lists the users of this node"}
 	}
 	if len(found) == 0 {
-		return nil, api.TAKClient{}, &refusal{chat.ErrNotFound, "no user of that name has their keys on this node", "outrider status lists the users of this node; enroll others where they live"}
+		return grant{}, &refusal{chat.ErrNotFound, "no user of that name has their keys on this node", "outrider status lists the users of this node; enroll others where they live"}
 	}
 	who := found[0]
 	sealed, err := b.node.Users.Keystore(who.User)
 	if err != nil {
-		return nil, api.TAKClient{}, err
+		return grant{}, err
 	}
 	keys, err := chat.OpenKeys(ctx, who.User, e.Password, sealed)
 	if err != nil {
-		return nil, api.TAKClient{}, err
+		return grant{}, err
 	}
 	cred, err := atak.NewCredential(atak.PersonID(who.User.String()))
 	if err != nil {
-		return nil, api.TAKClient{}, err
+		return grant{}, err
 	}
 	wrap, err := chat.WrapKeys(who.User, cred.Secret, keys)
 	if err != nil {
-		return nil, api.TAKClient{}, err
+		return grant{}, err
 	}
-	pkg, err := b.pack(cred, who.Name, host)
-	if err != nil {
-		return nil, api.TAKClient{}, err
+	return grant{cred, who.User, who.Name, wrap, sealed}, nil
+}
+
+// keep makes a grant's certificate count.
+func (b *Bridge) keep(g grant) error {
+	if err := home.Introduce(b.clientPath(g.cred.Serial), g.cred.Secret); err != nil {
+		return err
 	}
-	if err := home.Introduce(b.clientPath(cred.Serial), cred.Secret); err != nil {
-		return nil, api.TAKClient{}, err
-	}
-	if err := keep.Replace(b.clientPath(cred.Serial), append(who.User[:], wrap...)); err != nil {
-		return nil, api.TAKClient{}, err
-	}
-	return pkg, api.TAKClient{ID: cred.Serial, User: who.User, Name: who.Name, Since: time.Now()}, nil
+	return keep.Replace(b.clientPath(g.cred.Serial), append(g.user[:], g.wrap...))
 }
 
 // clientHost is where clients shall connect: the host that was asked for, or else
@@ -107,11 +131,17 @@ func (b *Bridge) clientHost(asked string) (string, error) {
 	return "", fmt.Errorf("this machine has no IPv4 address or host name that clients could be told of; name one with --address: %w", chat.ErrInvalid)
 }
 
-// pack makes the connection package, with the host clients shall use.
-func (b *Bridge) pack(cred atak.Credential, name, host string) ([]byte, error) {
+// enrolment says where clients connect, and how their package is laid out.
+func (b *Bridge) enrolment(host, layout string) (atak.Enrolment, error) {
+	if b == nil {
+		return atak.Enrolment{}, errOff
+	}
+	if err := atak.Layout(layout).Check(); err != nil {
+		return atak.Enrolment{}, fmt.Errorf("%v: %w", err, chat.ErrInvalid)
+	}
+	host, err := b.clientHost(host)
 	stream, _ := b.node.Settings.ATAKAddrs()
-	label := strings.TrimSpace(b.node.Node.Short())
-	return b.ca.ConnectionPackage(atak.Enrolment{Credential: cred, Callsign: name, Node: label, Host: host, StreamPort: stream.Port()})
+	return atak.Enrolment{Node: strings.TrimSpace(b.node.Node.Short()), Host: host, StreamPort: stream.Port(), Layout: atak.Layout(layout)}, err
 }
 
 // serialLength tells a client's file from what lies beside it.
@@ -127,6 +157,7 @@ func (b *Bridge) Clients(context.Context) ([]api.TAKClient, error) {
 		return nil, fmt.Errorf("list TAK clients: %w", err)
 	}
 	var out []api.TAKClient
+	gateway, _ := b.gatewayCredential()
 	for _, d := range list {
 		info, err := d.Info()
 		raw, rerr := os.ReadFile(b.clientPath(d.Name()))
@@ -134,7 +165,7 @@ func (b *Bridge) Clients(context.Context) ([]api.TAKClient, error) {
 			continue // gone meanwhile, or half written
 		}
 		id := identity.UserID(raw[:16])
-		c := api.TAKClient{ID: d.Name(), User: id, Since: info.ModTime()}
+		c := api.TAKClient{ID: d.Name(), User: id, Since: info.ModTime(), Gateway: d.Name() == gateway.Serial}
 		if u, ok := b.node.Roster.User(id); ok {
 			c.Name = u.Name
 		}
@@ -160,6 +191,9 @@ func (b *Bridge) Withdraw(_ context.Context, id string) error {
 	if err != nil {
 		return fmt.Errorf("withdraw TAK client: %w", err)
 	}
-	b.srv.Drop(atak.PersonID(identity.UserID(raw[:16]).String()))
-	return nil
+	if gateway, _ := b.gatewayCredential(); gateway.Serial == id {
+		err = keep.Wipe(b.gatewayPath())
+	}
+	b.srv.Withdraw(atak.PersonID(identity.UserID(raw[:16]).String()), id)
+	return err
 }

@@ -25,9 +25,10 @@ type Health struct {
 	UsersWaiting  int             `json:"users_waiting"` // bundles that wait for locked users
 	Calls         HealthCalls     `json:"calls"`
 	Core          HealthCore      `json:"core"`
-	Carry         *HealthCarry    `json:"carry,omitempty"`    // the last contact with a stick since the start
-	TAKRefused    uint64          `json:"tak_refused"`        // connections to the TAK bridge without a certificate that is good here
-	TAKOldTLS     uint64          `json:"tak_old_tls"`        // and such that speak no TLS that is taken
+	Carry         *HealthCarry    `json:"carry,omitempty"` // the last contact with a stick since the start
+	TAKRefused    uint64          `json:"tak_refused"`     // connections to the TAK bridge without a certificate that is good here
+	TAKOldTLS     uint64          `json:"tak_old_tls"`     // and such that speak no TLS that is taken
+	TAKLosses     []HealthLoss    `json:"tak_losses,omitempty"`
 	Archives      []HealthArchive `json:"archives,omitempty"` // of the readers that the configuration names
 }
 

@@ -4,7 +4,12 @@ import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
 import { on } from '../model.mjs';
-import { warned } from '../ui/parts.mjs';
+import { announce, onDemand, warned } from '../ui/parts.mjs';
+
+const tak = onDemand('../tak/tak.mjs');
+const takRow = () => h('li', h('a', { class: 'row', id: 'more-tak', href: '#/more', 'aria-haspopup': 'dialog', onclick: () => tak().then((m) => m.open(), () => announce(t('error.unreachable'))) },
+  h('span', { class: 'file-icon-box' }, icon('map')),
+  h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, 'ATAK'), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t('more.tak')))), icon('back', 'onward')));
 
 export function moreView() {
   const warning = h('span', { class: 'row-warning' }, icon('warn'), t('warn.badge'));
@@ -14,7 +19,7 @@ export function moreView() {
     icon('back', 'onward')));
   paint();
   return {
-    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row))),
+    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row), takRow())),
     leave: on('status', paint),
   };
 }

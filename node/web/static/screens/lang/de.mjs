@@ -309,6 +309,7 @@ export default {
   'call.over.cancelled': 'Sie haben den Anruf abgebrochen.',
 
   'more.mesh': 'Wer in Reichweite ist und was befördert wurde',
+  'more.tak': 'ATAK, WinTAK oder iTAK verbinden',
   'more.status': 'Der Knoten, sein Speicher und seine Warnungen',
   'more.settings': 'Farben, Sprache, Alarme und das eigene Konto',
 

@@ -309,6 +309,7 @@ export default {
   'call.over.cancelled': 'You cancelled the call.',
 
   'more.mesh': 'Who is in reach, and what was carried',
+  'more.tak': 'Connect your ATAK, WinTAK or iTAK',
   'more.status': 'The node, its store and its warnings',
   'more.settings': 'Theme, language, alerts and your account',
 

@@ -1,0 +1,164 @@
+package enrol
+
+import (
+	"crypto/ecdsa"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	pkcs12 "software.sslmate.com/src/go-pkcs12"
+
+	"outrider/atak/stream"
+)
+
+func (d *Door) routes() http.Handler {
+	m := http.NewServeMux()
+	m.HandleFunc("GET /Marti/api/tls/config", config)
+	m.HandleFunc("POST /oauth/token", d.token)
+	m.HandleFunc("POST /Marti/api/tls/signClient", d.signing(asKeyStore))
+	m.HandleFunc("POST /Marti/api/tls/signClient/v2", d.signing(asText))
+	m.HandleFunc("GET /Marti/api/tls/profile/enrollment", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusNoContent) // iTAK gives up on any error here
+	})
+	return http.MaxBytesHandler(m, maxRequest)
+}
+
+// config says which names a request is to have. Clients look for this very prefix, and
+// some fail on the media type of XML.
+func config(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("Content-Type", "text/plain")
+	fmt.Fprint(w, `<?xml version="1.0" encoding="UTF-8" standalone="yes"?>`+
+		`<ns2:certificateConfig xmlns="http://bbn.com/marti/xml/config" xmlns:ns2="com.bbn.marti.config"><nameEntries>`+
+		`<nameEntry name="O" value="Outrider"/><nameEntry name="OU" value="Node"/></nameEntries></ns2:certificateConfig>`)
+}
+
+func (d *Door) refuse(w http.ResponseWriter, err error) {
+	switch {
+	case errors.Is(err, ErrVoid):
+		d.Losses.Add(stream.Enrolment, stream.Password, 1)
+		w.Header().Set("WWW-Authenticate", `Basic realm="Outrider"`)
+		http.Error(w, ErrVoid.Error(), http.StatusUnauthorized)
+	case errors.Is(err, errRequest):
+		d.Losses.Add(stream.Enrolment, stream.Malformed, 1)
+		http.Error(w, err.Error(), http.StatusBadRequest)
+	default:
+		d.Losses.Add(stream.Enrolment, stream.Failed, 1)
+		d.Log.Warn("atak: an enrolment failed", "err", err)
+		http.Error(w, "the node could not do it; its log has more", http.StatusInternalServerError)
+	}
+}
+
+// token is for libraries that log in first. They want the form of a JWT; its last part
+// is the password again, and nothing else of it counts.
+func (d *Door) token(w http.ResponseWriter, r *http.Request) {
+	password := r.FormValue("password")
+	if !d.knows(password) {
+		d.refuse(w, ErrVoid)
+		return
+	}
+	now, code := time.Now(), base64.RawURLEncoding.EncodeToString
+	claims := fmt.Appendf(nil, `{"sub":"enrolment","aud":"outrider","nbf":%d,"iat":%[1]d,"exp":%d}`, now.Unix(), now.Add(Life).Unix())
+	writeJSON(w, map[string]string{"token_type": "bearer", "access_token": code([]byte(`{"alg":"HS256"}`)) + "." + code(claims) + "." + code([]byte(password))})
+}
+
+// passwordOf finds the password of a request. The user's name beside it adds nothing.
+func passwordOf(r *http.Request) string {
+	if _, password, ok := r.BasicAuth(); ok {
+		return password[strings.LastIndexByte(password, ':')+1:] // a name may have colons
+	}
+	bearer := r.Header.Get("Authorization")
+	password, _ := base64.RawURLEncoding.DecodeString(bearer[strings.LastIndexByte(bearer, '.')+1:])
+	return string(password)
+}
+
+func (d *Door) signing(answer func(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		cert, err := d.signed(r)
+		if err == nil {
+			w.Header().Set("Cache-Control", "no-store")
+			err = answer(w, r, cert, d.CA)
+		}
+		if err != nil {
+			d.refuse(w, err)
+		}
+	}
+}
+
+func (d *Door) signed(r *http.Request) (*x509.Certificate, error) {
+	password := passwordOf(r)
+	if !d.knows(password) {
+		return nil, ErrVoid
+	}
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, errRequest
+	}
+	req, err := parseRequest(body)
+	if err != nil {
+		return nil, err
+	}
+	return d.sign(password, req)
+}
+
+var errRequest = errors.New("the body must be a signed certificate request in base64, of at most 16 KiB, for an RSA key of 2048 to 8192 bits or an ECDSA key of at least 256")
+
+// armour is what clients put around a request, or do not.
+var armour = regexp.MustCompile(`-----[A-Z ]+-----|\s`)
+
+func parseRequest(body []byte) (*x509.CertificateRequest, error) {
+	der, err := base64.StdEncoding.DecodeString(string(armour.ReplaceAll(body, nil)))
+	if err != nil {
+		return nil, errRequest
+	}
+	req, err := x509.ParseCertificateRequest(der)
+	if err != nil {
+		return nil, errRequest
+	}
+	strong := false
+	switch key := req.PublicKey.(type) {
+	case *rsa.PublicKey:
+		strong = key.N.BitLen() >= 2048 && key.N.BitLen() <= 8192
+	case *ecdsa.PublicKey:
+		strong = key.Params().BitSize >= 256
+	}
+	if !strong || req.CheckSignature() != nil {
+		return nil, errRequest
+	}
+	return req, nil
+}
+
+func asText(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) error {
+	code := base64.StdEncoding.EncodeToString
+	if accept := r.Header.Get("Accept"); strings.Contains(accept, "application/xml") && !strings.Contains(accept, "application/json") {
+		w.Header().Set("Content-Type", "application/xml")
+		fmt.Fprintf(w, `<?xml version="1.0" encoding="UTF-8"?><enrollment><signedCert>%s</signedCert><ca>%s</ca></enrollment>`, code(cert.Raw), code(ca.Raw))
+		return nil
+	}
+	writeJSON(w, map[string]string{"signedCert": code(cert.Raw), "ca0": code(ca.Raw)})
+	return nil
+}
+
+// asKeyStore answers as ATAK 4 wants it.
+func asKeyStore(w http.ResponseWriter, _ *http.Request, cert, ca *x509.Certificate) error {
+	store, err := pkcs12.LegacyDES.EncodeTrustStoreEntries([]pkcs12.TrustStoreEntry{{Cert: cert, FriendlyName: "signedCert"}, {Cert: ca, FriendlyName: "ca0"}}, "atakatak")
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Content-Type", "application/octet-stream")
+	_, _ = w.Write(store) // who has gone asks again
+	return nil
+}
+
+func writeJSON(w http.ResponseWriter, v map[string]string) {
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	_ = json.NewEncoder(w).Encode(v) // who has gone asks again
+}

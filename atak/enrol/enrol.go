@@ -1,0 +1,180 @@
+// Package enrol is the port at which a TAK client gets its certificate: the client
+// makes a key, shows a one-time password, and has the key signed.
+//
+// What the package promises:
+//
+//   - The port is open only while a password is good.
+//   - A password signs one key. The same key gets the same certificate again, for a
+//     client whose answer was lost.
+//   - Passwords and what they stand for are in memory only.
+//   - Of a request only its key counts: the issuer says what the certificate is.
+package enrol
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"outrider/atak/stream"
+)
+
+// Limits of a Door.
+const (
+	Life       = 15 * time.Minute // of a password
+	afterLife  = 2 * time.Minute  // of one that was used: the client asks for its profile
+	maxConns   = 32
+	maxOfOne   = 8 // connections of one address
+	maxRequest = 16 << 10
+	quick      = 15 * time.Second // for a request and its answer
+)
+
+// ErrVoid is for an issuer to say that its invitation holds no more.
+var ErrVoid = errors.New("the one-time password is wrong, used or too old; get a new one on the node's page")
+
+// An Invitation lets one client in.
+type Invitation struct {
+	For    string          // a newer invitation for the same ends this one
+	Server tls.Certificate // what the port shows from now on
+	// Issue makes the certificate and makes it count. It is called until it succeeds.
+	Issue func(crypto.PublicKey) (*x509.Certificate, error)
+}
+
+// A Door is the port.
+type Door struct {
+	Addr   string
+	CA     *x509.Certificate
+	Losses *stream.Losses
+	Log    *slog.Logger
+
+	mu       sync.Mutex
+	by       map[[32]byte]*pending // by the hash of the password
+	cert     *tls.Certificate
+	server   *http.Server // nil while the port is shut
+	shutPort func() error
+	at       net.Addr
+	served   sync.WaitGroup
+}
+
+type pending struct {
+	Invitation
+	timer  *time.Timer
+	issued *x509.Certificate
+}
+
+// Invite opens the port, and returns a password of 80 bits that is good for Life.
+func (d *Door) Invite(inv Invitation) (password string, at net.Addr, err error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.cert = &inv.Server
+	if err := d.open(); err != nil {
+		return "", nil, err
+	}
+	maps.DeleteFunc(d.by, func(_ [32]byte, p *pending) bool {
+		older := p.For == inv.For && p.issued == nil
+		if older {
+			p.timer.Stop()
+		}
+		return older
+	})
+	letters := strings.ToLower(rand.Text())
+	password = letters[:4] + "-" + letters[4:8] + "-" + letters[8:12] + "-" + letters[12:16]
+	key := keyOf(password)
+	d.by[key] = &pending{Invitation: inv, timer: time.AfterFunc(Life, func() { d.end(key) })}
+	return password, d.at, nil
+}
+
+// keyOf forgives what a thumb does to a password.
+func keyOf(password string) [32]byte {
+	return sha256.Sum256([]byte(strings.NewReplacer("-", "", " ", "", "0", "o", "1", "l").Replace(strings.ToLower(password))))
+}
+
+func (d *Door) open() error {
+	if d.server != nil {
+		return nil
+	}
+	l, err := stream.Listen(d.Addr)
+	if err != nil {
+		return err
+	}
+	conf := &tls.Config{
+		MinVersion: tls.VersionTLS12, // no client shows a certificate here, and all else is encrypted in either version
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			d.mu.Lock()
+			defer d.mu.Unlock()
+			return d.cert, nil
+		},
+	}
+	server := &http.Server{
+		Handler: d.routes(), ReadTimeout: quick, WriteTimeout: quick, IdleTimeout: quick, MaxHeaderBytes: maxRequest,
+		ErrorLog: slog.NewLogLogger(d.Log.Handler(), slog.LevelDebug),
+	}
+	d.server, d.at, d.by = server, l.Addr(), make(map[[32]byte]*pending)
+	guarded := stream.Guard(l, maxConns, maxOfOne, func() { d.Losses.Add(stream.Enrolment, stream.TooMany, 1) })
+	d.shutPort = l.Close
+	d.served.Go(func() { _ = server.Serve(tls.NewListener(guarded, conf)) }) // until it is closed
+	return nil
+}
+
+func (d *Door) end(key [32]byte) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if delete(d.by, key); len(d.by) == 0 {
+		d.shut()
+	}
+}
+
+func (d *Door) shut() {
+	if d.server != nil {
+		_ = d.shutPort() // the server may not have taken the listener yet
+		d.server.Close()
+	}
+	for _, p := range d.by {
+		p.timer.Stop()
+	}
+	d.server, d.by = nil, nil
+}
+
+// Close ends every invitation and shuts the port. Invite opens it again.
+func (d *Door) Close() {
+	d.mu.Lock()
+	d.shut()
+	d.mu.Unlock()
+	d.served.Wait()
+}
+
+// knows tells whether a password is one of now.
+func (d *Door) knows(password string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.by[keyOf(password)] != nil
+}
+
+// sign spends a password.
+func (d *Door) sign(password string, req *x509.CertificateRequest) (*x509.Certificate, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p := d.by[keyOf(password)]
+	switch {
+	case p == nil, p.issued != nil && !bytes.Equal(p.issued.RawSubjectPublicKeyInfo, req.RawSubjectPublicKeyInfo):
+		return nil, ErrVoid
+	case p.issued != nil:
+		return p.issued, nil
+	}
+	cert, err := p.Issue(req.PublicKey)
+	if err == nil {
+		p.issued, p.Issue = cert, nil
+		p.timer.Reset(afterLife)
+	}
+	return cert, err
+}

@@ -1,0 +1,157 @@
+// Package feed joins a group to what is no client of the node: sources of many
+// tracks, the multicast of a LAN, and another TAK server.
+//
+// What the package promises:
+//
+//   - Nothing leaves unless the feed's settings ask for it and, at the moment it
+//     leaves, a policy names the group.
+//   - What came by a way does not go back by it, and what a node has sent no node takes in.
+//   - A feed speaks for nobody of the network, and to nobody but its group.
+//   - What a feed costs the mesh is bounded by its settings, whatever it is sent.
+//
+// The package knows neither users nor the mesh: Node and Group say what it needs.
+package feed
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"sync"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/stream"
+)
+
+// A Node is the bridge.
+type Node interface {
+	// Gateway returns a group as the node's gateway user has it. hear, if not nil, gets
+	// what is said there and must not block.
+	Gateway(title string, hear func(Word)) Group
+	// Holder returns a group as the user of a client certificate has it.
+	Holder(state tls.ConnectionState, title string) Group
+	// Devices returns the node's connected clients: by the uid of each its user's.
+	Devices() map[string]string
+	// Spare makes the node ask, until stop is called, before it gives a client an event.
+	Spare(has func(device string, e *cot.Event) bool) (stop func())
+}
+
+// A Group is one group or room as one user has it. Every call fails while the user
+// cannot be opened or may not write there.
+type Group interface {
+	// Look returns the group's id, which is the same on all nodes, and whether a policy
+	// lets it leave in the clear.
+	Look(context.Context) (id string, clear bool, err error)
+	// Show gives an event to the members' clients at this node, and keeps nothing.
+	Show(context.Context, cot.Event) error
+	// Share and Say return when the object or text is durable.
+	Share(context.Context, cot.Event) error
+	Say(ctx context.Context, text, once string) error
+	// Reason says under what an error of these calls is counted.
+	Reason(error) stream.Reason
+	Close()
+}
+
+// A Word is something that was said in a group.
+type Word struct {
+	cot.Event
+	Group string // its id
+	From  string // the uid of who said it
+}
+
+// A Feed is one entry of the settings at work.
+type Feed struct {
+	Spec
+	Node   Node
+	TLS    *tls.Config // of the bridge: it asks for a client certificate
+	Dir    string      // where paths begin
+	Losses *stream.Losses
+	Log    *slog.Logger
+
+	mu    sync.Mutex
+	fault string
+}
+
+// lookTime is how often a feed looks whether it can speak.
+const lookTime = 2 * time.Second
+
+// Run serves until ctx ends. What fails is tried again, ever more rarely.
+func (f *Feed) Run(ctx context.Context) {
+	switch f.Way {
+	case Multicast:
+		f.persist(ctx, f.multicast)
+	case Server, PlainServer:
+		f.upstream(ctx)
+	default:
+		f.persist(ctx, f.listen)
+	}
+}
+
+func (f *Feed) persist(ctx context.Context, run func(context.Context) error) {
+	for pause := time.Second; ; pause = min(2*pause, 30*time.Second) {
+		began := time.Now()
+		err := run(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if time.Since(began) > time.Minute {
+			pause = time.Second
+		}
+		f.note(err)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// note keeps what is wrong with the feed, or that nothing is.
+func (f *Feed) note(err error) {
+	fault := ""
+	if err != nil {
+		fault = err.Error()
+	}
+	f.mu.Lock()
+	news := fault != f.fault
+	f.fault = fault
+	f.mu.Unlock()
+	if news && err != nil {
+		f.Log.Warn("atak: a feed does not work", "feed", f.Name, "err", err)
+	} else if news {
+		f.Log.Info("atak: a feed works", "feed", f.Name)
+	}
+}
+
+// Fault says why the feed does not do all that its settings ask for; empty while it does.
+func (f *Feed) Fault() string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.fault
+}
+
+// look finds out how the feed's group stands, and notes it.
+func (f *Feed) look(ctx context.Context, g Group) (id string, out bool) {
+	id, clear, err := g.Look(ctx)
+	if err == nil && f.Out && !clear {
+		err = errNotClear
+	}
+	if ctx.Err() == nil {
+		f.note(err)
+	}
+	return id, f.Out && err == nil
+}
+
+// every calls do now, and then again and again until ctx ends.
+func every(ctx context.Context, period time.Duration, do func()) {
+	tick := time.NewTicker(period)
+	defer tick.Stop()
+	for {
+		do()
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

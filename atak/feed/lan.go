@@ -1,0 +1,363 @@
+package feed
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/stream"
+)
+
+// Where TAK clients speak without a server, and where nodes agree who bridges them.
+var (
+	Situation = netip.MustParseAddrPort("239.2.3.1:6969")
+	Chat      = netip.MustParseAddrPort("224.10.10.1:17012")
+	Beacons   = netip.MustParseAddrPort("239.2.3.1:7413")
+)
+
+const (
+	settleTime = 300 * time.Millisecond // for what takes two ways to have come by both
+	holdTime   = 3 * time.Second        // for the node before this one to claim an event
+	peerTime   = 3*lookTime + time.Second
+	deviceTime = 3 * time.Minute // a device that is silent for longer has left the LAN
+	maxPeers   = 16
+	maxHeld    = 4 * MaxTracks
+	maxSent    = 60 << 10 // bytes of a datagram
+)
+
+// A lan bridges a group and the multicast of one LAN.
+//
+// Several nodes may do so at once. They rank themselves by their beacons. The first passes
+// everything on, and claims all but positions; the others wait for that claim, each a
+// little longer, and pass on what nobody has claimed. So a node that fails loses nothing.
+//
+// A device may be on the LAN and a client of one of the nodes. Then what it says comes by
+// its own connection, what it has heard itself it is not given again, and the LAN is not
+// told what it has heard from the device.
+type lan struct {
+	*outlet
+	send func(to netip.AddrPort, b []byte) error
+	self digest
+	wake chan struct{}
+
+	mu        sync.Mutex
+	id        string // of the group; empty while the node cannot speak there
+	sends     bool
+	peers     map[digest]peer
+	claimed   memory[digest, struct{}]   // by others
+	claims    []dated[digest]            // ours, of late
+	present   memory[digest, struct{}]   // devices on the LAN
+	at        memory[netip.Addr, string] // and which has an address
+	clients   map[digest]dated[digest]   // those of them that are a client of some node, and their user
+	own       [][2]digest                // of this node
+	said      memory[digest, int]        // their chats, which the group will say too
+	held      []held
+	heldBytes int
+	urgent    bool // a beacon is due
+}
+
+type peer struct {
+	heard time.Time
+	out   bool
+}
+
+// A held event waits to be decided on.
+type held struct {
+	job
+	in      bool
+	from    string // the device it came from, or the user who said it
+	due     time.Time
+	settled bool
+}
+
+func (f *Feed) newLAN(send func(netip.AddrPort, []byte) error) *lan {
+	l := &lan{send: send, self: digest(rand.Uint64()), wake: make(chan struct{}, 1), peers: make(map[digest]peer), clients: make(map[digest]dated[digest])}
+	l.claimed.keep, l.said.keep, l.present.keep, l.at.keep = memoryTime, memoryTime, deviceTime, deviceTime
+	l.outlet = f.newOutlet(func(w Word) { l.hold(held{job: job{Event: w.Event, group: w.Group, size: 1 << 10}, from: w.From}) })
+	return l
+}
+
+// hide makes a number of a name that only those can check who know the group's id.
+func (l *lan) hide(name string) digest { return digestOf(l.id, name) }
+
+func (l *lan) run(ctx context.Context) {
+	var beside sync.WaitGroup
+	defer l.group.Close()
+	defer beside.Wait()
+	defer l.Node.Spare(l.hasHeard)()
+	beside.Go(func() { l.outlet.run(ctx) })
+	beside.Go(func() { l.out.run(ctx, func(j job) { l.emit(ctx, j) }) })
+	beside.Go(func() {
+		every(ctx, repeatTime, func() {
+			l.mu.Lock()
+			first := l.rank(false) == 0
+			l.mu.Unlock()
+			for _, j := range l.standing() {
+				if first {
+					l.queue(j)
+				}
+			}
+		})
+	})
+	beside.Go(func() {
+		every(ctx, lookTime, func() {
+			id, out := l.look(ctx, l.group)
+			l.mu.Lock()
+			defer l.mu.Unlock()
+			l.id, l.sends = id, out
+			l.hurry()
+		})
+	})
+	for {
+		var due <-chan time.Time
+		if wait, waits := l.step(); waits {
+			due = time.After(wait)
+		}
+		select {
+		case <-due:
+		case <-l.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// hurry asks for a beacon.
+func (l *lan) hurry() {
+	l.urgent = true
+	l.rouse()
+}
+
+func (l *lan) rouse() {
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (l *lan) emit(ctx context.Context, j job) {
+	to := Situation
+	if j.Type == chatType {
+		to = Chat
+	}
+	switch {
+	case !l.mayLeave(ctx, j):
+	case j.size > maxSent:
+		l.Losses.Add(kindOf(&j.Event), stream.TooLarge, 1)
+	case l.send(to, j.XML()) != nil: // XML is what every client reads
+		l.Losses.Add(kindOf(&j.Event), stream.Failed, 1)
+	}
+}
+
+// receive takes a datagram of a client.
+func (l *lan) receive(b []byte, from *net.UDPAddr) {
+	j, ok := l.datagram(b, from)
+	if !ok {
+		return
+	}
+	itself := stream.IsPosition(&j.Event) && j.Find("contact").Attr("endpoint") != ""
+	if !l.admit(&j) {
+		return
+	}
+	l.came(&j.Event)
+	l.mu.Lock()
+	device, _ := l.at.get(from.AddrPort().Addr())
+	switch {
+	case itself:
+		device = j.UID
+		l.at.set(from.AddrPort().Addr(), device)
+	case j.Type == chatType && j.Find("link").Attr("uid") != "":
+		device = j.Find("link").Attr("uid")
+	}
+	if device != "" && !l.present.has(digestOf(device)) {
+		l.hurry()
+	}
+	l.present.set(digestOf(device), struct{}{})
+	l.mu.Unlock()
+	l.hold(held{job: j, in: true, from: device})
+}
+
+func (l *lan) hold(h held) {
+	h.due = time.Now().Add(settleTime)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	limit := 1
+	if !stream.IsPosition(&h.Event) {
+		limit = 2 // positions leave room for the rest
+	}
+	if len(l.held) >= limit*maxHeld || l.heldBytes >= limit*maxBytes {
+		l.Losses.Add(kindOf(&h.Event), stream.Full, 1)
+		return
+	}
+	if l.held, l.heldBytes = append(l.held, h), l.heldBytes+h.size; len(l.held) == 1 || l.held[len(l.held)-2].settled {
+		l.rouse()
+	}
+}
+
+// beacon takes a datagram of another node.
+func (l *lan) beacon(raw []byte, from *net.UDPAddr) {
+	b, ok := parseBeacon(raw)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !ok || !l.hears(from) || l.id == "" || b.group != l.hide("") || b.node == l.self {
+		return
+	}
+	if _, known := l.peers[b.node]; !known {
+		if len(l.peers) >= maxPeers {
+			return
+		}
+		l.hurry()
+	}
+	l.peers[b.node] = peer{time.Now(), b.out}
+	for _, c := range b.claims {
+		l.claimed.set(c, struct{}{})
+	}
+	l.noteClients(b.devices)
+}
+
+func (l *lan) noteClients(pairs [][2]digest) {
+	for _, pair := range pairs {
+		if _, known := l.clients[pair[0]]; known || len(l.clients) < maxPeers*maxDevices {
+			l.clients[pair[0]] = dated[digest]{pair[1], time.Now()}
+		}
+	}
+}
+
+// rank is how many nodes come before this one.
+func (l *lan) rank(in bool) (n int) {
+	for id, p := range l.peers {
+		if id < l.self && (in || p.out) {
+			n++
+		}
+	}
+	return n
+}
+
+// step decides on what is due and sends a beacon if one is. It says when more is due.
+func (l *lan) step() (wait time.Duration, waits bool) {
+	devices := l.Node.Devices()
+	l.mu.Lock()
+	now := time.Now()
+	maps.DeleteFunc(l.peers, func(_ digest, p peer) bool { return now.Sub(p.heard) > peerTime })
+	maps.DeleteFunc(l.clients, func(_ digest, user dated[digest]) bool { return now.Sub(user.at) > peerTime })
+	l.own = l.own[:0]
+	for device, user := range devices {
+		if l.present.has(digestOf(device)) && len(l.own) < maxDevices {
+			l.own = append(l.own, [2]digest{l.hide(device), l.hide(user)})
+		}
+	}
+	l.noteClients(l.own)
+	kept := l.held[:0]
+	for _, h := range l.held {
+		size := h.size
+		if now.Before(h.due) || l.decide(&h) {
+			if kept = append(kept, h); !waits || h.due.Sub(now) < wait {
+				wait, waits = h.due.Sub(now), true
+			}
+			size -= h.size
+		}
+		l.heldBytes -= size
+	}
+	clear(l.held[len(kept):])
+	l.held = kept
+	beacons := l.beacons()
+	l.mu.Unlock()
+	for _, b := range beacons {
+		_ = l.send(Beacons, b) // another follows
+	}
+	return max(wait, settleTime/10), waits
+}
+
+// beacons returns those that are due. Claims are repeated once, for a datagram may be lost.
+func (l *lan) beacons() (out [][]byte) {
+	if !l.urgent || l.id == "" {
+		return nil
+	}
+	l.urgent = false
+	l.claims = slices.DeleteFunc(l.claims, func(c dated[digest]) bool { return time.Since(c.at) > holdTime })
+	l.claims = l.claims[max(0, len(l.claims)-8*maxClaims):]
+	for rest := l.claims; len(rest) > 0 || len(out) == 0; {
+		b := beacon{group: l.hide(""), node: l.self, out: l.sends, devices: l.own}
+		for ; len(rest) > 0 && len(b.claims) < maxClaims; rest = rest[1:] {
+			b.claims = append(b.claims, rest[0].value)
+		}
+		out = append(out, b.bytes())
+	}
+	return out
+}
+
+// decide passes an event on, drops it, or holds it longer.
+func (l *lan) decide(h *held) (longer bool) {
+	if !h.settled && !l.settle(h) {
+		return false
+	}
+	position, rank := stream.IsPosition(&h.Event), l.rank(h.in)
+	claim := l.hide(strconv.FormatBool(h.in) + strconv.FormatUint(uint64(versionOf(&h.Event)), 16))
+	switch {
+	case position && rank > 0, l.claimed.has(claim) && (rank > 0 || !isAlert(&h.Event)): // an alert may be raised anew
+		return false
+	case !h.settled && rank > 0:
+		h.settled, h.due = true, h.due.Add(time.Duration(rank)*holdTime)
+		return true
+	case h.in:
+		l.carry(h.job)
+	default:
+		l.queue(h.job)
+	}
+	if !position && (h.in || l.sends) {
+		l.claims, l.urgent = append(l.claims, dated[digest]{claim, time.Now()}), true
+	}
+	return false
+}
+
+// settle tells whether an event has to cross at all.
+func (l *lan) settle(h *held) bool {
+	if h.in {
+		user, client := l.clients[l.hide(h.from)]
+		if client && h.Type == chatType {
+			key := user.value ^ digestOf(textOf(&h.Event))
+			n, _ := l.said.get(key)
+			l.said.set(key, n+1)
+		}
+		if !client {
+			l.show(h.job)
+		}
+		return !client
+	}
+	j, news := l.news(Word{Event: h.Event, Group: h.group})
+	if !news {
+		return false
+	}
+	h.job = j
+	user := l.hide(h.from)
+	if h.Type == chatType {
+		key := user ^ digestOf(textOf(&h.Event))
+		n, _ := l.said.get(key)
+		l.said.set(key, max(0, n-1))
+		return n == 0
+	}
+	if h.UID != h.from {
+		return true
+	}
+	for _, client := range l.clients {
+		if client.value == user {
+			return false // the LAN has the position from the device itself
+		}
+	}
+	return true
+}
+
+// hasHeard tells whether a client has had an event from the LAN itself.
+func (l *lan) hasHeard(device string, e *cot.Event) bool {
+	l.mu.Lock()
+	present := device != "" && l.present.has(digestOf(device))
+	l.mu.Unlock()
+	return present && !isAlert(e) && l.cameBefore(e) // of an alert rather one too many
+}

@@ -1,0 +1,278 @@
+package feed
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"outrider/atak/stream"
+	"outrider/atak/tak"
+)
+
+// Limits of a feed that is listened for.
+const (
+	maxConns      = 32
+	maxOfOne      = 16 // connections of one address
+	maxHolders    = 8  // certificates at once
+	idleTime      = 30 * time.Minute
+	handshakeTime = 10 * time.Second
+	lingerTime    = 5 * time.Second  // for the last event of a connection to be carried
+	tellTime      = 30 * time.Second // between two words about the same
+)
+
+// listen serves a feed that comes to the node.
+func (f *Feed) listen(ctx context.Context) error {
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	start := func(ctx context.Context, g Group) *intake {
+		in := f.newIntake(g)
+		beside.Go(func() { defer g.Close(); in.run(ctx) })
+		return in
+	}
+	gateway := func() *intake {
+		g := f.Node.Gateway(f.Group, nil)
+		beside.Go(func() { every(ctx, lookTime, func() { f.look(ctx, g) }) })
+		return start(ctx, g)
+	}
+	if f.Way == UDP {
+		conn, err := net.ListenPacket("udp", f.Listen.String())
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { conn.Close() })
+		return gateway().datagrams(conn)
+	}
+	l, err := stream.Listen(f.Listen.String())
+	if err != nil {
+		return err
+	}
+	l = stream.Guard(l, maxConns, maxOfOne, func() { f.Losses.Add(stream.Connection, stream.TooMany, 1) })
+	var serve func(context.Context, net.Conn)
+	if f.Way == TLS {
+		f.note(nil)
+		serve = (&holders{Feed: f, start: start, by: make(map[string]*holder)}).serve
+	} else {
+		serve = gateway().serve
+	}
+	return stream.Serve(ctx, l, func(ctx context.Context, conn net.Conn) {
+		if f.hears(conn.RemoteAddr()) {
+			serve(ctx, conn)
+		} else {
+			f.Losses.Add(stream.Connection, stream.Forbidden, 1)
+		}
+	})
+}
+
+// datagrams serves UDP. Nothing is answered: the sender's address may be anybody's.
+func (in *intake) datagrams(conn net.PacketConn) error {
+	for buf := make([]byte, maxEvent); ; {
+		n, from, err := conn.ReadFrom(buf)
+		if err != nil {
+			return err
+		}
+		if j, ok := in.datagram(buf[:n], from); ok {
+			in.take(j)
+		}
+	}
+}
+
+// datagram reads the one event of a datagram.
+func (in *intake) datagram(b []byte, from net.Addr) (job, bool) {
+	if !in.hears(from) {
+		in.Losses.Add(stream.Other, stream.Forbidden, 1)
+		return job{}, false
+	}
+	m, has := tak.Datagram(bytes.Clone(b))
+	if !has {
+		return job{}, false
+	}
+	return in.read(m, nil)
+}
+
+// serve serves one connection.
+func (in *intake) serve(ctx context.Context, conn net.Conn) {
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer conn.Close()
+	queue := stream.NewQueue(in.Losses, func(string) {}) // it holds no positions
+	put := func(p *stream.Packet) {
+		if queue.Put(p) {
+			conn.Close()
+		}
+	}
+	writer.Go(func() { _ = queue.Write(ctx, conn) }) // a feed that takes nothing is still heard
+	t := &teller{say: func(text string) { put(stream.Notice(text)) }, untold: make(map[string]int)}
+	writer.Go(func() { every(ctx, tellTime, t.sumUp) })
+	_ = in.events(stream.Patient(conn, idleTime), t.tell, func(j job) { // its end is no fault
+		if answer := stream.Answer(&j.Event); answer != nil {
+			put(answer)
+		} else {
+			in.take(j)
+		}
+	})
+}
+
+// events reads a stream to its end.
+func (in *intake) events(r *tak.Reader, tell func(string), each func(job)) error {
+	for {
+		m, err := r.Next()
+		switch {
+		case errors.Is(err, tak.ErrSkipped):
+			in.refuse(job{tell: tell}, stream.TooLarge, "it has more than 64 KiB")
+		case errors.Is(err, tak.ErrJunk), errors.Is(err, tak.ErrTooLarge), errors.Is(err, io.ErrUnexpectedEOF):
+			in.Losses.Add(stream.Connection, stream.Malformed, 1)
+			return err
+		case err != nil:
+			return err
+		default:
+			if j, ok := in.read(m, tell); ok {
+				each(j)
+			}
+		}
+	}
+}
+
+// A teller says what goes wrong at once, and how often it went wrong again now and then: a
+// machine may do the same a thousand times a second.
+type teller struct {
+	say func(string)
+
+	mu     sync.Mutex
+	untold map[string]int
+}
+
+const maxTexts = 16
+
+func (t *teller) tell(text string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if _, known := t.untold[text]; !known && len(t.untold) >= maxTexts {
+		text = "Further events were not carried"
+	}
+	if _, known := t.untold[text]; known {
+		t.untold[text]++
+		return
+	}
+	t.untold[text] = 0
+	t.say(text + ".")
+}
+
+func (t *teller) sumUp() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for text, n := range t.untold {
+		if n > 0 {
+			t.say(fmt.Sprintf("%s (%d more times).", text, n))
+		}
+	}
+	clear(t.untold)
+}
+
+// holders are the certificates that speak at a TLS feed. Each has one intake for all its
+// connections, which outlasts them until its lanes are empty.
+type holders struct {
+	*Feed
+	start func(context.Context, Group) *intake
+
+	mu sync.Mutex
+	by map[string]*holder
+}
+
+type holder struct {
+	*intake
+	conns  int
+	linger *time.Timer
+	stop   func()
+}
+
+func (h *holders) serve(ctx context.Context, raw net.Conn) {
+	conn := tls.Server(raw, h.TLS)
+	hand, cancel := context.WithTimeout(ctx, handshakeTime)
+	defer cancel()
+	if conn.HandshakeContext(hand) != nil || len(conn.ConnectionState().PeerCertificates) == 0 {
+		h.Losses.Add(stream.Connection, stream.Certificate, 1)
+		return
+	}
+	refuse := func(reason stream.Reason, why string) {
+		h.Losses.Add(stream.Connection, reason, 1)
+		notice := stream.Notice(fmt.Sprintf("Feed %s takes nothing of you: %s.", h.Name, why))
+		_ = conn.SetDeadline(time.Now().Add(time.Second))
+		_, _ = conn.Write(tak.AppendDocument(nil, notice.Event.XML()))
+	}
+	serial := conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
+	in := h.enter(ctx, serial, conn.ConnectionState())
+	if in == nil {
+		refuse(stream.TooMany, "too many speak at once")
+		_, _ = io.Copy(io.Discard, conn) // closing with unread bytes would lose the word
+		return
+	}
+	defer h.leave(serial, in)
+	if _, _, err := in.group.Look(ctx); err != nil {
+		refuse(in.group.Reason(err), err.Error())
+		_, _ = io.Copy(io.Discard, conn)
+		return
+	}
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	served, stop := context.WithCancel(ctx)
+	defer stop()
+	watch.Go(func() { // a withdrawal cuts the connection
+		every(served, lookTime, func() {
+			if _, _, err := in.group.Look(served); err != nil && served.Err() == nil {
+				refuse(in.group.Reason(err), err.Error())
+				raw.Close()
+			}
+		})
+	})
+	in.serve(served, conn)
+}
+
+func (h *holders) enter(ctx context.Context, serial string, state tls.ConnectionState) *holder {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	in := h.by[serial]
+	if in == nil {
+		if len(h.by) >= maxHolders {
+			return nil
+		}
+		ctx, stop := context.WithCancel(ctx)
+		in = &holder{intake: h.start(ctx, h.Node.Holder(state, h.Group)), stop: stop}
+		h.by[serial] = in
+	}
+	in.conns++
+	return in
+}
+
+// leave gives the user back once nothing has waited for a while.
+func (h *holders) leave(serial string, in *holder) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if in.conns--; in.conns > 0 {
+		return
+	}
+	wait := in.words.round()
+	if in.far != nil {
+		wait = max(wait, in.far.round())
+	}
+	if in.linger != nil {
+		in.linger.Stop()
+	}
+	in.linger = time.AfterFunc(wait+lingerTime, func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if in.conns == 0 && h.by[serial] == in {
+			delete(h.by, serial)
+			in.stop()
+		}
+	})
+}

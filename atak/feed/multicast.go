@@ -1,0 +1,75 @@
+package feed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"golang.org/x/net/ipv4"
+	"golang.org/x/sync/errgroup"
+)
+
+// multicast serves the three groups of one interface. What is sent is not routed further.
+func (f *Feed) multicast(ctx context.Context) error {
+	wire, err := net.InterfaceByName(f.Interface)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", f.Interface, err)
+	}
+	conns := map[netip.AddrPort]*ipv4.PacketConn{}
+	closeAll := func() {
+		for _, c := range conns {
+			c.Close()
+		}
+	}
+	defer closeAll()
+	for _, at := range []netip.AddrPort{Situation, Chat, Beacons} {
+		udp, err := net.ListenMulticastUDP("udp4", wire, net.UDPAddrFromAddrPort(at))
+		if err != nil {
+			return err
+		}
+		c := ipv4.NewPacketConn(udp)
+		conns[at] = c
+		// A client or another node may run on this machine.
+		if err := errors.Join(c.SetMulticastLoopback(true), c.SetMulticastTTL(1), c.SetControlMessage(ipv4.FlagInterface|ipv4.FlagDst, true)); err != nil {
+			return fmt.Errorf("interface %s: %w", f.Interface, err)
+		}
+	}
+	l := f.newLAN(func(to netip.AddrPort, b []byte) error {
+		_, err := conns[to].WriteTo(b, nil, net.UDPAddrFromAddrPort(to))
+		return err
+	})
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { l.run(ctx); closeAll(); return nil })
+	g.Go(func() (err error) { // an interface that was made anew is another
+		watch, stop := context.WithCancel(ctx)
+		defer stop()
+		every(watch, peerTime, func() {
+			if now, gone := net.InterfaceByName(f.Interface); gone != nil || now.Index != wire.Index {
+				err = fmt.Errorf("interface %s has gone", f.Interface)
+				stop()
+			}
+		})
+		return err
+	})
+	for at, c := range conns {
+		take := l.receive
+		if at == Beacons {
+			take = l.beacon
+		}
+		g.Go(func() error {
+			for buf := make([]byte, maxEvent); ; {
+				n, how, from, err := c.ReadFrom(buf)
+				if err != nil {
+					return err
+				}
+				// The socket hears the port on every interface.
+				if how != nil && how.IfIndex == wire.Index && how.Dst.Equal(at.Addr().AsSlice()) {
+					take(buf[:n], from.(*net.UDPAddr))
+				}
+			}
+		})
+	}
+	return g.Wait()
+}

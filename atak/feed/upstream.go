@@ -1,0 +1,191 @@
+package feed
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	pkcs12 "software.sslmate.com/src/go-pkcs12"
+
+	"outrider/atak/cot"
+	"outrider/atak/stream"
+	"outrider/atak/tak"
+)
+
+const (
+	pingTime   = 10 * time.Second
+	silentTime = 45 * time.Second // of a server that is given up
+	dialTime   = 20 * time.Second
+)
+
+// upstream is a client of another TAK server. What is to leave waits, in memory, while
+// the server is away.
+func (f *Feed) upstream(ctx context.Context) {
+	var o *outlet
+	made := make(chan struct{})
+	o = f.newOutlet(func(w Word) {
+		<-made
+		if j, ok := o.news(w); ok {
+			o.queue(j)
+		}
+	})
+	close(made)
+	var beside sync.WaitGroup
+	defer o.group.Close()
+	defer beside.Wait()
+	beside.Go(func() { o.run(ctx) })
+	beside.Go(func() { // keeps the gateway open, or nothing would be heard
+		every(ctx, lookTime, func() { _, _, _ = o.group.Look(ctx) })
+	})
+	f.persist(ctx, o.connect)
+}
+
+func (o *outlet) connect(ctx context.Context) error {
+	conn, err := o.dial(ctx)
+	if err != nil {
+		return fmt.Errorf("the server is not reached: %w", err)
+	}
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	context.AfterFunc(ctx, func() { conn.Close() })
+	var writing sync.Mutex
+	write := func(e cot.Event) bool {
+		writing.Lock()
+		defer writing.Unlock()
+		err := conn.SetWriteDeadline(time.Now().Add(silentTime))
+		if err == nil {
+			_, err = conn.Write(tak.AppendDocument(nil, e.XML()))
+		}
+		if err != nil {
+			stop()
+		}
+		return err == nil
+	}
+	beside.Go(func() {
+		every(ctx, pingTime, func() { write(stream.Now("outrider-"+o.Name+"-ping", stream.TypePing, pingTime)) })
+	})
+	// Only a server that has said something has taken our certificate.
+	accepted := sync.OnceFunc(func() {
+		beside.Go(func() { every(ctx, lookTime, func() { o.look(ctx, o.group) }) })
+		beside.Go(func() {
+			every(ctx, repeatTime, func() {
+				for _, j := range o.standing() {
+					o.queue(j)
+				}
+			})
+		})
+		beside.Go(func() {
+			o.out.run(ctx, func(j job) {
+				if ctx.Err() != nil || o.mayLeave(context.WithoutCancel(ctx), j) && !write(j.Event) {
+					o.queue(j) // for the next connection
+				}
+			})
+		})
+	})
+	err = o.events(stream.Patient(conn, silentTime), nil, func(j job) {
+		if accepted(); o.admit(&j) {
+			o.came(&j.Event)
+			o.show(j)
+			o.carry(j)
+		}
+	})
+	return fmt.Errorf("the connection to the server has ended: %w", err)
+}
+
+func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
+	plain := &net.Dialer{Timeout: dialTime}
+	if f.Way == PlainServer {
+		return plain.DialContext(ctx, "tcp", f.Remote)
+	}
+	conf, err := f.clientTLS()
+	if err != nil {
+		return nil, err
+	}
+	return (&tls.Dialer{NetDialer: plain, Config: conf}).DialContext(ctx, "tcp", f.Remote)
+}
+
+// clientTLS reads the files anew, so that they can be renewed under a node that runs.
+func (f *Feed) clientTLS() (*tls.Config, error) {
+	var failed error
+	read := func(path string) []byte {
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(f.Dir, path)
+		}
+		b, err := os.ReadFile(path)
+		failed = errors.Join(failed, err)
+		return b
+	}
+	own, trust, password := read(f.Cert), read(f.Trust), "atakatak"
+	if f.PasswordFile != "" {
+		password = strings.TrimRight(string(read(f.PasswordFile)), "\r\n")
+	}
+	if failed != nil {
+		return nil, failed
+	}
+	cert, err := keyPair(own, password)
+	if err != nil {
+		return nil, fmt.Errorf("%s holds no certificate with its key: %w", f.Cert, err)
+	}
+	roots, err := authorities(trust, password)
+	if err != nil {
+		return nil, fmt.Errorf("%s holds no certificates: %w", f.Trust, err)
+	}
+	return &tls.Config{
+		MinVersion:           tls.VersionTLS12,
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
+		// TAK servers are seldom named in their certificates as they are reached. As ATAK
+		// does, the chain is checked and the name is not.
+		InsecureSkipVerify: true,
+		VerifyConnection: func(s tls.ConnectionState) error {
+			between := x509.NewCertPool()
+			for _, c := range s.PeerCertificates[1:] {
+				between.AddCert(c)
+			}
+			_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
+			return err
+		},
+	}, nil
+}
+
+func isPEM(b []byte) bool { return bytes.Contains(b, []byte("-----BEGIN ")) }
+
+func keyPair(b []byte, password string) (tls.Certificate, error) {
+	if isPEM(b) {
+		return tls.X509KeyPair(b, b)
+	}
+	key, leaf, chain, err := pkcs12.DecodeChain(b, password)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	cert := tls.Certificate{PrivateKey: key, Certificate: [][]byte{leaf.Raw}}
+	for _, c := range chain {
+		cert.Certificate = append(cert.Certificate, c.Raw)
+	}
+	return cert, nil
+}
+
+func authorities(b []byte, password string) (*x509.CertPool, error) {
+	pool := x509.NewCertPool()
+	if isPEM(b) && pool.AppendCertsFromPEM(b) {
+		return pool, nil
+	}
+	list, err := pkcs12.DecodeTrustStore(b, password)
+	if err != nil {
+		return nil, fmt.Errorf("%w; write it as PEM: openssl pkcs12 -legacy -nokeys -in FILE", err)
+	}
+	for _, c := range list {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}

@@ -1,0 +1,69 @@
+package stream
+
+import (
+	"crypto/rand"
+	"strconv"
+	"time"
+
+	"outrider/atak/cot"
+)
+
+// Types of the events that belong to a connection and are never passed on.
+const (
+	TypePing    = "t-x-c-t"
+	TypePong    = "t-x-c-t-r"
+	TypeOffer   = "t-x-takp-v"
+	TypeRequest = "t-x-takp-q"
+	TypeAnswer  = "t-x-takp-r"
+)
+
+// Now makes an event of now that is nowhere.
+func Now(uid, kind string, holds time.Duration, detail ...cot.Element) cot.Event {
+	now := time.Now().UTC().Truncate(time.Millisecond)
+	return cot.Event{UID: uid, Type: kind, How: "m-g", Time: now, Start: now, Stale: now.Add(holds), Point: cot.NoPoint, Detail: detail}
+}
+
+// Control makes an event of the negotiation of a version.
+func Control(kind string, child ...cot.Element) cot.Event {
+	e := Now("protouid", kind, time.Minute, cot.E("TakControl").With(child...))
+	e.Point = cot.Point{CE: 999999, LE: 999999}
+	return e
+}
+
+// Offer is a server's first word: that it speaks version 1.
+func Offer(version string) *Packet {
+	return Pack(Control(TypeOffer, cot.E("TakProtocolSupport", "version", "1"), cot.E("TakServerVersionInfo", "serverVersion", "Outrider-"+version, "apiVersion", "3")))
+}
+
+// Answer returns a server's answer to a ping or to a request for a version, and nil
+// for every other event.
+func Answer(e *cot.Event) *Packet {
+	switch e.Type {
+	case TypePing:
+		return Pack(Now("takPong", TypePong, 20*time.Second))
+	case TypeRequest:
+		yes := e.Find("TakControl").Child("TakRequest").Attr("version") == "1"
+		p := Pack(Control(TypeAnswer, cot.E("TakResponse", "status", strconv.FormatBool(yes))))
+		p.switches = yes
+		return p
+	}
+	return nil
+}
+
+// Everyone is the chat that every client has.
+const Everyone = "All Chat Rooms"
+
+// Say makes a text in the chat that every client has.
+func Say(uid, callsign, id, text string) cot.Event {
+	e := Now("GeoChat."+uid+"."+Everyone+"."+id, "b-t-f", 24*time.Hour,
+		cot.E("__chat", "parent", "RootContactGroup", "groupOwner", "false", "messageId", id, "chatroom", Everyone, "id", Everyone, "senderCallsign", callsign).
+			With(cot.E("chatgrp", "uid0", uid, "uid1", Everyone, "id", Everyone)),
+		cot.E("link", "uid", uid, "type", "a-f-G-U-C", "relation", "p-p"))
+	remarks := cot.E("remarks", "source", "BAO.F.ATAK."+uid, "to", Everyone, "time", e.Time.Format(time.RFC3339Nano))
+	remarks.Text = text
+	e.How, e.Detail = "h-g-i-g-o", append(e.Detail, remarks)
+	return e
+}
+
+// Notice makes a text of the node for a client of which nothing is known.
+func Notice(text string) *Packet { return Pack(Say("OUTRIDER.node", "Outrider", rand.Text(), text)) }

@@ -1,0 +1,242 @@
+package stream
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Limits of a Queue.
+const (
+	MaxQueue = 4096    // events that wait for one reader
+	MaxBytes = 4 << 20 // and their bytes
+
+	lagTime    = 2 * time.Second       // a reader whose oldest event has waited so long lags
+	tellTime   = 30 * time.Second      // between two words about what was shed
+	gatherTime = 10 * time.Millisecond // between two writes that are not full: a write costs more than many events
+	burst      = 8                     // writes that need not wait for that after a rest
+	batchBytes = 32 << 10
+	writeTime  = 20 * time.Second // for a write to be taken, and more for its bytes
+	slowest    = 256              // bytes a second
+)
+
+// A Queue holds events for one reader.
+type Queue struct {
+	losses *Losses
+	tell   func(text string)
+	wake   chan struct{}
+
+	mu      sync.Mutex
+	list    []waiting
+	bytes   int
+	ended   bool
+	thinned time.Time
+	untold  int           // positions shed since the reader was told
+	room    chan struct{} // closed when there is room again; nil while nobody waits
+}
+
+type waiting struct {
+	*Packet
+	since time.Time
+}
+
+// NewQueue makes a Queue. It calls tell, from Write, with words for its reader.
+func NewQueue(losses *Losses, tell func(text string)) *Queue {
+	return &Queue{losses: losses, tell: tell, wake: make(chan struct{}, 1)}
+}
+
+// Put adds a packet. It reports, once, that the queue has overflowed: the caller
+// then closes the connection.
+func (q *Queue) Put(p *Packet) (overflow bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.ended {
+		return false
+	}
+	q.list, q.bytes = append(q.list, waiting{p, time.Now()}), q.bytes+p.size
+	if q.over(4) {
+		q.thin()
+		q.shed(func(w waiting) bool { return q.over(3) })
+	}
+	if q.over(4) {
+		q.losses.Add(Connection, Slow, 1)
+		q.end()
+		return true
+	}
+	if len(q.list) == 1 {
+		select {
+		case q.wake <- struct{}{}:
+		default:
+		}
+	}
+	return false
+}
+
+// over tells whether more than so many quarters are used.
+func (q *Queue) over(quarters int) bool {
+	return len(q.list) > MaxQueue/4*quarters || q.bytes > MaxBytes/4*quarters
+}
+
+// thin sheds the positions that a later event of the same thing has overtaken.
+func (q *Queue) thin() {
+	last := make(map[string]*Packet)
+	for _, w := range q.list {
+		if w.position {
+			last[w.Event.UID] = w.Packet
+		}
+	}
+	q.shed(func(w waiting) bool { return last[w.Event.UID] != w.Packet })
+	q.thinned = time.Now()
+}
+
+// shed goes through the positions, oldest first, and drops those for which drop
+// holds. drop sees the queue's size without those dropped before.
+func (q *Queue) shed(drop func(waiting) bool) {
+	all, kept := q.list, q.list[:0]
+	for _, w := range all {
+		if w.position && drop(w) {
+			q.list, q.bytes = q.list[:len(q.list)-1], q.bytes-w.size
+		} else {
+			kept = append(kept, w)
+		}
+	}
+	clear(all[len(kept):])
+	if n := len(all) - len(kept); n > 0 {
+		q.untold += n
+		q.losses.Add(Position, Slow, n)
+	}
+}
+
+func (q *Queue) end() {
+	q.ended, q.list, q.bytes = true, nil, 0
+	q.release()
+}
+
+func (q *Queue) release() {
+	if q.room != nil && !q.over(2) {
+		close(q.room)
+		q.room = nil
+	}
+}
+
+// Pace waits until the queue is half empty. Who has much to say at once calls it
+// between events, or a reader that takes all in good time would seem to lag.
+func (q *Queue) Pace(ctx context.Context) {
+	q.mu.Lock()
+	if q.room == nil && q.over(2) {
+		q.room = make(chan struct{})
+	}
+	room := q.room
+	q.mu.Unlock()
+	if room != nil {
+		select {
+		case <-room:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// take moves the next packets to batch, and says whether more wait.
+func (q *Queue) take(batch []*Packet) (_ []*Packet, more bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if now := time.Now(); len(q.list) > 0 && now.Sub(q.list[0].since) >= lagTime && now.Sub(q.thinned) >= lagTime {
+		q.thin()
+	}
+	n := 0
+	for size := 0; n < len(q.list) && size < 2*batchBytes; n++ { // an event is about half its size when written
+		batch, size, q.bytes = append(batch, q.list[n].Packet), size+q.list[n].size, q.bytes-q.list[n].size
+	}
+	if q.list = slices.Delete(q.list, 0, n); len(q.list) == 0 && cap(q.list) > MaxQueue/8 {
+		q.list = nil
+	}
+	q.release()
+	return batch, len(q.list) > 0
+}
+
+// report tells the reader of what was shed, if that is due. It returns how long
+// until what remains is; 0 when nothing remains.
+func (q *Queue) report(told *time.Time) time.Duration {
+	q.mu.Lock()
+	n, wait := q.untold, tellTime-time.Since(*told)
+	if wait <= 0 {
+		q.untold = 0
+	}
+	q.mu.Unlock()
+	switch {
+	case n == 0:
+		return 0
+	case wait > 0:
+		return wait
+	}
+	*told = time.Now()
+	q.tell(fmt.Sprintf("Your connection is too slow: %d old positions were left out. No chat was.", n))
+	return 0
+}
+
+var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 2*batchBytes); return &b }}
+
+// Write writes what is put, in order, until ctx ends or a write fails. The queue
+// takes nothing afterwards.
+func (q *Queue) Write(ctx context.Context, conn net.Conn) error {
+	defer func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.end()
+	}()
+	var (
+		batch        []*Packet
+		frames, more bool
+		next         time.Time // of the next write
+		told         = time.Now().Add(-tellTime)
+	)
+	for ctx.Err() == nil {
+		wait := q.report(&told)
+		if batch, more = q.take(batch[:0]); len(batch) == 0 {
+			var due <-chan time.Time
+			if wait > 0 {
+				due = time.After(wait)
+			}
+			select {
+			case <-q.wake:
+			case <-due:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if err := write(conn, batch, &frames); err != nil {
+			return err
+		}
+		clear(batch)
+		if rested := time.Now().Add(-burst * gatherTime); next.Before(rested) {
+			next = rested
+		}
+		if !more {
+			next = next.Add(gatherTime)
+			time.Sleep(time.Until(next))
+		}
+	}
+	return nil
+}
+
+func write(conn net.Conn, batch []*Packet, frames *bool) error {
+	buffer := buffers.Get().(*[]byte)
+	defer buffers.Put(buffer)
+	b := *buffer
+	for _, p := range batch {
+		if *frames {
+			b = append(b, p.frame()...)
+		} else {
+			b = append(b, p.document()...)
+		}
+		*frames = *frames || p.switches
+	}
+	if err := conn.SetWriteDeadline(time.Now().Add(writeTime + time.Duration(len(b)/slowest)*time.Second)); err != nil {
+		return err
+	}
+	_, err := conn.Write(b)
+	return err
+}

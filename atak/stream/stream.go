@@ -1,0 +1,164 @@
+// Package stream is one TAK connection as both of its ends need it: events read in
+// either form, a queue that sheds, and a writer that encodes nothing twice.
+//
+// What the package promises:
+//
+//   - A reader that keeps up loses nothing and gets everything in order.
+//   - A reader that lags loses positions only: first those that a newer one has
+//     overtaken, then the oldest. Each is counted, and the reader is told.
+//   - Putting never waits. A queue that is full of what may not be shed ends.
+package stream
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"outrider/atak/cot"
+	"outrider/atak/tak"
+)
+
+// A Packet is an event on its way to any number of readers. Each of its forms is
+// made once, when the first reader needs it.
+type Packet struct {
+	Event cot.Event // not to be changed
+
+	size     int
+	position bool
+	switches bool // frames follow it
+	forms    [2]struct {
+		once  sync.Once
+		bytes []byte
+	}
+}
+
+// Pack makes a Packet.
+func Pack(e cot.Event) *Packet {
+	return &Packet{Event: e, size: 512 + len(e.UID) + sizeOf(e.Detail), position: IsPosition(&e)}
+}
+
+// Switch makes the last packet of version 0: all behind it are written as frames.
+func Switch(e cot.Event) *Packet {
+	p := Pack(e)
+	p.switches = true
+	return p
+}
+
+// IsPosition tells whether an event says where something is just now, so that
+// another will follow. A marker, which is said once, asks to be kept or names its maker.
+func IsPosition(e *cot.Event) bool {
+	return strings.HasPrefix(e.Type, "a-") && e.Find("archive") == nil && e.Find("link").Attr("relation") != "p-p"
+}
+
+// sizeOf is about what elements need in memory.
+func sizeOf(list []cot.Element) (n int) {
+	for _, d := range list {
+		n += 32 + len(d.Text) + sizeOf(d.Children)
+		for _, a := range d.Attrs {
+			n += 32 + len(a.Value)
+		}
+	}
+	return n
+}
+
+func (p *Packet) document() []byte {
+	f := &p.forms[0]
+	f.once.Do(func() { f.bytes = tak.AppendDocument(nil, p.Event.XML()) })
+	return f.bytes
+}
+
+func (p *Packet) frame() []byte {
+	f := &p.forms[1]
+	f.once.Do(func() { f.bytes = tak.AppendFrame(nil, p.Event.Proto()) })
+	return f.bytes
+}
+
+// Parse reads a message. Of a client's <auth> it returns the device's uid alone.
+func Parse(m tak.Message) (e cot.Event, auth bool, err error) {
+	if m.Proto {
+		e, err = cot.ParseProto(m.Data)
+		return e, false, err
+	}
+	if e, err = cot.ParseXML(m.Data); err == nil {
+		return e, false, nil
+	}
+	if root, rerr := cot.ParseElement(m.Data); rerr == nil && root.Name == "auth" {
+		return cot.Event{UID: root.Child("cot").Attr("uid")}, true, nil
+	}
+	return e, false, err
+}
+
+// Patient gives each read of a connection that much time.
+func Patient(c net.Conn, idle time.Duration) *tak.Reader { return tak.NewReader(patient{c, idle}) }
+
+type patient struct {
+	net.Conn
+	idle time.Duration
+}
+
+func (p patient) Read(b []byte) (int, error) {
+	if err := p.SetReadDeadline(time.Now().Add(p.idle)); err != nil {
+		return 0, err
+	}
+	return p.Conn.Read(b)
+}
+
+// DeafTime is how long a device that was lost without a word holds its connection.
+// A quarter of an hour is usual.
+const DeafTime = 45 * time.Second
+
+// unsent bounds what waits in the kernel, where nothing can be shed.
+const unsent = 64 << 10
+
+// Listen opens a TCP port whose connections notice lost devices.
+func Listen(addr string) (net.Listener, error) {
+	conf := net.ListenConfig{
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: DeafTime / 3, Interval: DeafTime / 3, Count: 2},
+		Control: func(_, _ string, raw syscall.RawConn) error {
+			var set error
+			err := raw.Control(func(fd uintptr) { // connections inherit them
+				set = errors.Join(
+					unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(DeafTime.Milliseconds())),
+					unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent))
+			})
+			return errors.Join(err, set)
+		},
+	}
+	l, err := conf.Listen(context.Background(), "tcp", addr)
+	if err != nil {
+		return nil, fmt.Errorf("atak: listen: %w", err)
+	}
+	return l, nil
+}
+
+// Serve calls serve for each connection of l until ctx ends or l fails. When it
+// returns, l and every connection are closed and every call has returned.
+func Serve(ctx context.Context, l net.Listener, serve func(context.Context, net.Conn)) error {
+	var all sync.WaitGroup
+	defer all.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	defer l.Close()
+	context.AfterFunc(ctx, func() { l.Close() })
+	for {
+		conn, err := l.Accept()
+		if ctx.Err() != nil && err != nil {
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("atak: accept: %w", err)
+		}
+		all.Go(func() {
+			defer conn.Close()
+			defer context.AfterFunc(ctx, func() { conn.Close() })()
+			serve(ctx, conn)
+		})
+	}
+}

@@ -1,0 +1,136 @@
+// Package tak proves the page's way of connecting a TAK client, with a real node.
+package tak
+
+import (
+	"archive/zip"
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"fmt"
+	"image"
+	"image/color"
+	"io"
+	"net/http"
+	"net/url"
+	"path"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/makiuchi-d/gozxing"
+	"github.com/makiuchi-d/gozxing/qrcode"
+	pkcs12 "software.sslmate.com/src/go-pkcs12"
+
+	"outrider/field-tests/browser/rig"
+	"outrider/field-tests/scenario"
+)
+
+func TestMain(m *testing.M) { rig.Main(m) }
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+// scan reads the QR code as the page has drawn it.
+func scan(s rig.Screen) string {
+	const scale = 4
+	side := rig.Eval[int](s, `document.querySelector('#tak-qr').viewBox.baseVal.width`)
+	picture := image.NewGray(image.Rect(0, 0, side*scale, side*scale))
+	copy(picture.Pix, bytes.Repeat([]byte{255}, len(picture.Pix)))
+	for _, run := range regexp.MustCompile(`M(\d+) (\d+)h(\d+)`).FindAllStringSubmatch(rig.Eval[string](s, `document.querySelector('#tak-qr path').getAttribute('d')`), -1) {
+		x, y, n := must(strconv.Atoi(run[1])), must(strconv.Atoi(run[2])), must(strconv.Atoi(run[3]))
+		for i := range n * scale * scale {
+			picture.SetGray(x*scale+i/scale, y*scale+i%scale, color.Gray{})
+		}
+	}
+	hints := map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_PURE_BARCODE: true}
+	return must(qrcode.NewQRCodeReader().Decode(must(gozxing.NewBinaryBitmapFromImage(picture)), hints)).GetText()
+}
+
+// trusted returns the CA of the package behind the page's link.
+func trusted(s rig.Screen) *x509.CertPool {
+	raw := must(base64.StdEncoding.DecodeString(rig.Eval[string](s,
+		`fetch(document.querySelector('#tak-trust').href).then((r) => r.arrayBuffer()).then((b) => btoa(String.fromCharCode(...new Uint8Array(b))))`)))
+	pool := x509.NewCertPool()
+	for _, f := range must(zip.NewReader(bytes.NewReader(raw), int64(len(raw)))).File {
+		if path.Ext(f.Name) == ".p12" {
+			pool.AddCert(must(pkcs12.DecodeTrustStore(must(io.ReadAll(must(f.Open()))), "atakatak"))[0])
+		}
+	}
+	return pool
+}
+
+func TestAPhoneEnrolsFromThePage(t *testing.T) {
+	alice, _ := rig.Two(t)
+	open := func() rig.Screen {
+		s := alice.Phone()
+		s.Tap(`[data-nav="more"]`, "")
+		s.Tap("#more-tak", "ATAK")
+		return s
+	}
+	open().Shows("dialog", "bridge of this node is off")
+
+	ports := must(scenario.NewBox(t.TempDir(), "ports", "", "127.0.0.1"))
+	rig.Must(t, alice.Stop())
+	rig.Must(t, alice.Append(fmt.Sprintf("[atak]\nenabled = true\nlisten = \"127.0.0.1:%d\"\nlisten_https = \"127.0.0.1:0\"\nlisten_enroll = \"127.0.0.1:%d\"\n", ports.Gossip, ports.Mesh)))
+	rig.Must(t, alice.Up(alice.Ctx))
+	s := open()
+	s.Shows("#tak-devices", "None is enrolled")
+	press := func(password, button string) {
+		rig.Eval[string](s, fmt.Sprintf(`document.querySelector('#tak-password').value = %q`, password))
+		s.Tap("dialog button", button)
+	}
+	press("not hers", "Get a one-time password")
+	s.Shows(".tak-problem", "not your password")
+	press(scenario.UserPassword, "Get a one-time password")
+	s.Shows("#tak-link", "Open in ATAK")
+	s.Judge("tak-invitation")
+
+	link := must(url.Parse(scan(s)))
+	asked := link.Query()
+	if link.Scheme != "tak" || asked.Get("host") != fmt.Sprint("127.0.0.1:", ports.Gossip) || asked.Get("username") != "alice" {
+		t.Fatalf("the code says %s", link)
+	}
+	s.Shows("#tak-token", asked.Get("token"))
+	csr := must(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
+	req := must(http.NewRequest("POST", fmt.Sprintf("https://127.0.0.1:%d/Marti/api/tls/signClient/v2", ports.Mesh), strings.NewReader(base64.StdEncoding.EncodeToString(csr))))
+	req.SetBasicAuth(asked.Get("username"), asked.Get("token"))
+	resp := must((&http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted(s)}, DisableKeepAlives: true}).RoundTrip(req))
+	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+		t.Fatal(resp.Status)
+	}
+	s.Shows("#tak-result", "Your device is enrolled")
+	s.Tap("#tak-devices button", "Withdraw")
+	s.Shows("#tak-devices", "None is enrolled")
+
+	s.Tap("dialog label", "iTAK")
+	press(scenario.UserPassword, "Get all in one file")
+	s.Shows(`#tak-package[download="outrider-itak.zip"]`, "Save")
+	s.Shows("#tak-devices", "since")
+
+	// Another user of the node neither sees nor withdraws it, and cannot enrol in her name.
+	hers := strings.Fields(strings.Split(alice.Run("atak", "list"), "\n")[1])[0]
+	rig.Must(t, alice.HostUser(alice.Ctx, "carol"))
+	carol := alice
+	carol.User = "carol"
+	s = carol.Phone()
+	ask := func(method, path, body string) string {
+		return rig.Eval[string](s, fmt.Sprintf(`fetch('/v1/atak/%s', {method: %q, headers: {'X-Outrider': '1', 'Content-Type': 'application/json'}, body: %q || undefined}).then(async (r) => r.status + await r.text())`, path, method, body))
+	}
+	asAlice := fmt.Sprintf(`{"name": "alice", "password": %q}`, scenario.UserPassword)
+	for want, got := range map[string]string{
+		`"clients":[]`: ask("GET", "devices", ""), "404": ask("DELETE", "devices/"+hers, ""), `"name":"carol"`: ask("POST", "devices/invite", asAlice), "403": ask("PUT", "gateway", asAlice),
+	} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %s in %.200s", want, got)
+		}
+	}
+}

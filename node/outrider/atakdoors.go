@@ -1,0 +1,164 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/netip"
+	"os"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"outrider/atak/relay"
+	"outrider/atak/stream"
+	"outrider/atak/tak"
+	"outrider/node/api/wire"
+)
+
+// takPassword asks for a user's password, once it is known that the node runs.
+func (a *app) takPassword(ctx context.Context, name, file string) (string, error) {
+	c, err := a.client()
+	if err != nil {
+		return "", err
+	}
+	if !running(ctx, c.dir) {
+		return "", c.transportError(ctx, fs.ErrNotExist)
+	}
+	password, err := a.password(ctx, file, "Password of "+name)
+	return string(password), err
+}
+
+func (a *app) atakInviteCmd() *cobra.Command {
+	var e atakEnrolment
+	c := &cobra.Command{
+		Use:   "invite NAME",
+		Short: "Let a user's TAK client enrol with a one-time password",
+		Long: `Invite makes a one-time password with which a TAK client gets its certificate
+from this node. The client makes its key itself, so the key is in no file. The
+password is good for 15 minutes; port 8446 is open only while one is.
+
+The client must know this node first: import the trust package, which holds no
+secret and is the same for all. Then open the link, or type name and password.
+Users can do all this themselves on the page, under More.`,
+		Example:     "  outrider atak invite alice --trust trust.zip",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
+		RunE:        func(cmd *cobra.Command, args []string) error { return a.atakInvite(cmd.Context(), args[0], e) },
+	}
+	c.Flags().StringVar(&e.to, "trust", "", "write the trust package to this new file")
+	e.flags(c)
+	return c
+}
+
+func (a *app) atakInvite(ctx context.Context, name string, e atakEnrolment) error {
+	if _, err := os.Lstat(e.to); err == nil {
+		return &failure{exit: exitConflict, code: "exists", message: e.to + " exists already and was not touched", hint: "name another file with --trust"}
+	}
+	password, err := a.takPassword(ctx, name, e.passwordFile)
+	if err != nil {
+		return err
+	}
+	var inv wire.TAKInvitation
+	err = a.do(ctx, http.MethodPost, "/v1/atak/invitations", wire.NewTAKClient{Name: name, Password: password, Host: e.address, Layout: e.layout}, &inv, func() {
+		link, code := inv.Link, inv.QR
+		if e.layout == "itak" {
+			link, code = inv.ITAK, inv.ITAKQR
+		}
+		if f, ok := a.out.(*os.File); ok && term.IsTerminal(int(f.Fd())) && len(code) > 0 {
+			a.printf("%s\n", drawQR(len(code), func(x, y int) bool { return x < len(code[y]) && code[y][x] == '1' }))
+		}
+		a.printf("%s\n\nserver    %s, enrolment on port %d\nname      %s\npassword  %s (once, for 15 minutes)\n", clean(link), clean(inv.Host), inv.Port, clean(inv.Name), clean(inv.Token))
+	})
+	if err != nil || e.to == "" {
+		return err
+	}
+	if err := os.WriteFile(e.to, inv.Trust, 0o600); err != nil {
+		return &failure{exit: exitUsage, code: "no_file", message: "write trust package: " + err.Error()}
+	}
+	return nil
+}
+
+func (a *app) atakGatewayCmd() *cobra.Command {
+	var passwordFile string
+	c := &cobra.Command{
+		Use:   "gateway NAME",
+		Short: "Name the user as whom feeds, multicast and a TAK server speak",
+		Long: `Gateway lets this node act as NAME without a password, for the entries of
+atak.feeds. What they bring is sent as that user's messages, to groups that the
+user is in. A node has one gateway; outrider atak withdraw ends it.
+
+The node keeps this user's keys open, and whoever takes the node reads what the
+user can. So make a user for this alone, and add it only to the groups it serves.
+See outrider help feeds.`,
+		Example:     "  outrider atak gateway tower",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			password, err := a.takPassword(cmd.Context(), args[0], passwordFile)
+			if err != nil {
+				return err
+			}
+			var made wire.TAKClient
+			return a.do(cmd.Context(), http.MethodPut, "/v1/atak/gateway", wire.NewTAKClient{Name: args[0], Password: password}, &made, func() {
+				a.printf("%s is this node's gateway. Whoever takes the node reads what %[1]s can.\n", clean(made.Name))
+			})
+		},
+	}
+	passwordFlag(c, &passwordFile, "password-file", "the user's password")
+	return c
+}
+
+func (a *app) atakServeCmd() *cobra.Command {
+	var (
+		dev    bool
+		listen string
+	)
+	c := &cobra.Command{
+		Use:   "serve --dev",
+		Short: "Run a bridge without a node, for load tools",
+		Long: `Serve passes events between TAK clients on this machine, in plain TCP, as XML or
+protobuf. It has the bridge's reader, queues and writer. It has no users, no
+sealing, no mesh and no disk, and so listens on loopback only. When it is stopped
+it prints what it has refused or shed.`,
+		Example:     "  outrider atak serve --dev",
+		Args:        cobra.NoArgs,
+		Annotations: exits(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if !dev {
+				return usageError("serve is for trying and measuring, and needs --dev; a node's bridge is turned on in outrider.toml")
+			}
+			if at, err := netip.ParseAddrPort(listen); err != nil || !at.Addr().IsLoopback() {
+				return usageError("%q is no loopback address with a port: nothing here is protected", shorten(listen))
+			}
+			return a.atakServe(cmd.Context(), listen)
+		},
+	}
+	c.Flags().BoolVar(&dev, "dev", false, "yes, without users, sealing and mesh")
+	c.Flags().StringVar(&listen, "listen", fmt.Sprint("127.0.0.1:", tak.PortPlain), "loopback address and port")
+	return c
+}
+
+func (a *app) atakServe(ctx context.Context, listen string) error {
+	l, err := stream.Listen(listen)
+	if err != nil {
+		return &failure{exit: exitFailed, code: "listen", message: err.Error(), hint: "name another port with --listen"}
+	}
+	r := relay.Relay{Version: "dev"}
+	if a.json {
+		err = a.emit(map[string]string{"listen": l.Addr().String()})
+	} else {
+		a.printf("listening on %s, plain TCP\n", l.Addr())
+	}
+	err = errors.Join(err, r.Serve(ctx, l))
+	for _, lost := range r.Losses.All() {
+		if a.json {
+			err = errors.Join(err, a.emit(wire.HealthLoss{Kind: string(lost.Kind), Reason: string(lost.Reason), Count: lost.Count}))
+		} else {
+			a.printf("lost: %d %s (%s)\n", lost.Count, lost.Kind, lost.Reason)
+		}
+	}
+	return errors.Join(err, a.werr)
+}

@@ -1,0 +1,137 @@
+package tak
+
+import (
+	"context"
+	"crypto"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"outrider/atak/enrol"
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/api/devices"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+)
+
+var _ devices.Bridge = (*Bridge)(nil)
+
+func asked(c wire.NewTAKClient) api.NewTAKClient {
+	return api.NewTAKClient{Name: c.Name, Password: []byte(c.Password), Host: c.Host, Layout: c.Layout}
+}
+
+// Devices lists a user's certificates.
+func (b *Bridge) Devices(ctx context.Context, user identity.UserID) (wire.TAKDevices, error) {
+	out := wire.TAKDevices{Enabled: b != nil, Clients: []wire.TAKClient{}}
+	if b == nil {
+		return out, nil
+	}
+	all, err := b.Clients(ctx)
+	slices.SortFunc(all, func(a, b api.TAKClient) int { return a.Since.Compare(b.Since) })
+	for _, c := range all {
+		if c.User == user {
+			out.Clients = append(out.Clients, c.Wire())
+		}
+	}
+	return out, err
+}
+
+// Forget withdraws a certificate if it is the user's.
+func (b *Bridge) Forget(ctx context.Context, user identity.UserID, id string) error {
+	own, err := b.Devices(ctx, user)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(own.Clients, func(c wire.TAKClient) bool { return c.ID == id }) {
+		return fmt.Errorf("no such TAK client: %w", chat.ErrNotFound)
+	}
+	return b.Withdraw(ctx, id)
+}
+
+// Trust makes the package with which a client knows this node before it enrols.
+func (b *Bridge) Trust(host, layout string) ([]byte, error) {
+	e, err := b.enrolment(host, layout)
+	if err != nil {
+		return nil, err
+	}
+	return b.ca.TrustPackage(e)
+}
+
+// Package is Enroll for the page.
+func (b *Bridge) Package(ctx context.Context, c wire.NewTAKClient) (wire.TAKPackage, error) {
+	pkg, made, err := b.Enroll(ctx, asked(c))
+	return wire.TAKPackage{ID: made.ID, Package: pkg}, err
+}
+
+// Invite makes a one-time password for a user's client. Until it is used, the
+// certificate's secret and the keys sealed under it are in memory only.
+func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvitation, error) {
+	e, err := b.enrolment(c.Host, c.Layout)
+	if err != nil {
+		return wire.TAKInvitation{}, err
+	}
+	g, err := b.grant(ctx, asked(c))
+	if err != nil {
+		return wire.TAKInvitation{}, err
+	}
+	server, err := b.ca.ServerCertificate(append(b.node.hostsOf(b.node.Settings.ATAKEnrollAddr().Addr().AsSlice()), e.Host))
+	if err != nil {
+		return wire.TAKInvitation{}, err
+	}
+	trust, err := b.ca.TrustPackage(e)
+	if err != nil {
+		return wire.TAKInvitation{}, err
+	}
+	password, at, err := b.door.Invite(enrol.Invitation{For: g.user.String(), Server: server, Issue: func(key crypto.PublicKey) (*x509.Certificate, error) {
+		if !b.holds(g) {
+			return nil, enrol.ErrVoid
+		}
+		cert, err := b.ca.Sign(g.cred, key)
+		if err != nil {
+			return nil, err
+		}
+		return cert, b.keep(g)
+	}})
+	if err != nil {
+		return wire.TAKInvitation{}, fmt.Errorf("%w: %v", api.ErrATAKPort, err)
+	}
+	return wire.TAKInvitation{
+		ID: g.cred.Serial, Name: g.name, Token: password, Host: e.Host, Port: at.(*net.TCPAddr).Port, Expires: wire.At(b.node.Now().Add(enrol.Life)), Trust: trust,
+		Link: enrol.Link(e.Host, e.StreamPort, g.name, password), ITAK: enrol.ITAK("Outrider "+e.Node, e.Host, e.StreamPort),
+	}, nil
+}
+
+// holds tells whether the user may still act, and has the password that the grant was
+// made with.
+func (b *Bridge) holds(g grant) bool {
+	sealed, err := b.node.Users.Keystore(g.user)
+	return err == nil && slices.Equal(sealed, g.keystore) && b.permitted(g.user) == nil
+}
+
+// watchTime is how long a user who was revoked or frozen stays connected at most.
+const watchTime = time.Second
+
+// watch cuts the connections of users for whom the bridge may act no more.
+func (b *Bridge) watch(ctx context.Context) {
+	tick := time.NewTicker(watchTime)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+		for _, open := range b.srv.Open() {
+			if user, err := identity.ParseUserID(string(open)); err == nil && !b.inGoodStanding(user) {
+				own, _ := b.Devices(ctx, user) // without the list the streams are cut all the same
+				b.srv.Drop(open)
+				for _, c := range own.Clients {
+					b.srv.Withdraw(open, c.ID)
+				}
+			}
+		}
+	}
+}
