@@ -139,7 +139,7 @@ func TestHostileStringsExecuteNothing(t *testing.T) {
 			t.Parallel()
 			var people []fakeapi.Person
 			st := in(t, o, func(s *fakeapi.Server) { people = hostileWorld(s) })
-			st.must(st.Wait("the list", fmt.Sprintf(`document.querySelectorAll('#chat-list a').length === %d`, len(corpus))))
+			st.must(st.Wait("the list", fmt.Sprintf(`(document.querySelector('#chat-list li:last-child')?.scrollIntoView(), document.querySelectorAll('#chat-list a').length === %d)`, len(corpus))))
 			sound(st, "chats")
 			for i, p := range people {
 				st.must(st.Go("#/chats/u/" + p.ID))

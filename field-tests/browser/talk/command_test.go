@@ -14,7 +14,10 @@ import (
 	"outrider/offline/compliance"
 )
 
-func TestMain(m *testing.M) { rig.Main(m) }
+func TestMain(m *testing.M) {
+	rig.Options.Flags = map[string]any{"js-flags": "--expose-gc", "enable-precise-memory-info": true} // for BenchmarkPage
+	rig.Main(m)
+}
 
 const convoy = "group:Convoy"
 

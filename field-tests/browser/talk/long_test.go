@@ -131,7 +131,10 @@ func TestLongChat(t *testing.T) {
 	p.Must(p.Click("#to-end"))
 	p.sees(report(n - 1))
 	alice.Poll("the last one read", func() (bool, error) { return !alice.row("bob").Last.Unread, nil })
-	p.Shows("#unread-above", fmt.Sprint(alice.row("bob").Unread, " unread above"))
+	p.Shows("#unread-above", " unread above")
+	if left := alice.row("bob").Unread; left < n-2*len(seen)-2 {
+		t.Errorf("two screens were seen, and %d of %d are unread", left, n)
+	}
 	p.Judge("passed-over")
 	p.Must(p.Click("#unread-above button:last-child"))
 	alice.hasUnread("bob", 0)

@@ -126,6 +126,12 @@ func TestOnThePage(t *testing.T) {
 	p.tap("Unblock")
 	p.Lacks("dialog button", "Unblock")
 	p.shut()
+	alice.Run("inbox", "block", "carol")
+	p.Lacks("#chat-list", "carol")
+	rig.Must(t, p.OpenChat("carol"))
+	p.menu("blocked")
+	rig.Must(t, p.WaitMessage("move"))
+	rig.Must(t, p.Go("#/chats"))
 	p.Shows("#chat-list", "carol")
 
 	g := phone{alice.Page(browser.PageOptions{Width: 320, Height: 640, Mobile: true, Light: true, Lang: "de"})}

@@ -131,7 +131,7 @@ function onEvent(event) {
     case 'contact': soon('users'); break;
     case 'room': takeRow(data.row); changed('rooms'); break;
     case 'marks': onMarks(data); break;
-    case 'read': takeRow(data.row); soon('thread'); break;
+    case 'read': takeRow(data.row); if (data.row?.id === state.open) soon('thread'); break;
     case 'link': ['nodes', 'contacts', 'status'].filter((part) => state[part]).forEach(soon); break;
     case 'call': onCall(data); break;
     case 'archive': soon('archive'); break;

@@ -60,8 +60,17 @@ export async function addWords(load) {
 /** Whether there is a message of that name; for codes that the node sends. */
 export const has = (key) => Object.hasOwn(en, key);
 
+const formats = new Map();
+
+/** Making a format costs a hundred times as much as using it. */
+function format(Kind, options) {
+  const key = JSON.stringify([Kind.name, locale, options]);
+  if (!formats.has(key)) formats.set(key, new Kind(locale, options));
+  return formats.get(key);
+}
+
 export function number(n, options) {
-  return new Intl.NumberFormat(locale, options).format(n);
+  return format(Intl.NumberFormat, options).format(n);
 }
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB'];
@@ -115,13 +124,13 @@ export const until = (time) => (Date.parse(time) - now()) / 1000;
 /** The time of day, always by the 24-hour clock. */
 export function clock(time) {
   const d = new Date(time);
-  return Number.isNaN(d.getTime()) ? '' : new Intl.DateTimeFormat(locale, { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' }).format(d);
+  return Number.isNaN(d.getTime()) ? '' : format(Intl.DateTimeFormat, { hour: '2-digit', minute: '2-digit', hourCycle: 'h23' }).format(d);
 }
 
 export function fullTime(time) {
   const d = new Date(time);
   if (Number.isNaN(d.getTime())) return t('time.unknown');
-  return new Intl.DateTimeFormat(locale, { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' }).format(d);
+  return format(Intl.DateTimeFormat, { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' }).format(d);
 }
 
 const dayOf = (d) => new Date(d.getFullYear(), d.getMonth(), d.getDate()).getTime();
@@ -134,7 +143,7 @@ export function day(time) {
   if (days === 0) return t('day.today');
   if (days === 1) return t('day.yesterday');
   const options = days > 300 || days < 0 ? { dateStyle: 'medium' } : { weekday: 'long', day: 'numeric', month: 'long' };
-  return new Intl.DateTimeFormat(locale, options).format(d);
+  return format(Intl.DateTimeFormat, options).format(d);
 }
 
 /** The time of a list row: the clock today, else the date. */
@@ -142,5 +151,5 @@ export function shortTime(time) {
   const d = new Date(time);
   if (Number.isNaN(d.getTime())) return '';
   if (dayOf(d) === dayOf(new Date(now()))) return clock(time);
-  return new Intl.DateTimeFormat(locale, { day: 'numeric', month: 'short' }).format(d);
+  return format(Intl.DateTimeFormat, { day: 'numeric', month: 'short' }).format(d);
 }

@@ -20,7 +20,8 @@
  * @property {boolean} newer there are later ones
  * @property {boolean} fresh the node has been asked
  * @property {string} sight the message that the reader is at, '' at the end
- * @property {number} turn counts the loads that replace all messages
+ * @property {number} turn counts the moves
+ * @property {Promise<unknown>} [moving] the one that is on its way
  */
 /**
  * @typedef {{me: Person | null, conversations: Row[] | null, failures: Message[], threads: Map<string, Thread>, open: string | null,

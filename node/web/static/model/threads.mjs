@@ -44,12 +44,14 @@ export async function moveTo(conversation, where = {}, limit = FIRST) {
   const thread = threadOf(conversation);
   const mine = ++thread.turn;
   let at = /** @type {string | null} */ (null);
-  await answered(() => page(conversation, where, limit), (p) => {
+  const moving = answered(() => page(conversation, where, limit), (p) => {
     if (mine !== thread.turn) return;
     at = p.at ?? '';
     Object.assign(thread, { messages: p.messages ?? [], more: p.more === true, newer: p.newer === true, fresh: true, sight: at });
     changed('thread');
   });
+  thread.moving = moving.catch(() => {}).then(() => { if (mine === thread.turn) delete thread.moving; });
+  await moving;
   return at;
 }
 
@@ -58,6 +60,7 @@ export async function reload() {
   const { open } = state;
   const thread = state.threads.get(open ?? '');
   if (!open || !thread) return;
+  while (thread.moving) await thread.moving; // it must not overtake a jump of the reader
   if (!thread.sight) await moveTo(open);
   else await moveTo(open, { around: thread.sight }, STEP).catch((e) => (e.status === 404 ? moveTo(open) : Promise.reject(e)));
 }

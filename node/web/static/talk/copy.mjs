@@ -3,7 +3,7 @@
 import { h } from '../lib/dom.mjs';
 
 /**
- * Copies a text and says whether that worked. A page on http: has no clipboard but the old command.
+ * Copies a text and says whether that worked. A page without TLS has no clipboard but the old command.
  * @param {string} text
  */
 export async function copy(text) {

@@ -6,7 +6,7 @@ import { t } from '../lib/i18n.mjs';
 import { conversationIn, state } from '../model.mjs';
 import { title } from '../ui/chats.mjs';
 import { dialog } from '../ui/parts.mjs';
-import { mark, pressed, readAll, zone } from './calls.mjs';
+import { ask, mark, pressed, readAll, zone } from './calls.mjs';
 import { daysDialog } from './days.mjs';
 import { emptyDialog } from './delete.mjs';
 import { icon } from './icons.mjs';
@@ -26,9 +26,11 @@ const face = (name, words, hint) => [icon(name), h('span', { class: 'row-main' }
  * @param {string} to
  * @param {import('./calls.mjs').Person} person
  */
-export function menuDialog(to, person) {
+export async function menuDialog(to, person) {
   const { body, close } = dialog(title({ in: to, with: person }), { cls: 'sheet' });
   const row = conversationIn(to);
+  /** @type {import('./calls.mjs').Marks | undefined} a conversation that is hidden or has no message has no row */
+  const marks = row ?? await ask('GET', '/marks').then((all) => all.marks.find((/** @type {{in: string}} */ c) => c.in === to), () => undefined);
   const error = h('p', { class: 'error', role: 'alert' });
   const item = (/** @type {string} */ id, /** @type {unknown[]} */ looks, /** @type {(e: Event) => unknown} */ onclick, cls = '') => h('li', h('button', { type: 'button', class: `menu-item ${cls}`, id: `menu-${id}`, onclick }, looks));
   const then = (/** @type {() => void} */ next) => () => { close(); next(); };
@@ -38,8 +40,8 @@ export function menuDialog(to, person) {
     if (leaves) location.hash = '#/chats';
   });
   const toggle = (/** @type {'pinned' | 'muted' | 'blocked' | 'declined'} */ what, /** @type {string} */ name, hides = false) => {
-    const set = Boolean(/** @type {import('./calls.mjs').Marks | null} */ (row)?.[what]);
-    return item(what, face(name, t(`talk.mark.${what}${set ? '.off' : ''}`), what === 'pinned' ? '' : t(`talk.mark.${what}.what`)), call(() => mark(to, { [what]: !set }), hides), hides ? 'danger' : '');
+    const set = Boolean(marks?.[what]);
+    return item(what, face(name, t(`talk.mark.${what}${set ? '.off' : ''}`), what === 'pinned' || set ? '' : t(`talk.mark.${what}.what`)), call(() => mark(to, { [what]: !set }), hides && !set), hides && !set ? 'danger' : '');
   };
   const self = person.id === state.me?.id;
   const group = (/** @type {unknown[]} */ ...items) => (items.some(Boolean) ? h('ul', { class: 'menu' }, items) : null);

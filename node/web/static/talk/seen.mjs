@@ -16,6 +16,9 @@ const AGAIN_MS = 3000;
  */
 export const enough = (box, view) => SHARE * Math.min(box.height, view.height);
 
+/** @type {(a: DOMRect, b: DOMRect) => number} the area that two boxes have in common */
+const shared = (a, b) => Math.max(0, Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top)) * Math.max(0, Math.min(a.right, b.right) - Math.max(a.left, b.left));
+
 const attended = () => document.visibilityState === 'visible' && document.hasFocus() && !document.querySelector('dialog:modal');
 
 /**
@@ -49,9 +52,11 @@ export function reading(scroller, to) {
 
   function look() {
     const view = scroller.getBoundingClientRect();
+    const keys = [...scroller.parentElement?.querySelectorAll('.jump') ?? []].map((el) => el.getBoundingClientRect()); // they lie over the messages
     const stands = (/** @type {HTMLElement} */ el) => {
-      const r = el.getBoundingClientRect();
-      return r.height > 0 && Math.min(r.bottom, view.bottom) - Math.max(r.top, view.top) >= enough(r, view);
+      const r = (el.lastElementChild ?? el).getBoundingClientRect();
+      const open = keys.reduce((area, key) => area - shared(r, key), shared(r, view));
+      return open > 0 && open >= enough(r, view) * r.width;
     };
     const now = new Set(attended() ? [...near].filter(stands).map((el) => el.dataset.id ?? '') : []);
     for (const id of now) {

@@ -33,6 +33,8 @@ export class Timeline {
   #atEnd = true;
   #top = 0; // where the view was last
   #firstNew = '';
+  #sought = '';
+  #watched = false; // it was open before its first message
   #moves = 0; // that are on their way
   #loading = false;
   #left = false;
@@ -63,7 +65,7 @@ export class Timeline {
     this.el = h('div', { class: 'chat-body' }, this.#scroller, this.#up, this.#down);
     this.el.addEventListener('pointerdown', () => {
       this.el.querySelector('.told')?.remove();
-      this.el.querySelector('.sought')?.classList.remove('sought');
+      this.#mark('');
     });
     this.selection = selection(this.#list, () => this.paint());
     this.#reading = reading(this.#scroller, chat.to);
@@ -94,8 +96,9 @@ export class Timeline {
     if (row) {
       state.open = row.id;
       if (row.marked_unread) mark(row.in, { unread: false }).catch(() => {}); // the mark stays
-      if (!this.#linked()) this.jump(row.unread ? { around: 'unread' } : {});
+      if (!this.#linked()) this.jump(row.unread && !this.#watched ? { around: 'unread' } : {});
     }
+    this.#watched = state.conversations !== null;
     this.paint();
   }
 
@@ -181,6 +184,7 @@ export class Timeline {
       if (!m) return;
       el.classList.toggle('follows', follows === true);
       el.classList.toggle('leads', leads === true);
+      el.classList.toggle('sought', m.id === this.#sought);
       this.selection.dress(el, m);
       this.#items.push(el);
       if (m.unread) this.#unread.push(el);
@@ -232,9 +236,14 @@ export class Timeline {
     const [view, r] = [this.#scroller.getBoundingClientRect(), el.getBoundingClientRect()];
     const above = sought ? Math.max(8, (view.height - r.height) / 2) : Math.min(96, view.height / 4);
     this.#scrollTo(this.#scroller.scrollTop + r.top - view.top - above);
-    this.#list.querySelector('.sought')?.classList.remove('sought');
-    el.classList.toggle('sought', sought);
-    if (sought) /** @type {HTMLElement | null} */ (el.querySelector('.state-button'))?.focus({ preventScroll: true });
+    this.#mark(sought ? id : '');
+    if (sought) /** @type {HTMLElement | null} */ (el.querySelector('.bubble'))?.focus({ preventScroll: true });
+  }
+
+  /** @param {string} id */
+  #mark(id) {
+    this.#sought = id;
+    for (const el of this.#items) el.classList.toggle('sought', el.dataset.id === id);
   }
 
   /** Only scrolling up leaves the end: what grows below the view does not. */

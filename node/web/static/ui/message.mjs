@@ -26,7 +26,7 @@ const late = (m) => !isOwn(m) && Date.parse(m.received) - Date.parse(m.sent) > L
 /** What decides whether a message must be drawn again. */
 export const signature = (m) => `${text.print(m)}${endsSoon(m)}${extras(m)}`;
 
-const extras = (m) => [pictures.has(m.id), m.type === 'file' && 'file' in slots, m.type === 'location' && 'position' in slots].join();
+const extras = (m) => [pictures.has(m.id), m.type === 'file' && 'file' in slots].join();
 
 /** Whether a message's last line tells something that the one of the next does not. */
 export const remarkable = (m, next) => (isOwn(m) && stateWord(m) !== stateWord(next)) || late(m) !== late(next) || m.burn_s > 0 ||
@@ -36,7 +36,7 @@ export function messageItem(m) {
   const own = isOwn(m);
   const p = precedenceOf(m);
   const who = own ? t('message.from_you', { time: fullTime(m.sent) }) : t('message.from', { name: nameText(m.from), time: fullTime(m.sent) });
-  const bubble = h('article', { class: `bubble ${p.toLowerCase()}`, 'aria-label': who },
+  const bubble = h('article', { class: `bubble ${p.toLowerCase()}`, 'aria-label': who, tabindex: '-1', 'data-focus': 'bubble' },
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
     own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author')),
     talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
@@ -193,7 +193,7 @@ function positionContent(m) {
       accuracy > 0 ? h('span', { class: 'accuracy' }, ` · ${t('position.accuracy', { m: number(Math.round(accuracy)) })}`) : null),
     isOwn(m) ? null : wayTo(lat, lon),
     note ? h('p', { class: 'note', dir: 'auto' }, text.label(note, 200)) : null,
-    mapKey(m), slots.position?.(m), copyButton(mgrs));
+    mapKey(m), copyButton(mgrs));
 }
 
 function copyButton(value) {

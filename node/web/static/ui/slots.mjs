@@ -5,7 +5,6 @@
 
 /**
  * file makes the content of a file's bubble, and card what stands there without it.
- * position makes what stands under a position.
- * @type {{file?: (m: Message, card: () => Node) => Node, position?: (m: Message) => Node | null}}
+ * @type {{file?: (m: Message, card: () => Node) => Node}}
  */
 export const slots = {};
