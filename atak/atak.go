@@ -6,6 +6,7 @@
 //	GeoChat to one person           <-> text
 //	GeoChat to a group, team or all <-> text in a group or room
 //	data package sent to somebody   <-> file
+//	marker, drawing, route, alert   <-> shared item
 //
 // A client proves itself with a certificate that this node's own CA issued for
 // one user; the certificate also carries the secret that opens the user's
@@ -108,8 +109,8 @@ type User interface {
 
 	OpenFile(ctx context.Context, id MessageID) (io.ReadCloser, error)
 	Read(ctx context.Context, id MessageID) error
-	// Unread returns what the user has not read, oldest first, at most n, and
-	// Positions the newest live position of each other person and the newest
+	// Unread returns what the user has not read or was edited lately, oldest first, at most n, and
+	// Positions the newest live position of each device of others and the newest
 	// marks of others, at most that many, those taken back among them.
 	Unread(ctx context.Context, n int) ([]Message, error)
 	Positions(ctx context.Context, marks int) ([]Message, error)
@@ -134,6 +135,9 @@ type Group struct {
 	MayWrite bool
 	Default  bool // a policy names it, so no user has chosen its title
 	Changes  int  // how often it was changed
+	// Everybody marks the one room that takes what goes to all; Unlisted, that nobody
+	// has said anything in it yet.
+	Everybody, Unlisted bool
 }
 
 // A GroupChange is what is to be different in a group.
@@ -165,6 +169,7 @@ type Message struct {
 	Position  Position
 	File      File
 	Sent      time.Time
+	Edited    time.Time // of a text; zero: never
 	Expires   time.Time
 	Gone      bool // it was taken back; only of marks
 	Unread    bool
@@ -201,6 +206,12 @@ type Position struct {
 	How               string        // as in an event: m-g, h-e
 	Callsign          string        // of the device, if it has one
 	Note              string
+
+	// What a device says of itself; all may be empty.
+	Team, Role, Type string
+	Battery          int    // percent
+	Track            int    // of the user's own: which of their devices at this node
+	Device           string // of another's: tells their devices apart
 }
 
 // Config is what a Server is made of.

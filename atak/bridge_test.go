@@ -45,7 +45,7 @@ func TestL03PositionAndChatAcrossACut(t *testing.T) {
 	a.negotiate()
 	b := nodes[1].device("ANDROID-bb", "bravo")
 	alpha, bravo := nodes[0].user.self.ID, nodes[1].user.self.ID
-	b.wait("the position from before", func(e cot.Event) bool { return e.UID == uidOf(alpha) })
+	b.wait("the position from before", func(e cot.Event) bool { return isAt(e, uidOf(alpha)) })
 
 	a.mesh.setCut(true)
 	a.here(3, 4)
@@ -53,7 +53,7 @@ func TestL03PositionAndChatAcrossACut(t *testing.T) {
 	sent := a.chat(bravo, "7d3c", "moving <now>\n& later")
 	a.send(sent)
 	a.send(sent) // lost answers make clients repeat
-	b.quiet("something across the cut", func(e cot.Event) bool { return e.UID == uidOf(alpha) || e.Type == "b-t-f" })
+	b.quiet("something across the cut", func(e cot.Event) bool { return isAt(e, uidOf(alpha)) || e.Type == "b-t-f" })
 	a.quiet("a receipt across the cut", func(e cot.Event) bool { return e.Type == "b-t-f-d" })
 	a.mesh.setCut(false)
 
@@ -187,7 +187,7 @@ func TestL03ClientThatWasAway(t *testing.T) {
 	nodes[1].stop()
 	nodes[1].start()
 	b := nodes[1].device("ANDROID-bb", "bravo")
-	b.wait("the last position", func(e cot.Event) bool { return e.UID == uidOf(nodes[0].user.self.ID) })
+	b.wait("the last position", func(e cot.Event) bool { return isAt(e, uidOf(nodes[0].user.self.ID)) })
 	c := b.waitText("first")
 	b.waitType("b-f-t-r")
 	b.send(made(c.Find("__chat").Attr("messageId"), "b-t-f-r", "m-g", time.Hour))
@@ -269,7 +269,7 @@ func TestK01ArchiveReaderIsNoContact(t *testing.T) {
 	nodes[2].user.self.Archive = true
 	w.mu.Unlock()
 	a, b := nodes[0].device("ANDROID-aa", "keeper"), nodes[1].device("ANDROID-bb", "bravo")
-	e := b.wait("alpha", func(e cot.Event) bool { return e.UID == uidOf(nodes[0].user.self.ID) })
+	e := b.wait("alpha", func(e cot.Event) bool { return isAt(e, uidOf(nodes[0].user.self.ID)) })
 	if e.Callsign() != "alpha" {
 		t.Errorf("alpha appears as %q", e.Callsign())
 	}
@@ -292,7 +292,7 @@ func TestK01ArchiveReaderIsNoContact(t *testing.T) {
 func TestL03WhatCannotBeCarriedIsSaid(t *testing.T) {
 	nodes := world(t, "alpha", "bravo")
 	a, b := nodes[0].device("ANDROID-aa", "alpha"), nodes[1].device("ANDROID-bb", "bravo")
-	b.wait("alpha", func(e cot.Event) bool { return e.UID == uidOf(nodes[0].user.self.ID) })
+	b.wait("alpha", func(e cot.Event) bool { return isAt(e, uidOf(nodes[0].user.self.ID)) })
 	all := a.chat("x", "1", "to all")
 	all.Find("__chat").Attrs[3], all.Find("__chat").Attrs[4] = cot.Attr{Name: "chatroom", Value: "All Chat Rooms"}, cot.Attr{Name: "id", Value: "All Chat Rooms"}
 	a.send(all)
@@ -300,8 +300,8 @@ func TestL03WhatCannotBeCarriedIsSaid(t *testing.T) {
 	empty := a.chat(nodes[1].user.self.ID, "2", "")
 	a.send(empty)
 	a.waitText("no text")
-	a.send(made("marker", "b-m-p-s-m", "h-e", time.Hour))
-	a.waitText("Markers, drawings")
+	a.send(made("task", "t-k", "h-e", time.Hour))
+	a.waitText("t-k are not carried")
 	a.send(a.offer(strings.Repeat("0", 64), "bravo", 1, "http://10.0.0.1:8080/getfile?file=1"))
 	if ack := a.waitType("b-f-t-a"); ack.Find("ackresponse").Attr("success") != "false" {
 		t.Errorf("%s", ack.XML())
@@ -314,7 +314,7 @@ func TestL03WhatCannotBeCarriedIsSaid(t *testing.T) {
 	a.mesh.mu.Unlock()
 	a.send(a.chat(nodes[1].user.self.ID, "3", "x"))
 	a.waitText("the node is full")
-	b.quiet("anything", func(e cot.Event) bool { return e.Type == "b-t-f" || e.Type == "b-f-t-r" || e.Type == "b-m-p-s-m" })
+	b.quiet("anything", func(e cot.Event) bool { return e.Type == "b-t-f" || e.Type == "b-f-t-r" || e.Type == "t-k" })
 }
 
 // L02, F03: what a group's policy forbids or keeps back is said, once; a file
@@ -322,7 +322,7 @@ func TestL03WhatCannotBeCarriedIsSaid(t *testing.T) {
 func TestL02PolicyIsSaid(t *testing.T) {
 	nodes := world(t, "alpha", "bravo")
 	a, b := nodes[0].device("ANDROID-aa", "alpha"), nodes[1].device("ANDROID-bb", "bravo")
-	b.wait("alpha", func(e cot.Event) bool { return e.UID == uidOf(nodes[0].user.self.ID) })
+	b.wait("alpha", func(e cot.Event) bool { return isAt(e, uidOf(nodes[0].user.self.ID)) })
 	rule := &Forbidden{Rule: "the policy of group convoy forbids positions"}
 	a.mesh.mu.Lock()
 	nodes[0].user.fail = rule
@@ -356,7 +356,7 @@ func TestL02PolicyIsSaid(t *testing.T) {
 func TestL03LoopsAndBorrowedNames(t *testing.T) {
 	nodes := world(t, "alpha", "bravo", "charlie")
 	a, b := nodes[0].device("ANDROID-aa", "Charlie"), nodes[1].device("ANDROID-bb", "bravo")
-	e := b.wait("alpha", func(e cot.Event) bool { return e.UID == uidOf(nodes[0].user.self.ID) })
+	e := b.wait("alpha", func(e cot.Event) bool { return isAt(e, uidOf(nodes[0].user.self.ID)) })
 	if e.Callsign() != "alpha" {
 		t.Errorf("alpha appears as %q", e.Callsign())
 	}

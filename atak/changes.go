@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"outrider/atak/object"
 )
 
 // changes hold items between the node and a desk, of each the newest word. They are no
@@ -63,4 +65,7 @@ func (s *Server) ItemChanged(user PersonID, it Item) {
 
 // itemChanged hands an item to whoever has its space. It runs on the desk's goroutine.
 func (d *desk) itemChanged(ctx context.Context, it Item) {
+	if it.Space == object.Space {
+		d.objectChanged(ctx, it)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +11,8 @@ import (
 	"time"
 
 	"outrider/atak/cot"
-	"outrider/offline/typed"
+	"outrider/atak/object"
+	"outrider/atak/stream"
 )
 
 // A desk is one user's place at the bridge: all clients of the user, what is
@@ -36,9 +36,12 @@ type desk struct {
 	idle    time.Time // since when nobody works here
 	ended   bool
 	clients map[*client]bool
-	own     *ownPosition
-	tracks  map[PersonID]Position
+	own     []ownPosition
+	tracks  map[PersonID]Position // the newest of each person
 	*memories
+
+	people people
+	board  board
 
 	markMu sync.Mutex    // each client is told of a mark's changes in their order
 	marks  *memory[mark] // what was shown, or taken off
@@ -53,14 +56,6 @@ type memories struct {
 	early *memory[state] // states that came before the message was noted
 }
 
-// An ownPosition is the newest position of the user's devices.
-type ownPosition struct {
-	at     Position
-	to     []Person // nil: those of the settings
-	dirty  bool
-	sentAt time.Time
-}
-
 // state is how far a message has come.
 type state struct{ delivered, read bool }
 
@@ -71,7 +66,8 @@ func newDesk(s *Server, u User, sp *spool, made *madeGroups, known *memories) *d
 	d := &desk{
 		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), packages: newMailbox(), changes: newChanges(), kick: make(chan struct{}, 1),
 		over: make(chan struct{}), workers: 1, clients: make(map[*client]bool), tracks: make(map[PersonID]Position),
-		memories: known, marks: newMemory[mark](),
+		memories: known, marks: newMemory[mark](), people: people{tracks: map[PersonID]*[maxTracks]*track{}},
+		board: board{origins: newMemory[origin](), news: map[*client]map[string]bool{}, alerts: map[string]*alert{}, waiting: map[placing]waiter{}},
 	}
 	d.shut = sync.OnceFunc(func() { close(d.over) })
 	return d
@@ -178,9 +174,15 @@ func (d *desk) run(ctx context.Context) {
 				return
 			}
 			d.share(ctx, d.srv.cfg.Interval)
+			d.repeatAlerts()
+			d.putWaiting(ctx)
+			d.forgetTracks(ctx)
 			d.unmarkExpired()
 			d.unhush(ctx)
 		case <-hour.C:
+			for _, c := range d.all() {
+				worker.Go(func() { d.introduce(ctx, c) }) // it may have to wait for the client
+			}
 			if err := d.spool.sweep(false); err != nil {
 				d.srv.log.Warn("atak: sweep files", "err", err)
 			}
@@ -221,10 +223,10 @@ func (d *desk) update(ctx context.Context, m Message) {
 			d.withheld(m, d.all()...)
 		}
 	case m.Kind == Place:
-		d.moved(ctx, m)
+		d.moved(ctx, m, nil)
 	case m.Kind == Mark:
 		d.marked(m)
-	case m.Kind == Text && m.Unread && d.given.add(m.ID, true):
+	case m.Kind == Text && (m.Unread || m.editedLately(d.srv.cfg.Now())) && d.given.add(m.wording(), true):
 		d.deliver(ctx, m, d.all()...)
 	case m.Kind == Package && m.Unread && m.File.Complete && d.given.add(m.ID, true):
 		d.packages.put(m)
@@ -247,63 +249,27 @@ func (d *desk) withheld(m Message, to ...*client) {
 	}
 }
 
-// moved shows a newer position to the clients.
-func (d *desk) moved(ctx context.Context, m Message) {
-	d.mu.Lock()
-	old, known := d.tracks[m.Peer.ID]
-	newer := !known || !m.Position.Time.Before(old.Time) && m.Position != old
-	if newer {
-		d.tracks[m.Peer.ID] = m.Position
-	}
-	d.mu.Unlock()
-	if newer {
-		at := d.honest(ctx, m)
-		for _, c := range d.all() {
-			c.show(d.srv.track(m.Peer, d.roll.teamOf(ctx, m.Peer.ID, c), at))
-		}
-	}
-}
-
-// honest drops a callsign that is somebody else's name.
-func (d *desk) honest(ctx context.Context, m Message) Position {
-	p := m.Position
-	if p.Callsign == "" {
-		return p
-	}
-	people, err := d.user.People(ctx)
-	if err != nil || typed.SameName(p.Callsign, d.self.Name) || slices.ContainsFunc(people, func(o Person) bool {
-		return o.ID != m.Peer.ID && typed.SameName(o.Name, p.Callsign)
-	}) {
-		p.Callsign = ""
-	}
-	return p
-}
-
-// welcome shows a new client where everybody is, and what they have marked.
+// welcome shows a new client what stands on the map, where everybody is, and whom it can
+// write to.
 func (d *desk) welcome(ctx context.Context, c *client) {
 	list, err := d.user.Positions(ctx, maxMarks)
 	if err != nil {
 		d.srv.log.Warn("atak: read positions", "err", err)
-		return
 	}
 	for _, m := range list {
-		if m.Kind == Mark {
+		if c.pace(ctx); m.Kind == Mark {
 			d.mark(m, c)
-			continue
-		}
-		d.mu.Lock()
-		if old, ok := d.tracks[m.Peer.ID]; !ok || m.Position.Time.After(old.Time) {
-			d.tracks[m.Peer.ID] = m.Position
 		} else {
-			m.Position = old
+			d.moved(ctx, m, c)
 		}
-		d.mu.Unlock()
-		c.send(d.srv.track(m.Peer, d.roll.teamOf(ctx, m.Peer.ID, c), d.honest(ctx, m)))
 	}
+	d.introduce(ctx, c)
+	d.furnish(ctx, c)
 }
 
 // replay gives a client that has said who it is what its user has not read.
 func (d *desk) replay(ctx context.Context, c *client) {
+	d.remind(c)
 	list, err := d.user.Unread(ctx, maxReplay)
 	if err != nil {
 		d.srv.log.Warn("atak: read what is unread", "err", err)
@@ -315,7 +281,7 @@ func (d *desk) replay(ctx context.Context, c *client) {
 			d.kept.add(keptAs(m), true)
 			d.withheld(m, c)
 		case m.Kind == Text:
-			d.given.add(m.ID, true)
+			d.given.add(m.wording(), true)
 			c.pace(ctx)
 			d.deliver(ctx, m, c)
 		case m.Kind == Package && m.File.Complete:
@@ -364,129 +330,38 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 		if a := e.Find("ackresponse"); a.Attr("success") == "true" {
 			d.read(ctx, a.Attr("uid"))
 		}
-	case isOwn(&e):
+	case isOwn(&e), c.is(&e):
 		d.located(ctx, c, e)
-	case strings.HasPrefix(kind, "t-"), kind == "b-t-f-d":
+	case kind == object.Cancel:
+		d.cancel(ctx, c, e)
+	case kind == deletion, object.Is(kind):
+		d.placed(ctx, c, e)
+	case kind == "b-t-f-d", strings.HasPrefix(kind, "t-x-c-"), strings.HasPrefix(kind, "t-x-takp-"): // between a client and its server
 	default:
 		d.declined(c, &e)
 	}
 }
 
-// declined says that something is not carried. Who calls for help, or sends
-// something to somebody, hears it each time; of what a device tells everybody
-// by itself, again and again, once.
+// declined says that something is not carried: each time if it was sent to somebody, and
+// now and then if the device tells it everybody by itself.
 func (d *desk) declined(c *client, e *cot.Event) {
-	const others = "Markers, drawings, routes and other tracks are not carried yet: they stay on your device. Positions, chats and data packages are carried."
+	text := "Events of the type " + e.Type + " are not carried: they stay on your device."
 	d.srv.note(func(st *Stats) { st.Ignored++ })
-	callsigns, uids, group := e.Dests()
-	switch {
-	case e.Type == "b-a-o-can":
-		c.tell("Your alert is over. It had reached nobody: alerts are not carried yet.")
-	case isCall(e.Type):
-		c.tell("NOBODY WAS ALERTED. Alerts and requests for evacuation are not carried yet: write to somebody, or use your voice.")
-	case group || len(callsigns)+len(uids) > 0:
-		c.tellAct(e, "It was not sent. "+others)
-	default:
-		c.tellOnce("kind", others)
+	if callsigns, uids, group := e.Dests(); group || len(callsigns)+len(uids) > 0 {
+		c.refuse(e, stream.NotCarried, "It was not sent. "+text)
+		return
 	}
+	d.srv.lose(stream.KindOf(e.Type), stream.NotCarried)
+	c.tellOnce("kind", text)
 }
 
 // read marks a message as read. Events carry ids of devices too, so an id
 // that is none of ours is no fault.
 func (d *desk) read(ctx context.Context, id string) {
+	id, _, _ = strings.Cut(id, editMark)
 	if err := d.user.Read(ctx, MessageID(id)); err != nil {
 		d.srv.log.Debug("atak: mark as read", "err", err)
 	}
-}
-
-// located notes a device's own position. A device that speaks for several is
-// only itself.
-func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
-	if uid, _, _ := c.identity(); uid != e.UID {
-		d.srv.note(func(st *Stats) { st.Ignored++ })
-		c.tellOnce("second", "Your device speaks for several; only its own position is carried.")
-		return
-	}
-	to, err := d.dests(ctx, e)
-	if err != nil {
-		c.tellOnce("dests", "Your position was not sent: "+err.Error())
-		return
-	}
-	d.setPosition(positionOf(e), to)
-}
-
-func (d *desk) setPosition(p Position, to []Person) {
-	if typed.SameName(p.Callsign, d.self.Name) {
-		p.Callsign = "" // the name says it
-	}
-	d.mu.Lock()
-	if d.own == nil {
-		d.own = &ownPosition{}
-	}
-	if !p.Time.Before(d.own.at.Time) {
-		d.own.at, d.own.to, d.own.dirty = p, to, true
-	}
-	d.mu.Unlock()
-	signal(d.kick)
-}
-
-// share sends the newest position when the last one that went is old enough.
-// What was overtaken meanwhile is never sent.
-func (d *desk) share(ctx context.Context, interval time.Duration) {
-	d.mu.Lock()
-	own := d.own
-	if own == nil || !own.dirty || time.Since(own.sentAt) < interval {
-		d.mu.Unlock()
-		return
-	}
-	own.dirty, own.sentAt = false, time.Now()
-	at, to := own.at, own.to
-	d.mu.Unlock()
-	if to == nil {
-		var err error
-		if to, err = d.audience(ctx); err != nil {
-			d.srv.log.Warn("atak: find who gets positions", "err", err)
-			return
-		}
-	}
-	failed := 0
-	for _, p := range to {
-		err := d.user.SendPosition(ctx, p.In, at)
-		var rule *Forbidden
-		switch {
-		case errors.As(err, &rule):
-			for _, c := range d.all() {
-				c.tellOnce("forbidden: "+rule.Rule, "Your position is not sent: "+rule.Rule+".")
-			}
-		case err != nil:
-			failed++
-			d.srv.log.Debug("atak: send a position", "err", err)
-		}
-	}
-	if failed > 0 {
-		d.srv.log.Warn("atak: a position could not be sent to everybody", "failed", failed)
-	}
-}
-
-// audience is who gets positions by the settings: groups, and people a message can be
-// sealed to now, for a position that waits for keys is of no use.
-func (d *desk) audience(ctx context.Context) ([]Person, error) {
-	people, err := d.contacts(ctx)
-	if err != nil {
-		return nil, err
-	}
-	out, err := d.roll.named(ctx, d.srv.cfg.ShareWith)
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range people {
-		if p.Keys && len(out) < MaxRecipients && slices.ContainsFunc(d.srv.cfg.ShareWith, func(s string) bool {
-			return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID)
-		}) {
-			out = append(out, p)
-		}
-	}
-	return out, nil
 }
 
 // contacts are those whom the user can write to.

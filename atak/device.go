@@ -99,6 +99,12 @@ func (c *client) identity() (uid, callsign string, ok bool) {
 	return c.uid, callsign, c.uid != ""
 }
 
+// is tells whether an event is a position under the device's own uid, whatever else it says.
+func (c *client) is(e *cot.Event) bool {
+	uid, _, _ := c.identity()
+	return uid == e.UID && strings.HasPrefix(e.Type, "a-")
+}
+
 // joinTeam notes the team that a device's own position names.
 func (c *client) joinTeam(e *cot.Event) {
 	team := e.Find("__group").Attr("name")

@@ -2,6 +2,7 @@ package atak
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/hex"
 	"math"
 	"strconv"
@@ -85,29 +86,17 @@ func (s *Server) pong() cot.Event { return s.event("takPong", "t-x-c-t-r", "m-g"
 
 // track is where somebody is. Its times are those of the fix, so that a client
 // shows its true age and grays it when it is over.
-func (s *Server) track(p Person, team string, at Position) cot.Event {
-	callsign := p.Name
-	if at.Callsign != "" {
-		callsign = at.Callsign
-	}
-	span := at.Span
-	if span <= 0 {
-		span = defaultSpan
-	}
-	e := s.event(uidOf(p.ID), "a-f-G-U-C", "h-e", span, cot.E("contact", "callsign", callsign, "endpoint", viaServer), cot.E("uid", "Droid", callsign),
-		cot.E("__group", "name", team, "role", "Team Member"), cot.E("takv", "device", "node", "platform", "Outrider", "os", "linux", "version", s.cfg.Version))
+func (s *Server) track(p Person, n int, team string, at Position) cot.Event {
+	e := s.person(p, n, team, at)
 	if fix := at.Time.UTC().Truncate(time.Millisecond); !at.Time.IsZero() && fix.Before(e.Time) { // a clock ahead of ours makes nothing newer than now
-		e.Time, e.Start, e.Stale = fix, fix, fix.Add(span)
-	}
-	if at.How != "" {
-		e.How = at.How
+		e.Time, e.Start, e.Stale = fix, fix, fix.Add(e.Span())
 	}
 	e.Point = cot.Point{Lat: at.Lat, Lon: at.Lon, HAE: at.HAE, CE: at.CE, LE: cot.Unknown}
 	if at.Speed >= 0 && at.Course >= 0 {
 		e.Detail = append(e.Detail, cot.E("track", "speed", decimal(at.Speed), "course", decimal(at.Course)))
 	}
 	var remarks []string
-	if callsign != p.Name {
+	if e.Callsign() != p.Name {
 		remarks = append(remarks, p.Name)
 	}
 	if at.Note != "" {
@@ -121,13 +110,47 @@ func (s *Server) track(p Person, team string, at Position) cot.Event {
 	return e
 }
 
+// eventOf is what a client gets of a position or a mark.
+func (s *Server) eventOf(m Message) (cot.Event, bool) {
+	switch {
+	case m.Withheld != "":
+	case m.Kind == Place:
+		return s.track(m.Peer, 0, defaultTeam, m.Position), true
+	case m.Kind == Mark && m.Gone:
+		return s.unmark(m.ID), true
+	case m.Kind == Mark:
+		return s.mark(m), true
+	}
+	return cot.Event{}, false
+}
+
+// deletion is the type of the event that takes something off a map, and removeTime for how
+// long that is news.
+const (
+	deletion   = "t-x-d-d"
+	removeTime = 20 * time.Second
+)
+
+func (s *Server) takeOff(uid, kind string) cot.Event {
+	return s.event(newUID(), deletion, "m-g", removeTime, cot.E("link", "uid", uid, "type", kind, "relation", "p-p"), cot.E("__forcedelete"))
+}
+
+// regrouped makes a client ask for its channels.
+func (s *Server) regrouped() cot.Event { return s.event(newUID(), "t-x-g-c", "m-g", removeTime) }
+
 func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // positionOf reads an own event of a device.
 func positionOf(e cot.Event) Position {
 	p := Position{
 		Lat: e.Point.Lat, Lon: e.Point.Lon, HAE: e.Point.HAE, CE: e.Point.CE, Course: -1, Speed: -1, Time: e.Time,
-		Span: min(e.Span(), maxSpan), How: e.How, Callsign: e.Callsign(),
+		Span: min(e.Span(), maxSpan), How: e.How, Callsign: e.Callsign(), Team: e.Find("__group").Attr("name"), Role: e.Find("__group").Attr("role"),
+	}
+	if e.Type != usualType {
+		p.Type = e.Type
+	}
+	if percent, err := strconv.Atoi(e.Find("status").Attr("battery")); err == nil && percent > 0 && percent <= 100 {
+		p.Battery = percent
 	}
 	if cot.IsUnknown(p.HAE) {
 		p.HAE = cot.Unknown
@@ -150,9 +173,32 @@ type conversation struct {
 	chatroom, id, parent, owner string
 }
 
+// editMark stands between the id of a text and what names an edit.
+const editMark = "-edit-"
+
+// wording names a text as it reads now. Clients cannot change a chat that they have, so an
+// edit comes as another one.
+func (m Message) wording() MessageID {
+	if m.Edited.IsZero() {
+		return m.ID
+	}
+	sum := sha256.Sum256([]byte(m.Text + m.Edited.UTC().Format(time.RFC3339)))
+	return m.ID + editMark + MessageID(hex.EncodeToString(sum[:4]))
+}
+
+// EditTime is for how long an edit of a text that was read is news to a client.
+const EditTime = 24 * time.Hour
+
+func (m Message) editedLately(now time.Time) bool {
+	return m.Text != "" && now.Sub(m.Edited) < EditTime
+}
+
 // chat is a text for the person at a device, in one of its chats.
 func (s *Server) chat(m Message, v venue) cot.Event {
-	who, id, sent := nodeUID, string(m.ID), m.Sent
+	who, id, sent := nodeUID, string(m.wording()), m.Sent
+	if !m.Edited.IsZero() {
+		m.Text, sent = "[edited] "+m.Text, m.Edited
+	}
 	if m.Peer.ID != "" {
 		who = m.Peer.uid()
 	}

@@ -306,7 +306,7 @@ func TestPositionsToAGroup(t *testing.T) {
 	b := n[1].device("ANDROID-bb", "bravo")
 	in := b.make("Convoy", n[0].user.self.ID)
 	a := n[0].device("ANDROID-aa", "alpha")
-	b.wait("alpha's position", func(e cot.Event) bool { return e.UID == uidOf(a.user.self.ID) })
+	b.wait("alpha's position", func(e cot.Event) bool { return isAt(e, uidOf(a.user.self.ID)) })
 	if got, _ := b.user.Positions(t.Context(), 0); len(got) != 1 || got[0].Group.In != in {
 		t.Errorf("bravo has %+v", got)
 	}

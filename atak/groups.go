@@ -36,18 +36,22 @@ const defaultTeam = "Cyan"
 // standing finds the group behind a chat that clients have by themselves, "All Chat
 // Rooms" or a team's: the user's one group or room of that title. Anybody can add the
 // user to another of the same title, so of two neither is taken, unless a policy names one.
+// Without any, "All Chat Rooms" is the room of everybody.
 func standing(groups []Group, title string) (Group, error) {
 	found := slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Inside || !typed.SameName(g.Title, title) })
 	if slices.ContainsFunc(found, func(g Group) bool { return g.Default }) {
 		found = slices.DeleteFunc(found, func(g Group) bool { return !g.Default })
 	}
+	if i := slices.IndexFunc(groups, func(g Group) bool { return g.Everybody }); len(found) == 0 && title == allChat && i >= 0 {
+		return groups[i], nil
+	}
 	switch len(found) {
 	case 0:
-		return Group{}, fmt.Errorf("you are in no room called %[1]q. Ask to be added to it, or make it on the node's page or with: outrider room create %[1]q NAME NAME", title)
+		return Group{}, misaddressed(fmt.Sprintf("you are in no room called %[1]q. Ask to be added to it, or make it on the node's page or with: outrider room create %[1]q NAME NAME", title))
 	case 1:
 		return found[0], nil
 	}
-	return Group{}, fmt.Errorf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others on the node's page", len(found), title)
+	return Group{}, misaddressed(fmt.Sprintf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others on the node's page", len(found), title))
 }
 
 // A roll knows the groups of one user, and under which chat a device has each.
@@ -154,7 +158,7 @@ func (r *roll) venueFor(ctx context.Context, m Message, c *client) venue {
 	return r.venueOf(groups, g, c)
 }
 
-// teamOf is the colour in which a device is shown somebody. A device writes in its
+// teamOf is the colour in which a device is shown somebody who names no team. A device writes in its
 // team's chat only if it sees somebody of its colour, so the room's members have it.
 func (r *roll) teamOf(ctx context.Context, p PersonID, c *client) string {
 	team := c.team()
@@ -194,11 +198,17 @@ func (r *roll) named(ctx context.Context, names []string) (out []Person, err err
 // ctx ends. Clients learn of a group by a chat in it and in no other way.
 func (r *roll) announce(ctx context.Context, c *client) {
 	told := map[ConversationID]MessageID{}
+	channels, _ := r.channels(ctx) // without them the client is made to ask once too often
 	for {
 		select {
 		case <-c.regroup:
 		case <-ctx.Done():
 			return
+		}
+		c.desk.meet(ctx)
+		if now, err := r.channels(ctx); err == nil && !slices.Equal(now, channels) {
+			channels = now
+			c.show(c.desk.srv.regrouped())
 		}
 		if _, _, ok := c.identity(); !ok {
 			continue
@@ -211,7 +221,7 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		for _, g := range groups[:min(len(groups), maxGroups)] {
 			v, text := r.venueOf(groups, g, c), describe(g)
 			id := announcementID(g, v, text)
-			if told[g.In] == id {
+			if told[g.In] == id || g.Unlisted {
 				continue
 			}
 			told[g.In] = id

@@ -16,16 +16,18 @@ type Shelf interface {
 	// conversations, deleted ones too, by rising Version. With a key, only those of exactly
 	// that space and key.
 	Items(ctx context.Context, space, key string) ([]Item, error)
+	// Everybody returns the room that all people of the network are in. It takes texts and files too.
+	Everybody(ctx context.Context) (ConversationID, error)
 }
 
 // An ItemDraft is a new version of an item.
 type ItemDraft struct {
-	To         ConversationID // empty: everybody
-	Space, Key string
-	Body       []byte
-	Personal   bool // it is the user's own item of that name: nobody else changes it
-	Flash      bool
-	TTL        time.Duration // 0: as long as the network allows
+	To            ConversationID // empty: everybody
+	Space, Key    string
+	Body          []byte
+	Personal      bool          // it is the user's own item of that name: nobody else changes it
+	Urgent, Flash bool          // it goes at IMMEDIATE, or FLASH
+	TTL           time.Duration // 0: as long as the network allows
 }
 
 // An Item is the version that counts.
@@ -39,6 +41,7 @@ type Item struct {
 	Version          uint64 // the higher one is the later
 	Author           Person
 	Changed, Expires time.Time
+	Came             time.Time // to this node
 
 	// Of what this node has sent: whom it is for, who of them has it, and whether it is
 	// stuck here.

@@ -21,64 +21,72 @@ type madeGroup struct {
 	At     int64          `json:"at"`     // ms by its clock: lists from before are out of date
 }
 
-// madeGroups are those of one user, by the uids that their devices gave them. They lie
-// in one file: nonce (12), then JSON under AES-256-GCM, by the user's spool key.
+// madeGroups are what the devices of one user have made of groups.
 type madeGroups struct {
-	path string
-	keys *spool
+	sealedMap[madeGroup]                 // by the uids that their devices gave them
+	off                  sealedMap[bool] // the channels that were chosen among, by conversation
 
 	changing sync.Mutex   // one change of a group at a time
 	naming   sync.RWMutex // held while a group is there and its uid is not noted yet
-
-	mu sync.Mutex
-	by map[string]madeGroup
 }
 
-const madePurpose = "groups"
-
-// openMade reads the file. One that no key opens counts as empty: each group is found
+// openMade reads the files. One that no key opens counts as empty: each group is found
 // again by its device's next chat.
 func openMade(path string, keys *spool) (*madeGroups, error) {
-	m := &madeGroups{path: path, keys: keys, by: map[string]madeGroup{}}
+	m := new(madeGroups)
+	return m, errors.Join(m.open(path, "groups", keys), m.off.open(path+".channels", "channels", keys))
+}
+
+// A sealedMap lies in one file: nonce (12), then JSON under AES-256-GCM, by the user's spool key.
+type sealedMap[V any] struct {
+	path, purpose string
+	keys          *spool
+
+	mu sync.Mutex
+	by map[string]V
+}
+
+func (m *sealedMap[V]) open(path, purpose string, keys *spool) error {
+	m.path, m.purpose, m.keys, m.by = path, purpose, keys, map[string]V{}
 	b, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("atak: read groups: %w", err)
+		return fmt.Errorf("atak: read %s: %w", purpose, err)
 	}
 	for i, key := range append([][32]byte{keys.key}, keys.earlier...) {
 		if len(b) < 12 {
 			break
 		}
-		plain, err := (&spool{key: key}).seal(nil, madePurpose).Open(nil, b[:12], b[12:], nil)
+		plain, err := (&spool{key: key}).seal(nil, purpose).Open(nil, b[:12], b[12:], nil)
 		if err != nil || json.Unmarshal(plain, &m.by) != nil {
 			continue
 		}
 		if i > 0 { // earlier keys are not kept for ever
-			return m, m.write(m.by)
+			return m.write(m.by)
 		}
 		break
 	}
-	return m, nil
+	return nil
 }
 
-func (m *madeGroups) write(by map[string]madeGroup) error {
+func (m *sealedMap[V]) write(by map[string]V) error {
 	plain, err := json.Marshal(by)
 	if err = errors.Join(err, os.MkdirAll(filepath.Dir(m.path), 0o700)); err != nil {
-		return fmt.Errorf("atak: keep groups: %w", err)
+		return fmt.Errorf("atak: keep %s: %w", m.purpose, err)
 	}
 	nonce := make([]byte, 12)
 	rand.Read(nonce) // never fails, says its documentation
-	return writeFile(m.path, m.keys.seal(nil, madePurpose).Seal(nonce, nonce, plain, nil))
+	return writeFile(m.path, m.keys.seal(nil, m.purpose).Seal(nonce, nonce, plain, nil))
 }
 
-func (m *madeGroups) get(uid string) (madeGroup, bool) {
+func (m *sealedMap[V]) get(name string) (V, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	g, ok := m.by[uid]
-	return g, ok
+	v, ok := m.by[name]
+	return v, ok
 }
 
 // edit changes what is noted; on return that is durable.
-func (m *madeGroups) edit(do func(by map[string]madeGroup)) error {
+func (m *sealedMap[V]) edit(do func(by map[string]V)) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	by := maps.Clone(m.by)

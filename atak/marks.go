@@ -89,11 +89,5 @@ func (s *Server) mark(m Message) cot.Event {
 	return e
 }
 
-// unmarkTime is for how long the removal of a marker is news.
-const unmarkTime = 20 * time.Second
-
 // unmark removes a marker.
-func (s *Server) unmark(id MessageID) cot.Event {
-	return s.event(newUID(), "t-x-d-d", "m-g", unmarkTime,
-		cot.E("link", "uid", markUID(id), "type", "b-m-p-s-m", "relation", "p-p"), cot.E("__forcedelete"))
-}
+func (s *Server) unmark(id MessageID) cot.Event { return s.takeOff(markUID(id), "b-m-p-s-m") }

@@ -36,7 +36,8 @@ func (s *Server) routes() *http.ServeMux {
 		"GET /Marti/api/version/config":              s.versionConfig,
 		"GET /Marti/api/clientEndPoints":             s.clientEndPoints,
 		"GET /Marti/api/contacts/all":                s.contacts,
-		"GET /Marti/api/groups/all":                  s.groups,
+		"GET /Marti/api/groups/all":                  s.listChannels,
+		"PUT /Marti/api/groups/active":               s.setChannels,
 		"GET /Marti/api/groups/groupCacheEnabled":    s.groupCache,
 		"GET /Marti/api/device/profile/connection":   noContent,
 		"GET /Marti/sync/missionquery":               s.missionQuery,
@@ -187,15 +188,6 @@ func (s *Server) contacts(w http.ResponseWriter, r *http.Request, d *desk) error
 		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": "Cyan", "role": "Team Member", "takv": "Outrider", "uid": uidOf(p.ID)})
 	}
 	return writeAs(w, "application/json", rows)
-}
-
-// groups has the one group that clients expect at least.
-func (s *Server) groups(w http.ResponseWriter, _ *http.Request, _ *desk) error {
-	rows := []map[string]any{}
-	for _, direction := range []string{"IN", "OUT"} {
-		rows = append(rows, map[string]any{"name": "__ANON__", "direction": direction, "created": "2026-01-01", "type": "SYSTEM", "bitpos": 2, "active": true})
-	}
-	return s.answer(w, "com.bbn.marti.remote.groups.Group", rows)
 }
 
 func (s *Server) groupCache(w http.ResponseWriter, _ *http.Request, _ *desk) error {

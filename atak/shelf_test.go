@@ -98,3 +98,5 @@ func (u *fakeUser) Items(_ context.Context, space, key string) (out []Item, err 
 	slices.SortFunc(out, func(a, b Item) int { return int(a.Version) - int(b.Version) })
 	return out, nil
 }
+
+func (u *fakeUser) Everybody(context.Context) (ConversationID, error) { return everybodyIn, nil }

@@ -2,12 +2,12 @@ package atak
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"outrider/atak/cot"
+	"outrider/atak/stream"
 	"outrider/offline/typed"
 )
 
@@ -25,25 +25,33 @@ type sent struct {
 	of   entry
 }
 
-// Errors about whom an event is for.
-var (
-	errNobody      = errors.New("nobody of that name is known at this node yet")
-	errAmbiguous   = errors.New("several people have that name; write to the person's own contact")
-	errGroups      = errors.New("roles, channels and missions are not carried; write to a person, a group or your team")
-	errUnaddressed = errors.New("it is addressed to nobody; choose who gets it")
-	errTwo         = errors.New("it names two different people; write to the person's own contact")
-	errMany        = fmt.Errorf("at most %d people at once", MaxRecipients)
+// A misaddressed is an error about whom an event is for.
+type misaddressed string
+
+func (m misaddressed) Error() string { return string(m) }
+
+const (
+	errNobody      = misaddressed("nobody of that name is known at this node yet")
+	errAmbiguous   = misaddressed("several people have that name; write to the person's own contact")
+	errGroups      = misaddressed("roles, channels and missions have no chat here; write to a person, a group or your team")
+	errNoChannel   = misaddressed("you are in no group or room of that name")
+	errChannelsOff = misaddressed("all your channels are off; switch one on")
+	errUnaddressed = misaddressed("it is addressed to nobody; choose who gets it")
+	errTwo         = misaddressed("it names two different people; write to the person's own contact")
 )
+
+var errMany = misaddressed(fmt.Sprintf("at most %d people at once", MaxRecipients))
 
 // dests returns whom an event is addressed to; nil means everybody.
 func (d *desk) dests(ctx context.Context, e cot.Event) ([]Person, error) {
 	callsigns, uids, other := e.Dests()
-	switch {
-	case other:
+	channels := e.Channels()
+	switch n := len(callsigns) + len(uids) + len(channels); {
+	case other && len(channels) == 0:
 		return nil, errGroups
-	case len(callsigns)+len(uids) > MaxRecipients:
+	case n > MaxRecipients:
 		return nil, errMany
-	case len(callsigns)+len(uids) == 0:
+	case n == 0, slices.Equal(channels, []string{publicChannel}) && n == 1:
 		return nil, nil
 	}
 	people, err := d.user.People(ctx)
@@ -51,6 +59,13 @@ func (d *desk) dests(ctx context.Context, e cot.Event) ([]Person, error) {
 		return nil, err
 	}
 	out := []Person{}
+	for _, name := range channels {
+		g, err := d.roll.channel(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, g)
+	}
 	for _, uid := range uids {
 		p, err := d.byUID(people, uid)
 		if err != nil {
@@ -191,11 +206,11 @@ func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
 		device = uid
 	}
 	if chat == nil || e.Find("remarks") == nil || e.Find("remarks").Text == "" {
-		c.tell("A chat of your device had no text or no conversation and was not sent.")
+		c.refuse(&e, stream.Malformed, "A chat of your device had no text or no conversation and was not sent.")
 		return
 	}
 	if chat.Attr("id") == nodeUID {
-		c.tell("Nobody reads what is written to the node itself.")
+		c.refuse(&e, stream.NoReceiver, "Nobody reads what is written to the node itself.")
 		return
 	}
 	if gone := chat.Attr("deleteChild"); gone != "" {
@@ -209,9 +224,9 @@ func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
 	switch text := e.Find("remarks").Text; {
 	case err == nil:
 	case text == updatedText || text == kickedText:
-		c.tellAct(&e, "“"+chat.Attr("chatroom")+"” has changed on your device only: "+err.Error())
+		c.refuse(&e, reasonOf(err), "“"+chat.Attr("chatroom")+"” has changed on your device only: "+err.Error())
 	default:
-		c.tellAct(&e, "Your message was not sent: "+err.Error())
+		c.refuse(&e, reasonOf(err), "Your message was not sent: "+err.Error())
 	}
 }
 
@@ -285,9 +300,11 @@ func (d *desk) failed(m Message) {
 		return
 	}
 	if s.file {
+		d.srv.lose(stream.File, stream.Failed)
 		d.toDevice(s.device, d.srv.acknowledge(s.to, s.id, s.tag, s.of.Hash, s.of.Size, m.Failed))
 		return
 	}
+	d.srv.lose(stream.Chat, stream.Failed)
 	for _, c := range d.all() {
 		if uid, _, _ := c.identity(); uid == s.device {
 			c.tell("Your message to " + s.to.Name + " does not arrive: " + m.Failed)

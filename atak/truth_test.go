@@ -101,7 +101,7 @@ func TestL03OnlyTheDeviceIsAPerson(t *testing.T) {
 		a.here(59.1, 10.1)
 		a.send(a.chat(nodes[1].user.self.ID, name, name))
 		b.waitText(name)
-		e := b.wait("alpha", func(e cot.Event) bool { return e.UID == alpha })
+		e := b.wait("alpha", func(e cot.Event) bool { return isAt(e, alpha) })
 		if e.Callsign() != "alpha" || e.Point.Lat != 59.1 {
 			t.Errorf("after %s alpha is shown as %s at %v", name, e.Callsign(), e.Point.Lat)
 		}
@@ -168,26 +168,30 @@ func TestL03DeviceWithoutPositionGetsItsChat(t *testing.T) {
 	mute.wait("what was held back", func(e cot.Event) bool { return e.Point.Lat == 7 })
 }
 
-// L03: who calls for help, or sends something to somebody, is told each time that
+// L03: who calls for help, or sends something to somebody, is told each time if
 // it is not carried; what a device repeats by itself is told of once.
 func TestL03EachCallIsAnswered(t *testing.T) {
 	nodes := world(t, "alpha", "bravo")
 	a := nodes[0].device("ANDROID-aa", "alpha")
+	nodes[1].device("ANDROID-bb", "bravo").wait("alpha", func(e cot.Event) bool { return isAt(e, uidOf(a.user.self.ID)) })
 	said := func(e cot.Event) bool { return isChat(e) }
 	for range 2 {
-		a.send(thing("marker", "b-m-p-s-m", "S.1"))
+		a.send(thing("task", "t-k", "S.1"))
 	}
-	a.waitText("Markers, drawings")
+	a.waitText("are not carried")
 	a.quiet("the same again", said)
+	a.mesh.mu.Lock()
+	a.user.fail = &Forbidden{"the policy forbids it"}
+	a.mesh.mu.Unlock()
 	for _, kind := range []string{"b-a-o-tbl", "b-a-o-tbl", "b-a-g", "b-r-f-h-c"} {
 		a.send(thing("ANDROID-aa-9-1-1", kind, "alpha-Alert"))
 		a.waitText("NOBODY WAS ALERTED")
 	}
 	a.send(thing("ANDROID-aa-9-1-1", "b-a-o-can", "alpha-Alert"))
-	a.waitText("It had reached nobody")
+	a.waitText("THE ALERT IS NOT CANCELLED")
 	for range 2 {
 		a.send(thing("marker", "b-m-p-s-m", "S.1", cot.E("marti").With(cot.E("dest", "callsign", "bravo"))))
-		a.waitText("It was not sent")
+		a.waitText("S.1 was not sent")
 	}
 	broken := []byte(`<event uid="GeoChat.x" type="b-t-f" how="h"><point lat="none" lon="0"/></event>`)
 	for range 2 {

@@ -102,7 +102,7 @@ func (u *fakeUser) Groups(context.Context) (out []Group, err error) {
 	u.mesh.mu.Lock()
 	defer u.mesh.mu.Unlock()
 	for _, f := range u.mesh.groups {
-		g := Group{In: f.in, Title: f.title, Inside: slices.Contains(f.members, u.self.ID), Changes: f.changes}
+		g := Group{In: f.in, Title: f.title, Inside: slices.Contains(f.members, u.self.ID), Changes: f.changes, Everybody: f.in == everybodyIn}
 		if g.MayWrite = g.Inside; g.Inside {
 			for _, id := range slices.Sorted(slices.Values(f.members)) {
 				g.Members = append(g.Members, u.mesh.users[id].self)
@@ -169,6 +169,7 @@ func (u *fakeUser) SendText(_ context.Context, to ConversationID, text, once str
 }
 
 func (u *fakeUser) SendPosition(_ context.Context, to ConversationID, p Position) error {
+	p.Device = strconv.Itoa(p.Track)
 	_, err := u.send(to, "", Message{Kind: Place, Position: p}, nil)
 	return err
 }
@@ -194,8 +195,12 @@ func (u *fakeUser) send(in ConversationID, once string, m Message, body []byte) 
 	}
 	m.Group = Person{In: in, Name: g.title}
 	for _, to := range g.members {
+		act := once
+		if act != "" {
+			act += string(to)
+		}
 		if to != u.self.ID {
-			id, err = u.sendTo(to, once+string(to), m, body)
+			id, err = u.sendTo(to, act, m, body)
 		}
 	}
 	return id, err
@@ -228,7 +233,9 @@ func (u *fakeUser) sendTo(to PersonID, once string, m Message, body []byte) (Mes
 	u.messages = append(u.messages, mine)
 	w.later(func() {
 		if m.Kind == Place {
-			peer.messages = slices.DeleteFunc(peer.messages, func(o *fakeMessage) bool { return o.Kind == Place && o.Peer.ID == u.self.ID })
+			peer.messages = slices.DeleteFunc(peer.messages, func(o *fakeMessage) bool {
+				return o.Kind == Place && o.Peer.ID == u.self.ID && o.Position.Device == m.Position.Device
+			})
 		}
 		peer.messages = append(peer.messages, theirs)
 		peer.node.Update(to, theirs.Message)
@@ -628,3 +635,6 @@ func (n *node) http(cert tls.Certificate, method, path, contentType string, body
 	}
 	return resp.StatusCode, string(b), resp.Header
 }
+
+// isAt tells whether an event says where somebody is; a contact says only who.
+func isAt(e cot.Event, uid string) bool { return e.UID == uid && e.Point != cot.NoPoint }

@@ -57,7 +57,7 @@ func (n *member) newNotaries() *archive.Notaries {
 func (n *member) newBridge() (*tak.Bridge, error) {
 	return tak.New(tak.Deps{
 		Settings: n.cfg, Version: n.version, Node: n.home.ID(), Folder: n.home.Place("atak"), Shelf: n.home.Shelf(), Chat: n.chat, Unlocks: n.unlocks,
-		Users: n.home.Accounts, Roster: n.roster, Hosts: n.hosts, Now: n.clock.Now, Log: n.log,
+		Users: n.home.Accounts, Roster: n.roster, Policies: n.rules, Hosts: n.hosts, Now: n.clock.Now, Log: n.log,
 	})
 }
 
@@ -76,6 +76,9 @@ func (n *member) notify(user identity.UserID, u chat.Update) {
 	n.hub.Update(user, u)
 	if u.Message != nil {
 		n.bridge.Update(user, *u.Message)
+	}
+	if u.Kind == chat.UpdatePolicy {
+		n.bridge.FollowPolicy(user)
 	}
 	if u.Item != nil {
 		n.bridge.Item(user, u)

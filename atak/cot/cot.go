@@ -169,6 +169,18 @@ func (e *Event) Dests() (callsigns, uids []string, other bool) {
 	return callsigns, uids, other
 }
 
+// Channels returns the groups of the server that an event is addressed to.
+func (e *Event) Channels() (names []string) {
+	if marti := e.Find("marti"); marti != nil {
+		for i := range marti.Children {
+			if d := &marti.Children[i]; d.Name == "dest" && d.Attr("group") != "" {
+				names = append(names, d.Attr("group"))
+			}
+		}
+	}
+	return names
+}
+
 // Span is for how long the event holds, by its sender's clock: the one thing
 // about its times that does not depend on that clock being right.
 func (e *Event) Span() time.Duration { return max(0, e.Stale.Sub(e.Start)) }

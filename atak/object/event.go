@@ -4,6 +4,7 @@
 package object
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -16,6 +17,9 @@ import (
 
 // Space is the space of the shared items that are objects. An item's key is the uid.
 const Space = "map"
+
+// MaxBody is the most bytes of a packed object: those of an item.
+const MaxBody = 48 << 10
 
 // ErrInvalid is wrapped by errors about what can be no object.
 var ErrInvalid = errors.New("no map object")
@@ -36,12 +40,15 @@ func Is(kind string) bool {
 	return (family == "a" || family == "b" || family == "u") && kind != Cancel && !strings.HasPrefix(kind, "b-t-") && !strings.HasPrefix(kind, "b-f-")
 }
 
+// Reserved tells whether a uid is of those that the bridge gives to people and groups.
+func Reserved(uid string) bool { return strings.HasPrefix(uid, "OUTRIDER") }
+
 // check keeps an object from passing for a person, a chat or a command.
 func check(e *cot.Event) error {
 	switch {
 	case !Is(e.Type):
 		return invalid("its type is that of a chat, a file or a command")
-	case strings.HasPrefix(e.UID, "OUTRIDER"):
+	case Reserved(e.UID):
 		return invalid("ids that begin with OUTRIDER are those of people and groups")
 	}
 	return nil
@@ -93,6 +100,8 @@ func Life(e *cot.Event) time.Duration {
 		return AlertLife
 	case e.Find("archive") != nil:
 		return 0
+	case Moves(e):
+		return max(e.Span(), time.Minute)
 	}
 	return max(e.Span(), minLife)
 }
@@ -102,4 +111,16 @@ func Life(e *cot.Event) time.Duration {
 func Compare(aAlert bool, aVersion uint64, bAlert bool, bVersion uint64) int {
 	rank := map[bool]int{true: 1}
 	return cmp.Or(rank[aAlert]-rank[bAlert], cmp.Compare(aVersion, bVersion))
+}
+
+// Moves tells whether a machine reports an object again and again, such as an aircraft.
+func Moves(e *cot.Event) bool {
+	return strings.HasPrefix(e.How, "m-") && e.Find("archive") == nil && !strings.HasPrefix(e.Type, "b-a-") && !strings.HasPrefix(e.Type, "b-r-")
+}
+
+// Same tells whether two events differ in nothing that is kept but their times.
+func Same(a, b cot.Event) bool {
+	a, b = plain(a), plain(b)
+	b.Time, b.Start, b.Stale = a.Time, a.Start, a.Stale
+	return bytes.Equal(a.Compact(), b.Compact())
 }

@@ -88,7 +88,7 @@ func (d *device) wait(ctx context.Context, what string, fits func(takclient.Rece
 // other's keys and each device a contact, and returns bob as alice sees him.
 func meet(t *testing.T, ctx context.Context, a, b *device) takclient.Somebody {
 	t.Helper()
-	track := func(e takclient.Received) bool { return e.Type == "a-f-G-U-C" }
+	track := takclient.Located
 	err := scenario.Poll(ctx, "the first positions", func() (bool, error) {
 		a.must(a.Position(1.5, 2.5))
 		b.must(b.Position(3.5, 4.5))

@@ -87,7 +87,7 @@ func (f *field) takExchange(t *testing.T, ctx context.Context) (pkg []byte) {
 
 	var contact takclient.Received
 	f.ferried(t, ctx, func(soon context.Context) (err error) {
-		contact, err = alice.Wait(soon, "carol's position", takclient.Is("a-f-G-U-C"))
+		contact, err = alice.Wait(soon, "carol's position", takclient.Located)
 		return err
 	})
 	must(t, alice.Chat(takclient.Somebody{UID: contact.UID, Callsign: contact.Callsign()}, takclient.NewID(), takText))
@@ -96,7 +96,7 @@ func (f *field) takExchange(t *testing.T, ctx context.Context) (pkg []byte) {
 	var offer takclient.Received
 	f.ferried(t, ctx, func(soon context.Context) error {
 		_, err1 := carolTAK.Wait(soon, "the chat", takclient.Text(takText))
-		_, err2 := carolTAK.Wait(soon, "alice's position", takclient.Is("a-f-G-U-C"))
+		_, err2 := carolTAK.Wait(soon, "alice's position", takclient.Located)
 		var err3 error
 		offer, err3 = carolTAK.Wait(soon, "the package", takclient.Is("b-f-t-r"))
 		return errors.Join(err1, err2, err3)

@@ -276,6 +276,9 @@ func Is(kind string) func(Received) bool {
 	return func(e Received) bool { return e.Type == kind }
 }
 
+// Located fits the track of a person. A contact without a position is none.
+func Located(e Received) bool { return e.Type == "a-f-G-U-C" && e.Point != cot.NoPoint }
+
 // Event makes an event of now that is nowhere.
 func Event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
 	now := time.Now().UTC().Truncate(time.Millisecond)

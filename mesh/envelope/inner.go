@@ -43,6 +43,8 @@ type Inner struct {
 	FirstHops uint8 `json:",omitempty"`
 	// Moment is where it stands in its conversation, in milliseconds: Written or later. 0 says nothing.
 	Moment uint64 `json:",omitempty"`
+	// Beside is what belongs to the body, and readers from before could not skip there.
+	Beside []byte `json:",omitempty"`
 }
 
 // Written is when it was written by the sender's clock, milliseconds since 1970.
@@ -72,12 +74,13 @@ type wireInner struct {
 	Unsure  bool   `cbor:"10,keyasint,omitempty"`
 	Hops    uint64 `cbor:"11,keyasint,omitempty"`
 	After   uint64 `cbor:"12,keyasint,omitempty"` // 1 + Moment - Written
+	Beside  []byte `cbor:"13,keyasint,omitempty"`
 }
 
 // encode makes the fields of an Inner, packing a text if the sealed message
 // gets smaller by it.
 func (in Inner) encode(p Padding) ([]byte, error) {
-	w := wireInner{Type: uint64(in.Type), Sent: in.Sent, Ahead: in.Ahead, Unsure: in.Unsure, TTL: uint64(in.TTL / time.Second), Burn: uint64(in.Burn / time.Second), Body: in.Body, Hops: uint64(in.FirstHops)}
+	w := wireInner{Type: uint64(in.Type), Sent: in.Sent, Ahead: in.Ahead, Unsure: in.Unsure, TTL: uint64(in.TTL / time.Second), Burn: uint64(in.Burn / time.Second), Body: in.Body, Beside: in.Beside, Hops: uint64(in.FirstHops)}
 	switch {
 	case len(in.Body) > MaxBody:
 		return nil, fmt.Errorf("envelope: seal: body of %d bytes, at most %d: %w", len(in.Body), MaxBody, ErrTooLarge)
@@ -116,7 +119,7 @@ func parseInner(fields []byte) (Inner, error) {
 		return Inner{}, malformed("inner message: a field is out of bounds")
 	}
 	in := Inner{
-		Type: Type(w.Type), Sent: w.Sent, Ahead: w.Ahead, Unsure: w.Unsure, Body: w.Body,
+		Type: Type(w.Type), Sent: w.Sent, Ahead: w.Ahead, Unsure: w.Unsure, Body: w.Body, Beside: w.Beside,
 		TTL: time.Duration(w.TTL) * time.Second, Burn: time.Duration(w.Burn) * time.Second, FirstHops: uint8(min(w.Hops, math.MaxUint8)),
 	}
 	if w.After != 0 {

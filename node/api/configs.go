@@ -39,8 +39,9 @@ var ErrConfig = errors.New("api: config refused")
 
 // A Policy is what holds now.
 type Policy struct {
-	Files, Location Switch   // of the asking user
-	NoReadReceipts  string   // the group that forbids them
+	Files, Location Switch // of the asking user
+	NoReadReceipts  string // the group that forbids them
+	NoATAK          string
 	NoPreviews      string   // the same
 	Groups          []string // the user is in
 	Configs         []ConfigState
@@ -68,6 +69,7 @@ type ConfigState struct {
 	PastDays        int // whole days since Expires
 	Files, Location bool
 	NoReadReceipts  bool
+	NoATAK          bool
 	NoPreviews      bool
 	Members         []Reader // empty for the group "default"
 	Seen            uint64   // the highest sequence that was seen; above Sequence another source holds it back
@@ -87,6 +89,7 @@ type NewConfig struct {
 	Members         []string // names or ids; nil: as before
 	Files, Location *bool
 	ReadReceipts    *bool
+	ATAK            *bool
 	Previews        *bool
 	Compliance      *string       // name or id of the reader, "" for none
 	TTL             time.Duration // for which it may be applied; 0: 7 days, a day with a reader; pushed: no end
@@ -133,7 +136,7 @@ func configView(c ConfigState) wire.Config {
 	out := wire.Config{
 		Group: c.Group, Sequence: c.Sequence, Source: c.Source, Issued: wire.At(c.Issued), Expires: wire.At(c.Expires), PastDays: c.PastDays, Files: c.Files, Location: c.Location,
 		Seen: c.Seen, Conflict: c.Conflict, Unverified: c.Unverified, Later: c.Later, Members: configUserViews(c.Members),
-		NoReadReceipts: c.NoReadReceipts, NoPreviews: c.NoPreviews, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms,
+		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms,
 	}
 	if !c.Compliance.IsZero() {
 		out.Compliance, out.Reader = c.Compliance.String(), c.ComplianceName
@@ -195,7 +198,7 @@ func (c configRoutes) policy(w http.ResponseWriter, r *http.Request) error {
 		out.Configs[i] = configView(one)
 	}
 	if !user.IsZero() {
-		out.Groups, out.Switches = orEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews}
+		out.Groups, out.Switches = orEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews, NoATAK: p.NoATAK}
 	}
 	writeJSON(w, http.StatusOK, out)
 	return nil
@@ -241,7 +244,7 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 	}
 	out, err := c.configs.IssueConfig(r.Context(), NewConfig{
 		Group: in.Group, Members: in.Members, Files: in.Files, Location: in.Location, Compliance: in.Compliance,
-		ReadReceipts: in.ReadReceipts, Previews: in.Previews, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms,
+		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms,
 		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
 		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
 	})

@@ -180,7 +180,11 @@ func locationView(l *chat.Location, sent time.Time) *wire.Location {
 	if !l.Fix.Until.IsZero() {
 		v.LiveUntil = wire.At(at.Add(l.Fix.Until.Sub(l.Fix.At)))
 	}
-	v.Source = fixSources[l.Fix.Source]
+	v.Source, v.Callsign, v.Device = fixSources[l.Fix.Source], l.Fix.Callsign, l.Device
+	v.Team, v.Role, v.Type, v.Battery = l.Unit.Team, l.Unit.Role, l.Unit.Type, l.Unit.Battery
+	if l.Fix.SpeedMS > 0 && l.Fix.CourseDeg >= 0 { // false for NaN
+		v.CourseDeg, v.SpeedMS = &l.Fix.CourseDeg, &l.Fix.SpeedMS
+	}
 	return v
 }
 

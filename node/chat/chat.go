@@ -163,6 +163,10 @@ type Location struct {
 	Note      string
 	Live      bool // replaces the sender's earlier live location
 	Fix       *Fix // what is known beyond the place; received ones always have it
+
+	// Only of live ones.
+	Unit   content.Unit
+	Device string // tells apart the tracks of one person; not for sending
 }
 
 // A Reason says why a message does not go on, and what can be done.

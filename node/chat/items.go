@@ -57,6 +57,7 @@ type Item struct {
 	Author     Person // of this version
 	Precedence bundle.Precedence
 	Changed    time.Time
+	Came       time.Time // to this node
 	Expires    time.Time
 
 	// Of what this device has sent: whom it is for, who of them has it, and whether it

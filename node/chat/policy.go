@@ -24,6 +24,8 @@ type Policy struct {
 	NoLocation string
 	// NoReadReceipts: the user tells nobody what they have read, and is told by nobody.
 	NoReadReceipts string
+	// NoATAK: the user has no TAK client, and is on the map of none.
+	NoATAK string
 }
 
 // UnknownGroup is the name of no group.

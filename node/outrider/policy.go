@@ -31,7 +31,7 @@ var configDesk func(ctx context.Context, dir string, use func(api.Configs) error
 type configFlags struct {
 	members                 []string
 	rooms, networkRooms     []string
-	files, location         string
+	files, location, atak   string
 	readReceipts, previews  string
 	compliance, ttl, maxAge string
 	adminFile, passwordFile string
@@ -58,6 +58,7 @@ was in the version before; a new group allows everything.
   --read-receipts off
                    nobody is told who has read a message, only that it arrived
   --previews off   notifications of phones show no text, at most the sender
+  --atak off       members have no TAK client, and are on the map of none
   --compliance U   the user U archives everything said from the next full minute on;
                    all members see that
   --room TITLE     every member is in this room, and nobody else
@@ -138,6 +139,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringVar(&f.location, "location", "", "on or off: sharing positions")
 	fl.StringVar(&f.readReceipts, "read-receipts", "", "on or off: telling who has read a message")
 	fl.StringVar(&f.previews, "previews", "", "on or off: the text of a message in a notification")
+	fl.StringVar(&f.atak, "atak", "", "on or off: TAK clients")
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
 	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "the same for a room of everybody in the network")
 	fl.StringVar(&f.compliance, "compliance", "", "the user who archives everything, name or id; none: nobody")
@@ -156,6 +158,9 @@ func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 		return q, err
 	}
 	if q.Previews, err = onOff("--previews", f.previews); err != nil {
+		return q, err
+	}
+	if q.ATAK, err = onOff("--atak", f.atak); err != nil {
 		return q, err
 	}
 	if q.ReadReceipts, err = onOff("--read-receipts", f.readReceipts); err != nil {
@@ -311,6 +316,9 @@ func (a *app) showSwitches(v wire.Config) {
 	if v.NoPreviews {
 		a.printf("previews   notifications show no text\n")
 	}
+	if v.NoATAK {
+		a.printf("atak       off\n")
+	}
 	if v.NoReadReceipts {
 		a.printf("receipts   nobody is told who has read a message\n")
 	}
@@ -415,6 +423,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		showDefaultRooms(a, c)
 		if c.NoPreviews {
 			a.printf("notifications show no text in group %s\n", clean(c.Group))
+		}
+		if c.NoATAK {
+			a.printf("TAK clients are off in group %s\n", clean(c.Group))
 		}
 		if c.NoReadReceipts {
 			a.printf("read receipts are off in group %s\n", clean(c.Group))

@@ -172,7 +172,7 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 			by   string
 		}{
 			{"send or open files", a.Files, b.Files, b.NoFiles}, {"share or see positions", a.Location, b.Location, b.NoLocation},
-			{"send or see read receipts", !a.NoReadReceipts, !b.NoReadReceipts, b.NoReceipts},
+			{"send or see read receipts", !a.NoReadReceipts, !b.NoReadReceipts, b.NoReceipts}, {"use TAK clients", !a.NoATAK, !b.NoATAK, b.NoTAK},
 			{"see texts in notifications", !a.NoPreviews, !b.NoPreviews, b.NoPreview},
 		} {
 			switch {
@@ -226,7 +226,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 	c := api.ConfigState{
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
-		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts,
+		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts, NoATAK: g.Switches.NoATAK,
 		NoPreviews: g.Switches.NoPreviews, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms,
 	}
 	if g.Source != 0 {
@@ -256,7 +256,7 @@ func (d Desk) Policy(_ context.Context, user identity.UserID) (out api.Policy, e
 	r := st.Policy(user)
 	if !user.IsZero() {
 		out.Files, out.Location = api.Switch{Allowed: r.Files, Group: r.NoFiles}, api.Switch{Allowed: r.Location, Group: r.NoLocation}
-		out.NoReadReceipts, out.NoPreviews, out.Groups = r.NoReceipts, r.NoPreview, r.Groups
+		out.NoReadReceipts, out.NoPreviews, out.NoATAK, out.Groups = r.NoReceipts, r.NoPreview, r.NoTAK, r.Groups
 	}
 	for _, g := range st.Groups {
 		if !user.IsZero() && !slices.Contains(r.Groups, g.Group) {

@@ -230,6 +230,9 @@ func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
 	if q.Location != nil {
 		c.Switches.Location = *q.Location
 	}
+	if q.ATAK != nil {
+		c.Switches.NoATAK = !*q.ATAK
+	}
 	if q.ReadReceipts != nil {
 		c.Switches.NoReadReceipts = !*q.ReadReceipts
 	}

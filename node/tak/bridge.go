@@ -39,6 +39,7 @@ type Deps struct {
 	Unlocks  *Unlocks
 	Users    Users
 	Roster   Roster
+	Policies chat.Policies
 	Hosts    func() []string // the names and addresses under which others reach this machine, the best first
 	Now      func() time.Time
 	Log      *slog.Logger
@@ -144,7 +145,7 @@ func (b *Bridge) Run(ctx context.Context) error {
 
 // Update tells the clients of a user of a message that is new or has changed.
 func (b *Bridge) Update(user identity.UserID, m chat.Message) {
-	if b != nil {
+	if b != nil && !b.hides(m) {
 		b.srv.Update(atak.PersonID(user.String()), messageOf(m))
 	}
 }
@@ -237,7 +238,7 @@ func (b *Bridge) permitted(user identity.UserID) error {
 	if !b.inGoodStanding(user) || !slices.Contains(hosted, user) {
 		return atak.ErrRefused
 	}
-	return nil
+	return b.allowed(user)
 }
 
 func (b *Bridge) inGoodStanding(user identity.UserID) bool {

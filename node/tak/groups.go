@@ -24,6 +24,14 @@ func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
 	if err != nil {
 		return nil, u.failed(err)
 	}
+	all, err := u.session.Talk().Items().Everybody(ctx)
+	if err != nil {
+		return nil, u.failed(err)
+	}
+	unlisted := !slices.ContainsFunc(rooms, func(r chat.Room) bool { return r.In == all })
+	if unlisted {
+		rooms = append(rooms, chat.Room{In: all})
+	}
 	var inside, outside []atak.Group
 	for _, r := range rooms {
 		if whole, err := u.session.Room(ctx, r.In); err == nil { // it may be forgotten since
@@ -31,6 +39,7 @@ func (u *account) Groups(ctx context.Context) ([]atak.Group, error) {
 		}
 		g := atak.Group{In: atak.ConversationID(r.In.String()), Title: r.Title, Inside: r.Role != room.Outside, MayWrite: r.MayWrite, Changes: len(r.Steps)}
 		g.Default = r.Default != nil && !r.Default.Frozen
+		g.Everybody, g.Unlisted = r.In == all, r.In == all && unlisted
 		if !g.Inside {
 			outside = append(outside, g)
 			continue

@@ -2,6 +2,7 @@ package tak
 
 import (
 	"context"
+	"slices"
 
 	"outrider/atak"
 	"outrider/mesh/bundle"
@@ -12,7 +13,7 @@ import (
 func itemOf(i chat.Item) atak.Item {
 	out := atak.Item{
 		In: atak.ConversationID(i.In.String()), Everybody: i.Everybody, Space: i.Space, Key: i.Key, Body: i.Body, Deleted: i.Deleted, Personal: i.Personal,
-		Mine: i.Author.Self, Version: i.Version, Author: personOf(i.Author), Changed: i.Changed, Expires: i.Expires, Readers: i.Readers, Failed: i.Failed,
+		Mine: i.Author.Self, Version: i.Version, Author: personOf(i.Author), Changed: i.Changed, Came: i.Came, Expires: i.Expires, Readers: i.Readers, Failed: i.Failed,
 	}
 	for _, p := range i.Reached {
 		out.Reached = append(out.Reached, personOf(p))
@@ -22,7 +23,7 @@ func itemOf(i chat.Item) atak.Item {
 
 // Item tells the clients of a user of an item that has changed, or has come further.
 func (b *Bridge) Item(user identity.UserID, u chat.Update) {
-	if b != nil && (u.Kind == chat.UpdateItem || u.Item.Personal) {
+	if b != nil && (u.Kind == chat.UpdateItem || u.Item.Personal) && !b.hidesItem(u.Item.Item) {
 		b.srv.ItemChanged(atak.PersonID(user.String()), itemOf(u.Item.Item))
 	}
 }
@@ -31,6 +32,8 @@ func (u *account) PutItem(ctx context.Context, d atak.ItemDraft) (atak.Item, err
 	draft := chat.ItemDraft{Space: d.Space, Key: d.Key, Body: d.Body, Personal: d.Personal, TTL: d.TTL}
 	if d.Flash {
 		draft.Precedence = bundle.Flash
+	} else if d.Urgent {
+		draft.Precedence = bundle.Immediate
 	}
 	var err error
 	if d.To == "" {
@@ -52,9 +55,15 @@ func (u *account) DeleteItem(ctx context.Context, d atak.ItemDraft) (atak.Item, 
 
 func (u *account) Items(ctx context.Context, space, key string) ([]atak.Item, error) {
 	list, err := u.session.Talk().Items().List(ctx, space, key)
+	list = slices.DeleteFunc(list, u.bridge.hidesItem)
 	out := make([]atak.Item, len(list))
 	for n, i := range list {
 		out[n] = itemOf(i)
 	}
 	return out, u.failed(err)
+}
+
+func (u *account) Everybody(ctx context.Context) (atak.ConversationID, error) {
+	in, err := u.session.Talk().Items().Everybody(ctx)
+	return atak.ConversationID(in.String()), u.failed(err)
 }

@@ -7,6 +7,7 @@ import (
 
 	"outrider/atak"
 	"outrider/atak/cot"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
@@ -18,7 +19,7 @@ func messageOf(m chat.Message) atak.Message {
 		peer = m.To
 	}
 	out := atak.Message{
-		ID: atak.MessageID(m.ID.String()), Peer: personOf(peer), Out: m.Out, Text: m.Text, Sent: m.Sent, Expires: m.Expires, Unread: m.Unread && m.State != chat.StateRecalled,
+		ID: atak.MessageID(m.ID.String()), Peer: personOf(peer), Out: m.Out, Text: m.Text, Sent: m.Sent, Edited: m.Edited, Expires: m.Expires, Unread: m.Unread && m.State != chat.StateRecalled,
 		Delivered: m.State == chat.StateDelivered || m.State == chat.StateRead, Read: m.State == chat.StateRead,
 	}
 	if m.In.Kind != identity.Direct {
@@ -60,6 +61,7 @@ func positionOf(m chat.Message) atak.Position {
 	l := m.Location
 	p := atak.Position{
 		Lat: l.Lat, Lon: l.Lon, HAE: cot.Unknown, CE: cot.Unknown, Course: -1, Speed: -1, Time: m.Sent, Note: l.Note,
+		Team: l.Unit.Team, Role: l.Unit.Role, Type: l.Unit.Type, Battery: int(l.Unit.Battery), Device: l.Device,
 	}
 	if l.AccuracyM > 0 {
 		p.CE = float64(l.AccuracyM)
@@ -87,6 +89,7 @@ func positionOf(m chat.Message) atak.Position {
 // locationOf is a position as it is sent.
 func locationOf(p atak.Position) chat.Location {
 	l := chat.Location{Lat: p.Lat, Lon: p.Lon, Note: p.Note, Live: true}
+	l.Unit = content.Unit{Track: uint8(p.Track), Battery: uint8(p.Battery), Team: p.Team, Role: p.Role, Type: p.Type}
 	if !cot.IsUnknown(p.CE) {
 		l.AccuracyM = uint32(min(math.Ceil(p.CE), math.MaxUint32))
 	}

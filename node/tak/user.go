@@ -134,24 +134,29 @@ func (u *account) Read(ctx context.Context, id atak.MessageID) error {
 // is unread and for a position.
 const scanMax = 1000
 
-// Unread returns what was received and not read, oldest first.
+// Unread returns what was received and not read, oldest first, and the texts of the last
+// day that were edited: a client may have been away then.
 func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 	var out []atak.Message
-	err := u.each(ctx, func(c chat.Conversation) bool { return c.Unread > 0 }, func(m chat.Message) bool {
-		if m.Unread && m.Type != chat.TypeLocation {
+	since, unread := u.bridge.node.Now().Add(-atak.EditTime), false
+	err := u.each(ctx, func(c chat.Conversation) bool {
+		unread = c.Unread > 0
+		return unread || c.Last != nil && c.Last.Sent.After(since)
+	}, func(m chat.Message) bool {
+		if m.Unread && m.Type != chat.TypeLocation || !m.Out && m.Edited.After(since) {
 			out = append(out, messageOf(m))
 		}
-		return true
+		return unread || m.Sent.After(since)
 	})
 	slices.SortStableFunc(out, func(a, b atak.Message) int { return a.Sent.Compare(b.Sent) })
 	return out[max(0, len(out)-n):], err
 }
 
-// Positions returns the newest live position of each other person and the newest
+// Positions returns the newest live position of each device of others and the newest
 // marks of others.
 func (u *account) Positions(ctx context.Context, most int) ([]atak.Message, error) {
 	var p places
-	err := u.each(ctx, func(chat.Conversation) bool { return true }, p.add)
+	err := u.each(ctx, func(chat.Conversation) bool { return true }, func(m chat.Message) bool { return u.bridge.hides(m) || p.add(m) })
 	slices.SortStableFunc(p.marks, func(a, b atak.Message) int { return a.Sent.Compare(b.Sent) })
 	return append(p.live, p.marks[max(0, len(p.marks)-most):]...), err
 }
@@ -159,14 +164,15 @@ func (u *account) Positions(ctx context.Context, most int) ([]atak.Message, erro
 // places gather positions of others. Messages of a conversation come newest first.
 type places struct {
 	live, marks []atak.Message
-	newest      map[atak.PersonID]int // in live
+	newest      map[voice]int // in live
 	told        map[voice]bool
 }
 
-// A voice is a person in a conversation.
+// A voice is a device of a person in a conversation.
 type voice struct {
-	who atak.PersonID
-	in  identity.Conversation
+	who    atak.PersonID
+	device string
+	in     identity.Conversation
 }
 
 // add takes a message and always wants more. Of a person's positions in one
@@ -177,7 +183,7 @@ func (p *places) add(m chat.Message) bool {
 		return true
 	}
 	t := messageOf(m)
-	v := voice{t.Peer.ID, m.In}
+	v := voice{t.Peer.ID, t.Position.Device, m.In}
 	switch {
 	case t.Kind == atak.Mark:
 		p.marks = append(p.marks, t)
@@ -185,11 +191,12 @@ func (p *places) add(m chat.Message) bool {
 	case m.Location == nil || p.told[v]:
 		return true
 	case p.told == nil:
-		p.newest, p.told = map[atak.PersonID]int{}, map[voice]bool{}
+		p.newest, p.told = map[voice]int{}, map[voice]bool{}
 	}
 	p.told[v] = true
-	if i, known := p.newest[v.who]; !known {
-		p.newest[v.who], p.live = len(p.live), append(p.live, t)
+	v.in = identity.Conversation{}
+	if i, known := p.newest[v]; !known {
+		p.newest[v], p.live = len(p.live), append(p.live, t)
 	} else if t.Position.Time.After(p.live[i].Position.Time) {
 		p.live[i] = t
 	}

@@ -155,7 +155,7 @@ type Ruling struct {
 	Switches
 	Groups []string // that the user is in, or "default"; none: no policy is known
 	// The group that forbids it, empty where it is allowed.
-	NoFiles, NoLocation, NoReceipts, NoPreview string
+	NoFiles, NoLocation, NoReceipts, NoTAK, NoPreview string
 }
 
 // Policy returns what holds for a user: the stricter value of each switch of
@@ -174,7 +174,7 @@ func (s State) Policy(user identity.UserID) Ruling {
 		r.add(*rest)
 	}
 	if s.Lost {
-		r.Switches = Switches{NoReadReceipts: true, NoPreviews: true}
+		r.Switches, r.NoTAK = Switches{NoReadReceipts: true, NoPreviews: true, NoATAK: true}, cmp.Or(r.NoTAK, Unknown)
 		r.NoPreview = cmp.Or(r.NoPreview, Unknown)
 		r.NoFiles, r.NoLocation, r.NoReceipts = cmp.Or(r.NoFiles, Unknown), cmp.Or(r.NoLocation, Unknown), cmp.Or(r.NoReceipts, Unknown)
 	}
@@ -192,6 +192,9 @@ func (r *Ruling) add(g Group) {
 	}
 	if g.Switches.NoReadReceipts && r.NoReceipts == "" {
 		r.NoReceipts = g.Group
+	}
+	if g.Switches.NoATAK && r.NoTAK == "" {
+		r.NoTAK = g.Group
 	}
 	if g.Switches.NoPreviews && r.NoPreview == "" {
 		r.NoPreview = g.Group

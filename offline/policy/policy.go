@@ -59,6 +59,7 @@ type Switches struct {
 	Location bool // sharing positions
 
 	NoReadReceipts bool // nobody is told what the user has read, and the user of nobody
+	NoATAK         bool // the user has no TAK client, and is on the map of none
 	NoPreviews     bool // a device's notifications show no text of a message
 }
 
@@ -69,7 +70,7 @@ var Allowed = Switches{Files: true, Location: true}
 func (s Switches) Stricter(t Switches) Switches {
 	return Switches{
 		Files: s.Files && t.Files, Location: s.Location && t.Location,
-		NoReadReceipts: s.NoReadReceipts || t.NoReadReceipts, NoPreviews: s.NoPreviews || t.NoPreviews,
+		NoReadReceipts: s.NoReadReceipts || t.NoReadReceipts, NoPreviews: s.NoPreviews || t.NoPreviews, NoATAK: s.NoATAK || t.NoATAK,
 	}
 }
 
@@ -109,10 +110,11 @@ type forbidden struct {
 	Location bool `cbor:"2,keyasint,omitempty"`
 	Receipts bool `cbor:"3,keyasint,omitempty"`
 	Previews bool `cbor:"4,keyasint,omitempty"`
+	ATAK     bool `cbor:"5,keyasint,omitempty"`
 }
 
 // The highest keys known here.
-const knownKeys, knownSwitches = 6, 4
+const knownKeys, knownSwitches = 6, 5
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -128,7 +130,7 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 		b.Members = append(b.Members, m[:]...)
 	}
 	if c.Switches != Allowed {
-		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts, Previews: c.Switches.NoPreviews}
+		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts, Previews: c.Switches.NoPreviews, ATAK: c.Switches.NoATAK}
 	}
 	if !c.Compliance.IsZero() {
 		b.Compliance = c.Compliance[:]
@@ -187,7 +189,7 @@ func (c *Config) readBody(raw []byte) error {
 		c.Members = append(c.Members, identity.UserID(id))
 	}
 	if f := b.Forbidden; f != nil {
-		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts, NoPreviews: f.Previews}
+		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts, NoPreviews: f.Previews, NoATAK: f.ATAK}
 	}
 	copy(c.Compliance[:], b.Compliance)
 	c.Withdrawn, c.Rooms, c.NetworkRooms = b.Withdrawn, b.Rooms, b.OfAll

@@ -103,6 +103,7 @@ const verbs = {
             track: { _attributes: { speed: '1.5', course: '90' } },
         },
     } })),
+    xml: ({ text }) => write(new CoT(text)),
     chat: ({ from, to, text }) => write(new DirectChat({ from, to, message: text })),
     // As ATAK writes in a group: once for each callsign in `to`, with the members if the group is its own.
     group: ({ from, uid, title, parent, id, text, to, members }) => {

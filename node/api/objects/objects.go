@@ -6,6 +6,7 @@
 package objects
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -87,15 +88,36 @@ func Changed(u chat.Update) (wire.Object, bool) {
 	return gone, true
 }
 
+// shown returns what users see, the newest last.
+func shown(ctx context.Context, from chat.Items) ([]held, error) {
+	items, err := from.List(ctx, object.Space, "")
+	all, seen := standing(items), map[string]bool{}
+	slices.Reverse(all)
+	all = slices.DeleteFunc(all, func(h held) bool {
+		defer func() { seen[h.Key] = true }()
+		return seen[h.Key]
+	})
+	slices.Reverse(all)
+	return all, err
+}
+
+// Events returns what stands on a user's map.
+func Events(ctx context.Context, from chat.Items) (out []cot.Event, err error) {
+	all, err := shown(ctx, from)
+	for _, h := range all {
+		out = append(out, h.event)
+	}
+	return out, err
+}
+
 func list(r Request) (any, error) {
-	items, err := r.User.List(r.Context(), object.Space, "")
-	out, seen := wire.Objects{Objects: []wire.Object{}}, map[string]bool{}
-	for _, h := range slices.Backward(standing(items)) {
-		if !seen[h.Key] {
-			out.Objects, seen[h.Key] = append(out.Objects, h.view()), true
+	all, err := shown(r.Context(), r.User)
+	out, kind := wire.Objects{Objects: []wire.Object{}}, r.URL.Query().Get("kind")
+	for _, h := range all {
+		if v := h.view(); kind == "" || v.Kind == kind {
+			out.Objects = append(out.Objects, v)
 		}
 	}
-	slices.Reverse(out.Objects)
 	return out, err
 }
 

@@ -12,7 +12,8 @@ type Switches struct {
 	Location Switch `json:"location"`
 
 	NoReadReceipts string `json:"no_read_receipts,omitempty"` // the group that forbids them
-	NoPreviews     string `json:"no_previews,omitempty"`      // the group that keeps texts out of notifications
+	NoATAK         string `json:"no_atak,omitempty"`
+	NoPreviews     string `json:"no_previews,omitempty"` // the group that keeps texts out of notifications
 }
 
 // A ConfigUser is a member of a group, or who archives.
@@ -48,6 +49,7 @@ type Config struct {
 	Reader     string       `json:"compliance_name,omitempty"`
 
 	NoReadReceipts bool     `json:"no_read_receipts,omitempty"`
+	NoATAK         bool     `json:"no_atak,omitempty"`
 	NoPreviews     bool     `json:"no_previews,omitempty"`
 	Rooms          []string `json:"rooms,omitempty"`
 	NetworkRooms   []string `json:"network_rooms,omitempty"`
@@ -99,6 +101,7 @@ type NewConfig struct {
 	AdminPassword string   `json:"admin_password,omitempty"`
 
 	ReadReceipts *bool    `json:"read_receipts,omitempty"`
+	ATAK         *bool    `json:"atak,omitempty"`
 	Previews     *bool    `json:"previews,omitempty"`
 	Rooms        []string `json:"rooms,omitzero"`
 	NetworkRooms []string `json:"network_rooms,omitzero"`

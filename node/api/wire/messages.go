@@ -91,6 +91,15 @@ type Location struct {
 	StaleAt   Time    `json:"stale_at,omitzero"`
 	LiveUntil Time    `json:"live_until,omitzero"`
 	Source    string  `json:"source,omitempty"`
+
+	CourseDeg *float64 `json:"course_deg,omitempty"`
+	SpeedMS   *float64 `json:"speed_ms,omitempty"`
+	Callsign  string   `json:"callsign,omitempty"`
+	Device    string   `json:"device,omitempty"`
+	Team      string   `json:"team,omitempty"`
+	Role      string   `json:"role,omitempty"`
+	Type      string   `json:"type,omitempty"`
+	Battery   uint8    `json:"battery,omitempty"`
 }
 
 // Delivered says that N of M devices have a message.

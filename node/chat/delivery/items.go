@@ -42,14 +42,14 @@ func (ob *outbox) giveItem(ctx context.Context, r *history.Record, to []identity
 }
 
 // endItem shreds a version whose time is over. Its note stays for as long as an older
-// version can come.
+// version can come, but no longer than a hundred lives: short ones are many.
 func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
 	was := *r
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	if r.Out {
 		t.Add(lt.undelivered.openDrops(r)...)
 	}
-	r.Ends, r.Run = lt.Elapsed()+int64(lt.Cfg.MaxTTL/time.Second), lt.hist.Naps.Began()
+	r.Ends, r.Run = lt.Elapsed()+min(100*r.TTL, int64(lt.Cfg.MaxTTL/time.Second)), lt.hist.Naps.Began()
 	lt.empty(t, r, chat.StateExpired)
 	t.Add(lt.hist.ExpiryOp(r))
 	t.Then(func() {

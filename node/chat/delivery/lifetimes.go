@@ -212,7 +212,7 @@ func (lt *Lifetimes) empty(t *history.Tx, r *history.Record, state chat.State) {
 	}
 	lt.files.dropFile(t, r)
 	r.Text, r.Loc, r.Call, r.File, r.State, r.Gone, r.Fail = "", nil, nil, nil, state, true, ""
-	r.Talk, r.Item, r.Trail = r.Talk.Left(), r.Item.Left(), nil
+	r.Talk, r.Item, r.Trail, r.Unit = r.Talk.Left(), r.Item.Left(), nil, nil
 	if r.BurnEnds > 0 { // the note stays until the message's own end
 		t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 		r.BurnEnds = 0

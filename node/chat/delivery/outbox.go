@@ -436,7 +436,7 @@ func (ob *outbox) PlaceLive(ctx context.Context, t *history.Tx, r *history.Recor
 // supersede lets a new live position take the place of our earlier one.
 func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Record) {
 	conv := ob.hist.ConvOf(r.To())
-	old, err := ob.hist.FindOrNil(history.NameLive, liveKey(ob.Device[:], conv[:])...)
+	old, err := ob.hist.FindOrNil(history.NameLive, liveKey(r, conv)...)
 	if err != nil {
 		t.Err = errors.Join(t.Err, err)
 		return
@@ -448,7 +448,7 @@ func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Recor
 			t.Then(func() { ob.PurgeOwn(ctx, *old.Sealed) })
 		}
 	}
-	t.Add(ob.hist.NameOp(r.Msg, history.NameLive, liveKey(ob.Device[:], conv[:])...))
+	t.Add(ob.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
 }
 
 // CallLife is how long a step of a call is worth anything.

@@ -207,7 +207,7 @@ func (sh *shares) tellEnd(ctx context.Context, to identity.Conversation, l liveR
 // position has taken its place.
 func (sh *shares) endToTell(to identity.Conversation, l liveRecord) ([]byte, error) {
 	conv := sh.hist.ConvOf(to)
-	newest, err := sh.hist.FindOrNil(history.NameLive, liveKey(sh.Device[:], conv[:])...)
+	newest, err := sh.hist.FindOrNil(history.NameLive, liveKey(&history.Record{From: sh.Device}, conv)...)
 	if err != nil {
 		return nil, err
 	}

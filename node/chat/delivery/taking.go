@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -259,12 +260,12 @@ func (ib *inbox) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Opene
 // newer is true when a later one is here already, or comes in the same batch.
 func (ib *inbox) replaceLive(o *Opening, r *history.Record) (newer bool, err error) {
 	for _, other := range o.visible {
-		if other.Live() && other.From == r.From && other.To() == r.To() && other.SentMS > r.SentMS {
+		if other.Live() && other.From == r.From && other.To() == r.To() && bytes.Equal(other.Track(), r.Track()) && other.SentMS > r.SentMS {
 			return true, nil
 		}
 	}
 	conv := ib.hist.ConvOf(r.To())
-	old, err := ib.hist.FindOrNil(history.NameLive, liveKey(r.From[:], conv[:])...)
+	old, err := ib.hist.FindOrNil(history.NameLive, liveKey(r, conv)...)
 	switch {
 	case err != nil:
 		return false, err
@@ -274,11 +275,14 @@ func (ib *inbox) replaceLive(o *Opening, r *history.Record) (newer bool, err err
 		r.Follow(old, r.SentMS-r.Ahead, ib.Elapsed())
 		ib.lifetimes.erase(o.T, old)
 	}
-	o.T.Add(ib.hist.NameOp(r.Msg, history.NameLive, liveKey(r.From[:], conv[:])...))
+	o.T.Add(ib.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
 	return false, nil
 }
 
-func liveKey(from, conv []byte) [][]byte { return [][]byte{from, conv} }
+// liveKey names the newest position of a track.
+func liveKey(r *history.Record, conv chat.ConversationID) [][]byte {
+	return [][]byte{r.From[:], append(conv[:], r.Track()...)}
+}
 
 // takeCall hands a step of a call on, once it is durable that it was taken.
 func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error {

@@ -40,7 +40,7 @@ func (r *Record) FillContent(in envelope.Inner) error {
 		if _, err := content.ParseLocation(in.Body); err != nil {
 			return err
 		}
-		r.Type, r.Loc = chat.TypeLocation, in.Body
+		r.Type, r.Loc, r.Unit = chat.TypeLocation, in.Body, content.ParseUnit(in.Beside).Encode()
 	case content.TypeCallRecord:
 		return r.fillCall(in.Body)
 	}
@@ -67,7 +67,7 @@ func (r *Record) Inner() (envelope.Inner, error) {
 	case chat.TypeFile:
 		in.Type, in.Body = content.TypeFile, r.File.Body
 	case chat.TypeLocation:
-		in.Type, in.Body = content.TypeLocation, r.Loc
+		in.Type, in.Body, in.Beside = content.TypeLocation, r.Loc, r.Unit
 	case chat.TypeCall:
 		in.Type, in.Body = content.TypeCallRecord, r.Call
 	default:

@@ -73,6 +73,7 @@ type Record struct {
 
 	Trail  Trail       `cbor:"75,keyasint,omitempty"` // of a live position
 	Item   *ItemRecord `cbor:"70,keyasint,omitempty"`
+	Unit   []byte      `cbor:"71,keyasint,omitempty"` // content.Unit, of a live position
 	Moment uint64      `cbor:"62,keyasint,omitempty"` // where its writer says it stands: see order.go
 }
 

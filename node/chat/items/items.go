@@ -104,12 +104,13 @@ func (sh *Shelf) View(r *history.Record) chat.Item {
 	v := chat.Item{
 		In: r.To(), Everybody: rooms.OfEverybody(sh.rooms, r.To()), Space: r.Item.Space, Key: r.Item.Key, Deleted: !sh.stands(r), Personal: r.Item.Personal,
 		Version: r.Version(), Author: sh.people.Person(sh.author(r)), Precedence: r.Prec,
-		Changed: sh.stamps.Wrote(r), Expires: sh.Cfg.Clock.Now().Add(r.Left(sh.Elapsed())),
+		Changed: sh.stamps.Wrote(r), Came: sh.stamps.Wrote(r), Expires: sh.Cfg.Clock.Now().Add(r.Left(sh.Elapsed())),
 	}
 	if !v.Deleted {
 		v.Body = r.Item.Body
 	}
 	if !r.Out || r.Synced {
+		v.Came = sh.stamps.Got(r)
 		return v
 	}
 	states := r.States()

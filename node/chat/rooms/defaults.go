@@ -23,6 +23,7 @@ type defaults struct {
 	rs     *Rooms
 	rooms  map[envelope.ConversationID]*defaultRoom // nil until they are read
 	policy <-chan struct{}                          // closed when rooms are behind the policies
+	roster <-chan struct{}                          // or behind the roster
 }
 
 // A defaultRoom is one that this user is or was in. An archive's reader has all.
@@ -74,6 +75,8 @@ func (ds *defaults) all() map[envelope.ConversationID]*defaultRoom {
 	select {
 	case <-ds.policy:
 		ds.follow()
+	case <-ds.roster:
+		ds.follow()
 	default:
 	}
 	return ds.rooms
@@ -101,7 +104,7 @@ func (ds *defaults) follow() {
 		return
 	}
 	rs := ds.rs
-	ds.policy = rs.Cfg.Policies.Changed()
+	ds.policy, ds.roster = rs.Cfg.Policies.Changed(), rs.Cfg.Roster.Changed()
 	groups, named := map[string]chat.SecurityGroup{"": {Rest: true}}, map[envelope.ConversationID]*defaultRoom{}
 	for _, g := range rs.Cfg.Policies.Groups() {
 		groups[g.Name] = g

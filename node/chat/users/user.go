@@ -97,6 +97,7 @@ func (s *Session) SendLocation(ctx context.Context, d chat.LocationDraft) (chat.
 			return err
 		}
 		if d.Location.Live {
+			r.Unit = d.Location.Unit.Encode()
 			s.parts.Outbox.PlaceLive(ctx, t, r, body)
 			return nil
 		}

@@ -44,7 +44,7 @@ func (vw *views) bare(r *history.Record) chat.Message {
 		m.File = &f
 	}
 	if r.Loc != nil && m.Withheld == "" {
-		m.Location = chat.LocationView(r.Loc)
+		m.Location = r.Location()
 	}
 	if r.Call != nil {
 		m.Call = chat.CallView(r.Call)

@@ -1,0 +1,139 @@
+package atak
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/stream"
+	"outrider/offline/typed"
+)
+
+// An ownPosition is the newest position of one of the user's devices. Its place among
+// them is the number of its track.
+type ownPosition struct {
+	device string // uid
+	at     Position
+	to     []Person // nil: those of the settings
+	dirty  bool
+	sentAt time.Time
+}
+
+// located notes a device's own position. A device that speaks for several is only itself:
+// what another says of where it is goes by that one's own settings, or not at all.
+func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
+	if uid, _, _ := c.identity(); uid != e.UID {
+		d.srv.note(func(st *Stats) { st.Ignored++ })
+		d.srv.lose(stream.Position, stream.NotCarried)
+		c.tellOnce("second", "Your device speaks for several; only its own position is carried.")
+		return
+	}
+	to, err := d.dests(ctx, e)
+	if err != nil {
+		d.srv.lose(stream.Position, reasonOf(err))
+		c.tellOnce("dests", "Your position was not sent: "+err.Error())
+		return
+	}
+	p := positionOf(e)
+	if typed.SameName(p.Callsign, d.self.Name) {
+		p.Callsign = "" // the name says it
+	}
+	var here []string
+	for _, c := range d.all() {
+		uid, _, _ := c.identity()
+		here = append(here, uid)
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	n := slices.IndexFunc(d.own, func(o ownPosition) bool { return o.device == e.UID })
+	if n < 0 { // a device that has gone hands its track on, so they are as few as the clients
+		if n = slices.IndexFunc(d.own, func(o ownPosition) bool { return !slices.Contains(here, o.device) }); n < 0 {
+			n, d.own = len(d.own), append(d.own, ownPosition{})
+		}
+		d.own[n] = ownPosition{device: e.UID, sentAt: d.own[n].sentAt}
+	}
+	if own := &d.own[n]; !p.Time.Before(own.at.Time) {
+		p.Track = n
+		own.at, own.to, own.dirty = p, to, true
+	}
+	signal(d.kick)
+}
+
+// share sends the newest position of each device whose last one is old enough. What was
+// overtaken meanwhile is never sent.
+func (d *desk) share(ctx context.Context, interval time.Duration) {
+	var due []ownPosition
+	d.mu.Lock()
+	for i := range d.own {
+		if own := &d.own[i]; own.dirty && time.Since(own.sentAt) >= interval {
+			own.dirty, own.sentAt = false, time.Now()
+			due = append(due, *own)
+		}
+	}
+	d.mu.Unlock()
+	for _, own := range due {
+		d.sendPosition(ctx, own.at, own.to)
+	}
+}
+
+func (d *desk) sendPosition(ctx context.Context, at Position, to []Person) {
+	if to == nil {
+		var err error
+		if to, err = d.audience(ctx); err != nil {
+			d.srv.log.Warn("atak: find who gets positions", "err", err)
+			return
+		}
+	}
+	failed := 0
+	for _, p := range to {
+		err := d.user.SendPosition(ctx, p.In, at)
+		if err == nil {
+			continue
+		}
+		d.srv.lose(stream.Position, reasonOf(err))
+		text := "Your position does not reach everybody: " + err.Error()
+		if rule, is := errors.AsType[*Forbidden](err); is {
+			text = "Your position is not sent: " + rule.Rule + "."
+		} else {
+			failed++
+			d.srv.log.Debug("atak: send a position", "err", err)
+		}
+		for _, c := range d.all() {
+			c.tellOnce("position: "+string(reasonOf(err)), text)
+		}
+	}
+	if failed > 0 {
+		d.srv.log.Warn("atak: a position could not be sent to everybody", "failed", failed)
+	}
+}
+
+// audience is who gets positions by the settings and the user's channels: groups, and
+// people a message can be sealed to now, for a position that waits for keys is of no use.
+func (d *desk) audience(ctx context.Context) ([]Person, error) {
+	people, err := d.contacts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	with := d.srv.cfg.ShareWith
+	out, err := d.roll.named(ctx, with)
+	if err != nil {
+		return nil, err
+	}
+	out = slices.DeleteFunc(out, func(g Person) bool { return !d.roll.hears(ctx, g.In) })
+	if !d.roll.hears(ctx, "") {
+		if slices.Contains(with, "*") {
+			return d.roll.tuned(ctx)
+		}
+		return out, nil
+	}
+	for _, p := range people {
+		if p.Keys && len(out) < MaxRecipients && slices.ContainsFunc(with, func(s string) bool {
+			return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID)
+		}) {
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}

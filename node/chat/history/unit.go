@@ -1,0 +1,25 @@
+package history
+
+import (
+	"encoding/hex"
+
+	"outrider/mesh/envelope/content"
+	"outrider/node/chat"
+)
+
+// Track tells apart the live positions of one device: none for its first, else one byte.
+func (r *Record) Track() []byte {
+	if len(r.Unit) == 0 || r.Unit[0] == 0 {
+		return nil
+	}
+	return r.Unit[:1]
+}
+
+// Location is the position of a row, nil if it has none.
+func (r *Record) Location() *chat.Location {
+	l := chat.LocationView(r.Loc)
+	if l != nil && l.Live {
+		l.Unit, l.Device = content.ParseUnit(r.Unit), hex.EncodeToString(append(r.From[:4:4], r.Track()...))
+	}
+	return l
+}
