@@ -54,7 +54,7 @@ const afterFirst = "0000000000000000+"
 
 func TestOlderMessagesComeWhenTheNodeIsBack(t *testing.T) {
 	t.Parallel()
-	st, c := longChat(t, 120)
+	st, c := longChat(t, 95)
 	call := "GET /v1/conversations/c" + c.ID + "/messages"
 	st.s.Fail(call, 503, "something_new", "The mast has fallen", "")
 	eval[bool](st, `document.querySelector('.scroller').scrollTop = 0, true`)

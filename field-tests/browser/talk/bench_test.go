@@ -129,8 +129,9 @@ func benchEvent(b *testing.B) {
 	p.Lacks("#chat-list [aria-current].unread", "")
 	before := p.bytes()
 	for i := 0; b.Loop(); i++ {
-		bob.send("alice", find.Text(i))
-		p.Shows("#chat-list", find.Text(i))
+		text := "new " + find.Text(i)
+		bob.send("alice", text)
+		p.Shows("#chat-list", text)
 	}
 	b.ReportMetric(float64(p.bytes()-before)/float64(b.N), "B/event")
 }

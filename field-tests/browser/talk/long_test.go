@@ -143,7 +143,13 @@ func TestLongChat(t *testing.T) {
 		t.Errorf("bob was told that these were read: %q", got)
 	}
 
+	// A reply keeps its quote while the window moves away from the original.
+	p.open(report(n - 1))
+	p.tap("Reply")
 	p.scrollUntil("0", report(0))
+	p.Lacks("#messages", report(n-1))
+	p.Shows("#compose-reply", report(n-1))
+	p.Must(p.Click("#compose-reply button"))
 	bob.Run("send", "alice", "-p", "priority", report(n))
 	p.Shows("#to-end", "1 new message")
 	alice.hasUnread("bob", 1)

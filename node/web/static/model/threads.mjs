@@ -8,8 +8,7 @@ import { answered, changed, state } from './state.mjs';
 /** @typedef {import('./state.mjs').Thread} Thread */
 /** @typedef {{messages?: Message[], more?: boolean, newer?: boolean, at?: string}} Page */
 
-const FIRST = 50; // messages asked for to begin with
-const STEP = 100; // and for each step from there
+const STEP = 50; // messages asked for, and so drawn, at once
 const KEPT = 300;
 const SLACK = 50; // so many more may gather before the window is cut
 const THREADS = 20;
@@ -40,7 +39,7 @@ export function threadOf(conversation) {
  * @param {string} conversation
  * @param {Record<string, string>} [where]
  */
-export async function moveTo(conversation, where = {}, limit = FIRST) {
+export async function moveTo(conversation, where = {}, limit = STEP) {
   const thread = threadOf(conversation);
   const mine = ++thread.turn;
   let at = /** @type {string | null} */ (null);
@@ -62,7 +61,7 @@ export async function reload() {
   if (!open || !thread) return;
   while (thread.moving) await thread.moving; // it must not overtake a jump of the reader
   if (!thread.sight) await moveTo(open);
-  else await moveTo(open, { around: thread.sight }, STEP).catch((e) => (e.status === 404 ? moveTo(open) : Promise.reject(e)));
+  else await moveTo(open, { around: thread.sight }, 2 * STEP).catch((e) => (e.status === 404 ? moveTo(open) : Promise.reject(e)));
 }
 
 /**
@@ -83,6 +82,9 @@ export async function extend(conversation, side) {
     else Object.assign(thread, { messages: [...thread.messages, ...added], newer: p.newer === true && added.length > 0 });
     cut(thread);
     changed('thread');
+  }).catch((e) => {
+    if (e.status !== 404) throw e;
+    remove((m) => m.id === from); // it has ended; the next step goes on from its neighbour
   });
 }
 

@@ -3,9 +3,10 @@
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { personIn } from '../lib/conversation.mjs';
-import { changed, conversationIn, draftFor, on, state } from '../model.mjs';
+import { changed, draftFor, on } from '../model.mjs';
 import { preview } from '../ui/line.mjs';
 import { button, iconButton, nameText } from '../ui/parts.mjs';
+import { answered } from './answered.mjs';
 import { isMe, quote } from './bubble.mjs';
 
 const MOST_NAMES = 4;
@@ -26,11 +27,11 @@ export function compose(c, members) {
   const bar = h('div', { class: 'compose-reply', id: 'compose-reply' });
   const names = h('div', { class: 'compose-names', id: 'compose-names', role: 'group', 'aria-label': t('talk.mention'), hidden: true });
   c.options.after(ask, bar, names);
+  const original = answered(() => paint());
   let shown = '';
   const paint = () => {
     const { reply_to: id, ask_ack: asks } = draftFor(c.to).more ?? {};
-    const here = /** @type {{id?: string}} */ (conversationIn(c.to) ?? {});
-    const m = state.threads.get(here.id ?? '')?.messages.find((/** @type {{id: string}} */ x) => x.id === id);
+    const m = original.get(id);
     const q = id && (m ? { from: m.from, text: preview(m), expires: m.expires } : { gone: true });
     box.checked = Boolean(asks);
     bar.hidden = !id;
@@ -40,7 +41,8 @@ export function compose(c, members) {
   };
   if (!personIn(c.to)) c.input.addEventListener('input', () => suggest(c.input, names, members()));
   paint();
-  return on(['drafts', 'thread'], paint);
+  const off = on(['drafts', 'thread'], paint);
+  return () => { off(); original.leave(); };
 }
 
 /**
