@@ -2,6 +2,7 @@ package maps
 
 import (
 	"bytes"
+	"crypto/rand"
 	"fmt"
 	"image/color"
 	"io"
@@ -99,5 +100,33 @@ func TestMapFiles(t *testing.T) {
 	drawn(s)
 	if got, err := os.ReadFile(filepath.Join(bob.Dir, "maps", "valley.pmtiles")); err != nil || !bytes.Equal(got, valley) {
 		t.Errorf("the map of the chat: %d bytes, %v", len(got), err)
+	}
+
+	// A map of another maker, and too large to go unnoticed in a backup.
+	noise := make([]byte, 16<<20)
+	rand.Read(noise)
+	bob.Run("map", "remove", "valley.pmtiles")
+	bob.Run("map", "add", written(t, stick, "other.pmtiles", append(mapstest.Foreign(), noise...)))
+	alice.Run("location", "share", "bob", "48.0,10.988")
+	s.Must(s.Go("#/chats"))
+	s.Must(s.OpenChat("alice"))
+	s.Tap("#messages button", "Show on the map")
+	s.Shows(".map-credit", "Another maker")
+	drawn(s)
+	if got := ground(picture(s), beside(middleOf(s, "#map .is-once .mark-target"), -30, 30)); got != "#a9d3e6" {
+		t.Errorf("alice is not in the lake, but on %s", got)
+	}
+	backup := filepath.Join(t.TempDir(), "backup")
+	bob.Run("backup", backup, "--words")
+	if info, err := os.Stat(backup); err != nil || info.Size() > int64(len(noise)) {
+		t.Errorf("the backup has the map: %v", err)
+	}
+	held, err := os.Open(filepath.Join(bob.Dir, "maps", "other.pmtiles"))
+	rig.Must(t, err)
+	defer held.Close()
+	rig.Must(t, bob.Stop())
+	bob.Run("destroy", "--yes")
+	if left, err := io.ReadAll(held); err != nil || bytes.HasPrefix(left, []byte("PMTiles")) || bytes.HasSuffix(left, noise[len(noise)-64:]) {
+		t.Errorf("destroy has not overwritten the map: %v", err)
 	}
 }

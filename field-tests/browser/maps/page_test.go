@@ -71,7 +71,7 @@ func TestThePicture(t *testing.T) {
 	for _, size := range [][2]int{{360, 740}, {1440, 900}} {
 		s.Must(s.Resize(size[0], size[1], size[0] < 800))
 		s.Must(s.Wait("the new size", `document.querySelector('.map-svg').clientWidth === document.querySelector('#map').clientWidth`))
-		for theme, water := range map[string]string{"day": "#a9d3e6", "night": "#14303f", "red": "#2c0000"} {
+		for theme, water := range map[string]string{"day": "#a9d3e6", "night": "#173c52", "red": "#3a0000"} {
 			s.Must(s.SetTheme(theme))
 			drawn(s)
 			s.Judge(fmt.Sprintf("map-%d-%s", size[0], theme))
@@ -86,10 +86,22 @@ func TestThePicture(t *testing.T) {
 			}
 		}
 	}
-	s.Must(s.Resize(360, 740, true))
+	s.Must(s.SetTheme("night"))
 	s.Must(s.Go("#/chats"))
 	s.Must(s.OpenChat("bob"))
 	s.Shows("#messages .position-way", "270°")
+	s.Tap("#map-list .chosen button", "bob")
+	s.Lacks("#map .way-line", "")
+	s.Tap("#messages button", "Show on the map") // beside the chat, which stays
+	s.Shows("#map .way-line", "893")
+	s.Shows("#messages", "the lake")
+	drawn(s)
+	s.Fits("map-beside")
+	s.Must(s.Resize(740, 360, true))
+	s.Must(s.Go("#/map"))
+	drawn(s)
+	s.Fits("map-landscape")
+	s.Must(s.Resize(360, 740, true))
 
 	old := alice.Page(browser.PageOptions{Width: 360, Height: 740, Mobile: true, Script: `HTMLCanvasElement.prototype.getContext = () => null`})
 	old.Must(old.Go("#/map"))
@@ -103,6 +115,9 @@ func TestThePicture(t *testing.T) {
 		t.Errorf("fetched in vain: %s", got)
 	}
 
+	s.Tap("button, a", "Open") // the alert of the emergency
+	s.Shows("#map-alarms .chosen", "Hurt")
+
 	// A walk to the east leaves a track, and tells the course.
 	walker := bob.Phone()
 	call := func(method, path, body string) {
@@ -113,7 +128,6 @@ func TestThePicture(t *testing.T) {
 	}
 	for _, lon := range []string{"10.99", "10.995", "11.003"} {
 		call("POST", "/locations", `{to: 'alice', live: true, lat: 48.003, lon: `+lon+`}`)
-		s.Must(s.Go("#/map"))
 		s.Must(s.Wait("the step", `fetch('/v1/locations').then((r) => r.json()).then((l) => l.messages.some((m) => m.location.lon === `+lon+`))`))
 	}
 	s.Shows("#map .track", "")
@@ -185,6 +199,12 @@ func TestDrawing(t *testing.T) {
 	s.Judge("map-sketch")
 	s.Must(s.Click("#sketch-done"))
 	s.Must(s.Click(`[name="object-colour"][value="#30a46c"]`))
+	s.Must(s.Press("\u001b")) // a look at the chats loses neither points nor colour
+	s.Lacks("dialog", "")
+	s.Must(s.Go("#/chats"))
+	s.Lacks("#map", "")
+	s.Must(s.Go("#/map"))
+	s.Must(s.Click("#sketch-done"))
 	share("Field")
 	if o := object(bob, "Field", nil); o.Kind != "area" || len(o.Points) != 3 || o.Colour != "#30a46c" {
 		t.Errorf("%+v", o)
@@ -261,8 +281,51 @@ const gridCheck = `(async () => {
 	return wrong.slice(0, 10);
 })()`
 
+// crowd answers the page with 2,000 objects in the valley, as no node would: lines of
+// 1,000 points, symbols, and what is no place, colour or kind.
+const crowd = `{
+	const real = fetch, evil = '"><img src=x onerror=alert(1)>';
+	const at = (i, k = 0) => [48 + Math.sin(i * 7) * 0.03 + Math.sin(k / 40) * 0.002, 11 + Math.cos(i * 3) * 0.03 + k * 0.00001];
+	const objects = Array.from({ length: 2000 }, (_, i) => ({ id: 'o' + i, label: 'thing ' + i, changed: new Date(1e12 + i).toISOString(), colour: '#3b8eea',
+		...(i % 10 ? { kind: 'marker', type: 'a-h-G-U-C-' + 'IAF'[i % 3], points: [at(i)] } : { kind: 'line', points: Array.from({ length: 1000 }, (_, k) => at(i, k)) }) }));
+	objects.push(...[{ points: [[91, 0]] }, { points: null }, { kind: 'circle', radius_m: 1e300 }, { kind: 'circle', radius_m: -1 }, { kind: evil }, { type: 'a-h-G-' + evil }, { type: 'a-o-X-9-9' },
+		{ kind: 'area', points: [[90, 180], [-90, -180], [48, 11]] }].map((o, i) => ({ id: evil + i, label: evil, remarks: evil, author_name: evil, colour: 'url(/x)', fill: evil, stale: '2001-01-01T00:00:00Z', kind: 'marker', points: [at(i)], ...o })));
+	window.fetch = (url, ...rest) => (url === '/v1/objects' ? Promise.resolve(Response.json({ objects })) : real(url, ...rest));
+}`
+
+func crowded(p rig.Person) rig.Screen {
+	s := p.Page(browser.PageOptions{Width: 1280, Height: 800, Script: crowd})
+	s.Must(s.Go("#/map"))
+	s.Shows("#map .symbol", "")
+	return s
+}
+
+// However much is on the map, picture and list stay bounded, and the search finds the rest.
+func TestACrowd(t *testing.T) {
+	t.Parallel()
+	alice, _ := rig.Two(t)
+	s := crowded(alice)
+	s.Fits("map-crowd")
+	if n := rig.Eval[[3]int](s, `[document.querySelectorAll('#map .object-mark').length, document.querySelectorAll('.object-card').length,
+		[...document.querySelectorAll('#map .drawing-line')].reduce((n, e) => n + e.getAttribute('d').split('L').length, 0)]`); n[0] != 300 || n[1] != 50 || n[2] > 13000 {
+		t.Errorf("%d marks, %d cards, %d points of lines", n[0], n[1], n[2])
+	}
+	s.Must(s.Fill("#map-find", "thing 7"))
+	s.Tap(".object-card button", "thing 799")
+	s.Shows("#map .chosen", "thing 799")
+	s.Must(s.Fill("#map-find", "onerror"))
+	s.Must(s.Wait("those that are places", `document.querySelectorAll('.object-card.old').length === 6`))
+	for i := range 6 {
+		if wrong := rig.Eval[bool](s, fmt.Sprintf(`document.querySelectorAll('.object-card.old .place-row')[%d].click(),
+			/NaN|Infinity|url\(/.test(document.querySelector('.page.map').innerHTML) || !!document.querySelector('.page.map img')`, i)); wrong {
+			t.Errorf("object %d has got into the picture", i)
+		}
+	}
+}
+
 // BenchmarkPage/map is the way from a tap on Map to the first whole map, with nothing
-// in the browser's cache: on this machine, and on a slow phone over 256 kb/s.
+// in the browser's cache: on this machine, and on a slow phone over 256 kb/s. map-crowd
+// is one step of a drag among 2,000 objects.
 func BenchmarkPage(b *testing.B) {
 	alice, _ := withValley(b)
 	for _, name := range []string{"map", "map-slow"} {
@@ -289,4 +352,16 @@ func BenchmarkPage(b *testing.B) {
 			b.ReportMetric(float64(bytes)/float64(b.N), "B/map")
 		})
 	}
+	b.Run("map-crowd", func(b *testing.B) {
+		alice.TB = b
+		s, took := crowded(alice), 0.0
+		for b.Loop() {
+			took += rig.Eval[float64](s, `((map, began) => {
+				for (let i = 0; i < 10; i++) map.dispatchEvent(new KeyboardEvent('keydown', { key: i % 2 ? 'ArrowLeft' : 'ArrowRight', shiftKey: true })), map.firstChild.getBBox();
+				return (performance.now() - began) / 10;
+			})(document.querySelector('#map'), performance.now())`)
+		}
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(took/float64(b.N), "ms/step")
+	})
 }

@@ -27,6 +27,11 @@ func Vector() []byte {
 	return archive(1, 2, meta, func(z, x, y int) []byte { return zipped(valley(z, x, y)) })
 }
 
+// Foreign returns the valley as another maker than Protomaps would describe it.
+func Foreign() []byte {
+	return archive(1, 2, `{"attribution":"Another maker","vector_layers":[{"id":"water"},{"id":"landuse"},{"id":"roads"},{"id":"places"}]}`, func(z, x, y int) []byte { return zipped(valley(z, x, y)) })
+}
+
 // Raster returns a map of PNG tiles in one colour.
 func Raster(c color.Color) []byte {
 	tile := image.NewRGBA(image.Rect(0, 0, 256, 256))

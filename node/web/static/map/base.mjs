@@ -84,7 +84,10 @@ export class Base {
     const style = () => styleOf(this.#libraries.basemaps, this.shown, theme(), currentLanguage());
     if (!this.#map) this.#make({ ...camera, style: style() });
     else {
-      if (look !== this.#look) this.#map.setStyle(style());
+      if (look !== this.#look) {
+        this.gaps = false;
+        this.#map.setStyle(style());
+      }
       const canvas = this.#map.getCanvas();
       if (canvas.clientWidth !== f.width || canvas.clientHeight !== f.height) this.#map.resize();
       this.#map.jumpTo(camera);

@@ -94,6 +94,7 @@ export function layersDialog(things, map) {
   replace(d.body, hasWebGL2() ? null : h('p', { class: 'notice' }, t('map.no_webgl')), list, error, going, pick, input, h('p', { class: 'quiet map-help' }, t('map.file_help')),
     choice(t('map.grid_lines'), 'map-grid', [{ value: 'on', label: t('map.on') }, { value: 'off', label: t('map.off') }], look.grid ? 'on' : 'off', (/** @type {string} */ v) => { look.grid = v === 'on'; map.paint(); }),
     choice(t('map.tracks'), 'map-tracks', [{ value: '1', label: t('map.for_1h') }, { value: '8', label: t('map.for_8h') }, { value: '0', label: t('map.off') }], String(look.trackHours),
-      (/** @type {string} */ v) => { look.trackHours = Number(v); things.askTracks(); }));
+      (/** @type {string} */ v) => { look.trackHours = Number(v); things.askTracks(); }),
+    h('a', { class: 'button wide', href: '/v1/picture?format=kml', download: 'map.kml' }, mapIcon('download'), h('span', t('map.export'))));
   paint();
 }

@@ -90,15 +90,20 @@ function appearance(o) {
   return { el: h('div', { class: 'map-signs' }, sides, roles, h('div', { class: 'map-colours' }, colours)), paint };
 }
 
-/** Who gets a new object. @param {any} o */
-function readers(o) {
+/** Who gets a new object; the key that sends it says so too. @type {(o: any, submit: HTMLElement) => HTMLElement[]} */
+function readers(o, submit) {
   const chats = /** @type {any[]} */ (state.conversations ?? []).filter((c) => c.in && c.with?.name);
-  o.to = o.kind !== 'emergency' && chats.some((c) => c.in === look.to) ? look.to : EVERYBODY;
+  const choose = (/** @type {string} */ to) => {
+    const chat = chats.find((c) => c.in === to);
+    o.to = chat ? to : EVERYBODY;
+    replace(submit, h('span', t(o.kind === 'emergency' ? 'map.raise' : 'map.share_object', { name: chat ? nameText(chat.with) : t('map.everybody') })));
+  };
+  choose(o.to ?? (o.kind === 'emergency' ? EVERYBODY : look.to));
   const keys = h('div');
   const paint = () => {
     const like = chats.filter((c) => text.sameness(c.with.name).includes(text.sameness(find.value))).slice(0, LISTED);
     const offered = [...new Set([...chats.filter((c) => c.in === o.to), ...like])]; // who gets it is always in sight
-    replace(keys, choice(t('map.for_whom'), 'object-to', [{ value: EVERYBODY, label: t('map.everybody') }, ...offered.map((c) => ({ value: c.in, label: h('bdi', nameText(c.with)) }))], o.to, (/** @type {string} */ to) => { o.to = to; }));
+    replace(keys, choice(t('map.for_whom'), 'object-to', [{ value: EVERYBODY, label: t('map.everybody') }, ...offered.map((c) => ({ value: c.in, label: h('bdi', nameText(c.with)) }))], o.to, choose));
   };
   const find = h('input', { type: 'search', 'aria-label': t('map.find_chat'), placeholder: t('map.find_chat'), autocomplete: 'off', maxlength: 100, hidden: chats.length <= LISTED, oninput: paint });
   paint();
@@ -127,20 +132,23 @@ function pointsField(o) {
 }
 
 /**
- * Opens the form of an object. One without an id is new.
- * @type {(from: any, saved: (o: any) => void) => void}
+ * Opens the form of an object. One without an id is new, and leaves in kept what was typed.
+ * @type {(from: any, saved: (o: any) => void, kept?: object) => void}
  */
-export function objectForm(from, saved) {
+export function objectForm(from, saved, kept = {}) {
   const alarm = from.kind === 'emergency';
   const filled = from.kind === 'area' || from.kind === 'circle';
-  const o = from.id ? { ...from } : { ...from, id: uuid(), type: TYPES[from.kind], colour: alarm ? '' : COLOURS.blue, fill: filled ? `${COLOURS.blue}33` : '' };
+  const o = from.id ? { ...from } : { id: uuid(), type: TYPES[from.kind], colour: alarm ? '' : COLOURS.blue, fill: filled ? `${COLOURS.blue}33` : '', ...kept, ...from };
   const [looks, where, error] = [appearance(o), pointsField(o), errorLine()];
-  const d = dialog(t(`map.kind.${o.kind}`), { cls: 'map-dialog', onclose: () => { waiting.delete(looks.paint); } });
+  const d = dialog(t(`map.kind.${o.kind}`), { cls: 'map-dialog', onclose: () => {
+    waiting.delete(looks.paint);
+    Object.assign(kept, o, { label: label.value, remarks: remarks.value });
+  } });
   waiting.add(looks.paint);
   const label = h('input', { type: 'text', value: o.label ?? '', maxlength: 80, oninput: touch, dir: 'auto', autocomplete: 'off' });
   const remarks = h('textarea', { rows: 2, value: o.remarks ?? '', maxlength: 5000, oninput: touch, dir: 'auto' });
   const radius = h('input', { type: 'text', inputmode: 'numeric', value: String(Math.round(o.radius_m) || ''), maxlength: 7, autocomplete: 'off' });
-  const submit = h('button', { type: 'submit', id: 'object-save', class: 'button primary wide' }, h('span', t(from.id ? 'map.save' : alarm ? 'map.raise' : 'map.share_object')));
+  const submit = h('button', { type: 'submit', id: 'object-save', class: 'button primary wide' }, h('span', t('map.save')));
   const refuse = (/** @type {string} */ words, /** @type {HTMLElement} */ el) => { say(error, words); el.focus(); };
   const send = async () => {
     const [wrong, metres] = [where.read(), Number(radius.value)];
@@ -161,5 +169,5 @@ export function objectForm(from, saved) {
     alarm && !from.id ? h('p', { class: 'notice' }, t('map.raise_help')) : null,
     field('object-label', t('map.name'), label), o.kind === 'marker' ? looks.el : h('div', { class: 'map-colours' }, looks.el), where.el,
     o.kind === 'circle' ? field('object-radius', t('map.radius'), radius) : null,
-    field('object-remarks', t('map.remarks'), remarks), from.id ? null : readers(o), error, submit));
+    field('object-remarks', t('map.remarks'), remarks), from.id ? null : readers(o, submit), h('div', { class: 'map-submit' }, error, submit)));
 }

@@ -10,7 +10,7 @@ import { Base, hasWebGL2 } from './base.mjs';
 import { isPlace, middle, RAD, wrap } from './geometry.mjs';
 import { gestures } from './gestures.mjs';
 import { frame, gridLines, legend, metresText, NEAREST, spacing, WIDEST } from './grid.mjs';
-import { drawingsOf, marksOf, tracksOf, wayLine } from './marks.mjs';
+import { drawingsOf, marksOf, thinned, tracksOf, wayLine, wayRoom } from './marks.mjs';
 import { mercator, mercatorLines, POLAR } from './mercator.mjs';
 import { look } from './things.mjs';
 
@@ -26,7 +26,7 @@ const PAN = 0.25; // of the view, for a key
 const NUDGE = 0.02; // with Shift
 
 /** @param {MapFile} file */
-export const cornersOf = ({ bounds: [west, south, east, north] }) => [{ lat: south, lon: west }, { lat: (south + north) / 2, lon: (west + east) / 2 }, { lat: north, lon: east }];
+export const cornersOf = ({ bounds: [west, south, east, north] }) => [{ lat: south, lon: west, corner: true }, { lat: (south + north) / 2, lon: (west + east) / 2 }, { lat: north, lon: east }];
 
 export class Ground {
   /** null while there is nothing to show. @type {Frame | null} */
@@ -123,12 +123,14 @@ export class Ground {
     const { own, things, files } = this.#scene;
     const all = [...(own ? [own] : []), ...things];
     const fresh = all.filter((m) => !m.old);
-    const places = this.#wanted ?? (all.length ? (fresh.length ? fresh : all).slice(0, 1000).flatMap((m) => m.outline?.filter((_, i, line) => i % Math.ceil(line.length / 30) === 0) ?? [m]) : files.slice(0, 1).flatMap(cornersOf));
+    /** @type {(Place & {corner?: boolean})[]} */
+    const places = this.#wanted ?? (all.length ? (fresh.length ? fresh : all).slice(0, 1000).flatMap((m) => thinned(m.outline ?? [m], 12)) : files.slice(0, 1).flatMap(cornersOf));
     if (!places.length) return null;
     const f = this.#frameAt(middle(places), 1);
     const at = places.map((p) => f.place(p.lat, p.lon));
     const [[x0, x1], [y0, y1]] = [0, 1].map((axis) => [Math.min(...at.map((p) => p[axis])), Math.max(...at.map((p) => p[axis]))]);
-    const scale = Math.min(WIDEST, Math.max((x1 - x0) / Math.max(60, f.width - 190), (y1 - y0) / Math.max(60, f.height - 150), places.length > 1 ? 1 : 3));
+    const [across, down] = places[0].corner ? [0, 0] : [190, 150]; // room for names and keys
+    const scale = Math.min(WIDEST, Math.max((x1 - x0) / Math.max(60, f.width - across), (y1 - y0) / Math.max(60, f.height - down), places.length > 1 ? 1 : 3));
     return this.#frameAt(f.ground((x0 + x1) / 2, (y0 + y1) / 2), scale);
   }
 
@@ -150,9 +152,10 @@ export class Ground {
     }
     const chosen = things.find((m) => m.id === look.chosen);
     const drawn = [...new Set([...(chosen ? [chosen] : []), ...(own ? [own] : []), ...things])].filter((m) => !m.object || m.object.id !== sketch?.object?.id);
+    const measured = chosen && own && !sketch;
+    const cross = svg('path', { class: 'map-cross', d: `M${width / 2} ${height / 2}m-14 0h9m10 0h9m-14-14v9m0 10v9` });
     replace(this.canvas, svg('svg', { ...sheet, role: 'img', 'aria-label': t('map.picture', { n: things.length }) },
       f.zoom === undefined ? gridLines(f) : look.grid && mercatorLines(f), drawingsOf(f, drawn, look.chosen), tracksOf(f, tracks),
-      chosen && own && !sketch ? wayLine(f, own, chosen) : null, marksOf(f, drawn, look.chosen), sketch?.picture(f),
-      svg('path', { class: sketch ? 'map-cross aiming' : 'map-cross', d: `M${width / 2} ${height / 2}m-14 0h9m10 0h9m-14-14v9m0 10v9` }), legend(f)));
+      !sketch && cross, measured && wayLine(f, own, chosen), marksOf(f, drawn, look.chosen, measured ? wayRoom(f, own, chosen) : []), sketch && [sketch.picture(f), cross], legend(f)));
   }
 }

@@ -7,8 +7,8 @@
 /** @type {Record<string, Record<string, string>>} */
 const INKS = {
   day: { land: '#f3f1e9', wood: '#cfe2c0', field: '#e3ebd3', built: '#e9e5db', house: '#cfc8ba', water: '#a9d3e6', edge: '#c2bbab', minor: '#ffffff', major: '#fdf0c0', highway: '#f6c98a', rail: '#8d9490', name: '#2c352f', dim: '#56615a' },
-  night: { land: '#161d1a', wood: '#182c20', field: '#19241d', built: '#1c2320', house: '#2c3632', water: '#14303f', edge: '#101513', minor: '#36423c', major: '#505a4c', highway: '#6d6544', rail: '#56635c', name: '#c9d5ce', dim: '#96a59d' },
-  red: { land: '#0a0000', wood: '#1a0000', field: '#100000', built: '#100000', house: '#300000', water: '#2c0000', edge: '#000000', minor: '#440000', major: '#600000', highway: '#7c0000', rail: '#600000', name: '#f00000', dim: '#d00000' },
+  night: { land: '#161d1a', wood: '#1b3625', field: '#1b291f', built: '#1e2622', house: '#3a4641', water: '#173c52', edge: '#101513', minor: '#46544d', major: '#6a7563', highway: '#8c8053', rail: '#56635c', name: '#c9d5ce', dim: '#96a59d' },
+  red: { land: '#0a0000', wood: '#200000', field: '#120000', built: '#120000', house: '#440000', water: '#3a0000', edge: '#000000', minor: '#540000', major: '#740000', highway: '#900000', rail: '#600000', name: '#f00000', dim: '#d00000' },
 };
 
 /** Which ink a colour of Protomaps, or a layer of another maker, gets: the first that fits its name. @type {[RegExp, string][]} */

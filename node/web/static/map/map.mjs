@@ -62,8 +62,6 @@ export function mapView({ beside = false } = {}) {
 }
 
 class Screen {
-  /** @type {Sketch | null} */
-  #sketch = null;
   #listed = LISTED;
   #due = 0;
   #scroll = false;
@@ -83,13 +81,13 @@ class Screen {
     this.things = new Things(soon);
     this.ground = new Ground({
       changed: soon, nowhere: () => this.el.querySelector('#own-locate')?.focus(),
-      tap: (at, mark) => (this.#sketch ? this.#change((s) => s.put(at)) : this.#choose(mark === look.chosen ? '' : mark)),
+      tap: (at, mark) => (look.sketch ? this.#change((s) => s.put(at)) : this.#choose(mark === look.chosen ? '' : mark)),
       pull: (handle, at) => this.#change((s) => s.pull(handle, at)),
     });
     const list = (/** @type {string} */ id, /** @type {string} */ words) => h('div', { class: 'map-group', hidden: true }, h(beside ? 'h3' : 'h2', words), h('ul', { class: 'map-cards', id }));
     this.#lists = [list('map-alarms', t('map.alarms')), list('map-list', t('map.people')), list('map-objects', t('map.objects'))];
     this.el = h('section', { class: 'page map', 'aria-label': t('map.title'), onkeydown: (/** @type {KeyboardEvent} */ e) => {
-      if (e.key !== 'Escape' || !this.#sketch) return;
+      if (e.key !== 'Escape' || !look.sketch) return;
       e.stopPropagation();
       this.#begin(null);
     } }, h(beside ? 'h2' : 'h1', { class: 'vh' }, t('map.title')),
@@ -98,9 +96,14 @@ class Screen {
     const themes = new MutationObserver(() => this.paint());
     themes.observe(document.documentElement, { attributeFilter: ['data-theme'] });
     waiting.add(soon);
-    this.#leaves = [whenOwn(soon), () => themes.disconnect(), () => waiting.delete(soon), () => clearTimeout(this.#due), () => this.things.leave(), () => this.ground.leave()];
+    const back = model.listen((/** @type {string} */ type) => { if (type === 'reset' && this.#broken) this.ground.base.start(); });
+    this.#leaves = [back, whenOwn(soon), () => themes.disconnect(), () => waiting.delete(soon), () => clearTimeout(this.#due), () => this.things.leave(), () => this.ground.leave()];
     this.#paintBar();
     soon();
+  }
+
+  get #broken() {
+    return this.ground.base.state === 'failed' || this.ground.base.gaps;
   }
 
   leave() {
@@ -110,7 +113,6 @@ class Screen {
   /** @param {any} m */
   showMessage(m) {
     this.things.pinned = m;
-    this.#begin(null);
     this.#show(/** @type {Thing} */ (this.things.people().find((x) => x.id === m.id)));
   }
 
@@ -145,10 +147,9 @@ class Screen {
 
   /** @param {Sketch | null} sketch */
   #begin(sketch) {
-    const was = this.#sketch;
-    this.#sketch = sketch;
+    const was = look.sketch;
+    look.sketch = sketch;
     if (sketch) this.ground.hold();
-    this.el.classList.toggle('sketching', sketch !== null);
     this.#paintBar();
     this.paint();
     if (sketch || was) this.ground.canvas.focus({ preventScroll: true });
@@ -156,9 +157,9 @@ class Screen {
 
   /** @param {(sketch: Sketch) => void} how */
   #change(how) {
-    if (!this.#sketch) return;
-    how(this.#sketch);
-    replace(this.#hint, this.#sketch.words);
+    if (!look.sketch) return;
+    how(look.sketch);
+    replace(this.#hint, look.sketch.words);
     this.ground.draw();
   }
 
@@ -178,7 +179,8 @@ class Screen {
   }
 
   #paintBar() {
-    const s = this.#sketch;
+    const s = look.sketch;
+    this.el.classList.toggle('sketching', s !== null);
     if (!s) {
       replace(this.#bar, h('div', { class: 'map-keys' }, key('marker', t('map.add'), () => chooseKind((kind) => this.#add(kind)), { id: 'map-add' }),
         key('measure', t('map.measure'), () => this.#begin(new Sketch('measure')), { id: 'map-measure' }),
@@ -190,8 +192,8 @@ class Screen {
     const done = () => {
       if (!s.whole) here();
       if (!s.whole) return;
-      if (s.object) save({ ...s.object, ...s.shape }).then(this.#saved, (e) => say(error, errorText(e)));
-      else objectForm(s.shape, this.#saved);
+      if (s.object) save({ ...this.things.objects().find((m) => m.object.id === s.object.id)?.object ?? s.object, ...s.shape }).then(this.#saved, (e) => say(error, errorText(e)));
+      else objectForm(s.shape, this.#saved, s.typed);
     };
     replace(this.#hint, s.object ? t('map.hint_move') : s.words);
     replace(this.#bar, this.#hint, error, s.keys({ cancel: () => this.#begin(null), undo: () => this.#change(() => s.undo()), here, done }));
@@ -212,7 +214,7 @@ class Screen {
     this.#due = 0;
     const [own, people, objects] = [ownThing(), this.things.people(), this.things.objects()];
     const groups = [objects.filter((m) => m.kind === 'emergency'), people, objects.filter((m) => m.kind !== 'emergency')];
-    this.ground.draw({ own, things: groups.flat(), tracks: this.things.tracks, files: this.things.files.filter((m) => !m.problem && !look.hidden.has(m.name)), sketch: this.#sketch });
+    this.ground.draw({ own, things: groups.flat(), tracks: this.things.tracks, files: this.things.files.filter((m) => !m.problem && !look.hidden.has(m.name)), sketch: look.sketch });
     this.#paintNotes(people.length + objects.length);
     const wanted = text.sameness(this.#find.value);
     this.#find.hidden = people.length + objects.length < SEARCHED && !this.#find.value;
@@ -237,7 +239,7 @@ class Screen {
     const { base } = this.ground;
     const again = () => this.paint();
     steady(this.#own, [ownCard(again), sharesCard(again)]);
-    steady(this.#trouble, base.state === 'failed' || base.gaps ? [h('p', { class: 'notice' }, t('map.base_failed')), key('undo', t('map.again'), () => base.start(), { id: 'map-again' })] : []);
+    steady(this.#trouble, this.#broken ? [h('p', { class: 'notice' }, t('map.base_failed')), key('undo', t('map.again'), () => base.start(), { id: 'map-again' })] : []);
     if (this.things.unreachable) steady(this.#note, [h('p', { class: 'error', role: 'alert' }, icon('warn'), h('span', t('map.unreachable')))]);
     else if (this.things.places === null) steady(this.#note, [h('p', { class: 'empty' }, t('chats.loading'))]);
     else steady(this.#note, count ? [] : [emptyState('map', t('map.empty_title'), t('map.empty'))]);

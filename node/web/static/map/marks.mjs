@@ -4,7 +4,7 @@
 import { svg } from '../lib/dom.mjs';
 import { now, span } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
-import { ahead, RAD, wayText } from './geometry.mjs';
+import { ahead, RAD, way, wayText } from './geometry.mjs';
 import { pathOf } from './mercator.mjs';
 import { symbolOf } from './symbols.mjs';
 
@@ -16,6 +16,7 @@ import { symbolOf } from './symbols.mjs';
  */
 
 const MOST_MARKS = 300; // drawn; the list has all
+const MOST_POINTS = 12000; // of all drawings in one picture
 const MOST_ARROWS = 30;
 const LABEL_H = 16;
 const KEYS = { w: 72, h: 260 }; // what the keys cover, top right
@@ -70,7 +71,7 @@ const turn = (a, b) => (Math.atan2(b[0] - a[0], a[1] - b[1]) / RAD).toFixed(1);
 function figure(f, m, [x, y], chosen, taken) {
   const r = (m.accuracy ?? 0) / f.scale;
   const sign = m.outline ? null : signOf(m);
-  const size = m.outline ? 2 : m.kind === 'emergency' || m.type?.startsWith('a-') ? 21 : 12;
+  const size = m.outline ? 2 : m.kind === 'emergency' ? 28 : m.type?.startsWith('a-') ? 21 : 12;
   const next = m.course === undefined ? null : ahead(m, m.course, f.scale * 20);
   return svg('g', { class: classOf(m, chosen), 'data-mark': m.id, transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})` },
     r > 14 && r < f.width * 2 ? svg('circle', { class: 'accuracy-ring', r }) : null,
@@ -97,15 +98,15 @@ function arrow(f, m, [x, y], chosen, taken) {
 /**
  * The marks in view, and arrows for people and emergencies beyond it. The first
  * ones win the room for their names, and lie on top.
- * @type {(f: Frame, things: Thing[], chosen: string) => any[]}
+ * @type {(f: Frame, things: Thing[], chosen: string, reserved: Room[]) => any[]}
  */
-export function marksOf(f, things, chosen) {
+export function marksOf(f, things, chosen, reserved) {
   const all = things.map((m) => ({ m, at: f.place(m.lat, m.lon) }));
   const seen = (/** @type {number[]} */ [x, y]) => x >= 6 && y >= 6 && x <= f.width - 6 && y <= f.height - 6;
   const inside = all.filter(({ at }) => seen(at)).slice(0, MOST_MARKS);
   const beyond = all.filter(({ m, at }) => !seen(at) && (!m.object || m.kind === 'emergency' || (m.id === chosen && !m.outline))).slice(0, MOST_ARROWS);
-  const taken = inside.filter(({ m }) => !m.outline).map(({ at: [x, y] }) => ({ x: x - 11, y: y - 11, w: 22, h: 22 }));
-  taken.push({ x: f.width - KEYS.w, y: 0, ...KEYS }, { x: 0, y: f.height - 56, w: 190, h: 56 }, { x: 0, y: 0, w: 260, h: 42 }); // and the scale's, and the reference's
+  const taken = inside.filter(({ m }) => !m.outline).map(({ at: [x, y] }) => ({ x: x - 12, y: y - 12, w: 24, h: 24 }));
+  taken.push(...reserved, { x: f.width - KEYS.w, y: 0, ...KEYS }, { x: 0, y: f.height - 56, w: 190, h: 56 }, { x: 0, y: 0, w: 260, h: 42 }); // and the scale's, and the reference's
   return [...inside.map(({ m, at }) => figure(f, m, at, chosen, taken)), ...beyond.map(({ m, at }) => arrow(f, m, at, chosen, taken))].reverse();
 }
 
@@ -134,18 +135,30 @@ export function drawing(f, m, chosen) {
     legs.map(([a, b]) => svg('path', { class: 'drawing-arrow', fill: colour, d: 'M0-8l7 13-7-3-7 3z', transform: `translate(${(a[0] + b[0]) / 2} ${(a[1] + b[1]) / 2}) rotate(${turn(a, b)})` })));
 }
 
-/** @type {(f: Frame, things: Thing[], chosen: string) => any[]} */
-export const drawingsOf = (f, things, chosen) => things.filter((m) => m.outline).map((m) => drawing(f, m, chosen)).filter(Boolean).slice(0, MOST_MARKS).reverse();
+/** Every so-manyth point of a line, and its last. @type {(points: Place[], most: number) => Place[]} */
+export function thinned(points, most) {
+  const step = Math.ceil(points.length / most);
+  return step <= 1 ? points : points.filter((_, i) => i % step === 0 || i === points.length - 1);
+}
+
+/** The drawings in view. Of very many, the long ones lose points; a small one needs few. @type {(f: Frame, things: Thing[], chosen: string) => any[]} */
+export function drawingsOf(f, things, chosen) {
+  const sight = Math.hypot(f.width, f.height) * f.scale;
+  const near = things.filter((m) => m.outline && way(f.center, m).metres < sight + (m.reach ?? 0)).slice(0, MOST_MARKS);
+  const share = near.reduce((n, m) => n + (m.outline?.length ?? 0), 0) > MOST_POINTS ? MOST_POINTS / near.length : Infinity;
+  return near.map((m) => drawing(f, { ...m, outline: thinned(m.outline ?? [], Math.min(m.id === chosen ? Infinity : share, 16 + (4 * (m.reach ?? 0)) / f.scale)) }, chosen)).reverse();
+}
 
 /** Where people have been. @type {(f: Frame, tracks: {points: Place[]}[]) => any[]} */
 export const tracksOf = (f, tracks) => tracks.map(({ points }) => pixels(f, points)).filter((line) => line.length).map((line) => svg('path', { class: 'track', d: pathOf(line) }));
 
-/** The line from one place to another, with its length and bearing. @type {(f: Frame, from: Place, to: Place) => any} */
-export function wayLine(f, from, to) {
-  const [a, b, words] = [f.place(from.lat, from.lon), f.place(to.lat, to.lon), wayText(from, to)];
-  const w = wide(words);
-  const [x, y] = [Math.min(f.width - w / 2 - 4, Math.max(w / 2 + 4, (a[0] + b[0]) / 2)), Math.min(f.height - 64, Math.max(60, (a[1] + b[1]) / 2))];
-  const room = Math.abs(b[0] - a[0]) > w + 40 || Math.abs(b[1] - a[1]) > 64; // else it would cover both ends
-  return svg('g', { class: 'way-line' }, svg('path', { d: pathOf([a, b]) }),
-    room ? [svg('rect', { x: x - w / 2, y: y - 13, width: w, height: 22, rx: 11 }), svg('text', { x, y: y + 3, 'text-anchor': 'middle' }, words)] : null);
+/** The room for the words of a way; none where they would cover both its ends. @type {(f: Frame, from: Place, to: Place) => Room[]} */
+export function wayRoom(f, from, to) {
+  const [a, b, w] = [f.place(from.lat, from.lon), f.place(to.lat, to.lon), wide(wayText(from, to)) + 8];
+  if (Math.abs(b[0] - a[0]) < w + 40 && Math.abs(b[1] - a[1]) < 64) return [];
+  return [{ x: Math.min(f.width - w - 4, Math.max(4, (a[0] + b[0] - w) / 2)), y: Math.min(f.height - 76, Math.max(48, (a[1] + b[1]) / 2 - 12)), w, h: 24 }];
 }
+
+/** The line from one place to another, with its length and bearing. @type {(f: Frame, from: Place, to: Place) => any} */
+export const wayLine = (f, from, to) => svg('g', { class: 'way-line' }, svg('path', { d: pathOf([f.place(from.lat, from.lon), f.place(to.lat, to.lon)]) }),
+  wayRoom(f, from, to).map(({ x, y, w, h }) => [svg('rect', { x, y, width: w, height: h, rx: h / 2 }), svg('text', { x: x + w / 2, y: y + 17, 'text-anchor': 'middle' }, wayText(from, to))]));

@@ -48,6 +48,9 @@ export function ownPlace() {
 
 measureFrom(ownPlace);
 
+/** Whether the node may know something newer of one's own place or shares. */
+export const ownMoves = () => here.receiver?.state !== 'off' || here.shares.length > 0;
+
 let asked = 0;
 let taken = 0;
 

@@ -31,6 +31,8 @@ export function sizeText(kind, points, radius) {
 export class Sketch {
   /** Of a circle: its middle, and one on its rim. @type {Place[]} */
   points = [];
+  /** What its form held when that was closed. */
+  typed = {};
   /** @type {Place[][]} */
   #before = [];
   #pulled = '';

@@ -7,7 +7,7 @@ import * as text from '../lib/text.mjs';
 import * as model from '../model.mjs';
 import { nameText } from '../ui/parts.mjs';
 import { isPlace, middle, ring, way } from './geometry.mjs';
-import { ownPlace, refreshShares } from './share.mjs';
+import { ownMoves, ownPlace, refreshShares } from './share.mjs';
 
 /**
  * @typedef {import('./geometry.mjs').Place} Place
@@ -24,18 +24,21 @@ import { ownPlace, refreshShares } from './share.mjs';
  * @property {number} [course] degrees from true north
  * @property {boolean} [ended] a live position that is sent no more
  * @property {Place[]} [outline] of a drawing
+ * @property {number} [reach] metres from lat, lon to the farthest point of the outline
  * @property {any} [message] of a person
  * @property {any} [object] as the node has it
  */
 
 const STALE_MS = 15 * 60000; // a position whose sender did not say when it is out of date
-const ASK_MS = 15000;
+const TICK_MS = 15000;
+const SLOW = 8; // ticks, for what no event tells and seldom changes
 const GATHER_MS = 250; // events of so long cost one question
 const MOVED_M = 10; // less is a receiver's noise, and no course
 export const KINDS = ['marker', 'line', 'area', 'circle', 'route', 'emergency'];
 
 /** What the user has chosen stays while the page is open. */
-const unchosen = () => ({ view: /** @type {{center: Place, scale: number} | null} */ (null), chosen: '', grid: true, trackHours: 1, hidden: new Set(), to: '' });
+const unchosen = () => ({ view: /** @type {{center: Place, scale: number} | null} */ (null), chosen: '', grid: true, trackHours: 1, hidden: new Set(), to: '',
+  sketch: /** @type {import('./sketch.mjs').Sketch | null} */ (null) });
 export const look = unchosen();
 export const forgetLook = () => Object.assign(look, unchosen());
 
@@ -52,13 +55,17 @@ function objectThing(o) {
   const kind = KINDS.includes(o.kind) ? o.kind : 'marker';
   const outline = kind === 'circle' ? ring(points[0], Number(o.radius_m) || 0) : points;
   const at = isSpot(kind) || kind === 'circle' ? points[0] : kind === 'area' ? middle(points) : points[Math.floor((points.length - 1) / 2)];
-  return { id: `object ${o.id}`, object: o, kind, ...at, outline: isSpot(kind) ? undefined : outline, type: String(o.type ?? ''), name: text.label(o.label, 80) || t(`map.kind.${kind}`), time: o.changed, old: false };
+  const reach = outline.reduce((most, p) => Math.max(most, way(at, p).metres), 0);
+  return { id: `object ${o.id}`, object: o, kind, ...at, reach, outline: isSpot(kind) ? undefined : outline, type: String(o.type ?? ''), name: text.label(o.label, 80) || t(`map.kind.${kind}`), time: o.changed, old: false };
 }
 
-/** @type {(track: Place[] | undefined) => number | undefined} */
-function courseOf(track) {
-  const [a, b] = track?.slice(-2) ?? [];
-  return a && b && way(a, b).metres >= MOVED_M ? way(a, b).bearing : undefined;
+/** The course of the last step, for who does not tell theirs. @type {(m: any, tracks: any[]) => number | undefined} */
+function courseOf(m, tracks) {
+  const gap = (/** @type {any} */ track) => way(track.points.at(-1), m.location).metres;
+  const [track] = tracks.filter((x) => x.user_id === m.from?.id && x.points.length).sort((a, b) => gap(a) - gap(b)); // of that device
+  const before = track?.points.at(gap(track) < 0.1 ? -2 : -1);
+  const step = before && way(before, m.location);
+  return step?.metres >= MOVED_M ? step.bearing : undefined;
 }
 
 /** @type {(m: any, tracks: any[]) => Thing} */
@@ -67,9 +74,8 @@ function personThing(m, tracks) {
   const time = l.time ?? m.sent;
   const ended = l.live === true && Date.parse(l.live_until) <= now();
   const old = ended || (Date.parse(l.stale_at) || Date.parse(time) + STALE_MS) <= now();
-  const track = tracks.find((x) => x.user_id === m.from?.id && x.points.length && way(x.points.at(-1), l).metres < 1);
-  const course = old || !l.live || l.speed_ms === 0 ? undefined : l.course_deg ?? courseOf(track?.points);
-  return { id: m.id, message: m, kind: l.live === true ? 'live' : 'once', name: nameText(m.from), lat: l.lat, lon: l.lon, accuracy: Number(l.accuracy_m) || 0, type: String(l.type ?? ''), time, ended, old, course };
+  const course = old || !l.live || l.speed_ms === 0 ? undefined : l.course_deg ?? courseOf(m, tracks);
+  return { id: m.id, message: m, kind: l.live === true ? 'live' : 'once', name: nameText(m.from) + (l.callsign && l.callsign !== m.from?.name ? ` (${text.label(l.callsign, 30)})` : ''), lat: l.lat, lon: l.lon, accuracy: Number(l.accuracy_m) || 0, type: String(l.type ?? ''), time, ended, old, course };
 }
 
 /** One's own place, null when nobody knows. @returns {Thing | null} */
@@ -99,13 +105,15 @@ export class Things {
   #taken = new Map();
   #asked = 0;
   #gather = 0;
+  #tracksDue = 0;
   #changed;
   #stop;
 
   /** @param {() => void} changed */
   constructor(changed) {
     this.#changed = changed;
-    const timer = setInterval(() => { if (!document.hidden) this.ask(); }, ASK_MS);
+    let ticks = 0;
+    const timer = setInterval(() => { if (!document.hidden) this.#tick(++ticks % SLOW === 0); }, TICK_MS);
     const deaf = model.listen((/** @type {string} */ type, /** @type {any} */ data) => this.#heard(type, data));
     this.#stop = () => { clearInterval(timer); deaf(); };
     this.ask();
@@ -114,6 +122,7 @@ export class Things {
   leave() {
     this.#stop();
     clearTimeout(this.#gather);
+    clearTimeout(this.#tracksDue);
     this.#changed = () => {};
   }
 
@@ -126,8 +135,26 @@ export class Things {
       this.#objectsKnown = false;
       this.ask();
     } else if (type === 'marks' || m?.type === 'location' || this.places?.some((p) => p.id === m?.id)) {
-      this.#gather ||= setTimeout(() => { this.#gather = 0; this.#askPlaces(); refreshShares().then(() => this.#changed()); }, GATHER_MS);
+      this.#gather ||= setTimeout(() => { this.#gather = 0; this.#askPlaces(); }, GATHER_MS);
+      const points = this.tracks.reduce((n, x) => n + x.points.length, 0); // the more there are, the less often they are fetched
+      this.#tracksDue ||= setTimeout(() => { this.#tracksDue = 0; this.askTracks(); }, Math.min(60000, 1000 + 20 * points));
+      if (m?.outgoing) this.#askShares();
     }
+  }
+
+  /** Ages move on. While events come, a map where nothing happens asks next to nothing. @param {boolean} slow */
+  #tick(slow) {
+    if (this.unreachable || model.state.connection !== 'live') this.ask();
+    else if (slow || ownMoves()) this.#askShares();
+    if (slow) this.askFiles();
+    if (slow && !this.#objectsKnown) this.#askObjects();
+    if (slow && this.places?.length) this.#askPlaces(); // a day ends without an event
+    if (slow && this.tracks.length) this.askTracks();
+    this.#changed();
+  }
+
+  #askShares() {
+    refreshShares().then(() => this.#changed());
   }
 
   /** Asks, and drops an answer that a later question has overtaken. @type {(what: string, question: Promise<any>, use: (answer: any) => void) => Promise<void>} */
@@ -173,7 +200,7 @@ export class Things {
     this.#askPlaces();
     this.askFiles();
     this.askTracks();
-    refreshShares().then(() => this.#changed());
+    this.#askShares();
     if (!this.#objectsKnown || model.state.connection !== 'live') this.#askObjects();
   }
 

@@ -18,7 +18,7 @@ export function measureFrom(place) {
 
 /** Where the user has said that they are, else the node's own position; null when nobody knows. */
 function ownFix() {
-  if (chosen() && chosen().source !== 'receiver') return Promise.resolve(chosen());
+  if (chosen() && chosen().source !== 'receiver') return Promise.resolve({ ...chosen(), said: true });
   if (Date.now() - own.at > OWN_MS) own = { at: Date.now(), fix: api.position().then((p) => p?.fix ?? null, () => null) };
   return own.fix;
 }
@@ -31,7 +31,7 @@ export function wayTo(lat, lon) {
     if (typeof fix?.lat !== 'number' || typeof fix?.lon !== 'number') return;
     const { metres, bearing } = between(fix.lat, fix.lon, lat, lon);
     const distance = metres < 1000 ? `${number(Math.round(metres))}\u00a0m` : `${number(metres / 1000, { maximumFractionDigits: 1 })}\u00a0km`;
-    replace(el, aged(fix.time, (time) => t('position.way', { distance, bearing: String(Math.round(bearing) % 360).padStart(3, '0'), ago: ago(time) })));
+    replace(el, aged(fix.time, (time) => t(fix.said ? 'map.way' : 'position.way', { distance, bearing: String(Math.round(bearing) % 360).padStart(3, '0'), ago: ago(time) })));
     el.hidden = false;
   });
   return el;
