@@ -53,6 +53,42 @@ func TestPictures(t *testing.T) {
 	}
 }
 
+// Long names, a page that runs from right to left, and letters of twice the size.
+func TestNothingSticksOutUnderStrain(t *testing.T) {
+	for name, c := range map[string]struct {
+		window PageOptions
+		strain string
+	}{
+		"rtl":   {phone, `document.dir = 'rtl'`},
+		"large": {PageOptions{Width: 640, Height: 900, Mobile: true}, `document.documentElement.style.fontSize = '200%'`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const long = "Maximiliane Featherstonehaugh-Wolfeschlegelsteinhausen"
+			st := in(t, c.window, func(s *fakeapi.Server) {
+				fillWorld(s)
+				s.Receive(s.AddUser("عبد الرحمن الخطيب", true, 1), "الطريق مفتوح حتى الجسر، 2 km", nil)
+				s.Receive(s.AddUser(long, true, 1), strings.Repeat("x", 400), nil)
+			})
+			eval[string](st, c.strain)
+			look := func(where string) {
+				st.must(st.Wait(where+" to fit", `[document.documentElement, ...document.querySelectorAll('.main, .nav, .nav-item, .top, .list-pane, .scroller')].every((e) => e.scrollWidth <= e.clientWidth + 1)`))
+				keep(st, where)
+			}
+			look("chats")
+			for i, who := range []string{long, "عبد الرحمن الخطيب"} {
+				st.must(st.OpenChat(who))
+				st.must(st.Wait("its message", `document.querySelector('#messages .message')`))
+				look(fmt.Sprint("chat", i))
+			}
+			for _, name := range []string{"people", "files", "more", "mesh", "status", "settings"} {
+				whole(name).show(st)
+				look(name)
+			}
+		})
+	}
+}
+
 func TestBadgesHoldAnyNumber(t *testing.T) {
 	t.Parallel()
 	st := in(t, phone, func(s *fakeapi.Server) { s.Receive(s.AddUser("Charlie", true, 1), "one", nil) })

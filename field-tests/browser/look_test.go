@@ -108,7 +108,7 @@ var screens = []screen{
 		st.must(st.Wait("the contacts", `document.querySelectorAll('.contact-list[open] .contact-row').length === 7`))
 		eval[bool](st, `(document.querySelector('.contact-list').scrollIntoView({ block: 'nearest' }), true)`)
 	}},
-	whole("status"), whole("settings"),
+	whole("status"), whole("settings"), whole("more"),
 }
 
 // emptyScreens are the same with nothing and nobody there.

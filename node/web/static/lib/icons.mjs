@@ -7,7 +7,7 @@ const PATHS = {
   people: 'M9 11a3.5 3.5 0 1 0 0-7 3.5 3.5 0 0 0 0 7zM2.5 20c.5-4 3-6 6.5-6s6 2 6.5 6M16 4.5a3.5 3.5 0 0 1 0 6.5M17.5 14.2c2.3.6 3.7 2.5 4 5.8',
   files: 'M6 3h8l4 4v14H6zM14 3v4h4M9 12h6M9 16h6',
   mesh: 'M12 6a2 2 0 1 0 0-4 2 2 0 0 0 0 4zM5 21a2 2 0 1 0 0-4 2 2 0 0 0 0 4zM19 21a2 2 0 1 0 0-4 2 2 0 0 0 0 4zM11.2 6 6 17M12.8 6 18 17M7.2 19h9.6',
-  map: 'M4 4h16v16H4zM4 9.5h16M4 14.5h16M9.5 4v16M14.5 4v16',
+  map: 'M3 6.5L9 4l6 2.5L21 4v13.5L15 20l-6-2.5L3 20zM9 4v13.5M15 6.5V20',
   beside: 'M3 5h18v14H3zM13 5v14M13 12h8M17 5v14',
   qr: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h2v2h-2zM20 14v2M14 20h2M19 19h1v1h-1z',
   status: 'M3 12h4l2.5-7 5 14 2.5-7h4',
@@ -29,7 +29,7 @@ const PATHS = {
   IMMEDIATE: 'M5 13l7-7 7 7M5 20l7-7 7 7',
   PRIORITY: 'M5 15.5l7-7 7 7',
   ROUTINE: 'M5 12h14',
-  alone: 'M12 14a2 2 0 1 0 0-4 2 2 0 0 0 0 4zM4 4l16 16',
+  alone: 'M12 12h.01M7.5 16.5a6.3 6.3 0 0 1-1.6-6M16.5 7.5a6.3 6.3 0 0 1 1.6 6M4.7 19.3A10.3 10.3 0 0 1 2.8 7.4M19.3 4.7a10.3 10.3 0 0 1 1.9 11.9M3 3l18 18',
   contact: 'M12 14a2 2 0 1 0 0-4 2 2 0 0 0 0 4zM7.5 16.5a6.3 6.3 0 0 1 0-9M16.5 7.5a6.3 6.3 0 0 1 0 9M4.7 19.3a10.3 10.3 0 0 1 0-14.6M19.3 4.7a10.3 10.3 0 0 1 0 14.6',
   core: 'M4 5h16v6H4zM4 13h16v6H4zM7.5 8h.01M7.5 16h.01M12 8h5M12 16h5',
   'waiting-for-keys': 'M8 16.5a4 4 0 1 0 0-8 4 4 0 0 0 0 8zM12 12.5h9.5M18 12.5v4M21.5 12.5v3',
@@ -66,8 +66,10 @@ const PATHS = {
   down_small: 'M6 9l6 6 6-6',
 };
 
+const POINTING = ['back', 'send', 'recalled', 'logout']; // they turn with the direction of writing
+
 /** The icon called name. It is decoration: words beside it say the same. */
 export function icon(name, cls = '') {
-  return svg('svg', { class: `icon ${cls}`.trim(), viewBox: '0 0 24 24', 'aria-hidden': 'true', focusable: 'false' },
+  return svg('svg', { class: ['icon', cls, POINTING.includes(name) && 'pointing'].filter(Boolean).join(' '), viewBox: '0 0 24 24', 'aria-hidden': 'true', focusable: 'false' },
     svg('path', { d: PATHS[name] ?? PATHS.node }));
 }

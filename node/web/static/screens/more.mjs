@@ -4,14 +4,15 @@ import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
 import { on } from '../model.mjs';
-import { announce, onDemand, warned } from '../ui/parts.mjs';
+import { button, announce, onDemand, warned } from '../ui/parts.mjs';
 
 const tak = onDemand('../tak/tak.mjs');
 const takRow = () => h('li', h('a', { class: 'row', id: 'more-tak', href: '#/more', 'aria-haspopup': 'dialog', onclick: () => tak().then((m) => m.open(), () => announce(t('error.unreachable'))) },
   h('span', { class: 'file-icon-box' }, icon('map')),
   h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, 'ATAK'), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t('more.tak')))), icon('back', 'onward')));
 
-export function moreView() {
+/** @param {{onlogout: () => void}} actions */
+export function moreView({ onlogout }) {
   const warning = h('span', { class: 'row-warning' }, icon('warn'), t('warn.badge'));
   const paint = () => { warning.hidden = !warned(); };
   const row = (/** @type {string} */ screen) => h('li', h('a', { class: 'row', href: `#/${screen}` }, h('span', { class: 'file-icon-box' }, icon(screen)),
@@ -19,7 +20,8 @@ export function moreView() {
     icon('back', 'onward')));
   paint();
   return {
-    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row), takRow())),
+    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row), takRow()),
+      button(t('settings.logout'), onlogout, /** @type {object} */ ({ kind: 'wide', iconName: 'lock', id: 'lock' }))),
     leave: on('status', paint),
   };
 }

@@ -53,7 +53,7 @@ function row(u) {
       h('span', { class: 'row-top' }, name(u, 'row-name'), h('code', { class: 'row-id' }, shortID(u.id))),
       h('span', { class: 'row-bottom wrap' }, standingMark(u),
         u.self || u.has_keys ? null : h('span', { class: 'mark wait' }, icon('expiry'), t('people.no_keys')),
-        h('span', { class: 'row-text' }, facts.join(' · '))),
+        h('span', { class: 'row-text' }, facts.map((fact) => fact.replace(/(\d) /, '$1\u00a0')).join(' · '))),
       mixed || hasTwin(u) ? h('span', { class: 'row-warning' }, icon('warn'), t(mixed ? 'chat.mixed' : 'chat.twin')) : null),
   ];
   const row = u.self ? h('div', { class: 'row' }, inside) : h('a', { class: 'row', href, title: t('people.write', { name: nameText(u) }), 'data-focus': 'row' }, inside);

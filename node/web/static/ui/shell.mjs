@@ -98,7 +98,9 @@ function placeMap(s) {
     s.map?.leave();
     s.map = null;
     replace(s.side);
-  } else if (s.fetched && !s.map) {
+  } else if (!s.fetched) {
+    replace(s.side, h('div', { class: 'nothing' }, icon('map', 'empty-icon'), h('p', t('chats.loading'))));
+  } else if (!s.map) {
     s.map = fetched('map', mapModules, (map) => map.mapView({ beside: true }));
     replace(s.side, s.map.el);
   }
@@ -162,6 +164,7 @@ function go(s) {
     else a.removeAttribute('aria-current');
   }
   replace(s.main, s.screen?.el ?? nothing(route));
+  s.main.scrollTop = 0;
   if (route.kind && matchMedia('(min-width: 800px)').matches) s.screen?.focus?.();
   paintUnread(s);
   model.changed('route');
@@ -200,7 +203,7 @@ function fetched(screen, modules, make) {
 
 function nothing(route) {
   const words = route.kind && state.conversations === null ? t('chats.loading') : t('chats.choose');
-  return h('div', { class: 'nothing' }, icon('chats', 'nothing-icon'), h('p', words));
+  return h('div', { class: 'nothing' }, icon('chats', 'empty-icon'), h('p', words));
 }
 
 // ---- keys --------------------------------------------------------------------
