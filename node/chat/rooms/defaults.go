@@ -23,7 +23,6 @@ type defaults struct {
 	rs     *Rooms
 	rooms  map[envelope.ConversationID]*defaultRoom // nil until they are read
 	policy <-chan struct{}                          // closed when rooms are behind the policies
-	roster <-chan struct{}                          // or behind the roster
 }
 
 // A defaultRoom is one that this user is or was in. An archive's reader has all.
@@ -75,8 +74,6 @@ func (ds *defaults) all() map[envelope.ConversationID]*defaultRoom {
 	select {
 	case <-ds.policy:
 		ds.follow()
-	case <-ds.roster:
-		ds.follow()
 	default:
 	}
 	return ds.rooms
@@ -104,7 +101,7 @@ func (ds *defaults) follow() {
 		return
 	}
 	rs := ds.rs
-	ds.policy, ds.roster = rs.Cfg.Policies.Changed(), rs.Cfg.Roster.Changed()
+	ds.policy = rs.Cfg.Policies.Changed()
 	groups, named := map[string]chat.SecurityGroup{"": {Rest: true}}, map[envelope.ConversationID]*defaultRoom{}
 	for _, g := range rs.Cfg.Policies.Groups() {
 		groups[g.Name] = g

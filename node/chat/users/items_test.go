@@ -48,8 +48,23 @@ func (q *squad) wantItems(at, want string) {
 
 var toAll identity.Conversation
 
+// inNetwork is inSquad where each node has heard of those who came after it.
+func inNetwork(t *testing.T, n int, do func(t *testing.T, q *squad)) {
+	inSquad(t, n, func(t *testing.T, q *squad) {
+		q.hearRoster()
+		do(t, q)
+	})
+}
+
+func (w *world) hearRoster() {
+	for _, n := range w.nodes {
+		n.rosterChanged()
+	}
+	w.rest(2 * time.Second)
+}
+
 func TestItemsGoToEverybodyWithoutSetUpAndStandInNoChat(t *testing.T) {
-	inSquad(t, 3, func(t *testing.T, q *squad) {
+	inNetwork(t, 3, func(t *testing.T, q *squad) {
 		a, b := q.one("A"), q.one("B")
 		a.putItem(toAll, "tank", "first place")
 		q.settle()
@@ -84,7 +99,7 @@ func TestItemsGoToEverybodyWithoutSetUpAndStandInNoChat(t *testing.T) {
 }
 
 func TestItemsComeOutAlikeInAnyOrder(t *testing.T) {
-	inSquad(t, 4, func(t *testing.T, q *squad) {
+	inNetwork(t, 4, func(t *testing.T, q *squad) {
 		q.create(true, "BCD")
 		q.settle()
 		for _, d := range q.all {
@@ -106,7 +121,7 @@ func TestItemsComeOutAlikeInAnyOrder(t *testing.T) {
 }
 
 func TestAnEndedItemIsShreddedAndNoOlderOneComesBack(t *testing.T) {
-	inSquad(t, 3, func(t *testing.T, q *squad) {
+	inNetwork(t, 3, func(t *testing.T, q *squad) {
 		q.create(true, "BC")
 		q.settle()
 		q.one("A").putItem(q.in, "x", "older and lasting")
@@ -125,7 +140,7 @@ func TestAnEndedItemIsShreddedAndNoOlderOneComesBack(t *testing.T) {
 }
 
 func TestOnlyItsAuthorChangesAPersonalItem(t *testing.T) {
-	inSquad(t, 2, func(t *testing.T, q *squad) {
+	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		must(q.one("A").tryItem(chat.ItemDraft{Key: "911", Body: []byte("help"), Personal: true, Precedence: bundle.Flash}))
 		q.settle()
 		must(q.one("B").tryItem(chat.ItemDraft{Key: "911", Personal: true}))
@@ -136,7 +151,7 @@ func TestOnlyItsAuthorChangesAPersonalItem(t *testing.T) {
 }
 
 func TestWhoJoinsLaterGetsTheItemsAndNoOutsiderDoes(t *testing.T) {
-	inSquad(t, 4, func(t *testing.T, q *squad) {
+	inNetwork(t, 4, func(t *testing.T, q *squad) {
 		q.create(true, "B")
 		q.settle()
 		q.one("A").putItem(q.in, "a", "1")
@@ -154,7 +169,7 @@ func TestWhoJoinsLaterGetsTheItemsAndNoOutsiderDoes(t *testing.T) {
 }
 
 func TestItemsOfSomebodyAloneReachWhoComes(t *testing.T) {
-	inSquad(t, 2, func(t *testing.T, q *squad) {
+	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		q.a.hide(q.one("B").user)
 		q.a.rosterChanged()
 		q.rest(time.Second)
@@ -167,7 +182,7 @@ func TestItemsOfSomebodyAloneReachWhoComes(t *testing.T) {
 }
 
 func TestItemsFollowThePolicyOnBothEnds(t *testing.T) {
-	inSquad(t, 2, func(t *testing.T, q *squad) {
+	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		a, b := q.one("A"), q.one("B")
 		b.putItem(toAll, "x", "allowed")
 		q.settle()
@@ -187,6 +202,7 @@ func TestItemsFollowThePolicyOnBothEnds(t *testing.T) {
 
 func TestItemsAreArchived(t *testing.T) {
 	archived(t, func(t *testing.T, p *pair, dk *device) {
+		p.hearRoster()
 		p.nameEverywhere(dk.user)
 		p.da.putItem(identity.With(p.db.user.id), "x", "one")
 		p.settle()
@@ -205,7 +221,7 @@ func TestItemsAreArchived(t *testing.T) {
 }
 
 func TestAnItemWaitsForADeviceThatUnderstandsIt(t *testing.T) {
-	inSquad(t, 2, func(t *testing.T, q *squad) {
+	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		b := q.one("B").user
 		q.change(func() { b.old = true })
 		q.one("A").putItem(identity.With(b.id), "x", "new")
@@ -219,7 +235,7 @@ func TestAnItemWaitsForADeviceThatUnderstandsIt(t *testing.T) {
 }
 
 func TestItemsAreBoundedAndListedBySpace(t *testing.T) {
-	inSquad(t, 2, func(t *testing.T, q *squad) {
+	inNetwork(t, 2, func(t *testing.T, q *squad) {
 		a, big := q.one("A"), noise(content.MaxItemBody)
 		if _, err := a.tryItem(chat.ItemDraft{Key: "x", Body: append(big, 0)}); !errors.Is(err, chat.ErrInvalid) {
 			t.Errorf("too large: %v", err)
