@@ -494,7 +494,7 @@ func TestL03UnsafePackageIsNotOffered(t *testing.T) {
 	b := nodes[1].device("ANDROID-bb", "bravo")
 	data, _ := zipped(t, "x")
 	slip := bytes.ReplaceAll(data, []byte("9405/9405.cot"), []byte("../../etc/eve"))
-	for name, body := range map[string][]byte{"evil.zip": slip, "photo.jpg": []byte("jpg")} {
+	for name, body := range map[string][]byte{"evil.zip": slip, "evil.kmz": slip, "cut.zip": data[:40]} {
 		if _, err := nodes[0].user.SendFile(t.Context(), nodes[1].user.self.In, name, "", bytes.NewReader(body)); err != nil {
 			t.Fatal(err)
 		}

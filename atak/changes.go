@@ -67,5 +67,7 @@ func (s *Server) ItemChanged(user PersonID, it Item) {
 func (d *desk) itemChanged(ctx context.Context, it Item) {
 	if it.Space == object.Space {
 		d.objectChanged(ctx, it)
+	} else {
+		d.depot().changed(ctx, it)
 	}
 }

@@ -50,10 +50,11 @@ type desk struct {
 // memories are what a desk knows of its talks, without their texts. They outlast
 // the desk: devices come and go, and want to hear what became of their messages.
 type memories struct {
-	given *memory[bool]  // incoming messages that went to the clients
-	kept  *memory[bool]  // what the clients were told is withheld
-	sent  *memory[sent]  // outgoing messages whose receipts go to a device
-	early *memory[state] // states that came before the message was noted
+	given *memory[bool]   // incoming messages that went to the clients
+	kept  *memory[bool]   // what the clients were told is withheld
+	sent  *memory[sent]   // outgoing messages whose receipts go to a device
+	early *memory[state]  // states that came before the message was noted
+	hosts *memory[string] // under which the devices reach us, by their addresses
 }
 
 // state is how far a message has come.
@@ -61,7 +62,7 @@ type state struct{ delivered, read bool }
 
 func newDesk(s *Server, u User, sp *spool, made *madeGroups, known *memories) *desk {
 	if known == nil {
-		known = &memories{newMemory[bool](), newMemory[bool](), newMemory[sent](), newMemory[state]()}
+		known = &memories{newMemory[bool](), newMemory[bool](), newMemory[sent](), newMemory[state](), newMemory[string]()}
 	}
 	d := &desk{
 		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), packages: newMailbox(), changes: newChanges(), kick: make(chan struct{}, 1),
@@ -316,6 +317,7 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 		d.named(ctx, c)
 	}
 	switch kind := e.Type; {
+	case d.depot().takes(ctx, c, e):
 	case kind == "t-x-c-t":
 		c.send(d.srv.pong())
 	case kind == "t-x-takp-q":

@@ -5,12 +5,15 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"net/url"
+	"path"
 	"strconv"
 	"strings"
 
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
+	"outrider/atak/stream"
 )
 
 // offered sends a file that a device has uploaded to those it offers it to.
@@ -20,9 +23,9 @@ func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 	if uid, _, ok := c.identity(); ok {
 		device = uid
 	}
-	to, err := d.dests(ctx, e)
-	if err == nil && len(to) == 0 {
-		err = errUnaddressed
+	to, err := d.receivers(ctx, e)
+	if err == nil && to[0].In == "" {
+		to[0].In, err = d.user.Everybody(ctx)
 	}
 	var f entry
 	if err == nil {
@@ -39,6 +42,7 @@ func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 	if err != nil {
 		size, _ := strconv.ParseInt(share.Attr("sizeInBytes"), 10, 64)
 		c.send(d.srv.acknowledge(Person{}, ask.Attr("uid"), ask.Attr("tag"), share.Attr("sha256"), size, err.Error()))
+		d.srv.lose(stream.File, whyRefused(err))
 		c.tell("Your file was not sent: " + err.Error())
 	}
 }
@@ -49,7 +53,15 @@ func (d *desk) sendFile(ctx context.Context, device string, to Person, e cot.Eve
 		return err
 	}
 	defer r.Close()
-	id, err := d.user.SendFile(ctx, to.In, f.Name, act("file", e.UID, to), io.NewSectionReader(r, 0, f.Size))
+	var id MessageID
+	once := act("file", e.UID, to)
+	if photo, ok := quickPicture(r, f.Size); ok {
+		body := piped(func(w io.Writer) error { return photo.Write(w, r, f.Size) })
+		id, err = d.depot().sendTyped(ctx, to.In, File{Name: photo.Name, MediaType: photo.MediaType}, once, body)
+		body.Close()
+	} else {
+		id, err = d.user.SendFile(ctx, to.In, f.Name, once, io.NewSectionReader(r, 0, f.Size))
+	}
 	if err != nil {
 		return err
 	}
@@ -57,6 +69,36 @@ func (d *desk) sendFile(ctx context.Context, device string, to Person, e cot.Eve
 		d.remember(id, sent{device: device, to: to, id: ask.Attr("uid"), file: true, tag: ask.Attr("tag"), of: f})
 	}
 	return nil
+}
+
+func quickPicture(r io.ReaderAt, size int64) (datapkg.Photo, bool) {
+	m, err := datapkg.Check(r, size)
+	if err != nil {
+		return datapkg.Photo{}, false
+	}
+	return datapkg.Unwrap(r, size, m)
+}
+
+// A pipe yields what a function writes.
+type pipe struct {
+	*io.PipeReader
+	done chan struct{}
+}
+
+func piped(write func(io.Writer) error) pipe {
+	r, w := io.Pipe()
+	p := pipe{r, make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		w.CloseWithError(write(w))
+	}()
+	return p
+}
+
+// Close returns when the function has.
+func (p pipe) Close() {
+	p.PipeReader.Close()
+	<-p.done
 }
 
 // lookAtPackages takes files that came for the user, one at a time, checks
@@ -77,24 +119,29 @@ func (d *desk) lookAtPackages(ctx context.Context) {
 }
 
 func (d *desk) lookAt(ctx context.Context, m Message) {
-	if !isZip(m.File) {
-		d.tellAll(m, m.Peer.Name+" sent the file "+m.File.Name+". It is no data package: open it on the node's page.")
-		return
+	if m.File.MediaType != packageType { // else it was sent, wherever else it lies
+		if kept, err := d.depot().missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size); kept && err == nil {
+			return // clients fetch from a drawer what they want
+		}
 	}
 	f, err := d.fetch(ctx, m)
 	switch {
 	case errors.Is(err, datapkg.ErrUnsafe):
+		d.srv.lose(stream.File, stream.Malformed)
 		d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+", which was not given to your device: "+err.Error())
 	case errors.Is(err, ErrFull), errors.Is(err, ErrTooLarge):
+		d.srv.lose(stream.File, stream.Full)
 		d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+". There is no room to give it to your device: open it on the node's page.")
 	case err != nil:
 		if ctx.Err() == nil {
 			d.srv.log.Warn("atak: a file could not be given to the clients", "err", err)
+			d.srv.lose(stream.File, stream.Failed)
+			d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+", which could not be given to your device: open it on the node's page.")
 		}
 	default:
 		for _, c := range d.all() {
 			if _, _, ok := c.identity(); ok {
-				c.send(d.srv.offer(m, f, d.srv.contentURL(c.conn.LocalAddr(), f.Hash)))
+				c.send(d.srv.offer(m, f, d.contentURL(c.conn, f.Hash)))
 			} else {
 				c.hush()
 			}
@@ -102,12 +149,19 @@ func (d *desk) lookAt(ctx context.Context, m Message) {
 	}
 }
 
+// isZip tells whether a device would unpack a file.
 func isZip(f File) bool {
-	return strings.HasSuffix(strings.ToLower(f.Name), ".zip") || strings.Contains(f.MediaType, "zip")
+	ending := strings.ToLower(path.Ext(f.Name))
+	return ending == ".zip" || ending == ".kmz" || ending == ".dpk" || f.MediaType == packageType || f.MediaType == zipType
+}
+
+// harmless tells by what datapkg.Check has said of a file whether a device may have it.
+func harmless(checked error, f File) bool {
+	return checked == nil || errors.Is(checked, datapkg.ErrNoManifest) || errors.Is(checked, datapkg.ErrNoZip) && !isZip(f)
 }
 
 // fetch copies a file that came into the spool, where it can be read at any
-// place, and checks it there.
+// place, and checks it there. What is no data package gets one around it.
 func (d *desk) fetch(ctx context.Context, m Message) (entry, error) {
 	r, err := d.user.OpenFile(ctx, m.ID)
 	if err != nil {
@@ -118,21 +172,32 @@ func (d *desk) fetch(ctx context.Context, m Message) (entry, error) {
 	if err != nil {
 		return f, err
 	}
-	if err := d.checkPackage(f); err != nil {
-		return f, errors.Join(err, d.spool.remove(f.Hash))
+	plain, err := d.spool.open(f)
+	if err != nil {
+		return f, err
 	}
-	return f, nil
+	defer plain.Close()
+	_, err = datapkg.Check(plain, f.Size) // whatever it is called: a device goes by what it finds
+	if err == nil {
+		return f, nil
+	}
+	if harmless(err, m.File) {
+		body := piped(func(w io.Writer) error { return datapkg.Wrap(w, f.Hash[:32], f.Name, plain, f.Size) })
+		defer body.Close()
+		wrapped, err := d.spool.add(entry{Name: datapkg.FileName(f.Name) + ".zip", Type: packageType, Creator: f.Creator, Tool: "private"}, "", body)
+		return wrapped, errors.Join(err, d.spool.remove(f.Hash))
+	}
+	return f, errors.Join(err, d.spool.remove(f.Hash))
 }
 
 // checkPackage reads a file of the spool as a data package.
-func (d *desk) checkPackage(f entry) error {
+func (d *desk) checkPackage(f entry) (datapkg.Manifest, error) {
 	r, err := d.spool.open(f)
 	if err != nil {
-		return err
+		return datapkg.Manifest{}, err
 	}
 	defer r.Close()
-	_, err = datapkg.Check(r, f.Size)
-	return err
+	return datapkg.Check(r, f.Size)
 }
 
 // tellAll says something about a message to all clients, under a name of its own.
@@ -142,12 +207,23 @@ func (d *desk) tellAll(m Message, text string) {
 	}
 }
 
-// contentURL is where a client that is connected to an address of ours fetches
-// a file.
-func (s *Server) contentURL(local net.Addr, hash string) string {
-	host, _, _ := net.SplitHostPort(local.String())
-	_, files := s.Addrs()
-	_, port, _ := net.SplitHostPort(files.String())
-	u := url.URL{Scheme: "https", Host: net.JoinHostPort(host, port), Path: "/Marti/sync/content", RawQuery: "hash=" + hash}
+func sourceOf(addr string) MessageID {
+	host, _, _ := net.SplitHostPort(addr)
+	return MessageID(host)
+}
+
+// reachedAt notes under which name and port a device has asked. Behind a forwarded port
+// they are not those of our end.
+func (d *desk) reachedAt(r *http.Request) { d.hosts.set(sourceOf(r.RemoteAddr), r.Host) }
+
+// contentURL is where the client of a stream fetches a file.
+func (d *desk) contentURL(conn net.Conn, hash string) string {
+	at, _ := d.hosts.get(sourceOf(conn.RemoteAddr().String()))
+	if at == "" {
+		_, files := d.srv.Addrs()
+		_, port, _ := net.SplitHostPort(files.String())
+		at = net.JoinHostPort(string(sourceOf(conn.LocalAddr().String())), port)
+	}
+	u := url.URL{Scheme: "https", Host: at, Path: "/Marti/sync/content", RawQuery: "hash=" + hash}
 	return u.String()
 }

@@ -1,19 +1,18 @@
 package atak
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
-	"path"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"outrider/atak/datapkg"
+	"outrider/atak/mission"
+	"outrider/atak/stream"
 )
 
 // The HTTPS interface has the calls that stock clients make. All of it needs a
@@ -38,6 +37,14 @@ func (s *Server) routes() *http.ServeMux {
 		"GET /Marti/api/contacts/all":                s.contacts,
 		"GET /Marti/api/groups/all":                  s.listChannels,
 		"PUT /Marti/api/groups/active":               s.setChannels,
+		mission.Prefix:                               s.missions,
+		mission.Prefix + "/":                         s.missions,
+		"GET /Marti/api/cot/xml/{uid}":               latestEvent,
+		"GET /Marti/api/cot/xml/{uid}/all":           s.eventHistory,
+		"GET /Marti/api/cot/sa":                      s.eventHistory,
+		"/Marti/ExportMissionKML":                    s.exportKML,
+		"GET /Marti/TracksKML":                       s.exportKML,
+		"POST /Marti/TracksKML":                      refuseTrack,
 		"GET /Marti/api/groups/groupCacheEnabled":    s.groupCache,
 		"GET /Marti/api/device/profile/connection":   noContent,
 		"GET /Marti/sync/missionquery":               s.missionQuery,
@@ -69,6 +76,7 @@ func (s *Server) served(h deskHandler) http.HandlerFunc {
 		d, err := s.desk(r.Context(), *r.TLS)
 		if err == nil {
 			defer d.leave()
+			d.reachedAt(r)
 			err = h(w, r, d)
 		} else {
 			s.refused()
@@ -93,12 +101,45 @@ var errBad = errors.New("bad request")
 
 func bad(format string, args ...any) error { return fmt.Errorf(format+": %w", append(args, errBad)...) }
 
-func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
+// statusOf is 0 for an error that is no refusal.
+func statusOf(err error) int {
+	if no, ok := errors.AsType[*mission.Refusal](err); ok {
+		return no.Status
+	}
 	for _, st := range statuses {
 		if errors.Is(err, st.is) {
-			http.Error(w, err.Error(), st.status)
-			return
+			return st.status
 		}
+	}
+	return map[stream.Reason]int{stream.Forbidden: http.StatusForbidden, stream.NoReceiver: http.StatusNotFound}[reasonOf(err)]
+}
+
+func whyRefused(err error) stream.Reason {
+	return cmp.Or(map[int]stream.Reason{
+		http.StatusBadRequest: stream.Malformed, http.StatusForbidden: stream.Forbidden, http.StatusNotFound: stream.NoReceiver,
+		http.StatusConflict: stream.NoReceiver, http.StatusRequestEntityTooLarge: stream.TooLarge, http.StatusInsufficientStorage: stream.Full,
+	}[statusOf(err)], stream.Failed)
+}
+
+// refuseCall says no in a chat too: clients show little of an answer.
+func (d *desk) refuseCall(text string) error {
+	for _, c := range d.all() {
+		c.tell(text)
+	}
+	return &Forbidden{text}
+}
+
+func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
+	if r.Method != http.MethodGet && r.Method != http.MethodHead { // who asks for what is not there has lost nothing
+		kind := stream.File
+		if strings.HasPrefix(r.URL.Path, mission.Prefix) {
+			kind = stream.Mission
+		}
+		s.lose(kind, whyRefused(err))
+	}
+	if status := statusOf(err); status != 0 {
+		http.Error(w, err.Error(), status)
+		return
 	}
 	if r.Context().Err() == nil {
 		s.log.Warn("atak: a request failed", "err", err)
@@ -192,238 +233,4 @@ func (s *Server) contacts(w http.ResponseWriter, r *http.Request, d *desk) error
 
 func (s *Server) groupCache(w http.ResponseWriter, _ *http.Request, _ *desk) error {
 	return s.answer(w, "java.lang.Boolean", false)
-}
-
-func (s *Server) filesConfig(w http.ResponseWriter, _ *http.Request, _ *desk) error {
-	return writeAs(w, "application/json", map[string]int{"uploadSizeLimit": MaxPackage >> 20})
-}
-
-// missionQuery tells whether a file is here already.
-func (s *Server) missionQuery(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.spool.find(param(r, "hash"))
-	if err != nil {
-		return err
-	}
-	return writeText(w, "text/plain", urlOf(r, f))
-}
-
-func urlOf(r *http.Request, f entry) string {
-	return "https://" + r.Host + "/Marti/sync/content?hash=" + f.Hash
-}
-
-// missionUpload takes a data package. The answer comes when it is durable.
-func (s *Server) missionUpload(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.take(w, r, param(r, "filename"), param(r, "hash"), true)
-	if err != nil {
-		return err
-	}
-	return writeText(w, "text/plain", urlOf(r, f))
-}
-
-func (s *Server) upload(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.take(w, r, param(r, "name"), param(r, "hash"), false)
-	if err != nil {
-		return err
-	}
-	return writeAs(w, "text/json", metadataOf(f, d.self))
-}
-
-// take keeps the body of a request, raw or in a form. What is or must be a
-// data package is checked.
-func (d *desk) take(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (entry, error) {
-	name = path.Base(strings.ReplaceAll(name, "\\", "/")) // a name is no path
-	if name == "." || name == "/" || name == ".." || len(name) > maxFileName || !utf8.ValidString(name) {
-		return entry{}, bad("a file needs a name of 1 to %d bytes", maxFileName)
-	}
-	if isPackage && !strings.Contains(name, ".") {
-		name += ".zip"
-	}
-	body, kind, err := bodyOf(w, r)
-	if err != nil {
-		return entry{}, err
-	}
-	f, err := d.spool.add(entry{Name: name, Type: kind, Creator: param(r, "creatorUid"), Tool: "public"}, hash, body)
-	if err != nil {
-		return f, err
-	}
-	if isPackage || isZip(File{Name: name, MediaType: kind}) {
-		if err := d.checkPackage(f); err != nil {
-			return f, errors.Join(err, d.spool.remove(f.Hash))
-		}
-	}
-	return f, nil
-}
-
-// bodyOf returns what is uploaded: the file of a form, or the whole body. It
-// bounds size, and the time between two pieces.
-func bodyOf(w http.ResponseWriter, r *http.Request) (io.Reader, string, error) {
-	if r.ContentLength > MaxPackage+64<<10 {
-		return nil, "", ErrTooLarge
-	}
-	r.Body = http.MaxBytesReader(w, r.Body, MaxPackage+64<<10)
-	rc := http.NewResponseController(w)
-	if err := rc.SetWriteDeadline(time.Time{}); err != nil {
-		return nil, "", err
-	}
-	r.Body = pacedBody{r.Body, rc}
-	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	if err != nil || !strings.HasPrefix(kind, "multipart/") {
-		return bodyReader{r.Body}, cmpOr(kind, packageType), nil
-	}
-	form, err := r.MultipartReader()
-	if err != nil {
-		return nil, "", bad("the form is none")
-	}
-	for range 16 {
-		part, err := form.NextPart()
-		if err != nil {
-			return nil, "", bad("the form has no file")
-		}
-		if n := part.FormName(); n == "assetfile" || n == "resource" || part.FileName() != "" {
-			kind := part.Header.Get("Content-Type")
-			if kind == "" || kind == "application/octet-stream" {
-				kind = packageType
-			}
-			return bodyReader{part}, kind, nil
-		}
-	}
-	return nil, "", bad("the form has no file")
-}
-
-func cmpOr(a, b string) string {
-	if a == "" {
-		return b
-	}
-	return a
-}
-
-// pacedBody gives each read of an upload a new deadline.
-type pacedBody struct {
-	io.ReadCloser
-	rc *http.ResponseController
-}
-
-func (p pacedBody) Read(b []byte) (int, error) {
-	if err := p.rc.SetReadDeadline(time.Now().Add(progress)); err != nil {
-		return 0, err
-	}
-	return p.ReadCloser.Read(b)
-}
-
-// bodyReader turns the errors of a body into ours.
-type bodyReader struct{ r io.Reader }
-
-func (b bodyReader) Read(p []byte) (int, error) {
-	n, err := b.r.Read(p)
-	var large *http.MaxBytesError
-	switch {
-	case errors.As(err, &large):
-		err = ErrTooLarge
-	case err != nil && !errors.Is(err, io.EOF):
-		err = bad("the upload broke off")
-	case errors.Is(err, io.ErrUnexpectedEOF):
-		err = bad("the upload broke off")
-	}
-	return n, err
-}
-
-// content sends a file from an offset on; HEAD has the header only.
-func (s *Server) content(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.spool.find(param(r, "hash"))
-	if err != nil {
-		return err
-	}
-	from, err := strconv.ParseInt(cmpOr(param(r, "offset"), "0"), 10, 64)
-	if err != nil || from < 0 || from > f.Size {
-		return bad("offset must be 0 to the file's size")
-	}
-	file, err := d.spool.open(f)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	h := w.Header()
-	h.Set("Content-Type", packageType)
-	h.Set("Content-Length", strconv.FormatInt(f.Size-from, 10))
-	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.Name}))
-	if r.Method == http.MethodHead {
-		return nil
-	}
-	rc := http.NewResponseController(w)
-	_, err = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from))
-	if err != nil && r.Context().Err() == nil {
-		s.log.Debug("atak: a download broke off", "err", err)
-	}
-	return nil // the header is out
-}
-
-type pacedWriter struct {
-	w  io.Writer
-	rc *http.ResponseController
-}
-
-func (p pacedWriter) Write(b []byte) (int, error) {
-	if err := p.rc.SetWriteDeadline(time.Now().Add(progress)); err != nil {
-		return 0, err
-	}
-	return p.w.Write(b)
-}
-
-// metadataOf describes a file in the words of the lists.
-func metadataOf(f entry, self Person) map[string]any {
-	return map[string]any{
-		"UID": f.Hash, "Name": f.Name, "Hash": f.Hash, "PrimaryKey": "0", "SubmissionDateTime": f.At.UTC().Format("2006-01-02T15:04:05.000Z"),
-		"SubmissionUser": self.Name, "CreatorUid": f.Creator, "Keywords": []string{"missionpackage"}, "MIMEType": f.Type,
-		"Size": strconv.FormatInt(f.Size, 10), "Tool": f.Tool, "EXPIRATION": "-1",
-	}
-}
-
-// search lists the files that are here for the user.
-func (s *Server) search(w http.ResponseWriter, r *http.Request, d *desk) error {
-	list, err := d.spool.list()
-	if err != nil {
-		return err
-	}
-	tool, rows := param(r, "tool"), []map[string]any{}
-	for _, f := range list {
-		if tool == "" || f.Tool == tool {
-			row := metadataOf(f, d.self)
-			row["PrimaryKey"] = strconv.Itoa(len(rows) + 1)
-			rows = append(rows, row)
-		}
-	}
-	return writeAs(w, "text/json", map[string]any{"resultCount": len(rows), "results": rows})
-}
-
-func (s *Server) remove(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.spool.find(param(r, "hash"))
-	if err != nil {
-		return err
-	}
-	return d.spool.remove(f.Hash)
-}
-
-func (s *Server) metadata(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.spool.find(r.PathValue("hash"))
-	if err != nil {
-		return err
-	}
-	return writeAs(w, "application/json", metadataOf(f, d.self))
-}
-
-// setMetadata takes the tool of a file: public ones are listed. Other notes
-// are accepted and of no effect here, as clients send them unasked.
-func (s *Server) setMetadata(_ http.ResponseWriter, r *http.Request, d *desk) error {
-	b, err := io.ReadAll(io.LimitReader(r.Body, 257))
-	if err != nil || len(b) > 256 {
-		return bad("the value has more than 256 bytes")
-	}
-	if r.PathValue("what") != "tool" {
-		_, err := d.spool.find(r.PathValue("hash"))
-		return err
-	}
-	if v := string(b); v != "public" && v != "private" {
-		return bad("the tool is public or private")
-	}
-	return d.spool.change(r.PathValue("hash"), func(f *entry) { f.Tool = string(b) })
 }

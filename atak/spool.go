@@ -72,6 +72,7 @@ type entry struct {
 	Size    int64     `json:"size"`
 	Creator string    `json:"creator"` // uid of the device that uploaded it
 	Tool    string    `json:"tool"`
+	Room    string    `json:"room,omitempty"` // the group that it was uploaded for; empty: everybody
 	At      time.Time `json:"at"`
 }
 

@@ -33,10 +33,9 @@ func (m misaddressed) Error() string { return string(m) }
 const (
 	errNobody      = misaddressed("nobody of that name is known at this node yet")
 	errAmbiguous   = misaddressed("several people have that name; write to the person's own contact")
-	errGroups      = misaddressed("roles, channels and missions have no chat here; write to a person, a group or your team")
+	errGroups      = misaddressed("roles and channels have no chat here; write to a person, a group or your team")
 	errNoChannel   = misaddressed("you are in no group or room of that name")
 	errChannelsOff = misaddressed("all your channels are off; switch one on")
-	errUnaddressed = misaddressed("it is addressed to nobody; choose who gets it")
 	errTwo         = misaddressed("it names two different people; write to the person's own contact")
 )
 
@@ -134,7 +133,7 @@ func (d *desk) addressee(ctx context.Context, c *client, device string, e cot.Ev
 	_, _, mission := e.Dests()
 	switch {
 	case mission:
-		return to, false, errGroups
+		return d.depot().chatRoom(ctx, e)
 	case person:
 	case ours && (text == updatedText || text == kickedText):
 		return to, false, errFixedGroup

@@ -43,10 +43,10 @@ func TestL03GroupChatReachesNobodyPrivately(t *testing.T) {
 		why  string
 		said []cot.Event
 	}{
-		"role":    {"roles, channels and missions", []cot.Event{a.team("role", "HQ", "RootContactGroup", "bravo", bravo, carol), a.team("role", "HQ", "RootContactGroup", "carol", bravo, carol)}},
+		"role":    {"roles and channels", []cot.Event{a.team("role", "HQ", "RootContactGroup", "bravo", bravo, carol), a.team("role", "HQ", "RootContactGroup", "carol", bravo, carol)}},
 		"team":    {"you are in no room called", []cot.Event{a.team("team", "Cyan", "TeamGroups", "bravo", bravo)}},
 		"foreign": {"made on another device", []cot.Event{foreign}},
-		"nested":  {"roles, channels and missions", []cot.Event{a.team("nested", "first", "patrol-1", "carol", carol)}},
+		"nested":  {"roles and channels", []cot.Event{a.team("nested", "first", "patrol-1", "carol", carol)}},
 	} {
 		for range 2 { // sent again it is said again
 			for _, e := range c.said {

@@ -41,6 +41,12 @@ const ManifestName = "MANIFEST/manifest.xml"
 // unpacks it.
 var ErrUnsafe = errors.New("datapkg: refused")
 
+// Files that are no packages. Both wrap ErrUnsafe.
+var (
+	ErrNoZip      = refused("it is no zip file")
+	ErrNoManifest = refused("it has no " + ManifestName) // and is harmless to unpack
+)
+
 // A Manifest is what a package says about itself.
 type Manifest struct {
 	UID, Name string
@@ -80,7 +86,7 @@ func Check(r io.ReaderAt, size int64) (Manifest, error) {
 	z, err := zip.NewReader(r, size)
 	switch {
 	case err != nil && !errors.Is(err, zip.ErrInsecurePath):
-		return Manifest{}, refused("it is no zip file")
+		return Manifest{}, ErrNoZip
 	case len(z.File) > MaxEntries:
 		return Manifest{}, refused(fmt.Sprintf("it has %d entries, at most %d are taken", len(z.File), MaxEntries))
 	}
@@ -108,7 +114,7 @@ func Check(r io.ReaderAt, size int64) (Manifest, error) {
 		}
 	}
 	if manifest == nil {
-		return Manifest{}, refused("it has no " + ManifestName)
+		return Manifest{}, ErrNoManifest
 	}
 	m, err := parseManifest(manifest)
 	if err != nil {

@@ -49,6 +49,7 @@ var rows = [][]string{
 	{"atak/cot", "atak/datapkg", "atak/tak", "media", "media/sframe", "media/agree"},
 	{"atak/geo"},
 	{"atak/object"},
+	{"atak/mission"},
 	{"atak/stream"},
 	{"atak/relay", "atak/feed", "atak/enrol"},
 	{"store", "store/vault", "media/rtc", "atak", "offline/roster", "offline/policy", "offline/compliance", "offline/carry",

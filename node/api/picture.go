@@ -1,9 +1,12 @@
 package api
 
 import (
+	"context"
 	"net/http"
 
+	"outrider/atak/cot"
 	"outrider/mesh/identity"
+	"outrider/node/api/objects"
 	"outrider/node/api/picture"
 	"outrider/node/chat"
 )
@@ -16,7 +19,11 @@ func pictureRoutes(m *router) {
 			if !ok {
 				return chat.ErrNotFound
 			}
-			return call(picture.Request{Request: r, Tracker: tracker, Places: ses.user.Places, Hidden: func(c identity.Conversation) bool { return hidden(r, c) }}, w)
+			return call(picture.Request{
+				Request: r, Tracker: tracker, Places: ses.user.Places,
+				Objects: func(ctx context.Context) ([]cot.Event, error) { return objects.Events(ctx, ses.user.Talk().Items()) },
+				Hidden:  func(c identity.Conversation) bool { return hidden(r, c) },
+			}, w)
 		})
 	}
 	bind("GET /v1/picture", picture.Request.Export)

@@ -29,7 +29,7 @@ a time. What is written is in the clear, and does not end with the positions.`,
 		RunE:        func(cmd *cobra.Command, _ []string) error { return f.export(cmd.Context(), a) },
 	}
 	c.Flags().StringVar(&f.format, "format", "", "kml or geojson (default kml; geojson with --json)")
-	c.Flags().StringVar(&f.since, "since", "", "leave out what is older")
+	c.Flags().StringVar(&f.since, "since", "", "leave out positions that are older")
 	c.Flags().StringVar(&f.until, "until", "", "leave out what is newer")
 	c.Flags().StringVarP(&f.output, "output", "o", "-", "write to this file; - is standard output")
 	c.Flags().BoolVar(&f.force, "force", false, "replace an existing file")

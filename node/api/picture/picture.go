@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/atak/cot"
 	"outrider/atak/geo"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
@@ -20,6 +21,7 @@ import (
 type Request struct {
 	*http.Request
 	Tracker chat.Tracker
+	Objects func(context.Context) ([]cot.Event, error)
 	Places  func(context.Context) ([]chat.Message, error)
 	Hidden  func(identity.Conversation) bool // from the lists of this request
 }
@@ -126,6 +128,15 @@ func (r Request) features() (out []geo.Feature, err error) {
 		uid := t.Who.ID.String() + "." + t.Device.String()
 		if out = append(out, geo.Way(uid, t.Who.Name, points[len(points)-1:])); len(points) > 1 {
 			out = append(out, geo.Way(uid+".track", t.Who.Name, points))
+		}
+	}
+	objects, err := r.Objects(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range objects {
+		if s.until.IsZero() || !e.Time.After(s.until) { // it still stands, however old it is
+			out = append(out, geo.Of(e))
 		}
 	}
 	places, err := r.Places(r.Context())

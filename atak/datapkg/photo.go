@@ -1,0 +1,93 @@
+package datapkg
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"outrider/atak/cot"
+)
+
+// A quick picture is a package of one marker with its photo. It travels as the photo, which
+// anybody can look at, with the marker behind the last byte, where viewers do not look:
+//
+//	photo, marker as XML, the marker's length (2, big-endian), markerSign
+const (
+	markerSign = "TAKMARK1"
+	maxMarker  = 16 << 10
+	tailSize   = 2 + len(markerSign)
+)
+
+// A Photo is what Unwrap finds in a quick picture.
+type Photo struct {
+	Name, MediaType string
+	entry           string
+	marker          []byte
+}
+
+var photoTypes = map[string]string{".jpg": "image/jpeg", ".jpeg": "image/jpeg", ".png": "image/png"}
+
+func quickMarker(b []byte) (cot.Event, bool) {
+	e, err := cot.ParseXML(b)
+	return e, err == nil && e.Type == "b-i-x-i"
+}
+
+// Unwrap tells whether a package that has passed Check is a quick picture and nothing else.
+func Unwrap(r io.ReaderAt, size int64, m Manifest) (p Photo, ok bool) {
+	if len(m.Entries) != 2 {
+		return p, false
+	}
+	err := Each(r, size, m, func(e Entry, r io.Reader) (err error) {
+		if kind := photoTypes[strings.ToLower(path.Ext(e.Path))]; kind != "" {
+			p.Name, p.MediaType, p.entry = path.Base(e.Path), kind, e.Path
+		} else {
+			p.marker, err = io.ReadAll(io.LimitReader(r, maxMarker+1))
+		}
+		return err
+	})
+	_, quick := quickMarker(p.marker)
+	return p, err == nil && quick && p.entry != "" && len(p.marker) <= maxMarker
+}
+
+// Write writes the photo of that package, with the marker behind it.
+func (p Photo) Write(w io.Writer, r io.ReaderAt, size int64) error {
+	err := Each(r, size, Manifest{Entries: []Entry{{Path: p.entry}}}, func(_ Entry, r io.Reader) error {
+		_, err := io.Copy(w, r)
+		return err
+	})
+	if err == nil {
+		_, err = w.Write(append(binary.BigEndian.AppendUint16(slices.Clone(p.marker), uint16(len(p.marker))), markerSign...))
+	}
+	return err
+}
+
+// markerOf finds the marker behind a photo, and where the photo ends.
+func markerOf(r io.ReaderAt, size int64) (marker []byte, end int64) {
+	b := make([]byte, min(size, int64(maxMarker+tailSize)))
+	if n, _ := r.ReadAt(b, size-int64(len(b))); n < len(b) || n < tailSize || !bytes.HasSuffix(b, []byte(markerSign)) {
+		return nil, size
+	}
+	b, n := b[:len(b)-tailSize], int(binary.BigEndian.Uint16(b[len(b)-tailSize:]))
+	if n > len(b) {
+		return nil, size
+	}
+	return b[len(b)-n:], size - int64(n+tailSize)
+}
+
+// Wrap writes a package around one file, which clients then import as they do any. A photo
+// that was a quick picture becomes one again.
+func Wrap(w io.Writer, uid, name string, r io.ReaderAt, size int64) error {
+	p := NewWriter(w)
+	var err error
+	var of string
+	marker, end := markerOf(r, size)
+	if e, ok := quickMarker(marker); ok {
+		of, size = e.UID, end
+		err = p.Add("marker.cot", of, bytes.NewReader(e.XML()))
+	}
+	return errors.Join(err, p.Add(name, of, io.NewSectionReader(r, 0, size)), p.Close(Manifest{UID: uid, Name: FileName(name)}))
+}

@@ -1,0 +1,103 @@
+package datapkg
+
+import (
+	"archive/zip"
+	"compress/flate"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strconv"
+	"strings"
+)
+
+// A Writer makes a package of files of any size and name. The same files give the same
+// bytes, so a client that is offered a package twice knows it again.
+type Writer struct {
+	z       *zip.Writer
+	entries []entryXML
+}
+
+// NewWriter begins a package.
+func NewWriter(w io.Writer) *Writer {
+	z := zip.NewWriter(w)
+	// The way to a client is short, so nothing is packed. Android's readers want the form
+	// of deflate all the same, of an entry whose size follows it.
+	z.RegisterCompressor(zip.Deflate, func(w io.Writer) (io.WriteCloser, error) { return flate.NewWriter(w, flate.NoCompression) })
+	return &Writer{z: z}
+}
+
+// Add packs a file in a folder of its own, under a name that every system takes. uid
+// names the event that it is, or is attached to; it may be empty.
+func (w *Writer) Add(name, uid string, r io.Reader) error {
+	e := entryXML{Ignore: "false", Path: strconv.Itoa(len(w.entries)+1) + "/" + FileName(name)}
+	if uid != "" {
+		e.Params = []paramXML{{"uid", uid}}
+	}
+	w.entries = append(w.entries, e)
+	return w.write(e.Path, r)
+}
+
+func (w *Writer) write(name string, r io.Reader) error {
+	to, err := w.z.CreateHeader(&zip.FileHeader{Name: name, Method: zip.Deflate})
+	if err == nil {
+		_, err = io.Copy(to, r)
+	}
+	if err != nil {
+		return fmt.Errorf("datapkg: write: %w", err)
+	}
+	return nil
+}
+
+// Close writes the manifest, with the uid and name of m.
+func (w *Writer) Close(m Manifest) error {
+	b, err := xml.Marshal(manifestXML{Version: "2", Config: []paramXML{{"uid", m.UID}, {"name", m.Name}}, Contents: w.entries})
+	return errors.Join(err, w.write(ManifestName, strings.NewReader(string(b))), w.z.Close())
+}
+
+// FileName makes a name one that Android, iOS and Windows take, and keeps its ending.
+func FileName(name string) string {
+	name = strings.Trim(strings.Map(func(r rune) rune {
+		if r < 0x20 || r == 0xfffe || r == 0xffff || strings.ContainsRune(`/\:*?"<>|`, r) {
+			return '_'
+		}
+		return r
+	}, name), ". ")
+	const most, mostEnding = 200, 16
+	if len(name) > most {
+		ending := path.Ext(name[len(name)-mostEnding:])
+		name = strings.ToValidUTF8(name[:most-len(ending)], "") + ending
+	}
+	if name == "" {
+		return "file"
+	}
+	return name
+}
+
+// Each calls do for every file that a package's manifest lists and does not ignore. The
+// package has passed Check, which gave m.
+func Each(r io.ReaderAt, size int64, m Manifest, do func(e Entry, r io.Reader) error) error {
+	z, err := zip.NewReader(r, size)
+	if err != nil && !errors.Is(err, zip.ErrInsecurePath) {
+		return ErrNoZip
+	}
+	listed := map[string]Entry{}
+	for _, e := range m.Entries {
+		listed[e.Path] = e
+	}
+	for _, f := range z.File {
+		e, ok := listed[entryName(f.Name)]
+		if !ok || e.Ignored || f.FileInfo().IsDir() {
+			continue
+		}
+		body, err := f.Open()
+		if err != nil {
+			return refused("an entry is damaged")
+		}
+		if err := errors.Join(do(e, body), body.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}

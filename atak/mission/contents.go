@@ -1,0 +1,326 @@
+package mission
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+
+	"outrider/atak/cot"
+	"outrider/atak/datapkg"
+	"outrider/atak/geo"
+	pack "outrider/atak/object"
+)
+
+// A markNote stands before the packed event in the item of a mark, whose key is its uid.
+type markNote struct {
+	Creator string `json:"c,omitempty"`
+	Layer   string `json:"l,omitempty"`
+}
+
+// A mark is something of a mission that is on the map.
+type mark struct {
+	record[markNote]
+	event cot.Event // none if it was removed
+}
+
+func markOf(r record[markNote]) (m mark, ok bool) {
+	if m.record = r; r.gone() {
+		return m, true
+	}
+	e, err := pack.Unpack(r.Key, r.rest)
+	m.event = e
+	return m, err == nil
+}
+
+// marks returns those that stand, or with removed all.
+func (m mission) marks(ctx context.Context, removed bool) (out []mark, err error) {
+	list, err := history[markNote](ctx, m.s, m.in(), m.space(marks))
+	for _, r := range list {
+		if k, ok := markOf(r); ok && (removed || !r.gone()) {
+			out = append(out, k)
+		}
+	}
+	return out, err
+}
+
+func (m mission) putMark(ctx context.Context, e cot.Event, note markNote) error {
+	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(el cot.Element) bool { return el.Name == "_flow-tags_" })
+	body, err := pack.Pack(e)
+	if err != nil {
+		return refuse(http.StatusBadRequest, "a mission does not take it: %v", err)
+	}
+	return m.put(ctx, marks, e.UID, note, body...)
+}
+
+func (k mark) creator() string { return cmp.Or(k.is.Creator, k.Author.UID) }
+
+func (k mark) details() object {
+	e := k.event
+	v := object{"type": e.Type, "callsign": e.Callsign(), "location": object{"lat": e.Point.Lat, "lon": e.Point.Lon}}
+	for name, value := range map[string]string{"color": e.Find("color").Attr("argb"), "iconsetPath": e.Find("usericon").Attr("iconsetpath")} {
+		if value != "" {
+			v[name] = value
+		}
+	}
+	return v
+}
+
+func (k mark) view() object {
+	return object{"data": k.Key, "timestamp": stamp(k.Changed), "creatorUid": k.creator(), "keywords": []string{}, "details": k.details()}
+}
+
+func (e Entry) creator() string { return cmp.Or(e.Creator, e.Author.UID) }
+
+func (e Entry) resource() object {
+	name := cmp.Or(e.Name, e.Hash) // a removed one has none
+	return object{
+		"filename": name, "name": name, "keywords": []string{}, "mimeType": e.Type, "submissionTime": stamp(e.Added), "submitter": e.Author.Name,
+		"uid": e.Hash, "hash": e.Hash, "size": e.Size, "creatorUid": e.creator(), "expiration": -1,
+	}
+}
+
+// addContents completes the view of a mission.
+func (c call) addContents(v object) error {
+	list, err := c.marks(c.ctx, false)
+	if err != nil {
+		return err
+	}
+	files, err := c.drawer().List(c.ctx)
+	if err != nil {
+		return err
+	}
+	uids, contents := []object{}, []object{}
+	for _, k := range list {
+		uids = append(uids, k.view())
+	}
+	for _, f := range files {
+		contents = append(contents, object{"data": f.resource(), "timestamp": stamp(f.Added), "creatorUid": f.creator()})
+	}
+	v["uids"], v["contents"] = uids, contents
+	v["keywords"], err = c.keywords()
+	return err
+}
+
+func (c call) attach() error {
+	var in struct{ Hashes, UIDs []string }
+	if err := c.body(&in); err != nil {
+		return err
+	}
+	if len(in.Hashes)+len(in.UIDs) > MaxContents {
+		return errMany
+	}
+	has, err := c.marks(c.ctx, false)
+	if err != nil {
+		return err
+	}
+	var events []cot.Event
+	for _, uid := range in.UIDs {
+		if slices.ContainsFunc(has, func(k mark) bool { return k.Key == uid }) {
+			continue
+		}
+		e, err := c.s.Event(c.ctx, uid)
+		if err != nil {
+			return err
+		}
+		events = append(events, e)
+	}
+	files := make([]File, len(in.Hashes))
+	for i, hash := range in.Hashes {
+		if files[i], err = c.s.Stat(c.ctx, strings.ToLower(hash)); err != nil {
+			return err
+		}
+	}
+	return c.thenGet(c.add(events, files))
+}
+
+var errMany = refuse(http.StatusBadRequest, "one request adds or removes %d things at most", MaxContents)
+
+func (c call) add(events []cot.Event, files []File) error {
+	for _, e := range events {
+		if err := c.putMark(c.ctx, e, markNote{Creator: c.creator()}); err != nil {
+			return err
+		}
+	}
+	for _, f := range files {
+		f.Creator = c.creator()
+		if err := c.drawer().Add(c.ctx, c.s, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// attachPackage answers with the conflicts, of which there are none: the later version counts.
+func (c call) attachPackage() error {
+	events, files, err := c.s.Unpack(c.w, c.r)
+	if err == nil {
+		err = c.add(events, files)
+	}
+	if err != nil {
+		return err
+	}
+	return c.ok("MissionChange", []object{})
+}
+
+func (c call) detach() error {
+	hash, uid := strings.ToLower(c.param("hash")), c.param("uid")
+	if hash == "" && uid == "" {
+		return refuse(http.StatusBadRequest, "say what is to be removed, by hash or uid")
+	}
+	return c.thenGet(cmp.Or(c.drawer().Remove(c.ctx, hash), c.erase(c.ctx, marks, uid)))
+}
+
+func (m mission) change(kind string, it Item, creator string) object {
+	came := it.Came
+	if came.IsZero() {
+		came = it.Changed
+	}
+	return object{
+		"type": kind, "missionName": m.Name, "missionGuid": m.guid(), "timestamp": stamp(it.Changed), "serverTime": stamp(came),
+		"creatorUid": creator, "isFederatedChange": false,
+	}
+}
+
+func kindOf(it Item) string {
+	if it.gone() {
+		return "REMOVE_CONTENT"
+	}
+	return "ADD_CONTENT"
+}
+
+// changes has the last change of each thing, the newest first.
+func (c call) changes() ([]object, error) {
+	span, err := c.span()
+	if err != nil {
+		return nil, err
+	}
+	list, err := c.marks(c.ctx, true)
+	if err != nil {
+		return nil, err
+	}
+	files, err := history[File](c.ctx, c.s, c.in(), c.drawer().space)
+	out := []object{}
+	if span.Has(c.Created) {
+		out = append(out, c.change("CREATE_MISSION", Item{Changed: c.Created}, c.Creator))
+	}
+	for _, k := range list {
+		if v := c.change(kindOf(k.Item), k.Item, k.creator()); span.sees(k.Item) {
+			if v["contentUid"] = k.Key; !k.gone() {
+				v["details"] = k.details()
+			}
+			out = append(out, v)
+		}
+	}
+	for _, r := range files {
+		if e := entryOf(r); span.sees(r.Item) {
+			v := c.change(kindOf(r.Item), r.Item, e.creator())
+			v["contentResource"] = e.resource()
+			out = append(out, v)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b object) int { return cmp.Compare(a["timestamp"].(string), b["timestamp"].(string)) })
+	slices.Reverse(out)
+	return out, err
+}
+
+func (c call) listChanges() error {
+	list, err := c.changes()
+	if err != nil {
+		return err
+	}
+	return c.ok("MissionChange", list)
+}
+
+// EventsXML is a document of several events.
+func EventsXML(events []cot.Event) []byte {
+	b := []byte(`<?xml version="1.0" encoding="UTF-8"?>` + "\n<events>")
+	for _, e := range events {
+		b = append(b, e.XML()...)
+	}
+	return append(b, "</events>"...)
+}
+
+func (m mission) events(ctx context.Context) (out []cot.Event, err error) {
+	list, err := m.marks(ctx, false)
+	for _, k := range list {
+		out = append(out, k.event)
+	}
+	return out, err
+}
+
+// Events returns the marks of all missions that let the user in.
+func (s Service) Events(ctx context.Context) (out []cot.Event, err error) {
+	all, err := s.missions(ctx)
+	for _, m := range all {
+		as, err := m.role(ctx, "")
+		var more []cot.Event
+		if err == nil && as != outsider {
+			more, err = m.events(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, more...)
+	}
+	return out, err
+}
+
+func (c call) cot() error {
+	events, err := c.events(c.ctx)
+	if err != nil {
+		return err
+	}
+	return c.send(http.StatusOK, "application/xml", EventsXML(events))
+}
+
+func (c call) kml() error {
+	events, err := c.events(c.ctx)
+	if err != nil {
+		return err
+	}
+	features := make([]geo.Feature, len(events))
+	for i, e := range events {
+		features[i] = geo.Of(e)
+	}
+	return c.send(http.StatusOK, geo.KMLType, geo.KML(c.Name, features))
+}
+
+// archive answers with a data package of all marks and files.
+func (c call) archive() error {
+	events, err := c.events(c.ctx)
+	if err != nil {
+		return err
+	}
+	files, err := c.drawer().List(c.ctx)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(files, func(f Entry) bool { return !c.s.Here(c.ctx, c.in(), f.File) }) {
+		return ErrOnItsWay
+	}
+	c.w.Header().Set("Content-Type", "application/zip")
+	p := datapkg.NewWriter(c.w)
+	for _, e := range events {
+		err = cmp.Or(err, p.Add(e.UID+".cot", e.UID, bytes.NewReader(e.XML())))
+	}
+	for _, f := range files {
+		var r io.ReadCloser
+		if err == nil {
+			r, err = c.s.Open(c.ctx, c.in(), f.File)
+		}
+		if err == nil {
+			err = cmp.Or(p.Add(f.Name, "", r), r.Close())
+		}
+	}
+	if err != nil || p.Close(datapkg.Manifest{UID: c.guid(), Name: c.Name}) != nil {
+		panic(http.ErrAbortHandler) // the header is out, and a part must not pass for the whole
+	}
+	return nil
+}
+
+// ErrOnItsWay is the answer for a file that is listed, and not all here.
+var ErrOnItsWay = refuse(http.StatusServiceUnavailable, "a file has not come to this node yet, or has ended; try again later")

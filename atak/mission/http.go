@@ -1,0 +1,461 @@
+package mission
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// Prefix is where the calls of missions begin.
+const Prefix = "/Marti/api/missions"
+
+type object = map[string]any
+
+// A call is one request, with its mission once that is found.
+type call struct {
+	mission
+	ctx  context.Context
+	w    http.ResponseWriter
+	r    *http.Request
+	node string
+	as   role
+	args []string // what stands for * in the route
+}
+
+// A route is a method and the path behind a mission's name, with the role that it needs.
+type route struct {
+	pattern string
+	needs   role
+	do      func(call) error
+}
+
+var routes = []route{
+	{"GET", reader, call.get},
+	{"PUT", owner, call.update},
+	{"POST", owner, call.update},
+	{"DELETE", owner, call.remove},
+	{"PUT password", owner, call.setPassword},
+	{"DELETE password", owner, call.setPassword},
+	{"PUT keywords", writer, call.setKeywords},
+	{"DELETE keywords", writer, call.setKeywords},
+	{"DELETE keywords *", writer, func(c call) error { return c.thenGet(c.erase(c.ctx, keywords, c.args[0])) }},
+
+	{"PUT subscription", reader, call.subscribe},
+	{"GET subscription", reader, call.subscription},
+	{"DELETE subscription", outsider, call.unsubscribe},
+	{"GET subscriptions", reader, call.subscribedUIDs},
+	{"GET subscriptions roles", reader, call.subscribedRoles},
+	{"GET contacts", reader, call.contacts},
+	{"GET role", reader, call.ownRole},
+	{"PUT role", owner, call.setRole},
+	{"PUT invite * *", writer, call.invite},
+	{"DELETE invite * *", reader, call.uninvite},
+	{"GET invitations", reader, call.invited},
+
+	{"PUT contents", writer, call.attach},
+	{"DELETE contents", writer, call.detach},
+	{"PUT contents missionpackage", writer, call.attachPackage},
+	{"GET changes", reader, call.listChanges},
+	{"GET cot", reader, call.cot},
+	{"GET kml", reader, call.kml},
+	{"GET archive", reader, call.archive},
+	{"GET log", reader, call.log},
+
+	{"GET layers", reader, call.listLayers},
+	{"PUT layers", writer, call.addLayer},
+	{"DELETE layers", writer, call.removeLayers},
+	{"PUT layers * name", writer, call.renameLayer},
+}
+
+func match(pattern string, words []string) (args []string, ok bool) {
+	want := strings.Fields(pattern)
+	if len(want) != len(words) {
+		return nil, false
+	}
+	for i, w := range want {
+		if w == "*" {
+			args = append(args, words[i])
+		} else if w != words[i] {
+			return nil, false
+		}
+	}
+	return args, true
+}
+
+// Serve answers a request below Prefix; node names the server in answers. The caller
+// answers an error.
+func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) error {
+	c := call{mission: mission{s: s}, ctx: r.Context(), w: w, r: r, node: node}
+	var path []string
+	for part := range strings.FieldsFuncSeq(strings.TrimPrefix(r.URL.EscapedPath(), Prefix), func(r rune) bool { return r == '/' }) {
+		word, err := url.PathUnescape(part)
+		if err != nil {
+			return refuse(http.StatusBadRequest, "the path is none")
+		}
+		path = append(path, word)
+	}
+	switch all := r.Method + " " + strings.Join(path, "/"); {
+	case all == "GET ":
+		return c.list()
+	case all == "GET all/invitations" || all == "GET invitations":
+		return c.ownInvitations(path[0] == "all")
+	case len(path) == 0:
+		path = []string{c.param("guid")}
+	case len(path) > 1 && path[0] == "logs" && path[1] == "entries":
+		return c.logEntry(path[2:])
+	case len(path) > 1 && path[0] == "guid":
+		path = path[1:]
+	}
+	for _, rt := range routes {
+		if args, ok := match(rt.pattern, append([]string{r.Method}, path[1:]...)); ok {
+			c.args = args
+			err := c.enter(path[0], rt.needs)
+			if errors.Is(err, errNoMission) && (rt.pattern == "PUT" || rt.pattern == "POST") && !isGUID(path[0]) {
+				return c.create(path[0])
+			}
+			if err != nil {
+				return err
+			}
+			return rt.do(c)
+		}
+	}
+	return refuse(http.StatusNotFound, "this node has no such call of missions")
+}
+
+// enter finds the call's mission, and checks the user's role in it.
+func (c *call) enter(word string, needs role) error {
+	secret := c.param("password")
+	if secret == "" {
+		secret = strings.TrimPrefix(cmp.Or(c.r.Header.Get("MissionAuthorization"), c.r.Header.Get("Authorization")), "Bearer ")
+	}
+	m, as, err := c.s.enter(c.ctx, word, secret, needs)
+	if err == nil {
+		c.mission, c.as = m, as
+	}
+	return err
+}
+
+func (s Service) enter(ctx context.Context, word, secret string, needs role) (m mission, as role, err error) {
+	if m, err = s.find(ctx, word); err != nil {
+		return m, as, err
+	}
+	switch as, err = m.role(ctx, secret); {
+	case err != nil || needs == outsider:
+	case as == outsider:
+		err = refuse(http.StatusForbidden, "that mission needs its password, or an invitation")
+	case ranks[as] < ranks[needs]:
+		err = refuse(http.StatusForbidden, "that needs the role %s in the mission; ask its owner", needs)
+	case needs != reader:
+		err = m.renew(ctx)
+	}
+	return m, as, err
+}
+
+// params finds a query parameter whatever its case: clients differ.
+func (c call) params(name string) []string {
+	for k, v := range c.r.URL.Query() {
+		if strings.EqualFold(k, name) {
+			return v
+		}
+	}
+	return nil
+}
+
+// values reads a parameter that is repeated, or has commas.
+func (c call) values(name string) []string {
+	return strings.FieldsFunc(strings.Join(c.params(name), ","), func(r rune) bool { return r == ',' })
+}
+
+func (c call) param(name string) string { return strings.Join(c.params(name), ",") }
+
+// creator is the device that the request speaks for.
+func (c call) creator() string { return cmp.Or(c.param("creatorUid"), c.s.Self().UID) }
+
+func checkName(what, s string) error {
+	if s == "" || len(s) > MaxName || !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl) {
+		return refuse(http.StatusBadRequest, "%s is one line of 1 to %d bytes", what, MaxName)
+	}
+	return nil
+}
+
+func (c call) body(into any) error {
+	b, err := io.ReadAll(io.LimitReader(c.r.Body, maxBody+1))
+	if err != nil || len(b) > maxBody || json.Unmarshal(b, into) != nil {
+		return refuse(http.StatusBadRequest, "the body is not the JSON of this call, or has more than %d bytes", maxBody)
+	}
+	return nil
+}
+
+// send answers; a client that has gone hears nothing.
+func (c call) send(status int, contentType string, body []byte) error {
+	c.w.Header().Set("Content-Type", contentType)
+	c.w.WriteHeader(status)
+	_, _ = c.w.Write(body)
+	return nil
+}
+
+func (c call) json(status int, v any) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("mission: encode answer: %w", err)
+	}
+	return c.send(status, "application/json", b)
+}
+
+func (c call) answer(status int, kind string, data any) error {
+	return c.json(status, object{"version": "3", "type": kind, "data": data, "nodeId": c.node})
+}
+
+func (c call) ok(kind string, data any) error { return c.answer(http.StatusOK, kind, data) }
+
+// A Span is the time that a request asks about. A zero time is no limit.
+type Span struct{ Start, End time.Time }
+
+// SpanOf reads the parameters secago, start and end.
+func SpanOf(secago, start, end string, now time.Time) (s Span, err error) {
+	var errs [3]error
+	if start != "" {
+		s.Start, errs[0] = time.Parse(time.RFC3339, start)
+	}
+	if end != "" {
+		s.End, errs[1] = time.Parse(time.RFC3339, end)
+	}
+	if secago != "" {
+		var n int64
+		if n, errs[2] = strconv.ParseInt(secago, 10, 64); n > 0 && n < 1<<32 {
+			s.Start = now.Add(-time.Duration(n) * time.Second)
+		}
+	}
+	if errors.Join(errs[:]...) != nil {
+		return s, refuse(http.StatusBadRequest, "secago is a number of seconds; start and end are times such as 2026-03-01T12:00:00.000Z")
+	}
+	return s, nil
+}
+
+// Has tells whether a time lies in the span.
+func (s Span) Has(t time.Time) bool { return !t.Before(s.Start) && (s.End.IsZero() || !t.After(s.End)) }
+
+// sees counts an item from when it came too: a client that asks what is new since it last
+// asked must hear of what was changed before that, beyond a split.
+func (s Span) sees(it Item) bool { return s.Has(it.Changed) || !it.Came.IsZero() && s.Has(it.Came) }
+
+func (c call) span() (Span, error) {
+	return SpanOf(c.param("secago"), c.param("start"), c.param("end"), c.s.Now())
+}
+
+// list leaves out what the user is not invited to, and the contents of what needs a password.
+func (c call) list() error {
+	all, err := c.s.missions(c.ctx)
+	if err != nil {
+		return err
+	}
+	out := []object{}
+	for _, c.mission = range all {
+		if c.as, err = c.role(c.ctx, ""); err != nil {
+			return err
+		}
+		if c.tool() != cmp.Or(c.param("tool"), "public") || c.as == outsider && c.InviteOnly || c.Password != nil && c.param("passwordProtected") != "true" {
+			continue
+		}
+		v, err := c.view()
+		if err != nil {
+			return err
+		}
+		out = append(out, v)
+	}
+	return c.ok("Mission", out)
+}
+
+// view is the mission as clients want it.
+func (c call) view() (object, error) {
+	v := object{
+		"name": c.Name, "guid": c.guid(), "creatorUid": c.Creator, "createTime": stamp(c.Created), "inviteOnly": c.InviteOnly, "expiration": cmp.Or(c.Ends, -1),
+		"passwordProtected": c.Password != nil, "defaultRole": c.defaultRole().view(), "ownerRole": owner.view(),
+	}
+	for _, name := range texts {
+		v[name] = c.Texts[name]
+	}
+	v["tool"] = c.tool()
+	for _, name := range []string{"externalData", "feeds", "mapLayers", "groups", "keywords", "uids", "contents"} {
+		v[name] = []any{}
+	}
+	rooms, err := c.s.Rooms(c.ctx)
+	if i := slices.IndexFunc(rooms, func(r Room) bool { return r.In == c.in() }); i >= 0 {
+		v["groups"] = []string{rooms[i].Name}
+	}
+	if err != nil || c.as == outsider {
+		return v, err
+	}
+	err = c.addContents(v)
+	if err == nil && c.param("changes") == "true" {
+		v["missionChanges"], err = c.changes()
+	}
+	if err == nil && c.param("logs") == "true" {
+		v["logs"], err = c.entries()
+	}
+	return v, err
+}
+
+func (c call) show(status int) error {
+	v, err := c.view()
+	if err != nil {
+		return err
+	}
+	v["token"] = c.token()
+	return c.answer(status, "Mission", []object{v})
+}
+
+func (c call) get() error { return c.show(http.StatusOK) }
+
+// thenGet answers a change with the mission as it is then.
+func (c call) thenGet(err error) error {
+	if err != nil {
+		return err
+	}
+	return c.get()
+}
+
+// room finds the one room that a request names as its group; none is everybody.
+func (c call) room() (string, error) {
+	rooms, err := c.s.Rooms(c.ctx)
+	if err != nil {
+		return "", err
+	}
+	name := c.param("group")
+	for _, r := range rooms {
+		if name == "" || r.Name == name {
+			return r.In, nil
+		}
+	}
+	return "", refuse(http.StatusBadRequest, "a mission is for one group, and you must be in it: choose one of your rooms, or none for everybody")
+}
+
+// fill takes what the request says of a mission, and leaves the rest.
+func (c call) fill(h *head, in string) (err error) {
+	if h.Texts == nil {
+		h.Texts = map[string]string{}
+	}
+	for _, name := range texts {
+		if v := c.params(name); v != nil {
+			h.Texts[name] = strings.Join(v, ";")
+		}
+	}
+	if v := c.param("inviteOnly"); v != "" {
+		h.InviteOnly = v == "true"
+	}
+	if v := c.param("password"); v != "" {
+		h.Password = hashOf(in, h.Name, v)
+	}
+	if v := c.param("expiration"); v != "" {
+		if h.Ends, err = strconv.ParseInt(v, 10, 64); err != nil || h.Ends > 0 && h.Ends <= c.s.Now().Unix() {
+			return refuse(http.StatusBadRequest, "expiration is a time to come in seconds since 1970, or -1")
+		}
+	}
+	h.DefaultRole, err = roleOf(cmp.Or(c.param("defaultRole"), string(h.DefaultRole)))
+	return err
+}
+
+func (c call) create(name string) error {
+	if err := checkName("a mission's name", name); err != nil {
+		return err
+	}
+	if slices.Contains([]string{"all", "guid", "logs", "invitations"}, name) {
+		return refuse(http.StatusBadRequest, "%q is a word of the interface: choose another name", name)
+	}
+	in, err := c.room()
+	if err != nil {
+		return err
+	}
+	h := head{Name: name, Creator: c.creator(), Created: c.s.Now().UTC().Truncate(time.Millisecond)}
+	if err := c.fill(&h, in); err != nil {
+		return err
+	}
+	if c.mission, err = c.s.make(c.ctx, in, h); err != nil {
+		return err
+	}
+	if c.as = owner; checkName("", c.param("creatorUid")) == nil {
+		if err := c.put(c.ctx, devices, c.s.Self().UID+" "+c.creator(), subscription{}); err != nil {
+			return err
+		}
+	}
+	return c.show(http.StatusCreated)
+}
+
+func (c call) update() error {
+	if in, err := c.room(); c.param("group") != "" && in != c.in() {
+		return cmp.Or(err, refuse(http.StatusConflict, "a mission of that name is in another of your groups, and stays there: choose another name"))
+	}
+	if err := c.fill(&c.head, c.in()); err != nil {
+		return err
+	}
+	return c.thenGet(c.save(c.ctx))
+}
+
+func (c call) setPassword() error {
+	if c.Password = nil; c.r.Method == http.MethodPut && c.param("password") != "" {
+		c.Password = hashOf(c.in(), c.Name, c.param("password"))
+	}
+	return c.save(c.ctx)
+}
+
+func (c call) remove() error {
+	v, err := c.view()
+	if err == nil {
+		err = c.end(c.ctx, c.creator())
+	}
+	if err != nil {
+		return err
+	}
+	return c.ok("Mission", []object{v})
+}
+
+// setKeywords writes the difference, so that words added beyond a split stay.
+func (c call) setKeywords() error {
+	var words []string
+	if c.r.Method == http.MethodPut {
+		if err := c.body(&words); err != nil {
+			return err
+		}
+	}
+	if len(words) > MaxKeywords {
+		return refuse(http.StatusBadRequest, "a mission takes %d keywords", MaxKeywords)
+	}
+	for _, w := range words {
+		if err := checkName("a keyword", w); err != nil {
+			return err
+		}
+	}
+	has, err := c.keywords()
+	for _, w := range has {
+		if err == nil && !slices.Contains(words, w) {
+			err = c.erase(c.ctx, keywords, w)
+		}
+	}
+	for _, w := range words {
+		if err == nil && !slices.Contains(has, w) {
+			err = c.put(c.ctx, keywords, w, struct{}{})
+		}
+	}
+	return c.thenGet(err)
+}
+
+func (c call) keywords() ([]string, error) {
+	list, err := standing[struct{}](c.ctx, c.s, c.in(), c.space(keywords))
+	words := []string{}
+	for _, r := range list {
+		words = append(words, r.Key)
+	}
+	slices.Sort(words)
+	return words, err
+}

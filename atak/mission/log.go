@@ -1,0 +1,129 @@
+package mission
+
+import (
+	"cmp"
+	"crypto/rand"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// A logEntry is a line of a mission's log. Its id is the mission's guid, a dot and its key.
+type logEntry struct {
+	Content  string   `json:"content"`
+	Creator  string   `json:"creatorUid,omitempty"`
+	DTG      any      `json:"dtg,omitempty"`
+	EntryUID string   `json:"entryUid,omitempty"`
+	Hashes   []string `json:"contentHashes,omitempty"`
+	Keywords []string `json:"keywords,omitempty"`
+	Made     int64    `json:"made"` // ms since 1970
+}
+
+const logType = "com.bbn.marti.sync.model.LogEntry"
+
+func (c call) entryView(r record[logEntry]) object {
+	e, made := r.is, stamp(time.UnixMilli(r.is.Made))
+	v := object{
+		"id": c.guid() + "." + r.Key, "content": e.Content, "creatorUid": e.Creator, "entryUid": e.EntryUID, "missionNames": []string{c.Name},
+		"servertime": stamp(r.Changed), "created": made, "dtg": made, "contentHashes": orEmpty(e.Hashes), "keywords": orEmpty(e.Keywords),
+	}
+	if e.DTG != nil {
+		v["dtg"] = e.DTG
+	}
+	return v
+}
+
+func (c call) entries() ([]object, error) {
+	span, err := c.span()
+	if err != nil {
+		return nil, err
+	}
+	list, err := standing[logEntry](c.ctx, c.s, c.in(), c.space(logs))
+	out := []object{}
+	for _, r := range list {
+		if span.sees(r.Item) {
+			out = append(out, c.entryView(r))
+		}
+	}
+	return out, err
+}
+
+func (c call) log() error {
+	list, err := c.entries()
+	if err != nil {
+		return err
+	}
+	return c.ok(logType, list)
+}
+
+// logEntry serves /logs/entries, with the rest of the path.
+func (c call) logEntry(path []string) error {
+	if c.r.Method == http.MethodPost || c.r.Method == http.MethodPut {
+		return c.writeEntry()
+	}
+	needs, ok := map[string]role{http.MethodGet: reader, http.MethodDelete: writer}[c.r.Method]
+	if !ok || len(path) != 1 {
+		return errNoEntry
+	}
+	r, err := c.findEntry(path[0], needs)
+	switch {
+	case err != nil:
+		return err
+	case needs == writer:
+		return c.erase(c.ctx, logs, r.Key)
+	}
+	return c.ok(logType, c.entryView(r))
+}
+
+var errNoEntry = refuse(http.StatusNotFound, "there is no such entry of a log")
+
+func (c *call) findEntry(id string, needs role) (record[logEntry], error) {
+	guid, key, _ := strings.Cut(id, ".")
+	if err := c.enter(guid, needs); err != nil {
+		return record[logEntry]{}, err
+	}
+	list, err := standing[logEntry](c.ctx, c.s, c.in(), c.space(logs))
+	for _, r := range list {
+		if r.Key == key {
+			return r, nil
+		}
+	}
+	return record[logEntry]{}, cmp.Or(err, errNoEntry)
+}
+
+// writeEntry changes the entry that the body names by its id. Without one it adds an
+// entry to each mission that it names, whatever the method.
+func (c call) writeEntry() error {
+	var in struct {
+		logEntry
+		ID           string
+		MissionNames []string
+	}
+	if err := c.body(&in); err != nil {
+		return err
+	}
+	r := record[logEntry]{Item: Item{Key: rand.Text()[:16], Changed: c.s.Now()}, is: in.logEntry}
+	r.is.Made, r.is.Creator = c.s.Now().UnixMilli(), cmp.Or(r.is.Creator, c.creator())
+	var to []mission
+	if in.ID != "" {
+		old, err := c.findEntry(in.ID, writer)
+		if err != nil {
+			return err
+		}
+		r.Key, r.is.Made, to, in.MissionNames = old.Key, old.is.Made, []mission{c.mission}, nil
+	} else if n := len(in.MissionNames); n == 0 || n > 8 {
+		return refuse(http.StatusBadRequest, "an entry names 1 to 8 missions")
+	}
+	for _, name := range in.MissionNames {
+		if err := c.enter(name, writer); err != nil {
+			return err
+		}
+		to = append(to, c.mission)
+	}
+	for _, m := range to {
+		if err := m.put(c.ctx, logs, r.Key, r.is); err != nil {
+			return err
+		}
+	}
+	return c.answer(http.StatusCreated, logType, c.entryView(r))
+}

@@ -1,0 +1,217 @@
+package mission
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/atak/cot"
+)
+
+// noticeTime is when a notice goes stale, as those of TAK Server do.
+const noticeTime = 20 * time.Second
+
+// Dests returns the elements by which an event is addressed to missions.
+func Dests(e *cot.Event) (out []*cot.Element) {
+	if marti := e.Find("marti"); marti != nil {
+		for i := range marti.Children {
+			if d := &marti.Children[i]; d.Name == "dest" && named(d) != "" {
+				out = append(out, d)
+			}
+		}
+	}
+	return out
+}
+
+func named(dest *cot.Element) string { return cmp.Or(dest.Attr("mission-guid"), dest.Attr("mission")) }
+
+// Take puts an event of a device into the missions that it is addressed to. A deletion
+// takes its object out of them.
+func (s Service) Take(ctx context.Context, device string, e cot.Event) error {
+	dests := Dests(&e)
+	if len(dests) > 8 {
+		return refuse(http.StatusBadRequest, "an event goes to 8 missions at most")
+	}
+	for _, dest := range dests {
+		m, _, err := s.enter(ctx, named(dest), "", writer)
+		switch {
+		case err != nil:
+		case e.Type == "t-x-d-d":
+			err = m.erase(ctx, marks, e.Find("link").Attr("uid"))
+		default:
+			err = m.putMark(ctx, e, markNote{device, dest.Attr("path")})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// ChatRoom returns the room of the mission that a chat is addressed to.
+func (s Service) ChatRoom(ctx context.Context, e cot.Event) (string, error) {
+	dests := Dests(&e)
+	if len(dests) != 1 {
+		return "", refuse(http.StatusBadRequest, "a chat goes to one mission")
+	}
+	m, _, err := s.enter(ctx, named(dests[0]), "", reader)
+	if err == nil && m.closed() {
+		err = refuse(http.StatusForbidden, "all of its room would read it, and the mission is for fewer: write in a group of those people")
+	}
+	return m.in(), err
+}
+
+func (m mission) notice(kind, what, author string, children ...cot.Element) cot.Event {
+	now := m.s.Now().UTC().Truncate(time.Millisecond)
+	about := cot.E("mission", "type", what, "tool", m.tool(), "name", m.Name, "guid", m.guid(), "authorUid", author).With(children...)
+	return cot.Event{UID: rand.Text(), Type: kind, How: "h-g-i-g-o", Time: now, Start: now, Stale: now.Add(noticeTime), Point: cot.NoPoint, Detail: []cot.Element{about}}
+}
+
+// elements writes the plain values of a view as child elements.
+func elements(v object) (out []cot.Element) {
+	for _, name := range slices.Sorted(maps.Keys(v)) {
+		if _, list := v[name].([]string); !list {
+			out = append(out, cot.Element{Name: name, Text: fmt.Sprint(v[name])})
+		}
+	}
+	return out
+}
+
+func (m mission) contentNotice(it Item, creator string, what ...cot.Element) cot.Event {
+	change := cot.E("MissionChange").With(elements(m.change(kindOf(it), it, creator))...).With(what...)
+	return m.notice("t-x-m-c", "CHANGE", creator, cot.E("MissionChanges").With(change))
+}
+
+func (m mission) markNotice(k mark) cot.Event {
+	e := k.event
+	details := cot.E("details", "type", e.Type, "callsign", e.Callsign())
+	if !k.gone() {
+		details = details.With(cot.E("location", "lat", fmt.Sprint(e.Point.Lat), "lon", fmt.Sprint(e.Point.Lon)))
+	}
+	return m.contentNotice(k.Item, k.creator(), cot.Element{Name: "contentUid", Text: k.Key}, details)
+}
+
+func (m mission) fileNotice(r record[File]) cot.Event {
+	e := entryOf(r)
+	return m.contentNotice(r.Item, e.creator(), cot.E("contentResource").With(elements(e.resource())...))
+}
+
+// tell sends events to the user's subscribed devices, but for the one that has caused them.
+// A client that has not said who it is may be any of them.
+func (m mission) tell(ctx context.Context, but string, events ...cot.Event) error {
+	uids, err := m.ownDevices(ctx)
+	if err != nil || len(uids) == 0 {
+		return err
+	}
+	as, err := m.role(ctx, "")
+	if as != outsider {
+		m.s.Send(func(uid string) bool { return uid == "" || uid != but && slices.Contains(uids, uid) }, events...)
+	}
+	return err
+}
+
+func everyClient(string) bool { return true }
+
+// Changed tells the user's clients of an item that is new, replaced or deleted.
+func (s Service) Changed(ctx context.Context, it Item) error {
+	guid, part := it.Key, it.Space
+	if rest, ok := strings.CutPrefix(it.Space, drawers); ok {
+		guid, part = rest, drawers
+	} else if words := strings.Split(it.Space, "/"); len(words) == 3 && words[0] == "mission" {
+		guid, part = words[1], words[2]
+	} else if it.Space != heads && it.Space != ends {
+		return nil
+	}
+	if r, ok := read[end](it); part == ends && ok && !it.gone() && isGUID(guid) {
+		m := mission{head{Name: r.is.Name, Texts: map[string]string{"tool": r.is.Tool}}, s, it}
+		s.Send(everyClient, m.notice("t-x-m-d", "DELETE", r.is.Creator))
+		return s.tidy(ctx, place{it.In, guid})
+	}
+	all, err := s.missions(ctx)
+	if i := slices.IndexFunc(all, func(m mission) bool { return m.in() == it.In && m.guid() == guid }); i >= 0 {
+		return all[i].changed(ctx, part, it)
+	}
+	return err
+}
+
+// The notices that only say which part is to be fetched again.
+var partNotices = map[string]string{logs: "t-x-m-c-l", keywords: "t-x-m-c-k", layers: "t-x-m-c-h"}
+
+func (m mission) changed(ctx context.Context, part string, it Item) error {
+	switch part {
+	case heads:
+		if m.item.Changed.Sub(m.Created).Abs() > time.Second {
+			return m.tell(ctx, "", m.notice("t-x-m-c-m", "CHANGE", it.Author.UID))
+		}
+		if !m.InviteOnly {
+			m.s.Send(everyClient, m.notice("t-x-m-n", "CREATE", m.Creator))
+		}
+		grants, err := m.grants(ctx) // an invitation may have come first
+		if g := grants[m.s.Self().UID]; g.is.Invited {
+			m.granted(g)
+		}
+		return err
+	case roles:
+		if g, ok := read[grant](it); ok && !it.gone() && it.Key == m.s.Self().UID && it.Author.UID != it.Key {
+			m.granted(g)
+		}
+	case marks:
+		r, readable := read[markNote](it)
+		k, ok := markOf(r)
+		if !readable || !ok {
+			return nil
+		}
+		if k.gone() {
+			return m.tell(ctx, "", m.markNotice(k))
+		}
+		if it.Author.UID != m.s.Self().UID {
+			r.is.Creator = ""
+		}
+		return m.tell(ctx, r.is.Creator, k.event, m.markNotice(k))
+	case drawers: // a client fetches a file as soon as it hears of it
+		if r, ok := read[File](it); ok && (it.gone() || m.s.Here(ctx, m.in(), entryOf(r).File)) {
+			return m.tell(ctx, "", m.fileNotice(r))
+		}
+	case logs, keywords, layers:
+		return m.tell(ctx, "", m.notice(partNotices[part], "CHANGE", it.Author.UID))
+	}
+	return nil
+}
+
+// granted tells of an invitation, or of a new role.
+func (m mission) granted(g record[grant]) {
+	e := m.notice("t-x-m-r", "INVITE", g.is.Creator, cot.E("role", "type", string(g.is.Role)))
+	if g.is.Invited {
+		e.Type = "t-x-m-i"
+		e.Detail[0].Attrs = append(e.Detail[0].Attrs, cot.Attr{Name: "token", Value: m.token()})
+	}
+	m.s.Send(everyClient, e)
+}
+
+// Arrived is told of a file of a room that has come whole. It tells the subscribers of
+// missions that have it, and returns whether it lies in any drawer.
+func (s Service) Arrived(ctx context.Context, in, name string, size int64) (kept bool, err error) {
+	fits := func(r record[File]) bool { return r.is.Name == name && r.is.Size == size }
+	own, err := standing[File](ctx, s, in, roomsDrawer)
+	if err != nil {
+		return false, err
+	}
+	kept = slices.ContainsFunc(own, fits)
+	all, err := s.missions(ctx)
+	for _, m := range all {
+		files, err := standing[File](ctx, s, in, m.drawer().space)
+		if i := slices.IndexFunc(files, fits); i >= 0 && m.in() == in {
+			kept, err = true, m.tell(ctx, "", m.fileNotice(files[i]))
+		}
+		if err != nil {
+			return kept, err
+		}
+	}
+	return kept, err
+}

@@ -1,0 +1,62 @@
+package tak
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"outrider/atak"
+	"outrider/atak/geo"
+	"outrider/node/chat"
+)
+
+var (
+	_ atak.Filer   = (*account)(nil)
+	_ atak.Tracker = (*account)(nil)
+)
+
+func (u *account) SendTyped(ctx context.Context, to atak.ConversationID, f atak.File, once string, r io.Reader) (atak.MessageID, error) {
+	id, err := u.address(to)
+	if err != nil {
+		return "", err
+	}
+	if len(f.MediaType) > chat.MaxMediaType {
+		f.MediaType = ""
+	}
+	m, err := u.session.SendFile(ctx, chat.FileDraft{To: id, Name: f.Name, MediaType: f.MediaType, Once: once}, r)
+	return atak.MessageID(m.ID.String()), u.failed(err)
+}
+
+// Files looks through all of a conversation: a drawer's file may be its oldest message.
+func (u *account) Files(ctx context.Context, in atak.ConversationID) (out []atak.Message, err error) {
+	convs, err := u.session.Conversations(ctx)
+	for _, c := range convs {
+		for before, more := (chat.MessageID{}), c.To.String() == string(in); more; {
+			page, err := u.session.Messages(ctx, c.ID, before, chat.MaxPage)
+			if err != nil {
+				return nil, u.failed(err)
+			}
+			for _, m := range page {
+				if m.File != nil {
+					out = append(out, messageOf(m))
+				}
+			}
+			if more = len(page) == chat.MaxPage; more {
+				before = page[0].ID
+			}
+		}
+	}
+	return out, u.failed(err)
+}
+
+func (u *account) Tracks(ctx context.Context, since, until time.Time) ([]atak.Track, error) {
+	list, err := u.session.Talk().(chat.Tracker).Tracks(ctx, since, until)
+	out := make([]atak.Track, len(list))
+	for i, t := range list {
+		out[i].Who = personOf(t.Who)
+		for _, p := range t.Points {
+			out[i].Points = append(out[i].Points, geo.Point(p))
+		}
+	}
+	return out, u.failed(err)
+}
