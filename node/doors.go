@@ -94,6 +94,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeCore(n.core), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
 			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
+			api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		},
 	})
 }

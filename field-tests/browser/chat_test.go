@@ -243,16 +243,19 @@ func TestFileArrivesInPiecesAndIsDownloaded(t *testing.T) {
 		t.Error("half a file can be downloaded")
 	}
 	st.s.Update(m.ID, func(m *fakeapi.Message) { m.File.Have, m.File.Complete = 100_000, true })
-	st.must(st.Wait("the download", `document.querySelector('.message a[download="bridge.png"]')`))
-	got := eval[string](st, called(`const r = await fetch(document.querySelector('.message a[download]').href); return [...new Uint8Array(await crypto.subtle.digest('SHA-256', await r.arrayBuffer()))].map((b) => b.toString(16).padStart(2, '0')).join('')`))
+	st.must(st.WaitText("Show picture"))
+	if eval[bool](st, `document.querySelector('.message img') !== null`) {
+		t.Error("a stranger's PNG is decoded although nobody asked for it")
+	}
+	st.must(st.Click(".photo-frame"))
+	st.must(st.Wait("the picture", `document.querySelector('.message img')?.naturalWidth === 40`))
+	st.must(st.Click(".photo-frame"))
+	st.must(st.Wait("the download", `document.querySelector('dialog a[download="bridge.png"]')`))
+	got := eval[string](st, called(`const r = await fetch(document.querySelector('dialog a[download]').href); return [...new Uint8Array(await crypto.subtle.digest('SHA-256', await r.arrayBuffer()))].map((b) => b.toString(16).padStart(2, '0')).join('')`))
 	if want := fmt.Sprintf("%x", sha256.Sum256(picture.Bytes())); got != want {
 		t.Errorf("downloaded %s, want %s", got, want)
 	}
-	if eval[bool](st, `document.querySelector('.message img') !== null`) {
-		t.Error("a picture is decoded although nobody asked for it")
-	}
-	st.must(st.ClickText("Preview"))
-	st.must(st.Wait("the picture", `document.querySelector('.message img')?.naturalWidth === 40`))
+	st.must(st.Click("dialog .close"))
 	st.must(st.Go("#/files"))
 	st.must(st.Wait("the file among the files", `document.querySelector('.page.files a[download="bridge.png"]')`))
 }
@@ -261,7 +264,8 @@ func TestSharePositionOfDevice(t *testing.T) {
 	t.Parallel()
 	st, c := withCharlie(t, PageOptions{})
 	st.must(st.SetPosition(&[3]float64{46.94809, 7.44744, 12.4}))
-	st.must(st.ClickText("Share position"))
+	st.must(st.Click("#compose-plus"))
+	st.must(st.Click("#compose-position"))
 	st.must(st.ClickText("Use this device’s position"))
 	st.must(st.WaitText("32T LT 81852 00565"))
 	st.must(st.Fill("#position-note", "Quarry gate"))
@@ -279,7 +283,8 @@ func TestSharePositionOfDevice(t *testing.T) {
 func TestSharePositionTyped(t *testing.T) {
 	t.Parallel()
 	st, _ := withCharlie(t, PageOptions{})
-	st.must(st.ClickText("Share position"))
+	st.must(st.Click("#compose-plus"))
+	st.must(st.Click("#compose-position"))
 	st.must(st.Fill("#position-input", "somewhere"))
 	st.must(st.WaitText("neither degrees nor an MGRS reference"))
 	st.must(st.ClickText("Share"))
@@ -303,7 +308,8 @@ func TestDeniedPositionSaysWhatToDo(t *testing.T) {
 	t.Parallel()
 	st, _ := withCharlie(t, PageOptions{})
 	st.must(st.SetPosition(nil))
-	st.must(st.ClickText("Share position"))
+	st.must(st.Click("#compose-plus"))
+	st.must(st.Click("#compose-position"))
 	st.must(st.ClickText("Use this device’s position"))
 	st.must(st.WaitText("The browser was not allowed to read the position"))
 }
@@ -482,8 +488,9 @@ func TestTypingWhileSending(t *testing.T) {
 	st.must(st.Press("one\r"))
 	until(t, "the first message at the node", func() bool { return len(st.s.Messages()) == 1 })
 	st.must(st.Press("two\r"))
-	if eval[string](st, `document.querySelector('#compose').value`) != "two" {
-		t.Error("what was typed meanwhile is lost, or is mixed with what is being sent")
+	st.must(st.Wait("both, each by itself", `[...document.querySelectorAll('.waits .text')].map((e) => e.textContent).join() === 'one,two'`))
+	if n := len(st.s.Messages()); n != 1 {
+		t.Errorf("the node has %d messages before it has answered the first", n)
 	}
 	release()
 	st.must(st.WaitMessage("two"))

@@ -115,48 +115,28 @@ func TestLostAnswerSendsOnce(t *testing.T) {
 func TestMessageOfKilledNodeIsSettled(t *testing.T) {
 	t.Parallel()
 	st, _ := withCharlie(t, PageOptions{})
+	st.must(st.WaitKept())
 	st.must(st.Send("first"))
 	st.s.RefuseStreams(true) // so that no event tells it
 	st.must(st.WaitText("Live updates are cut"))
 	st.s.LoseNextAnswer(true)
 	pressSend(st, "did this go?")
-	st.must(st.WaitText("The message may have been taken"))
-	if eval[string](st, `document.querySelector('#compose').value`) != "did this go?" {
-		t.Error("the draft is gone before it is known that the message was taken")
-	}
+	st.must(st.WaitText("Waits for the node"))
 	st.s.Start()
+	st.must(st.Wait("nothing to wait", `!document.querySelector('.waits')`))
 	sentOnce(st, "did this go?")
 }
 
-// Whoever presses Send again meanwhile does not send it twice either.
-func TestSendPressedAgainSendsOnce(t *testing.T) {
+func TestUnansweredMessageGoesByItself(t *testing.T) {
 	t.Parallel()
 	st, _ := withCharlie(t, PageOptions{})
+	st.must(st.WaitKept())
 	st.must(st.Send("first"))
-	st.s.RefuseStreams(true)
-	st.must(st.WaitText("Live updates are cut"))
-	st.s.LoseNextAnswer(true)
-	pressSend(st, "did this go?")
-	st.must(st.WaitText("The message may have been taken"))
-	st.s.Start()
-	st.must(st.Press("\r"))
-	sentOnce(st, "did this go?")
-}
-
-func TestUnansweredMessageStaysAsDraft(t *testing.T) {
-	t.Parallel()
-	st, _ := withCharlie(t, PageOptions{})
 	st.s.Stop()
-	st.must(st.Fill("#compose", "hold this"))
-	st.must(st.Focus("#compose"))
-	st.must(st.Press("\r"))
-	st.must(st.WaitText("The node did not answer in time"))
+	pressSend(st, "hold this")
+	st.must(st.WaitText("Waits for the node"))
 	st.s.Start()
-	st.must(st.Wait("the node", `document.querySelector('#banner').dataset.state === 'alone'`))
-	if eval[string](st, `document.querySelector('#compose').value`) != "hold this" || len(st.s.Messages()) != 0 {
-		t.Error("the draft is lost, or was sent without being asked")
-	}
-	st.must(st.Send("hold this"))
+	sentOnce(st, "hold this")
 }
 
 // Events of a burst arrive once each, in order, and cost few requests.

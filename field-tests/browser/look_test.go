@@ -51,7 +51,8 @@ var screens = []screen{
 	}},
 	{"position", func(st *stage) {
 		st.must(st.Press("\u001b"))
-		st.must(st.Click(".compose-tools button:nth-child(2)"))
+		st.must(st.Click("#compose-plus"))
+		st.must(st.Click("#compose-position"))
 		st.must(st.Fill("#position-input", "32T LT 81852 00565"))
 	}},
 	{"help", func(st *stage) {
@@ -311,7 +312,7 @@ func TestRedLightHoldsForPicturesAndEmoji(t *testing.T) {
 		m.Type, m.File = "file", &fakeapi.File{Name: "snow.png", Size: n, MediaType: "image/png", Have: n, Total: n, Complete: true}
 	})
 	st.s.SetContent(m.ID, white.Bytes())
-	st.must(st.ClickText("Preview"))
+	st.must(st.Click(".photo-frame"))
 	st.must(st.Wait("the picture", `document.querySelector('.message img')?.naturalWidth === 200`))
 	data, err := st.Screenshot()
 	st.must(err)

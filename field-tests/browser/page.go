@@ -120,8 +120,11 @@ func (p *Page) heard(ev any) {
 			p.problem("log", string(e.Entry.Source)+": "+e.Entry.Text)
 		}
 	case *page.EventJavascriptDialogOpening:
-		p.problem("dialog", e.Message)
-		go chromedp.Do(p.ctx, do(page.HandleJavaScriptDialog, page.HandleJavaScriptDialogParams{}))
+		leaving := e.Type == page.DialogTypeBeforeunload // the page asks while something is not kept yet
+		if !leaving {
+			p.problem("dialog", e.Message)
+		}
+		go chromedp.Do(p.ctx, do(page.HandleJavaScriptDialog, page.HandleJavaScriptDialogParams{Accept: leaving}))
 	case *network.EventRequestWillBeSent:
 		p.requests = append(p.requests, Request{ID: string(e.RequestID), Method: e.Request.Method, URL: e.Request.URL})
 		if p.origin != "" && !sameOrigin(p.origin, e.Request.URL) {

@@ -13,11 +13,12 @@ func TestF03ForbiddenIsDisabled(t *testing.T) {
 	t.Parallel()
 	const attach = `document.querySelector('#compose-attach')`
 	st, _ := withCharlie(t, PageOptions{})
+	st.must(st.WaitKept())
 	st.must(st.Wait("the button", `!`+attach+`.disabled`))
 	st.s.Forbid("<i>convoy</i>")
 	st.must(st.Wait("the disabled button", attach+`.disabled && `+bare(attach+`.title`)+` === 'The policy of group <i>convoy</i> forbids files'`))
-	if n := eval[int](st, `document.querySelectorAll('.compose-tools button:disabled').length`); n != 2 {
-		t.Errorf("%d buttons are disabled, want files and position", n)
+	if n := eval[int](st, `document.querySelectorAll('.compose-tools button:disabled').length`); n != 3 {
+		t.Errorf("%d buttons are disabled, want photo, file and position", n)
 	}
 	st.must(st.Send("a text goes"))
 	m := last(st)

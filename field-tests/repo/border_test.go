@@ -69,6 +69,7 @@ var rows = [][]string{
 	{"node/api/mapfiles"},
 	{"node/api/objects"},
 	{"node/api/devices", "node/api/talk"},
+	{"node/api/uploads"},
 	{"node/api/picture"},
 	{"node/api/find", "node/api/squeeze"},
 	{"node/api"},

@@ -29,20 +29,21 @@ type fileRoutes struct {
 	progress time.Duration // longest pause
 	log      *slog.Logger
 	sessions *sessions
+	routes   *router
 }
 
 func (f fileRoutes) add(m *router) {
-	f.sessions = m.sessions
+	f.sessions, f.routes, m.files = m.sessions, m, &f
 	m.user("GET /v1/files", f.list)
 	m.user("POST /v1/files", f.send)
 	m.user("GET /v1/files/{id}", f.get)
 }
 
 // send is POST /v1/files: the body is the file, streamed; the rest stands
-// in the query.
+// in the query. With upload, the file has come before.
 func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) error {
 	defer f.sessions.transfer(ses)()
-	q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s")
+	q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s", "upload", "size")
 	if err != nil {
 		return err
 	}
@@ -72,9 +73,19 @@ func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) e
 		return err
 	}
 	body := &progressReader{r: &limitedBody{r: r.Body, left: f.most}, rc: http.NewResponseController(w), timeout: f.progress}
+	var file io.Reader = body
+	if q["upload"] != "" || q["size"] != "" {
+		whole, err := f.routes.uploads.open(w, r, ses, q["upload"], q["size"])
+		if err != nil {
+			return err
+		}
+		defer whole.Close()
+		file = whole
+	}
 	m, err := ses.user.SendFile(r.Context(), chat.FileDraft{
 		Once: once, To: to, Name: q["name"], MediaType: mediaType(r), Precedence: prec, TTL: ttl, Burn: time.Duration(burn) * time.Second,
-	}, body)
+	}, file)
+	_ = body.rc.SetWriteDeadline(time.Now().Add(f.progress)) // the answer's time begins now, however long the file took
 	switch {
 	case errors.Is(err, errFileTooLarge):
 		return f.tooLarge()

@@ -32,6 +32,8 @@ type router struct {
 	logins   *logins
 	sessions *sessions
 	streams  *streams
+	files    *fileRoutes
+	uploads  *keepRoutes // nil without ServeKeep
 }
 
 func newRouter(in *logins, cfg Config) *router {

@@ -46,6 +46,7 @@ type sessions struct {
 	limit   time.Duration
 	onEmpty func(identity.UserID)
 	old     func(*http.Request) bool // Config.OldDevice
+	tidy    func()                   // of what else ends in time; may be nil
 
 	mu   sync.Mutex
 	byID map[[32]byte]*session
@@ -201,6 +202,10 @@ func tokenOf(r *http.Request) (token string, byCookie bool) {
 // errNoSession is the answer to whoever is not logged in.
 var errNoSession = fail(http.StatusUnauthorized, "no_session", "you are not logged in", "log in with POST /v1/session")
 
+// userHeader names the user whom a request is meant for. The tabs of a browser share
+// one cookie: what waits in one must not go in the name of who logged in at another.
+const userHeader = "Outrider-User"
+
 // of returns the session that a request shows, and notes its use.
 func (t *sessions) of(r *http.Request) *session {
 	token, _ := tokenOf(r)
@@ -208,7 +213,7 @@ func (t *sessions) of(r *http.Request) *session {
 		return nil
 	}
 	s := t.find(token)
-	if s == nil {
+	if want := r.Header.Get(userHeader); s == nil || want != "" && want != s.id.String() {
 		return nil
 	}
 	v := listen.From(r)
@@ -227,6 +232,9 @@ func (t *sessions) keep(ctx context.Context) error {
 		select {
 		case <-tick.C:
 			t.sweep()
+			if t.tidy != nil {
+				t.tidy()
+			}
 		case <-ctx.Done():
 			return nil
 		}

@@ -79,6 +79,12 @@ func load(fsys fs.FS, dir string) (*tree, error) {
 	}
 
 	t := &tree{prefix: "/a/" + treeHash(files) + "/", assets: make(map[string]*asset, len(files)+1)}
+	if script, ok := files[serviceWorkerFile]; ok {
+		delete(files, serviceWorkerFile)
+		if err := t.addServiceWorker(script, files); err != nil {
+			return nil, err
+		}
+	}
 	for name, data := range files {
 		a, err := newAsset(name, data, cacheImmutable)
 		if err != nil {

@@ -8,6 +8,7 @@
 //	/c/               the door, a document for who has no password here yet
 //	/handbook/        the handbook, a document for each of its pages
 //	/v/...            libraries of others, with their versions in their names
+//	/sw.js            the service worker; revalidated like the document
 //	/a/<tree>/...     everything else; <tree> is a hash over all assets, so a
 //	                  path never changes its bytes and may be cached for ever
 //
@@ -37,9 +38,9 @@ import (
 var static embed.FS
 
 // CSP is the content security policy of the page. Nothing inline, nothing from
-// elsewhere; blob: is allowed for pictures the user asked to preview.
+// elsewhere; blob: is allowed for the photos and voice notes of messages.
 const CSP = "default-src 'none'; script-src 'self'; worker-src 'self'; style-src 'self'; img-src 'self' blob:; " +
-	"connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+	"media-src blob:; connect-src 'self'; manifest-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // WorkerCSP is the policy of the worker that seals calls: a worker has its own,
 // and this one may load its module and nothing else.
@@ -92,6 +93,9 @@ func (t *tree) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	a, ok := t.assets[r.URL.Path]
 	if ok && a.worker {
 		w.Header().Set("Content-Security-Policy", WorkerCSP)
+	}
+	if r.URL.Path == serviceWorkerPath {
+		w.Header().Set("Content-Security-Policy", serviceWorkerCSP)
 	}
 	if ok && a.part && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 		partHeaders(w.Header())

@@ -314,6 +314,12 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		if name == "static/alerts/notify.mjs" {
 			code = strings.ReplaceAll(code, "serviceWorker?.getRegistration(", "") // phones notify through it alone
 		}
+		for _, word := range map[string][]string{ // where drafts are kept, sealed, and the page's own files
+			"static/keep/store.mjs": {"indexedDB", "postMessage("}, "static/keep/sw.js": {"postMessage("},
+			"static/keep/keep.mjs": {"serviceWorker"}, "static/app.mjs": {"serviceWorker"},
+		}[name] {
+			code = strings.ReplaceAll(code, word, "")
+		}
 		if strings.HasPrefix(name, "static/call/") {
 			code = strings.ReplaceAll(code, "postMessage(", "") // to and from the worker that seals, which is ours
 		}

@@ -40,6 +40,8 @@ type call func(s *Server, r *http.Request) (status int, out any, err *wire.Error
 var calls = map[string]call{
 	"GET /v1/session":                     (*Server).getSession,
 	"GET /v1/users":                       (*Server).getUsers,
+	"GET /v1/keep":                        (*Server).getKeep,
+	"GET /v1/uploads/{name}":              (*Server).noUploads,
 	"GET /v1/peers":                       (*Server).getPeers,
 	"GET /v1/links":                       (*Server).getLinks,
 	"GET /v1/contacts":                    (*Server).getContacts,

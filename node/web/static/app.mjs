@@ -5,11 +5,14 @@ import { preferredLanguage, setLanguage, t } from './lib/i18n.mjs';
 import * as api from './lib/api.mjs';
 import * as lock from './lock.mjs';
 import * as model from './model.mjs';
+import { keep, keepModules } from './ui/keeping.mjs';
 import { login } from './ui/login.mjs';
+import { announce } from './ui/parts.mjs';
 import { shell } from './ui/shell.mjs';
 
 const FIRST_PAUSE_MS = 500;
 const LAST_PAUSE_MS = 8000;
+const SILENT_MS = 4000; // out of reach, a request fails only when its time is over
 const LOCKED = ['page_locked', 'locked']; // codes of the node
 
 const app = document.getElementById('app'); // the screens; stays, hidden, while somebody logs in again
@@ -20,7 +23,10 @@ let asking = false;
 async function start() {
   await setLanguage(preferredLanguage(location.search, navigator.languages ?? []));
   model.whenGone(() => ask({ again: true }));
+  const slow = setTimeout(showAway, SILENT_MS);
   const session = await currentSession();
+  clearTimeout(slow);
+  if (await outdated()) return;
   if (session) await enter(session);
   else await ask({ again: false });
 }
@@ -32,24 +38,45 @@ async function currentSession() {
       return await api.session();
     } catch (e) {
       if (e.status === 401) return null;
-      replace(gate, h('main', { class: 'login' }, h('div', { class: 'login-card' }, h('p', { class: 'notice', role: 'status' }, icon('warn'), h('span', t('login.down'))))));
+      showAway();
       await new Promise((resolve) => { setTimeout(resolve, pause); });
     }
   }
 }
 
-/** Hides the screens and asks for the password. What was typed stays in memory. left: nobody has touched the page. */
+function showAway() {
+  if (document.getElementById('away')) return;
+  const card = h('div', { class: 'login-card', id: 'away' }, h('header', { class: 'brand' }, icon('mesh', 'brand-mark'), h('h1', t('app.name'))),
+    h('p', { class: 'notice', role: 'status' }, icon('warn'), h('span', t('login.down'))));
+  replace(gate, h('main', { class: 'login' }, card));
+  import('./keep/away.mjs').then((m) => m.away(card)).catch(() => {}); // only a service worker has it now
+}
+
+/** A page that the service worker gave gives way to the node's, if that is another by now. */
+async function outdated() {
+  if (!navigator.serviceWorker?.controller) return false;
+  const own = await fetch(import.meta.url, { method: 'HEAD', cache: 'no-store', signal: AbortSignal.timeout(LAST_PAUSE_MS) }).catch(() => null);
+  if (own?.status !== 404) return false;
+  await (await navigator.serviceWorker.getRegistration())?.unregister();
+  location.reload();
+  return true;
+}
+
+/** Hides the screens and asks for the password. What was typed is kept. left: nobody has touched the page. */
 async function ask({ again, left = false }) {
   if (asking) return;
   asking = true;
   lock.unwatch();
+  keep?.pause();
   document.querySelectorAll('dialog[open]').forEach((d) => d.close());
   app.hidden = true;
   gate.hidden = false;
   document.title = t('app.name');
+  announce(''); // it may name a sender
   const back = again && model.state.me !== null;
   const why = !back ? '' : left ? 'page_locked' : await api.session().then(() => '', (e) => e.code);
   if (LOCKED.includes(why)) { // nothing that can be read stays behind the login
+    keep?.lock();
     model.lock();
     frame?.leave();
     frame = null;
@@ -65,6 +92,7 @@ async function enter(session) {
   if (other) location.hash = '#/chats';
   lock.watch(session, ({ left }) => ask({ again: true, left }));
   const begun = model.begin(session);
+  openKept();
   frame ??= shell(app, { onlanguage, onlogout });
   frame.render();
   gate.hidden = true;
@@ -73,12 +101,20 @@ async function enter(session) {
   await begun.catch(() => {}); // the stream keeps trying and the banner says so
 }
 
-/** Changes the language: kept in the address, since nothing but the theme is stored. */
+/** Opens what the browser keeps for the user. */
+function openKept() {
+  const { me } = model.state;
+  const still = () => !asking && model.state.me === me;
+  keepModules().then((k) => still() && k.open(me.id), () => setTimeout(() => still() && openKept(), LAST_PAUSE_MS));
+}
+
+/** Changes the language, which is kept in the address. */
 async function onlanguage(code) {
   const url = new URL(location.href);
   url.searchParams.set('lang', code);
   history.replaceState(null, '', url);
   await setLanguage(code);
+  await keepModules().catch(() => {}); // their words
   frame.leave();
   frame = shell(app, { onlanguage, onlogout });
   frame.render();
@@ -87,7 +123,7 @@ async function onlanguage(code) {
 
 /** Ends the session and loads the page anew, so that nothing of the user is left in memory. */
 async function onlogout() {
-  await model.logout();
+  await Promise.all([keep?.logout(), model.logout()]);
   location.hash = '';
   location.reload();
 }

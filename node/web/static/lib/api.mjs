@@ -24,17 +24,30 @@ export function whenSessionGone(fn) {
   onSessionGone = fn;
 }
 
-async function failure(response) {
-  const body = await response.json().catch(() => null);
+/** Tells it for a request that did not go through call. */
+export const sessionGone = () => onSessionGone();
+
+/** The error of an answer that refuses. */
+export function refusal(status, body, retryAfter) {
   const e = body?.error ?? {};
-  const wait = Number(response.headers.get('Retry-After'));
-  return new ApiError(response.status, String(e.code || `http_${response.status}`), String(e.message || ''), String(e.hint || ''),
+  const wait = Number(retryAfter);
+  return new ApiError(status, String(e.code || `http_${status}`), String(e.message || ''), String(e.hint || ''),
     Number.isFinite(wait) && wait > 0 ? Math.min(wait, 86400) : 0, body);
 }
 
-export async function call(method, path, { body, quiet, once, last } = {}) {
+const failure = async (response) => refusal(response.status, await response.json().catch(() => null), response.headers.get('Retry-After'));
+
+/** What every request says. With user it holds only in that user's session: another tab may have logged in anew. */
+export const headersFor = (user) => ({ Accept: 'application/json', 'X-Outrider': '1', 'Outrider-Rooms': '1', 'Outrider-Idle': String(idleSeconds()), ...(user && { 'Outrider-User': user }) });
+
+/**
+ * @param {string} method
+ * @param {string} path
+ * @param {{body?: any, quiet?: boolean, once?: string, last?: boolean, user?: string}} [how]
+ */
+export async function call(method, path, { body, quiet, once, last, user } = {}) {
   const [mine, asked] = [sessions, Date.now()];
-  const headers = { Accept: 'application/json', 'X-Outrider': '1', 'Outrider-Rooms': '1', 'Outrider-Idle': String(idleSeconds()) };
+  const headers = headersFor(user);
   if (once) headers['Idempotency-Key'] = once;
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   let response;
@@ -75,7 +88,7 @@ function listed(answer, name) {
 }
 
 const id = encodeURIComponent;
-const query = (o) => {
+export const query = (o) => {
   const q = new URLSearchParams();
   for (const [k, v] of Object.entries(o)) if (v !== undefined && v !== null && v !== '') q.set(k, String(v));
   const s = q.toString();
@@ -136,7 +149,7 @@ export const callStep = (path, body, last = false) => call('POST', `/calls${path
 export const fileURL = (m) => `${BASE}/files/${id(m)}`;
 export const eventsURL = `${BASE}/events`;
 
-/** A complete file's bytes as a Blob of at most limit bytes, for a preview. */
+/** A complete file's bytes as a Blob of at most limit bytes. */
 export const fileBlob = async (m, limit) => {
   const response = await fetch(fileURL(m), { credentials: 'same-origin', headers: { 'X-Outrider': '1' }, signal: AbortSignal.timeout(120000) })
     .catch((cause) => { throw new ApiError(0, 'unreachable', String(cause)); });
@@ -145,41 +158,3 @@ export const fileBlob = async (m, limit) => {
   if (blob.size > limit) throw new ApiError(0, 'too_large');
   return blob;
 };
-
-/**
- * Sends a file to a conversation. onProgress gets (sent, total) bytes. Returns {done, abort}:
- * done is the message, or rejects with ApiError (code 'aborted' after abort).
- * once is the act's name, see newKey.
- * XMLHttpRequest, because fetch tells nothing of an upload's progress.
- */
-export function upload(to, file, options, once, onProgress) {
-  const xhr = new XMLHttpRequest();
-  const done = new Promise((resolve, reject) => {
-    xhr.open('POST', `${BASE}/files${query({ in: to, name: file.name, ...options })}`);
-    xhr.setRequestHeader('X-Outrider', '1');
-    xhr.setRequestHeader('Accept', 'application/json');
-    xhr.setRequestHeader('Idempotency-Key', once);
-    xhr.setRequestHeader('Content-Type', /^[\w.+-]+\/[\w.+-]+$/.test(file.type) ? file.type : 'application/octet-stream');
-    xhr.upload.onprogress = (e) => onProgress(e.loaded, e.lengthComputable ? e.total : file.size);
-    xhr.onerror = () => reject(new ApiError(0, 'unreachable'));
-    xhr.onabort = () => reject(new ApiError(0, 'aborted'));
-    xhr.onload = () => finish(xhr, resolve, reject);
-    xhr.send(file);
-  });
-  return { done, abort: () => xhr.abort() };
-}
-
-function finish(xhr, resolve, reject) {
-  let body = null;
-  try {
-    body = JSON.parse(xhr.responseText);
-  } catch { /* judged by the status below */ }
-  if (xhr.status >= 200 && xhr.status < 300 && body) {
-    resolve(body);
-    return;
-  }
-  if (xhr.status === 401) onSessionGone();
-  const e = body?.error ?? {};
-  reject(new ApiError(xhr.status, String(e.code || `http_${xhr.status}`), String(e.message || ''), String(e.hint || ''),
-    Number(xhr.getResponseHeader('Retry-After')) || 0, body));
-}

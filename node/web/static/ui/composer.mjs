@@ -1,217 +1,245 @@
-// Writing: text, files, positions, with precedence and expiry.
+// @ts-check
+// Writing: a field, a key that sends, and behind "+" files, positions, precedence and
+// expiry. keep/ adds photos, voice notes and the rows of what waits.
+import * as api from '../lib/api.mjs';
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { span, t } from '../lib/i18n.mjs';
 import { personIn } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
 import * as model from '../model.mjs';
-import { announce, bytes, choice, errorText, iconButton, nameText, percent, PRECEDENCES, progress, ruled } from './parts.mjs';
+import { keep, keepModules } from './keeping.mjs';
+import { choice, errorText, iconButton, nameText, PRECEDENCES, ruled } from './parts.mjs';
 import { sharePosition } from './place.mjs';
 
 export const MAX_TEXT = 32 << 10; // bytes of UTF-8; the network's limit
 const TTLS = [0, 3600, 6 * 3600, 86400, 3 * 86400, 7 * 86400]; // seconds; 0 is the network's own
 const MAX_ROWS = 8;
+const TELL_MS = 300; // the list of chats follows the typing so late
 
-const size = (s) => new TextEncoder().encode(s).length;
+/**
+ * waiting belongs behind the conversation's last message. say shows an error, or none.
+ * @typedef {{to: string, person: () => any, onsent: () => void, el: HTMLElement, form: HTMLElement, input: HTMLTextAreaElement,
+ *   send: HTMLButtonElement, plus: HTMLElement, options: HTMLElement, tools: HTMLElement, choices: HTMLElement, chips: HTMLElement,
+ *   error: HTMLElement, archived: HTMLElement, waiting: HTMLElement, over: boolean, unsure?: {of: string, once: string},
+ *   say: (words: string) => void, attach: (files: File[]) => void, dropOn: (el: HTMLElement) => void, focus: () => void, leave: () => void}} Composer
+ */
 
-/** Builds the composer for a conversation. onsent is called after something was sent. */
+/**
+ * Builds the composer for a conversation.
+ * @param {string} to
+ * @param {() => any} person
+ * @param {() => void} onsent is called after something was sent
+ */
 export function composer(to, person, onsent) {
-  const c = { to, person, onsent, draft: model.draftFor(to), busy: false };
+  const c = /** @type {Composer} */ ({ to, person, onsent });
   build(c);
-  const stop = [model.on('uploads', () => paintUploads(c)), model.on('drafts', () => show(c)), model.on('session', () => show(c)), model.on('policy', () => paintPolicy(c)), model.on('archive', () => paintArchive(c))];
-  c.leave = () => stop.forEach((f) => f());
+  const stop = [model.on(['drafts', 'session'], () => show(c)), model.on('policy', () => paintPolicy(c)), model.on('archive', () => paintArchive(c))];
+  let left = false;
+  c.leave = () => {
+    left = true;
+    stop.forEach((f) => f());
+  };
   c.focus = () => c.input.focus();
+  c.say = (words) => replace(c.error, words ? [icon('warn'), h('span', words)] : []);
+  c.attach = (files) => attach(c, files);
+  c.dropOn = (el) => dropTarget(c, el);
+  keepModules().then((k) => {
+    if (left) return;
+    stop.push(k.equip(c));
+    paintPolicy(c);
+  }, () => {}); // texts are then sent directly
   show(c);
-  paintUploads(c);
   paintPolicy(c);
   paintArchive(c);
   return c;
 }
 
 /** Who archives is said before the next message, and what was not let in. */
-function paintArchive(c) {
+function paintArchive(/** @type {Composer} */ c) {
   const { readers = [], refused = [] } = model.state.archive ?? {};
-  const said = readers.map((r) => (r.self ? t('archive.self') : t(r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64) })));
+  const said = readers.map((/** @type {any} */ r) => (r.self ? t('archive.self') : t(r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64) })));
   for (const r of refused) {
-    if ((r.from ?? []).some((p) => p.id === personIn(c.to))) said.push(t(`archive.${r.code}`));
+    if ((r.from ?? []).some((/** @type {{id: string}} */ p) => p.id === personIn(c.to))) said.push(t(`archive.${r.code}`));
   }
   c.archived.hidden = said.length === 0;
   replace(c.archived, said.length ? [icon('lock'), h('span', said.join(' '))] : []);
 }
 
 /** What a policy forbids cannot be pressed, and says why. */
-function paintPolicy(c) {
-  for (const [what, b, label] of [['files', c.attachButton, 'compose.attach'], ['location', c.positionButton, 'compose.position']]) {
-    const group = model.forbidden(what);
-    const words = group ? ruled(`policy.no_${what}`, group) : t(label);
+function paintPolicy(/** @type {Composer} */ c) {
+  const said = new Set();
+  for (const b of /** @type {NodeListOf<HTMLButtonElement>} */ (c.el.querySelectorAll('[data-needs]'))) {
+    const group = model.forbidden(b.dataset.needs);
     b.disabled = group !== '';
-    b.title = words;
-    b.setAttribute('aria-label', words);
+    b.title = group && ruled(`policy.no_${b.dataset.needs}`, group);
+    if (group) said.add(b.title);
   }
+  c.options.querySelector('#compose-forbidden')?.remove();
+  if (said.size) c.tools.after(h('p', { class: 'quiet', id: 'compose-forbidden' }, [...said].join(' ')));
 }
 
-function build(c) {
-  const who = nameText(c.person());
-  c.input = h('textarea', { id: 'compose', rows: 1, class: 'compose-input', placeholder: t('compose.placeholder'), 'aria-label': t('compose.label', { name: who }), enterkeyhint: 'send', dir: 'auto', 'aria-describedby': 'compose-error' });
-  c.input.addEventListener('input', () => { c.draft.text = c.input.value; grow(c); paintLimit(c); });
+function build(/** @type {Composer} */ c) {
+  c.input = h('textarea', { id: 'compose', rows: 1, class: 'compose-input', placeholder: t('compose.placeholder'), 'aria-label': t('compose.label', { name: nameText(c.person()) }), enterkeyhint: 'send', dir: 'auto', 'aria-describedby': 'compose-error' });
+  let telling = 0;
+  c.input.addEventListener('input', () => {
+    model.draftFor(c.to).text = c.input.value;
+    model.changed('typed');
+    telling ||= setTimeout(() => { telling = 0; model.changed('drafts'); }, TELL_MS);
+    paintField(c);
+  });
   c.input.addEventListener('keydown', (e) => {
     if (e.key === 'Enter' && !e.shiftKey && !e.altKey && !e.ctrlKey && !e.metaKey && !e.isComposing) {
       e.preventDefault();
       send(c);
     }
   });
-  c.send = h('button', { type: 'submit', class: 'button primary send', 'aria-label': t('compose.send'), title: t('compose.send') }, icon('send'));
-  c.pick = h('input', { type: 'file', multiple: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-files', onchange: () => { attach(c, c.pick.files); c.pick.value = ''; } });
-  c.chips = h('p', { class: 'compose-chips', hidden: true });
-  c.error = h('p', { class: 'error', id: 'compose-error', role: 'alert' });
-  c.uploads = h('ul', { class: 'uploads' });
-  c.options = h('div', { class: 'compose-options', id: 'compose-options', hidden: true });
-  c.optionsButton = iconButton('options', t('compose.options'), () => toggleOptions(c), { 'aria-expanded': 'false', 'aria-controls': 'compose-options' });
-  const form = h('form', { class: 'compose-row', novalidate: true, onsubmit: (e) => { e.preventDefault(); send(c); } },
-    h('div', { class: 'compose-tools' },
-      c.attachButton = iconButton('attach', t('compose.attach'), () => c.pick.click(), { id: 'compose-attach' }),
-      c.positionButton = iconButton('position', t('compose.position'), () => sharePosition(c.to, nameText(c.person()), c.onsent)), c.optionsButton),
-    h('div', { class: 'compose-line' }, c.input, c.send));
-  c.archived = h('p', { class: 'notice archived', id: 'compose-archived', role: 'status', hidden: true });
-  c.el = h('div', { class: 'composer' }, c.archived, c.uploads, c.error, c.options, c.chips, form, c.pick);
-  dropTarget(c);
-}
-
-function dropTarget(c) {
-  const hint = h('p', { class: 'drop-hint', hidden: true }, t('compose.drop'));
-  c.el.append(hint);
-  const carries = (e) => [...(e.dataTransfer?.types ?? [])].includes('Files');
-  c.el.addEventListener('dragover', (e) => { if (carries(e)) { e.preventDefault(); hint.hidden = false; } });
-  c.el.addEventListener('dragleave', () => { hint.hidden = true; });
-  c.el.addEventListener('drop', (e) => {
-    hint.hidden = true;
-    if (!carries(e)) return;
-    e.preventDefault();
-    attach(c, e.dataTransfer.files);
-  });
   c.input.addEventListener('paste', (e) => {
     if (!e.clipboardData?.files.length) return;
     e.preventDefault();
-    attach(c, e.clipboardData.files);
+    attach(c, [...e.clipboardData.files]);
+  });
+  const pick = h('input', { type: 'file', multiple: true, class: 'vh', tabindex: '-1', 'aria-hidden': 'true', id: 'compose-files', onchange: () => { attach(c, [...pick.files]); pick.value = ''; } });
+  const tool = (/** @type {string} */ name, /** @type {string} */ needs, /** @type {() => void} */ onclick) => h('button', { type: 'button', class: 'button', id: `compose-${name}`, 'data-needs': needs, onclick }, icon(name), h('span', t(`compose.${name}`)));
+  c.tools = h('div', { class: 'compose-tools' }, tool('attach', 'files', () => pick.click()),
+    tool('position', 'location', () => sharePosition(c.to, nameText(c.person()), () => { unfold(c, false); c.focus(); c.onsent(); })));
+  c.choices = h('div', { class: 'compose-choices' });
+  c.options = h('div', { class: 'compose-options', id: 'compose-options', hidden: true }, c.tools, c.choices);
+  c.plus = iconButton('plus', t('compose.options'), () => unfold(c, Boolean(c.options.hidden)), { id: 'compose-plus', 'aria-expanded': 'false', 'aria-controls': 'compose-options' });
+  c.send = h('button', { type: 'submit', class: 'button primary send', 'aria-label': t('compose.send'), title: t('compose.send') }, icon('send'));
+  c.form = h('form', { class: 'compose-row', novalidate: true, onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); send(c); c.focus(); } }, c.plus, c.input, c.send);
+  c.chips = h('p', { class: 'compose-chips', hidden: true });
+  c.error = h('p', { class: 'error', id: 'compose-error', role: 'alert' });
+  c.archived = h('p', { class: 'notice archived', id: 'compose-archived', role: 'status', hidden: true });
+  c.waiting = h('ol', { class: 'waiting', id: 'waiting' });
+  c.el = h('div', { class: 'composer' }, c.archived, c.error, c.options, c.chips, c.form, pick);
+  c.el.addEventListener('keydown', (e) => {
+    if (e.key !== 'Escape' || c.options.hidden) return;
+    e.stopPropagation();
+    unfold(c, false);
+  });
+}
+
+/**
+ * @param {Composer} c
+ * @param {HTMLElement} el
+ */
+function dropTarget(c, el) {
+  const hint = h('p', { class: 'drop-hint', hidden: true }, icon('attach'), h('span', t('compose.drop')));
+  el.append(hint);
+  const carries = (/** @type {DragEvent} */ e) => [...(e.dataTransfer?.types ?? [])].includes('Files');
+  el.addEventListener('dragover', (e) => {
+    if (!carries(e)) return;
+    e.preventDefault();
+    hint.hidden = c.el.hidden;
+  });
+  el.addEventListener('dragleave', (e) => { if (!el.contains(/** @type {Node | null} */ (e.relatedTarget))) hint.hidden = true; });
+  el.addEventListener('drop', (e) => {
+    hint.hidden = true;
+    if (!carries(e)) return;
+    e.preventDefault();
+    if (!c.el.hidden) attach(c, [...e.dataTransfer?.files ?? []]);
   });
 }
 
 /** Shows the draft as it is. */
-function show(c) {
-  c.draft = model.draftFor(c.to);
-  if (c.input.value !== c.draft.text) c.input.value = c.draft.text;
-  if (!c.draft.unsure && c.unsure) replace(c.error);
-  c.unsure = c.draft.unsure;
-  grow(c);
+function show(/** @type {Composer} */ c) {
+  const d = model.draftFor(c.to);
+  if (c.input.value !== d.text) c.input.value = d.text;
+  paintField(c);
   paintOptions(c);
-  paintLimit(c);
 }
 
-/** As many rows as the text needs, up to MAX_ROWS. */
-function grow(c) {
+/** As many rows as the text needs, up to MAX_ROWS, and a word when it is too long. */
+function paintField(/** @type {Composer} */ c) {
   let rows = 1;
   c.input.rows = rows;
   while (rows < MAX_ROWS && c.input.scrollHeight > c.input.clientHeight + 1) c.input.rows = ++rows;
+  const over = new TextEncoder().encode(c.input.value).length - MAX_TEXT;
+  if (over > 0 || c.over) c.say(over > 0 ? t('compose.too_long', { n: over }) : '');
+  c.send.disabled = c.over = over > 0;
+  c.el.classList.toggle('blank', c.input.value === '');
 }
 
-function paintLimit(c) {
-  const over = size(c.draft.text) - MAX_TEXT;
-  if (over > 0) replace(c.error, icon('warn'), h('span', t('compose.too_long', { n: over })));
-  else if (c.over) replace(c.error);
-  c.over = over > 0;
-  c.send.disabled = over > 0;
-}
-
-async function send(c) {
-  if (c.over || !c.draft.text.trim()) return;
-  if (c.busy) { // messages go one after the other, in the order they were typed
-    c.again = true;
-    return;
-  }
-  Object.assign(c, { busy: true, again: false });
-  replace(c.error);
-  closeOptions(c);
-  try {
-    const going = model.sendDraft(c.to);
-    show(c); // the field is empty before the next key
-    await going;
-    c.onsent();
-  } catch (e) {
-    c.again = false;
-    const words = e.code === 'unreachable' ? t('error.unsure') : errorText(e);
-    const settled = e.code === 'unreachable' && !c.draft.unsure; // the node's news of it was faster than these words
-    if (e.status !== 401 && !settled) replace(c.error, icon('warn'), h('span', words));
-  }
-  c.busy = false;
-  show(c);
-  if (c.again) send(c);
-}
-
-function attach(c, files) {
-  if (!files?.length) return;
-  const group = model.forbidden('files');
-  if (group) { // dropped or pasted
-    replace(c.error, icon('warn'), h('span', ruled('policy.no_files', group)));
-    return;
-  }
-  model.sendFiles(c.to, files);
-  Object.assign(c.draft, { precedence: 'ROUTINE', ttl: 0 });
-  closeOptions(c);
-  show(c);
+function send(/** @type {Composer} */ c) {
+  const d = model.draftFor(c.to);
+  if (c.over || !d.text.trim()) return;
+  const [words, options] = [d.text, { ...model.optionsOf(d), ...d.more }];
+  Object.assign(d, model.blankDraft());
+  model.changed('drafts');
+  c.say('');
+  unfold(c, false);
+  show(c); // the field is empty before the next key
+  const back = (/** @type {any} */ e) => {
+    model.putBack(c.to, words, options);
+    c.say(errorText(e));
+    return true;
+  };
+  const add = (/** @type {import('./keeping.mjs').Keep} */ k) => k.addText(c.to, words, options, (e) => c.el.isConnected && back(e));
+  if (keep) add(keep);
+  else keepModules().then(add, () => direct(c, { in: c.to, text: words, ...options }).catch(back));
   c.onsent();
 }
 
-// ---- precedence and expiry ---------------------------------------------------
-
-function toggleOptions(c) {
-  c.options.hidden = !c.options.hidden;
-  c.optionsButton.setAttribute('aria-expanded', String(!c.options.hidden));
-  if (!c.options.hidden) c.options.querySelector('input:checked')?.focus();
+/**
+ * Sends from a page that could not fetch keep/. Sent again unchanged after a failure, it is the same act.
+ * @param {Composer} c
+ * @param {object} body
+ */
+async function direct(c, body) {
+  if (c.unsure?.of !== JSON.stringify(body)) c.unsure = { of: JSON.stringify(body), once: api.newKey() };
+  const act = c.unsure;
+  c.unsure = undefined;
+  model.sent(await api.send(body, act.once).catch((e) => {
+    c.unsure = act;
+    throw e;
+  }));
 }
 
-function closeOptions(c) {
-  c.options.hidden = true;
-  c.optionsButton.setAttribute('aria-expanded', 'false');
+/**
+ * @param {Composer} c
+ * @param {File[]} files
+ */
+function attach(c, files) {
+  if (!files.length) return;
+  const group = model.forbidden('files'); // they may be dropped or pasted
+  c.say(group && ruled('policy.no_files', group));
+  if (group) return;
+  unfold(c, false);
+  keepModules().then((k) => {
+    k.addFiles(c.to, files, model.takeOptions(c.to));
+    c.onsent();
+  }, () => c.say(t('error.unreachable')));
 }
 
-const ttlLabel = (s) => (s ? span(s) : t('compose.expiry_default'));
+// ---- behind "+" --------------------------------------------------------------
 
-function paintOptions(c) {
-  const d = c.draft;
-  const repaint = () => { paintOptions(c); c.optionsButton.classList.toggle('set', changed(d)); };
-  if (c.options.hidden || !c.options.firstChild || !c.options.contains(document.activeElement)) {
-    replace(c.options,
-      choice(t('compose.precedence'), 'precedence', PRECEDENCES.map((p) => ({ value: p, label: t(`precedence.${p}`), icon: p })), d.precedence, (v) => { d.precedence = v; repaint(); }),
-      h('p', { class: 'quiet precedence-what' }, t(`precedence.${d.precedence}.what`)),
-      choice(t('compose.expiry'), 'ttl', TTLS.map((s) => ({ value: String(s), label: ttlLabel(s) })), String(d.ttl), (v) => { d.ttl = Number(v); repaint(); }));
-  } else {
-    replace(c.options.querySelector('.precedence-what'), t(`precedence.${d.precedence}.what`));
+/**
+ * @param {Composer} c
+ * @param {boolean} open
+ */
+function unfold(c, open) {
+  if (!open && c.options.contains(document.activeElement)) c.plus.focus();
+  c.options.hidden = !open;
+  c.plus.setAttribute('aria-expanded', String(open));
+  if (open) /** @type {HTMLElement | null} */ (c.options.querySelector('button:enabled, input:checked'))?.focus();
+}
+
+function paintOptions(/** @type {Composer} */ c) {
+  const d = model.draftFor(c.to);
+  const pick = (/** @type {object} */ what) => {
+    Object.assign(model.draftFor(c.to), what);
+    model.changed('drafts');
+  };
+  if (!c.choices.firstChild) {
+    replace(c.choices,
+      choice(t('compose.precedence'), 'precedence', PRECEDENCES.map((p) => ({ value: p, label: t(`precedence.${p}`), icon: p })), '', (/** @type {string} */ v) => pick({ precedence: v })),
+      h('p', { class: 'quiet precedence-what' }),
+      choice(t('compose.expiry'), 'ttl', TTLS.map((s) => ({ value: String(s), label: s ? span(s) : t('compose.expiry_default') })), '', (/** @type {string} */ v) => pick({ ttl: Number(v) })));
   }
-  c.chips.hidden = !changed(d);
+  for (const radio of c.choices.querySelectorAll('input')) radio.checked = radio.value === String(d[radio.name]);
+  replace(c.choices.querySelector('.precedence-what'), t(`precedence.${d.precedence}.what`));
+  c.chips.hidden = d.precedence === 'ROUTINE' && d.ttl === 0;
   replace(c.chips, d.precedence !== 'ROUTINE' ? h('span', { class: `chip precedence ${d.precedence.toLowerCase()}` }, icon(d.precedence), t(`precedence.${d.precedence}`)) : null,
     d.ttl ? h('span', { class: 'chip expiry' }, icon('expiry'), t('message.expires', { span: span(d.ttl) })) : null);
-}
-
-const changed = (d) => d.precedence !== 'ROUTINE' || d.ttl !== 0;
-
-// ---- uploads -----------------------------------------------------------------
-
-function paintUploads(c) {
-  const list = model.state.uploads.get(c.to) ?? [];
-  const failed = list.find((u) => u.error && !u.told);
-  if (failed) {
-    failed.told = true;
-    announce(errorText(failed.error));
-  }
-  replace(c.uploads, list.map((u) => uploadRow(c, u)));
-}
-
-function uploadRow(c, u) {
-  const shown = text.label(u.name, 80);
-  const words = u.error ? errorText(u.error) : u.sent ? t('compose.upload', { done: bytes(u.sent), total: bytes(u.size) }) : t('compose.upload_waiting');
-  return h('li', { class: u.error ? 'upload bad' : 'upload' },
-    h('div', { class: 'upload-main' }, h('bdi', { class: 'file-name' }, shown), h('span', { class: 'quiet' }, words),
-      u.error ? null : progress(u.sent, u.size, t('file.progress', { n: percent(u.sent, u.size), name: shown }))),
-    u.error ? h('button', { type: 'button', class: 'button', onclick: () => model.retryUpload(c.to, u) }, h('span', t('retry'))) : null,
-    iconButton('close', t(u.error ? 'compose.dismiss' : 'compose.cancel', { name: shown }), () => model.dismissUpload(c.to, u)));
 }

@@ -1,0 +1,35 @@
+package browser
+
+import (
+	"fmt"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/network"
+	"github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+)
+
+// WaitKept waits until the open conversation has what the browser kept for it.
+func (p *Page) WaitKept() error {
+	return p.Wait("what the browser keeps", `document.querySelector('#app:not([hidden]) .composer[data-kept]')`)
+}
+
+// Tab opens another tab with the cookies and the storage of p. Close it before p.
+func (p *Page) Tab() (*Page, error) {
+	tab := &Page{window: &window{browser: p.window.browser}}
+	w := tab.window
+	w.user.Store(tab)
+	w.ctx, w.cancel = chromedp.NewContext(p.ctx, chromedp.WithListener(w.heard))
+	tab.ctx = w.ctx
+	err := chromedp.Do(w.ctx,
+		do(network.Enable, network.EnableParams{}), do(log.Enable, cdp.Empty{}), do(page.Enable, page.EnableParams{}),
+		do(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: watcher}),
+		do(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}))
+	if err != nil {
+		w.cancel()
+		return nil, fmt.Errorf("browser: open a tab: %w", err)
+	}
+	return tab, nil
+}

@@ -1,0 +1,102 @@
+package api
+
+import (
+	"encoding/hex"
+	"io"
+	"net/http"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/uploads"
+	"outrider/node/api/wire"
+)
+
+// betweenParts is how long a page stays open for the next part of an upload.
+const betweenParts = 5 * time.Second
+
+// keepRoutes serve what is not sent yet: the key of a browser's drafts, and uploads.
+type keepRoutes struct {
+	key    func(identity.UserID) ([32]byte, error)
+	folder *uploads.Folder
+	m      *router
+}
+
+// ServeKeep adds these calls. key gives the key of an unlocked user; uploads lie in dir,
+// and stay clear of the last floor bytes of its disk.
+func ServeKeep(key func(identity.UserID) ([32]byte, error), dir string, floor int64) Feature {
+	return func(m *router) {
+		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), m: m}
+		m.uploads, m.sessions.tidy = k, func() { k.folder.Sweep(time.Now()) }
+		m.user("GET /v1/keep", k.secret)
+		m.user("GET /v1/uploads/{name}", k.upload)
+		m.user("POST /v1/uploads/{name}", k.upload)
+		m.user("DELETE /v1/uploads/{name}", k.upload)
+	}
+}
+
+func (k *keepRoutes) secret(w http.ResponseWriter, _ *http.Request, ses *session) error {
+	key, err := k.key(ses.id)
+	if err != nil {
+		return err
+	}
+	secret := identity.Derive(key, identity.LabelKeystoreVault, []byte("browser"))
+	stamp := identity.Derive(key, identity.LabelKeystoreVault, []byte("stamp"), ses.key[:])
+	writeJSON(w, http.StatusOK, wire.Keep{Secret: hex.EncodeToString(secret[:]), Stamp: hex.EncodeToString(stamp[:16])})
+	return nil
+}
+
+func (k *keepRoutes) named(ses *session, name, size string) (*uploads.Upload, error) {
+	key, err := k.key(ses.id)
+	if err != nil {
+		return nil, err
+	}
+	u, err := k.folder.Upload(key, name, size)
+	if err == nil && u.Size > k.m.files.most {
+		err = k.m.files.tooLarge()
+	}
+	return u, err
+}
+
+func (k *keepRoutes) upload(w http.ResponseWriter, r *http.Request, ses *session) error {
+	q, err := queryOf(r, "size", "at")
+	if err != nil {
+		return err
+	}
+	u, err := k.named(ses, r.PathValue("name"), q["size"])
+	if err != nil {
+		return err
+	}
+	switch r.Method {
+	case http.MethodDelete:
+		if err = u.Remove(); err == nil {
+			w.WriteHeader(http.StatusNoContent)
+		}
+		return err
+	case http.MethodPost:
+		done := k.m.sessions.transfer(ses)
+		defer time.AfterFunc(betweenParts, done)
+		body := &progressReader{r: r.Body, rc: http.NewResponseController(w), timeout: k.m.timeouts.Progress}
+		err = u.Append(q["at"], body)
+		_ = body.rc.SetWriteDeadline(time.Now().Add(body.timeout))
+		if body.err != nil {
+			return bodyError(body.err)
+		} else if err != nil {
+			return err
+		}
+	}
+	writeJSON(w, http.StatusOK, wire.Upload{Have: u.Have()})
+	return nil
+}
+
+// open returns the file of a complete upload, for a request without a body.
+func (k *keepRoutes) open(w http.ResponseWriter, r *http.Request, ses *session, name, size string) (io.ReadCloser, error) {
+	if k == nil || r.ContentLength != 0 {
+		return nil, badRequest("upload names a file that came by POST /v1/uploads, and takes no body")
+	}
+	u, err := k.named(ses, name, size)
+	if err != nil {
+		return nil, err
+	}
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // nothing is read while a large file is sealed
+	return u.Open()
+}

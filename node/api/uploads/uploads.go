@@ -1,0 +1,290 @@
+// Package uploads keeps files that come in parts, until they are whole and sent.
+// Package api binds it, and API.md describes the calls.
+//
+// An upload is one file of pieces, each sealed by itself (XChaCha20-Poly1305, a random
+// nonce before it, its number as additional data). The length of that file says how
+// much is here, so nothing else is stored and nothing is synced: what a power cut
+// has damaged does not open, is cut off, and comes again. Name and key of the file
+// are derived from the user's key, the upload's name and its size.
+package uploads
+
+import (
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/crypto/chacha20poly1305"
+	"golang.org/x/sys/unix"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+)
+
+// Limits. API.md lists them.
+const (
+	Piece    = 64 << 10       // bytes that are kept together
+	MaxName  = 128            // bytes
+	MaxUser  = 16             // uploads of one user
+	Reserve  = 64 << 20       // bytes of the disk that uploads leave to mail, above the floor
+	Lifetime = 24 * time.Hour // after the last piece
+)
+
+const (
+	overhead = chacha20poly1305.NonceSizeX + chacha20poly1305.Overhead
+	sealed   = Piece + overhead
+)
+
+// A Folder holds the uploads of all users. It is made with the first one.
+type Folder struct {
+	dir   string
+	floor int64
+	free  func(dir string) (int64, error)
+
+	// mu is held for one piece or one look, never while a client is waited for: who
+	// comes back after a break need not wait for the old connection to time out.
+	mu sync.Mutex
+}
+
+// In returns the uploads in dir. floor is the bytes of the disk that nothing may use.
+func In(dir string, floor int64) *Folder { return &Folder{dir: dir, floor: floor, free: freeBytes} }
+
+func freeBytes(dir string) (int64, error) {
+	var st unix.Statfs_t
+	err := unix.Statfs(dir, &st)
+	return int64(min(st.Bavail, 1<<40)) * int64(st.Bsize), err
+}
+
+// Sweep removes the uploads whose time is over. One from the future, after the clock
+// was set back, ends likewise.
+func (f *Folder) Sweep(now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	list, _ := os.ReadDir(f.dir) // no folder, no uploads
+	for _, e := range list {
+		if info, err := e.Info(); err == nil && now.Sub(info.ModTime()).Abs() > Lifetime {
+			_ = os.Remove(filepath.Join(f.dir, e.Name())) // tried again at the next sweep
+		}
+	}
+}
+
+// An Upload is one file of one user, of which nothing need be here yet.
+type Upload struct {
+	Size int64
+
+	folder *Folder
+	owner  string // how the files of this user begin
+	path   string
+	aead   cipher.AEAD
+}
+
+func badRequest(text string) error {
+	return &wire.Error{Status: http.StatusBadRequest, Code: "bad_request", Message: text}
+}
+
+func noRoom(text string) error {
+	return &wire.Error{Status: http.StatusInsufficientStorage, Code: "no_room_for_upload", Message: text, Hint: "send the file in one request, or remove other uploads"}
+}
+
+func (u *Upload) wrongOffset(have int64) error {
+	return &wire.Error{
+		Status: http.StatusConflict, Code: "wrong_offset", Message: fmt.Sprintf("the node has %d of %d bytes", have, u.Size), Hint: "go on from there",
+		Have: new(uint64(have)), Total: new(uint64(u.Size)),
+	}
+}
+
+// Upload returns the upload that a request names. key is the user's.
+func (f *Folder) Upload(key [32]byte, name, size string) (*Upload, error) {
+	n, err := strconv.ParseUint(size, 10, 60)
+	if err != nil || n == 0 {
+		return nil, badRequest("size must be the number of the file's bytes, at least 1")
+	}
+	if name == "" || len(name) > MaxName {
+		return nil, badRequest(fmt.Sprintf("an upload has a name of 1 to %d bytes", MaxName))
+	}
+	derive := func(what string, more ...[]byte) []byte {
+		k := identity.Derive(key, identity.LabelKeystoreVault, append([][]byte{[]byte(what)}, more...)...)
+		return k[:]
+	}
+	which := append(binary.BigEndian.AppendUint64(nil, n), name...)
+	aead, err := chacha20poly1305.NewX(derive("upload seal", which))
+	if err != nil {
+		return nil, err
+	}
+	owner := hex.EncodeToString(derive("upload user")[:8])
+	return &Upload{Size: int64(n), folder: f, owner: owner, aead: aead, path: filepath.Join(f.dir, owner+hex.EncodeToString(derive("upload name", which)[:16]))}, nil
+}
+
+// Have returns how many bytes are here.
+func (u *Upload) Have() int64 {
+	info, err := os.Stat(u.path)
+	if err != nil {
+		return 0
+	}
+	if info.Size() >= u.Size+(u.Size+Piece-1)/Piece*overhead {
+		return u.Size
+	}
+	return info.Size() / sealed * Piece
+}
+
+// Append takes the bytes of r as those from the offset at on. Every piece that has
+// come whole stays, whatever happens to the rest.
+func (u *Upload) Append(at string, r io.Reader) error {
+	have, err := strconv.ParseInt(at, 10, 64)
+	if err != nil {
+		return badRequest("at must be the number of bytes that the node has")
+	}
+	if n := u.Have(); n != have {
+		return u.wrongOffset(n)
+	}
+	buf := make([]byte, Piece)
+	for have < u.Size {
+		piece := buf[:min(Piece, u.Size-have)]
+		if _, err := io.ReadFull(r, piece); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if err := u.write(have, piece); errors.Is(err, syscall.ENOSPC) {
+			return noRoom("the disk is full")
+		} else if err != nil {
+			return err
+		}
+		have += int64(len(piece))
+	}
+	if n, _ := io.ReadFull(r, buf[:1]); n > 0 {
+		return errors.Join(badRequest("the body goes on beyond size; the upload is removed"), u.Remove())
+	}
+	return nil
+}
+
+func (u *Upload) write(at int64, piece []byte) error {
+	out := make([]byte, chacha20poly1305.NonceSizeX, len(piece)+overhead)
+	rand.Read(out) // never fails: crypto/rand
+	out = u.aead.Seal(out, out, piece, number(at))
+
+	u.folder.mu.Lock()
+	defer u.folder.mu.Unlock()
+	if n := u.Have(); n != at { // another connection was faster, or has removed it
+		return u.wrongOffset(n)
+	}
+	if err := u.admit(at); err != nil {
+		return err
+	}
+	file, err := os.OpenFile(u.path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteAt(out, at/Piece*sealed)
+	return errors.Join(err, file.Close())
+}
+
+func number(at int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(at/Piece)) }
+
+// admit sees to it that the rest of the upload, and the message that it becomes, fit.
+func (u *Upload) admit(at int64) error {
+	f := u.folder
+	if at == 0 {
+		if err := os.Mkdir(f.dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		list, err := os.ReadDir(f.dir)
+		if err != nil {
+			return err
+		}
+		own := 0
+		for _, e := range list {
+			if strings.HasPrefix(e.Name(), u.owner) {
+				own++
+			}
+		}
+		if own >= MaxUser {
+			return noRoom(fmt.Sprintf("you have %d uploads already", MaxUser))
+		}
+	}
+	free, err := f.free(f.dir)
+	if err == nil && free < 2*u.Size-at+f.floor+Reserve {
+		err = noRoom("the disk has no room for this file twice")
+	}
+	return err
+}
+
+// Remove removes what is here.
+func (u *Upload) Remove() error {
+	u.folder.mu.Lock()
+	defer u.folder.mu.Unlock()
+	if err := os.Remove(u.path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Open returns the whole file. Reading fails at a damaged piece, and the upload then
+// ends before it.
+func (u *Upload) Open() (io.ReadCloser, error) {
+	if n := u.Have(); n < u.Size {
+		return nil, u.wrongOffset(n)
+	}
+	file, err := os.Open(u.path)
+	if err != nil {
+		return nil, err
+	}
+	return &reader{u: u, file: file, buf: make([]byte, sealed)}, nil
+}
+
+type reader struct {
+	u    *Upload
+	file *os.File
+	at   int64 // of the next piece
+	buf  []byte
+	rest []byte // of the last one
+}
+
+func (r *reader) Read(p []byte) (int, error) {
+	if len(r.rest) == 0 {
+		if r.at == r.u.Size {
+			return 0, io.EOF
+		}
+		if err := r.next(); err != nil {
+			return 0, err
+		}
+	}
+	n := copy(p, r.rest)
+	r.rest = r.rest[n:]
+	return n, nil
+}
+
+func (r *reader) next() error {
+	in, place := r.buf[:min(Piece, r.u.Size-r.at)+overhead], r.at/Piece*sealed
+	_, err := r.file.ReadAt(in, place)
+	if err == nil {
+		nonce, box := in[:chacha20poly1305.NonceSizeX], in[chacha20poly1305.NonceSizeX:]
+		r.rest, err = r.u.aead.Open(box[:0], nonce, box, number(r.at))
+	}
+	if err != nil {
+		r.u.folder.mu.Lock()
+		defer r.u.folder.mu.Unlock()
+		if r.u.Have() > r.at {
+			if err := os.Truncate(r.u.path, place); err != nil {
+				return err
+			}
+		}
+		return r.u.wrongOffset(r.u.Have())
+	}
+	r.at += int64(len(r.rest))
+	return nil
+}
+
+func (r *reader) Close() error { return r.file.Close() }

@@ -1,0 +1,50 @@
+// @ts-check
+// The forms in which a photo can be sent.
+import { h } from '../lib/dom.mjs';
+import { hasPlace, stripped } from './bytes.mjs';
+
+/** The longer side in pixels. */
+const SIDES = { small: 640, medium: 1280 };
+
+/**
+ * Only original has the photo's metadata. The others are null where the browser can
+ * neither decode nor clean the file.
+ * @typedef {{original: File, small: File | null, medium: File | null, full: File | null, place: boolean, shown: boolean}} Forms
+ */
+
+/**
+ * @param {File} original
+ * @returns {Promise<Forms>}
+ */
+export async function formsOf(original) {
+  const bytes = new Uint8Array(await original.arrayBuffer());
+  const clean = stripped(bytes);
+  const bitmap = await createImageBitmap(original).catch(() => null);
+  const drawn = async (/** @type {number} */ side, /** @type {number} */ quality) => bitmap && jpeg(bitmap, side, quality, original.name);
+  const full = clean ? new File(clean, original.name, { type: original.type }) : await drawn(Infinity, 0.9);
+  const least = (/** @type {File | null} */ file) => (file && (!full || file.size < full.size) ? file : full);
+  const [small, medium] = [least(await drawn(SIDES.small, 0.6)), least(await drawn(SIDES.medium, 0.72))];
+  bitmap?.close();
+  return { original, small, medium, full, place: hasPlace(bytes), shown: Boolean(bitmap) };
+}
+
+/**
+ * A canvas has pixels only, so nothing else of the photo gets into the new file.
+ * @param {ImageBitmap} bitmap
+ * @param {number} side
+ * @param {number} quality
+ * @param {string} name
+ */
+async function jpeg(bitmap, side, quality, name) {
+  const scale = Math.min(1, side / Math.max(bitmap.width, bitmap.height));
+  const [width, height] = [bitmap.width, bitmap.height].map((n) => Math.max(1, Math.round(n * scale)));
+  const canvas = h('canvas', { width, height });
+  const pen = canvas.getContext('2d');
+  if (!pen) return null;
+  Object.assign(pen, { fillStyle: '#fff', imageSmoothingQuality: 'high' });
+  pen.fillRect(0, 0, width, height); // JPEG has no transparency
+  pen.drawImage(bitmap, 0, 0, width, height);
+  const blob = await new Promise((resolve) => { canvas.toBlob(resolve, 'image/jpeg', quality); });
+  canvas.width = 0; // phones have little memory for canvases
+  return blob && new File([blob], `${name.replace(/\.\w{1,5}$/, '')}.jpg`, { type: 'image/jpeg' });
+}
