@@ -34,6 +34,8 @@ import (
 	"io"
 	"log/slog"
 	"time"
+
+	"outrider/atak/board"
 )
 
 // Limits of the bridge.
@@ -55,7 +57,6 @@ const (
 	silentTime     = 25 * time.Second // of a stream that makes room for another; ATAK gives up a silent one after that
 	offerTime      = 10 * time.Second // an offer of a file goes stale, as ATAK's own do
 	chatTime       = 24 * time.Hour   // a chat message goes stale
-	defaultSpan    = 75 * time.Second // a position goes stale when its sender said nothing, as ATAK's own do
 	maxSpan        = 24 * time.Hour
 )
 
@@ -74,8 +75,8 @@ var (
 // The names that the node gives, opaque here. A ConversationID is what one writes
 // to: a person, or a group.
 type (
-	PersonID       string
-	ConversationID string
+	PersonID       = board.PersonID
+	ConversationID = board.ConversationID
 	MessageID      string
 )
 
@@ -195,24 +196,8 @@ type File struct {
 	Complete  bool
 }
 
-// A Position is where somebody is. HAE and CE are cot.Unknown when not known,
-// course and speed negative.
-type Position struct {
-	Lat, Lon, HAE, CE float64
-	Course            float64 // degrees from true north
-	Speed             float64 // metres per second
-	Time              time.Time
-	Span              time.Duration // for how long it holds
-	How               string        // as in an event: m-g, h-e
-	Callsign          string        // of the device, if it has one
-	Note              string
-
-	// What a device says of itself; all may be empty.
-	Team, Role, Type string
-	Battery          int    // percent
-	Track            int    // of the user's own: which of their devices at this node
-	Device           string // of another's: tells their devices apart
-}
+// A Position is where somebody is.
+type Position = board.Position
 
 // Config is what a Server is made of.
 type Config struct {

@@ -66,7 +66,7 @@ func (s *Server) ItemChanged(user PersonID, it Item) {
 // itemChanged hands an item to whoever has its space. It runs on the desk's goroutine.
 func (d *desk) itemChanged(ctx context.Context, it Item) {
 	if it.Space == object.Space {
-		d.objectChanged(ctx, it)
+		d.board.Changed(ctx, it.onMap())
 	} else {
 		d.depot().changed(ctx, it)
 	}

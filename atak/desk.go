@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/atak/board"
 	"outrider/atak/cot"
 	"outrider/atak/object"
 	"outrider/atak/stream"
@@ -40,8 +41,8 @@ type desk struct {
 	tracks  map[PersonID]Position // the newest of each person
 	*memories
 
-	people people
-	board  board
+	people *board.People
+	board  *board.Objects
 
 	markMu sync.Mutex    // each client is told of a mark's changes in their order
 	marks  *memory[mark] // what was shown, or taken off
@@ -67,9 +68,10 @@ func newDesk(s *Server, u User, sp *spool, made *madeGroups, known *memories) *d
 	d := &desk{
 		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), packages: newMailbox(), changes: newChanges(), kick: make(chan struct{}, 1),
 		over: make(chan struct{}), workers: 1, clients: make(map[*client]bool), tracks: make(map[PersonID]Position),
-		memories: known, marks: newMemory[mark](), people: people{tracks: map[PersonID]*[maxTracks]*track{}},
-		board: board{origins: newMemory[origin](), news: map[*client]map[string]bool{}, alerts: map[string]*alert{}, waiting: map[placing]waiter{}},
+		memories: known, marks: newMemory[mark](),
 	}
+	maps := board.Config{Voice: s.voice(), Desk: mapDesk{d}, Interval: s.cfg.Interval, Losses: &s.losses, Log: s.log}
+	d.people, d.board = board.NewPeople(maps), board.NewObjects(maps)
 	d.shut = sync.OnceFunc(func() { close(d.over) })
 	return d
 }
@@ -175,14 +177,13 @@ func (d *desk) run(ctx context.Context) {
 				return
 			}
 			d.share(ctx, d.srv.cfg.Interval)
-			d.repeatAlerts()
-			d.putWaiting(ctx)
-			d.forgetTracks(ctx)
+			d.board.Tick(ctx)
+			d.people.Forget(ctx)
 			d.unmarkExpired()
 			d.unhush(ctx)
 		case <-hour.C:
 			for _, c := range d.all() {
-				worker.Go(func() { d.introduce(ctx, c) }) // it may have to wait for the client
+				worker.Go(func() { d.people.Introduce(ctx, screen{c}) }) // it may have to wait for the client
 			}
 			if err := d.spool.sweep(false); err != nil {
 				d.srv.log.Warn("atak: sweep files", "err", err)
@@ -261,16 +262,16 @@ func (d *desk) welcome(ctx context.Context, c *client) {
 		if c.pace(ctx); m.Kind == Mark {
 			d.mark(m, c)
 		} else {
-			d.moved(ctx, m, c)
+			d.moved(ctx, m, screen{c})
 		}
 	}
-	d.introduce(ctx, c)
-	d.furnish(ctx, c)
+	d.people.Introduce(ctx, screen{c})
+	d.board.Furnish(ctx, screen{c})
 }
 
 // replay gives a client that has said who it is what its user has not read.
 func (d *desk) replay(ctx context.Context, c *client) {
-	d.remind(c)
+	d.board.Remind(screen{c})
 	list, err := d.user.Unread(ctx, maxReplay)
 	if err != nil {
 		d.srv.log.Warn("atak: read what is unread", "err", err)

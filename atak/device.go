@@ -54,12 +54,6 @@ func isOwn(e *cot.Event) bool {
 	return e.Find("takv") != nil || strings.HasPrefix(e.Type, "a-f-G") && e.Find("contact").Attr("endpoint") != ""
 }
 
-// isCall tells whether somebody calls for help: alerts, and requests for
-// evacuation.
-func isCall(kind string) bool {
-	return strings.HasPrefix(kind, "b-a-") || strings.HasPrefix(kind, "b-r-")
-}
-
 // mayBeAct tells whether bytes that are no event may have been something that a
 // person has sent: a chat, a file, a call for help.
 func mayBeAct(data []byte) bool {

@@ -9,13 +9,18 @@ import (
 	"strings"
 	"time"
 
+	"outrider/atak/board"
 	"outrider/atak/cot"
 )
 
-// uidPrefix marks the uids under which people of the network appear. The rest
-// is the person's id, so a uid is the same on every node and names the person
-// whatever the device.
-const uidPrefix = "OUTRIDER-"
+// What package board has chosen.
+const (
+	uidPrefix   = board.UIDPrefix
+	viaServer   = board.ViaServer
+	usualType   = board.UsualType
+	defaultSpan = board.DefaultSpan
+	deletion    = board.Deletion
+)
 
 func uidOf(p PersonID) string { return uidPrefix + string(p) }
 
@@ -47,9 +52,6 @@ const nodeUID = "OUTRIDER.node"
 
 var theNode = Person{Name: "Outrider"}
 
-// viaServer is the endpoint of everybody who is reached through the server.
-const viaServer = "*:-1:stcp"
-
 func newUID() string {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails, says its documentation
@@ -58,9 +60,11 @@ func newUID() string {
 
 // event makes an event of now that is nowhere.
 func (s *Server) event(uid, kind, how string, holds time.Duration, detail ...cot.Element) cot.Event {
-	now := s.cfg.Now().UTC().Truncate(time.Millisecond)
-	detail = append(detail, cot.E("_flow-tags_", s.tag, now.Format(time.RFC3339)))
-	return cot.Event{UID: uid, Type: kind, How: how, Time: now, Start: now, Stale: now.Add(holds), Point: cot.NoPoint, Detail: detail}
+	return s.voice().Event(uid, kind, how, holds, detail...)
+}
+
+func (s *Server) voice() board.Voice {
+	return board.Voice{Tag: s.tag, Version: s.cfg.Version, Now: s.cfg.Now}
 }
 
 // negotiationTime is how long a client may take to agree on version 1.
@@ -84,38 +88,12 @@ func (s *Server) answerVersion(yes bool) cot.Event {
 
 func (s *Server) pong() cot.Event { return s.event("takPong", "t-x-c-t-r", "m-g", 20*time.Second) }
 
-// track is where somebody is. Its times are those of the fix, so that a client
-// shows its true age and grays it when it is over.
-func (s *Server) track(p Person, n int, team string, at Position) cot.Event {
-	e := s.person(p, n, team, at)
-	if fix := at.Time.UTC().Truncate(time.Millisecond); !at.Time.IsZero() && fix.Before(e.Time) { // a clock ahead of ours makes nothing newer than now
-		e.Time, e.Start, e.Stale = fix, fix, fix.Add(e.Span())
-	}
-	e.Point = cot.Point{Lat: at.Lat, Lon: at.Lon, HAE: at.HAE, CE: at.CE, LE: cot.Unknown}
-	if at.Speed >= 0 && at.Course >= 0 {
-		e.Detail = append(e.Detail, cot.E("track", "speed", decimal(at.Speed), "course", decimal(at.Course)))
-	}
-	var remarks []string
-	if e.Callsign() != p.Name {
-		remarks = append(remarks, p.Name)
-	}
-	if at.Note != "" {
-		remarks = append(remarks, at.Note)
-	}
-	if len(remarks) > 0 {
-		r := cot.E("remarks")
-		r.Text = strings.Join(remarks, ": ")
-		e.Detail = append(e.Detail, r)
-	}
-	return e
-}
-
 // eventOf is what a client gets of a position or a mark.
 func (s *Server) eventOf(m Message) (cot.Event, bool) {
 	switch {
 	case m.Withheld != "":
 	case m.Kind == Place:
-		return s.track(m.Peer, 0, defaultTeam, m.Position), true
+		return s.voice().Track(m.Peer.onMap(), 0, defaultTeam, m.Position), true
 	case m.Kind == Mark && m.Gone:
 		return s.unmark(m.ID), true
 	case m.Kind == Mark:
@@ -124,21 +102,8 @@ func (s *Server) eventOf(m Message) (cot.Event, bool) {
 	return cot.Event{}, false
 }
 
-// deletion is the type of the event that takes something off a map, and removeTime for how
-// long that is news.
-const (
-	deletion   = "t-x-d-d"
-	removeTime = 20 * time.Second
-)
-
-func (s *Server) takeOff(uid, kind string) cot.Event {
-	return s.event(newUID(), deletion, "m-g", removeTime, cot.E("link", "uid", uid, "type", kind, "relation", "p-p"), cot.E("__forcedelete"))
-}
-
 // regrouped makes a client ask for its channels.
-func (s *Server) regrouped() cot.Event { return s.event(newUID(), "t-x-g-c", "m-g", removeTime) }
-
-func decimal(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+func (s *Server) regrouped() cot.Event { return s.event(newUID(), "t-x-g-c", "m-g", offerTime) }
 
 // positionOf reads an own event of a device.
 func positionOf(e cot.Event) Position {

@@ -205,7 +205,7 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		case <-ctx.Done():
 			return
 		}
-		c.desk.meet(ctx)
+		c.desk.people.Meet(ctx)
 		if now, err := r.channels(ctx); err == nil && !slices.Equal(now, channels) {
 			channels = now
 			c.show(c.desk.srv.regrouped())

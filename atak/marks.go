@@ -90,4 +90,4 @@ func (s *Server) mark(m Message) cot.Event {
 }
 
 // unmark removes a marker.
-func (s *Server) unmark(id MessageID) cot.Event { return s.takeOff(markUID(id), "b-m-p-s-m") }
+func (s *Server) unmark(id MessageID) cot.Event { return s.voice().TakeOff(markUID(id), "b-m-p-s-m") }

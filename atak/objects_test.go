@@ -225,18 +225,12 @@ func TestAnAlertIsCarriedOnceRepeatedConfirmedAndCancelled(t *testing.T) {
 	if e := b.waitType(object.Cancel); e.UID != alert.UID || e.Find("emergency").Attr("cancel") != "true" {
 		t.Errorf("%s", e.XML())
 	}
-	desk := b.desk()
-	desk.board.mu.Lock()
-	defer desk.board.mu.Unlock()
-	if len(desk.board.alerts) > 0 {
-		t.Error("it is still repeated")
-	}
-}
-
-func (n *node) desk() *desk {
-	n.srv.mu.Lock()
-	defer n.srv.mu.Unlock()
-	return n.srv.desks[n.user.self.ID]
+	// An alert that stands shows that another round of repetitions is over.
+	b.passed, alert.UID = nil, "another"
+	a.send(alert)
+	first = b.wait("another alert", raised)
+	b.wait("its repetition", func(e cot.Event) bool { return raised(e) && e.Time.After(first.Time) })
+	b.quiet("the cancelled alert", under(cancel.UID))
 }
 
 func TestACancellationThatArrivesFirstHolds(t *testing.T) {
@@ -297,7 +291,7 @@ func TestPeopleAreContactsThenTracksThenOldThenGone(t *testing.T) {
 		t.Errorf("a person as an enemy: %s", e.XML())
 	}
 
-	forward(goneTime + 2*time.Minute)
+	forward(7 * time.Minute)
 	b.wait("the phone to go", takesOff(alpha))
 	b.wait("the tablet to go", takesOff(second.UID))
 	b.wait("alpha as a contact again", contact(alpha))

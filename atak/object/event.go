@@ -34,6 +34,11 @@ const Cancel = "b-a-o-can"
 // IsAlert tells whether an event of a type calls for help until it is cancelled.
 func IsAlert(kind string) bool { return strings.HasPrefix(kind, "b-a-") && kind != Cancel }
 
+// IsCall tells whether somebody calls for help: alerts, and requests for evacuation.
+func IsCall(kind string) bool {
+	return strings.HasPrefix(kind, "b-a-") || strings.HasPrefix(kind, "b-r-")
+}
+
 // Is tells whether events of a type are objects. Chats, files and commands are none.
 func Is(kind string) bool {
 	family, _, _ := strings.Cut(kind, "-")
@@ -115,7 +120,7 @@ func Compare(aAlert bool, aVersion uint64, bAlert bool, bVersion uint64) int {
 
 // Moves tells whether a machine reports an object again and again, such as an aircraft.
 func Moves(e *cot.Event) bool {
-	return strings.HasPrefix(e.How, "m-") && e.Find("archive") == nil && !strings.HasPrefix(e.Type, "b-a-") && !strings.HasPrefix(e.Type, "b-r-")
+	return strings.HasPrefix(e.How, "m-") && e.Find("archive") == nil && !IsCall(e.Type)
 }
 
 // Same tells whether two events differ in nothing that is kept but their times.

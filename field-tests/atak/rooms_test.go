@@ -213,7 +213,7 @@ func (s *squad) allChatRooms() {
 	say := func(c *client, from map[string]string, id, text string) {
 		c.do(map[string]any{"do": "group", "from": from, "uid": all, "title": all, "id": id, "text": text})
 	}
-	say(s.alice, raven, "a1", "anybody?")
+	s.alice.do(map[string]any{"do": "group", "from": raven, "uid": "Brown", "title": "Brown", "parent": "TeamGroups", "id": "a1", "text": "anybody?"})
 	s.alice.wait("what to do", event("b-t-f", "you are in no room called", "outrider room create"))
 	s.must(s.b.API.Do(s.ctx, "POST", "/v1/rooms", wire.NewRoom{
 		RoomSettings: wire.RoomSettings{Title: new(all), ModeratorsOnly: new(true)}, Members: []string{"alice", "carol"},

@@ -52,6 +52,7 @@ var rows = [][]string{
 	{"atak/mission"},
 	{"atak/stream"},
 	{"atak/relay", "atak/feed", "atak/enrol"},
+	{"atak/board"},
 	{"store", "store/vault", "media/rtc", "atak", "offline/roster", "offline/policy", "offline/compliance", "offline/carry",
 		"offline/backup", "offline/coresync", "mesh", "mesh/gossip", "mesh/announce", "mesh/cla/p2p", "mesh/cla/memcla", "mesh/cla/pipe"},
 	{"mesh/memstore", "mesh/sim/trace"},

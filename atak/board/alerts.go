@@ -1,11 +1,13 @@
-package atak
+package board
 
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"outrider/atak/cot"
@@ -35,8 +37,8 @@ func alertChanged(was, e *cot.Event, age time.Duration) bool {
 }
 
 // raised is an alert as of now. It names the person who raised it, whatever their device says.
-func (s *Server) raised(it Item, e cot.Event) cot.Event {
-	e.Time = s.cfg.Now().UTC().Truncate(time.Millisecond)
+func (v Voice) raised(it Item, e cot.Event) cot.Event {
+	e.Time = v.Now().UTC().Truncate(time.Millisecond)
 	e.Start, e.Stale, e.Detail = e.Time, e.Time.Add(alertHolds), slices.Clone(e.Detail)
 	if !it.Mine || e.Find("link") == nil {
 		e.Detail = append(slices.DeleteFunc(e.Detail, func(d cot.Element) bool { return d.Name == "link" }), raiser(it))
@@ -51,48 +53,48 @@ func (s *Server) raised(it Item, e cot.Event) cot.Event {
 }
 
 func raiser(it Item) cot.Element {
-	return cot.E("link", "uid", uidOf(it.Author.ID), "type", usualType, "relation", "p-p")
+	return cot.E("link", "uid", uidOf(it.Author.ID), "type", UsualType, "relation", "p-p")
 }
 
-func (s *Server) cancelled(it Item) cot.Event {
+func (v Voice) cancelled(it Item) cot.Event {
 	words := cot.E("emergency", "cancel", "true")
 	words.Text = it.Author.Name
-	return s.event(it.Key, object.Cancel, "h-e", alertHolds, raiser(it), words)
+	return v.Event(it.Key, object.Cancel, "h-e", alertHolds, raiser(it), words)
 }
 
 // noteAlert follows what is shown under a uid, and reports whether it is an alert that the
-// clients have. The caller holds board.mu.
-func (d *desk) noteAlert(it Item) (known bool) {
-	a := d.board.alerts[it.Key]
+// clients have. The caller holds mu.
+func (o *Objects) noteAlert(it Item) (known bool) {
+	a := o.alerts[it.Key]
 	if !it.Personal || it.Deleted {
-		delete(d.board.alerts, it.Key)
+		delete(o.alerts, it.Key)
 		return false
 	}
 	if known = a != nil && a.Version == it.Version && a.In == it.In; !known {
 		a = new(alert)
-		d.board.alerts[it.Key] = a
+		o.alerts[it.Key] = a
 	}
 	if !known || len(it.Reached) >= len(a.Reached) {
 		a.Item = it
 	}
 	if a.told <= 1 { // many more are summed up with the repetitions
-		d.confirm(a)
+		o.confirm(a)
 	}
 	return known
 }
 
 // confirm tells the user how far their alert has come, if that is news.
-func (d *desk) confirm(a *alert) {
+func (o *Objects) confirm(a *alert) {
 	if a.told <= len(a.Reached) {
 		a.told = len(a.Reached) + 1
-		a.tell(d.all()...)
+		a.tell(o.Desk.Screens()...)
 	}
 }
 
-func (a *alert) tell(to ...*client) {
+func (a *alert) tell(to ...Screen) {
 	const named = 10
 	n := len(a.Reached)
-	text := fmt.Sprintf("Your alert has reached %d of %d: %s.", n, a.Readers, namesOf(a.Reached[:min(n, named)]))
+	text := fmt.Sprintf("Your alert has reached %d of %d: %s.", n, a.Readers, strings.Join(a.Reached[:min(n, named)], ", "))
 	switch {
 	case !a.Mine || a.Readers == 0 && !a.Failed: // another node of the user has sent it
 		return
@@ -104,66 +106,66 @@ func (a *alert) tell(to ...*client) {
 		text = fmt.Sprintf("Your alert has reached %d of %d.", n, a.Readers)
 	}
 	for _, c := range to {
-		c.tellAs(fmt.Sprintf("alert-%d-%d", a.Version, n), text)
+		c.Tell(fmt.Sprintf("alert-%d-%d", a.Version, n), text)
 	}
 }
 
-// remind tells a device that has come how far the user's alerts are.
-func (d *desk) remind(c *client) {
-	d.board.mu.Lock()
-	defer d.board.mu.Unlock()
-	for _, a := range d.board.alerts {
+// Remind tells a device that has come how far the user's alerts are.
+func (o *Objects) Remind(c Screen) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, a := range o.alerts {
 		a.tell(c)
 	}
 }
 
 // repeatAlerts keeps the alerts on the clients' maps, and cancels those whose time is over.
-func (d *desk) repeatAlerts() {
-	b, now := &d.board, d.srv.cfg.Now()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if time.Since(b.repeated) < repeatEvery {
+func (o *Objects) repeatAlerts() {
+	now := o.Now()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Since(o.repeated) < repeatEvery {
 		return
 	}
-	b.repeated = time.Now()
-	for uid, a := range b.alerts {
+	o.repeated = time.Now()
+	for uid, a := range o.alerts {
 		if !now.Before(a.Expires) {
 			a.Body, a.Deleted = nil, true
-			delete(b.alerts, uid)
+			delete(o.alerts, uid)
 		}
-		d.confirm(a)
-		if e, ok := d.srv.objectEvent(a.Item); ok {
-			for _, c := range d.all() {
-				c.showObject(uid, e)
+		o.confirm(a)
+		if e, ok := o.Object(a.Item); ok {
+			for _, c := range o.Desk.Screens() {
+				showObject(c, uid, e)
 			}
 		}
 	}
 }
 
-// cancel ends an alert of the user. One that is not known here may have been raised at
-// another node, and still be under way.
-func (d *desk) cancel(ctx context.Context, c *client, e cot.Event) {
-	items, err := d.user.Items(ctx, object.Space, e.UID)
+// ErrOthers refuses to cancel another's alert.
+var ErrOthers = errors.New("only who has raised an alert cancels it")
+
+// Cancel ends an alert of the user, and reports whether that was news. One that is not known
+// here may have been raised at another node, and still be under way.
+func (o *Objects) Cancel(ctx context.Context, uid string) (done bool, err error) {
+	items, err := o.Desk.Items(ctx, uid)
 	others := slices.ContainsFunc(items, func(it Item) bool { return it.Personal && !it.Mine && !it.Deleted })
 	items = slices.DeleteFunc(items, func(it Item) bool { return !it.Personal || !it.Mine })
 	switch {
 	case err != nil || len(items) > 0:
 	case others:
-		err = &Forbidden{"only who has raised an alert cancels it"}
+		return false, ErrOthers
 	default:
 		items = []Item{{}}
 	}
-	done := false
 	for _, it := range items {
-		if it.Deleted {
-			continue
+		if !it.Deleted {
+			done, err = true, cmp.Or(o.cancelIn(ctx, it.In, uid), err)
 		}
-		_, failed := d.user.DeleteItem(ctx, ItemDraft{To: it.In, Space: object.Space, Key: e.UID, Personal: true, Flash: true, TTL: object.AlertLife})
-		err, done = cmp.Or(err, failed), true
 	}
-	if err != nil {
-		c.refuse(&e, reasonOf(err), "THE ALERT IS NOT CANCELLED: "+err.Error()+".")
-	} else if done {
-		c.tell("Your alert is cancelled. That reaches the others as the alert did.")
-	}
+	return done, err
+}
+
+func (o *Objects) cancelIn(ctx context.Context, in ConversationID, uid string) error {
+	return o.Desk.Put(ctx, Draft{To: in, UID: uid, Alert: true, TTL: object.AlertLife})
 }
