@@ -149,3 +149,21 @@ func TestExcerptMarksWhatWasSought(t *testing.T) {
 		}
 		return wrong;`)
 }
+
+// What was typed or sent to somebody new is not out of sight when their chat is left.
+func TestListShowsWhatTheNodeDoesNotHave(t *testing.T) {
+	t.Parallel()
+	st, _ := withCharlie(t, PageOptions{})
+	st.must(st.WaitKept())
+	st.must(st.Fill("#compose", "half a thought"))
+	st.must(st.Go("#/chats"))
+	row := plainText(`document.querySelector('#chat-list .row')`)
+	st.must(st.Wait("the draft", `/Charlie\s+Draft:\s+half a thought/.test(`+row+`)`))
+	st.must(st.Click("#chat-list .row"))
+	st.must(st.Focus("#compose"))
+	st.s.Stop()
+	st.must(st.Press("\r"))
+	st.must(st.Wait("what waits", row+`.includes('1 not sent')`))
+	st.s.Start()
+	st.must(st.Wait("the message alone", row+`.includes('You: half a thought') && !document.querySelector('#chat-list .unsent')`))
+}

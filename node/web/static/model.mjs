@@ -35,16 +35,15 @@ export async function begin(session) {
 /** Drops everything that belongs to a user. */
 export function forget() {
   halt();
-  for (const list of state.uploads.values()) list.forEach((u) => u.abort?.());
   Object.assign(state, blank(), { version: state.version });
-  changed('forgotten', 'session', 'conversations', 'thread', 'users', 'nodes', 'contacts', 'files', 'failures', 'connection', 'status', 'uploads');
+  changed('forgotten', 'session', 'conversations', 'thread', 'users', 'nodes', 'contacts', 'files', 'failures', 'connection', 'status');
 }
 
 /** Drops what a user could read, keeps what was typed: the page is locked. */
 export function lock() {
   halt();
-  const { me, drafts, uploads, version } = state;
-  Object.assign(state, blank(), { me, drafts, uploads, version });
+  const { me, drafts, version } = state;
+  Object.assign(state, blank(), { me, drafts, version });
   changed('forgotten');
 }
 

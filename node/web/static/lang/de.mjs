@@ -118,6 +118,7 @@ export default {
   'chats.found_none': 'Kein Chat und niemand heißt „{what}“.',
   'chats.marked': 'Notizen, Gemerktes und Blockiertes',
   'chat.marks': 'Suchen, anheften, stummschalten und mehr',
+  'chats.unsent': '{n} nicht gesendet',
   'chats.draft': 'Entwurf:',
   'chats.marked_unread': 'als ungelesen markiert',
   'chats.notes': 'Eigene Notizen',
@@ -192,9 +193,6 @@ export default {
   'file.partial': '{done} von {total} da, geht beim nächsten Kontakt von selbst weiter',
   'file.download': 'Herunterladen',
   'file.download_name': '{name} herunterladen',
-  'file.preview': 'Vorschau',
-  'file.preview_close': 'Vorschau schließen',
-  'file.preview_failed': 'Dieses Bild lässt sich nicht zeigen. Herunterladen geht trotzdem.',
   'file.progress': '{n} Prozent von {name} sind da',
 
   'position.title': 'Position',

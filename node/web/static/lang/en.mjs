@@ -118,6 +118,7 @@ export default {
   'chats.found_none': 'No chat and nobody is called “{what}”.',
   'chats.marked': 'Notes, starred and blocked',
   'chat.marks': 'Search, pin, mute and more',
+  'chats.unsent': '{n} not sent',
   'chats.draft': 'Draft:',
   'chats.marked_unread': 'marked as unread',
   'chats.notes': 'Notes to self',
@@ -192,9 +193,6 @@ export default {
   'file.partial': '{done} of {total} here, continues by itself at the next contact',
   'file.download': 'Download',
   'file.download_name': 'Download {name}',
-  'file.preview': 'Preview',
-  'file.preview_close': 'Close preview',
-  'file.preview_failed': 'This picture cannot be shown. It can still be downloaded.',
   'file.progress': '{n} percent of {name} is here',
 
   'position.title': 'Position',

@@ -25,7 +25,7 @@
  */
 /**
  * @typedef {{me: Person | null, conversations: Row[] | null, failures: Message[], threads: Map<string, Thread>, open: string | null,
- *   drafts: Map<string, any>, uploads: Map<string, any[]>} & Record<string, any>} State
+ *   drafts: Map<string, any>, unsent: Map<string, number>} & Record<string, any>} State
  */
 
 /** @returns {State} */
@@ -35,7 +35,7 @@ export const blank = () => ({
   conversations: null, users: null, calls: null, nodes: null, contacts: null, files: null, failures: [], policy: null, archive: null,
   threads: new Map(), // by the conversation's id
   drafts: new Map(), // by what is written to, see lib/conversation.mjs
-  uploads: new Map(), // the same
+  unsent: new Map(), // the same: how many messages and files are not at the node yet
   open: null, // the conversation on the screen
 });
 

@@ -20,6 +20,7 @@ import { selection } from './select.mjs';
  * @property {() => string} name of the person or group
  * @property {() => string} empty what stands there without messages
  * @property {() => import('./entries.mjs').Change[]} changes
+ * @property {boolean} watched it was opened before its first message, so the reader is at its end
  * @property {HTMLElement} [waiting] what is not at the node yet, to stand last
  */
 
@@ -34,7 +35,6 @@ export class Timeline {
   #top = 0; // where the view was last
   #firstNew = '';
   #sought = '';
-  #watched = false; // it was open before its first message
   #moves = 0; // that are on their way
   #loading = false;
   #left = false;
@@ -77,7 +77,7 @@ export class Timeline {
     const linked = () => this.#linked();
     addEventListener('hashchange', linked);
     this.#stops = [
-      on(['thread', 'preview'], () => this.paint()),
+      on('thread', () => this.paint()),
       on('conversations', () => { this.open(); this.#look(); }),
       on('connection', () => { this.#error = null; this.paint(); }),
       listen((type, m) => {
@@ -96,9 +96,8 @@ export class Timeline {
     if (row) {
       state.open = row.id;
       if (row.marked_unread) mark(row.in, { unread: false }).catch(() => {}); // the mark stays
-      if (!this.#linked()) this.jump(row.unread && !this.#watched ? { around: 'unread' } : {});
+      if (!this.#linked()) this.jump(row.unread && !this.#chat.watched ? { around: 'unread' } : {});
     }
-    this.#watched = state.conversations !== null;
     this.paint();
   }
 

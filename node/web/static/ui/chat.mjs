@@ -15,7 +15,7 @@ import { composer } from './composer.mjs';
  * to exist with the first message. Returns {el, leave, focus, lastMessage}.
  */
 export function chatView(to) {
-  const view = { to };
+  const view = { to, watched: state.conversations !== null && !model.conversationIn(to) };
   build(view);
   const stop = [model.on(['conversations', 'users', 'calls', 'session'], () => paintHead(view)), view.composer.leave];
   view.leave = () => {
@@ -37,7 +37,7 @@ async function showMessages(view, stop) {
   }
   const name = () => nameText(person(view));
   view.timeline = new talk.Timeline({
-    to: view.to, name, waiting: view.composer.waiting,
+    to: view.to, name, watched: view.watched, waiting: view.composer.waiting,
     empty: () => (isSelf(view) ? t('chats.notes_what') : t('chat.empty', { name: name() })),
     changes: () => (view.room ? view.rooms.lines(view.room) : []),
   });
@@ -82,7 +82,7 @@ function build(view) {
   view.composer = composer(view.to, () => person(view), () => view.timeline?.toEnd());
   view.silence = h('p', { class: 'notice', id: 'chat-silence', role: 'status', hidden: true });
   view.el = h('section', { class: 'chat', id: 'chat', 'data-peer': personIn(view.to) }, view.head, view.body, view.composer.el, view.silence);
-  view.composer.dropOn?.(view.el);
+  view.composer.dropOn(view.el);
   view.focus = () => view.composer.focus();
   view.lastMessage = () => view.timeline?.last() ?? null;
 }

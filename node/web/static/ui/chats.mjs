@@ -31,7 +31,7 @@ export function chatList() {
     view.shown += STEP;
     paint(view);
   }, { passive: true });
-  const off = on(['conversations', 'users', 'session', 'route', 'drafts'], () => paint(view));
+  const off = on(['conversations', 'users', 'session', 'route', 'drafts', 'waiting'], () => paint(view));
   const forget = on('forgotten', () => { search.value = ''; update(); });
   paint(view);
   return { el, search, leave: () => { off(); forget(); view.hits?.leave(); } };
@@ -72,12 +72,13 @@ function paint({ search, list, note, shown }) {
   const wanted = fold(search.value.trim());
   const all = state.conversations ?? [];
   const named = (c) => fold(title(c)).includes(wanted) || fold(c.with?.name).includes(wanted);
-  const talked = new Set(wanted ? all.map((c) => c.with?.id) : []);
-  const people = wanted ? (state.users ?? []).filter((u) => !talked.has(u.id)).map((u) => ({ in: withPerson(u.id), with: u })) : [];
-  const items = (wanted ? [...all, ...people].filter(named) : all).slice(0, shown);
   const here = location.hash.split('/').slice(0, 4).join('/');
+  const talked = new Set(all.map((c) => c.with?.id));
+  const people = (state.users ?? []).filter((u) => !talked.has(u.id)).map((u) => ({ in: withPerson(u.id), with: u }));
+  const begun = (c) => state.unsent.has(c.in) || draft(c, here); // the node knows nothing of a first message that is not sent
+  const items = (wanted ? [...all, ...people].filter(named) : [...people.filter(begun), ...all]).slice(0, shown);
   const today = new Date(now()).toDateString();
-  reconcile(list, items, (c) => c.in, (c) => `${text.print(c)}${here === hrefOf(c)}${today}${twin(c.with)}${draft(c, here)}`, (c) => (c.id ? conversationRow(c, here) : personRow(c, here)));
+  reconcile(list, items, (c) => c.in, (c) => `${text.print(c)}${here === hrefOf(c)}${today}${twin(c.with)}${state.unsent.get(c.in)}${draft(c, here)}`, (c) => (c.id || begun(c) ? conversationRow(c, here) : personRow(c, here)));
   note.hidden = items.length > 0;
   if (!items.length) replace(note, nothing(wanted, search.value));
 }
@@ -118,9 +119,15 @@ function conversationRow(c, here) {
       h('span', { class: 'row-top' }, h('bdi', { class: 'row-name' }, title(c)), twin(c.with) ? h('code', { class: 'row-id' }, shortID(c.with.id)) : null, h('span', { class: 'row-time' }, c.last ? shortTime(c.last.sent) : '')),
       h('span', { class: 'row-bottom' },
         typed && !c.unread ? [h('span', { class: 'mark wait draft' }, t('chats.draft')), h('bdi', { class: 'row-text' }, typed)] : [typed ? h('span', { class: 'mark wait draft' }, t('chats.draft')) : null, lastLine(c)],
-        ['pinned', 'muted'].map((mark) => c[mark] && [icon(mark), h('span', { class: 'vh' }, t(`chats.${mark}`))]),
+        unsent(c), ['pinned', 'muted'].map((mark) => c[mark] && [icon(mark), h('span', { class: 'vh' }, t(`chats.${mark}`))]),
         c.unread ? count(c.unread, loud(c) ? 'badge' : 'quiet') : null,
         !c.unread && c.marked_unread ? h('span', { class: 'badge' }, h('span', { class: 'vh' }, t('chats.marked_unread'))) : null))));
+}
+
+/** What has not reached the node is in no message of the row. */
+function unsent(c) {
+  const n = state.unsent.get(c.in);
+  return n ? h('span', { class: 'mark wait unsent' }, icon('up'), t('chats.unsent', { n })) : null;
 }
 
 function lastLine(c) {

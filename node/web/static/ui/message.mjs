@@ -5,17 +5,14 @@ import { personIn } from '../lib/conversation.mjs';
 import * as text from '../lib/text.mjs';
 import { ago, clock, day, fullTime, now, number, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
-import { changed } from '../model.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
-import { aged, announce, button, bytes, details, errorText, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
+import { aged, announce, button, bytes, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { slots } from './slots.mjs';
 import { mapKey, useAsMap, wayTo } from './readplace.mjs';
 
 const LONG_TEXT = 1500; // characters shown at first
 const STALE_MS = 3600000; // a position older than this is marked
-const MAX_PREVIEW = 8 << 20; // bytes
-const PICTURES = new Set(['image/png', 'image/jpeg', 'image/webp', 'image/gif']); // what the browser decodes for certain, nothing that is a document
 
 const DAY_S = 86400;
 const LATE_MS = 300000; // what took longer says when it came
@@ -26,7 +23,7 @@ const late = (m) => !isOwn(m) && Date.parse(m.received) - Date.parse(m.sent) > L
 /** What decides whether a message must be drawn again. */
 export const signature = (m) => `${text.print(m)}${endsSoon(m)}${extras(m)}`;
 
-const extras = (m) => [pictures.has(m.id), m.type === 'file' && 'file' in slots].join();
+const extras = (m) => m.type === 'file' && 'file' in slots;
 
 /** Whether a message's last line tells something that the one of the next does not. */
 export const remarkable = (m, next) => (isOwn(m) && stateWord(m) !== stateWord(next)) || late(m) !== late(next) || m.burn_s > 0 ||
@@ -114,63 +111,16 @@ function fileProgress(f, shown) {
 }
 
 function fileActions(m, shown) {
-  const place = h('div', { class: 'picture' });
   return h('div', { class: 'file-actions' }, useAsMap(m),
-    h('a', { class: 'button', href: api.fileURL(m.id), download: text.fileName(m.file.name), 'data-focus': 'download', 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))),
-    PICTURES.has(m.file.media_type) && Number(m.file.size) <= MAX_PREVIEW ? previewButton(m, place) : null, place);
+    h('a', { class: 'button', href: api.fileURL(m.id), download: text.fileName(m.file.name), 'data-focus': 'download', 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))));
 }
 
 // What the user has unfolded stays so when a message is drawn again for a new
 // state, and is folded when the conversation is left.
 const unfolded = new Set(); // message ids of long texts
-const pictures = new Map(); // message id -> object URL
 
-/** Folds everything and gives the pictures' memory back. */
-export function foldAll() {
-  unfolded.clear();
-  pictures.forEach((url) => URL.revokeObjectURL(url));
-  pictures.clear();
-}
-
-/** Pictures are decoded only when asked for: a decoder is a target. */
-function previewButton(m, place) {
-  const face = h('span');
-  const b = h('button', { type: 'button', class: 'button', 'data-focus': 'preview', onclick: () => (pictures.has(m.id) ? fold() : unfold()) }, icon('eye'), face);
-  const paint = () => {
-    const open = pictures.has(m.id);
-    replace(face, t(open ? 'file.preview_close' : 'file.preview'));
-    b.setAttribute('aria-expanded', String(open));
-    replace(place, open ? picture(m, place, fold) : null);
-  };
-  const fold = () => {
-    URL.revokeObjectURL(pictures.get(m.id));
-    pictures.delete(m.id);
-    paint();
-  };
-  const unfold = async () => {
-    b.disabled = true;
-    try {
-      const blob = await api.fileBlob(m.id, MAX_PREVIEW);
-      if (!pictures.has(m.id)) pictures.set(m.id, URL.createObjectURL(new Blob([blob], { type: m.file.media_type })));
-      paint();
-      if (!b.isConnected) changed('preview'); // drawn again meanwhile: the element that took its place shows it
-    } catch (error) {
-      replace(place, h('p', { class: 'error' }, errorText(error)));
-    }
-    b.disabled = false;
-  };
-  paint();
-  return b;
-}
-
-function picture(m, place, fold) {
-  const img = h('img', { src: pictures.get(m.id), alt: text.label(m.file.name, 120) });
-  img.addEventListener('error', () => {
-    fold();
-    replace(place, h('p', { class: 'error' }, t('file.preview_failed')));
-  });
-  return img;
-}
+/** Folds everything. */
+export const foldAll = () => unfolded.clear();
 
 // ---- calls -----------------------------------------------------------------
 
