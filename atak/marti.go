@@ -67,6 +67,7 @@ func (s *Server) routes() *http.ServeMux {
 // and turns errors into answers.
 func (s *Server) served(h deskHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close") // libraries open one for each call and leave it, until they have too many
 		rc := http.NewResponseController(w)
 		err := errors.Join(rc.SetReadDeadline(time.Now().Add(quick)), rc.SetWriteDeadline(time.Now().Add(quick)))
 		if err != nil || r.TLS == nil {

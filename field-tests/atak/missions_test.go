@@ -183,8 +183,8 @@ func TestMissionsAcrossACut(t *testing.T) {
 	bob.soon(call("Package.list", args{"tool": "public"}), public, `"SubmissionUser":"alice"`, "!"+hash)
 	bob.soon(call("Files.download", public), "9405.cot")
 
-	bob.now(call("MissionLog.update", m, args{"id": line, "content": "once more", "creatorUid": "bb"}))
-	bob.now(call("MissionLog.get", line))
+	bob.now(call("MissionLog.update", m, args{"id": line, "content": "once more", "creatorUid": "bb"}), "once more") // the library leaves the id out, so it is a new entry
+	bob.now(call("Test.logEntry", line), "bob's line")
 	bob.now(call("MissionLog.delete", line))
 	alice.now(call("MissionLayer.delete", m, args{"uid": []string{"l1"}, "creatorUid": "aa"}))
 	alice.now(call("Mission.setRole", m, args{"clientUid": "bb", "username": "bob", "role": "MISSION_READONLY_SUBSCRIBER"}))

@@ -22,6 +22,7 @@ const point = (id, lat, properties) => CoT.from_geojson({ id, type: 'Feature', p
 // What the library takes or gives that is no JSON.
 api.Test = {
     heard: () => heard,
+    logEntry: (id) => api.fetch(`/Marti/api/missions/logs/entries/${id}`, { method: 'GET' }), // MissionLog.get names no method, and fails before it asks
     position(uid, callsign, lat) {
         const cot = point(uid, lat, { type: 'a-f-G-U-C', how: 'm-g', callsign });
         cot.raw.event.detail.takv = { _attributes: { device: 'test', platform: 'node-tak', os: 'linux', version: '1' } };
