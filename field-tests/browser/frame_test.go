@@ -162,3 +162,17 @@ func TestNeighboursLinkedAndInReach(t *testing.T) {
 	st.s.SetLinks(far, near, linked)
 	listed("Near: linked, Linked: in reach, Far: out of reach")
 }
+
+// Phones take a PNG for the home screen, and of the size that is promised.
+func TestIconsForTheHomeScreen(t *testing.T) {
+	t.Parallel()
+	st := newStage(t, phone)
+	st.must(st.Open(st.s.URL()))
+	got := eval[string](st, called(`const at = document.querySelector('link[rel="manifest"]').href;
+		const pngs = (await (await fetch(at)).json()).icons.filter((i) => i.type === 'image/png');
+		const icons = [{ src: document.querySelector('link[rel="apple-touch-icon"]').href, sizes: 'apple' }, ...pngs];
+		return (await Promise.all(icons.map(async (i) => i.sizes + ' ' + (await createImageBitmap(await (await fetch(new URL(i.src, at))).blob())).width))).join(', ');`))
+	if want := "apple 180, 192x192 192, 512x512 512"; got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}

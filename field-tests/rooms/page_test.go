@@ -1,49 +1,29 @@
 package rooms
 
 import (
-	"context"
-	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
 	"outrider/field-tests/browser"
-	"outrider/field-tests/scenario"
+	"outrider/field-tests/browser/rig"
 )
 
-// A phone has Alice logged in. ROOM_PICTURES names a folder for pictures of its screens.
+// A phone has Alice logged in.
 type phone struct {
-	*browser.Page
+	rig.Screen
 	t *testing.T
 }
 
 func (u unit) phone() phone { return u.phoneIn("") }
 
 func (u unit) phoneIn(lang string) phone {
-	t := u.t
-	b, err := browser.Start(context.WithoutCancel(t.Context()), browser.Options{})
-	must(t, err)
-	t.Cleanup(func() { b.Close() })
-	p, err := b.Page(browser.PageOptions{Width: 390, Height: 844, Mobile: true, Lang: lang})
-	must(t, err)
-	must(t, p.Open(u.Alpha.PageURL()))
-	must(t, p.Login("alice", scenario.UserPassword))
-	return phone{p, t}
+	alice := rig.Person{Box: u.Alpha, User: "alice", TB: u.t, Ctx: u.ctx}
+	return phone{alice.Page(browser.PageOptions{Width: 390, Height: 844, Mobile: true, Lang: lang}), u.t}
 }
 
-func (p phone) shows(selector, text string) {
-	p.t.Helper()
-	must(p.t, p.Wait(text, `[...document.querySelectorAll(`+strconv.Quote(selector)+`)].some((e) => e.getClientRects().length && e.textContent.replace(/[\u2068\u2069]/g, '').includes(`+strconv.Quote(text)+`))`))
-}
-
-func (p phone) fits(screen string) {
-	p.t.Helper()
-	must(p.t, p.Wait(screen+" to fit", `[document.documentElement, ...document.querySelectorAll('.dialog-body')].every((e) => e.scrollWidth <= e.clientWidth)`))
-	if dir := os.Getenv("ROOM_PICTURES"); dir != "" {
-		must(p.t, p.SaveScreenshot(filepath.Join(dir, screen+".png")))
-	}
-}
+func (p phone) shows(selector, text string) { p.t.Helper(); p.Shows(selector, text) }
+func (p phone) fits(screen string)          { p.t.Helper(); p.Judge(screen) }
 
 func (p phone) choose(label string) {
 	p.t.Helper()
@@ -119,9 +99,6 @@ func TestRoomOnThePage(t *testing.T) {
 	p.joinsByLink(u, title)
 	p.ownsAgain(u, title)
 	p.followsPolicy(u)
-	if problems := p.Problems(); len(problems) > 0 {
-		t.Errorf("the browser complains: %q", problems)
-	}
 }
 
 // Alice, who was removed, asks to come back.

@@ -10,23 +10,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
+	"outrider/field-tests/browser/rig"
 	"outrider/field-tests/scenario"
 	"outrider/offline/compliance"
 )
 
-func TestMain(m *testing.M) {
-	sessions, err := os.MkdirTemp("", "outrider-rooms-")
-	if err != nil {
-		panic(err)
-	}
-	os.Setenv("XDG_RUNTIME_DIR", sessions) // where the command keeps its logins
-	code := m.Run()
-	scenario.Clean()
-	os.RemoveAll(sessions)
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { rig.Main(m) }
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -44,30 +34,8 @@ type unit struct {
 
 func newUnit(t *testing.T) unit {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	t.Cleanup(cancel)
-	bin, dir := scenario.Binary(t), t.TempDir()
-	trio, err := scenario.NewTrio(ctx, func(name string) (*scenario.Box, error) { return scenario.NewBox(dir, name, bin, "127.0.0.1") }, [3]string{"alice", "bob", "carol"})
-	must(t, err)
-	u, boxes := unit{trio, t, ctx}, []*scenario.Box{trio.Alpha, trio.Bravo, trio.Charlie}
-	for _, b := range boxes {
-		must(t, b.Up(ctx))
-		t.Cleanup(func() {
-			if b.Kill(); t.Failed() {
-				t.Logf("%s said:\n%s", b.Name, b.Tail())
-			}
-		})
-	}
-	for i, b := range boxes {
-		u.login(b, u.People[i])
-	}
-	for _, b := range boxes {
-		must(t, scenario.Poll(ctx, "all keys at "+b.Name, func() (bool, error) {
-			out, err := b.CLI(ctx, "", "--json", "user", "list")
-			return strings.Count(out, `"has_keys":true`) == len(boxes), err
-		}))
-	}
-	return u
+	trio, all := rig.Trio(t)
+	return unit{trio, t, all[0].Ctx}
 }
 
 func (u unit) login(b *scenario.Box, name string) {

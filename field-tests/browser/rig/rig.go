@@ -95,12 +95,19 @@ func Two(tb testing.TB) (alice, bob Person) {
 // Three returns alice, bob and carol on three nodes in a row.
 func Three(tb testing.TB) (alice, bob, carol Person) {
 	tb.Helper()
+	_, all := Trio(tb)
+	return all[0], all[1], all[2]
+}
+
+// Trio is Three for tests that need the ids of the nodes too.
+func Trio(tb testing.TB) (*scenario.Trio, []Person) {
+	tb.Helper()
 	ctx, newBox := begin(tb)
 	trio, err := scenario.NewTrio(ctx, newBox, [3]string{"alice", "bob", "carol"})
 	Must(tb, err)
-	alice, bob, carol = Person{trio.Alpha, "alice", tb, ctx}, Person{trio.Bravo, "bob", tb, ctx}, Person{trio.Charlie, "carol", tb, ctx}
-	raise(alice, bob, carol)
-	return alice, bob, carol
+	all := []Person{{trio.Alpha, "alice", tb, ctx}, {trio.Bravo, "bob", tb, ctx}, {trio.Charlie, "carol", tb, ctx}}
+	raise(all...)
+	return trio, all
 }
 
 func begin(tb testing.TB) (context.Context, func(name string) (*scenario.Box, error)) {

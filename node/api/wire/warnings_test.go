@@ -43,7 +43,7 @@ func TestHowMuchToFree(t *testing.T) {
 // that there is not.
 func TestThePageKnowsEachWarning(t *testing.T) {
 	for _, lang := range []string{"en", "de"} {
-		b, err := os.ReadFile("../../web/static/lang/" + lang + ".mjs")
+		b, err := os.ReadFile("../../web/static/screens/lang/" + lang + ".mjs")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -55,7 +55,7 @@ func TestThePageKnowsEachWarning(t *testing.T) {
 				}
 			}
 		}
-		const others = 2 // title and badge
+		const others = 1 // the title
 		if n := strings.Count(words, "\n  'warn."); n != 2*len(knownWarnings)+others {
 			t.Errorf("%s has %d words about warnings for %d warnings", lang, n, len(knownWarnings))
 		}

@@ -57,7 +57,7 @@ func TestSentencesAreWhole(t *testing.T) {
 // the catalogues here.
 func TestPageSaysTheSame(t *testing.T) {
 	for lang, words := range catalogues {
-		b, err := os.ReadFile("../../web/static/lang/" + lang + ".mjs")
+		b, err := os.ReadFile("../../web/static/screens/lang/" + lang + ".mjs")
 		if err != nil {
 			t.Fatal(err)
 		}
