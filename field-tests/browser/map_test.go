@@ -261,9 +261,9 @@ func TestL01MapIsFetchedWhenOpened(t *testing.T) {
 	}
 	st.s.Stop()
 	st.must(st.Go("#/map"))
-	st.must(st.Wait("why there is none", `document.querySelector('.page.map [role="alert"]')?.innerText.includes('did not load')`))
+	st.must(st.Wait("why there is none", `document.querySelector('.main [role="alert"]')?.innerText.includes('did not load')`))
 	st.s.Start()
-	st.must(st.Click(`.page.map .button`))
+	st.must(st.Click(`.main .button`))
 	st.must(st.Wait("the map", `document.querySelector('#map svg')`))
 	if asked() < 4 {
 		t.Error("the map came from nowhere")

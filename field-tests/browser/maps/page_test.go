@@ -310,6 +310,16 @@ func TestACrowd(t *testing.T) {
 		[...document.querySelectorAll('#map .drawing-line')].reduce((n, e) => n + e.getAttribute('d').split('L').length, 0)]`); n[0] != 300 || n[1] != 50 || n[2] > 13000 {
 		t.Errorf("%d marks, %d cards, %d points of lines", n[0], n[1], n[2])
 	}
+	s.Shows(".map-cut", "Too many to draw")
+	const newest = `#map [data-mark="object o1999"] .mark-target`
+	from, at := middleOf(s, newest), middleOf(s, "#map")
+	s.Must(s.Touch([]browser.Point{at, beside(at, 20, 10), beside(at, 40, 20)}))
+	for _, when := range []string{"true", `!document.querySelector('.map-svg > g[transform]')`} { // while it slides, and drawn anew
+		s.Must(s.Wait("the crowd to rest", when))
+		if to := middleOf(s, newest); math.Hypot(to.X-from.X-40, to.Y-from.Y-20) > 1 {
+			t.Errorf("dragged by 40, 20, a mark went from %v to %v", from, to)
+		}
+	}
 	s.Must(s.Fill("#map-find", "thing 7"))
 	s.Tap(".object-card button", "thing 799")
 	s.Shows("#map .chosen", "thing 799")
@@ -325,7 +335,7 @@ func TestACrowd(t *testing.T) {
 
 // BenchmarkPage/map is the way from a tap on Map to the first whole map, with nothing
 // in the browser's cache: on this machine, and on a slow phone over 256 kb/s. map-crowd
-// is one step of a drag among 2,000 objects.
+// is a whole picture, after an arrow key, among 2,000 objects.
 func BenchmarkPage(b *testing.B) {
 	alice, _ := withValley(b)
 	for _, name := range []string{"map", "map-slow"} {

@@ -10,7 +10,7 @@ import { Base, hasWebGL2 } from './base.mjs';
 import { isPlace, middle, RAD, wrap } from './geometry.mjs';
 import { gestures } from './gestures.mjs';
 import { frame, gridLines, legend, metresText, NEAREST, spacing, WIDEST } from './grid.mjs';
-import { drawingsOf, marksOf, thinned, tracksOf, wayLine, wayRoom } from './marks.mjs';
+import { drawingsOf, marksOf, MOST_MARKS, thinned, tracksOf, wayLine, wayRoom } from './marks.mjs';
 import { mercator, mercatorLines, POLAR } from './mercator.mjs';
 import { look } from './things.mjs';
 
@@ -24,6 +24,8 @@ import { look } from './things.mjs';
 
 const PAN = 0.25; // of the view, for a key
 const NUDGE = 0.02; // with Shift
+const CROWD = 60; // things in view; more are too many to draw with each step of a finger
+const SETTLE_MS = 150;
 
 /** @param {MapFile} file */
 export const cornersOf = ({ bounds: [west, south, east, north] }) => [{ lat: south, lon: west, corner: true }, { lat: (south + north) / 2, lon: (west + east) / 2 }, { lat: north, lon: east }];
@@ -38,6 +40,14 @@ export class Ground {
   #size = [0, 0];
   #where = h('p', { class: 'map-where' });
   #credit = h('p', { class: 'map-credit', dir: 'auto' });
+  #cut = h('p', { class: 'map-cut' });
+  #under = svg('g');
+  #things = svg('g');
+  #over = svg('g');
+  #sheet = svg('svg', { class: 'map-svg', role: 'img', 'aria-label': t('map.picture', { n: 0 }) }, this.#under, this.#things, this.#over);
+  /** The frame that the things were drawn in, if they are a crowd. @type {Frame | null} */
+  #crowd = null;
+  #settle = 0;
   #watcher;
 
   /** @param {{changed: () => void, tap: (at: Place, mark: string) => void, pull: (handle: string, at: Place) => void, nowhere: () => void}} on */
@@ -48,7 +58,7 @@ export class Ground {
     const pan = (/** @type {number} */ x, /** @type {number} */ y) => this.#carry(this.#middle(x, y), this.#middle(), 1);
     const own = () => (this.#scene.own ? this.#look(this.#scene.own, Math.min(this.frame?.scale ?? 5, 10)) : on.nowhere());
     gestures(this.canvas, {
-      carry: (from, to, by) => this.#carry(from, to, by),
+      carry: (from, to, by) => this.#carry(from, to, by, true),
       tap: ([x, y], mark) => { if (this.frame) on.tap(this.frame.ground(x, y), mark); },
       pull: (handle, [x, y]) => { if (this.frame) on.pull(handle, this.frame.ground(x, y)); },
     });
@@ -63,7 +73,7 @@ export class Ground {
       e.stopPropagation();
       move();
     });
-    this.el = h('div', { class: 'map-ground' }, this.base.el, this.canvas, this.#where, this.#credit, h('p', { class: 'vh', id: 'map-keys' }, t('map.keys')),
+    this.el = h('div', { class: 'map-ground' }, this.base.el, this.canvas, this.#where, this.#cut, this.#credit, h('p', { class: 'vh', id: 'map-keys' }, t('map.keys')),
       h('div', { class: 'map-tools' }, iconButton('plus', t('map.nearer'), () => zoom(0.5), { id: 'map-nearer' }), iconButton('minus', t('map.wider'), () => zoom(2), { id: 'map-wider' }),
         iconButton('fit', t('map.all'), () => this.show(null), { id: 'map-all' }), iconButton('position', t('map.own'), own, { id: 'map-own' })));
     this.#watcher = new ResizeObserver(() => {
@@ -75,6 +85,7 @@ export class Ground {
 
   leave() {
     if (this.#wanted) this.hold();
+    clearTimeout(this.#settle);
     this.#watcher.disconnect();
     this.base.leave();
   }
@@ -94,22 +105,23 @@ export class Ground {
     return [this.#size[0] * (0.5 + x), this.#size[1] * (0.5 + y)];
   }
 
-  /** @type {(center: Place, scale: number) => void} */
-  #look({ lat, lon }, scale) {
+  /** @type {(center: Place, scale: number, gesture?: boolean) => void} */
+  #look({ lat, lon }, scale, gesture = false) {
     const center = { lat, lon: wrap(lon) };
     if (!isPlace(center)) return;
     look.view = { center, scale: Math.min(WIDEST, Math.max(NEAREST, scale)) };
-    this.draw();
+    if (gesture) this.#slide();
+    else this.draw();
   }
 
-  /** @type {(from: number[], to: number[], by: number) => void} */
-  #carry(from, to, by) {
+  /** @type {(from: number[], to: number[], by: number, gesture?: boolean) => void} */
+  #carry(from, to, by, gesture = false) {
     const f = this.frame;
     if (!f) return;
     const k = Math.min(WIDEST, Math.max(NEAREST, f.scale * by)) / f.scale;
     const center = f.ground(from[0] + (f.width / 2 - to[0]) * k, from[1] + (f.height / 2 - to[1]) * k);
     const stretch = f.zoom === undefined ? 1 : Math.cos(center.lat * RAD) / Math.cos(f.center.lat * RAD); // tiles keep their size on the way north
-    this.#look(center, f.scale * k * stretch);
+    this.#look(center, f.scale * k * stretch, gesture);
   }
 
   /** @type {(center: Place, scale: number) => Frame} */
@@ -137,25 +149,56 @@ export class Ground {
   /** @param {Scene} scene */
   draw(scene = this.#scene) {
     this.#scene = scene;
-    const [[width, height], { own, things, tracks, files, sketch }] = [this.#size, scene];
-    if (files.length && this.base.state === '' && hasWebGL2()) this.base.start();
-    if (width < 50 || height < 50) return;
-    const f = this.frame = look.view ? this.#frameAt(look.view.center, look.view.scale) : this.#fitted();
-    const sheet = { class: 'map-svg', width, height, viewBox: `0 0 ${width} ${height}` };
-    this.base.follow(f, files);
-    replace(this.#credit, [...new Set(this.base.shown.map((m) => text.label(m.attribution, 200)).filter(Boolean))].join(' · '));
-    replace(this.#where, f && [h('span', { class: 'map-square' }, toMGRS(f.center.lat, f.center.lon, f.scale < 3 ? 5 : f.scale < 30 ? 4 : 3)), ' ', h('span', t('map.grid', { size: metresText(spacing(f.scale)) }))]);
+    if (scene.files.length && this.base.state === '' && hasWebGL2()) this.base.start();
+    clearTimeout(this.#settle);
+    if (this.#size[0] < 50 || this.#size[1] < 50) return;
+    const f = this.#drawGround();
+    this.#things.removeAttribute('transform');
+    this.#crowd = null;
     if (!f) {
-      const lines = Array.from({ length: Math.max(width, height) / 60 }, (_, i) => `M${60 * i + 60} 0V${height}M0 ${60 * i + 60}H${width}`);
-      replace(this.canvas, svg('svg', { ...sheet, 'aria-hidden': 'true' }, svg('path', { class: 'grid-fine', d: lines.join('') || 'M0 0' })));
+      replace(this.#things);
+      replace(this.#cut);
       return;
     }
+    const { own, things, tracks, sketch } = scene;
     const chosen = things.find((m) => m.id === look.chosen);
-    const drawn = [...new Set([...(chosen ? [chosen] : []), ...(own ? [own] : []), ...things])].filter((m) => !m.object || m.object.id !== sketch?.object?.id);
+    const shown = [...new Set([...(chosen ? [chosen] : []), ...(own ? [own] : []), ...things])].filter((m) => !m.object || m.object.id !== sketch?.object?.id);
     const measured = chosen && own && !sketch;
-    const cross = svg('path', { class: 'map-cross', d: `M${width / 2} ${height / 2}m-14 0h9m10 0h9m-14-14v9m0 10v9` });
-    replace(this.canvas, svg('svg', { ...sheet, role: 'img', 'aria-label': t('map.picture', { n: things.length }) },
-      f.zoom === undefined ? gridLines(f) : look.grid && mercatorLines(f), drawingsOf(f, drawn, look.chosen), tracksOf(f, tracks),
-      !sketch && cross, measured && wayLine(f, own, chosen), marksOf(f, drawn, look.chosen, measured ? wayRoom(f, own, chosen) : []), sketch && [sketch.picture(f), cross], legend(f)));
+    const [drawings, marks] = [drawingsOf(f, shown, look.chosen), marksOf(f, shown, look.chosen, measured ? wayRoom(f, own, chosen) : [])];
+    replace(this.#things, drawings.drawn, tracksOf(f, tracks), measured && wayLine(f, own, chosen), marks.drawn, sketch?.picture(f));
+    replace(this.#cut, Math.max(drawings.of, marks.of) > MOST_MARKS && t('map.cut'));
+    this.#sheet.setAttribute('aria-label', t('map.picture', { n: things.length }));
+    if (drawings.of + marks.of + tracks.length > CROWD) this.#crowd = f;
+  }
+
+  /** Under a finger a crowd slides as it is, and is drawn anew when the finger rests. */
+  #slide() {
+    const was = this.#crowd;
+    const f = was && this.#drawGround();
+    if (!was || !f) {
+      this.draw();
+      return;
+    }
+    const corner = was.ground(was.width / 2 + 100, was.height / 2);
+    const [[x, y], [x1]] = [f.place(was.center.lat, was.center.lon), f.place(corner.lat, corner.lon)];
+    this.#things.setAttribute('transform', `translate(${x} ${y}) scale(${(x1 - x) / 100}) translate(${-was.width / 2} ${-was.height / 2})`);
+    clearTimeout(this.#settle);
+    this.#settle = setTimeout(() => this.draw(), SETTLE_MS);
+  }
+
+  /** Draws map files, grid and legend, and returns their frame. */
+  #drawGround() {
+    const [width, height] = this.#size;
+    const f = this.frame = look.view ? this.#frameAt(look.view.center, look.view.scale) : this.#fitted();
+    this.base.follow(f, this.#scene.files);
+    for (const [name, value] of Object.entries({ width, height })) if (this.#sheet.getAttribute(name) !== String(value)) this.#sheet.setAttribute(name, value);
+    if (!this.#sheet.isConnected) this.canvas.append(this.#sheet);
+    replace(this.#credit, [...new Set(this.base.shown.map((m) => text.label(m.attribution, 200)).filter(Boolean))].join(' · '));
+    replace(this.#where, f && [h('span', { class: 'map-square' }, toMGRS(f.center.lat, f.center.lon, f.scale < 3 ? 5 : f.scale < 30 ? 4 : 3)), ' ', h('span', t('map.grid', { size: metresText(spacing(f.scale)) }))]);
+    const cross = f && svg('path', { class: 'map-cross', d: `M${width / 2} ${height / 2}m-14 0h9m10 0h9m-14-14v9m0 10v9` });
+    const blank = () => svg('path', { class: 'grid-fine', d: Array.from({ length: 1 + Math.max(width, height) / 60 }, (_, i) => `M${60 * i + 60} 0V${height}M0 ${60 * i + 60}H${width}`).join('') });
+    replace(this.#under, !f ? blank() : f.zoom === undefined ? gridLines(f) : look.grid && mercatorLines(f), !this.#scene.sketch && cross);
+    replace(this.#over, this.#scene.sketch && cross, f && legend(f));
+    return f;
   }
 }

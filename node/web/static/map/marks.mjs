@@ -12,10 +12,11 @@ import { symbolOf } from './symbols.mjs';
  * @typedef {import('./geometry.mjs').Place} Place
  * @typedef {import('./mercator.mjs').Frame} Frame
  * @typedef {import('./things.mjs').Thing} Thing
+ * @typedef {{drawn: any[], of: number}} Part elements, and how many things there are for them
  * @typedef {{x: number, y: number, w: number, h: number}} Room
  */
 
-const MOST_MARKS = 300; // drawn; the list has all
+export const MOST_MARKS = 300; // drawn, and as many drawings; the list has all
 const MOST_POINTS = 12000; // of all drawings in one picture
 const MOST_ARROWS = 30;
 const LABEL_H = 16;
@@ -98,16 +99,17 @@ function arrow(f, m, [x, y], chosen, taken) {
 /**
  * The marks in view, and arrows for people and emergencies beyond it. The first
  * ones win the room for their names, and lie on top.
- * @type {(f: Frame, things: Thing[], chosen: string, reserved: Room[]) => any[]}
+ * @type {(f: Frame, things: Thing[], chosen: string, reserved: Room[]) => Part}
  */
 export function marksOf(f, things, chosen, reserved) {
   const all = things.map((m) => ({ m, at: f.place(m.lat, m.lon) }));
   const seen = (/** @type {number[]} */ [x, y]) => x >= 6 && y >= 6 && x <= f.width - 6 && y <= f.height - 6;
-  const inside = all.filter(({ at }) => seen(at)).slice(0, MOST_MARKS);
+  const inView = all.filter(({ at }) => seen(at));
+  const inside = inView.slice(0, MOST_MARKS);
   const beyond = all.filter(({ m, at }) => !seen(at) && (!m.object || m.kind === 'emergency' || (m.id === chosen && !m.outline))).slice(0, MOST_ARROWS);
   const taken = inside.filter(({ m }) => !m.outline).map(({ at: [x, y] }) => ({ x: x - 12, y: y - 12, w: 24, h: 24 }));
   taken.push(...reserved, { x: f.width - KEYS.w, y: 0, ...KEYS }, { x: 0, y: f.height - 56, w: 190, h: 56 }, { x: 0, y: 0, w: 260, h: 42 }); // and the scale's, and the reference's
-  return [...inside.map(({ m, at }) => figure(f, m, at, chosen, taken)), ...beyond.map(({ m, at }) => arrow(f, m, at, chosen, taken))].reverse();
+  return { of: inView.length, drawn: [...inside.map(({ m, at }) => figure(f, m, at, chosen, taken)), ...beyond.map(({ m, at }) => arrow(f, m, at, chosen, taken))].reverse() };
 }
 
 /** Pixels of a line, without those that fall on one another; none when it is out of view. @type {(f: Frame, points: Place[]) => number[][]} */
@@ -122,6 +124,9 @@ function pixels(f, points) {
   return out || line.length < 2 ? [] : line;
 }
 
+/** Dashes along a line that is this long cost a phone seconds, though they are out of view. @param {number[][]} line */
+const undashed = (line) => (line.some(([x, y]) => Math.abs(x) + Math.abs(y) > 10000) ? ' undashed' : '');
+
 /** A line, area, circle or route. @type {(f: Frame, m: Pick<Thing, 'id' | 'kind' | 'old' | 'outline' | 'object'>, chosen: string) => any} */
 export function drawing(f, m, chosen) {
   const line = pixels(f, m.outline ?? []);
@@ -131,7 +136,7 @@ export function drawing(f, m, chosen) {
   const legs = m.kind === 'route' ? line.slice(1).map((b, i) => [line[i], b]).filter(([a, b]) => Math.hypot(b[0] - a[0], b[1] - a[1]) > 40) : [];
   return svg('g', { class: `drawing is-${m.kind}${m.old ? ' old' : ''}${m.id === chosen ? ' chosen' : ''}`, 'data-mark': m.id },
     fill ? svg('path', { class: 'drawing-fill', d, fill: fill.slice(0, 7), 'fill-opacity': fill.length > 7 ? Math.min(0.5, parseInt(fill.slice(7), 16) / 255) : 0.2 }) : null,
-    svg('path', { class: 'drawing-target', d }), svg('path', { class: 'drawing-casing', d }), svg('path', { class: 'drawing-line', d, stroke: colour }),
+    svg('path', { class: 'drawing-target', d }), svg('path', { class: 'drawing-casing', d }), svg('path', { class: `drawing-line${undashed(line)}`, d, stroke: colour }),
     legs.map(([a, b]) => svg('path', { class: 'drawing-arrow', fill: colour, d: 'M0-8l7 13-7-3-7 3z', transform: `translate(${(a[0] + b[0]) / 2} ${(a[1] + b[1]) / 2}) rotate(${turn(a, b)})` })));
 }
 
@@ -141,16 +146,18 @@ export function thinned(points, most) {
   return step <= 1 ? points : points.filter((_, i) => i % step === 0 || i === points.length - 1);
 }
 
-/** The drawings in view. Of very many, the long ones lose points; a small one needs few. @type {(f: Frame, things: Thing[], chosen: string) => any[]} */
+/** The drawings in view. Of very many, the long ones lose points; a small one needs few. @type {(f: Frame, things: Thing[], chosen: string) => Part} */
 export function drawingsOf(f, things, chosen) {
   const sight = Math.hypot(f.width, f.height) * f.scale;
-  const near = things.filter((m) => m.outline && way(f.center, m).metres < sight + (m.reach ?? 0)).slice(0, MOST_MARKS);
+  const all = things.filter((m) => m.outline && way(f.center, m).metres < sight + (m.reach ?? 0));
+  const near = all.slice(0, MOST_MARKS);
   const share = near.reduce((n, m) => n + (m.outline?.length ?? 0), 0) > MOST_POINTS ? MOST_POINTS / near.length : Infinity;
-  return near.map((m) => drawing(f, { ...m, outline: thinned(m.outline ?? [], Math.min(m.id === chosen ? Infinity : share, 16 + (4 * (m.reach ?? 0)) / f.scale)) }, chosen)).reverse();
+  const drawn = near.map((m) => drawing(f, { ...m, outline: thinned(m.outline ?? [], Math.min(m.id === chosen ? Infinity : share, 16 + (4 * (m.reach ?? 0)) / f.scale)) }, chosen));
+  return { of: all.length, drawn: drawn.reverse() };
 }
 
 /** Where people have been. @type {(f: Frame, tracks: {points: Place[]}[]) => any[]} */
-export const tracksOf = (f, tracks) => tracks.map(({ points }) => pixels(f, points)).filter((line) => line.length).map((line) => svg('path', { class: 'track', d: pathOf(line) }));
+export const tracksOf = (f, tracks) => tracks.map(({ points }) => pixels(f, points)).filter((line) => line.length).map((line) => svg('path', { class: `track${undashed(line)}`, d: pathOf(line) }));
 
 /** The room for the words of a way; none where they would cover both its ends. @type {(f: Frame, from: Place, to: Place) => Room[]} */
 export function wayRoom(f, from, to) {

@@ -264,6 +264,7 @@ export function onDemand(path) {
 }
 
 const talkAlone = onDemand('../talk/talk.mjs');
+export const mapModules = onDemand('../map/map.mjs');
 export const screenModules = onDemand('../screens/screens.mjs');
 
 const QUIET = ['age_uncertain', 'clock_unconfirmed']; // warnings that many nodes have for ever, and nobody loses by

@@ -4,7 +4,7 @@ import { h, replace } from '../lib/dom.mjs';
 import { ago, currentLanguage, number, t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { between, formatLatLon, readPosition, toMGRS } from '../lib/position.mjs';
-import { aged, announce, button } from './parts.mjs';
+import { aged, announce, button, mapModules } from './parts.mjs';
 
 const OWN_MS = 15000; // for so long the node's own position is not asked for again
 let own = { at: 0, fix: null };
@@ -38,7 +38,7 @@ export function wayTo(lat, lon) {
 }
 
 /** Fetches the map, and does something with its module. */
-export const withMap = (act) => import('../map/map.mjs').then(async (map) => { await map.prepare(); act(map); }).catch(() => announce(t('map_load.failed')));
+export const withMap = (act) => mapModules().then(act, () => announce(t('map_load.failed')));
 
 /** The key that shows a message's position on the map. */
 export const mapKey = (m) => button(t('position.show'), () => withMap((map) => map.showMessage(m)), { iconName: 'map', 'data-focus': 'map' });

@@ -7,7 +7,7 @@ import { withPerson } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { shortcuts } from '../lib/keys.mjs';
-import { badgeText, button, details, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
+import { badgeText, button, details, mapModules, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
 import { banner } from './banner.mjs';
 import { chatList } from './chats.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
@@ -21,7 +21,6 @@ const WIDE = matchMedia('(min-width: 87.5em)'); // room for list, chat and map
 
 const alertModules = onDemand('../alerts/alerts.mjs');
 const chatModules = onDemand('./chat.mjs');
-const mapModules = onDemand('../map/map.mjs');
 
 /** Builds the frame in root. actions: {onlanguage, onlogout}. Returns {render, leave}. */
 export function shell(root, actions) {

@@ -140,6 +140,7 @@ export default {
   'map.grid_lines': 'MGRS-Gitter über der Karte',
   'map.export': 'Positionen und Zeichnungen als KML speichern',
   'map.way': '{distance}, Peilung {bearing}° von Ihnen (Ihre Position: {ago})',
+  'map.cut': 'Zu viele zum Zeichnen: Hineinzoomen zeigt alle.',
   'map.tracks': 'Spuren',
   'map.on': 'an',
   'map.off': 'aus',

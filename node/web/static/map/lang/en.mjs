@@ -140,6 +140,7 @@ export default {
   'map.grid_lines': 'MGRS grid over the map',
   'map.export': 'Save positions and drawings as KML',
   'map.way': '{distance}, bearing {bearing}° from you (your position: {ago})',
+  'map.cut': 'Too many to draw: zoom in to see all.',
   'map.tracks': 'Tracks',
   'map.on': 'on',
   'map.off': 'off',
