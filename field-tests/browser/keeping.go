@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/chromedp/cdproto/cdp"
@@ -32,4 +33,29 @@ func (p *Page) Tab() (*Page, error) {
 		return nil, fmt.Errorf("browser: open a tab: %w", err)
 	}
 	return tab, nil
+}
+
+// ClickNotification tells the page's service worker that a notification was clicked
+// which points to hash. A headless browser shows none that could be.
+func (p *Page) ClickNotification(hash string) error {
+	script, err := Eval[string](p, `navigator.serviceWorker.controller.scriptURL`)
+	if err != nil {
+		return err
+	}
+	targets, err := chromedp.Targets(p.ctx)
+	if err != nil {
+		return err
+	}
+	click := `dispatchEvent(Object.assign(new ExtendableEvent('notificationclick'), {notification: {data: {hash: ` + quote(hash) + `}, close() {}}, waitUntil: (p) => p.catch(() => {})}))`
+	err = errors.New("browser: the service worker does not run")
+	for _, t := range targets { // those of earlier versions may still be listed
+		if t.Type == "service_worker" && t.URL == script {
+			ctx, cancel := chromedp.NewContext(p.ctx, chromedp.WithTargetID(t.TargetID))
+			defer cancel()
+			if _, failed := Eval[bool](&Page{ctx: ctx}, click); failed == nil {
+				err = nil
+			}
+		}
+	}
+	return err
 }

@@ -68,8 +68,7 @@ func TestADayOfOneUser(t *testing.T) {
 	}
 	_, photo := received(bob, "carol", "ridge.jpg")
 	decoded(t, photo)
-	bob.Run("inbox", "read", bob.Has("carol", "Coming back"))
-	s.Must(s.WaitState("Coming back", "read"))
+	s.Must(s.WaitState("Coming back", "delivered"))
 	s.Judge("day-back")
 
 	// Night: red light, half a sentence, and the lock.

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"outrider/field-tests/browser"
 	"outrider/field-tests/browser/rig"
 )
 
@@ -220,7 +221,7 @@ func TestStorageHasNoPlainText(t *testing.T) {
 				t.Errorf("%s: the storage has %q", host, plain)
 			}
 		}
-		if !finds(s, "/p/") || secure && !finds(s, "Waits for the node, and goes by itself") {
+		if !finds(s, "/p/") || secure && !finds(s, "Waits for the refused message") {
 			t.Errorf("%s: the search misses the sealed file, or the page's own", host)
 		}
 		rig.Eval[bool](s, async(`return (await import(`+module("keep/store.mjs")+`)).tryWrite([{key: 'control', value: {box: new TextEncoder().encode('QZ-control')}}])`))
@@ -247,7 +248,7 @@ func TestStorageHasNoPlainText(t *testing.T) {
 }
 
 // The page that the service worker holds gives way as soon as the node has another.
-func TestNoStalePageAfterUpgrade(t *testing.T) {
+func TestServiceWorker(t *testing.T) {
 	t.Parallel()
 	alice, _ := rig.Two(t)
 	net := newWiFi(alice)
@@ -296,4 +297,33 @@ func TestNoStalePageAfterUpgrade(t *testing.T) {
 	upgrade("/a/third/")
 	net.back()
 	runs("/a/third/")
+
+	// The click on a notification leads the page to where it points.
+	s.Must(s.ClickNotification("#/people"))
+	s.Must(s.Wait("the place", `location.hash === '#/people'`))
+}
+
+// A browser that gives no storage still sends what waits, and asks before its tab is left.
+func TestWithoutStorage(t *testing.T) {
+	t.Parallel()
+	alice, bob := rig.Two(t)
+	net := newWiFi(alice)
+	s := rig.Window(t, browser.PageOptions{Script: `IDBFactory.prototype.open = () => { throw new DOMException('', 'SecurityError'); };`})
+	s.Must(s.Open(net.URL))
+	login(s, alice)
+	s.Must(s.OpenChat("bob"))
+	s.Must(s.WaitKept())
+	const free = `dispatchEvent(new Event('beforeunload', {cancelable: true}))`
+	net.leave()
+	write(s, "#compose", "one")
+	s.Must(s.Attach(file(t, "two.txt", []byte("two"))))
+	s.Shows(".upload", "Waits for the node")
+	s.Must(s.Wait("the question", "!"+free))
+	alice.Run("lock")
+	net.back()
+	s.Shows("#login", "outrider lock")
+	login(s, alice)
+	exactly(bob, "alice", "one")
+	received(bob, "alice", "two.txt")
+	s.Must(s.Wait("no question", free))
 }

@@ -7,7 +7,7 @@ import * as shelf from './shelf.mjs';
 /** @type {Map<string, string>} each draft as both had it last */
 const agreed = new Map();
 
-const form = (/** @type {any} */ d) => JSON.stringify({ text: d.text, precedence: d.precedence, ttl: d.ttl, more: d.more });
+const form = (/** @type {any} */ d) => JSON.stringify({ text: d.text, precedence: d.precedence, ttl: d.ttl, more: Object.values(d.more ?? {}).some(Boolean) ? d.more : null });
 const BLANK = form(blankDraft());
 
 const mine = () => state.me?.id === shelf.holder.user;

@@ -119,7 +119,7 @@ export function hide(/** @type {string} */ id, /** @type {boolean} */ hidden) {
 }
 
 /** Whether an earlier text to the same people was refused: what follows may build on it. */
-export const isBehind = (/** @type {Entry} */ e) => !URGENT.includes(e.options.precedence) && all().some(([, x]) => x.error && x.kind === 'text' && x.to === e.to && x.at < e.at);
+export const isBehind = (/** @type {Entry} */ e) => !URGENT.includes(e.options.precedence) && [...shelf.entries.values()].some((x) => x.error && x.kind === 'text' && x.to === e.to && x.at < e.at);
 
 /** @param {boolean} large */
 const next = (large) => all().find(([id, e]) => isLarge(e) === large && !e.held && !e.error && !local(id).missing && !isBehind(e));
@@ -135,18 +135,22 @@ function pump() {
   for (const large of [false, true]) {
     if (busyLanes.has(large) || !mayRun() || !next(large)) continue;
     busyLanes.add(large);
-    queueMicrotask(() => lane(large).finally(() => busyLanes.delete(large)));
+    queueMicrotask(() => lane(large));
   }
 }
 
 async function lane(/** @type {boolean} */ large) {
-  for (let found = next(large); found && mayRun(); found = next(large)) {
-    const [id, e] = found;
-    if (Date.now() - (e.released ?? e.at) > Math.min(OLDEST_MS, (e.options.ttl_s ?? Infinity) * 1000)) change([[id, { ...e, held: 'old' }]]);
-    else if (state.connection === 'down' || performance.now() < (local(id).elsewhere ?? 0) || !await attempt(id, e)) {
-      later();
-      return;
+  try {
+    for (let found = next(large); found && mayRun(); found = next(large)) {
+      const [id, e] = found;
+      if (Date.now() - (e.released ?? e.at) > Math.min(OLDEST_MS, (e.options.ttl_s ?? Infinity) * 1000)) change([[id, { ...e, held: 'old' }]]);
+      else if (state.connection === 'down' || performance.now() < (local(id).elsewhere ?? 0) || !await attempt(id, e)) {
+        later();
+        return;
+      }
     }
+  } finally {
+    busyLanes.delete(large);
   }
 }
 

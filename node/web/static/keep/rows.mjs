@@ -68,7 +68,7 @@ function row(c, id, e) {
     el.classList.toggle('brief', e.kind === 'text' && !stands && !away && Date.now() - e.at < 1000); // most are gone before anybody could read them
     risk.hidden = files.isKept(id) !== false;
     el.toggleAttribute('data-kept', files.isKept(id) === true);
-    if (bar) bar.value = l.sent ?? 0;
+    if (bar) Object.assign(bar, { value: l.sent ?? 0, hidden: !l.sent });
   };
   return { el, update };
 }

@@ -100,14 +100,14 @@ export function change(list) {
 export async function read() {
   const [mine, before] = [keys, changes];
   if (!mine) return;
-  const found = await store.list(`${mine.owner}/r/`);
+  const { whole, values: found } = await store.list(`${mine.owner}/r/`);
   if (keys !== mine) return;
   if (changes !== before) {
     await read();
     return;
   }
   const fresh = loaded ? [...found.keys()].filter((id) => !entries.has(id)) : [];
-  entries.clear();
+  if (whole) entries.clear();
   for (const [id, sealed] of found) {
     const entry = parse(mine.open(id, sealed));
     if (entry) entries.set(id, { ...entry, unproven: sealed.from ? true : undefined });
@@ -149,7 +149,7 @@ export async function slot() {
   if (!last) return null;
   const seal = sealerFor(last.owner);
   return {
-    count: (await store.list(`${last.owner}/r/`)).size,
+    count: (await store.list(`${last.owner}/r/`)).values.size,
     /** @param {[string, Entry | null][]} list */
     change: (list) => store.write(list.map(([id, e]) => ({ key: `${last.owner}/r/${id}`, value: e && seal(id, encode({ ...e, stamp: last.stamp })) }))).then(() => store.tell({ changed: true })),
   };

@@ -49,16 +49,24 @@ const from = (/** @type {string} */ prefix) => IDBKeyRange.bound(prefix, prefix 
  */
 
 /**
- * Makes all changes or none, and tells which.
+ * Makes the changes in one go. False: the storage has refused all. Null: a needed key is not there.
  * @param {Change[]} changes
  */
 export const tryWrite = (changes) => transact('readwrite', (table) => {
+  const outcome = { done: /** @type {true | null} */ (true) };
   for (const { key, value, needs } of changes) {
     if (value === null) table.delete(from(key));
     else if (!needs) table.put(value, key);
-    else table.getKey(needs).onsuccess = (e) => { if (/** @type {IDBRequest} */ (e.target).result) table.put(value, key); };
+    else {
+      const needed = table.getKey(needs);
+      needed.onsuccess = () => {
+        if (needed.result) table.put(value, key);
+        else outcome.done = null;
+      };
+    }
   }
-}).then(() => true, () => false);
+  return outcome;
+}).then((outcome) => outcome.done, () => false);
 
 /**
  * Makes the changes, in memory if it must.
@@ -70,7 +78,7 @@ export async function write(changes) {
   writing++;
   const done = await tryWrite(made);
   writing--;
-  if (done) for (const c of changes) if (refused.get(c.key) === c.value) refused.delete(c.key);
+  if (done !== false) for (const c of changes) if (refused.get(c.key) === c.value) refused.delete(c.key);
 }
 
 let writing = 0;
@@ -82,15 +90,14 @@ export const failing = () => writing === 0 && [...refused].some(([key, value]) =
 export const read = async (key) => (refused.has(key) ? refused.get(key) : (await transact('readonly', (table) => table.get(key)).catch(() => null))?.result);
 
 /**
- * All values whose keys begin with prefix, by the rest of their keys.
+ * All values whose keys begin with prefix, by the rest of their keys. whole: the storage has answered.
  * @param {string} prefix
- * @returns {Promise<Map<string, any>>}
  */
 export async function list(prefix) {
   const found = await transact('readonly', (table) => [table.getAllKeys(from(prefix)), table.getAll(from(prefix))]).catch(() => null);
   const all = new Map(found?.[0].result.map((key, i) => [String(key), found[1].result[i]]));
   for (const [key, value] of refused) all.set(key, value);
-  return new Map([...all].filter(([key, value]) => value !== null && key.startsWith(prefix)).map(([key, value]) => [key.slice(prefix.length), value]));
+  return { whole: found !== null, values: new Map([...all].filter(([key, value]) => value !== null && key.startsWith(prefix)).map(([key, value]) => [key.slice(prefix.length), value])) };
 }
 
 const channel = new BroadcastChannel('outrider');

@@ -1,7 +1,7 @@
 // @ts-check
 // The words of what waits, of photos and of voice notes, in German.
 export default {
-  'keep.waits': 'Wartet auf den Knoten und geht von selbst',
+  'keep.waits': 'Wartet auf den Knoten',
   'keep.going': 'Geht an den Knoten',
   'keep.progress': '{done} von {total} beim Knoten',
   'keep.behind': 'Wartet auf die abgelehnte Nachricht darüber',

@@ -1,7 +1,7 @@
 // @ts-check
 // The words of what waits, of photos and of voice notes, in English.
 export default {
-  'keep.waits': 'Waits for the node, and goes by itself',
+  'keep.waits': 'Waits for the node',
   'keep.going': 'Going to the node',
   'keep.progress': '{done} of {total} at the node',
   'keep.behind': 'Waits for the refused message above',
