@@ -35,6 +35,8 @@ import (
 	"log/slog"
 	"time"
 
+	"outrider/atak/depot"
+
 	"outrider/atak/board"
 )
 
@@ -44,13 +46,11 @@ const (
 	MaxSourceConns = 16               // of one source address
 	MaxUserClients = 8                // event streams of one user
 	MaxRecipients  = 64               // people one position or event goes to
-	MaxPackage     = 256 << 20        // bytes of one uploaded file
-	maxSpool       = 1 << 30          // bytes of one user's uploads and packages to fetch
+	MaxPackage     = depot.MaxPackage // bytes of one uploaded file
 	maxRemembered  = 1024             // sent messages whose receipts go back to a client
 	maxReplay      = 500              // unread messages given to a client that returns
 	maxMarks       = 100              // marks given to a client that connects
 	maxGroups      = 100              // groups that a client is told of; others come with their first text
-	spoolTime      = 24 * time.Hour   // how long an upload is kept
 	linger         = 5 * time.Second  // how long a user stays open when nobody is there: receipts of what was read still go out
 	handshakeTime  = 10 * time.Second // of TLS
 	idleTime       = 5 * time.Minute  // of a stream without a byte
@@ -65,11 +65,11 @@ var (
 	// ErrRefused means that a certificate opens nobody (any more).
 	ErrRefused = errors.New("atak: this certificate is not accepted here; ask the operator for a new one (outrider atak enroll)")
 	// ErrNotFound means that there is no such person, message or file.
-	ErrNotFound = errors.New("atak: not found")
+	ErrNotFound = depot.ErrNotFound
 	// ErrFull means that there is no room for another file.
-	ErrFull = errors.New("atak: no room for another file")
+	ErrFull = depot.ErrFull
 	// ErrTooLarge means that a file exceeds MaxPackage.
-	ErrTooLarge = errors.New("atak: the file is too large")
+	ErrTooLarge = depot.ErrTooLarge
 )
 
 // The names that the node gives, opaque here. A ConversationID is what one writes

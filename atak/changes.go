@@ -68,6 +68,6 @@ func (d *desk) itemChanged(ctx context.Context, it Item) {
 	if it.Space == object.Space {
 		d.board.Changed(ctx, it.onMap())
 	} else {
-		d.depot().changed(ctx, it)
+		host{d}.changed(ctx, it)
 	}
 }

@@ -185,7 +185,7 @@ func (d *desk) run(ctx context.Context) {
 			for _, c := range d.all() {
 				worker.Go(func() { d.people.Introduce(ctx, screen{c}) }) // it may have to wait for the client
 			}
-			if err := d.spool.sweep(false); err != nil {
+			if err := d.spool.Sweep(false); err != nil {
 				d.srv.log.Warn("atak: sweep files", "err", err)
 			}
 		case <-d.over:
@@ -318,7 +318,7 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 		d.named(ctx, c)
 	}
 	switch kind := e.Type; {
-	case d.depot().takes(ctx, c, e):
+	case (host{d}).takes(ctx, c, e):
 	case kind == "t-x-c-t":
 		c.send(d.srv.pong())
 	case kind == "t-x-takp-q":

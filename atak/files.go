@@ -3,16 +3,14 @@ package atak
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"path"
 	"strconv"
-	"strings"
 
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
+	"outrider/atak/depot"
 	"outrider/atak/stream"
 )
 
@@ -29,7 +27,7 @@ func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 	}
 	var f entry
 	if err == nil {
-		f, err = d.spool.find(share.Attr("sha256"))
+		f, err = d.spool.Find(share.Attr("sha256"))
 		if errors.Is(err, ErrNotFound) {
 			err = errors.New("the file was not uploaded to this node; send it again")
 		}
@@ -48,57 +46,14 @@ func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 }
 
 func (d *desk) sendFile(ctx context.Context, device string, to Person, e cot.Event, f entry, ask *cot.Element) error {
-	r, err := d.spool.open(f)
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	var id MessageID
-	once := act("file", e.UID, to)
-	if photo, ok := quickPicture(r, f.Size); ok {
-		body := piped(func(w io.Writer) error { return photo.Write(w, r, f.Size) })
-		id, err = d.depot().sendTyped(ctx, to.In, File{Name: photo.Name, MediaType: photo.MediaType}, once, body)
-		body.Close()
-	} else {
-		id, err = d.user.SendFile(ctx, to.In, f.Name, once, io.NewSectionReader(r, 0, f.Size))
-	}
+	id, err := d.depot().Offer(ctx, string(to.In), f, act("file", e.UID, to))
 	if err != nil {
 		return err
 	}
 	if ask.Attr("ackrequested") == "true" {
-		d.remember(id, sent{device: device, to: to, id: ask.Attr("uid"), file: true, tag: ask.Attr("tag"), of: f})
+		d.remember(MessageID(id), sent{device: device, to: to, id: ask.Attr("uid"), file: true, tag: ask.Attr("tag"), of: f})
 	}
 	return nil
-}
-
-func quickPicture(r io.ReaderAt, size int64) (datapkg.Photo, bool) {
-	m, err := datapkg.Check(r, size)
-	if err != nil {
-		return datapkg.Photo{}, false
-	}
-	return datapkg.Unwrap(r, size, m)
-}
-
-// A pipe yields what a function writes.
-type pipe struct {
-	*io.PipeReader
-	done chan struct{}
-}
-
-func piped(write func(io.Writer) error) pipe {
-	r, w := io.Pipe()
-	p := pipe{r, make(chan struct{})}
-	go func() {
-		defer close(p.done)
-		w.CloseWithError(write(w))
-	}()
-	return p
-}
-
-// Close returns when the function has.
-func (p pipe) Close() {
-	p.PipeReader.Close()
-	<-p.done
 }
 
 // lookAtPackages takes files that came for the user, one at a time, checks
@@ -119,12 +74,12 @@ func (d *desk) lookAtPackages(ctx context.Context) {
 }
 
 func (d *desk) lookAt(ctx context.Context, m Message) {
-	if m.File.MediaType != packageType { // else it was sent, wherever else it lies
-		if kept, err := d.depot().missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size); kept && err == nil {
+	if m.File.MediaType != depot.PackageType { // else it was sent, wherever else it lies
+		if kept, err := d.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size); kept && err == nil {
 			return // clients fetch from a drawer what they want
 		}
 	}
-	f, err := d.fetch(ctx, m)
+	f, err := d.depot().Receive(ctx, heldOf(m), uidOf(m.Peer.ID))
 	switch {
 	case errors.Is(err, datapkg.ErrUnsafe):
 		d.srv.lose(stream.File, stream.Malformed)
@@ -147,57 +102,6 @@ func (d *desk) lookAt(ctx context.Context, m Message) {
 			}
 		}
 	}
-}
-
-// isZip tells whether a device would unpack a file.
-func isZip(f File) bool {
-	ending := strings.ToLower(path.Ext(f.Name))
-	return ending == ".zip" || ending == ".kmz" || ending == ".dpk" || f.MediaType == packageType || f.MediaType == zipType
-}
-
-// harmless tells by what datapkg.Check has said of a file whether a device may have it.
-func harmless(checked error, f File) bool {
-	return checked == nil || errors.Is(checked, datapkg.ErrNoManifest) || errors.Is(checked, datapkg.ErrNoZip) && !isZip(f)
-}
-
-// fetch copies a file that came into the spool, where it can be read at any
-// place, and checks it there. What is no data package gets one around it.
-func (d *desk) fetch(ctx context.Context, m Message) (entry, error) {
-	r, err := d.user.OpenFile(ctx, m.ID)
-	if err != nil {
-		return entry{}, err
-	}
-	defer r.Close()
-	f, err := d.spool.add(entry{Name: m.File.Name, Type: packageType, Creator: uidOf(m.Peer.ID), Tool: "public"}, "", r)
-	if err != nil {
-		return f, err
-	}
-	plain, err := d.spool.open(f)
-	if err != nil {
-		return f, err
-	}
-	defer plain.Close()
-	_, err = datapkg.Check(plain, f.Size) // whatever it is called: a device goes by what it finds
-	if err == nil {
-		return f, nil
-	}
-	if harmless(err, m.File) {
-		body := piped(func(w io.Writer) error { return datapkg.Wrap(w, f.Hash[:32], f.Name, plain, f.Size) })
-		defer body.Close()
-		wrapped, err := d.spool.add(entry{Name: datapkg.FileName(f.Name) + ".zip", Type: packageType, Creator: f.Creator, Tool: "private"}, "", body)
-		return wrapped, errors.Join(err, d.spool.remove(f.Hash))
-	}
-	return f, errors.Join(err, d.spool.remove(f.Hash))
-}
-
-// checkPackage reads a file of the spool as a data package.
-func (d *desk) checkPackage(f entry) (datapkg.Manifest, error) {
-	r, err := d.spool.open(f)
-	if err != nil {
-		return datapkg.Manifest{}, err
-	}
-	defer r.Close()
-	return datapkg.Check(r, f.Size)
 }
 
 // tellAll says something about a message to all clients, under a name of its own.

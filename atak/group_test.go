@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/depot"
 )
 
 func set(e *cot.Element, name, value string) {
@@ -279,14 +280,21 @@ func TestRefusedChangeOfAGroup(t *testing.T) {
 
 func TestGroupsOfDevicesOutlastANewKey(t *testing.T) {
 	path, old, now := filepath.Join(t.TempDir(), "groups", "u"), [32]byte{1}, [32]byte{2}
-	m, err := openMade(path, &spool{key: old})
+	under := func(key [32]byte, earlier ...[32]byte) *spool {
+		s, err := depot.OpenSpool(t.TempDir(), time.Now, key, earlier...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	m, err := openMade(path, under(old))
 	if err == nil {
 		err = m.edit(func(by map[string]madeGroup) { by["g"] = madeGroup{In: "room:1", Device: "d"} })
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, keys := range []*spool{{key: now, earlier: [][32]byte{old}}, {key: now}, {key: old}} {
+	for i, keys := range []*spool{under(now, old), under(now), under(old)} {
 		m, err := openMade(path, keys)
 		if err != nil {
 			t.Fatal(err)

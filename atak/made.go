@@ -1,7 +1,6 @@
 package atak
 
 import (
-	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -52,18 +51,8 @@ func (m *sealedMap[V]) open(path, purpose string, keys *spool) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("atak: read %s: %w", purpose, err)
 	}
-	for i, key := range append([][32]byte{keys.key}, keys.earlier...) {
-		if len(b) < 12 {
-			break
-		}
-		plain, err := (&spool{key: key}).seal(nil, purpose).Open(nil, b[:12], b[12:], nil)
-		if err != nil || json.Unmarshal(plain, &m.by) != nil {
-			continue
-		}
-		if i > 0 { // earlier keys are not kept for ever
-			return m.write(m.by)
-		}
-		break
+	if plain, earlier := keys.Unseal(purpose, b); json.Unmarshal(plain, &m.by) == nil && earlier { // earlier keys are not kept for ever
+		return m.write(m.by)
 	}
 	return nil
 }
@@ -73,9 +62,7 @@ func (m *sealedMap[V]) write(by map[string]V) error {
 	if err = errors.Join(err, os.MkdirAll(filepath.Dir(m.path), 0o700)); err != nil {
 		return fmt.Errorf("atak: keep %s: %w", m.purpose, err)
 	}
-	nonce := make([]byte, 12)
-	rand.Read(nonce) // never fails, says its documentation
-	return writeFile(m.path, m.keys.seal(nil, m.purpose).Seal(nonce, nonce, plain, nil))
+	return writeFile(m.path, m.keys.Seal(m.purpose, plain))
 }
 
 func (m *sealedMap[V]) get(name string) (V, bool) {

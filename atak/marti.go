@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"outrider/atak/datapkg"
+	"outrider/atak/depot"
 	"outrider/atak/mission"
 	"outrider/atak/stream"
 )
@@ -18,12 +19,8 @@ import (
 // The HTTPS interface has the calls that stock clients make. All of it needs a
 // client certificate; what a call shows is what the certificate's user has.
 
-const (
-	packageType = "application/x-zip-compressed"
-	maxFileName = 255              // bytes
-	progress    = time.Minute      // longest pause inside an upload or a download
-	quick       = 15 * time.Second // for all other requests
-)
+// quick bounds a request that carries no file.
+const quick = 15 * time.Second
 
 // A deskHandler serves one user's request.
 type deskHandler func(w http.ResponseWriter, r *http.Request, d *desk) error
@@ -31,34 +28,19 @@ type deskHandler func(w http.ResponseWriter, r *http.Request, d *desk) error
 func (s *Server) routes() *http.ServeMux {
 	m := http.NewServeMux()
 	for pattern, h := range map[string]deskHandler{
-		"GET /Marti/api/version":                     s.version,
-		"GET /Marti/api/version/config":              s.versionConfig,
-		"GET /Marti/api/clientEndPoints":             s.clientEndPoints,
-		"GET /Marti/api/contacts/all":                s.contacts,
-		"GET /Marti/api/groups/all":                  s.listChannels,
-		"PUT /Marti/api/groups/active":               s.setChannels,
-		mission.Prefix:                               s.missions,
-		mission.Prefix + "/":                         s.missions,
-		"GET /Marti/api/cot/xml/{uid}":               latestEvent,
-		"GET /Marti/api/cot/xml/{uid}/all":           s.eventHistory,
-		"GET /Marti/api/cot/sa":                      s.eventHistory,
-		"/Marti/ExportMissionKML":                    s.exportKML,
-		"GET /Marti/TracksKML":                       s.exportKML,
-		"POST /Marti/TracksKML":                      refuseTrack,
-		"GET /Marti/api/groups/groupCacheEnabled":    s.groupCache,
-		"GET /Marti/api/device/profile/connection":   noContent,
-		"GET /Marti/sync/missionquery":               s.missionQuery,
-		"POST /Marti/sync/missionupload":             s.missionUpload,
-		"POST /Marti/sync/upload":                    s.upload,
-		"GET /Marti/sync/content":                    s.content,
-		"GET /Marti/sync/search":                     s.search,
-		"DELETE /Marti/sync/delete":                  s.remove,
-		"GET /Marti/sync/{hash}/metadata":            s.metadata,
-		"PUT /Marti/api/sync/metadata/{hash}/{what}": s.setMetadata,
-		"GET /files/api/config":                      s.filesConfig,
-		"GET /Marti/files/api/config":                s.filesConfig,
+		"GET /Marti/api/version":                   s.version,
+		"GET /Marti/api/version/config":            s.versionConfig,
+		"GET /Marti/api/clientEndPoints":           s.clientEndPoints,
+		"GET /Marti/api/contacts/all":              s.contacts,
+		"GET /Marti/api/groups/all":                s.listChannels,
+		"PUT /Marti/api/groups/active":             s.setChannels,
+		"GET /Marti/api/groups/groupCacheEnabled":  s.groupCache,
+		"GET /Marti/api/device/profile/connection": noContent,
 	} {
 		m.HandleFunc(pattern, s.served(h))
+	}
+	for pattern, call := range depot.Calls() {
+		m.HandleFunc(pattern, s.served(func(w http.ResponseWriter, r *http.Request, d *desk) error { return call(d.depot(), w, r) }))
 	}
 	return m
 }
@@ -94,13 +76,9 @@ var statuses = []struct {
 	status int
 }{
 	{ErrRefused, http.StatusForbidden}, {ErrNotFound, http.StatusNotFound}, {ErrFull, http.StatusInsufficientStorage},
-	{ErrTooLarge, http.StatusRequestEntityTooLarge}, {errStated, http.StatusBadRequest}, {errBad, http.StatusBadRequest},
+	{ErrTooLarge, http.StatusRequestEntityTooLarge}, {depot.ErrBad, http.StatusBadRequest},
 	{datapkg.ErrUnsafe, http.StatusBadRequest},
 }
-
-var errBad = errors.New("bad request")
-
-func bad(format string, args ...any) error { return fmt.Errorf(format+": %w", append(args, errBad)...) }
 
 // statusOf is 0 for an error that is no refusal.
 func statusOf(err error) int {
@@ -122,14 +100,6 @@ func whyRefused(err error) stream.Reason {
 	}[statusOf(err)], stream.Failed)
 }
 
-// refuseCall says no in a chat too: clients show little of an answer.
-func (d *desk) refuseCall(text string) error {
-	for _, c := range d.all() {
-		c.tell(text)
-	}
-	return &Forbidden{text}
-}
-
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Method != http.MethodGet && r.Method != http.MethodHead { // who asks for what is not there has lost nothing
 		kind := stream.File
@@ -146,16 +116,6 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 		s.log.Warn("atak: a request failed", "err", err)
 	}
 	http.Error(w, "the node could not do it; its log has more", http.StatusInternalServerError)
-}
-
-// param finds a query parameter whatever its case: clients differ.
-func param(r *http.Request, name string) string {
-	for k, v := range r.URL.Query() {
-		if strings.EqualFold(k, name) && len(v) > 0 {
-			return v[0]
-		}
-	}
-	return ""
 }
 
 func writeAs(w http.ResponseWriter, contentType string, v any) error {

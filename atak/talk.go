@@ -133,7 +133,7 @@ func (d *desk) addressee(ctx context.Context, c *client, device string, e cot.Ev
 	_, _, mission := e.Dests()
 	switch {
 	case mission:
-		return d.depot().chatRoom(ctx, e)
+		return host{d}.chatRoom(ctx, e)
 	case person:
 	case ours && (text == updatedText || text == kickedText):
 		return to, false, errFixedGroup

@@ -48,23 +48,28 @@ type Files interface {
 	Open(ctx context.Context, in string, f File) (io.ReadCloser, error)
 }
 
-// A Host is the bridge, for one user.
-type Host interface {
+// A Desk is one user's place at the bridge.
+type Desk interface {
 	Store
-	Files
 	Self() Person
 	// Rooms lists the user's rooms; the first is that of everybody.
 	Rooms(ctx context.Context) ([]Room, error)
 	// Person finds somebody by uid, name or callsign.
 	Person(ctx context.Context, word string) (Person, error)
-	// Event finds what the user has on the map.
-	Event(ctx context.Context, uid string) (cot.Event, error)
-	// Unpack takes the data package of a request apart; Stat knows the files then.
-	Unpack(w http.ResponseWriter, r *http.Request) ([]cot.Event, []File, error)
 	// Send gives events to the user's clients for whose uid to says so. The uid is empty
 	// of a client that has not said who it is.
 	Send(to func(uid string) bool, events ...cot.Event)
 	Now() time.Time
+}
+
+// A Host is all that missions need.
+type Host interface {
+	Desk
+	Files
+	// Event finds what the user has on the map.
+	Event(ctx context.Context, uid string) (cot.Event, error)
+	// Unpack takes the data package of a request apart; Stat knows the files then.
+	Unpack(w http.ResponseWriter, r *http.Request) ([]cot.Event, []File, error)
 }
 
 // A Person is a user of the network.

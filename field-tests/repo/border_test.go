@@ -50,6 +50,7 @@ var rows = [][]string{
 	{"atak/geo"},
 	{"atak/object"},
 	{"atak/mission"},
+	{"atak/depot"},
 	{"atak/stream"},
 	{"atak/relay", "atak/feed", "atak/enrol"},
 	{"atak/board"},

@@ -1,4 +1,4 @@
-package atak
+package depot
 
 import (
 	"cmp"
@@ -14,30 +14,31 @@ import (
 	"unicode/utf8"
 
 	"outrider/atak/datapkg"
+	"outrider/atak/mission"
 )
 
-func (s *Server) filesConfig(w http.ResponseWriter, _ *http.Request, _ *desk) error {
+func (h Depot) filesConfig(w http.ResponseWriter, _ *http.Request) error {
 	return writeAs(w, "application/json", map[string]int{"uploadSizeLimit": MaxPackage >> 20})
 }
 
 // missionQuery tells whether a file is here already.
-func (s *Server) missionQuery(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.spool.find(param(r, "hash"))
+func (h Depot) missionQuery(w http.ResponseWriter, r *http.Request) error {
+	f, err := h.Spool.Find(param(r, "hash"))
 	if err != nil {
 		return err
 	}
 	return writeText(w, "text/plain", urlOf(r, f))
 }
 
-func urlOf(r *http.Request, f entry) string {
+func urlOf(r *http.Request, f Entry) string {
 	return "https://" + r.Host + "/Marti/sync/content?hash=" + f.Hash
 }
 
 // missionUpload takes a data package. The answer comes when it is durable.
-func (s *Server) missionUpload(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.take(w, r, param(r, "filename"), param(r, "hash"), true)
+func (h Depot) missionUpload(w http.ResponseWriter, r *http.Request) error {
+	f, err := h.take(w, r, param(r, "filename"), param(r, "hash"), true)
 	if err == nil && param(r, "tool") == "public" {
-		err = d.depot().publish(r.Context(), f)
+		err = h.publish(r.Context(), f)
 	}
 	if err != nil {
 		return err
@@ -45,44 +46,44 @@ func (s *Server) missionUpload(w http.ResponseWriter, r *http.Request, d *desk) 
 	return writeText(w, "text/plain", urlOf(r, f))
 }
 
-func (s *Server) upload(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, err := d.take(w, r, param(r, "name"), param(r, "hash"), false)
+func (h Depot) upload(w http.ResponseWriter, r *http.Request) error {
+	f, err := h.take(w, r, param(r, "name"), param(r, "hash"), false)
 	if err == nil && param(r, "tool") == "public" {
-		err = d.depot().publish(r.Context(), f)
+		err = h.publish(r.Context(), f)
 	}
 	if err != nil {
 		return err
 	}
-	return writeAs(w, "text/json", metadataOf(f, d.self))
+	return writeAs(w, "text/json", metadataOf(f, h.Self()))
 }
 
 // take keeps the body of a request, raw or in a form. What is or must be a
 // data package is checked.
-func (d *desk) take(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (entry, error) {
+func (h Depot) take(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
 	name = path.Base(strings.ReplaceAll(name, "\\", "/")) // a name is no path
 	if name == "." || name == "/" || name == ".." || len(name) > maxFileName || !utf8.ValidString(name) {
-		return entry{}, bad("a file needs a name of 1 to %d bytes", maxFileName)
+		return Entry{}, bad("a file needs a name of 1 to %d bytes", maxFileName)
 	}
 	if isPackage && !strings.Contains(name, ".") {
 		name += ".zip"
 	}
 	body, kind, err := bodyOf(w, r)
 	if err != nil {
-		return entry{}, err
+		return Entry{}, err
 	}
 	if kind == "" || kind == "application/octet-stream" {
 		kind = typeOf(name)
 	}
 	if strings.Contains(param(r, "keywords"), "missionpackage") && !strings.Contains(name, ".") { // as iTAK names its packages
-		name, kind = name+".zip", packageType
+		name, kind = name+".zip", PackageType
 	}
-	f, err := d.spool.add(entry{Name: name, Type: kind, Creator: param(r, "creatorUid"), Tool: cmp.Or(param(r, "tool"), "public"), Room: param(r, "groups")}, hash, body)
+	f, err := h.Spool.add(Entry{Name: name, Type: kind, Creator: param(r, "creatorUid"), Tool: cmp.Or(param(r, "tool"), "public"), Room: param(r, "groups")}, hash, body)
 	if err != nil {
 		return f, err
 	}
-	if isPackage || isZip(File{Name: name, MediaType: kind}) {
-		if _, err := d.checkPackage(f); err != nil && (isPackage || !errors.Is(err, datapkg.ErrNoManifest)) {
-			return f, errors.Join(err, d.spool.remove(f.Hash))
+	if isPackage || isZip(Held{Name: name, Type: kind}) {
+		if _, err := h.checkPackage(f); err != nil && (isPackage || !errors.Is(err, datapkg.ErrNoManifest)) {
+			return f, errors.Join(err, h.Spool.remove(f.Hash))
 		}
 	}
 	return f, nil
@@ -151,11 +152,11 @@ func (b bodyReader) Read(p []byte) (int, error) {
 }
 
 // content sends a file from an offset on; HEAD has the header only.
-func (s *Server) content(w http.ResponseWriter, r *http.Request, d *desk) error {
+func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
 	if err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10 * progress)); err != nil { // a file of a drawer is copied first
 		return err
 	}
-	f, err := d.depot().file(r.Context(), cmp.Or(param(r, "hash"), param(r, "uid")))
+	f, err := h.file(r.Context(), cmp.Or(param(r, "hash"), param(r, "uid")))
 	if err != nil {
 		return err
 	}
@@ -163,25 +164,22 @@ func (s *Server) content(w http.ResponseWriter, r *http.Request, d *desk) error 
 	if err != nil || from < 0 || from > f.Size {
 		return bad("offset must be 0 to the file's size")
 	}
-	file, err := d.spool.open(f)
+	file, err := h.Spool.open(f)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
-	h := w.Header()
-	h.Set("Content-Type", cmp.Or(f.Type, packageType))
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Content-Length", strconv.FormatInt(f.Size-from, 10))
-	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.Name}))
+	head := w.Header()
+	head.Set("Content-Type", cmp.Or(f.Type, PackageType))
+	head.Set("X-Content-Type-Options", "nosniff")
+	head.Set("Content-Length", strconv.FormatInt(f.Size-from, 10))
+	head.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": f.Name}))
 	if r.Method == http.MethodHead {
 		return nil
 	}
 	rc := http.NewResponseController(w)
-	_, err = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from))
-	if err != nil && r.Context().Err() == nil {
-		s.log.Debug("atak: a download broke off", "err", err)
-	}
-	return nil // the header is out
+	_, _ = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from)) // a client sees by the length that it broke off
+	return nil                                                                       // the header is out
 }
 
 type pacedWriter struct {
@@ -197,7 +195,7 @@ func (p pacedWriter) Write(b []byte) (int, error) {
 }
 
 // metadataOf describes a file in the words of the lists.
-func metadataOf(f entry, self Person) map[string]any {
+func metadataOf(f Entry, self mission.Person) map[string]any {
 	return map[string]any{
 		"UID": f.Hash, "Name": f.Name, "Hash": f.Hash, "PrimaryKey": "0", "SubmissionDateTime": f.At.UTC().Format("2006-01-02T15:04:05.000Z"),
 		"SubmissionUser": self.Name, "CreatorUid": f.Creator, "Keywords": []string{"missionpackage"}, "MIMEType": f.Type,
@@ -206,21 +204,21 @@ func metadataOf(f entry, self Person) map[string]any {
 }
 
 // search lists the files that are here for the user, and those in the drawers of their rooms.
-func (s *Server) search(w http.ResponseWriter, r *http.Request, d *desk) error {
-	own, err := d.spool.list()
+func (h Depot) search(w http.ResponseWriter, r *http.Request) error {
+	own, err := h.Spool.list()
 	if err != nil {
 		return err
 	}
-	public, err := d.depot().missions().Public(r.Context())
+	public, err := h.Missions().Public(r.Context())
 	if err != nil {
 		return err
 	}
 	var rows []map[string]any
 	for _, e := range public {
-		rows = append(rows, metadataOf(entryOf(e), Person{Name: e.Author.Name}))
+		rows = append(rows, metadataOf(entryOf(e), e.Author))
 	}
 	for _, f := range own {
-		rows = append(rows, metadataOf(f, d.self))
+		rows = append(rows, metadataOf(f, h.Self()))
 	}
 	tool, uid, found, seen := param(r, "tool"), cmp.Or(param(r, "uid"), param(r, "hash")), []map[string]any{}, map[any]bool{}
 	for _, row := range rows {
@@ -233,20 +231,20 @@ func (s *Server) search(w http.ResponseWriter, r *http.Request, d *desk) error {
 }
 
 // remove takes a file off this node, and out of the drawers that the user has put it in.
-func (s *Server) remove(_ http.ResponseWriter, r *http.Request, d *desk) error {
+func (h Depot) remove(_ http.ResponseWriter, r *http.Request) error {
 	hash := strings.ToLower(param(r, "hash"))
-	if _, _, err := d.depot().describe(r.Context(), hash); err != nil {
+	if _, _, err := h.describe(r.Context(), hash); err != nil {
 		return err
 	}
-	others, err := d.depot().withdraw(r.Context(), hash)
-	if err = cmp.Or(err, d.spool.remove(hash)); err == nil && others {
-		return &Forbidden{"somebody else has put it on the server, and only they take it off"}
+	others, err := h.withdraw(r.Context(), hash)
+	if err = cmp.Or(err, h.Spool.remove(hash)); err == nil && others {
+		return &mission.Refusal{Status: http.StatusForbidden, Text: "somebody else has put it on the server, and only they take it off"}
 	}
 	return err
 }
 
-func (s *Server) metadata(w http.ResponseWriter, r *http.Request, d *desk) error {
-	f, by, err := d.depot().describe(r.Context(), r.PathValue("hash"))
+func (h Depot) metadata(w http.ResponseWriter, r *http.Request) error {
+	f, by, err := h.describe(r.Context(), r.PathValue("hash"))
 	if err != nil {
 		return err
 	}
@@ -255,12 +253,12 @@ func (s *Server) metadata(w http.ResponseWriter, r *http.Request, d *desk) error
 
 // setMetadata takes the tool of a file: a public one goes to everybody. Other notes
 // are accepted and of no effect here, as clients send them unasked.
-func (s *Server) setMetadata(w http.ResponseWriter, r *http.Request, d *desk) error {
+func (h Depot) setMetadata(w http.ResponseWriter, r *http.Request) error {
 	b, err := io.ReadAll(io.LimitReader(r.Body, 257))
 	if err != nil || len(b) > 256 {
 		return bad("the value has more than 256 bytes")
 	}
-	f, err := d.spool.find(r.PathValue("hash"))
+	f, err := h.Spool.Find(r.PathValue("hash"))
 	if err != nil || r.PathValue("what") != "tool" {
 		return err
 	}
@@ -268,8 +266,8 @@ func (s *Server) setMetadata(w http.ResponseWriter, r *http.Request, d *desk) er
 		return bad("the tool is public or private")
 	}
 	// Clients say private of whatever they send to somebody, so that withdraws nothing.
-	if err := d.spool.change(f.Hash, func(f *entry) { f.Tool = string(b) }); err != nil || string(b) == "private" {
+	if err := h.Spool.change(f.Hash, func(f *Entry) { f.Tool = string(b) }); err != nil || string(b) == "private" {
 		return err
 	}
-	return cmp.Or(http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10*progress)), d.depot().publish(r.Context(), f))
+	return cmp.Or(http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10*progress)), h.publish(r.Context(), f))
 }

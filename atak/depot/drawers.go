@@ -1,0 +1,172 @@
+package depot
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"io"
+	"mime"
+	"path"
+	"slices"
+	"strings"
+
+	"outrider/atak/mission"
+)
+
+// zipType is that of a package in a drawer. One of PackageType was sent to be opened.
+const zipType = "application/zip"
+
+func typeOf(name string) string {
+	if isZip(Held{Name: name}) && !strings.EqualFold(path.Ext(name), ".kmz") {
+		return PackageType
+	}
+	kind, _, _ := strings.Cut(mime.TypeByExtension(path.Ext(name)), ";")
+	return cmp.Or(kind, "application/octet-stream")
+}
+
+func fileOf(f Entry) mission.File {
+	return mission.File{Hash: f.Hash, Name: f.Name, Type: f.Type, Size: f.Size, Creator: f.Creator}
+}
+
+func entryOf(e mission.Entry) Entry {
+	return Entry{Hash: e.Hash, Name: e.Name, Type: e.Type, Size: e.Size, Creator: e.Creator, Tool: "public", At: e.Added}
+}
+
+// candidates are the whole files of a room that have the name and size of f.
+func (h Depot) candidates(ctx context.Context, in string, f mission.File) ([]Held, error) {
+	list, err := h.Files(ctx, in)
+	return slices.DeleteFunc(list, func(m Held) bool { return m.Name != f.Name || m.Size != f.Size }), err
+}
+
+func (h Depot) Here(ctx context.Context, in string, f mission.File) bool {
+	list, _ := h.candidates(ctx, in, f) // what cannot be read is not here
+	return len(list) > 0
+}
+
+// locate finds the message that has the bytes of an entry. Only their hash is believed.
+func (h Depot) locate(ctx context.Context, in string, f mission.File) (string, error) {
+	list, err := h.candidates(ctx, in, f)
+	for _, m := range list {
+		r, err := h.OpenFile(ctx, m.ID)
+		if err != nil {
+			continue // it has ended meanwhile
+		}
+		sum := sha256.New()
+		_, err = io.Copy(sum, r)
+		if errors.Join(err, r.Close()) == nil && hex.EncodeToString(sum.Sum(nil)) == f.Hash {
+			return m.ID, nil
+		}
+	}
+	return "", cmp.Or(err, mission.ErrOnItsWay)
+}
+
+func (h Depot) Open(ctx context.Context, in string, f mission.File) (io.ReadCloser, error) {
+	id, err := h.locate(ctx, in, f)
+	if err != nil {
+		return nil, err
+	}
+	return h.OpenFile(ctx, id)
+}
+
+func (h Depot) Stat(ctx context.Context, hash string) (mission.File, error) {
+	f, err := h.file(ctx, hash)
+	return fileOf(f), err
+}
+
+func (h Depot) Share(ctx context.Context, in string, f mission.File) error {
+	if _, err := h.locate(ctx, in, f); !errors.Is(err, mission.ErrOnItsWay) {
+		return err
+	}
+	r, err := h.Spool.open(Entry{Hash: f.Hash, Size: f.Size})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	if f.Type == PackageType {
+		f.Type = zipType
+	}
+	_, err = h.SendFile(ctx, in, Held{Name: f.Name, Type: f.Type}, "", io.NewSectionReader(r, 0, f.Size))
+	return err
+}
+
+// describe finds what is noted of a file, in the spool or in a drawer, and who brought it.
+func (h Depot) describe(ctx context.Context, hash string) (Entry, mission.Person, error) {
+	f, err := h.Spool.Find(hash)
+	if !errors.Is(err, ErrNotFound) {
+		return f, h.Self(), err
+	}
+	found, err := h.Missions().Find(ctx, strings.ToLower(hash))
+	if len(found) == 0 {
+		return f, mission.Person{}, cmp.Or(err, ErrNotFound)
+	}
+	return entryOf(found[0]), found[0].Author, nil
+}
+
+// file finds a file in the spool, or copies it there from a drawer.
+func (h Depot) file(ctx context.Context, hash string) (Entry, error) {
+	f, err := h.Spool.Find(hash)
+	if !errors.Is(err, ErrNotFound) {
+		return f, err
+	}
+	found, fault := h.Missions().Find(ctx, strings.ToLower(hash))
+	for _, e := range found {
+		if f, err = h.copyOut(ctx, e); err == nil {
+			break
+		}
+	}
+	return f, cmp.Or(fault, err)
+}
+
+func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
+	id, err := h.locate(ctx, e.In, e.File)
+	if err != nil {
+		return Entry{}, err
+	}
+	r, err := h.OpenFile(ctx, id)
+	if err != nil {
+		return Entry{}, err
+	}
+	defer r.Close()
+	f := entryOf(e)
+	f.Tool = "private" // it is listed for as long as it is in its drawer
+	if f, err = h.Spool.add(f, e.Hash, r); err != nil {
+		return f, err
+	}
+	if _, err := h.checkPackage(f); !harmless(err, Held{Name: f.Name, Type: f.Type}) {
+		return f, errors.Join(err, h.Spool.remove(f.Hash))
+	}
+	h.Read(ctx, id)
+	return f, nil
+}
+
+// publish puts an upload into the drawer of the room that it is for.
+func (h Depot) publish(ctx context.Context, f Entry) error {
+	rooms, err := h.Rooms(ctx)
+	if err != nil {
+		return err
+	}
+	i := slices.IndexFunc(rooms, func(r mission.Room) bool { return f.Room == "" || r.Name == f.Room })
+	if i < 0 {
+		return h.refuse("“" + f.Name + "” is on the server for your own devices only: you are in no group of that name.")
+	}
+	if err = mission.DrawerOf(h, rooms[i].In).Add(ctx, h, fileOf(f)); err != nil {
+		h.Tell("“" + f.Name + "” is on the server for your own devices only: " + err.Error())
+	}
+	return err
+}
+
+// withdraw takes the user's entries of a file out of the drawers of rooms, and tells
+// whether there are others.
+func (h Depot) withdraw(ctx context.Context, hash string) (others bool, err error) {
+	list, err := h.Missions().Public(ctx)
+	for _, e := range list {
+		if e.Hash == hash && e.Author != h.Self() {
+			others = true
+		} else if e.Hash == hash {
+			err = errors.Join(err, mission.DrawerOf(h, e.In).Remove(ctx, hash))
+		}
+	}
+	return others, err
+}

@@ -1,0 +1,168 @@
+package depot
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"outrider/atak/cot"
+	"outrider/atak/datapkg"
+	"outrider/atak/mission"
+)
+
+// Offer sends an upload to a conversation, and returns its message. A quick picture goes
+// as its photo.
+func (h Depot) Offer(ctx context.Context, to string, f Entry, once string) (string, error) {
+	r, err := h.Spool.open(f)
+	if err != nil {
+		return "", err
+	}
+	defer r.Close()
+	photo, ok := quickPicture(r, f.Size)
+	if !ok {
+		return h.SendFile(ctx, to, Held{Name: f.Name, Type: PackageType}, once, io.NewSectionReader(r, 0, f.Size))
+	}
+	body := piped(func(w io.Writer) error { return photo.Write(w, r, f.Size) })
+	defer body.Close()
+	return h.SendFile(ctx, to, Held{Name: photo.Name, Type: photo.MediaType}, once, body)
+}
+
+func quickPicture(r io.ReaderAt, size int64) (datapkg.Photo, bool) {
+	m, err := datapkg.Check(r, size)
+	if err != nil {
+		return datapkg.Photo{}, false
+	}
+	return datapkg.Unwrap(r, size, m)
+}
+
+// A pipe yields what a function writes.
+type pipe struct {
+	*io.PipeReader
+	done chan struct{}
+}
+
+func piped(write func(io.Writer) error) pipe {
+	r, w := io.Pipe()
+	p := pipe{r, make(chan struct{})}
+	go func() {
+		defer close(p.done)
+		w.CloseWithError(write(w))
+	}()
+	return p
+}
+
+// Close returns when the function has.
+func (p pipe) Close() {
+	p.PipeReader.Close()
+	<-p.done
+}
+
+// isZip tells whether a device would unpack a file.
+func isZip(f Held) bool {
+	ending := strings.ToLower(path.Ext(f.Name))
+	return ending == ".zip" || ending == ".kmz" || ending == ".dpk" || f.Type == PackageType || f.Type == zipType
+}
+
+// harmless tells by what datapkg.Check has said of a file whether a device may have it.
+func harmless(checked error, f Held) bool {
+	return checked == nil || errors.Is(checked, datapkg.ErrNoManifest) || errors.Is(checked, datapkg.ErrNoZip) && !isZip(f)
+}
+
+// Receive copies a file that came into the spool, where it can be read at any
+// place, and checks it there. What is no data package gets one around it.
+func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) {
+	r, err := h.OpenFile(ctx, m.ID)
+	if err != nil {
+		return Entry{}, err
+	}
+	defer r.Close()
+	f, err := h.Spool.add(Entry{Name: m.Name, Type: PackageType, Creator: from, Tool: "public"}, "", r)
+	if err != nil {
+		return f, err
+	}
+	plain, err := h.Spool.open(f)
+	if err != nil {
+		return f, err
+	}
+	defer plain.Close()
+	_, err = datapkg.Check(plain, f.Size) // whatever it is called: a device goes by what it finds
+	if err == nil {
+		return f, nil
+	}
+	if harmless(err, m) {
+		body := piped(func(w io.Writer) error { return datapkg.Wrap(w, f.Hash[:32], f.Name, plain, f.Size) })
+		defer body.Close()
+		wrapped, err := h.Spool.add(Entry{Name: datapkg.FileName(f.Name) + ".zip", Type: PackageType, Creator: f.Creator, Tool: "private"}, "", body)
+		return wrapped, errors.Join(err, h.Spool.remove(f.Hash))
+	}
+	return f, errors.Join(err, h.Spool.remove(f.Hash))
+}
+
+// checkPackage reads a file of the spool as a data package.
+func (h Depot) checkPackage(f Entry) (datapkg.Manifest, error) {
+	r, err := h.Spool.open(f)
+	if err != nil {
+		return datapkg.Manifest{}, err
+	}
+	defer r.Close()
+	return datapkg.Check(r, f.Size)
+}
+
+func (h Depot) Event(ctx context.Context, uid string) (cot.Event, error) {
+	events, err := h.things(ctx)
+	if i := slices.IndexFunc(events, func(e cot.Event) bool { return e.UID == uid }); i >= 0 {
+		return events[i], nil
+	}
+	return cot.Event{}, cmp.Or[error](err, &mission.Refusal{Status: http.StatusNotFound, Text: "this node knows nothing of that uid: send the event first, with the mission as its dest"})
+}
+
+// things are the objects of the map and of the missions.
+func (h Depot) things(ctx context.Context) ([]cot.Event, error) {
+	objects, err := h.Objects(ctx)
+	if err != nil {
+		return nil, err
+	}
+	marks, err := h.Missions().Events(ctx)
+	return append(objects, marks...), err
+}
+
+func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Event, files []mission.File, err error) {
+	f, err := h.take(w, r, "mission.zip", "", true)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer func() { err = errors.Join(err, h.Spool.remove(f.Hash)) }()
+	zip, err := h.Spool.open(f)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer zip.Close()
+	m, err := datapkg.Check(zip, f.Size)
+	if err != nil || len(m.Entries) > mission.MaxContents {
+		return nil, nil, cmp.Or(err, bad("a package for a mission has %d entries at most", mission.MaxContents))
+	}
+	left := int64(maxMarksOfPackage)
+	err = datapkg.Each(zip, f.Size, m, func(in datapkg.Entry, r io.Reader) error {
+		if !strings.EqualFold(path.Ext(in.Path), ".cot") {
+			f, err := h.Spool.add(Entry{Name: path.Base(in.Path), Type: typeOf(in.Path), Tool: "private"}, "", r)
+			files = append(files, fileOf(f))
+			return err
+		}
+		b, err := io.ReadAll(io.LimitReader(r, left))
+		left -= int64(len(b))
+		e, fault := cot.ParseXML(b)
+		if events = append(events, e); fault != nil {
+			return bad("an event of the package is none, or all have more than %d bytes", maxMarksOfPackage)
+		}
+		return err
+	})
+	return events, files, err
+}
+
+// maxMarksOfPackage bounds the events of one package, which are in memory together.
+const maxMarksOfPackage = 4 << 20
