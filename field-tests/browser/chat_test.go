@@ -47,10 +47,10 @@ func TestSendAndFollowStates(t *testing.T) {
 		t.Fatalf("the node has %d messages", n)
 	}
 	st.must(st.WaitState(text, "queued"))
-	for _, state := range []string{"waiting-for-keys", "carried", "at-core", "at-node"} {
+	for state, words := range map[string]string{"waiting-for-keys": "waits for their key", "carried": "on its way", "at-core": "at the core", "at-node": "at their node"} {
 		st.s.Update(m.ID, func(m *fakeapi.Message) { m.State = state })
 		st.must(st.WaitState(text, state))
-		if got := eval[string](st, plainText(`document.querySelector('.message .word')`)); got != state {
+		if got := eval[string](st, plainText(`document.querySelector('.message .word')`)); got != words {
 			t.Errorf("state %s is called %q", state, got)
 		}
 	}
