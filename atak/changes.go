@@ -55,6 +55,7 @@ func (c *changes) take() []Item {
 // ItemChanged tells that an item of a user is new, replaced, deleted or over, or that a
 // personal one has come further. It never blocks.
 func (s *Server) ItemChanged(user PersonID, it Item) {
+	s.overhearItem(user, it)
 	s.mu.Lock()
 	d := s.desks[user]
 	s.mu.Unlock()

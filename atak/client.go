@@ -136,6 +136,9 @@ func (c *client) read(ctx context.Context) {
 				c.tellOnce("malformed", text)
 			}
 		default:
+			if e.Type == "b-t-f-r" {
+				e.UID = srv.gates.Load().ownID(c, e.UID)
+			}
 			c.desk.handle(ctx, c, e)
 		}
 	}
@@ -212,8 +215,12 @@ func (c *client) turnAway(ctx context.Context, why string) {
 	writer.Wait()
 }
 
-// send queues an event.
-func (c *client) send(e cot.Event) { c.put(stream.Pack(e)) }
+// send queues an event, unless the client has it from a feed.
+func (c *client) send(e cot.Event) {
+	if !c.desk.srv.gates.Load().has(c, &e) {
+		c.put(stream.Pack(e))
+	}
+}
 
 // put queues an event that other clients may get too. A client that takes nothing is
 // closed: what it missed is given to it when it returns.

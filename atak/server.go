@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -26,6 +27,7 @@ type Server struct {
 	listens func() // closes ready
 	tag     string // of _flow-tags_: an event that carries it has been here
 	ready   chan struct{}
+	gates   atomic.Pointer[gates] // nil without feeds
 	losses  stream.Losses
 
 	mu       sync.Mutex
@@ -280,6 +282,7 @@ func (s *Server) newDesk(user User) (*desk, error) {
 // Update tells that a message of a user is new or has changed. It never
 // blocks.
 func (s *Server) Update(user PersonID, m Message) {
+	s.overhear(user, m)
 	s.mu.Lock()
 	d := s.desks[user]
 	s.mu.Unlock()

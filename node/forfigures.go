@@ -16,6 +16,7 @@ func (n *member) forFigures() figures.Member {
 			n.coreHealth(h)
 			tak := n.bridge.Stats()
 			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.bridge.Losses()
+			h.TAKFeeds = n.bridge.Feeds()
 			h.Calls, h.Archives, h.Carry = n.calls.Health(), archive.Health(n.chat.ArchiveHealth()), n.lastCarry.Load()
 		},
 	}

@@ -3,8 +3,8 @@
 //
 // What the package promises:
 //
-//   - Nothing leaves unless the feed's settings ask for it and, at the moment it
-//     leaves, a policy names the group.
+//   - Nothing leaves unless the feed's settings ask for it and a policy names the
+//     group, both when the gateway hears it and when it leaves.
 //   - What came by a way does not go back by it, and what a node has sent no node takes in.
 //   - A feed speaks for nobody of the network, and to nobody but its group.
 //   - What a feed costs the mesh is bounded by its settings, whatever it is sent.
@@ -16,6 +16,7 @@ import (
 	"context"
 	"crypto/tls"
 	"log/slog"
+	"strconv"
 	"sync"
 	"time"
 
@@ -33,7 +34,17 @@ type Node interface {
 	// Devices returns the node's connected clients: by the uid of each its user's.
 	Devices() map[string]string
 	// Spare makes the node ask, until stop is called, before it gives a client an event.
-	Spare(has func(device string, e *cot.Event) bool) (stop func())
+	Spare(Asker) (stop func())
+}
+
+// An Asker knows what a device hears by itself. Of a position or an object it says whether
+// the device has it. A chat is never kept back, for a datagram may be lost: chatID, if not
+// empty, is the id under which the device may have it, and by which it knows it again.
+type Asker func(device string, e *cot.Event) (has bool, chatID string)
+
+// ChatID names a text of the network alike on all nodes.
+func ChatID(from string, sent time.Time, text string) string {
+	return strconv.FormatUint(uint64(digestOf(from, strconv.FormatInt(sent.Unix(), 10), text)), 16)
 }
 
 // A Group is one group or room as one user has it. Every call fails while the user
@@ -57,6 +68,7 @@ type Word struct {
 	cot.Event
 	Group string // its id
 	From  string // the uid of who said it
+	Clear bool   // a policy let the group leave when the gateway heard it
 }
 
 // A Feed is one entry of the settings at work.
@@ -131,7 +143,7 @@ func (f *Feed) Fault() string {
 }
 
 // look finds out how the feed's group stands, and notes it.
-func (f *Feed) look(ctx context.Context, g Group) (id string, out bool) {
+func (f *Feed) look(ctx context.Context, g Group) (id string) {
 	id, clear, err := g.Look(ctx)
 	if err == nil && f.Out && !clear {
 		err = errNotClear
@@ -139,7 +151,7 @@ func (f *Feed) look(ctx context.Context, g Group) (id string, out bool) {
 	if ctx.Err() == nil {
 		f.note(err)
 	}
-	return id, f.Out && err == nil
+	return id
 }
 
 // every calls do now, and then again and again until ctx ends.

@@ -48,6 +48,13 @@ func (f *Feed) newIntake(g Group) *intake {
 	in := &intake{Feed: f, group: g, near: newLane(time.Second/time.Duration(f.Rate), f.Rate), words: newLane(wordsEvery, wordsBurst)}
 	if in.last.keep = memoryTime; f.Mesh > 0 {
 		in.far = newLane(time.Minute/time.Duration(f.Mesh), min(f.Mesh, meshBurst))
+		in.far.ended = func(j job) bool { // a track that its source has lost is not worth the air
+			lost := stream.IsPosition(&j.Event) && time.Since(j.came) > max(j.Span(), leastSpan)
+			if lost {
+				f.Losses.Add(stream.Position, stream.Thinned, 1)
+			}
+			return lost
+		}
 	}
 	return in
 }

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -49,7 +50,6 @@ type lan struct {
 
 	mu        sync.Mutex
 	id        string // of the group; empty while the node cannot speak there
-	sends     bool
 	peers     map[digest]peer
 	claimed   memory[digest, struct{}]   // by others
 	claims    []dated[digest]            // ours, of late
@@ -108,10 +108,10 @@ func (l *lan) run(ctx context.Context) {
 	})
 	beside.Go(func() {
 		every(ctx, lookTime, func() {
-			id, out := l.look(ctx, l.group)
+			id := l.look(ctx, l.group)
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.id, l.sends = id, out
+			l.id = id
 			l.hurry()
 		})
 	})
@@ -153,6 +153,10 @@ func (l *lan) emit(ctx context.Context, j job) {
 		l.Losses.Add(kindOf(&j.Event), stream.TooLarge, 1)
 	case l.send(to, j.XML()) != nil: // XML is what every client reads
 		l.Losses.Add(kindOf(&j.Event), stream.Failed, 1)
+	default:
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.claim(&j.Event, false)
 	}
 }
 
@@ -256,14 +260,13 @@ func (l *lan) step() (wait time.Duration, waits bool) {
 	l.noteClients(l.own)
 	kept := l.held[:0]
 	for _, h := range l.held {
-		size := h.size
+		l.heldBytes -= h.size
 		if now.Before(h.due) || l.decide(&h) {
 			if kept = append(kept, h); !waits || h.due.Sub(now) < wait {
 				wait, waits = h.due.Sub(now), true
 			}
-			size -= h.size
+			l.heldBytes += h.size
 		}
-		l.heldBytes -= size
 	}
 	clear(l.held[len(kept):])
 	l.held = kept
@@ -284,7 +287,7 @@ func (l *lan) beacons() (out [][]byte) {
 	l.claims = slices.DeleteFunc(l.claims, func(c dated[digest]) bool { return time.Since(c.at) > holdTime })
 	l.claims = l.claims[max(0, len(l.claims)-8*maxClaims):]
 	for rest := l.claims; len(rest) > 0 || len(out) == 0; {
-		b := beacon{group: l.hide(""), node: l.self, out: l.sends, devices: l.own}
+		b := beacon{group: l.hide(""), node: l.self, out: l.Out, devices: l.own}
 		for ; len(rest) > 0 && len(b.claims) < maxClaims; rest = rest[1:] {
 			b.claims = append(b.claims, rest[0].value)
 		}
@@ -299,22 +302,31 @@ func (l *lan) decide(h *held) (longer bool) {
 		return false
 	}
 	position, rank := stream.IsPosition(&h.Event), l.rank(h.in)
-	claim := l.hide(strconv.FormatBool(h.in) + strconv.FormatUint(uint64(versionOf(&h.Event)), 16))
 	switch {
-	case position && rank > 0, l.claimed.has(claim) && (rank > 0 || !isAlert(&h.Event)): // an alert may be raised anew
+	case position && rank > 0, l.claimed.has(l.claimOf(&h.Event, h.in)) && (rank > 0 || !isAlert(&h.Event)): // an alert may be raised anew
 		return false
 	case !h.settled && rank > 0:
 		h.settled, h.due = true, h.due.Add(time.Duration(rank)*holdTime)
 		return true
 	case h.in:
 		l.carry(h.job)
+		l.claim(&h.Event, true)
 	default:
 		l.queue(h.job)
 	}
-	if !position && (h.in || l.sends) {
-		l.claims, l.urgent = append(l.claims, dated[digest]{claim, time.Now()}), true
-	}
 	return false
+}
+
+func (l *lan) claimOf(e *cot.Event, in bool) digest {
+	return l.hide(strconv.FormatBool(in) + strconv.FormatUint(uint64(versionOf(e)), 16))
+}
+
+// claim tells the other nodes that an event has crossed.
+func (l *lan) claim(e *cot.Event, in bool) {
+	if !stream.IsPosition(e) && l.id != "" {
+		l.claims = append(l.claims, dated[digest]{l.claimOf(e, in), time.Now()})
+		l.hurry()
+	}
 }
 
 // settle tells whether an event has to cross at all.
@@ -343,7 +355,7 @@ func (l *lan) settle(h *held) bool {
 		l.said.set(key, max(0, n-1))
 		return n == 0
 	}
-	if h.UID != h.from {
+	if !strings.HasPrefix(h.UID, h.from) {
 		return true
 	}
 	for _, client := range l.clients {
@@ -354,10 +366,24 @@ func (l *lan) settle(h *held) bool {
 	return true
 }
 
-// hasHeard tells whether a client has had an event from the LAN itself.
-func (l *lan) hasHeard(device string, e *cot.Event) bool {
+// hasHeard is the LAN's Asker.
+func (l *lan) hasHeard(device string, e *cot.Event) (has bool, chatID string) {
 	l.mu.Lock()
 	present := device != "" && l.present.has(digestOf(device))
 	l.mu.Unlock()
-	return present && !isAlert(e) && l.cameBefore(e) // of an alert rather one too many
+	switch {
+	case !present, isAlert(e): // of an alert rather one too many
+		return false, ""
+	case e.Type != chatType:
+		return l.cameBefore(e), ""
+	case e.Find("__chat").Attr("id") == device: // for it alone
+		return false, ""
+	}
+	l.outlet.mu.Lock()
+	id, quoted := l.quotes.get(digestOf(textOf(e)))
+	l.outlet.mu.Unlock()
+	if !quoted && l.Out {
+		id = ChatID(e.Find("link").Attr("uid"), e.Time, textOf(e))
+	}
+	return false, id
 }

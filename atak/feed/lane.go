@@ -20,6 +20,7 @@ const (
 type job struct {
 	cot.Event
 	size  int
+	came  time.Time         // into its lane
 	group string            // the id of the group it was said in, if it leaves
 	tell  func(text string) // nil where nobody can be told
 }
@@ -30,6 +31,7 @@ type lane struct {
 	every time.Duration
 	burst int
 	wake  chan struct{}
+	ended func(job) bool // it needs no turn any more; may be nil
 
 	mu    sync.Mutex
 	order []string // what is said once, then what is repeated
@@ -46,6 +48,7 @@ func newLane(every time.Duration, burst int) *lane {
 // an older event of the same thing, or, when the lane is full, the last in it.
 func (l *lane) put(j job, first bool) (out []job, full bool) {
 	key := thingOf(&j.Event)
+	j.came = time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if old, waits := l.by[key]; waits {
@@ -111,6 +114,9 @@ func (l *lane) run(ctx context.Context, do func(job)) {
 			case <-l.wake:
 			case <-ctx.Done():
 			}
+			continue
+		}
+		if l.ended != nil && l.ended(j) {
 			continue
 		}
 		if rested := time.Now().Add(-time.Duration(l.burst-1) * l.every); next.Before(rested) {

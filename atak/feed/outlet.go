@@ -19,10 +19,10 @@ type outlet struct {
 	out *lane
 
 	mu     sync.Mutex
-	heard  memory[digest, heard]    // by thing
-	quotes memory[digest, struct{}] // chats that were heard, as the group gets them
-	sent   memory[digest, digest]   // the version of each thing
-	alerts map[string]job           // that stand
+	heard  memory[digest, heard]  // by thing
+	quotes memory[digest, string] // the ids of chats that were heard, by the text that the group gets
+	sent   memory[digest, digest] // the version of each thing
+	alerts map[string]job         // that stand
 }
 
 type heard struct {
@@ -35,10 +35,17 @@ type heard struct {
 func (f *Feed) newOutlet(said func(Word)) *outlet {
 	o := &outlet{out: newLane(time.Second/time.Duration(f.Rate), f.Rate), alerts: make(map[string]job)}
 	o.heard.keep, o.quotes.keep, o.sent.keep = memoryTime, memoryTime, memoryTime
-	if !f.Out {
-		said = nil
+	hear := func(w Word) {
+		if w.Clear {
+			said(w)
+		} else if !o.cameBefore(&w.Event) {
+			f.Losses.Add(kindOf(&w.Event), stream.Forbidden, 1)
+		}
 	}
-	o.intake = f.newIntake(f.Node.Gateway(f.Group, said))
+	if !f.Out {
+		hear = nil
+	}
+	o.intake = f.newIntake(f.Node.Gateway(f.Group, hear))
 	return o
 }
 
@@ -47,7 +54,7 @@ func (o *outlet) came(e *cot.Event) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if e.Type == chatType {
-		o.quotes.set(digestOf(quote(e)), struct{}{})
+		o.quotes.set(digestOf(quote(e)), e.Find("__chat").Attr("messageId"))
 	} else {
 		o.heard.set(digestOf(thingOf(e)), heard{e.Time, stream.IsPosition(e) || isAlert(e), e.Type == deletion})
 	}

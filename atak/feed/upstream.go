@@ -31,14 +31,11 @@ const (
 // the server is away.
 func (f *Feed) upstream(ctx context.Context) {
 	var o *outlet
-	made := make(chan struct{})
 	o = f.newOutlet(func(w Word) {
-		<-made
 		if j, ok := o.news(w); ok {
 			o.queue(j)
 		}
 	})
-	close(made)
 	var beside sync.WaitGroup
 	defer o.group.Close()
 	defer beside.Wait()

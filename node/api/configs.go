@@ -80,6 +80,7 @@ type ConfigState struct {
 	ComplianceName  string // empty: it has not arrived at this node
 
 	Rooms, NetworkRooms []string // titles of default rooms
+	Clear               []string // those that may leave unsealed
 }
 
 // NewConfig asks for the next version of a group's policy. What is nil is as
@@ -102,6 +103,7 @@ type NewConfig struct {
 	AdminPassword   []byte
 
 	Rooms, NetworkRooms []string // titles of default rooms
+	Clear               []string // those that may leave unsealed
 }
 
 // IssuedConfig is one version that was issued here.
@@ -136,7 +138,7 @@ func configView(c ConfigState) wire.Config {
 	out := wire.Config{
 		Group: c.Group, Sequence: c.Sequence, Source: c.Source, Issued: wire.At(c.Issued), Expires: wire.At(c.Expires), PastDays: c.PastDays, Files: c.Files, Location: c.Location,
 		Seen: c.Seen, Conflict: c.Conflict, Unverified: c.Unverified, Later: c.Later, Members: configUserViews(c.Members),
-		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms,
+		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms, Clear: c.Clear,
 	}
 	if !c.Compliance.IsZero() {
 		out.Compliance, out.Reader = c.Compliance.String(), c.ComplianceName
@@ -244,7 +246,7 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 	}
 	out, err := c.configs.IssueConfig(r.Context(), NewConfig{
 		Group: in.Group, Members: in.Members, Files: in.Files, Location: in.Location, Compliance: in.Compliance,
-		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms,
+		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear,
 		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
 		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
 	})

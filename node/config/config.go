@@ -85,6 +85,7 @@ type ATAK struct {
 	ShareWith    []string `toml:"share_with"`
 	IntervalS    int      `toml:"interval_s"`
 	TLS12        bool     `toml:"tls12"`
+	Feeds        []string `toml:"feeds"`
 }
 
 // Calls is where the media of calls meets.
@@ -130,7 +131,7 @@ func Default() Config {
 		Mesh:          Mesh{Listen: []string{"0.0.0.0:7411"}, Advertise: []string{}},
 		Page:          Page{Listen: []string{"127.0.0.1:7480"}, AllowedHosts: []string{}, MDNS: true, CAPort: portPageCA, LockAfter: "1h"},
 		Store:         Store{LimitMB: 2048, FilesLimitMB: 8192, ReservePercent: 30, FreeFloorMB: 256},
-		ATAK:          ATAK{Listen: "0.0.0.0", ListenHTTPS: "0.0.0.0", ShareWith: []string{"*"}, IntervalS: 30},
+		ATAK:          ATAK{Listen: "0.0.0.0", ListenHTTPS: "0.0.0.0", ShareWith: []string{"*"}, IntervalS: 30, Feeds: []string{}},
 		Core:          Core{Servers: []string{}, Pins: []string{}},
 		Calls:         Calls{Enabled: true},
 		Log:           Log{Level: "info", Format: "text"},

@@ -93,6 +93,9 @@ var Fields = []Field{
 	{"atak.tls12", "true or false",
 		"Takes TLS 1.2 from old clients too. It shows their certificates to whoever\n" +
 			"listens; with one of them and this node's disk that user's mail can be read."},
+	{"atak.feeds", "list of WAY://WHERE?name=NAME&group=TITLE, at most 16",
+		"Sources of many tracks (tls, tcp, udp), a LAN's multicast, or a TAK server to\n" +
+			"join, each for one group. See outrider help feeds."},
 
 	{"calls.enabled", "true or false",
 		"Whether users of this node can call each other. The port is open while\n" +

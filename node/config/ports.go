@@ -36,7 +36,9 @@ type Port struct {
 }
 
 // spare says whether the node does without the port where another socket has it.
-func (p Port) spare() bool { return p.Name == portAnnounce || p.Name == atakEnroll }
+func (p Port) spare() bool {
+	return p.Name == portAnnounce || p.Name == atakEnroll || p.Name == portMulticast
+}
 
 // Outside says whether other machines have to reach the port, so that a
 // firewall must let it in.
@@ -96,11 +98,11 @@ func (c Config) atakPorts() []Port {
 	}
 	stream, https := c.ATAKAddrs()
 	enroll := c.ATAKEnrollAddr()
-	return []Port{
+	return append([]Port{
 		{"atak", "tcp", stream.Port(), stream.Addr(), "atak.listen", true, "events of TAK clients, TLS"},
 		{"atak-https", "tcp", https.Port(), https.Addr(), "atak.listen_https", true, "files of TAK clients, TLS"},
 		{atakEnroll, "tcp", enroll.Port(), enroll.Addr(), "atak.listen_enroll", true, "certificates for TAK clients, TLS; open while a one-time password is good"},
-	}
+	}, c.feedPorts()...)
 }
 
 func (c Config) pagePorts() []Port {
@@ -155,7 +157,7 @@ const (
 // does little harm: it is bound for minutes at a time, when somebody asks, or
 // hears of neighbours that are found in other ways too.
 func (c Config) Rare(p Port) bool {
-	return p.Name == pageCA && !c.Page.CA || p.spare()
+	return p.Name == pageCA && !c.Page.CA || p.spare() && p.Name != portMulticast
 }
 
 const useCA = "hands out the page's CA certificate and nothing else, when asked for"
@@ -180,6 +182,9 @@ func (c Config) NextPort(n uint16) uint16 {
 	stream, https := c.ATAKAddrs()
 	metrics, _ := c.MetricsAddr()
 	taken := []uint16{uint16(c.Page.CAPort), c.GossipAddr().Port(), c.CallsAddr().Port(), stream.Port(), https.Port(), c.ATAKEnrollAddr().Port(), metrics.Port()}
+	for _, p := range c.feedPorts() {
+		taken = append(taken, p.Port)
+	}
 	for _, l := range c.Page.Listeners() {
 		taken = append(taken, l.Addr.Port())
 	}

@@ -65,6 +65,7 @@ func (c Config) Validate() error {
 	if c.ATAK.ListenEnroll != "" {
 		v.addrs("atak.listen_enroll", []string{c.ATAK.ListenEnroll}, tak.PortEnroll)
 	}
+	v.feeds(c.ATAK.Feeds)
 	v.count("atak.share_with", len(c.ATAK.ShareWith), 0, shareMax)
 	v.within("atak.interval_s", c.ATAK.IntervalS, 1, 3600)
 	if c.Calls.Listen != "" {

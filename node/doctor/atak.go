@@ -38,6 +38,11 @@ func checkATAK(ctx context.Context, e Env) (out []Finding) {
 	if n := e.Running.TAKOldTLS; n > 0 {
 		out = append(out, found("atak-client-old-tls", "count", number(n)))
 	}
+	for _, f := range e.Running.TAKFeeds {
+		if f.Fault != "" {
+			out = append(out, found("atak-feed", "name", f.Name, "why", f.Fault))
+		}
+	}
 	if what := lossesOf(e.Running.TAKLosses); what != "" {
 		out = append(out, found("atak-losses", "what", what))
 	}
@@ -60,6 +65,9 @@ func knockATAK(ctx context.Context, at netip.AddrPort) []Finding {
 	}
 	return nil
 }
+
+// A Feed is one of the TAK bridge.
+type Feed struct{ Name, Fault string }
 
 // A Loss counts what the TAK bridge has refused or shed.
 type Loss struct {

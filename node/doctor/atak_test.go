@@ -61,6 +61,12 @@ func TestL03ATAK(t *testing.T) {
 	if !find("atak-losses") || lossesOf(e.Running.TAKLosses) != "2 chat (forbidden)" {
 		t.Errorf("a refused chat is not seen: %q", lossesOf(e.Running.TAKLosses))
 	}
+	if e.Running.TAKFeeds = []Feed{{"planes", ""}}; find("atak-feed") {
+		t.Error("a feed that works is a finding")
+	}
+	if e.Running.TAKFeeds[0].Fault = "no gateway"; !find("atak-feed") {
+		t.Error("a feed that does not work is not seen")
+	}
 	e.Running.TAKRefused = 0
 	if find("atak-refused") {
 		t.Error("turned away, and nobody was")

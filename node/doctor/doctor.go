@@ -97,6 +97,7 @@ type Running struct {
 	TAKOldTLS uint64
 	// TAKLosses counts what the bridge has refused or shed.
 	TAKLosses []Loss
+	TAKFeeds  []Feed
 	// ClockHidden: the node may not ask the kernel how the clock is kept.
 	ClockHidden bool
 }

@@ -98,6 +98,7 @@ var Kinds = []Kind{
 	{"atak-refused", Warning, "{count} connections to the TAK bridge were turned away for want of a certificate that is good here.", "A client whose certificate was withdrawn or is of another node must be enrolled again: `outrider atak enroll NAME`, and import the new zip."},
 	{"atak-client-old-tls", Warning, "{count} connections of TAK clients were turned away: they speak no TLS 1.3.",
 		"Update the client. If there is no newer one, set tls12 = true below [atak]: whoever listens then sees the client's certificate."},
+	{"atak-feed", Warning, "The feed {name} does not do all it should: {why}.", "See atak.feeds in outrider.toml, and `outrider help feeds`."},
 	{"atak-losses", Warning, "The TAK bridge has refused or shed since the start: {what}.", "The handbook's page on feeds says what each reason means (`outrider help feeds`)."},
 	{"atak-ca-damaged", Fault, "The TAK bridge's CA in {dir} cannot be used.", "Put back a copy of {dir}. Without one remove the folder, start the node anew, and enrol every TAK client again (`outrider atak enroll`)."},
 	{"atak-silent", Fault, "The TAK bridge on {address} does not answer: {why}.", "See the node's log; another program may have the port (`outrider config check`)."},

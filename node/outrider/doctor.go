@@ -162,6 +162,9 @@ func (a *app) runningNode(ctx context.Context, dir string) doctor.Running {
 	}
 	r.Core, r.TAKRefused, r.Disk = a.coreOf(ctx), h.TAKRefused, h.Store.Failing
 	r.TAKOldTLS, r.ClockHidden = h.TAKOldTLS, h.Clock.Hidden
+	for _, f := range h.TAKFeeds {
+		r.TAKFeeds = append(r.TAKFeeds, doctor.Feed(f))
+	}
 	for _, l := range h.TAKLosses {
 		r.TAKLosses = append(r.TAKLosses, doctor.Loss(l))
 	}

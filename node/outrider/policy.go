@@ -30,6 +30,7 @@ var configDesk func(ctx context.Context, dir string, use func(api.Configs) error
 // configFlags are the flags of config new and config push.
 type configFlags struct {
 	members                 []string
+	clear                   []string
 	rooms, networkRooms     []string
 	files, location, atak   string
 	readReceipts, previews  string
@@ -142,6 +143,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringVar(&f.atak, "atak", "", "on or off: TAK clients")
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
 	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "the same for a room of everybody in the network")
+	fl.StringArrayVar(&f.clear, "in-the-clear", nil, "title of such a room that feeds may send on unsealed; all of them; none: no room")
 	fl.StringVar(&f.compliance, "compliance", "", "the user who archives everything, name or id; none: nobody")
 	fl.StringVar(&f.ttl, "ttl", "", "how long it can be applied, for example 36h or 5d (default 7d; with a reader 24h; pushed: no end)")
 	fl.StringVar(&f.maxAge, "max-age", "", "refuse it when older than this by any time an admin has signed, whatever the clock says")
@@ -150,7 +152,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 
 // request turns flags into what is asked of the API.
 func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig, err error) {
-	q = wire.NewConfig{Group: group, Members: f.members, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms)}
+	q = wire.NewConfig{Group: group, Members: f.members, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms), Clear: orNone(f.clear)}
 	if q.Files, err = onOff("--files", f.files); err != nil {
 		return q, err
 	}
@@ -345,6 +347,9 @@ func showDefaultRooms(a *app, v wire.Config) {
 	}
 	for _, title := range v.NetworkRooms {
 		a.printf("room       %s, for everybody\n", clean(title))
+	}
+	for _, title := range v.Clear {
+		a.printf("unsealed   %s may leave in the clear\n", clean(title))
 	}
 }
 

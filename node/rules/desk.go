@@ -227,7 +227,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts, NoATAK: g.Switches.NoATAK,
-		NoPreviews: g.Switches.NoPreviews, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms,
+		NoPreviews: g.Switches.NoPreviews, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms, Clear: g.Clear,
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()

@@ -50,7 +50,7 @@ func fillRooms(c *policy.Config, q api.NewConfig) (err error) {
 	if len(c.Rooms) > 0 && len(c.Members) > chat.MaxInRoom {
 		return &chat.Plain{Text: fmt.Sprintf("a group with default rooms has at most %d members; this one has %d", chat.MaxInRoom, len(c.Members)), Is: chat.ErrInvalid}
 	}
-	return nil
+	return fillClear(c, q)
 }
 
 func titles(before, asked []string) (out []string, err error) {
@@ -90,5 +90,5 @@ func roomChanges(before, after policy.State) (lines []string) {
 			lines = append(lines, r+" is frozen")
 		}
 	}
-	return lines
+	return append(lines, clearChanges(before, after)...)
 }

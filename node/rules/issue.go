@@ -199,7 +199,7 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 		c.Supersedes = prev.Signed.Hash()
 		if !q.Withdraw {
 			c.Switches, c.Members, c.Compliance = prev.Switches, prev.Members, prev.Compliance
-			c.Rooms, c.NetworkRooms = prev.Rooms, prev.NetworkRooms
+			c.Rooms, c.NetworkRooms, c.Clear = prev.Rooms, prev.NetworkRooms, prev.Clear
 		}
 	}
 	if !q.Withdraw {

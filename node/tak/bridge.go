@@ -18,6 +18,7 @@ import (
 
 	"outrider/atak"
 	"outrider/atak/enrol"
+	"outrider/atak/feed"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -40,7 +41,8 @@ type Deps struct {
 	Users    Users
 	Roster   Roster
 	Policies chat.Policies
-	Hosts    func() []string // the names and addresses under which others reach this machine, the best first
+	Clear    func(identity.Conversation) bool // a policy lets it leave in the clear
+	Hosts    func() []string                  // the names and addresses under which others reach this machine, the best first
 	Now      func() time.Time
 	Log      *slog.Logger
 }
@@ -60,10 +62,11 @@ type Roster interface {
 // Bridge is the TAK bridge as part of a node: the accounts it opens, and the
 // certificates that were issued. A nil one is that of a node without.
 type Bridge struct {
-	node Deps
-	ca   *atak.CA
-	srv  *atak.Server
-	door *enrol.Door
+	node  Deps
+	ca    *atak.CA
+	srv   *atak.Server
+	door  *enrol.Door
+	feeds []*feed.Feed
 }
 
 // New makes the bridge when the settings turn it on. The CA is made at the first
@@ -72,7 +75,7 @@ func New(d Deps) (*Bridge, error) {
 	if !d.Settings.ATAK.Enabled {
 		return nil, nil
 	}
-	b := &Bridge{node: d}
+	b := &Bridge{node: d, feeds: d.feeds()}
 	var err error
 	if b.ca, err = openCA(d.Folder, d.Shelf); err != nil { // no reason to leave everybody else without a node
 		d.Log.Error("the TAK bridge does not start", "err", err)
@@ -129,6 +132,7 @@ func (b *Bridge) Run(ctx context.Context) error {
 	defer beside.Wait()
 	defer b.door.Close()
 	beside.Go(func() { b.watch(ctx) })
+	beside.Go(func() { b.runFeeds(ctx) })
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
 		err := b.srv.Run(ctx)
 		if ctx.Err() != nil {

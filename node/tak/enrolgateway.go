@@ -43,12 +43,10 @@ func (b *Bridge) Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClie
 	return made.Wire(), keep.Replace(b.gatewayPath(), append(append(g.user[:], serial...), g.cred.Secret[:]...))
 }
 
-var errNoGateway = errors.New("this node has no gateway user; make one with outrider atak gateway NAME")
-
 func (b *Bridge) gatewayCredential() (atak.Credential, error) {
 	raw, err := os.ReadFile(b.gatewayPath())
 	if err != nil || len(raw) != 64 {
-		return atak.Credential{}, errNoGateway
+		return atak.Credential{}, atak.ErrNoGateway
 	}
 	return atak.Credential{User: atak.PersonID(identity.UserID(raw[:16]).String()), Serial: hex.EncodeToString(raw[16:32]), Secret: [32]byte(raw[32:])}, nil
 }

@@ -132,6 +132,7 @@ func merge(list []Version, seen uint64) Group {
 		if g.Compliance != v.Compliance {
 			g.Compliance = identity.UserID{}
 		}
+		g.Clear = clearOfBoth(g.Config, v.Config)
 		g.Rooms, g.NetworkRooms = titles(g.Rooms, v.Rooms), titles(g.NetworkRooms, v.NetworkRooms)
 		g.Later = g.Later || v.Later
 	}

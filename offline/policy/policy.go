@@ -11,6 +11,7 @@
 //	4  withdrawn  true: this version and all before it count no more
 //	5  rooms      titles of the default rooms of the group's members, ascending
 //	6  rooms of all  the same for everybody of the network
+//	7  clear      those of these titles whose rooms may leave the network unsealed, ascending
 //
 // Keys that are not known here are skipped and noticed: a later version may
 // forbid more, and what is known is enforced all the same.
@@ -90,6 +91,8 @@ type Config struct {
 
 	// Rooms and NetworkRooms are the titles of default rooms: for the members, and for everybody.
 	Rooms, NetworkRooms []string
+	// Clear are those of them whose rooms a TAK bridge may send on unsealed.
+	Clear []string
 
 	// Later is set by Read: a later program has written more than is known
 	// here, which cannot be enforced.
@@ -103,6 +106,7 @@ type body struct {
 	Withdrawn  bool       `cbor:"4,keyasint,omitempty"`
 	Rooms      []string   `cbor:"5,keyasint,omitempty"`
 	OfAll      []string   `cbor:"6,keyasint,omitempty"`
+	Clear      []string   `cbor:"7,keyasint,omitempty"`
 }
 
 type forbidden struct {
@@ -114,18 +118,18 @@ type forbidden struct {
 }
 
 // The highest keys known here.
-const knownKeys, knownSwitches = 6, 5
+const knownKeys, knownSwitches = 7, 5
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
 	c.Members = slices.Clone(c.Members)
 	slices.SortFunc(c.Members, identity.UserID.Compare)
 	c.Members = slices.Compact(c.Members)
-	c.Rooms, c.NetworkRooms = titles(c.Rooms), titles(c.NetworkRooms)
+	c.Rooms, c.NetworkRooms, c.Clear = titles(c.Rooms), titles(c.NetworkRooms), titles(c.Clear)
 	if err := c.check(); err != nil {
 		return identity.SignedConfig{}, fmt.Errorf("policy: sign: %w", err)
 	}
-	b := body{Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms}
+	b := body{Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear}
 	for _, m := range c.Members {
 		b.Members = append(b.Members, m[:]...)
 	}
@@ -192,7 +196,7 @@ func (c *Config) readBody(raw []byte) error {
 		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts, NoPreviews: f.Previews, NoATAK: f.ATAK}
 	}
 	copy(c.Compliance[:], b.Compliance)
-	c.Withdrawn, c.Rooms, c.NetworkRooms = b.Withdrawn, b.Rooms, b.OfAll
+	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear = b.Withdrawn, b.Rooms, b.OfAll, b.Clear
 	if c.Later {
 		return nil // only the program that wrote it knows its one form
 	}
@@ -272,7 +276,7 @@ func (c Config) checkRooms() error {
 			return fmt.Errorf("a room's title is one line of 1 to %d bytes: %w", room.MaxTitle, ErrMalformed)
 		}
 	}
-	return nil
+	return c.checkClear()
 }
 
 // CheckName refuses what cannot name a group: it is 1 to 32 small letters,

@@ -55,3 +55,9 @@ type TAKPackage struct {
 	ID      string `json:"id"`
 	Package []byte `json:"package"`
 }
+
+// A HealthFeed is one feed of the TAK bridge.
+type HealthFeed struct {
+	Name  string `json:"name"`
+	Fault string `json:"fault"` // empty while it does all that its settings ask for
+}

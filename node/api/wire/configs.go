@@ -53,6 +53,7 @@ type Config struct {
 	NoPreviews     bool     `json:"no_previews,omitempty"`
 	Rooms          []string `json:"rooms,omitempty"`
 	NetworkRooms   []string `json:"network_rooms,omitempty"`
+	Clear          []string `json:"in_the_clear,omitempty"`
 }
 
 // An IssuedConfig is one that was issued on the node.
@@ -105,6 +106,7 @@ type NewConfig struct {
 	Previews     *bool    `json:"previews,omitempty"`
 	Rooms        []string `json:"rooms,omitzero"`
 	NetworkRooms []string `json:"network_rooms,omitzero"`
+	Clear        []string `json:"in_the_clear,omitzero"`
 }
 
 // A GivenConfig is the body of POST /v1/configs/read and /v1/configs/apply.

@@ -29,6 +29,7 @@ type Health struct {
 	TAKRefused    uint64          `json:"tak_refused"`     // connections to the TAK bridge without a certificate that is good here
 	TAKOldTLS     uint64          `json:"tak_old_tls"`     // and such that speak no TLS that is taken
 	TAKLosses     []HealthLoss    `json:"tak_losses,omitempty"`
+	TAKFeeds      []HealthFeed    `json:"tak_feeds,omitempty"`
 	Archives      []HealthArchive `json:"archives,omitempty"` // of the readers that the configuration names
 }
 

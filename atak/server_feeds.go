@@ -1,0 +1,366 @@
+package atak
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/feed"
+	"outrider/atak/stream"
+)
+
+// Gates are what feeds need of the node beyond its accounts.
+type Gates struct {
+	Gateway func() (Credential, error) // fails with ErrNoGateway
+	Clear   func(ConversationID) bool  // a policy lets the group leave in the clear
+	Tracks  func(PersonID) bool        // no policy keeps positions from or of the user
+}
+
+// ErrNoGateway means that no user was named for feeds to speak as.
+var ErrNoGateway = errors.New("this node has no gateway user; name one with outrider atak gateway NAME")
+
+var (
+	errNoGroup  = &Forbidden{"its user is in no group or room of that title, is in several, or may not write there"}
+	errNoTracks = &Forbidden{"a policy forbids its user to share positions"}
+)
+
+// gates is the bridge as feeds see it.
+type gates struct {
+	Gates
+	srv *Server
+	ids *memory[MessageID] // of chats that clients were given under another, by user and that
+
+	mu     sync.Mutex
+	ears   map[*guest]bool
+	spares map[*feed.Asker]bool
+	live   map[string]shown // by uid
+}
+
+// shown is the newest position that a feed has given to the members' clients.
+type shown struct {
+	time, at time.Time // the event's, and ours
+	to       Group
+}
+
+const (
+	liveTime = 2 * time.Minute // for how long its older copy from the mesh is held back
+	maxLive  = 4 * feed.MaxTracks
+)
+
+// RunFeeds serves feeds, once the server listens, until ctx ends.
+func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) error {
+	select {
+	case <-s.ready:
+	case <-ctx.Done():
+		return nil
+	}
+	conf, err := s.cfg.CA.tlsConfig(s.cfg.Hosts, s.cfg.TLS12)
+	if err != nil || len(feeds) == 0 {
+		return err
+	}
+	g := &gates{Gates: with, srv: s, ids: newMemory[MessageID](), ears: map[*guest]bool{}, spares: map[*feed.Asker]bool{}, live: map[string]shown{}}
+	s.gates.Store(g)
+	defer s.gates.Store(nil)
+	var all sync.WaitGroup
+	for _, f := range feeds {
+		f.Node, f.TLS, f.Losses, f.Log = g, conf, &s.losses, s.log
+		all.Go(func() { f.Run(ctx) })
+	}
+	all.Wait()
+	return nil
+}
+
+func (g *gates) Gateway(title string, hear func(feed.Word)) feed.Group {
+	gu := &guest{gates: g, title: title, credential: g.Gates.Gateway, hear: hear, heard: newMemory[bool]()}
+	if hear != nil {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		g.ears[gu] = true
+	}
+	return gu
+}
+
+func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
+	return &guest{gates: g, title: title, credential: func() (Credential, error) { return credentialOf(state.PeerCertificates[0]) }}
+}
+
+func (g *gates) desks() []*desk {
+	g.srv.mu.Lock()
+	defer g.srv.mu.Unlock()
+	return slices.Collect(maps.Values(g.srv.desks))
+}
+
+func (g *gates) Devices() map[string]string {
+	users := map[string]string{}
+	for _, d := range g.desks() {
+		for _, c := range d.all() {
+			if uid, _, ok := c.identity(); ok {
+				users[uid] = uidOf(d.self.ID)
+			}
+		}
+	}
+	return users
+}
+
+func (g *gates) Spare(has feed.Asker) func() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.spares[&has] = true
+	return func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		delete(g.spares, &has)
+	}
+}
+
+// has tells whether a client has had an event, or a newer one, from a feed or its LAN. A chat
+// gets the id under which the client may have heard it there.
+func (g *gates) has(c *client, e *cot.Event) bool {
+	if g == nil {
+		return false
+	}
+	g.mu.Lock()
+	newest := g.live[e.UID]
+	g.mu.Unlock()
+	overtaken := !e.Time.After(newest.time) && newest.at.After(c.since) && time.Since(newest.at) < liveTime && newest.to.has(c.desk.self.ID)
+	return overtaken || g.heardItself(c, e)
+}
+
+func (g *gates) heardItself(c *client, e *cot.Event) bool {
+	g.mu.Lock()
+	spares := slices.Collect(maps.Keys(g.spares))
+	g.mu.Unlock()
+	uid, _, _ := c.identity()
+	for _, ask := range spares {
+		switch has, id := (*ask)(uid, e); {
+		case has:
+			return true
+		case id != "":
+			g.rename(c, e, id)
+			return false
+		}
+	}
+	return false
+}
+
+func (g *gates) rename(c *client, e *cot.Event, id string) {
+	e.Detail = slices.Clone(e.Detail)
+	chat := e.Find("__chat")
+	own := chat.Attr("messageId")
+	g.ids.change(MessageID(string(c.desk.self.ID)+" "+id), func(MessageID, bool) (MessageID, bool) { return MessageID(own), true })
+	chat.Attrs = slices.Clone(chat.Attrs)
+	chat.Set("messageId", id)
+	e.UID = strings.TrimSuffix(e.UID, own) + id
+}
+
+// ownID undoes rename, for a receipt.
+func (g *gates) ownID(c *client, id string) string {
+	if g == nil {
+		return id
+	}
+	own, _ := g.ids.get(MessageID(string(c.desk.self.ID) + " " + id))
+	return cmp.Or(string(own), id)
+}
+
+func (g *gates) noteShown(e *cot.Event, to Group) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(g.live) >= maxLive {
+		clear(g.live) // what still moves is back with its next event
+	}
+	g.live[e.UID] = shown{e.Time, time.Now(), to}
+}
+
+// listening returns the feeds that send on what a user hears in a conversation.
+func (g *gates) listening(user PersonID, in ConversationID) (out []*guest) {
+	if g == nil {
+		return nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for gu := range g.ears {
+		if at := gu.place.Load(); at != nil && at.user.ID == user && at.in == in {
+			out = append(out, gu)
+		}
+	}
+	return out
+}
+
+// overhear gives feeds a message of the gateway's groups.
+func (s *Server) overhear(user PersonID, m Message) {
+	for _, gu := range s.gates.Load().listening(user, m.Group.In) {
+		if m.Out {
+			m.Peer = gu.place.Load().user
+		}
+		e, ok := s.eventOf(m)
+		fresh := m.Unread || m.Out && !m.Delivered
+		if m.Kind == Text && m.Text != "" && m.Withheld == "" && fresh && gu.heard.add(m.ID, true) {
+			text := m.Text
+			if m.Caveat != "" {
+				text = "[" + m.Caveat + "] " + text
+			}
+			e, ok = stream.Say(m.Peer.uid(), m.Peer.Name, feed.ChatID(m.Peer.uid(), m.Sent, text), text), true
+		}
+		if ok {
+			gu.hear(feed.Word{Event: e, Group: string(m.Group.In), From: m.Peer.uid(), Clear: gu.Clear(m.Group.In)})
+		}
+	}
+}
+
+// overhearItem gives feeds an object of the gateway's groups.
+func (s *Server) overhearItem(user PersonID, it Item) {
+	for _, gu := range s.gates.Load().listening(user, it.In) {
+		if e, ok := s.objectEvent(it); ok {
+			gu.hear(feed.Word{Event: e, Group: string(it.In), From: it.Author.uid(), Clear: gu.Clear(it.In)})
+		}
+	}
+}
+
+// A guest is a feed at its user's desk.
+type guest struct {
+	*gates
+	title      string
+	credential func() (Credential, error)
+	hear       func(feed.Word)
+	heard      *memory[bool]
+	place      atomic.Pointer[place]
+
+	opening sync.Mutex
+	desk    *desk
+	tried   time.Time
+	failed  error
+	closed  bool
+}
+
+type place struct {
+	user Person
+	in   ConversationID
+}
+
+// open returns the user's desk. After a withdrawal it has to be opened anew, which is
+// tried once a second however many events ask.
+func (gu *guest) open(ctx context.Context) (*desk, error) {
+	gu.opening.Lock()
+	defer gu.opening.Unlock()
+	if gu.desk != nil {
+		select {
+		case <-gu.desk.over:
+		default:
+			if gu.desk.join() {
+				gu.desk.leave()
+				return gu.desk, nil
+			}
+		}
+		gu.desk.leave()
+		gu.desk = nil
+	}
+	switch {
+	case gu.closed:
+		return nil, ErrRefused
+	case gu.failed != nil && time.Since(gu.tried) < time.Second:
+		return nil, gu.failed
+	}
+	cred, err := gu.credential()
+	if err == nil {
+		gu.desk, err = gu.srv.deskOf(ctx, cred)
+	}
+	gu.tried, gu.failed = time.Now(), err
+	return gu.desk, err
+}
+
+func (gu *guest) Close() {
+	gu.mu.Lock()
+	delete(gu.ears, gu)
+	gu.mu.Unlock()
+	gu.opening.Lock()
+	defer gu.opening.Unlock()
+	if gu.desk != nil {
+		gu.desk.leave()
+	}
+	gu.desk, gu.closed = nil, true
+}
+
+// find returns the desk and the feed's group.
+func (gu *guest) find(ctx context.Context) (*desk, Group, error) {
+	d, err := gu.open(ctx)
+	if err != nil {
+		return nil, Group{}, err
+	}
+	groups, err := d.roll.all(ctx)
+	if err != nil {
+		return nil, Group{}, err
+	}
+	g, err := standing(groups, gu.title)
+	if err != nil || !g.MayWrite {
+		return nil, Group{}, errNoGroup // the title stays out of the log
+	}
+	gu.place.Store(&place{d.self, g.In})
+	return d, g, nil
+}
+
+func (gu *guest) Look(ctx context.Context) (string, bool, error) {
+	_, g, err := gu.find(ctx)
+	return string(g.In), err == nil && gu.Clear(g.In), err
+}
+
+func (gu *guest) Show(ctx context.Context, e cot.Event) error {
+	own, g, err := gu.find(ctx)
+	if err != nil {
+		return err
+	}
+	if !gu.Tracks(own.self.ID) {
+		return errNoTracks
+	}
+	if stream.IsPosition(&e) {
+		gu.noteShown(&e, g)
+	}
+	p := stream.Pack(gu.srv.dress(Item{}, e))
+	for _, d := range gu.desks() {
+		if !g.has(d.self.ID) || !d.roll.hears(ctx, g.In) || !gu.Tracks(d.self.ID) {
+			continue
+		}
+		for _, c := range d.all() {
+			c.mu.Lock()
+			wants := c.hushed.IsZero() && c.uid != e.UID
+			c.mu.Unlock()
+			if wants && !gu.heardItself(c, &e) {
+				c.put(p)
+			}
+		}
+	}
+	return nil
+}
+
+func (gu *guest) Share(ctx context.Context, e cot.Event) error {
+	d, g, err := gu.find(ctx)
+	if err != nil {
+		return err
+	}
+	return d.relay(ctx, g.In, e)
+}
+
+func (gu *guest) Say(ctx context.Context, text, once string) error {
+	d, g, err := gu.find(ctx)
+	if err == nil {
+		_, err = d.user.SendText(ctx, g.In, text, once)
+	}
+	return err
+}
+
+func (gu *guest) Reason(err error) stream.Reason {
+	switch {
+	case errors.Is(err, ErrNoGateway):
+		return stream.NoGateway
+	case errors.Is(err, ErrRefused):
+		return stream.Certificate
+	}
+	return reasonOf(err)
+}

@@ -1,0 +1,53 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/room"
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/chat"
+	"outrider/offline/policy"
+)
+
+// Clear tells whether a policy in force lets a room leave the network in the clear. None
+// does while one is lost, or could not be checked.
+func (r *Rules) Clear(network identity.NetworkID, id envelope.ConversationID) bool {
+	st := r.State()
+	return !st.Lost && slices.ContainsFunc(st.Groups, func(g policy.Group) bool {
+		return !g.Unverified && slices.ContainsFunc(g.Clear, func(title string) bool {
+			return slices.Contains(g.Rooms, title) && id == room.Default(network, g.Group, title) ||
+				slices.Contains(g.NetworkRooms, title) && id == room.Default(network, "", title)
+		})
+	})
+}
+
+// fillClear enters the rooms that may leave in the clear. One that is frozen leaves the list.
+func fillClear(c *policy.Config, q api.NewConfig) (err error) {
+	kept := slices.DeleteFunc(slices.Clone(c.Clear), func(title string) bool { return !c.Names(title) })
+	if c.Clear, err = titles(kept, q.Clear); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(c.Clear, func(title string) bool { return !c.Names(title) }) {
+		return &chat.Plain{Text: "only a default room of this policy may leave in the clear: name it with --room or --network-room too", Is: chat.ErrInvalid}
+	}
+	return nil
+}
+
+// clearChanges says in plain words which rooms begin and cease to leave in the clear.
+func clearChanges(before, after policy.State) (lines []string) {
+	only := func(st, other policy.State, words string) {
+		for _, g := range st.Groups {
+			for _, title := range g.Clear {
+				if !slices.ContainsFunc(other.Groups, func(o policy.Group) bool { return o.Group == g.Group && slices.Contains(o.Clear, title) }) {
+					lines = append(lines, fmt.Sprintf("the room %q %s", title, words))
+				}
+			}
+		}
+	}
+	only(after, before, "may leave the network IN THE CLEAR, by multicast or to a TAK server")
+	only(before, after, "leaves in the clear no more")
+	return lines
+}

@@ -1,0 +1,46 @@
+package tak
+
+import (
+	"context"
+	"path/filepath"
+
+	"outrider/atak"
+	"outrider/atak/feed"
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+)
+
+func (d Deps) feeds() (out []*feed.Feed) {
+	for _, spec := range d.Settings.Feeds() {
+		out = append(out, &feed.Feed{Spec: spec, Dir: filepath.Dir(d.Folder)})
+	}
+	return out
+}
+
+func (b *Bridge) runFeeds(ctx context.Context) {
+	err := b.srv.RunFeeds(ctx, atak.Gates{
+		Gateway: b.gatewayCredential,
+		Clear: func(id atak.ConversationID) bool {
+			in, err := identity.ParseConversation(string(id))
+			return err == nil && b.node.Clear(in)
+		},
+		Tracks: func(id atak.PersonID) bool {
+			user, err := identity.ParseUserID(string(id))
+			return err == nil && b.node.Policies.Policy(user).NoLocation == ""
+		},
+	}, b.feeds)
+	if err != nil {
+		b.node.Log.Error("the TAK bridge's feeds do not start", "err", err)
+	}
+}
+
+// Feeds tells how the feeds are.
+func (b *Bridge) Feeds() (out []wire.HealthFeed) {
+	if b == nil {
+		return nil
+	}
+	for _, f := range b.feeds {
+		out = append(out, wire.HealthFeed{Name: f.Name, Fault: f.Fault()})
+	}
+	return out
+}

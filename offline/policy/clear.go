@@ -1,0 +1,31 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+)
+
+// checkClear holds what may leave in the clear to the version's own default rooms: nobody
+// can give another room their titles.
+func (c Config) checkClear() error {
+	if !slices.Equal(c.Clear, titles(c.Clear)) {
+		return fmt.Errorf("rooms in the clear out of order: %w", ErrMalformed)
+	}
+	if slices.ContainsFunc(c.Clear, func(title string) bool { return !c.Names(title) }) {
+		return fmt.Errorf("only a default room of the same policy may leave in the clear: %w", ErrMalformed)
+	}
+	return nil
+}
+
+// Names tells whether a title is that of one of the version's default rooms.
+func (c Config) Names(title string) bool {
+	return slices.Contains(c.Rooms, title) || slices.Contains(c.NetworkRooms, title)
+}
+
+// clearOfBoth returns the titles that two versions let leave, and for the same rooms.
+func clearOfBoth(a, b Config) []string {
+	return slices.DeleteFunc(slices.Clone(a.Clear), func(title string) bool {
+		same := func(x, y []string) bool { return slices.Contains(x, title) == slices.Contains(y, title) }
+		return !slices.Contains(b.Clear, title) || !same(a.Rooms, b.Rooms) || !same(a.NetworkRooms, b.NetworkRooms)
+	})
+}
