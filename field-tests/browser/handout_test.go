@@ -4,6 +4,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"outrider/node/lang"
 	"outrider/node/pageca"
 )
 
@@ -52,7 +53,11 @@ func TestN04HandoutByKeyboard(t *testing.T) {
 	focus := func() string {
 		return eval[string](st, `document.activeElement.textContent.trim() + ' ' + getComputedStyle(document.activeElement).outlineStyle`)
 	}
-	want := []string{"Day", "Night", "Red light", "Deutsch"}
+	want := []string{"Day", "Night", "Red light"}
+	for _, code := range lang.Codes()[1:] {
+		want = append(want, lang.Of(code).Name)
+	}
+	systems := len(want)
 	for _, system := range []string{"Android", "iPhone and iPad", "Windows", "macOS", "Linux", "Firefox, on any system"} {
 		want = append(want, system, map[string]string{"iPhone and iPad": "Download the profile", "Linux": "Download the certificate (PEM)"}[system])
 		if want[len(want)-1] == "" {
@@ -64,7 +69,7 @@ func TestN04HandoutByKeyboard(t *testing.T) {
 		if got := focus(); got != w+" solid" {
 			t.Fatalf("stop %d: the focus is on %q, want %q with a ring", i, got, w)
 		}
-		if i >= 4 && i%2 == 0 && i < len(want) {
+		if i >= systems && (i-systems)%2 == 0 && i < len(want) {
 			st.must(st.Press("\r"))
 			st.must(st.Wait(w+" to open", `document.activeElement.closest('details').open`))
 		}

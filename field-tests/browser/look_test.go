@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/field-tests/browser/fakeapi"
+	languages "outrider/node/lang"
 )
 
 // A screen is a state of the page worth looking at.
@@ -164,11 +165,14 @@ var (
 func TestNoSidewaysScrolling(t *testing.T) {
 	for name, o := range map[string]PageOptions{"phone": phone, "desk": desk, "tablet": {Width: 800, Height: 600}} {
 		for _, lang := range []string{"en", "de"} {
+			if name == "phone" && lang != "en" {
+				continue // see TestScreensInEachLanguage
+			}
 			t.Run(name+"-"+lang, func(t *testing.T) {
 				t.Parallel()
 				eachScreen(t, lang, o, func(st *stage, where string) {
 					sound(st, where)
-					for _, cut := range eval[[]string](st, `[...document.querySelectorAll('button, .nav-word, h1, h2, legend, label, .state')].filter((e) => e.getClientRects().length && !e.closest('.vh, .row .state, [hidden]') && (e.scrollWidth > e.clientWidth + 2 || e.getBoundingClientRect().right > innerWidth + 1) && getComputedStyle(e).textOverflow !== 'ellipsis').map((e) => e.className + ': ' + e.textContent)`) {
+					for _, cut := range eval[[]string](st, cutOff) {
 						st.t.Errorf("%s: cut off: %s", where, cut)
 					}
 				})
@@ -456,10 +460,16 @@ func TestReducedMotion(t *testing.T) {
 
 // The first load of the page, all of it: at most 100 kB over the wire.
 func TestFirstLoadBytes(t *testing.T) {
+	for _, code := range languages.Codes() {
+		t.Run(code, func(t *testing.T) { firstLoad(t, code) })
+	}
+}
+
+func firstLoad(t *testing.T, lang string) {
 	t.Parallel()
 	const limit = 100_000
 	st := newStage(t, PageOptions{})
-	st.must(st.Open(st.s.URL()))
+	st.must(st.Open(st.s.URL() + "/?lang=" + lang))
 	st.must(st.Wait("all modules", `document.readyState === 'complete' && document.querySelector('#login-submit')`))
 	var total int64
 	var kinds []string

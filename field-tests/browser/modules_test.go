@@ -176,26 +176,6 @@ func TestTextOfPeers(t *testing.T) {
 		return wrong;`)
 }
 
-func TestGermanIsComplete(t *testing.T) {
-	t.Parallel()
-	failures(open(t), `const en = (`+module("lang/en.mjs")+`).default, de = (`+module("lang/de.mjs")+`).default; const wrong = [];
-		const forms = (m) => (typeof m === 'string' ? [m] : Object.values(m));
-		const names = (m) => [...new Set(forms(m).join(' ').match(/\{\w+\}/g) ?? [])].sort().join();
-		for (const k of Object.keys(en)) {
-			if (!(k in de)) { wrong.push('German lacks ' + k); continue; }
-			if (names(en[k]) !== names(de[k])) wrong.push(k + ' takes ' + names(en[k]) + ' in English and ' + names(de[k]) + ' in German');
-			if (forms(de[k]).some((f) => typeof f !== 'string' || f.trim() === '')) wrong.push(k + ' is empty in German');
-			if (typeof en[k] !== typeof de[k]) wrong.push(k + ' has plural forms in one language only');
-			if (typeof de[k] === 'object' && !('other' in de[k] && 'one' in de[k])) wrong.push(k + ' lacks a plural form');
-		}
-		for (const k of Object.keys(de)) if (!(k in en)) wrong.push('English lacks ' + k);
-		const same = Object.keys(en).filter((k) => forms(en[k]).join() === forms(de[k]).join() && /[a-z]{4}/.test(forms(en[k]).join()));
-		const meant = ['app.name', 'message.from', 'nav.chats', 'nav.status', 'login.user', 'chats.title', 'position.title', 'status.title', 'status.name', 'status.version', 'mesh.class.lan'];
-		for (const k of same) if (!meant.includes(k)) wrong.push(k + ' is not translated: ' + forms(de[k]).join());
-		if (Object.keys(en).length < 200) wrong.push('only ' + Object.keys(en).length + ' words');
-		return wrong;`)
-}
-
 func TestDOMBuilderRefusesMarkupAndForeignAddresses(t *testing.T) {
 	t.Parallel()
 	failures(open(t), `const { h, svg } = `+module("lib/dom.mjs")+`; const wrong = [];

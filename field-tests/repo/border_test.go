@@ -58,6 +58,7 @@ var rows = [][]string{
 		"offline/backup", "offline/coresync", "mesh", "mesh/gossip", "mesh/announce", "mesh/cla/p2p", "mesh/cla/memcla", "mesh/cla/pipe"},
 	{"mesh/memstore", "mesh/sim/trace"},
 	{"mesh/sim"},
+	{"node/lang"},
 	{"node/board", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},
 	{"node/chat/say"},
 	{"node/chat", "node/api/listen"},

@@ -69,6 +69,18 @@ func TestExportKeepsTextTextAndLeavesOutWhatBurns(t *testing.T) {
 	}
 }
 
+func TestExportSpeaksTheReadersLanguage(t *testing.T) {
+	b := newBench(t)
+	token := b.login("Alice")
+	for query, want := range map[string]string{
+		"": "burns after reading", "&lang=es": "se destruye al leerse", "&lang=de&format=html": `<html lang="de">`,
+	} {
+		if doc := b.socket("GET", "/v1/export?to=Bob"+query, "").bearer(token).want(200, "").Body.String(); !strings.Contains(doc, want) {
+			t.Errorf("%q lacks %q:\n%s", query, want, doc)
+		}
+	}
+}
+
 func TestListsGoCompressedToWhoAsks(t *testing.T) {
 	b := newBench(t)
 	token, path := b.login("Alice"), "/v1/conversations/"+conv9+"/messages?around=unread"
@@ -90,7 +102,7 @@ func TestBadRequestsForManyMessages(t *testing.T) {
 	token, list := b.login("Alice"), "/v1/conversations/"+conv9+"/messages?"
 	for _, path := range []string{
 		list + "around=unread&after=" + msg7, list + "at=noon", list + "after=x", "/v1/search?q=x&limit=201",
-		"/v1/days?to=Bob&tz=841", "/v1/days?to=Bob&tz=Moon/Base", "/v1/days", "/v1/export?to=Bob&format=pdf",
+		"/v1/days?to=Bob&tz=841", "/v1/days?to=Bob&tz=Moon/Base", "/v1/days", "/v1/export?to=Bob&format=pdf", "/v1/export?to=Bob&lang=xx",
 	} {
 		b.socket("GET", path, "").bearer(token).want(400, "")
 	}

@@ -179,8 +179,8 @@ func (a *app) whyCmd() *cobra.Command {
 		GroupID: groupUser,
 		Short:   "Where a message is and what it waits for",
 		Long: `Why tells in plain words where a message is, what this node knows of it, what
-will happen by itself, and what a person can do: in German where LC_ALL,
-LC_MESSAGES or LANG says so, else in English.`,
+will happen by itself, and what a person can do: in the language that LC_ALL,
+LC_MESSAGES or LANG names if the page has it, else in English.`,
 		Example:     "  outrider why k3v7x2ma5qhd6yw2nfzj4tbe4u",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing),

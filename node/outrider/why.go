@@ -5,31 +5,26 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/chat/say"
+	"outrider/node/lang"
 )
 
-var whyWords = map[string]struct{ next, todo string }{
-	"en": {"Next", "To do"},
-	"de": {"Als Nächstes", "Zu tun"},
-}
-
 func (a *app) showWhy(w wire.Why) {
-	lang := a.language()
+	l := lang.Of(a.language())
 	say := func(s *wire.Sentence) string {
 		if s == nil {
 			return ""
 		}
-		return clean(chat.Sentence(*s).In(lang))
+		return clean(chat.Sentence(*s).In(l.Code))
 	}
 	a.printf("%s\n", say(&w.SummarySaid))
 	for _, f := range w.FactsSaid {
 		a.printf("  - %s\n", say(&f))
 	}
 	if s := say(w.NextSaid); s != "" {
-		a.printf("%s: %s\n", whyWords[lang].next, s)
+		a.printf("%s: %s\n", l.Node.Plain("next"), s)
 	}
 	if s := say(w.TodoSaid); s != "" {
-		a.printf("%s: %s\n", whyWords[lang].todo, s)
+		a.printf("%s: %s\n", l.Node.Plain("todo"), s)
 	}
 }
 
@@ -38,10 +33,8 @@ func (a *app) showWhy(w wire.Why) {
 func (a *app) language() string {
 	for _, name := range []string{"LC_ALL", "LC_MESSAGES", "LANG"} {
 		if v := a.env(name); v != "" {
-			for _, lang := range say.Languages {
-				if code, _, _ := strings.Cut(strings.ToLower(v), "_"); code == lang {
-					return lang
-				}
+			if code, _, _ := strings.Cut(strings.ToLower(v), "_"); lang.Has(code) {
+				return code
 			}
 			return "en"
 		}

@@ -12,12 +12,14 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+
+	"outrider/node/lang"
 )
 
 //go:embed install
 var installFS embed.FS
 
-var installPages = template.Must(template.New("").ParseFS(installFS, "install/*.html"))
+var installPage = template.Must(template.ParseFS(installFS, "install/page.html"))
 
 // style is the only style of the hand-out page; its hash is in the policy.
 var style = func() string {
@@ -93,7 +95,7 @@ func (h *Handout) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		attach(w, r, "application/x-apple-aspen-config", "outrider-ca.mobileconfig", ca.profile())
 	case path == "/":
 		h.instructions(w, r, ca, language(r.Header.Get("Accept-Language")))
-	case path == "/de", path == "/en":
+	case strings.HasPrefix(path, "/") && lang.Has(path[1:]):
 		h.instructions(w, r, ca, path[1:])
 	default:
 		refuse(w, http.StatusNotFound, "There is nothing here but the certificate: open / of this address.")
@@ -120,27 +122,26 @@ func send(w http.ResponseWriter, r *http.Request, body []byte) {
 }
 
 // instructions is the page for people.
-func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, lang string) {
+func (h *Handout) instructions(w http.ResponseWriter, r *http.Request, ca *CA, code string) {
 	pages := h.Pages
 	if ca != h.CA {
 		pages = h.SharedPages
 	}
-	fingerprint := ca.Fingerprint()
+	said := words{Language: lang.Of(code), ca: ca}
+	if ca == h.CA {
+		said.replaced = h.Replaced
+		if h.Shared != nil {
+			said.other = sharedPath[1:] + "/"
+		}
+	}
 	values := map[string]any{
-		"Style": template.CSS(style), "Name": ca.Name(), "Fingerprint": lines(fingerprint), "Pages": pages(),
-		"Plain": strings.ToLower(strings.ReplaceAll(fingerprint, ":", "")), "Thumbprint": ca.Thumbprint(),
-		"Whole": ca.Shared(), "Beyond": ca.Beyond(), "Replaced": "", "Other": "",
+		"Style": template.CSS(style), "Words": said, "Fingerprint": lines(ca.Fingerprint()), "Pages": pages(),
+		"Whole": ca.Shared(), "Replaced": said.replaced, "Other": said.other,
 		// Relative, since the page also lies below /install/ of the node's page.
 		"DER": PathDER[1:], "PEM": PathPEM[1:], "Profile": PathProfile[1:],
 	}
-	if ca == h.CA {
-		values["Replaced"] = h.Replaced
-		if h.Shared != nil {
-			values["Other"] = sharedPath[1:] + "/"
-		}
-	}
 	var b bytes.Buffer
-	if err := installPages.ExecuteTemplate(&b, lang+".html", values); err != nil {
+	if err := installPage.Execute(&b, values); err != nil {
 		refuse(w, http.StatusInternalServerError, "The page could not be made; the certificate is at "+PathDER)
 		return
 	}
@@ -162,12 +163,11 @@ func lines(fingerprint string) (out []string) {
 func language(accept string) string {
 	for want := range strings.SplitSeq(accept, ",") {
 		tag, _, _ := strings.Cut(strings.TrimSpace(want), ";")
-		switch primary, _, _ := strings.Cut(strings.ToLower(tag), "-"); primary {
-		case "de", "en":
+		if primary, _, _ := strings.Cut(strings.ToLower(tag), "-"); lang.Has(primary) {
 			return primary
 		}
 	}
-	return "en"
+	return lang.English
 }
 
 // profile is the authority as an Apple configuration profile (Apple,

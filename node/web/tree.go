@@ -67,6 +67,9 @@ func load(fsys fs.FS, dir string) (*tree, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := addLanguages(files); err != nil {
+		return nil, err
+	}
 	docs := map[string][]byte{}
 	for path, name := range documents {
 		doc, ok := files[name]

@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"io"
 	"io/fs"
-	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -339,7 +338,6 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 }
 
 var (
-	keyPattern  = regexp.MustCompile(`(?m)^  '([^']+)':(.*)$`)
 	usedPattern = regexp.MustCompile(`\bt\('([^']+)'`)
 )
 
@@ -375,33 +373,6 @@ func TestWordsAreUsedAndExist(t *testing.T) {
 			if !used {
 				t.Errorf("%s: nobody asks for the word %q", c.words, key)
 			}
-		}
-	}
-}
-
-// All languages have the same words with the same holes to fill.
-func TestLanguagesAreEqual(t *testing.T) {
-	hole := regexp.MustCompile(`\{(\w+)\}`)
-	holes := func(s string) string {
-		seen := map[string]bool{}
-		for _, m := range hole.FindAllStringSubmatch(s, -1) {
-			seen[m[1]] = true
-		}
-		return strings.Join(slices.Sorted(maps.Keys(seen)), " ")
-	}
-	for _, name := range append(laterWords(t, "en.mjs"), "static/lang/en.mjs", "static/door/lang/en.mjs") {
-		dir := strings.TrimSuffix(name, "en.mjs")
-		en, de := wordsOf(t, dir+"en.mjs"), wordsOf(t, dir+"de.mjs")
-		for key, words := range en {
-			other, ok := de[key]
-			if !ok {
-				t.Errorf("%sde.mjs has no %q", dir, key)
-			} else if holes(words) != holes(other) {
-				t.Errorf("%s %s: %q against %q", dir, key, words, other)
-			}
-		}
-		if len(en) != len(de) || len(en) == 0 {
-			t.Errorf("%s: %d words in English, %d in German", dir, len(en), len(de))
 		}
 	}
 }
@@ -444,13 +415,11 @@ func TestEveryCodeHasWords(t *testing.T) {
 	for _, c := range codes("| `code` | meaning |", 0) {
 		needed["warn."+c], needed["warn."+c+".todo"] = true, true
 	}
-	for _, lang := range []string{"en.mjs", "de.mjs"} {
-		page, door := wordsOf(t, "static/lang/"+lang), wordsOf(t, "static/door/lang/"+lang)
-		maps.Copy(page, wordsOf(t, "static/screens/lang/"+lang))
-		for key, need := range needed {
-			if need && page[key] == "" && door[key] == "" {
-				t.Errorf("%s: no words for %s", lang, key)
-			}
+	// TestLanguagesAreComplete carries this over to the other languages.
+	have := english(t, "static/lang/en.mjs", "static/door/lang/en.mjs", "static/screens/lang/en.mjs")
+	for key, need := range needed {
+		if need && have[key] == nil {
+			t.Errorf("no words for %s", key)
 		}
 	}
 }
@@ -473,7 +442,7 @@ func wordsOf(t *testing.T, name string) map[string]string {
 		t.Fatal(err)
 	}
 	have := make(map[string]string)
-	for _, m := range keyPattern.FindAllSubmatch(data, -1) {
+	for _, m := range wordLine.FindAllSubmatch(data, -1) {
 		if _, twice := have[string(m[1])]; twice {
 			t.Errorf("%s: %q stands twice", name, m[1])
 		}

@@ -15,14 +15,26 @@ import (
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/lang"
 )
 
 // A format writes an export.
 type format struct {
 	media        string
-	head         func(b *bytes.Buffer, c wire.Conversation)
-	message      func(b *bytes.Buffer, m wire.Message, zone *time.Location)
+	head         func(b *bytes.Buffer, c wire.Conversation, to reader)
+	message      func(b *bytes.Buffer, m wire.Message, to reader)
 	between, end string
+}
+
+// A reader is whom an export is written for.
+type reader struct {
+	zone *time.Location
+	*lang.Language
+}
+
+// say is a word of the export, with value in the place of its one argument.
+func (r reader) say(key, value string) string {
+	return lang.Fill(r.Export.Plain(key), func(string) string { return value })
 }
 
 var formats = map[string]format{
@@ -34,7 +46,7 @@ var formats = map[string]format{
 // Export is GET /v1/export. It holds one page at a time, and each write has so long. An error
 // after the first byte breaks the connection, so that nobody takes a part for the whole.
 func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error {
-	q, err := r.Query("in", "to", "tz", "format")
+	q, err := r.Query("in", "to", "tz", "format", "lang")
 	if err != nil {
 		return err
 	}
@@ -42,6 +54,10 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 	f, known := formats[kind]
 	if !known {
 		return invalid("format must be html, txt or json")
+	}
+	code := cmp.Or(q["lang"], lang.English)
+	if !lang.Has(code) {
+		return invalid("lang must be one of %s", strings.Join(lang.Codes(), ", "))
 	}
 	c, zone, err := inZone(r, q)
 	if err != nil {
@@ -56,7 +72,8 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 	rc := http.NewResponseController(w)
 	_ = rc.SetReadDeadline(time.Time{})
 	var b bytes.Buffer
-	f.head(&b, r.Row(row))
+	to := reader{zone, lang.Of(code)}
+	f.head(&b, r.Row(row), to)
 	between := ""
 	for page := (chat.Window{Newer: true}); page.Newer; b.Reset() {
 		if page, err = nextPage(r, row.ID, page.Messages); err != nil {
@@ -64,7 +81,7 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 		}
 		for _, m := range page.Messages {
 			b.WriteString(between)
-			f.message(&b, exported(r.View(m)), zone)
+			f.message(&b, exported(r.View(m)), to)
 			between = f.between
 		}
 		if !page.Newer {
@@ -105,37 +122,37 @@ func exported(m wire.Message) wire.Message {
 }
 
 // said is the user's own text of a message, or else the node's words on it.
-func said(m wire.Message) (text, remark string) {
+func said(m wire.Message, to reader) (text, remark string) {
 	switch {
 	case m.State == string(chat.StateRecalled):
-		return "", "taken back"
+		return "", to.Export.Plain("recalled")
 	case m.BurnS > 0:
-		return "", "burns after reading: not exported"
+		return "", to.Export.Plain("burns")
 	case m.Withheld != "":
-		return "", "withheld by policy"
+		return "", to.Export.Plain("withheld")
 	case m.File != nil:
-		return m.File.Name, fmt.Sprintf("file of %d bytes", m.File.Size)
+		return m.File.Name, to.Count(to.Export["file"], int64(m.File.Size))
 	case m.Location != nil:
-		return m.Location.Note, strings.TrimSpace(fmt.Sprintf("position %.6f, %.6f %s", m.Location.Lat, m.Location.Lon, m.Location.MGRS))
+		return m.Location.Note, to.say("position", strings.TrimSpace(fmt.Sprintf("%.6f, %.6f %s", m.Location.Lat, m.Location.Lon, m.Location.MGRS)))
 	case m.Call != nil:
-		return "", "call"
+		return "", to.Export.Plain("call")
 	case m.Words() == "":
-		return "", "its time ran out"
+		return "", to.Export.Plain("expired")
 	}
 	return m.Words(), ""
 }
 
 // facts are the time of a message and what else stands above it.
-func facts(m wire.Message, zone *time.Location, remark string) string {
-	all := []string{m.Sent.In(zone).Format("2006-01-02 15:04:05 Z07:00")}
+func facts(m wire.Message, to reader, remark string) string {
+	all := []string{m.Sent.In(to.zone).Format("2006-01-02 15:04:05 Z07:00")}
 	if m.Precedence != "routine" {
 		all = append(all, strings.ToUpper(m.Precedence))
 	}
 	if m.ReplyTo != nil {
-		all = append(all, "reply")
+		all = append(all, to.Export.Plain("reply"))
 	}
 	if !m.Edited.IsZero() {
-		all = append(all, "edited")
+		all = append(all, to.Export.Plain("edited"))
 	}
 	if remark != "" {
 		all = append(all, remark)
@@ -157,15 +174,15 @@ func harmless(s, newline string) string {
 	return strings.ReplaceAll(s, "\n", newline)
 }
 
-func textHead(b *bytes.Buffer, c wire.Conversation) {
-	fmt.Fprintf(b, "Chat: %s\n", harmless(c.With.Name, " "))
+func textHead(b *bytes.Buffer, c wire.Conversation, to reader) {
+	fmt.Fprintln(b, to.say("chat", harmless(c.With.Name, " ")))
 }
 
 // textMessage indents every line of a text, so that none passes for the head of another message.
-func textMessage(b *bytes.Buffer, m wire.Message, zone *time.Location) {
+func textMessage(b *bytes.Buffer, m wire.Message, to reader) {
 	const indent = "\n    "
-	text, remark := said(m)
-	fmt.Fprintf(b, "\n%s · %s", facts(m, zone, remark), harmless(m.From.Name, " "))
+	text, remark := said(m, to)
+	fmt.Fprintf(b, "\n%s · %s", facts(m, to, remark), harmless(m.From.Name, " "))
 	if text != "" {
 		b.WriteString(indent + harmless(text, indent))
 	}
@@ -174,37 +191,37 @@ func textMessage(b *bytes.Buffer, m wire.Message, zone *time.Location) {
 
 func escaped(s string) string { return html.EscapeString(harmless(s, "\n")) }
 
-func htmlHead(b *bytes.Buffer, c wire.Conversation) {
+func htmlHead(b *bytes.Buffer, c wire.Conversation, to reader) {
 	fmt.Fprintf(b, `<!doctype html>
-<html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
+<html lang="%[2]s"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <title>%[1]s</title><style>
 :root{color-scheme:light dark}body{font:1rem/1.4 system-ui,sans-serif;max-width:46rem;margin:auto;padding:1rem}
 article{margin:.5rem 15%% .5rem 0;padding:.5rem .75rem;border-radius:.75rem;background:#8882;break-inside:avoid}
 .own{margin:.5rem 0 .5rem 15%%;background:#48f3}p{margin:.25rem 0 0;white-space:pre-wrap;overflow-wrap:anywhere}
 </style></head><body><main><h1 dir="auto">%[1]s</h1>
-`, escaped(c.With.Name))
+`, escaped(c.With.Name), to.Code)
 }
 
-func htmlMessage(b *bytes.Buffer, m wire.Message, zone *time.Location) {
-	text, remark := said(m)
+func htmlMessage(b *bytes.Buffer, m wire.Message, to reader) {
+	text, remark := said(m, to)
 	own, answers := "", ""
 	if m.Outgoing {
 		own = ` class="own"`
 	}
 	if m.ReplyTo != nil && m.ReplyTo.ID != "" {
-		answers = ` <a href="#` + m.ReplyTo.ID + `">to this</a>`
+		answers = ` <a href="#` + m.ReplyTo.ID + `">` + escaped(to.Export.Plain("original")) + "</a>"
 	}
 	fmt.Fprintf(b, `<article id="%s"%s><b><bdi>%s</bdi></b> <small>%s%s</small><p dir="auto">%s</p></article>`+"\n",
-		m.ID, own, escaped(m.From.Name), escaped(facts(m, zone, remark)), answers, escaped(text))
+		m.ID, own, escaped(m.From.Name), escaped(facts(m, to, remark)), answers, escaped(text))
 }
 
-func jsonHead(b *bytes.Buffer, c wire.Conversation) {
+func jsonHead(b *bytes.Buffer, c wire.Conversation, _ reader) {
 	with, _ := json.Marshal(c.With) // our own types
 	fmt.Fprintf(b, `{"in":%q,"with":%s,"messages":[`+"\n", c.In, with)
 }
 
-func jsonMessage(b *bytes.Buffer, m wire.Message, _ *time.Location) {
+func jsonMessage(b *bytes.Buffer, m wire.Message, _ reader) {
 	line, _ := json.Marshal(m)
 	b.Write(line)
 }

@@ -39,25 +39,23 @@ func TestHowMuchToFree(t *testing.T) {
 	}
 }
 
-// The page says each warning, and what to do, in both its languages, and none
-// that there is not.
+// The page says each warning, and what to do, and none that there is not.
+// Package web holds the other languages to English.
 func TestThePageKnowsEachWarning(t *testing.T) {
-	for _, lang := range []string{"en", "de"} {
-		b, err := os.ReadFile("../../web/static/screens/lang/" + lang + ".mjs")
-		if err != nil {
-			t.Fatal(err)
-		}
-		words := string(b)
-		for _, w := range knownWarnings {
-			for _, key := range []string{"warn." + w.Code, "warn." + w.Code + ".todo"} {
-				if !strings.Contains(words, "\n  '"+key+"': '") {
-					t.Errorf("%s has no %s", lang, key)
-				}
+	b, err := os.ReadFile("../../web/static/screens/lang/en.mjs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	words := string(b)
+	for _, w := range knownWarnings {
+		for _, key := range []string{"warn." + w.Code, "warn." + w.Code + ".todo"} {
+			if !strings.Contains(words, "\n  '"+key+"': '") {
+				t.Errorf("the page has no %s", key)
 			}
 		}
-		const others = 1 // the title
-		if n := strings.Count(words, "\n  'warn."); n != 2*len(knownWarnings)+others {
-			t.Errorf("%s has %d words about warnings for %d warnings", lang, n, len(knownWarnings))
-		}
+	}
+	const others = 1 // the title
+	if n := strings.Count(words, "\n  'warn."); n != 2*len(knownWarnings)+others {
+		t.Errorf("the page has %d words about warnings for %d warnings", n, len(knownWarnings))
 	}
 }

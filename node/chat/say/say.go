@@ -2,9 +2,12 @@
 package say
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
+
+	"outrider/node/lang"
 )
 
 // A Sentence is something the node tells a person, as a stable code with its
@@ -16,46 +19,32 @@ type Sentence struct {
 	Args map[string]any
 }
 
-// A say is one sentence in one language. A brace holds an argument's name;
-// one is used when n is 1.
+// A say is one sentence in English; package lang has the others. A brace holds
+// an argument's name; one is used when n is 1.
 type say struct{ one, other string }
 
 // Languages are those sentences can be said in.
-var Languages = []string{"en", "de"}
-
-var catalogues = map[string]map[string]say{"en": sayEN, "de": sayDE}
+var Languages = lang.Codes()
 
 // String says it in English.
 func (s Sentence) String() string { return s.In("en") }
 
 // In says it in a language; English when there is no such language.
-func (s Sentence) In(lang string) string {
-	if s.Code == "" {
-		return ""
-	}
-	words, ok := catalogues[lang]
-	if !ok {
-		words, lang = sayEN, "en"
-	}
-	f, ok := words[s.Code]
+func (s Sentence) In(language string) string {
+	en, ok := sayEN[s.Code]
 	if !ok {
 		return s.Code
 	}
-	text := f.other
-	if n, ok := count(s.Args["n"]); ok && n == 1 && f.one != "" {
-		text = f.one
+	l := lang.Of(language)
+	text, ok := l.Page["why."+s.Code]
+	if !ok {
+		l, text = lang.Of(lang.English), lang.Text{"one": cmp.Or(en.one, en.other), "other": en.other}
 	}
-	var out strings.Builder
-	for {
-		before, rest, ok := strings.Cut(text, "{")
-		out.WriteString(before)
-		if !ok {
-			return out.String()
-		}
-		name, after, _ := strings.Cut(rest, "}")
-		out.WriteString(argument(lang, name, s.Args[name]))
-		text = after
+	form := text["other"]
+	if n, ok := count(s.Args["n"]); ok {
+		form = l.Form(text, n)
 	}
+	return lang.Fill(form, func(name string) string { return argument(l, name, s.Args[name]) })
 }
 
 // Known tells whether there is a sentence with a code.
@@ -65,11 +54,11 @@ func Known(code string) bool {
 }
 
 // argument writes one argument as people of a language read it.
-func argument(lang, name string, v any) string {
+func argument(l *lang.Language, name string, v any) string {
 	n, number := count(v)
 	switch {
 	case number && strings.HasSuffix(name, "_s"):
-		return spanIn(lang, time.Duration(n)*time.Second)
+		return spanIn(l, time.Duration(n)*time.Second)
 	case number:
 		return fmt.Sprint(n)
 	}
@@ -104,20 +93,17 @@ func count(v any) (n int64, ok bool) {
 }
 
 // spanIn writes a duration as people say it, in one unit.
-func spanIn(lang string, d time.Duration) string {
-	days := "days"
-	if lang == "de" {
-		days = "Tagen"
-	}
+func spanIn(l *lang.Language, d time.Duration) string {
+	key, unit := "span.d", 24*time.Hour
 	switch {
 	case d < 2*time.Minute:
-		return fmt.Sprintf("%d s", max(0, d/time.Second))
+		key, unit = "span.s", time.Second
 	case d < 2*time.Hour:
-		return fmt.Sprintf("%d min", d/time.Minute)
+		key, unit = "span.min", time.Minute
 	case d < 48*time.Hour:
-		return fmt.Sprintf("%d h", d/time.Hour)
+		key, unit = "span.h", time.Hour
 	}
-	return fmt.Sprintf("%d %s", d/(24*time.Hour), days)
+	return l.Count(l.Node[key], int64(max(0, d/unit)))
 }
 
 func all(s string) say { return say{other: s} }
@@ -203,86 +189,4 @@ var sayEN = map[string]say{
 	"hint_archive_started":   all("Retry it, then it is archived too; or recall it."),
 	"hint_key_changed":       all("Compare the new key, then retry: it is sealed for that one; or recall it."),
 	"hint_unknown_id":        all("Compare the identifier with theirs. If it is wrong, recall the message."),
-}
-
-var sayDE = map[string]say{
-	"here":           all("Die Nachricht ist hier."),
-	"synced":         all("Ein anderes Ihrer Geräte hat die Nachricht gesendet; jenes weiß mehr."),
-	"taken_back":     all("Der Absender hat die Nachricht zurückgerufen; ihr Inhalt wurde vernichtet."),
-	"burned":         all("Die Nachricht wurde nach dem Lesen vernichtet, wie ihr Absender es wollte."),
-	"lapsed":         all("Die Zeit der Nachricht lief ab, bevor Sie sie gelesen haben; ihr Inhalt wurde vernichtet."),
-	"file_bad":       all("Die Datei ist nicht, was ihr Absender angekündigt hat."),
-	"file_here":      all("{have_bytes} von {total_bytes} Bytes der Datei sind hier."),
-	"file_next":      all("Der Rest kommt bei Kontakten mit Knoten, die ihn haben, in beliebiger Reihenfolge und über beliebig viele Kontakte."),
-	"ask_again":      all("Bitten Sie noch einmal darum."),
-	"came":           {"Sie wurde vor {sent_s} gesendet und kam vor {came_s} hier an, über 1 Verbindung.", "Sie wurde vor {sent_s} gesendet und kam vor {came_s} hier an, über {n} Verbindungen."},
-	"sent":           all("Vor {age_s} gesendet, Dringlichkeit {precedence}."),
-	"sent_now":       all("Gerade eben gesendet, Dringlichkeit {precedence}."),
-	"time_over":      all("Ihre Zeit ist abgelaufen."),
-	"shredded_in":    all("Sie wird in {left_s} vernichtet."),
-	"expires_in":     all("Sie läuft in {left_s} ab."),
-	"keys_revoked":   all("Die Zertifikate von {name} wurden widerrufen."),
-	"keys_none":      all("Hier sind keine brauchbaren Schlüssel von {name} bekannt."),
-	"keys_ended":     all("Das Zertifikat von {name} ist abgelaufen. Die Nachricht wartet auf das nächste, das der Knoten des Administrators ausstellt. Gäste bekommen keines."),
-	"id_unknown":     all("Niemand mit der Kennung {id} ist hier bekannt."),
-	"keys_known":     {"Schlüssel von {name} sind für 1 Gerät bekannt.", "Schlüssel von {name} sind für {n} Geräte bekannt."},
-	"contact_none":   all("Kein anderer Knoten ist in Kontakt."),
-	"contact":        {"1 Knoten ist in Kontakt.", "{n} Knoten sind in Kontakt."},
-	"contact_core":   {"1 Knoten ist in Kontakt, und die Zentrale ist erreichbar.", "{n} Knoten sind in Kontakt, und die Zentrale ist erreichbar."},
-	"taken_by":       all("Kopien haben übernommen: {nodes}."),
-	"acknowledged":   all("Sie wurde bestätigt; die Träger werden angewiesen, sie zu vergessen."),
-	"not_held":       all("Dieser Knoten hält keine Kopie mehr für das Netz."),
-	"file_untaken":   all("Noch kein anderer Knoten hat begonnen, die Datei zu übernehmen."),
-	"file_taken":     {"1 Knoten hat die Ankündigung der Datei und übernimmt ihre Teile.", "{n} Knoten haben die Ankündigung der Datei und übernehmen ihre Teile."},
-	"devices_have":   {"{have} von 1 Gerät von {name} hat sie.", "{have} von {n} Geräten von {name} haben sie."},
-	"tallied":        all("In einem großen Raum werden Bestätigungen gesammelt; jede kann daher bis zu {left_s} später kommen."),
-	"writing":        all("Der Speicher schreibt sie gerade."),
-	"sending":        all("Sie wird gerade an {node} gesendet: {sent_bytes} von {size_bytes} Bytes."),
-	"on_its_way":     all("Sie ist auf dem Weg zu {node}."),
-	"neighbours_had": all("Jeder Nachbar in Kontakt hat sie; sie wartet auf die Quittung des Empfängers."),
-	"last_replica":   all("Ihre letzte Kopie wartet auf den Empfänger oder einen Weg zu ihm."),
-	"its_turn":       all("Sie wartet, bis sie auf einer Verbindung an der Reihe ist."),
-	"at_readers":     all("Sie liegt auf den Knoten ihrer Empfänger und wartet darauf, geöffnet zu werden."),
-	"straight":       all("Sie geht direkt zu ihren Empfängern; niemand sonst trägt sie."),
-	"spread":         all("Auch andere tragen sie: Ein Empfänger ist außer Reichweite oder hat sie nicht gleich geöffnet."),
-	"came_straight":  all("Sie kam direkt vom Knoten des Absenders."),
-	"move_closer":    all("Gehen Sie näher an einen anderen Knoten heran oder prüfen Sie die Verbindungen."),
-
-	"state_waiting_for_keys": all("Die Nachricht ist auf diesem Knoten und kann noch nicht versiegelt werden: die Schlüssel des Empfängers fehlen hier."),
-	"state_queued":           all("Die Nachricht ist versiegelt auf diesem Knoten und wartet auf einen Nachbarn, der sie übernimmt."),
-	"state_carried":          all("Ein anderer Knoten hat eine Kopie übernommen und trägt sie weiter."),
-	"state_at_core":          all("Die Zentrale hat eine Kopie."),
-	"state_at_node":          all("Ein Knoten des Empfängers hat sie; der Empfänger hat sie noch nicht geöffnet."),
-	"state_delivered":        all("Der Empfänger hat sie."),
-	"state_read":             all("Der Empfänger hat sie gelesen."),
-	"state_expired":          all("Die Zeit der Nachricht lief ab, bevor sie zugestellt war; ihr Inhalt wurde vernichtet."),
-	"state_recalled":         all("Sie haben die Nachricht zurückgerufen."),
-	"state_failed":           all("Die Nachricht kommt nicht weiter."),
-
-	"next_waiting_for_keys": all("Sie wird versiegelt und geht, sobald die Schlüssel des Empfängers ankommen, auch nach einem Neustart."),
-	"next_queued":           all("Sie geht zum nächsten Knoten, der in Kontakt kommt."),
-	"next_carried":          all("Jeder Knoten mit einer Kopie bietet sie denen an, die er trifft, bis der Empfänger sie bestätigt oder ihre Zeit abläuft."),
-	"next_at_core":          all("Die Zentrale gibt sie an einen Knoten des Empfängers weiter."),
-	"next_at_node":          all("Sie öffnet sich, wenn der Empfänger sich anmeldet."),
-
-	"reason_revoked":         all("Die Zertifikate von {name} wurden widerrufen."),
-	"reason_store_full":      all("Dieser Knoten hat keinen Platz dafür."),
-	"reason_not_in_room":     all("Bevor sie hinausging, haben Sie oder alle Empfänger die Gruppe oder den Raum verlassen."),
-	"hint_not_in_room":       all("Rufen Sie sie zurück."),
-	"reason_no_room":         all("Zu viele Gespräche sind zugleich offen."),
-	"reason_weak_keys":       all("Sie wurde mit einem langlebigen Schlüssel versiegelt, weil kein neuerer von {name} bekannt war."),
-	"reason_self_revoked":    all("Ihre eigenen Zertifikate wurden widerrufen: niemand öffnet sie mehr."),
-	"reason_expired_unread":  all("Ihre Zeit lief ab, und es kam kein Zeichen, dass {name} sie gelesen hat."),
-	"reason_expired":         all("Ihre Zeit lief ab, bevor sie {name} erreichte."),
-	"reason_archive_started": all("Sie wurde versiegelt, bevor dieser Knoten wusste, dass das Netz archiviert wird."),
-	"reason_key_changed":     all("{name} hat einen anderen Schlüssel als den verglichenen, und niemand kann sie mehr öffnen."),
-	"hint_revoked":           all("Rufen Sie die Nachricht zurück und fragen Sie einen Administrator."),
-	"hint_store_full":        all("Schaffen Sie Platz oder erhöhen Sie die Grenze, dann wiederholen Sie."),
-	"hint_no_room":           all("Wiederholen Sie morgen, oder rufen Sie zurück, was nicht mehr gebraucht wird."),
-	"hint_self_revoked":      all("Fragen Sie einen Administrator."),
-	"hint_expired_unread":    all("Senden Sie sie noch einmal, wenn sie noch wichtig ist."),
-	"hint_expired":           all("Senden Sie sie noch einmal, wenn sie noch wichtig ist."),
-	"hint_archive_started":   all("Wiederholen Sie sie, dann wird auch sie archiviert; oder rufen Sie sie zurück."),
-	"hint_key_changed":       all("Vergleichen Sie den neuen Schlüssel und wiederholen Sie dann: sie wird für ihn versiegelt; oder rufen Sie sie zurück."),
-	"hint_unknown_id":        all("Vergleichen Sie die Kennung mit der des Empfängers. Ist sie falsch, rufen Sie die Nachricht zurück."),
 }

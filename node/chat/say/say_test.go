@@ -4,6 +4,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"outrider/node/lang"
 )
 
 // Every sentence exists in every language, with the same arguments.
@@ -30,13 +32,13 @@ func TestSentencesAreWhole(t *testing.T) {
 		return strings.Join(out, " ")
 	}
 	for code, en := range sayEN {
-		de, ok := sayDE[code]
-		if !ok || holes(en) != holes(de) || (en.one == "") != (de.one == "") || de.other == "" {
-			t.Errorf("%s: %+v against %+v", code, en, de)
+		want := holes(en)
+		for _, language := range Languages[1:] {
+			text := lang.Of(language).Page["why."+code]
+			if text["other"] == "" || holes(say{text["one"], text["other"]}) != want {
+				t.Errorf("%s in %s: %+v against %+v", code, language, en, text)
+			}
 		}
-	}
-	if len(sayEN) != len(sayDE) {
-		t.Errorf("%d sentences in English, %d in German", len(sayEN), len(sayDE))
 	}
 	s := Sentence{"keys_known", map[string]any{"name": "B{n}ob", "n": float64(1)}}
 	if got := s.In("de"); got != "Schlüssel von B{n}ob sind für 1 Gerät bekannt." {
@@ -53,26 +55,24 @@ func TestSentencesAreWhole(t *testing.T) {
 	}
 }
 
-// The page and the command line say the same: the page's messages are those of
-// the catalogues here.
+// The page and the command line say the same. In other languages than English
+// they read one file.
 func TestPageSaysTheSame(t *testing.T) {
-	for lang, words := range catalogues {
-		b, err := os.ReadFile("../../web/static/screens/lang/" + lang + ".mjs")
-		if err != nil {
-			t.Fatal(err)
+	b, err := os.ReadFile("../../web/static/screens/lang/en.mjs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page := strings.ReplaceAll(string(b), `\'`, "'")
+	for code, s := range sayEN {
+		want := "  'why." + code + "': '" + s.other + "',"
+		if s.one != "" {
+			want = "  'why." + code + "': { one: '" + s.one + "', other: '" + s.other + "' },"
 		}
-		page := strings.ReplaceAll(string(b), `\'`, "'")
-		for code, s := range words {
-			want := "  'why." + code + "': '" + s.other + "',"
-			if s.one != "" {
-				want = "  'why." + code + "': { one: '" + s.one + "', other: '" + s.other + "' },"
-			}
-			if !strings.Contains(page, want) {
-				t.Errorf("%s: the page does not say %s", lang, want)
-			}
+		if !strings.Contains(page, want) {
+			t.Errorf("the page does not say %s", want)
 		}
-		if n := strings.Count(page, "\n  'why."); n != len(words) {
-			t.Errorf("%s: the page has %d sentences, the node %d", lang, n, len(words))
-		}
+	}
+	if n := strings.Count(page, "\n  'why."); n != len(sayEN) {
+		t.Errorf("the page has %d sentences, the node %d", n, len(sayEN))
 	}
 }

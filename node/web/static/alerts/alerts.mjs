@@ -21,7 +21,7 @@ const LOOK_MS = 5000; // for what ends by the clock
 
 /** Loads the words in the user's language, and the looks. */
 export const prepare = () => Promise.all([
-  addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default),
+  addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('alerts-styles', new URL('./alerts.css', import.meta.url).pathname),
 ]);
 

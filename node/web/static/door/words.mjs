@@ -9,7 +9,7 @@ let words = en;
 export async function chooseLanguage() {
   const code = preferredLanguage(location.search, navigator.languages ?? []);
   await setLanguage(code);
-  if (code === 'de') words = (await import('./lang/de.mjs')).default;
+  words = (await import(`./lang/${code}.mjs`)).default;
 }
 
 /** The sentence named key with {names} replaced; what is put in cannot reorder it. */

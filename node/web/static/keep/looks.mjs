@@ -5,7 +5,7 @@ import { addWords } from '../lib/i18n.mjs';
 import { styles } from '../ui/parts.mjs';
 
 export const prepare = () => Promise.all([
-  addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default),
+  addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('keep-styles', new URL('./keep.css', import.meta.url).pathname),
 ]);
 

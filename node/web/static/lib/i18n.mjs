@@ -1,12 +1,9 @@
-// Words, numbers and times in the user's language. A language is a module of
-// this origin that exports its messages; nothing else in the page holds text.
+// Words, numbers and times in the user's language. Each part has its words in
+// lang/en.mjs, and the node serves those of the other languages beside it.
 import en from '../lang/en.mjs';
 
-/** The languages there are: code, own name, loader. */
-export const LANGUAGES = [
-  { code: 'en', name: 'English', load: async () => en },
-  { code: 'de', name: 'Deutsch', load: async () => (await import('../lang/de.mjs')).default },
-];
+/** The languages there are, with their own names. The node adds the others, see languages.go. */
+export const LANGUAGES = [{ code: 'en', name: 'English' }/* @languages */];
 
 let messages = en;
 let language = 'en';
@@ -25,7 +22,7 @@ export function preferredLanguage(search, wanted) {
 
 export async function setLanguage(code) {
   const found = LANGUAGES.find((l) => l.code === code) || LANGUAGES[0];
-  messages = await found.load();
+  messages = (await import(`../lang/${found.code}.mjs`)).default;
   language = found.code;
   plural = new Intl.PluralRules(language);
   locale = (navigator.languages ?? []).find((l) => l.toLowerCase().split('-')[0] === language) ?? language;
@@ -52,8 +49,9 @@ export function t(key, params = {}) {
 
 /** Adds the words of a part that is loaded on demand; load gives them for a language's code. */
 export async function addWords(load) {
-  const base = await load('en');
-  if (language !== 'en') Object.assign(messages, await load(language));
+  const into = messages; // the language may change meanwhile
+  const [base, words] = await Promise.all([load('en'), load(language)]);
+  Object.assign(into, words);
   Object.assign(en, base);
 }
 

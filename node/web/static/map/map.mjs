@@ -26,10 +26,9 @@ const LISTED = 50; // cards of a list at first, and more with each press
 const SEARCHED = 8; // from so many on there is a search
 
 /** @type {Record<string, () => Promise<{default: object}>>} */
-const pieces = { en: () => import('./lang/en.mjs'), de: () => import('./lang/de.mjs') };
 
 /** Loads what the map says in the user's language, and how it looks. */
-export const prepare = () => Promise.all([addWords(async (/** @type {string} */ code) => (await pieces[code]()).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname)]);
+export const prepare = () => Promise.all([addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default), styles('map-styles', new URL('./map.css', import.meta.url).pathname)]);
 
 /** @type {Screen | null} */
 let mounted = null;

@@ -21,7 +21,7 @@ export { membersDialog } from './members.mjs';
 /** @typedef {Settings & {in: string, conversation: string, group: boolean, role: string, may_write: boolean, members: Member[], steps?: Step[], removal?: Removal, default?: Default} & Door} Room */
 
 /** Loads the words in the user's language. */
-export const prepare = () => addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default);
+export const prepare = () => addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default);
 
 /**
  * Gives a room to take, now and whenever it may have changed. Returns what ends that.

@@ -14,6 +14,6 @@ export { moreView as more } from './more.mjs';
 
 /** Loads the words in the user's language, and the looks. */
 export const prepare = () => Promise.all([
-  addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default),
+  addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('screens-styles', new URL('./screens.css', import.meta.url).pathname),
 ]);

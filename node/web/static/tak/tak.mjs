@@ -14,7 +14,7 @@ const LOOK_MS = 2000; // between two looks whether the device has enrolled
 
 /** Loads the words in the user's language, and the looks. */
 export const prepare = () => Promise.all([
-  addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default),
+  addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('tak-styles', new URL('./tak.css', import.meta.url).pathname),
 ]);
 

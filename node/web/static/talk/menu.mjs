@@ -2,7 +2,7 @@
 // What can be done with a conversation as a whole.
 import { h, replace } from '../lib/dom.mjs';
 import { isRoom } from '../lib/conversation.mjs';
-import { t } from '../lib/i18n.mjs';
+import { currentLanguage, t } from '../lib/i18n.mjs';
 import { conversationIn, state } from '../model.mjs';
 import { title } from '../ui/chats.mjs';
 import { dialog } from '../ui/parts.mjs';
@@ -64,6 +64,6 @@ export async function menuDialog(to, person) {
 function exportDialog(to) {
   const { body } = dialog(t('talk.export'), { cls: 'sheet' });
   replace(body, h('p', { class: 'notice' }, icon('warn'), h('span', t('talk.export.what'))),
-    h('ul', { class: 'menu' }, FORMATS.map((format) => h('li', h('a', { class: 'menu-item', id: `export-${format}`, href: `/v1/export?${new URLSearchParams({ in: to, format, tz: zone() })}`, download: '' },
+    h('ul', { class: 'menu' }, FORMATS.map((format) => h('li', h('a', { class: 'menu-item', id: `export-${format}`, href: `/v1/export?${new URLSearchParams({ in: to, format, tz: zone(), lang: currentLanguage() })}`, download: '' },
       face('download', t(`talk.export.${format}`), t(`talk.export.${format}.what`)))))));
 }

@@ -15,6 +15,6 @@ export { Timeline } from './timeline.mjs';
 
 /** Loads the words in the user's language, and the looks. */
 export const prepare = () => Promise.all([
-  addWords(async (/** @type {string} */ code) => (await (code === 'de' ? import('./lang/de.mjs') : import('./lang/en.mjs'))).default),
+  addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('talk-styles', new URL('./talk.css', import.meta.url).pathname),
 ]);

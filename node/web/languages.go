@@ -1,0 +1,63 @@
+package web
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"outrider/node/lang"
+)
+
+// The module that learns which languages there are, and the place for them.
+const (
+	languagesFile        = "lib/i18n.mjs"
+	placeholderLanguages = "/* @languages */"
+)
+
+// wordLine is a word of a part's lang/en.mjs: its key, and the rest of its line.
+var wordLine = regexp.MustCompile(`(?m)^  '([^']+)':(.*)$`)
+
+// addLanguages puts a module for each other language beside each part's
+// lang/en.mjs. It has the words that the English one has, so a browser fetches
+// of a language only what belongs to the parts that it runs.
+func addLanguages(files map[string][]byte) error {
+	var others []*lang.Language
+	var list []byte
+	for _, code := range lang.Codes()[1:] {
+		l := lang.Of(code)
+		others, list = append(others, l), fmt.Appendf(list, ", { code: %q, name: %q }", l.Code, l.Name)
+	}
+	if module, ok := files[languagesFile]; ok {
+		files[languagesFile] = bytes.Replace(module, []byte(placeholderLanguages), list, 1)
+	}
+	for _, name := range slices.Collect(maps.Keys(files)) {
+		if !strings.HasSuffix("/"+name, "/lang/en.mjs") {
+			continue
+		}
+		lines := wordLine.FindAllSubmatch(files[name], -1)
+		for _, l := range others {
+			all, share := l.Page, lang.Words{}
+			if strings.HasPrefix(name, "door/") {
+				all = l.Door
+			}
+			for _, line := range lines {
+				if text, ok := all[string(line[1])]; ok {
+					share[string(line[1])] = text
+				}
+			}
+			words, err := json.Marshal(share)
+			if err != nil {
+				return fmt.Errorf("web: load %s in %s: %v", name, l.Code, err)
+			}
+			if module := path.Join(path.Dir(name), l.Code+".mjs"); files[module] == nil {
+				files[module] = fmt.Appendf(nil, "export default %s;\n", words)
+			}
+		}
+	}
+	return nil
+}
