@@ -110,7 +110,7 @@ function invitation(inv, layout) {
   const itak = layout === 'itak';
   return h('div', h('p', t(itak ? 'tak.enrol.itak' : 'tak.enrol.atak', { time: clock(inv.expires) })),
     itak ? null : h('p', button(t('tak.enrol.open'), () => location.assign(inv.link), { id: 'tak-link', kind: 'primary' })),
-    code(itak ? inv.itak_qr : inv.qr),
+    drawn(itak ? inv.itak_qr : inv.qr),
     facts([[t('tak.host'), inv.host], [t('tak.name'), inv.name], [t('tak.token'), h('code', { id: 'tak-token' }, inv.token)]]));
 }
 
@@ -125,7 +125,7 @@ function devices(clients, withdraw) {
 }
 
 /** @param {string[] | null} rows */
-function code(rows) {
+function drawn(rows) {
   if (!rows) return null;
   const side = rows.length + 2 * QUIET;
   const d = rows.flatMap((row, y) => [...row.matchAll(/1+/g)].map((m) => `M${m.index + QUIET} ${y + QUIET}h${m[0].length}v1h-${m[0].length}z`)).join('');
