@@ -22,7 +22,11 @@ func TestN04HandoutLooks(t *testing.T) {
 	}))
 	t.Cleanup(srv.Close)
 	for name, o := range map[string]PageOptions{"phone": {Width: 360, Height: 640, Mobile: true}, "desk": desk} {
-		for _, lang := range []string{"en", "de"} {
+		languages := lang.Codes()
+		if name == "desk" {
+			languages = languages[:2] // long words matter on a phone
+		}
+		for _, lang := range languages {
 			t.Run(name+"-"+lang, func(t *testing.T) {
 				st := newStage(t, o)
 				st.must(st.Show(srv.URL+"/"+lang, "the instructions", `document.documentElement.lang === `+quote(lang)+` && document.querySelector('#fingerprint')`))

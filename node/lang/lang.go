@@ -29,6 +29,9 @@ type Language struct {
 	Code string `json:"-"`
 	Name string // in the language itself
 
+	// Alike are the words that are right although they read as in English.
+	Alike []string
+
 	Page   Words // all parts of the page; why.* are the node's sentences too
 	Door   Words // the document at /c/
 	CA     Words // the page that hands out the certificate authority
@@ -106,8 +109,12 @@ var categories = map[plural.Form]string{
 
 // Category is the plural form that the language has for n things.
 func (l *Language) Category(n int64) string {
-	const digits = 10_000_000 // the rules look at no more
-	return categories[plural.Cardinal.MatchPlural(language.Make(l.Code), int(max(n%digits, -(n%digits))), 0, 0, 0, 0)]
+	// The rules look at a number's last digits only, and an int may have 32 bits.
+	const large = 10_000_000
+	if n = max(n, 0); n > large {
+		n = large + n%large
+	}
+	return categories[plural.Cardinal.MatchPlural(language.Make(l.Code), int(n), 0, 0, 0, 0)]
 }
 
 // Form is the form of t for n things.

@@ -39,10 +39,8 @@ func holes(text string) []string {
 	return slices.Compact(slices.Sorted(slices.Values(holePattern.FindAllString(text, -1))))
 }
 
-// alike are the texts that may read as in English: names, the precedences, which are
-// the same on every radio, and words that some language has in common with it.
-var alike = strings.Split("Outrider|ROUTINE|PRIORITY|IMMEDIATE|FLASH|Chat|Chats|Chat: {name}|Radio|Neutral|Position|Version|Pause|Route|orange|"+
-	"Name|Status|Server|Symbol|Link|Moderator|live", "|")
+// names read as in English in every language. Precedences are the same on every radio.
+var names = []string{"Outrider", "ROUTINE", "PRIORITY", "IMMEDIATE", "FLASH"}
 
 // Every language has every word that English has and no other, with the same
 // holes to fill and all of its plural forms.
@@ -57,6 +55,11 @@ func TestLanguagesAreComplete(t *testing.T) {
 			l := lang.Of(code)
 			if l.Name == "" || l.Name == en.Name {
 				t.Errorf("its own name is %q", l.Name)
+			}
+			for _, text := range l.Alike {
+				if len(strings.Fields(holePattern.ReplaceAllString(text, ""))) != 1 {
+					t.Errorf("%q is no single word, and cannot be alike by chance", text)
+				}
 			}
 			complete(t, l, "page", page, l.Page)
 			complete(t, l, "door", door, l.Door)
@@ -106,8 +109,8 @@ func complete(t *testing.T, l *lang.Language, section string, source, words lang
 			if !slices.Equal(holes(said), want) || strings.TrimSpace(said) == "" || strings.ContainsAny(holePattern.ReplaceAllString(said, ""), "{}") {
 				t.Errorf("%s %s: %q against %q", section, key, said, en["other"])
 			}
-			if said == en["other"] && longWord.MatchString(holePattern.ReplaceAllString(said, "")) && !slices.Contains(alike, said) {
-				t.Errorf("%s %s is not translated: %q", section, key, said)
+			if said == en["other"] && longWord.MatchString(holePattern.ReplaceAllString(said, "")) && !slices.Contains(names, said) && !slices.Contains(l.Alike, said) {
+				t.Errorf("%s %s is not translated, nor listed as alike: %q", section, key, said)
 			}
 		}
 	}
