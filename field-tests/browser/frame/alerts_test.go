@@ -177,6 +177,14 @@ func TestM18NotificationsShowWhatIsAllowed(t *testing.T) {
 	notes() // read elsewhere
 	a.Lacks("#alert-open", "")
 
+	t.Log("none stays on the device of who logs out")
+	bob.Run("send", "alice", "five")
+	notes("New message · bob|")
+	rig.Eval[bool](a, `addEventListener('pagehide', () => { sessionStorage.notes = felt.notes.length; }), true`)
+	a.Must(a.Go("#/more"))
+	a.Must(a.Click("#lock"))
+	a.Must(a.Wait("the login", `document.querySelector('#login-submit') && sessionStorage.notes === '0'`))
+
 	t.Log("a page that nobody has touched says that it has no sound")
 	untouched := rig.Window(t, browser.PageOptions{Width: 360, Height: 740, Mobile: true})
 	untouched.Must(untouched.Open(alice.PageURL()))

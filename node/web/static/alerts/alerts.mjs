@@ -60,10 +60,13 @@ export function watch(bar, hint) {
     touches.abort();
     clearInterval(timer);
     repeat(undefined);
-    withdraw(() => false);
+    withdrawAll();
     bar.remove();
   };
 }
+
+/** Takes all notifications off the device: its user is leaving. */
+export const withdrawAll = () => withdraw(() => false);
 
 const isSilenced = (/** @type {Alert} */ a) => silenced.has(a.key);
 

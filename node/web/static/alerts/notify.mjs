@@ -30,6 +30,9 @@ const own = new Map();
 const shown = new Set();
 
 const worker = () => navigator.serviceWorker?.getRegistration().then((r) => (r?.active ? r : undefined), () => undefined);
+const workersOwn = async () => await (await worker())?.getNotifications?.() ?? [];
+
+workersOwn().then((all) => all.forEach((n) => shown.add(n.tag)), () => {}); // they outlast a reload
 
 /** @param {Note} note */
 export async function notify({ tag, what, who, text, hash, kind }) {
@@ -62,5 +65,5 @@ export async function withdraw(stays) {
     own.get(tag)?.close();
     own.delete(tag);
   }
-  for (const n of await (await worker())?.getNotifications() ?? []) if (!shown.has(n.tag) && gone.includes(n.tag)) n.close();
+  for (const n of await workersOwn().catch(() => [])) if (!shown.has(n.tag) && gone.includes(n.tag)) n.close();
 }

@@ -24,7 +24,11 @@ const chatModules = onDemand('./chat.mjs');
 
 /** Builds the frame in root. actions: {onlanguage, onlogout}. Returns {render, leave}. */
 export function shell(root, actions) {
-  const s = { actions, screen: null, route: null, parts: [] };
+  const onlogout = async () => {
+    await alertModules.here()?.withdrawAll();
+    await actions.onlogout();
+  };
+  const s = { actions: { ...actions, onlogout }, screen: null, route: null, parts: [] };
   build(s);
   replace(root, s.el);
   const onhash = () => { if (state.me) go(s); };
