@@ -159,7 +159,7 @@ var borders = []struct {
 	{"github.com/nats-io/", []string{"offline/coresync"}, "the way to the core; our own records cross instead"},
 	{"github.com/klauspost/", []string{"mesh/envelope", "mesh/envelope/fileseal", "offline/backup", "offline/carry", "field-tests/plainsearch"},
 		"compression happens before sealing and nowhere else; the search unpacks what it finds"},
-	{"software.sslmate.com/", []string{"atak", "node", "field-tests/atak", "field-tests/takclient"}, "key stores for TAK clients; node has it for tests only"},
+	{"software.sslmate.com/", []string{"atak", "atak/enrol", "atak/feed", "field-tests/browser/tak", "node", "field-tests/atak", "field-tests/takclient"}, "key stores for TAK clients; node has it for tests only"},
 	{"google.golang.org/protobuf", []string{"atak/cot"}, "the wire form of TAK events; cot.Event crosses instead"},
 	{"golang.org/x/crypto/", []string{"mesh/identity", "mesh/identity/kdf", "mesh/envelope", stranger}, "cryptography in reviewed places only"},
 	{"filippo.io/", []string{"mesh/identity"}, "the post-quantum signature of the root record"},

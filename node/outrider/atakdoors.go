@@ -88,7 +88,7 @@ func (a *app) atakGatewayCmd() *cobra.Command {
 		Short: "Name the user as whom feeds, multicast and a TAK server speak",
 		Long: `Gateway lets this node act as NAME without a password, for the entries of
 atak.feeds. What they bring is sent as that user's messages, to groups that the
-user is in. A node has one gateway; outrider atak withdraw ends it.
+user is in. A node has one gateway. It is withdrawn as any client is.
 
 The node keeps this user's keys open, and whoever takes the node reads what the
 user can. So make a user for this alone, and add it only to the groups it serves.

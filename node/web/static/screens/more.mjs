@@ -7,7 +7,7 @@ import { on } from '../model.mjs';
 import { button, announce, onDemand, warned } from '../ui/parts.mjs';
 
 const tak = onDemand('../tak/tak.mjs');
-const takRow = () => h('li', h('a', { class: 'row', id: 'more-tak', href: '#/more', 'aria-haspopup': 'dialog', onclick: () => tak().then((m) => m.open(), () => announce(t('error.unreachable'))) },
+const takRow = () => h('li', h('a', { class: 'row', id: 'more-tak', href: '#/more', 'aria-haspopup': 'dialog', onclick: () => tak().then((/** @type {{open: () => void}} */ m) => m.open(), () => announce(t('error.unreachable'))) },
   h('span', { class: 'file-icon-box' }, icon('map')),
   h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, 'ATAK'), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t('more.tak')))), icon('back', 'onward')));
 

@@ -3,10 +3,15 @@
 import { h, replace, svg } from '../lib/dom.mjs';
 import { call } from '../lib/api.mjs';
 import { addWords, clock, fullTime, now, t } from '../lib/i18n.mjs';
-import { button, choice, dialog, errorText, facts, linkButton, styles } from '../ui/parts.mjs';
+import { button as anyButton, choice, dialog, errorText, facts, linkButton as anyLink, styles } from '../ui/parts.mjs';
 
 /** @typedef {{id: string, since: string}} Client */
 /** @typedef {{id: string, name: string, token: string, host: string, expires: string, link: string, qr: string[], itak_qr: string[]}} Invitation */
+
+/** @type {(label: string, onclick: (() => unknown) | null, attributes?: Record<string, string>) => HTMLElement} */
+const button = anyButton;
+/** @type {(label: string, href: string, attributes?: Record<string, string>) => HTMLElement} */
+const linkButton = anyLink;
 
 const DEVICES = '/atak/devices';
 const QUIET = 4; // modules of empty border that a reader needs
