@@ -190,6 +190,12 @@ func finds(s rig.Screen, what string) bool {
 	return rig.Eval[bool](s, async(everything+`return everything.includes(`+strconv.Quote(what)+`)`))
 }
 
+// hasParts tells whether the storage has parts of a file.
+func hasParts(s rig.Screen) bool {
+	s.TB.Helper()
+	return rig.Eval[bool](s, async(everything+`return /[0-9a-f]{64}\/p\//.test(everything)`))
+}
+
 // It holds without WebCrypto and service worker too.
 func TestStorageHasNoPlainText(t *testing.T) {
 	t.Parallel()
@@ -221,7 +227,7 @@ func TestStorageHasNoPlainText(t *testing.T) {
 				t.Errorf("%s: the storage has %q", host, plain)
 			}
 		}
-		if !finds(s, "/p/") || secure && !finds(s, "Waits for the refused message") {
+		if !hasParts(s) || secure && !finds(s, "Waits for the refused message") {
 			t.Errorf("%s: the search misses the sealed file, or the page's own", host)
 		}
 		rig.Eval[bool](s, async(`return (await import(`+module("keep/store.mjs")+`)).tryWrite([{key: 'control', value: {box: new TextEncoder().encode('QZ-control')}}])`))

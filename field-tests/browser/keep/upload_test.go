@@ -76,11 +76,11 @@ func TestUploadGoesOnWhereItStopped(t *testing.T) {
 	if _, got := received(bob, "alice", "survey.bin"); !bytes.Equal(got, data) {
 		t.Errorf("bob has %d other bytes", len(got))
 	}
-	if n := passed.Load(); n != int64(len(data)) {
+	if n := passed.Load(); n > int64(len(data))+part { // one may have been on its way at the reload
 		t.Errorf("%d bytes crossed for a file of %d", n, len(data))
 	}
 	alice.Poll("the upload's end", func() (bool, error) { return len(uploadsAt(alice)) == 0, nil })
-	if finds(s, "/p/") {
+	if hasParts(s) {
 		t.Error("the browser keeps the file that is sent")
 	}
 

@@ -193,14 +193,14 @@ function failed(id, e, error) {
     l.missing = true;
     return true;
   }
-  if (error.code === 'unreachable' || error.code === 'wrong_offset' || [401, 408, 429, 502, 503, 504].includes(error.status)) {
+  const { status, code, message, hint, body } = error;
+  const answered = code !== 'unreachable' && code !== 'wrong_offset' && ![401, 502, 503, 504].includes(status);
+  if (answered && all().findLast(([, x]) => x.to === e.to)?.[0] === id && l.back?.(error)) change([...drafts.unsaved(), [id, null]]);
+  else if (answered && status !== 408 && status !== 429) change([[id, { ...e, error: { status, code, message, hint, body } }]]);
+  else {
     Object.assign(l, { waits: true, back: undefined });
     return false;
   }
-  const { status, code, message, hint, body } = error;
-  const last = all().findLast(([, x]) => x.to === e.to)?.[0] === id;
-  if (last && l.back?.(error)) change([...drafts.unsaved(), [id, null]]);
-  else change([[id, { ...e, error: { status, code, message, hint, body } }]]);
   return true;
 }
 

@@ -23,7 +23,7 @@ export const isPhoto = (/** @type {File} */ file) => /^image\/(?!svg)/.test(file
 
 /** The class of the slowest link that is up; '' without one. */
 async function slowestLink() {
-  const links = await Promise.race([api.links().catch(() => []), new Promise((resolve) => { setTimeout(resolve, 2000, []); })]);
+  const links = await api.links().catch(() => []);
   return /** @type {(keyof typeof RATES)[]} */ (Object.keys(RATES)).find((c) => links.some((/** @type {any} */ l) => l.up && l.class === c)) ?? '';
 }
 
@@ -49,7 +49,6 @@ export async function choose(ids) {
     if (forms) photos.set(id, forms);
     else outbox.local(id).missing = true;
   }
-  const over = await link;
   if (!photos.size) d.close();
   if (!d.el.open) return;
   const end = (/** @type {(id: string, forms: Forms) => void} */ each) => {
@@ -64,7 +63,7 @@ export async function choose(ids) {
     urls.push(URL.createObjectURL(f.small));
     return h('img', { src: urls.at(-1), alt: name });
   }));
-  replace(d.body, strip, question(all, over, () => end((id) => outbox.remove(id)), (size) => end((id, forms) => {
+  replace(d.body, strip, question(all, link, () => end((id) => outbox.remove(id)), (size) => end((id, forms) => {
     const e = entries.get(id);
     if (e) outbox.addFile(e.to, /** @type {File} */ (forms[size]), { options: e.options, replaces: id });
   })));
@@ -81,12 +80,12 @@ async function load(/** @type {string} */ id) {
 
 /**
  * @param {Forms[]} all
- * @param {keyof typeof RATES | ''} link
+ * @param {Promise<keyof typeof RATES | ''>} asked the link; nothing waits for a node that is away
  * @param {() => void} discard
  * @param {(size: typeof SIZES[number] | 'original') => void} send
  */
-function question(all, link, discard, send) {
-  const rate = RATES[link || 'radio'];
+function question(all, asked, discard, send) {
+  let rate = RATES.radio;
   const can = (/** @type {typeof SIZES[number]} */ size) => all.every((f) => f[size]);
   const cost = (/** @type {typeof SIZES[number] | 'original'} */ size) => {
     const n = all.reduce((sum, f) => sum + (f[size]?.size ?? 0), 0);
@@ -110,11 +109,20 @@ function question(all, link, discard, send) {
     replace(note, icon(warns ? 'warn' : 'shield'), h('span', t(keep.checked ? (place ? 'photo.kept_place' : 'photo.kept') : !size ? 'photo.cannot_clean' : place ? 'photo.cleaned_place' : 'photo.cleaned')));
     go.disabled = !size && !keep.checked;
   };
+  const over = h('p', { class: 'quiet' }, t('photo.link.none', { rate }));
   keep.addEventListener('change', paint);
   paint();
+  asked.then((link) => {
+    if (!link) return;
+    const focused = keys.contains(document.activeElement);
+    rate = RATES[link];
+    replace(over, t(`photo.link.${link}`, { rate }));
+    paint();
+    if (focused) keys.querySelector(':checked')?.focus();
+  });
   return [
     h('fieldset', { class: 'choice' }, h('legend', { class: 'vh' }, t('photo.size')), keys),
-    h('p', { class: 'quiet' }, t(`photo.link.${link || 'none'}`, { rate })), note,
+    over, note,
     h('label', { class: 'check', for: 'photo-keep' }, keep, h('span', t('photo.keep'))),
     h('div', { class: 'actions' }, button(t('photo.discard'), discard), go),
   ];
