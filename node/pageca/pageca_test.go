@@ -269,7 +269,7 @@ func TestN04HandoutGivesTheAuthority(t *testing.T) {
 
 func TestN04HandoutInstructs(t *testing.T) {
 	ca := newCA(t)
-	for lang, words := range map[string]string{"de-DE,en;q=0.5": "Damit dieses Gerät", "fr, en": "Let this device", "": "Let this device"} {
+	for lang, words := range map[string]string{"de-DE,en;q=0.5": "Damit dieses Gerät", "it, en": "Let this device", "": "Let this device"} {
 		res := serve(t, "GET", "/", lang, nil)
 		b, err := io.ReadAll(res.Body)
 		if err != nil || res.StatusCode != 200 {

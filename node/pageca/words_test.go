@@ -13,7 +13,7 @@ import (
 func TestInstructionsInEachLanguage(t *testing.T) {
 	for _, code := range lang.Codes() {
 		for path, accept := range map[string]string{"/": "xx, " + code + "-XX;q=0.8", "/" + code: "xx"} {
-			body, err := io.ReadAll(handout(t, "GET", path, nil, accept).Body)
+			body, err := io.ReadAll(serve(t, "GET", path, accept, nil).Body)
 			if err != nil {
 				t.Fatal(err)
 			}
