@@ -9,8 +9,8 @@
 package uploads
 
 import (
+	"crypto/aes"
 	"crypto/cipher"
-	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -26,7 +26,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/crypto/chacha20poly1305"
 	"golang.org/x/sys/unix"
 
 	"outrider/mesh/identity"
@@ -43,7 +42,7 @@ const (
 )
 
 const (
-	overhead = chacha20poly1305.NonceSizeX + chacha20poly1305.Overhead
+	overhead = 12 + 16 // a random nonce and the tag of AES-GCM
 	sealed   = Piece + overhead
 )
 
@@ -119,7 +118,11 @@ func (f *Folder) Upload(key [32]byte, name, size string) (*Upload, error) {
 		return k[:]
 	}
 	which := append(binary.BigEndian.AppendUint64(nil, n), name...)
-	aead, err := chacha20poly1305.NewX(derive("upload seal", which))
+	block, err := aes.NewCipher(derive("upload seal", which))
+	if err != nil {
+		return nil, err
+	}
+	aead, err := cipher.NewGCMWithRandomNonce(block)
 	if err != nil {
 		return nil, err
 	}
@@ -171,9 +174,7 @@ func (u *Upload) Append(at string, r io.Reader) error {
 }
 
 func (u *Upload) write(at int64, piece []byte) error {
-	out := make([]byte, chacha20poly1305.NonceSizeX, len(piece)+overhead)
-	rand.Read(out) // never fails: crypto/rand
-	out = u.aead.Seal(out, out, piece, number(at))
+	out := u.aead.Seal(nil, nil, piece, number(at))
 
 	u.folder.mu.Lock()
 	defer u.folder.mu.Unlock()
@@ -270,8 +271,7 @@ func (r *reader) next() error {
 	in, place := r.buf[:min(Piece, r.u.Size-r.at)+overhead], r.at/Piece*sealed
 	_, err := r.file.ReadAt(in, place)
 	if err == nil {
-		nonce, box := in[:chacha20poly1305.NonceSizeX], in[chacha20poly1305.NonceSizeX:]
-		r.rest, err = r.u.aead.Open(box[:0], nonce, box, number(r.at))
+		r.rest, err = r.u.aead.Open(in[:0], nil, in, number(r.at))
 	}
 	if err != nil {
 		r.u.folder.mu.Lock()
