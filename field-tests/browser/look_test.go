@@ -424,7 +424,7 @@ func TestGermanPage(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	st.must(st.Login(account, password))
-	st.must(st.WaitText("2 Nachrichten hängen fest"))
+	st.must(st.WaitText("1 Nachricht hängt fest"))
 	st.must(st.WaitText("In Kontakt mit 2 Knoten"))
 	st.must(st.OpenChat("Charlie"))
 	st.must(st.WaitText("unterwegs"))
@@ -434,7 +434,7 @@ func TestGermanPage(t *testing.T) {
 	st.must(st.Go("#/settings"))
 	st.must(st.ClickText("English"))
 	st.must(st.WaitText("Appearance"))
-	st.must(st.WaitText("2 messages are stuck"))
+	st.must(st.WaitText("1 message is stuck"))
 	if got := eval[string](st, `document.documentElement.lang + location.search`); got != "en?lang=en" {
 		t.Errorf("language %s", got)
 	}
