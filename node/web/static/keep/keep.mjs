@@ -75,6 +75,9 @@ function install() {
   navigator.serviceWorker?.register(`/sw.js?lang=${currentLanguage()}`).catch(() => {}); // the page works without
 }
 
+// A walk out of the Wi-Fi ends an installation. The next goes on with the files that it has.
+on('connection', () => { if (state.connection === 'live') setTimeout(install, WORKER_AFTER_MS); });
+
 navigator.serviceWorker?.addEventListener('message', (e) => { if (String(e.data?.hash).startsWith('#/')) location.hash = e.data.hash; });
 
 addEventListener('beforeunload', (e) => { if (shelf.atRisk() || files.atRisk()) e.preventDefault(); });
