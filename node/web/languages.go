@@ -54,9 +54,11 @@ func addLanguages(files map[string][]byte) error {
 			if err != nil {
 				return fmt.Errorf("web: load %s in %s: %v", name, l.Code, err)
 			}
-			if module := path.Join(path.Dir(name), l.Code+".mjs"); files[module] == nil {
-				files[module] = fmt.Appendf(nil, "export default %s;\n", words)
+			module := path.Join(path.Dir(name), l.Code+".mjs")
+			if files[module] != nil {
+				return fmt.Errorf("web: load %s: these words belong in node/lang/%s.json", module, l.Code)
 			}
+			files[module] = fmt.Appendf(nil, "export default %s;\n", words)
 		}
 	}
 	return nil

@@ -127,7 +127,7 @@ func TestEachPartGetsItsShare(t *testing.T) {
 		}
 		return string(a.raw)
 	}
-	for _, code := range lang.Codes()[2:] {
+	for _, code := range lang.Codes()[1:] {
 		if !strings.Contains(served(site().prefix+languagesFile), `{ code: "`+code+`", name: "`+lang.Of(code).Name+`" }`) {
 			t.Errorf("the page does not offer %s", code)
 		}
@@ -135,7 +135,7 @@ func TestEachPartGetsItsShare(t *testing.T) {
 			name := strings.TrimSuffix(strings.TrimPrefix(source, "static/"), "en.mjs") + code + ".mjs"
 			var words lang.Words
 			if err := json.Unmarshal([]byte(strings.TrimSuffix(strings.TrimPrefix(served(site().prefix+name), "export default "), ";\n")), &words); err != nil {
-				t.Fatalf("%s: %v; the words of %s belong in node/lang/%[3]s.json", name, err, code)
+				t.Fatalf("%s: %v", name, err)
 			}
 			if !slices.Equal(slices.Sorted(maps.Keys(words)), slices.Sorted(maps.Keys(wordsOf(t, source)))) {
 				t.Errorf("%s has other words than %s", name, source)
