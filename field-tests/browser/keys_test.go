@@ -132,10 +132,10 @@ func tabThrough(st *stage, where string, least int) {
 	st.t.Helper()
 	eval[bool](st, `(document.activeElement?.closest('dialog') || document.activeElement?.blur(), true)`)
 	been := map[string]bool{}
-	var missing []string
+	var all, missing []string
 	for range 200 {
 		been[eval[string](st, pressable+`(document.activeElement)`)] = true
-		all := eval[[]string](st, allPressable)
+		all = eval[[]string](st, allPressable)
 		missing = slices.DeleteFunc(slices.Clone(all), func(e string) bool { return been[e] })
 		if len(all) >= least && len(missing) == 0 {
 			return
@@ -143,7 +143,7 @@ func tabThrough(st *stage, where string, least int) {
 		st.must(st.Press(kb.Tab))
 		focusIsSeen(st)
 	}
-	st.t.Errorf("%s: Tab does not lead to %q", where, missing)
+	st.t.Errorf("%s: of %d things to press, at least %d expected, Tab does not lead to %q", where, len(all), least, missing)
 }
 
 // Everything that can be pressed is reached with Tab, on every screen, and is
@@ -156,7 +156,7 @@ func TestTabReachesEverything(t *testing.T) {
 			st.must(st.SetTheme(theme))
 			for j, s := range []struct {
 				name  string
-				least int // so many there are, with the seven screens
+				least int // so many there are, with the five screens
 				show  func()
 			}{
 				{"chat", 30, func() {
@@ -164,12 +164,12 @@ func TestTabReachesEverything(t *testing.T) {
 					st.must(st.Wait("the messages", `document.querySelectorAll('#messages .message').length > 5`))
 				}},
 				{"people", 20, func() { whole("people").show(st) }},
-				{"files", 12, func() { whole("files").show(st) }},
-				{"mesh", 10, func() {
+				{"files", 10, func() { whole("files").show(st) }},
+				{"mesh", 8, func() {
 					whole("mesh").show(st)
 					st.must(st.Wait("the contacts", `document.querySelector('.contact-list')`))
 				}},
-				{"status", 9, func() { whole("status").show(st) }},
+				{"status", 7, func() { whole("status").show(st) }},
 				{"settings", 15, func() { whole("settings").show(st) }},
 				{"map", 15, func() {
 					st.must(st.Go("#/map"))
