@@ -201,7 +201,8 @@ func TestHostileStringsAreShownAsText(t *testing.T) {
 		if strings.ContainsAny(evil, "\x00\x07\x1b\u009b\u202a\u202b\u202c\u202d\u202e\r") || strings.TrimSpace(evil) == "" || len(evil) > 1000 || strings.Contains(evil, "\u0337\u0337") {
 			continue // shown by the number of their characters, or folded; modules_test.go
 		}
-		st.must(st.WaitMessage(evil))
+		// A chat opens at its first unread message, and loads the rest by scrolling.
+		st.must(st.Wait("the message "+quote(evil), bubble(evil, false)+` ?? [...document.querySelectorAll('#messages .message')].at(-1)?.scrollIntoView()`))
 	}
 }
 
