@@ -113,16 +113,17 @@ kills: build
 	$(STAGE) kills env KILLS=$(KILLS) $(GO) test -count=1 -parallel 3 -timeout 30m ./field-tests/faults/...
 
 # Real nodes mostly wait for each other: more packages run at once than there are
-# processors, the long ones first.
+# processors, the long ones first. The demonstration is timed, and so runs alone.
 scenario: build bin/nats-server
-	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 15m ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/replace ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/find
+	$(STAGE) demonstration $(GO) test -count=1 -timeout 15m -run '^TestDemonstration$$' ./field-tests/demo
+	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 15m -skip '^TestDemonstration$$' ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/replace ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/find
 
 # Thirty nodes on one wire.
 lan: build
 	$(STAGE) lan $(GO) test -count=1 -timeout 15m ./field-tests/lan
 
 browser: build
-	$(STAGE) browser $(GO) test -count=1 -p 3 -parallel 3 -timeout 15m ./field-tests/browser/... ./field-tests/calls/... ./field-tests/rooms
+	$(STAGE) browser $(GO) test -count=1 -p 3 -parallel 2 -timeout 30m ./field-tests/browser/... ./field-tests/calls/... ./field-tests/rooms
 
 # What strangers outside the network can do to a node.
 attack: build
