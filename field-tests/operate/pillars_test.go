@@ -3,6 +3,7 @@ package operate
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,6 +32,8 @@ var pillarFaults = map[string]func(t *testing.T){
 	"atak-no-client":      bridgeFaults("clientless", "", "atak-no-client"),
 	"atak-shares-nothing": bridgeFaults("silent", "share_with = []\n", "atak-shares-nothing"),
 	"atak-old-tls":        bridgeFaults("dated", "tls12 = true\n", "atak-old-tls"),
+	"atak-feed":           feedFaults("unfed", "atak-feed", "planes"),
+	"atak-losses":         feedFaults("garbled", "atak-losses", "malformed"),
 	"atak-ca-damaged": func(t *testing.T) {
 		b := bridged(t, "unsigned", "")
 		if err := errors.Join(b.Stop(), os.WriteFile(filepath.Join(b.Dir, "atak", "ca.key"), []byte("x"), 0o600)); err != nil {
@@ -78,6 +81,30 @@ func bridged(t *testing.T, name, extra string) *scenario.Box {
 
 func bridgeFaults(name, extra, id string) func(*testing.T) {
 	return func(t *testing.T) { expect(t, consult(t, bridged(t, name, extra), nil), id) }
+}
+
+// feedFaults sends what is no event to a feed that has no gateway.
+func feedFaults(name, id, word string) func(*testing.T) {
+	return func(t *testing.T) {
+		at := fmt.Sprintf("127.0.0.1:%d", freePorts(t, 1)[0])
+		b := bridged(t, name, fmt.Sprintf("feeds = [\"udp://%s?name=planes&group=Air\"]\n", at))
+		var list []finding
+		err := scenario.Poll(soon(t), "the feed to have noticed", func() (bool, error) {
+			c, err := net.Dial("udp", at)
+			if err != nil {
+				return false, err
+			}
+			defer c.Close()
+			_, err = c.Write([]byte("<event>"))
+			list = consult(t, b, nil)
+			_, ok := get(list, id)
+			return ok, err
+		})
+		if err != nil {
+			t.Fatalf("%v: doctor finds %+v", err, list)
+		}
+		expect(t, list, id, word)
+	}
 }
 
 // toCore gives a node the credentials of a core of which no server runs.
