@@ -14,6 +14,7 @@ import (
 	"outrider/field-tests/gpsd"
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/twomachines"
+	"outrider/node/config"
 	"outrider/node/handbook"
 	"outrider/node/maps/mapstest"
 )
@@ -50,7 +51,7 @@ func TestHandbook(t *testing.T) {
 	r.found()
 	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "messages", "groups", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "maps", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
+	order := []string{"members", "messages", "chats", "writing", "groups", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		if !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)
@@ -111,7 +112,11 @@ func (r *reader) settings(m *twomachines.Machine) {
 	var lines []string
 	for _, p := range handbook.Pages() {
 		for _, b := range p.Blocks() {
-			if b.Kind == "toml" {
+			if b.Kind == "toml" && p.Topic == "feeds" { // they name other machines; field-tests/atak/feeds runs such
+				if _, err := config.Parse([]byte(strings.Join(b.Lines, "\n"))); err != nil {
+					r.Error(err)
+				}
+			} else if b.Kind == "toml" {
 				lines = append(lines, b.Lines...)
 			}
 		}
