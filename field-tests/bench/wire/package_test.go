@@ -122,5 +122,10 @@ func takClient(ctx context.Context, world *netns.World, box *scenario.Box, user 
 	if err != nil {
 		return nil, err
 	}
+	go func() { // as devices do: the bridge closes a stream that says nothing
+		for tick := time.Tick(15 * time.Second); ctx.Err() == nil; <-tick {
+			_ = c.Ping(ctx) // a stream that has ended shows where it is waited on
+		}
+	}()
 	return c, c.Ping(ctx)
 }
