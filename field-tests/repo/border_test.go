@@ -56,7 +56,7 @@ var rows = [][]string{
 	{"atak/board"},
 	{"store", "store/vault", "media/rtc", "atak", "offline/roster", "offline/policy", "offline/compliance", "offline/carry",
 		"offline/backup", "offline/coresync", "mesh", "mesh/gossip", "mesh/announce", "mesh/cla/p2p", "mesh/cla/memcla", "mesh/cla/pipe"},
-	{"mesh/memstore", "mesh/sim/trace"},
+	{"mesh/memstore", "mesh/sim/trace", "offline/invite"},
 	{"mesh/sim"},
 	{"node/lang"},
 	{"node/board", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},

@@ -26,6 +26,11 @@ type Configs interface {
 	ApplyConfig(ctx context.Context, c GivenConfig) (OpenedConfig, error)
 }
 
+// Peopled are Configs that also tell whom they rule.
+type Peopled interface {
+	People(ctx context.Context) (wire.Roll, error)
+}
+
 // Limits of these calls.
 const (
 	maxGroupMembers = 2048
@@ -104,11 +109,23 @@ type NewConfig struct {
 
 	Rooms, NetworkRooms []string // titles of default rooms
 	Clear               []string // those that may leave unsealed
+
+	Add, Remove []string // members, by name or id; the others stay
+	Back        *uint64  // the version to start from in place of the newest; 0: the one before it
+	DryRun      bool     // only say what it would change; needs no admin password
+}
+
+// Foreseen is what a version changes.
+type Foreseen struct {
+	Changes []string // in plain words, with whom they hit
+	New     bool     // the group had no policy
+	Like    string   // a group that the new one's name may be a slip for
 }
 
 // IssuedConfig is one version that was issued here.
 type IssuedConfig struct {
 	ConfigState
+	Foreseen          // only from IssueConfig
 	Pushed, Withdrawn bool
 	Link, PageLink    string // empty if pushed
 	Password          string // only from IssueConfig; empty if the asker chose it or there is none
@@ -157,7 +174,7 @@ func configUserViews(list []Reader) []wire.ConfigUser {
 func issuedView(c IssuedConfig) wire.IssuedConfig {
 	return wire.IssuedConfig{
 		Config: configView(c.ConfigState), Pushed: c.Pushed, Withdrawn: c.Withdrawn, Link: c.Link, PageLink: c.PageLink,
-		Password: c.Password, NeedsPassword: c.NeedsPassword, Live: c.Live,
+		Password: c.Password, NeedsPassword: c.NeedsPassword, Live: c.Live, Changes: c.Changes, New: c.New, Like: c.Like,
 	}
 }
 
@@ -177,6 +194,15 @@ func ServeConfigs(c Configs) Feature {
 		m.operator("POST /v1/configs", r.issue)
 		m.operator("POST /v1/configs/read", r.given(c.ReadConfig))
 		m.operator("POST /v1/configs/apply", r.given(c.ApplyConfig))
+		if p, ok := c.(Peopled); ok {
+			m.operator("GET /v1/network/people", func(w http.ResponseWriter, r *http.Request) error {
+				out, err := p.People(r.Context())
+				if err == nil {
+					writeJSON(w, http.StatusOK, out)
+				}
+				return err
+			})
+		}
 	}
 }
 
@@ -230,12 +256,14 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 	switch {
 	case in.Group == "" || len(in.Group) > maxName:
 		return badRequest("group, the name of a security group, is needed")
-	case len(in.Members) > maxGroupMembers:
+	case max(len(in.Members), len(in.Add), len(in.Remove)) > maxGroupMembers:
 		return badRequest("a group has at most %d members", maxGroupMembers)
 	case in.TTLMinutes < 0 || in.TTLMinutes > year || in.MaxAgeMinutes < 0 || in.MaxAgeMinutes > 10*year:
 		return badRequest("ttl_min or max_age_min is out of bounds")
 	case len(in.Password) > maxPassword || len(in.AdminPassword) > maxPassword:
 		return badRequest("a password has at most %d bytes", maxPassword)
+	case (in.Withdraw || in.Again) && (in.Back != nil || len(in.Add)+len(in.Remove) > 0):
+		return badRequest("withdraw and again go without add, remove and back")
 	case in.Password != "" && in.Open:
 		return badRequest("open makes a link without a password: give one of the two")
 	}
@@ -249,9 +277,14 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear,
 		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
 		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
+		Add: in.Add, Remove: in.Remove, Back: in.Back, DryRun: in.DryRun,
 	})
 	if err != nil {
 		return err
+	}
+	if in.DryRun {
+		writeJSON(w, http.StatusOK, issuedView(out))
+		return nil
 	}
 	writeJSON(w, http.StatusCreated, issuedView(out))
 	return nil

@@ -206,9 +206,9 @@ func nearest(key string) string {
 	}
 	best, bestD := "", 0
 	for _, f := range Fields {
-		d := distance(key, f.Key)
+		d := typed.Distance(key, f.Key)
 		if i := strings.LastIndexByte(f.Key, '.'); i >= 0 { // right name, wrong table
-			d = min(d, 1+distance(key[strings.LastIndexByte(key, '.')+1:], f.Key[i+1:]))
+			d = min(d, 1+typed.Distance(key[strings.LastIndexByte(key, '.')+1:], f.Key[i+1:]))
 		}
 		if best == "" || d < bestD {
 			best, bestD = f.Key, d
@@ -218,26 +218,6 @@ func nearest(key string) string {
 		return ""
 	}
 	return best
-}
-
-// distance is Levenshtein's edit distance in bytes.
-func distance(a, b string) int {
-	row := make([]int, len(b)+1)
-	for j := range row {
-		row[j] = j
-	}
-	for i := range len(a) {
-		diag := row[0]
-		row[0] = i + 1
-		for j := range len(b) {
-			cost := 1
-			if a[i] == b[j] {
-				cost = 0
-			}
-			diag, row[j+1] = row[j+1], min(diag+cost, row[j]+1, row[j+1]+1)
-		}
-	}
-	return row[len(b)]
 }
 
 // keyLines maps every key that stands in the file to its line.

@@ -22,13 +22,13 @@ func (a *app) configCmd() *cobra.Command {
 		Short:   "This node's settings, and the network's signed policies",
 		Long: `Config has two subjects. Check, ports and show without an argument work on the
 settings file of the node's folder, ` + config.FileName + `, or on the one given with
---file. New, push, apply, list and expire, and show with an argument, work on
+--file. New, push, apply, list, back and expire, and show with an argument, work on
 signed configs: what an admin decides for the users of the network. None of them
 needs a running node.`,
 		Example: "  outrider config check\n  outrider config new convoy --member bravo --files off --out convoy.orc\n  outrider config apply convoy.orc",
 	}
 	c.AddCommand(a.configCheckCmd(), a.configShowCmd(), a.configPortsCmd(),
-		a.configNewCmd(), a.configApplyCmd(), a.configPushCmd(), a.configListCmd(), a.configExpireCmd())
+		a.configNewCmd(), a.configApplyCmd(), a.configPushCmd(), a.configListCmd(), configBackCmd(a), a.configExpireCmd())
 	return c
 }
 

@@ -64,6 +64,8 @@ func (f fakeConfigs) IssueConfig(ctx context.Context, c api.NewConfig) (api.Issu
 	switch {
 	case c.Group == "nobody":
 		return api.IssuedConfig{}, fmt.Errorf("nobody called x is known here: %w", chat.ErrNotFound)
+	case c.DryRun:
+		return api.IssuedConfig{ConfigState: f.state(c)}, nil
 	case !c.Again && string(c.AdminPassword) != "open sesame":
 		return api.IssuedConfig{}, chat.ErrPassword
 	}

@@ -29,7 +29,7 @@ var configDesk func(ctx context.Context, dir string, use func(api.Configs) error
 
 // configFlags are the flags of config new and config push.
 type configFlags struct {
-	members                 []string
+	members, add, remove    []string
 	clear                   []string
 	rooms, networkRooms     []string
 	files, location, atak   string
@@ -38,6 +38,7 @@ type configFlags struct {
 	adminFile, passwordFile string
 	out, qrFile             string
 	open, again, noQR       bool
+	dryRun, isNew           bool
 }
 
 func (a *app) configNewCmd() *cobra.Command {
@@ -96,8 +97,10 @@ func (a *app) configPushCmd() *cobra.Command {
 it goes right behind FLASH to every node. What was pushed outranks every link and
 file of the group. Without a running node it leaves with the next outrider up.
 What is not given stays as it was in the version before. A user named with
---compliance archives everything said from the next full minute on.`,
-		Example:     "  outrider config push convoy --files on\n  outrider config push default --compliance archive\n  outrider config push convoy --room Convoy",
+--compliance archives everything said from the next full minute on.
+
+Before it asks for the password it says what will change, and for whom.`,
+		Example:     "  outrider config push convoy --files on\n  outrider config push convoy --add delta --remove bravo --dry-run\n  outrider config push default --compliance archive\n  outrider config push convoy --room Convoy",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -129,13 +132,16 @@ It goes by the mesh; a later version can be issued as before.`,
 			return a.configIssue(cmd.Context(), wire.NewConfig{Group: args[0], Withdraw: true}, f)
 		},
 	}
-	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
+	signFlags(c, &f)
 	return c
 }
 
 func issueFlags(c *cobra.Command, f *configFlags) {
 	fl := c.Flags()
 	fl.StringSliceVar(&f.members, "member", nil, "a member of the group, name or id; all of them: those not named are no members any more")
+	fl.StringSliceVar(&f.add, "add", nil, "one more member, name or id; the others stay")
+	fl.StringSliceVar(&f.remove, "remove", nil, "a member who leaves; the others stay")
+	fl.BoolVar(&f.isNew, "new", false, "the group is meant to be new: do not ask, though another has nearly its name")
 	fl.StringVar(&f.files, "files", "", "on or off: file attachments and voice memos")
 	fl.StringVar(&f.location, "location", "", "on or off: sharing positions")
 	fl.StringVar(&f.readReceipts, "read-receipts", "", "on or off: telling who has read a message")
@@ -147,12 +153,12 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringVar(&f.compliance, "compliance", "", "the user who archives everything, name or id; none: nobody")
 	fl.StringVar(&f.ttl, "ttl", "", "how long it can be applied, for example 36h or 5d (default 7d; with a reader 24h; pushed: no end)")
 	fl.StringVar(&f.maxAge, "max-age", "", "refuse it when older than this by any time an admin has signed, whatever the clock says")
-	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
+	signFlags(c, f)
 }
 
 // request turns flags into what is asked of the API.
 func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig, err error) {
-	q = wire.NewConfig{Group: group, Members: f.members, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms), Clear: orNone(f.clear)}
+	q = wire.NewConfig{Group: group, Members: f.members, Add: f.add, Remove: f.remove, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms), Clear: orNone(f.clear)}
 	if q.Files, err = onOff("--files", f.files); err != nil {
 		return q, err
 	}
@@ -233,6 +239,9 @@ func (a *app) configIssue(ctx context.Context, q wire.NewConfig, f configFlags) 
 	}
 	defer done()
 	if !q.Again {
+		if err := foresee(ctx, a, c, q, f); err != nil || f.dryRun {
+			return err
+		}
 		admin, err := a.password(ctx, f.adminFile, "Admin password")
 		if err != nil {
 			return err

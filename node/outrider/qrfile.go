@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"image"
@@ -13,6 +12,7 @@ import (
 	"strings"
 
 	"outrider/offline/deeplink"
+	"outrider/offline/invite"
 )
 
 // qrPixels is the side of a module in a picture, in pixels: at 300 dpi a code
@@ -26,7 +26,7 @@ func qrWriter(path string) func(io.Writer, deeplink.Code) error {
 	case ".png":
 		return qrPNG
 	case ".svg":
-		return qrSVG
+		return invite.SVG
 	}
 	return nil
 }
@@ -59,20 +59,4 @@ func qrPNG(w io.Writer, code deeplink.Code) error {
 		}
 	}
 	return png.Encode(w, img)
-}
-
-// qrSVG writes one path of unit squares, which scales to any size.
-func qrSVG(w io.Writer, code deeplink.Code) error {
-	b := bufio.NewWriter(w)
-	side := code.Size + 2*quietZone
-	fmt.Fprintf(b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" shape-rendering="crispEdges"><path fill="#fff" d="M0 0h%dv%dH0z"/><path d="`, side, side, side, side)
-	for y := range code.Size {
-		for x := range code.Size {
-			if code.Black(x, y) {
-				fmt.Fprintf(b, "M%d %dh1v1h-1z", x+quietZone, y+quietZone)
-			}
-		}
-	}
-	fmt.Fprint(b, "\"/></svg>\n")
-	return b.Flush()
 }

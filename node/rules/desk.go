@@ -165,27 +165,43 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 	for _, id := range hosted {
 		a, b := before.Policy(id), after.Policy(id)
 		name := d.nameOf(id)
-		for _, s := range []struct {
-			what string
-			was  bool
-			is   bool
-			by   string
-		}{
-			{"send or open files", a.Files, b.Files, b.NoFiles}, {"share or see positions", a.Location, b.Location, b.NoLocation},
-			{"send or see read receipts", !a.NoReadReceipts, !b.NoReadReceipts, b.NoReceipts}, {"use TAK clients", !a.NoATAK, !b.NoATAK, b.NoTAK},
-			{"see texts in notifications", !a.NoPreviews, !b.NoPreviews, b.NoPreview},
-		} {
-			switch {
-			case s.was && !s.is:
-				lines = append(lines, fmt.Sprintf("%s may no longer %s (group %s)", name, s.what, s.by))
-			case !s.was && s.is:
-				lines = append(lines, fmt.Sprintf("%s may %s again", name, s.what))
-			}
+		for _, what := range rightsChanged(a, b) {
+			lines = append(lines, name+" "+what)
 		}
 		if !slices.Equal(a.Groups, b.Groups) && len(b.Groups) > 0 {
 			lines = append(lines, fmt.Sprintf("%s is in group %s", name, strings.Join(b.Groups, ", ")))
 		}
 	}
+	lines = append(lines, d.commonChanges(before, after)...)
+	if v.Withdrawn {
+		lines = append(lines, fmt.Sprintf("the policy of group %s is withdrawn, up to version %d", v.Group, v.Sequence))
+	}
+	return lines
+}
+
+// rightsChanged says what one person may do no longer, or again.
+func rightsChanged(a, b policy.Ruling) (lines []string) {
+	for _, s := range []struct {
+		what    string
+		was, is bool
+		by      string
+	}{
+		{"send or open files", a.Files, b.Files, b.NoFiles}, {"share or see positions", a.Location, b.Location, b.NoLocation},
+		{"send or see read receipts", !a.NoReadReceipts, !b.NoReadReceipts, b.NoReceipts}, {"use TAK clients", !a.NoATAK, !b.NoATAK, b.NoTAK},
+		{"see texts in notifications", !a.NoPreviews, !b.NoPreviews, b.NoPreview},
+	} {
+		switch {
+		case s.was && !s.is:
+			lines = append(lines, fmt.Sprintf("may no longer %s (group %s)", s.what, s.by))
+		case !s.was && s.is:
+			lines = append(lines, fmt.Sprintf("may %s again", s.what))
+		}
+	}
+	return lines
+}
+
+// commonChanges are those that hit everybody: who reads along, and default rooms.
+func (d Desk) commonChanges(before, after policy.State) (lines []string) {
 	was, is := before.ComplianceReaders(), after.ComplianceReaders()
 	for _, id := range is {
 		if !slices.Contains(was, id) {
@@ -197,24 +213,23 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 			lines = append(lines, fmt.Sprintf("%s no longer reads along", d.nameOf(id)))
 		}
 	}
-	lines = append(lines, roomChanges(before, after)...)
-	if v.Withdrawn {
-		lines = append(lines, fmt.Sprintf("the policy of group %s is withdrawn, up to version %d", v.Group, v.Sequence))
-	}
-	return lines
+	return append(lines, roomChanges(before, after)...)
 }
 
 func (d Desk) nameOf(id identity.UserID) string {
 	return cmp.Or(d.knownName(id), "user "+id.String()[:8])
 }
 
-// knownName is empty while a user's name has not arrived.
+// knownName is empty while a user's name has not arrived. Who has only a link has one.
 func (d Desk) knownName(id identity.UserID) string {
 	if d.Roster == nil {
 		return ""
 	}
-	u, _ := d.Roster.User(id)
-	return u.Name
+	if u, ok := d.Roster.User(id); ok {
+		return u.Name
+	}
+	name, _ := d.Roster.Heard(id)
+	return name
 }
 
 func (d Desk) reader(id identity.UserID) api.Reader {

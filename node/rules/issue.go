@@ -121,6 +121,15 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	if err != nil {
 		return out, err
 	}
+	seen, err := d.foresee(c)
+	if err != nil {
+		return out, err
+	}
+	defer func() { out.Foreseen = seen }()
+	if q.DryRun {
+		state := d.stateView(policy.Group{Version: policy.Version{Config: c}, Seen: c.Sequence - 1})
+		return api.IssuedConfig{ConfigState: state, Pushed: c.Pushed, Withdrawn: c.Withdrawn}, nil
+	}
 	a, err := d.Admin(ctx, q.AdminPassword)
 	if err != nil {
 		return out, err
@@ -187,7 +196,7 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 	if q.Withdraw && !known {
 		return c, fmt.Errorf("rules: issue config: group %s has no policy here: %w", q.Group, chat.ErrNotFound)
 	}
-	if !known && d.groups(issued) >= policy.MaxGroups {
+	if !known && len(d.groups(issued)) >= policy.MaxGroups {
 		return c, fmt.Errorf("rules: issue config: a network has at most %d security groups: %w", policy.MaxGroups, chat.ErrInvalid)
 	}
 	now := d.Clock.Now()
@@ -198,12 +207,21 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 	if known {
 		c.Supersedes = prev.Signed.Hash()
 		if !q.Withdraw {
-			c.Switches, c.Members, c.Compliance = prev.Switches, prev.Members, prev.Compliance
-			c.Rooms, c.NetworkRooms, c.Clear = prev.Rooms, prev.NetworkRooms, prev.Clear
+			inherit(&c, prev.Config)
 		}
+	}
+	if q.Back != nil {
+		old, err := earlier(issued, q.Group, *q.Back, highest)
+		if err != nil {
+			return c, err
+		}
+		inherit(&c, old)
 	}
 	if !q.Withdraw {
 		if err := d.fill(&c, q); err != nil {
+			return c, err
+		}
+		if err := d.amend(&c, q.Add, q.Remove); err != nil {
 			return c, err
 		}
 		if err := fillRooms(&c, q); err != nil {
@@ -265,6 +283,11 @@ func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
 
 func (d Desk) findUser(who string) (id identity.UserID, err error) {
 	list, err := d.Roster.FindUser(who)
+	if len(list) > 1 { // a link that ended unused leaves its name behind
+		if holders := d.Roster.Holders(who); len(holders) == 1 {
+			list = holders
+		}
+	}
 	switch {
 	case err != nil:
 		return id, fmt.Errorf("rules: issue config: %q: %w: %w", who, err, chat.ErrInvalid)
@@ -306,8 +329,8 @@ func (f issuedFile) versions() (out []policy.Version) {
 	return out
 }
 
-// groups counts the groups that have a policy.
-func (d Desk) groups(issued issuedFile) int {
+// groups names the groups that have a policy, in order.
+func (d Desk) groups(issued issuedFile) (names []string) {
 	newest := map[string]policy.Version{}
 	for _, v := range issued.versions() {
 		if v.Sequence > newest[v.Group].Sequence {
@@ -319,13 +342,13 @@ func (d Desk) groups(issued issuedFile) int {
 			newest[g.Group] = g.Version
 		}
 	}
-	n := 0
-	for _, v := range newest {
+	for name, v := range newest {
 		if !v.Withdrawn {
-			n++
+			names = append(names, name)
 		}
 	}
-	return n
+	slices.Sort(names)
+	return names
 }
 
 // again is the newest link of a group once more.

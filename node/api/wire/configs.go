@@ -66,6 +66,10 @@ type IssuedConfig struct {
 	Password      string `json:"password,omitempty"`
 	NeedsPassword bool   `json:"needs_password"`
 	Live          bool   `json:"live"` // can still be applied
+
+	Changes []string `json:"changes,omitempty"` // in plain words, with whom they hit
+	New     bool     `json:"new,omitempty"`     // the group had no policy
+	Like    string   `json:"like,omitempty"`    // a group that the new one's name may be a slip for
 }
 
 // IssuedConfigs answers GET /v1/configs.
@@ -107,6 +111,11 @@ type NewConfig struct {
 	Rooms        []string `json:"rooms,omitzero"`
 	NetworkRooms []string `json:"network_rooms,omitzero"`
 	Clear        []string `json:"in_the_clear,omitzero"`
+
+	Add    []string `json:"add,omitempty"`
+	Remove []string `json:"remove,omitempty"`
+	Back   *uint64  `json:"back,omitempty"` // the version to start from; 0: the one before
+	DryRun bool     `json:"dry_run,omitempty"`
 }
 
 // A GivenConfig is the body of POST /v1/configs/read and /v1/configs/apply.

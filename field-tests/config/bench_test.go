@@ -1,0 +1,50 @@
+package config
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"outrider/field-tests/scenario"
+)
+
+// BenchmarkInvite is from the command until all sheets are written and three groups
+// are pushed, on a running node.
+func BenchmarkInvite(b *testing.B) {
+	b.Run("people=30", func(b *testing.B) {
+		ctx := b.Context()
+		must := func(err error) {
+			if err != nil {
+				b.Helper()
+				b.Fatal(err)
+			}
+		}
+		for b.Loop() {
+			b.StopTimer()
+			dir := b.TempDir()
+			box, err := scenario.NewBox(dir, "alpha", scenario.Binary(b), "127.0.0.1")
+			must(err)
+			b.Cleanup(box.Kill)
+			_, err = box.Init(ctx)
+			must(err)
+			must(box.Configure("lan", ""))
+			must(box.CreateNetwork(ctx, "eagle"))
+			must(box.Up(ctx))
+			names := "Name,Group\n"
+			for i := range 30 {
+				names += fmt.Sprintf("p%02d,section-%d\n", i, i%3)
+			}
+			list, sheets := filepath.Join(dir, "names.csv"), filepath.Join(dir, "sheets.html")
+			must(os.WriteFile(list, []byte(names), 0o600))
+			b.StartTimer()
+			_, err = box.CLI(ctx, scenario.AdminPassword+"\n", "user", "invite", list, "--out", sheets, "--address", box.GossipAddr(), "--admin-password-file", "-")
+			must(err)
+			if raw, err := os.ReadFile(sheets); err != nil || strings.Count(string(raw), "<article>") != 30 {
+				b.Fatalf("not 30 sheets: %v", err)
+			}
+		}
+		b.ReportMetric(b.Elapsed().Seconds()/float64(b.N), "s")
+	})
+}

@@ -1,0 +1,336 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api"
+	"outrider/node/api/wire"
+	"outrider/node/home"
+	"outrider/offline/invite"
+	"outrider/offline/typed"
+)
+
+// An inviter is one run of user invite.
+type inviter struct {
+	a                   *app
+	out, ttl, adminFile string
+	addrs               []string
+	dryRun              bool
+
+	admin  string // the password
+	list   []invite.Person
+	people []wire.Listed // of the same index; without an id who has no link yet
+}
+
+func userInviteCmd(a *app) *cobra.Command {
+	v := inviter{a: a}
+	c := &cobra.Command{
+		Use:   "invite FILE",
+		Short: "Add everybody of a list, with a sheet for each to print",
+		Long: `Invite reads names from a file as a spreadsheet saves it (CSV; - is standard
+input), and makes a join link for each who has none. It writes one page for each
+person, to be printed from a browser: the QR code on one half, its password on the
+other. Hand the halves over apart from each other, and delete the file then.
+
+    Name,Groups,Role
+    bravo,convoy,
+    Anna Haas,"convoy, medics",guest
+
+Columns are known by their headings: Name or Callsign, or First name and Last name;
+Groups; Role, which is member or guest. Other columns are left alone. Without
+headings the order is name, groups, role. A list has 2,048 names at most.
+
+The people are added to their security groups, and those policies are pushed. Nobody
+is taken out of one. A list with a mistake changes nothing. Type it again after an
+interruption or with more names: who has a link or has joined gets no new one.`,
+		Example:     "  outrider user invite names.csv --dry-run\n  outrider user invite names.csv --out sheets.html --ttl 48h",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
+		RunE:        func(cmd *cobra.Command, args []string) error { return v.run(cmd.Context(), args[0]) },
+	}
+	fl := c.Flags()
+	fl.StringVar(&v.out, "out", "sheets.html", "the file of the sheets; new ones are added to it")
+	fl.StringVar(&v.ttl, "ttl", "7d", "how long the links can be used, 1m to 30d; guests end then")
+	fl.StringSliceVar(&v.addrs, "address", nil, "address of this node to put into the links, best first; at most 3 (default: the node's own)")
+	fl.BoolVar(&v.dryRun, "dry-run", false, "say who would get a link and who has joined, and change nothing")
+	passwordFlag(c, &v.adminFile, "admin-password-file", "the admin password")
+	return c
+}
+
+func (v *inviter) run(ctx context.Context, file string) error {
+	ttl, err := parseSpan(v.ttl, api.MinLinkTTL, api.MaxLinkTTL)
+	switch {
+	case err != nil:
+		return usageError("--ttl %q: %v", shorten(v.ttl), err)
+	case len(v.addrs) > 3:
+		return usageError("--address: at most 3 fit into a link, %d were given", len(v.addrs))
+	case file == "-" && v.adminFile == "-":
+		return usageError("standard input cannot hold both the list and the password")
+	}
+	if err := v.read(file); err != nil {
+		return err
+	}
+	if err := v.lookUp(ctx); err != nil {
+		return err
+	}
+	fresh := slices.ContainsFunc(v.people, func(p wire.Listed) bool { return p.UserID == "" })
+	if v.dryRun || !fresh && len(v.missing()) == 0 {
+		return v.show(false)
+	}
+	if err := v.foresee(ctx); err != nil {
+		return err
+	}
+	password, err := v.a.password(ctx, v.adminFile, "Admin password")
+	if err != nil {
+		return err
+	}
+	v.admin = string(password)
+	if fresh {
+		if err := v.makeLinks(ctx, ttl); err != nil {
+			return err
+		}
+	}
+	if err := v.fillGroups(ctx); err != nil {
+		return err
+	}
+	return v.show(fresh)
+}
+
+func (v *inviter) read(file string) (err error) {
+	var raw []byte
+	if file == "-" {
+		raw, err = io.ReadAll(io.LimitReader(v.a.in, invite.MaxBytes+1))
+	} else {
+		raw, err = readWhole(file, invite.MaxBytes)
+	}
+	if err != nil {
+		return err
+	}
+	v.list, err = invite.Read(raw, func(name string) error {
+		if err := home.CheckName(name); err != nil {
+			return fmt.Errorf("%q: %s", shorten(name), strings.TrimPrefix(err.Error(), "home: "))
+		}
+		return nil
+	})
+	if err != nil {
+		return &failure{exit: exitUsage, code: "bad_list", message: shorten(filepath.Base(file)) + ": " + strings.ReplaceAll(err.Error(), "\n", "; "), hint: "nothing was changed"}
+	}
+	return nil
+}
+
+// lookUp finds those of the list whom the network knows.
+func (v *inviter) lookUp(ctx context.Context) error {
+	all, _, err := networkPeople(ctx, v.a)
+	if err != nil {
+		return err
+	}
+	byName := map[string][]wire.Listed{}
+	for _, p := range all.People {
+		byName[typed.NameKey(p.Name)] = append(byName[typed.NameKey(p.Name)], p)
+	}
+	for _, row := range v.list {
+		switch found := byName[typed.NameKey(row.Name)]; len(found) {
+		case 0:
+			v.people = append(v.people, wire.Listed{Name: row.Name, State: "new", Guest: row.Guest})
+		case 1:
+			v.people = append(v.people, found[0])
+		default:
+			return &failure{exit: exitConflict, code: "ambiguous", message: fmt.Sprintf("line %d: %d people of the network are called %s; nothing was changed", row.Line, len(found), row.Name),
+				hint: "take the line out, and add the right one by id: outrider config push GROUP --add ID"}
+		}
+	}
+	return nil
+}
+
+// missing tells for each group who of the list is not in it yet.
+func (v *inviter) missing() map[string][]int {
+	groups := map[string][]int{}
+	for i, row := range v.list {
+		for _, g := range row.Groups {
+			if !slices.Contains(v.people[i].Groups, g) {
+				groups[g] = append(groups[g], i)
+			}
+		}
+	}
+	return groups
+}
+
+// foresee tells of groups that would be new, before the password is asked for. It
+// also finds that this node has no admin's key.
+func (v *inviter) foresee(ctx context.Context) error {
+	c, done, err := v.a.configClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	groups := v.missing()
+	for _, g := range append(slices.Sorted(maps.Keys(groups)), "default") {
+		var seen wire.IssuedConfig
+		if _, err := c.call(ctx, http.MethodPost, "/v1/configs", wire.NewConfig{Group: g, Push: true, DryRun: true}, &seen); err != nil {
+			return err
+		}
+		switch {
+		case seen.Like != "":
+			v.tell("group %s is new and allows everything; did you mean %s?", g, seen.Like)
+		case seen.New:
+			v.tell("group %s is new and allows everything", g)
+		}
+	}
+	return nil
+}
+
+// tell says how it goes, beside the result.
+func (v *inviter) tell(format string, args ...any) {
+	if !v.a.json {
+		fmt.Fprintln(v.a.err, clean(fmt.Sprintf(format, args...)))
+	}
+}
+
+func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) {
+	dir, err := v.a.dir()
+	if err != nil {
+		return err
+	}
+	sheets, err := invite.OpenSheets(v.out)
+	if err != nil {
+		return &failure{exit: exitSetup, code: "no_file", message: v.out + ": " + err.Error() + "; nothing was changed", hint: "name another file with --out"}
+	}
+	defer func() {
+		if cerr := sheets.Close(); err == nil {
+			err = cerr
+		}
+	}()
+	_, network := home.NameOf(dir)
+	seconds := int64(ttl / time.Second)
+	for i := range v.people {
+		p := &v.people[i]
+		if p.UserID != "" {
+			continue
+		}
+		if ctx.Err() != nil {
+			return &failure{exit: exitFailed, code: "interrupted", message: "interrupted", hint: "the same command goes on where it stopped"}
+		}
+		u := wire.NewUser{Name: p.Name, Addrs: v.addrs, TTLS: &seconds, AdminPassword: v.admin}
+		if p.Guest {
+			u.Roles = []string{"guest"}
+		}
+		// A link that was begun gets its sheet, whatever is pressed.
+		link, _, err := v.a.issueUser(context.WithoutCancel(ctx), dir, u)
+		if err != nil {
+			return err
+		}
+		if err := sheets.Add(invite.Sheet{Network: network, Name: link.Name, Link: link.Link, Password: link.Password, Expires: link.Expires}); err != nil {
+			return &failure{exit: exitSetup, code: "no_file", message: errors.Join(fmt.Errorf("%s has a link, but no sheet", p.Name), err).Error(),
+				hint: "outrider user add NAME --again makes another; the same command goes on with the others"}
+		}
+		p.UserID, p.State = link.User, wire.ListedInvited
+		v.tell("%d of %d: %s", i+1, len(v.people), p.Name)
+	}
+	return nil
+}
+
+func (v *inviter) fillGroups(ctx context.Context) error {
+	c, done, err := v.a.configClient(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	groups := v.missing()
+	for _, g := range slices.Sorted(maps.Keys(groups)) {
+		q := wire.NewConfig{Group: g, Push: true, AdminPassword: v.admin}
+		for _, i := range groups[g] {
+			p := &v.people[i]
+			q.Add = append(q.Add, p.UserID)
+			p.Groups = append(slices.DeleteFunc(p.Groups, func(g string) bool { return g == "default" }), g)
+		}
+		if _, err := c.call(ctx, http.MethodPost, "/v1/configs", q, new(wire.IssuedConfig)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *inviter) show(printed bool) error {
+	out := struct {
+		People []wire.Listed `json:"people"`
+		Sheets string        `json:"sheets,omitempty"`
+	}{People: v.people}
+	if printed {
+		out.Sheets = v.out
+	}
+	if v.a.json {
+		return v.a.emit(out)
+	}
+	showPeople(v.a, v.people)
+	groups := v.missing()
+	for _, g := range slices.Sorted(maps.Keys(groups)) {
+		v.a.printf("%s would be added to group %s\n", plural(len(groups[g]), "person", "people"), g)
+	}
+	if !printed {
+		if v.admin == "" {
+			v.a.printf("nothing was changed\n")
+		}
+		return v.a.werr
+	}
+	v.a.printf("print %s from a browser, then delete it: who has the file can join\n", clean(v.out))
+	v.a.next("outrider user invited")
+	return v.a.werr
+}
+
+func userInvitedCmd(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:   "invited",
+		Short: "Who has joined, and who has not",
+		Long: `Invited lists everybody of the network with their security groups. Who is "invited"
+has a link, and this node has not heard that it was used. Who is "ended" has a
+certificate that waits for its renewal. It needs no login and no running node.`,
+		Example:     "  outrider user invited\n  outrider user invited --json",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitRefused, exitMissing, exitSetup),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, raw, err := networkPeople(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			return a.answer(raw, func() { showPeople(a, all.People) })
+		},
+	}
+}
+
+func networkPeople(ctx context.Context, a *app) (all wire.Roll, raw []byte, err error) {
+	c, done, err := a.configClient(ctx)
+	if err != nil {
+		return all, nil, err
+	}
+	defer done()
+	raw, err = c.call(ctx, http.MethodGet, "/v1/network/people", nil, &all)
+	return all, raw, err
+}
+
+func showPeople(a *app, people []wire.Listed) {
+	var rows [][]string
+	joined := 0
+	for _, p := range people {
+		state := p.State
+		if state == wire.ListedJoined {
+			joined++
+		}
+		if p.Guest {
+			state += ", guest"
+		}
+		rows = append(rows, []string{p.Name, p.UserID, state, strings.Join(p.Groups, ", ")})
+	}
+	a.tableOr("nobody yet", []string{"NAME", "ID", "STATE", "GROUPS"}, rows)
+	a.printf("%d of %d have joined\n", joined, len(people))
+}

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+)
+
+func configBackCmd(a *app) *cobra.Command {
+	var f configFlags
+	c := &cobra.Command{
+		Use:   "back GROUP [VERSION]",
+		Short: "Bring an earlier version of a group's policy back",
+		Long: `Back pushes a new version that says what an earlier one said: members, switches,
+rooms and who archives. Without VERSION it is the one before the newest, so back
+undoes a push or an expire, and a second back undoes the first. "outrider config
+list" shows the versions: the last 400 that were issued on this node.`,
+		Example:     "  outrider config back convoy\n  outrider config back convoy 3 --dry-run",
+		Args:        cobra.RangeArgs(1, 2),
+		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			var version uint64
+			if len(args) == 2 {
+				if version, err = strconv.ParseUint(args[1], 10, 64); err != nil || version == 0 {
+					return usageError("VERSION %q: give a number from outrider config list", shorten(args[1]))
+				}
+			}
+			f.isNew = true // only a group that has had versions can go back
+			return a.configIssue(cmd.Context(), wire.NewConfig{Group: args[0], Back: &version, Push: true}, f)
+		},
+	}
+	signFlags(c, &f)
+	return c
+}
+
+// signFlags are those of every verb that signs a policy.
+func signFlags(c *cobra.Command, f *configFlags) {
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "say what would change and for whom, and change nothing")
+	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
+}
+
+// foresee says what a version will change, before the password is asked for. It asks
+// about a new group that has nearly the name of another, if a person is typing.
+func foresee(ctx context.Context, a *app, c *client, q wire.NewConfig, f configFlags) error {
+	q.DryRun = true
+	var v wire.IssuedConfig
+	raw, err := c.call(ctx, http.MethodPost, "/v1/configs", q, &v)
+	if err != nil {
+		return err
+	}
+	said := changesText(v)
+	if f.dryRun {
+		return a.answer(raw, func() { a.printf("%snothing was changed\n", said) })
+	}
+	if !a.json {
+		fmt.Fprint(a.err, said)
+	}
+	if v.Like == "" || f.isNew || f.adminFile != "" {
+		return nil
+	}
+	answer, err := a.askLine(ctx, fmt.Sprintf("Make the new group %s beside %s? Type yes", v.Group, v.Like))
+	if err == nil && !strings.EqualFold(strings.TrimSpace(string(answer)), "yes") {
+		err = &failure{exit: exitRefused, code: "not_confirmed", message: "nothing was changed"}
+	}
+	return err
+}
+
+func changesText(v wire.IssuedConfig) string {
+	text := fmt.Sprintf("version %d of group %s:\n", v.Sequence, clean(v.Group))
+	for _, line := range v.Changes {
+		text += "  " + clean(line) + "\n"
+	}
+	if len(v.Changes) == 0 {
+		text += "  nobody's rights or rooms change\n"
+	}
+	if v.Like != "" {
+		text += fmt.Sprintf("  did you mean the group %s?\n", clean(v.Like))
+	}
+	return text
+}

@@ -1,0 +1,62 @@
+package rules
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/offline/typed"
+)
+
+// People lists who is in the network and who has a link to it, with their groups.
+func (d Desk) People(context.Context) (out wire.Roll, err error) {
+	if d.Roster == nil {
+		return out, configError(ErrNoRootYet)
+	}
+	st, links := d.Rules.State(), d.invited()
+	out.People = []wire.Listed{}
+	for _, id := range d.everybody() {
+		p := wire.Listed{UserID: id.String(), Name: d.nameOf(id), State: wire.ListedJoined, Groups: st.Policy(id).Groups}
+		u, joined := d.Roster.User(id)
+		roles := u.Roles
+		switch {
+		case !joined:
+			p.State, roles = wire.ListedInvited, links[id].Roles
+		case u.Ended:
+			p.State = wire.ListedEnded
+		}
+		p.Guest = roles&identity.RoleGuest != 0
+		out.People = append(out.People, p)
+	}
+	return out, nil
+}
+
+// invited are the tickets of people, by the person.
+func (d Desk) invited() map[identity.UserID]identity.Certificate {
+	links := map[identity.UserID]identity.Certificate{}
+	for _, e := range d.Roster.Enrolments() {
+		if e.Delegate.Roles&identity.RoleUser != 0 {
+			links[identity.UserID(e.Subject)] = e.Delegate
+		}
+	}
+	return links
+}
+
+// everybody is all users, all who have a link and those given, by name.
+func (d Desk) everybody(more ...[]identity.UserID) []identity.UserID {
+	all := slices.Concat(more...)
+	for _, u := range d.Roster.Users() {
+		all = append(all, u.ID)
+	}
+	for id := range d.invited() {
+		all = append(all, id)
+	}
+	keys := make(map[identity.UserID]string, len(all))
+	for _, id := range all {
+		keys[id] = typed.NameKey(d.nameOf(id))
+	}
+	slices.SortFunc(all, func(a, b identity.UserID) int { return cmp.Or(cmp.Compare(keys[a], keys[b]), a.Compare(b)) })
+	return slices.Compact(all)
+}

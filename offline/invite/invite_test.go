@@ -1,0 +1,115 @@
+package invite
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"unicode/utf16"
+)
+
+func noComma(name string) error {
+	if strings.Contains(name, ",") {
+		return errors.New("no comma")
+	}
+	return nil
+}
+
+func wide(s string) string {
+	b := []byte{0xff, 0xfe}
+	for _, u := range utf16.Encode([]rune(s)) {
+		b = append(b, byte(u), byte(u>>8))
+	}
+	return string(b)
+}
+
+var saved = map[string]string{
+	"clean":           "Name,Groups,Role\nJörg O'Neil,\"alpha-team,medics\",guest\nbo,,\n",
+	"no headings":     "Jörg O'Neil,alpha-team/medics,guest\nbo,,user",
+	"Excel":           "\ufeffsep=;\r\nName;Gruppe;Rolle\r\nJörg O’Neil;Alpha Team, Medics;Gast\r\n;;\r\nbo;default;Mitglied\r\n",
+	"Unicode text":    wide("NAME\tGROUP\tROLE\r\nJörg O'Neil\talpha-team; medics\tGUEST\r\nbo\t\t\r\n"),
+	"old Mac":         "name,group,role\rJo\u0308rg\u00a0O'Neil ,alpha-team|medics,guest\r\rbo\u200b\r",
+	"title, more":     "2nd Company;;;\n\nRole;Phone;Groups;User_name\nguest;555;alpha-team,medics;Jörg O'Neil\n;;;bo\n",
+	"two names":       "Name;Vorname;Gruppe;Rolle\nO'Neil;Jörg;alpha-team,medics;Gast\n;bo\n",
+	"two in Spanish":  "Nombre;Apellido;Grupo;Rol\nJörg;O'Neil;alpha-team,medics;invitado\nbo\n",
+	"callsign counts": "Name,Call sign,Group,Group,Role\n\"Neil, J\",Jörg O'Neil,alpha-team,medics,guest\nbo\n",
+}
+
+func TestListAsPeopleSaveIt(t *testing.T) {
+	want := []Person{{Name: "Jörg O'Neil", Groups: []string{"alpha-team", "medics"}, Guest: true}, {Name: "bo"}}
+	for how, text := range saved {
+		got, err := Read([]byte(text), noComma)
+		for i := range got {
+			got[i].Line = 0
+		}
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %+v, %v", how, got, err)
+		}
+	}
+}
+
+func TestWrongListNamesItsCause(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                             "no names",
+		"Name\n":                       "no names",
+		"PK\x03\x04":                   "save it as CSV",
+		"Name\nJ\xf6rg\n":              "line 2 has the byte 0xf6",
+		"Name\nbo\n\nBO\n":             "line 4: BO stands in line 2 too",
+		"Name,Role\nbo,king\n":         `line 2: the role "king"`,
+		"Name,Group\n,alpha\nbo,a&b\n": "line 2: the name is missing\nline 3: \"a&b\" cannot name a group",
+		"Soldier,Group\nbo,alpha\n":    "none says Name",
+		"Name\n\"Haas, Anna\"\n":       "line 2: no comma",
+
+		strings.Repeat("a\n", MaxPeople+1): "at most 2048",
+		strings.Repeat("a", MaxBytes+1):    "larger than 4 MiB",
+	} {
+		if got, err := Read([]byte(text), noComma); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40q: %v, %v; want %q", text, got, err, want)
+		}
+	}
+}
+
+func FuzzRead(f *testing.F) {
+	for _, text := range saved {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		people, err := Read(raw, noComma)
+		if (err == nil) == (len(people) == 0) {
+			t.Fatalf("%d people, and %v", len(people), err)
+		}
+		for _, p := range people {
+			if p.Name == "" || p.Line < 1 || noComma(p.Name) != nil {
+				t.Fatalf("%+v", p)
+			}
+		}
+	})
+}
+
+func TestSheetsGoOnAndKeepText(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "sheets.html")
+	for _, name := range []string{"<b>bo", "cy"} {
+		s, err := OpenSheets(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := errors.Join(s.Add(Sheet{Name: name, Link: "outrider://c/#ABC"}), s.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	raw, _ := os.ReadFile(path)
+	if text := string(raw); strings.Count(text, "<!doctype") != 1 || strings.Count(text, "<article>") != 2 || !strings.Contains(text, "&lt;b&gt;bo") {
+		t.Errorf("the file is %.2000s", text)
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("others can read it: %v, %v", info, err)
+	}
+	if err := os.WriteFile(path, []byte("Name\nbo\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := OpenSheets(path); !errors.Is(err, ErrOtherFile) {
+		t.Errorf("the list itself is taken for sheets: %v", err)
+	}
+}

@@ -1,0 +1,127 @@
+package invite
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"html/template"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"outrider/offline/deeplink"
+)
+
+// A Sheet is what one person is handed.
+type Sheet struct {
+	Network, Name  string
+	Link, Password string
+	Expires        time.Time
+}
+
+// opening begins a file of sheets. It needs no end, so a sheet is whole as soon as it is
+// written, and a later run goes on in the same file.
+const opening = `<!doctype html>
+<html lang="en"><meta charset="utf-8"><title>Outrider: sheets for joining</title>
+<meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
+<style>
+@page { margin: 12mm }
+body { font: 12pt/1.4 sans-serif; color: #000; background: #fff; max-width: 186mm; margin: auto }
+article + article { break-before: page }
+section { padding: 6mm 0; overflow: hidden }
+section + section { border-top: 1px dashed }
+h1 { font-size: 20pt; margin: 0; overflow-wrap: anywhere }
+svg { float: right; width: 100mm; height: 100mm; margin-left: 4mm }
+.link { clear: both; font: 8pt/1.3 monospace; word-break: break-all }
+.words { font: bold 18pt/1.5 monospace }
+</style>
+`
+
+var page = template.Must(template.New("").Parse(`<article><section>{{.Code}}
+<h1>{{.Name}}</h1>
+<p>Your link to the network {{.Network}}. It is good until {{.Expires.UTC.Format "2006-01-02 15:04 UTC"}}, and for you alone.
+<p>Take a photo of the code. On your node, type:<br><code>outrider join --file photo.jpg</code>
+<p>It asks for the password from the other half of this sheet.
+<p class="link">{{.Link}}</p>
+</section><section>
+<p>Cut here. Hand this half over apart from the other: who has both can join.
+<h1>{{.Name}}</h1>
+<p>The password of your link:
+<p class="words">{{.Password}}</p>
+<p>Destroy both halves when you have joined.
+</section></article>
+`))
+
+// Sheets is a file of sheets, to be printed from a browser.
+type Sheets struct{ f *os.File }
+
+// ErrOtherFile means that a file is there and holds something else.
+var ErrOtherFile = errors.New("the file is there and holds no sheets")
+
+// OpenSheets makes a file that only its owner reads, or goes on in one.
+func OpenSheets(path string) (*Sheets, error) {
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	known, _, _ := strings.Cut(opening, "</title>")
+	head, err := io.ReadAll(io.LimitReader(f, int64(len(known))))
+	switch {
+	case err != nil:
+	case len(head) == 0:
+		_, err = f.WriteString(opening)
+	case string(head) != known:
+		err = ErrOtherFile
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return &Sheets{f}, nil
+}
+
+// Add writes a sheet. It is on the disk when Add returns.
+func (s *Sheets) Add(sheet Sheet) error {
+	code, err := deeplink.QR(sheet.Link)
+	if err != nil {
+		return err
+	}
+	var picture, text bytes.Buffer
+	if err := SVG(&picture, code); err != nil {
+		return err
+	}
+	err = page.Execute(&text, struct {
+		Sheet
+		Code template.HTML // of numbers alone
+	}{sheet, template.HTML(picture.String())})
+	if err == nil {
+		_, err = s.f.Write(text.Bytes())
+	}
+	if err != nil {
+		return err
+	}
+	return s.f.Sync()
+}
+
+// Close closes the file.
+func (s *Sheets) Close() error { return s.f.Close() }
+
+// quietZone is the empty border that a reader needs, in modules (ISO/IEC 18004, 6.3.8).
+const quietZone = 4
+
+// SVG writes a QR code as one path of unit squares, which scales to any size.
+func SVG(w io.Writer, code deeplink.Code) error {
+	b := bufio.NewWriter(w)
+	side := code.Size + 2*quietZone
+	fmt.Fprintf(b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" shape-rendering="crispEdges"><path fill="#fff" d="M0 0h%dv%dH0z"/><path d="`, side, side, side, side)
+	for y := range code.Size {
+		for x := range code.Size {
+			if code.Black(x, y) {
+				fmt.Fprintf(b, "M%d %dh1v1h-1z", x+quietZone, y+quietZone)
+			}
+		}
+	}
+	fmt.Fprint(b, "\"/></svg>\n")
+	return b.Flush()
+}
