@@ -60,6 +60,7 @@ var rows = [][]string{
 	{"mesh/sim"},
 	{"node/lang"},
 	{"node/board", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},
+	{"node/folder"},
 	{"node/chat/say"},
 	{"node/chat", "node/api/listen"},
 	{"node/chat/history", "node/chat/search"},

@@ -37,7 +37,7 @@ func TestHandbook(t *testing.T) {
 	for _, name := range []string{"first", "second", "third", "stopped"} {
 		r.machines[name] = r.machine(name)
 	}
-	for _, folder := range []string{"stick", "archive"} {
+	for _, folder := range []string{"stick", "archive", "sheets"} {
 		if err := os.Mkdir(filepath.Join(r.dir, folder), 0o700); err != nil {
 			t.Fatal(err)
 		}
@@ -51,7 +51,7 @@ func TestHandbook(t *testing.T) {
 	r.found()
 	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "inviting", "messages", "chats", "writing", "groups", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
+	order := []string{"members", "inviting", "messages", "files", "chats", "writing", "groups", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		if !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)
@@ -147,7 +147,7 @@ func (r *reader) carryOut(topic, where, line string) {
 	}
 	r.known[typed] = true
 	typed = strings.NewReplacer("/media/stick", filepath.Join(r.dir, "stick"), "/srv/archive", filepath.Join(r.dir, "archive"),
-		"MESSAGE", r.message, " ID", " "+clientID.FindString(r.said)).Replace(typed)
+		"MESSAGE", r.message, " SENT", " "+messageID.FindString(r.said), " ID", " "+clientID.FindString(r.said)).Replace(typed)
 	typed = fmt.Sprintf("cd %s && %s", r.dir, typed)
 	r.Logf("%s, %s: %s", topic, where, line)
 	switch {

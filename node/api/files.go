@@ -14,6 +14,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/folder"
 )
 
 // Files are what a user sends and gets.
@@ -82,17 +83,40 @@ func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) e
 		defer whole.Close()
 		file = whole
 	}
-	m, err := ses.user.SendFile(r.Context(), chat.FileDraft{
+	d := chat.FileDraft{
 		Once: once, To: to, Name: q["name"], MediaType: mediaType(r), Precedence: prec, TTL: ttl, Burn: time.Duration(burn) * time.Second,
-	}, file)
+	}
+	var report *folder.Report
+	if d.MediaType == folder.MediaType && d.Name != "" {
+		d.Name, report = folder.FileName(d.Name), new(folder.Report)
+		cleaned := folder.Cleaned(file, d.Name, report)
+		defer cleaned.Close()
+		file = &limitedBody{r: cleaned, left: f.most}
+	}
+	m, err := ses.user.SendFile(r.Context(), d, file)
 	_ = body.rc.SetWriteDeadline(time.Now().Add(f.progress)) // the answer's time begins now, however long the file took
 	switch {
 	case errors.Is(err, errFileTooLarge):
 		return f.tooLarge()
 	case err != nil && body.err != nil:
 		return bodyError(body.err)
+	case err != nil || report == nil:
+		return created(w, m, folderFault(err, http.StatusBadRequest))
 	}
-	return created(w, m, err)
+	w.Header().Set("Location", "/v1/messages/"+m.ID.String())
+	writeJSON(w, http.StatusCreated, struct {
+		wire.Message
+		Folder *folder.Report `json:"folder"`
+	}{messageView(m), report})
+	return nil
+}
+
+// folderFault makes an answer of an archive that is refused.
+func folderFault(err error, status int) error {
+	if why, ok := errors.AsType[folder.Refusal](err); ok {
+		return fail(status, "bad_folder", why.Error(), "")
+	}
+	return err
 }
 
 // list is GET /v1/files: the files of all conversations.
@@ -182,6 +206,9 @@ func (p *progressWriter) Write(b []byte) (int, error) {
 	return p.w.Write(b)
 }
 
+// listedEntries is how many entries of a folder are listed.
+const listedEntries = 1000
+
 // get is GET /v1/files/{id}: the file once all of it is here. It is always
 // an attachment of unknown type: nothing a peer sent is shown by the browser.
 func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) error {
@@ -189,6 +216,10 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 	id, err := messageID(r)
 	if err != nil {
 		return err
+	}
+	as := r.URL.Query().Get("as")
+	if as != "" && as != "zip" && as != "list" {
+		return badRequest("as must be zip or list")
 	}
 	file, body, err := ses.user.OpenFile(r.Context(), id)
 	if errors.Is(err, chat.ErrNotComplete) {
@@ -200,17 +231,39 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 		return err
 	}
 	defer body.Close()
+	if as != "" && file.MediaType != folder.MediaType {
+		return fail(http.StatusConflict, "not_a_folder", "the file of that message is no folder", "ask for it without as")
+	}
+	out := &progressWriter{w: w, rc: http.NewResponseController(w), timeout: f.progress}
+	if as == "list" {
+		_ = out.rc.SetReadDeadline(time.Time{}) // all of the folder is read first
+		list, err := folder.List(body, listedEntries)
+		_ = out.rc.SetWriteDeadline(time.Now().Add(f.progress))
+		if err == nil {
+			writeSqueezed(w, r, list)
+		}
+		return folderFault(err, http.StatusConflict)
+	}
 	h := w.Header()
 	h.Set("Content-Type", "application/octet-stream")
-	h.Set("Content-Disposition", disposition(file.Name))
-	h.Set("Content-Length", strconv.FormatUint(file.Size, 10))
+	if as == "zip" {
+		h.Set("Content-Disposition", disposition(folder.ZipName(file.Name)))
+	} else {
+		h.Set("Content-Disposition", disposition(file.Name))
+		h.Set("Content-Length", strconv.FormatUint(file.Size, 10))
+	}
 	if r.Method == http.MethodHead {
 		return nil
 	}
 	w.WriteHeader(http.StatusOK)
-	if _, err := io.Copy(&progressWriter{w: w, rc: http.NewResponseController(w), timeout: f.progress}, body); err != nil {
+	if as == "zip" {
+		err = folder.Zip(out, body, file.Name, true)
+	} else {
+		_, err = io.Copy(out, body)
+	}
+	if err != nil {
 		f.log.Debug("api: file transfer ended early", "err", err)
-		panic(http.ErrAbortHandler) // the length is announced: the client must see that it is cut
+		panic(http.ErrAbortHandler) // the client must see that it is cut
 	}
 	return nil
 }

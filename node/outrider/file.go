@@ -2,10 +2,13 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -18,16 +21,17 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/api/wire"
+	"outrider/node/folder"
 )
 
 func (a *app) fileCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "file",
 		GroupID: groupUser,
-		Short:   "Send and fetch files",
-		Long: `File sends a file to another user, or writes a received one to disk once it is
-complete. What was carried over a link stays carried: after a cut the rest
-follows, never the whole again.`,
+		Short:   "Send and fetch files and folders",
+		Long: `File sends a file or a folder to another user, or writes a received one to disk
+once it is complete. What was carried over a link stays carried: after a cut the
+rest follows, never the whole again.`,
 		Example: "  outrider file send bravo map.pdf\n  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u --output map.pdf",
 	}
 	c.AddCommand(a.fileSendCmd(), a.fileListCmd(), a.fileGetCmd())
@@ -40,10 +44,13 @@ func (a *app) fileSendCmd() *cobra.Command {
 	var name string
 	c := &cobra.Command{
 		Use:   "send TO PATH",
-		Short: "Send a file to a user",
+		Short: "Send a file or a folder to a user",
 		Long: `Send hands a file to the node, which seals it before anything is stored. With -
-for PATH standard input is sent; --name is then needed.`,
-		Example:     "  outrider file send bravo map.pdf\n  tar c maps | outrider file send bravo - --name maps.tar",
+for PATH standard input is sent; --name is then needed.
+
+A folder goes as one message, with its names, times and links. Links that lead
+out of it, pipes and devices are left out, and named.`,
+		Example:     "  outrider file send bravo map.pdf\n  outrider file send bravo maps/\n  tar c maps | outrider file send bravo - --name maps.tar",
 		Args:        cobra.ExactArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -65,14 +72,12 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 	if err != nil {
 		return err
 	}
-	body, size, err := a.openSource(path)
+	src, err := a.source(path, name)
 	if err != nil {
 		return err
 	}
-	defer body.Close()
-	if name == "" {
-		name = filepath.Base(path)
-	}
+	defer src.close()
+	name = src.name
 	if path == "-" && name == "-" {
 		return usageError("standard input has no name: give one with --name")
 	}
@@ -94,39 +99,25 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 	if burnS > 0 {
 		q.Set("burn_s", strconv.FormatInt(burnS, 10))
 	}
-	head := make([]byte, 512)
-	if f, ok := body.(*os.File); ok {
-		n, _ := f.ReadAt(head, 0) // a short file
-		head = head[:n]
-	} else {
-		in := bufio.NewReader(body)
-		head, _ = in.Peek(len(head))
-		body = io.NopCloser(in)
-	}
-	kind := mediaTypeOf(name, head)
 	c, err := a.client()
 	if err != nil {
 		return err
 	}
 	a.archiveNotice(ctx, c)
 	var raw []byte
-	tried := false
 	err = c.sendOnce(ctx, f.once, func() error {
-		if tried { // what is left of the first try may still be reading
-			fresh, err := again(body, path, f.once)
-			if err != nil {
-				return err
-			}
-			defer fresh.Close()
-			raw, err = c.upload(ctx, "/v1/files?"+q.Encode(), kind, fresh, size)
+		return src.read(f.once, func(kind string, body io.Reader, size int64) (err error) {
+			raw, err = c.upload(ctx, "/v1/files?"+q.Encode(), kind, body, size)
 			return err
-		}
-		tried = true
-		raw, err = c.upload(ctx, "/v1/files?"+q.Encode(), kind, body, size)
-		return err
+		})
 	})
 	if err != nil {
 		return err
+	}
+	if src.plan != nil {
+		if raw, err = withReport(raw, src.plan.Report); err != nil {
+			return err
+		}
 	}
 	var m wire.Message
 	if err := decodeRaw(raw, &m); err != nil {
@@ -134,6 +125,10 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 	}
 	return a.answer(raw, func() {
 		a.sent(m)
+		if src.plan != nil {
+			a.printf("%s\n", folderText(src.plan.Report))
+			a.showOddEntries(src.plan.Report)
+		}
 		a.cut(m, f)
 		a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })
 	})
@@ -153,16 +148,47 @@ func (c *client) upload(ctx context.Context, path, kind string, body io.Reader, 
 	return raw, nil
 }
 
-// again opens a file a second time; what comes from a pipe is gone.
-func again(body io.ReadCloser, path, once string) (io.ReadCloser, error) {
-	if _, ok := body.(*os.File); !ok {
-		return nil, unsure(once)
+// A source is what is sent: a file, standard input, or with plan a folder.
+type source struct {
+	name  string
+	plan  *folder.Plan
+	body  io.ReadCloser
+	size  int64
+	tried bool
+}
+
+func (a *app) source(path, name string) (*source, error) {
+	if st, err := os.Stat(path); path != "-" && err == nil && st.IsDir() {
+		return folderSource(path, name)
 	}
-	fresh, err := os.Open(path)
-	if err != nil {
-		return nil, unsure(once)
+	body, size, err := a.openSource(path)
+	return &source{name: cmp.Or(name, filepath.Base(path)), body: body, size: size}, err
+}
+
+func (s *source) close() {
+	if s.plan != nil {
+		s.plan.Close()
+	} else {
+		s.body.Close()
 	}
-	return fresh, nil
+}
+
+// read gives the source to send, from its beginning. What is left of an earlier try
+// may still be reading, and what came from a pipe is gone.
+func (s *source) read(once string, send func(kind string, body io.Reader, size int64) error) error {
+	if s.plan != nil {
+		return sendFolder(s.plan, send)
+	}
+	body := io.Reader(s.body)
+	if f, ok := body.(*os.File); ok {
+		body = io.NewSectionReader(f, 0, math.MaxInt64)
+	} else if s.tried {
+		return unsure(once)
+	}
+	s.tried = true
+	in := bufio.NewReader(body)
+	head, _ := in.Peek(512) // a short file
+	return send(mediaTypeOf(s.name, head), in, s.size)
 }
 
 // openSource opens what is to be sent; size is -1 when it cannot be known.
@@ -178,7 +204,7 @@ func (a *app) openSource(path string) (io.ReadCloser, int64, error) {
 	}
 	st, err := f.Stat()
 	if err == nil && st.IsDir() {
-		err = &failure{exit: exitUsage, code: "is_folder", message: path + " is a folder", hint: "pack it first", next: "tar c " + path + " | outrider file send TO - --name " + filepath.Base(path) + ".tar"}
+		err = &failure{exit: exitUsage, code: "is_folder", message: path + " is a folder", hint: "a folder is sent by another command", next: "outrider file send TO " + path}
 	}
 	if err == nil && !st.Mode().IsRegular() {
 		err = &failure{exit: exitUsage, code: "not_a_file", message: path + " is a pipe or a device, not a file", hint: "what it gives can be sent from standard input",
@@ -232,7 +258,7 @@ func (a *app) showFiles(ms []wire.Message) {
 		if m.Outgoing {
 			who = "to " + m.To.Label()
 		}
-		rows = append(rows, []string{m.File.Name, bytesText(int64(m.File.Size)), here, stateText(m), who, when(m.Sent.Time), m.ID})
+		rows = append(rows, []string{shownName(*m.File), bytesText(int64(m.File.Size)), here, stateText(m), who, when(m.Sent.Time), m.ID})
 	}
 	a.tableOr("no files yet", []string{"NAME", "SIZE", "HERE", "STATE", "WITH", "SENT", "MESSAGE"}, rows)
 }
@@ -242,10 +268,14 @@ func (a *app) fileGetCmd() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use:   "get MESSAGE",
-		Short: "Write a received file to disk",
+		Short: "Write a received file or folder to disk",
 		Long: `Get writes the file of a message to the current folder, under its own name made
 safe, or to --output: a file, a folder, or - for standard output. An existing
-file is kept unless --force is given. A file that is not complete yet is not written.`,
+file is kept unless --force is given. A file that is not complete yet is not written.
+
+A folder is written whole or not at all, and nothing outside it. Names that the
+filesystem cannot have are changed, and listed. With --force an existing folder
+is kept as NAME.old1. Standard output gets a folder as a tar archive.`,
 		Example:     "  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u\n  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u --output - | tar x",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
@@ -254,7 +284,7 @@ file is kept unless --force is given. A file that is not complete yet is not wri
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
-	c.Flags().BoolVar(&force, "force", false, "replace an existing file")
+	c.Flags().BoolVar(&force, "force", false, "replace an existing file or folder")
 	return c
 }
 
@@ -267,15 +297,25 @@ func (a *app) getFile(ctx context.Context, id, output string, force bool) error 
 	if err != nil {
 		return err
 	}
-	if st, err := os.Stat(output); output == "" || err == nil && st.IsDir() {
-		var m wire.Message
+	var m wire.Message
+	if output != "-" {
 		if _, err := c.call(ctx, http.MethodGet, "/v1/messages/"+id, nil, &m); err != nil {
 			return err
 		}
+	}
+	sentAs := "" // the sender's name, if it had to be changed
+	if st, err := os.Stat(output); output == "" || output != "-" && err == nil && st.IsDir() {
 		if m.File == nil {
 			return &failure{exit: exitMissing, code: "no_file", message: "message " + id + " has no file", next: "outrider message show " + id}
 		}
-		output = filepath.Join(output, safeName(m.File.Name))
+		name := m.File.Name
+		if isFolder(m.File) {
+			name = folder.Name(name)
+		}
+		if safeName(name) != name {
+			sentAs = name
+		}
+		output = filepath.Join(output, safeName(name))
 	}
 	resp, err := c.request(ctx, http.MethodGet, "/v1/files/"+id, "", nil, 0)
 	if err != nil {
@@ -290,29 +330,70 @@ func (a *app) getFile(ctx context.Context, id, output string, force bool) error 
 		}
 		return nil
 	}
-	n, err := writeWhole(output, resp, force)
+	got := written{Path: output, SentAs: sentAs}
+	if isFolder(m.File) {
+		err = writeFolder(&got, resp.Body, force)
+	} else {
+		got.Bytes, err = writeWhole(output, resp, force)
+	}
 	if err != nil {
 		return err
 	}
 	if a.json {
-		return a.emit(map[string]any{"path": output, "bytes": n})
+		return a.emit(got)
 	}
-	a.printf("%s, %s\n", clean(output), bytesText(n))
+	a.showWritten(got)
 	return nil
+}
+
+// written is what file get has put on the disk.
+type written struct {
+	Bytes  int64          `json:"bytes"`
+	Path   string         `json:"path"`
+	SentAs string         `json:"sent_as,omitempty"`
+	Folder *folder.Report `json:"folder,omitempty"`
+	Kept   string         `json:"kept,omitempty"` // where the folder is that it has replaced
+}
+
+func (a *app) showWritten(w written) {
+	if w.Folder == nil {
+		a.printf("%s, %s\n", clean(w.Path), bytesText(w.Bytes))
+	} else {
+		a.printf("%s: %s\n", clean(w.Path), folderText(*w.Folder))
+		a.showOddEntries(*w.Folder)
+	}
+	if w.SentAs != "" {
+		a.printf("renamed: it was sent as %s\n", clean(w.SentAs))
+	}
+	if w.Kept != "" {
+		a.printf("what was there is kept as %s\n", clean(w.Kept))
+	}
+}
+
+func existsAlready(path string) error {
+	return &failure{exit: exitConflict, code: "exists", message: path + " exists already", hint: "choose another name with --output, or add --force"}
+}
+
+// cannotWrite says why nothing was written to path.
+func cannotWrite(path string, err error) error {
+	if st, serr := os.Stat(filepath.Dir(path)); serr != nil || !st.IsDir() {
+		return &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + filepath.Dir(path), hint: "make it first, or choose another with --output"}
+	}
+	if errors.Is(err, fs.ErrExist) {
+		return existsAlready(path)
+	}
+	return &failure{exit: exitFailed, code: "write", message: fmt.Sprintf("write %s: %v", path, err), hint: "nothing was kept; try again"}
 }
 
 // writeWhole writes an answer to path, all of it or nothing: the bytes go to a
 // file beside it, which takes the name when everything is there and synced.
 func writeWhole(path string, resp *http.Response, force bool) (n int64, err error) {
 	if _, err := os.Lstat(path); err == nil && !force {
-		return 0, &failure{exit: exitConflict, code: "exists", message: path + " exists already", hint: "choose another name with --output, or add --force"}
+		return 0, existsAlready(path)
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), ".outrider-*")
 	if err != nil {
-		if st, serr := os.Stat(filepath.Dir(path)); serr != nil || !st.IsDir() {
-			return 0, &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + filepath.Dir(path), hint: "make it first, or choose another with --output"}
-		}
-		return 0, &failure{exit: exitFailed, code: "write", message: err.Error()}
+		return 0, cannotWrite(path, err)
 	}
 	defer func() {
 		if err != nil {
@@ -324,20 +405,20 @@ func writeWhole(path string, resp *http.Response, force bool) (n int64, err erro
 		err = io.ErrUnexpectedEOF
 	}
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return n, &failure{exit: exitFailed, code: "write", message: fmt.Sprintf("write %s: %v", path, err), hint: "nothing was kept; try again"}
+		return n, cannotWrite(path, err)
 	}
 	if force {
 		return n, os.Rename(f.Name(), path)
 	}
-	// Link does not replace what has come to be there in the meantime.
-	if err = os.Link(f.Name(), path); err != nil {
-		return n, &failure{exit: exitConflict, code: "exists", message: err.Error()}
+	if err = folder.Rename(f.Name(), path); err != nil { // something may have come to be there in the meantime
+		return n, cannotWrite(path, err)
 	}
-	return n, os.Remove(f.Name())
+	return n, nil
 }
 
 // safeName makes a file name from the air into one that is safe here: no path,
-// nothing hidden, nothing that looks like a flag, no control characters.
+// nothing hidden, nothing that looks like a flag, no control characters, and nothing
+// that FAT or Windows would refuse or change.
 func safeName(name string) string {
 	name = strings.ReplaceAll(name, `\`, "/")
 	name = name[strings.LastIndexByte(name, '/')+1:]
@@ -348,12 +429,5 @@ func safeName(name string) string {
 		return r
 	}, name)
 	name = strings.TrimLeft(strings.TrimSpace(name), ".-~ ")
-	for len(name) > 200 {
-		_, n := utf8.DecodeLastRuneInString(name)
-		name = name[:len(name)-n]
-	}
-	if name == "" {
-		return "file"
-	}
-	return name
+	return folder.Portable(cmp.Or(name, "file"), 200)
 }

@@ -128,8 +128,10 @@ func (a *app) showMessage(m wire.Message) {
 }
 
 func fileText(f wire.File) string {
-	s := f.Name + ", " + bytesText(int64(f.Size))
-	if f.MediaType != "" {
+	s := shownName(f) + ", " + bytesText(int64(f.Size))
+	if isFolder(&f) {
+		s += ", a folder"
+	} else if f.MediaType != "" {
 		s += ", " + f.MediaType
 	}
 	if !f.Complete && f.Total > 0 {

@@ -1,0 +1,50 @@
+package folder
+
+import (
+	"cmp"
+	"io"
+	"iter"
+)
+
+// pulled makes a reader of something that writes. Unlike a pipe it runs only during
+// Read, so its own source is not touched before the first, nor after Close.
+func pulled(write func(io.Writer) error) io.ReadCloser {
+	p := new(puller)
+	p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = write(&yielder{yield: yield}) })
+	return p
+}
+
+type puller struct {
+	next func() ([]byte, bool)
+	stop func()
+	rest []byte
+	err  error
+}
+
+func (p *puller) Read(b []byte) (int, error) {
+	for more := true; len(p.rest) == 0; {
+		if p.rest, more = p.next(); !more {
+			return 0, cmp.Or(p.err, io.EOF)
+		}
+	}
+	n := copy(b, p.rest)
+	p.rest = p.rest[n:]
+	return n, nil
+}
+
+func (p *puller) Close() error {
+	p.stop()
+	return nil
+}
+
+type yielder struct {
+	yield  func([]byte) bool
+	closed bool
+}
+
+func (y *yielder) Write(b []byte) (int, error) {
+	if y.closed = y.closed || !y.yield(b); y.closed {
+		return 0, io.ErrClosedPipe
+	}
+	return len(b), nil
+}

@@ -1,0 +1,154 @@
+package folder
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Unpack writes the folder of an archive as dir, all of it or nothing: it grows beside
+// dir under a hidden name, and takes its own when everything is synced. If dir exists
+// the error is fs.ErrExist; with replace, what was there is moved to aside and kept.
+func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string, err error) {
+	dir = filepath.Clean(dir)
+	if _, err := os.Lstat(dir); err == nil && !replace {
+		return report, "", &fs.PathError{Op: "unpack", Path: dir, Err: fs.ErrExist}
+	}
+	work, err := os.MkdirTemp(filepath.Dir(dir), ".outrider-*")
+	if err != nil {
+		return report, "", err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(work))
+		}
+	}()
+	if report, err = fill(work, r); err != nil {
+		return report, "", err
+	}
+	if _, err := os.Lstat(dir); err == nil && replace {
+		if aside, err = moveAside(dir); err != nil {
+			return report, "", err
+		}
+	}
+	return report, aside, Rename(work, dir)
+}
+
+func moveAside(dir string) (string, error) {
+	for n := 1; ; n++ {
+		aside := fmt.Sprintf("%s.old%d", dir, n)
+		if err := Rename(dir, aside); !errors.Is(err, fs.ErrExist) {
+			return aside, err
+		}
+	}
+}
+
+// fill writes an archive into an empty folder, and syncs once for all its files.
+func fill(dir string, r io.Reader) (Report, error) {
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return Report{}, err
+	}
+	defer root.Close()
+	d := &disk{root: root, buf: make([]byte, bufferSize)}
+	l, err := lay(r, d, d.rule())
+	if err != nil {
+		return l.report, err
+	}
+	for _, e := range slices.Backward(l.dirs) { // writing into a folder has changed its time
+		d.date(e)
+	}
+	f, err := root.Open(".")
+	if err != nil {
+		return l.report, err
+	}
+	return l.report, errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
+}
+
+// A disk is the ground of a real folder. os.Root keeps every call inside it.
+type disk struct {
+	root *os.Root
+	buf  []byte
+}
+
+// rule finds out which names the filesystem keeps. FAT drops a last dot without a word.
+func (d *disk) rule() func(string) string {
+	const odd = `:?\.`
+	if d.root.Mkdir(odd, 0o700) != nil {
+		return portable
+	}
+	list, _ := fs.ReadDir(d.root.FS(), ".")
+	if d.root.Remove(odd) != nil || len(list) != 1 || list[0].Name() != odd {
+		return portable
+	}
+	return harmless
+}
+
+func (d *disk) put(e Entry, content io.Reader) error {
+	switch e.Kind {
+	case Dir:
+		return ofName(d.root.Mkdir(e.Path, 0o755))
+	case Link:
+		err := d.root.Symlink(e.Target, e.Path)
+		if isAny(err, syscall.EPERM, syscall.ENOSYS, syscall.EOPNOTSUPP) {
+			return errNoLinks
+		}
+		return ofName(err)
+	}
+	mode := fs.FileMode(0o644)
+	if e.Exec {
+		mode = 0o755
+	}
+	f, err := d.root.OpenFile(e.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
+	if err != nil {
+		return ofName(err)
+	}
+	_, err = io.CopyBuffer(struct{ io.Writer }{f}, content, d.buf) // a File would make a buffer for each
+	if err = errors.Join(err, f.Close()); err == nil {
+		d.date(e)
+	}
+	return err
+}
+
+// date sets an entry's time. A filesystem that lets only its owner do so still gets the files.
+func (d *disk) date(e Entry) { _ = d.root.Chtimes(e.Path, e.Time, e.Time) }
+
+// ofName marks an error that another name may not have. Drivers for FAT in user space say ENOENT or EPERM.
+func ofName(err error) error {
+	if isAny(err, syscall.EINVAL, syscall.EILSEQ, syscall.ENAMETOOLONG, syscall.ENOENT, syscall.EPERM) {
+		return fmt.Errorf("%w: %w", errName, err)
+	}
+	return err
+}
+
+// Rename gives a file or folder a name that nothing has, for good; else the error is
+// fs.ErrExist. It needs no hard links, which FAT lacks.
+func Rename(from, to string) error {
+	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
+	if isAny(err, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP) { // the filesystem cannot do it in one step
+		if _, err = os.Lstat(to); err == nil {
+			err = fs.ErrExist
+		} else {
+			err = syscall.Rename(from, to)
+		}
+	}
+	if err != nil {
+		return &fs.PathError{Op: "name", Path: to, Err: err}
+	}
+	dir, err := os.Open(filepath.Dir(to))
+	if err != nil {
+		return nil // a folder that may be written and not read
+	}
+	defer dir.Close()
+	if err := dir.Sync(); !isAny(err, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP) {
+		return err
+	}
+	return nil
+}
