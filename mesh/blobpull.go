@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/cla"
+	"outrider/mesh/swarm"
 )
 
 // A blobLink is what a link is used for besides bundles.
@@ -14,6 +16,11 @@ type blobLink struct {
 	have   map[blob.Root]*blob.Bitmap // leaves the neighbour told to have
 	subs   map[blob.Root]bool         // roots it wants to hear about
 	stale  map[blob.Root]bool         // of these, with news
+	knows  map[blob.Root]bool         // roots it was told about
+	told   map[blob.Root]said         // how they are steered here, as it has heard
+	said   map[blob.Root]said         // and there
+	news   Time                       // when it last got or gave leaves
+	idle   bool                       // it was waited for in vain since
 	toldAt Time
 	pulls  []*pull
 	moved  Time // when the pulls last brought something, or began
@@ -29,6 +36,9 @@ type pull struct {
 	group int
 	next  int
 	end   int
+
+	refers  bool // the answer may be BLOBELSE
+	stopped bool
 }
 
 // A serve is a run that a neighbour asked for.
@@ -42,18 +52,20 @@ type serve struct {
 }
 
 func newBlobLink() blobLink {
-	return blobLink{have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, stale: map[blob.Root]bool{}}
+	return blobLink{
+		have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, stale: map[blob.Root]bool{},
+		knows: map[blob.Root]bool{}, told: map[blob.Root]said{}, said: map[blob.Root]said{},
+	}
 }
 
 func (b *blobLink) forget(root blob.Root) {
 	delete(b.have, root)
 	delete(b.stale, root)
+	delete(b.knows, root)
+	delete(b.told, root)
+	delete(b.said, root)
 	b.pulls = slices.DeleteFunc(b.pulls, func(p *pull) bool { return p.root == root })
 	b.serves = slices.DeleteFunc(b.serves, func(s *serve) bool { return s.root == root })
-}
-
-func (b *blobLink) dropPulls(root blob.Root, group int) {
-	b.pulls = slices.DeleteFunc(b.pulls, func(p *pull) bool { return p.root == root && p.group == group })
 }
 
 func (b *blobLink) pull(id uint64) *pull {
@@ -107,6 +119,12 @@ func (m *Machine) receivedBlobs(l *link, in Received) bool {
 		m.receivedBlobWant(l, f)
 	case blobEndFrame:
 		m.receivedBlobEnd(l, f)
+	case blobElseFrame:
+		sharing{m}.receivedElse(l, f)
+	case blobStopFrame:
+		sharing{m}.receivedStop(l, f)
+	case blobRuleFrame:
+		steering{m}.receivedRule(l, f)
 	case proofFrame:
 		m.receivedProof(l, f, in.Token)
 	case leafFrame:
@@ -127,6 +145,7 @@ func (m *Machine) receivedBlobAsk(l *link, f blobAskFrame) {
 			l.blob.subs[root] = true
 		}
 		if st := m.blobs.byRoot[root]; st != nil && st.have != nil && st.have.Count() > 0 {
+			delete(l.blob.told, root) // who asks has forgotten
 			m.tellBlob(l, st)
 		}
 	}
@@ -146,51 +165,81 @@ func (m *Machine) receivedBlobHave(l *link, f blobHaveFrame) {
 		b = blob.NewBitmap(st.desc.Geometry().Leaves())
 		l.blob.have[f.Root] = b
 	}
+	before := b.Count()
 	if _, _, err := b.Merge(f.Stretch); err != nil {
 		m.blame(l, DropMalformed)
 		return
+	}
+	if b.Count() > before {
+		l.blob.news, l.blob.idle = m.now, false
+	}
+	if !(steering{m}).takes(l, st) {
+		steering{m}.tell(l, st)
 	}
 	l.dirty = true
 }
 
 // pullBlobs asks for leaves as long as runs may be begun on the link.
 func (m *Machine) pullBlobs(l *link) {
-	limit := 1
-	if l.info.Class == cla.LAN {
-		limit = lanPulls
-	}
-	for len(l.blob.pulls) < limit {
-		if !m.pullNext(l) {
-			return
-		}
+	for m.pullNext(l) {
 	}
 }
 
 // pullNext asks for one run: of the most urgent blob, the first leaves that
-// are missing here, are there, and come from nowhere else.
+// are missing here, are there, and come from nowhere else. Runs of a blob that goes
+// later are in nobody's way: the neighbour serves by rank.
 func (m *Machine) pullNext(l *link) bool {
+	share, most := sharing{m}, oldServes
+	if share.swarms(l) {
+		most = maxServes
+	}
+	if len(l.blob.pulls) >= most || len(l.blob.have) == 0 {
+		return false
+	}
 	for _, st := range m.blobs.order {
 		there := l.blob.have[st.desc.Root]
-		if there == nil || st.have == nil || st.have.Full() || st.paused > m.now || !m.fetches(st) || m.betterSource(l, st) {
+		if there == nil || st.have == nil || st.have.Full() {
 			continue
 		}
-		p := st.run(there)
-		if p == nil {
+		if runs, leaves := m.pullsBefore(l, st); l.info.Class == cla.LAN && runs >= most/2 || l.info.Class != cla.LAN && leaves > l.lead() {
+			return false
+		}
+		if st.paused > m.now || !m.fetches(st) || !share.takes(l, st) || m.betterSource(l, st) {
 			continue
 		}
-		if m.leavesWriting()*blob.LeafSize >= maxPending {
+		first, end := swarm.Run(st.have, there, func(group int) bool {
+			_, busy := st.busy[group]
+			return busy || there.Full() && share.leftToFellow(l, st, group)
+		}, func(leaf int) bool {
+			_, coming := st.writing[leaf]
+			return coming
+		})
+		if first == end {
+			continue
+		}
+		if m.leavesWriting() >= maxWriting {
 			return false // the store's next answer goes on
 		}
-		if !st.own && m.blobs.used+m.leavesComing()+int64(p.end-p.next)*blob.LeafSize > m.lim.BlobBytes {
+		if !st.own && m.blobs.used+m.leavesComing()+int64(end-first)*blob.LeafSize > m.lim.BlobBytes {
 			m.drop(DropBlobSpace)
 			st.paused = m.now.Add(blobPause)
 			m.blobs.next = min(m.blobs.next, st.paused)
 			continue
 		}
-		m.beginPull(l, st, p)
+		m.beginPull(l, st, &pull{root: st.desc.Root, group: first / blob.GroupLeaves, next: first, end: end})
 		return true
 	}
 	return false
+}
+
+// pullsBefore counts what a link was asked for that does not go after a blob.
+func (m *Machine) pullsBefore(l *link, st *blobState) (runs, leaves int) {
+	for _, p := range l.blob.pulls {
+		if p.root == st.desc.Root || m.blobs.byRoot[p.root].rank().Compare(st.rank()) <= 0 {
+			runs, leaves = runs+1, leaves+p.end-p.next
+		}
+	}
+	return runs, leaves
 }
 
 // leavesComing is the space of leaves that were asked for or are being
@@ -215,35 +264,6 @@ func (m *Machine) leavesWriting() (n int64) {
 	return n
 }
 
-// run finds the leaves to ask for next, nil if there are none.
-func (st *blobState) run(there *blob.Bitmap) *pull {
-	geo := st.desc.Geometry()
-	missing := func(i int) bool {
-		_, busy := st.writing[i]
-		return !busy && !st.have.Has(i) && there.Has(i)
-	}
-	for i := st.have.NextMissing(0); i < st.have.Len(); {
-		group := geo.GroupOf(i)
-		_, end := geo.GroupRange(group)
-		if _, busy := st.busy[group]; busy {
-			i = st.have.NextMissing(end)
-			continue
-		}
-		for ; i < end; i++ {
-			if !missing(i) {
-				continue
-			}
-			p := &pull{root: st.desc.Root, group: group, next: i, end: i + 1}
-			for p.end < end && missing(p.end) {
-				p.end++
-			}
-			return p
-		}
-		i = st.have.NextMissing(end)
-	}
-	return nil
-}
-
 func (m *Machine) beginPull(l *link, st *blobState, p *pull) {
 	if len(l.blob.pulls) == 0 {
 		l.blob.moved = m.now
@@ -253,7 +273,8 @@ func (m *Machine) beginPull(l *link, st *blobState, p *pull) {
 	p.id = l.blob.nextID
 	st.busy[p.group] = l.id
 	l.blob.pulls = append(l.blob.pulls, p)
-	f := blobWantFrame{Pull: p.id, Root: p.root, First: p.next, Count: p.end - p.next, Proof: !st.proven[p.group]}
+	p.refers = sharing{m}.mayBeReferred(l, st, p)
+	f := blobWantFrame{Else: p.refers, Pull: p.id, Root: p.root, First: p.next, Count: p.end - p.next, Proof: !st.proven[p.group]}
 	if part := st.parts[p.next]; part != nil {
 		f.Offset = part.have
 		part.mixed = part.mixed || part.from != l.id
@@ -277,7 +298,8 @@ func (m *Machine) receivedProof(l *link, f proofFrame, t Token) {
 		m.drop(DropUnexpected)
 		return
 	}
-	m.blobs.byRoot[p.root].proven[p.group] = true
+	st := m.blobs.byRoot[p.root]
+	st.proven[p.group], st.proving[p.group] = true, l.peer
 	m.emit(WriteProof{Root: p.root, Group: p.group, Token: t})
 }
 
@@ -304,6 +326,7 @@ func (m *Machine) receivedLeaf(l *link, f leafFrame, t Token) {
 	}
 	if len(f.Body) > 0 {
 		l.blob.moved, l.blob.stalls = m.now, 0
+		l.blob.news, l.blob.idle = m.now, false
 	}
 	if part == nil {
 		part = &leafPart{token: t, from: l.id}
@@ -322,9 +345,12 @@ func (m *Machine) leafComplete(l *link, st *blobState, p *pull, part *leafPart) 
 	leaf := p.next
 	delete(st.parts, leaf)
 	m.blobs.parts--
-	st.writing[leaf] = l.id
+	if !st.known() && len(st.writing) == 0 {
+		steering{m}.inherit(l, st)
+	}
+	st.writing[leaf] = l.peer
 	if part.mixed {
-		st.writing[leaf] = 0 // nobody to blame
+		st.writing[leaf] = nil // nobody to blame
 	}
 	m.emit(WriteLeaf{Root: p.root, Leaf: leaf, Token: part.token})
 	if p.next++; p.next == p.end {
@@ -338,10 +364,11 @@ func (m *Machine) receivedBlobEnd(l *link, f blobEndFrame) {
 	if p == nil {
 		return
 	}
-	if b := l.blob.have[p.root]; b != nil {
+	if b := l.blob.have[p.root]; b != nil && !p.stopped {
 		b.Clear(p.next)
 	}
 	m.endPull(l, p)
+	m.pullAnew()
 }
 
 // blobDown keeps the leaves that were begun, as far as there is room.
@@ -349,6 +376,12 @@ func (m *Machine) blobDown(l *link) {
 	for _, p := range l.blob.pulls {
 		if st := m.blobs.byRoot[p.root]; st != nil && st.busy[p.group] == l.id {
 			delete(st.busy, p.group)
+			st.meter.Stop()
+		}
+	}
+	for _, st := range m.blobs.order {
+		if t := st.takerOf(l.peer.id); t != nil {
+			t.meter.Stop()
 		}
 	}
 	l.blob.pulls = nil
@@ -376,7 +409,22 @@ func (m *Machine) receivedBlobWant(l *link, f blobWantFrame) {
 		m.send(l, blobEndFrame{f.Pull})
 		return
 	}
-	l.blob.serves = append(l.blob.serves, &serve{
+	if was := l.blob.said[f.Root]; was.Held {
+		l.blob.said[f.Root] = said{Way: was.Way}
+	}
+	if !(steering{m}).gives(l, st) {
+		steering{m}.tell(l, st)
+		m.send(l, blobEndFrame{f.Pull})
+		return
+	}
+	if (sharing{m}).refer(l, st, f) {
+		return
+	}
+	at := len(l.blob.serves)
+	for at > 0 && st.rank().Compare(m.blobs.byRoot[l.blob.serves[at-1].root].rank()) < 0 {
+		at--
+	}
+	l.blob.serves = slices.Insert(l.blob.serves, at, &serve{
 		id: f.Pull, root: f.Root, leaf: f.First, end: f.First + f.Count, offset: f.Offset, proof: f.Proof,
 	})
 	l.dirty = true
@@ -384,7 +432,8 @@ func (m *Machine) receivedBlobWant(l *link, f blobWantFrame) {
 
 // sendLeaf sends the next piece of a run; leaves go when nothing else waits.
 func (m *Machine) sendLeaf(l *link) bool {
-	for len(l.blob.serves) > 0 {
+	piece, room := l.leafRoom(m.now)
+	for room && len(l.blob.serves) > 0 {
 		s := l.blob.serves[0]
 		st := m.blobs.byRoot[s.root]
 		if st != nil && s.proof {
@@ -404,9 +453,10 @@ func (m *Machine) sendLeaf(l *link) bool {
 			m.leafUnsent(l, s.id)
 			continue
 		}
-		end := min(s.offset+l.chunk(), size)
+		end := min(s.offset+piece, size)
 		head := appendFrame(nil, leafFrame{Pull: s.id, Leaf: s.leaf, Offset: s.offset})
 		m.sendCounted(l, head, LoadLeaf{Root: s.root, Leaf: s.leaf, Offset: s.offset, End: end}, end-s.offset, loadOf{true, s.id})
+		st.taker(l).meter.Note(time.Duration(m.now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
 		if s.offset = end; end == size {
 			s.leaf, s.offset = s.leaf+1, 0
 		}

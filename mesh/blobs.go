@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -8,14 +9,17 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
+	"outrider/mesh/steer"
+	"outrider/mesh/swarm"
 )
 
 const (
 	maxBlobs     = 4096 // roots known at once; twice as many with those written or read here
 	maxSubs      = 256  // roots one neighbour is kept informed about
-	maxServes    = 8    // runs one neighbour may have asked for
+	maxServes    = 32   // runs one neighbour may have asked for
+	oldServes    = 8    // that one without featureSwarm bears with
 	maxLeafParts = 64   // unfinished leaves, all blobs together: 1 MiB
-	lanPulls     = 4    // runs asked for at once on a LAN; one elsewhere
+	maxWriting   = 1024 // leaves on their way to disk at which no more are asked for: 16 MiB
 	blobPause    = 30 * time.Second
 	tellLAN      = 250 * time.Millisecond // between two tellings of which leaves are here
 	tellThin     = 5 * time.Second
@@ -26,11 +30,13 @@ const (
 // blobTable is what is known of blobs: roots, lengths, which leaves are here.
 type blobTable struct {
 	byRoot map[blob.Root]*blobState
-	order  []*blobState // by precedence, then arrival
+	order  []*blobState // by rank, then arrival
 	bySlot map[uint32]blob.Root
 	used   int64 // bytes of leaves that came from neighbours
 	parts  int
 	next   Time
+	rules  steer.Book
+	minute int // of the day, in UTC
 }
 
 // A blobState is a blob that a live blob bundle names.
@@ -46,13 +52,25 @@ type blobState struct {
 	have    *blob.Bitmap
 	busy    map[int]LinkID // groups being pulled, by whom
 	proven  map[int]bool   // groups whose proof is here or on its way to disk
-	writing map[int]LinkID // leaves on their way to disk
+	proving map[int]*peer  // who gave the proofs that are on their way to disk
+	writing map[int]*peer  // and the leaves; nil if nobody answers for one
 	parts   map[int]*leafPart
 	done    bool
 	news    bool // leaves came since neighbours and subscribers were told
 	paused  Time // not pulled before: no space
 	bytes   int64
 	hosts   []host // neighbours that invited this node to carry it
+
+	given    swarm.Given
+	referred map[int]referral // groups that a neighbour has named other takers of
+	liars    []liar
+	takers   []*taker
+	meter    swarm.Meter
+	dropped  bool // cancelled: nothing of it is kept
+}
+
+func (st *blobState) rank() swarm.Rank {
+	return swarm.Rank{Precedence: uint8(st.prec), Length: st.desc.Length}
 }
 
 // A rival is a bundle that names the same root as others, with another length.
@@ -73,7 +91,7 @@ type leafPart struct {
 }
 
 func newBlobTable() blobTable {
-	return blobTable{byRoot: map[blob.Root]*blobState{}, bySlot: map[uint32]blob.Root{}, next: never}
+	return blobTable{byRoot: map[blob.Root]*blobState{}, bySlot: map[uint32]blob.Root{}, next: never, rules: steer.Book{}}
 }
 
 // blobRef notes that a held bundle names a blob.
@@ -111,7 +129,10 @@ func (m *Machine) blobRef(slot uint32, d blob.Descriptor) {
 }
 
 func newBlobState(d blob.Descriptor) *blobState {
-	return &blobState{desc: d, busy: map[int]LinkID{}, proven: map[int]bool{}, writing: map[int]LinkID{}, parts: map[int]*leafPart{}}
+	return &blobState{
+		desc: d, busy: map[int]LinkID{}, proven: map[int]bool{}, proving: map[int]*peer{}, writing: map[int]*peer{}, parts: map[int]*leafPart{},
+		given: swarm.Given{}, referred: map[int]referral{},
+	}
 }
 
 // claimed is the length that a bundle says.
@@ -193,10 +214,7 @@ func (m *Machine) orderBlobs() {
 		m.blobs.order = append(m.blobs.order, st)
 	}
 	slices.SortFunc(m.blobs.order, func(a, b *blobState) int {
-		if a.prec != b.prec {
-			return int(b.prec) - int(a.prec)
-		}
-		return int(a.refs[0]) - int(b.refs[0])
+		return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.refs[0], b.refs[0]))
 	})
 }
 
@@ -258,6 +276,9 @@ func (m *Machine) blobOpened(in BlobOpened) {
 	if st == nil || st.desc != in.Blob || st.have != nil {
 		return // perhaps the answer to what was believed before
 	}
+	if st.dropped = (steering{m}).cancelled(st); st.dropped {
+		return
+	}
 	if errors.Is(in.Err, ErrVerify) {
 		m.disproved(st)
 		return
@@ -310,6 +331,7 @@ func (m *Machine) blobsWritten(in BlobsWritten) {
 			if r.Err != nil {
 				m.proofFailed(st, r)
 			}
+			delete(st.proving, r.Group)
 			continue
 		}
 		m.leafWritten(st, r)
@@ -323,16 +345,19 @@ func (m *Machine) blobsWritten(in BlobsWritten) {
 
 func (m *Machine) proofFailed(st *blobState, r BlobResult) {
 	st.proven[r.Group] = false
-	id := st.busy[r.Group]
-	delete(st.busy, r.Group)
-	if l := m.links[id]; l != nil {
-		l.blob.dropPulls(st.desc.Root, r.Group)
-		if errors.Is(r.Err, ErrVerify) {
-			m.blame(l, DropLeaf)
-			delete(l.blob.have, st.desc.Root)
+	first, end := st.desc.Geometry().GroupRange(r.Group)
+	for leaf := first; leaf < end; leaf++ {
+		delete(st.writing, leaf) // they fail for want of the proof, whoever gave them
+	}
+	if l := m.links[st.busy[r.Group]]; l != nil {
+		for _, p := range slices.Clone(l.blob.pulls) {
+			if p.root == r.Root && p.group == r.Group {
+				sharing{m}.stop(l, p)
+				m.endPull(l, p)
+			}
 		}
 	}
-	m.pauseFor(st, r.Err)
+	sharing{m}.failed(st, st.proving[r.Group], r.Err)
 }
 
 func (m *Machine) pauseFor(st *blobState, err error) {
@@ -350,19 +375,16 @@ func (m *Machine) leafWritten(st *blobState, r BlobResult) {
 	if r.Err == nil {
 		if st.have.Set(r.Leaf) {
 			m.had(st, r.Leaf)
+			st.meter.Note(time.Duration(m.now), st.here())
 			st.news = true
 			m.blobs.next = min(m.blobs.next, m.now.Add(tellLAN))
 			m.finishBlob(st)
 		}
 		return
 	}
-	if l := m.links[from]; ok && from != 0 && l != nil && errors.Is(r.Err, ErrVerify) {
-		m.blame(l, DropLeaf) // the leaf came whole from this one
-		if b := l.blob.have[st.desc.Root]; b != nil {
-			b.Clear(r.Leaf)
-		}
+	if ok {
+		sharing{m}.failed(st, from, r.Err)
 	}
-	m.pauseFor(st, r.Err)
 }
 
 // tellBlobs tells subscribers and listeners which leaves came.
@@ -377,6 +399,12 @@ func (m *Machine) tellBlobs() {
 				m.blobs.next = min(m.blobs.next, st.paused)
 			}
 			continue
+		}
+		sharing{m}.review(st)
+		for _, x := range st.liars {
+			if due := x.at.Add(shunFor); due > m.now {
+				m.blobs.next = min(m.blobs.next, due)
+			}
 		}
 		if st.paused > m.now {
 			m.blobs.next = min(m.blobs.next, st.paused)
@@ -426,8 +454,12 @@ func (m *Machine) tellStale(l *link, st *blobState) {
 // tellBlob states which leaves are here, in as many frames as it takes. After all of
 // them there is nothing more to tell.
 func (m *Machine) tellBlob(l *link, st *blobState) {
+	l.blob.knows[st.desc.Root] = true
 	if st.have.Full() {
 		delete(l.blob.subs, st.desc.Root)
+	}
+	if (steering{m}).tell(l, st); l.blob.told[st.desc.Root].Held {
+		return // it is told when the rule allows
 	}
 	for next := 0; next < st.have.Len(); {
 		var stretch []byte

@@ -149,6 +149,9 @@ func (m *Machine) receivedBundles(l *link, in Received) bool {
 	switch f := in.Frame.(type) {
 	case bundleFrame:
 		l.gather.answer = l.gather.answer || f.Header.Precedence == bundle.Flash
+		if f.Header.Precedence == bundle.Flash {
+			l.alert = m.now.Add(alertFor)
+		}
 		m.receivedBundle(l, f, in.Token)
 	case beginFrame:
 		m.receivedBegin(l, f, in.Token)

@@ -32,6 +32,7 @@ const (
 	featureGeneration = 1 << 2 // goes over to another generation of the network secret with its links up
 	featureRoute      = 1 << 3 // carries the leaves of a blob only when it reads them or was invited
 	featureRecall     = 1 << 4 // remembers a neighbour's tags from one link to the next
+	featureSwarm      = 1 << 5 // names other takers of a group, stops runs, tells how a blob is steered
 )
 
 // The frame types.
@@ -174,6 +175,7 @@ type (
 		First, Count int
 		Offset       int
 		Proof        bool
+		Else         bool // the answer may be who else was given the group
 	}
 	blobEndFrame struct{ Pull uint64 }
 	symbolsFrame struct {
@@ -296,5 +298,5 @@ var frameNames = map[byte]string{
 	typeQuery: "QUERY", typePath: "PATH", typeDiffer: "DIFFER", typeBlobAsk: "BLOBASK", typeBlobHave: "BLOBHAVE", typeBlobWant: "BLOBWANT",
 	typeBlobEnd: "BLOBEND", typeLeads: "LEADS", typeCarry: "CARRY", typeLevel: "LEVEL", typeSums: "SUMS", typeSeveral: "SEVERAL", typeSymbols: "SYMBOLS", typeOffer: "OFFER", typeBundle: "BUNDLE", typeBegin: "BEGIN",
 	typeData: "DATA", typePurge: "PURGE", typeProof: "PROOF", typeLeaf: "LEAF",
-	typeGeneration: "GENERATION",
+	typeGeneration: "GENERATION", typeBlobElse: "BLOBELSE", typeBlobStop: "BLOBSTOP", typeBlobRule: "BLOBRULE",
 }

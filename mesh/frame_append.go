@@ -81,7 +81,7 @@ func appendBlobFrame(dst []byte, f Frame) []byte {
 	case blobWantFrame:
 		dst = append(appendNum(dst, f.Pull), f.Root[:]...)
 		dst = appendNum(appendNum(dst, uint64(f.First)), uint64(f.Count))
-		dst = append(appendNum(dst, uint64(f.Offset)), bitIf(f.Proof, 1))
+		dst = append(appendNum(dst, uint64(f.Offset)), bitIf(f.Proof, 1)|bitIf(f.Else, 2))
 	case blobEndFrame:
 		dst = appendNum(dst, f.Pull)
 	case proofFrame:
@@ -90,7 +90,7 @@ func appendBlobFrame(dst []byte, f Frame) []byte {
 		dst = appendNum(appendNum(dst, f.Pull), uint64(f.Leaf))
 		dst = appendNum(dst, uint64(f.Offset))
 	default:
-		return appendRouteFrame(dst, f)
+		return appendSwarmFrame(dst, f)
 	}
 	return dst
 }

@@ -110,12 +110,13 @@ func parseBlobControl(kind byte, r *reader) Frame {
 	case typeBlobWant:
 		f := blobWantFrame{Pull: r.num(1 << 62), Root: r.root(), First: int(r.num(blob.MaxLeaves))}
 		f.Count, f.Offset = int(r.num(blob.GroupLeaves)), int(r.num(blob.LeafSize))
-		f.Proof = flags(r, 1) == 1
+		bits := flags(r, 3)
+		f.Proof, f.Else = bits&1 != 0, bits&2 != 0
 		return f
 	case typeBlobEnd:
 		return blobEndFrame{r.num(1 << 62)}
 	}
-	return parseRouteFrame(kind, r)
+	return parseSwarmFrame(kind, r)
 }
 
 func parseCounted(kind byte, r *reader) Frame {

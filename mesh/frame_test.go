@@ -20,6 +20,8 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/reconcile"
 	"outrider/mesh/routing"
+	"outrider/mesh/steer"
+	"outrider/mesh/swarm"
 )
 
 var update = flag.Bool("update", false, "write testdata/vectors from the code")
@@ -107,6 +109,10 @@ func samples() []sample {
 		sample{"begin", nil, append(appendTransfer(nil, true, head, 8), payload[8:16]...)},
 		sample{"purge", nil, record.Append(appendNum([]byte{typePurge}, 6))},
 		sample{"state-recall", stateFrame{Min: 1, Max: 1, Heads: []byte{}, Features: featureGeneration | featureRecall, Generation: 2, AckEvery: 1, Mark: 0x01020304, KnownTags: 0x05060708}, nil},
+		sample{"blobwant-else", blobWantFrame{Pull: 2, Root: root, First: 32, Count: 32, Else: true}, nil},
+		sample{"blobelse", blobElseFrame{Pull: 2, Takers: []swarm.Name{{1}, {2}}}, nil},
+		sample{"blobstop", blobStopFrame{Pull: 2}, nil},
+		sample{"blobrule", blobRuleFrame{root, said{Way: steer.NotOverRadio, Held: true}}, nil},
 	)
 	return list
 }

@@ -68,9 +68,9 @@ func (m *Machine) features() uint64 {
 	case m.cfg.Blind && m.cfg.ReadsAll:
 		return featureRoute // it gets no network secrets
 	case m.cfg.Blind:
-		return 0 // a stick: see routes
+		return featureSwarm // a stick: see routes
 	}
-	return featureDirect | featureGather | featureGeneration | featureRoute | featureRecall
+	return featureDirect | featureGather | featureGeneration | featureRoute | featureRecall | featureSwarm
 }
 
 // turns reports whether a link outlasts a change of generation.

@@ -4,22 +4,25 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
 	"outrider/mesh/reconcile"
 	"outrider/mesh/routing"
+	"outrider/mesh/swarm"
 )
 
 // What we chose about links; other nodes may choose otherwise.
 const (
-	maxLinks     = 64       // at once
-	maxQueued    = 8192     // bundles waiting in one level of one link
-	maxUnacked   = 4096     // bundles sent on a link and not answered
-	maxReserving = 16       // replicas of one link whose budget is being written
-	maxHints     = 64       // offsets a neighbour told
-	lanWindow    = 1 << 20  // bytes in flight on a LAN
-	lanChunk     = 32 << 10 // payload bytes of a frame on a LAN
-	minChunk     = 512      // on the thinnest link
+	maxLinks     = 64              // at once
+	maxQueued    = 8192            // bundles waiting in one level of one link
+	maxUnacked   = 4096            // bundles sent on a link and not answered
+	maxReserving = 16              // replicas of one link whose budget is being written
+	maxHints     = 64              // offsets a neighbour told
+	rateKnown    = 6               // measurements after which the rate is the link's, not the profile's
+	alertFor     = 5 * time.Minute // after FLASH, in which leaves keep to the window of bundles
+	lanChunk     = 32 << 10        // payload bytes of a frame on a LAN
+	minChunk     = 512             // on the thinnest link
 	maxChunk     = 64 << 10
 	smallFrame   = 256 // bytes of a frame that tells the round trip
 	minRate      = 64  // bytes per second, whatever was measured
@@ -46,6 +49,11 @@ type link struct {
 	credited  uint64 // of these, received by the peer
 	window    []inflight
 	inflight  int
+	wideBytes int  // of these, leaves that have a window of their own
+	wide      bool // the link is fast enough for that
+	alert     Time // until when it is not used
+	measured  int
+	fast      swarm.Fast
 	span      time.Duration // under load since the rate was measured last
 	spanBytes uint64        // received in it
 
@@ -103,6 +111,7 @@ type inflight struct {
 	bytes int
 	at    Time
 	first bool // nothing else was on its way
+	wide  bool
 	load  loadOf
 }
 
@@ -174,7 +183,7 @@ func (l *link) chunk() int {
 // a shared channel and as many as fit elsewhere.
 func (l *link) windowBytes() int {
 	if l.info.Class == cla.LAN {
-		return lanWindow
+		return l.fast.Bytes()
 	}
 	chunk, gap := l.chunk(), int(l.rate*uint64(l.rtt.Microseconds())/1_000_000)
 	if gap <= chunk {
@@ -186,10 +195,26 @@ func (l *link) windowBytes() int {
 	return chunk + min(gap, 7*chunk)
 }
 
-func (l *link) room() bool { return l.inflight < l.windowBytes() }
+func (l *link) room() bool { return l.inflight-l.wideBytes < l.windowBytes() }
+
+func (l *link) widens(now Time) bool { return l.wide && now >= l.alert }
+
+// leafRoom returns the largest piece of a leaf, and whether one may go. The window of
+// bundles costs a thin link a third of its bits, so leaves have a wider one while
+// nobody is in a hurry: the first FLASH waits for it, those after it do not.
+func (l *link) leafRoom(now Time) (piece int, room bool) {
+	if !l.widens(now) {
+		return l.chunk(), l.inflight < l.windowBytes()
+	}
+	piece, window := swarm.Wide(l.rate, l.rtt)
+	return piece, l.inflight+piece <= window+len(l.window)*2*frameGuess
+}
+
+// lead is how many leaves of a thin link's runs may be left when the next is asked for.
+func (l *link) lead() int { return 2 + int(l.rate/8/blob.LeafSize) }
 
 // flashRoom lets FLASH go although bulk fills the window, up to a chunk more.
-func (l *link) flashRoom() bool { return l.inflight < l.windowBytes()+l.chunk() }
+func (l *link) flashRoom() bool { return l.inflight-l.wideBytes < l.windowBytes()+l.chunk() }
 
 // send puts an uncounted frame on a link at once.
 func (m *Machine) send(l *link, f Frame) {
@@ -207,7 +232,11 @@ func (m *Machine) sendCounted(l *link, head []byte, load Load, payload int, of l
 	}
 	l.sent++
 	l.inflight += n
-	l.window = append(l.window, inflight{n, m.now, len(l.window) == 0, of})
+	wide := of.leaves && l.widens(m.now)
+	if wide {
+		l.wideBytes += n
+	}
+	l.window = append(l.window, inflight{n, m.now, len(l.window) == 0, wide, of})
 	m.emit(Send{Link: l.id, Head: head, Load: load})
 }
 
@@ -222,10 +251,16 @@ func (m *Machine) uncount(l *link, of loadOf) {
 	if at < 0 {
 		return
 	}
-	l.inflight -= l.window[at].bytes
+	l.landed(l.window[at])
 	l.window = slices.Delete(l.window, at, at+1)
 	l.sent--
 	l.progress, l.dirty = m.now, true
+}
+
+func (l *link) landed(w inflight) {
+	if l.inflight -= w.bytes; w.wide {
+		l.wideBytes -= w.bytes
+	}
 }
 
 // credit gives back window for frames the peer has received.
@@ -244,7 +279,9 @@ func (m *Machine) credit(l *link, got uint64) {
 	}
 	m.measure(l, list, bytes)
 	l.window, l.credited = l.window[len(list):], got
-	l.inflight -= bytes
+	for _, w := range list {
+		l.landed(w)
+	}
 	l.credits, l.progress, l.dirty = m.now, m.now, true
 }
 
@@ -252,6 +289,7 @@ func (m *Machine) credit(l *link, got uint64) {
 // rate from the others: what was received since the last acknowledgement.
 func (m *Machine) measure(l *link, list []inflight, bytes int) {
 	if l.info.Class == cla.LAN {
+		l.fast.Acknowledged(bytes, l.inflight, m.now.Sub(list[len(list)-1].at))
 		return
 	}
 	took := m.now.Sub(max(list[0].at, l.credits))
@@ -272,6 +310,8 @@ func (m *Machine) measure(l *link, list []inflight, bytes int) {
 	if l.span >= rateSpan {
 		l.rate = max((7*l.rate+l.spanBytes*1_000_000/uint64(l.span.Microseconds()))/8, minRate)
 		l.span, l.spanBytes = 0, 0
+		l.measured++
+		l.wide = l.measured >= rateKnown && l.rate >= swarm.MinWide || l.wide && l.rate >= swarm.MinWide/2
 	}
 }
 

@@ -155,6 +155,8 @@ func (m *Machine) take(in Input) {
 		m.started()
 	case SwitchedOff:
 		m.countOff(in)
+	case Steered, RestoredRules, Daytime:
+		steering{m}.take(in)
 	}
 }
 

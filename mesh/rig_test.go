@@ -15,6 +15,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/meshtest"
 	"outrider/mesh/reconcile"
+	"outrider/mesh/steer"
 )
 
 // A rig drives machines step by step: links without delay, a store that
@@ -86,6 +87,12 @@ func (x *rigNode) start() {
 	for tomb := range x.store.Tombstones() {
 		x.step(mesh.RestoredTombstone{Tombstone: tomb})
 	}
+	raw, _ := x.store.Value(mesh.SteeringKey)
+	book, err := steer.ParseBook(raw)
+	if err != nil {
+		x.r.t.Fatal(err)
+	}
+	x.step(mesh.RestoredRules{Book: book})
 	x.step(mesh.Started{})
 }
 

@@ -14,7 +14,7 @@ import (
 // that runs inside Step: no floating point, no clock, no goroutine, no
 // channel, no lock, no source of its own.
 func TestMachineIsPure(t *testing.T) {
-	for _, dir := range []string{".", "routing", "reconcile"} {
+	for _, dir := range []string{".", "routing", "reconcile", "swarm", "steer"} {
 		files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no files in %s: %v", dir, err)

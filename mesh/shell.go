@@ -169,7 +169,7 @@ func (s *Shell) serve(ctx context.Context, m *Machine) {
 			in = Wake{}
 		case <-save.C:
 			s.saveTime()
-			continue
+			in = s.daytime()
 		}
 		if q, ok := in.(query); ok {
 			q.ask(m, s.now())
@@ -230,6 +230,9 @@ func (s *Shell) restore() (*Machine, error) {
 	saved, err := s.cfg.Store.Value(elapsedKey)
 	if err != nil {
 		return nil, fmt.Errorf("mesh: restore node time: %w", err)
+	}
+	if err := s.restoreRules(m); err != nil {
+		return nil, err
 	}
 	base, err := s.restoreAll(m)
 	if err != nil {

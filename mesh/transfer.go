@@ -34,6 +34,7 @@ func (m *Machine) pump(l *link) {
 	before := l.sent
 	for l.flashRoom() {
 		if m.sendLevel(l, routing.LevelFlash) {
+			l.alert = m.now.Add(alertFor)
 			continue
 		}
 		if !l.room() || !m.sendNext(l) {

@@ -44,7 +44,7 @@ var rows = [][]string{
 	{"mesh/envelope"},
 	{"mesh/envelope/fileseal"},
 	{"mesh/envelope/content", "mesh/envelope/room"},
-	{"mesh/routing", "mesh/reconcile", "mesh/cla", "mesh/overlay"},
+	{"mesh/swarm", "mesh/steer", "mesh/routing", "mesh/reconcile", "mesh/cla", "mesh/overlay"},
 	{"offline/deeplink"},
 	{"atak/cot", "atak/tak", "media", "media/sframe", "media/agree"},
 	{"atak/geo", "atak/datapkg"},

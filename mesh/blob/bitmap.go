@@ -60,6 +60,17 @@ func (b *Bitmap) Next(i int) int { return b.seek(i, 0) }
 // NextMissing returns the first leaf at or after i that is not in the set, or Len.
 func (b *Bitmap) NextMissing(i int) int { return b.seek(i, ^uint64(0)) }
 
+// NextOnlyIn returns the first leaf at or after i that is in other and not in b, or Len.
+// Both are of one blob.
+func (b *Bitmap) NextOnlyIn(other *Bitmap, i int) int {
+	for i = max(i, 0); i < b.n; i = (i/64 + 1) * 64 {
+		if w := (other.words[i/64] &^ b.words[i/64]) >> (i % 64); w != 0 {
+			return min(i+bits.TrailingZeros64(w), b.n)
+		}
+	}
+	return b.n
+}
+
 // seek finds the first bit at or after i that differs from the flipped one:
 // flip 0 looks for ones, flip ^0 for zeros.
 func (b *Bitmap) seek(i int, flip uint64) int {

@@ -36,14 +36,14 @@ func ProfileOf(c cla.Class) Profile {
 			Class: c, RateBps: 64_000,
 			DialTimeout: 2 * time.Minute, HelloTimeout: 2 * time.Minute,
 			WriteTimeout: 5 * time.Minute, KeepAlive: 5 * time.Minute, IdleClose: time.Minute,
-			SendBuffer: 4 << 10, Unsent: 512, Message: 1 << 10, Window: 256 << 10,
+			SendBuffer: 32 << 10, Unsent: 512, Message: 9 << 10, Window: 256 << 10,
 		}
 	case cla.WiFi:
 		return Profile{
 			Class: c, RateBps: 2_000_000,
 			DialTimeout: 20 * time.Second, HelloTimeout: 10 * time.Second,
 			WriteTimeout: 2 * time.Minute, KeepAlive: time.Minute, IdleClose: 3 * time.Minute,
-			SendBuffer: 32 << 10, Unsent: 4 << 10, Message: 4 << 10, Window: 256 << 10,
+			SendBuffer: 64 << 10, Unsent: 4 << 10, Message: 9 << 10, Window: 256 << 10,
 		}
 	default:
 		return Profile{

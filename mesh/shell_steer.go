@@ -1,0 +1,45 @@
+package mesh
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/steer"
+)
+
+// Steer changes the rule of a blob, which need not be known yet. Nil when that is on disk.
+func (s *Shell) Steer(ctx context.Context, root blob.Root, c steer.Change) error {
+	s.post(s.daytime())
+	return s.call(ctx, func(req uint64) Input { return Steered{req, root, c} })
+}
+
+// Transfer tells how a blob stands here.
+func (s *Shell) Transfer(root blob.Root) (t Transfer) {
+	s.look(func(m *Machine, now Time) { t = TransferOf(m, now, root) })
+	return t
+}
+
+func (s *Shell) daytime() Daytime {
+	if s.cfg.Clock != nil {
+		return Daytime{steer.Minute(s.cfg.Clock.Now())}
+	}
+	return Daytime{steer.Minute(time.Now())}
+}
+
+// restoreRules gives a new machine its rules. Those that cannot be read are no reason
+// to keep mail from going.
+func (s *Shell) restoreRules(m *Machine) error {
+	raw, err := s.cfg.Store.Value(SteeringKey)
+	if err != nil {
+		return fmt.Errorf("mesh: restore the rules of files: %w", err)
+	}
+	if book, err := steer.ParseBook(raw); err != nil {
+		s.log.Error("files are no longer paused or kept to their ways and hours: steer them again", "err", err)
+	} else {
+		m.Step(0, RestoredRules{book})
+	}
+	m.Step(0, s.daytime())
+	return nil
+}

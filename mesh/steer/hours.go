@@ -1,0 +1,106 @@
+package steer
+
+import (
+	"errors"
+	"fmt"
+	"time"
+)
+
+const (
+	dayMinutes = 24 * 60
+	day        = 24 * time.Hour
+	maxOffset  = 14 * 60
+)
+
+// Hours are a time of each day, in minutes: from From until To, over midnight if
+// need be, in a zone Offset ahead of UTC. The zero value is the whole day.
+type Hours struct{ From, To, Offset int16 }
+
+var errHours = errors.New("hours are two different times of day, such as 22:00-06:00, 22:00-06:00Z or 22:00-06:00+02:00, or the word always")
+
+// ParseHours reads what String writes. Hours without a zone are in that of now.
+func ParseHours(s string, now time.Time) (Hours, error) {
+	if s == "" || s == "always" {
+		return Hours{}, nil
+	}
+	if len(s) < 11 || s[5] != '-' {
+		return Hours{}, errHours
+	}
+	_, seconds := now.Zone()
+	h := Hours{From: clock(s[:5]), To: clock(s[6:11]), Offset: int16(seconds / 60)}
+	switch zone := s[11:]; {
+	case zone == "":
+	case zone == "Z":
+		h.Offset = 0
+	case zone[0] == '+' && clock(zone[1:]) >= 0:
+		h.Offset = clock(zone[1:])
+	case zone[0] == '-' && clock(zone[1:]) >= 0:
+		h.Offset = -clock(zone[1:])
+	default:
+		return Hours{}, errHours
+	}
+	if h.To == dayMinutes {
+		h.To = 0
+	}
+	if h.From == h.To || !h.valid() {
+		return Hours{}, errHours
+	}
+	return h, nil
+}
+
+// clock reads HH:MM; -1 if it is not that.
+func clock(s string) int16 {
+	if s == "24:00" {
+		return dayMinutes
+	}
+	t, err := time.Parse("15:04", s)
+	if err != nil || len(s) != 5 {
+		return -1
+	}
+	return int16(t.Hour()*60 + t.Minute())
+}
+
+func (h Hours) valid() bool {
+	return h.From >= 0 && h.From < dayMinutes && h.To >= 0 && h.To < dayMinutes && h.Offset >= -maxOffset && h.Offset <= maxOffset
+}
+
+// Always reports whether the hours are the whole day.
+func (h Hours) Always() bool { return h.From == h.To }
+
+func (h Hours) String() string {
+	if h.Always() {
+		return "always"
+	}
+	hhmm := func(m int16) string { return fmt.Sprintf("%02d:%02d", m/60, m%60) }
+	zone := "Z"
+	if h.Offset > 0 {
+		zone = "+" + hhmm(h.Offset)
+	} else if h.Offset < 0 {
+		zone = "-" + hhmm(-h.Offset)
+	}
+	return hhmm(h.From) + "-" + hhmm(h.To) + zone
+}
+
+// Minute is the minute of the day in UTC.
+func Minute(t time.Time) int { return t.UTC().Hour()*60 + t.UTC().Minute() }
+
+func inDay(minutes int) int { return (minutes%dayMinutes + dayMinutes) % dayMinutes }
+
+// since is how many minutes ago the hours began, and length how many they have.
+func (h Hours) since(minute int) int { return inDay(minute + int(h.Offset) - int(h.From)) }
+func (h Hours) length() int          { return inDay(int(h.To) - int(h.From)) }
+
+// Open reports whether a minute of the day in UTC is within the hours.
+func (h Hours) Open(minute int) bool { return h.Always() || h.since(minute) < h.length() }
+
+// Span is how long it takes from now until so much time within the hours has passed.
+func (h Hours) Span(now time.Time, need time.Duration) time.Duration {
+	if h.Always() || need <= 0 {
+		return need
+	}
+	since := time.Duration(h.since(Minute(now)))*time.Minute + time.Duration(now.Second())*time.Second
+	open := time.Duration(h.length()) * time.Minute
+	need += min(since, open) // counted from when they began last
+	days := (need - 1) / open
+	return min(days, maxDays)*day + need - days*open - since
+}
