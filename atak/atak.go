@@ -30,14 +30,13 @@ package atak
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 	"time"
 
-	"outrider/atak/depot"
-
 	"outrider/atak/board"
+	"outrider/atak/depot"
+	"outrider/atak/pki"
 )
 
 // Limits of the bridge.
@@ -63,7 +62,7 @@ const (
 // Errors that callers tell apart.
 var (
 	// ErrRefused means that a certificate opens nobody (any more).
-	ErrRefused = errors.New("atak: this certificate is not accepted here; ask the operator for a new one (outrider atak enroll)")
+	ErrRefused = pki.ErrRefused
 	// ErrNotFound means that there is no such person, message or file.
 	ErrNotFound = depot.ErrNotFound
 	// ErrFull means that there is no room for another file.
@@ -134,6 +133,7 @@ type Group struct {
 	Members  []Person // with the user; none when the user is not inside
 	Inside   bool
 	MayWrite bool
+	Equals   bool // a group: each member may add and remove
 	Default  bool // a policy names it, so no user has chosen its title
 	Changes  int  // how often it was changed
 	// Everybody marks the one room that takes what goes to all; Unlisted, that nobody

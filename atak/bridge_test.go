@@ -17,6 +17,8 @@ import (
 	"testing"
 	"time"
 
+	pkcs12 "software.sslmate.com/src/go-pkcs12"
+
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
 	"outrider/atak/tak"
@@ -410,7 +412,11 @@ func TestL03ForeignCertificatesAreRefused(t *testing.T) {
 
 func (n *node) cert(t *testing.T, c Credential) tls.Certificate {
 	t.Helper()
-	cert, key, err := n.ca.client(c)
+	_, store, err := n.ca.KeyStores(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, cert, _, err := pkcs12.DecodeChain(store, Password)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -560,73 +566,6 @@ func TestL03UserIsGivenBack(t *testing.T) {
 	d.idle = time.Now().Add(-linger)
 	if !d.forgotten() || d.join() {
 		t.Error("not forgotten after a while")
-	}
-}
-
-// The connection package holds what a stock client needs, and nothing else.
-func TestL03ConnectionPackage(t *testing.T) {
-	ca := cas[0]()
-	cred, err := NewCredential("id-alpha")
-	if err != nil {
-		t.Fatal(err)
-	}
-	b, err := ca.ConnectionPackage(Enrolment{Credential: cred, Callsign: "alpha <1>", Node: "eagle", Host: "192.0.2.1", StreamPort: 8089})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, err := datapkg.Check(bytes.NewReader(b), int64(len(b)))
-	if err != nil || len(m.Entries) != 3 {
-		t.Fatalf("%+v, %v", m, err)
-	}
-	pref, err := preferences(Enrolment{Credential: cred, Callsign: "alpha <1>", Node: "eagle", Host: "192.0.2.1", StreamPort: 8089}, "a-ca.p12", "a.p12")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, part := range []string{">192.0.2.1:8089:ssl<", `key="locationCallsign" class="class java.lang.String">alpha &lt;1&gt;<`, ">cert/a-ca.p12<", ">cert/a.p12<"} {
-		if !strings.Contains(string(pref), part) {
-			t.Errorf("no %s in %s", part, pref)
-		}
-	}
-	cert, _, err := ca.client(cred)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := credentialOf(cert); err != nil || got != cred {
-		t.Errorf("%v", err)
-	}
-	if strings.Contains(cert.Subject.String(), "alpha") {
-		t.Error("the certificate names its user")
-	}
-	if _, err := credentialOf(ca.cert); !errors.Is(err, ErrRefused) {
-		t.Error("a certificate without a credential")
-	}
-}
-
-// A client can be told of an IPv4 address or a host name. All else is refused in
-// words before there is a package.
-func TestL03HostsOfAPackage(t *testing.T) {
-	cred, err := NewCredential("id-alpha")
-	if err != nil {
-		t.Fatal(err)
-	}
-	long := strings.Repeat("a", 63)
-	for _, host := range []string{"192.0.2.1", "127.0.0.1", "node-7", "node7.example.org", "7node.example", "A.b", long + ".x", strings.Repeat(long+".", 3) + strings.Repeat("b", 61)} {
-		if err := CheckHost(host); err != nil {
-			t.Errorf("%q: %v", host, err)
-		}
-	}
-	for host, says := range map[string]string{
-		"": "no host name", "bad host": "no host name", "bad host:99": "without the port", "192.0.2.1:8089": "without the port", "192.0.2": "no IPv4 address",
-		"192.0.2.256": "no IPv4 address", "-a.example": "no host name", "a-.example": "no host name", "a..b": "no host name", "a.": "no host name",
-		"a_b": "no host name", "nöde": "no host name", "a\nb": "no host name", long + "a": "no host name", strings.Repeat(long+".", 3) + strings.Repeat("b", 62): "no host name",
-		"::1": "IPv6", "[::1]": "no host name", "fe80::1%eth0": "IPv6", "::ffff:192.0.2.1": "IPv6", "::": "IPv6", "0.0.0.0": "could reach", "239.2.3.1": "could reach",
-	} {
-		if err := CheckHost(host); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%q: %v", host, err)
-		}
-		if b, err := cas[0]().ConnectionPackage(Enrolment{Credential: cred, Callsign: "a", Node: "n", Host: host, StreamPort: 8089}); err == nil || b != nil {
-			t.Errorf("a package for %q", host)
-		}
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"slices"
@@ -27,23 +26,24 @@ type client struct {
 	serial string // of its certificate
 	since  time.Time
 
+	refrain stream.Refrain
+
 	mu       sync.Mutex
 	uid      string // of the device, empty while nobody knows it
 	callsign string
-	proof    proof             // of these
-	colour   string            // of its team, empty while nobody knows it
-	hushed   time.Time         // since when the device is made to say who it is; zero when it is not
-	missed   bool              // something was not shown meanwhile
-	last     sending           // the last that was told of
-	heard    time.Time         // the last message of the client
-	closed   bool              // for taking nothing
-	told     map[string]repeat // kinds of events the client was told about
-	regroup  chan struct{}     // groups may be other than the device was told
+	proof    proof         // of these
+	colour   string        // of its team, empty while nobody knows it
+	hushed   time.Time     // since when the device is made to say who it is; zero when it is not
+	missed   bool          // something was not shown meanwhile
+	last     sending       // the last that was told of
+	heard    time.Time     // the last message of the client
+	closed   bool          // for taking nothing
+	regroup  chan struct{} // groups may be other than the device was told
 }
 
 func newClient(d *desk, conn net.Conn) *client {
-	c := &client{desk: d, conn: conn, since: time.Now(), heard: time.Now(), told: make(map[string]repeat), regroup: make(chan struct{}, 1)}
-	c.queue = stream.NewQueue(&d.srv.losses, c.tell)
+	c := &client{desk: d, conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), regroup: make(chan struct{}, 1)}
+	c.queue = stream.NewQueue(&d.srv.losses, func(text string) { c.tellAs(c.refrain.ID(text), text) })
 	return c
 }
 
@@ -133,7 +133,7 @@ func (c *client) read(ctx context.Context) {
 			if mayBeAct(m.Data) {
 				c.tell(text)
 			} else {
-				c.tellOnce("malformed", text)
+				c.repeat(text)
 			}
 		default:
 			if e.Type == "b-t-f-r" {
@@ -240,33 +240,9 @@ func (c *client) put(p *stream.Packet) {
 // between events, or the queue would close a client that takes all in good time.
 func (c *client) pace(ctx context.Context) { c.queue.Pace(ctx) }
 
-// A repeat is something that goes wrong again and again.
-type repeat struct {
-	told  time.Time
-	times int // since
-}
-
-// repeatTime is how long a person is spared the same words.
-const repeatTime = 5 * time.Minute
-
-// tellOnce says something about what a device does by itself, again and again: at
-// once, and then now and then with how often it was.
-func (c *client) tellOnce(kind, text string) {
-	c.mu.Lock()
-	r := c.told[kind]
-	r.times++
-	times, due := r.times, r.told.IsZero() || time.Since(r.told) >= repeatTime
-	if due {
-		r = repeat{told: time.Now()}
-	}
-	c.told[kind] = r
-	c.mu.Unlock()
-	if times > 1 {
-		text += fmt.Sprintf(" (%d times since you were last told)", times)
-	}
-	if due {
-		c.tell(text)
-	}
+// repeat tells of a refusal of something that the device does by itself, again and again.
+func (c *client) repeat(text string) {
+	c.queue.Answer(stream.Pack(c.notice(c.refrain.ID(text), text)))
 }
 
 // refuse counts an event that is not carried, and says so.
@@ -300,10 +276,12 @@ func (c *client) tell(text string) { c.tellAs(newUID(), text) }
 
 // tellAs shows a text that has a name: a device shows it once, however often it
 // is told.
-func (c *client) tellAs(id, text string) {
+func (c *client) tellAs(id, text string) { c.send(c.notice(id, text)) }
+
+func (c *client) notice(id, text string) cot.Event {
 	uid, callsign, ok := c.identity()
 	if !ok {
 		uid, callsign = everyone, everyone
 	}
-	c.send(c.desk.srv.notice(uid, callsign, id, text))
+	return c.desk.srv.notice(uid, callsign, id, text)
 }

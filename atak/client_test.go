@@ -184,23 +184,33 @@ func TestWhoIsTurnedAwayHearsWhy(t *testing.T) {
 	}
 }
 
-func TestWhatIsRepeatedIsToldAgainWithItsCount(t *testing.T) {
+// Each refusal has its notice. Those about one thing that a machine repeats are one line on
+// a device; what a person does has a line each time.
+func TestEachRefusalIsTold(t *testing.T) {
 	n := world(t, "alpha")[0]
 	a := n.device("ANDROID-aa", "alpha")
-	a.quiet("nothing", func(cot.Event) bool { return false })
-	n.srv.mu.Lock()
-	c := n.srv.desks[n.user.self.ID].all()[0]
-	n.srv.mu.Unlock()
-	for range 3 {
-		c.tellOnce("k", "No.")
+	second := made("ANDROID-other", "a-f-G-U-C", "m-g", time.Minute, cot.E("takv"))
+	broken := func(how string) []byte {
+		return bytes.Replace(new(made("x", "a-h-G", how, time.Minute)).XML(), []byte(`lat="0"`), []byte(`lat="91"`), 1)
 	}
-	c.mu.Lock()
-	c.told["k"] = repeat{time.Now().Add(-repeatTime), c.told["k"].times}
-	c.mu.Unlock()
-	c.tellOnce("k", "No.")
-	for _, want := range []string{"No.", "No. (3 times since you were last told)"} {
-		if e := a.waitText("No."); e.Find("remarks").Text != want {
-			t.Errorf("told %s, not %q", e.XML(), want)
+	for _, c := range []struct {
+		event []byte
+		text  string
+		lines int
+	}{
+		{new(made("x", "y-z", "m-g", time.Minute)).XML(), "y-z are not carried", 1},
+		{new(made("x", "t-k", "h-e", time.Minute)).XML(), "t-k are not carried", 3},
+		{second.XML(), "speaks for several", 1},
+		{broken("m-g"), "refused and not sent", 1},
+		{broken("h-g-i-g-o"), "refused and not sent", 3},
+	} {
+		ids := map[string]bool{}
+		for range 3 {
+			a.raw(c.event)
+			ids[a.chatWith(c.text).Attr("messageId")] = true
+		}
+		if len(ids) != c.lines {
+			t.Errorf("%s: %d lines, want %d", c.text, len(ids), c.lines)
 		}
 	}
 }

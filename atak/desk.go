@@ -345,17 +345,16 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 	}
 }
 
-// declined says that something is not carried: each time if it was sent to somebody, and
-// now and then if the device tells it everybody by itself.
+// declined says that something is not carried.
 func (d *desk) declined(c *client, e *cot.Event) {
 	text := "Events of the type " + e.Type + " are not carried: they stay on your device."
 	d.srv.note(func(st *Stats) { st.Ignored++ })
-	if callsigns, uids, group := e.Dests(); group || len(callsigns)+len(uids) > 0 {
+	if callsigns, uids, group := e.Dests(); group || len(callsigns)+len(uids) > 0 || strings.HasPrefix(e.How, "h-") {
 		c.refuse(e, stream.NotCarried, "It was not sent. "+text)
 		return
 	}
 	d.srv.lose(stream.KindOf(e.Type), stream.NotCarried)
-	c.tellOnce("kind", text)
+	c.repeat(text)
 }
 
 // read marks a message as read. Events carry ids of devices too, so an id

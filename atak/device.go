@@ -55,9 +55,9 @@ func isOwn(e *cot.Event) bool {
 }
 
 // mayBeAct tells whether bytes that are no event may have been something that a
-// person has sent: a chat, a file, a call for help.
+// person has sent: a chat, a file, a call for help, a marker.
 func mayBeAct(data []byte) bool {
-	for _, kind := range []string{"b-t-f", "b-f-t-r", "b-a-", "b-r-"} {
+	for _, kind := range []string{"b-t-f", "b-f-t-r", "b-a-", "b-r-", "h-g-i-g-o"} {
 		if bytes.Contains(data, []byte(kind)) {
 			return true
 		}

@@ -11,6 +11,7 @@ import (
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
+	"outrider/atak/stream"
 )
 
 // What package board has chosen.
@@ -47,8 +48,7 @@ func personOf(uid string) (PersonID, bool) {
 	return PersonID(id), ok && id != ""
 }
 
-// nodeUID is the node itself, when it has something to say.
-const nodeUID = "OUTRIDER.node"
+const nodeUID = stream.NodeUID
 
 var theNode = Person{Name: "Outrider"}
 

@@ -25,20 +25,12 @@ const (
 // allChat is the chat that every client has, and oldAllChat its name in old ones.
 const allChat, oldAllChat = "All Chat Rooms", "All Streaming"
 
-// teams are the colours that clients know; each has a chat of its name.
-var teams = []string{
-	"White", "Yellow", "Orange", "Magenta", "Red", "Maroon", "Purple", "Dark Blue", "Blue", "Cyan", "Teal", "Green", "Dark Green", "Brown",
-}
-
-// defaultTeam is the team of a client that has chosen none.
-const defaultTeam = "Cyan"
-
 // standing finds the group behind a chat that clients have by themselves, "All Chat
 // Rooms" or a team's: the user's one group or room of that title. Anybody can add the
 // user to another of the same title, so of two neither is taken, unless a policy names one.
 // Without any, "All Chat Rooms" is the room of everybody.
 func standing(groups []Group, title string) (Group, error) {
-	found := slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Inside || !typed.SameName(g.Title, title) })
+	found := called(groups, title)
 	if slices.ContainsFunc(found, func(g Group) bool { return g.Default }) {
 		found = slices.DeleteFunc(found, func(g Group) bool { return !g.Default })
 	}
@@ -52,6 +44,11 @@ func standing(groups []Group, title string) (Group, error) {
 		return found[0], nil
 	}
 	return Group{}, misaddressed(fmt.Sprintf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others on the node's page", len(found), title))
+}
+
+// called returns those of a title that the user is in.
+func called(groups []Group, title string) []Group {
+	return slices.DeleteFunc(slices.Clone(groups), func(g Group) bool { return !g.Inside || !typed.SameName(g.Title, title) })
 }
 
 // A roll knows the groups of one user, and under which chat a device has each.
@@ -125,7 +122,7 @@ func (r *roll) venueOf(groups []Group, g Group, c *client) venue {
 	}
 	if own, ok := r.made.uidOf(g.In, uid); ok {
 		v.id = own
-	} else if title := cmp.Or(titled(groups, g, allChat), titled(groups, g, c.team())); title != "" {
+	} else if title := cmp.Or(titled(groups, g, allChat), teamChat(groups, g, c.team())); title != "" {
 		if v.chatroom, v.id, v.parent = title, title, teamsFolder; title == allChat {
 			v.parent, v.members = rootFolder, []string{allChat}
 		}
@@ -158,20 +155,6 @@ func (r *roll) venueFor(ctx context.Context, m Message, c *client) venue {
 	return r.venueOf(groups, g, c)
 }
 
-// teamOf is the colour in which a device is shown somebody who names no team. A device writes in its
-// team's chat only if it sees somebody of its colour, so the room's members have it.
-func (r *roll) teamOf(ctx context.Context, p PersonID, c *client) string {
-	team := c.team()
-	if team == "" || team == defaultTeam {
-		return defaultTeam
-	}
-	groups, _ := r.all(ctx)
-	if g, err := standing(groups, team); err == nil && g.has(p) {
-		return team
-	}
-	return defaultTeam
-}
-
 // named finds the groups that the settings name as group:TITLE, room:TITLE or room:ID.
 func (r *roll) named(ctx context.Context, names []string) (out []Person, err error) {
 	for _, name := range names {
@@ -198,6 +181,7 @@ func (r *roll) named(ctx context.Context, names []string) (out []Person, err err
 // ctx ends. Clients learn of a group by a chat in it and in no other way.
 func (r *roll) announce(ctx context.Context, c *client) {
 	told := map[ConversationID]MessageID{}
+	var mates []Person
 	channels, _ := r.channels(ctx) // without them the client is made to ask once too often
 	for {
 		select {
@@ -217,6 +201,10 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		if err != nil {
 			c.desk.srv.log.Debug("atak: read groups", "err", err)
 			continue
+		}
+		if now := teamGroup(groups, c.team()).Members; !slices.Equal(now, mates) {
+			mates = now
+			c.desk.people.Introduce(ctx, screen{c}) // in the team's colour
 		}
 		for _, g := range groups[:min(len(groups), maxGroups)] {
 			v, text := r.venueOf(groups, g, c), describe(g)

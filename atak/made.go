@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+
+	"outrider/atak/depot"
 )
 
 // A madeGroup is a group that a device has made, as that device knows it.
@@ -62,7 +64,7 @@ func (m *sealedMap[V]) write(by map[string]V) error {
 	if err = errors.Join(err, os.MkdirAll(filepath.Dir(m.path), 0o700)); err != nil {
 		return fmt.Errorf("atak: keep %s: %w", m.purpose, err)
 	}
-	return writeFile(m.path, m.keys.Seal(m.purpose, plain))
+	return depot.WriteFile(m.path, m.keys.Seal(m.purpose, plain))
 }
 
 func (m *sealedMap[V]) get(name string) (V, bool) {

@@ -2,10 +2,7 @@ package atak
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -118,24 +115,9 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	http.Error(w, "the node could not do it; its log has more", http.StatusInternalServerError)
 }
 
-func writeAs(w http.ResponseWriter, contentType string, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("atak: encode answer: %w", err)
-	}
-	return writeText(w, contentType, string(b))
-}
-
-// writeText answers; a client that has gone hears nothing.
-func writeText(w http.ResponseWriter, contentType, text string) error {
-	w.Header().Set("Content-Type", contentType)
-	_, _ = io.WriteString(w, text)
-	return nil
-}
-
 // answer is the frame that most JSON answers stand in.
 func (s *Server) answer(w http.ResponseWriter, kind string, data any) error {
-	return writeAs(w, "application/json", map[string]any{"version": "3", "type": kind, "data": data, "nodeId": s.tag})
+	return depot.WriteJSON(w, "application/json", map[string]any{"version": "3", "type": kind, "data": data, "nodeId": s.tag})
 }
 
 func noContent(w http.ResponseWriter, _ *http.Request, _ *desk) error {
@@ -144,7 +126,7 @@ func noContent(w http.ResponseWriter, _ *http.Request, _ *desk) error {
 }
 
 func (s *Server) version(w http.ResponseWriter, _ *http.Request, _ *desk) error {
-	return writeText(w, "text/plain", "Outrider "+s.cfg.Version)
+	return depot.WriteText(w, "text/plain", "Outrider "+s.cfg.Version)
 }
 
 func (s *Server) versionConfig(w http.ResponseWriter, r *http.Request, _ *desk) error {
@@ -187,9 +169,9 @@ func (s *Server) contacts(w http.ResponseWriter, r *http.Request, d *desk) error
 	}
 	rows := []map[string]any{}
 	for _, p := range people {
-		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": "Cyan", "role": "Team Member", "takv": "Outrider", "uid": uidOf(p.ID)})
+		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": append(d.people.Teams(p.ID), defaultTeam)[0], "role": "Team Member", "takv": "Outrider", "uid": uidOf(p.ID)})
 	}
-	return writeAs(w, "application/json", rows)
+	return depot.WriteJSON(w, "application/json", rows)
 }
 
 func (s *Server) groupCache(w http.ResponseWriter, _ *http.Request, _ *desk) error {

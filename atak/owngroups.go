@@ -101,12 +101,12 @@ func (d *desk) ownGroup(ctx context.Context, c *client, device string, e cot.Eve
 		return to, false, err
 	}
 	if l.others {
-		c.tellOnce("others in "+string(g.In), "In “"+g.Title+"” are contacts that are not of this network. The node carries nothing to them.")
+		c.tellAct(&e, "In “"+g.Title+"” are contacts that are not of this network. The node carries nothing to them.")
 	}
 	said = len(out) == 0 && text != updatedText && text != kickedText
 	unlisted := slices.DeleteFunc(slices.Clone(g.Members), func(p Person) bool { return p.ID == d.self.ID || slices.Contains(l.people, p.ID) })
 	if names := namesOf(unlisted); said && names != "" {
-		c.tellOnce("unlisted in "+string(g.In)+names, "What you write in “"+g.Title+"” also goes to "+names+", whom your device does not list. The node's page removes people.")
+		c.repeat("What you write in “" + g.Title + "” also goes to " + names + ", whom your device does not list. The node's page removes people.")
 	}
 	return g.address(), said, nil
 }

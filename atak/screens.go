@@ -19,6 +19,7 @@ type (
 
 func (s screen) Show(e cot.Event)         { s.c.show(e) }
 func (s screen) Tell(id, text string)     { s.c.tellAs(id, text) }
+func (s screen) Repeat(text string)       { s.c.repeat(text) }
 func (s screen) Pace(ctx context.Context) { s.c.pace(ctx) }
 
 func (s screen) Device() string {
@@ -69,7 +70,7 @@ func (m mapDesk) Hears(ctx context.Context, in ConversationID) bool { return m.d
 func (m mapDesk) Lost(from board.Screen, e *cot.Event, why error) {
 	m.d.srv.lose(stream.KindOf(e.Type), reasonOf(why))
 	if s, is := from.(screen); is {
-		s.c.tellOnce("tracks", "Tracks of your device are not sent: "+why.Error())
+		s.c.repeat("Tracks of your device are not sent: " + why.Error())
 	}
 }
 

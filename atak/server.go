@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"outrider/atak/pki"
 	"outrider/atak/stream"
 )
 
@@ -64,7 +65,7 @@ func New(cfg Config) *Server {
 	if cfg.Interval <= 0 {
 		cfg.Interval = 30 * time.Second
 	}
-	s := &Server{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.id(), ready: make(chan struct{}), desks: make(map[PersonID]*desk), known: make(map[PersonID]*memories)}
+	s := &Server{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.ID(), ready: make(chan struct{}), desks: make(map[PersonID]*desk), known: make(map[PersonID]*memories)}
 	s.fetching = make(map[*tls.Conn]string)
 	s.listens = sync.OnceFunc(func() { close(s.ready) })
 	return s
@@ -101,7 +102,7 @@ func (s *Server) note(count func(*Stats)) {
 // Run serves until ctx ends or a listener fails. When it returns, every
 // connection is closed and every user given back.
 func (s *Server) Run(ctx context.Context) (err error) {
-	conf, err := s.cfg.CA.tlsConfig(s.cfg.Hosts, s.cfg.TLS12)
+	conf, err := s.cfg.CA.TLSConfig(s.cfg.Hosts, s.cfg.TLS12)
 	if err != nil {
 		return err
 	}
@@ -209,7 +210,7 @@ func (s *Server) desk(ctx context.Context, state tls.ConnectionState) (*desk, er
 	if len(state.PeerCertificates) == 0 {
 		return nil, ErrRefused
 	}
-	cred, err := credentialOf(state.PeerCertificates[0])
+	cred, err := pki.CredentialOf(state.PeerCertificates[0])
 	if err != nil {
 		return nil, err
 	}

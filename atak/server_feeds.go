@@ -14,6 +14,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/feed"
+	"outrider/atak/pki"
 	"outrider/atak/stream"
 )
 
@@ -62,7 +63,7 @@ func (s *Server) RunFeeds(ctx context.Context, with Gates, feeds []*feed.Feed) e
 	case <-ctx.Done():
 		return nil
 	}
-	conf, err := s.cfg.CA.tlsConfig(s.cfg.Hosts, s.cfg.TLS12)
+	conf, err := s.cfg.CA.TLSConfig(s.cfg.Hosts, s.cfg.TLS12)
 	if err != nil || len(feeds) == 0 {
 		return err
 	}
@@ -89,7 +90,7 @@ func (g *gates) Gateway(title string, hear func(feed.Word)) feed.Group {
 }
 
 func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
-	return &guest{gates: g, title: title, credential: func() (Credential, error) { return credentialOf(state.PeerCertificates[0]) }}
+	return &guest{gates: g, title: title, credential: func() (Credential, error) { return pki.CredentialOf(state.PeerCertificates[0]) }}
 }
 
 func (g *gates) desks() []*desk {

@@ -27,13 +27,13 @@ func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
 	if uid, _, _ := c.identity(); uid != e.UID {
 		d.srv.note(func(st *Stats) { st.Ignored++ })
 		d.srv.lose(stream.Position, stream.NotCarried)
-		c.tellOnce("second", "Your device speaks for several; only its own position is carried.")
+		c.repeat("Your device speaks for several; only its own position is carried.")
 		return
 	}
 	to, err := d.dests(ctx, e)
 	if err != nil {
 		d.srv.lose(stream.Position, reasonOf(err))
-		c.tellOnce("dests", "Your position was not sent: "+err.Error())
+		c.repeat("Your position was not sent: " + err.Error())
 		return
 	}
 	p := positionOf(e)
@@ -55,6 +55,9 @@ func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
 		d.own[n] = ownPosition{device: e.UID, sentAt: d.own[n].sentAt}
 	}
 	if own := &d.own[n]; !p.Time.Before(own.at.Time) {
+		if !own.at.Time.IsZero() && p.Team != own.at.Team {
+			own.sentAt = time.Time{} // it decides who gets a team's chat
+		}
 		p.Track = n
 		own.at, own.to, own.dirty = p, to, true
 	}
@@ -101,7 +104,7 @@ func (d *desk) sendPosition(ctx context.Context, at Position, to []Person) {
 			d.srv.log.Debug("atak: send a position", "err", err)
 		}
 		for _, c := range d.all() {
-			c.tellOnce("position: "+string(reasonOf(err)), text)
+			c.repeat(text)
 		}
 	}
 	if failed > 0 {

@@ -17,8 +17,6 @@ type (
 	entry = depot.Entry
 )
 
-var writeFile = depot.WriteFile
-
 // A User may have had other spool keys before.
 type formerKeys interface{ EarlierSpoolKeys() [][32]byte }
 

@@ -139,7 +139,10 @@ func (d *desk) addressee(ctx context.Context, c *client, device string, e cot.Ev
 		return to, false, errFixedGroup
 	case ours:
 		return Person{In: in, Name: chat.Attr("chatroom")}, true, nil
-	case id == allChat || chat.Attr("parent") == teamsFolder:
+	case id != allChat && chat.Attr("parent") == teamsFolder:
+		to, err = d.team(ctx, id, e)
+		return to, true, err
+	case id == allChat:
 		groups, err := d.roll.all(ctx)
 		if err != nil {
 			return to, false, err

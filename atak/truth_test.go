@@ -168,8 +168,7 @@ func TestL03DeviceWithoutPositionGetsItsChat(t *testing.T) {
 	mute.wait("what was held back", func(e cot.Event) bool { return e.Point.Lat == 7 })
 }
 
-// L03: who calls for help, or sends something to somebody, is told each time if
-// it is not carried; what a device repeats by itself is told of once.
+// L03: a client is told each time that something is not carried.
 func TestL03EachCallIsAnswered(t *testing.T) {
 	nodes := world(t, "alpha", "bravo")
 	a := nodes[0].device("ANDROID-aa", "alpha")
@@ -177,9 +176,9 @@ func TestL03EachCallIsAnswered(t *testing.T) {
 	said := func(e cot.Event) bool { return isChat(e) }
 	for range 2 {
 		a.send(thing("task", "t-k", "S.1"))
+		a.waitText("are not carried")
 	}
-	a.waitText("are not carried")
-	a.quiet("the same again", said)
+	a.quiet("a third word", said)
 	a.mesh.mu.Lock()
 	a.user.fail = &Forbidden{"the policy forbids it"}
 	a.mesh.mu.Unlock()
@@ -200,10 +199,11 @@ func TestL03EachCallIsAnswered(t *testing.T) {
 	}
 	a.raw(fmt.Appendf(nil, `<event uid="big">%s</event>`, bytes.Repeat([]byte("x"), tak.MaxMessage)))
 	a.waitText("more than 1 MiB")
-	a.raw(bytes.Replace(broken, []byte("b-t-f"), []byte("a-f-G"), 1))
-	a.waitText("was refused and not sent")
-	a.raw(bytes.Replace(broken, []byte("b-t-f"), []byte("a-f-G"), 1))
-	a.quiet("a word for each bad position", said)
+	for range 2 {
+		a.raw(bytes.Replace(broken, []byte("b-t-f"), []byte("a-f-G"), 1))
+		a.waitText("was refused and not sent")
+	}
+	a.quiet("a word too many", said)
 }
 
 // A device that comes back by another way replaces its silent streams; a user is

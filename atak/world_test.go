@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
-	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
 	"outrider/atak/cot"
 	"outrider/atak/tak"
@@ -102,7 +101,7 @@ func (u *fakeUser) Groups(context.Context) (out []Group, err error) {
 	u.mesh.mu.Lock()
 	defer u.mesh.mu.Unlock()
 	for _, f := range u.mesh.groups {
-		g := Group{In: f.in, Title: f.title, Inside: slices.Contains(f.members, u.self.ID), Changes: f.changes, Everybody: f.in == everybodyIn}
+		g := Group{In: f.in, Title: f.title, Inside: slices.Contains(f.members, u.self.ID), Changes: f.changes, Equals: f.refuse == nil, Everybody: f.in == everybodyIn}
 		if g.MayWrite = g.Inside; g.Inside {
 			for _, id := range slices.Sorted(slices.Values(f.members)) {
 				g.Members = append(g.Members, u.mesh.users[id].self)
@@ -429,20 +428,12 @@ func (n *node) enrol() (tls.Certificate, Credential) {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	_, store, err := n.ca.keyStores(cred)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	key, cert, _, err := pkcs12.DecodeChain(store, Password)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key}, cred
+	return n.cert(n.t, cred), cred
 }
 
 func (n *node) tls(cert ...tls.Certificate) *tls.Config {
 	pool := x509.NewCertPool()
-	pool.AddCert(n.ca.cert)
+	pool.AddCert(n.ca.Certificate())
 	return &tls.Config{RootCAs: pool, Certificates: cert, ServerName: "127.0.0.1"}
 }
 

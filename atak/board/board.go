@@ -38,6 +38,7 @@ const ViaServer = "*:-1:stcp"
 type Screen interface {
 	Show(cot.Event)
 	Tell(id, text string) // a device shows the text of an id once
+	Repeat(text string)   // tells of what goes wrong again and again
 	Pace(context.Context) // until it has room for more
 	Device() string       // its uid, empty while nobody knows it
 	// TeamOf is the colour in which it is shown somebody who names no team.

@@ -52,11 +52,12 @@ type People struct {
 	mu     sync.Mutex
 	listed map[PersonID]Person
 	tracks map[PersonID]*[maxTracks]*track
+	teams  map[PersonID]string // that a first track had when it went
 }
 
 // NewPeople makes those of a desk.
 func NewPeople(c Config) *People {
-	return &People{Config: c, tracks: map[PersonID]*[maxTracks]*track{}}
+	return &People{Config: c, tracks: map[PersonID]*[maxTracks]*track{}, teams: map[PersonID]string{}}
 }
 
 // A track is one device of a person.
@@ -66,6 +67,23 @@ type track struct {
 }
 
 func (ps *People) located(id PersonID) bool { return ps.tracks[id] != nil && ps.tracks[id][0] != nil }
+
+// Teams returns the colours that a person's devices name. Who has gone keeps the last one.
+func (ps *People) Teams(id PersonID) (colours []string) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if ps.tracks[id] == nil {
+		return nil
+	}
+	for n, t := range ps.tracks[id] {
+		if t != nil {
+			colours = append(colours, t.at.Team)
+		} else if n == 0 {
+			colours = append(colours, ps.teams[id])
+		}
+	}
+	return slices.DeleteFunc(colours, func(s string) bool { return s == "" })
+}
 
 // note takes a position, unless a newer one of its device is here. It returns the number
 // of its track, which is negative when there is no room.
@@ -168,6 +186,9 @@ func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Scr
 	n, news := ps.note(p.ID, at, ps.Now())
 	if n < 0 {
 		ps.Losses.Add(stream.Position, stream.TooMany, 1)
+		for _, c := range ps.Desk.Screens() {
+			c.Repeat(p.Name + " has more than " + strconv.Itoa(maxTracks) + " devices: a position of a further one is not shown.")
+		}
 		return
 	}
 	for _, c := range ps.Desk.Screens() {
@@ -204,7 +225,7 @@ func (ps *People) Meet(ctx context.Context) {
 func (ps *People) present(ctx context.Context, p Person, to ...Screen) {
 	for _, c := range to {
 		if !ps.located(p.ID) {
-			c.Show(ps.contact(p, c.TeamOf(ctx, p.ID)))
+			c.Show(ps.contact(p, cmp.Or(ps.teams[p.ID], c.TeamOf(ctx, p.ID))))
 		}
 	}
 }
@@ -236,7 +257,9 @@ func (ps *People) Forget(ctx context.Context) {
 			if t == nil || now.Before(t.until) {
 				continue
 			}
-			list[n] = nil
+			if list[n] = nil; n == 0 {
+				ps.teams[id] = t.at.Team
+			}
 			showAll(ps.Desk.Screens(), ps.TakeOff(trackUID(id, n), UsualType))
 			if p, listed := ps.listed[id]; listed && n == 0 {
 				ps.present(ctx, p, ps.Desk.Screens()...)

@@ -18,7 +18,7 @@ import (
 )
 
 func (h Depot) filesConfig(w http.ResponseWriter, _ *http.Request) error {
-	return writeAs(w, "application/json", map[string]int{"uploadSizeLimit": MaxPackage >> 20})
+	return WriteJSON(w, "application/json", map[string]int{"uploadSizeLimit": MaxPackage >> 20})
 }
 
 // missionQuery tells whether a file is here already.
@@ -27,7 +27,7 @@ func (h Depot) missionQuery(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeText(w, "text/plain", urlOf(r, f))
+	return WriteText(w, "text/plain", urlOf(r, f))
 }
 
 func urlOf(r *http.Request, f Entry) string {
@@ -43,7 +43,7 @@ func (h Depot) missionUpload(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeText(w, "text/plain", urlOf(r, f))
+	return WriteText(w, "text/plain", urlOf(r, f))
 }
 
 func (h Depot) upload(w http.ResponseWriter, r *http.Request) error {
@@ -54,7 +54,7 @@ func (h Depot) upload(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeAs(w, "text/json", metadataOf(f, h.Self()))
+	return WriteJSON(w, "text/json", metadataOf(f, h.Self()))
 }
 
 // take keeps the body of a request, raw or in a form. What is or must be a
@@ -227,7 +227,7 @@ func (h Depot) search(w http.ResponseWriter, r *http.Request) error {
 			found = append(found, row)
 		}
 	}
-	return writeAs(w, "text/json", map[string]any{"resultCount": len(found), "results": found})
+	return WriteJSON(w, "text/json", map[string]any{"resultCount": len(found), "results": found})
 }
 
 // remove takes a file off this node, and out of the drawers that the user has put it in.
@@ -248,7 +248,7 @@ func (h Depot) metadata(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeAs(w, "application/json", metadataOf(f, by))
+	return WriteJSON(w, "application/json", metadataOf(f, by))
 }
 
 // setMetadata takes the tool of a file: a public one goes to everybody. Other notes

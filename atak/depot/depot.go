@@ -126,16 +126,17 @@ func param(r *http.Request, name string) string {
 	return ""
 }
 
-func writeAs(w http.ResponseWriter, contentType string, v any) error {
+// WriteJSON answers with a value. Clients expect it under several media types.
+func WriteJSON(w http.ResponseWriter, contentType string, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return fmt.Errorf("atak: encode answer: %w", err)
 	}
-	return writeText(w, contentType, string(b))
+	return WriteText(w, contentType, string(b))
 }
 
-// writeText answers; a client that has gone hears nothing.
-func writeText(w http.ResponseWriter, contentType, text string) error {
+// WriteText answers; a client that has gone hears nothing.
+func WriteText(w http.ResponseWriter, contentType, text string) error {
 	w.Header().Set("Content-Type", contentType)
 	_, _ = io.WriteString(w, text)
 	return nil

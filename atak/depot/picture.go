@@ -43,7 +43,7 @@ func (h Depot) latestEvent(w http.ResponseWriter, r *http.Request) error {
 	if err != nil || len(events) == 0 {
 		return cmp.Or(err, ErrNotFound)
 	}
-	return writeText(w, "application/xml", string(events[len(events)-1].XML()))
+	return WriteText(w, "application/xml", string(events[len(events)-1].XML()))
 }
 
 func (h Depot) eventHistory(w http.ResponseWriter, r *http.Request) error {
@@ -55,7 +55,7 @@ func (h Depot) eventHistory(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	return writeText(w, "application/xml", string(mission.EventsXML(events)))
+	return WriteText(w, "application/xml", string(mission.EventsXML(events)))
 }
 
 // exportKML takes its parameters from the query or from a form.
@@ -77,7 +77,7 @@ func (h Depot) exportKML(w http.ResponseWriter, r *http.Request) error {
 	}
 	kml := geo.KML("Outrider", features)
 	if r.Form.Get("format") != "kmz" {
-		return writeText(w, geo.KMLType, string(kml))
+		return WriteText(w, geo.KMLType, string(kml))
 	}
 	var b bytes.Buffer
 	z := zip.NewWriter(&b)
@@ -88,7 +88,7 @@ func (h Depot) exportKML(w http.ResponseWriter, r *http.Request) error {
 	if err = errors.Join(err, z.Close()); err != nil {
 		return err
 	}
-	return writeText(w, "application/vnd.google-earth.kmz", b.String())
+	return WriteText(w, "application/vnd.google-earth.kmz", b.String())
 }
 
 // refuseTrack answers a device that publishes the track that it has recorded.

@@ -152,7 +152,8 @@ func TestAConnectionIsToldWhatIsRefused(t *testing.T) {
 			said(t, told, part)
 		}
 		send(far, phone("OUTRIDER-bob"), phone("OUTRIDER-bob"), tagged(track("looped")))
-		said(t, told, "network's own (2 more times)")
+		said(t, told, "network's own.")
+		said(t, told, "network's own.")
 		r.change(func() { r.closed = errOutside })
 		send(far, stream.Say("q", "Q", "2", "hello"))
 		said(t, told, "not a member")
@@ -168,7 +169,7 @@ func FuzzDatagram(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		feed, n := new(room).feed(t, "udp://127.0.0.1?rate=1")
 		in := feed.newIntake(n.room)
-		if j, ok := in.datagram(b, &net.UDPAddr{}); ok && in.admit(&j) && (j.Check() != nil || strings.HasPrefix(thingOf(&j.Event), ourUID)) {
+		if j, ok := in.datagram(b, &net.UDPAddr{}, nil); ok && in.admit(&j) && (j.Check() != nil || strings.HasPrefix(thingOf(&j.Event), ourUID)) {
 			t.Errorf("%+v", j)
 		}
 	})
@@ -180,7 +181,7 @@ func TestDatagramsOfBothForms(t *testing.T) {
 	versions := []byte{0xBF, 1, 0xBF, 0x0A, 2, 0x08, 1}
 	var got []string
 	for _, b := range [][]byte{append(e.XML(), 0), append(versions[:3:3], e.Proto()...), append(versions, e.Proto()...), versions, []byte("encrypted")} {
-		j, _ := in.datagram(b, &net.UDPAddr{})
+		j, _ := in.datagram(b, &net.UDPAddr{}, nil)
 		got = append(got, j.UID)
 	}
 	want(t, "read", fmt.Sprint(got, f.Losses.All()), "[q q q  ] [{other malformed 1}]")

@@ -51,7 +51,7 @@ func (f *Feed) newIntake(g Group) *intake {
 		in.far.ended = func(j job) bool { // a track that its source has lost is not worth the air
 			lost := stream.IsPosition(&j.Event) && time.Since(j.came) > max(j.Span(), leastSpan)
 			if lost {
-				f.Losses.Add(stream.Position, stream.Thinned, 1)
+				in.thinned(j)
 			}
 			return lost
 		}
@@ -104,6 +104,14 @@ func (in *intake) refuse(j job, reason stream.Reason, why string) {
 	}
 }
 
+// thinned counts an event that has not had its turn for the mesh, and tells its sender.
+func (in *intake) thinned(j job) {
+	in.Losses.Add(kindOf(&j.Event), stream.Thinned, 1)
+	if j.tell != nil {
+		j.tell(fmt.Sprintf("Feed %s gives other nodes %d events a minute: an older one was left out", in.Name, in.Mesh))
+	}
+}
+
 func kindOf(e *cot.Event) stream.Kind {
 	if kind := stream.KindOf(e.Type); kind != stream.Position || stream.IsPosition(e) {
 		return kind
@@ -133,7 +141,7 @@ func (in *intake) admit(j *job) bool {
 	kind := kindOf(&j.Event)
 	callsigns, uids, other := j.Dests()
 	switch {
-	case fromANode(&j.Event), strings.HasPrefix(j.Type, "t-x-c-t"), strings.HasPrefix(j.Type, "t-x-takp"), kind == stream.Chat && j.Type != chatType:
+	case fromANode(&j.Event), j.Find("link").Attr("uid") == stream.NodeUID, strings.HasPrefix(j.Type, "t-x-c-t"), strings.HasPrefix(j.Type, "t-x-takp"), kind == stream.Chat && j.Type != chatType:
 	case strings.HasPrefix(thingOf(&j.Event), ourUID):
 		in.refuse(*j, stream.Forbidden, "its uid is one of the network's own")
 	case other || len(callsigns)+len(uids) > 0, j.Type == chatType && !toAll(&j.Event):
@@ -171,7 +179,7 @@ func (in *intake) show(j job) {
 	for _, o := range out {
 		in.Losses.Add(kindOf(&o.Event), stream.Rate, 1)
 		if o.tell != nil {
-			o.tell(fmt.Sprintf("Feed %s takes %d events a second of %d things: older ones were left out", in.Name, in.Rate, MaxTracks))
+			o.tell(fmt.Sprintf("Feed %s takes %d events a second of %d things: an older one was left out", in.Name, in.Rate, MaxTracks))
 		}
 	}
 }
@@ -190,7 +198,7 @@ func (in *intake) carry(j job) {
 		if full && !stream.IsPosition(&o.Event) {
 			in.refuse(o, stream.Full, "too many wait for the mesh")
 		} else {
-			in.Losses.Add(kindOf(&o.Event), stream.Thinned, 1)
+			in.thinned(o)
 		}
 	}
 }

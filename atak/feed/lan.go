@@ -162,7 +162,7 @@ func (l *lan) emit(ctx context.Context, j job) {
 
 // receive takes a datagram of a client.
 func (l *lan) receive(b []byte, from *net.UDPAddr) {
-	j, ok := l.datagram(b, from)
+	j, ok := l.datagram(b, from, nil)
 	if !ok {
 		return
 	}

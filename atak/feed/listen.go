@@ -22,8 +22,7 @@ const (
 	maxHolders    = 8  // certificates at once
 	idleTime      = 30 * time.Minute
 	handshakeTime = 10 * time.Second
-	lingerTime    = 5 * time.Second  // for the last event of a connection to be carried
-	tellTime      = 30 * time.Second // between two words about the same
+	lingerTime    = 5 * time.Second // for the last event of a connection to be carried
 )
 
 // listen serves a feed that comes to the node.
@@ -71,21 +70,28 @@ func (f *Feed) listen(ctx context.Context) error {
 	})
 }
 
-// datagrams serves UDP. Nothing is answered: the sender's address may be anybody's.
+// datagrams serves UDP. Only a sender on this machine is told what is refused. Any other
+// address may be forged, and a notice is larger than what causes it: the node would
+// flood a stranger for whoever asks, and in the clear.
 func (in *intake) datagrams(conn net.PacketConn) error {
+	refrain := stream.NewRefrain()
 	for buf := make([]byte, maxEvent); ; {
 		n, from, err := conn.ReadFrom(buf)
 		if err != nil {
 			return err
 		}
-		if j, ok := in.datagram(buf[:n], from); ok {
+		var tell func(string)
+		if udp, ok := from.(*net.UDPAddr); ok && udp.IP.IsLoopback() {
+			tell = func(text string) { _, _ = conn.WriteTo(refrain.Notice(text+".").Event.XML(), from) } // it may have gone
+		}
+		if j, ok := in.datagram(buf[:n], from, tell); ok {
 			in.take(j)
 		}
 	}
 }
 
-// datagram reads the one event of a datagram.
-func (in *intake) datagram(b []byte, from net.Addr) (job, bool) {
+// datagram reads the one event of a datagram. tell may be nil.
+func (in *intake) datagram(b []byte, from net.Addr, tell func(string)) (job, bool) {
 	if !in.hears(from) {
 		in.Losses.Add(stream.Other, stream.Forbidden, 1)
 		return job{}, false
@@ -94,7 +100,7 @@ func (in *intake) datagram(b []byte, from net.Addr) (job, bool) {
 	if !has {
 		return job{}, false
 	}
-	return in.read(m, nil)
+	return in.read(m, tell)
 }
 
 // serve serves one connection.
@@ -104,22 +110,29 @@ func (in *intake) serve(ctx context.Context, conn net.Conn) {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer conn.Close()
-	queue := stream.NewQueue(in.Losses, func(string) {}) // it holds no positions
+	var queue *stream.Queue
+	refrain := stream.NewRefrain()
+	queue = stream.NewQueue(in.Losses, func(text string) { queue.Put(refrain.Notice(text)) })
 	put := func(p *stream.Packet) {
 		if queue.Put(p) {
 			conn.Close()
 		}
 	}
 	writer.Go(func() { _ = queue.Write(ctx, conn) }) // a feed that takes nothing is still heard
-	t := &teller{say: func(text string) { put(stream.Notice(text)) }, untold: make(map[string]int)}
-	writer.Go(func() { every(ctx, tellTime, t.sumUp) })
-	_ = in.events(stream.Patient(conn, idleTime), t.tell, func(j job) { // its end is no fault
+	tell := func(text string) { queue.Answer(refrain.Notice(text + ".")) }
+	err := in.events(stream.Patient(conn, idleTime), tell, func(j job) {
 		if answer := stream.Answer(&j.Event); answer != nil {
 			put(answer)
 		} else {
 			in.take(j)
 		}
 	})
+	if errors.Is(err, tak.ErrJunk) || errors.Is(err, tak.ErrTooLarge) {
+		tell("Feed " + in.Name + " ends the connection: it has got an event of more than 16 MiB, or what is no event")
+		if conn.SetReadDeadline(time.Now().Add(time.Second)) == nil {
+			_, _ = io.Copy(io.Discard, conn) // closing with unread bytes would lose the word
+		}
+	}
 }
 
 // events reads a stream to its end.
@@ -140,42 +153,6 @@ func (in *intake) events(r *tak.Reader, tell func(string), each func(job)) error
 			}
 		}
 	}
-}
-
-// A teller says what goes wrong at once, and how often it went wrong again now and then: a
-// machine may do the same a thousand times a second.
-type teller struct {
-	say func(string)
-
-	mu     sync.Mutex
-	untold map[string]int
-}
-
-const maxTexts = 16
-
-func (t *teller) tell(text string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if _, known := t.untold[text]; !known && len(t.untold) >= maxTexts {
-		text = "Further events were not carried"
-	}
-	if _, known := t.untold[text]; known {
-		t.untold[text]++
-		return
-	}
-	t.untold[text] = 0
-	t.say(text + ".")
-}
-
-func (t *teller) sumUp() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for text, n := range t.untold {
-		if n > 0 {
-			t.say(fmt.Sprintf("%s (%d more times).", text, n))
-		}
-	}
-	clear(t.untold)
 }
 
 // holders are the certificates that speak at a TLS feed. Each has one intake for all its

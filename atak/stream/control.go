@@ -65,5 +65,10 @@ func Say(uid, callsign, id, text string) cot.Event {
 	return e
 }
 
+// NodeUID is the node itself, when it has something to say.
+const NodeUID = "OUTRIDER.node"
+
 // Notice makes a text of the node for a client of which nothing is known.
-func Notice(text string) *Packet { return Pack(Say("OUTRIDER.node", "Outrider", rand.Text(), text)) }
+func Notice(text string) *Packet { return notice(rand.Text(), text) }
+
+func notice(id, text string) *Packet { return Pack(Say(NodeUID, "Outrider", id, text)) }

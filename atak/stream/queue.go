@@ -14,8 +14,9 @@ const (
 	MaxQueue = 4096    // events that wait for one reader
 	MaxBytes = 4 << 20 // and their bytes
 
+	maxAnswers = MaxQueue / 4 // of those events
+
 	lagTime    = 2 * time.Second       // a reader whose oldest event has waited so long lags
-	tellTime   = 30 * time.Second      // between two words about what was shed
 	gatherTime = 10 * time.Millisecond // between two writes that are not full: a write costs more than many events
 	burst      = 8                     // writes that need not wait for that after a rest
 	batchBytes = 32 << 10
@@ -35,12 +36,15 @@ type Queue struct {
 	ended   bool
 	thinned time.Time
 	untold  int           // positions shed since the reader was told
+	answers int           // that wait
+	unsaid  int           // answers that found no room since the reader was told
 	room    chan struct{} // closed when there is room again; nil while nobody waits
 }
 
 type waiting struct {
 	*Packet
-	since time.Time
+	since  time.Time
+	answer bool
 }
 
 // NewQueue makes a Queue. It calls tell, from Write, with words for its reader.
@@ -53,10 +57,28 @@ func NewQueue(losses *Losses, tell func(text string)) *Queue {
 func (q *Queue) Put(p *Packet) (overflow bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	return q.put(p, false)
+}
+
+// Answer adds the notice of a refusal that a machine may cause a thousand times a second. Who
+// does not read them is neither closed for that nor kept from a chat: further ones are
+// counted, and the reader gets that number.
+func (q *Queue) Answer(p *Packet) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.answers >= maxAnswers || q.over(3) {
+		q.unsaid++
+		return
+	}
+	q.answers++
+	q.put(p, true)
+}
+
+func (q *Queue) put(p *Packet, answer bool) (overflow bool) {
 	if q.ended {
 		return false
 	}
-	q.list, q.bytes = append(q.list, waiting{p, time.Now()}), q.bytes+p.size
+	q.list, q.bytes = append(q.list, waiting{p, time.Now(), answer}), q.bytes+p.size
 	if q.over(4) {
 		q.thin()
 		q.shed(func(w waiting) bool { return q.over(3) })
@@ -149,6 +171,9 @@ func (q *Queue) take(batch []*Packet) (_ []*Packet, more bool) {
 	n := 0
 	for size := 0; n < len(q.list) && size < 2*batchBytes; n++ { // an event is about half its size when written
 		batch, size, q.bytes = append(batch, q.list[n].Packet), size+q.list[n].size, q.bytes-q.list[n].size
+		if q.list[n].answer {
+			q.answers--
+		}
 	}
 	if q.list = slices.Delete(q.list, 0, n); len(q.list) == 0 && cap(q.list) > MaxQueue/8 {
 		q.list = nil
@@ -157,24 +182,18 @@ func (q *Queue) take(batch []*Packet) (_ []*Packet, more bool) {
 	return batch, len(q.list) > 0
 }
 
-// report tells the reader of what was shed, if that is due. It returns how long
-// until what remains is; 0 when nothing remains.
-func (q *Queue) report(told *time.Time) time.Duration {
+// report tells the reader of what was left out since the last write.
+func (q *Queue) report() {
 	q.mu.Lock()
-	n, wait := q.untold, tellTime-time.Since(*told)
-	if wait <= 0 {
-		q.untold = 0
-	}
+	shed, unsaid := q.untold, q.unsaid
+	q.untold, q.unsaid = 0, 0
 	q.mu.Unlock()
-	switch {
-	case n == 0:
-		return 0
-	case wait > 0:
-		return wait
+	if shed > 0 {
+		q.tell(fmt.Sprintf("Your connection is too slow: %d old positions were left out. No chat was.", shed))
 	}
-	*told = time.Now()
-	q.tell(fmt.Sprintf("Your connection is too slow: %d old positions were left out. No chat was.", n))
-	return 0
+	if unsaid > 0 {
+		q.tell(fmt.Sprintf("%d further events were refused or shed while your connection did not take the notices.", unsaid))
+	}
 }
 
 var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 2*batchBytes); return &b }}
@@ -191,18 +210,12 @@ func (q *Queue) Write(ctx context.Context, conn net.Conn) error {
 		batch        []*Packet
 		frames, more bool
 		next         time.Time // of the next write
-		told         = time.Now().Add(-tellTime)
 	)
 	for ctx.Err() == nil {
-		wait := q.report(&told)
+		q.report()
 		if batch, more = q.take(batch[:0]); len(batch) == 0 {
-			var due <-chan time.Time
-			if wait > 0 {
-				due = time.After(wait)
-			}
 			select {
 			case <-q.wake:
-			case <-due:
 			case <-ctx.Done():
 			}
 			continue

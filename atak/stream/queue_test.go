@@ -195,3 +195,30 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestWhoDoesNotReadItsAnswersStaysAndGetsTheirNumber(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, through := reading(t, new(Losses), 2000)
+		refrain := NewRefrain()
+		const n = 3 * MaxQueue
+		for range n {
+			q.Answer(refrain.Notice("No."))
+		}
+		if q.Put(Notice("a chat")) {
+			t.Fatal("overflow")
+		}
+		first, told, chats := refrain.ID("No."), 0, 0
+		for _, e := range through() {
+			k := 1
+			if text := e.Find("remarks").Text; text == "a chat" {
+				k, chats = 0, chats+1
+			} else if _, err := fmt.Sscanf(text, "%d further events", &k); err != nil && text != "No." {
+				t.Error(text)
+			}
+			told += k
+		}
+		if told != n || chats != 1 || refrain.ID("No.") == first {
+			t.Errorf("%d of %d told, %d chats; an hour later the id is %s", told, n, chats, refrain.ID("No."))
+		}
+	})
+}

@@ -1,4 +1,4 @@
-package atak
+package pki
 
 import (
 	"archive/zip"
@@ -88,7 +88,7 @@ func (ca *CA) ConnectionPackage(e Enrolment) ([]byte, error) {
 	if e.Layout == ForTool {
 		return ca.toolPackage(e.Credential)
 	}
-	trust, client, err := ca.keyStores(e.Credential)
+	trust, client, err := ca.KeyStores(e.Credential)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (ca *CA) TrustPackage(e Enrolment) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("atak: make key store: %v", err)
 	}
-	name := "outrider-" + ca.id()
+	name := "outrider-" + ca.ID()
 	pref, err := preferences(e, name+"-ca.p12", "")
 	if err != nil {
 		return nil, err

@@ -1,0 +1,300 @@
+// Package pki is the certificate authority of one node's TAK bridge, and the packages in
+// which clients get their certificates.
+package pki
+
+import (
+	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"encoding/hex"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/big"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	pkcs12 "software.sslmate.com/src/go-pkcs12"
+
+	"outrider/atak/board"
+	"outrider/atak/depot"
+)
+
+// keyBits is the size of RSA keys: TAK clients of all ages take them.
+const keyBits = 2048
+
+// Lifetimes. A node may have no right time for years, so certificates begin
+// long ago; a client certificate ends by being withdrawn.
+var (
+	validFrom  = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
+	validUntil = time.Date(2049, 12, 31, 0, 0, 0, 0, time.UTC)
+)
+
+// oidCredential marks the extension with the user and the secret. It lies in
+// the arc of UUIDs, which needs no registration (ITU-T X.667).
+var oidCredential = asn1.ObjectIdentifier{2, 25, 1_947_213_885}
+
+// ErrRefused means that a certificate opens nobody (any more).
+var ErrRefused = errors.New("atak: this certificate is not accepted here; ask the operator for a new one (outrider atak enroll)")
+
+// A Credential is what a client certificate says: for whom it was issued, and
+// the secret that opens that user's keys.
+type Credential struct {
+	Serial string // of the certificate, 32 hexadecimal digits
+	User   board.PersonID
+	Secret [32]byte
+}
+
+// A CA issues the certificates of one node's bridge. It is used for nothing
+// else.
+type CA struct {
+	cert *x509.Certificate
+	key  *rsa.PrivateKey
+
+	mu        sync.Mutex
+	serverKey *rsa.PrivateKey // of this start; making one takes seconds on a small board
+}
+
+// Certificate is what clients trust.
+func (ca *CA) Certificate() *x509.Certificate { return ca.cert }
+
+// ID tells one node's CA from another's; eight digits.
+func (ca *CA) ID() string { return hex.EncodeToString(ca.cert.SerialNumber.Bytes()[:4]) }
+
+const (
+	caCert = "ca.crt"
+	caKey  = "ca.key"
+)
+
+// OpenCA reads the CA in dir, and makes one at first.
+func OpenCA(dir string) (*CA, error) {
+	certPEM, err := os.ReadFile(filepath.Join(dir, caCert))
+	if errors.Is(err, fs.ErrNotExist) {
+		return makeCA(dir)
+	}
+	keyPEM, kerr := os.ReadFile(filepath.Join(dir, caKey))
+	if err = errors.Join(err, kerr); err != nil {
+		return nil, fmt.Errorf("atak: read CA: %w", err)
+	}
+	pair, err := tls.X509KeyPair(certPEM, keyPEM)
+	if err != nil {
+		return nil, fmt.Errorf("atak: read CA: damaged (%v); restore %s from a backup, or remove it and enrol every client again", err, dir)
+	}
+	key, ok := pair.PrivateKey.(*rsa.PrivateKey)
+	cert, err := x509.ParseCertificate(pair.Certificate[0])
+	if err != nil || !ok {
+		return nil, fmt.Errorf("atak: read CA: %s holds no CA of ours", dir)
+	}
+	return &CA{cert: cert, key: key}, nil
+}
+
+// makeCA writes the key first: a certificate without a key is never found.
+func makeCA(dir string) (*CA, error) {
+	serial, err := newSerial()
+	if err != nil {
+		return nil, err
+	}
+	ca := &CA{cert: &x509.Certificate{
+		SerialNumber: serial, Subject: pkix.Name{CommonName: "Outrider TAK CA " + hex.EncodeToString(serial.Bytes()[:4])},
+		NotBefore: validFrom, NotAfter: validUntil, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
+		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+	}}
+	if ca.key, err = rsa.GenerateKey(rand.Reader, keyBits); err != nil {
+		return nil, fmt.Errorf("atak: make CA: %w", err)
+	}
+	der, err := x509.CreateCertificate(rand.Reader, ca.cert, ca.cert, &ca.key.PublicKey, ca.key)
+	if err != nil {
+		return nil, fmt.Errorf("atak: make CA: %w", err)
+	}
+	if ca.cert, err = x509.ParseCertificate(der); err != nil {
+		return nil, fmt.Errorf("atak: make CA: %w", err)
+	}
+	keyDER, err := x509.MarshalPKCS8PrivateKey(ca.key)
+	if err != nil {
+		return nil, fmt.Errorf("atak: make CA: %w", err)
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, fmt.Errorf("atak: make CA: %w", err)
+	}
+	for _, f := range []struct {
+		name, kind string
+		der        []byte
+	}{{caKey, "PRIVATE KEY", keyDER}, {caCert, "CERTIFICATE", der}} {
+		if err := depot.WriteFile(filepath.Join(dir, f.name), pem.EncodeToMemory(&pem.Block{Type: f.kind, Bytes: f.der})); err != nil {
+			return nil, err
+		}
+	}
+	return ca, nil
+}
+
+// newSerial returns 128 random bits that always have 32 digits.
+func newSerial() (*big.Int, error) {
+	b := make([]byte, 16)
+	if _, err := rand.Read(b); err != nil {
+		return nil, fmt.Errorf("atak: make certificate: %w", err)
+	}
+	b[0] = b[0]&0x7f | 0x40
+	return new(big.Int).SetBytes(b), nil
+}
+
+// issue makes the certificate of a key.
+func (ca *CA) issue(t *x509.Certificate, key crypto.PublicKey) (cert *x509.Certificate, err error) {
+	if t.SerialNumber == nil {
+		if t.SerialNumber, err = newSerial(); err != nil {
+			return nil, err
+		}
+	}
+	t.NotBefore, t.NotAfter, t.BasicConstraintsValid = validFrom, validUntil, true
+	der, err := x509.CreateCertificate(rand.Reader, t, ca.cert, key, ca.key)
+	if err == nil {
+		cert, err = x509.ParseCertificate(der)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("atak: make certificate: %w", err)
+	}
+	return cert, nil
+}
+
+func newKey() (*rsa.PrivateKey, error) {
+	key, err := rsa.GenerateKey(rand.Reader, keyBits)
+	if err != nil {
+		return nil, fmt.Errorf("atak: make certificate: %w", err)
+	}
+	return key, nil
+}
+
+// ServerCertificate makes what a port of the bridge shows. Its key is never on disk.
+func (ca *CA) ServerCertificate(hosts []string) (_ tls.Certificate, err error) {
+	ca.mu.Lock()
+	defer ca.mu.Unlock()
+	if ca.serverKey == nil {
+		if ca.serverKey, err = newKey(); err != nil {
+			return tls.Certificate{}, err
+		}
+	}
+	t := &x509.Certificate{
+		Subject: pkix.Name{CommonName: "Outrider TAK bridge"}, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+	}
+	for _, h := range hosts {
+		if ip := net.ParseIP(h); ip != nil {
+			t.IPAddresses = append(t.IPAddresses, ip)
+		} else {
+			t.DNSNames = append(t.DNSNames, h)
+		}
+	}
+	cert, err := ca.issue(t, ca.serverKey.Public())
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.Certificate{Certificate: [][]byte{cert.Raw, ca.cert.Raw}, PrivateKey: ca.serverKey}, nil
+}
+
+// NewCredential draws serial and secret of a new client certificate.
+func NewCredential(user board.PersonID) (Credential, error) {
+	serial, err := newSerial()
+	if err != nil {
+		return Credential{}, err
+	}
+	c := Credential{Serial: hex.EncodeToString(serial.Bytes()), User: user}
+	if _, err := rand.Read(c.Secret[:]); err != nil {
+		return Credential{}, fmt.Errorf("atak: make certificate: %w", err)
+	}
+	return c, nil
+}
+
+// credentialDER is the extension's value.
+type credentialDER struct {
+	User   string `asn1:"utf8"`
+	Secret []byte
+}
+
+// client makes a client's key and its certificate.
+func (ca *CA) client(c Credential) (*x509.Certificate, *rsa.PrivateKey, error) {
+	key, err := newKey()
+	if err != nil {
+		return nil, nil, err
+	}
+	cert, err := ca.Sign(c, key.Public())
+	return cert, key, err
+}
+
+// Sign makes a client's certificate. It names nobody: over TLS 1.2 anyone
+// on the way can read it.
+func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error) {
+	value, err := asn1.Marshal(credentialDER{string(c.User), c.Secret[:]})
+	serial, ok := new(big.Int).SetString(c.Serial, 16)
+	if err != nil || !ok {
+		return nil, errors.New("atak: make certificate: no such credential")
+	}
+	return ca.issue(&x509.Certificate{
+		SerialNumber: serial, Subject: pkix.Name{CommonName: "outrider-" + c.Serial[:8]}, KeyUsage: x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, ExtraExtensions: []pkix.Extension{{Id: oidCredential, Value: value}},
+	}, key)
+}
+
+// CredentialOf reads what a verified client certificate says.
+func CredentialOf(cert *x509.Certificate) (Credential, error) {
+	for _, x := range cert.Extensions {
+		if !x.Id.Equal(oidCredential) {
+			continue
+		}
+		var v credentialDER
+		rest, err := asn1.Unmarshal(x.Value, &v)
+		if err != nil || len(rest) > 0 || len(v.Secret) != 32 {
+			break
+		}
+		return Credential{Serial: hex.EncodeToString(cert.SerialNumber.Bytes()), User: board.PersonID(v.User), Secret: [32]byte(v.Secret)}, nil
+	}
+	return Credential{}, ErrRefused
+}
+
+// TLSConfig lets in who has a certificate of this CA.
+func (ca *CA) TLSConfig(hosts []string, tls12 bool) (*tls.Config, error) {
+	cert, err := ca.ServerCertificate(hosts)
+	if err != nil {
+		return nil, err
+	}
+	pool := x509.NewCertPool()
+	pool.AddCert(ca.cert)
+	c := &tls.Config{
+		Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool, MinVersion: tls.VersionTLS13,
+		SessionTicketsDisabled: true, // each connection shows its certificate, so that a withdrawn one is out at once
+		NextProtos:             nil,
+	}
+	if tls12 {
+		c.MinVersion = tls.VersionTLS12
+	}
+	return c, nil
+}
+
+// Password is what TAK tools expect of a key store. It protects nothing.
+const Password = "atakatak"
+
+// KeyStores makes the two PKCS#12 files of a connection package, in the old
+// form that every client reads.
+func (ca *CA) KeyStores(c Credential) (trust, client []byte, err error) {
+	cert, key, err := ca.client(c)
+	if err != nil {
+		return nil, nil, err
+	}
+	if trust, err = ca.trustStore(); err == nil {
+		client, err = pkcs12.LegacyDES.Encode(key, cert, []*x509.Certificate{ca.cert}, Password)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("atak: make key store: %v", err)
+	}
+	return trust, client, nil
+}
+
+func (ca *CA) trustStore() ([]byte, error) {
+	return pkcs12.LegacyDES.EncodeTrustStore([]*x509.Certificate{ca.cert}, Password)
+}
