@@ -217,13 +217,17 @@ func (a *app) inDir(commands string) string {
 	if a.dirFlag == "" || strings.HasSuffix(commands, "--help") {
 		return commands
 	}
-	dir := a.dirFlag
-	if strings.ContainsFunc(dir, func(r rune) bool {
+	return withFlag((&app{env: a.env}).root(), commands, "--dir "+oneWord(a.dirFlag))
+}
+
+// oneWord quotes what a shell would otherwise split or act on.
+func oneWord(s string) string {
+	if strings.ContainsFunc(s, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+:@%,", r)
 	}) {
-		dir = "'" + strings.ReplaceAll(dir, "'", `'\''`) + "'"
+		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 	}
-	return withFlag((&app{env: a.env}).root(), commands, "--dir "+dir)
+	return s
 }
 
 // text writes a text as it is, or as one value of JSON.

@@ -102,7 +102,7 @@ func (a *app) backup(ctx context.Context, to string, f backupFlags) error {
 	if f.words {
 		a.printf("its password: %s\nIt is shown this once. Keep it apart from the file.\n", out.Password)
 	}
-	a.next("outrider restore %s, on the board that takes over", clean(filepath.Base(to)))
+	a.next("outrider restore %s, on the board that takes over", oneWord(clean(filepath.Base(to))))
 	return a.werr
 }
 

@@ -85,11 +85,14 @@ func (v *inviter) run(ctx context.Context, file string) error {
 		return err
 	}
 	fresh := slices.ContainsFunc(v.people, func(p wire.Listed) bool { return p.UserID == "" })
-	if v.dryRun || !fresh && len(v.missing()) == 0 {
+	if !fresh && len(v.missing()) == 0 {
 		return v.show(false)
 	}
 	if err := v.foresee(ctx); err != nil {
 		return err
+	}
+	if v.dryRun {
+		return v.show(false)
 	}
 	password, err := v.a.password(ctx, v.adminFile, "Admin password")
 	if err != nil {

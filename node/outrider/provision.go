@@ -219,7 +219,7 @@ func (a *app) addUser(ctx context.Context, name string, f userAddFlags) error {
 	case len(f.addrs) > 3:
 		return usageError("--address: at most 3 fit into a link, %d were given", len(f.addrs))
 	case f.here && f.again:
-		return usageError("--again makes a link; for a user on this node: outrider user code %s", shorten(name))
+		return usageError("--again makes a link; for a user on this node: outrider user code %s", oneWord(shorten(name)))
 	case !f.here && f.passwordFile != "":
 		return usageError("--password-file goes with --here; the password of a link is made by the node")
 	}
@@ -317,7 +317,7 @@ func (a *app) issueUser(ctx context.Context, dir string, u wire.NewUser) (inv in
 func (a *app) showInvitation(inv invitation, next string, qr bool) {
 	if inv.Link == "" {
 		a.printf("user %s lives on this node\n", clean(inv.Name))
-		a.next("%soutrider login %s", next, clean(inv.Name))
+		a.next("%soutrider login %s", next, oneWord(clean(inv.Name)))
 		return
 	}
 	a.printf("link for %s, to be used on their machine with: outrider join\n\n%s\n\n", clean(inv.Name), clean(inv.Link))
@@ -416,7 +416,7 @@ func (a *app) join(ctx context.Context, args []string, f joinFlags) error {
 			a.printf("%s\n", clean(line))
 		}
 	}
-	a.next("%soutrider login %s", next, clean(who))
+	a.next("%soutrider login %s", next, oneWord(clean(who)))
 	return a.werr
 }
 
