@@ -42,6 +42,7 @@ type largeEpoch struct {
 	members [][]byte // user, device, flags
 	slot    int      // ours
 	share   []byte
+	control []byte // nil unless it is large
 }
 
 type largeOp struct {
@@ -130,8 +131,10 @@ func (d *largeDevice) hold(op *largeOp, w []byte, members [][]byte) (*largeEpoch
 	if err := d.begin(w, op.hash, op.RosterHash, roster, nil); err != nil {
 		return nil, err
 	}
+	e := &largeEpoch{op: op.hash, members: members, slot: slot}
 	if op.Kind == 11 {
 		s := derive(w, nil, "epoch-child", op.hash, op.RosterHash)
+		e.control = derive(s, nil, "epoch-control")
 		tag := mac(derive(s, nil, "epoch-tag"), "epoch-tag-day", u32(0))[:8]
 		root := derive(s, nil, "epoch-expand")
 		for at, c := range d.epochs[string(tag)].chains {
@@ -142,7 +145,6 @@ func (d *largeDevice) hold(op *largeOp, w []byte, members [][]byte) (*largeEpoch
 			c.key = derive(seed, nil, "epoch-chain", []byte{byte(at & 1)})
 		}
 	}
-	e := &largeEpoch{op: op.hash, members: members, slot: slot}
 	d.held[string(op.hash[:8])] = e
 	return e, nil
 }
@@ -311,14 +313,17 @@ func (d *largeDevice) read(tag, head, payload []byte) (c *content, in *largeEpoc
 
 // start opens the body of a message of type 20 that was sealed in the epoch in
 // (section 4).
-func (d *largeDevice) start(body []byte, in *largeEpoch) (*largeEpoch, error) {
+func (d *largeDevice) start(body, sender []byte, in *largeEpoch) (next *largeEpoch, err error) {
 	var s struct {
 		ID      []byte `cbor:"1,keyasint"`
 		W       []byte `cbor:"2,keyasint"`
 		Seals   []byte `cbor:"3,keyasint"`
 		Opening []byte `cbor:"4,keyasint"`
+		Pairs   []byte `cbor:"5,keyasint"`
+		Gone    []byte `cbor:"6,keyasint"`
 	}
-	if cbor.Unmarshal(body, &s) != nil || len(s.ID) != 8 || (s.W == nil) == (s.Seals == nil) ||
+	if cbor.Unmarshal(body, &s) != nil || len(s.ID) != 8 || min(len(s.W), 1)+min(len(s.Seals), 1)+min(len(s.Pairs), 1) != 1 ||
+		len(s.Pairs)%40 != 0 || len(s.Gone)%2 != 0 || s.Pairs != nil && s.Opening == nil ||
 		s.W != nil && len(s.W) != 32 || len(s.Seals)%62 != 0 {
 		return nil, largeMalformed
 	}
@@ -326,8 +331,20 @@ func (d *largeDevice) start(body []byte, in *largeEpoch) (*largeEpoch, error) {
 		return e, nil
 	}
 	w := s.W
-	if w == nil {
-		var err error
+	if s.Pairs != nil {
+		if slices.ContainsFunc(slices.Collect(slices.Chunk(s.Gone, 2)), func(b []byte) bool { return bytes.Equal(b, u16(in.slot)) }) {
+			return nil, largeNotForUs
+		}
+		var useUp func()
+		if w, useUp, err = d.pair(s.Pairs, s.ID, sender); err != nil {
+			return nil, err
+		}
+		defer func() {
+			if err == nil {
+				useUp()
+			}
+		}()
+	} else if w == nil {
 		if w, err = in.secret(s.Seals, s.ID); err != nil {
 			return nil, err
 		}

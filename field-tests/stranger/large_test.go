@@ -36,8 +36,11 @@ type largeStep struct {
 }
 
 // TestLargeVectors opens every step of large.json.
-func TestLargeVectors(t *testing.T) {
-	raw, err := os.ReadFile("../../mesh/envelope/testdata/vectors/large.json")
+func TestLargeVectors(t *testing.T) { largePlay(t, "large.json", 21) }
+
+// largePlay returns the reader of a file of vectors after all its steps, and the file.
+func largePlay(t *testing.T, file string, steps int) (*largeDevice, []byte) {
+	raw, err := os.ReadFile("../../mesh/envelope/testdata/vectors/" + file)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +55,7 @@ func TestLargeVectors(t *testing.T) {
 		Devices []struct{ Key largeHex }
 		Steps   []largeStep
 	}
-	if err := json.Unmarshal(raw, &v); err != nil || len(v.Steps) < 21 {
+	if err := json.Unmarshal(raw, &v); err != nil || len(v.Steps) < steps {
 		t.Fatalf("%d steps: %v", len(v.Steps), err)
 	}
 	d := &largeDevice{device: newDevice(v.Network, v.TagKey, v.User, v.Seed), held: map[string]*largeEpoch{}, watched: map[string][]byte{}}
@@ -72,6 +75,7 @@ func TestLargeVectors(t *testing.T) {
 			t.Errorf("step %d, %s: epoch %x, want %x", i, s.Name, e.op[:8], s.Epoch)
 		}
 	}
+	return d, raw
 }
 
 // largeOpen opens one step, compares its content and returns the epoch that it names.
@@ -98,7 +102,7 @@ func largeOpen(t *testing.T, d *largeDevice, s largeStep) (*largeEpoch, error) {
 		if c.Type != 20 {
 			t.Errorf("%s: type %d", s.Name, c.Type)
 		}
-		if e, err = d.start(c.Body, e); err == nil {
+		if e, err = d.start(c.Body, c.device, e); err == nil {
 			accept()
 		}
 		return e, err

@@ -48,7 +48,7 @@ func (k *Keyring) Issuers(id EpochID) (out []identity.DeviceID) {
 			continue
 		}
 		out = append(out, o.op.Issuer)
-		if needs = o.op.Transport; needs != TransportParent && needs != TransportSubtree {
+		if needs = o.op.Transport; needs != TransportParent && needs != TransportPairs && needs != TransportSubtree {
 			break
 		}
 	}

@@ -17,8 +17,9 @@ type LargeOptions struct {
 	EpochOptions
 	// Holders are the users who remove others. Their devices get the whole tree, if one is dealt.
 	Holders []identity.UserID
-	// Warm are the devices to which the caller can send a message without a wrap.
-	Warm map[identity.DeviceID]bool
+	// Warm has for some devices the epoch of a direct conversation in which the caller writes to them.
+	// All who are in that are among the recipients.
+	Warm map[identity.DeviceID]EpochID
 }
 
 // A Start is all that must be sent for an epoch of a large group, before the first Draft.
@@ -45,6 +46,8 @@ type plan struct {
 	from      *epoch // in which the step is sealed
 	tree      key    // of from, or the one that is dealt
 	aged      time.Duration
+	direct    []*epoch // whose chains carry the secret in the step
+	pairs     []byte
 	warm      []identity.DeviceID
 	cold      []Recipient
 }
@@ -114,12 +117,15 @@ func (k *Keyring) prepareLarge(to []Recipient, opts LargeOptions) (*starting, *p
 		}
 	}
 	s, err := k.draw(op, ros, p.cold)
+	if err == nil {
+		p.pairs, err = k.epochs.sealPairs(p.direct, s.id, s.wrapped)
+	}
 	return s, p, err
 }
 
 // plan chooses the cheapest ways. An epoch that is due is followed by a cold one, so that
 // keys which have got out are worth nothing for longer than RefreshAge.
-func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map[identity.DeviceID]bool) *plan {
+func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map[identity.DeviceID]EpochID) *plan {
 	cold := &plan{transport: TransportCold, cold: to}
 	newest := t.newest(c)
 	if newest != nil && t.due(newest) {
@@ -133,18 +139,26 @@ func (t *epochTable) plan(c ConversationID, ros roster, to []Recipient, warm map
 		p = &plan{transport: TransportParent, from: newest, aged: t.aged(newest)}
 	} else if e, tree := t.usableTree(c, ros); e != nil {
 		p = &plan{transport: TransportSubtree, from: e, tree: tree, aged: t.aged(e)}
+	} else if newest != nil && !t.spent(newest) {
+		p.transport, p.from = TransportPairs, newest
 	}
 	for _, r := range to {
-		switch {
-		case p.from != nil && p.from.roster.has(Member{r.User, r.Device, r.Flags}):
-		case warm[r.Device]:
-			p.warm = append(p.warm, r.Device)
-		default:
+		direct := t.byID[warm[r.Device]]
+		switch stays := p.from != nil && p.from.roster.has(Member{r.User, r.Device, r.Flags}); {
+		case stays && p.transport != TransportPairs:
+		case direct == nil || t.spent(direct):
 			p.cold = append(p.cold, r)
+		case !stays:
+			p.warm = append(p.warm, r.Device)
+		case !slices.Contains(p.direct, direct):
+			p.direct = append(p.direct, direct)
 		}
 	}
 	if 2*len(p.cold) > len(to) { // for little more all get a new tree
 		return cold
+	}
+	if p.transport == TransportPairs && p.direct == nil {
+		p.transport, p.from = TransportWarm, nil
 	}
 	return p
 }
@@ -177,8 +191,12 @@ func (s *starting) step(p *plan) ([]byte, error) {
 		return nil, err
 	}
 	body := startBody{Epoch: s.id[:], Opening: s.wrapped.openingKey().seal(nil, fields, identity.LabelOpening.Prefix())}
-	if p.transport == TransportParent {
+	switch p.transport {
+	case TransportParent:
 		body.Secret = s.wrapped[:]
+		return identity.Marshal(body)
+	case TransportPairs:
+		body.Pairs, body.Gone = p.pairs, o.Gone
 		return identity.Marshal(body)
 	}
 	in := make([]bool, len(p.from.roster))

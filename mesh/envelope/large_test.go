@@ -63,13 +63,14 @@ func (n *node) sealStart(e EpochID, body []byte) mail {
 // issue starts an epoch for those who are in, and puts it into use.
 func (c *company) issue(by *node) sent {
 	c.t.Helper()
-	opts := LargeOptions{EpochOptions{headerFunc, squad}, []identity.UserID{c.all[1].self.User}, map[identity.DeviceID]bool{}}
+	opts := LargeOptions{EpochOptions{headerFunc, squad}, []identity.UserID{c.all[1].self.User}, map[identity.DeviceID]EpochID{}}
 	var to []Recipient
 	for _, n := range c.in {
 		if n != by {
 			to = append(to, n.recipient())
-			_, warm := c.direct[n]
-			opts.Warm[n.self.Device] = warm && by == c.all[0]
+			if e, warm := c.direct[n]; warm && by == c.all[0] {
+				opts.Warm[n.self.Device] = e
+			}
 		}
 	}
 	start, err := by.StartLarge(to, opts)
@@ -193,7 +194,7 @@ func TestTransportsOfALargeGroup(t *testing.T) {
 	c.change(member, TransportCold, 6)
 	c.drop(member)
 	delete(c.direct, c.all[7])
-	c.change(dealer, TransportWarm, 1)
+	c.change(dealer, TransportPairs, 1)
 }
 
 // All who were ever removed put together what their vaults hold, and open no seal of a later step.
@@ -376,6 +377,8 @@ func FuzzStart(f *testing.F) {
 	fields, _ := identity.Marshal(opening{Op: e.opRaw, Signature: e.proof[32:], Gone: gone, Come: come})
 	f.Add(s.Step)
 	f.Add(fields)
+	pairs, _ := identity.Marshal(startBody{Epoch: s.ID[:], Pairs: make([]byte, pairSize), Opening: fields, Gone: gone})
+	f.Add(pairs)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if info, err := reader.OpenStart(&Opened{Epoch: s.In, Inner: Inner{Body: b}}); err == nil && !info.Known && info.ID != s.ID {
 			t.Fatal("an epoch that nobody started")
@@ -418,7 +421,7 @@ func BenchmarkEpochs1000(b *testing.B) {
 func TestWarmEpochsDoNotPutTheColdOneOff(t *testing.T) {
 	c := newCompany(t, 8)
 	c.change(c.all[2], TransportCold, 7)
-	for _, want := range []Transport{TransportWarm, TransportCold} {
+	for _, want := range []Transport{TransportPairs, TransportCold} {
 		c.pass(RefreshAge - time.Hour)
 		c.drop(c.in[len(c.in)-1])
 		for _, n := range c.in[1:] {

@@ -45,6 +45,11 @@ func TestLargeVectors(t *testing.T) {
 	if len(v.Steps) < 20 {
 		t.Fatal("vectors missing")
 	}
+	v.playLarge(t)
+}
+
+// playLarge returns the reader after all steps.
+func (v openVectors) playLarge(t *testing.T) *node {
 	n := v.largeReader(t)
 	for _, s := range v.Steps {
 		got, err := n.largeStep(t, s)
@@ -56,11 +61,19 @@ func TestLargeVectors(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", s.Name, a, b)
 		}
 	}
+	return n
 }
 
-func writeLarge(t *testing.T) (v openVectors) {
-	c := newCompany(t, 12)
-	dealer, holder, member, late, own := c.all[0], c.all[1], c.all[2], c.all[11], c.all[3]
+// A largeWriter writes what own reads, the fourth of a company. It knows the first three.
+type largeWriter struct {
+	openVectors
+	t         *testing.T
+	own, copy *node // copy has only what the vectors give
+}
+
+func newLargeWriter(t *testing.T, c *company) *largeWriter {
+	own := c.all[3]
+	v := &largeWriter{t: t, own: own}
 	seed := own.self.Key.Seed()
 	v.Network, v.TagKey, v.User, v.Seed = c.network[:], c.tagKey[:], own.self.User[:], seed[:]
 	p := own.recipient().Prekey
@@ -76,22 +89,34 @@ func writeLarge(t *testing.T) (v openVectors) {
 		public := n.self.Key.Public()
 		v.Devices[i].User, v.Devices[i].Key = n.self.User[:], public[:]
 	}
-	reader := v.largeReader(t)
-	add := func(name, kind, class string, m mail) {
-		s, err := reader.largeStep(t, openStep{Name: name, Kind: kind, Tag: bytes.Clone(m.tag[:]), Header: m.header, Payload: m.payload, Class: class})
-		checkClass(t, name, class, err)
-		v.Steps = append(v.Steps, s)
-	}
-	bundleOf := func(w Wrap) mail { return mail{tag: w.Tag, header: w.Header, payload: w.Payload} }
-	mine := func(wraps []Wrap) mail {
-		return bundleOf(wraps[slices.IndexFunc(wraps, func(w Wrap) bool { return w.Device == own.self.Device })])
-	}
-	altered := func(by *node, s sent, change func(*startBody)) mail {
-		body, _ := parseStartBody(s.Step)
-		change(&body)
-		raw, _ := identity.Marshal(body)
-		return by.sealStart(s.In, raw)
-	}
+	v.copy = v.largeReader(t)
+	return v
+}
+
+func (v *largeWriter) add(name, kind, class string, m mail) {
+	s, err := v.copy.largeStep(v.t, openStep{Name: name, Kind: kind, Tag: bytes.Clone(m.tag[:]), Header: m.header, Payload: m.payload, Class: class})
+	checkClass(v.t, name, class, err)
+	v.Steps = append(v.Steps, s)
+}
+
+func bundleOf(w Wrap) mail { return mail{tag: w.Tag, header: w.Header, payload: w.Payload} }
+
+func (v *largeWriter) mine(wraps []Wrap) mail {
+	return bundleOf(wraps[slices.IndexFunc(wraps, func(w Wrap) bool { return w.Device == v.own.self.Device })])
+}
+
+func altered(by *node, s sent, change func(*startBody)) mail {
+	body, _ := parseStartBody(s.Step)
+	change(&body)
+	raw, _ := identity.Marshal(body)
+	return by.sealStart(s.In, raw)
+}
+
+func writeLarge(t *testing.T) openVectors {
+	c := newCompany(t, 12)
+	dealer, holder, member, late, own := c.all[0], c.all[1], c.all[2], c.all[11], c.all[3]
+	v := newLargeWriter(t, c)
+	add, mine := v.add, v.mine
 
 	c.drop(late)
 	s := c.change(dealer, TransportCold, 10)
@@ -133,10 +158,10 @@ func writeLarge(t *testing.T) (v openVectors) {
 			add("wrap of a direct conversation", "epoch", "ok", mine(wraps))
 		}
 	}
-	s = c.change(dealer, TransportWarm, 0)
+	s = c.change(dealer, TransportPairs, 0)
 	add("warm start before its opening", "start", "opening", s.warm[own.self.Device])
 	add("its opening", "epoch", "ok", bundleOf(*s.Opening))
 	add("warm start again", "start", "ok", s.warm[own.self.Device])
 	add("message after it", "message", "ok", member.send(s.ID, "warm"))
-	return v
+	return v.openVectors
 }

@@ -64,13 +64,17 @@ func (c binding) sealMessage(message key, at position, signer identity.PrivateKe
 	if err != nil {
 		return nil, MessageHash{}, err
 	}
+	return c.seal(message.derive(identity.LabelMessageSeal), at, header, plain), hashMessage(signed), nil
+}
+
+func (c binding) seal(k key, at position, header, plain []byte) []byte {
 	payload := make([]byte, prefixSize, prefixSize+len(plain)+aeadExtra)
-	payload = message.derive(identity.LabelMessageSeal).seal(payload, plain, messageAAD(c.op, at, header))
+	payload = k.seal(payload, plain, messageAAD(c.op, at, header))
 	prefix, m := at.bytes(), mask(c.header, payload)
 	for i := range m {
 		payload[i] = prefix[i] ^ m[i]
 	}
-	return payload, hashMessage(signed), nil
+	return payload
 }
 
 // locate reads the position of a payload. It is authentic only if the seal holds.

@@ -79,6 +79,7 @@ const (
 	TransportWarm    Transport = 2 // sealed under pairwise chains
 	TransportSubtree Transport = 3 // one broadcast under tree keys
 	TransportParent  Transport = 4 // one message in an epoch of which nobody is left out
+	TransportPairs   Transport = 5 // one message in the epoch before, under pairwise chains
 )
 
 type opHash [32]byte

@@ -52,6 +52,8 @@ func (k *Keyring) Open(tag identity.Tag, header, payload []byte) (*Opened, error
 	}
 	a := &attempt{keyring: k, epoch: e, at: at, header: header, payload: payload}
 	switch {
+	case at == jointAt && e.op.Kind == OpLarge:
+		return nil, openJoint(k, e, header, payload)
 	case int(at.slot) >= len(e.roster):
 		return nil, forged("open: no such slot")
 	case int(at.slot) == e.slot:

@@ -12,17 +12,20 @@ import (
 // TypeStart is the type of a message that starts an epoch of a large group: see OpenStart.
 const TypeStart Type = 20
 
-// A startBody is the body of TypeStart. It has Secret or Seals.
+// A startBody is the body of TypeStart. It has Secret, Seals or Pairs.
 type startBody struct {
 	Epoch   []byte `cbor:"1,keyasint"`
 	Secret  []byte `cbor:"2,keyasint,omitempty"`
 	Seals   []byte `cbor:"3,keyasint,omitempty"` // see sealUnder
 	Opening []byte `cbor:"4,keyasint,omitempty"` // sealed; absent: it is a bundle of its own
+	Pairs   []byte `cbor:"5,keyasint,omitempty"` // see sealPairs
+	Gone    []byte `cbor:"6,keyasint,omitempty"` // with Pairs: the slots that need not wait for theirs
 }
 
 func parseStartBody(body []byte) (b startBody, err error) {
 	if identity.UnmarshalOpen(body, &b) != nil || len(b.Epoch) != len(EpochID{}) || len(b.Seals)%branchSealSize != 0 ||
-		len(b.Secret) != 0 && len(b.Secret) != len(key{}) || (len(b.Secret) == 0) == (len(b.Seals) == 0) {
+		len(b.Secret) != 0 && len(b.Secret) != len(key{}) || min(len(b.Secret), 1)+min(len(b.Seals), 1)+min(len(b.Pairs), 1) != 1 ||
+		len(b.Pairs)%pairSize != 0 || len(b.Gone)%2 != 0 || len(b.Pairs) > 0 && b.Opening == nil {
 		return b, malformed("start of an epoch")
 	}
 	return b, nil
@@ -88,6 +91,7 @@ func (k *Keyring) expect(wrapped key, by identity.DeviceID) error {
 //
 // ErrOpening, ErrUnknownEpoch, ErrBusy: refuse it, and open it again later.
 // ErrNotForUs: this device is not in the epoch, or gets it another way.
+// ErrKeyGone, ErrTooFarAhead: only a new epoch helps.
 func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 	body, err := parseStartBody(m.Inner.Body)
 	if err != nil {
@@ -98,7 +102,12 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 	if e := k.epochs.byID[EpochID(body.Epoch)]; e != nil {
 		info := k.epochs.info(e)
 		info.Known = true
-		return info, nil
+		if len(body.Pairs) == 0 {
+			return info, nil
+		}
+		pairs, _ := openPairs(k, m.Device, body) // their keys would open the step for whoever takes this device
+		defer clear(pairs)
+		return info, usePairs(pairs)
 	}
 	from := k.epochs.byID[m.Epoch]
 	var wrapped key
@@ -106,6 +115,8 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 	switch {
 	case from == nil:
 		err = ErrUnknownEpoch
+	case len(body.Pairs) > 0:
+		return joinByPairs(k, from, m.Device, body)
 	case len(body.Secret) > 0:
 		wrapped = key(body.Secret)
 	case !from.op.dealt():
@@ -122,6 +133,10 @@ func (k *Keyring) OpenStart(m *Opened) (EpochInfo, error) {
 		}
 		return EpochInfo{}, k.expect(wrapped, m.Device)
 	}
+	return joinByStep(k, wrapped, body, from)
+}
+
+func joinByStep(k *Keyring, wrapped key, body startBody, from *epoch) (EpochInfo, error) {
 	fields, err := wrapped.openingKey().open(body.Opening, identity.LabelOpening.Prefix())
 	if err != nil {
 		return EpochInfo{}, forged("open start: seal")

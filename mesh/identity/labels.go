@@ -27,6 +27,7 @@ const (
 	DomainConfig        Domain = "config"         // signed config, by an admin
 	DomainMessage       Domain = "message"        // inner message, by a device
 	DomainEpoch         Domain = "epoch"          // start of an epoch, by a device
+	DomainJoint         Domain = "joint"          // what one device says in a joint message
 	DomainMember        Domain = "gossip-member"  // gossip metadata, by a node
 	DomainKinds         Domain = "understands"    // what kinds of content a device understands, by the device
 	DomainSpared        Domain = "spared"         // a key that a revocation does not mean, by its signer
@@ -155,6 +156,9 @@ const (
 	LabelOpeningTag   Label = "opening-tag"  // HMAC prefix
 	LabelTreeBranch   Label = "tree-branch"  // AAD prefix, from the key of a whole tree
 	LabelTreeShare    Label = "tree-share"   // SHA-256 prefix of a device's keys of a tree
+	LabelJointSeal    Label = "joint-seal"   // from an epoch's control key
+	LabelPairPlace    Label = "pair-place"   // HMAC prefix
+	LabelPairSecret   Label = "pair-secret"  // from a message key
 )
 
 // What the archive of a network derives (offline/compliance).

@@ -60,18 +60,27 @@ func (t Tally) Encode() ([]byte, error) {
 	if t.Ranges() > MaxTallied {
 		return nil, fmt.Errorf("envelope: encode a tally: %w", envelope.ErrTooLarge)
 	}
-	w, slot := wireTally{}, uint16(0)
+	lists, err := listsOf(t.Ticks)
+	if err != nil {
+		return nil, err
+	}
+	w := wireTally{Lists: lists}
 	if t.Removal != [8]byte{} {
 		w.Removal = t.Removal[:]
 	}
-	for i, m := range t.Ticks {
-		if len(m.Ranges) == 0 || i > 0 && t.Ticks[i-1].Compare(m) >= 0 {
+	return identity.Marshal(w)
+}
+
+func listsOf(ticks []Tick) (lists []wireTicks, err error) {
+	var slot uint16
+	for i, m := range ticks {
+		if len(m.Ranges) == 0 || i > 0 && ticks[i-1].Compare(m) >= 0 {
 			return nil, malformed("encode a tally: not in order")
 		}
-		if i == 0 || m.Kind != t.Ticks[i-1].Kind || m.Epoch != t.Ticks[i-1].Epoch {
-			w.Lists, slot = append(w.Lists, wireTicks{Kind: m.Kind, Epoch: m.Epoch[:]}), 0
+		if i == 0 || m.Kind != ticks[i-1].Kind || m.Epoch != ticks[i-1].Epoch {
+			lists, slot = append(lists, wireTicks{Kind: m.Kind, Epoch: ticks[i].Epoch[:]}), 0
 		}
-		list, next := &w.Lists[len(w.Lists)-1], uint64(0)
+		list, next := &lists[len(lists)-1], uint64(0)
 		for _, r := range m.Ranges {
 			if uint64(r.From) < next || r.To < r.From {
 				return nil, malformed("encode a tally: ranges not ascending")
@@ -82,7 +91,7 @@ func (t Tally) Encode() ([]byte, error) {
 			slot, next = m.Slot, uint64(r.To)+1
 		}
 	}
-	return identity.Marshal(w)
+	return lists, nil
 }
 
 // ParseTally reads the body of TypeTally. Ticks of kinds that it does not know are passed over.

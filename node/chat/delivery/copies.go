@@ -307,6 +307,7 @@ func (c *copies) giveAgain(ctx context.Context, device identity.DeviceID, again 
 		for i, d := range r.Devices {
 			if d.ID == device {
 				r.Devices[i].Got, r.Devices[i].Read, r.Devices[i].File = false, false, false
+				r.Devices[i].Lost = r.Kind == chat.KindRoom
 			}
 		}
 		if r.File != nil {

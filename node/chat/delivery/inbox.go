@@ -174,11 +174,14 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle) {
 	m, err := ib.epochs.Ring.Open(b.Header.Tag, b.Header.Raw(), b.Payload)
 	var twice *envelope.Repeated
+	var joint *envelope.Joint
 	switch {
 	case err == nil && m.Inner.Type == content.TypeStart:
 		ib.takeStart(ctx, o, ev, b, m)
 	case err == nil:
 		ib.take(ctx, o, ev, b, m)
+	case errors.As(err, &joint):
+		ib.takeJoint(o, ev, joint)
 	case errors.As(err, &twice):
 		ib.tookPlace(o, ev, twice.At)
 	case errors.Is(err, envelope.ErrOwn):

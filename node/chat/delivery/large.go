@@ -19,6 +19,8 @@ func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	case err == nil:
 		ib.began(ctx, o, info)
 	case errors.Is(err, envelope.ErrNotForUs), errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
+	case errors.Is(err, envelope.ErrKeyGone), errors.Is(err, envelope.ErrTooFarAhead): // of the direct conversation that carries it
+		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
 	default:
 		ib.epochs.Ring.Refuse(m)
 		ib.startWaits(o, ev, err)
@@ -27,6 +29,29 @@ func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	o.msgs, o.done = append(o.msgs, m), append(o.done, ev)
 	if m.ReaderPurges && !ib.epochs.IsArchive(m.Epoch) {
 		ib.owePurge(o, ev, b, bundle.PurgeKey(m.PurgeKey))
+	}
+}
+
+// takeJoint takes the tallies of several devices.
+func (ib *inbox) takeJoint(o *Opening, ev chat.Arrived, j *envelope.Joint) {
+	if ib.epochs.IsArchive(j.Epoch) || ib.watched.Had(ib.User, ev.ID) {
+		o.done = append(o.done, ev)
+		return
+	}
+	waits, err := ib.receipts.TakeJoint(o.T, ev.ID, j, func(m *envelope.Opened) bool {
+		if ib.admit(m) != nil {
+			return true // an archive reader says nothing
+		}
+		_, err := ib.rooms.Admit(m, false)
+		return err == nil && ib.takeTally(o, m) == nil
+	})
+	if err != nil {
+		ib.Cfg.Log.Debug("chat: dropped a bundle that does not open", "bundle", ev.ID, "err", err)
+	}
+	if waits {
+		o.later = append(o.later, ev)
+	} else {
+		o.done = append(o.done, ev)
 	}
 }
 

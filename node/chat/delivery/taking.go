@@ -410,7 +410,8 @@ func (ib *inbox) takeReceived(o *Opening, m *envelope.Opened, key string) error 
 		return nil
 	}
 	d := r.Reader(m, ib.User)
-	d.Got = true
+	// Any member can repeat a tally from before the device lost the message.
+	d.Got = d.Got || !d.Lost || o.tallied == nil || r.Sealed != nil && key == ib.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index)
 	switch m.Inner.Type {
 	case content.TypeRead:
 		d.Read = d.Read || r.Burn > 0 || ib.Cfg.Policies.Policy(ib.User).NoReadReceipts == ""

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -196,7 +197,9 @@ func (ep *Epochs) noteWraps(ctx context.Context, id envelope.EpochID, wraps []en
 
 // noteWeak marks a large epoch whose secret goes under a last resort, or under keys that did.
 func (ep *Epochs) noteWeak(t *history.Tx, s envelope.Start, direct map[identity.DeviceID]envelope.EpochID) {
-	if s.Step != nil && ep.IsWeak(s.In) || slices.ContainsFunc(s.Warm, func(d identity.DeviceID) bool { return ep.IsWeak(direct[d]) }) ||
+	pairs := s.Transport == envelope.TransportPairs
+	if s.Step != nil && !pairs && ep.IsWeak(s.In) || pairs && slices.ContainsFunc(slices.Collect(maps.Values(direct)), ep.IsWeak) ||
+		slices.ContainsFunc(s.Warm, func(d identity.DeviceID) bool { return ep.IsWeak(direct[d]) }) ||
 		slices.ContainsFunc(s.Wraps, func(w envelope.Wrap) bool { return w.NoFS }) {
 		ep.recs.Set(t, history.RecWeak+s.ID.String(), true)
 	}

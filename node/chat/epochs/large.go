@@ -60,11 +60,8 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 	if err := ep.HandOver(ctx); err != nil { // there is room for the bundles of one
 		return envelope.EpochID{}, err
 	}
-	direct, warm := ep.warm(to), map[identity.DeviceID]bool{}
-	for d := range direct {
-		warm[d] = true
-	}
-	s, err := ep.Ring.StartLarge(to, envelope.LargeOptions{EpochOptions: opts, Holders: ep.people.Rooms.Removers(opts.Group), Warm: warm})
+	direct := ep.warm(to)
+	s, err := ep.Ring.StartLarge(to, envelope.LargeOptions{EpochOptions: opts, Holders: ep.people.Rooms.Removers(opts.Group), Warm: direct})
 	if err != nil {
 		return s.ID, fmt.Errorf("chat: start epoch: %w", err)
 	}

@@ -2,6 +2,7 @@ package epochs
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"time"
@@ -90,6 +91,32 @@ func (ep *Epochs) SendControl(ctx context.Context, e envelope.EpochID, kind enve
 		return b, fmt.Errorf("chat: hand over: %w", err)
 	}
 	return b, nil
+}
+
+// SendJoint is SendControl for a joint message.
+func (ep *Epochs) SendJoint(ctx context.Context, e envelope.EpochID, kind envelope.Type, body []byte, signatures []envelope.Signature, p bundle.Precedence, life time.Duration) error {
+	s, err := ep.Ring.Signer(e, kind)
+	if err != nil {
+		return fmt.Errorf("chat: seal: %w", err)
+	}
+	var key bundle.PurgeKey // nobody purges it
+	rand.Read(key[:])
+	h, err := ep.Header(s.Tag, p, life, key, bundle.KindMessage, ep.ArchiveFlags(e))
+	if err != nil {
+		return err
+	}
+	payload, err := s.Seal(h.Raw(), body, signatures)
+	if err != nil {
+		return fmt.Errorf("chat: seal: %w", err)
+	}
+	b, err := ep.Made(h, payload, key)
+	if err != nil {
+		return err
+	}
+	if err := ep.Cfg.Agent.Submit(ctx, b.Bundle, ep.Readers(e)); err != nil {
+		return fmt.Errorf("chat: hand over: %w", err)
+	}
+	return nil
 }
 
 func (ep *Epochs) sealControl(e envelope.EpochID, kind envelope.Type, body []byte, p bundle.Precedence, life time.Duration) (SealedBundle, error) {

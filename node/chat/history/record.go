@@ -112,7 +112,8 @@ type DeviceRecord struct {
 	Got  bool              `cbor:"2,keyasint,omitempty"`
 	Read bool              `cbor:"3,keyasint,omitempty"`
 	File bool              `cbor:"4,keyasint,omitempty"`
-	User identity.UserID   `cbor:"6,keyasint,omitzero"` // in groups; without ID: nobody could seal it for the user yet
+	User identity.UserID   `cbor:"6,keyasint,omitzero"`  // in groups; without ID: nobody could seal it for the user yet
+	Lost bool              `cbor:"7,keyasint,omitempty"` // in rooms: it has asked for the message again
 }
 
 // rowPad is the step to which rows are padded, so that their length tells

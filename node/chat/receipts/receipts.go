@@ -287,6 +287,7 @@ type Receipts struct {
 	board   *epochs.Board
 	epochs  *epochs.Epochs
 	tallies *tallies
+	taken   map[bundle.ID][]int // of joint messages that wait: the signers that are done
 
 	owed   map[envelope.EpochID]owing
 	owedAt time.Duration // when they are sent, by Elapsed
@@ -301,14 +302,13 @@ type Receipts struct {
 func New(own history.Owner, below epochs.Parts) *Receipts {
 	return &Receipts{
 		Owner: own, hist: below.Hist, recs: below.Recs, board: below.Board, epochs: below.Epochs, owed: map[envelope.EpochID]owing{},
-		tallies: &tallies{Owner: own, below: below, due: map[identity.Conversation]time.Duration{}},
+		taken: map[bundle.ID][]int{}, tallies: &tallies{Owner: own, below: below, due: map[identity.Conversation]time.Duration{}},
 	}
 }
 
-// SendDue sends receipts when they have been gathered for long enough.
+// SendDue sends receipts when they have been gathered for long enough. Tallies go by SendTallies.
 func (rc *Receipts) SendDue(ctx context.Context) {
 	if len(rc.owed) > 0 && rc.Cfg.Clock.Elapsed() >= rc.owedAt {
 		rc.sendReceipts(ctx)
 	}
-	rc.tallies.sendDue(ctx)
 }

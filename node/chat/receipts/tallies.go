@@ -1,9 +1,7 @@
 package receipts
 
 import (
-	"context"
 	"errors"
-	"maps"
 	"slices"
 	"time"
 
@@ -29,6 +27,9 @@ func Patience(devices int) time.Duration {
 
 // tallyBytes is about what a tally takes on air beside its ranges, and rangeBytes what each of those adds.
 const tallyBytes, rangeBytes = 220, 4
+
+// manyRanges is with how many a tally goes at once: those of a node then still fit maxJoint.
+const manyRanges = 768
 
 // recOwed + room: an owed.
 const recOwed = "tally/"
@@ -118,7 +119,7 @@ func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, w
 	tally, _ := content.ParseTally(o.Body) // none yet, or of a later version
 	do(&tally)
 	o.Room, o.Earned = c.ID, o.Earned+earned
-	if ranges := tally.Ranges(); o.Earned >= int64(devices*(tallyBytes+ranges*rangeBytes)) || ranges > content.MaxTallied/2 {
+	if ranges := tally.Ranges(); o.Earned >= int64(devices*(tallyBytes+ranges*rangeBytes)) || ranges > manyRanges {
 		wait = 0
 	}
 	if due := (ts.Cfg.Clock.Elapsed() + max(wait, ts.Cfg.ReceiptDelay)).Milliseconds(); !begun || due < o.Due {
@@ -132,28 +133,8 @@ func (ts *tallies) change(t *history.Tx, c identity.Conversation, devices int, w
 	t.Then(func() { ts.due[c] = time.Duration(o.Due) * time.Millisecond })
 }
 
-// sendDue sends the tallies whose time has come.
-func (ts *tallies) sendDue(ctx context.Context) {
-	for _, c := range slices.Collect(maps.Keys(ts.due)) {
-		if ts.below.Hist.Closed() || ts.Cfg.Clock.Elapsed() < ts.due[c] || ts.below.Board.MayWrite() != nil {
-			continue
-		}
-		if err := ts.send(ctx, c); err != nil {
-			ts.due[c] = ts.Cfg.Clock.Elapsed() + time.Minute
-			if !history.Quiet(err) {
-				ts.Cfg.Log.Warn("chat: send a tally", "err", err)
-			}
-			continue
-		}
-		delete(ts.due, c)
-	}
-}
-
-func (ts *tallies) send(ctx context.Context, c identity.Conversation) error {
-	var o owed
-	ts.below.Recs.Read(owedName(c), &o)
-	tally, _ := content.ParseTally(o.Body)
-	tally = ts.accepted(tally)
+// byEpoch says in which epochs a tally goes.
+func (ts *tallies) byEpoch(c identity.Conversation, tally content.Tally) map[envelope.EpochID]content.Tally {
 	parts := map[envelope.EpochID]content.Tally{}
 	if e, right := ts.below.Epochs.Current(c); right {
 		parts[e] = tally
@@ -167,25 +148,7 @@ func (ts *tallies) send(ctx context.Context, c identity.Conversation) error {
 			parts[m.Epoch] = part
 		}
 	}
-	for e, part := range parts {
-		if err := ts.sendIn(ctx, c, e, part); err != nil && !errors.Is(err, epochs.ErrNoKeys) && !errors.Is(err, envelope.ErrUnknownEpoch) { // else nobody is left to be told
-			return err
-		}
-	}
-	return ts.below.Recs.PutRecord(owedName(c), nil)
-}
-
-// sendIn starts no epoch if it can be helped: all members would.
-func (ts *tallies) sendIn(ctx context.Context, c identity.Conversation, e envelope.EpochID, tally content.Tally) error {
-	ep := ts.below.Epochs
-	body, err := tally.Encode()
-	if err == nil && ep.Ring.Spent(e) {
-		e, err = ep.EpochFor(ctx, c, bundle.Priority)
-	}
-	if err == nil {
-		_, err = ep.SendControl(ctx, e, content.TypeTally, body, bundle.Priority, ts.Cfg.MaxTTL) // no later one repeats it
-	}
-	return err
+	return parts
 }
 
 // accepted leaves out what a crash has kept from becoming durable. It is noted anew when it is opened again.

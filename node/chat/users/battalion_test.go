@@ -3,6 +3,7 @@ package users
 import (
 	crand "crypto/rand"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
@@ -77,6 +79,7 @@ type day struct {
 	letters map[string]*letter
 	counted map[*node]int
 	bytes   map[string]int // of the bundles that were made, each once
+	tallies int            // bundles
 }
 
 type letter struct {
@@ -90,12 +93,13 @@ type letter struct {
 
 // TestADayOfABattalion has a room write and change while its nodes split anew at each turn.
 // ROOM_DAY=full plays 500 people on 50 nodes with 1,000 messages, and prints the figures of
-// field-tests/bench/FIGURES.md.
+// field-tests/bench/FIGURES.md. ROOM_DAY=100,10,200 plays so many.
 func TestADayOfABattalion(t *testing.T) {
 	people, nodes, messages := 30, 6, 40
 	if os.Getenv("ROOM_DAY") == "full" {
 		people, nodes, messages = 500, 50, 1000
 	}
+	fmt.Sscanf(os.Getenv("ROOM_DAY"), "%d,%d,%d", &people, &nodes, &messages) // else as above
 	synctest.Test(t, func(t *testing.T) {
 		d := &day{battalion: newBattalion(t, people, nodes), r: rand.New(rand.NewPCG(1, 12)), letters: map[string]*letter{}, counted: map[*node]int{}, bytes: map[string]int{}}
 		defer d.close()
@@ -158,19 +162,44 @@ func (d *day) write(by *device) {
 	d.count("changes") // the first text after a split needs an epoch for all
 }
 
-// count books what was made since the last call.
+// count books what was made since the last call. Tallies are booked as such.
 func (d *day) count(what string) {
 	synctest.Wait()
 	for _, n := range d.nodes {
+		var made []bundle.Bundle
 		n.change(func() {
 			for _, h := range n.held {
-				if size := len(h.b.Header.Raw()) + len(h.b.Payload); h.own && h.seq > d.counted[n] {
-					d.bytes[what] += size
+				if h.own && h.seq > d.counted[n] {
+					made = append(made, h.b)
 				}
 			}
 			d.counted[n] = n.seq
 		})
+		for _, b := range made {
+			as := what
+			if what != "founding" && d.isTally(n, b) {
+				as = "receipts"
+				d.tallies++
+			}
+			d.bytes[as] += len(b.Header.Raw()) + len(b.Payload)
+		}
 	}
+}
+
+func (d *day) isTally(n *node, b bundle.Bundle) bool {
+	err := envelope.ErrUnknownEpoch
+	for _, dev := range d.all {
+		if dev.node == n && b.Header.Kind == bundle.KindMessage && errors.Is(err, envelope.ErrUnknownEpoch) {
+			locked(d.t, dev.session(), func(s *Session) error {
+				var m *envelope.Opened
+				if m, err = s.parts.Epochs.Ring.Open(b.Header.Tag, b.Header.Raw(), b.Payload); err == nil {
+					s.parts.Epochs.Ring.Refuse(m)
+				}
+				return nil
+			})
+		}
+	}
+	return errors.Is(err, envelope.ErrJoint)
 }
 
 // meetIn lets the nodes meet in some parts, for one turn. People read a text in the turn that it comes.
@@ -200,7 +229,7 @@ func (d *day) meetIn(parts int) {
 	d.rest(time.Second)
 	d.read()
 	d.rest(4 * time.Second)
-	d.count("receipts")
+	d.count("answers")
 	d.turn++
 }
 
@@ -238,7 +267,7 @@ func (d *day) sleep(long time.Duration) {
 	time.Sleep(long) // virtual time
 	d.up()
 	d.rest(3 * time.Second)
-	d.count("receipts")
+	d.count("answers")
 }
 
 func (d *day) check() {
@@ -289,8 +318,14 @@ func (d *day) report() {
 		took, least = took+l.shown[nth-1]-l.sent+1, least+could[nth-1]-l.sent+1
 	}
 	n := len(d.letters)
-	d.t.Logf("%d texts; 95 %% have one after %.2f turns, flooding takes %.2f; founding %d B; for each text: itself %d B, receipts %d B, changes %d B",
-		n, float64(took)/float64(n), float64(least)/float64(n), d.bytes["founding"], d.bytes["texts"]/n, d.bytes["receipts"]/n, d.bytes["changes"]/n)
+	d.t.Logf("%d texts; 95 %% have one after %.2f turns, flooding takes %.2f; founding %d B; for each text: itself %d B, receipts %d B (%d bundles in all), changes %d B, what members ask and answer after them %d B",
+		n, float64(took)/float64(n), float64(least)/float64(n), d.bytes["founding"], d.bytes["texts"]/n, d.bytes["receipts"]/n, d.tallies, d.bytes["changes"]/n, d.bytes["answers"]/n)
+	if d.tallies == 0 {
+		d.t.Error("no tallies were counted")
+	}
+	if n >= 2*len(d.all) && len(d.all) >= 10*len(d.nodes) && d.bytes["receipts"] > d.bytes["texts"] { // LARGE.md says where it holds
+		d.t.Error("receipts cost more than the texts")
+	}
 	if took > least*11/10 {
 		d.t.Error("texts wait for keys or news")
 	}

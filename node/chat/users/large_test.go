@@ -110,8 +110,8 @@ func TestRemovalThroughDirectConversations(t *testing.T) {
 		}
 		q.settle()
 		q.a = q.one("B").node
-		if starts, messages := q.kinds(func() { q.do("B", q.remove("J")) }); starts != 3 || messages != 9 {
-			t.Errorf("%d starts and %d messages, want the opening, wraps for I and J, seven secrets, and news twice", starts, messages)
+		if starts, messages := q.kinds(func() { q.do("B", q.remove("J")) }); starts != 2 || messages != 3 {
+			t.Errorf("%d starts and %d messages, want wraps for I and J, a step for the seven others, and news twice", starts, messages)
 		}
 		q.settle()
 		m := q.says("I", "after")

@@ -178,15 +178,18 @@ func TestMadeUpDevicesHideNothingFromTheArchive(t *testing.T) {
 			locked(t, q.one("C").session(), func(s *Session) error {
 				ep := s.parts.Epochs
 				to, _ := ep.Recipients(q.in)
-				warm := map[identity.DeviceID]bool{}
+				warm := map[identity.DeviceID]envelope.EpochID{} // nothing is sent in it
+				some, _ := ep.Ring.Newest(ep.SealedAs(q.in))
 				for _, r := range to {
-					warm[r.Device] = r.Flags != 0
+					if r.Flags != 0 {
+						warm[r.Device] = some
+					}
 				}
 				for range 1000 {
 					var r envelope.Recipient
 					rand.Read(r.Device[:])
 					r.User = q.one("C").user.id
-					to, warm[r.Device] = append(to, r), true
+					to, warm[r.Device] = append(to, r), some
 				}
 				st := must(ep.Ring.StartLarge(to, envelope.LargeOptions{Warm: warm, EpochOptions: envelope.EpochOptions{Group: q.in,
 					Header: func(tag identity.Tag, p envelope.PurgeKey) ([]byte, error) {

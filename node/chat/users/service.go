@@ -133,6 +133,7 @@ func (s *Service) Run(ctx context.Context) error {
 			for _, u := range s.unlocked() {
 				u.tick(ctx)
 			}
+			sendTallies(ctx, s.unlocked())
 			s.refreshBanner()
 			s.flush(ctx)
 		case <-ctx.Done():

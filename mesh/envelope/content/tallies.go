@@ -1,0 +1,166 @@
+package content
+
+import (
+	"cmp"
+	"maps"
+	"math/bits"
+	"slices"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+)
+
+// The devices of one node confirm nearly the same messages. So their tallies go in one joint
+// message, which names each message once, with who has opened it, read it, and has its file.
+
+var tickKinds = [...]envelope.Type{TypeReceipt, TypeRead, TypeComplete}
+
+// A who has for each of tickKinds a bit for each signer.
+type who [len(tickKinds)]uint32
+
+type wireTallies struct {
+	Parts    []wirePart    `cbor:"1,keyasint,omitempty"`
+	Removals []wireRemoval `cbor:"2,keyasint,omitempty"`
+}
+
+type wirePart struct {
+	_                      struct{} `cbor:",toarray"`
+	Opened, Read, Complete uint32
+	Epoch, Ranges          []byte
+}
+
+type wireRemoval struct {
+	_       struct{} `cbor:",toarray"`
+	Who     uint32
+	Removal []byte
+}
+
+// Signed is what a device signs of its tally in a joint message: the body, with ranges that touch made one.
+func (t Tally) Signed() ([]byte, error) {
+	t.Ticks = joined(slices.Clone(t.Ticks))
+	return t.Encode()
+}
+
+// joined puts ticks in order, and makes one of those of a chain and of ranges that touch.
+func joined(ticks []Tick) (out []Tick) {
+	slices.SortFunc(ticks, Tick.Compare)
+	for _, m := range ticks {
+		if n := len(out) - 1; n >= 0 && out[n].Compare(m) == 0 {
+			out[n].Ranges = append(out[n].Ranges, m.Ranges...)
+		} else {
+			m.Ranges = slices.Clone(m.Ranges)
+			out = append(out, m)
+		}
+	}
+	for i, m := range out {
+		slices.SortFunc(m.Ranges, func(a, b envelope.Range) int { return cmp.Compare(a.From, b.From) })
+		rs := m.Ranges[:0]
+		for _, r := range m.Ranges {
+			if n := len(rs) - 1; n >= 0 && uint64(rs[n].To)+1 == uint64(r.From) {
+				rs[n].To = r.To
+			} else {
+				rs = append(rs, r)
+			}
+		}
+		out[i].Ranges = rs
+	}
+	return out
+}
+
+// JoinTallies makes the body of a joint message of TypeTally. The tallies are in the order of its signatures.
+func JoinTallies(tallies []Tally) ([]byte, error) {
+	if len(tallies) > envelope.MaxSigners {
+		return nil, envelope.ErrTooLarge
+	}
+	var shared, apart wireTallies
+	all := map[envelope.Ref]who{}
+	for i, t := range tallies {
+		own := map[envelope.Ref]who{}
+		t.mark(i, all)
+		t.mark(i, own)
+		apart.Parts = append(apart.Parts, partsOf(own)...)
+		if t.Removal == [8]byte{} {
+			continue
+		}
+		at := slices.IndexFunc(shared.Removals, func(r wireRemoval) bool { return [8]byte(r.Removal) == t.Removal })
+		if at < 0 {
+			at, shared.Removals = len(shared.Removals), append(shared.Removals, wireRemoval{Removal: t.Removal[:]})
+		}
+		shared.Removals[at].Who |= 1 << i
+	}
+	shared.Parts, apart.Removals = partsOf(all), shared.Removals
+	body, err := identity.Marshal(shared)
+	if other, failed := identity.Marshal(apart); failed == nil && len(other) < len(body) { // they have little in common
+		return other, nil
+	}
+	return body, err
+}
+
+func (t Tally) mark(signer int, marks map[envelope.Ref]who) {
+	for _, m := range t.Ticks {
+		kind := slices.Index(tickKinds[:], m.Kind)
+		for _, r := range m.Ranges {
+			for n := uint64(r.From); n <= uint64(r.To) && kind >= 0; n++ {
+				at := envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: uint32(n)}
+				w := marks[at]
+				w[kind] |= 1 << signer
+				marks[at] = w
+			}
+		}
+	}
+}
+
+func partsOf(marks map[envelope.Ref]who) (parts []wirePart) {
+	by := map[who][]Tick{}
+	for at, w := range marks {
+		by[w] = append(by[w], Tick{TypeReceipt, envelope.ChainRanges{Epoch: at.Epoch, Slot: at.Slot, Ranges: []envelope.Range{{From: at.Index, To: at.Index}}}})
+	}
+	for _, w := range slices.SortedFunc(maps.Keys(by), func(a, b who) int { return slices.Compare(a[:], b[:]) }) {
+		lists, _ := listsOf(joined(by[w])) // they are in order
+		for _, l := range lists {
+			parts = append(parts, wirePart{Opened: w[0], Read: w[1], Complete: w[2], Epoch: l.Epoch, Ranges: l.Ranges})
+		}
+	}
+	return parts
+}
+
+// SplitTallies reads the body of a joint message of TypeTally, and returns what each signer must have signed.
+func SplitTallies(body []byte, signers int) ([][]byte, error) {
+	var w wireTallies
+	if identity.UnmarshalOpen(body, &w) != nil || signers > envelope.MaxSigners {
+		return nil, malformed("tallies")
+	}
+	tallies, left := make([]Tally, signers), MaxTallied
+	for _, p := range w.Parts {
+		ticks, ok := wireTicks{Epoch: p.Epoch, Ranges: p.Ranges}.ticks(&left)
+		if !ok || bits.Len32(p.Opened|p.Read|p.Complete) > signers {
+			return nil, malformed("tallies: ranges")
+		}
+		for kind, mask := range (who{p.Opened, p.Read, p.Complete}) {
+			for ; mask != 0; mask &= mask - 1 {
+				t := &tallies[bits.TrailingZeros32(mask)]
+				for _, m := range ticks {
+					t.Ticks = append(t.Ticks, Tick{tickKinds[kind], m.ChainRanges})
+				}
+			}
+		}
+	}
+	var told uint32
+	for _, r := range w.Removals {
+		if len(r.Removal) != 8 || bits.Len32(r.Who) > signers || r.Who&told != 0 {
+			return nil, malformed("tallies: removal")
+		}
+		told |= r.Who
+		for mask := r.Who; mask != 0; mask &= mask - 1 {
+			tallies[bits.TrailingZeros32(mask)].Removal = [8]byte(r.Removal)
+		}
+	}
+	said := make([][]byte, signers)
+	for i, t := range tallies {
+		var err error
+		if said[i], err = t.Signed(); err != nil {
+			return nil, malformed("tallies: too many ranges, or one twice")
+		}
+	}
+	return said, nil
+}
