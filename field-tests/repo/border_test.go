@@ -68,6 +68,7 @@ var rows = [][]string{
 	{"node/chat/epochs"},
 	{"node/chat/rooms", "node/chat/receipts"},
 	{"node/chat/talk", "node/chat/items"},
+	{"node/chat/changes"},
 	{"node/chat/delivery"},
 	{"node/chat/users"},
 	{"node/home"},

@@ -44,7 +44,7 @@ func (f fileRoutes) add(m *router) {
 // in the query. With upload, the file has come before.
 func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) error {
 	defer f.sessions.transfer(ses)()
-	q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s", "upload", "size")
+	q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "upload", "size")
 	if err != nil {
 		return err
 	}
@@ -85,6 +85,9 @@ func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) e
 	}
 	d := chat.FileDraft{
 		Once: once, To: to, Name: q["name"], MediaType: mediaType(r), Precedence: prec, TTL: ttl, Burn: time.Duration(burn) * time.Second,
+	}
+	if d.Whole = q["whole"] == "1"; !d.Whole && q["whole"] != "" {
+		return badRequest("whole must be 1")
 	}
 	var report *folder.Report
 	if d.MediaType == folder.MediaType && d.Name != "" {

@@ -273,7 +273,7 @@ func messageView(m chat.Message) wire.Message {
 		v.Text = &m.Text
 	}
 	if f := m.File; f != nil {
-		v.File = &wire.File{Name: f.Name, Size: f.Size, MediaType: f.MediaType, Have: f.Have, Total: f.Total, Complete: f.Complete}
+		v.File = &wire.File{Name: f.Name, Size: f.Size, MediaType: f.MediaType, Have: f.Have, Total: f.Total, Complete: f.Complete, Changes: f.Changes}
 	}
 	if l := m.Location; l != nil {
 		v.Location = locationView(l, m.Sent)

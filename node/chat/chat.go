@@ -154,6 +154,7 @@ type File struct {
 	Have      uint64 // sealed bytes that are here and verified
 	Total     uint64 // sealed bytes in all
 	Complete  bool   // all of it is here and was checked to the last byte
+	Changes   uint64 // sealed bytes that travel if only changes do, else 0
 }
 
 // A Location is a shared position.
@@ -241,6 +242,7 @@ type FileDraft struct {
 	TTL        time.Duration
 	Burn       time.Duration // as in Draft
 	Once       string        // as in Draft
+	Whole      bool          // never only its changes
 }
 
 // A LocationDraft is a position to be sent.

@@ -42,6 +42,7 @@ func (a *app) fileSendCmd() *cobra.Command {
 	var f sendFlags
 	var burn burnFlag
 	var name string
+	var whole bool
 	c := &cobra.Command{
 		Use:   "send TO PATH",
 		Short: "Send a file or a folder to a user",
@@ -49,21 +50,25 @@ func (a *app) fileSendCmd() *cobra.Command {
 for PATH standard input is sent; --name is then needed.
 
 A folder goes as one message, with its names, times and links. Links that lead
-out of it, pipes and devices are left out, and named.`,
+out of it, pipes and devices are left out, and named.
+
+If all readers have an earlier version that you sent under the same name in the
+same conversation, only the changes go. Who lacks it after all asks for the whole.`,
 		Example:     "  outrider file send bravo map.pdf\n  outrider file send bravo maps/\n  tar c maps | outrider file send bravo - --name maps.tar",
 		Args:        cobra.ExactArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.sendFile(cmd.Context(), args[0], args[1], name, f, burn)
+			return a.sendFile(cmd.Context(), args[0], args[1], name, whole, f, burn)
 		},
 	}
 	f.add(c)
 	burn.add(c)
 	c.Flags().StringVar(&name, "name", "", "the name the recipient sees (default: that of the file)")
+	c.Flags().BoolVar(&whole, "whole", false, "send all of it, even if the readers have an earlier version")
 	return c
 }
 
-func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, burn burnFlag) error {
+func (a *app) sendFile(ctx context.Context, to, path, name string, whole bool, f sendFlags, burn burnFlag) error {
 	precedence, ttl, err := f.parse()
 	if err != nil {
 		return err
@@ -95,6 +100,9 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 	}
 	if ttl > 0 {
 		q.Set("ttl_s", strconv.FormatInt(ttl, 10))
+	}
+	if whole {
+		q.Set("whole", "1")
 	}
 	if burnS > 0 {
 		q.Set("burn_s", strconv.FormatInt(burnS, 10))
@@ -128,6 +136,9 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 		if src.plan != nil {
 			a.printf("%s\n", folderText(src.plan.Report))
 			a.showOddEntries(src.plan.Report)
+		}
+		if m.File != nil && m.File.Changes > 0 {
+			a.printf("only what has changed goes: %s of %s\n", bytesText(int64(m.File.Changes)), bytesText(int64(m.File.Size)))
 		}
 		a.cut(m, f)
 		a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })

@@ -16,16 +16,27 @@ type File struct {
 	Name string // as the sender wrote it; see SafeName
 	Type string // media type, as the sender says
 	Seal fileseal.Seal
+
+	Changes *Changes `json:",omitempty"` // nil: the leaves are the file
 }
 
 const (
 	maxMediaType = 127 // bytes
 
-	packZstd = 1 // packing of a file: one zstd frame
+	packZstd    = 1 // packing of a file: one zstd frame
+	packChanges = 8 // added to that: changes. So who does not know them takes them for no file
 )
 
 // SafeName is the name under which the file may be stored here.
 func (f File) SafeName() string { return SafeName(f.Name) }
+
+// Size is the bytes of the file itself, also where only its changes travel.
+func (f File) Size() uint64 {
+	if f.Changes != nil {
+		return f.Changes.Size
+	}
+	return f.Seal.Size
+}
 
 type wireFile struct {
 	Name   string `cbor:"1,keyasint"`
@@ -36,6 +47,8 @@ type wireFile struct {
 	Key    []byte `cbor:"6,keyasint"`
 	Stream uint64 `cbor:"7,keyasint,omitempty"` // absent: Size
 	Packed uint64 `cbor:"8,keyasint,omitempty"` // 1: zstd
+
+	Changes *wireChanges `cbor:"9,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -53,6 +66,9 @@ func (f File) Encode() ([]byte, error) {
 	if f.Seal.Packed {
 		w.Stream, w.Packed = f.Seal.Stream, packZstd
 	}
+	if c := f.Changes; c != nil {
+		w.Packed, w.Changes = w.Packed|packChanges, &wireChanges{Base: c.Base, Size: c.Size, Whole: c.Whole[:]}
+	}
 	return identity.Marshal(w)
 }
 
@@ -63,13 +79,19 @@ func ParseFile(body []byte) (File, error) {
 		len(w.Root) != blob.HashSize || len(w.Key) != 32 {
 		return File{}, malformed("file")
 	}
-	if w.Packed > packZstd {
+	if w.Packed&^(packZstd|packChanges) != 0 {
 		return File{}, fmt.Errorf("envelope: file packed by method %d: %w", w.Packed, envelope.ErrUnsupported)
 	}
 	f := File{Name: w.Name, Type: w.Type, Seal: fileseal.Seal{
 		Blob: blob.Descriptor{Root: blob.Root(w.Root), Length: w.Length},
-		Key:  fileseal.Key(w.Key), Size: w.Size, Stream: w.Stream, Packed: w.Packed == packZstd,
+		Key:  fileseal.Key(w.Key), Size: w.Size, Stream: w.Stream, Packed: w.Packed&packZstd != 0,
 	}}
+	if w.Packed&packChanges != 0 {
+		var err error
+		if f.Changes, err = w.Changes.parse(); err != nil {
+			return File{}, err
+		}
+	}
 	if !f.Seal.Packed {
 		if w.Stream != 0 {
 			return File{}, malformed("file: stream without packing")

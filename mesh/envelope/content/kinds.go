@@ -38,6 +38,8 @@ const (
 	TypeStart               = envelope.TypeStart // see envelope.Keyring.OpenStart
 	TypeTally envelope.Type = 21                 // Tally: receipts of a large room
 
+	TypeWhole envelope.Type = 26 // Whole; who understands it understands a File with Changes
+
 	// KindNotes has no body. It says that messages are taken in an epoch of one user's devices alone.
 	KindNotes envelope.Type = 22
 )
@@ -50,6 +52,7 @@ var Understood = identity.KindsOf(
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes),
+	uint64(TypeWhole),
 )
 
 // maxSeconds is the longest span that a body can name, in seconds.

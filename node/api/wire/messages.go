@@ -77,6 +77,7 @@ type File struct {
 	Have      uint64 `json:"have"`
 	Total     uint64 `json:"total"`
 	Complete  bool   `json:"complete"`
+	Changes   uint64 `json:"changes,omitempty"` // sealed bytes that travel, if only changes do
 }
 
 // A Location is a position that was shared.

@@ -13,6 +13,7 @@ import (
 	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/changes"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/receipts"
@@ -82,6 +83,7 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 	if r.File == nil {
 		return
 	}
+	fs.changes.Drop(t, r)
 	root, msg := r.File.Root, r.Msg
 	delete(fs.blobs, root)
 	t.Add(chat.DeleteKV{Bucket: chat.BucketPin, Key: PinKey(root, msg)}, fs.hist.DropName(history.NameRoot, root[:]))
@@ -140,6 +142,10 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 	r, err := fs.hist.Get(id)
 	if err != nil || r.File == nil || fs.checking[id] || r.Out && !r.Synced || fs.rules.Withheld(r) != "" {
 		return // what is withheld is not opened, and its author not told that it is here
+	}
+	if r.File.Unbuilt() && r.Arch == nil {
+		fs.changes.Build(r)
+		return
 	}
 	if have, total, err := fs.Cfg.Blobs.Progress(r.File.Root); err != nil || have < total {
 		return
@@ -274,7 +280,7 @@ func (fs *Files) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io
 
 // FileView describes a file as it is now.
 func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
-	f, err := content.ParseFile(r.File.Body)
+	f, err := content.ParseFile(r.File.Readable())
 	if err != nil {
 		return chat.File{}, f
 	}
@@ -282,9 +288,9 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 	if v.MediaType == "" {
 		v.MediaType = "application/octet-stream"
 	}
-	have, total, err := fs.Cfg.Blobs.Progress(r.File.Root)
+	have, total, err := fs.Cfg.Blobs.Progress(f.Seal.Blob.Root)
 	switch {
-	case err != nil:
+	case err != nil, r.File.Lacks:
 	case have >= total:
 		v.Have = v.Total
 	default:
@@ -293,7 +299,7 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 	if v.Complete && v.Have < v.Total {
 		v.Complete = false // leaves were lost since: the disk was changed under us
 	}
-	return v, f
+	return changes.View(v, r), f
 }
 
 // Files has the content of messages with files: pinned, checked, opened.
@@ -308,6 +314,7 @@ type Files struct {
 	screens   *screens
 	receipts  *receipts.Receipts
 	lifetimes *Lifetimes
+	changes   *changes.Changes
 
 	blobs    map[[32]byte]bundle.ID                                    // blob bundles that arrived, by root
 	checking map[chat.MessageID]bool                                   // files that are being checked

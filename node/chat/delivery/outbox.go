@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/changes"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/rooms"
@@ -73,6 +74,7 @@ type outbox struct {
 	rooms       *rooms.Rooms
 	remarks     *talk.Remarks
 	marks       *talk.Marks
+	changes     *changes.Changes
 }
 
 // Send is the way of every new message: row first, durable as queued; then
@@ -243,6 +245,9 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	case errors.Is(err, envelope.ErrFull):
 		return false, ob.setState(ctx, r, chat.StateFailed, history.FailNoRoom)
 	case err != nil:
+		return false, err
+	}
+	if err := ob.changes.Fit(ctx, r, epoch); err != nil {
 		return false, err
 	}
 	inner, err := r.Inner()

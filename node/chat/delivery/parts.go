@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/changes"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/items"
@@ -30,6 +31,7 @@ type Parts struct {
 	Undelivered *undelivered
 	Receipts    *receipts.Receipts
 	Files       *Files
+	Changes     *changes.Changes
 	Lifetimes   *Lifetimes
 	Outbox      *outbox
 	Progress    *progress
@@ -96,7 +98,11 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	}
 	rows = talk.Rows{Show: u.Screens.Changed, Tell: u.Screens.Tell, Erase: u.Lifetimes.erase, Recall: u.Outbox.Recall}
 	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Inbox.holds = held.withoutHeld, u.Marks.OwnEpoch, held
-	u.Files.lifetimes = u.Lifetimes
+	u.Changes = changes.New(own, below, changes.Around{
+		Write: u.Files.WriteFile, Pin: u.Files.PinOp, Unpin: u.Files.dropFile, Check: u.Files.CheckFile, Checked: u.Files.NoteChecked,
+		Withheld: u.Rules.Withheld, Reseal: u.Outbox.reseal, Run: jobs.run,
+	})
+	u.Files.lifetimes, u.Files.changes, u.Outbox.changes = u.Lifetimes, u.Changes, u.Changes
 	u.Copies.lostRows = u.LostRows
 	u.Items = newShelf(own, &u)
 	return u

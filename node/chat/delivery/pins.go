@@ -45,7 +45,8 @@ func (p *Pins) All() (ids []chat.MessageID) {
 	for _, msgs := range p.By {
 		ids = append(ids, msgs...)
 	}
-	return ids
+	slices.SortFunc(ids, func(a, b chat.MessageID) int { return slices.Compare(a[:], b[:]) })
+	return slices.Compact(ids) // one may need changes and the whole
 }
 
 // Of lists the blobs that a message needs.

@@ -78,7 +78,7 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	if r.Kind == chat.KindRoom && len(ob.addressees(r)) == 0 {
 		return nil // nobody is left to seal it for, and the sealing there is may still arrive
 	}
-	old, oldBlob, sole := *r.Sealed, r.Blob(), r.Sole
+	old, oldBlob, sole, changes := *r.Sealed, r.Blob(), r.Sole, r.File.IsChanges()
 	r.Past = append([]history.SealedRecord{old}, r.Past[:min(len(r.Past), maxPast-1)]...)
 	r.Sealed, r.Doubt = nil, nil
 	t := ob.hist.Begin()
@@ -99,9 +99,9 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	}
 	if sole && r.Taken() {
 		ob.PurgeOwn(ctx, old)
-		if oldBlob != nil {
-			ob.PurgeOwn(ctx, *oldBlob)
-		}
+	}
+	if (sole || changes) && r.Taken() && oldBlob != nil { // the whole has taken the place of changes
+		ob.PurgeOwn(ctx, *oldBlob)
 	}
 	ob.screens.Changed(r)
 	return nil

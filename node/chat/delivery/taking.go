@@ -100,6 +100,8 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return ib.takeRecall(o, m)
 	case t == content.TypeNeedRekey:
 		return ib.takeNeedRekey(o, m)
+	case t == content.TypeWhole:
+		return ib.files.changes.TakeAsk(o.T, m)
 	case t == content.TypeCall:
 		return ib.takeCall(o, b, m)
 	case t == content.TypeRoom:
@@ -203,6 +205,9 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 	if err != nil {
 		return err
 	}
+	if err := ib.files.changes.Admit(r, m.Epoch); err != nil {
+		return err
+	}
 	r.Late = late && !r.Out
 	if ib.recalledBefore(m) || ib.marks.Deleted(r.To(), r.Name()) {
 		return nil
@@ -212,7 +217,11 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 		return err
 	}
 	i := slices.IndexFunc(o.visible, func(o *history.Record) bool { return o.From == r.From && o.SentMS == r.SentMS && r.Repeats(o) })
-	if i >= 0 || old != nil && r.Repeats(old) {
+	if i >= 0 {
+		old = o.visible[i]
+	}
+	if old != nil && r.Repeats(old) {
+		ib.files.changes.Again(o.T, old, r, i < 0)
 		return nil // sealed again for somebody else, or delivered twice
 	}
 	if ended, err := ib.lifetimes.hasEnded(r); ended || err != nil {

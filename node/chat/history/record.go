@@ -91,6 +91,13 @@ type FileRecord struct {
 	Bad     bool          `cbor:"4,keyasint,omitempty"` // complete here and not what was announced
 	Blob    *SealedRecord `cbor:"5,keyasint,omitempty"` // outgoing: the blob bundle
 	Arrived bool          `cbor:"6,keyasint,omitempty"` // outgoing: the recipient has all of it
+
+	// Of a file that travels as changes: see package changes.
+	Of        blob.Root      `cbor:"20,keyasint,omitzero"`  // the sender's root of the whole
+	Whole     []byte         `cbor:"21,keyasint,omitempty"` // content.File of the whole as it lies here
+	WholeRoot blob.Root      `cbor:"22,keyasint,omitzero"`  // of that
+	Lacks     bool           `cbor:"23,keyasint,omitempty"` // they were of no use, and the whole is asked for
+	Before    chat.MessageID `cbor:"24,keyasint,omitzero"`  // outgoing: the last file of its name in the conversation
 }
 
 // SealedRecord names a bundle made from a message.

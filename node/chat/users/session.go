@@ -68,6 +68,12 @@ func (s *Service) assemble(own history.Owner, vault chat.Vault) *Session {
 		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks,
 	}
 	u.parts.Screens.View, u.parts.Files.Checked = u.views.view, u.fileChecked
+	u.parts.Changes.Locked = func(do func()) {
+		if u.enter() == nil {
+			defer u.mu.Unlock()
+			do()
+		}
+	}
 	u.index = &index{Index: search.New(&s.words), stamps: u.parts.Stamps}
 	u.views.index, u.parts.Hist.Watch, u.parts.Screens.Row = u.index, u.index, u.views.rowAfter
 	return u
@@ -207,7 +213,7 @@ func (s *Session) minute(ctx context.Context) {
 	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Inbox.ForgetRecalls(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
-	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed)
+	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
 }
 
 // rosterChanged sends what waited for keys and opens what waited for

@@ -132,6 +132,7 @@ func postFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Addr
 	if err != nil {
 		return chat.Message{}, err
 	}
+	file := s.parts.Changes.Prepare(ctx, d, body, root)
 	by, err := act()
 	var m chat.Message
 	if err == nil {
@@ -139,13 +140,15 @@ func postFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Addr
 			if err := s.parts.Rules.MayShare(chat.TypeFile); err != nil {
 				return err // the policy came while the file was read
 			}
-			r.Type, r.Burn, r.File = chat.TypeFile, int64(d.Burn/time.Second), &history.FileRecord{Body: body, Root: root, Done: true}
+			r.Type, r.Burn, r.File = chat.TypeFile, int64(d.Burn/time.Second), file
+			s.parts.Changes.Keep(t, r)
 			s.parts.Files.PinOp(t, r)
 			return nil
 		})
 	}
 	if !s.svc.pins.Pinned(root) { // refused, or the same act was faster on another connection
-		err = errors.Join(err, s.Cfg.Blobs.Drop(context.WithoutCancel(ctx), root))
+		ctx = context.WithoutCancel(ctx)
+		err = errors.Join(err, s.Cfg.Blobs.Drop(ctx, root), s.Cfg.Blobs.Drop(ctx, file.Root))
 	}
 	return m, err
 }

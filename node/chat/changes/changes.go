@@ -1,0 +1,105 @@
+// Package changes sends, of a file that went to the same conversation before, only what
+// differs. The sender keeps the whole beside the changes, and gives it to all readers
+// when one cannot use them. A reader builds the whole and keeps it as a blob of its own,
+// so no version needs an earlier one to stay. mesh/envelope/FOLDERS.md has the format.
+package changes
+
+import (
+	"context"
+	"io"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/envelope/content"
+	"outrider/node/chat"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+)
+
+// Around is what the rest of a session does for changes.
+type Around struct {
+	// Write seals a file into the store. It needs no lock.
+	Write func(ctx context.Context, d chat.FileDraft, r io.Reader) (body []byte, root blob.Root, err error)
+	// Pin and Unpin keep the leaves of a row's Root, and let them go.
+	Pin, Unpin func(t *history.Tx, r *history.Record)
+	// Check looks whether a file is complete, and Checked notes that it is.
+	Check   func(id chat.MessageID)
+	Checked func(ctx context.Context, id chat.MessageID, fault error)
+	// Withheld names the group whose policy keeps a row from its user.
+	Withheld func(r *history.Record) string
+	// Reseal sends a message anew.
+	Reseal func(ctx context.Context, r *history.Record) error
+	// Run does work beside the session; false if it cannot now.
+	Run func(do func(ctx context.Context)) bool
+}
+
+// Changes are one user's. All methods but Prepare need the session's lock.
+type Changes struct {
+	history.Owner
+	hist   *history.History
+	recs   *history.Records
+	epochs *epochs.Epochs
+	around Around
+
+	building map[chat.MessageID]bool
+	// Locked does something under the session's lock, unless the user is locked.
+	Locked func(do func())
+}
+
+// New makes the changes of a session.
+func New(own history.Owner, below epochs.Parts, around Around) *Changes {
+	return &Changes{Owner: own, hist: below.Hist, recs: below.Recs, epochs: below.Epochs, around: around, building: map[chat.MessageID]bool{}}
+}
+
+// earlier returns the version that changes of r refer to, if they may: a file that the same
+// device sent to the same conversation, and that the user could open now.
+func (c *Changes) earlier(r *history.Record, sent uint64) (*history.Record, content.File) {
+	b, err := c.hist.Known(r.From, sent)
+	if err != nil || b == nil || b.To() != r.To() || !c.usable(b) {
+		return nil, content.File{}
+	}
+	f, err := content.ParseFile(b.File.Readable())
+	if err != nil || f.Changes != nil {
+		return nil, content.File{}
+	}
+	return b, f
+}
+
+func (c *Changes) usable(b *history.Record) bool {
+	return b.Type == chat.TypeFile && b.File != nil && b.File.Done && b.Burn == 0 && c.Elapsed() < b.Over() && c.around.Withheld(b) == ""
+}
+
+// View adds to the description of a row's file what its changes mean.
+func View(v chat.File, r *history.Record) chat.File {
+	if !r.File.IsChanges() || r.Arch != nil {
+		return v
+	}
+	f, _ := content.ParseFile(r.File.Body) // it was parsed when it came
+	if v.Size = f.Size(); r.File.Lacks {
+		v.Total = v.Size // about that much is to come
+	} else {
+		v.Changes = f.Seal.Blob.Length
+	}
+	return v
+}
+
+// holding is a row as Pin and Unpin need it, for one of its blobs.
+func holding(r *history.Record, root blob.Root) *history.Record {
+	return &history.Record{Msg: r.Msg, File: &history.FileRecord{Root: root}}
+}
+
+// Drop adds to a tx the end of what was kept here for a row with a file.
+func (c *Changes) Drop(t *history.Tx, r *history.Record) {
+	if r.File.Whole != nil {
+		c.around.Unpin(t, holding(r, r.File.WholeRoot))
+	}
+	if r.File.Lacks {
+		c.recs.Set(t, askName(r.Msg), nil)
+	}
+	if !r.Out || r.Synced || r.Type != chat.TypeFile {
+		return
+	}
+	name := c.versionName(r.To(), r.File.Body)
+	if newest, _ := c.hist.FindOrNil(history.NameVersion, name...); newest != nil && newest.Msg == r.Msg {
+		t.Add(c.hist.DropName(history.NameVersion, name...))
+	}
+}

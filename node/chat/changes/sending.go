@@ -1,0 +1,153 @@
+package changes
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+)
+
+const (
+	// leastSize is the smallest sealed file that is worth comparing, bytes.
+	leastSize = 32 << 10
+	// maxBack is how many versions are looked through for one that all readers have.
+	maxBack = 8
+)
+
+// versionName names the files of one name in a conversation.
+func (c *Changes) versionName(to identity.Conversation, body []byte) [][]byte {
+	f, _ := content.ParseFile(body) // it is our own
+	conv := c.hist.ConvOf(to)
+	return [][]byte{conv[:], []byte(f.Name)}
+}
+
+// Prepare makes the record of a file that was just sealed, with its changes in the place
+// of the whole if that saves a quarter. It takes the lock itself, and reads without it.
+// Unless the record is kept, the caller drops the blobs of root and of the record's Root.
+func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, root blob.Root) *history.FileRecord {
+	plain := &history.FileRecord{Body: body, Root: root, Done: true}
+	whole, err := content.ParseFile(body)
+	if err != nil || d.Whole || d.Burn > 0 || whole.Seal.Blob.Length < leastSize || d.To == identity.With(c.User) {
+		return plain
+	}
+	var base *history.Record
+	var before content.File
+	c.Locked(func() { base, before = c.choose(d, body) })
+	if base == nil || before.Seal.Size < whole.Seal.Size/4 {
+		return plain
+	}
+	f, err := c.seal(ctx, whole, func(w io.Writer) error {
+		return diff(w, c.stored(ctx, before).version(), c.stored(ctx, whole).version())
+	})
+	if err != nil {
+		if !errors.Is(err, errTooMuch) && ctx.Err() == nil {
+			c.Cfg.Log.Info("chat: a file goes whole, as its changes could not be made", "err", err)
+		}
+		return plain
+	}
+	f.Changes = &content.Changes{Base: uint64(base.SentMS), Size: whole.Seal.Size, Whole: root}
+	changed, err := f.Encode()
+	if err != nil || f.Seal.Blob.Length > whole.Seal.Blob.Length/4*3 {
+		c.forget(ctx, f.Seal.Blob.Root)
+		return plain
+	}
+	return &history.FileRecord{Body: changed, Root: f.Seal.Blob.Root, Done: true, Of: root, Whole: body, WholeRoot: root}
+}
+
+// choose finds the newest version that all its readers have, and will keep for half the
+// time that the new one may be under way.
+func (c *Changes) choose(d chat.FileDraft, body []byte) (*history.Record, content.File) {
+	life := int64(min(cmp.Or(d.TTL, c.Cfg.MaxTTL), c.Cfg.MaxTTL) / time.Second)
+	b, _ := c.hist.FindOrNil(history.NameVersion, c.versionName(d.To, body)...)
+	for range maxBack {
+		if b == nil || b.File == nil {
+			break
+		}
+		if b.Settled() && b.Sealed != nil && c.epochs.ArchiveFlags(b.Sealed.Epoch) == 0 && b.Ends-c.Elapsed() >= min(life, b.TTL)/2 && c.understood(b) {
+			return c.earlier(b, uint64(b.SentMS))
+		}
+		b, _ = c.hist.Get(b.File.Before)
+	}
+	return nil, content.File{}
+}
+
+// understood spares the comparing for a reader of an earlier release. Fit decides.
+func (c *Changes) understood(b *history.Record) bool {
+	return b.Kind != identity.Direct || c.Cfg.Roster.Understands(b.In, uint64(content.TypeWhole))
+}
+
+// Keep adds to the tx of a new own file what lets a later version find it.
+func (c *Changes) Keep(t *history.Tx, r *history.Record) {
+	name := c.versionName(r.To(), r.File.Body)
+	if newest, _ := c.hist.FindOrNil(history.NameVersion, name...); newest != nil {
+		r.File.Before = newest.Msg
+	}
+	t.Add(c.hist.NameOp(r.Msg, history.NameVersion, name...))
+	if r.File.Whole != nil {
+		c.around.Pin(t, holding(r, r.File.WholeRoot))
+	}
+}
+
+// Fit puts the whole in the place of changes, unless every reader of the epoch has said
+// that it has the earlier version. A message that is sealed again is whole: somebody
+// has lost something, or is new.
+func (c *Changes) Fit(ctx context.Context, r *history.Record, epoch envelope.EpochID) error {
+	if !r.File.IsChanges() || len(r.Past) == 0 && r.Burn == 0 && c.allHave(r, epoch) {
+		return nil
+	}
+	t := c.hist.Begin()
+	c.around.Unpin(t, holding(r, r.File.Root))
+	r.File = &history.FileRecord{Body: r.File.Whole, Root: r.File.WholeRoot, Done: true, Before: r.File.Before}
+	c.around.Pin(t, r)
+	t.Add(c.hist.NameOps(r)...)
+	c.hist.Change(t, r)
+	return c.hist.Commit(ctx, t)
+}
+
+func (c *Changes) allHave(r *history.Record, epoch envelope.EpochID) bool {
+	f, err := content.ParseFile(r.File.Body)
+	if err != nil {
+		return false
+	}
+	b, _ := c.earlier(r, f.Changes.Base)
+	info, ok := c.epochs.Ring.Info(epoch)
+	if b == nil || !ok || !b.Settled() {
+		return false
+	}
+	has := map[identity.DeviceID]bool{c.Device: true}
+	for _, d := range b.Devices {
+		has[d.ID] = true
+	}
+	return !slices.ContainsFunc(info.Members, func(m envelope.Member) bool {
+		return !has[m.Device] || m.Device != c.Device && !c.Cfg.Roster.Understands(m.User, uint64(content.TypeWhole))
+	})
+}
+
+// TakeAsk gives the whole of a file that went as changes, when one of its readers asks.
+// After that it is no changes any more, so a message is given once.
+func (c *Changes) TakeAsk(t *history.Tx, m *envelope.Opened) error {
+	ask, err := content.ParseWhole(m.Inner.Body)
+	if err != nil || ask.Device != c.Device {
+		return err
+	}
+	t.Finally(func(ctx context.Context) {
+		r, err := c.hist.Known(c.Device, ask.Sent)
+		if err == nil && r != nil && r.File.IsChanges() && r.Sealed != nil && !r.Settled() && c.Elapsed() < r.Ends &&
+			slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.ID == m.Device }) {
+			err = c.around.Reseal(ctx, r)
+		}
+		if err != nil && !history.Quiet(err) {
+			c.Cfg.Log.Warn("chat: give the whole of a file", "err", err) // the reader asks again
+		}
+	})
+	return nil
+}
