@@ -76,6 +76,7 @@ type ConfigState struct {
 	NoReadReceipts  bool
 	NoATAK          bool
 	NoPreviews      bool
+	KeepDays        uint16
 	Members         []Reader // empty for the group "default"
 	Seen            uint64   // the highest sequence that was seen; above Sequence another source holds it back
 	Conflict        bool     // one number, two contents
@@ -97,6 +98,7 @@ type NewConfig struct {
 	ReadReceipts    *bool
 	ATAK            *bool
 	Previews        *bool
+	KeepDays        *uint16
 	Compliance      *string       // name or id of the reader, "" for none
 	TTL             time.Duration // for which it may be applied; 0: 7 days, a day with a reader; pushed: no end
 	MaxAge          time.Duration // 0: none
@@ -155,7 +157,7 @@ func configView(c ConfigState) wire.Config {
 	out := wire.Config{
 		Group: c.Group, Sequence: c.Sequence, Source: c.Source, Issued: wire.At(c.Issued), Expires: wire.At(c.Expires), PastDays: c.PastDays, Files: c.Files, Location: c.Location,
 		Seen: c.Seen, Conflict: c.Conflict, Unverified: c.Unverified, Later: c.Later, Members: configUserViews(c.Members),
-		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms, Clear: c.Clear,
+		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, KeepDays: c.KeepDays, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms, Clear: c.Clear,
 	}
 	if !c.Compliance.IsZero() {
 		out.Compliance, out.Reader = c.Compliance.String(), c.ComplianceName
@@ -274,7 +276,7 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 	}
 	out, err := c.configs.IssueConfig(r.Context(), NewConfig{
 		Group: in.Group, Members: in.Members, Files: in.Files, Location: in.Location, Compliance: in.Compliance,
-		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear,
+		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, KeepDays: in.KeepDays, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear,
 		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
 		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
 		Add: in.Add, Remove: in.Remove, Back: in.Back, DryRun: in.DryRun,

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/drawers"
 	"outrider/node/api/objects"
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
@@ -40,6 +41,9 @@ func NewHub() *Hub {
 func (h *Hub) Update(user identity.UserID, u chat.Update) {
 	if o, is := objects.Changed(u); is {
 		h.one(user, string(chat.UpdateItem), o)
+	}
+	if drawers.Changed(u) {
+		h.about(user, u.Item.In, "drawer", wire.RoomChanged{In: u.Item.In.String()})
 	}
 	switch u.Kind {
 	case chat.UpdateBanner:

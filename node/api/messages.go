@@ -48,6 +48,7 @@ func (c messageRoutes) add(m *router) {
 	m.user("GET /v1/failures", c.failures)
 	talkRoutes(m)
 	objectRoutes(m)
+	drawerRoutes(m)
 }
 
 func (messageRoutes) conversations(w http.ResponseWriter, r *http.Request, ses *session) error {

@@ -6,14 +6,16 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/drawers"
 	"outrider/node/api/find"
 	"outrider/node/api/talk"
 )
 
-// talkRoutes binds the calls of packages talk and find.
+// talkRoutes binds the calls of packages talk, find and drawers.
 func talkRoutes(m *router) {
 	calls := talk.Calls()
 	maps.Copy(calls, find.Calls())
+	maps.Copy(calls, drawers.Calls())
 	for pattern, call := range calls {
 		m.user(pattern, func(w http.ResponseWriter, r *http.Request, ses *session) error {
 			out, err := call(talkRequest(w, r, ses, m.timeouts.Progress))

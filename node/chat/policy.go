@@ -26,6 +26,8 @@ type Policy struct {
 	NoReadReceipts string
 	// NoATAK: the user has no TAK client, and is on the map of none.
 	NoATAK string
+	// KeepDays is for how long after saving the user's drawers keep an entry at most; 0: no limit.
+	KeepDays int
 }
 
 // UnknownGroup is the name of no group.
@@ -56,7 +58,7 @@ type Policies interface {
 // Forbids returns the group that forbids a type of content, or "".
 func (p Policy) Forbids(t Type) string {
 	switch t {
-	case TypeFile:
+	case TypeFile, TypeSaved:
 		return p.NoFiles
 	case TypeLocation, TypeItem: // items say where things are
 		return p.NoLocation

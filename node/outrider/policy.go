@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,6 +35,7 @@ type configFlags struct {
 	rooms, networkRooms     []string
 	files, location, atak   string
 	readReceipts, previews  string
+	keepDays                string
 	compliance, ttl, maxAge string
 	adminFile, passwordFile string
 	out, qrFile             string
@@ -60,6 +62,7 @@ was in the version before; a new group allows everything.
   --read-receipts off
                    nobody is told who has read a message, only that it arrived
   --previews off   notifications of phones show no text, at most the sender
+  --keep-days N    drawers shred what was saved more than N days ago; 0: no limit
   --atak off       members have no TAK client, and are on the map of none
   --compliance U   the user U archives everything said from the next full minute on;
                    all members see that
@@ -145,6 +148,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringVar(&f.files, "files", "", "on or off: file attachments and voice memos")
 	fl.StringVar(&f.location, "location", "", "on or off: sharing positions")
 	fl.StringVar(&f.readReceipts, "read-receipts", "", "on or off: telling who has read a message")
+	fl.StringVar(&f.keepDays, "keep-days", "", "for how many days drawers keep an entry at most; 0: no limit")
 	fl.StringVar(&f.previews, "previews", "", "on or off: the text of a message in a notification")
 	fl.StringVar(&f.atak, "atak", "", "on or off: TAK clients")
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
@@ -164,6 +168,13 @@ func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 	}
 	if q.Location, err = onOff("--location", f.location); err != nil {
 		return q, err
+	}
+	if f.keepDays != "" {
+		days, err := strconv.ParseUint(f.keepDays, 10, 16)
+		if err != nil {
+			return q, usageError("--keep-days is 0 to 65535")
+		}
+		q.KeepDays = new(uint16(days))
 	}
 	if q.Previews, err = onOff("--previews", f.previews); err != nil {
 		return q, err
@@ -324,6 +335,9 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 func (a *app) showSwitches(v wire.Config) {
 	word := map[bool]string{true: "on", false: "off"}
 	a.printf("files      %s\nlocation   %s\n", word[v.Files], word[v.Location])
+	if v.KeepDays > 0 {
+		a.printf("drawers    keep for %d days at most\n", v.KeepDays)
+	}
 	if v.NoPreviews {
 		a.printf("previews   notifications show no text\n")
 	}
@@ -435,6 +449,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 	}
 	for _, c := range list {
 		showDefaultRooms(a, c)
+		if c.KeepDays > 0 {
+			a.printf("drawers keep for %d days at most in group %s\n", c.KeepDays, clean(c.Group))
+		}
 		if c.NoPreviews {
 			a.printf("notifications show no text in group %s\n", clean(c.Group))
 		}

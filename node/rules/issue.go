@@ -254,6 +254,9 @@ func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
 	if q.ReadReceipts != nil {
 		c.Switches.NoReadReceipts = !*q.ReadReceipts
 	}
+	if q.KeepDays != nil {
+		c.Switches.KeepDays = *q.KeepDays
+	}
 	if q.Previews != nil {
 		c.Switches.NoPreviews = !*q.Previews
 	}

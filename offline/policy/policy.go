@@ -6,7 +6,7 @@
 // whose scope is the group's name: CBOR, a map with integer keys.
 //
 //	1  members    user ids, 16 bytes each, ascending; absent for the group "default"
-//	2  switches   map of what is forbidden: 1 files, 2 location, 3 read receipts, 4 previews; absent: everything is allowed
+//	2  switches   map of what is forbidden: 1 files, 2 location, 3 read receipts, 4 previews, 5 TAK clients, 6 keeping in drawers beyond so many days; absent: everything is allowed
 //	3  compliance user id of the reader of everything; absent: none
 //	4  withdrawn  true: this version and all before it count no more
 //	5  rooms      titles of the default rooms of the group's members, ascending
@@ -22,6 +22,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -62,6 +63,8 @@ type Switches struct {
 	NoReadReceipts bool // nobody is told what the user has read, and the user of nobody
 	NoATAK         bool // the user has no TAK client, and is on the map of none
 	NoPreviews     bool // a device's notifications show no text of a message
+
+	KeepDays uint16 // for how long after saving the user's drawers keep an entry at most; 0: no limit
 }
 
 // Allowed is what holds where no policy says otherwise.
@@ -72,6 +75,7 @@ func (s Switches) Stricter(t Switches) Switches {
 	return Switches{
 		Files: s.Files && t.Files, Location: s.Location && t.Location,
 		NoReadReceipts: s.NoReadReceipts || t.NoReadReceipts, NoPreviews: s.NoPreviews || t.NoPreviews, NoATAK: s.NoATAK || t.NoATAK,
+		KeepDays: min(cmp.Or(s.KeepDays, t.KeepDays), cmp.Or(t.KeepDays, s.KeepDays)),
 	}
 }
 
@@ -115,10 +119,12 @@ type forbidden struct {
 	Receipts bool `cbor:"3,keyasint,omitempty"`
 	Previews bool `cbor:"4,keyasint,omitempty"`
 	ATAK     bool `cbor:"5,keyasint,omitempty"`
+
+	KeepDays uint16 `cbor:"6,keyasint,omitempty"`
 }
 
 // The highest keys known here.
-const knownKeys, knownSwitches = 7, 5
+const knownKeys, knownSwitches = 7, 6
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -134,7 +140,7 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 		b.Members = append(b.Members, m[:]...)
 	}
 	if c.Switches != Allowed {
-		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts, Previews: c.Switches.NoPreviews, ATAK: c.Switches.NoATAK}
+		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts, Previews: c.Switches.NoPreviews, ATAK: c.Switches.NoATAK, KeepDays: c.Switches.KeepDays}
 	}
 	if !c.Compliance.IsZero() {
 		b.Compliance = c.Compliance[:]
@@ -193,7 +199,7 @@ func (c *Config) readBody(raw []byte) error {
 		c.Members = append(c.Members, identity.UserID(id))
 	}
 	if f := b.Forbidden; f != nil {
-		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts, NoPreviews: f.Previews, NoATAK: f.ATAK}
+		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts, NoPreviews: f.Previews, NoATAK: f.ATAK, KeepDays: f.KeepDays}
 	}
 	copy(c.Compliance[:], b.Compliance)
 	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear = b.Withdrawn, b.Rooms, b.OfAll, b.Clear

@@ -51,6 +51,7 @@ type Config struct {
 	NoReadReceipts bool     `json:"no_read_receipts,omitempty"`
 	NoATAK         bool     `json:"no_atak,omitempty"`
 	NoPreviews     bool     `json:"no_previews,omitempty"`
+	KeepDays       uint16   `json:"keep_days,omitempty"`
 	Rooms          []string `json:"rooms,omitempty"`
 	NetworkRooms   []string `json:"network_rooms,omitempty"`
 	Clear          []string `json:"in_the_clear,omitempty"`
@@ -108,6 +109,7 @@ type NewConfig struct {
 	ReadReceipts *bool    `json:"read_receipts,omitempty"`
 	ATAK         *bool    `json:"atak,omitempty"`
 	Previews     *bool    `json:"previews,omitempty"`
+	KeepDays     *uint16  `json:"keep_days,omitempty"`
 	Rooms        []string `json:"rooms,omitzero"`
 	NetworkRooms []string `json:"network_rooms,omitzero"`
 	Clear        []string `json:"in_the_clear,omitzero"`

@@ -85,7 +85,9 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 	}
 	fs.changes.Drop(t, r)
 	root, msg := r.File.Root, r.Msg
-	delete(fs.blobs, root)
+	if len(fs.rowsOf(root)) < 2 {
+		delete(fs.blobs, root)
+	}
 	t.Add(chat.DeleteKV{Bucket: chat.BucketPin, Key: PinKey(root, msg)}, fs.hist.DropName(history.NameRoot, root[:]))
 	t.Then(func() {
 		if !fs.pins.Unpin(root, msg) {
@@ -105,12 +107,11 @@ func (fs *Files) openBlob(o *Opening, ev chat.Arrived, b bundle.Bundle) {
 		o.done = append(o.done, ev)
 		return
 	}
-	r, err := fs.hist.FindOrNil(history.NameRoot, d.Root[:])
-	switch {
-	case err != nil:
-		o.later = append(o.later, ev)
-	case r != nil && (r.Out && !r.Synced || r.Gone):
+	switch r := fs.announcer(b, d.Root); {
+	case r != nil && r.Out && !r.Synced:
 		o.done = append(o.done, ev)
+	case fs.waitsBehind(context.Background(), ev, b, d.Root):
+		o.later = append(o.later, ev)
 	default: // the message may still be under way
 		if len(fs.blobs) < chat.MaxPending {
 			fs.blobs[d.Root] = ev.ID
@@ -123,17 +124,14 @@ func (fs *Files) openBlob(o *Opening, ev chat.Arrived, b bundle.Bundle) {
 
 // BlobEvent tells the screens of progress, and checks a file that is complete.
 func (fs *Files) BlobEvent(root blob.Root, complete bool) {
-	r, err := fs.hist.FindOrNil(history.NameRoot, root[:])
-	if err != nil || r == nil || r.File == nil {
-		return
+	for _, r := range fs.rowsOf(root) {
+		if complete {
+			fs.CheckFile(r.Msg)
+		}
+		if r.Arch == nil {
+			fs.screens.show(chat.UpdateFile, r)
+		}
 	}
-	if complete {
-		fs.CheckFile(r.Msg)
-	}
-	if r.Arch != nil {
-		return
-	}
-	fs.screens.show(chat.UpdateFile, r)
 }
 
 // CheckFile reads a file that is complete from end to end, beside the loop,
@@ -210,9 +208,12 @@ func (fs *Files) releaseBlob(ctx context.Context, r *history.Record) {
 		delete(fs.blobs, r.File.Root)
 		return
 	}
+	if own := fs.announcer(b, r.File.Root); own != nil {
+		r = own
+	}
 	f, ferr := content.ParseFile(r.File.Body)
 	if err = errors.Join(err, ferr); err == nil {
-		if rec := bundle.NewPurgeRecord(b, blobPurgeKey(f.Seal.Key)); r.Sole && rec.Valid() {
+		if rec := bundle.NewPurgeRecord(b, purgeKeyOf(r, f)); r.Sole && rec.Valid() {
 			err = fs.Cfg.Agent.Purge(ctx, rec)
 		} else {
 			err = fs.watched.Finished(ctx, fs.User, []chat.Arrived{{ID: id, Tag: b.Header.Tag, Kind: bundle.KindBlob}}, fs.epochs.HostedReaders)

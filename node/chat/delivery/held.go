@@ -41,7 +41,7 @@ type HeldReceipt struct {
 	Ends   int64            `cbor:"9,keyasint"`           // s of Clock.Elapsed: after that there is nobody to tell
 }
 
-var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, content.TypeLocation: chat.TypeLocation, content.TypeItem: chat.TypeItem}
+var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, content.TypeLocation: chat.TypeLocation, content.TypeItem: chat.TypeItem, content.TypeSaved: chat.TypeSaved}
 
 // holdBack notes the receipt of a message that is withheld, and reports
 // whether it is.

@@ -31,6 +31,9 @@ func (ob *outbox) address(r *history.Record) {
 	for _, u := range ob.people.Others(r.To()) {
 		r.Devices = append(r.Devices, history.DeviceRecord{User: u})
 	}
+	if r.Saved() {
+		return // a drawer has its own rule
+	}
 	ttl, burn := ob.rooms.Timers(r.To(), r.TTL, r.Burn)
 	r.TTL, r.Ends = ttl, r.Ends-r.TTL+ttl
 	if r.Type == chat.TypeText || r.Type == chat.TypeFile {

@@ -23,6 +23,9 @@ func (ob *outbox) dropItems(ctx context.Context, rows []*history.Record) error {
 		ob.lifetimes.erase(t, r)
 		if r.Out && !r.Synced && !r.Gone && r.Taken() && !r.Settled() {
 			t.Then(func() { ob.PurgeOwn(ctx, *r.Sealed) })
+			if b := r.Blob(); b != nil && b.Taken {
+				t.Then(func() { ob.PurgeOwn(ctx, *b) })
+			}
 		}
 	}
 	return ob.hist.Commit(ctx, t)

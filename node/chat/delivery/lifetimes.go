@@ -47,7 +47,7 @@ func (lt *Lifetimes) Ending(r *history.Record) ending {
 	switch {
 	case r.Out && r.Gone && r.State == chat.StateExpired && r.AllRead():
 		return endsWhole // a note that was wrong: it was read, and the word came late
-	case now < r.Over():
+	case now < r.Over(), r.Saved():
 		return EndsLater
 	case r.Remark() && r.Item != nil && !r.Gone:
 		return endsItem
@@ -78,7 +78,7 @@ func (lt *Lifetimes) Over(r *history.Record) bool { return lt.Ending(r) == endsW
 // Shown is get for a user's eyes: a row that is over or hidden is not there.
 func (lt *Lifetimes) Shown(id chat.MessageID) (*history.Record, error) {
 	r, err := lt.hist.Get(id)
-	if err == nil && (lt.Over(r) || r.Remark() || !r.Out && lt.marks.Hides(r.To())) {
+	if err == nil && (lt.Over(r) || r.Remark() && r.File == nil || !r.Out && lt.marks.Hides(r.To())) {
 		return nil, chat.ErrNotFound
 	}
 	return r, err
@@ -146,6 +146,9 @@ func (lt *Lifetimes) markRead(t *history.Tx, r *history.Record) {
 // expire ends the time of a row. A message that was not delivered, or not read,
 // leaves a note without content, so that people learn of it.
 func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
+	if r.Saved() && lt.Elapsed() >= r.Ends {
+		lt.rest(t, r)
+	}
 	switch lt.Ending(r) {
 	case endsBurned:
 		lt.empty(t, r, r.State)

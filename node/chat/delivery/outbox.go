@@ -413,7 +413,7 @@ func (ob *outbox) blobBundle(r *history.Record, of bundle.Header) (epochs.Sealed
 	if err != nil {
 		return epochs.SealedBundle{}, fmt.Errorf("chat: announce file: %w", err)
 	}
-	key := blobPurgeKey(f.Seal.Key)
+	key := purgeKeyOf(r, f)
 	h, err := ob.epochs.Header(of.Tag, of.Precedence, of.Lifetime, key, bundle.KindBlob, of.Flags)
 	if err != nil {
 		return epochs.SealedBundle{}, err

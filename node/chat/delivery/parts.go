@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/changes"
+	"outrider/node/chat/drawer"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/items"
@@ -26,6 +27,7 @@ type Parts struct {
 	Remarks     *talk.Remarks
 	Marks       *talk.Marks
 	Items       *items.Shelf
+	Drawers     *drawer.Drawers
 	Rules       *Rules
 	Screens     *screens
 	Undelivered *undelivered
@@ -105,5 +107,6 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	u.Files.lifetimes, u.Files.changes, u.Outbox.changes = u.Lifetimes, u.Changes, u.Changes
 	u.Copies.lostRows = u.LostRows
 	u.Items = newShelf(own, &u)
+	u.Drawers = newDrawers(own, &u)
 	return u
 }

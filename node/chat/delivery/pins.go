@@ -17,6 +17,9 @@ type Pins struct {
 	store chat.Store
 	mu    sync.Mutex
 	By    map[blob.Root][]chat.MessageID
+
+	loading sync.Mutex
+	loaded  bool
 }
 
 func NewPins(store chat.Store) *Pins {
@@ -74,8 +77,14 @@ func (p *Pins) Unpin(root blob.Root, msg chat.MessageID) bool {
 	return true
 }
 
-// Load reads the pins of this and earlier runs.
+// Load reads the pins of earlier runs, once. It comes before any Unpin, which would else
+// take a blob's first pin for its last.
 func (p *Pins) Load() error {
+	p.loading.Lock()
+	defer p.loading.Unlock()
+	if p.loaded {
+		return nil
+	}
 	for v, err := range p.store.List(chat.BucketPin, "") {
 		if err != nil {
 			return fmt.Errorf("chat: read pins: %w", err)
@@ -85,5 +94,6 @@ func (p *Pins) Load() error {
 		}
 		p.pin(blob.Root([]byte(v.Key[:32])), chat.MessageID([]byte(v.Key[32:])))
 	}
+	p.loaded = true
 	return nil
 }

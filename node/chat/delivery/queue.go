@@ -80,7 +80,7 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 		if kept, err := qu.marks.Archive(r, m); !kept {
 			return err
 		}
-	case content.TypeText, content.TypeFile, content.TypeLocation, content.TypeCallRecord, content.TypeEdit, content.TypeReaction, content.TypeAck, content.TypeItem:
+	case content.TypeText, content.TypeFile, content.TypeLocation, content.TypeCallRecord, content.TypeEdit, content.TypeReaction, content.TypeAck, content.TypeItem, content.TypeSaved:
 	default:
 		return nil // receipts and requests for keys say nothing
 	}
@@ -265,6 +265,9 @@ func (qu *queue) archiveEntry(r *history.Record) chat.ArchiveEntry {
 	}
 	if r.Item != nil {
 		e.Item = &chat.Item{Space: r.Item.Space, Key: r.Item.Key, Body: r.Item.Body}
+		if e.Type = chat.TypeItem; r.File != nil { // what is saved is recorded as an item, or as its file
+			e.Type = chat.TypeFile
+		}
 	}
 	if r.Loc != nil {
 		e.Location = chat.LocationView(r.Loc)

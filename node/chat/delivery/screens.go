@@ -25,7 +25,7 @@ func (sc *screens) Tell(u chat.Update) {
 
 // show tells the screens of a message.
 func (sc *screens) show(kind chat.UpdateKind, r *history.Record) {
-	if r.Type == chat.TypeItem {
+	if r.Type == chat.TypeItem || r.Type == chat.TypeSaved {
 		if kind == chat.UpdateMessage {
 			kind = chat.UpdateItem
 		}

@@ -162,7 +162,10 @@ func (ib *inbox) place(o *Opening) error {
 			continue
 		}
 		if r.Item != nil {
-			ib.items.Take(o.T, r)
+			if ib.items.Take(o.T, r); r.File != nil {
+				ib.files.PinOp(o.T, r)
+				o.T.Finally(func(context.Context) { ib.files.CheckFile(r.Msg) })
+			}
 			continue
 		}
 		if r.Remark() { // before recalls, which may name it

@@ -30,6 +30,8 @@ func (r *Record) FillContent(in envelope.Inner) error {
 		return r.fillRemark(in)
 	case content.TypeItem:
 		return r.fillItem(in.Body)
+	case content.TypeSaved:
+		return r.fillSaved(in.Body)
 	case content.TypeFile:
 		f, err := content.ParseFile(in.Body)
 		if err != nil {
@@ -67,6 +69,9 @@ func (r *Record) Inner() (envelope.Inner, error) {
 	case chat.TypeItem:
 		in.Type = content.TypeItem
 		in.Body, err = r.Item.Encode()
+	case chat.TypeSaved:
+		in.Type = content.TypeSaved
+		in.Body, err = r.savedBody()
 	case chat.TypeFile:
 		in.Type, in.Body = content.TypeFile, r.File.Body
 	case chat.TypeLocation:

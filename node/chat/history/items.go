@@ -7,6 +7,7 @@ import (
 	"iter"
 	"strings"
 
+	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -25,6 +26,10 @@ type ItemRecord struct {
 	// Place is three keyed names: of the space up to its first slash, of space and key,
 	// and of the conversation with the author of a personal item.
 	Place []byte `cbor:"20,keyasint,omitempty"`
+
+	// Only of saved items.
+	Lasting content.Lasting `cbor:"21,keyasint,omitzero"`
+	Met     [][4]byte       `cbor:"22,keyasint,omitempty"` // the others in its room when the row was made
 }
 
 // Left is what stays when the content is shredded.
@@ -39,15 +44,20 @@ func (i *ItemRecord) same(o *ItemRecord) bool {
 	if i == nil || o == nil {
 		return i == o
 	}
-	return i.Space == o.Space && i.Key == o.Key && i.Lead == o.Lead && i.Personal == o.Personal && bytes.Equal(i.Body, o.Body)
+	return i.Space == o.Space && i.Key == o.Key && i.Lead == o.Lead && i.Lasting == o.Lasting && i.Personal == o.Personal && bytes.Equal(i.Body, o.Body)
 }
 
 // Version orders the rows of an item.
-func (r *Record) Version() uint64 { return min(uint64(r.SentMS)+r.Item.Lead, content.MaxItemVersion) }
+func (r *Record) Version() uint64 {
+	return cmp.Or(r.Item.Lasting.Repeats, min(uint64(r.SentMS)+r.Item.Lead, content.MaxItemVersion))
+}
 
 func (r *Record) fillItem(body []byte) error {
 	i, err := content.ParseItem(body)
 	r.Type, r.Read, r.Item = chat.TypeItem, true, &ItemRecord{Item: i}
+	if content.IsSavedSpace(i.Space) {
+		return envelope.ErrMalformed
+	}
 	return err
 }
 

@@ -54,11 +54,11 @@ func SaidBy(list []Said, u identity.UserID) (int, bool) {
 }
 
 // RemarkKinds are the types of remarks with their content. Items travel as they do.
-var RemarkKinds = map[chat.Type]envelope.Type{chat.TypeEdit: content.TypeEdit, chat.TypeReaction: content.TypeReaction, chat.TypeAck: content.TypeAck, chat.TypeItem: content.TypeItem}
+var RemarkKinds = map[chat.Type]envelope.Type{chat.TypeEdit: content.TypeEdit, chat.TypeReaction: content.TypeReaction, chat.TypeAck: content.TypeAck, chat.TypeItem: content.TypeItem, chat.TypeSaved: content.TypeSaved}
 
 // IsRemark tells whether content of a type is about a message.
 func IsRemark(t envelope.Type) bool {
-	return t == content.TypeEdit || t == content.TypeReaction || t == content.TypeAck || t == content.TypeItem
+	return t == content.TypeEdit || t == content.TypeReaction || t == content.TypeAck || t == content.TypeItem || t == content.TypeSaved
 }
 
 // Remark tells whether a row is a remark: one of ours, or one that waits for its

@@ -16,6 +16,7 @@ const maxGiven = 200
 // since, deletions too. Only their author can: nobody else could prove whose they are.
 // It reports whether all is done.
 func (sh *Shelf) Give(ctx context.Context) (done bool) {
+	sh.calm = false // package drawer gives what is saved
 	if sh.given == nil && !sh.findRooms() {
 		return false
 	}
@@ -53,7 +54,7 @@ func (sh *Shelf) giveIn(ctx context.Context, in identity.Conversation, members [
 		if err != nil {
 			return false
 		}
-		if r.Item == nil || !r.Out || r.Synced || sh.over(r) {
+		if r.Item == nil || !r.Out || r.Synced || r.Saved() || sh.over(r) {
 			continue
 		}
 		meant := r.States()

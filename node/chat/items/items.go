@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/epochs"
@@ -41,9 +42,10 @@ type Shelf struct {
 	rooms  *rooms.Rooms
 	rows   Rows
 
-	usage   map[identity.UserID]usage
+	usage   map[account]usage
 	counted int64                                       // when usage was, s of Clock.Elapsed
 	given   map[identity.Conversation][]identity.UserID // see Give
+	calm    bool                                        // see Stirred
 }
 
 // New returns the shelf of a user.
@@ -62,11 +64,11 @@ func (sh *Shelf) author(r *history.Record) identity.UserID {
 // makes an item stay by giving it the highest.
 func compare(a, b *history.Record) int {
 	void := func(r *history.Record) int { return 1 - min(len(r.Item.Body), 1) }
-	return cmp.Or(cmp.Compare(a.Version(), b.Version()), void(a)-void(b), cmp.Compare(a.SentMS, b.SentMS),
+	return cmp.Or(cmp.Compare(a.Version(), b.Version()), void(a)-void(b), cmp.Compare(a.Item.Lasting.Age, b.Item.Lasting.Age), cmp.Compare(a.SentMS, b.SentMS),
 		bytes.Compare(a.From[:], b.From[:]), bytes.Compare(a.Item.Body, b.Item.Body))
 }
 
-func (sh *Shelf) over(r *history.Record) bool { return r.Gone || sh.Elapsed() >= r.Ends }
+func (sh *Shelf) over(r *history.Record) bool { return r.Gone || sh.Elapsed() >= r.Ends && !r.Saved() }
 
 func (sh *Shelf) stands(r *history.Record) bool { return !sh.over(r) && len(r.Item.Body) > 0 }
 
@@ -152,6 +154,12 @@ func (sh *Shelf) Show(kind chat.UpdateKind, r *history.Record) {
 // durable, so that no crash leaves neither.
 func (sh *Shelf) Take(t *history.Tx, r *history.Record) {
 	r.Item.Place = sh.hist.ItemPlace(r.To(), sh.author(r), r.Item.Item)
+	if r.Saved() {
+		sh.meet(r)
+	}
+	if r.File != nil {
+		sh.inherit(r)
+	}
 	sh.hist.Put(t, r)
 	t.Add(sh.hist.NameOps(r)...)
 	t.Finally(func(ctx context.Context) { sh.Settle(ctx, r) })
@@ -216,7 +224,7 @@ func (sh *Shelf) Plan(d chat.ItemDraft) (p Plan, err error) {
 			more = more.plus(r, -1)
 		}
 	}
-	if err == nil && !sh.fits(sh.User, more, 1, 0) {
+	if err == nil && !sh.fits(account{sh.User, content.IsSavedSpace(d.Space)}, more, 1, 0) {
 		err = errFull
 	}
 	return p, err
@@ -228,6 +236,10 @@ func (sh *Shelf) Fill(r *history.Record, p Plan) {
 		p.item.Lead = p.after + 1 - sent
 	}
 	r.Type, r.Item = chat.TypeItem, &p.item
+	if content.IsSavedSpace(p.item.Space) {
+		r.Type = chat.TypeSaved
+		sh.meet(r)
+	}
 	sh.use(r, 1)
 	if _, known := sh.given[r.To()]; sh.given != nil && r.Kind == chat.KindRoom && (!known || len(sh.people.Others(r.To())) != len(sh.given[r.To()])) {
 		sh.given[r.To()] = nil

@@ -6,7 +6,16 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/rooms"
 )
+
+// An account is an author's items, or saved ones: a full drawer keeps nothing off the map.
+type account struct {
+	by    identity.UserID
+	saved bool
+}
+
+func (sh *Shelf) account(r *history.Record) account { return account{sh.author(r), r.Saved()} }
 
 // usage is what one author has standing.
 type usage struct{ items, bytes int }
@@ -23,19 +32,19 @@ var errFull = &chat.Plain{
 
 func (sh *Shelf) use(r *history.Record, sign int) {
 	if sh.usage != nil && sh.stands(r) {
-		sh.usage[sh.author(r)] = sh.usage[sh.author(r)].plus(r, sign)
+		sh.usage[sh.account(r)] = sh.usage[sh.account(r)].plus(r, sign)
 	}
 }
 
 // fits tells whether an author stays within so many times the limits. Ends are not
 // followed, so it counts anew before it says no, unless it has within patience seconds.
-func (sh *Shelf) fits(by identity.UserID, more usage, times int, patience int64) bool {
+func (sh *Shelf) fits(by account, more usage, times int, patience int64) bool {
 	within := func() bool {
 		u := sh.usage[by]
 		return more.bytes <= 0 && more.items <= 0 || u.items+more.items <= times*chat.MaxItems && u.bytes+more.bytes <= times*chat.MaxItemBytes
 	}
 	if sh.usage == nil || !within() && sh.Elapsed()-sh.counted > patience {
-		sh.usage, sh.counted = map[identity.UserID]usage{}, sh.Elapsed()
+		sh.usage, sh.counted = map[account]usage{}, sh.Elapsed()
 		for r, err := range sh.hist.Items(nil) {
 			if err == nil { // what cannot be read is not listed either
 				sh.use(r, 1)
@@ -46,9 +55,10 @@ func (sh *Shelf) fits(by identity.UserID, more usage, times int, patience int64)
 }
 
 // Admit tells whether there is room for a version that has arrived; if not, it waits
-// unopened. Its author may have twice the limits: not all deletions are here yet.
+// unopened. Its author may have twice the limits: not all deletions are here yet. A saved
+// one waits too while its author is not known to keep the drawer.
 func (sh *Shelf) Admit(r *history.Record) bool {
-	if !sh.fits(sh.author(r), usage{}.plus(r, 1), 2, 60) {
+	if r.Saved() && !rooms.Keeps(sh.rooms, r.To(), sh.author(r)) || !sh.fits(sh.account(r), usage{}.plus(r, 1), 2, 60) {
 		return false
 	}
 	sh.use(r, 1)

@@ -270,6 +270,9 @@ func (s *Service) adopt(ctx context.Context, user identity.UserID, keys chat.Key
 	if open, ok := s.Session(user); ok {
 		return open, nil // it may have waited for the lock
 	}
+	if err := s.pins.Load(); err != nil {
+		return nil, err
+	}
 	u, err := s.open(ctx, user, keys)
 	if err != nil {
 		return nil, fmt.Errorf("chat: unlock: %w", err)

@@ -213,7 +213,7 @@ func (s *Session) minute(ctx context.Context) {
 	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Inbox.ForgetRecalls(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
-	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
+	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask, s.parts.Drawers.Tend)
 }
 
 // rosterChanged sends what waited for keys and opens what waited for

@@ -385,7 +385,7 @@ func (s *Session) Files(_ context.Context, before chat.MessageID, limit int) ([]
 		case err != nil:
 			return nil, fmt.Errorf("chat: list files: %w", err)
 		}
-		if r.File == nil || r.Arch != nil || s.parts.Marks.Hides(r.To()) || s.parts.Rules.Withheld(r) != "" || s.parts.Lifetimes.Ending(r) != delivery.EndsLater || end != nil && s.views.newer(r, end) >= 0 {
+		if r.File == nil || r.Arch != nil || r.Saved() || s.parts.Marks.Hides(r.To()) || s.parts.Rules.Withheld(r) != "" || s.parts.Lifetimes.Ending(r) != delivery.EndsLater || end != nil && s.views.newer(r, end) >= 0 {
 			continue
 		}
 		found = append(found, r)

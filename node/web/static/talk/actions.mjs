@@ -10,6 +10,7 @@ import { isMe, sign } from './bubble.mjs';
 import { ask, change, pressed } from './calls.mjs';
 import { copy } from './copy.mjs';
 import { deleteDialog } from './delete.mjs';
+import { saveDialog } from './drawer.mjs';
 import { forwardDialog } from './forward.mjs';
 import { icon } from './icons.mjs';
 import { asText, canSelect, select } from './select.mjs';
@@ -41,6 +42,7 @@ export function actions(m, view, close) {
     h('div', { class: 'tiles' },
       writes && document.getElementById('compose') ? tile('recalled', t('talk.reply'), () => reply(m, close)) : null,
       alive && !m.burn_s ? tile('forward', t('talk.forward'), () => { close(); forwardDialog([m.id]); }) : null,
+      writes && !m.burn_s && !m.location ? tile('files', t('talk.drawer.save'), () => { close(); saveDialog(m); }) : null,
       m.text ? tile('copy', t('talk.copy'), copying(asText(m, true), t('talk.copied'))) : null,
       writes && m.outgoing && m.type === 'text' && !m.acks ? tile('edit', t('talk.edit'), () => { close(); editDialog(m); }) : null,
       alive ? tile('star', t(m.starred ? 'talk.unstar' : 'talk.star'), pressed(kept.error, () => change(m, 'star', { starred: !m.starred }))) : null,

@@ -9,6 +9,7 @@ import { dialog } from '../ui/parts.mjs';
 import { ask, mark, pressed, readAll, zone } from './calls.mjs';
 import { daysDialog } from './days.mjs';
 import { emptyDialog } from './delete.mjs';
+import { drawerDialog } from './drawer.mjs';
 import { icon } from './icons.mjs';
 import { searchDialog } from './search.mjs';
 import { select } from './select.mjs';
@@ -46,6 +47,7 @@ export async function menuDialog(to, person) {
   const self = person.id === state.me?.id;
   const group = (/** @type {unknown[]} */ ...items) => (items.some(Boolean) ? h('ul', { class: 'menu' }, items) : null);
   replace(body, error,
+    group(item('drawer', face('files', t('talk.drawer')), then(() => drawerDialog(to)))),
     row?.last ? group(
       item('search', face('search', t('talk.search.here')), then(() => searchDialog(to))),
       item('days', face('calendar', t('talk.days')), then(() => daysDialog(row))),

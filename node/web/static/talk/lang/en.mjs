@@ -93,6 +93,8 @@ export default {
   'talk.empty': 'Empty this chat',
   'talk.empty.yes': 'Yes, empty it',
   'talk.empty.what': 'All its messages are shredded on this node, unread and starred ones too. Other people and your other devices keep theirs.',
+  'talk.drawer': 'Drawer',
+  'talk.drawer.save': 'To the drawer',
   'talk.export': 'Export this chat',
   'talk.export.what': 'The export is not sealed and does not expire: whoever has the file can read it. Files and messages that burn are left out.',
   'talk.export.html': 'Web page',

@@ -1,0 +1,106 @@
+package delivery
+
+import (
+	"context"
+	"slices"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/drawer"
+	"outrider/node/chat/history"
+	"outrider/node/chat/items"
+)
+
+// newDrawers makes the drawers of a user, above the items.
+func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
+	shelf, outbox, files := u.Items, u.Outbox, u.Files
+	return drawer.New(own, u.Parts, u.Rooms, shelf, drawer.Rows{
+		Hidden: u.Marks.Hides,
+		File:   func(r *history.Record) chat.File { f, _ := files.FileView(r); return f },
+		May: func(in identity.Conversation) error {
+			if err := outbox.rules.MayShare(chat.TypeSaved); err != nil {
+				return err
+			}
+			if outbox.remarks.OldArchive(content.TypeSaved) {
+				return &chat.Plain{Text: "the archive's node needs an update before it can record that; nothing was saved", Is: chat.ErrState}
+			}
+			return outbox.CheckAddress(&Address{To: in, Stays: true})
+		},
+		Send: func(ctx context.Context, in identity.Conversation, p items.Plan, file *history.FileRecord) error {
+			r, _, err := outbox.Send(ctx, Address{To: in, Stays: true}, Act{}, func(r *history.Record, t *history.Tx) error {
+				if shelf.Fill(r, p); file != nil {
+					r.File = &history.FileRecord{Body: file.Body, Root: file.Root, Done: true}
+					files.PinOp(t, r)
+				}
+				return nil
+			})
+			if err == nil {
+				shelf.Settle(context.WithoutCancel(ctx), r)
+			}
+			return err
+		},
+	})
+}
+
+// rest ends the travels of a saved row. Package drawer says when the row goes.
+func (lt *Lifetimes) rest(t *history.Tx, r *history.Record) {
+	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
+	if r.Out {
+		t.Add(lt.undelivered.openDrops(r)...)
+		t.Then(func() { delete(lt.undelivered.Ids, r.Msg) })
+	}
+}
+
+// rowsOf returns the user's rows that have a blob: a message, and the entry that saves it.
+func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
+	fs.pins.mu.Lock()
+	ids := slices.Clone(fs.pins.By[root])
+	fs.pins.mu.Unlock()
+	for _, id := range ids {
+		if r, err := fs.hist.Get(id); err == nil && r.File != nil { // else it is another user's
+			out = append(out, r)
+		}
+	}
+	return out
+}
+
+// purgeKeyOf is the key that purges a row's blob bundle. Each saved row has its own: that
+// of the message may be known to all by now.
+func purgeKeyOf(r *history.Record, f content.File) bundle.PurgeKey {
+	if r.Type != chat.TypeSaved {
+		return blobPurgeKey(f.Seal.Key)
+	}
+	d := identity.Derive(f.Seal.Key, identity.LabelMessagePurge, append([]byte("saved"), new(r.Name()).Bytes()...))
+	return bundle.PurgeKey(d[:16])
+}
+
+// announcer returns the row that a blob bundle belongs to; nil if that is not here.
+func (fs *Files) announcer(b bundle.Bundle, root blob.Root) *history.Record {
+	for _, r := range fs.rowsOf(root) {
+		if f, err := content.ParseFile(r.File.Body); err == nil && bundle.NewPurgeRecord(b, purgeKeyOf(r, f)).Valid() {
+			return r
+		}
+	}
+	return nil
+}
+
+// waitsBehind tells whether the bundle of another row is noted for a blob that is not complete.
+func (fs *Files) waitsBehind(ctx context.Context, ev chat.Arrived, b bundle.Bundle, root blob.Root) bool {
+	id, noted := fs.blobs[root]
+	if !noted || id == ev.ID {
+		return false
+	}
+	first, err := fs.Cfg.Agent.Load(ctx, id)
+	if err != nil {
+		return false
+	}
+	r := fs.announcer(first, root)
+	if r == nil {
+		return first.Header.Tag == b.Header.Tag && first.Header.Commitment != b.Header.Commitment
+	}
+	other := fs.announcer(b, root)
+	return other == nil || other.Msg != r.Msg
+}

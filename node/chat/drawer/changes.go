@@ -1,0 +1,224 @@
+package drawer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+	"outrider/node/chat/rooms"
+)
+
+// May refuses a drawer that the user may not change.
+func (d *Drawers) May(in identity.Conversation) error {
+	if err := d.rows.May(in); err != nil {
+		return err
+	}
+	if !rooms.Keeps(d.rooms, in, d.User) {
+		return &chat.Plain{Text: "only moderators change the drawer of this room", Is: chat.ErrRole}
+	}
+	return nil
+}
+
+func (d *Drawers) toChange(in identity.Conversation) (state, error) {
+	if err := d.May(in); err != nil {
+		return state{}, err
+	}
+	return d.state(in)
+}
+
+// write makes a new version of an item; with no body it deletes it.
+func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, key string, b *body, file *history.FileRecord) error {
+	var raw bytes.Buffer
+	if b != nil {
+		enc := json.NewEncoder(&raw)
+		enc.SetEscapeHTML(false)
+		if err := enc.Encode(b); err != nil {
+			return err
+		}
+	}
+	if raw.Len() > chat.MaxItemBody {
+		return &chat.Plain{Text: "that text is too long for a drawer: put it in as a file", Is: chat.ErrInvalid}
+	}
+	p, err := d.shelf.Plan(chat.ItemDraft{To: in, Space: space, Key: key, Body: raw.Bytes()})
+	if err != nil {
+		return err
+	}
+	return d.rows.Send(ctx, in, p, file)
+}
+
+func (s state) hasRoom() error {
+	if len(s.Entries)+len(s.Folders) >= chat.MaxInDrawer {
+		return &chat.Plain{Text: fmt.Sprintf("a drawer has at most %d entries and folders: remove some", chat.MaxInDrawer), Is: chat.ErrState}
+	}
+	return nil
+}
+
+// MayAdd refuses a new entry before its bytes are read.
+func (d *Drawers) MayAdd(in identity.Conversation, folder string) error {
+	s, err := d.toChange(in)
+	if err != nil {
+		return err
+	}
+	_, err = checkFolder(folder)
+	return cmp.Or(err, s.hasRoom())
+}
+
+func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, b body, file *history.FileRecord) (e chat.Entry, err error) {
+	s, err := d.toChange(in)
+	if err != nil {
+		return e, err
+	}
+	if e, err := s.entry(id); err == nil {
+		return e, nil
+	}
+	if b.Folder, err = checkFolder(b.Folder); cmp.Or(err, s.hasRoom()) != nil {
+		return e, cmp.Or(err, s.hasRoom())
+	}
+	if _, moved := s.body(places, id); moved { // it was in the drawer before
+		err = d.write(ctx, in, places, id, nil, nil)
+	}
+	if b.By, b.Name = d.User, content.SafeName(b.Name); err == nil {
+		err = d.write(ctx, in, entries, id, &b, file)
+	}
+	if err == nil {
+		e, _, err = d.Entry(in, id)
+	}
+	return e, err
+}
+
+// Save keeps a message that the user can read. Its file stays the blob that it is, so
+// nobody who has it gets it again.
+func (d *Drawers) Save(ctx context.Context, of *history.Record, folder, name string) (chat.Entry, error) {
+	b := body{Folder: folder, Name: cmp.Or(name, nameOfText(of.Words())), Text: of.Words()}
+	switch {
+	case of.File != nil:
+		f := d.rows.File(of)
+		if !f.Complete {
+			return chat.Entry{}, &chat.Plain{Text: "the file is not all here yet: save it when it is", Is: chat.ErrState}
+		}
+		b.Name = cmp.Or(name, f.Name)
+	case of.Type != chat.TypeText:
+		return chat.Entry{}, &chat.Plain{Text: "only texts and files are saved", Is: chat.ErrState}
+	}
+	return d.add(ctx, of.To(), idOf(new(of.Name()).Bytes()), b, of.File)
+}
+
+// Put keeps a file that is sealed and in the store. The same once makes no second entry.
+func (d *Drawers) Put(ctx context.Context, f chat.FileDraft, folder string, file *history.FileRecord) (chat.Entry, error) {
+	what := file.Root[:]
+	if f.Once != "" {
+		once := d.hist.Name('d', []byte(f.Once), []byte(folder+"/"+f.Name))
+		what = once[:]
+	}
+	return d.add(ctx, f.To, idOf(what), body{Folder: folder, Name: f.Name}, file)
+}
+
+// Move is chat.Drawers.Move.
+func (d *Drawers) Move(ctx context.Context, in identity.Conversation, id, folder, name string) (e chat.Entry, err error) {
+	s, err := d.toChange(in)
+	if err == nil {
+		e, err = s.entry(id)
+	}
+	if err == nil {
+		folder, err = checkFolder(folder)
+	}
+	if err == nil {
+		err = d.write(ctx, in, places, id, &body{Folder: folder, Name: content.SafeName(cmp.Or(name, e.Name))}, nil)
+	}
+	if err == nil {
+		e, _, err = d.Entry(in, id)
+	}
+	return e, err
+}
+
+// Remove is chat.Drawers.Remove.
+func (d *Drawers) Remove(ctx context.Context, in identity.Conversation, id string) error {
+	s, err := d.toChange(in)
+	if err == nil {
+		_, err = s.entry(id)
+	}
+	if err == nil {
+		err = d.write(ctx, in, entries, id, nil, nil)
+	}
+	if _, moved := s.body(places, id); moved && err == nil {
+		err = d.write(ctx, in, places, id, nil, nil)
+	}
+	return err
+}
+
+// MoveFolder is chat.Drawers.MoveFolder. After a crash in the middle both folders are there,
+// and the same call finishes it.
+func (d *Drawers) MoveFolder(ctx context.Context, in identity.Conversation, from, to string) error {
+	s, err := d.toChange(in)
+	if err == nil {
+		from, err = checkFolder(from)
+	}
+	if err == nil {
+		to, err = checkFolder(to)
+	}
+	moved := slices.DeleteFunc(slices.Clone(s.Entries), func(e chat.Entry) bool { return !within(e.Folder, from) })
+	switch {
+	case err != nil:
+		return err
+	case from == "" && to == "":
+		return &chat.Plain{Text: "a folder needs a name", Is: chat.ErrInvalid}
+	case from == "":
+		if err := s.hasRoom(); err != nil {
+			return err
+		}
+		return d.write(ctx, in, folders, to, &body{}, nil)
+	case !slices.Contains(s.Folders, from):
+		return &chat.Plain{Text: "the drawer has no such folder", Is: chat.ErrNotFound}
+	case within(to, from):
+		return &chat.Plain{Text: "a folder does not go into itself", Is: chat.ErrInvalid}
+	case to == "" && len(moved) > 0:
+		return &chat.Plain{Text: "the folder is not empty: move or remove what is in it first", Is: chat.ErrState}
+	}
+	return d.moveAll(ctx, s, moved, from, to)
+}
+
+func (d *Drawers) moveAll(ctx context.Context, s state, moved []chat.Entry, from, to string) error {
+	below := slices.DeleteFunc(s.Folders, func(p string) bool { return !within(p, from) })
+	for _, p := range below {
+		if _, err := checkFolder(to + p[len(from):]); err != nil {
+			return err
+		}
+	}
+	for _, e := range moved {
+		if err := d.write(ctx, s.In, places, e.ID, &body{Folder: to + e.Folder[len(from):], Name: e.Name}, nil); err != nil {
+			return err
+		}
+	}
+	for _, p := range below {
+		if _, made := s.body(folders, p); !made {
+			continue
+		}
+		if to != "" {
+			if err := d.write(ctx, s.In, folders, to+p[len(from):], &body{}, nil); err != nil {
+				return err
+			}
+		}
+		if err := d.write(ctx, s.In, folders, p, nil, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Keep is chat.Drawers.Keep.
+func (d *Drawers) Keep(ctx context.Context, in identity.Conversation, days int) error {
+	if days < 0 || days > chat.MaxKeepDays {
+		return &chat.Plain{Text: fmt.Sprintf("a drawer keeps for 1 to %d days, or with 0 until an entry is removed", chat.MaxKeepDays), Is: chat.ErrInvalid}
+	}
+	if err := d.May(in); err != nil {
+		return err
+	}
+	return d.write(ctx, in, rules, ruleKeep, &body{Days: days}, nil)
+}

@@ -1,0 +1,265 @@
+// Package drawer has what the people of a conversation have saved: files and texts in
+// folders. All of it is saved items, of which the same version counts on every device.
+//
+// An entry's content and its place are two items. So a move sends no file again, and
+// never undoes a removal. A folder is a path that entries name: no split can make a
+// circle of folders or leave an entry without one.
+//
+// mesh/envelope/SAVED.md has the format and the rules.
+package drawer
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+	"outrider/node/chat/items"
+	"outrider/node/chat/rooms"
+	"outrider/node/chat/search"
+)
+
+// The spaces, each with what its keys are.
+const (
+	entries = content.SavedSpace + "/entry"  // ids
+	places  = content.SavedSpace + "/place"  // the ids of entries that were moved
+	folders = content.SavedSpace + "/folder" // paths
+	rules   = content.SavedSpace + "/rule"   // ruleKeep
+
+	ruleKeep = "keep"
+)
+
+const day = int64(24 * time.Hour / time.Second)
+
+// A body is that of an item of any space.
+type body struct {
+	Folder string          `json:"folder,omitempty"`
+	Name   string          `json:"name,omitempty"`
+	Text   string          `json:"text,omitempty"`
+	By     identity.UserID `json:"by,omitzero"`
+	Days   int             `json:"days,omitempty"`
+}
+
+// read reads a body; false for a deletion and for what cannot be shown.
+func read(raw []byte) (b body, ok bool) {
+	if json.Unmarshal(raw, &b) != nil || b.Days < 0 || b.Days > chat.MaxKeepDays {
+		return body{}, false
+	}
+	b.Folder, b.Name = safeFolder(b.Folder), content.SafeName(b.Name)
+	return b, true
+}
+
+// Rows is what only package delivery knows of a row, or can do with it.
+type Rows struct {
+	Hidden func(identity.Conversation) bool
+	File   func(*history.Record) chat.File
+	// May refuses a conversation that the user cannot send a saved item to.
+	May  func(identity.Conversation) error
+	Send func(context.Context, identity.Conversation, items.Plan, *history.FileRecord) error
+}
+
+// Drawers are those of one user. The session's lock guards them.
+type Drawers struct {
+	history.Owner
+	hist   *history.History
+	people *epochs.People
+	epochs *epochs.Epochs
+	rooms  *rooms.Rooms
+	shelf  *items.Shelf
+	rows   Rows
+
+	due int64 // when Tend looks again, s of Clock.Elapsed
+}
+
+// New returns the drawers of a user.
+func New(own history.Owner, below epochs.Parts, rs *rooms.Rooms, shelf *items.Shelf, rows Rows) *Drawers {
+	return &Drawers{Owner: own, hist: below.Hist, people: below.People, epochs: below.Epochs, rooms: rs, shelf: shelf, rows: rows}
+}
+
+// A held drawer is its rows by space and key.
+type held map[string]map[string]*history.Record
+
+// load reads one drawer, or with no conversation all.
+func (d *Drawers) load(in identity.Conversation) (map[identity.Conversation]held, error) {
+	rows, err := d.shelf.Saved(in)
+	all := map[identity.Conversation]held{}
+	for _, r := range rows {
+		if all[r.To()] == nil {
+			all[r.To()] = held{}
+		}
+		h := all[r.To()]
+		if h[r.Item.Space] == nil {
+			h[r.Item.Space] = map[string]*history.Record{}
+		}
+		h[r.Item.Space][r.Item.Key] = r
+	}
+	return all, err
+}
+
+func (h held) body(space, key string) (body, bool) {
+	if r := h[space][key]; r != nil {
+		return read(r.Item.Body)
+	}
+	return body{}, false
+}
+
+// days returns the drawer's rule and the policy's.
+func (d *Drawers) days(h held) (own, policy int) {
+	rule, _ := h.body(rules, ruleKeep)
+	return rule.Days, d.Cfg.Policies.Policy(d.User).KeepDays
+}
+
+// left returns how many seconds an entry stays by the shorter rule; false if there is none.
+func (d *Drawers) left(r *history.Record, own, policy int) (int64, bool) {
+	days := min(cmp.Or(own, policy), cmp.Or(policy, own))
+	return int64(days)*day - r.Age(d.Elapsed()), days > 0
+}
+
+// A state is a drawer with the rows that it was made of.
+type state struct {
+	chat.Drawer
+	held
+}
+
+func (d *Drawers) state(in identity.Conversation) (state, error) {
+	if in.IsZero() || d.rows.Hidden(in) {
+		return state{}, chat.ErrNotFound
+	}
+	all, err := d.load(in)
+	return state{d.view(in, all[in]), all[in]}, err
+}
+
+// List is chat.Drawers.List.
+func (d *Drawers) List(in identity.Conversation) (chat.Drawer, error) {
+	s, err := d.state(in)
+	s.MayChange = err == nil && d.May(in) == nil
+	return s.Drawer, err
+}
+
+func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
+	v, now, with := chat.Drawer{In: in}, d.Cfg.Clock.Now(), d.people.Partner(in)
+	v.KeepDays, v.PolicyDays = d.days(h)
+	paths := map[string]bool{}
+	add := func(p string) {
+		for ; p != "" && p != "."; p = path.Dir(p) {
+			paths[p] = true
+		}
+	}
+	for p := range h[folders] {
+		if _, ok := h.body(folders, p); ok && p == safeFolder(p) {
+			add(p)
+		}
+	}
+	// The oldest first, by what is the same on all devices: it keeps a name that two have.
+	for _, r := range slices.SortedFunc(maps.Values(h[entries]), func(a, b *history.Record) int {
+		return cmp.Or(cmp.Compare(a.Version(), b.Version()), cmp.Compare(a.Item.Key, b.Item.Key))
+	}) {
+		b, ok := read(r.Item.Body)
+		left, ends := d.left(r, v.KeepDays, v.PolicyDays)
+		if !ok || !isID(r.Item.Key) || ends && left <= 0 {
+			continue
+		}
+		if moved, ok := h.body(places, r.Item.Key); ok {
+			b.Folder, b.Name = moved.Folder, moved.Name
+		}
+		if r.Item.Lasting.Repeats == 0 {
+			b.By = d.author(r)
+		}
+		e := chat.Entry{
+			ID: r.Item.Key, In: in, With: with, Folder: b.Folder, Name: b.Name, Text: b.Text, By: d.people.Person(b.By),
+			Saved: now.Add(-time.Duration(r.Age(d.Elapsed())) * time.Second),
+		}
+		if ends {
+			e.Ends = now.Add(time.Duration(left) * time.Second)
+		}
+		if r.File != nil {
+			e.File = new(d.rows.File(r))
+		}
+		add(e.Folder)
+		v.Entries = append(v.Entries, e)
+	}
+	v.Folders = slices.Sorted(maps.Keys(paths))
+	tellApart(v.Entries, paths)
+	slices.SortFunc(v.Entries, byPath)
+	return v
+}
+
+func (d *Drawers) author(r *history.Record) identity.UserID {
+	if r.Out {
+		return d.User
+	}
+	return r.By()
+}
+
+func byPath(a, b chat.Entry) int {
+	return cmp.Or(a.In.Compare(b.In), cmp.Compare(a.Folder, b.Folder), cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)), cmp.Compare(a.Name, b.Name))
+}
+
+// tellApart numbers the entries whose path an earlier one has, or a folder.
+func tellApart(list []chat.Entry, taken map[string]bool) {
+	var later []*chat.Entry
+	for i, e := range list {
+		if p := path.Join(e.Folder, e.Name); taken[p] {
+			later = append(later, &list[i])
+		} else {
+			taken[p] = true
+		}
+	}
+	last := map[string]int{}
+	for _, e := range later {
+		was, ext := path.Join(e.Folder, e.Name), path.Ext(e.Name)
+		stem := strings.TrimSuffix(e.Name, ext)
+		for taken[path.Join(e.Folder, e.Name)] {
+			last[was]++
+			e.Name = fmt.Sprintf("%s (%d)%s", stem, last[was]+1, ext)
+		}
+		taken[path.Join(e.Folder, e.Name)] = true
+	}
+}
+
+// Search is chat.Drawers.Search.
+func (d *Drawers) Search(words string) (found []chat.Entry, err error) {
+	q, err := search.Parse(words)
+	if err != nil {
+		return nil, err
+	}
+	all, err := d.load(identity.Conversation{})
+	for in, h := range all {
+		if !d.rows.Hidden(in) {
+			found = append(found, slices.DeleteFunc(d.view(in, h).Entries, func(e chat.Entry) bool { return !q.Matches(path.Join(e.Folder, e.Name)) })...)
+		}
+	}
+	slices.SortFunc(found, byPath)
+	return found, err
+}
+
+var errNoEntry = &chat.Plain{Text: "the drawer has no such entry", Is: chat.ErrNotFound}
+
+func (s state) entry(id string) (chat.Entry, error) {
+	if i := slices.IndexFunc(s.Entries, func(e chat.Entry) bool { return e.ID == id }); i >= 0 {
+		return s.Entries[i], nil
+	}
+	return chat.Entry{}, errNoEntry
+}
+
+// Entry returns an entry with the id of its row.
+func (d *Drawers) Entry(in identity.Conversation, id string) (e chat.Entry, row chat.MessageID, err error) {
+	s, err := d.state(in)
+	if err == nil {
+		e, err = s.entry(id)
+	}
+	if err != nil {
+		return e, row, err
+	}
+	return e, s.held[entries][id].Msg, nil
+}

@@ -1,0 +1,111 @@
+package drawer
+
+import (
+	"context"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+	"outrider/node/chat/rooms"
+)
+
+const (
+	// A removal is remembered for so many seconds. Who was away for longer may bring an entry back.
+	removalStays = 365 * day
+	maxRepeated  = 100  // by one call, which has the session's lock
+	lookEvery    = 3600 // s
+)
+
+// Tend shreds what has had its time, and sends again what somebody lacks. It is for every minute.
+func (d *Drawers) Tend(ctx context.Context) {
+	if !d.shelf.Stirred() && d.Elapsed() < d.due {
+		return
+	}
+	d.due = d.Elapsed() + lookEvery
+	all, err := d.load(identity.Conversation{})
+	budget := maxRepeated
+	for in, h := range all {
+		if err == nil {
+			err = d.tend(ctx, in, h, &budget)
+		}
+	}
+	if err != nil && !history.Quiet(err) {
+		d.Cfg.Log.Warn("chat: a drawer waits to be tended", "err", err)
+	}
+	if err != nil || budget == 0 {
+		d.due = 0
+	}
+}
+
+func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h held, budget *int) error {
+	var over, stay []*history.Record
+	own, policy := d.days(h)
+	outside := in.Kind == chat.KindRoom && !d.rooms.Inside(in)
+	for _, space := range h {
+		for _, r := range space {
+			if d.isOver(h, r, own, policy) || outside && d.rests(r) {
+				over = append(over, r)
+			} else {
+				stay = append(stay, r)
+			}
+		}
+	}
+	if len(over) > 0 {
+		if err := d.shelf.Shred(ctx, over); err != nil {
+			return err
+		}
+	}
+	if d.May(in) != nil {
+		return nil
+	}
+	others, added := d.people.Others(in), rooms.Added(d.rooms, in)
+	others = slices.DeleteFunc(others, func(u identity.UserID) bool { return !d.epochs.Reachable(identity.With(u)) })
+	for _, r := range stay {
+		if *budget == 0 || !d.isOwed(r, others, added) || r.File != nil && !d.rows.File(r).Complete {
+			continue
+		}
+		*budget--
+		if err := d.rows.Send(ctx, in, d.shelf.Repeat(r), r.File); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rests tells whether the message of a row travels no more.
+func (d *Drawers) rests(r *history.Record) bool { return d.Elapsed() >= r.Ends }
+
+func (d *Drawers) isOver(h held, r *history.Record, own, policy int) bool {
+	switch {
+	case len(r.Item.Body) == 0:
+		return d.rests(r) && r.Age(d.Elapsed()) > removalStays
+	case r.Item.Space == places:
+		_, stands := h.body(entries, r.Item.Key)
+		return !stands && d.rests(r) // until then its entry may be on its way
+	case r.Item.Space == entries:
+		left, ends := d.left(r, own, policy)
+		if ends && left > 0 {
+			d.due = min(d.due, d.Elapsed()+left)
+		}
+		return ends && left <= 0
+	}
+	return false
+}
+
+// isOwed tells whether it is for this device to send a version again: its own for who never
+// got it or came later, and anybody's for who was added by this user.
+func (d *Drawers) isOwed(r *history.Record, others []identity.UserID, added map[identity.UserID]bool) bool {
+	own := r.Out && !r.Synced
+	if own && d.rests(r) && !r.Alone && !r.AllGot() && len(others) > 0 {
+		return true
+	}
+	if r.Kind != chat.KindRoom || !own && len(added) == 0 {
+		return false
+	}
+	met := make(map[[4]byte]bool, len(r.Item.Met))
+	for _, u := range r.Item.Met {
+		met[u] = true
+	}
+	return slices.ContainsFunc(others, func(u identity.UserID) bool { return !met[history.Short(u)] && (own || added[u]) })
+}

@@ -1,0 +1,38 @@
+package history
+
+import (
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+)
+
+// Saved tells whether a row is a version of something in a drawer. It stays beyond Ends,
+// which is only when its message travels no more.
+func (r *Record) Saved() bool { return r.Type == chat.TypeSaved && r.Arch == nil && !r.Gone }
+
+// Age is how many seconds ago a saved version was first written.
+func (r *Record) Age(elapsed int64) int64 {
+	return int64(r.Item.Lasting.Age) + max(0, r.TTL-r.Ends+elapsed)
+}
+
+// Short is a user in ItemRecord.Met.
+func Short(u identity.UserID) [4]byte { return [4]byte(u[:]) }
+
+func (r *Record) fillSaved(body []byte) error {
+	s, err := content.ParseSaved(body)
+	r.Type, r.Read, r.Item = chat.TypeSaved, true, &ItemRecord{Item: s.Item, Lasting: s.Lasting}
+	if err != nil || s.File == nil {
+		return err
+	}
+	f, err := content.ParseFile(s.File)
+	r.File = &FileRecord{Body: s.File, Root: f.Seal.Blob.Root}
+	return err
+}
+
+func (r *Record) savedBody() ([]byte, error) {
+	s := content.Saved{Item: r.Item.Item, Lasting: r.Item.Lasting}
+	if r.File != nil {
+		s.File = r.File.Body
+	}
+	return s.Encode()
+}

@@ -1,0 +1,299 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/mesh/envelope/content"
+	"outrider/node/api/wire"
+)
+
+func (a *app) drawerCmd() *cobra.Command {
+	c := &cobra.Command{
+		Use: "drawer", GroupID: groupUser, Short: "Files and texts that a conversation keeps",
+		Long: `Each conversation has a drawer with folders. What is in it outlives its message and
+reaches who joins later. In a room only moderators change it. WITH is a person,
+group:TITLE or room:TITLE. ENTRY is a path in the drawer, such as maps/north.pdf.`,
+		Example: "  outrider drawer put group:Convoy north.pdf --folder maps\n  outrider drawer list group:Convoy",
+	}
+	v := drawerVerbs{a}
+	c.AddCommand(v.list(), v.search(), v.save(), v.put(), v.get(), v.folder(), v.move(), v.remove(), v.keep())
+	return c
+}
+
+// drawerVerbs builds the verbs of "outrider drawer".
+type drawerVerbs struct{ *app }
+
+func drawerVerb(use, short, long, example string, args cobra.PositionalArgs, run func(context.Context, []string) error) *cobra.Command {
+	return &cobra.Command{
+		Use: use, Short: short, Long: long, Example: "  outrider drawer " + example, Args: args,
+		Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
+		RunE:        func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), args) },
+	}
+}
+
+func entryPath(e wire.Entry) string { return path.Join(e.Folder, e.Name) }
+
+func entryRow(e wire.Entry) []string {
+	size := bytesText(int64(len(e.Text)))
+	if f := e.File; f != nil {
+		if size = bytesText(int64(f.Size)); !f.Complete {
+			size += fmt.Sprintf(", %d %% here", f.Have*100/max(1, f.Total))
+		}
+	}
+	return []string{entryPath(e), size, e.ByName, when(e.Saved.Time)}
+}
+
+func (v drawerVerbs) list() *cobra.Command {
+	return drawerVerb("list WITH", "What is in a drawer", "List shows the folders and entries of a drawer, and for how long it keeps them.",
+		"list group:Convoy", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
+			var d wire.Drawer
+			return v.do(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(args[0]).Encode(), nil, &d, func() {
+				var rows [][]string
+				for _, f := range d.Folders {
+					rows = append(rows, []string{f + "/", "", "", ""})
+				}
+				for _, e := range d.Entries {
+					rows = append(rows, entryRow(e))
+				}
+				slices.SortFunc(rows, func(a, b []string) int { return strings.Compare(a[0], b[0]) })
+				v.tableOr("the drawer is empty", []string{"ENTRY", "SIZE", "BY", "SAVED"}, rows)
+				if d.PolicyDays > 0 && (d.KeepDays == 0 || d.PolicyDays < d.KeepDays) {
+					v.printf("By your policy an entry stays here for %d days.\n", d.PolicyDays)
+				} else if d.KeepDays > 0 {
+					v.printf("An entry stays for %d days.\n", d.KeepDays)
+				}
+			})
+		})
+}
+
+func (v drawerVerbs) search() *cobra.Command {
+	return drawerVerb("search WORD...", "Find entries of all drawers by name", "Search lists the entries whose path has all the words. Case and accents do not count.",
+		"search north pdf", cobra.MinimumNArgs(1), func(ctx context.Context, args []string) error {
+			var found wire.Entries
+			return v.do(ctx, http.MethodGet, "/v1/drawer/search?"+url.Values{"q": {strings.Join(args, " ")}}.Encode(), nil, &found, func() {
+				var rows [][]string
+				for _, e := range found.Entries {
+					rows = append(rows, append(entryRow(e), e.With))
+				}
+				v.tableOr("no entry has these words", []string{"ENTRY", "SIZE", "BY", "SAVED", "WITH"}, rows)
+			})
+		})
+}
+
+func (v drawerVerbs) tellSaved(e *wire.Entry) func() {
+	return func() { v.printf("%s is in the drawer\n", clean(entryPath(*e))) }
+}
+
+func placeFlags(c *cobra.Command, to *wire.DrawerChange) *cobra.Command {
+	c.Flags().StringVar(&to.Folder, "folder", "", "put it into this folder, which need not exist")
+	c.Flags().StringVar(&to.Name, "name", "", "give it this name")
+	return c
+}
+
+func (v drawerVerbs) save() *cobra.Command {
+	var to wire.DrawerChange
+	return placeFlags(drawerVerb("save MESSAGE", "Keep a message's text or file", `Save puts the text or file of a message into the drawer of its conversation. Who has
+the file does not get it again. A message that burns is not saved.`,
+		"save k3v7x2ma5qhd6yw2nfzj4tbe4u --folder maps", cobra.ExactArgs(1), func(ctx context.Context, args []string) (err error) {
+			if to.Message, err = messageID(args[0]); err != nil {
+				return err
+			}
+			var e wire.Entry
+			return v.do(ctx, http.MethodPost, "/v1/drawer/save", to, &e, v.tellSaved(&e))
+		}), &to)
+}
+
+func (v drawerVerbs) put() *cobra.Command {
+	var to wire.DrawerChange
+	return placeFlags(drawerVerb("put WITH FILE", "Put a file into a drawer", `Put puts a file into a drawer, with no message in the conversation. It replaces
+nothing: a second north.pdf is shown as north (2).pdf.`,
+		"put group:Convoy north.pdf --folder maps", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+			f, size, err := openPlainFile(args[1])
+			if err != nil {
+				return err
+			}
+			defer f.Close()
+			c, err := v.client()
+			if err != nil {
+				return err
+			}
+			v.archiveNotice(ctx, c)
+			name, head, q := cmp.Or(to.Name, filepath.Base(args[1])), make([]byte, 512), whomQuery(args[0])
+			n, _ := f.ReadAt(head, 0) // a short file
+			q.Set("name", name)
+			q.Set("folder", to.Folder)
+			raw, err := c.upload(ctx, "/v1/drawer/files?"+q.Encode(), mediaTypeOf(name, head[:n]), f, size)
+			var e wire.Entry
+			if err == nil {
+				err = decodeRaw(raw, &e)
+			}
+			if err != nil {
+				return err
+			}
+			return v.answer(raw, v.tellSaved(&e))
+		}), &to)
+}
+
+// openPlainFile opens what is no folder, pipe or device.
+func openPlainFile(name string) (*os.File, int64, error) {
+	st, err := os.Stat(name)
+	if err == nil && !st.Mode().IsRegular() {
+		return nil, 0, &failure{exit: exitUsage, code: "not_a_file", message: name + " is no file"}
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, 0, &failure{exit: exitMissing, code: "no_file", message: err.Error()}
+	}
+	return f, st.Size(), nil
+}
+
+// A drawerSpot is what a path or an id names in a drawer: an entry, or with no ID a folder.
+type drawerSpot struct {
+	wire.Entry
+	folders []string
+}
+
+func (v drawerVerbs) find(ctx context.Context, with, what string) (drawerSpot, error) {
+	c, err := v.client()
+	var d wire.Drawer
+	if err == nil {
+		_, err = c.call(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(with).Encode(), nil, &d)
+	}
+	what = strings.Trim(what, "/")
+	if i := slices.IndexFunc(d.Entries, func(e wire.Entry) bool { return entryPath(e) == what || e.ID == what }); i >= 0 {
+		return drawerSpot{d.Entries[i], d.Folders}, nil
+	}
+	if err == nil && !slices.Contains(d.Folders, what) {
+		err = &failure{exit: exitMissing, code: "not_found", message: "the drawer has no " + clean(what), next: "outrider drawer list " + with}
+	}
+	return drawerSpot{wire.Entry{In: d.In, Folder: what}, d.Folders}, err
+}
+
+func (v drawerVerbs) get() *cobra.Command {
+	var output string
+	var force bool
+	c := drawerVerb("get WITH ENTRY", "Write an entry to disk", `Get writes an entry to the current folder, or to --output: a file, a folder, or - for
+standard output. An existing file is kept unless --force is given.`,
+		"get group:Convoy maps/north.pdf", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+			e, err := v.find(ctx, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			if e.ID == "" {
+				return usageError("%s is a folder: name an entry of it", clean(e.Folder))
+			}
+			if st, err := os.Stat(output); output == "" || err == nil && st.IsDir() {
+				output = filepath.Join(output, content.SafeName(e.Name))
+			}
+			return v.fetch(ctx, "/v1/drawer/files/"+e.ID+"?"+whomQuery(args[0]).Encode(), output, force)
+		})
+	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
+	c.Flags().BoolVar(&force, "force", false, "replace an existing file")
+	return c
+}
+
+func (v drawerVerbs) fetch(ctx context.Context, from, output string, force bool) error {
+	c, err := v.client()
+	if err != nil {
+		return err
+	}
+	resp, err := c.request(ctx, http.MethodGet, from, "", nil, 0)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if output == "-" {
+		if _, err := io.Copy(v.out, resp.Body); err != nil {
+			return c.transportError(ctx, err)
+		}
+		return nil
+	}
+	n, err := writeWhole(output, resp, force)
+	if err != nil {
+		return err
+	}
+	if v.json {
+		return v.emit(map[string]any{"path": output, "bytes": n})
+	}
+	v.printf("%s, %s\n", clean(output), bytesText(n))
+	return nil
+}
+
+// change makes a call that has no answer.
+func (v drawerVerbs) change(ctx context.Context, call, with string, c wire.DrawerChange, done string) error {
+	c.To, c.In = whom(with)
+	return v.do(ctx, http.MethodPost, "/v1/drawer/"+call, c, nil, func() { v.printf("%s\n", clean(done)) })
+}
+
+func (v drawerVerbs) folder() *cobra.Command {
+	return drawerVerb("folder WITH PATH", "Make a folder", "Folder makes an empty folder. Two who make the same one have one.",
+		"folder group:Convoy maps/north", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+			return v.change(ctx, "folder", args[0], wire.DrawerChange{Folder: args[1]}, args[1]+" is a folder")
+		})
+}
+
+func (v drawerVerbs) move() *cobra.Command {
+	return drawerVerb("move WITH ENTRY PATH", "Move or rename an entry or a folder", `Move gives an entry or a folder another path. Where PATH is a folder or ends with a
+slash, it goes in there under its name. No file travels again.`,
+		"move group:Convoy north.pdf maps/", cobra.ExactArgs(3), func(ctx context.Context, args []string) error {
+			e, err := v.find(ctx, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			to := strings.Trim(args[2], "/")
+			if to == "" || strings.HasSuffix(args[2], "/") || slices.Contains(e.folders, to) {
+				to = strings.TrimPrefix(to+"/"+path.Base(entryPath(e.Entry)), "/")
+			}
+			if e.ID == "" {
+				return v.change(ctx, "folder", args[0], wire.DrawerChange{Was: e.Folder, Folder: to}, to+" is a folder")
+			}
+			c := wire.DrawerChange{ID: e.ID}
+			c.To, c.In = whom(args[0])
+			c.Folder, c.Name = path.Split(to)
+			var moved wire.Entry
+			return v.do(ctx, http.MethodPost, "/v1/drawer/move", c, &moved, v.tellSaved(&moved))
+		})
+}
+
+func (v drawerVerbs) remove() *cobra.Command {
+	return drawerVerb("remove WITH ENTRY", "Remove an entry or an empty folder", "Remove shreds an entry for everybody, or removes a folder without entries.",
+		"remove group:Convoy maps/north.pdf", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+			e, err := v.find(ctx, args[0], args[1])
+			if err != nil {
+				return err
+			}
+			if e.ID == "" {
+				return v.change(ctx, "folder", args[0], wire.DrawerChange{Was: e.Folder}, e.Folder+" is removed")
+			}
+			return v.change(ctx, "remove", args[0], wire.DrawerChange{ID: e.ID}, entryPath(e.Entry)+" is removed")
+		})
+}
+
+func (v drawerVerbs) keep() *cobra.Command {
+	return drawerVerb("keep WITH DAYS", "Say for how long a drawer keeps", `Keep has every entry shredded so many days after it was saved, those that are there
+too. With 0 an entry stays until it is removed. A policy may say fewer days.`,
+		"keep group:Convoy 90", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
+			days, err := strconv.Atoi(strings.TrimSuffix(args[1], "d"))
+			if err != nil {
+				return usageError("DAYS is a number, such as 90")
+			}
+			done := fmt.Sprintf("an entry stays for %d days", days)
+			if days == 0 {
+				done = "an entry stays until it is removed"
+			}
+			return v.change(ctx, "keep", args[0], wire.DrawerChange{Days: &days}, done)
+		})
+}

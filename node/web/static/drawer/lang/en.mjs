@@ -1,0 +1,23 @@
+// @ts-check
+export default {
+  'drawer.search': 'Search by name',
+  'drawer.empty': 'Nothing is saved here. What is saved stays when its message has gone.',
+  'drawer.none': 'Nothing has that name.',
+  'drawer.up': 'One folder up',
+  'drawer.add': 'Add files',
+  'drawer.adding': 'Adding {name}',
+  'drawer.new_folder': 'New folder',
+  'drawer.this_folder': 'Change this folder',
+  'drawer.folder': 'Folder',
+  'drawer.name': 'Name',
+  'drawer.ok': 'Save',
+  'drawer.get': 'Download',
+  'drawer.remove': 'Remove',
+  'drawer.remove.sure': 'Remove for everybody',
+  'drawer.saved': '{name} is in the drawer.',
+  'drawer.coming': '{percent} is here',
+  'drawer.rule': 'How long it keeps',
+  'drawer.rule.days': 'Days after saving. 0 keeps until it is removed. What is older goes at once, for everybody.',
+  'drawer.keeps': 'Days that an entry stays: {n}',
+  'drawer.fixed': 'You cannot change this drawer.',
+};
