@@ -42,7 +42,6 @@ func (a *app) fileSendCmd() *cobra.Command {
 	var f sendFlags
 	var burn burnFlag
 	var name string
-	var whole bool
 	c := &cobra.Command{
 		Use:   "send TO PATH",
 		Short: "Send a file or a folder to a user",
@@ -58,17 +57,17 @@ same conversation, only the changes go. Who lacks it after all asks for the whol
 		Args:        cobra.ExactArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.sendFile(cmd.Context(), args[0], args[1], name, whole, f, burn)
+			return a.sendFile(cmd.Context(), args[0], args[1], name, f, burn)
 		},
 	}
 	f.add(c)
 	burn.add(c)
 	c.Flags().StringVar(&name, "name", "", "the name the recipient sees (default: that of the file)")
-	c.Flags().BoolVar(&whole, "whole", false, "send all of it, even if the readers have an earlier version")
+	c.Flags().BoolVar(&f.whole, "whole", false, "send all of it, even if the readers have an earlier version")
 	return c
 }
 
-func (a *app) sendFile(ctx context.Context, to, path, name string, whole bool, f sendFlags, burn burnFlag) error {
+func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, burn burnFlag) error {
 	precedence, ttl, err := f.parse()
 	if err != nil {
 		return err
@@ -101,7 +100,7 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, whole bool, f
 	if ttl > 0 {
 		q.Set("ttl_s", strconv.FormatInt(ttl, 10))
 	}
-	if whole {
+	if f.whole {
 		q.Set("whole", "1")
 	}
 	if burnS > 0 {

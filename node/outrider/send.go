@@ -35,6 +35,7 @@ type sendFlags struct {
 	precedence string
 	ttl        string
 	once       string
+	whole      bool // of a file: never only its changes
 }
 
 func (f *sendFlags) add(c *cobra.Command) {
