@@ -31,13 +31,15 @@ var ErrMissing = errors.New("browser: Chromium is missing; install it with: apt-
 var names = []string{"chromium-headless-shell", "chromium", "chromium-browser", "google-chrome-stable", "google-chrome"}
 
 // Find returns the path of Chromium, or ErrMissing.
-func Find() (string, error) {
+func Find() (string, error) { return find(names, ErrMissing) }
+
+func find(names []string, missing error) (string, error) {
 	for _, name := range names {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
 		}
 	}
-	return "", ErrMissing
+	return "", missing
 }
 
 // Options alter how Chromium is started. The zero value is good.
@@ -50,6 +52,9 @@ type Options struct {
 	// Reuse hands a closed window on to the next who asks for one, with nothing
 	// in it. A new one costs as much time as the page itself.
 	Reuse bool
+	// Whole starts the browser that people have, which alone shows notifications.
+	// Its windows share one profile: a private one shows none either.
+	Whole bool
 }
 
 // A Browser is a running Chromium with a fresh profile.
@@ -58,6 +63,7 @@ type Browser struct {
 	cancel []context.CancelFunc
 	dir    string
 	reuse  bool
+	whole  bool
 
 	mu   sync.Mutex
 	free []*window
@@ -69,6 +75,9 @@ const startTimeout = 60 * time.Second
 // Start starts a headless Chromium. Close ends it and removes its profile.
 func Start(ctx context.Context, o Options) (*Browser, error) {
 	path, err := Find()
+	if o.Whole {
+		path, err = find(names[1:], errors.New("browser: the whole Chromium is missing; install it with: apt-get install chromium"))
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +85,7 @@ func Start(ctx context.Context, o Options) (*Browser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("browser: start: %w", err)
 	}
-	b := &Browser{dir: dir, reuse: o.Reuse}
+	b := &Browser{dir: dir, reuse: o.Reuse, whole: o.Whole}
 	alloc, stop := chromedp.NewExecAllocator(ctx, flags(path, dir, o)...)
 	b.cancel = append(b.cancel, stop)
 	b.ctx, stop = chromedp.NewContext(alloc, chromedp.WithErrorf(func(string, ...any) {}))

@@ -39,7 +39,11 @@ func (b *Browser) window(p *Page) (*window, error) {
 	b.mu.Unlock()
 	w := &window{browser: b}
 	w.user.Store(p)
-	w.ctx, w.cancel = chromedp.NewContext(b.ctx, chromedp.WithNewBrowserContext(), chromedp.WithListener(w.heard))
+	how := []chromedp.ContextOption{chromedp.WithListener(w.heard)}
+	if !b.whole {
+		how = append(how, chromedp.WithNewBrowserContext())
+	}
+	w.ctx, w.cancel = chromedp.NewContext(b.ctx, how...)
 	err := chromedp.Do(w.ctx,
 		do(network.Enable, network.EnableParams{}), do(log.Enable, cdp.Empty{}), do(page.Enable, page.EnableParams{}),
 		do(page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: watcher}),

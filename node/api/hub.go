@@ -57,7 +57,7 @@ func (h *Hub) Update(user identity.UserID, u chat.Update) {
 	case chat.UpdatePolicy:
 		h.one(user, "policy", struct{}{})
 	case chat.UpdateRoom:
-		h.about(user, u.Room, "room", wire.RoomChanged{In: u.Room.String()})
+		h.about(user, u.Room, "room", wire.RoomChanged{In: u.Room.String(), Changed: rowOf(u)})
 	case chat.UpdateMarks:
 		h.about(user, u.Room, "marks", talk.Changed(u, rowOf(u)))
 	case chat.UpdateRead:

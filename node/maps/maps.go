@@ -38,6 +38,7 @@ var (
 	ErrTooMany  = errors.New("maps: a node holds at most 32 maps")
 	ErrNoRoom   = errors.New("maps: with this map the disk would have less than 256 MiB for messages")
 	ErrBusy     = errors.New("maps: another map is being added")
+	ErrOffset   = errors.New("maps: the upload goes on from another place")
 	ErrNotYours = errors.New("maps: somebody else has added this map")
 )
 
@@ -171,25 +172,33 @@ func (f *Folder) Add(name, by string, r io.Reader, size int64) (Map, error) {
 		return Map{}, ErrBusy
 	}
 	defer f.adding.Unlock()
-	if err := f.prepare(name, size); err != nil {
+	if err := f.prepare(name, size, 0); err != nil {
 		return Map{}, err
 	}
+	r, err := beginning(r)
+	if err != nil {
+		return Map{}, err
+	}
+	file, err := os.OpenFile(f.path(incoming), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return Map{}, failed("add", err)
+	}
+	defer os.Remove(f.path(incoming))
+	defer file.Close()
+	if size, err = f.receive(file, r, 0, func(int64) error { return nil }); err != nil {
+		return Map{}, err
+	}
+	return f.finish(file, size, incoming, name, by)
+}
+
+// beginning refuses what does not begin as a map, and returns all of r.
+func beginning(r io.Reader) (io.Reader, error) {
 	head := make([]byte, headerSize)
 	n, err := io.ReadFull(r, head)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-		return Map{}, failed("add", err)
+		return nil, failed("add", err)
 	}
-	if err := checkStart(head[:n]); err != nil {
-		return Map{}, err
-	}
-	defer os.Remove(f.path(incoming))
-	if err := f.receive(io.MultiReader(bytes.NewReader(head), r)); err != nil {
-		return Map{}, err
-	}
-	if err := f.publish(name, by); err != nil {
-		return Map{}, failed("add", err)
-	}
-	return f.describe(name), nil
+	return io.MultiReader(bytes.NewReader(head[:n]), r), checkStart(head[:n])
 }
 
 // Takes tells why Add would refuse a map of this name and size now; nil if it would not.
@@ -198,10 +207,11 @@ func (f *Folder) Takes(name string, size int64) error {
 		return ErrBusy
 	}
 	defer f.adding.Unlock()
-	return f.prepare(name, size)
+	return f.prepare(name, size, 0)
 }
 
-func (f *Folder) prepare(name string, size int64) error {
+// prepare makes way for a map of which some bytes may be here.
+func (f *Folder) prepare(name string, size, have int64) error {
 	if !Named(name) {
 		return ErrName
 	}
@@ -222,7 +232,8 @@ func (f *Folder) prepare(name string, size int64) error {
 		return ErrTooMany
 	}
 	_ = os.Remove(f.path(incoming)) // there only after a power cut
-	return f.roomFor(max(size, 0))
+	f.uploads()                     // those that were given up free their room
+	return f.roomFor(max(size-have, 0))
 }
 
 func (f *Folder) roomFor(n int64) error {
@@ -236,41 +247,47 @@ func (f *Folder) roomFor(n int64) error {
 	return nil
 }
 
-// receive writes the incoming file, piece by piece: messages fill the disk meanwhile
-// too, and their own writes must not wait behind gigabytes.
-func (f *Folder) receive(r io.Reader) error {
+// receive writes behind the bytes that a file has, piece by piece: messages fill the disk meanwhile
+// too, and their own writes must not wait behind gigabytes. durable hears how many are on the disk.
+func (f *Folder) receive(file *os.File, r io.Reader, size int64, durable func(int64) error) (int64, error) {
 	const piece = 8 << 20
-	file, err := os.OpenFile(f.path(incoming), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-	if err != nil {
-		return failed("add", err)
-	}
-	defer file.Close()
-	for size := int64(0); ; {
-		n, err := io.CopyN(file, r, piece)
+	for {
+		n, ended := io.CopyN(io.NewOffsetWriter(file, size), r, piece)
 		if size += n; size > MaxSize {
-			return ErrTooLarge
+			return size, ErrTooLarge
 		}
-		if err != nil && err != io.EOF {
-			return failed("add", err)
+		err := file.Sync()
+		if err == nil {
+			err = durable(size)
 		}
-		if err := file.Sync(); err != nil {
-			return failed("add", err)
+		if err == nil && ended != io.EOF {
+			err = ended
 		}
-		if err := f.roomFor(0); err != nil {
-			return err
+		if err != nil {
+			return size, failed("add", err)
 		}
-		if n < piece {
-			_, err := Read(file, size)
-			return err
+		if err := f.roomFor(0); err != nil || n < piece {
+			return size, err
 		}
 	}
 }
 
-func (f *Folder) publish(name, by string) error {
+// finish gives a file that has arrived its name, if it is a whole map.
+func (f *Folder) finish(file *os.File, size int64, from, name, by string) (Map, error) {
+	if _, err := Read(file, size); err != nil {
+		return Map{}, err
+	}
+	if err := f.publish(from, name, by); err != nil {
+		return Map{}, failed("add", err)
+	}
+	return f.describe(name), nil
+}
+
+func (f *Folder) publish(from, name, by string) error {
 	if err := os.WriteFile(f.byPath(name), []byte(by), 0o600); err != nil {
 		return err
 	}
-	if err := os.Rename(f.path(incoming), f.path(name)); err != nil {
+	if err := os.Rename(f.path(from), f.path(name)); err != nil {
 		return err
 	}
 	dir, err := os.Open(f.dir)

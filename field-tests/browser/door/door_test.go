@@ -124,12 +124,17 @@ func newCode(t *testing.T, box *scenario.Box, name string) oneTimeCode {
 // installed in it as a person would.
 func phone(t *testing.T, ca []byte, flags map[string]any) *browser.Page {
 	t.Helper()
+	return phoneWith(t, ca, browser.Options{Flags: flags})
+}
+
+func phoneWith(t *testing.T, ca []byte, o browser.Options) *browser.Page {
+	t.Helper()
 	home := t.TempDir()
 	if ca != nil {
 		install(t, home, ca)
 	}
 	t.Setenv("HOME", home)
-	b, err := browser.Start(context.WithoutCancel(t.Context()), browser.Options{Flags: flags})
+	b, err := browser.Start(context.WithoutCancel(t.Context()), o)
 	if err != nil {
 		t.Fatal(err)
 	}

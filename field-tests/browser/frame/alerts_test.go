@@ -12,7 +12,7 @@ import (
 )
 
 // senses notes what would be heard, felt and shown by the device. Tones and vibration go on to
-// the browser; a headless one has nowhere to show notifications, so those end here.
+// the browser; the headless shell has no notifications, so those end here. Package door has real ones.
 const senses = `
 window.felt = { tones: 0, rhythms: [], notes: [] };
 const start = OscillatorNode.prototype.start, vibrate = navigator.vibrate;
@@ -20,7 +20,7 @@ OscillatorNode.prototype.start = function (...a) { felt.tones++; return start.ap
 navigator.vibrate = (rhythm) => { felt.rhythms.push(rhythm.length); return vibrate.call(navigator, rhythm); };
 window.Notification = class {
 	static permission = 'granted';
-	constructor(title, o) { Object.assign(this, { tag: o.tag, words: (title + '|' + o.body).replace(/[\u2068\u2069]/g, '') }); felt.notes = [...felt.notes.filter((n) => n.tag !== o.tag), this]; }
+	constructor(title, o) { Object.assign(this, { title, body: o.body, tag: o.tag, words: (title + '|' + (o.body ?? '')).replace(/[\u2068\u2069]/g, '') }); felt.notes = [...felt.notes.filter((n) => n.tag !== o.tag), this]; }
 	close() { felt.notes = felt.notes.filter((n) => n !== this); }
 };
 ServiceWorkerRegistration.prototype.showNotification = async (title, o) => { new Notification(title, o); };
@@ -167,7 +167,7 @@ func TestM18NotificationsShowWhatIsAllowed(t *testing.T) {
 	a.Shows("#notifications", "The policy of the group default keeps texts out of notifications.")
 	a.Must(a.ClickText("Vibration only"))
 	bob.Run("send", "alice", "-p", "flash", "four")
-	notes("New message · bob|three", "FLASH · bob|")
+	notes("New message · bob|", "FLASH · bob|")
 	if tones, rhythms := rig.Eval[int](a, `felt.tones`), rig.Eval[[]int](a, `felt.rhythms`); tones != 0 || !slices.Contains(rhythms, 7) {
 		t.Errorf("vibration only: %d tones, rhythms %v", tones, rhythms)
 	}

@@ -9,11 +9,14 @@ import (
 	"outrider/field-tests/browser"
 	"outrider/field-tests/browser/rig"
 	"outrider/field-tests/find"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
 )
 
 var (
 	long   = flag.Int("messages", 100_000, "in the chat of BenchmarkPage/open and /scroll")
 	chats  = flag.Int("chats", 200, "in the list of BenchmarkPage/event and /day")
+	listed = flag.Int("listed", 500, "chats in the list of BenchmarkPage/list")
 	perDay = flag.Int("day", 3000, "messages that BenchmarkPage/day replays")
 )
 
@@ -29,6 +32,7 @@ const streamed = `window.streamed = 0;
 func BenchmarkPage(b *testing.B) {
 	b.Run("open", benchOpen)
 	b.Run("scroll", benchScroll)
+	b.Run("list", benchList)
 	b.Run("event", benchEvent)
 	b.Run("day", benchDay)
 }
@@ -69,46 +73,66 @@ func benchOpen(b *testing.B) {
 	b.ReportMetric(ms/float64(b.N), "ms/open")
 }
 
-// Six hundred frames upwards at 100 px each, as a thumb that keeps flinging.
+// Upwards through a long chat.
 func benchScroll(b *testing.B) {
 	p, _ := longChat(b)
 	p.Shows("#messages .message", "#")
 	var got []float64
 	for b.Loop() {
-		got = rig.Eval[[]float64](p.Screen, `(async () => {
-			const frames = [];
-			let most = 0;
-			for (let last = await new Promise(requestAnimationFrame); frames.length < 600;) {
-				`+scroller+`.scrollTop -= 100;
-				frames.push(-last + (last = await new Promise(requestAnimationFrame)));
-				most = Math.max(most, document.querySelector('#messages').childElementCount);
-			}
-			frames.sort((x, y) => x - y);
-			return [frames[570], frames[599], most];
-		})()`)
+		got = p.fling(scroller, "#messages", -100)
 	}
+	reportFrames(b, got)
+}
+
+// fling scrolls six hundred frames by px each, as a thumb that keeps flinging. It returns the frames
+// at p95 and worst, and the most rows that the list had.
+func (p phone) fling(scroller, list string, px int) []float64 {
+	return rig.Eval[[]float64](p.Screen, fmt.Sprintf(`(async () => {
+		const frames = [];
+		let most = 0;
+		for (let last = await new Promise(requestAnimationFrame); frames.length < 600;) {
+			%s.scrollTop += %d;
+			frames.push(-last + (last = await new Promise(requestAnimationFrame)));
+			most = Math.max(most, document.querySelector(%q).childElementCount);
+		}
+		frames.sort((x, y) => x - y);
+		return [frames[570], frames[599], most];
+	})()`, scroller, px, list))
+}
+
+func reportFrames(b *testing.B, got []float64) {
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(got[0], "ms/frame-p95")
 	b.ReportMetric(got[1], "ms/frame-worst")
 	b.ReportMetric(got[2], "rows")
 }
 
-// manyChats is alice's desk with many groups in the list, and bob, who writes.
-func manyChats(b *testing.B) (p phone, bob caller) {
-	alice, other := rig.Two(b)
-	alice.Ctx, other.Ctx = b.Context(), b.Context() // longer than a test may take
-	for i := range *chats - 1 {
-		name := fmt.Sprint("Group ", i)
-		other.Run("group", "create", name, "alice")
-		other.Run("send", "group:"+name, find.Text(i))
+// shared is how many of the groups have bob in them.
+const shared = chat.MaxRoomsOfOne
+
+func (c caller) sendIn(group int, text string) {
+	c.TB.Helper()
+	rig.Must(c.TB, c.API.Do(c.Ctx, "POST", "/v1/messages", map[string]string{"in": fmt.Sprint("group:Group ", group), "text": text}, nil))
+}
+
+// manyChats is alice's desk with n chats in the list, most of them groups, and bob, who writes.
+func manyChats(b *testing.B, n int) (p phone, bob caller) {
+	a, other := rig.Two(b)
+	alice, bob := call(a), call(other)
+	for i := range n - 1 { // hers: nobody takes more than chat.MaxRoomsOfOne groups from another
+		group := wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new(fmt.Sprint("Group ", i))}, Group: true}
+		if i < shared {
+			group.Members = []string{"bob"}
+		}
+		rig.Must(b, alice.API.Do(alice.Ctx, "POST", "/v1/rooms", group, nil))
+		alice.sendIn(i, find.Text(i))
 	}
-	bob = call(other)
 	bob.send("alice", "first")
-	watcher := call(alice)
-	watcher.Poll("all chats", func() (bool, error) {
-		out, err := alice.CLI(alice.Ctx, "", "--json", "--rooms", "inbox", "list")
-		return strings.Count(out, `"text":`) >= *chats, err
+	bob.Poll("the groups", func() (bool, error) {
+		out, err := bob.CLI(bob.Ctx, "", "--json", "--rooms", "inbox", "list")
+		return strings.Count(out, `"text":`) > min(n-1, shared), err
 	})
+	bob.Ctx = b.Context() // longer than a test may take
 	p = phone{alice.Page(browser.PageOptions{Script: streamed})}
 	p.Must(p.OpenChat("bob"))
 	p.Must(p.WaitMessage("first"))
@@ -124,7 +148,7 @@ func (p phone) bytes() (n int64) {
 
 // What the page receives for a message in a chat that is not open.
 func benchEvent(b *testing.B) {
-	p, bob := manyChats(b)
+	p, bob := manyChats(b, *chats)
 	p.Must(p.OpenChat("Group 0"))
 	p.Lacks("#chat-list [aria-current].unread", "")
 	before := p.bytes()
@@ -134,18 +158,39 @@ func benchEvent(b *testing.B) {
 		p.Shows("#chat-list", text)
 	}
 	b.ReportMetric(float64(p.bytes()-before)/float64(b.N), "B/event")
+	before = p.bytes()
+	bob.Run("group", "create", "Late", "alice")
+	p.Shows("#chat-list", "Late")
+	b.ReportMetric(float64(p.bytes()-before), "B/new-group")
+}
+
+// The list from its first row to its last, and the time from a reload to its first rows.
+func benchList(b *testing.B) {
+	p, _ := manyChats(b, *listed)
+	p.Must(p.Go("#/chats"))
+	var got []float64
+	for b.Loop() {
+		p.Reload()
+		p.Shows("#chat-list", "bob")
+		b.ReportMetric(rig.Eval[float64](p.Screen, `performance.now()`), "ms/reload")
+		got = p.fling(`document.querySelector('.list-body')`, "#chat-list", 100)
+	}
+	if int(got[2]) < *listed {
+		b.Errorf("the list has %v rows", got[2])
+	}
+	reportFrames(b, got)
 }
 
 // The heap and the document of a page that stays open for a day's messages, half of them in the open chat.
 func benchDay(b *testing.B) {
-	p, bob := manyChats(b)
+	p, bob := manyChats(b, *chats)
 	heap := func() float64 {
 		return rig.Eval[float64](p.Screen, `gc({ execution: 'async', type: 'major' }).then(() => performance.memory.usedJSHeapSize / 1e6)`)
 	}
 	before := heap()
 	for day := 0; b.Loop(); day++ {
 		for i := range *perDay / 2 {
-			rig.Must(b, bob.API.Do(bob.Ctx, "POST", "/v1/messages", map[string]string{"in": fmt.Sprint("group:Group ", i%(*chats-1)), "text": find.Text(i)}, nil))
+			bob.sendIn(i%min(*chats-1, shared), find.Text(i))
 			bob.send("alice", find.Text(i))
 		}
 		last := fmt.Sprint("the end of day ", day)

@@ -52,6 +52,7 @@ var refusals = []struct {
 	{maps.ErrTooMany, http.StatusInsufficientStorage, "store_full", "remove a map that is no longer needed"},
 	{maps.ErrNoRoom, http.StatusInsufficientStorage, "store_full", "remove a map, or cut out a smaller area"},
 	{maps.ErrBusy, http.StatusServiceUnavailable, "busy", "try again when it is there"},
+	{maps.ErrOffset, http.StatusConflict, "wrong_offset", "ask with fits how much has arrived"},
 	{maps.ErrNotYours, http.StatusForbidden, "not_allowed", "`outrider map remove` on the node removes any"},
 }
 
@@ -83,6 +84,9 @@ func list(_ http.ResponseWriter, r Request) (int, any, error) {
 	for i, m := range all {
 		out.Maps[i] = r.view(m)
 	}
+	if u, ok := r.Maps.Begun(r.By); ok {
+		out.Begun = &wire.MapUpload{Name: u.Name, Size: u.Size, Have: u.Have}
+	}
 	return http.StatusOK, out, err
 }
 
@@ -104,13 +108,11 @@ func get(w http.ResponseWriter, r Request) (int, any, error) {
 }
 
 func add(w http.ResponseWriter, r Request) (int, any, error) {
-	// A client that is still sending does not hear a refusal, so it can ask beforehand.
-	if q := r.URL.Query(); q.Has("fits") {
-		size, err := strconv.ParseUint(q.Get("fits"), 10, 63)
-		if err != nil {
-			return 0, nil, &chat.Plain{Text: "fits is a number of bytes", Is: chat.ErrInvalid}
-		}
-		return http.StatusNoContent, nil, refused(r.Maps.Takes(r.PathValue("name"), int64(size)))
+	if r.URL.Query().Has("fits") {
+		return fits(r)
+	}
+	if r.URL.Query().Has("upload") {
+		return goOn(w, r)
 	}
 	from, size := io.Reader(r.Body), r.ContentLength
 	if message := r.URL.Query().Get("message"); message != "" {
@@ -127,6 +129,49 @@ func add(w http.ResponseWriter, r Request) (int, any, error) {
 		return 0, nil, &wire.Error{Status: http.StatusBadRequest, Code: "bad_request", Message: "the map did not arrive whole", Hint: "send it again"}
 	}
 	return http.StatusCreated, r.view(m), refused(err)
+}
+
+// fits answers beforehand: a client that is still sending does not hear a refusal.
+func fits(r Request) (int, any, error) {
+	u, err := r.upload("fits")
+	if err != nil {
+		return 0, nil, err
+	}
+	if !r.URL.Query().Has("upload") {
+		return http.StatusNoContent, nil, refused(r.Maps.Takes(u.Name, u.Size))
+	}
+	have, err := r.Maps.Has(u)
+	return http.StatusOK, wire.MapUpload{Name: u.Name, Size: u.Size, Have: have}, refused(err)
+}
+
+func goOn(w http.ResponseWriter, r Request) (int, any, error) {
+	u, err := r.upload("size")
+	if err == nil {
+		u.Have, err = r.bytes("at")
+	}
+	if err != nil {
+		return 0, nil, err
+	}
+	body := r.paced(w, r.Body)
+	m, err := r.Maps.GoOn(u, body)
+	if body.err != nil {
+		err = maps.ErrOffset
+	}
+	return http.StatusCreated, r.view(m), refused(err)
+}
+
+func (r Request) upload(size string) (u maps.Upload, err error) {
+	u = maps.Upload{Name: r.PathValue("name"), By: r.By, Key: r.URL.Query().Get("upload")}
+	u.Size, err = r.bytes(size)
+	return u, err
+}
+
+func (r Request) bytes(name string) (int64, error) {
+	n, err := strconv.ParseUint(r.URL.Query().Get(name), 10, 63)
+	if err != nil {
+		return 0, &chat.Plain{Text: name + " is a number of bytes", Is: chat.ErrInvalid}
+	}
+	return int64(n), nil
 }
 
 // fileOf opens the file of a message, unless its sender wanted it gone after reading.
@@ -149,6 +194,10 @@ func (r Request) fileOf(message string) (chat.File, io.ReadCloser, error) {
 }
 
 func remove(_ http.ResponseWriter, r Request) (int, any, error) {
+	if r.URL.Query().Has("upload") {
+		r.Maps.GiveUp(r.By)
+		return http.StatusNoContent, nil, nil
+	}
 	return http.StatusNoContent, nil, refused(r.Maps.Remove(r.PathValue("name"), r.By))
 }
 

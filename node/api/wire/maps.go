@@ -17,5 +17,13 @@ type Map struct {
 
 // Maps is the answer of GET /v1/maps.
 type Maps struct {
-	Maps []Map `json:"maps"`
+	Maps  []Map      `json:"maps"`
+	Begun *MapUpload `json:"begun,omitempty"` // by who asks
+}
+
+// A MapUpload is a map of which a part has arrived.
+type MapUpload struct {
+	Name string `json:"name"`
+	Size int64  `json:"size"`
+	Have int64  `json:"have"`
 }

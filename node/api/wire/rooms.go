@@ -155,6 +155,7 @@ type Rooms struct {
 // RoomChanged is the data of the event room.
 type RoomChanged struct {
 	In string `json:"in"`
+	Changed
 }
 
 // RoomTitle reads "room:TITLE" and "group:TITLE", which mean the same. The word in front

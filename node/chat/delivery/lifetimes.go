@@ -234,14 +234,22 @@ func (lt *Lifetimes) forgetKeys(r *history.Record) {
 	}
 }
 
+const maxSweep = 200
+
 // Sweep removes rows whose time is over, and at unlocking also rows whose key
 // never became durable. It takes at most maxSweep at a time.
 func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
-	const maxSweep = 200
 	if err := lt.stamps.CountNaps(ctx); lt.hist.Closed() {
 		return chat.ErrLocked
 	} else if err != nil && !history.Quiet(err) {
 		lt.Cfg.Log.Warn("chat: messages from before the node was off stay longer", "err", err)
+	}
+	var kept map[chat.MessageID]bool
+	if all {
+		var err error
+		if kept, err = lt.keepAll(ctx); err != nil {
+			return err
+		}
 	}
 	now := lt.Elapsed()
 	t, n := lt.hist.Begin(), 0
@@ -257,7 +265,10 @@ func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
 		if !due && !all {
 			break // the rest is later
 		}
-		if err := lt.sweepOne(t, p.Key, id, due, all); err != nil {
+		if !due && kept[id] {
+			continue
+		}
+		if err := lt.sweepOne(t, p.Key, id, due); err != nil {
 			return err
 		}
 		if n++; n%maxSweep == 0 {
@@ -274,7 +285,7 @@ func (lt *Lifetimes) Sweep(ctx context.Context, all bool) error {
 }
 
 // sweepOne looks at one row of the expiry index.
-func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due, all bool) error {
+func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due bool) error {
 	r, err := lt.hist.Get(id)
 	switch {
 	case errors.Is(err, history.ErrLaterRow) && !due:
@@ -286,13 +297,41 @@ func (lt *Lifetimes) sweepOne(t *history.Tx, key string, id chat.MessageID, due,
 	case err != nil:
 		return err
 	case !due:
-		lt.hist.Watch.Stored(r)
-		lt.remarks.Mend(t, r)
-		if all && r.Gone { // a crash may have come before the key was shredded
-			return lt.hist.ShredLeft(t, id)
-		}
-		return nil
+		return lt.keep(t, r)
 	}
 	lt.expire(t, r)
 	return nil
+}
+
+// keep does what a login does with a row that stays.
+func (lt *Lifetimes) keep(t *history.Tx, r *history.Record) error {
+	lt.hist.Watch.Stored(r)
+	lt.remarks.Mend(t, r)
+	if r.Gone { // a crash may have come before the key was shredded
+		return lt.hist.ShredLeft(t, r.Msg)
+	}
+	return nil
+}
+
+// keepAll takes the messages that stay by conversation, which is much faster than one by one.
+func (lt *Lifetimes) keepAll(ctx context.Context) (map[chat.MessageID]bool, error) {
+	kept, t, now := map[chat.MessageID]bool{}, lt.hist.Begin(), lt.Elapsed()
+	for r, err := range lt.hist.All() {
+		if err != nil {
+			return nil, fmt.Errorf("chat: sweep: %w", err)
+		}
+		if r.Over() <= now {
+			continue
+		}
+		if err := lt.keep(t, r); err != nil {
+			return nil, err
+		}
+		if kept[r.Msg] = true; len(kept)%maxSweep == 0 {
+			if err := lt.hist.Commit(ctx, t); err != nil {
+				return nil, err
+			}
+			t = lt.hist.Begin()
+		}
+	}
+	return kept, lt.hist.Commit(ctx, t)
 }

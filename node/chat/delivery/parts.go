@@ -52,6 +52,7 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 	u.Remarks, u.Marks = talk.New(own, below, u.Rooms, &rows)
 	u.Rules = &Rules{Owner: own, people: u.People}
 	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks}
+	u.Rooms.Tell = u.Screens.Tell
 	u.Undelivered = &undelivered{Owner: own, Ids: make(map[chat.MessageID]bool), hist: u.Hist}
 	held := &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
 	u.Receipts = receipts.New(own, below)

@@ -67,7 +67,7 @@ func (rs *Rooms) TakeRemoval(t *history.Tx, m *envelope.Opened, removal [8]byte)
 		return // it was overtaken
 	}
 	rs.noteSaid(t, r, m.Device, removal)
-	t.Then(func() { rs.Cfg.Notify(rs.User, chat.Update{Kind: chat.UpdateRoom, Room: r.in()}) })
+	t.Then(func() { rs.Tell(chat.Update{Kind: chat.UpdateRoom, Room: r.in()}) })
 }
 
 // knows tells whether a device has made a removal, or said that it is the last.

@@ -39,6 +39,8 @@ type Rooms struct {
 	pauses   map[pause]paused
 	tried    map[identity.UserID]int // operations of this minute in news that has to wait, by sender
 	changed  bool
+
+	Tell func(chat.Update) // the user's screens
 }
 
 // New returns the rooms of a user, to be loaded.
@@ -184,7 +186,7 @@ func (rs *Rooms) tell(r *replica) { tell(rs, r.in()) }
 func tell(rs *Rooms, c identity.Conversation) {
 	rs.changed = true
 	if !rs.arch.Archives() {
-		rs.Cfg.Notify(rs.User, chat.Update{Kind: chat.UpdateRoom, Room: c})
+		rs.Tell(chat.Update{Kind: chat.UpdateRoom, Room: c})
 	}
 }
 
@@ -193,6 +195,7 @@ func enlist(rs *Rooms, t *history.Tx, in identity.Conversation) {
 	if rs.hist.Convs[rs.hist.ConvOf(in)] == nil && !rs.arch.Archives() {
 		_, c := rs.hist.Conv(t, in)
 		c.AtMS, c.At = rs.NowMS(), rs.Cfg.Clock.Elapsed().Milliseconds()
+		t.Then(func() { rs.Tell(chat.Update{Kind: chat.UpdateRoom, Room: in}) }) // only now it has a row
 	}
 }
 

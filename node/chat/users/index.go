@@ -37,13 +37,11 @@ func (ix *index) Erased(r *history.Record) { ix.Drop(r.Conv, placeOf(r)) }
 // load ends the filling. After a sweep that was cut short it reads the rows itself.
 func (ix *index) load(h *history.History, swept bool) error {
 	if !swept {
-		for conv := range h.Convs {
-			for r, err := range h.Newest(conv) {
-				if err != nil {
-					return err
-				}
-				ix.Stored(r)
+		for r, err := range h.All() {
+			if err != nil {
+				return err
 			}
+			ix.Stored(r)
 		}
 	}
 	ix.Sort()

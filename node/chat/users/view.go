@@ -289,7 +289,7 @@ func (vw *views) rowAfter(u chat.Update) *chat.Conversation {
 		if l := vw.index.Of(id); (u.Kind == chat.UpdateFile || u.Kind == chat.UpdateState && m.Out) && len(l) > 0 && l[len(l)-1].Order > m.Place {
 			return nil // a tick or a part of an earlier message
 		}
-	case u.Kind == chat.UpdateMarks || u.Kind == chat.UpdateRead:
+	case u.Kind == chat.UpdateMarks || u.Kind == chat.UpdateRead || u.Kind == chat.UpdateRoom:
 		id = vw.hist.ConvOf(u.Room)
 	}
 	if c := vw.hist.Convs[id]; c == nil || vw.unlisted(c) {

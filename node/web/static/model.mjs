@@ -6,6 +6,7 @@ import * as api from './lib/api.mjs';
 import { stream } from './lib/events.mjs';
 import { drop, dropMessage, onMessage, takeRow } from './model/messages.mjs';
 import { refresh, refreshers, soon } from './model/refresh.mjs';
+import { conversationIn } from './model/rows.mjs';
 import { blank, changed, happen, state } from './model/state.mjs';
 
 export { act, drop, dropMessage, sent, stuck, take, takeRow } from './model/messages.mjs';
@@ -128,7 +129,7 @@ function onEvent(event) {
     case 'message': case 'state': case 'file': onMessage(event.type, data); break;
     case 'banner': setBanner(data.banner ?? data); break;
     case 'contact': soon('users'); break;
-    case 'room': takeRow(data.row); changed('rooms'); break;
+    case 'room': onRoom(data); break;
     case 'marks': onMarks(data); break;
     case 'read': takeRow(data.row); if (data.row?.id === state.open) soon('thread'); break;
     case 'link': ['nodes', 'contacts', 'status'].filter((part) => state[part]).forEach(soon); break;
@@ -139,6 +140,12 @@ function onEvent(event) {
     default: // hello, and what a later version may tell
   }
   tell(event.type, data);
+}
+
+/** Without a row a room is not in the list yet, or no longer. */
+function onRoom(data) {
+  if (data.row || conversationIn(data.in)) takeRow(data.row);
+  changed('rooms');
 }
 
 function onMarks(data) {

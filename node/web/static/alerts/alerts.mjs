@@ -8,8 +8,8 @@ import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { changed, listen, on, state } from '../model.mjs';
 import { preview } from '../ui/line.mjs';
 import { aged, iconButton, nameText, styles } from '../ui/parts.mjs';
-import { notify, withdraw } from './notify.mjs';
-import { follow, levelOf, markOpened, pending } from './pending.mjs';
+import { followPolicy, notify, withdraw } from './notify.mjs';
+import { complete, follow, levelOf, markOpened, pending } from './pending.mjs';
 import { askForSound, repeat, signal, soundWithheld } from './signal.mjs';
 
 /** @typedef {import('./pending.mjs').Alert} Alert */
@@ -51,7 +51,7 @@ export function watch(bar, hint) {
   const touches = new AbortController();
   for (const type of ['click', 'keyup']) addEventListener(type, askForSound, { capture: true, signal: touches.signal });
   const timer = setInterval(update, LOOK_MS);
-  const stops = [follow(), on(['alerts', 'calls', 'conversations', 'dialogs'], update), on('sound', paintHint), listen(notifyOfOrdinary)];
+  const stops = [follow(), on(['alerts', 'calls', 'conversations', 'dialogs'], update), on('sound', paintHint), on('policy', followPolicy), listen(notifyOfOrdinary)];
   askForSound();
   paintHint();
   update();
@@ -139,7 +139,7 @@ function tell(list) {
   if (alert || call) signalOnce(alert?.level ?? 'CALL');
   const rings = calls.some((c) => Date.now() - (told.get(c.id) ?? 0) < RING_MS);
   repeat(rings ? 'CALL' : list.find((a) => !isSilenced(a))?.level);
-  withdraw((tag) => standing.has(tag) || (state.conversations ?? []).some((c) => c.id === tag && c.unread > 0));
+  if (complete() && state.conversations) withdraw((tag) => standing.has(tag) || Boolean(state.conversations?.some((c) => c.id === tag && c.unread > 0)));
   const alarm = list.length ? words(list[0]).what : rings ? t('alert.call') : '';
   if (alarm === (state.alarm ?? '')) return;
   state.alarm = alarm;

@@ -53,6 +53,16 @@ export async function notify({ tag, what, who, text, hash, kind }) {
   } catch { /* the bar and the tone are there all the same */ }
 }
 
+/** Takes the texts out of the notifications that are shown, once a policy forbids them. */
+export async function followPolicy() {
+  if (!state.policy?.switches?.no_previews) return;
+  for (const n of own.values()) if (n.body) n.close();
+  const registration = await worker();
+  for (const { title, body, tag, data, icon, requireInteraction } of await workersOwn().catch(() => [])) {
+    if (body && shown.has(tag)) registration?.showNotification(title, { tag, data, icon, requireInteraction, silent: true }).catch(() => {});
+  }
+}
+
 /**
  * Takes back the notifications whose reason is gone.
  * @param {(tag: string) => boolean} stays

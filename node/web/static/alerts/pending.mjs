@@ -20,7 +20,13 @@ const alerts = new Map();
 /** @type {Set<string>} those opened on this page; of a message the node hears once it has stood on the screen */
 const opened = new Set();
 
-on('forgotten', () => { alerts.clear(); opened.clear(); });
+/** @type {Set<string>} the kinds of which the node has answered */
+const known = new Set();
+
+on('forgotten', () => { alerts.clear(); opened.clear(); known.clear(); });
+
+/** Whether what is not pending is really over. */
+export const complete = () => known.has('message') && known.has('thing');
 
 /** The most urgent first, and the newest of those. */
 export const pending = () => [...alerts.values()]
@@ -69,6 +75,7 @@ function snapshot(kind, ask, take) {
       if (mine !== asked) return;
       for (const [key, a] of alerts) if (a[kind]) alerts.delete(key);
       items.forEach(take);
+      known.add(kind);
       changed('alerts');
     }).catch((e) => { if (mine === asked && (e.code === 'unreachable' || e.status >= 500)) timer ||= setTimeout(load, AGAIN_MS); });
   };

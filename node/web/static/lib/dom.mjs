@@ -77,22 +77,21 @@ export function replace(el, ...children) {
 export function reconcile(parent, items, keyOf, signatureOf, make) {
   const active = parent.contains(document.activeElement) ? document.activeElement : null;
   const old = new Map();
-  for (const el of parent.children) if (el.dataset.key !== undefined) old.set(el.dataset.key, el);
+  const keys = items.map((item) => String(keyOf(item)));
+  const wanted = new Set(keys);
+  for (const el of [...parent.children]) { // what goes goes first: else all behind it would be moved, and laid out anew
+    if (wanted.has(el.dataset.key) && !old.has(el.dataset.key)) old.set(el.dataset.key, el);
+    else el.remove();
+  }
   let next = parent.firstElementChild;
-  for (const item of items) {
-    const key = String(keyOf(item));
+  for (const [i, item] of items.entries()) {
+    const key = keys[i];
     const signature = signatureOf(item);
     let el = old.get(key);
     old.delete(key);
     if (!el || el.signature !== signature) el = remake(el, () => make(item), key, signature, (gone) => { if (gone === next) next = next.nextElementSibling; });
     if (el === next) next = next.nextElementSibling;
     else parent.insertBefore(el, next);
-  }
-  for (const el of old.values()) el.remove();
-  while (next) {
-    const after = next.nextElementSibling;
-    if (next.dataset.key === undefined) next.remove();
-    next = after;
   }
   if (active && active !== document.activeElement && parent.contains(active)) active.focus({ preventScroll: true }); // moving an element blurs it
 }

@@ -95,6 +95,8 @@ export class Things {
   tracks = [];
   /** @type {import('./files.mjs').MapFile[]} */
   files = [];
+  /** @type {{name: string, size: number, have: number} | null} the user's upload that has stopped */
+  begun = null;
   unreachable = false;
   /** @type {Map<string, Thing>} */
   #objects = new Map();
@@ -175,7 +177,7 @@ export class Things {
   }
 
   askFiles() {
-    return this.#get('files', api.call('GET', '/maps'), ({ maps }) => { this.files = maps ?? []; });
+    return this.#get('files', api.call('GET', '/maps'), ({ maps, begun }) => { [this.files, this.begun] = [maps ?? [], begun ?? null]; });
   }
 
   askTracks() {

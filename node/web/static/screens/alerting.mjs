@@ -20,6 +20,7 @@ export function alertingCard() {
       may === 'granted' ? [keys('preview'), group ? h('p', { class: 'quiet' }, ruled('alerting.no_previews', group)) : null] : null);
   };
   paint();
+  navigator.permissions?.query({ name: 'notifications' }).then((p) => { p.onchange = paint; }, () => {}); // it may be given in the browser's own settings
   const limits = ['sleep', 'lock', 'touch', ...('vibrate' in navigator ? [] : ['vibration'])];
   const el = h('section', { class: 'card', id: 'alerting' }, h('h2', t('alerting.title')), h('p', { class: 'quiet' }, t('alerting.what')),
     keys('signal'), button(t('alerting.try'), () => signal('FLASH'), /** @type {object} */ ({ iconName: 'FLASH' })), device,

@@ -1,0 +1,40 @@
+package browser
+
+import (
+	"context"
+	"fmt"
+
+	cdpbrowser "github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/chromedp"
+)
+
+// AllowNotifications answers the browser's question with yes. It needs Options.Whole.
+func (p *Page) AllowNotifications() error {
+	return chromedp.Do(p.ctx, do(cdpbrowser.SetPermission, cdpbrowser.SetPermissionParams{
+		Permission: &cdpbrowser.PermissionDescriptor{Name: "notifications"}, Setting: cdpbrowser.PermissionSettingGranted, Origin: p.origin,
+	}))
+}
+
+// Minimize takes the window off the screen, or brings it back. It needs Options.Whole.
+func (p *Page) Minimize(away bool) error {
+	state := cdpbrowser.WindowStateNormal
+	if away {
+		state = cdpbrowser.WindowStateMinimized
+	}
+	w, err := chromedp.Run(p.ctx, func(ctx context.Context, t *chromedp.Target) (cdpbrowser.GetWindowForTargetResult, error) {
+		return cdp.Call(ctx, t, cdpbrowser.GetWindowForTarget, cdpbrowser.GetWindowForTargetParams{})
+	})
+	if err == nil {
+		err = chromedp.Do(p.ctx, do(emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: !away}),
+			do(cdpbrowser.SetWindowBounds, cdpbrowser.SetWindowBoundsParams{WindowID: w.WindowID, Bounds: &cdpbrowser.Bounds{WindowState: state}}))
+	}
+	if err != nil {
+		return fmt.Errorf("browser: minimize: %w", err)
+	}
+	return p.Wait("the window", fmt.Sprint(`document.hidden === `, away))
+}
+
+// Notifications is JavaScript for those that the browser shows for the page's service worker: "title|text", sorted.
+const Notifications = `navigator.serviceWorker.ready.then((r) => r.getNotifications()).then((all) => all.map((n) => (n.title + '|' + n.body).replace(/[\u2068\u2069]/g, '')).sort())`

@@ -1,0 +1,57 @@
+package history
+
+import (
+	"iter"
+	"maps"
+	"math"
+	"runtime"
+	"slices"
+	"sync"
+
+	"outrider/node/chat"
+)
+
+// allAtOnce is how many rows All holds open.
+const allAtOnce = 1000
+
+// All yields the readable rows of all conversations, without the remarks. It is for a login, which
+// somebody waits for: rows are read as they lie in the store, and opened on all processors.
+// An error ends the sequence.
+func (h *History) All() iter.Seq2[*Record, error] {
+	return func(yield func(*Record, error) bool) {
+		for _, conv := range slices.Collect(maps.Keys(h.Convs)) {
+			for before, more := uint64(math.MaxUint64), true; more; {
+				rows, err := h.Cfg.Store.Rows(h.User, conv, before, allAtOnce)
+				if err != nil {
+					yield(nil, err)
+					return
+				}
+				for _, r := range h.readAll(rows) {
+					if r != nil && !yield(r, nil) {
+						return
+					}
+				}
+				if more = len(rows) >= allAtOnce; more {
+					before = rows[len(rows)-1].Order
+				}
+			}
+		}
+	}
+}
+
+// readAll has nil for a row that does not open. Read changes nothing, and nothing else runs meanwhile.
+func (h *History) readAll(rows []chat.Row) []*Record {
+	const few = 50 // not worth a processor of their own
+	out := make([]*Record, len(rows))
+	readers := min(runtime.GOMAXPROCS(0), 1+len(rows)/few)
+	var all sync.WaitGroup
+	for first := range readers {
+		all.Go(func() {
+			for i := first; i < len(rows); i += readers {
+				out[i], _ = h.Read(rows[i])
+			}
+		})
+	}
+	all.Wait()
+	return out
+}

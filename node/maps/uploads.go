@@ -1,0 +1,143 @@
+package maps
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// UploadLife is how long an upload that has stopped is kept.
+const UploadLife = 24 * time.Hour
+
+// An Upload is a map that may arrive over several connections. Who adds maps has one at a time.
+type Upload struct {
+	Name, By   string
+	Key        string // the sender's name for this very file
+	Size, Have int64
+}
+
+// A part is an upload in the folder. The name of its file has all of it, so one rename
+// makes more bytes count, and those that a power cut has torn never do.
+type part struct {
+	by, key    string // digests
+	size, have int64
+	name       string
+}
+
+func digest(s string) string { return fmt.Sprintf("%.12x", sha256.Sum256([]byte(s))) }
+
+func (p part) file() string {
+	return fmt.Sprintf(".part-%s-%s-%d-%d-%s", p.by, p.key, p.size, p.have, p.name)
+}
+
+func parsePart(file string) (p part, ok bool) {
+	w := strings.SplitN(file, "-", 6)
+	if len(w) < 6 {
+		return p, false
+	}
+	p = part{by: w[1], key: w[2], name: w[5]}
+	p.size, _ = strconv.ParseInt(w[3], 10, 64) // what is no number is not written so again
+	p.have, _ = strconv.ParseInt(w[4], 10, 64)
+	return p, p.file() == file && p.have <= p.size && Named(p.name)
+}
+
+// uploads returns the parts by their senders, and deletes those that were left too long.
+func (f *Folder) uploads() map[string]part {
+	all := map[string]part{}
+	entries, _ := os.ReadDir(f.dir) // none, then
+	for _, e := range entries {
+		p, ok := parsePart(e.Name())
+		if !ok {
+			continue
+		}
+		if info, err := e.Info(); err == nil && time.Since(info.ModTime()).Abs() > UploadLife {
+			_ = os.Remove(f.path(e.Name())) // or the next time
+		} else if err == nil && info.Size() >= p.have {
+			all[p.by] = p
+		}
+	}
+	return all
+}
+
+// Begun returns somebody's upload, without its key.
+func (f *Folder) Begun(by string) (Upload, bool) {
+	p, ok := f.uploads()[digest(by)]
+	return Upload{Name: p.name, By: by, Size: p.size, Have: p.have}, ok
+}
+
+// GiveUp deletes somebody's upload. One that is still being written ends with that.
+func (f *Folder) GiveUp(by string) {
+	for range 2 { // it may be renamed in between
+		if p, ok := f.uploads()[digest(by)]; ok {
+			_ = os.Remove(f.path(p.file())) // else it goes with UploadLife
+		}
+	}
+}
+
+// find returns what is here of an upload, if it would be taken. Another one of its sender makes way.
+func (f *Folder) find(u Upload) (part, error) {
+	p := part{by: digest(u.By), key: digest(u.Key), size: u.Size, name: u.Name}
+	here := f.uploads()[p.by]
+	if p.have = here.have; p == here {
+		return p, f.prepare(u.Name, u.Size, p.have)
+	}
+	err := f.prepare(u.Name, u.Size, here.have)
+	if p.have = 0; err == nil {
+		f.GiveUp(u.By)
+	}
+	return p, err
+}
+
+// Has is Takes for an upload, and tells from where it goes on.
+func (f *Folder) Has(u Upload) (int64, error) {
+	if !f.adding.TryLock() {
+		return 0, ErrBusy
+	}
+	defer f.adding.Unlock()
+	p, err := f.find(u)
+	return p.have, err
+}
+
+// GoOn is Add for the bytes of an upload from Have on. If they end early, those that came are kept.
+func (f *Folder) GoOn(u Upload, r io.Reader) (Map, error) {
+	if !f.adding.TryLock() {
+		return Map{}, ErrBusy
+	}
+	defer f.adding.Unlock()
+	p, err := f.find(u)
+	if err == nil && p.have != u.Have {
+		err = ErrOffset
+	}
+	if r = io.LimitReader(r, p.size-p.have); err == nil && p.have == 0 {
+		r, err = beginning(r)
+	}
+	if err != nil {
+		return Map{}, err
+	}
+	file, err := os.OpenFile(f.path(p.file()), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return Map{}, failed("add", err)
+	}
+	defer file.Close()
+	_, err = f.receive(file, r, p.have, func(have int64) error {
+		was := p.file()
+		p.have = have
+		return os.Rename(f.path(was), f.path(p.file()))
+	})
+	switch {
+	case errors.Is(err, ErrNoRoom): // messages need it
+		f.GiveUp(u.By)
+		return Map{}, err
+	case errors.Is(err, os.ErrNotExist), err == nil && p.have < p.size: // given up meanwhile, or cut short
+		return Map{}, ErrOffset
+	case err != nil:
+		return Map{}, err
+	}
+	defer f.GiveUp(u.By) // if it is no map
+	return f.finish(file, p.size, p.file(), u.Name, u.By)
+}
