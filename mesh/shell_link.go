@@ -24,6 +24,7 @@ type shellLink struct {
 	why   string
 
 	gathers atomic.Bool // the peer takes SEVERAL
+	scratch []byte      // the writer's, for frames of leaves
 }
 
 // AddLink serves a link until it closes, the machine hangs up, ctx ends or
@@ -216,6 +217,8 @@ const severalMax = 1200
 func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 	var pack severalFrame
 	size := 0
+	batcher, _ := l.cla.(cla.Batcher)
+	held := false
 	flush := func() bool {
 		frames := pack.Frames
 		pack.Frames, size = nil, 0
@@ -228,7 +231,7 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 		return l.cla.Send(ctx, appendFrame(nil, severalFrame{frames})) == nil
 	}
 	for _, o := range list {
-		frame, err := s.frame(ctx, o)
+		frame, err := s.frame(ctx, l, o)
 		if err != nil {
 			if !errors.Is(err, ErrNotStored) {
 				s.log.Error("cannot read what is to be sent", "peer", l.cla.Peer().Short(), "err", err)
@@ -237,6 +240,14 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 				return false
 			}
 			continue
+		}
+		if _, leaf := o.Load.(LoadLeaf); leaf && batcher != nil && len(frame) > severalMax {
+			if held = true; !flush() || batcher.Hold(ctx, frame) != nil {
+				return false
+			}
+			continue
+		} else if leaf {
+			frame = slices.Clone(frame) // it waits in pack while the next is read
 		}
 		alone := !l.gathers.Load() || frame[0] == typeState
 		if (alone || size+len(frame) > severalMax || len(pack.Frames) == maxSeveral) && !flush() {
@@ -247,5 +258,5 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 			return false
 		}
 	}
-	return flush()
+	return flush() && (!held || batcher.Flush(ctx) == nil)
 }

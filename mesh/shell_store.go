@@ -5,8 +5,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
 
 	"outrider/mesh/blob"
@@ -144,78 +142,6 @@ func (s *Shell) judgement(v Verdict) Judgement {
 	return j
 }
 
-// blobLoop writes leaves. All that gathered is synced once, and only then
-// counts as had. A far store is asked what it has while others are written.
-func (s *Shell) blobLoop() {
-	ctx := context.Background()
-	_, far := s.cfg.Store.(FarStore)
-	var asked sync.WaitGroup
-	defer asked.Wait()
-	for {
-		list := s.blobs.take()
-		if list == nil {
-			return
-		}
-		var done []BlobResult
-		for _, out := range list {
-			if o, open := out.(OpenBlob); open && far {
-				asked.Go(func() { s.openBlob(o) })
-				continue
-			}
-			if _, write := blobRoot(out); !write {
-				s.syncBlobs(ctx, done) // operations keep their order
-				done = nil
-			}
-			switch o := out.(type) {
-			case OpenBlob:
-				s.openBlob(o)
-			case DropBlob:
-				if err := s.cfg.Store.DropBlob(ctx, o.Root); err != nil {
-					s.log.Error("cannot delete a blob", "err", err)
-				}
-			case WriteProof:
-				err := s.cfg.Store.WriteProof(ctx, o.Root, o.Group, s.payloads.get(o.Token))
-				s.payloads.free(o.Token)
-				done = append(done, BlobResult{o.Root, o.Group, -1, err})
-			case WriteLeaf:
-				err := s.cfg.Store.WriteLeaf(ctx, o.Root, o.Leaf, s.payloads.get(o.Token))
-				s.payloads.free(o.Token)
-				done = append(done, BlobResult{o.Root, o.Leaf / blob.GroupLeaves, o.Leaf, err})
-			}
-		}
-		s.syncBlobs(ctx, done)
-	}
-}
-
-func blobRoot(out Output) (root blob.Root, write bool) {
-	switch o := out.(type) {
-	case WriteProof:
-		return o.Root, true
-	case WriteLeaf:
-		return o.Root, true
-	}
-	return root, false
-}
-
-func (s *Shell) syncBlobs(ctx context.Context, done []BlobResult) {
-	if len(done) == 0 {
-		return
-	}
-	var roots []blob.Root
-	for _, r := range done {
-		if !slices.Contains(roots, r.Root) {
-			roots = append(roots, r.Root)
-		}
-	}
-	if err := s.cfg.Store.SyncBlobs(ctx, roots); err != nil {
-		s.log.Error("cannot sync blobs", "err", err)
-		for i := range done {
-			done[i].Err = errors.Join(done[i].Err, err)
-		}
-	}
-	s.post(BlobsWritten{done})
-}
-
 // load reads a bundle, from the cache if it is there.
 func (s *Shell) load(ctx context.Context, id bundle.ID) (Record, []byte, error) {
 	if c, ok := s.cache.get(id); ok {
@@ -230,7 +156,12 @@ func (s *Shell) load(ctx context.Context, id bundle.ID) (Record, []byte, error) 
 }
 
 // frame completes what the machine wants to be sent.
-func (s *Shell) frame(ctx context.Context, o Send) ([]byte, error) {
+func (s *Shell) frame(ctx context.Context, l *shellLink, o Send) ([]byte, error) {
+	if leaf, ok := o.Load.(LoadLeaf); ok {
+		if store, ok := s.cfg.Store.(LeafAppender); ok {
+			return l.leafFrame(ctx, store, o.Head, leaf)
+		}
+	}
 	read := Reader{
 		Bundle:    func(id bundle.ID) (Record, []byte, error) { return s.load(ctx, id) },
 		Tombstone: func(id bundle.ID) (Tombstone, error) { return s.cfg.Store.Tombstone(ctx, id) },

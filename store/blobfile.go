@@ -32,23 +32,34 @@ const (
 	blobMagic    = "ORblob01"
 )
 
-// flushLeaves is how many leaves may wait to be synced.
-const flushLeaves = 256
+const (
+	flushLeaves = 2048 // may wait to be synced: more than a link has under way
+	keptProofs  = 16   // of one blob in memory: runs come from several neighbours, and go to several
+)
 
 // A blobFile is one open blob: its leaves and its proofs.
 type blobFile struct {
-	desc blob.Descriptor
-	uses int // guarded by Blobs.mu
+	desc   blob.Descriptor
+	uses   int // guarded by Blobs.mu
+	data   vfs.File
+	proofs vfs.File
 
-	mu      sync.Mutex // guards the rest
-	data    vfs.File
-	proofs  vfs.File
-	have    *blob.Bitmap // durable, as the proof file says
-	pending []int        // leaves written since
-	waiting map[int]bool // the same as a set
-	unsynd  bool         // proofs were written since
-	group   int          // whose proof is in proof; -1 is none
-	proof   blob.GroupProof
+	// claiming is held while have is changed on disk. Leaves are written and read
+	// meanwhile.
+	claiming sync.Mutex
+
+	mu      sync.Mutex   // guards the rest
+	have    *blob.Bitmap // durable, as the proof file says; changed under claiming too
+	pending []int        // leaves written since the last flush began
+	waiting map[int]bool // these, and those of a flush at work
+	unsynd  bool         // proofs were written since it began
+	kept    [keptProofs]keptProof
+	marks   marks
+}
+
+type keptProof struct {
+	group int
+	proof blob.GroupProof
 }
 
 func check(sector int64, content []byte) []byte {
@@ -164,7 +175,7 @@ func readProof(r io.ReaderAt, d blob.Descriptor, group int) (blob.GroupProof, er
 
 // openBlobFile opens the two files of a blob.
 func openBlobFile(fsys vfs.FS, data, proofs string) (*blobFile, error) {
-	f := &blobFile{group: -1, waiting: make(map[int]bool)}
+	f := &blobFile{waiting: make(map[int]bool), marks: marks{}}
 	var err error
 	if f.proofs, err = fsys.Open(proofs); err != nil {
 		return nil, err
@@ -182,16 +193,16 @@ func openBlobFile(fsys vfs.FS, data, proofs string) (*blobFile, error) {
 	return f, nil
 }
 
-// groupProof returns the proof of a group, of which one is remembered.
+// groupProof returns the proof of a group, of which a few are remembered.
 func (f *blobFile) groupProof(group int) (blob.GroupProof, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.group == group {
-		return f.proof, nil
+	if k := f.kept[group%keptProofs]; k.group == group && k.proof.Leaves != nil {
+		return k.proof, nil
 	}
 	p, err := readProof(f.proofs, f.desc, group)
 	if err == nil {
-		f.group, f.proof = group, p
+		f.kept[group%keptProofs] = keptProof{group, p}
 	}
 	return p, err
 }
@@ -206,7 +217,7 @@ func (f *blobFile) putProof(group int, p blob.GroupProof) error {
 	if _, err := f.proofs.WriteAt(raw, sector*sectorSize); err != nil {
 		return err
 	}
-	f.unsynd, f.group, f.proof = true, group, p
+	f.unsynd, f.kept[group%keptProofs] = true, keptProof{group, p}
 	return nil
 }
 
@@ -228,7 +239,33 @@ func (f *blobFile) putLeaf(i int, leaf []byte) (fresh bool, err error) {
 	}
 	f.pending = append(f.pending, i)
 	f.waiting[i] = true
+	f.marks.set(i, markOf(leaf))
 	return true, nil
+}
+
+// readLeaf reads a leaf and checks it: by its mark, or else by its proof.
+func (f *blobFile) readLeaf(i int, leaf []byte) error {
+	g := f.desc.Geometry()
+	if _, err := f.data.ReadAt(leaf, g.Offset(i)); err != nil {
+		return err
+	}
+	m := markOf(leaf)
+	f.mu.Lock()
+	same := f.marks.of(i) == m
+	f.mu.Unlock()
+	if same {
+		return nil
+	}
+	p, err := f.groupProof(g.GroupOf(i))
+	if err == nil {
+		err = p.CheckLeaf(i%blob.GroupLeaves, leaf)
+	}
+	if err == nil {
+		f.mu.Lock()
+		f.marks.set(i, m)
+		f.mu.Unlock()
+	}
+	return err
 }
 
 // full reports whether enough leaves wait to be synced.
@@ -241,50 +278,52 @@ func (f *blobFile) full() bool {
 // flush makes durable what waits, and only then claims it. The number of bytes
 // returned is of leaves that had to be given up because of an error.
 func (f *blobFile) flush() (lost uint64, err error) {
+	f.claiming.Lock()
+	defer f.claiming.Unlock()
+	f.mu.Lock()
+	leaves, proofs := f.pending, f.unsynd
+	f.pending, f.unsynd = nil, false
+	f.mu.Unlock()
+
+	next, err := f.claim(leaves, proofs)
+
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.pending) == 0 && !f.unsynd {
-		return 0, nil
+	if err == nil {
+		f.have = next
+	} else {
+		// A fault is reported once, and may have hit what was written meanwhile.
+		leaves, f.pending, f.unsynd = append(leaves, f.pending...), nil, f.unsynd || proofs
 	}
-	pending := f.pending
-	f.pending = nil
-	clear(f.waiting)
-	if err := f.claim(pending); err != nil {
-		for _, i := range pending {
+	for _, i := range leaves {
+		delete(f.waiting, i)
+		if err != nil {
 			lost += uint64(f.desc.Geometry().LeafLen(i))
 		}
-		return lost, err
 	}
-	return 0, nil
+	return lost, err
 }
 
-func (f *blobFile) claim(leaves []int) error {
+// claim returns what is durable afterwards. The caller holds claiming.
+func (f *blobFile) claim(leaves []int, proofs bool) (*blob.Bitmap, error) {
 	if len(leaves) > 0 {
 		if err := f.data.Sync(); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if f.unsynd {
+	if proofs {
 		if err := f.proofs.Sync(); err != nil {
-			return err
+			return nil, err
 		}
-		f.unsynd = false
 	}
 	if len(leaves) == 0 {
-		return nil
+		return f.have, nil
 	}
-	next := blob.NewBitmap(f.have.Len())
-	for i := f.have.Next(0); i < f.have.Len(); i = f.have.Next(i + 1) {
-		next.Set(i)
-	}
+	next := f.have.Clone()
 	for _, i := range leaves {
 		next.Set(i)
 	}
-	if err := f.writeBitmap(next, leaves); err != nil {
-		return err
-	}
-	f.have = next
-	return nil
+	return next, f.writeBitmap(next, leaves)
 }
 
 // writeBitmap writes and syncs the sectors of a bitmap that hold the leaves.
@@ -307,16 +346,14 @@ func (f *blobFile) writeBitmap(have *blob.Bitmap, leaves []int) error {
 func (f *blobFile) bitmap() *blob.Bitmap {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	out := blob.NewBitmap(f.have.Len())
-	for i := f.have.Next(0); i < f.have.Len(); i = f.have.Next(i + 1) {
-		out.Set(i)
-	}
-	return out
+	return f.have.Clone()
 }
 
 // disown takes back the claim of a leaf that turned out to be damaged and
 // reports whether there was one.
 func (f *blobFile) disown(i int) bool {
+	f.claiming.Lock()
+	defer f.claiming.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.have.Has(i) {

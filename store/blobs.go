@@ -19,8 +19,9 @@ import (
 
 // Limits we chose.
 const (
-	maxOpenBlobs = 16      // blobs whose files are kept open
-	maxBlobs     = 1 << 16 // blobs of any state
+	maxOpenBlobs = 16        // blobs whose files are kept open
+	maxBlobs     = 1 << 16   // blobs of any state
+	plenty       = 256 << 20 // bytes above the floor, from which on the disk is not asked for each leaf
 )
 
 const (
@@ -43,13 +44,15 @@ type Blobs struct {
 	mu     sync.Mutex // guards the rest
 	known  map[blob.Root]*blobInfo
 	used   uint64 // bytes of verified leaves, in known and in writers
+	leeway uint64 // bytes that may be written before the disk is asked again what is free
 	closed bool
 }
 
 type blobInfo struct {
-	desc blob.Descriptor
-	held uint64    // bytes of verified leaves
-	file *blobFile // nil while closed
+	desc  blob.Descriptor
+	held  uint64    // bytes of verified leaves
+	file  *blobFile // nil while closed
+	marks marks     // of a blob made here, until its files are opened
 }
 
 func openBlobs(fsys vfs.FS, dir string, o Options) (*Blobs, error) {
@@ -218,12 +221,20 @@ func (b *Blobs) room(n uint64) error {
 	if b.used+n > b.o.MaxBlobBytes {
 		return fmt.Errorf("%d of %d bytes of blobs used: %w", b.used, b.o.MaxBlobBytes, ErrFull)
 	}
+	if n > 0 && n <= b.leeway {
+		b.leeway -= n
+		return nil
+	}
+	b.leeway = 0
 	free, err := b.fs.Free(b.dir)
 	if err != nil {
 		return err
 	}
 	if free < b.o.FreeFloor+n {
 		return fmt.Errorf("%d MB are to be freed on the disk: %w", (b.o.FreeFloor-free)/1e6+1, ErrFull)
+	}
+	if free-b.o.FreeFloor >= plenty {
+		b.leeway = runBytes
 	}
 	return nil
 }
@@ -246,6 +257,9 @@ func (b *Blobs) use(root blob.Root) (f *blobFile, done func(), err error) {
 		if info.file, err = openBlobFile(b.fs, b.name(root, leavesExt), b.name(root, proofsExt)); err != nil {
 			info.file = nil
 			return nil, nil, fmt.Errorf("store: open blob: %w", err)
+		}
+		if info.marks != nil {
+			info.file.marks, info.marks = info.marks, nil
 		}
 	}
 	f = info.file
@@ -439,31 +453,28 @@ func (b *Blobs) Have(root blob.Root) (*blob.Bitmap, error) {
 	return f.bitmap(), nil
 }
 
-// ReadLeaf returns a leaf that Have claims. It is verified anew, which costs
-// one hash: a leaf that has rotted is ErrCorrupt, once, and is then one that
-// Have does not claim. A leaf that is not there is ErrNotFound.
-func (b *Blobs) ReadLeaf(root blob.Root, i int) ([]byte, error) {
+// ReadLeaf returns a leaf that Have claims. It is checked anew: a leaf that has
+// rotted is ErrCorrupt, once, and is then one that Have does not claim. A leaf
+// that is not there is ErrNotFound.
+func (b *Blobs) ReadLeaf(root blob.Root, i int) ([]byte, error) { return b.AppendLeaf(nil, root, i) }
+
+// AppendLeaf is ReadLeaf into a buffer that is used again: it appends to dst.
+func (b *Blobs) AppendLeaf(dst []byte, root blob.Root, i int) ([]byte, error) {
 	f, done, err := b.use(root)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	g := f.desc.Geometry()
-	if g.LeafLen(i) == 0 || !f.has(i) {
+	n := f.desc.Geometry().LeafLen(i)
+	if n == 0 || !f.has(i) {
 		return nil, fmt.Errorf("store: read leaf %d: %w", i, ErrNotFound)
 	}
-	p, err := f.groupProof(g.GroupOf(i))
-	if err == nil {
-		leaf := make([]byte, g.LeafLen(i))
-		if _, err = f.data.ReadAt(leaf, g.Offset(i)); err == nil {
-			err = p.CheckLeaf(i%blob.GroupLeaves, leaf)
-		}
-		if err == nil {
-			return leaf, nil
-		}
+	dst = slices.Grow(dst, n)[:len(dst)+n]
+	if err = f.readLeaf(i, dst[len(dst)-n:]); err == nil {
+		return dst, nil
 	}
 	if f.disown(i) {
-		b.account(f, uint64(g.LeafLen(i)))
+		b.account(f, uint64(n))
 	}
 	return nil, fmt.Errorf("store: read leaf %d: %w (%v); it will be fetched again", i, ErrCorrupt, err)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"outrider/mesh/blob"
 	"outrider/store/internal/fault"
@@ -15,12 +16,47 @@ import (
 // A BlobWriter makes a blob whose root is not known before its last leaf.
 // It must be ended by Finish or Abort. What a crash leaves of it is removed by
 // the next Open.
+//
+// Leaves are gathered into runs, which are hashed and written beside the caller.
 type BlobWriter struct {
 	b       *Blobs
-	builder blob.Builder
+	builder blob.Builder // of the runs that are done
+	marks   marks
+	length  uint64 // of all leaves taken
+	run     *leafRun
+	busy    []*leafRun // the oldest first
 	data    vfs.File
 	name    string // of the data file, without its extension
 	ended   bool
+}
+
+const (
+	runBytes = blob.GroupLeaves * blob.LeafSize
+	maxRuns  = 4 // of one writer, at work at once
+)
+
+// A leafRun is leaves that follow each other.
+type leafRun struct {
+	leaves []byte
+	hashes [blob.GroupLeaves][blob.HashSize]byte
+	marks  [blob.GroupLeaves]mark
+	done   chan error
+}
+
+func (r *leafRun) write(f vfs.File, at int64) error {
+	i := 0
+	for leaf := range slices.Chunk(r.leaves, blob.LeafSize) {
+		r.hashes[i], r.marks[i] = blob.LeafHash(leaf), markOf(leaf)
+		i++
+	}
+	if len(r.leaves) == 0 {
+		return nil
+	}
+	if _, err := f.WriteAt(r.leaves, at); err != nil {
+		return err
+	}
+	vfs.Hurry(f, at, int64(len(r.leaves)))
+	return nil
 }
 
 // NewWriter begins a blob.
@@ -35,28 +71,56 @@ func (b *Blobs) NewWriter() (*BlobWriter, error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: write blob: %w", translate(err))
 	}
-	return &BlobWriter{b: b, data: f, name: name}, nil
+	return &BlobWriter{b: b, data: f, name: name, marks: marks{}, run: new(leafRun)}, nil
 }
 
-// WriteLeaf adds the next leaf: blob.LeafSize bytes, or fewer for the last.
+// WriteLeaf adds the next leaf: blob.LeafSize bytes, or fewer for the last. A fault
+// of the disk may be reported by a later call, or by Finish.
 func (w *BlobWriter) WriteLeaf(leaf []byte) error {
 	if w.ended {
 		return fmt.Errorf("store: write blob: %w", ErrClosed)
 	}
+	if err := blob.CheckNext(w.length, len(leaf)); err != nil {
+		return fmt.Errorf("store: write blob: %w", errors.Join(err, w.Abort()))
+	}
 	if err := w.reserve(uint64(len(leaf))); err != nil {
 		return fmt.Errorf("store: write blob: %w", err)
 	}
-	at := w.builder.Length()
-	err := w.builder.AddLeaf(leaf)
-	if err == nil {
-		_, err = w.data.WriteAt(leaf, int64(at))
+	w.length += uint64(len(leaf))
+	if w.run.leaves = append(w.run.leaves, leaf...); len(w.run.leaves) < runBytes {
+		return nil
 	}
-	if err != nil {
-		w.giveBack(uint64(len(leaf)))
-		// A leaf that was hashed but not written cannot be taken back.
+	w.begin()
+	if len(w.busy) < maxRuns {
+		w.run = &leafRun{leaves: make([]byte, 0, runBytes)}
+		return nil
+	}
+	var err error
+	if w.run, err = w.collect(); err != nil {
 		return fmt.Errorf("store: write blob: %w", errors.Join(translate(err), w.Abort()))
 	}
 	return nil
+}
+
+// begin sets to work on the run that was gathered.
+func (w *BlobWriter) begin() {
+	r, at := w.run, int64(w.length)-int64(len(w.run.leaves))
+	r.done = make(chan error, 1)
+	w.busy = append(w.busy, r)
+	go func() { r.done <- r.write(w.data, at) }()
+}
+
+// collect waits for the oldest run at work, and returns it empty.
+func (w *BlobWriter) collect() (*leafRun, error) {
+	r := w.busy[0]
+	w.busy = w.busy[1:]
+	err := <-r.done
+	for i := 0; err == nil && i*blob.LeafSize < len(r.leaves); i++ {
+		w.marks.set(int(w.builder.Length()/blob.LeafSize), r.marks[i])
+		err = w.builder.AddHash(r.hashes[i], min(blob.LeafSize, len(r.leaves)-i*blob.LeafSize))
+	}
+	r.leaves = r.leaves[:0]
+	return r, err
 }
 
 func (w *BlobWriter) reserve(n uint64) error {
@@ -76,7 +140,7 @@ func (w *BlobWriter) giveBack(n uint64) {
 }
 
 // Length is the number of bytes written so far.
-func (w *BlobWriter) Length() uint64 { return w.builder.Length() }
+func (w *BlobWriter) Length() uint64 { return w.length }
 
 // Abort drops what was written. After Finish it does nothing.
 func (w *BlobWriter) Abort() error {
@@ -84,7 +148,10 @@ func (w *BlobWriter) Abort() error {
 		return nil
 	}
 	w.ended = true
-	w.giveBack(w.builder.Length())
+	for _, r := range w.busy {
+		<-r.done
+	}
+	w.giveBack(w.length)
 	err := w.data.Close()
 	for _, ext := range []string{proofsExt, leavesExt} {
 		if rerr := w.b.fs.Remove(w.name + ext); !fault.Gone(rerr) {
@@ -107,6 +174,12 @@ func (w *BlobWriter) Finish(ctx context.Context) (blob.Descriptor, error) {
 func (w *BlobWriter) finish(ctx context.Context) (blob.Descriptor, error) {
 	if w.ended {
 		return blob.Descriptor{}, ErrClosed
+	}
+	w.begin()
+	for len(w.busy) > 0 {
+		if _, err := w.collect(); err != nil {
+			return blob.Descriptor{}, err
+		}
 	}
 	root, hashes := w.builder.Finish()
 	d := blob.Descriptor{Root: root, Length: w.builder.Length()}
@@ -178,6 +251,6 @@ func (w *BlobWriter) moveIn(d blob.Descriptor) error {
 		return errors.Join(err, b.removeFiles(d.Root))
 	}
 	w.ended = true
-	b.known[d.Root] = &blobInfo{desc: d, held: d.Length}
+	b.known[d.Root] = &blobInfo{desc: d, held: d.Length, marks: w.marks}
 	return nil
 }

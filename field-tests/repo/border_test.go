@@ -60,7 +60,7 @@ var rows = [][]string{
 	{"mesh/memstore", "mesh/sim/trace", "offline/invite"},
 	{"mesh/sim"},
 	{"node/lang"},
-	{"node/board", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},
+	{"node/board", "node/bulk", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},
 	{"node/folder"},
 	{"node/chat/say"},
 	{"node/chat", "node/api/listen"},

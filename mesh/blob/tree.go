@@ -1,9 +1,7 @@
 package blob
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"hash"
 )
 
 // A Builder computes a blob's root from its leaves, given in order. The zero
@@ -11,34 +9,34 @@ import (
 type Builder struct {
 	hashes [][HashSize]byte
 	length uint64
-	ended  bool // a short leaf was added: it is the last
-	digest hash.Hash
 }
 
 // AddLeaf adds the next leaf: LeafSize bytes, or fewer for the last one.
-func (b *Builder) AddLeaf(leaf []byte) error {
-	switch {
-	case b.ended:
-		return fmt.Errorf("blob: add leaf %d after a short one: %w", len(b.hashes), ErrLength)
-	case len(leaf) == 0 || len(leaf) > LeafSize:
-		return fmt.Errorf("blob: add leaf %d of %d bytes: %w", len(b.hashes), len(leaf), ErrLength)
-	case b.length+uint64(len(leaf)) > MaxLength:
-		return fmt.Errorf("blob: add leaf %d: more than %d bytes: %w", len(b.hashes), uint64(MaxLength), ErrLength)
+func (b *Builder) AddLeaf(leaf []byte) error { return b.AddHash(LeafHash(leaf), len(leaf)) }
+
+// AddHash adds the next leaf by its LeafHash and its length.
+func (b *Builder) AddHash(sum [HashSize]byte, length int) error {
+	if err := CheckNext(b.length, length); err != nil {
+		return err
 	}
-	if b.digest == nil {
-		b.digest = sha256.New()
-	}
-	b.digest.Reset()
-	b.digest.Write(leafMark)
-	b.digest.Write(leaf)
-	b.hashes = append(b.hashes, [HashSize]byte{})
-	b.digest.Sum(b.hashes[len(b.hashes)-1][:0])
-	b.length += uint64(len(leaf))
-	b.ended = len(leaf) < LeafSize
+	b.hashes = append(b.hashes, sum)
+	b.length += uint64(length)
 	return nil
 }
 
-var leafMark = []byte{leafPrefix}
+// CheckNext reports whether a leaf of n bytes may follow so many bytes of a blob.
+// Errors wrap ErrLength.
+func CheckNext(before uint64, n int) error {
+	switch i := (Geometry{before}).Leaves(); {
+	case before%LeafSize != 0:
+		return fmt.Errorf("blob: add leaf %d after a short one: %w", i, ErrLength)
+	case n <= 0 || n > LeafSize:
+		return fmt.Errorf("blob: add leaf %d of %d bytes: %w", i, n, ErrLength)
+	case before+uint64(n) > MaxLength:
+		return fmt.Errorf("blob: add leaf %d: more than %d bytes: %w", i, uint64(MaxLength), ErrLength)
+	}
+	return nil
+}
 
 // Length is the number of bytes added so far.
 func (b *Builder) Length() uint64 { return b.length }

@@ -96,6 +96,15 @@ type Link interface {
 	Close() error
 }
 
+// A Batcher is a Link that moves bulk more cheaply in batches. Hold and Flush count as
+// Send: no two of the three may be called at once.
+type Batcher interface {
+	// Hold is Send for a frame of bulk, which may stay here until the next Send or Flush.
+	Hold(ctx context.Context, frame []byte) error
+	// Flush sends what is held.
+	Flush(ctx context.Context) error
+}
+
 // A Layer makes links of one kind. It has at most one live link to a peer.
 type Layer interface {
 	// Run serves until ctx ends. For each link that comes up, dialled here

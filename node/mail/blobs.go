@@ -56,6 +56,13 @@ func (s blobStore) ReadLeaf(_ context.Context, root blob.Root, leaf int) ([]byte
 	return b, agentError(err)
 }
 
+var _ mesh.LeafAppender = blobStore{}
+
+func (s blobStore) AppendLeaf(_ context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error) {
+	b, err := s.blobs().AppendLeaf(dst, root, leaf)
+	return b, agentError(err)
+}
+
 func (s blobStore) ReadProof(_ context.Context, root blob.Root, group int) ([]byte, error) {
 	p, err := s.blobs().GroupProof(root, group)
 	if err != nil {
@@ -105,6 +112,17 @@ func (s chatBlobs) NewWriter(context.Context) (chat.BlobWriter, error) {
 func (s chatBlobs) ReadLeaf(_ context.Context, root blob.Root, leaf int) ([]byte, error) {
 	b, err := s.blobs().ReadLeaf(root, leaf)
 	return b, chatError(err)
+}
+
+func (s chatBlobs) AppendLeaf(_ context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error) {
+	b, err := s.blobs().AppendLeaf(dst, root, leaf)
+	return b, chatError(err)
+}
+
+// Holds reports whether a blob is here with that length.
+func (s chatBlobs) Holds(d blob.Descriptor) bool {
+	info, err := s.blobs().Info(d.Root)
+	return err == nil && info.Descriptor == d
 }
 
 func (s chatBlobs) Progress(root blob.Root) (have, total int, err error) {

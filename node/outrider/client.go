@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/api/wire"
+	"outrider/node/bulk"
 )
 
 const (
@@ -52,7 +53,7 @@ func (a *app) client() (*client, error) {
 }
 
 func newClient(dir string) *client {
-	return &client{dir: dir, Client: wire.NewClient(func(ctx context.Context) (net.Conn, error) { return dialSocket(ctx, dir) })}
+	return &client{dir: dir, Client: wire.NewClient(func(ctx context.Context) (net.Conn, error) { return bulk.Conn(dialSocket(ctx, dir)) })}
 }
 
 func dialSocket(ctx context.Context, dir string) (net.Conn, error) {

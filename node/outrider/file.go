@@ -21,6 +21,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/api/wire"
+	"outrider/node/bulk"
 	"outrider/node/folder"
 )
 
@@ -410,7 +411,7 @@ func writeWhole(path string, resp *http.Response, force bool) (n int64, err erro
 			err = errors.Join(err, os.Remove(f.Name()))
 		}
 	}()
-	n, err = io.Copy(f, resp.Body)
+	n, err = bulk.Save(f, resp.Body)
 	if err == nil && resp.ContentLength >= 0 && n != resp.ContentLength {
 		err = io.ErrUnexpectedEOF
 	}

@@ -154,7 +154,7 @@ func (s mediumStore) WriteProof(_ context.Context, root blob.Root, group int, pr
 }
 
 func (s mediumStore) WriteLeaf(_ context.Context, root blob.Root, leaf int, data []byte) error {
-	return carryError(s.m.PutLeaf(root, leaf, data))
+	return carryError(s.m.PutChecked(root, leaf, data))
 }
 
 func (s mediumStore) SyncBlobs(_ context.Context, roots []blob.Root) error {
@@ -168,6 +168,11 @@ func (s mediumStore) SyncBlobs(_ context.Context, roots []blob.Root) error {
 
 func (s mediumStore) ReadLeaf(_ context.Context, root blob.Root, leaf int) ([]byte, error) {
 	b, err := s.m.Leaf(root, leaf)
+	return b, carryError(err)
+}
+
+func (s mediumStore) AppendLeaf(_ context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error) {
+	b, err := s.m.AppendLeaf(dst, root, leaf)
 	return b, carryError(err)
 }
 

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"outrider/mesh/blob"
 )
@@ -58,7 +60,10 @@ func (m *Medium) OpenBlob(ctx context.Context, d blob.Descriptor) (*blob.Bitmap,
 	return have, nil
 }
 
-// PutProof keeps the proof of a group of leaves.
+// maxFreshProofs wait for a Sync, of one blob: 400 kB.
+const maxFreshProofs = 256
+
+// PutProof keeps the proof of a group of leaves. It is durable after Sync.
 func (m *Medium) PutProof(root blob.Root, group int, raw []byte) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -66,7 +71,7 @@ func (m *Medium) PutProof(root blob.Root, group int, raw []byte) error {
 	if b == nil {
 		return ErrNotFound
 	}
-	if _, ok := b.proofs[group]; ok {
+	if _, ok := b.proofs[group]; ok || b.freshProofs[group] != nil {
 		return nil
 	}
 	p, err := blob.ParseProof(raw)
@@ -76,7 +81,29 @@ func (m *Medium) PutProof(root blob.Root, group int, raw []byte) error {
 	if err != nil {
 		return errors.Join(ErrVerify, err)
 	}
-	return m.commit([][]Op{{{Kind: kindProof, Key: root[:], Data: raw, First: uint32(group)}}})
+	if b.freshProofs[group] = slices.Clone(raw); len(b.freshProofs) < maxFreshProofs {
+		return nil
+	}
+	return m.commitBlob(b, nil)
+}
+
+// commitBlob writes the proofs that wait and then ops, with one sync.
+func (m *Medium) commitBlob(b *blobState, ops []Op) error {
+	var txns [][]Op // one each: a proof is read with its whole transaction
+	for _, group := range slices.Sorted(maps.Keys(b.freshProofs)) {
+		txns = append(txns, []Op{{Kind: kindProof, Key: b.desc.Root[:], Data: b.freshProofs[group], First: uint32(group)}})
+	}
+	if len(ops) > 0 {
+		txns = append(txns, ops)
+	}
+	if len(txns) == 0 {
+		return nil
+	}
+	if err := m.commit(txns); err != nil {
+		return err
+	}
+	clear(b.freshProofs)
+	return nil
 }
 
 // Proof reads a group's proof.
@@ -90,6 +117,9 @@ func (m *Medium) readProof(root blob.Root, group int) ([]byte, error) {
 	b := m.state.blobs[root]
 	if b == nil {
 		return nil, ErrNotFound
+	}
+	if raw := b.freshProofs[group]; raw != nil {
+		return slices.Clone(raw), nil
 	}
 	at, ok := b.proofs[group]
 	if !ok {
@@ -125,6 +155,24 @@ func (m *Medium) proofOf(root blob.Root, group int) (*blob.GroupProof, error) {
 
 // PutLeaf verifies a leaf and writes it. It counts after Sync.
 func (m *Medium) PutLeaf(root blob.Root, leaf int, data []byte) error {
+	return m.putLeaf(root, leaf, data, m.verify)
+}
+
+// PutChecked is PutLeaf for a leaf from the own node, whose store has just checked it.
+// It is verified when it is read, as any.
+func (m *Medium) PutChecked(root blob.Root, leaf int, data []byte) error {
+	return m.putLeaf(root, leaf, data, m.fits)
+}
+
+// fits checks all of a leaf but its hash.
+func (m *Medium) fits(root blob.Root, leaf int, data []byte) error {
+	if _, err := m.proofOf(root, leaf/blob.GroupLeaves); err != nil || len(data) != m.state.blobs[root].desc.Geometry().LeafLen(leaf) {
+		return errors.Join(ErrVerify, err)
+	}
+	return nil
+}
+
+func (m *Medium) putLeaf(root blob.Root, leaf int, data []byte, check func(blob.Root, int, []byte) error) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.broken != nil {
@@ -137,16 +185,15 @@ func (m *Medium) PutLeaf(root blob.Root, leaf int, data []byte) error {
 	if b.have.Has(leaf) {
 		return nil
 	}
-	if err := m.verify(root, leaf, data); err != nil {
+	if err := check(root, leaf, data); err != nil {
 		return err
 	}
 	part, offset := leafPlace(leaf)
-	f, err := os.OpenFile(m.partName(root, part), os.O_CREATE|os.O_WRONLY, 0o644)
-	if err != nil {
-		return m.failure(err)
+	f, err := m.openPart(&m.parts.write, root, part, os.O_CREATE|os.O_WRONLY)
+	if err == nil {
+		_, err = f.WriteAt(data, offset)
 	}
-	_, err = f.WriteAt(data, offset)
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err != nil {
 		return m.failure(err)
 	}
 	b.fresh = append(b.fresh, leaf)
@@ -165,13 +212,18 @@ func (m *Medium) verify(root blob.Root, leaf int, data []byte) error {
 }
 
 // Sync makes the leaves written since the last call count: first they are
-// made durable, then it is written that they are here.
+// made durable, then it is written that they are here. More may be written meanwhile.
 func (m *Medium) Sync(root blob.Root) error {
+	m.parts.syncing.Lock()
+	defer m.parts.syncing.Unlock()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	b := m.state.blobs[root]
-	if b == nil || len(b.fresh) == 0 {
+	if b == nil {
 		return nil
+	}
+	if len(b.fresh) == 0 {
+		return m.commitBlob(b, nil)
 	}
 	if m.broken != nil {
 		return m.broken
@@ -187,19 +239,27 @@ func (m *Medium) Sync(root blob.Root) error {
 			ops = append(ops, Op{Kind: kindLeaves, Key: root[:], First: uint32(leaf), Count: 1})
 		}
 	}
+	fresh := len(b.fresh)
+	m.mu.Unlock()
+	var err error
 	for part := range parts {
-		if err := syncFile(m.partName(root, part)); err != nil {
-			m.broken = ErrBroken
-			return m.failure(err)
-		}
+		err = errors.Join(err, syncFile(m.partName(root, part)))
+	}
+	m.mu.Lock()
+	if m.state.blobs[root] != b {
+		return nil // dropped meanwhile
+	}
+	if err != nil {
+		m.broken = ErrBroken
+		return m.failure(err)
 	}
 	if err := m.syncDir(); err != nil {
 		return err
 	}
-	if err := m.commit([][]Op{ops}); err != nil {
+	if err := m.commitBlob(b, ops); err != nil {
 		return err
 	}
-	b.fresh = b.fresh[:0]
+	b.fresh = b.fresh[fresh:]
 	return nil
 }
 
@@ -212,28 +272,33 @@ func syncFile(name string) error {
 }
 
 // Leaf reads a leaf. One that has rotted is disowned and ErrNotFound.
-func (m *Medium) Leaf(root blob.Root, leaf int) ([]byte, error) {
+func (m *Medium) Leaf(root blob.Root, leaf int) ([]byte, error) { return m.AppendLeaf(nil, root, leaf) }
+
+// AppendLeaf is Leaf into a buffer that is used again: it appends to dst.
+func (m *Medium) AppendLeaf(dst []byte, root blob.Root, leaf int) ([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	b := m.state.blobs[root]
 	if b == nil || leaf < 0 || leaf >= b.have.Len() || !b.have.Has(leaf) {
 		return nil, ErrNotFound
 	}
-	data := make([]byte, b.desc.Geometry().LeafLen(leaf))
+	n := b.desc.Geometry().LeafLen(leaf)
+	dst = slices.Grow(dst, n)[:len(dst)+n]
+	data := dst[len(dst)-n:]
 	part, offset := leafPlace(leaf)
-	f, err := os.Open(m.partName(root, part))
+	f, err := m.openPart(&m.parts.read, root, part, os.O_RDONLY)
 	if err == nil {
 		_, err = f.ReadAt(data, offset)
-		err = errors.Join(err, f.Close())
 	}
 	if err == nil {
 		err = m.verify(root, leaf, data)
 	}
 	if err != nil {
 		b.have.Clear(leaf)
+		_ = m.parts.read.close() // the file may be another by now
 		return nil, errors.Join(ErrNotFound, err)
 	}
-	return data, nil
+	return dst, nil
 }
 
 // DropBlob deletes a blob's leaves and proofs.
@@ -247,6 +312,10 @@ func (m *Medium) DropBlob(root blob.Root) error {
 	last, _ := leafPlace(b.have.Len() - 1)
 	if err := m.commit([][]Op{{{Kind: kindDropBlob, Key: root[:]}}}); err != nil {
 		return err
+	}
+	if err := m.parts.close(); err != nil {
+		m.broken = ErrBroken
+		return m.failure(err)
 	}
 	for part := range last + 1 {
 		if err := os.Remove(m.partName(root, part)); err != nil && !errors.Is(err, fs.ErrNotExist) {

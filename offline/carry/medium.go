@@ -77,6 +77,7 @@ type Medium struct {
 	lost   Damage
 	proof  *blob.GroupProof // of the group written or read last
 	group  proofKey
+	parts  openParts
 }
 
 type proofKey struct {
@@ -512,7 +513,7 @@ func (m *Medium) Close() error {
 }
 
 func (m *Medium) closeFiles() error {
-	var errs []error
+	errs := []error{m.parts.close()}
 	for _, f := range m.logs {
 		errs = append(errs, f.Close())
 	}

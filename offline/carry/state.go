@@ -21,10 +21,11 @@ type state struct {
 }
 
 type blobState struct {
-	desc   blob.Descriptor
-	proofs map[int]place
-	have   *blob.Bitmap
-	fresh  []int // leaves written since the last sync
+	desc        blob.Descriptor
+	proofs      map[int]place
+	have        *blob.Bitmap
+	fresh       []int          // leaves written since the last sync
+	freshProofs map[int][]byte // verified since then, and not in the log yet
 }
 
 func newState() *state {
@@ -127,7 +128,7 @@ func (s *state) applyBlob(at place, op Op) {
 		d, _ := blob.ParseDescriptor(op.Data)
 		n := d.Geometry().Leaves()
 		if s.blobs[root] == nil && s.leaves+n <= MaxLeaves {
-			s.blobs[root] = &blobState{desc: d, proofs: map[int]place{}, have: blob.NewBitmap(n)}
+			s.blobs[root] = &blobState{desc: d, proofs: map[int]place{}, freshProofs: map[int][]byte{}, have: blob.NewBitmap(n)}
 			s.leaves += n
 		}
 		return

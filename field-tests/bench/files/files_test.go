@@ -54,10 +54,13 @@ func race(b *testing.B, c cargo, p peer, ours func(*nodes, *figures)) {
 	}
 }
 
-// BenchmarkFileLAN moves a file between two nodes that are in contact over loopback.
+// BenchmarkFileLAN moves a file, or a folder of files of 1 KiB, between two nodes that
+// are in contact over loopback.
 func BenchmarkFileLAN(b *testing.B) {
 	size, name := bigSize(b)
 	b.Run(name, func(b *testing.B) { overLAN(b, bigFile(b, size)) })
+	const files = 10_000
+	b.Run(fmt.Sprintf("files=%d", files), func(b *testing.B) { overLAN(b, smallFiles(b, files)) })
 }
 
 func overLAN(b *testing.B, c cargo) {

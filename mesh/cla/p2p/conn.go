@@ -197,10 +197,14 @@ const FeatureFewLinks = 1 << 17
 
 // ownFeatures are the bits for what this layer does by itself.
 func (l *Layer) ownFeatures() uint64 {
-	if l.handover == nil || l.handover.unsealed {
-		return FeatureFewLinks
+	f := uint64(FeatureFewLinks)
+	if l.handover != nil && !l.handover.unsealed {
+		f |= featureSealed
 	}
-	return featureSealed | FeatureFewLinks
+	if l.profile.QUIC {
+		f |= featureLane
+	}
+	return f
 }
 
 // judgeHello decides whether the peer may become a neighbour.

@@ -40,6 +40,9 @@ type link struct {
 	sending chan struct{}
 	rest    []byte // of a frame whose Send was cancelled in the middle
 	handed  uint64 // bytes written to the stream
+	out     outLanes
+
+	inbound inLanes
 
 	idleMu  sync.Mutex
 	idle    *time.Timer
@@ -86,8 +89,9 @@ func (k *link) read() {
 	defer close(k.frames)
 	defer close(k.ended)
 	defer k.conn.layer.ended(k)
+	in := frameReader{k: k}
 	for {
-		frame, err := readBlock(k.r, cla.MaxFrame)
+		frame, err := in.next()
 		if err != nil {
 			if err != io.EOF {
 				k.conn.layer.log.Debug("link broke", "peer", k.Peer().Short(), "err", err)
@@ -135,18 +139,24 @@ func (k *link) Recv(ctx context.Context) ([]byte, error) {
 var frameBufs = sync.Pool{New: func() any { return new([]byte) }}
 
 // Send implements cla.Link.
-func (k *link) Send(ctx context.Context, frame []byte) error {
+func (k *link) Send(ctx context.Context, frame []byte) error { return k.send(ctx, frame, false) }
+
+func (k *link) send(ctx context.Context, frame []byte, bulk bool) error {
 	if len(frame) == 0 || len(frame) > cla.MaxFrame {
 		return cla.ErrFrameSize
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	select {
-	case k.sending <- struct{}{}:
-		defer func() { <-k.sending }()
-	case <-k.closed:
+	if !k.takeTurn() {
 		return cla.ErrClosed
+	}
+	defer k.endTurn()
+	if bulk {
+		k.noteBulk(len(frame))
+	}
+	if k.out.lane != nil {
+		return k.sendByLane(ctx, frame, bulk)
 	}
 	if err := k.flushRest(ctx); err != nil {
 		return err
@@ -302,7 +312,11 @@ func (k *link) finish() {
 	limit := time.AfterFunc(closeLinger, k.conn.Close)
 	defer limit.Stop()
 	_ = k.stream.SetWriteDeadline(longAgo) // puts out a Send that is blocked
+	if n := k.out.writing.Load(); n != nil {
+		_ = n.conn.SetWriteDeadline(longAgo)
+	}
 	k.sending <- struct{}{}
+	k.leaveLane(closeLinger) // if it is cut, the peer ends the connection behind what came
 	if k.stream.CloseWrite() != nil {
 		return
 	}

@@ -24,6 +24,7 @@ import (
 	"log/slog"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -100,6 +101,7 @@ type Layer struct {
 	turned  turnedAway
 	dialing chan struct{} // a place for each dial in progress
 	ready   chan struct{} // closed when Run listens
+	lanes   atomic.Int32  // open ones
 	wg      sync.WaitGroup
 
 	mu       sync.Mutex

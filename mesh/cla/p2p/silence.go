@@ -81,16 +81,8 @@ func (s *listener) stop() {
 
 // probeAll asks all linked peers: who loses its power is seldom alone.
 func (l *Layer) probeAll() {
-	l.mu.Lock()
-	var all []identity.NodeID
-	for id, p := range l.peers {
-		if p.live != nil {
-			all = append(all, id)
-		}
-	}
-	l.mu.Unlock()
-	for _, id := range all {
-		l.Probe(id)
+	for _, k := range l.liveLinks() {
+		l.Probe(k.Peer())
 	}
 }
 

@@ -20,6 +20,13 @@ func (p Profile) tuneSocket(_, _ string, c syscall.RawConn) error {
 	})
 }
 
+// tuneLane bounds what waits in a lane's socket, and leaves its buffer to the kernel.
+func (p Profile) tuneLane(_, _ string, c syscall.RawConn) error {
+	return c.Control(func(fd uintptr) {
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, p.Unsent)
+	})
+}
+
 // endSilent ends a connection whose peer has acknowledged nothing for so long.
 func endSilent(c syscall.RawConn, d time.Duration) {
 	_ = c.Control(func(fd uintptr) {

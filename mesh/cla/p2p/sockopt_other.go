@@ -12,3 +12,5 @@ import (
 func (p Profile) tuneSocket(_, _ string, _ syscall.RawConn) error { return nil }
 
 func endSilent(syscall.RawConn, time.Duration) {}
+
+func (p Profile) tuneLane(_, _ string, _ syscall.RawConn) error { return nil }

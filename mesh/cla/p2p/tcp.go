@@ -126,6 +126,11 @@ func (l *Layer) knock(ctx context.Context, c net.Conn) {
 		ctx, cancel := context.WithTimeout(ctx, l.profile.HelloTimeout)
 		defer cancel()
 		s, err := l.secure(ctx, w, true, "")
+		if errors.Is(err, errLane) {
+			if err = l.welcomeLane(ctx, w); err == nil {
+				return
+			}
+		}
 		if err != nil {
 			w.drop()
 			l.turned.refused.Add(1)
@@ -176,8 +181,8 @@ var errBusy = errors.New("closed before the handshake was over, the other node m
 func (t *transport) secure(ctx context.Context, w *wire, inbound bool, expect peer.ID) (session, error) {
 	stop := context.AfterFunc(ctx, w.drop)
 	defer stop()
-	if err := upgrade(w, inbound, protoNoise); err != nil {
-		return nil, fmt.Errorf("choose noise: %v", err)
+	if err := t.chooseNoise(w, inbound); err != nil {
+		return nil, fmt.Errorf("choose noise: %w", err)
 	}
 	conn, err := t.handshake(ctx, w, inbound, expect)
 	if err != nil {
@@ -193,6 +198,18 @@ func (t *transport) secure(ctx context.Context, w *wire, inbound bool, expect pe
 		}
 	}
 	return t.multiplex(conn, w, id, inbound)
+}
+
+// chooseNoise agrees on Noise, or returns errLane.
+func (t *transport) chooseNoise(w *wire, inbound bool) error {
+	if !inbound || !t.profile.QUIC {
+		return upgrade(w, inbound, protoNoise)
+	}
+	proto, err := choose(w, protoNoise, protoLane)
+	if proto == protoLane {
+		return errLane
+	}
+	return err
 }
 
 // handshake runs Noise XX with libp2p's identity payload.

@@ -21,6 +21,8 @@ import (
 
 const (
 	head = binary.MaxVarintLen32
+	// batch is how many bytes are held before they are written.
+	batch = 128 << 10
 	// linger is how long what was sent may take to get through after Close.
 	linger = 3 * time.Second
 )
@@ -38,12 +40,16 @@ type Link struct {
 	peer   identity.NodeID
 	info   cla.Info
 	in     *bufio.Reader
+	out    []byte // frames that are held
 	tx, rx atomic.Uint64
 	closed chan struct{}
 	once   sync.Once
 }
 
-var _ cla.Link = (*Link)(nil)
+var (
+	_ cla.Link    = (*Link)(nil)
+	_ cla.Batcher = (*Link)(nil)
+)
 
 // New makes a link of a stream. in holds what was already read of it, nil if
 // nothing.
@@ -51,7 +57,10 @@ func New(conn Conn, in io.Reader, peer identity.NodeID, info cla.Info) *Link {
 	if in == nil {
 		in = conn
 	}
-	return &Link{conn: conn, peer: peer, info: info, in: bufio.NewReaderSize(in, head+cla.MaxFrame), closed: make(chan struct{})}
+	if c, ok := conn.(*net.UnixConn); ok {
+		_ = c.SetWriteBuffer(8 * batch) // or as much as the system allows
+	}
+	return &Link{conn: conn, peer: peer, info: info, in: bufio.NewReaderSize(in, max(batch, head+cla.MaxFrame)), closed: make(chan struct{})}
 }
 
 // Peer returns what New was told.
@@ -65,16 +74,35 @@ func (l *Link) Counters() (tx, rx uint64) { return l.tx.Load(), l.rx.Load() }
 
 // Send implements cla.Link. If ctx ends meanwhile the link ends with it.
 func (l *Link) Send(ctx context.Context, frame []byte) error {
+	if err := l.Hold(ctx, frame); err != nil {
+		return err
+	}
+	return l.Flush(ctx)
+}
+
+// Hold implements cla.Batcher.
+func (l *Link) Hold(ctx context.Context, frame []byte) error {
 	if len(frame) == 0 || len(frame) > cla.MaxFrame {
 		return cla.ErrFrameSize
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if l.out = append(binary.AppendUvarint(l.out, uint64(len(frame))), frame...); len(l.out) < batch {
+		return nil
+	}
+	return l.Flush(ctx)
+}
+
+// Flush implements cla.Batcher.
+func (l *Link) Flush(ctx context.Context) error {
+	if len(l.out) == 0 {
+		return nil
+	}
 	stop := context.AfterFunc(ctx, func() { _ = l.conn.SetWriteDeadline(time.Unix(1, 0)) })
 	defer stop()
-	buf := append(binary.AppendUvarint(make([]byte, 0, head+len(frame)), uint64(len(frame))), frame...)
-	n, err := l.conn.Write(buf)
+	n, err := l.conn.Write(l.out)
+	l.out = l.out[:0]
 	l.tx.Add(uint64(n))
 	switch {
 	case err == nil:

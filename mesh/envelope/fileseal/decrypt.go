@@ -1,14 +1,12 @@
 package fileseal
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 
 	"github.com/klauspost/compress/zstd"
 
-	"outrider/mesh/blob"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 )
@@ -16,6 +14,15 @@ import (
 // A LeafReader gives the leaves of one blob in any order.
 type LeafReader interface {
 	ReadLeaf(i int) ([]byte, error)
+}
+
+// Proven leaves come from a store that has checked each against the seal's root, in a
+// blob of the seal's length: they are not hashed once more. Several goroutines may
+// ask for them at once.
+type Proven interface {
+	LeafReader
+	// AppendProven appends leaf i to dst.
+	AppendProven(dst []byte, i int) ([]byte, error)
 }
 
 // streamLength is the length of the sealed stream with its zeros.
@@ -48,15 +55,24 @@ func (s Seal) Check() error {
 // leaf i begins at i times the plaintext of a full leaf and may end in zeros
 // beyond the file.
 func (s Seal) OpenLeaf(i int, leaf []byte) ([]byte, error) {
-	g := s.Blob.Geometry()
-	if i < 0 || i >= g.Leaves() || len(leaf) != g.LeafLen(i) {
-		return nil, forged(fmt.Sprintf("open leaf %d of %d bytes", i, len(leaf)))
-	}
-	plain, err := identity.Open(s.Key.leaves(), leaf, leafAAD(i, i == g.Leaves()-1))
+	plain, err := s.appendLeaf(nil, s.Key.cipher(), i, leaf)
 	if err != nil {
-		return nil, forged(fmt.Sprintf("open leaf %d", i))
+		return nil, err
 	}
 	return plain, nil
+}
+
+// appendLeaf opens a leaf. On error dst is returned as it was.
+func (s Seal) appendLeaf(dst []byte, c identity.Cipher, i int, leaf []byte) ([]byte, error) {
+	g := s.Blob.Geometry()
+	if i < 0 || i >= g.Leaves() || len(leaf) != g.LeafLen(i) {
+		return dst, forged(fmt.Sprintf("open leaf %d of %d bytes", i, len(leaf)))
+	}
+	dst, err := c.AppendOpen(dst, leaf, leafAAD(i, i == g.Leaves()-1))
+	if err != nil {
+		return dst, forged(fmt.Sprintf("open leaf %d", i))
+	}
+	return dst, nil
 }
 
 // ReadRange returns bytes of a file that is not packed, from offset on, at
@@ -94,13 +110,13 @@ func Decrypt(s Seal, leaves LeafReader, w io.Writer) error {
 	if err := s.Check(); err != nil {
 		return err
 	}
-	in := &leafStream{seal: s, leaves: leaves}
-	body := io.Reader(io.LimitReader(in, int64(s.Stream)))
+	in := newLeafStream(s, leaves)
+	defer in.wait()
 	var err error
 	if s.Packed {
-		err = unpackFile(body, w, s.Size)
+		err = unpackFile(io.LimitReader(in, int64(s.Stream)), w, s.Size)
 	} else {
-		_, err = io.Copy(w, body)
+		err = in.copyN(w, s.Stream)
 	}
 	if err != nil {
 		return fmt.Errorf("envelope: decrypt file: %w", err)
@@ -152,69 +168,6 @@ func (t *faultTap) Write(b []byte) (n int, err error) {
 		t.err = err
 	}
 	return n, err
-}
-
-// errLeaf marks errors of the LeafReader.
-var errLeaf = errors.New("read leaf")
-
-// A leafStream reads the plaintext of all leaves and hashes the leaves.
-type leafStream struct {
-	seal   Seal
-	leaves LeafReader
-	tree   blob.Builder
-	next   int
-	rest   []byte
-}
-
-func (s *leafStream) Read(b []byte) (int, error) {
-	for len(s.rest) == 0 {
-		if s.next == s.seal.Blob.Geometry().Leaves() {
-			return 0, io.EOF
-		}
-		if err := s.advance(); err != nil {
-			return 0, err
-		}
-	}
-	n := copy(b, s.rest)
-	s.rest = s.rest[n:]
-	return n, nil
-}
-
-func (s *leafStream) advance() error {
-	leaf, err := s.leaves.ReadLeaf(s.next)
-	if err != nil {
-		return fmt.Errorf("%w %d: %w", errLeaf, s.next, err)
-	}
-	if s.rest, err = s.seal.OpenLeaf(s.next, leaf); err != nil {
-		return err
-	}
-	if err := s.tree.AddLeaf(leaf); err != nil {
-		return fmt.Errorf("leaf %d: %v: %w", s.next, err, envelope.ErrForged)
-	}
-	s.next++
-	return nil
-}
-
-// finish checks that what follows the stream is zeros and that the leaves are
-// those of the root.
-func (s *leafStream) finish() error {
-	buf := make([]byte, len(zeroPage))
-	for {
-		n, err := s.Read(buf)
-		if !bytes.Equal(buf[:n], zeroPage[:n]) {
-			return malformed("decrypt file: padding is not zero")
-		}
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return fmt.Errorf("envelope: decrypt file: %w", err)
-		}
-	}
-	if root, _ := s.tree.Finish(); root != s.seal.Blob.Root {
-		return forged("decrypt file: leaves are not those of the manifest")
-	}
-	return nil
 }
 
 func malformed(what string) error { return fmt.Errorf("envelope: %s: %w", what, envelope.ErrMalformed) }

@@ -52,6 +52,32 @@ type LeafWriter interface {
 // when it returns nil; the hashes prove them to relays. Memory is bounded
 // whatever the length, but for 32 B per leaf.
 func Encrypt(r io.Reader, w LeafWriter, p envelope.Padding) (Seal, blob.Hashes, error) {
+	t := &treeWriter{out: w}
+	s, err := EncryptRootless(r, t, p)
+	if err != nil {
+		return s, blob.Hashes{}, err
+	}
+	var hashes blob.Hashes
+	s.Blob.Root, hashes = t.tree.Finish()
+	return s, hashes, nil
+}
+
+// A treeWriter hashes leaves on their way.
+type treeWriter struct {
+	out  LeafWriter
+	tree blob.Builder
+}
+
+func (t *treeWriter) WriteLeaf(i int, data []byte) error {
+	if err := t.tree.AddLeaf(data); err != nil {
+		return err
+	}
+	return t.out.WriteLeaf(i, data)
+}
+
+// EncryptRootless is Encrypt for a writer that hashes the leaves itself, as a store
+// does. The caller puts the root it finds into the seal.
+func EncryptRootless(r io.Reader, w LeafWriter, p envelope.Padding) (Seal, error) {
 	var s Seal
 	rand.Read(s.Key[:])
 	probe := make([]byte, packProbe)
@@ -60,27 +86,29 @@ func Encrypt(r io.Reader, w LeafWriter, p envelope.Padding) (Seal, blob.Hashes, 
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		r = nil // all of it is in the probe
 	case err != nil:
-		return s, blob.Hashes{}, fmt.Errorf("envelope: encrypt file: read: %w", err)
+		return s, fmt.Errorf("envelope: encrypt file: read: %w", err)
 	}
 	probe = probe[:n]
 	s.Packed = packs(probe)
-	lw := &leafCutter{out: w, key: s.Key.leaves()}
+	lw := &leafCutter{out: w, cipher: s.Key.cipher()}
 	if s.Size, err = s.copy(lw, probe, r); err != nil {
-		return s, blob.Hashes{}, err
+		return s, err
 	}
 	s.Stream = lw.length
 	zeros := paddedLength(p, s.Stream, s.Size) - s.Stream
 	if err := errors.Join(lw.zeros(zeros), lw.close()); err != nil {
-		return s, blob.Hashes{}, err
+		return s, err
 	}
-	root, hashes := lw.tree.Finish()
-	s.Blob = blob.Descriptor{Root: root, Length: lw.tree.Length()}
-	return s, hashes, nil
+	s.Blob.Length = lw.length + uint64(lw.next)*identity.SealOverhead
+	return s, nil
 }
 
 // packProbe is how much of a file decides whether it is packed, bytes. A file
 // no longer than that is decided by its own packed size.
 const packProbe = 1 << 20
+
+// readSize is how much of a longer file is asked for at once, bytes.
+const readSize = 256 << 10
 
 const (
 	maxRatio = 100 // bytes of a file for each byte of its stream, at most
@@ -123,7 +151,7 @@ func (s *Seal) copy(w io.Writer, probe []byte, r io.Reader) (size uint64, err er
 	_, err = dst.Write(probe)
 	n := int64(0)
 	if err == nil && r != nil {
-		n, err = io.Copy(dst, r)
+		n, err = io.CopyBuffer(dst, r, probe[:readSize])
 	}
 	if e != nil {
 		err = errors.Join(err, e.Close())
@@ -155,6 +183,8 @@ func paddedLength(p envelope.Padding, stream, size uint64) uint64 {
 
 func (k Key) leaves() [32]byte { return identity.Derive(k, identity.LabelFileKey) }
 
+func (k Key) cipher() identity.Cipher { return identity.NewCipher(k.leaves()) }
+
 // leafAAD makes each leaf fit one place only, and the last one nowhere but at
 // the end.
 func leafAAD(i int, last bool) []byte {
@@ -169,8 +199,7 @@ func leafAAD(i int, last bool) []byte {
 // whether more follows, for the last leaf is marked.
 type leafCutter struct {
 	out    LeafWriter
-	key    [32]byte
-	tree   blob.Builder
+	cipher identity.Cipher
 	piece  []byte
 	sealed []byte
 	length uint64
@@ -184,6 +213,13 @@ func (c *leafCutter) Write(b []byte) (int, error) {
 			if err := c.flush(false); err != nil {
 				return 0, err
 			}
+		}
+		if len(c.piece) == 0 && len(b) > leafPlain { // sealed from where it lies
+			if err := c.seal(b[:leafPlain], false); err != nil {
+				return 0, err
+			}
+			b, c.length = b[leafPlain:], c.length+leafPlain
+			continue
 		}
 		n := min(len(b), leafPlain-len(c.piece))
 		c.piece, b = append(c.piece, b[:n]...), b[n:]
@@ -208,14 +244,16 @@ func (c *leafCutter) zeros(n uint64) error {
 func (c *leafCutter) close() error { return c.flush(true) }
 
 func (c *leafCutter) flush(last bool) error {
-	c.sealed = identity.AppendSeal(c.sealed[:0], c.key, c.piece, leafAAD(c.next, last))
-	if err := c.tree.AddLeaf(c.sealed); err != nil {
-		return fmt.Errorf("envelope: encrypt file: %w", err)
-	}
+	piece := c.piece
+	c.piece = c.piece[:0]
+	return c.seal(piece, last)
+}
+
+func (c *leafCutter) seal(piece []byte, last bool) error {
+	c.sealed = c.cipher.AppendSeal(c.sealed[:0], piece, leafAAD(c.next, last))
 	if err := c.out.WriteLeaf(c.next, c.sealed); err != nil {
 		return fmt.Errorf("envelope: encrypt file: write leaf %d: %w", c.next, err)
 	}
-	c.piece = c.piece[:0]
 	c.next++
 	return nil
 }

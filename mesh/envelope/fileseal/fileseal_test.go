@@ -197,15 +197,16 @@ func sealStream(t *testing.T, stream []byte) (Seal, *leafStore) {
 	t.Helper()
 	var l leafStore
 	s := Seal{Key: Key{5}, Stream: uint64(len(stream)), Packed: true}
-	c := &leafCutter{out: &l, key: s.Key.leaves()}
+	w := &treeWriter{out: &l}
+	c := &leafCutter{out: w, cipher: s.Key.cipher()}
 	if _, err := c.Write(stream); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.close(); err != nil {
 		t.Fatal(err)
 	}
-	root, _ := c.tree.Finish()
-	s.Blob = blob.Descriptor{Root: root, Length: c.tree.Length()}
+	root, _ := w.tree.Finish()
+	s.Blob = blob.Descriptor{Root: root, Length: w.tree.Length()}
 	return s, &l
 }
 
@@ -311,17 +312,21 @@ func FuzzDecryptFile(f *testing.F) {
 	f.Fuzz(func(t *testing.T, stream []byte, size uint32, packed bool) {
 		var l leafStore
 		s := Seal{Stream: uint64(len(stream)), Size: uint64(size), Packed: packed}
-		c := &leafCutter{out: &l, key: s.Key.leaves()}
+		w := &treeWriter{out: &l}
+		c := &leafCutter{out: w, cipher: s.Key.cipher()}
 		c.Write(stream)
 		if err := c.close(); err != nil {
 			t.Fatal(err)
 		}
-		root, _ := c.tree.Finish()
-		s.Blob = blob.Descriptor{Root: root, Length: c.tree.Length()}
+		root, _ := w.tree.Finish()
+		s.Blob = blob.Descriptor{Root: root, Length: w.tree.Length()}
 		var out counter
 		err := Decrypt(s, &l, &out)
 		if err != nil && !errors.Is(err, envelope.ErrMalformed) {
 			t.Fatal(err)
+		}
+		if verr := Verify(s, proven{&l}); (verr == nil) != (err == nil) {
+			t.Fatalf("Verify says %v, Decrypt %v", verr, err)
 		}
 		if uint64(out) > uint64(size)+1 || err == nil && uint64(out) != uint64(size) {
 			t.Fatalf("%d bytes of %d", out, size)

@@ -28,11 +28,7 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	fail := func(err error) ([]byte, blob.Root, error) {
 		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, w.Abort()))
 	}
-	seal, _, err := fileseal.Encrypt(CtxReader{ctx, r}, leafWriter{w}, envelope.PadBucket)
-	if err != nil {
-		return fail(err)
-	}
-	body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal}.Encode()
+	seal, err := fileseal.EncryptRootless(CtxReader{ctx, r}, leafWriter{w}, envelope.PadBucket)
 	if err != nil {
 		return fail(err)
 	}
@@ -40,8 +36,13 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	if err != nil {
 		return nil, root, fmt.Errorf("chat: write file: %w", err)
 	}
-	if desc != seal.Blob {
-		return nil, root, errors.Join(errors.New("chat: write file: the store names the blob differently"), fs.Cfg.Blobs.Drop(ctx, desc.Root))
+	if seal.Blob.Root = desc.Root; desc != seal.Blob {
+		err = errors.New("the store has another length")
+	} else {
+		body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal}.Encode()
+	}
+	if err != nil {
+		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, fs.Cfg.Blobs.Drop(ctx, desc.Root)))
 	}
 	return body, desc.Root, nil
 }
@@ -156,7 +157,7 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 	fs.checking[id] = fs.jobs.run(func(ctx context.Context) {
 		var err error
 		if !known {
-			err = fileseal.Decrypt(f.Seal, fs.leaves(ctx, f.Seal.Blob.Root), ctxWriter{ctx, io.Discard})
+			err = fileseal.Verify(f.Seal, fs.proven(ctx, f.Seal.Blob))
 		}
 		fs.Checked(ctx, id, err)
 	})
@@ -226,18 +227,18 @@ func (fs *Files) releaseBlob(ctx context.Context, r *history.Record) {
 	delete(fs.blobs, r.File.Root)
 }
 
-// leaves reads the leaves of a blob.
-func (fs *Files) leaves(ctx context.Context, root blob.Root) fileseal.LeafReader {
-	return leafReader{ctx, fs.Cfg.Blobs, root}
-}
-
 type leafReader struct {
 	ctx   context.Context
 	blobs chat.Blobs
 	root  blob.Root
 }
 
-func (l leafReader) ReadLeaf(i int) ([]byte, error) { return l.blobs.ReadLeaf(l.ctx, l.root, i) }
+func (l leafReader) ReadLeaf(i int) ([]byte, error) {
+	if err := l.ctx.Err(); err != nil {
+		return nil, err
+	}
+	return l.blobs.ReadLeaf(l.ctx, l.root, i)
+}
 
 type ctxWriter struct {
 	ctx context.Context
@@ -272,11 +273,7 @@ func (fs *Files) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io
 	case !view.Complete:
 		return view, nil, chat.ErrNotComplete
 	}
-	pr, pw := io.Pipe()
-	go func() {
-		pw.CloseWithError(fileseal.Decrypt(f.Seal, fs.leaves(ctx, f.Seal.Blob.Root), ctxWriter{ctx, pw}))
-	}()
-	return view, pr, nil
+	return view, fs.plainFile(ctx, f.Seal), nil
 }
 
 // FileView describes a file as it is now.

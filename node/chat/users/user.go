@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"slices"
 	"time"
@@ -122,7 +123,7 @@ func (s *Session) SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	} else if known {
 		return repeatFile(ctx, s, d, a, r)
 	}
-	sum := sha256.New()
+	sum := newFileSum()
 	return postFile(ctx, s, d, a, io.TeeReader(r, sum), func() (delivery.Act, error) { return delivery.FileAct(d, a, sum) })
 }
 
@@ -172,17 +173,23 @@ func (s *Session) mayPost(a delivery.Address, once string) (known bool, err erro
 // repeatFile answers an act of sending a file that was done before: the file
 // is read to its end to see that it is the same, and goes nowhere.
 func repeatFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Address, r io.Reader) (chat.Message, error) {
-	h := sha256.New()
-	if _, err := io.Copy(h, delivery.CtxReader{Ctx: ctx, R: r}); err != nil {
+	sum, whole := newFileSum(), sha256.New() // the first version summed up so
+	if _, err := io.Copy(io.MultiWriter(sum, whole), delivery.CtxReader{Ctx: ctx, R: r}); err != nil {
 		return chat.Message{}, fmt.Errorf("chat: read file: %w", err)
 	}
-	act, err := delivery.FileAct(d, a, h)
-	if err != nil {
-		return chat.Message{}, err
+	repeat := func(h hash.Hash) (chat.Message, error) {
+		act, err := delivery.FileAct(d, a, h)
+		if err != nil {
+			return chat.Message{}, err
+		}
+		return s.post(ctx, a, act, func(*history.Record, *history.Tx) error {
+			return fmt.Errorf("chat: the message of this act is gone: %w", chat.ErrGone)
+		})
 	}
-	return s.post(ctx, a, act, func(*history.Record, *history.Tx) error {
-		return fmt.Errorf("chat: the message of this act is gone: %w", chat.ErrGone)
-	})
+	if m, err := repeat(sum); !errors.Is(err, chat.ErrRepeat) {
+		return m, err
+	}
+	return repeat(whole)
 }
 
 // SendLive sends a position of a live share; with ErrNotFound when the share

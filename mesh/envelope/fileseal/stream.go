@@ -1,0 +1,199 @@
+package fileseal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/identity"
+)
+
+// errLeaf marks errors of the LeafReader.
+var errLeaf = errors.New("read leaf")
+
+// runLeaves are opened in one go: a quarter of a mebibyte.
+const runLeaves = 16
+
+// An opener opens runs of leaves.
+type opener struct {
+	seal   Seal
+	cipher identity.Cipher
+	leaves LeafReader
+	leaf   []byte
+	tree   blob.Builder // of leaves that are not Proven
+}
+
+// appendRun appends the plaintext of the run that begins at a leaf, as far as it opens.
+func (o *opener) appendRun(dst []byte, first int) (_ []byte, err error) {
+	end := min(first+runLeaves, o.seal.Blob.Geometry().Leaves())
+	dst = slices.Grow(dst, (end-first)*leafPlain)
+	store, proven := o.leaves.(Proven)
+	for i := first; i < end; i++ {
+		if proven {
+			o.leaf, err = store.AppendProven(o.leaf[:0], i)
+		} else {
+			o.leaf, err = o.leaves.ReadLeaf(i)
+		}
+		if err != nil {
+			return dst, fmt.Errorf("%w %d: %w", errLeaf, i, err)
+		}
+		if dst, err = o.seal.appendLeaf(dst, o.cipher, i, o.leaf); err != nil {
+			return dst, err
+		}
+		if !proven && o.tree.AddLeaf(o.leaf) != nil {
+			return dst, forged(fmt.Sprintf("leaf %d", i))
+		}
+	}
+	return dst, nil
+}
+
+// A leafStream reads the plaintext of all leaves. It opens the next run while one is used.
+type leafStream struct {
+	opener
+	next  int         // the first leaf that no run has
+	ahead chan opened // nil unless a run is at work
+	run   opened
+	rest  []byte // of the run
+}
+
+// opened is the plaintext of a run, and why nothing follows it.
+type opened struct {
+	plain []byte
+	err   error
+}
+
+func newLeafStream(s Seal, leaves LeafReader) *leafStream {
+	in := &leafStream{opener: opener{seal: s, cipher: s.Key.cipher(), leaves: leaves}}
+	in.begin(nil)
+	return in
+}
+
+func (s *leafStream) begin(buf []byte) {
+	first, ahead := s.next, make(chan opened, 1)
+	s.next, s.ahead = first+runLeaves, ahead
+	go func() {
+		plain, err := s.appendRun(buf[:0], first)
+		if err == nil && first+runLeaves >= s.seal.Blob.Geometry().Leaves() {
+			err = io.EOF
+		}
+		ahead <- opened{plain, err}
+	}()
+}
+
+// wait returns when the leaves are no longer read.
+func (s *leafStream) wait() {
+	if s.ahead != nil {
+		s.run, s.ahead = <-s.ahead, nil
+	}
+}
+
+// take returns up to n bytes, which are good until the next call.
+func (s *leafStream) take(n uint64) ([]byte, error) {
+	for len(s.rest) == 0 {
+		if s.run.err != nil {
+			return nil, s.run.err
+		}
+		used := s.run.plain
+		s.wait()
+		if s.rest = s.run.plain; s.run.err == nil {
+			s.begin(used)
+		}
+	}
+	b := s.rest[:min(n, uint64(len(s.rest)))]
+	s.rest = s.rest[len(b):]
+	return b, nil
+}
+
+func (s *leafStream) Read(b []byte) (int, error) {
+	plain, err := s.take(uint64(len(b)))
+	return copy(b, plain), err
+}
+
+// copyN writes the next n bytes from where they were opened.
+func (s *leafStream) copyN(w io.Writer, n uint64) error {
+	for n > 0 {
+		b, err := s.take(n)
+		if err == nil {
+			_, err = w.Write(b)
+		}
+		if err != nil {
+			return err
+		}
+		n -= uint64(len(b))
+	}
+	return nil
+}
+
+// finish checks that what follows the stream is zeros and that the leaves are
+// those of the root.
+func (s *leafStream) finish() error {
+	for {
+		b, err := s.take(runLeaves * leafPlain)
+		if err == io.EOF {
+			break
+		}
+		if err == nil {
+			err = checkPadding(b)
+		}
+		if err != nil {
+			return fmt.Errorf("envelope: decrypt file: %w", err)
+		}
+	}
+	if _, proven := s.leaves.(Proven); proven {
+		return nil
+	}
+	if root, _ := s.tree.Finish(); root != s.seal.Blob.Root {
+		return forged("decrypt file: leaves are not those of the manifest")
+	}
+	return nil
+}
+
+func checkPadding(b []byte) error {
+	if bytes.Count(b, []byte{0}) != len(b) {
+		return malformed("padding is not zero")
+	}
+	return nil
+}
+
+// maxVerifiers bounds the processors that one file takes.
+const maxVerifiers = 4
+
+// Verify reports what Decrypt would, and writes nothing. A file that is not packed is
+// opened by several processors.
+func Verify(s Seal, leaves LeafReader) error {
+	if _, proven := leaves.(Proven); !proven || s.Packed {
+		return Decrypt(s, leaves, io.Discard)
+	}
+	if err := s.Check(); err != nil {
+		return err
+	}
+	total := int64(s.Blob.Geometry().Leaves())
+	var next atomic.Int64
+	var g errgroup.Group
+	for range min(runtime.GOMAXPROCS(0), maxVerifiers) {
+		g.Go(func() (err error) {
+			defer next.Add(total) // a fault ends the others too
+			o := opener{seal: s, cipher: s.Key.cipher(), leaves: leaves}
+			var plain []byte
+			for err == nil {
+				first := next.Add(runLeaves) - runLeaves
+				if first >= total {
+					return nil
+				}
+				if plain, err = o.appendRun(plain[:0], int(first)); err == nil {
+					stream := s.Stream - min(s.Stream, uint64(first)*leafPlain)
+					err = checkPadding(plain[min(stream, uint64(len(plain))):])
+				}
+			}
+			return fmt.Errorf("envelope: verify file: %w", err)
+		})
+	}
+	return g.Wait()
+}

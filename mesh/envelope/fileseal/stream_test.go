@@ -1,0 +1,71 @@
+package fileseal
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+)
+
+// proven stands for a store that vouches for its leaves.
+type proven struct{ *leafStore }
+
+func (p proven) AppendProven(dst []byte, i int) ([]byte, error) {
+	leaf, err := p.ReadLeaf(i)
+	return append(dst, leaf...), err
+}
+
+func TestProvenLeavesOpenAtEveryEdge(t *testing.T) {
+	const run = runLeaves * leafPlain
+	for _, n := range []int{0, 1, leafPlain, run - 1, run, run + 1, 2 * run, packProbe, packProbe + readSize + leafPlain} {
+		for _, raw := range [][]byte{noise(n), words(n)} {
+			for _, pad := range []envelope.Padding{envelope.PadOff, envelope.PadBucket} {
+				s, l, _ := encrypt(t, raw, pad)
+				var out bytes.Buffer
+				if err := errors.Join(Verify(s, proven{l}), Decrypt(s, proven{l}, &out)); err != nil || !bytes.Equal(out.Bytes(), raw) {
+					t.Fatalf("%d bytes, packed %v: got %d, %v", n, s.Packed, out.Len(), err)
+				}
+			}
+		}
+	}
+}
+
+// A sender can name any leaves in its root: proven is not yet sealed.
+func TestVerifyFindsEachBadLeaf(t *testing.T) {
+	s, l, _ := encrypt(t, noise((2*runLeaves+3)*leafPlain), envelope.PadBucket)
+	for i, leaf := range l.leaves {
+		leaf[len(leaf)/2]++
+		if err := Verify(s, proven{l}); !errors.Is(err, envelope.ErrForged) {
+			t.Errorf("leaf %d changed: %v", i, err)
+		}
+		leaf[len(leaf)/2]--
+	}
+	l.leaves = l.leaves[:runLeaves+1]
+	if err := Verify(s, proven{l}); err == nil || errors.Is(err, envelope.ErrForged) {
+		t.Errorf("a leaf that cannot be read is not the sender's fault: %v", err)
+	}
+}
+
+func TestVerifyWantsZerosBehindTheFile(t *testing.T) {
+	const size = runLeaves*leafPlain + 100
+	for _, at := range []int{size, size + leafPlain, 3*runLeaves*leafPlain - 1} {
+		stream := make([]byte, 3*runLeaves*leafPlain)
+		copy(stream, noise(size))
+		stream[at] = 1
+		s, l := sealStream(t, stream)
+		s.Packed, s.Size, s.Stream = false, size, size
+		if err := Verify(s, proven{l}); !errors.Is(err, envelope.ErrMalformed) {
+			t.Errorf("a 1 at %d: %v", at, err)
+		}
+	}
+}
+
+func TestRootlessSealHasItsLength(t *testing.T) {
+	var l leafStore
+	s, err := EncryptRootless(bytes.NewReader(noise(2*leafPlain+1)), &l, envelope.PadOff)
+	if want := uint64(2*leafPlain + 1 + 3*identity.SealOverhead); err != nil || s.Blob.Length != want || !s.Blob.Root.IsZero() {
+		t.Fatalf("blob %v, want %d bytes and no root: %v", s.Blob, want, err)
+	}
+}

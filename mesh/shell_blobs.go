@@ -1,0 +1,164 @@
+package mesh
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"outrider/mesh/blob"
+)
+
+// A sync costs the same for one leaf as for hundreds. While leaves keep coming it waits
+// for more of them, but not for long: a crash has them fetched again.
+const (
+	syncLeaves = 256
+	syncQuiet  = 2 * time.Millisecond
+	syncMost   = 40 * time.Millisecond
+)
+
+// A LeafAppender is a Store that can read a leaf into a buffer that is used again.
+type LeafAppender interface {
+	// AppendLeaf appends to dst what ReadLeaf returns.
+	AppendLeaf(ctx context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error)
+}
+
+// blobLoop writes leaves, which count as had when they are synced. A far store is
+// asked what it has while others are written.
+func (s *Shell) blobLoop() {
+	ctx := context.Background()
+	_, far := s.cfg.Store.(FarStore)
+	var beside sync.WaitGroup
+	defer beside.Wait()
+	y := &blobSyncer{s: s}
+	y.queue.init()
+	defer y.queue.close()
+	beside.Go(y.run)
+	var round []written // of a far store, which is written and synced by turns
+	settle := func() {
+		y.put(round...)
+		round = nil
+		y.unsynced.Wait()
+	}
+	note := func(w written) {
+		if far {
+			round = append(round, w)
+		} else {
+			y.put(w)
+		}
+	}
+	for {
+		list := s.blobs.take()
+		if list == nil {
+			return
+		}
+		for _, out := range list {
+			faults := y.faults.Load()
+			switch o := out.(type) {
+			case OpenBlob:
+				if far {
+					beside.Go(func() { s.openBlob(o) })
+					continue
+				}
+				settle() // operations keep their order
+				s.openBlob(o)
+			case DropBlob:
+				settle()
+				if err := s.cfg.Store.DropBlob(ctx, o.Root); err != nil {
+					s.log.Error("cannot delete a blob", "err", err)
+				}
+			case WriteProof:
+				err := s.cfg.Store.WriteProof(ctx, o.Root, o.Group, s.payloads.get(o.Token))
+				s.payloads.free(o.Token)
+				note(written{BlobResult{o.Root, o.Group, -1, err}, faults})
+			case WriteLeaf:
+				err := s.cfg.Store.WriteLeaf(ctx, o.Root, o.Leaf, s.payloads.get(o.Token))
+				s.payloads.free(o.Token)
+				note(written{BlobResult{o.Root, o.Leaf / blob.GroupLeaves, o.Leaf, err}, faults})
+			}
+		}
+		if far {
+			settle()
+		}
+	}
+}
+
+// written is a proof or a leaf that is not synced yet.
+type written struct {
+	BlobResult
+	faults uint64 // of the syncer, before it was written
+}
+
+// A blobSyncer syncs what was written, while more is, and tells the machine in the
+// order of writing.
+type blobSyncer struct {
+	s        *Shell
+	queue    queue[[]written]
+	unsynced sync.WaitGroup
+	faults   atomic.Uint64 // syncs that failed
+}
+
+func (y *blobSyncer) put(list ...written) {
+	if len(list) > 0 {
+		y.unsynced.Add(1)
+		y.queue.put(list)
+	}
+}
+
+var errSyncFailed = errors.New("mesh: written while a sync failed")
+
+func (y *blobSyncer) run() {
+	for {
+		lists := y.queue.gather(syncLeaves, syncQuiet, syncMost)
+		if lists == nil {
+			return
+		}
+		y.sync(slices.Concat(lists...))
+		y.unsynced.Add(-len(lists))
+	}
+}
+
+func (y *blobSyncer) sync(list []written) {
+	var roots []blob.Root
+	for _, w := range list {
+		if !slices.Contains(roots, w.Root) {
+			roots = append(roots, w.Root)
+		}
+	}
+	err := y.s.cfg.Store.SyncBlobs(context.Background(), roots)
+	if err != nil {
+		y.s.log.Error("cannot sync blobs", "err", err)
+		y.faults.Add(1)
+	}
+	done := make([]BlobResult, len(list))
+	for i, w := range list {
+		done[i] = w.BlobResult
+		switch {
+		case err != nil:
+			done[i].Err = errors.Join(w.Err, err)
+		case w.faults != y.faults.Load(): // the store may have given it up then
+			done[i].Err = errors.Join(w.Err, errSyncFailed)
+		}
+	}
+	y.s.post(BlobsWritten{done})
+}
+
+// leafFrame completes the frame of a leaf in the link's buffer, where it is good until
+// the next call.
+func (l *shellLink) leafFrame(ctx context.Context, store LeafAppender, head []byte, of LoadLeaf) ([]byte, error) {
+	b, err := store.AppendLeaf(ctx, append(l.scratch[:0], head...), of.Root, of.Leaf)
+	if err != nil {
+		return nil, err
+	}
+	l.scratch = b
+	leaf := b[len(head):]
+	if of.Offset > of.End || of.End > len(leaf) {
+		return nil, ErrNotStored
+	}
+	if of.Offset > 0 {
+		copy(leaf, leaf[of.Offset:of.End])
+	}
+	return b[:len(head)+of.End-of.Offset], nil
+}

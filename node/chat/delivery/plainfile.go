@@ -1,0 +1,86 @@
+package delivery
+
+import (
+	"context"
+	"io"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/envelope/fileseal"
+)
+
+// A provingStore is a chat.Blobs that has checked every leaf against its root.
+type provingStore interface {
+	// Holds reports whether a blob is here with that length.
+	Holds(blob.Descriptor) bool
+	// AppendLeaf appends to dst what ReadLeaf returns.
+	AppendLeaf(ctx context.Context, dst []byte, root blob.Root, leaf int) ([]byte, error)
+}
+
+// proven reads the leaves of a file, which need no second hashing if the store vouches
+// for them.
+func (fs *Files) proven(ctx context.Context, d blob.Descriptor) fileseal.LeafReader {
+	leaves := leafReader{ctx, fs.Cfg.Blobs, d.Root}
+	if store, ok := fs.Cfg.Blobs.(provingStore); ok && store.Holds(d) {
+		return provenLeaves{leaves, store}
+	}
+	return leaves
+}
+
+type provenLeaves struct {
+	leafReader
+	store provingStore
+}
+
+func (l provenLeaves) AppendProven(dst []byte, i int) ([]byte, error) {
+	if err := l.ctx.Err(); err != nil {
+		return nil, err
+	}
+	return l.store.AppendLeaf(l.ctx, dst, l.root, i)
+}
+
+// A plainFile opens a file as it is read. Who copies it whole gets the bytes from where
+// they were opened.
+type plainFile struct {
+	write func(io.Writer) error // nil once it was begun
+	r     *io.PipeReader
+	w     *io.PipeWriter
+}
+
+func (fs *Files) plainFile(ctx context.Context, s fileseal.Seal) *plainFile {
+	f := &plainFile{write: func(w io.Writer) error { return fileseal.Decrypt(s, fs.proven(ctx, s.Blob), ctxWriter{ctx, w}) }}
+	f.r, f.w = io.Pipe()
+	return f
+}
+
+func (f *plainFile) Read(b []byte) (int, error) {
+	if write := f.write; write != nil {
+		f.write = nil
+		go func() { f.w.CloseWithError(write(f.w)) }()
+	}
+	return f.r.Read(b)
+}
+
+func (f *plainFile) WriteTo(w io.Writer) (int64, error) {
+	write := f.write
+	if write == nil {
+		return io.Copy(w, f.r)
+	}
+	f.write = nil
+	c := &countingWriter{w: w}
+	err := write(c)
+	f.w.CloseWithError(err)
+	return c.n, err
+}
+
+func (f *plainFile) Close() error { return f.r.Close() }
+
+type countingWriter struct {
+	w io.Writer
+	n int64
+}
+
+func (c *countingWriter) Write(b []byte) (int, error) {
+	n, err := c.w.Write(b)
+	c.n += int64(n)
+	return n, err
+}
