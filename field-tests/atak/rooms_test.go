@@ -36,16 +36,16 @@ func (s *squad) must(err error) {
 	}
 }
 
-func newSquad(t *testing.T) *squad {
+func newSquad(t *testing.T, settings map[string]string, bobsMode string) *squad {
 	library(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	t.Cleanup(cancel)
 	s := &squad{t: t, ctx: ctx, contact: map[string]map[string]string{}}
-	s.a, s.b = pairWith(t, ctx, map[string]string{"alpha": "share_with = [\"group:Patrol\"]\n", "bravo": "share_with = []\n"})
+	s.a, s.b = pairWith(t, ctx, settings)
 	s.must(s.a.HostUser(ctx, "carol"))
 	certA, keyA := s.a.enrol(t, ctx)
 	certB, keyB := s.b.enrol(t, ctx)
-	s.alice, s.bob = s.a.client(t, ctx, certA, keyA), s.b.client(t, ctx, certB, keyB, "--v1")
+	s.alice, s.bob = s.a.client(t, ctx, certA, keyA), s.b.client(t, ctx, certB, keyB, bobsMode)
 	s.alice.do(map[string]any{"do": "position", "uid": "ANDROID-aa", "callsign": "RAVEN", "lat": 1.5, "lon": 2.5})
 	s.bob.do(map[string]any{"do": "position", "uid": "ANDROID-bb", "callsign": "bob", "lat": 3.5, "lon": 4.5})
 
@@ -129,7 +129,7 @@ func tick(kind, id string) func(line) bool {
 // is said in it arrives once.
 func TestL03GroupsAndRoomsAcrossACut(t *testing.T) {
 	t.Parallel()
-	s := newSquad(t)
+	s := newSquad(t, map[string]string{"alpha": "share_with = [\"group:Patrol\"]\n", "bravo": "share_with = []\n"}, "--v1")
 	both := []string{"bob", "carol"}
 	cut(t, s.ctx, s.a, s.b, true)
 	s.patrol("m1", "[UPDATED CONTACTS]", both, both...)
@@ -214,7 +214,7 @@ func (s *squad) allChatRooms() {
 		c.do(map[string]any{"do": "group", "from": from, "uid": all, "title": all, "id": id, "text": text})
 	}
 	s.alice.do(map[string]any{"do": "group", "from": raven, "uid": "Brown", "title": "Brown", "parent": "TeamGroups", "id": "a1", "text": "anybody?"})
-	s.alice.wait("what to do", event("b-t-f", "you are in no room called", "outrider room create"))
+	s.alice.wait("what to do", event("b-t-f", "nobody else is known to be in team Brown"))
 	s.must(s.b.API.Do(s.ctx, "POST", "/v1/rooms", wire.NewRoom{
 		RoomSettings: wire.RoomSettings{Title: new(all), ModeratorsOnly: new(true)}, Members: []string{"alice", "carol"},
 	}, nil))

@@ -54,6 +54,7 @@ const (
 	LabelReconcileSalt Label = "reconcile-salt"   // from a network secret
 	LabelPageCA        Label = "page-ca"          // from a network secret
 	LabelPageSeal      Label = "page-seal"        // from a node key's seed
+	LabelTAKGateway    Label = "tak-gateway"      // from a node key's seed
 	LabelSecretSeal    Label = "secret-seal"      // HPKE info of network secrets on their way
 	LabelRecovery      Label = "user-recovery"    // from a user key's seed
 	LabelSecretHash    Label = "secret-hash"      // SHA-256 prefix of a network secret

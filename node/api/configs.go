@@ -77,6 +77,7 @@ type ConfigState struct {
 	NoATAK          bool
 	NoPreviews      bool
 	KeepDays        uint16
+	KeepTracks      time.Duration
 	Members         []Reader // empty for the group "default"
 	Seen            uint64   // the highest sequence that was seen; above Sequence another source holds it back
 	Conflict        bool     // one number, two contents
@@ -99,6 +100,7 @@ type NewConfig struct {
 	ATAK            *bool
 	Previews        *bool
 	KeepDays        *uint16
+	KeepTracksH     *int
 	Compliance      *string       // name or id of the reader, "" for none
 	TTL             time.Duration // for which it may be applied; 0: 7 days, a day with a reader; pushed: no end
 	MaxAge          time.Duration // 0: none
@@ -158,6 +160,7 @@ func configView(c ConfigState) wire.Config {
 		Group: c.Group, Sequence: c.Sequence, Source: c.Source, Issued: wire.At(c.Issued), Expires: wire.At(c.Expires), PastDays: c.PastDays, Files: c.Files, Location: c.Location,
 		Seen: c.Seen, Conflict: c.Conflict, Unverified: c.Unverified, Later: c.Later, Members: configUserViews(c.Members),
 		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, KeepDays: c.KeepDays, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms, Clear: c.Clear,
+		KeepTracksH: int(c.KeepTracks / time.Hour),
 	}
 	if !c.Compliance.IsZero() {
 		out.Compliance, out.Reader = c.Compliance.String(), c.ComplianceName
@@ -262,6 +265,8 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 		return badRequest("a group has at most %d members", maxGroupMembers)
 	case in.TTLMinutes < 0 || in.TTLMinutes > year || in.MaxAgeMinutes < 0 || in.MaxAgeMinutes > 10*year:
 		return badRequest("ttl_min or max_age_min is out of bounds")
+	case in.KeepTracksH != nil && (*in.KeepTracksH < 0 || *in.KeepTracksH > 30*24):
+		return badRequest("keep_tracks_h is 0 to 720")
 	case len(in.Password) > maxPassword || len(in.AdminPassword) > maxPassword:
 		return badRequest("a password has at most %d bytes", maxPassword)
 	case (in.Withdraw || in.Again) && (in.Back != nil || len(in.Add)+len(in.Remove) > 0):
@@ -276,7 +281,7 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 	}
 	out, err := c.configs.IssueConfig(r.Context(), NewConfig{
 		Group: in.Group, Members: in.Members, Files: in.Files, Location: in.Location, Compliance: in.Compliance,
-		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, KeepDays: in.KeepDays, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear,
+		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, KeepDays: in.KeepDays, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear, KeepTracksH: in.KeepTracksH,
 		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
 		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
 		Add: in.Add, Remove: in.Remove, Back: in.Back, DryRun: in.DryRun,

@@ -28,6 +28,8 @@ type Policy struct {
 	NoATAK string
 	// KeepDays is for how long after saving the user's drawers keep an entry at most; 0: no limit.
 	KeepDays int
+	// KeepTracks is for how long others keep the way of the user's live positions.
+	KeepTracks time.Duration
 }
 
 // UnknownGroup is the name of no group.

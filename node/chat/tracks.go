@@ -2,6 +2,7 @@ package chat
 
 import (
 	"context"
+	"strconv"
 	"time"
 
 	"outrider/mesh/identity"
@@ -10,10 +11,13 @@ import (
 // MaxTrackPoints is how many points a track has. A longer way is thinned.
 const MaxTrackPoints = 200
 
+// MaxKeptPoints is how many more one answer has of a track that a policy keeps.
+const MaxKeptPoints = 2000
+
 // A Tracker knows the ways that live positions have taken.
 type Tracker interface {
-	// Tracks returns one track for each device whose live position the user has, the
-	// user's own among them, with its points from since to until. A zero time is no limit.
+	// Tracks returns one track for each device whose live position the user has or keeps,
+	// the user's own among them, with its points from since to until. A zero time is no limit.
 	Tracks(ctx context.Context, since, until time.Time) ([]Track, error)
 }
 
@@ -21,9 +25,18 @@ type Tracker interface {
 type Track struct {
 	Who      Person
 	Device   identity.DeviceID
+	Number   uint8                 // tells apart the TAK clients behind one Device
 	In       identity.Conversation // where it was shared
 	Callsign string
 	Points   []TrackPoint // the oldest first; never none
+}
+
+// Source names what has made the track.
+func (t Track) Source() string {
+	if t.Number == 0 {
+		return t.Device.String()
+	}
+	return t.Device.String() + "." + strconv.Itoa(int(t.Number))
 }
 
 // A TrackPoint is where a device was.

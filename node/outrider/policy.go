@@ -30,6 +30,8 @@ var configDesk func(ctx context.Context, dir string, use func(api.Configs) error
 
 // configFlags are the flags of config new and config push.
 type configFlags struct {
+	keepTracks string
+
 	members, add, remove    []string
 	clear                   []string
 	rooms, networkRooms     []string
@@ -151,6 +153,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringVar(&f.keepDays, "keep-days", "", "for how many days drawers keep an entry at most; 0: no limit")
 	fl.StringVar(&f.previews, "previews", "", "on or off: the text of a message in a notification")
 	fl.StringVar(&f.atak, "atak", "", "on or off: TAK clients")
+	fl.StringVar(&f.keepTracks, "keep-tracks", "", "how long the members' tracks are kept, 1h to 30d; off: as long as their positions")
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
 	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "the same for a room of everybody in the network")
 	fl.StringArrayVar(&f.clear, "in-the-clear", nil, "title of such a room that feeds may send on unsealed; all of them; none: no room")
@@ -180,6 +183,9 @@ func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig
 		return q, err
 	}
 	if q.ATAK, err = onOff("--atak", f.atak); err != nil {
+		return q, err
+	}
+	if q.KeepTracksH, err = trackHours(f.keepTracks); err != nil {
 		return q, err
 	}
 	if q.ReadReceipts, err = onOff("--read-receipts", f.readReceipts); err != nil {
@@ -352,6 +358,7 @@ func (a *app) showSwitches(v wire.Config) {
 	} else {
 		a.printf("members    %s\n", clean(memberNames(v.Members)))
 	}
+	showKeptTracks(a, v)
 	showDefaultRooms(a, v)
 	switch {
 	case v.Reader != "":
@@ -448,6 +455,7 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		a.printf("%s archives everything that is said\n", clean(r.Name))
 	}
 	for _, c := range list {
+		showKeptTracks(a, c)
 		showDefaultRooms(a, c)
 		if c.KeepDays > 0 {
 			a.printf("drawers keep for %d days at most in group %s\n", c.KeepDays, clean(c.Group))

@@ -17,7 +17,7 @@ import (
 // inherit lets c say what another version says.
 func inherit(c *policy.Config, from policy.Config) {
 	c.Switches, c.Members, c.Compliance = from.Switches, from.Members, from.Compliance
-	c.Rooms, c.NetworkRooms, c.Clear = from.Rooms, from.NetworkRooms, from.Clear
+	c.Rooms, c.NetworkRooms, c.Clear, c.KeepTracks = from.Rooms, from.NetworkRooms, from.Clear, from.KeepTracks
 }
 
 // earlier finds the version to go back to among those issued here. Number 0 is the

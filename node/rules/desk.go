@@ -171,6 +171,9 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 		if b.KeepDays != a.KeepDays && b.KeepDays > 0 {
 			lines = append(lines, fmt.Sprintf("the drawers of %s lose what was saved over %d days ago", name, b.KeepDays))
 		}
+		if a.KeepTracks != b.KeepTracks {
+			lines = append(lines, fmt.Sprintf("the tracks of %s are kept for %d hours (before: %d)", name, b.KeepTracks/time.Hour, a.KeepTracks/time.Hour))
+		}
 		if !slices.Equal(a.Groups, b.Groups) && len(b.Groups) > 0 {
 			lines = append(lines, fmt.Sprintf("%s is in group %s", name, strings.Join(b.Groups, ", ")))
 		}
@@ -245,7 +248,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts, NoATAK: g.Switches.NoATAK,
-		NoPreviews: g.Switches.NoPreviews, KeepDays: g.Switches.KeepDays, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms, Clear: g.Clear,
+		NoPreviews: g.Switches.NoPreviews, KeepDays: g.Switches.KeepDays, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms, Clear: g.Clear, KeepTracks: g.KeepTracks,
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()

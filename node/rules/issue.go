@@ -251,6 +251,9 @@ func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
 	if q.ATAK != nil {
 		c.Switches.NoATAK = !*q.ATAK
 	}
+	if q.KeepTracksH != nil {
+		c.KeepTracks = time.Duration(*q.KeepTracksH) * time.Hour
+	}
 	if q.ReadReceipts != nil {
 		c.Switches.NoReadReceipts = !*q.ReadReceipts
 	}

@@ -108,7 +108,7 @@ func checkFile(raw []byte) error { return identity.Unmarshal(raw, new(file)) }
 // Policy returns what holds for a user now, in chat's words.
 func (r *Rules) Policy(user identity.UserID) chat.Policy {
 	p := r.State().Policy(user)
-	return chat.Policy{NoFiles: p.NoFiles, NoLocation: p.NoLocation, NoReadReceipts: p.NoReceipts, NoATAK: p.NoTAK, KeepDays: int(p.KeepDays)}
+	return chat.Policy{NoFiles: p.NoFiles, NoLocation: p.NoLocation, NoReadReceipts: p.NoReceipts, NoATAK: p.NoTAK, KeepDays: int(p.KeepDays), KeepTracks: p.KeepTracks}
 }
 
 // Changed returns a channel that is closed when what is in force changes. Ask

@@ -34,7 +34,8 @@ type Deps struct {
 	Settings config.Config
 	Version  string
 	Node     identity.NodeID
-	Folder   string // of the bridge
+	Key      identity.PrivateKey // the node's
+	Folder   string              // of the bridge
 	Shelf    *keep.Shelf
 	Chat     *users.Service
 	Unlocks  *Unlocks
@@ -83,6 +84,9 @@ func New(d Deps) (*Bridge, error) {
 	}
 	if err := os.MkdirAll(b.clientPath(""), 0o700); err != nil {
 		return nil, fmt.Errorf("node: up: TAK clients: %w", err)
+	}
+	if err := b.sealGateway(); err != nil {
+		d.Log.Warn("the TAK gateway's secret stays unsealed", "err", err)
 	}
 	stream, https := d.Settings.ATAKAddrs()
 	b.srv = atak.New(atak.Config{

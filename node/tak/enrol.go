@@ -192,7 +192,7 @@ func (b *Bridge) Withdraw(_ context.Context, id string) error {
 		return fmt.Errorf("withdraw TAK client: %w", err)
 	}
 	if gateway, _ := b.gatewayCredential(); gateway.Serial == id {
-		err = keep.Wipe(b.gatewayPath())
+		err = keep.Erase(b.gatewayPath(), b.node.Shelf)
 	}
 	b.srv.Withdraw(atak.PersonID(identity.UserID(raw[:16]).String()), id)
 	return err

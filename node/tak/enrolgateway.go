@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"outrider/atak"
 	"outrider/mesh/identity"
@@ -16,7 +17,10 @@ import (
 
 // The gateway is the user as whom feeds without a certificate speak. It is a TAK
 // client whose credential the node keeps itself: user, serial and secret, one behind
-// the other. Who takes the node therefore reads what this one user can.
+// the other, sealed under the node's key. The node needs that key to start by itself, so
+// who takes all of its folder reads what this one user can.
+
+const gatewaySize = 16 + 16 + 32
 
 func (b *Bridge) gatewayPath() string { return filepath.Join(b.node.Folder, "gateway") }
 
@@ -40,12 +44,31 @@ func (b *Bridge) Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClie
 	serial, _ := hex.DecodeString(g.cred.Serial) // as NewCredential has written it
 	made := g.client()
 	made.Gateway = true
-	return made.Wire(), keep.Replace(b.gatewayPath(), append(append(g.user[:], serial...), g.cred.Secret[:]...))
+	return made.Wire(), b.keepGateway(slices.Concat(g.user[:], serial, g.cred.Secret[:]))
+}
+
+func (b *Bridge) gatewayKey() [32]byte {
+	return identity.Derive(b.node.Key.Seed(), identity.LabelTAKGateway)
+}
+
+func (b *Bridge) keepGateway(raw []byte) error {
+	return keep.Supersede(b.gatewayPath(), identity.Seal(b.gatewayKey(), raw, identity.LabelTAKGateway.Prefix()), b.node.Shelf)
+}
+
+// sealGateway seals a credential that lies in the clear, and overwrites that.
+func (b *Bridge) sealGateway() error {
+	if raw, _ := os.ReadFile(b.gatewayPath()); len(raw) == gatewaySize {
+		return b.keepGateway(raw)
+	}
+	return keep.Finish(b.gatewayPath())
 }
 
 func (b *Bridge) gatewayCredential() (atak.Credential, error) {
 	raw, err := os.ReadFile(b.gatewayPath())
-	if err != nil || len(raw) != 64 {
+	if err == nil && len(raw) != gatewaySize { // a full disk may have left it unsealed
+		raw, err = identity.Open(b.gatewayKey(), raw, identity.LabelTAKGateway.Prefix())
+	}
+	if err != nil || len(raw) != gatewaySize {
 		return atak.Credential{}, atak.ErrNoGateway
 	}
 	return atak.Credential{User: atak.PersonID(identity.UserID(raw[:16]).String()), Serial: hex.EncodeToString(raw[16:32]), Secret: [32]byte(raw[32:])}, nil

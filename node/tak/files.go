@@ -3,6 +3,7 @@ package tak
 import (
 	"context"
 	"io"
+	"slices"
 	"time"
 
 	"outrider/atak"
@@ -51,6 +52,7 @@ func (u *account) Files(ctx context.Context, in atak.ConversationID) (out []atak
 
 func (u *account) Tracks(ctx context.Context, since, until time.Time) ([]atak.Track, error) {
 	list, err := u.session.Talk().(chat.Tracker).Tracks(ctx, since, until)
+	list = slices.DeleteFunc(list, u.bridge.hidesTrack)
 	out := make([]atak.Track, len(list))
 	for i, t := range list {
 		out[i].Who = personOf(t.Who)

@@ -44,6 +44,8 @@ func (b *Bridge) hides(m chat.Message) bool {
 	return m.Type == chat.TypeLocation && !m.Out && m.State != chat.StateRecalled && b.barredBy(m.From.ID) != ""
 }
 
+func (b *Bridge) hidesTrack(t chat.Track) bool { return b.barredBy(t.Who.ID) != "" }
+
 func (b *Bridge) hidesItem(i chat.Item) bool {
 	return !(i.Personal && i.Space == object.Space) && b.barredBy(i.Author.ID) != ""
 }

@@ -29,6 +29,9 @@ func TestTheSwitchHoldsOnBothEnds(t *testing.T) {
 		if b.hides(chat.Message{Type: chat.TypeLocation, From: by}) != (by == guest) || b.hidesItem(chat.Item{Space: "map", Author: by}) != (by == guest) {
 			t.Errorf("positions and objects of %v", by.ID)
 		}
+		if b.hidesTrack(chat.Track{Who: by}) != (by == guest) {
+			t.Errorf("the track of %v", by.ID)
+		}
 		if b.hides(chat.Message{Type: chat.TypeText, From: by}) || b.hidesItem(chat.Item{Space: "map", Personal: true, Author: by}) {
 			t.Errorf("texts or alerts of %v are hidden", by.ID)
 		}

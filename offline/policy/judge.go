@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"outrider/mesh/identity"
 )
@@ -132,7 +133,7 @@ func merge(list []Version, seen uint64) Group {
 		if g.Compliance != v.Compliance {
 			g.Compliance = identity.UserID{}
 		}
-		g.Clear = clearOfBoth(g.Config, v.Config)
+		g.Clear, g.KeepTracks = clearOfBoth(g.Config, v.Config), min(g.KeepTracks, v.KeepTracks)
 		g.Rooms, g.NetworkRooms = titles(g.Rooms, v.Rooms), titles(g.NetworkRooms, v.NetworkRooms)
 		g.Later = g.Later || v.Later
 	}
@@ -157,6 +158,8 @@ type Ruling struct {
 	Groups []string // that the user is in, or "default"; none: no policy is known
 	// The group that forbids it, empty where it is allowed.
 	NoFiles, NoLocation, NoReceipts, NoTAK, NoPreview string
+	// KeepTracks is the shortest time that the groups name.
+	KeepTracks time.Duration
 }
 
 // Policy returns what holds for a user: the stricter value of each switch of
@@ -176,13 +179,16 @@ func (s State) Policy(user identity.UserID) Ruling {
 	}
 	if s.Lost {
 		r.Switches, r.NoTAK = Switches{NoReadReceipts: true, NoPreviews: true, NoATAK: true}, cmp.Or(r.NoTAK, Unknown)
-		r.NoPreview = cmp.Or(r.NoPreview, Unknown)
+		r.NoPreview, r.KeepTracks = cmp.Or(r.NoPreview, Unknown), 0
 		r.NoFiles, r.NoLocation, r.NoReceipts = cmp.Or(r.NoFiles, Unknown), cmp.Or(r.NoLocation, Unknown), cmp.Or(r.NoReceipts, Unknown)
 	}
 	return r
 }
 
 func (r *Ruling) add(g Group) {
+	if len(r.Groups) == 0 || g.KeepTracks < r.KeepTracks {
+		r.KeepTracks = g.KeepTracks
+	}
 	r.Groups = append(r.Groups, g.Group)
 	r.Switches = r.Switches.Stricter(g.Switches)
 	if !g.Switches.Files && r.NoFiles == "" {

@@ -12,6 +12,7 @@
 //	5  rooms      titles of the default rooms of the group's members, ascending
 //	6  rooms of all  the same for everybody of the network
 //	7  clear      those of these titles whose rooms may leave the network unsealed, ascending
+//	8  tracks     hours for which the members' tracks are kept; absent: no longer than their positions
 //
 // Keys that are not known here are skipped and noticed: a later version may
 // forbid more, and what is known is enforced all the same.
@@ -42,6 +43,8 @@ const (
 	MaxRooms = 8
 	// MaxName is the longest name of a group: it is a file's name too.
 	MaxName = identity.MaxScope
+	// MaxKeepTracks is the longest time for which tracks are kept.
+	MaxKeepTracks = 30 * 24 * time.Hour
 	// MaxExpiry is the longest time for which a version may be handed out.
 	MaxExpiry = 30 * 24 * time.Hour
 	// MaxPrivilegedExpiry is the same for one that names a compliance reader, with
@@ -97,6 +100,8 @@ type Config struct {
 	Rooms, NetworkRooms []string
 	// Clear are those of them whose rooms a TAK bridge may send on unsealed.
 	Clear []string
+	// KeepTracks is for how long those who get a member's live positions keep the way, in whole hours.
+	KeepTracks time.Duration
 
 	// Later is set by Read: a later program has written more than is known
 	// here, which cannot be enforced.
@@ -111,6 +116,7 @@ type body struct {
 	Rooms      []string   `cbor:"5,keyasint,omitempty"`
 	OfAll      []string   `cbor:"6,keyasint,omitempty"`
 	Clear      []string   `cbor:"7,keyasint,omitempty"`
+	Tracks     uint64     `cbor:"8,keyasint,omitempty"`
 }
 
 type forbidden struct {
@@ -124,7 +130,7 @@ type forbidden struct {
 }
 
 // The highest keys known here.
-const knownKeys, knownSwitches = 7, 6
+const knownKeys, knownSwitches = 8, 6
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -135,7 +141,7 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 	if err := c.check(); err != nil {
 		return identity.SignedConfig{}, fmt.Errorf("policy: sign: %w", err)
 	}
-	b := body{Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear}
+	b := body{Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear, Tracks: uint64(c.KeepTracks / time.Hour)}
 	for _, m := range c.Members {
 		b.Members = append(b.Members, m[:]...)
 	}
@@ -203,6 +209,7 @@ func (c *Config) readBody(raw []byte) error {
 	}
 	copy(c.Compliance[:], b.Compliance)
 	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear = b.Withdrawn, b.Rooms, b.OfAll, b.Clear
+	c.KeepTracks = time.Duration(min(b.Tracks, uint64(MaxKeepTracks/time.Hour))) * time.Hour
 	if c.Later {
 		return nil // only the program that wrote it knows its one form
 	}
@@ -245,6 +252,8 @@ func (c Config) check() error {
 	switch {
 	case len(c.Members) > MaxMembers:
 		return fmt.Errorf("%d members, a group has at most %d: %w", len(c.Members), MaxMembers, ErrMalformed)
+	case c.KeepTracks < 0 || c.KeepTracks > MaxKeepTracks || c.KeepTracks%time.Hour != 0:
+		return fmt.Errorf("tracks are kept for whole hours, and 30 days at most: %w", ErrMalformed)
 	case c.Group == Default && len(c.Members) > 0:
 		return fmt.Errorf("group %s lists no members, it has all who are in no other: %w", Default, ErrMalformed)
 	}

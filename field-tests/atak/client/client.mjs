@@ -1,25 +1,27 @@
 // A TAK client made of @tak-ps/node-tak, which we did not write. It takes
 // commands as lines of JSON and prints what comes as lines of JSON:
 //
-//   node client.mjs HOST STREAM-PORT HTTPS-PORT CERT.pem KEY.pem [--v1]
+//   node client.mjs HOST STREAM-PORT HTTPS-PORT CERT.pem KEY.pem [--v1 | --newest]
 //
 // With --v1 the stream is our own socket and the library's protobuf form: the
-// library negotiates no version.
+// library negotiates no version. --newest is the same with the newest node-cot,
+// which this node-tak does not take.
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import tls from 'node:tls';
-import TAK, { TAKAPI, APIAuthCertificate, CoT } from '@tak-ps/node-tak';
-import { DirectChat, FileShare } from '@tak-ps/node-cot';
+import TAK, { TAKAPI, APIAuthCertificate } from '@tak-ps/node-tak';
 
 const [host, streamPort, httpsPort, certFile, keyFile, mode] = process.argv.slice(2);
+const { default: CoT, CoTParser, DirectChat, FileShare } = await import(mode === '--newest' ? 'node-cot-newest' : '@tak-ps/node-cot');
+const parser = CoTParser ?? { from_xml: (xml) => new CoT(xml), from_proto: (body) => CoT.from_proto(body), to_proto: (cot) => cot.to_proto() };
 const auth = { cert: readFileSync(certFile, 'utf8'), key: readFileSync(keyFile, 'utf8') };
 const api = await TAKAPI.init(new URL(`https://${host}:${httpsPort}`), new APIAuthCertificate(auth.cert, auth.key));
 const print = (o) => process.stdout.write(JSON.stringify(o) + '\n');
 const show = (cot, form) => print({ event: cot.raw.event._attributes.type, uid: cot.uid(), callsign: cot.callsign(), form, raw: cot.raw.event });
 
 let write;
-if (mode === '--v1') {
+if (mode) {
     write = speakFrames();
 } else {
     const tak = await TAK.connect('test', new URL(`ssl://${host}:${streamPort}`), auth);
@@ -35,17 +37,19 @@ function speakFrames() {
     const socket = tls.connect({ host, port: Number(streamPort), rejectUnauthorized: false, ...auth });
     let buffer = Buffer.alloc(0), frames = false;
     const early = [];
-    const frame = (cot) => {
-        const body = Buffer.from(cot.to_proto());
+    let last = Promise.resolve(); // the newest parser answers later, and order counts
+    const inTurn = (job) => { last = last.then(job).catch((err) => print({ event: 'failed', text: String(err) })); };
+    const frame = (cot) => inTurn(async () => {
+        const body = Buffer.from(await parser.to_proto(cot));
         const head = [0xbf];
         for (let n = body.length; ; n >>>= 7) {
             if (n < 0x80) { head.push(n); break; }
             head.push(n & 0x7f | 0x80);
         }
         socket.write(Buffer.concat([Buffer.from(head), body]));
-    };
+    });
     const document = (xml) => {
-        const cot = new CoT(xml);
+        const cot = parser.from_xml(xml);
         const type = cot.raw.event._attributes.type;
         if (type === 't-x-takp-v') {
             const now = new Date().toISOString();
@@ -78,7 +82,8 @@ function speakFrames() {
                 if (buffer[at++] < 0x80) break;
             }
             if (buffer.length < at + length) return;
-            show(CoT.from_proto(buffer.subarray(at, at + length)), 'frame');
+            const body = buffer.subarray(at, at + length);
+            inTurn(async () => show(await parser.from_proto(body), 'frame'));
             buffer = buffer.subarray(at + length);
         }
     };
@@ -94,16 +99,17 @@ const times = (seconds) => {
 };
 
 const verbs = {
-    position: ({ uid, callsign, lat, lon }) => write(new CoT({ event: {
+    position: ({ uid, callsign, lat, lon, team }) => write(new CoT({ event: {
         _attributes: { version: '2.0', uid, type: 'a-f-G-U-C', how: 'm-g', ...times(75) },
         point: { _attributes: { lat, lon, hae: 41.5, ce: 5, le: 9999999 } },
         detail: {
             contact: { _attributes: { callsign, endpoint: '*:-1:stcp' } },
             takv: { _attributes: { device: 'test', platform: 'node-tak', os: 'linux', version: '8.9.0' } },
             track: { _attributes: { speed: '1.5', course: '90' } },
+            ...team && { __group: { _attributes: { name: team, role: 'Team Member' } } },
         },
     } })),
-    xml: ({ text }) => write(new CoT(text)),
+    xml: ({ text }) => write(parser.from_xml(text)),
     chat: ({ from, to, text }) => write(new DirectChat({ from, to, message: text })),
     // As ATAK writes in a group: once for each callsign in `to`, with the members if the group is its own.
     group: ({ from, uid, title, parent, id, text, to, members }) => {

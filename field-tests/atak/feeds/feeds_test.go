@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -18,6 +19,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/net/ipv4"
 
 	"outrider/atak/cot"
 	"outrider/atak/feed"
@@ -151,6 +154,36 @@ func (c *camp) multicast(group netip.AddrPort, e cot.Event) {
 	c.must(err)
 }
 
+// outwait returns when both nodes have decided on all that they have heard. Each is told
+// something that the other does not hear, and the second node passes that on only after its
+// wait for the first, and after all that came before.
+func (c *camp) outwait(member *takclient.Client) {
+	for i := range 2 {
+		text := fmt.Sprint("for node ", i)
+		c.must(c.wire.Node(i).Do(func() error {
+			lan, err := net.InterfaceByName(netns.WireNet)
+			if err != nil {
+				return err
+			}
+			conn, err := net.ListenPacket("udp4", ":0")
+			if err != nil {
+				return err
+			}
+			defer conn.Close()
+			p, e := ipv4.NewPacketConn(conn), stream.Say("ANDROID-w", "Whisper", text, text)
+			if err = errors.Join(p.SetMulticastInterface(lan), p.SetMulticastTTL(0)); err == nil { // it stays on the machine
+				_, err = conn.WriteTo(e.XML(), net.UDPAddrFromAddrPort(feed.Chat))
+			}
+			return err
+		}))
+		_, err := member.Wait(c.ctx, text, takclient.Text("Whisper: "+text))
+		c.must(err)
+	}
+	if c.onLAN("ANDROID-w") > 0 {
+		c.Fatal("the LAN has heard what was for one node")
+	}
+}
+
 // client enrols a user's device, which is not on the multicast.
 func (c *camp) client(i int, b *scenario.Box, user string) (*takclient.Client, takclient.Identity) {
 	file := filepath.Join(c.TempDir(), "package.zip")
@@ -247,8 +280,10 @@ func TestFeedsAndMulticastAtTwoNodes(t *testing.T) {
 	_, err = alice.Wait(c.ctx, "the phone's chat", takclient.Text("Quebec: contact north"))
 	c.must(err)
 	c.must(scenario.Poll(c.ctx, "the answer on the LAN", func() (bool, error) { return c.onLAN("understood") > 0, nil }))
-	time.Sleep(5 * time.Second) // longer than the second node waits for the first
-	if n := len(alice.All(takclient.Text("Quebec: contact north"))); n != 1 || c.onLAN("understood") != 1 || c.onLAN("<event") != 1+c.onLAN(`uid="of-hq"`) {
+	_, err = alice.Wait(c.ctx, "the answer", takclient.Text("understood"))
+	c.must(err)
+	c.outwait(alice)
+	if n := len(alice.All(takclient.Text("Quebec: contact north"))); n != 1 || c.onLAN("understood") != 1 || c.onLAN("<event") != 1+c.onLAN(`uid="of-hq"`)+c.onLAN("Whisper: ") {
 		t.Errorf("the chat came %d times; on the LAN: %s", n, c.heard)
 	}
 

@@ -80,7 +80,7 @@ func (r Request) Tracks() (out Tracks, err error) {
 	list, err := r.tracks(s)
 	out.Tracks = make([]Track, len(list))
 	for i, t := range list {
-		out.Tracks[i] = Track{UserID: t.Who.ID.String(), Name: t.Who.Name, Device: t.Device.String()}
+		out.Tracks[i] = Track{UserID: t.Who.ID.String(), Name: t.Who.Name, Device: t.Source()}
 		for _, p := range t.Points {
 			out.Tracks[i].Points = append(out.Tracks[i].Points, Point{p.Lat, p.Lon, wire.At(p.Time)})
 		}
@@ -125,7 +125,7 @@ func (r Request) features() (out []geo.Feature, err error) {
 		for i, p := range t.Points {
 			points[i] = geo.Point(p)
 		}
-		uid := t.Who.ID.String() + "." + t.Device.String()
+		uid := t.Who.ID.String() + "." + t.Source()
 		if out = append(out, geo.Way(uid, t.Who.Name, points[len(points)-1:])); len(points) > 1 {
 			out = append(out, geo.Way(uid+".track", t.Who.Name, points))
 		}

@@ -55,6 +55,7 @@ type Config struct {
 	Rooms          []string `json:"rooms,omitempty"`
 	NetworkRooms   []string `json:"network_rooms,omitempty"`
 	Clear          []string `json:"in_the_clear,omitempty"`
+	KeepTracksH    int      `json:"keep_tracks_h,omitempty"`
 }
 
 // An IssuedConfig is one that was issued on the node.
@@ -113,6 +114,7 @@ type NewConfig struct {
 	Rooms        []string `json:"rooms,omitzero"`
 	NetworkRooms []string `json:"network_rooms,omitzero"`
 	Clear        []string `json:"in_the_clear,omitzero"`
+	KeepTracksH  *int     `json:"keep_tracks_h,omitempty"`
 
 	Add    []string `json:"add,omitempty"`
 	Remove []string `json:"remove,omitempty"`

@@ -179,6 +179,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case err == nil && m.Inner.Type == content.TypeStart:
 		ib.takeStart(ctx, o, ev, b, m)
 	case err == nil:
+		m.Inner = content.Lengthen(m.Inner)
 		ib.take(ctx, o, ev, b, m)
 	case errors.As(err, &joint):
 		ib.takeJoint(o, ev, joint)

@@ -254,7 +254,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if err != nil {
 		return false, err
 	}
-	sealed, err := ob.epochs.Seal(epoch, r.Prec, r.Left(ob.Elapsed()), inner, r.Live())
+	sealed, err := ob.epochs.Seal(epoch, r.Prec, r.Left(ob.Elapsed()), ob.epochs.Shortest(epoch, inner), r.Live())
 	if err != nil {
 		return false, err
 	}
@@ -453,6 +453,7 @@ func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Recor
 			t.Then(func() { ob.PurgeOwn(ctx, *old.Sealed) })
 		}
 	}
+	ob.hist.KeepWay(t, r)
 	t.Add(ob.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
 }
 

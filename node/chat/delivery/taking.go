@@ -287,6 +287,7 @@ func (ib *inbox) replaceLive(o *Opening, r *history.Record) (newer bool, err err
 		r.Follow(old, r.SentMS-r.Ahead, ib.Elapsed())
 		ib.lifetimes.erase(o.T, old)
 	}
+	ib.hist.KeepWay(o.T, r)
 	o.T.Add(ib.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
 	return false, nil
 }

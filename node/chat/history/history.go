@@ -57,6 +57,7 @@ type History struct {
 	dead     atomic.Bool                 // closed
 	Drop     func()                      // of the keys that others hold
 	Watch    Watcher
+	ways     waySweep
 
 	// Positions are the rows that may be on a map; nil until somebody has looked for
 	// them. They are in memory alone: the store must not tell which rows are positions.

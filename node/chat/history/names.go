@@ -28,6 +28,7 @@ const (
 	KindEnded   = 'e' // keyed name: day of Elapsed (4 B, in the clear) on which a message that was read ended
 	KindRoom    = 'r' // keyed name: an operation of a room, or the room's state; see package rooms
 	KindParcel  = 'p' // number (2 B): a bundle of an epoch's start that the agent may not have yet
+	kindWay     = 'y' // keyed name: an hour of a track that a policy keeps; see ways.go
 	kindAbout   = 'm' // keyed name of a message, another message: the other's id; see About
 )
 
@@ -51,6 +52,7 @@ const (
 	nameEnded   = 'e' // device, hlc, conversation: no entry, see EndedKey
 	nameRoom    = 'r' // room, operation: no entry, see RoomKey
 	nameAbout   = 'o' // device, hlc: no entry, see About
+	nameWay     = 'y' // device, track, conversation, run, hour: no entry, see kindWay
 	nameRemarks = 't' // conversation: no entry, see RemarksOf
 )
 

@@ -204,6 +204,11 @@ func (s *Session) minute(ctx context.Context) {
 	if s.parts.Hist.Closed() {
 		return
 	}
+	if err := s.parts.Hist.SweepWays(ctx); s.parts.Hist.Closed() {
+		return
+	} else if err != nil && !history.Quiet(err) {
+		s.Cfg.Log.Warn("chat: sweep tracks", "err", err)
+	}
 	if err := s.parts.Epochs.Ring.Sweep(); errors.Is(err, chat.ErrFull) {
 		s.Cfg.Log.Warn("chat: old keys stay longer", "err", err) // nothing was written, and users go on reading
 	} else if err != nil {

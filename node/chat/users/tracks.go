@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/history"
@@ -21,7 +22,22 @@ func (tk talker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Tra
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	best := map[identity.DeviceID]chat.Track{}
+	kept, err := s.parts.Hist.Ways(ctx, since, until)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(kept, func(w history.Way, _ []chat.TrackPoint) bool {
+		return s.parts.Marks.Hides(w.To()) || s.Cfg.Policies.Policy(s.User).NoLocation != ""
+	})
+	best := map[string]chat.Track{}
+	offer := func(t chat.Track) {
+		if old, ok := best[t.Source()]; len(t.Points) > 0 && (!ok || compareTracks(t, old) > 0) {
+			best[t.Source()] = t
+		}
+	}
+	for w, points := range kept {
+		offer(chat.Track{Who: s.views.people.Person(w.Who), Device: w.Device, Number: w.Track, In: w.To(), Points: points})
+	}
 	for id, c := range s.parts.Hist.Convs {
 		if c.To() == identity.With(s.User) || s.parts.Marks.Hides(c.To()) {
 			continue // the first is the archive's queue
@@ -32,17 +48,27 @@ func (tk talker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Tra
 		err := s.views.eachLive(id, func(r *history.Record) {
 			t := s.views.track(r)
 			t.Points = slices.DeleteFunc(t.Points, func(p chat.TrackPoint) bool { return p.Time.Before(since) || !until.IsZero() && p.Time.After(until) })
-			if old, ok := best[r.From]; len(t.Points) > 0 && (!ok || compareTracks(t, old) > 0) {
-				best[r.From] = t
-			}
+			t.Points = around(kept[s.parts.Hist.WayOf(r)], t.Points)
+			offer(t)
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
 	return slices.SortedFunc(maps.Values(best), func(a, b chat.Track) int {
-		return cmp.Or(cmp.Compare(a.Who.Name, b.Who.Name), slices.Compare(a.Device[:], b.Device[:]))
+		return cmp.Or(cmp.Compare(a.Who.Name, b.Who.Name), slices.Compare(a.Device[:], b.Device[:]), cmp.Compare(a.Number, b.Number))
 	}), nil
+}
+
+// around adds to the points that a policy keeps those of a live position from before and after them.
+// Times of the two differ by less than two seconds.
+func around(kept, live []chat.TrackPoint) []chat.TrackPoint {
+	if len(kept) == 0 {
+		return live
+	}
+	before := slices.DeleteFunc(slices.Clone(live), func(p chat.TrackPoint) bool { return kept[0].Time.Sub(p.Time) < 2*time.Second })
+	after := slices.DeleteFunc(live, func(p chat.TrackPoint) bool { return p.Time.Sub(kept[len(kept)-1].Time) < 2*time.Second })
+	return slices.Concat(before, kept, after)
 }
 
 func compareTracks(a, b chat.Track) int {
@@ -71,7 +97,7 @@ func (vw *views) eachLive(conv chat.ConversationID, do func(*history.Record)) er
 // track has no points when the user may not see the position.
 func (vw *views) track(r *history.Record) chat.Track {
 	m := vw.bare(r)
-	t := chat.Track{Who: m.From, Device: r.From, In: m.In}
+	t := chat.Track{Who: m.From, Device: r.From, Number: content.ParseUnit(r.Unit).Track, In: m.In}
 	l := m.Location
 	if l == nil {
 		return t
@@ -84,8 +110,7 @@ func (vw *views) track(r *history.Record) chat.Track {
 	}
 	for _, s := range slices.Backward(r.Trail.Steps()) {
 		if r.Ends-s.Sooner > vw.Elapsed() {
-			const perDegree = 1 / history.StepDegrees
-			t.Points = append(t.Points, chat.TrackPoint{Lat: float64(s.Lat) / perDegree, Lon: float64(s.Lon) / perDegree, Time: at.Add(-time.Duration(s.Before) * time.Second)})
+			t.Points = append(t.Points, s.Point(at.Add(-time.Duration(s.Before)*time.Second)))
 		}
 	}
 	t.Points = append(t.Points, chat.TrackPoint{Lat: l.Lat, Lon: l.Lon, Time: at})
