@@ -136,7 +136,7 @@ field: build release
 	$(STAGE) field-rooms env ROOM_SEEDS=10000 MUTANTS=all $(GO) test -count=1 -timeout 0 ./mesh/envelope/room ./field-tests/mutants
 	$(STAGE) field-room-splits env ROOM_SEEDS=1000 $(GO) test -count=1 -timeout 0 -run RoomsUnderSplits ./node/chat/users
 	$(STAGE) field-battalion env ROOM_DAY=full $(GO) test -count=1 -timeout 0 -v -run DayOfABattalion ./node/chat/users
-	$(STAGE) field-day $(GO) test -tags field -count=1 -timeout 0 -v -run DayOfAUnit ./field-tests/rooms
+	$(STAGE) field-day $(GO) test -tags field -count=1 -timeout 0 -v -run DayOfA ./field-tests/rooms
 	$(STAGE) field-damage env OUTRIDER_DAMAGE=all $(GO) test -count=1 -timeout 0 -run DamageTable ./node
 	$(STAGE) field-fuzz env GO='$(GO)' sh .ci/fuzz $(FIELD_FUZZ_S)s
 	$(STAGE) field-sim env SIM_SEEDS=2000 $(GO) test -count=1 -timeout 0 ./field-tests/sim/...
