@@ -205,8 +205,8 @@ has it already sees it once. It applies to messages that are queued or failed.`)
 
 func (a *app) recallCmd() *cobra.Command {
 	return a.actOnMessage("recall", "Take a message back",
-		`Recall withdraws a message that was not delivered yet: every node that carries
-it drops it when the recall reaches it. What was read cannot be unread.`)
+		`Recall takes a message back from all: every node that carries it drops it, and
+its readers' devices shred it. What was read cannot be unread.`)
 }
 
 func (a *app) actOnMessage(verb, shortText, long string) *cobra.Command {

@@ -102,7 +102,7 @@ func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelo
 		return err
 	}
 	signer, err := ep.Ring.Signer(e, content.TypeTally)
-	if errors.Is(err, envelope.ErrUnsupported) { // a small room
+	if errors.Is(err, envelope.ErrUnsupported) || p.tally.Ranges() > content.MaxTallied/4 { // a small room, or more than may fit a joint message
 		_, err = ep.SendControl(ctx, e, content.TypeTally, body, bundle.Priority, ts.Cfg.MaxTTL) // no later one repeats it
 		return err
 	}
