@@ -75,6 +75,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.post = mail.New(mail.Deps{
 		Agent: n.agent, Chat: func(e chat.Event) { n.chat.Handle(e) }, Wake: n.reach.News, Control: n.control.Apply, Contact: n.contact,
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() },
+		Contacts: n.reach.Contacts, Now: n.clock.Now, Log: n.log,
 	})
 	n.calls = n.newCalls()
 	n.seals = n.newNotaries()

@@ -78,7 +78,7 @@ var rows = [][]string{
 	{"node/api/devices", "node/api/talk"},
 	{"node/api/uploads"},
 	{"node/api/picture"},
-	{"node/api/drawers", "node/api/find", "node/api/squeeze"},
+	{"node/api/transfers", "node/api/drawers", "node/api/find", "node/api/squeeze"},
 	{"node/api"},
 	{"node/web", "node/config", "node/metrics", "node/report"},
 	{"node/doctor", "node/page", "node/reach", "node/rules", "node/admin", "node/uplink", "node/tak", "node/calls", "node/live",

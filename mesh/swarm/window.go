@@ -40,17 +40,13 @@ const MinWide = 4500
 // waits at the radio while one is acknowledged. Below 1 Mb/s a cut loses one leaf at most.
 func Wide(rate uint64, roundTrip time.Duration) (piece, window int) {
 	const megabit = 125_000
-	switch {
-	case rate < 16_000:
-		piece = blob.LeafSize / 4
-	case rate < 64_000:
-		piece = (blob.LeafSize + 2) / 3
-	default:
-		piece = blob.LeafSize / 2
+	piece = blob.LeafSize / 2
+	if rate < 16_000 {
+		piece /= 2
 	}
 	gap := int(rate * uint64(roundTrip.Microseconds()) / 1_000_000)
 	if rate < megabit {
-		return piece, min(2*piece+gap, max(blob.LeafSize+2, piece+gap))
+		return piece, min(2*piece+gap, max(blob.LeafSize, piece+gap))
 	}
 	return piece, min(int(rate/8)+gap, minFast)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/mesh/envelope/content"
+	"outrider/node/api/transfers"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/folder"
@@ -44,7 +45,7 @@ func (f fileRoutes) add(m *router) {
 // in the query. With upload, the file has come before.
 func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) error {
 	defer f.sessions.transfer(ses)()
-	q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "upload", "size")
+	q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "way", "hours", "upload", "size")
 	if err != nil {
 		return err
 	}
@@ -88,6 +89,9 @@ func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) e
 	}
 	if d.Whole = q["whole"] == "1"; !d.Whole && q["whole"] != "" {
 		return badRequest("whole must be 1")
+	}
+	if d.Rule, err = transfers.Rule(q); err != nil {
+		return err
 	}
 	var report *folder.Report
 	if d.MediaType == folder.MediaType && d.Name != "" {

@@ -82,6 +82,8 @@ var calls = []struct {
 	{"DELETE", "/v1/messages/" + msg7, "", 204, "user"},
 	{"GET", "/v1/starred", "", 200, "user"},
 	{"GET", "/v1/marks", "", 200, "user"},
+	{"GET", "/v1/files/" + msg7 + "/transfer", "", 200, "user"},
+	{"POST", "/v1/files/" + msg7 + "/transfer", `{"state":"paused"}`, 200, "user"},
 	{"POST", "/v1/marks", `{"to":"Bob","muted":true}`, 200, "user"},
 	{"GET", "/v1/rooms", "", 200, "user"},
 	{"POST", "/v1/rooms", `{"title":"Convoy","members":["Bob"]}`, 201, "user"},

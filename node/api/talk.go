@@ -9,6 +9,7 @@ import (
 	"outrider/node/api/drawers"
 	"outrider/node/api/find"
 	"outrider/node/api/talk"
+	"outrider/node/api/transfers"
 )
 
 // talkRoutes binds the calls of packages talk, find and drawers.
@@ -16,6 +17,7 @@ func talkRoutes(m *router) {
 	calls := talk.Calls()
 	maps.Copy(calls, find.Calls())
 	maps.Copy(calls, drawers.Calls())
+	maps.Copy(calls, transfers.Calls())
 	for pattern, call := range calls {
 		m.user(pattern, func(w http.ResponseWriter, r *http.Request, ses *session) error {
 			out, err := call(talkRequest(w, r, ses, m.timeouts.Progress))

@@ -42,6 +42,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
+	"outrider/mesh/steer"
 	"outrider/node/chat/say"
 )
 
@@ -243,6 +244,7 @@ type FileDraft struct {
 	Burn       time.Duration // as in Draft
 	Once       string        // as in Draft
 	Whole      bool          // never only its changes
+	Rule       steer.Rule
 }
 
 // A LocationDraft is a position to be sent.

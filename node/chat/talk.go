@@ -51,6 +51,7 @@ type Talk interface {
 	// Marked lists the conversations that have a mark.
 	Marked(ctx context.Context) ([]Marked, error)
 	Find() Finder
+	Transfers() Transfers
 }
 
 // Said is what people have said about a message, and what it says about others.

@@ -50,6 +50,8 @@ func (p *Post) tell(e mesh.Event) {
 		p.d.Chat(chat.BlobProgress{Root: e.Root, Have: e.Have, Total: e.Total})
 	case mesh.BlobComplete:
 		p.d.Chat(chat.BlobComplete{Root: e.Root})
+	case mesh.FalsePart:
+		p.d.Log.Warn("a neighbour gave a false part of a file and is not asked for that file for an hour", "peer", e.Peer.Short())
 	case mesh.LinkUp:
 		if e.Peer != p.d.CoreNode { // the way to the core tells of itself
 			p.d.Contact(e.Peer, true)

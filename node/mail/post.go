@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/api"
 	"outrider/node/chat"
 )
 
@@ -36,6 +38,10 @@ type Deps struct {
 	// it is in reach, and when it was last.
 	CoreNode identity.NodeID
 	Core     func() (up bool, last time.Time)
+	// Contacts lists those of the last day, by the clock Now.
+	Contacts func(context.Context) ([]api.Contact, error)
+	Now      func() time.Time
+	Log      *slog.Logger
 }
 
 // A Post gives chat the agent in chat's own words, and tells what happens there.

@@ -36,12 +36,14 @@ rest follows, never the whole again.`,
 		Example: "  outrider file send bravo map.pdf\n  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u --output map.pdf",
 	}
 	c.AddCommand(a.fileSendCmd(), a.fileListCmd(), a.fileGetCmd())
+	c.AddCommand(steerCmds(a)...)
 	return c
 }
 
 func (a *app) fileSendCmd() *cobra.Command {
 	var f sendFlags
 	var burn burnFlag
+	var ways steerFlags
 	var name string
 	c := &cobra.Command{
 		Use:   "send TO PATH",
@@ -58,17 +60,18 @@ same conversation, only the changes go. Who lacks it after all asks for the whol
 		Args:        cobra.ExactArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.sendFile(cmd.Context(), args[0], args[1], name, f, burn)
+			return a.sendFile(cmd.Context(), args[0], args[1], name, f, burn, ways)
 		},
 	}
 	f.add(c)
 	burn.add(c)
+	ways.add(c)
 	c.Flags().StringVar(&name, "name", "", "the name the recipient sees (default: that of the file)")
 	c.Flags().BoolVar(&f.whole, "whole", false, "send all of it, even if the readers have an earlier version")
 	return c
 }
 
-func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, burn burnFlag) error {
+func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, burn burnFlag, ways steerFlags) error {
 	precedence, ttl, err := f.parse()
 	if err != nil {
 		return err
@@ -90,6 +93,9 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 		return usageError("the file's name is not UTF-8: give another with --name")
 	}
 	q := url.Values{"name": {name}}
+	if err := ways.into(q); err != nil {
+		return err
+	}
 	if person, in := whom(to); in != "" {
 		q.Set("in", in)
 	} else {

@@ -96,7 +96,7 @@ func TestLostAnswersAreAskedAgain(t *testing.T) {
 			return a.send(context.Background(), "bravo", []string{"hello"}, textFlags{})
 		},
 		"file": func(a *app) error {
-			return a.sendFile(context.Background(), "bravo", file, "", sendFlags{}, burnFlag{})
+			return a.sendFile(context.Background(), "bravo", file, "", sendFlags{}, burnFlag{}, steerFlags{})
 		},
 		"location": func(a *app) error {
 			return a.shareLocation(context.Background(), []string{"bravo", "1", "2"}, shareFlags{})

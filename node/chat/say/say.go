@@ -152,6 +152,18 @@ var sayEN = map[string]say{
 	"came_straight":  all("It came straight from its author's node."),
 	"move_closer":    all("Move closer to another node, or check the links."),
 
+	"file_due":          all("The file should be there in {left_s}, if the link stays as it is."),
+	"file_due_contacts": {"The file should be there in {left_s}, with 1 more contact, if contacts come as in the last day.", "The file should be there in {left_s}, with {n} more contacts, if contacts come as in the last day."},
+	"file_too_late":     all("The file would be there in {left_s}, but its time is over before. Carry it by stick."),
+	"file_due_unknown":  all("When the file will be there cannot be told: in the last day there was no contact with its other end that it could use."),
+	"file_paused":       all("The file is paused on this node until it is resumed."),
+	"file_cancelled":    all("The file was cancelled on this node. If it is resumed, it begins anew."),
+	"file_not_radio":    all("The file does not go over radio."),
+	"file_stick":        all("The file goes only by stick."),
+	"file_hours":        all("It goes only in the hours {hours}."),
+	"file_held":         all("The file is held back at {nodes}: paused, cancelled, or kept to other ways or hours."),
+	"file_liars":        all("A false part of the file came from {nodes}. It was thrown away."),
+
 	"state_waiting_for_keys": all("The message is on this node and cannot be sealed yet: the recipient's keys are not here."),
 	"state_queued":           all("The message is sealed on this node and waits for a neighbour to take it."),
 	"state_carried":          all("Another node has taken a copy and carries it on."),

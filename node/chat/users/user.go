@@ -135,6 +135,9 @@ func postFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Addr
 	}
 	file := s.parts.Changes.Prepare(ctx, d, body, root)
 	by, err := act()
+	if err == nil {
+		err = steerFirst(ctx, s.Cfg.Agent, root, d.Rule)
+	}
 	var m chat.Message
 	if err == nil {
 		m, err = s.post(ctx, a, by, func(r *history.Record, t *history.Tx) error {

@@ -28,9 +28,10 @@ func (s *Session) Why(ctx context.Context, id chat.MessageID) (chat.Why, error) 
 	w := chat.Why{Message: s.views.view(r)}
 	if !r.Out || r.Synced {
 		s.views.whyReceived(ctx, &w, r)
-		return w, nil
+	} else {
+		s.views.whySent(ctx, &w, r)
 	}
-	s.views.whySent(ctx, &w, r)
+	s.views.fileFacts(ctx, &w, r)
 	return w, nil
 }
 

@@ -14,9 +14,10 @@ import { saveDialog } from './drawer.mjs';
 import { forwardDialog } from './forward.mjs';
 import { icon } from './icons.mjs';
 import { asText, canSelect, select } from './select.mjs';
+import { steering } from './steer.mjs';
 
 /** @typedef {import('./calls.mjs').Message} Message */
-/** @typedef {{error: HTMLElement, said: HTMLElement, once: string, outcome?: HTMLElement, sent?: number}} Kept what outlasts a painting of the details */
+/** @typedef {{error: HTMLElement, said: HTMLElement, once: string, outcome?: HTMLElement, sent?: number, steer?: HTMLElement}} Kept what outlasts a painting of the details */
 
 // No emoji: a device may have no font for them, and red light leaves little of them.
 const SIGNS = { yes: '+1', no: '-1', done: '✓', question: '?', important: '!' };
@@ -50,6 +51,7 @@ export function actions(m, view, close) {
       m.reply_to?.id && !m.reply_to.gone ? tile('up', t('talk.original'), () => { close(); location.hash = messageLink({ ...m, id: m.reply_to?.id ?? '' }); }) : null,
       canSelect() ? tile('select', t('talk.select.short'), () => { close(); select(m); }) : null,
       tile('bin', t('talk.delete'), () => { close(); deleteDialog([m.id]); })),
+    m.file && (m.outgoing || !m.file.complete) ? kept.steer ??= steering(m) : null,
     kept.said,
     kept.error,
     m.reactions ? facts(m.reactions.map((r) => [sign(r.reaction), r.by.map(nameText).join(', ')])) : null,

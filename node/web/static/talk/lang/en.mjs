@@ -2,6 +2,18 @@
 // The words of replies, reactions and marks, in English.
 export default {
   'talk.quote.text': 'The original is not shown here.',
+  'talk.steer.title': 'The file on its way',
+  'talk.steer.pause': 'Pause',
+  'talk.steer.resume': 'Resume',
+  'talk.steer.cancel': 'Cancel the file',
+  'talk.steer.way': 'Its way',
+  'talk.steer.any': 'Any way',
+  'talk.steer.not_over_radio': 'Not over radio',
+  'talk.steer.only_by_stick': 'Only by stick',
+  'talk.steer.from': 'Each day from',
+  'talk.steer.to': 'Until',
+  'talk.steer.hours': 'Keep to these hours',
+  'talk.steer.always': 'At any time',
   'talk.quote.file': 'A file',
   'talk.quote.location': 'A position',
   'talk.quote.call': 'A call',

@@ -1,0 +1,106 @@
+// Package transfers has the calls of the HTTP interface that steer files on their way.
+// Package api binds them, and API.md describes them.
+package transfers
+
+import (
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/mesh/steer"
+	"outrider/node/api/talk"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+)
+
+// Calls are the calls by their patterns.
+func Calls() map[string]talk.Call {
+	return map[string]talk.Call{"GET /v1/files/{id}/transfer": show, "POST /v1/files/{id}/transfer": change}
+}
+
+var states = []string{steer.Going: "going", steer.Paused: "paused", steer.Cancelled: "cancelled"}
+
+func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
+
+// Rule reads the rule of a new file from a query.
+func Rule(query map[string]string) (steer.Rule, error) {
+	c, err := parse(wire.Steering{Way: new(query["way"]), Hours: new(query["hours"])})
+	return c.On(steer.Rule{}), err
+}
+
+func parse(in wire.Steering) (c steer.Change, err error) {
+	if in.State != nil {
+		i := slices.Index(states, *in.State)
+		if i < 0 {
+			return c, invalid("the state is going, paused or cancelled")
+		}
+		c.State = new(steer.State(i))
+	}
+	if in.Way != nil {
+		way, err := steer.ParseWay(*in.Way)
+		if err != nil {
+			return c, invalid(err.Error())
+		}
+		c.Way = &way
+	}
+	if in.Hours != nil {
+		hours, err := steer.ParseHours(*in.Hours, time.Now())
+		if err != nil {
+			return c, invalid(err.Error())
+		}
+		c.Hours = &hours
+	}
+	return c, nil
+}
+
+func show(r talk.Request) (any, error) {
+	id, err := chat.ParseMessageID(r.PathValue("id"))
+	if err != nil {
+		return nil, err
+	}
+	return view(r.User.Transfers().Transfer(r.Context(), id))
+}
+
+func change(r talk.Request) (any, error) {
+	var in wire.Steering
+	id, err := chat.ParseMessageID(r.PathValue("id"))
+	if err == nil {
+		err = r.Body(&in)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if in == (wire.Steering{}) {
+		return nil, invalid("one of state, way and hours is needed")
+	}
+	c, err := parse(in)
+	if err != nil {
+		return nil, err
+	}
+	return view(r.User.Transfers().Steer(r.Context(), id, c))
+}
+
+func view(t chat.Transfer, err error) (any, error) {
+	nodes := func(ids []identity.NodeID) (list []wire.NamedNode) {
+		for _, id := range ids {
+			list = append(list, wire.NamedNode{Node: id.String(), Name: t.NodeName(id)})
+		}
+		return list
+	}
+	out := wire.Transfer{
+		State: states[t.Rule.State], Way: t.Rule.Way.String(), Hours: t.Rule.Hours.String(), Left: t.Left,
+		HeldBy: nodes(t.Holding), FalseParts: nodes(t.Liars), Said: []wire.Sentence{},
+	}
+	if t.Done {
+		out.State = "arrived"
+	}
+	if f := t.Forecast; f != nil {
+		out.Due = &wire.Due{InS: int64(f.In / time.Second), Rate: f.Rate, Contacts: f.Contacts}
+	}
+	for _, s := range append([]chat.Sentence{t.Due}, t.Facts...) {
+		if s.Code != "" {
+			out.Said = append(out.Said, wire.Sentence(s))
+		}
+	}
+	return out, err
+}

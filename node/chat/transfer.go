@@ -1,0 +1,44 @@
+package chat
+
+import (
+	"context"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/identity"
+	"outrider/mesh/steer"
+)
+
+// Transfers are a user's files on their way.
+type Transfers interface {
+	Transfer(ctx context.Context, id MessageID) (Transfer, error)
+	// Steer changes the rule of a file on this node. To cancel one's own is to recall it.
+	Steer(ctx context.Context, id MessageID, c steer.Change) (Transfer, error)
+}
+
+// A Transfer says how a file stands.
+type Transfer struct {
+	Course
+	Done     bool       // it is here; of an own one: all readers have it
+	Due      Sentence   // when it will be there; zero if that cannot be told
+	Facts    []Sentence // what holds it up
+	NodeName func(identity.NodeID) string
+}
+
+// A Course is what the agent knows about the parts of a file.
+type Course struct {
+	Rule     steer.Rule
+	Left     uint64          // sealed bytes; of an own file for the reader that lacks most
+	Forecast *steer.Forecast // for the last of the readers; nil if there is none
+	Holding  []identity.NodeID
+	Liars    []identity.NodeID
+}
+
+// A Helm is an Agent that steers files.
+type Helm interface {
+	// Steer is durable when it returns nil. The file need not be announced yet.
+	Steer(ctx context.Context, root blob.Root, c steer.Change) error
+	// Coming tells how a file stands that comes from one of some nodes.
+	Coming(ctx context.Context, d blob.Descriptor, from []identity.NodeID) Course
+	// Going tells how an own file stands, given the nodes of each reader who lacks it.
+	Going(ctx context.Context, d blob.Descriptor, to [][]identity.NodeID) Course
+}

@@ -1,0 +1,173 @@
+package users
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/mesh/steer"
+	"outrider/node/chat"
+	"outrider/node/chat/history"
+)
+
+func (tk talker) Transfers() chat.Transfers { return transfers(tk) }
+
+type transfers struct{ s *Session }
+
+var errNoHelm = errors.New("chat: the agent does not steer files")
+
+// steerFirst gives a new file its rule before any part of it can leave.
+func steerFirst(ctx context.Context, agent chat.Agent, root blob.Root, r steer.Rule) error {
+	if r == (steer.Rule{}) {
+		return nil
+	}
+	helm, ok := agent.(chat.Helm)
+	if !ok {
+		return errNoHelm
+	}
+	return helm.Steer(ctx, root, steer.Change{State: &r.State, Way: &r.Way, Hours: &r.Hours})
+}
+
+func (tr transfers) Transfer(ctx context.Context, id chat.MessageID) (chat.Transfer, error) {
+	return tr.with(ctx, id, func(context.Context, chat.Helm, *history.Record) error { return nil })
+}
+
+// with does something with a message that has a file, and tells how that stands then.
+func (tr transfers) with(ctx context.Context, id chat.MessageID, do func(context.Context, chat.Helm, *history.Record) error) (t chat.Transfer, err error) {
+	helm, ok := tr.s.Cfg.Agent.(chat.Helm)
+	if !ok {
+		return t, errNoHelm
+	}
+	_, err = tr.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+		if err := talker(tr).alive(r); err != nil {
+			return err
+		}
+		if r.File == nil {
+			return &chat.Plain{Text: "that message has no file", Is: chat.ErrNotFound}
+		}
+		if err := do(ctx, helm, r); err != nil {
+			return err
+		}
+		t = tr.s.views.transfer(ctx, helm, r)
+		return nil
+	})
+	return t, err
+}
+
+func (tr transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change) (chat.Transfer, error) {
+	return tr.with(ctx, id, func(ctx context.Context, helm chat.Helm, r *history.Record) error {
+		s, cancel := tr.s, c.State != nil && *c.State == steer.Cancelled
+		if s.views.transfer(ctx, helm, r).Done {
+			return notNow("the file has arrived; there is nothing left to steer")
+		}
+		if cancel && sentHere(r) {
+			return s.parts.Outbox.Recall(ctx, r)
+		}
+		root := r.File.Root
+		if err := helm.Steer(ctx, root, c); err != nil {
+			return err
+		}
+		defer s.parts.Screens.Changed(r)
+		switch {
+		case !cancel:
+			return nil
+		case s.views.whole(root): // just now, and perhaps for another user too
+			return helm.Steer(ctx, root, steer.Change{State: new(steer.Going)})
+		}
+		return s.Cfg.Blobs.Drop(ctx, root)
+	})
+}
+
+func sentHere(r *history.Record) bool { return r.Out && !r.Synced }
+
+func (vw *views) whole(root blob.Root) bool {
+	have, total, err := vw.Cfg.Blobs.Progress(root)
+	return err == nil && have >= total
+}
+
+// lacking lists the nodes of each reader who has not said to have an own file.
+func (vw *views) lacking(r *history.Record) (nodes [][]identity.NodeID) {
+	users, states := vw.people.Others(r.To()), r.States()
+	if len(states) > 0 { // it is sealed, for these
+		users = slices.DeleteFunc(r.People(), func(u identity.UserID) bool { return states[u] != "" })
+	}
+	for _, user := range users {
+		if user = cmp.Or(user, r.In); user != vw.User {
+			nodes = append(nodes, vw.Cfg.Roster.NodesOf(user))
+		}
+	}
+	return nodes
+}
+
+func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record) chat.Transfer {
+	t := chat.Transfer{NodeName: vw.Cfg.Roster.NodeName}
+	if r.File == nil { // recalled
+		t.Rule.State = steer.Cancelled
+		return t
+	}
+	f, _ := content.ParseFile(r.File.Body) // it parsed when it was stored
+	if sentHere(r) {
+		to := vw.lacking(r)
+		t.Course, t.Done = helm.Going(ctx, f.Seal.Blob, to), len(to) == 0
+	} else {
+		author := r.By()
+		if r.Synced {
+			author = vw.User
+		}
+		t.Course, t.Done = helm.Coming(ctx, f.Seal.Blob, vw.Cfg.Roster.NodesOf(author)), vw.whole(r.File.Root)
+	}
+	nodes := func(code string, ids []identity.NodeID) {
+		var names []string
+		for _, id := range ids {
+			names = append(names, t.NodeName(id))
+		}
+		if slices.Sort(names); len(names) > 0 {
+			t.Facts = append(t.Facts, toldWith(code, args{"nodes": names}))
+		}
+	}
+	if nodes("file_liars", t.Liars); t.Done {
+		t.Course = chat.Course{Rule: t.Rule, Liars: t.Liars}
+		return t
+	}
+	nodes("file_held", t.Holding)
+	if code := map[steer.Way]string{steer.NotOverRadio: "file_not_radio", steer.OnlyByStick: "file_stick"}[t.Rule.Way]; code != "" {
+		t.Facts = append(t.Facts, told(code))
+	}
+	if !t.Rule.Hours.Always() {
+		t.Facts = append(t.Facts, toldWith("file_hours", args{"hours": t.Rule.Hours.String()}))
+	}
+	switch f := t.Forecast; {
+	case t.Rule.State == steer.Paused:
+		t.Due = told("file_paused")
+	case t.Rule.State == steer.Cancelled:
+		t.Due = told("file_cancelled")
+	case f != nil && f.In > r.Left(vw.Elapsed()):
+		t.Due = toldWith("file_too_late", args{"left_s": int64(f.In / time.Second)})
+	case f != nil && f.Contacts > 0:
+		t.Due = toldWith("file_due_contacts", args{"left_s": int64(f.In / time.Second), "n": f.Contacts})
+	case f != nil:
+		t.Due = toldWith("file_due", args{"left_s": int64(f.In / time.Second)})
+	case t.Left > 0 && len(t.Holding) == 0 && t.Rule.Way != steer.OnlyByStick:
+		t.Facts = append(t.Facts, told("file_due_unknown"))
+	}
+	return t
+}
+
+// fileFacts adds when a file will be there, and what holds it up.
+func (vw *views) fileFacts(ctx context.Context, w *chat.Why, r *history.Record) {
+	helm, ok := vw.Cfg.Agent.(chat.Helm)
+	if !ok || r.File == nil || w.Message.File == nil || r.State == chat.StateFailed {
+		return
+	}
+	t := vw.transfer(ctx, helm, r)
+	if w.Facts = append(w.Facts, t.Facts...); t.Due.Code != "" {
+		w.Next = t.Due
+	} else if t.Left > 0 && w.Message.State == chat.StateAtNode {
+		w.Next = told("file_next") // it is not the reader who is waited for
+	}
+}

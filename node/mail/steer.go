@@ -1,0 +1,116 @@
+package mail
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/blob"
+	"outrider/mesh/cla"
+	"outrider/mesh/identity"
+	"outrider/mesh/steer"
+	"outrider/node/api"
+	"outrider/node/chat"
+)
+
+var _ chat.Helm = (*Post)(nil)
+
+// Steer implements chat.Helm.
+func (p *Post) Steer(ctx context.Context, root blob.Root, c steer.Change) error {
+	err := p.d.Agent.Steer(ctx, root, c)
+	if errors.Is(err, steer.ErrFull) {
+		return &chat.Plain{Text: err.Error(), Is: chat.ErrState}
+	}
+	p.d.Wake()
+	return err
+}
+
+// Coming implements chat.Helm.
+func (p *Post) Coming(ctx context.Context, d blob.Descriptor, from []identity.NodeID) chat.Course {
+	t := p.d.Agent.Transfer(d.Root)
+	c := chat.Course{Rule: t.Rule, Left: d.Length - min(t.Coming.Bytes, d.Length), Holding: t.Holding, Liars: t.Liars}
+	past := p.outlook(ctx, t)
+	c.Forecast = past.forecast(c.Left, t.Coming, slices.Concat(from, t.Sources))
+	return c
+}
+
+// Going implements chat.Helm.
+func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.NodeID) chat.Course {
+	t := p.d.Agent.Transfer(d.Root)
+	c := chat.Course{Rule: t.Rule, Holding: t.Holding}
+	past, all := p.outlook(ctx, t), true
+	for _, nodes := range to {
+		var flow mesh.Flow
+		for _, f := range t.Going {
+			if slices.Contains(nodes, f.Peer) && f.Bytes >= flow.Bytes {
+				flow = f
+			}
+		}
+		left := d.Length - min(flow.Bytes, d.Length)
+		if c.Left = max(c.Left, left); left == 0 {
+			continue
+		}
+		if f := past.forecast(left, flow, nodes); f == nil {
+			all = false
+		} else if c.Forecast == nil || f.In > c.Forecast.In {
+			c.Forecast = f
+		}
+	}
+	if !all {
+		c.Forecast = nil
+	}
+	return c
+}
+
+// An outlook has the contacts of the last day that a file could have used.
+type outlook struct {
+	now      time.Time
+	rule     steer.Rule
+	contacts map[identity.NodeID][]api.Contact
+}
+
+// usualRates are the bytes of files a second that a class of link is good for, until
+// one was measured.
+var usualRates = map[string]uint64{cla.Radio.String(): 7_000, cla.WiFi.String(): 28_000, cla.LAN.String(): 10_000_000}
+
+func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
+	o := outlook{now: p.d.Now(), rule: t.Rule, contacts: map[identity.NodeID][]api.Contact{}}
+	list, _ := p.d.Contacts(ctx) // without them there is no forecast
+	for _, k := range list {
+		medium := steer.Radio
+		if k.Class == cla.LAN.String() {
+			medium = steer.Cable
+		}
+		if t.Rule.Way.Takes(medium) && !slices.Contains(t.Holding, k.Peer) && !slices.Contains(t.Liars, k.Peer) {
+			o.contacts[k.Peer] = append(o.contacts[k.Peer], k)
+		}
+	}
+	return o
+}
+
+func (o outlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *steer.Forecast {
+	if o.rule.State != steer.Going {
+		return nil
+	}
+	c := steer.Case{Left: left + flow.Ahead, Rate: flow.Rate, Hours: o.rule.Hours}
+	for _, id := range ends {
+		for _, k := range o.contacts[id] {
+			usual := usualRates[k.Class]
+			carried := max(k.TxBytes, k.RxBytes) / uint64(max(cmp.Or(k.End, o.now).Sub(k.Start)/time.Second, 1))
+			if flow.Moving && !k.End.IsZero() && k.Class != cla.LAN.String() && carried < usual/10 {
+				continue // a thin link is closed when it idles, which says nothing of a busy one
+			}
+			c.Contacts = append(c.Contacts, steer.Contact{Start: k.Start, End: k.End, Rate: max(usual, carried)})
+		}
+	}
+	if flow.Moving { // also from the core or a stick, which are not among the contacts
+		c.Contacts = append(c.Contacts, steer.Contact{Start: o.now})
+	}
+	if f, ok := c.Forecast(o.now); ok {
+		return &f
+	}
+	return nil
+}
