@@ -196,6 +196,9 @@ func (m *Machine) pullNext(l *link) bool {
 	if len(l.blob.pulls) >= most || len(l.blob.have) == 0 {
 		return false
 	}
+	if m.leavesWriting() >= maxWriting {
+		return false // the store's next answer goes on; asked first, for the search passes all of them
+	}
 	for _, st := range m.blobs.order {
 		there := l.blob.have[st.desc.Root]
 		if there == nil || st.have == nil || st.have.Full() {
@@ -216,9 +219,6 @@ func (m *Machine) pullNext(l *link) bool {
 		})
 		if first == end {
 			continue
-		}
-		if m.leavesWriting() >= maxWriting {
-			return false // the store's next answer goes on
 		}
 		if !st.own && m.blobs.used+m.leavesComing()+int64(end-first)*blob.LeafSize > m.lim.BlobBytes {
 			m.drop(DropBlobSpace)

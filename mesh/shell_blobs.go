@@ -162,3 +162,18 @@ func (l *shellLink) leafFrame(ctx context.Context, store LeafAppender, head []by
 	}
 	return b[:len(head)+of.End-of.Offset], nil
 }
+
+// LeafWork says what is under way of files.
+type LeafWork struct {
+	Writing bool // leaves wait for the disk
+	Asked   bool // leaves were asked for, here or by a neighbour, and have not gone yet
+}
+
+// LeafWork tells a pause from the end, for whoever would close a link then.
+func (s *Shell) LeafWork() (w LeafWork) {
+	s.look(func(m *Machine, _ Time) {
+		w.Writing = m.leavesWriting() > 0
+		w.Asked = slices.ContainsFunc(m.slots[:], func(l *link) bool { return l != nil && len(l.blob.pulls)+len(l.blob.serves) > 0 })
+	})
+	return w
+}

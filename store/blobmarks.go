@@ -1,16 +1,17 @@
 package store
 
-import "hash/maphash"
+import "hash/crc32"
 
 // A mark tells that a leaf is still what it was when its hash was checked. A leaf is
 // read for each neighbour and each reader, and the disk may have changed it each time;
-// the mark notices that for a tenth of what SHA-256 costs. Marks are keyed by a secret
-// of the process and never leave its memory. Zero is no mark.
+// the mark notices that for a tenth of what SHA-256 costs. Marks never leave the
+// memory, and are for faults alone: against forgers, neighbours have the proof and
+// readers the seal. Zero is no mark.
 type mark uint32
 
-var markSeed = maphash.MakeSeed()
-
-func markOf(leaf []byte) mark { return max(1, mark(maphash.Bytes(markSeed, leaf))) }
+func markOf(leaf []byte) mark {
+	return max(1, mark(crc32.Checksum(leaf, crc32.MakeTable(crc32.Castagnoli))))
+}
 
 // markPage is how many marks are made room for at once: those of 16 MiB.
 const markPage = 1024

@@ -55,8 +55,9 @@ func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.C
 	if err != nil {
 		return r, err
 	}
+	store := newCountingStore(mediumStore{m})
 	agent := mesh.NewShell(mesh.ShellConfig{
-		Self: m.ID(), Store: mediumStore{m}, Salt: reconcile.Salt(t.Salt), Generation: t.Generation, Opsec: t.Opsec, Blind: true,
+		Self: m.ID(), Store: store, Salt: reconcile.Salt(t.Salt), Generation: t.Generation, Opsec: t.Opsec, Blind: true,
 		Limits: mesh.Limits{Bytes: space / 4, BlobBytes: space / 2, Ceiling: t.Ceiling}, Log: log,
 		TimeOff: func(saved time.Time) (time.Duration, bool) {
 			off := time.Since(saved)
@@ -74,18 +75,17 @@ func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.C
 	})
 	g.Go(func() error {
 		defer done()
-		r = watchCarry(ctx, agent, over, progress)
+		r = watchCarry(ctx, agent, store, over, progress)
 		return nil
 	})
 	return r, unlessEnded(ctx, g.Wait())
 }
 
 // watchCarry waits until nothing moves any more.
-func watchCarry(ctx context.Context, agent *mesh.Shell, over <-chan struct{}, progress func(Progress)) (r Result) {
+func watchCarry(ctx context.Context, agent *mesh.Shell, store *countingStore, over <-chan struct{}, progress func(Progress)) (r Result) {
 	tick := time.NewTicker(carryLook)
 	defer tick.Stop()
-	moved := time.Now()
-	var last Progress // when something moved
+	quiet := lull{moved: time.Now(), bundles: time.Now()}
 	for {
 		select {
 		case <-ctx.Done():
@@ -102,13 +102,13 @@ func watchCarry(ctx context.Context, agent *mesh.Shell, over <-chan struct{}, pr
 				InSync: nb.InSync && nb.Queued == 0 && nb.InFlight == 0,
 			}
 		}
-		if r.movedSince(last) {
-			last, moved = r.Progress, time.Now()
-			if progress != nil {
-				progress(last)
-			}
+		s := sight{Progress: r.Progress, LeafWork: agent.LeafWork(), wrote: store.wrote.Load()}
+		s.gave, s.giving = store.giving()
+		moved, done := quiet.over(time.Now(), s)
+		if moved && progress != nil {
+			progress(r.Progress)
 		}
-		if quiet := time.Since(moved); quiet >= carryStuck || r.InSync && quiet >= carryQuiet {
+		if done {
 			r.Full = st.Counters.Dropped[mesh.DropNoSpace]+st.Counters.Dropped[mesh.DropShare]+st.Counters.Dropped[mesh.DropBlobSpace]+st.Counters.Dropped[mesh.DropStore] != 0
 			r.Complete = !r.Full
 			return r
