@@ -1,7 +1,11 @@
 package twomachines_test
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"image"
+	"image/jpeg"
 	"maps"
 	"os"
 	"path/filepath"
@@ -45,13 +49,17 @@ func TestHandbook(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(r.dir, "map.pdf"), []byte("%PDF-1.7 a map"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	var photo bytes.Buffer
+	if err := errors.Join(jpeg.Encode(&photo, image.NewGray(image.Rect(0, 0, 800, 600)), nil), os.WriteFile(filepath.Join(r.dir, "bridge.jpg"), photo.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.WriteFile(filepath.Join(r.dir, "valley.pmtiles"), mapstest.Vector(), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	r.found()
 	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
+	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		if !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"slices"
@@ -49,6 +50,7 @@ func (c messageRoutes) add(m *router) {
 	talkRoutes(m)
 	objectRoutes(m)
 	drawerRoutes(m)
+	photoRoutes(m)
 }
 
 func (messageRoutes) conversations(w http.ResponseWriter, r *http.Request, ses *session) error {
@@ -275,6 +277,7 @@ func messageView(m chat.Message) wire.Message {
 	}
 	if f := m.File; f != nil {
 		v.File = &wire.File{Name: f.Name, Size: f.Size, MediaType: f.MediaType, Have: f.Have, Total: f.Total, Complete: f.Complete, Changes: f.Changes}
+		v.File.Preview = base64.StdEncoding.EncodeToString([]byte(f.Preview))
 	}
 	if l := m.Location; l != nil {
 		v.Location = locationView(l, m.Sent)

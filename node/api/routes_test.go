@@ -108,6 +108,7 @@ var calls = []struct {
 	{"POST", "/v1/read", `{"to":"Bob","ids":[]}`, 200, "user"},
 	{"POST", "/v1/empty", `{"to":"Bob"}`, 200, "user"},
 	{"POST", "/v1/messages/" + msg7 + "/forward", `{"to":"Bob"}`, 201, "user"},
+	{"POST", "/v1/photos?to=Bob&name=x&size=original", "x", 201, "user"},
 	{"GET", "/v1/drawer?to=Bob", "", 200, "user"},
 	{"GET", "/v1/drawer/search?q=x", "", 200, "user"},
 	{"POST", "/v1/drawer/save", `{"message":"` + msg7 + `"}`, 200, "user"},

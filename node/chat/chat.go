@@ -155,6 +155,7 @@ type File struct {
 	Have      uint64 // sealed bytes that are here and verified
 	Total     uint64 // sealed bytes in all
 	Complete  bool   // all of it is here and was checked to the last byte
+	Preview   string // a small JPEG, as the sender says; it is here before the file
 	Changes   uint64 // sealed bytes that travel if only changes do, else 0
 }
 
@@ -239,6 +240,7 @@ type FileDraft struct {
 	To         identity.Conversation
 	Name       string
 	MediaType  string
+	Preview    string // a JPEG of at most content.MaxPreview bytes
 	Precedence bundle.Precedence
 	TTL        time.Duration
 	Burn       time.Duration // as in Draft

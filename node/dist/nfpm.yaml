@@ -20,6 +20,8 @@ recommends:
   - systemd
 suggests:
   - nftables
+  - ffmpeg
+  - ntfs-3g
   - desktop-file-utils
   - x-terminal-emulator
 
@@ -31,6 +33,15 @@ contents:
   - src: node/dist/outrider.service
     dst: /usr/lib/systemd/system/outrider.service
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-carry@.service
+    dst: /usr/lib/systemd/system/outrider-carry@.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/90-outrider-carry.rules
+    dst: /usr/lib/udev/rules.d/90-outrider-carry.rules
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/carry-plugged
+    dst: /usr/lib/outrider/carry-plugged
+    file_info: {mode: 0755, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/outrider.desktop
     dst: /usr/share/applications/outrider.desktop
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}

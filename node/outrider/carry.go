@@ -25,7 +25,8 @@ import (
 )
 
 func (a *app) carryCmd() *cobra.Command {
-	return &cobra.Command{
+	var known, watch bool
+	c := &cobra.Command{
 		Use:     "carry FOLDER",
 		GroupID: groupNode,
 		Short:   "Exchange bundles with a stick or any folder",
@@ -35,12 +36,44 @@ do it at the next. Everything on the stick is sealed; it may be pulled out at
 any moment, and the next carry goes on from there. It keeps bundles until they
 have arrived or their lifetime ends.
 
-FOLDER is where the stick is mounted, or any folder that exists.`,
-		Example:     "  outrider carry /media/stick\n  outrider carry /media/stick --json",
+FOLDER is where the stick is mounted, or any folder that exists. FAT32, exFAT,
+NTFS and ext4 all do. A carry may take all the room that other files leave.
+
+With --watch it goes on, and carries with each stick that is mounted below FOLDER
+and has been at a node of this network.`,
+		Example:     "  outrider carry /media/stick\n  outrider carry /media/stick --json\n  outrider carry --watch /media",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitConflict, exitBusy, exitSetup),
-		RunE:        func(cmd *cobra.Command, args []string) error { return a.carry(cmd.Context(), args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if watch {
+				return carryPlugged(cmd.Context(), a, args[0])
+			}
+			return a.carry(cmd.Context(), args[0], known)
+		},
 	}
+	c.Flags().BoolVar(&known, "known", false, "leave a stick alone that has not been at a node of this network")
+	c.Flags().BoolVar(&watch, "watch", false, "carry with each known stick that is mounted below FOLDER, until stopped")
+	return c
+}
+
+// carryPlugged carries once with each stick. One that fails is told, and the watch goes on.
+func carryPlugged(ctx context.Context, a *app, folder string) error {
+	dir, err := a.dir()
+	if err != nil {
+		return err
+	}
+	if !a.json {
+		a.printf("waiting for sticks below %s\n", clean(folder))
+	}
+	return carryFailure(folder, stick.Watch(ctx, folder, func(at string) bool {
+		if !running(ctx, dir) {
+			return false
+		}
+		if err := a.carry(ctx, at, true); err != nil && ctx.Err() == nil {
+			fmt.Fprintf(a.err, "%s: %s\n", clean(at), clean(err.Error()))
+		}
+		return true
+	}))
 }
 
 // carried is what the verb prints as JSON.
@@ -51,10 +84,12 @@ type carried struct {
 	Held     int    `json:"held"`
 	Bytes    int64  `json:"bytes"`
 	Complete bool   `json:"complete"`
-	Damaged  int    `json:"damaged"` // transactions lost on the stick since last time
+	Damaged  int    `json:"damaged"`        // transactions lost on the stick since last time
+	Lack     string `json:"lack,omitempty"` // what found no room: bytes, count, share or file
+	Free     int64  `json:"free"`           // bytes
 }
 
-func (a *app) carry(ctx context.Context, folder string) error {
+func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -63,10 +98,13 @@ func (a *app) carry(ctx context.Context, folder string) error {
 	if err != nil {
 		return err
 	}
-	if terms.Root == nil { // a stick that knows nothing either is left as it is
+	if terms.Root == nil || onlyKnown { // a stick that knows nothing either is left as it is
 		made, err := carry.Made(folder, terms.Network)
 		if err != nil {
 			return carryFailure(folder, err)
+		}
+		if !made && onlyKnown {
+			return a.answer([]byte(`{"left_alone":true}`), func() { a.printf("%s has not been at a node of this network, and is left alone\n", clean(folder)) })
 		}
 		if !made {
 			return errNoRoot
@@ -80,16 +118,15 @@ func (a *app) carry(ctx context.Context, folder string) error {
 		return errors.Join(carryFailure(folder, err), m.Close())
 	}
 	result, err := c.carryContact(ctx, m, terms, a.carryProgress())
-	full := result.Full || m.Full()
 	out := carried{
 		Medium: m.ID().String(), Took: result.Took, Gave: result.Gave, Held: result.Held, Bytes: result.Bytes, Complete: result.Complete,
-		Damaged: m.Damage().Frames,
+		Damaged: m.Damage().Frames, Lack: string(result.Lack), Free: result.Room.Free,
 	}
 	if err := errors.Join(err, m.Close()); err != nil {
 		return carryFailure(folder, err)
 	}
 	// For the doctor. The carry is over and good without it.
-	_, _ = c.call(ctx, http.MethodPost, "/v1/carry/result", wire.CarryResult{Full: full, Damaged: m.Damage() != (carry.Damage{})}, nil)
+	_, _ = c.call(ctx, http.MethodPost, "/v1/carry/result", wire.CarryResult{Full: result.Full, Damaged: m.Damage() != (carry.Damage{})}, nil)
 	if a.json {
 		return a.emit(out)
 	}
@@ -97,16 +134,40 @@ func (a *app) carry(ctx context.Context, folder string) error {
 	if d := m.Damage(); d != (carry.Damage{}) {
 		a.printf("The stick lost %d entries and %s since it was used last. Check it, and carry with another one too.\n", d.Frames, bytesText(d.Bytes))
 	}
-	if full {
-		return &failure{exit: exitBusy, code: "medium_full", message: "the stick is full: not everything found room on it",
-			hint: "what crossed is safe; make room on the stick, or carry again once others have taken what is theirs", next: "outrider carry " + folder}
+	if result.Full {
+		return noRoom(folder, result)
 	}
 	if !out.Complete {
 		return &failure{exit: exitBusy, code: "incomplete", message: "not everything could cross: the contact was cut",
-			hint: "what did cross is safe", next: "outrider carry " + folder}
+			hint: "what did cross is safe", next: "outrider carry " + oneWord(folder)}
 	}
 	a.printf("The stick can be taken out.\n")
 	return nil
+}
+
+// noRoom says which limit was met, and what helps against that one.
+func noRoom(folder string, r stick.Result) error {
+	f := &failure{exit: exitBusy, code: "medium_full", next: "outrider carry " + oneWord(folder), hint: "what crossed is safe; "}
+	room, others := r.Room, max(0, r.Room.Size-r.Room.Free-r.Room.Ours)
+	shares := fmt.Sprintf("of its %s, %s are free, %s are carried and %s are other files or the file system's", bytesText(room.Size), bytesText(room.Free), bytesText(room.Ours), bytesText(others))
+	switch r.Lack {
+	case stick.LacksCount:
+		f.message = fmt.Sprintf("the stick is full: it keeps track of %d bundles at most, however much is free", stick.MaxBundles)
+	case stick.LacksShare:
+		f.message = "this node has used its share of the stick, which the nodes whose mail it has share evenly: " + shares
+	case stick.LacksFile:
+		f.message = fmt.Sprintf("a file finds no room: carried files may take %s; %s", bytesText(room.ForFiles()), shares)
+		if others > room.Size/2 {
+			f.message = "the stick is full of other files, and " + f.message
+		}
+	default:
+		f.message = "the stick is full: " + shares
+	}
+	if r.Lack != stick.LacksCount && others > room.Size/4 {
+		f.hint += "make room on the stick, "
+	}
+	f.hint += "take another stick too, or carry again once others have taken what is theirs"
+	return f
 }
 
 func (a *app) carryProgress() func(stick.Progress) {
@@ -128,7 +189,7 @@ var carryFailures = []struct {
 	{fs.ErrNotExist, exitMissing, "no_folder", "is the stick mounted? The folder must exist"},
 	{unix.ENOTDIR, exitMissing, "not_a_folder", "name the folder where the stick is mounted"},
 	{unix.EROFS, exitSetup, "read_only", "the stick takes nothing, and a carry writes down what was taken: move its switch, or mount it for writing (mount -o remount,rw FOLDER); one that turned read-only by itself needs fsck first, or copy its folder " + carry.Folder + " to another stick"},
-	{fs.ErrPermission, exitSetup, "no_permission", "the stick must be writable for you"},
+	{fs.ErrPermission, exitSetup, "no_permission", "the stick must be writable for you; on ext4 its folder " + carry.Folder + " belongs to who carried first: chown -R it"},
 	{carry.ErrForeign, exitConflict, "foreign_medium", "use another folder of the stick for this network"},
 	{carry.ErrNotMedium, exitSetup, "not_medium", "rename its folder " + carry.Folder + " and begin anew; what it held is still at the nodes that gave it"},
 	{carry.ErrBusy, exitConflict, "medium_busy", "wait until the other carry has ended"},

@@ -6,13 +6,11 @@ package stick
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"time"
 
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 
 	"outrider/mesh"
 	"outrider/mesh/cla"
@@ -36,6 +34,8 @@ type Result struct {
 	Bytes    int64 // of these, and of files' leaves
 	Complete bool  // all that could cross has
 	Full     bool  // something found no room on the stick
+	Lack     Lack  // what it was
+	Room     Room  // at the end
 }
 
 // What a contact with a stick waits for. Sets that stay unequal are no
@@ -51,14 +51,17 @@ const (
 // until both have what the other could give. in holds what was already read of
 // conn; progress may be nil.
 func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
-	space, err := mediumSpace(m.Dir())
+	m.KeepSpare()
+	room, err := roomOf(m)
 	if err != nil {
 		return r, err
 	}
+	limits := room.limits()
+	limits.Ceiling = t.Ceiling
 	store := newCountingStore(mediumStore{m})
 	agent := mesh.NewShell(mesh.ShellConfig{
 		Self: m.ID(), Store: store, Salt: reconcile.Salt(t.Salt), Generation: t.Generation, Opsec: t.Opsec, Blind: true,
-		Limits: mesh.Limits{Bytes: space / 4, BlobBytes: space / 2, Ceiling: t.Ceiling}, Log: log,
+		Limits: limits, Log: log,
 		TimeOff: func(saved time.Time) (time.Duration, bool) {
 			off := time.Since(saved)
 			return max(0, off), t.ClockTrusted && off >= 0
@@ -78,7 +81,14 @@ func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.C
 		r = watchCarry(ctx, agent, store, over, progress)
 		return nil
 	})
-	return r, unlessEnded(ctx, g.Wait())
+	if err := unlessEnded(ctx, g.Wait()); err != nil {
+		return r, err
+	}
+	r.Lack = lackOf(m, agent.Status(), room)
+	r.Full = r.Lack != ""
+	r.Complete = r.Complete && !r.Full
+	r.Room, err = roomOf(m)
+	return r, err
 }
 
 // watchCarry waits until nothing moves any more.
@@ -109,8 +119,7 @@ func watchCarry(ctx context.Context, agent *mesh.Shell, store *countingStore, ov
 			progress(r.Progress)
 		}
 		if done {
-			r.Full = st.Counters.Dropped[mesh.DropNoSpace]+st.Counters.Dropped[mesh.DropShare]+st.Counters.Dropped[mesh.DropBlobSpace]+st.Counters.Dropped[mesh.DropStore] != 0
-			r.Complete = !r.Full
+			r.Complete = st.Counters.Dropped[mesh.DropStore] == 0
 			return r
 		}
 	}
@@ -118,16 +127,6 @@ func watchCarry(ctx context.Context, agent *mesh.Shell, store *countingStore, ov
 
 func (p Progress) movedSince(q Progress) bool {
 	return p.Took != q.Took || p.Gave != q.Gave || p.BytesTaken+p.BytesOut > q.BytesTaken+q.BytesOut+carryMurmur
-}
-
-// mediumSpace is what a stick can hold: what is free and what it holds now is
-// its owner's to give, less a little for the file system.
-func mediumSpace(dir string) (int64, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("node: carry: %w", err)
-	}
-	return max(1<<20, int64(min(st.Blocks, 1<<40))*int64(st.Bsize)-8<<20), nil
 }
 
 // unlessEnded is an error, but that of a ctx that has ended.

@@ -113,7 +113,12 @@ func Open(dir string, network identity.NetworkID) (_ *Medium, err error) {
 	if _, err := os.Stat(dir); err != nil {
 		return nil, fmt.Errorf("carry: open: %w", err) // never make the mount point of a stick that is not in
 	}
-	if err := os.MkdirAll(m.dir, 0o755); err != nil {
+	if err := onlyFiles(m.dir); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(m.dir, 0o755); errors.Is(err, unix.ENOSPC) {
+		return nil, ErrFull
+	} else if err != nil {
 		return nil, fmt.Errorf("carry: open: %w", err)
 	}
 	defer func() {
@@ -134,6 +139,21 @@ func Open(dir string, network identity.NetworkID) (_ *Medium, err error) {
 		return nil, err
 	}
 	return m, nil
+}
+
+// onlyFiles refuses a folder with a link, a pipe or a device in it or above it. On ext4 and
+// NTFS a link could have the carry overwrite a file of this machine.
+func onlyFiles(dir string) error {
+	for _, d := range []string{filepath.Dir(dir), dir} {
+		if st, err := os.Lstat(d); err == nil && st.Mode()&fs.ModeSymlink != 0 {
+			return ErrNotMedium
+		}
+	}
+	entries, _ := os.ReadDir(dir) // what cannot be read cannot be opened either
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !e.Type().IsRegular() && !e.IsDir() }) {
+		return ErrNotMedium
+	}
+	return nil
 }
 
 func (m *Medium) acquire() (err error) {
@@ -366,7 +386,7 @@ func (m *Medium) Damage() Damage { return m.lost }
 func (m *Medium) Commit(_ context.Context, txns [][]Op) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.commit(txns)
+	return m.commitSparing(txns)
 }
 
 func (m *Medium) commit(txns [][]Op) error {

@@ -18,6 +18,7 @@ type File struct {
 	Seal fileseal.Seal
 
 	Changes *Changes `json:",omitempty"` // nil: the leaves are the file
+	Preview string   `json:",omitempty"` // a JPEG of at most MaxPreview bytes, as the sender says
 }
 
 const (
@@ -49,6 +50,7 @@ type wireFile struct {
 	Packed uint64 `cbor:"8,keyasint,omitempty"` // 1: zstd
 
 	Changes *wireChanges `cbor:"9,keyasint,omitempty"`
+	Preview []byte       `cbor:"20,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -61,7 +63,7 @@ func (f File) Encode() ([]byte, error) {
 	}
 	w := wireFile{
 		Name: f.Name, Type: f.Type, Size: f.Seal.Size, Root: slices.Clone(f.Seal.Blob.Root[:]), Length: f.Seal.Blob.Length,
-		Key: slices.Clone(f.Seal.Key[:]),
+		Key: slices.Clone(f.Seal.Key[:]), Preview: []byte(f.Preview),
 	}
 	if f.Seal.Packed {
 		w.Stream, w.Packed = f.Seal.Stream, packZstd
@@ -82,7 +84,7 @@ func ParseFile(body []byte) (File, error) {
 	if w.Packed&^(packZstd|packChanges) != 0 {
 		return File{}, fmt.Errorf("envelope: file packed by method %d: %w", w.Packed, envelope.ErrUnsupported)
 	}
-	f := File{Name: w.Name, Type: w.Type, Seal: fileseal.Seal{
+	f := File{Name: w.Name, Type: w.Type, Preview: previewOf(w.Preview), Seal: fileseal.Seal{
 		Blob: blob.Descriptor{Root: blob.Root(w.Root), Length: w.Length},
 		Key:  fileseal.Key(w.Key), Size: w.Size, Stream: w.Stream, Packed: w.Packed&packZstd != 0,
 	}}

@@ -77,6 +77,7 @@ type File struct {
 	Have      uint64 `json:"have"`
 	Total     uint64 `json:"total"`
 	Complete  bool   `json:"complete"`
+	Preview   string `json:"preview,omitempty"` // a JPEG in base64
 	Changes   uint64 `json:"changes,omitempty"` // sealed bytes that travel, if only changes do
 }
 

@@ -39,7 +39,7 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	if seal.Blob.Root = desc.Root; desc != seal.Blob {
 		err = errors.New("the store has another length")
 	} else {
-		body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal}.Encode()
+		body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal, Preview: d.Preview}.Encode()
 	}
 	if err != nil {
 		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, fs.Cfg.Blobs.Drop(ctx, desc.Root)))
@@ -282,7 +282,7 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 	if err != nil {
 		return chat.File{}, f
 	}
-	v := chat.File{Name: f.Name, Size: f.Seal.Size, MediaType: f.Type, Total: f.Seal.Blob.Length, Complete: r.File.Done}
+	v := chat.File{Name: f.Name, Preview: f.Preview, Size: f.Seal.Size, MediaType: f.Type, Total: f.Seal.Blob.Length, Complete: r.File.Done}
 	if v.MediaType == "" {
 		v.MediaType = "application/octet-stream"
 	}

@@ -60,7 +60,7 @@ func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
 	ids := slices.Clone(fs.pins.By[root])
 	fs.pins.mu.Unlock()
 	for _, id := range ids {
-		if r, err := fs.hist.Get(id); err == nil && r.File != nil { // else it is another user's
+		if r, err := fs.hist.Get(id); err == nil && r.File != nil && r.File.Root == root { // else it is another user's
 			out = append(out, r)
 		}
 	}

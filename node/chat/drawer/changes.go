@@ -97,17 +97,18 @@ func (d *Drawers) add(ctx context.Context, in identity.Conversation, id string, 
 // nobody who has it gets it again.
 func (d *Drawers) Save(ctx context.Context, of *history.Record, folder, name string) (chat.Entry, error) {
 	b := body{Folder: folder, Name: cmp.Or(name, nameOfText(of.Words())), Text: of.Words()}
+	var file *history.FileRecord
 	switch {
 	case of.File != nil:
-		f := d.rows.File(of)
-		if !f.Complete {
+		f, err := content.ParseFile(of.File.Readable())
+		if err != nil || f.Changes != nil || !d.rows.File(of).Complete {
 			return chat.Entry{}, &chat.Plain{Text: "the file is not all here yet: save it when it is", Is: chat.ErrState}
 		}
-		b.Name = cmp.Or(name, f.Name)
+		b.Name, file = cmp.Or(name, f.Name), &history.FileRecord{Body: of.File.Readable(), Root: f.Seal.Blob.Root}
 	case of.Type != chat.TypeText:
 		return chat.Entry{}, &chat.Plain{Text: "only texts and files are saved", Is: chat.ErrState}
 	}
-	return d.add(ctx, of.To(), idOf(new(of.Name()).Bytes()), b, of.File)
+	return d.add(ctx, of.To(), idOf(new(of.Name()).Bytes()), b, file)
 }
 
 // Put keeps a file that is sealed and in the store. The same once makes no second entry.

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -25,6 +26,9 @@ func (r *Record) fillSaved(body []byte) error {
 		return err
 	}
 	f, err := content.ParseFile(s.File)
+	if f.Changes != nil {
+		return envelope.ErrMalformed // what it changes does not stay
+	}
 	r.File = &FileRecord{Body: s.File, Root: f.Seal.Blob.Root}
 	return err
 }

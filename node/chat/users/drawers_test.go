@@ -240,3 +240,15 @@ func TestPoliciesBindADrawer(t *testing.T) {
 		q.wantBlobs("B", 0)
 	})
 }
+
+func TestAPreviewIsThereBeforeItsFile(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		m := must(p.da.session().SendFile(t.Context(), chat.FileDraft{To: with(p.bob.id), Name: "ford.mp4", Preview: "one frame"}, bytes.NewReader(noise(100_000))))
+		leaves := p.a.blobs[p.root(t, p.da, m.ID)]
+		p.a.change(func() { leaves.limit = 1 })
+		p.settle()
+		if f := p.db.with(p.alice)[0].File; f.Preview != "one frame" || f.Complete || bytes.Contains(p.b.dump(), []byte("one frame")) {
+			t.Errorf("bob has %+v, or has it in the clear", f)
+		}
+	})
+}

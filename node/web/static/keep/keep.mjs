@@ -7,6 +7,7 @@ import { currentLanguage, t } from '../lib/i18n.mjs';
 import { changed, on, state } from '../model.mjs';
 import { slots } from '../ui/slots.mjs';
 import { choose, isPhoto } from '../photo/choose.mjs';
+import { previewed } from '../photo/preview.mjs';
 import { photo } from '../photo/show.mjs';
 import { player } from '../voice/play.mjs';
 import { endRecording, recorder } from '../voice/record.mjs';
@@ -36,7 +37,7 @@ export async function open(user) {
     drafts.reset();
   }
   shelf.begin(user);
-  slots.file = (m, card) => player(m) ?? photo(m, card) ?? card();
+  slots.file = (m, card) => player(m) ?? photo(m, card) ?? previewed(m, card());
   changed('thread');
   setTimeout(install, WORKER_AFTER_MS);
   while (mine === turn) {

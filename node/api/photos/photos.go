@@ -1,0 +1,104 @@
+// Package photos has the call of the HTTP interface that sends a photo or a video. Package api
+// binds it, and API.md describes it.
+package photos
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/photo"
+)
+
+// MaxBytes is the most that the node makes fit itself. It holds that in memory, since nothing
+// may lie on its disk in the clear.
+const MaxBytes = 128 << 20
+
+// makeTime is for how long one call keeps the others from the decoder.
+const makeTime = 15 * time.Minute
+
+// A Desk makes one photo at a time: a board has memory for no more.
+type Desk chan struct{}
+
+// NewDesk returns a free desk.
+func NewDesk() Desk { return make(Desk, 1) }
+
+// A Call is one photo with what its request says.
+type Call struct {
+	Draft         chat.FileDraft
+	Size, Preview string
+	Body          io.Reader
+	Length        int64 // -1: not known
+	Send          func(context.Context, chat.FileDraft, io.Reader) (chat.Message, error)
+	// Patiently does work that may take longer than a call has.
+	Patiently func(work func())
+}
+
+func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
+
+var errTooLarge = invalid(fmt.Sprintf("the node takes the place out of %d MiB at most: send a larger video with outrider photo", MaxBytes>>20))
+
+// Send sends it, and returns what the sender should know.
+func (d Desk) Send(ctx context.Context, c Call) (m chat.Message, notes []string, err error) {
+	if c.Size == wire.PhotoReady {
+		preview, err := base64.RawURLEncoding.DecodeString(c.Preview)
+		if err != nil || len(preview) > 0 && !photo.IsPreview(preview) {
+			return m, nil, invalid("preview is a JPEG of at most 4 KiB without metadata, in base64url without padding")
+		}
+		c.Draft.Preview = string(preview)
+		m, err = c.Send(ctx, c.Draft, c.Body)
+		return m, nil, err
+	}
+	size, err := photo.ParseSize(c.Size)
+	switch {
+	case err != nil:
+		return m, nil, invalid(err.Error())
+	case c.Preview != "":
+		return m, nil, invalid("preview goes with size=" + wire.PhotoReady)
+	case c.Length > MaxBytes:
+		return m, nil, errTooLarge
+	}
+	c.Patiently(func() {
+		select {
+		case d <- struct{}{}:
+			defer func() { <-d }()
+			m, notes, err = c.makeAndSend(ctx, size)
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	})
+	if refusal, is := errors.AsType[photo.Refusal](err); is {
+		err = invalid(string(refusal))
+	}
+	return m, notes, err
+}
+
+func (c Call) makeAndSend(ctx context.Context, size photo.Size) (m chat.Message, notes []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, makeTime)
+	defer cancel()
+	f, err := photo.Memory()
+	if err != nil {
+		return m, nil, err
+	}
+	defer f.Close()
+	if n, err := io.Copy(f, io.LimitReader(c.Body, MaxBytes+1)); err != nil || n > MaxBytes {
+		return m, nil, cmp.Or(err, errTooLarge)
+	}
+	made, err := photo.Make(ctx, f, c.Draft.Name, size)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = invalid(fmt.Sprintf("the node does not make that smaller in %v: send it in full, or with outrider photo", makeTime))
+	}
+	if err != nil {
+		return m, nil, err
+	}
+	defer made.Close()
+	c.Draft.Name, c.Draft.MediaType, c.Draft.Preview = made.Name, cmp.Or(made.MediaType, c.Draft.MediaType), string(made.Preview)
+	m, err = c.Send(ctx, c.Draft, made)
+	return m, made.Notes, err
+}

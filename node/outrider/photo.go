@@ -1,0 +1,108 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"io"
+	"path/filepath"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/node/photo"
+)
+
+type photoFlags struct {
+	sendFlags
+	burn       burnFlag
+	size, name string
+}
+
+func (a *app) photoCmd() *cobra.Command {
+	var f photoFlags
+	c := &cobra.Command{
+		Use: "photo TO FILE", GroupID: groupUser, Short: "Send a photo or a video without its place",
+		Long: `Photo sends a JPEG, PNG, MP4 or MOV without the place, time and camera that are
+written in it. A small preview arrives before the file.
+
+  --size small     at most 640 pixels on the longer side
+  --size medium    at most 1,280
+  --size full      every pixel as it is
+  --size original  every byte as it is, with the place
+
+A video's preview and its smaller sizes need ffmpeg on this machine.`,
+		Example: "  outrider photo bravo bridge.jpg --size small\n  outrider photo group:Convoy ford.mov",
+		Args:    cobra.ExactArgs(2), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.send(cmd.Context(), a, args[0], args[1]) },
+	}
+	f.add(c)
+	f.burn.add(c)
+	c.Flags().StringVar(&f.size, "size", "full", "small, medium, full or original")
+	c.Flags().StringVar(&f.name, "name", "", "the name the recipient sees (default: that of the file)")
+	return c
+}
+
+// send makes the file fit here, where it lies: the node could hold a long video only in memory.
+func (f photoFlags) send(ctx context.Context, a *app, to, path string) error {
+	precedence, ttl, err := f.parse()
+	burn, burnErr := f.burn.seconds()
+	if err := cmp.Or(err, burnErr); err != nil {
+		return err
+	}
+	size, err := photo.ParseSize(f.size)
+	if err != nil {
+		return usageError("--size: %v", err)
+	}
+	file, _, err := openPlainFile(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	made, err := photo.Make(ctx, file, cmp.Or(f.name, filepath.Base(path)), size)
+	if refusal, is := errors.AsType[photo.Refusal](err); is {
+		return &failure{exit: exitUsage, code: "not_that_size", message: clean(path) + ": " + string(refusal), hint: "nothing was sent; --size says how it goes"}
+	} else if err != nil {
+		return err
+	}
+	defer made.Close()
+	q := whomQuery(to)
+	for name, v := range map[string]string{
+		"name": made.Name, "size": wire.PhotoReady, "preview": base64.RawURLEncoding.EncodeToString(made.Preview), "precedence": precedence, "burn_s": strconv.FormatInt(burn, 10),
+	} {
+		q.Set(name, v)
+	}
+	if ttl > 0 {
+		q.Set("ttl_s", strconv.FormatInt(ttl, 10))
+	}
+	a.archiveNotice(ctx, c)
+	var raw []byte
+	var sent wire.SentPhoto
+	err = c.sendOnce(ctx, f.once, func() (err error) {
+		raw, err = c.upload(ctx, "/v1/photos?"+q.Encode(), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), io.NewSectionReader(made, 0, made.Size()), made.Size())
+		return err
+	})
+	if err == nil {
+		err = decodeRaw(raw, &sent)
+	}
+	if err != nil {
+		return err
+	}
+	if sent.Notes = append(sent.Notes, made.Notes...); a.json {
+		return a.emit(sent)
+	}
+	a.sent(sent.Message)
+	a.cut(sent.Message, f.sendFlags)
+	a.printf("%s, %s\n", clean(made.Name), bytesText(made.Size()))
+	for _, note := range sent.Notes {
+		a.printf("%s\n", note)
+	}
+	a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == sent.Message.To.ID })
+	return a.werr
+}

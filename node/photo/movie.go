@@ -1,0 +1,270 @@
+package photo
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"sort"
+)
+
+// MP4 and MOV (ISO/IEC 14496-12) are boxes in boxes. Cameras write the place into many: user
+// data, metadata, XMP, tracks of their own, and between the frames. So only what is known to
+// be picture and sound stays. All else becomes zeros where it lies, and no offset changes.
+
+const (
+	maxIndex = 32 << 20 // bytes of the box moov, which is held in memory
+	maxBoxes = 1 << 18  // at the top of a file
+)
+
+// A piece of a cleaned movie is data, or without any the same bytes of the file.
+type piece struct {
+	at, end int64
+	data    []byte
+}
+
+// A movie reads as its pieces, which are in order and apart, with zeros between them.
+type movie struct {
+	file   io.ReaderAt
+	pieces []piece
+}
+
+func (m movie) ReadAt(p []byte, at int64) (int, error) {
+	clear(p)
+	end := at + int64(len(p))
+	for _, c := range m.pieces[sort.Search(len(m.pieces), func(i int) bool { return m.pieces[i].end > at }):] {
+		if c.at >= end {
+			break
+		}
+		from, to := max(c.at, at), min(c.end, end)
+		if c.data != nil {
+			copy(p[from-at:to-at], c.data[from-c.at:])
+		} else if n, err := m.file.ReadAt(p[from-at:to-at], from); int64(n) < to-from {
+			return 0, cmp.Or(ignoreEOF(err), io.ErrUnexpectedEOF)
+		}
+	}
+	return len(p), nil
+}
+
+func ignoreEOF(err error) error {
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
+// boxAt reads the beginning of a box that has so many bytes left for it.
+func boxAt(b []byte, left int64) (name string, head, size int64, ok bool) {
+	if len(b) < 8 {
+		return "", 0, 0, false
+	}
+	switch name, head, size = string(b[4:8]), 8, int64(be.Uint32(b)); {
+	case size == 0:
+		size = left
+	case size == 1 && len(b) >= 16:
+		head, size = 16, int64(be.Uint64(b[8:]))
+	}
+	return name, head, size, size >= head && size <= left
+}
+
+// An index is what the box moov says.
+type index struct {
+	chunks     []piece // of picture and sound; without an end where the tables do not tell it
+	starts     []int64 // of the chunks of all tracks
+	video      bool
+	others     bool // tracks
+	fragmented bool
+}
+
+// cleanMovie returns a file without all but its picture and sound.
+func cleanMovie(file io.ReaderAt, length int64) (*io.SectionReader, error) {
+	var pieces, media []piece
+	var ix *index
+	at, buf := int64(0), make([]byte, 16)
+	for boxes := 0; ; boxes++ {
+		n, err := file.ReadAt(buf, at)
+		if ignoreEOF(err) != nil {
+			return nil, err
+		}
+		name, head, size, ok := boxAt(buf[:n], length-at)
+		if !ok && name != "mdat" && name != "moof" {
+			break // what follows the boxes is left off
+		}
+		begins := piece{at, at + head, slices.Clone(buf[:head])}
+		switch {
+		case !ok || boxes == maxBoxes || name == "moov" && (ix != nil || size > maxIndex):
+			return nil, errUnknown
+		case name == "moov":
+			begins.end, begins.data, ix = at+size, make([]byte, size), new(index)
+			if n, err := file.ReadAt(begins.data, at); int64(n) < size {
+				return nil, err
+			}
+			if !ix.clean(name, begins.data[head:]) {
+				return nil, errUnknown
+			}
+		case name == "mdat":
+			media = append(media, piece{at: at + head, end: at + size})
+		case slices.Contains([]string{"ftyp", "styp", "sidx", "moof", "mfra"}, name):
+			begins = piece{at: at, end: at + size}
+		default:
+			copy(begins.data[4:], "free")
+		}
+		pieces, at = append(pieces, begins), at+size
+	}
+	if ix == nil || !ix.video || ix.fragmented && ix.others {
+		return nil, errUnknown
+	}
+	if !ix.fragmented {
+		var ok bool
+		if media, ok = ix.within(media); !ok {
+			return nil, errUnknown
+		}
+	}
+	pieces = append(pieces, media...)
+	slices.SortFunc(pieces, func(a, b piece) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.end, b.end)) })
+	return io.NewSectionReader(movie{file, pieces}, 0, at), nil
+}
+
+// within returns what of the media data is picture and sound; false if some lies elsewhere.
+func (ix *index) within(media []piece) (out []piece, ok bool) {
+	slices.Sort(ix.starts)
+	slices.SortFunc(ix.chunks, func(a, b piece) int { return cmp.Compare(a.at, b.at) })
+	for _, c := range ix.chunks {
+		for len(media) > 0 && media[0].end <= c.at {
+			media = media[1:]
+		}
+		if len(media) == 0 || c.at < media[0].at || c.end > media[0].end {
+			return nil, false
+		}
+		if c.end == 0 {
+			c.end = media[0].end
+			if next, _ := slices.BinarySearch(ix.starts, c.at+1); next < len(ix.starts) {
+				c.end = min(c.end, ix.starts[next])
+			}
+		}
+		if last := len(out) - 1; last >= 0 && c.at <= out[last].end {
+			out[last].end = max(out[last].end, c.end)
+		} else {
+			out = append(out, c)
+		}
+	}
+	return out, true
+}
+
+// stays are the boxes that stay in those that have others in them.
+var stays = map[string][]string{
+	"moov": {"mvhd", "iods", "trak", "mvex"},
+	"trak": {"tkhd", "edts", "tapt", "mdia"},
+	"mdia": {"mdhd", "hdlr", "elng", "minf"},
+	"minf": {"vmhd", "smhd", "hdlr", "dinf", "stbl"},
+}
+
+// each calls do for the boxes in b; false if they do not fill it, or do says so.
+func each(b []byte, do func(name string, box, body []byte) bool) bool {
+	for len(b) >= 8 {
+		name, head, size, ok := boxAt(b, int64(len(b)))
+		if !ok || !do(name, b[:size], b[head:size]) {
+			return false
+		}
+		b = b[size:]
+	}
+	return true
+}
+
+// find returns the body of the first box at a path; nil if there is none.
+func find(b []byte, path ...string) (found []byte) {
+	if len(path) == 0 {
+		return b
+	}
+	each(b, func(name string, _, body []byte) bool {
+		if name == path[0] {
+			found = find(body, path[1:]...)
+		}
+		return name != path[0]
+	})
+	return found
+}
+
+// clean cleans the body of a box in place.
+func (ix *index) clean(parent string, b []byte) bool {
+	return each(b, func(name string, box, body []byte) bool {
+		keep := slices.Contains(stays[parent], name)
+		if keep && name == "trak" {
+			var ok bool
+			if keep, ok = ix.track(body); !ok {
+				return false
+			}
+		}
+		switch {
+		case !keep:
+			copy(box[4:], "free")
+			clear(body)
+		case stays[name] != nil:
+			return ix.clean(name, body)
+		case name == "mvex":
+			ix.fragmented = true
+		case (name == "mvhd" || name == "tkhd" || name == "mdhd") && len(body) >= 20:
+			clear(body[4 : 12+8*min(body[0], 1)]) // when it was made and changed
+		}
+		return true
+	})
+}
+
+// table returns the rows of a box that has a count at an offset and the rows behind it.
+func table(b []byte, at, width int) ([]byte, bool) {
+	if len(b) < at+4 || int64(be.Uint32(b[at:]))*int64(width) > int64(len(b)-at-4) {
+		return nil, false
+	}
+	return b[at+4:][:int(be.Uint32(b[at:]))*width], true
+}
+
+// track notes where a track's chunks lie, and tells whether it is picture or sound.
+func (ix *index) track(trak []byte) (keep, ok bool) {
+	handler, tables := find(trak, "mdia", "hdlr"), find(trak, "mdia", "minf", "stbl")
+	first := len(ix.starts)
+	if rows, is := table(find(tables, "co64"), 4, 8); is {
+		for r := range slices.Chunk(rows, 8) {
+			ix.starts = append(ix.starts, int64(min(be.Uint64(r), 1<<62)))
+		}
+	} else if rows, is := table(find(tables, "stco"), 4, 4); is {
+		for r := range slices.Chunk(rows, 4) {
+			ix.starts = append(ix.starts, int64(be.Uint32(r)))
+		}
+	}
+	if len(handler) < 12 || string(handler[8:12]) != "vide" && string(handler[8:12]) != "soun" {
+		ix.others = true
+		return false, true
+	}
+	ix.video = ix.video || string(handler[8:12]) == "vide"
+	return true, ix.measure(ix.starts[first:], find(tables, "stsc"), find(tables, "stsz"))
+}
+
+// measure adds the chunks of a track, each as long as its samples together.
+func (ix *index) measure(starts []int64, perChunk, sampleSizes []byte) bool {
+	runs, ok := table(perChunk, 4, 12)
+	if !ok || len(sampleSizes) < 12 || len(runs) == 0 && len(starts) > 0 {
+		return false
+	}
+	same := int64(be.Uint32(sampleSizes[4:]))
+	sizes, _ := table(sampleSizes, 8, 4)
+	for i, at := range starts {
+		for len(runs) >= 24 && int64(be.Uint32(runs[12:])) <= int64(i+1) {
+			runs = runs[12:]
+		}
+		samples := int64(be.Uint32(runs[4:]))
+		c := piece{at: at, end: at + min(samples, 1<<28)*same}
+		switch {
+		case same == 1: // old QuickTime sound counts samples, not bytes
+			c.end = 0
+		case same == 0 && 4*samples > int64(len(sizes)):
+			return false
+		case same == 0:
+			for ; samples > 0; samples, sizes = samples-1, sizes[4:] {
+				c.end += int64(be.Uint32(sizes))
+			}
+		}
+		if c.end != c.at {
+			ix.chunks = append(ix.chunks, c)
+		}
+	}
+	return true
+}

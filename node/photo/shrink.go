@@ -1,0 +1,104 @@
+package photo
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"image"
+	"image/color"
+	"image/draw"
+	"image/jpeg"
+	_ "image/png" // for image.Decode
+
+	"outrider/mesh/envelope/content"
+)
+
+const maxScans = 100
+
+// decode looks at what the pixels would cost first: a small file can unfold to gigabytes.
+func (s still) decode() (img image.Image, err error) {
+	c, _, err := image.DecodeConfig(bytes.NewReader(s.clean))
+	if err == nil && (int64(c.Width)*int64(c.Height) > MaxPixels || s.scans > maxScans) {
+		return nil, fmt.Errorf("it has over %d million pixels or %d scans", MaxPixels/1_000_000, maxScans)
+	}
+	if err == nil {
+		img, _, err = image.Decode(bytes.NewReader(s.clean))
+	}
+	if err != nil || img.Bounds().Empty() {
+		return nil, errors.New("its pixels cannot be read")
+	}
+	return img, nil
+}
+
+// shrunk is a picture on white with a longer side of at most so many pixels, each the mean
+// of those that it covers. It takes a row at a time, so it needs no second large picture.
+func shrunk(src image.Image, side int) *image.RGBA {
+	b := src.Bounds()
+	longer := max(b.Dx(), b.Dy(), side)
+	scale := func(n, by, of int) int { return int(int64(n) * int64(by) / int64(of)) }
+	w, h := max(1, scale(b.Dx(), side, longer)), max(1, scale(b.Dy(), side, longer))
+	out, row := image.NewRGBA(image.Rect(0, 0, w, h)), image.NewRGBA(image.Rect(0, 0, b.Dx(), 1))
+	sums := make([][4]uint64, w) // red, green, blue, and of how many
+	for y := range h {
+		clear(sums)
+		for from := scale(y, b.Dy(), h); from < scale(y+1, b.Dy(), h); from++ {
+			draw.Draw(row, row.Rect, src, b.Min.Add(image.Pt(0, from)), draw.Src)
+			for x := range w {
+				s := &sums[x]
+				for p := row.Pix[4*scale(x, b.Dx(), w) : 4*scale(x+1, b.Dx(), w)]; len(p) >= 4; p = p[4:] {
+					white := 255 - uint64(p[3])
+					s[0], s[1], s[2], s[3] = s[0]+uint64(p[0])+white, s[1]+uint64(p[1])+white, s[2]+uint64(p[2])+white, s[3]+1
+				}
+			}
+		}
+		for x, s := range sums {
+			out.SetRGBA(x, y, color.RGBA{uint8(s[0] / s[3]), uint8(s[1] / s[3]), uint8(s[2] / s[3]), 255})
+		}
+	}
+	return out
+}
+
+// turned sets a picture upright by Exif's orientation.
+func turned(src *image.RGBA, up int) *image.RGBA {
+	if up <= 1 {
+		return src
+	}
+	w, h := src.Rect.Dx(), src.Rect.Dy()
+	if up >= 5 {
+		w, h = h, w
+	}
+	out := image.NewRGBA(image.Rect(0, 0, w, h))
+	for y := range h {
+		for x := range w {
+			sx, sy := x, y
+			if up == 2 || up == 3 || up == 6 || up == 7 {
+				sx = w - 1 - x
+			}
+			if up == 3 || up == 4 || up == 7 || up == 8 {
+				sy = h - 1 - y
+			}
+			if up >= 5 {
+				sx, sy = sy, sx
+			}
+			out.SetRGBA(x, y, src.RGBAAt(sx, sy))
+		}
+	}
+	return out
+}
+
+func encode(img *image.RGBA, quality int) []byte {
+	var out bytes.Buffer
+	_ = jpeg.Encode(&out, img, &jpeg.Options{Quality: quality}) // it fails only for sides over 65,535
+	return out.Bytes()
+}
+
+// preview is the best small picture that fits a message.
+func preview(img image.Image, up int) []byte {
+	small := turned(shrunk(img, previewSide), up)
+	for _, quality := range []int{50, 30, 15, 5} {
+		if data := encode(small, quality); len(data) <= content.MaxPreview {
+			return data
+		}
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package photo
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
+)
+
+var (
+	jpegBegins = []byte{0xff, 0xd8, 0xff}
+	pngBegins  = []byte("\x89PNG\r\n\x1a\n")
+	be         = binary.BigEndian
+)
+
+// A still is a JPEG or a PNG.
+type still struct {
+	mediaType string
+	// clean has the same pixels, what their colours mean and which side is up. It has no
+	// place, time, camera, comment or thumbnail, and not the film that a phone puts behind.
+	clean []byte
+	up    int // Exif's orientation; 0 and 1 are upright
+	scans int // each is a pass over the whole picture
+}
+
+func readStill(b []byte) (still, bool) {
+	if bytes.HasPrefix(b, pngBegins) {
+		return readPNG(b)
+	}
+	return readJPEG(b)
+}
+
+// Markers of JPEG (ITU-T T.81, annex B).
+const app0, app1, app2, app14, app15, scan, endOfImage, comment = 0xe0, 0xe1, 0xe2, 0xee, 0xef, 0xda, 0xd9, 0xfe
+
+func readJPEG(b []byte) (s still, ok bool) {
+	if !bytes.HasPrefix(b, jpegBegins) {
+		return s, false
+	}
+	s.mediaType, s.clean = "image/jpeg", append(make([]byte, 0, len(b)), 0xff, 0xd8)
+	for b = b[2:]; len(b) >= 2 && b[0] == 0xff; {
+		switch {
+		case b[1] == endOfImage:
+			if s.clean = append(s.clean, b[:2]...); s.up > 1 {
+				s.clean = slices.Insert(s.clean, 2, append([]byte("\xff\xe1\x00\x22Exif\x00\x00"), upright(s.up)...)...)
+			}
+			return s, s.scans > 0
+		case b[1] == 0xff: // fill
+			b = b[1:]
+			continue
+		case len(b) < 4 || be.Uint16(b[2:]) < 2 || 2+int(be.Uint16(b[2:])) > len(b):
+			return s, false
+		}
+		end := 2 + int(be.Uint16(b[2:]))
+		marker, body := b[1], b[4:end]
+		if marker == scan {
+			s.scans, end = s.scans+1, endOfScan(b, end)
+		}
+		if exif, is := bytes.CutPrefix(body, []byte("Exif\x00\x00")); is && marker == app1 && s.up == 0 {
+			s.up = orientation(exif)
+		}
+		if marker != comment && (marker < app0 || marker > app15) || marker == app2 && bytes.HasPrefix(body, []byte("ICC_PROFILE\x00")) ||
+			marker == app14 && len(body) == 12 && bytes.HasPrefix(body, []byte("Adobe")) {
+			s.clean = append(s.clean, b[:end]...)
+		}
+		b = b[end:]
+	}
+	return s, false
+}
+
+// endOfScan finds the next marker that is no part of a scan's data.
+func endOfScan(b []byte, at int) int {
+	for {
+		i := bytes.IndexByte(b[at:], 0xff)
+		if i < 0 || at+i+1 == len(b) {
+			return len(b)
+		}
+		if at += i; b[at+1] != 0 && b[at+1]&0xf8 != 0xd0 {
+			return at
+		}
+		at += 2
+	}
+}
+
+var pngPicture = []string{"IHDR", "PLTE", "tRNS", "gAMA", "cHRM", "sRGB", "iCCP", "cICP", "sBIT", "IDAT", "IEND"}
+
+func readPNG(b []byte) (s still, ok bool) {
+	const afterHeader = 8 + 12 + 13
+	if len(b) < afterHeader || string(b[8:16]) != "\x00\x00\x00\x0dIHDR" {
+		return s, false
+	}
+	s.mediaType, s.clean = "image/png", append(make([]byte, 0, len(b)), pngBegins...)
+	for b = b[8:]; len(b) >= 12 && int64(be.Uint32(b)) <= int64(len(b)-12); {
+		end, name := 12+int(be.Uint32(b)), string(b[4:8])
+		if slices.Contains(pngPicture, name) {
+			s.clean = append(s.clean, b[:end]...)
+		} else if name == "eXIf" {
+			s.up = orientation(b[8 : end-4])
+		}
+		if b = b[end:]; name != "IEND" {
+			continue
+		}
+		if s.up > 1 {
+			chunk := append([]byte("\x00\x00\x00\x1aeXIf"), upright(s.up)...)
+			s.clean = slices.Insert(s.clean, afterHeader, be.AppendUint32(chunk, crc32.ChecksumIEEE(chunk[4:]))...)
+		}
+		return s, true
+	}
+	return s, false
+}
+
+// orientation reads which side is up from the first directory of Exif data.
+func orientation(tiff []byte) int {
+	if len(tiff) < 8 {
+		return 0
+	}
+	var order binary.ByteOrder = be
+	if tiff[0] == 'I' {
+		order = binary.LittleEndian
+	}
+	if int64(order.Uint32(tiff[4:])) > int64(len(tiff)-2) {
+		return 0
+	}
+	dir := tiff[order.Uint32(tiff[4:]):]
+	for n, e := order.Uint16(dir), dir[2:]; n > 0 && len(e) >= 12; n, e = n-1, e[12:] {
+		if up := int(order.Uint16(e[8:])); order.Uint16(e) == 0x0112 && up <= 8 {
+			return up
+		}
+	}
+	return 0
+}
+
+// upright is Exif data that has an orientation and nothing else.
+func upright(up int) []byte {
+	return []byte{'M', 'M', 0, '*', 0, 0, 0, 8, 0, 1, 1, 0x12, 0, 3, 0, 0, 0, 1, 0, byte(up), 0, 0, 0, 0, 0, 0}
+}

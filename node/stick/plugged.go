@@ -1,0 +1,74 @@
+package stick
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const mountsLook = 500 * time.Millisecond
+
+// A mount is a file system where it is, under the number that the kernel has given it.
+type mount struct{ id, at string }
+
+// mountsBelow reads the mounts at or below a folder from the kernel's table, proc(5).
+func mountsBelow(table, folder string) (out []mount) {
+	for line := range strings.Lines(table) {
+		f := strings.Fields(line)
+		if len(f) < 5 {
+			continue
+		}
+		if at := unescaped(f[4]); strings.HasPrefix(at+"/", strings.TrimSuffix(folder, "/")+"/") {
+			out = append(out, mount{f[0] + " " + f[2], at})
+		}
+	}
+	return out
+}
+
+// unescaped undoes the kernel's \040 for a blank, and the like.
+func unescaped(s string) string {
+	var b strings.Builder
+	for ; s != ""; s = s[1:] {
+		if c, err := strconv.ParseUint(s[1:min(4, len(s))], 8, 8); s[0] == '\\' && len(s) >= 4 && err == nil {
+			b.WriteByte(byte(c))
+			s = s[3:]
+		} else {
+			b.WriteByte(s[0])
+		}
+	}
+	return b.String()
+}
+
+// Watch calls plugged for each file system that is mounted at or below a folder, now or
+// later, until ctx ends. It calls again for one of which plugged has not said that it is done.
+func Watch(ctx context.Context, folder string, plugged func(at string) (done bool)) error {
+	folder, err := filepath.Abs(folder)
+	if err == nil {
+		folder, err = filepath.EvalSymlinks(folder)
+	}
+	if err != nil {
+		return fmt.Errorf("carry: watch: %w", err)
+	}
+	tick := time.NewTicker(mountsLook)
+	defer tick.Stop()
+	for done := map[mount]bool{}; ; {
+		table, err := os.ReadFile("/proc/self/mountinfo")
+		if err != nil {
+			return fmt.Errorf("carry: watch: %w", err)
+		}
+		now := map[mount]bool{}
+		for _, m := range mountsBelow(string(table), folder) {
+			now[m] = done[m] || ctx.Err() != nil || plugged(m.at)
+		}
+		select {
+		case <-tick.C:
+			done = now
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
