@@ -146,6 +146,7 @@ field: build release
 	$(STAGE) field-sim-boards $(GO) test -tags field -count=1 -timeout 0 -run SameLogOnAllBoards ./field-tests/sim
 	$(STAGE) field-sim-large $(GO) test -tags field -count=1 -timeout 0 -v -run LargeForces ./mesh/sim
 	$(STAGE) field-sticks $(GO) test -tags field -count=1 -timeout 0 -v -run EveryFileSystem ./field-tests/carry
+	$(STAGE) field-folders $(GO) test -tags field -count=1 -v -run RealFilesystems ./node/folder
 	$(STAGE) field-install $(GO) test -tags field -count=1 -timeout 0 -v ./field-tests/install/...
 	$(STAGE) field-calls $(GO) test -tags field -count=1 -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser' ./field-tests/calls
 	$(STAGE) field-bundle env FIELD=long $(GO) test -count=1 -timeout 0 -run Bundle ./field-tests/repo

@@ -34,7 +34,7 @@ func header(top string, e Entry) *tar.Header {
 // Cleaned gives any tar archive as the folder that the file name holds, with nothing but
 // what the format keeps. The report is whole when the reader has ended.
 func Cleaned(r io.Reader, name string, report *Report) io.ReadCloser {
-	return pulled(func(w io.Writer) error { return clean(w, r, name, report) })
+	return Pulled(func(w io.Writer) error { return clean(w, r, name, report) }, nil)
 }
 
 func clean(w io.Writer, r io.Reader, name string, report *Report) error {

@@ -6,19 +6,21 @@ import (
 	"iter"
 )
 
-// pulled makes a reader of something that writes. Unlike a pipe it runs only during
-// Read, so its own source is not touched before the first, nor after Close.
-func pulled(write func(io.Writer) error) io.ReadCloser {
-	p := new(puller)
+// Pulled makes a reader of something that writes. Unlike a pipe it runs only during
+// Read, so its own source is not touched before the first, nor after Close, which
+// also closes source unless that is nil.
+func Pulled(write func(io.Writer) error, source io.Closer) io.ReadCloser {
+	p := &puller{source: source}
 	p.next, p.stop = iter.Pull(func(yield func([]byte) bool) { p.err = write(&yielder{yield: yield}) })
 	return p
 }
 
 type puller struct {
-	next func() ([]byte, bool)
-	stop func()
-	rest []byte
-	err  error
+	next   func() ([]byte, bool)
+	stop   func()
+	source io.Closer
+	rest   []byte
+	err    error
 }
 
 func (p *puller) Read(b []byte) (int, error) {
@@ -33,8 +35,10 @@ func (p *puller) Read(b []byte) (int, error) {
 }
 
 func (p *puller) Close() error {
-	p.stop()
-	return nil
+	if p.stop(); p.source == nil {
+		return nil
+	}
+	return p.source.Close()
 }
 
 type yielder struct {

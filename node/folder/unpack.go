@@ -30,6 +30,9 @@ func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string,
 			err = errors.Join(err, os.RemoveAll(work))
 		}
 	}()
+	if err := tryRenaming(work); err != nil {
+		return report, "", err
+	}
 	if report, err = fill(work, r); err != nil {
 		return report, "", err
 	}
@@ -39,6 +42,23 @@ func Unpack(r io.Reader, dir string, replace bool) (report Report, aside string,
 		}
 	}
 	return report, aside, Rename(work, dir)
+}
+
+var errRenaming = errors.New("the driver of this filesystem empties a folder that is renamed; mount it with the kernel's")
+
+// tryRenaming finds out fusefat, before a folder is lost to it.
+func tryRenaming(work string) error {
+	from, to := filepath.Join(work, "a"), filepath.Join(work, "b")
+	if err := os.MkdirAll(filepath.Join(from, "in"), 0o700); err != nil {
+		return err
+	}
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	if os.Remove(filepath.Join(to, "in")) != nil {
+		return errRenaming
+	}
+	return os.Remove(to)
 }
 
 func moveAside(dir string) (string, error) {

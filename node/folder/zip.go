@@ -101,11 +101,6 @@ func Zip(w io.Writer, r io.Reader, name string, links bool) error {
 	return errors.Join(z.Close(), out.Flush())
 }
 
-// Zipped gives the zip without links, which many who take a zip refuse.
-func Zipped(r io.Reader, name string) io.ReadCloser {
-	return pulled(func(w io.Writer) error { return Zip(w, r, name, false) })
-}
-
 type zipper struct {
 	*zip.Writer
 	buf []byte

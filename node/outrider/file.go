@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"net/http"
 	"net/url"
 	"os"
@@ -196,16 +195,23 @@ func (s *source) read(once string, send func(kind string, body io.Reader, size i
 	if s.plan != nil {
 		return sendFolder(s.plan, send)
 	}
-	body := io.Reader(s.body)
-	if f, ok := body.(*os.File); ok {
-		body = io.NewSectionReader(f, 0, math.MaxInt64)
-	} else if s.tried {
+	again, head := s.tried, make([]byte, 512)
+	s.tried = true
+	f, ok := s.body.(*os.File)
+	if !ok && again {
 		return unsure(once)
 	}
-	s.tried = true
-	in := bufio.NewReader(body)
-	head, _ := in.Peek(512) // a short file
-	return send(mediaTypeOf(s.name, head), in, s.size)
+	if !ok {
+		in := bufio.NewReader(s.body)
+		head, _ = in.Peek(len(head))
+		return send(mediaTypeOf(s.name, head), in, s.size)
+	}
+	n, _ := f.ReadAt(head, 0) // a short file
+	body := io.Reader(f)      // as it is, so that the kernel copies it
+	if again {
+		body = io.NewSectionReader(f, 0, s.size)
+	}
+	return send(mediaTypeOf(s.name, head[:n]), body, s.size)
 }
 
 // openSource opens what is to be sent; size is -1 when it cannot be known.

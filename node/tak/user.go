@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/folder"
 )
 
 // An account is one unlocked user for the bridge.
@@ -117,7 +118,10 @@ func (u *account) OpenFile(ctx context.Context, id atak.MessageID) (io.ReadClose
 	if err != nil {
 		return nil, atak.ErrNotFound
 	}
-	_, r, err := u.session.OpenFile(ctx, m)
+	f, r, err := u.session.OpenFile(ctx, m)
+	if err == nil && f.MediaType == folder.MediaType {
+		r = packaged(m, f.Name, r)
+	}
 	return r, u.failed(err)
 }
 

@@ -6,6 +6,7 @@ import { h } from '../lib/dom.mjs';
 import { currentLanguage, t } from '../lib/i18n.mjs';
 import { changed, on, state } from '../model.mjs';
 import { slots } from '../ui/slots.mjs';
+import { chooser, folder } from '../folder/folder.mjs';
 import { choose, isPhoto } from '../photo/choose.mjs';
 import { previewed } from '../photo/preview.mjs';
 import { photo } from '../photo/show.mjs';
@@ -37,7 +38,7 @@ export async function open(user) {
     drafts.reset();
   }
   shelf.begin(user);
-  slots.file = (m, card) => player(m) ?? photo(m, card) ?? previewed(m, card());
+  slots.file = (m, card) => folder(m, card) ?? player(m) ?? photo(m, card) ?? previewed(m, card());
   changed('thread');
   setTimeout(install, WORKER_AFTER_MS);
   while (mine === turn) {
@@ -107,6 +108,7 @@ export function equip(c) {
   pick.addEventListener('change', () => { c.attach([...pick.files]); pick.value = ''; });
   c.el.append(pick);
   c.tools.prepend(h('button', { type: 'button', class: 'button', id: 'compose-photo', 'data-needs': 'files', onclick: () => pick.click() }, glyph('photo'), h('span', t('photo.photo'))));
+  chooser(c);
   const ready = () => c.el.toggleAttribute('data-kept', shelf.isOpen() && state.me?.id === shelf.holder.user);
   const stops = [rows(c), recorder(c), on('waiting', ready)];
   ready();

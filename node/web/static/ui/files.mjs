@@ -3,7 +3,7 @@ import { h, reconcile, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
 import { ago, currentLanguage, t } from '../lib/i18n.mjs';
-import * as api from '../lib/api.mjs';
+import { isFolder, saving, shownName } from '../lib/folder.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { aged, button, bytes, emptyState, errorText, isOwn, linkButton, nameText, percent, percentText, progress, stateMark } from './parts.mjs';
@@ -49,17 +49,17 @@ async function older(more, error) {
 
 function row(m) {
   const f = m.file;
-  const shown = text.label(f.name, 120);
+  const shown = shownName(f);
   const own = isOwn(m);
   const n = percent(Number(f.have), Number(f.total));
   return h('li', { class: 'card file-row' },
-    h('span', { class: 'file-icon-box' }, icon('files')),
+    h('span', { class: 'file-icon-box' }, icon(isFolder(f) ? 'folder' : 'files')),
     h('div', { class: 'row-main' },
       h('span', { class: 'row-top' }, h('bdi', { class: 'file-name' }, shown), h('span', { class: 'row-time' }, bytes(Number(f.size)))),
       h('span', { class: 'row-bottom wrap' }, stateMark(m), h('span', { class: 'row-text' }, t(own ? 'files.to' : 'files.from', { name: nameText(own ? m.to : m.from) }), ' · ', aged(m.sent, ago))),
       f.complete ? null : h('div', { class: 'file-bar' }, progress(Number(f.have), Number(f.total), t('file.progress', { n, name: shown })), h('span', percentText(n))),
       f.complete ? null : h('p', { class: 'quiet' }, Number(f.have) ? t('file.partial', { done: bytes(Number(f.have)), total: bytes(Number(f.total)) }) : t('file.waiting'))),
     h('div', { class: 'actions' },
-      f.complete ? h('a', { class: 'button', href: api.fileURL(m.id), download: text.fileName(f.name), 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))) : null,
+      f.complete ? h('a', { class: 'button', ...saving(m), 'aria-label': t('file.download_name', { name: shown }) }, icon('download'), h('span', t('file.download'))) : null,
       h('a', { class: 'button', href: `#/chats/c/${encodeURIComponent(m.conversation)}` }, icon('chats'), h('span', t('files.open')))));
 }

@@ -1,6 +1,7 @@
 // @ts-check
 // A message in one line: for lists, quotations and the record of a call.
 import * as text from '../lib/text.mjs';
+import { shownName } from '../lib/folder.mjs';
 import { span, t } from '../lib/i18n.mjs';
 import { isOwn } from '../model.mjs';
 
@@ -23,7 +24,7 @@ import { isOwn } from '../model.mjs';
 export function preview(m) {
   if (!m) return '';
   if (m.state === 'recalled' && !m.text && !m.file && !m.location) return t('message.recalled_text');
-  if (m.type === 'file') return text.label(m.file?.name ?? t('files.title'), 120);
+  if (m.type === 'file') return m.file ? shownName(m.file) : t('files.title');
   if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.label(m.location.note, 100)}` : '');
   if (m.type === 'call' && m.call) return callText(m);
   return text.label(m.text, 160);
