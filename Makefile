@@ -137,6 +137,7 @@ field: build release
 	$(STAGE) field-room-splits env ROOM_SEEDS=1000 $(GO) test -count=1 -timeout 0 -run RoomsUnderSplits ./node/chat/users
 	$(STAGE) field-battalion env ROOM_DAY=full $(GO) test -count=1 -timeout 0 -v -run DayOfABattalion ./node/chat/users
 	$(STAGE) field-day $(GO) test -tags field -count=1 -timeout 0 -v -run DayOfA ./field-tests/rooms
+	$(STAGE) field-spreadsheet $(GO) test -tags field -count=1 -run Spreadsheet ./offline/compliance/export
 	$(STAGE) field-damage env OUTRIDER_DAMAGE=all $(GO) test -count=1 -timeout 0 -run DamageTable ./node
 	$(STAGE) field-fuzz env GO='$(GO)' sh .ci/fuzz $(FIELD_FUZZ_S)s
 	$(STAGE) field-sim env SIM_SEEDS=2000 $(GO) test -count=1 -timeout 0 ./field-tests/sim/...

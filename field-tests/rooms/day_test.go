@@ -530,8 +530,9 @@ func (d *day) archive() {
 	}
 	left, err := readArchive(out)
 	must(d.t, errors.Join(err, d.archived("Orders", recordsOf(left, "Orders"))))
-	if len(left) > len(held)+1 { // the newest of all stays too
-		d.t.Errorf("%d records of %d are left, %d were held", len(left), len(records), len(held))
+	others := slices.DeleteFunc(left, func(r *compliance.Record) bool { return r.VGroupID == held[0].VGroupID || r.ChangesRoom() }) // rooms that go on keep their members
+	if len(others) > 1 {                                                                                                            // the newest of all stays too
+		d.t.Errorf("%d records of %d are left that were not held", len(others), len(records))
 	}
 }
 

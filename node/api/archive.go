@@ -120,13 +120,19 @@ func (a queueRoutes) entries(ctx context.Context, u Archiver, n int) ([]wire.Arc
 	if err != nil {
 		return nil, err
 	}
-	out := []wire.ArchiveEntry{}
+	out, told := []wire.ArchiveEntry{}, map[string]bool{}
 	for _, e := range list {
 		v := wire.ArchiveEntry{ID: e.ID.String()}
 		for _, rec := range a.records(e) {
 			raw, err := rec.Encode()
 			if err != nil {
 				return nil, err
+			}
+			if rec.MsgType == compliance.TypeEvent {
+				if !told[rec.MessageID] {
+					told[rec.MessageID], v.Events = true, append(v.Events, raw)
+				}
+				continue
 			}
 			at, err := rec.When()
 			if err != nil {
@@ -180,6 +186,40 @@ func (a queueRoutes) done(w http.ResponseWriter, r *http.Request, ses *session) 
 	}
 	writeJSON(w, http.StatusOK, wire.Signature{Signature: string(line)})
 	return nil
+}
+
+// A Logbook has what a reader's node knows beside the messages.
+type Logbook interface {
+	Next(ctx context.Context, reader identity.UserID, network bool) (wire.Logbook, error)
+	Done(ctx context.Context, reader identity.UserID, done wire.LogbookDone) (wire.Signature, error)
+}
+
+// ServeLogbook adds the calls with which a compliance reader writes the archive's logbook.
+func ServeLogbook(l Logbook) Feature {
+	return func(m *router) {
+		m.user("GET /v1/archive/logbook", func(w http.ResponseWriter, r *http.Request, ses *session) error {
+			q, err := queryOf(r, "network")
+			if err != nil {
+				return err
+			}
+			out, err := l.Next(r.Context(), ses.id, q["network"] == "1")
+			if err == nil {
+				writeJSON(w, http.StatusOK, out)
+			}
+			return err
+		})
+		m.user("POST /v1/archive/logbook", func(w http.ResponseWriter, r *http.Request, ses *session) error {
+			var in wire.LogbookDone
+			if err := decodeJSON(r, &in); err != nil {
+				return err
+			}
+			out, err := l.Done(r.Context(), ses.id, in)
+			if err == nil {
+				writeJSON(w, http.StatusOK, out)
+			}
+			return err
+		})
+	}
 }
 
 // SignFunc returns a reader's signature of a statement about an archive, as it is

@@ -4,6 +4,7 @@
 package archive
 
 import (
+	"regexp"
 	"time"
 
 	"outrider/mesh/envelope/content"
@@ -17,12 +18,33 @@ import (
 type Recorder struct {
 	Network identity.NetworkID
 	Node    string // this one, as its records name it
+	People  People // nil: nobody is known as a guest
 }
 
 // Records returns the records of an entry: one, but of a call that is over its
-// start and its end, and of a room one for each thing that has changed.
+// start and its end, and of a room one for each thing that has changed. An event
+// that they refer to stands before them.
 func (s Recorder) Records(e chat.ArchiveEntry) []*compliance.Record {
-	r := &compliance.Record{MessageID: s.id(e.Ref), VGroupID: compliance.DirectGroup(s.Network, e.Conversation), Sender: e.From.Name, SenderType: "normal"}
+	r, at := s.begin(e)
+	switch e.Type {
+	case chat.TypeCall:
+		return s.call(r, e, at)
+	case chat.TypeRoom:
+		return roomRecords(r, e)
+	}
+	s.fill(r, e, at)
+	s.talk(r, e)
+	if len(e.Audience) == 0 {
+		return []*compliance.Record{r}
+	}
+	audience := s.audience(e.Audience, at)
+	r.Outrider.Audience = audience.Event().Subject
+	return []*compliance.Record{audience, r}
+}
+
+// begin makes what all records have.
+func (s Recorder) begin(e chat.ArchiveEntry) (*compliance.Record, time.Time) {
+	r := &compliance.Record{MessageID: s.id(e.Ref), VGroupID: compliance.DirectGroup(s.Network, e.Conversation), Sender: e.From.Name, SenderType: s.senderType(e.From.ID)}
 	at, clock := recordTime(e)
 	age, hops := e.Age.Milliseconds(), e.Hops
 	r.Outrider = &compliance.Extensions{
@@ -41,16 +63,23 @@ func (s Recorder) Records(e chat.ArchiveEntry) []*compliance.Record {
 	if e.Burn > 0 {
 		r.BOR = compliance.Moment(at.Add(e.Burn))
 	}
-	if e.Type == chat.TypeCall {
-		return s.call(r, e, at)
-	}
-	if e.Type == chat.TypeRoom {
-		return roomRecords(r, e)
-	}
-	s.fill(r, e, at)
-	s.talk(r, e)
-	return []*compliance.Record{r}
+	return r, at
 }
+
+func (s Recorder) senderType(id identity.UserID) string {
+	if s.People != nil {
+		if u, ok := s.People.User(id); ok && u.Roles&identity.RoleGuest != 0 {
+			return "guest"
+		}
+	}
+	return "normal"
+}
+
+// A link ends before the signs that end a sentence.
+var link = regexp.MustCompile(`https?://[^\s<>"]*[^\s<>".,;:!?)]`)
+
+// maxLinks keeps a record within its line: all of them stand in its text anyway.
+const maxLinks = 16
 
 // sentWithin is how far an author's clock may be off what the message's way
 // says, before the author is not believed.
@@ -114,6 +143,11 @@ func (s Recorder) fill(r *compliance.Record, e chat.ArchiveEntry, at time.Time) 
 	switch e.Type {
 	case chat.TypeText:
 		r.MsgType, r.Message = compliance.TypeText, e.Text
+		for _, url := range link.FindAllString(e.Text, maxLinks) {
+			r.Links = append(r.Links, compliance.Link{URL: url})
+		}
+	case chat.TypeCompared:
+		r.MsgType, r.KeyVerify = compliance.TypeVerify, &compliance.KeyVerify{MsgType: compliance.KeyAccepted, VerifiedKey: e.Text}
 	case chat.TypeFile:
 		r.MsgType = compliance.TypeFile
 		r.File = &compliance.File{

@@ -15,7 +15,7 @@ import (
 )
 
 // theRecorder, aRef and anEntry are the fixed ground of these tests.
-var theRecorder = Recorder{identity.NetworkID{1}, "or7"}
+var theRecorder = Recorder{Network: identity.NetworkID{1}, Node: "or7"}
 
 func aRef(index uint32) chat.Ref {
 	return chat.Ref{Epoch: envelope.EpochID{2}, Device: identity.DeviceID{3}, Index: index}

@@ -93,6 +93,7 @@ type ArchiveEntry struct {
 	TTL, Burn    time.Duration
 	Bundle       bundle.ID
 	Hops         int
+	Audience     []identity.UserID // in a group: whom it was sealed for, if that is still known
 }
 
 // An ArchiveHead is where the archive ended.

@@ -31,16 +31,21 @@ sees "archived by NAME" in each conversation.
 On the reader's node, "run" writes what has arrived into a folder, until it is
 stopped. While it does not run, nothing is lost: copies wait at the node, also
 while the reader is locked. Every hour the reader's key signs where the archive
-ends: "verify" says up to when that is proven, on any machine.`,
+ends: "verify" says up to when that is proven, on any machine.
+
+Beside the messages the archive has a logbook: people, policies, who has read what,
+and every command that was run on the archive.`,
 		Example: "  outrider compliance run keeper --out /srv/archive\n  outrider compliance status\n  outrider compliance verify /srv/archive",
 	}
-	c.AddCommand(a.complianceRunCmd(), a.complianceStatusCmd(), a.complianceVerifyCmd(), a.complianceExportCmd(), a.compliancePruneCmd())
+	c.AddCommand(a.complianceRunCmd(), a.complianceStatusCmd(), a.complianceVerifyCmd(), a.complianceExportCmd(), a.compliancePruneCmd(),
+		a.complianceSearchCmd(), a.complianceShowCmd(), a.complianceLogCmd(), a.complianceLacksCmd(), a.complianceHoldCmd(), a.complianceReleaseCmd())
 	return c
 }
 
 type complianceRun struct {
 	name, passwordFile, credential string
 	once, fresh                    bool
+	keepDays                       uint
 	compliance.Options
 }
 
@@ -55,7 +60,11 @@ is stopped (SIGTERM). A record is on disk before the node lets its copy go:
 whatever is killed when, no record is lost and none is there twice.
 
 With every hour, and when it ends, the reader's key signs the archive's end in
-receivedMessages.seals: keep that file with the others.
+receivedMessages.seals: keep that file and the folder logbook with the others.
+
+With --keep-days it does once a day what "prune" does, if something confirms the
+node's clock. To pause, stop it. To move, restore the reader on the other node
+("outrider user restore"), run it here once more, and go on there with the folder.
 
 The folder must exist: it is never made, because its disk might only be
 unmounted. The password is asked for, or read from --password-file (for a file
@@ -77,6 +86,7 @@ descriptor name /dev/fd/N), or from a systemd credential (--credential).`,
 	f.BoolVar(&o.LegacyQUID, "legacy-quid", false, "write quid in place of guid in saved items, for old readers")
 	f.BoolVar(&o.once, "once", false, "end when nothing waits any more")
 	f.BoolVar(&o.fresh, "fresh", false, "begin a new archive although the node knows of another")
+	f.UintVar(&o.keepDays, "keep-days", 0, "remove what is older than so many days and not held (default: nothing)")
 	passwordFlag(c, &o.passwordFile, "password-file", "the reader's password")
 	f.StringVar(&o.credential, "credential", "", "read the reader's password from this systemd credential (systemd.exec(5), LoadCredential=)")
 	return c
@@ -85,6 +95,9 @@ descriptor name /dev/fd/N), or from a systemd credential (--credential).`,
 func (a *app) complianceRun(ctx context.Context, o complianceRun) error {
 	if o.Dir == "" {
 		return usageError("--out must name the archive's folder")
+	}
+	if o.keepDays > maxKeepDays {
+		return usageError("--keep-days is at most %d; without it nothing is removed", maxKeepDays)
 	}
 	if o.credential != "" {
 		dir := a.env("CREDENTIALS_DIRECTORY")
@@ -110,18 +123,25 @@ func (a *app) complianceRun(ctx context.Context, o complianceRun) error {
 	if err != nil {
 		return err
 	}
-	r := &archiver{a: a, c: c, j: j, name: o.name, password: password, folder: folder}
+	r := &archiver{a: a, c: c, j: j, name: o.name, password: password, folder: folder, o: o.Options, keepDays: int(o.keepDays)}
 	if err := r.begin(ctx, o.fresh); err != nil {
 		return err
 	}
 	defer r.logout(ctx)
-	defer r.seal(ctx, true)
+	if err := r.openLogbook(ctx); err != nil {
+		return err
+	}
+	defer r.end(ctx)
 	return r.run(ctx, o.once)
 }
 
 // archiveError gives a fault of the folder its exit code and its cure.
 func archiveError(err error) error {
-	f := &failure{exit: exitSetup, code: "archive", message: err.Error()}
+	var f *failure
+	if errors.As(err, &f) { // a call to the node has named its cure
+		return f
+	}
+	f = &failure{exit: exitSetup, code: "archive", message: err.Error()}
 	switch {
 	case errors.Is(err, compliance.ErrNoFolder):
 		f.exit, f.code = exitMissing, "no_folder"
@@ -140,6 +160,11 @@ type archiver struct {
 	a        *app
 	c        *client
 	j        *compliance.Journal
+	o        compliance.Options
+	log      *archiveLog // nil: the node has no logbook for this user
+	keepDays int
+	pruned   time.Time // when retention was tried last
+	indexed  uint64    // records and reads when the index was written last
 	name     string
 	password []byte
 	folder   string
@@ -151,18 +176,25 @@ type archiver struct {
 // recordsOf reads an entry's records, one or more. A file is of the last.
 func recordsOf(e wire.ArchiveEntry) (out []*compliance.Record, err error) {
 	bad := func(why string) error { return &failure{exit: exitFailed, code: "bad_answer", message: why} }
-	for _, raw := range e.Records {
-		r, err := compliance.Parse(raw)
-		if err != nil {
-			return nil, bad(err.Error())
-		}
-		out = append(out, r)
+	if out, err = parseRecords(e.Records); err != nil {
+		return nil, err
 	}
 	switch {
 	case len(out) == 0:
 		return nil, bad("the node's answer has an entry without a record")
 	case e.File != nil && (out[len(out)-1].File == nil || out[len(out)-1].Outrider == nil):
 		return nil, bad("the node's answer has a file without its record")
+	}
+	return out, nil
+}
+
+func parseRecords(lines []json.RawMessage) (out []*compliance.Record, err error) {
+	for _, raw := range lines {
+		r, err := compliance.Parse(raw)
+		if err != nil {
+			return nil, &failure{exit: exitFailed, code: "bad_answer", message: err.Error()}
+		}
+		out = append(out, r)
 	}
 	return out, nil
 }
@@ -247,6 +279,9 @@ func (r *archiver) run(ctx context.Context, once bool) error {
 		if err == nil {
 			r.seal(ctx, false)
 		}
+		if err == nil && n == 0 {
+			r.tidy(ctx)
+		}
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -287,9 +322,19 @@ func (r *archiver) passes(ctx context.Context, err error) bool {
 	return false
 }
 
-// batch writes what is ready: files first, then the records, then the node is
-// told that they are on disk.
+// batch writes some of what waits, and tells how many entries that were.
 func (r *archiver) batch(ctx context.Context) (int, error) {
+	messages, err := r.messages(ctx)
+	if err != nil || r.log == nil {
+		return messages, err
+	}
+	reads, err := r.log.batch(ctx, r.c)
+	return messages + reads, err
+}
+
+// messages writes what is ready: files first, then the records, then the node is
+// told that they are on disk.
+func (r *archiver) messages(ctx context.Context) (int, error) {
 	q, err := r.queue(ctx, archiveBatch)
 	if err != nil || len(q.Entries) == 0 {
 		return 0, err
@@ -300,6 +345,11 @@ func (r *archiver) batch(ctx context.Context) (int, error) {
 		recs, err := recordsOf(e)
 		if err != nil {
 			return 0, err
+		}
+		if r.log != nil && len(e.Events) > 0 {
+			if err := appendRaw(r.log.network, e.Events); err != nil {
+				return 0, err
+			}
 		}
 		if rec := recs[len(recs)-1]; e.File != nil && !r.j.Has(rec.MessageID) {
 			if err := r.attach(ctx, e, rec); err != nil {

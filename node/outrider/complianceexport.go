@@ -1,88 +1,89 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"encoding/csv"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
 
+	"outrider/node/chat"
 	"outrider/offline/compliance"
-	"outrider/offline/typed"
+	"outrider/offline/compliance/export"
+	"outrider/offline/compliance/inquiry"
 )
 
 type complianceExport struct {
 	compliance.Options
-	to, format  string
-	from, until time.Time
-	users, find []string
-	all         bool
+	question
+	to, format string
+	all, bom   bool
 }
 
 func (a *app) complianceExportCmd() *cobra.Command {
 	var o complianceExport
-	var since, until, key string
+	var key string
 	c := &cobra.Command{
 		Use:   "export DIR",
 		Short: "Copy records out of an archive, checked",
-		Long: `Export checks an archive as verify does and copies the records of a period as
-they stand, one per line. Days are UTC; without a period all records are copied.
+		Long: `Export checks an archive as verify does and copies records: all, or those that
+are asked for as with "search".
 
-With --user only what a person has sent or received is copied, with --find only
-records with that word in their text, file name or link, whatever its capitals.
-Both may be repeated: one of the persons, and every word.
+  jsonl   the records as they stand, one in a line
+  csv     a table, one record a row; text that a spreadsheet could take for a
+          formula, a number or a date has an apostrophe in front
+  eml     a folder with a mail for each record, files attached
+  html    a folder of pages for any browser: open index.html in it
 
 Of an archive that is not sound the sound records are copied. What is wrong is
 listed on standard error, with --to also in FILE.findings.json, and export exits
 with 10. With --all the records in which something is wrong are copied, too.
 
---format csv writes a table for a spreadsheet, one record a row.
-
 Records of calls name their participants by hashes. With --to FILE, and calls
 among the records, FILE.participants.json says whose they are.`,
 		Example: "  outrider compliance export /srv/archive --since 2026-01-02 --until 2026-01-03 --to january.jsonl\n" +
-			"  outrider compliance export /srv/archive --user mora --find fuel --format csv --to mora.csv",
+			"  outrider compliance export /srv/archive --user mora --find fuel --format csv --to mora.csv\n" +
+			"  outrider compliance export /srv/archive --conversation Convoy --format html --to convoy",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitConflict, exitFault),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Dir = args[0]
-			if o.from, err = day(since, time.Time{}); err != nil {
-				return err
-			}
-			if o.until, err = day(until, time.Unix(1<<40, 0)); err != nil {
+			if err := o.read(); err != nil {
 				return err
 			}
 			if o.Trust, err = trusted(key); err != nil {
 				return err
 			}
-			if o.format != "jsonl" && o.format != "csv" {
-				return usageError("--format is jsonl or csv, not %q", o.format)
+			switch {
+			case !o.folder() && o.format != "jsonl" && o.format != "csv":
+				return usageError("--format is eml, html, jsonl or csv, not %q", o.format)
+			case o.folder() && o.to == "":
+				return usageError("--format %s writes a folder: name it with --to", o.format)
+			case o.bom && o.format != "csv":
+				return usageError("--bom is for --format csv")
 			}
 			return a.complianceExport(cmd.Context(), o)
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&since, "since", "", "first day, as 2026-01-02")
-	f.StringVar(&until, "until", "", "day after the last, as 2026-01-03")
-	f.StringVar(&o.to, "to", "", "file to write, which must not exist (default standard output)")
-	f.StringArrayVar(&o.users, "user", nil, "only what this person, by name or id, has sent or received")
-	f.StringArrayVar(&o.find, "find", nil, "only records with this word")
-	f.StringVar(&o.format, "format", "jsonl", "jsonl: the records as they stand; csv: a table")
+	o.flags(c)
+	f.StringVar(&o.to, "to", "", "file or folder to write, which must not exist (default standard output)")
+	f.StringVar(&o.format, "format", "jsonl", "jsonl, csv, eml or html")
+	f.BoolVar(&o.bom, "bom", false, "begin a table with the mark by which Excel knows UTF-8")
 	f.BoolVar(&o.all, "all", false, "also records in which something is wrong")
 	keyFlag(c, &key)
 	archiveFlags(c, &o.Options)
 	return c
 }
+
+func (o complianceExport) folder() bool { return o.format == "eml" || o.format == "html" }
 
 func day(s string, none time.Time) (time.Time, error) {
 	if s == "" {
@@ -102,11 +103,11 @@ func participantsFile(to string) string { return to + ".participants.json" }
 func findingsFile(to string) string { return to + ".findings.json" }
 
 func (a *app) complianceExport(ctx context.Context, o complianceExport) error {
-	rep, err := compliance.Verify(o.Options, a.knownHead(ctx), nil)
+	rep, err := a.verifyAll(ctx, o.Options)
 	if err != nil {
-		return archiveError(err)
+		return err
 	}
-	if err := a.exportTo(o, rep); err != nil {
+	if err := a.exportTo(ctx, o, rep); err != nil {
 		return err
 	}
 	if rep.Sound() {
@@ -120,169 +121,129 @@ func (a *app) complianceExport(ctx context.Context, o complianceExport) error {
 	return &failure{exit: exitFault, code: "not_sound", message: "the archive is not what was written" + left, next: "outrider compliance verify " + o.Dir}
 }
 
-func (a *app) exportTo(o complianceExport, rep compliance.Report) error {
-	if o.to == "" {
-		_, err := o.records(a.out, rep)
-		return err
-	}
-	beside := []string{participantsFile(o.to)}
+func (a *app) exportTo(ctx context.Context, o complianceExport, rep compliance.Report) error {
+	taken := []string{participantsFile(o.to)}
 	if !rep.Sound() {
-		beside = append(beside, findingsFile(o.to))
+		taken = append(taken, findingsFile(o.to))
 	}
-	for _, path := range beside {
-		if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+	for _, path := range append(taken, o.to) {
+		if _, err := os.Lstat(path); o.to != "" && !errors.Is(err, os.ErrNotExist) {
 			return existsFailure(path)
 		}
 	}
-	var names map[string]string
-	err := newFile(o.to, func(w io.Writer) (err error) {
-		names, err = o.records(w, rep)
+	x := &exporting{complianceExport: o, rep: rep, names: map[string]string{}}
+	var err error
+	if x.cast, err = inquiry.ReadCast(o.Options, x.each); err != nil {
+		return archiveError(err)
+	}
+	words := fmt.Sprintf("exported %v as %s to %s", o.question, o.format, cmp.Or(o.to, "standard output"))
+	if err := a.witness(ctx, o.Options, act{kind: compliance.ActExport, words: words}); err != nil {
 		return err
-	})
-	if err == nil && len(names) > 0 {
-		err = newJSON(participantsFile(o.to), names)
+	}
+	switch {
+	case o.to == "":
+		return x.toStream(a.out)
+	case o.folder():
+		err = x.toFolder()
+	default:
+		err = newFile(o.to, x.toStream)
+	}
+	if err == nil && len(x.names) > 0 && !o.folder() {
+		err = newJSON(participantsFile(o.to), x.names)
 	}
 	if err == nil && !rep.Sound() {
 		err = newJSON(findingsFile(o.to), rep)
 	}
+	if err == nil && o.folder() && !a.json {
+		a.printf("%s in %s\n", plural(x.count, "record", "records"), clean(o.to))
+	}
 	return err
 }
 
-// records copies what is asked for, and returns who is behind the hashes of
-// participants in it.
-func (o complianceExport) records(out io.Writer, rep compliance.Report) (map[string]string, error) {
-	names := map[string]string{}
-	w := bufio.NewWriter(out)
-	put := func(line []byte, _ *compliance.Record) error {
-		_, err := w.Write(append(line[:len(line):len(line)], '\n'))
+// exporting is an export of an archive that was checked.
+type exporting struct {
+	complianceExport
+	rep   compliance.Report
+	cast  *inquiry.Cast
+	names map[string]string // behind the hashes of participants
+	count int
+}
+
+func (x *exporting) each(each func([]byte, *compliance.Record) error) error {
+	if x.all {
+		return x.Options.Each(each)
+	}
+	return x.rep.Each(x.Options, each)
+}
+
+func (x *exporting) toStream(out io.Writer) error {
+	if x.format == "jsonl" {
+		return x.write(export.Lines(out))
+	}
+	if x.bom {
+		if _, err := io.WriteString(out, "\uFEFF"); err != nil {
+			return err
+		}
+	}
+	w, err := export.Table(out, x.cast)
+	if err != nil {
 		return err
 	}
-	table := csv.NewWriter(w)
-	if o.format == "csv" {
-		if err := table.Write(tableHead); err != nil {
-			return nil, err
-		}
-		put = func(_ []byte, r *compliance.Record) error { return table.Write(tableRow(r)) }
+	return x.write(w)
+}
+
+// toFolder leaves no half of an export: it could be taken for the whole.
+func (x *exporting) toFolder() (err error) {
+	if err := os.Mkdir(x.to, 0o700); err != nil {
+		return usageError("%v", err)
 	}
-	each := func(line []byte, r *compliance.Record) error {
-		if !o.wants(r) {
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(x.to))
+		}
+	}()
+	dir, err := os.OpenRoot(x.to)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	w := export.Mails(dir, x.Options, x.cast)
+	if x.format == "html" {
+		if w, err = export.Pages(dir, x.Options, x.cast, x.note()); err != nil {
+			return err
+		}
+	}
+	if err := x.write(w); err != nil {
+		return err
+	}
+	f, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close()) // a stick may be pulled now
+}
+
+// note says on the first page what these are.
+func (x *exporting) note() []string {
+	note := []string{fmt.Sprintf("Exported on %s UTC: %v.", time.Now().UTC().Format(time.DateTime), x.question),
+		fmt.Sprintf("The archive has %d records and is %s.", x.rep.Records, verdict(x.rep))}
+	if p := x.rep.Proof; p != nil {
+		return append(note, fmt.Sprintf("The key %s signed it up to record %d on %s.", chat.Fingerprint(p.By.User, p.By.Key), p.N, signedAt(p)))
+	}
+	return append(note, "No signature vouches for it.")
+}
+
+func (x *exporting) write(w export.Writer) error {
+	f := x.cast.Filter(x.Query)
+	err := x.each(func(line []byte, r *compliance.Record) error {
+		if !f.Wants(r) {
 			return nil
 		}
-		maps.Copy(names, r.Participants())
-		return put(line, r)
-	}
-	var err error
-	if o.all {
-		_, err = compliance.Verify(o.Options, nil, each)
-	} else {
-		err = rep.Each(o.Options, each)
-	}
-	table.Flush()
-	return names, errors.Join(err, table.Error(), w.Flush())
-}
-
-// wants tells whether a record is asked for.
-func (o complianceExport) wants(r *compliance.Record) bool {
-	if at, err := r.When(); err != nil || at.Before(o.from) || !at.Before(o.until) {
-		return false
-	}
-	theirs := len(o.users) == 0
-	for _, u := range o.users {
-		theirs = theirs || concerns(r, u)
-	}
-	if !theirs || len(o.find) == 0 {
-		return theirs
-	}
-	text := typed.NameKey(strings.Join(append(links(r), said(r)), " "))
-	for _, word := range o.find {
-		if !strings.Contains(text, typed.NameKey(word)) {
-			return false
-		}
-	}
-	return true
-}
-
-// said is what a record says in words.
-func said(r *compliance.Record) string {
-	switch {
-	case r.File != nil:
-		return r.File.Filename
-	case r.Edit != nil && r.Edit.Text != nil:
-		return *r.Edit.Text
-	}
-	return r.Message
-}
-
-func links(r *compliance.Record) (out []string) {
-	for _, l := range r.Links {
-		out = append(out, l.URL)
-	}
-	return out
-}
-
-// kinds are the words of a table for the types of records.
-var kinds = map[compliance.MsgType]string{
-	compliance.TypeText: "text", compliance.TypeFile: "file", compliance.TypeLocation: "position", compliance.TypeEdit: "live position",
-	compliance.TypeRecall: "recall", compliance.TypeCall: "call", compliance.TypeAttributes: "star", compliance.TypePrivate: "pin",
-}
-
-var tableHead = []string{"record", "time (UTC)", "type", "sender", "receiver", "text", "file", "latitude", "longitude", "about", "message id", "conversation"}
-
-func tableRow(r *compliance.Record) []string {
-	n, kind, copied, lat, lon, about := "", kinds[r.MsgType], "", "", "", ""
-	if r.Outrider != nil {
-		n, about = strconv.FormatUint(r.Outrider.N, 10), cmp.Or(r.Outrider.Share, r.Outrider.ReplyTo, r.Outrider.About)
-	}
-	if kind == "" {
-		kind = strconv.Itoa(int(r.MsgType))
-	}
-	place := func(a, b compliance.Degrees) {
-		lat, lon = strconv.FormatFloat(float64(a), 'f', -1, 64), strconv.FormatFloat(float64(b), 'f', -1, 64)
-	}
-	switch {
-	case r.File != nil:
-		copied = r.File.LocalFilename
-	case r.Location != nil:
-		place(r.Location.Latitude, r.Location.Longitude)
-	case r.Edit != nil && r.Edit.Latitude != nil && r.Edit.Longitude != nil:
-		place(*r.Edit.Latitude, *r.Edit.Longitude)
-	case r.Edit != nil && r.Edit.OriginalMessageID != "":
-		kind, about = strings.Replace(r.Edit.Type, "text", "edit", 1), r.Edit.OriginalMessageID
-	case r.Control != nil:
-		kind, about = controlRow(kind, r.Control)
-	case r.Call != nil && r.Call.Duration != nil:
-		about = r.Call.StartMsgID
-	}
-	row := []string{n, r.TimeISO, kind, r.Sender, r.Receiver, said(r), copied, lat, lon, about, r.MessageID, r.VGroupID}
-	for i, cell := range row {
-		if i != 7 && i != 8 {
-			row[i] = inert(cell)
-		}
-	}
-	return row
-}
-
-// controlRow is the word for a control record, and the message that it is about.
-func controlRow(kind string, c *compliance.Control) (word, about string) {
-	switch {
-	case c.IsRecall != nil && !*c.IsRecall:
-		kind = "delete"
-	case c.Pinned != nil && !*c.Pinned:
-		kind = "unpin"
-	case len(c.Attributes) > 0 && !c.Attributes[0].IsStarred:
-		return "unstar", c.Attributes[0].MsgID
-	case len(c.Attributes) > 0:
-		return kind, c.Attributes[0].MsgID
-	}
-	return kind, c.MsgID
-}
-
-// inert keeps a spreadsheet from taking what somebody wrote for a formula.
-func inert(cell string) string {
-	if cell != "" && strings.ContainsRune("=+-@\t\r", rune(cell[0])) {
-		return "'" + cell
-	}
-	return cell
+		x.count++
+		maps.Copy(x.names, r.Participants())
+		return w.Add(line, r)
+	})
+	return errors.Join(err, w.Close())
 }
 
 func existsFailure(path string) error {

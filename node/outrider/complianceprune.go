@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/offline/compliance"
+	"outrider/offline/compliance/inquiry"
 	"outrider/offline/typed"
 )
 
@@ -21,6 +23,8 @@ type compliancePrune struct {
 	hold     []string
 	holdFile string
 	try      bool
+	despite  bool // faults of the logbook
+	byClock  bool // before follows from this machine's clock
 }
 
 func (a *app) compliancePruneCmd() *cobra.Command {
@@ -33,10 +37,13 @@ func (a *app) compliancePruneCmd() *cobra.Command {
 copies of their files. The reader's key signs which records went, so that "verify"
 tells them from records that somebody took away. There is no way back.
 
-Hold back what must stay with --hold: a person's name or id keeps all that they
-have sent or received, a conversation's id (vgroupid in its records) keeps that.
---hold-file reads such lines from a file. A name that nobody bears is an error, and
-nothing is removed.
+What "outrider compliance hold" holds stays. --hold holds more, for this once: a
+person's name or id keeps all that they wrote or could see, a room's title or a
+conversation's id keeps that. --hold-file reads such lines from a file. A name that
+nobody bears is an error, and nothing is removed.
+
+The logbook's reads go alike. Its people, policies and acts stay, and so do the
+changes of a room that goes on or has records left: they tell who could see what.
 
 Records in which something is wrong stay, with the one behind them, and so does
 the newest of all. It needs the reader logged in on this node, and that no
@@ -62,13 +69,14 @@ the newest of all. It needs the reader logged in on this node, and that no
 	f.StringArrayVar(&o.hold, "hold", nil, "a person or conversation whose records stay; may be repeated")
 	f.StringVar(&o.holdFile, "hold-file", "", "a file with such persons and conversations, one in a line")
 	f.BoolVar(&o.try, "dry-run", false, "only say what would go")
+	f.BoolVar(&o.despite, "despite-logbook", false, "prune although the logbook is not sound, and holds may be missing from it")
 	archiveFlags(c, &o.Options)
 	return c
 }
 
 func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
-	holds, err := o.holds()
-	if err != nil {
+	var err error
+	if o.hold, err = o.holds(); err != nil {
 		return err
 	}
 	j, err := compliance.Open(o.Options)
@@ -83,20 +91,17 @@ func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
 	if err := a.ownArchive(ctx, c, j); err != nil {
 		return err
 	}
-	if err := a.allKnown(ctx, c, o.Options, holds); err != nil {
+	if err := allKnown(ctx, c, o.Options, o.hold, "nothing was removed"); err != nil {
 		return err
 	}
-	p := compliance.Pruning{Before: o.before, Names: holds, Try: o.try, Held: func(r *compliance.Record) bool {
-		for _, h := range holds {
-			if concerns(r, h) {
-				return true
-			}
-		}
-		return false
-	}}
-	done, err := j.Prune(p, func(s compliance.Statement) ([]byte, error) { return c.sign(ctx, s) })
+	reads, err := compliance.OpenBook(o.Options, compliance.Reads)
 	if err != nil {
-		return pruneError(err)
+		return archiveError(err)
+	}
+	defer func() { _ = reads.Close() }() // everything in it is on disk
+	done, err := o.prune(ctx, c, j, reads)
+	if err != nil {
+		return archiveError(err)
 	}
 	if a.json {
 		return a.emit(map[string]any{"dry_run": o.try, "before": o.before.Format(time.DateOnly), "pruned": done})
@@ -109,6 +114,9 @@ func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
 	if done.Held > 0 {
 		a.printf("%d older ones are held back\n", done.Held)
 	}
+	if done.Needed > 0 {
+		a.printf("%d older ones stay because they tell who is in a room\n", done.Needed)
+	}
 	if done.Unsound > 0 {
 		a.printf("%d older ones stay because something is wrong with them or the one before\n", done.Unsound)
 		a.next("outrider compliance verify %s", o.Dir)
@@ -116,13 +124,76 @@ func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
 	return a.werr
 }
 
-// pruneError keeps the cure that a call to the node has named.
-func pruneError(err error) error {
-	var f *failure
-	if errors.As(err, &f) {
-		return f
+// prune removes messages and reads. The book of acts stays open meanwhile, so that nobody
+// is told of a hold that came too late.
+func (o compliancePrune) prune(ctx context.Context, c *client, messages, reads *compliance.Journal) (done compliance.Pruned, err error) {
+	acts, err := openActs(ctx, c, o.Options)
+	if err != nil {
+		return done, err
 	}
-	return archiveError(err)
+	defer acts.close()
+	day := o.before.Format(time.DateOnly)
+	asked := act{kind: compliance.ActPrune, words: "asked to remove what is older than " + day}
+	if o.try {
+		asked = act{kind: compliance.ActLook, words: "asked what is older than " + day}
+	}
+	if o.despite {
+		asked.words += ", whatever is wrong with the logbook"
+	}
+	proof, err := acts.signed(ctx, asked)
+	if err != nil {
+		return done, err
+	}
+	if o.byClock && (proof.Clock == "unsynced" || time.Since(proof.At).Abs() > time.Hour) {
+		return done, errors.New("nothing confirms this machine's clock")
+	}
+	p, err := o.plan(proof.By)
+	if err != nil {
+		return done, err
+	}
+	sign := func(s compliance.Statement) ([]byte, error) { return c.sign(ctx, s) }
+	if done, err = messages.Prune(p, sign); err != nil || o.try {
+		return done, err
+	}
+	ofReads, err := reads.Prune(p, sign)
+	if err != nil {
+		return done, err
+	}
+	_, err = acts.signed(ctx, act{kind: compliance.ActPrune, words: fmt.Sprintf("removed %d records, %d files and %d reads older than %s; %d records are held",
+		done.Removed, done.Attachments, ofReads.Removed, day, done.Held)})
+	return done, err
+}
+
+// plan works out what stays, from what is sound.
+func (o compliancePrune) plan(reader compliance.Signer) (p compliance.Pruning, err error) {
+	rep, err := compliance.Verify(o.Options, nil, nil)
+	if err != nil {
+		return p, err
+	}
+	books := rep
+	books.Findings = nil
+	if err := books.VerifyLogbook(o.Options, compliance.Acts, compliance.Network); err != nil {
+		return p, err
+	}
+	if !books.Sound() && !o.despite {
+		return p, &failure{exit: exitFault, code: "not_sound", message: "the logbook is not what was written, so holds may be missing from it; nothing was removed",
+			hint: "put the folder logbook back from a copy, or name every hold with --hold and add --despite-logbook", next: "outrider compliance verify " + o.Dir}
+	}
+	holds, err := inquiry.Holds(o.Options, reader)
+	if err != nil {
+		return p, err
+	}
+	for _, h := range holds {
+		o.hold = append(o.hold, h.Of)
+	}
+	sound := func(each func([]byte, *compliance.Record) error) error { return rep.Each(o.Options, each) }
+	cast, err := inquiry.ReadCast(o.Options, sound)
+	if err != nil {
+		return p, err
+	}
+	p, err = cast.Retention(sound, o.before, o.hold)
+	p.Try = o.try
+	return p, err
 }
 
 // ownArchive checks that the node's user is the reader of this archive: another
@@ -177,51 +248,35 @@ func (o compliancePrune) holds() (out []string, err error) {
 	return out[:n], nil
 }
 
-// concerns tells whether a record is of a person, by name or id, or of a
-// conversation.
-func concerns(r *compliance.Record, who string) bool {
-	x := r.Outrider
-	return r.VGroupID != "" && strings.EqualFold(r.VGroupID, who) || x != nil && (x.From != "" && strings.EqualFold(x.From, who) || x.To != "" && strings.EqualFold(x.To, who)) ||
-		r.Sender != "" && typed.SameName(r.Sender, who) || r.Receiver != "" && typed.SameName(r.Receiver, who)
-}
-
 // allKnown refuses a name that is neither in the archive nor known to the node: it
 // is mistyped, and what was to be held back would go.
-func (a *app) allKnown(ctx context.Context, c *client, o compliance.Options, holds []string) error {
-	missing := map[string]bool{}
-	for _, h := range holds {
-		missing[h] = true
-	}
-	if len(missing) == 0 {
+func allKnown(ctx context.Context, c *client, o compliance.Options, names []string, outcome string) error {
+	if len(names) == 0 {
 		return nil
 	}
 	people, err := c.people(ctx)
 	if err != nil {
 		return err
 	}
-	for h := range missing {
-		for _, p := range people {
-			if strings.EqualFold(p.ID, h) || p.Name != "" && typed.SameName(p.Name, h) {
-				delete(missing, h)
-			}
-		}
-	}
-	if len(missing) > 0 {
-		_, err = compliance.Verify(o, nil, func(_ []byte, r *compliance.Record) error {
-			for h := range missing {
-				if concerns(r, h) {
-					delete(missing, h)
-				}
-			}
-			return nil
-		})
-	}
+	cast, err := inquiry.QuickCast(o)
 	if err != nil {
 		return archiveError(err)
 	}
-	for _, h := range holds {
-		if missing[h] {
-			return &failure{exit: exitMissing, code: "not_found", message: "nobody and no conversation in the archive is called " + shorten(h) + "; nothing was removed", next: "outrider user list"}
+	for _, name := range names {
+		known := cast.Knows(name)
+		for _, p := range people {
+			known = known || strings.EqualFold(p.ID, name) || p.Name != "" && typed.SameName(p.Name, name)
+		}
+		for _, q := range []inquiry.Query{{People: []string{name}}, {Conversations: []string{name}}} {
+			if !known && err == nil {
+				_, err = cast.Search(o, q, 1, func([]byte, *compliance.Record) error { known = true; return nil })
+			}
+		}
+		if err != nil {
+			return archiveError(err)
+		}
+		if !known {
+			return &failure{exit: exitMissing, code: "not_found", message: "nobody and no conversation in the archive is called " + shorten(name) + "; " + outcome, next: "outrider user list"}
 		}
 	}
 	return nil

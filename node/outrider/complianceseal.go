@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"outrider/node/api/wire"
@@ -22,15 +23,16 @@ func (r *archiver) seal(ctx context.Context, last bool) {
 	if signed.IsZero() {
 		signed = r.j.Signed()
 	}
-	due := !now.Truncate(time.Hour).Equal(signed.Truncate(time.Hour)) || r.j.Full() || last && r.j.Waiting() > 0
-	if !due || r.j.Head().N == 0 || !last && now.Before(r.again) {
+	due := !now.Truncate(time.Hour).Equal(signed.Truncate(time.Hour)) || last && (r.j.Waiting() > 0 || r.log != nil) ||
+		slices.ContainsFunc(r.journals(), (*compliance.Journal).Full)
+	if !due || !last && now.Before(r.again) {
 		return
 	}
 	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer end()
-	line, err := r.c.sign(ctx, r.j.Unsigned())
-	if err == nil {
-		err = r.j.Seal(line)
+	err := r.signAll(ctx)
+	if err == nil && r.j.Head().N == 0 { // the first message is signed at once
+		return
 	}
 	if err == nil {
 		r.signed, r.unsigned = now, time.Time{}
@@ -51,9 +53,41 @@ func (r *archiver) seal(ctx context.Context, last bool) {
 	}
 }
 
+// journals are those that the archiver writes, the messages last.
+func (r *archiver) journals() []*compliance.Journal {
+	if r.log == nil {
+		return []*compliance.Journal{r.j}
+	}
+	return []*compliance.Journal{r.log.network, r.log.reads, r.j}
+}
+
+func (r *archiver) signAll(ctx context.Context) error {
+	for _, j := range r.journals() {
+		s := j.Unsigned()
+		if s.N == 0 || j != r.j && j.Waiting() == 0 {
+			continue
+		}
+		if j == r.j && r.log != nil {
+			s.Logbook = r.o.Ends()
+		}
+		line, err := r.c.sign(ctx, s)
+		if err == nil {
+			err = j.Seal(line)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // sign asks the node for the reader's signature.
 func (c *client) sign(ctx context.Context, s compliance.Statement) ([]byte, error) {
 	var out wire.Signature
+	if s.Book != "" {
+		_, err := c.call(ctx, http.MethodPost, logbookPath, wire.LogbookDone{Sign: &s}, &out)
+		return []byte(out.Signature), err
+	}
 	_, err := c.call(ctx, http.MethodPost, "/v1/archive/done",
 		wire.ArchiveDone{IDs: []string{}, Head: wire.ArchiveEnd{N: s.N, Hash: s.Hash}, Sign: &s}, &out)
 	var f *failure

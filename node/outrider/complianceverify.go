@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -105,10 +106,32 @@ func (a *app) knownHead(ctx context.Context) *compliance.Head {
 	return &h
 }
 
-func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error {
+// verifyAll checks the messages and the logbook.
+func (a *app) verifyAll(ctx context.Context, o compliance.Options) (compliance.Report, error) {
 	rep, err := compliance.Verify(o, a.knownHead(ctx), nil)
+	if err == nil {
+		err = rep.VerifyLogbook(o, compliance.Books...)
+	}
 	if err != nil {
-		return archiveError(err)
+		return rep, archiveError(err)
+	}
+	return rep, nil
+}
+
+func verdict(rep compliance.Report) string {
+	if rep.Sound() {
+		return "sound"
+	}
+	return "not what was written"
+}
+
+func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error {
+	rep, err := a.verifyAll(ctx, o)
+	if err != nil {
+		return err
+	}
+	if err := a.witness(ctx, o, act{kind: compliance.ActVerify, words: fmt.Sprintf("verified %d records: %s", rep.Records, verdict(rep))}); err != nil {
+		_, _ = fmt.Fprintf(a.err, "outrider: this check is not in the logbook: %s\n", clean(err.Error()))
 	}
 	if a.json {
 		if rep.Findings == nil {
@@ -122,6 +145,9 @@ func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error 
 	} else {
 		a.showFaults(a.printf, rep)
 		a.printf("%d records in %d files, %d attachments\n", rep.Records, rep.Files, rep.Attachments)
+		if rep.Events > 0 {
+			a.printf("%d more in the logbook\n", rep.Events)
+		}
 		if rep.Removed > 0 {
 			a.printf("%d more were removed by retention, which the reader has signed\n", rep.Removed)
 		}

@@ -38,6 +38,27 @@ func (v *verifier) attachment(r *Record) error {
 	return err
 }
 
+// OpenCopy opens the file that a record names. The error is fs.ErrNotExist if that is
+// nowhere, or is not the file that was archived: a record may claim any path.
+func (o Options) OpenCopy(r *Record) (*os.File, error) {
+	o.defaults()
+	if r.File == nil || r.File.LocalFilename == "" {
+		return nil, fs.ErrNotExist
+	}
+	path, err := o.copyOf(r.File.LocalFilename)
+	if err != nil {
+		return nil, err
+	}
+	sum, err := hashFile(path)
+	if errors.Is(err, fs.ErrInvalid) || absent(err) || err == nil && hex.EncodeToString(sum) != r.X().SHA256 {
+		err = fs.ErrNotExist
+	}
+	if err != nil {
+		return nil, err
+	}
+	return os.Open(path)
+}
+
 // copyOf finds the copy that a record names, wherever the archive lies now: by
 // its name in the folder for attachments. The place it was written to counts
 // only for an archive whose copies lie in a folder of their own, and nobody

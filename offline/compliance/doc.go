@@ -6,10 +6,11 @@
 //	receivedMessages_20260102T100301.log    full files, by the UTC second they were closed
 //	receivedMessages.seals                  the reader's signatures
 //	attachments/attachment_20260102100712044_route.kmz
+//	logbook/                                what the format has no record for: see Book
+//	index/                                  for searches; may be deleted
 //
 // The records are those of the compliance service that archives already read, with
-// the keys in alphabetical order and missing where they do not apply. All message types are read; node writes
-// those that Outrider's users have: text, file, position, recall and call. What
+// the keys in alphabetical order and missing where they do not apply. What
 // Outrider adds stands below the one key x_outrider.
 //
 // msg_ts is the author's word where that is within an hour of when the message

@@ -32,6 +32,8 @@ type Options struct {
 	LegacyQUID  bool   // write quid in place of guid in saved items
 	Now         func() time.Time
 	Trust       func(Signer) bool // Verify: whose signatures count; nil: anybody's
+
+	book Book // empty: the messages
 }
 
 func (o *Options) defaults() {
@@ -58,15 +60,29 @@ type Journal struct {
 	file  *os.File
 	size  int64
 	head  Head
-	known map[string]bool // message ids of the newest records: see recallBytes
-	heal  int64           // bytes that Open took away
-	bad   error           // what makes further writing unsafe
+	known recent // message ids of the newest records
+	heal  int64  // bytes that Open took away
+	bad   error  // what makes further writing unsafe
 
 	marks  []Mark    // of the newest records, those that the reader has not signed
 	marked uint64    // number of the last that marks had
 	sealed uint64    // number of the last record that was signed
 	signed time.Time // when
 }
+
+// recent remembers the newest ids, from recentIDs to twice as many: an archiver runs for years.
+type recent struct{ now, before map[string]bool }
+
+const recentIDs = 1 << 16
+
+func (s *recent) add(id string) {
+	if s.now == nil || len(s.now) == recentIDs {
+		s.before, s.now = s.now, map[string]bool{}
+	}
+	s.now[id] = true
+}
+
+func (s *recent) has(id string) bool { return s.now[id] || s.before[id] }
 
 // Open opens an archive to write on. What a power cut tore is taken away.
 func Open(o Options) (*Journal, error) {
@@ -79,7 +95,7 @@ func Open(o Options) (*Journal, error) {
 
 func open(o Options) (*Journal, error) {
 	o.defaults()
-	if o.MaxBytes < MinMaxBytes || !validPrefix(o.Prefix) {
+	if o.MaxBytes < MinMaxBytes || !validPrefix(strings.TrimSuffix(o.Prefix, "."+string(o.book))) {
 		return nil, fmt.Errorf("a journal file has at least %d bytes, and its prefix is a plain name", MinMaxBytes)
 	}
 	if err := o.folders(); err != nil {
@@ -89,7 +105,7 @@ func open(o Options) (*Journal, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &Journal{o: o, file: f, head: Head{Hash: Genesis}, known: map[string]bool{}}
+	j := &Journal{o: o, file: f, head: Head{Hash: Genesis}}
 	if err := j.begin(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -184,7 +200,11 @@ func (j *Journal) begin() error {
 // outlive its time.
 func (o *Options) sweep() error {
 	var all []error
-	for _, half := range [][2]string{{o.Dir, pruneTemp}, {o.Attachments, attachTemp}} {
+	pruned := pruneTemp
+	if o.book != "" { // books share their folder, and another may be pruned now
+		pruned += o.Prefix
+	}
+	for _, half := range [][2]string{{o.Dir, pruned}, {o.Attachments, attachTemp}} {
 		list, err := os.ReadDir(half[0]) // no pattern: the folder's own name may look like one
 		all = append(all, err)
 		for _, d := range list {
@@ -244,6 +264,9 @@ func (j *Journal) recall() error {
 		return err
 	}
 	left := int64(recallBytes)
+	if j.o.book == Acts { // every command opens it, and no act is given twice
+		left = 16 * MaxAct
+	}
 	if j.size < left && len(rotated) > 0 {
 		f, err := os.Open(rotated[len(rotated)-1])
 		if err != nil {
@@ -273,7 +296,7 @@ func (j *Journal) recallFrom(f io.ReaderAt, size, n int64) error {
 		if err != nil || r.Outrider == nil || r.Outrider.N == 0 {
 			return fmt.Errorf("%w: one of its newest lines is no record of this archive; `outrider compliance verify` says which", ErrDamaged)
 		}
-		j.known[r.MessageID] = true
+		j.known.add(r.MessageID)
 		j.head = Head{N: r.Outrider.N, Hash: sha256.Sum256(s.Bytes())}
 		if j.head.N > j.sealed {
 			j.mark(j.head.N, markOf(s.Bytes(), r))
@@ -289,7 +312,7 @@ func (j *Journal) Head() Head { return j.head }
 func (j *Journal) Healed() int64 { return j.heal }
 
 // Has tells whether one of the newest records has that message id.
-func (j *Journal) Has(messageID string) bool { return j.known[messageID] }
+func (j *Journal) Has(messageID string) bool { return j.known.has(messageID) }
 
 // Append writes records, and returns when they are on disk. Those whose
 // message id the archive has are passed over. After an error none of them
@@ -299,7 +322,7 @@ func (j *Journal) Append(records ...*Record) error {
 		return fmt.Errorf("compliance: append: %w", j.bad)
 	}
 	for _, r := range records {
-		if r.MessageID != "" && j.known[r.MessageID] {
+		if r.MessageID != "" && j.known.has(r.MessageID) {
 			continue
 		}
 		if err := j.appendOne(r); err != nil {
@@ -347,7 +370,7 @@ func (j *Journal) appendOne(r *Record) error {
 	j.head = Head{N: x.N, Hash: sha256.Sum256(line)}
 	j.mark(x.N, markOf(line, &out))
 	if r.MessageID != "" {
-		j.known[r.MessageID] = true
+		j.known.add(r.MessageID)
 	}
 	return nil
 }

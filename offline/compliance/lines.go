@@ -35,9 +35,15 @@ const (
 )
 
 // eachLine reads the journal in the order in which it was written, and returns
-// how many files it has. Folders that are not there are an error: one for
-// attachments that is not mounted is no attachment taken away.
+// how many files it has.
 func (o *Options) eachLine(do func(journalLine) error) (files int, err error) {
+	begins := map[[32]byte]bool{}
+	return o.eachFile(func(f *os.File, name string) error { return eachLineOf(f, name, begins, do) })
+}
+
+// eachFile opens the journal's files one after the other. Folders that are not there are
+// an error: one for attachments that is not mounted is no attachment taken away.
+func (o *Options) eachFile(do func(f *os.File, name string) error) (files int, err error) {
 	for _, dir := range []string{o.Dir, o.Attachments} {
 		if st, err := os.Stat(dir); dir != "" && (errors.Is(err, fs.ErrNotExist) || err == nil && !st.IsDir()) {
 			return 0, fmt.Errorf("%s: %w", dir, ErrNoFolder)
@@ -59,7 +65,6 @@ func (o *Options) eachLine(do func(journalLine) error) (files int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	begins := map[[32]byte]bool{}
 	for _, path := range full {
 		f, err := os.Open(path)
 		if err != nil {
@@ -67,7 +72,7 @@ func (o *Options) eachLine(do func(journalLine) error) (files int, err error) {
 		}
 		if !sameFile(f, current) {
 			files++
-			err = eachLineOf(f, filepath.Base(path), begins, do)
+			err = do(f, filepath.Base(path))
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			return files, err
@@ -76,7 +81,7 @@ func (o *Options) eachLine(do func(journalLine) error) (files int, err error) {
 	if current == nil {
 		return files, nil
 	}
-	return files + 1, eachLineOf(current, filepath.Base(o.current()), begins, do)
+	return files + 1, do(current, filepath.Base(o.current()))
 }
 
 func sameFile(a, b *os.File) bool {

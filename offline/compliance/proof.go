@@ -46,6 +46,7 @@ func (v *verifier) readSeals() error {
 	switch {
 	case err != nil:
 		return err
+	case v.o.book != "": // the signatures of the messages vouch for it
 	case others > 0:
 		v.find(FindSignature, place{file: name}, 0, "%d signatures are by another key than the one that was named", others)
 	case v.o.Trust != nil && len(v.seals) == 0:
@@ -55,6 +56,9 @@ func (v *verifier) readSeals() error {
 	for _, s := range v.seals {
 		if len(s.Marks) > 0 {
 			v.marks = append(v.marks, s)
+		}
+		for b, end := range s.Logbook {
+			v.rep.ends = append(v.rep.ends, bookEnd{b, end})
 		}
 		v.gone = append(v.gone, s.Removed...)
 		for _, r := range s.Removed {

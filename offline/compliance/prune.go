@@ -18,6 +18,7 @@ import (
 type Pruning struct {
 	Before time.Time            // what was said earlier goes
 	Held   func(r *Record) bool // but what is held back; nil: nothing is
+	Needed func(r *Record) bool // and what tells who could see those that stay; nil: nothing does
 	Names  []string             // of what is held back, for the signed record
 	Try    bool                 // only tell what would go
 }
@@ -25,8 +26,9 @@ type Pruning struct {
 // Pruned is what a Pruning did.
 type Pruned struct {
 	Removed     uint64 `json:"removed"`
-	Held        uint64 `json:"held"`    // old enough, and held back
-	Unsound     uint64 `json:"unsound"` // old enough, and kept because something is wrong with it
+	Held        uint64 `json:"held"`             // old enough, and held back
+	Unsound     uint64 `json:"unsound"`          // old enough, and kept because something is wrong with it
+	Needed      uint64 `json:"needed,omitempty"` // old enough, and needed by records that stay
 	Attachments int    `json:"attachments"`
 	Left        uint64 `json:"left"` // records that remain
 }
@@ -54,6 +56,13 @@ func (j *Journal) prune(p Pruning, sign func(Statement) ([]byte, error)) (Pruned
 	plan := planner{j: j, p: p, rep: rep, last: j.head.N, files: map[string]*fileplan{}, kept: map[string]bool{}}
 	if _, err := j.o.eachLine(plan.take); err != nil {
 		return Pruned{}, err
+	}
+	if plan.out.Removed > 0 && !p.Try { // the index has the words too
+		unlock, err := j.o.dropIndex()
+		if err != nil {
+			return Pruned{}, err
+		}
+		defer unlock()
 	}
 	for _, name := range plan.order {
 		f := plan.files[name]
@@ -142,6 +151,9 @@ func (p *planner) goes(l journalLine, r *Record) bool {
 		return false
 	case p.p.Held != nil && p.p.Held(r):
 		p.out.Held++
+		return false
+	case p.p.Needed != nil && p.p.Needed(r):
+		p.out.Needed++
 		return false
 	case wrong || behind:
 		p.out.Unsound++

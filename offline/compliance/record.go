@@ -2,11 +2,14 @@ package compliance
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
 	"strconv"
 	"time"
+
+	"outrider/offline/typed"
 )
 
 // MsgType is the kind of a record. The numbers are those of the published format.
@@ -29,6 +32,8 @@ const (
 	TypeCall         MsgType = 7000
 	TypeLocation     MsgType = 8000
 	TypeEdit         MsgType = 9000
+
+	TypeEvent MsgType = 90000 // ours, and only in the logbook
 )
 
 // Flags of Control.ChangeMask: which fields a record sets. 64 is missing from the
@@ -90,6 +95,9 @@ type KeyVerify struct {
 	MsgType     int    `json:"msgtype"`
 	VerifiedKey string `json:"verifiedkey,omitempty"`
 }
+
+// KeyAccepted is the one step that Outrider has: people compare digits by voice.
+const KeyAccepted = 3
 
 // A Control changes a room or a message. Times are seconds.
 type Control struct {
@@ -195,6 +203,8 @@ type Extensions struct {
 	AskAck   bool     `json:"ask_ack,omitempty"`  // text: it asks for acknowledgement
 	About    string   `json:"about,omitempty"`    // text: the message that it repeats
 	Original string   `json:"original,omitempty"` // "missing": the id of the message that it is about names no record
+	Audience string   `json:"audience,omitempty"` // in a room: the subject of the event that lists whom it was sealed for
+	Event    *Event   `json:"event,omitempty"`    // of TypeEvent
 	N        uint64   `json:"n,omitempty"`        // number of the record in the archive, from 1
 	Prev     string   `json:"prev,omitempty"`     // SHA-256 of the line before; of Genesis in the first
 }
@@ -232,5 +242,61 @@ func (r *Record) SetTime(t time.Time) {
 
 // When reads msg_ts, whose fraction may have one to nine digits.
 func (r *Record) When() (time.Time, error) { return parseTS(r.MsgTS) }
+
+// Said is what a record says in its author's words.
+func (r *Record) Said() string {
+	switch {
+	case r.File != nil:
+		return r.File.Filename
+	case r.Edit != nil && r.Edit.Text != nil:
+		return *r.Edit.Text
+	case r.Control != nil && r.Control.Title != nil:
+		return *r.Control.Title
+	}
+	return r.Message
+}
+
+// Words is what a search looks through, in the form of typed.NameKey.
+func (r *Record) Words() string {
+	text := r.Said()
+	for _, l := range r.Links {
+		text += " " + l.URL
+	}
+	if r.Control != nil && r.Control.Description != nil {
+		text += " " + *r.Control.Description
+	}
+	return typed.NameKey(text)
+}
+
+// About is the message_id of the message that a record changes, answers or tells of.
+func (r *Record) About() string {
+	x := r.X()
+	switch {
+	case x.Event != nil && x.Event.Kind == EventRead:
+		return x.Event.Subject
+	case r.Edit != nil && r.Edit.OriginalMessageID != "":
+		return r.Edit.OriginalMessageID
+	case r.Control != nil && len(r.Control.Attributes) > 0:
+		return r.Control.Attributes[0].MsgID
+	case r.Control != nil:
+		return r.Control.MsgID
+	case r.Call != nil:
+		return r.Call.StartMsgID
+	}
+	return cmp.Or(x.Share, x.ReplyTo, x.About)
+}
+
+// ChangesRoom tells whether a record is one of those from which a room's members follow.
+func (r *Record) ChangesRoom() bool {
+	return TypeCreateRoom <= r.MsgType && r.MsgType <= TypeDeleteRoom
+}
+
+// X is what Outrider has added, never nil.
+func (r *Record) X() *Extensions {
+	if r.Outrider == nil {
+		return new(Extensions)
+	}
+	return r.Outrider
+}
 
 func ptr[T any](v T) *T { return &v }

@@ -56,6 +56,9 @@ type Statement struct {
 	Removed []Range  `json:"removed,omitempty"` // by retention
 	Before  string   `json:"before,omitempty"`  // the day before which records were removed
 	Held    []string `json:"held,omitempty"`    // whose were held back
+
+	Book    Book         `json:"book,omitempty"`    // what it is about; empty: the messages
+	Logbook map[Book]End `json:"logbook,omitempty"` // beside the messages: where the books ended
 }
 
 // A Range is records that follow each other.
@@ -186,7 +189,7 @@ func (o *Options) eachSeal(do func(line int, s seal, bad error)) (err error) {
 			return err
 		}
 		s, bad := parseSeal(line)
-		if !whole {
+		if !whole || s.Book != o.book {
 			bad = ErrMalformed
 		}
 		do(n, s, bad)
@@ -196,7 +199,7 @@ func (o *Options) eachSeal(do func(line int, s seal, bad error)) (err error) {
 // Unsigned is what has been written since the reader signed last, to be signed:
 // where the archive ends, and the newest records by their marks.
 func (j *Journal) Unsigned() Statement {
-	s := Statement{N: j.head.N, Hash: hex.EncodeToString(j.head.Hash[:])}
+	s := Statement{Book: j.o.book, N: j.head.N, Hash: hex.EncodeToString(j.head.Hash[:])}
 	if len(j.marks) > 0 {
 		s.From = j.head.N - uint64(len(j.marks)) + 1
 		for _, m := range j.marks {
@@ -233,7 +236,7 @@ func (j *Journal) Seal(line []byte) error {
 	if err != nil {
 		return err
 	}
-	if s.N != j.head.N || s.Hash != hex.EncodeToString(j.head.Hash[:]) {
+	if s.Book != j.o.book || s.N != j.head.N || s.Hash != hex.EncodeToString(j.head.Hash[:]) {
 		return fmt.Errorf("compliance: keep a signature: it is about another end: %w", ErrMalformed)
 	}
 	if err := j.o.appendSeal(line); err != nil {

@@ -54,8 +54,10 @@ type Report struct {
 	EndKnown    bool      `json:"end_known"`       // it ends where the node says
 	Proof       *Proof    `json:"proof,omitempty"` // the newest signature that fits; nil if none does
 	Head        Head      `json:"-"`
+	Events      uint64    `json:"logbook_records,omitempty"` // counted by VerifyLogbook
 
 	spoilt map[place]string // what was found
+	ends   []bookEnd        // of the logbook, as they were signed
 }
 
 // Sound tells whether nothing is wrong.

@@ -11,7 +11,7 @@ import (
 // A MarkKind is what a user can note of a conversation or a message.
 type MarkKind uint8
 
-// The kinds of marks. The last two are of a message.
+// The kinds of marks. MarkStar and MarkDelete are of a message.
 const (
 	MarkMute MarkKind = iota + 1
 	MarkPin
@@ -19,6 +19,8 @@ const (
 	MarkDecline
 	MarkStar
 	MarkDelete
+	_            // the vectors have it as a kind of a later version
+	MarkCompared // the person's key, by another way
 )
 
 // MaxKept is how many rooms a block names.
@@ -36,6 +38,8 @@ type Mark struct {
 	Value uint32
 	// Kept are the rooms that the blocked person had brought before.
 	Kept [][16]byte
+	// Key is that of MarkCompared.
+	Key identity.PublicKey `json:",omitzero"`
 }
 
 type wireMark struct {
@@ -46,12 +50,13 @@ type wireMark struct {
 	Turn   uint32   `cbor:"5,keyasint,omitempty"`
 	Value  uint32   `cbor:"6,keyasint,omitempty"`
 	Kept   []byte   `cbor:"7,keyasint,omitempty"`
+	Key    []byte   `cbor:"8,keyasint,omitempty"`
 }
 
 func (m Mark) fits() bool {
 	in, err := identity.ParseConversation(m.In.String())
-	return err == nil && in == m.In && m.Kind > 0 && (m.Of != nil) == (m.Kind >= MarkStar) && len(m.Kept) <= MaxKept &&
-		(m.Kind != MarkBlock || in.Kind == identity.Direct)
+	return err == nil && in == m.In && m.Kind > 0 && (m.Of != nil) == (m.Kind == MarkStar || m.Kind == MarkDelete) && len(m.Kept) <= MaxKept &&
+		(m.Kind != MarkBlock && m.Kind != MarkCompared || in.Kind == identity.Direct) && (m.Key != identity.PublicKey{}) == (m.Kind == MarkCompared)
 }
 
 // Encode makes the body.
@@ -63,6 +68,9 @@ func (m Mark) Encode() ([]byte, error) {
 	for _, id := range m.Kept {
 		w.Kept = append(w.Kept, id[:]...)
 	}
+	if m.Kind == MarkCompared {
+		w.Key = m.Key[:]
+	}
 	return identity.Marshal(w)
 }
 
@@ -73,13 +81,16 @@ func ParseMark(body []byte) (m Mark, err error) {
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.In) != size || len(w.Kept)%size != 0 {
 		return m, malformed("mark")
 	}
-	if w.Kind > MarkDelete {
+	if w.Kind > MarkDelete && w.Kind != MarkCompared {
 		return m, fmt.Errorf("envelope: mark of kind %d: %w", w.Kind, envelope.ErrUnsupported)
 	}
 	of, ok := parseName(w.Of)
 	m = Mark{Kind: w.Kind, In: identity.Conversation{Kind: identity.ConversationKind(w.InKind), ID: [size]byte(w.In)}, Of: of, Turn: w.Turn, Value: w.Value}
 	for id := range slices.Chunk(w.Kept, size) {
 		m.Kept = append(m.Kept, [size]byte(id))
+	}
+	if len(w.Key) == len(m.Key) {
+		m.Key = identity.PublicKey(w.Key)
 	}
 	if !ok || !m.fits() {
 		return Mark{}, malformed("mark")

@@ -48,6 +48,7 @@ type ArchiveEntry struct {
 	At      Time              `json:"at"` // of the last
 	Records []json.RawMessage `json:"records"`
 	File    *ArchiveFile      `json:"file,omitempty"`
+	Events  []json.RawMessage `json:"events,omitempty"` // for the logbook: what the records refer to, once in an answer
 }
 
 // An ArchiveFile is a file that goes with an entry.
@@ -80,4 +81,20 @@ type ArchiveDone struct {
 // A Signature answers POST /v1/archive/done with Sign.
 type Signature struct {
 	Signature string `json:"signature"`
+}
+
+// A Logbook answers GET /v1/archive/logbook.
+type Logbook struct {
+	Node    string            `json:"node"`
+	IDs     []string          `json:"ids"`               // of the entries that Reads are made of
+	Reads   []json.RawMessage `json:"reads"`             // records
+	Network []json.RawMessage `json:"network,omitempty"` // records of how people, policies and gaps stand now
+	Epochs  []string          `json:"epochs,omitempty"`  // those of which Network has every gap
+}
+
+// A LogbookDone is the body of POST /v1/archive/logbook: entries are in the logbook, on its
+// disk. With Sign the reader's key signs where a book ends.
+type LogbookDone struct {
+	IDs  []string              `json:"ids,omitempty"`
+	Sign *compliance.Statement `json:"sign,omitempty"`
 }

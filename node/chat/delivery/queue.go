@@ -76,13 +76,15 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return nil
 	case content.TypeRoom:
 		return qu.archiveRoom(ctx, o, m, r)
+	case content.TypeRead, content.TypeTally:
+		return qu.remarks.TakeReads(o.T, m, r)
 	case content.TypeMark:
 		if kept, err := qu.marks.Archive(r, m); !kept {
 			return err
 		}
 	case content.TypeText, content.TypeFile, content.TypeLocation, content.TypeCallRecord, content.TypeEdit, content.TypeReaction, content.TypeAck, content.TypeItem, content.TypeSaved:
 	default:
-		return nil // receipts and requests for keys say nothing
+		return nil // other receipts and requests for keys say nothing
 	}
 	if err := r.FillContent(m.Inner); err != nil {
 		return err

@@ -476,6 +476,7 @@ type ArchRecord struct {
 	Sum [16]byte `cbor:"11,keyasint,omitzero"`
 
 	Room *chat.RoomState `cbor:"12,keyasint,omitempty"` // as a change has left it
+	Read []Place         `cbor:"13,keyasint,omitempty"` // what From has read
 }
 
 // ExpiredNote is how long a note stays of a message that was not delivered, or

@@ -1,6 +1,7 @@
 package talk
 
 import (
+	"encoding/hex"
 	"time"
 
 	"outrider/mesh/envelope"
@@ -11,7 +12,7 @@ import (
 )
 
 // archivedMarks are the marks that the archive's format has records for.
-var archivedMarks = map[content.MarkKind]chat.Type{content.MarkPin: chat.TypePin, content.MarkStar: chat.TypeStar, content.MarkDelete: chat.TypeDelete}
+var archivedMarks = map[content.MarkKind]chat.Type{content.MarkPin: chat.TypePin, content.MarkStar: chat.TypeStar, content.MarkDelete: chat.TypeDelete, content.MarkCompared: chat.TypeCompared}
 
 // Archive makes a row of the archive's queue say what a mark says; false if the
 // archive has no record of it.
@@ -21,6 +22,9 @@ func (mk *Marks) Archive(r *history.Record, from *envelope.Opened) (bool, error)
 		return false, err
 	}
 	r.Type, r.TTL, r.Talk = archivedMarks[m.Kind], 0, history.Talk{About: m.Of, On: m.Value > 0}
+	if m.Kind == content.MarkCompared {
+		r.Text = hex.EncodeToString(m.Key[:])
+	}
 	r.Arch.To, r.Arch.Kind, r.Arch.Conv = m.In.ID, m.In.Kind, mk.epochs.SealedAs(m.In)
 	if m.In.Kind == identity.Direct {
 		r.Arch.Conv = envelope.DirectConversation(mk.Cfg.Network, from.User, m.In.ID)
@@ -53,7 +57,7 @@ func (rm *Remarks) Awaits(r *history.Record) bool {
 
 // Describe adds to an entry what it says about other messages.
 func (rm *Remarks) Describe(e *chat.ArchiveEntry, r *history.Record) {
-	e.Talk.Ask, e.Talk.On = r.Talk.Ask, r.Talk.On
+	e.Talk.Ask, e.Talk.On, e.Audience = r.Talk.Ask, r.Talk.On, rm.audience(r)
 	for _, u := range r.Talk.Mentions {
 		e.Talk.Mentions = append(e.Talk.Mentions, rm.people.Person(u))
 	}

@@ -89,7 +89,7 @@ func (mk *Marks) Set(ctx context.Context, m content.Mark) error {
 		return chat.ErrReceiveOnly
 	}
 	old := mk.get(m.Kind, m.In, m.Of)
-	if old.Value == m.Value {
+	if old.Value == m.Value && old.Key == m.Key {
 		return nil
 	}
 	if !mk.fits(m) {

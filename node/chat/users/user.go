@@ -361,6 +361,11 @@ func (s *Session) Trust(ctx context.Context, id identity.UserID, fingerprint str
 	if err := s.parts.Hist.CommitRows(context.WithoutCancel(ctx), t); err != nil {
 		return chat.Person{}, err
 	}
+	if verified && len(s.parts.Arch.State.Readers) > 0 && !s.parts.Arch.Archives() {
+		if err := s.parts.Marks.Set(context.WithoutCancel(ctx), content.Mark{Kind: content.MarkCompared, In: identity.With(id), Value: 1, Key: u.Key}); err != nil {
+			return chat.Person{}, err
+		}
+	}
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateContact})
 	return s.views.describe(u.ID, hosted), nil
 }

@@ -1,0 +1,181 @@
+package talk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+)
+
+// A reader of the archive opens receipts as it opens messages. What they say waits in a
+// queue of its own, since a program that archives messages need not know of it.
+
+// readsInRow is how many messages one row names, and about how many Reads returns.
+const readsInRow = 500
+
+// TakeReads puts what a receipt or a tally newly calls read into the queue, in rows like r.
+func (rm *Remarks) TakeReads(t *history.Tx, m *envelope.Opened, r *history.Record) error {
+	chains, err := readIn(m)
+	if err != nil {
+		return err
+	}
+	var places []history.Place
+	for _, c := range chains {
+		info, ok := rm.epochs.Ring.Info(c.Epoch)
+		// What users tell only their own devices goes in another conversation, and stays theirs.
+		if !ok || info.Conversation != m.Conversation || int(c.Slot) >= len(info.Members) || !epochs.IsMember(info, m.Device) ||
+			info.Members[c.Slot].User == m.User || len(places) >= epochs.MaxNews {
+			continue
+		}
+		var seen []envelope.Range
+		name := fmt.Sprintf("%s%v/logged/%d/%v", history.RecAcked, c.Epoch, c.Slot, m.Device)
+		cumulative := m.Inner.Type == content.TypeRead
+		if cumulative {
+			rm.recs.Read(name, &seen)
+		}
+		before := len(places)
+		for n := range epochs.News(c.Ranges, slices.Clone(seen)) {
+			places, seen = append(places, history.Place{Ref: chat.Ref{Epoch: c.Epoch, Device: info.Members[c.Slot].Device, Index: n}, Slot: c.Slot}), epochs.AddIndex(seen, n)
+		}
+		if cumulative && len(places) > before {
+			rm.recs.Set(t, name, seen[max(0, len(seen)-content.MaxRanges):])
+		}
+	}
+	for some := range slices.Chunk(places, readsInRow) {
+		row, arch := *r, *r.Arch
+		row.Msg, row.Type, row.TTL, row.Arch, arch.Read = history.NewID(), chat.TypeRead, 0, &arch, some
+		rm.hist.Put(t, &row)
+		t.Add(chat.PutKV{Bucket: history.BucketChat, Key: rm.readKey(&row), Value: row.Msg[:]})
+	}
+	return nil
+}
+
+func readIn(m *envelope.Opened) (chains []envelope.ChainRanges, err error) {
+	if m.Inner.Type == content.TypeRead {
+		receipt, err := content.ParseReceipt(m.Inner.Body)
+		return receipt.Chains, err
+	}
+	tally, err := content.ParseTally(m.Inner.Body)
+	for _, tick := range tally.Ticks {
+		if tick.Kind == content.TypeRead {
+			chains = append(chains, tick.ChainRanges)
+		}
+	}
+	return chains, err
+}
+
+func (rm *Remarks) readKey(r *history.Record) string {
+	return rm.hist.Key(history.KindRead, history.Uint64Bytes(r.Order))
+}
+
+// readRow returns a row of the queue; nil if its key never became durable, and it comes again.
+func (rm *Remarks) readRow(id chat.MessageID) (*history.Record, error) {
+	r, err := rm.hist.Get(id)
+	switch {
+	case errors.Is(err, chat.ErrNotFound), errors.Is(err, history.ErrUnreadable):
+		return nil, nil
+	case err == nil && (r.Type != chat.TypeRead || r.Arch == nil):
+		return nil, fmt.Errorf("chat: not an entry of the logbook: %w", chat.ErrInvalid)
+	}
+	return r, err
+}
+
+// Reads implements chat.Logbook.
+func (rm *Remarks) Reads() (out []chat.ArchiveEntry, err error) {
+	rows := 0
+	for p, err := range rm.Cfg.Store.List(history.BucketChat, rm.hist.Key(history.KindRead)) {
+		if err != nil {
+			return nil, fmt.Errorf("chat: read the logbook's queue: %w", err)
+		}
+		if len(p.Value) != len(chat.MessageID{}) {
+			return nil, history.ErrShape
+		}
+		r, err := rm.readRow(chat.MessageID(p.Value))
+		if err != nil {
+			return nil, err
+		}
+		if r == nil {
+			continue
+		}
+		e := rm.entryIn(r.Arch.Conv, r.Arch.From, identity.Conversation{Kind: r.Arch.Kind, ID: r.Arch.To})
+		e.ID, e.Ref, e.Type, e.Bundle, e.Hops, e.Clock = r.Msg, r.Arch.Ref, r.Type, r.Sealed.ID, r.Hops, r.Arch.Clock
+		e.Sent, e.Received, e.Age = time.UnixMilli(r.SentMS), time.UnixMilli(r.GotMS), time.Duration(r.Arch.AgeMS)*time.Millisecond
+		for _, at := range r.Arch.Read {
+			came := rm.epochs.Ring.Accepted(envelope.ChainRanges{Epoch: at.Ref.Epoch, Slot: at.Slot, Ranges: []envelope.Range{{From: at.Ref.Index, To: at.Ref.Index}}})
+			e.About, e.Talk.Missing = &at.Ref, len(came) == 0
+			out = append(out, e)
+		}
+		if rows++; len(out) >= readsInRow || rows == chat.MaxArchiveBatch {
+			break
+		}
+	}
+	return out, nil
+}
+
+func (rm *Remarks) entryIn(conv envelope.ConversationID, from identity.UserID, to identity.Conversation) chat.ArchiveEntry {
+	e := chat.ArchiveEntry{Conversation: conv, From: rm.people.Person(from), To: rm.people.Partner(to)}
+	if to.Kind != identity.Direct {
+		e.Group = to
+	}
+	return e
+}
+
+// ReadsDone implements chat.Logbook.
+func (rm *Remarks) ReadsDone(ctx context.Context, ids []chat.MessageID) error {
+	if len(ids) > chat.MaxArchiveBatch {
+		return fmt.Errorf("chat: at most %d entries at a time: %w", chat.MaxArchiveBatch, chat.ErrInvalid)
+	}
+	t := rm.hist.Begin()
+	for _, id := range ids {
+		r, err := rm.readRow(id)
+		if err != nil {
+			return err
+		}
+		if r != nil {
+			t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: rm.readKey(r)})
+			rm.rows.Erase(t, r)
+		}
+	}
+	return rm.hist.Commit(ctx, t)
+}
+
+// Gaps implements chat.Logbook.
+func (rm *Remarks) Gaps() (gaps []chat.ArchiveGap, known []envelope.EpochID) {
+	known = rm.epochs.Ring.ReaderEpochs()
+	for _, id := range known {
+		for _, c := range rm.epochs.Ring.Received(id) {
+			if n := c.Holes(); n > 0 {
+				info, _ := rm.epochs.Ring.Info(id)
+				author := info.Members[c.Slot]
+				to, kind := rm.epochs.OtherThan(id, author.User)
+				e := rm.entryIn(info.Conversation, author.User, identity.Conversation{Kind: kind, ID: to})
+				e.Ref = chat.Ref{Epoch: id, Device: author.Device}
+				gaps = append(gaps, chat.ArchiveGap{ArchiveEntry: e, Missing: n})
+			}
+		}
+	}
+	return gaps, known
+}
+
+// audience lists whom an entry of a group was sealed for, by id.
+func (rm *Remarks) audience(r *history.Record) (users []identity.UserID) {
+	info, ok := rm.epochs.Ring.Info(r.Arch.Ref.Epoch)
+	if !ok || info.Group.IsZero() {
+		return nil
+	}
+	for _, m := range info.Members {
+		if m.Flags&envelope.MemberCompliance == 0 {
+			users = append(users, m.User)
+		}
+	}
+	slices.SortFunc(users, identity.UserID.Compare)
+	return slices.Compact(users)
+}

@@ -1,0 +1,22 @@
+package node
+
+import (
+	"outrider/mesh/identity"
+	"outrider/node/archive"
+	"outrider/node/chat"
+	"outrider/node/chat/users"
+)
+
+func (n *member) recorder() archive.Recorder {
+	return archive.Recorder{Network: n.root.ID(), Node: n.home.ID().Short(), People: n.roster}
+}
+
+func (n *member) logbook() archive.Logbook {
+	return archive.Logbook{Recorder: n.recorder(), Rules: n.rules, Notaries: n.seals, Of: func(id identity.UserID) (chat.Logbook, error) {
+		s, ok := n.chat.Session(id)
+		if !ok {
+			return nil, chat.ErrLocked
+		}
+		return users.Logbook(s), nil
+	}}
+}

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/offline/compliance"
+	"outrider/offline/compliance/inquiry"
+	"outrider/offline/typed"
+)
+
+type complianceHold struct {
+	compliance.Options
+	of, why string
+}
+
+func (a *app) complianceHoldCmd() *cobra.Command {
+	return a.holdCmd(a.complianceHold, &cobra.Command{
+		Use:   "hold DIR [NAME]",
+		Short: "Keep a person's or a conversation's records from retention",
+		Long: `Hold keeps records whatever "prune" and --keep-days say, until "release" ends it.
+NAME is a person, with all that they wrote or could see; a room's title; two people
+as "mora+haas"; or a conversation's id. What comes later is held too. One NAME can
+be held for several matters. Without NAME the holds in force are listed.
+
+It needs the reader logged in on this node. The archiver may run meanwhile.`,
+		Example: "  outrider compliance hold /srv/archive mora --why \"inquiry 12\"\n  outrider compliance hold /srv/archive",
+		Args:    cobra.RangeArgs(1, 2),
+	})
+}
+
+func (a *app) complianceReleaseCmd() *cobra.Command {
+	return a.holdCmd(a.complianceRelease, &cobra.Command{
+		Use:   "release DIR NAME",
+		Short: "End a hold",
+		Long: `Release ends the hold of NAME, so that retention removes its records with the
+others. Of several holds --why names the one. The reader's key signs that, so the
+reader must be logged in on this node.`,
+		Example: "  outrider compliance release /srv/archive mora\n  outrider compliance release /srv/archive mora --why \"inquiry 12\"",
+		Args:    cobra.ExactArgs(2),
+	})
+}
+
+// holdCmd makes a command that changes the holds and then lists them.
+func (a *app) holdCmd(change func(context.Context, *actBook, complianceHold, []inquiry.Hold) (*act, error), c *cobra.Command) *cobra.Command {
+	var o complianceHold
+	c.Annotations = exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy, exitSetup, exitFault)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if o.Dir = args[0]; len(args) == 2 {
+			if o.of = strings.TrimSpace(args[1]); typed.NameKey(o.of) == "" {
+				return usageError("NAME is empty")
+			}
+		}
+		if err := isArchive(o.Options); err != nil {
+			return err
+		}
+		holds, err := a.changeHolds(cmd.Context(), o, change)
+		if err != nil {
+			return archiveError(err)
+		}
+		if a.json {
+			return a.emit(map[string]any{"holds": holds})
+		}
+		var rows [][]string
+		for _, h := range holds {
+			rows = append(rows, []string{h.Of, h.Why, utc(h.Since), h.By})
+		}
+		a.tableOr("nothing is held", []string{"HELD", "WHY", "SINCE (UTC)", "BY"}, rows)
+		return a.werr
+	}
+	c.Flags().StringVar(&o.why, "why", "", "the matter that the hold is for")
+	archiveFlags(c, &o.Options)
+	return c
+}
+
+func (a *app) changeHolds(ctx context.Context, o complianceHold, change func(context.Context, *actBook, complianceHold, []inquiry.Hold) (*act, error)) ([]inquiry.Hold, error) {
+	c, err := a.client()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := readerAt(ctx, c); err != nil { // before a logbook is begun
+		return nil, err
+	}
+	acts, err := openActs(ctx, c, o.Options)
+	if err != nil {
+		return nil, err
+	}
+	defer acts.close()
+	proof, err := acts.signed(ctx, act{kind: compliance.ActLook, words: "looked at the holds"})
+	if err != nil {
+		return nil, err
+	}
+	holds, err := inquiry.Holds(o.Options, proof.By)
+	if err != nil || o.of == "" {
+		return holds, err
+	}
+	what, err := change(ctx, acts, o, holds)
+	if err != nil || what == nil {
+		return holds, err
+	}
+	if _, err := acts.signed(ctx, *what); err != nil {
+		return nil, err
+	}
+	return inquiry.Holds(o.Options, proof.By)
+}
+
+func (o complianceHold) act(kind, verb string) *act {
+	words := verb + " " + o.of
+	if o.why != "" {
+		words += ": " + o.why
+	}
+	return &act{kind: kind, subject: o.of, words: words, facts: map[string]string{"why": o.why}}
+}
+
+func (a *app) complianceHold(ctx context.Context, acts *actBook, o complianceHold, holds []inquiry.Hold) (*act, error) {
+	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }) {
+		return nil, nil
+	}
+	return o.act(compliance.ActHold, "held"), allKnown(ctx, acts.c, o.Options, []string{o.of}, "nothing is held by that")
+}
+
+func (a *app) complianceRelease(_ context.Context, _ *actBook, o complianceHold, holds []inquiry.Hold) (*act, error) {
+	meant := slices.DeleteFunc(slices.Clone(holds), func(h inquiry.Hold) bool { return !typed.SameName(h.Of, o.of) })
+	if i := slices.IndexFunc(meant, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }); i >= 0 {
+		meant = meant[i : i+1]
+	} else if o.why != "" {
+		meant = nil
+	}
+	list := "outrider compliance hold " + o.Dir
+	switch len(meant) {
+	case 0:
+		return nil, &failure{exit: exitMissing, code: "not_found", message: "there is no such hold of " + shorten(o.of), next: list}
+	case 1:
+		o.why = meant[0].Why
+		return o.act(compliance.ActRelease, "released"), nil
+	}
+	return nil, &failure{exit: exitConflict, code: "ambiguous", message: shorten(o.of) + " is held for several matters; name one with --why", next: list}
+}

@@ -1,0 +1,331 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/offline/compliance"
+	"outrider/offline/compliance/export"
+	"outrider/offline/compliance/inquiry"
+)
+
+// A question is a query as flags give it.
+type question struct {
+	inquiry.Query
+	since, until string
+}
+
+func (q *question) flags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&q.since, "since", "", "first day or moment (UTC), as 2026-01-02 or \"2026-01-02 14:30\"")
+	f.StringVar(&q.until, "until", "", "day after the last, as 2026-01-03, or the moment")
+	f.StringArrayVar(&q.People, "user", nil, "only what this person, by name or id, wrote or could see")
+	f.StringArrayVar(&q.Conversations, "conversation", nil, "only this room, by title or id, or these two, as mora+haas")
+	f.StringArrayVar(&q.Words, "find", nil, "only records with this word")
+}
+
+func (q *question) read() (err error) {
+	if q.From, err = dayOrMoment(q.since); err == nil {
+		q.Until, err = dayOrMoment(q.until)
+	}
+	return err
+}
+
+func dayOrMoment(s string) (time.Time, error) {
+	for _, layout := range []string{"2006-01-02 15:04", time.DateTime, time.RFC3339} {
+		if t, err := time.Parse(layout, s); err == nil {
+			return t, nil
+		}
+	}
+	return day(s, time.Time{})
+}
+
+// String says in words what is asked for.
+func (q question) String() string {
+	words := "records"
+	for _, part := range [][2]string{
+		{"of", strings.Join(q.People, " or ")}, {"in", strings.Join(q.Conversations, " or ")}, {"with", strings.Join(q.Words, " and ")}, {"since", q.since}, {"until", q.until},
+	} {
+		if part[1] != "" {
+			words += " " + part[0] + " " + part[1]
+		}
+	}
+	if words == "records" {
+		return "all records"
+	}
+	return words
+}
+
+func utc(t time.Time) string { return t.UTC().Format(time.DateTime) }
+
+// isArchive refuses a folder without a journal: that nothing is found there would mean nothing.
+func isArchive(o compliance.Options) error {
+	if !o.Exists() {
+		return &failure{exit: exitMissing, code: "no_folder", message: "there is no archive in " + o.Dir, hint: "is its disk mounted? --prefix names journal files of another name"}
+	}
+	return nil
+}
+
+// inquire notes a look, and reads who there was.
+func (a *app) inquire(ctx context.Context, o compliance.Options, words string) (*inquiry.Cast, error) {
+	if err := isArchive(o); err != nil {
+		return nil, err
+	}
+	if err := a.witness(ctx, o, act{kind: compliance.ActLook, words: words}); err != nil {
+		return nil, err
+	}
+	if o.HasLogbook() { // as in witness
+		if err := errors.Join(o.Index(), o.Book(compliance.Reads).Index()); err != nil {
+			_, _ = fmt.Fprintf(a.err, "outrider: this may take long: %s\n", clean(err.Error()))
+		}
+	}
+	cast, err := inquiry.QuickCast(o)
+	if err != nil {
+		return nil, archiveError(err)
+	}
+	return cast, nil
+}
+
+// inquiryCmd makes a command that asks the archive DIR.
+func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Options, args []string) error) *cobra.Command {
+	var o compliance.Options
+	if c.Args == nil {
+		c.Args = cobra.ExactArgs(1)
+	}
+	c.Annotations = exits(exitMissing, exitConflict, exitSetup, exitFault)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		o.Dir = args[0]
+		return run(cmd.Context(), o, args[1:])
+	}
+	archiveFlags(c, &o)
+	return c
+}
+
+func (a *app) complianceSearchCmd() *cobra.Command {
+	var q question
+	var limit uint16
+	c := inquiryCmd(&cobra.Command{
+		Use:   "search DIR",
+		Short: "Find records by person, word, time and conversation",
+		Long: `Search lists records in the order of the archive. --user, --conversation and --find
+may be repeated: one of the people, one of the conversations, and every word. A word
+is found in texts, edits, file names and titles, within longer ones too, whatever
+its capitals. With --json the records are printed as they stand.
+
+It needs no node and checks no signature: "export" finds the same, checked.`,
+		Example: "  outrider compliance search /srv/archive --find fuel --since 2026-01-02\n  outrider compliance search /srv/archive --conversation mora+haas",
+	}, func(ctx context.Context, o compliance.Options, _ []string) error {
+		if err := q.read(); err != nil {
+			return err
+		}
+		return a.complianceSearch(ctx, o, q, int(limit))
+	})
+	q.flags(c)
+	c.Flags().Uint16Var(&limit, "limit", 100, "how many records at most; 0: all")
+	return c
+}
+
+// tableMost is how many rows are aligned with each other: more are not kept in memory.
+const tableMost = 1000
+
+// A recordList prints records as they stand, or rows.
+type recordList struct {
+	a    *app
+	head []string
+	rows [][]string
+}
+
+func (l *recordList) add(line []byte, row ...string) error {
+	if l.a.json {
+		l.a.printf("%s\n", cleanJSON(line))
+		return l.a.werr
+	}
+	if len(l.rows) == tableMost {
+		l.a.table(l.head, l.rows)
+		l.rows = nil
+	}
+	l.rows = append(l.rows, row)
+	return l.a.werr
+}
+
+func (l *recordList) end() error {
+	if !l.a.json {
+		l.a.tableOr("nothing found", l.head, l.rows)
+	}
+	return l.a.werr
+}
+
+func (a *app) complianceSearch(ctx context.Context, o compliance.Options, q question, limit int) error {
+	cast, err := a.inquire(ctx, o, "searched for "+q.String())
+	if err != nil {
+		return err
+	}
+	list := recordList{a: a, head: []string{"RECORD", "TIME (UTC)", "IN", "FROM", "TYPE", "TEXT"}}
+	more, err := cast.Search(o, q.Query, limit, func(line []byte, r *compliance.Record) error {
+		return list.add(line, fmt.Sprint(r.X().N), utc(inquiry.Time(r)), shorten(cast.Where(r)), r.Sender, export.Kind(r), shorten(export.Body(r)))
+	})
+	if err != nil {
+		return archiveError(err)
+	}
+	if err = list.end(); more {
+		_, _ = fmt.Fprintf(a.err, "these are the first %d; ask more narrowly, or raise --limit\n", limit)
+	}
+	return err
+}
+
+func (a *app) complianceShowCmd() *cobra.Command {
+	return inquiryCmd(&cobra.Command{
+		Use:   "show DIR RECORD",
+		Short: "One message: who could see it, who has read it, what became of it",
+		Long: `Show tells of one record, by its number or its message_id, who could see it at that
+moment, who has read it and when, and what edited, answered or recalled it. It
+needs no node.
+
+In a room it names the members at that moment and those whom the message was sealed
+for. They differ while a change has not reached the author.`,
+		Example: "  outrider compliance show /srv/archive 812",
+		Args:    cobra.ExactArgs(2),
+	}, func(ctx context.Context, o compliance.Options, args []string) error {
+		cast, err := a.inquire(ctx, o, "looked at record "+args[0])
+		if err != nil {
+			return err
+		}
+		s, err := cast.Story(o, args[0])
+		switch {
+		case errors.Is(err, inquiry.ErrNoRecord):
+			return &failure{exit: exitMissing, code: "not_found", message: "the archive has no record " + shorten(args[0]), next: "outrider compliance search " + o.Dir}
+		case err != nil:
+			return archiveError(err)
+		case a.json:
+			return a.emit(s)
+		}
+		a.showStory(s)
+		return a.werr
+	})
+}
+
+func (a *app) showStory(s inquiry.Story) {
+	r := s.Record
+	a.printf("record %d, %s from %s in %s, %s UTC\n  %s\n", r.X().N, clean(export.Kind(r)), clean(r.Sender), clean(s.Where), utc(inquiry.Time(r)), clean(export.Body(r)))
+	a.printf("could see it:\n")
+	for _, w := range s.Witnesses {
+		switch name := clean(w.Name); {
+		case r.X().Audience != "" && !w.Member:
+			a.printf("  %s: no member then, but it was sealed for them\n", name)
+		case r.X().Audience != "" && !w.Sealed:
+			a.printf("  %s: a member, though this copy was not sealed for them\n", name)
+		default:
+			a.printf("  %s\n", name)
+		}
+	}
+	for _, read := range s.Reads {
+		a.printf("read by %s, told %s UTC\n", clean(read.Sender), utc(inquiry.Time(read)))
+	}
+	for _, l := range s.Later {
+		a.printf("record %d, %s from %s, %s UTC  %s\n", l.X().N, clean(export.Kind(l)), clean(l.Sender), utc(inquiry.Time(l)), clean(shorten(export.Body(l))))
+	}
+}
+
+func (a *app) complianceLogCmd() *cobra.Command {
+	var q question
+	c := inquiryCmd(&cobra.Command{
+		Use:   "log DIR [network|reads|acts]",
+		Short: "The logbook: people and policies, reads, the officer's own acts",
+		Long: `Log lists a book of the archive's logbook, or network and acts:
+
+  network   people with their keys and devices, and policies, whenever they changed;
+            whom rooms' messages were sealed for; numbers that have not come
+  reads     who has read which message
+  acts      every start, stop, search, export, check, hold and removal
+
+It takes the questions of "search". With --json the records are printed as they stand.`,
+		Example: "  outrider compliance log /srv/archive acts\n  outrider compliance log /srv/archive network --user mora",
+		Args:    cobra.RangeArgs(1, 2),
+	}, func(ctx context.Context, o compliance.Options, args []string) error {
+		books := []compliance.Book{compliance.Network, compliance.Acts}
+		if len(args) > 0 {
+			if books = []compliance.Book{compliance.Book(args[0])}; !slices.Contains(compliance.Books, books[0]) {
+				return usageError("the books are network, reads and acts, not %q", args[0])
+			}
+		}
+		if err := q.read(); err != nil {
+			return err
+		}
+		return a.complianceLog(ctx, o, q, books)
+	})
+	q.flags(c)
+	return c
+}
+
+func (a *app) complianceLog(ctx context.Context, o compliance.Options, q question, books []compliance.Book) error {
+	cast, err := a.inquire(ctx, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
+	if err != nil {
+		return err
+	}
+	list, f := recordList{a: a, head: []string{"TIME (UTC)", "TYPE", "WHO", "WHAT"}}, cast.Filter(q.Query)
+	for _, b := range books {
+		err := o.Book(b).Each(func(line []byte, r *compliance.Record) error {
+			if !f.Wants(r) {
+				return nil
+			}
+			e, who := r.Event(), r.Sender
+			if b == compliance.Acts {
+				who = fmt.Sprintf("%s (%s@%s)", cmp.Or(who, "no login"), e.Facts["account"], e.Facts["host"])
+			}
+			return list.add(line, utc(inquiry.Time(r)), e.Kind, who, r.Message)
+		})
+		if err != nil {
+			return archiveError(err)
+		}
+	}
+	return list.end()
+}
+
+func (a *app) complianceLacksCmd() *cobra.Command {
+	return inquiryCmd(&cobra.Command{
+		Use:   "lacks DIR",
+		Short: "What an archive knows that it does not have",
+		Long: `Lacks lists messages that somebody has read and that never came, files without
+content, answers without their message, and versions of policies that were not seen.
+It exits with 10 if there is one.
+
+It also notes the archive's bounds: since when its reader is named, that the archiver
+has moved or stopped, and numbers that authors used and that have not come. What was
+changed in the folder or taken from it, "verify" says.`,
+		Example: "  outrider compliance lacks /srv/archive",
+	}, func(ctx context.Context, o compliance.Options, _ []string) error {
+		cast, err := a.inquire(ctx, o, "asked what the archive lacks")
+		if err != nil {
+			return err
+		}
+		lacks, err := cast.Lacks(o)
+		if err != nil {
+			return archiveError(err)
+		}
+		missing := 0
+		var rows [][]string
+		for _, l := range lacks {
+			word := "note"
+			if !l.Note {
+				word, missing = "missing", missing+1
+			}
+			rows = append(rows, []string{utc(l.At), word, l.Text})
+		}
+		if a.json {
+			err = a.emit(map[string]any{"missing": missing, "lacks": lacks})
+		} else if a.tableOr("no notes", []string{"TIME (UTC)", "KIND", "WHAT"}, rows); missing == 0 {
+			a.printf("nothing is known to be missing\n")
+		}
+		if err = errors.Join(err, a.werr); err == nil && missing > 0 {
+			return &failure{exit: exitFault, code: "lacks", message: plural(missing, "thing is", "things are") + " known to be missing", said: a.json}
+		}
+		return err
+	})
+}

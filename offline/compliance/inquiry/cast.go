@@ -1,0 +1,213 @@
+// Package inquiry answers an officer's questions from an archive alone: what was said by
+// whom, who could see it, what is held, and what the archive lacks.
+package inquiry
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+	"strings"
+	"time"
+
+	"outrider/offline/compliance"
+	"outrider/offline/typed"
+)
+
+// A Cast is who there was: the people, and the rooms with their members at each moment.
+// It grows with their changes, not with what was said.
+type Cast struct {
+	people    []compliance.Person // each with every name they bore
+	audiences map[string][]compliance.Person
+	rooms     map[string][]roomState // by vgroupid, in the order of time
+}
+
+type roomState struct {
+	from    int64 // microseconds since 1970
+	title   string
+	members []string
+}
+
+// Records gives records of an archive, as compliance.Options.Each does.
+type Records func(each func(line []byte, r *compliance.Record) error) error
+
+// QuickCast is ReadCast by the index.
+func QuickCast(o compliance.Options) (*Cast, error) {
+	return ReadCast(o, func(each func([]byte, *compliance.Record) error) error {
+		return o.Scan(func(g *compliance.Glimpse) bool { return g.ChangesRoom }, each)
+	})
+}
+
+// ReadCast reads the rooms from messages, and the rest from the logbook.
+func ReadCast(o compliance.Options, messages Records) (*Cast, error) {
+	c := &Cast{audiences: map[string][]compliance.Person{}, rooms: map[string][]roomState{}}
+	known := map[compliance.Person]bool{}
+	err := o.Book(compliance.Network).Each(func(_ []byte, r *compliance.Record) error {
+		e := r.Event()
+		if e.Kind == compliance.EventAudience {
+			c.audiences[e.Subject] = e.People
+		}
+		for _, p := range e.People {
+			if !known[p] {
+				known[p], c.people = true, append(c.people, p)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	var changes []*compliance.Record
+	err = messages(func(_ []byte, r *compliance.Record) error {
+		if r.ChangesRoom() {
+			changes = append(changes, r)
+		}
+		return nil
+	})
+	slices.SortStableFunc(changes, func(a, b *compliance.Record) int { return cmp.Compare(micros(a), micros(b)) })
+	for _, r := range changes {
+		c.rooms[r.VGroupID] = append(c.rooms[r.VGroupID], c.roomAt(r.VGroupID, micros(r)).after(r))
+	}
+	return c, err
+}
+
+func micros(r *compliance.Record) int64 { return Time(r).UnixMicro() }
+
+// Time is that of a record, zero if it has none.
+func Time(r *compliance.Record) time.Time {
+	at, _ := r.When() // Parse has refused one that is none
+	return at
+}
+
+func (s roomState) after(r *compliance.Record) roomState {
+	s.from = micros(r)
+	c := cmp.Or(r.Control, new(compliance.Control))
+	gone := c.DeletedUsers
+	switch r.MsgType {
+	case compliance.TypeLeaveRoom:
+		gone = []string{r.Sender}
+	case compliance.TypeDeleteRoom:
+		gone = s.members
+	}
+	if c.Title != nil {
+		s.title = *c.Title
+	}
+	if c.Members != nil {
+		s.members = c.Members
+	}
+	s.members = slices.DeleteFunc(slices.Concat(s.members, c.AddedUsers), func(name string) bool { return slices.Contains(gone, name) })
+	slices.Sort(s.members)
+	s.members = slices.Compact(s.members)
+	return s
+}
+
+// stateAt is the index of the state that held at a moment, -1 before the first.
+func stateAt(states []roomState, at int64) int {
+	return sort.Search(len(states), func(i int) bool { return states[i].from > at }) - 1
+}
+
+// stateFor is stateAt for a message. A room that is older than the archive is told of with its
+// first message, and dated behind that. Then the message's audience says who was in it, or
+// else the first state.
+func stateFor(states []roomState, at int64, audience bool) int {
+	i := stateAt(states, at)
+	if i < 0 && !audience && len(states) > 0 {
+		return 0
+	}
+	return i
+}
+
+func (c *Cast) roomAt(id string, at int64) roomState {
+	if i := stateAt(c.rooms[id], at); i >= 0 {
+		return c.rooms[id][i]
+	}
+	return roomState{}
+}
+
+// Title is what a record's room was called then; empty between two.
+func (c *Cast) Title(r *compliance.Record) string {
+	states := c.rooms[r.VGroupID]
+	if len(states) == 0 {
+		return ""
+	}
+	return states[max(0, stateAt(states, micros(r)))].title
+}
+
+// Where is a record's conversation in words.
+func (c *Cast) Where(r *compliance.Record) string {
+	switch {
+	case r.Receiver != "" && r.Receiver == r.Sender:
+		return "notes of " + r.Sender
+	case r.Receiver != "":
+		return min(r.Sender, r.Receiver) + " and " + max(r.Sender, r.Receiver)
+	}
+	return cmp.Or(c.Title(r), r.VGroupID)
+}
+
+// A Witness could see a message. In a room that has two grounds, which differ while a change
+// has not reached the author: a member who was just removed may still hold its key.
+type Witness struct {
+	compliance.Person
+	Member bool `json:"member"` // of the conversation at that moment
+	Sealed bool `json:"sealed"` // the archive's copy was sealed for them too
+}
+
+// Witnesses lists who could see a record, by name.
+func (c *Cast) Witnesses(r *compliance.Record) (out []Witness) {
+	x := r.X()
+	add := func(w Witness) {
+		for i, o := range out {
+			if o.Name == w.Name && (o.ID == w.ID || w.ID == "") {
+				out[i].Member, out[i].Sealed = o.Member || w.Member, o.Sealed || w.Sealed
+				return
+			}
+		}
+		out = append(out, w)
+	}
+	states := c.rooms[r.VGroupID]
+	state := stateFor(states, micros(r), x.Audience != "")
+	for _, p := range c.audiences[x.Audience] {
+		out = append(out, Witness{Person: p, Member: state < 0, Sealed: true})
+	}
+	if r.Sender != "" {
+		add(Witness{compliance.Person{ID: x.From, Name: r.Sender}, r.Receiver != "", true})
+	}
+	if Private(r) {
+		return out
+	}
+	if r.Receiver != "" {
+		add(Witness{compliance.Person{ID: x.To, Name: r.Receiver}, true, true})
+	}
+	if state >= 0 {
+		for _, name := range states[state].members {
+			add(Witness{Person: compliance.Person{Name: name}, Member: true})
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Witness) int { return strings.Compare(a.Name, b.Name) })
+	return out
+}
+
+// Private tells whether only its sender's devices got a record: a star, a pin, a deletion for
+// oneself, a key that was compared.
+func Private(r *compliance.Record) bool {
+	deleted := r.Control != nil && r.Control.IsRecall != nil && !*r.Control.IsRecall
+	return deleted || r.MsgType == compliance.TypeAttributes || r.MsgType == compliance.TypePrivate || r.MsgType == compliance.TypeVerify
+}
+
+// Knows tells whether the archive has a person or a room of that name or id.
+func (c *Cast) Knows(who string) bool {
+	return len(c.roomsCalled(who)) > 0 || slices.ContainsFunc(c.people, func(p compliance.Person) bool { return is(p, who) })
+}
+
+func is(p compliance.Person, who string) bool {
+	return p.ID != "" && strings.EqualFold(p.ID, who) || p.Name != "" && typed.SameName(p.Name, who)
+}
+
+// roomsCalled finds rooms by id, or by any title they had.
+func (c *Cast) roomsCalled(name string) (ids []string) {
+	for id, states := range c.rooms {
+		if strings.EqualFold(id, name) || slices.ContainsFunc(states, func(s roomState) bool { return typed.SameName(s.title, name) }) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,152 @@
+package inquiry
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"outrider/offline/compliance"
+)
+
+// A Lack is something that the archive knows it does not have.
+type Lack struct {
+	Code string    `json:"code"`
+	At   time.Time `json:"at"`
+	Text string    `json:"text"`
+	Note bool      `json:"note,omitempty"` // a bound of the archive, by which nothing need be missing
+}
+
+// What an archive can lack.
+const (
+	LackMessage  = "message"  // somebody has read it
+	LackFile     = "file"     // its content never came
+	LackOriginal = "original" // of an edit or an answer
+	LackPolicy   = "policy"   // versions were replaced before the archiver saw them
+	NoteGap      = "gap"      // a device has used numbers that have not come
+	NoteStart    = "start"    // nothing was copied before
+	NotePause    = "pause"    // the archiver does not run
+	NoteMoved    = "moved"    // the archiver went on at another node
+	NoteLogbook  = "logbook"  // it begins later than the messages, or not at all
+)
+
+type lacks struct {
+	cast *Cast
+	list []Lack
+}
+
+func (l *lacks) add(code string, r *compliance.Record, text string, args ...any) {
+	note := code == NoteGap || code == NoteStart || code == NotePause || code == NoteMoved || code == NoteLogbook
+	l.list = append(l.list, Lack{Code: code, At: Time(r), Text: fmt.Sprintf(text, args...), Note: note})
+}
+
+// Lacks lists them by time.
+func (c *Cast) Lacks(o compliance.Options) ([]Lack, error) {
+	l := &lacks{cast: c, list: []Lack{}}
+	first, err := l.ofMessages(o)
+	if err == nil {
+		err = l.ofNetwork(o.Book(compliance.Network))
+	}
+	if err == nil {
+		err = l.ofArchiver(o.Book(compliance.Acts), first)
+	}
+	slices.SortStableFunc(l.list, func(a, b Lack) int { return a.At.Compare(b.At) })
+	return l.list, err
+}
+
+func (l *lacks) ofMessages(o compliance.Options) (first *compliance.Record, err error) {
+	unmet, orphans := map[string]*compliance.Record{}, map[string]*compliance.Record{}
+	err = o.Book(compliance.Reads).Each(func(_ []byte, r *compliance.Record) error {
+		if r.X().Original == "missing" && unmet[r.About()] == nil {
+			unmet[r.About()] = r
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	err = o.Each(func(_ []byte, r *compliance.Record) error {
+		if first == nil {
+			first = r
+		}
+		delete(unmet, r.MessageID) // it came after the word that it was read
+		if r.X().File == "missing" {
+			l.add(LackFile, r, "record %d: the content of the file %q from %s never came", r.X().N, r.Said(), r.Sender)
+		}
+		if r.X().Original == "missing" && orphans[r.About()] == nil {
+			orphans[r.About()] = r
+			l.add(LackOriginal, r, "record %d, from %s in %s, is about a message that the archive did not have then", r.X().N, r.Sender, l.cast.Where(r))
+		}
+		return nil
+	})
+	for _, id := range slices.Sorted(maps.Keys(unmet)) {
+		l.add(LackMessage, unmet[id], "%s has read the message %s in %s, which has not come", unmet[id].Sender, id, l.cast.Where(unmet[id]))
+	}
+	return first, err
+}
+
+func (l *lacks) ofNetwork(book compliance.Options) error {
+	gaps, versions, readers := map[string]*compliance.Record{}, map[string]uint64{}, map[string]string{}
+	err := book.Each(func(_ []byte, r *compliance.Record) error {
+		switch e := r.Event(); e.Kind {
+		case compliance.EventGap:
+			gaps[e.Subject] = r
+		case compliance.EventPolicy:
+			v, _ := strconv.ParseUint(e.Facts["version"], 10, 64) // none skips nothing
+			if before, seen := versions[e.Subject]; seen && v > before+1 {
+				l.add(LackPolicy, r, "versions %d to %d of the policy of %s were not seen in force", before+1, v-1, e.Subject)
+			}
+			if reader := e.Facts["reader"]; reader != readers[e.Subject] && reader != "" {
+				l.add(NoteStart, r, "the policy of %s names %s since %s at the latest: nothing is copied from before it did", e.Subject, reader, e.Facts["made"])
+			} else if reader != readers[e.Subject] {
+				l.add(NoteStart, r, "the policy of %s names no reader any more", e.Subject)
+			}
+			versions[e.Subject], readers[e.Subject] = v, e.Facts["reader"]
+		}
+		return nil
+	})
+	newest, sums := map[string]*compliance.Record{}, map[string]int{} // by conversation and author
+	for _, r := range gaps {
+		key := r.VGroupID + r.X().From
+		if n, _ := strconv.Atoi(r.Event().Facts["missing"]); n > 0 {
+			if sums[key] += n; newest[key] == nil || Time(r).After(Time(newest[key])) {
+				newest[key] = r
+			}
+		}
+	}
+	for _, key := range slices.Sorted(maps.Keys(newest)) {
+		r := newest[key]
+		l.add(NoteGap, r, "%d numbers of %s in %s have not come: messages, receipts, steps of calls, or numbers that a restart passed over", sums[key], r.Sender, l.cast.Where(r))
+	}
+	return err
+}
+
+func (l *lacks) ofArchiver(book compliance.Options, first *compliance.Record) error {
+	var start, stop *compliance.Record
+	late := first != nil
+	err := book.Each(func(_ []byte, r *compliance.Record) error {
+		switch e := r.Event(); e.Kind {
+		case compliance.ActStart:
+			if start == nil {
+				late = late && e.Facts["records"] != "0"
+			} else if from, to := start.Event().Facts["node"], e.Facts["node"]; from != to {
+				l.add(NoteMoved, r, "the archiver moved from node %s to node %s: what reached only the first waits there, until the archiver runs there once more", from, to)
+			}
+			if start == nil && late {
+				l.add(NoteLogbook, r, "the logbook begins after record %s: people, policies, reads and acts are not recorded before", e.Facts["records"])
+			}
+			start, stop = r, nil
+		case compliance.ActStop:
+			stop = r
+		}
+		return nil
+	})
+	if start == nil && late {
+		l.add(NoteLogbook, first, "there is no logbook: people, policies, reads and acts are not recorded")
+	}
+	if stop != nil {
+		l.add(NotePause, stop, "the archiver has stopped: what came since waits at its node")
+	}
+	return err
+}
