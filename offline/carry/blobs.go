@@ -313,6 +313,7 @@ func (m *Medium) DropBlob(root blob.Root) error {
 	if err := m.commit([][]Op{{{Kind: kindDropBlob, Key: root[:]}}}); err != nil {
 		return err
 	}
+	m.proof = nil
 	if err := m.parts.close(); err != nil {
 		m.broken = ErrBroken
 		return m.failure(err)

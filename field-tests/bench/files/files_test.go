@@ -75,13 +75,22 @@ func overLAN(b *testing.B, c cargo) {
 }
 
 // BenchmarkCarry moves a file, or texts of 1 KiB, between two nodes that are not in
-// contact, with a folder as the stick. Each text is given by a command of its own,
-// as each is to nncp; it has arrived when its reader's list counts it.
+// contact, with a folder as the stick. A text has arrived when its reader's list counts
+// it. With messages they are handed over one by one through the socket; with commands
+// each by a process of its own, as nncp takes them in both cases.
 func BenchmarkCarry(b *testing.B) {
 	size, name := bigSize(b)
 	b.Run(name, func(b *testing.B) { carryFile(b, bigFile(b, size)) })
 	const texts = 1000
-	b.Run(fmt.Sprintf("messages=%d", texts), func(b *testing.B) { carryTexts(b, texts) })
+	b.Run(fmt.Sprintf("messages=%d", texts), func(b *testing.B) {
+		carryTexts(b, texts, func(n *nodes, text string) {
+			_, err := n.A.API.Send(n.ctx, "bob", text)
+			n.must(err)
+		})
+	})
+	b.Run(fmt.Sprintf("commands=%d", texts), func(b *testing.B) {
+		carryTexts(b, texts, func(n *nodes, text string) { n.command(n.A, "send", "bob", text) })
+	})
 }
 
 func carryFile(b *testing.B, c cargo) {
@@ -98,7 +107,7 @@ func carryFile(b *testing.B, c cargo) {
 	})
 }
 
-func carryTexts(b *testing.B, count int) {
+func carryTexts(b *testing.B, count int, send func(*nodes, string)) {
 	race(b, smallFiles(b, count), nncp, func(n *nodes, f *figures) {
 		n.part()
 		stick := n.folder("stick")
@@ -113,7 +122,7 @@ func carryTexts(b *testing.B, count int) {
 		n.measure(f,
 			step{"send", func() {
 				for text := range sent {
-					n.command(n.A, "send", "bob", text)
+					send(n, text)
 				}
 			}},
 			step{"onto stick", func() { n.command(n.A, "carry", stick) }},

@@ -86,9 +86,10 @@ func (n *nodes) folder(name string) string {
 	return path
 }
 
-// part ends the contact for good.
+// part ends the contact for good. Neither node dials the other then.
 func (n *nodes) part() {
 	n.must(n.B.API.SetLink(n.ctx, n.AID, false))
+	n.must(n.A.API.SetLink(n.ctx, n.BID, false))
 	n.must(n.Part(n.ctx))
 }
 
@@ -132,6 +133,15 @@ func (n *nodes) spent() (cpu [3]time.Duration) {
 	return cpu
 }
 
+func (n *nodes) syncs() (sum uint64) {
+	for _, box := range []*scenario.Box{n.A, n.B} {
+		count, err := bench.Syncs(n.ctx, box)
+		n.must(err)
+		sum += count
+	}
+	return sum
+}
+
 // A step is a part of the way.
 type step struct {
 	name string
@@ -142,7 +152,7 @@ type step struct {
 func (n *nodes) measure(f *figures, steps ...step) {
 	defer n.watchMemory(f)()
 	for _, s := range steps {
-		before, start := n.spent(), time.Now()
+		before, syncs, start := n.spent(), n.syncs(), time.Now()
 		s.do()
 		took, cpu := time.Since(start), n.spent()
 		for i := range cpu {
@@ -151,7 +161,8 @@ func (n *nodes) measure(f *figures, steps ...step) {
 		}
 		f.took += took
 		if testing.Verbose() {
-			n.b.Logf("%-10s %6.2f s; processor: sender %.2f, receiver %.2f, commands %.2f", s.name, took.Seconds(), cpu[0].Seconds(), cpu[1].Seconds(), cpu[2].Seconds())
+			n.b.Logf("%-10s %6.2f s; processor: sender %.2f, receiver %.2f, commands %.2f; %d syncs of the databases",
+				s.name, took.Seconds(), cpu[0].Seconds(), cpu[1].Seconds(), cpu[2].Seconds(), n.syncs()-syncs)
 		}
 	}
 	f.runs++

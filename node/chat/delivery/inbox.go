@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
@@ -349,8 +350,14 @@ func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
 // more. Whatever fails is repeated when the agent delivers the bundle again.
 func (ib *inbox) acknowledge(ctx context.Context, o *Opening) {
 	t := ib.hist.Begin()
-	for _, p := range o.purges {
-		if err := ib.Cfg.Agent.Purge(ctx, p.rec); err != nil {
+	errs := make([]error, len(o.purges))
+	var all sync.WaitGroup // at once, so that they share a sync of the disk
+	for i, p := range o.purges {
+		all.Go(func() { errs[i] = ib.Cfg.Agent.Purge(ctx, p.rec) })
+	}
+	all.Wait()
+	for i, p := range o.purges {
+		if err := errs[i]; err != nil {
 			ib.Cfg.Log.Warn("chat: acknowledge", "bundle", p.ev.ID, "err", err)
 			ib.wait(p.ev)
 			continue

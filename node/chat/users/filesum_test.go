@@ -3,8 +3,13 @@ package users
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
+	"hash"
 	"slices"
 	"testing"
+
+	"outrider/node/chat"
+	"outrider/node/chat/delivery"
 )
 
 func TestFileSumTellsFilesApart(t *testing.T) {
@@ -33,4 +38,26 @@ func TestFileSumTellsFilesApart(t *testing.T) {
 		}
 		file[at]--
 	}
+}
+
+func TestALargeFileIsRepeatedWhicheverVersionSentIt(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		s, file := p.da.session(), make([]byte, summedWhole+5000)
+		for once, sum := range map[string]hash.Hash{"now": newFileSum(), "first version": sha256.New()} {
+			d := chat.FileDraft{To: with(p.bob.id), Name: once, Once: once}
+			a := delivery.Address{To: d.To}
+			sum.Write(file)
+			first, err := postFile(t.Context(), s, d, a, bytes.NewReader(file), func() (delivery.Act, error) { return delivery.FileAct(d, a, sum) })
+			if err != nil {
+				t.Fatal(err)
+			}
+			if again, err := s.SendFile(t.Context(), d, bytes.NewReader(file)); err != nil || again.ID != first.ID {
+				t.Errorf("%s: the same file again: %v", once, err)
+			}
+			file[len(file)-1]++
+			if _, err := s.SendFile(t.Context(), d, bytes.NewReader(file)); !errors.Is(err, chat.ErrRepeat) {
+				t.Errorf("%s: a file with another end: %v", once, err)
+			}
+		}
+	})
 }
