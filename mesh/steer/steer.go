@@ -72,6 +72,9 @@ type Change struct {
 	Hours *Hours
 }
 
+// Change makes any rule this one.
+func (r Rule) Change() Change { return Change{&r.State, &r.Way, &r.Hours} }
+
 // On returns the rule after the change.
 func (c Change) On(r Rule) Rule {
 	if c.State != nil {

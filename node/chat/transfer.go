@@ -33,6 +33,16 @@ type Course struct {
 	Liars    []identity.NodeID
 }
 
+// PassRule gives the blob that takes the place of another that one's rule.
+func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
+	if helm, ok := a.(Helm); ok {
+		if r := helm.Coming(ctx, blob.Descriptor{Root: from}, nil).Rule; r != (steer.Rule{}) {
+			return helm.Steer(ctx, to, r.Change())
+		}
+	}
+	return nil
+}
+
 // A Helm is an Agent that steers files.
 type Helm interface {
 	// Steer is durable when it returns nil. The file need not be announced yet.

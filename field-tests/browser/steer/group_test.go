@@ -2,7 +2,7 @@ package steer
 
 import (
 	"math/rand/v2"
-	"slices"
+	"strings"
 	"testing"
 
 	"outrider/field-tests/browser/rig"
@@ -40,11 +40,11 @@ func TestFiveReadersCostOneCopy(t *testing.T) {
 	}
 	for _, p := range readers {
 		p.Login()
-		alice.Poll("the keys of "+p.User, func() (bool, error) {
-			users, err := alice.API.Users(alice.Ctx)
-			return slices.ContainsFunc(users, func(u scenario.User) bool { return u.Name == p.User && u.HasKeys }), err
-		})
 	}
+	alice.Poll("all keys", func() (bool, error) {
+		out, err := alice.CLI(alice.Ctx, "", "--json", "user", "list")
+		return strings.Count(out, `"has_keys":true`) == len(readers)+1, err
+	})
 	alice.Run(append([]string{"group", "create", "Convoy"}, names...)...)
 	alice.Run("send", "group:Convoy", "the map follows")
 	for _, p := range readers {

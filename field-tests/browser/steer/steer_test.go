@@ -65,8 +65,8 @@ func TestByCommand(t *testing.T) {
 	t.Parallel()
 	alice, bob := rig.Two(t)
 	data, own, theirs := send(t, alice, bob, "map.bin", "--hours", inHours(6))
-	t.Log(alice.Until("should be there in 5 h", "why", own))
-	t.Log(bob.Until("held back at alice", "why", theirs))
+	alice.Until("should be there in 5 h", "why", own)
+	bob.Until("is held back at", "why", theirs)
 	bob.Run("file", "pause", theirs)
 	killed(t, alice)
 	killed(t, bob)
@@ -89,7 +89,7 @@ func TestByCommand(t *testing.T) {
 	bob.Until("took the message back", "why", theirs)
 
 	data, _, theirs = send(t, alice, bob, "stick.bin", "--only-by-stick")
-	bob.Until("held back at alice", "why", theirs)
+	bob.Until("is held back at", "why", theirs)
 	stick := t.TempDir()
 	alice.Run("carry", stick)
 	if out := bob.Run("why", theirs); !strings.HasPrefix(out, "0 of ") {

@@ -107,7 +107,12 @@ func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
 	c.recs.Set(t, askName(first.Msg), nil)
 	t.Add(c.hist.NameOps(first)...)
 	c.hist.Change(t, first)
-	t.Finally(func(context.Context) { c.around.Check(first.Msg) })
+	t.Finally(func(ctx context.Context) {
+		if err := chat.PassRule(ctx, c.Cfg.Agent, was.Root, r.File.Root); err != nil {
+			c.Cfg.Log.Warn("chat: a file that comes whole has lost its rule", "err", err)
+		}
+		c.around.Check(first.Msg)
+	})
 }
 
 // recAsk + message: the whole of its file is wanted.

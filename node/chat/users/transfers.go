@@ -22,7 +22,7 @@ type transfers struct{ s *Session }
 var errNoHelm = errors.New("chat: the agent does not steer files")
 
 // steerFirst gives a new file its rule before any part of it can leave.
-func steerFirst(ctx context.Context, agent chat.Agent, root blob.Root, r steer.Rule) error {
+func steerFirst(ctx context.Context, agent chat.Agent, f *history.FileRecord, r steer.Rule) error {
 	if r == (steer.Rule{}) {
 		return nil
 	}
@@ -30,7 +30,16 @@ func steerFirst(ctx context.Context, agent chat.Agent, root blob.Root, r steer.R
 	if !ok {
 		return errNoHelm
 	}
-	return helm.Steer(ctx, root, steer.Change{State: &r.State, Way: &r.Way, Hours: &r.Hours})
+	return steerBoth(ctx, helm, f, r.Change())
+}
+
+// steerBoth steers a file, and the whole of it that may take the place of its changes.
+func steerBoth(ctx context.Context, helm chat.Helm, f *history.FileRecord, c steer.Change) error {
+	err := helm.Steer(ctx, f.Root, c)
+	if err == nil && f.Done && !f.WholeRoot.IsZero() {
+		err = helm.Steer(ctx, f.WholeRoot, c)
+	}
+	return err
 }
 
 func (tr transfers) Transfer(ctx context.Context, id chat.MessageID) (chat.Transfer, error) {
@@ -69,7 +78,7 @@ func (tr transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change
 			return s.parts.Outbox.Recall(ctx, r)
 		}
 		root := r.File.Root
-		if err := helm.Steer(ctx, root, c); err != nil {
+		if err := steerBoth(ctx, helm, r.File, c); err != nil {
 			return err
 		}
 		defer s.parts.Screens.Changed(r)

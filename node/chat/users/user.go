@@ -136,7 +136,7 @@ func postFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Addr
 	file := s.parts.Changes.Prepare(ctx, d, body, root)
 	by, err := act()
 	if err == nil {
-		err = steerFirst(ctx, s.Cfg.Agent, root, d.Rule)
+		err = steerFirst(ctx, s.Cfg.Agent, file, d.Rule)
 	}
 	var m chat.Message
 	if err == nil {
