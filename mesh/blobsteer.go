@@ -92,6 +92,12 @@ func (s steering) gives(l *link, st *blobState) bool {
 	return s.takes(l, st) && s.blobs.rules[st.desc.Root].Passed.Takes(s.medium(l))
 }
 
+// ruled reports whether a blob has a rule. Its bundle is then not held back for its
+// readers: a stick must find it.
+func (s steering) ruled(d *blob.Descriptor) bool {
+	return d != nil && s.blobs.rules[d.Root].Rule != steer.Rule{}
+}
+
 func (s steering) cancelled(st *blobState) bool {
 	return s.blobs.rules[st.desc.Root].Rule.State == steer.Cancelled && !st.own
 }
@@ -100,6 +106,11 @@ func (s steering) cancelled(st *blobState) bool {
 func (s steering) apply(st *blobState) {
 	root := st.desc.Root
 	st.meter.Stop()
+	for _, slot := range st.refs {
+		if s.ruled(&st.desc) && s.direct.bySlot[slot] != nil {
+			s.release(slot)
+		}
+	}
 	for _, l := range s.slots {
 		if l == nil || !l.ready {
 			continue

@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
+	"outrider/mesh/identity"
 	"outrider/mesh/steer"
 )
 
@@ -126,14 +127,33 @@ func TestNotOverRadio(t *testing.T) {
 	}
 }
 
+// The rule comes before the file, or while that goes straight to its reader.
 func TestOnlyByStick(t *testing.T) {
+	t.Run("before", func(t *testing.T) { onlyByStick(t, true) })
+	t.Run("after", func(t *testing.T) { onlyByStick(t, false) })
+}
+
+func onlyByStick(t *testing.T, before bool) {
 	r := newRig(t)
 	n := readers(r, 2)
 	a, b, stick := n[0], n[1], r.node(3, func(c *mesh.Config) { c.Blind = true })
-	data, d, _ := giveBlob(t, a, 100_000)
-	a.steer(d, steer.Change{Way: new(steer.OnlyByStick)})
-	r.connect(a, b, cla.LAN)
-	if r.advance(time.Minute); a.leafBytes() > 0 {
+	data := make([]byte, 100_000)
+	d, rule := a.store.PutBlob(data), steer.Change{Way: new(steer.OnlyByStick)}
+	if before {
+		a.steer(d, rule)
+	}
+	asked := false
+	r.connectWatching(b, a, cla.LAN, func(kind string) bool {
+		if kind == "BLOBASK" && !before && !asked {
+			asked = true
+			a.input(mesh.Steered{Root: d.Root, Change: rule})
+		}
+		return true
+	})
+	if err := a.submit(blobBundle(t, d), mesh.SubmitOptions{Near: []identity.NodeID{b.id}}); err != nil {
+		t.Fatal(err)
+	}
+	if r.advance(time.Second); a.leafBytes() > 0 {
 		t.Fatal("it went by cable")
 	}
 	for i, x := range n {

@@ -116,7 +116,7 @@ func (m *Machine) holdBack(slot uint32, a *arrival) {
 	}
 	d, wait := &direct{at: m.idx.ref(slot)}, lanWait
 	if a.own() {
-		if len(a.opts.Near) == 0 {
+		if len(a.opts.Near) == 0 || (steering{m}).ruled(a.head.Blob) {
 			return
 		}
 		for _, id := range a.opts.Near {

@@ -118,6 +118,7 @@ func TestOnThePage(t *testing.T) {
 	b.Tap("#steer button", "Resume")
 
 	a.Shows("#why", "goes only by stick")
+	a.Shows("#steer", "Until")
 	rig.Eval[bool](a, `[0, 1].every((i) => document.getElementById('steer-' + i).value = new Date(Date.now() + (6 + i) * 3600000).toTimeString().slice(0, 5))`)
 	a.Tap("#steer button", "Keep to these hours")
 	a.Shows("#why", "It goes only in the hours")

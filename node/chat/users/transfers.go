@@ -128,7 +128,7 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 		if r.Synced {
 			author = vw.User
 		}
-		t.Course, t.Done = helm.Coming(ctx, f.Seal.Blob, vw.Cfg.Roster.NodesOf(author)), vw.whole(r.File.Root)
+		t.Course, t.Done = helm.Coming(ctx, f.Seal.Blob, vw.Cfg.Roster.NodesOf(author)), vw.whole(r.File.Root) && !r.File.Lacks
 	}
 	nodes := func(code string, ids []identity.NodeID) {
 		var names []string

@@ -13,6 +13,8 @@ const key = button;
 const two = (/** @type {number} */ n) => String(n).padStart(2, '0');
 const clock = (/** @type {number} */ minutes) => `${two(Math.floor(minutes / 60))}:${two(minutes % 60)}`;
 const minutesOf = (/** @type {string} */ hhmm) => Number(hhmm.slice(0, 2)) * 60 + Number(hhmm.slice(3, 5));
+// People also type 6:00 and 0600.
+const typed = (/** @type {string} */ s) => s.trim().replace(/^(\d\d?)[:.]?(\d\d)$/, '$1:$2').padStart(5, '0');
 const east = () => -new Date().getTimezoneOffset();
 
 /**
@@ -33,15 +35,15 @@ export function steering(m) {
   const el = h('div', { id: 'steer' });
   const error = h('p', { class: 'error', role: 'alert' });
   const failed = (/** @type {unknown} */ why) => replace(error, errorText(why));
-  const send = async (/** @type {Partial<Transfer>=} */ body) => paint(await ask(body ? 'POST' : 'GET', `/files/${encodeURIComponent(m.id)}/transfer`, { body }));
+  const send = async (/** @type {Partial<Transfer> | undefined} */ body) => paint(await ask(body ? 'POST' : 'GET', `/files/${encodeURIComponent(m.id)}/transfer`, { body }));
   const does = (/** @type {string} */ word, /** @type {() => Partial<Transfer>} */ body, focus = word) => key(t(`talk.steer.${word}`), pressed(error, () => send(body())), { 'data-focus': focus });
 
   /** @param {Transfer} now */
   function paint(now) {
     if (now.state === 'arrived') return replace(el);
     const focus = el.contains(document.activeElement) ? /** @type {HTMLElement} */ (document.activeElement).dataset.focus : null;
-    const [from, to] = localHours(now.hours).map((value, i) => h('input', { type: 'time', id: `steer-${i}`, value, 'data-focus': `steer-${i}` }));
-    const hours = () => ({ hours: from.value || to.value ? `${from.value}-${to.value}${east() < 0 ? '-' : '+'}${clock(Math.abs(east()))}` : 'always' });
+    const [from, to] = localHours(now.hours).map((value, i) => h('input', { type: 'text', id: `steer-${i}`, value, placeholder: i ? '06:00' : '22:00', maxlength: 5, autocomplete: 'off', 'data-focus': `steer-${i}` }));
+    const hours = () => ({ hours: from.value || to.value ? `${typed(from.value)}-${typed(to.value)}${east() < 0 ? '-' : '+'}${clock(Math.abs(east()))}` : 'always' });
     const ways = choice(t('talk.steer.way'), 'steer-way', ['any', 'not-over-radio', 'only-by-stick'].map((value) => ({ value, label: t(`talk.steer.${value.replaceAll('-', '_')}`) })),
       now.way, (/** @type {string} */ way) => send({ way }).catch((why) => { paint(now); failed(why); }));
     for (const input of ways.querySelectorAll('input')) input.dataset.focus = input.value;
@@ -58,6 +60,6 @@ export function steering(m) {
     return el;
   }
 
-  send().catch((why) => replace(el, failed(why)));
+  send(undefined).catch((why) => replace(el, failed(why)));
   return el;
 }
