@@ -18,6 +18,7 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/node/api/wire"
+	"outrider/node/folder"
 )
 
 func (a *app) drawerCmd() *cobra.Command {
@@ -195,17 +196,21 @@ standard output. An existing file is kept unless --force is given.`,
 			if e.ID == "" {
 				return usageError("%s is a folder: name an entry of it", clean(e.Folder))
 			}
-			if st, err := os.Stat(output); output == "" || err == nil && st.IsDir() {
+			packed := e.File != nil && isFolder(e.File)
+			if packed {
+				e.Name = folder.Name(e.Name)
+			}
+			if st, err := os.Stat(output); output == "" || output != "-" && err == nil && st.IsDir() {
 				output = filepath.Join(output, content.SafeName(e.Name))
 			}
-			return v.fetch(ctx, "/v1/drawer/files/"+e.ID+"?"+whomQuery(args[0]).Encode(), output, force)
+			return v.fetch(ctx, "/v1/drawer/files/"+e.ID+"?"+whomQuery(args[0]).Encode(), output, packed, force)
 		})
 	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
 	c.Flags().BoolVar(&force, "force", false, "replace an existing file")
 	return c
 }
 
-func (v drawerVerbs) fetch(ctx context.Context, from, output string, force bool) error {
+func (v drawerVerbs) fetch(ctx context.Context, from, output string, packed, force bool) error {
 	c, err := v.client()
 	if err != nil {
 		return err
@@ -221,14 +226,19 @@ func (v drawerVerbs) fetch(ctx context.Context, from, output string, force bool)
 		}
 		return nil
 	}
-	n, err := writeWhole(output, resp, force)
+	got := written{Path: output}
+	if packed {
+		err = writeFolder(&got, resp.Body, force)
+	} else {
+		got.Bytes, err = writeWhole(output, resp, force)
+	}
 	if err != nil {
 		return err
 	}
 	if v.json {
-		return v.emit(map[string]any{"path": output, "bytes": n})
+		return v.emit(got)
 	}
-	v.printf("%s, %s\n", clean(output), bytesText(n))
+	v.showWritten(got)
 	return nil
 }
 

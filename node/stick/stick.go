@@ -79,12 +79,12 @@ func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.C
 	g.Go(func() error {
 		defer done()
 		r = watchCarry(ctx, agent, store, over, progress)
+		r.Lack = lackOf(m, agent.Status(), room) // while the agent still answers
 		return nil
 	})
 	if err := unlessEnded(ctx, g.Wait()); err != nil {
 		return r, err
 	}
-	r.Lack = lackOf(m, agent.Status(), room)
 	r.Full = r.Lack != ""
 	r.Complete = r.Complete && !r.Full
 	r.Room, err = roomOf(m)

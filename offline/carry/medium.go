@@ -290,13 +290,21 @@ func (m *Medium) readLog(n uint32) (*state, error) {
 		return nil, err
 	}
 	// What a cut-off write left must not be read behind what comes next.
-	if err := f.Truncate(end); err != nil {
+	if err := cutAt(f, end); err != nil {
 		return nil, fmt.Errorf("carry: open: %w", err)
 	}
 	m.lost.Frames += lost.Frames
 	m.lost.Bytes += lost.Bytes
 	m.sizes[n] = end
 	return into, nil
+}
+
+// cutAt leaves a file alone that ends there: not every driver of FAT can truncate.
+func cutAt(f *os.File, end int64) error {
+	if st, err := f.Stat(); err == nil && st.Size() == end {
+		return nil
+	}
+	return f.Truncate(end)
 }
 
 func (m *Medium) removeLog(n uint32) error {

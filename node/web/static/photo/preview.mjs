@@ -8,7 +8,7 @@ const MOST_PIXELS = 320 * 320;
 
 /**
  * A file's card with its preview above it, if it has one that is a small JPEG.
- * @param {{file?: any}} m
+ * @param {any} m
  * @param {Node} card
  */
 export function previewed(m, card) {
