@@ -244,3 +244,47 @@ func TestChangesReachIntoNoOtherConversation(t *testing.T) {
 		}
 	})
 }
+
+// Whichever end stops before whichever durable step, the next version arrives whole and once.
+func TestChangesOutliveEveryCrash(t *testing.T) {
+	first := noise(40_000)
+	second := append(slices.Clone(first), "more"...)
+	for _, lost := range []bool{false, true} {
+		for _, victim := range []string{"alpha", "bravo"} {
+			for k, crashed := 1, true; crashed && !t.Failed(); k++ {
+				scene(t, func(t *testing.T, p *pair) {
+					to, v := chat.FileDraft{To: with(p.bob.id), Name: "map"}, p.node(victim)
+					p.da.sendMap(to, first)
+					p.settle()
+					if lost {
+						p.db.deleteOldest(t)
+					}
+					before := len(p.db.files())
+					v.change(func() { v.crashAt = v.steps + k })
+					_, refused := p.da.session().SendFile(t.Context(), to, bytes.NewReader(second))
+					p.settle()
+					v.change(func() { crashed = v.crashed })
+					v.restart()
+					p.settle()
+					if p.rest(time.Minute); lost && p.da.files()[0].File.Changes > 0 {
+						p.settle()
+						if p.da.files()[0].File.Changes > 0 { // the question went down with its taker
+							p.rest(61 * time.Minute)
+						}
+					}
+					p.settle()
+					got, sent := p.db.files(), p.da.files()
+					if refused != nil && len(sent) == 1 && len(got) == before {
+						return
+					}
+					if len(got) != before+1 || !got[0].File.Complete || sent[0].State != chat.StateDelivered {
+						t.Fatalf("%s before step %d, earlier version lost: %v; Bob has %d files, and Alice sees %s", victim, k, lost, len(got), sent[0].State)
+					}
+					if !bytes.Equal(readAll(t, p.db.session(), got[0].ID), second) || !bytes.Equal(readAll(t, p.da.session(), sent[0].ID), second) {
+						t.Errorf("%s before step %d: it is another file", victim, k)
+					}
+				})
+			}
+		}
+	}
+}
