@@ -118,9 +118,18 @@ func (c caller) sendIn(group int, text string) {
 // manyChats is alice's desk with n chats in the list, most of them groups, and bob, who writes.
 func manyChats(b *testing.B, n int) (p phone, bob caller) {
 	a, other := rig.Two(b)
+	dora := a // is in the groups that bob is not in, and away
+	dora.User = "dora"
+	rig.Must(b, a.HostUser(a.Ctx, dora.User))
+	call(dora).Poll("her keys", func() (bool, error) {
+		out, err := other.CLI(a.Ctx, "", "--json", "user", "list")
+		return strings.Count(out, `"has_keys":true`) == 3, err
+	})
+	rig.Must(b, dora.API.Do(a.Ctx, "DELETE", "/v1/session", nil, nil))
+	a.Ctx, other.Ctx = b.Context(), b.Context() // longer than a test may take
 	alice, bob := call(a), call(other)
 	for i := range n - 1 { // hers: nobody takes more than chat.MaxRoomsOfOne groups from another
-		group := wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new(fmt.Sprint("Group ", i))}, Group: true}
+		group := wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new(fmt.Sprint("Group ", i))}, Group: true, Members: []string{dora.User}}
 		if i < shared {
 			group.Members = []string{"bob"}
 		}
@@ -132,7 +141,6 @@ func manyChats(b *testing.B, n int) (p phone, bob caller) {
 		out, err := bob.CLI(bob.Ctx, "", "--json", "--rooms", "inbox", "list")
 		return strings.Count(out, `"text":`) > min(n-1, shared), err
 	})
-	bob.Ctx = b.Context() // longer than a test may take
 	p = phone{alice.Page(browser.PageOptions{Script: streamed})}
 	p.Must(p.OpenChat("bob"))
 	p.Must(p.WaitMessage("first"))

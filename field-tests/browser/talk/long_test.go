@@ -84,9 +84,13 @@ func (p phone) sees(text string) {
 	p.Must(p.Wait(text+" in view", inView+`.includes(`+strconv.Quote(text)+`)`))
 }
 
-// scrollUntil goes to one end of the chat, and fails if the document ever has too many messages or one out of order.
+// scrollUntil goes to one end of the chat, and fails if the document ever has too many messages or one out of order,
+// or moves one, which costs a layout of them all.
 func (p phone) scrollUntil(top, text string) {
 	p.TB.Helper()
+	rig.Eval[bool](p.Screen, `new MutationObserver((all) => {
+		if (all.some((c) => [...c.removedNodes].some((e) => e.isConnected))) window.wrong = 'rows moved that were in their place';
+	}).observe(document.querySelector('#messages'), { childList: true }), true`)
 	p.Must(p.Wait("the way to "+text, `(() => {
 		const ns = `+allTexts+`.map((s) => Number(/\d+/.exec(s)));
 		if (ns.length > 350 || ns.some((n, i) => n !== ns[0] + i)) window.wrong = ns.join();

@@ -213,6 +213,9 @@ func tour(t *testing.T, o browser.PageOptions, look func(s rig.Screen, name stri
 	at("recording", "#voice-send")
 	tap("#voice-send")
 	at("voice", ".voice-key")
+	s.Must(s.Go("#/chats"))
+	s.Shows("#chat-list", "0:") // its length, not the name of its file
+	s.Shows("#chat-list", "bob: @alice report")
 	s.Must(s.OpenChat(group))
 	at("group", "#messages .ask")
 	sheet("members", "#room-members", "#room-open")

@@ -144,7 +144,8 @@ function onEvent(event) {
 
 /** Without a row a room is not in the list yet, or no longer. */
 function onRoom(data) {
-  if (data.row || conversationIn(data.in)) takeRow(data.row);
+  const listed = conversationIn(data.in);
+  if (data.row || listed) takeRow(data.row, { newest: !listed });
   changed('rooms');
 }
 

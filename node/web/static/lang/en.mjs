@@ -112,6 +112,7 @@ export default {
   'chats.empty_title': 'No chats yet',
   'chats.choose': 'Choose a chat, or search with /',
   'chats.loading': 'Loading…',
+  'voice.note_of': 'Voice note, {length}',
   'chats.you': 'You: {text}',
   'chats.no_messages': 'No messages yet',
   'chats.search_all': 'Search chats, people, messages',

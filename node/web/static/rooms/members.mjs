@@ -6,6 +6,7 @@ import * as api from '../lib/api.mjs';
 import * as text from '../lib/text.mjs';
 import { span, t } from '../lib/i18n.mjs';
 import { changed, state } from '../model.mjs';
+import { avatar } from '../ui/chats.mjs';
 import { button, choice, dialog, facts, hasTwin, iconButton, name, nameText, shortID } from '../ui/parts.mjs';
 import { form, Mistake, peopleField, settingsFields } from './fields.mjs';
 import { handOut, lifeField, linkField, until } from './links.mjs';
@@ -156,7 +157,7 @@ function memberRow(view, m) {
   const notes = [room.group ? '' : t(`room.role.${m.role}`), m.added_by.id === m.id ? '' : t('room.added_by', { name: nameText(m.added_by) })];
   const warning = (m.key_changed && t('key.changed')) || (m.outdated && t('room.outdated')) || (!m.has_keys && t('people.no_keys'));
   return h('li', { class: 'person', 'data-member': m.id },
-    h('div', { class: 'row' }, h('span', { class: 'row-main' },
+    h('div', { class: 'row' }, avatar(m), h('span', { class: 'row-main' },
       h('span', { class: 'row-top' }, name(m, 'row-name'), hasTwin(m) ? h('code', { class: 'row-id' }, shortID(m.id)) : null),
       h('span', { class: 'row-bottom wrap' }, h('span', { class: 'row-text' }, notes.filter(Boolean).join(' · '))),
       warning ? h('span', { class: 'row-warning' }, icon('warn'), warning) : null)),

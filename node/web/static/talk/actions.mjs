@@ -34,6 +34,7 @@ const tile = (picture, label, onclick) => h('button', { type: 'button', class: '
  * @param {() => void} close closes them
  */
 export function actions(m, view, close) {
+  /** @type {Kept} */
   const kept = view.talk ??= { error: h('p', { class: 'error', role: 'alert' }), said: h('p', { class: 'quiet', role: 'status' }), once: newKey() };
   const alive = Boolean(m.text || m.file || m.location && !m.location.live);
   const writes = alive && !document.querySelector('.composer[hidden]');

@@ -21,7 +21,7 @@ import { errorText } from '../ui/parts.mjs';
  * @property {string} sent
  * @property {number} [burn_s]
  * @property {string} [text]
- * @property {{complete?: boolean}} [file]
+ * @property {{name?: string, complete?: boolean}} [file]
  * @property {{live?: boolean, note?: string}} [location]
  * @property {Quote} [reply_to]
  * @property {Person[]} [mentions]

@@ -137,7 +137,7 @@ function lastLine(c) {
   const mine = isOwn(m) && !isNotes(c);
   return [
     p === 'ROUTINE' ? null : h('span', { class: `row-precedence ${p.toLowerCase()}` }, icon(p), h('span', { class: 'vh' }, t(`precedence.${p}`))),
-    typeIcon(m), h('bdi', { class: 'row-text' }, mine ? t('chats.you', { text: preview(m) }) : preview(m)), mine ? stateMark(m) : null,
+    typeIcon(m), h('bdi', { class: 'row-text' }, mine ? t('chats.you', { text: preview(m) }) : [isRoom(c.in) ? [h('bdi', nameText(m.from)), ': '] : null, preview(m)]), mine ? stateMark(m) : null,
   ];
 }
 

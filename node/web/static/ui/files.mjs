@@ -56,7 +56,7 @@ function row(m) {
     h('span', { class: 'file-icon-box' }, icon(isFolder(f) ? 'folder' : 'files')),
     h('div', { class: 'row-main' },
       h('span', { class: 'row-top' }, h('bdi', { class: 'file-name' }, shown), h('span', { class: 'row-time' }, bytes(Number(f.size)))),
-      h('span', { class: 'row-bottom wrap' }, stateMark(m), h('span', { class: 'row-text' }, t(own ? 'files.to' : 'files.from', { name: nameText(own ? m.to : m.from) }), ' · ', aged(m.sent, ago))),
+      h('span', { class: 'row-bottom wrap' }, own ? stateMark(m) : null, h('span', { class: 'row-text' }, t(own ? 'files.to' : 'files.from', { name: nameText(own ? m.to : m.from) }), ' · ', aged(m.sent, ago))),
       f.complete ? null : h('div', { class: 'file-bar' }, progress(Number(f.have), Number(f.total), t('file.progress', { n, name: shown })), h('span', percentText(n))),
       f.complete ? null : h('p', { class: 'quiet' }, Number(f.have) ? t('file.partial', { done: bytes(Number(f.have)), total: bytes(Number(f.total)) }) : t('file.waiting'))),
     h('div', { class: 'actions' },

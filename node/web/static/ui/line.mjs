@@ -4,6 +4,7 @@ import * as text from '../lib/text.mjs';
 import { shownName } from '../lib/folder.mjs';
 import { span, t } from '../lib/i18n.mjs';
 import { isOwn } from '../model.mjs';
+import { lengthOf, minutes } from '../voice/note.mjs';
 
 /**
  * What of a message, as the node's interface has it, shows in a line.
@@ -11,7 +12,7 @@ import { isOwn } from '../model.mjs';
  * @property {string} type
  * @property {string} state
  * @property {string} [text]
- * @property {{name?: string}} [file]
+ * @property {{name?: string, media_type?: string}} [file]
  * @property {{note?: string}} [location]
  * @property {{status: string, duration_s?: number}} [call]
  */
@@ -24,6 +25,8 @@ import { isOwn } from '../model.mjs';
 export function preview(m) {
   if (!m) return '';
   if (m.state === 'recalled' && !m.text && !m.file && !m.location) return t('message.recalled_text');
+  const seconds = lengthOf(m.file?.name ?? '', m.file?.media_type ?? '');
+  if (seconds !== null) return t('voice.note_of', { length: minutes(seconds) });
   if (m.type === 'file') return m.file ? shownName(m.file) : t('files.title');
   if (m.type === 'location') return t('position.title') + (m.location?.note ? `: ${text.label(m.location.note, 100)}` : '');
   if (m.type === 'call' && m.call) return callText(m);

@@ -52,7 +52,6 @@ export default {
   'photo.open': '{name}, show on the whole screen',
   'photo.zoom': 'Enlarge',
   'photo.failed': 'This picture cannot be shown. It can still be downloaded.',
-  'voice.note_of': 'Voice note, {length}',
   'voice.record': 'Record a voice note',
   'voice.recording': 'Recording',
   'voice.send': 'Send the voice note',

@@ -123,7 +123,7 @@ export default {
   'why.hint_key_changed': 'Compare the new key, then retry: it is sealed for that one; or recall it.',
 
   'files.search': 'Search files',
-  'files.empty': 'Files you send or receive are listed here, with how much of each has arrived. Open a chat and press the paper clip to send one.',
+  'files.empty': 'Files you send or receive are listed here, with how much of each has arrived. Open a chat and press the plus to send one.',
   'files.empty_title': 'No files yet',
   'files.older': 'Show older files',
   'files.from': 'from {name}',
