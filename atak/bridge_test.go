@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"mime/multipart"
 	"net/url"
 	"os"
@@ -389,10 +390,10 @@ func TestL03ForeignCertificatesAreRefused(t *testing.T) {
 			}
 			_ = conn.SetDeadline(time.Now().Add(patience))
 			_, _ = conn.Write([]byte("GET /Marti/sync/search HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"))
-			b := make([]byte, 1024)
-			n, err := conn.Read(b)
-			if err == nil && !strings.HasPrefix(string(b[:n]), "HTTP/1.1 403") {
-				t.Errorf("%s: %q", name, b[:n])
+			b, _ := io.ReadAll(conn)
+			told := bytes.Contains(b, []byte("is not accepted here")) && (bytes.HasPrefix(b, []byte("HTTP/1.1 403")) || bytes.Count(b, []byte("<event")) == 1)
+			if ours := name == "withdrawn" || name == "of nobody"; ours && !told || !ours && len(b) > 0 {
+				t.Errorf("%s: %q", name, b)
 			}
 			conn.Close()
 		}

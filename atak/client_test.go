@@ -232,3 +232,27 @@ func TestWithdrawalBreaksOffAnUpload(t *testing.T) {
 		t.Error("the upload goes on")
 	}
 }
+
+// ATAK leaves out ECDHE when it transfers files.
+func TestTLS12WithTheCiphersOfClients(t *testing.T) {
+	n := world(t, "alpha")[0]
+	n.stop()
+	n.cfg.TLS12 = true
+	n.start()
+	_, files := n.srv.Addrs()
+	conf := n.tls(n.quickCertificate())
+	conf.MaxVersion = tls.VersionTLS12
+	const best, noECDHE, broken = tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, tls.TLS_RSA_WITH_AES_256_GCM_SHA384, tls.TLS_RSA_WITH_3DES_EDE_CBC_SHA
+	for want, offered := range map[uint16][]uint16{best: {noECDHE, best}, noECDHE: {noECDHE}, 0: {broken}} {
+		var got uint16
+		conf.CipherSuites = offered
+		if conn, err := tls.Dial("tcp", files.String(), conf); err == nil {
+			got = conn.ConnectionState().CipherSuite
+			conn.Close()
+		}
+		if got != want {
+			t.Errorf("of %x it takes %x", offered, got)
+		}
+	}
+	n.eventually("the last to count as old, not as a bad certificate", func(st Stats) bool { return st.OldTLS == 1 })
+}

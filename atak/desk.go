@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -272,10 +273,14 @@ func (d *desk) welcome(ctx context.Context, c *client) {
 // replay gives a client that has said who it is what its user has not read.
 func (d *desk) replay(ctx context.Context, c *client) {
 	d.board.Remind(screen{c})
-	list, err := d.user.Unread(ctx, maxReplay)
+	list, err := d.user.Unread(ctx, maxReplay+1)
 	if err != nil {
 		d.srv.log.Warn("atak: read what is unread", "err", err)
 		return
+	}
+	if len(list) > maxReplay {
+		list = list[1:]
+		c.tellAs("before-"+string(list[0].ID), fmt.Sprintf("You have more than %d unread messages. The oldest are on the node's page.", maxReplay))
 	}
 	for _, m := range list {
 		switch {

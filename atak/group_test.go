@@ -3,6 +3,7 @@ package atak
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -361,4 +362,39 @@ func FuzzListing(f *testing.F) {
 			t.Errorf("%+v", l)
 		}
 	})
+}
+
+func TestPositionsReachMoreThanCanBeNamed(t *testing.T) {
+	n := world(t, "alpha")[0]
+	n.mesh.mu.Lock()
+	for i := range MaxRecipients + 1 {
+		id := PersonID(fmt.Sprint("id-", i))
+		n.mesh.users[id] = &fakeUser{mesh: n.mesh, node: n.srv, self: Person{ID: id, In: ConversationID(id), Name: string(id), Keys: true}}
+	}
+	n.mesh.groups = append(n.mesh.groups, &fakeGroup{in: everybodyIn, members: slices.Collect(maps.Keys(n.mesh.users))})
+	n.mesh.mu.Unlock()
+	n.device("ANDROID-aa", "alpha")
+	n.eventually("everybody to have the position", func(Stats) bool {
+		n.mesh.mu.Lock()
+		defer n.mesh.mu.Unlock()
+		for _, u := range n.mesh.users {
+			if len(u.messages) == 0 || u.messages[0].Group.In != everybodyIn {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+func TestWhatIsTooOldToBeGivenIsMentioned(t *testing.T) {
+	n := world(t, "alpha", "bravo")
+	for i := range maxReplay + 1 {
+		if _, err := n[1].user.SendText(t.Context(), n[0].user.self.In, fmt.Sprintf("text %d.", i), ""); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a := n[0].device("ANDROID-aa", "alpha")
+	a.waitText("The oldest are on the node's page")
+	a.waitText("text 1.")
+	a.waitText(fmt.Sprintf("text %d.", maxReplay))
 }

@@ -209,7 +209,7 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		for _, g := range groups[:min(len(groups), maxGroups)] {
 			v, text := r.venueOf(groups, g, c), describe(g)
 			id := announcementID(g, v, text)
-			if told[g.In] == id || g.Unlisted {
+			if told[g.In] == id || g.Unlisted || !g.Inside && v.parent == teamsFolder { // the team goes on in another
 				continue
 			}
 			told[g.In] = id

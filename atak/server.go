@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -23,6 +24,8 @@ import (
 
 // A Server is the bridge. It opens its listeners in Run.
 type Server struct {
+	refrain stream.Refrain // of those who are refused: they come again every 15 s
+
 	cfg     Config
 	log     *slog.Logger
 	listens func() // closes ready
@@ -65,7 +68,7 @@ func New(cfg Config) *Server {
 	if cfg.Interval <= 0 {
 		cfg.Interval = 30 * time.Second
 	}
-	s := &Server{cfg: cfg, log: cfg.Log, tag: "Outrider-" + cfg.CA.ID(), ready: make(chan struct{}), desks: make(map[PersonID]*desk), known: make(map[PersonID]*memories)}
+	s := &Server{cfg: cfg, log: cfg.Log, refrain: stream.NewRefrain(), tag: "Outrider-" + cfg.CA.ID(), ready: make(chan struct{}), desks: make(map[PersonID]*desk), known: make(map[PersonID]*memories)}
 	s.fetching = make(map[*tls.Conn]string)
 	s.listens = sync.OnceFunc(func() { close(s.ready) })
 	return s
@@ -162,11 +165,12 @@ func (s *Server) oldTLS() {
 	s.log.Warn("atak: a client was refused: it speaks no TLS 1.3; update it, or set atak.tls12")
 }
 
-// onOldTLS calls old when a client offers no version that conf takes.
+// onOldTLS calls old when a client offers no version, or with 1.2 no cipher, that conf takes.
 func onOldTLS(conf *tls.Config, old func()) *tls.Config {
 	c := conf.Clone()
 	c.GetConfigForClient = func(h *tls.ClientHelloInfo) (*tls.Config, error) {
-		if !slices.ContainsFunc(h.SupportedVersions, func(v uint16) bool { return v >= conf.MinVersion }) {
+		cipher := slices.ContainsFunc(h.CipherSuites, func(id uint16) bool { return slices.Contains(conf.CipherSuites, id) })
+		if !slices.Contains(h.SupportedVersions, tls.VersionTLS13) && !(cipher && slices.Contains(h.SupportedVersions, conf.MinVersion)) {
 			old()
 		}
 		return nil, nil
@@ -189,6 +193,10 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 	if err != nil {
 		s.refused()
 		s.log.Warn("atak: a client was refused", "err", err)
+		if !errors.Is(err, ErrRefused) {
+			err = errors.New("the node cannot open your keys now; its log says why")
+		}
+		stream.LastWord(conn, s.refrain.Notice("This node does not serve you: "+err.Error()+"."))
 		return
 	}
 	defer d.leave()

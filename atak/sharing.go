@@ -131,12 +131,12 @@ func (d *desk) audience(ctx context.Context) ([]Person, error) {
 		}
 		return out, nil
 	}
-	for _, p := range people {
-		if p.Keys && len(out) < MaxRecipients && slices.ContainsFunc(with, func(s string) bool {
-			return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID)
-		}) {
-			out = append(out, p)
-		}
+	people = slices.DeleteFunc(people, func(p Person) bool {
+		return !p.Keys || !slices.ContainsFunc(with, func(s string) bool { return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID) })
+	})
+	if len(people) > MaxRecipients && slices.Contains(with, "*") { // one message then serves all
+		all, err := d.user.Everybody(ctx)
+		return []Person{{In: all}}, err
 	}
-	return out, nil
+	return append(out, people...), nil
 }

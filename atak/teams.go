@@ -3,6 +3,7 @@ package atak
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"outrider/atak/cot"
@@ -23,17 +24,20 @@ const defaultTeam = "Cyan"
 // keptTitle is that of the group that the bridge keeps. Nobody chooses it by chance.
 func keptTitle(colour string) string { return colour + " (TAK team)" }
 
-// teamGroup returns the group in which the user writes to a team; the zero one if there is
-// none. Nodes that were apart have each made one: all go on with the same of those.
+// kept returns the groups that the bridge keeps for a team. Nodes that were apart have each
+// made one: all go on with the first.
+func kept(groups []Group, colour string) []Group {
+	list := slices.DeleteFunc(called(groups, keptTitle(colour)), func(g Group) bool { return !g.Equals })
+	slices.SortFunc(list, func(a, b Group) int { return cmp.Compare(a.In, b.In) })
+	return list
+}
+
+// teamGroup returns the group in which the user writes to a team; the zero one if there is none.
 func teamGroup(groups []Group, colour string) (g Group) {
 	if len(called(groups, colour)) > 0 {
 		g, _ = standing(groups, colour)
-		return g
-	}
-	for _, kept := range called(groups, keptTitle(colour)) {
-		if kept.Equals && (g.In == "" || kept.In < g.In) {
-			g = kept
-		}
+	} else if list := kept(groups, colour); len(list) > 0 {
+		g = list[0]
 	}
 	return g
 }
@@ -78,30 +82,43 @@ func (d *desk) team(ctx context.Context, colour string, e cot.Event) (Person, er
 		return Person{}, err
 	}
 	g, listed := teamGroup(groups, colour), listingOf(e.Find("__chat"), "", d.self.ID).people
-	var do GroupChange
-	alone := true
+	var mates, others []PersonID
 	for _, p := range people {
-		named, member := d.people.Teams(p.ID), g.has(p.ID)
-		belongs := slices.Contains(named, colour) ||
-			len(named) == 0 && (member || p.Keys && (colour == defaultTeam || slices.Contains(listed, p.ID)))
-		switch alone = alone && !belongs; {
-		case belongs && !member:
-			do.Add = append(do.Add, p.ID)
-		case member && !belongs:
-			do.Remove = append(do.Remove, p.ID)
+		named := d.people.Teams(p.ID)
+		if slices.Contains(named, colour) || len(named) == 0 && (g.has(p.ID) || p.Keys && (colour == defaultTeam || slices.Contains(listed, p.ID))) {
+			mates = append(mates, p.ID)
+		} else {
+			others = append(others, p.ID)
 		}
 	}
-	switch {
-	case alone:
+	if len(mates) == 0 {
 		return Person{}, misaddressed("nobody else is known to be in team " + colour)
-	case g.In == "":
-		g.Title = keptTitle(colour)
-		g.In, err = r.user.MakeGroup(ctx, g.Title, do.Add, act("team", e.UID, Person{}))
-	case len(do.Add)+len(do.Remove) > 0:
-		err = r.user.ChangeGroup(ctx, g.In, do)
-	default:
-		return g.address(), nil
 	}
-	r.stale.Store(true)
-	return g.address(), err
+	for _, g := range kept(groups, colour) {
+		if fits, err := r.fit(ctx, g, mates, others); fits || err != nil {
+			return g.address(), err
+		}
+	}
+	defer r.stale.Store(true)
+	in, err := r.user.MakeGroup(ctx, keptTitle(colour), mates, act("team", e.UID, Person{}))
+	return Person{In: in, Name: keptTitle(colour)}, err
+}
+
+// fit gives a group the mates as its members, and none of the others. A group may refuse
+// that: nobody can remove who has made it. The user then leaves it.
+func (r *roll) fit(ctx context.Context, g Group, mates, others []PersonID) (bool, error) {
+	do := GroupChange{
+		Add:    slices.DeleteFunc(slices.Clone(mates), g.has),
+		Remove: slices.DeleteFunc(slices.Clone(others), func(p PersonID) bool { return !g.has(p) }),
+	}
+	if len(do.Add)+len(do.Remove) == 0 {
+		return true, nil
+	}
+	defer r.stale.Store(true)
+	err := r.user.ChangeGroup(ctx, g.In, do)
+	if _, refused := errors.AsType[*Forbidden](err); !refused {
+		return err == nil, err
+	}
+	_ = r.user.ChangeGroup(ctx, g.In, GroupChange{Leave: true}) // else it is passed over each time
+	return false, nil
 }

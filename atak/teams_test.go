@@ -51,6 +51,12 @@ func TestATeamNeedsNoRoomAndFollowsTheColours(t *testing.T) {
 	s.a.toTeam("Red", "without bravo")
 	s.c.inTeamChat("without bravo")
 	s.want("Red (TAK team)[alpha carol]", "without bravo")
+
+	s.b.join("Red", s.c)
+	s.a.join("Blue", s.c) // he has made the group, and cannot be removed
+	s.c.toTeam("Red", "without alpha")
+	s.b.inTeamChat("without alpha")
+	s.want("Red (TAK team)[alpha] Red (TAK team)[bravo carol]", "without bravo")
 }
 
 // Who names no team is shown in the default colour, and in that of a team that has added them.

@@ -93,6 +93,7 @@ type fakeGroup struct {
 	in            ConversationID
 	title, once   string
 	members, ever []PersonID
+	owner         PersonID
 	changes       int
 	refuse        error // every change
 }
@@ -101,7 +102,7 @@ func (u *fakeUser) Groups(context.Context) (out []Group, err error) {
 	u.mesh.mu.Lock()
 	defer u.mesh.mu.Unlock()
 	for _, f := range u.mesh.groups {
-		g := Group{In: f.in, Title: f.title, Inside: slices.Contains(f.members, u.self.ID), Changes: f.changes, Equals: f.refuse == nil, Everybody: f.in == everybodyIn}
+		g := Group{In: f.in, Title: f.title, Inside: slices.Contains(f.members, u.self.ID), Changes: f.changes, Equals: true, Everybody: f.in == everybodyIn}
 		if g.MayWrite = g.Inside; g.Inside {
 			for _, id := range slices.Sorted(slices.Values(f.members)) {
 				g.Members = append(g.Members, u.mesh.users[id].self)
@@ -121,7 +122,7 @@ func (u *fakeUser) MakeGroup(_ context.Context, title string, members []PersonID
 	if i := slices.IndexFunc(w.groups, func(g *fakeGroup) bool { return once != "" && g.once == once }); i >= 0 {
 		return w.groups[i].in, nil
 	}
-	g := &fakeGroup{in: ConversationID("room:" + strconv.Itoa(len(w.groups))), title: title, once: once}
+	g := &fakeGroup{in: ConversationID("room:" + strconv.Itoa(len(w.groups))), title: title, once: once, owner: u.self.ID}
 	w.groups = append(w.groups, g)
 	w.change(g, GroupChange{Add: append(slices.Clone(members), u.self.ID)})
 	return g.in, nil
@@ -136,6 +137,9 @@ func (u *fakeUser) ChangeGroup(_ context.Context, in ConversationID, c GroupChan
 	}
 	if err != nil {
 		return err
+	}
+	if slices.Contains(c.Remove, g.owner) {
+		return &Forbidden{"its owner cannot be removed"}
 	}
 	if c.Leave {
 		c.Remove = []PersonID{u.self.ID}

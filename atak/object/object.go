@@ -41,6 +41,7 @@ func Of(e *cot.Event) Object {
 	if r := e.Find("remarks"); r != nil {
 		o.Remarks = r.Text
 	}
+	o.Remarks = withFields(e, o.Remarks)
 	colour := e.Find("color")
 	o.Colour = rgb(cmp.Or(e.Find("strokeColor").Attr("value"), e.Find("link_attr").Attr("color"), colour.Attr("argb"), colour.Attr("value")), false)
 	o.Fill = rgb(e.Find("fillColor").Attr("value"), true)

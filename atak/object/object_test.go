@@ -35,7 +35,7 @@ var vectors = map[string]string{
 	"route":    `route b-m-r "Route 1" "" #ff0000  5 0`,
 	"area":     `area u-d-f "AO North" "" #ffff00 #ffff0096 3 0`,
 	"circle":   `circle u-d-c-c "Danger" "" #ffffff  1 227`,
-	"nineline": `marker b-r-f-h-c "MED.1.1200" ""   1 0`,
+	"nineline": `marker b-r-f-h-c "MED.1.1200" "casevac: false\nfreq: 38.90\nurgent: 1\nlitter: 1\nsecurity: 0\nhlz_marking: 3\nterrain_none: true\npatient1.z: A1\npatient1.m: fall\npatient1.i: leg\npatient1.s: stable\npatient1.t: splint"   1 0`,
 	"picture":  `marker b-i-x-i "RAVEN.1.120000" ""   1 0`,
 	"alert":    `emergency b-a-o-tbl "RAVEN-Alert" ""   1 0`,
 	"plugin":   `marker b-m-p-s-p-loc "Mast <2>" ""   1 0`,

@@ -183,8 +183,15 @@ func (o Object) describe(e *cot.Event, was Object) {
 	if o.Label != was.Label {
 		need(d, "contact", "callsign", o.Label)
 	}
-	if o.Remarks != was.Remarks {
+	switch changed := o.Remarks != was.Remarks; {
+	case o.Type == NineLine && (changed || anew):
+		remarks := takeFields(e, o.Remarks)
+		need(d, "remarks").Text = remarks
+	case changed:
 		need(d, "remarks").Text = o.Remarks
+	}
+	if o.Type == NineLine && (anew || o.Label != was.Label) {
+		need(d, medevac, "title", o.Label)
 	}
 	if fill, _ := argb(cmp.Or(o.Fill, "#00000000")); !strings.EqualFold(o.Fill, was.Fill) {
 		need(d, "fillColor", "value", fill)

@@ -2,6 +2,8 @@ package stream
 
 import (
 	"crypto/rand"
+	"io"
+	"net"
 	"strconv"
 	"time"
 
@@ -63,6 +65,17 @@ func Say(uid, callsign, id, text string) cot.Event {
 	remarks.Text = text
 	e.How, e.Detail = "h-g-i-g-o", append(e.Detail, remarks)
 	return e
+}
+
+// LastWord writes a notice to a connection that has no queue and is about to be closed. Closing one
+// with unread bytes would reset it and lose the word, so the client has a second to take it.
+func LastWord(conn net.Conn, p *Packet) {
+	if conn.SetDeadline(time.Now().Add(time.Second)) != nil {
+		return
+	}
+	if _, err := conn.Write(p.document()); err == nil {
+		_, _ = io.Copy(io.Discard, conn) // until then
+	}
 }
 
 // NodeUID is the node itself, when it has something to say.

@@ -132,6 +132,7 @@ func TestObjectsAlertsAndChatToAllAcrossACut(t *testing.T) {
 		t.Error("a client is given the objects of somebody who may have no part in TAK")
 	}
 	refused := b.client(t, ctx, certB, keyB, "--v1")
+	refused.wait("the reason", event("b-t-f", "forbids TAK clients"))
 	if refused.wait("the refusal of a new client", ended); refused.count(event("b-r-f-h-c")) > 0 {
 		t.Error("it was given objects")
 	}

@@ -1,6 +1,8 @@
 package atak
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -53,7 +55,8 @@ func TestTeamsAndKeptTracksWithTheNewestLibrary(t *testing.T) {
 	toRed(s.alice, raven, "r3", "red without bob", "carol")
 	s.carolGets("red without bob")
 	s.alice.wait("the tick", tick("b-t-f-d", "r3"))
-	s.bob.wait("his removal", event("b-t-f", "You are not in “Red (TAK team)” any more."))
+	s.alice.do(map[string]any{"do": "chat", "from": raven, "to": s.contact["bob"], "text": "after that"})
+	s.bob.wait("a later chat", event("b-t-f", "after that"))
 	if n := s.bob.count(event("b-t-f", "red without bob")) + len(s.carol.All(takclient.Text("red from alice"))); n > 0 {
 		t.Errorf("%d chats have reached who was not in the team", n)
 	}
@@ -63,6 +66,10 @@ func TestTeamsAndKeptTracksWithTheNewestLibrary(t *testing.T) {
 	// A policy keeps alice's track at bob's node after she has taken her positions back.
 	_, err := s.a.CLI(s.ctx, scenario.AdminPassword+"\n", "config", "push", "default", "--keep-tracks", "7d", "--admin-password-file", "-")
 	s.must(err)
+	for at, user := range map[*station]string{s.a: "alice", s.b: "bob"} {
+		_, err = at.CLI(s.ctx, scenario.UserPassword+"\n", "login", user, "--password-file", "-")
+		s.must(err)
+	}
 	s.atBob("tracks     of group default are kept for 7d", "config", "list")
 	at(s.alice, raven, "Red", 56.25)
 	s.atBob("10.5,56.25", "location", "export", "--since", "1h")
@@ -73,6 +80,8 @@ func TestTeamsAndKeptTracksWithTheNewestLibrary(t *testing.T) {
 	s.must(err)
 	s.atBob("took it back", "--json", "inbox", "list", "alice")
 	s.atBob("[10.5,56.25]", "location", "export", "--format", "geojson", "--since", "1h")
+	s.must(s.a.API.Do(s.ctx, "POST", "/v1/locations", map[string]any{"to": "room:Everybody", "lat": 54.25, "lon": 10.5, "live": true}, nil))
+	s.bob.wait("a position as it goes to more than 64", event("a-f-G-U-C", "54.25"))
 	if n := s.bob.count(event("failed")); n > 0 {
 		t.Errorf("the library has failed: %+v", s.bob.wait("that", event("failed")))
 	}
@@ -81,10 +90,17 @@ func TestTeamsAndKeptTracksWithTheNewestLibrary(t *testing.T) {
 // atBob repeats a command until it prints something.
 func (s *squad) atBob(want string, args ...string) {
 	s.t.Helper()
-	s.must(scenario.Poll(s.ctx, want, func() (bool, error) {
+	ctx, cancel := context.WithTimeout(s.ctx, patience)
+	defer cancel()
+	var last string
+	err := scenario.Poll(ctx, want, func() (bool, error) {
 		out, err := s.b.CLI(s.ctx, "", args...)
+		last = out
 		return strings.Contains(out, want), err
-	}))
+	})
+	if err != nil {
+		s.must(fmt.Errorf("%w; it prints %s", err, last))
+	}
 }
 
 // objectsAndPackages has each cross in both directions.

@@ -44,7 +44,7 @@ const (
 	KindNotes envelope.Type = 22
 
 	TypeShortFix envelope.Type = 23 // a live Location in fewer bytes: see Shorten
-	TypeSaved envelope.Type = 27 // Saved: a version of something in a drawer
+	TypeSaved    envelope.Type = 27 // Saved: a version of something in a drawer
 )
 
 // Understood are the kinds that this version understands. A device tells
