@@ -118,7 +118,7 @@ func (a *app) complianceExport(ctx context.Context, o complianceExport) error {
 	if o.all || rep.Spoilt == 0 {
 		left = ""
 	}
-	return &failure{exit: exitFault, code: "not_sound", message: "the archive is not what was written" + left, next: "outrider compliance verify " + o.Dir}
+	return &failure{exit: exitFault, code: "not_sound", message: "the archive is not what was written" + left, next: "outrider compliance verify " + oneWord(o.Dir)}
 }
 
 func (a *app) exportTo(ctx context.Context, o complianceExport, rep compliance.Report) error {

@@ -129,7 +129,7 @@ func (a *app) complianceRelease(_ context.Context, _ *actBook, o complianceHold,
 	} else if o.why != "" {
 		meant = nil
 	}
-	list := "outrider compliance hold " + o.Dir
+	list := "outrider compliance hold " + oneWord(o.Dir)
 	switch len(meant) {
 	case 0:
 		return nil, &failure{exit: exitMissing, code: "not_found", message: "there is no such hold of " + shorten(o.of), next: list}

@@ -119,7 +119,7 @@ func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
 	}
 	if done.Unsound > 0 {
 		a.printf("%d older ones stay because something is wrong with them or the one before\n", done.Unsound)
-		a.next("outrider compliance verify %s", o.Dir)
+		a.next("outrider compliance verify %s", oneWord(o.Dir))
 	}
 	return a.werr
 }
@@ -177,7 +177,7 @@ func (o compliancePrune) plan(reader compliance.Signer) (p compliance.Pruning, e
 	}
 	if !books.Sound() && !o.despite {
 		return p, &failure{exit: exitFault, code: "not_sound", message: "the logbook is not what was written, so holds may be missing from it; nothing was removed",
-			hint: "put the folder logbook back from a copy, or name every hold with --hold and add --despite-logbook", next: "outrider compliance verify " + o.Dir}
+			hint: "put the folder logbook back from a copy, or name every hold with --hold and add --despite-logbook", next: "outrider compliance verify " + oneWord(o.Dir)}
 	}
 	holds, err := inquiry.Holds(o.Options, reader)
 	if err != nil {

@@ -200,7 +200,7 @@ for. They differ while a change has not reached the author.`,
 		s, err := cast.Story(o, args[0])
 		switch {
 		case errors.Is(err, inquiry.ErrNoRecord):
-			return &failure{exit: exitMissing, code: "not_found", message: "the archive has no record " + shorten(args[0]), next: "outrider compliance search " + o.Dir}
+			return &failure{exit: exitMissing, code: "not_found", message: "the archive has no record " + shorten(args[0]), next: "outrider compliance search " + oneWord(o.Dir)}
 		case err != nil:
 			return archiveError(err)
 		case a.json:
