@@ -12,4 +12,14 @@
 // With -v the steps are told. OUTRIDER_BENCH_MIB sets another size than 1 GiB,
 // and OUTRIDER_BENCH_PEERS=off leaves the other programs out. A run needs six
 // times the size on the disk.
+//
+// What is done to each byte of a large file, and why:
+//
+//	sender    sealed, hashed and written: the root must be known before a leaf may go
+//	          read, its CRC compared: the disk may have changed it
+//	link      sealed and opened once more: else a listener could follow a leaf
+//	stick     hashed when it is read: a rotten leaf is then given to it again
+//	receiver  hashed and written: the neighbour may lie
+//	          opened for nobody: the sender is told only of a file that opens
+//	          opened for the reader: no plain byte lies in the store
 package files
