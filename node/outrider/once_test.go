@@ -157,7 +157,7 @@ func TestLostAnswerToAPipe(t *testing.T) {
 	l := &losing{lose: 1}
 	a, _ := l.serve(t, strings.NewReader("content"))
 	a.in = io.MultiReader(a.in)
-	err := a.sendFile(context.Background(), "bravo", "-", "n", sendFlags{once: "mine"}, burnFlag{})
+	err := a.sendFile(context.Background(), "bravo", "-", "n", sendFlags{once: "mine"}, burnFlag{}, steerFlags{})
 	if calls, _, _ := l.seen(); !coded(err, "unsure") || calls != 1 {
 		t.Errorf("%v after %d calls", err, calls)
 	}
