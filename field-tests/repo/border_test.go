@@ -157,7 +157,7 @@ var borders = []struct {
 }{
 	{"github.com/libp2p/", []string{"mesh/cla/p2p", stranger}, "authenticated pipes, go-yamux among them; a NodeID and a cla.Link cross instead"},
 	{"github.com/multiformats/", []string{"mesh/cla/p2p"}, "addresses are text everywhere else"},
-	{"github.com/quic-go/", []string{"mesh/cla/p2p"}, "a transport of libp2p"},
+	{"github.com/quic-go/", []string{"mesh/cla/p2p", "field-tests/bench/wire"}, "a transport of libp2p, and what files on a radio are compared with"},
 	{"github.com/hashicorp/", []string{"mesh/gossip"}, "membership; gossip.Neighbour crosses instead"},
 	{"github.com/dgraph-io/", []string{"store/internal/kv"}, "the database can be replaced in one place; no transaction crosses"},
 	{"github.com/pion/", []string{"media/rtc", "media/rtc/rtctest"}, "calls; our own offers and answers cross instead"},

@@ -37,7 +37,7 @@ func (f steerFlags) parse() (s wire.Steering, err error) {
 	if f.hours != "" {
 		h, err := steer.ParseHours(f.hours, time.Now()) // in the zone of who types them
 		if err != nil {
-			return s, usageError(err.Error())
+			return s, usageError("%v", err)
 		}
 		s.Hours = new(h.String())
 	}
