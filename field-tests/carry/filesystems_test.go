@@ -4,6 +4,7 @@ package carry
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -51,7 +52,7 @@ func TestSticksOfEveryFileSystem(t *testing.T) {
 			login(t, ctx, bravo, "bob")
 			introduce(t, ctx, alpha, bravo, at)
 			send := func(size int64) string {
-				m, err := alpha.API.SendFile(ctx, "bob", "sheet", io.LimitReader(rand.NewChaCha8([32]byte{}), size))
+				m, err := alpha.API.SendFile(ctx, "bob", fmt.Sprint("sheet-", size), io.LimitReader(rand.NewChaCha8([32]byte{byte(size >> 20)}), size))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -61,7 +62,10 @@ func TestSticksOfEveryFileSystem(t *testing.T) {
 			carry(t, ctx, alpha, at)
 			sh(`umount "$AT"`)
 
-			if kind != "fat32" || strings.Contains(sh("cat /proc/filesystems"), "vfat") { // the package leaves FAT to the kernel
+			want := "a file finds no room"
+			if kind == "fat32" && !strings.Contains(sh("cat /proc/filesystems"), "vfat") {
+				want = "has refused a write" // fusefat tells no size, and when it is full says "not permitted"
+			} else { // the package leaves FAT to the kernel
 				if said := sh(`../../node/dist/carry-plugged $D "$AT"; findmnt "$AT" || echo unmounted`); !strings.HasSuffix(said, "can be taken out.\nunmounted") {
 					t.Errorf("plugged in: %s", said)
 				}
@@ -74,7 +78,7 @@ func TestSticksOfEveryFileSystem(t *testing.T) {
 
 			send(70 << 20)
 			_, err := alpha.CLI(ctx, "", "carry", at)
-			if t.Log(err); err == nil || !strings.Contains(err.Error(), "a file finds no room") || strings.Contains(err.Error(), "make room") {
+			if t.Log(err); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "make room") {
 				t.Errorf("a file that is larger than the stick: %v", err)
 			}
 		})

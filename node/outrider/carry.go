@@ -137,6 +137,10 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 	if result.Full {
 		return noRoom(folder, result)
 	}
+	if result.Failed {
+		return &failure{exit: exitBusy, code: "incomplete", message: "not everything could cross: the stick has refused a write or a read, and does not say that it is full",
+			hint: "what did cross is safe; see whether it has room, check it with fsck, or take another", next: "outrider carry " + oneWord(folder)}
+	}
 	if !out.Complete {
 		return &failure{exit: exitBusy, code: "incomplete", message: "not everything could cross: the contact was cut",
 			hint: "what did cross is safe", next: "outrider carry " + oneWord(folder)}
@@ -150,6 +154,9 @@ func noRoom(folder string, r stick.Result) error {
 	f := &failure{exit: exitBusy, code: "medium_full", next: "outrider carry " + oneWord(folder), hint: "what crossed is safe; "}
 	room, others := r.Room, max(0, r.Room.Size-r.Room.Free-r.Room.Ours)
 	shares := fmt.Sprintf("of its %s, %s are free, %s are carried and %s are other files or the file system's", bytesText(room.Size), bytesText(room.Free), bytesText(room.Ours), bytesText(others))
+	if room.Size == 0 {
+		shares = "it does not tell its size, and " + bytesText(room.Ours) + " are carried"
+	}
 	switch r.Lack {
 	case stick.LacksCount:
 		f.message = fmt.Sprintf("the stick is full: it keeps track of %d bundles at most, however much is free", stick.MaxBundles)

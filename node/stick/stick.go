@@ -36,6 +36,7 @@ type Result struct {
 	Full     bool  // something found no room on the stick
 	Lack     Lack  // what it was
 	Room     Room  // at the end
+	Failed   bool  // a write or a read did
 }
 
 // What a contact with a stick waits for. Sets that stay unequal are no
@@ -119,7 +120,8 @@ func watchCarry(ctx context.Context, agent *mesh.Shell, store *countingStore, ov
 			progress(r.Progress)
 		}
 		if done {
-			r.Complete = st.Counters.Dropped[mesh.DropStore] == 0
+			r.Failed = st.Counters.Dropped[mesh.DropStore] != 0
+			r.Complete = !r.Failed
 			return r
 		}
 	}
