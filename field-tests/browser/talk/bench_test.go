@@ -3,6 +3,7 @@ package talk
 import (
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -137,9 +138,11 @@ func manyChats(b *testing.B, n int) (p phone, bob caller) {
 		alice.sendIn(i, find.Text(i))
 	}
 	bob.send("alice", "first")
-	bob.Poll("the groups", func() (bool, error) {
-		out, err := bob.CLI(bob.Ctx, "", "--json", "--rooms", "inbox", "list")
-		return strings.Count(out, `"text":`) > min(n-1, shared), err
+	alice.Poll("bob's receipts, which are events too", func() (bool, error) {
+		var all wire.Conversations
+		err := alice.API.Do(alice.Ctx, "GET", "/v1/conversations", nil, &all)
+		has := slices.DeleteFunc(all.Conversations, func(c wire.Conversation) bool { return c.Last == nil || c.Last.State != "delivered" })
+		return len(has) > min(n-1, shared), err
 	})
 	p = phone{alice.Page(browser.PageOptions{Script: streamed})}
 	p.Must(p.OpenChat("bob"))
@@ -147,9 +150,12 @@ func manyChats(b *testing.B, n int) (p phone, bob caller) {
 	return p, bob
 }
 
+// bytes are those of the API. The page's own files may still be coming.
 func (p phone) bytes() (n int64) {
 	for _, r := range p.Requests() {
-		n += r.Bytes
+		if strings.Contains(r.URL, "/v1/") {
+			n += r.Bytes
+		}
 	}
 	return n + rig.Eval[int64](p.Screen, `window.streamed`)
 }
