@@ -190,6 +190,15 @@ func TestDrawing(t *testing.T) {
 	share("Patrol 2")
 	object(bob, "Patrol 2", func(o wire.Object) bool { return near(o.Points[0], 47.99, 11.01) })
 
+	begin("marker")
+	s.Must(s.Press("\r"))
+	s.Must(s.Click("#sketch-done"))
+	s.Must(s.Click(`[name="object-side"][value="b-r-f-h-c"]`))
+	s.Must(s.Wait("the fields of a 9-line", `document.querySelector('#object-remarks').value.includes('urgent: ')`))
+	s.Must(s.Fill("#object-remarks", "urgent: 2"))
+	share("MED.1")
+	object(bob, "MED.1", func(o wire.Object) bool { return o.Type == "b-r-f-h-c" && o.Remarks == "urgent: 2" })
+
 	at := begin("area")
 	for _, p := range [][2]float64{{-100, -80}, {40, -90}, {60, 120}, {0, 0}} {
 		tap(beside(at, p[0], p[1]))

@@ -17,6 +17,9 @@ import { isSpot, KINDS, look, pointsOf } from './things.mjs';
 const LISTED = 7; // chats to choose from at once
 const MOST_RADIUS = 1000000; // metres
 const EVERYBODY = 'everybody';
+const NINE_LINE = 'b-r-f-h-c';
+/** What a new one asks for, under the names of TAK clients. The node reads these lines of its remarks. */
+const NINE_LINE_FIELDS = ['freq', 'urgent', 'priority', 'routine', 'litter', 'ambulatory'].map((name) => `${name}: \n`).join('');
 
 /** The CoT types under which TAK clients show the kinds. @type {Record<string, string>} */
 const TYPES = { marker: 'b-m-p-s-m', line: 'u-d-f', area: 'u-d-f', circle: 'u-d-c-c', route: 'b-m-r', emergency: 'b-a-o-tbl' };
@@ -61,13 +64,14 @@ function field(id, words, input, help) {
   return h('div', { class: 'field' }, h('label', { for: id }, words), input, help ? h('p', { class: 'quiet', id: `${id}-help` }, help) : null);
 }
 
-/** Side and role of a marker, or its colour. A type that is not offered stays until another is chosen. @param {any} o */
-function appearance(o) {
+/** Side and role of a marker, or its colour. A type that is not offered stays until another is chosen. @param {any} o @param {() => void} nineLine */
+function appearance(o, nineLine) {
   const colours = choice(t('map.colour'), 'object-colour', Object.entries(COLOURS).map(([name, value]) => ({
     value, label: [svg('svg', { class: 'swatch', viewBox: '0 0 2 2', 'aria-hidden': 'true' }, svg('circle', { cx: 1, cy: 1, r: 1, fill: value })), t(`map.colour.${name}`)],
   })), o.colour, (/** @type {string} */ colour) => Object.assign(o, { colour, fill: o.fill ? `${colour}33` : o.fill }));
   if (o.kind !== 'marker') return { el: o.kind === 'emergency' ? null : colours, paint: () => {} };
   let [, side = '', role = 'G'] = /^a-(.)-(.+)$/.exec(o.type) ?? [];
+  let plain = o.type === NINE_LINE ? NINE_LINE : TYPES.marker;
   /** @type {Map<SVGElement, () => string>} */
   const faces = new Map();
   const face = (/** @type {() => string} */ type, /** @type {string} */ words) => {
@@ -80,11 +84,15 @@ function appearance(o) {
     [roles.hidden, colours.hidden] = [!side, Boolean(side)];
   };
   const pick = () => {
-    o.type = side ? `a-${side}-${role}` : TYPES.marker;
+    o.type = side ? `a-${side}-${role}` : plain;
+    if (o.type === NINE_LINE) nineLine();
     paint();
   };
-  const sides = choice(t('map.symbol'), 'object-side', [{ value: '', label: face(() => '', t('map.side.none')) }, ...Object.entries(SIDES).map(([value, name]) => ({ value, label: face(() => `a-${value}-G`, t(`map.side.${name}`)) }))],
-    side, (/** @type {string} */ v) => { side = v; pick(); });
+  const sides = choice(t('map.symbol'), 'object-side', [{ value: '', label: face(() => '', t('map.side.none')) }, ...Object.entries(SIDES).map(([value, name]) => ({ value, label: face(() => `a-${value}-G`, t(`map.side.${name}`)) })),
+    { value: NINE_LINE, label: face(() => '', 'CASEVAC') }], plain === NINE_LINE ? plain : side, (/** @type {string} */ v) => {
+    [side, plain] = v === NINE_LINE ? ['', v] : [v, TYPES.marker];
+    pick();
+  });
   const roles = choice(t('map.role'), 'object-role', Object.entries(ROLES).map(([value, name]) => ({ value, label: face(() => `a-${side}-${value}`, t(`map.role.${name}`)) })), role, (/** @type {string} */ v) => { role = v; pick(); });
   paint();
   return { el: h('div', { class: 'map-signs' }, sides, roles, h('div', { class: 'map-colours' }, colours)), paint };
@@ -139,7 +147,7 @@ export function objectForm(from, saved, kept = {}) {
   const alarm = from.kind === 'emergency';
   const filled = from.kind === 'area' || from.kind === 'circle';
   const o = from.id ? { ...from } : { id: uuid(), type: TYPES[from.kind], colour: alarm ? '' : COLOURS.blue, fill: filled ? `${COLOURS.blue}33` : '', ...kept, ...from };
-  const [looks, where, error] = [appearance(o), pointsField(o), errorLine()];
+  const [looks, where, error] = [appearance(o, () => Object.assign(remarks, { rows: 8, value: remarks.value || NINE_LINE_FIELDS })), pointsField(o), errorLine()];
   const d = dialog(t(`map.kind.${o.kind}`), { cls: 'map-dialog', onclose: () => {
     waiting.delete(looks.paint);
     Object.assign(kept, o, { label: label.value, remarks: remarks.value });
