@@ -61,13 +61,18 @@ func (tk talker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Tra
 }
 
 // around adds to the points that a policy keeps those of a live position from before and after them.
-// Times of the two differ by less than two seconds.
+// The two say of one point times that differ by less than two seconds.
 func around(kept, live []chat.TrackPoint) []chat.TrackPoint {
-	if len(kept) == 0 {
-		return live
+	if len(kept) == 0 || len(live) == 0 {
+		return slices.Concat(kept, live)
 	}
+	last, newest := kept[len(kept)-1], live[len(live)-1]
 	before := slices.DeleteFunc(slices.Clone(live), func(p chat.TrackPoint) bool { return kept[0].Time.Sub(p.Time) < 2*time.Second })
-	after := slices.DeleteFunc(live, func(p chat.TrackPoint) bool { return p.Time.Sub(kept[len(kept)-1].Time) < 2*time.Second })
+	after := slices.DeleteFunc(live, func(p chat.TrackPoint) bool { return p.Time.Sub(last.Time) < 2*time.Second })
+	moved := max(math.Abs(newest.Lat-last.Lat), math.Abs(newest.Lon-last.Lon)) > history.StepDegrees
+	if len(after) == 0 && moved && !newest.Time.Before(last.Time) { // a track ends where its device is
+		after = append(after, newest)
+	}
 	return slices.Concat(before, kept, after)
 }
 

@@ -96,3 +96,16 @@ func TestEachTAKClientOfAUserHasItsWay(t *testing.T) {
 		}
 	})
 }
+
+func TestAKeptTrackEndsWithTheNewestPosition(t *testing.T) {
+	at := func(lat float64, ms int64) chat.TrackPoint {
+		return chat.TrackPoint{Lat: lat, Time: time.UnixMilli(ms)}
+	}
+	kept := []chat.TrackPoint{at(1, 5000)}
+	if got := around(kept, []chat.TrackPoint{at(1, 5300), at(2, 5900)}); !slices.Equal(got, []chat.TrackPoint{at(1, 5000), at(2, 5900)}) {
+		t.Errorf("%v", got)
+	}
+	if got := around(kept, []chat.TrackPoint{at(1, 5300)}); !slices.Equal(got, kept) {
+		t.Errorf("one point stands twice: %v", got)
+	}
+}
