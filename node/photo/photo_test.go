@@ -177,7 +177,7 @@ func TestWithoutFfmpegAVideoLosesItsPlaceAndTheSenderIsTold(t *testing.T) {
 
 func TestVideosOfFfmpegPlayAsBefore(t *testing.T) {
 	if _, err := exec.LookPath("ffmpeg"); err != nil {
-		t.Skip("this machine has no ffmpeg")
+		t.Fatal("this test needs ffmpeg: apt-get install ffmpeg")
 	}
 	dir := t.TempDir()
 	run := func(args string) string {

@@ -108,7 +108,7 @@ func tableOf(t *testing.T) string {
 func python(t *testing.T, script, path string, into any) {
 	t.Helper()
 	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is not installed")
+		t.Fatal("this test needs Python: apt-get install python3")
 	}
 	cmd := exec.CommandContext(t.Context(), "python3", "-I", "-c", script, path)
 	cmd.Stderr = os.Stderr
