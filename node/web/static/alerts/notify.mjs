@@ -45,21 +45,30 @@ export async function notify({ tag, what, who, text, hash, kind }) {
     ...(how === 'tone' ? { vibrate: kind && rhythmOf(kind) } : { silent: true }),
   };
   shown.add(tag);
+  await show(title, options);
+}
+
+/**
+ * @param {string} title
+ * @param {NotificationOptions & {tag: string}} options
+ */
+async function show(title, options) {
+  const { tag, data } = options;
   const registration = await worker();
   if (!shown.has(tag)) return;
   try {
+    own.get(tag)?.close();
+    own.delete(tag);
     if (registration) await registration.showNotification(title, options);
-    else own.set(tag, Object.assign(new Notification(title, options), { onclick: () => { focus(); location.hash = hash; } }));
+    else own.set(tag, Object.assign(new Notification(title, options), { onclick: () => { focus(); location.hash = data.hash; } }));
   } catch { /* the bar and the tone are there all the same */ }
 }
 
 /** Takes the texts out of the notifications that are shown, once a policy forbids them. */
 export async function followPolicy() {
   if (!state.policy?.switches?.no_previews) return;
-  for (const n of own.values()) if (n.body) n.close();
-  const registration = await worker();
-  for (const { title, body, tag, data, icon, requireInteraction } of await workersOwn().catch(() => [])) {
-    if (body && shown.has(tag)) registration?.showNotification(title, { tag, data, icon, requireInteraction, silent: true }).catch(() => {});
+  for (const { title, body, tag, data, icon, requireInteraction } of [...own.values(), ...await workersOwn().catch(() => [])]) {
+    if (body) show(title, { tag, data, icon, requireInteraction, silent: true });
   }
 }
 
