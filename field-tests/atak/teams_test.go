@@ -80,7 +80,9 @@ func TestTeamsAndKeptTracksWithTheNewestLibrary(t *testing.T) {
 	s.must(err)
 	s.atBob("took it back", "--json", "inbox", "list", "alice")
 	s.atBob("[10.5,56.25]", "location", "export", "--format", "geojson", "--since", "1h")
-	s.must(s.a.API.Do(s.ctx, "POST", "/v1/locations", map[string]any{"to": "room:Everybody", "lat": 54.25, "lon": 10.5, "live": true}, nil))
+	var shared struct{ Objects []struct{ In string } } // all are for everybody
+	s.must(s.a.API.Do(s.ctx, "GET", "/v1/objects", nil, &shared))
+	s.must(s.a.API.Do(s.ctx, "POST", "/v1/locations", map[string]any{"in": shared.Objects[0].In, "lat": 54.25, "lon": 10.5, "live": true}, nil))
 	s.bob.wait("a position as it goes to more than 64", event("a-f-G-U-C", "54.25"))
 	if n := s.bob.count(event("failed")); n > 0 {
 		t.Errorf("the library has failed: %+v", s.bob.wait("that", event("failed")))
