@@ -31,19 +31,26 @@ type shellLink struct {
 // the agent stops, and closes it. Several links may be served at once. It
 // returns nil when the link just ended.
 func (s *Shell) AddLink(ctx context.Context, link cla.Link) error {
+	_, err := s.ServeLink(ctx, link)
+	return err
+}
+
+// ServeLink is AddLink, and also tells whether something was under way when the
+// link ended. The transport cannot tell: to it, a link that was cut is a quiet one.
+func (s *Shell) ServeLink(ctx context.Context, link cla.Link) (unfinished bool, err error) {
 	defer link.Close()
 	select {
 	case <-s.ready:
 	case <-s.done:
-		return ErrClosed
+		return false, ErrClosed
 	case <-ctx.Done():
-		return ctx.Err()
+		return false, ctx.Err()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l, ok := s.register(link, cancel)
 	if !ok {
-		return ErrClosed
+		return false, ErrClosed
 	}
 	defer s.users.Done()
 	stop := context.AfterFunc(ctx, func() { link.Close() })
@@ -55,7 +62,7 @@ func (s *Shell) AddLink(ctx context.Context, link cla.Link) error {
 		cursor = nil // the sets are reconciled in full
 	}
 	if !s.post(PeerUp{Link: l.id, Peer: link.Peer(), Info: link.Info(), Cursor: cursor}) {
-		return ErrClosed
+		return false, ErrClosed
 	}
 	var writer sync.WaitGroup
 	writer.Go(func() { s.writeLoop(ctx, l) })
@@ -63,6 +70,10 @@ func (s *Shell) AddLink(ctx context.Context, link cla.Link) error {
 	cancel()
 	writer.Wait()
 	s.unregister(l)
+	s.look(func(m *Machine, _ Time) {
+		k := m.links[l.id]
+		unfinished = k != nil && (k.inflight > 0 || len(k.blob.pulls) > 0)
+	})
 	s.post(PeerDown{Link: l.id})
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,9 +81,9 @@ func (s *Shell) AddLink(ctx context.Context, link cla.Link) error {
 		s.log.Warn("link closed", "peer", link.Peer().Short(), "err", l.why)
 	}
 	if errors.Is(err, cla.ErrClosed) || errors.Is(err, context.Canceled) || errors.Is(err, ErrClosed) {
-		return nil
+		return unfinished, nil
 	}
-	return err
+	return unfinished, err
 }
 
 func (s *Shell) register(link cla.Link, cancel context.CancelFunc) (*shellLink, bool) {

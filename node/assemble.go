@@ -197,7 +197,11 @@ func (a admission) RootRecord() []byte { return a.Root().Raw() }
 
 // serveLink hands a link to the agent.
 func (n *member) serveLink(ctx context.Context, l cla.Link) {
-	if err := n.agent.AddLink(ctx, l); err != nil && ctx.Err() == nil {
+	unfinished, err := n.agent.ServeLink(ctx, l)
+	if unfinished {
+		n.reach.Unfinished(l.Peer())
+	}
+	if err != nil && ctx.Err() == nil {
 		n.log.Debug("link ended", "peer", l.Peer().Short(), "err", err)
 	}
 }

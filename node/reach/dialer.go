@@ -34,7 +34,8 @@ const maxStrays = 2
 // A dialer keeps links with a few of the neighbours that gossip tells of, so that
 // all nodes hold together (package overlay), and with those who are wanted. On a
 // fat link there is always one; on a thin one a link that has nothing to carry
-// closes, and is dialled again when this node has something new or after a while.
+// closes, and is dialled again when this node has something new or after a while. One
+// that ended in the middle of something is dialled again at once.
 type dialer struct {
 	self      identity.NodeID
 	class     cla.Class // of the thinnest layer

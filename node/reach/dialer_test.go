@@ -183,7 +183,7 @@ func TestDialerLeavesAlone(t *testing.T) {
 }
 
 // A thin link that closed because there was nothing to carry is dialled again
-// after the idle time, or at once when there is something new.
+// after the idle time, or at once when there is something new or something was left.
 func TestDialerIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id, idle := madeUpNode(1), 15*time.Minute
@@ -202,6 +202,11 @@ func TestDialerIdle(t *testing.T) {
 			synctest.Wait()
 			if n := len(r.dialled(id)); n != 3 {
 				t.Fatalf("%d dials with something new", n)
+			}
+			r.dialer.unfinished(id)
+			time.Sleep(2 * retryFirst)
+			if n := len(r.dialled(id)); n != 4 {
+				t.Fatalf("%d dials after a link that ended in the middle of something", n)
 			}
 		})
 	})

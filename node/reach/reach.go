@@ -170,6 +170,9 @@ func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 // News has neighbours dialled who are not linked: there is something for them.
 func (r *Reach) News() { r.dialer.news() }
 
+// Unfinished has a neighbour dialled again soon: its link ended while something was under way.
+func (r *Reach) Unfinished(peer identity.NodeID) { r.dialer.unfinished(peer) }
+
 // Want asks for a link with a neighbour, for some minutes: there is something for it
 // alone. It reports whether there is one, or the neighbour is in reach and is dialled
 // now. It does not wait.

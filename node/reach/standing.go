@@ -53,6 +53,17 @@ func (d *dialer) opened(l cla.Link) (ended func()) {
 	}
 }
 
+// unfinished shortens the rest that follows a contact on a thin link. Links that keep
+// breaking at once are tried less and less often.
+func (d *dialer) unfinished(peer identity.NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	a := d.attempt(peer)
+	if soon := time.Now().Add(retryFirst << min(a.brief, 6)); soon.Before(a.next) {
+		a.next = soon
+	}
+}
+
 // want asks for a link with a neighbour for some minutes, and reports whether
 // there is one or will be at once. Who did not answer last time is tried again when
 // its pause is over, and not counted on.
