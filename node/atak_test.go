@@ -76,7 +76,7 @@ func certificateIn(t *testing.T, pkg []byte) tls.Certificate {
 	return tls.Certificate{}
 }
 
-// connected opens an event stream and waits for the first word of the bridge.
+// connected opens an event stream and waits until the bridge offers its protocols.
 func (r *running) connected(cert tls.Certificate) (*tls.Conn, error) {
 	stream, _ := r.cfg.ATAKAddrs()
 	eventually(r.t, "the bridge to listen", func() error { // a node is up without it
@@ -93,9 +93,12 @@ func (r *running) connected(cert tls.Certificate) (*tls.Conn, error) {
 	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
 		return nil, err
 	}
-	b := make([]byte, 5)
-	if _, err := io.ReadFull(conn, b); err != nil || string(b) != "<?xml" {
-		return nil, errors.Join(err, fmt.Errorf("first word %q", b), conn.Close())
+	var first string
+	for b := make([]byte, 1); err == nil && !strings.HasSuffix(first, "</event>"); first += string(b) {
+		_, err = io.ReadFull(conn, b)
+	}
+	if err != nil || !strings.Contains(first, "t-x-takp-v") { // who is refused is told so in its place
+		return nil, errors.Join(err, fmt.Errorf("first word %q", first), conn.Close())
 	}
 	return conn, nil
 }
