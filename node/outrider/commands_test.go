@@ -138,7 +138,7 @@ func named(where, text string) (out []mention) {
 }
 
 // samples stand for what a text leaves to its reader.
-var samples = strings.NewReplacer("MESSAGE", "k3v7x2ma5qhd6yw2nfzj4tbe4u", "withdraw ID", "withdraw 0011223344556677", "ADDRESS", "192.0.2.1", "DIGITS", "48213", "PLACE", "32U PU 91611 34783", "NODE", "bravo",
+var samples = strings.NewReplacer("MESSAGE", "k3v7x2ma5qhd6yw2nfzj4tbe4u", "SENT", "k3v7x2ma5qhd6yw2nfzj4tbe4u", "withdraw ID", "withdraw 0011223344556677", "ADDRESS", "192.0.2.1", "DIGITS", "48213", "PLACE", "32U PU 91611 34783", "NODE", "bravo",
 	"NAME", "bravo", "USER", "bravo", "TO", "bravo", "...", "", "…", "")
 
 // refused returns why the program does not take a command, empty if it does.

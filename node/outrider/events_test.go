@@ -176,7 +176,11 @@ func TestLoginRefusesAStrangeToken(t *testing.T) {
 }
 
 func TestAHalfFileIsNotKept(t *testing.T) {
-	brokenNode(t, func(w http.ResponseWriter, _ *http.Request) {
+	brokenNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/v1/messages/") { // whether it is a folder
+			io.WriteString(w, "{}")
+			return
+		}
 		w.Header().Set("Content-Length", "100")
 		io.WriteString(w, "half")
 	})

@@ -183,7 +183,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 		m.Inner = content.Lengthen(m.Inner)
 		ib.take(ctx, o, ev, b, m)
 	case errors.As(err, &joint):
-		ib.takeJoint(o, ev, joint)
+		ib.takeJoint(ctx, o, ev, b, joint)
 	case errors.As(err, &twice):
 		ib.tookPlace(o, ev, twice.At)
 	case errors.Is(err, envelope.ErrOwn):

@@ -33,12 +33,19 @@ func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b b
 }
 
 // takeJoint takes the tallies of several devices.
-func (ib *inbox) takeJoint(o *Opening, ev chat.Arrived, j *envelope.Joint) {
-	if ib.epochs.IsArchive(j.Epoch) || ib.watched.Had(ib.User, ev.ID) {
+func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, j *envelope.Joint) {
+	if ib.watched.Had(ib.User, ev.ID) {
 		o.done = append(o.done, ev)
 		return
 	}
 	waits, err := ib.receipts.TakeJoint(o.T, ev.ID, j, func(m *envelope.Opened) bool {
+		if ib.epochs.IsArchive(j.Epoch) {
+			m.Inner.Sent = uint64(max(0, ib.NowMS()-b.Hop.AgeDuration().Milliseconds())) // a joint message bears no date
+			if err := ib.queue.takeArchive(ctx, o, ev, b, m); !errors.Is(err, envelope.ErrMalformed) {
+				o.T.Err = errors.Join(o.T.Err, err)
+			}
+			return true
+		}
 		if ib.admit(m) != nil {
 			return true // an archive reader says nothing
 		}

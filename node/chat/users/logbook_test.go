@@ -130,7 +130,7 @@ func TestArchiveKnowsAudienceAndReadsOfALargeRoom(t *testing.T) {
 		if len(es) != 2 || len(es[0].Audience) != 11 || len(es[1].Audience) != 10 || slices.Contains(es[1].Audience, q.one("I").user.id) {
 			t.Fatalf("%+v", es)
 		}
-		if reads := keeper.drained(t); len(reads) != 1 || reads[0].From.ID != b.user.id || *reads[0].About != es[0].Ref {
+		if reads := keeper.drained(t); len(reads) != 1 || reads[0].From.ID != b.user.id || *reads[0].About != es[0].Ref || reads[0].Sent.Before(es[0].Sent) {
 			t.Errorf("%+v", reads)
 		}
 	})

@@ -332,8 +332,8 @@ func meet(a, b *node) {
 func give(from, to *node) {
 	from.mu.Lock()
 	purges := maps.Clone(from.purges)
-	held := maps.Clone(from.held)
-	maps.Copy(held, from.kept)
+	held, kept := maps.Clone(from.held), maps.Clone(from.kept)
+	maps.Copy(held, kept)
 	from.mu.Unlock()
 	for _, id := range sortedIDs(purges) {
 		to.mu.Lock()
@@ -347,7 +347,7 @@ func give(from, to *node) {
 			continue
 		}
 		to.mu.Lock()
-		if from.kept[id] != nil && !to.keeps(h.b) {
+		if kept[id] != nil && !to.keeps(h.b) {
 			to.mu.Unlock()
 			continue
 		}
