@@ -26,7 +26,7 @@ STAGE = @sh .ci/stage
 OWN_STAGE = ^field-tests/(repo|sim|faults|scenario|browser|demo|atak|install|meet|twomachines|operate|carry|config|attack|calls|compliance|core|compat|replace|week|lan|rooms|find)(/|$$)
 
 .PHONY: build run test check setup help field field-short bench soak shake release packages source-bundle clean go \
-	stages fmt vet staticcheck page race fuzz fips sim weeks kills repo scenario lan browser attack
+	stages fmt vet arm staticcheck page unit demonstration processes watched race fuzz fips sim weeks kills repo scenario lan browser attack
 
 build: go
 	@mkdir -p bin
@@ -41,10 +41,10 @@ bin/nats-server: go.mod
 help:
 	@echo 'make                build bin/outrider'
 	@echo 'make run            build, then show three nodes at work; stays up until Ctrl-C'
-	@echo 'make test           set-up, check, scenario'
+	@echo 'make test           set-up, format, vet, JavaScript, repository, the tests of all packages, the demonstration'
 	@echo 'make check          format, vet, staticcheck, JavaScript, race tests, fuzz, FIPS, simulation, kills, repository'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
-	@echo 'make field          the long field tests, hours; make field-short is what CI adds, with weeks, lan and browser'
+	@echo 'make field          the long field tests, hours; make field-short is what CI adds: the rest of check, scenario, weeks, lan, browser'
 	@echo 'make soak SEEDS=n   the simulation over n seeds'
 	@echo 'make shake SHAKE=p  the tests of packages p with goroutines stopped at random, RUNS times: finds what fails by chance'
 	@echo 'make release        static binaries and .deb packages for amd64, arm64 and armv7 (armhf), with checksums, in bin/release'
@@ -65,19 +65,19 @@ setup: go
 # Stages run one after the other: two cores are few, and timings are read.
 test: go
 	@rm -f bin/stages
-	@$(MAKE) --no-print-directory setup
-	@$(MAKE) --no-print-directory check
-	@$(MAKE) --no-print-directory scenario
+	@for s in setup fmt vet page repo unit demonstration; do $(MAKE) --no-print-directory $$s || exit 1; done
 	@sh .ci/stage --summary
 
 check: go
-	@for s in fmt vet staticcheck page repo race fuzz fips sim kills; do $(MAKE) --no-print-directory $$s || exit 1; done
+	@for s in fmt vet arm staticcheck page repo race fuzz fips sim kills; do $(MAKE) --no-print-directory $$s || exit 1; done
 
 fmt:
 	$(STAGE) format sh .ci/format
 
 vet: go
 	$(STAGE) vet $(GO) vet ./...
+
+arm: go
 	$(STAGE) vet-32-bit env CGO_ENABLED=0 GOARCH=arm GOARM=7 $(GO) build -o /dev/null ./node/outrider
 
 staticcheck: go
@@ -92,6 +92,13 @@ repo: go
 
 race: go
 	$(STAGE) race env GO='$(GO)' sh .ci/race '$(OWN_STAGE)'
+
+unit: go
+	$(STAGE) unit env GO='$(GO)' sh .ci/race '$(OWN_STAGE)' unwatched
+
+# What race adds to unit.
+watched: go
+	$(STAGE) race env GO='$(GO)' sh .ci/race '$(OWN_STAGE)' watched
 
 fuzz: go
 	$(STAGE) fuzz env GO='$(GO)' sh .ci/fuzz $(FUZZ) 1
@@ -112,10 +119,15 @@ weeks: go
 kills: build
 	$(STAGE) kills env KILLS=$(KILLS) $(GO) test -count=1 -parallel 3 -timeout 30m ./field-tests/faults/...
 
-# Real nodes mostly wait for each other: more packages run at once than there are
-# processors, the long ones first. The demonstration is timed, and so runs alone.
-scenario: build bin/nats-server
+scenario: demonstration processes
+
+# It is timed, and so runs alone.
+demonstration: build bin/nats-server
 	$(STAGE) demonstration $(GO) test -count=1 -timeout 15m -run '^TestDemonstration$$' ./field-tests/demo
+
+# Real nodes mostly wait for each other: more packages run at once than there are
+# processors, the long ones first.
+processes: build bin/nats-server
 	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 15m -skip '^TestDemonstration$$' ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/replace ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/find
 
 # Thirty nodes on one wire.
@@ -129,8 +141,11 @@ browser: build
 attack: build
 	$(STAGE) attack $(GO) test -count=1 -timeout 15m ./field-tests/attack
 
+# Too long for make test.
+LONGER = arm staticcheck fips watched fuzz sim processes weeks lan browser
+
 field: build release
-	@for s in weeks lan browser; do $(MAKE) --no-print-directory $$s || exit 1; done
+	@for s in $(LONGER); do $(MAKE) --no-print-directory $$s || exit 1; done
 	$(STAGE) field-attack env ATTACK=long $(GO) test -count=1 -timeout 0 ./field-tests/attack
 	$(STAGE) field-kills env KILLS=1000 $(GO) test -count=1 -timeout 0 ./field-tests/faults/...
 	$(STAGE) field-rooms env ROOM_SEEDS=10000 MUTANTS=all $(GO) test -count=1 -timeout 0 ./mesh/envelope/room ./field-tests/mutants
@@ -154,7 +169,7 @@ field: build release
 	@sh .ci/stage --summary
 
 field-short: build release attack
-	@for s in weeks lan browser; do $(MAKE) --no-print-directory $$s || exit 1; done
+	@for s in $(LONGER); do $(MAKE) --no-print-directory $$s || exit 1; done
 	$(STAGE) field-kills env KILLS=200 $(GO) test -count=1 -timeout 30m ./field-tests/faults/...
 	$(STAGE) field-boards $(GO) test -tags field -count=1 -timeout 30m -run ThreeBoards ./field-tests/scenario/...
 	$(STAGE) field-sim-boards $(GO) test -tags field -count=1 -timeout 30m -run SameLogOnAllBoards ./field-tests/sim
