@@ -62,7 +62,8 @@ func (p *Page) Axe() ([]string, error) {
 		}
 	}
 	// Without preload axe fetches no style sheets, which the page's policy would count against the page.
-	return Eval[[]string](p, `axe.run(document, { preload: false, resultTypes: ['violations'], rules: { 'target-size': { enabled: true }, 'label-content-name-mismatch': { enabled: true } } })
+	// It throws when the page replaces an element that it is looking at; then it looks again.
+	return Eval[[]string](p, `((run) => run().catch(run))(() => axe.run(document, { preload: false, resultTypes: ['violations'], rules: { 'target-size': { enabled: true }, 'label-content-name-mismatch': { enabled: true } } }))
 		.then((r) => r.violations.flatMap((v) => v.nodes.map((n) => v.id + ' at ' + n.target.join(' ') + ': ' + n.failureSummary.replace(/\s+/g, ' '))))`)
 }
 

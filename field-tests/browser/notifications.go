@@ -37,4 +37,4 @@ func (p *Page) Minimize(away bool) error {
 }
 
 // Notifications is JavaScript for those that the browser shows for the page's service worker: "title|text", sorted.
-const Notifications = `navigator.serviceWorker.ready.then((r) => r.getNotifications()).then((all) => all.map((n) => (n.title + '|' + n.body).replace(/[\u2068\u2069]/g, '')).sort())`
+const Notifications = `navigator.serviceWorker.ready.then((r) => navigator.locks.request('notifications', () => r.getNotifications())).then((all) => all.map((n) => (n.title + '|' + n.body).replace(/[\u2068\u2069]/g, '')).sort())`

@@ -17,8 +17,8 @@ func TestF03ForbiddenIsDisabled(t *testing.T) {
 	st.must(st.Wait("the button", `!`+attach+`.disabled`))
 	st.s.Forbid("<i>convoy</i>")
 	st.must(st.Wait("the disabled button", attach+`.disabled && `+bare(attach+`.title`)+` === 'The policy of group <i>convoy</i> forbids files'`))
-	if n := eval[int](st, `document.querySelectorAll('.compose-tools button:disabled').length`); n != 3 {
-		t.Errorf("%d buttons are disabled, want photo, file and position", n)
+	if n := eval[int](st, `document.querySelectorAll('.compose-tools button:disabled').length`); n != 4 {
+		t.Errorf("%d buttons are disabled, want photo, file, folder and position", n)
 	}
 	st.must(st.Send("a text goes"))
 	m := last(st)

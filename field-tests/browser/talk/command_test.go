@@ -141,7 +141,7 @@ func TestInTheArchive(t *testing.T) {
 	text, err := os.ReadFile(table)
 	rig.Must(t, err)
 	for _, word := range []string{"acknowledgement", "edit", "star", "pin", "delete", "recall"} {
-		if !strings.Contains(string(text), ","+word+",") {
+		if !strings.Contains(string(text), `,"`+word+`",`) {
 			t.Errorf("no row of the type %s:\n%s", word, text)
 		}
 	}

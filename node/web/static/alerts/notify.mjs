@@ -30,7 +30,13 @@ const own = new Map();
 const shown = new Set();
 
 const worker = () => navigator.serviceWorker?.getRegistration().then((r) => (r?.active ? r : undefined), () => undefined);
-const workersOwn = async () => await (await worker())?.getNotifications?.() ?? [];
+/**
+ * A browser that lists its notifications while it shows one may forget that one, which then is never taken back.
+ * @template T
+ * @param {() => Promise<T>} job
+ */
+const inTurn = (job) => navigator.locks?.request('notifications', job) ?? job();
+const workersOwn = () => inTurn(async () => await (await worker())?.getNotifications?.() ?? []);
 
 workersOwn().then((all) => all.forEach((n) => shown.add(n.tag)), () => {}); // they outlast a reload
 
@@ -59,7 +65,7 @@ async function show(title, options) {
   try {
     own.get(tag)?.close();
     own.delete(tag);
-    if (registration) await registration.showNotification(title, options);
+    if (registration) await inTurn(() => registration.showNotification(title, options));
     else own.set(tag, Object.assign(new Notification(title, options), { onclick: () => { focus(); location.hash = data.hash; } }));
   } catch { /* the bar and the tone are there all the same */ }
 }
