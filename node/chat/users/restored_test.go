@@ -140,11 +140,12 @@ func TestRestoredNodeGetsItsMail(t *testing.T) {
 			}
 			return m
 		}
+		mine := p.da.text(p.bob, "mine")
+		p.rest(time.Second) // of two in one moment either may stand first
 		burn("burns since")
 		unread := burn("burns later")
 		kept := p.db.text(p.alice, "before")
 		taken := p.db.text(p.alice, "taken back later")
-		mine := p.da.text(p.bob, "mine")
 		p.settle()
 		was := p.a.copyFolder()
 

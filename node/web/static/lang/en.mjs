@@ -81,6 +81,7 @@ export default {
   'error.calls_off': 'Calls are switched off on this node. Write a message, or ask the operator.',
   'error.link_damaged': 'This link is damaged or not whole. Copy it again, or ask for it as a file or QR code.',
   'error.link_version': 'This link needs a later version of Outrider.',
+  'error.not_a_folder': 'This file is no folder.',
   'error.loopback': 'This node has no address that other machines reach. The operator names one with --address.',
   'error.bad_link': 'This link is damaged, expired or of another network, or its password is wrong. Ask for a new one.',
   'error.bad_config': 'This config is not valid here. Nothing was changed; ask whoever made it.',
