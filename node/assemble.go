@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"outrider/media/cascade"
 	"outrider/mesh"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/p2p"
@@ -58,6 +59,7 @@ func (n *member) assemble(m *home.Membership) error {
 	if err != nil {
 		return err
 	}
+	n.bus = cascade.New(cascade.Config{Self: n.home.ID(), Log: n.log})
 	n.agent = mesh.NewShell(mesh.ShellConfig{
 		Self: n.home.ID(), Store: held, Judge: judge{n.roster}, Salt: newest.ReconcileSalt(), Generation: uint64(newest.Generation),
 		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: n.clock, TimeOff: n.clock.TimeOff, WallCertain: n.clock.Trusted,

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"outrider/media/cascade"
 	"outrider/mesh"
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
@@ -53,6 +54,7 @@ type member struct {
 	seals   *archive.Notaries // sign archives
 	bridge  *tak.Bridge       // nil: the settings leave it off
 	core    *uplink.Uplink    // nil: the settings name none
+	bus     *cascade.Bus      // live frames between nodes
 	calls   *calls.Calls      // nil: the settings leave them off
 
 	accounts *admin.Accounts
@@ -100,6 +102,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.control.Run(ctx) })
 	g.Go(func() error { return n.bridge.Run(ctx) })
 	g.Go(func() error { return n.core.Run(ctx) })
+	g.Go(func() error { return n.bus.Run(ctx) })
 	g.Go(func() error { return n.calls.Run(ctx) })
 	g.Go(func() error { return n.where.Run(ctx) })
 	g.Go(func() error { return n.followSecrets(ctx) })

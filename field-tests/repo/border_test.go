@@ -45,6 +45,7 @@ var rows = [][]string{
 	{"mesh/envelope/fileseal"},
 	{"mesh/envelope/content", "mesh/envelope/room"},
 	{"mesh/swarm", "mesh/steer", "mesh/routing", "mesh/reconcile", "mesh/cla", "mesh/overlay"},
+	{"media/cascade"},
 	{"offline/deeplink"},
 	{"atak/cot", "atak/tak", "media", "media/sframe", "media/agree"},
 	{"atak/geo", "atak/datapkg"},
