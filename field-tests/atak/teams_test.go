@@ -70,7 +70,7 @@ func TestTeamsAndKeptTracksWithTheNewestLibrary(t *testing.T) {
 		_, err = at.CLI(s.ctx, scenario.UserPassword+"\n", "login", user, "--password-file", "-")
 		s.must(err)
 	}
-	s.atBob("tracks     of group default are kept for 7d", "config", "list")
+	s.atBob("tracks are kept for 7d in group default", "config", "list")
 	at(s.alice, raven, "Red", 56.25)
 	s.atBob("10.5,56.25", "location", "export", "--since", "1h")
 	var sent struct{ ID string }

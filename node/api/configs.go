@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/offline/policy"
 )
 
 // Configs is what may be done with signed configs: the policies that admins
@@ -51,6 +52,8 @@ type Policy struct {
 	Groups          []string // the user is in
 	Configs         []ConfigState
 	Readers         []Reader // who archives; everybody sees that
+
+	Settings map[string]policy.Setting // the asking user's, where not as with no policy
 }
 
 // A Switch is one thing that may be forbidden.
@@ -88,6 +91,8 @@ type ConfigState struct {
 
 	Rooms, NetworkRooms []string // titles of default rooms
 	Clear               []string // those that may leave unsealed
+
+	Settings map[string]string // by the names of policy.Table, where not as with no policy
 }
 
 // NewConfig asks for the next version of a group's policy. What is nil is as
@@ -113,6 +118,8 @@ type NewConfig struct {
 
 	Rooms, NetworkRooms []string // titles of default rooms
 	Clear               []string // those that may leave unsealed
+
+	Settings map[string]string // values by the names of policy.Table
 
 	Add, Remove []string // members, by name or id; the others stay
 	Back        *uint64  // the version to start from in place of the newest; 0: the one before it
@@ -160,7 +167,7 @@ func configView(c ConfigState) wire.Config {
 		Group: c.Group, Sequence: c.Sequence, Source: c.Source, Issued: wire.At(c.Issued), Expires: wire.At(c.Expires), PastDays: c.PastDays, Files: c.Files, Location: c.Location,
 		Seen: c.Seen, Conflict: c.Conflict, Unverified: c.Unverified, Later: c.Later, Members: configUserViews(c.Members),
 		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, KeepDays: c.KeepDays, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms, Clear: c.Clear,
-		KeepTracksH: int(c.KeepTracks / time.Hour),
+		KeepTracksH: int(c.KeepTracks / time.Hour), Settings: c.Settings,
 	}
 	if !c.Compliance.IsZero() {
 		out.Compliance, out.Reader = c.Compliance.String(), c.ComplianceName
@@ -197,6 +204,7 @@ func ServeConfigs(c Configs) Feature {
 		m.operatorOrUser("GET /v1/policy", r.policy)
 		m.operator("GET /v1/configs", r.issued)
 		m.operator("POST /v1/configs", r.issue)
+		m.operator("GET /v1/configs/switches", switchTable)
 		m.operator("POST /v1/configs/read", r.given(c.ReadConfig))
 		m.operator("POST /v1/configs/apply", r.given(c.ApplyConfig))
 		if p, ok := c.(Peopled); ok {
@@ -232,6 +240,10 @@ func (c configRoutes) policy(w http.ResponseWriter, r *http.Request) error {
 	}
 	if !user.IsZero() {
 		out.Groups, out.Switches = orEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews, NoATAK: p.NoATAK}
+		out.Switches.Settings = map[string]wire.Setting{}
+		for name, s := range p.Settings {
+			out.Switches.Settings[name] = wire.Setting(s)
+		}
 	}
 	writeJSON(w, http.StatusOK, out)
 	return nil
@@ -246,6 +258,16 @@ func (c configRoutes) issued(w http.ResponseWriter, r *http.Request) error {
 	out := wire.IssuedConfigs{Issued: make([]wire.IssuedConfig, len(list))}
 	for i, one := range list {
 		out.Issued[i] = issuedView(one)
+	}
+	writeJSON(w, http.StatusOK, out)
+	return nil
+}
+
+// switchTable is GET /v1/configs/switches.
+func switchTable(w http.ResponseWriter, _ *http.Request) error {
+	var out wire.SwitchTable
+	for _, s := range policy.Table {
+		out.Switches = append(out.Switches, wire.SwitchRow{Name: s.Name, Kind: string(s.Kind()), Help: s.Help, Default: s.Default()})
 	}
 	writeJSON(w, http.StatusOK, out)
 	return nil
@@ -284,7 +306,7 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, KeepDays: in.KeepDays, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear, KeepTracksH: in.KeepTracksH,
 		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
 		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
-		Add: in.Add, Remove: in.Remove, Back: in.Back, DryRun: in.DryRun,
+		Add: in.Add, Remove: in.Remove, Back: in.Back, DryRun: in.DryRun, Settings: in.Settings,
 	})
 	if err != nil {
 		return err

@@ -30,6 +30,12 @@ type Policy struct {
 	KeepDays int
 	// KeepTracks is for how long others keep the way of the user's live positions.
 	KeepTracks time.Duration
+
+	// NoAudio: the user is in no call, and neither speaks nor listens by push-to-talk.
+	// NoVideo: no camera and no screen, sent or seen. TCPOnly: calls do not use UDP.
+	NoAudio, NoVideo, TCPOnly string
+	// NoOtherNetworks: no message to or from another network, whatever admins have agreed.
+	NoOtherNetworks string
 }
 
 // UnknownGroup is the name of no group.

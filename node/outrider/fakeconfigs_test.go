@@ -36,8 +36,7 @@ var fakeAdmin = func() (out struct {
 }()
 
 func (fakeConfigs) state(c api.NewConfig) api.ConfigState {
-	on := func(b *bool) bool { return b == nil || *b }
-	out := api.ConfigState{Group: c.Group, Sequence: 3, Issued: aTime, Expires: aTime.Add(7 * 24 * time.Hour), Files: on(c.Files), Location: on(c.Location), Seen: 3}
+	out := api.ConfigState{Group: c.Group, Sequence: 3, Issued: aTime, Expires: aTime.Add(7 * 24 * time.Hour), Files: c.Settings["files"] != "off", Location: c.Settings["location"] != "off", Seen: 3}
 	if c.Compliance != nil && *c.Compliance != "" {
 		out.Compliance, out.ComplianceName = alice, "keeper"
 		if *c.Compliance == alice.String() { // named by id, before the name came
@@ -51,7 +50,7 @@ func (fakeConfigs) state(c api.NewConfig) api.ConfigState {
 }
 
 func (f fakeConfigs) Policy(context.Context, identity.UserID) (api.Policy, error) {
-	old := f.state(api.NewConfig{Group: "convoy", Files: new(bool), Members: []string{hostile}})
+	old := f.state(api.NewConfig{Group: "convoy", Settings: map[string]string{"files": "off"}, Members: []string{hostile}})
 	old.Source, old.PastDays, old.Seen, old.Conflict = "mesh", 12, 4, true
 	return api.Policy{Configs: []api.ConfigState{old, {Group: "default", Sequence: 1, Source: "link", Files: true, Location: true, Seen: 1}}, Readers: []api.Reader{{User: alice, Name: "archive"}}}, nil
 }
@@ -96,7 +95,7 @@ func (f fakeConfigs) ReadConfig(ctx context.Context, c api.GivenConfig) (out api
 	if err != nil {
 		return out, fmt.Errorf("%w: %w", api.ErrLink, err)
 	}
-	out = api.OpenedConfig{ConfigState: f.state(api.NewConfig{Group: u.Config.Scope, Files: new(bool), Members: []string{hostile}}), NetworkName: "eagle", Issuer: "0102030405060708", InForce: true, Changed: true}
+	out = api.OpenedConfig{ConfigState: f.state(api.NewConfig{Group: u.Config.Scope, Settings: map[string]string{"files": "off"}, Members: []string{hostile}}), NetworkName: "eagle", Issuer: "0102030405060708", InForce: true, Changed: true}
 	out.Changes = []string{hostile + " may no longer send or open files (group convoy)"}
 	if c.File {
 		out.Source = "file"

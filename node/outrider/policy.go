@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
 	"strings"
 	"time"
 
@@ -30,14 +29,9 @@ var configDesk func(ctx context.Context, dir string, use func(api.Configs) error
 
 // configFlags are the flags of config new and config push.
 type configFlags struct {
-	keepTracks string
-
 	members, add, remove    []string
 	clear                   []string
 	rooms, networkRooms     []string
-	files, location, atak   string
-	readReceipts, previews  string
-	keepDays                string
 	compliance, ttl, maxAge string
 	adminFile, passwordFile string
 	out, qrFile             string
@@ -147,13 +141,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 	fl.StringSliceVar(&f.add, "add", nil, "one more member, name or id; the others stay")
 	fl.StringSliceVar(&f.remove, "remove", nil, "a member who leaves; the others stay")
 	fl.BoolVar(&f.isNew, "new", false, "the group is meant to be new: do not ask, though another has nearly its name")
-	fl.StringVar(&f.files, "files", "", "on or off: file attachments and voice memos")
-	fl.StringVar(&f.location, "location", "", "on or off: sharing positions")
-	fl.StringVar(&f.readReceipts, "read-receipts", "", "on or off: telling who has read a message")
-	fl.StringVar(&f.keepDays, "keep-days", "", "for how many days drawers keep an entry at most; 0: no limit")
-	fl.StringVar(&f.previews, "previews", "", "on or off: the text of a message in a notification")
-	fl.StringVar(&f.atak, "atak", "", "on or off: TAK clients")
-	fl.StringVar(&f.keepTracks, "keep-tracks", "", "how long the members' tracks are kept, 1h to 30d; off: as long as their positions")
+	switchFlags(c)
 	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
 	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "the same for a room of everybody in the network")
 	fl.StringArrayVar(&f.clear, "in-the-clear", nil, "title of such a room that feeds may send on unsealed; all of them; none: no room")
@@ -166,29 +154,7 @@ func issueFlags(c *cobra.Command, f *configFlags) {
 // request turns flags into what is asked of the API.
 func (f configFlags) request(cmd *cobra.Command, group string) (q wire.NewConfig, err error) {
 	q = wire.NewConfig{Group: group, Members: f.members, Add: f.add, Remove: f.remove, Open: f.open, Again: f.again, Rooms: orNone(f.rooms), NetworkRooms: orNone(f.networkRooms), Clear: orNone(f.clear)}
-	if q.Files, err = onOff("--files", f.files); err != nil {
-		return q, err
-	}
-	if q.Location, err = onOff("--location", f.location); err != nil {
-		return q, err
-	}
-	if f.keepDays != "" {
-		days, err := strconv.ParseUint(f.keepDays, 10, 16)
-		if err != nil {
-			return q, usageError("--keep-days is 0 to 65535")
-		}
-		q.KeepDays = new(uint16(days))
-	}
-	if q.Previews, err = onOff("--previews", f.previews); err != nil {
-		return q, err
-	}
-	if q.ATAK, err = onOff("--atak", f.atak); err != nil {
-		return q, err
-	}
-	if q.KeepTracksH, err = trackHours(f.keepTracks); err != nil {
-		return q, err
-	}
-	if q.ReadReceipts, err = onOff("--read-receipts", f.readReceipts); err != nil {
+	if q.Settings, err = switchesAsked(cmd); err != nil {
 		return q, err
 	}
 	if cmd.Flags().Changed("compliance") {
@@ -220,17 +186,6 @@ func orNone(titles []string) []string {
 		return []string{}
 	}
 	return titles
-}
-
-func onOff(flag, s string) (*bool, error) {
-	on := s == "on"
-	switch s {
-	case "":
-		return nil, nil
-	case "on", "off":
-		return &on, nil
-	}
-	return nil, usageError("%s %q: use on or off", flag, shorten(s))
 }
 
 func (a *app) configNew(cmd *cobra.Command, group string, f configFlags) error {
@@ -341,24 +296,14 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 func (a *app) showSwitches(v wire.Config) {
 	word := map[bool]string{true: "on", false: "off"}
 	a.printf("files      %s\nlocation   %s\n", word[v.Files], word[v.Location])
-	if v.KeepDays > 0 {
-		a.printf("drawers    keep for %d days at most\n", v.KeepDays)
-	}
-	if v.NoPreviews {
-		a.printf("previews   notifications show no text\n")
-	}
-	if v.NoATAK {
-		a.printf("atak       off\n")
-	}
-	if v.NoReadReceipts {
-		a.printf("receipts   nobody is told who has read a message\n")
+	for _, says := range switchesSet(v) {
+		a.printf("rule       %s\n", clean(says))
 	}
 	if v.Group == "default" {
 		a.printf("members    everybody who is in no other group\n")
 	} else {
 		a.printf("members    %s\n", clean(memberNames(v.Members)))
 	}
-	showKeptTracks(a, v)
 	showDefaultRooms(a, v)
 	switch {
 	case v.Reader != "":
@@ -455,19 +400,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		a.printf("%s archives everything that is said\n", clean(r.Name))
 	}
 	for _, c := range list {
-		showKeptTracks(a, c)
 		showDefaultRooms(a, c)
-		if c.KeepDays > 0 {
-			a.printf("drawers keep for %d days at most in group %s\n", c.KeepDays, clean(c.Group))
-		}
-		if c.NoPreviews {
-			a.printf("notifications show no text in group %s\n", clean(c.Group))
-		}
-		if c.NoATAK {
-			a.printf("TAK clients are off in group %s\n", clean(c.Group))
-		}
-		if c.NoReadReceipts {
-			a.printf("read receipts are off in group %s\n", clean(c.Group))
+		for _, says := range switchesSet(c) {
+			a.printf("%s in group %s\n", clean(says), clean(c.Group))
 		}
 		if c.Conflict {
 			a.printf("ALARM: two versions of group %s carry the number %d and differ; the stricter value of each field is in force\n", clean(c.Group), c.Sequence)

@@ -110,7 +110,7 @@ func (d Desk) foresee(c policy.Config) (out api.Foreseen, err error) {
 		case in && !stays:
 			said.add("out of group "+c.Group, name)
 		}
-		for _, what := range rightsChanged(before.Policy(id), after.Policy(id)) {
+		for _, what := range policy.Changes(before, after, id) {
 			said.add(what, name)
 		}
 	}

@@ -165,14 +165,8 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 	for _, id := range hosted {
 		a, b := before.Policy(id), after.Policy(id)
 		name := d.nameOf(id)
-		for _, what := range rightsChanged(a, b) {
+		for _, what := range policy.Changes(before, after, id) {
 			lines = append(lines, name+" "+what)
-		}
-		if b.KeepDays != a.KeepDays && b.KeepDays > 0 {
-			lines = append(lines, fmt.Sprintf("the drawers of %s lose what was saved over %d days ago", name, b.KeepDays))
-		}
-		if a.KeepTracks != b.KeepTracks {
-			lines = append(lines, fmt.Sprintf("the tracks of %s are kept for %d hours (before: %d)", name, b.KeepTracks/time.Hour, a.KeepTracks/time.Hour))
 		}
 		if !slices.Equal(a.Groups, b.Groups) && len(b.Groups) > 0 {
 			lines = append(lines, fmt.Sprintf("%s is in group %s", name, strings.Join(b.Groups, ", ")))
@@ -181,27 +175,6 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 	lines = append(lines, d.commonChanges(before, after)...)
 	if v.Withdrawn {
 		lines = append(lines, fmt.Sprintf("the policy of group %s is withdrawn, up to version %d", v.Group, v.Sequence))
-	}
-	return lines
-}
-
-// rightsChanged says what one person may do no longer, or again.
-func rightsChanged(a, b policy.Ruling) (lines []string) {
-	for _, s := range []struct {
-		what    string
-		was, is bool
-		by      string
-	}{
-		{"send or open files", a.Files, b.Files, b.NoFiles}, {"share or see positions", a.Location, b.Location, b.NoLocation},
-		{"send or see read receipts", !a.NoReadReceipts, !b.NoReadReceipts, b.NoReceipts}, {"use TAK clients", !a.NoATAK, !b.NoATAK, b.NoTAK},
-		{"see texts in notifications", !a.NoPreviews, !b.NoPreviews, b.NoPreview},
-	} {
-		switch {
-		case s.was && !s.is:
-			lines = append(lines, fmt.Sprintf("may no longer %s (group %s)", s.what, s.by))
-		case !s.was && s.is:
-			lines = append(lines, fmt.Sprintf("may %s again", s.what))
-		}
 	}
 	return lines
 }
@@ -249,6 +222,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts, NoATAK: g.Switches.NoATAK,
 		NoPreviews: g.Switches.NoPreviews, KeepDays: g.Switches.KeepDays, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms, Clear: g.Clear, KeepTracks: g.KeepTracks,
+		Settings: g.Values(),
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()
@@ -278,6 +252,7 @@ func (d Desk) Policy(_ context.Context, user identity.UserID) (out api.Policy, e
 	if !user.IsZero() {
 		out.Files, out.Location = api.Switch{Allowed: r.Files, Group: r.NoFiles}, api.Switch{Allowed: r.Location, Group: r.NoLocation}
 		out.NoReadReceipts, out.NoPreviews, out.NoATAK, out.Groups = r.NoReceipts, r.NoPreview, r.NoTAK, r.Groups
+		out.Settings = st.Settings(user)
 	}
 	for _, g := range st.Groups {
 		if !user.IsZero() && !slices.Contains(r.Groups, g.Group) {

@@ -242,26 +242,8 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 
 // fill enters what is asked for.
 func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
-	if q.Files != nil {
-		c.Switches.Files = *q.Files
-	}
-	if q.Location != nil {
-		c.Switches.Location = *q.Location
-	}
-	if q.ATAK != nil {
-		c.Switches.NoATAK = !*q.ATAK
-	}
-	if q.KeepTracksH != nil {
-		c.KeepTracks = time.Duration(*q.KeepTracksH) * time.Hour
-	}
-	if q.ReadReceipts != nil {
-		c.Switches.NoReadReceipts = !*q.ReadReceipts
-	}
-	if q.KeepDays != nil {
-		c.Switches.KeepDays = *q.KeepDays
-	}
-	if q.Previews != nil {
-		c.Switches.NoPreviews = !*q.Previews
+	if err := setSwitches(c, q); err != nil {
+		return err
 	}
 	if q.Compliance != nil {
 		c.Compliance = identity.UserID{}

@@ -55,6 +55,7 @@ type Rules struct {
 	unwritten bool // known is ahead of the disk
 	roll      roll
 	state     policy.State
+	rulings   map[identity.UserID]chat.Policy // worked out from state so far
 	changed   chan struct{}
 }
 
@@ -104,12 +105,6 @@ func Look(dir string) (groups []policy.Group, damage string) {
 const fileName = "policy"
 
 func checkFile(raw []byte) error { return identity.Unmarshal(raw, new(file)) }
-
-// Policy returns what holds for a user now, in chat's words.
-func (r *Rules) Policy(user identity.UserID) chat.Policy {
-	p := r.State().Policy(user)
-	return chat.Policy{NoFiles: p.NoFiles, NoLocation: p.NoLocation, NoReadReceipts: p.NoReceipts, NoATAK: p.NoTAK, KeepDays: int(p.KeepDays), KeepTracks: p.KeepTracks}
-}
 
 // Changed returns a channel that is closed when what is in force changes. Ask
 // for it before reading.
@@ -214,7 +209,7 @@ func (r *Rules) judge() {
 		}
 		list = append(list, v)
 	}
-	r.state = policy.Judge(list)
+	r.state, r.rulings = policy.Judge(list), map[identity.UserID]chat.Policy{}
 	r.state.Lost = r.lost || len(r.roll.missing(r.known)) > 0
 	for i, g := range r.state.Groups {
 		r.state.Groups[i].Seen = max(g.Seen, r.known.Seen[g.Group])

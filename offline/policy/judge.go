@@ -3,7 +3,6 @@ package policy
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"outrider/mesh/identity"
 )
@@ -150,62 +149,6 @@ func merge(list []Version, seen uint64) Group {
 func (c Config) lists(user identity.UserID) bool {
 	_, in := slices.BinarySearchFunc(c.Members, user, identity.UserID.Compare)
 	return in
-}
-
-// A Ruling is what one user may do, and which groups say so.
-type Ruling struct {
-	Switches
-	Groups []string // that the user is in, or "default"; none: no policy is known
-	// The group that forbids it, empty where it is allowed.
-	NoFiles, NoLocation, NoReceipts, NoTAK, NoPreview string
-	// KeepTracks is the shortest time that the groups name.
-	KeepTracks time.Duration
-}
-
-// Policy returns what holds for a user: the stricter value of each switch of
-// all the groups that list the user, or else of the group "default".
-func (s State) Policy(user identity.UserID) Ruling {
-	r := Ruling{Switches: Allowed}
-	var rest *Group
-	for i, g := range s.Groups {
-		if g.Group == Default {
-			rest = &s.Groups[i]
-		} else if g.lists(user) {
-			r.add(g)
-		}
-	}
-	if len(r.Groups) == 0 && rest != nil {
-		r.add(*rest)
-	}
-	if s.Lost {
-		r.Switches, r.NoTAK = Switches{NoReadReceipts: true, NoPreviews: true, NoATAK: true}, cmp.Or(r.NoTAK, Unknown)
-		r.NoPreview, r.KeepTracks = cmp.Or(r.NoPreview, Unknown), 0
-		r.NoFiles, r.NoLocation, r.NoReceipts = cmp.Or(r.NoFiles, Unknown), cmp.Or(r.NoLocation, Unknown), cmp.Or(r.NoReceipts, Unknown)
-	}
-	return r
-}
-
-func (r *Ruling) add(g Group) {
-	if len(r.Groups) == 0 || g.KeepTracks < r.KeepTracks {
-		r.KeepTracks = g.KeepTracks
-	}
-	r.Groups = append(r.Groups, g.Group)
-	r.Switches = r.Switches.Stricter(g.Switches)
-	if !g.Switches.Files && r.NoFiles == "" {
-		r.NoFiles = g.Group
-	}
-	if !g.Switches.Location && r.NoLocation == "" {
-		r.NoLocation = g.Group
-	}
-	if g.Switches.NoReadReceipts && r.NoReceipts == "" {
-		r.NoReceipts = g.Group
-	}
-	if g.Switches.NoATAK && r.NoTAK == "" {
-		r.NoTAK = g.Group
-	}
-	if g.Switches.NoPreviews && r.NoPreview == "" {
-		r.NoPreview = g.Group
-	}
 }
 
 // ComplianceReaders returns the users who archive what the network says, by

@@ -6,7 +6,7 @@
 // whose scope is the group's name: CBOR, a map with integer keys.
 //
 //	1  members    user ids, 16 bytes each, ascending; absent for the group "default"
-//	2  switches   map of what is forbidden: 1 files, 2 location, 3 read receipts, 4 previews, 5 TAK clients, 6 keeping in drawers beyond so many days; absent: everything is allowed
+//	2  switches   map of those that are not as with no policy, by the keys of Table: true, a number or a text
 //	3  compliance user id of the reader of everything; absent: none
 //	4  withdrawn  true: this version and all before it count no more
 //	5  rooms      titles of the default rooms of the group's members, ascending
@@ -23,7 +23,6 @@ package policy
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -58,30 +57,6 @@ const Default = "default"
 // ErrMalformed is wrapped by every error about a form that is not right.
 var ErrMalformed = identity.ErrMalformed
 
-// Switches say what a user may do.
-type Switches struct {
-	Files    bool // file attachments, voice memos among them
-	Location bool // sharing positions
-
-	NoReadReceipts bool // nobody is told what the user has read, and the user of nobody
-	NoATAK         bool // the user has no TAK client, and is on the map of none
-	NoPreviews     bool // a device's notifications show no text of a message
-
-	KeepDays uint16 // for how long after saving the user's drawers keep an entry at most; 0: no limit
-}
-
-// Allowed is what holds where no policy says otherwise.
-var Allowed = Switches{Files: true, Location: true}
-
-// Stricter returns the stricter value of each switch.
-func (s Switches) Stricter(t Switches) Switches {
-	return Switches{
-		Files: s.Files && t.Files, Location: s.Location && t.Location,
-		NoReadReceipts: s.NoReadReceipts || t.NoReadReceipts, NoPreviews: s.NoPreviews || t.NoPreviews, NoATAK: s.NoATAK || t.NoATAK,
-		KeepDays: min(cmp.Or(s.KeepDays, t.KeepDays), cmp.Or(t.KeepDays, s.KeepDays)),
-	}
-}
-
 // A Config is one version of a group's policy.
 type Config struct {
 	Group      string
@@ -109,28 +84,18 @@ type Config struct {
 }
 
 type body struct {
-	Members    []byte     `cbor:"1,keyasint,omitempty"`
-	Forbidden  *forbidden `cbor:"2,keyasint,omitempty"`
-	Compliance []byte     `cbor:"3,keyasint,omitempty"`
-	Withdrawn  bool       `cbor:"4,keyasint,omitempty"`
-	Rooms      []string   `cbor:"5,keyasint,omitempty"`
-	OfAll      []string   `cbor:"6,keyasint,omitempty"`
-	Clear      []string   `cbor:"7,keyasint,omitempty"`
-	Tracks     uint64     `cbor:"8,keyasint,omitempty"`
+	Members    []byte         `cbor:"1,keyasint,omitempty"`
+	Switches   map[uint64]any `cbor:"2,keyasint,omitempty"`
+	Compliance []byte         `cbor:"3,keyasint,omitempty"`
+	Withdrawn  bool           `cbor:"4,keyasint,omitempty"`
+	Rooms      []string       `cbor:"5,keyasint,omitempty"`
+	OfAll      []string       `cbor:"6,keyasint,omitempty"`
+	Clear      []string       `cbor:"7,keyasint,omitempty"`
+	Tracks     uint64         `cbor:"8,keyasint,omitempty"`
 }
 
-type forbidden struct {
-	Files    bool `cbor:"1,keyasint,omitempty"`
-	Location bool `cbor:"2,keyasint,omitempty"`
-	Receipts bool `cbor:"3,keyasint,omitempty"`
-	Previews bool `cbor:"4,keyasint,omitempty"`
-	ATAK     bool `cbor:"5,keyasint,omitempty"`
-
-	KeepDays uint16 `cbor:"6,keyasint,omitempty"`
-}
-
-// The highest keys known here.
-const knownKeys, knownSwitches = 8, 6
+// knownKeys is the highest key of a body that is known here.
+const knownKeys = 8
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -141,12 +106,9 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 	if err := c.check(); err != nil {
 		return identity.SignedConfig{}, fmt.Errorf("policy: sign: %w", err)
 	}
-	b := body{Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear, Tracks: uint64(c.KeepTracks / time.Hour)}
+	b := body{Switches: c.Switches.encode(), Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear, Tracks: uint64(c.KeepTracks / time.Hour)}
 	for _, m := range c.Members {
 		b.Members = append(b.Members, m[:]...)
-	}
-	if c.Switches != Allowed {
-		b.Forbidden = &forbidden{Files: !c.Switches.Files, Location: !c.Switches.Location, Receipts: c.Switches.NoReadReceipts, Previews: c.Switches.NoPreviews, ATAK: c.Switches.NoATAK, KeepDays: c.Switches.KeepDays}
 	}
 	if !c.Compliance.IsZero() {
 		b.Compliance = c.Compliance[:]
@@ -204,15 +166,18 @@ func (c *Config) readBody(raw []byte) error {
 	for id := range slices.Chunk(b.Members, size) {
 		c.Members = append(c.Members, identity.UserID(id))
 	}
-	if f := b.Forbidden; f != nil {
-		c.Switches = Switches{Files: !f.Files, Location: !f.Location, NoReadReceipts: f.Receipts, NoPreviews: f.Previews, NoATAK: f.ATAK, KeepDays: f.KeepDays}
+	later, err := c.decode(b.Switches)
+	if err != nil {
+		return err
 	}
+	c.Later = c.Later || later
 	copy(c.Compliance[:], b.Compliance)
 	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear = b.Withdrawn, b.Rooms, b.OfAll, b.Clear
 	c.KeepTracks = time.Duration(min(b.Tracks, uint64(MaxKeepTracks/time.Hour))) * time.Hour
 	if c.Later {
 		return nil // only the program that wrote it knows its one form
 	}
+	b.Switches = c.Switches.encode()
 	again, err := identity.Marshal(b)
 	if err != nil || !bytes.Equal(again, raw) {
 		return fmt.Errorf("not the deterministic form: %w", ErrMalformed)
@@ -226,16 +191,9 @@ func laterKeys(raw []byte) (bool, error) {
 	if err := identity.UnmarshalOpen(raw, &all); err != nil {
 		return false, err
 	}
-	for k, v := range all {
+	for k := range all {
 		if k > knownKeys {
 			return true, nil
-		}
-		if m, ok := v.(map[any]any); ok {
-			for k := range m {
-				if n, ok := k.(uint64); !ok || n > knownSwitches {
-					return true, nil
-				}
-			}
 		}
 	}
 	return false, nil
@@ -261,6 +219,9 @@ func (c Config) check() error {
 		if m.IsZero() || i > 0 && c.Members[i-1].Compare(m) >= 0 {
 			return fmt.Errorf("members out of order: %w", ErrMalformed)
 		}
+	}
+	if err := c.checkSwitches(); err != nil {
+		return err
 	}
 	if err := c.checkRooms(); err != nil || c.Pushed {
 		return err

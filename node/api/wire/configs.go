@@ -14,6 +14,27 @@ type Switches struct {
 	NoReadReceipts string `json:"no_read_receipts,omitempty"` // the group that forbids them
 	NoATAK         string `json:"no_atak,omitempty"`
 	NoPreviews     string `json:"no_previews,omitempty"` // the group that keeps texts out of notifications
+
+	Settings map[string]Setting `json:"settings,omitempty"` // by name, where not as with no policy
+}
+
+// A Setting is the value that a switch has for a user, and the group that gives it.
+type Setting struct {
+	Value string `json:"value"`
+	Group string `json:"group"`
+}
+
+// A SwitchTable answers GET /v1/configs/switches.
+type SwitchTable struct {
+	Switches []SwitchRow `json:"switches"`
+}
+
+// A SwitchRow describes a switch to whoever offers it to an admin.
+type SwitchRow struct {
+	Name    string `json:"name"`
+	Kind    string `json:"kind"` // on_off, number, text, lines
+	Help    string `json:"help"`
+	Default string `json:"default"`
 }
 
 // A ConfigUser is a member of a group, or who archives.
@@ -56,6 +77,8 @@ type Config struct {
 	NetworkRooms   []string `json:"network_rooms,omitempty"`
 	Clear          []string `json:"in_the_clear,omitempty"`
 	KeepTracksH    int      `json:"keep_tracks_h,omitempty"`
+
+	Settings map[string]string `json:"settings,omitempty"` // by name, where not as with no policy
 }
 
 // An IssuedConfig is one that was issued on the node.
@@ -76,7 +99,8 @@ type IssuedConfig struct {
 
 // IssuedConfigs answers GET /v1/configs.
 type IssuedConfigs struct {
-	Issued []IssuedConfig `json:"issued"`
+	Issued   []IssuedConfig `json:"issued"`
+	Switches []SwitchRow    `json:"switches,omitempty"`
 }
 
 // An OpenedConfig is what a link says and does.
@@ -115,6 +139,8 @@ type NewConfig struct {
 	NetworkRooms []string `json:"network_rooms,omitzero"`
 	Clear        []string `json:"in_the_clear,omitzero"`
 	KeepTracksH  *int     `json:"keep_tracks_h,omitempty"`
+
+	Settings map[string]string `json:"settings,omitempty"` // values by the switches' names
 
 	Add    []string `json:"add,omitempty"`
 	Remove []string `json:"remove,omitempty"`

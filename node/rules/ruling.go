@@ -1,0 +1,34 @@
+package rules
+
+import (
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/offline/policy"
+)
+
+// maxRulings bounds the users whose ruling is remembered.
+const maxRulings = 1024
+
+// Policy returns what holds for a user now, in chat's words. It is asked for every message.
+func (r *Rules) Policy(user identity.UserID) chat.Policy {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p, known := r.rulings[user]
+	if !known {
+		if len(r.rulings) >= maxRulings {
+			clear(r.rulings)
+		}
+		p = ruling(r.state, user)
+		r.rulings[user] = p
+	}
+	return p
+}
+
+func ruling(st policy.State, user identity.UserID) chat.Policy {
+	p, set := st.Policy(user), st.Settings(user)
+	by := func(name string) string { return set[name].Group }
+	return chat.Policy{
+		NoFiles: p.NoFiles, NoLocation: p.NoLocation, NoReadReceipts: p.NoReceipts, NoATAK: p.NoTAK, KeepDays: int(p.KeepDays), KeepTracks: p.KeepTracks,
+		NoAudio: by("audio"), NoVideo: by("video"), TCPOnly: by("tcp-only"), NoOtherNetworks: by("other-networks"),
+	}
+}

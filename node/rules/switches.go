@@ -1,0 +1,50 @@
+package rules
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"outrider/node/api"
+	"outrider/node/chat"
+	"outrider/offline/policy"
+)
+
+// setSwitches enters the values that are asked for.
+func setSwitches(c *policy.Config, q api.NewConfig) error {
+	asked := ownFields(q)
+	for name, value := range q.Settings {
+		if _, twice := asked[name]; twice {
+			return &chat.Plain{Text: name + " is given twice: as a field and among the settings", Is: chat.ErrInvalid}
+		}
+		asked[name] = value
+	}
+	for _, name := range slices.Sorted(maps.Keys(asked)) {
+		s, ok := policy.Find(name)
+		if !ok {
+			return &chat.Plain{Text: fmt.Sprintf("there is no switch %.40q; outrider config push --help lists them", name), Is: chat.ErrInvalid}
+		}
+		if err := s.Set(c, asked[name]); err != nil {
+			return &chat.Plain{Text: name + ": " + err.Error(), Is: chat.ErrInvalid}
+		}
+	}
+	return nil
+}
+
+// ownFields are the values of the switches that a request also has a field for.
+func ownFields(q api.NewConfig) map[string]string {
+	out := map[string]string{}
+	for name, on := range map[string]*bool{"files": q.Files, "location": q.Location, "atak": q.ATAK, "read-receipts": q.ReadReceipts, "previews": q.Previews} {
+		if on != nil {
+			out[name] = map[bool]string{true: policy.On, false: policy.Off}[*on]
+		}
+	}
+	if q.KeepDays != nil {
+		out["keep-days"] = fmt.Sprint(*q.KeepDays)
+	}
+	if q.KeepTracksH != nil {
+		out["keep-tracks"] = policy.SpanText(time.Duration(*q.KeepTracksH) * time.Hour)
+	}
+	return out
+}

@@ -1,0 +1,203 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Switches say what a user may do. Each has its row in Table.
+type Switches struct {
+	Files    bool // file attachments, voice memos among them
+	Location bool // sharing positions
+
+	NoReadReceipts bool // nobody is told what the user has read, and the user of nobody
+	NoATAK         bool // the user has no TAK client, and is on the map of none
+	NoPreviews     bool // a device's notifications show no text of a message
+
+	KeepDays uint16 // for how long after saving the user's drawers keep an entry at most; 0: no limit
+
+	NoAudio         bool // the user is in no call, and neither speaks nor listens by push-to-talk
+	NoVideo         bool // no camera and no screen, sent or seen
+	TCPOnly         bool // calls do not use UDP
+	NoOtherNetworks bool // no message to or from another network, whatever admins have agreed
+	NoGuests        bool // no message to or from a guest; a guest has none with anybody
+	NoMap           bool // nothing is drawn on a map or shown of one; positions remain
+	NoLinks         bool // addresses in messages stay plain text
+	BotsRead        bool // bots read what the user says in a room, also when it does not mention them
+
+	MaxFile      uint64        // bytes of a file; 0: the node's limit
+	MaxLifetime  time.Duration // of a message; 0: the network's
+	PreviewTypes string        // endings of the files that are shown inline, see ShowsInline
+	Tag          string        // see ReadTag
+	QuickAnswers string        // one a line
+}
+
+// Allowed is what holds where no policy says otherwise.
+var Allowed = Switches{Files: true, Location: true}
+
+// A Switch is one thing that an admin sets for a group. Its value is text, the same
+// on the command line, in the API and on the admin page.
+type Switch struct {
+	Name string // of its flag, and its key in the API
+	Help string
+	// Says is what holds while it is set, with %s for a value that is more than on or off.
+	Says string
+	// may is what its stricter value takes from a member; empty: Says tells of a change too.
+	may string
+	// key is its place in a body's map of switches; 0: it has a key in the body itself.
+	key uint64
+	// lost is its value while a node's policies are damaged; empty: as with no policy.
+	lost string
+	field
+}
+
+// Table has all switches, in the order in which they are shown. A row brings its flag, its
+// place in the API and its words; node/rules has the test that it is enforced.
+var Table = []Switch{
+	{Name: "files", key: 1, lost: Off, field: allows(func(c *Config) *bool { return &c.Switches.Files }),
+		Help: "on or off: file attachments and voice memos", Says: "files are off", may: "send or open files"},
+	{Name: "max-file", key: 18, field: size(func(c *Config) *uint64 { return &c.Switches.MaxFile }),
+		Help: "the largest file, for example 500kB or 20MB; off: the node's limit", Says: "files have %s at most"},
+	{Name: "preview-types", key: 20, lost: None, field: endings(func(c *Config) *string { return &c.Switches.PreviewTypes }),
+		Help: "endings of the files that the page shows inline, for example jpg,png; all or none", Says: "the files shown inline are %s"},
+	{Name: "location", key: 2, lost: Off, field: allows(func(c *Config) *bool { return &c.Switches.Location }),
+		Help: "on or off: sharing positions", Says: "positions are off", may: "share or see positions"},
+	{Name: "map", key: 15, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoMap }),
+		Help: "on or off: the map, its markers and drawings; it needs --location on", Says: "the map is off", may: "use the map"},
+	{Name: "keep-tracks", field: tracks(func(c *Config) *time.Duration { return &c.KeepTracks }),
+		Help: "how long the members' tracks are kept, 1h to 30d; off: as long as their positions", Says: "tracks are kept for %s"},
+	{Name: "atak", key: 5, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoATAK }),
+		Help: "on or off: TAK clients", Says: "TAK clients are off", may: "use TAK clients"},
+	{Name: "read-receipts", key: 3, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoReadReceipts }),
+		Help: "on or off: telling who has read a message", Says: "read receipts are off", may: "send or see read receipts"},
+	{Name: "previews", key: 4, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPreviews }),
+		Help: "on or off: the text of a message in a notification", Says: "notifications show no text", may: "see texts in notifications"},
+	{Name: "links", key: 16, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoLinks }),
+		Help: "on or off: opening a web address of a message from the page", Says: "web addresses stay plain text", may: "open web addresses from the page"},
+	{Name: "max-lifetime", key: 19, field: lifetime(func(c *Config) *time.Duration { return &c.Switches.MaxLifetime }),
+		Help: "the longest life of a message, for example 12h or 3d; off: the network's", Says: "messages live for %s at most"},
+	{Name: "keep-days", key: 6, field: days(func(c *Config) *uint16 { return &c.Switches.KeepDays }),
+		Help: "for how many days drawers keep an entry at most; 0: no limit", Says: "drawers keep for %s days at most"},
+	{Name: "audio", key: 10, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoAudio }),
+		Help: "on or off: calls and push-to-talk", Says: "calls and push-to-talk are off", may: "call or use push-to-talk"},
+	{Name: "video", key: 11, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoVideo }),
+		Help: "on or off: camera and screen in calls", Says: "camera and screen are off", may: "send or see camera and screen"},
+	{Name: "tcp-only", key: 12, lost: On, field: demands(func(c *Config) *bool { return &c.Switches.TCPOnly }),
+		Help: "on or off: calls use TCP alone", Says: "calls use TCP alone", may: "call over UDP"},
+	{Name: "other-networks", key: 13, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoOtherNetworks }),
+		Help: "on or off: writing with networks that an admin has an agreement with", Says: "other networks are off", may: "write with other networks"},
+	{Name: "guests", key: 14, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoGuests }),
+		Help: "on or off: writing with guests; off for a guest: with anybody", Says: "guests are off", may: "write with guests or as one"},
+	{Name: "bots-read", key: 17, field: allows(func(c *Config) *bool { return &c.Switches.BotsRead }),
+		Help: "on or off: bots read what members say in a room without being mentioned", Says: "bots read rooms without being mentioned", may: "be read by bots without a mention"},
+	{Name: "tag", key: 21, field: tag(func(c *Config) *string { return &c.Switches.Tag }),
+		Help: "COLOUR:NAME on every screen and under the members' names, for example red:SECRET; none", Says: "the tag is %s"},
+	{Name: "quick-answer", key: 22, field: answers(func(c *Config) *string { return &c.Switches.QuickAnswers }),
+		Help: "a text that members send with one tap; all of them, 10 at most; none", Says: "the quick answers are %s"},
+}
+
+// Find returns the switch of a name.
+func Find(name string) (Switch, bool) {
+	i := slices.IndexFunc(Table, func(s Switch) bool { return s.Name == name })
+	if i < 0 {
+		return Switch{}, false
+	}
+	return Table[i], true
+}
+
+// Kind tells how its value is written.
+func (s Switch) Kind() Kind { return s.kind }
+
+// Value is its value in c.
+func (s Switch) Value(c Config) string { return s.show(&c) }
+
+// Default is its value where no policy says otherwise.
+func (s Switch) Default() string { return s.Value(Config{Switches: Allowed}) }
+
+// Set gives it a value in c. The error says which values there are.
+func (s Switch) Set(c *Config, value string) error { return s.parse(c, value) }
+
+// Sentence says what holds while it has a value that is not its default.
+func (s Switch) Sentence(value string) string {
+	if s.kind == OnOff {
+		return s.Says
+	}
+	if s.kind == Lines {
+		value = fmt.Sprintf("%q", SplitLines(value))
+	}
+	return fmt.Sprintf(s.Says, value)
+}
+
+// Values are the values of c by the switches' names, but for those that are the default.
+func (c Config) Values() (set map[string]string) {
+	for _, s := range Table {
+		if v := s.Value(c); v != s.Default() {
+			if set == nil {
+				set = map[string]string{}
+			}
+			set[s.Name] = v
+		}
+	}
+	return set
+}
+
+// Stricter returns the stricter value of each switch.
+func (s Switches) Stricter(t Switches) Switches {
+	if s == t {
+		return s
+	}
+	a, b := Config{Switches: s}, Config{Switches: t}
+	for _, row := range Table {
+		row.tighten(&a, &b)
+	}
+	return a.Switches
+}
+
+// whenLost is what holds on a node whose policies are damaged.
+var whenLost = func() Switches {
+	c := Config{Switches: Allowed}
+	for _, s := range Table {
+		if s.lost != "" && s.Set(&c, s.lost) != nil {
+			panic("policy: " + s.Name + " cannot be " + s.lost)
+		}
+	}
+	return c.Switches
+}()
+
+// encode is the map of switches of a body: those that are not as Allowed.
+func (s Switches) encode() map[uint64]any {
+	c, out := Config{Switches: s}, map[uint64]any{}
+	for _, row := range Table {
+		if row.key != 0 && row.Value(c) != row.Default() {
+			out[row.key] = row.toWire(&c)
+		}
+	}
+	return out
+}
+
+// decode enters the switches of a body, and tells whether there are some that are not known here.
+func (c *Config) decode(switches map[uint64]any) (later bool, err error) {
+	for key, v := range switches {
+		i := slices.IndexFunc(Table, func(s Switch) bool { return s.key == key && key != 0 })
+		if i < 0 {
+			later = true
+		} else if !Table[i].fromWire(c, v) {
+			return later, fmt.Errorf("switch %s: %w", Table[i].Name, ErrMalformed)
+		}
+	}
+	return later, nil
+}
+
+// checkSwitches refuses values that no text stands for.
+func (c Config) checkSwitches() error {
+	for _, s := range Table {
+		again := c
+		if err := s.Set(&again, s.Value(c)); err != nil {
+			return fmt.Errorf("%s: %w: %w", s.Name, err, ErrMalformed)
+		} else if again.Switches != c.Switches || again.KeepTracks != c.KeepTracks {
+			return fmt.Errorf("%s is not in its one form: %w", s.Name, ErrMalformed)
+		}
+	}
+	return nil
+}
