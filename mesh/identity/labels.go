@@ -30,6 +30,7 @@ const (
 	DomainJoint         Domain = "joint"          // what one device says in a joint message
 	DomainMember        Domain = "gossip-member"  // gossip metadata, by a node
 	DomainKinds         Domain = "understands"    // what kinds of content a device understands, by the device
+	DomainLive          Domain = "live"           // what a device says in a call: its page's key, a pass, an order
 	DomainSpared        Domain = "spared"         // a key that a revocation does not mean, by its signer
 	DomainArchiveSigner Domain = "archive-signer" // key that signs for an archive, by its reader
 	DomainArchiveSeal   Domain = "archive-seal"   // where an archive ends, by such a key
@@ -70,6 +71,7 @@ const (
 	LabelSparedBy      Label = "spared-by"        // SHA-256 prefix of a revocation
 	LabelKindsOf       Label = "kinds-of"         // SHA-256 prefix of the prekey bundle that a list of kinds goes with
 	LabelDefaultRoom   Label = "default-room"     // SHA-256 prefix of a room that a policy names
+	LabelConference    Label = "conference"       // SHA-256 of what names a conference, for its id and keys
 	LabelWrap          Label = "wrap"             // HPKE info of an epoch wrap
 	LabelWrapKey       Label = "wrap-key"         // HPKE export of an epoch wrap
 	LabelWrapAAD       Label = "wrap-aad"         // AAD prefix of an epoch wrap
