@@ -1,187 +1,167 @@
 package cascade
 
 import (
-	"bytes"
 	"context"
+	"encoding/binary"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
+	"outrider/media/cascade/internal/hop"
 	"outrider/mesh/identity"
 )
 
-// Config is what a bus is made of.
+// settleEvery is the least time between two workings-out of what has changed.
+const settleEvery = 20 * time.Millisecond
+
+// Config is what a bus is made of. All but Self may be nil.
 type Config struct {
-	Self identity.NodeID
-	Log  *slog.Logger // may be nil
+	Self  identity.NodeID
+	Lanes Lanes // nil: frames go over the links themselves
+	// Dial asks for links to neighbours that have none: thin links close when
+	// idle. It must not wait.
+	Dial func()
+	Log  *slog.Logger
 }
 
-// A Bus is one node's part in all topics.
+// A short stands for a node: the first bytes of its id.
+type short uint64
+
+func shortOf(id identity.NodeID) short { return short(binary.BigEndian.Uint64(id[:])) }
+
+// A Bus is one node's part in all topics. It is a cla.Live.
 type Bus struct {
-	self    identity.NodeID
-	members []*Member
-	wires   map[*Bus]Way
-}
+	cfg   Config
+	self  short
+	start time.Time
 
-var world sync.Mutex
+	mu      sync.Mutex // guards what follows, and all links and members
+	ended   bool
+	links   []*link
+	touched []*link // whose hop has to tick
+	members map[Topic][]*Member
+	joins   uint64
+	table   table
+	flows   flows
+	viewing viewing
+	doubts  map[short]hop.Time // nodes of which a doubt was passed on, and when
+	timer   alarm
+	settled hop.Time
+	changed bool // something waits for settle
+	dial    bool
+}
 
 // New makes a bus without links.
-func New(c Config) *Bus { return &Bus{self: c.Self, wires: map[*Bus]Way{}} }
+func New(c Config) *Bus {
+	if c.Log == nil {
+		c.Log = slog.New(slog.DiscardHandler)
+	}
+	b := &Bus{cfg: c, self: shortOf(c.Self), start: time.Now().Add(-time.Hour), members: map[Topic][]*Member{}, doubts: map[short]hop.Time{}}
+	b.table.init()
+	b.flows.init()
+	b.viewing = viewing{map[inTopic]viewer{}, map[inTopic]hop.Time{}}
+	b.timer.ring = func() {
+		defer b.leave(b.enter())
+		b.timer.at, b.changed = 0, true
+	}
+	return b
+}
 
 // Self is the node's id.
-func (b *Bus) Self() identity.NodeID { return b.self }
+func (b *Bus) Self() identity.NodeID { return b.cfg.Self }
 
-// Run waits until ctx ends, and then leaves all topics.
+// Run waits until ctx ends, and then leaves all topics and links.
 func (b *Bus) Run(ctx context.Context) error {
 	<-ctx.Done()
-	world.Lock()
-	all := slices.Clone(b.members)
-	world.Unlock()
-	for _, m := range all {
-		m.Leave()
+	now := b.enter()
+	for _, all := range b.members {
+		for _, m := range slices.Clone(all) {
+			m.end()
+		}
+	}
+	links := slices.Clone(b.links)
+	b.ended = true
+	b.timer.stop()
+	b.leave(now)
+	for _, l := range links {
+		l.detach()
 	}
 	return nil
 }
 
-// Wire joins two buses of one process, or with a rate of 0 parts them.
-func Wire(a, b *Bus, rate int, rtt time.Duration) {
-	world.Lock()
-	defer world.Unlock()
-	a.wires[b], b.wires[a] = Way{Rate: rate, RTT: rtt}, Way{Rate: rate, RTT: rtt}
-	if rate == 0 {
-		delete(a.wires, b)
-		delete(b.wires, a)
-	}
-	a.changed()
-	b.changed()
+// enter and leave stand around all that happens to a bus.
+func (b *Bus) enter() hop.Time {
+	b.mu.Lock()
+	return time.Since(b.start)
 }
 
-func (b *Bus) ways() map[*Bus]Way {
-	seen := map[*Bus]Way{b: {Rate: 1 << 30}}
-	for next := []*Bus{b}; len(next) > 0; next = next[1:] {
-		at := seen[next[0]]
-		for to, w := range next[0].wires {
-			if _, ok := seen[to]; !ok {
-				seen[to] = Way{to.self, at.Hops + 1, min(at.Rate, w.Rate), at.RTT + w.RTT}
-				next = append(next, to)
-			}
+func (b *Bus) leave(now hop.Time) {
+	for !b.ended {
+		if b.changed && now >= b.settled+settleEvery {
+			b.settle(now)
+		}
+		if len(b.touched) == 0 {
+			break
+		}
+		for len(b.touched) > 0 {
+			l := b.touched[len(b.touched)-1]
+			b.touched = b.touched[:len(b.touched)-1]
+			l.tick(now)
 		}
 	}
-	return seen
+	if b.changed && !b.ended {
+		b.timer.set(now, b.settled+settleEvery)
+	}
+	dial := b.dial && b.cfg.Dial != nil && !b.ended
+	b.dial = false
+	b.mu.Unlock()
+	if dial {
+		b.cfg.Dial()
+	}
 }
 
-func (b *Bus) changed() {
-	for at := range b.ways() {
-		for _, m := range at.members {
-			if now := m.reach(); !slices.Equal(now, m.told) && m.h.Reach != nil {
-				m.told = now
-				m.post(func() { m.h.Reach(now) })
-			}
+// settle draws the consequences of all changes at once, so that a neighbour
+// who makes many costs no more than one who makes few.
+func (b *Bus) settle(now hop.Time) {
+	b.settled, b.changed = now, false
+	next := b.expireRoutes(now)
+	topics := b.chooseRoutes(now)
+	for _, l := range b.links {
+		l.tell()
+	}
+	if len(topics) > 0 {
+		b.flows.version++
+		b.holdLinks()
+	}
+	for t := range topics {
+		for _, m := range b.members[t] {
+			m.noteReach()
 		}
 	}
+	b.timer.set(now, min(next, b.renewWants(now), b.tendFlows(now)))
 }
 
-// A Member is a node's membership of a topic.
-type Member struct {
-	bus   *Bus
-	topic Topic
-	h     Handler
-	todo  chan func()
-	told  []Way
-	wants map[stream]bool
-	seq   map[stream]uint16
-	left  bool
+// An alarm rings at the earliest time that it was set to.
+type alarm struct {
+	ring  func()
+	timer *time.Timer
+	at    hop.Time // 0: not set
 }
 
-type stream struct {
-	node   identity.NodeID
-	class  Class
-	number uint32
-}
-
-// Join enters a topic. All nodes of the network are told, so join only while
-// somebody listens. Several parts of a node may join one topic.
-func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
-	world.Lock()
-	defer world.Unlock()
-	m := &Member{bus: b, topic: t, h: h, todo: make(chan func(), 1024), wants: map[stream]bool{}, seq: map[stream]uint16{}}
-	b.members = append(b.members, m)
-	go func() {
-		for f := range m.todo {
-			f()
-		}
-	}()
-	b.changed()
-	return m, nil
-}
-
-func (m *Member) post(f func()) {
-	select {
-	case m.todo <- f:
-	default:
+func (a *alarm) set(now, at hop.Time) {
+	if at == hop.Never || a.at != 0 && a.at <= at {
+		return
+	}
+	if a.at = at; a.timer == nil {
+		a.timer = time.AfterFunc(at-now, a.ring)
+	} else {
+		a.timer.Reset(at - now)
 	}
 }
 
-// Leave ends the membership. A call of the handler may still be under way.
-func (m *Member) Leave() {
-	world.Lock()
-	defer world.Unlock()
-	if !m.left {
-		m.left = true
-		m.bus.members = slices.DeleteFunc(m.bus.members, func(o *Member) bool { return o == m })
-		close(m.todo)
-		m.bus.changed()
+func (a *alarm) stop() {
+	if a.timer != nil {
+		a.timer.Stop()
 	}
-}
-
-// Send sends a frame, and never waits.
-func (m *Member) Send(f Frame) error {
-	world.Lock()
-	defer world.Unlock()
-	switch {
-	case m.left:
-		return ErrLeft
-	case f.Class > VideoHigh:
-		return ErrClass
-	case len(f.Data) == 0 || len(f.Data) > MaxControl || f.Class != Control && len(f.Data) > MaxMedia:
-		return ErrSize
-	}
-	m.seq[stream{f.To, f.Class, f.Stream}]++
-	f.Origin, f.Seq, f.Data = m.bus.self, m.seq[stream{f.To, f.Class, f.Stream}], slices.Clone(f.Data)
-	for to := range m.bus.ways() {
-		for _, o := range to.members {
-			if to != m.bus && o.topic == m.topic && o.h.Frame != nil && (f.To == identity.NodeID{} || f.To == to.self) &&
-				(!f.Class.video() || o.wants[stream{f.Origin, f.Class, f.Stream}]) {
-				o.post(func() { o.h.Frame(f) })
-			}
-		}
-	}
-	return nil
-}
-
-// Want begins or ends the coming of a stream of video. It holds over changes of
-// the way, and may be said before the stream begins.
-func (m *Member) Want(origin identity.NodeID, class Class, number uint32, on bool) error {
-	world.Lock()
-	defer world.Unlock()
-	m.wants[stream{origin, class, number}] = on
-	return nil
-}
-
-// Reach lists the other nodes of the topic that can be reached, ordered by id.
-func (m *Member) Reach() []Way {
-	world.Lock()
-	defer world.Unlock()
-	return m.reach()
-}
-
-func (m *Member) reach() (out []Way) {
-	for to, w := range m.bus.ways() {
-		if to != m.bus && slices.ContainsFunc(to.members, func(o *Member) bool { return o.topic == m.topic }) {
-			out = append(out, w)
-		}
-	}
-	slices.SortFunc(out, func(a, b Way) int { return bytes.Compare(a.Node[:], b.Node[:]) })
-	return out
 }

@@ -1,11 +1,11 @@
-// Package cascadetest joins buses in memory. It works in real time and inside
-// testing/synctest.
+// Package cascadetest joins buses in memory, by links with a rate, a delay and
+// loss. It works in real time and inside testing/synctest.
 package cascadetest
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,23 +15,40 @@ import (
 
 // A Shape is what a link is like, in each direction.
 type Shape struct {
-	Rate  int           // bit/s; 0: 100 Mb/s
+	Rate  int           // bit/s; 0: without limit
 	Delay time.Duration // one way
-	Loss  float64       // 0 to 1, of datagrams
+	Loss  float64       // 0 to 1; the link itself repeats what is lost, and all behind it waits
+
+	NoUDP bool // datagrams are lost
+	Dead  bool // nothing arrives, and neither node is told
+}
+
+// A Count is what has been sent over a link in one direction.
+type Count struct {
+	Packets, Bytes int // with the headers of IPv4 and UDP or TCP
+	Datagrams      int // of the packets
+	Yields         int // how often files were asked to yield
+	Spare          int // the last rate that was left to them
 }
 
 // A Network is some buses and the links between them. It ends with the test.
-type Network struct{ t testing.TB }
+type Network struct {
+	t testing.TB
+
+	mu   sync.Mutex
+	ends map[[2]*cascade.Bus]*end
+	made uint64
+}
 
 // New makes a network without nodes.
-func New(t testing.TB) *Network { return &Network{t} }
+func New(t testing.TB) *Network { return &Network{t: t, ends: map[[2]*cascade.Bus]*end{}} }
 
 // Node adds a node whose id is made of a name.
 func (n *Network) Node(name string) *cascade.Bus { return n.NodeWithID(sha256.Sum256([]byte(name))) }
 
 // NodeWithID adds a node.
 func (n *Network) NodeWithID(id identity.NodeID) *cascade.Bus {
-	b := cascade.New(cascade.Config{Self: id})
+	b := cascade.New(cascade.Config{Self: id, Lanes: lanes{}})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- b.Run(ctx) }()
@@ -39,10 +56,57 @@ func (n *Network) NodeWithID(id identity.NodeID) *cascade.Bus {
 	return b
 }
 
-// Link makes two nodes neighbours.
+// Link makes two nodes neighbours, or gives their link another shape.
 func (n *Network) Link(a, b *cascade.Bus, s Shape) {
-	cascade.Wire(a, b, cmp.Or(s.Rate, 100e6), 2*s.Delay)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if e := n.ends[[2]*cascade.Bus{a, b}]; e != nil {
+		e.reshape(s)
+		e.other.reshape(s)
+		return
+	}
+	n.made += 2
+	x, y := newEnd(b.Self(), s, n.made), newEnd(a.Self(), s, n.made+1)
+	x.other, y.other, x.info.Dialled = y, x, true
+	n.ends[[2]*cascade.Bus{a, b}], n.ends[[2]*cascade.Bus{b, a}] = x, y
+	x.hear, x.detach = a.Attach(x)
+	y.hear, y.detach = b.Attach(y)
+	go x.carry()
+	go y.carry()
+	n.t.Cleanup(x.cut)
 }
 
 // Cut ends a link, and both nodes know at once.
-func (n *Network) Cut(a, b *cascade.Bus) { cascade.Wire(a, b, 0, 0) }
+func (n *Network) Cut(a, b *cascade.Bus) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if e := n.ends[[2]*cascade.Bus{a, b}]; e != nil {
+		e.cut()
+		delete(n.ends, [2]*cascade.Bus{a, b})
+		delete(n.ends, [2]*cascade.Bus{b, a})
+	}
+}
+
+// Kill makes all links of a node Dead.
+func (n *Network) Kill(a *cascade.Bus) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for pair, e := range n.ends {
+		if pair[0] == a || pair[1] == a {
+			e.reshape(Shape{Dead: true})
+		}
+	}
+}
+
+// Sent counts what one node has sent to another since their link was made.
+func (n *Network) Sent(from, to *cascade.Bus) Count {
+	n.mu.Lock()
+	e := n.ends[[2]*cascade.Bus{from, to}]
+	n.mu.Unlock()
+	if e == nil {
+		return Count{}
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.count
+}

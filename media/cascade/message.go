@@ -1,0 +1,204 @@
+package cascade
+
+import (
+	"encoding/binary"
+	"time"
+
+	"outrider/media/cascade/internal/hop"
+	"outrider/media/cascade/internal/wire"
+	"outrider/mesh/identity"
+)
+
+// The kinds of messages. FORMAT.md has their layout.
+const (
+	kindAdvert = 1 + iota
+	kindOpening
+	kindAim
+	kindControl
+	kindUnknown
+	kindDoubt
+)
+
+// What follows in an advert.
+const (
+	hasNode = 1 << iota
+	hasWay
+	hasTopics
+)
+
+// The bits of an opening beside the class.
+const (
+	flagDirected = 0x10
+	flagWants    = 0x20
+)
+
+const (
+	maxNodes = 1024 // that a neighbour tells of, and that one flow is for
+	maxCost  = 1 << 24
+)
+
+// An advert tells the sender's way to a node. One that has nothing takes it back.
+type advert struct {
+	index uint64
+	has   byte
+	node  identity.NodeID
+	way
+	topics []Topic
+}
+
+// A way is what an advert says of the links between its sender and the node.
+type way struct {
+	cost int
+	rate int
+	rtt  time.Duration
+	via  []uint32 // the nodes between the two, nearest first
+}
+
+// An opening gives a flow a label on one link.
+type opening struct {
+	label  uint64
+	origin identity.NodeID
+	id     uint32
+	kind
+	to []short
+}
+
+// An aim names anew the nodes that a label's frames are for. None ends the label.
+type aim struct {
+	label uint64
+	to    []short
+}
+
+type control struct {
+	label uint64
+	seq   uint16
+	data  []byte
+}
+
+// unknown says that a label means nothing here.
+type unknown struct{ label uint64 }
+
+// A doubt says that one node gets no answer of another.
+type doubt struct {
+	by, of short
+	hops   byte
+}
+
+var be = binary.BigEndian
+
+func num[N int | int64 | uint32 | uint64](p []byte, n N) []byte {
+	return binary.AppendUvarint(p, uint64(n))
+}
+
+func (a advert) append(p []byte) []byte {
+	p = append(num(append(p, kindAdvert), a.index), a.has)
+	if a.has&hasNode != 0 {
+		p = append(p, a.node[:]...)
+	}
+	if a.has&hasWay != 0 {
+		p = append(num(num(num(p, a.cost), a.rate/100), a.rtt.Milliseconds()), byte(len(a.via)))
+		for _, v := range a.via {
+			p = be.AppendUint32(p, v)
+		}
+	}
+	if a.has&hasTopics != 0 {
+		for _, t := range a.topics {
+			p = append(p, t[:]...)
+		}
+	}
+	return p
+}
+
+func (o opening) append(p []byte) []byte {
+	p = be.AppendUint32(append(num(append(p, kindOpening), o.label), o.origin[:]...), o.id)
+	flags := byte(o.class)
+	if o.directed {
+		flags |= flagDirected
+	}
+	if o.wants {
+		flags |= flagWants
+	}
+	return appendShorts(num(append(append(p, o.topic[:]...), flags), o.stream), o.to)
+}
+
+func (a aim) append(p []byte) []byte { return appendShorts(num(append(p, kindAim), a.label), a.to) }
+
+func (c control) append(p []byte) []byte {
+	return append(be.AppendUint16(num(append(p, kindControl), c.label), c.seq), c.data...)
+}
+
+func (u unknown) append(p []byte) []byte { return num(append(p, kindUnknown), u.label) }
+
+func (d doubt) append(p []byte) []byte {
+	return append(appendShorts(append(p, kindDoubt), []short{d.by, d.of}), d.hops)
+}
+
+func appendShorts(p []byte, all []short) []byte {
+	for _, s := range all {
+		p = be.AppendUint64(p, uint64(s))
+	}
+	return p
+}
+
+type message interface{ append([]byte) []byte }
+
+// parseMessage returns nil for what is malformed or of an unknown kind.
+func parseMessage(raw []byte) (m message) {
+	r := &wire.Reader{Rest: raw}
+	switch r.Fixed(1) {
+	case kindAdvert:
+		m = parseAdvert(r)
+	case kindOpening:
+		m = parseOpening(r)
+	case kindAim:
+		m = aim{r.Num(hop.MaxLabel), parseShorts(r)}
+	case kindControl:
+		c := control{label: r.Num(hop.MaxLabel), seq: uint16(r.Fixed(2))}
+		c.data = r.Bytes(min(max(len(r.Rest), 1), MaxControl))
+		m = c
+	case kindUnknown:
+		m = unknown{r.Num(hop.MaxLabel)}
+	case kindDoubt:
+		m = doubt{short(r.Fixed(8)), short(r.Fixed(8)), byte(r.Num(doubtHops))}
+	}
+	if r.Bad || r.More() {
+		return nil
+	}
+	return m
+}
+
+func parseAdvert(r *wire.Reader) advert {
+	a := advert{index: r.Num(maxNodes - 1), has: byte(r.Num(hasNode | hasWay | hasTopics))}
+	if a.has&hasNode != 0 {
+		copy(a.node[:], r.Bytes(len(a.node)))
+	}
+	if a.has&hasWay != 0 {
+		a.cost, a.rate, a.rtt = int(r.Num(maxCost)), 100*int(r.Num(maxRate/100)), time.Duration(r.Num(uint64(maxRTT.Milliseconds())))*time.Millisecond
+		for range r.Num(MaxHops - 2) {
+			a.via = append(a.via, uint32(r.Fixed(4)))
+		}
+	}
+	for a.has&hasTopics != 0 && len(r.Rest) >= len(Topic{}) && len(a.topics) < MaxTopics {
+		a.topics = append(a.topics, Topic(r.Bytes(len(Topic{}))))
+	}
+	return a
+}
+
+func parseOpening(r *wire.Reader) opening {
+	o := opening{label: r.Num(hop.MaxLabel)}
+	copy(o.origin[:], r.Bytes(len(o.origin)))
+	o.id = uint32(r.Fixed(4))
+	copy(o.topic[:], r.Bytes(len(o.topic)))
+	flags := byte(r.Fixed(1))
+	o.class, o.directed, o.wants = Class(flags&^(flagDirected|flagWants)), flags&flagDirected != 0, flags&flagWants != 0
+	o.stream, o.to = uint32(r.Num(1<<32-1)), parseShorts(r)
+	r.Bad = r.Bad || o.class > VideoHigh || o.wants && o.class != Control || o.label < hop.FirstLabel || len(o.to) == 0
+	return o
+}
+
+func parseShorts(r *wire.Reader) (all []short) {
+	for r.More() && len(all) < maxNodes {
+		all = append(all, short(r.Fixed(8)))
+	}
+	return all
+}
