@@ -41,7 +41,7 @@ func (p people) Invited() []chat.User {
 }
 
 func chatUser(u roster.User) chat.User {
-	return chat.User{ID: u.ID, Name: u.Name, Key: u.Key, Frozen: u.Frozen, Ended: u.Ended}
+	return chat.User{ID: u.ID, Name: u.Name, Key: u.Key, Frozen: u.Frozen, Ended: u.Ended, Guest: u.Roles&identity.RoleGuest != 0}
 }
 
 func (p people) Devices(id identity.UserID) []chat.Device {

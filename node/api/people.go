@@ -66,5 +66,6 @@ func userView(p chat.Person) wire.User {
 	return wire.User{
 		Person: personView(p), Self: p.Self, Here: p.Here, HasKeys: p.HasKeys, Devices: p.Devices,
 		Fingerprint: p.Fingerprint, Verified: p.Verified, KeyChanged: p.KeyChanged, Frozen: p.Frozen,
+		Guest: p.Guest, Bot: p.Bot, Tag: p.Tag,
 	}
 }

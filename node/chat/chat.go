@@ -145,6 +145,8 @@ type Person struct {
 	KeyChanged  bool   // it is not the one the user knew
 	Frozen      bool   // may receive; what it sends is not accepted
 	Archive     bool   // a reader of the archive: gets a copy of everything, and is written to by nobody
+	Guest, Bot  bool
+	Tag         string // of the security group: see policy.ReadTag
 }
 
 // A File describes an attachment.
@@ -157,6 +159,7 @@ type File struct {
 	Complete  bool   // all of it is here and was checked to the last byte
 	Preview   string // a small JPEG, as the sender says; it is here before the file
 	Changes   uint64 // sealed bytes that travel if only changes do, else 0
+	NoInline  bool   // a policy has it downloaded, never shown in place
 }
 
 // A Location is a shared position.

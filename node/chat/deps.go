@@ -256,6 +256,7 @@ type User struct {
 	Key    identity.PublicKey
 	Frozen bool // may receive; what it sends must not be accepted
 	Ended  bool // the certificate's time is over
+	Guest  bool
 }
 
 // A Device is one user's device.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"outrider/offline/policy"
 )
 
 // A Plain error says in its text all there is to say; is sorts it.
@@ -45,6 +47,9 @@ var ErrPolicy = errors.New("chat: forbidden by policy")
 type PolicyError struct {
 	Group string
 	Type  Type // what it forbids
+
+	Switch string // its name, where the type does not tell it
+	Limit  uint64 // bytes of the largest file, if that is what forbids
 }
 
 func (e *PolicyError) Error() string {
@@ -54,6 +59,11 @@ func (e *PolicyError) Error() string {
 	}
 	if e.Type == TypeItem {
 		what = "sharing positions, and with them map objects"
+	}
+	if e.Limit > 0 {
+		what = "files of more than " + policy.SizeText(e.Limit)
+	} else if words, ok := switchWords[e.Switch]; ok {
+		what = words
 	}
 	if e.Group == UnknownGroup {
 		return "this node's policies were damaged on its disk; until they come again it refuses " + what

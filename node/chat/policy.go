@@ -36,6 +36,18 @@ type Policy struct {
 	NoAudio, NoVideo, TCPOnly string
 	// NoOtherNetworks: no message to or from another network, whatever admins have agreed.
 	NoOtherNetworks string
+	// NoGuests: see Apart. NoMap: no items but personal ones.
+	NoGuests, NoMap string
+	// Bot is the group by which the user is a program: of a room it gets what mentions it,
+	// and what people with BotsRead say.
+	Bot      string
+	BotsRead bool
+
+	MaxFile      uint64 // bytes; 0: no limit
+	MaxFileBy    string
+	MaxLifetime  time.Duration // of a message; 0: the network's
+	PreviewTypes string        // see policy.ShowsInline
+	Tag          string        // see policy.ReadTag
 }
 
 // UnknownGroup is the name of no group.

@@ -224,6 +224,9 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 		if err := d.amend(&c, q.Add, q.Remove); err != nil {
 			return c, err
 		}
+		if err := d.checkBots(c); err != nil {
+			return c, err
+		}
 		if err := fillRooms(&c, q); err != nil {
 			return c, err
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"outrider/node/api"
@@ -47,4 +48,20 @@ func ownFields(q api.NewConfig) map[string]string {
 		out["keep-tracks"] = policy.SpanText(time.Duration(*q.KeepTracksH) * time.Hour)
 	}
 	return out
+}
+
+// checkBots holds bots to names that tell what they are. A name alone makes nobody one: Talbot is a person.
+func (d Desk) checkBots(c policy.Config) error {
+	if !c.Switches.Bot {
+		return nil
+	}
+	if c.Group == policy.Default {
+		return &chat.Plain{Text: "bots are named one by one, in a group of their own", Is: chat.ErrInvalid}
+	}
+	for _, id := range c.Members {
+		if name := d.nameOf(id); !strings.HasSuffix(strings.ToLower(name), "bot") {
+			return &chat.Plain{Text: fmt.Sprintf("the name of a bot ends in bot, and %q does not; nothing was changed", name), Is: chat.ErrInvalid}
+		}
+	}
+	return nil
 }

@@ -22,8 +22,9 @@ type Switches struct {
 	TCPOnly         bool // calls do not use UDP
 	NoOtherNetworks bool // no message to or from another network, whatever admins have agreed
 	NoGuests        bool // no message to or from a guest; a guest has none with anybody
-	NoMap           bool // nothing is drawn on a map or shown of one; positions remain
+	NoMap           bool // no map objects, and no map in the page; positions and alerts remain
 	NoLinks         bool // addresses in messages stay plain text
+	Bot             bool // the user is a program, which gets of a room only what mentions it
 	BotsRead        bool // bots read what the user says in a room, also when it does not mention them
 
 	MaxFile      uint64        // bytes of a file; 0: the node's limit
@@ -64,7 +65,7 @@ var Table = []Switch{
 	{Name: "location", key: 2, lost: Off, field: allows(func(c *Config) *bool { return &c.Switches.Location }),
 		Help: "on or off: sharing positions", Says: "positions are off", may: "share or see positions"},
 	{Name: "map", key: 15, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoMap }),
-		Help: "on or off: the map, its markers and drawings; it needs --location on", Says: "the map is off", may: "use the map"},
+		Help: "on or off: markers, drawings and the page's map; they need --location on", Says: "the map is off", may: "use the map"},
 	{Name: "keep-tracks", field: tracks(func(c *Config) *time.Duration { return &c.KeepTracks }),
 		Help: "how long the members' tracks are kept, 1h to 30d; off: as long as their positions", Says: "tracks are kept for %s"},
 	{Name: "atak", key: 5, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoATAK }),
@@ -89,6 +90,8 @@ var Table = []Switch{
 		Help: "on or off: writing with networks that an admin has an agreement with", Says: "other networks are off", may: "write with other networks"},
 	{Name: "guests", key: 14, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoGuests }),
 		Help: "on or off: writing with guests; off for a guest: with anybody", Says: "guests are off", may: "write with guests or as one"},
+	{Name: "bots", key: 23, field: demands(func(c *Config) *bool { return &c.Switches.Bot }),
+		Help: "on or off: the members are programs, whose names end in bot; of a room they get what mentions them", Says: "the members are bots"},
 	{Name: "bots-read", key: 17, field: allows(func(c *Config) *bool { return &c.Switches.BotsRead }),
 		Help: "on or off: bots read what members say in a room without being mentioned", Says: "bots read rooms without being mentioned", may: "be read by bots without a mention"},
 	{Name: "tag", key: 21, field: tag(func(c *Config) *string { return &c.Switches.Tag }),

@@ -99,8 +99,7 @@ type IssuedConfig struct {
 
 // IssuedConfigs answers GET /v1/configs.
 type IssuedConfigs struct {
-	Issued   []IssuedConfig `json:"issued"`
-	Switches []SwitchRow    `json:"switches,omitempty"`
+	Issued []IssuedConfig `json:"issued"`
 }
 
 // An OpenedConfig is what a link says and does.

@@ -77,8 +77,9 @@ type File struct {
 	Have      uint64 `json:"have"`
 	Total     uint64 `json:"total"`
 	Complete  bool   `json:"complete"`
-	Preview   string `json:"preview,omitempty"` // a JPEG in base64
-	Changes   uint64 `json:"changes,omitempty"` // sealed bytes that travel, if only changes do
+	Preview   string `json:"preview,omitempty"`   // a JPEG in base64
+	NoInline  bool   `json:"no_inline,omitempty"` // a policy has it downloaded, never shown in place
+	Changes   uint64 `json:"changes,omitempty"`   // sealed bytes that travel, if only changes do
 }
 
 // A Location is a position that was shared.

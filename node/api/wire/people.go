@@ -26,6 +26,10 @@ type User struct {
 	Verified    bool   `json:"verified"`
 	KeyChanged  bool   `json:"key_changed"`
 	Frozen      bool   `json:"frozen,omitempty"`
+
+	Guest bool   `json:"guest,omitempty"`
+	Bot   bool   `json:"bot,omitempty"`
+	Tag   string `json:"tag,omitempty"` // COLOUR:NAME
 }
 
 // Users answers GET /v1/users.

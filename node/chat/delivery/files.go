@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/receipts"
+	"outrider/offline/policy"
 )
 
 // WriteFile seals a file into the blob store and returns its manifest.
@@ -28,7 +29,10 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	fail := func(err error) ([]byte, blob.Root, error) {
 		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, w.Abort()))
 	}
-	seal, err := fileseal.EncryptRootless(CtxReader{ctx, r}, leafWriter{w}, envelope.PadBucket)
+	seal, err := fileseal.EncryptRootless(&limited{CtxReader: CtxReader{ctx, r}, rule: fs.Cfg.Policies.Policy(fs.User)}, leafWriter{w}, envelope.PadBucket)
+	if why, ok := errors.AsType[*chat.PolicyError](err); ok {
+		return nil, root, errors.Join(why, w.Abort())
+	}
 	if err != nil {
 		return fail(err)
 	}
@@ -283,6 +287,9 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 		return chat.File{}, f
 	}
 	v := chat.File{Name: f.Name, Preview: f.Preview, Size: f.Seal.Size, MediaType: f.Type, Total: f.Seal.Blob.Length, Complete: r.File.Done}
+	if !policy.ShowsInline(fs.Cfg.Policies.Policy(fs.User).PreviewTypes, f.Name) {
+		v.NoInline, v.Preview = true, ""
+	}
 	if v.MediaType == "" {
 		v.MediaType = "application/octet-stream"
 	}

@@ -39,6 +39,9 @@ type HeldReceipt struct {
 	Barred bool             `cbor:"7,keyasint,omitempty"` // the sender was not allowed to send it
 	Sole   bool             `cbor:"8,keyasint,omitempty"` // a purge is the receipt
 	Ends   int64            `cbor:"9,keyasint"`           // s of Clock.Elapsed: after that there is nobody to tell
+
+	Size     uint64 `cbor:"10,keyasint,omitempty"` // these two as in chat.Parcel
+	Personal bool   `cbor:"11,keyasint,omitempty"`
 }
 
 var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, content.TypeLocation: chat.TypeLocation, content.TypeItem: chat.TypeItem, content.TypeSaved: chat.TypeSaved}
@@ -46,9 +49,10 @@ var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, conte
 // holdBack notes the receipt of a message that is withheld, and reports
 // whether it is.
 func (hs *heldReceipts) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened) bool {
+	p := parcelIn(m)
 	h := HeldReceipt{
 		Bundle: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index, From: m.User, Type: typesOf[m.Inner.Type], Sole: m.ReaderPurges,
-		Barred: hs.rules.barred(m), Ends: hs.Elapsed() + int64(hs.Cfg.MaxTTL.Seconds()),
+		Barred: hs.rules.rule(m.User, p) != "", Ends: hs.Elapsed() + int64(hs.Cfg.MaxTTL.Seconds()), Size: p.Size, Personal: p.Personal,
 	}
 	if !hs.rules.holds(h) || hs.heldCount() >= MaxHeld {
 		return false
@@ -97,6 +101,12 @@ func (hs *heldReceipts) withoutHeld(e envelope.EpochID, chains []envelope.ChainR
 // Free tells the authors of what is not withheld any more that it has arrived,
 // and this user's screens too.
 func (ib *inbox) Free(ctx context.Context) {
+	if ib.rules.left {
+		ib.rules.left = false
+		if ib.retry(ctx); ib.hist.Closed() {
+			return
+		}
+	}
 	o := &Opening{T: ib.hist.Begin()}
 	var shown []string
 	for name, h := range ib.holds.held() {

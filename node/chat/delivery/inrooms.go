@@ -15,12 +15,12 @@ import (
 // there still asks for keys.
 func (ob *outbox) maySayIn(c identity.Conversation) error {
 	if c.Kind == chat.KindRoom {
-		return cmp.Or(ob.mayWrite(), ob.rooms.MayWrite(c))
+		return cmp.Or(ob.mayWrite(), ob.rooms.MayWrite(c), ob.rules.mayReach(c))
 	}
 	if c == identity.With(ob.User) {
 		return nil // a note
 	}
-	return ob.mayWriteIn(c)
+	return cmp.Or(ob.mayWriteIn(c), ob.rules.mayReach(c))
 }
 
 // address fixes whom a new message to a room is for, and gives it the room's timers.
@@ -28,7 +28,7 @@ func (ob *outbox) address(r *history.Record) {
 	if r.Kind != chat.KindRoom {
 		return
 	}
-	for _, u := range ob.people.Others(r.To()) {
+	for _, u := range ob.rules.readers(r) {
 		r.Devices = append(r.Devices, history.DeviceRecord{User: u})
 	}
 	if r.Saved() {
@@ -53,7 +53,7 @@ func (ob *outbox) addressees(r *history.Record) []identity.UserID {
 		return nil
 	}
 	meant := r.States()
-	return slices.DeleteFunc(others, func(u identity.UserID) bool { _, is := meant[u]; return !is })
+	return slices.DeleteFunc(others, func(u identity.UserID) bool { _, is := meant[u]; return !is || ob.rules.apart(u) != "" })
 }
 
 // excuse stops a message from waiting for those who are in its room no more.

@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,6 +96,9 @@ func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *hist
 	if err := fill(r, t); err != nil {
 		return nil, false, err
 	}
+	if why := ob.rules.refusal(r); why != nil {
+		return nil, false, why
+	}
 	if err := ob.putOutgoing(ctx, t, r); err != nil {
 		return nil, false, err
 	}
@@ -110,7 +114,7 @@ func (ob *outbox) Send(ctx context.Context, a Address, by Act, fill func(r *hist
 }
 
 func (ob *outbox) CheckAddress(a *Address) error {
-	limit := ob.Cfg.MaxTTL
+	limit := ob.rules.longest(a)
 	if a.Ttl == 0 || a.Ttl > limit {
 		a.Ttl = limit
 	}
@@ -468,7 +472,7 @@ func (ob *outbox) SendCall(ctx context.Context, to identity.UserID, c chat.CallS
 	if to == ob.User || to.IsZero() {
 		return fmt.Errorf("chat: a call is with somebody else: %w", chat.ErrInvalid)
 	}
-	if err := ob.marks.MayWriteTo(identity.With(to)); err != nil {
+	if err := cmp.Or(ob.marks.MayWriteTo(identity.With(to)), ob.rules.mayReach(identity.With(to))); err != nil {
 		return err
 	}
 	ctx = context.WithoutCancel(ctx)

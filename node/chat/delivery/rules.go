@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"cmp"
 	"slices"
 
 	"outrider/mesh/envelope"
@@ -14,14 +15,24 @@ import (
 type Rules struct {
 	history.Owner
 	people *epochs.People
+	left   bool // a message was left unopened for a policy
 }
 
-// ownRule is what forbids this user a type of content, or "".
-func (ru *Rules) ownRule(t chat.Type) string { return ru.Cfg.Policies.Policy(ru.User).Forbids(t) }
+// rule is the group that forbids a user a parcel, or "".
+func (ru *Rules) rule(u identity.UserID, p chat.Parcel) string {
+	return groupOf(ru.Cfg.Policies.Policy(u).Refuses(p))
+}
+
+func groupOf(why *chat.PolicyError) string {
+	if why == nil {
+		return ""
+	}
+	return why.Group
+}
 
 // MayShare refuses what this user may not send.
 func (ru *Rules) MayShare(t chat.Type) error {
-	if g := ru.ownRule(t); g != "" {
+	if g := ru.Cfg.Policies.Policy(ru.User).Forbids(t); g != "" {
 		return &chat.PolicyError{Group: g, Type: t}
 	}
 	return nil
@@ -33,10 +44,11 @@ func (ru *Rules) Withheld(r *history.Record) string {
 	if r.Out && !r.Synced || r.Gone || r.Arch != nil {
 		return ""
 	}
-	if g := ru.ownRule(r.Type); g != "" || !r.Barred {
+	p := parcelOf(r)
+	if g := ru.rule(ru.User, p); g != "" || !r.Barred {
 		return g
 	}
-	return ru.Cfg.Policies.Policy(r.By()).Forbids(r.Type)
+	return ru.rule(r.By(), p)
 }
 
 // readUntold tells whether a policy may have kept the author of a message from hearing that it was read.
@@ -52,30 +64,32 @@ func (ru *Rules) Stopped(r *history.Record) string {
 	if !r.Out || r.Synced || r.Taken() {
 		return ""
 	}
-	return ru.ownRule(r.Type)
+	return groupOf(ru.refusal(r))
 }
 
 // WithheldThere returns the group whose policy keeps an outgoing message from
 // all its recipients, as far as this node knows the policies, or "".
 func (ru *Rules) WithheldThere(r *history.Record) (group string) {
+	p := parcelOf(r)
 	forbidden := func(u identity.UserID) bool {
-		group = ru.Cfg.Policies.Policy(u).Forbids(r.Type)
+		group = cmp.Or(ru.rule(u, p), groupOf(ru.keptFrom(r, ru.User, u)))
 		return group != ""
 	}
 	if ru.people.All(r.To(), forbidden) {
 		return group
 	}
-	return ru.ownRule(r.Type)
+	return ru.rule(ru.User, p)
 }
 
 // barred tells whether the author of a message may not send its type.
 func (ru *Rules) barred(m *envelope.Opened) bool {
-	return ru.Cfg.Policies.Policy(m.User).Forbids(typesOf[m.Inner.Type]) != ""
+	return ru.rule(m.User, parcelIn(m)) != ""
 }
 
 // holds tells whether what a held receipt is for is withheld now.
 func (ru *Rules) holds(h HeldReceipt) bool {
-	return ru.ownRule(h.Type) != "" || h.Barred && ru.Cfg.Policies.Policy(h.From).Forbids(h.Type) != ""
+	p := chat.Parcel{Type: h.Type, Size: h.Size, Personal: h.Personal}
+	return ru.rule(ru.User, p) != "" || h.Barred && ru.rule(h.From, p) != ""
 }
 
 // WithheldReason is told to a user whose message it is.

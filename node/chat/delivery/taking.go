@@ -35,6 +35,11 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 		ib.turnAway(o, ev, m, err)
 		return
 	}
+	if ib.leaves(m) {
+		ib.epochs.Ring.Refuse(m)
+		o.later = append(o.later, ev)
+		return
+	}
 	visible := isVisible(m.Inner.Type)
 	switch err := ib.takeContent(ctx, o, ev, b, m); {
 	case errors.Is(err, rooms.ErrBehind), errors.Is(err, errNoRoom):
@@ -212,6 +217,7 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 		return err
 	}
 	r.Late = late && !r.Out
+	ib.rules.shorten(r, m.User)
 	if ib.recalledBefore(m) || ib.marks.Deleted(r.To(), r.Name()) {
 		return nil
 	}
@@ -305,7 +311,7 @@ func (ib *inbox) takeCall(o *Opening, b bundle.Bundle, m *envelope.Opened) error
 		return err
 	case m.User == ib.User:
 		return nil // said by another device of this user
-	case ib.marks.Hides(identity.With(m.User)):
+	case ib.marks.Hides(identity.With(m.User)), ib.rules.apart(m.User) != "":
 		return nil
 	case ib.epochs.OfEpoch(m.Epoch).Kind != identity.Direct:
 		return nil // calls of many are for a later version

@@ -120,6 +120,8 @@ func (pp *People) WithKey(p chat.Person) chat.Person {
 		return p
 	}
 	p.Fingerprint, p.Frozen = chat.Fingerprint(u.ID, u.Key), u.Frozen
+	rule := pp.Cfg.Policies.Policy(u.ID)
+	p.Guest, p.Bot, p.Tag = u.Guest, rule.Bot != "", rule.Tag
 	if tr, known := pp.trusted(u.ID); known && !p.Self {
 		p.KeyChanged = tr.Key != u.Key
 		p.Verified = tr.Verified && !p.KeyChanged

@@ -505,7 +505,7 @@ func (r roster) User(id identity.UserID) (chat.User, bool) {
 	if !r.see(u) {
 		return chat.User{}, false
 	}
-	return chat.User{ID: u.id, Name: u.name, Key: u.key.Public(), Frozen: u.frozen, Ended: u.ended}, true
+	return chat.User{ID: u.id, Name: u.name, Key: u.key.Public(), Frozen: u.frozen, Ended: u.ended, Guest: u.guest}, true
 }
 
 func (r roster) Invited() (out []chat.User) {

@@ -46,6 +46,7 @@ type user struct {
 	chain   identity.Chain
 	devices []*device
 	frozen  bool
+	guest   bool
 	ended   bool // the certificate's time is over: no devices
 	revoked bool
 	old     bool // says that its devices are of the first release
