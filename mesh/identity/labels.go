@@ -164,6 +164,18 @@ const (
 	LabelPairSecret   Label = "pair-secret"  // from a message key
 )
 
+// What admins and nodes say of nodes (node/fleet).
+const (
+	DomainFleetOrder  Domain = "fleet-order"  // by an admin
+	DomainFleetReport Domain = "fleet-report" // by a node
+
+	LabelFleetTag   Label = "fleet-tag"      // HMAC prefix
+	LabelFleetSeal  Label = "fleet-seal"     // from a control key
+	LabelFleetOrder Label = "fleet-order-id" // SHA-256 prefix
+	LabelFleetBook  Label = "fleet-book"     // from a node key's seed
+	LabelFleetPurge Label = "fleet-purge"    // from a node key's seed
+)
+
 // What the archive of a network derives (offline/compliance).
 const (
 	LabelArchiveMessage Label = "archive-message" // SHA-256 prefix of a record's message id

@@ -1,0 +1,83 @@
+package config
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/pelletier/go-toml/v2"
+
+)
+
+// Pushable are the settings that an admin may change from afar. The others name
+// files, devices or servers, decide who gets positions, or weaken a door: they need
+// somebody at the box.
+func Pushable() []string {
+	return []string{
+		"profile", "memory_limit_mb", "gossip.listen", "gossip.seeds", "gossip.announce", "mesh.listen", "mesh.advertise",
+		"page.listen", "page.mdns", "page.lock_after", "store.limit_mb", "store.files_limit_mb", "store.reserve_percent", "store.free_floor_mb",
+		"atak.enabled", "atak.interval_s", "calls.enabled", "calls.listen", "calls.force_tcp", "log.level", "log.format",
+	}
+}
+
+// valueMax bounds a pushed value, in bytes.
+const valueMax = 512
+
+// Push returns c with a setting that may be pushed. The value is written as in the
+// file; a text may lack its quotes, a list its brackets. The result is not validated.
+func (c Config) Push(key, value string) (Config, error) {
+	to, known := leaf(&c, key)
+	switch {
+	case !known && nearest(key) != "":
+		return c, &Error{Key: key, Message: "no such setting", Hint: "did you mean " + nearest(key) + "?"}
+	case !slices.Contains(Pushable(), key):
+		return c, &Error{Key: key, Message: "this cannot be pushed", Hint: "these can: " + strings.Join(Pushable(), ", ")}
+	case len(value) > valueMax || strings.ContainsFunc(value, unicode.IsControl):
+		return c, &Error{Key: key, Message: "a value is one line of 512 bytes at most"}
+	}
+	var read Config
+	line := []byte(key + " = " + asWritten(to.Kind(), value))
+	if err := toml.Unmarshal(line, &read); err != nil {
+		return c, wrongKind(key, line, 1)
+	}
+	from, _ := leaf(&read, key)
+	to.Set(from)
+	return c, nil
+}
+
+// asWritten adds the quotes and brackets that a shell would have taken.
+func asWritten(kind reflect.Kind, value string) string {
+	switch {
+	case strings.HasPrefix(value, `"`), strings.HasPrefix(value, `["`), value == "[]":
+		return value
+	case kind == reflect.String:
+		return quote(value)
+	case kind == reflect.Slice:
+		return literal(reflect.ValueOf(strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r == ' ' })))
+	}
+	return value
+}
+
+// A Pushed is a setting that stands above the file.
+type Pushed struct {
+	Key   string `json:"key"`
+	Value string `json:"value"`
+	Over  string `json:"over"` // what the file said then
+}
+
+// With returns the settings of a file with the pushed ones that are in force. A value
+// that was changed in the file after the push wins, so the operator has the last word.
+// If the whole is not valid, the file counts alone.
+func (c Config) With(list []Pushed) (Config, []Pushed) {
+	out, inForce := c, []Pushed(nil)
+	for _, p := range list {
+		if next, err := out.Push(p.Key, p.Value); err == nil && c.Value(p.Key) == p.Over {
+			out, inForce = next, append(inForce, p)
+		}
+	}
+	if len(inForce) == 0 || out.Validate() != nil {
+		return c, nil
+	}
+	return out, inForce
+}

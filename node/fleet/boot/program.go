@@ -1,0 +1,109 @@
+package boot
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/fleet/note"
+	"outrider/store/keep"
+)
+
+// ErrHash means that a program is not the one that was signed.
+var ErrHash = errors.New("not the program that was signed")
+
+const programPrefix = "outrider-"
+
+// Path is where a program lies in a node's folder.
+func Path(dir string, p note.Program) string {
+	return filepath.Join(dir, Folder, fmt.Sprintf("%s%x", programPrefix, p.SHA256[:16]))
+}
+
+// copyChecked copies a program, and reads no more than it may have.
+func copyChecked(to io.Writer, from io.Reader, p note.Program) error {
+	sum := sha256.New()
+	n, err := io.Copy(io.MultiWriter(to, sum), io.LimitReader(from, p.Size+1))
+	if err == nil && (n != p.Size || [32]byte(sum.Sum(nil)) != p.SHA256) {
+		err = ErrHash
+	}
+	return err
+}
+
+// Check says why a program cannot be started from a node's folder.
+func Check(dir string, p note.Program) error {
+	f, err := os.Open(Path(dir, p))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return copyChecked(io.Discard, f, p)
+}
+
+// Place writes a program into a node's folder: whole, or not at all.
+func Place(dir string, p note.Program, from io.Reader) error {
+	if err := MakeFolder(dir); err != nil {
+		return err
+	}
+	part := Path(dir, p) + ".part"
+	f, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o700)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(part)
+	if err := errors.Join(copyChecked(f, from, p), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(part, Path(dir, p)); err != nil {
+		return err
+	}
+	return keep.SyncDir(filepath.Dir(part))
+}
+
+// Tidy removes the programs that the state does not name, but for one that waits.
+func (s State) Tidy(dir string, waits note.Program) error {
+	needed := []string{Path(dir, waits)}
+	for _, setup := range []Setup{s.Proven, s.Setup()} {
+		if _, p, err := setup.program(); err == nil {
+			needed = append(needed, Path(dir, p))
+		}
+	}
+	all, _ := os.ReadDir(filepath.Join(dir, Folder)) // no folder, no programs
+	var errs []error
+	for _, e := range all {
+		path := filepath.Join(dir, Folder, e.Name())
+		if is, _ := filepath.Match(programPrefix+"*", e.Name()); is && !slices.Contains(needed, path) {
+			errs = append(errs, os.Remove(path))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// program checks the signatures of the package, and returns its program for this machine.
+// No date is judged: a box must start with any clock.
+func (s Setup) program() (version string, p note.Program, err error) {
+	root, err := identity.ParseRoot(s.Root)
+	if err != nil {
+		return "", p, err
+	}
+	o, err := note.ReadOrder(root, s.Package)
+	if err != nil {
+		return "", p, err
+	}
+	p, ok := o.Program(runtime.GOARCH)
+	if o.Kind != note.Package || !ok {
+		return "", p, errors.New("no package for this machine")
+	}
+	return o.Version, p, nil
+}
+
+// Version is that of the package; empty for the installed program.
+func (s Setup) Version() string {
+	version, _, _ := s.program()
+	return version
+}

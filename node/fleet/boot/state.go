@@ -1,0 +1,129 @@
+// Package boot decides what a node starts with, and watches a change until it is
+// proven. The installed program cannot be replaced by a service that may write one
+// folder only. So it stays, starts a newer one from that folder, and is there to go back.
+//
+// These rules bind:
+//
+//   - The node writes the state only to begin a trial or to refuse an order, and only
+//     while no trial is on. All else is the guard's. Each step is one write.
+//   - A program is whole on the disk before the state names it.
+//   - A version must not store anything during its trial that the one before cannot read.
+//   - The state, the variable Guarded and GET /v1/health are what an installed guard
+//     knows of later versions. They keep their meaning.
+package boot
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"outrider/node/config"
+	"outrider/node/fleet/note"
+	"outrider/store/keep"
+)
+
+// Folder is where all of this lies in the node's folder.
+const Folder = "fleet"
+
+// A Setup is what a node is started with.
+type Setup struct {
+	Package  []byte          `json:"package,omitempty"` // the signed order; none: the installed program
+	Root     []byte          `json:"root,omitempty"`    // record of the network that signed it
+	Settings []config.Pushed `json:"settings,omitempty"`
+}
+
+// A Trial is a setup that has yet to prove itself.
+type Trial struct {
+	Setup
+	Update  bool          `json:"update"` // else of settings
+	Order   uint64        `json:"order"`
+	Watch   time.Duration `json:"watch_ns"`  // how long it must answer
+	Within  time.Duration `json:"within_ns"` // how soon it must have a neighbour
+	Contact bool          `json:"contact"`   // it needs one
+	Starts  int           `json:"starts"`    // that ended without a verdict
+}
+
+// State is what counts at the next start.
+type State struct {
+	Proven   Setup        `json:"proven"`
+	Trial    *Trial       `json:"trial,omitempty"`
+	Update   note.Outcome `json:"update,omitzero"` // of the last order that was tried or refused
+	Settings note.Outcome `json:"settings,omitzero"`
+}
+
+// Setup is what runs, or will.
+func (s State) Setup() Setup {
+	if s.Trial != nil {
+		return s.Trial.Setup
+	}
+	return s.Proven
+}
+
+// Begin puts a setup on trial.
+func (s *State) Begin(t Trial) {
+	s.Trial = &t
+	*s.outcome() = note.Outcome{Order: t.Order, State: note.Trying}
+}
+
+// end ends the trial: for good if nothing speaks against it.
+func (s *State) end(why string) {
+	o := s.outcome()
+	if o.State, o.Why = note.Back, why; why == "" {
+		o.State, s.Proven = note.Done, s.Trial.Setup
+	}
+	s.Trial = nil
+}
+
+func (s *State) outcome() *note.Outcome {
+	if s.Trial.Update {
+		return &s.Update
+	}
+	return &s.Settings
+}
+
+func statePath(dir string) string { return filepath.Join(dir, Folder, "boot") }
+
+func parse(raw []byte) (s State, err error) {
+	err = json.Unmarshal(raw, &s)
+	return s, err
+}
+
+// Load reads the state of a node's folder, and changes nothing. With an error it is empty.
+func Load(dir string) (State, error) {
+	raw, _, err := keep.Look(statePath(dir), func(raw []byte) error { _, err := parse(raw); return err })
+	if errors.Is(err, fs.ErrNotExist) {
+		return State{}, nil
+	}
+	if err != nil {
+		return State{}, fmt.Errorf("boot: %w", err)
+	}
+	return parse(raw)
+}
+
+// Save makes the state durable.
+func (s State) Save(dir string) error {
+	raw, err := json.Marshal(s)
+	if err == nil {
+		err = MakeFolder(dir)
+	}
+	if err == nil {
+		err = keep.Write(statePath(dir), raw)
+	}
+	return err
+}
+
+// MakeFolder sees to it that Folder is there, also after a power cut.
+func MakeFolder(dir string) error {
+	err := os.Mkdir(filepath.Join(dir, Folder), 0o700)
+	if errors.Is(err, fs.ErrExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return keep.SyncDir(dir)
+}

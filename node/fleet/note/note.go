@@ -1,0 +1,92 @@
+// Package note has the formats by which admins and nodes speak of nodes: orders,
+// reports, and the seal around both. FLEET.md in the folder above describes them.
+package note
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"outrider/mesh/identity"
+)
+
+// MaxSealed is the most that a note has on the air. What is longer would not reach
+// every node (mesh/PROTOCOL.md 4).
+const MaxSealed = 4096
+
+// ErrMalformed is wrapped by errors about bytes that are no note.
+var ErrMalformed = errors.New("no note about nodes")
+
+// signed is a note before it is sealed.
+type signed struct {
+	_         struct{} `cbor:",toarray"`
+	Body      []byte
+	Signer    []byte // a node's key, or an admin's certificate
+	Signature []byte
+}
+
+func sign(network identity.NetworkID, d identity.Domain, key identity.PrivateKey, signer []byte, v any) ([]byte, error) {
+	body, err := identity.Marshal(v)
+	if err != nil {
+		return nil, err
+	}
+	sig := key.Sign(d, append(network[:], body...))
+	raw, err := identity.Marshal(signed{Body: body, Signer: signer, Signature: sig[:]})
+	if err == nil && len(raw)+4+identity.SealOverhead > MaxSealed {
+		err = fmt.Errorf("longer than %d bytes: %w", MaxSealed, ErrMalformed)
+	}
+	return raw, err
+}
+
+func split(raw []byte) (s signed, err error) {
+	if len(raw) > MaxSealed || identity.Unmarshal(raw, &s) != nil {
+		return s, ErrMalformed
+	}
+	return s, nil
+}
+
+// read checks the signature and then decodes. Fields of later versions are passed over.
+func (s signed) read(network identity.NetworkID, d identity.Domain, key identity.PublicKey, into any) error {
+	if !key.Verify(d, append(network[:], s.Body...), s.Signature) {
+		return identity.ErrSignature
+	}
+	if err := identity.UnmarshalOpen(s.Body, into); err != nil {
+		return fmt.Errorf("%v: %w", err, ErrMalformed)
+	}
+	return nil
+}
+
+// IsReport tells a report from an order.
+func IsReport(raw []byte) bool {
+	s, err := split(raw)
+	return err == nil && len(s.Signer) == len(identity.NodeID{})
+}
+
+// Tag is where the notes of a generation of the network secret arrive.
+func Tag(s identity.NetworkSecret) identity.Tag {
+	sum := identity.MAC(s.TagKey(), identity.LabelFleetTag)
+	return identity.Tag(sum[:8])
+}
+
+func key(s identity.NetworkSecret) [32]byte {
+	return identity.Derive(s.ControlKey(), identity.LabelFleetSeal)
+}
+
+// Seal makes the payload of a note's bundle.
+func Seal(s identity.NetworkSecret, raw []byte) []byte {
+	head := binary.BigEndian.AppendUint32(nil, s.Generation)
+	return append(head, identity.Seal(key(s), raw, head)...)
+}
+
+// Open opens a payload with the secret that it names.
+func Open(secrets []identity.NetworkSecret, payload []byte) ([]byte, error) {
+	if len(payload) < 4 || len(payload) > MaxSealed {
+		return nil, ErrMalformed
+	}
+	for _, s := range secrets {
+		if s.Generation == binary.BigEndian.Uint32(payload) {
+			return identity.Open(key(s), payload[4:], payload[:4])
+		}
+	}
+	return nil, ErrMalformed
+}

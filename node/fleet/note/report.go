@@ -1,0 +1,89 @@
+package note
+
+import "outrider/mesh/identity"
+
+// A Report is what a node says of itself.
+type Report struct {
+	Number  uint64 `cbor:"1,keyasint"` // the highest counts
+	Clock   int64  `cbor:"2,keyasint"` // Unix time, as its clock shows it
+	Version string `cbor:"3,keyasint"`
+	Arch    string `cbor:"4,keyasint"`
+	Name    string `cbor:"5,keyasint,omitempty"` // that an admin gave it
+
+	UptimeS      uint32            `cbor:"6,keyasint,omitempty"`
+	FreeMB       uint32            `cbor:"7,keyasint,omitempty"`
+	StorePercent uint8             `cbor:"8,keyasint,omitempty"`
+	ClockSource  string            `cbor:"9,keyasint,omitempty"`
+	Power        string            `cbor:"10,keyasint,omitempty"`
+	Battery      *uint8            `cbor:"11,keyasint,omitempty"` // percent
+	Findings     []Finding         `cbor:"12,keyasint,omitempty"`
+	Pushed       map[string]string `cbor:"13,keyasint,omitempty"`
+	Settings     Outcome           `cbor:"14,keyasint,omitzero"`
+	Update       Outcome           `cbor:"15,keyasint,omitzero"`
+
+	Node identity.NodeID `cbor:"-"`
+	Raw  []byte          `cbor:"-"` // as signed
+}
+
+// A Finding is one of doctor's.
+type Finding struct {
+	ID       string `cbor:"1,keyasint"`
+	Fault    bool   `cbor:"2,keyasint,omitempty"`
+	Sentence string `cbor:"3,keyasint,omitempty"`
+	Cure     string `cbor:"4,keyasint,omitempty"`
+}
+
+// An Outcome is how far a node is with an order.
+type Outcome struct {
+	Order uint64 `cbor:"1,keyasint" json:"order"` // its number
+	State string `cbor:"2,keyasint" json:"state"`
+	Why   string `cbor:"3,keyasint,omitempty" json:"why,omitempty"`
+}
+
+// The states of an outcome.
+const (
+	Waiting = "waiting" // has the package, and no word
+	Ready   = "ready"   // waits for its turn
+	Trying  = "trying"
+	Done    = "done"
+	Back    = "back"    // tried it, and runs what it ran before
+	Refused = "refused" // did not try
+)
+
+// Why a node went back, or refused.
+const (
+	CannotStart  = "cannot_start"
+	Crashed      = "crashed"
+	Silent       = "silent"
+	NoContact    = "no_contact"
+	WrongVersion = "wrong_version"
+	Interrupted  = "interrupted"
+	Damaged      = "damaged"
+	NoProgram    = "no_program"
+	NoRoom       = "no_room"
+	NotNewer     = "not_newer"
+	BadSettings  = "bad_settings"
+)
+
+// Sign returns the bytes that ReadReport reads.
+func (r Report) Sign(network identity.NetworkID, node identity.PrivateKey) ([]byte, error) {
+	key := node.Public()
+	return sign(network, identity.DomainFleetReport, node, key[:], r)
+}
+
+// ReadReport reads a report that its node has signed. Whether that belongs to the
+// network is the caller's to judge.
+func ReadReport(network identity.NetworkID, raw []byte) (r Report, err error) {
+	s, err := split(raw)
+	if err != nil || len(s.Signer) != len(r.Node) {
+		return r, ErrMalformed
+	}
+	if err := s.read(network, identity.DomainFleetReport, identity.PublicKey(s.Signer), &r); err != nil {
+		return Report{}, err
+	}
+	if !GoodName(r.Name) {
+		return Report{}, ErrMalformed
+	}
+	r.Node, r.Raw = identity.NodeID(s.Signer), raw
+	return r, nil
+}
