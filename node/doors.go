@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/node/api"
+	"outrider/node/api/console"
 	"outrider/node/api/listen"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -92,6 +93,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeCalls(n.calls), api.ServeArchive(n.recorder().Records, n.seals.Sign), api.ServeLogbook(n.logbook()),
 			api.ServeCore(n.core), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
 			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
+			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Desk{Deps: n.rulesDeps()}.People, Log: n.log}),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
 			api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		},

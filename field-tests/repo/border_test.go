@@ -75,6 +75,8 @@ var rows = [][]string{
 	{"node/chat/delivery"},
 	{"node/chat/users"},
 	{"node/home"},
+	{"node/warden", "node/warden/wardentest"},
+	{"node/api/console"},
 	{"node/api/mapfiles"},
 	{"node/api/objects"},
 	{"node/api/devices", "node/api/talk"},

@@ -23,6 +23,7 @@ const (
 	DomainPrekey        Domain = "prekey"         // prekey bundle, by a device
 	DomainProfile       Domain = "profile"        // display name, by a device or an admin
 	DomainRevocation    Domain = "revocation"     // revocation set, by an admin
+	DomainSignOut       Domain = "sign-out"       // order to end a user's sessions, by an admin
 	DomainLink          Domain = "link"           // content of a config link, by an admin
 	DomainConfig        Domain = "config"         // signed config, by an admin
 	DomainMessage       Domain = "message"        // inner message, by a device
@@ -55,6 +56,8 @@ const (
 	LabelReconcileSalt Label = "reconcile-salt"   // from a network secret
 	LabelPageCA        Label = "page-ca"          // from a network secret
 	LabelPageSeal      Label = "page-seal"        // from a node key's seed
+	LabelAdminWarden   Label = "admin-warden"     // from a node key's seed
+	LabelAdminRecord   Label = "admin-record"     // from a node key's seed
 	LabelTAKGateway    Label = "tak-gateway"      // from a node key's seed
 	LabelSecretSeal    Label = "secret-seal"      // HPKE info of network secrets on their way
 	LabelRecovery      Label = "user-recovery"    // from a user key's seed

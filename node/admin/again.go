@@ -39,6 +39,9 @@ func (o *Office) again(u *api.NewUser) (UserRequest, error) {
 	if known, ok := o.Roster.User(found[0]); ok {
 		u.Name = known.Name // an id may have been given
 	}
+	for _, gone := range o.Roster.Gone(found[0].String()) {
+		u.Name = gone.Name
+	}
 	return UserRequest{User: found[0], Generation: o.lastGeneration(found[0]) + 1}, nil
 }
 
@@ -49,7 +52,13 @@ func (o *Office) holders(nameOrID string) []identity.UserID {
 			return []identity.UserID{id}
 		}
 	}
-	return o.Roster.Holders(nameOrID)
+	found := o.Roster.Holders(nameOrID)
+	if len(found) == 0 { // who was revoked comes back under their own name
+		for _, gone := range o.Roster.Gone(nameOrID) {
+			found = append(found, gone.ID)
+		}
+	}
+	return found
 }
 
 // lastGeneration is the highest generation of keys that a user has, or may
@@ -58,6 +67,9 @@ func (o *Office) holders(nameOrID string) []identity.UserID {
 func (o *Office) lastGeneration(id identity.UserID) (g uint32) {
 	if u, ok := o.Roster.User(id); ok {
 		g = u.Generation
+	}
+	for _, gone := range o.Roster.Gone(id.String()) {
+		g = gone.Generation
 	}
 	for _, e := range o.Roster.Enrolments() {
 		if e.Subject == id && e.Delegate.Roles&identity.RoleUser != 0 {

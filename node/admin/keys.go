@@ -13,6 +13,7 @@ import (
 	"outrider/mesh/identity/kdf"
 	"outrider/node/api"
 	"outrider/node/home"
+	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 	"outrider/store/keep"
@@ -121,6 +122,9 @@ func firstMember(root *identity.RootRecord, by home.Signer, node identity.Public
 }
 
 func (k Keys) save(ctx context.Context, password []byte, s secrets) error {
+	if err := warden.Typed(password); err != nil {
+		return err
+	}
 	plain, err := identity.Marshal(s)
 	if err != nil {
 		return err
@@ -172,7 +176,7 @@ func (k Keys) unseal(ctx context.Context, password []byte) (s secrets, err error
 	case err != nil:
 		return s, err
 	}
-	plain, err := kdf.Unlock(ctx, password, sealed, keysAAD)
+	plain, err := warden.Of(k.Home).Unlock(ctx, password, sealed, keysAAD)
 	if errors.Is(err, kdf.ErrPassword) {
 		return s, api.ErrAdminPassword
 	}

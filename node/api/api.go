@@ -161,5 +161,8 @@ func (s *Server) Run(ctx context.Context) error {
 		return listen.Listeners{Socket: s.cfg.Socket, Pages: s.cfg.Pages, Timeouts: s.cfg.Timeouts, Log: s.cfg.Log}.Serve(ctx, s.Handler())
 	})
 	g.Go(func() error { return s.logins.sessions.keep(ctx) })
+	if c := s.router.console; c != nil {
+		g.Go(func() error { return c.Run(ctx) })
+	}
 	return g.Wait()
 }

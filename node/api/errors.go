@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity/kdf"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/warden"
 	"outrider/offline/deeplink"
 )
 
@@ -68,6 +69,10 @@ var classes = []struct {
 	hint   string
 }{
 	{ErrAdminPassword, http.StatusUnauthorized, "bad_password", "it is the password that was chosen at outrider network create"},
+	{warden.ErrSecondNeeded, http.StatusForbidden, "second_needed", "a script gives it in OUTRIDER_ADMIN_CODE"},
+	{warden.ErrSecond, http.StatusForbidden, "bad_second", "wait for the app's next code; if this node's clock is wrong, give two in a row, or one from the paper"},
+	{warden.ErrPaperOnly, http.StatusForbidden, "paper_only", "unless that was you, somebody knows the admin password"},
+	{warden.ErrTypePassword, http.StatusForbidden, "type_password", ""},
 	{ErrNotAdmin, http.StatusForbidden, "not_admin", ""},
 	{chat.ErrPassword, http.StatusUnauthorized, "bad_password", "check the name and the password; capitals count in the password"},
 	{chat.ErrBusy, http.StatusServiceUnavailable, "busy", "try again in a few seconds"},

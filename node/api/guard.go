@@ -47,7 +47,11 @@ func (s *Server) Handler() http.Handler {
 		if s.cfg.CatchUp != nil {
 			s.cfg.CatchUp(r.Context())
 		}
-		s.router.ServeHTTP(w, r)
+		if s.router.console == nil {
+			s.router.ServeHTTP(w, r)
+		} else if err := s.router.console.Serve(w, r, s.router); err != nil {
+			writeError(w, err)
+		}
 	})
 }
 

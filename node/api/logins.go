@@ -174,11 +174,14 @@ func (l *logins) lockUser(id identity.UserID) {
 
 // lock ends all sessions of users and drops their keys, whoever else has them
 // open. Nobody is everybody. It returns who was unlocked.
-func (l *logins) lock(only ...identity.UserID) []wire.Person {
+func (l *logins) lock(only ...identity.UserID) []wire.Person { return l.lockFor(errLocked, only...) }
+
+// lockFor is lock with what is said to whoever comes back with one of the sessions.
+func (l *logins) lockFor(why error, only ...identity.UserID) []wire.Person {
 	meant := func(id identity.UserID) bool { return len(only) == 0 || slices.Contains(only, id) }
 	all := l.sessions.all(func(s *session) bool {
 		if meant(s.id) {
-			l.sessions.remember(s, errLocked)
+			l.sessions.remember(s, why)
 		}
 		return meant(s.id)
 	})

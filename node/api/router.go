@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"outrider/node/api/console"
 	"outrider/node/api/listen"
 	"outrider/node/chat"
 )
@@ -34,6 +35,8 @@ type router struct {
 	streams  *streams
 	files    *fileRoutes
 	uploads  *keepRoutes // nil without ServeKeep
+
+	console *console.Console // nil without ServeConsole
 }
 
 func newRouter(in *logins, cfg Config) *router {

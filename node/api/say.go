@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/chat"
+	"outrider/node/warden"
 	"outrider/offline/deeplink"
 )
 
@@ -18,6 +19,9 @@ var sentences = []struct {
 	text string
 }{
 	{ErrAdminPassword, "the admin password is wrong; nothing was changed"},
+	{warden.ErrSecondNeeded, warden.ErrSecondNeeded.Error()},
+	{warden.ErrSecond, warden.ErrSecond.Error()},
+	{warden.ErrPaperOnly, warden.ErrPaperOnly.Error()},
 	{ErrNotAdmin, strings.TrimPrefix(ErrNotAdmin.Error(), "api: ")},
 	{deeplink.ErrTwoLinks, "there are two different links in it: keep the one that is meant and delete the other"},
 	{deeplink.ErrNoLink, "this is no join link and no config of Outrider"},

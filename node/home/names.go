@@ -19,12 +19,15 @@ var ErrExists = errors.New("exists already")
 // A TakenName is why a user cannot be called so. Two nodes that are cut off
 // from each other can still make namesakes: then an id tells them apart.
 type TakenName struct {
-	here, open bool      // the bearer lives on this node; their link was not used yet
+	here, open bool // the bearer lives on this node; their link was not used yet
+	revoked    bool
 	ended      time.Time // when their certificate ended, if it has
 }
 
 func (e *TakenName) Error() string {
 	switch {
+	case e.revoked:
+		return "home: a user of that name was revoked, and a name is never given to another person; nothing was changed"
 	case e.here:
 		return "home: a user of that name lives on this node already; nothing was changed"
 	case e.open:
@@ -71,6 +74,9 @@ func (h *Home) FreeName(name string, r *roster.Roster) error {
 		}
 	}
 	if len(taken) == 0 {
+		if len(r.Gone(name)) > 0 {
+			return &TakenName{revoked: true}
+		}
 		return nil
 	}
 	u, known := r.User(taken[0])

@@ -63,6 +63,7 @@ func (a *app) root() *cobra.Command {
 	for _, c := range a.verbs() {
 		root.AddCommand(c)
 	}
+	hangGuard(a, root)
 	prepare(root)
 	return root
 }

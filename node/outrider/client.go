@@ -53,7 +53,9 @@ func (a *app) client() (*client, error) {
 }
 
 func newClient(dir string) *client {
-	return &client{dir: dir, Client: wire.NewClient(func(ctx context.Context) (net.Conn, error) { return bulk.Conn(dialSocket(ctx, dir)) })}
+	c := wire.NewClient(func(ctx context.Context) (net.Conn, error) { return bulk.Conn(dialSocket(ctx, dir)) })
+	c.HTTP.Transport = withSecond{c.HTTP.Transport}
+	return &client{dir: dir, Client: c}
 }
 
 func dialSocket(ctx context.Context, dir string) (net.Conn, error) {

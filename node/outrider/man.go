@@ -42,6 +42,7 @@ func manual(root *cobra.Command) string {
 	b.WriteString(".SH ENVIRONMENT\n")
 	for _, e := range [][2]string{
 		{"OUTRIDER_DIR", "The node's folder, as --dir."},
+		{codeVariable, "The admin's second factor, in place of the question on the terminal."},
 		{"OUTRIDER_TOKEN", "A session's token, in place of the one that login keeps."},
 		{"GOMEMLIMIT", "Overrides memory_limit_mb of the settings."},
 	} {

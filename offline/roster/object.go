@@ -153,6 +153,8 @@ func (o *object) parseBody() (err error) {
 		o.profile, err = parseProfile(o.body)
 		o.subject = append(o.profile.user[:], o.profile.signer[:]...)
 		o.number, o.signer, o.holder = o.profile.number, o.profile.signer, o.profile.user
+	case o.Kind == KindSignOut:
+		err = o.parseSignOut()
 	case o.Kind == KindRevocation:
 		o.revoked, err = parseRevocation(o.body)
 		o.subject, o.number, o.signer = o.revoked.signer[:], o.revoked.number, o.revoked.signer

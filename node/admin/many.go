@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/home"
+	"outrider/offline/roster"
+)
+
+// RevokeMany takes back all of a list by one revocation and one new network secret: nodes
+// keep few secrets, and one for each name would leave those behind that are away. A list with
+// a mistake changes nothing.
+func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.RevokedMany, err error) {
+	var all roster.Keys
+	out.Names = []string{}
+	seen := map[string]bool{}
+	for _, who := range q.Names {
+		one, keys, err := o.toRevoke(api.NewRevocation{Kind: q.Kind, Who: who})
+		name := one.Name
+		if name == "" {
+			name = who
+		}
+		switch {
+		case err != nil && o.isRevoked(one):
+			out.Already = append(out.Already, name)
+		case err != nil:
+			return out, fmt.Errorf("%.64q: %w", who, err)
+		case !seen[one.ID]:
+			seen[one.ID], out.Names = true, append(out.Names, name)
+			all.Own, all.Tickets = append(all.Own, keys.Own...), append(all.Tickets, keys.Tickets...)
+		}
+	}
+	if q.DryRun || len(out.Names) == 0 {
+		return out, nil
+	}
+	a, err := o.mayRevoke(ctx, []byte(q.AdminPassword))
+	if err == nil {
+		out.Generation, err = o.revokeKeys(ctx, a, all)
+	}
+	return out, Sorted(err)
+}
+
+func (o *Office) isRevoked(r api.Revoked) bool {
+	if r.Kind == api.RevokeNode {
+		id, err := identity.ParseNodeID(r.ID)
+		return err == nil && o.Roster.KeyRevoked(id.PublicKey())
+	}
+	id, err := identity.ParseUserID(r.ID)
+	keys := o.Roster.UserKeys(id)
+	return err == nil && o.Roster.Met(id) && len(keys.Own)+len(keys.Tickets) == 0
+}
+
+// SignOut has every node that hears of it end a user's sessions and close their keys.
+func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out wire.SignedOut, err error) {
+	found, err := o.Roster.FindUser(who)
+	found = slices.DeleteFunc(found, func(id identity.UserID) bool { return !o.Roster.Met(id) })
+	switch {
+	case err != nil || len(found) == 0:
+		return out, fmt.Errorf("admin: nobody of that name or id is known here: %w", chat.ErrNotFound)
+	case len(found) > 1:
+		return out, fmt.Errorf("admin: %d users have that name; give the id: %w", len(found), chat.ErrAmbiguous)
+	}
+	a, err := o.mayRevoke(ctx, password)
+	if err != nil {
+		return out, Sorted(err)
+	}
+	order, err := o.Roster.SignOut(found[0], a.Key, o.Clock.Now())
+	if err != nil {
+		return out, err
+	}
+	name, _ := o.Roster.Heard(found[0])
+	return wire.SignedOut{ID: found[0].String(), Name: name}, Sorted(o.publish(order))
+}
+
+// mayRevoke opens the key of an admin whose word every node would take.
+func (o *Office) mayRevoke(ctx context.Context, password []byte) (home.Signer, error) {
+	a, err := o.Key(ctx, password)
+	if err == nil && (a.Cert.Roles&identity.RoleRevoke == 0 || o.Roster.KeyRevoked(a.Cert.Key)) {
+		err = fmt.Errorf("admin: this admin may not revoke: %w", chat.ErrRole)
+	}
+	return a, err
+}

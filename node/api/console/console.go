@@ -1,0 +1,207 @@
+// Package console lets the admin page make the admin's calls, and writes down every act
+// of an admin, by the page or by a command.
+//
+// A call needs nothing of its own for that. The page's session stands in for the socket at
+// the paths listed here, and for the password wherever the key is opened (package warden).
+//
+// These rules bind:
+//
+//   - A session's token has two halves: a cookie that no script reads, and a header that no
+//     other site or port can set. A user's session counts for nothing here, nor this one there.
+//   - Nothing is served over plain HTTP to another machine.
+//   - An act is written down before it is answered.
+package console
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/listen"
+	"outrider/node/api/wire"
+	"outrider/node/home"
+	"outrider/node/warden"
+)
+
+// An Office is where the admin's key decides.
+type Office interface {
+	// Key opens the admin's key.
+	Key(ctx context.Context, password []byte) (home.Signer, error)
+	// SignOut has a user's sessions ended on all nodes.
+	SignOut(ctx context.Context, who string, password []byte) (wire.SignedOut, error)
+	// RevokeMany revokes all of a list at once, or nobody.
+	RevokeMany(ctx context.Context, q wire.AdminAct) (wire.RevokedMany, error)
+}
+
+// A Roster is what the network has said.
+type Roster interface {
+	KeyRevoked(identity.PublicKey) bool
+	// SignOuts tells for each user a value that changes with every order to end their sessions.
+	SignOuts() map[identity.UserID]uint64
+	Changed() <-chan struct{}
+}
+
+// Deps is what a Console needs of its node.
+type Deps struct {
+	Home   *home.Home
+	Office Office
+	Roster Roster
+	People func(context.Context) (wire.Roll, error)
+	Log    *slog.Logger
+	Now    func() time.Time // default time.Now
+}
+
+// Door is what a Console needs of the interface that it is part of.
+type Door struct {
+	Guesses *listen.Guesses
+	Body    func(r *http.Request, into any) error
+	Code    func(error) string    // as an error is answered
+	Lock    func(identity.UserID) // ends a user's sessions here
+}
+
+// A Console is safe for concurrent use.
+type Console struct {
+	Deps
+	door   Door
+	warden warden.Warden
+	seat   seat
+	locks  locks
+	obeyed map[identity.UserID]uint64 // Run's alone
+}
+
+// New returns a console without a session.
+func New(d Deps, door Door) *Console {
+	if d.Now == nil {
+		d.Now = time.Now
+	}
+	return &Console{Deps: d, door: door, warden: warden.Of(d.Home).At(d.Now), obeyed: d.Roster.SignOuts()}
+}
+
+// Run ends the sessions that an admin has ordered to end, until ctx ends, and then the
+// admin's own. Orders from before the start have nothing left to end.
+func (c *Console) Run(ctx context.Context) error {
+	defer c.seat.end(nil)
+	for {
+		changed := c.Roster.Changed()
+		for user, mark := range c.Roster.SignOuts() {
+			if c.obeyed[user] != mark {
+				c.obeyed[user] = mark
+				c.door.Lock(user)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-changed:
+		}
+		select { // a thousand changes come at once
+		case <-ctx.Done():
+		case <-time.After(200 * time.Millisecond):
+		}
+	}
+}
+
+var (
+	// adminPaths are where the admin's calls lie, each with all below it.
+	adminPaths = []string{
+		"/v1/admin", "/v1/network", "/v1/configs", "/v1/nodes", "/v1/updates", "/v1/federation", "/v1/petitions",
+	}
+	// socketOnly are among those and not for the page: they are the node's affair, or would
+	// leave the key open beyond the session.
+	socketOnly = []string{"/v1/network/join", "/v1/network/admin", "/v1/configs/apply"}
+	// readings are for a token too. None of them holds a link or another secret.
+	readings = []string{
+		"/v1/network", "/v1/network/people", "/v1/network/enrolments", "/v1/network/admins", "/v1/nodes",
+		"/v1/policy", "/v1/status", "/v1/peers", "/v1/health", "/v1/admin/record",
+	}
+)
+
+func below(path string, list []string) bool {
+	return slices.ContainsFunc(list, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
+}
+
+func ofAdmin(path string) bool { return below(path, adminPaths) || path == "/v1/codes" }
+
+func reads(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
+
+func refuse(status int, code, message, hint string) *wire.Error {
+	return &wire.Error{Status: status, Code: code, Message: message, Hint: hint}
+}
+
+func invalid(format string, args ...any) *wire.Error {
+	return refuse(http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...), "")
+}
+
+var (
+	errNoSession = refuse(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token was revoked", "log in again at /admin/")
+	errNotHere   = refuse(http.StatusForbidden, "operator_only", "an admin's session or token does not reach this call", "use the outrider command on the node itself")
+	errPlain     = refuse(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider page` prints")
+	errUnmeant   = refuse(http.StatusForbidden, "missing_header", "the request lacks Origin, or the header X-Outrider: 1", "programs use the node's socket")
+)
+
+func private(r *http.Request) error {
+	if r.TLS == nil && !listen.Loopback(r) {
+		return errPlain
+	}
+	return nil
+}
+
+// meant refuses what our own page has not sent. listen.Gate has compared Origin.
+func meant(r *http.Request) error {
+	if !reads(r) && (r.Header.Get("X-Outrider") != "1" || r.Header.Get("Origin") == "") {
+		return errUnmeant
+	}
+	return private(r)
+}
+
+// Serve hands a call to next, as the operator's if an admin's session or token makes it. An
+// error means that nothing was answered.
+func (c *Console) Serve(w http.ResponseWriter, r *http.Request, next http.Handler) error {
+	path := r.URL.Path
+	token, isToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "+warden.TokenPrefix)
+	switch {
+	case path == sessionPath:
+		next.ServeHTTP(w, r)
+	case listen.From(r).Operator:
+		c.act(w, r, next, warden.Entry{Via: warden.ViaCommand}, nil)
+	case r.Header.Get(wire.AdminHeader) != "":
+		s, err := c.session(r)
+		if err != nil {
+			return err
+		}
+		if below(path, socketOnly) || !ofAdmin(path) && !(reads(r) && slices.Contains(readings, path)) {
+			return errNotHere
+		}
+		c.act(w, asOperator(r), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
+	case isToken:
+		if err := private(r); err != nil {
+			return err
+		}
+		if t, ok := c.warden.Token(warden.TokenPrefix + token); !ok || c.Roster.KeyRevoked(t.By) {
+			return errNoSession
+		}
+		if !reads(r) || !slices.Contains(readings, path) {
+			return errNotHere
+		}
+		next.ServeHTTP(w, asOperator(r))
+	default:
+		next.ServeHTTP(w, r)
+	}
+	return nil
+}
+
+// asOperator is the request without the user who may be logged in at the same browser.
+func asOperator(r *http.Request) *http.Request {
+	v := listen.From(r)
+	v.Vouch()
+	v.Operator = true
+	r = r.Clone(v.With(r.Context()))
+	r.Header.Del("Cookie")
+	r.Header.Del("Authorization")
+	return r
+}

@@ -1,0 +1,23 @@
+// Package wardentest is the app on an admin's phone, for tests. It shares no code with the warden.
+package wardentest
+
+import (
+	"crypto/hmac"
+	"crypto/sha1"
+	"encoding/base32"
+	"encoding/binary"
+	"fmt"
+	"time"
+)
+
+// Code is what an app that was given a secret shows at a time.
+func Code(secret string, at time.Time) string {
+	key, err := base32.StdEncoding.DecodeString(secret)
+	if err != nil {
+		panic(err)
+	}
+	mac := hmac.New(sha1.New, key)
+	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(at.Unix()/30)))
+	sum := mac.Sum(nil)
+	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[sum[19]&15:])<<1>>1%1e6)
+}

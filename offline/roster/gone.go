@@ -1,0 +1,35 @@
+package roster
+
+import (
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/offline/typed"
+)
+
+// A Gone is a user who was revoked. The name stays theirs, so that old chats and the archive
+// never have two people under it.
+type Gone struct {
+	ID         identity.UserID
+	Name       string
+	Generation uint32 // of their last keys
+}
+
+// Gone returns the revoked users of a name, or the one of an id.
+func (r *register) Gone(nameOrID string) (out []Gone) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for id, certs := range r.state.users {
+		if len(certs) == 0 || slices.ContainsFunc(certs, func(o *object) bool { return !r.state.chainRevoked(o.chain) }) {
+			continue
+		}
+		g := Gone{ID: id, Name: r.nameOf(id)}
+		for _, o := range certs {
+			g.Generation = max(g.Generation, o.cert.Generation)
+		}
+		if typed.SameName(g.Name, nameOrID) || id.String() == nameOrID {
+			out = append(out, g)
+		}
+	}
+	return out
+}

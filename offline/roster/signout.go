@@ -1,0 +1,76 @@
+package roster
+
+import (
+	"fmt"
+	"time"
+
+	"outrider/mesh/identity"
+)
+
+// KindSignOut is an admin's order to end a user's sessions, on whichever node they are.
+const KindSignOut Kind = 20
+
+type signOutWire struct {
+	_      struct{} `cbor:",toarray"`
+	User   []byte
+	Number uint64
+	Signer []byte
+}
+
+// SignOut returns the next order of an admin to end a user's sessions. Its number is the time,
+// so that a folder which was put back from a copy repeats none.
+func (r *Roster) SignOut(user identity.UserID, admin identity.PrivateKey, now time.Time) (Object, error) {
+	id := admin.Public().ID()
+	o := object{Kind: KindSignOut, subject: append(user[:], id[:]...), number: uint64(max(1, now.Unix()))}
+	r.mu.RLock()
+	if last := r.state.objects[o.key()]; last != nil {
+		o.number = max(o.number, last.number+1)
+	}
+	r.mu.RUnlock()
+	body, err := identity.Marshal(signOutWire{User: user[:], Number: o.number, Signer: id[:]})
+	if err != nil {
+		return Object{}, fmt.Errorf("roster: sign out: %w", err)
+	}
+	return Object{Kind: KindSignOut, Subject: o.subject, Number: o.number, Body: signBody(r.root.ID(), identity.DomainSignOut, body, admin)}, nil
+}
+
+func (o *object) parseSignOut() error {
+	signed, _, err := splitBody(o.body)
+	if err != nil {
+		return err
+	}
+	var w signOutWire
+	if err := identity.Unmarshal(signed, &w); err != nil {
+		return err
+	}
+	if len(w.User) != len(o.holder) || len(w.Signer) != len(o.signer) {
+		return fmt.Errorf("sign out: field of wrong length: %w", identity.ErrMalformed)
+	}
+	o.holder, o.signer, o.number = identity.UserID(w.User), identity.KeyID(w.Signer), w.Number
+	o.subject = append(o.holder[:len(o.holder):len(o.holder)], o.signer[:]...)
+	return nil
+}
+
+func (o *object) signOutBy(network identity.NetworkID, key identity.PublicKey) bool {
+	signed, sig, err := splitBody(o.body)
+	return err == nil && verifyBody(network, identity.DomainSignOut, signed, sig, key)
+}
+
+// maySignOut: who could revoke the user may do the lesser thing.
+func maySignOut(signer identity.Certificate) bool {
+	return signer.Class == identity.ClassAdmin && signer.Roles&identity.RoleRevoke != 0
+}
+
+// SignOuts tells, for each user whose sessions an admin has ordered to end, a value that
+// changes with every order.
+func (r *register) SignOuts() map[identity.UserID]uint64 {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	out := map[identity.UserID]uint64{}
+	for _, o := range r.state.objects {
+		if o.Kind == KindSignOut {
+			out[o.holder] += o.number
+		}
+	}
+	return out
+}
