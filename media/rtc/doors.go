@@ -6,10 +6,11 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 	"syscall"
 
-	"github.com/pion/ice/v4"
 	"golang.org/x/net/bpf"
+	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
 
 	"outrider/media"
@@ -81,8 +82,15 @@ func (p site) wanted(listen netip.Addr) bool {
 // A door is what is open at one site.
 type door struct {
 	site
-	udp *ice.UDPMuxDefault
-	tcp *ice.TCPMuxDefault
+	so   *sockets
+	udp  *net.UDPConn
+	many *ipv4.PacketConn // udp, for several packets at once; it serves IPv6 too
+	tcp  *net.TCPListener
+
+	stop    context.CancelFunc
+	readers sync.WaitGroup
+
+	paths map[netip.AddrPort]*path // over UDP; under so.mu
 }
 
 func (so *sockets) open(p site) (*door, error) {
@@ -100,16 +108,21 @@ func (so *sockets) open(p site) (*door, error) {
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	return &door{site: p, udp: ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: conn, Logger: library{so.log, "udp"}}),
-		tcp: ice.NewTCPMuxDefault(ice.TCPMuxParams{
-			Listener: l, Logger: library{so.log, "tcp"}, ReadBufferSize: readPackets, WriteBufferSize: writeBuffer,
-			FirstStunBindTimeout: strangerTime, AliveDurationForConnFromStun: strangerTime,
-		})}, nil
+	ctx, stop := context.WithCancel(context.Background())
+	d := &door{site: p, so: so, udp: conn.(*net.UDPConn), many: ipv4.NewPacketConn(conn), tcp: l.(*net.TCPListener), stop: stop, paths: make(map[netip.AddrPort]*path)}
+	_ = d.udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
+	_ = d.udp.SetWriteBuffer(socketBuffer)
+	d.readers.Go(d.readUDP)
+	d.readers.Go(func() { d.accept(ctx) })
+	return d, nil
 }
 
+// close returns when nothing of the door runs.
 func (d *door) close() {
+	d.stop()
 	_ = d.udp.Close()
 	_ = d.tcp.Close()
+	d.readers.Wait()
 }
 
 // serves tells whether a client is told of the door.
@@ -147,25 +160,3 @@ func fromHere(_, _ string, c syscall.RawConn) error {
 	})
 	return errors.Join(err, set)
 }
-
-// tcpDoors lets the library find the TCP port of each address. Its own form of
-// several ports offers every port at every address.
-type tcpDoors map[netip.Addr]*ice.TCPMuxDefault
-
-func (t tcpDoors) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.PacketConn, error) {
-	a, _ := netip.AddrFromSlice(local)
-	mux := t[a.Unmap()]
-	if mux == nil {
-		return nil, errors.New("no TCP port at that address")
-	}
-	return mux.GetConnByUfrag(ufrag, isIPv6, local)
-}
-
-func (t tcpDoors) RemoveConnByUfrag(ufrag string) {
-	for _, mux := range t {
-		mux.RemoveConnByUfrag(ufrag)
-	}
-}
-
-// Close does nothing: the sockets outlive each client.
-func (t tcpDoors) Close() error { return nil }

@@ -1,28 +1,10 @@
 package rtc
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"log/slog"
 
 	"github.com/pion/logging"
-	"github.com/pion/webrtc/v4"
 )
-
-// newCertificate makes the key of the DTLS connections: one for as long as the
-// sockets are open. Its fingerprint travels in the answers.
-func newCertificate() (webrtc.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return webrtc.Certificate{}, err
-	}
-	c, err := webrtc.GenerateCertificate(key)
-	if err != nil {
-		return webrtc.Certificate{}, err
-	}
-	return *c, nil
-}
 
 // loggers gives pion our log. Its texts hold addresses and pieces of session
 // descriptions, so of what it says only the part that speaks and the pattern

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pion/rtp"
 	"go.uber.org/goleak"
 
 	"outrider/media"
@@ -390,15 +389,15 @@ func TestC01JoinNeedsARunningServer(t *testing.T) {
 }
 
 func TestC01NumbersGoOnWithoutALeap(t *testing.T) {
-	var d downstream
-	a, b := &participant{}, &participant{}
-	number := func(from *participant, seq uint16, ts uint32) (uint16, uint32) {
-		h := rtp.Header{SequenceNumber: seq, Timestamp: ts}
-		d.renumber(from, &h)
-		return h.SequenceNumber, h.Timestamp
+	var sl slot
+	a, b, now := &track{}, &track{}, time.Now()
+	number := func(from *track, seq uint16, ts uint32) (uint16, uint32) {
+		index, _ := from.note(packet{seq: seq}, false, now)
+		seq, ts, _ = sl.renumber(from, index, ts, now)
+		return seq, ts
 	}
 	steps := []struct {
-		from   *participant
+		from   *track
 		seq    uint16
 		ts     uint32
 		wantS  uint16

@@ -5,17 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"outrider/media"
+	"outrider/media/cascade"
 	"outrider/mesh/identity"
 )
-
-// negotiateTime bounds one exchange of offer and answer.
-const negotiateTime = 5 * time.Second
 
 // Config is what a Server is made of.
 type Config struct {
@@ -24,13 +23,18 @@ type Config struct {
 	Listen netip.AddrPort
 	// ForceTCP leaves UDP out for everybody, for networks that block it.
 	ForceTCP bool
-	Log      *slog.Logger
+	// Bus carries media to other nodes. Without it calls stay on this one.
+	Bus *cascade.Bus
+	Log *slog.Logger
 
 	// Connected and Gone tell that a participant's media flows, and that its
-	// connection is lost; left means that the client has closed it. They are
-	// called from goroutines of the server's own and may call it back.
+	// connection is lost; left means that the client has closed it. Changed
+	// tells that the views or the reach of a call are others, at most ten times
+	// a second. They are called from goroutines of the server's own and may
+	// call it back.
 	Connected func(call media.CallID, user identity.UserID)
 	Gone      func(call media.CallID, user identity.UserID, left bool)
+	Changed   func(call media.CallID)
 
 	// Tap sees the payload of every packet that is forwarded; for tests.
 	Tap func(payload []byte)
@@ -41,23 +45,26 @@ type Figures struct {
 	Participants int
 	Forwarded    uint64 // packets written to receivers
 	Dropped      uint64 // packets that could not be
+	Repeated     uint64 // packets written again, since a receiver missed them
 }
 
 // A Server forwards the media of one node's calls.
+//
+// Its locks are taken in this order: opening, mu, a room's, the sockets'.
 type Server struct {
 	cfg Config
 	log *slog.Logger
 
-	forwarded, dropped atomic.Uint64
+	forwarded, dropped, repeated atomic.Uint64
 
 	opening sync.Mutex // one change of the sockets at a time
 
 	mu      sync.Mutex
 	running bool
 	jobs    sync.WaitGroup // everything that runs on our account
-	rooms   map[media.CallID]map[identity.UserID]*participant
-	joining int
-	sockets *sockets // nil while nobody is in a call
+	rooms   map[roomID]*room
+	open    int      // connections, those that are closing too
+	sockets *sockets // nil while there is none
 }
 
 // New returns a server. Nothing listens before the first Join.
@@ -71,7 +78,10 @@ func New(cfg Config) *Server {
 	if cfg.Gone == nil {
 		cfg.Gone = func(media.CallID, identity.UserID, bool) {}
 	}
-	return &Server{cfg: cfg, log: cfg.Log, rooms: make(map[media.CallID]map[identity.UserID]*participant)}
+	if cfg.Changed == nil {
+		cfg.Changed = func(media.CallID) {}
+	}
+	return &Server{cfg: cfg, log: cfg.Log, rooms: make(map[roomID]*room)}
 }
 
 // Run lets participants in until ctx ends. Then all of them are put out.
@@ -82,13 +92,10 @@ func (s *Server) Run(ctx context.Context) error {
 	<-ctx.Done()
 	s.mu.Lock()
 	s.running = false
-	var all []media.CallID
-	for call := range s.rooms {
-		all = append(all, call)
-	}
+	all := slices.Collect(maps.Keys(s.rooms))
 	s.mu.Unlock()
-	for _, call := range all {
-		s.End(call)
+	for _, id := range all {
+		s.change(id, false, (*room).empty)
 	}
 	s.jobs.Wait()
 	s.closeUnused()
@@ -98,78 +105,74 @@ func (s *Server) Run(ctx context.Context) error {
 // errStopped is the answer while Run does not run.
 var errStopped = errors.New("rtc: not running")
 
-// Join connects a user to a call and answers the client's offer. Who is in the
-// call already gets the new connection in place of the old one.
-func (s *Server) Join(ctx context.Context, call media.CallID, user identity.UserID, offer media.Offer) (media.Answer, error) {
-	if err := offer.Check(); err != nil {
+// Join connects a user to a call of two and answers the client's offer. Who is
+// in the call already gets the new connection in place of the old one.
+func (s *Server) Join(ctx context.Context, call media.CallID, user identity.UserID, o media.Offer) (media.Answer, error) {
+	if err := o.Check(); err != nil {
 		return media.Answer{}, err
 	}
-	s.mu.Lock()
-	room := s.rooms[call]
-	_, again := room[user]
-	switch {
-	case !s.running:
-		s.mu.Unlock()
-		return media.Answer{}, errStopped
-	case !again && len(room) >= media.MaxParticipants:
-		s.mu.Unlock()
-		return media.Answer{}, media.ErrFull
-	}
-	s.jobs.Add(1)
-	s.joining++
-	s.mu.Unlock()
-	defer s.jobs.Done()
-	defer s.joined()
+	return s.connect(ctx, roomID{call: call}, user, o, func(r *room, parsed *offer) error {
+		if err := parsed.forPair(); err != nil {
+			return err
+		}
+		if r.byUser[user] == nil && len(r.all) >= media.MaxParticipants {
+			return media.ErrFull
+		}
+		return r.become(pair)
+	})
+}
 
-	ctx, cancel := context.WithTimeout(ctx, negotiateTime)
-	defer cancel()
-	p := newParticipant(s, call, user)
-	answer, err := s.negotiate(ctx, p, offer)
-	if err == nil {
-		err = s.enter(p)
+// connect answers an offer and gives the client its place, if admit, which
+// runs under the room's lock, has nothing against it.
+func (s *Server) connect(ctx context.Context, id roomID, user identity.UserID, o media.Offer, admit func(*room, *offer) error) (answer media.Answer, err error) {
+	if err := ctx.Err(); err != nil {
+		return answer, fmt.Errorf("rtc: connect: %w", err)
 	}
+	s.mu.Lock()
+	running := s.running
+	s.mu.Unlock()
+	if !running {
+		return answer, errStopped
+	}
+	parsed, err := parseOffer(o.SDP)
 	if err != nil {
-		p.close()
-		return media.Answer{}, err
+		return answer, err
 	}
-	return answer, nil
-}
-
-// joined ends a Join: sockets that were opened for nothing are closed.
-func (s *Server) joined() {
-	s.mu.Lock()
-	s.joining--
-	s.mu.Unlock()
-	s.closeUnused()
-}
-
-func (s *Server) negotiate(ctx context.Context, p *participant, offer media.Offer) (media.Answer, error) {
+	defer s.closeUnused()
 	s.opening.Lock()
-	so, err := s.open()
-	var api, apiErr = so.api(s, offer)
-	s.opening.Unlock()
-	if err = errors.Join(err, apiErr); err != nil {
-		return media.Answer{}, err
+	defer s.opening.Unlock()
+	so, err := s.listen()
+	if err != nil {
+		return answer, err
 	}
-	return p.negotiate(ctx, api, offer.SDP)
+	err = errStopped
+	s.change(id, true, func(r *room) {
+		if err = admit(r, parsed); err != nil {
+			return
+		}
+		p := newParticipant(r, so, user, parsed, o.TCPOnly || s.cfg.ForceTCP)
+		o.TCPOnly = p.tcpOnly || p.rights.TCPOnly
+		answer.SDP = p.answer(so.candidates(o))
+		r.add(p)
+		s.open++
+		s.jobs.Go(p.run)
+	})
+	return answer, err
 }
 
-// open opens the sockets, or brings them up to the interfaces there are now.
+// listen opens the sockets, or brings them up to the interfaces there are now.
 // The caller holds opening.
-func (s *Server) open() (*sockets, error) {
-	s.mu.Lock()
-	so := s.sockets
-	s.mu.Unlock()
-	if so != nil {
-		return so, so.refresh()
+func (s *Server) listen() (so *sockets, err error) {
+	if so = s.sockets; so != nil {
+		err = so.refresh()
+	} else if so, err = openSockets(s.cfg.Listen); err == nil {
+		s.mu.Lock()
+		s.sockets = so
+		s.mu.Unlock()
 	}
-	so, err := openSockets(s.cfg.Listen, s.log)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", media.ErrPort, err)
 	}
-	s.mu.Lock()
-	s.sockets = so
-	s.mu.Unlock()
 	return so, nil
 }
 
@@ -179,7 +182,7 @@ func (s *Server) closeUnused() {
 	defer s.opening.Unlock()
 	s.mu.Lock()
 	so := s.sockets
-	if so == nil || len(s.rooms) > 0 || s.joining > 0 {
+	if so == nil || s.open > 0 {
 		s.mu.Unlock()
 		return
 	}
@@ -188,117 +191,69 @@ func (s *Server) closeUnused() {
 	so.close()
 }
 
-// enter gives a participant its place, and puts out the one it replaces.
-func (s *Server) enter(p *participant) error {
+// change runs f on a room under both locks, if it is there or may be made. A
+// room that nothing holds afterwards is given up.
+func (s *Server) change(id roomID, make bool, f func(*room)) {
 	s.mu.Lock()
-	room := s.rooms[p.call]
-	old := room[p.user]
-	switch {
-	case !s.running:
-		s.mu.Unlock()
-		return errStopped
-	case old == nil && len(room) >= media.MaxParticipants:
-		s.mu.Unlock()
-		return media.ErrFull
+	defer s.mu.Unlock()
+	r := s.rooms[id]
+	if make && !s.running || !make && r == nil {
+		return
 	}
-	if room == nil {
-		room = make(map[identity.UserID]*participant)
-		s.rooms[p.call] = room
+	if r == nil {
+		r = newRoom(s, id)
+		s.rooms[id] = r
+		s.jobs.Go(r.run)
 	}
-	room[p.user] = p
-	if old != nil {
-		s.put(old)
+	r.mu.Lock()
+	defer r.unlock()
+	f(r)
+	if len(r.all) == 0 && !r.held {
+		delete(s.rooms, id)
+		close(r.done)
 	}
-	s.mu.Unlock()
-	return nil
 }
 
-// put closes a participant that has no place any more. The caller holds mu.
-func (s *Server) put(p *participant) {
-	s.jobs.Add(1)
-	go func() {
-		defer s.jobs.Done()
-		p.close()
-		s.closeUnused()
-	}()
+// closed is told by a participant of which nothing runs any more.
+func (s *Server) closed(p *participant, left bool) {
+	placed := false
+	s.change(p.room.id, false, func(r *room) {
+		if placed = r.byUser[p.user] == p; placed {
+			r.remove(p)
+		}
+	})
+	s.mu.Lock()
+	s.open--
+	s.mu.Unlock()
+	s.closeUnused()
+	if placed && p.room.id.feed == "" {
+		s.cfg.Gone(p.room.id.call, p.user, left)
+	}
 }
 
 // Leave puts one participant out.
-func (s *Server) Leave(call media.CallID, user identity.UserID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if p := s.rooms[call][user]; p != nil {
-		s.drop(p)
-	}
-}
+func (s *Server) Leave(call media.CallID, user identity.UserID) { s.leave(roomID{call: call}, user) }
 
-// drop takes a participant's place away. The caller holds mu.
-func (s *Server) drop(p *participant) {
-	delete(s.rooms[p.call], p.user)
-	if len(s.rooms[p.call]) == 0 {
-		delete(s.rooms, p.call)
-	}
-	s.put(p)
-}
-
-// End puts everybody out of a call.
-func (s *Server) End(call media.CallID) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, p := range s.rooms[call] {
-		s.drop(p)
-	}
-}
-
-// lost is told by a participant whose connection is gone.
-func (s *Server) lost(p *participant, left bool) {
-	s.mu.Lock()
-	placed := s.rooms[p.call][p.user] == p
-	if placed {
-		s.drop(p)
-	}
-	s.mu.Unlock()
-	if placed {
-		s.cfg.Gone(p.call, p.user, left)
-	}
-}
-
-// job runs f on the server's account, unless it stops.
-func (s *Server) job(f func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.running {
-		return
-	}
-	s.jobs.Add(1)
-	go func() {
-		defer s.jobs.Done()
-		f()
-	}()
-}
-
-// others are the participants a packet goes to.
-func (s *Server) others(p *participant, out []*participant) []*participant {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.rooms[p.call][p.user] != p {
-		return out // replaced, or not in yet
-	}
-	for _, o := range s.rooms[p.call] {
-		if o != p {
-			out = append(out, o)
+func (s *Server) leave(id roomID, user identity.UserID) (found bool) {
+	s.change(id, false, func(r *room) {
+		if p := r.byUser[user]; p != nil {
+			found = true
+			r.remove(p)
 		}
-	}
-	return out
+	})
+	return found
 }
+
+// End puts everybody out of a call, and forgets all that was said of it.
+func (s *Server) End(call media.CallID) { s.change(roomID{call: call}, false, (*room).empty) }
 
 // Figures counts.
 func (s *Server) Figures() Figures {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	f := Figures{Forwarded: s.forwarded.Load(), Dropped: s.dropped.Load()}
-	for _, room := range s.rooms {
-		f.Participants += len(room)
+	f := Figures{Forwarded: s.forwarded.Load(), Dropped: s.dropped.Load(), Repeated: s.repeated.Load()}
+	for _, r := range s.rooms {
+		f.Participants += len(r.all)
 	}
 	return f
 }

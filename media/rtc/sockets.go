@@ -1,58 +1,47 @@
 package rtc
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
-	"github.com/pion/ice/v4"
-	"github.com/pion/interceptor"
-	"github.com/pion/webrtc/v4"
+	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
 
 	"outrider/media"
 )
 
-// Limits of a connection.
 const (
-	writeBuffer  = 32 << 10 // bytes that wait for one slow TCP client, about four seconds of speech; then packets are dropped
-	readPackets  = 64       // packets that wait for us, per TCP connection
-	strangerTime = 10 * time.Second
-	lostAfter    = 10 * time.Second // without a sign of life
-	maxAddrs     = 16               // addresses with sockets of their own
+	maxAddrs     = 16      // addresses with sockets of their own
+	maxPacket    = 1500    // bytes: what fits an Ethernet frame
+	socketBuffer = 4 << 20 // bytes asked of the kernel: a key frame goes to all listeners at once
 )
-
-// opus is the one codec: RFC 7587. Payloads are sealed, so what is agreed here
-// only tells the ends which codec to use inside. Its parameters are the client's
-// own: the library repeats those of the offer.
-var opus = webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48000, Channels: 2, SDPFmtpLine: "minptime=10;useinbandfec=1"}
-
-const opusType = 111 // payload type; every browser's
 
 // sockets are the port of calls. Each address has sockets of its own: a
 // wildcard socket of a machine with several addresses answers from the wrong
 // one, and the client then drops the path.
 type sockets struct {
 	listen netip.AddrPort
-	log    *slog.Logger
-	cert   webrtc.Certificate
+	cert   tls.Certificate      // of DTLS, for as long as the sockets are open
+	doors  map[netip.Addr]*door // under Server.opening
 
-	mu    sync.Mutex
-	doors map[netip.Addr]*door
+	strangers atomic.Int32 // TCP connections that have not shown a password yet
+
+	mu    sync.Mutex              // taken last
+	known map[string]*participant // by the node's ICE user name
 }
 
 // openSockets listens. It fails if the port is taken, or no address is there.
-func openSockets(listen netip.AddrPort, log *slog.Logger) (*sockets, error) {
-	so := &sockets{listen: listen, log: log, doors: make(map[netip.Addr]*door)}
-	cert, err := newCertificate()
+func openSockets(listen netip.AddrPort) (*sockets, error) {
+	cert, err := selfsign.GenerateSelfSigned()
 	if err != nil {
 		return nil, fmt.Errorf("make a DTLS key: %v", err)
 	}
-	so.cert = cert
+	so := &sockets{listen: listen, cert: cert, doors: make(map[netip.Addr]*door), known: make(map[string]*participant)}
 	if err := so.refresh(); err != nil {
 		so.close()
 		return nil, err
@@ -63,8 +52,6 @@ func openSockets(listen netip.AddrPort, log *slog.Logger) (*sockets, error) {
 // refresh opens doors at addresses that are new and closes those of addresses
 // that are gone. It fails when none is left that was asked for.
 func (so *sockets) refresh() error {
-	so.mu.Lock()
-	defer so.mu.Unlock()
 	sites, last := sites(so.listen.Addr())
 	for a, d := range so.doors {
 		if !slices.ContainsFunc(sites, func(p site) bool { return p.addr == a }) {
@@ -98,53 +85,30 @@ func (so *sockets) refresh() error {
 }
 
 func (so *sockets) close() {
-	so.mu.Lock()
-	defer so.mu.Unlock()
 	for _, d := range so.doors {
 		d.close()
 	}
 	clear(so.doors)
 }
 
-// api is how one client is answered: the addresses it can reach, its
-// transports, one codec, nothing gathered from elsewhere.
-func (so *sockets) api(s *Server, offer media.Offer) (*webrtc.API, error) {
-	if so == nil {
-		return nil, nil
-	}
-	var m webrtc.MediaEngine
-	if err := m.RegisterCodec(webrtc.RTPCodecParameters{RTPCodecCapability: opus, PayloadType: opusType}, webrtc.RTPCodecTypeAudio); err != nil {
-		return nil, fmt.Errorf("rtc: register the codec: %v", err)
-	}
-	var e webrtc.SettingEngine
-	e.LoggerFactory = loggers{s.log}
-	e.SetLite(true)
-	e.SetICEMulticastDNSMode(ice.MulticastDNSModeDisabled)
-	e.SetICETimeouts(lostAfter/2, lostAfter/2, 2*time.Second)
-	e.SetReceiveMTU(maxPacket)
-	e.SetIncludeLoopbackCandidate(true) // chosen by the filter
-	e.DisableActiveTCP(true)
-
-	var udp []ice.UDPMux
-	tcp := make(tcpDoors)
-	so.mu.Lock()
-	for a, d := range so.doors {
-		if d.serves(offer) {
-			udp = append(udp, d.udp)
-			tcp[a] = d.tcp
+// candidates are the ways to the node that one client is told of, as values of
+// SDP attributes (RFC 8839, section 5.1; RFC 6544). UDP ranks first.
+func (so *sockets) candidates(o media.Offer) []string {
+	var doors []*door
+	for _, d := range so.doors {
+		if d.serves(o) {
+			doors = append(doors, d)
 		}
 	}
-	so.mu.Unlock()
-	e.SetICETCPMux(tcp)
-	e.SetIPFilter(func(ip net.IP) bool {
-		a, ok := netip.AddrFromSlice(ip)
-		return ok && tcp[a.Unmap()] != nil
-	})
-	types := []webrtc.NetworkType{webrtc.NetworkTypeTCP4, webrtc.NetworkTypeTCP6}
-	if !offer.TCPOnly && !s.cfg.ForceTCP {
-		e.SetICEUDPMux(ice.NewMultiUDPMuxDefault(udp...))
-		types = append(types, webrtc.NetworkTypeUDP4, webrtc.NetworkTypeUDP6)
+	slices.SortFunc(doors, func(a, b *door) int { return a.addr.Compare(b.addr) })
+	var udp, tcp []string
+	for i, d := range doors {
+		const host, hostTCP, component = 126 << 24, 99 << 24, 255
+		local := (0xdfff - i) << 8
+		if !o.TCPOnly {
+			udp = append(udp, fmt.Sprintf("%d 1 udp %d %s %d typ host", 2*i+1, host|local|component, d.addr, d.udp.LocalAddr().(*net.UDPAddr).Port))
+		}
+		tcp = append(tcp, fmt.Sprintf("%d 1 tcp %d %s %d typ host tcptype passive", 2*i+2, hostTCP|local|component, d.addr, d.tcp.Addr().(*net.TCPAddr).Port))
 	}
-	e.SetNetworkTypes(types)
-	return webrtc.NewAPI(webrtc.WithMediaEngine(&m), webrtc.WithSettingEngine(e), webrtc.WithInterceptorRegistry(&interceptor.Registry{})), nil
+	return append(udp, tcp...)
 }

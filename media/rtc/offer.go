@@ -1,0 +1,270 @@
+package rtc
+
+import (
+	"crypto"
+	_ "crypto/sha256" // hashes of fingerprints
+	_ "crypto/sha512"
+	"encoding/hex"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/pion/sdp/v3"
+
+	"outrider/media"
+)
+
+// Limits of an offer.
+const (
+	MaxOffer      = 128 << 10 // bytes, for conferences and feeds; a browser spends 5 kB on each section of video
+	MaxAudioSlots = 3
+	MaxVideoSlots = 9
+)
+
+// A codec is what a track carries. Payloads are sealed, so it only tells the
+// ends what to use inside, and the node where a key frame begins.
+type codec uint8
+
+const (
+	opus codec = iota // RFC 7587
+	vp8               // RFC 7741
+	h264              // RFC 6184; feeds only
+)
+
+func (c codec) String() string { return [...]string{"opus/48000/2", "VP8/90000", "H264/90000"}[c] }
+
+// Header extensions that the node reads; it writes none.
+const (
+	extMid = iota
+	extRid
+	extRepairedRid
+	extLevel
+	extTransport
+	extensions
+)
+
+var extensionURIs = [extensions]string{sdp.SDESMidURI, sdp.SDESRTPStreamIDURI, sdp.SDESRepairRTPStreamIDURI, sdp.AudioLevelURI, sdp.TransportCCURI}
+
+// An offer is what the node needs of a client's session description.
+type offer struct {
+	hash        crypto.Hash
+	fingerprint []byte
+	passive     bool // the client waits for the node to begin DTLS
+	sections    []section
+}
+
+// A section is one m= part. Its direction is the client's.
+type section struct {
+	mid             string
+	video           bool
+	sends, receives bool
+	formats         []format // those that the node knows, in the client's order
+	format          format   // the one that is agreed
+	ext             [extensions]uint8
+	rids            []string // of the layers that it sends, lowest first
+	ssrc, repair    uint32   // zero if not told
+}
+
+// A format is a codec under the client's payload type.
+type format struct {
+	codec       codec
+	typ, repair uint8 // repair is the type of retransmissions (RFC 4588), or zero
+	parameters  string
+	feedback    []string
+}
+
+// errOffer means that the offer is not one of ours: it is the client's fault.
+func errOffer(why string) error {
+	return fmt.Errorf("rtc: the offer cannot be answered: %s: %w", why, media.ErrInvalid)
+}
+
+// What an answer repeats of an offer is held to these.
+var (
+	token      = regexp.MustCompile(`^[\w-]{1,32}$`)
+	parameters = regexp.MustCompile(`^[ -~]{0,512}$`)
+)
+
+// parseOffer reads an offer. The library's errors end here: they repeat parts of it.
+func parseOffer(text string) (*offer, error) {
+	if len(text) > MaxOffer {
+		return nil, errOffer(fmt.Sprintf("it has %d bytes, at most %d", len(text), MaxOffer))
+	}
+	var d sdp.SessionDescription
+	if d.UnmarshalString(text) != nil || len(d.MediaDescriptions) == 0 {
+		return nil, errOffer("it was not understood")
+	}
+	if len(d.MediaDescriptions) > 3+MaxAudioSlots+MaxVideoSlots {
+		return nil, errOffer("it has too many sections")
+	}
+	either := func(key string) string {
+		v, ok := d.MediaDescriptions[0].Attribute(key)
+		if !ok {
+			v, _ = d.Attribute(key)
+		}
+		return v
+	}
+	name, digits, _ := strings.Cut(either("fingerprint"), " ")
+	o := &offer{passive: either("setup") == "passive"}
+	o.hash = map[string]crypto.Hash{"sha-256": crypto.SHA256, "sha-384": crypto.SHA384, "sha-512": crypto.SHA512}[strings.ToLower(name)]
+	o.fingerprint, _ = hex.DecodeString(strings.ReplaceAll(digits, ":", ""))
+	if o.hash == 0 || len(o.fingerprint) != o.hash.Size() || either("ice-ufrag") == "" {
+		return nil, errOffer("it needs ICE and a fingerprint of SHA-256 or longer")
+	}
+	group, _ := d.Attribute("group")
+	for _, m := range d.MediaDescriptions {
+		s, err := parseSection(m)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(o.sections, func(t section) bool { return t.mid == s.mid }) ||
+			len(d.MediaDescriptions) > 1 && !slices.Contains(strings.Fields(group), s.mid) {
+			return nil, errOffer("its sections must be in one bundle, each with a name of its own")
+		}
+		o.sections = append(o.sections, s)
+	}
+	return o, nil
+}
+
+func parseSection(m *sdp.MediaDescription) (section, error) {
+	s := section{video: m.MediaName.Media == "video", sends: true, receives: true}
+	if !s.video && m.MediaName.Media != "audio" {
+		return s, errOffer("it may have sections of audio and video only")
+	}
+	for _, a := range m.Attributes {
+		first, rest, _ := strings.Cut(a.Value, " ")
+		switch a.Key {
+		case "mid":
+			s.mid = a.Value
+		case "sendonly", "recvonly", "inactive":
+			s.sends, s.receives = a.Key == "sendonly", a.Key == "recvonly"
+		case "extmap":
+			id, _, _ := strings.Cut(first, "/")
+			if i := slices.Index(extensionURIs[:], strings.TrimSpace(rest)); i >= 0 {
+				s.ext[i] = uint8(number(id, 8))
+			}
+		case "rid":
+			if strings.HasPrefix(rest, "send") && token.MatchString(first) && len(s.rids) < 2 {
+				s.rids = append(s.rids, first)
+			}
+		case "ssrc":
+			if s.ssrc == 0 {
+				s.ssrc = number(first, 32)
+			}
+		case "ssrc-group":
+			if pair := strings.Fields(rest); first == "FID" && len(pair) == 2 {
+				s.ssrc, s.repair = number(pair[0], 32), number(pair[1], 32)
+			}
+		}
+	}
+	if !token.MatchString(s.mid) {
+		return s, errOffer("a section has no name")
+	}
+	s.formats = parseFormats(m, s.video)
+	return s, nil
+}
+
+func parseFormats(m *sdp.MediaDescription, video bool) (out []format) {
+	var names, fmtp [128]string
+	var feedback [128][]string
+	for _, a := range m.Attributes {
+		first, rest, _ := strings.Cut(a.Value, " ")
+		switch typ := number(first, 7); {
+		case a.Key == "rtpmap":
+			names[typ] = rest
+		case a.Key == "fmtp" && parameters.MatchString(rest):
+			fmtp[typ] = rest
+		case a.Key == "rtcp-fb" && slices.Contains([]string{"nack", "nack pli", "ccm fir", "transport-cc"}, rest) && !slices.Contains(feedback[typ], rest):
+			feedback[typ] = append(feedback[typ], rest)
+		}
+	}
+	for _, text := range m.MediaName.Formats[:min(len(m.MediaName.Formats), len(names))] {
+		typ := uint8(number(text, 7))
+		for _, c := range []codec{opus, vp8, h264} {
+			if typ == 0 || typ >= 64 && typ < 96 /* RTCP: RFC 5761, section 4 */ || video != (c != opus) || !strings.EqualFold(names[typ], c.String()) {
+				continue
+			}
+			f := format{codec: c, typ: typ, parameters: fmtp[typ], feedback: feedback[typ]}
+			for r, name := range names {
+				if strings.EqualFold(name, "rtx/90000") && parameter(fmtp[r], "apt") == text {
+					f.repair = uint8(r)
+				}
+			}
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// number is zero for what is none or has more bits.
+func number(s string, bits int) uint32 {
+	n, err := strconv.ParseUint(s, 10, bits)
+	if err != nil {
+		return 0
+	}
+	return uint32(n)
+}
+
+// parameter finds a value in "a=1;b=2".
+func parameter(list, name string) string {
+	for p := range strings.SplitSeq(list, ";") {
+		if v, ok := strings.CutPrefix(strings.TrimSpace(p), name+"="); ok {
+			return v
+		}
+	}
+	return ""
+}
+
+// count counts the sections of a kind that send, and those that receive.
+func (o *offer) count(video bool) (sends, receives int) {
+	for _, s := range o.sections {
+		if s.video == video {
+			sends += boolInt(s.sends)
+			receives += boolInt(s.receives)
+		}
+	}
+	return sends, receives
+}
+
+// agree picks for each section the format that rank likes most. One of rank
+// zero does not serve.
+func (o *offer) agree(rank func(format) int, need string) error {
+	for i := range o.sections {
+		s, best := &o.sections[i], 0
+		// Chromium leaves out the transforms of a section that does both: it would never seal.
+		if s.sends == s.receives {
+			return errOffer("each section must either send or receive")
+		}
+		for _, f := range s.formats {
+			if r := rank(f); r > best {
+				s.format, best = f, r
+			}
+		}
+		if best == 0 {
+			return errOffer("it needs " + need)
+		}
+	}
+	return nil
+}
+
+// sealable ranks the codecs whose sealed frames the node can forward.
+func sealable(f format) int { return boolInt(f.codec != h264) }
+
+// forPair holds an offer to the shape of a call of two.
+func (o *offer) forPair() error {
+	if sends, receives := o.count(false); len(o.sections) != 2 || sends != 1 || receives != 1 {
+		return errOffer("it must have one audio section that sends and one that receives")
+	}
+	return o.agree(sealable, "Opus")
+}
+
+// forConference holds an offer to the shape of a conference.
+func (o *offer) forConference() error {
+	voices, ears := o.count(false)
+	pictures, eyes := o.count(true)
+	if voices > 1 || pictures > 2 || ears > MaxAudioSlots || eyes > MaxVideoSlots {
+		return errOffer(fmt.Sprintf("it may send one voice, a camera and a screen, and receive %d voices and %d pictures", MaxAudioSlots, MaxVideoSlots))
+	}
+	return o.agree(sealable, "Opus and VP8")
+}
