@@ -33,6 +33,7 @@ const (
 	featureRoute      = 1 << 3 // carries the leaves of a blob only when it reads them or was invited
 	featureRecall     = 1 << 4 // remembers a neighbour's tags from one link to the next
 	featureSwarm      = 1 << 5 // names other takers of a group, stops runs, tells how a blob is steered
+	featureLive       = 1 << 6 // takes LIVE
 )
 
 // The frame types.
@@ -68,6 +69,7 @@ const (
 	typeLeaf     = 0x47
 
 	typeGeneration = 0x15
+	typeLive       = 0x1d // the shell takes it off before the machine
 )
 
 // A Code answers a transfer in an ACK.

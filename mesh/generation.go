@@ -70,7 +70,11 @@ func (m *Machine) features() uint64 {
 	case m.cfg.Blind:
 		return featureSwarm // a stick: see routes
 	}
-	return featureDirect | featureGather | featureGeneration | featureRoute | featureRecall | featureSwarm
+	const all = featureDirect | featureGather | featureGeneration | featureRoute | featureRecall | featureSwarm
+	if m.cfg.Live {
+		return all | featureLive
+	}
+	return all
 }
 
 // turns reports whether a link outlasts a change of generation.

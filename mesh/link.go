@@ -105,6 +105,7 @@ type link struct {
 	turn   turn
 	gather gatherLink
 	carry  carryLink
+	yield  yielding
 }
 
 type inflight struct {
@@ -197,14 +198,14 @@ func (l *link) windowBytes() int {
 
 func (l *link) room() bool { return l.inflight-l.wideBytes < l.windowBytes() }
 
-func (l *link) widens(now Time) bool { return l.wide && now >= l.alert }
+func (l *link) widens(now Time) bool { return l.wide && now >= l.alert && now >= l.yield.until }
 
 // leafRoom returns the largest piece of a leaf, and whether one may go. The window of
 // bundles costs a thin link a third of its bits, so leaves have a wider one while
 // nobody is in a hurry: the first FLASH waits for it, those after it do not.
 func (l *link) leafRoom(now Time) (piece int, room bool) {
 	if !l.widens(now) {
-		return l.chunk(), l.inflight < l.windowBytes()
+		return l.yield.room(now, l.chunk(), l.inflight < l.windowBytes())
 	}
 	piece, window := swarm.Wide(l.rate, l.rtt)
 	return piece, l.inflight+piece <= window+len(l.window)*2*frameGuess
@@ -232,6 +233,9 @@ func (m *Machine) sendCounted(l *link, head []byte, load Load, payload int, of l
 	}
 	l.sent++
 	l.inflight += n
+	if of.leaves {
+		l.yield.sent(m.now, n)
+	}
 	wide := of.leaves && l.widens(m.now)
 	if wide {
 		l.wideBytes += n
@@ -322,7 +326,7 @@ func (l *link) nextAlarm() Time {
 	if l.closed {
 		return never
 	}
-	at := min(l.creditAt, l.syncAt, l.checkAt, l.sessionEnd, l.turn.by, l.gather.offerAt)
+	at := min(l.creditAt, l.syncAt, l.checkAt, l.sessionEnd, l.turn.by, l.gather.offerAt, l.yield.alarm())
 	if l.inflight > 0 || !l.ready {
 		at = min(at, l.progress.Add(l.pace.stall))
 	}
@@ -336,6 +340,7 @@ func (m *Machine) wakeLink(l *link) {
 	if m.now >= l.creditAt {
 		l.creditAt, l.dirty = m.now, true
 	}
+	l.dirty = l.yield.wake(m.now) || l.dirty
 	if m.now >= l.gather.offerAt {
 		m.offerGathered(l)
 	}

@@ -20,6 +20,7 @@ type Config struct {
 	Opsec      bool           // flood everything, advertise no tag
 	Blind      bool           // has no keys to judge control objects by: see giveUpControl
 	ReadsAll   bool           // tells neighbours to hand over everything, sprayed bundles at no cost of replicas
+	Live       bool           // tells neighbours that the shell takes live packets
 	Limits     Limits
 	Rand       rand.Source // all chance there is
 }
@@ -123,6 +124,8 @@ func (m *Machine) take(in Input) {
 		m.judged(in)
 	case PeerUp:
 		m.peerUp(in)
+	case Yield:
+		m.yield(in)
 	case PeerDown:
 		m.peerDown(in)
 	case PurgeAsked:

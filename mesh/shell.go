@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/reconcile"
 )
@@ -53,6 +54,8 @@ type ShellConfig struct {
 	// Want asks for a link to a node that something is for. It is true if there is one or
 	// will be in a moment, and must not block. Nil: links come by themselves.
 	Want func(identity.NodeID) bool
+	// Live gets a side of each link whose peer takes live packets. Nil: none are taken.
+	Live cla.Live
 	// TimeOff tells how long the node was off, given the wall time saved
 	// last, and whether that can be relied on (decisions 4). Nil, and
 	// anything unreliable, counts as zero: bundles get older too slowly.
@@ -225,7 +228,7 @@ func (s *Shell) post(in Input) bool {
 func (s *Shell) restore() (*Machine, error) {
 	m := NewMachine(Config{
 		Self: s.cfg.Self, Salt: s.cfg.Salt, Generation: s.cfg.Generation, Epoch: s.cfg.Store.Epoch(),
-		Opsec: s.cfg.Opsec, Blind: s.cfg.Blind, ReadsAll: s.cfg.ReadsAll, Limits: s.cfg.Limits, Rand: s.cfg.Rand,
+		Opsec: s.cfg.Opsec, Blind: s.cfg.Blind, ReadsAll: s.cfg.ReadsAll, Live: s.cfg.Live != nil, Limits: s.cfg.Limits, Rand: s.cfg.Rand,
 	})
 	saved, err := s.cfg.Store.Value(elapsedKey)
 	if err != nil {

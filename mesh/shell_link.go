@@ -25,6 +25,9 @@ type shellLink struct {
 
 	gathers atomic.Bool // the peer takes SEVERAL
 	scratch []byte      // the writer's, for frames of leaves
+
+	hear   func([]byte) // the reader's, for live packets; nil if the link has none
+	detach func()
 }
 
 // AddLink serves a link until it closes, the machine hangs up, ctx ends or
@@ -68,6 +71,9 @@ func (s *Shell) ServeLink(ctx context.Context, link cla.Link) (unfinished bool, 
 	writer.Go(func() { s.writeLoop(ctx, l) })
 	err = s.readLoop(ctx, l)
 	cancel()
+	if l.detach != nil {
+		l.detach()
+	}
 	writer.Wait()
 	s.unregister(l)
 	s.look(func(m *Machine, _ Time) {
@@ -127,6 +133,10 @@ func (s *Shell) readLoop(ctx context.Context, l *shellLink) error {
 
 // receive hands a frame to the machine, or the frames that one holds.
 func (s *Shell) receive(ctx context.Context, l *shellLink, raw []byte) error {
+	if raw[0] == typeLive && l.hear != nil {
+		l.hear(raw[1:])
+		return nil
+	}
 	f, err := ParseFrame(raw)
 	if err != nil {
 		if !s.post(Malformed{l.id, raw[0]}) {
@@ -145,6 +155,7 @@ func (s *Shell) receive(ctx context.Context, l *shellLink, raw []byte) error {
 		return nil
 	case stateFrame:
 		l.gathers.Store(f.Features&featureGather != 0 && !s.cfg.Blind)
+		defer s.lend(l, f)
 	}
 	in := Received{Link: l.id, Frame: f}
 	if body := Body(f); len(body) > 0 {

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"outrider/media/cascade"
 	"outrider/mesh"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/p2p"
@@ -59,11 +58,11 @@ func (n *member) assemble(m *home.Membership) error {
 	if err != nil {
 		return err
 	}
-	n.bus = cascade.New(cascade.Config{Self: n.home.ID(), Log: n.log})
+	n.bus = reach.NewBus(n.home.ID(), n.cfg, func() { n.reach.News() }, n.log)
 	n.agent = mesh.NewShell(mesh.ShellConfig{
 		Self: n.home.ID(), Store: held, Judge: judge{n.roster}, Salt: newest.ReconcileSalt(), Generation: uint64(newest.Generation),
 		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: n.clock, TimeOff: n.clock.TimeOff, WallCertain: n.clock.Trusted,
-		Want: func(id identity.NodeID) bool { return n.reach.Want(id) },
+		Want: func(id identity.NodeID) bool { return n.reach.Want(id) }, Live: n.bus,
 	})
 	n.control.Use(n.agent)
 	way, err := n.way(m, admission{n.roster, n.home.JoinVoid}, handover{n})

@@ -32,9 +32,10 @@ func shortOf(id identity.NodeID) short { return short(binary.BigEndian.Uint64(id
 
 // A Bus is one node's part in all topics. It is a cla.Live.
 type Bus struct {
-	cfg   Config
-	self  short
-	start time.Time
+	cfg    Config
+	self   short
+	sought Topic
+	start  time.Time
 
 	mu      sync.Mutex // guards what follows, and all links and members
 	ended   bool
@@ -57,7 +58,7 @@ func New(c Config) *Bus {
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}
-	b := &Bus{cfg: c, self: shortOf(c.Self), start: time.Now().Add(-time.Hour), members: map[Topic][]*Member{}, doubts: map[short]hop.Time{}}
+	b := &Bus{cfg: c, self: shortOf(c.Self), sought: seeking(c.Self), start: time.Now().Add(-time.Hour), members: map[Topic][]*Member{}, doubts: map[short]hop.Time{}}
 	b.table.init()
 	b.flows.init()
 	b.viewing = viewing{map[inTopic]viewer{}, map[inTopic]hop.Time{}}
@@ -127,6 +128,9 @@ func (b *Bus) settle(now hop.Time) {
 	b.settled, b.changed = now, false
 	next := b.expireRoutes(now)
 	topics := b.chooseRoutes(now)
+	if topics[b.sought] {
+		b.reconsider(b.self)
+	}
 	for _, l := range b.links {
 		l.tell()
 	}

@@ -1,6 +1,7 @@
 package cascade_test
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -270,9 +271,10 @@ func TestVoiceOnAThinLossyRadio(t *testing.T) {
 		w.chain(shape{Rate: 16_000, Delay: 150 * ms, Loss: 0.05}, 0, 1)
 		a, b := w.join(0), w.join(1)
 		pass(10 * time.Second)
-		before := w.bytes()
+		a.say(cascade.Voice, 1, 160, 1, 5*time.Second) // opens the stream
+		before, opened := w.bytes(), len(b.of(cascade.Voice, 1))
 		a.say(cascade.Voice, 1, 160, 1000, 180*ms)
-		got := b.of(cascade.Voice, 1)
+		got := b.of(cascade.Voice, 1)[opened:]
 		rate := float64(w.bytes()-before) * 8 / 180_000
 		t.Logf("%d of 1000 frames, the slowest after %v; %.2f kb/s in both directions with UDP and IPv4", len(got), slowest(got), rate)
 		if len(got) < 930 || slowest(got) > 500*ms || rate > 10 {
@@ -535,6 +537,26 @@ func TestSeededNetworks(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestWayToANodeInNoTopic(t *testing.T) {
+	inWorld(t, 4, func(t *testing.T, w *world) {
+		w.chain(lan, 0, 1)
+		w.chain(shape{Rate: 9600, Delay: 150 * ms}, 1, 2)
+		ctx, cancel := context.WithTimeout(t.Context(), 4500*ms)
+		defer cancel()
+		if way, ok := w.nodes[0].WayTo(ctx, w.nodes[2].Self()); !ok || way.Hops != 2 || way.Voice() {
+			t.Errorf("%+v, %v", way, ok)
+		}
+		if way, ok := w.nodes[0].WayTo(ctx, w.nodes[3].Self()); ok {
+			t.Errorf("%+v to a node without links", way)
+		}
+		pass(20 * time.Second)
+		before := w.bytes()
+		if pass(time.Hour); w.bytes() != before {
+			t.Errorf("%d B afterwards", w.bytes()-before)
+		}
+	})
 }
 
 func TestLimits(t *testing.T) {

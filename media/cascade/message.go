@@ -178,7 +178,7 @@ func parseAdvert(r *wire.Reader) advert {
 			a.via = append(a.via, uint32(r.Fixed(4)))
 		}
 	}
-	for a.has&hasTopics != 0 && len(r.Rest) >= len(Topic{}) && len(a.topics) < MaxTopics {
+	for a.has&hasTopics != 0 && len(r.Rest) >= len(Topic{}) && len(a.topics) <= MaxTopics {
 		a.topics = append(a.topics, Topic(r.Bytes(len(Topic{}))))
 	}
 	return a

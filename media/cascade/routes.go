@@ -2,7 +2,6 @@ package cascade
 
 import (
 	"bytes"
-	"maps"
 	"slices"
 	"time"
 
@@ -139,7 +138,7 @@ func (l *link) cost() int {
 // equal ones the present stays.
 func (b *Bus) choose(node short, present *route) *route {
 	if node == b.self {
-		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: slices.SortedFunc(maps.Keys(b.members), compareTopics)}
+		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: b.ownTopics()}
 	}
 	var next *link
 	least := 0
@@ -236,7 +235,7 @@ func (b *Bus) holdLinks() {
 			if some == nil {
 				some = r.next
 			}
-			if r.next != some || b.members[topic] != nil {
+			if r.next != some || b.members[topic] != nil || topic == b.sought {
 				between[some], between[r.next] = true, true
 			}
 		}

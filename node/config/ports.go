@@ -37,7 +37,7 @@ type Port struct {
 
 // spare says whether the node does without the port where another socket has it.
 func (p Port) spare() bool {
-	return p.Name == portAnnounce || p.Name == atakEnroll || p.Name == portMulticast
+	return p.Name == portAnnounce || p.Name == portLive || p.Name == atakEnroll || p.Name == portMulticast
 }
 
 // Outside says whether other machines have to reach the port, so that a
@@ -76,11 +76,29 @@ func (c Config) Ports() []Port {
 			Port{"mesh", "tcp", a.Port(), a.Addr(), "mesh.listen", true, "carries bundles (Noise)"},
 			Port{"mesh", "udp", a.Port(), a.Addr(), "mesh.listen", true, "carries bundles (QUIC)"})
 	}
+	for _, a := range c.DatagramAddrs() {
+		if a.Port() != 0 {
+			t = append(t, Port{portLive, "udp", a.Port(), a.Addr(), "mesh.listen", true, "calls between nodes; open from the first call on"})
+		}
+	}
 	t = append(t,
-		reserved("datagram", "udp", portDatagram, anyAddr, "datagrams on thin radios"),
 		c.callPort("udp", "voice, sealed between the ends; open during a call"),
 		c.callPort("tcp", "voice where udp is blocked; open during a call"))
 	return append(append(t, c.pagePorts()...), c.atakPorts()...)
+}
+
+// DatagramAddrs returns where calls between nodes are taken: beside each address
+// of the mesh. Where the mesh's port is moved, the system chooses this one.
+func (c Config) DatagramAddrs() (all []netip.AddrPort) {
+	for _, s := range c.MeshListen() {
+		a, _ := netip.ParseAddrPort(s)
+		port := uint16(0)
+		if a.Port() == portMesh {
+			port = portDatagram
+		}
+		all = append(all, netip.AddrPortFrom(a.Addr(), port))
+	}
+	return all
 }
 
 // callPort is a row for calls. The port is bound while somebody is in a call;
@@ -151,6 +169,7 @@ const (
 	pageCA       = "page-ca"
 	atakEnroll   = "atak-enroll"
 	portAnnounce = "announce"
+	portLive     = "datagram"
 )
 
 // Rare tells whether others may take a port from us, and a firewall that shuts it

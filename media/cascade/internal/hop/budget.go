@@ -100,6 +100,9 @@ type Claim struct {
 // Frame sends a frame if the link has room for it now, and says whether.
 func (h *Hop) Frame(now Time, c Claim, label uint64, seq uint16, data []byte) bool {
 	b := &h.budget
+	if c.Video && takes(len(data), b.rate) > c.Wait {
+		return false // it alone would hold up a voice
+	}
 	if b.busy > now+c.Wait || c.Video && b.busyVideo > now+c.Wait {
 		h.probe.again(now, 15*time.Second)
 		return false

@@ -285,7 +285,7 @@ func (h *Hop) greet(now Time, port, index uint16, key []byte) {
 		h.lane.There(port, index)
 		h.seal.accept(key)
 	}
-	h.probe.begin(now)
+	h.probe.begin(now, h.side.Info().Class)
 }
 
 // An allowance lets so much through in a second, and a second's worth at once.

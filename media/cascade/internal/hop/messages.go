@@ -72,7 +72,7 @@ func (o *outbox) got(next uint16, later uint64) {
 func (h *Hop) sendChunks(now Time) Time {
 	const burst = 100 * time.Millisecond
 	o, next := &h.out, Never
-	if h.watch.overdue != 0 && now >= h.watch.silentAt() {
+	if h.watch.overdue != 0 && now >= h.silentAt() {
 		return Never // pings find out when there is a point in it
 	}
 	for i := 0; i < len(o.flying) || i < window && len(o.queue) > 0; i++ {

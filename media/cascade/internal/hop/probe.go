@@ -1,6 +1,10 @@
 package hop
 
-import "time"
+import (
+	"time"
+
+	"outrider/mesh/cla"
+)
 
 const (
 	thinProbe  = 300  // bytes of padding
@@ -8,6 +12,7 @@ const (
 	probeTries = 8
 	laneTries  = 2                       // in vain, after which the link itself is measured
 	guessAfter = 2500 * time.Millisecond // without a measurement the profile's rate stands in
+	guessThin  = 8 * time.Second         // on a radio, where that rate may promise a voice in vain
 	tooQuick   = 2 * time.Millisecond
 )
 
@@ -16,7 +21,7 @@ const (
 // them. The link itself may join the two, so there they go one after the other,
 // and their round trips are compared.
 type probe struct {
-	began    Time
+	guess    Time // from when the profile's rate counts; 0 before the first try
 	measured bool
 	last     Time // when one last ended
 
@@ -29,13 +34,17 @@ type probe struct {
 	best  int  // a result that is to be confirmed
 }
 
-func (p *probe) begin(now Time) { p.began, p.due = now, now }
+func (p *probe) begin(now Time, class cla.Class) {
+	if p.guess, p.due = now+guessAfter, now; class == cla.Radio {
+		p.guess = now + guessThin
+	}
+}
 
-func (p *probe) known(now Time) bool { return p.measured || p.began != 0 && now >= p.began+guessAfter }
+func (p *probe) known(now Time) bool { return p.measured || p.guess != 0 && now >= p.guess }
 
 // again measures anew, unless that was done lately.
 func (p *probe) again(now, lately Time) {
-	if p.due == 0 && p.began != 0 && now >= p.last+lately {
+	if p.due == 0 && p.guess != 0 && now >= p.last+lately {
 		p.due = now
 	}
 }
@@ -55,8 +64,8 @@ func (h *Hop) sendProbe(now Time) Time {
 	if p.due != 0 {
 		next = p.due
 	}
-	if p.began != 0 && !p.known(now) {
-		next = min(next, p.began+guessAfter)
+	if p.guess != 0 && !p.known(now) {
+		next = min(next, p.guess)
 	}
 	return next
 }

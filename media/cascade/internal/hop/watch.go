@@ -175,15 +175,20 @@ func (h *Hop) acknowledged(now Time, by path, number uint64, held Time, units ui
 	}
 }
 
-func (w *watch) silentAt() Time { return w.overdue + max(w.timeout()+3*pingEvery, patience) }
+// pingPause leaves most of a thin link to what it is for.
+func (h *Hop) pingPause() Time { return max(pingEvery, takes(500, h.budget.rate)) }
+
+func (h *Hop) silentAt() Time {
+	return h.watch.overdue + max(h.watch.timeout()+3*h.pingPause(), patience)
+}
 
 // State says how the neighbour stands.
 func (h *Hop) State(now Time) State {
 	w := &h.watch
 	switch {
-	case !h.probe.known(now) || w.smooth == 0 || w.overdue != 0 && now >= w.silentAt()+goneAfter:
+	case !h.probe.known(now) || w.smooth == 0 || w.overdue != 0 && now >= h.silentAt()+goneAfter:
 		return Gone
-	case w.overdue != 0 && now >= w.silentAt():
+	case w.overdue != 0 && now >= h.silentAt():
 		return Silent
 	}
 	return Up
@@ -217,7 +222,7 @@ func (h *Hop) look(now Time) Time {
 		}
 		w.overdue, w.pingAt = now, now
 	}
-	silent := w.silentAt()
+	silent := h.silentAt()
 	if now >= w.pingAt {
 		h.ask(now, now-silent)
 	}
@@ -233,13 +238,13 @@ func (h *Hop) look(now Time) Time {
 // has been silent.
 func (h *Hop) ask(now, silent Time) {
 	w := &h.watch
-	pause := pingEvery
+	pause := h.pingPause()
 	if silent >= 0 {
-		pause = min(max(silent/8, 4*pingEvery), 5*time.Second)
+		pause = min(max(silent/8, 4*pause), 5*time.Second)
 	}
 	if h.path == byLink {
 		pause = max(pause, now-w.overdue, time.Second) // the link repeats by itself
-	} else if w.rescue == 0 && now >= w.overdue+2*pingEvery {
+	} else if w.rescue == 0 && now >= w.overdue+2*pause {
 		if h.ping(now, byLink, true) { // perhaps only datagrams are lost
 			w.rescue = h.number
 		}

@@ -1,0 +1,70 @@
+package mesh
+
+import "time"
+
+// Yield says that voice or video crosses a link, and what it leaves for files.
+type Yield struct {
+	Link    LinkID
+	RateBps uint64
+}
+
+func (Yield) input() {}
+
+const (
+	yieldFor   = 3 * time.Second
+	yieldPiece = 40 * time.Millisecond // that a piece of a leaf takes at the rate that is left
+)
+
+// yielding paces the leaves of a link, so that no queue of them stands in the way
+// of a voice. Bundles go as ever.
+type yielding struct {
+	until Time
+	next  Time   // when a piece may go; 0 if none waits for it
+	rate  uint64 // bytes per second
+}
+
+func (m *Machine) yield(in Yield) {
+	l := m.links[in.Link]
+	if l == nil {
+		return
+	}
+	l.yield.until, l.yield.rate = m.now.Add(yieldFor), in.RateBps/8
+	if l.yield.rate < minRate {
+		l.yield.next = l.yield.until
+	} else {
+		l.yield.next = min(l.yield.next, m.now.Add(time.Second))
+	}
+	l.dirty = true
+}
+
+// room narrows what leafRoom allows.
+func (y *yielding) room(now Time, piece int, room bool) (int, bool) {
+	if now >= y.until {
+		return piece, room
+	}
+	return min(piece, max(int(y.rate*uint64(yieldPiece.Milliseconds())/1000), minChunk)), room && now >= y.next && y.rate >= minRate
+}
+
+func (y *yielding) sent(now Time, bytes int) {
+	if now < y.until {
+		y.next = min(now.Add(time.Duration(bytes+2*frameGuess)*time.Second/time.Duration(max(y.rate, minRate))), y.until)
+	}
+}
+
+func (y *yielding) alarm() Time {
+	if y.next == 0 {
+		return never
+	}
+	return y.next
+}
+
+// wake says whether a piece that waited may go now.
+func (y *yielding) wake(now Time) bool {
+	if now < y.alarm() {
+		return false
+	}
+	if y.next = 0; now < y.until && y.rate < minRate {
+		y.next = y.until
+	}
+	return true
+}
