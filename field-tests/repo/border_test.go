@@ -45,7 +45,7 @@ var rows = [][]string{
 	{"mesh/envelope/fileseal"},
 	{"mesh/envelope/content", "mesh/envelope/room"},
 	{"mesh/swarm", "mesh/steer", "mesh/routing", "mesh/reconcile", "mesh/cla", "mesh/overlay"},
-	{"media/cascade"},
+	{"media/cascade", "media/rtc/burst"},
 	{"offline/deeplink"},
 	{"atak/cot", "atak/tak", "media", "media/sframe", "media/agree"},
 	{"atak/geo", "atak/datapkg"},

@@ -10,10 +10,10 @@ import (
 	"syscall"
 
 	"golang.org/x/net/bpf"
-	"golang.org/x/net/ipv4"
 	"golang.org/x/sys/unix"
 
 	"outrider/media"
+	"outrider/media/rtc/burst"
 )
 
 // A site is an address where media can be taken.
@@ -82,10 +82,10 @@ func (p site) wanted(listen netip.Addr) bool {
 // A door is what is open at one site.
 type door struct {
 	site
-	so   *sockets
-	udp  *net.UDPConn
-	many *ipv4.PacketConn // udp, for several packets at once; it serves IPv6 too
-	tcp  *net.TCPListener
+	so  *sockets
+	udp *net.UDPConn
+	raw syscall.RawConn // of udp
+	tcp *net.TCPListener
 
 	stop    context.CancelFunc
 	readers sync.WaitGroup
@@ -109,10 +109,11 @@ func (so *sockets) open(p site) (*door, error) {
 		return nil, errors.Join(err, l.Close())
 	}
 	ctx, stop := context.WithCancel(context.Background())
-	d := &door{site: p, so: so, udp: conn.(*net.UDPConn), many: ipv4.NewPacketConn(conn), tcp: l.(*net.TCPListener), stop: stop, paths: make(map[netip.AddrPort]*path)}
+	d := &door{site: p, so: so, udp: conn.(*net.UDPConn), tcp: l.(*net.TCPListener), stop: stop, paths: make(map[netip.AddrPort]*path)}
 	_ = d.udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
 	_ = d.udp.SetWriteBuffer(socketBuffer)
-	d.readers.Go(d.readUDP)
+	d.raw, _ = d.udp.SyscallConn() // it fails for no socket that is open
+	d.readers.Go(func() { burst.Read(d.raw, d.takeUDP) })
 	d.readers.Go(func() { d.accept(ctx) })
 	return d, nil
 }

@@ -1,7 +1,6 @@
 package rtc
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -18,8 +17,7 @@ type path struct {
 	to     *participant
 	door   *door
 	addr   netip.AddrPort
-	udp    *net.UDPAddr // addr once more, or
-	stream *stream
+	stream *stream // nil over UDP
 
 	heard time.Time // under the room's lock
 }
@@ -106,7 +104,7 @@ func (p *participant) addPath(way *path) {
 // close forgets a path.
 func (way *path) close() {
 	if way.stream != nil {
-		time.AfterFunc(writeTime, func() { _ = way.stream.conn.Close() }) // the farewell of DTLS may still wait
+		time.AfterFunc(farewellTime, func() { _ = way.stream.conn.Close() })
 		return
 	}
 	so := way.door.so
@@ -114,5 +112,22 @@ func (way *path) close() {
 	defer so.mu.Unlock()
 	if way.door.paths[way.addr] == way {
 		delete(way.door.paths, way.addr)
+	}
+}
+
+// takeUDP takes a packet of the door's UDP port. It may change b.
+func (d *door) takeUDP(b []byte, from netip.AddrPort) {
+	d.so.mu.Lock()
+	way := d.paths[from]
+	d.so.mu.Unlock()
+	if !isSTUN(b) {
+		if way != nil {
+			way.to.receive(way, b)
+		}
+	} else if c, ok := d.so.check(b); ok {
+		if way == nil || way.to != c.to {
+			way = &path{to: c.to, door: d, addr: from}
+		}
+		c.answer(way)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/pion/rtp"
 
 	"outrider/media"
+	"outrider/media/rtc/burst"
 	"outrider/mesh/identity"
 )
 
@@ -58,7 +59,7 @@ type room struct {
 	stale   bool // the video slots must be filled anew
 	changed bool // Config.Changed is due
 
-	batch                        batch
+	batch                        burst.Writer
 	header                       rtp.Header // space for the library
 	plain                        []byte     // the packet that is being forwarded
 	forwarded, dropped, repeated int        // since the lock was taken
@@ -79,13 +80,13 @@ func (r *room) become(u use) error {
 
 // unlock sends what was written under the lock, and gives it back.
 func (r *room) unlock() {
-	r.batch.flush()
-	if n := r.dropped + r.batch.failed; n > 0 {
+	r.batch.Flush()
+	if n := r.dropped + r.batch.Failed; n > 0 {
 		r.s.dropped.Add(uint64(n))
 	}
 	r.s.forwarded.Add(uint64(r.forwarded))
 	r.s.repeated.Add(uint64(r.repeated))
-	r.forwarded, r.dropped, r.repeated, r.batch.failed = 0, 0, 0, 0
+	r.forwarded, r.dropped, r.repeated, r.batch.Failed = 0, 0, 0, 0
 	r.mu.Unlock()
 }
 
@@ -241,7 +242,7 @@ func (r *room) sendRTP(sl *slot, seq uint16, stamp uint32, marker bool) bool {
 	binary.BigEndian.PutUint16(r.plain[2:], seq)
 	binary.BigEndian.PutUint32(r.plain[4:], stamp)
 	binary.BigEndian.PutUint32(r.plain[8:], sl.ssrc)
-	sealed, err := p.seal.EncryptRTP(r.batch.room(p.path.door), r.plain, &r.header)
+	sealed, err := p.seal.EncryptRTP(r.batch.Room(p.path.door.raw), r.plain, &r.header)
 	if err != nil || !r.send(p.path, sealed, sl.video) {
 		p.link.overflow = p.link.overflow || sl.video
 		r.dropped++
@@ -255,11 +256,11 @@ func (r *room) send(way *path, packet []byte, video bool) bool {
 	if way.stream != nil {
 		return way.stream.put(packet, video)
 	}
-	r.batch.add(packet, way.udp)
+	r.batch.Add(packet, way.addr)
 	return true
 }
 
 // sendRaw sends a packet of STUN or DTLS.
 func (r *room) sendRaw(way *path, packet []byte) {
-	r.send(way, append(r.batch.room(way.door), packet...), false)
+	r.send(way, append(r.batch.Room(way.door.raw), packet...), false)
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -20,7 +21,13 @@ import (
 	"outrider/mesh/identity"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(settling{m}) }
+func TestMain(m *testing.M) {
+	if os.Getenv(asServer) != "" {
+		serveOrders()
+		return
+	}
+	goleak.VerifyTestMain(settling{m})
+}
 
 // settling gives what the last test left behind the time to end, which on a
 // busy machine is more than goleak does.

@@ -102,7 +102,7 @@ func (p *participant) sendRTCP(packets ...rtcp.Packet) {
 	}
 	b, err := rtcp.Marshal(packets)
 	if err == nil && len(b) <= maxPacket {
-		if b, err = p.seal.EncryptRTCP(p.room.batch.room(p.path.door), b, nil); err == nil {
+		if b, err = p.seal.EncryptRTCP(p.room.batch.Room(p.path.door.raw), b, nil); err == nil {
 			p.room.send(p.path, b, false)
 		}
 	}

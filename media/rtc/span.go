@@ -43,6 +43,10 @@ type farNode struct {
 	greeted time.Time
 }
 
+func newSpan(r *room) *span {
+	return &span{room: r, wanted: make(map[*track]bool), carried: make(map[*track]bool)}
+}
+
 // Span says on which other nodes a call runs. Media is taken from those alone.
 // It may be called before anybody is connected, and holds until End.
 func (s *Server) Span(call media.CallID, nodes []identity.NodeID) {
@@ -53,7 +57,7 @@ func (s *Server) Span(call media.CallID, nodes []identity.NodeID) {
 	s.change(roomID{call: call}, len(nodes) > 0, func(r *room) {
 		if r.span == nil && len(nodes) > 0 {
 			r.held = true
-			r.span = &span{room: r, nodes: make(map[identity.NodeID]*farNode), wanted: make(map[*track]bool), carried: make(map[*track]bool)}
+			r.span = newSpan(r)
 			if err := r.span.join(); err != nil {
 				s.log.Warn("rtc: a call does not reach other nodes for now", "err", err)
 			}

@@ -18,7 +18,8 @@ const (
 	kernelBuffer  = 64 << 10  // what the kernel holds is late and cannot be dropped
 	strangerTime  = 10 * time.Second
 	maxStrangers  = 256
-	idleTime      = time.Minute // browsers check a path that they keep in reserve every 25 s
+	farewellTime  = 50 * time.Millisecond // for the last word of DTLS to leave
+	idleTime      = time.Minute           // browsers check a path that they keep in reserve every 25 s
 )
 
 // A stream is a client's TCP connection, with packets framed as in RFC 4571.

@@ -1,0 +1,137 @@
+package rtc
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pion/rtcp"
+	"github.com/pion/rtp"
+	"github.com/pion/sdp/v3"
+	"github.com/pion/stun/v4"
+
+	"outrider/media"
+	"outrider/media/cascade"
+	"outrider/media/cascade/cascadetest"
+	"outrider/mesh/identity"
+)
+
+func bindingRequest(t testing.TB, ufrag, password string) []byte {
+	m, err := stun.Build(stun.BindingRequest, stun.TransactionID, stun.NewUsername(ufrag+":client"), stun.NewShortTermIntegrity(password), stun.Fingerprint)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m.Raw
+}
+
+func fullOffer(t testing.TB) string {
+	offer, err := newGuest(t, 0, options{Layers: 2, Screen: true, VideoSlots: 2}).Offer()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return offer
+}
+
+// seated puts a participant into a room that has no sockets.
+func seated(r *room, id byte, o *offer) *participant {
+	so := &sockets{cert: tls.Certificate{Certificate: [][]byte{{1}}}, known: map[string]*participant{}}
+	p := newParticipant(r, so, userOf(id), o, false)
+	r.add(p)
+	return p
+}
+
+// An offer is refused as the client's fault, or has an answer with its sections.
+func FuzzOffer(f *testing.F) {
+	f.Add(fullOffer(f))
+	f.Fuzz(func(t *testing.T, text string) {
+		for _, shape := range []func(*offer) error{(*offer).forPair, (*offer).forConference, func(o *offer) error { return o.forFeed(true, func(format) int { return 1 }) }} {
+			o, err := parseOffer(text)
+			if err == nil {
+				err = shape(o)
+			}
+			if err != nil {
+				if !errors.Is(err, media.ErrInvalid) {
+					t.Fatal(err)
+				}
+				continue
+			}
+			var d sdp.SessionDescription
+			answer := seated(newRoom(New(Config{}), roomID{}), 1, o).answer(nil)
+			if err := d.UnmarshalString(answer); err != nil || len(d.MediaDescriptions) != len(o.sections) || strings.Count(answer, "\n") != strings.Count(answer, "\r\n") {
+				t.Fatalf("%v\n%s", err, answer)
+			}
+		}
+	})
+}
+
+// No packet of a client or of another node, in any order, upsets a room.
+func FuzzPackets(f *testing.F) {
+	text := fullOffer(f)
+	voice, _ := (&rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 111, SSRC: 5}, Payload: []byte{1}}).Marshal()
+	nack, _ := (&rtcp.TransportLayerNack{MediaSSRC: 1, Nacks: []rtcp.NackPair{{PacketID: 1}}}).Marshal()
+	f.Add(voice, nack, appendAnnouncement([]byte{saysHello}, announcement{1, userOf(9), [3]uint16{1, 2, 3}}), appendPacket(nil, packet{payload: []byte{0x10, 0}}))
+	f.Add([]byte{24, 0, 1, 7}, []byte{0, 2, 1, 1}, appendRequest([]byte{saysRequests}, request{1, low, true, 3, []uint16{4}}), bindingRequest(f, "a", "b"))
+	bus := cascadetest.New(f).Node("a")
+	f.Fuzz(func(t *testing.T, a, b, c, d []byte) {
+		o, err := parseOffer(text)
+		if err != nil || o.forConference() != nil {
+			t.Fatal(err)
+		}
+		r, now, far := newRoom(New(Config{Bus: bus}), roomID{}), time.Now(), identity.NodeID{9}
+		r.mu.Lock()
+		defer r.unlock()
+		r.use = conference
+		p := seated(r, 1, o)
+		p.sender.number = 1
+		r.span = newSpan(r)
+		if err := r.span.join(); err != nil {
+			t.Fatal(err)
+		}
+		defer r.empty()
+		r.span.listed = []identity.NodeID{far}
+		r.span.reach([]cascade.Way{{Node: far, Rate: 1e6}})
+		for _, data := range [][]byte{a, b, c, d, a} {
+			p.takeRTP(bytes.Clone(data), now)
+			p.takeRTCP(data, now)
+			for class := range cascade.VideoHigh + 1 {
+				r.span.take(cascade.Frame{Origin: far, Class: class, Stream: 2, Data: data}, now)
+			}
+			r.tick(now)
+			beginsKey(h264, data)
+			if bare := bareVP8(bytes.Clone(data)); bare != nil && !bytes.HasSuffix(data, bare[1:]) {
+				t.Fatalf("%x became %x", data, bare)
+			}
+			if _, ok := p.so.check(bytes.Clone(data)); ok {
+				t.Fatal("a check passes without the password")
+			}
+			if frame, err := readFrame(bytes.NewReader(data), make([]byte, maxPacket)); err == nil && !bytes.HasPrefix(data[2:], frame) {
+				t.Fatalf("%x holds %x", data, frame)
+			}
+		}
+	})
+}
+
+// SRTP would give its key stream away if a slot sealed two payloads under one
+// number, whatever numbers its tracks come with.
+func FuzzSlotUsesNoNumberTwice(f *testing.F) {
+	f.Add([]byte{0, 0, 1, 0, 0, 1, 0, 0, 0, 1, 0, 9, 1, 0, 3, 0, 0, 2, 0, 0x80, 0, 0, 0, 1})
+	f.Fuzz(func(t *testing.T, steps []byte) {
+		var sl slot
+		var tracks [2]track
+		tracks[1].kind = low
+		now, used := time.Now(), map[uint16]bool{}
+		for steps = steps[:min(len(steps), 300)]; len(steps) >= 3; steps = steps[3:] { // too few for the numbers to wrap
+			tr := &tracks[steps[0]&1]
+			if index, fresh := tr.note(packet{seq: uint16(steps[1])<<8 | uint16(steps[2])}, false, now); fresh {
+				if seq, _, ok := sl.renumber(tr, index, 0, now); ok && used[seq] {
+					t.Fatalf("%d twice", seq)
+				} else if ok {
+					used[seq] = true
+				}
+			}
+		}
+	})
+}
