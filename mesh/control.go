@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"outrider/mesh/bundle"
@@ -147,6 +148,25 @@ func (m *Machine) rejudge() {
 		}
 		m.judging[a.token] = a
 		m.emit(JudgeControl{a.token})
+	}
+}
+
+// reconsider forgets which control objects have lost, but for those that a failed write
+// would bring back. Neighbours give them again when the sets are compared.
+func reconsider(m *Machine) {
+	var gone []uint32
+	for slot, e := range m.idx.all() {
+		if e.state == superseded && !e.is(flagKept) {
+			gone = append(gone, slot)
+		}
+	}
+	for _, head := range m.control {
+		if head.undo != nil {
+			gone = slices.DeleteFunc(gone, func(slot uint32) bool { return slot == head.undo.slot })
+		}
+	}
+	for _, slot := range gone {
+		m.removeEntry(slot)
 	}
 }
 

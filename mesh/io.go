@@ -94,6 +94,8 @@ type (
 	}
 	// Rejudge asks to judge again what was put off.
 	Rejudge struct{}
+	// Reconsider has control objects asked for again that the judge had refused for good.
+	Reconsider struct{}
 	// BlobOpened answers OpenBlob of the same descriptor. Have belongs to the
 	// machine.
 	BlobOpened struct {
@@ -161,6 +163,7 @@ func (ConsumedAsked) input()     {}
 func (Committed) input()         {}
 func (Judged) input()            {}
 func (Rejudge) input()           {}
+func (Reconsider) input()        {}
 func (BlobOpened) input()        {}
 func (BlobsWritten) input()      {}
 func (HeadsChanged) input()      {}

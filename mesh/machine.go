@@ -146,6 +146,8 @@ func (m *Machine) take(in Input) {
 		m.blobsWritten(in)
 	case Rejudge:
 		m.rejudge()
+	case Reconsider:
+		reconsider(m)
 	case HeadsChanged:
 		m.heads = slices.Clone(in.Heads[:min(len(in.Heads), maxHeads)])
 	case GenerationChanged:

@@ -426,6 +426,9 @@ func (s *Shell) WatchQuiet(add, remove []identity.Tag) {
 // called when the judge has learnt something.
 func (s *Shell) Rejudge() { s.post(Rejudge{}) }
 
+// Reconsider is for when the judge would take what it has refused: a revocation is void.
+func (s *Shell) Reconsider() { s.post(Reconsider{}) }
+
 // SetHeads changes the revocation heads told to neighbours, at most 64 bytes.
 func (s *Shell) SetHeads(heads []byte) { s.post(HeadsChanged{heads}) }
 

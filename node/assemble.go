@@ -105,7 +105,10 @@ func (n *member) adminDeps() admin.Deps {
 // rulesDeps is what the desk for signed configs needs of it.
 func (n *member) rulesDeps() rules.Deps {
 	return rules.Deps{
-		Home: n.home, Rules: n.rules, Roster: n.roster, Clock: n.clock, Links: clocks.Set{Clock: n.clock.Clock}, Settings: n.cfg, Admin: n.admin.Key, Published: n.publishSoon,
+		Home: n.home, Rules: n.rules, Roster: n.roster, Clock: n.clock, Links: clocks.Set{Clock: n.clock.Clock}, Settings: n.cfg, Published: n.publishSoon,
+		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
+			return n.admin.KeyFor(ctx, password, identity.RoleConfig)
+		},
 	}
 }
 

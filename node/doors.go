@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"outrider/node/admin"
 	"outrider/node/api"
 	"outrider/node/api/console"
 	"outrider/node/api/listen"
@@ -94,6 +95,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeCore(n.core), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
 			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
 			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Desk{Deps: n.rulesDeps()}.People, Log: n.log}),
+			api.ServeAdmins(admin.Council{Office: n.admin}),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
 			api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		},

@@ -147,5 +147,8 @@ func (n *member) applied() {
 	}
 	n.heads = string(heads)
 	n.agent.SetHeads(heads)
+	if slices.ContainsFunc(n.roster.Admins(), func(a roster.Admin) bool { return a.Removed }) {
+		n.agent.Reconsider() // whom a thief had revoked is back
+	}
 	n.reach.Spread()
 }

@@ -63,7 +63,7 @@ func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (desk api.Config
 	clock := h.Clock(time.Now)
 	d := rules.Deps{Home: h, Settings: c, Clock: clock, Links: clocks.Set{Clock: clock}, Published: func() {}, Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
 		defer h.Act()()
-		return admin.Of(h).Open(ctx, password)
+		return admin.Of(h).OpenFor(ctx, password, identity.RoleConfig)
 	}}
 	close = func() error { return nil }
 	if m.Root != nil {

@@ -113,6 +113,6 @@ func (j judge) Judge(payload []byte) mesh.Verdict {
 	v := j.Roster.Judge(payload)
 	return mesh.Verdict{
 		Code: verdicts[v.Code], Key: v.Key, Number: v.Number, NotAfter: v.End,
-		Urgent: v.Kind == roster.KindRevocation || v.Kind == roster.KindConfig,
+		Urgent: v.Kind.Urgent(),
 	}
 }

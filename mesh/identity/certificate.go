@@ -313,7 +313,10 @@ func (c Certificate) Guest() bool { return c.Roles&RoleGuest != 0 }
 
 // Renews tells the certificate of the key that renews: an admin who may issue
 // and nothing else. It repeats what others have granted and admits nobody.
-func (c Certificate) Renews() bool { return c.Class == ClassAdmin && c.Roles == RoleIssue }
+// An appointed admin with that role alone is a person who invites.
+func (c Certificate) Renews() bool {
+	return c.Class == ClassAdmin && c.Roles == RoleIssue && c.Generation != Appointed
+}
 
 // CheckTime judges the certificate by a clock. A trusted clock is obeyed. One
 // that is not grants Grace after the end, and asks nothing of the begin: it

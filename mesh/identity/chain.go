@@ -186,6 +186,9 @@ func mayIssue(issuer, c Certificate) error {
 	if issuer.Renews() && c.Class == ClassDelegate {
 		return fmt.Errorf("%v certificate issued by a key that renews: %w", c.Class, ErrRole)
 	}
+	if c.Class == ClassCompliance && issuer.Generation == Appointed {
+		need |= RoleConfig // who only invites makes no reader of the archive
+	}
 	if issuer.Roles&need != need {
 		return fmt.Errorf("%v certificate issued without the role for it: %w", c.Class, ErrRole)
 	}

@@ -24,6 +24,7 @@ const (
 	DomainProfile       Domain = "profile"        // display name, by a device or an admin
 	DomainRevocation    Domain = "revocation"     // revocation set, by an admin
 	DomainSignOut       Domain = "sign-out"       // order to end a user's sessions, by an admin
+	DomainRemoval       Domain = "admin-removal"  // removal of an admin, by the root key
 	DomainLink          Domain = "link"           // content of a config link, by an admin
 	DomainConfig        Domain = "config"         // signed config, by an admin
 	DomainMessage       Domain = "message"        // inner message, by a device
@@ -62,6 +63,7 @@ const (
 	LabelSecretSeal    Label = "secret-seal"      // HPKE info of network secrets on their way
 	LabelRecovery      Label = "user-recovery"    // from a user key's seed
 	LabelSecretHash    Label = "secret-hash"      // SHA-256 prefix of a network secret
+	LabelSecretStamp   Label = "secret-stamp"     // HMAC prefix of the revocations that a network secret follows
 	LabelInboxTag      Label = "inbox-tag"        // HMAC prefix
 	LabelControlTag    Label = "control-tag"      // HMAC prefix
 	LabelControlObject Label = "control-object"   // AAD prefix of sealed control objects

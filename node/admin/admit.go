@@ -71,7 +71,7 @@ func (o *Office) Accept(ctx context.Context, q api.Acceptance) (api.Admitted, er
 	if err != nil {
 		return api.Admitted{}, err
 	}
-	a, err := o.Key(ctx, q.AdminPassword)
+	a, err := o.KeyFor(ctx, q.AdminPassword, identity.RoleIssue)
 	if err != nil {
 		return api.Admitted{}, Sorted(err)
 	}
@@ -175,7 +175,7 @@ func (o *Office) Refuse(ctx context.Context, who string, password []byte) (api.R
 	if err != nil {
 		return api.Revoked{}, err
 	}
-	a, err := o.Key(ctx, password)
+	a, err := o.KeyFor(ctx, password, identity.RoleRevoke)
 	if err != nil {
 		return api.Revoked{}, Sorted(err)
 	}

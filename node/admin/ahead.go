@@ -31,19 +31,27 @@ type Ahead struct {
 // SignAhead makes certificates that follow each other from now on, each with
 // the usual lease.
 func SignAhead(network identity.NetworkID, root identity.RootKey, admin, renewer identity.PublicKey, now time.Time) (a Ahead, err error) {
-	for begin := now.Add(-Backdate); begin.Before(now.Add(ahead)); begin = begin.Add(step) {
-		for _, k := range []struct {
-			key   identity.PublicKey
-			roles identity.Role
-			to    *[]identity.Certificate
-		}{{admin, identity.RoleAdmin, &a.Admin}, {renewer, identity.RoleIssue, &a.Renewer}} {
-			c, err := root.IssueAdmin(network, identity.Certificate{
-				Key: k.key, Roles: k.roles, Generation: roster.SignedAhead, NotBefore: begin, NotAfter: begin.Add(Lease),
-			})
-			if err != nil {
+	return signRows(network, root,
+		identity.Certificate{Key: admin, Roles: identity.RoleAdmin, Generation: roster.SignedAhead},
+		identity.Certificate{Key: renewer, Roles: identity.RoleIssue, Generation: roster.SignedAhead}, now, now)
+}
+
+// Appoint does the same for a further admin and their board, of which it takes key, roles
+// and generation. The first certificates begin with the network, so that the admin can
+// sign anew what another has decided before.
+func Appoint(network *identity.RootRecord, root identity.RootKey, admin, board identity.Certificate, now time.Time) (Ahead, error) {
+	return signRows(network.ID(), root, admin, board, network.Created(), now)
+}
+
+func signRows(network identity.NetworkID, root identity.RootKey, admin, board identity.Certificate, first, now time.Time) (a Ahead, err error) {
+	from := first.Add(-Backdate)
+	for begin := now.Add(-Backdate); begin.Before(now.Add(ahead)); begin, from = begin.Add(step), begin.Add(step) {
+		for to, c := range map[*[]identity.Certificate]identity.Certificate{&a.Admin: admin, &a.Renewer: board} {
+			c.NotBefore, c.NotAfter = from, begin.Add(Lease)
+			if c, err = root.IssueAdmin(network, c); err != nil {
 				return Ahead{}, fmt.Errorf("admin: sign ahead: %w", err)
 			}
-			*k.to = append(*k.to, c)
+			*to = append(*to, c)
 		}
 	}
 	return a, nil

@@ -286,7 +286,7 @@ func (a *Accounts) byAdmin(ctx context.Context, q api.NewCode) (*code, error) {
 	if here {
 		id, name = old.ID, old.Name
 	}
-	by, err := o.keys.Open(ctx, q.AdminPassword)
+	by, err := o.keys.OpenFor(ctx, q.AdminPassword, identity.RoleIssue)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,8 @@
 //     final certificate first.
 //   - An enrolment's request is its provisional certificates. In a conflict a person
 //     compares what `outrider admit list` marks on the real node.
+//   - Only the root key adds or removes an admin. It is on the network's sheet, and is
+//     held for the time of one call (Council).
 //   - A name is given once, judged by the roster and by what this folder has issued.
 //     Two nodes that are cut off can still make namesakes; the password then tells who
 //     logs in.
@@ -102,10 +104,10 @@ func (d *Desk) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
 		return Done{}, nil
 	}
 	s := home.Signer{Key: node, Cert: current(a.Renewer, now)}
-	if s.Cert.Class != identity.ClassAdmin || d.deps.Roster.KeyRevoked(s.Cert.Key) {
+	if s.Cert.Key != node.Public() || d.deps.Roster.KeyRevoked(s.Cert.Key) || d.deps.Roster.Removed(s.Cert) {
 		return Done{}, nil
 	}
-	if err := d.publishAhead(s.Cert, current(a.Admin, now)); err != nil {
+	if err := d.publishAhead(s.Cert, current(a.Admin, now)); err != nil || !s.Cert.Renews() {
 		return Done{}, err
 	}
 	return d.serve(s, d.dueByItself)
@@ -166,6 +168,9 @@ func (d *Desk) serve(s home.Signer, due func(roster.Place, time.Time) bool) (don
 	var objects []roster.Object
 	var replaced []string
 	for _, p := range d.deps.Roster.Places() {
+		if p.Cert.Class == identity.ClassCompliance && s.Cert.Roles == identity.RoleIssue && !s.Cert.Renews() {
+			continue // no matter for who only invites
+		}
 		if p.Conflict || p.Guest || d.issued[string(p.Cert.Raw())] || !due(p, now) {
 			continue
 		}

@@ -70,7 +70,7 @@ func (k Keys) CanInvite() error {
 // AddUser does what the API asks for: it makes a user on this node, or a link for
 // another one. It completes q, whose User is set for one there is already.
 func (k Keys) AddUser(ctx context.Context, c config.Config, u api.NewUser, q UserRequest) (api.AddedUser, error) {
-	u.Name = typed.Name(u.Name)
+	k.Roster, u.Name = cmp.Or(k.Roster, q.Roster), typed.Name(u.Name)
 	q.Name, q.AdminPassword, q.TTL, q.Addrs = u.Name, u.AdminPassword, u.TTL, u.Addrs
 	for _, r := range u.Roles {
 		if r != "guest" {
@@ -127,7 +127,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	if err != nil {
 		return UserLink{}, err
 	}
-	a, err := k.Open(ctx, q.AdminPassword)
+	a, err := k.OpenFor(ctx, q.AdminPassword, identity.RoleIssue)
 	if err != nil {
 		return UserLink{}, err
 	}
@@ -243,7 +243,7 @@ func (k Keys) HostUser(ctx context.Context, q UserRequest, password []byte) (ide
 	if err := home.CheckName(q.Name); err != nil {
 		return identity.UserID{}, err
 	}
-	a, err := k.Open(ctx, q.AdminPassword)
+	a, err := k.OpenFor(ctx, q.AdminPassword, identity.RoleIssue)
 	if err != nil {
 		return identity.UserID{}, err
 	}

@@ -19,10 +19,12 @@ import (
 	"outrider/store/keep"
 )
 
-// Keys are what makes a node an admin's: the root key and the admin's, sealed under
-// the admin password in the node's folder.
+// Keys are what makes a node an admin's: the admin's key, and on the founder's node the
+// root key until its sheet is confirmed, sealed under the admin password in the folder.
 type Keys struct {
 	Home *home.Home
+	// Roster tells whether the admin was removed; nil: nobody does.
+	Roster *roster.Roster
 	// Opened is told of every opening; nil: nobody is.
 	Opened func(home.Signer)
 }
@@ -41,10 +43,12 @@ func Files() home.Files { return home.Files{aheadFile: checkAhead} }
 
 // secrets is what the password opens.
 type secrets struct {
-	RootSeed  [32]byte `cbor:"1,keyasint"`
+	RootSeed  [32]byte `cbor:"1,keyasint"` // zero when it is on the sheet alone
 	AdminSeed [32]byte `cbor:"2,keyasint"`
 	Admin     []byte   `cbor:"3,keyasint"` // certificate
 }
+
+func (s secrets) hasRoot() bool { return s.RootSeed != [32]byte{} }
 
 var keysAAD = []byte("outrider/v1/admin-keys\x00")
 
@@ -155,10 +159,13 @@ func (k Keys) Open(ctx context.Context, password []byte) (home.Signer, error) {
 	if err != nil {
 		return home.Signer{}, fmt.Errorf("admin: sign certificates ahead: %w", err)
 	}
-	if c := ahead.AdminNow(now); c.Class == identity.ClassAdmin {
+	if c := ahead.AdminNow(now); c.Key == cert.Key {
 		cert = c
 	}
 	a := home.Signer{Key: identity.PrivateKeyFromSeed(s.AdminSeed), Cert: cert}
+	if err := k.standing(a); err != nil {
+		return home.Signer{}, err
+	}
 	if k.Opened != nil {
 		k.Opened(a)
 	}
@@ -193,7 +200,8 @@ func (k Keys) unseal(ctx context.Context, password []byte) (s secrets, err error
 func (k Keys) signAhead(s secrets, now time.Time) (Ahead, error) {
 	admin, node := identity.PrivateKeyFromSeed(s.AdminSeed).Public(), k.Home.Key().Public()
 	a, err := k.Ahead()
-	if err == nil && a.Lasts(admin, node, now) {
+	if !s.hasRoot() || err == nil && a.Lasts(admin, node, now) {
+		// What is damaged is done without: the first certificate lies with the key.
 		return a, nil
 	}
 	root, err := identity.RootKeyFromSeed(s.RootSeed)

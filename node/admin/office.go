@@ -63,6 +63,8 @@ type Office struct {
 	desk    *Desk
 	wake    chan struct{} // 1 deep: look for work now
 
+	secrets sync.Mutex // held while a network secret is made
+
 	mu       sync.Mutex
 	unlocked *home.Signer // while the operator keeps the key open
 }
@@ -75,7 +77,7 @@ func New(d Deps) *Office {
 		d.Pause = 5 * time.Second
 	}
 	o := &Office{Deps: d, Devices: &Devices{Deps: d}, wake: make(chan struct{}, 1)}
-	o.keys = Keys{Home: d.Home, Opened: o.refreshSecret}
+	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret}
 	o.desk = NewDesk(DeskDeps{
 		Roster: d.Roster, Network: d.Roster.Root().ID(), Now: d.Clock.Now, Elapsed: d.Elapsed, Certain: d.Clock.Trusted,
 		Publish: func(objects []roster.Object) error { return d.publish(objects...) },
@@ -101,7 +103,7 @@ func (o *Office) Key(ctx context.Context, password []byte) (home.Signer, error) 
 	if o.unlocked == nil {
 		return home.Signer{}, fmt.Errorf("%w: %w", chat.ErrPassword, ErrLocked)
 	}
-	return *o.unlocked, nil
+	return *o.unlocked, o.keys.standing(*o.unlocked)
 }
 
 // UnlockAdmin keeps the admin key in memory, so that this node confirms and renews
@@ -132,7 +134,7 @@ func (o *Office) LockAdmin(context.Context) error {
 // Renew does once what an unlocked node does by itself: it confirms every enrolment
 // without conflict and renews what ends soon or has ended.
 func (o *Office) Renew(ctx context.Context, password []byte) (api.Admitted, error) {
-	a, err := o.Key(ctx, password)
+	a, err := o.KeyFor(ctx, password, identity.RoleIssue)
 	if err == nil && o.Clock.Suspect() {
 		err = ErrClockWrong
 	}
@@ -187,7 +189,10 @@ func (o *Office) decide(ctx context.Context) (Done, error) {
 	if o.Clock.Suspect() || !o.Home.IsAdmin() {
 		return Done{}, nil
 	}
-	if a, err := o.Key(ctx, nil); err == nil {
+	if a, err := o.KeyFor(ctx, nil, identity.RoleIssue); err == nil {
+		if o.Roster.SecretStale() {
+			o.refreshSecret(a)
+		}
 		return o.desk.Serve(a)
 	}
 	ahead, err := o.keys.Ahead()
@@ -251,11 +256,15 @@ func (o *Office) Warnings() (codes []string) {
 const secretLife = 90 * 24 * time.Hour
 
 // refreshSecret starts the next generation of the network secret if the newest is
-// old. It can only be done while somebody has opened the admin's key.
+// old or stale. It can only be done while somebody has opened the admin's key.
 func (o *Office) refreshSecret(a home.Signer) {
+	if !o.secrets.TryLock() {
+		return // the next one is being made
+	}
+	defer o.secrets.Unlock()
 	now := o.Clock.Now()
 	v, err := identity.ParseVoucher(o.Home.Network().Secrets[0].Voucher)
-	if err != nil || o.Clock.Suspect() || now.Sub(v.At) < secretLife || a.Cert.Roles&identity.RoleConfig == 0 {
+	if err != nil || o.Clock.Suspect() || now.Sub(v.At) < secretLife && !o.Roster.SecretStale() || a.Cert.Roles&identity.RoleConfig == 0 {
 		return // one from a join link has no voucher until a neighbour brings it
 	}
 	// Whoever has not heard what this admin has revoked must not pass it on.

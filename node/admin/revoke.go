@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"outrider/mesh/identity"
 	"outrider/node/api"
@@ -28,7 +29,7 @@ func (o *Office) Revoke(ctx context.Context, q api.NewRevocation) (api.Revoked, 
 	if err != nil {
 		return out, err
 	}
-	a, err := o.Key(ctx, q.AdminPassword)
+	a, err := o.KeyFor(ctx, q.AdminPassword, identity.RoleRevoke)
 	if err != nil {
 		return out, Sorted(err)
 	}
@@ -108,6 +109,14 @@ func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 // over to a new network secret. All of that is in the state file at once, so
 // that a crash leaves it undone or to be finished at the next start.
 func (o *Office) revokeKeys(ctx context.Context, a home.Signer, k roster.Keys) (generation uint32, err error) {
+	if err := May(a, identity.RoleRevoke); err != nil {
+		return 0, err
+	}
+	if slices.ContainsFunc(k.Own, func(key identity.PublicKey) bool { return o.Roster.Shielded(key, a.Cert) }) {
+		return 0, &chat.Plain{Text: "that is the node of an admin, which only the network's sheet puts out: outrider admin remove", Is: chat.ErrRole}
+	}
+	o.secrets.Lock()
+	defer o.secrets.Unlock()
 	now := o.Clock.Now()
 	before, gone, err := o.beforeRevocation(a, k)
 	if err != nil {

@@ -24,6 +24,7 @@ var sentences = []struct {
 	{warden.ErrPaperOnly, warden.ErrPaperOnly.Error()},
 	{ErrNotAdmin, strings.TrimPrefix(ErrNotAdmin.Error(), "api: ")},
 	{deeplink.ErrTwoLinks, "there are two different links in it: keep the one that is meant and delete the other"},
+	{deeplink.ErrIsTeam, "this link is for a team; use it with: outrider join --as NAME"},
 	{deeplink.ErrNoLink, "this is no join link and no config of Outrider"},
 	{deeplink.ErrDamaged, "the link is damaged or not whole: copy it again, whole"},
 	{deeplink.ErrPassword, "wrong password: it does not open this link; nothing was changed"},

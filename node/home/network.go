@@ -122,7 +122,7 @@ func (h *Home) publish(objects ...roster.Object) error {
 		if err != nil {
 			return fmt.Errorf("home: publish: %w", err)
 		}
-		h.state.Publish = append(h.state.Publish, Publication{Payload: payload, Urgent: o.Kind == roster.KindRevocation || o.Kind == roster.KindConfig})
+		h.state.Publish = append(h.state.Publish, Publication{Payload: payload, Urgent: o.Kind.Urgent()})
 	}
 	return nil
 }

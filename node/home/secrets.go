@@ -23,6 +23,10 @@ func (s Secret) plain() identity.NetworkSecret {
 	return identity.NetworkSecret{Generation: s.Generation, Secret: s.Secret}
 }
 
+func (s Secret) generation() roster.Generation {
+	return roster.Generation{Secret: s.plain(), Voucher: s.Voucher, Admin: s.Admin}
+}
+
 // revokesNobody reports whether a secret followed older ones for its age alone.
 // Its voucher then names no revocation, or one that an older secret followed
 // already.
@@ -48,7 +52,7 @@ func (m *Membership) All() (out []identity.NetworkSecret) {
 // Generations returns all secrets that are kept, newest first, in the roster's words.
 func (m *Membership) Generations() (out []roster.Generation) {
 	for _, s := range m.Secrets {
-		out = append(out, roster.Generation{Secret: s.plain(), Voucher: s.Voucher, Admin: s.Admin})
+		out = append(out, s.generation())
 	}
 	return out
 }
@@ -70,7 +74,7 @@ func withGenerations(have []Secret, news []roster.Generation, now time.Time) []S
 	out := slices.Clone(have)
 	for _, g := range news {
 		s := Secret{Generation: g.Secret.Generation, Secret: g.Secret.Secret, Voucher: g.Voucher, Admin: g.Admin}
-		at := slices.IndexFunc(out, func(o Secret) bool { return o.Generation == s.Generation })
+		at := slices.IndexFunc(out, func(o Secret) bool { return o.plain() == g.Secret })
 		if at < 0 {
 			out = append(out, s)
 			continue
@@ -80,7 +84,7 @@ func withGenerations(have []Secret, news []roster.Generation, now time.Time) []S
 			out[at] = s
 		}
 	}
-	slices.SortFunc(out, func(a, b Secret) int { return int(int64(b.Generation) - int64(a.Generation)) })
+	slices.SortFunc(out, func(a, b Secret) int { return a.generation().Compare(b.generation()) })
 	for i := range out[1:] {
 		if s := &out[i+1]; s.Retired == 0 {
 			s.Retired = max(1, now.Unix())
@@ -104,11 +108,7 @@ func (h *Home) StartGeneration(by Signer, revocation roster.Object, objects []ro
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	m := h.state.Network
-	newest := m.Secrets[0].Generation
-	for _, s := range r.Secrets() {
-		newest = max(newest, s.Generation)
-	}
-	secret, err := identity.NewNetworkSecret(newest + 1)
+	secret, err := r.NextSecret(m.Secrets[0].Generation, revocation)
 	if err != nil {
 		return g, err
 	}

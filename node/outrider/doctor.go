@@ -38,7 +38,8 @@ cures it. It changes nothing: it writes one small file and removes it, tries
 ports for a moment, and reads. Root sees more: the firewall's rules, and who has
 a port.
 
-It exits with 10 when it finds something, with 0 when all is well.
+It exits with 10 when it finds something, with 0 when all is well. Warnings of
+one admin or no sheet are about the network, and leave that 0.
 
 With --repair it puts right what a disk has damaged in the node's folder, while
 the node is stopped. It keeps a copy of each damaged file (at most 64 copies and
@@ -55,10 +56,10 @@ node does the same when it starts.`,
 			if err != nil {
 				return err
 			}
-			if a.json {
-				err = a.emit(map[string]any{"findings": found})
+			if advice := adminAdvice(cmd.Context(), a); a.json {
+				err = a.emit(map[string]any{"findings": found, "advice": advice})
 			} else {
-				a.showDoctor(found)
+				a.showDoctor(append(advice, found...))
 			}
 			if err == nil && len(found) > 0 {
 				err = &failure{exit: exitFault, code: "faults_found", message: plural(len(found), "finding", "findings")}

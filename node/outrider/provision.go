@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -117,13 +118,16 @@ func (a *app) networkCmd() *cobra.Command {
 }
 
 func (a *app) networkCreateCmd() *cobra.Command {
-	var preset, passwordFile string
+	var preset, passwordFile, sheetFile string
 	c := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Found a network and become its admin",
 		Long: `Create makes a network: its root record, signed twice, and an admin key, which is
 sealed under the password asked for and stays on this node. The preset bounds
-how long messages live and are carried: standard 30 days, lean 6, opsec 3.`,
+how long messages live and are carried: standard 30 days, lean 6, opsec 3.
+
+It ends with the network's recovery sheet, on a terminal or in the file of --sheet.
+The root key stays on this node until the sheet is confirmed: outrider admin sheet.`,
 		Example:     "  outrider network create eagle\n  outrider network create eagle --preset lean --password-file admin.pw",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
@@ -142,20 +146,35 @@ how long messages live and are carried: standard 30 days, lean 6, opsec 3.`,
 			if err != nil {
 				return err
 			}
+			var sheet *os.File
+			if sheetFile != "" {
+				if sheet, err = newSheetFile(sheetFile); err != nil {
+					return err
+				}
+			}
 			info, err := provision.CreateNetwork(cmd.Context(), dir, args[0], preset, password)
 			if err != nil {
+				if sheet != nil {
+					_, _ = sheet.Close(), os.Remove(sheetFile) // it is empty
+				}
+				return err
+			}
+			if !a.json {
+				a.printf("network %s (%s), preset %s\n", clean(info.Name), clean(short(info.Network)), clean(info.Preset))
+				a.printf("fingerprint: %s\n", clean(info.Fingerprint))
+			}
+			if err := sheetOfNew(cmd.Context(), a, dir, password, sheet); err != nil {
 				return err
 			}
 			if a.json {
 				return a.emit(info)
 			}
-			a.printf("network %s (%s), preset %s\n", clean(info.Name), clean(short(info.Network)), clean(info.Preset))
-			a.printf("fingerprint: %s\n", clean(info.Fingerprint))
 			a.next("outrider user add NAME --here for yourself, then %s", startCommand(dir))
 			return a.werr
 		},
 	}
 	c.Flags().StringVar(&preset, "preset", "standard", "standard, lean or opsec")
+	c.Flags().StringVar(&sheetFile, "sheet", "", "write the recovery sheet to this new file, and erase the root key from the node")
 	passwordFlag(c, &passwordFile, "password-file", "the new admin password")
 	return c
 }
@@ -349,7 +368,7 @@ func onlyLoopback(addrs []string) bool {
 }
 
 // joinFlags are the flags of join.
-type joinFlags struct{ file, passwordFile, userPasswordFile string }
+type joinFlags struct{ file, as, passwordFile, userPasswordFile string }
 
 func (a *app) joinCmd() *cobra.Command {
 	var f joinFlags
@@ -376,6 +395,7 @@ link, and join says what may be in the way.`,
 	}
 	fl := c.Flags()
 	fl.StringVar(&f.file, "file", "", "read the link from this file, or from the QR code in this picture")
+	fl.StringVar(&f.as, "as", "", "your name, if the link is for a team")
 	passwordFlag(c, &f.passwordFile, "password-file", "the link's password")
 	passwordFlag(c, &f.userPasswordFile, "user-password-file", "the user's new password")
 	return c
@@ -393,6 +413,9 @@ func (a *app) join(ctx context.Context, args []string, f joinFlags) error {
 	}
 	linkPassword, err := a.linkPassword(ctx, link, f.passwordFile, "Password of the link")
 	if err != nil {
+		return err
+	}
+	if link.Frame, err = ownLink(ctx, link.Frame, linkPassword, f.as); err != nil {
 		return err
 	}
 	userPassword, err := a.newPassword(ctx, f.userPasswordFile, "New password for the user on this node")

@@ -204,7 +204,7 @@ func (r *Rules) judge() {
 			r.log.Warn("a kept config cannot be read", "err", err)
 			continue
 		}
-		if r.revoked(v.Signed.Issuer) {
+		if r.revoked(v.Signed) {
 			continue
 		}
 		list = append(list, v)
@@ -219,12 +219,8 @@ func (r *Rules) judge() {
 	}
 }
 
-func (r *Rules) revoked(issuer identity.KeyID) bool {
-	if r.roster == nil {
-		return false
-	}
-	_, gone := r.roster.AdminChain(issuer)
-	return gone
+func (r *Rules) revoked(c identity.SignedConfig) bool {
+	return r.roster != nil && r.roster.ConfigFallen(c)
 }
 
 func (k kept) version() (policy.Version, error) {
@@ -312,7 +308,7 @@ func (r *Rules) admits(v policy.Version) error {
 	}
 	for _, k := range r.known.Versions {
 		o, err := k.version()
-		if err == nil && o.Group == v.Group && o.Source >= v.Source && o.Sequence > v.Sequence && !r.revoked(o.Signed.Issuer) {
+		if err == nil && o.Group == v.Group && o.Source >= v.Source && o.Sequence > v.Sequence && !r.revoked(o.Signed) {
 			return fmt.Errorf("version %d, this is %d: %w", o.Sequence, v.Sequence, ErrConfigOlder)
 		}
 	}

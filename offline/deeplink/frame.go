@@ -4,8 +4,8 @@
 //	"OR1" | kdf id 1 | kdf parameters 3 | salt 16 | nonce 12 |
 //	AES-256-GCM( CBOR of the content | issuer's key id 8 | Ed25519 signature 64 ) | check 2
 //
-// There are two contents: the join object, which brings a new node into a
-// network, and the update, a signed config for nodes that are in it. The first
+// The contents are the join object, which brings a new node into a network,
+// several of these for a team, and the update, a signed config for nodes that are in it. The first
 // bit of the kdf id tells them apart before a password is asked for. An update
 // may go without a password: it is then sealed to the nodes of its network.
 //
@@ -77,6 +77,8 @@ type Frame struct {
 
 	content []byte
 	sig     []byte
+	header  []byte
+	key     [32]byte // that it was sealed with
 }
 
 // Seal signs content as issuer and seals it under password. content is
@@ -170,7 +172,7 @@ func openWith(key [32]byte, frame []byte, wrong error) (Frame, error) {
 	}
 	return Frame{
 		Issuer:  identity.KeyID(plain[split : split+len(identity.KeyID{})]),
-		content: plain[:split:split], sig: plain[len(plain)-identity.SignatureSize:],
+		content: plain[:split:split], sig: plain[len(plain)-identity.SignatureSize:], header: header, key: key,
 	}, nil
 }
 

@@ -71,30 +71,38 @@ type joinWire struct {
 // the number of bytes too many, if the sealed frame would exceed MaxJoin:
 // then name fewer or shorter addresses.
 func NewJoin(j Join) ([]byte, error) {
-	if err := j.check(); err != nil {
+	w, err := j.wire()
+	if err != nil {
+		return nil, err
+	}
+	content, err := identity.Marshal(w)
+	if err != nil {
 		return nil, fmt.Errorf("deeplink: new join: %w", err)
+	}
+	if n := len(content) + overhead; n > MaxJoin || len(j.Admin.Raw()) > maxAdmin || len(w.Delegate) > maxDelegate {
+		return nil, fmt.Errorf("deeplink: new join: %d bytes over the %d of one QR code, name fewer or shorter addresses: %w", n-MaxJoin, MaxJoin, ErrTooLarge)
+	}
+	return content, nil
+}
+
+func (j Join) wire() (w joinWire, err error) {
+	if err := j.check(); err != nil {
+		return w, fmt.Errorf("deeplink: new join: %w", err)
 	}
 	delegate, err := identity.CompactDelegate(j.Delegate)
 	if err != nil {
-		return nil, fmt.Errorf("deeplink: new join: %w", err)
+		return w, fmt.Errorf("deeplink: new join: %w", err)
 	}
 	addrs, err := packAddrs(j.Addrs)
 	if err != nil {
-		return nil, fmt.Errorf("deeplink: new join: %w", err)
+		return w, fmt.Errorf("deeplink: new join: %w", err)
 	}
-	content, err := identity.Marshal(joinWire{
+	return joinWire{
 		Kind: kindJoin, Network: j.Network[:], Name: j.Name, User: j.User, Admin: j.Admin.Raw(), Delegate: delegate,
 		DelegateSeed: j.DelegateSeed[:], TicketID: j.TicketID[:], TicketSecret: j.TicketSecret[:],
 		Generation: j.Secret.Generation, Secret: j.Secret.Secret[:], Addrs: addrs,
 		Policy: j.Policy, Expiry: uint32(j.Expiry.Unix() / 60),
-	})
-	if err != nil {
-		return nil, fmt.Errorf("deeplink: new join: %w", err)
-	}
-	if n := len(content) + overhead; n > MaxJoin || len(j.Admin.Raw()) > maxAdmin || len(delegate) > maxDelegate {
-		return nil, fmt.Errorf("deeplink: new join: %d bytes over the %d of one QR code, name fewer or shorter addresses: %w", n-MaxJoin, MaxJoin, ErrTooLarge)
-	}
-	return content, nil
+	}, nil
 }
 
 // OpenJoin opens and checks a join link, a join file's content or a bare
@@ -166,6 +174,8 @@ func decodeJoin(content []byte) (w joinWire, err error) {
 	switch kind, ok := head[0].(uint64); {
 	case ok && kind == kindUpdate:
 		return w, fmt.Errorf("deeplink: read join: %w", ErrIsUpdate)
+	case ok && kind == kindTeam:
+		return w, fmt.Errorf("deeplink: read join: %w", ErrIsTeam)
 	case !ok || kind != kindJoin:
 		return w, fmt.Errorf("deeplink: read join: content of another kind than a join: %w", ErrVersion)
 	}

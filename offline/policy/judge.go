@@ -44,7 +44,8 @@ type Group struct {
 	Version        // the one in force; of two that contradict each other, one of them
 	Seen    uint64 // the highest sequence that has been seen of this group
 	// Against are the hashes of the versions that claim the same sequence and
-	// differ; the stricter value of each field is in force then.
+	// differ, if one admin has signed two of them; the stricter value of each field is
+	// in force then. It is so too where admins decided apart, which is no fault.
 	Against [][32]byte
 	// Disputed are the members whom only some of those versions list.
 	Disputed []identity.UserID
@@ -136,6 +137,9 @@ func merge(list []Version, seen uint64) Group {
 		g.Rooms, g.NetworkRooms = titles(g.Rooms, v.Rooms), titles(g.NetworkRooms, v.NetworkRooms)
 		g.Later = g.Later || v.Later
 	}
+	if !doubleTongued(list) {
+		g.Against = nil
+	}
 	slices.SortFunc(g.Members, identity.UserID.Compare)
 	g.Members = slices.Compact(g.Members)
 	for _, m := range g.Members {
@@ -144,6 +148,18 @@ func merge(list []Version, seen uint64) Group {
 		}
 	}
 	return g
+}
+
+// doubleTongued reports whether one admin has signed two different ones of the versions.
+func doubleTongued(list []Version) bool {
+	said := map[identity.KeyID][32]byte{}
+	for _, v := range list {
+		if before, ok := said[v.Signed.Issuer]; ok && before != v.Signed.Hash() {
+			return true
+		}
+		said[v.Signed.Issuer] = v.Signed.Hash()
+	}
+	return false
 }
 
 func (c Config) lists(user identity.UserID) bool {

@@ -221,7 +221,7 @@ func TestP05Equivocation(t *testing.T) {
 			}
 		}
 		g := first.Groups[0]
-		if len(g.Against) != 1 || g.Switches != (Switches{}) || !slices.Equal(g.Members, []identity.UserID{user(1), user(2)}) {
+		if alarm := len(g.Against) > 0; alarm != (name == "one issuer") || g.Switches != (Switches{}) || !slices.Equal(g.Members, []identity.UserID{user(1), user(2)}) {
 			t.Errorf("%s: %+v", name, g)
 		}
 		if len(first.ComplianceReaders()) != 0 {

@@ -29,9 +29,11 @@ func (r *Roster) met(chain identity.Chain) {
 	if r.state.learn(chain) {
 		r.announce()
 	}
-	woken := r.wake(chain)
+	woken, void := r.wake(chain), r.state.void(chain)
 	r.mu.Unlock()
-	r.observe(chain)
+	if !void { // a removed admin moves no clock
+		r.observe(chain)
+	}
 	for _, o := range r.revive(woken) {
 		r.enter(o)
 	}

@@ -70,7 +70,7 @@ func (r *register) Configs() []ConfigObject {
 	defer r.mu.RUnlock()
 	var out []ConfigObject
 	for _, o := range r.state.objects {
-		if o.Kind == KindConfig && !r.state.chainRevoked(o.chain) {
+		if o.Kind == KindConfig && !r.state.fallen(o) {
 			out = append(out, ConfigObject{o.config, slices.Clone(o.chain)})
 		}
 	}

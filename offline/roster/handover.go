@@ -16,6 +16,15 @@ import (
 // maxHandover is the most that is given or read at once, in bytes.
 const maxHandover = 8 << 10
 
+const (
+	// maxLeap is how far above the newest known a generation may be. Else one voucher
+	// could use up all numbers.
+	maxLeap = 4096
+	// unheardSecrets is how many generations a removed admin may have made that the
+	// maker of the removal had not heard of.
+	unheardSecrets = 4
+)
+
 // A Generation is a network secret and the admin's word for it. The voucher
 // and the certificate are empty for a secret that came with a join link,
 // until a neighbour hands them over.
@@ -44,7 +53,7 @@ type givenWire struct {
 // AddGeneration adds a generation that this node made or has kept. Objects
 // are sealed under the highest one known and opened under any.
 func (r *Roster) AddGeneration(g Generation) {
-	r.addVouched(g)
+	r.add(g)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.announce()
@@ -62,24 +71,37 @@ func (r *Roster) GiveSecrets(held []byte) ([]byte, error) {
 	list := []givenWire{}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	for _, g := range r.vouched() {
-		v, err := identity.ParseVoucher(g.Voucher)
-		if err != nil || theirs[g.Secret.Generation] == v.Hash || !r.mayPassOn(v) {
-			continue
+	for _, g := range inWireOrder(r.passable(r.vouched())) {
+		if !theirs[g.Secret.Hash()] {
+			list = append(list, givenWire{Secret: g.Secret.Secret[:], Voucher: g.Voucher, Admin: g.Admin})
 		}
-		list = append(list, givenWire{Secret: g.Secret.Secret[:], Voucher: g.Voucher, Admin: g.Admin})
 	}
 	return mustMarshal(list), nil
+}
+
+// passable returns those of all generations that may be handed over. What is kept back
+// holds up the later ones too: their makers may have counted on its revocation. The
+// lock is held.
+func (r *Roster) passable(all []Generation) (out []Generation) {
+	for _, g := range all {
+		if v, err := identity.ParseVoucher(g.Voucher); err == nil && r.mayPassOn(v) {
+			out = append(out, g)
+			continue
+		}
+		out = slices.DeleteFunc(out, func(later Generation) bool { return later.Secret.Generation > g.Secret.Generation })
+	}
+	return out
 }
 
 // mayPassOn reports whether the revocations that led to a generation are
 // known here. The lock is held.
 func (r *Roster) mayPassOn(v identity.Voucher) bool {
-	if v.After == 0 {
+	admin := r.state.issuers[v.Signer]
+	if v.After == 0 || r.state.chainRevoked(admin) { // such a one's sets are taken no more
 		return true
 	}
-	by := r.state.revokers[r.state.issuers[v.Signer].Leaf().Key]
-	return by != nil && by.number >= v.After
+	by := r.state.revokers[admin.Leaf().Key]
+	return admin != nil && by != nil && by.number >= v.After
 }
 
 // ReadSecrets checks what a neighbour has given and returns what is new. The
@@ -103,7 +125,9 @@ func (r *Roster) ReadSecrets(given []byte) (news []Generation, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("roster: read secrets: %w", err)
 		}
-		news = append(news, g)
+		if r.fromRemoved(g, news) == nil {
+			news = append(news, g)
+		}
 	}
 	return news, nil
 }
@@ -134,15 +158,46 @@ func (r *Roster) checkGiven(w givenWire) (g Generation, err error) {
 		return g, err
 	}
 	r.mu.RLock()
-	revoked := r.state.chainRevoked(chain)
+	revoked := r.state.chainRevoked(chain) && !r.state.removed(admin)
 	r.mu.RUnlock()
 	if revoked {
 		return g, fmt.Errorf("voucher: %w", ErrRevoked)
 	}
-	return g, r.news(v)
+	if newest := r.newestSecret().Secret.Generation; v.Generation > newest && v.Generation-newest > maxLeap {
+		return g, ErrSuperseded
+	}
+	return g, r.news(g)
 }
 
-func parseHeld(held []byte) (map[uint32][32]byte, error) {
+// fromRemoved returns ErrSuperseded for a secret of a removed admin that goes beyond
+// what they may have made in good faith. Those must be taken: much is sealed under them.
+// taking are those that came with it.
+func (r *Roster) fromRemoved(g Generation, taking []Generation) error {
+	admin, err := identity.ParseCertificate(g.Admin)
+	if err != nil {
+		return err
+	}
+	r.mu.RLock()
+	d, removed := r.state.dismissed[admin.Key]
+	r.mu.RUnlock()
+	number := g.Secret.Generation
+	second := func(h Generation) bool {
+		v, err := identity.ParseVoucher(h.Voucher)
+		return err == nil && v.Generation == number && v.Signer == admin.Key.ID()
+	}
+	switch {
+	case !removed:
+		return nil
+	case uint64(number) > uint64(d.generation)+unheardSecrets:
+		r.outrun.Store(max(r.outrun.Load(), number))
+	case !slices.ContainsFunc(r.all(), second) && !slices.ContainsFunc(taking, second):
+		return nil
+	}
+	return ErrSuperseded
+}
+
+// parseHeld returns the hashes of the secrets that a neighbour has a voucher for.
+func parseHeld(held []byte) (map[[32]byte]bool, error) {
 	if len(held) > maxHandover {
 		return nil, fmt.Errorf("roster: give secrets: %d bytes: %w", len(held), identity.ErrMalformed)
 	}
@@ -153,12 +208,12 @@ func parseHeld(held []byte) (map[uint32][32]byte, error) {
 	if len(list) > maxSecrets {
 		return nil, fmt.Errorf("roster: give secrets: %d generations: %w", len(list), identity.ErrMalformed)
 	}
-	out := make(map[uint32][32]byte, len(list))
+	out := make(map[[32]byte]bool, len(list))
 	for _, h := range list {
 		switch len(h.Hash) {
 		case 0:
 		case 32:
-			out[h.Generation] = [32]byte(h.Hash)
+			out[[32]byte(h.Hash)] = true
 		default:
 			return nil, fmt.Errorf("roster: give secrets: hash of %d bytes: %w", len(h.Hash), identity.ErrMalformed)
 		}
@@ -191,15 +246,6 @@ func (r *register) Heads() []byte {
 	if len(r.state.revoked) == 0 {
 		return nil
 	}
-	keys := make([]identity.KeyID, 0, len(r.state.revoked))
-	for k := range r.state.revoked {
-		keys = append(keys, k)
-	}
-	slices.SortFunc(keys, compareKeyIDs)
-	var all []byte
-	for _, k := range keys {
-		all = append(all, k[:]...)
-	}
-	sum := identity.Hash(identity.LabelHeads, all)
+	sum := identity.Hash(identity.LabelHeads, joinIDs(r.state.revokedByAdmins(true)))
 	return sum[:16]
 }

@@ -108,6 +108,16 @@ func (r *Roster) authenticate(o *object) error {
 // certificate, else its signer's.
 func (r *Roster) chainFor(o *object) (identity.Chain, error) {
 	switch o.Kind {
+	case KindRemoval:
+		return identity.Chain{o.removal.admin}, nil
+	case KindDevice:
+		// What it carries may be of an admin who was removed since.
+		if chain, err := r.upward(o.cert, o.parents); err != nil || !r.state.void(chain) {
+			return chain, err
+		}
+		if known := r.state.issuerChain(o.cert); known != nil {
+			return append(identity.Chain{o.cert}, known...), nil
+		}
 	case KindPrekey, KindLastResort:
 		if c := r.state.deviceChain(o.prekey.Device); c != nil {
 			o.signer, o.holder = c.Leaf().Key.ID(), c.Leaf().UserID()
@@ -167,10 +177,13 @@ func (s *state) issuerChain(c identity.Certificate) identity.Chain {
 }
 
 // userWithKey returns the best user certificate of uid with the given key:
-// final before provisional, since certNumber says so.
+// final before provisional, since certNumber says so, and a removed admin's last.
 func (s *state) userWithKey(uid identity.UserID, key identity.KeyID) (best *object) {
 	for _, o := range s.users[uid] {
-		if o.cert.Key.ID() == key && (best == nil || o.number > best.number) {
+		if o.cert.Key.ID() != key {
+			continue
+		}
+		if best == nil || s.lost(best) && !s.lost(o) || s.lost(best) == s.lost(o) && o.number > best.number {
 			best = o
 		}
 	}
@@ -232,7 +245,12 @@ func (r *Roster) checkBody(o *object, chain identity.Chain) error {
 	case KindRevocation:
 		allowed = mayRevoke(signer, o.revoked)
 	case KindConfig:
+		if signer.Generation >= SignedAhead {
+			signer.NotBefore = time.Unix(0, 0) // an earlier certificate of the row was good then
+		}
 		return o.config.Verify(r.root.ID(), signer)
+	case KindRemoval:
+		ok = verifyBody(r.root.ID(), identity.DomainRemoval, o.removal.signed, o.removal.sig, r.root.Key())
 	}
 	switch {
 	case !ok:
@@ -278,7 +296,10 @@ func (r *Roster) admissible(o *object) error {
 	if o.Kind == KindRevocation {
 		return r.admissibleRevocation(o)
 	}
-	if (r.state.chainRevoked(o.chain) || r.state.chainRevoked(o.proof)) && !r.state.introduces(o) {
+	if r.state.fallen(o) && !r.state.introduces(o) {
+		if r.state.void(o.chain) && o.chain[0].Class == identity.ClassDevice {
+			return fmt.Errorf("another admin's word for its user may follow: %w", ErrLater)
+		}
 		return ErrRevoked
 	}
 	if err := r.checkTime(o); err != nil {
@@ -298,7 +319,7 @@ func (r *Roster) admissible(o *object) error {
 		case old.sum == o.sum || !o.wins(old):
 			return ErrSuperseded
 		}
-		if old.number == o.number {
+		if old.number == o.number && old.signer == o.signer {
 			r.log.Warn("two different control objects with one number", "err", "equivocation")
 		}
 	}
@@ -337,7 +358,7 @@ func (r *Roster) over(o *object) bool {
 // these than were named.
 func (s *state) introduces(o *object) bool {
 	return o.Kind == KindUser && len(s.users[o.cert.UserID()]) == 0 && s.keyRevoked(o.cert.Key) &&
-		!s.keyRevoked(o.chain[len(o.chain)-1].Key)
+		(!s.keyRevoked(o.chain[len(o.chain)-1].Key) || s.kept[markOf(o.chain[len(o.chain)-2])])
 }
 
 func (r *Roster) admissibleRevocation(o *object) error {

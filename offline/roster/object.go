@@ -27,7 +27,11 @@ const (
 	KindProfile    Kind = 10 // display name
 	KindRevocation Kind = 11
 	KindConfig     Kind = 12
+	KindRemoval    Kind = 13 // of an admin
 )
+
+// Urgent tells the kinds that go before all mail.
+func (k Kind) Urgent() bool { return k == KindRevocation || k == KindConfig || k == KindRemoval }
 
 var certificateKinds = map[identity.Class]Kind{
 	identity.ClassAdmin: KindAdmin, identity.ClassDelegate: KindDelegate, identity.ClassUser: KindUser,
@@ -112,6 +116,7 @@ type object struct {
 	revoked revocation
 	spared  map[identity.PublicKey]bool // keys with an id in revoked that it does not mean
 	config  identity.SignedConfig
+	removal *removal
 
 	chain      identity.Chain // of the signer, or of cert itself; set once authenticated
 	proof      identity.Chain // of a renewal: who admitted its holder first
@@ -160,6 +165,8 @@ func (o *object) parseBody() (err error) {
 		o.subject, o.number, o.signer = o.revoked.signer[:], o.revoked.number, o.revoked.signer
 	case o.Kind == KindConfig:
 		err = o.parseConfig()
+	case o.Kind == KindRemoval:
+		err = o.parseRemoval()
 	default:
 		return fmt.Errorf("kind %d is of a later version: %w", o.Kind, ErrLater)
 	}
@@ -207,9 +214,9 @@ func (o *object) settle() {
 		// that there were two.
 		o.subject = append(append(bytes.Clone(o.subject), o.cert.Key[:]...), o.cert.Issuer[:]...)
 	}
-	if issuer.Renews() {
-		// A renewal stands beside what an admin has issued: should its key be
-		// revoked, that is still there.
+	if issuer.Renews() || issuer.Appointed() && (o.Kind == KindUser || o.Kind == KindNode || o.Kind == KindCompliance) {
+		// A renewal stands beside what an admin has issued, and one admin's word beside
+		// another's: should its key be put out, that is still there.
 		o.subject = append(bytes.Clone(o.subject), o.cert.Issuer[:]...)
 	}
 }
@@ -261,7 +268,7 @@ func (o *object) end(maxDelay time.Duration) time.Time {
 // renewed, and what an admin decided.
 func (o *object) outlasts() bool {
 	switch o.Kind {
-	case KindAdmin, KindUser, KindNode, KindCompliance, KindFederation, KindProfile, KindConfig:
+	case KindAdmin, KindUser, KindNode, KindCompliance, KindFederation, KindProfile, KindConfig, KindRemoval:
 		return true
 	}
 	return false

@@ -205,7 +205,7 @@ func (r *register) redeemedTwice(ticket identity.Certificate) bool {
 // stands reports whether nobody has taken back what an object grants; its time
 // may be over.
 func (s *state) stands(o *object) bool {
-	return !s.chainRevoked(o.chain) && !s.chainRevoked(o.proof) && !s.ticketClosed(o.chain)
+	return !s.chainRevoked(o.chain) && !s.proofRevoked(o) && !s.ticketClosed(o.chain)
 }
 
 // pick returns the object that wins among those that pass.

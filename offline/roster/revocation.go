@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -117,11 +118,25 @@ func (v revocation) covers(set map[identity.KeyID]bool) bool {
 // time. A key once revoked stays so: whoever is to come back gets a new key
 // and a higher generation.
 func (r *Roster) Revoke(signer identity.PrivateKey, at time.Time, keys ...identity.PublicKey) (Object, error) {
+	return r.revoke(signer, at, false, keys)
+}
+
+// RevokeRemoved returns an admin's set that repeats what removals have put out, for
+// nodes that know no removals.
+func (r *Roster) RevokeRemoved(signer identity.PrivateKey, at time.Time) (Object, error) {
+	return r.revoke(signer, at, true, nil)
+}
+
+func (r *Roster) revoke(signer identity.PrivateKey, at time.Time, removals bool, keys []identity.PublicKey) (Object, error) {
 	var ids []identity.KeyID
 	for _, k := range keys {
 		ids = append(ids, k.ID())
 	}
 	r.mu.RLock()
+	root := r.state.revokers[identity.PublicKey{}]
+	if removals = removals && root != nil; removals {
+		ids = slices.AppendSeq(ids, maps.Keys(root.keys))
+	}
 	number := uint64(1)
 	by := r.state.revokers[signer.Public()]
 	if by != nil {
@@ -130,7 +145,9 @@ func (r *Roster) Revoke(signer identity.PrivateKey, at time.Time, keys ...identi
 			ids = append(ids, k)
 		}
 	}
-	others := r.state.namesakes(ids, func(k identity.PublicKey) bool { return slices.Contains(keys, k) || by != nil && by.means(k) })
+	others := r.state.namesakes(ids, func(k identity.PublicKey) bool {
+		return slices.Contains(keys, k) || by != nil && by.means(k) || removals && root.means(k)
+	})
 	r.mu.RUnlock()
 	o, err := newRevocation(r.root.ID(), signer, number, at, ids)
 	if err != nil {
@@ -163,7 +180,7 @@ func (r *register) Revoked(user identity.UserID) bool {
 	defer r.mu.RUnlock()
 	certs := r.state.users[user]
 	for _, o := range certs {
-		if !r.state.chainRevoked(o.chain) {
+		if !r.state.chainRevoked(o.chain) && !r.state.outdated(o) && !r.state.lost(o) {
 			return false
 		}
 	}
@@ -182,7 +199,10 @@ func (r *register) RevokedAt(user identity.UserID) time.Time {
 	var at uint32
 	for _, by := range r.state.revokers {
 		for _, o := range r.state.users[user] {
-			if slices.ContainsFunc(o.chain, func(c identity.Certificate) bool { return by.means(c.Key) }) && (at == 0 || by.at < at) {
+			means := func(c identity.Certificate) bool {
+				return by.means(c.Key) && !r.state.silenced(by) && (!r.state.removed(c) || r.state.void(o.chain))
+			}
+			if slices.ContainsFunc(o.chain, means) && (at == 0 || by.at < at) {
 				at = by.at
 			}
 		}

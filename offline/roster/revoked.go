@@ -16,6 +16,7 @@ import (
 type revoker struct {
 	signer    identity.PublicKey
 	admin     bool // else it revokes itself only
+	appointed bool // has no say about admins
 	number    uint64
 	at        uint32
 	keys      map[identity.KeyID]bool
@@ -55,7 +56,7 @@ func (s *state) keyRevoked(key identity.PublicKey) bool {
 		return false
 	}
 	for _, by := range s.revokers {
-		if by.means(key) {
+		if by.means(key) && !s.silenced(by) && !s.shielded(key, by) {
 			return true
 		}
 	}
@@ -66,8 +67,15 @@ func (by *revoker) means(key identity.PublicKey) bool {
 	return by.keys[key.ID()] && !by.spared[key] && (by.admin || by.signer == key)
 }
 
-// chainRevoked reports whether any key of a chain is revoked.
+// chainRevoked reports whether any key of a chain is revoked, or its admin is removed
+// and the removal does not keep what that admin issued.
 func (s *state) chainRevoked(c identity.Chain) bool {
+	if last := len(c) - 1; last >= 0 && s.removed(c[last]) {
+		if last == 0 || !s.kept[markOf(c[last-1])] {
+			return true
+		}
+		c = c[:last]
+	}
 	return slices.ContainsFunc(c, func(cert identity.Certificate) bool { return s.keyRevoked(cert.Key) })
 }
 
@@ -108,7 +116,8 @@ func (s *state) putRevocation(o *object) bool {
 	at, by := s.standingOf(o), s.revokers[signer.Key]
 	if by == nil {
 		by = &revoker{
-			signer: signer.Key, admin: signer.Class == identity.ClassAdmin, keys: map[identity.KeyID]bool{}, sums: map[[32]byte]bool{},
+			signer: signer.Key, admin: signer.Class == identity.ClassAdmin, appointed: signer.Appointed(),
+			keys: map[identity.KeyID]bool{}, sums: map[[32]byte]bool{},
 		}
 		s.revokers[signer.Key] = by
 	}
@@ -132,7 +141,7 @@ func (s *state) putRevocation(o *object) bool {
 	s.barred++
 	news := !maps.Equal(before, by.spared)
 	for _, k := range v.keys {
-		news = news || !s.revoked[k]
+		news = news || !by.keys[k]
 		by.keys[k], s.revoked[k] = true, true
 	}
 	return news

@@ -19,6 +19,7 @@ package roster
 import (
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"outrider/mesh/identity"
@@ -63,6 +64,9 @@ type Roster struct {
 	log      *slog.Logger
 	verifier *identity.Verifier
 	started  time.Time // for elapsed time, which no clock setting moves
+	// outrun is the highest generation of the secret that was refused as a removed
+	// admin's: others go by it.
+	outrun atomic.Uint32
 
 	// The register's lock guards these too.
 	own     identity.Chain // this node's chain
@@ -78,7 +82,7 @@ type Roster struct {
 func New(root *identity.RootRecord, secrets []identity.NetworkSecret, clock identity.Clock, log *slog.Logger) *Roster {
 	r := &Roster{
 		register:    &register{clock: clock, state: newState(), changed: make(chan struct{})},
-		generations: newGenerations(root.ID(), log),
+		generations: &generations{network: root.ID()},
 		root:        root, log: log, verifier: identity.NewVerifier(root, verifierSize), started: time.Now(),
 		budget: budget{}, parked: map[string][]*object{}, waiting: map[[32]byte]bool{},
 	}

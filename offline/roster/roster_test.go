@@ -188,7 +188,7 @@ func TestLater(t *testing.T) {
 // sealRaw seals any plaintext as a member could.
 func sealRaw(r *Roster, plain []byte) []byte {
 	head := []byte{0, 0, 0, 1}
-	s := r.secrets[1]
+	s := r.Secrets()[0]
 	return append(head, identity.Seal(s.ControlKey(), plain, aad(r.root.ID(), head))...)
 }
 

@@ -2,74 +2,83 @@ package roster
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
-	"log/slog"
-	"maps"
 	"slices"
 	"sync"
 
 	"outrider/mesh/identity"
 )
 
-// generations are the network secrets that are known, each with a generation's
-// number.
+// generations are the network secrets that are known. Admins who are apart may each
+// make one of the same number: all are kept, or what was sealed under them is lost.
 type generations struct {
 	network identity.NetworkID
-	log     *slog.Logger
 
-	lock    sync.RWMutex
-	secrets map[uint32]identity.NetworkSecret
-	newest  uint32
-	// vouchers are the secrets that an admin's word is known for; only those
-	// are handed over.
-	vouchers map[uint32]Generation
+	lock sync.RWMutex
+	held []Generation // by Generation.Compare; replaced, never changed
 }
 
-func newGenerations(network identity.NetworkID, log *slog.Logger) *generations {
-	return &generations{network: network, log: log, secrets: map[uint32]identity.NetworkSecret{}, vouchers: map[uint32]Generation{}}
+// Compare orders secrets, first the one that everything is sealed under: the highest
+// number, of those one with an admin's word, of those the smallest hash.
+func (g Generation) Compare(other Generation) int {
+	a, b := g.Secret.Hash(), other.Secret.Hash()
+	return cmp.Or(
+		cmp.Compare(other.Secret.Generation, g.Secret.Generation),
+		cmp.Compare(min(len(other.Voucher), 1), min(len(g.Voucher), 1)),
+		bytes.Compare(a[:], b[:]),
+	)
 }
 
 // AddSecret adds a generation of the network secret. Objects are sealed under
 // the highest one known and opened under any.
-func (g *generations) AddSecret(s identity.NetworkSecret) {
+func (g *generations) AddSecret(s identity.NetworkSecret) { g.add(Generation{Secret: s}) }
+
+// add takes in a generation with an admin's word for it, if there is one.
+func (g *generations) add(n Generation) {
 	g.lock.Lock()
 	defer g.lock.Unlock()
-	g.add(s)
+	held := slices.Clone(g.held)
+	switch at := slices.IndexFunc(held, func(h Generation) bool { return h.Secret == n.Secret }); {
+	case at < 0:
+		held = append(held, n)
+	case n.vouched():
+		held[at] = n
+	}
+	slices.SortFunc(held, Generation.Compare)
+	g.held = held[:min(len(held), maxSecrets)]
 }
 
-// add takes in a secret. The lock is held.
-func (g *generations) add(s identity.NetworkSecret) {
-	g.secrets[s.Generation] = s
-	g.newest = max(g.newest, s.Generation)
-	for len(g.secrets) > maxSecrets {
-		oldest := g.oldestSecret()
-		delete(g.secrets, oldest)
-		delete(g.vouchers, oldest)
+func (g *generations) all() []Generation {
+	g.lock.RLock()
+	defer g.lock.RUnlock()
+	return g.held
+}
+
+// newestSecret is the one that seals; zero if none is known.
+func (g *generations) newestSecret() (n Generation) {
+	if all := g.all(); len(all) > 0 {
+		return all[0]
 	}
+	return n
 }
 
 // Secrets returns the generations known, the newest first.
-func (g *generations) Secrets() []identity.NetworkSecret {
-	g.lock.RLock()
-	defer g.lock.RUnlock()
-	var out []identity.NetworkSecret
-	for _, s := range g.secrets {
-		out = append(out, s)
+func (g *generations) Secrets() (out []identity.NetworkSecret) {
+	for _, h := range g.all() {
+		out = append(out, h.Secret)
 	}
-	slices.SortFunc(out, func(a, b identity.NetworkSecret) int { return int(int64(b.Generation) - int64(a.Generation)) })
 	return out
 }
 
 // Seal encodes o and seals it under the newest generation.
 func (g *generations) Seal(o Object) (payload []byte, err error) {
-	g.lock.RLock()
-	s, ok := g.secrets[g.newest]
-	g.lock.RUnlock()
-	if !ok {
+	all := g.all()
+	if len(all) == 0 {
 		return nil, fmt.Errorf("roster: seal: no network secret is known")
 	}
-	return Seal(g.network, s, o)
+	return Seal(g.network, all[0].Secret, o)
 }
 
 // Seal encodes o and seals it under one generation of a network's secret.
@@ -91,17 +100,18 @@ func (g *generations) open(payload []byte) (plain []byte, generation uint32, err
 		return nil, 0, fmt.Errorf("%d bytes: %w", len(payload), ErrForged)
 	}
 	generation = binary.BigEndian.Uint32(payload)
-	g.lock.RLock()
-	s, ok := g.secrets[generation]
-	g.lock.RUnlock()
-	if !ok {
-		return nil, generation, fmt.Errorf("network secret of generation %d is not known: %w", generation, ErrLater)
+	for _, h := range g.all() {
+		if h.Secret.Generation != generation {
+			continue
+		}
+		if plain, err = identity.Open(h.Secret.ControlKey(), payload[4:], aad(g.network, payload[:4])); err == nil {
+			return plain, generation, nil
+		}
 	}
-	plain, err = identity.Open(s.ControlKey(), payload[4:], aad(g.network, payload[:4]))
-	if err != nil {
+	if err != nil && generation == 1 { // of any other number an admin far away may have made one too
 		return nil, generation, fmt.Errorf("%v: %w", err, ErrForged)
 	}
-	return plain, generation, nil
+	return nil, generation, fmt.Errorf("its network secret of generation %d is not known: %w", generation, ErrLater)
 }
 
 func aad(network identity.NetworkID, generation []byte) []byte {
@@ -111,12 +121,15 @@ func aad(network identity.NetworkID, generation []byte) []byte {
 // Behind returns how many generations of the network secret came after the one
 // that a payload is sealed under. After maxSecrets nobody can open it.
 func (g *generations) Behind(payload []byte) int {
-	g.lock.RLock()
-	defer g.lock.RUnlock()
 	if len(payload) < 4 {
 		return 0
 	}
-	return int(int64(g.newest) - int64(binary.BigEndian.Uint32(payload)))
+	number := binary.BigEndian.Uint32(payload)
+	byNumber := int(int64(g.newestSecret().Secret.Generation) - int64(number))
+	if at := slices.IndexFunc(g.all(), func(h Generation) bool { return h.Secret.Generation == number }); at > 0 {
+		return max(byNumber, at)
+	}
+	return byNumber
 }
 
 // Reseal seals what a payload says under the newest network secret.
@@ -125,9 +138,7 @@ func (g *generations) Reseal(payload []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("roster: reseal: %w", err)
 	}
-	g.lock.RLock()
-	s := g.secrets[g.newest]
-	g.lock.RUnlock()
+	s := g.newestSecret().Secret
 	head := binary.BigEndian.AppendUint32(nil, s.Generation)
 	return append(head, identity.Seal(s.ControlKey(), plain, aad(g.network, head))...), nil
 }
@@ -136,63 +147,37 @@ func (g *generations) Reseal(payload []byte) ([]byte, error) {
 // hand-over.
 func (g *generations) HeldSecrets() []byte {
 	list := []heldWire{}
-	g.lock.RLock()
-	for n, s := range g.secrets {
-		h := heldWire{Generation: n, Hash: []byte{}}
-		if _, ok := g.vouchers[n]; ok {
-			sum := s.Hash()
+	for _, n := range inWireOrder(g.all()) {
+		h := heldWire{Generation: n.Secret.Generation, Hash: []byte{}}
+		if n.vouched() {
+			sum := n.Secret.Hash()
 			h.Hash = sum[:]
 		}
 		list = append(list, h)
 	}
-	g.lock.RUnlock()
-	slices.SortFunc(list, func(a, b heldWire) int { return int(int64(b.Generation) - int64(a.Generation)) })
 	return mustMarshal(list)
 }
 
-// news returns ErrSuperseded for what is known or of no use. Of two
-// secrets that admins made under one number apart from each other, everybody
-// takes the one with the smaller hash.
-func (g *generations) news(v identity.Voucher) error {
-	g.lock.RLock()
-	defer g.lock.RUnlock()
-	known, ok := g.secrets[v.Generation]
-	_, vouched := g.vouchers[v.Generation]
-	switch hash := known.Hash(); {
-	case !ok && len(g.secrets) >= maxSecrets && v.Generation < g.oldestSecret():
-		return ErrSuperseded
-	case !ok, !vouched:
-		return nil
-	case hash == v.Hash:
-		return ErrSuperseded
-	case bytes.Compare(v.Hash[:], hash[:]) > 0:
+// inWireOrder turns the secrets of each number around: the first version keeps one of
+// a number, the last that it reads.
+func inWireOrder(held []Generation) []Generation {
+	out := slices.Clone(held)
+	slices.Reverse(out)
+	slices.SortStableFunc(out, func(a, b Generation) int { return cmp.Compare(b.Secret.Generation, a.Secret.Generation) })
+	return out
+}
+
+// news returns ErrSuperseded for what is known, or too old to be kept.
+func (g *generations) news(n Generation) error {
+	all := g.all()
+	known := slices.ContainsFunc(all, func(h Generation) bool { return h.Secret == n.Secret && h.vouched() })
+	if known || len(all) >= maxSecrets && n.Compare(all[len(all)-1]) > 0 {
 		return ErrSuperseded
 	}
-	g.log.Warn("two admins made one generation of the network secret", "err", "equivocation")
 	return nil
 }
 
-func (g *generations) oldestSecret() uint32 {
-	oldest := g.newest
-	for n := range g.secrets {
-		oldest = min(oldest, n)
-	}
-	return oldest
-}
-
-// addVouched takes in a generation with an admin's word for it, if there is one.
-func (g *generations) addVouched(n Generation) {
-	g.lock.Lock()
-	defer g.lock.Unlock()
-	g.add(n.Secret)
-	if n.vouched() {
-		g.vouchers[n.Secret.Generation] = n
-	}
-}
-
-// vouched returns the generations that may be handed over.
+// vouched returns the generations that have an admin's word, the newest first.
 func (g *generations) vouched() []Generation {
-	g.lock.RLock()
-	defer g.lock.RUnlock()
-	return slices.Collect(maps.Values(g.vouchers))
+	return slices.DeleteFunc(slices.Clone(g.all()), func(h Generation) bool { return !h.vouched() })
 }

@@ -26,6 +26,9 @@ type state struct {
 	revokers map[identity.PublicKey]*revoker
 	revoked  map[identity.KeyID]bool // named by any of them: see keyRevoked
 	barred   uint64                  // changes that may have put a node out
+
+	dismissed map[identity.PublicKey]dismissal // removed admins
+	kept      map[mark]bool                    // what they signed and stays good
 }
 
 func newState() state {
@@ -38,6 +41,7 @@ func newState() state {
 		prekeys: map[identity.DeviceID]*object{}, lastResort: map[identity.DeviceID]*object{},
 		profiles: map[identity.UserID][]*object{},
 		revokers: map[identity.PublicKey]*revoker{}, revoked: map[identity.KeyID]bool{},
+		dismissed: map[identity.PublicKey]dismissal{}, kept: map[mark]bool{},
 	}
 }
 
@@ -152,6 +156,8 @@ func (s *state) index(o *object) {
 		s.lastResort[o.prekey.Device] = o
 	case KindProfile:
 		s.profiles[o.holder] = append(s.profiles[o.holder], o)
+	case KindRemoval:
+		s.putRemoval(o.removal)
 	}
 }
 
@@ -188,7 +194,7 @@ func (s *state) closeUser(uid identity.UserID) {
 
 func (s *state) finalGeneration(uid identity.UserID) (generation uint32, ok bool) {
 	for _, o := range s.users[uid] {
-		if !o.chain.Provisional() {
+		if !o.chain.Provisional() && !s.void(o.chain) {
 			generation, ok = max(generation, o.cert.Generation), true
 		}
 	}

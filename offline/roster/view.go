@@ -231,7 +231,7 @@ func (r *register) standing(id identity.UserID) []*object {
 // that pass, the best of each key.
 func (s *state) newest(id identity.UserID, pass func(*object) bool) (out []*object) {
 	for _, o := range s.users[id] {
-		if !pass(o) {
+		if !pass(o) || s.outdated(o) {
 			continue
 		}
 		switch {
@@ -252,9 +252,17 @@ func (s *state) newest(id identity.UserID, pass func(*object) bool) (out []*obje
 	return out
 }
 
+// outdated reports whether an admin has given a user keys of a later generation. The
+// words of two admins stand side by side, so the later has not replaced it.
+func (s *state) outdated(o *object) bool {
+	return !o.chain.Provisional() && slices.ContainsFunc(s.users[o.cert.UserID()], func(x *object) bool {
+		return x.cert.Generation > o.cert.Generation && len(x.chain) == 2 && len(x.proof) == 0 && !s.void(x.chain)
+	})
+}
+
 // counts reports whether an object stands and its time has not ended. The lock
 // is held.
-func (r *register) counts(o *object) bool { return r.usable(o.chain) && !r.state.chainRevoked(o.proof) }
+func (r *register) counts(o *object) bool { return r.usable(o.chain) && !r.state.proofRevoked(o) }
 
 // usable reports whether a chain counts now. The lock is held.
 func (r *register) usable(c identity.Chain) bool {
@@ -268,7 +276,7 @@ func (r *register) name(id identity.UserID, certs []*object) string {
 	byDevice := false
 	for _, p := range r.state.profiles[id] {
 		chain := r.state.profileChain(p)
-		if chain == nil || r.state.chainRevoked(chain) {
+		if chain == nil || r.state.chainRevoked(chain) && !r.state.kept[mark(p.sum[:])] {
 			continue // a name outlasts the certificate of whoever gave it
 		}
 		device := chain.Leaf().Class == identity.ClassDevice

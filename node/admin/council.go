@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/home"
+	"outrider/offline/deeplink"
+	"outrider/offline/roster"
+)
+
+// A Council says who the admins are, and changes that with the root key, which it holds
+// for the time of one call.
+type Council struct{ *Office }
+
+var _ api.Admins = Council{}
+
+// founder is what the first admin is called.
+const founder = "founder"
+
+// List is part of api.Admins.
+func (c Council) List(context.Context) (wire.Admins, error) {
+	out := wire.Admins{Admins: []wire.Admin{}, RootHere: RootHere(c.Home.Place()), SecretStale: c.Roster.SecretStale()}
+	for _, a := range c.Roster.Admins() {
+		out.Admins = append(out.Admins, c.view(a))
+	}
+	return out, nil
+}
+
+func (c Council) view(a roster.Admin) wire.Admin {
+	v := wire.Admin{ID: keyName(a.Cert.Key), Role: RoleName(a.Cert), Removed: a.Removed, Here: slices.Contains(a.Boards, c.Home.ID())}
+	if len(a.Boards) > 0 {
+		v.Node, v.Name = a.Boards[0].String(), c.NameOfNode(a.Boards[0])
+	}
+	if !a.Cert.Appointed() {
+		v.Name = founder
+	}
+	return v
+}
+
+// Sheet is part of api.Admins.
+func (c Council) Sheet(ctx context.Context, q wire.NetworkSheet) (wire.NetworkSheet, error) {
+	words, err := c.keys.Sheet(ctx, []byte(q.AdminPassword))
+	return wire.NetworkSheet{Words: words}, Sorted(err)
+}
+
+// ConfirmSheet is part of api.Admins.
+func (c Council) ConfirmSheet(ctx context.Context, q wire.NetworkSheet) (wire.NetworkSheet, error) {
+	return wire.NetworkSheet{}, Sorted(c.keys.ConfirmSheet(ctx, []byte(q.AdminPassword), q.Words))
+}
+
+// Add makes this node an admin's. The key is made here and never leaves.
+func (c Council) Add(ctx context.Context, q wire.NewAdmin) (wire.Admin, error) {
+	a, err := c.add(ctx, q)
+	if err != nil {
+		return wire.Admin{}, Sorted(err)
+	}
+	return c.view(roster.Admin{Cert: a.Cert, Boards: []identity.NodeID{c.Home.ID()}}), nil
+}
+
+func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err error) {
+	defer c.Home.Act()()
+	role, known := roles[cmp.Or(q.Role, "full")]
+	board, _ := c.Roster.Admin(c.Home.Key().Public())
+	switch {
+	case !known:
+		return a, &chat.Plain{Text: "the role must be full, invite, policy or read", Is: chat.ErrInvalid}
+	case c.Home.IsAdmin() && !c.Roster.Removed(board) && !q.Replace:
+		return a, &chat.Plain{Text: "this node has an admin already; after a forgotten password, or for another role, give --replace and then remove the former one", Is: api.ErrConflict}
+	case board.Turn() == identity.MaxTurns:
+		return a, &chat.Plain{Text: fmt.Sprintf("a node can become an admin's %d times; take another", identity.MaxTurns), Is: chat.ErrState}
+	case c.Clock.Suspect():
+		return a, ErrClockWrong
+	}
+	root, err := c.keys.root(q.Words)
+	if err == nil {
+		err = deeplink.CheckPassword([]byte(q.AdminPassword), c.Roster.Root().Name())
+	}
+	if err == nil {
+		a.Key, err = identity.NewPrivateKey()
+	}
+	if err != nil {
+		return a, err
+	}
+	next := identity.Certificate{Key: c.Home.Key().Public(), Generation: identity.BoardGeneration(a.Key.Public(), board.Turn()+1)}
+	if role == identity.RoleAdmin || board.Renews() { // what it has renewed must stay genuine
+		next.Roles = identity.RoleIssue
+	}
+	ahead, err := Appoint(c.Roster.Root(), root, identity.Certificate{Key: a.Key.Public(), Roles: role, Generation: identity.Appointed}, next, c.Clock.Now())
+	if err != nil {
+		return a, err
+	}
+	a.Cert = ahead.Admin[0]
+	if err := c.keys.install(ctx, []byte(q.AdminPassword), a, ahead); err != nil {
+		return a, err
+	}
+	return a, cmp.Or(c.LockAdmin(ctx), c.publish(roster.Certificate(ahead.Admin[:1]), roster.Certificate(ahead.Renewer[:1])))
+}
+
+// install puts an appointed admin's key into the folder.
+func (k Keys) install(ctx context.Context, password []byte, a home.Signer, ahead Ahead) error {
+	raw, err := ahead.Encode()
+	if err == nil {
+		err = k.save(ctx, password, secrets{AdminSeed: a.Key.Seed(), Admin: a.Cert.Raw()})
+	}
+	if err == nil {
+		err = k.Home.Keep(aheadFile, raw)
+	}
+	if err != nil {
+		return err
+	}
+	return k.noteRootless()
+}

@@ -1,0 +1,215 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/home"
+	"outrider/offline/roster"
+	"outrider/offline/typed"
+)
+
+// Remove takes an admin's say away for ever. What they decided stays in force as far as
+// this node has heard of it. After an interruption the same call finishes the work.
+func (c Council) Remove(ctx context.Context, q wire.AdminRemoval) (wire.RemovedAdmin, error) {
+	out, err := c.remove(ctx, q)
+	return out, Sorted(err)
+}
+
+func (c Council) remove(ctx context.Context, q wire.AdminRemoval) (out wire.RemovedAdmin, err error) {
+	gone, err := c.find(q.Who)
+	if err != nil {
+		return out, err
+	}
+	estate, out, err := c.sortOut(gone, q.Without)
+	if err != nil || q.DryRun {
+		return out, err
+	}
+	root, err := c.keys.root(q.Words)
+	if err != nil {
+		return out, err
+	}
+	a, err := c.KeyFor(ctx, []byte(q.AdminPassword), identity.RoleAdmin)
+	switch {
+	case err != nil:
+		return out, err
+	case a.Cert.Key == gone.Cert.Key:
+		return out, &chat.Plain{Text: "that is the admin of this node; remove it on the node of another", Is: chat.ErrInvalid}
+	case c.Clock.Suspect():
+		return out, ErrClockWrong
+	}
+	var boards []identity.PublicKey
+	if !q.KeepNode {
+		for _, id := range gone.Boards {
+			boards = append(boards, id.PublicKey())
+		}
+	}
+	objects, err := c.Roster.Remove(root, estate, c.Clock.Now(), boards...)
+	if err == nil {
+		err = c.publish(objects...)
+	}
+	if err == nil {
+		err = c.awaitRevoked(ctx, append(boards, gone.Cert.Key))
+	}
+	if err != nil {
+		return out, err
+	}
+	out.Admin.Removed = true
+	out.Generation, err = c.takeOver(a, gone, estate)
+	return out, err
+}
+
+// find returns the admin whom an id, a node's id or a name stands for: one who is not
+// removed, if there is such a one.
+func (c Council) find(who string) (roster.Admin, error) {
+	found := slices.DeleteFunc(c.Roster.Admins(), func(a roster.Admin) bool {
+		v := c.view(a)
+		named := func(id identity.NodeID) bool { return id.String() == who || id.Short() == who }
+		return who == "" || v.ID != who && !typed.SameName(v.Name, who) && !slices.ContainsFunc(a.Boards, named)
+	})
+	if standing := slices.DeleteFunc(slices.Clone(found), func(a roster.Admin) bool { return a.Removed }); len(standing) > 0 {
+		found = standing
+	}
+	switch len(found) {
+	case 0:
+		return roster.Admin{}, &chat.Plain{Text: "no admin of that name or id is known here; outrider admin list shows who is", Is: chat.ErrNotFound}
+	case 1:
+		return found[0], nil
+	}
+	return roster.Admin{}, &chat.Plain{Text: fmt.Sprintf("%d admins have that name, give the id (outrider admin list)", len(found)), Is: chat.ErrState}
+}
+
+// sortOut parts what an admin has decided into what is kept and what is not.
+func (c Council) sortOut(gone roster.Admin, without []string) (kept roster.Estate, out wire.RemovedAdmin, err error) {
+	const most = 256
+	if len(without) > most {
+		return kept, out, &chat.Plain{Text: fmt.Sprintf("at most %d things can be left out", most), Is: chat.ErrInvalid}
+	}
+	kept = c.Roster.Estate(gone.Cert)
+	out = wire.RemovedAdmin{Admin: c.view(gone), Kept: []wire.Decision{}, Dropped: []wire.Decision{}}
+	hit, listed := make([]bool, len(without)), map[wire.Decision]bool{}
+	kept.Items = slices.DeleteFunc(kept.Items, func(it roster.Item) (drop bool) {
+		d := c.decision(it)
+		for i, w := range without {
+			if w != "" && (w == d.ID || w == d.Kind || typed.SameName(w, d.Name)) {
+				hit[i], drop = true, true
+			}
+		}
+		if listed[d] || d.Kind == "" {
+			return drop
+		}
+		if listed[d] = true; drop {
+			out.Dropped = append(out.Dropped, d)
+		} else {
+			out.Kept = append(out.Kept, d)
+		}
+		return drop
+	})
+	if at := slices.Index(hit, false); at >= 0 {
+		return kept, out, &chat.Plain{Text: fmt.Sprintf("that admin has decided nothing about number %d of what is to be left out; --dry-run lists what there is", at+1), Is: chat.ErrNotFound}
+	}
+	for _, list := range [][]wire.Decision{out.Kept, out.Dropped} {
+		slices.SortFunc(list, func(a, b wire.Decision) int {
+			return cmp.Or(cmp.Compare(b.Kind, a.Kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID))
+		})
+	}
+	return kept, out, nil
+}
+
+// decision tells an item in people's words. What is not worth a line has no kind.
+func (c Council) decision(it roster.Item) wire.Decision {
+	d := wire.Decision{ID: it.User.String(), Name: it.Name}
+	if it.Node != (identity.NodeID{}) {
+		d.ID = it.Node.String()
+	}
+	switch _, joined := c.Roster.User(it.User); {
+	case it.Kind == roster.KindUser, it.Kind == roster.KindCompliance, it.Kind == roster.KindDelegate && joined:
+		d.Kind = "users"
+	case it.Kind == roster.KindDelegate && !c.Roster.Revoked(it.User):
+		d.Kind = "links"
+	case it.Kind == roster.KindNode:
+		d.Kind = "nodes"
+	case it.Kind == roster.KindConfig:
+		d = wire.Decision{Kind: "groups", ID: it.Config.Scope, Name: it.Config.Scope}
+	case it.Kind == roster.KindRevocation:
+		d.Kind = "revocations"
+		if it.User.IsZero() && it.Node == (identity.NodeID{}) {
+			d.ID = hex.EncodeToString(it.Revoked[:])
+		}
+	}
+	return d
+}
+
+// takeOver signs anew what a removal keeps, revokes the admin as nodes of the first
+// version understand it, and starts a network secret that the admin is not handed.
+func (c Council) takeOver(a home.Signer, gone roster.Admin, e roster.Estate) (generation uint32, err error) {
+	c.secrets.Lock()
+	defer c.secrets.Unlock()
+	objects, err := c.signedAnew(a, gone, e)
+	if err != nil {
+		return 0, err
+	}
+	for part := range slices.Chunk(objects, batch) {
+		if err := c.publish(part...); err != nil {
+			return 0, err
+		}
+	}
+	now := c.Clock.Now()
+	revocation, err := c.Roster.RevokeRemoved(a.Key, now)
+	if err != nil {
+		return 0, err
+	}
+	next, err := c.Home.StartGeneration(a, revocation, []roster.Object{revocation}, c.Roster, now)
+	if err != nil {
+		return 0, err
+	}
+	c.Published()
+	c.NewSecret([]roster.Generation{next})
+	return next.Secret.Generation, nil
+}
+
+func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (objects []roster.Object, err error) {
+	now, network := c.Clock.Now(), c.Roster.Root().ID()
+	for _, p := range c.Roster.Places() {
+		byBoard := slices.ContainsFunc(gone.Boards, func(id identity.NodeID) bool { return id.PublicKey().ID() == p.By })
+		if !byBoard && p.Origin[len(p.Origin)-1].Issuer != gone.Cert.Key.ID() || p.Conflict || p.Guest && !p.Cert.NotAfter.After(now) {
+			continue
+		}
+		o, err := c.desk.Certify(a, p, now)
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, o)
+	}
+	newest := map[string]identity.SignedConfig{}
+	for _, it := range e.Items {
+		if it.Kind == roster.KindConfig && it.Config.Sequence > newest[it.Config.Scope].Sequence {
+			newest[it.Config.Scope] = it.Config
+		}
+		if it.Kind == roster.KindProfile && it.Name != "" {
+			o, err := roster.Profile(network, it.User, it.Name, uint64(now.Unix()), a.Key)
+			if err != nil {
+				return nil, err
+			}
+			objects = append(objects, o)
+		}
+	}
+	for _, o := range c.Roster.Configs() {
+		if o.Config.Issuer != gone.Cert.Key.ID() && o.Config.Sequence >= newest[o.Config.Scope].Sequence {
+			delete(newest, o.Config.Scope) // another admin has had the last word
+		}
+	}
+	for _, config := range newest {
+		if config, err = config.Sign(network, a.Key); err != nil {
+			return nil, err
+		}
+		objects = append(objects, roster.Config(config))
+	}
+	return objects, nil
+}

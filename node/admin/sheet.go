@@ -1,0 +1,91 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/chat"
+	"outrider/node/home"
+	"outrider/node/warden"
+	"outrider/offline/deeplink"
+	"outrider/store/keep"
+)
+
+// rootlessFile is there when the sealed keys hold no root key: doctor has no password.
+var rootlessFile = filepath.Join("admin", "rootless")
+
+// ErrRootGone means that the sheet cannot be shown here.
+var ErrRootGone = &chat.Plain{Text: "the root key is not on this node: it is on the network's sheet alone. Copy that sheet to have another", Is: chat.ErrState}
+
+// RootHere reports whether the root key lies in a node's folder.
+func RootHere(dir string) bool {
+	return keep.Exists(filepath.Join(dir, keysFile)) && !keep.Exists(filepath.Join(dir, rootlessFile))
+}
+
+func (k Keys) noteRootless() error {
+	return k.Home.Keep(rootlessFile, []byte("the root key is on the network's sheet\n"))
+}
+
+// Sheet returns the root key as 24 words, while it lies here.
+func (k Keys) Sheet(ctx context.Context, password []byte) (string, error) {
+	if err := warden.Typed(password); err != nil { // a page that was left open does not show it
+		return "", err
+	}
+	defer k.Home.Act()()
+	s, err := k.unseal(ctx, password)
+	if err != nil {
+		return "", err
+	}
+	if !s.hasRoot() {
+		return "", errors.Join(ErrRootGone, k.noteRootless())
+	}
+	return deeplink.SheetFrom(s.RootSeed), nil
+}
+
+// ConfirmSheet erases the root key from this node, if the words are the network's. Where
+// it is gone already this only checks them.
+func (k Keys) ConfirmSheet(ctx context.Context, password []byte, words string) error {
+	defer k.Home.Act()()
+	if _, err := k.root(words); err != nil {
+		return err
+	}
+	s, err := k.unseal(ctx, password)
+	if err != nil {
+		return err
+	}
+	if s.hasRoot() {
+		if _, err := k.signAhead(s, time.Now()); err != nil { // the last time that it can be done
+			return err
+		}
+		s.RootSeed = [32]byte{}
+		if err := k.save(ctx, password, s); err != nil {
+			return err
+		}
+	}
+	return k.noteRootless()
+}
+
+// root returns the key that the words are, if it is this network's.
+func (k Keys) root(words string) (key identity.RootKey, err error) {
+	m := k.Home.Network()
+	if m == nil {
+		return key, fmt.Errorf("admin: %w", home.ErrNoNetwork)
+	}
+	record, err := identity.ParseRoot(m.Root)
+	if err != nil {
+		return key, api.ErrNotMet
+	}
+	seed, err := deeplink.ReadSheet(words)
+	if err != nil {
+		return key, &chat.Plain{Text: err.Error(), Is: api.ErrWords}
+	}
+	if key, err = identity.RootKeyFromSeed(seed); err == nil && key.Public() != record.Key() {
+		err = &chat.Plain{Text: "these words are a sheet, but not that of this network: it may be a user's, or another network's; nothing was changed", Is: api.ErrWords}
+	}
+	return key, err
+}

@@ -1,0 +1,76 @@
+package deeplink
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"outrider/mesh/identity"
+	"outrider/mesh/identity/kdf"
+)
+
+const teamPassword = "abbey-acorn-badge-candy-dance-eagle"
+
+// newTeam returns the join objects of n people with the longest names, and their link.
+func newTeam(t testing.TB, n int) (joins []Join, frame []byte) {
+	is, j := newJoin(t, identity.RoleUser|identity.RoleNode, "192.0.2.1:7410")
+	for i := range n {
+		key, c := seeded(fmt.Sprint("seat ", i)), j.Delegate
+		c.Key, c.Subject = key.Public(), fmt.Appendf(nil, "%016d", i)
+		var err error
+		if j.Delegate, err = identity.Issue(j.Network, is.key, c); err != nil {
+			t.Fatal(err)
+		}
+		j.User, j.DelegateSeed = fmt.Sprintf("%024d", i), key.Seed()
+		joins = append(joins, j)
+	}
+	frame, err := SealTeam(t.Context(), joins, is.key, []byte(teamPassword), kdf.Floor())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return joins, frame
+}
+
+func TestEachOfATeamHasATicket(t *testing.T) {
+	joins, frame := newTeam(t, MaxTeam)
+	f, err := Open(t.Context(), frame, []byte(teamPassword))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ParseJoin(f); !errors.Is(err, ErrIsTeam) {
+		t.Errorf("as one person's link: %v", err)
+	}
+	seats, err := f.Seats()
+	if err != nil || len(seats) != MaxTeam {
+		t.Fatalf("%d seats, %v", len(seats), err)
+	}
+	for _, i := range []int{0, MaxTeam - 1} {
+		j, _, err := OpenJoin(t.Context(), Link(seats[i].Frame), []byte(teamPassword), fixedClock{})
+		if err != nil || seats[i].Name != joins[i].User {
+			t.Fatalf("seat %d is for %q: %v", i, seats[i].Name, err)
+		}
+		same(t, j, joins[i])
+	}
+}
+
+// Whatever a holder of the password makes of a team's link, no seat opens that the admin
+// has not signed.
+func FuzzSeats(f *testing.F) {
+	joins, frame := newTeam(f, 1)
+	team, err := Open(f.Context(), frame, []byte(teamPassword))
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(team.content)
+	f.Fuzz(func(t *testing.T, content []byte) {
+		altered := team
+		altered.content = content
+		seats, _ := altered.Seats()
+		for _, s := range seats {
+			own, err := openWith(team.key, s.Frame, ErrPassword)
+			if j, bad := ParseJoin(own); err == nil && bad == nil {
+				same(t, j, joins[0])
+			}
+		}
+	})
+}
