@@ -24,6 +24,7 @@ import (
 	"outrider/node/rules"
 	"outrider/node/tak"
 	"outrider/node/uplink"
+	"outrider/offline/federation"
 	"outrider/offline/roster"
 	"outrider/store"
 )
@@ -36,6 +37,7 @@ func (n *member) assemble(m *home.Membership) error {
 		return fmt.Errorf("node: own certificate: %w", err)
 	}
 	n.roster = newRoster(n.root, m, n.clock.Clock, n.log)
+	book := federation.NewBook(n.roster, n.clock.Clock, n.log)
 	newest := m.Newest()
 	if err := n.roster.SetOwn(chain); err != nil {
 		return fmt.Errorf("node: own certificate: %w", err)
@@ -78,9 +80,10 @@ func (n *member) assemble(m *home.Membership) error {
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() },
 		Contacts: n.reach.Contacts, Now: n.clock.Now, Log: n.log,
 	})
+	n.border = n.newBorder(book)
 	n.calls = n.newCalls()
 	n.seals = n.newNotaries()
-	n.chat = users.New(n.chatConfig(m))
+	n.chat = users.New(n.chatConfig())
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
 	n.disk = disk.New(disk.Deps{Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log})
 	if n.bridge, err = n.newBridge(); err != nil {
@@ -131,14 +134,14 @@ func newRoster(root *identity.RootRecord, m *home.Membership, clock *roster.Cloc
 	return r
 }
 
-func (n *member) chatConfig(m *home.Membership) chat.Config {
+func (n *member) chatConfig() chat.Config {
 	d := n.root.Preset().MaxDelay()
-	keys := tagKeysOf(m.Live(n.clock.Now(), d))
 	rows, files := mail.ForChat(n.store)
 	return chat.Config{
-		Self: n.home.ID(), Network: n.root.ID(), TagKeys: keys, MaxTTL: d, MaxDelay: d,
+		Self: n.home.ID(), Network: n.root.ID(), TagKeys: n.tagKeys(), MaxTTL: d, MaxDelay: d,
 		ReplyKeys: n.cfg.LinkClass() != cla.Radio, NoLastResort: n.root.Preset() == identity.PresetOpsec,
-		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files, Roster: n.people, Policies: n.rules,
+		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
+		Roster: everyone{n.people, n.border}, Policies: ownPolicies{n.rules, n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: chatClock{n.clock, n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
 	}
 }

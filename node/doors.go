@@ -16,6 +16,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/console"
 	"outrider/node/api/listen"
+	"outrider/node/border"
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/maps"
@@ -96,6 +97,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
 			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Desk{Deps: n.rulesDeps()}.People, Log: n.log}),
 			api.ServeAdmins(admin.Council{Office: n.admin}),
+			api.ServeFederation(border.Office{Border: n.border}),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
 			api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		},

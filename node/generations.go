@@ -80,7 +80,7 @@ func (n *member) useSecrets(ctx context.Context) error {
 	if err := n.rekeyGossip(gossipKeys(m, now)); err != nil {
 		return fmt.Errorf("node: use network secret: %w", err)
 	}
-	n.chat.SetTagKeys(ctx, tagKeysOf(m.Live(now, n.root.Preset().MaxDelay())))
+	n.retag(ctx)
 	n.control.Listen()
 	newest := m.Newest()
 	n.agent.SetGeneration(uint64(newest.Generation), newest.ReconcileSalt())

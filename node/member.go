@@ -18,6 +18,7 @@ import (
 	"outrider/node/admin"
 	"outrider/node/api/wire"
 	"outrider/node/archive"
+	"outrider/node/border"
 	"outrider/node/calls"
 	"outrider/node/chat/users"
 	"outrider/node/control"
@@ -51,6 +52,7 @@ type member struct {
 	where   *live.Shares
 	unlocks *tak.Unlocks
 	rules   *rules.Rules
+	border  *border.Border
 	seals   *archive.Notaries // sign archives
 	bridge  *tak.Bridge       // nil: the settings leave it off
 	core    *uplink.Uplink    // nil: the settings name none
@@ -61,6 +63,7 @@ type member struct {
 	admin    *admin.Office
 	disk     *disk.Watch
 
+	retagging  sync.Mutex    // so that chat gets tag keys in their order
 	taking     sync.Mutex    // of network secrets
 	newSecrets chan struct{} // 1 deep: the network secrets have changed
 	sealed     []byte        // key that gossip is sealed under, or soon will be; followSecrets' alone
@@ -109,6 +112,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.admin.Run(ctx) })
 	g.Go(func() error { return n.watchClock(ctx) })
 	g.Go(func() error { return n.rules.Run(ctx) })
+	g.Go(func() error { return n.border.Run(ctx) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error {
 		return doors.serve(ctx, n.server(doors), func() { ready(n.ready(m, doors)) }, n.reach.Ready()...)

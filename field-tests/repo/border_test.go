@@ -58,7 +58,8 @@ var rows = [][]string{
 	{"atak/pki"},
 	{"store", "store/vault", "media/rtc", "atak", "offline/roster", "offline/policy", "offline/compliance", "offline/carry",
 		"offline/backup", "offline/coresync", "mesh", "mesh/gossip", "mesh/announce", "mesh/cla/p2p", "mesh/cla/memcla", "mesh/cla/pipe"},
-	{"mesh/memstore", "mesh/sim/trace", "offline/invite"},
+	{"mesh/memstore", "mesh/sim/trace", "offline/invite", "offline/federation"},
+	{"offline/federation/federationtest"},
 	{"mesh/sim", "offline/compliance/inquiry"},
 	{"offline/compliance/export"},
 	{"node/lang", "node/photo"},
@@ -86,7 +87,7 @@ var rows = [][]string{
 	{"node/api"},
 	{"node/web", "node/config", "node/metrics", "node/report"},
 	{"node/doctor", "node/page", "node/reach", "node/rules", "node/admin", "node/uplink", "node/tak", "node/calls", "node/live",
-		"node/archive", "node/stick", "node/mail", "node/control", "node/figures", "node/disk"},
+		"node/archive", "node/border", "node/stick", "node/mail", "node/control", "node/figures", "node/disk"},
 	{"node"},
 	{"node/outrider"},
 }

@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"cmp"
 	"fmt"
 
 	"outrider/mesh/identity"
@@ -86,7 +87,7 @@ func CheckWrongSecret(network identity.NetworkID, issuer identity.PublicKey, pro
 	if err != nil {
 		return to, err
 	}
-	hash := hashOp(network, p.Op)
+	hash := hashOp(cmp.Or(op.Border, network), p.Op)
 	root, ok := climb(wrapLeaf(to, p.Number, p.Header, p.Enc, p.Secret, p.Reply), p.Path, int(p.Leaf), int(p.Leaves))
 	if !ok || issuer.DeviceID() != op.Issuer || !issuer.Verify(identity.DomainEpoch, epochSigned(hash, root), p.Signature) {
 		return to, forged("proof of a wrong secret: signature")

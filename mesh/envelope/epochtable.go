@@ -166,7 +166,7 @@ func (t *epochTable) read(value []byte) (*epoch, error) {
 	if err != nil {
 		return nil, err
 	}
-	hash := hashOp(t.self.Network, w.Op)
+	hash := hashOp(t.self.realm(op), w.Op)
 	e := &epoch{
 		id: hash.epoch(), op: op, opRaw: w.Op, hash: hash, roster: r, slot: r.slot(t.self.Device), proof: w.Proof,
 		learned: w.Learned, superseded: w.Superseded, pending: w.Pending, refresh: w.Refresh,

@@ -53,6 +53,9 @@ func (o Op) group() (g identity.Conversation, err error) {
 // readable tells whether this keyring knows what to do with an operation that
 // starts an epoch.
 func (s *Self) readable(o Op) bool {
+	if !o.Border.IsZero() && (s.Border == nil || o.Kind == OpLarge) {
+		return false
+	}
 	return o.Kind == OpDirect || o.ofGroup() && s.Group != nil
 }
 
@@ -64,12 +67,12 @@ func (s *Self) named(e *epoch) error {
 		return err
 	}
 	if group.IsZero() {
-		if c, err := s.direct(e.roster); err != nil || c != e.op.Conversation {
+		if c, err := s.direct(e.op, e.roster); err != nil || c != e.op.Conversation {
 			return forged("open epoch: not the conversation of its members")
 		}
 		return nil
 	}
-	if GroupConversation(s.Network, group) != e.op.Conversation {
+	if GroupConversation(s.realm(e.op), group) != e.op.Conversation {
 		return forged("open epoch: not the conversation of its group")
 	}
 	return nil
@@ -88,16 +91,18 @@ func (s *Self) permitGroup(e *epoch) error {
 }
 
 // conversationOf names the conversation of a new epoch in its operation.
-func (s *Self) conversationOf(r roster, group identity.Conversation) (op Op, err error) {
+func (s *Self) conversationOf(r roster, opts EpochOptions) (op Op, err error) {
+	group := opts.Group
+	op.Border = opts.Border
 	if group.Kind == identity.Direct {
 		op.Kind = OpDirect
-		op.Conversation, err = s.direct(r)
+		op.Conversation, err = s.direct(op, r)
 		return op, err
 	}
 	if s.Group == nil || !group.Kind.Valid() {
 		return op, fmt.Errorf("a conversation of kind %v: %w", group.Kind, ErrUnsupported)
 	}
-	return Op{Kind: OpGroup, Conversation: GroupConversation(s.Network, group), Body: groupBody(group)}, nil
+	return Op{Kind: OpGroup, Conversation: GroupConversation(s.realm(op), group), Body: groupBody(group), Border: op.Border}, nil
 }
 
 // recordKey is the name of an epoch's record.

@@ -38,6 +38,8 @@ type Self struct {
 	Permit func(members []Member, sent uint64) error
 	// Group judges epochs of groups; without it there are direct conversations only.
 	Group GroupFunc
+	// Border judges which networks are in an epoch; without it there is this one only.
+	Border BorderFunc
 }
 
 // A Device is what the network's certificates say of a device.

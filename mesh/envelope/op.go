@@ -105,6 +105,8 @@ type Op struct {
 	// Aged is for how many seconds the keys have been in use that its secret goes under.
 	Aged    uint32
 	Holders []uint16 // slots that get the whole tree
+	// Border is set if the conversation is with another network: see border.go.
+	Border identity.NetworkID
 }
 
 type wireOp struct {
@@ -121,6 +123,7 @@ type wireOp struct {
 	Commit       []byte   `cbor:"11,keyasint,omitempty"`
 	Aged         uint32   `cbor:"12,keyasint,omitempty"`
 	Holders      []uint16 `cbor:"13,keyasint,omitempty"`
+	Border       []byte   `cbor:"14,keyasint,omitempty"`
 }
 
 const maxOpBody = 2048
@@ -141,6 +144,9 @@ func (o Op) encode() ([]byte, error) {
 	}
 	if o.committed() {
 		w.Commit = o.Commit[:]
+	}
+	if !o.Border.IsZero() {
+		w.Border = o.Border[:]
 	}
 	return identity.Marshal(w)
 }
@@ -170,6 +176,7 @@ func ParseOp(raw []byte) (Op, error) {
 	if w.Commit != nil {
 		o.Commit = [32]byte(w.Commit)
 	}
+	copy(o.Border[:], w.Border)
 	return o, nil
 }
 
@@ -178,6 +185,7 @@ func (w wireOp) wellFormed() bool {
 		len(w.Conversation) == 16 && len(w.Issuer) == 16 && len(w.Nonce) == 16 &&
 		(w.RosterHash == nil || len(w.RosterHash) == 32) &&
 		(w.Commit == nil || len(w.Commit) == 32 && [32]byte(w.Commit) != [32]byte{}) &&
+		(w.Border == nil || len(w.Border) == 32 && [32]byte(w.Border) != [32]byte{}) &&
 		len(w.Body) <= maxOpBody && len(w.Parents) <= MaxOpParents && len(w.Holders) <= MaxHolders &&
 		!slices.ContainsFunc(w.Parents, func(p []byte) bool { return len(p) != 32 })
 }

@@ -93,6 +93,9 @@ func (s *Self) permit(e *epoch) error {
 	if err := s.permitGroup(e); err != nil {
 		return err
 	}
+	if err := s.permitBorder(e); err != nil {
+		return err
+	}
 	if s.Permit == nil {
 		return nil
 	}
@@ -176,7 +179,7 @@ func (s *Self) readStart(f frame) (*epoch, error) {
 	if !s.readable(op) || len(op.Parents) > 0 || op.Kind != OpLarge && (op.Transport != TransportCold || f.Roster == nil) {
 		return nil, fmt.Errorf("envelope: open epoch: operation %d by transport %d: %w", op.Kind, op.Transport, ErrUnsupported)
 	}
-	hash := hashOp(s.Network, f.Op)
+	hash := hashOp(s.realm(op), f.Op)
 	if op.Kind == OpLarge && !op.committed() {
 		return nil, malformed("open epoch: no hash of the secret")
 	}

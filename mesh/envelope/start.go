@@ -1,6 +1,7 @@
 package envelope
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ type Recipient struct {
 	DeviceKey identity.PublicKey
 	Prekey    *identity.PrekeyBundle // see prekey.Choose; not needed if the device gave a reply key
 	Flags     MemberFlags
+	Abroad    Abroad // zero: of this network
 }
 
 // EpochOptions say what kind of epoch to start.
@@ -29,6 +31,8 @@ type EpochOptions struct {
 	Header func(tag identity.Tag, purge PurgeKey) ([]byte, error)
 	// Group is the conversation, unless it is a direct one.
 	Group identity.Conversation
+	// Border is set if the conversation is with another network.
+	Border identity.NetworkID
 }
 
 // A Wrap is the start of an epoch for one device, to be sent as a bundle of
@@ -49,6 +53,7 @@ type EpochInfo struct {
 	ID           EpochID
 	Conversation ConversationID
 	Group        identity.Conversation // zero: a direct conversation
+	Border       identity.NetworkID    // zero: within this network
 	Issuer       identity.DeviceID
 	Sent         uint64 // hlc of the issuer, milliseconds since 1970
 	Members      []Member
@@ -160,6 +165,9 @@ func (s *Self) firstOp(to []Recipient, opts EpochOptions) (op Op, ros roster, er
 	if opts.Header == nil {
 		return op, nil, errors.New("envelope: start epoch: no header function")
 	}
+	if err := s.checkAbroad(to, opts.Border); err != nil {
+		return op, nil, err
+	}
 	members := []Member{{User: s.User, Device: s.Device}}
 	for _, r := range to {
 		members = append(members, Member{r.User, r.Device, r.Flags})
@@ -170,7 +178,7 @@ func (s *Self) firstOp(to []Recipient, opts EpochOptions) (op Op, ros roster, er
 	if len(ros) > maxDirect && opts.Group.Kind == identity.Direct {
 		return op, nil, fmt.Errorf("envelope: start epoch: %d devices in a conversation, at most %d: %w", len(ros), maxDirect, ErrTooLarge)
 	}
-	if op, err = s.conversationOf(ros, opts.Group); err != nil {
+	if op, err = s.conversationOf(ros, opts); err != nil {
 		return op, nil, fmt.Errorf("envelope: start epoch: %w", err)
 	}
 	op.Issuer, op.RosterHash = s.Device, hashRoster(ros.encode())
@@ -210,7 +218,7 @@ func (s *Self) newEpoch(op Op, ros roster) (*epoch, error) {
 	if err != nil {
 		return nil, err
 	}
-	hash := hashOp(s.Network, raw)
+	hash := hashOp(s.realm(op), raw)
 	return &epoch{
 		id: hash.epoch(), op: op, opRaw: raw, hash: hash, roster: ros, slot: ros.slot(s.Device), members: map[int]*chains{},
 	}, nil
@@ -218,12 +226,12 @@ func (s *Self) newEpoch(op Op, ros roster) (*epoch, error) {
 
 // direct returns the conversation of a roster of one or two users; compliance
 // readers do not count.
-func (s *Self) direct(r roster) (ConversationID, error) {
+func (s *Self) direct(op Op, r roster) (ConversationID, error) {
 	users := r.users()
 	if len(users) == 0 || len(users) > 2 {
 		return ConversationID{}, forged("a direct conversation has one or two users")
 	}
-	return DirectConversation(s.Network, users[0], users[len(users)-1]), nil
+	return DirectConversation(s.realm(op), users[0], users[len(users)-1]), nil
 }
 
 func (k *Keyring) outgoing(to []Recipient) (out []*outgoing, err error) {
@@ -245,7 +253,7 @@ func (k *Keyring) choose(o *outgoing, now time.Time) error {
 		return nil
 	}
 	p := o.to.Prekey
-	if p == nil || p.KEM != prekey.KEMID || p.Device != o.to.Device || !p.Verify(k.self.Network, o.to.DeviceKey) {
+	if p == nil || p.KEM != prekey.KEMID || p.Device != o.to.Device || !p.Verify(k.self.networkOf(o.to), o.to.DeviceKey) {
 		return fmt.Errorf("envelope: start epoch: %w", ErrPrekey)
 	}
 	o.number, o.public = p.Number, p.Public
@@ -258,11 +266,11 @@ func (k *Keyring) choose(o *outgoing, now time.Time) error {
 // the secrets.
 func (s *starting) exchange(k *Keyring, opts EpochOptions) (err error) {
 	for _, o := range s.outgoing {
-		if o.enc, o.wrapper, err = encapsulate(k.self.Network, o.to.Device, o.number, o.public); err != nil {
+		if o.enc, o.wrapper, err = encapsulate(k.self.networkOf(o.to), o.to.Device, o.number, o.public); err != nil {
 			return err
 		}
 		o.wrap.Device, o.wrap.Number = o.to.Device, o.number
-		o.wrap.Tag = identity.InboxTag(k.tagKey(), o.to.Device, o.number)
+		o.wrap.Tag = identity.InboxTag(cmp.Or(o.to.Abroad.TagKey, k.tagKey()), o.to.Device, o.number)
 		o.wrap.PurgeKey = o.wrapper.purge()
 		if o.wrap.Header, err = opts.Header(o.wrap.Tag, o.wrap.PurgeKey); err != nil {
 			return fmt.Errorf("envelope: start epoch: header: %w", err)

@@ -36,6 +36,7 @@ const (
 	DomainSpared        Domain = "spared"         // a key that a revocation does not mean, by its signer
 	DomainArchiveSigner Domain = "archive-signer" // key that signs for an archive, by its reader
 	DomainArchiveSeal   Domain = "archive-seal"   // where an archive ends, by such a key
+	DomainFederation    Domain = "federation"     // what is said between two networks, by an admin or a border
 	DomainSecret        Domain = "network-secret" // voucher for a generation of the network secret, by an admin
 )
 
@@ -77,6 +78,10 @@ const (
 	LabelKindsOf       Label = "kinds-of"         // SHA-256 prefix of the prekey bundle that a list of kinds goes with
 	LabelDefaultRoom   Label = "default-room"     // SHA-256 prefix of a room that a policy names
 	LabelConference    Label = "conference"       // SHA-256 of what names a conference, for its id and keys
+	LabelBorder        Label = "border"           // SHA-256 prefix of two networks
+	LabelBorderKey     Label = "border-key"       // SHA-256 prefix of an agreement: its tag key
+	LabelBorderTag     Label = "border-tag"       // from that key
+	LabelAgreement     Label = "agreement"        // SHA-256 prefix of what two networks have said
 	LabelWrap          Label = "wrap"             // HPKE info of an epoch wrap
 	LabelWrapKey       Label = "wrap-key"         // HPKE export of an epoch wrap
 	LabelWrapAAD       Label = "wrap-aad"         // AAD prefix of an epoch wrap

@@ -51,7 +51,7 @@ func (archiveRoutes) archive(w http.ResponseWriter, r *http.Request, ses *sessio
 	}
 	out := wire.Archive{Readers: []wire.ArchiveReader{}, Refused: []wire.Refused{}}
 	for _, a := range readers {
-		out.Readers = append(out.Readers, wire.ArchiveReader{User: personView(a.By), Since: wire.At(a.Since), HasKeys: a.Keys, Self: a.Self})
+		out.Readers = append(out.Readers, wire.ArchiveReader{User: personView(a.By), Since: wire.At(a.Since), HasKeys: a.Keys, Self: a.Self, Network: a.Partner})
 	}
 	for _, f := range refused {
 		v := wire.Refused{Code: f.Code, Count: f.Count, From: []wire.Person{}, Text: refusedTexts[f.Code][0], Hint: refusedTexts[f.Code][1], Proofs: f.Proofs}

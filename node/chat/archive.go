@@ -34,6 +34,8 @@ type Archived struct {
 	Since time.Time
 	Keys  bool // a message could be sealed to the reader now; without, none is sent
 	Self  bool // the asking user is the reader
+	// Partner is the label of the reader's network, if that is another: it gets only what is said with its people.
+	Partner string
 }
 
 // A Refused is a kind of thing that was not let in because of the archive.

@@ -331,7 +331,8 @@ type Config struct {
 	Groups map[identity.ConversationKind]Group
 	// Policies tells what users may not do; nil: everything is allowed.
 	Policies Policies
-	Archive  Archive // nil: nobody archives
+	Archive  Archive  // nil: nobody archives
+	Partners Partners // nil: there are none
 	Clock    Clock
 	// Notify tells a user's screens what changed. It must not block and must
 	// not call back.

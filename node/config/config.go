@@ -41,7 +41,8 @@ type Config struct {
 	Core     Core     `toml:"core"`
 	Log      Log      `toml:"log"`
 
-	Metrics Metrics `toml:"metrics"`
+	Federation Federation `toml:"federation"`
+	Metrics    Metrics    `toml:"metrics"`
 }
 
 // Gossip is how neighbours are found.
@@ -116,6 +117,11 @@ type Log struct {
 	Format string `toml:"format"`
 }
 
+// Federation is where the border of another network reaches this node.
+type Federation struct {
+	Listen string `toml:"listen"`
+}
+
 // Metrics is where figures for Prometheus are handed out.
 type Metrics struct {
 	Listen string `toml:"listen"`
@@ -134,6 +140,7 @@ func Default() Config {
 		ATAK:          ATAK{Listen: "0.0.0.0", ListenHTTPS: "0.0.0.0", ShareWith: []string{"*"}, IntervalS: 30, Feeds: []string{}},
 		Core:          Core{Servers: []string{}, Pins: []string{}},
 		Calls:         Calls{Enabled: true},
+		Federation:    Federation{Listen: "0.0.0.0:7413"},
 		Log:           Log{Level: "info", Format: "text"},
 	}
 }
@@ -256,6 +263,12 @@ func withPort(list []string, port uint16) []string {
 		}
 	}
 	return out
+}
+
+// FederationAddr returns where this node listens while it is a border, and whether it does.
+func (c Config) FederationAddr() (a netip.AddrPort, on bool) {
+	a, err := parseAddr(c.Federation.Listen, portBorder)
+	return a, err == nil
 }
 
 // MetricsAddr returns where metrics are served, and whether they are.

@@ -134,6 +134,10 @@ var Fields = []Field{
 	{"log.format", "text or json",
 		"How log lines look, on standard error."},
 
+	{"federation.listen", "address[:port], or empty",
+		"Where another network's border calls this node. The port is open only while\n" +
+			"an agreement names this node. Empty: this node only calls."},
+
 	{"metrics.listen", "loopback address[:port], or empty",
 		"Where figures for Prometheus are handed out, at /metrics; \"127.0.0.1\" takes\n" +
 			"port 7490. Empty: nowhere. Everybody on this machine can read them."},

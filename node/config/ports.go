@@ -15,6 +15,7 @@ const (
 	portGossip   = 7410
 	portMesh     = 7411
 	portDatagram = 7412
+	portBorder   = 7413
 	portCalls    = 7420
 	portPageTLS  = 7443
 	portPage     = 7480
@@ -82,6 +83,7 @@ func (c Config) Ports() []Port {
 		}
 	}
 	t = append(t,
+		c.borderPort(),
 		c.callPort("udp", "voice, sealed between the ends; open during a call"),
 		c.callPort("tcp", "voice where udp is blocked; open during a call"))
 	return append(append(t, c.pagePorts()...), c.atakPorts()...)
@@ -99,6 +101,16 @@ func (c Config) DatagramAddrs() (all []netip.AddrPort) {
 		all = append(all, netip.AddrPortFrom(a.Addr(), port))
 	}
 	return all
+}
+
+// borderPort is reserved: few nodes ever open it, and those only for a time.
+func (c Config) borderPort() Port {
+	row := reserved("border", "tcp", portBorder, anyAddr, "another network's border, on the node that an agreement names")
+	row.Key = "federation.listen"
+	if a, on := c.FederationAddr(); on {
+		row.Port, row.Addr = a.Port(), a.Addr()
+	}
+	return row
 }
 
 // callPort is a row for calls. The port is bound while somebody is in a call;

@@ -7,7 +7,6 @@ import (
 	"unicode"
 
 	"github.com/pelletier/go-toml/v2"
-
 )
 
 // Pushable are the settings that an admin may change from afar. The others name

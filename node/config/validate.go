@@ -71,6 +71,9 @@ func (c Config) Validate() error {
 	if c.Calls.Listen != "" {
 		v.addrs("calls.listen", []string{c.Calls.Listen}, portCalls)
 	}
+	if c.Federation.Listen != "" {
+		v.addrs("federation.listen", []string{c.Federation.Listen}, portBorder)
+	}
 	v.position(c.Position.Source)
 	v.core(c.Core)
 	v.oneOf("log.level", c.Log.Level, "debug", "info", "warn", "error")

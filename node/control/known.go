@@ -59,8 +59,8 @@ func parseKnown(raw []byte) (objects [][]byte, err error) {
 // CheckCopy says why bytes are no copy of control objects.
 func CheckCopy(raw []byte) error { _, err := parseKnown(raw); return err }
 
-// stored returns all control objects that can be read.
-func (k *Desk) stored() (objects [][]byte, err error) {
+// Stored returns all control objects that can be read.
+func (k *Desk) Stored() (objects [][]byte, err error) {
 	for _, tag := range tags(k.d.Roster) {
 		for r, err := range k.d.Store.Bundles(store.Query{Index: store.ByTag, Tag: tag}) {
 			if err != nil {
@@ -86,7 +86,7 @@ func (k *Desk) keepCopy(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := k.d.Roster.Changed()
 		pause(ctx, knownSettle)
-		objects, err := k.stored()
+		objects, err := k.Stored()
 		if raw := encodeKnown(objects); err == nil && sha256.Sum256(raw) != last {
 			if err = keep.Write(k.d.Copy, raw); err == nil {
 				last = sha256.Sum256(raw)

@@ -48,6 +48,7 @@ type Deps struct {
 type Post struct {
 	*Tags // for programs on the node
 	d     Deps
+	by    watchers
 
 	mu     sync.Mutex
 	traces map[bundle.ID]*trace // of own bundles that were carried
@@ -64,7 +65,7 @@ var _ chat.Agent = (*Post)(nil)
 
 // New makes a Post.
 func New(d Deps) *Post {
-	return &Post{d: d, Tags: newTags(d.Agent, d.Wake), traces: map[bundle.ID]*trace{}}
+	return &Post{d: d, Tags: newTags(d.Agent, d.Wake), traces: map[bundle.ID]*trace{}, by: watchers{chat: map[identity.Tag]bool{}, beside: map[identity.Tag]bool{}}}
 }
 
 // Submit implements chat.Agent.
@@ -92,9 +93,6 @@ func (p *Post) Purge(ctx context.Context, r bundle.PurgeRecord) error {
 
 // WatchArchive tells the agent which tags are a compliance reader's.
 func (p *Post) WatchArchive(tags []identity.Tag) { p.d.Agent.WatchArchive(tags) }
-
-// Watch implements chat.Agent.
-func (p *Post) Watch(add, remove []identity.Tag) { p.d.Agent.Watch(add, remove) }
 
 // Consumed implements chat.Agent.
 func (p *Post) Consumed(ctx context.Context, ids []bundle.ID) error {

@@ -481,6 +481,8 @@ func (a *app) showArchive(v wire.Archive, q wire.ArchiveQueue) {
 		switch {
 		case r.Self:
 			a.printf("this user archives, %s\n", since)
+		case r.Network != "":
+			a.printf("what is said with people of %s is archived by %s, %s\n", clean(r.Network), clean(r.User.Name), since)
 		case r.HasKeys:
 			a.printf("archived by %s, %s\n", clean(r.User.Name), since)
 		default:
@@ -507,6 +509,9 @@ func (a *app) archiveNotice(ctx context.Context, c *client) {
 		return
 	}
 	for _, r := range v.Readers {
+		if r.Network != "" {
+			_, _ = fmt.Fprintf(a.err, "what is said with people of %s is ", clean(r.Network))
+		}
 		_, _ = fmt.Fprintf(a.err, "archived by %s\n", clean(r.User.Name))
 	}
 }

@@ -15,6 +15,12 @@ import (
 // whose network secret is missing or when too many wait.
 func (r *Roster) Apply(payload []byte) error {
 	o, err := r.read(payload)
+	if r.annexed(err) {
+		return r.applyAnnexed(o.body)
+	}
+	if errors.Is(err, errAnnexed) {
+		return nil // this roster is read for its own people only
+	}
 	var need *needError
 	if errors.As(err, &need) {
 		return r.park(o, need.on)

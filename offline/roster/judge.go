@@ -44,6 +44,9 @@ func onDevice(d identity.DeviceID) string { return "d" + string(d[:]) }
 // record is checked before anything else is believed.
 func (r *Roster) Judge(payload []byte) Verdict {
 	o, err := r.read(payload)
+	if r.annexed(err) {
+		return r.annex.Judge(o.body)
+	}
 	if err == nil {
 		err = r.admissible(o)
 	}
@@ -78,6 +81,9 @@ func (r *Roster) read(payload []byte) (*object, error) {
 		return nil, err
 	}
 	o.generation, o.plain = generation, sha256.Sum256(plain)
+	if o.Kind == KindFederated {
+		return o, errAnnexed
+	}
 	return o, r.authenticate(o)
 }
 

@@ -4,6 +4,9 @@ package roster
 // roster says now: one that every node should go on holding.
 func (r *Roster) Keeps(payload []byte) bool {
 	o, err := r.read(payload)
+	if r.annexed(err) {
+		return r.annex.Keeps(o.body)
+	}
 	if err != nil {
 		return false
 	}

@@ -163,6 +163,7 @@ func (o *object) parseBody() (err error) {
 	case o.Kind == KindRevocation:
 		o.revoked, err = parseRevocation(o.body)
 		o.subject, o.number, o.signer = o.revoked.signer[:], o.revoked.number, o.revoked.signer
+	case o.Kind == KindFederated: // see Annex
 	case o.Kind == KindConfig:
 		err = o.parseConfig()
 	case o.Kind == KindRemoval:

@@ -63,6 +63,7 @@ type Roster struct {
 	root     *identity.RootRecord
 	log      *slog.Logger
 	verifier *identity.Verifier
+	annex    Annex     // may be nil
 	started  time.Time // for elapsed time, which no clock setting moves
 	// outrun is the highest generation of the secret that was refused as a removed
 	// admin's: others go by it.

@@ -18,6 +18,7 @@ type ArchiveReader struct {
 	Since   Time   `json:"since"`
 	HasKeys bool   `json:"has_keys"`
 	Self    bool   `json:"self,omitempty"`
+	Network string `json:"network,omitempty"` // another one: the reader gets only what is said with its people
 }
 
 // Refused is what was not let in, and what becomes of it.

@@ -30,9 +30,9 @@ type NodeReport struct {
 	UptimeS        int64             `json:"uptime_s"`
 	FreeBytes      uint64            `json:"free_bytes"`
 	StorePercent   int               `json:"store_percent"`
-	Clock          string            `json:"clock"`        // kernel, network, none
+	Clock          string            `json:"clock"`         // kernel, network, none
 	ClockAheadS    int64             `json:"clock_ahead_s"` // of the node that lists
-	Power          string            `json:"power"`        // mains, battery, undervoltage, unknown
+	Power          string            `json:"power"`         // mains, battery, undervoltage, unknown
 	BatteryPercent *int              `json:"battery_percent,omitempty"`
 	Findings       []NodeFinding     `json:"findings"`
 	Pushed         map[string]string `json:"pushed"` // settings in force that an admin pushed

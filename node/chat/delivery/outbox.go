@@ -34,6 +34,8 @@ func (ob *outbox) mayWriteIn(c identity.Conversation) error {
 		return fmt.Errorf("chat: a message to oneself goes nowhere: %w", chat.ErrInvalid)
 	case c.Kind == identity.Direct && ob.arch.Reader(c.ID) != nil:
 		return fmt.Errorf("chat: an archive reader gets a copy of everything and is written to by nobody: %w", chat.ErrInvalid)
+	case c.Kind == identity.Direct && ob.people.Apart(c.ID):
+		return &chat.Plain{Text: "they are of another network, and no agreement covers you both now; ask an admin", Is: chat.ErrRole}
 	case c.Kind == identity.Direct:
 		return nil
 	}
@@ -340,7 +342,7 @@ func (ob *outbox) submitPart(ctx context.Context, r *history.Record, b *history.
 		return fmt.Errorf("chat: read outbox: %w", err)
 	}
 	bun.Hop = bun.Hop.Older(time.Duration(max(0, ob.Elapsed()-b.At)) * time.Second)
-	if err := ob.Cfg.Agent.Submit(ctx, bun, ob.epochs.Readers(r.Sealed.Epoch)); err != nil {
+	if err := ob.epochs.Hand(ctx, r.Sealed.Epoch, bun, ob.epochs.Readers(r.Sealed.Epoch)); err != nil {
 		return fmt.Errorf("chat: hand over: %w", err)
 	}
 	b.Taken = true

@@ -66,7 +66,7 @@ func (pr *progress) raiseBy(ctx context.Context, r *history.Record, st chat.Stat
 // and that what it took before of the epoch is at the recipient's node.
 func (pr *progress) wrapCarried(ctx context.Context, ev chat.Carried) error {
 	w := pr.epochs.Wraps[ev.ID]
-	if !ev.AtReader || w.Own || len(w.Homes) >= epochs.MaxHomes || slices.Contains(w.Homes, ev.Peer) {
+	if !ev.AtReader || w.Own || pr.epochs.Crosses(w.Epoch) || len(w.Homes) >= epochs.MaxHomes || slices.Contains(w.Homes, ev.Peer) {
 		return nil
 	}
 	w.Homes = append(slices.Clone(w.Homes), ev.Peer)
@@ -94,7 +94,7 @@ func (pr *progress) wrapCarried(ctx context.Context, ev chat.Carried) error {
 // node that serves its tag may be that of another device of the sender, or of
 // the archive.
 func (pr *progress) theirsAlone(r *history.Record) bool {
-	return r.Kind == identity.Direct && !slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.Own }) && pr.epochs.ArchiveFlags(r.Sealed.Epoch) == 0
+	return r.Kind == identity.Direct && !pr.epochs.Crosses(r.Sealed.Epoch) && !slices.ContainsFunc(r.Devices, func(d history.DeviceRecord) bool { return d.Own }) && pr.epochs.ArchiveFlags(r.Sealed.Epoch) == 0
 }
 
 // purged: where one device reads, its purge is the receipt.

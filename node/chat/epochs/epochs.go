@@ -3,6 +3,7 @@
 package epochs
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -73,13 +74,16 @@ func (ep *Epochs) Recipients(c identity.Conversation) (out []envelope.Recipient,
 func (ep *Epochs) recipients(others []identity.UserID) (out []envelope.Recipient, ok bool) {
 	for _, user := range append(slices.Clip(others), ep.User) {
 		for _, d := range ep.Cfg.Roster.Devices(user) {
-			p := ep.PrekeyOf(d)
-			if d.ID == ep.Device || p == nil {
+			r, usable := ep.Recipient(d, 0)
+			if d.ID == ep.Device || !usable {
 				continue
 			}
-			out = append(out, envelope.Recipient{User: d.User, Device: d.ID, DeviceKey: d.Key, Prekey: p})
+			out = append(out, r)
 			ok = ok || user != ep.User
 		}
+	}
+	if ok {
+		out, ok = ep.readersAbroad(out)
 	}
 	if !ok {
 		return out, false
@@ -141,7 +145,7 @@ func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []
 		return envelope.EpochID{}, err // the other board could not read it, and would be written to in it
 	}
 	opts := envelope.EpochOptions{
-		Group: c,
+		Group: c, Border: ep.people.borderOf(c),
 		Header: func(tag identity.Tag, purge envelope.PurgeKey) ([]byte, error) {
 			// Nothing of the epoch can be read without it, so it goes ahead of
 			// routine mail and lives as long as the network permits.
@@ -149,7 +153,7 @@ func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []
 			return h.Raw(), err
 		},
 	}
-	if ep.large(c, to) {
+	if opts.Border.IsZero() && ep.large(c, to) {
 		return ep.startLarge(ctx, to, opts, max(p, bundle.Priority))
 	}
 	id, wraps, err := ep.Ring.StartEpoch(to, opts)
@@ -165,7 +169,7 @@ func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []
 	}
 	for i, b := range bundles {
 		d, _ := ep.Cfg.Roster.Device(wraps[i].Device)
-		if err := ep.Cfg.Agent.Submit(ctx, b, ep.nodesOf(d.User, d.ID)); err != nil {
+		if err := ep.Hand(ctx, id, b, ep.nodesOf(d.User, d.ID)); err != nil {
 			return id, fmt.Errorf("chat: hand over epoch start: %w", err)
 		}
 	}
@@ -337,10 +341,11 @@ func (ep *Epochs) OfEpoch(e envelope.EpochID) identity.Conversation {
 
 // SealedAs is the name that the keyring has for a conversation.
 func (ep *Epochs) SealedAs(c identity.Conversation) envelope.ConversationID {
+	realm := cmp.Or(ep.people.borderOf(c), ep.Cfg.Network)
 	if c.Kind == identity.Direct {
-		return envelope.DirectConversation(ep.Cfg.Network, ep.User, c.ID)
+		return envelope.DirectConversation(realm, ep.User, c.ID)
 	}
-	return envelope.GroupConversation(ep.Cfg.Network, c)
+	return envelope.GroupConversation(realm, c)
 }
 
 // ReaderRecipients adds the readers' devices to the recipients of an epoch. ok
@@ -365,13 +370,19 @@ func (ep *Epochs) ReaderRecipients(out []envelope.Recipient) ([]envelope.Recipie
 
 // PrekeyOf is the prekey to seal to a device with, nil if none is usable.
 func (ep *Epochs) PrekeyOf(d chat.Device) *identity.PrekeyBundle {
+	network := ep.Cfg.Network
+	if other := ep.Cfg.Partners.Of(d.User); other != nil {
+		if network = other.Abroad.Network; !other.Lets(ep.User) {
+			return nil
+		}
+	}
 	known := append(slices.Clone(ep.Offered[d.ID]), d.Prekeys...)
 	p := prekey.Choose(known, ep.Cfg.Clock.Now(), ep.Cfg.MaxDelay, !ep.Cfg.NoLastResort)
 	if p == nil {
 		return nil
 	}
 	if sum := sha256.Sum256(p.Raw()); ep.verified[d.ID] != sum {
-		if !p.Verify(ep.Cfg.Network, d.Key) {
+		if !p.Verify(network, d.Key) {
 			return nil
 		}
 		ep.verified[d.ID] = sum
@@ -425,7 +436,7 @@ func (ep *Epochs) LookupDevice(id identity.DeviceID) (envelope.Device, bool) {
 	if !ok {
 		return envelope.Device{}, false
 	}
-	if u, ok := ep.Cfg.Roster.User(d.User); !ok || u.Frozen {
+	if u, ok := ep.Cfg.Roster.User(d.User); !ok || u.Frozen || ep.people.Apart(d.User) {
 		return envelope.Device{}, false
 	}
 	return envelope.Device{User: d.User, Key: d.Key}, true

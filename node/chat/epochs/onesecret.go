@@ -41,8 +41,8 @@ func (x *OneSecret) PassOn(ctx context.Context, info envelope.EpochInfo) {
 			continue
 		}
 		if d, ok := x.Cfg.Roster.Device(m.Device); ok {
-			if p := x.epochs.PrekeyOf(d); p != nil {
-				to = append(to, envelope.Recipient{User: d.User, Device: d.ID, DeviceKey: d.Key, Prekey: p})
+			if r, ok := x.epochs.Recipient(d, 0); ok && r.Abroad.Network.IsZero() { // the people of each network see to its own
+				to = append(to, r)
 			}
 		}
 	}

@@ -81,7 +81,7 @@ func (pp *People) TrustOp(t *history.Tx, user identity.UserID, tr Trust) {
 
 func (pp *People) MeetNew(ctx context.Context) error {
 	t := pp.hist.Begin()
-	for _, u := range pp.Cfg.Roster.Users() {
+	for _, u := range Directory(pp.Cfg, pp.User) {
 		if _, known := pp.trusted(u.ID); known || u.ID == pp.User {
 			continue
 		}

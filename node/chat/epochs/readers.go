@@ -152,7 +152,7 @@ func (ar *Archive) Permit(members []envelope.Member, sent uint64) error {
 	}
 	before := len(ar.State.Readers) > 0 && !slices.ContainsFunc(ar.State.Readers, func(r readerRecord) bool { return sentMS >= r.Since })
 	for _, m := range members {
-		known := m.Flags&envelope.MemberCompliance == 0 || m.User == ar.User || ar.Reader(m.User) != nil || slices.Contains(ar.State.Past, m.User)
+		known := m.Flags&envelope.MemberCompliance == 0 || m.User == ar.User || ar.Reader(m.User) != nil || slices.Contains(ar.State.Past, m.User) || ar.readsAbroad(m.User)
 		if !known && !before {
 			return ar.Refused(ErrUnknownReader, members)
 		}

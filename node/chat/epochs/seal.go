@@ -87,7 +87,7 @@ func (ep *Epochs) SendControl(ctx context.Context, e envelope.EpochID, kind enve
 	if err != nil {
 		return b, err
 	}
-	if err := ep.Cfg.Agent.Submit(ctx, b.Bundle, ep.Readers(e)); err != nil {
+	if err := ep.Hand(ctx, e, b.Bundle, ep.Readers(e)); err != nil {
 		return b, fmt.Errorf("chat: hand over: %w", err)
 	}
 	return b, nil
@@ -113,7 +113,7 @@ func (ep *Epochs) SendJoint(ctx context.Context, e envelope.EpochID, kind envelo
 	if err != nil {
 		return err
 	}
-	if err := ep.Cfg.Agent.Submit(ctx, b.Bundle, ep.Readers(e)); err != nil {
+	if err := ep.Hand(ctx, e, b.Bundle, ep.Readers(e)); err != nil {
 		return fmt.Errorf("chat: hand over: %w", err)
 	}
 	return nil

@@ -208,6 +208,8 @@ func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
 		switch {
 		case rs.arch.Reader(u) != nil:
 			return &chat.Plain{Text: "an archive reader gets a copy of everything and is a member of nothing", Is: chat.ErrInvalid}
+		case rs.Cfg.Partners.Of(u) != nil:
+			return &chat.Plain{Text: "people of another network are written to one by one, or in the room of the agreement", Is: chat.ErrInvalid}
 		case rs.Cfg.Roster.Revoked(u):
 			return &chat.Plain{Text: "the certificates of " + u.String() + " were revoked", Is: chat.ErrInvalid}
 		case rs.people.Unknown(u) && !listed(rs.Cfg.Policies, u):

@@ -113,6 +113,12 @@ func (ds *defaults) follow() {
 		}
 	}
 	named[everybodyID(rs)] = everybody(rs)
+	for _, p := range rs.Cfg.Partners.All() {
+		if group := "@" + p.Label; len(p.Theirs) > 0 { // no policy can name such a group
+			groups[group] = chat.SecurityGroup{Members: slices.SortedFunc(slices.Values(slices.Concat(p.Ours, p.Theirs)), identity.UserID.Compare), Issued: p.Changed}
+			named[p.Room] = &defaultRoom{ID: p.Room, Title: p.Title, Group: group}
+		}
+	}
 	people := map[string][]identity.UserID{}
 	peopleIn := func(group string) []identity.UserID {
 		if _, known := people[group]; !known {

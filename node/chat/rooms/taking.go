@@ -43,6 +43,11 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 		}
 		return content.RoomNews{Room: news.Room}, nil
 	}
+	if rs.Cfg.Partners.Of(m.User) != nil && inRoom {
+		return news, ErrBehind // the agreement's room is not open here yet
+	} else if rs.Cfg.Partners.Of(m.User) != nil {
+		return news, fmt.Errorf("chat: news of a room from another network: %w", envelope.ErrMalformed)
+	}
 	if news.Knock != [24]byte{} || len(news.Requests) > 0 {
 		return content.RoomNews{Room: news.Room}, DoorsOf(rs).take(ctx, m, news, inRoom)
 	}

@@ -52,6 +52,9 @@ func New(cfg chat.Config) *Service {
 	if cfg.Notify == nil {
 		cfg.Notify = func(identity.UserID, chat.Update) {}
 	}
+	if cfg.Partners == nil {
+		cfg.Partners = chat.NoPartners{}
+	}
 	if cfg.Policies == nil {
 		cfg.Policies = everything{}
 	}

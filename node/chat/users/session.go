@@ -93,7 +93,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys) error {
 		Kinds:   content.Understood,
 		Network: s.Cfg.Network, TagKeys: s.svc.tagKeys(), User: s.User, Device: s.Device, Key: keys.Device,
 		NotAfter: keys.Chain.Leaf().NotAfter, MaxDelay: s.Cfg.MaxDelay, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupDevice), Permit: s.parts.Arch.Permit, Group: s.parts.People.JudgeGroup, Elapsed: s.Cfg.Clock.Elapsed,
-		NoLastResort: s.Cfg.NoLastResort,
+		NoLastResort: s.Cfg.NoLastResort, Border: s.parts.People.JudgeBorder,
 	}, s.Cfg.Clock.Now)
 	if err != nil {
 		return err

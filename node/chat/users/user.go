@@ -383,6 +383,13 @@ func (s *Session) Archived(context.Context) ([]chat.Archived, error) {
 		a.Keys = a.Self || slices.ContainsFunc(s.Cfg.Roster.Devices(r.User), func(d chat.Device) bool { return s.parts.Epochs.PrekeyOf(d) != nil })
 		out = append(out, a)
 	}
+	for _, p := range s.Cfg.Partners.All() {
+		for _, r := range p.Readers {
+			if p.Lets(s.User) {
+				out = append(out, chat.Archived{By: s.parts.People.Person(r), Since: p.Signed, Keys: true, Partner: p.Label})
+			}
+		}
+	}
 	return out, nil
 }
 

@@ -89,6 +89,9 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	}
 	switch m.State {
 	case chat.StateWaiting:
+		if vw.people.All(r.To(), vw.people.Apart) {
+			return chat.Reason{Code: "no_agreement", Text: "no agreement with the network of " + name + " covers you both now", Hint: "it goes by itself if the admins make one in its lifetime; or recall it"}
+		}
 		if _, ok := vw.epochs.ReaderRecipients(nil); !ok {
 			return chat.Reason{Code: "no_archive_keys", Text: "this network is archived, and the keys of its archive have not arrived at this node",
 				Hint: "they come by themselves with the next contact that has them; the message then goes by itself"}
@@ -190,7 +193,7 @@ func (s *Session) People(context.Context) ([]chat.Person, error) {
 		return nil, fmt.Errorf("chat: list hosted users: %w", err)
 	}
 	var out []chat.Person
-	for _, u := range s.Cfg.Roster.Users() {
+	for _, u := range epochs.Directory(s.Cfg, s.User) {
 		out = append(out, s.views.describe(u.ID, hosted))
 	}
 	slices.SortFunc(out, func(a, b chat.Person) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
@@ -212,7 +215,7 @@ func (s *Session) Resolve(_ context.Context, nameOrID string) (identity.UserID, 
 		return id, nil
 	}
 	name := func(u chat.User) string { return u.Name }
-	found := typed.Named(s.Cfg.Roster.Users(), name, nameOrID)
+	found := typed.Named(epochs.Directory(s.Cfg, s.User), name, nameOrID)
 	if len(found) == 0 {
 		found = typed.Named(s.Cfg.Roster.Invited(), name, nameOrID)
 	}

@@ -296,6 +296,8 @@ export default {
   'hint.expired': 'Send it again if it still matters.',
   'reason.cloned': 'Two different messages claim one place: the sender’s device was copied or rolled back.',
   'hint.cloned': 'Ask {name} by another way, and have the device revoked.',
+  'reason.no_agreement': 'No agreement with the network of {name} covers you both now.',
+  'hint.no_agreement': 'It goes by itself if the admins make one in its lifetime.',
   'reason.no_archive_keys': 'This network is archived, and the keys of its archive have not arrived at this node.',
   'hint.no_archive_keys': 'They come by themselves with the next contact that has them; the message then goes by itself.',
   'reason.archive_started': 'It was written before this node knew that the network is archived, and is not delivered without the archive.',
@@ -342,6 +344,7 @@ export default {
   'warn.badge': 'something to look at',
 
   'archive.by': 'Archived by {name}: what is said here is copied to it and kept there beyond its expiry.',
+  'archive.by_partner': 'What is said with people of {network} is archived there by {name}.',
   'archive.by_no_keys': 'Archived by {name}. Its keys have not arrived at this node: messages wait until they have.',
   'archive.self': 'You archive what this network says. An archive only receives.',
   'archive.unarchived': 'Something from this person was sealed without the archive and is not let in until it is sent again with it.',

@@ -58,7 +58,7 @@ export function composer(to, person, onsent) {
 /** Who archives is said before the next message, and what was not let in. */
 function paintArchive(/** @type {Composer} */ c) {
   const { readers = [], refused = [] } = model.state.archive ?? {};
-  const said = readers.map((/** @type {any} */ r) => (r.self ? t('archive.self') : t(r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64) })));
+  const said = readers.map((/** @type {any} */ r) => (r.self ? t('archive.self') : t(r.network ? 'archive.by_partner' : r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64), network: r.network })));
   for (const r of refused) {
     if ((r.from ?? []).some((/** @type {{id: string}} */ p) => p.id === personIn(c.to))) said.push(t(`archive.${r.code}`));
   }

@@ -1,0 +1,86 @@
+package border
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"slices"
+	"sync"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/offline/federation"
+	"outrider/offline/roster"
+)
+
+// exports tells other networks who was chosen here, and nothing of anybody else.
+type exports struct {
+	b *Border
+
+	mu     sync.Mutex
+	opened map[[32]byte]roster.Export // by the payload's hash; without Plain if it stays here
+	rolls  map[federation.Sum]roll
+}
+
+type roll struct {
+	people []identity.UserID
+	at     time.Time
+	word   federation.Word
+}
+
+// words returns what the other border is to have, each after what is needed to judge it.
+func (x *exports) words(l *link) ([]federation.Word, error) {
+	if l.Parting != nil {
+		return []federation.Word{l.Parting}, nil
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	list, err := x.open()
+	if err != nil {
+		return nil, err
+	}
+	home := x.b.Roster.Root().ID()
+	r := x.rolls[l.Sum()]
+	if r.word == nil || !slices.Equal(r.people, l.Partner.Ours) {
+		r.people, r.at = l.Partner.Ours, slices.MaxFunc([]time.Time{x.b.Now(), r.at.Add(time.Millisecond)}, time.Time.Compare)
+		if r.word, err = federation.Roll(home, l.Sum(), r.at, r.people, x.b.Key); err != nil {
+			return nil, err
+		}
+		x.rolls[l.Sum()] = r
+	}
+	words, admins := []federation.Word{r.word}, map[string]bool{}
+	for _, o := range list {
+		if !o.Holder.IsZero() && !l.Lets(o.Holder) {
+			continue
+		}
+		for _, a := range o.Admins {
+			if !admins[string(a)] {
+				admins[string(a)], words = true, append(words, federation.Person(home, a))
+			}
+		}
+		words = append(words, federation.Person(home, o.Plain))
+	}
+	return words, nil
+}
+
+func (x *exports) open() (list []roster.Export, err error) {
+	payloads, err := x.b.Objects()
+	if err != nil {
+		return nil, err
+	}
+	opened := make(map[[32]byte]roster.Export, len(payloads))
+	for _, p := range payloads {
+		sum := sha256.Sum256(p)
+		o, known := x.opened[sum]
+		if !known {
+			if o, err = x.b.Roster.Export(p); err != nil {
+				continue // its issuer is on the way
+			}
+		}
+		if opened[sum] = o; o.Plain != nil {
+			list = append(list, o)
+		}
+	}
+	x.opened = opened
+	slices.SortStableFunc(list, func(a, b roster.Export) int { return cmp.Compare(a.Step, b.Step) })
+	return list, nil
+}

@@ -1,0 +1,185 @@
+package border
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"outrider/mesh/blob"
+	"outrider/store"
+)
+
+// files moves the leaves of the blobs whose bundles have crossed, one group at a time in
+// each direction. The store proves each leaf, and knows after a cut which it has.
+type files struct {
+	c     *crossing
+	blobs *store.Blobs
+
+	mu      sync.Mutex
+	lacking []blob.Root        // in turn
+	resting map[blob.Root]bool // the other side has no more of these yet
+	asked   *frame
+	written []int              // leaves that came for it
+	serving *frame             // the other side's ask; Leaves are those still to go
+	proven  bool               // its proof has gone
+	short   map[blob.Root]bool // the other side waits for frameMore
+}
+
+func newFiles(c *crossing) *files {
+	return &files{c: c, blobs: c.b.Store.Blobs(), resting: map[blob.Root]bool{}, short: map[blob.Root]bool{}}
+}
+
+func (fs *files) fetch(d blob.Descriptor) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if !d.Root.IsZero() && !slices.Contains(fs.lacking, d.Root) && fs.blobs.Create(d) == nil {
+		fs.lacking = append(fs.lacking, d.Root)
+	}
+}
+
+// again asks for all once more.
+func (fs *files) again() {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	clear(fs.resting)
+}
+
+// grown is told that leaves have come from this network's mesh.
+func (fs *files) grown(root blob.Root) {
+	fs.mu.Lock()
+	short := fs.short[root]
+	delete(fs.short, root)
+	fs.mu.Unlock()
+	if short {
+		_ = fs.c.reply(frame{Kind: frameMore, Root: root[:]}) // else it asks again by itself
+	}
+}
+
+func (fs *files) next() (frame, bool) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if f, ok := fs.ask(); ok || fs.serving == nil {
+		return f, ok
+	}
+	return fs.serve(), true
+}
+
+func (fs *files) ask() (frame, bool) {
+	for n := len(fs.lacking); fs.asked == nil && n > 0; n-- {
+		root := fs.lacking[0]
+		fs.lacking = fs.lacking[1:]
+		have, err := fs.blobs.Have(root)
+		if err != nil || have.Full() {
+			continue
+		}
+		if fs.lacking = append(fs.lacking, root); fs.resting[root] {
+			continue
+		}
+		group := have.NextMissing(0) / blob.GroupLeaves
+		f := frame{Kind: frameAsk, Root: root[:], Place: uint32(group)}
+		for i := range min(blob.GroupLeaves, have.Len()-group*blob.GroupLeaves) {
+			if !have.Has(group*blob.GroupLeaves + i) {
+				f.Leaves |= 1 << i
+			}
+		}
+		fs.asked = &f
+		return f, true
+	}
+	return frame{}, false
+}
+
+// serve returns the next frame of the answer to an ask.
+func (fs *files) serve() frame {
+	ask := fs.serving
+	root, group := ask.root(), int(ask.Place)
+	if !fs.proven {
+		fs.proven = true
+		if p, err := fs.blobs.GroupProof(root, group); err == nil {
+			if raw, err := p.MarshalBinary(); err == nil {
+				return frame{Kind: frameProof, Root: ask.Root, Place: ask.Place, Data: raw}
+			}
+		}
+		fs.short[root], ask.Leaves = true, 0
+	}
+	for i := range blob.GroupLeaves {
+		if ask.Leaves&(1<<i) == 0 {
+			continue
+		}
+		ask.Leaves &^= 1 << i
+		if leaf, err := fs.blobs.ReadLeaf(root, group*blob.GroupLeaves+i); err == nil {
+			return frame{Kind: frameLeaf, Root: ask.Root, Place: uint32(group*blob.GroupLeaves + i), Data: leaf}
+		}
+		fs.short[root] = true
+	}
+	fs.serving = nil
+	return frame{Kind: frameDone}
+}
+
+func (fs *files) take(ctx context.Context, f frame) error {
+	root := f.root()
+	if f.Kind == frameAsk && (f.Place >= 1<<31/blob.GroupLeaves || !fs.c.gives(root)) {
+		return fs.c.reply(frame{Kind: frameDone})
+	}
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	switch {
+	case f.Kind == frameAsk:
+		fs.serving, fs.proven = &f, false
+		return nil
+	case f.Kind == frameMore:
+		delete(fs.resting, root)
+		return nil
+	case fs.asked == nil || f.Kind != frameDone && root != fs.asked.root():
+		return errFrame
+	case f.Kind == frameDone:
+		return fs.finish(ctx)
+	}
+	err := fs.put(root, f)
+	if errors.Is(err, blob.ErrMismatch) || errors.Is(err, blob.ErrMalformed) {
+		return errors.Join(errFrame, err)
+	} else if err != nil { // the disk is full, or the file has ended
+		return errLater
+	}
+	return nil
+}
+
+func (fs *files) put(root blob.Root, f frame) error {
+	if f.Kind == frameProof {
+		p, err := blob.ParseProof(f.Data)
+		if err != nil {
+			return err
+		}
+		return fs.blobs.PutGroupProof(root, int(f.Place), p)
+	}
+	if f.Place/blob.GroupLeaves != fs.asked.Place || slices.Contains(fs.written, int(f.Place)) {
+		return blob.ErrMalformed
+	}
+	err := fs.blobs.PutLeaf(root, int(f.Place), f.Data)
+	if err == nil {
+		fs.written = append(fs.written, int(f.Place))
+	}
+	return err
+}
+
+// finish makes what has come for an ask durable, and tells the agent.
+func (fs *files) finish(ctx context.Context) error {
+	if fs.asked == nil {
+		return nil
+	}
+	root, written := fs.asked.root(), fs.written
+	fs.asked, fs.written = nil, nil
+	if len(written) == 0 || fs.blobs.Sync(ctx, root) != nil {
+		fs.resting[root] = true
+		return nil
+	}
+	fs.c.b.Agent.LeavesHere(root, written)
+	return nil
+}
+
+// end keeps the leaves of a group that a cut has left unfinished.
+func (fs *files) end(ctx context.Context) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	_ = fs.finish(ctx)
+}

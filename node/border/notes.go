@@ -1,0 +1,193 @@
+package border
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/offline/federation"
+	"outrider/store"
+)
+
+// Only members of an epoch know its tags. So whoever seals for another network tells the
+// border the tag in a note, and the border serves that tag as a reader's node would.
+
+const (
+	// noteEvery is how often a tag that is in use is told again.
+	noteEvery = time.Hour
+	// maxTags is how many tags a border serves for one network.
+	maxTags = 16384
+	// bucketTags has them: network || tag, and until when, in seconds of the agent's Elapsed.
+	bucketTags = "border-tags"
+)
+
+type note struct{ to, tag identity.Tag }
+
+func noteTag(p federation.Pact) identity.Tag {
+	home := p.Ours.Root.ID()
+	key := identity.Derive(p.TagKey(), identity.LabelBorderTag, home[:])
+	return identity.Tag(key[:8])
+}
+
+// Cross implements chat.Partners.
+func (b *Border) Cross(ctx context.Context, p *chat.Partner, tag identity.Tag) error {
+	l := b.view().with(p.Abroad.Network)
+	if l == nil {
+		return chat.ErrAbroad
+	}
+	n, now := note{noteTag(l.Pact), tag}, b.Now()
+	b.mu.Lock()
+	last, told := b.noted[n]
+	b.mu.Unlock()
+	if told && now.Sub(last) < noteEvery {
+		return nil
+	}
+	var key bundle.PurgeKey // nobody purges it: another border may need it
+	rand.Read(key[:])
+	unit, err := bundle.New(bundle.Header{
+		Version: bundle.Version, Tag: n.to, Precedence: bundle.Priority, Lifetime: b.maxDelay(), Commitment: key.Commit(n.to), Kind: bundle.KindMessage,
+	}, tag[:], 0)
+	if err == nil {
+		err = b.Agent.Submit(ctx, unit, mesh.SubmitOptions{})
+	}
+	if errors.Is(err, mesh.ErrFull) || errors.Is(err, mesh.ErrStoreFull) {
+		return fmt.Errorf("%w: %v", chat.ErrFull, err)
+	} else if err != nil {
+		return err
+	}
+	b.Wake()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.noted, func(_ note, at time.Time) bool { return now.Sub(at) >= noteEvery })
+	b.noted[n] = now
+	return nil
+}
+
+// served are the tags whose bundles go to other networks.
+type served struct {
+	b *Border
+
+	mu    sync.Mutex
+	notes map[identity.Tag]identity.NetworkID
+	tags  map[identity.Tag]serving
+	count map[identity.NetworkID]int
+}
+
+type serving struct {
+	to    identity.NetworkID
+	until time.Duration
+}
+
+func (s serving) key(tag identity.Tag) string { return string(s.to[:]) + string(tag[:]) }
+
+func loadServed(b *Border) (*served, error) {
+	s := &served{b: b, notes: map[identity.Tag]identity.NetworkID{}, tags: map[identity.Tag]serving{}, count: map[identity.NetworkID]int{}}
+	for kv, err := range b.Store.List(bucketTags, "") {
+		if err != nil {
+			return nil, fmt.Errorf("read its tags: %w", err)
+		}
+		if key := []byte(kv.Key); len(key) == 40 && len(kv.Value) == 8 {
+			to := identity.NetworkID(key)
+			s.tags[identity.Tag(key[32:])] = serving{to, time.Duration(binary.BigEndian.Uint64(kv.Value)) * time.Second}
+			s.count[to]++
+		}
+	}
+	b.Watch(slices.Collect(maps.Keys(s.tags)), nil)
+	return s, nil
+}
+
+// listen takes the notes for these agreements and no others, and forgets tags whose mail has ended.
+func (s *served) listen(ctx context.Context, links []*link) error {
+	notes, now := map[identity.Tag]identity.NetworkID{}, s.b.Agent.Elapsed()
+	var add, remove []identity.Tag
+	var ops []store.Op
+	s.mu.Lock()
+	for _, l := range links {
+		for _, t := range l.notes {
+			if notes[t] = l.network(); s.notes[t].IsZero() {
+				add = append(add, t)
+			}
+		}
+	}
+	for t := range s.notes {
+		if notes[t].IsZero() {
+			remove = append(remove, t)
+		}
+	}
+	s.notes = notes
+	for t, v := range s.tags {
+		if now >= v.until && len(ops) < store.MaxOps {
+			remove, ops = append(remove, t), append(ops, store.DeleteKV{Bucket: bucketTags, Key: v.key(t)})
+			delete(s.tags, t)
+			s.count[v.to]--
+		}
+	}
+	s.mu.Unlock()
+	if len(add)+len(remove) > 0 {
+		s.b.Watch(add, remove)
+	}
+	if len(ops) == 0 {
+		return nil
+	}
+	return s.b.Store.Commit(ctx, ops...)
+}
+
+// whose tells for which network a tag has notes, or mail; zero for none.
+func (s *served) whose(t identity.Tag) (notes, mail identity.NetworkID) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.notes[t], s.tags[t].to
+}
+
+func (s *served) of(network identity.NetworkID) (tags []identity.Tag) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for t, v := range s.tags {
+		if v.to == network {
+			tags = append(tags, t)
+		}
+	}
+	return tags
+}
+
+// take serves the tag that a note names. A note that finds no room comes again at the next start.
+func (s *served) take(ctx context.Context, to identity.NetworkID, id bundle.ID) (tag identity.Tag, err error) {
+	unit, err := s.b.Agent.Load(ctx, id)
+	if err != nil {
+		return tag, err
+	}
+	if len(unit.Payload) == len(tag) {
+		tag = identity.Tag(unit.Payload)
+		v := serving{to, s.b.Agent.Elapsed() + s.b.maxDelay() + 2*noteEvery}
+		s.mu.Lock()
+		old, known := s.tags[tag]
+		full := !known && s.count[to] >= maxTags
+		s.mu.Unlock()
+		if full || known && old.to != to {
+			return tag, fmt.Errorf("a tag is another network's, or one has more than %d", maxTags)
+		}
+		if err := s.b.Store.Commit(ctx, store.PutKV{Bucket: bucketTags, Key: v.key(tag), Value: binary.BigEndian.AppendUint64(nil, uint64(v.until/time.Second))}); err != nil {
+			return tag, err
+		}
+		s.mu.Lock()
+		if _, known = s.tags[tag]; !known {
+			s.count[to]++
+		}
+		s.tags[tag] = v
+		s.mu.Unlock()
+		if !known {
+			s.b.Watch([]identity.Tag{tag}, nil)
+		}
+	}
+	return tag, s.b.Agent.Consumed(ctx, []bundle.ID{id})
+}

@@ -1,0 +1,256 @@
+package border
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/envelope/room"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/offline/federation"
+	"outrider/offline/policy"
+	"outrider/offline/roster"
+)
+
+// How an agreement stands. Mail goes only while it is in force.
+const (
+	inForce = "in_force"
+	// These end it.
+	ended      = "ended"
+	parted     = "parted"
+	theyParted = "they_parted"
+	void       = "signer_removed"
+	noBorder   = "border_revoked"
+	// These hold it up.
+	otherArchive = "archive_changed"
+	oldArchive   = "archive_outdated"
+	crowded      = "too_many"
+	noPolicies   = "policies_lost"
+)
+
+// A link is the agreement that counts with one network.
+type link struct {
+	federation.Pact
+	chat.Partner
+	state string
+	notes []identity.Tag // where its nodes tell the border what is to cross: under this agreement, then under earlier ones
+}
+
+func (l *link) network() identity.NetworkID { return l.Abroad.Network }
+
+// over tells whether the agreement will never be in force again.
+func (l *link) over() bool {
+	return slices.Contains([]string{ended, parted, theyParted, void, noBorder}, l.state)
+}
+
+// A view is what agreements, roster and policies say together. It is never changed.
+type view struct {
+	links    []*link
+	partners []*chat.Partner
+	abroad   map[identity.UserID]*link
+	tagKeys  [][32]byte
+
+	roster, rules <-chan struct{} // closed when it is out of date,
+	until         time.Time       // as it is then
+}
+
+// view never lags: nothing is sealed for somebody who was put out a moment ago.
+func (b *Border) view() *view {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if v := b.seen; v != nil {
+		select {
+		case <-v.roster:
+		case <-v.rules:
+		default:
+			if len(v.links) == 0 || b.Now().Before(v.until) {
+				return v
+			}
+		}
+	}
+	b.seen = b.look()
+	return b.seen
+}
+
+func (b *Border) look() *view {
+	now := b.Now()
+	v := &view{roster: b.Roster.Changed(), rules: b.Rules.Changed(), until: now.Add(time.Hour), abroad: map[identity.UserID]*link{}}
+	for _, p := range slices.Backward(b.Book.Pacts()) {
+		l := v.with(p.Theirs.Root.ID())
+		if l == nil {
+			l = &link{Pact: p}
+			l.Abroad.Network = p.Theirs.Root.ID()
+			v.links = append(v.links, l)
+		} else if l.Void && !p.Void {
+			l.Pact = p
+		}
+		if now.Before(p.Until().Add(b.maxDelay())) { // what was sealed under it may be on its way
+			v.tagKeys, l.notes = append(v.tagKeys, p.TagKey()), append(l.notes, noteTag(p))
+		}
+		if now.Before(p.Until()) && p.Until().Before(v.until) {
+			v.until = p.Until()
+		}
+	}
+	b.findPeople(v)
+	for _, l := range v.links {
+		b.judge(v, l, now)
+		v.partners = append(v.partners, &l.Partner)
+	}
+	return v
+}
+
+func (b *Border) maxDelay() time.Duration { return b.Roster.Root().Preset().MaxDelay() }
+
+func (v *view) with(network identity.NetworkID) *link {
+	if i := slices.IndexFunc(v.links, func(l *link) bool { return l.network() == network }); i >= 0 {
+		return v.links[i]
+	}
+	return nil
+}
+
+// findPeople leaves out ids that two networks claim. An admin chooses ids freely, and
+// could else step into the conversations of somebody elsewhere.
+func (b *Border) findPeople(v *view) {
+	twice := map[identity.UserID]bool{}
+	for _, l := range v.links {
+		for _, id := range l.People.Everybody() {
+			_, here := b.Roster.Heard(id)
+			twice[id] = here || v.abroad[id] != nil
+			v.abroad[id] = l
+		}
+	}
+	maps.DeleteFunc(v.abroad, func(id identity.UserID, _ *link) bool { return twice[id] })
+}
+
+// judge works out how an agreement stands, and who is in it.
+func (b *Border) judge(v *view, l *link, now time.Time) {
+	own := b.Roster.Root()
+	border := envelope.Border(own.ID(), l.network())
+	l.Partner = chat.Partner{
+		Label: l.Pact.Label, Border: border, Abroad: envelope.Abroad{Network: l.network(), TagKey: l.TagKey()},
+		Room: room.Default(border, "", ""), Title: own.Name() + " + " + l.Pact.Label, Signed: l.Pact.Signed, Changed: l.RollAt,
+	}
+	ours, changed := b.chosen(l.Pact.Ours.Groups)
+	if l.state = b.stateOf(l.Pact, len(ours), now); l.state != inForce {
+		return
+	}
+	if changed.After(l.Changed) {
+		l.Changed = changed
+	}
+	l.Partner.Ours, l.OurReaders, l.Readers = ours, l.Pact.Ours.Readers, l.Pact.Theirs.Readers
+	for _, id := range l.Roll {
+		if u, ok := l.People.User(id); ok && v.abroad[id] == l && u.Roles&identity.RoleGuest == 0 && !slices.Contains(l.Readers, id) {
+			l.Partner.Theirs = append(l.Partner.Theirs, id)
+		}
+	}
+}
+
+func (b *Border) stateOf(p federation.Pact, people int, now time.Time) string {
+	switch {
+	case p.Parting != nil:
+		return parted
+	case p.TheyParted:
+		return theyParted
+	case !now.Before(p.Until()):
+		return ended
+	case p.Void:
+		return void
+	case b.Roster.KeyRevoked(p.Ours.Border.PublicKey()), p.People.KeyRevoked(p.Theirs.Border.PublicKey()):
+		return noBorder
+	case b.Rules.Lost():
+		return noPolicies
+	case !slices.Equal(b.readers(), p.Ours.Readers): // the other admin has agreed to these alone
+		return otherArchive
+	case slices.ContainsFunc(p.Ours.Readers, func(u identity.UserID) bool { return !b.understands(u) }):
+		return oldArchive
+	case people > federation.MaxPeople:
+		return crowded
+	}
+	return inForce
+}
+
+func (b *Border) understands(u identity.UserID) bool {
+	return b.Roster.Understands(u, uint64(content.KindBorder))
+}
+
+// readers are who archives this network, by id.
+func (b *Border) readers() (out []identity.UserID) {
+	for _, r := range b.Rules.Readers() {
+		out = append(out, r.User)
+	}
+	return out
+}
+
+// chosen returns who of some groups can write with another network, by id, and when a
+// policy last may have changed that.
+func (b *Border) chosen(names []string) (people []identity.UserID, changed time.Time) {
+	grouped, in := map[identity.UserID]bool{}, map[identity.UserID]bool{}
+	for _, g := range b.Rules.Groups() {
+		for _, u := range g.Members {
+			grouped[u], in[u] = true, in[u] || slices.Contains(names, g.Name)
+		}
+		for _, u := range g.Except {
+			grouped[u] = true
+		}
+		if g.Issued.After(changed) {
+			changed = g.Issued
+		}
+	}
+	rest, readers := slices.Contains(names, policy.Default), b.readers()
+	for _, u := range b.Roster.Users() {
+		if (in[u.ID] || rest && !grouped[u.ID]) && u.Roles&identity.RoleGuest == 0 && !u.Frozen && !slices.Contains(readers, u.ID) &&
+			b.understands(u.ID) && b.Rules.Policy(u.ID).NoOtherNetworks == "" {
+			people = append(people, u.ID)
+		}
+	}
+	slices.SortFunc(people, identity.UserID.Compare)
+	return people, changed
+}
+
+func (v *view) sameKeys(o *view) bool { return slices.Equal(v.tagKeys, o.tagKeys) }
+
+func (v *view) samePeople(o *view) bool {
+	return slices.EqualFunc(v.partners, o.partners, func(p, q *chat.Partner) bool { return slices.Equal(p.Ours, q.Ours) && slices.Equal(p.Theirs, q.Theirs) })
+}
+
+// TagKeys are those under which other networks begin epochs with people here.
+func (b *Border) TagKeys() [][32]byte { return b.view().tagKeys }
+
+// All implements chat.Partners.
+func (b *Border) All() []*chat.Partner { return b.view().partners }
+
+// Of implements chat.Partners.
+func (b *Border) Of(user identity.UserID) *chat.Partner {
+	if l := b.view().abroad[user]; l != nil {
+		return &l.Partner
+	}
+	return nil
+}
+
+// RosterOf returns the roster that has somebody of another network, and what stands behind
+// their name; nil for anybody else. Only while an agreement covers them do their devices count.
+func (b *Border) RosterOf(user identity.UserID) (r *roster.Roster, suffix string, covered bool) {
+	l := b.view().abroad[user]
+	if l == nil {
+		return nil, "", false
+	}
+	return l.People, "@" + l.Partner.Label, l.covers(user)
+}
+
+func (l *link) covers(user identity.UserID) bool {
+	return l.Writes(user) || slices.Contains(l.Readers, user)
+}
+
+// Device finds a device of another network that counts.
+func (b *Border) Device(id identity.DeviceID) (roster.Device, bool) {
+	v := b.view()
+	for _, l := range v.links {
+		if d, ok := l.People.Device(id); ok && v.abroad[d.User] == l && l.covers(d.User) {
+			return d, true
+		}
+	}
+	return roster.Device{}, false
+}

@@ -1,0 +1,137 @@
+package epochs
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+)
+
+// PartnerIn returns the other network of a conversation, nil if it has none.
+func (pp *People) PartnerIn(c identity.Conversation) *chat.Partner {
+	if c.Kind == identity.Direct {
+		return pp.Cfg.Partners.Of(c.ID)
+	}
+	return pp.partner(func(p *chat.Partner) bool { return c.Kind == chat.KindRoom && p.Room == c.ID })
+}
+
+func (pp *People) partner(is func(*chat.Partner) bool) *chat.Partner {
+	all := pp.Cfg.Partners.All()
+	if i := slices.IndexFunc(all, is); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// borderOf is zero for a conversation within this network.
+func (pp *People) borderOf(c identity.Conversation) (border identity.NetworkID) {
+	if p := pp.PartnerIn(c); p != nil {
+		border = p.Border
+	}
+	return border
+}
+
+// Apart tells whether somebody is of another network, and no agreement lets this user write with them.
+func (pp *People) Apart(other identity.UserID) bool {
+	p := pp.Cfg.Partners.Of(other)
+	return p != nil && !(p.Lets(pp.User) && p.Writes(other))
+}
+
+// Directory lists whom this user can write to: everybody here, and who was chosen in other networks.
+func Directory(cfg *chat.Config, user identity.UserID) []chat.User {
+	users := cfg.Roster.Users()
+	for _, p := range cfg.Partners.All() {
+		for _, id := range p.Theirs {
+			if u, ok := cfg.Roster.User(id); ok && p.Lets(user) {
+				users = append(users, u)
+			}
+		}
+	}
+	return users
+}
+
+// JudgeBorder is the keyring's question about the networks in an epoch. What it refuses
+// waits: the agreement, or who is in it, may be on its way.
+func (pp *People) JudgeBorder(border identity.NetworkID, group identity.Conversation, members []envelope.Member) error {
+	want := pp.PartnerIn(group)
+	for _, m := range members {
+		p := pp.Cfg.Partners.Of(m.User)
+		if p != nil && p.Border != border {
+			return chat.ErrAbroad
+		}
+		if p != nil && group.IsZero() && m.Flags&envelope.MemberCompliance == 0 {
+			want = p
+		}
+	}
+	if want == nil && !border.IsZero() || want != nil && (want.Border != border || !want.Lets(pp.User)) {
+		return chat.ErrAbroad
+	}
+	return nil
+}
+
+// Recipient makes one of a device, if it has a usable prekey.
+func (ep *Epochs) Recipient(d chat.Device, flags envelope.MemberFlags) (r envelope.Recipient, ok bool) {
+	r = envelope.Recipient{User: d.User, Device: d.ID, DeviceKey: d.Key, Prekey: ep.PrekeyOf(d), Flags: flags}
+	if p := ep.Cfg.Partners.Of(d.User); p != nil {
+		r.Abroad = p.Abroad
+	}
+	return r, r.Prekey != nil
+}
+
+// readersAbroad adds who archives in the network of any recipient. ok is false when one
+// of them cannot be reached: that network would refuse the epoch.
+func (ep *Epochs) readersAbroad(to []envelope.Recipient) (_ []envelope.Recipient, ok bool) {
+	i := slices.IndexFunc(to, func(r envelope.Recipient) bool { return !r.Abroad.Network.IsZero() })
+	if i < 0 {
+		return to, true
+	}
+	p := ep.Cfg.Partners.Of(to[i].User)
+	if p == nil {
+		return to, false
+	}
+	for _, reader := range p.Readers {
+		before := len(to)
+		for _, d := range ep.Cfg.Roster.Devices(reader) {
+			if r, ok := ep.Recipient(d, envelope.MemberCompliance); ok {
+				to = append(to, r)
+			}
+		}
+		if len(to) == before {
+			return to, false
+		}
+	}
+	return to, true
+}
+
+// readsAbroad tells whether an agreement names somebody as its other network's reader.
+func (ar *Archive) readsAbroad(u identity.UserID) bool {
+	p := ar.Cfg.Partners.Of(u)
+	return p != nil && slices.Contains(p.Readers, u)
+}
+
+// Crosses tells whether an epoch is with another network. The node that takes its bundles
+// there serves their tags, and is no reader's.
+func (ep *Epochs) Crosses(e envelope.EpochID) bool {
+	if len(ep.Cfg.Partners.All()) == 0 {
+		return false
+	}
+	info, _ := ep.Ring.Info(e)
+	return !info.Border.IsZero()
+}
+
+// Hand gives a bundle of an epoch to the agent, as Agent.Submit.
+func (ep *Epochs) Hand(ctx context.Context, e envelope.EpochID, b bundle.Bundle, readers []identity.NodeID) error {
+	if ep.Crosses(e) {
+		info, _ := ep.Ring.Info(e)
+		if p := ep.people.partner(func(p *chat.Partner) bool { return p.Border == info.Border }); p != nil {
+			if err := ep.Cfg.Partners.Cross(ctx, p, b.Header.Tag); err != nil {
+				return fmt.Errorf("tell the border: %w", err)
+			}
+		}
+	}
+	return ep.Cfg.Agent.Submit(ctx, b, readers)
+}

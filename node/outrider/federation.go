@@ -1,0 +1,295 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/offline/federation"
+	"outrider/offline/typed"
+)
+
+func federationCmd(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "federation",
+		GroupID: groupUser,
+		Short:   "Join hands with another network for a time",
+		Long: `Two networks join hands by an agreement that an admin of each signs, for chosen
+groups and a chosen time. One offers, the other accepts the offer, and the first
+accepts the answer. Each does it on the node that is to meet the other network:
+its border. Then the chosen people write with each other, as NAME@NETWORK, and
+have a room together. Nobody else of the other network is seen.`,
+		Example: "  outrider federation offer --group recce --for 3d --out offer.txt\n  outrider federation list",
+	}
+	c.AddCommand(federationOfferCmd(a), federationAcceptCmd(a), federationListCmd(a), federationPartCmd(a))
+	return c
+}
+
+type termsFlags struct {
+	wire.AgreementTerms
+	span, out, adminFile string
+}
+
+func (f *termsFlags) add(c *cobra.Command, out string) {
+	c.Flags().StringSliceVar(&f.Groups, "group", nil, "a `GROUP` whose members take part; default is that of all who are in no other")
+	c.Flags().StringVar(&f.span, "for", "", "the `TIME` for which it holds, such as 12h or 3d; 366d at most")
+	c.Flags().StringSliceVar(&f.Addresses, "address", nil, "an `ADDRESS` at which the other border reaches this node (default: its own)")
+	c.Flags().StringVar(&f.out, "out", out, "the new `FILE` for the other admin")
+	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
+}
+
+func (f *termsFlags) readSpan() error {
+	if f.span == "" {
+		return nil
+	}
+	d, err := parseSpan(f.span, time.Minute, federation.MaxSpan)
+	if f.ForS = int64(d / time.Second); err != nil {
+		return usageError("--for: %v", err)
+	}
+	return nil
+}
+
+// sign makes a call with the admin password, and writes the paper that comes of it.
+func (f *termsFlags) sign(ctx context.Context, a *app, path string, writes bool, show func(wire.AgreementPaper)) error {
+	if _, err := os.Lstat(f.out); writes && err == nil { // found out before anything is signed
+		return &failure{exit: exitConflict, code: "exists", message: clean(f.out) + " is there already", hint: "name a new file with --out"}
+	}
+	password, err := a.password(ctx, f.adminFile, "Admin password")
+	if err != nil {
+		return err
+	}
+	f.AdminPassword = string(password)
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	var v wire.AgreementPaper
+	raw, err := c.call(ctx, http.MethodPost, path, f.AgreementTerms, &v)
+	if err == nil && writes {
+		err = newFile(f.out, func(w io.Writer) error { _, err := io.WriteString(w, v.Paper); return err })
+	}
+	if err != nil {
+		return err
+	}
+	return a.answer(raw, func() { show(v) })
+}
+
+func (f *termsFlags) handOver(a *app, v wire.AgreementPaper) {
+	a.printf("give %s to the other admin, and tell them its code by voice: %s\n", clean(f.out), v.PaperCode)
+}
+
+func federationOfferCmd(a *app) *cobra.Command {
+	var f termsFlags
+	c := &cobra.Command{
+		Use:   "offer --group GROUP --for TIME",
+		Short: "Write an offer for another network's admin",
+		Long: `Offer writes a file for the admin of another network. Nothing changes until you
+have accepted their answer. The file names this network, the groups, this node
+and its addresses, and no person. A new agreement replaces an earlier one with
+the same network, and conversations go on.`,
+		Example:     "  outrider federation offer --group recce --for 3d --out offer.txt",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if len(f.Groups) == 0 || f.span == "" {
+				return usageError("say who takes part and for how long, such as --group default --for 3d")
+			}
+			if err := f.readSpan(); err != nil {
+				return err
+			}
+			return f.sign(cmd.Context(), a, "/v1/federation/offer", true, func(v wire.AgreementPaper) {
+				a.printf("%s", sideText("we", v.Ours, true))
+				f.handOver(a, v)
+				a.next("outrider federation accept ANSWER")
+			})
+		},
+	}
+	f.add(c, "offer.txt")
+	return c
+}
+
+func federationAcceptCmd(a *app) *cobra.Command {
+	var f termsFlags
+	c := &cobra.Command{
+		Use:   "accept FILE",
+		Short: "Sign another admin's offer, or their answer to yours",
+		Long: `Accept shows what the other admin has signed, and asks for the code that they
+tell you by voice: anybody can make a file that bears their network's name. An
+offer needs your own groups, and gives an answer to take back. --for can shorten
+it. Mail goes once both admins have accepted and the two borders reach each other.`,
+		Example:     "  outrider federation accept offer.txt --group convoy --out answer.txt\n  outrider federation accept answer.txt",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.readSpan(); err != nil {
+				return err
+			}
+			return acceptPaper(cmd.Context(), a, args[0], &f)
+		},
+	}
+	f.add(c, "answer.txt")
+	c.Flags().StringVar(&f.Code, "code", "", "the `CODE` that the other admin has told you")
+	c.Flags().StringVar(&f.Name, "name", "", "the `NAME` behind the @ of their people (default: their network's)")
+	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "say what would be signed, and sign nothing")
+	return c
+}
+
+// paperIn returns the offer or answer in a file, without what editors and mail have added.
+func paperIn(path string) (string, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return "", &failure{exit: exitMissing, code: "no_file", message: err.Error()}
+	}
+	defer file.Close()
+	var paper federation.Agreement
+	raw, err := io.ReadAll(io.LimitReader(file, federation.MaxPaper+1))
+	if err == nil {
+		paper, err = federation.ReadPaper(raw)
+	}
+	switch {
+	case err != nil:
+		return "", &failure{exit: exitUsage, code: "bad_file", message: clean(path) + ": " + err.Error(), hint: "ask the other admin for the file again"}
+	case paper.Answer.Root == nil:
+		return federation.Paper(paper.Offer), nil
+	}
+	return federation.Paper(paper.Offer, paper.Answer), nil
+}
+
+func acceptPaper(ctx context.Context, a *app, path string, f *termsFlags) (err error) {
+	if f.Paper, err = paperIn(path); err != nil {
+		return err
+	}
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	look, v := f.AgreementTerms, wire.AgreementPaper{}
+	look.DryRun = true
+	raw, err := c.call(ctx, http.MethodPost, "/v1/federation/accept", look, &v)
+	if err != nil {
+		return err
+	}
+	terms := sideText("they", *v.Theirs, false) + sideText("we", v.Ours, true)
+	if f.DryRun {
+		return a.answer(raw, func() { a.printf("%snothing was signed\n", terms) })
+	}
+	if !a.json {
+		fmt.Fprint(a.err, terms)
+	}
+	if f.Code == "" {
+		line, err := a.askLine(ctx, "The code that the other admin has told you")
+		if err != nil {
+			return err
+		}
+		f.Code = typed.Plain(string(line))
+	}
+	return f.sign(ctx, a, "/v1/federation/accept", v.Answers, func(v wire.AgreementPaper) {
+		a.printf("signed: their people are NAME@%s here\n", clean(v.Name))
+		if v.Answers {
+			f.handOver(a, v)
+		}
+		a.next("outrider federation list")
+	})
+}
+
+func sideText(who string, s wire.AgreementSide, counted bool) string {
+	text := fmt.Sprintf("%-5s %s (%.8s), until %s\n      groups %s", who, clean(s.Name), s.Network, when(s.Until.Time), clean(strings.Join(s.Groups, ", ")))
+	if counted {
+		text += fmt.Sprintf(": %d can write now", s.People)
+	}
+	text += fmt.Sprintf("\n      border %.8s at %s\n", s.Border, clean(cmp.Or(strings.Join(s.Addresses, ", "), "no address: it only calls")))
+	if s.Archived {
+		text += "      this network archives all that is said under the agreement\n"
+	}
+	return text
+}
+
+var agreementStates = map[string]string{
+	"in_force":         "in force",
+	"ended":            "its time is over",
+	"parted":           "ended by an admin of this network",
+	"they_parted":      "ended by an admin of theirs",
+	"signer_removed":   "ended: the admin who signed it was removed",
+	"border_revoked":   "ended: one of its borders was revoked",
+	"archive_changed":  "held up: this network's archive is not the one that was agreed to; make a new agreement",
+	"archive_outdated": "held up: this network's archive must log in once on a node of this version",
+	"too_many":         "held up: the chosen groups have more than 250 people",
+	"policies_lost":    "held up until this node has its policies again",
+}
+
+func agreementText(g wire.Agreement) string {
+	text := fmt.Sprintf("%s: %s\n", clean(g.Name), cmp.Or(agreementStates[g.State], clean(g.State)))
+	switch {
+	case g.Untold:
+		return text + "      their border has not confirmed that yet; this node goes on calling it\n"
+	case g.State != "in_force":
+		return text
+	}
+	text += sideText("they", g.Theirs, true) + sideText("we", g.Ours, true)
+	switch {
+	case g.Contact:
+		text += fmt.Sprintf("      the borders are in contact: %s sent, %s received\n", bytesText(int64(g.SentBytes)), bytesText(int64(g.ReceivedBytes)))
+	case g.BorderHere && !g.LastContact.IsZero():
+		text += "      no contact with their border since " + when(g.LastContact.Time) + "; mail waits\n"
+	case g.BorderHere:
+		text += "      no contact yet: has their admin accepted, and can one border reach the other's address?\n"
+	}
+	if g.PortBusy {
+		text += "      this node's port is taken: see federation.listen\n"
+	}
+	return text
+}
+
+func federationListCmd(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:         "list",
+		Short:       "The agreements, and how each stands",
+		Long:        "List shows the newest agreement with each network. On its border it also tells\nwhether the other one is in contact.",
+		Example:     "  outrider federation list",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitSetup),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var v wire.Agreements
+			return a.do(cmd.Context(), http.MethodGet, "/v1/federation", nil, &v, func() {
+				for _, g := range v.Agreements {
+					a.printf("%s", agreementText(g))
+				}
+				if len(v.Agreements) == 0 {
+					a.printf("this network has no agreement with another\n")
+				}
+			})
+		},
+	}
+}
+
+func federationPartCmd(a *app) *cobra.Command {
+	var adminFile string
+	c := &cobra.Command{
+		Use:   "part NETWORK",
+		Short: "End an agreement before its time",
+		Long: `Part ends the agreement on each node as the word reaches it, in both networks.
+Any full admin of either can, on their own node. What has arrived stays with its
+readers. A new agreement joins the networks again.`,
+		Example:     "  outrider federation part hawk",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			password, err := a.password(cmd.Context(), adminFile, "Admin password")
+			if err != nil {
+				return err
+			}
+			var v wire.Agreement
+			return a.do(cmd.Context(), http.MethodPost, "/v1/federation/part", wire.AgreementTerms{Name: args[0], AdminPassword: string(password)}, &v, func() { a.printf("%s", agreementText(v)) })
+		},
+	}
+	passwordFlag(c, &adminFile, "admin-password-file", "the admin password")
+	return c
+}

@@ -1,0 +1,245 @@
+// Package federation is what two networks say to each other: the agreement of their
+// admins, and who is who on the other side. FEDERATION.md has the formats and the reasons.
+package federation
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/offline/policy"
+)
+
+// Limits.
+const (
+	MaxSpan    = 366 * 24 * time.Hour // of an agreement
+	MaxPeople  = 250                  // of each side, so that all fit one room
+	MaxReaders = 8
+	MaxAddrs   = 8
+	maxHalf    = 16 << 10
+)
+
+// ErrMalformed is wrapped by every error about a form that is not right.
+var ErrMalformed = identity.ErrMalformed
+
+// A Half is what the admin of one network says: an offer, or the answer to one.
+type Half struct {
+	Root    *identity.RootRecord
+	Groups  []string          // whose members take part, ascending
+	Readers []identity.UserID // who archives what they say, ascending
+	Border  identity.NodeID   // the node that meets the other network's
+	Addrs   []netip.AddrPort  // where it listens
+	Until   time.Time         // whole minutes
+	Answers Sum               // the offer; zero in an offer
+
+	Admin identity.Certificate // set by Sign and ParseHalf
+	raw   []byte
+}
+
+// A Sum names a half or an agreement.
+type Sum [32]byte
+
+// Code is what two admins read to each other: 20 digits in fours.
+func (s Sum) Code() string {
+	code := ""
+	for i := range 5 {
+		code += fmt.Sprintf(" %04d", binary.BigEndian.Uint32(s[4*i:])%10000)
+	}
+	return code[1:]
+}
+
+type halfWire struct {
+	_       struct{} `cbor:",toarray"`
+	Root    []byte
+	Groups  []string
+	Readers []identity.UserID
+	Border  identity.NodeID
+	Addrs   []string
+	Until   int64
+	Answers Sum
+	Nonce   [32]byte // keeps the border's tag key from those who have not seen this
+}
+
+// What is signed begins with one of these.
+const (
+	saysHalf byte = iota + 1
+	saysStanding
+	saysParting
+	saysRoll
+)
+
+// signed is a body with who says it. A border has no certificate here: the agreement names its key.
+type signed struct {
+	_         struct{} `cbor:",toarray"`
+	Body      []byte
+	Admin     []byte
+	Signature []byte
+}
+
+func sign(says byte, network identity.NetworkID, body any, key identity.PrivateKey, admin []byte) ([]byte, error) {
+	raw, err := identity.Marshal(body)
+	if err != nil {
+		return nil, err
+	}
+	sig := key.Sign(identity.DomainFederation, slices.Concat([]byte{says}, network[:], raw))
+	return identity.Marshal(signed{Body: raw, Admin: append([]byte{}, admin...), Signature: sig[:]})
+}
+
+// unwrap reads what is signed, and believes nothing yet.
+func unwrap(raw []byte, body any) (s signed, err error) {
+	if err = identity.Unmarshal(raw, &s); err == nil {
+		err = identity.Unmarshal(s.Body, body)
+	}
+	return s, err
+}
+
+func (s signed) by(says byte, network identity.NetworkID, key identity.PublicKey) error {
+	if !key.Verify(identity.DomainFederation, slices.Concat([]byte{says}, network[:], s.Body), s.Signature) {
+		return identity.ErrSignature
+	}
+	return nil
+}
+
+// byAdmin checks that an admin of a network who may make agreements has signed.
+func (s signed) byAdmin(says byte, root *identity.RootRecord) (identity.Certificate, error) {
+	admin, err := identity.ParseCertificate(s.Admin)
+	if err == nil {
+		err = identity.Chain{admin}.Authenticate(root)
+	}
+	if err == nil && (admin.Class != identity.ClassAdmin || admin.Roles&identity.RoleFederate == 0) {
+		err = identity.ErrRole
+	}
+	if err == nil {
+		err = s.by(says, root.ID(), admin.Key)
+	}
+	return admin, err
+}
+
+// Sign signs h as an admin of its network.
+func (h Half) Sign(key identity.PrivateKey, admin identity.Certificate) (Half, error) {
+	w := halfWire{
+		Root: h.Root.Raw(), Groups: slices.Compact(slices.Sorted(slices.Values(h.Groups))), Readers: byID(h.Readers),
+		Border: h.Border, Addrs: []string{}, Until: h.Until.Unix() / 60, Answers: h.Answers,
+	}
+	for _, a := range h.Addrs {
+		w.Addrs = append(w.Addrs, a.String())
+	}
+	rand.Read(w.Nonce[:])
+	raw, err := sign(saysHalf, h.Root.ID(), w, key, admin.Raw())
+	if err != nil {
+		return h, fmt.Errorf("federation: sign: %w", err)
+	}
+	return ParseHalf(raw)
+}
+
+// byID is never nil, which CBOR would write as null.
+func byID(users []identity.UserID) []identity.UserID {
+	return append([]identity.UserID{}, slices.Compact(slices.SortedFunc(slices.Values(users), identity.UserID.Compare))...)
+}
+
+// ParseHalf reads a half and checks that an admin of the network that it names has signed
+// it. Whether that network is the one meant, only its Code tells.
+func ParseHalf(raw []byte) (h Half, err error) {
+	if h, err = parseHalf(raw); err != nil {
+		return Half{}, fmt.Errorf("federation: %w", err)
+	}
+	return h, nil
+}
+
+func parseHalf(raw []byte) (h Half, err error) {
+	var w halfWire
+	if len(raw) > maxHalf {
+		return h, ErrMalformed
+	}
+	s, err := unwrap(raw, &w)
+	if err != nil {
+		return h, err
+	}
+	if len(w.Groups) == 0 || len(w.Groups) > policy.MaxGroups || slices.ContainsFunc(w.Groups, func(g string) bool { return policy.CheckName(g) != nil }) ||
+		len(w.Readers) > MaxReaders || !slices.Equal(w.Readers, byID(w.Readers)) || len(w.Addrs) > MaxAddrs || w.Until <= 0 || w.Until >= 1<<31 || w.Border.IsZero() {
+		return h, ErrMalformed
+	}
+	h = Half{Groups: w.Groups, Readers: w.Readers, Border: w.Border, Until: time.Unix(60*w.Until, 0), Answers: w.Answers, raw: slices.Clone(raw)}
+	for _, text := range w.Addrs {
+		a, err := netip.ParseAddrPort(text)
+		if err != nil || CheckAddr(a) != nil {
+			return h, ErrMalformed
+		}
+		h.Addrs = append(h.Addrs, a)
+	}
+	if h.Root, err = identity.ParseRoot(w.Root); err != nil {
+		return h, err
+	}
+	h.Admin, err = s.byAdmin(saysHalf, h.Root)
+	return h, err
+}
+
+// CheckAddr refuses where nobody can be called.
+func CheckAddr(a netip.AddrPort) error {
+	if ip := a.Addr(); a.Port() == 0 || ip.IsUnspecified() || ip.IsMulticast() || ip.Zone() != "" {
+		return errors.New("nobody can be reached there")
+	}
+	return nil
+}
+
+// Sum names the half.
+func (h Half) Sum() Sum { return identity.Hash(identity.LabelAgreement, []byte{saysHalf}, h.raw) }
+
+// An Agreement is an offer with its answer.
+type Agreement struct{ Offer, Answer Half }
+
+// Errors of two halves that make no agreement.
+var (
+	ErrOwnOffer = errors.New("both halves are of one network")
+	ErrPresets  = errors.New("the networks keep mail for different times")
+)
+
+// Check tells whether the halves belong together.
+func (a Agreement) Check() error {
+	switch {
+	case a.Offer.Answers != Sum{} || a.Answer.Answers != a.Offer.Sum():
+		return fmt.Errorf("federation: the answer is to another offer: %w", ErrMalformed)
+	case a.Offer.Root.ID() == a.Answer.Root.ID():
+		return ErrOwnOffer
+	case a.Offer.Root.Preset() != a.Answer.Root.Preset(): // relays refuse what lives longer than their network allows
+		return ErrPresets
+	}
+	return nil
+}
+
+// Sum names the agreement: the answer has the offer's.
+func (a Agreement) Sum() Sum { return a.Answer.Sum() }
+
+// Until is the earlier of both ends.
+func (a Agreement) Until() time.Time {
+	return slices.MinFunc([]time.Time{a.Offer.Until, a.Answer.Until}, time.Time.Compare)
+}
+
+// TagKey makes the inbox tags by which both networks begin epochs with each other.
+func (a Agreement) TagKey() [32]byte {
+	return identity.Hash(identity.LabelBorderKey, a.Offer.raw, a.Answer.raw)
+}
+
+// Sides returns the half of a network, and the other; ok is false if it has none.
+func (a Agreement) Sides(network identity.NetworkID) (ours, theirs Half, ok bool) {
+	if a.Answer.Root.ID() == network {
+		return a.Answer, a.Offer, true
+	}
+	return a.Offer, a.Answer, a.Offer.Root.ID() == network
+}
+
+func parseAgreement(offer, answer []byte) (a Agreement, err error) {
+	var errOffer error
+	a.Offer, errOffer = ParseHalf(offer)
+	a.Answer, err = ParseHalf(answer)
+	if err = cmp.Or(errOffer, err); err == nil {
+		err = a.Check()
+	}
+	return a, err
+}
