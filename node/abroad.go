@@ -23,7 +23,7 @@ func (n *member) newBorder(book *federation.Book) *border.Border {
 		Objects: n.control.Stored, Submit: n.control.Submit, Watch: n.post.WatchBeside, Wake: n.reach.News, Retag: n.retag,
 		Published: func(ctx context.Context) { n.publishSoon(); n.control.Await(ctx) },
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
-			a, err := n.admin.Key(ctx, password)
+			a, err := n.admin.KeyFor(ctx, password, identity.RoleFederate)
 			if err == nil && n.clock.Suspect() {
 				err = admin.ErrClockWrong
 			}

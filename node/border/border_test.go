@@ -52,7 +52,7 @@ func TestAnAgreementEndsWithItsTimeItsSignerOrItsBorder(t *testing.T) {
 	}
 	for want, end := range map[string]func(*ft.Network){
 		ended:    func(n *ft.Network) { n.Clock.Pass(24 * time.Hour) },
-		void:     func(n *ft.Network) { revoke(n, n.Admin.Key) },
+		void:     func(n *ft.Network) { n.Remove(n.Admin) },
 		noBorder: func(n *ft.Network) { revoke(n, n.Border) },
 	} {
 		eagle, hawk, _ := joined(t)
@@ -64,6 +64,18 @@ func TestAnAgreementEndsWithItsTimeItsSignerOrItsBorder(t *testing.T) {
 		if _, counts := b.Device(device); counts || b.Of(erin).Lets(alice) || b.view().links[0].state != want {
 			t.Errorf("%s: it is %s, and their device counts: %v", want, b.view().links[0].state, counts)
 		}
+	}
+}
+
+func TestTheRemovalOfTheirAdminCrosses(t *testing.T) {
+	eagle, hawk, a := joined(t)
+	device := hawk.Roster.Devices(erin)[0].ID
+	hawk.Remove(hawk.Admin)
+	for _, w := range hawk.Words(a) {
+		eagle.Give(w.Object())
+	}
+	if _, counts := borderOf(eagle).Device(device); counts {
+		t.Error("somebody counts whom only a removed admin vouches for")
 	}
 }
 

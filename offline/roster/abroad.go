@@ -59,13 +59,13 @@ func (r *Roster) Adopt(plain []byte) []byte {
 // An Export is a control object that another network needs to write to somebody here.
 type Export struct {
 	Plain  []byte
-	Holder identity.UserID // whom it is about; zero for an admin's revocations
+	Holder identity.UserID // whom it is about; zero for an admin's revocations and removal
 	Step   int             // those of a lower step are needed to judge it
 	Admins [][]byte        // plaintexts of the certificates of the admins that it rests on
 }
 
 // steps has the kinds that may leave the network. Nodes, tickets and policies never do.
-var steps = map[Kind]int{KindUser: 1, KindDevice: 2, KindPrekey: 3, KindLastResort: 3, KindProfile: 3, KindRevocation: 3}
+var steps = map[Kind]int{KindRemoval: 1, KindUser: 1, KindDevice: 2, KindPrekey: 3, KindLastResort: 3, KindProfile: 3, KindRevocation: 3}
 
 // Crosses tells whether objects of a kind are taken from another network.
 func Crosses(k Kind) bool { return k == KindAdmin || steps[k] > 0 }

@@ -77,6 +77,11 @@ func (n *Network) NewAdmin(roles identity.Role) Admin {
 	return a
 }
 
+// Remove removes an admin by the root key, and keeps nothing that they signed.
+func (n *Network) Remove(a Admin) {
+	n.Accept(Must(n.Roster.Remove(n.rootKey, roster.Estate{Admin: a.Cert}, n.Clock.Now()))...)
+}
+
 // Give has an object judged, and applied if it is accepted.
 func (n *Network) Give(o roster.Object) roster.Verdict {
 	payload := Must(n.Roster.Seal(o))
