@@ -19,6 +19,7 @@ const (
 	RingTime        = 45 * time.Second // until an unanswered call is missed
 	SetupTime       = 30 * time.Second // from accepting until media must flow
 	LostTime        = 20 * time.Second // for media that broke off to come back
+	LinkTime        = 4 * time.Second  // until a caller is told that no link carries a voice
 	LeftTime        = 3 * time.Second  // for the word of an end, once a client has closed its connection
 	CommitSize      = 32               // bytes
 	KeySize         = 65               // bytes
@@ -77,8 +78,11 @@ type Call struct {
 	Began    time.Time // by the caller of Calls
 	Accepted time.Time // zero before
 	Over     time.Time
-	Flowing  bool      // this side's media is connected
-	lost     time.Time // when the call ends unless its media comes back, zero while it flows
+	Node     identity.NodeID // the caller's
+	Away     bool            // no link carries a voice to the other's node now
+	Flowing  bool            // this side's media is connected
+	lost     time.Time       // when the call ends unless its media comes back, zero while it flows
+	cut      time.Time       // since when it is Away
 
 	Commit     []byte // of the caller, told to the callee
 	PeerKey    []byte // once it has come
@@ -114,14 +118,17 @@ const (
 	ReasonNone     Reason = 0
 	ReasonHangup   Reason = 1
 	ReasonDeclined Reason = 2
-	ReasonBusy     Reason = 3 // the callee is in another call
-	ReasonTimeout  Reason = 4 // nobody answered
-	ReasonLost     Reason = 5 // media broke, or never came
-	ReasonKeys     Reason = 6 // the revealed key is not the announced one
-	ReasonLeft     Reason = 7 // the user logged out, or the node stopped
+	ReasonBusy     Reason = 3  // the callee is in another call
+	ReasonTimeout  Reason = 4  // nobody answered
+	ReasonLost     Reason = 5  // media broke, or never came
+	ReasonKeys     Reason = 6  // the revealed key is not the announced one
+	ReasonLeft     Reason = 7  // the user logged out, or the node stopped
+	ReasonNoLink   Reason = 8  // no link can carry a voice to the other's node
+	ReasonPolicy   Reason = 9  // the policy of one of the two forbids calls
+	ReasonAnswered Reason = 10 // on another device of the callee
 )
 
-var reasonNames = [...]string{"", "hangup", "declined", "busy", "timeout", "lost", "keys", "left"}
+var reasonNames = [...]string{"", "hangup", "declined", "busy", "timeout", "lost", "keys", "left", "no_link", "policy", "answered"}
 
 // String is the reason's name in the API; "unknown" for those of a later
 // version.
@@ -136,7 +143,7 @@ func (r Reason) String() string {
 type Signal struct {
 	Call   CallID
 	Kind   Kind
-	Node   identity.NodeID // invite: where the call's media meets
+	Node   identity.NodeID // invite: the caller's
 	Commit []byte          // invite
 	Key    []byte          // answer, reveal
 	Random []byte          // invite, answer; may be left out
@@ -146,8 +153,7 @@ type Signal struct {
 // Status is how a call went, for its record in the archive.
 type Status uint8
 
-// The statuses. Starting is for records of calls that run, which we do not
-// write.
+// The statuses. Only a conference has a record while it runs.
 const (
 	StatusStarting  Status = 0
 	StatusCompleted Status = 1
@@ -195,11 +201,13 @@ var (
 	// ErrState means that the call's state does not allow it.
 	ErrState = errors.New("media: not possible in this state of the call")
 	// ErrOnePerson means that the conversation has more members than a call.
-	ErrOnePerson = fmt.Errorf("media: a call is with one person so far: %w", ErrInvalid)
+	ErrOnePerson = fmt.Errorf("media: this kind of call is with one person: %w", ErrInvalid)
 	// ErrBusy means that the user is in a call.
 	ErrBusy = errors.New("media: already in a call")
 	// ErrFull means that the node has as many calls as it takes.
 	ErrFull = errors.New("media: too many calls on this node")
+	// ErrNoLink means that no way to the other's node is fast enough.
+	ErrNoLink = errors.New("media: no link can carry a voice to that person now")
 	// ErrPort means that the port of calls cannot be opened.
 	ErrPort = errors.New("media: the port of calls cannot be opened")
 )

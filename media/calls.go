@@ -22,6 +22,9 @@ type Effect struct {
 // Calls holds the sides of calls of one node's users. It is not safe for
 // concurrent use.
 type Calls struct {
+	// Engaged, if set, tells who is busy with something else than a call of two.
+	Engaged func(identity.UserID) bool
+
 	self  identity.NodeID
 	sides map[side]*Call
 }
@@ -31,7 +34,7 @@ type side struct {
 	call CallID
 }
 
-// NewCalls returns a machine for the calls that meet on the node self.
+// NewCalls returns a machine for the calls of the node self.
 func NewCalls(self identity.NodeID) *Calls {
 	return &Calls{self: self, sides: make(map[side]*Call)}
 }
@@ -75,7 +78,28 @@ func (c *Calls) busy(user identity.UserID) bool {
 			return true
 		}
 	}
-	return false
+	return c.Engaged != nil && c.Engaged(user)
+}
+
+// All lists every side, in no order.
+func (c *Calls) All() (out []Call) {
+	for _, call := range c.sides {
+		out = append(out, *call)
+	}
+	return out
+}
+
+// Reach notes whether a link carries a voice to the other's node. An accepted call goes
+// on without one for LostTime.
+func (c *Calls) Reach(now time.Time, user identity.UserID, id CallID, there bool) (effects []Effect) {
+	call, ok := c.sides[side{user, id}]
+	if !ok || call.State != StateAccepted || call.Away == !there {
+		return nil
+	}
+	if call.Away, call.cut = !there, now; there {
+		call.cut = time.Time{}
+	}
+	return []Effect{{Call: *call}}
 }
 
 // randomFits tells whether the random bytes of one end are whole, or left out.
@@ -108,7 +132,7 @@ func (c *Calls) Start(now time.Time, user identity.UserID, in identity.Conversat
 			return Effect{}, fmt.Errorf("media: that call id is taken: %w", ErrInvalid)
 		}
 	}
-	call := &Call{ID: id, User: user, In: in, Outgoing: true, State: StateCalling, Began: now, Commit: bytes.Clone(commit)}
+	call := &Call{ID: id, User: user, In: in, Outgoing: true, Node: c.self, State: StateCalling, Began: now, Commit: bytes.Clone(commit)}
 	c.sides[side{user, id}] = call
 	return Effect{Call: *call, Send: &Signal{Call: id, Kind: KindInvite, Node: c.self, Commit: call.Commit, Random: bytes.Clone(random)}}, nil
 }
@@ -203,7 +227,8 @@ func (c *Calls) EndAll(now time.Time, user identity.UserID) (effects []Effect) {
 // gave the reason.
 func endState(call *Call, reason Reason, own bool) State {
 	switch {
-	case call.State == StateAccepted && (reason == ReasonLost || reason == ReasonKeys):
+	case call.State == StateAccepted && (reason == ReasonLost || reason == ReasonKeys),
+		(call.Outgoing || call.State == StateAccepted) && (reason == ReasonNoLink || reason == ReasonPolicy):
 		return StateFailed
 	case call.State == StateAccepted:
 		return StateEnded
@@ -261,6 +286,10 @@ func (c *Calls) Take(now time.Time, user identity.UserID, in identity.Conversati
 		call.State, call.Accepted, call.PeerKey, call.PeerRandom = StateAccepted, now, bytes.Clone(s.Key), bytes.Clone(s.Random)
 	case s.Kind == KindReveal && !call.Outgoing && call.State == StateAccepted && call.PeerKey == nil && len(s.Key) == KeySize:
 		call.PeerKey, call.Ready = bytes.Clone(s.Key), true
+	case s.Kind == KindReveal && !call.Outgoing && call.State == StateRinging && len(s.Key) == KeySize:
+		return []Effect{c.over(now, call, StateEnded, ReasonAnswered, false)}
+	case s.Kind == KindEnd && call.Outgoing && call.State == StateAccepted && (s.Reason == ReasonDeclined || s.Reason == ReasonBusy || s.Reason == ReasonTimeout):
+		return nil // of another device of the callee than the one that has answered
 	case s.Kind == KindEnd:
 		return []Effect{c.over(now, call, endState(call, s.Reason, false), s.Reason, false)}
 	default:
@@ -273,13 +302,13 @@ func (c *Calls) Take(now time.Time, user identity.UserID, in identity.Conversati
 func (c *Calls) invited(now time.Time, user identity.UserID, in identity.Conversation, s Signal) []Effect {
 	_, again := c.sides[side{user, s.Call}]
 	switch {
-	case again, in.Kind != identity.Direct, in == identity.With(user), len(s.Commit) != CommitSize, !randomFits(s.Random), s.Node != c.self:
-		return nil // elsewhere it may ring; here its media cannot be reached
+	case again, in.Kind != identity.Direct, in == identity.With(user), len(s.Commit) != CommitSize, !randomFits(s.Random), s.Node.IsZero():
+		return nil
 	case c.busy(user), len(c.sides) >= MaxCalls:
 		refused := Call{ID: s.Call, User: user, In: in, State: StateDeclined, Reason: ReasonBusy, Began: now, Over: now}
 		return []Effect{{Call: refused, Send: &Signal{Call: s.Call, Kind: KindEnd, Reason: ReasonBusy}}}
 	}
-	call := &Call{ID: s.Call, User: user, In: in, State: StateRinging, Began: now, Commit: bytes.Clone(s.Commit), PeerRandom: bytes.Clone(s.Random)}
+	call := &Call{ID: s.Call, User: user, In: in, Node: s.Node, State: StateRinging, Began: now, Commit: bytes.Clone(s.Commit), PeerRandom: bytes.Clone(s.Random)}
 	c.sides[side{user, s.Call}] = call
 	return []Effect{{Call: *call, Send: &Signal{Call: s.Call, Kind: KindRing}}}
 }
@@ -292,6 +321,8 @@ func (c *Calls) Tick(now time.Time) (effects []Effect) {
 			effects = append(effects, c.over(now, call, StateMissed, ReasonTimeout, true))
 		case call.State == StateAccepted && !call.Flowing && now.Sub(call.Accepted) >= SetupTime:
 			effects = append(effects, c.over(now, call, StateFailed, ReasonLost, true))
+		case call.Away && now.Sub(call.cut) >= LostTime:
+			effects = append(effects, c.over(now, call, StateFailed, ReasonNoLink, true))
 		case !call.lost.IsZero() && !now.Before(call.lost):
 			effects = append(effects, c.over(now, call, StateFailed, ReasonLost, true))
 		}

@@ -257,7 +257,7 @@ func TestC01WrongStatesChangeNothing(t *testing.T) {
 		}
 	}
 	for name, s := range map[string]Signal{
-		"ring at the callee": {Call: id, Kind: KindRing}, "reveal too early": {Call: id, Kind: KindReveal, Key: key}, "answer at the callee": {Call: id, Kind: KindAnswer, Key: key},
+		"ring at the callee": {Call: id, Kind: KindRing}, "answer at the callee": {Call: id, Kind: KindAnswer, Key: key},
 		"few random bytes": {Call: CallID{6}, Kind: KindInvite, Node: home, Commit: commit, Random: random[1:]},
 		"unknown kind":     {Call: id, Kind: 77}, "unknown call": {Call: CallID{1, 1}, Kind: KindEnd}, "again": {Call: id, Kind: KindInvite, Node: home, Commit: commit},
 	} {
@@ -268,8 +268,8 @@ func TestC01WrongStatesChangeNothing(t *testing.T) {
 	if e := calls.Take(l.now, bob, identity.With(carol), Signal{Call: id, Kind: KindEnd}); e != nil {
 		t.Errorf("carol ended a call of alice and bob: %+v", e)
 	}
-	if e := calls.Take(l.now, carol, identity.With(alice), Signal{Call: CallID{5}, Kind: KindInvite, Node: identity.NodeID{1}, Commit: commit}); e != nil {
-		t.Errorf("a call whose media is elsewhere rings: %+v", e)
+	if e := calls.Take(l.now, carol, identity.With(alice), Signal{Call: CallID{5}, Kind: KindInvite, Commit: commit}); e != nil {
+		t.Errorf("a call from no node rings: %+v", e)
 	}
 }
 
@@ -350,4 +350,41 @@ func FuzzTake(f *testing.F) {
 			}
 		}
 	})
+}
+
+// A callee with two devices: both ring, one answers, and the other neither rings on nor ends the call.
+func TestC01AnsweredOnAnotherDevice(t *testing.T) {
+	now, id := time.Now(), CallID{7}
+	caller, first, second := NewCalls(home), NewCalls(identity.NodeID{1}), NewCalls(identity.NodeID{2})
+	invite, err := caller.Start(now, alice, identity.With(bob), id, commit, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []*Calls{first, second} {
+		if e := c.Take(now, bob, identity.With(alice), *invite.Send); len(e) != 1 || e[0].Call.State != StateRinging || e[0].Call.Node != home {
+			t.Fatalf("on another node: %+v", e)
+		}
+	}
+	answer, _ := first.Answer(now, bob, id, make([]byte, KeySize), nil)
+	caller.Take(now, alice, identity.With(bob), *answer.Send)
+	reveal, _ := caller.Reveal(alice, id, make([]byte, KeySize))
+	if e := second.Take(now, bob, identity.With(alice), *reveal.Send); len(e) != 1 || e[0].Call.Reason != ReasonAnswered || e[0].Send != nil || second.Len() != 0 {
+		t.Errorf("the other device: %+v", e)
+	}
+	if e := caller.Take(now, alice, identity.With(bob), Signal{Call: id, Kind: KindEnd, Reason: ReasonTimeout}); e != nil {
+		t.Errorf("its late word ends the call: %+v", e)
+	}
+
+	caller.Connected(alice, id)
+	caller.Reach(now, alice, id, false)
+	caller.Reach(now, alice, id, true)
+	if e := caller.Tick(now.Add(LostTime)); e != nil {
+		t.Errorf("a link that came back: %+v", e)
+	}
+	if e := caller.Reach(now, alice, id, false); len(e) != 1 || !e[0].Call.Away {
+		t.Errorf("a cut is not told: %+v", e)
+	}
+	if e := caller.Tick(now.Add(LostTime)); len(e) != 1 || e[0].Call.State != StateFailed || e[0].Call.Reason != ReasonNoLink || e[0].Record == nil {
+		t.Errorf("a link that stays away: %+v", e)
+	}
 }

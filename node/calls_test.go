@@ -147,8 +147,7 @@ func TestC08LoggingOutHangsUp(t *testing.T) {
 	noneLeft(t, before)
 }
 
-// C01: a call to somebody of another node, or of a node that takes none, is
-// refused in words that say so.
+// C01: a call that cannot be is refused in words that say so.
 func TestC01CallsThatCannotBe(t *testing.T) {
 	home, alice, link := founded(t)
 	ca, cb := onLoopback(t), onLoopback(t)
@@ -161,9 +160,6 @@ func TestC01CallsThatCannotBe(t *testing.T) {
 	a.login(alice, alicePassword)
 	b.login(link.User, bobPassword)
 	a.keysOf(link.User)
-	if _, err := a.ring(link.User, media.CallID{1}); err == nil || !strings.Contains(err.Error(), `"elsewhere"`) || !strings.Contains(err.Error(), "same node") {
-		t.Errorf("somebody elsewhere: %v", err)
-	}
 	if _, err := a.ring(alice, media.CallID{1}); err == nil || !strings.Contains(err.Error(), "bad_request") {
 		t.Errorf("oneself: %v", err)
 	}
@@ -173,9 +169,16 @@ func TestC01CallsThatCannotBe(t *testing.T) {
 	if err := a.do("POST", "/v1/calls/"+media.CallID{1}.String()+"/media", map[string]string{"sdp": "v=0\r\n"}, new(callSeen)); err == nil || !strings.Contains(err.Error(), "not_found") {
 		t.Errorf("no such call: %v", err)
 	}
-	for _, r := range []*running{a, b} {
-		if err := r.down(); err != nil {
-			t.Errorf("Run returned %v", err)
-		}
+	if err := b.do("POST", "/v1/conferences", map[string]string{"to": alice.String()}, new(callSeen)); err == nil || !strings.Contains(err.Error(), `"calls_off"`) {
+		t.Errorf("a conference while calls are off: %v", err)
+	}
+	if err := b.down(); err != nil {
+		t.Errorf("Run returned %v", err)
+	}
+	if _, err := a.ring(link.User, media.CallID{1}); err == nil || !strings.Contains(err.Error(), `"no_link"`) || !strings.Contains(err.Error(), "voice memo") {
+		t.Errorf("somebody out of reach: %v", err)
+	}
+	if err := a.down(); err != nil {
+		t.Errorf("Run returned %v", err)
 	}
 }

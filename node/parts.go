@@ -92,6 +92,7 @@ func (n *member) notify(user identity.UserID, u chat.Update) {
 func (n *member) newCalls() *calls.Calls {
 	return calls.New(calls.Deps{
 		Settings: n.cfg, Node: n.home.ID(), Hosted: n.home.Accounts.Users, Now: n.clock.Now, Changed: n.hub.Call, Log: n.log,
+		Bus: n.bus, Roster: n.people, Policies: n.rules, Seated: n.hub.Seated,
 		Name: func(id identity.UserID) (string, bool) {
 			u, ok := n.roster.User(id)
 			return u.Name, ok

@@ -180,6 +180,8 @@ type Forwarder interface {
 	Span(media.CallID, []identity.NodeID)
 	Leave(media.CallID, identity.UserID)
 	End(media.CallID)
+	// Hide says whether the user looks at no pictures now.
+	Hide(media.CallID, identity.UserID, bool)
 	// Thin tells whether video is held back because the user's link is slow.
 	Thin(media.CallID, identity.UserID) bool
 }

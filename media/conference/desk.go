@@ -35,6 +35,7 @@ type Desk struct {
 	meetings map[media.CallID]*meeting
 	places   map[identity.UserID]place // the newest seat of each user, also when it is over
 	chores   []chore
+	opened   chan struct{} // a desk without meetings sleeps until then
 }
 
 type place struct {
@@ -44,7 +45,7 @@ type place struct {
 
 // New returns a desk. It does nothing by itself without Run.
 func New(cfg Config) *Desk {
-	return &Desk{cfg: cfg, meetings: map[media.CallID]*meeting{}, places: map[identity.UserID]place{}}
+	return &Desk{cfg: cfg, meetings: map[media.CallID]*meeting{}, places: map[identity.UserID]place{}, opened: make(chan struct{}, 1)}
 }
 
 // do runs one step, and then writes the records that come of it.
@@ -64,11 +65,11 @@ func (d *Desk) do(step func(now time.Time) error) error {
 
 // Run looks after the conferences until ctx ends.
 func (d *Desk) Run(ctx context.Context) error {
-	t := time.NewTicker(tick)
-	defer t.Stop()
+	var next <-chan time.Time
 	for {
 		select {
-		case <-t.C:
+		case <-d.opened:
+		case <-next:
 		case <-ctx.Done():
 		}
 		stop := ctx.Err() != nil
@@ -85,6 +86,9 @@ func (d *Desk) Run(ctx context.Context) error {
 				if p.page.over != "" && now.Sub(p.page.asked) > media.LostTime {
 					delete(d.places, user)
 				}
+			}
+			if next = nil; len(d.meetings)+len(d.places) > 0 {
+				next = time.After(tick)
 			}
 			return nil
 		})
@@ -130,6 +134,10 @@ func (d *Desk) open(now time.Time, u User, r Record) (*meeting, error) {
 		return nil, fmt.Errorf("%w: %w", media.ErrFull, err)
 	}
 	d.meetings[id] = m
+	select {
+	case d.opened <- struct{}{}:
+	default:
+	}
 	return m, nil
 }
 

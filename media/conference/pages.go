@@ -55,7 +55,7 @@ func (d *Desk) at(s Seat, step func(time.Time, place) error) error {
 func (d *Desk) News(ctx context.Context, s Seat, after uint64) (News, error) {
 	limit := time.NewTimer(PollTime)
 	defer limit.Stop()
-	for patient := true; ; {
+	for first, patient := true, true; ; first = false {
 		var news News
 		var more <-chan struct{}
 		err := d.do(func(now time.Time) error {
@@ -68,7 +68,7 @@ func (d *Desk) News(ctx context.Context, s Seat, after uint64) (News, error) {
 			case p.page.over != "":
 				news.Over = p.page.over
 			default:
-				if patient {
+				if first {
 					p.page.asked = now
 				}
 				if news, ok = p.news(after, patient); !ok {
@@ -87,18 +87,7 @@ func (d *Desk) News(ctx context.Context, s Seat, after uint64) (News, error) {
 		case <-ctx.Done():
 			return News{}, ctx.Err()
 		}
-		if last, ok := d.last(s); ok && last != after {
-			return News{N: after}, nil // a later question has been answered: this one comes from an address that is gone
-		}
 	}
-}
-
-func (d *Desk) last(s Seat) (n uint64, ok bool) {
-	err := d.at(s, func(_ time.Time, p place) error {
-		n = p.page.n
-		return nil
-	})
-	return n, err == nil
 }
 
 // news makes a page's next news; false if there are none and it may wait.
@@ -134,9 +123,10 @@ func (d *Desk) Post(s Seat, boxes []Box) error {
 	})
 }
 
-// Set says what a page does now.
-func (d *Desk) Set(s Seat, flags Flags) error {
+// Set says what a page does now, and whether nobody looks at its pictures.
+func (d *Desk) Set(s Seat, flags Flags, hidden bool) error {
 	return d.at(s, func(now time.Time, p place) error {
+		d.cfg.Forwarder.Hide(p.id, p.user, hidden)
 		if p.Flags != flags {
 			p.Flags = flags
 			p.log.put(p.user, entry{Seat: &p.seat})

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"outrider/media"
+	"outrider/media/conference"
 	"outrider/mesh/identity"
+	"outrider/node/api/conferences"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -17,7 +19,7 @@ import (
 // Calls is what users do with calls. While the settings have them off every
 // method wraps ErrCallsOff.
 type Calls interface {
-	// Start rings who is in a conversation, which is one person so far. commit is the
+	// Start rings one person. commit is the
 	// commitment to the caller's key, random the caller's part of what both mix into
 	// the keys; empty from clients of before.
 	Start(ctx context.Context, user identity.UserID, in identity.Conversation, id media.CallID, commit, random []byte) (Call, error)
@@ -41,8 +43,8 @@ type Call struct {
 var (
 	// ErrCallsOff means that the settings leave calls off.
 	ErrCallsOff = errors.New("api: calls are off on this node")
-	// ErrElsewhere means that the callee's keys lie on another node.
-	ErrElsewhere = errors.New("api: calls reach only people of the same node so far")
+	// ErrElsewhere means that the callee is on another node, whose version takes no such call.
+	ErrElsewhere = errors.New("api: that person's node takes no calls from other nodes, and no conferences")
 )
 
 // callClasses are the answers to errors of calls; errors.go has the others.
@@ -53,13 +55,17 @@ var callClasses = []struct {
 	hint   string
 }{
 	{ErrCallsOff, http.StatusConflict, "calls_off", "set enabled = true below [calls] in outrider.toml and start the node again"},
-	{ErrElsewhere, http.StatusConflict, "elsewhere", "write a message; calls between nodes come later"},
+	{ErrElsewhere, http.StatusConflict, "elsewhere", "write a message or send a voice memo; their node needs an update"},
 	{media.ErrNotFound, http.StatusNotFound, "not_found", ""},
 	{media.ErrState, http.StatusConflict, "wrong_state", ""},
 	{media.ErrBusy, http.StatusConflict, "in_call", "end that call first"},
 	{media.ErrFull, http.StatusServiceUnavailable, "too_many_calls", "try again when another call is over"},
 	{media.ErrPort, http.StatusServiceUnavailable, "calls_port", "the operator can see with `outrider doctor` who has the port, or change calls.listen"},
-	{media.ErrOnePerson, http.StatusConflict, "one_person", "call one of them, or write to all"},
+	{media.ErrOnePerson, http.StatusConflict, "one_person", "start a conference"},
+	{media.ErrNoLink, http.StatusConflict, "no_link", "send a voice memo"},
+	{conference.ErrFull, http.StatusConflict, "conference_full", "try again when somebody has left"},
+	{conference.ErrModerator, http.StatusForbidden, "not_moderator", ""},
+	{conference.ErrOutside, http.StatusForbidden, "not_invited", ""},
 	{media.ErrInvalid, http.StatusBadRequest, "bad_request", ""},
 }
 
@@ -85,6 +91,30 @@ func ServeCalls(c Calls) Feature {
 	}
 }
 
+// ServeConferences adds the calls of package conferences.
+func ServeConferences(d conferences.Desk) Feature {
+	return func(m *router) {
+		for pattern, call := range conferences.Calls(d) {
+			m.user(pattern, func(w http.ResponseWriter, r *http.Request, ses *session) error {
+				out, err := call(conferences.Request{Request: talkRequest(w, r, ses, m.timeouts.Progress), Me: ses.id, Loopback: fromHere(r)})
+				if err == nil && out == nil {
+					w.WriteHeader(http.StatusNoContent)
+				} else if err == nil {
+					writeSqueezed(w, r, out)
+				}
+				return callError(err)
+			})
+		}
+	}
+}
+
+func fromHere(r *http.Request) bool { return listen.From(r).Operator || listen.Loopback(r) }
+
+// Seated publishes that a user has taken a seat in a conference, or has none any more.
+func (h *Hub) Seated(user identity.UserID, id media.CallID, in bool) {
+	h.one(user, "conference", conferences.Seated{ID: id.String(), Seated: in})
+}
+
 type callRoutes struct{ calls Calls }
 
 var keyText = base64.RawURLEncoding
@@ -92,7 +122,7 @@ var keyText = base64.RawURLEncoding
 func callView(c Call) wire.Call {
 	v := wire.Call{
 		ID: c.ID.String(), With: personView(c.With), Outgoing: c.Outgoing, State: string(c.State), Reason: c.Reason.String(),
-		Began: wire.At(c.Began), Accepted: wire.At(c.Accepted), Flowing: c.Flowing, PeerKey: keyText.EncodeToString(c.PeerKey),
+		Began: wire.At(c.Began), Accepted: wire.At(c.Accepted), Flowing: c.Flowing, Away: c.Away, PeerKey: keyText.EncodeToString(c.PeerKey),
 		PeerRandom: keyText.EncodeToString(c.PeerRandom),
 	}
 	if !c.Outgoing {
@@ -114,7 +144,11 @@ func callLogView(c *chat.Call) *wire.CallLog {
 	if c == nil || int(c.Status) >= len(callStatusNames) {
 		return nil
 	}
-	return &wire.CallLog{ID: media.CallID(c.ID).String(), Status: callStatusNames[c.Status], Began: wire.At(c.Began), DurationS: int64(c.Duration / time.Second)}
+	v := &wire.CallLog{ID: media.CallID(c.ID).String(), Status: callStatusNames[c.Status], Began: wire.At(c.Began), DurationS: int64(c.Duration / time.Second)}
+	if k := c.Conference; k != nil {
+		v.Conference, v.Broadcast, v.Video = true, k.Broadcast, k.Video
+	}
+	return v
 }
 
 // list is GET /v1/calls.
@@ -221,7 +255,7 @@ func (c callRoutes) media(w http.ResponseWriter, r *http.Request, ses *session) 
 	if in.Transport != "" && in.Transport != "tcp" {
 		return badRequest(`transport must be left out, or "tcp"`)
 	}
-	offer := media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: listen.From(r).Operator || listen.Loopback(r)}
+	offer := media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: fromHere(r)}
 	if err := offer.Check(); err != nil {
 		return callError(err)
 	}

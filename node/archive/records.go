@@ -187,6 +187,9 @@ func (s Recorder) location(r *compliance.Record, e chat.ArchiveEntry) {
 // tell a start. A declined call is a cancelled one here.
 func (s Recorder) call(r *compliance.Record, e chat.ArchiveEntry, at time.Time) []*compliance.Record {
 	r.MsgType = compliance.TypeCall
+	if e.Call.Conference != nil {
+		return []*compliance.Record{s.conference(r, e)}
+	}
 	start, x := *r, *r.Outrider
 	start.Outrider = &x
 	start.Call = &compliance.Call{

@@ -6,15 +6,15 @@ package calls
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"outrider/media"
+	"outrider/media/cascade"
+	"outrider/media/conference"
 	"outrider/media/rtc"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
@@ -29,11 +29,15 @@ import (
 type Deps struct {
 	Settings config.Config
 	Node     identity.NodeID
-	Hosted   func() ([]identity.UserID, error)            // the users whose keys lie here
-	Name     func(identity.UserID) (name string, ok bool) // ok: the network knows the user
-	Session  func(identity.UserID) (*users.Session, bool) // of a user who is unlocked
-	Now      func() time.Time                             // by the node's clock
-	Changed  func(api.Call)                               // tells screens
+	Hosted   func() ([]identity.UserID, error)                            // the users whose keys lie here
+	Name     func(identity.UserID) (name string, ok bool)                 // ok: the network knows the user
+	Session  func(identity.UserID) (*users.Session, bool)                 // of a user who is unlocked
+	Now      func() time.Time                                             // by the node's clock
+	Changed  func(api.Call)                                               // tells screens
+	Seated   func(user identity.UserID, conference media.CallID, in bool) // too
+	Bus      *cascade.Bus
+	Roster   chat.Roster
+	Policies chat.Policies
 	Log      *slog.Logger
 }
 
@@ -42,10 +46,13 @@ type Deps struct {
 type Calls struct {
 	node  Deps
 	rtc   *rtc.Server
+	desk  *conference.Desk
 	heard chan heardSignal
 
 	mu      sync.Mutex // one step at a time, with all that comes of it
 	machine *media.Calls
+	lines   map[media.CallID]*line
+	tcp     map[identity.UserID]bool // whom the forwarder holds to TCP
 }
 
 type heardSignal struct {
@@ -63,11 +70,21 @@ func New(d Deps) *Calls {
 	if !d.Settings.Calls.Enabled {
 		return nil
 	}
-	c := &Calls{node: d, heard: make(chan heardSignal, maxHeard), machine: media.NewCalls(d.Node)}
+	c := &Calls{node: d, heard: make(chan heardSignal, maxHeard), machine: media.NewCalls(d.Node), lines: map[media.CallID]*line{}, tcp: map[identity.UserID]bool{}}
 	c.rtc = rtc.New(rtc.Config{
-		Listen: d.Settings.CallsAddr(), ForceTCP: d.Settings.Calls.ForceTCP, Log: d.Log, Connected: c.connected, Gone: c.gone, Tap: tap,
+		Listen: d.Settings.CallsAddr(), ForceTCP: d.Settings.Calls.ForceTCP, Log: d.Log, Connected: c.connected, Gone: c.gone, Tap: tap, Bus: d.Bus,
 	})
+	c.desk = conference.New(conference.Config{Bus: d.Bus, Forwarder: forwarder{c.rtc}, Policy: c.policy, Seated: d.Seated, Now: d.Now, Log: d.Log})
+	c.machine.Engaged = c.desk.In
 	return c
+}
+
+// Forwarder is what carries the frames; nil while calls are off.
+func (c *Calls) Forwarder() *rtc.Server {
+	if c == nil {
+		return nil
+	}
+	return c.rtc
 }
 
 // Run serves until ctx ends.
@@ -77,6 +94,7 @@ func (c *Calls) Run(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.rtc.Run(ctx) })
+	g.Go(func() error { return c.desk.Run(ctx) })
 	g.Go(func() error { return c.listen(ctx) })
 	return g.Wait()
 }
@@ -87,9 +105,9 @@ func (c *Calls) listen(ctx context.Context) error {
 	for {
 		select {
 		case h := <-c.heard:
-			c.step(ctx, func(now time.Time) []media.Effect { return c.machine.Take(now, h.user, h.in, h.signal) })
+			c.step(ctx, func(now time.Time) []media.Effect { return c.take(now, h) })
 		case <-tick.C:
-			c.step(ctx, c.machine.Tick)
+			c.step(ctx, func(now time.Time) []media.Effect { return append(c.machine.Tick(now), c.rule(now)...) })
 		case <-ctx.Done():
 			return nil
 		}
@@ -124,7 +142,9 @@ func (c *Calls) carryOut(ctx context.Context, effects ...media.Effect) {
 		c.node.Changed(c.view(e.Call))
 		if e.Call.State.Over() {
 			c.rtc.Leave(e.Call.ID, e.Call.User)
+			delete(c.tcp, e.Call.User)
 		}
+		c.follow(e.Call)
 		if err := c.tell(ctx, e); err != nil && !errors.Is(err, chat.ErrLocked) {
 			c.node.Log.Warn("calls: the other side was not told", "err", err)
 		}
@@ -197,6 +217,7 @@ func (c *Calls) gone(id media.CallID, user identity.UserID, left bool) {
 func (c *Calls) leave(user identity.UserID) {
 	if c != nil {
 		c.step(context.Background(), func(now time.Time) []media.Effect { return c.machine.EndAll(now, user) })
+		c.desk.Quit(user)
 	}
 }
 
@@ -218,7 +239,7 @@ func (c *Calls) act(ctx context.Context, do func(now time.Time) (media.Effect, e
 
 var _ api.Calls = (*Calls)(nil)
 
-// Start calls a user of this node. That the invitation cannot be sent is the
+// Start calls a user. That the invitation cannot be sent is the
 // caller's to know at once.
 func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Conversation, id media.CallID, commit, random []byte) (api.Call, error) {
 	if c == nil {
@@ -227,16 +248,8 @@ func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Con
 	if in.Kind != identity.Direct {
 		return api.Call{}, media.ErrOnePerson
 	}
-	to := in.User()
-	hosted, err := c.node.Hosted()
-	if err != nil {
-		return api.Call{}, fmt.Errorf("call: %w", err)
-	}
-	if _, known := c.node.Name(to); !known {
-		return api.Call{}, chat.ErrNotFound
-	}
-	if to != user && !slices.Contains(hosted, to) {
-		return api.Call{}, api.ErrElsewhere
+	if err := c.mayCall(ctx, user, in.User()); err != nil {
+		return api.Call{}, err
 	}
 	ctx = context.WithoutCancel(ctx)
 	c.mu.Lock()
@@ -284,6 +297,7 @@ func (c *Calls) Media(ctx context.Context, user identity.UserID, id media.CallID
 	if err := accepted(); err != nil {
 		return media.Answer{}, err
 	}
+	o.TCPOnly = o.TCPOnly || c.policy(user).TCPOnly
 	answer, err := c.rtc.Join(ctx, id, user, o)
 	if err == nil {
 		if err = accepted(); err != nil {
@@ -313,7 +327,7 @@ func (c *Calls) Health() wire.HealthCalls {
 		return wire.HealthCalls{}
 	}
 	c.mu.Lock()
-	running := c.machine.Running()
+	running := c.machine.Running() + c.desk.Running()
 	c.mu.Unlock()
 	f := c.rtc.Figures()
 	return wire.HealthCalls{Running: running, Participants: f.Participants, Forwarded: f.Forwarded, Dropped: f.Dropped}

@@ -18,6 +18,8 @@ type Call struct {
 	Status   CallStatus
 	Began    time.Time
 	Duration time.Duration // from the answer to the end
+
+	Conference *content.Conference // nil: a call of two
 }
 
 func CallView(body []byte) *Call {
@@ -25,5 +27,5 @@ func CallView(body []byte) *Call {
 	if err != nil {
 		return nil // it was read when it came
 	}
-	return &Call{ID: c.Call, Status: c.Status, Began: time.UnixMilli(int64(c.Began)), Duration: time.Duration(c.Duration) * time.Second}
+	return &Call{ID: c.Call, Status: c.Status, Began: time.UnixMilli(int64(c.Began)), Duration: time.Duration(c.Duration) * time.Second, Conference: c.Conference}
 }

@@ -174,7 +174,7 @@ func newAsset(name string, data []byte, cache string) (*asset, error) {
 	sum := sha256.Sum256(data)
 	tag := hex.EncodeToString(sum[:12])
 	data = lean(name, data)
-	a := &asset{part: partTypes[path.Ext(name)], worker: path.Base(name) == "worker.mjs", raw: data, etag: `"` + tag + `"`, etagZipped: `"` + tag + `-gz"`, mime: mime, cache: cache}
+	a := &asset{part: partTypes[path.Ext(name)], worker: strings.HasSuffix(name, "worker.mjs"), raw: data, etag: `"` + tag + `"`, etagZipped: `"` + tag + `-gz"`, mime: mime, cache: cache}
 	a.zipped = sync.OnceValue(func() []byte { return zip(data) })
 	return a, nil
 }

@@ -116,6 +116,8 @@ type CallRecord struct {
 	Status   CallStatus
 	Began    uint64 // hlc, milliseconds since 1970
 	Duration uint32 // seconds from the answer to the end
+
+	Conference *Conference `json:",omitempty"` // nil: a call of two
 }
 
 type wireCallRecord struct {
@@ -123,21 +125,24 @@ type wireCallRecord struct {
 	Status   uint64 `cbor:"2,keyasint"`
 	Began    uint64 `cbor:"3,keyasint"`
 	Duration uint64 `cbor:"4,keyasint,omitempty"`
+
+	Conference *Conference `cbor:"5,keyasint,omitempty"`
 }
 
 // Encode makes the body.
 func (c CallRecord) Encode() ([]byte, error) {
-	if c.Status > maxCallStatus || c.Began > maxFix {
+	if c.Status > maxCallStatus || c.Began > maxFix || !c.Conference.fits(c.Status) {
 		return nil, fmt.Errorf("envelope: encode call record: %w", envelope.ErrTooLarge)
 	}
-	return identity.Marshal(wireCallRecord{c.Call[:], uint64(c.Status), c.Began, uint64(c.Duration)})
+	return identity.Marshal(wireCallRecord{c.Call[:], uint64(c.Status), c.Began, uint64(c.Duration), c.Conference})
 }
 
 // ParseCallRecord reads the body of TypeCallRecord.
 func ParseCallRecord(body []byte) (CallRecord, error) {
 	var w wireCallRecord
-	if identity.UnmarshalOpen(body, &w) != nil || len(w.Call) != callIDSize || w.Status > uint64(maxCallStatus) || w.Began > maxFix || w.Duration > maxSeconds {
+	if identity.UnmarshalOpen(body, &w) != nil || len(w.Call) != callIDSize || w.Status > uint64(maxCallStatus) || w.Began > maxFix || w.Duration > maxSeconds ||
+		!w.Conference.fits(CallStatus(w.Status)) {
 		return CallRecord{}, malformed("call record")
 	}
-	return CallRecord{[callIDSize]byte(w.Call), CallStatus(w.Status), w.Began, uint32(w.Duration)}, nil
+	return CallRecord{[callIDSize]byte(w.Call), CallStatus(w.Status), w.Began, uint32(w.Duration), w.Conference}, nil
 }

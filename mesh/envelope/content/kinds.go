@@ -45,6 +45,9 @@ const (
 	// KindBorder has no body. It says that epochs with another network are understood.
 	KindBorder envelope.Type = 60
 
+	// KindCalls has no body. It says that calls are taken from other nodes, and conferences.
+	KindCalls envelope.Type = 40
+
 	TypeShortFix envelope.Type = 23 // a live Location in fewer bytes: see Shorten
 	TypeSaved    envelope.Type = 27 // Saved: a version of something in a drawer
 )
@@ -55,6 +58,7 @@ const (
 var Understood = identity.KindsOf(
 	uint64(TypeText), uint64(TypeFile), uint64(TypeLocation), uint64(TypeReceipt), uint64(TypeRecall), uint64(TypeRead),
 	uint64(TypeNeedRekey), uint64(TypeProfile), uint64(TypeComplete), uint64(TypeCall), uint64(TypeCallRecord), uint64(TypeRoom),
+	uint64(KindCalls),
 	uint64(TypeEdit), uint64(TypeReaction), uint64(TypeAck), uint64(TypeMark), uint64(TypeItem), uint64(TypeSaved),
 	uint64(KindBorder),
 	uint64(TypeStart), uint64(TypeTally), uint64(KindNotes), uint64(TypeShortFix),

@@ -11,6 +11,7 @@ type Call struct {
 	Accepted   Time   `json:"accepted,omitzero"`
 	DurationS  *int64 `json:"duration_s,omitempty"`
 	Flowing    bool   `json:"flowing"`
+	Away       bool   `json:"away,omitempty"`
 	Commit     string `json:"commit,omitempty"`
 	PeerKey    string `json:"peer_key,omitempty"`
 	PeerRandom string `json:"peer_random,omitempty"`
@@ -27,6 +28,10 @@ type CallLog struct {
 	Status    string `json:"status"`
 	Began     Time   `json:"began"`
 	DurationS int64  `json:"duration_s"`
+
+	Conference bool `json:"conference,omitempty"`
+	Broadcast  bool `json:"broadcast,omitempty"`
+	Video      bool `json:"video,omitempty"`
 }
 
 // A NewCall is the body of POST /v1/calls. Keys, commitments and random bytes are

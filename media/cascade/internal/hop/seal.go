@@ -24,7 +24,7 @@ type seal struct {
 }
 
 func newAEAD(key []byte) cipher.AEAD {
-	block, _ := aes.NewCipher(key) // the size is right
+	block, _ := aes.NewCipher(key)                      // the size is right
 	aead, _ := cipher.NewGCMWithTagSize(block, tagSize) // nil in strict FIPS mode: frames then go over the link
 	return aead
 }

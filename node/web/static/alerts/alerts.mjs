@@ -125,7 +125,7 @@ function paint(bar, list) {
  */
 function tell(list) {
   /** @type {Call[]} */
-  const calls = (state.calls ?? []).filter((/** @type {Call} */ c) => !c.outgoing && c.state === 'ringing');
+  const calls = [...state.calls ?? [], ...state.rings ?? []].filter((/** @type {Call} */ c) => !c.outgoing && c.state === 'ringing');
   const standing = new Set([...list.map((a) => a.key), ...calls.map((c) => c.id)]);
   for (const key of told.keys()) {
     if (standing.has(key)) continue;

@@ -10,6 +10,7 @@ import { changed, on, state } from '../model.mjs';
 import { announce, button, errorText, nameText, screenModules } from '../ui/parts.mjs';
 import * as keys from './keys.mjs';
 import { CallMedia, microphone, missing } from './media.mjs';
+import { memoKey } from './memo.mjs';
 
 await screenModules(); // they bring the words
 
@@ -57,6 +58,7 @@ addEventListener('pagehide', () => { if (own && !isOver(own.call)) api.callStep(
 export async function start(peer) {
   if (own) return;
   if (cannot()) return;
+  note = null;
   own = { peer, outgoing: true, began: Date.now() };
   paint();
   await guarded(async (mine) => {
@@ -100,7 +102,7 @@ async function guarded(step) {
     }
     const words = e?.name === 'NotAllowedError' || e?.name === 'NotFoundError' ? t('call.no_microphone') : e?.code === 'wrong_state' ? t('call.gone') : errorText(e);
     if (mine.id && mine.call && !isOver(mine.call)) end(mine.id, 'lost');
-    finish(words);
+    finish(words, e?.code === 'no_link' || e?.code === 'elsewhere');
   }
 }
 
@@ -125,7 +127,7 @@ function take(c) {
   if (isOver(before)) return;
   own.call = c;
   if (isOver(c)) {
-    finish(outcome(c));
+    finish(outcome(c), c.reason === 'no_link');
     return;
   }
   if (c.state === 'accepted' && c.peer_key && !own.agreeing) {
@@ -169,26 +171,29 @@ function happened(mine, event) {
   paint();
 }
 
-/** The own call is over; words say how, if there is anything to say. */
-function finish(words) {
+/** The own call is over; words say how, if there is anything to say. With memo one is offered in its place. */
+function finish(words, memo) {
+  const peer = memo && own?.peer.id;
   own?.media?.close();
   own?.track?.stop();
   own = null;
-  if (words) say(words);
+  if (words) say(words, peer);
   paint();
 }
 
-function say(words) {
-  note = { words };
+function say(words, peer) {
+  note = { words, peer };
   announce(words);
   clearTimeout(noteTimer);
-  noteTimer = setTimeout(() => { note = null; paint(); }, NOTE_MS);
+  if (!peer) noteTimer = setTimeout(() => { note = null; paint(); }, NOTE_MS);
   paint();
 }
 
 function outcome(c) {
   const name = nameText(c.with);
   if (c.reason === 'busy') return t('call.busy', { name });
+  if (c.reason === 'no_link') return t('error.no_link');
+  if (c.reason === 'policy') return t('call.policy');
   if (c.state === 'failed') return lostWords();
   return t(c.outgoing || c.state === 'ended' ? `call.over.${c.state}` : 'call.over.ended', { name });
 }
@@ -240,7 +245,7 @@ function paint() {
   bar.hidden = kind === '';
   bar.dataset.state = own ? own.call?.state ?? 'calling' : kind;
   bar.className = `call-bar ${kind}`;
-  const signature = JSON.stringify([kind, own && [own.id, own.call?.state, own.stage, own.code, own.media?.muted], rings?.id, note?.words]);
+  const signature = JSON.stringify([kind, own && [own.id, own.call?.state, own.call?.away, own.stage, own.code, own.media?.muted], rings?.id, note?.words]);
   if (signature !== painted) {
     painted = signature;
     const focus = bar.contains(document.activeElement) ? document.activeElement.dataset.focus : null;
@@ -265,6 +270,7 @@ function stageWords() {
   if (own.call?.state !== 'accepted') return t(own.outgoing ? `call.${own.call?.state ?? 'calling'}` : 'call.connecting', { name });
   if (why()) return t(why());
   if (own.stage === 'rebuilt') return t('call.again');
+  if (own.since && own.call.away) return t('call.away');
   return own.since ? t('call.with', { name }) : t('call.connecting', { name });
 }
 
@@ -280,7 +286,7 @@ function ownBar() {
 
 function noteBar() {
   return [h('p', { class: 'call-words' }, icon('call'), h('span', note.words)),
-    h('div', { class: 'call-actions' }, button(t('close'), () => { note = null; paint(); }, { kind: 'quiet' }))];
+    h('div', { class: 'call-actions' }, note.peer ? memoKey(note.peer, () => { note = null; paint(); }) : null, button(t('close'), () => { note = null; paint(); }, { kind: 'quiet' }))];
 }
 
 /** How the own call's media is, null without a call: for tests and the curious. */

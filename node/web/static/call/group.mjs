@@ -59,6 +59,12 @@ function nonce(at) {
   return iv;
 }
 
+/** A page's key pair. Its private half cannot be read out. */
+export async function newPair() {
+  const pair = await crypto.subtle.generateKey(CURVE, false, ['deriveKey']);
+  return { secret: pair.privateKey, key: new Uint8Array(await crypto.subtle.exportKey('raw', pair.publicKey)) };
+}
+
 /**
  * @typedef {object} Options
  * @property {Bytes} context names the call or net, the same in all pages; a secret in it is mixed into every box's key
@@ -96,10 +102,10 @@ export class GroupKeys {
   #private;
   #o;
 
-  /** Makes this page's key pair. Its private half cannot be read out. @param {Options} options */
+  /** With a new key pair. @param {Options} options */
   static async make(options) {
-    const pair = await crypto.subtle.generateKey(CURVE, false, ['deriveKey']);
-    return new GroupKeys(pair.privateKey, new Uint8Array(await crypto.subtle.exportKey('raw', pair.publicKey)), options);
+    const { secret, key } = await newPair();
+    return new GroupKeys(secret, key, options);
   }
 
   /** @param {CryptoKey} secret @param {Bytes} key @param {Options} options */

@@ -25,10 +25,10 @@ export function missing() {
 }
 
 /** Whether a worker can be set between codec and network by its name; Chromium before 141 hands out streams instead. */
-const scripted = () => typeof RTCRtpScriptTransform !== 'undefined';
+export const scripted = () => typeof RTCRtpScriptTransform !== 'undefined';
 
 /** Lets the worker seal or open what a sender sends or a receiver receives. */
-function stand(worker, end, options) {
+export function stand(worker, end, options) {
   if (scripted()) {
     end.transform = new RTCRtpScriptTransform(worker, options);
     return;
@@ -50,12 +50,23 @@ function shut(pc) {
   pc.close();
 }
 
-const within = (ms, promise) => Promise.race([promise, new Promise((_, reject) => setTimeout(reject, ms, new Error('call: no answer in time')))]);
+export const within = (ms, promise) => Promise.race([promise, new Promise((_, reject) => setTimeout(reject, ms, new Error('call: no answer in time')))]);
 
 /** Whether an answer names nothing but loopback, which browsers do not use for calls. */
-function alone(answer) {
+export function alone(answer) {
   const at = [...answer.matchAll(/^a=candidate:(?:\S+ ){4}(\S+)/gm)].map((m) => m[1]);
   return at.length > 0 && at.every((a) => a.startsWith('127.') || a === '::1');
+}
+
+/** What a connection has taken from its node so far, and over what. */
+export function flowOf(stats) {
+  const flow = { bytes: 0, protocol: '' };
+  stats.forEach((s) => {
+    if (s.type !== 'candidate-pair' || !s.bytesReceived) return;
+    flow.bytes += s.bytesReceived;
+    flow.protocol = stats.get(s.remoteCandidateId)?.protocol ?? '';
+  });
+  return flow;
 }
 
 /**

@@ -16,14 +16,16 @@ const LOOSE = /^(b=|a=(fmtp|extmap|rtcp-fb|ptime|maxptime):)/; // what else move
 /**
  * A node's answer with Opus alone, at a constant rate, whatever else it asks for.
  * @param {string} answer
+ * @param {boolean} [many] of a conference: it has pictures too, and its node picks voices by how loud they say they are
  */
-export function steady(answer) {
+export function steady(answer, many = false) {
   const [session, ...sections] = answer.split(/^(?=m=)/m);
   return session + sections.map((section) => {
+    if (many && !section.startsWith('m=audio')) return section;
     const type = /^a=rtpmap:(\d+) opus\/48000/im.exec(section)?.[1];
     if (!type) throw new Error('call: an answer without Opus');
     const [media, ...lines] = section.split('\r\n');
-    const kept = lines.filter((line) => !LOOSE.test(line) && (!line.startsWith('a=rtpmap:') || line.startsWith(`a=rtpmap:${type} `)));
+    const kept = lines.filter((line) => (!LOOSE.test(line) || (many && line.startsWith('a=extmap:'))) && (!line.startsWith('a=rtpmap:') || line.startsWith(`a=rtpmap:${type} `)));
     return [[...media.split(' ').slice(0, 3), type].join(' '), ...kept.slice(0, -1), `a=fmtp:${type} ${OPUS}`, ''].join('\r\n');
   }).join('');
 }

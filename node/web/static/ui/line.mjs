@@ -33,7 +33,7 @@ export function preview(m) {
   return text.label(m.text, 160);
 }
 
-const OUTCOMES = ['completed', 'missed', 'cancelled', 'declined'];
+const OUTCOMES = ['starting', 'completed', 'missed', 'cancelled', 'declined'];
 
 /**
  * How a call went, in words of whoever reads it.

@@ -6,7 +6,7 @@ import * as text from '../lib/text.mjs';
 import { ago, clock, day, fullTime, now, number, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
-import { aged, announce, button, bytes, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
+import { aged, announce, button, bytes, conferenceRows, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { slots } from './slots.mjs';
 import { mapKey, useAsMap, wayTo } from './readplace.mjs';
@@ -124,7 +124,11 @@ export const foldAll = () => unfolded.clear();
 
 // ---- calls -----------------------------------------------------------------
 
-const callContent = (m) => h('p', { class: 'call-log' }, icon('call'), h('span', callText(m)));
+function callContent(m) {
+  const el = h('p', { class: 'call-log' }, icon('call'), h('span', callText(m)));
+  if (m.call.conference) conferenceRows().then((c) => c.row(el, m), () => {});
+  return el;
+}
 
 // ---- positions -------------------------------------------------------------
 

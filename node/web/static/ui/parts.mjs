@@ -265,6 +265,7 @@ export function onDemand(path) {
 
 const talkAlone = onDemand('../talk/talk.mjs');
 export const mapModules = onDemand('../map/map.mjs');
+export const conferenceRows = onDemand('../call/rows.mjs');
 export const screenModules = onDemand('../screens/screens.mjs');
 
 const QUIET = ['age_uncertain', 'clock_unconfirmed']; // warnings that many nodes have for ever, and nobody loses by

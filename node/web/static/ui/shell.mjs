@@ -7,7 +7,7 @@ import { withPerson } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { shortcuts } from '../lib/keys.mjs';
-import { badgeText, button, details, mapModules, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
+import { badgeText, button, conferenceRows, details, mapModules, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
 import { banner } from './banner.mjs';
 import { chatList } from './chats.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
@@ -41,6 +41,7 @@ export function shell(root, actions) {
     { leave: model.on(['conversations', 'connection'], () => fetchTheRest(s)) },
     { leave: model.on(['status', 'session'], () => paintWarnings(s)) },
     { leave: model.on(['calls', 'session'], () => showCalls(s)) },
+    { leave: model.listen((type, m) => type === 'message' && m.call?.conference && conferenceRows().then((c) => c.heard(m), () => {})) },
     { leave: shortcuts(bindings(s), () => !state.me || s.el.closest('[hidden]') !== null || document.querySelector('dialog[open]') !== null) },
     { leave: () => { removeEventListener('hashchange', onhash); WIDE.removeEventListener('change', onwide); clearInterval(timer); } });
   showCalls(s);

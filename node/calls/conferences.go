@@ -1,0 +1,155 @@
+package calls
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"outrider/media"
+	"outrider/media/conference"
+	"outrider/media/rtc"
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/envelope/room"
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/api/conferences"
+	"outrider/node/chat"
+	"outrider/node/chat/users"
+)
+
+// Conferences returns the calls of many, as the API asks for them.
+func (c *Calls) Conferences() conferences.Desk { return many{c} }
+
+type many struct{ calls *Calls }
+
+func (m many) Name(id identity.UserID) string { return m.calls.name(id) }
+
+func (m many) Seats() (*conference.Desk, error) {
+	if m.calls == nil {
+		return nil, api.ErrCallsOff
+	}
+	return m.calls.desk, nil
+}
+
+// free returns a user who may enter a conference now.
+func (m many) free(id identity.UserID) (user, error) {
+	calls, err := m.calls.Of(id)
+	if err != nil {
+		return user{}, err
+	}
+	s, ok := m.calls.node.Session(id)
+	switch {
+	case !ok:
+		return user{}, chat.ErrLocked
+	case slices.ContainsFunc(calls, func(c api.Call) bool { return c.Outgoing || c.State == media.StateAccepted }):
+		return user{}, media.ErrBusy
+	}
+	return user{users.CallerOf(s), s}, m.calls.mayTalk(id, id)
+}
+
+func (m many) Start(ctx context.Context, id identity.UserID, in identity.Conversation, broadcast, video bool) (chat.Message, error) {
+	u, err := m.free(id)
+	if err != nil {
+		return chat.Message{}, err
+	}
+	if g := m.calls.node.Policies.Policy(id).NoVideo; video && g != "" {
+		return chat.Message{}, &chat.PolicyError{Group: g, Switch: "video"}
+	}
+	if in.Kind == identity.Direct {
+		err = m.calls.mayCall(ctx, id, in.User())
+	} else {
+		err = m.mayStart(u, in)
+	}
+	if err != nil {
+		return chat.Message{}, err
+	}
+	message, err := m.calls.desk.Start(context.WithoutCancel(ctx), u, in, broadcast, video)
+	if err != nil {
+		return chat.Message{}, err
+	}
+	return u.session.Message(ctx, message)
+}
+
+func (m many) mayStart(u user, in identity.Conversation) error {
+	members, err := u.Room(in)
+	if _, inside := members[u.ID()]; err == nil && !inside {
+		return conference.ErrOutside
+	}
+	return err
+}
+
+func (m many) Invite(ctx context.Context, at conference.Seat, guest identity.UserID) error {
+	if err := m.calls.mayCall(ctx, at.User, guest); err != nil {
+		return err
+	}
+	return m.calls.desk.Invite(context.WithoutCancel(ctx), at, guest)
+}
+
+func (m many) Join(ctx context.Context, id identity.UserID, call media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error) {
+	u, err := m.free(id)
+	if err != nil {
+		return conference.Joined{}, err
+	}
+	said, err := u.session.Message(ctx, message)
+	if err != nil {
+		return conference.Joined{}, err
+	}
+	if said.Call == nil || said.Call.Conference == nil || said.Call.ID != call {
+		return conference.Joined{}, media.ErrNotFound
+	}
+	k := said.Call.Conference
+	r := conference.Record{
+		Record:  media.Record{Call: call, Status: media.Status(said.Call.Status), Began: said.Call.Began},
+		Meeting: conference.Meeting{Host: said.From.ID, Broadcast: k.Broadcast}, Video: k.Video, Pass: k.Pass,
+	}
+	copy(r.Meeting.Secret[:], k.Secret)
+	if said.In.Kind != identity.Direct {
+		r.Meeting.Room = said.In
+	}
+	return m.calls.desk.Join(u, r, key, flags)
+}
+
+// A user is a session as a conference asks for it.
+type user struct {
+	users.Caller
+	session *users.Session
+}
+
+func (u user) ID() identity.UserID { return u.session.User }
+
+// Room counts all members of a group as moderators: they are equal.
+func (u user) Room(in identity.Conversation) (map[identity.UserID]bool, error) {
+	r, err := u.session.Room(context.Background(), in)
+	members := make(map[identity.UserID]bool, len(r.Members))
+	for _, m := range r.Members {
+		members[m.ID] = r.Group || m.Role >= room.Moderator
+	}
+	return members, err
+}
+
+func (u user) Keep(ctx context.Context, in identity.Conversation, r conference.Record) ([16]byte, error) {
+	k := &content.Conference{Pass: r.Pass, Invite: r.Invite, Broadcast: r.Meeting.Broadcast, Video: r.Video}
+	if r.Status == media.StatusStarting {
+		k.Secret = r.Meeting.Secret[:]
+	}
+	m, err := u.Caller.Keep(ctx, in, content.CallRecord{
+		Call: r.Call, Status: content.CallStatus(r.Status), Began: uint64(max(0, r.Began.UnixMilli())), Duration: uint32(r.Duration / time.Second), Conference: k,
+	})
+	return m.ID, err
+}
+
+type forwarder struct{ *rtc.Server }
+
+func (f forwarder) Enter(ctx context.Context, id media.CallID, user identity.UserID, o media.Offer, r conference.Rights) (media.Answer, error) {
+	return f.Server.Enter(ctx, id, user, o, rtc.Rights(r))
+}
+
+func (f forwarder) Restrict(id media.CallID, user identity.UserID, r conference.Rights) {
+	f.Server.Restrict(id, user, rtc.Rights(r))
+}
+
+func (f forwarder) Thin(id media.CallID, user identity.UserID) bool { return f.View(id, user).Thin }
+
+func (f forwarder) Hide(id media.CallID, user identity.UserID, hidden bool) {
+	f.Watch(id, user, rtc.Wish{Hidden: hidden})
+}

@@ -1,0 +1,240 @@
+// @ts-check
+// The people of a conference, each in a tile, with the keys below them. It is a
+// dialog over the page: closing it leaves the conference running in its bar.
+import { h, reconcile, replace } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
+import { isRoom } from '../lib/conversation.mjs';
+import { t } from '../lib/i18n.mjs';
+import * as text from '../lib/text.mjs';
+import { conversationIn, state } from '../model.mjs';
+import { announce, dialog, errorText, iconButton, nameText, tone } from '../ui/parts.mjs';
+import { glyph, key } from './signs.mjs';
+
+/**
+ * @typedef {import('./seat.mjs').Seat} Seat
+ * @typedef {import('./seat.mjs').Person} Person
+ * @typedef {import('./connection.mjs').Source} Source
+ * @typedef {{person: Person, source: Source, video?: HTMLMediaElement}} Tile
+ */
+
+const speakers = (/** @type {Seat} */ seat) => [...seat.people.values()].filter((p) => p.speaks);
+
+/** @param {Seat} seat */
+export function titleOf(seat) {
+  const m = seat.invitation;
+  return isRoom(m.in) || speakers(seat).length <= 2 ? nameText(conversationIn(m.in)?.with ?? m.from) : t('conf.title');
+}
+
+/** What stands in the way, or else how many are in. @param {Seat} seat */
+export function statusOf(seat) {
+  const stage = seat.connection?.stage ?? 'connecting';
+  if (stage !== 'connected') return t(stage === 'connecting' ? 'conf.connecting' : `call.${stage}`);
+  const n = speakers(seat).length;
+  if (seat.invitation.call.broadcast) return n === 0 ? t('conf.nobody_speaks') : t('conf.listeners', { n: seat.listeners });
+  return n <= 1 ? t('conf.alone') : t('conf.people', { n });
+}
+
+/** @param {Seat} seat @param {string} id @param {(wanted: boolean) => void} turn */
+export function microphoneKey(seat, id, turn) {
+  const off = seat.muted || !seat.connection?.tracks.microphone;
+  return key(t(off ? 'conf.unmute' : 'call.mute'), () => turn(off), { sign: off ? 'microphone_off' : 'microphone', kind: off ? 'off' : '', id, disabled: seat.self?.hushed === true });
+}
+
+export class Stage {
+  open = true;
+  #status = h('p', { class: 'conf-status', id: 'conference-status', role: 'status' });
+  #notice = h('p', { class: 'notice', id: 'conference-notice', role: 'status', hidden: true });
+  #tiles = h('ul', { class: 'conf-tiles', id: 'conference-people', tabindex: '0', 'aria-label': t('nav.people') });
+  #keys = h('div', { class: 'conf-keys' });
+  #mirror = h('video', { class: 'mirror', autoplay: true, playsinline: true });
+  #trouble = '';
+  #painted = '';
+  /** @type {Set<number>} */
+  #hands = new Set();
+  /** @type {{paint?: () => void, close: () => void} | null} */
+  #sheet = null;
+  #seat;
+  #dialog;
+
+  /** @param {Seat} seat @param {() => void} closed */
+  constructor(seat, closed) {
+    this.#seat = seat;
+    this.#mirror.muted = true;
+    this.#dialog = dialog(titleOf(seat), { cls: 'conf-stage', onclose: () => { this.open = false; closed(); } });
+    const close = this.#dialog.el.querySelector('.close');
+    close.replaceWith(iconButton('shield', t('conf.code'), () => this.#code(), { id: 'conference-code' }),
+      iconButton('down_small', t('conf.fold'), () => this.close(), { id: 'conference-fold' }));
+    this.#dialog.el.querySelector('h2').after(this.#status);
+    replace(this.#dialog.body, this.#notice, this.#tiles, this.#keys);
+    this.#tiles.focus({ focusVisible: false });
+    this.paint();
+  }
+
+  close() {
+    this.#sheet?.close();
+    this.#dialog.close();
+  }
+
+  /** @param {Source} source @param {boolean} on @param {boolean} [muted] the microphone is only made ready */
+  async use(source, on, muted = false) {
+    this.#trouble = '';
+    const using = this.#seat.use(source, on);
+    if (muted) this.#seat.use(source, false);
+    await using.catch((e) => {
+      if (source !== 'screen' || e.name !== 'NotAllowedError') this.#trouble = t(source === 'microphone' ? 'call.no_microphone' : `conf.no_${source}`);
+    });
+    this.paint();
+  }
+
+  paint() {
+    const seat = this.#seat;
+    if (!this.open || seat.over) return;
+    put(this.#dialog.el.querySelector('h2'), titleOf(seat));
+    put(this.#status, statusOf(seat));
+    const notice = this.#trouble || noticeOf(seat);
+    put(this.#notice, notice);
+    this.#notice.hidden = notice === '';
+    this.#paintTiles();
+    this.#paintKeys();
+    this.#sheet?.paint?.();
+  }
+
+  #paintTiles() {
+    const seat = this.#seat;
+    const tiles = speakers(seat).flatMap((person) => {
+      const own = person.seat === seat.number;
+      const video = (/** @type {Source} */ source) => (own ? undefined : seat.connection?.picture(person.seat, source));
+      /** @type {Tile[]} */
+      const out = [{ person, source: 'camera', video: own ? this.#own() : person.camera ? video('camera') : undefined }];
+      if (person.screen && video('screen')) out.push({ person, source: 'screen', video: video('screen') });
+      return out;
+    });
+    const rank = (/** @type {Tile} */ x) => (x.source === 'screen' ? 0 : x.person.seat === seat.number ? 4 : x.video ? 1 : x.person.hand ? 2 : 3);
+    tiles.sort((a, b) => rank(a) - rank(b) || a.person.name.localeCompare(b.person.name));
+    const closed = seat.connection?.report.closed ?? [];
+    const slot = (/** @type {Tile} */ x) => x.video && seat.connection?.pictures.findIndex((p) => p.el === x.video);
+    reconcile(this.#tiles, tiles, (/** @type {Tile} */ x) => `${x.person.seat} ${x.source}`,
+      (/** @type {Tile} */ x) => JSON.stringify([x.person, slot(x), closed.includes(x.person.seat), seat.self?.moderator]), (/** @type {Tile} */ x) => this.#tile(x, closed.includes(x.person.seat)));
+    this.#tiles.className = `conf-tiles ${tiles[0]?.source === 'screen' ? 'shared' : `of-${[1, 2, 4, 9].find((n) => tiles.length <= n) ?? 'many'}`}`;
+    const speaking = [...seat.connection?.speaking() ?? [], seat.connection?.audible ? seat.number : -1];
+    for (const [i, x] of tiles.entries()) {
+      this.#tiles.children[i].classList.toggle('speaking', x.source === 'camera' && speaking.includes(x.person.seat));
+      if (x.video?.paused) x.video.play().catch(() => {});
+    }
+    const hands = speakers(seat).filter((p) => p.hand);
+    for (const p of hands) if (!this.#hands.has(p.seat)) announce(t('conf.raised', { name: nameText(p) }));
+    this.#hands = new Set(hands.map((p) => p.seat));
+  }
+
+  /** The own camera, as in a mirror. */
+  #own() {
+    const track = this.#seat.connection?.tracks.camera;
+    if (track !== this.#mirror.srcObject?.getTracks()[0]) this.#mirror.srcObject = track ? new MediaStream([track]) : null;
+    return track ? this.#mirror : undefined;
+  }
+
+  /** @param {Tile} tile @param {boolean} closed its frames do not open */
+  #tile({ person: p, source, video }, closed) {
+    const seat = this.#seat;
+    const own = p.seat === seat.number;
+    const name = own ? t('conf.you') : nameText(p);
+    const trouble = p.away ? 'conf.away' : closed ? 'conf.no_key' : p.hushed ? 'conf.hushed' : own && p.screen ? 'conf.sharing' : '';
+    const initials = nameText(p).split(/\s+/).slice(0, 2).map((/** @type {string} */ w) => [...w][0] ?? '').join('').toUpperCase();
+    return h('li', { class: `conf-tile ${source}${video ? ' pictured' : ''}`, 'data-peer': p.id },
+      video ?? h('span', { class: `avatar ${tone(p.id)}`, 'aria-hidden': 'true' }, initials),
+      source === 'camera' && p.hand ? h('span', { class: 'conf-hand' }, glyph('hand', t('conf.hand'))) : null,
+      h('p', { class: 'conf-name' },
+        source === 'screen' ? glyph('screen', t('conf.screen')) : p.muted || p.hushed ? glyph('microphone_off', t('conf.muted')) : glyph('voice'),
+        h('bdi', name), trouble && source === 'camera' ? h('span', { class: 'conf-trouble' }, t(trouble)) : null),
+      source === 'screen' && document.fullscreenEnabled ? iconButton('fit', t('conf.large'), () => video?.requestFullscreen().catch(() => {}), { 'data-focus': 'large' }) : null,
+      source === 'camera' && seat.self?.moderator && (!own || p.hushed) ? iconButton('more', t('conf.moderate', { name }), () => this.#moderate(p), { 'data-focus': 'moderate' }) : null);
+  }
+
+  #paintKeys() {
+    const seat = this.#seat;
+    const tracks = seat.connection?.tracks ?? {};
+    const invites = !isRoom(seat.invitation.in) && seat.invitation.from.id === state.me?.id;
+    const signature = JSON.stringify([seat.speaks, seat.muted, seat.hand, seat.noVideo, seat.self?.hushed, Object.entries(tracks).map(([k, v]) => v && k)]);
+    if (signature === this.#painted) return;
+    this.#painted = signature;
+    const focus = this.#keys.contains(document.activeElement) ? document.activeElement?.id : '';
+    /** @type {(source: 'camera' | 'screen', sign: string) => HTMLElement} */
+    const toggle = (source, sign) => key(t(`conf.${source}`), () => this.use(source, !tracks[source]), { sign, id: `conference-${source}`, 'aria-pressed': String(Boolean(tracks[source])) });
+    replace(this.#keys, seat.speaks ? [
+      microphoneKey(seat, 'conference-mute', (wanted) => this.use('microphone', wanted)),
+      seat.noVideo ? null : toggle('camera', tracks.camera ? 'camera' : 'camera_off'),
+      seat.noVideo || !('getDisplayMedia' in navigator.mediaDevices) ? null : toggle('screen', 'screen'),
+      key(t('conf.hand'), () => seat.raise(!seat.hand), { sign: 'hand', id: 'conference-hand', 'aria-pressed': String(seat.hand) }),
+      invites ? key(t('conf.invite'), () => this.#invite(), { sign: 'invite', id: 'conference-invite' }) : null] : null,
+    key(t('conf.leave'), () => this.#leave(), { sign: 'leave', kind: 'danger', id: 'conference-leave' }));
+    if (focus) document.getElementById(focus)?.focus();
+  }
+
+  /** A sheet over the stage, whose keys close it once their work is done. @param {string} title */
+  #over(title) {
+    const sheet = dialog(title, { cls: 'sheet', onclose: () => { if (this.#sheet === sheet) this.#sheet = null; } });
+    const error = h('p', { class: 'error', role: 'alert' });
+    this.#sheet = sheet;
+    const act = (/** @type {() => unknown} */ work) => async () => {
+      try {
+        await work();
+        sheet.close();
+      } catch (e) {
+        put(error, errorText(e));
+      }
+    };
+    return { sheet, error, act };
+  }
+
+  /** @param {Person} p */
+  #moderate(p) {
+    const { sheet, error, act } = this.#over(nameText(p));
+    replace(sheet.body, h('p', { class: 'quiet' }, t('conf.moderate.what')), error, h('div', { class: 'actions' },
+      key(t(p.hushed ? 'conf.lift' : 'conf.hush'), act(() => this.#seat.order(p.hushed ? 'unmute' : 'mute', p.id)), { sign: p.hushed ? 'microphone' : 'microphone_off', id: 'conference-hush' }),
+      p.moderator ? null : key(t('conf.remove'), act(() => this.#seat.order('remove', p.id)), { kind: 'danger', id: 'conference-remove' })));
+  }
+
+  #leave() {
+    const seat = this.#seat;
+    if (!seat.self?.moderator || speakers(seat).length <= 2) {
+      seat.leave();
+      return;
+    }
+    const { sheet, error, act } = this.#over(t('conf.leave'));
+    replace(sheet.body, error, h('div', { class: 'actions' },
+      key(t('conf.leave.alone'), act(() => seat.leave()), { kind: 'primary', id: 'conference-leave-alone' }),
+      key(t('conf.leave.all'), act(() => seat.order('end')), { kind: 'danger', id: 'conference-end' })));
+  }
+
+  #invite() {
+    const seat = this.#seat;
+    const { sheet, error, act } = this.#over(t('conf.invite'));
+    const inside = new Set([...seat.people.values()].map((p) => p.id));
+    const list = h('ul', { class: 'conf-ways' });
+    const find = h('input', { type: 'search', 'aria-label': t('conf.find'), placeholder: t('conf.find'), oninput: () => fill() });
+    const fill = () => replace(list, (state.users ?? []).filter((/** @type {any} */ u) => !inside.has(u.id) && u.has_keys !== false && text.sameness(u.name).includes(text.sameness(find.value))).slice(0, 50)
+      .map((/** @type {any} */ u) => h('li', h('button', { type: 'button', class: 'conf-way', 'data-peer': u.id, onclick: act(() => seat.invite(u.id)) }, glyph('invite'), h('bdi', nameText(u))))));
+    fill();
+    replace(sheet.body, find, error, list);
+  }
+
+  #code() {
+    const { sheet } = this.#over(t('conf.code'));
+    const digits = h('code', { class: 'conf-digits', id: 'conference-digits' });
+    replace(sheet.body, h('p', { class: 'call-code' }, icon('shield'), t('conf.sealed')), digits, h('p', { class: 'quiet' }, t('conf.code.what')));
+    Object.assign(sheet, { paint: () => put(digits, this.#seat.code || '…') }).paint();
+  }
+}
+
+/** @param {Seat} seat */
+function noticeOf(seat) {
+  const others = speakers(seat).filter((p) => p.seat !== seat.number);
+  if (seat.self?.hushed) return t('conf.hushed.you');
+  if (others.length > 0 && others.every((p) => p.away)) return t('call.away');
+  return seat.thin ? t('conf.thin') : '';
+}
+
+/** Changes words only when they differ: a screen reader says each change. @param {HTMLElement} el @param {string} words */
+function put(el, words) {
+  if (el.textContent !== words) el.textContent = words;
+}
