@@ -84,6 +84,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.calls = n.newCalls()
 	n.seals = n.newNotaries()
 	n.chat = users.New(n.chatConfig())
+	n.typing = newTyping(n)
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
 	n.disk = disk.New(disk.Deps{Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log})
 	if n.bridge, err = n.newBridge(); err != nil {

@@ -98,6 +98,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Desk{Deps: n.rulesDeps()}.People, Log: n.log}),
 			api.ServeAdmins(admin.Council{Office: n.admin}),
 			api.ServeFederation(border.Office{Border: n.border}),
+			api.ServeTyping(n.typing.Type),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
 			api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		},

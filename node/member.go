@@ -29,6 +29,7 @@ import (
 	"outrider/node/reach"
 	"outrider/node/rules"
 	"outrider/node/tak"
+	"outrider/node/typing"
 	"outrider/node/uplink"
 	"outrider/offline/roster"
 	"outrider/store"
@@ -57,7 +58,8 @@ type member struct {
 	bridge  *tak.Bridge       // nil: the settings leave it off
 	core    *uplink.Uplink    // nil: the settings name none
 	bus     *cascade.Bus      // live frames between nodes
-	calls   *calls.Calls      // nil: the settings leave them off
+	typing  *typing.Signs
+	calls   *calls.Calls // nil: the settings leave them off
 
 	accounts *admin.Accounts
 	admin    *admin.Office
@@ -113,6 +115,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.watchClock(ctx) })
 	g.Go(func() error { return n.rules.Run(ctx) })
 	g.Go(func() error { return n.border.Run(ctx) })
+	g.Go(func() error { return n.typing.Run(ctx) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error {
 		return doors.serve(ctx, n.server(doors), func() { ready(n.ready(m, doors)) }, n.reach.Ready()...)

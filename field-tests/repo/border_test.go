@@ -66,6 +66,7 @@ var rows = [][]string{
 	{"node/lang", "node/photo"},
 	{"node/board", "node/bulk", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},
 	{"node/folder"},
+	{"node/typing"},
 	{"node/chat/say"},
 	{"node/chat", "node/api/listen"},
 	{"node/chat/history", "node/chat/search"},

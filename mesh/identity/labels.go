@@ -91,6 +91,7 @@ const (
 	LabelEpochCarry    Label = "epoch-carry"      // from an epoch secret
 	LabelEpochTag      Label = "epoch-tag"        // from an epoch secret
 	LabelEpochTagDay   Label = "epoch-tag-day"    // HMAC prefix
+	LabelEpochTyping   Label = "epoch-typing"     // HMAC prefix
 	LabelEpochControl  Label = "epoch-control"    // from an epoch secret
 	LabelEpochHeader   Label = "epoch-header"     // from an epoch secret
 	LabelEpochChild    Label = "epoch-child"      // from a carry

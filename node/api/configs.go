@@ -54,6 +54,7 @@ type Policy struct {
 	Readers         []Reader // who archives; everybody sees that
 
 	Settings map[string]policy.Setting // the asking user's, where not as with no policy
+	Typing   bool                      // may be told
 }
 
 // A Switch is one thing that may be forbidden.
@@ -239,7 +240,7 @@ func (c configRoutes) policy(w http.ResponseWriter, r *http.Request) error {
 		out.Configs[i] = configView(one)
 	}
 	if !user.IsZero() {
-		out.Groups, out.Switches = orEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews, NoATAK: p.NoATAK}
+		out.Groups, out.Switches = orEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews, NoATAK: p.NoATAK, Typing: p.Typing}
 		out.Switches.Settings = map[string]wire.Setting{}
 		for name, s := range p.Settings {
 			out.Switches.Settings[name] = wire.Setting(s)

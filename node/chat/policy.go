@@ -38,6 +38,8 @@ type Policy struct {
 	NoOtherNetworks string
 	// NoGuests: see Apart. NoMap: no items but personal ones.
 	NoGuests, NoMap string
+	// NoTyping: nobody is told that the user types, and the user of nobody.
+	NoTyping string
 	// Bot is the group by which the user is a program: of a room it gets what mentions it,
 	// and what people with BotsRead say.
 	Bot      string

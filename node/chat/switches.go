@@ -42,6 +42,7 @@ var switchWords = map[string]string{
 	"map":            "map objects",
 	"guests":         "writing between these two, of whom one is a guest",
 	"bots":           "a bot to read what does not mention it",
+	"typing":         "showing who is typing",
 	"audio":          "calls and push-to-talk",
 	"video":          "camera and screen",
 	"other-networks": "writing with other networks",

@@ -28,7 +28,7 @@ needs a running node.`,
 		Example: "  outrider config check\n  outrider config new convoy --member bravo --files off --out convoy.orc\n  outrider config apply convoy.orc",
 	}
 	c.AddCommand(a.configCheckCmd(), a.configShowCmd(), a.configPortsCmd(),
-		a.configNewCmd(), a.configApplyCmd(), a.configPushCmd(), a.configListCmd(), configBackCmd(a), a.configExpireCmd())
+		a.configNewCmd(), a.configApplyCmd(), a.configPushCmd(), a.configListCmd(), configBackCmd(a), configGuestsCmd(a), a.configExpireCmd())
 	return c
 }
 

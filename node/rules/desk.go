@@ -252,7 +252,7 @@ func (d Desk) Policy(_ context.Context, user identity.UserID) (out api.Policy, e
 	if !user.IsZero() {
 		out.Files, out.Location = api.Switch{Allowed: r.Files, Group: r.NoFiles}, api.Switch{Allowed: r.Location, Group: r.NoLocation}
 		out.NoReadReceipts, out.NoPreviews, out.NoATAK, out.Groups = r.NoReceipts, r.NoPreview, r.NoTAK, r.Groups
-		out.Settings = st.Settings(user)
+		out.Settings, out.Typing = st.Settings(user), !r.NoTyping
 	}
 	for _, g := range st.Groups {
 		if !user.IsZero() && !slices.Contains(r.Groups, g.Group) {

@@ -23,6 +23,7 @@ type Switches struct {
 	NoOtherNetworks bool // no message to or from another network, whatever admins have agreed
 	NoGuests        bool // no message to or from a guest; a guest has none with anybody
 	NoMap           bool // no map objects, and no map in the page; positions and alerts remain
+	NoTyping        bool // nobody is told that the user types, and the user of nobody
 	NoLinks         bool // addresses in messages stay plain text
 	Bot             bool // the user is a program, which gets of a room only what mentions it
 	BotsRead        bool // bots read what the user says in a room, also when it does not mention them
@@ -54,7 +55,7 @@ type Switch struct {
 }
 
 // Table has all switches, in the order in which they are shown. A row brings its flag, its
-// place in the API and its words; node/rules has the test that it is enforced.
+// place in the API and its words; field-tests/config has the test that it is enforced.
 var Table = []Switch{
 	{Name: "files", key: 1, lost: Off, field: allows(func(c *Config) *bool { return &c.Switches.Files }),
 		Help: "on or off: file attachments and voice memos", Says: "files are off", may: "send or open files"},
@@ -72,6 +73,8 @@ var Table = []Switch{
 		Help: "on or off: TAK clients", Says: "TAK clients are off", may: "use TAK clients"},
 	{Name: "read-receipts", key: 3, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoReadReceipts }),
 		Help: "on or off: telling who has read a message", Says: "read receipts are off", may: "send or see read receipts"},
+	{Name: "typing", key: 24, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoTyping }),
+		Help: "on or off: showing who is typing", Says: "nobody sees who is typing", may: "show or see who is typing"},
 	{Name: "previews", key: 4, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPreviews }),
 		Help: "on or off: the text of a message in a notification", Says: "notifications show no text", may: "see texts in notifications"},
 	{Name: "links", key: 16, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoLinks }),

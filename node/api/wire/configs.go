@@ -15,6 +15,7 @@ type Switches struct {
 	NoATAK         string `json:"no_atak,omitempty"`
 	NoPreviews     string `json:"no_previews,omitempty"` // the group that keeps texts out of notifications
 
+	Typing   bool               `json:"typing,omitempty"`   // POST /v1/typing is welcome
 	Settings map[string]Setting `json:"settings,omitempty"` // by name, where not as with no policy
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
 
@@ -254,5 +255,55 @@ func TestM17FileOutsideTheListIsOnlyDownloaded(t *testing.T) {
 		if len(got) != 3 {
 			t.Errorf("%d came", len(got))
 		}
+	})
+}
+
+func TestM13SignsOfTypingAreForTheConversationAlone(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		a, b := q.one("A"), q.one("B")
+		sign := func(in identity.Conversation) []byte { return must(Typists{a.session().svc}.Sign(a.user.id, in)) }
+		want := func(when string, sign []byte, in identity.Conversation, who string) {
+			t.Helper()
+			got := ""
+			for _, d := range q.all {
+				Typists{d.session().svc}.Hear(sign, func(_ identity.UserID, where identity.Conversation, by identity.UserID) {
+					if got += d.user.name; where != in || by != a.user.id {
+						t.Errorf("%s: %v types in %v", when, by, where)
+					}
+				})
+			}
+			if got != who {
+				t.Errorf("%s: %q see it, want %q", when, got, who)
+			}
+		}
+		toB, fromA := with(b.user.id), with(a.user.id)
+		want("before the first message", sign(toB), fromA, "")
+		a.text(b.user, "hello")
+		q.create(true, "BC")
+		q.says("A", "hello all")
+		q.settle()
+		bundles, made := q.a.count(), sign(toB)
+		want("direct", made, fromA, "B")
+		want("in a group", sign(q.in), q.in, "BC")
+		if q.a.count() != bundles || bytes.Equal(made[:8], sign(toB)[:8]) {
+			t.Error("a sign is stored, or two look alike")
+		}
+		for i := range made {
+			altered := bytes.Clone(made)
+			altered[i] ^= 1
+			want("altered", altered, fromA, "")
+			want("cut", made[:i], fromA, "")
+		}
+		for _, ruled := range []*user{a.user, b.user} {
+			q.b.rule(ruled, chat.Policy{NoTyping: "convoy"})
+			want("off for "+ruled.name, made, fromA, "")
+			q.b.rule(ruled, chat.Policy{})
+		}
+		q.do("A", q.remove("C"))
+		q.settle()
+		want("after a removal", sign(q.in), q.in, map[bool]string{false: "B"}[sign(q.in) == nil])
+		q.a.rule(a.user, chat.Policy{NoTyping: "convoy"})
+		_, err := Typists{a.session().svc}.Sign(a.user.id, toB)
+		wantRefusal(t, "a sign", err, "typing")
 	})
 }

@@ -174,10 +174,11 @@ function setBanner(b) {
   changed('status');
 }
 
-/** The group whose policy forbids the user a thing ('files', 'location'), or ''. */
+/** The group whose policy forbids the user a thing ('files', 'location', or another switch that is off), or ''. */
 export const forbidden = (what) => {
   const s = state.policy?.switches?.[what];
-  return s && !s.allowed ? String(s.group ?? '') || '?' : '';
+  const set = state.policy?.switches?.settings?.[what];
+  return s?.allowed === false || set?.value === 'off' ? String((s ?? set).group ?? '') || '?' : '';
 };
 
 /** Says that the user compared somebody's key, or has taken note of it. */

@@ -76,7 +76,7 @@ export function settingsFields(now) {
   const timer = (/** @type {string} */ legend, /** @type {'ttl_s' | 'burn_s'} */ key, /** @type {number[]} */ offered) => h('div', { class: 'field' },
     choice(legend, key, [...new Set([...offered, timers[key]])].sort((a, b) => a - b).map((s) => ({ value: s, label: s ? span(s) : t('room.timer_off') })),
       timers[key], (/** @type {number} */ s) => { timers[key] = s; }));
-  const rules = h('div', timer(t('room.ttl'), 'ttl_s', TTLS), timer(t('room.burn'), 'burn_s', BURNS), h('label', { class: 'check' }, only, t('room.moderators_only')));
+  const rules = h('div', timer(t('room.ttl'), 'ttl_s', TTLS), timer(t('room.burn'), 'burn_s', BURNS), h('p', { class: 'quiet' }, t('room.burn.copies')), h('label', { class: 'check' }, only, t('room.moderators_only')));
   return {
     rules,
     el: [h('div', { class: 'field' }, h('label', { for: 'room-title' }, t('room.title')), title),

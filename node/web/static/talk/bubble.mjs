@@ -8,6 +8,7 @@ import { number, t, until } from '../lib/i18n.mjs';
 import { state } from '../model.mjs';
 import { aged, button, name, nameText } from '../ui/parts.mjs';
 import { unopened } from '../alerts/unopened.mjs';
+import { links } from '../rules/links.mjs';
 import { change, pressed } from './calls.mjs';
 
 /** @typedef {import('./calls.mjs').Message} Message */
@@ -58,7 +59,7 @@ export function below(m) {
     m.edited ? h('span', { class: 'chip' }, t(m.edit_pending ? 'talk.edit_pending' : 'talk.edited')) : null,
     m.starred ? h('span', { class: 'chip' }, icon('star'), t('talk.starred')) : null,
   ].filter(Boolean);
-  return [chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m)];
+  return [links(m), chips.length ? h('p', { class: 'said' }, chips) : null, acknowledgement(m), unopened(m)];
 }
 
 /** @param {string} reaction */

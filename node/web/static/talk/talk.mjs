@@ -3,7 +3,9 @@
 // Fetched with the first conversation that is opened.
 import { addWords } from '../lib/i18n.mjs';
 import { styles } from '../ui/parts.mjs';
+import * as rules from '../rules/rules.mjs';
 
+export { rules };
 export { details } from '../ui/details.mjs';
 export { above, below } from './bubble.mjs';
 export { actions } from './actions.mjs';
@@ -17,4 +19,5 @@ export { Timeline } from './timeline.mjs';
 export const prepare = () => Promise.all([
   addWords(async (/** @type {string} */ code) => (await import(`./lang/${code}.mjs`)).default),
   styles('talk-styles', new URL('./talk.css', import.meta.url).pathname),
+  rules.prepare(),
 ]);

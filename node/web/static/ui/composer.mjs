@@ -22,6 +22,7 @@ const TELL_MS = 300; // the list of chats follows the typing so late
  * @typedef {{to: string, person: () => any, onsent: () => void, el: HTMLElement, form: HTMLElement, input: HTMLTextAreaElement,
  *   send: HTMLButtonElement, plus: HTMLElement, options: HTMLElement, tools: HTMLElement, choices: HTMLElement, chips: HTMLElement,
  *   error: HTMLElement, archived: HTMLElement, waiting: HTMLElement, over: boolean, unsure?: {of: string, once: string},
+ *   sendText: (words: string) => void, refusal?: (files: File[]) => string,
  *   say: (words: string) => void, attach: (files: File[]) => void, dropOn: (el: HTMLElement) => void, focus: () => void, leave: () => void}} Composer
  */
 
@@ -42,6 +43,10 @@ export function composer(to, person, onsent) {
   };
   c.focus = () => c.input.focus();
   c.say = (words) => replace(c.error, words ? [icon('warn'), h('span', words)] : []);
+  c.sendText = (words) => {
+    model.draftFor(to).text = words;
+    send(c);
+  };
   c.attach = (files) => attach(c, files);
   c.dropOn = (el) => dropTarget(c, el);
   keepModules().then((k) => {
@@ -203,8 +208,9 @@ async function direct(c, body) {
 function attach(c, files) {
   if (!files.length) return;
   const group = model.forbidden('files'); // they may be dropped or pasted
-  c.say(group && ruled('policy.no_files', group));
-  if (group) return;
+  const why = group ? ruled('policy.no_files', group) : c.refusal?.(files) ?? '';
+  c.say(why);
+  if (why) return;
   unfold(c, false);
   keepModules().then((k) => {
     k.addFiles(c.to, files, model.takeOptions(c.to));

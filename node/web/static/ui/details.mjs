@@ -56,7 +56,8 @@ function summary(whole) {
   const m = !isOwn(whole) && whole.state === 'read' ? { ...whole, state: 'delivered' } : whole; // "read" is said of own messages only
   return h('section', { class: 'details-state' },
     h('blockquote', { class: 'quote', dir: 'auto' }, preview(m)),
-    h('p', { class: 'big-state' }, stateMark(m)), h('p', stateMeaning(m)));
+    h('p', { class: 'big-state' }, stateMark(m)), h('p', stateMeaning(m)),
+    isOwn(m) && (m.file || m.burn_s) ? h('p', { class: 'quiet', id: 'details-copies' }, t('files.copies')) : null);
 }
 
 const STEPS = ['waiting-for-keys', 'queued', 'carried', 'at-core', 'at-node', 'delivered', 'read'];

@@ -14,7 +14,8 @@ export function filesView() {
   const note = h('div', { hidden: true });
   const more = button(t('files.older'), () => older(more, error), { kind: 'quiet', hidden: true });
   const error = h('p', { class: 'error', role: 'alert' });
-  const el = h('section', { class: 'page files' }, h('header', { class: 'pane-head' }, h('h1', t('files.title')), h('div', { class: 'search' }, icon('search'), search)), list, note, error, more);
+  const el = h('section', { class: 'page files' }, h('header', { class: 'pane-head' }, h('h1', t('files.title')), h('div', { class: 'search' }, icon('search'), search)), list, note, error, more,
+    h('p', { class: 'quiet', id: 'files-copies' }, t('files.copies')));
   const paint = () => {
     const wanted = text.sameness(search.value);
     const files = (state.files?.messages ?? []).filter((m) => m.file && (!wanted || text.sameness(m.file.name).includes(wanted)));

@@ -6,7 +6,7 @@ import * as text from '../lib/text.mjs';
 import { ago, clock, day, fullTime, now, number, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
-import { aged, announce, button, bytes, conferenceRows, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, stateMark, stateWord, talk } from './parts.mjs';
+import { aged, announce, button, bytes, conferenceRows, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
 import { slots } from './slots.mjs';
 import { mapKey, useAsMap, wayTo } from './readplace.mjs';
@@ -35,7 +35,7 @@ export function messageItem(m) {
   const who = own ? t('message.from_you', { time: fullTime(m.sent) }) : t('message.from', { name: nameText(m.from), time: fullTime(m.sent) });
   const bubble = h('article', { class: `bubble ${p.toLowerCase()}`, 'aria-label': who, tabindex: '-1', 'data-focus': 'bubble' },
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
-    own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author')),
+    own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author'), standing(m.from)),
     talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
       (m.state === 'failed' || m.reason_code === 'late_author') && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
       lastLine(m)));
@@ -68,7 +68,7 @@ function kept(m) {
 function content(m) {
   if (m.reason_code === 'expired_unread') return h('p', { class: 'quiet' }, h('bdi', reasonText(m)));
   if (m.type === 'text' && (m.text || m.state !== 'recalled')) return textContent(m);
-  if (m.type === 'file' && m.file) return slots.file ? slots.file(m, () => fileContent(m)) : fileContent(m);
+  if (m.type === 'file' && m.file) return slots.file && !m.file.no_inline ? slots.file(m, () => fileContent(m)) : fileContent(m);
   if (m.type === 'location' && m.location) return positionContent(m);
   if (m.type === 'call' && m.call) return callContent(m);
   if (m.withheld && m.state !== 'recalled') return h('p', { class: 'notice withheld' }, icon('lock'), h('span', ruled(m.type === 'location' ? 'policy.withheld_location' : 'policy.withheld_file', m.withheld)));

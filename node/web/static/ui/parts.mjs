@@ -11,6 +11,13 @@ export function name(person, cls = 'name') {
   return h('bdi', { class: cls }, nameText(person));
 }
 
+/** The place for somebody's tag, which rules/ fills. */
+export function standing(person) {
+  const el = Object.assign(h('span', { class: 'standing', hidden: true }), { of: person?.id });
+  talk?.rules.paintStanding(el);
+  return el;
+}
+
 /** Words about what a group's policy forbids; '?' stands for policies that the node's disk has damaged. */
 export const ruled = (key, group) => (group === '?' ? t('policy.lost') : t(key, { group: text.label(group, 40) }));
 

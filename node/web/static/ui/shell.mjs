@@ -37,6 +37,7 @@ export function shell(root, actions) {
   WIDE.addEventListener('change', onwide);
   const timer = setInterval(() => retellAges(), AGES_MS);
   s.parts.push({ leave: model.on(['conversations', 'session'], () => { paintUnread(s); if (state.me && waits(s)) go(s); }) },
+    { leave: model.on('policy', () => { if (s.route?.screen === 'map') go(s); placeMap(s); }) },
     { leave: model.on('alarm', () => paintUnread(s)) },
     { leave: model.on(['conversations', 'connection'], () => fetchTheRest(s)) },
     { leave: model.on(['status', 'session'], () => paintWarnings(s)) },
@@ -61,7 +62,8 @@ async function fetchTheRest(s) {
   };
   try {
     await Promise.all([alertModules().then(watch), chatModules()]);
-    await talkModules(); // with the other screens
+    const { rules } = await talkModules(); // with the other screens
+    if (!s.left) s.parts.push({ leave: rules.watch(s.el) });
     s.fetched = true;
     placeMap(s);
   } catch {
@@ -94,7 +96,7 @@ let beside = true;
 
 /** Puts the map beside the chats where there is room for it, and takes it away elsewhere. */
 function placeMap(s) {
-  const room = WIDE.matches && s.route?.screen === 'chats' && !s.left;
+  const room = WIDE.matches && s.route?.screen === 'chats' && !s.left && !model.forbidden('map');
   s.sideKey.hidden = !room;
   s.sideKey.setAttribute('aria-pressed', String(beside));
   s.side.hidden = !(room && beside);
@@ -145,7 +147,7 @@ function parse(hash) {
   try {
     id = decodeURIComponent(raw ?? '');
   } catch { /* a broken address shows the list */ }
-  if (SCREENS.includes(screen)) return { screen };
+  if (SCREENS.includes(screen) && !(screen === 'map' && model.forbidden('map'))) return { screen };
   return id && (kind === 'c' || kind === 'u') ? { screen: 'chats', kind, id } : { screen: 'chats' };
 }
 

@@ -31,6 +31,7 @@ export default {
   'room.settings': 'Settings',
   'room.save': 'Save',
   'room.ttl': 'Messages end after',
+  'room.burn.copies': 'A copy that a reader has saved or photographed cannot be destroyed.',
   'room.burn': 'Shredded after reading',
   'room.timer_off': 'Writer’s choice',
   'room.moderators_only': 'Only moderators write',

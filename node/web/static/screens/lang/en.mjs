@@ -125,6 +125,7 @@ export default {
   'files.search': 'Search files',
   'files.empty': 'Files you send or receive are listed here, with how much of each has arrived. Open a chat and press the plus to send one.',
   'files.empty_title': 'No files yet',
+  'files.copies': 'Expiry, burning and recall end what nodes hold. A copy that a reader has saved or photographed cannot be destroyed.',
   'files.older': 'Show older files',
   'files.from': 'from {name}',
   'files.to': 'to {name}',

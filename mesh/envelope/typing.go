@@ -1,0 +1,50 @@
+package envelope
+
+import (
+	"crypto/hmac"
+	"crypto/rand"
+	"encoding/binary"
+
+	"outrider/mesh/identity"
+)
+
+// TypingSize is the length of a sign of typing: nonce (8), slot (2), MAC (14).
+const TypingSize = 24
+
+const typingHead = 10
+
+// Typing makes a sign by which the members of an epoch, and nobody else, can tell that this
+// device is being typed on. It names no epoch, changes nothing, and is not signed: any member could have made it.
+func (k *Keyring) Typing(id EpochID) (sign []byte, ok bool) {
+	k.lock()
+	defer k.mu.Unlock()
+	e := k.epochs.byID[id]
+	if e == nil {
+		return nil, false
+	}
+	sign = make([]byte, 8, TypingSize)
+	rand.Read(sign)
+	sign = binary.BigEndian.AppendUint16(sign, uint16(e.slot))
+	return append(sign, e.typingMAC(sign)...), true
+}
+
+// WhoTypes finds the epoch and the member of a sign, at one MAC for each epoch held.
+func (k *Keyring) WhoTypes(sign []byte) (in EpochID, who Member, ok bool) {
+	if len(sign) != TypingSize {
+		return in, who, false
+	}
+	k.lock()
+	defer k.mu.Unlock()
+	slot := int(binary.BigEndian.Uint16(sign[8:]))
+	for id, e := range k.epochs.byID {
+		if slot < len(e.roster) && hmac.Equal(e.typingMAC(sign[:typingHead]), sign[typingHead:]) {
+			return id, e.roster[slot], true
+		}
+	}
+	return in, who, false
+}
+
+func (e *epoch) typingMAC(head []byte) []byte {
+	m := identity.MAC(e.tag, identity.LabelEpochTyping, head)
+	return m[:TypingSize-typingHead]
+}

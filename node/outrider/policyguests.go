@@ -1,0 +1,81 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/offline/policy"
+	"outrider/offline/typed"
+)
+
+// blockedGuests is the security group that a block puts a guest into.
+const blockedGuests = "blocked-guests"
+
+func configGuestsCmd(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "guests",
+		Short: "List, block and unblock guests",
+		Long: `Guests lists the guests that this node has heard of, and which of them are blocked.
+A blocked guest writes and calls with nobody. The block is the security group
+` + blockedGuests + `, which has --guests off and is pushed as any policy is.`,
+		Example:     "  outrider config guests\n  outrider config guests block visitor",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitRefused, exitMissing, exitSetup),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			all, _, err := networkPeople(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			all.People = slices.DeleteFunc(all.People, func(p wire.Listed) bool { return !p.Guest })
+			if a.json {
+				return a.emit(all)
+			}
+			var rows [][]string
+			for _, p := range all.People {
+				rows = append(rows, []string{p.Name, short(p.UserID), p.State, map[bool]string{true: "blocked"}[slices.Contains(p.Groups, blockedGuests)]})
+			}
+			a.tableOr("this node has heard of no guest", []string{"NAME", "ID", "STATE", ""}, rows)
+			return a.werr
+		},
+	}
+	c.AddCommand(
+		guestVerb(a, "block", "Keep a guest from writing and calling with anybody",
+			"Block pushes a policy by which the guest writes and calls with nobody. What they send\nmeanwhile stays unopened. To end a guest for good: outrider revoke user.",
+			func(q *wire.NewConfig, id string) {
+				q.Add, q.Settings = []string{id}, map[string]string{"guests": policy.Off}
+			}),
+		guestVerb(a, "unblock", "Let a blocked guest write again",
+			"Unblock pushes a policy by which the guest writes again. What stayed unopened is shown.",
+			func(q *wire.NewConfig, id string) { q.Remove = []string{id} }))
+	return c
+}
+
+func guestVerb(a *app, name, short, long string, change func(q *wire.NewConfig, id string)) *cobra.Command {
+	f := configFlags{isNew: true}
+	c := &cobra.Command{
+		Use: name + " GUEST", Short: short, Long: long,
+		Example:     "  outrider config guests " + name + " visitor",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			all, _, err := networkPeople(cmd.Context(), a)
+			if err != nil {
+				return err
+			}
+			found := slices.DeleteFunc(all.People, func(p wire.Listed) bool {
+				return !p.Guest || p.UserID != args[0] && !typed.SameName(p.Name, args[0])
+			})
+			if len(found) != 1 {
+				return &failure{exit: exitMissing, code: "not_found", message: fmt.Sprintf("%d guests are called %q here; give the name or id of one", len(found), shorten(args[0])), next: "outrider config guests --json"}
+			}
+			q := wire.NewConfig{Group: blockedGuests, Push: true}
+			change(&q, found[0].UserID)
+			return a.configIssue(cmd.Context(), q, f)
+		},
+	}
+	signFlags(c, &f)
+	return c
+}

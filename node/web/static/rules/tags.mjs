@@ -1,0 +1,34 @@
+// @ts-check
+// Security tags: the user's own above every screen, and everybody's under their name.
+import { h, replace } from '../lib/dom.mjs';
+import { t } from '../lib/i18n.mjs';
+import * as text from '../lib/text.mjs';
+import { state } from '../model.mjs';
+import { setting } from './setting.mjs';
+
+const COLOURS = ['grey', 'green', 'purple', 'blue', 'red', 'orange', 'yellow'];
+
+/**
+ * @param {string} value COLOUR:NAME
+ * @param {string} cls
+ */
+function tag(value, cls) {
+  const [colour, ...name] = value.split(':');
+  return h('bdi', { class: `${cls} tag-${COLOURS.includes(colour) ? colour : 'grey'}` }, text.label(name.join(':'), 40));
+}
+
+/** Puts the tag on top of the frame, and of each dialog, which may cover it. */
+export function banners(/** @type {HTMLElement} */ shell) {
+  const { value } = setting('tag');
+  for (const place of [shell.querySelector('.top'), ...document.querySelectorAll('dialog[open]')]) {
+    place?.querySelector(':scope > .tag-banner')?.remove();
+    if (value) place?.prepend(tag(value, 'tag-banner'));
+  }
+}
+
+/** Fills the place that standing() of ui/parts.mjs has made under somebody's name. */
+export function paintStanding(/** @type {any} */ el) {
+  const u = /** @type {any[]} */ (state.users ?? []).find((x) => x.id === el.of) ?? {};
+  replace(el, u.tag ? tag(String(u.tag), 'tag') : null, ['guest', 'bot'].filter((what) => u[what]).map((what) => h('span', { class: 'tag kind' }, t(`rules.${what}`))));
+  el.hidden = !el.firstChild;
+}
