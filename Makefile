@@ -23,7 +23,7 @@ DEB   = GO='$(GO)' VERSION='$(VERSION)' bash .ci/deb
 STAGE = @sh .ci/stage
 
 # These have stages of their own and are left out of the race stage.
-OWN_STAGE = ^field-tests/(repo|sim|faults|scenario|browser|demo|atak|install|meet|twomachines|operate|carry|config|attack|calls|compliance|federation|core|compat|replace|adminweek|week|lan|rooms|find)(/|$$)
+OWN_STAGE = ^field-tests/(repo|sim|faults|scenario|browser|demo|atak|install|meet|twomachines|operate|carry|config|attack|calls|compliance|federation|core|compat|replace|adminweek|week|lan|live|rooms|find)(/|$$)
 
 .PHONY: build run test check setup help field field-short bench soak shake release packages source-bundle clean go \
 	stages fmt vet arm staticcheck page unit demonstration processes watched race fuzz fips sim weeks kills repo scenario lan browser attack
@@ -174,6 +174,7 @@ field-short: build release attack
 	$(STAGE) field-boards $(GO) test -tags field -count=1 -timeout 30m -run ThreeBoards ./field-tests/scenario/...
 	$(STAGE) field-sim-boards $(GO) test -tags field -count=1 -timeout 30m -run SameLogOnAllBoards ./field-tests/sim
 	$(STAGE) field-install $(GO) test -count=1 -timeout 30m -v ./field-tests/install/...
+	$(STAGE) field-live $(GO) test -tags field -count=1 -parallel 3 -timeout 30m -v ./field-tests/live
 	$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 30m ./field-tests/bench
 	@sh .ci/stage --summary
 

@@ -4,6 +4,7 @@ import (
 	"net"
 	"time"
 
+	"outrider/media/cascade"
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
@@ -25,6 +26,7 @@ type Around struct {
 	Synced func() bool                               // something disciplines that clock
 	Disk   store.FS                                  // under store and vaults
 	Apart  func(func())                              // store.Options.Apart
+	Bus    func(*cascade.Bus)                        // is given the bus of live frames once the node has all its parts
 
 	// Groups are kinds of conversation with more than two members, beside groups and rooms.
 	Groups map[identity.ConversationKind]chat.Group

@@ -108,6 +108,9 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.bridge.Run(ctx) })
 	g.Go(func() error { return n.core.Run(ctx) })
 	g.Go(func() error { return n.bus.Run(ctx) })
+	if n.around.Bus != nil {
+		n.around.Bus(n.bus)
+	}
 	g.Go(func() error { return n.calls.Run(ctx) })
 	g.Go(func() error { return n.where.Run(ctx) })
 	g.Go(func() error { return n.followSecrets(ctx) })

@@ -43,6 +43,7 @@ type Bus struct {
 	touched []*link // whose hop has to tick
 	members map[Topic][]*Member
 	joins   uint64
+	joined  hop.Time // last
 	table   table
 	flows   flows
 	viewing viewing
@@ -132,7 +133,7 @@ func (b *Bus) settle(now hop.Time) {
 		b.reconsider(b.self)
 	}
 	for _, l := range b.links {
-		l.tell()
+		l.tell(now)
 	}
 	if len(topics) > 0 {
 		b.flows.version++

@@ -559,6 +559,70 @@ func TestWayToANodeInNoTopic(t *testing.T) {
 	})
 }
 
+func TestAJoinHasIdleLinksMadeAnew(t *testing.T) {
+	inWorld(t, 4, func(t *testing.T, w *world) {
+		w.OnDial(func(id identity.NodeID) {
+			for i := range 3 {
+				if a, b := w.nodes[i], w.nodes[i+1]; a.Self() == id || b.Self() == id {
+					w.Link(a, b, lan)
+				}
+			}
+		})
+		w.join(3)
+		for range 2 { // the second time all have heard of it before
+			pass(2 * time.Minute)
+			for i := range 3 {
+				w.Cut(w.nodes[i], w.nodes[i+1])
+			}
+			pass(time.Minute)
+			a := w.join(0)
+			within(t, time.Second, "in reach", func() bool { return len(a.reach()) == 1 })
+			a.Leave()
+		}
+	})
+}
+
+// All nodes listen to one net, and each has 8 links.
+func TestALargeNet(t *testing.T) {
+	const nodes = 60
+	inWorld(t, nodes, func(t *testing.T, w *world) {
+		var ears []*ear
+		for i := range nodes {
+			for _, step := range []int{1, 3, 9, 23} {
+				w.chain(shape{Delay: time.Duration(1+(i+step)%3) * ms}, i, (i+step)%nodes)
+			}
+		}
+		spent := 0
+		costs := func(what string, most int) {
+			pass(10 * time.Second)
+			n := (w.bytes() - spent) / len(w.links)
+			if spent = w.bytes(); n > most {
+				t.Errorf("%s: %d B on each link", what, n)
+			}
+			t.Logf("%s: %d B on each link", what, n)
+		}
+		for i := range nodes {
+			ears = append(ears, w.join(i))
+		}
+		costs("all join", 15_000)
+		ears[0].say(cascade.Control, 0, 20, 1, 0)
+		costs("the first word", 150)
+		ears[1].Leave()
+		costs("one leaves", 300)
+		ears[1] = w.join(1)
+		costs("one joins", 500)
+		w.Kill(w.nodes[2])
+		ears[0].say(cascade.Control, 0, 20, 1, 0)
+		t.Log("forgotten after", within(t, 6*time.Second, "the dead node leaves", func() bool { return len(ears[0].reach()) == nodes-2 }))
+		costs("one dies", 10_000)
+		for _, e := range ears[3:] {
+			if len(e.of(cascade.Control, 0)) != 2 || len(e.reach()) != nodes-2 {
+				t.Fatalf("%d of 2 words, %d nodes in reach", len(e.of(cascade.Control, 0)), len(e.reach()))
+			}
+		}
+	})
+}
+
 func TestLimits(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		w.chain(shape{Rate: 64_000}, 0, 1)

@@ -25,6 +25,7 @@ type link struct {
 	timer   alarm
 	touched bool
 	closed  bool
+	between bool // two nodes of a topic, perhaps
 
 	// as routes know it
 	state hop.State

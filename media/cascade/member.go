@@ -39,9 +39,9 @@ func (b *Bus) Join(t Topic, h Handler) (*Member, error) {
 	case b.members[t] == nil && len(b.members) >= MaxTopics:
 		return nil, ErrTopics
 	}
-	b.joins++
+	b.joins, b.joined = b.joins+1, now
 	m := &Member{bus: b, topic: t, number: b.joins, h: h, wake: make(chan struct{}, 1), wants: map[short]map[picture]bool{}}
-	b.members[t], b.dial = append(b.members[t], m), true
+	b.members[t] = append(b.members[t], m)
 	b.reconsider(b.self)
 	m.noteReach()
 	for f := range b.flows.keeping {

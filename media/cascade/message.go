@@ -44,6 +44,7 @@ type advert struct {
 	node  identity.NodeID
 	way
 	topics []Topic
+	fresh  time.Duration // how long a join is still worth new links
 }
 
 // A way is what an advert says of the links between its sender and the node.
@@ -102,6 +103,7 @@ func (a advert) append(p []byte) []byte {
 		}
 	}
 	if a.has&hasTopics != 0 {
+		p = append(p, byte(a.fresh/time.Second))
 		for _, t := range a.topics {
 			p = append(p, t[:]...)
 		}
@@ -177,6 +179,9 @@ func parseAdvert(r *wire.Reader) advert {
 		for range r.Num(MaxHops - 2) {
 			a.via = append(a.via, uint32(r.Fixed(4)))
 		}
+	}
+	if a.has&hasTopics != 0 {
+		a.fresh = time.Duration(r.Num(uint64(freshFor/time.Second))) * time.Second
 	}
 	for a.has&hasTopics != 0 && len(r.Rest) >= len(Topic{}) && len(a.topics) <= MaxTopics {
 		a.topics = append(a.topics, Topic(r.Bytes(len(Topic{}))))

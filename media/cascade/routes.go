@@ -19,7 +19,9 @@ const (
 	// A node that has left its last topic says so, and its way is forgotten in
 	// silence: taking it back would have all try each other's.
 	leftFor = 3 * time.Second
-	// dialPause is how long a node in a topic is no news that links are made for.
+	// Links that were closed as idle are made anew for a join that is fresh, and
+	// for one that has not been heard of for long.
+	freshFor  = time.Minute
 	dialPause = 30 * time.Minute
 )
 
@@ -27,9 +29,10 @@ const (
 type route struct {
 	node identity.NodeID
 	way
-	topics []Topic // sorted; never changed
-	next   *link   // in the table: where frames go, nil for this node
-	index  uint64  // in a link: the neighbour's
+	topics []Topic  // sorted; never changed
+	fresh  hop.Time // until when
+	next   *link    // in the table: where frames go, nil for this node
+	index  uint64   // in a link: the neighbour's
 }
 
 // told is what a neighbour has heard of a route of ours.
@@ -92,6 +95,7 @@ func (l *link) hearAdvert(now hop.Time, a advert) {
 	}
 	if key := (heardBy{l, shortOf(r.node)}); a.has&hasTopics != 0 {
 		slices.SortFunc(a.topics, compareTopics)
+		r.fresh = now + a.fresh
 		if r.topics = slices.Compact(a.topics); len(r.topics) == 0 {
 			l.bus.table.leaving[key] = now + leftFor
 		} else {
@@ -138,7 +142,7 @@ func (l *link) cost() int {
 // equal ones the present stays.
 func (b *Bus) choose(node short, present *route) *route {
 	if node == b.self {
-		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: b.ownTopics()}
+		return &route{node: b.cfg.Self, way: way{rate: maxRate}, topics: b.ownTopics(), fresh: b.joined + freshFor}
 	}
 	var next *link
 	least := 0
@@ -159,7 +163,7 @@ func (b *Bus) choose(node short, present *route) *route {
 	if next.peer != node {
 		w.via = append([]uint32{mark(next.peer)}, r.via...)
 	}
-	return &route{node: r.node, way: w, topics: r.topics, next: next}
+	return &route{node: r.node, way: w, topics: r.topics, fresh: r.fresh, next: next}
 }
 
 // chooseRoutes brings the table up to date, and returns the topics that this touches.
@@ -180,6 +184,7 @@ func (b *Bus) chooseRoutes(now hop.Time) map[Topic]bool {
 		}
 		if is != nil {
 			b.list(now, node, is, topics)
+			b.dial = b.dial || is.fresh > now && len(is.topics) > 0 && (was == nil || !slices.Equal(was.topics, is.topics))
 		}
 		for _, l := range b.links {
 			if _, told := l.told[node]; told || is != nil {
@@ -201,8 +206,8 @@ func (b *Bus) unlist(node short, r *route, lost bool, touched map[Topic]bool) {
 		if delete(t.in[topic], node); len(t.in[topic]) == 0 {
 			delete(t.in, topic)
 		}
-		b.dial = b.dial || lost && b.members[topic] != nil // another way may lack a link
 	}
+	b.dial = b.dial || lost && r.next != nil && r.next.between // another way may lack a link
 }
 
 func (b *Bus) list(now hop.Time, node short, r *route, touched map[Topic]bool) {
@@ -241,8 +246,11 @@ func (b *Bus) holdLinks() {
 		}
 	}
 	for _, l := range b.links {
-		l.hop.Hold(between[l])
-		l.touch()
+		if l.between != between[l] {
+			l.between = between[l]
+			l.hop.Hold(l.between)
+			l.touch()
+		}
 	}
 }
 
@@ -254,19 +262,19 @@ func (l *link) hasRoom() bool {
 }
 
 // tell sends the adverts that a neighbour lacks, those of our own node first.
-func (l *link) tell() {
+func (l *link) tell(now hop.Time) {
 	if l.untold[l.bus.self] && l.hasRoom() {
-		l.tellOf(l.bus.self)
+		l.tellOf(now, l.bus.self)
 	}
 	for node := range l.untold {
 		if !l.hasRoom() {
 			return
 		}
-		l.tellOf(node)
+		l.tellOf(now, node)
 	}
 }
 
-func (l *link) tellOf(node short) {
+func (l *link) tellOf(now hop.Time, node short) {
 	delete(l.untold, node)
 	r := l.bus.table.best[node]
 	was, known := l.told[node]
@@ -283,7 +291,7 @@ func (l *link) tellOf(node short) {
 		}
 		return
 	}
-	a := advert{index: was.index, node: r.node, way: r.way, topics: r.topics}
+	a := advert{index: was.index, node: r.node, way: r.way, topics: r.topics, fresh: max(r.fresh-now, 0)}
 	switch {
 	case known && was.node == r.node:
 		if !was.equal(r.way) {

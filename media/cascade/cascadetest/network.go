@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -33,7 +34,8 @@ type Count struct {
 
 // A Network is some buses and the links between them. It ends with the test.
 type Network struct {
-	t testing.TB
+	t    testing.TB
+	dial atomic.Pointer[func(identity.NodeID)]
 
 	mu   sync.Mutex
 	ends map[[2]*cascade.Bus]*end
@@ -48,13 +50,20 @@ func (n *Network) Node(name string) *cascade.Bus { return n.NodeWithID(sha256.Su
 
 // NodeWithID adds a node.
 func (n *Network) NodeWithID(id identity.NodeID) *cascade.Bus {
-	b := cascade.New(cascade.Config{Self: id, Lanes: lanes{}})
+	b := cascade.New(cascade.Config{Self: id, Lanes: lanes{}, Dial: func() {
+		if dial := n.dial.Load(); dial != nil {
+			go (*dial)(id)
+		}
+	}})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- b.Run(ctx) }()
 	n.t.Cleanup(func() { cancel(); <-done })
 	return b
 }
+
+// OnDial has f called whenever a node asks for links.
+func (n *Network) OnDial(f func(identity.NodeID)) { n.dial.Store(&f) }
 
 // Link makes two nodes neighbours, or gives their link another shape.
 func (n *Network) Link(a, b *cascade.Bus, s Shape) {

@@ -14,6 +14,7 @@ const (
 	unit      = 64 // bytes in which a receiver counts
 
 	congested = 200 * time.Millisecond // in a queue that the budget does not know of
+	thin      = 32_000                 // bit/s under which a probe is a burden
 	fat       = 10_000_000             // bit/s from which files need not yield
 )
 
@@ -109,6 +110,9 @@ func (h *Hop) Frame(now Time, c Claim, label uint64, seq uint16, data []byte) bo
 	}
 	if h.path == byLink && h.watch.overdue != 0 {
 		return false // it would wait behind what is being repeated
+	}
+	if b.rate >= thin {
+		h.probe.again(now, 20*time.Second)
 	}
 	h.tryLane(now)
 	h.flowing(now)

@@ -102,7 +102,7 @@ func (h *Hop) sendChunk(now Time, seq uint16, c *chunk) {
 	if h.probe.measured {
 		h.tryLane(now)
 	}
-	if h.budget.rate < 32_000 {
+	if h.budget.rate < thin {
 		h.probe.again(now, time.Minute) // it may carry a voice by now
 	}
 	p := binary.BigEndian.AppendUint16(append(h.begin(now, h.path), itemChunk), seq)

@@ -16,7 +16,7 @@ const (
 	goneAfter  = 2500 * time.Millisecond // of silence
 	quietAfter = time.Second             // without frames, after which their receiver asks once
 	maxSent    = 8192                    // packets remembered until they are answered
-	baseSpan   = 20 * time.Second        // that the least round trip counts for
+	baseSpan   = 10 * time.Second        // that the least round trip counts for
 )
 
 // A State says how far a neighbour can be relied on.

@@ -1,0 +1,3 @@
+// Package live sends a voice between whole nodes over emulated radios. Its tests
+// are timed, and so have the tag field.
+package live
