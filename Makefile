@@ -23,7 +23,7 @@ DEB   = GO='$(GO)' VERSION='$(VERSION)' bash .ci/deb
 STAGE = @sh .ci/stage
 
 # These have stages of their own and are left out of the race stage.
-OWN_STAGE = ^field-tests/(repo|sim|faults|scenario|browser|demo|atak|install|meet|twomachines|operate|carry|config|attack|calls|compliance|federation|core|compat|replace|adminweek|week|lan|live|rooms|find)(/|$$)
+OWN_STAGE = ^field-tests/(repo|sim|faults|scenario|browser|demo|atak|install|meet|twomachines|operate|carry|config|attack|calls|compliance|federation|core|compat|replace|adminweek|week|lan|live|rooms|fleet|find)(/|$$)
 
 .PHONY: build run test check setup help field field-short bench soak shake release packages source-bundle clean go \
 	stages fmt vet arm staticcheck page unit demonstration processes watched race fuzz fips sim weeks kills repo scenario lan browser attack
@@ -128,7 +128,7 @@ demonstration: build bin/nats-server
 # Real nodes mostly wait for each other: more packages run at once than there are
 # processors, the long ones first.
 processes: build bin/nats-server
-	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 15m -skip '^TestDemonstration$$' ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/replace ./field-tests/adminweek ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/federation ./field-tests/find
+	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 15m -skip '^TestDemonstration$$' ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/fleet ./field-tests/replace ./field-tests/adminweek ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/federation ./field-tests/find
 
 # Thirty nodes on one wire.
 lan: build

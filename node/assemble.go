@@ -92,6 +92,7 @@ func (n *member) assemble(m *home.Membership) error {
 	}
 	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.pageDoor, Lock: n.chat.Lock, NewVault: n.bridge.Drop})
 	n.core = n.newUplink()
+	n.fleet = n.newFleet()
 	n.where = newWhereabouts(n)
 	return nil
 }

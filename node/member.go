@@ -23,6 +23,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/control"
 	"outrider/node/disk"
+	"outrider/node/fleet"
 	"outrider/node/home"
 	"outrider/node/live"
 	"outrider/node/mail"
@@ -64,6 +65,7 @@ type member struct {
 	accounts *admin.Accounts
 	admin    *admin.Office
 	disk     *disk.Watch
+	fleet    *fleet.Desk
 
 	retagging  sync.Mutex    // so that chat gets tag keys in their order
 	taking     sync.Mutex    // of network secrets
@@ -96,7 +98,7 @@ func (n *Node) newMember(m *home.Membership) (*member, error) {
 
 // run serves until ctx ends or a part fails.
 func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, ready func(Ready)) error {
-	events := n.agent.Events() // before anything can happen
+	events, notes := n.agent.Events(), n.agent.Events() // before anything can happen
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.keepFloor(ctx) })
 	g.Go(func() error { return n.disk.Run(ctx) })
@@ -119,6 +121,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.rules.Run(ctx) })
 	g.Go(func() error { return n.border.Run(ctx) })
 	g.Go(func() error { return n.typing.Run(ctx) })
+	g.Go(func() error { return n.fleet.Run(ctx, notes) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error {
 		return doors.serve(ctx, n.server(doors), func() { ready(n.ready(m, doors)) }, n.reach.Ready()...)

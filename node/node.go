@@ -27,6 +27,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/disk"
 	"outrider/node/figures"
+	"outrider/node/fleet"
 	"outrider/node/home"
 	"outrider/node/page"
 	"outrider/node/reach"
@@ -41,6 +42,7 @@ type Options struct {
 	Web     http.Handler // the page
 	Log     *slog.Logger
 	Around  Around
+	Box     fleet.Box
 }
 
 // Ready is what a node says once it takes requests.
@@ -60,6 +62,7 @@ type Node struct {
 	web     http.Handler
 	log     *slog.Logger
 	around  Around
+	box     fleet.Box
 	started time.Time
 
 	clock    *clocks.Clock
@@ -84,7 +87,7 @@ func New(o Options) *Node {
 	o.Around = o.Around.withDefaults()
 	block := func(id identity.NodeID, blocked bool) error { return admin.Sorted(o.Home.SetBlocked(id, blocked)) }
 	return &Node{
-		home: o.Home, cfg: o.Config, version: o.Version, web: o.Web, log: o.Log, around: o.Around, started: time.Now(),
+		home: o.Home, cfg: o.Config, version: o.Version, web: o.Web, log: o.Log, around: o.Around, box: o.Box, started: time.Now(),
 		clock: clocks.New(o.Home.Clock(o.Around.Now), o.Around.Synced, clocks.Look), gate: reach.NewGate(o.Home.Blocked(), block), near: reach.NewNear(),
 		hub: api.NewHub(), deskLook: 5 * time.Second,
 	}

@@ -56,10 +56,13 @@ func TestHandbook(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(r.dir, "valley.pmtiles"), mapstest.Vector(), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Symlink("/bin/true", filepath.Join(r.dir, "stick", "outrider-0.3.0-linux-arm64")); err != nil { // never started: the word is taken back
+		t.Fatal(err)
+	}
 	r.found()
 	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "federation", "core", "calls", "health", "passwords", "archive", "lost", "backup"}
+	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "federation", "core", "calls", "health", "passwords", "archive", "updates", "nodes", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		if !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)

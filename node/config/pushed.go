@@ -80,3 +80,6 @@ func (c Config) With(list []Pushed) (Config, []Pushed) {
 	}
 	return out, inForce
 }
+
+// Between reports whether the mistake is one between two settings.
+func (e *Error) Between() bool { return e.other != "" }

@@ -37,8 +37,8 @@ func settingsFlag(c *cobra.Command) *string {
 	return c.Flags().String("file", "", "the settings file (default: "+config.FileName+" in the node's folder)")
 }
 
-// loadConfig reads the settings; a node without a file has the defaults.
-func (a *app) loadConfig(path string) (config.Config, string, error) {
+// loadFile reads the settings; a node without a file has the defaults.
+func loadFile(a *app, path string) (config.Config, string, error) {
 	given := path != ""
 	if !given {
 		dir, err := a.dir()

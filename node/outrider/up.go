@@ -2,9 +2,11 @@ package main
 
 import (
 	"context"
+	"errors"
 	"io"
 	"log/slog"
 	"os"
+	"os/exec"
 	"runtime/debug"
 	"strings"
 	"sync"
@@ -12,6 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/config"
+	"outrider/node/fleet"
+	"outrider/node/fleet/boot"
+	"outrider/node/home"
 	"outrider/node/report"
 )
 
@@ -21,6 +26,7 @@ type upOptions struct {
 	Config  config.Config
 	Version string
 	Log     *slog.Logger
+	Box     fleet.Box
 }
 
 // upInfo is what a node says when it takes requests.
@@ -43,7 +49,10 @@ acknowledged. Users' keys are locked at the start; the node relays all the same.
 
 It prints one line when it takes requests; its log goes to standard error. Under
 systemd it says so to the service manager too, and shows the watchdog a sign of
-life as long as the agent answers. Root runs it as the owner of the folder.`,
+life as long as the agent answers. Root runs it as the owner of the folder.
+
+After an update or pushed settings the node runs in a second process, which this
+one starts and watches: see outrider help updates.`,
 		Example:     "  outrider up\n  outrider up --dir /srv/outrider --config lab.toml",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitConflict, exitSetup),
@@ -55,35 +64,76 @@ life as long as the agent answers. Root runs it as the owner of the folder.`,
 	return c
 }
 
+// up runs the node as its folder says, and keeps systemd told, if it listens.
 func (a *app) up(ctx context.Context, file string) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
 	}
-	c, _, err := a.loadConfig(file)
-	if err != nil {
-		return err
+	if a.env(boot.Guarded) != "" { // the guard speaks to systemd
+		return a.serve(ctx, dir, file, func(string) {})
 	}
-	if os.Getenv("GOMEMLIMIT") == "" && c.MemoryLimit() > 0 {
-		debug.SetMemoryLimit(c.MemoryLimit())
+	c, _, err := loadFile(a, file)
+	if err != nil { // said by the node that reads it, which may be of a later version
+		c = config.Default()
 	}
-	o := upOptions{Dir: dir, Config: c, Version: version, Log: logger(a.err, c.Log)}
-	return a.serve(ctx, o)
-}
-
-// serve runs the node and keeps systemd told, if it listens.
-func (a *app) serve(ctx context.Context, o upOptions) error {
-	n := newNotifier(a.env)
+	log, n := logger(a.err, c.Log), newNotifier(a.env)
+	g := newGuard(a, dir, file, log)
 	watched, done := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer done() // before the wait
-	watch.Go(func() { keepFromSwap(watched, o.Log) })
-	stop := context.AfterFunc(ctx, func() { a.notify(o.Log, n, "STOPPING=1") })
+	stop := context.AfterFunc(ctx, func() { a.notify(log, n, "STOPPING=1") })
 	defer stop()
+	answers := alive(dir)
+	var once sync.Once
+	ready := func(status string) {
+		a.notify(log, n, "READY=1", "STATUS="+status)
+		once.Do(func() {
+			watch.Go(func() {
+				n.watch(watched, os.Getpid(), func(ctx context.Context) error {
+					if g.Trying() {
+						return nil
+					}
+					return answers(ctx)
+				}, log)
+			})
+		})
+	}
+	g.Up = func() { ready("up, as an admin has ordered") }
+	g.Here = func(ctx context.Context) error {
+		defer debug.FreeOSMemory() // a guard needs little
+		return a.serve(ctx, dir, file, ready)
+	}
+	g.Become = func() error { return asOwner(dir) }
+	if err = g.Run(ctx); errors.Is(err, boot.ErrBusy) {
+		return setupError(home.ErrRunning)
+	}
+	if child, ok := errors.AsType[*exec.ExitError](err); ok && child.ExitCode() > 2 { // 2 is also a panic's
+		return &failure{exit: exitCode(child.ExitCode()), said: true}
+	}
+	return err
+}
+
+// serve runs the node in this process, until ctx ends or it has to start anew.
+func (a *app) serve(ctx context.Context, dir, file string, ready func(status string)) error {
+	c, _, err := loadFile(a, file)
+	if err != nil {
+		return err
+	}
+	c = withPushed(c, dir, a.env(boot.Guarded) == boot.OnTrial)
+	if os.Getenv("GOMEMLIMIT") == "" && c.MemoryLimit() > 0 {
+		debug.SetMemoryLimit(c.MemoryLimit())
+	}
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	ctx, done := context.WithCancel(ctx)
+	defer done() // before the wait
+	o := upOptions{Dir: dir, Config: c, Version: version, Log: logger(a.err, c.Log), Box: newBox(a, dir, file, c, done)}
+	log := o.Log
+	watch.Go(func() { keepFromSwap(ctx, log) })
 	return provision.Up(ctx, o, func(info upInfo) {
-		a.notify(o.Log, n, "READY=1", "STATUS=up, network "+clean(info.Network))
-		watch.Go(func() { n.watch(watched, os.Getpid(), alive(o.Dir), o.Log) })
+		ready("up, network " + clean(info.Network))
 		if a.json {
 			_ = a.emit(info) // a lost line is kept in a.werr
 			return

@@ -131,7 +131,7 @@ func (local) SetLink(_ context.Context, dir, id string, up bool) error {
 func (local) Up(ctx context.Context, o upOptions, ready func(upInfo)) error {
 	return withHome(o.Dir, func(h *home.Home) error {
 		defer keepTraces(&o)()
-		n := node.New(node.Options{Home: h, Config: o.Config, Version: o.Version, Web: web.Handler(), Log: o.Log})
+		n := node.New(node.Options{Home: h, Config: o.Config, Version: o.Version, Web: web.Handler(), Log: o.Log, Box: o.Box})
 		return n.Run(ctx, func(r node.Ready) {
 			ready(upInfo{Node: r.Node.String(), Network: r.Network, Socket: r.Socket, Pages: r.Pages})
 		})

@@ -14,13 +14,26 @@ import (
 const (
 	// look is the pause between two questions to a child.
 	look = 250 * time.Millisecond
-	// firstAnswer is less than the unit gives a start, longestSilence more than a
-	// write to worn flash takes.
-	firstAnswer    = 8 * time.Minute
-	longestSilence = 90 * time.Second
 	// lastWords is how long a child may take to end, less than the unit allows.
 	lastWords = 45 * time.Second
 )
+
+// How long a node on trial may be silent: before its first answer, and after it. The
+// order's own time counts within these bounds. The longest are less than the unit gives
+// a start, and more than a write to worn flash takes.
+var (
+	firstAnswer = bounds{time.Minute, 8 * time.Minute}
+	nextAnswer  = bounds{10 * time.Second, 90 * time.Second}
+)
+
+type bounds struct{ least, most time.Duration }
+
+func (b bounds) of(t *Trial) time.Duration {
+	if t == nil {
+		return b.most
+	}
+	return min(max(t.Within, b.least), b.most)
+}
 
 // A child is a node in a process of its own.
 type child struct {
@@ -30,9 +43,9 @@ type child struct {
 	hangs bool
 }
 
-func (g *Guard) start(path string) (*child, error) {
+func (g *Guard) start(path, as string) (*child, error) {
 	c := &child{cmd: exec.Command(path, g.Args...), ended: make(chan struct{})}
-	c.cmd.Env, c.cmd.Stdout, c.cmd.Stderr = append(g.Env[:len(g.Env):len(g.Env)], Guarded+"=1"), g.Out, g.Err
+	c.cmd.Env, c.cmd.Stdout, c.cmd.Stderr = append(g.Env[:len(g.Env):len(g.Env)], Guarded+"="+as), g.Out, g.Err
 	c.cmd.SysProcAttr, c.cmd.WaitDelay = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, time.Second
 	started := make(chan error)
 	go func() {
@@ -109,7 +122,7 @@ func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (
 			return ""
 		case t == nil:
 		case err != nil:
-			if first.IsZero() && time.Since(begun) > min(t.Within, firstAnswer) || !first.IsZero() && time.Since(last) > min(t.Within, longestSilence) {
+			if first.IsZero() && time.Since(begun) > firstAnswer.of(t) || !first.IsZero() && time.Since(last) > nextAnswer.of(t) {
 				c.hangs = true
 				return note.Silent
 			}
@@ -132,11 +145,7 @@ func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (
 }
 
 func (g *Guard) ask(ctx context.Context, t *Trial) (Sign, error) {
-	patience := longestSilence
-	if t != nil {
-		patience = min(patience, t.Within)
-	}
-	ctx, done := context.WithTimeout(ctx, patience)
+	ctx, done := context.WithTimeout(ctx, nextAnswer.of(t))
 	defer done()
 	return g.Ask(ctx)
 }

@@ -16,8 +16,13 @@ import (
 	"outrider/node/fleet/note"
 )
 
-// Guarded is set in the environment of a node that a guard has started.
-const Guarded = "OUTRIDER_GUARDED"
+// Guarded is set in the environment of a node that a guard has started, to one of
+// the two words.
+const (
+	Guarded = "OUTRIDER_GUARDED"
+	OnTrial = "trial"
+	Proven  = "proven"
+)
 
 // maxStarts is how often a trial is begun: a program that takes the whole box down
 // looks like a power cut.
@@ -49,6 +54,9 @@ type Guard struct {
 	// Ask asks the node through its socket, and Up is told of a child's first answer.
 	Ask func(context.Context) (Sign, error)
 	Up  func()
+	// Become drops the rights that the owner of the folder has not: the owner can write
+	// what is started from there.
+	Become func() error
 	// Busy reports whether a process has the folder.
 	Busy func() bool
 	// Network is the node's, if this version can read that.
@@ -104,7 +112,7 @@ func (g *Guard) life(ctx context.Context, s State) error {
 	if s.Proven.Package == nil {
 		return g.Here(ctx)
 	}
-	c, err := g.start(path)
+	c, err := g.start(path, Proven)
 	if err != nil {
 		g.Log.Error("the installed program runs: the update cannot be started", "err", err)
 		return g.Here(ctx)
@@ -129,7 +137,7 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 	if why == "" {
 		t.Starts++
 		if err = s.Save(g.Dir); err == nil {
-			c, err = g.start(path)
+			c, err = g.start(path, OnTrial)
 		}
 		if err != nil {
 			g.Log.Error("a trial cannot begin", "err", err)
@@ -203,6 +211,9 @@ func (g *Guard) ours(record []byte) error {
 // would be held against its trial.
 func (g *Guard) take() error {
 	if g.lock == nil {
+		if err := g.Become(); err != nil {
+			return err
+		}
 		f, err := os.Open(filepath.Join(g.Dir, Folder))
 		if err != nil {
 			return fmt.Errorf("boot: %w", err)

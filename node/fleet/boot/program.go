@@ -25,11 +25,11 @@ func Path(dir string, p note.Program) string {
 	return filepath.Join(dir, Folder, fmt.Sprintf("%s%x", programPrefix, p.SHA256[:16]))
 }
 
-// copyChecked copies a program, and reads no more than it may have.
-func copyChecked(to io.Writer, from io.Reader, p note.Program) error {
+// checked passes a program on from write to to.
+func checked(to io.Writer, write func(io.Writer) error, p note.Program) error {
 	sum := sha256.New()
-	n, err := io.Copy(io.MultiWriter(to, sum), io.LimitReader(from, p.Size+1))
-	if err == nil && (n != p.Size || [32]byte(sum.Sum(nil)) != p.SHA256) {
+	err := write(io.MultiWriter(to, sum))
+	if err == nil && [32]byte(sum.Sum(nil)) != p.SHA256 {
 		err = ErrHash
 	}
 	return err
@@ -42,11 +42,14 @@ func Check(dir string, p note.Program) error {
 		return err
 	}
 	defer f.Close()
-	return copyChecked(io.Discard, f, p)
+	return checked(io.Discard, func(w io.Writer) error {
+		_, err := io.Copy(w, io.LimitReader(f, p.Size+1))
+		return err
+	}, p)
 }
 
 // Place writes a program into a node's folder: whole, or not at all.
-func Place(dir string, p note.Program, from io.Reader) error {
+func Place(dir string, p note.Program, write func(io.Writer) error) error {
 	if err := MakeFolder(dir); err != nil {
 		return err
 	}
@@ -56,7 +59,7 @@ func Place(dir string, p note.Program, from io.Reader) error {
 		return err
 	}
 	defer os.Remove(part)
-	if err := errors.Join(copyChecked(f, from, p), f.Sync(), f.Close()); err != nil {
+	if err := errors.Join(checked(f, write, p), f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(part, Path(dir, p)); err != nil {

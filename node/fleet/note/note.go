@@ -84,8 +84,11 @@ func Open(secrets []identity.NetworkSecret, payload []byte) ([]byte, error) {
 		return nil, ErrMalformed
 	}
 	for _, s := range secrets {
-		if s.Generation == binary.BigEndian.Uint32(payload) {
-			return identity.Open(key(s), payload[4:], payload[:4])
+		if s.Generation != binary.BigEndian.Uint32(payload) {
+			continue
+		}
+		if raw, err := identity.Open(key(s), payload[4:], payload[:4]); err == nil { // two admins may have made one each
+			return raw, nil
 		}
 	}
 	return nil, ErrMalformed

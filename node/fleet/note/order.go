@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"outrider/mesh/blob"
+	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
 )
 
@@ -37,8 +38,8 @@ const (
 // An Order is what an admin has signed.
 type Order struct {
 	Kind   Kind   `cbor:"1,keyasint"`
-	Number uint64 `cbor:"2,keyasint"` // of one kind and node the highest counts
-	Made   int64  `cbor:"3,keyasint"` // Unix time
+	Number uint64 `cbor:"2,keyasint"`           // of one kind and node the highest counts
+	Made   int64  `cbor:"3,keyasint"`           // Unix time
 	Node   []byte `cbor:"4,keyasint,omitempty"` // whom it is for; none: all
 
 	Name     string            `cbor:"5,keyasint,omitempty"`
@@ -64,10 +65,14 @@ type Program struct {
 	Root   [32]byte
 	Length uint64
 	Key    [32]byte
+	Stream uint64
+	Packed bool
 }
 
-// Blob names what travels.
-func (p Program) Blob() blob.Descriptor { return blob.Descriptor{Root: p.Root, Length: p.Length} }
+// Seal says how the blob is opened.
+func (p Program) Seal() fileseal.Seal {
+	return fileseal.Seal{Blob: blob.Descriptor{Root: p.Root, Length: p.Length}, Key: p.Key, Size: uint64(p.Size), Stream: p.Stream, Packed: p.Packed}
+}
 
 // Tag is that of the blob's bundle.
 func (p Program) Tag() identity.Tag {
@@ -78,7 +83,7 @@ func (p Program) Tag() identity.Tag {
 // May reports whether the holder of a certificate may give orders of a kind. Code
 // can do all that any role can, so it takes them all.
 func May(c identity.Certificate, k Kind) bool {
-	if c.Class != identity.ClassAdmin || c.Renews() {
+	if c.Class != identity.ClassAdmin || c.Board() { // a board's key has no password
 		return false
 	}
 	switch k {
@@ -135,7 +140,7 @@ func (o Order) sound() bool {
 		return forOne && len(o.Set) > 0
 	case Package:
 		for _, p := range o.Programs {
-			if p.Size <= 0 || p.Size > MaxProgram || p.Length == 0 || p.Length > 2*MaxProgram {
+			if p.Size <= 0 || p.Size > MaxProgram || p.Seal().Check() != nil {
 				return false
 			}
 		}

@@ -1,0 +1,261 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/identity"
+	"outrider/mesh/steer"
+	"outrider/node/api"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/config"
+	"outrider/node/fleet/note"
+	"outrider/node/home"
+	"outrider/store"
+)
+
+func invalid(format string, args ...any) error {
+	return &chat.Plain{Text: fmt.Sprintf(format, args...), Is: chat.ErrInvalid}
+}
+
+func notFound(text string) error { return &chat.Plain{Text: text, Is: chat.ErrNotFound} }
+
+func sorted(err error) error {
+	if errors.Is(err, mesh.ErrFull) || errors.Is(err, mesh.ErrStoreFull) || errors.Is(err, store.ErrFull) {
+		return fmt.Errorf("%w: %v", chat.ErrFull, err)
+	}
+	return err
+}
+
+var needs = map[note.Kind]string{
+	note.Ask:      "this takes an admin's key",
+	note.Name:     "nodes are named by an admin who may set policy",
+	note.Settings: "settings are pushed by an admin who may set policy",
+	note.Package:  "only an admin with all roles may sign a program",
+	note.Word:     "only an admin with all roles may start or stop an update",
+}
+
+// give signs an order and sends it. fill completes it once the admin is known to have a say.
+func (k *Desk) give(ctx context.Context, q wire.NodesCall, kind note.Kind, fill func(*note.Order) error) error {
+	o := note.Order{Kind: kind, WatchS: q.WatchS, WithinS: q.WithinS}
+	if time.Duration(max(q.WatchS, q.WithinS))*time.Second > note.MaxTrial {
+		return invalid("a trial takes 24 hours at most")
+	}
+	if q.Node != "" && kind != note.Package && kind != note.Word || kind == note.Name || kind == note.Settings {
+		id, err := k.find(q.Node)
+		if err != nil {
+			return err
+		}
+		o.Node = id[:]
+	}
+	admin, err := k.d.Admin(ctx, []byte(q.AdminPassword))
+	if err != nil {
+		return err
+	}
+	if o.Signer = admin.Cert; !note.May(admin.Cert, kind) {
+		return &chat.Plain{Text: needs[kind], Is: chat.ErrRole}
+	}
+	if !k.trusted(o) {
+		return &chat.Plain{Text: "the admin key of this node was removed, or its certificate has ended", Is: chat.ErrRole}
+	}
+	k.giving.Lock()
+	defer k.giving.Unlock()
+	if err := fill(&o); err != nil {
+		return sorted(err)
+	}
+	return sorted(k.sign(ctx, o, admin))
+}
+
+func (k *Desk) sign(ctx context.Context, o note.Order, admin home.Signer) error {
+	o.Made = k.d.Clock.Now().Unix()
+	o.Number = uint64(max(1, o.Made))
+	rivals := []slot{slotOf(o.Kind, o.Node)}
+	if o.Kind == note.Package || o.Kind == note.Word { // reports name either by its number
+		rivals = []slot{{kind: note.Package}, {kind: note.Word}}
+	}
+	k.mu.Lock()
+	for _, at := range rivals {
+		if old, ok := k.book.orders[at]; ok && k.trusted(old) {
+			o.Number = max(o.Number, old.Number+1)
+		}
+	}
+	k.mu.Unlock()
+	raw, err := o.Sign(k.d.Roster.Root().ID(), admin.Key, admin.Cert)
+	if errors.Is(err, note.ErrMalformed) {
+		return invalid("this is too much for one order: give it in parts")
+	}
+	if err == nil {
+		_, err = note.ReadOrder(k.d.Roster.Root(), raw) // better here than at every node
+	}
+	if err == nil {
+		err = k.send(ctx, raw, k.orderLife())
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(k.takeOrder(raw), k.saveOrders())
+}
+
+// find returns the node that has a name, or whose id begins so.
+func (k *Desk) find(who string) (id identity.NodeID, err error) {
+	var given, others []identity.NodeID
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for id := range k.members() {
+		switch name, named := k.nameOf(id); {
+		case named && strings.EqualFold(name, who):
+			given = append(given, id)
+		case strings.EqualFold(name, who), len(who) >= 8 && strings.HasPrefix(id.String(), who):
+			others = append(others, id)
+		}
+	}
+	if len(given) == 0 {
+		given = others
+	}
+	switch len(given) {
+	case 0:
+		return id, notFound("no node has that name or id; `outrider nodes` lists them")
+	case 1:
+		return given[0], nil
+	}
+	return id, invalid("%d nodes are called so: name one by its id, which `outrider nodes` shows", len(given))
+}
+
+// Ask has one node report, or all; all then go on reporting while the order lives.
+func (k *Desk) Ask(ctx context.Context, q wire.NodesCall) error {
+	return k.give(ctx, q, note.Ask, func(*note.Order) error { return nil })
+}
+
+// Name names a node.
+func (k *Desk) Name(ctx context.Context, q wire.NodesCall) error {
+	if !note.GoodName(q.Name) {
+		return invalid("a node's name is one line of %d bytes at most, with no space at its ends", note.MaxName)
+	}
+	return k.give(ctx, q, note.Name, func(o *note.Order) error {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		for id := range k.members() {
+			if name, named := k.nameOf(id); named && strings.EqualFold(name, q.Name) && id != identity.NodeID(o.Node) {
+				return &chat.Plain{Text: "another node has that name", Is: api.ErrConflict}
+			}
+		}
+		o.Name = q.Name
+		return nil
+	})
+}
+
+// Push changes settings of a node.
+func (k *Desk) Push(ctx context.Context, q wire.NodesCall) error {
+	set, err := changes(q)
+	if err != nil {
+		return err
+	}
+	return k.give(ctx, q, note.Settings, func(o *note.Order) error {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		o.Set = map[string]string{}
+		// This order takes the place of the last, which the node may not have got yet.
+		if last, ok := k.order(note.Settings, o.Node); ok && k.book.reports[identity.NodeID(o.Node)].Settings.Order != last.Number {
+			maps.Copy(o.Set, last.Set)
+		}
+		maps.Copy(o.Set, set)
+		return nil
+	})
+}
+
+// changes checks what can be checked without the node's file.
+func changes(q wire.NodesCall) (map[string]string, error) {
+	set, all := map[string]string{}, config.Default()
+	var err error
+	for _, key := range q.Reset {
+		if _, err = all.Push(key, all.Value(key)); err != nil {
+			return nil, invalid("%s", strings.TrimPrefix(err.Error(), "config: "))
+		}
+		set[key] = ""
+	}
+	for _, key := range slices.Sorted(maps.Keys(q.Set)) {
+		if all, err = all.Push(key, q.Set[key]); err != nil {
+			return nil, invalid("%s", strings.TrimPrefix(err.Error(), "config: "))
+		}
+		set[key] = all.Value(key)
+	}
+	for _, e := range config.Errors(all.Validate()) {
+		if set[e.Key] != "" && !e.Between() {
+			return nil, invalid("%s", strings.TrimPrefix(e.Error(), "config: "))
+		}
+	}
+	if len(set) == 0 {
+		return nil, invalid("name a setting and its value")
+	}
+	return set, nil
+}
+
+// Offer signs programs that were handed in as a package, and has them spread.
+func (k *Desk) Offer(ctx context.Context, q wire.NodesCall) error {
+	way, err := steer.ParseWay(q.Way)
+	if err != nil {
+		return invalid("%v", err)
+	}
+	if !note.GoodVersion(q.Version) {
+		return invalid("the version is written as `outrider version` of the new program prints it, such as 1.2.3")
+	}
+	var old note.Order
+	err = k.give(ctx, q, note.Package, func(o *note.Order) (err error) {
+		if o.Programs, err = k.drafted(q.Programs); err != nil {
+			return err
+		}
+		k.mu.Lock()
+		old = k.book.orders[slot{kind: note.Package}]
+		k.mu.Unlock()
+		o.Version = q.Version
+		for _, p := range o.Programs {
+			if way != steer.AnyWay {
+				err = errors.Join(err, k.d.Agent.Steer(ctx, p.Root, steer.Change{Way: &way}))
+			}
+			if err == nil {
+				err = k.spreadProgram(ctx, p)
+			}
+		}
+		return err
+	})
+	if err == nil {
+		k.withdraw(ctx, old)
+	}
+	return err
+}
+
+// Start gives the word to run the newest package, to some nodes or all.
+func (k *Desk) Start(ctx context.Context, q wire.NodesCall) error {
+	if len(q.Nodes) > note.MaxNodes {
+		return invalid("name %d nodes at most, or none for all", note.MaxNodes)
+	}
+	return k.give(ctx, q, note.Word, func(o *note.Order) error {
+		for _, who := range q.Nodes {
+			id, err := k.find(who)
+			if err != nil {
+				return err
+			}
+			o.Nodes = append(o.Nodes, id[:])
+		}
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		pack, ok := k.order(note.Package, nil)
+		if !ok || pack.Version != q.Version {
+			return notFound("the newest package is not of that version; `outrider update` shows it")
+		}
+		o.Package, o.Last = pack.ID(), k.self[:]
+		return nil
+	})
+}
+
+// Stop takes the word back. A trial that has begun goes on.
+func (k *Desk) Stop(ctx context.Context, q wire.NodesCall) error {
+	return k.give(ctx, q, note.Word, func(*note.Order) error { return nil })
+}

@@ -1,0 +1,152 @@
+package fleet
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/config"
+	"outrider/node/fleet/boot"
+	"outrider/node/fleet/note"
+)
+
+// sent is the state of a node that has not answered an order.
+const sent = "sent"
+
+// members are the nodes that nobody has revoked, with the ends of their certificates.
+func (k *Desk) members() map[identity.NodeID]time.Time {
+	all := map[identity.NodeID]time.Time{}
+	all[k.self], _ = k.d.Roster.OwnUntil()
+	for _, p := range k.d.Roster.Places() {
+		if p.Cert.Class == identity.ClassNode {
+			all[p.Cert.NodeID()] = p.Ends
+		}
+	}
+	return all
+}
+
+// nameOf prefers an admin's word to the node's memory of it. The lock is held.
+func (k *Desk) nameOf(id identity.NodeID) (name string, named bool) {
+	name = k.book.reports[id].Name
+	if o, ok := k.order(note.Name, id[:]); ok {
+		name = o.Name
+	}
+	if name == "" {
+		return k.d.NameOf(id), false
+	}
+	return name, true
+}
+
+// List tells what is known of all nodes. It sends nothing.
+func (k *Desk) List(ctx context.Context) wire.Nodes {
+	s, _ := boot.Load(k.d.Home.Place())
+	k.mu.Lock()
+	now := news{Settings: s.Settings, Update: k.shown}
+	k.mu.Unlock()
+	own := heard{k.report(ctx, now, s, findingsAge), k.d.Clock.Now()}
+	linked := k.d.Heard(ctx)
+
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	out := wire.Nodes{Pushable: config.Pushable()}
+	if o, ok := k.order(note.Ask, nil); ok {
+		out.Asked = wire.At(time.Unix(o.Made, 0))
+	}
+	pack, _ := k.order(note.Package, nil)
+	word, _ := k.order(note.Word, nil)
+	for id, ends := range k.members() {
+		n := wire.ListedNode{ID: id.String(), Self: id == k.self, LastSeen: wire.At(linked[id]), Ends: wire.At(ends), Ended: k.d.Clock.Now().After(ends)}
+		n.Name, n.Named = k.nameOf(id)
+		h, reported := k.book.reports[id]
+		if n.Self {
+			h, reported = own, true
+		}
+		if reported {
+			if n.Report = reportView(h); h.at.After(linked[id]) {
+				n.LastSeen = wire.At(h.at)
+			}
+		}
+		if o, ok := k.book.orders[slotOf(note.Settings, id[:])]; ok && h.Settings.Order != o.Number {
+			n.Settings = &wire.Progress{State: sent}
+		} else if h.Settings.Order != 0 {
+			n.Settings = &wire.Progress{State: h.Settings.State, Why: h.Settings.Why}
+		}
+		if pack.Number != 0 {
+			n.Update = progress(h.Report, pack, word)
+		}
+		out.Nodes = append(out.Nodes, n)
+	}
+	slices.SortFunc(out.Nodes, func(a, b wire.ListedNode) int {
+		return cmp.Or(cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)), cmp.Compare(a.ID, b.ID))
+	})
+	if pack.Number != 0 {
+		out.Update = updateView(pack, word, out.Nodes)
+	}
+	return out
+}
+
+// progress is how far a node is with a package. What it said to an earlier word for the
+// package counts no more, but that it has the package.
+func progress(r note.Report, pack, word note.Order) *wire.Progress {
+	o := r.Update
+	switch {
+	case o.Order < pack.Number:
+		return &wire.Progress{State: sent}
+	case o.Order < word.Number && word.Package != nil && word.Means(r.Node) && (o.State == note.Back || o.State == note.Ready):
+		return &wire.Progress{State: note.Waiting}
+	}
+	return &wire.Progress{State: o.State, Why: o.Why}
+}
+
+func updateView(pack, word note.Order, nodes []wire.ListedNode) *wire.Update {
+	u := &wire.Update{Version: pack.Version, Signed: wire.At(time.Unix(pack.Made, 0))}
+	for _, p := range pack.Programs {
+		u.Programs = append(u.Programs, programView(p))
+	}
+	var back, open, openMeant bool
+	for _, n := range nodes {
+		id, _ := identity.ParseNodeID(n.ID) // written here
+		if n.Update.State != note.Done && n.Update.Why != note.NotNewer {
+			open, openMeant = true, openMeant || word.Means(id)
+		}
+		back = back || n.Update.State == note.Back && word.Means(id)
+	}
+	switch {
+	case !open:
+		u.State = "done"
+	case word.Number > pack.Number && word.Package == nil:
+		u.State = "stopped"
+	case !bytes.Equal(word.Package, pack.ID()), !openMeant:
+		u.State = "waiting"
+	case back:
+		u.State = "halted"
+	default:
+		u.State = "running"
+	}
+	return u
+}
+
+func reportView(h heard) *wire.NodeReport {
+	r := &wire.NodeReport{
+		At: wire.At(h.at), Version: h.Version, Arch: h.Arch, UptimeS: int64(h.UptimeS), FreeBytes: uint64(h.FreeMB) * 1e6, StorePercent: int(h.StorePercent),
+		Clock: h.ClockSource, ClockAheadS: h.Clock - h.at.Unix(), Power: cmp.Or(h.Power, "unknown"), Findings: []wire.NodeFinding{}, Pushed: map[string]string{},
+	}
+	if h.Battery != nil {
+		r.BatteryPercent = new(int(*h.Battery))
+	}
+	maps.Copy(r.Pushed, h.Pushed)
+	for _, f := range h.Findings {
+		severity := "warning"
+		if f.Fault {
+			severity = "fault"
+		}
+		r.Findings = append(r.Findings, wire.NodeFinding{ID: f.ID, Severity: severity, Sentence: f.Sentence, Cure: f.Cure})
+	}
+	return r
+}

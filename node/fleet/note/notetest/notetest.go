@@ -1,0 +1,76 @@
+// Package notetest makes networks and orders for tests.
+package notetest
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"runtime"
+	"testing"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/fileseal"
+	"outrider/mesh/identity"
+	"outrider/node/fleet/note"
+)
+
+// A Network has its root key.
+type Network struct {
+	tb   testing.TB
+	Root *identity.RootRecord
+	key  identity.RootKey
+}
+
+// An Admin signs orders.
+type Admin struct {
+	n    Network
+	Key  identity.PrivateKey
+	Cert identity.Certificate
+}
+
+func (n Network) must(err error) {
+	n.tb.Helper()
+	if err != nil {
+		n.tb.Fatal(err)
+	}
+}
+
+// New founds a network.
+func New(tb testing.TB) Network {
+	root, key, err := identity.CreateRoot("eagle", identity.PresetStandard, time.Now().Add(-time.Hour))
+	n := Network{tb, root, key}
+	n.must(err)
+	return n
+}
+
+// Admin certifies a new key.
+func (n Network) Admin(roles identity.Role, generation uint32) Admin {
+	key, err := identity.NewPrivateKey()
+	n.must(err)
+	c, err := n.key.IssueAdmin(n.Root.ID(), identity.Certificate{
+		Key: key.Public(), Roles: roles, Generation: generation, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
+	})
+	n.must(err)
+	return Admin{n, key, c}
+}
+
+// Sign signs an order, whether the admin may give it or not.
+func (a Admin) Sign(o note.Order) []byte {
+	raw, err := o.Sign(a.n.Root.ID(), a.Key, a.Cert)
+	a.n.must(err)
+	return raw
+}
+
+type nowhere struct{}
+
+func (nowhere) WriteLeaf(int, []byte) error { return nil }
+
+// Package is the order for a program on this machine.
+func (n Network) Package(version string, program []byte) note.Order {
+	s, _, err := fileseal.Encrypt(bytes.NewReader(program), nowhere{}, envelope.PadBucket)
+	n.must(err)
+	return note.Order{Kind: note.Package, Number: 1, Made: time.Now().Unix(), Version: version, Programs: []note.Program{{
+		Arch: runtime.GOARCH, SHA256: sha256.Sum256(program), Size: int64(len(program)),
+		Root: s.Blob.Root, Length: s.Blob.Length, Key: s.Key, Stream: s.Stream, Packed: s.Packed,
+	}}}
+}

@@ -1,0 +1,201 @@
+package fleet
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"outrider/mesh"
+	"outrider/mesh/blob"
+	"outrider/mesh/bundle"
+	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/fileseal"
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/fleet/boot"
+	"outrider/node/fleet/note"
+	"outrider/store"
+)
+
+// A stock is how far the program of the newest package has come.
+type stock struct {
+	program note.Program // zero: none is wanted
+	tidy    bool
+	here    bool
+	why     string
+	failed  time.Time
+}
+
+// fetch has the mesh bring the program for this machine, and unpacks it into the folder.
+// Other architectures are only carried, as files for others are.
+func (k *Desk) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why string) {
+	dir, st := k.d.Home.Place(), &k.stock
+	p, has := pack.Program(runtime.GOARCH)
+	if !wanted {
+		p = note.Program{}
+	}
+	if p != st.program || !st.tidy {
+		if st.program.Size > 0 {
+			k.d.Agent.Watch(nil, []identity.Tag{st.program.Tag()})
+		}
+		if err := s.Tidy(dir, p); err != nil {
+			k.d.Log.Warn("old programs stay in the folder", "err", err)
+		}
+		if *st = (stock{program: p, tidy: true}); p.Size > 0 {
+			k.d.Agent.Watch([]identity.Tag{p.Tag()}, nil)
+			st.here = boot.Check(dir, p) == nil
+		}
+	}
+	if !has {
+		return false, note.NoProgram
+	}
+	if p.Size == 0 || st.here || st.why != "" && time.Since(st.failed) < 10*time.Minute {
+		return st.here, st.why
+	}
+	if have, err := k.d.Blobs.Have(p.Root); err != nil || !have.Full() {
+		return false, ""
+	}
+	err := k.unpack(p)
+	switch st.here, st.why, st.failed = err == nil, "", time.Now(); {
+	case errors.Is(err, unix.ENOSPC):
+		st.why = note.NoRoom
+	case err != nil:
+		k.d.Log.Warn("the program of an update cannot be unpacked", "err", err)
+		st.why = note.Damaged
+	}
+	return st.here, st.why
+}
+
+// unpack leaves the room that mail needs.
+func (k *Desk) unpack(p note.Program) error {
+	var disk unix.Statfs_t
+	if unix.Statfs(k.d.Home.Place(), &disk) == nil && disk.Bavail*uint64(disk.Bsize) < uint64(p.Size+k.d.Settings.FreeFloor()) {
+		return unix.ENOSPC
+	}
+	return boot.Place(k.d.Home.Place(), p, func(w io.Writer) error { return fileseal.Decrypt(p.Seal(), leaves{k.d.Blobs, p.Root}, w) })
+}
+
+type leaves struct {
+	blobs *store.Blobs
+	root  blob.Root
+}
+
+func (l leaves) ReadLeaf(i int) ([]byte, error) { return l.blobs.ReadLeaf(l.root, i) }
+
+type leafWriter struct{ *store.BlobWriter }
+
+func (w leafWriter) WriteLeaf(_ int, data []byte) error { return w.BlobWriter.WriteLeaf(data) }
+
+// archOf reads the machine from the head of a little-endian ELF file (elf(5)).
+func archOf(head []byte) string {
+	if len(head) < 20 || string(head[:4]) != "\x7fELF" || head[5] != 1 {
+		return ""
+	}
+	return map[uint16]string{3: "386", 40: "arm", 62: "amd64", 183: "arm64", 243: "riscv64"}[binary.LittleEndian.Uint16(head[18:])]
+}
+
+// HandIn packs and seals a program. Nothing travels before an admin has signed it; one
+// that nobody signs is gone at the next start.
+func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error) {
+	in := bufio.NewReader(io.LimitReader(from, note.MaxProgram+1))
+	head, _ := in.Peek(20) // a short one has no architecture
+	arch := archOf(head)
+	if arch == "" {
+		return wire.Program{}, invalid("this is no program for Linux: give the binary of a release, not its .deb")
+	}
+	w, err := k.d.Blobs.NewWriter()
+	if err != nil {
+		return wire.Program{}, sorted(err)
+	}
+	sum := sha256.New()
+	seal, err := fileseal.EncryptRootless(io.TeeReader(in, sum), leafWriter{w}, envelope.PadBucket)
+	if err == nil && seal.Size > note.MaxProgram {
+		err = invalid("a program has %d MiB at most", note.MaxProgram>>20)
+	}
+	if err != nil {
+		return wire.Program{}, sorted(errors.Join(err, w.Abort()))
+	}
+	if seal.Blob, err = w.Finish(ctx); err != nil {
+		return wire.Program{}, sorted(err)
+	}
+	p := note.Program{
+		Arch: arch, SHA256: [32]byte(sum.Sum(nil)), Size: int64(seal.Size),
+		Root: seal.Blob.Root, Length: seal.Blob.Length, Key: seal.Key, Stream: seal.Stream, Packed: seal.Packed,
+	}
+	k.giving.Lock()
+	defer k.giving.Unlock()
+	if k.drafts = append(k.drafts, p); len(k.drafts) > note.MaxPrograms {
+		err, k.drafts = k.d.Blobs.Delete(k.drafts[0].Root), k.drafts[1:]
+	}
+	return programView(p), err
+}
+
+func programView(p note.Program) wire.Program {
+	return wire.Program{Arch: p.Arch, SHA256: hex.EncodeToString(p.SHA256[:]), Size: p.Size, Packed: int64(p.Length)}
+}
+
+// drafted returns programs that were handed in, by their hashes.
+func (k *Desk) drafted(hashes []string) (list []note.Program, err error) {
+	if len(hashes) == 0 {
+		return nil, invalid("a package needs a program")
+	}
+	for _, hash := range hashes {
+		i := slices.IndexFunc(k.drafts, func(p note.Program) bool { return hex.EncodeToString(p.SHA256[:]) == hash })
+		if i < 0 {
+			return nil, notFound("no program with that hash was handed in since the node's start")
+		}
+		if slices.ContainsFunc(list, func(p note.Program) bool { return p.Arch == k.drafts[i].Arch }) {
+			return nil, invalid("two programs are for %s: a package has one for each architecture", k.drafts[i].Arch)
+		}
+		list = append(list, k.drafts[i])
+	}
+	return list, nil
+}
+
+// blobBundle is the bundle that has a program carried. Only this node can make the key
+// that purges it.
+func (k *Desk) blobBundle(p note.Program) (bundle.Bundle, bundle.PurgeKey, error) {
+	secret := identity.Derive(k.d.Home.Key().Seed(), identity.LabelFleetPurge, p.Root[:])
+	key := bundle.PurgeKey(secret[:16])
+	payload, err := p.Seal().Blob.MarshalBinary()
+	if err != nil {
+		return bundle.Bundle{}, key, err
+	}
+	b, err := bundle.New(bundle.Header{Version: bundle.Version, Tag: p.Tag(), Lifetime: k.orderLife(), Commitment: key.Commit(p.Tag()), Kind: bundle.KindBlob}, payload, 0)
+	return b, key, err
+}
+
+func (k *Desk) spreadProgram(ctx context.Context, p note.Program) error {
+	b, _, err := k.blobBundle(p)
+	if err == nil {
+		err = k.d.Agent.Submit(ctx, b, mesh.SubmitOptions{})
+	}
+	if err != nil && !errors.Is(err, mesh.ErrExists) {
+		return fmt.Errorf("fleet: spread a program: %w", err)
+	}
+	k.drafts = slices.DeleteFunc(k.drafts, func(d note.Program) bool { return d == p })
+	return nil
+}
+
+// withdraw frees the mesh of the programs of a package, if they came from here.
+func (k *Desk) withdraw(ctx context.Context, pack note.Order) {
+	for _, p := range pack.Programs {
+		b, key, err := k.blobBundle(p)
+		if err == nil && k.d.Agent.Explain(b.ID()).State == mesh.StateHeld {
+			err = k.d.Agent.Purge(ctx, bundle.NewPurgeRecord(b, key))
+		}
+		if err != nil {
+			k.d.Log.Warn("an old program stays in the mesh until its lifetime ends", "err", err)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+// Package tell puts the list of nodes into words for a terminal. Far nodes wrote much
+// of it: the caller cleans what it prints.
+package tell
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/node/api/wire"
+	"outrider/node/fleet/note"
+)
+
+var states = map[string]string{
+	"sent": "on its way", note.Waiting: "waits for the word", note.Ready: "waits for its turn", note.Trying: "on trial",
+	note.Done: "done", note.Back: "went back", note.Refused: "refused",
+}
+
+var reasons = map[string]string{
+	note.CannotStart:  "it could not start",
+	note.Crashed:      "it crashed",
+	note.Silent:       "it did not answer",
+	note.NoContact:    "it found no neighbour",
+	note.WrongVersion: "the program is of another version than the package says",
+	note.Interrupted:  "the box went down three times during the trial",
+	note.Damaged:      "the program is not the one that was signed",
+	note.NoProgram:    "the package has no program for its architecture",
+	note.NoRoom:       "its disk has no room for the program",
+	note.NotNewer:     "it runs a later version",
+	note.BadSettings:  "they do not fit the rest of its settings",
+}
+
+var updateStates = map[string]string{
+	"waiting": "waits for the word: outrider update start",
+	"running": "goes node by node",
+	"halted":  "halted, since a node went back; outrider update start tries again",
+	"stopped": "stopped by an admin",
+	"done":    "all nodes have it",
+}
+
+func progress(p *wire.Progress) string {
+	text := cmp.Or(states[p.State], p.State)
+	if p.Why != "" {
+		text += ": " + cmp.Or(reasons[p.Why], p.Why)
+	}
+	return text
+}
+
+func span(d time.Duration) string {
+	switch d = d.Abs(); {
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d s", d/time.Second)
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d days", d/(24*time.Hour))
+}
+
+func seen(n wire.ListedNode, now time.Time) string {
+	switch {
+	case n.Self:
+		return "this node"
+	case n.LastSeen.IsZero():
+		return "never"
+	case now.Sub(n.LastSeen.Time) < 5*time.Second:
+		return "now"
+	}
+	return span(now.Sub(n.LastSeen.Time)) + " ago"
+}
+
+func size(n uint64) string {
+	if n >= 10e9 {
+		return fmt.Sprintf("%d GB", n/1e9)
+	}
+	return fmt.Sprintf("%d MB", n/1e6)
+}
+
+// clock names an offset only beyond what the way of a report blurs.
+func clock(r *wire.NodeReport) string {
+	switch off := time.Duration(r.ClockAheadS) * time.Second; {
+	case off > 2*time.Minute:
+		return span(off) + " ahead"
+	case off < -2*time.Minute:
+		return span(off) + " behind"
+	case r.Clock == "none":
+		return "unproven"
+	}
+	return "right"
+}
+
+func power(r *wire.NodeReport) string {
+	if r.BatteryPercent != nil {
+		return fmt.Sprintf("%s %d %%", r.Power, *r.BatteryPercent)
+	}
+	return r.Power
+}
+
+func ends(n wire.ListedNode) string {
+	if n.Ended {
+		return "ended"
+	}
+	return n.Ends.Format(time.DateOnly)
+}
+
+// Nodes is the table of all nodes.
+func Nodes(all wire.Nodes, now time.Time) (head []string, rows [][]string) {
+	for _, n := range all.Nodes {
+		row := []string{n.Name, fmt.Sprintf("%.8s", n.ID), seen(n, now), "-", "-", "-", "-", ends(n), ""}
+		notes := []string{"no report"}
+		if r := n.Report; r != nil {
+			copy(row[3:], []string{r.Version, size(r.FreeBytes), clock(r), power(r)})
+			if notes = nil; now.Sub(r.At.Time) > time.Hour {
+				notes = append(notes, "as of "+span(now.Sub(r.At.Time))+" ago")
+			}
+			for _, f := range r.Findings {
+				notes = append(notes, f.ID)
+			}
+		}
+		if n.Settings != nil && n.Settings.State != note.Done {
+			notes = append(notes, "settings "+progress(n.Settings))
+		}
+		row[8] = strings.Join(notes, ", ")
+		rows = append(rows, row)
+	}
+	return []string{"NAME", "ID", "SEEN", "VERSION", "FREE", "CLOCK", "POWER", "CERTIFICATE", "NOTES"}, rows
+}
+
+// Node is all that is known of one.
+func Node(n wire.ListedNode, now time.Time) (lines []string) {
+	say := func(what, text string) { lines = append(lines, fmt.Sprintf("%-12s %s", what, text)) }
+	say("name", n.Name)
+	say("id", n.ID)
+	say("seen", seen(n, now))
+	say("certificate", ends(n))
+	if n.Settings != nil {
+		say("settings", progress(n.Settings))
+	}
+	if n.Update != nil {
+		say("update", progress(n.Update))
+	}
+	r := n.Report
+	if r == nil {
+		say("report", "none yet: outrider nodes ask")
+		return lines
+	}
+	say("report", span(now.Sub(r.At.Time))+" old")
+	say("version", fmt.Sprintf("%s (%s), up for %s", r.Version, r.Arch, span(time.Duration(r.UptimeS)*time.Second)))
+	say("disk", fmt.Sprintf("%s free, the store is %d %% full", size(r.FreeBytes), r.StorePercent))
+	say("clock", clock(r))
+	say("power", power(r))
+	for _, key := range slices.Sorted(maps.Keys(r.Pushed)) {
+		say("pushed", key+" = "+r.Pushed[key])
+	}
+	for _, f := range r.Findings {
+		if say(f.Severity, strings.TrimSpace(f.Sentence+" ("+f.ID+")")); f.Cure != "" {
+			say("  cure", f.Cure)
+		}
+	}
+	return lines
+}
+
+// Program is a line for a program.
+func Program(p wire.Program) string {
+	return fmt.Sprintf("%-6s %s  %s, %s on the way", p.Arch, p.SHA256, size(uint64(p.Size)), size(uint64(p.Packed)))
+}
+
+// Update describes a package.
+func Update(u *wire.Update) []string {
+	if u == nil {
+		return []string{"no package is known here; an admin brings one with: outrider update add"}
+	}
+	lines := []string{fmt.Sprintf("version %s: %s", u.Version, cmp.Or(updateStates[u.State], u.State))}
+	for _, p := range u.Programs {
+		lines = append(lines, "  "+Program(p))
+	}
+	return lines
+}
+
+// Progress is the table of how far the nodes are with a package.
+func Progress(all wire.Nodes, now time.Time) (head []string, rows [][]string) {
+	for _, n := range all.Nodes {
+		version := "-"
+		if n.Report != nil {
+			version = n.Report.Version
+		}
+		rows = append(rows, []string{n.Name, seen(n, now), version, progress(n.Update)})
+	}
+	return []string{"NAME", "SEEN", "VERSION", "UPDATE"}, rows
+}
+
+// Keys lists keys of settings in short lines.
+func Keys(keys []string) string {
+	var lines []string
+	for part := range slices.Chunk(keys, 4) {
+		lines = append(lines, "  "+strings.Join(part, ", "))
+	}
+	return strings.Join(lines, ",\n")
+}

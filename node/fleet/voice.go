@@ -1,0 +1,215 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/fleet/boot"
+	"outrider/node/fleet/note"
+)
+
+// Every node carries every report. So the more nodes there are, the rarer each speaks,
+// and what one node carries stays the same.
+const (
+	// pacePerNode: all nodes together send one unasked report in this time.
+	pacePerNode = 15 * time.Minute
+	leastPace   = time.Hour
+	heartbeat   = 24 * time.Hour
+	// Answers of more than few nodes are spread over a second for each.
+	few = 32
+)
+
+// pace is the least time between two reports that nobody has asked for.
+func pace(nodes int) time.Duration { return max(leastPace, time.Duration(nodes)*pacePerNode) }
+
+// spread is the time within which a node answers what all were told.
+func spread(nodes int) time.Duration { return time.Duration(max(0, nodes-few)) * time.Second }
+
+// unaskedDue reports whether a node that was silent for so long speaks by itself.
+func unaskedDue(nodes int, silent time.Duration, changed func() bool) bool {
+	return silent >= pace(nodes) && (silent >= heartbeat || changed())
+}
+
+// news is what an admin waits to hear.
+type news struct {
+	AskedAll uint64       `cbor:"1,keyasint"`
+	AskedMe  uint64       `cbor:"2,keyasint"`
+	Name     string       `cbor:"3,keyasint"`
+	Settings note.Outcome `cbor:"4,keyasint"`
+	Update   note.Outcome `cbor:"5,keyasint"`
+}
+
+// said is what the last report had.
+type said struct {
+	News      news   `cbor:"1,keyasint"`
+	Number    uint64 `cbor:"2,keyasint"`
+	At        int64  `cbor:"3,keyasint"`
+	Condition string `cbor:"4,keyasint"`
+}
+
+// A voice decides when the node reports.
+type voice struct {
+	said    said
+	due     time.Time // of an answer that waits for its moment
+	weighed time.Time // whether to speak unasked
+	spoke   time.Time // in this run
+	roster  <-chan struct{}
+}
+
+// speak reports if it is time, and tells whether something is left to say.
+func (k *Desk) speak(ctx context.Context, now news, s boot.State) (left bool) {
+	v := &k.voice
+	was := v.said.News
+	if now.AskedAll == 0 { // that a question has ended is no news
+		now.AskedAll = was.AskedAll
+	}
+	if now.AskedMe == 0 {
+		now.AskedMe = was.AskedMe
+	}
+	if now == was && !k.unasked(ctx, s) {
+		return false
+	}
+	if now != was && v.due.IsZero() {
+		v.due = time.Now().Add(rand.N(spread(len(k.d.Roster.Nodes())) + 1))
+	}
+	alone := now.AskedMe != was.AskedMe || now.Name != was.Name || now.Settings != was.Settings ||
+		now.Update != was.Update && now.Update.Order == s.Update.Order // others wait for its turn to end
+	if !alone && time.Now().Before(v.due) {
+		return true
+	}
+	age := findingsAge
+	if now.AskedMe != was.AskedMe || now.AskedAll != was.AskedAll {
+		age = 0
+	}
+	r := k.report(ctx, now, s, age)
+	if now.AskedMe == was.AskedMe {
+		withoutWords(r.Findings)
+	}
+	if err := k.say(ctx, r, now); err != nil && ctx.Err() == nil {
+		k.d.Log.Warn("this node's report waits", "err", err)
+		sleep(ctx, idleLook)
+	}
+	return false
+}
+
+// unasked reports whether a question stands, and the node has cause to answer it again.
+func (k *Desk) unasked(ctx context.Context, s boot.State) bool {
+	v := &k.voice
+	k.mu.Lock()
+	_, stands := k.order(note.Ask, nil)
+	k.mu.Unlock()
+	if !stands || !v.weighed.IsZero() && time.Since(v.weighed) < leastPace/4 {
+		return false
+	}
+	v.weighed = time.Now()
+	silent := k.d.Clock.Now().Sub(time.Unix(v.said.At, 0)).Abs()
+	if !v.spoke.IsZero() {
+		silent = time.Since(v.spoke) // whatever the clock has done
+	}
+	return unaskedDue(len(k.d.Roster.Nodes()), silent, func() bool { return condition(k.report(ctx, v.said.News, s, findingsAge)) != v.said.Condition })
+}
+
+// condition is what is worth a report when it changes.
+func condition(r note.Report) string {
+	var found []string
+	for _, f := range r.Findings {
+		found = append(found, f.ID)
+	}
+	return fmt.Sprint(r.Version, r.ClockSource, r.Power, r.Battery != nil && *r.Battery <= 20, found)
+}
+
+func withoutWords(findings []note.Finding) {
+	for i := range findings {
+		findings[i].Sentence, findings[i].Cure = "", ""
+	}
+}
+
+const (
+	maxFindings = 16          // of a report
+	findingsAge = time.Minute // unless an admin asks
+)
+
+// report looks at the node. Its findings may be as old as age.
+func (k *Desk) report(ctx context.Context, now news, s boot.State, age time.Duration) note.Report {
+	h := k.d.Health(ctx)
+	r := note.Report{
+		Version: k.d.Version, Arch: runtime.GOARCH, Name: now.Name, Settings: now.Settings, Update: now.Update,
+		UptimeS: uint32(h.UptimeS), FreeMB: uint32(min(h.Store.FreeBytes/1e6, math.MaxUint32)), ClockSource: h.Clock.Source,
+		StorePercent: uint8(min(100, 100*h.Store.Bytes/max(1, h.Store.LimitBytes))), Pushed: map[string]string{},
+	}
+	r.Power, r.Battery = power("/sys")
+	for _, p := range s.Setup().Settings {
+		if k.d.Settings.Value(p.Key) == p.Value {
+			r.Pushed[p.Key] = p.Value
+		}
+	}
+	r.Findings, r.Clock = k.found.get(ctx, k.d.Examine, age), k.d.Clock.Now().Unix()
+	return r
+}
+
+// findings are doctor's last ones: its look takes a board some time.
+type findings struct {
+	mu   sync.Mutex
+	list []note.Finding
+	at   time.Time
+}
+
+// get returns one finding of each kind, faults first. They may be as old as age.
+func (f *findings) get(ctx context.Context, examine func(context.Context) []note.Finding, age time.Duration) []note.Finding {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if examine == nil || time.Since(f.at) < age {
+		return slices.Clone(f.list)
+	}
+	all := examine(ctx)
+	if ctx.Err() != nil { // it has found a node that does not answer
+		return slices.Clone(f.list)
+	}
+	f.list, f.at = nil, time.Now()
+	for _, faults := range []bool{true, false} {
+		for _, one := range all {
+			told := slices.ContainsFunc(f.list, func(g note.Finding) bool { return g.ID == one.ID })
+			if one.Fault == faults && !told && len(f.list) < maxFindings {
+				f.list = append(f.list, one)
+			}
+		}
+	}
+	return slices.Clone(f.list)
+}
+
+// say sends a report, with as many words of its findings as fit.
+func (k *Desk) say(ctx context.Context, r note.Report, now news) error {
+	v := &k.voice
+	k.mu.Lock()
+	r.Number = max(v.said.Number+1, k.book.reports[k.self].Number+1, uint64(max(0, r.Clock)))
+	k.mu.Unlock()
+	raw, err := r.Sign(k.d.Roster.Root().ID(), k.d.Home.Key())
+	for worded := len(r.Findings) - 1; errors.Is(err, note.ErrMalformed) && worded >= -1; worded-- {
+		if worded < 0 {
+			r.Pushed = nil
+		} else {
+			withoutWords(r.Findings[worded:])
+		}
+		raw, err = r.Sign(k.d.Roster.Root().ID(), k.d.Home.Key())
+	}
+	if err == nil {
+		err = k.send(ctx, raw, reportLife)
+	}
+	if err != nil {
+		return err
+	}
+	v.said, v.spoke, v.due = said{News: now, Number: r.Number, At: r.Clock, Condition: condition(r)}, time.Now(), time.Time{}
+	kept, err := identity.Marshal(v.said)
+	if err != nil {
+		return err
+	}
+	return errors.Join(k.takeReport(raw, k.d.Clock.Now()), k.writeFile(saidFile, kept))
+}

@@ -1,0 +1,35 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/admin"
+	"outrider/node/fleet"
+	"outrider/node/home"
+	"outrider/node/uplink"
+)
+
+func (n *member) newFleet() *fleet.Desk {
+	return fleet.Open(fleet.Deps{
+		Box: n.box, Home: n.home, Roster: n.roster, Agent: n.agent, Blobs: n.store.Blobs(), Clock: n.clock, Settings: n.cfg, Version: n.version, Log: n.log,
+		Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName,
+		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
+			key, err := n.admin.Key(ctx, password)
+			return key, admin.Sorted(err)
+		},
+		Heard: func(ctx context.Context) map[identity.NodeID]time.Time {
+			heard := map[identity.NodeID]time.Time{}
+			for _, p := range n.reach.Peers(ctx) {
+				if heard[p.ID] = p.LastHeard; p.Up {
+					heard[p.ID] = n.clock.Now()
+				}
+			}
+			if up, _ := n.core.Standing(); up {
+				heard[uplink.CoreNode] = n.clock.Now()
+			}
+			return heard
+		},
+	})
+}
