@@ -81,6 +81,7 @@ func (n *member) assemble(m *home.Membership) error {
 		Contacts: n.reach.Contacts, Now: n.clock.Now, Log: n.log,
 	})
 	n.border = n.newBorder(book)
+	n.nets = n.newNets()
 	n.calls = n.newCalls()
 	n.seals = n.newNotaries()
 	n.chat = users.New(n.chatConfig())

@@ -100,6 +100,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeFederation(border.Office{Border: n.border}),
 			api.ServeTyping(n.typing.Type),
 			api.ServeNodes(n.fleet),
+			api.ServeNets(n.nets),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
 			api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		},

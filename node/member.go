@@ -27,6 +27,7 @@ import (
 	"outrider/node/home"
 	"outrider/node/live"
 	"outrider/node/mail"
+	"outrider/node/nets"
 	"outrider/node/reach"
 	"outrider/node/rules"
 	"outrider/node/tak"
@@ -60,6 +61,7 @@ type member struct {
 	core    *uplink.Uplink    // nil: the settings name none
 	bus     *cascade.Bus      // live frames between nodes
 	typing  *typing.Signs
+	nets    *nets.Nets
 	calls   *calls.Calls // nil: the settings leave them off
 
 	accounts *admin.Accounts

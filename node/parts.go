@@ -75,6 +75,7 @@ func (n *member) hosts() (out []string) {
 // notify tells page and bridge what changed for a user.
 func (n *member) notify(user identity.UserID, u chat.Update) {
 	n.hub.Update(user, u)
+	n.nets.Update(user, u)
 	if u.Message != nil {
 		n.bridge.Update(user, *u.Message)
 	}

@@ -31,6 +31,7 @@ const (
 	DomainEpoch         Domain = "epoch"          // start of an epoch, by a device
 	DomainJoint         Domain = "joint"          // what one device says in a joint message
 	DomainMember        Domain = "gossip-member"  // gossip metadata, by a node
+	DomainNetWord       Domain = "net-word"       // what a node says on a push-to-talk net, by the node
 	DomainKinds         Domain = "understands"    // what kinds of content a device understands, by the device
 	DomainLive          Domain = "live"           // what a device says in a call: its page's key, a pass, an order
 	DomainSpared        Domain = "spared"         // a key that a revocation does not mean, by its signer
@@ -76,6 +77,8 @@ const (
 	LabelVersionHash   Label = "version-hash"     // SHA-256 prefix of a signed config
 	LabelSparedBy      Label = "spared-by"        // SHA-256 prefix of a revocation
 	LabelKindsOf       Label = "kinds-of"         // SHA-256 prefix of the prekey bundle that a list of kinds goes with
+	LabelNetPageID     Label = "net-page-id"      // SHA-256 prefix of a page on a push-to-talk net
+	LabelNetCover      Label = "net-cover"        // SHA-256 prefix of a room's id: the key that hides its net's words
 	LabelDefaultRoom   Label = "default-room"     // SHA-256 prefix of a room that a policy names
 	LabelConference    Label = "conference"       // SHA-256 of what names a conference, for its id and keys
 	LabelBorder        Label = "border"           // SHA-256 prefix of two networks

@@ -315,6 +315,7 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		}
 		for _, word := range map[string][]string{ // where drafts are kept, sealed, and the page's own files
 			"static/keep/store.mjs": {"indexedDB", "postMessage("}, "static/keep/sw.js": {"postMessage("},
+			"static/ptt/net.mjs": {"WebSocket"}, "static/ptt/capture.mjs": {"postMessage("}, // push-to-talk: to the own node, from our worklet
 			"static/keep/keep.mjs": {"serviceWorker"}, "static/app.mjs": {"serviceWorker"},
 		}[name] {
 			code = strings.ReplaceAll(code, word, "")

@@ -10,6 +10,7 @@ import { chooser, folder } from '../folder/folder.mjs';
 import { choose, isPhoto } from '../photo/choose.mjs';
 import { previewed } from '../photo/preview.mjs';
 import { photo } from '../photo/show.mjs';
+import { netKey, pauseNets, resumeNets } from '../voice/nets.mjs';
 import { player } from '../voice/play.mjs';
 import { endRecording, recorder } from '../voice/record.mjs';
 import * as drafts from './drafts.mjs';
@@ -46,6 +47,7 @@ export async function open(user) {
     if (mine !== turn) return;
     if (given) await shelf.open(given);
     if (mine === turn) outbox.start(); // without a key too: it is then kept in memory
+    if (given && mine === turn) resumeNets();
     if (given) return;
     await new Promise((resolve) => { setTimeout(resolve, AGAIN_MS); });
   }
@@ -55,6 +57,7 @@ export async function open(user) {
 export function pause() {
   turn++;
   endRecording();
+  pauseNets();
   drafts.save();
   outbox.pause();
 }
@@ -110,7 +113,7 @@ export function equip(c) {
   c.tools.prepend(h('button', { type: 'button', class: 'button', id: 'compose-photo', 'data-needs': 'files', onclick: () => pick.click() }, glyph('photo'), h('span', t('photo.photo'))));
   chooser(c);
   const ready = () => c.el.toggleAttribute('data-kept', shelf.isOpen() && state.me?.id === shelf.holder.user);
-  const stops = [rows(c), recorder(c), on('waiting', ready)];
+  const stops = [rows(c), recorder(c), netKey(c), on('waiting', ready)];
   ready();
   return () => stops.forEach((stop) => stop());
 }

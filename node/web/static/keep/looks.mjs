@@ -11,6 +11,7 @@ export const prepare = () => Promise.all([
 
 const PATHS = {
   microphone: 'M12 3a3 3 0 0 0-3 3v5a3 3 0 0 0 6 0V6a3 3 0 0 0-3-3zM5.500 11a6.500 6.500 0 0 0 13 0M12 17.500V21',
+  radio: 'M7 8h10v13H7zM9.500 8V2.500M14.500 8V6M10 12h4M10 15h4',
   photo: 'M3 7.500h4L8.500 5h7L17 7.500h4V19H3zM12 16.500a3.500 3.500 0 1 0 0-7 3.500 3.500 0 0 0 0 7z',
   play: 'M8 5l11 7-11 7z',
   pause: 'M7.500 5.500h2v13h-2zM14.500 5.500h2v13h-2z',

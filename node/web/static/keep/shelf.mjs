@@ -143,6 +143,15 @@ export function partsOf(id) {
   };
 }
 
+/** Reads a note of the user's, which is no entry; null without one, or without the key. */
+export async function readNote(/** @type {string} */ name) {
+  const mine = keys;
+  const sealed = mine && await store.read(`${mine.owner}/n/${name}`);
+  return sealed && !sealed.from ? parse(mine.open(name, sealed)) : null;
+}
+
+export const writeNote = (/** @type {string} */ name, /** @type {any} */ note) => keys && store.tryWrite([{ key: `${keys.owner}/n/${name}`, value: keys.seal(name, encode(note)) }]);
+
 /** What a page without a login can do for the last user: count, and add. Null when there is none. */
 export async function slot() {
   const last = await store.read('last');

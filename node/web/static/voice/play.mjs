@@ -8,7 +8,8 @@ import * as text from '../lib/text.mjs';
 import { errorText } from '../ui/parts.mjs';
 import { fetched } from '../keep/fetched.mjs';
 import { glyph } from '../keep/looks.mjs';
-import { lengthOf, minutes } from './note.mjs';
+import { ALL, FRAME_S, heardOf, noteHeard, onHeard } from './nets.mjs';
+import { lengthOf, minutes, spurtOf } from './note.mjs';
 
 const MOST_BYTES = 8 << 20;
 
@@ -29,7 +30,9 @@ export function player(m) {
   const bar = h('input', { type: 'range', class: 'voice-bar', min: 0, max: seconds, step: 'any', value: 0, 'aria-label': t('voice.place') });
   const time = h('span', { class: 'voice-time' });
   const error = h('p', { class: 'error', role: 'alert' });
-  const el = h('div', { class: 'voice', role: 'group', 'aria-label': t('voice.note_of', { length: minutes(seconds) }) }, key, bar, time, error, audio);
+  const spurt = spurtOf(m.file.name);
+  const heard = h('p', { class: 'voice-heard quiet', hidden: true }, t('voice.heard'));
+  const el = h('div', { class: 'voice', role: 'group', 'aria-label': t('voice.note_of', { length: minutes(seconds) }) }, key, bar, time, heard, error, audio);
   const paintTime = () => {
     const at = Number(bar.value);
     replace(time, minutes(at > 0 ? at : seconds));
@@ -48,6 +51,7 @@ export function player(m) {
     replace(error);
     if (silence !== end) silence();
     silence = end;
+    if (spurt) noteHeard(m.from.id, spurt, ALL); // the net plays it no more
     try {
       if (!audio.src) {
         const blob = await fetched(m);
@@ -81,7 +85,15 @@ export function player(m) {
     bar.value = 0;
     paintTime();
   });
+  const paintHeard = () => {
+    if (audio.src || silence === end) return;
+    const frames = heardOf(m.from.id, spurt);
+    heard.hidden = frames !== ALL;
+    bar.value = frames === ALL ? 0 : frames * FRAME_S; // it goes on where the net broke off
+    paintTime();
+  };
+  if (spurt) onHeard(el, paintHeard);
   paintKey();
-  paintTime();
+  paintHeard();
   return el;
 }

@@ -56,6 +56,8 @@ export default {
   'voice.recording': 'Recording',
   'voice.send': 'Send the voice note',
   'voice.discard': 'Discard the recording',
+  'voice.net': 'Push-to-talk',
+  'voice.heard': 'Heard on the net',
   'voice.play': 'Play',
   'voice.pause': 'Pause',
   'voice.place': 'Place in the voice note',

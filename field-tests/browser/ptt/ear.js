@@ -1,0 +1,55 @@
+// Runs before the page: notes what it encodes, sends and plays.
+(() => {
+  const ear = { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], buttons: {}, captured: [], wrongKeys: false };
+  window.ear = ear;
+  const wrap = (owner, name, by) => {
+    const real = owner[name];
+    owner[name] = function wrapped(...args) { return by.call(this, (...with_) => real.apply(this, with_), ...args); };
+  };
+  const hex = (b) => Array.from(b, (v) => v.toString(16).padStart(2, '0')).join('');
+  const wall = () => performance.timeOrigin + performance.now();
+
+  wrap(navigator.mediaDevices, 'getUserMedia', async (real, wish) => (ear.microphone = await real(wish)));
+  wrap(navigator.mediaSession, 'setActionHandler', (real, action, handler) => real(action, ear.buttons[action] = handler));
+  wrap(WebSocket.prototype, 'send', function send(real, data) {
+    if (typeof data !== 'string') {
+      ear.packets.push(hex(data));
+    } else if (data.includes('"press"')) {
+      const asked = performance.now();
+      this.addEventListener('message', () => { ear.granted = performance.now() - asked; }, { once: true });
+    }
+    real(data);
+  });
+  wrap(AudioEncoder.prototype, 'encode', (real, data) => { ear.captured.push(wall() - 60); real(data); });
+  wrap(EncodedAudioChunk.prototype, 'copyTo', (real, into) => { real(into); ear.frames.push(hex(into)); });
+  wrap(AudioDecoder.prototype, 'decode', (real, chunk) => { ear.decoded++; real(chunk); });
+  wrap(crypto.subtle, 'decrypt', async (real, how, key, data) => {
+    const plain = await real(how, key, data);
+    if (ear.wrongKeys && plain.byteLength === 32) new Uint8Array(plain)[0] ^= 1;
+    return plain;
+  });
+
+  const source = AudioBufferSourceNode.prototype;
+  wrap(source, 'connect', function connect(real, to) { return real(this.to = to); });
+  wrap(source, 'stop', function stop(real) { this.stopped = true; real(); });
+  wrap(source, 'start', function start(real, at) {
+    const begins = wall() + 1000 * (at - this.context.currentTime);
+    this.addEventListener('ended', () => {
+      if (this.stopped) return;
+      if (!ear.played.has(this.to)) ear.played.set(this.to, []);
+      ear.played.get(this.to).push(this.buffer);
+      ear.spans.push(begins);
+    }, true);
+    real(at);
+  });
+
+  /** For each speaker, in the order in which they were first heard: frames, volume, and the sound at 8 kHz. */
+  ear.heard = () => [...ear.played].map(([to, buffers]) => {
+    const samples = Int16Array.from(buffers.flatMap((b) => [...b.getChannelData(0).filter((_, i) => i % 6 === 0)]), (v) => Math.max(-1, Math.min(1, v)) * 32767);
+    return { frames: buffers.length, gain: to.gain.value, raw: btoa(Array.from(new Uint8Array(samples.buffer), (c) => String.fromCharCode(c)).join('')) };
+  });
+  ear.forget = () => {
+    ear.microphone?.getTracks().forEach((track) => track.stop()); // the next begins its sentence anew
+    return !!Object.assign(ear, { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], captured: [] });
+  };
+})();

@@ -1,0 +1,219 @@
+package ptt
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"outrider/field-tests/browser/rig"
+)
+
+// A day is alice, bob and carol on three nodes in a row, each listening to their group.
+type day struct {
+	*testing.T
+	alice, bob, carol radio
+	charlie           string // carol's node
+	notes             int    // that the group has had
+}
+
+func TestEveryWordIsHeardOnce(t *testing.T) {
+	live(t, (*day).allHear, (*day).aLinkIsCut, (*day).anAlertTakesTheFloor)
+}
+
+func TestWhoHearsANet(t *testing.T) {
+	live(t, (*day).wrongKeys, (*day).aPageComesLate, (*day).twoNets, (*day).whoIsOut)
+}
+
+func live(t *testing.T, steps ...func(*day)) {
+	t.Parallel() // speech takes its time, and little of the processor
+	trio, all := rig.Trio(t)
+	group("Convoy", all...)
+	d := &day{T: t, alice: phone(all[0]).listen("Convoy"), bob: phone(all[1]).listen("Convoy"), carol: phone(all[2]).listen("Convoy"), charlie: trio.CharlieID}
+	for _, step := range steps {
+		if t.Failed() {
+			return
+		}
+		for _, r := range []radio{d.alice, d.bob, d.carol} {
+			r.Must(r.Wait(r.who.User+" to know that all listen", `import(document.querySelector('#ptt-styles').href.replace('ptt.css', 'nets.mjs')).then((m) => [...m.nets.values()][0].listeners.length === 3)`))
+			forget(r)
+		}
+		step(d)
+	}
+}
+
+// noted waits until everybody has n voice notes more, and shows them.
+func (d *day) noted(n int) {
+	d.Helper()
+	d.notes += n
+	for _, r := range []radio{d.alice, d.bob, d.carol} {
+		hasNotes(r.who, "Convoy", d.notes)
+		r.until(fmt.Sprint(`document.querySelectorAll('.voice').length === `, d.notes))
+	}
+}
+
+func (d *day) allHear() {
+	alice, bob, carol := d.alice, d.bob, d.carol
+	alice.Judge("net-quiet")
+	carol.Tap("#net-sheet", "")
+	carol.Must(carol.Fill("#net-people input", "160"))
+	carol.Judge("net-sheet")
+	carol.Tap("dialog .close", "")
+	finish := alice.press()
+	carol.says("alice is speaking")
+	finish()
+	alice.says("All have heard you")
+	if near, far := bob.hears(alice), carol.hears(alice); near[0].Gain != 1 || fmt.Sprintf("%.1f", far[0].Gain) != "1.6" {
+		d.Errorf("the volumes are %v and %v", near[0].Gain, far[0].Gain)
+	}
+	d.noted(0)
+
+	frames, packets := rig.Eval[[]string](alice.Screen, `ear.frames`), rig.Eval[[]string](alice.Screen, `ear.packets`)
+	for _, f := range frames {
+		if len(f) != 2*45 || strings.Contains(strings.Join(packets, ""), f[:24]) {
+			d.Fatalf("the frame %s has another size, or the node has seen it", f)
+		}
+	}
+	if i := slices.IndexFunc(packets, func(p string) bool { return len(p)/2%45 < 17 || len(p)/2%45 > 22 }); i >= 0 {
+		d.Errorf("a packet has %d bytes", len(packets[i])/2)
+	}
+
+	forget(bob)
+	bob.Must(bob.Click("#net-again"))
+	bob.hears(alice)
+}
+
+func (d *day) aLinkIsCut() {
+	alice, bob, carol := d.alice, d.bob, d.carol
+	finish := alice.hold(alice.HoldKey("Space"))
+	carol.until(`ear.decoded >= 20`)
+	bob.who.Run("link", "down", d.charlie)
+	finish()
+	alice.says("A voice note follows")
+	bob.hears(alice)
+	carol.Lacks("#net-state", "alice")
+	live, all := rig.Eval[int](carol.Screen, `ear.spans.length`), rig.Eval[int](alice.Screen, `ear.frames.length`)
+	if d.Logf("carol has heard %d of %d frames live", live, all); live >= all {
+		d.Fatal("the cut came too late")
+	}
+	bob.who.Run("link", "up", d.charlie)
+	d.noted(1)
+	carol.hears(alice)
+	bob.Shows(".voice", "Heard on the net")
+	bob.hears(alice)
+	bob.Judge("net-note")
+	bob.Reload() // the net is on again, and knows what was heard
+	bob.Shows(".voice", "Heard on the net")
+	bob.Must(bob.Click("#net-state"))
+	bob.says("2 of 2")
+
+	note := notes(carol.who, "Convoy")[0]
+	played, err := decode(fileOf(carol.who, note))
+	rig.Must(d, err)
+	understood(d, "ffmpeg", played)
+	if perSecond := float64(note.File.Size) * 8 * rate / float64(len(played)); perSecond > 6600 {
+		d.Errorf("the voice note has %.0f bit/s", perSecond)
+	}
+}
+
+// Alice speaks on after she has lost the floor, and nothing of hers is lost.
+func (d *day) anAlertTakesTheFloor() {
+	alice, bob, carol := d.alice, d.bob, d.carol
+	carol.Must(carol.Click("#net-alert"))
+	routine := alice.press()
+	bob.until(`ear.decoded >= 10`)
+	alert := carol.press()
+	alice.says("You are off the air")
+	bob.says("Alert from carol")
+	routine()
+	alert()
+	bob.hears(alice, carol)
+	alice.hears(carol)
+	carol.hears(alice)
+	d.noted(1)
+}
+
+// Carol's page has new keys after a reload, and here takes wrong ones from their boxes.
+func (d *day) wrongKeys() {
+	alice, carol := d.alice, d.carol
+	carol.Reload()
+	carol.Shows("#net-talk", "")
+	carol.Must(carol.Click("#net-state")) // browsers want a touch
+	carol.says("2 of 2")
+	rig.Eval[bool](carol.Screen, `ear.wrongKeys = true`)
+	finish := alice.press()
+	carol.says("alice is speaking")
+	finish()
+	d.bob.hears(alice)
+	if n := rig.Eval[int](carol.Screen, `ear.decoded`); n > 0 {
+		d.Errorf("%d frames were decoded", n)
+	}
+	d.noted(1)
+	carol.hears(alice)
+}
+
+func (d *day) aPageComesLate() {
+	alice, bob, carol := d.alice, d.bob, d.carol
+	carol.Must(carol.Click("#net-off"))
+	rig.Eval[bool](carol.Screen, `ear.wrongKeys = false`)
+	bob.Tap("#net-sheet", "")
+	bob.Shows("#net-people", "gets voice notes")
+	bob.Tap("#net-headset", "")
+	bob.Tap("dialog .close", "")
+	bob.until(`ear.buttons.pause`)
+	click := func() error { rig.Eval[bool](bob.Screen, `ear.buttons.pause(), true`); return nil }
+	finish := bob.hold(click, click())
+	alice.until(`ear.decoded >= 30`) // the first word is over
+	carol.Must(carol.Click("#net-key"))
+	carol.until(`ear.decoded > 0`)
+	finish()
+	carol.hears(bob)
+	bob.says("All have heard you")
+	d.noted(0)
+}
+
+func (d *day) twoNets() {
+	alice, bob, carol := d.alice, d.bob, d.carol
+	group("Patrol", carol.who, bob.who)
+	carol.Must(carol.Click("#net-off"))
+	carol.listen("Patrol")
+	bob.listen("Patrol")
+	carol.says("1 of 1")
+	first, second := alice.press(), carol.press()
+	bob.Shows("#nets", "alice is speaking")
+	bob.says("carol is speaking")
+	bob.Fits("net-two")
+	first()
+	second()
+	bob.hears(alice, carol)
+	spans := rig.Eval[[]float64](bob.Screen, `ear.spans`)
+	if took := slices.Max(spans) - slices.Min(spans); took > 0.9*60*float64(len(spans)) {
+		d.Errorf("%d frames have taken %.0f ms: one net has waited for the other", len(spans), took)
+	}
+	bob.Judge("net-bar")
+	bob.Must(bob.Click("#net-off"))
+	carol.Must(carol.Click("#net-off"))
+	bob.open("Convoy")
+	carol.open("Convoy")
+	d.noted(1) // she has missed alice
+	carol.Must(carol.Click("#net-key"))
+}
+
+func (d *day) whoIsOut() {
+	alice, bob, carol := d.alice, d.bob, d.carol
+	alice.who.Admin("config", "push", "quiet", "--member", "bob", "--audio", "off")
+	bob.says("A policy allows you no live voice")
+	bob.Shows("#net-talk:disabled", "")
+	alice.says("1 of 2")
+	alice.who.Run("group", "remove", "Convoy", "carol")
+	carol.says("Only members hear this net")
+	alice.says("0 of 1")
+	forget(bob, carol)
+	alice.press()()
+	hasNotes(bob.who, "Convoy", d.notes+1) // a voice note is a file, and those he may have
+	for _, r := range []radio{bob, carol} {
+		if n := rig.Eval[int](r.Screen, `ear.decoded`); n > 0 {
+			d.Errorf("%s has heard %d frames", r.who.User, n)
+		}
+	}
+}

@@ -1,0 +1,31 @@
+package api
+
+import (
+	"net/http"
+	"strings"
+
+	"outrider/mesh/identity"
+	"outrider/node/nets"
+)
+
+// ServeNets adds the socket over which a page hears and speaks on a group's net.
+func ServeNets(n *nets.Nets) Feature {
+	return func(m *router) {
+		m.user("GET /v1/rooms/{in}/net", func(w http.ResponseWriter, r *http.Request, ses *session) error {
+			in, err := identity.ParseConversation(r.PathValue("in"))
+			if err != nil {
+				return badRequest("the path must name a group or room, as its field in does")
+			}
+			if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
+				w.Header().Set("Upgrade", "websocket")
+				return fail(http.StatusUpgradeRequired, "upgrade", "this call turns the connection into a WebSocket", "")
+			}
+			// No page can set X-Outrider on a socket. Each names its origin, which the gate has compared.
+			if _, byCookie := tokenOf(r); byCookie && r.Header.Get("Origin") == "" {
+				return fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
+			}
+			n.Serve(w, r, nets.Caller{User: ses.id, In: in, Ended: ses.ended, Alive: func() bool { return m.sessions.alive(ses) }})
+			return nil
+		})
+	}
+}

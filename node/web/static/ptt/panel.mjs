@@ -1,0 +1,127 @@
+// @ts-check
+// What is seen of the nets: the panel in a group's chat, its sheet, and a bar for the other nets.
+import { h, reconcile, replace, svg } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
+import { t } from '../lib/i18n.mjs';
+import { changed, conversationIn, on, state } from '../model.mjs';
+import { dialog, iconButton, name, nameText, percentText } from '../ui/parts.mjs';
+import { glyph } from '../keep/looks.mjs';
+import { kept, save } from '../voice/nets.mjs';
+import { holdable } from './keys.mjs';
+import { choose, maySpeak, nets, now } from './nets.mjs';
+import { ALERT } from './player.mjs';
+import * as sound from './sound.mjs';
+
+/** @typedef {import('./net.mjs').Net} Net */
+
+const ENDS = ['heard', 'noted', 'failed'];
+const RESULT_MS = 6000;
+
+/** @type {WeakMap<object, number>} when the end of a press was first shown */
+const shown = new WeakMap();
+
+/** How a net is, as a kind for the styles and in words. @param {Net} net @returns {[string, string]} */
+function stateOf(net) {
+  const turn = now.turn?.net === net ? now.turn : null;
+  const { user, precedence = 0 } = net.player.playing ?? net.floor;
+  if (turn?.speaking && turn.state === 'note') return ['note', t(`net.note.${turn.why}`)];
+  if (turn?.speaking) return turn.state === 'live' ? ['own', t(turn.precedence ? 'net.you_alert' : 'net.you')] : ['wait', t('net.moment')];
+  if (net.refusal) return ['bad', t(`net.refused.${net.refusal}`)];
+  if (sound.withheld()) return ['bad', t('net.touch')];
+  if (user && user !== net.user) {
+    const who = { name: nameText({ id: user, name: net.member(user)?.name }) };
+    return precedence >= ALERT ? ['alert', t('net.alerts', who)] : ['other', t('net.speaks', who)];
+  }
+  if (turn && ENDS.includes(turn.state)) {
+    if (!shown.has(turn)) {
+      shown.set(turn, performance.now());
+      setTimeout(() => changed('nets'), RESULT_MS + 50);
+    }
+    if (performance.now() - Number(shown.get(turn)) < RESULT_MS) {
+      return turn.state === 'failed' ? ['bad', t(turn.why === 'NotAllowedError' ? 'voice.denied' : 'voice.no_microphone')] : [turn.state, t(`net.end.${turn.state}`)];
+    }
+  }
+  if (!net.connected) return ['wait', t('net.connecting')];
+  const others = net.members.filter((m) => m.user !== net.user);
+  return ['quiet', t('net.listening', { some: others.filter((m) => net.listens(m.user)).length, all: others.length })];
+}
+
+/** @type {Record<string, string>} */
+const ICONS = { bad: 'warn', alert: 'FLASH', other: 'live', own: 'live', heard: 'delivered', noted: 'queued', note: 'queued' };
+const markOf = (/** @type {string} */ kind) => (ICONS[kind] ? icon(ICONS[kind]) : glyph('radio'));
+
+/** Fills a net's place in its chat, and returns what keeps it true. @param {HTMLElement} place @param {Net} net */
+export function panel(place, net) {
+  const words = h('p', { class: 'net-state', id: 'net-state' });
+  const label = h('span');
+  const talk = h('button', { type: 'button', class: 'button net-talk', id: 'net-talk', 'aria-describedby': 'net-state' }, glyph('microphone'), label);
+  const alert = h('button', { type: 'button', class: 'button net-side', id: 'net-alert', onclick: () => { now.alert = !now.alert; changed('nets'); } }, icon('FLASH'), h('span', t('net.alert')));
+  const again = h('button', { type: 'button', class: 'button net-side', id: 'net-again', onclick: () => net.player.again() },
+    svg('svg', { class: 'icon', viewBox: '0 0 24 24', 'aria-hidden': 'true' }, svg('path', { d: 'M4 4v5h5M4.500 9A8 8 0 1 1 4 13' })), h('span', t('net.again')));
+  holdable(talk, net.to);
+  for (const key of [alert, again]) key.addEventListener('click', (/** @type {MouseEvent} */ e) => { if (e.detail > 0) talk.focus(); }); // the space bar speaks next
+  replace(place,
+    h('div', { class: 'net-head' }, words, iconButton('settings', t('net.sheet'), () => sheet(net), { id: 'net-sheet' }), iconButton('close', t('net.off'), () => choose(net.to, false), { id: 'net-off' })),
+    h('div', { class: 'net-keys' }, alert, talk, again));
+  return () => {
+    const [kind, said] = stateOf(net);
+    if (place.dataset.state !== kind || words.textContent !== said) replace(words, markOf(kind), h('span', said));
+    place.dataset.state = kind;
+    const action = !maySpeak(net) ? t('net.listen_only') : now.turn?.held ? t('net.let_go') : t(now.alert ? 'net.hold_alert' : 'net.hold');
+    if (label.textContent !== action) replace(label, action);
+    talk.disabled = alert.disabled = !maySpeak(net) && !now.turn?.speaking;
+    talk.classList.toggle('primary', !now.alert);
+    talk.setAttribute('aria-pressed', String(now.turn?.held === true));
+    alert.setAttribute('aria-pressed', String(now.alert));
+    again.disabled = !net.player.last;
+  };
+}
+
+/** Who listens, a volume for each, and the headset. @param {Net} net */
+function sheet(net) {
+  const list = h('ul', { class: 'net-people', id: 'net-people' });
+  const paint = () => reconcile(list, net.members.filter((m) => m.user !== net.user), (/** @type {any} */ m) => m.user,
+    (/** @type {any} */ m) => `${net.listens(m.user)} ${m.name}`, (/** @type {any} */ m) => person(m, net.listens(m.user)));
+  const { body } = dialog(t('voice.net'), { onclose: on('nets', paint) });
+  const headset = h('button', { type: 'button', class: 'button wide', id: 'net-headset', 'aria-pressed': String(kept.headset), onclick: () => {
+    kept.headset = !kept.headset;
+    headset.setAttribute('aria-pressed', String(kept.headset));
+    save();
+    changed('nets');
+  } }, icon('delivered'), h('span', t('net.headset')));
+  body.append(h('div', { class: 'net-sheet' }, h('p', { class: 'quiet' }, t('net.how')), list, headset, h('p', { class: 'quiet' }, t('net.keys'))));
+  paint();
+}
+
+/** @param {import('./net.mjs').Member} m @param {boolean} listens */
+function person(m, listens) {
+  const who = { id: m.user, name: m.name };
+  const percent = h('span', { class: 'quiet' }, percentText(sound.volumeOf(m.user)));
+  const volume = h('input', { type: 'range', min: 20, max: 200, step: 20, value: sound.volumeOf(m.user), 'aria-label': t('net.volume', { name: nameText(who) }), 'data-focus': 'volume' });
+  volume.addEventListener('input', () => { // never nothing: the speaker is told that it was heard
+    kept.volumes[m.user] = Number(volume.value);
+    sound.outputOf(m.user);
+    replace(percent, percentText(Number(volume.value)));
+    save();
+  });
+  return h('li', name(who), h('span', { class: 'quiet' }, t(listens ? 'net.listens' : 'net.away')), volume, percent);
+}
+
+const bar = h('nav', { class: 'net-bar', id: 'nets' });
+
+/** Shows the nets whose chat is not open. */
+export function paintBar() {
+  const others = [...nets.values()].filter((net) => net.to !== state.netPlace?.to);
+  const bars = document.querySelector('#shell .bars');
+  if (others.length === 0) bar.remove();
+  else if (bar.parentNode !== bars) bars?.append(bar);
+  bar.setAttribute('aria-label', t('voice.net'));
+  const title = (/** @type {Net} */ net) => nameText(conversationIn(net.to)?.with);
+  reconcile(bar, others, (/** @type {Net} */ net) => net.to, (/** @type {Net} */ net) => [title(net), stateOf(net), net.to === now.chosen].join(), (/** @type {Net} */ net) => {
+    const [kind, said] = stateOf(net);
+    const row = conversationIn(net.to);
+    const parts = [markOf(kind), h('bdi', { class: 'name' }, title(net)), h('span', { class: 'net-said' }, said), net.to === now.chosen && nets.size > 1 ? glyph('microphone') : null];
+    return row ? h('a', { href: `#/chats/c/${encodeURIComponent(row.id)}`, 'data-state': kind }, parts)
+      : h('button', { type: 'button', 'data-state': kind, title: t('net.off'), onclick: () => choose(net.to, false) }, parts, icon('close')); // its chat is gone
+  });
+}
