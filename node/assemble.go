@@ -83,6 +83,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.border = n.newBorder(book)
 	n.nets = n.newNets()
 	n.calls = n.newCalls()
+	n.cameras = n.newCameras()
 	n.seals = n.newNotaries()
 	n.chat = users.New(n.chatConfig())
 	n.typing = newTyping(n)

@@ -102,6 +102,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeNodes(n.fleet),
 			api.ServeNets(n.nets),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
+			api.ServeCameras(n.cameras),
 			api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
 		},
 	})

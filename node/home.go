@@ -7,6 +7,7 @@ import (
 	"maps"
 
 	"outrider/node/admin"
+	"outrider/node/cameras"
 	"outrider/node/config"
 	"outrider/node/control"
 	"outrider/node/home"
@@ -40,7 +41,7 @@ func withPage(h *Home, err error) (*Home, error) {
 
 // keptTwice are the files of the folder that its parts keep twice.
 func keptTwice() home.Files {
-	files := home.Files{"known": control.CheckCopy, page.FileName: page.Check}
+	files := home.Files{"known": control.CheckCopy, page.FileName: page.Check, cameras.FileName: cameras.Check}
 	maps.Copy(files, rules.Files())
 	maps.Copy(files, admin.Files())
 	return files

@@ -20,6 +20,7 @@ import (
 	"outrider/node/archive"
 	"outrider/node/border"
 	"outrider/node/calls"
+	"outrider/node/cameras"
 	"outrider/node/chat/users"
 	"outrider/node/control"
 	"outrider/node/disk"
@@ -62,7 +63,8 @@ type member struct {
 	bus     *cascade.Bus      // live frames between nodes
 	typing  *typing.Signs
 	nets    *nets.Nets
-	calls   *calls.Calls // nil: the settings leave them off
+	calls   *calls.Calls     // nil: the settings leave them off
+	cameras *cameras.Cameras // nil: the same
 
 	accounts *admin.Accounts
 	admin    *admin.Office
@@ -116,6 +118,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 		n.around.Bus(n.bus)
 	}
 	g.Go(func() error { return n.calls.Run(ctx) })
+	g.Go(func() error { return n.cameras.Run(ctx) })
 	g.Go(func() error { return n.where.Run(ctx) })
 	g.Go(func() error { return n.followSecrets(ctx) })
 	g.Go(func() error { return n.admin.Run(ctx) })

@@ -81,6 +81,8 @@ var rows = [][]string{
 	{"node/home"},
 	{"node/warden", "node/warden/wardentest"},
 	{"node/api/console"},
+	{"node/cameras"},
+	{"node/api/whip"},
 	{"node/fleet/note"},
 	{"node/fleet/note/notetest"},
 	{"node/api/mapfiles", "node/api/nodes", "node/fleet/tell"},

@@ -94,6 +94,7 @@ type Calls struct {
 	Enabled  bool   `toml:"enabled"`
 	Listen   string `toml:"listen"`
 	ForceTCP bool   `toml:"force_tcp"`
+	Cameras  bool   `toml:"cameras"`
 }
 
 // Position is how the node learns where it is.

@@ -107,6 +107,9 @@ var Fields = []Field{
 	{"calls.force_tcp", "true or false",
 		"Leave udp out, for networks that drop it. Calls then stutter where packets\n" +
 			"are lost."},
+	{"calls.cameras", "true or false",
+		"Take video from cameras and drones by WHIP, for the page and for WHEP. It is\n" +
+			"not sealed: this node can see it. See \"outrider help cameras\"."},
 
 	{"position.source", "gpsd://address[:port], a path, or empty",
 		"The node's receiver: gpsd (port 2947), or a serial device that speaks NMEA 0183\n" +

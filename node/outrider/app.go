@@ -119,7 +119,7 @@ func (a *app) verbs() []*cobra.Command {
 		a.initCmd(), a.upCmd(), a.networkCmd(), a.joinCmd(),
 		a.statusCmd(), a.peersCmd(), a.contactsCmd(), a.linksCmd(), a.linkCmd(), a.topCmd(), a.doctorCmd(), a.reportCmd(), nodesCmd(a), updateCmd(a), a.pageCmd(), a.backupCmd(), a.restoreCmd(), a.destroyCmd(),
 		a.userCmd(), a.admitCmd(), a.revokeCmd(), adminCmd(a), federationCmd(a), a.loginCmd(), a.logoutCmd(), a.lockCmd(),
-		a.atakCmd(), a.sendCmd(), a.inboxCmd(), a.groupCmd(), a.roomCmd(), a.fileCmd(), a.photoCmd(), a.drawerCmd(), a.locationCmd(), a.objectCmd(), a.mapCmd(), a.carryCmd(), a.coreCmd(), a.complianceCmd(),
+		a.atakCmd(), a.sendCmd(), a.inboxCmd(), a.groupCmd(), a.roomCmd(), a.fileCmd(), a.photoCmd(), a.drawerCmd(), a.locationCmd(), a.objectCmd(), a.mapCmd(), cameraCmd(a), a.carryCmd(), a.coreCmd(), a.complianceCmd(),
 		a.messageCmd(), a.whyCmd(), a.retryCmd(), a.recallCmd(), a.failuresCmd(),
 		a.configCmd(), a.openCmd(), a.simCmd(), a.versionCmd(), a.completionCmd(), a.manCmd(), a.exitCodesCmd(),
 	}

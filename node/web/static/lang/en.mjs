@@ -78,6 +78,8 @@ export default {
   'error.no_fix': 'The node’s receiver has no position right now. Wait under open sky, or type the position.',
   'error.no_receiver': 'The node has no position receiver. Use this device’s position, or type one.',
   'error.atak_off': 'The bridge to TAK is switched off on this node. Ask the operator.',
+  'error.cameras_off': 'Cameras are off on this node.',
+  'error.bad_token': 'The token is wrong.',
   'error.calls_off': 'Calls are switched off on this node. Write a message, or ask the operator.',
   'error.link_damaged': 'This link is damaged or not whole. Copy it again, or ask for it as a file or QR code.',
   'error.link_version': 'This link needs a later version of Outrider.',

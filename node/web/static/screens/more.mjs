@@ -6,10 +6,11 @@ import { t } from '../lib/i18n.mjs';
 import { on } from '../model.mjs';
 import { button, announce, onDemand, warned } from '../ui/parts.mjs';
 
-const tak = onDemand('../tak/tak.mjs');
-const takRow = () => h('li', h('a', { class: 'row', id: 'more-tak', href: '#/more', 'aria-haspopup': 'dialog', onclick: () => tak().then((/** @type {{open: () => void}} */ m) => m.open(), () => announce(t('error.unreachable'))) },
-  h('span', { class: 'file-icon-box' }, icon('map')),
-  h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, 'ATAK'), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, t('more.tak')))), icon('back', 'onward')));
+const [tak, cameras] = [onDemand('../tak/tak.mjs'), onDemand('../cameras/cameras.mjs')];
+/** @type {(id: string, module: () => Promise<any>, iconName: string, name: string, words: string) => HTMLElement} */
+const dialogRow = (id, module, iconName, name, words) => h('li', h('a', { class: 'row', id, href: '#/more', 'aria-haspopup': 'dialog', onclick: () => module().then((/** @type {{open: () => void}} */ m) => m.open(), () => announce(t('error.unreachable'))) },
+  h('span', { class: 'file-icon-box' }, icon(iconName)),
+  h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, name), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, words))), icon('back', 'onward')));
 
 /** @param {{onlogout: () => void}} actions */
 export function moreView({ onlogout }) {
@@ -20,7 +21,8 @@ export function moreView({ onlogout }) {
     icon('back', 'onward')));
   paint();
   return {
-    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row), takRow()),
+    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row),
+      dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')), dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what'))),
       button(t('settings.logout'), onlogout, /** @type {object} */ ({ kind: 'wide', iconName: 'lock', id: 'lock' }))),
     leave: on('status', paint),
   };

@@ -329,6 +329,8 @@ export default {
 
   'more.mesh': 'Who is in reach, and what was carried',
   'more.tak': 'Connect your ATAK, WinTAK or iTAK',
+  'more.cameras': 'Cameras',
+  'more.cameras.what': 'Live pictures of cameras and drones, not sealed',
   'more.status': 'The node, its store and its warnings',
   'more.settings': 'Theme, language, alerts and your account',
 

@@ -1,0 +1,126 @@
+package cameras
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"outrider/field-tests/browser"
+	"outrider/field-tests/browser/rig"
+	"outrider/field-tests/scenario"
+	"outrider/node/api/wire"
+)
+
+func TestMain(m *testing.M) { rig.Main(m) }
+
+// gate returns alice at a node with a camera.
+func gate(t *testing.T) (rig.Person, wire.CameraTokens) {
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	box, err := scenario.NewBox(t.TempDir(), "alpha", scenario.Binary(t), "127.0.0.1")
+	rig.Must(t, err)
+	_, err = box.Init(ctx)
+	rig.Must(t, err)
+	ports, err := scenario.FreePorts("127.0.0.1", 1)
+	rig.Must(t, err)
+	calls := fmt.Sprintf("\n[calls]\nlisten = \"127.0.0.1:%d\"\n", ports[0])
+	rig.Must(t, box.Configure("lan", calls))
+	rig.Must(t, box.CreateNetwork(ctx, "eagle"))
+	rig.Must(t, box.HostUser(ctx, "alice"))
+	rig.Must(t, box.Up(ctx))
+	t.Cleanup(box.Kill)
+	alice := rig.Person{Box: box, User: "alice", TB: t, Ctx: ctx}
+	alice.Refused("cameras are off", "camera", "add", "gate")
+
+	box.Kill()
+	rig.Must(t, box.Configure("lan", calls+"cameras = true\n"))
+	rig.Must(t, box.Up(ctx))
+	var tokens wire.CameraTokens
+	rig.Must(t, json.Unmarshal([]byte(alice.Run("--json", "camera", "add", "gate")), &tokens))
+	return alice, tokens
+}
+
+// watch opens the camera on the page.
+func watch(alice rig.Person) rig.Screen {
+	s := alice.Phone()
+	s.Tap(`a[href="#/more"]`, "")
+	s.Tap("#more-cameras", "not sealed")
+	s.Shows(".cameras", "Not sealed")
+	s.Tap("#cameras-list button", "Watch")
+	s.Shows("dialog:has(#camera-picture)", "Not sealed")
+	return s
+}
+
+// sees waits for twenty more frames, and then for a picture of a width whose middle is red.
+func sees(alice rig.Person, s rig.Screen, width int) {
+	const frames = `document.querySelector('#camera-picture').getVideoPlaybackQuality().totalVideoFrames`
+	last, moved := rig.Eval[int](s, frames), 0
+	alice.Poll(fmt.Sprint("a moving red picture of width ", width), func() (bool, error) {
+		now := rig.Eval[int](s, frames)
+		last, moved = now, moved+max(now-last, 0)
+		return moved > 20 && rig.Eval[bool](s, fmt.Sprintf(`(() => {
+			const video = document.querySelector('#camera-picture'), c = new OffscreenCanvas(9, 9).getContext('2d');
+			c.drawImage(video, 0, 0, 9, 9);
+			const [r, g, b] = c.getImageData(4, 4, 1, 1).data;
+			return video.videoWidth === %d && r > 200 && g < 60 && b < 60;
+		})()`, width)), nil
+	})
+}
+
+// publish sends a red picture with a moving edge, in two layers.
+const publish = `(async (path, token) => {
+	const canvas = Object.assign(document.createElement('canvas'), { width: 640, height: 360 }), c = canvas.getContext('2d');
+	let n = 0;
+	setInterval(() => { c.fillStyle = 'red'; c.fillRect(0, 0, 640, 360); c.fillStyle = 'white'; c.fillRect(n++ %% 600, 0, 40, 40); }, 66);
+	const pc = new RTCPeerConnection({ bundlePolicy: 'max-bundle' }), [track] = canvas.captureStream().getTracks();
+	track.contentHint = 'motion';
+	const { sender } = pc.addTransceiver(track, { direction: 'sendonly', sendEncodings: [{ rid: 'l', scaleResolutionDownBy: 2 }, { rid: 'h' }] });
+	window.high = (active) => {
+		const p = Object.assign(sender.getParameters(), { degradationPreference: 'maintain-resolution' });
+		p.encodings[1].active = active;
+		return sender.setParameters(p).then(() => true);
+	};
+	await pc.setLocalDescription();
+	const headers = { Authorization: 'Bearer ' + token, 'Content-Type': 'application/sdp' };
+	const answer = await fetch(path, { method: 'POST', headers, body: pc.localDescription.sdp });
+	await pc.setRemoteDescription({ type: 'answer', sdp: await answer.text() });
+	await high(true);
+	window.end = async () => (await fetch(answer.headers.get('Location'), { method: 'DELETE', headers })).status;
+	return answer.status;
+})(%q, %q)`
+
+func TestCameraIsWatchedOnThePage(t *testing.T) {
+	alice, tokens := gate(t)
+	alice.Until("gate: does not send; not sealed", "camera", "list")
+	camera := alice.Page(browser.PageOptions{})
+	start := func() {
+		if status := rig.Eval[int](camera, fmt.Sprintf(publish, tokens.WHIP, tokens.SendToken)); status != 201 {
+			t.Fatalf("WHIP: %d", status)
+		}
+	}
+	start()
+	s := watch(alice)
+	sees(alice, s, 640)
+	s.Judge("camera")
+	if out := alice.Until("1 watching; not sealed", "camera", "list"); !strings.Contains(out, "sends VP8") {
+		t.Error(out)
+	}
+	rig.Eval[bool](camera, "high(false)") // a real decoder follows the change of layers
+	sees(alice, s, 320)
+	rig.Eval[bool](camera, "high(true)")
+	sees(alice, s, 640)
+
+	if status := rig.Eval[int](camera, "end()"); status != 200 {
+		t.Errorf("DELETE: %d", status)
+	}
+	s.Shows("#camera-status", "Does not send")
+	start()
+	sees(alice, s, 640)
+
+	alice.Admin("config", "push", "default", "--video", "off")
+	alice.Until("0 watching", "camera", "list")
+	s.Shows("#camera-status", "default")
+}

@@ -1,0 +1,34 @@
+package wire
+
+// Cameras is the answer of GET /v1/cameras.
+type Cameras struct {
+	Enabled bool     `json:"enabled"`
+	Cameras []Camera `json:"cameras"`
+}
+
+// A Camera is a machine that may send its picture and sound to the node.
+type Camera struct {
+	Name    string `json:"name"`
+	Sealed  bool   `json:"sealed"` // always false: the node can see what it sends
+	Live    bool   `json:"live"`
+	Since   Time   `json:"since,omitzero"`
+	Video   string `json:"video,omitempty"` // the codec
+	Audio   bool   `json:"audio"`
+	RateBps int    `json:"rate_bps"` // of the video
+	Viewers int    `json:"viewers"`
+}
+
+// NewCamera is the body of POST /v1/cameras.
+type NewCamera struct {
+	Name string `json:"name"`
+}
+
+// CameraTokens are told once, when a camera is added.
+type CameraTokens struct {
+	Name       string `json:"name"`
+	Sealed     bool   `json:"sealed"`
+	WHIP       string `json:"whip"` // a path
+	SendToken  string `json:"send_token"`
+	WHEP       string `json:"whep"`
+	WatchToken string `json:"watch_token"`
+}

@@ -1,0 +1,239 @@
+// Package cameras knows which machines may send their picture to the node, and
+// who may watch. What they send is not sealed: a camera has no keys of the
+// network, so the node could decode it. It is kept nowhere and stays on this node.
+package cameras
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"regexp"
+	"slices"
+	"sync"
+
+	"outrider/media"
+	"outrider/media/rtc"
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/store/keep"
+)
+
+// FileName is the list of cameras in the node's folder.
+const FileName = "cameras"
+
+// MaxCameras is how many a node has.
+const MaxCameras = 32
+
+// What is refused.
+var (
+	ErrOff      = errors.New("cameras are off on this node")
+	ErrName     = errors.New("a camera's name has 1 to 32 of a-z, 0-9 and -, and begins with a letter or digit")
+	ErrExists   = errors.New("a camera has that name already")
+	ErrTooMany  = fmt.Errorf("a node has %d cameras at most: remove one", MaxCameras)
+	ErrNotFound = errors.New("there is no such camera or connection")
+	ErrToken    = errors.New("the token is not one of this camera")
+)
+
+var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)
+
+// Deps are what cameras need of the node.
+type Deps struct {
+	Forwarder *rtc.Server
+	Path      string // of FileName
+	Shelf     *keep.Shelf
+	// May tells whether a user may watch now, and whether by TCP only.
+	May func(identity.UserID) (tcpOnly bool, err error)
+}
+
+// Cameras are those of one node. A nil one is that of a node that takes none.
+type Cameras struct {
+	node Deps
+
+	mu       sync.Mutex
+	known    map[string]hashes // nil until the file is read
+	watchers []watcher
+}
+
+// hashes are those of a camera's tokens, which are kept nowhere.
+type hashes struct {
+	Send  []byte `json:"send"`
+	Watch []byte `json:"watch"`
+}
+
+func hash(token string) []byte {
+	sum := sha256.Sum256([]byte(token))
+	return sum[:]
+}
+
+// New returns nil unless the settings have cameras on.
+func New(on bool, d Deps) *Cameras {
+	if !on || d.Forwarder == nil {
+		return nil
+	}
+	return &Cameras{node: d}
+}
+
+// Check tells the list of cameras from other bytes.
+func Check(raw []byte) error {
+	_, err := parse(raw)
+	return err
+}
+
+func parse(raw []byte) (map[string]hashes, error) {
+	var known map[string]hashes
+	if json.Unmarshal(raw, &known) != nil || known == nil {
+		return nil, errors.New("it is no list of cameras")
+	}
+	for name, h := range known {
+		if !validName.MatchString(name) || len(h.Send) != sha256.Size || len(h.Watch) != sha256.Size {
+			return nil, errors.New("a camera's entry is damaged")
+		}
+	}
+	return known, nil
+}
+
+// locked runs f with the list at hand.
+func (c *Cameras) locked(f func() error) error {
+	if c == nil {
+		return ErrOff
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.known == nil {
+		raw, _, err := keep.Read(c.node.Path, Check, c.node.Shelf)
+		if errors.Is(err, fs.ErrNotExist) {
+			raw, err = []byte("{}"), nil
+		}
+		if err == nil {
+			c.known, err = parse(raw)
+		}
+		if err != nil {
+			return fmt.Errorf("cameras: read the list: %w; delete the files %s* in the node's folder and add the cameras again", err, FileName)
+		}
+	}
+	return f()
+}
+
+func (c *Cameras) save(known map[string]hashes) error {
+	raw, err := json.Marshal(known)
+	if err == nil {
+		err = keep.Write(c.node.Path, raw)
+	}
+	if err != nil {
+		return fmt.Errorf("cameras: write the list: %w", err)
+	}
+	c.known = known
+	return nil
+}
+
+// Add makes a camera with a token to send and one to watch.
+func (c *Cameras) Add(name string) (send, watch string, err error) {
+	send, watch = rand.Text(), rand.Text()
+	return send, watch, c.locked(func() error {
+		switch _, taken := c.known[name]; {
+		case !validName.MatchString(name):
+			return ErrName
+		case taken:
+			return ErrExists
+		case len(c.known) >= MaxCameras:
+			return ErrTooMany
+		}
+		known := maps.Clone(c.known)
+		known[name] = hashes{hash(send), hash(watch)}
+		return c.save(known)
+	})
+}
+
+// Remove voids a camera's tokens and ends its connections.
+func (c *Cameras) Remove(name string) error {
+	return c.locked(func() error {
+		if _, ok := c.known[name]; !ok {
+			return ErrNotFound
+		}
+		known := maps.Clone(c.known)
+		delete(known, name)
+		c.node.Forwarder.EndFeed(name)
+		return c.save(known)
+	})
+}
+
+// List lists the cameras by name.
+func (c *Cameras) List() (wire.Cameras, error) {
+	out := wire.Cameras{Enabled: c != nil, Cameras: []wire.Camera{}}
+	if c == nil {
+		return out, nil
+	}
+	err := c.locked(func() error {
+		live := c.node.Forwarder.Feeds()
+		for _, name := range slices.Sorted(maps.Keys(c.known)) {
+			camera := wire.Camera{Name: name}
+			if i := slices.IndexFunc(live, func(f rtc.Feed) bool { return f.Name == name }); i >= 0 {
+				f := live[i]
+				camera = wire.Camera{Name: name, Live: true, Since: wire.At(f.Since), Video: f.Video, Audio: f.Audio, RateBps: f.Rate, Viewers: f.Viewers}
+			}
+			out.Cameras = append(out.Cameras, camera)
+		}
+		return nil
+	})
+	return out, err
+}
+
+// A Right is what a token allows.
+type Right uint8
+
+// The rights. Either is for what both may do.
+const (
+	Send Right = 1 << iota
+	Watch
+	Either = Send | Watch
+)
+
+// withToken runs f if the token has the right. A name that is no camera's is
+// answered as a wrong token is.
+func (c *Cameras) withToken(name, token string, need Right, f func() error) error {
+	return c.locked(func() error {
+		h, given := c.known[name], hash(token)
+		has := Right(subtle.ConstantTimeCompare(given, h.Send))*Send | Right(subtle.ConstantTimeCompare(given, h.Watch))*Watch
+		if has&need == 0 {
+			return ErrToken
+		}
+		return f()
+	})
+}
+
+// Admit tells whether a token has a right.
+func (c *Cameras) Admit(name, token string, need Right) error {
+	return c.withToken(name, token, need, func() error { return nil })
+}
+
+// Connect answers the offer of a machine that sends, or of one that watches.
+func (c *Cameras) Connect(ctx context.Context, name, token string, as Right, o media.Offer) (id rtc.Session, a media.Answer, err error) {
+	err = c.withToken(name, token, as, func() (err error) {
+		connect := c.node.Forwarder.Play
+		if as == Send {
+			connect = c.node.Forwarder.Publish
+		}
+		id, a, err = connect(ctx, name, o)
+		return err
+	})
+	return id, a, err
+}
+
+// Session tells whether a machine's connection is there, and may end it.
+func (c *Cameras) Session(name, token string, id rtc.Session, end bool) error {
+	return c.withToken(name, token, Either, func() error {
+		if !c.node.Forwarder.HasSession(name, id) {
+			return ErrNotFound
+		}
+		if end {
+			c.node.Forwarder.EndSession(name, id)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,76 @@
+package cameras
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"outrider/media"
+	"outrider/media/rtc"
+	"outrider/mesh/identity"
+)
+
+// maxWatched is how many pictures one user has open. The oldest yields.
+const maxWatched = 8
+
+// A watcher is a user's connection to a camera.
+type watcher struct {
+	user    identity.UserID
+	camera  string
+	id      rtc.Session
+	tcpOnly bool
+}
+
+// Show answers the offer of a user's page.
+func (c *Cameras) Show(ctx context.Context, user identity.UserID, name string, o media.Offer) (a media.Answer, err error) {
+	err = c.locked(func() error {
+		tcpOnly, err := c.node.May(user)
+		if err != nil {
+			return err
+		}
+		if _, ok := c.known[name]; !ok {
+			return ErrNotFound
+		}
+		o.TCPOnly = o.TCPOnly || tcpOnly
+		w := watcher{user: user, camera: name, tcpOnly: o.TCPOnly}
+		if w.id, a, err = c.node.Forwarder.Play(ctx, name, o); err != nil {
+			return err
+		}
+		c.watchers = append(c.watchers, w)
+		open := 0
+		for _, w := range slices.Backward(c.watchers) {
+			if w.user == user && c.node.Forwarder.HasSession(w.camera, w.id) {
+				if open++; open > maxWatched {
+					c.node.Forwarder.EndSession(w.camera, w.id)
+				}
+			}
+		}
+		return nil
+	})
+	return a, err
+}
+
+// Run ends, within a second, the connections of users who may watch no more or
+// not so: locked out, or under another policy.
+func (c *Cameras) Run(ctx context.Context) error {
+	if c == nil {
+		return nil
+	}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+		c.mu.Lock()
+		c.watchers = slices.DeleteFunc(c.watchers, func(w watcher) bool {
+			if tcpOnly, err := c.node.May(w.user); err != nil || tcpOnly && !w.tcpOnly {
+				c.node.Forwarder.EndSession(w.camera, w.id)
+			}
+			return !c.node.Forwarder.HasSession(w.camera, w.id)
+		})
+		c.mu.Unlock()
+	}
+}

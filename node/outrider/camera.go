@@ -1,0 +1,78 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+)
+
+func cameraCmd(a *app) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "camera",
+		GroupID: groupNode,
+		Short:   "Let cameras and drones send video to the node, not sealed",
+		Long: `A camera sends by WHIP. The node's users watch it on the page, and programs by
+WHEP. It is not sealed: the node can see it. "outrider help cameras" tells how.`,
+		Example: "  outrider camera add gate\n  outrider camera list",
+	}
+	cmd.AddCommand(&cobra.Command{
+		Use:         "add NAME",
+		Short:       "Add a camera, and print its addresses and tokens",
+		Long:        "Add prints a token to send and one to watch. The node keeps neither.",
+		Example:     "  outrider camera add gate",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitConflict),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var made wire.CameraTokens
+			return a.do(cmd.Context(), http.MethodPost, "/v1/cameras", wire.NewCamera{Name: args[0]}, &made, func() {
+				a.printf("send (WHIP)   %s\n  token       %s\nwatch (WHEP)  %s\n  token       %s\n\n", clean(made.WHIP), clean(made.SendToken), clean(made.WHEP), clean(made.WatchToken))
+				a.printf("Put an address that \"outrider page\" prints before each path. The tokens are\nshown this once. What the camera sends is not sealed: this node can see it.\n")
+			})
+		},
+	}, &cobra.Command{
+		Use:         "list",
+		Short:       "List the cameras of the node",
+		Long:        "List shows which cameras send, and how many watch.",
+		Example:     "  outrider camera list",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitNotRunning),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var out wire.Cameras
+			return a.do(cmd.Context(), http.MethodGet, "/v1/cameras", nil, &out, func() { a.printf("%s", camerasText(out)) })
+		},
+	}, &cobra.Command{
+		Use:         "remove NAME",
+		Short:       "Remove a camera",
+		Long:        "Remove voids the camera's tokens and ends its connections at once.",
+		Example:     "  outrider camera remove gate",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitMissing, exitConflict),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.do(cmd.Context(), http.MethodDelete, "/v1/cameras/"+url.PathEscape(args[0]), nil, nil, func() { a.printf("removed %s\n", clean(args[0])) })
+		},
+	})
+	return cmd
+}
+
+func camerasText(list wire.Cameras) (text string) {
+	if !list.Enabled {
+		return "cameras are off: set cameras = true below [calls] in outrider.toml\n"
+	}
+	if len(list.Cameras) == 0 {
+		return "no cameras\n"
+	}
+	for _, c := range list.Cameras {
+		state := "does not send"
+		if c.Live && c.Video == "" {
+			state = fmt.Sprintf("sends sound, %d watching", c.Viewers)
+		} else if c.Live {
+			state = fmt.Sprintf("sends %s at %d kb/s, %d watching", clean(c.Video), c.RateBps/1000, c.Viewers)
+		}
+		text += fmt.Sprintf("%s: %s; not sealed\n", clean(c.Name), state)
+	}
+	return text
+}
