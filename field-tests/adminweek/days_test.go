@@ -18,10 +18,7 @@ func monday(w *week) {
 	w.must(w.alice.HostUser(w.soon(), "alice"))
 	w.up(w.alice)
 	for _, b := range []*scenario.Box{w.bob, w.carol, w.dave} {
-		inv, err := w.alice.Invite(w.soon(), b.Name, w.alice.GossipAddr(), w.bob.GossipAddr())
-		w.must(err)
-		w.must(b.Join(w.soon(), inv))
-		w.up(b)
+		w.joins(b)
 	}
 	if got := w.advice(w.alice); !slices.Equal(got, []string{"no-sheet", "one-admin"}) {
 		w.Errorf("doctor advises %q", got)

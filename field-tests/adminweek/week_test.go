@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 
 // Each day begins as the one before has ended.
 func TestAdminsWeek(t *testing.T) {
-	w := &week{T: t, dir: t.TempDir(), ids: map[*scenario.Box]string{}, clients: map[*scenario.Box]*scenario.Client{}}
+	w := newWeek(t)
 	for _, day := range []struct {
 		name string
 		do   func(*week)
@@ -57,6 +57,11 @@ type week struct {
 	bob   *scenario.Box // a full admin from Monday on
 	carol *scenario.Box // may invite from Thursday on
 	dave  *scenario.Box // a plain member
+}
+
+func newWeek(t *testing.T) *week {
+	t.Parallel()
+	return &week{T: t, dir: t.TempDir(), ids: map[*scenario.Box]string{}, clients: map[*scenario.Box]*scenario.Client{}}
 }
 
 func (w *week) must(err error) {

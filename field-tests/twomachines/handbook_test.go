@@ -62,7 +62,7 @@ func TestHandbook(t *testing.T) {
 	r.found()
 	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "federation", "core", "calls", "cameras", "talk", "health", "passwords", "archive", "updates", "nodes", "lost", "backup"}
+	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "federation", "core", "calls", "cameras", "talk", "health", "passwords", "archive", "updates", "nodes", "admins", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		if !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)
@@ -91,6 +91,7 @@ func (r *reader) found() {
 	r.Helper()
 	first, second := r.machines["first"], r.machines["second"]
 	r.answers(first, second)
+	second.Answers["New admin password"] = adminPassword
 	for _, m := range r.machines {
 		m.Answers["New password"], m.Answers["Password"], m.Answers["Destroy the node"] = alicePassword, alicePassword, "yes"
 	}
@@ -168,6 +169,8 @@ func (r *reader) carryOut(topic, where, line string) {
 		r.while(m, typed, func() bool { return true })
 	case strings.Contains(typed, "&& outrider doctor"):
 		r.try(m, typed+" || test $? = 10") // this machine has faults of its own
+	case strings.Contains(typed, "&& outrider admin remove bravo --dry-run"):
+		r.until(m, typed, "") // word of the new admin is on its way
 	case strings.HasSuffix(typed, "&"):
 		r.run(m, typed)
 	default:

@@ -97,10 +97,26 @@ func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err e
 		return a, err
 	}
 	a.Cert = ahead.Admin[0]
-	if err := c.keys.install(ctx, []byte(q.AdminPassword), a, ahead); err != nil {
+	objects, err := c.introduction(ahead)
+	if err == nil {
+		err = c.keys.install(ctx, []byte(q.AdminPassword), a, ahead)
+	}
+	if err != nil {
 		return a, err
 	}
-	return a, cmp.Or(c.LockAdmin(ctx), c.publish(roster.Certificate(ahead.Admin[:1]), roster.Certificate(ahead.Renewer[:1])))
+	return a, cmp.Or(c.LockAdmin(ctx), c.publish(objects...))
+}
+
+// introduction tells the network of a new admin. A board that renews certifies itself:
+// its hello then stands on the root's word, whatever a thief has revoked.
+func (c Council) introduction(ahead Ahead) ([]roster.Object, error) {
+	objects := []roster.Object{roster.Certificate(ahead.Admin[:1]), roster.Certificate(ahead.Renewer[:1])}
+	hello, err := identity.ParseChain(c.Roster.Hello())
+	if err != nil || !ahead.Renewer[0].Renews() {
+		return objects, err
+	}
+	own, err := c.desk.Certify(home.Signer{Key: c.Home.Key(), Cert: ahead.Renewer[0]}, roster.Place{Cert: hello.Leaf()}, c.Clock.Now())
+	return append(objects, own), err
 }
 
 // install puts an appointed admin's key into the folder.

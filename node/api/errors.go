@@ -23,7 +23,7 @@ var (
 	// ErrConflict means that the thing exists already.
 	ErrConflict = errors.New("api: exists already")
 	// ErrNotAdmin means that no admin key lies on this node.
-	ErrNotAdmin = errors.New("api: this node holds no admin key; run this where `outrider network create` was run, or `outrider admin add`")
+	ErrNotAdmin = errors.New("api: this node holds no admin key; run this where `outrider network create` was run")
 	// ErrAdminPassword means that the admin password is wrong.
 	ErrAdminPassword = errors.New("api: wrong admin password")
 	// ErrLoopback means that a link would name only addresses that nobody else

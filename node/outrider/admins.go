@@ -165,6 +165,9 @@ func removeAdmin(ctx context.Context, a *app, q wire.AdminRemoval, wordsFile, pa
 	return a.do(ctx, http.MethodPost, path, q, &out, func() {
 		showDecisions(a, "kept", out.Kept)
 		showDecisions(a, "void", out.Dropped)
+		if out.Admin.Node == "" && !q.KeepNode {
+			a.printf("no node of that admin is known here; if there is one: outrider revoke node\n")
+		}
 		if q.DryRun {
 			a.printf("nothing was changed\n")
 			return

@@ -190,11 +190,11 @@ func (s *networkSheet) saveTo(ctx context.Context, f *os.File) error {
 // sheetOfNew ends network create. It asks nothing, and shows the words to a person only.
 func sheetOfNew(ctx context.Context, a *app, dir string, password []byte, file *os.File) error {
 	s := networkSheet{a: a, dir: dir, password: password}
-	switch {
-	case file != nil:
+	if file != nil {
 		return s.saveTo(ctx, file)
-	case onScreen(a):
-		return s.show(ctx, false)
+	}
+	if onScreen(a) && s.show(ctx, false) == nil { // else the network is founded all the same
+		return nil
 	}
 	s.say("the root key lies on this node until its sheet is made: %s\n", a.inDir("outrider admin sheet"))
 	return nil

@@ -305,7 +305,9 @@ func (d Desk) previous(issued issuedFile, group string) (prev policy.Version, kn
 	}
 	for _, g := range d.Rules.State().Groups {
 		if g.Group == group {
-			take(g.Version)
+			if take(g.Version); g.Sequence == prev.Sequence {
+				prev = g.Version // it has what another admin said under that number too
+			}
 		}
 	}
 	return prev, known && !prev.Withdrawn, max(highest, d.Rules.seen(group))

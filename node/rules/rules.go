@@ -198,6 +198,7 @@ func (r *Rules) write(next file) error {
 // judge works out what is in force. The lock is held.
 func (r *Rules) judge() {
 	var list []policy.Version
+	void := map[string]bool{}
 	for _, k := range r.known.Versions {
 		v, err := k.version()
 		if err != nil {
@@ -205,6 +206,7 @@ func (r *Rules) judge() {
 			continue
 		}
 		if r.revoked(v.Signed) {
+			void[v.Group] = true
 			continue
 		}
 		list = append(list, v)
@@ -212,7 +214,9 @@ func (r *Rules) judge() {
 	r.state, r.rulings = policy.Judge(list), map[identity.UserID]chat.Policy{}
 	r.state.Lost = r.lost || len(r.roll.missing(r.known)) > 0
 	for i, g := range r.state.Groups {
-		r.state.Groups[i].Seen = max(g.Seen, r.known.Seen[g.Group])
+		if !void[g.Group] {
+			r.state.Groups[i].Seen = max(g.Seen, r.known.Seen[g.Group])
+		}
 		if len(g.Against) > 0 {
 			r.log.Warn("one number of a config stands for two things: the stricter value of each field is in force", "err", "equivocation")
 		}
@@ -340,11 +344,27 @@ func (r *Rules) take(k kept) error {
 	return nil
 }
 
-// seen is the highest sequence of a group that was ever seen.
+// seen is the highest sequence of a group that was ever seen, but for that of an admin
+// who is out: a thief's may be the last number there is.
 func (r *Rules) seen(group string) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.known.Seen[group]
+	var standing uint64
+	seen, void := r.known.Seen[group], false
+	for _, k := range r.known.Versions {
+		c, err := identity.ParseConfig(k.Raw)
+		switch {
+		case err != nil || c.Scope != group:
+		case r.revoked(c):
+			void = void || c.Sequence == seen
+		default:
+			standing = max(standing, c.Sequence)
+		}
+	}
+	if void {
+		return standing
+	}
+	return seen
 }
 
 // marked reports whether something was let in by a clock that nobody has

@@ -101,6 +101,9 @@ func (r *Roster) AdmitNode(peer identity.NodeID, hello []byte) (until time.Time,
 	if err := r.verifier.Authenticate(chain); err != nil {
 		return time.Time{}, fmt.Errorf("roster: admit: %w", err)
 	}
+	if board := chain[len(chain)-1:]; board.Leaf().Turn() > 0 {
+		r.met(board) // the root's word for an admin's board outranks a thief's revocation
+	}
 	until, err = r.admit(chain)
 	if errors.Is(err, identity.ErrExpired) {
 		r.knock(chain)

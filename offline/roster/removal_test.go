@@ -82,6 +82,21 @@ func TestNoAdminPutsAnotherOut(t *testing.T) {
 	n.refuse(r, forged, Forged, identity.ErrSignature)
 }
 
+// A thief with the only admin's key has revoked the node that the sheet then makes an admin's.
+func TestSheetBringsARevokedBoardBack(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	_, board := n.appoint("bo", identity.RoleAdmin)
+	r := n.roster()
+	n.accept(r, n.revokes(r, board.Key))
+	if _, err := r.AdmitNode(board.Key.NodeID(), n.node(seeded("bo board"), nil).Marshal()); !errors.Is(err, ErrRevoked) {
+		t.Fatalf("before: %v", err)
+	}
+	hello := identity.Chain{n.issue(seeded("bo board"), identity.Certificate{Class: identity.ClassNode, Key: board.Key}), board}
+	if _, err := r.AdmitNode(board.Key.NodeID(), hello.Marshal()); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestRemovalKeepsWhatWasKnownAndNothingElse(t *testing.T) {
 	n := newNetwork(t, "eagle")
 	b, board := n.appoint("bo", identity.RoleAdmin)
