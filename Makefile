@@ -164,7 +164,7 @@ field: build release
 	$(STAGE) field-sticks $(GO) test -tags field -count=1 -timeout 0 -v -run EveryFileSystem ./field-tests/carry
 	$(STAGE) field-folders $(GO) test -tags field -count=1 -v -run RealFilesystems ./node/folder
 	$(STAGE) field-install $(GO) test -tags field -count=1 -timeout 0 -v ./field-tests/install/...
-	$(STAGE) field-calls $(GO) test -tags field -count=1 -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser' ./field-tests/calls
+	$(STAGE) field-calls $(GO) test -tags field -count=1 -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
 	$(STAGE) field-cameras $(GO) test -tags field -count=1 -v -run FFmpeg ./field-tests/browser/cameras
 	$(STAGE) field-bundle env FIELD=long $(GO) test -count=1 -timeout 0 -run Bundle ./field-tests/repo
 	@sh .ci/stage --summary

@@ -11,6 +11,8 @@
 //	          -- reveal (key) ---------->
 //	over      <-- end (reason) --------->  over
 //
+// Calls of many are in media/conference.
+//
 // Calls is the machine: it does no I/O and reads no clock; what it wants done
 // it returns as effects. It sees commitments and public keys pass and can make
 // nothing of them: the call's keys are agreed by the ends (media/agree), the

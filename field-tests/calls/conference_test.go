@@ -34,13 +34,7 @@ func (p *phone) seat() (r seatReport) {
 
 func (p *phone) until(what string, holds func(seatReport) bool) {
 	p.t.Helper()
-	var last seatReport
-	defer func() {
-		if p.t.Failed() {
-			p.t.Logf("%s: %+v", p.name, last)
-		}
-	}()
-	until(p.t, p.name+": "+what, func() bool { last = p.seat(); return holds(last) })
+	until(p.t, p.name+": "+what, func() bool { return holds(p.seat()) })
 }
 
 // hears waits for frames of each of some people that open, and for sound.
@@ -80,6 +74,10 @@ func sitDown(t *testing.T, b int, url, name string, o browser.PageOptions) *phon
 	}
 	p := &phone{t, name, page}
 	t.Cleanup(func() {
+		if t.Failed() {
+			said, _ := browser.Eval[string](page, `(async () => document.querySelector('#announce').textContent + ' ' + JSON.stringify(`+call("conference.mjs")+`.report()))()`)
+			t.Logf("%s: %s %q", name, said, p.Problems())
+		}
 		p.do(`fetch('/v1/session', { method: 'DELETE', headers: { 'X-Outrider': '1' }, signal: AbortSignal.timeout(2000) }).then(() => true)`)
 		p.Close()
 	})

@@ -27,6 +27,7 @@ type firefox struct {
 // preferences allow the page a microphone, which plays a tone. How Firefox
 // looks for a way to the node is as users have it.
 const preferences = `user_pref("permissions.default.microphone", 1);
+user_pref("permissions.default.camera", 1);
 user_pref("media.navigator.streams.fake", true);
 user_pref("browser.shell.checkDefaultBrowser", false);
 user_pref("datareporting.policy.dataSubmissionEnabled", false);
@@ -60,7 +61,7 @@ func startFirefox(t *testing.T) *firefox {
 		return err == nil
 	})
 	t.Cleanup(func() { f.conn.Close() })
-	f.ask("session.new", map[string]any{"capabilities": map[string]any{}}, nil)
+	f.ask("session.new", map[string]any{"capabilities": map[string]any{"alwaysMatch": map[string]any{"acceptInsecureCerts": true}}}, nil)
 	var tree struct{ Contexts []struct{ Context string } }
 	f.ask("browsingContext.getTree", map[string]any{}, &tree)
 	f.window = tree.Contexts[0].Context
@@ -114,19 +115,24 @@ func (f *firefox) until(what, expression string) {
 	until(f.t, "in Firefox, "+what, func() bool { return f.holds(expression) })
 }
 
-// A call between Firefox and Chromium, both at the node's own machine.
-func TestC01Firefox(t *testing.T) {
-	alice, _ := pair(t, options{}) // bob is at two pages
-	f := startFirefox(t)
-	f.ask("browsingContext.navigate", map[string]any{"context": f.window, "url": shared.box.PageURL(), "wait": "complete"}, nil)
+func (f *firefox) login(url, name string) {
+	f.t.Helper()
+	f.ask("browsingContext.navigate", map[string]any{"context": f.window, "url": url, "wait": "complete"}, nil)
 	fill := func(id, value string) string {
 		return fmt.Sprintf(`((e) => e && (e.value = %q, e.dispatchEvent(new Event('input', { bubbles: true })), true))(document.querySelector(%q))`, value, id)
 	}
 	f.until("the login", `document.querySelector('#login-submit:not([disabled])')`)
-	f.until("the name", fill("#login-name", "bob"))
+	f.until("the name", fill("#login-name", name))
 	f.until("the password", fill("#login-password", scenario.UserPassword))
 	f.until("the button", `(document.querySelector('#login-submit').click(), true)`)
 	f.until("the page behind it", `document.querySelector('#app:not([hidden]) #shell')`)
+}
+
+// A call between Firefox and Chromium, both at the node's own machine.
+func TestC01Firefox(t *testing.T) {
+	alice, _ := pair(t, options{}) // bob is at two pages
+	f := startFirefox(t)
+	f.login(shared.box.PageURL(), "bob")
 
 	alice.must(alice.Click("#call-start"))
 	f.until("the ringing", `((e) => e && (e.click(), true))(document.querySelector('#call-accept'))`)

@@ -168,7 +168,11 @@ type User interface {
 }
 
 // A Policy is what somebody's security group rules.
-type Policy struct{ NoAudio, NoVideo, TCPOnly bool }
+type Policy struct {
+	NoAudio, NoVideo, TCPOnly bool
+	// A Guest has no seat while anybody has one for whom guests are off.
+	Guest, NoGuests bool
+}
 
 // Rights are what the forwarder lets somebody do.
 type Rights struct{ Mute, NoCamera, NoScreen, Blind, TCPOnly bool }

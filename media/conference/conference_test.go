@@ -152,6 +152,18 @@ func TestC04PolicyRoomAndRevocationHoldInMidCall(t *testing.T) {
 	})
 }
 
+func TestAGuestGivesWayToWhomGuestsAreOffFor(t *testing.T) {
+	inWorld(t, func(w *world) {
+		n, r, p, win := w.trio(lan)
+		dee := w.member("dee", false)
+		w.change(func() { w.policies[p[2].id], w.policies[dee.id] = Policy{Guest: true}, Policy{NoGuests: true} })
+		w.pass(time.Second)
+		w.show(0, "ann bob cid", win[:]...)
+		w.show(time.Second, "ann bob dee", dee.join(n[0], r), win[0], win[1])
+		w.show(time.Second, OverPolicy, win[2])
+	})
+}
+
 // A node that knows the secret still seats nobody and orders nothing without the signatures,
 // and one that does not know it reads nothing.
 func TestSeatsAndOrdersNeedTheirSignatures(t *testing.T) {

@@ -39,6 +39,7 @@ type meeting struct {
 	seated    map[Number]*claim
 	people    map[Number]Person
 	listeners int
+	noGuests  bool
 	rights    map[identity.UserID]Rights
 	span      []identity.NodeID
 
@@ -110,7 +111,7 @@ func (m *meeting) barred(c *claim) string {
 		return OverEnded
 	case !c.valid || m.orders[c.user].Verb == Remove:
 		return OverRemoved
-	case c.policy.NoAudio:
+	case c.policy.NoAudio, c.policy.Guest && (m.noGuests || c.policy.NoGuests):
 		return OverPolicy
 	}
 	return ""
@@ -121,6 +122,7 @@ func (m *meeting) barred(c *claim) string {
 func (m *meeting) review(now time.Time) {
 	all := m.claims()
 	slices.SortFunc(all, func(a, b *claim) int { return cmp.Or(cmp.Compare(a.At, b.At), bytes.Compare(a.Proof, b.Proof)) })
+	m.noGuests = slices.ContainsFunc(all, func(c *claim) bool { return c.policy.NoGuests && !c.policy.Guest && m.barred(c) == "" })
 	newest := make(map[identity.UserID]*claim, len(all))
 	for _, c := range all {
 		if m.barred(c) == "" {

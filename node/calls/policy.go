@@ -13,7 +13,8 @@ import (
 
 func (c *Calls) policy(user identity.UserID) conference.Policy {
 	p := c.node.Policies.Policy(user)
-	return conference.Policy{NoAudio: p.NoAudio != "", NoVideo: p.NoVideo != "", TCPOnly: p.TCPOnly != ""}
+	u, _ := c.node.Roster.User(user)
+	return conference.Policy{Guest: u.Guest, NoGuests: p.NoGuests != "", NoAudio: p.NoAudio != "", NoVideo: p.NoVideo != "", TCPOnly: p.TCPOnly != ""}
 }
 
 // mayTalk refuses a call in which somebody takes part whose policy forbids calls.

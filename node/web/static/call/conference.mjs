@@ -174,7 +174,7 @@ export function report() {
   if (!seat || !c) return null;
   const sum = (/** @type {RegExp} */ which, /** @type {'done' | 'failed'} */ what) => Object.entries(c.report.counts).reduce((n, [name, count]) => n + (which.test(name) ? count[what] : 0), 0);
   return {
-    stage: c.stage, connections: c.connections, people: seat.people.size, listeners: seat.listeners, ...c.figures, silent: c.voices.every((v) => v.el.muted),
+    stage: c.stage, connections: c.connections, long: c.report.long, people: seat.people.size, listeners: seat.listeners, ...c.figures, silent: c.voices.every((v) => v.el.muted),
     sealed: sum(/microphone/, 'done'), opened: sum(/voice/, 'done'), failed: sum(/voice|picture/, 'failed'), heard: c.speaking().map((n) => seat.people.get(n)?.name),
   };
 }

@@ -10,7 +10,7 @@ const VOICES = 3;
 const PICTURES = 4;
 const WATCH_MS = 200;
 const UNSEALED_MS = 500; // packets past the worker, for so long
-const MAX_UNSEALED = 3; // connections made anew for it
+const MAX_UNSEALED = 1; // connections made anew for it
 const STILL_MS = 1500; // without a byte from the node, which sends some twice a second
 const BLOCKED_MS = 5000; // for a connection to come about
 const ASK_MS = 2500; // for the node's answer, and as much more with each try
@@ -117,7 +117,7 @@ export class Connection {
       watch.answered = performance.now();
       if (alone(answer)) this.#set('alone');
       while (watch === this.#watch) {
-        this.#look(pc, await pc.getStats(), watch);
+        this.#look(pc, performance.now(), await pc.getStats(), watch);
         await new Promise((resolve) => { setTimeout(resolve, WATCH_MS); });
       }
     } catch {
@@ -125,12 +125,11 @@ export class Connection {
     }
   }
 
-  /** @param {RTCPeerConnection} pc @param {RTCStatsReport} stats @param {{answered: number, bytes: number, moved: number, past: number}} watch */
-  #look(pc, stats, watch) {
+  /** @param {RTCPeerConnection} pc @param {number} now before the stats were asked for: a page that is late is not judged by old ones @param {RTCStatsReport} stats @param {{answered: number, bytes: number, moved: number, past: number}} watch */
+  #look(pc, now, stats, watch) {
     if (watch !== this.#watch) return;
-    const now = performance.now();
     const flow = flowOf(stats);
-    if (flow.bytes !== watch.bytes || pc.connectionState !== 'connected') Object.assign(watch, { bytes: flow.bytes, moved: now });
+    if (flow.bytes !== watch.bytes || pc.connectionState !== 'connected') Object.assign(watch, { bytes: flow.bytes, moved: performance.now() });
     watch.past = this.#bypassed(stats) ? Math.min(watch.past, now) : Infinity;
     this.figures.protocol = flow.protocol;
     this.#o.worker.postMessage({ look: true });

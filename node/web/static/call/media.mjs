@@ -14,6 +14,7 @@ const BLOCKED_MS = 5000; // without a first connection, for so long
 const MAX_UNSEALED = 3; // connections made anew because nothing opened
 const MAX_LONG = 25; // frames that could not be sent for being too long, beside one in ten
 const ASK_MS = 5000; // for the node's answer; a request from an address that is gone gets none
+const STILL_MS = 1500; // without a byte from the node, which sends some twice a second
 const AGAIN_MS = 1000; // from one try to connect to the next
 const LOST_MS = 40000; // without a connection, for so long; the node gives up before
 
@@ -104,7 +105,7 @@ export class CallMedia {
     const pc = new RTCPeerConnection({ iceServers: [], encodedInsertableStreams: !scripted() });
     const n = ++this.connection;
     this.pcs.push(pc);
-    Object.assign(this, { pc, begun: performance.now(), quiet: null, seen: 0, packets: 0 });
+    Object.assign(this, { pc, begun: performance.now(), quiet: null, seen: 0, packets: 0, bytes: 0, moved: null });
     const up = pc.addTransceiver(this.track, { direction: 'sendonly' });
     stand(this.worker, up.sender, { side: 'send', n });
     const down = pc.addTransceiver('audio', { direction: 'recvonly' });
@@ -179,6 +180,10 @@ export class CallMedia {
       this.quiet ??= now;
       if (now - this.quiet >= UNSEALED_MS) this.rebuild('unsealed');
     }
+    if (pc.connectionState === 'connected' && this.moved !== null && this.looked - this.moved > STILL_MS) {
+      this.moved = null;
+      this.rebuild('failed'); // the browser itself takes five seconds to notice
+    }
     if (mine.long > MAX_LONG + mine.sealed / 10) {
       this.close();
       this.on('old');
@@ -189,7 +194,13 @@ export class CallMedia {
   }
 
   async received() {
-    for (const s of (await this.down.receiver.getStats()).values()) {
+    const { pc } = this;
+    const asked = performance.now();
+    const stats = await pc.getStats();
+    const { bytes } = flowOf(stats);
+    this.looked = asked;
+    if (pc === this.pc && bytes !== this.bytes) Object.assign(this, { bytes, moved: performance.now() });
+    for (const s of stats.values()) {
       if (s.type !== 'inbound-rtp') continue;
       this.energy = s.totalAudioEnergy ?? 0;
       return s.packetsReceived ?? 0;
