@@ -94,8 +94,8 @@ func FuzzPackets(f *testing.F) {
 		r.span.listed = []identity.NodeID{far}
 		r.span.reach([]cascade.Way{{Node: far, Rate: 1e6}})
 		for _, data := range [][]byte{a, b, c, d, a} {
-			p.takeRTP(bytes.Clone(data), now)
-			p.takeRTCP(data, now)
+			p.takeRTP(bytes.Clone(data), now, now)
+			p.takeRTCP(data, now, now)
 			for class := range cascade.VideoHigh + 1 {
 				r.span.take(cascade.Frame{Origin: far, Class: class, Stream: 2, Data: data}, now)
 			}

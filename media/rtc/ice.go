@@ -116,13 +116,13 @@ func (way *path) close() {
 }
 
 // takeUDP takes a packet of the door's UDP port. It may change b.
-func (d *door) takeUDP(b []byte, from netip.AddrPort) {
+func (d *door) takeUDP(b []byte, from netip.AddrPort, came time.Time) {
 	d.so.mu.Lock()
 	way := d.paths[from]
 	d.so.mu.Unlock()
 	if !isSTUN(b) {
 		if way != nil {
-			way.to.receive(way, b)
+			way.to.receive(way, b, came)
 		}
 	} else if c, ok := d.so.check(b); ok {
 		if way == nil || way.to != c.to {

@@ -44,7 +44,7 @@ func (r *room) arrange(now time.Time) {
 		}
 	}
 	r.rewire()
-	r.span.endChoice()
+	r.span.endChoice(now)
 }
 
 // choose picks the tracks that a participant's link can carry: as many

@@ -158,7 +158,7 @@ func (p *participant) tick(now time.Time, second bool) {
 }
 
 // receive takes a packet that is no check. It may change b.
-func (p *participant) receive(way *path, b []byte) {
+func (p *participant) receive(way *path, b []byte, came time.Time) {
 	r := p.room
 	r.mu.Lock()
 	defer r.unlock()
@@ -173,13 +173,13 @@ func (p *participant) receive(way *path, b []byte) {
 	case b[1] >= 192 && b[1] < 224: // RFC 5761
 		if ssrc := binary.BigEndian.Uint32(b[4:]); p.mayHave(ssrc) {
 			if plain, err := p.open.DecryptRTCP(b[:0], b, nil); err == nil {
-				p.takeRTCP(plain, p.proven(way, ssrc))
+				p.takeRTCP(plain, came, p.proven(way, ssrc))
 			}
 		}
 	default:
 		if ssrc := binary.BigEndian.Uint32(b[8:]); p.mayHave(ssrc) {
 			if plain, err := p.open.DecryptRTP(b[:0], b, &r.header); err == nil {
-				p.takeRTP(plain, p.proven(way, ssrc))
+				p.takeRTP(plain, came, p.proven(way, ssrc))
 			}
 		}
 	}
@@ -201,14 +201,14 @@ func (p *participant) proven(way *path, ssrc uint32) (now time.Time) {
 	return now
 }
 
-func (p *participant) takeRTP(b []byte, now time.Time) {
+func (p *participant) takeRTP(b []byte, came, now time.Time) {
 	in := rtp.Packet{Header: p.room.header} // for its space
 	if p.sender == nil || in.Unmarshal(b) != nil {
 		p.room.dropped++
 		return
 	}
 	if n := p.extension(&in, extTransport); len(n) >= 2 {
-		p.arrivals.Record(in.SSRC, binary.BigEndian.Uint16(n), now.Sub(p.began).Microseconds())
+		p.arrivals.Record(in.SSRC, binary.BigEndian.Uint16(n), came.Sub(p.began).Microseconds())
 	}
 	t := p.trackOf(&in)
 	if t == nil {

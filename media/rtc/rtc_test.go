@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"flag"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -26,6 +27,7 @@ func TestMain(m *testing.M) {
 		serveOrders()
 		return
 	}
+	_ = flag.Set("test.parallel", "16") // they wait for speech at its own pace
 	goleak.VerifyTestMain(settling{m})
 }
 

@@ -109,17 +109,17 @@ func (p *participant) sendRTCP(packets ...rtcp.Packet) {
 }
 
 // takeRTCP reads a client's reports and requests.
-func (p *participant) takeRTCP(b []byte, now time.Time) {
+func (p *participant) takeRTCP(b []byte, came, now time.Time) {
 	packets, _ := rtcp.Unmarshal(b) // none if one is bad
 	for _, packet := range packets {
 		switch m := packet.(type) {
 		case *rtcp.SenderReport:
 			if t := p.sources[m.SSRC]; t != nil && t.ssrc == m.SSRC {
-				t.report, t.reportAt = uint32(m.NTPTime>>16), now
+				t.report, t.reportAt = uint32(m.NTPTime>>16), came
 			}
-			p.takeReports(m.Reports, now)
+			p.takeReports(m.Reports, came)
 		case *rtcp.ReceiverReport:
-			p.takeReports(m.Reports, now)
+			p.takeReports(m.Reports, came)
 		case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
 			for _, ssrc := range m.DestinationSSRC() {
 				if sl := p.slot(ssrc); sl != nil && sl.video && sl.from != nil {

@@ -36,11 +36,12 @@ type span struct {
 
 // A farNode is another node of the call.
 type farNode struct {
-	way     cascade.Way
-	senders map[uint32]*sender
-	free    int  // bit/s, while slots are filled
-	owed    byte // saysAll or saysHello, if that is to be sent
-	greeted time.Time
+	way            cascade.Way
+	senders        map[uint32]*sender
+	link           link // what has come of the high layers that were asked for
+	free, freeHigh int  // bit/s, while slots are filled
+	owed           byte // saysAll or saysHello, if that is to be sent
+	greeted        time.Time
 }
 
 func newSpan(r *room) *span {
@@ -118,7 +119,7 @@ func (sp *span) reach(ways []cascade.Way) {
 		}
 		n := sp.nodes[w.Node]
 		if n == nil {
-			n = &farNode{senders: make(map[uint32]*sender), owed: saysHello}
+			n = &farNode{senders: make(map[uint32]*sender), owed: saysHello, link: newLink(true)}
 		}
 		n.way, nodes[w.Node] = w, n
 	}
@@ -200,6 +201,9 @@ func (sp *span) tick(now time.Time) {
 		_ = sp.join() // it was logged once
 	}
 	sp.tell(now)
+	if r.ticks%secondTicks == 0 {
+		sp.judge(now)
+	}
 	if r.ticks%wantTicks != 0 {
 		return
 	}
@@ -215,6 +219,20 @@ func (sp *span) tick(now time.Time) {
 		if len(b) > 1 {
 			_ = sp.member.Send(cascade.Frame{Class: cascade.Control, To: n.way.Node, Data: b}) // the next may pass
 		}
+	}
+}
+
+// judge ends a second for the ways from other nodes. A way's rate does not tell
+// what else it carries; the bus then drops high layers, in part or whole.
+func (sp *span) judge(now time.Time) {
+	for t := range sp.wanted {
+		if l := &t.sender.far.link; t.kind == high && now.Sub(t.last) > stillAfter[t.kind]+settleTime {
+			l.sent(t.rate/8, true)
+			l.overflow = true
+		}
+	}
+	for _, n := range sp.nodes {
+		n.link.judge(now)
 	}
 }
 
@@ -249,7 +267,15 @@ func (sp *span) take(f cascade.Frame, now time.Time) {
 	number, k, known := ofStream(f.Class, f.Stream)
 	pkt, ok := parsePacket(f.Data)
 	if s := n.senders[number]; known && ok && s != nil {
-		s.tracks[k].take(pkt, now)
+		t := s.tracks[k]
+		newest, run := t.newest, t.run
+		t.take(pkt, now)
+		if step := int(t.newest - newest); k == high && t.run == run && step > 0 {
+			n.link.lost += step - 1
+			for range step {
+				n.link.sent(len(pkt.payload), true)
+			}
+		}
 	} else if known && ok && now.Sub(n.greeted) > helloTime {
 		n.owed = saysHello
 	}
@@ -341,7 +367,7 @@ func (sp *span) beginChoice() {
 	}
 	clear(sp.carried)
 	for _, n := range sp.nodes {
-		n.free = n.way.Rate/10*9 - max(len(sp.room.seated), 1)*CallRate
+		n.free, n.freeHigh = n.way.Rate/10*9-max(len(sp.room.seated), 1)*CallRate, n.link.budget
 	}
 }
 
@@ -352,16 +378,17 @@ func (sp *span) carries(t *track) bool {
 	if n == nil || sp.carried[t] {
 		return true
 	}
-	if t.rate > n.free {
+	if t.rate > n.free || t.kind == high && t.rate > n.freeHigh {
 		return false
 	}
+	n.freeHigh -= t.rate * boolInt(t.kind == high)
 	n.free -= t.rate
 	sp.carried[t] = true
 	return true
 }
 
 // endChoice asks the bus for the tracks that slots have, and for no others.
-func (sp *span) endChoice() {
+func (sp *span) endChoice(now time.Time) {
 	if sp == nil {
 		return
 	}
@@ -378,7 +405,7 @@ func (sp *span) endChoice() {
 	}
 	for t := range sp.carried {
 		if len(t.takers) > 0 && !sp.wanted[t] && want(t, true) {
-			sp.wanted[t] = true
+			sp.wanted[t], t.last = true, now
 		}
 	}
 }

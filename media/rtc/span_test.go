@@ -1,6 +1,7 @@
 package rtc
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -118,4 +119,22 @@ func TestC01NodeThatIsNotOfTheCallIsNotHeard(t *testing.T) {
 	if ways := nodes[0].Reach(theCall); len(ways) != 1 || ways[0].Rate < cascade.VoiceRate {
 		t.Errorf("%+v", ways)
 	}
+}
+
+// Each of two nodes has room for its high layer, but the link that they share has not for both.
+func TestC01SharedLinkGetsLowerLayers(t *testing.T) {
+	t.Parallel()
+	net, nodes := chain(t, 3, cable)
+	net.Link(nodes[1].cfg.Bus, nodes[2].cfg.Bus, cascadetest.Shape{Rate: 850_000})
+	a, b, eye := nodes[0].enter(1, options{Layers: 2}), nodes[1].enter(2, options{Layers: 2}), nodes[2].enter(3, options{VideoSlots: 2})
+	until(t, "two seconds of both pictures without a gap", func() bool {
+		whole, last := map[byte]int{}, map[int]uint16{}
+		for _, got := range eye.arrivals() {
+			if whole[got.from] += boolInt(got.first); got.Seq != last[got.Slot]+1 {
+				clear(whole)
+			}
+			last[got.Slot] = got.Seq
+		}
+		return whole[a.id] > 50 && whole[b.id] > 50 && slices.ContainsFunc(nodes[2].View(theCall, eye.user).Video, func(s Shown) bool { return !s.High })
+	})
 }

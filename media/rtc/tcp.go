@@ -79,7 +79,7 @@ func (d *door) serve(ctx context.Context, conn *net.TCPConn) {
 			return
 		}
 		if !isSTUN(packet) {
-			way.to.receive(way, packet)
+			way.to.receive(way, packet, time.Now())
 		} else if c, ok := d.so.check(packet); ok && c.to == way.to {
 			c.answer(way)
 		}

@@ -37,6 +37,7 @@ var (
 	ErrExists   = errors.New("a camera has that name already")
 	ErrTooMany  = fmt.Errorf("a node has %d cameras at most: remove one", MaxCameras)
 	ErrNotFound = errors.New("there is no such camera or connection")
+	ErrGuest    = errors.New("guests do not watch cameras")
 	ErrToken    = errors.New("the token is not one of this camera")
 )
 

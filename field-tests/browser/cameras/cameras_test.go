@@ -56,6 +56,7 @@ func watch(alice rig.Person) rig.Screen {
 
 // sees waits for twenty more frames, and then for a picture of a width whose middle is red.
 func sees(alice rig.Person, s rig.Screen, width int) {
+	alice.TB.Helper()
 	const frames = `document.querySelector('#camera-picture').getVideoPlaybackQuality().totalVideoFrames`
 	last, moved := rig.Eval[int](s, frames), 0
 	alice.Poll(fmt.Sprint("a moving red picture of width ", width), func() (bool, error) {
@@ -70,7 +71,8 @@ func sees(alice rig.Person, s rig.Screen, width int) {
 	})
 }
 
-// publish sends a red picture with a moving edge, in two layers.
+// publish sends a red picture with a moving edge, in two layers. Its rate is
+// set: on a busy machine Chromium takes its own delays for a full link.
 const publish = `(async (path, token) => {
 	const canvas = Object.assign(document.createElement('canvas'), { width: 640, height: 360 }), c = canvas.getContext('2d');
 	let n = 0;
@@ -86,7 +88,7 @@ const publish = `(async (path, token) => {
 	await pc.setLocalDescription();
 	const headers = { Authorization: 'Bearer ' + token, 'Content-Type': 'application/sdp' };
 	const answer = await fetch(path, { method: 'POST', headers, body: pc.localDescription.sdp });
-	await pc.setRemoteDescription({ type: 'answer', sdp: await answer.text() });
+	await pc.setRemoteDescription({ type: 'answer', sdp: (await answer.text()).replace(/a=rtpmap:(\d+) VP8.*\r\n/, '$&a=fmtp:$1 x-google-min-bitrate=900\r\n') });
 	await high(true);
 	window.end = async () => (await fetch(answer.headers.get('Location'), { method: 'DELETE', headers })).status;
 	return answer.status;

@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 	"net/netip"
 	"syscall"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -34,6 +35,21 @@ type place struct {
 	addr unix.RawSockaddrInet6
 	vec  unix.Iovec
 	data [MaxPacket]byte
+}
+
+// A stamp is the control message in which the kernel says when a packet came.
+type stamp struct {
+	unix.Cmsghdr
+	at unix.Timespec
+}
+
+// waited is the time since then, or zero if that is not known.
+func (s *stamp) waited(now time.Time) time.Duration {
+	d := now.Sub(time.Unix(s.at.Unix()))
+	if s.Level != unix.SOL_SOCKET || s.Type != unix.SCM_TIMESTAMPNS || d < 0 || d > 5*time.Second { // the clock was set
+		return 0
+	}
+	return d
 }
 
 func (p *place) header(size int, addrSize uint32) (h header) {
@@ -64,23 +80,31 @@ func call(trap, fd uintptr, headers []header) (int, syscall.Errno) {
 }
 
 // Read hands each packet of a socket to take, until the socket is closed. The
-// packet is take's to change, but not to keep.
-func Read(conn syscall.RawConn, take func(packet []byte, from netip.AddrPort)) {
-	places, headers := new([reads]place), make([]header, reads)
+// packet is take's to change, but not to keep. came is when it reached the socket.
+func Read(conn syscall.RawConn, take func(packet []byte, from netip.AddrPort, came time.Time)) {
+	_ = conn.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1) }) // without it, it is when it was read
+	places, stamps, headers := new([reads]place), new([reads]stamp), make([]header, reads)
+	prepare := func(i int) {
+		headers[i], stamps[i] = places[i].header(MaxPacket, unix.SizeofSockaddrInet6), stamp{}
+		headers[i].Control = (*byte)(unsafe.Pointer(&stamps[i]))
+		headers[i].SetControllen(int(unsafe.Sizeof(stamps[i])))
+	}
 	for i := range headers {
-		headers[i] = places[i].header(MaxPacket, unix.SizeofSockaddrInet6)
+		prepare(i)
 	}
 	some := func(fd uintptr) (more bool) {
 		n, errno := call(unix.SYS_RECVMMSG, fd, headers)
+		now := time.Now()
 		for i := range n {
 			p, h := &places[i], &headers[i]
 			from := netip.AddrFrom16(p.addr.Addr)
 			if p.addr.Family == unix.AF_INET {
 				from = netip.AddrFrom4(p.addr4().Addr)
 			}
-			if h.Namelen = unix.SizeofSockaddrInet6; h.Flags&unix.MSG_TRUNC == 0 {
-				take(p.data[:h.length], netip.AddrPortFrom(from, binary.BigEndian.Uint16(p.port())))
+			if h.Flags&unix.MSG_TRUNC == 0 {
+				take(p.data[:h.length], netip.AddrPortFrom(from, binary.BigEndian.Uint16(p.port())), now.Add(-stamps[i].waited(now)))
 			}
+			prepare(i)
 		}
 		// Fewer than were asked for have emptied the socket: the runtime may wait for the next.
 		return n == reads || errno != 0 && errno != unix.EAGAIN

@@ -43,7 +43,7 @@ func TestPacketsArriveInOrderWithTheirSender(t *testing.T) {
 		}
 		got := 0
 		_ = receiver.SetReadDeadline(time.Now().Add(time.Minute))
-		Read(in, func(b []byte, a netip.AddrPort) {
+		Read(in, func(b []byte, a netip.AddrPort, _ time.Time) {
 			if a != from || !bytes.Equal(b, bytes.Repeat([]byte{byte(got)}, got+1)) {
 				t.Errorf("packet %d is %x from %v", got, b, a)
 			}
@@ -56,5 +56,28 @@ func TestPacketsArriveInOrderWithTheirSender(t *testing.T) {
 		if w.Flush(); got != n || w.Failed != 2 {
 			t.Errorf("%s: %d came, %d failed", host, got, w.Failed)
 		}
+	}
+}
+
+func TestTimeOfArrivalIsNotThatOfReading(t *testing.T) {
+	sender, _, _ := listen(t, "127.0.0.1")
+	receiver, in, to := listen(t, "127.0.0.1")
+	var sent time.Time
+	send := func() {
+		_, _ = sender.WriteToUDPAddrPort([]byte{1}, to)
+		sent = time.Now()
+	}
+	send()
+	early := false
+	_ = receiver.SetReadDeadline(time.Now().Add(time.Minute))
+	Read(in, func(_ []byte, _ netip.AddrPort, came time.Time) { // the kernel takes a moment to begin with its stamps
+		if early = came.Before(sent); early {
+			go receiver.Close()
+		} else {
+			send()
+		}
+	})
+	if !early {
+		t.Error("no packet came before it was read")
 	}
 }

@@ -130,6 +130,7 @@ var refusals = []struct {
 }{
 	{cameras.ErrOff, http.StatusConflict, "cameras_off", "set cameras = true below [calls] in outrider.toml and start the node again"},
 	{cameras.ErrToken, http.StatusUnauthorized, "bad_token", "send the token that `outrider camera add` has printed as Authorization: Bearer"},
+	{cameras.ErrGuest, http.StatusForbidden, "not_allowed", ""},
 	{cameras.ErrName, http.StatusBadRequest, "bad_request", ""},
 	{cameras.ErrTooMany, http.StatusConflict, "wrong_state", ""},
 	{cameras.ErrExists, http.StatusConflict, "exists", "for new tokens remove it and add it again"},

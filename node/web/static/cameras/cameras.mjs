@@ -95,6 +95,7 @@ async function watch({ name, audio, video: codec }) {
       } catch (e) {
         const { code } = /** @type {{code?: string}} */ (e);
         if (code === 'wrong_state' || code === 'not_found') return t('cameras.still');
+        if (code === 'not_allowed') return t('cameras.guest');
         if (code === 'bad_request') return t('cameras.codec');
         throw e;
       }

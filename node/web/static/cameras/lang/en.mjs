@@ -2,6 +2,7 @@
 export default {
   'cameras.off': 'Cameras are off on this node. Whoever runs the node turns them on in its settings.',
   'cameras.none': 'This node has no camera yet.',
+  'cameras.guest': 'Guests cannot watch cameras.',
   'cameras.unsealed': 'Not sealed: the node can see and hear this.',
   'cameras.live': 'Sends now',
   'cameras.still': 'Does not send',
