@@ -35,7 +35,7 @@ func (m *meeting) speaking() (nodes []identity.NodeID) {
 // account writes the records that follow from somebody's leaving, and tells
 // whether they were the last. A conference is over when nobody is left to speak.
 func (m *meeting) account(now time.Time, c *claim, why string) (last bool) {
-	if !c.Speaks || why == OverMoved || why == OverEnded || why == OverFull || !m.met[c.user] {
+	if !c.Speaks || why == OverMoved || why == OverEnded || why == OverFull || why == OverRemoved || !m.met[c.user] {
 		return false
 	}
 	if others := m.speaking(); len(others) > 0 {
@@ -95,6 +95,9 @@ func (m *meeting) end(u User, in identity.Conversation, came bool) {
 // settle pays the debt when the meeting is closed here: of nodes that left together the one with the lowest id does.
 func (m *meeting) settle() {
 	self := m.desk.cfg.Bus.Self()
+	if m.orders[identity.UserID{}].Verb == End {
+		return // who has ordered it has written it
+	}
 	if d := m.owing; d != nil && len(m.speaking()) == 0 && !slices.ContainsFunc(d.rivals, func(n identity.NodeID) bool { return n.Compare(self) < 0 }) {
 		m.finish(d.user)
 	}
