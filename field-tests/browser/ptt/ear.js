@@ -1,5 +1,6 @@
 // Runs before the page: notes what it encodes, sends and plays.
 (() => {
+  if (!navigator.mediaDevices) return; // the empty window
   const ear = { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], buttons: {}, captured: [], wrongKeys: false };
   window.ear = ear;
   const wrap = (owner, name, by) => {
@@ -12,6 +13,7 @@
   wrap(navigator.mediaDevices, 'getUserMedia', async (real, wish) => (ear.microphone = await real(wish)));
   wrap(navigator.mediaSession, 'setActionHandler', (real, action, handler) => real(action, ear.buttons[action] = handler));
   wrap(WebSocket.prototype, 'send', function send(real, data) {
+    ear.socket = this;
     if (typeof data !== 'string') {
       ear.packets.push(hex(data));
     } else if (data.includes('"press"')) {

@@ -18,7 +18,7 @@ type day struct {
 }
 
 func TestEveryWordIsHeardOnce(t *testing.T) {
-	live(t, (*day).allHear, (*day).aLinkIsCut, (*day).anAlertTakesTheFloor)
+	live(t, (*day).allHear, (*day).aLinkIsCut, (*day).anAlertTakesTheFloor, (*day).pagesLoseTheirNodes)
 }
 
 func TestWhoHearsANet(t *testing.T) {
@@ -131,6 +131,21 @@ func (d *day) anAlertTakesTheFloor() {
 	alice.hears(carol)
 	carol.hears(alice)
 	d.noted(1)
+}
+
+// Bob's page is back while alice speaks. Her own comes back without the floor.
+func (d *day) pagesLoseTheirNodes() {
+	alice, bob, carol := d.alice, d.bob, d.carol
+	finish := alice.hold(alice.HoldKey("F8"))
+	bob.until(`ear.decoded >= 10`)
+	rig.Eval[bool](bob.Screen, `ear.socket.close(), true`)
+	bob.until(`ear.socket.readyState === WebSocket.OPEN && ear.decoded >= 25`)
+	rig.Eval[bool](alice.Screen, `ear.socket.close(), true`)
+	alice.says("The node is away")
+	finish()
+	d.noted(1)
+	bob.hears(alice)
+	carol.hears(alice)
 }
 
 // Carol's page has new keys after a reload, and here takes wrong ones from their boxes.

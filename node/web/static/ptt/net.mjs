@@ -127,6 +127,7 @@ export class Net {
         Object.assign(this, { members: e.members, listeners: e.listeners, connected: true, refusal: '' });
         keys.members(this.listeners.map((l) => ({ id: l.page, user: l.user, key: toBytes(l.key), speaks: this.member(l.user)?.speaks })));
         this.#pause = FIRST_PAUSE_MS;
+        for (const tell of this.spoken.values()) tell(e);
         break;
       case 'floor': this.floor = e; break;
       case 'beat': this.say(e); return;

@@ -22,7 +22,7 @@ const CODEC = {
 const SILENCE = /** @type {Uint8Array} */ (fit(Uint8Array.of(0x18), ogg.FRAME_BYTES)); // an empty frame of 60 ms
 const TAIL_MS = 180; // a finger is quicker than the last syllable, and a glove bounces
 const ANSWER_MS = 1500;
-const HEARD_MS = 5000;
+const HEARD_MS = 10000; // a listener may have other words to hear first
 const LEAST_FRAMES = 7; // fewer are a slip of the finger
 const KEEP_EVERY = 50; // frames
 
@@ -112,6 +112,7 @@ export class Turn {
   /** Ends it at once, as a voice note. */
   cutOff() {
     if (this.state === 'asking' || this.state === 'live') this.net.say({ type: 'release' });
+    if (this.state === 'live') this.net.keys?.release();
     this.#note();
   }
 
@@ -165,10 +166,11 @@ export class Turn {
       this.#sending = this.net.keys?.hold().catch(() => {}) ?? this.#sending;
       sound.tone('go');
       this.#send(this.#bundle);
-    } else if (e.type === 'heard') {
+    } else if (this.state === 'waiting') {
       e.users?.forEach((user) => this.#heard.add(user));
-      if (this.state === 'waiting' && this.#all((user) => this.#heard.has(user))) this.#done('heard');
-    } else if (this.state === 'asking' || this.state === 'live') {
+      if (this.#all((user) => this.#heard.has(user))) this.#done('heard');
+      else if (!this.#all((user) => this.#heard.has(user) || this.net.listens(user))) this.#note();
+    } else if (e.type !== 'people' && (this.state === 'asking' || this.state === 'live')) {
       if (e.type === 'away') this.net.say({ type: 'release' });
       if (this.state === 'live') this.net.keys?.release();
       this.why = e.type;
