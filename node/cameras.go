@@ -16,7 +16,7 @@ func (n *member) newCameras() *cameras.Cameras {
 				return false, chat.ErrLocked
 			}
 			p := n.rules.Policy(user)
-			if u, _ := n.roster.User(user); u.Guest {
+			if u, _ := n.people.User(user); u.Guest {
 				return false, cameras.ErrGuest
 			}
 			if group := cmp.Or(p.NoVideo, p.NoAudio); group != "" {
