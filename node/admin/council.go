@@ -11,6 +11,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 )
@@ -127,6 +128,9 @@ func (k Keys) install(ctx context.Context, password []byte, a home.Signer, ahead
 	}
 	if err == nil {
 		err = k.Home.Keep(aheadFile, raw)
+	}
+	if err == nil {
+		err = warden.Of(k.Home).Forget()
 	}
 	if err != nil {
 		return err

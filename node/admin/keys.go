@@ -141,6 +141,7 @@ func (k Keys) save(ctx context.Context, password []byte, s secrets) error {
 	if err := os.MkdirAll(k.Home.Place("admin"), 0o700); err != nil {
 		return fmt.Errorf("admin: seal admin keys: %w", err)
 	}
+	warden.Resealed(ctx, sealed, plain)
 	return k.Home.Keep(keysFile, sealed)
 }
 

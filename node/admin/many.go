@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -9,7 +10,6 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/home"
 	"outrider/offline/roster"
 )
 
@@ -22,9 +22,10 @@ func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.Revo
 	seen := map[string]bool{}
 	for _, who := range q.Names {
 		one, keys, err := o.toRevoke(api.NewRevocation{Kind: q.Kind, Who: who})
-		name := one.Name
-		if name == "" {
-			name = who
+		name := cmp.Or(one.Name, who)
+		if id, bad := identity.ParseUserID(one.ID); bad == nil && one.Name == "" { // invited, or revoked before
+			heard, _ := o.Roster.Heard(id)
+			name = cmp.Or(heard, who)
 		}
 		switch {
 		case err != nil && o.isRevoked(one):
@@ -39,7 +40,7 @@ func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.Revo
 	if q.DryRun || len(out.Names) == 0 {
 		return out, nil
 	}
-	a, err := o.mayRevoke(ctx, []byte(q.AdminPassword))
+	a, err := o.KeyFor(ctx, []byte(q.AdminPassword), identity.RoleRevoke)
 	if err == nil {
 		out.Generation, err = o.revokeKeys(ctx, a, all)
 	}
@@ -66,7 +67,7 @@ func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out 
 	case len(found) > 1:
 		return out, fmt.Errorf("admin: %d users have that name; give the id: %w", len(found), chat.ErrAmbiguous)
 	}
-	a, err := o.mayRevoke(ctx, password)
+	a, err := o.KeyFor(ctx, password, identity.RoleRevoke)
 	if err != nil {
 		return out, Sorted(err)
 	}
@@ -76,13 +77,4 @@ func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out 
 	}
 	name, _ := o.Roster.Heard(found[0])
 	return wire.SignedOut{ID: found[0].String(), Name: name}, Sorted(o.publish(order))
-}
-
-// mayRevoke opens the key of an admin whose word every node would take.
-func (o *Office) mayRevoke(ctx context.Context, password []byte) (home.Signer, error) {
-	a, err := o.Key(ctx, password)
-	if err == nil && (a.Cert.Roles&identity.RoleRevoke == 0 || o.Roster.KeyRevoked(a.Cert.Key)) {
-		err = fmt.Errorf("admin: this admin may not revoke: %w", chat.ErrRole)
-	}
-	return a, err
 }

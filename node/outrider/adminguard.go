@@ -15,23 +15,6 @@ import (
 	"outrider/offline/invite"
 )
 
-// hangGuard adds the verbs about the way to the admin's key, and about people's accounts.
-func hangGuard(a *app, root *cobra.Command) {
-	under := func(name string) *cobra.Command {
-		for _, c := range root.Commands() {
-			if c.Name() == name {
-				return c
-			}
-		}
-		c := &cobra.Command{Use: name, GroupID: groupUser, Short: "The admin's key and its use", Long: "Admin guards the admin's key, and tells what it was used for.", Example: "  outrider admin record"}
-		root.AddCommand(c)
-		return c
-	}
-	under("admin").AddCommand(adminSecondCmd(a), adminRecordCmd(a), adminLocksCmd(a), adminTokenCmd(a))
-	under("user").AddCommand(userSignOutCmd(a))
-	under("revoke").AddCommand(revokeListCmd(a))
-}
-
 func adminRecordCmd(a *app) *cobra.Command {
 	var last int
 	c := &cobra.Command{

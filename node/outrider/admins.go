@@ -23,7 +23,7 @@ func adminCmd(a *app) *cobra.Command {
 its root key: they alone add and remove admins, on any node, with nobody in reach.`,
 		Example: "  outrider admin sheet\n  outrider admin add --role invite\n  outrider admin remove founder",
 	}
-	c.AddCommand(adminListCmd(a), adminSheetCmd(a), adminAddCmd(a), adminRemoveCmd(a))
+	c.AddCommand(adminListCmd(a), adminSheetCmd(a), adminAddCmd(a), adminRemoveCmd(a), adminSecondCmd(a), adminRecordCmd(a), adminLocksCmd(a), adminTokenCmd(a))
 	return c
 }
 

@@ -11,16 +11,19 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
+	"outrider/node/home"
 	"outrider/node/warden"
 )
 
 // codeVariable gives a script's second factor.
 const codeVariable = "OUTRIDER_ADMIN_CODE"
 
-// asCaller lets every verb that opens the admin's key ask for the second factor, once and
-// only if there is one, and be written down where no node runs that would do it.
-func asCaller(ctx context.Context, a *app, root *cobra.Command, args []string) context.Context {
-	return warden.Caller{
+// execute runs a command line. Every verb that opens the admin's key asks for the second factor,
+// once and only if there is one. Where no node runs that would write the act down, that is done
+// before it begins, and once more if it fails.
+func execute(ctx context.Context, a *app, root *cobra.Command, args []string) error {
+	opened := false
+	caller := warden.Caller{
 		Run: rand.Text(),
 		Code: sync.OnceValue(func() string {
 			if code := a.env(codeVariable); code != "" {
@@ -33,7 +36,15 @@ func asCaller(ctx context.Context, a *app, root *cobra.Command, args []string) c
 			cmd, _, _ := root.Find(args)
 			return warden.Entry{Via: warden.ViaCommand, Act: cmd.CommandPath(), About: cmd.Flags().Args()}
 		},
-	}.With(ctx)
+		Opened: func() { opened = true },
+	}
+	err := root.ExecuteContext(caller.With(ctx))
+	if dir, none := a.dir(); opened && err != nil && none == nil {
+		e := caller.Act()
+		e.Refused = "failed"
+		_ = withHome(dir, func(h *home.Home) error { return warden.Of(h).Note(e) }) // the first failure is the one to tell
+	}
+	return err
 }
 
 // withSecond repeats a call with the second factor when the node asks for it.

@@ -63,7 +63,6 @@ func (a *app) root() *cobra.Command {
 	for _, c := range a.verbs() {
 		root.AddCommand(c)
 	}
-	hangGuard(a, root)
 	prepare(root)
 	return root
 }

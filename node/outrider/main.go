@@ -38,7 +38,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) 
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errw)
-	err := root.ExecuteContext(asCaller(ctx, a, root, plainMinus(args)))
+	err := execute(ctx, a, root, plainMinus(args))
 	if err == nil {
 		err = a.werr
 	}

@@ -36,6 +36,7 @@ and admits it no more. WHO is its id, or the name of the user it was issued for.
 
 Users with keys on that node are not taken back with it; revoke those as well if
 the node is lost.`),
+		revokeListCmd(a),
 	)
 	return c
 }
@@ -47,7 +48,8 @@ func (a *app) revokeOneCmd(kind, short, long string) *cobra.Command {
 		Short: short,
 		Long: long + `
 
-Nobody is ever un-revoked: whoever is to come back gets a new link. Each
+Nobody is ever un-revoked: whoever is to come back gets a new link, by
+outrider user add NAME --again. The name is never given to another person. Each
 revocation also starts a new network secret, which the revoked are never handed.`,
 		Example:     "  outrider revoke " + kind + " bravo\n  outrider revoke " + kind + " bravo --admin-password-file admin.pw",
 		Args:        cobra.ExactArgs(1),

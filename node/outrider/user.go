@@ -17,7 +17,7 @@ func (a *app) userCmd() *cobra.Command {
 		Long:    "User adds users to the network, or lists those this node knows of.",
 		Example: "  outrider user add bravo\n  outrider user list",
 	}
-	c.AddCommand(a.userAddCmd(), userInviteCmd(a), userInvitedCmd(a), userTeamCmd(a), a.userListCmd(), a.userKeyCmd(), a.userCodeCmd(), a.userPasswordCmd(), a.userSheetCmd(), a.userRestoreCmd())
+	c.AddCommand(a.userAddCmd(), userInviteCmd(a), userInvitedCmd(a), userTeamCmd(a), a.userListCmd(), a.userKeyCmd(), a.userCodeCmd(), a.userPasswordCmd(), a.userSheetCmd(), a.userRestoreCmd(), userSignOutCmd(a))
 	return c
 }
 

@@ -24,14 +24,14 @@ var (
 
 // A Token lets a program read the state of the network. It opens no key.
 type Token struct {
-	Label string             `cbor:"1,keyasint"`
-	Hash  [32]byte           `cbor:"2,keyasint"`
-	Made  int64              `cbor:"3,keyasint"`
-	By    identity.PublicKey `cbor:"4,keyasint"` // it falls with this admin
+	Label string   `cbor:"1,keyasint"`
+	Hash  [32]byte `cbor:"2,keyasint"`
+	Made  int64    `cbor:"3,keyasint"`
+	By    []byte   `cbor:"4,keyasint"` // certificate of the admin with whom it falls
 }
 
 // NewToken makes a token, which is told this once.
-func (w Warden) NewToken(label string, by identity.PublicKey) (string, error) {
+func (w Warden) NewToken(label string, by identity.Certificate) (string, error) {
 	secret := TokenPrefix + strings.ToLower(rand.Text())
 	return secret, w.change(func(s *state) error {
 		switch {
@@ -40,7 +40,7 @@ func (w Warden) NewToken(label string, by identity.PublicKey) (string, error) {
 		case len(s.Tokens) >= MaxTokens:
 			return ErrTokens
 		}
-		s.Tokens = append(s.Tokens, Token{Label: label, Hash: hashOf(secret), Made: w.now().Unix(), By: by})
+		s.Tokens = append(s.Tokens, Token{Label: label, Hash: hashOf(secret), Made: w.now().Unix(), By: by.Raw()})
 		return nil
 	})
 }

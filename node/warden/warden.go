@@ -75,6 +75,14 @@ type Caller struct {
 	// Act says what the key is opened for, to be written down when it is; nil: the
 	// caller writes the record, with the outcome.
 	Act func() Entry
+	// Opened is told that the key was opened; nil: nobody is.
+	Opened func()
+}
+
+func (c Caller) tell() {
+	if c.Opened != nil {
+		c.Opened()
+	}
 }
 
 type callerKey struct{}
@@ -108,6 +116,12 @@ func (p *Pass) Wipe() {
 	p.opened, p.wiped = nil, true
 }
 
+func (p *Pass) begun() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.opened != nil || p.wiped
+}
+
 func (p *Pass) fill(sealed, opened []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,6 +136,8 @@ func (p *Pass) open(sealed []byte) ([]byte, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.opened == nil || p.of != sha256.Sum256(sealed) {
+		clear(p.opened)
+		p.of = [32]byte{}
 		return nil, false
 	}
 	return bytes.Clone(p.opened), true
@@ -130,8 +146,9 @@ func (p *Pass) open(sealed []byte) ([]byte, bool) {
 // Unlock is kdf.Unlock for the admin's keys. The caller overwrites what it returns.
 func (w Warden) Unlock(ctx context.Context, password, sealed, aad []byte) (opened []byte, err error) {
 	c := CallerOf(ctx)
-	if c.Pass != nil && Typed(password) != nil {
+	if c.Pass != nil && c.Pass.begun() && Typed(password) != nil {
 		if opened, ok := c.Pass.open(sealed); ok {
+			c.tell()
 			return opened, nil
 		}
 		return nil, ErrTypePassword
@@ -151,7 +168,16 @@ func (w Warden) Unlock(ctx context.Context, password, sealed, aad []byte) (opene
 	if c.Pass != nil {
 		c.Pass.fill(sealed, opened)
 	}
+	c.tell()
 	return opened, nil
+}
+
+// Resealed tells the caller's session of keys that the caller has just sealed anew. It goes on
+// with those, and holds nothing that was taken out of them.
+func Resealed(ctx context.Context, sealed, opened []byte) {
+	if p := CallerOf(ctx).Pass; p != nil {
+		p.fill(sealed, opened)
+	}
 }
 
 // Refusal names what Unlock has said to a guess; judged is false where it was none.
@@ -224,6 +250,14 @@ func (w Warden) change(f func(*state) error) error {
 		return err
 	}
 	return w.write(s)
+}
+
+// Forget ends the second factor and the tokens, of an admin whose key is replaced by the
+// network's sheet. The record stays.
+func (w Warden) Forget() error {
+	changing.Lock()
+	defer changing.Unlock()
+	return keep.Remove(w.home.Place(stateFile))
 }
 
 // look is read for whoever changes nothing; keep.Read may mend the file.

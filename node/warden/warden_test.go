@@ -166,11 +166,14 @@ func TestAPassStandsInUntilItIsWiped(t *testing.T) {
 		}
 	}
 	open(Caller{Pass: pass}, string(password), sealed, ErrSecondNeeded)
-	open(Caller{Pass: pass}, StandIn, sealed, ErrTypePassword)
+	open(Caller{Pass: pass}, StandIn, sealed, kdf.ErrPassword)
 	open(Caller{Pass: pass, Code: func() string { return p.code(0) }}, string(password), sealed, nil)
 	open(Caller{Pass: pass}, StandIn, sealed, nil)
 	open(Caller{}, StandIn, sealed, kdf.ErrPassword)
-	open(Caller{Pass: pass}, StandIn, append(bytes.Clone(sealed), 0), ErrTypePassword)
+	sealed = append(sealed, 0)
+	open(Caller{Pass: pass}, StandIn, sealed, ErrTypePassword)
+	Resealed(Caller{Pass: pass}.With(t.Context()), sealed, []byte("the key"))
+	open(Caller{Pass: pass}, StandIn, sealed, nil)
 	held := pass.opened
 	pass.Wipe()
 	if !bytes.Equal(held, make([]byte, len("the key"))) {

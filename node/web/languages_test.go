@@ -140,7 +140,7 @@ func TestEachPartGetsItsShare(t *testing.T) {
 			if !slices.Equal(slices.Sorted(maps.Keys(words)), slices.Sorted(maps.Keys(wordsOf(t, source)))) {
 				t.Errorf("%s has other words than %s", name, source)
 			}
-			if !strings.HasPrefix(name, "door/") && !strings.Contains(served(serviceWorkerPath), `"`+name+`"`) {
+			if !strings.HasPrefix(name, "door/") && !strings.HasPrefix(name, "admin/") && !strings.Contains(served(serviceWorkerPath), `"`+name+`"`) {
 				t.Errorf("the service worker does not know %s", name)
 			}
 		}

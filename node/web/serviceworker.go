@@ -23,7 +23,7 @@ const serviceWorkerCSP = "default-src 'none'; connect-src 'self'"
 // addServiceWorker serves script, which is told the tree and the page's files in it.
 func (t *tree) addServiceWorker(script []byte, files map[string][]byte) error {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(files)), func(name string) bool {
-		return strings.HasPrefix(name, "door/") || name == "handbook.css" // of documents that need the node
+		return strings.HasPrefix(name, "door/") || strings.HasPrefix(name, "admin/") || name == "handbook.css" // of documents that need the node
 	})
 	list, err := json.Marshal(names)
 	if err != nil {

@@ -39,8 +39,9 @@ var mimeTypes = map[string]string{
 var partTypes = map[string]bool{".css": true, ".js": true, ".mjs": true}
 
 // documents are the pages by their paths. The door at /c/ is where a link or a
-// one-time code leads; its modules lie in door/ and are not the page's.
-var documents = map[string]string{"/": "index.html", "/c/": "door.html"}
+// one-time code leads; its modules lie in door/ and are not the page's. Nor are
+// those of the admin page, in admin/.
+var documents = map[string]string{"/": "index.html", "/c/": "door.html", "/admin/": "admin.html", "/admin": "admin.html"}
 
 // An asset is one file ready to be sent. It is zipped when somebody first asks for
 // it: most starts of a node are followed by no visit of the page, and all the files
@@ -78,8 +79,10 @@ func load(fsys fs.FS, dir string) (*tree, error) {
 		}
 		if ok {
 			docs[path] = doc
-			delete(files, name)
 		}
+	}
+	for _, name := range documents {
+		delete(files, name)
 	}
 
 	t := &tree{prefix: "/a/" + treeHash(files) + "/", assets: make(map[string]*asset, len(files)+1)}

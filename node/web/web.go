@@ -6,6 +6,7 @@
 //
 //	/                 the document; revalidated on every load (ETag)
 //	/c/               the door, a document for who has no password here yet
+//	/admin/           the admin page
 //	/handbook/        the handbook, a document for each of its pages
 //	/v/...            libraries of others, with their versions in their names
 //	/sw.js            the service worker; revalidated like the document

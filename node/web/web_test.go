@@ -310,6 +310,9 @@ func TestSourceHasNoMarkupSinks(t *testing.T) {
 		if name == "static/alerts/choices.mjs" {
 			code = strings.ReplaceAll(code, "localStorage.", "") // how the device alerts
 		}
+		if name == "static/admin/calls.mjs" {
+			code = strings.ReplaceAll(code, "sessionStorage.", "") // half of a token, for this tab
+		}
 		if name == "static/alerts/notify.mjs" {
 			code = strings.ReplaceAll(code, "serviceWorker?.getRegistration(", "") // phones notify through it alone
 		}
@@ -417,7 +420,7 @@ func TestEveryCodeHasWords(t *testing.T) {
 		needed["warn."+c], needed["warn."+c+".todo"] = true, true
 	}
 	// TestLanguagesAreComplete carries this over to the other languages.
-	have := english(t, "static/lang/en.mjs", "static/door/lang/en.mjs", "static/screens/lang/en.mjs")
+	have := english(t, "static/lang/en.mjs", "static/door/lang/en.mjs", "static/screens/lang/en.mjs", "static/admin/lang/en.mjs")
 	for key, need := range needed {
 		if need && have[key] == nil {
 			t.Errorf("no words for %s", key)

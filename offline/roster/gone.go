@@ -18,11 +18,7 @@ type Gone struct {
 // Gone returns the revoked users of a name, or the one of an id.
 func (r *register) Gone(nameOrID string) (out []Gone) {
 	r.mu.RLock()
-	defer r.mu.RUnlock()
 	for id, certs := range r.state.users {
-		if len(certs) == 0 || slices.ContainsFunc(certs, func(o *object) bool { return !r.state.chainRevoked(o.chain) }) {
-			continue
-		}
 		g := Gone{ID: id, Name: r.nameOf(id)}
 		for _, o := range certs {
 			g.Generation = max(g.Generation, o.cert.Generation)
@@ -31,5 +27,6 @@ func (r *register) Gone(nameOrID string) (out []Gone) {
 			out = append(out, g)
 		}
 	}
-	return out
+	r.mu.RUnlock()
+	return slices.DeleteFunc(out, func(g Gone) bool { return !r.Revoked(g.ID) })
 }

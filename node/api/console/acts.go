@@ -21,7 +21,7 @@ const maxBody = 256 << 10
 var noActs = []string{"/v1/admin/list", "/v1/configs/read", "/v1/petitions/read", "/v1/network/join", "/v1/nodes/ask"}
 
 // told are the fields of a request or an answer that the record takes. No secret is among them.
-var told = []string{"name", "group", "label", "who", "node", "names", "version"}
+var told = []string{"name", "group", "label", "who", "node", "names", "groups", "version"}
 
 // act serves a call of the operator's, and writes it down if it is an admin's act.
 func (c *Console) act(w http.ResponseWriter, r *http.Request, next http.Handler, e warden.Entry, pass *warden.Pass) {
@@ -36,11 +36,13 @@ func (c *Console) act(w http.ResponseWriter, r *http.Request, next http.Handler,
 		next.ServeHTTP(w, r.WithContext(caller.With(r.Context())))
 		return
 	}
+	opened := false
+	caller.Opened = func() { opened = true }
 	r = r.WithContext(caller.With(r.Context()))
 	asked := peek(r)
 	answer := &held{ResponseWriter: w, status: http.StatusOK}
 	next.ServeHTTP(answer, r)
-	if e, ok := outcome(e, asked, answer.status, answer.body.Bytes()); ok {
+	if e, ok := outcome(e, asked, opened, answer.status, answer.body.Bytes()); ok {
 		c.note(e)
 	}
 	w.WriteHeader(answer.status)
@@ -79,10 +81,10 @@ func (h *held) Unwrap() http.ResponseWriter { return h.ResponseWriter }
 
 // outcome completes an entry by what was asked and answered. Of calls that failed it keeps those
 // that were refused to the asker, and those that the node may have done in part.
-func outcome(e warden.Entry, asked []byte, status int, answered []byte) (_ warden.Entry, noted bool) {
+func outcome(e warden.Entry, asked []byte, opened bool, status int, answered []byte) (_ warden.Entry, noted bool) {
 	in, out := fieldsOf(asked), fieldsOf(answered)
-	// An answer that says "created" is an act, whatever was asked.
-	if string(in["dry_run"]) == "true" && status != http.StatusCreated {
+	// What opens the key, or answers "created", is an act whatever it says of itself.
+	if string(in["dry_run"]) == "true" && !opened && status != http.StatusCreated {
 		return e, false
 	}
 	if status >= http.StatusBadRequest {

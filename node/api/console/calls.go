@@ -55,7 +55,7 @@ func (c *Console) body(r *http.Request) (in wire.AdminAct, err error) {
 	if len(in.AdminPassword) > maxPassword || len(in.Who) > maxWho {
 		return in, invalid("a password has at most %d bytes, a name %d", maxPassword, maxWho)
 	}
-	if in.DryRun && r.URL.Path != "/v1/admin/revocations" { // the record believes it
+	if in.DryRun && r.URL.Path != "/v1/admin/revocations" {
 		return in, invalid("this call has no dry_run")
 	}
 	return in, nil
@@ -142,7 +142,7 @@ func (c *Console) newToken(in wire.AdminAct, by home.Signer) (any, error) {
 	if in.Label == "" || len(in.Label) > maxLabel || strings.ContainsFunc(in.Label, func(r rune) bool { return !unicode.IsGraphic(r) }) {
 		return nil, invalid("label must be a line of 1 to %d bytes", maxLabel)
 	}
-	token, err := c.warden.NewToken(in.Label, by.Cert.Key)
+	token, err := c.warden.NewToken(in.Label, by.Cert)
 	if errors.Is(err, warden.ErrTokenLabel) || errors.Is(err, warden.ErrTokens) {
 		err = refuse(http.StatusConflict, "wrong_state", err.Error(), "")
 	}

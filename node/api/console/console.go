@@ -41,6 +41,7 @@ type Office interface {
 // A Roster is what the network has said.
 type Roster interface {
 	KeyRevoked(identity.PublicKey) bool
+	Removed(admin identity.Certificate) bool
 	// SignOuts tells for each user a value that changes with every order to end their sessions.
 	SignOuts() map[identity.UserID]uint64
 	Changed() <-chan struct{}
@@ -182,7 +183,8 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, next http.Handle
 		if err := private(r); err != nil {
 			return err
 		}
-		if t, ok := c.warden.Token(warden.TokenPrefix + token); !ok || c.Roster.KeyRevoked(t.By) {
+		t, ok := c.warden.Token(warden.TokenPrefix + token)
+		if by, err := identity.ParseCertificate(t.By); !ok || err != nil || c.removed(by) {
 			return errNoSession
 		}
 		if !reads(r) || !slices.Contains(readings, path) {
@@ -193,6 +195,10 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, next http.Handle
 		next.ServeHTTP(w, r)
 	}
 	return nil
+}
+
+func (c *Console) removed(admin identity.Certificate) bool {
+	return c.Roster.Removed(admin) || c.Roster.KeyRevoked(admin.Key)
 }
 
 // asOperator is the request without the user who may be logged in at the same browser.

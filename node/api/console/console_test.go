@@ -43,7 +43,8 @@ func (b *bench) SignOut(ctx context.Context, who string, password []byte) (wire.
 	_, err := b.Key(ctx, password)
 	return wire.SignedOut{Name: who}, err
 }
-func (b *bench) KeyRevoked(identity.PublicKey) bool   { return b.removed }
+func (b *bench) KeyRevoked(identity.PublicKey) bool   { return false }
+func (b *bench) Removed(identity.Certificate) bool    { return b.removed }
 func (b *bench) SignOuts() map[identity.UserID]uint64 { return nil }
 func (b *bench) Changed() <-chan struct{}             { return nil }
 
@@ -171,7 +172,7 @@ func TestA01OnlyTheAdminsOwnPageGetsIn(t *testing.T) {
 	here.login().wants("", record, nil)
 	b.removed = true
 	here.wants("no_admin_session", record, nil)
-	here.wants("not_admin", login, typed)
+	here.wants("not_allowed", login, typed)
 }
 
 func TestA02OneSessionThatEnds(t *testing.T) {
@@ -268,7 +269,7 @@ func TestEachActIsWrittenDown(t *testing.T) {
 	page.wants("bad_password", login, mistyped)
 	page.login().wants("", signOut, bySession)
 	socket.wants("", signOut, map[string]string{"WHO": "bob", "admin_password": password})
-	socket.wants("bad_request", signOut, wire.AdminAct{AdminPassword: password, Who: "carol", DryRun: true}) // it would be done, and not noted
+	socket.wants("bad_request", signOut, wire.AdminAct{AdminPassword: password, Who: "carol", DryRun: true})
 	socket.wants("bad_request", signOut, "nonsense")
 	if _, err := b.Key(t.Context(), []byte(password)); err != nil {
 		t.Fatal(err)

@@ -115,14 +115,14 @@ func (c *Console) sessionLeft(r *http.Request) (*session, time.Duration, error) 
 	if s == nil {
 		return nil, 0, errNoSession
 	}
-	if c.Roster.KeyRevoked(s.admin.Key) {
+	if c.removed(s.admin) {
 		c.seat.end(s)
 		return nil, 0, errNoSession
 	}
 	return s, left, nil
 }
 
-var errRemoved = refuse(http.StatusForbidden, "not_admin", "the admin of this node was removed", "")
+var errRemoved = refuse(http.StatusForbidden, "not_allowed", "the admin of this node was removed", "")
 
 // login is POST /v1/admin/session.
 func (c *Console) login(w http.ResponseWriter, r *http.Request) (any, error) {
@@ -146,7 +146,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) (any, error) {
 	verdict := listen.Unjudged
 	wait := c.door.Guesses.Try(r, "the admin from "+from, func() listen.Outcome {
 		key, failed := c.Office.Key(ctx, []byte(in.AdminPassword))
-		if s.admin, err = key.Cert, failed; err == nil && c.Roster.KeyRevoked(s.admin.Key) {
+		if s.admin, err = key.Cert, failed; err == nil && c.removed(s.admin) {
 			err = errRemoved
 		}
 		if err == nil {

@@ -1,0 +1,109 @@
+package admin_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"outrider/field-tests/browser/rig"
+	"outrider/field-tests/scenario"
+)
+
+func TestAdminsAreAddedAndRemoved(t *testing.T) {
+	t.Parallel()
+	alice, bob := rig.Two(t)
+	d := enter(alice, wide)
+
+	d.press("#invite-team")
+	d.fill("#team-name", "recce")
+	d.fill("#team-uses", "3")
+	d.address()
+	d.press("#team-submit")
+	d.Shows("dialog .lead", "recce-1 … recce-3")
+	d.closeSheet()
+	d.Shows(".tiles", "recce-2")
+
+	// The root key goes to paper, for which the session is not enough.
+	again := func() {
+		d.fill("#again-password", scenario.AdminPassword)
+		d.press("#again-submit")
+	}
+	d.open("admins", "#admins")
+	d.Judge("admins-alone")
+	d.press("#root-make-submit")
+	again()
+	d.Shows("dialog .words", "")
+	words := strings.Join(rig.Eval[[]string](d.Screen, `[...document.querySelectorAll('dialog .words li')].map((e) => e.textContent)`), " ")
+	d.Judge("root")
+	d.press("#root-next")
+	d.fill("#sheet-words", words)
+	d.press("#root-submit")
+	again()
+	d.Lacks("dialog, #root-make", "")
+
+	// The command that the page names makes a second admin, who is offered what the role allows.
+	d.press("#admin-add", `#admin-role [value="invite"]`)
+	command := append(strings.Fields(d.text("#admin-command"))[1:], "--words-file", file(t, words))
+	d.closeSheet()
+	_, err := bob.CLI(bob.Ctx, scenario.AdminPassword+"\n", append(command, "--password-file", "-")...)
+	rig.Must(t, err)
+	other := enter(bob, phone)
+	other.Shows("#invite-one", "")
+	other.Lacks("#revoke-list", "")
+	bob.Refused("may not do this", "user", "signout", "alice", "--admin-password-file", file(t, scenario.AdminPassword))
+	d.Shows("#admins", "Only invite")
+	d.press("#admins .danger")
+	d.fill("#sheet-words", words)
+	d.press("#keep-node", "#sure")
+	d.Judge("remove")
+	d.finish("confirm")
+	d.Shows("#admins", "removed")
+	other.Shows(".notice", "The session has ended")
+	if record := alice.Run("admin", "record"); !strings.Contains(record, "network/admins/remove") || strings.Contains(record, strings.Join(strings.Fields(words)[:3], " ")) {
+		t.Errorf("the record is\n%s", record)
+	}
+}
+
+func TestTwoAdminsJoinHands(t *testing.T) {
+	t.Parallel()
+	founder := func(network string) rig.Person {
+		p := rig.Person{TB: t, Ctx: t.Context()}
+		p.Box = another(p, network)
+		port, err := scenario.FreePorts(p.IP, 1)
+		rig.Must(t, err)
+		rig.Must(t, p.Append(fmt.Sprintf("\n[federation]\nlisten = \"%s:%d\"\n", p.IP, port[0])))
+		rig.Must(t, p.CreateNetwork(p.Ctx, network))
+		up(p, p.Box)
+		return p
+	}
+	d, theirs := enter(founder("eagle"), wide), enter(founder("hawk"), phone)
+	d.open("networks", "#accept")
+	d.press("#offer-new-submit", "#with-default", "#offer-submit")
+	paper, code := d.text("#paper-text"), d.text("#paper-code")
+	d.Judge("offer")
+	d.closeSheet()
+	theirs.open("networks", "#accept")
+	theirs.press("#accept")
+	theirs.Must(theirs.Choose("#paper-file", file(t, paper)))
+	theirs.Shows("#agree", "eagle")
+	theirs.Lacks("dialog", code)
+	theirs.Judge("phone-agree")
+	theirs.fill("#agree-code", code)
+	theirs.press("#with-default", "#agree-submit")
+	d.press("#accept")
+	d.fill("#paper-given", theirs.text("#paper-text"))
+	d.press("#given-submit")
+	d.fill("#agree-code", code)
+	d.press("#agree-submit")
+	d.Shows("#agree .error", "code")
+	d.fill("#agree-code", theirs.text("#paper-code"))
+	d.finish("agree")
+	d.Shows(".card:has(.good)", "hawk")
+	d.Shows(".card", "in contact now")
+	d.Judge("networks")
+	d.press("#part-0")
+	d.finish("confirm")
+	d.Shows(".card", "ended by us")
+	d.open("record", ".record")
+	d.Shows(".record", "Agreement signed: hawk")
+}

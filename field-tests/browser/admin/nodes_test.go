@@ -1,0 +1,54 @@
+package admin_test
+
+import (
+	"testing"
+
+	"outrider/field-tests/browser/rig"
+)
+
+func TestNodesAndUpdates(t *testing.T) {
+	t.Parallel()
+	alice, bob := rig.Two(t)
+	d := enter(alice, wide)
+	d.open("nodes", ".tiles")
+	d.press("#ask-submit")
+	d.Lacks(".tiles", "no report yet")
+	d.Tap(".row", "bob")
+	d.press("#node-rename")
+	d.fill("#node-name", "vehicle 3")
+	d.finish("rename")
+	d.Shows(".tiles", "vehicle 3")
+	d.Judge("nodes")
+
+	// A program that is no node is signed, started, and taken back by itself.
+	d.open("updates", "#update-new")
+	d.press("#update-new")
+	d.Must(d.Choose("#update-files", file(t, "no program")))
+	d.Shows("dialog .error", "")
+	d.Must(d.Choose("#update-files", "/bin/true"))
+	d.fill("#update-version", "99.0.0")
+	d.finish("update")
+	d.Shows("#update-state", "waits for your word")
+	d.Judge("updates")
+	d.press("#update-start")
+	d.finish("confirm")
+	d.Shows("#update-nodes", "went back")
+	d.Shows("#update-state", "halted")
+
+	d.open("nodes", ".tiles")
+	d.Tap(".row", "vehicle 3")
+	d.press("#node-settings")
+	d.fill(`[name="log.level"]`, "debug")
+	d.Judge("settings")
+	d.finish("settings")
+	d.Tap(".row", "vehicle 3")
+	d.Shows("dialog .facts:has(.chip)", "trying it")
+	d.Judge("node")
+	d.closeSheet()
+	bob.Until(`level = "debug"`, "config", "show")
+
+	d.Tap(".row", "vehicle 3")
+	d.press("#node-revoke", "#sure")
+	d.finish("confirm")
+	d.Lacks(".tiles", "vehicle 3")
+}

@@ -1,0 +1,90 @@
+// @ts-check
+// All nodes of the network, by what they have reported.
+import { h } from '../lib/dom.mjs';
+import { ago, bytes, fullTime, number, span, t } from '../lib/i18n.mjs';
+import { label } from '../lib/text.mjs';
+import { get, may, mayAll } from './calls.mjs';
+import { act, actions, button, chip, confirm, done, english, facts, field, form, line, live, mend, named, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+
+/** @typedef {{ state: string, why?: string }} Progress */
+/** @typedef {{ id: string, severity: string, sentence?: string, cure?: string }} Finding */
+/**
+ * @typedef {{ at: string, version: string, arch: string, free_bytes: number, store_percent: number, clock: string, clock_ahead_s: number,
+ *   power: string, battery_percent?: number, findings: Finding[], pushed: Record<string, string> }} Report
+ */
+/** @typedef {{ id: string, name: string, self: boolean, last_seen?: string, ends?: string, ended: boolean, report?: Report, settings?: Progress, update?: Progress }} ListedNode */
+
+/** @type {Record<string, string>} */
+const TONES = { done: 'good', back: 'bad', refused: 'bad' };
+const CLOCK_OFF_S = 120;
+
+export const progress = (/** @type {Progress} */ p) => [chip(word(`admin.progress.${p.state}`, p.state), TONES[p.state] ?? 'wait'), p.why ? [' ', word(`admin.why.${p.why}`, p.why)] : null];
+const percent = (/** @type {number} */ n) => number(n / 100, { style: 'percent' });
+const clockOff = (/** @type {Report} */ r) => (Math.abs(r.clock_ahead_s) > CLOCK_OFF_S ? t('admin.node.clock_off', { span: span(Math.abs(r.clock_ahead_s)) }) : '');
+const power = (/** @type {Report} */ r) => [word(`admin.power.${r.power}`, r.power), r.battery_percent === undefined ? null : ` ${percent(r.battery_percent)}`];
+
+/** @param {ListedNode} n */
+function marks(n) {
+  const r = n.report;
+  return [n.self ? chip(t('admin.here'), 'good') : h('span', n.last_seen ? ago(n.last_seen) : t('admin.node.never')), n.ended ? chip(t('admin.state.ended'), 'bad') : null,
+    r ? [chip(label(r.version, 40)), r.findings.length ? chip(t('admin.node.findings', { n: r.findings.length }), 'bad') : null,
+      clockOff(r) ? chip(clockOff(r), 'bad') : null, ['battery', 'undervoltage'].includes(r.power) ? chip(power(r), 'wait') : null] : chip(t('admin.node.no_report'))];
+}
+
+/** @param {ListedNode} n */
+function about(n) {
+  const r = n.report;
+  return [facts([[t('admin.id'), h('code', n.id)], [t('admin.node.seen'), n.last_seen && fullTime(n.last_seen)], [t('admin.node.ends'), n.ends && fullTime(n.ends)],
+    [t('admin.node.reported'), r && fullTime(r.at)], [t('admin.version'), r && label(`${r.version} (${r.arch})`)],
+    [t('admin.node.disk'), r && t('admin.node.disk.is', { free: bytes(r.free_bytes), used: percent(r.store_percent) })],
+    [t('admin.node.clock'), r && [word(`admin.clock.${r.clock}`, r.clock), ' ', clockOff(r)]], [t('admin.node.power'), r && power(r)],
+    [t('admin.node.settings'), n.settings && progress(n.settings)]]),
+  r?.findings.length ? points(r.findings.map((f) => [h('code', label(f.id)), ' ', english([f.sentence, f.cure].filter(Boolean).join(' '))])) : null];
+}
+
+/** @param {ListedNode} n */
+function rename(n) {
+  const name = line('node-name', { value: n.name, maxlength: 64 });
+  sheet(t('admin.node.rename')).show(form('rename', t('admin.node.rename'), [field(t('admin.name'), name)],
+    () => act('/nodes/name', { node: n.id, name: name.value.trim() }).then(() => done(t('admin.sent')))));
+}
+
+/** @type {(n: ListedNode, keys: string[]) => void} */
+function settings(n, keys) {
+  const lines = keys.map((key, i) => {
+    const was = (n.report?.pushed[key] ?? '').replace(/^"(.*)"$/, '$1'); // reported as the file has it, sent as it is typed
+    return { key, was, input: line(`setting-${i}`, { name: key, value: was }) };
+  });
+  const headingOf = (/** @type {string} */ key) => key.slice(0, Math.max(0, key.indexOf('.')));
+  const sections = [...new Set(keys.map(headingOf))].map((heading) => { // as in the node's file
+    const its = lines.filter((l) => headingOf(l.key) === heading);
+    const fields = its.map((l) => field(english(l.key), l.input));
+    return heading ? h('details', { open: its.some((l) => l.was) }, h('summary', english(heading)), fields) : fields;
+  });
+  sheet(t('admin.node.settings')).show(form('settings', t('admin.node.push'), [h('p', t('admin.node.settings.about', { name: label(n.name) })), sections], async () => {
+    const changed = lines.map((l) => ({ ...l, now: l.input.value.trim() })).filter((l) => l.now !== l.was);
+    if (changed.length === 0) throw mend(t('admin.nothing'));
+    await act('/nodes/settings', { node: n.id, set: Object.fromEntries(changed.filter((l) => l.now).map((l) => [l.key, l.now])), reset: changed.filter((l) => !l.now).map((l) => l.key) });
+    done(t('admin.sent'));
+  }));
+}
+
+/** @type {(first: ListedNode, keys: string[]) => void} */
+function showNode(first, keys) {
+  let n = first;
+  const name = label(n.name);
+  const revoke = () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name }))],
+    () => act('/network/revocations', { kind: 'node', who: n.id }).then(() => t('admin.revoke.done', { name })), true);
+  const load = async () => {
+    n = (await get('/nodes')).nodes.find((/** @type {ListedNode} */ x) => x.id === first.id) ?? n;
+    return n;
+  };
+  sheet(named(n.name)).show(live(load, about).el, form('ask-one', t('admin.node.ask_one'), [], () => act('/nodes/ask', { node: n.id }), ''), actions(
+    mayAll() ? [button(t('admin.node.rename'), () => rename(n), { id: 'node-rename' }), button(t('admin.node.settings'), () => settings(n, keys), { id: 'node-settings', sign: 'settings' })] : null,
+    may('revoke') && !n.self ? button(t('admin.revoke'), revoke, { id: 'node-revoke', kind: 'danger', sign: 'blocked' }) : null));
+}
+
+export const nodesScreen = () => screen(t('admin.nav.nodes'),
+  form('ask', t('admin.node.ask'), [quiet(t('admin.node.ask.about'))], () => act('/nodes/ask').then(() => done(t('admin.sent')))),
+  live(async () => ({ ...await get('/nodes'), minute: new Date().getMinutes() }), // ages go on
+    (/** @type {{ nodes: ListedNode[], pushable: string[] }} */ all) => rows(all.nodes.map((n) => row(`node-${n.id}`, named(n.name), marks(n), () => showNode(n, all.pushable), 'node')))).el);

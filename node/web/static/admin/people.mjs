@@ -1,0 +1,98 @@
+// @ts-check
+// Who belongs to the network, who waits for a decision, and what an admin does about them.
+import { h } from '../lib/dom.mjs';
+import { fullTime, t } from '../lib/i18n.mjs';
+import { fold, label } from '../lib/text.mjs';
+import { get, may, rehearse } from './calls.mjs';
+import { inviteAgain, inviteList, inviteOne, inviteTeam, readList } from './invite.mjs';
+import { act, actions, button, card, chip, choice, chooser, confirm, facts, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+
+/** @typedef {{ user_id: string, name: string, state: string, guest?: boolean, groups?: string[] }} Person */
+/** @typedef {{ id: string, name: string, state: string, users: { id: string, here: boolean }[], nodes: { id: string, here: boolean }[] }} Enrolment */
+/** @typedef {{ name: string, id: string, ends: string, why: string }} Ending */
+
+const FEW = 2;
+const SHOWN = 200; // the search finds the others
+/** @type {Record<string, string>} */
+const TONES = { joined: 'good', invited: 'wait', ended: 'bad' };
+
+/** @param {Person} p */
+const marks = (p) => [chip(word(`admin.state.${p.state}`, p.state), TONES[p.state]), p.guest ? chip(t('admin.guest')) : null,
+  (p.groups ?? []).filter((g) => g !== 'default').map((g) => chip(named(g)))];
+
+/** Letters and a colour help to find a row, and prove nothing. @param {Person} p */
+const avatar = (p) => h('span', { class: `avatar tone-${p.user_id.charCodeAt(0) % 8}`, 'aria-hidden': 'true' }, (p.name.match(/(?<![\p{L}\p{M}\p{N}])[\p{L}\p{N}]/gu) ?? []).slice(0, 2).join('').toUpperCase());
+
+/** @param {Person} p */
+function showPerson(p) {
+  const name = label(p.name);
+  const signOut = () => confirm(t('admin.signout'), [h('p', t('admin.signout.about', { name }))],
+    () => act('/admin/signout', { who: p.user_id }).then(() => t('admin.sent')));
+  const revoke = () => confirm(t('admin.revoke'), [h('p', t('admin.revoke.about', { name }))],
+    () => act('/network/revocations', { kind: 'user', who: p.user_id }).then(() => t('admin.revoke.done', { name })), true);
+  sheet(named(p.name)).show(h('p', { class: 'row-bottom wrap' }, marks(p)), facts([[t('admin.id'), h('code', p.user_id)]]), actions(
+    may('revoke') && p.state !== 'invited' ? button(t('admin.signout'), signOut, { id: 'signout', sign: 'logout' }) : null,
+    may('issue') ? button(t('admin.person.link'), () => inviteAgain(p), { id: 'new-link', sign: 'qr' }) : null,
+    may('revoke') ? button(t('admin.revoke'), revoke, { id: 'revoke', kind: 'danger', sign: 'blocked' }) : null));
+}
+
+function revokeList() {
+  sheet(t('admin.revoke.list')).show(h('p', t('admin.revoke.list.about')), chooser('revoke-file', t('admin.list.choose'), async ([file]) => {
+    const body = { kind: 'user', names: (await readList(file)).map((r) => r.name) };
+    const { names } = await rehearse('/admin/revocations', body);
+    if (names.length === 0) throw mend(t('admin.nothing'));
+    confirm(t('admin.revoke'), [h('p', t('admin.revoke.these', { n: names.length })), points(names.map(named))],
+      () => act('/admin/revocations', { ...body, for_ever: true }).then(() => t('admin.sent')), true);
+  }));
+}
+
+/** Of a link that was used twice, the admin chooses who is real. @param {Enrolment} e */
+function admit(e) {
+  const pick = (/** @type {string} */ id, /** @type {string} */ legend, /** @type {Enrolment['users']} */ list) => (list.length > 1 ? choice(id, legend, list.map((x) => [x.id, x.id])) : null);
+  const user = pick('admit-user', t('admin.admit.key'), e.users);
+  const node = pick('admit-node', t('admin.node'), e.nodes);
+  confirm(t('admin.admit'), [h('p', t('admin.admit.about', { name: label(e.name) })), e.state === 'conflict' ? notice(t('admin.admit.conflict')) : null, user?.el, node?.el],
+    () => act('/network/enrolments/accept', { who: e.id, user_key: user?.value(), node: node?.value() }).then(() => t('admin.sent')));
+}
+
+/** @type {(enrolments: Enrolment[], endings: Ending[]) => unknown} */
+function waiting(enrolments, endings) {
+  const open = enrolments.filter((e) => e.state !== 'unused');
+  if (open.length + endings.length === 0) return null;
+  const refuse = (/** @type {Enrolment} */ e) => confirm(t('admin.refuse'), [h('p', t('admin.refuse.about', { name: label(e.name) }))],
+    () => act('/network/enrolments/refuse', { who: e.id }).then(() => t('admin.sent')), true);
+  const renew = () => confirm(t('admin.renew'), [h('p', t('admin.renew.about'))], () => act('/network/renew').then((n) => t('admin.renew.done', n)));
+  const decide = (/** @type {Enrolment[]} */ list) => h('ul', { class: 'lines' }, list.map((e) => h('li',
+    h('span', { id: `waits-${e.id}` }, h('span', { class: 'strong' }, named(e.name)), ' ', chip(t(`admin.state.${e.state}`), e.state === 'conflict' ? 'bad' : 'wait')),
+    actions(may('issue') ? button(t('admin.admit'), () => admit(e), { id: `admit-${e.id}`, 'aria-describedby': `waits-${e.id}` }) : null,
+      may('revoke') ? button(t('admin.refuse'), () => refuse(e), { id: `refuse-${e.id}`, kind: 'danger', 'aria-describedby': `waits-${e.id}` }) : null))));
+  // Thirty who have just joined must not bury the one whose link was used twice, nor the list below.
+  const plain = open.filter((e) => e.state !== 'conflict');
+  const unfolded = document.querySelector('#waiting details[open]') !== null;
+  return card(t('admin.waiting'), h('div', { id: 'waiting' }, decide(open.filter((e) => e.state === 'conflict')),
+    plain.length > FEW ? h('details', { open: unfolded }, h('summary', t('admin.waiting.many', { n: plain.length })), decide(plain)) : decide(plain),
+    points(endings.map((e) => [h('span', { class: 'strong' }, named(e.name || e.id)), ' ', t('admin.ending', { when: fullTime(e.ends) })]))),
+  may('issue') ? actions(button(t('admin.renew'), renew, { id: 'renew' })) : null);
+}
+
+export function peopleScreen() {
+  /** @type {Person[]} */
+  let all = [];
+  const search = line('people-search', { type: 'search', 'aria-label': t('admin.search'), placeholder: t('admin.search') });
+  const which = choice('people-which', t('admin.people.which'), [['', t('admin.people.all')], ['joined', t('admin.state.joined')], ['invited', t('admin.state.invited')]]);
+  const list = live(() => get('/network/people'), (/** @type {{ people: Person[] }} */ { people }) => {
+    all = people;
+    const found = people.filter((p) => (!which.value() || p.state === which.value()) && fold([p.name, ...p.groups ?? []].join(' ')).includes(fold(search.value.trim())));
+    return [h('p', { class: 'quiet', id: 'people-count' }, t('admin.people.count', { n: people.filter((p) => p.state === 'joined').length, all: people.length })),
+      rows(found.slice(0, SHOWN).map((p) => row(`person-${p.user_id}`, named(p.name), marks(p), () => showPerson(p), avatar(p)))),
+      found.length === 0 ? quiet(t('admin.nobody')) : null, found.length > SHOWN ? quiet(t('admin.more_by_search')) : null];
+  });
+  search.addEventListener('input', list.repaint);
+  which.el.addEventListener('change', list.repaint);
+  return screen(t('admin.nav.people'),
+    may('issue') ? actions(button(t('admin.invite'), () => inviteOne(all), { id: 'invite-one', kind: 'primary', sign: 'plus' }),
+      button(t('admin.list'), inviteList, { id: 'invite-list', sign: 'files' }), button(t('admin.team'), inviteTeam, { id: 'invite-team', sign: 'qr' })) : null,
+    live(() => get('/network/enrolments'), (w) => waiting(w.enrolments, w.endings)).el,
+    h('div', { class: 'filters' }, search, which.el), list.el,
+    may('revoke') ? actions(button(t('admin.revoke.list'), revokeList, { id: 'revoke-list', kind: 'quiet' })) : null);
+}

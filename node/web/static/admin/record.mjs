@@ -1,0 +1,42 @@
+// @ts-check
+// What was done with the admin's key on this node.
+import { h } from '../lib/dom.mjs';
+import { clock, day, has, t } from '../lib/i18n.mjs';
+import { label } from '../lib/text.mjs';
+import { get } from './calls.mjs';
+import { chip, english, form, live, named, notice, points, quiet, screen } from './parts.mjs';
+
+/** @typedef {{ at: string, via: string, from?: string, act: string, about?: string[], changes?: string[], refused?: string }} Act */
+/** @typedef {{ acts: Act[], damaged?: number, before?: number }} Stretch */
+
+/** An act is named by its call; one that this page has no words for is shown so. */
+function name(/** @type {string} */ act) {
+  const key = `admin.act.${act.replace(/\//g, '_')}`;
+  return has(key) ? t(key) : h('code', label(act));
+}
+
+/** @param {Act} a */
+const entry = (a) => h('li', h('time', { class: 'quiet', datetime: a.at }, clock(a.at)), h('div',
+  h('p', h('span', { class: 'strong' }, name(a.act)), (a.about ?? []).map((text, i) => [i ? ', ' : ': ', named(text)])),
+  a.changes ? points(a.changes.map(english)) : null,
+  h('p', { class: 'row-bottom wrap' }, a.refused ? chip(t(['bad_password', 'bad_second', 'paper_only'].includes(a.refused) ? 'admin.record.guess' : 'admin.record.refused'), 'bad') : null,
+    a.via === 'page' ? t('admin.record.page', { from: label(a.from) }) : t('admin.record.command'))));
+
+/** A stretch by days, and the key that puts the one before it in its place. @type {(stretch: Stretch) => unknown} */
+function paint({ acts, damaged, before }) {
+  /** @type {[string, Act[]][]} */
+  const days = [];
+  for (const a of acts) {
+    if (days.at(-1)?.[0] !== day(a.at)) days.push([day(a.at), []]);
+    days.at(-1)?.[1].push(a);
+  }
+  const older = form(`older-${before}`, t('admin.record.older'), [], async () => {
+    const next = h('div', { class: 'stack', tabindex: '-1' }, paint(await get(`/admin/record?before=${before}`)));
+    older.replaceWith(next);
+    next.focus({ preventScroll: true });
+  }, '');
+  return [damaged ? notice(t('admin.record.damaged', { n: damaged })) : null,
+    days.map(([when, list]) => h('section', { class: 'card' }, h('h2', when), h('ol', { class: 'record' }, list.map(entry)))), before ? older : null];
+}
+
+export const recordScreen = () => screen(t('admin.nav.record'), quiet(t('admin.record.about')), live(() => get('/admin/record'), paint).el);
