@@ -166,6 +166,7 @@ field: build release
 	$(STAGE) field-install $(GO) test -tags field -count=1 -timeout 0 -v ./field-tests/install/...
 	$(STAGE) field-calls $(GO) test -tags field -count=1 -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
 	$(STAGE) field-cameras $(GO) test -tags field -count=1 -v -run FFmpeg ./field-tests/browser/cameras
+	$(STAGE) field-nets $(GO) test -tags field -count=1 -timeout 0 -v -run ANet ./field-tests/live
 	$(STAGE) field-bundle env FIELD=long $(GO) test -count=1 -timeout 0 -run Bundle ./field-tests/repo
 	@sh .ci/stage --summary
 
@@ -175,7 +176,7 @@ field-short: build release attack
 	$(STAGE) field-boards $(GO) test -tags field -count=1 -timeout 30m -run ThreeBoards ./field-tests/scenario/...
 	$(STAGE) field-sim-boards $(GO) test -tags field -count=1 -timeout 30m -run SameLogOnAllBoards ./field-tests/sim
 	$(STAGE) field-install $(GO) test -count=1 -timeout 30m -v ./field-tests/install/...
-	$(STAGE) field-live $(GO) test -tags field -count=1 -parallel 3 -timeout 30m -v ./field-tests/live
+	$(STAGE) field-live $(GO) test -tags field -count=1 -timeout 30m -v -run Voice ./field-tests/live
 	$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 30m ./field-tests/bench
 	@sh .ci/stage --summary
 

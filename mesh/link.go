@@ -51,6 +51,7 @@ type link struct {
 	inflight  int
 	wideBytes int  // of these, leaves that have a window of their own
 	wide      bool // the link is fast enough for that
+	hauled    bool
 	alert     Time // until when it is not used
 	measured  int
 	fast      swarm.Fast
@@ -208,6 +209,9 @@ func (l *link) leafRoom(now Time) (piece int, room bool) {
 		return l.yield.room(now, l.chunk(), l.inflight < l.windowBytes())
 	}
 	piece, window := swarm.Wide(l.rate, l.rtt)
+	if l.hauled {
+		window += (hauledPieces - 2) * piece
+	}
 	return piece, l.inflight+piece <= window+len(l.window)*2*frameGuess
 }
 

@@ -124,6 +124,8 @@ func (m *Machine) take(in Input) {
 		m.judged(in)
 	case PeerUp:
 		m.peerUp(in)
+	case Hauled:
+		m.hauled(in)
 	case Yield:
 		m.yield(in)
 	case PeerDown:

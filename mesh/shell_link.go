@@ -25,6 +25,7 @@ type shellLink struct {
 
 	gathers atomic.Bool // the peer takes SEVERAL
 	scratch []byte      // the writer's, for frames of leaves
+	hauled  bool        // the writer's: what the machine was told
 
 	hear   func([]byte) // the reader's, for live packets; nil if the link has none
 	detach func()
@@ -240,7 +241,7 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 	var pack severalFrame
 	size := 0
 	batcher, _ := l.cla.(cla.Batcher)
-	held := false
+	held, hauler := false, s.hauler(l)
 	flush := func() bool {
 		frames := pack.Frames
 		pack.Frames, size = nil, 0
@@ -259,6 +260,12 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 				s.log.Error("cannot read what is to be sent", "peer", l.cla.Peer().Short(), "err", err)
 			}
 			if !s.post(Unsent{Link: l.id, Head: UnsentHead(o), Gone: errors.Is(err, ErrNotStored)}) {
+				return false
+			}
+			continue
+		}
+		if hauler != nil && servesLeaves(frame[0]) {
+			if !flush() || hauler.Later(ctx, frame) != nil {
 				return false
 			}
 			continue

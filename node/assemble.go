@@ -6,8 +6,10 @@ import (
 	"log/slog"
 	"time"
 
+	"outrider/media/cascade"
 	"outrider/mesh"
 	"outrider/mesh/cla"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
@@ -60,7 +62,8 @@ func (n *member) assemble(m *home.Membership) error {
 	if err != nil {
 		return err
 	}
-	n.bus = reach.NewBus(n.home.ID(), n.cfg, func() { n.reach.News() }, n.log)
+	lanes := datagram.UDP(n.cfg.DatagramAddrs())
+	n.bus = cascade.New(cascade.Config{Self: n.home.ID(), Lanes: lanes, Dial: func() { n.reach.News() }, Log: n.log})
 	n.agent = mesh.NewShell(mesh.ShellConfig{
 		Self: n.home.ID(), Store: held, Judge: judge{n.roster}, Salt: newest.ReconcileSalt(), Generation: uint64(newest.Generation),
 		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: n.clock, TimeOff: n.clock.TimeOff, WallCertain: n.clock.Trusted,
@@ -71,6 +74,7 @@ func (n *member) assemble(m *home.Membership) error {
 	if err != nil {
 		return err
 	}
+	way.Lanes = lanes
 	n.reach, err = reach.New(way, reach.Member{Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: n.people.NodeName, Tell: n.hub.Link, Vouched: n.roster.HeardOfNode})
 	if err != nil {
 		return err
@@ -173,7 +177,7 @@ func limits(c config.Config, p identity.Preset) mesh.Limits {
 // the one over IP here.
 func (n *Node) way(m *home.Membership, a p2p.Admission, s p2p.Secrets) (reach.Deps, error) {
 	ip, err := n.around.Links(p2p.Config{
-		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s, Profile: p2p.ProfileOf(n.cfg.LinkClass()), Log: n.log,
+		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s, Features: p2p.FeatureHaul, Profile: p2p.ProfileOf(n.cfg.LinkClass()), Log: n.log,
 	})
 	return reach.Deps{
 		Key: n.home.Key(), Settings: n.cfg, Network: m.ID, Seeds: m.Seeds, Keys: gossipKeys(m, n.clock.Now()), Layers: reach.Layers{{Links: ip, Class: n.cfg.LinkClass()}},

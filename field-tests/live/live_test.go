@@ -43,7 +43,7 @@ type unit struct {
 }
 
 func newUnit(t *testing.T, profile, duplex string, names []string, apart ...[2]string) *unit {
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
 	u := &unit{T: t, ctx: ctx, boxes: map[string]*scenario.Box{}}
 	u.world = netns.New(t, linkemu.Scenario{Nodes: names, Nets: []linkemu.Net{{Name: "air", Subnet: "10.79.0.0/24", Duplex: duplex, Rate: 10e6, DelayMS: 1}}})

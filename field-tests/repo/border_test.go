@@ -45,6 +45,8 @@ var rows = [][]string{
 	{"mesh/envelope/fileseal"},
 	{"mesh/envelope/content", "mesh/envelope/room"},
 	{"mesh/swarm", "mesh/steer", "mesh/routing", "mesh/reconcile", "mesh/cla", "mesh/overlay"},
+	{"mesh/cla/datagram"},
+	{"mesh/cla/haul"},
 	{"media/cascade", "media/rtc/burst", "media/floor"},
 	{"media/ptt"},
 	{"offline/deeplink"},

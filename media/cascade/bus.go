@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"outrider/media/cascade/internal/hop"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
 )
 
@@ -18,7 +19,7 @@ const settleEvery = 20 * time.Millisecond
 // Config is what a bus is made of. All but Self may be nil.
 type Config struct {
 	Self  identity.NodeID
-	Lanes Lanes // nil: frames go over the links themselves
+	Lanes datagram.Lanes // nil: frames go over the links themselves
 	// Dial asks for links to neighbours that have none: thin links close when
 	// idle. It must not wait.
 	Dial func()

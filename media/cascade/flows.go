@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/media/cascade/internal/hop"
-	"outrider/media/cascade/internal/wire"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
 )
 
@@ -62,7 +62,7 @@ type flow struct {
 	to   short // of an own flow that is directed
 
 	seq      uint16 // the last of an own flow
-	seen     wire.Window
+	seen     datagram.Window
 	used     hop.Time
 	feeds    []*feed
 	branches []*branch
@@ -140,7 +140,7 @@ func (l *link) hearOpening(now hop.Time, o opening) {
 	d := &feed{f, l, o.label, o.to}
 	l.feeds[o.label], l.fed, f.feeds = d, l.fed+len(o.to), append(f.feeds, d)
 	if now > f.used+time.Minute {
-		f.seen = wire.Window{}
+		f.seen = datagram.Window{}
 	}
 	f.used = max(f.used, now-time.Second)
 	b.replanSoon(f)
@@ -219,12 +219,12 @@ func (br *branch) end() {
 func (b *Bus) arrived(now hop.Time, d *feed, seq uint16, data []byte) {
 	f := d.flow
 	if now > f.used+time.Minute || f.class != Control && now > f.used+10*time.Second {
-		f.seen = wire.Window{} // the numbers may have gone round meanwhile
+		f.seen = datagram.Window{} // the numbers may have gone round meanwhile
 	}
 	if f.seen.Highest == 0 {
 		f.seen.Highest = 1<<16 + uint64(seq)
 	}
-	if f.seen.First(wire.Nearest(f.seen.Highest, seq)) {
+	if f.seen.First(datagram.Nearest(f.seen.Highest, seq)) {
 		b.forward(now, f, d.link, seq, data)
 	}
 }

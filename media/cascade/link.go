@@ -7,6 +7,7 @@ import (
 
 	"outrider/media/cascade/internal/hop"
 	"outrider/mesh/cla"
+	"outrider/mesh/cla/datagram"
 )
 
 const (
@@ -21,7 +22,7 @@ type link struct {
 	side    cla.Side
 	peer    short
 	hop     *hop.Hop
-	lane    Lane
+	lane    datagram.Lane
 	timer   alarm
 	touched bool
 	closed  bool
@@ -104,7 +105,7 @@ func (l *link) close() {
 }
 
 // OpenLane implements hop.Above.
-func (l *link) OpenLane() hop.Lane {
+func (l *link) OpenLane() datagram.Lane {
 	b := l.bus
 	if b.cfg.Lanes == nil {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/media/cascade/internal/hop"
-	"outrider/media/cascade/internal/wire"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
 )
 
@@ -146,7 +146,7 @@ type message interface{ append([]byte) []byte }
 
 // parseMessage returns nil for what is malformed or of an unknown kind.
 func parseMessage(raw []byte) (m message) {
-	r := &wire.Reader{Rest: raw}
+	r := &datagram.Reader{Rest: raw}
 	switch r.Fixed(1) {
 	case kindAdvert:
 		m = parseAdvert(r)
@@ -169,7 +169,7 @@ func parseMessage(raw []byte) (m message) {
 	return m
 }
 
-func parseAdvert(r *wire.Reader) advert {
+func parseAdvert(r *datagram.Reader) advert {
 	a := advert{index: r.Num(maxNodes - 1), has: byte(r.Num(hasNode | hasWay | hasTopics))}
 	if a.has&hasNode != 0 {
 		copy(a.node[:], r.Bytes(len(a.node)))
@@ -189,7 +189,7 @@ func parseAdvert(r *wire.Reader) advert {
 	return a
 }
 
-func parseOpening(r *wire.Reader) opening {
+func parseOpening(r *datagram.Reader) opening {
 	o := opening{label: r.Num(hop.MaxLabel)}
 	copy(o.origin[:], r.Bytes(len(o.origin)))
 	o.id = uint32(r.Fixed(4))
@@ -201,7 +201,7 @@ func parseOpening(r *wire.Reader) opening {
 	return o
 }
 
-func parseShorts(r *wire.Reader) (all []short) {
+func parseShorts(r *datagram.Reader) (all []short) {
 	for r.More() && len(all) < maxNodes {
 		all = append(all, short(r.Fixed(8)))
 	}

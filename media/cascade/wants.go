@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/media/cascade/internal/hop"
-	"outrider/media/cascade/internal/wire"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
 )
 
@@ -102,7 +102,7 @@ func (b *Bus) renewWants(now hop.Time) hop.Time {
 }
 
 func parseWants(data []byte) map[picture]bool {
-	r := wire.Reader{Rest: data}
+	r := datagram.Reader{Rest: data}
 	r.Fixed(1)
 	wants := map[picture]bool{}
 	for r.More() && len(wants) < maxWants {

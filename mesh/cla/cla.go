@@ -105,6 +105,24 @@ type Batcher interface {
 	Flush(ctx context.Context) error
 }
 
+// A Hauler is a Link that at times repairs losses by itself. It then needs much
+// bulk at hand to keep the medium busy, and lets other frames pass it.
+type Hauler interface {
+	Hauling() bool
+	// Later is Send for a frame that those of later Sends may overtake. Such frames
+	// keep their order among themselves. It counts as Send.
+	Later(ctx context.Context, frame []byte) error
+}
+
+// A Lossy is a Link that knows how much its transport has had to repeat.
+type Lossy interface{ Losses() Losses }
+
+// Losses counts the packets of one direction. It is zero where nothing is known.
+type Losses struct {
+	Sent, Again uint32
+	Segment     int // bytes of data that a packet of TCP holds on this path
+}
+
 // A Layer makes links of one kind. It has at most one live link to a peer.
 type Layer interface {
 	// Run serves until ctx ends. For each link that comes up, dialled here

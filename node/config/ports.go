@@ -79,7 +79,7 @@ func (c Config) Ports() []Port {
 	}
 	for _, a := range c.DatagramAddrs() {
 		if a.Port() != 0 {
-			t = append(t, Port{portLive, "udp", a.Port(), a.Addr(), "mesh.listen", true, "calls between nodes; open from the first call on"})
+			t = append(t, Port{portLive, "udp", a.Port(), a.Addr(), "mesh.listen", true, "calls between nodes, files on radios that lose packets; open when needed"})
 		}
 	}
 	t = append(t,
@@ -89,7 +89,7 @@ func (c Config) Ports() []Port {
 	return append(append(t, c.pagePorts()...), c.atakPorts()...)
 }
 
-// DatagramAddrs returns where calls between nodes are taken: beside each address
+// DatagramAddrs returns where other nodes' datagrams are taken: beside each address
 // of the mesh. Where the mesh's port is moved, the system chooses this one.
 func (c Config) DatagramAddrs() (all []netip.AddrPort) {
 	for _, s := range c.MeshListen() {

@@ -31,6 +31,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh/cla"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/crowd"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
@@ -61,6 +62,7 @@ type Deps struct {
 	Seeds    []string // gossip sockets that the join link names, "host:port"
 	Keys     Keys
 	Layers   Layers
+	Lanes    datagram.Lanes // beside the links; may be nil
 	Finder   func(gossip.Config) (Finder, error)
 	Gate     *Gate
 	Near     *Near
@@ -158,6 +160,7 @@ func (r *Reach) Ready() []<-chan struct{} { return append(r.d.Layers.Ready(), r.
 // Serve keeps count of a link until it ends. The link may come from elsewhere than
 // a layer, as that of a stick does.
 func (r *Reach) Serve(ctx context.Context, l cla.Link) {
+	l = r.hauled(l)
 	info := l.Info()
 	r.contacts.opened(l.Peer(), info.Addr, info.Class.String(), l.Counters)
 	defer r.TellLink(l.Peer()) // the agent's word may have come to screens before the next line

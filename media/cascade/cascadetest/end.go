@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"outrider/media/cascade"
 	"outrider/mesh/cla"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
 )
 
@@ -28,21 +28,21 @@ type end struct {
 	done   chan struct{}
 	once   sync.Once
 
-	mu       sync.Mutex
-	shape    Shape
-	rand     *rand.Rand
-	datagram func([]byte) bool
-	busy     time.Time
-	ordered  time.Time // when the last packet of the link itself arrives
-	flying   []packet  // by time
-	stuck    [][]byte  // of the link itself, while it is dead
-	count    Count
+	mu      sync.Mutex
+	shape   Shape
+	rand    *rand.Rand
+	byLane  func([]byte) bool
+	busy    time.Time
+	ordered time.Time // when the last packet of the link itself arrives
+	flying  []packet  // by time
+	stuck   [][]byte  // of the link itself, while it is dead
+	count   Count
 }
 
 type packet struct {
-	at       time.Time
-	data     []byte
-	datagram bool
+	at     time.Time
+	data   []byte
+	byLane bool
 }
 
 func newEnd(peer identity.NodeID, s Shape, seed uint64) *end {
@@ -83,9 +83,9 @@ func (e *end) reshape(s Shape) {
 	}
 }
 
-func (e *end) put(data []byte, datagram bool) {
+func (e *end) put(data []byte, byLane bool) {
 	now, s, size := time.Now(), e.shape, len(data)+aroundFrame
-	if datagram {
+	if byLane {
 		size = len(data) + aroundDatagram
 		e.count.Datagrams++
 	} else if s.Dead {
@@ -93,7 +93,7 @@ func (e *end) put(data []byte, datagram bool) {
 		return
 	}
 	e.count.Packets, e.count.Bytes = e.count.Packets+1, e.count.Bytes+size
-	if datagram && (s.Dead || s.NoUDP || e.busy.Sub(now) > queueMost) {
+	if byLane && (s.Dead || s.NoUDP || e.busy.Sub(now) > queueMost) {
 		return
 	}
 	if e.busy.Before(now) {
@@ -104,12 +104,12 @@ func (e *end) put(data []byte, datagram bool) {
 	}
 	at := e.busy.Add(s.Delay)
 	for tries := 0; tries < 6 && e.rand.Float64() < s.Loss; tries++ {
-		if datagram {
+		if byLane {
 			return
 		}
 		at = at.Add((2*s.Delay + 200*time.Millisecond) << tries)
 	}
-	if !datagram {
+	if !byLane {
 		if at.Before(e.ordered) {
 			at = e.ordered
 		}
@@ -119,7 +119,7 @@ func (e *end) put(data []byte, datagram bool) {
 	for i > 0 && e.flying[i-1].at.After(at) {
 		i--
 	}
-	e.flying = slices.Insert(e.flying, i, packet{at, data, datagram})
+	e.flying = slices.Insert(e.flying, i, packet{at, data, byLane})
 	select {
 	case e.wake <- struct{}{}:
 	default:
@@ -161,12 +161,12 @@ func (e *end) next() (p packet, wait time.Duration) {
 
 func (e *end) take(p packet) {
 	e.mu.Lock()
-	datagram := e.datagram
+	byLane := e.byLane
 	e.mu.Unlock()
-	if !p.datagram {
+	if !p.byLane {
 		e.hear(p.data)
-	} else if datagram != nil {
-		datagram(p.data)
+	} else if byLane != nil {
+		byLane(p.data)
 	}
 }
 
@@ -181,11 +181,11 @@ func (e *end) cut() {
 
 type lanes struct{}
 
-func (lanes) Open(to cla.Side, hear func([]byte) bool) (cascade.Lane, error) {
+func (lanes) Open(to datagram.Link, hear func([]byte) bool) (datagram.Lane, error) {
 	e := to.(*end)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.datagram = hear
+	e.byLane = hear
 	return lane{e}, nil
 }
 

@@ -195,6 +195,9 @@ func (l *Layer) hello(to identity.NodeID) message {
 // does not ask again for one that was let go. Earlier ones want a link with everybody.
 const FeatureFewLinks = 1 << 17
 
+// FeatureHaul in Config.Features says that the node's thin links are those of package haul.
+const FeatureHaul = 1 << 19
+
 // ownFeatures are the bits for what this layer does by itself.
 func (l *Layer) ownFeatures() uint64 {
 	f := uint64(FeatureFewLinks)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"outrider/mesh/cla"
@@ -79,6 +80,18 @@ func (k *link) Info() cla.Info        { return k.info }
 
 // Done is closed when the connection under the link has ended.
 func (k *link) Done() <-chan struct{} { return k.conn.Done() }
+
+// Losses implements cla.Lossy.
+func (k *link) Losses() (l cla.Losses) {
+	if s, ok := k.conn.session.(*tcpSession); ok {
+		if c, ok := s.wire.Conn.(syscall.Conn); ok {
+			if raw, err := c.SyscallConn(); err == nil {
+				return losses(raw)
+			}
+		}
+	}
+	return l
+}
 
 // Counters implements cla.Link.
 func (k *link) Counters() (tx, rx uint64) { return k.tx.Load(), k.rx.Load() }

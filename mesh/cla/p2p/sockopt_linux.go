@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/mesh/cla"
 )
 
 // tuneSocket keeps application bytes out of the socket: what sits there can no
@@ -32,4 +34,13 @@ func endSilent(c syscall.RawConn, d time.Duration) {
 	_ = c.Control(func(fd uintptr) {
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(d.Milliseconds()))
 	})
+}
+
+func losses(c syscall.RawConn) (l cla.Losses) {
+	_ = c.Control(func(fd uintptr) {
+		if i, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			l = cla.Losses{Sent: i.Data_segs_out, Again: i.Total_retrans, Segment: int(i.Snd_mss)}
+		}
+	})
+	return l
 }

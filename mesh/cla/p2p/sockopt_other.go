@@ -5,6 +5,8 @@ package p2p
 import (
 	"syscall"
 	"time"
+
+	"outrider/mesh/cla"
 )
 
 // tuneSocket does nothing where the options differ: only Linux is supported
@@ -14,3 +16,5 @@ func (p Profile) tuneSocket(_, _ string, _ syscall.RawConn) error { return nil }
 func endSilent(syscall.RawConn, time.Duration) {}
 
 func (p Profile) tuneLane(_, _ string, _ syscall.RawConn) error { return nil }
+
+func losses(syscall.RawConn) cla.Losses { return cla.Losses{} }

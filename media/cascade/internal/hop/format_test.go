@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"outrider/mesh/cla"
+	"outrider/mesh/cla/datagram"
 	"outrider/mesh/identity"
 )
 
@@ -32,10 +33,11 @@ func (benchSide) Yield(int)             {}
 func (b benchSide) Send(p []byte) bool  { b.link = append(b.link, slices.Clone(p)); return true }
 
 func (benchLane) Here() (port, index uint16) { return 7412, 0x0102 }
+func (benchLane) Close()                     {}
 func (benchLane) There(_, _ uint16)          {}
 func (b benchLane) Send(p []byte)            { b.lane = append(b.lane, slices.Clone(p)) }
 
-func (b benchUser) OpenLane() Lane           { return benchLane(b) }
+func (b benchUser) OpenLane() datagram.Lane  { return benchLane(b) }
 func (b benchUser) Message(_ Time, m []byte) { b.messages = append(b.messages, m) }
 func (b benchUser) Frame(_ Time, _ uint64, _ uint16, data []byte) {
 	b.frames = append(b.frames, data)
@@ -43,7 +45,7 @@ func (b benchUser) Frame(_ Time, _ uint64, _ uint16, data []byte) {
 
 const start = time.Hour
 
-var theirKey = bytes.Repeat([]byte{7}, keySize)
+var theirKey = bytes.Repeat([]byte{7}, datagram.KeySize)
 
 func unhex(s string) []byte {
 	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
@@ -59,7 +61,7 @@ func greeted() (*bench, []byte) {
 	b.Hop = New(start, benchSide{b}, benchUser{b})
 	b.Packet(start, append(unhex("01 06 1cf4 0009"), theirKey...))
 	b.Tick(start)
-	return b, b.link[0][len(b.link[0])-keySize:]
+	return b, b.link[0][len(b.link[0])-datagram.KeySize:]
 }
 
 func gcm(key []byte) cipher.AEAD {
@@ -68,7 +70,7 @@ func gcm(key []byte) cipher.AEAD {
 	return aead
 }
 
-func datagram(key []byte, number byte, items []byte) []byte {
+func sealed(key []byte, number byte, items []byte) []byte {
 	return gcm(key).Seal([]byte{0, number}, []byte{11: number}, items, nil)
 }
 
@@ -82,19 +84,19 @@ func TestPacketsAreAsTheFormatSays(t *testing.T) {
 		}
 		return hex.EncodeToString(items)
 	}
-	if got, want := b.link[0][:len(b.link[0])-keySize], unhex("01 02 0001 00 0001 06 1cf4 0102"); !bytes.Equal(got, want) {
+	if got, want := b.link[0][:len(b.link[0])-datagram.KeySize], unhex("01 02 0001 00 0001 06 1cf4 0102"); !bytes.Equal(got, want) {
 		t.Errorf("ACK and HELLO: %x", got)
 	}
 	if opened(0) != "07" || opened(1) != "0001"+strings.Repeat("00", thinProbe) {
 		t.Errorf("HOLD and PROBE: %s, %s", opened(0), opened(1))
 	}
 	// ACK of the probe and its GAP of 10 ms; the second CHUNK; a frame with label 8.
-	b.Datagram(start+time.Second, datagram(key, 2, unhex("02 0003 00 0008  05 01 904e  04 0001 02 6263  08 1234 766f696365")))
+	b.Datagram(start+time.Second, sealed(key, 2, unhex("02 0003 00 0008  05 01 904e  04 0001 02 6263  08 1234 766f696365")))
 	b.Tick(start + time.Second)
 	if got := opened(2); got != "020002000003"+"03000001"+"07" { // the rate is low, and measured again
 		t.Errorf("ACK, GOT and HOLD: %s", got)
 	}
-	b.Datagram(start+time.Second, datagram(key, 3, unhex("04 0000 02 0361")))
+	b.Datagram(start+time.Second, sealed(key, 3, unhex("04 0000 02 0361")))
 	if len(b.messages) != 1 || string(b.messages[0]) != "abc" || len(b.frames) != 1 || string(b.frames[0]) != "voice" {
 		t.Errorf("messages %q, frames %q", b.messages, b.frames)
 	}
@@ -102,14 +104,14 @@ func TestPacketsAreAsTheFormatSays(t *testing.T) {
 
 func TestDatagramsAreNeitherReadNorForgedNorRepeated(t *testing.T) {
 	b, key := greeted()
-	good := datagram(key, 5, unhex("08 0001 61"))
+	good := sealed(key, 5, unhex("08 0001 61"))
 	for i := range good {
 		bad := slices.Clone(good)
 		if bad[i] ^= 1; b.Datagram(start, bad) || b.Datagram(start, good[:i]) {
 			t.Fatalf("taken although byte %d is changed or missing", i)
 		}
 	}
-	if b.Datagram(start, b.lane[0]) || b.Datagram(start, datagram(theirKey, 6, unhex("08 0001 61"))) {
+	if b.Datagram(start, b.lane[0]) || b.Datagram(start, sealed(theirKey, 6, unhex("08 0001 61"))) {
 		t.Error("a datagram of the other direction is taken")
 	}
 	if !b.Datagram(start, good) || b.Datagram(start, good) || len(b.frames) != 1 {
@@ -117,7 +119,7 @@ func TestDatagramsAreNeitherReadNorForgedNorRepeated(t *testing.T) {
 	}
 	b.path = byLane
 	b.Frame(start, Claim{Wait: time.Second}, FirstLabel, 1, []byte("northern track"))
-	if last := b.lane[len(b.lane)-1]; len(last) < 14+sealOverhead || bytes.Contains(last, []byte("northern")) {
+	if last := b.lane[len(b.lane)-1]; len(last) < 14+datagram.SealOverhead || bytes.Contains(last, []byte("northern")) {
 		t.Errorf("datagram %q", last)
 	}
 	if _, other := greeted(); bytes.Equal(other, key) {
@@ -158,7 +160,7 @@ func FuzzPackets(f *testing.F) {
 		now := start
 		for i, items := range [][]byte{one, two, three, one, two, three} {
 			if now += Time(pause) * time.Millisecond; i%2 == 0 {
-				b.Datagram(now, datagram(key, byte(i+2), items))
+				b.Datagram(now, sealed(key, byte(i+2), items))
 			} else {
 				b.Packet(now, append([]byte{byte(i + 2)}, items...))
 			}

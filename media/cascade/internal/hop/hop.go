@@ -11,8 +11,8 @@ import (
 	"math"
 	"time"
 
-	"outrider/media/cascade/internal/wire"
 	"outrider/mesh/cla"
+	"outrider/mesh/cla/datagram"
 )
 
 // Time counts from some moment before the first call, and is above 0.
@@ -50,22 +50,12 @@ const (
 )
 
 // overhead is what a packet costs on the air beside its items, about.
-var overhead = [2]int{byLink: 90, byLane: 28 + 2 + sealOverhead}
-
-// A Lane carries datagrams to one neighbour.
-type Lane interface {
-	// Here is the port and index that the neighbour is to send to.
-	Here() (port, index uint16)
-	// There takes the neighbour's.
-	There(port, index uint16)
-	// Send sends a datagram or loses it. It does not wait.
-	Send(sealed []byte)
-}
+var overhead = [2]int{byLink: 90, byLane: 28 + 2 + datagram.SealOverhead}
 
 // Above is who uses a hop. It may call Post and Frame of any hop meanwhile.
 type Above interface {
 	// OpenLane is called once, before the first packet. Nil: there is none.
-	OpenLane() Lane
+	OpenLane() datagram.Lane
 	// Message and Frame hand over what came. The bytes may be kept.
 	Message(now Time, m []byte)
 	Frame(now Time, label uint64, seq uint16, data []byte)
@@ -75,8 +65,8 @@ type Above interface {
 type Hop struct {
 	side  cla.Side
 	above Above
-	lane  Lane
-	seal  seal
+	lane  datagram.Lane
+	seal  datagram.Seal
 
 	awake     bool // HELLO is sent, or waits to be
 	helloOwed bool
@@ -85,7 +75,7 @@ type Hop struct {
 
 	number  uint64 // of the last packet sent
 	highest uint64 // of those heard
-	replay  wire.Window
+	replay  datagram.Window
 	reading allowance
 	owed    [2]owed
 	linked  Time // when a packet last crossed the link itself
@@ -139,7 +129,7 @@ func (h *Hop) hello(now Time) bool {
 	}
 	p := append(h.begin(now, byLink), itemHello)
 	p = binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint16(p, port), index)
-	h.helloOwed = !h.send(now, byLink, append(p, h.seal.offer()...), true)
+	h.helloOwed = !h.send(now, byLink, append(p, h.seal.Offer()...), true)
 	return !h.helloOwed
 }
 
@@ -170,7 +160,7 @@ func (h *Hop) send(now Time, by path, items []byte, awaited bool) bool {
 	h.buf = items
 	h.number++
 	if by == byLane {
-		h.sealed = h.seal.seal(h.sealed[:0], h.number, items)
+		h.sealed = h.seal.Seal(h.sealed[:0], h.number, items)
 		h.lane.Send(h.sealed)
 	} else {
 		h.sealed = append(binary.AppendUvarint(h.sealed[:0], h.number), items...)
@@ -185,11 +175,11 @@ func (h *Hop) send(now Time, by path, items []byte, awaited bool) bool {
 }
 
 // laneReady says whether datagrams can be sent, not whether they arrive.
-func (h *Hop) laneReady() bool { return h.seal.out != nil }
+func (h *Hop) laneReady() bool { return h.seal.Ready() }
 
 // Packet takes what came over the link.
 func (h *Hop) Packet(now Time, packet []byte) {
-	r := wire.Reader{Rest: packet}
+	r := datagram.Reader{Rest: packet}
 	if number := r.Num(1 << 62); !r.Bad && len(r.Rest) <= maxPacket {
 		h.linked = now
 		h.read(now, byLink, number, r.Rest)
@@ -199,8 +189,8 @@ func (h *Hop) Packet(now Time, packet []byte) {
 // Datagram takes what came by the lane, and says whether it is the neighbour's
 // newest.
 func (h *Hop) Datagram(now Time, sealed []byte) bool {
-	number, items, ok := h.seal.open(h.highest, sealed)
-	if !ok || !h.replay.First(number) {
+	number, items, ok := h.seal.Open(h.highest, sealed)
+	if !ok || len(items) > maxPacket || !h.replay.First(number) {
 		return false
 	}
 	h.read(now, byLane, number, items)
@@ -220,7 +210,7 @@ func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	if !h.reading.take(now, 1, packetRate) && h.greeted {
 		return
 	}
-	for r := (wire.Reader{Rest: items}); r.More(); {
+	for r := (datagram.Reader{Rest: items}); r.More(); {
 		kind := r.Num(MaxLabel)
 		if r.Bad || !h.greeted && by == byLink && kind != itemHello && kind != itemAck {
 			return
@@ -229,7 +219,7 @@ func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	}
 }
 
-func (h *Hop) readItem(now Time, by path, kind uint64, r *wire.Reader, since Time) {
+func (h *Hop) readItem(now Time, by path, kind uint64, r *datagram.Reader, since Time) {
 	o := &h.owed[by]
 	switch kind {
 	case itemProbe:
@@ -241,7 +231,7 @@ func (h *Hop) readItem(now Time, by path, kind uint64, r *wire.Reader, since Tim
 	case itemAck:
 		number, held, units := uint16(r.Fixed(2)), r.Num(60_000), uint16(r.Fixed(2))
 		if !r.Bad {
-			h.acknowledged(now, by, wire.Nearest(h.number, number), Time(held)*time.Millisecond, units)
+			h.acknowledged(now, by, datagram.Nearest(h.number, number), Time(held)*time.Millisecond, units)
 		}
 	case itemGot:
 		if next, later := uint16(r.Fixed(2)), r.Num(1<<window-1); !r.Bad {
@@ -258,7 +248,7 @@ func (h *Hop) readItem(now Time, by path, kind uint64, r *wire.Reader, since Tim
 			h.probed(now, by, id, Time(gap)*time.Microsecond)
 		}
 	case itemHello:
-		port, index, key := uint16(r.Fixed(2)), uint16(r.Fixed(2)), r.Bytes(keySize)
+		port, index, key := uint16(r.Fixed(2)), uint16(r.Fixed(2)), r.Bytes(datagram.KeySize)
 		if !r.Bad && by == byLink && !h.greeted {
 			h.greet(now, port, index, key)
 		}
@@ -283,7 +273,7 @@ func (h *Hop) greet(now Time, port, index uint16, key []byte) {
 	h.owed[byLink].by(now)
 	if h.lane != nil && port != 0 {
 		h.lane.There(port, index)
-		h.seal.accept(key)
+		h.seal.Accept(key)
 	}
 	h.probe.begin(now, h.side.Info().Class)
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"outrider/media/cascade/internal/wire"
+	"outrider/mesh/cla/datagram"
 )
 
 const (
@@ -134,7 +134,7 @@ func (in *inbox) take(now Time, seq uint16, data []byte, above Above) {
 		in.early[in.next%window] = nil
 	}
 	for len(in.partial) > 0 {
-		r := wire.Reader{Rest: in.partial}
+		r := datagram.Reader{Rest: in.partial}
 		n := r.Num(MaxMessage)
 		if r.Bad {
 			in.broken = len(in.partial) >= 3

@@ -109,12 +109,17 @@ func (h *Hop) probed(now Time, by path, id byte, gap Time) {
 	if gap < tooQuick {
 		rate = max(rate, h.budget.assumed)
 	}
-	// A busy processor or another's packet widens a gap: bad news is asked for twice.
-	if p.best == 0 && rate < h.budget.rate/2 {
+	// A busy processor or another's packet widens a gap or closes it. So news is
+	// asked for twice, and the answer that is less of it counts.
+	was := h.budget.rate
+	if p.best == 0 && (rate < was/2 || rate > 2*was) {
 		p.best = max(rate, 1)
 		return
 	}
-	h.budget.setRate(max(rate, p.best))
+	if p.best != 0 {
+		rate = min(max(was, min(rate, p.best)), max(rate, p.best))
+	}
+	h.budget.setRate(rate)
 	p.measured = true
 	p.end(now)
 }

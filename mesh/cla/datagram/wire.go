@@ -1,6 +1,7 @@
-// Package wire has what the two layers of the cascade share: reading numbers,
-// and remembering which have been seen.
-package wire
+// Package datagram has what is needed to send datagrams beside a link: a lane to
+// the link's neighbour, a seal that is keyed over the link, and numbers that are
+// read and remembered.
+package datagram
 
 import "encoding/binary"
 

@@ -1,22 +1,27 @@
-package cascade
+package datagram
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"time"
 
 	"outrider/mesh/cla"
 )
 
+// A Link is what a lane lies beside.
+type Link interface{ Info() cla.Info }
+
 // Lanes makes ways for datagrams beside links.
 type Lanes interface {
 	// Open makes one to a link's neighbour. hear gets what comes by it, must not
 	// keep it, and says whether it was the neighbour's newest.
-	Open(to cla.Side, hear func(sealed []byte) bool) (Lane, error)
+	Open(to Link, hear func(sealed []byte) bool) (Lane, error)
 }
 
 // A Lane carries datagrams to one neighbour.
@@ -25,12 +30,12 @@ type Lane interface {
 	Here() (port, index uint16)
 	// There takes the neighbour's.
 	There(port, index uint16)
-	// Send sends a datagram or loses it. It does not wait.
+	// Send sends a datagram or loses it. It does not wait, and is called by one at a time.
 	Send(sealed []byte)
 	Close()
 }
 
-var errNoAddress = errors.New("cascade: no address of ours leads to the neighbour")
+var errNoAddress = errors.New("datagram: no address of ours leads to the neighbour")
 
 // UDP returns lanes that begin at these addresses. A socket is open while a
 // lane uses it. Where its port is taken the system chooses another.
@@ -60,7 +65,7 @@ type udpLane struct {
 	buf   []byte
 }
 
-func (u *udp) Open(to cla.Side, hear func([]byte) bool) (Lane, error) {
+func (u *udp) Open(to Link, hear func([]byte) bool) (Lane, error) {
 	remote, err := netip.ParseAddrPort(to.Info().Addr)
 	if err != nil {
 		return nil, errNoAddress
@@ -79,7 +84,7 @@ func (u *udp) Open(to cla.Side, hear func([]byte) bool) (Lane, error) {
 			conn, err = net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(at.Addr(), 0)))
 		}
 		if err != nil {
-			return nil, fmt.Errorf("cascade: open a port: %w", err)
+			return nil, fmt.Errorf("datagram: open a port: %w", err)
 		}
 		_ = conn.SetReadBuffer(1 << 20) // a key frame comes at once
 		s = &socket{at, conn, map[uint16]*udpLane{}}
@@ -131,7 +136,7 @@ func (u *udp) read(s *socket) {
 			continue
 		}
 		u.mu.Lock()
-		l := s.lanes[be.Uint16(buf)]
+		l := s.lanes[binary.BigEndian.Uint16(buf)]
 		u.mu.Unlock()
 		if l == nil || !l.hear(buf[2:n]) {
 			continue
@@ -159,10 +164,15 @@ func (l *udpLane) There(port, index uint16) {
 func (l *udpLane) Send(sealed []byte) {
 	l.udp.mu.Lock()
 	to := l.to
-	l.buf = append(be.AppendUint16(l.buf[:0], l.there), sealed...)
+	l.buf = append(binary.BigEndian.AppendUint16(l.buf[:0], l.there), sealed...)
 	l.udp.mu.Unlock()
-	_ = l.socket.conn.SetWriteDeadline(time.Now().Add(20 * time.Millisecond)) // a full socket loses it
-	_, _ = l.socket.conn.WriteToUDPAddrPort(l.buf, to)
+	// A full socket loses it. On a busy processor the time may be over before the first try.
+	for range 2 {
+		_ = l.socket.conn.SetWriteDeadline(time.Now().Add(20 * time.Millisecond))
+		if _, err := l.socket.conn.WriteToUDPAddrPort(l.buf, to); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
+	}
 }
 
 func (l *udpLane) Close() {

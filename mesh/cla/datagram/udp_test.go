@@ -1,6 +1,7 @@
-package cascade
+package datagram
 
 import (
+	"encoding/binary"
 	"net"
 	"net/netip"
 	"testing"
@@ -9,10 +10,7 @@ import (
 	"outrider/mesh/cla"
 )
 
-type sideAt struct {
-	deafSide
-	addr string
-}
+type sideAt struct{ addr string }
 
 func (s sideAt) Info() cla.Info { return cla.Info{Addr: s.addr} }
 
@@ -40,7 +38,7 @@ func TestLanesOverUDP(t *testing.T) {
 	if n, from, err := other.ReadFromUDPAddrPort(buf); err != nil || string(buf[:n]) != "about" || from != here {
 		t.Fatalf("%q from %v, %v", buf[:n], from, err)
 	}
-	for _, p := range [][]byte{{1}, append(be.AppendUint16(nil, index+1), "astray"...), append(be.AppendUint16(nil, index), "in"...)} {
+	for _, p := range [][]byte{{1}, append(binary.BigEndian.AppendUint16(nil, index+1), "astray"...), append(binary.BigEndian.AppendUint16(nil, index), "in"...)} {
 		_, _ = other.WriteToUDPAddrPort(p, here)
 	}
 	if got := <-heard; got != "in" {

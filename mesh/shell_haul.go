@@ -1,0 +1,44 @@
+package mesh
+
+import "outrider/mesh/cla"
+
+// Hauled says whether a link repairs losses by itself now, and lets all else pass
+// the leaves that wait in it.
+type Hauled struct {
+	Link LinkID
+	On   bool
+}
+
+func (Hauled) input() {}
+
+func (m *Machine) hauled(in Hauled) {
+	if l := m.links[in.Link]; l != nil {
+		l.hauled, l.dirty = in.On, true
+	}
+}
+
+// hauledPieces may be in flight on such a link: one that lacks a packet holds up
+// the answers to those after it.
+const hauledPieces = 7
+
+// hauler returns the link if it hauls now, and keeps the machine informed.
+func (s *Shell) hauler(l *shellLink) cla.Hauler {
+	h, ok := l.cla.(cla.Hauler)
+	if on := ok && h.Hauling(); on != l.hauled {
+		l.hauled = on
+		s.post(Hauled{l.id, on})
+	}
+	if !l.hauled {
+		return nil
+	}
+	return h
+}
+
+// servesLeaves says whether a frame must keep its place among leaves. No other does.
+func servesLeaves(kind byte) bool {
+	switch kind {
+	case typeLeaf, typeProof, typeBlobEnd, typeBlobElse, typeBlobHave, typeBlobRule:
+		return true
+	}
+	return false
+}
