@@ -5,6 +5,7 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
+	"slices"
 )
 
 // Sizes in bytes.
@@ -13,6 +14,10 @@ const (
 	tagSize      = 12
 	SealOverhead = 2 + tagSize
 )
+
+// slack is room behind a datagram. Go's GCM on amd64 reads and writes the last block
+// whole, and counts on a tag of 16 bytes behind it: with ours it goes 3 bytes too far.
+const slack = 16
 
 // A Seal has a key for each direction. Each is drawn for one link by who opens
 // with it, and told over that link. The packet's number is the nonce.
@@ -52,6 +57,7 @@ func (s *Seal) Ready() bool { return s.out != nil }
 // Seal appends a datagram. No number may be used twice.
 func (s *Seal) Seal(dst []byte, number uint64, items []byte) []byte {
 	binary.BigEndian.PutUint64(s.nonce[4:], number)
+	dst = slices.Grow(dst, len(items)+SealOverhead+slack)
 	return s.out.Seal(binary.BigEndian.AppendUint16(dst, uint16(number)), s.nonce[:], items, nil)
 }
 
@@ -62,6 +68,7 @@ func (s *Seal) Open(highest uint64, sealed []byte) (number uint64, items []byte,
 	}
 	number = Nearest(highest, binary.BigEndian.Uint16(sealed))
 	binary.BigEndian.PutUint64(s.nonce[4:], number)
-	items, err := s.in.Open(nil, s.nonce[:], sealed[2:], nil)
+	sealed = slices.Grow(sealed, slack)
+	items, err := s.in.Open(make([]byte, 0, len(sealed)), s.nonce[:], sealed[2:], nil)
 	return number, items, err == nil
 }

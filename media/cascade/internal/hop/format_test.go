@@ -71,7 +71,8 @@ func gcm(key []byte) cipher.AEAD {
 }
 
 func sealed(key []byte, number byte, items []byte) []byte {
-	return gcm(key).Seal([]byte{0, number}, []byte{11: number}, items, nil)
+	room := make([]byte, 0, len(items)+64) // see slack in package datagram
+	return gcm(key).Seal(append(room, 0, number), []byte{11: number}, items, nil)
 }
 
 func TestPacketsAreAsTheFormatSays(t *testing.T) {
