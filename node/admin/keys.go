@@ -142,7 +142,7 @@ func (k Keys) save(ctx context.Context, password []byte, s secrets) error {
 		return fmt.Errorf("admin: seal admin keys: %w", err)
 	}
 	warden.Resealed(ctx, sealed, plain)
-	return k.Home.Keep(keysFile, sealed)
+	return keep.Supersede(k.Home.Place(keysFile), sealed, k.Home.Shelf())
 }
 
 // Open opens the admin's key. The certificate is the one of today.

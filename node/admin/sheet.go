@@ -28,6 +28,9 @@ func RootHere(dir string) bool {
 }
 
 func (k Keys) noteRootless() error {
+	if err := keep.Finish(k.Home.Place(keysFile)); err != nil { // a crash may have left the former file
+		return err
+	}
 	return k.Home.Keep(rootlessFile, []byte("the root key is on the network's sheet\n"))
 }
 

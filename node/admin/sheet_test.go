@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"bytes"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"outrider/node/api"
@@ -20,8 +22,15 @@ func TestRootKeyLeavesWithTheSheet(t *testing.T) {
 	if !RootHere(h.Dir()) {
 		t.Fatal("the root key went without its sheet")
 	}
+	before, former := readFile(t, h.Place(keysFile)), filepath.Join(t.TempDir(), "former")
+	if err := os.Link(h.Path(keysFile), former); err != nil { // what lies in the file's old blocks
+		t.Fatal(err)
+	}
 	if err := keys.ConfirmSheet(t.Context(), password, words); err != nil || RootHere(h.Dir()) {
 		t.Fatalf("the root key is still said to be here: %v", err)
+	}
+	if bytes.Equal(readFile(t, former), before) {
+		t.Error("the former file was not overwritten")
 	}
 	_, err = keys.Sheet(t.Context(), password)
 	wantError(t, err, ErrRootGone)

@@ -8,13 +8,16 @@ type Admins struct {
 	SecretStale bool
 }
 
+// Advice is the severity of what Advise tells.
+const Advice Severity = "advice"
+
 // Advise tells what leaves the whole network open to one mishap. The box is sound all
 // the same, so none of it is a finding that a script has to act on.
 func Advise(a Admins) []Finding {
 	out := []Finding{}
 	advise := func(when bool, id, sentence, cure string) {
 		if when {
-			out = append(out, Finding{ID: id, Severity: Warning, Sentence: sentence, Cure: cure})
+			out = append(out, Finding{ID: id, Severity: Advice, Sentence: sentence, Cure: cure})
 		}
 	}
 	advise(a.RootHere, "no-sheet", "The network's root key lies on this node, and no sheet was confirmed: it is lost with the node, and whoever captures node and password owns the network.",

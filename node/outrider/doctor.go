@@ -38,8 +38,8 @@ cures it. It changes nothing: it writes one small file and removes it, tries
 ports for a moment, and reads. Root sees more: the firewall's rules, and who has
 a port.
 
-It exits with 10 when it finds something, with 0 when all is well. Warnings of
-one admin or no sheet are about the network, and leave that 0.
+It exits with 10 when it finds something, with 0 when all is well. Advice on
+one admin or no sheet is about the network, and leaves that 0.
 
 With --repair it puts right what a disk has damaged in the node's folder, while
 the node is stopped. It keeps a copy of each damaged file (at most 64 copies and

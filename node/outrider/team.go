@@ -21,7 +21,7 @@ func userTeamCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "team NAME",
 		Short: "One link for several people, with a ticket for each",
-		Long: `Team makes one join link and one password for up to 200 people. With --uses they
+		Long: `Team makes one join link and one password for up to 100 people. With --uses they
 are called NAME-1, NAME-2 and so on; --names gives other names. Each of them runs
 "outrider join --file FILE --as NAME" and is a user of their own, who can be revoked
 alone. Nobody has to be in reach for it.

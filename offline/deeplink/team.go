@@ -12,8 +12,8 @@ import (
 const (
 	// kindTeam is the first element of a link for a team.
 	kindTeam = 3
-	// MaxTeam is how many people one link can be for.
-	MaxTeam = 200
+	// MaxTeam is how many people one link can be for: as text it fits a file of 64 KiB.
+	MaxTeam = 100
 )
 
 // ErrIsTeam means that a team's link was given where one person's is wanted. To

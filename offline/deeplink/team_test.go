@@ -33,6 +33,9 @@ func newTeam(t testing.TB, n int) (joins []Join, frame []byte) {
 
 func TestEachOfATeamHasATicket(t *testing.T) {
 	joins, frame := newTeam(t, MaxTeam)
+	if n := len(Link(frame)) + MaxTeam*(MaxUser+2); n > MaxFrame*3/4 {
+		t.Errorf("link and names have %d characters: a mail with them is no file that is read", n)
+	}
 	f, err := Open(t.Context(), frame, []byte(teamPassword))
 	if err != nil {
 		t.Fatal(err)
