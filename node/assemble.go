@@ -75,7 +75,7 @@ func (n *member) assemble(m *home.Membership) error {
 		return err
 	}
 	way.Lanes = lanes
-	n.reach, err = reach.New(way, reach.Member{Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: n.people.NodeName, Tell: n.hub.Link, Vouched: n.roster.HeardOfNode})
+	n.reach, err = reach.New(way, reach.Member{Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: peerName(n), Tell: n.hub.Link, Vouched: n.roster.HeardOfNode})
 	if err != nil {
 		return err
 	}
@@ -109,6 +109,7 @@ func (n *member) adminDeps() admin.Deps {
 		Home: n.home, Roster: n.roster, Clock: n.clock, Elapsed: func() time.Duration { return time.Since(n.started) }, Settings: n.cfg, Log: n.log, Pause: n.deskLook,
 		Published: n.publishSoon, NewSecret: n.learn, Admit: func() { n.reach.WakeUp() },
 		NameOfNode: func(id identity.NodeID) string { return n.people.NodeName(id) },
+		NameGiven:  func(id identity.NodeID) string { return n.fleet.GivenName(id) },
 		Unlocked:   func(user identity.UserID) bool { _, ok := n.chat.Session(user); return ok },
 	}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -11,12 +12,20 @@ import (
 	"outrider/node/uplink"
 )
 
+// peerName names a neighbour as an admin has, else after its first user.
+func peerName(n *member) func(identity.NodeID) string {
+	return func(id identity.NodeID) string { return cmp.Or(n.fleet.GivenName(id), n.people.NodeName(id)) }
+}
+
 func (n *member) newFleet() *fleet.Desk {
 	return fleet.Open(fleet.Deps{
 		Box: n.box, Home: n.home, Roster: n.roster, Agent: n.agent, Blobs: n.store.Blobs(), Clock: n.clock, Settings: n.cfg, Version: n.version, Log: n.log,
-		Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName,
+		Core: uplink.CoreNode, Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName,
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
 			key, err := n.admin.Key(ctx, password)
+			if err == nil && n.clock.Suspect() { // others would take the order for an old one
+				err = admin.ErrClockWrong
+			}
 			return key, admin.Sorted(err)
 		},
 		Heard: func(ctx context.Context) map[identity.NodeID]time.Time {

@@ -33,6 +33,7 @@ func TestAdminsWeek(t *testing.T) {
 		{"Tuesday: the founder's board is lost", tuesday},
 		{"Wednesday: a mistyped policy", wednesday},
 		{"Thursday: 30 newcomers", thursday},
+		{"Friday to Sunday: an update, with one board out of reach", friday},
 	} {
 		began := time.Now()
 		if day.do(w); t.Failed() {
@@ -102,6 +103,11 @@ func (w *week) box(name string) *scenario.Box {
 func (w *week) up(b *scenario.Box) {
 	w.Helper()
 	w.must(b.Up(w.soon()))
+	w.login(b)
+}
+
+func (w *week) login(b *scenario.Box) {
+	w.Helper()
 	w.must(scenario.Poll(w.soon(), b.Name+" to log in", func() (bool, error) {
 		_, err := b.API.Login(w.Context(), b.Name, scenario.UserPassword)
 		return err == nil, err

@@ -81,7 +81,10 @@ func TestListOfNodes(t *testing.T) {
 	}
 	u.must(u.alpha.Up(u.ctx))
 	u.until(name, "after a restart", func(n wire.ListedNode) bool { return fault(n).ID != "" })
-	u.admin("revoke", "node", "carol")
+	if out := u.shows("peers"); !strings.Contains(out, name) {
+		t.Errorf("the name is missing:\n%s", out)
+	}
+	u.admin("revoke", "node", name)
 	if out := u.shows("nodes"); strings.Contains(out, name) {
 		t.Errorf("a revoked node is listed:\n%s", out)
 	}

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -38,18 +37,12 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-var built = sync.OnceValue(func() error {
-	root, err := scenario.Root()
-	if err == nil {
-		programs, err = os.MkdirTemp("", "fleet-")
+var built = sync.OnceValue(func() (err error) {
+	if programs, err = os.MkdirTemp("", "fleet-"); err == nil {
+		err = scenario.Stamped(filepath.Join(programs, installed), installed)
 	}
 	if err != nil {
 		return err
-	}
-	cmd := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w -X main.version="+installed, "-o", filepath.Join(programs, installed), "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
 	}
 	raw, err := os.ReadFile(filepath.Join(programs, installed))
 	for _, v := range []string{older, newer, newest} {

@@ -202,3 +202,37 @@ func TestA24ThroughOldNodeAndStick(t *testing.T) {
 		return u.until("dora", "listed", func(wire.ListedNode) bool { return true }).Update.State == "done", nil
 	})
 }
+
+// A relay that has no use for a program, as one of another architecture, passes it on.
+func TestA24WaysOfAPackage(t *testing.T) {
+	u := found(t)
+	u.join("bravo", u.program(newest))
+	carol := u.join("carol", u.program(installed))
+	u.part(u.alpha, carol)
+	u.admin("update", "add", newer, "/bin/true")
+	u.updated("carol", "waiting", "")
+	u.updated("bravo", "refused", "not_newer")
+
+	u.admin("update", "add", "0.3.1", "/bin/false", "--way", "only-by-stick")
+	u.updated("bravo", "refused", "not_newer")
+	u.admin("nodes", "name", "carol", "far")
+	u.admin("nodes", "ask", "far")
+	asked := u.until("far", "answering", func(n wire.ListedNode) bool {
+		return slices.ContainsFunc(n.Report.Findings, func(f wire.NodeFinding) bool { return f.Sentence != "" }) || len(n.Report.Findings) == 0
+	})
+	if asked.Update.State != "sent" {
+		t.Errorf("without a stick: %+v", asked.Update)
+	}
+	stick := t.TempDir()
+	for _, b := range []*scenario.Box{u.alpha, carol} {
+		_, err := b.CLI(u.ctx, "", "carry", stick)
+		u.must(err)
+	}
+	u.updated("far", "waiting", "")
+
+	for _, args := range [][]string{{newer, u.alpha.Log()}, {"new", "/bin/true"}, {newer, "/bin/true", "/bin/false"}, {newer, "/bin/true", "--way", "pigeon"}} {
+		if _, err := u.try(append([]string{"update", "add"}, args...)...); err == nil || !strings.Contains(err.Error(), "exit status 2") {
+			t.Errorf("%q: %v", args, err)
+		}
+	}
+}

@@ -43,6 +43,7 @@ type Deps struct {
 	NewSecret  func([]roster.Generation)       // a network secret was made
 	Admit      func()                          // who was turned away a moment ago may be admitted now
 	NameOfNode func(identity.NodeID) string    // as people know it
+	NameGiven  func(identity.NodeID) string    // by an admin, or empty; may be nil
 	Unlocked   func(user identity.UserID) bool // a user's keys are open
 	Pause      time.Duration                   // between two looks for work; 0: 5 seconds
 }

@@ -13,8 +13,9 @@ import (
 	"outrider/store/keep"
 )
 
-// maxOrders is enough for a name, a push and a question for each of 1,000 nodes, twice.
-const maxOrders = 6000
+// maxOrders bounds those of one kind for single nodes: who may only ask keeps no other
+// order out.
+const maxOrders = 2000
 
 var (
 	errEarly    = errors.New("its node is not known yet")
@@ -80,12 +81,33 @@ func (k *Desk) takeOrder(raw []byte) error {
 	defer k.mu.Unlock()
 	at := slotOf(o.Kind, o.Node)
 	old, known := k.book.orders[at]
-	if known && k.trusted(old) && !o.Outranks(old) || !known && len(k.book.orders) >= maxOrders {
+	if known && k.trusted(old) && !o.Outranks(old) || !known && at.node != "" && !k.room(o.Kind) {
 		return nil
 	}
 	k.book.orders[at], k.book.ordersChanged = o, true
 	k.lookSoon()
 	return nil
+}
+
+// room reports whether there is room for an order of a kind, after those of removed
+// admins have gone. The lock is held.
+func (k *Desk) room(kind note.Kind) bool {
+	var held []slot
+	for at := range k.book.orders {
+		if at.kind == kind {
+			held = append(held, at)
+		}
+	}
+	if len(held) < maxOrders {
+		return true
+	}
+	for _, at := range held {
+		if o := k.book.orders[at]; !k.trusted(o) || kind != note.Name && k.stale(o) {
+			delete(k.book.orders, at)
+			return true
+		}
+	}
+	return false
 }
 
 func (k *Desk) takeReport(raw []byte, at time.Time) error {

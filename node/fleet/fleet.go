@@ -49,6 +49,7 @@ type Deps struct {
 	Clock    identity.Clock
 	Settings config.Config
 	Version  string
+	Core     identity.NodeID // the neighbour that stands for it
 	Log      *slog.Logger
 
 	Wake   func() // somebody may now want a link

@@ -152,13 +152,39 @@ type clock struct{ now time.Time }
 func (c *clock) Now() time.Time { return c.now }
 func (c *clock) Trusted() bool  { return true }
 
+func deps(t *testing.T, n notetest.Network, c *clock) Deps {
+	h := must(home.Init(filepath.Join(t.TempDir(), "node")))
+	t.Cleanup(func() { h.Close() })
+	log := slog.New(slog.DiscardHandler)
+	return Deps{Home: h, Roster: roster.New(n.Root, []identity.NetworkSecret{must(identity.NewNetworkSecret(1))}, c, log), Clock: c, Log: log}
+}
+
+func TestRemovedAdminOrdersNothing(t *testing.T) {
+	n := notetest.New(t)
+	k := Open(deps(t, n, &clock{time.Now()}))
+	r := k.d.Roster
+	lost, other := n.Admin(identity.RoleAdmin, identity.Appointed), n.Admin(identity.RoleAdmin, identity.Appointed)
+	evil := n.Package("9.0.0", []byte("evil"))
+	evil.Number = 1 << 53
+	must(0, k.takeOrder(lost.Sign(evil)))
+	must(0, k.takeOrder(lost.Sign(note.Order{Kind: note.Name, Number: 1, Node: k.self[:], Name: "vehicle 3"})))
+	must(0, r.Apply(must(r.Seal(roster.Certificate(identity.Chain{lost.Cert})))))
+	for _, o := range must(r.Remove(n.Key, r.Estate(lost.Cert), time.Now())) {
+		must(0, r.Apply(must(r.Seal(o))))
+	}
+	if o, _ := k.orders(); o.pack.Number != 0 || o.name.Name != "vehicle 3" || k.takeOrder(lost.Sign(evil)) == nil {
+		t.Error("the package counts, or the name is gone")
+	}
+	must(0, k.takeOrder(other.Sign(n.Package("2.0.0", []byte("good")))))
+	if o, _ := k.orders(); o.pack.Version != "2.0.0" {
+		t.Error("a removed admin's number keeps others out")
+	}
+}
+
 func TestOldOrdersChangeNothing(t *testing.T) {
 	n, c := notetest.New(t), &clock{time.Now()}
-	h := must(home.Init(filepath.Join(t.TempDir(), "node")))
-	defer h.Close()
-	log := slog.New(slog.DiscardHandler)
-	d := Deps{Home: h, Roster: roster.New(n.Root, []identity.NetworkSecret{must(identity.NewNetworkSecret(1))}, c, log), Clock: c, Log: log}
-	admin, self := n.Admin(identity.RoleAdmin, 1), h.ID()
+	d := deps(t, n, c)
+	admin, self := n.Admin(identity.RoleAdmin, 1), d.Home.ID()
 	pack := admin.Sign(n.Package("2.0.0", []byte("program")))
 	push := func(number uint64) []byte {
 		return admin.Sign(note.Order{Kind: note.Settings, Number: number, Made: c.now.Unix(), Node: self[:], Set: map[string]string{"profile": `"wifi"`}})

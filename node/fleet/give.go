@@ -109,8 +109,8 @@ func (k *Desk) find(who string) (id identity.NodeID, err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for id := range k.members() {
-		switch name, named := k.nameOf(id); {
-		case named && strings.EqualFold(name, who):
+		switch name, _ := k.nameOf(id); {
+		case who != "" && strings.EqualFold(k.givenName(id), who): // before what a node calls itself
 			given = append(given, id)
 		case strings.EqualFold(name, who), len(who) >= 8 && strings.HasPrefix(id.String(), who):
 			others = append(others, id)
@@ -142,7 +142,7 @@ func (k *Desk) Name(ctx context.Context, q wire.NodesCall) error {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		for id := range k.members() {
-			if name, named := k.nameOf(id); named && strings.EqualFold(name, q.Name) && id != identity.NodeID(o.Node) {
+			if q.Name != "" && strings.EqualFold(k.givenName(id), q.Name) && id != identity.NodeID(o.Node) {
 				return &chat.Plain{Text: "another node has that name", Is: api.ErrConflict}
 			}
 		}

@@ -31,6 +31,17 @@ func (k *Desk) members() map[identity.NodeID]time.Time {
 	return all
 }
 
+// GivenName is the name under which an admin has signed a node, or empty.
+func (k *Desk) GivenName(id identity.NodeID) string {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.givenName(id)
+}
+
+func (k *Desk) givenName(id identity.NodeID) string {
+	return k.book.orders[slotOf(note.Name, id[:])].Name
+}
+
 // nameOf prefers an admin's word to the node's memory of it. The lock is held.
 func (k *Desk) nameOf(id identity.NodeID) (name string, named bool) {
 	name = k.book.reports[id].Name

@@ -8,8 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
@@ -91,8 +93,12 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 		k.leave(ctx, now, s)
 		return idleLook
 	}
-	if left := k.speak(ctx, now, s); left || s.Trial != nil || update.State == note.Ready {
+	if left := k.speak(ctx, now, s); left || s.Trial != nil {
 		return busyLook
+	}
+	if update.State == note.Ready { // reports wake it; this is for the times of the queue
+		watch, _ := times(o.word, k.d.Settings.LinkClass())
+		return min(watch/10, idleLook)
 	}
 	return idleLook
 }
@@ -122,10 +128,19 @@ func (k *Desk) trial(ctx context.Context, o note.Order, setup boot.Setup) *boot.
 	if t.Update {
 		lately = byClass[k.d.Settings.LinkClass()].lately
 	}
-	for _, at := range k.d.Heard(ctx) {
-		t.Contact = t.Contact || k.d.Clock.Now().Sub(at) < lately
+	for id, at := range k.d.Heard(ctx) {
+		t.Contact = t.Contact || k.noStick(id) && k.d.Clock.Now().Sub(at) < lately
 	}
 	return t
+}
+
+func (k *Desk) noStick(neighbour identity.NodeID) bool {
+	return neighbour == k.d.Core || k.d.Roster.HeardOfNode(neighbour)
+}
+
+// Pulse is the node's answer to its guard. It takes a step of the agent.
+func (k *Desk) Pulse() wire.Pulse {
+	return wire.Pulse{Version: k.d.Version, Contact: slices.ContainsFunc(k.d.Agent.Neighbours(), func(n mesh.Neighbour) bool { return k.noStick(n.Peer) })}
 }
 
 // pushed returns the trial for settings that were not tried yet, or refuses them.

@@ -2,8 +2,8 @@ package main
 
 import (
 	"context"
-	"errors"
 	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 
@@ -32,16 +32,10 @@ func newGuard(a *app, dir, file string, log *slog.Logger) *boot.Guard {
 		g.Args = append(g.Args, "--json")
 	}
 	c := newClient(dir)
-	g.Ask = func(ctx context.Context) (sign boot.Sign, err error) {
-		var h wire.Health
-		if _, err = c.call(ctx, "GET", "/v1/health", nil, &h); err == nil && !h.Enrolled {
-			err = errors.New("the node is not whole yet")
-		}
-		sign.Version, sign.Contact = h.Version, h.Core.Up
-		for _, l := range h.Links { // a stick is a contact too, but brings no bytes over a link
-			sign.Contact = sign.Contact || l.Contacts > 0 && l.Received > 0
-		}
-		return sign, err
+	g.Ask = func(ctx context.Context) (boot.Sign, error) {
+		var p wire.Pulse
+		_, err := c.call(ctx, http.MethodGet, "/v1/nodes/pulse", nil, &p)
+		return boot.Sign(p), err
 	}
 	return g
 }

@@ -14,6 +14,7 @@ import (
 // Fleet is what the calls ask. Its orders take the admin key.
 type Fleet interface {
 	List(context.Context) wire.Nodes
+	Pulse() wire.Pulse
 	HandIn(context.Context, io.Reader) (wire.Program, error)
 
 	Ask(context.Context, wire.NodesCall) error
@@ -44,6 +45,7 @@ func Calls(f Fleet, decode func(*http.Request, any) error, pause time.Duration) 
 	}
 	return map[string]Call{
 		"GET /v1/nodes":           func(_ http.ResponseWriter, r *http.Request) (any, error) { return f.List(r.Context()), nil },
+		"GET /v1/nodes/pulse":     func(http.ResponseWriter, *http.Request) (any, error) { return f.Pulse(), nil },
 		"POST /v1/nodes/ask":      order(f.Ask),
 		"POST /v1/nodes/name":     order(f.Name),
 		"POST /v1/nodes/settings": order(f.Push),

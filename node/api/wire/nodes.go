@@ -68,6 +68,12 @@ type Program struct {
 	Packed int64  `json:"packed_bytes"` // what travels
 }
 
+// A Pulse answers GET /v1/nodes/pulse. Installed programs ask it of later versions.
+type Pulse struct {
+	Version string `json:"version"`
+	Contact bool   `json:"contact"` // with a node or the core; a stick is neither
+}
+
 // A NodesCall is the body of the calls below /v1/nodes and /v1/updates; each uses
 // some of it.
 type NodesCall struct {

@@ -193,6 +193,7 @@ func (g *Guard) choose(s Setup) (path, version, why string) {
 		g.Log.Error("an update is not started", "err", err)
 		return g.Program, g.Version, note.Damaged
 	}
+	_ = os.Chmod(Path(g.Dir, p), 0o700) // a copy of the folder may have lost the mode; the start tells if it matters
 	return Path(g.Dir, p), version, ""
 }
 

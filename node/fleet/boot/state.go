@@ -8,7 +8,7 @@
 //     while no trial is on. All else is the guard's. Each step is one write.
 //   - A program is whole on the disk before the state names it.
 //   - A version must not store anything during its trial that the one before cannot read.
-//   - The state, the variable Guarded and GET /v1/health are what an installed guard
+//   - The state, the variable Guarded and GET /v1/nodes/pulse are what an installed guard
 //     knows of later versions. They keep their meaning.
 package boot
 

@@ -18,7 +18,7 @@ import (
 type Network struct {
 	tb   testing.TB
 	Root *identity.RootRecord
-	key  identity.RootKey
+	Key  identity.RootKey
 }
 
 // An Admin signs orders.
@@ -47,7 +47,7 @@ func New(tb testing.TB) Network {
 func (n Network) Admin(roles identity.Role, generation uint32) Admin {
 	key, err := identity.NewPrivateKey()
 	n.must(err)
-	c, err := n.key.IssueAdmin(n.Root.ID(), identity.Certificate{
+	c, err := n.Key.IssueAdmin(n.Root.ID(), identity.Certificate{
 		Key: key.Public(), Roles: roles, Generation: generation, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().AddDate(1, 0, 0),
 	})
 	n.must(err)

@@ -1,0 +1,45 @@
+package adminweek
+
+import (
+	"path/filepath"
+	"slices"
+	"time"
+
+	"outrider/field-tests/scenario"
+	"outrider/node/api/wire"
+)
+
+func friday(w *week) {
+	const version = "7.0.0"
+	program := filepath.Join(w.dir, "outrider-"+version)
+	w.must(scenario.Stamped(program, version))
+	reaches := func(b *scenario.Box, state string) {
+		w.Helper()
+		w.until(b.Name+" to be "+state, func() bool {
+			time.Sleep(100 * time.Millisecond) // the list is no cheap question
+			var all wire.Nodes                 // bob's node is away during its own turn
+			err := w.operator(w.bob).Do(w.soon(), "GET", "/v1/nodes", nil, &all)
+			return err == nil && slices.ContainsFunc(all.Nodes, func(n wire.ListedNode) bool { return n.ID == w.ids[b] && n.Update != nil && n.Update.State == state })
+		})
+	}
+	w.must(w.dave.Stop())
+	w.does(w.carol, "nodes", "ask")
+	w.refused(w.carol, "all roles", "update", "add", version, "/bin/true")
+	w.does(w.bob, "update", "add", version, program)
+	reaches(w.carol, "waiting")
+	w.refused(w.carol, "all roles", "update", "start", version)
+	w.does(w.bob, "update", "start", version, "--watch", "1s")
+	reaches(w.carol, "done")
+	reaches(w.bob, "done")
+	reaches(w.dave, "sent")
+	w.login(w.bob)
+	w.send(w.bob, w.dave, "written on Saturday")
+
+	w.must(w.dave.Up(w.soon()))
+	reaches(w.dave, "done")
+	w.login(w.dave)
+	w.has(w.dave, "written on Saturday")
+	if got := get[wire.Health](w, w.dave, "/v1/health").Version; got != version {
+		w.Errorf("dave runs %s on Sunday", got)
+	}
+}
