@@ -31,6 +31,7 @@ type unit struct {
 	dir          string
 	alpha, bravo *scenario.Box
 	alphaID      string
+	typing       string // who is logged in at Alpha's command line
 }
 
 func (u *unit) must(err error) {

@@ -26,13 +26,13 @@ type act struct {
 
 // rounds are policies, since files off would hide a limit of their size, and positions off the map.
 var rounds = [][]act{{
-	fileAct("files", "off", "order.txt"),
+	fileAct("files", "off", "order.txt", "short"),
 	{"location", "off", "alice",
 		func(*unit) []string { return []string{"location", "share", "bob", "48.1", "11.5"} },
 		func(u *unit) error { _, err := u.alpha.API.SendLocation(u.ctx, "bob", 48.1, 11.5, ""); return err },
 		func(u *unit) bool { return u.bobHas(func(m wire.Message) bool { return m.Location != nil }) }},
 }, {
-	fileAct("max-file", "9B", "large.txt"),
+	fileAct("max-file", "9B", "large.txt", "ten bytes."),
 	{"map", "off", "alice",
 		func(*unit) []string {
 			return []string{"object", "put", "t1", "48.1,11.5", "--label", "Tank", "--to", "bob"}
@@ -51,8 +51,7 @@ var rounds = [][]act{{
 		func(u *unit) bool { return u.bobHas(func(m wire.Message) bool { return m.Words() == "of a guest" }) }},
 }}
 
-func fileAct(name, value, file string) act {
-	const content = "ten bytes."
+func fileAct(name, value, file, content string) act {
 	return act{name, value, "alice",
 		func(u *unit) []string {
 			u.must(os.WriteFile(filepath.Join(u.dir, file), []byte(content), 0o600))
@@ -65,6 +64,14 @@ func fileAct(name, value, file string) act {
 		func(u *unit) bool {
 			return u.bobHas(func(m wire.Message) bool { return m.File != nil && m.File.Name == file })
 		}}
+}
+
+// patience begins when the program is built.
+func patience(t *testing.T) context.Context {
+	scenario.Binary(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	t.Cleanup(cancel)
+	return ctx
 }
 
 func (u *unit) bobHas(is func(wire.Message) bool) bool {
@@ -84,11 +91,22 @@ func (u *unit) at(b *scenario.Box, stdin string, args ...string) string {
 	return out
 }
 
-// as has the command line and the API of Alpha be a user's.
+// as has Alpha's command line be a user's.
 func (u *unit) as(user string) {
 	u.t.Helper()
-	u.must(core.Enter(u.ctx, u.alpha, user))
-	u.at(u.alpha, scenario.UserPassword+"\n", "login", user, "--password-file", "-")
+	if u.typing != user { // a login is dear
+		u.at(u.alpha, scenario.UserPassword+"\n", "login", user, "--password-file", "-")
+	}
+	u.typing = user
+}
+
+// wholly has Alpha's API be the user's too.
+func (u *unit) wholly(user string) {
+	u.t.Helper()
+	if u.typing != user {
+		u.must(core.Enter(u.ctx, u.alpha, user))
+	}
+	u.as(user)
 }
 
 // hostGuest has a guest live on Alpha.
@@ -116,15 +134,14 @@ func (u *unit) links() (links []string) {
 
 func TestSendersNodeRefusesAtCommandAndAPI(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	ctx := patience(t)
 	u := newUnit(t, ctx)
 	u.hostGuest("visitor")
 	links := u.links()
 	for i, round := range rounds {
 		u.at(u.alpha, "", "config", "apply", links[i])
 		for _, a := range round {
-			u.as(a.by)
+			u.wholly(a.by)
 			if _, err := u.alpha.CLI(ctx, "", a.command(u)...); err == nil || !strings.Contains(err.Error(), "the policy of group default forbids") {
 				t.Errorf("%s at the command line: %v", a.name, err)
 			}
@@ -133,13 +150,22 @@ func TestSendersNodeRefusesAtCommandAndAPI(t *testing.T) {
 			}
 		}
 	}
-	u.as("alice")
+	u.wholly("alice")
+	u.at(u.alpha, "", "config", "apply", u.issue("new", "default", "--no-password", "--audio", "off").Link)
+	if err := u.ring("bob"); !refusedBy(err, "policy") {
+		t.Errorf("audio at the API: %v", err)
+	}
 	var byCommand, byAPI wire.Message
 	u.must(json.Unmarshal([]byte(u.at(u.alpha, "", "--json", "send", "bob", "soon gone", "--ttl", "2d")), &byCommand))
 	u.must(u.alpha.API.Do(ctx, "POST", "/v1/messages", map[string]any{"to": "bob", "text": "soon gone"}, &byAPI))
 	if !livesAnHour(byCommand) || !livesAnHour(byAPI) {
 		t.Errorf("they end at %v and %v", byCommand.Expires, byAPI.Expires)
 	}
+}
+
+// ring has Alpha's user call somebody.
+func (u *unit) ring(to string) error {
+	return u.alpha.API.Do(u.ctx, "POST", "/v1/calls", map[string]any{"to": to, "id": "aeaaaaaaaaaaaaaaaaaaaaaaaa", "commit": strings.Repeat("A", 43)}, nil)
 }
 
 func livesAnHour(m wire.Message) bool {
@@ -177,8 +203,7 @@ func TestReadersNodeWithholdsByEveryWay(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-			defer cancel()
+			ctx := patience(t)
 			u, ferry := begin(t, ctx)
 			u.withholds(ferry)
 		})
@@ -222,11 +247,10 @@ func (u *unit) withholds(ferry func()) {
 
 func TestA13GuestIsListedBlockedAndUnblocked(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	ctx := patience(t)
 	u := newUnit(t, ctx)
 	u.hostGuest("visitor")
-	u.as("visitor")
+	u.must(core.Enter(ctx, u.alpha, "visitor"))
 	if _, err := u.admin("config", "guests", "block", "bob"); err == nil || !strings.Contains(err.Error(), `0 guests are called "bob"`) {
 		t.Errorf("a member is blocked: %v", err)
 	}
@@ -238,6 +262,11 @@ func TestA13GuestIsListedBlockedAndUnblocked(t *testing.T) {
 				list := u.at(b, "", "config", "guests")
 				return strings.Contains(list, "visitor") && !strings.Contains(list, "alice") && strings.Contains(list, "blocked") == (verb == "block"), nil
 			})
+		}
+		if verb == "block" {
+			if err := u.ring("alice"); !refusedBy(err, "policy") || !strings.Contains(err.Error(), "calls and push-to-talk") {
+				t.Errorf("a blocked guest calls: %v", err)
+			}
 		}
 		_, there := u.alpha.API.Send(ctx, "bob", "hello")
 		_, back := u.bravo.API.Send(ctx, "visitor", "hello")
@@ -251,8 +280,7 @@ func TestA13GuestIsListedBlockedAndUnblocked(t *testing.T) {
 
 func TestA12A28BotAnswersByTheAPI(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	ctx := patience(t)
 	u := newUnit(t, ctx)
 	u.must(u.alpha.HostUser(ctx, "weatherbot"))
 	for want, args := range map[string][]string{`"alice" does not`: {"bots", "--add", "alice"}, "a group of their own": {"default"}} {

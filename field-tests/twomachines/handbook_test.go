@@ -62,7 +62,7 @@ func TestHandbook(t *testing.T) {
 	r.found()
 	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "federation", "core", "calls", "cameras", "talk", "health", "passwords", "archive", "updates", "nodes", "adminpage", "admins", "lost", "backup"}
+	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "switches", "federation", "core", "calls", "cameras", "talk", "health", "passwords", "archive", "updates", "nodes", "adminpage", "admins", "lost", "backup"}
 	for _, p := range handbook.Pages() {
 		if !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)

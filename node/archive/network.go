@@ -117,6 +117,9 @@ func (s Recorder) policies(st policy.State, now time.Time) (out []*compliance.Re
 			"rooms": strings.Join(slices.Concat(g.Rooms, g.NetworkRooms), ", "), "body": base64.StdEncoding.EncodeToString(g.Signed.Body),
 			"forbids": those(map[string]bool{"files": !sw.Files, "positions": !sw.Location, "read receipts": sw.NoReadReceipts, "previews": sw.NoPreviews, "ATAK": sw.NoATAK}),
 		}}
+		for name, value := range g.Values() {
+			e.Facts["switch "+name] = value
+		}
 		if !g.Compliance.IsZero() {
 			e.Facts["reader"] = s.named(g.Compliance)[0].Name
 		}

@@ -20,7 +20,7 @@ var files embed.FS
 // topics are the pages in the order of the handbook.
 var topics = []string{
 	"members", "inviting", "admins", "adminpage", "phones", "passwords", "messages", "files", "transfers", "writing", "chats", "groups", "drawers", "photos", "joining", "calls", "cameras", "talk", "atak", "objects", "enrolment", "feeds", "missions", "position", "maps",
-	"stick", "policies", "federation", "archive", "core", "health", "nodes", "updates", "backup", "lost",
+	"stick", "policies", "switches", "federation", "archive", "core", "health", "nodes", "updates", "backup", "lost",
 }
 
 // A Page is one task.

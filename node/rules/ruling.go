@@ -1,6 +1,8 @@
 package rules
 
 import (
+	"cmp"
+
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/offline/policy"
@@ -19,9 +21,20 @@ func (r *Rules) Policy(user identity.UserID) chat.Policy {
 			clear(r.rulings)
 		}
 		p = ruling(r.state, user)
+		if p.NoGuests != "" && r.isGuest(user) { // a blocked guest is in no call of a group either
+			p.NoAudio = cmp.Or(p.NoAudio, p.NoGuests)
+		}
 		r.rulings[user] = p
 	}
 	return p
+}
+
+func (r *Rules) isGuest(user identity.UserID) bool {
+	if r.roster == nil {
+		return false
+	}
+	u, _ := r.roster.User(user)
+	return u.Roles&identity.RoleGuest != 0
 }
 
 func ruling(st policy.State, user identity.UserID) chat.Policy {

@@ -1,7 +1,6 @@
 package delivery
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -104,8 +103,8 @@ func (ru *Rules) shorten(r *history.Record, author identity.UserID) {
 		return
 	}
 	for _, u := range []identity.UserID{author, ru.User} {
-		most := cmp.Or(ru.Cfg.Policies.Policy(u).MaxLifetime, ru.Cfg.MaxTTL)
-		if over := r.Ends - ru.Elapsed() - int64(most/time.Second); over > 0 {
+		most := ru.Cfg.Policies.Policy(u).MaxLifetime
+		if over := r.Ends - ru.Elapsed() - int64(most/time.Second); most > 0 && over > 0 {
 			r.Ends, r.TTL = r.Ends-over, max(r.TTL-over, 0)
 		}
 	}
