@@ -18,7 +18,7 @@ func TestMain(m *testing.M) { rig.Main(m) }
 
 // gate returns alice at a node with a camera.
 func gate(t *testing.T) (rig.Person, wire.CameraTokens) {
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
 	box, err := scenario.NewBox(t.TempDir(), "alpha", scenario.Binary(t), "127.0.0.1")
 	rig.Must(t, err)
@@ -121,6 +121,13 @@ func TestCameraIsWatchedOnThePage(t *testing.T) {
 	s.Shows("#camera-status", "Does not send")
 	start()
 	sees(alice, s, 640)
+
+	visitor := alice
+	visitor.User = "visitor"
+	_, err := alice.CLI(alice.Ctx, scenario.AdminPassword+"\n"+scenario.UserPassword+"\n",
+		"user", "add", visitor.User, "--here", "--guest", "--admin-password-file", "-", "--password-file", "-")
+	rig.Must(t, err)
+	watch(visitor).Shows("#camera-status", "Guests cannot watch")
 
 	alice.Admin("config", "push", "default", "--video", "off")
 	alice.Until("0 watching", "camera", "list")
