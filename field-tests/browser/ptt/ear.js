@@ -1,7 +1,7 @@
 // Runs before the page: notes what it encodes, sends and plays.
 (() => {
   if (!navigator.mediaDevices) return; // the empty window
-  const ear = { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], buttons: {}, captured: [], wrongKeys: false };
+  const ear = { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], times: [], buttons: {}, captured: [], wrongKeys: false };
   window.ear = ear;
   const wrap = (owner, name, by) => {
     const real = owner[name];
@@ -23,6 +23,7 @@
     real(data);
   });
   wrap(AudioEncoder.prototype, 'encode', (real, data) => { ear.captured.push(wall() - 60); real(data); });
+  wrap(AudioEncoder.prototype, 'flush', (real) => real().then(() => { ear.flushed = true; }));
   wrap(EncodedAudioChunk.prototype, 'copyTo', (real, into) => { real(into); ear.frames.push(hex(into)); });
   wrap(AudioDecoder.prototype, 'decode', (real, chunk) => { ear.decoded++; real(chunk); });
   wrap(crypto.subtle, 'decrypt', async (real, how, key, data) => {
@@ -33,15 +34,21 @@
 
   const source = AudioBufferSourceNode.prototype;
   wrap(source, 'connect', function connect(real, to) { return real(this.to = to); });
-  wrap(source, 'stop', function stop(real) { this.stopped = true; real(); });
+  wrap(source, 'stop', function stop(real) {
+    if (this.context.currentTime >= this.end) this.sounded();
+    this.sounded = null;
+    real();
+  });
   wrap(source, 'start', function start(real, at) {
     const begins = wall() + 1000 * (at - this.context.currentTime);
-    this.addEventListener('ended', () => {
-      if (this.stopped) return;
+    this.end = at + this.buffer.duration;
+    this.addEventListener('ended', () => this.sounded?.(), true);
+    this.sounded = () => {
       if (!ear.played.has(this.to)) ear.played.set(this.to, []);
       ear.played.get(this.to).push(this.buffer);
       ear.spans.push(begins);
-    }, true);
+      ear.times.push(at);
+    };
     real(at);
   });
 
@@ -52,6 +59,6 @@
   });
   ear.forget = () => {
     ear.microphone?.getTracks().forEach((track) => track.stop()); // the next begins its sentence anew
-    return !!Object.assign(ear, { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], captured: [] });
+    return !!Object.assign(ear, { frames: [], packets: [], decoded: 0, played: new Map(), spans: [], times: [], captured: [], flushed: false });
   };
 })();

@@ -112,7 +112,7 @@ func (r radio) hold(lift func() error, err error) (finish func()) {
 		r.TB.Helper()
 		r.spoke(sentenceFrames)
 		r.Must(lift())
-		r.until(`!document.querySelector('[data-state="own"], [data-state="note"]')`)
+		r.until(`ear.flushed`)
 	}
 }
 

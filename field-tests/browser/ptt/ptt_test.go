@@ -201,9 +201,8 @@ func (d *day) twoNets() {
 	first()
 	second()
 	bob.hears(alice, carol)
-	spans := rig.Eval[[]float64](bob.Screen, `ear.spans`)
-	if took := slices.Max(spans) - slices.Min(spans); took > 0.9*60*float64(len(spans)) {
-		d.Errorf("%d frames have taken %.0f ms: one net has waited for the other", len(spans), took)
+	if n := rig.Eval[int](bob.Screen, `ear.times.toSorted((a, b) => a - b).filter((at, i, all) => at - all[i - 1] < 0.05).length`); n < 10 {
+		d.Errorf("%d frames have sounded together: one net has waited for the other", n)
 	}
 	bob.Judge("net-bar")
 	bob.Must(bob.Click("#net-off"))

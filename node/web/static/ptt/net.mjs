@@ -146,7 +146,8 @@ export class Net {
   /** @param {{spurt: string, page: string, user: string, precedence?: number, lead_ms: number}} e */
   #start(e) {
     if (e.user === this.user) return; // at another device
-    const spurt = Object.assign(this.player.spurt(e.user, e.spurt, e.precedence ?? 0), { live: true, lead: e.lead_ms / 1000 });
+    const spurt = this.player.spurt(e.user, e.spurt, e.precedence ?? 0);
+    Object.assign(spurt, { live: !spurt.noted, lead: e.lead_ms / 1000 });
     const known = this.#incoming.get(e.spurt); // on a new socket it comes from its start again
     const from = known?.spurt === spurt ? known : { spurt, page: e.page, next: 0, opened: 0, broken: false, turn: Promise.resolve() };
     from.next = 0;
@@ -198,7 +199,7 @@ export class Net {
     if (!frames || this.#closed) return;
     const spurt = this.player.spurt(m.from.id, id, PRECEDENCES.indexOf(precedenceOf(m)));
     spurt.frames.splice(0, Infinity, ...frames);
-    spurt.live = false;
+    Object.assign(spurt, { live: false, noted: true });
     spurt.whenHeard.push(read);
     this.player.grown(spurt);
   }

@@ -28,12 +28,20 @@ const MOST_KEPT = 100;
  * @property {number} lead seconds between a live frame's arrival and its sound
  * @property {number} news when it last grew
  * @property {(() => void)[]} whenHeard not empty: it has all its frames
+ * @property {boolean} [noted] its frames are those of its voice note
  * @property {boolean} [again] it is played at the user's wish
  */
-/** @typedef {{spurt: Spurt, decoder: AudioDecoder, fed: number, at: number, begun: boolean, sources: Set<AudioBufferSourceNode>}} Run */
+/** @typedef {{spurt: Spurt, decoder: AudioDecoder, fed: number, at: number, begun: boolean, sources: Map<AudioBufferSourceNode, number>}} Run sources: with the time of their end */
 
 /** @type {Set<Player>} */
 const players = new Set();
+
+/** Notes that one more frame has sounded. @param {Spurt} s */
+function count(s) {
+  if (s.played === ALL) return;
+  s.played++;
+  if (!s.again) noteHeard(s.user, s.id, s.played);
+}
 
 export class Player {
   /** @type {Spurt[]} */
@@ -127,7 +135,7 @@ export class Player {
     });
     decoder.configure({ codec: 'opus', sampleRate: RATE, numberOfChannels: 1 });
     const at = spurt.precedence >= ALERT && spurt.played === 0 && !spurt.again ? sound.context().currentTime + sound.tone('alert') : 0;
-    this.#run = { spurt, decoder, fed: spurt.played, at, begun: false, sources: new Set() };
+    this.#run = { spurt, decoder, fed: spurt.played, at, begun: false, sources: new Map() };
     this.#extra /= 2;
     if (!spurt.again) this.last = spurt;
     changed('nets');
@@ -157,18 +165,18 @@ export class Player {
     source.connect(sound.outputOf(spurt.user));
     source.onended = () => {
       run.sources.delete(source);
-      spurt.played++;
-      if (!spurt.again) noteHeard(spurt.user, spurt.id, spurt.played);
+      count(spurt);
       go();
     };
     source.start(run.at);
     run.at += buffer.duration;
-    run.sources.add(source);
+    run.sources.set(source, run.at);
   }
 
   #stop() {
     if (!this.#run) return;
-    for (const source of this.#run.sources) {
+    for (const [source, end] of this.#run.sources) {
+      if (end <= source.context.currentTime) count(this.#run.spurt); // a busy page is told of it late
       source.onended = null;
       source.stop();
     }
