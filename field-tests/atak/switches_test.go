@@ -43,12 +43,12 @@ func TestF01L02SwitchesHoldForTAKClients(t *testing.T) {
 	s.atBob(`"sequence":2`, "--json", "config", "list")
 	withheld := share()
 	s.bob.wait("that it is withheld", event("b-t-f", "a file was withheld"))
-	_, err = s.carol.Wait(s.ctx, "the marker", func(e cot.Event) bool { return e.UID == withheld })
+	_, err = s.carol.Wait(s.ctx, "the marker", func(e takclient.Received) bool { return e.UID == withheld })
 	s.must(err)
 	if n := s.bob.count(event("b-f-t-r", hash)) + s.bob.count(func(l line) bool { return l.UID == refused || l.UID == withheld }); n > 0 {
 		t.Errorf("bob's client has got %d things", n)
 	}
-	if n := len(s.carol.All(func(e cot.Event) bool { return e.UID == refused })); n > 0 {
+	if n := len(s.carol.All(func(e takclient.Received) bool { return e.UID == refused })); n > 0 {
 		t.Error("what was refused has reached a client of the same node")
 	}
 	push("--map", "on", "--max-file", "off")
