@@ -176,7 +176,7 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) time
 	return time.Since(began)
 }
 
-func TestOneCopyOnEachLink(t *testing.T) {
+func TestC01OneCopyOnEachLink(t *testing.T) {
 	inWorld(t, 7, func(t *testing.T, w *world) {
 		w.chain(lan, 0, 1, 2, 3)
 		w.chain(lan, 4, 2, 5)
@@ -266,6 +266,17 @@ func TestAWayTooThinIsKnownInFiveSeconds(t *testing.T) {
 	}
 }
 
+func TestALinkThatHasFadedIsMeasuredAnewAtAJoin(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.chain(shape{Rate: 64_000, Delay: 150 * ms}, 0, 1)
+		w.join(1)
+		pass(2 * time.Minute)
+		w.chain(shape{Rate: 9600, Delay: 150 * ms}, 0, 1)
+		a := w.join(0)
+		within(t, 5*time.Second, "no voice", func() bool { return len(a.reach()) == 1 && !a.reach()[0].Voice() })
+	})
+}
+
 func TestVoiceOnAThinLossyRadio(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		w.chain(shape{Rate: 16_000, Delay: 150 * ms, Loss: 0.05}, 0, 1)
@@ -283,7 +294,7 @@ func TestVoiceOnAThinLossyRadio(t *testing.T) {
 	})
 }
 
-func TestHealsInThreeSeconds(t *testing.T) {
+func TestC01HealsInThreeSeconds(t *testing.T) {
 	faults := map[string]func(*world){
 		"link closed": func(w *world) { w.Cut(w.nodes[1], w.nodes[2]) },
 		"link silent": func(w *world) { w.chain(shape{Dead: true}, 1, 2) },

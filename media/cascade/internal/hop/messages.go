@@ -102,8 +102,8 @@ func (h *Hop) sendChunk(now Time, seq uint16, c *chunk) {
 	if h.probe.measured {
 		h.tryLane(now)
 	}
-	if h.budget.rate < thin {
-		h.probe.again(now, time.Minute) // it may carry a voice by now
+	if h.budget.rate < fat {
+		h.probe.again(now, time.Minute) // a radio's rate changes, and a call may be about to begin
 	}
 	p := binary.BigEndian.AppendUint16(append(h.begin(now, h.path), itemChunk), seq)
 	p = append(binary.AppendUvarint(p, uint64(len(c.data))), c.data...)
