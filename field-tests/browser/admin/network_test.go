@@ -23,6 +23,16 @@ func TestAdminsAreAddedAndRemoved(t *testing.T) {
 	d.closeSheet()
 	d.Shows(".tiles", "recce-2")
 
+	// Who has no node gets a code for this one's page, but never in place of somebody who lives here.
+	d.press("#invite-one", `#invite-where [value="code"]`)
+	d.fill("#invite-name", "Alice")
+	d.press("#invite-submit")
+	d.Shows("dialog .error", "taken")
+	d.fill("#invite-name", "mora")
+	d.press("#invite-submit")
+	d.Shows("#door-code", "-")
+	d.closeSheet()
+
 	// The root key goes to paper, for which the session is not enough.
 	again := func() {
 		d.fill("#again-password", scenario.AdminPassword)

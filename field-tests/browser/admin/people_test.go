@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"bytes"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,7 +11,24 @@ import (
 
 	"outrider/field-tests/browser/rig"
 	"outrider/field-tests/scenario"
+	"outrider/offline/deeplink"
 )
+
+// hasCodeOf compares the first sheet's QR code, square by square, with the one that the command prints.
+func (d desk) hasCodeOf(link string) {
+	d.TB.Helper()
+	want, err := deeplink.QR(link)
+	d.Must(err)
+	const quiet = 4
+	side := want.Size + 2*quiet
+	dark := rig.Eval[[]bool](d.Screen, fmt.Sprintf(`((c) => (c.fill(new Path2D(document.querySelector('#paper .qr path').getAttribute('d'))),
+		[...c.getImageData(0, 0, %[1]d, %[1]d).data.filter((_, i) => i %% 4 === 3)].map((a) => a > 127)))(new OffscreenCanvas(%[1]d, %[1]d).getContext('2d'))`, side))
+	for i := range want.Size * want.Size {
+		if x, y := i%want.Size, i/want.Size; dark[(y+quiet)*side+x+quiet] != want.Black(x, y) {
+			d.TB.Fatalf("the sheet's QR code differs at %d, %d", x, y)
+		}
+	}
+}
 
 func TestA10A11D04PeopleOnTheAdminPage(t *testing.T) {
 	t.Parallel()
@@ -29,21 +47,19 @@ func TestA10A11D04PeopleOnTheAdminPage(t *testing.T) {
 	d.address()
 	d.press("#list-submit")
 	d.Shows("#list-done", "2 of 2")
-	photo, words := filepath.Join(t.TempDir(), "photo.png"), file(t, d.text("#paper .secret"))
+	sheet := scenario.Invitation{Link: d.text("#paper .paper-link"), Password: d.text("#paper .secret")}
+	d.hasCodeOf(sheet.Link)
 	const onPaper = `[...document.styleSheets].flatMap((s) => [...s.cssRules]).filter((r) => r.media?.mediaText === (on ? 'print' : 'all')).forEach((r) => { r.media.mediaText = on ? 'all' : 'print'; })`
 	rig.Eval[bool](d.Screen, `((on) => `+onPaper+`)(true), true`)
 	d.Shows("#paper article + article:has(.qr)", "Оксана")
 	d.Lacks("dialog, nav", "")
-	rig.Eval[string](d.Screen, `document.body.style.zoom = '1.8'`) // a printer has finer dots than a screen
-	d.Must(d.SaveScreenshot(photo))
-	rig.Eval[string](d.Screen, `document.body.style.zoom = ''`)
+	d.Fits("paper")
 	rig.Eval[bool](d.Screen, `((on) => `+onPaper+`)(false), true`)
 	d.closeSheet()
 	d.Must(d.Wait("no secret on the page", `!document.querySelector('#paper *')`))
 	d.Shows("#people-count", "2 of 4")
 	charlie := another(alice, "charlie")
-	_, err := charlie.CLI(alice.Ctx, scenario.UserPassword+"\n", "join", "--file", photo, "--password-file", words, "--user-password-file", "-")
-	rig.Must(t, err)
+	rig.Must(t, charlie.Join(alice.Ctx, sheet))
 	up(alice, charlie)
 	d.Shows("#waiting", "Jürgen Haas")
 	d.Shows("#people-count", "3 of 4")
@@ -97,7 +113,7 @@ func TestA10A11D04PeopleOnTheAdminPage(t *testing.T) {
 	if _, err := alice.Invite(alice.Ctx, "bob", alice.GossipAddr()); err == nil || !strings.Contains(err.Error(), "never given") {
 		t.Errorf("a revoked name with no node running: %v", err)
 	}
-	_, err = alice.Invite(alice.Ctx, "Nadia Okafor", alice.GossipAddr())
+	_, err := alice.Invite(alice.Ctx, "Nadia Okafor", alice.GossipAddr())
 	rig.Must(t, err)
 	rig.Must(t, alice.Up(alice.Ctx))
 	d.Shows(".notice", "The session has ended")

@@ -18,7 +18,7 @@ import (
 const maxBody = 256 << 10
 
 // noActs decide nothing, though they have a body.
-var noActs = []string{"/v1/admin/list", "/v1/configs/read", "/v1/petitions/read", "/v1/network/join", "/v1/nodes/ask"}
+var noActs = []string{"/v1/admin/list", "/v1/admin/qr", "/v1/configs/read", "/v1/petitions/read", "/v1/network/join", "/v1/nodes/ask"}
 
 // told are the fields of a request or an answer that the record takes. No secret is among them.
 var told = []string{"name", "group", "label", "who", "node", "names", "groups", "version"}

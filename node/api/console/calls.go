@@ -1,6 +1,7 @@
 package console
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/home"
 	"outrider/node/warden"
+	"outrider/offline/deeplink"
 	"outrider/offline/invite"
 	"outrider/offline/typed"
 )
@@ -39,6 +41,7 @@ func (c *Console) Calls() map[string]Call {
 		"POST /v1/admin/tokens/revoke":  c.withKey(bySession, c.revokeToken),
 		"POST /v1/admin/signout":        c.signOut,
 		"POST /v1/admin/revocations":    c.revokeMany,
+		"POST /v1/admin/qr":             c.drawLink,
 		"POST /v1/admin/list":           c.readList,
 	}
 }
@@ -178,6 +181,29 @@ func (c *Console) revokeMany(_ http.ResponseWriter, r *http.Request) (any, error
 		return nil, invalid("nobody is ever un-revoked: say for_ever, or dry_run to see who is meant")
 	}
 	return c.Office.RevokeMany(r.Context(), in)
+}
+
+// drawLink gives the page the QR code that the command prints.
+func (c *Console) drawLink(_ http.ResponseWriter, r *http.Request) (any, error) {
+	in, err := c.body(r)
+	if err != nil {
+		return nil, err
+	}
+	code, err := deeplink.QR(in.Link)
+	if err != nil {
+		return nil, invalid("this link fits no QR code")
+	}
+	var out wire.DrawnLink
+	for y := range code.Size {
+		row := bytes.Repeat([]byte{'0'}, code.Size)
+		for x := range row {
+			if code.Black(x, y) {
+				row[x] = '1'
+			}
+		}
+		out.Rows = append(out.Rows, string(row))
+	}
+	return out, nil
 }
 
 // readList reads a spreadsheet's file for the page, as the command does for itself.

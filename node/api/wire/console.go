@@ -21,6 +21,7 @@ type AdminAct struct {
 	Names         []string `json:"names,omitempty"` // or ids
 	ForEver       bool     `json:"for_ever,omitempty"`
 	DryRun        bool     `json:"dry_run,omitempty"`
+	Link          string   `json:"link,omitempty"`
 	File          []byte   `json:"file,omitempty"`
 }
 
@@ -115,4 +116,9 @@ type ListRow struct {
 // A ReadList answers POST /v1/admin/list.
 type ReadList struct {
 	Rows []ListRow `json:"rows"`
+}
+
+// A DrawnLink answers POST /v1/admin/qr.
+type DrawnLink struct {
+	Rows []string `json:"rows"` // 1 is dark
 }

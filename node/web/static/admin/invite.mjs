@@ -32,10 +32,11 @@ function terms() {
 
 /** @type {(s: Sheet, v: Invitation) => Promise<void>} */
 async function showLink(s, v) {
-  s.show(h('h3', { class: 'lead' }, named(v.name)), await qr(v.link),
+  const page = await invitationPage(v);
+  s.show(h('h3', { class: 'lead' }, named(v.name)), page.querySelector('.qr')?.cloneNode(true),
     facts([[t('admin.link.password'), h('span', { class: 'secret', id: 'link-password' }, v.password)], [t('admin.link.until'), fullTime(v.expires)]]),
     h('details', h('summary', t('admin.link.text')), h('p', { class: 'paper-link', id: 'link-text' }, v.link)),
-    notice(t('admin.link.apart')), actions(printKey(s, [await invitationPage(v)]), copyKey(t('admin.link.copy'), v.link)));
+    notice(t('admin.link.apart')), actions(printKey(s, [page]), copyKey(t('admin.link.copy'), v.link)));
 }
 
 /** @type {(s: Sheet, code: { name: string, code: string, url: string, local_url: string, expires: string }) => Promise<void>} */

@@ -57,14 +57,24 @@ async function offer() {
 }
 
 /**
- * The node reads an offer only with groups of ours that could answer it. Any will do for a look.
- * @type {(paper: string, groups: string[]) => Promise<{ theirs: Side, ours: Side, answers?: boolean }>}
+ * The node reads an answer without groups of ours, and an offer only with some that could answer it. Any will do for a look.
+ * @param {string} paper
+ * @returns {Promise<{ theirs: Side, ours: Side, answers?: boolean }>}
  */
-const lookAt = (paper, [group, ...others]) => rehearse('/federation/accept', { paper, groups: [group] }).catch((cause) => (others.length ? lookAt(paper, others) : Promise.reject(cause)));
+async function lookAt(paper) {
+  const look = (/** @type {string[]} */ ...groups) => rehearse('/federation/accept', { paper, groups });
+  try {
+    return await look();
+  } catch (cause) {
+    if (!(cause instanceof Refusal && cause.message.startsWith('name the groups'))) throw cause;
+    const [first, ...others] = await ourGroups();
+    return others.reduce((tried, group) => tried.catch(() => look(group)), look(first));
+  }
+}
 
 /** @type {(s: Sheet, paper: string) => Promise<void>} */
 async function consider(s, paper) {
-  const seen = await lookAt(paper, await ourGroups());
+  const seen = await lookAt(paper);
   const terms = seen.answers ? await ourTerms() : null;
   const code = line('agree-code', { class: 'code' });
   s.show(form('agree', t('admin.net.sign'), [

@@ -5,20 +5,19 @@ import { fullTime, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { drawCode } from '../qr/draw.mjs';
 import { rowsOf } from '../qr/library.mjs';
-import { session } from './calls.mjs';
+import { call, session } from './calls.mjs';
 import { button, named } from './parts.mjs';
 
 /** @typedef {{ name: string, link: string, password: string, expires: string }} Invitation */
 
 const paper = /** @type {HTMLElement} */ (document.getElementById('paper'));
-let codes = 0;
 
 export const clearPaper = () => replace(paper);
 
-/** A QR code of a text; nothing for one that is too long for any. */
+/** A QR code of a text; nothing for one that is too long for any. The node draws its links with larger squares than the library would. */
 export async function qr(/** @type {string} */ text) {
-  const rows = await rowsOf(text).catch(() => null);
-  return rows && drawCode(rows, t('admin.qr'), `qr-${++codes}`);
+  const rows = await (text.startsWith('outrider:') ? call('POST', '/admin/qr', { link: text }).then((code) => code.rows) : rowsOf(text)).catch(() => null);
+  return rows && drawCode(rows, t('admin.qr'), '');
 }
 
 /** One page, whose halves are handed over apart. @param {Invitation} v */
