@@ -18,9 +18,10 @@ func TestMain(m *testing.M) { rig.Main(m) }
 
 // gate returns alice at a node with a camera.
 func gate(t *testing.T) (rig.Person, wire.CameraTokens) {
+	bin := scenario.Binary(t) // building it is not on the test's time
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
-	box, err := scenario.NewBox(t.TempDir(), "alpha", scenario.Binary(t), "127.0.0.1")
+	box, err := scenario.NewBox(t.TempDir(), "alpha", bin, "127.0.0.1")
 	rig.Must(t, err)
 	_, err = box.Init(ctx)
 	rig.Must(t, err)
