@@ -1,5 +1,5 @@
-// Package federation_test has two networks of real nodes join hands and part.
-package federation_test
+// Package federation has two networks of real nodes join hands and part.
+package federation
 
 import (
 	"cmp"
