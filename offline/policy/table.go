@@ -78,7 +78,7 @@ var Table = []Switch{
 	{Name: "previews", key: 4, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPreviews }),
 		Help: "on or off: the text of a message in a notification", Says: "notifications show no text", may: "see texts in notifications"},
 	{Name: "links", key: 16, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoLinks }),
-		Help: "on or off: opening a web address of a message from the page", Says: "web addresses stay plain text", may: "open web addresses from the page"},
+		Help: "on or off: keys below a message that offer its web addresses", Says: "web addresses stay plain text", may: "get keys for web addresses"},
 	{Name: "max-lifetime", key: 19, field: lifetime(func(c *Config) *time.Duration { return &c.Switches.MaxLifetime }),
 		Help: "the longest life of a message, for example 12h or 3d; off: the network's", Says: "messages live for %s at most"},
 	{Name: "keep-days", key: 6, field: days(func(c *Config) *uint16 { return &c.Switches.KeepDays }),

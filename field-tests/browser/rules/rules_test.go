@@ -70,11 +70,7 @@ func quickAnswers(alice, _ rig.Person, s rig.Screen) {
 
 func links(alice, _ rig.Person, s rig.Screen) {
 	var asked atomic.Int32
-	site := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if asked.Add(1); r.Referer() != "" {
-			s.TB.Errorf("the site learns of %s", r.Referer())
-		}
-	}))
+	site := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) }))
 	defer site.Close()
 	host := strings.TrimPrefix(site.URL, "http://")
 	alice.Run("send", "bob", "see ("+site.URL+"/weather). Not javascript:alert(1), nor http://good.example@"+host+"/")
@@ -84,17 +80,17 @@ func links(alice, _ rig.Person, s rig.Screen) {
 	if n := rig.Eval[int](s, `document.querySelectorAll('.links button').length`); n != 1 || asked.Load() != 0 {
 		s.TB.Errorf("%d keys, and the site was asked %d times", n, asked.Load())
 	}
+	rig.Eval[bool](s, `(navigator.clipboard.writeText = async (text) => { window.copied = text; }, true)`)
+	s.Tap("#link-copy", "")
+	s.Must(s.Wait("the copy", `window.copied === '`+site.URL+`/weather'`))
 	alice.Admin("config", "push", "default", "--links", "off")
 	s.Lacks(".links button", "")
-	s.Tap("#link-open", "")
-	s.Shows("dialog", "forbids opening web addresses")
+	s.Tap("#link-copy", "")
+	s.Shows("dialog", "as plain text")
+	s.Tap("dialog .close", "")
 	if asked.Load() != 0 {
-		s.TB.Error("it was opened against the policy")
+		s.TB.Error("the site was asked")
 	}
-	alice.Admin("config", "push", "default", "--links", "on")
-	s.Shows(".links button", host)
-	s.Must(s.Click("#link-open"))
-	alice.Poll("the visit", func() (bool, error) { return asked.Load() > 0, nil })
 }
 
 func typing(alice, _ rig.Person, s rig.Screen) {

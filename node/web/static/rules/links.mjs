@@ -1,6 +1,6 @@
 // @ts-check
-// Web addresses in a message. Neither page nor node fetches anything for them: one is opened
-// when the user has seen all of it and said so.
+// Web addresses in a message. Neither page nor node contacts them, and the page opens nothing
+// outside itself: it shows an address as a browser reads it, to be copied.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
@@ -31,13 +31,12 @@ export function links(/** @type {{text?: string}} */ m) {
 }
 
 function ask(/** @type {URL} */ url) {
-  const { body, close } = dialog(t('rules.link'));
+  const { body } = dialog(t('rules.link'));
   const what = h('p', { role: 'status' }, t('rules.link.what'));
-  const open = () => {
+  const copy = async () => {
     if (forbidden('links')) return replace(what, ruled('rules.link.off', forbidden('links')));
-    window.open(url.href, '_blank', 'noopener,noreferrer');
-    return close();
+    return replace(what, await navigator.clipboard?.writeText(url.href).then(() => t('position.copied'), () => null) ?? t('position.copy_failed'));
   };
   replace(body, h('p', { class: 'address' }, h('code', text.label(url.href, 8000))), what,
-    h('div', { class: 'actions' }, button(t('rules.link.open'), open, /** @type {object} */ ({ kind: 'primary', id: 'link-open' }))));
+    h('div', { class: 'actions' }, button(t('rules.link.copy'), copy, /** @type {object} */ ({ kind: 'primary', id: 'link-copy' }))));
 }

@@ -6,8 +6,8 @@ export default {
   'rules.too_large': 'The policy of group {group} allows files of up to {size}.',
   'rules.typing': '{name} is typing',
   'rules.typing_many': 'Several people are typing',
-  'rules.link': 'Open this address?',
-  'rules.link.what': 'Nothing has contacted it yet. Whoever runs it will learn that this device has asked for it.',
-  'rules.link.open': 'Open',
-  'rules.link.off': 'The policy of group {group} forbids opening web addresses from here.',
+  'rules.link': 'Web address',
+  'rules.link.what': 'Nothing has contacted it. If you open it, whoever runs it learns that this device has asked for it.',
+  'rules.link.copy': 'Copy address',
+  'rules.link.off': 'The policy of group {group} leaves web addresses as plain text.',
 };
