@@ -144,7 +144,7 @@ export default {
   'admin.switch.atak': 'TAK clients',
   'admin.switch.read-receipts': 'Read receipts',
   'admin.switch.previews': 'Texts in notifications',
-  'admin.switch.links': 'Opening web addresses',
+  'admin.switch.links': 'Keys for web addresses',
   'admin.switch.max-lifetime': 'Longest life of a message',
   'admin.switch.keep-days': 'Days that drawers keep an entry',
   'admin.switch.audio': 'Calls and push-to-talk',
