@@ -61,12 +61,18 @@ const tone = `{ const get = navigator.mediaDevices?.getUserMedia.bind(navigator.
 	if (get) navigator.mediaDevices.getDisplayMedia = () => get({ video: true });
 }`
 
-// sitDown logs somebody in at a window of their own.
-func sitDown(t *testing.T, b int, url, name string, o browser.PageOptions) *phone {
+// home is the page of the node that the tests share.
+func home(t *testing.T) string {
 	t.Helper()
 	if errWorld != nil {
 		t.Fatal(errWorld)
 	}
+	return shared.box.PageURL()
+}
+
+// sitDown logs somebody in at a window of their own.
+func sitDown(t *testing.T, b int, url, name string, o browser.PageOptions) *phone {
+	t.Helper()
 	o.Script = tone + o.Script
 	page, err := shared.browsers[b].Page(o)
 	if err != nil {
@@ -75,7 +81,7 @@ func sitDown(t *testing.T, b int, url, name string, o browser.PageOptions) *phon
 	p := &phone{t, name, page}
 	t.Cleanup(func() {
 		if t.Failed() {
-			said, _ := browser.Eval[string](page, `(async () => document.querySelector('#announce').textContent + ' ' + JSON.stringify(`+call("conference.mjs")+`.report()))()`)
+			said, _ := browser.Eval[string](page, `(async () => document.querySelector('#conference')?.textContent + ' ' + JSON.stringify(`+call("conference.mjs")+`.report()))()`)
 			t.Logf("%s: %s %q", name, said, p.Problems())
 		}
 		p.do(`fetch('/v1/session', { method: 'DELETE', headers: { 'X-Outrider': '1' }, signal: AbortSignal.timeout(2000) }).then(() => true)`)
@@ -165,7 +171,7 @@ var (
 // Three people of a room: it rings, one comes late, all hear and see each other, the
 // moderator mutes and removes, and the node forwards nothing that it could play.
 func TestC01C03Conference(t *testing.T) {
-	url := shared.box.PageURL()
+	url := home(t)
 	alice, bob, carol := sitDown(t, 0, url, "alice", desk), sitDown(t, 1, url, "bob", pocket), sitDown(t, 1, url, "carol", desk)
 	alice.makeRoom("Ridge", "bob", "carol")
 	alice.openRoom("Ridge")
@@ -178,10 +184,10 @@ func TestC01C03Conference(t *testing.T) {
 	bob.must(bob.WaitText("is calling in"))
 	bob.look("ring")
 	bob.press("#conference-accept")
+	carol.press("#conference-later")
 	alice.hears("bob")
 	bob.hears("alice")
 
-	carol.press("#conference-later")
 	carol.openRoom("Ridge")
 	carol.must(carol.Wait("the key to join", `document.querySelector('[data-conference]')`))
 	carol.look("row")
@@ -258,7 +264,7 @@ func TestC01ConferenceStaysClosed(t *testing.T) {
 		}`
 	const wrongKeys = `{ const post = Worker.prototype.postMessage;
 		Worker.prototype.postMessage = function (m, ...rest) { if (m.seated) m.seated.context[0] ^= 1; return post.call(this, m, ...rest); }; }`
-	url := shared.box.PageURL()
+	url := home(t)
 	alice := sitDown(t, 0, url, "alice", desk)
 	bob := sitDown(t, 1, url, "bob", browser.PageOptions{Script: noTransform})
 	carol := sitDown(t, 1, url, "carol", browser.PageOptions{Script: wrongKeys})
@@ -284,7 +290,7 @@ func TestC01ConferenceStaysClosed(t *testing.T) {
 
 // A listener of a broadcast needs no microphone, and leaves with the presenter.
 func TestC02Broadcast(t *testing.T) {
-	url := shared.box.PageURL()
+	url := home(t)
 	alice := sitDown(t, 0, url, "alice", desk)
 	bob := sitDown(t, 1, url, "bob", browser.PageOptions{Script: `navigator.mediaDevices.getUserMedia = () => Promise.reject(new Error('a listener is asked for a microphone'));`})
 	alice.makeRoom("Orders", "bob")

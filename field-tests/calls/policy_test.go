@@ -18,7 +18,7 @@ func rule(t *testing.T, admin *scenario.Box, switches ...string) {
 // The three switches take hold in a conference that runs; the one of audio also ends
 // a call of two, and lets none begin.
 func TestC04C05PolicyInMidCall(t *testing.T) {
-	url := shared.box.PageURL()
+	url := home(t)
 	alice, bob := sitDown(t, 0, url, "alice", desk), sitDown(t, 1, url, "bob", desk)
 	t.Cleanup(func() { rule(t, shared.box, "--audio", "on", "--video", "on", "--tcp-only", "off") })
 	alice.must(alice.OpenChat("bob"))

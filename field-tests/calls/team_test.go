@@ -114,18 +114,23 @@ func (p *phone) openPerson(name string) {
 // A call of two through a node between them, on a poor link; where no link is left for a voice the caller is told, and offered a memo.
 func TestC01TeamCallOfTwo(t *testing.T) {
 	m := newTeam(t)
-	alice, carol := sitDown(t, 0, m.url(0), "alice", desk), sitDown(t, 1, m.url(2), "carol", desk)
+	alice, carol := sitDown(t, 0, m.url(0), "alice", pocket), sitDown(t, 1, m.url(2), "carol", desk)
 	alice.openPerson("carol")
 	m.shape(256e3, 75, 0.025) // over both links 300 ms there and back, and 5 % lost
 	alice.press("#call-start")
 	carol.press("#call-accept")
 	heard(t, 150, alice, carol)
+	for _, p := range []*phone{alice, carol} {
+		until(t, "sound at "+p.name, func() bool { r, _ := p.report(); return r.Energy > 1e-4 })
+	}
 	a, _ := alice.report()
-	if c, _ := carol.report(); a.Code != c.Code || a.Energy < 1e-4 || c.Energy < 1e-4 {
+	if c, _ := carol.report(); a.Code != c.Code {
 		t.Errorf("alice has %+v, carol %+v", a, c)
 	}
 	must(t, m.world.Cut("air", "bravo", "charlie"))
+	cut := time.Now()
 	alice.must(alice.WaitText("No link carries a voice"))
+	t.Logf("a cut: said after %v", time.Since(cut).Round(100*time.Millisecond))
 	must(t, m.world.Heal("air", "bravo", "charlie"))
 	a, _ = alice.report()
 	heard(t, a.Opened+50, alice)
@@ -149,7 +154,7 @@ func TestC01TeamConference(t *testing.T) {
 	dave.login(m.url(0), "dave")
 	daveHas := func(what, condition string) {
 		t.Helper()
-		dave.until(what, `((r) => r && `+condition+`)(`+call("conference.mjs")+`.report())`)
+		dave.until(what, `((r) => r?.stage && `+condition+`)(`+call("conference.mjs")+`.report())`)
 	}
 	davePresses := func(key string) {
 		t.Helper()
@@ -214,7 +219,7 @@ func TestC01TeamConference(t *testing.T) {
 // Mouth to ear is the time from a sound at one page's microphone track to the other's
 // loudspeaker track, through one node. A real microphone and loudspeaker add their own.
 func TestC01TeamMouthToEar(t *testing.T) {
-	url := shared.box.PageURL()
+	url := home(t)
 	alice, bob := sitDown(t, 0, url, "alice", desk), sitDown(t, 1, url, "bob", desk)
 	alice.must(alice.OpenChat("bob"))
 	alice.press("#conference-start", "#conference-voice")

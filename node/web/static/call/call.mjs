@@ -245,7 +245,7 @@ function paint() {
   bar.hidden = kind === '';
   bar.dataset.state = own ? own.call?.state ?? 'calling' : kind;
   bar.className = `call-bar ${kind}`;
-  const signature = JSON.stringify([kind, own && [own.id, own.call?.state, own.call?.away, own.stage, own.code, own.media?.muted], rings?.id, note?.words]);
+  const signature = JSON.stringify([kind, own && [own.id, own.call?.state, away(), own.stage, own.code, own.media?.muted], rings?.id, note?.words]);
   if (signature !== painted) {
     painted = signature;
     const focus = bar.contains(document.activeElement) ? document.activeElement.dataset.focus : null;
@@ -265,12 +265,14 @@ function ringBar(c) {
       button(t('call.decline'), () => { end(c.id); }, { id: 'call-decline', 'data-focus': 'decline' }))];
 }
 
+const away = () => own.call?.away === true || own.media?.cut === true;
+
 function stageWords() {
   const name = nameText(own.peer);
   if (own.call?.state !== 'accepted') return t(own.outgoing ? `call.${own.call?.state ?? 'calling'}` : 'call.connecting', { name });
   if (why()) return t(why());
   if (own.stage === 'rebuilt') return t('call.again');
-  if (own.since && own.call.away) return t('call.away');
+  if (own.since && away()) return t('call.away');
   return own.since ? t('call.with', { name }) : t('call.connecting', { name });
 }
 

@@ -22,6 +22,7 @@ const NOTE_MS = 8000;
 /** @type {{seat: Seat, stage: Stage | null, timer: number, awake?: Promise<WakeLockSentinel | null> | null} | null} */
 let own = null;
 let starting = false;
+let ended = ''; // why the last seat is no more
 let painted = '';
 let noteTimer = 0;
 const bar = h('div', { class: 'call-bar', id: 'conference', role: 'region' });
@@ -149,6 +150,7 @@ function paint(seat) {
   if (mine?.seat !== seat) return;
   if (seat.over) {
     own = null;
+    ended = seat.over;
     clearInterval(mine.timer);
     mine.awake?.then((lock) => lock?.release());
     mine.stage?.close();
@@ -171,7 +173,7 @@ function paint(seat) {
 export function report() {
   const { seat } = own ?? {};
   const c = seat?.connection;
-  if (!seat || !c) return null;
+  if (!seat || !c) return ended ? { over: ended } : null;
   const sum = (/** @type {RegExp} */ which, /** @type {'done' | 'failed'} */ what) => Object.entries(c.report.counts).reduce((n, [name, count]) => n + (which.test(name) ? count[what] : 0), 0);
   return {
     stage: c.stage, connections: c.connections, long: c.report.long, people: seat.people.size, listeners: seat.listeners, ...c.figures, silent: c.voices.every((v) => v.el.muted),

@@ -54,7 +54,8 @@ export class Connection {
   #unsealed = 0;
   #silent = true;
   #closed = false;
-  #watch = { begun: 0, answered: Infinity, bytes: 0, moved: 0, past: Infinity };
+  #watch = { begun: 0, answered: Infinity, bytes: 0, moved: 0, looks: 0 };
+  #counting = () => {};
   #timer = 0;
   #o;
 
@@ -88,7 +89,7 @@ export class Connection {
 
   async #connect() {
     const pc = new RTCPeerConnection(/** @type {RTCConfiguration} */ ({ iceServers: [], bundlePolicy: 'max-bundle', encodedInsertableStreams: !scripted() }));
-    const watch = { begun: performance.now(), answered: Infinity, bytes: 0, moved: 0, past: Infinity };
+    const watch = { begun: performance.now(), answered: Infinity, bytes: 0, moved: 0, looks: 0 };
     const n = ++this.#n;
     this.#watch = watch;
     this.#all.splice(1).forEach((old) => old.close()); // tries that came to nothing
@@ -117,7 +118,12 @@ export class Connection {
       watch.answered = performance.now();
       if (alone(answer)) this.#set('alone');
       while (watch === this.#watch) {
-        this.#look(pc, performance.now(), await pc.getStats(), watch);
+        const [asked, stats] = [performance.now(), await pc.getStats()];
+        await new Promise((resolve) => { // a worker that is late is not judged by old counts
+          this.#counting = () => resolve(null);
+          this.#o.worker.postMessage({ look: true });
+        });
+        this.#look(pc, asked, stats, watch);
         await new Promise((resolve) => { setTimeout(resolve, WATCH_MS); });
       }
     } catch {
@@ -125,15 +131,15 @@ export class Connection {
     }
   }
 
-  /** @param {RTCPeerConnection} pc @param {number} now before the stats were asked for: a page that is late is not judged by old ones @param {RTCStatsReport} stats @param {{answered: number, bytes: number, moved: number, past: number}} watch */
+  /** @param {RTCPeerConnection} pc @param {number} now before the stats were asked for: a page that is late is not judged by old ones @param {RTCStatsReport} stats @param {{answered: number, bytes: number, moved: number, looks: number}} watch looks: in a row that found frames past the worker */
   #look(pc, now, stats, watch) {
     if (watch !== this.#watch) return;
     const flow = flowOf(stats);
     if (flow.bytes !== watch.bytes || pc.connectionState !== 'connected') Object.assign(watch, { bytes: flow.bytes, moved: performance.now() });
-    watch.past = this.#bypassed(stats) ? Math.min(watch.past, now) : Infinity;
+    watch.looks = this.#bypassed(stats) ? watch.looks + 1 : 0;
+    if (watch.looks === 0 && now - watch.answered > BLOCKED_MS) this.#unsealed = 0;
     this.figures.protocol = flow.protocol;
-    this.#o.worker.postMessage({ look: true });
-    if (now - watch.past >= UNSEALED_MS) {
+    if (watch.looks * WATCH_MS > UNSEALED_MS) {
       if (++this.#unsealed > MAX_UNSEALED) this.#set('unsealed');
       this.again();
     } else if (this.report.long > 25 + (this.#count('microphone')?.passed ?? Infinity) / 10 && this.#n === 1) {
@@ -183,9 +189,10 @@ export class Connection {
     }
   }
 
-  /** Takes what the worker counts. @param {Report} report */
-  counted(report) {
+  /** Takes what the worker counts. @param {Report} report @param {boolean} asked for, not sent by itself */
+  counted(report, asked) {
     this.report = report;
+    if (asked) this.#counting();
     this.#gate();
     this.#o.changed();
   }

@@ -31,7 +31,7 @@ let counts = {};
 const closed = new Map();
 let long = 0;
 
-const report = () => postMessage({ report: { n: connection, counts, long, now: performance.now(), closed: [...closed].filter(([, n]) => n > 50).map(([seat]) => seat) } });
+const report = (asked = false) => postMessage({ asked, report: { n: connection, counts, long, now: performance.now(), closed: [...closed].filter(([, n]) => n > 50).map(([seat]) => seat) } });
 
 /** The forwarder finds key frames by VP8's header. @param {Bytes} frame */
 const clearOf = (frame) => (frame[0] & 1 ? 3 : 10);
@@ -119,7 +119,7 @@ async function take(data) {
     if (!silent) keys?.prepare();
   }
   if (data.code) keys?.code().then((code) => postMessage({ code, of: data.code }));
-  if (data.look) report();
+  if (data.look) report(true);
 }
 
 let turn = Promise.resolve();

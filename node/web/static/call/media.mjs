@@ -15,6 +15,7 @@ const MAX_UNSEALED = 3; // connections made anew because nothing opened
 const MAX_LONG = 25; // frames that could not be sent for being too long, beside one in ten
 const ASK_MS = 5000; // for the node's answer; a request from an address that is gone gets none
 const STILL_MS = 1500; // without a byte from the node, which sends some twice a second
+const CUT_MS = 3000; // without a frame of the other
 const AGAIN_MS = 1000; // from one try to connect to the next
 const LOST_MS = 40000; // without a connection, for so long; the node gives up before
 
@@ -172,6 +173,7 @@ export class CallMedia {
     const now = performance.now();
     if (mine.opened > this.seen) {
       this.seen = mine.opened;
+      this.heard = now;
       this.packets = packets;
       this.quiet = null;
       this.audio.muted = false;
@@ -243,6 +245,11 @@ export class CallMedia {
       this.pcs = this.pcs.filter((x) => x !== pc);
       this.rebuild('failed');
     }
+  }
+
+  /** Whether the other's frames, which come in silence too, have stopped. A node takes longer to give a link up. */
+  get cut() {
+    return performance.now() - this.heard > CUT_MS;
   }
 
   mute(muted) {

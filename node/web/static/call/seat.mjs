@@ -125,7 +125,7 @@ export class Seat {
 
   /** @param {any} data */
   #worked(data) {
-    if (data.report) this.connection?.counted(data.report);
+    if (data.report) this.connection?.counted(data.report, data.asked);
     if (data.posts) this.#ask('POST', '/boxes', { boxes: data.posts.map((/** @type {any} */ p) => ({ seat: Number(p.to), data: toText(p.box) })) }).catch(() => {}); // who lacks a key asks
     if (data.code) {
       Object.assign(this.#code, { of: data.of, digits: data.code });

@@ -12,6 +12,7 @@ export const FRAME = 80;
 
 const OPUS = 'minptime=10;useinbandfec=1;cbr=1;maxaveragebitrate=28000'; // 70 bytes
 const LOOSE = /^(b=|a=(fmtp|extmap|rtcp-fb|ptime|maxptime):)/; // what else moves size or pace, or tells how loud it is
+const NEEDED = /^a=extmap:.*:(sdes:mid|ssrc-audio-level)$/; // not the count of packets, with which a browser shares a rate between speech and pictures
 
 /**
  * A node's answer with Opus alone, at a constant rate, whatever else it asks for.
@@ -25,7 +26,7 @@ export function steady(answer, many = false) {
     const type = /^a=rtpmap:(\d+) opus\/48000/im.exec(section)?.[1];
     if (!type) throw new Error('call: an answer without Opus');
     const [media, ...lines] = section.split('\r\n');
-    const kept = lines.filter((line) => (!LOOSE.test(line) || (many && line.startsWith('a=extmap:'))) && (!line.startsWith('a=rtpmap:') || line.startsWith(`a=rtpmap:${type} `)));
+    const kept = lines.filter((line) => (!LOOSE.test(line) || (many && NEEDED.test(line))) && (!line.startsWith('a=rtpmap:') || line.startsWith(`a=rtpmap:${type} `)));
     return [[...media.split(' ').slice(0, 3), type].join(' '), ...kept.slice(0, -1), `a=fmtp:${type} ${OPUS}`, ''].join('\r\n');
   }).join('');
 }
