@@ -130,6 +130,7 @@ func TestC02ListenersAreLimited(t *testing.T) {
 		if i < MaxListeners && err != nil || i == MaxListeners && !errors.Is(err, media.ErrFull) {
 			t.Fatalf("listener %d: %v", i+1, err)
 		}
+		p.change(roomID{call: theCall}, false, func(r *room) { r.all[len(r.all)-1].heard = time.Now().Add(time.Hour) }) // none connects, and none is to be given up
 	}
 }
 
@@ -223,16 +224,8 @@ func TestC01LossIsRepairedOnBothLegs(t *testing.T) {
 	eye.gets(t, a, rtctest.Low)
 	up.loss.Store(5)
 	down.loss.Store(5)
-	first := eye.arrivals()[0].Seq
-	until(t, "300 packets without a gap", func() bool {
-		have := map[uint16]bool{}
-		for _, got := range eye.arrivals() {
-			if got.Seq-first < 300 {
-				have[got.Seq] = true
-			}
-		}
-		return len(have) == 300
-	})
+	before := len(eye.arrivals())
+	until(t, "300 packets without a gap", func() bool { return longestRun(eye.arrivals()[before:], rtctest.Low) >= 300 })
 	if p.Figures().Repeated == 0 {
 		t.Error("nothing was repeated")
 	}

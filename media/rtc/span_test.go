@@ -80,24 +80,7 @@ func TestC01ThinWayBetweenNodesGetsTheLowLayerRepaired(t *testing.T) {
 	_, nodes := chain(t, 2, cascadetest.Shape{Rate: 256_000, Delay: 20 * time.Millisecond, Loss: 0.05})
 	a, eye := nodes[0].enter(1, options{Layers: 2}), nodes[1].enter(2, options{VideoSlots: 1})
 	a.level.Store(rtctest.Loud)
-	until(t, "75 packets of the low layer in a row", func() bool {
-		have := map[uint16]bool{}
-		for _, got := range eye.arrivals() {
-			if got.track == rtctest.Low {
-				have[got.Seq] = true
-			}
-		}
-		for first := range have {
-			n := uint16(0)
-			for have[first+n] {
-				n++
-			}
-			if n >= 75 {
-				return true
-			}
-		}
-		return false
-	})
+	until(t, "75 packets of the low layer in a row", func() bool { return longestRun(eye.arrivals(), rtctest.Low) >= 75 })
 	if v := nodes[1].View(theCall, eye.user); v.Video[0].High {
 		t.Errorf("%+v", v)
 	}

@@ -112,6 +112,22 @@ func (g *guest) arrivals() []arrival {
 	return slices.Clone(g.got)
 }
 
+// longestRun is the most packets of a track whose numbers have no gap, in whatever order they came.
+func longestRun(list []arrival, t rtctest.Track) (longest int) {
+	have := map[uint16]bool{}
+	for _, a := range list {
+		if a.track == t {
+			have[a.Seq] = true
+		}
+	}
+	for first := range have {
+		for n := 0; !have[first-1] && have[first+uint16(n)]; n++ {
+			longest = max(longest, n+1)
+		}
+	}
+	return longest
+}
+
 // count counts the packets of one track of another guest.
 func (g *guest) count(from *guest, t rtctest.Track) (n int) {
 	g.mu.Lock()
