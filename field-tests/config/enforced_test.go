@@ -51,15 +51,15 @@ var proofs = map[string]struct {
 	"tag":            {list: both("page", onPage)},
 	"other-networks": {list: both("command link", "field-tests/federation TestN01TwoUnitsJoinHandsAndPart")},
 	"audio":          {list: append(both("calls", inCalls), proof{"own", "api", atOwn}, proof{"far", "page calls", "field-tests/browser/ptt TestWhoHearsANet"})},
-	"video":          {list: append(both("calls", inCalls), proof{"own", "calls", "media/rtc TestC04RightsHoldAtTheNodeAndChangeInMidCall"},
+	"video": {list: append(both("calls", inCalls), proof{"own", "calls", "media/rtc TestC04RightsHoldAtTheNodeAndChangeInMidCall"},
 		proof{"own", "page", "field-tests/browser/cameras TestCameraIsWatchedOnThePage"})},
-	"keep-tracks":    {list: []proof{{"far", "chat", users + "TestAPolicyKeepsTracksLongerThanTheirPositions"}}, oneEnd: "it rules what others keep"},
-	"tcp-only":       {list: []proof{{"own", "calls", "media/rtc TestC05TCPOnlyInMidCall"}}, oneEnd: "it rules the way from a browser to its node"},
-	"keep-days":      {list: []proof{{"own", "chat", users + "TestPoliciesBindADrawer"}}, oneEnd: "it rules what the user keeps"},
-	"previews":       {list: []proof{{"own", "page", "field-tests/browser/frame TestM18NotificationsShowWhatIsAllowed"}}, oneEnd: shownOnly},
-	"preview-types":  {list: []proof{{"own", "page", onPage}, {"own", "chat", users + "TestM17FileOutsideTheListIsOnlyDownloaded"}}, oneEnd: shownOnly},
-	"links":          {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
-	"quick-answer":   {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
+	"keep-tracks":   {list: []proof{{"far", "chat", users + "TestAPolicyKeepsTracksLongerThanTheirPositions"}}, oneEnd: "it rules what others keep"},
+	"tcp-only":      {list: []proof{{"own", "calls", "media/rtc TestC05TCPOnlyInMidCall"}}, oneEnd: "it rules the way from a browser to its node"},
+	"keep-days":     {list: []proof{{"own", "chat", users + "TestPoliciesBindADrawer"}}, oneEnd: "it rules what the user keeps"},
+	"previews":      {list: []proof{{"own", "page", "field-tests/browser/frame TestM18NotificationsShowWhatIsAllowed"}}, oneEnd: shownOnly},
+	"preview-types": {list: []proof{{"own", "page", onPage}, {"own", "chat", users + "TestM17FileOutsideTheListIsOnlyDownloaded"}}, oneEnd: shownOnly},
+	"links":         {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
+	"quick-answer":  {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
 }
 
 const shownOnly = "it rules what the user's screen shows"
