@@ -7,7 +7,7 @@ import { fromText, toText } from './keys.mjs';
 import { microphone } from './media.mjs';
 
 const AGAIN_MS = 500;
-const LOST_MS = 60000; // without an answer of the node
+const LOST_MS = 60000; // of questions that fail
 const CROWD = 8; // who joins so many comes in muted
 
 /**
@@ -85,18 +85,19 @@ export class Seat {
   /** Asks for news until there is no seat. A newer round takes the place of this one, whose question may hang on an address that is gone. */
   async #follow() {
     const round = ++this.#round;
-    for (let after = 0, answered = performance.now(); round === this.#round;) {
+    for (let after = 0, failing = Infinity; round === this.#round;) {
       try {
         const news = await this.#ask('GET', `?after=${after}`);
         if (round !== this.#round) return;
-        [after, answered] = [news.n, performance.now()];
+        [after, failing] = [news.n, Infinity];
         if (news.over === 'lost') await this.join();
         else if (news.over) this.end(news.over);
         else this.#take(news);
       } catch (/** @type {any} */ e) {
         if (round !== this.#round) return;
+        failing = Math.min(failing, performance.now()); // not since the last answer: the page may have slept
         if (e.status === 404) await this.join().catch((again) => again.status && this.end('lost'));
-        else if (performance.now() - answered > LOST_MS || e.status === 401) this.end('lost');
+        else if (performance.now() - failing > LOST_MS || e.status === 401) this.end('lost');
         await new Promise((resolve) => { setTimeout(resolve, AGAIN_MS); });
       }
     }
