@@ -40,7 +40,7 @@ var proofs = map[string]struct {
 	"location": {list: carried(proof{"own", "page", "field-tests/browser TestF03ForbiddenIsDisabled"}, proof{"own", "atak", "atak TestL02PolicyIsSaid"}, proof{"far", "chat", users + "TestL02ReceiverSeesNoPosition"})},
 	"max-file": {list: carried(proof{"own", "page", onPage}, proof{"own", "atak", forTAK}, proof{"far", "chat", users + "TestF01LargeFileIsWithheld"})},
 	"map":      {list: carried(proof{"own", "page", onPage}, proof{"own", "atak", forTAK}, proof{"far", "chat", users + "TestL02MapIsOff"})},
-	"guests":   {list: carried(proof{"own", "calls chat", users + "TestA13GuestsAreOff"}, proof{"far", "calls chat", users + "TestA13GuestsAreOff"})},
+	"guests":   {list: carried(proof{"own", "calls chat", users + "TestA13GuestsAreOff"}, proof{"far", "calls chat", users + "TestA13GuestsAreOff"}, proof{"far", "calls", "media/conference TestAGuestGivesWayToWhomGuestsAreOffFor"})},
 
 	"max-lifetime":   {list: carried(proof{"own", "page", onPage}, proof{"far", "chat", users + "TestM07LifetimeOfAGroup"})},
 	"bots":           {list: []proof{{"own", "api", "field-tests/config TestA12A28BotAnswersByTheAPI"}, {"far", "chat", users + "TestM15BotGetsWhatMentionsIt"}}},
@@ -54,7 +54,7 @@ var proofs = map[string]struct {
 	"video": {list: append(both("calls", inCalls), proof{"own", "calls", "media/rtc TestC04RightsHoldAtTheNodeAndChangeInMidCall"},
 		proof{"own", "page", "field-tests/browser/cameras TestCameraIsWatchedOnThePage"})},
 	"keep-tracks":   {list: []proof{{"far", "chat", users + "TestAPolicyKeepsTracksLongerThanTheirPositions"}}, oneEnd: "it rules what others keep"},
-	"tcp-only":      {list: []proof{{"own", "calls", "media/rtc TestC05TCPOnlyInMidCall"}}, oneEnd: "it rules the way from a browser to its node"},
+	"tcp-only":      {list: []proof{{"own", "calls", "media/rtc TestC05TCPOnlyInMidCall"}, {"own", "page", "field-tests/calls TestC04C05PolicyInMidCall"}}, oneEnd: "it rules the way from a browser to its node"},
 	"keep-days":     {list: []proof{{"own", "chat", users + "TestPoliciesBindADrawer"}}, oneEnd: "it rules what the user keeps"},
 	"previews":      {list: []proof{{"own", "page", "field-tests/browser/frame TestM18NotificationsShowWhatIsAllowed"}}, oneEnd: shownOnly},
 	"preview-types": {list: []proof{{"own", "page", onPage}, {"own", "chat", users + "TestM17FileOutsideTheListIsOnlyDownloaded"}}, oneEnd: shownOnly},
