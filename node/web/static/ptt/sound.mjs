@@ -21,7 +21,17 @@ function opened() {
   out.connect(context.destination);
   context.addEventListener('statechange', () => changed('nets'));
   audio = { context, out, volumes: new Map() };
+  worklet(audio).catch(() => {}); // now, so that the first press need not wait for it
   return audio;
+}
+
+/** @param {NonNullable<typeof audio>} a */
+function worklet(a) {
+  a.worklet ??= a.context.audioWorklet.addModule(new URL('./capture.mjs', import.meta.url)).catch((e) => {
+    a.worklet = undefined;
+    throw e;
+  });
+  return a.worklet;
 }
 
 export const context = () => opened().context;
@@ -86,11 +96,7 @@ export async function capture(take, gone) {
   if (!(await microphone?.catch(() => null))?.active) {
     microphone = navigator.mediaDevices.getUserMedia({ audio: { channelCount: 1, noiseSuppression: true, autoGainControl: true } });
   }
-  a.worklet ??= a.context.audioWorklet.addModule(new URL('./capture.mjs', import.meta.url)).catch((e) => {
-    a.worklet = undefined;
-    throw e;
-  });
-  const [stream] = await Promise.all([microphone, a.worklet]).catch((e) => {
+  const [stream] = await Promise.all([microphone, worklet(a)]).catch((e) => {
     closeMicrophone();
     throw e;
   });
