@@ -37,11 +37,12 @@ func (n *net) reach(ways []cascade.Way) {
 	}
 }
 
-// askFor asks a node for its pages and its spurt.
+// askFor asks a node for its pages and its spurt. It names the own pages: the other
+// may not have noticed that this node was away.
 func (n *net) askFor(o *node) {
 	o.pause = min(max(2*o.pause, firstAsk), lastAsk)
 	o.ask = time.Now().Add(o.pause)
-	n.say(o.Node, word{Kind: kindHere, Ask: true})
+	n.say(o.Node, word{Kind: kindHere, Pages: slices.Collect(maps.Keys(n.pages)), Ask: true})
 }
 
 func (n *net) answer(o *node) {
@@ -66,9 +67,6 @@ func (n *net) answer(o *node) {
 func (n *net) here(o *node, w word) {
 	if w.Ask {
 		defer n.answer(o)
-		if len(w.Pages) == 0 {
-			return
-		}
 	}
 	maps.DeleteFunc(o.pages, func(id ID, _ remote) bool { return !slices.Contains(w.Pages, id) })
 	for _, v := range w.Vouchers {

@@ -117,6 +117,24 @@ func TestAShortCutIsRepaired(t *testing.T) {
 	})
 }
 
+// The other nodes may never learn that its node had left the topic.
+func TestAPageThatIsBackAtOnceMeetsAllAgain(t *testing.T) {
+	for _, away := range []time.Duration{0, 250 * time.Millisecond, 2 * time.Second} {
+		bubble(t, three, func(w *world) {
+			nodes, alice, bob, carol := w.trio(lan)
+			time.Sleep(10 * time.Second)
+			for i, p := range []**page{&alice, &bob} {
+				(*p).Leave(ErrAgain)
+				time.Sleep(away)
+				*p = w.listen(nodes[i], three[i])
+				time.Sleep(5 * time.Second)
+				w.meet(alice, bob, carol)
+				carol.got(ID{1, byte(i)}, (*p).speak(ID{1, byte(i)}, 0, time.Second))
+			}
+		})
+	}
+}
+
 func TestWhoIsCutOffIsNotAmongThoseWhoHeard(t *testing.T) {
 	bubble(t, three, func(w *world) {
 		nodes, alice, bob, carol := w.trio(lan)
