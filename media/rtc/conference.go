@@ -88,7 +88,9 @@ func (r *room) restrict(user identity.UserID, rights Rights) {
 		delete(r.rights, user)
 	}
 	if p := r.byUser[user]; p != nil {
-		p.rights = rights
+		if p.rights = rights; rights.TCPOnly {
+			p.conn.shutUDP()
+		}
 	}
 	for _, s := range r.senders {
 		if s.user == user {

@@ -1,15 +1,20 @@
 package rtc
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net"
+	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pion/stun/v4"
 
 	"outrider/media"
 	"outrider/media/rtc/rtctest"
@@ -130,7 +135,7 @@ func TestC02ListenersAreLimited(t *testing.T) {
 		if i < MaxListeners && err != nil || i == MaxListeners && !errors.Is(err, media.ErrFull) {
 			t.Fatalf("listener %d: %v", i+1, err)
 		}
-		p.change(roomID{call: theCall}, false, func(r *room) { r.all[len(r.all)-1].heard = time.Now().Add(time.Hour) }) // none connects, and none is to be given up
+		p.change(roomID{call: theCall}, false, func(r *room) { r.all[len(r.all)-1].giveUp = time.Now().Add(time.Hour) }) // none connects, and none is to be given up
 	}
 }
 
@@ -361,13 +366,30 @@ func TestC01WrongPasswordOrCertificateGetsNothing(t *testing.T) {
 	if err := errors.Join(err1, err2, err3); err != nil || offer == others {
 		t.Fatal(err)
 	}
-	p.change(roomID{call: theCall}, false, func(r *room) {
-		for password, want := range map[string]bool{r.all[0].password: true, "another password of some length": false} {
-			if _, ok := r.all[0].so.check(bindingRequest(t, r.all[0].ufrag, password)); ok != want {
-				t.Errorf("a check passes: %v, want %v", ok, want)
-			}
-		}
+	var c *connection
+	p.change(roomID{call: theCall}, false, func(r *room) { c = r.all[0].conn })
+	way := candidateLine.FindStringSubmatch(detour(answer.SDP, "udp", func(node string) int { return int(netip.MustParseAddrPort(node).Port()) }))
+	conn, err := net.Dial("udp", way[2]+":"+way[3])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	user := c.ufrag + ":" + regexp.MustCompile(`a=ice-ufrag:(\S+)`).FindStringSubmatch(offer)[1]
+	var first stun.Message
+	var right [][]byte
+	until(t, "an answer to a check", func() bool { // the node takes them in order
+		right = append(right, bindingRequest(t, user, c.password))
+		_, _ = conn.Write(bindingRequest(t, user, "another password of some length"))
+		_, _ = conn.Write(right[len(right)-1])
+		_ = conn.SetReadDeadline(time.Now().Add(time.Second))
+		first.Raw = make([]byte, maxPacket)
+		n, err := conn.Read(first.Raw)
+		first.Raw = first.Raw[:n]
+		return err == nil && first.Decode() == nil && first.Type == stun.BindingSuccess
 	})
+	if !slices.ContainsFunc(right, func(check []byte) bool { return bytes.Contains(check, first.TransactionID[:]) }) {
+		t.Error("a check passes without the password")
+	}
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	wg.Go(func() { _ = other.Accept(t.Context(), answer.SDP) }) // it has the password, but not the certificate of the offer

@@ -6,14 +6,13 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"sync"
 	"syscall"
 
+	"github.com/pion/ice/v4"
 	"golang.org/x/net/bpf"
 	"golang.org/x/sys/unix"
 
 	"outrider/media"
-	"outrider/media/rtc/burst"
 )
 
 // A site is an address where media can be taken.
@@ -82,15 +81,9 @@ func (p site) wanted(listen netip.Addr) bool {
 // A door is what is open at one site.
 type door struct {
 	site
-	so  *sockets
-	udp *net.UDPConn
-	raw syscall.RawConn // of udp
-	tcp *net.TCPListener
-
-	stop    context.CancelFunc
-	readers sync.WaitGroup
-
-	paths map[netip.AddrPort]*path // over UDP; under so.mu
+	udp     *ice.UDPMuxDefault
+	tcp     *ice.TCPMuxDefault
+	streams *streams
 }
 
 func (so *sockets) open(p site) (*door, error) {
@@ -108,22 +101,21 @@ func (so *sockets) open(p site) (*door, error) {
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	d := &door{site: p, so: so, udp: conn.(*net.UDPConn), tcp: l.(*net.TCPListener), stop: stop, paths: make(map[netip.AddrPort]*path)}
-	_ = d.udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
-	_ = d.udp.SetWriteBuffer(socketBuffer)
-	d.raw, _ = d.udp.SyscallConn() // it fails for no socket that is open
-	d.readers.Go(func() { burst.Read(d.raw, d.takeUDP) })
-	d.readers.Go(func() { d.accept(ctx) })
+	udp := conn.(*net.UDPConn)
+	_ = udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
+	_ = udp.SetWriteBuffer(socketBuffer)
+	raw, _ := udp.SyscallConn() // it fails for no socket that is open
+	d := &door{site: p, streams: &streams{TCPListener: l.(*net.TCPListener), open: map[netip.AddrPort]*stream{}}}
+	d.udp = ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: batched{udp, raw, so.batch}, Logger: library{so.log, "udp"}})
+	d.tcp = ice.NewTCPMuxDefault(ice.TCPMuxParams{
+		Listener: d.streams, Logger: library{so.log, "tcp"}, ReadBufferSize: readPackets, FirstStunBindTimeout: strangerTime, AliveDurationForConnFromStun: strangerTime,
+	})
 	return d, nil
 }
 
-// close returns when nothing of the door runs.
 func (d *door) close() {
-	d.stop()
 	_ = d.udp.Close()
 	_ = d.tcp.Close()
-	d.readers.Wait()
 }
 
 // serves tells whether a client is told of the door.

@@ -151,7 +151,7 @@ func (s *Server) Feeds() (out []Feed) {
 			continue
 		}
 		r.mu.Lock()
-		if p := r.publisher(); p != nil && p.seal != nil {
+		if p := r.publisher(); p != nil && p.ready {
 			f := Feed{Name: id.feed, Since: p.began, Audio: p.sender.tracks[voice] != nil, Viewers: len(r.all) - 1}
 			if t := cmp.Or(p.sender.tracks[high], p.sender.tracks[low]); t != nil {
 				f.Video, _, _ = strings.Cut(t.codec().String(), "/")

@@ -2,15 +2,12 @@ package rtc
 
 import (
 	"bytes"
-	"crypto/tls"
 	"errors"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
-	"github.com/pion/sdp/v3"
 	"github.com/pion/stun/v4"
 
 	"outrider/media"
@@ -19,8 +16,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-func bindingRequest(t testing.TB, ufrag, password string) []byte {
-	m, err := stun.Build(stun.BindingRequest, stun.TransactionID, stun.NewUsername(ufrag+":client"), stun.NewShortTermIntegrity(password), stun.Fingerprint)
+func bindingRequest(t testing.TB, user, password string) []byte {
+	m, err := stun.Build(stun.BindingRequest, stun.TransactionID, stun.NewUsername(user), stun.NewShortTermIntegrity(password), stun.Fingerprint)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,13 +34,12 @@ func fullOffer(t testing.TB) string {
 
 // seated puts a participant into a room that has no sockets.
 func seated(r *room, id byte, o *offer) *participant {
-	so := &sockets{cert: tls.Certificate{Certificate: [][]byte{{1}}}, known: map[string]*participant{}}
-	p := newParticipant(r, so, userOf(id), o, false)
+	p := newParticipant(r, userOf(id), o)
 	r.add(p)
 	return p
 }
 
-// An offer is refused as the client's fault, or has an answer with its sections.
+// An offer is refused as the client's fault, or has a track or a slot for each of its sections.
 func FuzzOffer(f *testing.F) {
 	f.Add(fullOffer(f))
 	f.Fuzz(func(t *testing.T, text string) {
@@ -58,10 +54,13 @@ func FuzzOffer(f *testing.F) {
 				}
 				continue
 			}
-			var d sdp.SessionDescription
-			answer := seated(newRoom(New(Config{}), roomID{}), 1, o).answer(nil)
-			if err := d.UnmarshalString(answer); err != nil || len(d.MediaDescriptions) != len(o.sections) || strings.Count(answer, "\n") != strings.Count(answer, "\r\n") {
-				t.Fatalf("%v\n%s", err, answer)
+			p := seated(newRoom(New(Config{}), roomID{}), 1, o)
+			sending := 0
+			for _, s := range o.sections {
+				sending += boolInt(p.trackOf(s.mid, append(s.rids, "")[0]) != nil)
+			}
+			if sending+len(p.slots) != len(o.sections) {
+				t.Fatalf("%d sections that send and %d slots of %d", sending, len(p.slots), len(o.sections))
 			}
 		}
 	})
@@ -73,7 +72,7 @@ func FuzzPackets(f *testing.F) {
 	voice, _ := (&rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 111, SSRC: 5}, Payload: []byte{1}}).Marshal()
 	nack, _ := (&rtcp.TransportLayerNack{MediaSSRC: 1, Nacks: []rtcp.NackPair{{PacketID: 1}}}).Marshal()
 	f.Add(voice, nack, appendAnnouncement([]byte{saysHello}, announcement{1, userOf(9), [3]uint16{1, 2, 3}}), appendPacket(nil, packet{payload: []byte{0x10, 0}}))
-	f.Add([]byte{24, 0, 1, 7}, []byte{0, 2, 1, 1}, appendRequest([]byte{saysRequests}, request{1, low, true, 3, []uint16{4}}), bindingRequest(f, "a", "b"))
+	f.Add([]byte{24, 0, 1, 7}, []byte{0, 2, 1, 1}, appendRequest([]byte{saysRequests}, request{1, low, true, 3, []uint16{4}}), []byte{})
 	bus := cascadetest.New(f).Node("a")
 	f.Fuzz(func(t *testing.T, a, b, c, d []byte) {
 		o, err := parseOffer(text)
@@ -94,8 +93,12 @@ func FuzzPackets(f *testing.F) {
 		r.span.listed = []identity.NodeID{far}
 		r.span.reach([]cascade.Way{{Node: far, Rate: 1e6}})
 		for _, data := range [][]byte{a, b, c, d, a} {
-			p.takeRTP(bytes.Clone(data), now, now)
-			p.takeRTCP(data, now, now)
+			for _, tr := range p.sender.tracks {
+				if in := new(rtp.Packet); in.Unmarshal(bytes.Clone(data)) == nil {
+					p.takeRTP(tr, in, len(data)%5 == 0, now)
+				}
+			}
+			p.takeRTCP(0, data, now)
 			for class := range cascade.VideoHigh + 1 {
 				r.span.take(cascade.Frame{Origin: far, Class: class, Stream: 2, Data: data}, now)
 			}
@@ -103,12 +106,6 @@ func FuzzPackets(f *testing.F) {
 			beginsKey(h264, data)
 			if bare := bareVP8(bytes.Clone(data)); bare != nil && !bytes.HasSuffix(data, bare[1:]) {
 				t.Fatalf("%x became %x", data, bare)
-			}
-			if _, ok := p.so.check(bytes.Clone(data)); ok {
-				t.Fatal("a check passes without the password")
-			}
-			if frame, err := readFrame(bytes.NewReader(data), make([]byte, maxPacket)); err == nil && !bytes.HasPrefix(data[2:], frame) {
-				t.Fatalf("%x holds %x", data, frame)
 			}
 		}
 	})

@@ -38,7 +38,7 @@ func (r *room) arrange(now time.Time) {
 	all := r.pictures()
 	r.span.beginChoice()
 	for _, p := range r.all {
-		chosen, thin := p.choose(all, now)
+		chosen, thin := p.choose(all)
 		if p.place(chosen) || thin != p.thin {
 			p.thin, r.changed = thin, true
 		}
@@ -49,12 +49,12 @@ func (r *room) arrange(now time.Time) {
 
 // choose picks the tracks that a participant's link can carry: as many
 // pictures as there are slots, and then the better layer for the first.
-func (p *participant) choose(all []picture, now time.Time) (chosen []*track, thin bool) {
+func (p *participant) choose(all []picture) (chosen []*track, thin bool) {
 	slots := 0
 	for _, sl := range p.slots {
 		slots += boolInt(sl.video)
 	}
-	if slots == 0 || p.seal == nil || p.rights.Blind || p.wish.Hidden || now.Sub(p.heard) > quietAfter {
+	if slots == 0 || !p.ready || p.rights.Blind || p.wish.Hidden || p.silent {
 		return nil, false
 	}
 	var wanted []picture

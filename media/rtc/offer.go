@@ -1,10 +1,6 @@
 package rtc
 
 import (
-	"crypto"
-	_ "crypto/sha256" // hashes of fingerprints
-	_ "crypto/sha512"
-	"encoding/hex"
 	"fmt"
 	"regexp"
 	"slices"
@@ -49,10 +45,7 @@ var extensionURIs = [extensions]string{sdp.SDESMidURI, sdp.SDESRTPStreamIDURI, s
 
 // An offer is what the node needs of a client's session description.
 type offer struct {
-	hash        crypto.Hash
-	fingerprint []byte
-	passive     bool // the client waits for the node to begin DTLS
-	sections    []section
+	sections []section
 }
 
 // A section is one m= part. Its direction is the client's.
@@ -64,7 +57,6 @@ type section struct {
 	format          format   // the one that is agreed
 	ext             [extensions]uint8
 	rids            []string // of the layers that it sends, lowest first
-	ssrc, repair    uint32   // zero if not told
 }
 
 // A format is a codec under the client's payload type.
@@ -80,7 +72,7 @@ func errOffer(why string) error {
 	return fmt.Errorf("rtc: the offer cannot be answered: %s: %w", why, media.ErrInvalid)
 }
 
-// What an answer repeats of an offer is held to these.
+// Names and parameters of an offer are held to these.
 var (
 	token      = regexp.MustCompile(`^[\w-]{1,32}$`)
 	parameters = regexp.MustCompile(`^[ -~]{0,512}$`)
@@ -105,11 +97,9 @@ func parseOffer(text string) (*offer, error) {
 		}
 		return v
 	}
-	name, digits, _ := strings.Cut(either("fingerprint"), " ")
-	o := &offer{passive: either("setup") == "passive"}
-	o.hash = map[string]crypto.Hash{"sha-256": crypto.SHA256, "sha-384": crypto.SHA384, "sha-512": crypto.SHA512}[strings.ToLower(name)]
-	o.fingerprint, _ = hex.DecodeString(strings.ReplaceAll(digits, ":", ""))
-	if o.hash == 0 || len(o.fingerprint) != o.hash.Size() || either("ice-ufrag") == "" {
+	o := &offer{}
+	name, _, _ := strings.Cut(strings.ToLower(either("fingerprint")), " ")
+	if !slices.Contains([]string{"sha-256", "sha-384", "sha-512"}, name) || either("ice-ufrag") == "" {
 		return nil, errOffer("it needs ICE and a fingerprint of SHA-256 or longer")
 	}
 	group, _ := d.Attribute("group")
@@ -147,14 +137,6 @@ func parseSection(m *sdp.MediaDescription) (section, error) {
 		case "rid":
 			if strings.HasPrefix(rest, "send") && token.MatchString(first) && len(s.rids) < 2 {
 				s.rids = append(s.rids, first)
-			}
-		case "ssrc":
-			if s.ssrc == 0 {
-				s.ssrc = number(first, 32)
-			}
-		case "ssrc-group":
-			if pair := strings.Fields(rest); first == "FID" && len(pair) == 2 {
-				s.ssrc, s.repair = number(pair[0], 32), number(pair[1], 32)
 			}
 		}
 	}

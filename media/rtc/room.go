@@ -1,7 +1,6 @@
 package rtc
 
 import (
-	"encoding/binary"
 	"slices"
 	"sync"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/pion/rtp"
 
 	"outrider/media"
-	"outrider/media/rtc/burst"
 	"outrider/mesh/identity"
 )
 
@@ -59,9 +57,8 @@ type room struct {
 	stale   bool // the video slots must be filled anew
 	changed bool // Config.Changed is due
 
-	batch                        burst.Writer
-	header                       rtp.Header // space for the library
-	plain                        []byte     // the packet that is being forwarded
+	batching                     bool       // the server's batch is held
+	plain                        rtp.Packet // the one that is being forwarded
 	forwarded, dropped, repeated int        // since the lock was taken
 }
 
@@ -80,13 +77,14 @@ func (r *room) become(u use) error {
 
 // unlock sends what was written under the lock, and gives it back.
 func (r *room) unlock() {
-	r.batch.Flush()
-	if n := r.dropped + r.batch.Failed; n > 0 {
-		r.s.dropped.Add(uint64(n))
+	if r.batching {
+		r.batching = false
+		r.s.batch.release()
 	}
+	r.s.dropped.Add(uint64(r.dropped))
 	r.s.forwarded.Add(uint64(r.forwarded))
 	r.s.repeated.Add(uint64(r.repeated))
-	r.forwarded, r.dropped, r.repeated, r.batch.Failed = 0, 0, 0, 0
+	r.forwarded, r.dropped, r.repeated = 0, 0, 0
 	r.mu.Unlock()
 }
 
@@ -221,29 +219,23 @@ func (r *room) tick(now time.Time) {
 	r.span.tick(now)
 }
 
-// load makes a packet the one that sendRTP sends.
+// load makes a payload the one that sendRTP sends.
 func (r *room) load(payload []byte) {
-	const header, version, padded = 12, 0x80, 0x20
-	r.plain = append(append(r.plain[:0], make([]byte, header)...), payload...)
-	r.plain[0] = version
+	r.plain = rtp.Packet{Header: rtp.Header{Version: 2}, Payload: payload}
 	if len(payload) == 0 { // it only keeps its number from looking lost
-		r.plain[0] |= padded
-		r.plain = append(r.plain, 1)
+		r.plain.Padding, r.plain.Header.PaddingSize = true, 1
 	}
 }
 
 // sendRTP sends the loaded payload on a slot.
 func (r *room) sendRTP(sl *slot, seq uint16, stamp uint32, marker bool) bool {
 	p := sl.to
-	if !p.mayUse(p.path) || p.seal == nil {
+	if !p.usable() {
 		return false
 	}
-	r.plain[1] = sl.typ | byte(boolInt(marker))<<7
-	binary.BigEndian.PutUint16(r.plain[2:], seq)
-	binary.BigEndian.PutUint32(r.plain[4:], stamp)
-	binary.BigEndian.PutUint32(r.plain[8:], sl.ssrc)
-	sealed, err := p.seal.EncryptRTP(r.batch.Room(p.path.door.raw), r.plain, &r.header)
-	if err != nil || !r.send(p.path, sealed, sl.video) {
+	r.gather()
+	r.plain.SequenceNumber, r.plain.Timestamp, r.plain.Marker = seq, stamp, marker
+	if p.stream != nil && !p.stream.takes(len(r.plain.Payload)+overhead, sl.video) || sl.out.WriteRTP(&r.plain) != nil {
 		p.link.overflow = p.link.overflow || sl.video
 		r.dropped++
 		return false
@@ -251,16 +243,10 @@ func (r *room) sendRTP(sl *slot, seq uint16, stamp uint32, marker bool) bool {
 	return true
 }
 
-// send takes a packet that was built in the batch's room.
-func (r *room) send(way *path, packet []byte, video bool) bool {
-	if way.stream != nil {
-		return way.stream.put(packet, video)
+// gather has what is written from now on wait for unlock.
+func (r *room) gather() {
+	if !r.batching {
+		r.batching = true
+		r.s.batch.hold()
 	}
-	r.batch.Add(packet, way.addr)
-	return true
-}
-
-// sendRaw sends a packet of STUN or DTLS.
-func (r *room) sendRaw(way *path, packet []byte) {
-	r.send(way, append(r.batch.Room(way.door.raw), packet...), false)
 }

@@ -97,51 +97,56 @@ func (p *participant) askAgain(t *track, seqs []uint16) {
 }
 
 func (p *participant) sendRTCP(packets ...rtcp.Packet) {
-	if !p.mayUse(p.path) || p.seal == nil {
-		return
-	}
-	b, err := rtcp.Marshal(packets)
-	if err == nil && len(b) <= maxPacket {
-		if b, err = p.seal.EncryptRTCP(p.room.batch.Room(p.path.door.raw), b, nil); err == nil {
-			p.room.send(p.path, b, false)
-		}
+	if p.usable() {
+		p.room.gather()
+		_ = p.conn.pc.WriteRTCP(packets) // it is repeated, or of no more use
 	}
 }
 
-// takeRTCP reads a client's reports and requests.
-func (p *participant) takeRTCP(b []byte, came, now time.Time) {
+// takeRTCP reads a client's reports and requests about one stream. The library hands a
+// compound packet to each stream that it names.
+func (p *participant) takeRTCP(ssrc uint32, b []byte, now time.Time) {
+	sl := p.slot(ssrc)
 	packets, _ := rtcp.Unmarshal(b) // none if one is bad
 	for _, packet := range packets {
 		switch m := packet.(type) {
 		case *rtcp.SenderReport:
-			if t := p.sources[m.SSRC]; t != nil && t.ssrc == m.SSRC {
-				t.report, t.reportAt = uint32(m.NTPTime>>16), came
+			if t := p.trackWith(m.SSRC); t != nil && m.SSRC == ssrc {
+				t.report, t.reportAt = uint32(m.NTPTime>>16), now
 			}
-			p.takeReports(m.Reports, came)
+			p.takeReports(sl, m.Reports, now)
 		case *rtcp.ReceiverReport:
-			p.takeReports(m.Reports, came)
+			p.takeReports(sl, m.Reports, now)
 		case *rtcp.PictureLossIndication, *rtcp.FullIntraRequest:
-			for _, ssrc := range m.DestinationSSRC() {
-				if sl := p.slot(ssrc); sl != nil && sl.video && sl.from != nil {
-					sl.from.askKey(now)
-				}
+			if sl != nil && sl.video && sl.from != nil && slices.Contains(m.DestinationSSRC(), ssrc) {
+				sl.from.askKey(now)
 			}
 		case *rtcp.TransportLayerNack:
-			if sl := p.slot(m.MediaSSRC); sl != nil {
-				for _, pair := range m.Nacks {
-					for seq := range pair.Range {
-						sl.repeat(seq)
-					}
+			if sl == nil || m.MediaSSRC != ssrc {
+				continue
+			}
+			for _, pair := range m.Nacks {
+				for seq := range pair.Range {
+					sl.repeat(seq)
 				}
 			}
 		}
 	}
 }
 
-func (p *participant) takeReports(reports []rtcp.ReceptionReport, now time.Time) {
+func (p *participant) trackWith(ssrc uint32) *track {
+	if p.sender == nil {
+		return nil
+	}
+	if i := slices.IndexFunc(p.sender.tracks[:], func(t *track) bool { return t != nil && t.ssrc == ssrc }); i >= 0 {
+		return p.sender.tracks[i]
+	}
+	return nil
+}
+
+func (p *participant) takeReports(sl *slot, reports []rtcp.ReceptionReport, now time.Time) {
 	for _, r := range reports {
-		sl := p.slot(r.SSRC)
-		if sl == nil {
+		if sl == nil || r.SSRC != sl.ssrc {
 			continue
 		}
 		sl.loss = r.FractionLost

@@ -50,12 +50,13 @@ type Figures struct {
 
 // A Server forwards the media of one node's calls.
 //
-// Its locks are taken in this order: opening, mu, a room's, the sockets'.
+// Its locks are taken in this order: opening, mu, a room's, the batch's.
 type Server struct {
 	cfg Config
 	log *slog.Logger
 
 	forwarded, dropped, repeated atomic.Uint64
+	batch                        batch
 
 	opening sync.Mutex // one change of the sockets at a time
 
@@ -81,7 +82,9 @@ func New(cfg Config) *Server {
 	if cfg.Changed == nil {
 		cfg.Changed = func(media.CallID) {}
 	}
-	return &Server{cfg: cfg, log: cfg.Log, rooms: make(map[roomID]*room)}
+	s := &Server{cfg: cfg, log: cfg.Log, rooms: make(map[roomID]*room)}
+	s.batch.failed = &s.dropped
+	return s
 }
 
 // Run lets participants in until ctx ends. Then all of them are put out.
@@ -139,25 +142,44 @@ func (s *Server) connect(ctx context.Context, id roomID, user identity.UserID, o
 		return answer, err
 	}
 	defer s.closeUnused()
+	p, err := s.seat(id, user, o, parsed, admit)
+	if err != nil {
+		return answer, err
+	}
+	defer close(p.negotiated)
+	ctx, cancel := context.WithTimeout(ctx, negotiateTime)
+	defer cancel()
+	if answer.SDP, err = p.conn.negotiate(ctx, o.SDP); err != nil {
+		s.change(id, false, func(r *room) {
+			if r.byUser[user] == p {
+				r.remove(p)
+			}
+		})
+	}
+	return answer, err
+}
+
+// seat gives a client its place. It runs from then on, and waits until it has negotiated.
+func (s *Server) seat(id roomID, user identity.UserID, o media.Offer, parsed *offer, admit func(*room, *offer) error) (p *participant, err error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()
 	so, err := s.listen()
 	if err != nil {
-		return answer, err
+		return nil, err
 	}
 	err = errStopped
 	s.change(id, true, func(r *room) {
 		if err = admit(r, parsed); err != nil {
 			return
 		}
-		p := newParticipant(r, so, user, parsed, o.TCPOnly || s.cfg.ForceTCP)
-		o.TCPOnly = p.tcpOnly || p.rights.TCPOnly
-		answer.SDP = p.answer(so.candidates(o))
+		p = newParticipant(r, user, parsed)
+		o.TCPOnly = o.TCPOnly || s.cfg.ForceTCP || p.rights.TCPOnly
+		p.conn = newConnection(p, so, o)
 		r.add(p)
 		s.open++
 		s.jobs.Go(p.run)
 	})
-	return answer, err
+	return p, err
 }
 
 // listen opens the sockets, or brings them up to the interfaces there are now.
@@ -165,7 +187,7 @@ func (s *Server) connect(ctx context.Context, id roomID, user identity.UserID, o
 func (s *Server) listen() (so *sockets, err error) {
 	if so = s.sockets; so != nil {
 		err = so.refresh()
-	} else if so, err = openSockets(s.cfg.Listen); err == nil {
+	} else if so, err = openSockets(s.cfg.Listen, &s.batch, s.log); err == nil {
 		s.mu.Lock()
 		s.sockets = so
 		s.mu.Unlock()

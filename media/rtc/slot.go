@@ -1,6 +1,10 @@
 package rtc
 
-import "time"
+import (
+	"time"
+
+	"github.com/pion/webrtc/v4"
+)
 
 // frameTS is 20 ms at Opus' clock rate: RFC 7587, section 4.1.
 const frameTS = 960
@@ -10,7 +14,7 @@ const frameTS = 960
 type slot struct {
 	to    *participant
 	video bool
-	typ   uint8
+	out   *webrtc.TrackLocalStaticRTP
 	ssrc  uint32
 
 	from *track // what it shows

@@ -1,18 +1,16 @@
 package rtc
 
 import (
-	"crypto/tls"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
+	"log/slog"
 	"net/netip"
 	"slices"
-	"sync"
-	"sync/atomic"
 
-	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
-
-	"outrider/media"
+	"github.com/pion/webrtc/v4"
 )
 
 const (
@@ -26,22 +24,23 @@ const (
 // one, and the client then drops the path.
 type sockets struct {
 	listen netip.AddrPort
-	cert   tls.Certificate      // of DTLS, for as long as the sockets are open
+	log    *slog.Logger
+	batch  *batch
+	cert   webrtc.Certificate   // of DTLS, for as long as the sockets are open
 	doors  map[netip.Addr]*door // under Server.opening
-
-	strangers atomic.Int32 // TCP connections that have not shown a password yet
-
-	mu    sync.Mutex              // taken last
-	known map[string]*participant // by the node's ICE user name
 }
 
 // openSockets listens. It fails if the port is taken, or no address is there.
-func openSockets(listen netip.AddrPort) (*sockets, error) {
-	cert, err := selfsign.GenerateSelfSigned()
+func openSockets(listen netip.AddrPort, b *batch, log *slog.Logger) (*sockets, error) {
+	var cert *webrtc.Certificate
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err == nil {
+		cert, err = webrtc.GenerateCertificate(key)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("make a DTLS key: %v", err)
 	}
-	so := &sockets{listen: listen, cert: cert, doors: make(map[netip.Addr]*door), known: make(map[string]*participant)}
+	so := &sockets{listen: listen, log: log, batch: b, cert: *cert, doors: make(map[netip.Addr]*door)}
 	if err := so.refresh(); err != nil {
 		so.close()
 		return nil, err
@@ -89,26 +88,4 @@ func (so *sockets) close() {
 		d.close()
 	}
 	clear(so.doors)
-}
-
-// candidates are the ways to the node that one client is told of, as values of
-// SDP attributes (RFC 8839, section 5.1; RFC 6544). UDP ranks first.
-func (so *sockets) candidates(o media.Offer) []string {
-	var doors []*door
-	for _, d := range so.doors {
-		if d.serves(o) {
-			doors = append(doors, d)
-		}
-	}
-	slices.SortFunc(doors, func(a, b *door) int { return a.addr.Compare(b.addr) })
-	var udp, tcp []string
-	for i, d := range doors {
-		const host, hostTCP, component = 126 << 24, 99 << 24, 255
-		local := (0xdfff - i) << 8
-		if !o.TCPOnly {
-			udp = append(udp, fmt.Sprintf("%d 1 udp %d %s %d typ host", 2*i+1, host|local|component, d.addr, d.udp.LocalAddr().(*net.UDPAddr).Port))
-		}
-		tcp = append(tcp, fmt.Sprintf("%d 1 tcp %d %s %d typ host tcptype passive", 2*i+2, hostTCP|local|component, d.addr, d.tcp.Addr().(*net.TCPAddr).Port))
-	}
-	return append(udp, tcp...)
 }

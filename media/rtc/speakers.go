@@ -88,7 +88,7 @@ func (r *room) reseat() {
 		}
 		for _, s := range r.seated {
 			t := s.tracks[voice]
-			if s.user == p.user || p.seal == nil || slices.ContainsFunc(p.slots, func(sl *slot) bool { return sl.from == t }) {
+			if s.user == p.user || !p.ready || slices.ContainsFunc(p.slots, func(sl *slot) bool { return sl.from == t }) {
 				continue
 			}
 			if i := slices.IndexFunc(p.slots, func(sl *slot) bool { return !sl.video && sl.from == nil }); i >= 0 {

@@ -217,7 +217,7 @@ func untapped(c *Config) {
 	c.Tap, c.Gone = nil, nil
 }
 
-var candidateLine = regexp.MustCompile(`a=candidate:\S+ 1 (udp|tcp) \d+ (\S+) (\d+) .*\r\n`)
+var candidateLine = regexp.MustCompile(`a=candidate:\S+ \d (udp|tcp) \d+ (\S+) (\d+) .*\r\n`)
 
 // detour makes an answer name one way only, to another port of loopback.
 func detour(answer, network string, port func(node string) int) string {

@@ -1,12 +1,9 @@
 package rtc
 
 import (
-	"bufio"
-	"context"
-	"encoding/binary"
 	"errors"
-	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"time"
 )
@@ -15,127 +12,153 @@ import (
 const (
 	waitingSpeech = 32 << 10  // bytes that wait for one slow client, about four seconds of one voice; then packets are dropped
 	waitingVideo  = 256 << 10 // the same for video, which so cannot take the place of speech
-	kernelBuffer  = 64 << 10  // what the kernel holds is late and cannot be dropped
+	waitingMost   = 2 * (waitingSpeech + waitingVideo)
+	kernelBuffer  = 64 << 10 // what the kernel holds is late and cannot be dropped
+	readPackets   = 64       // that wait for us
 	strangerTime  = 10 * time.Second
-	maxStrangers  = 256
+	maxStreams    = 2048
 	farewellTime  = 50 * time.Millisecond // for the last word of DTLS to leave
-	idleTime      = time.Minute           // browsers check a path that they keep in reserve every 25 s
 )
 
-// A stream is a client's TCP connection, with packets framed as in RFC 4571.
-// Who forwards never waits for it.
+// streams are the connections of one TCP port.
+type streams struct {
+	*net.TCPListener
+
+	mu   sync.Mutex
+	open map[netip.AddrPort]*stream
+}
+
+// Accept gives the library connections that never make it wait.
+func (l *streams) Accept() (net.Conn, error) {
+	for {
+		conn, err := l.AcceptTCP()
+		if errors.Is(err, net.ErrClosed) {
+			return nil, err
+		} else if err != nil { // out of files, probably; the library would give the port up
+			time.Sleep(100 * time.Millisecond)
+			continue
+		}
+		far := conn.RemoteAddr().(*net.TCPAddr).AddrPort()
+		s := &stream{Conn: conn, of: l, far: netip.AddrPortFrom(far.Addr().Unmap(), far.Port()), wake: make(chan struct{}, 1), done: make(chan struct{})}
+		l.mu.Lock()
+		room := len(l.open) < maxStreams
+		if room {
+			l.open[s.far] = s
+		}
+		l.mu.Unlock()
+		if room {
+			_ = conn.SetWriteBuffer(kernelBuffer)
+			go s.drain()
+			return s, nil
+		}
+		_ = conn.Close()
+	}
+}
+
+func (l *streams) from(far netip.AddrPort) *stream {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.open[far]
+}
+
+// A stream is a client's TCP connection. Who forwards never waits for it.
 type stream struct {
-	conn *net.TCPConn
-	wake chan struct{}
+	net.Conn
+	of         *streams
+	far        netip.AddrPort
+	wake, done chan struct{}
 
 	mu            sync.Mutex
 	waiting       []byte
 	speech, video int // bytes of waiting
+	closed        bool
 }
 
-// accept serves the door's TCP port until it is closed.
-func (d *door) accept(ctx context.Context) {
-	for {
-		conn, err := d.tcp.AcceptTCP()
-		if err != nil {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(100 * time.Millisecond): // out of files, probably
-				continue
-			}
-		}
-		if d.so.strangers.Add(1) > maxStrangers {
-			d.so.strangers.Add(-1)
-			_ = conn.Close()
-			continue
-		}
-		d.readers.Go(func() { d.serve(ctx, conn) })
-	}
-}
-
-// serve reads a connection. Its first packet must be a check with a password.
-func (d *door) serve(ctx context.Context, conn *net.TCPConn) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	in, buf := bufio.NewReader(conn), make([]byte, maxPacket)
-	_ = conn.SetReadDeadline(time.Now().Add(strangerTime))
-	packet, err := readFrame(in, buf)
-	c, ok := d.so.check(packet)
-	d.so.strangers.Add(-1)
-	if err != nil || !ok {
-		return
-	}
-	_ = conn.SetWriteBuffer(kernelBuffer)
-	way := &path{to: c.to, door: d, addr: conn.RemoteAddr().(*net.TCPAddr).AddrPort(), stream: &stream{conn: conn, wake: make(chan struct{}, 1)}}
-	d.readers.Go(func() { way.stream.drain(ctx) })
-	if !c.answer(way) {
-		return
-	}
-	for {
-		_ = conn.SetReadDeadline(time.Now().Add(idleTime))
-		if packet, err = readFrame(in, buf); err != nil {
-			return
-		}
-		if !isSTUN(packet) {
-			way.to.receive(way, packet, time.Now())
-		} else if c, ok := d.so.check(packet); ok && c.to == way.to {
-			c.answer(way)
-		}
-	}
-}
-
-// readFrame reads one packet into buf.
-func readFrame(r io.Reader, buf []byte) ([]byte, error) {
-	if _, err := io.ReadFull(r, buf[:2]); err != nil {
-		return nil, err
-	}
-	n := int(binary.BigEndian.Uint16(buf))
-	if n > len(buf) {
-		return nil, errors.New("a packet is too long")
-	}
-	if _, err := io.ReadFull(r, buf[:n]); err != nil {
-		return nil, err
-	}
-	return buf[:n], nil
-}
-
-// put queues a packet, unless too much of its kind waits.
-func (s *stream) put(packet []byte, video bool) bool {
+// takes books a packet that is about to be written, unless too much of its kind waits.
+func (s *stream) takes(size int, video bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	count, limit := &s.speech, waitingSpeech
 	if video {
 		count, limit = &s.video, waitingVideo
 	}
-	if *count+len(packet) > limit {
+	if *count+size > limit {
 		return false
 	}
-	*count += len(packet)
-	s.waiting = append(binary.BigEndian.AppendUint16(s.waiting, uint16(len(packet))), packet...)
+	*count += size
+	return true
+}
+
+// Write queues one framed packet, whole or not at all.
+func (s *stream) Write(b []byte) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed {
+		return 0, net.ErrClosed
+	}
+	if len(s.waiting)+len(b) <= waitingMost {
+		s.waiting = append(s.waiting, b...)
+		s.poke()
+	}
+	return len(b), nil
+}
+
+func (s *stream) poke() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
 	}
-	return true
 }
 
 // drain writes what waits, until the connection ends.
-func (s *stream) drain(ctx context.Context) {
+func (s *stream) drain() {
+	defer close(s.done)
+	defer s.Conn.Close()
 	var out []byte
-	for {
-		select {
-		case <-s.wake:
-		case <-ctx.Done():
-			return
-		}
+	for last := false; !last; {
+		<-s.wake
 		s.mu.Lock()
-		out, s.waiting, s.speech, s.video = s.waiting, out[:0], 0, 0
+		out, s.waiting, s.speech, s.video, last = s.waiting, out[:0], 0, 0, s.closed
 		s.mu.Unlock()
-		if _, err := s.conn.Write(out); err != nil {
-			_ = s.conn.Close()
+		if _, err := s.Conn.Write(out); err != nil {
 			return
 		}
 	}
 }
+
+func (s *stream) Close() error {
+	s.mu.Lock()
+	s.closed = true
+	s.mu.Unlock()
+	_ = s.SetWriteDeadline(time.Now().Add(farewellTime))
+	s.poke()
+	<-s.done
+	s.of.mu.Lock()
+	defer s.of.mu.Unlock()
+	if s.of.open[s.far] == s {
+		delete(s.of.open, s.far)
+	}
+	return nil
+}
+
+// tcpDoors lets the library find the TCP port of each address. Its own form of
+// several ports offers every port at every address.
+type tcpDoors map[netip.Addr]*door
+
+func (t tcpDoors) GetConnByUfrag(ufrag string, isIPv6 bool, local net.IP) (net.PacketConn, error) {
+	a, _ := netip.AddrFromSlice(local)
+	d := t[a.Unmap()]
+	if d == nil {
+		return nil, errors.New("no TCP port at that address")
+	}
+	return d.tcp.GetConnByUfrag(ufrag, isIPv6, local)
+}
+
+func (t tcpDoors) RemoveConnByUfrag(ufrag string) {
+	for _, d := range t {
+		d.tcp.RemoveConnByUfrag(ufrag)
+	}
+}
+
+// Close does nothing: the sockets outlive each client.
+func (t tcpDoors) Close() error { return nil }

@@ -1,26 +1,24 @@
-// Package burst reads and writes many UDP packets in one system call, on Linux.
+// Package burst writes many UDP packets in one system call, on Linux.
 //
-// golang.org/x/net has the same calls, but makes them as ones that may block.
+// golang.org/x/net has the same call, but makes it as one that may block.
 // Each then wakes the runtime's monitor thread, which at the pace of speech
-// costs more than the packet. These never block, and say so.
+// costs more than the packet. This one never blocks, and says so.
 package burst
 
 import (
 	"encoding/binary"
 	"net/netip"
 	"syscall"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
 const (
-	// MaxPacket is the longest packet, in bytes. A longer one is not read.
+	// MaxPacket is the longest packet, in bytes.
 	MaxPacket = 1536
 
-	reads  = 16 // packets of one call
-	writes = 64
+	writes = 64 // packets of one call
 	waitMS = 20 // for a full socket to drain; then packets are dropped
 )
 
@@ -35,21 +33,6 @@ type place struct {
 	addr unix.RawSockaddrInet6
 	vec  unix.Iovec
 	data [MaxPacket]byte
-}
-
-// A stamp is the control message in which the kernel says when a packet came.
-type stamp struct {
-	unix.Cmsghdr
-	at unix.Timespec
-}
-
-// waited is the time since then, or zero if that is not known.
-func (s *stamp) waited(now time.Time) time.Duration {
-	d := now.Sub(time.Unix(s.at.Unix()))
-	if s.Level != unix.SOL_SOCKET || s.Type != unix.SCM_TIMESTAMPNS || d < 0 || d > 5*time.Second { // the clock was set
-		return 0
-	}
-	return d
 }
 
 func (p *place) header(size int, addrSize uint32) (h header) {
@@ -67,49 +50,15 @@ func (p *place) addr4() *unix.RawSockaddrInet4 {
 // port is in the network's order, and at one offset in both families.
 func (p *place) port() []byte { return (*[2]byte)(unsafe.Pointer(&p.addr.Port))[:] }
 
-func call(trap, fd uintptr, headers []header) (int, syscall.Errno) {
+func send(fd uintptr, headers []header) (int, syscall.Errno) {
 	for {
-		n, _, errno := unix.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(&headers[0])), uintptr(len(headers)), unix.MSG_DONTWAIT, 0, 0)
+		n, _, errno := unix.RawSyscall6(unix.SYS_SENDMMSG, fd, uintptr(unsafe.Pointer(&headers[0])), uintptr(len(headers)), unix.MSG_DONTWAIT, 0, 0)
 		if errno == 0 {
 			return int(n), 0
 		}
 		if errno != unix.EINTR {
 			return 0, errno
 		}
-	}
-}
-
-// Read hands each packet of a socket to take, until the socket is closed. The
-// packet is take's to change, but not to keep. came is when it reached the socket.
-func Read(conn syscall.RawConn, take func(packet []byte, from netip.AddrPort, came time.Time)) {
-	_ = conn.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1) }) // without it, it is when it was read
-	places, stamps, headers := new([reads]place), new([reads]stamp), make([]header, reads)
-	prepare := func(i int) {
-		headers[i], stamps[i] = places[i].header(MaxPacket, unix.SizeofSockaddrInet6), stamp{}
-		headers[i].Control = (*byte)(unsafe.Pointer(&stamps[i]))
-		headers[i].SetControllen(int(unsafe.Sizeof(stamps[i])))
-	}
-	for i := range headers {
-		prepare(i)
-	}
-	some := func(fd uintptr) (more bool) {
-		n, errno := call(unix.SYS_RECVMMSG, fd, headers)
-		now := time.Now()
-		for i := range n {
-			p, h := &places[i], &headers[i]
-			from := netip.AddrFrom16(p.addr.Addr)
-			if p.addr.Family == unix.AF_INET {
-				from = netip.AddrFrom4(p.addr4().Addr)
-			}
-			if h.Flags&unix.MSG_TRUNC == 0 {
-				take(p.data[:h.length], netip.AddrPortFrom(from, binary.BigEndian.Uint16(p.port())), now.Add(-stamps[i].waited(now)))
-			}
-			prepare(i)
-		}
-		// Fewer than were asked for have emptied the socket: the runtime may wait for the next.
-		return n == reads || errno != 0 && errno != unix.EAGAIN
-	}
-	for conn.Read(some) == nil {
 	}
 }
 
@@ -164,7 +113,7 @@ func (w *Writer) Flush() {
 	rest, waited := w.headers[:w.n], false
 	_ = w.conn.Control(func(fd uintptr) { // of a closed socket all are left
 		for len(rest) > 0 {
-			n, errno := call(unix.SYS_SENDMMSG, fd, rest)
+			n, errno := send(fd, rest)
 			switch {
 			case errno == unix.EAGAIN && waited:
 				return

@@ -26,12 +26,9 @@ func listen(t *testing.T, host string) (*net.UDPConn, syscall.RawConn, netip.Add
 func TestPacketsArriveInOrderWithTheirSender(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		sender, out, from := listen(t, host)
-		receiver, in, to := listen(t, host)
-		if _, err := sender.WriteToUDPAddrPort(make([]byte, MaxPacket+1), to); err != nil {
-			t.Fatal(err)
-		}
+		receiver, _, to := listen(t, host)
 		var w Writer
-		const n = writes + reads + 3
+		const n = writes + 3
 		for i := range n {
 			w.Add(append(w.Room(out), bytes.Repeat([]byte{byte(i)}, i+1)...), to)
 			if i == 5 {
@@ -43,41 +40,16 @@ func TestPacketsArriveInOrderWithTheirSender(t *testing.T) {
 		}
 		got := 0
 		_ = receiver.SetReadDeadline(time.Now().Add(time.Minute))
-		Read(in, func(b []byte, a netip.AddrPort, _ time.Time) {
-			if a != from || !bytes.Equal(b, bytes.Repeat([]byte{byte(got)}, got+1)) {
-				t.Errorf("packet %d is %x from %v", got, b, a)
+		for buf := make([]byte, MaxPacket); got < n; got++ {
+			size, a, err := receiver.ReadFromUDPAddrPort(buf)
+			if err != nil || a != from || !bytes.Equal(buf[:size], bytes.Repeat([]byte{byte(got)}, got+1)) {
+				t.Fatalf("packet %d is %x from %v: %v", got, buf[:size], a, err)
 			}
-			if got++; got == n {
-				go receiver.Close()
-			}
-		})
+		}
 		sender.Close()
 		w.Add(append(w.Room(out), 1), to)
 		if w.Flush(); got != n || w.Failed != 2 {
 			t.Errorf("%s: %d came, %d failed", host, got, w.Failed)
 		}
-	}
-}
-
-func TestTimeOfArrivalIsNotThatOfReading(t *testing.T) {
-	sender, _, _ := listen(t, "127.0.0.1")
-	receiver, in, to := listen(t, "127.0.0.1")
-	var sent time.Time
-	send := func() {
-		_, _ = sender.WriteToUDPAddrPort([]byte{1}, to)
-		sent = time.Now()
-	}
-	send()
-	early := false
-	_ = receiver.SetReadDeadline(time.Now().Add(time.Minute))
-	Read(in, func(_ []byte, _ netip.AddrPort, came time.Time) { // the kernel takes a moment to begin with its stamps
-		if early = came.Before(sent); early {
-			go receiver.Close()
-		} else {
-			send()
-		}
-	})
-	if !early {
-		t.Error("no packet came before it was read")
 	}
 }
