@@ -62,7 +62,7 @@ export function close(to) {
 /** Switches a net on or off, also for the next visit. @param {string} to @param {boolean} wanted */
 export function choose(to, wanted) {
   kept.on = [...kept.on.filter((x) => x !== to), ...(wanted ? [to] : [])];
-  save();
+  save(true);
   if (wanted) open(to, true);
   else close(to);
 }

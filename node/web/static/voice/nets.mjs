@@ -39,8 +39,10 @@ function saveNow() {
   saving = 0;
 }
 
-export function save() {
+/** Keeps what has changed, soon or at once: a page that closes may not get to it. */
+export function save(atOnce = false) {
   saving ||= setTimeout(saveNow, SAVE_MS);
+  if (atOnce) saveNow();
 }
 
 addEventListener('pagehide', saveNow);
@@ -54,7 +56,7 @@ export function noteHeard(user, spurt, frames) {
   kept.heard[`${user}/${spurt}`] = frames;
   if (before === 0) for (const old of Object.keys(kept.heard).slice(0, -MOST_HEARD)) delete kept.heard[old];
   if (frames === ALL) changed('heard');
-  save();
+  save(frames === ALL);
 }
 
 /** @type {WeakMap<Element, () => void>} */
