@@ -55,3 +55,23 @@ func hasTest(t *testing.T, folder, name string) bool {
 	}
 	return false
 }
+
+// TestFeaturesHaveTheirTests: each yes of the table of features names a test that exists.
+func TestFeaturesHaveTheirTests(t *testing.T) {
+	page, yes := read(t, root(t), "field-tests", "FEATURES.md"), 0
+	for line := range strings.Lines(page) {
+		if strings.Contains(line, " | yes | ") {
+			if yes++; !namedTest.MatchString(line) {
+				t.Errorf("a feature without a test: %s", line)
+			}
+		}
+	}
+	if yes == 0 {
+		t.Fatal("this test does not read the page right")
+	}
+	for _, m := range namedTest.FindAllStringSubmatch(page, -1) {
+		if !hasTest(t, filepath.Join(root(t), filepath.FromSlash(m[1])), m[2]) {
+			t.Errorf("%s has no %s", m[1], m[2])
+		}
+	}
+}

@@ -1,5 +1,5 @@
-// Package admin_test works the admin page in Chromium, on real nodes.
-package admin_test
+// Package admin works the admin page in Chromium, on real nodes.
+package admin
 
 import (
 	"os"
