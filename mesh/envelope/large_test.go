@@ -63,7 +63,7 @@ func (n *node) sealStart(e EpochID, body []byte) mail {
 // issue starts an epoch for those who are in, and puts it into use.
 func (c *company) issue(by *node) sent {
 	c.t.Helper()
-	opts := LargeOptions{EpochOptions{headerFunc, squad}, []identity.UserID{c.all[1].self.User}, map[identity.DeviceID]EpochID{}}
+	opts := LargeOptions{EpochOptions{Header: headerFunc, Group: squad}, []identity.UserID{c.all[1].self.User}, map[identity.DeviceID]EpochID{}}
 	var to []Recipient
 	for _, n := range c.in {
 		if n != by {

@@ -54,11 +54,14 @@ func readQR(r io.Reader) (text string, err error) {
 	if err != nil {
 		return "", errNoQR
 	}
-	code, err := qrcode.NewQRCodeReader().Decode(bits, map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_TRY_HARDER: true})
-	if err != nil {
-		return "", errNoQR
+	// Data that looks like a corner's square can mislead the search. A picture of
+	// nothing but the code needs none.
+	for _, hint := range []gozxing.DecodeHintType{gozxing.DecodeHintType_TRY_HARDER, gozxing.DecodeHintType_PURE_BARCODE} {
+		if code, err := qrcode.NewQRCodeReader().Decode(bits, map[gozxing.DecodeHintType]any{hint: true}); err == nil {
+			return code.GetText(), nil
+		}
 	}
-	return code.GetText(), nil
+	return "", errNoQR
 }
 
 // readLinkFile returns what a file holds, most bytes and one more, or if it is a

@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"encoding/base32"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
 	"image"
 	"image/jpeg"
 	"image/png"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -27,6 +29,17 @@ func qrPicture(t testing.TB, text string) []byte {
 		t.Fatal(err)
 	}
 	return b.Bytes()
+}
+
+func TestP02EveryPictureThatWeWriteIsRead(t *testing.T) {
+	noise, link := rand.NewChaCha8([32]byte{}), make([]byte, 560)
+	for i := range 60 {
+		_, _ = noise.Read(link)
+		text := "outrider://c/#" + base32.StdEncoding.EncodeToString(link)
+		if got, err := readQR(bytes.NewReader(qrPicture(t, text))); err != nil || got != text {
+			t.Errorf("link %d: %v", i, err)
+		}
+	}
 }
 
 // What a picture of a code says is what was written into it, up to the largest
