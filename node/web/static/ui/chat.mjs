@@ -5,7 +5,7 @@ import { currentLanguage, t } from '../lib/i18n.mjs';
 import { isRoom, personIn } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
-import { announce, button, conferenceRows, iconButton, nameText, nameWarning, roomModules, shortID, standing, talkModules } from './parts.mjs';
+import { announce, button, callModules, conferenceRows, iconButton, nameText, nameWarning, roomModules, shortID, standing, talkModules } from './parts.mjs';
 import { compareKey, keyNotice } from './person.mjs';
 import { count, face, title } from './chats.mjs';
 import { composer } from './composer.mjs';
@@ -65,7 +65,7 @@ async function followRoom(view, stop) {
 
 /** Calls somebody; the modules of calls are fetched with the first one. */
 const call = async (p) => {
-  const calls = await import('../call/call.mjs');
+  const calls = await callModules();
   calls.show(document.getElementById('call'));
   await calls.start(p);
 };

@@ -272,6 +272,7 @@ export function onDemand(path) {
 
 const talkAlone = onDemand('../talk/talk.mjs');
 export const mapModules = onDemand('../map/map.mjs');
+export const callModules = onDemand('../call/call.mjs');
 export const conferenceRows = onDemand('../call/rows.mjs');
 export const screenModules = onDemand('../screens/screens.mjs');
 

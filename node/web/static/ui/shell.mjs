@@ -7,7 +7,7 @@ import { withPerson } from '../lib/conversation.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
 import { shortcuts } from '../lib/keys.mjs';
-import { badgeText, button, conferenceRows, details, mapModules, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
+import { badgeText, button, callModules, conferenceRows, details, mapModules, onDemand, retellAges, screenModules, talkModules, warned } from './parts.mjs';
 import { banner } from './banner.mjs';
 import { chatList } from './chats.mjs';
 import { failuresBar, stepThrough } from './failures.mjs';
@@ -135,7 +135,12 @@ function paintWarnings(s) {
 async function showCalls(s) {
   if (s.callsShown || !(state.calls?.length > 0)) return;
   s.callsShown = true;
-  (await import('../call/call.mjs')).show(s.calls);
+  try {
+    (await callModules()).show(s.calls);
+  } catch { // the call still rings
+    s.callsShown = false;
+    setTimeout(() => showCalls(s), 1000);
+  }
 }
 
 // ---- the address -------------------------------------------------------------
