@@ -125,17 +125,26 @@ func TestC01HundredParticipants(t *testing.T) {
 
 func TestC02ListenersAreLimited(t *testing.T) {
 	t.Parallel()
-	p := newPlace(t, untapped)
+	p, listens := newPlace(t, untapped), offer{}
 	offer, err := newGuest(t, 0, options{NoVoice: true, AudioSlots: 1}).Offer()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range MaxListeners + 1 {
-		_, err := p.Enter(t.Context(), theCall, identity.UserID{1, byte(i), byte(i >> 8)}, media.Offer{SDP: offer, Loopback: true}, Rights{})
-		if i < MaxListeners && err != nil || i == MaxListeners && !errors.Is(err, media.ErrFull) {
-			t.Fatalf("listener %d: %v", i+1, err)
+	until(t, "a full room", func() (full bool) {
+		p.change(roomID{call: theCall}, true, func(r *room) { // without connections: those that nobody uses would be given up
+			for r.use = conference; len(r.all) < MaxListeners-1; {
+				l := newParticipant(r, identity.UserID{1, byte(len(r.all)), byte(len(r.all) >> 8)}, &listens)
+				l.giveUp = time.Now().Add(time.Hour)
+				r.add(l)
+			}
+			full = true
+		})
+		return full
+	})
+	for i, want := range []error{nil, media.ErrFull} {
+		if _, err := p.Enter(t.Context(), theCall, userOf(byte(i)), media.Offer{SDP: offer, Loopback: true}, Rights{}); !errors.Is(err, want) {
+			t.Fatalf("listener %d: %v", MaxListeners+i, err)
 		}
-		p.change(roomID{call: theCall}, false, func(r *room) { r.all[len(r.all)-1].giveUp = time.Now().Add(time.Hour) }) // none connects, and none is to be given up
 	}
 }
 

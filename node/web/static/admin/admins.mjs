@@ -16,7 +16,7 @@ const wordsField = () => h('textarea', { id: 'sheet-words', rows: 4, autocomplet
 function add() {
   const role = choice('admin-role', t('admin.role'), ROLES.map((r) => [r, t(`admin.role.${r}`)]));
   const command = h('pre', { class: 'sample', id: 'admin-command' });
-  const tell = () => { command.textContent = `outrider admin add --role ${role.value()}`; };
+  const tell = () => { command.textContent = ['outrider admin add', '--role', role.value()].join(' '); };
   role.el.addEventListener('change', tell);
   tell();
   sheet(t('admin.admins.add')).show(role.el, h('p', t('admin.admins.add.about')), command);
