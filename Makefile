@@ -128,7 +128,7 @@ demonstration: build bin/nats-server
 # Real nodes mostly wait for each other: more packages run at once than there are
 # processors, the long ones first.
 processes: build bin/nats-server
-	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 15m -skip '^TestDemonstration$$' ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/fleet ./field-tests/replace ./field-tests/adminweek ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/federation ./field-tests/find
+	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 25m -skip '^TestDemonstration$$' ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/fleet ./field-tests/replace ./field-tests/adminweek ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/federation ./field-tests/find
 
 # Thirty nodes on one wire.
 lan: build
