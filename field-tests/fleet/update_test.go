@@ -121,6 +121,7 @@ func TestA24CrashGoesBackWithTheMail(t *testing.T) {
 	u.updated("bravo", "waiting", "")
 	u.admin("update", "start", newer, "--watch", "4s")
 	u.runs(bravo, newer)
+	u.must(scenario.Poll(u.ctx, "the guard to hear the node", func() (bool, error) { return strings.Contains(bravo.Tail(), "the node answers"), nil }))
 	// The guard stands still, so that the trial lasts as long as the mail takes.
 	u.must(syscall.Kill(bravo.Pid(), syscall.SIGSTOP))
 	u.send(u.alpha, bravo, "came during the trial")

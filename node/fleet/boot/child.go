@@ -105,6 +105,7 @@ func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (
 		if err == nil {
 			if last = time.Now(); first.IsZero() {
 				first = last
+				g.Log.Info("the node answers", "version", sign.Version)
 				g.Up()
 			}
 			contact = contact || sign.Contact
