@@ -5,7 +5,7 @@ import { isRoom } from '../lib/conversation.mjs';
 import { currentLanguage, t } from '../lib/i18n.mjs';
 import { conversationIn, state } from '../model.mjs';
 import { title } from '../ui/chats.mjs';
-import { dialog } from '../ui/parts.mjs';
+import { conferenceRows, dialog } from '../ui/parts.mjs';
 import { ask, mark, pressed, readAll, zone } from './calls.mjs';
 import { daysDialog } from './days.mjs';
 import { emptyDialog } from './delete.mjs';
@@ -47,7 +47,9 @@ export async function menuDialog(to, person) {
   const self = person.id === state.me?.id;
   const group = (/** @type {unknown[]} */ ...items) => (items.some(Boolean) ? h('ul', { class: 'menu' }, items) : null);
   replace(body, error,
-    group(item('drawer', face('files', t('talk.drawer')), then(() => drawerDialog(to)))),
+    group(
+      item('drawer', face('files', t('talk.drawer')), then(() => drawerDialog(to))),
+      state.calls && !self && !isRoom(to) ? item('video', face('camera', t('call.many')), then(() => conferenceRows().then((c) => c.choose(to)))) : null),
     row?.last ? group(
       item('search', face('search', t('talk.search.here')), then(() => searchDialog(to))),
       item('days', face('calendar', t('talk.days')), then(() => daysDialog(row))),

@@ -108,7 +108,7 @@ function paintHead(view) {
       view.back, face({ in: view.to, with: p }), h('div', { class: 'chat-who' }, h('h1', h('bdi', { class: 'name' }, title({ in: view.to, with: p }))), p.id && !isSelf(view) ? h('code', shortID(p.id)) : null, standing(p),
         iconButton('down_small', t('chat.marks'), () => talkModules().then((talk) => talk.menuDialog(view.to, p), () => announce(t('error.unreachable'))), { id: 'chat-marks' })),
       view.room ? iconButton('people', t('chat.members'), () => { view.members = view.rooms.membersDialog(view.room); }, { id: 'room-open', class: 'icon-button end' }) : null,
-      state.calls && (view.room || (known(view) && !isSelf(view))) ? iconButton(view.room ? 'call' : 'camera', t('call.many'), () => conferenceRows().then((c) => c.choose(view.to)), { id: 'conference-start', class: 'icon-button end' }) : null,
+      state.calls && (view.room || (known(view) && !isSelf(view))) ? iconButton(view.room ? 'call' : 'camera', t('call.many'), () => conferenceRows().then((c) => c.choose(view.to)), { id: 'conference-start', class: view.room ? 'icon-button end' : 'icon-button end roomy' }) : null,
       state.calls && known(view) && !known(view).self ? iconButton('call', t('call.start', { name: nameText(p) }), () => call(p), { id: 'call-start', 'data-focus': 'call', class: 'icon-button end' }) : null,
       known(view)?.fingerprint && !isSelf(view) ? iconButton(known(view).verified ? 'shield' : 'key', t('key.title', { name: nameText(p) }), () => compareKey(p.id), { class: known(view).verified ? 'icon-button set end' : 'icon-button end' }) : null),
     nameWarning(p), keyNotice(known(view)),
