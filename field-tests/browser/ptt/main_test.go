@@ -182,13 +182,18 @@ func hasNotes(p rig.Person, title string, n int) (list []wire.Message) {
 	return list
 }
 
-func fileOf(p rig.Person, m wire.Message) []byte {
+func clientOf(p rig.Person) *scenario.Client {
 	p.TB.Helper()
 	c := scenario.NewClient(p.Socket())
 	c.ShowRooms()
 	_, err := c.Login(p.Ctx, p.User, scenario.UserPassword)
 	rig.Must(p.TB, err)
+	return c
+}
+
+func fileOf(p rig.Person, m wire.Message) []byte {
+	p.TB.Helper()
 	var data bytes.Buffer
-	rig.Must(p.TB, c.File(p.Ctx, m.ID, &data))
+	rig.Must(p.TB, clientOf(p).File(p.Ctx, m.ID, &data))
 	return data.Bytes()
 }

@@ -210,6 +210,10 @@ func (d *day) twoNets() {
 	bob.open("Convoy")
 	carol.open("Convoy")
 	d.noted(1) // she has missed alice
+	c := clientOf(carol.who)
+	for _, m := range notes(carol.who, "Convoy") { // or the net would play it into the next step
+		rig.Must(d, c.Do(carol.who.Ctx, "POST", "/v1/messages/"+m.ID+"/read", nil, nil))
+	}
 	carol.Must(carol.Click("#net-key"))
 }
 
