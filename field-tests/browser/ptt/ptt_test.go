@@ -25,6 +25,8 @@ func TestWhoHearsANet(t *testing.T) {
 	live(t, (*day).wrongKeys, (*day).aPageComesLate, (*day).twoNets, (*day).whoIsOut)
 }
 
+const netsModule = `import(document.querySelector('#ptt-styles').href.replace('ptt.css', 'nets.mjs'))`
+
 func live(t *testing.T, steps ...func(*day)) {
 	t.Parallel() // speech takes its time, and little of the processor
 	trio, all := rig.Trio(t)
@@ -35,7 +37,7 @@ func live(t *testing.T, steps ...func(*day)) {
 			return
 		}
 		for _, r := range []radio{d.alice, d.bob, d.carol} {
-			r.Must(r.Wait(r.who.User+" to know that all listen", `import(document.querySelector('#ptt-styles').href.replace('ptt.css', 'nets.mjs')).then((m) => [...m.nets.values()][0].listeners.length === 3)`))
+			r.Must(r.Wait(r.who.User+" to know that all listen", netsModule+`.then((m) => [...m.nets.values()][0].listeners.length === 3)`))
 			forget(r)
 		}
 		step(d)
@@ -210,10 +212,6 @@ func (d *day) twoNets() {
 	bob.open("Convoy")
 	carol.open("Convoy")
 	d.noted(1) // she has missed alice
-	c := clientOf(carol.who)
-	for _, m := range notes(carol.who, "Convoy") { // or the net would play it into the next step
-		rig.Must(d, c.Do(carol.who.Ctx, "POST", "/v1/messages/"+m.ID+"/read", nil, nil))
-	}
 	carol.Must(carol.Click("#net-key"))
 }
 
@@ -226,6 +224,7 @@ func (d *day) whoIsOut() {
 	alice.who.Run("group", "remove", "Convoy", "carol")
 	carol.says("Only members hear this net")
 	alice.says("0 of 1")
+	carol.Must(carol.Wait("the end of what carol had missed as a member", netsModule+`.then((m) => [...m.nets.values()].every((n) => !n.player.playing))`))
 	forget(bob, carol)
 	alice.press()()
 	hasNotes(bob.who, "Convoy", d.notes+1) // a voice note is a file, and those he may have
