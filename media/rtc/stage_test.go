@@ -7,6 +7,7 @@ import (
 	"net"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -223,7 +224,7 @@ var candidateLine = regexp.MustCompile(`a=candidate:\S+ \d (udp|tcp) \d+ (\S+) (
 func detour(answer, network string, port func(node string) int) string {
 	return candidateLine.ReplaceAllStringFunc(answer, func(line string) string {
 		m := candidateLine.FindStringSubmatch(line)
-		if m[1] != network || m[2] != "127.0.0.1" {
+		if m[1] != network || m[2] != "127.0.0.1" || strings.Fields(line)[1] != "1" { // the library names each way twice, once for RTCP
 			return ""
 		}
 		return fmt.Sprintf("a=candidate:1 1 %s 100 127.0.0.1 %d typ host%s\r\n", network, port(m[2]+":"+m[3]), map[string]string{"tcp": " tcptype passive"}[network])

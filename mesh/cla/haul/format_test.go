@@ -60,7 +60,10 @@ func greet(t *testing.T) *far {
 
 func (f *far) say(content []byte) {
 	f.number++
-	f.link.hear(f.seal.Seal(nil, f.number, content))
+	f.link.mu.Lock() // Send uses the seal under it
+	sealed := f.seal.Seal(nil, f.number, content)
+	f.link.mu.Unlock()
+	f.link.hear(sealed)
 }
 
 func TestAsTheFormatSays(t *testing.T) {
