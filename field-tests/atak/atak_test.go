@@ -49,8 +49,10 @@ func library(t *testing.T) string {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(root, "bin", "tak-client")
-	if _, err := os.Stat(filepath.Join(dir, "node_modules", "@tak-ps", "node-tak", "package.json")); err != nil {
-		t.Fatalf("the TAK client library is not here (%v): run `make setup`, which needs the npm registry once", err)
+	for _, name := range []string{"@tak-ps/node-tak", "node-cot-newest"} {
+		if _, err := os.Stat(filepath.Join(dir, "node_modules", name, "package.json")); err != nil {
+			t.Fatalf("the TAK client library is not here (%v): run `make setup`, which needs the npm registry once", err)
+		}
 	}
 	script, err := os.ReadFile(filepath.Join(root, "field-tests", "atak", "client", "client.mjs"))
 	if err == nil {
