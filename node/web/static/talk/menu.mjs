@@ -49,7 +49,7 @@ export async function menuDialog(to, person) {
   replace(body, error,
     group(
       item('drawer', face('files', t('talk.drawer')), then(() => drawerDialog(to))),
-      state.calls && !self && !isRoom(to) ? item('video', face('camera', t('call.many')), then(() => conferenceRows().then((c) => c.choose(to)))) : null),
+      state.calls && !self && !isRoom(to) ? item('video', face('camera', t('call.many')), then(() => conferenceRows().then((/** @type {any} */ c) => c.choose(to)))) : null),
     row?.last ? group(
       item('search', face('search', t('talk.search.here')), then(() => searchDialog(to))),
       item('days', face('calendar', t('talk.days')), then(() => daysDialog(row))),
