@@ -167,11 +167,8 @@ func (k *Desk) hear(ctx context.Context, events *mesh.Subscription) error {
 	defer events.Close()
 	for {
 		e, err := events.Next(ctx)
-		if ctx.Err() != nil {
-			return nil
-		}
-		if err != nil {
-			return err
+		if err != nil || ctx.Err() != nil {
+			return nil // ctx or the agent has ended, which says itself why
 		}
 		switch e := e.(type) {
 		case mesh.Arrived:
