@@ -3,6 +3,7 @@ package deeplink
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"outrider/mesh/identity"
@@ -64,10 +65,12 @@ func FuzzSeats(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	f.Add(team.content)
-	f.Fuzz(func(t *testing.T, content []byte) {
-		altered := team
-		altered.content = content
+	// The input is an edit: each process of the fuzzer has a network of its own.
+	f.Add(uint16(0), uint16(0), []byte{})
+	f.Add(uint16(40), uint16(1), []byte{0xff})
+	f.Fuzz(func(t *testing.T, at, cut uint16, put []byte) {
+		altered, from := team, int(at)%len(team.content)
+		altered.content = slices.Concat(team.content[:from], put, team.content[min(from+int(cut), len(team.content)):])
 		seats, _ := altered.Seats()
 		for _, s := range seats {
 			own, err := openWith(team.key, s.Frame, ErrPassword)
