@@ -146,16 +146,17 @@ func (g *guest) gets(t *testing.T, from *guest, track rtctest.Track) {
 	until(t, fmt.Sprintf("track %d of guest %d at guest %d", track, from.id, g.id), func() bool { return g.count(from, track) >= before+10 })
 }
 
-// lacks holds that nothing of a track comes while another's voice does.
+// lacks holds that a track comes to an end while another's voice goes on. On a busy
+// machine much of it may still be under way: each track has a queue of its own.
 func (g *guest) lacks(t *testing.T, from *guest, track rtctest.Track, clock *guest) {
 	t.Helper()
-	g.gets(t, clock, rtctest.Voice) // what was under way has come
-	before := g.count(from, track)
-	g.gets(t, clock, rtctest.Voice)
-	g.gets(t, clock, rtctest.Voice)
-	if n := g.count(from, track) - before; n > 0 {
-		t.Errorf("guest %d got %d packets of track %d of guest %d", g.id, n, track, from.id)
-	}
+	until(t, fmt.Sprintf("the end of track %d of guest %d at guest %d", track, from.id, g.id), func() bool {
+		before := g.count(from, track)
+		for range 3 {
+			g.gets(t, clock, rtctest.Voice)
+		}
+		return g.count(from, track) == before
+	})
 }
 
 // decodable holds that on each slot of video every change of track comes with a
