@@ -40,8 +40,12 @@ func TestA24UpdateUnderTheService(t *testing.T) {
 	}
 	guard := b.property(m, "MainPID")
 	order("update", "add", newer, file)
-	order("update", "start", newer, "--watch", "10s")
+	order("update", "start", newer, "--watch", "2m")
 	says(newer, "status")
+	b.await("the guard to hear the node", func() bool { // before that, its end counts as a failed start
+		out, _ := m.Run(b.ctx, "", "journalctl", "--no-pager", "-u", "outrider")
+		return strings.Contains(out, "the node answers")
+	})
 	b.run(m, "", "sh", "-c", "kill -KILL $(grep -l '^PPid:\t"+guard+"$' /proc/[0-9]*/status | cut -d/ -f3)")
 	says(`"why":"crashed"`, "update")
 	says(installed, "status")
