@@ -77,6 +77,12 @@ func newTeam(t *testing.T) *team {
 	for _, b := range m.boxes {
 		must(t, b.Up(ctx))
 	}
+	for i, name := range []string{"bob", "carol"} {
+		must(t, scenario.Poll(ctx, name+"'s node to have met the network", func() (bool, error) {
+			_, err := m.boxes[i+1].API.Login(ctx, name, scenario.UserPassword)
+			return err == nil, err
+		}))
+	}
 	return m
 }
 
