@@ -50,16 +50,24 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 		return d, fmt.Errorf("home: destroy: %w", err)
 	}
 	defer root.Close()
-	lock, killed, err := end(ctx, dir, o.Node)
-	if err != nil {
-		d.Left = append(d.Left, err.Error())
+	// The guard goes first: it would answer the end of a node on trial with a new start.
+	for _, held := range []struct {
+		name string
+		mode int
+		pid  int
+	}{{guardLock, os.O_RDONLY, 0}, {"lock", os.O_RDWR, o.Node}} {
+		lock, killed, err := end(ctx, filepath.Join(dir, held.name), held.mode, held.pid)
+		if err != nil {
+			d.Left = append(d.Left, err.Error())
+		}
+		defer lock.Close()
+		d.Killed = append(d.Killed, killed...)
 	}
-	defer lock.Close()
 	var left []string
 	backups := board.Backups(dir)
 	own, others := contents(root, dir, o.Files)
 	files, unread := keyFiles(root, own)
-	d.Killed, d.Others, d.Left = killed, others, append(d.Left, unread...)
+	d.Others, d.Left = others, append(d.Left, unread...)
 	d.Left = append(d.Left, wipeAll(root, files)...)
 	d.Left = append(d.Left, wipeOutside(dir, o.Files)...)
 	d.Backups, d.Away, left = board.SpoilBackups(backups)
@@ -80,7 +88,7 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 // half written; prefixes are those of what restore and backup leave.
 var (
 	names = []string{
-		"state", "lock", "page-ca", "users", "admin", "atak", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "fleet", "outrider.toml", "outrider.sock",
+		"state", "lock", "page-ca", "users", "admin", "atak", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", guardLock, "outrider.toml", "outrider.sock",
 	}
 	prefixes = []string{"replaced-", "restore.part-", "backup.part-"}
 )
@@ -264,11 +272,15 @@ func ownerOf(info fs.FileInfo, err error) (uint32, error) {
 // disk holds stays longer, and writes nothing.
 const endTime = 300 * time.Millisecond
 
-// end kills whatever has the folder open: a node that hangs has to go too, and
+// guardLock is the folder that the guard of an update or of pushed settings locks
+// (package boot).
+const guardLock = "fleet"
+
+// end kills whatever holds a lock of the folder: a node that hangs has to go too, and
 // one that stopped in order would write its files once more. Nobody starts a node
 // while the lock it returns is open; it is nil where there is none.
-func end(ctx context.Context, dir string, node int) (lock *os.File, killed []int, err error) {
-	lock, err = os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+func end(ctx context.Context, name string, mode, node int) (lock *os.File, killed []int, err error) {
+	lock, err = os.OpenFile(name, mode|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
 	}

@@ -15,6 +15,7 @@ import (
 
 	"outrider/mesh/identity/kdf"
 	"outrider/node/board"
+	"outrider/node/fleet/boot"
 	"outrider/offline/backup"
 )
 
@@ -92,6 +93,30 @@ func TestDestroyLeavesNoKey(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("left over: %v %v", left, err)
+	}
+}
+
+// The guard of a trial is ended before its node, which it would start again.
+func TestDestroyEndsTheGuardFirst(t *testing.T) {
+	dir, _ := nodeFolder(t)
+	must(t, boot.MakeFolder(dir))
+	var pids []int
+	for _, name := range []string{boot.Folder, "lock"} {
+		holder := exec.CommandContext(t.Context(), "flock", "--no-fork", filepath.Join(dir, name), "sh", "-c", "kill -STOP $$")
+		must(t, holder.Start())
+		t.Cleanup(func() { _ = holder.Wait() }) // it is killed
+		lock, err := os.Open(filepath.Join(dir, name))
+		must(t, err)
+		defer lock.Close()
+		for len(holders(lock)) == 0 {
+			if t.Context().Err() != nil {
+				t.Fatal("the process never took the lock")
+			}
+		}
+		pids = append(pids, holder.Process.Pid)
+	}
+	if d := destroy(t, Order{Dir: dir}); !slices.Equal(d.Killed, pids) || len(d.Left) > 0 {
+		t.Errorf("%+v, guard and node are %v", d, pids)
 	}
 }
 
