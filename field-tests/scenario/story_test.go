@@ -253,6 +253,8 @@ func unsealedBinary(t *testing.T) string {
 	for _, name := range []string{"mesh/identity/aead.go", "mesh/envelope/schedule.go"} {
 		replace(filepath.Join(root, name), "cipher.NewGCMWithRandomNonce(block)", "plainly{12}, error(nil)\n_ = block")
 	}
+	// Without a cipher for datagrams all stays on the link, whose stream the search joins.
+	replace(filepath.Join(root, "mesh/cla/datagram/seal.go"), "cipher.NewGCMWithTagSize(block, tagSize)", "cipher.AEAD(nil), block")
 	mod := openNoise(t, root, dir, func(name string) {
 		replace(name, "chacha20poly1305.New(k[:])", "plainly{}, error(nil)",
 			`"golang.org/x/crypto/chacha20poly1305"`, `_ "golang.org/x/crypto/chacha20poly1305"`)
