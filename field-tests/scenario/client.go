@@ -182,7 +182,7 @@ func Poll(ctx context.Context, what string, ask func() (bool, error)) error {
 		if ok {
 			return nil
 		}
-		if err != nil {
+		if err != nil && (last == nil || ctx.Err() == nil) { // the question that was cut short tells least
 			last = err
 		}
 		select {

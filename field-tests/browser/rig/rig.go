@@ -10,8 +10,10 @@
 package rig
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -133,7 +135,7 @@ func raise(all ...Person) {
 	for _, p := range all {
 		p.Poll("all keys", func() (bool, error) {
 			out, err := p.CLI(p.Ctx, "", "--json", "user", "list")
-			return strings.Count(out, `"has_keys":true`) == len(all), err
+			return strings.Count(out, `"has_keys":true`) == len(all), cmp.Or(err, errors.New(out))
 		})
 	}
 }
