@@ -99,6 +99,9 @@ func TestC01NodeThatIsNotOfTheCallIsNotHeard(t *testing.T) {
 	clock.level.Store(rtctest.Loud)
 	other.speaking(stranger)
 	ear.lacks(t, stranger, rtctest.Voice, clock)
+	if n := ear.count(stranger, rtctest.Voice); n > 0 {
+		t.Errorf("%d packets of the stranger came", n)
+	}
 	if ways := nodes[0].Reach(theCall); len(ways) != 1 || ways[0].Rate < cascade.VoiceRate {
 		t.Errorf("%+v", ways)
 	}
