@@ -26,6 +26,8 @@ export function holdable(key, to) {
     down = 'pointer';
     press(to);
   });
+  // Chromium holds other work back for 100 ms after a touch that may become a gesture, the node's answer too.
+  key.addEventListener('touchstart', (e) => { if (e.cancelable) e.preventDefault(); }, { passive: false });
   key.addEventListener('lostpointercapture', letGo);
   key.addEventListener('contextmenu', (e) => e.preventDefault());
   key.addEventListener('click', (e) => { if (e.detail === 0) toggle(to); }); // of a screen reader or a switch
