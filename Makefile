@@ -165,7 +165,7 @@ field: build release
 	$(STAGE) field-folders $(GO) test -tags field -count=1 -v -run RealFilesystems ./node/folder
 	$(STAGE) field-install $(GO) test -tags field -count=1 -timeout 0 -v ./field-tests/install/...
 	$(STAGE) field-calls $(GO) test -tags field -count=1 -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
-	$(STAGE) field-cameras $(GO) test -tags field -count=1 -v -run FFmpeg ./field-tests/browser/cameras
+	$(STAGE) field-cameras $(GO) test -tags field -count=1 -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
 	$(STAGE) field-nets $(GO) test -tags field -count=1 -timeout 0 -v -run ANet ./field-tests/live
 	$(STAGE) field-bundle env FIELD=long $(GO) test -count=1 -timeout 0 -run Bundle ./field-tests/repo
 	@sh .ci/stage --summary
