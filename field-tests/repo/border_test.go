@@ -36,7 +36,7 @@ func packages(t *testing.T) []Package {
 // never its neighbours. Packages under internal/ belong to their parent, and
 // serve all that lies in its folder.
 var rows = [][]string{
-	{"mesh/identity", "mesh/crowd", "mesh/here", "store/keep", "offline/typed"},
+	{"mesh/identity", "mesh/crowd", "mesh/here", "store/keep", "offline/typed", "offline/coresync/way"},
 	{"mesh/identity/kdf"},
 	{"mesh/bundle", "mesh/blob"},
 	{"mesh/envelope/secret"},
@@ -69,7 +69,7 @@ var rows = [][]string{
 	{"node/lang", "node/photo"},
 	{"node/board", "node/bulk", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},
 	{"node/folder"},
-	{"node/typing"},
+	{"node/typing", "node/linkpreview"},
 	{"node/chat/say"},
 	{"node/chat", "node/api/listen"},
 	{"node/chat/history", "node/chat/search"},
@@ -97,8 +97,8 @@ var rows = [][]string{
 	{"node/api"},
 	{"node/web", "node/config", "node/metrics", "node/report"},
 	{"node/fleet/boot"},
-	{"node/fleet"},
-	{"node/doctor", "node/page", "node/reach", "node/rules", "node/admin", "node/uplink", "node/tak", "node/calls", "node/live",
+	{"node/fleet", "node/uplink"},
+	{"node/doctor", "node/page", "node/reach", "node/rules", "node/admin", "node/tak", "node/calls", "node/live",
 		"node/archive", "node/border", "node/stick", "node/mail", "node/control", "node/figures", "node/disk"},
 	{"node"},
 	{"node/outrider"},

@@ -23,7 +23,7 @@ type CoreStatus struct {
 	Up         bool
 	Node       string    // this node's name at the core
 	Reached    time.Time // when it was up last, by the node's clock; zero = never
-	Code       string    // why it is not up: pin, credentials, refused, opsec, unreachable
+	Code       string    // why it is not up: pin, credentials, refused, opsec, no_proxy, unreachable
 	Error      string    // the same in words
 	ErrorSince time.Time // since when it is not up
 	SkewS      int64     // the core's clock less this node's, in seconds; while it is up

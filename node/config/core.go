@@ -5,6 +5,8 @@ import (
 	"net"
 	"strconv"
 	"strings"
+
+	"outrider/offline/coresync/way"
 )
 
 // Limits of the table [core].
@@ -28,6 +30,12 @@ func (v *validator) core(c Core) {
 			v.fail("core.pins", "the SHA-256 of a public key in base64, 44 characters", "%q is no pin", shorten(s))
 		}
 	}
+	v.count("core.via", len(c.Via), 0, way.Most)
+	for i, entry := range c.Via {
+		if _, err := way.Parse(entry); err != nil {
+			v.fail("core.via", err.Error(), "entry %d is no way", i+1)
+		}
+	}
 	for _, f := range [][2]string{{"core.seed_file", c.SeedFile}, {"core.cert_file", c.CertFile}, {"core.key_file", c.KeyFile}, {"core.ca_file", c.CAFile}} {
 		if len(f[1]) > corePathMax || strings.ContainsRune(f[1], 0) {
 			v.fail(f[0], "a path", "%q is no path", shorten(f[1]))
@@ -45,6 +53,16 @@ func (v *validator) core(c Core) {
 	if c.CAFile == "" && len(c.Pins) == 0 {
 		v.fail("core.pins", "set pins, ca_file or both", "nothing says which server is the core")
 	}
+}
+
+// Ways are those of Via that can be read.
+func (c Core) Ways() (out []way.Way) {
+	for _, entry := range c.Via {
+		if w, err := way.Parse(entry); err == nil {
+			out = append(out, w)
+		}
+	}
+	return out
 }
 
 // validServer takes host:port; the core may be reached by name, as there is

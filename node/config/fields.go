@@ -131,6 +131,9 @@ var Fields = []Field{
 	{"core.pins", "list of SHA-256 in base64, at most 4",
 		"Public keys that the servers may show, the current and the backup. With any\n" +
 			"other key nothing is sent, whoever has signed its certificate."},
+	{"core.via", "list of direct, socks5://address:port or http://address:port, at most 4",
+		"The ways to the core, tried in this order; an empty list is direct. Behind a\n" +
+			"proxy and a blank may stand a file with its login. See \"outrider help core\"."},
 
 	{"log.level", "debug, info, warn or error",
 		"The least urgent lines that are written."},

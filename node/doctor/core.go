@@ -2,10 +2,10 @@ package doctor
 
 import (
 	"context"
-	"path/filepath"
 	"strings"
 	"time"
 
+	"outrider/node/uplink"
 	"outrider/offline/coresync"
 )
 
@@ -20,15 +20,7 @@ func checkCore(_ context.Context, e Env) (out []Finding) {
 	if len(c.Servers) == 0 || len(e.Mistakes) > 0 || e.Folder.State != Good {
 		return nil
 	}
-	at := func(path string) string {
-		if path == "" || filepath.IsAbs(path) {
-			return path
-		}
-		return filepath.Join(e.Dir, path)
-	}
-	_, err := coresync.New(coresync.Config{
-		Servers: c.Servers, SeedFile: at(c.SeedFile), CertFile: at(c.CertFile), KeyFile: at(c.KeyFile), CAFile: at(c.CAFile), Pins: c.Pins,
-	}, nil)
+	_, err := coresync.New(uplink.Edge(c, e.Dir), nil)
 	if err != nil {
 		return []Finding{found("core-credentials", "why", plain(err.Error()))}
 	}

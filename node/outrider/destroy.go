@@ -121,7 +121,11 @@ func holdsNode(dir string) bool {
 
 // coreKeys are the node's keys at the core, which may lie outside its folder.
 func coreKeys(dir string, c config.Core) (out []string) {
-	for _, name := range []string{c.SeedFile, c.KeyFile} {
+	names := []string{c.SeedFile, c.KeyFile}
+	for _, w := range c.Ways() {
+		names = append(names, w.LoginFile)
+	}
+	for _, name := range names {
 		if name == "" {
 			continue
 		}

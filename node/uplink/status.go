@@ -51,6 +51,8 @@ func coreCode(err error) string {
 		return "credentials"
 	case errors.Is(err, coresync.ErrRefused):
 		return "refused"
+	case errors.Is(err, coresync.ErrNoProxy):
+		return "no_proxy"
 	case errors.Is(err, errOpsec):
 		return "opsec"
 	}

@@ -59,6 +59,8 @@ type Deps struct {
 	AtCore   func(bundle.ID)               // hears of bundles submitted here that are at the core
 	Changed  func()                        // hears that the core came or went, and each minute
 	Log      *slog.Logger
+
+	ProxyOnly func() bool // whether a policy forbids the direct way; may be nil
 }
 
 // Uplink is a node's way to its core. A nil one is that of a node without.
@@ -87,22 +89,28 @@ func New(d Deps) *Uplink {
 	}
 	u := &Uplink{node: d}
 	u.reached = u.readReached()
-	if u.edge, u.broken = coresync.New(d.edge(), d.Log); u.broken == nil && d.Preset == identity.PresetOpsec {
+	c := Edge(d.Settings, d.Folder)
+	c.ProxyOnly = d.ProxyOnly
+	if u.edge, u.broken = coresync.New(c, d.Log); u.broken == nil && d.Preset == identity.PresetOpsec {
 		u.broken = errOpsec
 	}
 	return u
 }
 
-func (d Deps) edge() coresync.Config {
-	c := d.Settings
+// Edge says how the core is reached by the settings of a node in a folder.
+func Edge(c config.Core, folder string) coresync.Config {
 	at := func(path string) string {
 		if path == "" || filepath.IsAbs(path) {
 			return path
 		}
-		return filepath.Join(d.Folder, path)
+		return filepath.Join(folder, path)
+	}
+	ways := c.Ways()
+	for i := range ways {
+		ways[i].LoginFile = at(ways[i].LoginFile)
 	}
 	return coresync.Config{
-		Servers: c.Servers, SeedFile: at(c.SeedFile), CertFile: at(c.CertFile), KeyFile: at(c.KeyFile), CAFile: at(c.CAFile), Pins: c.Pins,
+		Servers: c.Servers, SeedFile: at(c.SeedFile), CertFile: at(c.CertFile), KeyFile: at(c.KeyFile), CAFile: at(c.CAFile), Pins: c.Pins, Ways: ways,
 	}
 }
 

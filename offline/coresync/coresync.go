@@ -85,6 +85,8 @@ const (
 
 // Errors that callers distinguish.
 var (
+	// ErrNoProxy: a policy forbids the direct way, and the node has no other.
+	ErrNoProxy = errors.New("coresync: a policy allows the core only through a proxy: name one in core.via")
 	// ErrPin: the server's key is none of those configured.
 	ErrPin = errors.New("coresync: the server shows a key that is not pinned")
 	// ErrCredentials: the seed or certificate files cannot be used.

@@ -15,6 +15,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+
+	"outrider/offline/coresync/way"
 )
 
 // Config is how a node reaches its core. At least one of Pins and CAFile must
@@ -26,7 +28,13 @@ type Config struct {
 	KeyFile  string
 	CAFile   string
 	Pins     []string // current and backup: SHA-256 of the server key's SPKI, base64
+
+	Ways []way.Way // tried in this order; none: direct
+	// ProxyOnly tells whether direct connections are forbidden now; nil: never.
+	ProxyOnly func() bool
 }
+
+func (c Config) proxyOnly() bool { return c.ProxyOnly != nil && c.ProxyOnly() }
 
 const (
 	maxServers  = 8
@@ -147,8 +155,8 @@ func (t *trust) check(s tls.ConnectionState) error {
 
 // dial makes one connection. It ends for good with the first cut: the next
 // session begins with a connection of its own.
-func dial(c Config, seed Seed, t *trust, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *pulse, error) {
-	p := &pulse{since: time.Now(), stall: min((pingsOut+1)*ping, stallMost)} // a write that is stuck counts as silence, too
+func dial(c Config, by way.Way, seed Seed, t *trust, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *pulse, error) {
+	p := &pulse{way: by, since: time.Now(), stall: min((pingsOut+1)*ping, stallMost)} // a write that is stuck counts as silence, too
 	nc, err := nats.Connect(strings.Join(serverURLs(c.Servers), ","),
 		nats.Nkey(seed.Node, seed.pair.Sign),
 		nats.Secure(t.tls),
@@ -157,9 +165,13 @@ func dial(c Config, seed Seed, t *trust, ping time.Duration, onError func(error)
 		nats.IgnoreDiscoveredServers(),                                        // only those that the operator has named
 		nats.SetCustomDialer(p), nats.PingInterval(0), nats.FlusherTimeout(0), // see keepAlive
 		nats.Timeout(dialTimeout),
+		func(o *nats.Options) error { o.SkipHostLookup = by.Proxied(); return nil },
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { onError(err) }),
 		nats.ClosedHandler(func(*nats.Conn) { onClosed() }),
 	)
+	if err != nil && p.refused != nil && p.conn.Load() == nil {
+		return nil, nil, fmt.Errorf("coresync: connect: %v", p.refused)
+	}
 	if err != nil {
 		return nil, nil, translate(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"time"
+
+	"outrider/offline/coresync/way"
 )
 
 // Status is how the way to the core stands.
@@ -60,6 +62,9 @@ func New(c Config, log *slog.Logger) (*Edge, error) {
 		return nil, fmt.Errorf("%w: 1 to %d servers and at most %d pins", ErrCredentials, maxServers, maxPins)
 	}
 	var err error
+	if e.cfg.Ways, err = loadWays(c.Ways); err != nil {
+		return nil, err
+	}
 	if e.seed, err = ReadSeed(c.SeedFile); err != nil {
 		return nil, err
 	}
@@ -82,7 +87,7 @@ func (e *Edge) wrong(err error) {
 // was away for nine days is there again on the tenth.
 func (e *Edge) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		s, err := e.open(ctx)
+		s, err := e.reach(ctx)
 		if err == nil {
 			e.serve(s)
 			err = errCut
@@ -108,11 +113,11 @@ func (e *Edge) Poke() {
 }
 
 // open connects and learns which core it is.
-func (e *Edge) open(ctx context.Context) (*session, error) {
+func (e *Edge) open(ctx context.Context, by way.Way) (*session, error) {
 	sctx, cancel := context.WithCancelCause(ctx)
 	s := &session{node: e.seed.Node, ctx: sctx, cancel: cancel, under: map[uint64]*publish{}}
 	e.wrong(nil)
-	nc, pulse, err := dial(e.cfg, e.seed, e.trust, e.pingTime(), s.heard, func() { cancel(errCut) })
+	nc, pulse, err := dial(e.cfg, by, e.seed, e.trust, e.pingTime(), s.heard, func() { cancel(errCut) })
 	if err != nil {
 		cancel(err)
 		return nil, e.better(err)
@@ -151,6 +156,7 @@ func (e *Edge) serve(s *session) {
 	var watcher sync.WaitGroup
 	watcher.Go(s.watch)
 	watcher.Go(func() { s.keepAlive(e.pingTime()) })
+	watcher.Go(func() { e.heedPolicy(s) })
 	defer watcher.Wait()
 	e.mu.Lock()
 	e.live = s

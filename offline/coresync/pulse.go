@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"outrider/offline/coresync/way"
 )
 
 // A pulse counts what comes in on a connection. On a thin backhaul the answer
@@ -16,12 +18,20 @@ type pulse struct {
 	since time.Time     // ...the connection's beginning
 	stall time.Duration // for one record to leave
 	conn  atomic.Pointer[pulsing]
+
+	way     way.Way
+	refused error // by a proxy, which the library would sum up as "no servers"
 }
 
 // Dial makes the library's connections.
-func (p *pulse) Dial(network, addr string) (net.Conn, error) {
-	c, err := net.DialTimeout(network, addr, dialTimeout)
+func (p *pulse) Dial(_, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), dialTimeout)
+	defer cancel()
+	c, err := p.way.Dial(ctx, addr)
 	if err != nil {
+		if p.way.Proxied() {
+			p.refused = err
+		}
 		return nil, err
 	}
 	live := &pulsing{Conn: c, pulse: p}
