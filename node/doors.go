@@ -99,6 +99,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeAdmins(admin.Council{Office: n.admin}),
 			api.ServeFederation(border.Office{Border: n.border}),
 			api.ServeTyping(n.typing.Type),
+			api.ServeLinkPreviews(n.previewHosts),
 			api.ServeNodes(n.fleet),
 			api.ServeNets(n.nets),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),

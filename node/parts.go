@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/tak"
 	"outrider/node/uplink"
+	"outrider/offline/coresync/way"
 )
 
 // This file has what the parts that stand beside each other get of a member.
@@ -26,8 +27,27 @@ func (n *member) newUplink() *uplink.Uplink {
 		Now:     n.clock.Now,
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
-		Log:     n.log,
+		Log:     n.log, ProxyOnly: n.proxyOnly,
 	})
+}
+
+// proxyOnly tells whether the policy of somebody who lives here forbids the direct way
+// to the core. While the policies are damaged, a node that has a proxy keeps to it.
+func (n *member) proxyOnly() bool {
+	s := n.rules.State()
+	if s.Lost && slices.ContainsFunc(n.cfg.Core.Ways(), way.Way.Proxied) {
+		return true
+	}
+	here, err := n.home.Accounts.Users()
+	return err != nil || slices.ContainsFunc(here, func(u identity.UserID) bool { return s.Policy(u).CoreByProxy })
+}
+
+// previewHosts are those whose pages may be fetched for a user.
+func (n *member) previewHosts(user identity.UserID) string {
+	if p := n.rules.State().Policy(user); !p.NoLinks {
+		return p.LinkPreviews
+	}
+	return ""
 }
 
 // linked are the nodes in contact; the core is none.

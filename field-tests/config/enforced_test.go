@@ -55,10 +55,12 @@ var proofs = map[string]struct {
 		proof{"own", "page", "field-tests/browser/cameras TestCameraIsWatchedOnThePage"})},
 	"keep-tracks":   {list: []proof{{"far", "chat", users + "TestAPolicyKeepsTracksLongerThanTheirPositions"}}, oneEnd: "it rules what others keep"},
 	"tcp-only":      {list: []proof{{"own", "calls", "media/rtc TestC05TCPOnlyInMidCall"}, {"own", "page", "field-tests/calls TestC04C05PolicyInMidCall"}}, oneEnd: "it rules the way from a browser to its node"},
+	"core-by-proxy": {list: []proof{{"own", "core", "field-tests/core TestN03P08TheCoreThroughProxies"}}, oneEnd: "it rules the way from a node to the core"},
 	"keep-days":     {list: []proof{{"own", "chat", users + "TestPoliciesBindADrawer"}}, oneEnd: "it rules what the user keeps"},
 	"previews":      {list: []proof{{"own", "page", "field-tests/browser/frame TestM18NotificationsShowWhatIsAllowed"}}, oneEnd: shownOnly},
 	"preview-types": {list: []proof{{"own", "page", onPage}, {"own", "chat", users + "TestM17FileOutsideTheListIsOnlyDownloaded"}}, oneEnd: shownOnly},
 	"links":         {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
+	"link-previews": {list: []proof{{"own", "page command api", onPage}}, oneEnd: "it rules what the writer's node fetches"},
 	"quick-answer":  {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -122,6 +123,7 @@ type textFlags struct {
 	sendFlags
 	burn    burnFlag
 	askAck  bool
+	preview bool
 	replyTo string
 }
 
@@ -129,6 +131,7 @@ func (f *textFlags) add(c *cobra.Command) {
 	f.sendFlags.add(c)
 	f.burn.add(c)
 	c.Flags().BoolVar(&f.askAck, "ask-ack", false, "ask each reader to acknowledge it; outrider message show names who has not")
+	c.Flags().BoolVar(&f.preview, "preview", false, "put the title of the text's first web address below it, if a policy allows that")
 }
 
 func (a *app) sendCmd() *cobra.Command {
@@ -168,7 +171,27 @@ func (a *app) send(ctx context.Context, to string, words []string, f textFlags) 
 	if err != nil {
 		return err
 	}
+	if f.preview {
+		text = a.withPreview(ctx, text)
+	}
 	return a.post(ctx, "/v1/messages", f.sendFlags, wire.NewText{Draft: draftTo(to, precedence, ttl), Text: text, BurnS: burnS, ReplyTo: f.replyTo, AskAck: f.askAck})
+}
+
+// withPreview adds a preview to a text. For want of one no message stays unsent.
+func (a *app) withPreview(ctx context.Context, text string) string {
+	var p wire.LinkPreview
+	c, err := a.client()
+	if err == nil {
+		_, err = c.call(ctx, http.MethodPost, "/v1/link-preview", wire.LinkPreview{Text: text}, &p)
+	}
+	if err == nil && len(text)+len(p.Text) >= textMax {
+		err = errors.New("it would be too long")
+	}
+	if err != nil {
+		fmt.Fprintf(a.err, "outrider: the text has no preview: %s\n", clean(err.Error()))
+		return text
+	}
+	return text + "\n" + p.Text
 }
 
 // textOf joins words, or reads standard input for a dash.

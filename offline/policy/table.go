@@ -20,6 +20,7 @@ type Switches struct {
 	NoAudio         bool // the user is in no call, and neither speaks nor listens by push-to-talk
 	NoVideo         bool // no camera and no screen, sent or seen
 	TCPOnly         bool // calls do not use UDP
+	CoreByProxy     bool // the user's node makes no direct connection to the core
 	NoOtherNetworks bool // no message to or from another network, whatever admins have agreed
 	NoGuests        bool // no message to or from a guest; a guest has none with anybody
 	NoMap           bool // no map objects, and no map in the page; positions and alerts remain
@@ -31,6 +32,7 @@ type Switches struct {
 	MaxFile      uint64        // bytes of a file; 0: the node's limit
 	MaxLifetime  time.Duration // of a message; 0: the network's
 	PreviewTypes string        // endings of the files that are shown inline, see ShowsInline
+	LinkPreviews string        // hosts whose pages the user's node may fetch for a preview, or Public
 	Tag          string        // see ReadTag
 	QuickAnswers string        // one a line
 }
@@ -79,6 +81,8 @@ var Table = []Switch{
 		Help: "on or off: the text of a message in a notification", Says: "notifications show no text", may: "see texts in notifications"},
 	{Name: "links", key: 16, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoLinks }),
 		Help: "on or off: keys below a message that offer its web addresses", Says: "web addresses stay plain text", may: "get keys for web addresses"},
+	{Name: "link-previews", key: 26, field: hosts(func(c *Config) *string { return &c.Switches.LinkPreviews }),
+		Help: "hosts whose pages a writer's node may fetch for a preview, for example wiki.example.org; public; none", Says: "previews may be fetched from %s"},
 	{Name: "max-lifetime", key: 19, field: lifetime(func(c *Config) *time.Duration { return &c.Switches.MaxLifetime }),
 		Help: "the longest life of a message, for example 12h or 3d; off: the network's", Says: "messages live for %s at most"},
 	{Name: "keep-days", key: 6, field: days(func(c *Config) *uint16 { return &c.Switches.KeepDays }),
@@ -89,6 +93,8 @@ var Table = []Switch{
 		Help: "on or off: camera and screen in calls", Says: "camera and screen are off", may: "send or see camera and screen"},
 	{Name: "tcp-only", key: 12, lost: On, field: demands(func(c *Config) *bool { return &c.Switches.TCPOnly }),
 		Help: "on or off: calls use TCP alone", Says: "calls use TCP alone", may: "call over UDP"},
+	{Name: "core-by-proxy", key: 25, field: demands(func(c *Config) *bool { return &c.Switches.CoreByProxy }),
+		Help: "on or off: the members' nodes reach the core only through a proxy of core.via", Says: "the core is reached only through a proxy", may: "reach the core without a proxy"},
 	{Name: "other-networks", key: 13, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoOtherNetworks }),
 		Help: "on or off: writing with networks that an admin has an agreement with", Says: "other networks are off", may: "write with other networks"},
 	{Name: "guests", key: 14, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoGuests }),

@@ -28,6 +28,7 @@ func set(t testing.TB, name string, values ...string) Version {
 var examples = map[string][3]string{
 	"max-file":      {"20MB", "500kB", "500kB"},
 	"preview-types": {"jpg,png", "log,png", "png"},
+	"link-previews": {"a.example,public", "a.example,b:8080", "a.example"},
 	"keep-tracks":   {"7d", "36h", "36h"},
 	"max-lifetime":  {"90m", "3d", "90m"},
 	"keep-days":     {"90", "30", "30"},
@@ -81,6 +82,7 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 		"audio":         {"ON": "", "yes": "", "": ""},
 		"max-file":      {"5gb": "5GB", "2048 KiB": "2MiB", "1500kB": "1500kB", "off": "off", "20": "", "0MB": "", "1.5MB": "", "-1B": "", "99999999999GB": ""},
 		"max-lifetime":  {"48h": "2d", "1h30m": "90m", "30s": "", "367d": "", "0": "", "-1h": ""},
+		"link-previews": {"Wiki.Example, PUBLIC": "public,wiki.example", "none": "none", "on": "", "https://a/": "", "": ""},
 		"keep-tracks":   {"90m": "", "31d": ""},
 		"preview-types": {".MOV, .log": "log,mov", "none": "none", "all": "all", "jpg,all": "", "a/b": "", ",": ""},
 		"tag":           {"red: A:B ": "red:A:B", "SECRET": "", "pink:A": "", "red:": "", "red:a\u202eb": "", "red:" + strings.Repeat("ü", 41): ""},

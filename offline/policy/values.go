@@ -30,6 +30,8 @@ const (
 	Off  = "off"
 	All  = "all"
 	None = "none"
+
+	Public = "public" // among hosts: all that are on no private network
 )
 
 // Limits of values.
@@ -39,6 +41,7 @@ const (
 	MaxQuickBytes   = 15_000 // of all of a group: a version with MaxMembers still fits identity.MaxConfig
 	MaxTag          = 40     // characters of a tag's name
 	MaxPreviewTypes = 32
+	MaxHostBytes    = 500 // of a group's hosts for previews
 
 	maxLifetime = 366 * 24 * time.Hour
 	maxFile     = 1 << 40
@@ -225,10 +228,33 @@ func endings(at func(*Config) *string) field {
 		if a == "" || b == "" {
 			return a + b
 		}
-		other := strings.Split(b, ",")
-		return cmp.Or(strings.Join(slices.DeleteFunc(strings.Split(a, ","), func(e string) bool { return !slices.Contains(other, e) }), ","), None)
+		return cmp.Or(common(a, b), None)
 	}
 	return fieldOf(Text, at, func(s string) string { return cmp.Or(s, All) }, parse, both)
+}
+
+// common is what two lists with commas both have.
+func common(a, b string) string {
+	other := strings.Split(b, ",")
+	return strings.Join(slices.DeleteFunc(strings.Split(a, ","), func(e string) bool { return !slices.Contains(other, e) }), ",")
+}
+
+// hosts holds a sorted list with commas, or nothing for None.
+func hosts(at func(*Config) *string) field {
+	parse := func(text string) (string, error) {
+		if text == None {
+			return "", nil
+		}
+		list := strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == ',' || r == ' ' })
+		odd := func(h string) bool {
+			return slices.Contains([]string{On, Off, All, None}, h) || strings.Trim(h, "abcdefghijklmnopqrstuvwxyz0123456789.-:") != ""
+		}
+		if len(list) == 0 || len(text) > MaxHostBytes || slices.ContainsFunc(list, odd) {
+			return "", fmt.Errorf("give hosts such as wiki.example.org or 10.0.0.5:8080, %d bytes together, or public, or none", MaxHostBytes)
+		}
+		return strings.Join(titles(list), ","), nil
+	}
+	return fieldOf(Text, at, orNone, parse, common)
 }
 
 // ShowsInline tells whether the value of PreviewTypes lets a file of a name be shown in place.

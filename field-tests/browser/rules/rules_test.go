@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -26,8 +27,8 @@ func TestPoliciesOnThePage(t *testing.T) {
 		name string
 		run  func(alice, bob rig.Person, s rig.Screen)
 	}{
-		{"A22Tags", tags}, {"M11QuickAnswers", quickAnswers}, {"M12Links", links}, {"M13Typing", typing}, {"F01M07Limits", limits},
-		{"M17Inline", inline}, {"D05Copies", copies}, {"L02Map", noMap},
+		{"A22Tags", tags}, {"M11QuickAnswers", quickAnswers}, {"M12Previews", previews}, {"M12Links", links}, {"M17Marks", marks},
+		{"M13Typing", typing}, {"F01M07Limits", limits}, {"M17Inline", inline}, {"D05Copies", copies}, {"L02Map", noMap},
 	} {
 		t.Run(step.name, func(t *testing.T) {
 			a, b, s := alice, bob, page
@@ -77,7 +78,7 @@ func links(alice, _ rig.Person, s rig.Screen) {
 	s.Tap(".links button", host)
 	s.Shows("dialog .address", site.URL+"/weather")
 	s.Judge("rules-link")
-	if n := rig.Eval[int](s, `document.querySelectorAll('.links button').length`); n != 1 || asked.Load() != 0 {
+	if n := rig.Eval[int](s, `[...document.querySelectorAll('.links')].at(-1).children.length`); n != 1 || asked.Load() != 0 {
 		s.TB.Errorf("%d keys, and the site was asked %d times", n, asked.Load())
 	}
 	rig.Eval[bool](s, `(navigator.clipboard.writeText = async (text) => { window.copied = text; }, true)`)
@@ -91,6 +92,54 @@ func links(alice, _ rig.Person, s rig.Screen) {
 	if asked.Load() != 0 {
 		s.TB.Error("the site was asked")
 	}
+}
+
+func previews(alice, _ rig.Person, s rig.Screen) {
+	var asked atomic.Int32
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		asked.Add(1)
+		_, _ = w.Write([]byte(`<html><title>The &lt;b>pass</title><meta name="description" content="Open until dusk">`))
+	}))
+	defer site.Close()
+	host := strings.TrimPrefix(site.URL, "http://")
+	lines := "\n> The <b>pass (" + host + ")\n> Open until dusk"
+	alice.Run("send", "bob", "--preview", "before "+site.URL)
+	s.Shows(".text", "before")
+	s.Must(s.Fill("#compose", "look "+site.URL))
+	s.Lacks("#compose-preview", "")
+	alice.Admin("config", "push", "default", "--link-previews", host)
+	s.Shows("#compose-preview", "")
+	if asked.Load() != 0 {
+		s.TB.Error("the site was asked with no policy, or with no touch")
+	}
+	s.Judge("rules-preview")
+	s.Tap("#compose-preview", "")
+	s.Lacks("#compose-preview", "")
+	s.Tap("button.send", "")
+	alice.Has("bob", "look "+site.URL+lines)
+	alice.Admin("config", "push", "staff", "--link-previews", host)
+	alice.Run("send", "bob", "--preview", "after "+site.URL)
+	s.Must(s.Wait("the preview", `[...document.querySelectorAll('.text')].at(-1).textContent === `+strconv.Quote("after "+site.URL+lines)))
+	if asked.Load() != 2 {
+		s.TB.Errorf("the site was asked %d times for two previews", asked.Load())
+	}
+}
+
+func marks(alice, _ rig.Person, s rig.Screen) {
+	for typed, want := range map[string]string{ // what is seen; the elements
+		"**Hold** at *the _old_ ford*, ~~north~~ `a *b*`.": "Hold at the old ford, north a *b*.; STRONG EM EM S CODE",
+		"3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8":     "3*4*5 a_b_c * x * ** __init__ <b>no</b> 2**8; ",
+		"> 5 trucks\n```\n *a*\n```":                       "> 5 trucks\n *a*; SPAN CODE",
+	} {
+		alice.Run("send", "bob", typed)
+		last := `[...document.querySelectorAll('.text')].at(-1)`
+		s.Must(s.Wait("the text", last+`.textContent === `+strconv.Quote(typed)))
+		got := rig.Eval[string](s, last+`.innerText.replace(/\n+/g, '\n') + '; ' + [...`+last+`.querySelectorAll(':not([hidden])')].map((e) => e.tagName).join(' ')`)
+		if got != want {
+			s.TB.Errorf("%q shows as %q, want %q", typed, got, want)
+		}
+	}
+	s.Judge("rules-marks")
 }
 
 func typing(alice, _ rig.Person, s rig.Screen) {

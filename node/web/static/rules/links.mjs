@@ -1,6 +1,6 @@
 // @ts-check
-// Web addresses in a message. Neither page nor node contacts them, and the page opens nothing
-// outside itself: it shows an address as a browser reads it, to be copied.
+// Web addresses in a message. Neither a reader's page nor its node contacts them, and the page opens
+// nothing outside itself: it shows an address as a browser reads it, to be copied.
 import { h, replace } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
@@ -11,7 +11,7 @@ const MOST = 3;
 const ADDRESS = /\bhttps?:\/\/[^\s<>"]{1,2000}/giu;
 
 /** @returns {URL[]} none with a user's name in it, which only serves to pass for another host */
-function addresses(/** @type {string} */ words) {
+export function addresses(/** @type {string} */ words) {
   const found = new Map();
   for (const [typed] of words.matchAll(ADDRESS)) {
     const bare = typed.replace(typed.includes('(') ? /[.,;:!?]{1,8}$/ : /[.,;:!?)]{1,8}$/, '');

@@ -5,6 +5,7 @@ import { addWords } from '../lib/i18n.mjs';
 import { forbidden, on } from '../model.mjs';
 import { styles } from '../ui/parts.mjs';
 import { limits, quickAnswers } from './composer.mjs';
+import { linkPreview } from './preview.mjs';
 import { banners, paintStanding } from './tags.mjs';
 import { typing } from './typing.mjs';
 
@@ -30,6 +31,6 @@ export function watch(/** @type {HTMLElement} */ shell) {
 
 /** Gives a composer its part. Returns what ends that. */
 export function equip(/** @type {import('../ui/composer.mjs').Composer} */ c) {
-  const stops = [quickAnswers(c), limits(c), typing(c)];
+  const stops = [quickAnswers(c), limits(c), typing(c), linkPreview(c)];
   return () => stops.forEach((stop) => stop());
 }

@@ -2,6 +2,7 @@
 import { h, replace } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { personIn } from '../lib/conversation.mjs';
+import { rich } from '../lib/rich.mjs';
 import * as text from '../lib/text.mjs';
 import { ago, clock, day, fullTime, now, number, t, until } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
@@ -79,12 +80,12 @@ function content(m) {
 function textContent(m) {
   const whole = text.plain(m.text);
   const el = h('p', { class: 'text', dir: 'auto' });
-  if (whole.length <= LONG_TEXT * 1.2 || unfolded.has(m.id)) return replace(el, whole);
+  if (whole.length <= LONG_TEXT * 1.2 || unfolded.has(m.id)) return replace(el, rich(whole));
   const cut = whole.slice(0, LONG_TEXT).replace(/[\ud800-\udbff]$/, '');
-  replace(el, `${cut}…`);
+  replace(el, rich(cut), '…');
   const more = button(t('message.show_all', { n: whole.length - cut.length }), () => {
     unfolded.add(m.id);
-    replace(el, whole);
+    replace(el, rich(whole));
     more.remove();
   }, { kind: 'quiet' });
   return [el, more];

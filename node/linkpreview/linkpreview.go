@@ -1,0 +1,161 @@
+// Package linkpreview fetches the title of a web page for a text that somebody writes.
+// The preview becomes lines of that text. So the writer sees what goes, every version and
+// every archive shows it, and no reader's node contacts the page.
+package linkpreview
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/net/html/charset"
+
+	"outrider/offline/policy"
+)
+
+// Limits of one preview.
+const (
+	maxAddress   = 2000
+	maxPage      = 512 << 10 // bytes that are read
+	maxRedirects = 4
+	maxAtOnce    = 2 // of all users
+	patience     = 10 * time.Second
+)
+
+// The errors name no address: they may reach a log.
+var (
+	ErrNoAddress = errors.New("the text has no web address that begins with http:// or https://")
+	ErrHost      = errors.New("the policy allows no previews of this host")
+	ErrBusy      = errors.New("other previews are being made")
+	ErrNone      = errors.New("no preview")
+)
+
+// A Preview is what a page says of itself.
+type Preview struct{ Host, Title, Description string }
+
+// Lines is the preview as a quote, to stand below a text.
+func (p Preview) Lines() string {
+	return strings.TrimSuffix(fmt.Sprintf("> %s (%s)\n> %s", p.Title, p.Host, p.Description), "\n> ")
+}
+
+var address = regexp.MustCompile(`(?i)\bhttps?://[^\s<>"]+`)
+
+// first finds a text's first address as the page does (rules/links.mjs).
+func first(text string) (*url.URL, error) {
+	for _, typed := range address.FindAllString(text, 16) {
+		if typed = strings.TrimRight(typed, ".,;:!?"); !strings.Contains(typed, "(") {
+			typed = strings.TrimRight(typed, ".,;:!?)")
+		}
+		if u, err := url.Parse(typed); err == nil && u.User == nil && u.Hostname() != "" && len(typed) <= maxAddress {
+			return u, nil
+		}
+	}
+	return nil, ErrNoAddress
+}
+
+// A Maker makes previews.
+type Maker struct{ places chan struct{} }
+
+// New returns a Maker.
+func New() Maker { return Maker{make(chan struct{}, maxAtOnce)} }
+
+// Make fetches the first address of a text. hosts is the value of the switch link-previews.
+func (m Maker) Make(ctx context.Context, text, hosts string) (Preview, error) {
+	u, err := first(text)
+	if err != nil {
+		return Preview{}, err
+	}
+	select {
+	case m.places <- struct{}{}:
+		defer func() { <-m.places }()
+	default:
+		return Preview{}, ErrBusy
+	}
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	ask, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
+	if err != nil {
+		return Preview{}, ErrNoAddress
+	}
+	ask.Header = http.Header{"Accept": {"text/html"}, "User-Agent": {"Mozilla/5.0"}} // it does not say what asks
+	answer, err := client(strings.Split(hosts, ",")).Do(ask)
+	switch {
+	case errors.Is(err, ErrHost):
+		return Preview{}, ErrHost
+	case err != nil:
+		return Preview{}, fmt.Errorf("%w: this node does not reach the page, or does not trust its certificate", ErrNone)
+	}
+	defer answer.Body.Close()
+	kind := answer.Header.Get("Content-Type")
+	if answer.StatusCode != http.StatusOK || !strings.Contains(strings.ToLower(kind), "html") {
+		return Preview{}, fmt.Errorf("%w: the server answers %d, and with no web page", ErrNone, answer.StatusCode)
+	}
+	var p Preview
+	if page, err := charset.NewReader(io.LimitReader(answer.Body, maxPage), kind); err == nil {
+		p = read(page)
+	}
+	if p.Host = line(answer.Request.URL.Host, maxTitle); p.Title == "" {
+		return Preview{}, fmt.Errorf("%w: the page has no title", ErrNone)
+	}
+	return p, nil
+}
+
+// client judges each connection, also of a redirect, by the name before it is looked
+// up and by the address that is really dialled.
+func client(hosts []string) *http.Client {
+	dial := func(ctx context.Context, network, to string) (net.Conn, error) {
+		allows := judge(hosts, to)
+		if allows == nil {
+			return nil, ErrHost
+		}
+		d := net.Dialer{Control: func(_, at string, _ syscall.RawConn) error {
+			if a, err := netip.ParseAddrPort(at); err != nil || !allows(a.Addr().Unmap()) {
+				return ErrHost
+			}
+			return nil
+		}}
+		return d.DialContext(ctx, network, to)
+	}
+	return &http.Client{
+		Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true, MaxResponseHeaderBytes: 32 << 10},
+		CheckRedirect: func(r *http.Request, before []*http.Request) error {
+			if r.Header.Del("Referer"); len(before) > maxRedirects {
+				return http.ErrUseLastResponse
+			}
+			return nil
+		},
+	}
+}
+
+// judge returns which addresses host:port may have; nil if none. A name that an admin has
+// listed may be on a private network. Loopback counts only where it is listed itself.
+func judge(hosts []string, to string) func(netip.Addr) bool {
+	host, port, _ := net.SplitHostPort(strings.ToLower(to)) // the transport has made it
+	web := port == "80" || port == "443"
+	switch {
+	case slices.Contains(hosts, host+":"+port) || web && host != policy.Public && slices.Contains(hosts, host):
+		return func(a netip.Addr) bool { return a.IsGlobalUnicast() || a.IsLoopback() && a.String() == host }
+	case web && slices.Contains(hosts, policy.Public):
+		return public
+	}
+	return nil
+}
+
+// notPublic are ranges beside the private ones that lead inwards: "this network", shared,
+// protocols' and benchmarks' (RFC 6890), and IPv6 that wraps an IPv4 address.
+var notPublic = []string{"0.0.0.0/8", "100.64.0.0/10", "192.0.0.0/24", "198.18.0.0/15", "240.0.0.0/4", "::/3", "2001::/32", "2002::/16", "fec0::/10"}
+
+func public(a netip.Addr) bool {
+	within := func(p string) bool { return netip.MustParsePrefix(p).Contains(a.WithZone("")) }
+	return a.IsGlobalUnicast() && !a.IsPrivate() && !slices.ContainsFunc(notPublic, within)
+}
