@@ -1,13 +1,13 @@
 // @ts-check
-// Marks in a text: **bold**, *italic* or _italic_, ~~struck~~, `code`, blocks between lines of ```, and quotes.
+// Marks in a text: **bold**, *italic* or _italic_, ~~struck~~, code between backticks, blocks of it, and quotes.
 // A message stays plain text, which a TAK client, a terminal and an archive show as typed.
 import { h } from './dom.mjs';
 
 /** @type {Record<string, string>} */
-const TAGS = { '**': 'strong', '*': 'em', _: 'em', '~~': 's', '`': 'code' };
-const BLOCK = /(^```\w*\n)([^]{1,16000}?)(\n```$)|(^> .*(?:\n>(?: .*|$))*\n?)/gmu;
+const TAGS = { '**': 'strong', '*': 'em', _: 'em', '~~': 's', '\x60': 'code' };
+const BLOCK = /(^\x60{3}\w*\n)([^]{1,16000}?)(\n\x60{3}$)|(^> .*(?:\n>(?: .*|$))*\n?)/gmu;
 // Marks count at the edges of words only: 3*4*5, a_b_c and addresses stay as they are. Spans are bounded, so that marks without an end cost little.
-const SPAN = /(?<![^\s("'])(\*\*|~~|[*_`])(?![\s*_~]\1|\1)(\S(?:.{0,500}?\S)??)\1(?![^\s.,;:!?)"'])/gu;
+const SPAN = /(?<![^\s("'])(\*\*|~~|[*_\x60])(?![\s*_~]\1|\1)(\S(?:.{0,500}?\S)??)\1(?![^\s.,;:!?)"'])/gu;
 
 /** What is not shown stays in the element's text. */
 const mark = (/** @type {string} */ sign) => h('span', { hidden: true }, sign);
@@ -30,7 +30,7 @@ function parted(words, pattern, made, rest) {
 
 /** @returns {any} */
 function spans(/** @type {string} */ words, depth = 0) {
-  const made = (/** @type {string[]} */ [, sign, inner]) => h(TAGS[sign], mark(sign), sign === '`' || depth === 2 ? inner : spans(inner, depth + 1), mark(sign));
+  const made = (/** @type {string[]} */ [, sign, inner]) => h(TAGS[sign], mark(sign), sign === '\x60' || depth === 2 ? inner : spans(inner, depth + 1), mark(sign));
   return parted(words, SPAN, made, (plain) => plain || null);
 }
 

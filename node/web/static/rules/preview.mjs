@@ -4,7 +4,7 @@ import * as api from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { t } from '../lib/i18n.mjs';
 import { forbidden, on } from '../model.mjs';
-import { button } from '../ui/parts.mjs';
+import { button, errorText } from '../ui/parts.mjs';
 import { addresses } from './links.mjs';
 import { setting } from './setting.mjs';
 
@@ -24,7 +24,7 @@ export function linkPreview(/** @type {import('../ui/composer.mjs').Composer} */
       c.input.dispatchEvent(new Event('input'));
       c.focus();
     } catch (e) {
-      c.say(t(/** @type {{code?: string}} */ (e).code === 'preview_off' ? 'rules.preview.off' : 'rules.preview.none'));
+      c.say(errorText(e));
     } finally {
       key.disabled = false;
     }
