@@ -37,6 +37,8 @@ export default {
   'error.bad_password': 'Name or password is wrong. Check capital letters and the keyboard layout, then try again.',
   'error.ambiguous': 'Several users here have this name and password. Log in with your id; the operator finds it with outrider status.',
   'error.too_many_attempts': { one: 'Too many attempts. Wait {n} second, then try again.', other: 'Too many attempts. Wait {n} seconds, then try again.' },
+  'error.preview_off': 'The policy allows no previews of this address.',
+  'error.no_preview': 'The page gave no preview. The text can go without one.',
   'error.busy': 'The node is busy with other users’ keys, or has not met its network yet. Try again in a few seconds.',
   'error.wrong_offset': 'The node has another part of the file than this page thought. Try again.',
   'error.no_room_for_upload': 'The node has no room for this file in parts. Try again later, or ask the operator to free space.',

@@ -7,8 +7,6 @@ export default {
   'rules.typing': '{name} is typing',
   'rules.typing_many': 'Several people are typing',
   'rules.preview': 'Add a preview of the page',
-  'error.preview_off': 'The policy allows no previews of this address.',
-  'error.no_preview': 'The page gave no preview. The text can go without one.',
   'rules.link': 'Web address',
   'rules.link.what': 'Nothing has contacted it. If you open it, whoever runs it learns that this device has asked for it.',
   'rules.link.copy': 'Copy address',
