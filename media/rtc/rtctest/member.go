@@ -39,6 +39,10 @@ const (
 	Silent = 127
 )
 
+// socketBuffer is what a member asks of the kernel. The default holds a third of a second
+// of video, and a busy machine keeps a reader waiting longer.
+const socketBuffer = 4 << 20
+
 // MemberOptions describe a client of a conference or a feed. The zero value
 // sends a voice and hears three.
 type MemberOptions struct {
@@ -68,6 +72,7 @@ type Packet struct {
 type Member struct {
 	o     MemberOptions
 	pc    *webrtc.PeerConnection
+	mux   ice.UDPMux
 	ready chan struct{}
 	slots []*webrtc.RTPReceiver // audio first
 	out   [tracks]outgoing
@@ -119,11 +124,20 @@ func NewMember(o MemberOptions) (*Member, error) {
 	e.SetIPFilter(net.IP.IsLoopback)
 	e.SetSRTPReplayProtectionWindow(1024) // as browsers have it
 	e.SetNetworkTypes([]webrtc.NetworkType{webrtc.NetworkTypeUDP4, webrtc.NetworkTypeTCP4}[boolInt(o.TCPOnly):])
-	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&m), webrtc.WithSettingEngine(e), webrtc.WithInterceptorRegistry(&helpers)).NewPeerConnection(webrtc.Configuration{})
+	udp, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return nil, fmt.Errorf("rtctest: %w", err)
 	}
-	c := &Member{o: o, pc: pc, ready: make(chan struct{})}
+	_ = udp.SetReadBuffer(socketBuffer) // the kernel gives what it may
+	mux := ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: udp})
+	if !o.TCPOnly {
+		e.SetICEUDPMux(mux)
+	}
+	pc, err := webrtc.NewAPI(webrtc.WithMediaEngine(&m), webrtc.WithSettingEngine(e), webrtc.WithInterceptorRegistry(&helpers)).NewPeerConnection(webrtc.Configuration{})
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("rtctest: %w", err), mux.Close())
+	}
+	c := &Member{o: o, pc: pc, mux: mux, ready: make(chan struct{})}
 	if err := c.prepare(audio, video); err != nil {
 		return nil, errors.Join(fmt.Errorf("rtctest: %w", err), c.Close())
 	}
@@ -300,6 +314,7 @@ func (c *Member) AskKey(slot int) error {
 
 // Close ends the connection.
 func (c *Member) Close() error {
+	defer c.mux.Close()
 	defer c.read.Wait()
 	return c.pc.GracefulClose()
 }
