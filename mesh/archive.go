@@ -1,5 +1,11 @@
 package mesh
 
+import (
+	"slices"
+
+	"outrider/mesh/identity"
+)
+
 // A bundle with the header flag archive is for a compliance reader too, whose
 // node may meet nobody before the others' purge is everywhere. Its origin
 // keeps it until its lifetime ends, and hands it to a neighbour that says it
@@ -27,9 +33,18 @@ func (m *Machine) keeps(e *entry, before state) bool {
 
 // watchedArchive notes tags of a compliance reader.
 func (m *Machine) watchedArchive(in Watched) {
+	var shared []identity.Tag // with a member who lives here: neighbours would hear of no change
 	for _, t := range in.Add {
+		if m.tags.tags[t]&(watchLoud|watchArchive) == watchLoud {
+			shared = append(shared, t)
+		}
 		m.tags.tags[t] |= watchArchive
 		m.tags.archive = true
+	}
+	for _, l := range m.slots {
+		if l != nil && len(shared) > 0 {
+			m.tellAgain(l, shared...)
+		}
 	}
 	for slot, e := range m.idx.all() {
 		if e.state == purged && e.is(flagKept) && m.archives(e) {
@@ -70,4 +85,46 @@ func (m *Machine) tellReaders(slot uint32) {
 			m.offerReaders(l)
 		}
 	}
+}
+
+// mayLack tells whether an offer that cannot be taken now may be missed later: the bundle
+// is being purged here, or was asked for and its purge record may come in its place.
+func (m *Machine) mayLack(short uint64) bool {
+	if slot := m.idx.byShort[short]; slot != 0 {
+		e := &m.idx.entries[slot]
+		return m.lacksKept(e) || e.state == purging && m.archives(e)
+	}
+	return m.tags.archive
+}
+
+// askKept has a lacking bundle offered again by who may have offered it at the wrong moment.
+func (m *Machine) askKept(e *entry) {
+	if !m.lacksKept(e) {
+		return
+	}
+	for _, l := range m.slots {
+		if l != nil && l.mayKeep {
+			l.mayKeep = !m.tellAgain(l, e.tag)
+		}
+	}
+}
+
+// tellAgain adds tags that a neighbour has been told already. It offers a kept bundle once
+// on a link, and anew when a tag is added.
+func (m *Machine) tellAgain(l *link, tags ...identity.Tag) (sent bool) {
+	if !l.ready || !m.agrees(l) || l.tagsVersion != m.tags.version {
+		return false
+	}
+	f := tagsFrame{All: m.tags.all, Archive: true}
+	for _, t := range tags {
+		if i, told := slices.BinarySearch(l.tagsTold, m.tags.hash(m, t)); told {
+			f.Add = append(f.Add, l.tagsTold[i])
+		}
+	}
+	slices.Sort(f.Add)
+	if f.Add = slices.Compact(f.Add); !f.All && len(f.Add) == 0 {
+		return false
+	}
+	m.send(l, f)
+	return true
 }

@@ -96,6 +96,7 @@ type link struct {
 	offers      map[uint64][]ref
 	offerNum    uint64
 	kept        map[ref]uint8 // purged bundles of compliance readers: how far their offer is
+	mayKeep     bool          // it has offered something that an archive here may turn out to lack
 	live        []ref
 	sprayUpto   uint64
 	tagsTold    []uint32

@@ -194,7 +194,9 @@ func (m *Machine) receivedOffer(l *link, f offerFrame) {
 	pick := pickFrame{Num: f.Num, Bits: make([]byte, (len(shorts)+7)/8)}
 	for i, short := range shorts {
 		// Who offers again what it was asked for had no replica to give then.
-		if again := !f.List && l.routes() && m.asked[short].link == l.id; m.picks(l, short) || again {
+		again := !f.List && l.routes() && m.asked[short].link == l.id
+		l.mayKeep = l.mayKeep || m.mayLack(short)
+		if m.picks(l, short) || again {
 			pick.Bits[i/8] |= 1 << (i % 8)
 		}
 	}

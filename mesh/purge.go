@@ -65,6 +65,7 @@ func (m *Machine) purge(r bundle.PurgeRecord, id bundle.ID, from *link, done fun
 	}
 	switch e.state {
 	case purged, purging:
+		m.askKept(e)
 		return CodeDuplicate
 	case expired:
 		return CodeExpired
@@ -144,6 +145,7 @@ func (m *Machine) writeTomb(slot uint32, r bundle.PurgeRecord, from *link, g gra
 				m.deliver(at.slot) // its own answer found it purged
 			}
 			m.tellReaders(at.slot)
+			m.askKept(&m.idx.entries[at.slot])
 		}
 		done(err)
 	}, ops...)
