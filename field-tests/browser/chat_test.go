@@ -22,6 +22,7 @@ func withCharlie(t *testing.T, o PageOptions) (*stage, fakeapi.Person) {
 	var c fakeapi.Person
 	st := in(t, o, func(s *fakeapi.Server) { c = s.AddUser("Charlie", true, 2) })
 	st.must(st.OpenChat("Charlie"))
+	st.must(st.Wait("the chat's modules", `document.querySelector('#messages')`)) // a test may stop the node next
 	return st, c
 }
 

@@ -129,6 +129,7 @@ func TestThePicture(t *testing.T) {
 	for _, lon := range []string{"10.99", "10.995", "11.003"} {
 		call("POST", "/locations", `{to: 'alice', live: true, lat: 48.003, lon: `+lon+`}`)
 		s.Must(s.Wait("the step", `fetch('/v1/locations').then((r) => r.json()).then((l) => l.messages.some((m) => m.location.lon === `+lon+`))`))
+		s.Must(s.Wait("the next second", `Date.now() >= `+rig.Eval[string](s, `String(Date.now() + 1000)`))) // a track has one point in each
 	}
 	s.Shows("#map .track", "")
 	s.Shows("#map .mark-course", "")

@@ -28,11 +28,14 @@ export function chatView(to) {
   return view;
 }
 
-async function showMessages(view, stop) {
+/** A browser remembers some modules that did not load. Where the node is back and they still fail, the key loads the page anew. */
+async function showMessages(view, stop, pressed = false) {
   const talk = await talkModules().catch(() => null);
   if (view.left || view.timeline) return;
   if (!talk) {
-    replace(view.body, h('div', { class: 'empty-state' }, h('p', { class: 'error', role: 'alert' }, t('error.unreachable')), button(t('details.retry'), () => showMessages(view, stop))));
+    if (pressed && state.connection === 'live') location.reload();
+    if (!view.waits) stop.push(view.waits = model.on('connection', () => state.connection === 'live' && showMessages(view, stop)));
+    replace(view.body, h('div', { class: 'empty-state' }, h('p', { class: 'error', role: 'alert' }, t('error.unreachable')), button(t('details.retry'), () => showMessages(view, stop, true))));
     return;
   }
   const name = () => nameText(person(view));
