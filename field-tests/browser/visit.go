@@ -26,6 +26,10 @@ func (p *Page) Visit(address string) (refused string, err error) {
 // the browser's in its place is an error.
 func (p *Page) Show(address, what, condition string) error {
 	refused, err := p.Visit(address)
+	// Chromium ends what it is loading when it hears that an address has come or gone.
+	for again := 0; again < 5 && refused == "net::ERR_NETWORK_CHANGED"; again++ {
+		refused, err = p.Visit(address)
+	}
 	if err != nil {
 		return err
 	}
