@@ -242,6 +242,36 @@ func TestC01C03Conference(t *testing.T) {
 	}
 }
 
+// An open microphone that hears nothing costs no air, and the first sound after it is heard.
+func TestC01PausesStayOffTheAir(t *testing.T) {
+	url := home(t)
+	alice, bob := sitDown(t, 0, url, "alice", desk), sitDown(t, 1, url, "bob", desk)
+	alice.must(alice.OpenChat("bob"))
+	alice.press("#conference-start", "#conference-voice")
+	bob.press("#conference-accept")
+	bob.hears("alice")
+	alice.hears("bob")
+
+	alice.do(`(window.loudness.gain.value = 0, true)`)
+	var since seatReport
+	alice.until("a second of bob's voice in which she sends nothing", func(r seatReport) bool {
+		if r.Sealed != since.Sealed {
+			since = r
+		}
+		return r.Opened > since.Opened+50
+	})
+	bob.until("her silence", func(r seatReport) bool { return len(r.Heard) == 0 })
+
+	energy := bob.seat().Energy
+	alice.do(`(window.loudness.gain.value = 0.3, true)`)
+	bob.until("her voice again", func(r seatReport) bool { return slices.Contains(r.Heard, "alice") && r.Energy > energy+1e-3 })
+	alice.press("#conference-leave")
+	bob.press("#conference-leave")
+	shared.idle(t)
+	alice.calm()
+	bob.calm()
+}
+
 // headerSize is the length of an SFrame header by its first byte.
 func headerSize(config byte) int {
 	n := 1

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"net/netip"
 	"os"
@@ -27,7 +28,9 @@ import (
 // The benchmarks run the server in a process of its own, this binary again, so
 // that its processor time and memory are its own.
 const (
-	asServer  = "OUTRIDER_RTC_SERVER"
+	asServer  = "OUTRIDER_RTC_SERVER" // asOurs or asBare
+	asOurs    = "outrider"
+	asBare    = "bare"
 	profileTo = "OUTRIDER_RTC_PROFILE" // a file for the server's profile
 	window    = 5 * time.Second        // one operation
 )
@@ -40,16 +43,40 @@ type order struct {
 
 type reply struct {
 	Answer, Err string
-	Figures     Figures
+	Forwarded   uint64
 	CPU         time.Duration
 	PeakKB      int
 }
 
-func serveOrders() {
+// A forwarder is what the server's process runs.
+type forwarder struct {
+	answer    func(order) (string, error)
+	forwarded func() uint64
+}
+
+func startForwarder(ctx context.Context, which string) forwarder {
+	if which == asBare {
+		f, err := newBare()
+		if err != nil {
+			panic(err)
+		}
+		return forwarder{func(o order) (string, error) { return f.answer(o.Offer) }, f.forwarded.Load}
+	}
 	s := New(Config{Listen: netip.MustParseAddrPort("127.0.0.1:0")})
+	go func() { _ = s.Run(ctx) }()
+	return forwarder{func(o order) (string, error) {
+		for {
+			if a, err := s.Enter(ctx, theCall, o.User, media.Offer{SDP: o.Offer, Loopback: true}, Rights{}); !errors.Is(err, errStopped) {
+				return a.SDP, err
+			}
+		}
+	}, s.forwarded.Load}
+}
+
+func serveOrders() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	go func() { _ = s.Run(ctx) }()
+	f := startForwarder(ctx, os.Getenv(asServer))
 	profile := sync.OnceFunc(func() {
 		if f, err := os.Create(os.Getenv(profileTo)); err == nil {
 			_ = pprof.StartCPUProfile(f)
@@ -62,20 +89,17 @@ func serveOrders() {
 		if in.Decode(&o) != nil {
 			return
 		}
-		for err := errStopped; o.Offer != "" && errors.Is(err, errStopped); {
-			var a media.Answer
-			if a, err = s.Enter(ctx, theCall, o.User, media.Offer{SDP: o.Offer, Loopback: true}, Rights{}); err != nil {
+		if o.Offer != "" {
+			var err error
+			if r.Answer, err = f.answer(o); err != nil {
 				r.Err = err.Error()
-			} else {
-				r = reply{Answer: a.SDP}
 			}
-		}
-		if o.Offer == "" {
+		} else {
 			profile()
 			var use syscall.Rusage
 			_ = syscall.Getrusage(syscall.RUSAGE_SELF, &use)
 			status, _ := os.ReadFile("/proc/self/status")
-			r.Figures, r.CPU = s.Figures(), time.Duration(use.Utime.Nano()+use.Stime.Nano())
+			r.Forwarded, r.CPU = f.forwarded(), time.Duration(use.Utime.Nano()+use.Stime.Nano())
 			r.PeakKB, _ = strconv.Atoi(string(regexp.MustCompile(`VmHWM:\s*(\d+)`).FindSubmatch(status)[1]))
 		}
 		_ = out.Encode(r)
@@ -96,9 +120,9 @@ type load struct {
 	delays         []time.Duration // of voices
 }
 
-func newLoad(b *testing.B) *load {
+func newLoad(b *testing.B, server string) *load {
 	cmd := exec.Command(os.Args[0])
-	cmd.Env, cmd.Stderr = append(os.Environ(), asServer+"=1"), os.Stderr
+	cmd.Env, cmd.Stderr = append(os.Environ(), asServer+"="+server), os.Stderr
 	in, err1 := cmd.StdinPipe()
 	out, err2 := cmd.StdoutPipe()
 	if err := errors.Join(err1, err2, cmd.Start()); err != nil {
@@ -168,12 +192,14 @@ func (l *load) every(pace, phase time.Duration, f func()) {
 	})
 }
 
-// speak sends frames of the page's size: 80 bytes and the seal.
-func (l *load) speak(m *rtctest.Member, phase time.Duration, level uint8) {
-	frame := make([]byte, 80+19)
+// sealedFrame is the size of the page's frames of speech: 80 bytes and the seal.
+const sealedFrame = 80 + 19
+
+func (l *load) speak(m *rtctest.Member, phase time.Duration) {
+	frame := make([]byte, sealedFrame)
 	l.every(20*time.Millisecond, phase, func() {
 		binary.BigEndian.PutUint64(frame, uint64(time.Since(l.began)))
-		_ = m.Say(frame, level)
+		_ = m.Say(frame, rtctest.Loud)
 		l.sent.Add(1)
 	})
 }
@@ -195,7 +221,7 @@ func (l *load) measure(settled func() bool) {
 		time.Sleep(window)
 	}
 	after, seconds := l.ask(order{}), time.Since(began).Seconds()
-	out, cpu := float64(after.Figures.Forwarded-before.Figures.Forwarded), (after.CPU - before.CPU).Seconds()
+	out, cpu := float64(after.Forwarded-before.Forwarded), (after.CPU - before.CPU).Seconds()
 	l.b.ReportMetric(100*max(0, 1-float64(l.received.Load()-received)/out), "lost-%")
 	l.b.ReportMetric(float64(l.sent.Load()-sent)/seconds, "in/s")
 	l.b.ReportMetric(out/seconds, "out/s")
@@ -210,26 +236,33 @@ func (l *load) measure(settled func() bool) {
 	l.b.ReportMetric(l.delays[len(l.delays)*99/100].Seconds()*1000, "p99-ms")
 }
 
-// All participants send all the time, as the page does; the three loudest of
-// the talkers are forwarded.
+// The three loudest of the talkers are forwarded. The others have said a word and
+// pause, in which the page sends nothing. A microphone in noise is a talker.
 func BenchmarkForwardAudio(b *testing.B) {
-	for _, c := range []struct{ participants, talkers int }{{20, 20}, {20, 3}, {100, 20}, {100, 3}} {
-		b.Run("participants="+strconv.Itoa(c.participants)+"/talkers="+strconv.Itoa(c.talkers), func(b *testing.B) {
-			l, flows := newLoad(b), make([][2]atomic.Int64, c.participants)
-			var all []*rtctest.Member
-			for i := range flows {
-				all = append(all, l.enter(options{Repair: true}, &flows[i]))
-			}
-			for i, m := range all {
-				level := uint8(rtctest.Silent)
-				if i < c.talkers {
-					level = rtctest.Loud
-				}
-				l.speak(m, time.Duration(i*7%c.participants)*20*time.Millisecond/time.Duration(c.participants), level)
-			}
-			l.measure(func() bool { return allFlow(flows, 0) })
-		})
+	for _, c := range []struct{ participants, talkers int }{{20, 20}, {20, 3}, {100, 100}, {100, 20}, {100, 3}} {
+		for _, server := range []string{asOurs, asBare} {
+			b.Run(fmt.Sprintf("participants=%d/talkers=%d/server=%s", c.participants, c.talkers, server), func(b *testing.B) {
+				newLoad(b, server).confer(c.participants, c.talkers)
+			})
+		}
 	}
+}
+
+func (l *load) confer(participants, talkers int) {
+	flows := make([][2]atomic.Int64, participants)
+	var all []*rtctest.Member
+	for i := range flows {
+		all = append(all, l.enter(options{Repair: true, ReportEvery: time.Second}, &flows[i])) // pion's pace
+	}
+	l.joining.Wait()
+	for i, m := range all {
+		if i < talkers {
+			l.speak(m, time.Duration(i*7%talkers)*20*time.Millisecond/time.Duration(talkers))
+		} else if err := m.Say(make([]byte, sealedFrame), rtctest.Silent); err != nil {
+			l.b.Fatal(err)
+		}
+	}
+	l.measure(func() bool { return allFlow(flows, 0) })
 }
 
 func allFlow(flows [][2]atomic.Int64, kind int) bool {
@@ -243,12 +276,12 @@ func allFlow(flows [][2]atomic.Int64, kind int) bool {
 
 // One sends a voice and 500 kb/s of video, a key frame when it is asked for.
 func BenchmarkBroadcast500(b *testing.B) {
-	l, flows := newLoad(b), make([][2]atomic.Int64, MaxListeners)
+	l, flows := newLoad(b, asOurs), make([][2]atomic.Int64, MaxListeners)
 	for i := range flows {
 		l.enter(options{NoVoice: true, AudioSlots: 1, VideoSlots: 1}, &flows[i])
 	}
 	m := l.enter(options{Layers: 1}, new([2]atomic.Int64))
-	l.speak(m, 0, rtctest.Loud)
+	l.speak(m, 0)
 	frame, served := make([]byte, 500_000/8/25), int64(0)
 	l.every(40*time.Millisecond, 10*time.Millisecond, func() {
 		asked := m.KeysAsked(rtctest.Low)

@@ -26,17 +26,18 @@ type participant struct {
 	negotiated chan struct{} // closed when the offer has been answered, or refused
 
 	// Under the room's lock:
-	out    bool      // it has no place any more
-	ready  bool      // DTLS is through
-	silent bool      // for quietAfter
-	giveUp time.Time // unless it is ready by then
-	rights Rights
-	wish   Wish
-	stream *stream // nil over UDP
-	sender *sender // nil for who only listens
-	slots  []*slot
-	link   link
-	thin   bool
+	out     bool      // it has no place any more
+	ready   bool      // DTLS is through
+	silent  bool      // for quietAfter
+	giveUp  time.Time // unless it is ready by then
+	rights  Rights
+	wish    Wish
+	stream  *stream // nil over UDP
+	sender  *sender // nil for who only listens
+	slots   []*slot
+	link    link
+	parcels []parcel // of the room's round
+	thin    bool
 }
 
 func newParticipant(r *room, user identity.UserID, o *offer) *participant {

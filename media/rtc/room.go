@@ -57,8 +57,10 @@ type room struct {
 	stale   bool // the video slots must be filled anew
 	changed bool // Config.Changed is due
 
+	round round
+
 	batching                     bool       // the server's batch is held
-	plain                        rtp.Packet // the one that is being forwarded
+	plain                        rtp.Packet // the one that is being sent
 	forwarded, dropped, repeated int        // since the lock was taken
 }
 
@@ -219,22 +221,17 @@ func (r *room) tick(now time.Time) {
 	r.span.tick(now)
 }
 
-// load makes a payload the one that sendRTP sends.
-func (r *room) load(payload []byte) {
-	r.plain = rtp.Packet{Header: rtp.Header{Version: 2}, Payload: payload}
-	if len(payload) == 0 { // it only keeps its number from looking lost
-		r.plain.Padding, r.plain.Header.PaddingSize = true, 1
-	}
-}
-
-// sendRTP sends the loaded payload on a slot.
-func (r *room) sendRTP(sl *slot, seq uint16, stamp uint32, marker bool) bool {
-	p := sl.to
+// sendRTP hands a packet to the library.
+func (r *room) sendRTP(pa parcel) bool {
+	sl, p := pa.slot, pa.slot.to
 	if !p.usable() {
 		return false
 	}
 	r.gather()
-	r.plain.SequenceNumber, r.plain.Timestamp, r.plain.Marker = seq, stamp, marker
+	r.plain = rtp.Packet{Header: rtp.Header{Version: 2, SequenceNumber: pa.seq, Timestamp: pa.stamp, Marker: pa.marker}, Payload: pa.payload}
+	if len(pa.payload) == 0 { // it only keeps its number from looking lost
+		r.plain.Padding, r.plain.Header.PaddingSize = true, 1
+	}
 	if p.stream != nil && !p.stream.takes(len(r.plain.Payload)+overhead, sl.video) || sl.out.WriteRTP(&r.plain) != nil {
 		p.link.overflow = p.link.overflow || sl.video
 		r.dropped++

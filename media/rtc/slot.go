@@ -95,7 +95,7 @@ func (sl *slot) target() *track {
 	return sl.from
 }
 
-// forward sends the room's loaded packet, if it is one of what the slot shows.
+// forward puts a packet into the room's round, if it is one of what the slot shows.
 func (sl *slot) forward(t *track, index int64, pkt packet, key bool, now time.Time) {
 	r := sl.to.room
 	if key && sl.next == t {
@@ -104,14 +104,21 @@ func (sl *slot) forward(t *track, index int64, pkt packet, key bool, now time.Ti
 	if sl.from != t {
 		return
 	}
-	seq, stamp, ok := sl.renumber(t, index, pkt.stamp, now)
-	if !ok || !r.sendRTP(sl, seq, stamp, pkt.marker || !sl.video && index == sl.first) {
+	if seq, stamp, ok := sl.renumber(t, index, pkt.stamp, now); ok {
+		r.round.post(parcel{sl, seq, stamp, pkt.marker || !sl.video && index == sl.first, pkt.payload})
+	}
+}
+
+// deliver sends a packet for the first time.
+func (sl *slot) deliver(pa parcel) {
+	r := sl.to.room
+	if !r.sendRTP(pa) {
 		return
 	}
 	r.forwarded++
 	sl.packets++
-	sl.bytes += uint32(len(pkt.payload))
-	sl.to.link.sent(len(pkt.payload), sl.video)
+	sl.bytes += uint32(len(pa.payload))
+	sl.to.link.sent(len(pa.payload), sl.video)
 }
 
 // repeat sends a packet again that the receiver has missed, exactly as it was.
@@ -130,7 +137,6 @@ func (sl *slot) repeat(seq uint16) {
 		sl.to.link.lost++
 	}
 	if sl.to.link.mayRepeat(len(k.payload)) {
-		r.load(k.payload)
-		r.repeated += boolInt(r.sendRTP(sl, seq, k.stamp+sl.stamp, k.marker))
+		r.repeated += boolInt(r.sendRTP(parcel{sl, seq, k.stamp + sl.stamp, k.marker, k.payload}))
 	}
 }

@@ -158,9 +158,12 @@ func (t *track) take(pkt packet, now time.Time) {
 	} else if index == t.run && t.kind != voice && len(t.takers) > 0 {
 		t.keyWanted = true // slots hide the leap, so no receiver would ask
 	}
-	r.load(pkt.payload)
-	for _, sl := range t.takers {
-		sl.forward(t, index, pkt, key, now)
+	if len(t.takers) > 0 {
+		pkt.payload = r.round.take(t, pkt)
+		for _, sl := range t.takers {
+			sl.forward(t, index, pkt, key, now)
+		}
+		r.dispatch(t)
 	}
 	if len(t.missing) > 0 && t.missing[len(t.missing)-1].asks == 0 {
 		t.askMissing(now)

@@ -3,11 +3,15 @@
 // golang.org/x/net has the same call, but makes it as one that may block.
 // Each then wakes the runtime's monitor thread, which at the pace of speech
 // costs more than the packet. This one never blocks, and says so.
+//
+// Packets of one size that follow each other to one address pass the kernel as one
+// message, which it cuts apart at the end (UDP_SEGMENT).
 package burst
 
 import (
 	"encoding/binary"
 	"net/netip"
+	"sync"
 	"syscall"
 	"unsafe"
 
@@ -19,6 +23,7 @@ const (
 	MaxPacket = 1536
 
 	writes = 64 // packets of one call
+	parts  = 16 // packets of one message
 	waitMS = 20 // for a full socket to drain; then packets are dropped
 )
 
@@ -28,27 +33,28 @@ type header struct {
 	length uint32
 }
 
-// A place holds one packet. The address has room for both families.
-type place struct {
-	addr unix.RawSockaddrInet6
-	vec  unix.Iovec
-	data [MaxPacket]byte
+// A message is packets to one address. All have one size, but the last may be shorter.
+type message struct {
+	to   netip.AddrPort
+	addr unix.RawSockaddrInet6 // it has room for both families
+	cut  struct {
+		unix.Cmsghdr
+		size uint16
+	}
+	first, packets int
 }
 
-func (p *place) header(size int, addrSize uint32) (h header) {
-	p.vec.Base = &p.data[0]
-	p.vec.SetLen(size)
-	h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&p.addr)), addrSize, &p.vec
-	h.SetIovlen(1)
-	return h
+// address writes the kernel's form of the address, and returns its size.
+func (m *message) address() (size uint32) {
+	if a := m.to.Addr(); a.Is4() {
+		*(*unix.RawSockaddrInet4)(unsafe.Pointer(&m.addr)), size = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: a.As4()}, unix.SizeofSockaddrInet4
+	} else {
+		m.addr, size = unix.RawSockaddrInet6{Family: unix.AF_INET6, Addr: a.As16()}, unix.SizeofSockaddrInet6
+	}
+	// The port is in the network's order, and at one offset in both families.
+	binary.BigEndian.PutUint16((*[2]byte)(unsafe.Pointer(&m.addr.Port))[:], m.to.Port())
+	return size
 }
-
-func (p *place) addr4() *unix.RawSockaddrInet4 {
-	return (*unix.RawSockaddrInet4)(unsafe.Pointer(&p.addr))
-}
-
-// port is in the network's order, and at one offset in both families.
-func (p *place) port() []byte { return (*[2]byte)(unsafe.Pointer(&p.addr.Port))[:] }
 
 func send(fd uintptr, headers []header) (int, syscall.Errno) {
 	for {
@@ -62,69 +68,136 @@ func send(fd uintptr, headers []header) (int, syscall.Errno) {
 	}
 }
 
+// kernelCuts tells whether the kernel knows UDP_SEGMENT. One before 4.18 would send
+// a message as one packet, and say nothing.
+var kernelCuts = sync.OnceValue(func() bool {
+	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	_, err = unix.GetsockoptInt(fd, unix.IPPROTO_UDP, unix.UDP_SEGMENT)
+	return err == nil
+})
+
 // A Writer gathers packets. The zero value is ready; it is for one goroutine at
 // a time.
 type Writer struct {
 	// Failed counts the packets that were not sent. It is the caller's to reset.
 	Failed int
 
-	conn    syscall.RawConn
-	n       int
-	headers [writes]header
-	places  [writes]place
+	conn   syscall.RawConn
+	single bool // a way has refused a message of several packets, and taken them one by one
+	waited bool // in this flush
+
+	packets, used int // of vecs; of data
+	vecs          [writes]unix.Iovec
+	data          [writes * MaxPacket]byte
+
+	n        int // of messages
+	messages [writes]message
+	headers  [writes]header
 }
 
 // Room is where the next packet for a socket is to be built.
 func (w *Writer) Room(conn syscall.RawConn) []byte {
-	if w.n == writes || w.conn != conn {
+	if w.packets == writes || w.conn != conn {
 		w.Flush()
 		w.conn = conn
 	}
-	return w.places[w.n].data[:0]
+	return w.data[w.used : w.used : w.used+MaxPacket]
 }
 
 // Add takes a packet for the socket of the last call of Room.
 func (w *Writer) Add(packet []byte, to netip.AddrPort) {
-	p := &w.places[w.n]
 	if len(packet) == 0 || len(packet) > MaxPacket {
 		w.Failed++
 		return
 	}
-	if &packet[0] != &p.data[0] {
-		copy(p.data[:], packet)
+	vec := &w.vecs[w.packets]
+	if vec.Base = &w.data[w.used]; &packet[0] != vec.Base {
+		copy(w.data[w.used:], packet)
 	}
-	size := uint32(unix.SizeofSockaddrInet6)
-	if to.Addr().Is4() {
-		*p.addr4(), size = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: to.Addr().As4()}, unix.SizeofSockaddrInet4
+	vec.SetLen(len(packet))
+	if w.joins(len(packet), to) {
+		w.messages[w.n-1].packets++
 	} else {
-		p.addr = unix.RawSockaddrInet6{Family: unix.AF_INET6, Addr: to.Addr().As16()}
+		w.messages[w.n] = message{to: to, first: w.packets, packets: 1}
+		w.n++
 	}
-	binary.BigEndian.PutUint16(p.port(), to.Port())
-	w.headers[w.n] = p.header(len(packet), size)
-	w.n++
+	w.packets, w.used = w.packets+1, w.used+len(packet)
+}
+
+// joins tells whether a packet can be part of the last message.
+func (w *Writer) joins(size int, to netip.AddrPort) bool {
+	if w.n == 0 || w.single {
+		return false
+	}
+	m := &w.messages[w.n-1]
+	each := w.vecs[m.first].Len
+	return m.to == to && m.packets < parts && size <= int(each) && w.vecs[w.packets-1].Len == each && kernelCuts()
+}
+
+func (w *Writer) header(m *message) (h header) {
+	h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&m.addr)), m.address(), &w.vecs[m.first]
+	h.SetIovlen(m.packets)
+	if m.packets > 1 {
+		m.cut.Level, m.cut.Type, m.cut.size = unix.IPPROTO_UDP, unix.UDP_SEGMENT, uint16(h.Iov.Len)
+		m.cut.SetLen(unix.CmsgLen(2))
+		h.Control = (*byte)(unsafe.Pointer(&m.cut))
+		h.SetControllen(unix.CmsgSpace(2))
+	}
+	return h
 }
 
 // Flush sends what was gathered. An address that takes nothing costs only its
-// own packet; a full socket is waited for once, and briefly.
+// own packets; a full socket is waited for once, and briefly.
 func (w *Writer) Flush() {
 	if w.n == 0 {
 		return
 	}
-	rest, waited := w.headers[:w.n], false
-	_ = w.conn.Control(func(fd uintptr) { // of a closed socket all are left
-		for len(rest) > 0 {
-			n, errno := send(fd, rest)
-			switch {
-			case errno == unix.EAGAIN && waited:
-				return
-			case errno == unix.EAGAIN:
-				_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, waitMS)
-				waited = err != unix.EINTR
-			case errno != 0:
-				n, w.Failed = 1, w.Failed+1
+	sent := 0
+	_ = w.conn.Control(func(fd uintptr) { sent = w.send(fd, w.messages[:w.n], w.headers[:w.n]) }) // a closed socket sends none
+	w.Failed += w.packets - sent
+	w.n, w.packets, w.used, w.waited = 0, 0, 0, false
+}
+
+// send returns the number of packets that have left.
+func (w *Writer) send(fd uintptr, messages []message, headers []header) (sent int) {
+	for i := range messages {
+		headers[i] = w.header(&messages[i])
+	}
+	for len(messages) > 0 {
+		n, errno := send(fd, headers)
+		switch {
+		case errno == 0:
+			for i := range messages[:n] {
+				sent += messages[i].packets
 			}
-			rest = rest[n:]
+		case errno == unix.EAGAIN && w.waited:
+			return sent
+		case errno == unix.EAGAIN:
+			_, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}, waitMS)
+			w.waited = err != unix.EINTR
+		default:
+			n, sent = 1, sent+w.sendApart(fd, &messages[0])
 		}
-	})
-	w.n, w.Failed = 0, w.Failed+len(rest)
+		messages, headers = messages[n:], headers[n:]
+	}
+	return sent
+}
+
+// sendApart tries the packets of a refused message one by one. Kernels before 6.11 cut
+// nothing for a device that computes no checksums, and none does beyond a way's MTU.
+func (w *Writer) sendApart(fd uintptr, m *message) (sent int) {
+	if m.packets == 1 {
+		return 0
+	}
+	apart := make([]message, m.packets)
+	for i := range apart {
+		apart[i] = message{to: m.to, first: m.first + i, packets: 1}
+	}
+	sent = w.send(fd, apart, make([]header, len(apart)))
+	w.single = w.single || sent > 0
+	return sent
 }

@@ -2,11 +2,14 @@ package burst
 
 import (
 	"bytes"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func listen(t *testing.T, host string) (*net.UDPConn, syscall.RawConn, netip.AddrPort) {
@@ -50,6 +53,56 @@ func TestPacketsArriveInOrderWithTheirSender(t *testing.T) {
 		w.Add(append(w.Room(out), 1), to)
 		if w.Flush(); got != n || w.Failed != 2 {
 			t.Errorf("%s: %d came, %d failed", host, got, w.Failed)
+		}
+	}
+}
+
+// However packets are put together on the way, each arrives by itself, whole and in order.
+func TestRunsOfPacketsArriveApart(t *testing.T) {
+	for _, refuses := range []bool{false, true} {
+		_, out, _ := listen(t, "127.0.0.1")
+		if refuses { // the kernel cuts no message for a socket without checksums
+			_ = out.Control(func(fd uintptr) {
+				if err := unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_NO_CHECK, 1); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		var receivers [2]*net.UDPConn
+		var to [2]netip.AddrPort
+		for i := range receivers {
+			receivers[i], _, to[i] = listen(t, "127.0.0.1")
+		}
+		var w Writer
+		dice, joined := rand.New(rand.NewPCG(1, 2)), 0
+		for range 200 {
+			var want [2][][]byte
+			who, size := 0, 100
+			for i := range 1 + dice.IntN(writes+5) {
+				if dice.IntN(12) == 0 {
+					who = 1 - who
+				}
+				if dice.IntN(12) == 0 {
+					size = []int{1, 99, 100, 101, 700}[dice.IntN(5)]
+				}
+				packet := bytes.Repeat([]byte{byte(i)}, size)
+				want[who] = append(want[who], packet)
+				w.Add(append(w.Room(out), packet...), to[who])
+			}
+			joined += w.packets - w.n
+			w.Flush()
+			buf := make([]byte, 1<<16)
+			for who, receiver := range receivers {
+				_ = receiver.SetReadDeadline(time.Now().Add(time.Minute))
+				for _, packet := range want[who] {
+					if n, err := receiver.Read(buf); err != nil || !bytes.Equal(buf[:n], packet) {
+						t.Fatalf("refuses %v: %d bytes came for %d: %v", refuses, n, len(packet), err)
+					}
+				}
+			}
+		}
+		if w.Failed != 0 || kernelCuts() && (joined == 0 || w.single != refuses) {
+			t.Errorf("refuses %v: %d failed, %d were joined, single %v", refuses, w.Failed, joined, w.single)
 		}
 	}
 }

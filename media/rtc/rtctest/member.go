@@ -1,6 +1,7 @@
 package rtctest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,6 +55,8 @@ type MemberOptions struct {
 	H264       bool // in place of VP8
 	TCPOnly    bool
 	Repair     bool // it asks for what is lost, repeats what is asked for, and reports
+	// ReportEvery is the time between its reports on each slot; zero means 400 ms.
+	ReportEvery time.Duration
 	// Got is told of every packet, by a goroutine for each slot; may be nil.
 	Got func(Packet)
 }
@@ -109,7 +112,7 @@ func NewMember(o MemberOptions) (*Member, error) {
 	if o.Repair {
 		asks, err1 := nack.NewGeneratorInterceptor(nack.GeneratorInterval(50*time.Millisecond), nack.GeneratorMaxNacksPerPacket(8))
 		repeats, err2 := nack.NewResponderInterceptor()
-		reports, err3 := report.NewReceiverInterceptor(report.ReceiverInterval(400 * time.Millisecond))
+		reports, err3 := report.NewReceiverInterceptor(report.ReceiverInterval(cmp.Or(o.ReportEvery, 400*time.Millisecond)))
 		err = errors.Join(err, err1, err2, err3)
 		helpers.Add(asks)
 		helpers.Add(repeats)

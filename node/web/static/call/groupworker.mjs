@@ -12,6 +12,9 @@ import { fit } from './steady.mjs';
 
 const [SPEECH, CAMERA, SCREEN] = [0, 1, 2];
 const KEY_WAIT_MS = 1000; // of a picture, for its key: a frame that is dropped costs a key frame
+// The node forwards no voice that has been 70 dB under the loudest for 2 s (media/rtc/speakers.go).
+const AUDIBLE = 10 ** (-69.5 / 20);
+const PAUSE_FRAMES = 125; // 2.5 s
 
 /**
  * @typedef {Uint8Array<ArrayBuffer>} Bytes
@@ -72,11 +75,24 @@ async function open(frame, speech, count) {
   return joined(frame.subarray(0, clear), plain);
 }
 
+/**
+ * Follows a microphone, and tells of each frame whether the node would throw it away. Such frames stay off the air.
+ * A browser that does not tell a frame's level sends all.
+ */
+function pauses() {
+  let quiet = 0;
+  return (/** @type {{getMetadata?: () => {audioLevel?: number}}} */ frame) => {
+    quiet = (frame.getMetadata?.().audioLevel ?? 1) < AUDIBLE ? quiet + 1 : 0;
+    return quiet > PAUSE_FRAMES;
+  };
+}
+
 /** @param {Track} track @param {ReadableStream} readable @param {WritableStream} writable @param {() => Promise<void>} [askKeyFrame] */
 function stand(track, readable, writable, askKeyFrame) {
   if (track.n > connection) [connection, counts] = [track.n, {}];
   const count = { passed: 0, done: 0, failed: 0, seat: -1, lane: 0, at: 0 };
   if (track.n === connection) counts[track.name] = count;
+  const paused = track.side === 'send' && track.lane === SPEECH ? pauses() : () => false;
   let gap = false;
   readable.pipeThrough(new TransformStream({
     async transform(frame, out) {
@@ -87,6 +103,7 @@ function stand(track, readable, writable, askKeyFrame) {
         gap = track.side === 'receive' && track.lane !== SPEECH;
       });
       if (!result) return; // never in the clear, and never what did not open
+      if (paused(frame)) return; // sealed all the same, so that the key is ready for the next word
       if (gap) askKeyFrame?.().catch(() => {});
       gap = false;
       frame.data = result.buffer;
