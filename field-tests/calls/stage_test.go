@@ -103,10 +103,6 @@ func (w *world) start(ctx context.Context) error {
 		return err
 	}
 	w.box = scenario.NewBoxAlone(w.dir, "alpha", bin, "127.0.0.1")
-	w.box.Launch = func(cmd *exec.Cmd) error {
-		cmd.SysProcAttr.Pdeathsig = 0 // tests with namespaces end threads; the node ends with ours
-		return cmd.Start()
-	}
 	w.box.Gossip, w.box.Mesh, w.box.Page, w.port = ports[0], ports[1], ports[2], ports[3]
 	if _, err := w.box.Init(ctx); err != nil {
 		return err

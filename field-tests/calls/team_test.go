@@ -54,10 +54,7 @@ func newTeam(t *testing.T) *team {
 				ip("addr", "add", fmt.Sprintf("10.9.%d.1/24", i), "dev", "desk"), ip("link", "set", "desk", "up"))
 		}), ip("addr", "add", fmt.Sprintf("10.9.%d.2/24", i), "dev", name), ip("link", "set", name, "up"))
 		b := scenario.NewBoxAlone(dir, name, shared.box.Bin, m.world.Addr(name, "air").String())
-		b.Launch = func(cmd *exec.Cmd) error {
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
-			return node.Do(cmd.Start)
-		}
+		b.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
 		_, err := b.Init(ctx)
 		must(t, err, os.WriteFile(b.Dir+"/outrider.toml", fmt.Appendf(nil, "[gossip]\nlisten = %q\n[mesh]\nlisten = [\"%s:%d\"]\n[page]\nlisten = [\"127.0.0.1\", \"10.9.%d.1\"]\n", b.GossipAddr(), b.IP, b.Mesh, i), 0o640))
 		t.Cleanup(func() {

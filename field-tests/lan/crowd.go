@@ -59,10 +59,7 @@ func newCrowd(tb testing.TB, ctx context.Context, n int, bin func(i int) string)
 	c.must(err)
 	for i, r := range recruits {
 		box := scenario.NewBoxAlone(top, fmt.Sprint(i), bin(i), c.wire.Addr(i).String())
-		box.Launch = func(cmd *exec.Cmd) error {
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
-			return c.wire.Node(i).Do(cmd.Start)
-		}
+		box.Launch = func(cmd *exec.Cmd) error { return c.wire.Node(i).Do(cmd.Start) }
 		c.members = append(c.members, &member{r, box, i})
 	}
 	return c

@@ -57,7 +57,6 @@ func newUnit(t *testing.T, profile, duplex string, names []string, apart ...[2]s
 			if role != "" {
 				cmd.Path, cmd.Env = "/proc/self/exe", append(os.Environ(), roleEnv+"="+role)
 			}
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
 			return u.world.Node(name).Do(cmd.Start)
 		}
 		_, err := b.Init(ctx)

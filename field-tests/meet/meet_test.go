@@ -50,10 +50,7 @@ func on(t *testing.T, bins map[string]string) *wire {
 	w.world = netns.New(t, linkemu.Scenario{Nodes: names, Nets: []linkemu.Net{{Name: "lan", Subnet: "192.168.7.0/24"}}})
 	for _, n := range names {
 		b := scenario.NewBoxAlone(t.TempDir(), n, bins[n], w.world.Addr(n, "lan").String())
-		b.Launch = func(cmd *exec.Cmd) error {
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
-			return w.world.Node(n).Do(cmd.Start)
-		}
+		b.Launch = func(cmd *exec.Cmd) error { return w.world.Node(n).Do(cmd.Start) }
 		id, err := b.Init(ctx)
 		w.must(err)
 		w.boxes[n], w.ids[n] = b, id

@@ -170,13 +170,27 @@ func (ns *namespace) do(f func() error) error {
 	})
 }
 
-// onOwnThread runs f on a thread that ends with it, since a thread whose
-// namespace was changed must not serve other goroutines.
+// onOwnThread runs f on a thread that serves nothing else meanwhile, and brings the thread
+// back to its namespace. Letting it end would kill every process that any test has
+// started on it with Pdeathsig.
 func onOwnThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // never unlocked: the runtime ends the thread
-		done <- f()
+		runtime.LockOSThread()
+		home, err := os.Open("/proc/thread-self/ns/net")
+		if err != nil {
+			runtime.UnlockOSThread()
+			done <- fmt.Errorf("netns: %w", err)
+			return
+		}
+		err = f()
+		back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET)
+		if home.Close(); back != nil {
+			done <- errors.Join(err, fmt.Errorf("netns: leave: %w", back))
+			return // locked, so that the runtime ends the thread
+		}
+		runtime.UnlockOSThread()
+		done <- err
 	}()
 	return <-done
 }

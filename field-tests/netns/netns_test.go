@@ -360,3 +360,23 @@ func TestBadScenario(t *testing.T) {
 		t.Error("captured what is not there")
 	}
 }
+
+// A process that is to die with the test dies with the thread that started it.
+func TestWorkInANodeEndsNoThread(t *testing.T) {
+	node := New(t, twoNodes()).Node(twoNodes().Nodes[0])
+	here, err := os.Readlink("/proc/thread-self/ns/net")
+	if err != nil {
+		t.Fatal(err)
+	}
+	threads := map[int]bool{}
+	for range 100 {
+		if err := node.Do(func() error { threads[syscall.Gettid()] = true; return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for id := range threads {
+		if in, err := os.Readlink(fmt.Sprintf("/proc/self/task/%d/ns/net", id)); in != here {
+			t.Fatalf("thread %d is in %q, want %q: %v", id, in, here, err)
+		}
+	}
+}

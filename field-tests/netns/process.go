@@ -26,7 +26,6 @@ func (n *Node) Start(cmd *exec.Cmd) (*Process, error) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
 	cmd.SysProcAttr.Setpgid = true
-	cmd.SysProcAttr.Pdeathsig = 0 // it would act when the thread below ends
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.closed {

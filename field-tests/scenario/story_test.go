@@ -67,10 +67,7 @@ func newField(t *testing.T, ctx context.Context, bins map[string]string, wrap ma
 		b := scenario.NewBoxAlone(f.dir, name, bins[name], f.world.Addr(name, "air").String())
 		b.Wrap = wrap[name]
 		node := f.world.Node(name)
-		b.Launch = func(cmd *exec.Cmd) error {
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
-			return node.Do(cmd.Start)
-		}
+		b.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
 		capture, err := node.Capture("air", filepath.Join(f.dir, name+".pcap"))
 		f.captures = append(f.captures, capture)
 		return b, err

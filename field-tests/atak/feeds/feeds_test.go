@@ -82,10 +82,7 @@ func newCamp(t *testing.T) *camp {
 	t.Setenv("XDG_RUNTIME_DIR", dir)
 	box := func(i int, name, feeds string) *scenario.Box {
 		b := scenario.NewBoxAlone(dir, name, bin, c.wire.Addr(i).String())
-		b.Launch = func(cmd *exec.Cmd) error {
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
-			return c.wire.Node(i).Do(cmd.Start)
-		}
+		b.Launch = func(cmd *exec.Cmd) error { return c.wire.Node(i).Do(cmd.Start) }
 		_, err := b.Init(ctx)
 		c.must(err)
 		c.must(b.Configure("lan", `[atak]`+"\nenabled = true\ninterval_s = 1\n"+`feeds = ["multicast://lan?name=camp&group=Camp&out=true"`+feeds+"]\n"))

@@ -132,10 +132,7 @@ func newAir(b *testing.B, ctx context.Context, profile string) (*air, error) {
 func boxes(world *netns.World, dir, bin string) func(name string) (*scenario.Box, error) {
 	return func(name string) (*scenario.Box, error) {
 		box := scenario.NewBoxAlone(dir, name, bin, world.Addr(name, "air").String())
-		box.Launch = func(cmd *exec.Cmd) error {
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
-			return world.Node(name).Do(cmd.Start)
-		}
+		box.Launch = func(cmd *exec.Cmd) error { return world.Node(name).Do(cmd.Start) }
 		return box, nil
 	}
 }

@@ -35,10 +35,7 @@ func newPair(tb testing.TB, profile string) pair {
 		node := p.world.Node(name)
 		box := scenario.NewBoxAlone(tb.TempDir(), name, scenario.Binary(tb), p.world.Addr(name, "air").String())
 		box.Page = bridge(tb, node)
-		box.Launch = func(cmd *exec.Cmd) error {
-			cmd.SysProcAttr.Pdeathsig = 0 // it would act when the namespace's thread ends
-			return node.Do(cmd.Start)
-		}
+		box.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
 		_, err := box.Init(ctx)
 		rig.Must(tb, err)
 		rig.Must(tb, box.Configure(profile, ""))
