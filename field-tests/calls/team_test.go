@@ -171,6 +171,7 @@ func TestC01TeamConference(t *testing.T) {
 	davePresses("#conference-accept")
 	alice.hears("dave") // one node
 	daveHas("alice's voice", `r.heard.includes('alice') && r.energy > 1e-4`)
+	daveHas("more of his voice than a pause lets through", `r.sealed > 200`)
 	davePresses("#conference-camera")
 	alice.until("dave's picture", func(r seatReport) bool { return r.Decoded > 5 })
 	davePresses("#conference-camera")

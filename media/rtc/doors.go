@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/media"
+	"outrider/media/rtc/burst"
 )
 
 // A site is an address where media can be taken.
@@ -106,7 +107,7 @@ func (so *sockets) open(p site) (*door, error) {
 	_ = udp.SetWriteBuffer(socketBuffer)
 	raw, _ := udp.SyscallConn() // it fails for no socket that is open
 	d := &door{site: p, streams: &streams{TCPListener: l.(*net.TCPListener), open: map[netip.AddrPort]*stream{}}}
-	d.udp = ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: batched{udp, raw, so.batch}, Logger: library{so.log, "udp"}})
+	d.udp = ice.NewUDPMuxDefault(ice.UDPMuxParams{UDPConn: batched{udp, raw, burst.NewReader(raw), so.batch}, Logger: library{so.log, "udp"}})
 	d.tcp = ice.NewTCPMuxDefault(ice.TCPMuxParams{
 		Listener: d.streams, Logger: library{so.log, "tcp"}, ReadBufferSize: readPackets, FirstStunBindTimeout: strangerTime, AliveDurationForConnFromStun: strangerTime,
 	})

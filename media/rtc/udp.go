@@ -45,14 +45,15 @@ func (b *batch) flush() {
 // A batched socket writes through a batch.
 type batched struct {
 	*net.UDPConn
-	raw syscall.RawConn
-	to  *batch
+	raw  syscall.RawConn
+	from *burst.Reader // the library reads a socket in one goroutine
+	to   *batch
 }
 
 var _ ice.AddrPortReaderWriter = batched{}
 
 func (c batched) ReadFromAddrPort(b []byte) (int, netip.AddrPort, error) {
-	return c.ReadFromUDPAddrPort(b)
+	return c.from.Read(b)
 }
 
 func (c batched) WriteToAddrPort(b []byte, to netip.AddrPort) (int, error) {

@@ -1,15 +1,14 @@
-// Package burst writes many UDP packets in one system call, on Linux.
+// Package burst reads UDP packets, and writes many in one system call, on Linux.
 //
-// golang.org/x/net has the same call, but makes it as one that may block.
+// Packages net and golang.org/x/net make their calls as ones that may block.
 // Each then wakes the runtime's monitor thread, which at the pace of speech
-// costs more than the packet. This one never blocks, and says so.
+// costs more than the packet. These never block, and say so.
 //
 // Packets of one size that follow each other to one address pass the kernel as one
 // message, which it cuts apart at the end (UDP_SEGMENT).
 package burst
 
 import (
-	"encoding/binary"
 	"net/netip"
 	"sync"
 	"syscall"
@@ -36,24 +35,12 @@ type header struct {
 // A message is packets to one address. All have one size, but the last may be shorter.
 type message struct {
 	to   netip.AddrPort
-	addr unix.RawSockaddrInet6 // it has room for both families
+	addr address
 	cut  struct {
 		unix.Cmsghdr
 		size uint16
 	}
 	first, packets int
-}
-
-// address writes the kernel's form of the address, and returns its size.
-func (m *message) address() (size uint32) {
-	if a := m.to.Addr(); a.Is4() {
-		*(*unix.RawSockaddrInet4)(unsafe.Pointer(&m.addr)), size = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: a.As4()}, unix.SizeofSockaddrInet4
-	} else {
-		m.addr, size = unix.RawSockaddrInet6{Family: unix.AF_INET6, Addr: a.As16()}, unix.SizeofSockaddrInet6
-	}
-	// The port is in the network's order, and at one offset in both families.
-	binary.BigEndian.PutUint16((*[2]byte)(unsafe.Pointer(&m.addr.Port))[:], m.to.Port())
-	return size
 }
 
 func send(fd uintptr, headers []header) (int, syscall.Errno) {
@@ -139,7 +126,7 @@ func (w *Writer) joins(size int, to netip.AddrPort) bool {
 }
 
 func (w *Writer) header(m *message) (h header) {
-	h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&m.addr)), m.address(), &w.vecs[m.first]
+	h.Name, h.Namelen, h.Iov = (*byte)(unsafe.Pointer(&m.addr)), m.addr.set(m.to), &w.vecs[m.first]
 	h.SetIovlen(m.packets)
 	if m.packets > 1 {
 		m.cut.Level, m.cut.Type, m.cut.size = unix.IPPROTO_UDP, unix.UDP_SEGMENT, uint16(h.Iov.Len)

@@ -2,9 +2,11 @@ package burst
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -29,7 +31,8 @@ func listen(t *testing.T, host string) (*net.UDPConn, syscall.RawConn, netip.Add
 func TestPacketsArriveInOrderWithTheirSender(t *testing.T) {
 	for _, host := range []string{"127.0.0.1", "::1"} {
 		sender, out, from := listen(t, host)
-		receiver, _, to := listen(t, host)
+		receiver, in, to := listen(t, host)
+		r := NewReader(in)
 		var w Writer
 		const n = writes + 3
 		for i := range n {
@@ -44,10 +47,18 @@ func TestPacketsArriveInOrderWithTheirSender(t *testing.T) {
 		got := 0
 		_ = receiver.SetReadDeadline(time.Now().Add(time.Minute))
 		for buf := make([]byte, MaxPacket); got < n; got++ {
-			size, a, err := receiver.ReadFromUDPAddrPort(buf)
+			size, a, err := r.Read(buf)
 			if err != nil || a != from || !bytes.Equal(buf[:size], bytes.Repeat([]byte{byte(got)}, got+1)) {
 				t.Fatalf("packet %d is %x from %v: %v", got, buf[:size], a, err)
 			}
+		}
+		_ = receiver.SetReadDeadline(time.Now().Add(time.Millisecond))
+		if _, _, err := r.Read(make([]byte, 1)); !os.IsTimeout(err) {
+			t.Errorf("%s: an empty socket: %v", host, err)
+		}
+		receiver.Close()
+		if _, _, err := r.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("%s: a closed socket: %v", host, err)
 		}
 		sender.Close()
 		w.Add(append(w.Room(out), 1), to)

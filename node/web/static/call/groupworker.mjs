@@ -77,12 +77,12 @@ async function open(frame, speech, count) {
 
 /**
  * Follows a microphone, and tells of each frame whether the node would throw it away. Such frames stay off the air.
- * A browser that does not tell a frame's level sends all.
+ * All is sent until the browser has once told a level that is audible: some tell none.
  */
 function pauses() {
-  let quiet = 0;
+  let quiet = -Infinity;
   return (/** @type {{getMetadata?: () => {audioLevel?: number}}} */ frame) => {
-    quiet = (frame.getMetadata?.().audioLevel ?? 1) < AUDIBLE ? quiet + 1 : 0;
+    quiet = (frame.getMetadata?.().audioLevel ?? 0) < AUDIBLE ? quiet + 1 : 0;
     return quiet > PAUSE_FRAMES;
   };
 }
