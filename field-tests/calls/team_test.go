@@ -209,6 +209,13 @@ func TestC01TeamConference(t *testing.T) {
 	m.back("a link that was cut", carol)
 	alice.hears("carol")
 
+	begun := time.Now()
+	until(t, "a link between alpha and charlie, who had been out of each other's reach", func() bool {
+		links, err := m.boxes[2].API.Links(t.Context())
+		must(t, err)
+		return len(slices.DeleteFunc(links, func(l scenario.Link) bool { return !l.Up })) == 2
+	})
+	t.Logf("the way round bravo is there %v later", time.Since(begun).Round(100*time.Millisecond))
 	m.boxes[1].Kill()
 	m.back("a node that was killed", carol)
 	alice.until("bob to be gone", func(r seatReport) bool { return r.People == 3 })
