@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
@@ -20,13 +22,18 @@ func TestMapUploadGoesOnWhereItStopped(t *testing.T) {
 	t.Parallel()
 	alice, _ := rig.Two(t)
 	net := newWiFi(alice)
-	var upTo, passed atomic.Int64
+	var upTo atomic.Int64
+	var mu sync.Mutex
+	var starts []int64 // not bytes: a request that the node refuses is sent in part too
 	net.with(func(_ http.ResponseWriter, r *http.Request) bool {
 		if at, err := strconv.ParseInt(r.URL.Query().Get("at"), 10, 64); err == nil && r.Method == http.MethodPost {
+			mu.Lock()
+			starts = append(starts, at)
+			mu.Unlock()
 			if at >= upTo.Load() {
 				panic(http.ErrAbortHandler)
 			}
-			if r.Body = (counted{r.Body, &passed}); at+r.ContentLength > upTo.Load() {
+			if at+r.ContentLength > upTo.Load() {
 				r.Body = io.NopCloser(io.MultiReader(io.LimitReader(r.Body, upTo.Load()-at), iotest.ErrReader(io.ErrClosedPipe)))
 			}
 		}
@@ -54,7 +61,9 @@ func TestMapUploadGoesOnWhereItStopped(t *testing.T) {
 	reaches(0)
 
 	t.Log("it goes on by itself, behind other screens and after a restart of the node")
-	passed.Store(0)
+	mu.Lock()
+	starts = nil
+	mu.Unlock()
 	s.Must(s.Pick("#map-upload", path))
 	reaches(part)
 	s.Must(s.Press("\u001b"))
@@ -77,7 +86,9 @@ func TestMapUploadGoesOnWhereItStopped(t *testing.T) {
 	if got, err := os.ReadFile(filepath.Join(alice.Dir, "maps", "valley.pmtiles")); err != nil || !bytes.Equal(got, data) {
 		t.Errorf("the map has %d bytes, %v", len(got), err)
 	}
-	if n := passed.Load(); n > int64(len(data)+part/2) {
-		t.Errorf("%d bytes were sent for a map of %d", n, len(data))
+	mu.Lock()
+	defer mu.Unlock()
+	if !slices.IsSorted(starts) || !slices.Contains(starts, part) || starts[len(starts)-1] != 2*part {
+		t.Errorf("the requests began at %v", starts)
 	}
 }
