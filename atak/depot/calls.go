@@ -153,7 +153,9 @@ func (b bodyReader) Read(p []byte) (int, error) {
 
 // content sends a file from an offset on; HEAD has the header only.
 func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
-	if err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10 * progress)); err != nil { // a file of a drawer is copied first
+	rc, copied := http.NewResponseController(w), time.Now().Add(10*progress) // a file of a drawer is copied first
+	// The deadline for reading ends the request's context too.
+	if err := errors.Join(rc.SetReadDeadline(copied), rc.SetWriteDeadline(copied)); err != nil {
 		return err
 	}
 	f, err := h.file(r.Context(), cmp.Or(param(r, "hash"), param(r, "uid")))
@@ -177,7 +179,6 @@ func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	rc := http.NewResponseController(w)
 	_, _ = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from)) // a client sees by the length that it broke off
 	return nil                                                                       // the header is out
 }

@@ -50,7 +50,6 @@ func (s *streams) open(w http.ResponseWriter, user *identity.UserID) (st *stream
 	h.Set("Content-Type", "text/event-stream; charset=utf-8")
 	h.Set("X-Accel-Buffering", "no")
 	w.WriteHeader(http.StatusOK)
-	_ = st.rc.SetReadDeadline(time.Time{})
 	if st.comment("ok") != nil {
 		st = nil
 	}

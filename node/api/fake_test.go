@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -205,8 +206,32 @@ func (u *fakeUser) SendLocation(_ context.Context, d chat.LocationDraft) (chat.M
 
 const fileContent = "the file's bytes"
 
-func (u *fakeUser) OpenFile(_ context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+// slowFile takes its time, and ends with its context as a real one does.
+type slowFile struct {
+	ctx   context.Context
+	takes time.Duration
+}
+
+func (f slowFile) Read(b []byte) (int, error) {
+	select {
+	case <-time.After(f.takes):
+		return copy(b, fileContent), io.EOF
+	case <-f.ctx.Done():
+		return 0, f.ctx.Err()
+	}
+}
+
+func (u *fakeUser) FollowFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+	if id == (chat.MessageID{8}) { // it never comes
+		return chat.File{Size: 9}, io.NopCloser(io.MultiReader(io.LimitReader(rand.Reader, 8), slowFile{ctx, time.Hour})), nil
+	}
+	return u.OpenFile(ctx, id)
+}
+
+func (u *fakeUser) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
 	switch id {
+	case chat.MessageID{10}:
+		return chat.File{Name: "x", Size: uint64(len(fileContent))}, io.NopCloser(slowFile{ctx, 300 * time.Millisecond}), nil
 	case chat.MessageID{7}:
 		return chat.File{Name: "../../etc/\"pass\r\nwd\u202e.txt", Size: uint64(len(fileContent))}, io.NopCloser(strings.NewReader(fileContent)), nil
 	case chat.MessageID{8}:

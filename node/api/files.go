@@ -22,6 +22,7 @@ import (
 type Files interface {
 	SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (chat.Message, error)
 	OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error)
+	FollowFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error)
 	Files(ctx context.Context, before chat.MessageID, limit int) ([]chat.Message, error)
 }
 
@@ -77,7 +78,7 @@ func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) e
 	body := &progressReader{r: &limitedBody{r: r.Body, left: f.most}, rc: http.NewResponseController(w), timeout: f.progress}
 	var file io.Reader = body
 	if q["upload"] != "" || q["size"] != "" {
-		whole, err := f.routes.uploads.open(w, r, ses, q["upload"], q["size"])
+		whole, err := f.routes.uploads.open(r, ses, q["upload"], q["size"])
 		if err != nil {
 			return err
 		}
@@ -206,20 +207,42 @@ type progressWriter struct {
 	w       http.ResponseWriter
 	rc      *http.ResponseController
 	timeout time.Duration
+	waits   bool // the next bytes may be hours away
 }
 
 func (p *progressWriter) Write(b []byte) (int, error) {
 	_ = p.rc.SetWriteDeadline(time.Now().Add(p.timeout))
-	return p.w.Write(b)
+	n, err := p.w.Write(b)
+	if p.waits && err == nil {
+		err = p.rc.Flush()
+	}
+	return n, err
+}
+
+// follow opens a file that may be on its way. Waiting keeps no session open, and ends with it.
+func (f fileRoutes) follow(w http.ResponseWriter, r *http.Request, ses *session, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+	ctx, cancel := context.WithCancel(r.Context())
+	go func() {
+		select {
+		case <-ses.ended:
+		case <-ctx.Done():
+		}
+		cancel()
+	}()
+	file, body, err := ses.user.FollowFile(ctx, id)
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(f.progress))
+	if err != nil && ctx.Err() != nil {
+		err = f.sessions.missing(r)
+	}
+	return file, body, err
 }
 
 // listedEntries is how many entries of a folder are listed.
 const listedEntries = 1000
 
-// get is GET /v1/files/{id}: the file once all of it is here. It is always
-// an attachment of unknown type: nothing a peer sent is shown by the browser.
+// get is GET /v1/files/{id}: the file once all of it is here, or with wait as it comes. It is
+// always an attachment of unknown type: nothing a peer sent is shown by the browser.
 func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) error {
-	defer f.sessions.transfer(ses)()
 	id, err := messageID(r)
 	if err != nil {
 		return err
@@ -228,7 +251,18 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 	if as != "" && as != "zip" && as != "list" {
 		return badRequest("as must be zip or list")
 	}
-	file, body, err := ses.user.OpenFile(r.Context(), id)
+	var file chat.File
+	var body io.ReadCloser
+	wait := r.URL.Query().Get("wait")
+	switch wait {
+	case "":
+		defer f.sessions.transfer(ses)()
+		file, body, err = ses.user.OpenFile(r.Context(), id)
+	case "1":
+		file, body, err = f.follow(w, r, ses, id)
+	default:
+		return badRequest("wait must be 1")
+	}
 	if errors.Is(err, chat.ErrNotComplete) {
 		nc := classify(err)
 		nc.Have, nc.Total = &file.Have, &file.Total
@@ -241,9 +275,8 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 	if as != "" && file.MediaType != folder.MediaType {
 		return fail(http.StatusConflict, "not_a_folder", "the file of that message is no folder", "ask for it without as")
 	}
-	out := &progressWriter{w: w, rc: http.NewResponseController(w), timeout: f.progress}
+	out := &progressWriter{w: w, rc: http.NewResponseController(w), timeout: f.progress, waits: wait != ""}
 	if as == "list" {
-		_ = out.rc.SetReadDeadline(time.Time{}) // all of the folder is read first
 		list, err := folder.List(body, listedEntries)
 		_ = out.rc.SetWriteDeadline(time.Now().Add(f.progress))
 		if err == nil {

@@ -89,7 +89,7 @@ func (k *keepRoutes) upload(w http.ResponseWriter, r *http.Request, ses *session
 }
 
 // open returns the file of a complete upload, for a request without a body.
-func (k *keepRoutes) open(w http.ResponseWriter, r *http.Request, ses *session, name, size string) (io.ReadCloser, error) {
+func (k *keepRoutes) open(r *http.Request, ses *session, name, size string) (io.ReadCloser, error) {
 	if k == nil || r.ContentLength != 0 {
 		return nil, badRequest("upload names a file that came by POST /v1/uploads, and takes no body")
 	}
@@ -97,6 +97,5 @@ func (k *keepRoutes) open(w http.ResponseWriter, r *http.Request, ses *session, 
 	if err != nil {
 		return nil, err
 	}
-	_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // nothing is read while a large file is sealed
 	return u.Open()
 }

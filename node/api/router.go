@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"time"
 
 	"outrider/node/api/console"
 	"outrider/node/api/listen"
@@ -51,9 +50,7 @@ func newRouter(in *logins, cfg Config) *router {
 func (m *router) anybody(pattern string, h handler) {
 	m.patterns = append(m.patterns, pattern)
 	m.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-		rc := http.NewResponseController(w)
-		_ = rc.SetReadDeadline(time.Now().Add(m.timeouts.Body))
-		_ = rc.SetWriteDeadline(time.Now().Add(m.timeouts.Body + m.timeouts.Progress))
+		m.timeouts.Bound(w, r)
 		if err := h(w, r); err != nil {
 			if classify(err).Status == http.StatusInternalServerError && r.Context().Err() == nil {
 				m.log.Error("api: a call failed", "call", pattern, "err", err)

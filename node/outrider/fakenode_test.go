@@ -295,6 +295,10 @@ func (u *fakeUser) SendLocation(_ context.Context, d chat.LocationDraft) (chat.M
 	return u.keep(chat.Message{Type: chat.TypeLocation, Location: &d.Location, Precedence: d.Precedence})
 }
 
+func (u *fakeUser) FollowFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+	return u.OpenFile(ctx, id)
+}
+
 func (u *fakeUser) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
 	m, err := u.Message(ctx, id)
 	switch {

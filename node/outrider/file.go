@@ -288,13 +288,14 @@ func (a *app) showFiles(ms []wire.Message) {
 
 func (a *app) fileGetCmd() *cobra.Command {
 	var output string
-	var force bool
+	var force, wait bool
 	c := &cobra.Command{
 		Use:   "get MESSAGE",
 		Short: "Write a received file or folder to disk",
 		Long: `Get writes the file of a message to the current folder, under its own name made
 safe, or to --output: a file, a folder, or - for standard output. An existing
 file is kept unless --force is given. A file that is not complete yet is not written.
+With --wait it is written as it comes, and gets its name when all of it is here.
 
 A folder is written whole or not at all, and nothing outside it. Names that the
 filesystem cannot have are changed, and listed. With --force an existing folder
@@ -303,15 +304,16 @@ is kept as NAME.old1. Standard output gets a folder as a tar archive.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.getFile(cmd.Context(), args[0], output, force)
+			return a.getFile(cmd.Context(), args[0], output, force, wait)
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
 	c.Flags().BoolVar(&force, "force", false, "replace an existing file or folder")
+	c.Flags().BoolVar(&wait, "wait", false, "wait for what has not arrived yet")
 	return c
 }
 
-func (a *app) getFile(ctx context.Context, id, output string, force bool) error {
+func (a *app) getFile(ctx context.Context, id, output string, force, wait bool) error {
 	id, err := messageID(id)
 	if err != nil {
 		return err
@@ -340,26 +342,35 @@ func (a *app) getFile(ctx context.Context, id, output string, force bool) error 
 		}
 		output = filepath.Join(output, safeName(name))
 	}
-	resp, err := c.request(ctx, http.MethodGet, "/v1/files/"+id, "", nil, 0)
+	path, query := "/v1/files/"+id, ""
+	if wait {
+		query = "?wait=1"
+		if f := m.File; f != nil && !f.Complete && !a.json {
+			fmt.Fprintf(a.err, "%d %% is here; waiting for the rest\n", f.Have*100/max(1, f.Total))
+		}
+	}
+	resp, err := c.request(ctx, http.MethodGet, path+query, "", nil, 0)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	if output == "-" {
-		w := bufio.NewWriter(a.out)
-		_, err := io.Copy(w, resp.Body)
-		if err = errors.Join(err, w.Flush()); err != nil {
-			return c.transportError(ctx, err)
-		}
-		return nil
-	}
+	body := &watchedBody{ReadCloser: resp.Body}
+	resp.Body = body
 	got := written{Path: output, SentAs: sentAs}
-	if isFolder(m.File) {
-		err = writeFolder(&got, resp.Body, force)
-	} else {
+	switch {
+	case output == "-":
+		if _, err = io.Copy(a.out, body); err != nil {
+			err = c.transportError(ctx, err)
+		}
+	case isFolder(m.File):
+		err = writeFolder(&got, body, force)
+	default:
 		got.Bytes, err = writeWhole(output, resp, force)
 	}
-	if err != nil {
+	if err != nil && body.cut {
+		return cmp.Or(whyCut(ctx, c, path), err)
+	}
+	if err != nil || output == "-" {
 		return err
 	}
 	if a.json {
@@ -367,6 +378,28 @@ func (a *app) getFile(ctx context.Context, id, output string, force bool) error 
 	}
 	a.showWritten(got)
 	return nil
+}
+
+// A watchedBody notes that an answer broke off.
+type watchedBody struct {
+	io.ReadCloser
+	cut bool
+}
+
+func (b *watchedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	b.cut = b.cut || err != nil && err != io.EOF
+	return n, err
+}
+
+// whyCut asks for a file once more: an answer that was begun cannot say that its message
+// was recalled, or that the session is over.
+func whyCut(ctx context.Context, c *client, path string) error {
+	resp, err := c.request(ctx, http.MethodGet, path, "", nil, 0)
+	if err == nil {
+		resp.Body.Close()
+	}
+	return err
 }
 
 // written is what file get has put on the disk.

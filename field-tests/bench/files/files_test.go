@@ -68,8 +68,8 @@ func overLAN(b *testing.B, c cargo) {
 		out, id := n.folder("out"), ""
 		n.measure(f,
 			step{"send", func() { n.command(n.A, "file", "send", "bob", c.path) }},
-			step{"cross", func() { id = n.awaitFile() }},
-			step{"get", func() { n.command(n.B, "file", "get", id, "--output", out) }})
+			step{"announce", func() { id = n.awaitMessage() }},
+			step{"cross, get", func() { n.command(n.B, "file", "get", id, "--wait", "--output", out) }})
 		c.compare(b, out)
 	})
 }
@@ -101,8 +101,8 @@ func carryFile(b *testing.B, c cargo) {
 			step{"send", func() { n.command(n.A, "file", "send", "bob", c.path) }},
 			step{"onto stick", func() { n.command(n.A, "carry", stick) }},
 			step{"from stick", func() { n.command(n.B, "carry", stick) }},
-			step{"check", func() { id = n.awaitFile() }},
-			step{"get", func() { n.command(n.B, "file", "get", id, "--output", out) }})
+			step{"announce", func() { id = n.awaitMessage() }},
+			step{"get", func() { n.command(n.B, "file", "get", id, "--wait", "--output", out) }})
 		c.compare(b, out)
 	})
 }

@@ -110,12 +110,12 @@ func (n *nodes) command(box *scenario.Box, args ...string) {
 	n.rss = max(n.rss, float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)/1024)
 }
 
-// awaitFile returns the id that bob's only file has at his node.
-func (n *nodes) awaitFile() string {
+// awaitMessage returns the id that bob's only file has at his node.
+func (n *nodes) awaitMessage() string {
 	var page wire.MessagePage
-	n.await("the file to be complete", func() (bool, error) {
+	n.await("the file's message", func() (bool, error) {
 		err := n.B.API.Do(n.ctx, "GET", "/v1/files", nil, &page)
-		return len(page.Messages) == 1 && page.Messages[0].File.Complete, err
+		return len(page.Messages) == 1, err
 	})
 	return page.Messages[0].ID
 }

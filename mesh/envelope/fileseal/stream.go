@@ -167,7 +167,11 @@ const maxVerifiers = 4
 
 // Verify reports what Decrypt would, and writes nothing. A file that is not packed is
 // opened by several processors.
-func Verify(s Seal, leaves LeafReader) error {
+func Verify(s Seal, leaves LeafReader) error { return VerifyFrom(s, leaves, 0) }
+
+// VerifyFrom is Verify for a file of which Decrypt has written so many bytes. Their leaves
+// are not opened again, where that is possible.
+func VerifyFrom(s Seal, leaves LeafReader, opened uint64) error {
 	if _, proven := leaves.(Proven); !proven || s.Packed {
 		return Decrypt(s, leaves, io.Discard)
 	}
@@ -176,6 +180,7 @@ func Verify(s Seal, leaves LeafReader) error {
 	}
 	total := int64(s.Blob.Geometry().Leaves())
 	var next atomic.Int64
+	next.Store(int64(min(opened, s.Stream) / leafPlain))
 	var g errgroup.Group
 	for range min(runtime.GOMAXPROCS(0), maxVerifiers) {
 		g.Go(func() (err error) {

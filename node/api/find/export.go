@@ -70,7 +70,6 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 	w.Header().Set("Content-Type", f.media+"; charset=utf-8")
 	w.Header().Set("Content-Disposition", `attachment; filename="chat-`+row.ID.String()[:8]+"."+kind+`"`)
 	rc := http.NewResponseController(w)
-	_ = rc.SetReadDeadline(time.Time{})
 	var b bytes.Buffer
 	to := reader{zone, lang.Of(code)}
 	f.head(&b, r.Row(row), to)

@@ -133,13 +133,21 @@ func noteState(c net.Conn, s http.ConnState) {
 	}
 }
 
+// Bound sets the first deadlines of a request. One without a body has none for reading:
+// net/http would end its context then, in the middle of a long answer.
+func (t Timeouts) Bound(w http.ResponseWriter, r *http.Request) {
+	rc := http.NewResponseController(w)
+	if r.ContentLength != 0 {
+		_ = rc.SetReadDeadline(time.Now().Add(t.Body))
+	}
+	_ = rc.SetWriteDeadline(time.Now().Add(t.Body + t.Progress))
+}
+
 // bounded gives every request its deadlines, also those that no route takes
 // and whose body nobody reads, and turns away who asks too much.
 func bounded(h http.Handler, t Timeouts) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		rc := http.NewResponseController(w)
-		_ = rc.SetReadDeadline(time.Now().Add(t.Body))
-		_ = rc.SetWriteDeadline(time.Now().Add(t.Body + t.Progress))
+		t.Bound(w, r)
 		if !From(r).mayAsk(r) {
 			tooMany(w)
 			return

@@ -129,6 +129,7 @@ func (fs *Files) openBlob(o *Opening, ev chat.Arrived, b bundle.Bundle) {
 
 // BlobEvent tells the screens of progress, and checks a file that is complete.
 func (fs *Files) BlobEvent(root blob.Root, complete bool) {
+	fs.followers.wake()
 	for _, r := range fs.rowsOf(root) {
 		if complete {
 			fs.CheckFile(r.Msg)
@@ -158,10 +159,11 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 		return
 	}
 	known := r.File.Done || r.File.Bad // then only the telling is left, from before a crash
+	opened := fs.followers.opened(id, f.Seal)
 	fs.checking[id] = fs.jobs.run(func(ctx context.Context) {
 		var err error
 		if !known {
-			err = fileseal.Verify(f.Seal, fs.proven(ctx, f.Seal.Blob))
+			err = fileseal.VerifyFrom(f.Seal, fs.proven(ctx, f.Seal.Blob), opened)
 		}
 		fs.Checked(ctx, id, err)
 	})
@@ -170,6 +172,7 @@ func (fs *Files) CheckFile(id chat.MessageID) {
 // NoteChecked makes the outcome durable and acknowledges the file.
 func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error) {
 	delete(fs.checking, id)
+	fs.followers.wake()
 	r, err := fs.hist.Get(id)
 	if err != nil || r.File == nil || ctx.Err() != nil {
 		return
@@ -244,40 +247,42 @@ func (l leafReader) ReadLeaf(i int) ([]byte, error) {
 	return l.blobs.ReadLeaf(l.ctx, l.root, i)
 }
 
-type ctxWriter struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (c ctxWriter) Write(b []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.w.Write(b)
-}
-
 func (fs *Files) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+	view, seal, err := fs.readable(id)
+	if err != nil {
+		return view, nil, err
+	}
+	return view, newPlainFile(ctx, func(ctx context.Context, w io.Writer) error {
+		return fileseal.Decrypt(seal, fs.proven(ctx, seal.Blob), w)
+	}), nil
+}
+
+// readable says whether a file may be read now. With ErrNotComplete the seal is that of the
+// leaves that come, or zero if only changes do.
+func (fs *Files) readable(id chat.MessageID) (view chat.File, seal fileseal.Seal, err error) {
 	r, err := fs.lifetimes.Shown(id)
 	if err != nil {
-		return chat.File{}, nil, history.NotFound(err)
+		return view, seal, history.NotFound(err)
 	}
 	if r.Gone || fs.lifetimes.Ending(r) != EndsLater {
-		return chat.File{}, nil, chat.ErrGone
+		return view, seal, chat.ErrGone
 	}
 	if r.File == nil {
-		return chat.File{}, nil, fmt.Errorf("chat: the message has no file: %w", chat.ErrNotFound)
+		return view, seal, fmt.Errorf("chat: the message has no file: %w", chat.ErrNotFound)
 	}
 	if g := fs.rules.Withheld(r); g != "" {
-		return chat.File{}, nil, fmt.Errorf("chat: %s: %w", WithheldReason(r.Type, g).Text, &chat.PolicyError{Group: g, Type: r.Type})
+		return view, seal, fmt.Errorf("chat: %s: %w", WithheldReason(r.Type, g).Text, &chat.PolicyError{Group: g, Type: r.Type})
 	}
 	view, f := fs.FileView(r)
 	switch {
 	case r.File.Bad:
-		return view, nil, fmt.Errorf("chat: the file is not what its sender announced: %w", chat.ErrGone)
-	case !view.Complete:
-		return view, nil, chat.ErrNotComplete
+		return view, seal, fmt.Errorf("chat: the file is not what its sender announced: %w", chat.ErrGone)
+	case view.Complete:
+		return view, f.Seal, nil
+	case r.File.IsChanges():
+		return view, seal, chat.ErrNotComplete
 	}
-	return view, fs.plainFile(ctx, f.Seal), nil
+	return view, f.Seal, chat.ErrNotComplete
 }
 
 // FileView describes a file as it is now.
@@ -320,6 +325,7 @@ type Files struct {
 	receipts  *receipts.Receipts
 	lifetimes *Lifetimes
 	changes   *changes.Changes
+	followers followers
 
 	blobs    map[[32]byte]bundle.ID                                    // blob bundles that arrived, by root
 	checking map[chat.MessageID]bool                                   // files that are being checked

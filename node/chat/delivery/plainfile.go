@@ -42,12 +42,15 @@ func (l provenLeaves) AppendProven(dst []byte, i int) ([]byte, error) {
 // they were opened.
 type plainFile struct {
 	write func(io.Writer) error // nil once it was begun
+	stop  context.CancelFunc
 	r     *io.PipeReader
 	w     *io.PipeWriter
 }
 
-func (fs *Files) plainFile(ctx context.Context, s fileseal.Seal) *plainFile {
-	f := &plainFile{write: func(w io.Writer) error { return fileseal.Decrypt(s, fs.proven(ctx, s.Blob), ctxWriter{ctx, w}) }}
+// newPlainFile ends the context of write when nobody reads any longer.
+func newPlainFile(ctx context.Context, write func(context.Context, io.Writer) error) *plainFile {
+	ctx, stop := context.WithCancel(ctx)
+	f := &plainFile{stop: stop, write: func(w io.Writer) error { return write(ctx, ctxWriter{ctx, stop, w}) }}
 	f.r, f.w = io.Pipe()
 	return f
 }
@@ -72,7 +75,28 @@ func (f *plainFile) WriteTo(w io.Writer) (int64, error) {
 	return c.n, err
 }
 
-func (f *plainFile) Close() error { return f.r.Close() }
+func (f *plainFile) Close() error {
+	f.stop()
+	return f.r.Close()
+}
+
+// A ctxWriter ends with its context, and ends that when it fails.
+type ctxWriter struct {
+	ctx  context.Context
+	stop context.CancelFunc
+	w    io.Writer
+}
+
+func (c ctxWriter) Write(b []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := c.w.Write(b)
+	if err != nil {
+		c.stop()
+	}
+	return n, err
+}
 
 type countingWriter struct {
 	w io.Writer

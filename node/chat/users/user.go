@@ -299,6 +299,18 @@ func (s *Session) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, i
 	return s.parts.Files.OpenFile(ctx, id)
 }
 
+// FollowFile is OpenFile for a file that may be on its way. Reading waits for what is not
+// here, and ends without an error only if the whole file is good.
+func (s *Session) FollowFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+	return s.parts.Files.FollowFile(ctx, id, func(look func() error) error {
+		if err := s.enter(); err != nil {
+			return err
+		}
+		defer s.mu.Unlock()
+		return look()
+	})
+}
+
 // ShareLive begins a live share, in place of the one there may be with that
 // user. It is durable when this returns.
 func (s *Session) ShareLive(ctx context.Context, d chat.LiveDraft) (chat.LiveShare, error) {
