@@ -25,6 +25,7 @@ type BlobWriter struct {
 	length  uint64 // of all leaves taken
 	run     *leafRun
 	busy    []*leafRun // the oldest first
+	syncing chan error // nil unless a sync is at work or has not been asked how it ended
 	data    vfs.File
 	name    string // of the data file, without its extension
 	ended   bool
@@ -32,7 +33,8 @@ type BlobWriter struct {
 
 const (
 	runBytes = blob.GroupLeaves * blob.LeafSize
-	maxRuns  = 4 // of one writer, at work at once
+	maxRuns  = 4        // of one writer, at work at once
+	syncSpan = 32 << 20 // bytes between two syncs beside the writing
 )
 
 // A leafRun is leaves that follow each other.
@@ -96,7 +98,10 @@ func (w *BlobWriter) WriteLeaf(leaf []byte) error {
 		return nil
 	}
 	var err error
-	if w.run, err = w.collect(); err != nil {
+	if w.run, err = w.collect(); err == nil && w.length%syncSpan == 0 {
+		err = w.syncBeside()
+	}
+	if err != nil {
 		return fmt.Errorf("store: write blob: %w", errors.Join(translate(err), w.Abort()))
 	}
 	return nil
@@ -108,6 +113,30 @@ func (w *BlobWriter) begin() {
 	r.done = make(chan error, 1)
 	w.busy = append(w.busy, r)
 	go func() { r.done <- r.write(w.data, at) }()
+}
+
+// syncBeside begins a sync unless one is at work: a disk with a cache of its own would
+// leave all its work to the last. It returns the fault of the one before, which no later
+// sync would report.
+func (w *BlobWriter) syncBeside() error {
+	if w.syncing != nil && len(w.syncing) == 0 {
+		return nil
+	}
+	if err := w.synced(); err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	w.syncing = done
+	go func() { done <- w.data.Sync() }()
+	return nil
+}
+
+// synced waits for the sync beside the writing.
+func (w *BlobWriter) synced() (err error) {
+	if w.syncing != nil {
+		err, w.syncing = <-w.syncing, nil
+	}
+	return err
 }
 
 // collect waits for the oldest run at work, and returns it empty.
@@ -151,6 +180,7 @@ func (w *BlobWriter) Abort() error {
 	for _, r := range w.busy {
 		<-r.done
 	}
+	_ = w.synced() // of what is dropped
 	w.giveBack(w.length)
 	err := w.data.Close()
 	for _, ext := range []string{proofsExt, leavesExt} {
@@ -183,7 +213,7 @@ func (w *BlobWriter) finish(ctx context.Context) (blob.Descriptor, error) {
 	}
 	root, hashes := w.builder.Finish()
 	d := blob.Descriptor{Root: root, Length: w.builder.Length()}
-	if err := errors.Join(ctx.Err(), d.Check()); err != nil {
+	if err := errors.Join(w.synced(), ctx.Err(), d.Check()); err != nil {
 		return d, err
 	}
 	if err := w.data.Sync(); err != nil {
