@@ -2,6 +2,7 @@ package linkemu
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 )
@@ -92,6 +93,10 @@ func (c *channel) serve(ctx context.Context) {
 	}
 }
 
+// catchUp is how much of a late wake-up is made good. A timer is half a millisecond late
+// for each frame, which would take a twentieth of a megabit; a longer stall makes no burst.
+const catchUp = 5 * time.Millisecond
+
 // begin waits for a frame and takes the air for it until the time returned.
 // The frame stays at the head of its queue, which it fills while on the air.
 func (c *channel) begin() (p *port, f queued, until time.Time, ok bool) {
@@ -106,10 +111,7 @@ func (c *channel) begin() (p *port, f queued, until time.Time, ok bool) {
 	p = c.turn[0]
 	c.turn = c.turn[1:]
 	f = c.q[p][0]
-	start := c.until
-	if now := time.Now(); start.Before(now) {
-		start = now
-	}
+	start := slices.MaxFunc([]time.Time{c.until, f.at, time.Now().Add(-catchUp)}, time.Time.Compare)
 	d := time.Duration(c.airtime(len(f.b)) * float64(time.Second))
 	c.until = start.Add(d)
 	c.busy += d
