@@ -2,7 +2,9 @@ package store_test
 
 import (
 	"bytes"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -116,6 +118,27 @@ func TestBlobWriterKeepsNothingAfterAFault(t *testing.T) {
 			t.Errorf("fault at %d: %d bytes count, %d files are left", at, b.Bytes(), len(left))
 		}
 	}
+}
+
+// A disk reports a fault to one sync, and the next succeeds.
+func TestBlobWriterHearsOfAnEarlySyncThatFailed(t *testing.T) {
+	var syncs atomic.Int32
+	d := &hookedDisk{FS: vfs.OS{}, sync: func() error {
+		if syncs.Add(1) == 1 {
+			return syscall.EIO
+		}
+		return nil
+	}}
+	b, err := store.OpenBlobs(t.TempDir(), store.Options{FS: d})
+	must(t, err)
+	leaves := slices.Repeat([][]byte{make([]byte, blob.LeafSize)}, store.SyncSpan/blob.LeafSize+1)
+	if _, err := writeAll(t, b, sample{leaves: leaves}); err == nil || b.Bytes() != 0 {
+		t.Errorf("%d bytes count after %d syncs: %v", b.Bytes(), syncs.Load(), err)
+	}
+	if _, err := writeAll(t, b, sample{leaves: leaves}); err != nil || syncs.Load() != 3 {
+		t.Errorf("%d syncs: %v", syncs.Load(), err)
+	}
+	must(t, store.CloseBlobs(b))
 }
 
 // Rot is found in a blob that was made here and has been read, too.

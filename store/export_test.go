@@ -163,3 +163,6 @@ func allowed(err error) error {
 	}
 	return err
 }
+
+// SyncSpan is after how many bytes a BlobWriter begins a sync.
+const SyncSpan = syncSpan

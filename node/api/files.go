@@ -295,7 +295,9 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	w.WriteHeader(http.StatusOK)
+	if w.WriteHeader(http.StatusOK); out.waits {
+		_ = out.rc.Flush() // the next write fails too
+	}
 	if as == "zip" {
 		err = folder.Zip(out, body, file.Name, true)
 	} else {

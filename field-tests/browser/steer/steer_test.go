@@ -99,6 +99,40 @@ func TestByCommand(t *testing.T) {
 	got(t, bob, theirs, data)
 }
 
+// waitFor begins to write a file that is on its way, and returns what the command ends with.
+func waitFor(p rig.Person, id, folder string) <-chan error {
+	ended := make(chan error, 1)
+	go func() {
+		_, err := p.CLI(p.Ctx, "", "file", "get", id, "--wait", "--output", folder)
+		ended <- err
+	}()
+	p.Poll("the writing to begin", func() (bool, error) {
+		begun, err := filepath.Glob(filepath.Join(folder, ".outrider-*"))
+		return len(begun) > 0 || len(ended) > 0, err
+	})
+	return ended
+}
+
+func TestWaitingForAFile(t *testing.T) {
+	t.Parallel()
+	alice, bob := rig.Two(t)
+	out := t.TempDir()
+	_, own, theirs := send(t, alice, bob, "never.bin", "--hours", inHours(6))
+	ended := waitFor(bob, theirs, out)
+	alice.Until("cancelled", "file", "cancel", own)
+	if err := <-ended; err == nil || !strings.Contains(err.Error(), "gone") {
+		t.Errorf("a file that was taken back: %v", err)
+	}
+	data, own, theirs := send(t, alice, bob, "map.bin", "--hours", inHours(6))
+	ended = waitFor(bob, theirs, out)
+	alice.Run("file", "steer", own, "--hours", inHours(-1))
+	rig.Must(t, <-ended)
+	left, _ := os.ReadDir(out)
+	if got, err := os.ReadFile(filepath.Join(out, "map.bin")); err != nil || !bytes.Equal(got, data) || len(left) != 1 {
+		t.Errorf("%d bytes of %d among %d files: %v", len(got), len(data), len(left), err)
+	}
+}
+
 func TestOnThePage(t *testing.T) {
 	t.Parallel()
 	alice, bob := rig.Two(t)

@@ -40,6 +40,13 @@ func TestVerifyFindsEachBadLeaf(t *testing.T) {
 		if err := Verify(s, proven{l}); !errors.Is(err, envelope.ErrForged) {
 			t.Errorf("leaf %d changed: %v", i, err)
 		}
+		end := uint64(i+1) * leafPlain
+		if err := VerifyFrom(s, proven{l}, end-1); !errors.Is(err, envelope.ErrForged) {
+			t.Errorf("leaf %d changed, and not read to its end: %v", i, err)
+		}
+		if err := VerifyFrom(s, proven{l}, end); (err == nil) != (end <= s.Size) {
+			t.Errorf("leaf %d changed, and read: %v", i, err)
+		}
 		leaf[len(leaf)/2]--
 	}
 	l.leaves = l.leaves[:runLeaves+1]

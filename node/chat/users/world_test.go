@@ -396,11 +396,11 @@ func giveLeaves(from, to *node, b bundle.Bundle) {
 		to.blobs[d.Root] = dst
 	}
 	was := len(dst.leaves)
-	for i, l := range src.leaves {
+	for _, i := range slices.Sorted(maps.Keys(src.leaves)) {
 		if src.limit > 0 && len(dst.leaves) >= src.limit {
 			break
 		}
-		dst.leaves[i] = l
+		dst.leaves[i] = src.leaves[i]
 	}
 	if was == len(dst.leaves) {
 		return
