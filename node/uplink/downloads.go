@@ -46,12 +46,13 @@ type downloads struct {
 type download struct {
 	desc    blob.Descriptor
 	holders []coresync.Holding
-	chunks  map[int]*coresync.Chunk // nil: on its way
-	known   time.Time               // when the node knew the file last, or it was wanted
-	rest    time.Time               // until then there is nothing to do
-	offered time.Time               // when the node was told last what is here
-	idle    bool                    // nothing that is known to be there is lacking
-	next    time.Time               // to look what is there
+	chunks  map[int]*coresync.Chunk    // nil: on its way
+	stop    map[int]context.CancelFunc // of those on their way
+	known   time.Time                  // when the node knew the file last, or it was wanted
+	rest    time.Time                  // until then there is nothing to do
+	offered time.Time                  // when the node was told last what is here
+	idle    bool                       // nothing that is known to be there is lacking
+	next    time.Time                  // to look what is there
 	wait    time.Duration
 	vain    int
 	failed  bool // what somebody has put did not verify
@@ -77,7 +78,7 @@ func (d *downloads) Want(desc blob.Descriptor) {
 	defer d.mu.Unlock()
 	f := d.file(desc.Root)
 	if f == nil {
-		f = &download{desc: desc, chunks: map[int]*coresync.Chunk{}, wait: lookMin}
+		f = &download{desc: desc, chunks: map[int]*coresync.Chunk{}, stop: map[int]context.CancelFunc{}, wait: lookMin}
 		d.files = append(d.files, f)
 	}
 	f.known, f.rest = time.Now(), time.Time{}
@@ -112,10 +113,22 @@ func (d *downloads) Drop(root blob.Root) {
 
 func (d *downloads) drop(root blob.Root) {
 	if f := d.file(root); f != nil {
-		d.kept -= len(f.chunks)
+		for group := range f.chunks {
+			d.forget(f, group)
+		}
 		f.chunks = nil
 		d.files = slices.DeleteFunc(d.files, func(g *download) bool { return g == f })
 	}
+}
+
+// forget gives a chunk up, also one on its way: on a thin line it takes a minute.
+func (d *downloads) forget(f *download, group int) {
+	if stop := f.stop[group]; stop != nil {
+		stop()
+	}
+	delete(f.stop, group)
+	delete(f.chunks, group)
+	d.kept--
 }
 
 // Chunk returns a chunk that is here.
@@ -195,9 +208,8 @@ func (d *downloads) round(ctx context.Context, work *sync.WaitGroup, f *download
 	}
 	f.known = now
 	for group, c := range f.chunks {
-		if _, lacks := slices.BinarySearch(groups, group); c != nil && !lacks {
-			delete(f.chunks, group)
-			d.kept--
+		if _, lacks := slices.BinarySearch(groups, group); !lacks {
+			d.forget(f, group)
 		} else if c != nil && now.Sub(f.offered) >= lookMax {
 			again = append(again, group)
 		}
@@ -213,7 +225,8 @@ func (d *downloads) round(ctx context.Context, work *sync.WaitGroup, f *download
 		}
 		if _, busy := f.chunks[group]; !busy && f.there(group) {
 			holders := f.holders
-			f.chunks[group] = nil
+			ctx, stop := context.WithCancel(ctx)
+			f.chunks[group], f.stop[group] = nil, stop
 			d.kept++
 			f.idle = false
 			work.Go(func() { d.get(ctx, f, group, holders) })
@@ -226,18 +239,14 @@ func (d *downloads) round(ctx context.Context, work *sync.WaitGroup, f *download
 }
 
 // unknown is for a file of which the node knows nothing: its bundle is not there
-// yet, or the node wants none of it. The longer that is so, the more rarely the
-// node is asked, and what is here makes room.
+// yet, or the node wants none of it. Nothing more of it is got. The longer that is so,
+// the more rarely the node is asked, and what is here makes room.
 func (d *downloads) unknown(f *download, now time.Time) {
 	long := now.Sub(f.known)
 	f.idle, f.rest = false, now.Add(min(long/4, lookRare))
-	if long < lookRare {
-		return
-	}
 	for group, c := range f.chunks {
-		if c != nil {
-			delete(f.chunks, group)
-			d.kept--
+		if c == nil || long >= lookRare {
+			d.forget(f, group)
 		}
 	}
 }
@@ -309,18 +318,19 @@ func (d *downloads) look(ctx context.Context, f *download) {
 func (d *downloads) get(ctx context.Context, f *download, group int, from []coresync.Holding) {
 	c, err := d.core.Get(ctx, f.desc, group, from)
 	d.mu.Lock()
-	if f.chunks == nil { // given up meanwhile
+	if ctx.Err() != nil { // given up meanwhile
 		d.mu.Unlock()
 		return
 	}
 	if err != nil {
-		delete(f.chunks, group)
-		d.kept--
+		d.forget(f, group)
 		f.holders, f.failed, f.next = nil, true, time.Now().Add(f.wait)
 		f.wait = min(2*f.wait, lookRare)
 		d.mu.Unlock()
 		return
 	}
+	f.stop[group]()
+	delete(f.stop, group)
 	f.chunks[group], f.failed, f.offered = &c, false, time.Now()
 	d.mu.Unlock()
 	d.offer(f.desc, []int{group})
