@@ -65,11 +65,10 @@ func BenchmarkFileLAN(b *testing.B) {
 
 func overLAN(b *testing.B, c cargo) {
 	race(b, c, syncthing, func(n *nodes, f *figures) {
-		out, id := n.folder("out"), ""
+		out := n.folder("out")
 		n.measure(f,
 			step{"send", func() { n.command(n.A, "file", "send", "bob", c.path) }},
-			step{"announce", func() { id = n.awaitMessage() }},
-			step{"cross, get", func() { n.command(n.B, "file", "get", id, "--wait", "--output", out) }})
+			step{"cross, get", func() { n.command(n.B, "file", "get", n.awaitMessage(), "--wait", "--output", out) }})
 		c.compare(b, out)
 	})
 }
@@ -96,13 +95,16 @@ func BenchmarkCarry(b *testing.B) {
 func carryFile(b *testing.B, c cargo) {
 	race(b, c, nncp, func(n *nodes, f *figures) {
 		n.part()
-		stick, out, id := n.folder("stick"), n.folder("out"), ""
+		stick, out := n.folder("stick"), n.folder("out")
 		n.measure(f,
 			step{"send", func() { n.command(n.A, "file", "send", "bob", c.path) }},
 			step{"onto stick", func() { n.command(n.A, "carry", stick) }},
-			step{"from stick", func() { n.command(n.B, "carry", stick) }},
-			step{"announce", func() { id = n.awaitMessage() }},
-			step{"get", func() { n.command(n.B, "file", "get", id, "--wait", "--output", out) }})
+			step{"from stick, get", func() {
+				carried := make(chan error, 1)
+				go func() { carried <- n.run(n.B, "carry", stick) }()
+				n.command(n.B, "file", "get", n.awaitMessage(), "--wait", "--output", out)
+				n.must(<-carried)
+			}})
 		c.compare(b, out)
 	})
 }

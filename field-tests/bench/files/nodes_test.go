@@ -3,6 +3,7 @@ package files
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -93,21 +94,26 @@ func (n *nodes) part() {
 	n.must(n.Part(n.ctx))
 }
 
-// command runs outrider at a node and books what it used.
 func (n *nodes) command(box *scenario.Box, args ...string) {
 	n.b.Helper()
+	n.must(n.run(box, args...))
+}
+
+// run runs outrider at a node and books what it used.
+func (n *nodes) run(box *scenario.Box, args ...string) error {
 	cmd := exec.CommandContext(n.ctx, bench.Binary(n.b), append([]string{"--dir", box.Dir, "--json"}, args...)...)
 	cmd.Env = append(os.Environ(), "OUTRIDER_TOKEN="+n.tokens[box])
 	var complaint bytes.Buffer
 	cmd.Stderr = &complaint
 	out, err := cmd.Output()
 	if err != nil {
-		n.b.Fatalf("outrider %s: %v: %s%s", args[0], err, out, &complaint)
+		return fmt.Errorf("outrider %s: %w: %s%s", args[0], err, out, &complaint)
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.cpu += cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	n.rss = max(n.rss, float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)/1024)
+	return nil
 }
 
 // awaitMessage returns the id that bob's only file has at his node.
