@@ -57,7 +57,7 @@ func TestWindows(t *testing.T) {
 			t.Errorf("%+v: window %d", step, f.Bytes())
 		}
 	}
-	for rate := uint64(MinWide); rate < 112_000; rate += 500 {
+	for rate := uint64(MinWide); rate < 125_000; rate += 500 {
 		if piece, window := Wide(rate, 50*time.Millisecond); window < 2*piece || window > blob.LeafSize {
 			t.Fatalf("%d B/s: pieces of %d in a window of %d", rate, piece, window)
 		}

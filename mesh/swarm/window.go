@@ -39,14 +39,14 @@ const MinWide = 4500
 // segments of 1,448 bytes, a leaf is a whole number of pieces, and the next piece
 // waits at the radio while one is acknowledged. Below 1 Mb/s a cut loses one leaf at most.
 func Wide(rate uint64, roundTrip time.Duration) (piece, window int) {
-	const megabit = 112_000 // bytes a second that such a line leaves beside its headers
-	gap := int(rate * uint64(roundTrip.Microseconds()) / 1_000_000)
-	if rate >= megabit {
-		return blob.LeafSize, min(max(2*blob.LeafSize, int(rate/8))+gap, minFast)
-	}
+	const megabit = 125_000
 	piece = blob.LeafSize / 2
 	if rate < 16_000 {
 		piece /= 2
 	}
-	return piece, min(2*piece+gap, max(blob.LeafSize, piece+gap))
+	gap := int(rate * uint64(roundTrip.Microseconds()) / 1_000_000)
+	if rate < megabit {
+		return piece, min(2*piece+gap, max(blob.LeafSize, piece+gap))
+	}
+	return piece, min(int(rate/8)+gap, minFast)
 }
