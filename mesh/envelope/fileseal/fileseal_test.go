@@ -325,7 +325,7 @@ func FuzzDecryptFile(f *testing.F) {
 		if err != nil && !errors.Is(err, envelope.ErrMalformed) {
 			t.Fatal(err)
 		}
-		if verr := Verify(s, proven{&l}); (verr == nil) != (err == nil) {
+		if verr := Verify(s, proven{&l}, 0); (verr == nil) != (err == nil) {
 			t.Fatalf("Verify says %v, Decrypt %v", verr, err)
 		}
 		if uint64(out) > uint64(size)+1 || err == nil && uint64(out) != uint64(size) {

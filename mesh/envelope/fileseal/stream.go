@@ -166,12 +166,8 @@ func checkPadding(b []byte) error {
 const maxVerifiers = 4
 
 // Verify reports what Decrypt would, and writes nothing. A file that is not packed is
-// opened by several processors.
-func Verify(s Seal, leaves LeafReader) error { return VerifyFrom(s, leaves, 0) }
-
-// VerifyFrom is Verify for a file of which Decrypt has written so many bytes. Their leaves
-// are not opened again, where that is possible.
-func VerifyFrom(s Seal, leaves LeafReader, opened uint64) error {
+// opened by several processors, from behind the bytes that a Decrypt has opened already.
+func Verify(s Seal, leaves LeafReader, opened uint64) error {
 	if _, proven := leaves.(Proven); !proven || s.Packed {
 		return Decrypt(s, leaves, io.Discard)
 	}

@@ -24,7 +24,7 @@ func TestProvenLeavesOpenAtEveryEdge(t *testing.T) {
 			for _, pad := range []envelope.Padding{envelope.PadOff, envelope.PadBucket} {
 				s, l, _ := encrypt(t, raw, pad)
 				var out bytes.Buffer
-				if err := errors.Join(Verify(s, proven{l}), Decrypt(s, proven{l}, &out)); err != nil || !bytes.Equal(out.Bytes(), raw) {
+				if err := errors.Join(Verify(s, proven{l}, 0), Decrypt(s, proven{l}, &out)); err != nil || !bytes.Equal(out.Bytes(), raw) {
 					t.Fatalf("%d bytes, packed %v: got %d, %v", n, s.Packed, out.Len(), err)
 				}
 			}
@@ -37,20 +37,20 @@ func TestVerifyFindsEachBadLeaf(t *testing.T) {
 	s, l, _ := encrypt(t, noise((2*runLeaves+3)*leafPlain), envelope.PadBucket)
 	for i, leaf := range l.leaves {
 		leaf[len(leaf)/2]++
-		if err := Verify(s, proven{l}); !errors.Is(err, envelope.ErrForged) {
+		if err := Verify(s, proven{l}, 0); !errors.Is(err, envelope.ErrForged) {
 			t.Errorf("leaf %d changed: %v", i, err)
 		}
 		end := uint64(i+1) * leafPlain
-		if err := VerifyFrom(s, proven{l}, end-1); !errors.Is(err, envelope.ErrForged) {
+		if err := Verify(s, proven{l}, end-1); !errors.Is(err, envelope.ErrForged) {
 			t.Errorf("leaf %d changed, and not read to its end: %v", i, err)
 		}
-		if err := VerifyFrom(s, proven{l}, end); (err == nil) != (end <= s.Size) {
+		if err := Verify(s, proven{l}, end); (err == nil) != (end <= s.Size) {
 			t.Errorf("leaf %d changed, and read: %v", i, err)
 		}
 		leaf[len(leaf)/2]--
 	}
 	l.leaves = l.leaves[:runLeaves+1]
-	if err := Verify(s, proven{l}); err == nil || errors.Is(err, envelope.ErrForged) {
+	if err := Verify(s, proven{l}, 0); err == nil || errors.Is(err, envelope.ErrForged) {
 		t.Errorf("a leaf that cannot be read is not the sender's fault: %v", err)
 	}
 }
@@ -63,7 +63,7 @@ func TestVerifyWantsZerosBehindTheFile(t *testing.T) {
 		stream[at] = 1
 		s, l := sealStream(t, stream)
 		s.Packed, s.Size, s.Stream = false, size, size
-		if err := Verify(s, proven{l}); !errors.Is(err, envelope.ErrMalformed) {
+		if err := Verify(s, proven{l}, 0); !errors.Is(err, envelope.ErrMalformed) {
 			t.Errorf("a 1 at %d: %v", at, err)
 		}
 	}
