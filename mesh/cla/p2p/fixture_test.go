@@ -327,7 +327,8 @@ func (r *relay) reset() {
 	r.conns = nil
 }
 
-// moveTo makes the relay forward to another address what comes from now on.
+// moveTo makes the relay forward to another address what comes from now on,
+// and no more datagrams from the former.
 func (r *relay) moveTo(to string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -418,7 +419,8 @@ func (r *relay) udp(wg *sync.WaitGroup, pc net.PacketConn) {
 					if err != nil {
 						return
 					}
-					if !r.muted() {
+					// What a former target said is read late on a busy machine.
+					if !r.muted() && r.target() == to {
 						pc.WriteTo(b[:n], from)
 					}
 				}

@@ -284,7 +284,8 @@ func TestRestartIsNoticedOnQUIC(t *testing.T) {
 	b.stop(t)()
 	r.moveTo(start(t, newLayer(t, 1, set)).Addrs()[0]) // for a, where it was before
 	r.silence(false)
-	if err := la.Send(soon(t), make([]byte, 1000)); err != nil {
+	// A packet that QUIC sent again by itself may have drawn the reset already.
+	if err := la.Send(soon(t), make([]byte, 1000)); err != nil && !errors.Is(err, cla.ErrClosed) {
 		t.Fatal(err)
 	}
 	wantEnd(t, la)
