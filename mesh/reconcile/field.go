@@ -61,14 +61,18 @@ func spread(a uint64) uint64 {
 	return (a | a<<1) & 0x5555555555555555
 }
 
-// inverse returns 1/a, which is a to the power of 2^64 - 2.
+// inverse returns 1/a, which is a to the power of 2^64 - 2. An exponent of n ones
+// becomes one of 2n+1 by two multiplications (Itoh and Tsujii).
 func inverse(a uint64) uint64 {
-	r := uint64(1)
-	for range 63 {
-		a = square(a)
-		r = mul(r, a)
+	r := a
+	for ones := 1; ones < 63; ones = 2*ones + 1 {
+		shifted := r
+		for range ones {
+			shifted = square(shifted)
+		}
+		r = mul(square(mul(shifted, r)), a)
 	}
-	return r
+	return square(r)
 }
 
 // A poly is a polynomial over GF(2^64), the constant first. The last
@@ -125,17 +129,6 @@ func (p poly) squared(m poly) poly {
 	return rest
 }
 
-func (p poly) add(q poly) poly {
-	if len(p) < len(q) {
-		p, q = q, p
-	}
-	sum := append(poly(nil), p...)
-	for i, c := range q {
-		sum[i] ^= c
-	}
-	return sum.trim()
-}
-
 // common returns the greatest common divisor, monic.
 func common(a, b poly) poly {
 	a, b = append(poly(nil), a...), append(poly(nil), b...)
@@ -153,38 +146,54 @@ func (p poly) roots() (list []uint64, ok bool) {
 	if p.degree() <= 0 {
 		return nil, true
 	}
+	var t traces
 	if p.degree() > 1 {
 		// z^(2^64) - z is the product of all z - x there are.
 		z := poly{0, 1}
-		for range 64 {
-			z = z.squared(p)
+		for i := range t.powers {
+			t.powers[i], z = z, z.squared(p)
 		}
 		if len(z) != 2 || z[0] != 0 || z[1] != 1 {
 			return nil, false
 		}
+		t.degree = p.degree()
 	}
-	return p.split(0, nil), true
+	return p.split(&t, 0, nil), true
+}
+
+// traces are those of z times 2^bit, modulo one polynomial. They serve all its factors,
+// and come of the squarings that its test took.
+type traces struct {
+	degree int
+	powers [64]poly // z^(2^i)
+	byBit  []poly
+}
+
+func (t *traces) of(bit int) poly {
+	for len(t.byBit) <= bit {
+		sum, factor := make(poly, t.degree), uint64(1)<<len(t.byBit)
+		for _, power := range t.powers {
+			by := newTable(factor)
+			for i, c := range power {
+				sum[i] ^= by.times(c)
+			}
+			factor = square(factor)
+		}
+		t.byBit = append(t.byBit, sum.trim())
+	}
+	return t.byBit[bit]
 }
 
 // split takes a product of different factors apart. The trace of x times 2^bit
 // is 0 for half of all x, 1 for the others, and of two different ones it tells
 // some bit apart (Berlekamp).
-func (p poly) split(bit int, list []uint64) []uint64 {
+func (p poly) split(t *traces, bit int, list []uint64) []uint64 {
 	for ; p.degree() > 1; bit++ {
-		_, term := poly{0, 1 << bit}.divide(p)
-		trace := term
-		for range 63 {
-			term = term.squared(p)
-			trace = trace.add(term)
-		}
-		if len(trace) == 0 {
-			continue
-		}
-		half := common(p, trace)
+		half := common(t.of(bit), p)
 		if half.degree() == 0 || half.degree() == p.degree() {
 			continue
 		}
-		list = half.split(bit+1, list)
+		list = half.split(t, bit+1, list)
 		p, _ = append(poly(nil), p...).divide(half)
 	}
 	return append(list, p[0])
