@@ -2,12 +2,14 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"outrider/mesh"
 	"outrider/mesh/sim/trace"
 )
 
@@ -16,21 +18,39 @@ import (
 // one that it draws. share-% is of what an oracle delivers, bytes-% of what
 // flooding sends.
 func BenchmarkTrace(b *testing.B) {
+	for _, name := range traces("tac157", "sfhh") {
+		b.Run("trace="+name, func(b *testing.B) { play(b, name, Options{Rate: 250_000}) })
+	}
+}
+
+// BenchmarkSmallStores plays a day at 8 kB/s with so many megabytes at each node: half
+// for bundles, half for the files of others.
+func BenchmarkSmallStores(b *testing.B) {
+	name := traces("tac157")[0]
+	for _, mb := range []int64{5, 50} {
+		b.Run(fmt.Sprintf("trace=%s/MB=%d", name, mb), func(b *testing.B) {
+			play(b, name, Options{Rate: 8_000, Limits: mesh.Limits{Bytes: mb * 1e6 / 2, BlobBytes: mb * 1e6 / 2}})
+		})
+	}
+}
+
+// traces returns the names, or that of a drawn trace if there is no folder of them.
+func traces(names ...string) []string {
+	if os.Getenv("OUTRIDER_TRACES") == "" {
+		return []string{"drawn"}
+	}
+	return names
+}
+
+// day returns a trace with its workload.
+func day(b *testing.B, name string) (*trace.Trace, []trace.Message) {
+	if name == "drawn" {
+		tr := crowd(b, 60, 4*time.Hour, 1)
+		return tr, tr.Draw(1)
+	}
 	dir := os.Getenv("OUTRIDER_TRACES")
-	if dir == "" {
-		b.Run("trace=drawn", func(b *testing.B) {
-			tr := crowd(b, 60, 4*time.Hour, 1)
-			benchTrace(b, tr, tr.Draw(1))
-		})
-		return
-	}
-	for _, name := range []string{"tac157", "sfhh"} {
-		b.Run("trace="+name, func(b *testing.B) {
-			tr := open(b, filepath.Join(dir, name+".csv.gz"), trace.Read)
-			load := open(b, filepath.Join(dir, name+".load.csv"), func(in io.Reader) ([]trace.Message, error) { return trace.ReadLoad(in, tr) })
-			benchTrace(b, tr, load)
-		})
-	}
+	tr := open(b, filepath.Join(dir, name+".csv.gz"), trace.Read)
+	return tr, open(b, filepath.Join(dir, name+".load.csv"), func(in io.Reader) ([]trace.Message, error) { return trace.ReadLoad(in, tr) })
 }
 
 func open[T any](b *testing.B, path string, read func(io.Reader) (T, error)) T {
@@ -47,9 +67,11 @@ func open[T any](b *testing.B, path string, read func(io.Reader) (T, error)) T {
 	return v
 }
 
-func benchTrace(b *testing.B, tr *trace.Trace, load []trace.Message) {
+func play(b *testing.B, name string, o Options) {
+	tr, load := day(b, name)
+	o.TTL, o.Seed = 6*time.Hour, 1
 	for b.Loop() {
-		r := Play(context.Background(), tr, load, Options{Rate: 250_000, TTL: 6 * time.Hour, Seed: 1})
+		r := Play(context.Background(), tr, load, o)
 		b.ReportMetric(r.OfOracle*100, "share-%")
 		b.ReportMetric(r.OfFlood*100, "bytes-%")
 	}
