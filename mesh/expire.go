@@ -77,16 +77,22 @@ func (m *Machine) expireOne(slot uint32) (ops []Op) {
 // younger takes the smallest age any neighbour states, but never more than
 // one lifetime from when the bundle came, and never for our own.
 func (m *Machine) younger(slot uint32, hop bundle.Hop) {
-	e := &m.idx.entries[slot]
-	if e.is(flagOwn) || e.state != held || hop.Age >= e.age(m.now) {
-		return
+	if e := &m.idx.entries[slot]; e.takeAge(m.now, hop.Age) {
+		m.commit(func(error) {}, SetMeta{e.id, m.meta(slot)})
 	}
-	deadline := min(m.now.secs()+e.life-hop.Age, e.stored+e.life)
+}
+
+// takeAge is younger in memory alone, and reports whether anything has changed.
+func (e *entry) takeAge(now Time, age uint32) bool {
+	if e.is(flagOwn) || e.state != held || age >= e.age(now) {
+		return false
+	}
+	deadline := min(now.secs()+e.life-age, e.stored+e.life)
 	if deadline <= e.deadline+1 { // within rounding: not worth a write
-		return
+		return false
 	}
 	e.deadline = deadline
-	m.commit(func(error) {}, SetMeta{e.id, m.meta(slot)})
+	return true
 }
 
 // freed is called when space was given back: what was refused for want of it

@@ -390,6 +390,27 @@ func TestSmallestAge(t *testing.T) {
 	}
 }
 
+// A neighbour that overstates an age does not shorten the life of the tombstone.
+func TestAPurgeRecordTellsAnAgeToo(t *testing.T) {
+	r := newRig(t)
+	liar, relay, reader := r.node(1, nil), r.node(2, nil), r.node(3, nil)
+	x, key := makeBundle(t, tagOf(9), 1, 100, 0)
+	old := x
+	old.Hop.Age = 3000
+	if err := errors.Join(liar.submit(old, mesh.SubmitOptions{}), reader.purge(bundle.NewPurgeRecord(x, key))); err != nil {
+		t.Fatal(err)
+	}
+	r.connect(liar, relay, cla.LAN)()
+	r.connect(reader, relay, cla.LAN)
+	r.advance(time.Second)
+	for _, when := range []string{"at once", "after a restart"} {
+		if got := relay.Explain(r.now, x.ID()); got.State != mesh.StatePurged || got.Age > 10*time.Second {
+			t.Errorf("%s: %v at an age of %v", when, got.State, got.Age)
+		}
+		relay.start()
+	}
+}
+
 // Where a neighbour holds the same, a bundle waits for its receipt and not for a turn,
 // also if it never went over their link.
 func TestWaitsForItsReceiptWhereSetsAreEqual(t *testing.T) {

@@ -77,6 +77,9 @@ func (m *Machine) purge(r bundle.PurgeRecord, id bundle.ID, from *link, done fun
 			return CodeNoSpace
 		}
 	}
+	if from != nil { // or who has overstated the bundle's age would end its tombstone early
+		e.takeAge(m.now, r.Hop.Age)
+	}
 	m.writeTomb(slot, r, from, g, done)
 	return CodeDurable
 }
