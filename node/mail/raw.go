@@ -94,6 +94,7 @@ func (r *Tags) Arrived(ctx context.Context, tag identity.Tag, each func(api.RawA
 }
 
 func (r *Tags) hand(ctx context.Context, ids []bundle.ID, each func(api.RawArrived) error) error {
+	var handed []bundle.ID // one that was evicted comes again
 	for _, id := range ids {
 		b, err := r.agent.Load(ctx, id)
 		if errors.Is(err, mesh.ErrUnknown) {
@@ -105,8 +106,9 @@ func (r *Tags) hand(ctx context.Context, ids []bundle.ID, each func(api.RawArriv
 		if err := each(api.RawArrived{ID: id, SHA256: sha256.Sum256(b.Payload), Size: len(b.Payload)}); err != nil {
 			return err
 		}
+		handed = append(handed, id)
 	}
-	if err := r.agent.Consumed(ctx, ids); err != nil && !errors.Is(err, mesh.ErrUnknown) {
+	if err := r.agent.Consumed(ctx, handed); err != nil && !errors.Is(err, mesh.ErrUnknown) {
 		return err
 	}
 	return nil
