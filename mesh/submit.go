@@ -65,6 +65,7 @@ func (m *Machine) consumedAsked(in ConsumedAsked) {
 		}
 		e := &m.idx.entries[slot]
 		control = control || e.kind == uint8(bundle.KindControl)
+		// What was evicted stays wanted: the caller may have come too late to read it.
 		if e.is(flagConsumed) || e.state != held && !(e.state == purged && e.is(flagKept)) {
 			continue
 		}

@@ -78,7 +78,7 @@ func (w *World) checkArrived(n *node, ev mesh.Arrived) {
 	}
 	late := w.age(m) > m.lifetime+slack
 	switch {
-	case late && !w.faults.Forgetful && !w.faults.Flip:
+	case w.age(m) > m.lifetime+slack+m.understated && !w.faults.Forgetful && !w.faults.Flip:
 		w.fail("node %d was handed %v %v after its end", n.Index, ev.ID, w.age(m)-m.lifetime)
 	case n.consumed[ev.ID] && !late && !(w.faults.Small && w.faults.Kills): // a reader's bundle that made room for higher precedence is known until a restart only
 		w.fail("node %d was handed %v again", n.Index, ev.ID)
@@ -159,10 +159,24 @@ func (w *World) checkNow() {
 		}
 	}
 	for id, sum := range budgets {
-		if m := w.sent[id]; !w.faults.Flip && !w.faults.Replay && !m.stuck && sum > m.budget {
+		if m := w.sent[id]; !w.faults.Flip && !w.faults.Replay && !m.stuck && sum > m.budget+w.readersReplica(m) {
 			w.fail("%d replicas of %v, whose budget is %d", sum, id, m.budget)
 		}
 	}
+}
+
+// readersReplica is 1 if the reader's node may have passed its replica on, as it would
+// for the other readers of a room. That one cost no budget.
+func (w *World) readersReplica(m *message) int {
+	if !m.arrived {
+		return 0
+	}
+	for r := range w.nodes[m.to].Store.Records() {
+		if r.ID == m.id && r.Meta.Budget > 0 {
+			return 0
+		}
+	}
+	return 1
 }
 
 // checkEnd: after the network healed, everything alive is where it belongs.

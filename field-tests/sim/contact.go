@@ -26,7 +26,7 @@ type contact struct {
 	key  [2]int
 	link *sim.Link
 	rand *rand.Rand
-	past map[*sim.End][][]byte             // frames that a replaying neighbour repeats
+	past map[*sim.End][]pastFrame          // frames that a replaying neighbour repeats
 	came map[*sim.End]map[uint64]bundle.ID // transfers that came to an end, by number
 }
 
@@ -41,7 +41,7 @@ func (w *World) meet(a, b int, k sim.Medium, length time.Duration, seed uint64) 
 	}
 	c := &contact{
 		w: w, key: key, link: w.Connect(x.Node, y.Node, k), rand: rand.New(rand.NewPCG(seed, 1)),
-		past: map[*sim.End][][]byte{}, came: map[*sim.End]map[uint64]bundle.ID{},
+		past: map[*sim.End][]pastFrame{}, came: map[*sim.End]map[uint64]bundle.ID{},
 	}
 	for _, e := range c.link.Ends {
 		c.came[e] = map[uint64]bundle.ID{}
@@ -98,11 +98,11 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 		give(frame)
 		if past := c.past[e]; len(past) > 0 {
 			w.strike(frameReplayed, true)
-			give(past[r.IntN(len(past))])
+			give(w.replay(past[r.IntN(len(past))]))
 		}
 	}
 	if w.faults.Replay && len(c.past[e]) < 16 {
-		c.past[e] = append(c.past[e], frame)
+		c.past[e] = append(c.past[e], pastFrame{frame, w.Now()})
 	}
 	if w.faults.Flip && !w.healed && r.IntN(300) == 0 {
 		frame = append([]byte(nil), frame...)
@@ -114,6 +114,23 @@ func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {
 		}
 	}
 	give(frame)
+}
+
+// A pastFrame is one that was heard, and when.
+type pastFrame struct {
+	frame []byte
+	at    time.Duration
+}
+
+// replay returns a frame that is said again. The age in it is too small by now, and
+// nodes take the smallest that a neighbour states.
+func (w *World) replay(p pastFrame) []byte {
+	if f, err := mesh.ParseFrame(p.frame); err == nil {
+		if m := w.sent[mesh.Describe(f).ID]; m != nil {
+			m.understated += w.Now() - p.at
+		}
+	}
+	return p.frame
 }
 
 // note remembers which transfer brought which bundle.

@@ -28,6 +28,8 @@ type message struct {
 	control  bool
 	budget   int  // of replicas, as its author has set it
 	stuck    bool // a node has said so: it goes to everybody
+
+	understated time.Duration // by how much neighbours have made it younger
 }
 
 var controlTag = identity.Tag{0xc0, 1}
@@ -229,7 +231,9 @@ func (n *node) read(id bundle.ID) {
 			n.Later(30*time.Second, func() { n.read(id) })
 			return
 		}
-		n.consumed[id] = true
+		// What made room for higher precedence while it was read is fetched and handed over again.
+		x := n.Machine.Explain(n.Time(), id)
+		n.consumed[id] = n.consumed[id] || x.Consumed || x.State != mesh.StateRefused
 		if m != nil && m.to == n.Index && m.blob == nil && m.id[0]%4 != 0 {
 			n.release1(m)
 		}

@@ -118,3 +118,13 @@ func TestSameSeedSameLog(t *testing.T) {
 		t.Fatal("another seed gave the same log: the log hashes nothing")
 	}
 }
+
+// These come once in thousands of seeds: a replayed age, an overstated one, an eviction
+// while a bundle is read, and a reader's replica that is passed on.
+func TestRareSeeds(t *testing.T) {
+	for _, seed := range []uint64{1250, 2753, 7366, 8429} {
+		if _, _, broken := Run(standard(seed)); len(broken) > 0 {
+			t.Errorf("seed %d: %s", seed, broken[0])
+		}
+	}
+}
