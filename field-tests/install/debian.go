@@ -36,11 +36,11 @@ var root struct {
 // Root returns a Debian root file system that must not be written to. It is
 // made once and kept in bin.
 func Root(ctx context.Context) (string, error) {
-	root.once.Do(func() { root.dir, root.err = makeRoot(ctx) })
+	root.once.Do(func() { root.dir, root.err = makeRoot(ctx, packages) })
 	return root.dir, root.err
 }
 
-func makeRoot(ctx context.Context) (string, error) {
+func makeRoot(ctx context.Context, packages []string) (string, error) {
 	if os.Geteuid() != 0 {
 		return "", errors.New("install: a Debian machine boots for root only: run the test as root")
 	}

@@ -22,10 +22,15 @@ import (
 	"outrider/field-tests/scenario"
 )
 
+// prepare is what needs this machine's network.
+var prepare = []func(context.Context) error{install.Prepare}
+
 func TestMain(m *testing.M) {
-	if err := install.Prepare(context.Background()); err != nil { // at the first of two passes, outside
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
+	for _, fetch := range prepare { // at the first of two passes, outside
+		if err := fetch(context.Background()); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
 	}
 	os.Exit(netns.Main(m.Run))
 }

@@ -1,0 +1,170 @@
+//go:build field
+
+package install
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+
+	"outrider/field-tests/scenario"
+)
+
+// A PC is an emulated computer with Debian's own kernel, udev, USB sockets and no
+// network. A Machine has the kernel of its host, and no devices.
+type PC struct {
+	dir     string
+	qemu    *exec.Cmd
+	shell   net.Conn
+	said    *bufio.Reader
+	monitor net.Conn
+	answers *json.Decoder
+}
+
+var pcPackages = []string{"systemd", "systemd-sysv", "udev", "linux-image-amd64", "fdisk", "dosfstools", "exfatprogs", "ntfs-3g"}
+
+// PreparePC makes the root file system of a PC, as Prepare does that of a Machine.
+func PreparePC(ctx context.Context) error {
+	if runtime.GOARCH != "amd64" {
+		return errors.New("install: a PC is made of this machine's packages: run the test on amd64")
+	}
+	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
+		return errors.New("install: there is nothing to emulate a PC with: apt-get install qemu-system-x86")
+	}
+	_, err := makeRoot(ctx, pcPackages)
+	return err
+}
+
+// pcDisk makes the disk, with a package in /root and root's shell on a port of its own.
+const pcDisk = `cp -al "$LOWER" "$ROOT"
+trap 'rm -rf "$ROOT"' EXIT
+cp "$DEB" "$ROOT/root/outrider.deb"
+cat >"$ROOT/etc/systemd/system/shell.service" <<'END'
+[Unit]
+Requires=dev-virtio\x2dports-shell.device
+After=dev-virtio\x2dports-shell.device
+[Service]
+ExecStart=sh -c 'exec 3<>/dev/virtio-ports/shell; echo >&3; exec sh <&3 >&3 2>&3 3>&-'
+Environment=HOME=/root
+END
+mkfs.ext4 -q -d "$ROOT" disk 3G`
+
+// BootPC switches on a PC whose disk is in dir and has the package as /root/outrider.deb.
+func BootPC(ctx context.Context, dir, deb string) (_ *PC, err error) {
+	lower, err := makeRoot(ctx, pcPackages)
+	if err != nil {
+		return nil, err
+	}
+	disk := exec.CommandContext(ctx, "sh", "-ec", pcDisk)
+	disk.Dir, disk.Env = dir, append(os.Environ(), "LOWER="+lower, fmt.Sprintf("ROOT=%s.%d", lower, os.Getpid()), "DEB="+deb)
+	if out, err := disk.CombinedOutput(); err != nil {
+		return nil, fmt.Errorf("install: make a disk: %w: %s", err, bytes.TrimSpace(out))
+	}
+	p := &PC{dir: dir}
+	p.qemu = exec.CommandContext(ctx, "qemu-system-x86_64", "-nodefaults", "-display", "none", "-machine", "q35", "-m", "1024",
+		"-kernel", filepath.Join(lower, "vmlinuz"), "-initrd", filepath.Join(lower, "initrd.img"),
+		"-append", "root=/dev/vda rw console=ttyS0 quiet mitigations=off systemd.wants=shell.service systemd.default_timeout_start_sec=600",
+		"-drive", "file=disk,format=raw,if=virtio,cache=unsafe", "-device", "qemu-xhci", "-device", "virtio-rng",
+		"-device", "virtio-serial", "-chardev", "socket,id=shell,path=shell,server=on", "-device", "virtserialport,chardev=shell,name=shell",
+		"-serial", "file:console", "-qmp", "unix:monitor,server=on,wait=off")
+	p.qemu.Dir, p.qemu.Stderr, p.qemu.SysProcAttr = dir, os.Stderr, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	if err := p.qemu.Start(); err != nil {
+		return nil, fmt.Errorf("install: boot a PC: %w", err)
+	}
+	defer func() {
+		if err != nil {
+			p.PowerCut()
+			screen, _ := os.ReadFile(filepath.Join(dir, "console"))
+			err = fmt.Errorf("install: boot a PC: %w: %s", err, screen[max(0, len(screen)-4000):])
+		}
+	}()
+	if p.shell, err = p.dial(ctx, "shell"); err != nil {
+		return nil, err
+	}
+	p.said = bufio.NewReader(p.shell)
+	if _, err = p.said.ReadString('\n'); err != nil {
+		return nil, err
+	}
+	if p.monitor, err = p.dial(ctx, "monitor"); err != nil {
+		return nil, err
+	}
+	p.answers = json.NewDecoder(p.monitor)
+	return p, p.order("qmp_capabilities", map[string]any{})
+}
+
+func (p *PC) dial(ctx context.Context, socket string) (c net.Conn, err error) {
+	err = scenario.Poll(ctx, "the PC's "+socket, func() (bool, error) {
+		c, err = net.Dial("unix", filepath.Join(p.dir, socket))
+		return err == nil, err
+	})
+	return c, err
+}
+
+// PowerCut ends the PC.
+func (p *PC) PowerCut() {
+	_ = p.qemu.Process.Kill()
+	_ = p.qemu.Wait() // it ends by the signal
+	for _, c := range []io.Closer{p.shell, p.monitor} {
+		if c != nil {
+			c.Close()
+		}
+	}
+}
+
+// Run runs a script as root until a command of it fails, and returns what it printed.
+func (p *PC) Run(script string) (string, error) {
+	const end = "\x1e"
+	if _, err := fmt.Fprintf(p.shell, "(set -e\n%s\n) </dev/null; echo \"%s$?\"\n", script, end); err != nil {
+		return "", fmt.Errorf("install: the PC's shell: %w", err)
+	}
+	out, err := p.said.ReadString(end[0])
+	out = strings.TrimSpace(strings.TrimSuffix(out, end))
+	if code, _ := p.said.ReadString('\n'); err != nil || code != "0\n" {
+		return out, errors.Join(fmt.Errorf("install: %s: exit %s%s", script, code, out), err)
+	}
+	return out, nil
+}
+
+// Plug puts the image of a stick into a USB socket. There is one stick at a time.
+func (p *PC) Plug(image string) error {
+	if err := p.order("blockdev-add", map[string]any{"driver": "file", "node-name": "flash", "filename": image}); err != nil {
+		return err
+	}
+	return p.order("device_add", map[string]any{"driver": "usb-storage", "id": "stick", "drive": "flash", "removable": true})
+}
+
+// Pull takes the stick out, whatever is being done with it.
+func (p *PC) Pull(ctx context.Context) error {
+	if err := p.order("device_del", map[string]any{"id": "stick"}); err != nil {
+		return err
+	}
+	return scenario.Poll(ctx, "the stick to be out", func() (bool, error) {
+		err := p.order("blockdev-del", map[string]any{"node-name": "flash"})
+		return err == nil, err
+	})
+}
+
+// order has the emulator do something, in its protocol QMP.
+func (p *PC) order(what string, arguments map[string]any) error {
+	err := json.NewEncoder(p.monitor).Encode(map[string]any{"execute": what, "arguments": arguments})
+	for err == nil {
+		var answer struct{ Return, Error json.RawMessage } // greeting and events have neither
+		if err = p.answers.Decode(&answer); answer.Error != nil {
+			err = errors.New(string(answer.Error))
+		} else if answer.Return != nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("install: %s: %w", what, err)
+}
