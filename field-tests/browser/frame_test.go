@@ -93,13 +93,14 @@ func TestBadgesHoldAnyNumber(t *testing.T) {
 	t.Parallel()
 	st := in(t, phone, func(s *fakeapi.Server) { s.Receive(s.AddUser("Charlie", true, 1), "one", nil) })
 	for n, want := range map[int]string{7: "7", 335: "335", 100_000: "999+"} {
-		eval[bool](st, called(fmt.Sprintf(`const { state, changed } = %s;
-			state.conversations = state.conversations.map((c) => ({ ...c, unread: %d })); changed('conversations'); return true;`, module("model.mjs"), n)))
-		st.must(st.Wait("badges that hold "+want, `((all) => all.length === 2 && all.every((b) => {
+		// At each look: the page asks for the list again when its stream has begun, and takes the node's count.
+		count := fmt.Sprintf(`const { state, changed } = %s;
+			if (state.conversations[0].unread !== %d) { state.conversations = state.conversations.map((c) => ({ ...c, unread: %[2]d })); changed('conversations'); }`, module("model.mjs"), n)
+		st.must(st.Wait("badges that hold "+want, called(count+`return ((all) => all.length === 2 && all.every((b) => {
 			const digits = document.createRange(); digits.selectNodeContents(b.querySelector('[aria-hidden]') ?? b);
 			const [inner, outer] = [digits.getBoundingClientRect(), b.getBoundingClientRect()];
 			return digits.toString() === `+quote(want)+` && inner.height <= outer.height && inner.width <= outer.width && outer.right <= innerWidth;
-		}))([...document.querySelectorAll('#nav-badge, #chat-list .badge')])`))
+		}))([...document.querySelectorAll('#nav-badge, #chat-list .badge')])`)))
 	}
 }
 
