@@ -46,10 +46,10 @@ func PreparePC(ctx context.Context) error {
 	return err
 }
 
-// pcDisk makes the disk, with a package in /root and root's shell on a port of its own.
+// pcDisk makes the disk, with a package in /srv and root's shell on a port of its own.
 const pcDisk = `cp -al "$LOWER" "$ROOT"
 trap 'rm -rf "$ROOT"' EXIT
-cp "$DEB" "$ROOT/root/outrider.deb"
+cp "$DEB" "$ROOT/srv/outrider.deb"
 cat >"$ROOT/etc/systemd/system/shell.service" <<'END'
 [Unit]
 Requires=dev-virtio\x2dports-shell.device
@@ -60,7 +60,7 @@ Environment=HOME=/root
 END
 mkfs.ext4 -q -d "$ROOT" disk 3G`
 
-// BootPC switches on a PC whose disk is in dir and has the package as /root/outrider.deb.
+// BootPC switches on a PC whose disk is in dir and has the package as /srv/outrider.deb.
 func BootPC(ctx context.Context, dir, deb string) (_ *PC, err error) {
 	lower, err := makeRoot(ctx, pcPackages)
 	if err != nil {

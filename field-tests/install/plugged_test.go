@@ -17,10 +17,10 @@ import (
 func init() { prepare = append(prepare, install.PreparePC) }
 
 // twoNodes sets up the service with bob, and alice on a node that it cannot reach.
-const twoNodes = `cd /root
+const twoNodes = `cd /srv
 dpkg -i outrider.deb
 echo '` + adminPassword + `' >admin.pw; echo '` + userPassword + `' >user.pw
-printf '#!/bin/sh\nexec outrider --dir /root/far "$@"\n' >/usr/local/bin/far; chmod +x /usr/local/bin/far
+printf '#!/bin/sh\nexec outrider --dir /srv/far "$@"\n' >/usr/local/bin/far; chmod +x /usr/local/bin/far
 far init
 far network create eagle --password-file admin.pw
 far user add alice --here --admin-password-file admin.pw --password-file user.pw
@@ -29,7 +29,7 @@ sed 's/.*"password":"\([^"]*\)".*/\1/' invitation >link.pw
 outrider init
 sed 's/.*"link":"\([^"]*\)".*/\1/' invitation | outrider join - --password-file link.pw --user-password-file user.pw
 systemctl start outrider
-systemd-run -p Type=notify -p PrivateNetwork=yes outrider up --dir /root/far
+systemd-run -p Type=notify -p PrivateNetwork=yes outrider up --dir /srv/far
 far login alice --password-file user.pw`
 
 // A socket is a PC and the stick that goes in and out of it.
@@ -100,7 +100,7 @@ func TestAStickInAUSBSocket(t *testing.T) {
 	plugged("is left alone")
 	s.run(`mount /dev/sda1 /mnt; test -z "$(ls -A /mnt)"; umount /mnt; ` + atFar)
 	plugged(done) // the node meets its network
-	s.await("outrider login bob --password-file /root/user.pw")
+	s.await("outrider login bob --password-file /srv/user.pw")
 	s.must(scenario.Poll(ctx, "bob's keys to come to alice", func() (bool, error) {
 		plugged(done)
 		return strings.Count(s.run(atFar+"; far --json user list"), `"has_keys":true`) == 2, nil
@@ -108,16 +108,16 @@ func TestAStickInAUSBSocket(t *testing.T) {
 
 	for _, format := range []string{"mkfs.vfat -F 32", "mkfs.exfat", "mkfs.ntfs -Q", "mkfs.ext4 -F"} {
 		name := strings.Fields(format)[0]
-		s.run(fmt.Sprintf("cd /root; wipefs -a /dev/sda1; %s /dev/sda1; head -c 3M /dev/urandom >%[2]s; far file send bob %[2]s; %s", format, name, atFar))
+		s.run(fmt.Sprintf("cd /srv; wipefs -a /dev/sda1; %s /dev/sda1; head -c 3M /dev/urandom >%[2]s; far file send bob %[2]s; %s", format, name, atFar))
 		plugged(done)
 		s.await(`outrider file list | grep "` + name + `.*all here"`)
-		s.run(fmt.Sprintf(`outrider file get $(outrider file list | awk '/%s/ { print $NF }') --output - | cmp - /root/%[1]s`, name))
+		s.run(fmt.Sprintf(`outrider file get $(outrider file list | awk '/%s/ { print $NF }') --output - | cmp - /srv/%[1]s`, name))
 		if left := s.run("grep -ls sda1 /proc/[0-9]*/mountinfo || true"); left != "" {
 			t.Errorf("%s: the stick is still mounted: %s", name, left)
 		}
 	}
 
-	s.run("cd /root; mkfs.vfat -F 32 /dev/sda1; head -c 140M /dev/urandom >large; far file send bob large")
+	s.run("cd /srv; mkfs.vfat -F 32 /dev/sda1; head -c 140M /dev/urandom >large; far file send bob large")
 	if _, err := s.pc.Run(atFar); err == nil || !strings.Contains(err.Error(), "a file finds no room") {
 		t.Errorf("a file that is larger than the stick: %v", err)
 	}
