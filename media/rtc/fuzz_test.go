@@ -3,11 +3,13 @@ package rtc
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"testing"
 	"time"
 
 	"github.com/pion/rtcp"
 	"github.com/pion/rtp"
+	"github.com/pion/sdp/v3"
 	"github.com/pion/stun/v4"
 
 	"outrider/media"
@@ -24,13 +26,25 @@ func bindingRequest(t testing.TB, user, password string) []byte {
 	return m.Raw
 }
 
-func fullOffer(t testing.TB) string {
-	offer, err := newGuest(t, 0, options{Layers: 2, Screen: true, VideoSlots: 2}).Offer()
-	if err != nil {
-		t.Fatal(err)
+// Parts of offers. They are written out because a client's differ from run to run, and the tries would with them.
+const (
+	session = "v=0\r\no=- 1 1 IN IP4 0.0.0.0\r\ns=-\r\nt=0 0\r\na=fingerprint:sha-256 00\r\na=ice-ufrag:abcd\r\na=group:BUNDLE 0 1 2 3 4\r\n"
+	sound   = "m=audio 9 UDP/TLS/RTP/SAVPF 111\r\na=rtpmap:111 opus/48000/2\r\na=fmtp:111 useinbandfec=1\r\na=extmap:1 " + sdp.AudioLevelURI + "\r\n"
+	sight   = "m=video 9 UDP/TLS/RTP/SAVPF 96 97\r\na=rtpmap:96 VP8/90000\r\na=rtcp-fb:96 nack\r\na=rtpmap:97 rtx/90000\r\na=fmtp:97 apt=96\r\na=extmap:2 " + sdp.TransportCCURI + "\r\n"
+	layers  = "a=rid:l send\r\na=rid:h send\r\n"
+	sends   = "a=sendonly\r\n"
+	gets    = "a=recvonly\r\n"
+)
+
+func offerOf(sections ...string) string {
+	text := session
+	for mid, s := range sections {
+		text += fmt.Sprintf("%sa=mid:%d\r\n", s, mid)
 	}
-	return offer
+	return text
 }
+
+var fullOffer = offerOf(sound+sends, sight+sends+layers, sight+sends, sound+gets, sight+gets)
 
 // seated puts a participant into a room that has no sockets.
 func seated(r *room, id byte, o *offer) *participant {
@@ -41,7 +55,9 @@ func seated(r *room, id byte, o *offer) *participant {
 
 // An offer is refused as the client's fault, or has a track or a slot for each of its sections.
 func FuzzOffer(f *testing.F) {
-	f.Add(fullOffer(f))
+	f.Add(fullOffer)
+	f.Add(offerOf(sound+sends+layers, sound+gets))
+	f.Add(offerOf(sight+sends, sight+sends+layers))
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, shape := range []func(*offer) error{(*offer).forPair, (*offer).forConference, func(o *offer) error { return o.forFeed(true, func(format) int { return 1 }) }} {
 			o, err := parseOffer(text)
@@ -68,14 +84,13 @@ func FuzzOffer(f *testing.F) {
 
 // No packet of a client or of another node, in any order, upsets a room.
 func FuzzPackets(f *testing.F) {
-	text := fullOffer(f)
 	voice, _ := (&rtp.Packet{Header: rtp.Header{Version: 2, PayloadType: 111, SSRC: 5}, Payload: []byte{1}}).Marshal()
 	nack, _ := (&rtcp.TransportLayerNack{MediaSSRC: 1, Nacks: []rtcp.NackPair{{PacketID: 1}}}).Marshal()
 	f.Add(voice, nack, appendAnnouncement([]byte{saysHello}, announcement{1, userOf(9), [3]uint16{1, 2, 3}}), appendPacket(nil, packet{payload: []byte{0x10, 0}}))
 	f.Add([]byte{24, 0, 1, 7}, []byte{0, 2, 1, 1}, appendRequest([]byte{saysRequests}, request{1, low, true, 3, []uint16{4}}), []byte{})
 	bus := cascadetest.New(f).Node("a")
 	f.Fuzz(func(t *testing.T, a, b, c, d []byte) {
-		o, err := parseOffer(text)
+		o, err := parseOffer(fullOffer)
 		if err != nil || o.forConference() != nil {
 			t.Fatal(err)
 		}

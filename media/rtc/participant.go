@@ -50,13 +50,15 @@ func newParticipant(r *room, user identity.UserID, o *offer) *participant {
 	cameras := 0
 	for i := range o.sections {
 		s := &o.sections[i]
+		if !s.video || cameras > 0 { // only a camera has layers
+			s.rids = s.rids[:min(len(s.rids), 1)]
+		}
 		switch {
 		case s.receives:
 			p.slots = append(p.slots, &slot{to: p, video: s.video})
 		case !s.video:
 			p.addTrack(s, voice, "")
 		case cameras > 0:
-			s.rids = s.rids[:min(len(s.rids), 1)]
 			p.addTrack(s, screen, "")
 		case len(s.rids) == 2:
 			p.addTrack(s, low, s.rids[0])
