@@ -153,9 +153,7 @@ func (b bodyReader) Read(p []byte) (int, error) {
 
 // content sends a file from an offset on; HEAD has the header only.
 func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
-	rc, copied := http.NewResponseController(w), time.Now().Add(10*progress) // a file of a drawer is copied first
-	// The deadline for reading ends the request's context too.
-	if err := errors.Join(rc.SetReadDeadline(copied), rc.SetWriteDeadline(copied)); err != nil {
+	if err := allowCopying(w); err != nil { // a file of a drawer is copied first
 		return err
 	}
 	f, err := h.file(r.Context(), cmp.Or(param(r, "hash"), param(r, "uid")))
@@ -179,6 +177,7 @@ func (h Depot) content(w http.ResponseWriter, r *http.Request) error {
 	if r.Method == http.MethodHead {
 		return nil
 	}
+	rc := http.NewResponseController(w)
 	_, _ = io.Copy(pacedWriter{w, rc}, io.NewSectionReader(file, from, f.Size-from)) // a client sees by the length that it broke off
 	return nil                                                                       // the header is out
 }
@@ -270,5 +269,5 @@ func (h Depot) setMetadata(w http.ResponseWriter, r *http.Request) error {
 	if err := h.Spool.change(f.Hash, func(f *Entry) { f.Tool = string(b) }); err != nil || string(b) == "private" {
 		return err
 	}
-	return cmp.Or(http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10*progress)), h.publish(r.Context(), f))
+	return cmp.Or(allowCopying(w), h.publish(r.Context(), f))
 }

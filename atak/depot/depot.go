@@ -103,8 +103,15 @@ func Calls() map[string]Call {
 	}
 }
 
+// allowCopying gives a call the time to copy files. The deadline for reading moves
+// too: net/http ends the request's context with it.
+func allowCopying(w http.ResponseWriter) error {
+	rc, end := http.NewResponseController(w), time.Now().Add(10*progress)
+	return errors.Join(rc.SetReadDeadline(end), rc.SetWriteDeadline(end))
+}
+
 func (h Depot) serveMissions(w http.ResponseWriter, r *http.Request) error {
-	if err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(10 * progress)); err != nil { // some calls copy files
+	if err := allowCopying(w); err != nil {
 		return err
 	}
 	return h.Missions().Serve(w, r, h.Node)
