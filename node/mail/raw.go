@@ -18,11 +18,19 @@ import (
 // Tags let programs on the node send and receive payloads of their own:
 // gateways, benchmarks. What they seal, and whether, is their affair.
 type Tags struct {
-	agent *mesh.Shell
+	agent rawAgent
 	wake  func()
 
 	mu       sync.Mutex
 	watchers map[identity.Tag]*watcher
+}
+
+// rawAgent is what Tags need of a mesh.Shell.
+type rawAgent interface {
+	Submit(context.Context, bundle.Bundle, mesh.SubmitOptions) error
+	Watch(add, remove []identity.Tag)
+	Load(context.Context, bundle.ID) (bundle.Bundle, error)
+	Consumed(context.Context, []bundle.ID) error
 }
 
 // A watcher takes the bundles of one tag.
@@ -34,7 +42,7 @@ type watcher struct {
 
 var _ api.Bundles = (*Tags)(nil)
 
-func newTags(agent *mesh.Shell, wake func()) *Tags {
+func newTags(agent rawAgent, wake func()) *Tags {
 	return &Tags{agent: agent, wake: wake, watchers: map[identity.Tag]*watcher{}}
 }
 
