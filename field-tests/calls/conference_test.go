@@ -168,6 +168,17 @@ var (
 	pocket = browser.PageOptions{Width: 360, Height: 700, Mobile: true}
 )
 
+// newsHang leaves a page's next question for news unanswered, as one is that went from an
+// address which is gone. It notes when the page asks for a key, and when it gives the question up.
+const newsHang = `(() => { const real = window.fetch;
+	window.fetch = (url, how) => {
+		if (window.hang && url.endsWith('/boxes')) window.hang.asked ??= performance.now();
+		if (window.hang || !/seats.*after=/.test(url)) return real(url, how);
+		window.hang = {};
+		return new Promise((_, reject) => how.signal.addEventListener('abort', () => { window.hang.ended = performance.now(); reject(how.signal.reason); }));
+	};
+	return true; })()`
+
 // Three people of a room: it rings, one comes late, all hear and see each other, the
 // moderator mutes and removes, and the node forwards nothing that it could play.
 func TestC01C03Conference(t *testing.T) {
@@ -225,10 +236,16 @@ func TestC01C03Conference(t *testing.T) {
 	bob.press("#conference-mute:not(:disabled)")
 	carol.hears("bob")
 
+	bob.do(newsHang)
+	alice.press("#conference-hand") // ends the question that he has open
+	bob.must(bob.Wait("his next question", `window.hang`))
 	alice.moderate("carol", "#conference-remove")
 	carol.must(carol.WaitText("You were removed"))
 	opened := bob.seat().Opened
 	bob.until("alice under her new key", func(r seatReport) bool { return r.People == 2 && r.Opened > opened+75 })
+	if ms, err := browser.Eval[float64](bob.Page, `window.hang.ended - (window.hang.asked ?? window.hang.ended)`); err != nil || ms > 4000 {
+		t.Errorf("without her key bob has waited %.0f ms for news that hung: %v", ms, err)
+	}
 	bob.press("#conference-fold")
 	bob.openRoom("Ridge")
 	bob.look("bar")

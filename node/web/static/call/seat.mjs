@@ -8,6 +8,10 @@ import { microphone } from './media.mjs';
 
 const AGAIN_MS = 500;
 const LOST_MS = 60000; // of questions that fail
+// Speech can outlive a change of address, while requests hang on the old one.
+const NEWS_MS = 10000; // the node answers within 8 s
+const KEY_MS = 1000; // for the news that bring a key which was asked for
+const POST_MS = 2500;
 const CROWD = 8; // who joins so many comes in muted
 
 /**
@@ -36,6 +40,7 @@ export class Seat {
   #tcp = false;
   #hidden = false;
   #round = 0;
+  #poll = new AbortController();
   #told = '';
   #telling = false;
   #stage = '';
@@ -61,8 +66,14 @@ export class Seat {
 
   get #path() { return `/conferences/${this.invitation.call.id}/seats`; }
 
-  /** @param {string} method @param {string} path @param {unknown} [body] */
-  #ask(method, path, body) { return call(method, `${this.#path}/${this.number}${path}`, { body }); }
+  /** @param {string} method @param {string} path @param {unknown} [body] @param {AbortSignal} [signal] */
+  #ask(method, path, body, signal) { return call(method, `${this.#path}/${this.number}${path}`, { body, signal }); }
+
+  /** Gives up the question for news that is open now, unless it is answered in time. @param {number} ms */
+  #expectNews(ms) {
+    const poll = this.#poll;
+    setTimeout(() => poll.abort(), ms);
+  }
 
   /** Takes the seat, or takes it again with the same key. */
   async join() {
@@ -85,9 +96,12 @@ export class Seat {
   /** Asks for news until there is no seat. A newer round takes the place of this one, whose question may hang on an address that is gone. */
   async #follow() {
     const round = ++this.#round;
+    this.#poll.abort();
     for (let after = 0, failing = Infinity; round === this.#round;) {
       try {
-        const news = await this.#ask('GET', `?after=${after}`);
+        this.#poll = new AbortController();
+        this.#expectNews(NEWS_MS);
+        const news = await this.#ask('GET', `?after=${after}`, undefined, this.#poll.signal);
         if (round !== this.#round) return;
         [after, failing] = [news.n, Infinity];
         if (news.over === 'lost') await this.join();
@@ -127,11 +141,18 @@ export class Seat {
   /** @param {any} data */
   #worked(data) {
     if (data.report) this.connection?.counted(data.report, data.asked);
-    if (data.posts) this.#ask('POST', '/boxes', { boxes: data.posts.map((/** @type {any} */ p) => ({ seat: Number(p.to), data: toText(p.box) })) }).catch(() => {}); // who lacks a key asks
+    if (data.posts) this.#post(data.posts);
     if (data.code) {
       Object.assign(this.#code, { of: data.of, digits: data.code });
       this.#changed();
     }
+  }
+
+  /** @param {import('./group.mjs').Post[]} posts */
+  #post(posts) {
+    const boxes = posts.map((p) => ({ seat: Number(p.to), data: toText(p.box) }));
+    this.#ask('POST', '/boxes', { boxes }, AbortSignal.timeout(POST_MS)).catch(() => {}); // who lacks a key asks
+    if (posts.some((p) => p.box.length === 1)) this.#expectNews(KEY_MS);
   }
 
   #connected() {

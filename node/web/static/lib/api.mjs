@@ -43,9 +43,9 @@ export const headersFor = (user) => ({ Accept: 'application/json', 'X-Outrider':
 /**
  * @param {string} method
  * @param {string} path
- * @param {{body?: any, quiet?: boolean, once?: string, last?: boolean, user?: string}} [how]
+ * @param {{body?: any, quiet?: boolean, once?: string, last?: boolean, user?: string, signal?: AbortSignal}} [how] signal: ends it in place of the usual limit
  */
-export async function call(method, path, { body, quiet, once, last, user } = {}) {
+export async function call(method, path, { body, quiet, once, last, user, signal } = {}) {
   const [mine, asked] = [sessions, Date.now()];
   const headers = headersFor(user);
   if (once) headers['Idempotency-Key'] = once;
@@ -55,7 +55,7 @@ export async function call(method, path, { body, quiet, once, last, user } = {})
     response = await fetch(BASE + path, {
       method, headers, credentials: 'same-origin', cache: 'no-store', redirect: 'error', keepalive: last === true,
       body: body === undefined ? undefined : JSON.stringify(body),
-      signal: AbortSignal.timeout(TIMEOUT_MS),
+      signal: signal ?? AbortSignal.timeout(TIMEOUT_MS),
     });
   } catch (cause) {
     throw new ApiError(0, 'unreachable', String(cause));
