@@ -95,7 +95,7 @@ func (m *team) back(what string, p *phone) {
 	const frames = 50 // a second: some were on their way
 	begun, before := time.Now(), p.seat()
 	p.until("speech after "+what, func(r seatReport) bool {
-		if r.Connections != before.Connections {
+		if r.Connections != before.Connections || r.Opened < before.Opened { // a new connection counts anew, a moment later
 			before.Connections, before.Opened = r.Connections, 0
 		}
 		return r.Opened >= before.Opened+frames
@@ -203,22 +203,18 @@ func TestC01TeamConference(t *testing.T) {
 	must(t, ip("addr", "flush", "dev", "charlie"), ip("addr", "add", "10.9.2.77/24", "dev", "charlie"))
 	m.back("a new address", carol)
 
-	must(t, m.world.Cut("air", "bravo", "charlie"))
-	alice.until("carol to be gone", func(r seatReport) bool { return r.People == 3 })
-	must(t, m.world.Heal("air", "", ""))
-	m.back("a link that was cut", carol)
-	alice.hears("carol")
-
-	begun := time.Now()
-	until(t, "a link between alpha and charlie, who had been out of each other's reach", func() bool {
-		links, err := m.boxes[2].API.Links(t.Context())
-		must(t, err)
-		return len(slices.DeleteFunc(links, func(l scenario.Link) bool { return !l.Up })) == 2
-	})
-	t.Logf("the way round bravo is there %v later", time.Since(begun).Round(100*time.Millisecond))
+	// The way round bravo has no link yet: its ends have never been in each other's reach.
+	must(t, m.world.Heal("air", "alpha", "charlie"))
 	m.boxes[1].Kill()
 	m.back("a node that was killed", carol)
 	alice.until("bob to be gone", func(r seatReport) bool { return r.People == 3 })
+	m.back("the new keys", carol)
+
+	must(t, m.world.Cut("air", "alpha", "charlie"))
+	alice.until("carol to be gone", func(r seatReport) bool { return r.People == 2 })
+	must(t, m.world.Heal("air", "alpha", "charlie"))
+	m.back("a link that was cut", carol)
+	alice.hears("carol")
 
 	rule(t, m.boxes[0], "--tcp-only", "on")
 	carol.until("voices over TCP", func(r seatReport) bool { return r.Protocol == "tcp" && slices.Contains(r.Heard, "alice") })

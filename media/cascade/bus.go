@@ -23,6 +23,9 @@ type Config struct {
 	// Dial asks for links to neighbours that have none: thin links close when
 	// idle. It must not wait.
 	Dial func()
+	// Lost is told that no way answers to a node that is in a topic: a neighbour that
+	// was out of reach may have one. It must not wait.
+	Lost func()
 	Log  *slog.Logger
 }
 
@@ -53,6 +56,7 @@ type Bus struct {
 	settled hop.Time
 	changed bool // something waits for settle
 	dial    bool
+	lost    bool
 }
 
 // New makes a bus without links.
@@ -117,10 +121,14 @@ func (b *Bus) leave(now hop.Time) {
 		b.timer.set(now, b.settled+settleEvery)
 	}
 	dial := b.dial && b.cfg.Dial != nil && !b.ended
-	b.dial = false
+	lost := b.lost && b.cfg.Lost != nil && !b.ended
+	b.dial, b.lost = false, false
 	b.mu.Unlock()
 	if dial {
 		b.cfg.Dial()
+	}
+	if lost {
+		b.cfg.Lost()
 	}
 }
 

@@ -35,6 +35,9 @@ type route struct {
 	index  uint64   // in a link: the neighbour's
 }
 
+// answers reports whether a route leads to another node, over no link that is silent.
+func (r *route) answers() bool { return r.next != nil && r.cost < silentCost }
+
 // told is what a neighbour has heard of a route of ours.
 type told struct {
 	index uint64
@@ -181,6 +184,7 @@ func (b *Bus) chooseRoutes(now hop.Time) map[Topic]bool {
 		}
 		if was != nil {
 			b.unlist(node, was, is == nil, topics)
+			b.lost = b.lost || was.answers() && was.next.between && len(was.topics) > 0 && (is == nil || !is.answers())
 		}
 		if is != nil {
 			b.list(now, node, is, topics)

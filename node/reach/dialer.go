@@ -28,6 +28,13 @@ const (
 	slowDial = 2 * time.Second // one that fails after so long counts as two: nobody is there
 )
 
+// While a call lacks a way, dials follow each other without a pause: for so long, and
+// so many at once that a layer has a place left for others.
+const (
+	hurryTime  = time.Minute
+	maxHurried = 3
+)
+
 // maxStrays is how many peers are dialled at once that gossip does not see.
 const maxStrays = 2
 
@@ -63,6 +70,7 @@ type dialer struct {
 	came    time.Time // when somebody came last
 	stirred time.Time // when the first of them came who came one after another
 	told    bool      // of something since
+	hurried time.Time // until when
 	patchy  time.Time // since when not all of a wire reach each other, zero if they do
 }
 
@@ -345,7 +353,11 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 		if a.stray {
 			most = max(most, d.idle(class)) // nobody may be there any more
 		}
-		a.pause = min(2*a.pause, most)
+		if d.hurries() {
+			a.next = began.Add(retryFirst)
+		} else {
+			a.pause = min(2*a.pause, most)
+		}
 		if a.fails++; a.fails == 1 {
 			a.failing = time.Now()
 		}
@@ -363,6 +375,35 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 func (d *dialer) wakeUp() {
 	d.forgive(true)
 	d.rouse()
+}
+
+// hurry tries all neighbours now, also those who did not answer: a call has lost its
+// way. On a radio, where dials cost air, that is all, and only once in hurryTime.
+func (d *dialer) hurry() {
+	d.mu.Lock()
+	now := time.Now()
+	first := !now.Before(d.hurried)
+	if first || d.class != cla.Radio {
+		d.hurried = now.Add(hurryTime)
+	}
+	d.mu.Unlock()
+	if first {
+		d.wakeUp()
+	}
+}
+
+// hurries reports whether a dial that has failed is repeated at once. d.mu is held.
+func (d *dialer) hurries() bool {
+	if d.class == cla.Radio || !time.Now().Before(d.hurried) {
+		return false
+	}
+	others := 0
+	for _, a := range d.peers {
+		if a.busy {
+			others++
+		}
+	}
+	return others < maxHurried
 }
 
 // news tries neighbours now that are not linked: there is something for them.

@@ -173,6 +173,10 @@ func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 // News has neighbours dialled who are not linked: there is something for them.
 func (r *Reach) News() { r.dialer.news() }
 
+// Hurry has neighbours dialled for a while without a pause, also those who did not
+// answer: a call has lost its way.
+func (r *Reach) Hurry() { r.dialer.hurry() }
+
 // Unfinished has a neighbour dialled again soon: its link ended while something was under way.
 func (r *Reach) Unfinished(peer identity.NodeID) { r.dialer.unfinished(peer) }
 

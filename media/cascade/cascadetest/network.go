@@ -34,8 +34,8 @@ type Count struct {
 
 // A Network is some buses and the links between them. It ends with the test.
 type Network struct {
-	t    testing.TB
-	dial atomic.Pointer[func(identity.NodeID)]
+	t          testing.TB
+	dial, lost atomic.Pointer[func(identity.NodeID)]
 
 	mu   sync.Mutex
 	ends map[[2]*cascade.Bus]*end
@@ -50,11 +50,14 @@ func (n *Network) Node(name string) *cascade.Bus { return n.NodeWithID(sha256.Su
 
 // NodeWithID adds a node.
 func (n *Network) NodeWithID(id identity.NodeID) *cascade.Bus {
-	b := cascade.New(cascade.Config{Self: id, Lanes: lanes{}, Dial: func() {
-		if dial := n.dial.Load(); dial != nil {
-			go (*dial)(id)
+	tell := func(hook *atomic.Pointer[func(identity.NodeID)]) func() {
+		return func() {
+			if f := hook.Load(); f != nil {
+				go (*f)(id)
+			}
 		}
-	}})
+	}
+	b := cascade.New(cascade.Config{Self: id, Lanes: lanes{}, Dial: tell(&n.dial), Lost: tell(&n.lost)})
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error)
 	go func() { done <- b.Run(ctx) }()
@@ -64,6 +67,9 @@ func (n *Network) NodeWithID(id identity.NodeID) *cascade.Bus {
 
 // OnDial has f called whenever a node asks for links.
 func (n *Network) OnDial(f func(identity.NodeID)) { n.dial.Store(&f) }
+
+// OnLost has f called whenever a node has no way left to another of a topic.
+func (n *Network) OnLost(f func(identity.NodeID)) { n.lost.Store(&f) }
 
 // Link makes two nodes neighbours, or gives their link another shape.
 func (n *Network) Link(a, b *cascade.Bus, s Shape) {
