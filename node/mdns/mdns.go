@@ -28,7 +28,7 @@
 //
 // mdns.go runs it, claim.go decides whose a name is, answer.go answers,
 // message.go reads and writes the other packets, wire.go has the sockets,
-// watch.go hears of new addresses.
+// addresses.go knows this machine's addresses, watch.go hears of new ones.
 package mdns
 
 import (
@@ -65,6 +65,8 @@ const (
 	maxAddrs         = 8                // in one answer
 	rejoin           = 15 * time.Second // between looks for new interfaces, should the kernel not tell
 	maxHeard         = 16               // packets that wait; the kernel drops what is more
+	readPerSecond    = 500_000          // bytes
+	leastPacket      = 500              // bytes that a smaller one counts for
 )
 
 // A Responder answers to Name, or to the next name if another machine has it.
@@ -79,6 +81,7 @@ type Responder struct {
 	told    string
 	wires   []*wire
 	places  map[int]place // by index of the interface
+	own     addresses     // since the last look
 	answers []time.Time   // of the last second
 }
 
@@ -174,13 +177,14 @@ type place struct {
 // and those that are gone taken back.
 func (r *Responder) look(now time.Time) {
 	ifis := speaking()
+	r.own = addresses{}
 	fresh, changed := false, false
 	for _, w := range r.wires {
 		fresh = w.join(ifis) || fresh
 	}
 	places := make(map[int]place, len(ifis))
 	for _, ifi := range ifis {
-		was, is := r.places[ifi.Index], place{addrs(networks(ifi.Index)), ifi.Flags&net.FlagRunning != 0}
+		was, is := r.places[ifi.Index], place{addrs(r.own.networks(ifi.Index)), ifi.Flags&net.FlagRunning != 0}
 		places[ifi.Index] = is
 		fresh = fresh || is.carrier && !was.carrier || len(is.addrs) > 0 && len(was.addrs) == 0
 		if !slices.Equal(is.addrs, was.addrs) {
@@ -250,12 +254,12 @@ func (r *Responder) act(now time.Time) {
 // hear takes a packet in: an answer of somebody who has the name, a probe of
 // somebody who wants it, or a question.
 func (r *Responder) hear(h heard, now time.Time) {
-	name, nets := r.claim.name(), networks(h.index)
+	name, nets := r.claim.name(), r.own.networks(h.index)
 	if name == "" || !near(nets, h.from.Addr().WithZone("")) {
 		return
 	}
 	records, response := recordsOf(h.packet, name)
-	theirs := foreign(records, ownAddr)
+	theirs := foreign(records, r.own.has)
 	switch {
 	case response && h.from.Port() == port && len(theirs) > 0: // others are to be ignored (section 6)
 		r.claim.conflict(now)
@@ -285,19 +289,6 @@ func (r *Responder) hear(h heard, now time.Time) {
 	}
 }
 
-// ownAddr reports whether an address is this machine's: what another of its
-// interfaces says is heard as well.
-func ownAddr(a netip.Addr) bool {
-	list, err := net.InterfaceAddrs()
-	if err != nil {
-		return false
-	}
-	return slices.ContainsFunc(list, func(n net.Addr) bool {
-		ip, ok := n.(*net.IPNet)
-		return ok && ip.IP.Equal(a.AsSlice())
-	})
-}
-
 // allow bounds the answers of any second.
 func (r *Responder) allow(now time.Time) bool {
 	r.answers = slices.DeleteFunc(r.answers, func(t time.Time) bool { return now.Sub(t) >= time.Second })
@@ -306,26 +297,6 @@ func (r *Responder) allow(now time.Time) bool {
 	}
 	r.answers = append(r.answers, now)
 	return true
-}
-
-// networks returns the addresses of an interface with their prefixes.
-func networks(index int) (out []netip.Prefix) {
-	ifi, err := net.InterfaceByIndex(index)
-	if err != nil {
-		return nil
-	}
-	list, err := ifi.Addrs()
-	if err != nil {
-		return nil
-	}
-	for _, a := range list {
-		if n, ok := a.(*net.IPNet); ok {
-			ip, _ := netip.AddrFromSlice(n.IP)
-			bits, _ := n.Mask.Size()
-			out = append(out, netip.PrefixFrom(ip.Unmap(), bits))
-		}
-	}
-	return out
 }
 
 // near reports whether an asker is on the interface's own network: nobody

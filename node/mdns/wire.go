@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 	"golang.org/x/sys/unix"
+	"golang.org/x/time/rate"
 )
 
 // A wire is multicast over one version of IP.
@@ -137,13 +138,17 @@ func (w *wire) join(ifis []net.Interface) (fresh bool) {
 	return fresh
 }
 
-// listenTo passes on what is heard until the socket is closed.
+// listenTo passes on what is heard until the socket is closed. It leaves what is
+// beyond readPerSecond to the kernel, which drops it.
 func (w *wire) listenTo(ctx context.Context, to chan<- heard) error {
-	buf := make([]byte, maxQuestion)
+	buf, pace := make([]byte, maxQuestion), rate.NewLimiter(readPerSecond, readPerSecond/10)
 	for {
 		n, index, src, err := w.read(buf)
 		if err != nil {
 			return err
+		}
+		if pace.WaitN(ctx, max(n, leastPacket)) != nil {
+			return nil // ctx ends
 		}
 		from, ok := src.(*net.UDPAddr)
 		if !ok || index == 0 {
