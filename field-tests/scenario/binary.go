@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -45,12 +46,31 @@ func build() (string, error) {
 		return "", fmt.Errorf("scenario: build outrider: %w", err)
 	}
 	path := filepath.Join(dir, "outrider")
-	cmd := exec.Command("go", "build", "-trimpath", "-o", path, "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("scenario: build outrider: %w: %s", err, out)
+	if err := share(root, top, path); err != nil {
+		return "", fmt.Errorf("scenario: build outrider: %w", err)
 	}
 	return path, nil
+}
+
+// share brings the one binary in top up to date and gives it the name path too.
+// The go command leaves a binary that is up to date alone, so the packages of a run
+// wait for the linker once. A later build makes a new file, and path keeps the old.
+func share(root, top, path string) error {
+	lock, err := os.Open(top)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
+	shared := filepath.Join(top, "outrider")
+	cmd := exec.Command("go", "build", "-trimpath", "-o", shared, "./node/outrider")
+	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return os.Link(shared, path)
 }
 
 // Clean removes what Binary built. Call it at the end of TestMain.
