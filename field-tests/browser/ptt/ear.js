@@ -32,6 +32,20 @@
     return plain;
   });
 
+  // The sound's clock moves on a thread of its own. It is read once in a turn of the page, or a
+  // frame that ends while it is stopped would be unheard for the page and heard for the ear.
+  const clock = Object.getOwnPropertyDescriptor(BaseAudioContext.prototype, 'currentTime');
+  const readings = new Map();
+  Object.defineProperty(BaseAudioContext.prototype, 'currentTime', {
+    get() {
+      if (!readings.has(this)) {
+        readings.set(this, clock.get.call(this));
+        queueMicrotask(() => readings.delete(this));
+      }
+      return readings.get(this);
+    },
+  });
+
   const source = AudioBufferSourceNode.prototype;
   wrap(source, 'connect', function connect(real, to) { return real(this.to = to); });
   wrap(source, 'stop', function stop(real) {
