@@ -8,6 +8,7 @@ SEEDS   ?= 1000
 FUZZ    ?= 2000x
 KILLS   ?= 12
 WEEK_HOURS ?= 4
+WATCH   ?= .
 SHAKE   ?= ./mesh/cla/... ./node/... ./store/... ./offline/... ./atak/... ./media/...
 FIELD_FUZZ_S ?= 300
 VERSION ?= $(shell sh .ci/version)
@@ -44,7 +45,8 @@ help:
 	@echo 'make test           set-up, format, vet, JavaScript, repository, the tests of all packages, the demonstration'
 	@echo 'make check          format, vet, staticcheck, JavaScript, race tests, fuzz, FIPS, simulation, kills, repository'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
-	@echo 'make field          the long field tests, hours; make field-short is what CI adds: the rest of check, scenario, weeks, lan, browser'
+	@echo 'make field-short    what CI adds to make test: the rest of check with fewer race tests, scenario, weeks, browser, boards, the package'
+	@echo 'make field          all field tests, hours: also every race test, crowds on one wire, updates of the service, voice over radios'
 	@echo 'make soak SEEDS=n   the simulation over n seeds'
 	@echo 'make shake SHAKE=p  the tests of packages p with goroutines stopped at random, RUNS times: finds what fails by chance'
 	@echo 'make release        static binaries and .deb packages for amd64, arm64 and armv7 (armhf), with checksums, in bin/release'
@@ -96,9 +98,9 @@ race: go
 unit: go
 	$(STAGE) unit env GO='$(GO)' sh .ci/race '$(OWN_STAGE)' unwatched
 
-# What race adds to unit.
+# What race adds to unit, in the packages whose path matches WATCH.
 watched: go
-	$(STAGE) race env GO='$(GO)' sh .ci/race '$(OWN_STAGE)' watched
+	$(STAGE) race env GO='$(GO)' sh .ci/race '$(OWN_STAGE)' watched '$(value WATCH)'
 
 fuzz: go
 	$(STAGE) fuzz env GO='$(GO)' sh .ci/fuzz $(FUZZ) 1
@@ -142,10 +144,10 @@ attack: build
 	$(STAGE) attack $(GO) test -count=1 -timeout 15m ./field-tests/attack
 
 # Too long for make test.
-LONGER = arm staticcheck fips watched fuzz sim processes weeks lan browser
+LONGER = arm staticcheck fips watched fuzz sim processes weeks browser
 
 field: build release
-	@for s in $(LONGER); do $(MAKE) --no-print-directory $$s || exit 1; done
+	@for s in $(LONGER) lan; do $(MAKE) --no-print-directory $$s || exit 1; done
 	$(STAGE) field-attack env ATTACK=long $(GO) test -count=1 -timeout 0 ./field-tests/attack
 	$(STAGE) field-kills env KILLS=1000 $(GO) test -count=1 -timeout 0 ./field-tests/faults/...
 	$(STAGE) field-rooms env ROOM_SEEDS=10000 MUTANTS=all $(GO) test -count=1 -timeout 0 ./mesh/envelope/room ./field-tests/mutants
@@ -166,18 +168,20 @@ field: build release
 	$(STAGE) field-install $(GO) test -tags field -count=1 -timeout 0 -v ./field-tests/install/...
 	$(STAGE) field-calls $(GO) test -tags field -count=1 -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
 	$(STAGE) field-cameras $(GO) test -tags field -count=1 -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
+	$(STAGE) field-live $(GO) test -tags field -count=1 -timeout 0 -v -run Voice ./field-tests/live
 	$(STAGE) field-nets $(GO) test -tags field -count=1 -timeout 0 -v -run ANet ./field-tests/live
+	$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 0 ./field-tests/bench
 	$(STAGE) field-bundle env FIELD=long $(GO) test -count=1 -timeout 0 -run Bundle ./field-tests/repo
 	@sh .ci/stage --summary
 
+# CI has 90 minutes for make test and this, and all race tests alone take 25. So it watches
+# whole nodes, and the packages where sockets feed goroutines. New long tests go into field.
+field-short: export WATCH = ^(node|node/(api|reach|mdns)|mesh/(cla/.*|gossip)|media/.*)$$
 field-short: build release attack
 	@for s in $(LONGER); do $(MAKE) --no-print-directory $$s || exit 1; done
 	$(STAGE) field-kills env KILLS=200 $(GO) test -count=1 -timeout 30m ./field-tests/faults/...
 	$(STAGE) field-boards $(GO) test -tags field -count=1 -timeout 30m -run ThreeBoards ./field-tests/scenario/...
-	$(STAGE) field-sim-boards $(GO) test -tags field -count=1 -timeout 30m -run SameLogOnAllBoards ./field-tests/sim
-	$(STAGE) field-install $(GO) test -count=1 -timeout 30m -v ./field-tests/install/...
-	$(STAGE) field-live $(GO) test -tags field -count=1 -timeout 30m -v -run Voice ./field-tests/live
-	$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 30m ./field-tests/bench
+	$(STAGE) field-install $(GO) test -count=1 -timeout 30m -v -run 'InstallUpgrade|FirstMessage' ./field-tests/install/...
 	@sh .ci/stage --summary
 
 # Only packages that have such a benchmark are compiled.
