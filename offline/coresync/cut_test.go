@@ -108,6 +108,28 @@ func TestCoreCutsLoseAndDoubleNothing(t *testing.T) {
 	}
 }
 
+// The library fails what is under way first, and tells of the cut later. What waits
+// must not be let into the cut meanwhile, and then count as sent again.
+func TestCoreCutEndsTheSessionAtOnce(t *testing.T) {
+	t.Parallel()
+	e := edge(t, "cut-told-late")
+	s, err := e.session(patiently(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.nc.SetClosedHandler(nil)
+	s.nc.Close()
+	b := mail(t, newTag(), 100)
+	_, err = s.publish(patiently(t), streamBox, boxSubject(b.Header.Tag, b.ID()), b.Append(nil))
+	wantErr(t, err, errCut)
+	if s.ctx.Err() == nil {
+		t.Fatal("the session goes on")
+	}
+	if f := put(t, e, Item{Bundle: &b}); f != Stored {
+		t.Errorf("after the cut: %v", f)
+	}
+}
+
 // A server killed hard in the middle loses nothing.
 func TestCoreServerKilledInTheMiddle(t *testing.T) {
 	e := edge(t, "kill-a")

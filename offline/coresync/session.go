@@ -101,7 +101,8 @@ func (s *session) publish(ctx context.Context, stream, subject string, data []by
 }
 
 // sending judges an error of the library's: all but a refusal is worth
-// another try.
+// another try. The library tells of a cut only after it has failed what was under
+// way, so the session ends here: else all that waits would be sent into the cut.
 func (s *session) sending(err error) error {
 	switch {
 	case errors.Is(err, nats.ErrMaxPayload), errors.Is(err, nats.ErrPermissionViolation):
@@ -109,6 +110,7 @@ func (s *session) sending(err error) error {
 	case errors.Is(err, nats.ErrNoResponders): // while the servers choose a leader
 		return errLost
 	}
+	s.cancel(errCut)
 	return errCut
 }
 
