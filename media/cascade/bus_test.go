@@ -277,6 +277,21 @@ func TestALinkThatHasFadedIsMeasuredAnewAtAJoin(t *testing.T) {
 	})
 }
 
+// A viewer asks for the pictures that its way has room for, so a rate that is too
+// low must not stay, though the viewer sends no frame.
+func TestWhoOnlyListensLearnsThatALinkIsBetter(t *testing.T) {
+	inWorld(t, 2, func(t *testing.T, w *world) {
+		w.chain(shape{Rate: 200_000, Delay: 20 * ms}, 0, 1)
+		speaker, listener := w.join(0), w.join(1)
+		pass(5 * time.Second)
+		w.chain(shape{Rate: 1_000_000, Delay: 20 * ms}, 0, 1)
+		speaker.say(cascade.Voice, 1, 100, 25*50, 20*ms)
+		if ways := listener.reach(); len(ways) != 1 || ways[0].Rate < 800_000 {
+			t.Errorf("after 25 s: %+v", ways)
+		}
+	})
+}
+
 func TestVoiceOnAThinLossyRadio(t *testing.T) {
 	inWorld(t, 2, func(t *testing.T, w *world) {
 		w.chain(shape{Rate: 16_000, Delay: 150 * ms, Loss: 0.05}, 0, 1)

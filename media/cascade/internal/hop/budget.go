@@ -112,7 +112,7 @@ func (h *Hop) Frame(now Time, c Claim, label uint64, seq uint16, data []byte) bo
 		return false // it would wait behind what is being repeated
 	}
 	if b.rate >= thin {
-		h.probe.again(now, 20*time.Second)
+		h.probe.again(now, probeEvery)
 	}
 	h.tryLane(now)
 	h.flowing(now)

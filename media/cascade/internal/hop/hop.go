@@ -261,6 +261,9 @@ func (h *Hop) readItem(now Time, by path, kind uint64, r *datagram.Reader, since
 			}
 			o.by(now + ackDelay)
 			h.watch.quiet = now + quietAfter
+			if b := &h.budget; b.rate >= thin && b.rate < b.assumed { // a viewer asks for no more than this rate, and may never send
+				h.probe.again(now, probeEvery)
+			}
 			h.flowing(now)
 			h.above.Frame(now, kind, seq, data)
 		}

@@ -13,6 +13,7 @@ const (
 	laneTries  = 2                       // in vain, after which the link itself is measured
 	guessAfter = 2500 * time.Millisecond // without a measurement the profile's rate stands in
 	guessThin  = 8 * time.Second         // on a radio, where that rate may promise a voice in vain
+	probeEvery = 20 * time.Second        // while frames pass
 	tooQuick   = 2 * time.Millisecond
 )
 
