@@ -37,6 +37,8 @@ func (c carrier) Carry(ctx context.Context, conn net.Conn, medium identity.NodeI
 		return fmt.Errorf("node: carry: a stream of type %T cannot be a link", conn)
 	}
 	link := pipe.New(stream, nil, medium, cla.Info{Class: cla.LAN, Addr: "carry", Version: 1})
+	c.n.sticks.Add(1)
+	defer c.n.sticks.Add(-1)
 	c.n.reach.Serve(ctx, link)
 	return nil
 }

@@ -82,6 +82,7 @@ type member struct {
 	turnedAway  recent[[]crowd.Report]
 	ofNetwork   recent[[]string] // warnings
 	lastCarry   atomic.Pointer[wire.HealthCarry]
+	sticks      atomic.Int32 // in contact now
 }
 
 // newMember opens the store and makes all parts. Nothing runs yet.

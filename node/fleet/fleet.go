@@ -52,7 +52,8 @@ type Deps struct {
 	Core     identity.NodeID // the neighbour that stands for it
 	Log      *slog.Logger
 
-	Wake   func() // somebody may now want a link
+	Wake   func()      // somebody may now want a link
+	Stick  func() bool // whether one is in contact now
 	Health func(context.Context) wire.Health
 	Heard  func(context.Context) map[identity.NodeID]time.Time // neighbours and the core, when last
 	NameOf func(identity.NodeID) string                        // of a node that no admin has named
@@ -90,6 +91,7 @@ type Desk struct {
 	voice voice
 	stock stock
 	queue queue
+	held  time.Time // since when a trial waits for a stick
 }
 
 // Open reads what the node has noted.

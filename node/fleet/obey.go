@@ -21,6 +21,9 @@ const (
 	defaultWatch = 2 * time.Minute
 	// farewell is for the report of a trial to leave before the node does.
 	farewell = 500 * time.Millisecond
+	// stickPatience is how long a trial waits for a stick: a command that hangs must not
+	// keep a node from its orders.
+	stickPatience = 15 * time.Minute
 )
 
 // byClass has how long a node may look for a neighbour after a change, and how lately
@@ -74,6 +77,9 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 	} else if s.Trial != nil && !s.Trial.Update {
 		update = k.voice.said.News.Update
 	}
+	if k.waitsForStick(trial != nil) {
+		return busyLook
+	}
 	if trial != nil {
 		s.Begin(*trial)
 		if err := s.Save(k.d.Home.Place()); err != nil {
@@ -101,6 +107,20 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 		return min(watch/10, idleLook)
 	}
 	return idleLook
+}
+
+// waitsForStick reports whether a trial that is due is put off. The new start would cut
+// the contact, and the stick would leave without the mail that it came for.
+func (k *Desk) waitsForStick(due bool) bool {
+	if !due || !k.d.Stick() {
+		k.held = time.Time{}
+		return false
+	}
+	if k.held.IsZero() {
+		k.held = time.Now()
+		k.d.Log.Info("a trial waits for a stick")
+	}
+	return time.Since(k.held) < stickPatience
 }
 
 // leave says that a trial begins, and ends the node.
