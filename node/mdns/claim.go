@@ -42,6 +42,7 @@ type claim struct {
 	n    int    // 1 is the base itself, then base-2 and so on
 
 	ours   bool      // probed, and nobody objected
+	known  bool      // announced, also if it is probed for again since
 	sent   int       // probes, or announcements once it is ours
 	at     time.Time // of the next action; zero for none
 	ties   int
@@ -119,7 +120,7 @@ func (c *claim) due(now time.Time) action {
 		c.at = now.Add(probePause)
 		return probe
 	case !c.ours:
-		c.ours, c.sent, c.ties = true, 0, 0
+		c.ours, c.known, c.sent, c.ties = true, true, 0, 0
 		fallthrough
 	default:
 		c.sent++
@@ -157,6 +158,7 @@ func (c *claim) note(now time.Time) {
 
 // next goes on to another name.
 func (c *claim) next(now time.Time) {
+	c.known = false
 	if c.n++; c.n > namesMost {
 		c.silent, c.ours, c.at = true, false, now.Add(silentTime)
 		return

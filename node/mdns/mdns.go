@@ -64,6 +64,7 @@ const (
 	answersPerSecond = 20
 	maxAddrs         = 8                // in one answer
 	rejoin           = 15 * time.Second // between looks for new interfaces, should the kernel not tell
+	echoTime         = 2 * time.Second  // within which we hear our own packets
 	maxHeard         = 16               // packets that wait; the kernel drops what is more
 	readPerSecond    = 500_000          // bytes
 	leastPacket      = 500              // bytes that a smaller one counts for
@@ -80,9 +81,10 @@ type Responder struct {
 	claim   *claim
 	told    string
 	wires   []*wire
-	places  map[int]place // by index of the interface
-	own     addresses     // since the last look
-	answers []time.Time   // of the last second
+	places  map[int]place            // by index of the interface
+	own     addresses                // since the last look
+	left    map[netip.Addr]time.Time // addresses that were ours, until when
+	answers []time.Time              // of the last second
 }
 
 // Run answers until ctx ends. An error means that the port cannot be had.
@@ -182,17 +184,26 @@ func (r *Responder) look(now time.Time) {
 	for _, w := range r.wires {
 		fresh = w.join(ifis) || fresh
 	}
-	places := make(map[int]place, len(ifis))
+	places, left := make(map[int]place, len(ifis)), map[netip.Addr]time.Time{}
+	for a, at := range r.left {
+		if now.Sub(at) <= echoTime {
+			left[a] = at
+		}
+	}
 	for _, ifi := range ifis {
 		was, is := r.places[ifi.Index], place{addrs(r.own.networks(ifi.Index)), ifi.Flags&net.FlagRunning != 0}
 		places[ifi.Index] = is
 		fresh = fresh || is.carrier && !was.carrier || len(is.addrs) > 0 && len(was.addrs) == 0
 		if !slices.Equal(is.addrs, was.addrs) {
 			changed = true
-			r.forget(ifi.Index, slices.DeleteFunc(was.addrs, func(a netip.Addr) bool { return slices.Contains(is.addrs, a) }))
+			gone := slices.DeleteFunc(was.addrs, func(a netip.Addr) bool { return slices.Contains(is.addrs, a) })
+			r.forget(ifi.Index, gone)
+			for _, a := range gone {
+				left[a] = now
+			}
 		}
 	}
-	r.places = places
+	r.places, r.left = places, left
 	switch {
 	case fresh:
 		r.claim.restart(now)
@@ -203,9 +214,15 @@ func (r *Responder) look(now time.Time) {
 
 // forget tells an interface's network that addresses of the name are gone.
 func (r *Responder) forget(index int, gone []netip.Addr) {
-	if r.claim.ours && len(gone) > 0 {
+	if r.claim.known && len(gone) > 0 {
 		r.say(goodbye(r.claim.name(), gone), index)
 	}
+}
+
+// spoken reports whether we may just have told of an address on an interface. We hear
+// our own packets, and the machine may have lost the address by then.
+func (r *Responder) spoken(a netip.Addr, index int, now time.Time) bool {
+	return slices.Contains(r.places[index].addrs, a) || now.Sub(r.left[a]) <= echoTime
 }
 
 // say sends a packet to everybody on an interface, over IPv4 and IPv6.
@@ -259,7 +276,7 @@ func (r *Responder) hear(h heard, now time.Time) {
 		return
 	}
 	records, response := recordsOf(h.packet, name)
-	theirs := foreign(records, r.own.has)
+	theirs := foreign(records, func(a netip.Addr) bool { return r.own.has(a) || r.spoken(a, h.index, now) })
 	switch {
 	case response && h.from.Port() == port && len(theirs) > 0: // others are to be ignored (section 6)
 		r.claim.conflict(now)
