@@ -72,7 +72,9 @@ func (s rootSeeker) TakeRoot(ctx context.Context, raw []byte) error {
 	case s.found <- root:
 	case <-ctx.Done():
 	}
-	return ctx.Err()
+	// A record ends ctx, this one or a neighbour's, so its end is no failure. The caller
+	// asks for the terms next, and sees there how it went.
+	return nil
 }
 
 func (s rootSeeker) Carried(wire.CarryResult) {} // without a contact
