@@ -171,6 +171,10 @@ func (r *reader) carryOut(topic, where, line string) {
 		r.try(m, typed+" || test $? = 10") // this machine has faults of its own
 	case strings.Contains(typed, "&& outrider admin remove bravo --dry-run"):
 		r.until(m, typed, "") // word of the new admin is on its way
+	case strings.Contains(typed, "&& outrider nodes set "):
+		// The far node starts anew for it, which must be over before somebody types there.
+		r.try(m, typed+" --watch 1s")
+		r.until(m, `outrider nodes --json | tr -d ' \n'`, `"settings":{"state":"done"}`)
 	case strings.HasSuffix(typed, "&"):
 		r.run(m, typed)
 	default:
