@@ -7,16 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/netip"
-	"sync"
 	"testing"
 	"time"
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/freeports"
 	"outrider/mesh/identity"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -47,35 +46,14 @@ func onLoopback(t *testing.T) config.Config {
 	return c
 }
 
-// taken keeps freeAddr from giving one address twice.
-var (
-	taken   = map[string]bool{}
-	takenMu sync.Mutex
-)
-
-// freeAddr returns an address that is free for tcp and udp. Its port is none
-// that the kernel gives to connections meanwhile.
+// freeAddr returns an address that is free for tcp and udp, and stays so.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	takenMu.Lock()
-	defer takenMu.Unlock()
-	for range 1000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+rand.IntN(20_000)))
-		if err != nil {
-			continue
-		}
-		addr := l.Addr().String()
-		l.Close()
-		p, err := net.ListenPacket("udp", addr)
-		if err != nil || taken[addr] {
-			continue
-		}
-		p.Close()
-		taken[addr] = true
-		return addr
+	got, err := freeports.Find("127.0.0.1", 1)
+	if err != nil {
+		t.Fatal(err)
 	}
-	t.Fatal("no free port")
-	return ""
+	return fmt.Sprintf("127.0.0.1:%d", got[0])
 }
 
 // up runs a node and waits until it takes requests.

@@ -12,13 +12,13 @@ import (
 	"go/parser"
 	"go/token"
 	"io"
-	mathrand "math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -77,12 +77,16 @@ func (n *real) client() *http.Client {
 	}}}
 }
 
+// nextPort keeps freeAddrs from giving a port twice.
+var nextPort atomic.Int32
+
 // freeAddrs finds addresses that are free for tcp and udp alike, below the ports
-// that the kernel gives to connections: the node comes up much later.
+// that the kernel gives to connections: the node comes up much later. Those below
+// 30,000 are other tests'.
 func freeAddrs(t *testing.T, n int) (addrs []string) {
 	t.Helper()
 	for range 1000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 10_000+mathrand.IntN(20_000)))
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 30_000+nextPort.Add(1)%2_000))
 		if err != nil {
 			continue
 		}

@@ -1,4 +1,4 @@
-package scenario
+package freeports
 
 import (
 	"net"
@@ -8,10 +8,10 @@ import (
 )
 
 // Ports are given once, and none that somebody has.
-func TestFreePorts(t *testing.T) {
+func TestFind(t *testing.T) {
 	var all []int
 	for range 20 {
-		got, err := FreePorts("127.0.0.1", 3)
+		got, err := Find("127.0.0.1", 3)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -23,7 +23,7 @@ func TestFreePorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	got, err := FreePorts("127.0.0.1", 1)
+	got, err := Find("127.0.0.1", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,5 +31,22 @@ func TestFreePorts(t *testing.T) {
 	slices.Sort(all)
 	if n := len(slices.Compact(slices.Clone(all))); n != len(all) || slices.Contains(all, next) {
 		t.Errorf("given twice, or while in use: %v", all)
+	}
+}
+
+// A port stays free for its node while others ask for theirs.
+func TestGivenPortsStayFree(t *testing.T) {
+	var all []int
+	for range rangePorts - 100 {
+		got, err := Find("127.0.0.1", 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all = append(all, got...)
+	}
+	for _, port := range all {
+		if err := probe("127.0.0.1", port); err != nil {
+			t.Error(err)
+		}
 	}
 }
