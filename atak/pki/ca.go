@@ -28,9 +28,6 @@ import (
 	"outrider/atak/depot"
 )
 
-// keyBits is the size of RSA keys: TAK clients of all ages take them.
-const keyBits = 2048
-
 // Lifetimes. A node may have no right time for years, so certificates begin
 // long ago; a client certificate ends by being withdrawn.
 var (
@@ -107,8 +104,8 @@ func makeCA(dir string) (*CA, error) {
 		NotBefore: validFrom, NotAfter: validUntil, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}}
-	if ca.key, err = rsa.GenerateKey(rand.Reader, keyBits); err != nil {
-		return nil, fmt.Errorf("atak: make CA: %w", err)
+	if ca.key, err = newCAKey(); err != nil {
+		return nil, err
 	}
 	der, err := x509.CreateCertificate(rand.Reader, ca.cert, ca.cert, &ca.key.PublicKey, ca.key)
 	if err != nil {
@@ -163,20 +160,12 @@ func (ca *CA) issue(t *x509.Certificate, key crypto.PublicKey) (cert *x509.Certi
 	return cert, nil
 }
 
-func newKey() (*rsa.PrivateKey, error) {
-	key, err := rsa.GenerateKey(rand.Reader, keyBits)
-	if err != nil {
-		return nil, fmt.Errorf("atak: make certificate: %w", err)
-	}
-	return key, nil
-}
-
 // ServerCertificate makes what a port of the bridge shows. Its key is never on disk.
 func (ca *CA) ServerCertificate(hosts []string) (_ tls.Certificate, err error) {
 	ca.mu.Lock()
 	defer ca.mu.Unlock()
 	if ca.serverKey == nil {
-		if ca.serverKey, err = newKey(); err != nil {
+		if ca.serverKey, err = newServerKey(); err != nil {
 			return tls.Certificate{}, err
 		}
 	}
@@ -219,7 +208,7 @@ type credentialDER struct {
 
 // client makes a client's key and its certificate.
 func (ca *CA) client(c Credential) (*x509.Certificate, *rsa.PrivateKey, error) {
-	key, err := newKey()
+	key, err := newClientKey()
 	if err != nil {
 		return nil, nil, err
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -85,15 +84,9 @@ func newWorld(dir string) (*world, error) {
 
 // start builds the node with the tap in it and brings it up.
 func (w *world) start(ctx context.Context) error {
-	root, err := scenario.Root()
-	if err != nil {
-		return err
-	}
 	bin := filepath.Join(w.dir, "outrider")
-	build := exec.CommandContext(ctx, "go", "build", "-trimpath", "-tags", "calltap", "-o", bin, "./node/outrider")
-	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return fmt.Errorf("build: %w: %s", err, out)
+	if err := (scenario.Program{Flags: []string{"-tags", "calltap"}}).Build(bin); err != nil {
+		return err
 	}
 	if err := os.Setenv("OUTRIDER_CALL_TAP", w.tap()); err != nil {
 		return err

@@ -95,10 +95,8 @@ func buildShifted(dir string) (string, error) {
 	if err := os.WriteFile(file, raw, 0o600); err != nil {
 		return "", err
 	}
-	cmd := exec.Command("go", "build", "-overlay", file, "-o", bin, "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build with a shifted clock: %w\n%s", err, out)
+	if err := (scenario.Program{Flags: []string{"-overlay", file}}).Build(bin); err != nil {
+		return "", err
 	}
 	return bin, nil
 }

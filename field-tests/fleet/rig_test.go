@@ -41,6 +41,9 @@ var built = sync.OnceValue(func() (err error) {
 	if programs, err = os.MkdirTemp("", "fleet-"); err == nil {
 		err = scenario.Stamped(filepath.Join(programs, installed), installed)
 	}
+	if err == nil {
+		err = scenario.Program{Version: installed, RealCosts: true}.Build(filepath.Join(programs, shipped))
+	}
 	if err != nil {
 		return err
 	}
@@ -62,7 +65,12 @@ type unit struct {
 	boxes []*scenario.Box
 }
 
-func found(t *testing.T) *unit {
+func found(t *testing.T) *unit { return foundWith(t, installed) }
+
+// shipped names the installed version with the password cost of a release.
+const shipped = "shipped"
+
+func foundWith(t *testing.T, program string) *unit {
 	t.Parallel()
 	if err := built(); err != nil {
 		t.Fatal(err)
@@ -80,7 +88,7 @@ func found(t *testing.T) *unit {
 		done()
 		os.RemoveAll(dir)
 	})
-	u.alpha = u.box("alice", u.program(installed))
+	u.alpha = u.box("alice", u.program(program))
 	u.must(u.alpha.CreateNetwork(ctx, "eagle"))
 	u.must(u.alpha.HostUser(ctx, "alice"))
 	u.must(u.alpha.Up(ctx))

@@ -1,7 +1,6 @@
 package operate
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -463,17 +462,9 @@ func tightGroup(t *testing.T, id string) {
 // otherVersion is the same program under another version.
 func otherVersion(t *testing.T) string {
 	t.Helper()
-	root, err := scenario.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
 	bin := filepath.Join(t.TempDir(), "outrider")
-	ctx, cancel := context.WithCancel(t.Context())
-	defer cancel()
-	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-ldflags", "-X main.version=v9.9.9", "-o", bin, "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build: %v: %s", err, out)
+	if err := (scenario.Program{Version: "v9.9.9"}).Build(bin); err != nil {
+		t.Fatal(err)
 	}
 	return bin
 }

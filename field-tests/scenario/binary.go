@@ -3,19 +3,21 @@ package scenario
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"sync"
 	"syscall"
 	"testing"
 )
 
-// built is the binary of this test process, made once.
-var built struct {
+// A binary is a program that all tests of this process use.
+type binary struct {
+	Program
 	once sync.Once
 	path string
 	err  error
 }
+
+var usual, shipped = &binary{}, &binary{Program: Program{RealCosts: true}}
 
 // Binary builds outrider as it is in the tree now and returns its path. With
 // OUTRIDER_BIN set it returns that.
@@ -24,38 +26,37 @@ func Binary(tb testing.TB) string {
 	if bin := os.Getenv("OUTRIDER_BIN"); bin != "" {
 		return bin
 	}
-	built.once.Do(func() { built.path, built.err = build() })
-	if built.err != nil {
-		tb.Fatal(built.err)
-	}
-	return built.path
+	return usual.get(tb)
 }
 
-func build() (string, error) {
+// Shipped is Binary with the password cost of a release. A node needs it if a
+// released program is to open its join links or its keys.
+func Shipped(tb testing.TB) string {
+	tb.Helper()
+	return shipped.get(tb)
+}
+
+func (b *binary) get(tb testing.TB) string {
+	tb.Helper()
+	b.once.Do(func() { b.err = b.build() })
+	if b.err != nil {
+		tb.Fatal(b.err)
+	}
+	return b.path
+}
+
+// build brings the checkout's one copy up to date and links it into a folder of this
+// process. So the packages of a run wait for the linker once, and a later build,
+// which makes a new file, does not change the program under a running test.
+func (b *binary) build() error {
 	root, err := Root()
 	if err != nil {
-		return "", err
+		return err
 	}
-	// Not by process id: tests in namespaces of their own all have small ones.
 	top := filepath.Join(root, "bin", "_test") // the go command looks into no folder with such a name
 	if err := os.MkdirAll(top, 0o755); err != nil {
-		return "", fmt.Errorf("scenario: build outrider: %w", err)
+		return err
 	}
-	dir, err := os.MkdirTemp(top, "build-")
-	if err != nil {
-		return "", fmt.Errorf("scenario: build outrider: %w", err)
-	}
-	path := filepath.Join(dir, "outrider")
-	if err := share(root, top, path); err != nil {
-		return "", fmt.Errorf("scenario: build outrider: %w", err)
-	}
-	return path, nil
-}
-
-// share brings the one binary in top up to date and gives it the name path too.
-// The go command leaves a binary that is up to date alone, so the packages of a run
-// wait for the linker once. A later build makes a new file, and path keeps the old.
-func share(root, top, path string) error {
 	lock, err := os.Open(top)
 	if err != nil {
 		return err
@@ -65,18 +66,27 @@ func share(root, top, path string) error {
 		return err
 	}
 	shared := filepath.Join(top, "outrider")
-	cmd := exec.Command("go", "build", "-trimpath", "-o", shared, "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, out)
+	if b.testBuild() {
+		shared += "-test"
 	}
-	return os.Link(shared, path)
+	if err := b.Build(shared); err != nil {
+		return err
+	}
+	// Not by process id: tests in namespaces of their own all have small ones.
+	dir, err := os.MkdirTemp(top, "build-")
+	if err != nil {
+		return err
+	}
+	b.path = filepath.Join(dir, "outrider")
+	return os.Link(shared, b.path)
 }
 
-// Clean removes what Binary built. Call it at the end of TestMain.
+// Clean removes what Binary and Shipped built. Call it at the end of TestMain.
 func Clean() {
-	if built.path != "" {
-		_ = os.RemoveAll(filepath.Dir(built.path))
+	for _, b := range []*binary{usual, shipped} {
+		if b.path != "" {
+			_ = os.RemoveAll(filepath.Dir(b.path))
+		}
 	}
 }
 

@@ -3,7 +3,6 @@
 package scenario_test
 
 import (
-	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
@@ -35,15 +34,9 @@ func TestStoryOnThreeBoards(t *testing.T) {
 
 func crossBuild(t *testing.T, dir, arch string) string {
 	t.Helper()
-	root, err := scenario.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
 	bin := filepath.Join(dir, "outrider-"+arch)
-	cmd := exec.Command("go", "build", "-trimpath", "-o", bin, "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+arch, "GOARM=7")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build for %s: %v\n%s", arch, err, out)
+	if err := (scenario.Program{Arch: arch}).Build(bin); err != nil {
+		t.Fatal(err)
 	}
 	return bin
 }

@@ -264,10 +264,8 @@ func unsealedBinary(t *testing.T) string {
 	if err := os.WriteFile(file, raw, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("go", "build", "-modfile", mod, "-overlay", file, "-o", bin, "./node/outrider")
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build without sealing: %v\n%s", err, out)
+	if err := (scenario.Program{Flags: []string{"-modfile", mod, "-overlay", file}}).Build(bin); err != nil {
+		t.Fatal(err)
 	}
 	return bin
 }
