@@ -58,6 +58,13 @@ type Flags uint64
 // the core has it.
 const FlagArchive Flags = 1 << 0
 
+// These flags let a shared channel send what people wrote first. Relays of earlier
+// releases ignore them.
+const (
+	FlagLive    Flags = 1 << 1 // a live position, which the next one replaces
+	FlagReceipt Flags = 1 << 2 // a receipt or other bookkeeping
+)
+
 // A Commitment binds a bundle to the key that may purge it.
 type Commitment [8]byte
 

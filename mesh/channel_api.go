@@ -1,0 +1,62 @@
+package mesh
+
+import (
+	"context"
+	"time"
+
+	"outrider/mesh/identity"
+)
+
+// A Medium is a shared channel: one frame reaches every node in range. Frames may be
+// lost, duplicated or forged.
+type Medium interface {
+	// Send hands a frame to the radio. It does not wait for the transmission.
+	Send(frame []byte) error
+	// Recv returns the next frame, which the caller keeps, and the time of its arrival.
+	// The rate is measured from these times, so a kernel timestamp is best.
+	Recv(ctx context.Context) (frame []byte, at time.Time, err error)
+}
+
+// ChannelTrust decides who takes part in a channel. The methods other than Keys are
+// those that links use: see p2p.Admission and p2p.Secrets.
+type ChannelTrust interface {
+	// Keys returns the gossip keys of all network secrets, the newest first.
+	Keys() [][]byte
+	Hello() []byte
+	Admit(peer identity.NodeID, hello []byte) (until time.Time, err error)
+	Held() []byte
+	Give(peer identity.NodeID, held []byte) ([]byte, error)
+	Take(peer identity.NodeID, given []byte) error
+}
+
+// ChannelConfig describes one broadcast channel to Shell.ServeChannel.
+type ChannelConfig struct {
+	Name      string // of the interface, for status
+	Medium    Medium
+	FrameSize int    // largest frame that the medium carries, at least 200 bytes
+	Overhead  int    // bytes that the medium adds to each frame: 42 for UDP over Ethernet
+	RateBps   uint64 // first estimate in bit/s; 0 assumes 9,600
+	Key       identity.PrivateKey
+	Trust     ChannelTrust
+	// Contact is called when two-way contact with an admitted node begins and ends. It
+	// must not block, and may be nil.
+	Contact func(peer identity.NodeID, up bool)
+}
+
+// ChannelStatus is what a node has measured on a broadcast channel.
+type ChannelStatus struct {
+	Name        string
+	RateBps     uint64
+	LoadPercent int           // share of about the last 30 s taken by frames sent or heard
+	LossPercent int           // of the neighbours' frames
+	QueueDelay  time.Duration // how long frames wait in the radios
+	// Airtime is the channel time of all frames sent or heard, by kind: urgent, messages,
+	// positions, keys, receipts, files, overhead.
+	Airtime      map[string]time.Duration
+	Backlog      int           // bundles and file blocks that wait to be sent or received
+	BacklogBytes int64         // their size, as far as it is known
+	BacklogAge   time.Duration // of the oldest
+	Tx, Rx       uint64        // bytes
+	Rejected     uint64        // frames that were malformed, forged, replayed or over a rate limit
+	Neighbours   []identity.NodeID
+}
