@@ -1,0 +1,103 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+// An echo tells a sender that its frame waited in a queue, or that its rate is wrong.
+type echo struct {
+	record
+	due Time
+}
+
+// Foreign counts a frame that is not the engine's, such as a certificate. Its size is
+// without Config.Overhead.
+func (e *Engine) Foreign(now Time, size int, sent bool) {
+	if sent {
+		e.pacer.sent(now, e.meter.air(size))
+	} else {
+		e.pacer.heard(now, e.meter.air(size), e.timing().hold)
+		e.meter.arrived = now
+	}
+	e.meter.used(now, size, usage{})
+}
+
+// measure learns rate, delay and loss from a frame's arrival.
+func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
+	m, t := &e.meter, e.timing()
+	lost := int(h.seq - n.seq - 1)
+	paired := h.flags&flagPaired != 0 && lost == 0
+	if n.lastSize == 0 || lost > 4 {
+		lost = 0 // it was out of range
+	}
+	excess, gap := n.delay.excess(at, h.clock), at-m.arrived
+	if n.confirmed && 4*size >= e.frameSize() && (paired || excess > gap+gap/8+10*time.Millisecond) {
+		m.sample(now, size, gap)
+		period := e.probePeriod()
+		if m.differs(m.samples[0], 100) {
+			period /= 8
+		}
+		e.probe = now + period + e.within(period)
+	}
+	wait := excess - m.air(size)
+	if h.flags&flagPaired != 0 {
+		wait -= m.air(n.lastSize)
+	}
+	n.seq, n.lastSize, m.arrived = h.seq, size, at
+	e.pacer.heard(now, m.air(size)*time.Duration(1+lost), t.hold/4)
+	if !n.confirmed {
+		return
+	}
+	m.received(lost, max(wait, 0))
+
+	r := record{kind: kindEcho, to: n.name, seq: h.seq}
+	if wait > 3*t.frame+150*time.Millisecond {
+		r.size = int(min(wait.Milliseconds(), 1<<16-1))
+	}
+	if m.sure(now) && m.differs(unpackRate(h.rate), 25) {
+		r.rate = packRate(m.rate)
+	}
+	i := slices.IndexFunc(e.echoes, func(x echo) bool { return x.to == n.name })
+	switch needed := h.busy != 0 && (r.size > 0 || r.rate > 0); {
+	case needed && i >= 0:
+		e.echoes[i].record = r
+	case needed && now >= n.echoed:
+		e.echoes = append(e.echoes, echo{r, now + e.within(t.window)})
+	case i >= 0:
+		e.echoes = slices.Delete(e.echoes, i, i+1)
+	}
+}
+
+// probePeriod is the time without a sample after which a node sends a packet pair.
+func (e *Engine) probePeriod() time.Duration { return max(30*time.Second, 150*e.timing().frame) }
+
+// echoed notes that a neighbour was told, by us or by another node.
+func (e *Engine) echoed(now Time, to Name) {
+	e.echoes = slices.DeleteFunc(e.echoes, func(x echo) bool { return x.to == to })
+	if n := e.near.get(to); n != nil {
+		n.echoed = now + 3*e.timing().rtt
+	}
+}
+
+// onEcho believes one neighbour only so often and so far: it could be lying.
+func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
+	if r.to != e.cfg.Self {
+		e.echoed(now, r.to)
+		return
+	}
+	after := int(e.seq - r.seq)
+	if after >= len(e.pacer.sizes) || !n.echoes.Allow(now, 10*time.Second, 3) {
+		return
+	}
+	if r.rate != 0 {
+		e.meter.adopt(min(max(unpackRate(r.rate), e.meter.rate/8), e.meter.rate*8))
+	}
+	if r.size > 0 {
+		var drain time.Duration
+		for i := range after {
+			drain += e.meter.air(int(e.pacer.sizes[uint8(e.seq)-uint8(i)]))
+		}
+		e.pacer.congested(now, min(drain, 4*time.Duration(r.size)*time.Millisecond, 8*time.Second), e.timing().rtt)
+	}
+}

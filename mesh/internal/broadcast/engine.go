@@ -1,0 +1,297 @@
+package broadcast
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// Config is what an engine is told once.
+type Config struct {
+	Self      Name
+	FrameSize int   // largest frame, at least MinFrame
+	Overhead  int   // bytes that authentication and the medium add to a frame
+	Rate      int64 // first estimate, in bytes per second
+	Rand      rand.Source
+	Host      Host
+}
+
+// An Engine is one node on one channel. It is not safe for concurrent use.
+type Engine struct {
+	cfg  Config
+	host Host
+	rand *rand.Rand
+
+	meter meter
+	pacer pacer
+	near  neighbours
+	inventory
+
+	archive bool // this node serves one
+	seq     uint16
+	active  Time // when an item came last
+	beacon  Time // when the digest needs a frame
+	probe   Time // when the rate needs a sample
+	paired  bool // the next frame follows at once
+	echoes  []echo
+}
+
+// inventory is all state that is keyed by items.
+type inventory struct {
+	sets      [setCount]set
+	comparers [setCount]comparer
+	out       outbox
+	in        inbox
+	notices   notices
+	custody   custody
+	kept      archiveFeed
+}
+
+// New returns an engine without items.
+func New(now Time, c Config) *Engine {
+	e := &Engine{
+		cfg: c, host: c.Host, rand: rand.New(c.Rand), active: now,
+		meter: newMeter(c.Rate, c.Overhead), pacer: pacer{share: maxShare}, near: neighbours{due: never},
+	}
+	e.Reset(now, nil)
+	e.probe = now + e.within(e.probePeriod())
+	return e
+}
+
+// Reset replaces all items, at the start and when their keys change. Nothing is pushed.
+func (e *Engine) Reset(now Time, items []Item) {
+	e.inventory = inventory{out: outbox{load: e.host.Load}, kept: archiveFeed{known: map[Key][]Name{}, due: never}}
+	e.in.jitter = e.rand.Int64N(1024)
+	for _, it := range items {
+		e.hold(now, it)
+	}
+	e.beacon = now + e.within(e.timing().window)
+}
+
+// hold reports whether the item is new in a set.
+func (e *Engine) hold(now Time, it Item) bool {
+	if _, known := e.kept.known[it.Key]; it.Class == Kept && !known {
+		e.kept.known[it.Key] = nil
+		e.kept.wake(now)
+	}
+	if it.Class >= setCount || e.sets[it.Class].has(it.Key) {
+		return false
+	}
+	if e.sets[it.Class].add(it); it.Own {
+		e.custody.follow(it)
+	}
+	return true
+}
+
+func (e *Engine) item(key Key) (Item, bool) {
+	for i := range e.sets {
+		if it, ok := e.sets[i].items[key]; ok {
+			return it, true
+		}
+	}
+	return Item{}, false
+}
+
+// Add takes an item that the host has newly written to disk.
+func (e *Engine) Add(now Time, it Item) {
+	if !e.hold(now, it) {
+		return
+	}
+	e.sets[it.Class].changed(now, it.Key)
+	e.in.remove(it.Key)
+	if e.active = now; len(e.near.all) == 0 {
+		return
+	}
+	everybody, t := e.near.names(func(*neighbour) bool { return true }), e.timing()
+	switch from := e.senderOf(it.Key); {
+	case from != nil:
+		e.relay(now, it, from)
+	case it.Own && it.Class == Live:
+		e.push(now, it, everybody, 200*time.Millisecond) // for the purge of the one before
+	case it.Own:
+		e.push(now, it, everybody, it.Queue.patience()/4)
+	case it.Queue == Urgent:
+		e.push(now, it, everybody, e.within(t.window))
+	default: // it came over a link, which the neighbours may share
+		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, left: 3, due: now + it.Class.patience() + e.within(t.window)})
+	}
+}
+
+// senderOf returns the neighbour from which an item or its purge key came, if any.
+func (e *Engine) senderOf(key Key) *neighbour {
+	if a := e.in.arrivals.get(key); a != nil {
+		return e.near.get(a.from)
+	}
+	return nil
+}
+
+func (e *Engine) push(now Time, it Item, targets []Name, wait time.Duration) {
+	e.out.push(&job{Item: it, targets: targets, since: now, ready: now, due: now + wait, copies: e.copies(now, it.Queue, len(targets))})
+}
+
+// copies is how often a small item is repeated unasked. If somebody is likely to miss it,
+// a copy costs no more than a request and its answer, and saves their delay.
+func (e *Engine) copies(now Time, class Class, targets int) int {
+	loss, crowded := e.meter.lossPercent(), e.meter.queue > 3*e.timing().frame
+	switch {
+	case class <= Mail && loss >= 18 && !crowded:
+		return 2
+	case class == Urgent:
+		return 1
+	case crowded || loss < 1:
+		return 0
+	case class == Mail, class <= Receipt && loss*targets >= 30 && e.meter.loadPercent(now) < 60:
+		return 1
+	}
+	return 0
+}
+
+// settled reports whether there was time to learn who else hears a neighbour.
+func (e *Engine) settled(now Time, n *neighbour) bool {
+	return n.confirmed && now-n.since > 3*time.Second+8*e.timing().window
+}
+
+// relay passes on what a neighbour sent. The elected relay pushes it; others name it, so
+// that whoever has missed it asks.
+func (e *Engine) relay(now Time, it Item, from *neighbour) {
+	have, t := notice{kind: kindHave, class: it.Class, key: it.Key, left: 2, due: never}, e.timing()
+	var targets []Name
+	for _, name := range e.near.beyond(from) {
+		have.target = name
+		switch to := e.near.get(name); {
+		case !e.near.relays(e.cfg.Self, from, to):
+		case it.Class < Large && e.settled(now, from) && e.settled(now, to):
+			targets = append(targets, name)
+		default:
+			have.due = now + t.slot + e.within(t.window)
+		}
+	}
+	if len(targets) > 0 {
+		e.push(now, it, targets, it.Queue.patience()/8+e.within(t.slot))
+	}
+	if have.target != 0 || it.Class < Large {
+		e.notices.add(have)
+	}
+}
+
+// Remove forgets an item that the host no longer has.
+func (e *Engine) Remove(now Time, key Key) {
+	if it, ok := e.item(key); ok {
+		e.sets[it.Class].remove(key)
+		e.sets[it.Class].changed(now, key)
+		e.custody.forget(it)
+	}
+	delete(e.kept.known, key)
+	e.out.remove(key)
+	e.notices.withdraw(key)
+}
+
+// Purged removes an item and passes on its purge key. No record of it is reconciled: a
+// neighbour that is later seen to hold the item is told then.
+func (e *Engine) Purged(now Time, key Key) {
+	it, held := e.item(key)
+	if !held {
+		return
+	}
+	if e.Remove(now, key); len(e.near.all) == 0 {
+		return
+	}
+	secret, ok := e.host.PurgeKey(key)
+	if !ok {
+		return
+	}
+	n := notice{kind: kindPurge, class: max(it.Class, Mail), key: key, secret: secret, left: 2, due: never}
+	from := e.senderOf(^key)
+	if from != nil {
+		for _, name := range e.near.beyond(from) {
+			n.target = name
+		}
+	}
+	if it.Class.patience() == 0 && (from == nil || n.target != 0) { // it is the author's delivery receipt
+		n.due = now + e.timing().rtt + e.within(4*e.timing().window)
+	}
+	e.notices.add(n)
+}
+
+// Fetch asks for items of class File or Kept, for as long as the host wants them.
+func (e *Engine) Fetch(now Time, class Class, keys []Key) {
+	for _, key := range keys {
+		if e.in.find(key) != nil || e.in.resting(now, key) {
+			continue
+		}
+		w := e.in.add(now, key, class, 0)
+		if source := e.in.sources.get(key >> PieceBits); w != nil && source != nil && !e.in.suspect(key) {
+			w.heldBy(now, *source)
+			w.latest = now + e.timing().hold
+		}
+	}
+}
+
+// SetArchive says whether this node serves a compliance archive.
+func (e *Engine) SetArchive(on bool) { e.archive = on }
+
+// Yield limits bulk traffic to so many bytes a second until a time, for the sake of a call.
+func (e *Engine) Yield(until Time, rate int64) { e.pacer.call, e.pacer.callRate = until, rate }
+
+// Forget drops a neighbour at once.
+func (e *Engine) Forget(name Name) {
+	if n := e.near.get(name); n != nil {
+		e.confirm(n, false)
+		e.near.remove(n)
+		e.out.served(func(*job) bool { return true }, func(t Name) bool { return t == name })
+	}
+}
+
+func (e *Engine) confirm(n *neighbour, on bool) {
+	if n.confirmed != on {
+		n.confirmed = on
+		e.host.Contact(n.name, on)
+	}
+}
+
+// frameSize keeps a frame to about 0.6 s, which is how long FLASH may wait for it.
+func (e *Engine) frameSize() int { return min(e.cfg.FrameSize, max(int(e.meter.rate*6/10), 640)) }
+
+func (e *Engine) timing() timing { return timingOf(&e.meter, e.frameSize(), len(e.near.all)) }
+
+// Window is the time over which nodes spread answers that compete.
+func (e *Engine) Window() time.Duration { return max(e.timing().window, 6*e.timing().slot) }
+
+func (e *Engine) within(d time.Duration) time.Duration {
+	return time.Duration(e.rand.Int64N(int64(d) + 1))
+}
+
+// Paired reports whether the next frame is to be sent together with the last.
+func (e *Engine) Paired() bool { return e.paired }
+
+// Stats are an engine's measurements.
+type Stats struct {
+	Rate         int64 // bytes per second
+	Load, Loss   int   // per cent
+	QueueDelay   time.Duration
+	Airtime      [Classes + 1]time.Duration // content by class, then overhead
+	Backlog      int
+	BacklogBytes int64
+	BacklogAge   time.Duration
+}
+
+// Stats returns the measurements.
+func (e *Engine) Stats(now Time) Stats {
+	s := Stats{Rate: e.meter.rate, Load: e.meter.loadPercent(now), Loss: e.meter.lossPercent(), QueueDelay: e.meter.queue, Airtime: e.meter.airtime}
+	count := func(since Time, size int) {
+		s.Backlog, s.BacklogBytes, s.BacklogAge = s.Backlog+1, s.BacklogBytes+int64(size), max(s.BacklogAge, now-since)
+	}
+	for _, j := range e.out.jobs {
+		count(j.since, int(j.Size))
+	}
+	for _, w := range e.in.wants {
+		switch {
+		case !slices.ContainsFunc(w.holders, func(h Name) bool { return e.near.get(h) != nil }): // it waits for a contact
+		case w.part != nil:
+			count(w.since, w.part.lacks()*symbolSize)
+		default:
+			count(w.since, 0)
+		}
+	}
+	return s
+}

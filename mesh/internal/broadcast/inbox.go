@@ -1,0 +1,252 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	maxWants   = 1024
+	maxWantsOf = 256     // that one neighbour has caused
+	maxPartial = 4 << 20 // bytes of bodies that are being collected
+	maxTries   = 4       // unanswered requests, after which a holder is given up
+)
+
+// A want is an item that is known to be missing here.
+type want struct {
+	key     Key
+	class   Class
+	holders []Name // the first is asked; with none, a holder is sought
+	since   Time
+	ready   Time // earliest time of the next request
+	latest  Time // until when that may wait for a busy holder
+	tries   int
+
+	part   *decoder
+	source Name // of all its symbols; 0 if there were several
+}
+
+// An arrival is an item that was handed to the host. If it is wanted again, the host has
+// refused it or its bytes were false.
+type arrival struct {
+	from  Name
+	retry Time
+	count uint8
+}
+
+// An inbox tracks what is missing, and collects its symbols.
+type inbox struct {
+	wants    []*want // by class, then age
+	arrivals recent[arrival]
+	sources  recent[Name] // who last sent a piece of a file
+	jitter   int64        // of 1024: where in the window our next request falls
+}
+
+func (in *inbox) find(key Key) *want {
+	for _, w := range in.wants {
+		if w.key == key {
+			return w
+		}
+	}
+	return nil
+}
+
+func (in *inbox) remove(key Key) {
+	in.wants = slices.DeleteFunc(in.wants, func(w *want) bool { return w.key == key })
+}
+
+// resting reports whether an item arrived too recently to be fetched again.
+func (in *inbox) resting(now Time, key Key) bool {
+	a := in.arrivals.get(key)
+	return a != nil && now < a.retry
+}
+
+// add returns nil if there is no room. Less urgent wants do not count against it.
+func (in *inbox) add(now Time, key Key, class Class, holder Name) *want {
+	at, same := 0, 0
+	for ; at < len(in.wants) && in.wants[at].class <= class; at++ {
+		if in.wants[at].holder() == holder {
+			same++
+		}
+	}
+	if same >= maxWantsOf || at == maxWants {
+		return nil
+	}
+	w := &want{key: key, class: class, since: now, ready: now}
+	in.wants = slices.Insert(in.wants[:min(len(in.wants), maxWants-1)], at, w)
+	return w
+}
+
+func (w *want) holder() Name {
+	if len(w.holders) == 0 {
+		return 0
+	}
+	return w.holders[0]
+}
+
+func (w *want) heldBy(now Time, n Name) {
+	if len(w.holders) == 0 {
+		w.ready, w.tries = now, 0
+	}
+	if len(w.holders) < 4 && !slices.Contains(w.holders, n) {
+		w.holders = append(w.holders, n)
+	}
+}
+
+// prefer makes a node the holder to ask. If all ask the same one, one repair serves all.
+func (w *want) prefer(n Name) {
+	rest := slices.DeleteFunc(w.holders, func(h Name) bool { return h == n })
+	w.holders = slices.Insert(rest[:min(len(rest), 3)], 0, n)
+}
+
+func (w *want) missing() []byte {
+	if w.part == nil {
+		return nil
+	}
+	return w.part.missing
+}
+
+// coveredBy reports whether the answer to another node's request would complete it.
+func (w *want) coveredBy(q request) bool {
+	return len(q.missing) == 0 || slices.EqualFunc(w.missing(), q.missing, func(ours, theirs byte) bool { return ours <= theirs })
+}
+
+// asked waits for the answer to a request, ours or an overheard one.
+func (w *want) asked(now Time, t timing) {
+	wait := t.rtt << max(w.tries-1, 0)
+	if len(w.holders) == 0 {
+		wait = min((t.rtt+t.window)<<w.tries, 5*time.Minute)
+	}
+	w.ready, w.latest, w.tries = now+wait, now+t.hold, min(w.tries+1, 12)
+}
+
+// readyAt holds a request back while the holder is still sending.
+func (w *want) readyAt(near *neighbours) Time {
+	if n := near.get(w.holder()); n != nil {
+		return max(w.ready, min(n.busyUntil(w.class+1), w.latest))
+	}
+	return w.ready
+}
+
+// due is when a request needs a frame.
+func (in *inbox) due(near *neighbours, t timing) Time {
+	at := never
+	for _, w := range in.wants {
+		at = min(at, w.readyAt(near)+w.class.patience())
+	}
+	return at + t.window/1024*time.Duration(in.jitter)
+}
+
+// suspect reports whether an item failed before. One false symbol spoils a body, so it
+// is then taken from one holder alone.
+func (in *inbox) suspect(key Key) bool {
+	a := in.arrivals.get(key)
+	return a != nil && a.count > 0
+}
+
+// collect adds symbols, and returns the body when it is complete.
+func (in *inbox) collect(now Time, w *want, from *neighbour, r *record, t timing) []byte {
+	strict := in.suspect(w.key)
+	if w.part != nil && w.part.size != r.size {
+		strict = true
+	}
+	if strict && from.name != w.holder() {
+		return nil
+	}
+	if w.part == nil || w.part.size != r.size || strict && w.source != from.name {
+		in.makeRoom(r.size)
+		w.part, w.source = newDecoder(r.size), from.name
+	}
+	if !w.part.add(r.block, r.index, r.data) {
+		return nil
+	}
+	if w.source != from.name {
+		w.source = 0
+	}
+	if from.confirmed {
+		w.prefer(from.name)
+	}
+	if w.ready, w.latest, w.tries = now, now+t.hold, 0; w.part.lacks() > 0 {
+		return nil
+	}
+	return w.part.body()
+}
+
+// makeRoom drops the symbols of the least urgent items.
+func (in *inbox) makeRoom(size int) {
+	for _, w := range in.wants {
+		if w.part != nil {
+			if size += w.part.size; size > maxPartial {
+				w.part = nil
+			}
+		}
+	}
+}
+
+// arrived ends a want, or starts it again with the next holder if the bytes were false.
+func (in *inbox) arrived(now Time, w *want, from Name, good bool) {
+	a := in.arrivals.use(w.key)
+	if good {
+		a.from, a.retry = from, now+5*time.Second<<a.count
+		in.remove(w.key)
+	} else if w.part = nil; len(w.holders) > 1 {
+		w.holders = append(w.holders[1:], w.holders[0])
+	}
+	a.count = min(a.count+1, 8)
+}
+
+// review gives up holders that are gone or silent, and wants that are of no more use. A
+// bundle without a holder is left to reconciliation.
+func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool) {
+	in.wants = slices.DeleteFunc(in.wants, func(w *want) bool {
+		if w.readyAt(near) > now {
+			return false
+		}
+		for len(w.holders) > 0 && (w.tries >= maxTries || near.get(w.holder()) == nil) {
+			w.holders, w.tries = w.holders[1:], 0
+		}
+		abandoned := len(w.holders) == 0 && w.class < setCount && (w.part == nil || w.tries > 10)
+		return abandoned || !wanted(w.key, w.class)
+	})
+}
+
+// fill adds the requests that are ready.
+func (in *inbox) fill(now Time, b *builder, near *neighbours, t timing) {
+	for i, first := range in.wants {
+		if first.readyAt(near) > now {
+			continue
+		}
+		r, room := record{kind: kindWant, class: first.class, to: first.holder()}, b.room()-6
+		if n := near.get(r.to); n != nil {
+			r.seq = n.seq
+		}
+		for _, w := range in.wants[i:] {
+			if size := 9 + len(w.missing()); size <= room && w.class == r.class && w.holder() == r.to && w.readyAt(near) <= now {
+				r.requests, room = append(r.requests, request{w.key, w.missing()}), room-size
+				w.asked(now, t)
+			}
+		}
+		if len(r.requests) == 0 {
+			return
+		}
+		b.add(r)
+	}
+}
+
+// seekAgain asks soon for what had no holder: there is a new neighbour.
+func (in *inbox) seekAgain(at Time) {
+	for _, w := range in.wants {
+		if len(w.holders) == 0 {
+			w.ready, w.tries = min(w.ready, at), min(w.tries, 2)
+		}
+	}
+}
+
+func (in *inbox) keysOf(class Class) (keys []Key) {
+	for _, w := range in.wants {
+		if w.class == class && len(w.holders) > 0 {
+			keys = append(keys, w.key)
+		}
+	}
+	return keys
+}

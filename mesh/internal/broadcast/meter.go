@@ -1,0 +1,132 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+// Bounds of the rate in bytes per second, as a header can state it.
+const (
+	minRate = 16
+	maxRate = 31 << 15
+)
+
+// A meter estimates rate, queueing delay, loss and load. A sender cannot see the queue of
+// a radio behind an Ethernet port, but receivers can: when a frame had to wait for the one
+// before, the gap between their arrivals is its airtime.
+type meter struct {
+	overhead int // bytes on the air besides a frame's own
+	rate     int64
+	samples  [7]int64 // the latest first
+	fresh    int      // samples since the last long pause
+	sampled  Time
+	arrived  Time // the last frame, of any sender
+
+	queue time.Duration // moving average
+	loss  int           // moving average, in parts of lossUnit
+
+	airtime  [Classes + 1]time.Duration // the last is overhead
+	recent   time.Duration              // airtime, decaying over loadWindow
+	recentAt Time
+}
+
+const (
+	lossUnit   = 100_000
+	loadWindow = 30 * time.Second
+)
+
+func newMeter(rate int64, overhead int) meter {
+	m := meter{overhead: overhead, loss: lossUnit / 10}
+	m.adopt(rate)
+	return m
+}
+
+// air is the channel time of a frame.
+func (m *meter) air(size int) time.Duration {
+	return time.Duration(size+m.overhead) * time.Second / time.Duration(m.rate)
+}
+
+func (m *meter) adopt(rate int64) {
+	m.rate, m.fresh = min(max(rate, minRate), maxRate), 0
+	for i := range m.samples {
+		m.samples[i] = m.rate
+	}
+}
+
+// sample takes the airtime of one frame. A frame that was not heard lengthens a gap, so
+// the estimate lies above the median. A steep fall is believed sooner: queues grow fast.
+func (m *meter) sample(now Time, size int, gap time.Duration) {
+	copy(m.samples[1:], m.samples[:])
+	m.samples[0] = min(max(int64(size+m.overhead)*int64(time.Second)/int64(max(gap, 1)), minRate), maxRate)
+	if now-m.sampled > loadWindow {
+		m.fresh = 0
+	}
+	if best := slices.Max(m.samples[:3]); best < m.rate/3 {
+		m.adopt(best)
+		m.fresh = 2
+	}
+	sorted := m.samples
+	slices.Sort(sorted[:])
+	m.rate, m.sampled, m.fresh = sorted[4], now, m.fresh+1
+}
+
+// sure reports whether the estimate is recent enough to correct a neighbour's.
+func (m *meter) sure(now Time) bool { return m.fresh >= 3 && now-m.sampled < loadWindow }
+
+// differs reports whether a rate is off the estimate by more than a percentage.
+func (m *meter) differs(rate, percent int64) bool {
+	return max(rate, m.rate)*100 > min(rate, m.rate)*(100+percent)
+}
+
+// received counts one frame that arrived after some that did not.
+func (m *meter) received(lost int, wait time.Duration) {
+	for range lost {
+		m.loss += (lossUnit - m.loss) / 128
+	}
+	m.loss -= m.loss / 128
+	m.queue += (min(wait, 2*m.queue+time.Second, 20*time.Second) - m.queue) / 8
+}
+
+func (m *meter) lossPercent() int { return m.loss * 100 / lossUnit }
+
+// used counts a frame that was sent or heard.
+func (m *meter) used(now Time, size int, payload usage) {
+	rest := m.air(size)
+	m.recent, m.recentAt = m.decayed(now)+rest, now
+	for class, n := range payload {
+		d := m.air(n - m.overhead)
+		m.airtime[class] += d
+		rest -= d
+	}
+	m.airtime[Classes] += rest
+}
+
+func (m *meter) decayed(now Time) time.Duration {
+	left := max(loadWindow-(now-m.recentAt), 0)
+	return m.recent / (loadWindow / time.Millisecond) * (left / time.Millisecond)
+}
+
+func (m *meter) loadPercent(now Time) int { return int(min(100, m.decayed(now)*100/loadWindow)) }
+
+// A baseline is the lowest one-way delay of a neighbour's frames, including the offset
+// between the clocks. It covers two windows, so that it follows drift and route changes.
+type baseline struct {
+	lowest [2]uint32 // ms
+	until  Time
+}
+
+// excess returns how much longer a frame took than the fastest.
+func (b *baseline) excess(at Time, clock uint32) time.Duration {
+	delay := uint32(at.Milliseconds()) - clock
+	if b.until == 0 {
+		b.lowest[0] = delay
+	}
+	if at >= b.until {
+		b.lowest, b.until = [2]uint32{delay, b.lowest[0]}, at+3*time.Minute
+	}
+	above := func(base uint32) int32 { return int32((delay-base)<<8) >> 8 } // clocks have 24 bits
+	if above(b.lowest[0]) < 0 {
+		b.lowest[0] = delay
+	}
+	return time.Duration(max(above(b.lowest[0]), above(b.lowest[1]))) * time.Millisecond
+}

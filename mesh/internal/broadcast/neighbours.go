@@ -1,0 +1,150 @@
+package broadcast
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"outrider/mesh/internal/limit"
+)
+
+const maxNeighbours = 127
+
+// A neighbour is a node that was heard lately.
+type neighbour struct {
+	name         Name
+	since, heard Time
+	interval     time.Duration // its longest silence
+	// confirmed: it has stated our name. So it hears us, and its frames are no recording
+	// from before our start.
+	confirmed bool
+	probes    int           // comparisons sent to it while it was not confirmed
+	hears     map[Name]Time // when it last listed them
+	archive   bool
+
+	seq      uint16
+	lastSize int
+	delay    baseline
+	busy     [Classes]Time // until when it has more of a class to send
+	digest   [setCount]uint32
+	asked    Time // its last request or comparison
+	echoed   Time // until when it needs no further echo
+
+	repair, compares, echoes limit.Bucket // what it can make us do
+}
+
+// expires allows for four lost beacons.
+func (n *neighbour) expires() Time { return n.heard + max(5*n.interval, 20*time.Second) }
+
+// busyUntil is until when it sends classes before end.
+func (n *neighbour) busyUntil(end Class) (at Time) {
+	for _, t := range n.busy[:end] {
+		at = max(at, t)
+	}
+	return at
+}
+
+// reaches reports whether two neighbours are in range of each other, as either says.
+func (n *neighbour) reaches(o *neighbour) bool {
+	_, there := n.hears[o.name]
+	_, back := o.hears[n.name]
+	return n == o || there || back
+}
+
+func (n *neighbour) listed(now Time, r *record) {
+	maps.DeleteFunc(n.hears, func(_ Name, at Time) bool { return !r.partial || now-at > 64*n.interval })
+	for _, name := range r.words {
+		if _, known := n.hears[Name(name)]; known || len(n.hears) < maxNeighbours {
+			n.hears[Name(name)] = now
+		}
+	}
+}
+
+// neighbours is the two-hop neighbourhood, and the schedule for telling ours.
+type neighbours struct {
+	all    []*neighbour // by name
+	due    Time         // when the list needs a frame of its own
+	repeat int          // how many more frames should carry it
+	told   Time
+	turn   int // where a partial list goes on
+}
+
+func (t *neighbours) search(name Name) (int, bool) {
+	return slices.BinarySearchFunc(t.all, name, func(n *neighbour, name Name) int { return cmp.Compare(n.name, name) })
+}
+
+func (t *neighbours) get(name Name) *neighbour {
+	if i, ok := t.search(name); ok {
+		return t.all[i]
+	}
+	return nil
+}
+
+// add returns nil if the table is full of confirmed neighbours.
+func (t *neighbours) add(now Time, name Name) *neighbour {
+	if len(t.all) == maxNeighbours {
+		i := slices.IndexFunc(t.all, func(n *neighbour) bool { return !n.confirmed })
+		if i < 0 {
+			return nil
+		}
+		t.remove(t.all[i])
+	}
+	i, _ := t.search(name)
+	t.all = slices.Insert(t.all, i, &neighbour{name: name, since: now, asked: -never, hears: map[Name]Time{}})
+	return t.all[i]
+}
+
+func (t *neighbours) remove(n *neighbour) {
+	t.all = slices.DeleteFunc(t.all, func(o *neighbour) bool { return o == n })
+	t.tell(never)
+}
+
+func (t *neighbours) tell(by Time) { t.due, t.repeat = min(t.due, by), 2 }
+
+func (t *neighbours) names(keep func(*neighbour) bool) (names []Name) {
+	for _, n := range t.all {
+		if keep(n) {
+			names = append(names, n.name)
+		}
+	}
+	return names
+}
+
+// within returns a test for having heard a sender, or being gone.
+func (t *neighbours) within(sender *neighbour) func(Name) bool {
+	return func(name Name) bool {
+		n := t.get(name)
+		return n == nil || sender.reaches(n)
+	}
+}
+
+// beyond lists the neighbours that are out of a sender's range.
+func (t *neighbours) beyond(sender *neighbour) []Name {
+	return t.names(func(n *neighbour) bool { return n.confirmed && !sender.reaches(n) })
+}
+
+// relays reports whether self has the lowest name of those that reach both nodes.
+func (t *neighbours) relays(self Name, from, to *neighbour) bool {
+	return !slices.ContainsFunc(t.all, func(n *neighbour) bool { return n.name < self && n.reaches(from) && n.reaches(to) })
+}
+
+// fill adds the list after a change, and after each period.
+func (t *neighbours) fill(now Time, b *builder, period time.Duration) {
+	room := (b.room() - 1) / 4
+	if t.repeat == 0 && now-t.told < period || room < min(len(t.all), 16) {
+		return
+	}
+	r := record{kind: kindNeighbours, partial: room < len(t.all)}
+	for i := range min(room, len(t.all)) {
+		if n := t.all[(t.turn+i)%len(t.all)]; n.confirmed {
+			r.words = append(r.words, uint32(n.name))
+		} else {
+			r.words, r.unsure = slices.Insert(r.words, 0, uint32(n.name)), r.unsure+1
+		}
+	}
+	if b.add(r) {
+		t.due, t.repeat, t.told = never, max(t.repeat-1, 0), now
+		t.turn = (t.turn + len(r.words)) % max(len(t.all), 1)
+	}
+}

@@ -1,0 +1,230 @@
+package broadcast
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	maxJobs    = 1024 // beyond it the least urgent is left to reconciliation
+	allSymbols = 255
+	fairTurn   = 5 // every fifth frame serves the waiting classes in turn
+)
+
+// A job is an item that waits to be sent.
+type job struct {
+	Item
+	targets []Name // who is believed to lack it
+	asker   Name   // who is charged for it; 0 if it is pushed
+	since   Time
+	ready   Time // from then on it may ride on any frame
+	due     Time // from then on it causes one
+	copies  int  // to follow, if it fits one frame
+	need    [maxBlocks]int
+}
+
+// express reports whether the job is a short message that somebody is waiting for.
+func (j *job) express() bool { return j.Queue <= Mail && j.Size <= 700 }
+
+func (j *job) before(o *job) int {
+	return cmp.Or(cmp.Compare(j.Queue, o.Queue), cmp.Compare(o.Rank, j.Rank))
+}
+
+// A history is what was last on the air of an item.
+type history struct {
+	next   [maxBlocks]uint8 // the first symbol that nobody has sent
+	bursts []burst
+}
+
+type burst struct {
+	at       Time
+	seq      uint16
+	block, n int // n is allSymbols for a whole item
+}
+
+// An outbox is the send queue.
+type outbox struct {
+	load    func(Key, Class) (Content, bool)
+	jobs    []*job // in the order of sending
+	history recent[history]
+	frames  int
+	turn    Class
+
+	current  *encoder
+	key      Key
+	loadedAt Time
+}
+
+func (o *outbox) find(key Key) *job {
+	for _, j := range o.jobs {
+		if j.Key == key {
+			return j
+		}
+	}
+	return nil
+}
+
+func (o *outbox) insert(j *job) {
+	i := len(o.jobs)
+	for i > 0 && (j.before(o.jobs[i-1]) < 0 || j.before(o.jobs[i-1]) == 0 && j.asker == 0 && o.jobs[i-1].asker != 0) {
+		i-- // what is new overtakes a backlog
+	}
+	o.jobs = slices.Insert(o.jobs, i, j)
+	o.jobs = o.jobs[:min(len(o.jobs), maxJobs)]
+}
+
+func (o *outbox) remove(key Key) {
+	o.jobs = slices.DeleteFunc(o.jobs, func(j *job) bool { return j.Key == key })
+}
+
+// push queues all of an item that nobody has asked for.
+func (o *outbox) push(j *job) {
+	for b := range j.need {
+		j.need[b] = allSymbols
+	}
+	o.remove(j.Key)
+	o.insert(j)
+}
+
+// request queues what a neighbour lacks, less what was sent within rtt and after the last
+// frame that it had heard. Requests of several neighbours cost the largest, not the sum.
+func (o *outbox) request(now Time, it Item, by Name, missing []byte, heard uint16, rtt time.Duration) {
+	var need [maxBlocks]int
+	for b := range need {
+		if len(missing) == 0 {
+			need[b] = allSymbols
+		} else if b < len(missing) {
+			need[b] = int(missing[b])
+		}
+	}
+	if h := o.history.get(it.Key); h != nil {
+		for _, s := range h.bursts {
+			if now-s.at > rtt || int16(s.seq-heard) <= 0 {
+				continue
+			}
+			if len(missing) == 0 || s.n == allSymbols {
+				return
+			}
+			need[s.block] = max(need[s.block]-s.n, 0)
+		}
+	}
+	j := o.find(it.Key)
+	if j == nil {
+		if need == [maxBlocks]int{} {
+			return
+		}
+		j = &job{Item: it, asker: by, since: now}
+		o.insert(j)
+	} else if it.Queue < j.Queue {
+		o.remove(j.Key)
+		j.Queue, j.asker = it.Queue, by
+		o.insert(j)
+	}
+	for b := range need {
+		j.need[b] = max(j.need[b], need[b])
+	}
+	if j.ready, j.due = now, now; !slices.Contains(j.targets, by) && len(j.targets) < maxNeighbours {
+		j.targets = append(j.targets, by)
+	}
+}
+
+// served takes nodes off the targets of some jobs, and drops those that have none left.
+func (o *outbox) served(which func(*job) bool, who func(Name) bool) {
+	o.jobs = slices.DeleteFunc(o.jobs, func(j *job) bool {
+		if which(j) {
+			j.targets = slices.DeleteFunc(j.targets, who)
+		}
+		return len(j.targets) == 0
+	})
+}
+
+// overheard counts what another holder sent to the nodes in its range.
+func (o *outbox) overheard(r *record, inRange func(Name) bool) {
+	if r.kind == kindWhole {
+		o.served(func(j *job) bool { return j.Key == r.key }, inRange)
+		return
+	}
+	n := len(r.data) / symbolSize
+	o.history.use(r.key).next[r.block] = r.index + uint8(n)
+	if j := o.find(r.key); j != nil && !slices.ContainsFunc(j.targets, func(t Name) bool { return !inRange(t) }) {
+		j.need[r.block] = max(min(j.need[r.block], symbolsOf(r.size, int(r.block)))-n, 0)
+	}
+}
+
+// busy has a bit for each class with a job that is due.
+func (o *outbox) busy(now Time) (mask uint8) {
+	for _, j := range o.jobs {
+		if j.due <= now {
+			mask |= 1 << j.Queue
+		}
+	}
+	return mask
+}
+
+// order lists the jobs for the next frame. Only urgent traffic may starve the rest.
+func (o *outbox) order(now Time) []*job {
+	busy := o.busy(now)
+	if o.frames++; o.frames%fairTurn != 0 || busy&(1<<Urgent) != 0 || busy&(busy-1) == 0 {
+		return slices.Clone(o.jobs)
+	}
+	for o.turn = (o.turn + 1) % Classes; busy&(busy-1)&(1<<o.turn) == 0; {
+		o.turn = (o.turn + 1) % Classes
+	}
+	i := slices.IndexFunc(o.jobs, func(j *job) bool { return j.Queue == o.turn })
+	return slices.Concat(o.jobs[i:], o.jobs[:i])
+}
+
+func (o *outbox) encoderOf(now Time, j *job) *encoder {
+	if o.current == nil || o.key != j.Key || now-o.loadedAt > time.Second { // the note has the item's age
+		c, ok := o.load(j.Key, j.Class)
+		if !ok {
+			return nil
+		}
+		o.current, o.key, o.loadedAt = &encoder{Content: c}, j.Key, now
+	}
+	return o.current
+}
+
+// fill adds as much of a job as fits, and reports whether the frame has room for more. A
+// further copy follows after gap, since losses come in bursts.
+func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duration) bool {
+	enc := o.encoderOf(now, j)
+	const symbolsHead = 8 + 1 + 3 + 2
+	largest := b.limit - headerSize - recordOverhead
+	if enc == nil || symbolsHead+len(enc.Note)+symbolSize > largest {
+		o.remove(j.Key)
+		return true
+	}
+	h := o.history.use(j.Key)
+	note := func(block, n int) { h.bursts = append(h.bursts[max(0, len(h.bursts)-7):], burst{now, seq, block, n}) }
+	if 9+len(enc.Note)+len(enc.Body) <= largest {
+		if !b.add(record{kind: kindWhole, class: j.Class, key: j.Key, note: enc.Note, data: enc.Body}) {
+			return false
+		}
+		note(0, allSymbols)
+		j.ready, j.due = now+gap, now+gap+j.Queue.patience()
+		if j.copies--; j.copies < 0 {
+			o.remove(j.Key)
+		}
+		return true
+	}
+	for block := range j.need {
+		j.need[block] = min(j.need[block], symbolsOf(len(enc.Body), block))
+		if n := min(j.need[block], (b.room()-symbolsHead-len(enc.Note))/symbolSize); n > 0 {
+			b.add(record{
+				kind: kindSymbols, class: j.Class, key: j.Key, note: enc.Note, size: len(enc.Body),
+				block: uint8(block), index: h.next[block], data: enc.symbols(block, h.next[block], n),
+			})
+			note(block, n)
+			h.next[block] += uint8(n)
+			j.need[block] -= n
+			j.due = min(j.due, now)
+		}
+		if j.need[block] > 0 {
+			return false
+		}
+	}
+	o.remove(j.Key)
+	return true
+}

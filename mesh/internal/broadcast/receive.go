@@ -1,0 +1,248 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+// repairBurst is how much airtime a neighbour can ask for at once. Beyond it, and beyond a
+// third of the channel, its requests are served last.
+const repairBurst = time.Minute
+
+// Receive takes an authenticated frame that arrived at a time no later than now. It fails
+// for a malformed one, which changes nothing.
+func (e *Engine) Receive(now, at Time, from Name, frame []byte) error {
+	h, records, err := parse(frame)
+	if err != nil {
+		return err
+	}
+	n := e.greet(now, from, h)
+	if n == nil {
+		return nil
+	}
+	e.measure(now, at, n, h, len(frame))
+	var payload usage
+	var digest []uint32
+	for i := range records {
+		r := &records[i]
+		if payload.count(r); r.to == e.cfg.Self {
+			e.confirm(n, true)
+		}
+		if r.kind == kindDigest {
+			digest = r.words // the rest of the frame may explain it
+		} else {
+			e.dispatch(now, n, r)
+		}
+	}
+	for class, theirs := range digest {
+		e.onDigest(now, n, Class(class), theirs)
+	}
+	e.meter.used(now, len(frame), payload)
+	return nil
+}
+
+// greet updates the neighbour table from a header.
+func (e *Engine) greet(now Time, from Name, h header) *neighbour {
+	n, t := e.near.get(from), e.timing()
+	if n == nil {
+		if n = e.near.add(now, from); n == nil {
+			return nil
+		}
+		e.near.tell(now + t.slot + e.within(2*e.Window()))
+		e.in.seekAgain(now + t.rtt)
+		e.active = now
+	} else if now-n.heard > 3*n.interval || int16(h.seq-n.seq) > 8 {
+		n.since = now // back from out of range
+		e.in.seekAgain(now + t.rtt)
+	}
+	if h.flags&flagArchive != 0 && !n.archive {
+		e.kept.wake(now)
+	}
+	n.heard, n.interval, n.archive = now, 2*time.Second*time.Duration(h.interval), h.flags&flagArchive != 0
+	for class := range Classes {
+		if h.busy&(1<<class) != 0 {
+			n.busy[class] = now + t.rtt + 2*t.frame
+		} else {
+			n.busy[class] = min(n.busy[class], now)
+		}
+	}
+	return n
+}
+
+func (e *Engine) dispatch(now Time, n *neighbour, r *record) {
+	switch r.kind {
+	case kindWhole, kindSymbols:
+		e.onContent(now, n, r)
+	case kindHave:
+		for _, key := range r.keys {
+			e.notices.overheard(kindHave, key, e.near.within(n))
+			e.onHave(now, n, key, r.class)
+		}
+	case kindWant:
+		n.asked = now
+		for _, q := range r.requests {
+			e.onRequest(now, n, r, q)
+		}
+	case kindPurge:
+		e.onPurge(now, n, r.key, Secret(r.data))
+	case kindSums, kindList:
+		n.asked = now
+		e.onComparison(now, n, r)
+	case kindNeighbours:
+		n.listed(now, r)
+		i := slices.Index(r.words, uint32(e.cfg.Self))
+		if i >= 0 || !r.partial {
+			e.confirm(n, i >= 0)
+		}
+		if i >= 0 && i < int(r.unsure) && now-e.near.told > e.timing().rtt {
+			e.near.tell(now + e.within(2*e.Window()))
+		}
+	case kindEcho:
+		e.onEcho(now, n, r)
+	case kindKnown:
+		for _, key := range r.keys {
+			e.kept.confirm(key, n.name)
+		}
+	}
+}
+
+// want notes that a neighbour has an item. It returns nil if that is not to be fetched.
+func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
+	w := e.in.find(key)
+	if w == nil {
+		if _, held := e.item(key); held || e.in.resting(now, key) || !e.host.Wants(key, class) {
+			return nil
+		}
+		if w = e.in.add(now, key, class, n.name); w == nil {
+			return nil
+		}
+	}
+	w.heldBy(now, n.name)
+	return w
+}
+
+func (e *Engine) onContent(now Time, n *neighbour, r *record) {
+	e.out.overheard(r, e.near.within(n))
+	w := e.want(now, n, r.key, r.class)
+	if w == nil {
+		return
+	}
+	if w.class == File && n.confirmed {
+		*e.in.sources.use(r.key >> PieceBits) = n.name
+	}
+	body := r.data
+	if r.kind == kindSymbols {
+		if body = e.in.collect(now, w, n, r, e.timing()); body == nil {
+			return
+		}
+	}
+	good := e.host.Deliver(n.name, r.kind == kindWhole || w.source != 0, w.key, r.class, Content{r.note, body})
+	e.in.arrived(now, w, n.name, good)
+	switch {
+	case good && r.class < setCount:
+		e.sets[r.class].changed(now, w.key)
+	case good && r.class == File:
+		e.relay(now, Item{Key: w.key, Class: File}, n)
+	}
+}
+
+func (e *Engine) onHave(now Time, n *neighbour, key Key, class Class) {
+	if it, held := e.item(key); held && class != Kept {
+		e.out.served(func(j *job) bool { return j.Key == key }, func(t Name) bool { return t == n.name })
+		e.carried(n, it.Class, key)
+		return
+	}
+	switch {
+	case e.want(now, n, key, class) != nil:
+	case class < setCount:
+		e.tellPurged(n, key, class, never)
+	case class == Kept && e.archive && !e.host.Wants(key, Kept):
+		e.notices.add(notice{kind: kindKnown, class: Kept, key: key, left: 1, due: now + Kept.patience()})
+	}
+}
+
+func (e *Engine) carried(n *neighbour, class Class, key Key) {
+	if n.confirmed && e.custody.confirm(class, key, n.name) {
+		e.host.Carried(key, n.name)
+	}
+}
+
+// tellPurged sends a neighbour the purge key of an item, if there is one.
+func (e *Engine) tellPurged(n *neighbour, key Key, class Class, due Time) {
+	if secret, ok := e.host.PurgeKey(key); ok {
+		e.notices.add(notice{kind: kindPurge, class: max(class, Mail), key: key, secret: secret, target: n.name, left: 1, due: due})
+	}
+}
+
+func (e *Engine) onPurge(now Time, n *neighbour, key Key, secret Secret) {
+	e.notices.overheard(kindPurge, key, e.near.within(n))
+	if it, held := e.item(key); held {
+		e.in.arrivals.use(^key).from = n.name // apart from the item's own arrival
+		e.sets[it.Class].changed(now, key)
+		e.host.Purge(key, secret)
+	} else if w := e.in.find(key); w != nil && w.class < setCount {
+		// Without the item the key cannot be checked, so it speaks for its sender only.
+		if w.holders = slices.DeleteFunc(w.holders, func(h Name) bool { return h == n.name }); len(w.holders) == 0 {
+			e.in.remove(key)
+		}
+	}
+}
+
+// offered returns an item that a neighbour asks for, if it can be sent.
+func (e *Engine) offered(key Key, class Class, by Name) (Item, bool) {
+	switch class {
+	case File:
+		return e.host.Piece(key, by)
+	case Kept:
+		_, ok := e.kept.known[key]
+		return Item{Key: key, Class: Kept, Queue: Kept}, ok
+	}
+	return e.item(key)
+}
+
+func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
+	if !n.confirmed {
+		return
+	}
+	t := e.timing()
+	if r.to != e.cfg.Self {
+		e.suppress(now, n, r.to, q)
+		if r.to != 0 {
+			return
+		}
+	}
+	it, ok := e.offered(q.key, r.class, n.name)
+	switch {
+	case ok && r.to == 0:
+		e.notices.add(notice{kind: kindHave, class: it.Class, key: it.Key, target: n.name, left: 1, due: now + e.backoff(t)})
+	case ok:
+		if now < n.repair.Ready(3*repairBurst) {
+			it.Queue = max(it.Queue, File)
+		}
+		e.out.request(now, it, n.name, q.missing, r.seq, t.rtt)
+	case r.class == File && len(e.near.beyond(n)) > 0:
+		e.host.Relay(q.key)
+	case r.class < setCount:
+		e.tellPurged(n, q.key, r.class, now+t.slot+e.backoff(t))
+	}
+}
+
+// backoff is this node's place in the window until its next frame.
+func (e *Engine) backoff(t timing) time.Duration { return t.window / 1024 * time.Duration(e.in.jitter) }
+
+// suppress saves our request if we will hear the answer to a neighbour's.
+func (e *Engine) suppress(now Time, n *neighbour, to Name, q request) {
+	w, holder := e.in.find(q.key), e.near.get(to)
+	switch {
+	case w == nil || e.in.suspect(q.key):
+	case to == 0:
+		if len(w.holders) == 0 && w.ready <= now && len(e.near.beyond(n)) == 0 {
+			w.asked(now, e.timing())
+		}
+	case holder != nil && holder.confirmed && (w.tries < 2 || len(w.holders) == 0):
+		w.heldBy(now, to)
+		if w.prefer(to); w.coveredBy(q) && w.ready <= now {
+			w.asked(now, e.timing())
+		}
+	}
+}

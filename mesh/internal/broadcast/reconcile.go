@@ -1,0 +1,120 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+// onDigest opens a comparison if the neighbour may have something that we have not heard
+// of. One that only lacks what came lately finds that out from our digest.
+func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
+	s, c, t := &e.sets[class], &e.comparers[class], e.timing()
+	if n.digest[class] = theirs; theirs == s.digest {
+		e.out.served(func(j *job) bool { return j.Class == class }, func(name Name) bool { return name == n.name })
+		for _, key := range e.custody.open(class, n.name) {
+			e.carried(n, class, key)
+		}
+		return
+	}
+	flux, ok := e.inFlux(now, class)
+	if !ok || !n.confirmed && n.probes >= 2*int(setCount) || !c.worthwhile(now, theirs^s.digest, flux) {
+		return
+	}
+	first := step{to: n.name, span: allKeys, sums: fewSums, opening: true, repeats: 2, ready: max(now, c.quiet, n.busy[class])}
+	first.due = first.ready + e.backoff(t)
+	switch {
+	case !e.settled(now, n) && class != Receipt:
+		first.sums = 4 * fewSums
+	case class.patience() > 0:
+		first.ready, first.due = max(first.ready, c.opened+3*class.patience()), never
+	default:
+		first.due += t.frame // the second copy of a lost frame may be on its way
+	}
+	c.steps = append(c.steps, first)
+}
+
+// inFlux fails while so much of a class is being fetched that a comparison can wait.
+func (e *Engine) inFlux(now Time, class Class) (basis, bool) {
+	wanted := e.in.keysOf(class)
+	if len(wanted) > maxChanges {
+		return e.sets[class].inFlux(now, nil), now-e.comparers[class].opened > 3*e.timing().hold
+	}
+	return e.sets[class].inFlux(now, wanted), true
+}
+
+// mostKeys is how many keys or sums one comparison can hold.
+func (e *Engine) mostKeys() int {
+	return (e.frameSize() - headerSize - recordOverhead - compareHead) / 8
+}
+
+// fillComparisons adds the steps of a class that are ready.
+func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
+	s, c, t := &e.sets[class], &e.comparers[class], e.timing()
+	steps, full := c.steps, false
+	c.steps = nil
+	for _, st := range steps {
+		n := e.near.get(st.to)
+		if n == nil {
+			continue
+		}
+		if full || st.ready > now {
+			c.steps = append(c.steps, st)
+			continue
+		}
+		diff := n.digest[class] ^ s.digest
+		flux, ok := e.inFlux(now, class)
+		if st.opening && (!ok || flux.reduce(diff) == 0) {
+			continue
+		}
+		r := s.describe(st.span, st.sums, e.mostKeys())
+		r.to, r.class = st.to, class
+		if full = !b.add(r); full {
+			c.steps = append(c.steps, st)
+			continue
+		}
+		if c.quiet = now + t.rtt; !n.confirmed {
+			n.probes++
+		}
+		if st.opening && c.open(now, diff, flux, t) && class <= Mail && st.repeats > 0 {
+			st.ready, st.due, st.repeats = now+t.rtt, now+t.rtt+e.backoff(t), st.repeats-1
+			c.steps = append(c.steps, st)
+		}
+	}
+}
+
+func (e *Engine) onComparison(now Time, n *neighbour, r *record) {
+	s, c, t := &e.sets[r.class], &e.comparers[r.class], e.timing()
+	if r.to != e.cfg.Self {
+		if e.near.get(r.to) != nil {
+			c.overheard(now + t.rtt)
+		}
+		return
+	}
+	// A comparison takes processor time in proportion to the set.
+	if !n.compares.Allow(now, 50*time.Millisecond+time.Duration(len(s.items))*10*time.Microsecond, 32) {
+		return
+	}
+	c.overheard(now + t.rtt)
+	onlyHere, onlyThere, ok := s.difference(r)
+	if !ok {
+		c.refine(now, n.name, r, e.mostKeys(), e.rand.IntN(4))
+		return
+	}
+	slices.Sort(onlyHere)
+	for _, key := range e.custody.open(r.class, n.name) {
+		if _, lacks := slices.BinarySearch(onlyHere, key); !lacks && r.span.contains(key) {
+			e.carried(n, r.class, key)
+		}
+	}
+	due := now + r.class.patience()/4
+	e.rand.Shuffle(len(onlyHere), func(i, j int) { onlyHere[i], onlyHere[j] = onlyHere[j], onlyHere[i] }) // it may refuse some for good
+	slices.SortStableFunc(onlyHere, func(a, b Key) int { return int(s.items[b].Rank) - int(s.items[a].Rank) })
+	for _, key := range onlyHere[:min(len(onlyHere), maxWantsOf)] {
+		e.notices.add(notice{kind: kindHave, class: r.class, key: key, target: n.name, left: 1, due: due})
+	}
+	for _, key := range onlyThere {
+		if e.want(now, n, key, r.class) == nil {
+			e.tellPurged(n, key, r.class, due+r.class.patience())
+		}
+	}
+}

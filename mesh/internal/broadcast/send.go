@@ -1,0 +1,214 @@
+package broadcast
+
+import (
+	"slices"
+	"time"
+)
+
+const (
+	pairEvery = 8               // frames of bulk traffic for each packet pair
+	idleAfter = 5 * time.Minute // without news, after which beacons slow down
+)
+
+// Poll returns a frame to send now, or nil and the time at which to poll again. The
+// driver polls after every other call too.
+func (e *Engine) Poll(now Time) (frame []byte, next Time) {
+	next = e.tidy(now)
+	if e.paired {
+		if frame = e.secondOfPair(now); frame != nil {
+			return frame, now
+		}
+	}
+	data, feedback, beacon := e.dataDue(), e.feedbackDue(), max(e.beacon, e.pacer.own)
+	if at := min(data, feedback, beacon); at > now {
+		return nil, min(next, at)
+	}
+	b := newBuilder(e.frameSize())
+	if beacon <= now {
+		e.fillDigest(now, b)
+	}
+	dataFirst := feedback > now || e.seq%2 == 0 && e.out.busy(now)&(1<<Urgent) != 0
+	if dataFirst {
+		e.fillData(now, b, data <= now)
+	}
+	before := len(b.buf)
+	e.fillFeedback(now, b)
+	if feedback <= now && len(b.buf) > before {
+		cost := e.meter.air(len(b.buf)-before) * e.feedbackFactor(now)
+		e.pacer.feedback.Charge(now, min(cost, 3*e.Window()))
+	}
+	if !dataFirst {
+		e.fillData(now, b, data <= now)
+	}
+	if b.empty() { // what was due has turned out to be needless
+		return nil, now + time.Millisecond
+	}
+	if beacon > now {
+		e.fillDigest(now, b)
+	}
+	e.paired = len(e.near.all) > 0 && now >= e.pacer.call && (now >= e.probe || data <= now && e.seq%pairEvery == 0)
+	return e.finish(now, b, 0), now
+}
+
+// tidy does what is due besides sending, and returns when there is more.
+func (e *Engine) tidy(now Time) Time {
+	for _, name := range e.near.names(func(n *neighbour) bool { return now >= n.expires() }) {
+		e.Forget(name)
+	}
+	if now >= e.kept.due {
+		for _, key := range e.kept.next(now, e.near.names(func(n *neighbour) bool { return n.archive }), e.timing()) {
+			e.notices.add(notice{kind: kindHave, class: Kept, key: key, left: 1, due: now})
+		}
+	}
+	next := e.kept.due
+	for _, n := range e.near.all {
+		next = min(next, n.expires())
+	}
+	return next
+}
+
+// secondOfPair returns a frame to follow the last at once, from which receivers measure
+// the rate. It is padding if a sample is overdue and nothing else waits.
+func (e *Engine) secondOfPair(now Time) []byte {
+	e.paired = false
+	b := newBuilder(e.frameSize())
+	if e.out.busy(now) != 0 {
+		e.fillData(now, b, true)
+	}
+	if short := b.limit/2 - len(b.buf); short > 0 && now >= e.probe {
+		b.add(record{kind: kindPadding, data: make([]byte, short)})
+	}
+	if b.empty() {
+		return nil
+	}
+	e.probe = now + 2*e.probePeriod() + e.within(e.probePeriod())
+	return e.finish(now, b, flagPaired)
+}
+
+// dataDue is when the next frame with content goes.
+func (e *Engine) dataDue() Time {
+	var yield [Classes]Time
+	for class := range Classes {
+		for _, n := range e.near.all {
+			yield[class] = max(yield[class], n.busyUntil(class))
+		}
+	}
+	at := never
+	for _, j := range e.out.jobs {
+		at = min(at, max(j.due, e.pacer.ready(j.Queue, j.express(), yield[j.Queue])))
+	}
+	return at
+}
+
+// feedbackFactor is how many times its airtime a node waits after feedback. Suppression
+// alone collapses in a crowd, because a request that waits in a radio suppresses nobody.
+func (e *Engine) feedbackFactor(now Time) time.Duration {
+	askers, since := time.Duration(1), now-4*e.Window()
+	for _, n := range e.near.all {
+		if n.asked > since {
+			askers++
+		}
+	}
+	return askers * 100 / feedbackShare
+}
+
+func (e *Engine) feedbackDue() Time {
+	if len(e.near.all) == 0 {
+		return never
+	}
+	at := min(e.near.due, e.notices.due(), e.in.due(&e.near, e.timing()))
+	for i := range e.comparers {
+		at = min(at, e.comparers[i].due())
+	}
+	for _, x := range e.echoes {
+		at = min(at, x.due)
+	}
+	return max(at, e.pacer.own, e.pacer.feedback.Ready(4*e.Window()))
+}
+
+// fillData adds content. Unless it is this node's turn, only small items ride along.
+func (e *Engine) fillData(now Time, b *builder, turn bool) {
+	slot, small := e.timing().slot, false
+	for _, j := range e.out.order(now) {
+		if j.ready > now || (!turn || small) && (j.Queue > Receipt || int(j.Size) > b.room()) {
+			continue
+		}
+		before := len(b.buf)
+		more := e.out.fill(now, b, j, e.seq+1, e.meter.air(int(j.Size))+slot/2+e.within(slot))
+		if n := e.near.get(j.asker); n != nil && j.Queue < File {
+			n.repair.Charge(now, 3*e.meter.air(len(b.buf)-before))
+		}
+		if small = small || j.express(); !more {
+			return
+		}
+	}
+}
+
+func (e *Engine) fillFeedback(now Time, b *builder) {
+	for _, x := range slices.Clone(e.echoes) {
+		if b.add(x.record) {
+			e.echoed(now, x.to)
+		}
+	}
+	listFirst := now >= e.near.due
+	if listFirst {
+		e.near.fill(now, b, 0)
+	}
+	e.fillComparisons(now, b, Urgent)
+	e.fillComparisons(now, b, Mail)
+	if len(e.near.all) > 0 {
+		e.in.review(now, &e.near, e.host.Wants)
+		e.in.fill(now, b, &e.near, e.timing())
+	}
+	if b.empty() && e.feedbackDue() > now {
+		return // the rest does not deserve a frame
+	}
+	e.notices.fill(b)
+	for class := Live; class < setCount; class++ {
+		e.fillComparisons(now, b, class)
+	}
+	if !listFirst {
+		e.near.fill(now, b, 4*e.interval(now))
+	}
+}
+
+// interval is the longest time between two digests of this node.
+func (e *Engine) interval(now Time) time.Duration {
+	d := max(e.meter.air(50)*time.Duration(max(len(e.near.all)+1, 2))*100/beaconShare, 2*time.Second)
+	if now-e.active > idleAfter {
+		d *= 3
+	}
+	return min(d, 500*time.Second)
+}
+
+func (e *Engine) fillDigest(now Time, b *builder) {
+	r := record{kind: kindDigest}
+	for i := range e.sets {
+		r.words = append(r.words, e.sets[i].digest)
+	}
+	if b.add(r) {
+		e.beacon = now + e.interval(now) - e.within(e.interval(now)/4)
+	}
+}
+
+// finish writes the header and accounts for the frame.
+func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
+	if e.archive {
+		flags |= flagArchive
+	}
+	e.seq++
+	header{
+		flags: flags, seq: e.seq, clock: uint32(now.Milliseconds()) & clockMask, rate: packRate(e.meter.rate), busy: e.out.busy(now),
+		interval: uint8((max(e.interval(now), e.beacon-now) + 2*time.Second - 1) / (2 * time.Second)),
+	}.put(b.buf)
+	size := len(b.buf)
+	air := e.meter.air(size)
+	e.pacer.sizes[uint8(e.seq)] = uint16(size)
+	e.pacer.sent(now, air-air/16+e.within(air/8)) // two senders must not stay in step
+	if b.payload != (usage{}) {
+		e.pacer.sentData(now, size, air, len(e.near.all)+1)
+	}
+	e.meter.used(now, size, b.payload)
+	e.in.jitter = e.rand.Int64N(1024)
+	return b.buf
+}

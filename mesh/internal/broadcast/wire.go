@@ -1,0 +1,270 @@
+package broadcast
+
+import (
+	"encoding/binary"
+	"errors"
+	"math/bits"
+
+	"outrider/mesh/reconcile"
+)
+
+const (
+	// MinFrame is the smallest frame size that an engine works with.
+	MinFrame = 112
+
+	headerSize = 9
+	maxNote    = 64
+	clockMask  = 1<<24 - 1
+
+	flagPaired  = 1 << 0 // handed to the radio together with the frame before
+	flagArchive = 1 << 1 // the sender serves a compliance archive
+)
+
+var errMalformed = errors.New("broadcast: malformed frame")
+
+// A header begins every frame.
+type header struct {
+	flags    uint8
+	seq      uint16
+	clock    uint32 // the sender's, in ms
+	rate     uint8  // see packRate
+	busy     uint8  // a bit for each class of which more waits to be sent
+	interval uint8  // longest silence of the sender, in units of 2 s
+}
+
+func (h header) put(b []byte) {
+	copy(b, []byte{h.flags, byte(h.seq >> 8), byte(h.seq), byte(h.clock >> 16), byte(h.clock >> 8), byte(h.clock), h.rate, h.busy, h.interval})
+}
+
+// packRate codes bytes per second as a 4-bit exponent and a 4-bit mantissa.
+func packRate(rate int64) uint8 {
+	rate = min(max(rate, minRate), maxRate)
+	e := bits.Len64(uint64(rate)) - 5
+	return uint8(e<<4) | uint8(rate>>e&15)
+}
+
+func unpackRate(b uint8) int64 { return int64(16+b&15) << (b >> 4) }
+
+type kind uint8
+
+const (
+	kindPadding kind = iota
+	kindWhole
+	kindSymbols
+	kindHave
+	kindWant
+	kindPurge
+	kindDigest
+	kindSums
+	kindList
+	kindNeighbours
+	kindEcho
+	kindKnown
+	kinds
+)
+
+// A record is one statement in a frame. The kind says which fields count.
+type record struct {
+	kind  kind
+	class Class
+	to    Name // want (0 for anybody), sums, list, echo
+	key   Key  // whole, symbols, purge
+
+	note, data   []byte // whole, symbols; data also purge, padding
+	size         int    // symbols: of the body; sums: of the set; echo: delay in ms
+	block, index uint8  // symbols
+
+	keys     []Key     // have, known, list; sums: the power sums
+	span     span      // sums, list
+	requests []request // want
+	seq      uint16    // want: the last frame heard from the holder; echo: the frame measured
+	rate     uint8     // echo, 0 for none
+
+	words   []uint32 // digest; neighbours: their names
+	unsure  uint8    // neighbours: so many at the start have not confirmed the sender
+	partial bool     // neighbours: there are more
+}
+
+// A request names an item and how many symbols of each block are missing; no counts
+// stand for all of it.
+type request struct {
+	key     Key
+	missing []byte
+}
+
+func (r *record) appendBody(b []byte) []byte {
+	be := binary.BigEndian
+	switch r.kind {
+	case kindWhole:
+		b = appendShort(be.AppendUint64(b, uint64(r.key)), r.note)
+	case kindSymbols:
+		b = appendShort(be.AppendUint64(b, uint64(r.key)), r.note)
+		b = append(binary.AppendUvarint(b, uint64(r.size)), r.block, r.index)
+	case kindPurge:
+		b = be.AppendUint64(b, uint64(r.key))
+	case kindWant:
+		b = be.AppendUint16(be.AppendUint32(b, uint32(r.to)), r.seq)
+		for _, q := range r.requests {
+			b = appendShort(be.AppendUint64(b, uint64(q.key)), q.missing)
+		}
+	case kindSums, kindList:
+		b = binary.AppendUvarint(be.AppendUint32(b, uint32(r.to)), uint64(r.span))
+		if r.kind == kindSums {
+			b = binary.AppendUvarint(b, uint64(r.size))
+		}
+	case kindNeighbours:
+		if b = append(b, r.unsure); r.partial {
+			b[len(b)-1] |= 0x80
+		}
+	case kindEcho:
+		b = append(be.AppendUint16(be.AppendUint16(be.AppendUint32(b, uint32(r.to)), r.seq), uint16(r.size)), r.rate)
+	}
+	for _, k := range r.keys {
+		b = be.AppendUint64(b, uint64(k))
+	}
+	for _, w := range r.words {
+		b = be.AppendUint32(b, w)
+	}
+	return append(b, r.data...)
+}
+
+func appendShort(b, part []byte) []byte { return append(append(b, byte(len(part))), part...) }
+
+// A builder fills one frame.
+type builder struct {
+	buf     []byte
+	limit   int
+	payload usage
+}
+
+// usage is how many bytes of a frame are content, by class.
+type usage [Classes]int
+
+func (u *usage) count(r *record) {
+	if r.kind == kindWhole || r.kind == kindSymbols {
+		u[r.class] += len(r.data)
+	}
+}
+
+func newBuilder(limit int) *builder {
+	return &builder{buf: make([]byte, headerSize, limit), limit: limit}
+}
+
+// recordOverhead is the most that a record's type and length take.
+const recordOverhead = 3
+
+// room is how large the body of one more record may be.
+func (b *builder) room() int { return b.limit - len(b.buf) - recordOverhead }
+
+func (b *builder) empty() bool { return len(b.buf) == headerSize }
+
+// add appends a record if it fits.
+func (b *builder) add(r record) bool {
+	body := r.appendBody(nil)
+	if len(body) > b.room() {
+		return false
+	}
+	b.buf = append(b.buf, byte(r.kind)<<3|byte(r.class))
+	b.buf = append(binary.AppendUvarint(b.buf, uint64(len(body))), body...)
+	b.payload.count(&r)
+	return true
+}
+
+// A reader yields zeros after the first error.
+type reader struct {
+	data []byte
+	bad  bool
+}
+
+func (r *reader) require(ok bool) {
+	if !ok {
+		r.data, r.bad = nil, true
+	}
+}
+
+func (r *reader) take(n int) (b []byte) {
+	if r.require(n <= len(r.data)); !r.bad {
+		b, r.data = r.data[:n:n], r.data[n:]
+	}
+	return b
+}
+
+func (r *reader) fixed(n int) (v uint64) {
+	for _, b := range r.take(n) {
+		v = v<<8 | uint64(b)
+	}
+	return v
+}
+
+func (r *reader) number(most int) int {
+	v, n := binary.Uvarint(r.data)
+	if r.require(n > 0 && v <= uint64(most)); r.bad {
+		return 0
+	}
+	r.take(n)
+	return int(v)
+}
+
+func (r *reader) rest() []byte { return r.take(len(r.data)) }
+
+func readAll[T Key | uint32](r *reader, width int) (list []T) {
+	for len(r.data) > 0 {
+		list = append(list, T(r.fixed(width)))
+	}
+	return list
+}
+
+// parse reads a frame and skips records of unknown kinds. The result aliases frame.
+func parse(frame []byte) (h header, records []record, err error) {
+	r := reader{data: frame}
+	h = header{uint8(r.fixed(1)), uint16(r.fixed(2)), uint32(r.fixed(3)), uint8(r.fixed(1)), uint8(r.fixed(1)), uint8(r.fixed(1))}
+	for len(r.data) > 0 {
+		t := r.fixed(1)
+		body := reader{data: r.take(r.number(len(frame)))}
+		if rec := (record{kind: kind(t >> 3), class: Class(t & 7)}); rec.kind != kindPadding && rec.kind < kinds {
+			rec.read(&body)
+			r.require(!body.bad && len(body.data) == 0)
+			records = append(records, rec)
+		}
+	}
+	if r.bad {
+		return header{}, nil, errMalformed
+	}
+	return h, records, nil
+}
+
+func (r *record) read(in *reader) {
+	switch r.kind {
+	case kindWhole:
+		r.key, r.note, r.data = Key(in.fixed(8)), in.take(in.number(maxNote)), in.rest()
+	case kindSymbols:
+		r.key, r.note, r.size = Key(in.fixed(8)), in.take(in.number(maxNote)), in.number(maxBody)
+		r.block, r.index, r.data = uint8(in.fixed(1)), uint8(in.fixed(1)), in.rest()
+		in.require(int(r.block) < blocksOf(r.size) && len(r.data) > 0 && len(r.data)%symbolSize == 0)
+	case kindPurge:
+		r.key, r.data = Key(in.fixed(8)), in.take(len(Secret{}))
+	case kindHave, kindKnown:
+		r.keys = readAll[Key](in, 8)
+	case kindWant:
+		r.to, r.seq = Name(in.fixed(4)), uint16(in.fixed(2))
+		for len(in.data) > 0 {
+			r.requests = append(r.requests, request{Key(in.fixed(8)), in.take(in.number(maxBlocks))})
+		}
+	case kindSums, kindList:
+		r.to, r.span = Name(in.fixed(4)), span(in.number(int(maxSpan)))
+		if r.kind == kindSums {
+			r.size = in.number(1 << 24)
+		}
+		r.keys = readAll[Key](in, 8)
+		in.require(r.class < setCount && r.span != 0 && (r.kind == kindList || len(r.keys) >= 2 && len(r.keys) <= reconcile.MaxSums))
+	case kindDigest:
+		r.words = readAll[uint32](in, 4)
+		in.require(len(r.words) == int(setCount))
+	case kindNeighbours:
+		first := uint8(in.fixed(1))
+		r.unsure, r.partial, r.words = first&0x7f, first&0x80 != 0, readAll[uint32](in, 4)
+		in.require(len(r.words) <= maxNeighbours)
+	case kindEcho:
+		r.to, r.seq, r.size, r.rate = Name(in.fixed(4)), uint16(in.fixed(2)), int(in.fixed(2)), uint8(in.fixed(1))
+	}
+}
