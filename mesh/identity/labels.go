@@ -31,6 +31,7 @@ const (
 	DomainEpoch         Domain = "epoch"          // start of an epoch, by a device
 	DomainJoint         Domain = "joint"          // what one device says in a joint message
 	DomainMember        Domain = "gossip-member"  // gossip metadata, by a node
+	DomainBroadcast     Domain = "broadcast"      // frame on a broadcast channel, by a node
 	DomainNetWord       Domain = "net-word"       // what a node says on a push-to-talk net, by the node
 	DomainKinds         Domain = "understands"    // what kinds of content a device understands, by the device
 	DomainLive          Domain = "live"           // what a device says in a call: its page's key, a pass, an order

@@ -1,0 +1,361 @@
+// Package frameauth admits nodes to a broadcast channel and protects its frames.
+//
+// A frame is encrypted under the network secret and signed with the sender's node key. A
+// group key alone would not do: a revoked node keeps it, and could forge acknowledgements.
+// Each node broadcasts its certificate chain at the start, and again when asked. New
+// network secrets are handed over on the channel, encrypted to one admitted node each.
+//
+// An Endpoint has no goroutine, clock or socket. mesh/PROTOCOL.md has the wire format.
+package frameauth
+
+import (
+	"bytes"
+	crand "crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/limit"
+)
+
+const (
+	maxEarly     = 64               // frames kept until their sender's hello arrives
+	judgePeriod  = 30 * time.Second // certificates expire and are renewed without an event
+	strangerCost = 5 * time.Millisecond
+)
+
+// Trust is mesh.ChannelTrust.
+type Trust interface {
+	Keys() [][]byte
+	Hello() []byte
+	Admit(peer identity.NodeID, hello []byte) (until time.Time, err error)
+	Held() []byte
+	Give(peer identity.NodeID, held []byte) ([]byte, error)
+	Take(peer identity.NodeID, given []byte) error
+}
+
+// Config is what an endpoint is told once.
+type Config struct {
+	Key       identity.PrivateKey
+	Trust     Trust
+	FrameSize int
+	Rand      rand.Source          // for timers only
+	Window    func() time.Duration // over which competing answers are spread
+	Dropped   func(name uint32)    // a sender is no longer admitted
+}
+
+// A Payload is the content of an authentic, new frame of an admitted node.
+type Payload struct {
+	From uint32
+	At   time.Duration
+	Data []byte
+}
+
+// An Endpoint is one run of a node on a channel. It is not safe for concurrent use.
+type Endpoint struct {
+	cfg     Config
+	rand    *rand.Rand
+	claim   []byte
+	id      sessionID
+	counter uint32
+	keys    []*groupKey // the newest first
+	hello   []byte
+	checked time.Duration
+
+	sessions sessions
+	early    []arrival
+	plans    []plan
+	handover handover
+	rejected uint64
+
+	strangers, forgeries, hellos, whos limit.Bucket
+	helloAt                            time.Duration // earliest time of the next
+}
+
+type arrival struct {
+	frame
+	at time.Duration
+}
+
+// A plan is a message that waits for its time.
+type plan struct {
+	kind kind
+	key  *groupKey
+	name uint32 // whom it is about, if anybody
+	due  time.Duration
+	body []byte
+}
+
+// New starts a session. Recheck must be called before frames are sealed or opened.
+func New(c Config) *Endpoint {
+	node, nonce := c.Key.Public().NodeID(), make([]byte, 8)
+	crand.Read(nonce)
+	claim := append(node[:], nonce...)
+	return &Endpoint{cfg: c, rand: rand.New(c.Rand), claim: claim, id: sessionOf(claim), sessions: sessions{}}
+}
+
+// Name is what other nodes call this session. It is unpredictable, so a frame that states
+// it is no recording from before the start.
+func (e *Endpoint) Name() uint32 { return e.id.name() }
+
+// Node returns the node behind a name.
+func (e *Endpoint) Node(name uint32) (identity.NodeID, bool) {
+	if s := e.sessions[name]; s != nil {
+		return s.node, true
+	}
+	return identity.NodeID{}, false
+}
+
+// Rejected counts frames that were malformed, forged, replayed, not admitted or too many.
+func (e *Endpoint) Rejected() uint64 { return e.rejected }
+
+// Recheck reads keys and certificate anew, and judges all senders again.
+func (e *Endpoint) Recheck(now time.Duration) error {
+	for _, s := range e.sessions {
+		e.judge(now, s)
+	}
+	return e.reload(now)
+}
+
+func (e *Endpoint) reload(now time.Duration) error {
+	var keys []*groupKey
+	for _, secret := range e.cfg.Trust.Keys() {
+		k, err := newGroupKey(secret)
+		if err != nil {
+			return fmt.Errorf("derive the channel key: %w", err)
+		}
+		keys = append(keys, k)
+	}
+	if len(keys) == 0 {
+		return errors.New("this node has no network secret")
+	}
+	former := e.keys
+	if e.keys, e.checked = keys, now; len(former) > 0 && former[0].mark != keys[0].mark {
+		e.handover.offers = limit.Bucket{}
+		e.offerNewer(now, former[0])
+	}
+	if hello := e.cfg.Trust.Hello(); !bytes.Equal(hello, e.hello) {
+		e.hello = hello
+		e.plan(plan{kind: kindHello, key: keys[0], due: now + e.jitter()/4})
+	}
+	return nil
+}
+
+func (e *Endpoint) judge(now time.Duration, s *session) {
+	if s.hello == nil {
+		return
+	}
+	_, err := e.cfg.Trust.Admit(s.node, s.hello)
+	if s.admitted && err != nil {
+		e.cfg.Dropped(s.id.name())
+	}
+	s.admitted, s.judged = err == nil, now
+}
+
+func (e *Endpoint) jitter() time.Duration {
+	return time.Duration(e.rand.Int64N(int64(e.cfg.Window()) + 1))
+}
+
+func (p plan) same(o plan) bool {
+	return p.kind == o.kind && p.name == o.name && p.key.mark == o.key.mark
+}
+
+func (e *Endpoint) plan(p plan) {
+	if len(e.plans) < maxSessions && !slices.ContainsFunc(e.plans, p.same) {
+		e.plans = append(e.plans, p)
+	}
+}
+
+func (e *Endpoint) cancel(p plan) { e.plans = slices.DeleteFunc(e.plans, p.same) }
+
+// Seal makes the frame for a payload.
+func (e *Endpoint) Seal(payload []byte) []byte { return e.seal(e.keys[0], kindData, payload) }
+
+func (e *Endpoint) seal(key *groupKey, k kind, body []byte) []byte {
+	e.counter++
+	return frame{key: key, session: e.id, counter: e.counter, kind: k, body: body}.seal(e.cfg.Key)
+}
+
+// Poll returns the endpoint's own frames that are due, and when to poll again.
+func (e *Endpoint) Poll(now time.Duration) (frames [][]byte, next time.Duration, err error) {
+	if e.counter > math.MaxUint32-1<<20 {
+		return nil, 0, errors.New("the frame counter is used up, so the channel needs a new session")
+	}
+	if now-e.checked >= judgePeriod {
+		if err := e.reload(now); err != nil {
+			return nil, 0, err
+		}
+	}
+	for {
+		i := slices.IndexFunc(e.plans, func(p plan) bool { return p.due <= now })
+		if i < 0 {
+			break
+		}
+		frames = append(frames, e.carryOut(now, e.plans[i])...)
+	}
+	next = e.checked + judgePeriod
+	for _, p := range e.plans {
+		next = min(next, p.due)
+	}
+	return frames, next, nil
+}
+
+func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
+	room := e.cfg.FrameSize - Overhead
+	var prefix []byte
+	switch p.kind {
+	case kindWho:
+		e.plans = slices.DeleteFunc(e.plans, func(o plan) bool {
+			together := o.kind == kindWho && o.key.mark == p.key.mark
+			if together && len(p.body) < min(room, 128) {
+				p.body = binary.BigEndian.AppendUint32(p.body, o.name)
+			}
+			return together
+		})
+		e.whos.Charge(now, e.period())
+		return [][]byte{e.seal(p.key, kindWho, p.body)}
+	case kindHello:
+		prefix, p.body, e.helloAt = e.claim, e.hello, now+e.cfg.Window()
+		e.hellos.Charge(now, 4*e.period())
+	}
+	e.cancel(p)
+	for _, f := range fragments(p.body, room-len(prefix)) {
+		frames = append(frames, e.seal(p.key, p.kind, slices.Concat(prefix, f)))
+	}
+	return frames
+}
+
+// period is the unit of the limits on what strangers and recordings can make a node send.
+func (e *Endpoint) period() time.Duration { return max(10*e.cfg.Window(), 2*time.Second) }
+
+// Open takes a frame from the medium, and returns the payloads that it makes available.
+// Member is false for a frame that does not count as the traffic of an admitted node.
+func (e *Endpoint) Open(now, at time.Duration, raw []byte) (payloads []Payload, member bool) {
+	f, ok := decrypt(e.keys, raw)
+	switch {
+	case !ok:
+		if e.rejected++; looksLikeFrame(raw) {
+			e.unreadable(now)
+		}
+	case f.session == e.id: // our own, looped back
+	case f.kind == kindWho:
+		e.onWho(now, f)
+	case f.kind == kindHello:
+		return e.onHello(now, f)
+	default:
+		return e.accept(now, arrival{f, at})
+	}
+	return nil, false
+}
+
+func (e *Endpoint) onWho(now time.Duration, f frame) {
+	for b := f.body[:min(len(f.body), 128)]; len(b) >= 4; b = b[4:] {
+		if name := binary.BigEndian.Uint32(b); name != e.Name() {
+			e.cancel(plan{kind: kindWho, key: f.key, name: name})
+		} else if now >= e.helloAt && !slices.ContainsFunc(e.plans, func(p plan) bool { return p.kind == kindHello }) {
+			e.plan(plan{kind: kindHello, key: f.key, due: max(now+e.jitter()/2, e.hellos.Ready(32*e.period()))})
+		}
+	}
+}
+
+func (e *Endpoint) askWho(now time.Duration, f frame) {
+	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.whos.Ready(12*e.period())) + e.jitter()})
+}
+
+// verify checks counter and signature, and bounds the work that false ones can cause.
+func (e *Endpoint) verify(now time.Duration, s *session, f frame) bool {
+	if !s.replays.fresh(f.counter) || now < e.forgeries.Ready(time.Second) || now < s.frames.Ready(time.Second) {
+		return false
+	}
+	if !s.node.PublicKey().Verify(identity.DomainBroadcast, f.signed(), f.signature) {
+		e.forgeries.Charge(now, strangerCost)
+		return false
+	}
+	s.frames.Charge(now, time.Millisecond)
+	s.replays.note(f.counter)
+	s.heard = now
+	return true
+}
+
+// claimant returns the session that has signed a fragment of a hello, nil if none has.
+func (e *Endpoint) claimant(now time.Duration, f frame) *session {
+	if len(f.body) < claimSize || sessionOf(f.body[:claimSize]) != f.session || !e.strangers.Allow(now, 4*strangerCost, 256) {
+		return nil
+	}
+	name := f.session.name()
+	s, known := e.sessions[name]
+	if !known {
+		s = &session{id: f.session, node: identity.NodeID(f.body)}
+	}
+	if s.id != f.session || name == e.Name() || s.node == identity.NodeID(e.claim) || !e.verify(now, s, f) {
+		return nil
+	}
+	if !known {
+		if old := e.sessions.victim(s.node); old != nil {
+			e.cfg.Dropped(old.id.name())
+			delete(e.sessions, old.id.name())
+		}
+		e.sessions[name] = s
+	}
+	return s
+}
+
+func (e *Endpoint) onHello(now time.Duration, f frame) (payloads []Payload, member bool) {
+	s := e.claimant(now, f)
+	if s == nil {
+		e.rejected++
+		return nil, false
+	}
+	hello := s.message.add(f.body[claimSize:])
+	if hello == nil || bytes.Equal(hello, s.hello) {
+		return nil, s.admitted
+	}
+	s.hello = hello
+	e.judge(now, s)
+	e.cancel(plan{kind: kindWho, key: f.key, name: s.id.name()})
+	early := e.early
+	e.early = nil
+	for _, a := range early {
+		if a.session != s.id {
+			e.early = append(e.early, a)
+			continue
+		}
+		more, _ := e.accept(now, a)
+		payloads = append(payloads, more...)
+	}
+	return payloads, s.admitted
+}
+
+func (e *Endpoint) accept(now time.Duration, a arrival) (payloads []Payload, member bool) {
+	s := e.sessions.get(a.session)
+	if s == nil || s.hello == nil {
+		e.early = append(e.early[max(0, len(e.early)+1-maxEarly):], a)
+		e.askWho(now, a.frame)
+		return nil, false
+	}
+	if now-s.judged >= judgePeriod {
+		if e.judge(now, s); !s.admitted && s.asks.Allow(now, 10*judgePeriod, 1) {
+			e.askWho(now, a.frame) // it may have a new certificate
+		}
+	}
+	if !s.admitted || !e.verify(now, s, a.frame) {
+		e.rejected++
+		return nil, false
+	}
+	switch {
+	case a.kind != kindData:
+		if message := s.message.add(a.body); message != nil {
+			e.onHandover(now, s, a.frame, message)
+		}
+	case a.key.mark != e.keys[0].mark:
+		e.offerNewer(now, a.key)
+	default:
+		payloads = []Payload{{s.id.name(), a.at, a.body}}
+	}
+	return payloads, true
+}

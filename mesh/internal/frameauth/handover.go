@@ -1,0 +1,113 @@
+package frameauth
+
+import (
+	"crypto/ecdh"
+	"crypto/hpke"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/limit"
+)
+
+// A node with a newer network secret says so under the older one. Each node that lacks it
+// sends a signed ephemeral key, and gets the secret encrypted to that key (RFC 9180). A
+// revoked node hears all three messages and learns nothing.
+type handover struct {
+	key              hpke.PrivateKey // of our open request
+	offers, requests limit.Bucket
+	guesses          limit.Bucket
+	guess            int
+}
+
+const publicKeySize = 65
+
+func kem() hpke.KEM { return hpke.DHKEM(ecdh.P256()) }
+
+func grantInfo(giver, taker sessionID) []byte {
+	return slices.Concat(identity.DomainBroadcast.Prefix(), giver[:], taker[:])
+}
+
+// offerNewer tells the nodes that use a key that there is a newer one.
+func (e *Endpoint) offerNewer(now time.Duration, under *groupKey) {
+	p := plan{kind: kindNewer, key: under, due: now + e.cfg.Window() + 2*e.jitter(), body: e.keys[0].mark[:]}
+	if !slices.ContainsFunc(e.plans, p.same) && e.handover.offers.Allow(now, 4*e.period(), 6) {
+		e.plan(p)
+	}
+}
+
+// unreadable tries the older keys in turn. If two admins each made a secret during a
+// partition, neither side can read the other's frames, but they share an older one.
+func (e *Endpoint) unreadable(now time.Duration) {
+	if older := e.keys[1:]; len(older) > 0 && e.handover.guesses.Allow(now, 10*e.period(), 1) {
+		e.offerNewer(now, older[e.handover.guess%len(older)])
+		e.handover.guess++
+	}
+}
+
+func (e *Endpoint) onHandover(now time.Duration, s *session, f frame, message []byte) {
+	var err error
+	switch {
+	case f.kind == kindNewer && len(message) == len(mark{}):
+		err = e.onNewer(now, s, f.key, mark(message))
+	case len(message) < 4+publicKeySize || binary.BigEndian.Uint32(message) != e.Name():
+	case f.kind == kindRequest:
+		err = e.onRequest(now, s, f.key, message[4:])
+	case f.kind == kindGrant && e.handover.key != nil:
+		err = e.onGrant(now, s, message[4:])
+	}
+	if err != nil {
+		e.rejected++ // the next frame under the older key starts it again
+	}
+}
+
+func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, theirs mark) (err error) {
+	if theirs == e.keys[0].mark {
+		e.cancel(plan{kind: kindNewer, key: under})
+	}
+	h := &e.handover
+	if slices.ContainsFunc(e.keys, func(k *groupKey) bool { return k.mark == theirs }) || !h.requests.Allow(now, 2*e.cfg.Window(), 1) || !s.asks.Allow(now, e.period(), 4) {
+		return nil
+	}
+	if h.key == nil {
+		if h.key, err = kem().GenerateKey(); err != nil {
+			return err
+		}
+	}
+	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
+	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.jitter(), body: body})
+	return nil
+}
+
+func (e *Endpoint) onRequest(now time.Duration, s *session, under *groupKey, request []byte) error {
+	if !s.grants.Allow(now, 4*e.period(), 4) {
+		return nil
+	}
+	public, err := kem().NewPublicKey(request[:publicKeySize])
+	if err != nil {
+		return err
+	}
+	given, err := e.cfg.Trust.Give(s.node, request[publicKeySize:])
+	// Judged after Give: the revocation that releases a secret may be this node's.
+	if e.judge(now, s); err != nil || !s.admitted {
+		return err
+	}
+	sealed, err := hpke.Seal(public, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(e.id, s.id), given)
+	if err == nil {
+		e.plan(plan{kind: kindGrant, key: under, name: s.id.name(), due: now, body: append(binary.BigEndian.AppendUint32(nil, s.id.name()), sealed...)})
+	}
+	return err
+}
+
+func (e *Endpoint) onGrant(now time.Duration, s *session, sealed []byte) error {
+	given, err := hpke.Open(e.handover.key, hpke.HKDFSHA256(), hpke.AES256GCM(), grantInfo(s.id, e.id), sealed)
+	if err != nil {
+		return err
+	}
+	e.handover.key = nil
+	if err := e.cfg.Trust.Take(s.node, given); err != nil {
+		return err
+	}
+	return e.reload(now)
+}

@@ -1,0 +1,61 @@
+package frameauth
+
+import (
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/limit"
+)
+
+const (
+	maxSessions   = 512
+	maxSessionsOf = 4 // one node
+)
+
+// A session is one run of another node that has proven its key.
+type session struct {
+	id       sessionID
+	node     identity.NodeID
+	hello    []byte // nil until it is complete
+	admitted bool
+	judged   time.Duration
+	heard    time.Duration
+	replays  window
+	message  assembly
+
+	frames, grants, asks limit.Bucket
+}
+
+// sessions holds them by name. Of two with one name the first stays.
+type sessions map[uint32]*session
+
+func (t sessions) get(id sessionID) *session {
+	if s := t[id.name()]; s != nil && s.id == id {
+		return s
+	}
+	return nil
+}
+
+// victim returns the session that has to make room for another of a node, if any: the one
+// silent for longest, and one that is not admitted first.
+func (t sessions) victim(node identity.NodeID) *session {
+	var ofAll, ofNode *session
+	count := 0
+	for _, s := range t {
+		if ofAll == nil || ofAll.admitted && !s.admitted || ofAll.admitted == s.admitted && s.heard < ofAll.heard {
+			ofAll = s
+		}
+		if s.node == node {
+			if count++; ofNode == nil || s.heard < ofNode.heard {
+				ofNode = s
+			}
+		}
+	}
+	switch {
+	case count >= maxSessionsOf:
+		return ofNode
+	case len(t) >= maxSessions:
+		return ofAll
+	}
+	return nil
+}
