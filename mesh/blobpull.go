@@ -456,7 +456,7 @@ func (m *Machine) sendLeaf(l *link) bool {
 		end := min(s.offset+piece, size)
 		head := appendFrame(nil, leafFrame{Pull: s.id, Leaf: s.leaf, Offset: s.offset})
 		m.sendCounted(l, head, LoadLeaf{Root: s.root, Leaf: s.leaf, Offset: s.offset, End: end}, end-s.offset, loadOf{true, s.id})
-		st.taker(l).meter.Note(time.Duration(m.now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
+		st.taker(l.peer.id).meter.Note(time.Duration(m.now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
 		if s.offset = end; end == size {
 			s.leaf, s.offset = s.leaf+1, 0
 		}

@@ -66,6 +66,7 @@ type blobState struct {
 	liars    []liar
 	takers   []*taker
 	meter    swarm.Meter
+	channel  onChannel
 	dropped  bool // cancelled: nothing of it is kept
 }
 

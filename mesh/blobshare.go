@@ -61,8 +61,12 @@ func (s sharing) fellow(other, l *link, st *blobState) bool {
 
 // takes reports whether leaves of a blob may come over a link.
 func (s sharing) takes(l *link, st *blobState) bool {
-	shuns := func(x liar) bool { return x.id == l.peer.id && s.now < x.at.Add(shunFor) }
-	return steering(s).takes(l, st) && !slices.ContainsFunc(st.liars, shuns)
+	return steering(s).takes(l, st) && !st.shuns(l.peer.id, s.now)
+}
+
+// shuns reports whether a node has lately given a false part of the blob.
+func (st *blobState) shuns(id identity.NodeID, now Time) bool {
+	return slices.ContainsFunc(st.liars, func(x liar) bool { return x.id == id && now < x.at.Add(shunFor) })
 }
 
 // refer answers a BLOBWANT with other takers, if it allows that and there are some.

@@ -128,7 +128,7 @@ func (s steering) apply(st *blobState) {
 		for _, x := range slices.Clone(l.blob.serves) {
 			if x.root == root && !s.gives(l, st) {
 				s.leafUnsent(l, x.id)
-				st.taker(l).meter.Stop()
+				st.taker(l.peer.id).meter.Stop()
 			}
 		}
 		if held && s.gives(l, st) && st.known() {
@@ -205,10 +205,10 @@ func (st *blobState) takerOf(id identity.NodeID) *taker {
 	return nil
 }
 
-func (st *blobState) taker(l *link) *taker {
-	t := st.takerOf(l.peer.id)
+func (st *blobState) taker(id identity.NodeID) *taker {
+	t := st.takerOf(id)
 	if t == nil {
-		t = &taker{id: l.peer.id}
+		t = &taker{id: id}
 		st.takers = append(st.takers[max(0, len(st.takers)+1-maxTakers):], t)
 	}
 	return t
@@ -293,6 +293,9 @@ func (s steering) sources(st *blobState) (list []identity.NodeID) {
 		if there := l.blob.have[st.desc.Root]; there != nil && st.have.NextOnlyIn(there, 0) < there.Len() {
 			list = append(list, l.peer.id)
 		}
+	}
+	if id := st.channel.source; s.channels.heard[id] > 0 && s.blobs.onRadio(st) && !slices.Contains(list, id) {
+		list = append(list, id)
 	}
 	return list
 }

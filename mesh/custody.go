@@ -49,6 +49,7 @@ func (m *Machine) to(slot uint32, s state) {
 	e := &m.idx.entries[slot]
 	before := e.cost()
 	e.state = s
+	m.channels.touch(e)
 	m.idx.mark(slot)
 	m.charge(e, e.cost()-before)
 }
@@ -85,6 +86,7 @@ func (m *Machine) removeEntry(slot uint32) {
 	m.leave(slot)
 	m.unawait(slot)
 	e := &m.idx.entries[slot]
+	m.channels.touch(e)
 	m.charge(e, -e.cost())
 	m.peers[e.ingress].ids--
 	if key, ok := m.byEntry[slot]; ok {

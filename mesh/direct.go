@@ -381,6 +381,7 @@ func (m *Machine) unback(slot uint32) {
 		return
 	}
 	e.set(flagBack, false)
+	m.channels.touch(e)
 	m.unawait(slot)
 	switch e.state {
 	case purged:

@@ -113,8 +113,10 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 		}
 	}
 	e := &m.idx.entries[slot]
-	switch {
-	case links == 0:
+	switch onChannel := len(m.channels.heard) > 0; {
+	case onChannel && e.is(flagOwn) && e.replicas == 0:
+		x.Waits = WaitTurn
+	case links == 0 && !onChannel:
 		x.Waits = WaitContact
 	case have == links:
 		x.Waits = WaitReceipt
@@ -198,7 +200,7 @@ func (m *Machine) Status(now Time) Status {
 	s := Status{
 		Time: m.now, Known: m.idx.len(), Bytes: m.space.total, OwnBytes: m.space.own, MaxByte: m.lim.Bytes, MaxRelayed: m.relayLimit(),
 		Blobs: len(m.blobs.order), BlobBytes: m.blobs.used, MaxBlobBytes: m.lim.BlobBytes,
-		Links: m.readyLinks(), Put: len(m.later), Judging: len(m.judging), Partials: len(m.partials), LeafParts: m.blobs.parts, Root: m.currentRoot(), Counters: m.count,
+		Links: len(m.Linked()), Put: len(m.later), Judging: len(m.judging), Partials: len(m.partials), LeafParts: m.blobs.parts, Root: m.currentRoot(), Counters: m.count,
 	}
 	s.Counters.Dropped = make(map[Reason]uint64, len(m.count.Dropped))
 	for r, n := range m.count.Dropped {
@@ -249,6 +251,11 @@ func (m *Machine) Neighbours() (list []Neighbour) {
 		}
 		list = append(list, n)
 	}
+	for _, id := range m.channels.neighbours() {
+		if m.linkTo(id) == nil {
+			list = append(list, Neighbour{Peer: id, Class: cla.Radio})
+		}
+	}
 	return list
 }
 
@@ -258,6 +265,11 @@ func (m *Machine) Linked() (peers []identity.NodeID) {
 	for _, l := range m.slots {
 		if l != nil && l.ready {
 			peers = append(peers, l.peer.id)
+		}
+	}
+	for _, id := range m.channels.neighbours() {
+		if !slices.Contains(peers, id) {
+			peers = append(peers, id)
 		}
 	}
 	return peers

@@ -70,6 +70,7 @@ type Machine struct {
 	near     map[uint32]routing.Lead // to the readers of tags, by hash, as worked out in this step
 	direct   directTable
 	blobs    blobTable
+	channels channelTable
 	space    space
 	expiry   Time // when the next lifetime ends, at the earliest
 	wantNext Time
@@ -91,6 +92,7 @@ func NewMachine(c Config) *Machine {
 	if c.ReadsAll {
 		m.tags.all, m.tags.version = true, 1
 	}
+	m.channels.heard = map[identity.NodeID]int{}
 	m.count.Dropped = map[Reason]uint64{}
 	m.peers = []*peer{{id: c.Self}}
 	return m
@@ -102,8 +104,14 @@ func (m *Machine) Step(now Time, in Input) []Output {
 	m.now = max(m.now, now)
 	m.out = m.out[:0]
 	clear(m.near)
+	salt := m.cfg.Salt
 	m.take(in)
 	m.settle()
+	if m.channels.open > 0 {
+		if news, ok := m.channels.news(&m.idx, in, salt != m.cfg.Salt); ok {
+			m.emit(news)
+		}
+	}
 	return m.out
 }
 
@@ -164,6 +172,8 @@ func (m *Machine) take(in Input) {
 		m.countOff(in)
 	case Steered, RestoredRules, Daytime:
 		steering{m}.take(in)
+	case channelsChanged, channelContact, channelBundle, channelPiece, channelCustody:
+		m.fromChannel(in)
 	}
 }
 

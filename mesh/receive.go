@@ -17,6 +17,7 @@ type arrival struct {
 	req     uint64
 	opts    SubmitOptions
 	dialled bool // who of opts.Near is not linked will be soon
+	replica bool // heard on a channel, and carried on as one replica
 	pieces  bool // put together here, so that its hash is still to be checked
 	mixed   bool // and from more than one source
 	begun   Time // when it was first put off
@@ -120,6 +121,7 @@ func (m *Machine) admit(a *arrival, v Judgement) {
 	ops := deletions(m, g.victims)
 	m.evicted(g.victims)
 	slot := m.addEntry(e)
+	m.channels.setFlags(slot, a.head.Header.Flags)
 	ops = append(ops, m.supersede(slot, v)...)
 	rec := Record{
 		ID: e.id, Hop: a.head.Hop, Header: a.head.Header, PayloadHash: a.head.PayloadHash,
@@ -155,6 +157,9 @@ func (m *Machine) entryFor(a *arrival, v Judgement) (entry, Code) {
 	}
 	if e.kind == uint8(bundle.KindBlob) {
 		e.budget = 0
+	}
+	if a.replica {
+		e.budget = 1
 	}
 	e.ingress = a.peer.index
 	if l := m.links[a.link]; l != nil {

@@ -26,6 +26,7 @@ func (m *Machine) restoreBundle(r Record) {
 	}
 	e.state = held
 	slot := m.addEntry(e)
+	m.channels.setFlags(slot, r.Header.Flags)
 	if r.Header.Kind == bundle.KindControl && meta.Key != ([16]byte{}) {
 		m.control[meta.Key] = controlHead{slot: slot, number: meta.Number, day: m.now, at: m.idx.ref(slot)}
 		m.byEntry[slot] = meta.Key

@@ -85,13 +85,14 @@ type Shell struct {
 	start     time.Time
 	uncertain atomic.Bool // time switched off was counted as zero
 
-	mu      sync.Mutex // guards what follows
-	state   shellState
-	nextReq uint64
-	nextID  LinkID
-	replies map[uint64]chan error
-	links   map[LinkID]*shellLink
-	users   sync.WaitGroup // AddLink calls
+	mu       sync.Mutex // guards what follows
+	state    shellState
+	nextReq  uint64
+	nextID   LinkID
+	replies  map[uint64]chan error
+	links    map[LinkID]*shellLink
+	channels []*channelPort
+	users    sync.WaitGroup // AddLink and ServeChannel calls
 }
 
 type shellState uint8
@@ -207,6 +208,8 @@ func (s *Shell) carryOut(outs []Output, alarm *time.Timer) {
 			s.hangup(o)
 		case Emit:
 			s.events.emit(o.Event)
+		case channelNews:
+			s.onChannels(o.apply)
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package mesh
 
 import (
+	"context"
+	"errors"
+	"sync"
+
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 )
@@ -42,5 +46,49 @@ func (s *Shell) lend(l *shellLink, theirs stateFrame) {
 	}
 	if s.look(func(*Machine, Time) {}) {
 		l.hear, l.detach = s.cfg.Live.Attach(side{s, l})
+	}
+}
+
+// A liveSide is a link that carries calls beside a broadcast channel.
+type liveSide struct{ side }
+
+func (d liveSide) Yield(rate int) {
+	d.s.onChannels(func(c *channelDriver) {
+		if _, shared := c.host.contacts[d.Peer()]; shared {
+			c.engine.Yield(c.now()+yieldFor, int64(rate/8))
+		}
+	})
+}
+
+// ServeLive serves a link for the packets of calls alone until it closes or ctx ends, and
+// closes it. It is for a neighbour whose mail goes by broadcast, and who does the same.
+func (s *Shell) ServeLive(ctx context.Context, link cla.Link) error {
+	defer link.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if s.cfg.Live == nil {
+		return nil
+	}
+	l, ok := s.register(link, cancel)
+	if !ok {
+		return ErrClosed
+	}
+	defer s.users.Done()
+	defer s.unregister(l)
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer cancel()
+	writer.Go(func() { s.writeLoop(ctx, l) })
+	hear, detach := s.cfg.Live.Attach(liveSide{side{s, l}})
+	defer detach()
+	for {
+		switch raw, err := link.Recv(ctx); {
+		case errors.Is(err, cla.ErrClosed) || ctx.Err() != nil:
+			return nil
+		case err != nil:
+			return err
+		case len(raw) > 0 && raw[0] == typeLive:
+			hear(raw[1:])
+		}
 	}
 }

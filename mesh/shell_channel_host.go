@@ -1,0 +1,247 @@
+package mesh
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"maps"
+	"slices"
+	"time"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/broadcast"
+)
+
+// cheapFile is the airtime, in seconds, up to which every node on a channel carries a file.
+// Further hearers cost almost nothing, and each may be the one that meets the recipient.
+const cheapFile = 120
+
+// A channelHost is the agent as a broadcast engine sees it. It runs on the channel's
+// goroutine, so that reading from disk never holds up the machine.
+type channelHost struct {
+	ctx    context.Context
+	shell  *Shell
+	nodeOf func(name uint32) (identity.NodeID, bool)
+	notify func(identity.NodeID, bool)
+	rate   int64
+
+	contacts   map[identity.NodeID]broadcast.Name
+	neighbours []identity.NodeID // the same, sorted; replaced, never changed
+	replaced   []broadcast.Name  // earlier runs of nodes that have restarted
+	unproven   []earlyLeaf
+}
+
+// An earlyLeaf has arrived before its proof.
+type earlyLeaf struct {
+	channelPiece
+	key  broadcast.Key
+	data []byte
+}
+
+func (h *channelHost) node(name broadcast.Name) identity.NodeID {
+	id, _ := h.nodeOf(uint32(name))
+	return id
+}
+
+func (h *channelHost) Contact(name broadcast.Name, up bool) {
+	id := h.node(name)
+	old, known := h.contacts[id]
+	switch {
+	case up && known:
+		h.contacts[id], h.replaced = name, append(h.replaced, old)
+		return
+	case up:
+		h.contacts[id] = name
+	case old == name:
+		delete(h.contacts, id)
+	default:
+		return
+	}
+	h.neighbours = slices.SortedFunc(maps.Keys(h.contacts), identity.NodeID.Compare)
+	if h.notify != nil {
+		h.notify(id, up)
+	}
+	h.shell.post(channelContact{id, up})
+}
+
+func (h *channelHost) Carried(key broadcast.Key, by broadcast.Name) {
+	h.shell.post(channelCustody{h.node(by), key})
+}
+
+func (h *channelHost) isEarly(key broadcast.Key) bool {
+	return slices.ContainsFunc(h.unproven, func(l earlyLeaf) bool { return l.key == key })
+}
+
+func (h *channelHost) Wants(key broadcast.Key, class broadcast.Class) (wanted bool) {
+	h.shell.look(func(m *Machine, now Time) {
+		if class != broadcast.File {
+			wanted = m.wantsBundle(key, class)
+		} else if p, st := m.blobs.piece(m.cfg.Salt, key); m.fetchesByChannel(st, now) {
+			wanted = st.lacks(p)
+		}
+	})
+	return wanted && !h.isEarly(key)
+}
+
+// missing stores the leaves whose proof has arrived, and lists what is still to fetch.
+func (h *channelHost) missing() (pieces, kept []broadcast.Key, archive bool) {
+	early := h.unproven
+	h.unproven = nil
+	for _, l := range early {
+		h.deliverPiece(l)
+	}
+	h.shell.look(func(m *Machine, now Time) {
+		pieces, kept, archive = m.missingPieces(now), m.missingKept(), m.tags.archive
+	})
+	return slices.DeleteFunc(pieces, h.isEarly), kept, archive
+}
+
+func (h *channelHost) Piece(key broadcast.Key, by broadcast.Name) (it broadcast.Item, ok bool) {
+	h.shell.look(func(m *Machine, now Time) {
+		p, st := m.blobs.piece(m.cfg.Salt, key)
+		if ok = st != nil && st.has(p); !ok {
+			return
+		}
+		// Within a precedence the shorter file goes first, as on links.
+		rank := 64*uint8(st.prec) + 63 - uint8(min(slices.Index(m.blobs.order, st), 63))
+		it = broadcast.Item{Key: key, Size: blob.LeafSize, Class: broadcast.File, Queue: broadcast.File, Rank: rank}
+		st.taker(h.node(by))
+	})
+	return it, ok
+}
+
+func (h *channelHost) Relay(key broadcast.Key) {
+	h.shell.look(func(m *Machine, now Time) {
+		if _, st := m.blobs.piece(m.cfg.Salt, key); st != nil {
+			st.channel.relay = now.Add(relayFor)
+		}
+	})
+	h.shell.onChannels(channelNews{pieces: true}.apply)
+}
+
+// entry returns a copy of what the index has under a key.
+func (h *channelHost) entry(key broadcast.Key) (e entry) {
+	h.shell.look(func(m *Machine, _ Time) {
+		if found := m.idx.byKey(key); found != nil {
+			e = *found
+		}
+	})
+	return e
+}
+
+// Load puts a bundle's hop part into the note, since it differs between holders.
+func (h *channelHost) Load(key broadcast.Key, class broadcast.Class) (broadcast.Content, bool) {
+	if class == broadcast.File {
+		return h.loadPiece(key)
+	}
+	b, ok := h.bundle(key)
+	if !ok {
+		return broadcast.Content{}, false
+	}
+	b.Hop = b.Hop.Next(0)
+	raw := b.Append(nil)
+	return broadcast.Content{Note: raw[1 : 1+raw[0]], Body: raw[1+raw[0]:]}, true
+}
+
+func (h *channelHost) bundle(key broadcast.Key) (bundle.Bundle, bool) {
+	e := h.entry(key)
+	if !e.onDisk() {
+		return bundle.Bundle{}, false
+	}
+	r, payload, err := h.shell.load(h.ctx, e.id)
+	r.Hop.Age = e.age(h.shell.now())
+	return bundle.Bundle{Hop: r.Hop, Header: r.Header, Payload: payload}, err == nil
+}
+
+func (h *channelHost) loadPiece(key broadcast.Key) (c broadcast.Content, ok bool) {
+	var p piece
+	h.shell.look(func(m *Machine, now Time) {
+		var st *blobState
+		p, st = m.blobs.piece(m.cfg.Salt, key)
+		if ok = st != nil && st.has(p); !ok || p.proof {
+			return
+		}
+		for _, t := range st.takers { // all of them hear it
+			if sent := min(uint64(p.index+1)*blob.LeafSize, st.desc.Length); m.channels.heard[t.id] > 0 && sent > t.meter.Bytes() {
+				t.meter.Note(time.Duration(now), sent)
+			}
+		}
+	})
+	if !ok {
+		return c, false
+	}
+	read := h.shell.cfg.Store.ReadLeaf
+	if p.proof {
+		read = h.shell.cfg.Store.ReadProof
+	}
+	body, err := read(h.ctx, p.root, p.index)
+	return broadcast.Content{Body: body}, err == nil
+}
+
+func (h *channelHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key, class broadcast.Class, c broadcast.Content) bool {
+	if class == broadcast.File {
+		return h.deliverPiece(earlyLeaf{channelPiece{from: h.node(from), sole: sole}, key, bytes.Clone(c.Body)})
+	}
+	b, err := bundle.Parse(slices.Concat([]byte{byte(len(c.Note))}, c.Note, c.Body))
+	if err != nil {
+		return false
+	}
+	head := transferHead{Hop: b.Hop, Header: b.Header, PayloadHash: sha256.Sum256(b.Payload), Size: len(b.Payload), Blob: descriptor(b.Header, b.Payload)}
+	head.ID = bundle.HashOf(b.Header.Raw(), head.PayloadHash).ID()
+	var matches bool
+	if h.shell.look(func(m *Machine, _ Time) { matches = m.idx.short(head.ID) == uint64(key) }); !matches {
+		return false
+	}
+	in := channelBundle{from: h.node(from), head: head, cheap: head.Blob != nil && head.Blob.Length <= uint64(h.rate)*cheapFile}
+	if in.token, err = h.intake(b.Payload); err == nil {
+		h.shell.post(in)
+	}
+	return true
+}
+
+// intake waits while the disk or a subscriber lags behind.
+func (h *channelHost) intake(data []byte) (Token, error) {
+	if err := h.shell.events.wait(h.ctx, h.shell.done); err != nil {
+		return 0, err
+	}
+	return h.shell.payloads.add(h.ctx, data)
+}
+
+// deliverPiece leaves verification to the store. It fails for a sender whose pieces of the
+// file have failed there before.
+func (h *channelHost) deliverPiece(l earlyLeaf) (ok bool) {
+	var early bool
+	h.shell.look(func(m *Machine, now Time) {
+		var st *blobState
+		l.piece, st = m.blobs.piece(m.cfg.Salt, l.key)
+		ok = st != nil && !st.shuns(l.from, now)
+		early = ok && !l.proof && st.lacks(l.proofOf())
+	})
+	var err error
+	if early {
+		h.unproven = append(h.unproven[max(0, len(h.unproven)+1-2*pieceWindow):], l)
+	} else if ok {
+		if l.token, err = h.intake(l.data); err == nil {
+			h.shell.post(l.channelPiece)
+		}
+	}
+	return ok
+}
+
+// Purge rebuilds the purge record from the bundle. The machine checks the key.
+func (h *channelHost) Purge(key broadcast.Key, secret broadcast.Secret) {
+	if b, ok := h.bundle(key); ok {
+		h.shell.post(PurgeAsked{Record: bundle.NewPurgeRecord(b, secret)})
+	}
+}
+
+func (h *channelHost) PurgeKey(key broadcast.Key) (broadcast.Secret, bool) {
+	e := h.entry(key)
+	if e.state != purged {
+		return broadcast.Secret{}, false
+	}
+	t, err := h.shell.cfg.Store.Tombstone(h.ctx, e.id)
+	return t.Record.Key, err == nil
+}
