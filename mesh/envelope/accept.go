@@ -164,20 +164,6 @@ func (t *gapTable) giveUp(c *chains, live bool, counters []uint32) error {
 	return err
 }
 
-// A Ref names one message.
-type Ref struct {
-	Epoch EpochID
-	Slot  uint16
-	Index uint32
-}
-
-// A ChainRanges names messages of one member of an epoch by their indexes.
-type ChainRanges struct {
-	Epoch  EpochID
-	Slot   uint16
-	Ranges []Range // ascending
-}
-
 // Received returns what was accepted of others in an epoch.
 func (k *Keyring) Received(id EpochID) []ChainRanges { return k.ranges(id, (*ratchet).received) }
 
@@ -191,7 +177,7 @@ func (k *Keyring) Accepted(of ChainRanges) (out []Range) {
 	}
 	for _, have := range e.member(int(of.Slot)).ranges((*ratchet).received) {
 		for _, r := range of.Ranges {
-			if both := (Range{max(r.From, have.From), min(r.To, have.To)}); both.From <= both.To {
+			if both := (Range{From: max(r.From, have.From), To: min(r.To, have.To)}); both.From <= both.To {
 				out = append(out, both)
 			}
 		}
@@ -217,7 +203,7 @@ func (k *Keyring) ranges(id EpochID, of func(*ratchet) []Range) (out []ChainRang
 			continue
 		}
 		if rs := c.ranges(of); len(rs) > 0 {
-			out = append(out, ChainRanges{id, uint16(slot), rs})
+			out = append(out, ChainRanges{Epoch: id, Slot: uint16(slot), Ranges: rs})
 		}
 	}
 	return out
@@ -227,7 +213,7 @@ func (k *Keyring) ranges(id EpochID, of func(*ratchet) []Range) (out []ChainRang
 func (c *chains) ranges(of func(*ratchet) []Range) (rs []Range) {
 	c.each(func(r *ratchet, live bool) error {
 		for _, x := range of(r) {
-			rs = append(rs, Range{c.at(live, x.From).index, c.at(live, x.To).index})
+			rs = append(rs, Range{From: c.at(live, x.From).index, To: c.at(live, x.To).index})
 		}
 		return nil
 	})

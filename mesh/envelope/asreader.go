@@ -11,15 +11,3 @@ func (k *Keyring) ReaderEpochs() (ids []EpochID) {
 	}
 	return ids
 }
-
-// Holes counts the indexes of mail that are not in the ranges and lie before one that is. Live
-// positions do not count: each takes the place of the one before.
-func (c ChainRanges) Holes() (n int) {
-	next := uint32(0)
-	for _, r := range c.Ranges {
-		if r.From&liveBit == 0 {
-			n, next = n+int(r.From-next), r.To+1
-		}
-	}
-	return n
-}

@@ -200,7 +200,7 @@ func TestAttackReaderForgesAsAnotherSender(t *testing.T) {
 	e := alice.start(bob, mallory)
 	me := mallory.epochs.byID[e]
 	victim := me.roster.slot(alice.self.Device)
-	in, err := textInner(w, "I am alice").encode(PadBucket)
+	in, err := encodeInner(textInner(w, "I am alice"), PadBucket)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +232,7 @@ func TestAttackIndexJump(t *testing.T) {
 	sealAt := func(counter uint32) mail {
 		_, k, _ := far.mail.seek(min(counter, 6000)) // the true key as far as it can be had
 		h := []byte("header")
-		fields, err := textInner(w, "jump").encode(PadBucket)
+		fields, err := encodeInner(textInner(w, "jump"), PadBucket)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -259,7 +259,7 @@ func TestAttackIndexJump(t *testing.T) {
 	bob.receive(sealAt(MaxJump - MaxGaps))
 	bob.receive(sealAt(MaxJump - 1))
 	bob.refuse(sealAt(MaxJump), ErrDuplicate)
-	if got := bob.Missing(e); len(got) != 1 || !slices.Equal(got[0].Ranges, []Range{{0, MaxJump - MaxGaps - 1}}) {
+	if got := bob.Missing(e); len(got) != 1 || !slices.Equal(got[0].Ranges, []Range{{From: 0, To: MaxJump - MaxGaps - 1}}) {
 		t.Fatalf("missing %v", got)
 	}
 }

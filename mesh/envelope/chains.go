@@ -162,7 +162,7 @@ func (c *chains) giveUp(box strongbox, live bool, counters []uint32) error {
 		if err := c.close(box, c.at(live, n)); err != nil {
 			return err
 		}
-		r.lose(Range{n, n})
+		r.lose(Range{From: n, To: n})
 		c.recordStale = true
 	}
 	return nil
@@ -260,7 +260,7 @@ func (c *chains) readRecord(value []byte) error {
 	}
 	for ; len(lost) > 0; lost = lost[2:] {
 		r := c.ratchet(position{index: lost[0]})
-		r.lost = append(r.lost, Range{lost[0] &^ liveBit, lost[1] &^ liveBit})
+		r.lost = append(r.lost, Range{From: lost[0] &^ liveBit, To: lost[1] &^ liveBit})
 	}
 	return nil
 }

@@ -170,7 +170,7 @@ func (d *Draft) Hash() MessageHash {
 // sending again means sending the same payload.
 func (d *Draft) Seal(header []byte, in Inner) (payload []byte, err error) {
 	self := &d.keyring.self
-	fields, err := in.encode(self.Padding)
+	fields, err := encodeInner(in, self.Padding)
 	if err != nil {
 		return nil, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -11,11 +12,11 @@ import (
 // by the error returned.
 var (
 	// ErrMalformed: the bytes are not of the form. Drop them.
-	ErrMalformed = errors.New("malformed")
+	ErrMalformed = format.ErrMalformed
 	// ErrForged: a seal, a signature or an authorisation does not hold. Drop it.
-	ErrForged = errors.New("forged")
+	ErrForged = format.ErrForged
 	// ErrUnsupported: a later version or suite wrote it. Keep it until an upgrade.
-	ErrUnsupported = errors.New("unsupported version")
+	ErrUnsupported = format.ErrUnsupported
 	// ErrUnknownEpoch: no epoch held has this tag. Its wrap may still come.
 	ErrUnknownEpoch = errors.New("unknown epoch")
 	// ErrUnknownSender: the seal holds, but the certificate of the sending
@@ -56,7 +57,7 @@ var (
 	// another suite.
 	ErrPrekey = errors.New("bad prekey")
 	// ErrTooLarge: a body or list is over its limit.
-	ErrTooLarge = errors.New("too large")
+	ErrTooLarge = format.ErrTooLarge
 	// ErrFull: as many epochs are held as can be.
 	ErrFull = errors.New("too many epochs")
 	// ErrUsed: a draft seals once.

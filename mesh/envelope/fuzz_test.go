@@ -8,8 +8,8 @@ import (
 )
 
 func FuzzInner(f *testing.F) {
-	for _, in := range []Inner{{}, {Type: typeText, Sent: 5, Body: []byte(strings.Repeat("the quick brown fox ", 25))}, {Type: 9, Parents: []MessageHash{{1}}, Head: RevocationHead{1, [4]byte{2}}}} {
-		raw, _ := in.encode(PadBucket)
+	for _, in := range []Inner{{}, {Type: typeText, Sent: 5, Body: []byte(strings.Repeat("the quick brown fox ", 25))}, {Type: 9, Parents: []MessageHash{{1}}, Head: RevocationHead{Sequence: 1, Hash: [4]byte{2}}}} {
+		raw, _ := encodeInner(in, PadBucket)
 		f.Add(raw)
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
@@ -20,7 +20,7 @@ func FuzzInner(f *testing.F) {
 			}
 			return
 		}
-		again, err := in.encode(PadBucket)
+		again, err := encodeInner(in, PadBucket)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,7 +145,7 @@ func FuzzOpenFields(f *testing.F) {
 	ep := alice.epochs.byID[e]
 	chain := *ep.members[ep.slot]
 	k := firstKey(chain.mail)
-	fields, _ := textInner(w, "x").encode(PadBucket)
+	fields, _ := encodeInner(textInner(w, "x"), PadBucket)
 	f.Add(fields)
 	f.Fuzz(func(t *testing.T, fields []byte) {
 		p, _, err := ep.binding().sealMessage(k, position{uint16(ep.slot), 0}, alice.self.Key, []byte("h"), fields, PadOff)

@@ -9,46 +9,9 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A Type says what the body of an Inner is; package content has the types and
-// their bodies. Unknown types are handed on as they are.
-type Type uint64
-
 // typeText is the one type whose bodies are packed: the length of another one
 // would tell what is in it.
 const typeText Type = 1
-
-// A MessageHash is the first 8 bytes of the hash of what a message's sender
-// signed. Messages name the ones they follow by it.
-type MessageHash [8]byte
-
-// A RevocationHead says up to where a sender knows the revocations: sequence
-// number and the first bytes of the newest hash. Zero means none.
-type RevocationHead struct {
-	Sequence uint32
-	Hash     [4]byte
-}
-
-// An Inner is what is inside a seal.
-type Inner struct {
-	Type    Type
-	Sent    uint64        // hlc, milliseconds since 1970: with the device it names the content, and orders what the device sends
-	Ahead   uint64        `json:",omitempty"` // milliseconds by which Sent is ahead of the sender's clock, because that stood ahead before
-	Unsure  bool          `json:",omitempty"` // nothing but a battery vouched for the sender's clock
-	TTL     time.Duration // from Sent; whole seconds, 0 for none
-	Burn    time.Duration // from the first display; whole seconds, 0 for none
-	Parents []MessageHash // newest messages of the conversation the sender knows
-	Head    RevocationHead
-	Body    []byte // see package content
-	// FirstHops is the hop count with which the bundle left its author.
-	FirstHops uint8 `json:",omitempty"`
-	// Moment is where it stands in its conversation, in milliseconds: Written or later. 0 says nothing.
-	Moment uint64 `json:",omitempty"`
-	// Beside is what belongs to the body, and readers from before could not skip there.
-	Beside []byte `json:",omitempty"`
-}
-
-// Written is when it was written by the sender's clock, milliseconds since 1970.
-func (in Inner) Written() uint64 { return in.Sent - min(in.Ahead, in.Sent) }
 
 // Times that Inner can carry, in seconds.
 const maxSeconds = 1<<32 - 1
@@ -77,9 +40,9 @@ type wireInner struct {
 	Beside  []byte `cbor:"13,keyasint,omitempty"`
 }
 
-// encode makes the fields of an Inner, packing a text if the sealed message
+// encodeInner makes the fields of an Inner, packing a text if the sealed message
 // gets smaller by it.
-func (in Inner) encode(p Padding) ([]byte, error) {
+func encodeInner(in Inner, p Padding) ([]byte, error) {
 	w := wireInner{Type: uint64(in.Type), Sent: in.Sent, Ahead: in.Ahead, Unsure: in.Unsure, TTL: uint64(in.TTL / time.Second), Burn: uint64(in.Burn / time.Second), Body: in.Body, Beside: in.Beside, Hops: uint64(in.FirstHops)}
 	switch {
 	case len(in.Body) > MaxBody:
@@ -99,7 +62,7 @@ func (in Inner) encode(p Padding) ([]byte, error) {
 		w.Head = append(binary.BigEndian.AppendUint32(nil, in.Head.Sequence), in.Head.Hash[:]...)
 	}
 	if in.Type == typeText && len(in.Body) >= minPack {
-		if packed := packBody(in.Body); len(in.Body) <= maxRatio*len(packed) && p.size(len(packed)+innerExtra) < p.size(len(in.Body)+innerExtra) {
+		if packed := packBody(in.Body); len(in.Body) <= maxRatio*len(packed) && paddedSize(p, len(packed)+innerExtra) < paddedSize(p, len(in.Body)+innerExtra) {
 			w.Body, w.Packing = packed, packZstd
 		}
 	}
@@ -129,12 +92,12 @@ func parseInner(fields []byte) (Inner, error) {
 		in.Parents = append(in.Parents, MessageHash(p[:8]))
 	}
 	if w.Head != nil {
-		in.Head = RevocationHead{binary.BigEndian.Uint32(w.Head), [4]byte(w.Head[4:])}
+		in.Head = RevocationHead{Sequence: binary.BigEndian.Uint32(w.Head), Hash: [4]byte(w.Head[4:])}
 	}
-	return in, in.unpack(w.Packing)
+	return in, unpackInner(&in, w.Packing)
 }
 
-func (in *Inner) unpack(packing uint64) (err error) {
+func unpackInner(in *Inner, packing uint64) (err error) {
 	switch packing {
 	case packNone:
 	case packZstd:

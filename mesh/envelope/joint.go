@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -14,7 +15,7 @@ import (
 // is for what stays true when it is repeated. See LARGE.md.
 
 // MaxSigners is how many devices a joint message has at most.
-const MaxSigners = 32
+const MaxSigners = format.MaxSigners
 
 // jointAt stands where a message has its slot and index.
 var jointAt = position{slot: 0xffff}

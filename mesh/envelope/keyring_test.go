@@ -482,7 +482,7 @@ func TestDraftSealsOnce(t *testing.T) {
 	}
 	in := Inner{
 		Type: 4711, Sent: 1 << 50, TTL: maxSeconds * time.Second, Burn: time.Minute, Parents: []MessageHash{{1}, {2}, {3}, {4}},
-		Head: RevocationHead{7, [4]byte{1, 2, 3, 4}}, Body: slices.Repeat([]byte{0xa5}, MaxBody),
+		Head: RevocationHead{Sequence: 7, Hash: [4]byte{1, 2, 3, 4}}, Body: slices.Repeat([]byte{0xa5}, MaxBody),
 	}
 	payload, err := d.Seal(h, in)
 	if err != nil || len(payload) > MaxPayload {

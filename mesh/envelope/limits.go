@@ -1,6 +1,10 @@
 package envelope
 
-import "time"
+import (
+	"time"
+
+	"outrider/mesh/envelope/internal/format"
+)
 
 // Fixed by the protocol: changing one breaks other nodes.
 const (
@@ -21,11 +25,11 @@ const (
 	// sealed, fits a payload.
 	maxPlain = 61440
 	// MaxBody is the largest body of an Inner, in bytes.
-	MaxBody = 60_000
+	MaxBody = format.MaxBody
 	// MaxParents is the number of parents an Inner can name.
 	MaxParents = 4
 	// MaxMembers is the number of devices in a roster.
-	MaxMembers = 1024
+	MaxMembers = format.MaxMembers
 	// maxDirect is the number of devices in a direct conversation.
 	maxDirect = 64
 	// maxOp is the largest encoded operation, in bytes.
@@ -38,13 +42,13 @@ const (
 	Days = 9
 
 	// liveBit marks indexes of the chain for live positions.
-	liveBit = 1 << 31
+	liveBit = format.LiveBit
 )
 
 // Chosen here: a peer may choose otherwise.
 const (
 	// MaxJump is how far beyond the last message of a chain an index may lie.
-	MaxJump = 5000
+	MaxJump = format.MaxJump
 	// MaxGaps is the number of message keys kept for messages of one chain
 	// that others overtook.
 	MaxGaps = 2000

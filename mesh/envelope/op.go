@@ -1,44 +1,11 @@
 package envelope
 
 import (
-	"encoding/hex"
 	"fmt"
 	"slices"
 
 	"outrider/mesh/identity"
 )
-
-// An EpochID is the first 8 bytes of the hash of the operation that started
-// the epoch. The operation names its issuer, so nobody can make another
-// device's epoch.
-type EpochID [8]byte
-
-func (id EpochID) String() string { return hex.EncodeToString(id[:]) }
-
-// IsZero reports whether id is unset.
-func (id EpochID) IsZero() bool { return id == EpochID{} }
-
-// MarshalText returns the text form.
-func (id EpochID) MarshalText() ([]byte, error) { return []byte(id.String()), nil }
-
-// UnmarshalText reads the text form.
-func (id *EpochID) UnmarshalText(b []byte) error {
-	if len(b) != 2*len(id) {
-		return malformed("parse epoch id")
-	}
-	if _, err := hex.Decode(id[:], b); err != nil {
-		return malformed("parse epoch id")
-	}
-	return nil
-}
-
-// A ConversationID names a direct conversation or a room. It never leaves the seal.
-type ConversationID [16]byte
-
-func (c ConversationID) String() string { return hex.EncodeToString(c[:]) }
-
-// IsZero reports whether c is unset.
-func (c ConversationID) IsZero() bool { return c == ConversationID{} }
 
 // DirectConversation is the conversation of two users, or of one with
 // themselves; the order does not matter.

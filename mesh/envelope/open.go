@@ -181,7 +181,7 @@ func (a *attempt) behind() (*Opened, error) {
 	case used == nil && a.ratchet.isLost(a.at.counter()):
 		return nil, fmt.Errorf("envelope: open: %w", ErrKeyGone)
 	case used == nil || used.seen[0] == d || len(used.seen) >= maxClones:
-		return nil, &Repeated{Ref{a.epoch.id, a.at.slot, a.at.index}}
+		return nil, &Repeated{Ref{Epoch: a.epoch.id, Slot: a.at.slot, Index: a.at.index}}
 	}
 	o, err := a.openWith(used.key)
 	if err != nil {

@@ -6,11 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
 // TypeStart is the type of a message that starts an epoch of a large group: see OpenStart.
-const TypeStart Type = 20
+const TypeStart = format.TypeStart
 
 // A startBody is the body of TypeStart. It has Secret, Seals or Pairs.
 type startBody struct {

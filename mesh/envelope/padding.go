@@ -6,18 +6,8 @@ import (
 	"math/bits"
 )
 
-// Padding is a network's policy for hiding lengths.
-type Padding uint8
-
-// The policies. A reader accepts all of them.
-const (
-	PadBucket Padding = 0 // 64-byte steps up to 512 bytes, then steps of an eighth
-	Pad64     Padding = 1 // 64-byte steps
-	PadOff    Padding = 2
-)
-
-// size is the length to which n bytes are padded.
-func (p Padding) size(n int) int {
+// paddedSize is the length to which n bytes are padded.
+func paddedSize(p Padding, n int) int {
 	step := 64
 	switch {
 	case p == PadOff:
@@ -35,11 +25,11 @@ func pad(p Padding, fields, trailer []byte) ([]byte, error) {
 	if n > maxPlain {
 		return nil, fmt.Errorf("envelope: %d bytes to seal, at most %d: %w", n, maxPlain, ErrTooLarge)
 	}
-	plain := make([]byte, 0, p.size(n))
+	plain := make([]byte, 0, paddedSize(p, n))
 	plain = binary.BigEndian.AppendUint16(plain, uint16(len(fields)))
 	plain = append(plain, fields...)
 	plain = append(plain, trailer...)
-	return plain[:cap(plain)][:p.size(n)], nil
+	return plain[:cap(plain)][:paddedSize(p, n)], nil
 }
 
 // unpad takes a plaintext apart again. Anything but zeros behind the trailer

@@ -19,22 +19,22 @@ func TestPaddingSteps(t *testing.T) {
 		{1, 64, 64}, {64, 64, 64}, {65, 128, 128}, {511, 512, 512}, {512, 512, 512}, {513, 576, 576}, {577, 640, 640},
 		{1024, 1024, 1024}, {1025, 1152, 1088}, {2049, 2304, 2112}, {32768, 32768, 32768}, {32769, 36864, 32832}, {57345, 61440, 57408},
 	} {
-		if got := PadBucket.size(c.n); got != c.bucket {
+		if got := paddedSize(PadBucket, c.n); got != c.bucket {
 			t.Errorf("bucket of %d is %d, want %d", c.n, got, c.bucket)
 		}
-		if got := Pad64.size(c.n); got != c.step64 {
+		if got := paddedSize(Pad64, c.n); got != c.step64 {
 			t.Errorf("64-byte step of %d is %d, want %d", c.n, got, c.step64)
 		}
-		if got := PadOff.size(c.n); got != c.n {
+		if got := paddedSize(PadOff, c.n); got != c.n {
 			t.Errorf("no padding of %d is %d", c.n, got)
 		}
 	}
 	for n := 513; n <= maxPlain; n++ {
-		if got := PadBucket.size(n); got < n || float64(got) > 1.125*float64(n)+1 {
+		if got := paddedSize(PadBucket, n); got < n || float64(got) > 1.125*float64(n)+1 {
 			t.Fatalf("%d padded to %d", n, got)
 		}
 	}
-	if maxPlain+aeadExtra+prefixSize > MaxPayload || PadBucket.size(maxPlain) != maxPlain {
+	if maxPlain+aeadExtra+prefixSize > MaxPayload || paddedSize(PadBucket, maxPlain) != maxPlain {
 		t.Fatal("the largest plaintext does not fit a payload")
 	}
 }
@@ -308,7 +308,7 @@ func TestRatchetAgainstModel(t *testing.T) {
 func TestLostRangesAreBounded(t *testing.T) {
 	var r ratchet
 	for i := range uint32(3 * maxLost) {
-		r.lose(Range{4 * i, 4*i + 1})
+		r.lose(Range{From: 4 * i, To: 4*i + 1})
 	}
 	if len(r.lost) != maxLost || !r.isLost(4*(3*maxLost-1)) || !r.isLost(0) || r.isLost(4*(3*maxLost-1)-1) {
 		t.Fatalf("%d ranges", len(r.lost))
@@ -319,7 +319,7 @@ func TestLostRangesAreBounded(t *testing.T) {
 			t.Fatalf("given up and told as received: %v", got)
 		}
 	}
-	r.lose(Range{0, 1 << 30})
+	r.lose(Range{From: 0, To: 1 << 30})
 	if len(r.lost) != 1 {
 		t.Fatalf("not merged: %v", r.lost)
 	}
@@ -340,7 +340,7 @@ func TestReceivedAndMissing(t *testing.T) {
 	for _, i := range []int{0, 1, 3, 5, 7} {
 		bob.receive(mails[i])
 	}
-	want := []Range{{0, 1}, {3, 3}, {5, 5}, {liveBit + 1, liveBit + 1}}
+	want := []Range{{From: 0, To: 1}, {From: 3, To: 3}, {From: 5, To: 5}, {From: liveBit + 1, To: liveBit + 1}}
 	check := func() {
 		t.Helper()
 		got := bob.Received(e)

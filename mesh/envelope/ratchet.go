@@ -29,9 +29,6 @@ type gap struct {
 	seen   []digest
 }
 
-// A Range is a stretch of indexes, both ends included.
-type Range struct{ From, To uint32 }
-
 // seek derives the keys up to a counter that is not below next.
 func (r *ratchet) seek(counter uint32) (passed []key, message, next key) {
 	next = r.key
@@ -51,7 +48,7 @@ func (r *ratchet) advance(counter uint32, passed []key, next key, now int64) {
 		r.gaps = map[uint32]*gap{}
 	}
 	if over := len(passed) - MaxGaps; over > 0 {
-		r.lose(Range{r.next, r.next + uint32(over) - 1})
+		r.lose(Range{From: r.next, To: r.next + uint32(over) - 1})
 		r.next += uint32(over)
 		passed = passed[over:]
 	}
@@ -108,19 +105,19 @@ func (r *ratchet) isLost(c uint32) bool {
 func (r *ratchet) received() []Range {
 	missing := slices.Clone(r.lost)
 	for _, c := range slices.Sorted(maps.Keys(r.gaps)) {
-		missing = append(missing, Range{c, c})
+		missing = append(missing, Range{From: c, To: c})
 	}
 	slices.SortFunc(missing, func(a, b Range) int { return cmp.Compare(a.From, b.From) })
 	var out []Range
 	at := uint32(0)
 	for _, m := range missing {
 		if m.From > at {
-			out = append(out, Range{at, m.From - 1})
+			out = append(out, Range{From: at, To: m.From - 1})
 		}
 		at = max(at, m.To+1)
 	}
 	if at < r.next {
-		out = append(out, Range{at, r.next - 1})
+		out = append(out, Range{From: at, To: r.next - 1})
 	}
 	return out
 }

@@ -192,11 +192,11 @@ func writeFields(t *testing.T, v *contentVectors) {
 	}
 	in := Inner{
 		Type: typeText, Sent: 1_777_777_777_777, TTL: time.Hour, Burn: time.Minute, Parents: []MessageHash{{1}, {2}},
-		Head: RevocationHead{7, [4]byte{8}}, Body: []byte{0xa1, 1, 0x62, 'h', 'i'},
+		Head: RevocationHead{Sequence: 7, Hash: [4]byte{8}}, Body: []byte{0xa1, 1, 0x62, 'h', 'i'},
 	}
-	all, _ := in.encode(PadBucket)
+	all, _ := encodeInner(in, PadBucket)
 	add("inner with all fields", "inner", "ok", all, in)
-	small, _ := Inner{Type: 4711, Sent: 1}.encode(PadBucket)
+	small, _ := encodeInner(Inner{Type: 4711, Sent: 1}, PadBucket)
 	add("inner of an unknown type", "inner", "ok", small, nil)
 	s := makeSchedule(nil)
 	add("operation", "operation", "ok", s.Op, nil)
@@ -219,7 +219,7 @@ func writeFields(t *testing.T, v *contentVectors) {
 	add("roster unsorted", "roster", "malformed", append(append(bytes.Clone(s.Roster[:2]), s.Roster[2+memberSize:]...), s.Roster[2:2+memberSize]...), nil)
 	v.Padding = nil
 	for _, n := range []int{1, 64, 65, 512, 513, 577, 1025, 4000, 32769, 61440} {
-		v.Padding = append(v.Padding, [3]int{n, PadBucket.size(n), Pad64.size(n)})
+		v.Padding = append(v.Padding, [3]int{n, paddedSize(PadBucket, n), paddedSize(Pad64, n)})
 	}
 }
 
@@ -247,7 +247,7 @@ func TestFieldVectors(t *testing.T) {
 		t.Fatal("vectors missing")
 	}
 	for _, p := range v.Padding {
-		if PadBucket.size(p[0]) != p[1] || Pad64.size(p[0]) != p[2] {
+		if paddedSize(PadBucket, p[0]) != p[1] || paddedSize(Pad64, p[0]) != p[2] {
 			t.Errorf("padding of %d", p[0])
 		}
 	}
@@ -455,7 +455,7 @@ func writeOpen(t *testing.T) (v openVectors) {
 	}
 	add("live position", "message", "ok", d.Tag(), h, p)
 	ep := alice.epochs.byID[e1]
-	fields, _ := Inner{Type: typeText, Sent: 1}.encode(PadBucket)
+	fields, _ := encodeInner(Inner{Type: typeText, Sent: 1}, PadBucket)
 	for _, c := range []struct {
 		name, class string
 		at          position

@@ -45,8 +45,8 @@ func TestDocumentIsComplete(t *testing.T) {
 	words := map[string][]string{
 		"error code": submatches(code, `(?s)fail\(http\.\w+,\s*"(\w+)"`, `http\.Status\w+, "(\w+)", `, `Code: "(\w+)"`),
 		"reason":     submatches(textOf(t, "../chat/*/*.go"), `Reason\{Code: "(\w+)"`, `Fail\w+\s+= "(\w+)"`),
-		"state":      submatches(textOf(t, "../chat/chat.go"), `State = "([\w-]+)"`),
-		"event":      append(submatches(textOf(t, "../chat/chat.go"), `UpdateKind = "(\w+)"`), "hello", "reset", "link", "bundle"),
+		"state":      submatches(textOf(t, "../chat/internal/chat/chat.go"), `State = "([\w-]+)"`),
+		"event":      append(submatches(textOf(t, "../chat/internal/chat/chat.go"), `UpdateKind = "(\w+)"`), "hello", "reset", "link", "bundle"),
 		"field":      submatches(textOf(t, "wire/*.go"), "json:\"(\\w+)"),
 	}
 	tables := map[string]string{"error code": "\\| \\d+ \\| `%s` \\|", "reason": "(?m)^\\| `%s` \\|"} // clients make their words from these

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -76,7 +76,7 @@ func (c CallSignal) Encode() ([]byte, error) {
 		w.Node = slices.Clone(c.Node[:])
 	}
 	if !w.fits() {
-		return nil, fmt.Errorf("envelope: encode call signal of kind %d: its fields do not fit: %w", c.Kind, envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode call signal of kind %d: its fields do not fit: %w", c.Kind, format.ErrTooLarge)
 	}
 	return identity.Marshal(w)
 }
@@ -132,7 +132,7 @@ type wireCallRecord struct {
 // Encode makes the body.
 func (c CallRecord) Encode() ([]byte, error) {
 	if c.Status > maxCallStatus || c.Began > maxFix || !c.Conference.fits(c.Status) {
-		return nil, fmt.Errorf("envelope: encode call record: %w", envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode call record: %w", format.ErrTooLarge)
 	}
 	return identity.Marshal(wireCallRecord{c.Call[:], uint64(c.Status), c.Began, uint64(c.Duration), c.Conference})
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -31,7 +31,7 @@ func TestChangesAreNoFileToTheFirstRelease(t *testing.T) {
 	for _, bad := range []*wireChanges{nil, {Whole: make([]byte, 32)}, {Whole: []byte{1}}} {
 		w.Changes = bad
 		body, _ := identity.Marshal(w)
-		if _, err := ParseFile(body); !errors.Is(err, envelope.ErrMalformed) {
+		if _, err := ParseFile(body); !errors.Is(err, format.ErrMalformed) {
 			t.Errorf("%+v: %v", bad, err)
 		}
 	}

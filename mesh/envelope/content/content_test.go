@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/fileseal"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 )
@@ -54,19 +54,19 @@ func contents(t testing.TB) map[string]struct {
 			Kind: LocationStatic, Latitude: maxLatitude, Longitude: -maxLongitude, Altitude: AltitudeUnknown, Accuracy: AccuracyUnknown,
 			Course: CourseUnknown, Speed: SpeedUnknown, Note: "Brücke",
 		}, func(b []byte) (any, error) { return ParseLocation(b) }},
-		"receipt": {Receipt{[]envelope.ChainRanges{
-			{Epoch: envelope.EpochID{1}, Ranges: []envelope.Range{{From: 0, To: 0}, {From: 2, To: 9}, {From: 1 << 31, To: 1<<32 - 1}}},
-			{Epoch: envelope.EpochID{2}, Slot: envelope.MaxMembers - 1, Ranges: []envelope.Range{{From: 7, To: 7}}},
+		"receipt": {Receipt{[]format.ChainRanges{
+			{Epoch: format.EpochID{1}, Ranges: []format.Range{{From: 0, To: 0}, {From: 2, To: 9}, {From: 1 << 31, To: 1<<32 - 1}}},
+			{Epoch: format.EpochID{2}, Slot: format.MaxMembers - 1, Ranges: []format.Range{{From: 7, To: 7}}},
 		}}, func(b []byte) (any, error) { return ParseReceipt(b) }},
-		"recall": {Recall{[]envelope.Ref{{Epoch: envelope.EpochID{1}, Slot: 3, Index: 1<<32 - 1}, {Epoch: envelope.EpochID{2}}}}, func(b []byte) (any, error) { return ParseRecall(b) }},
+		"recall": {Recall{[]format.Ref{{Epoch: format.EpochID{1}, Slot: 3, Index: 1<<32 - 1}, {Epoch: format.EpochID{2}}}}, func(b []byte) (any, error) { return ParseRecall(b) }},
 		"need-rekey": {NeedRekey{
-			Reason: RekeyKeyGone, Epochs: []envelope.EpochID{{1}, {2}}, Missing: []envelope.ChainRanges{{Epoch: envelope.EpochID{1}, Slot: 1, Ranges: []envelope.Range{{From: 4, To: 5}}}}, Prekeys: []identity.PrekeyBundle{samplePrekey(t)},
+			Reason: RekeyKeyGone, Epochs: []format.EpochID{{1}, {2}}, Missing: []format.ChainRanges{{Epoch: format.EpochID{1}, Slot: 1, Ranges: []format.Range{{From: 4, To: 5}}}}, Prekeys: []identity.PrekeyBundle{samplePrekey(t)},
 		}, func(b []byte) (any, error) { return ParseNeedRekey(b) }},
 		"need-rekey of a restored device": {NeedRekey{
-			Reason: RekeyCloned, Have: []envelope.ChainRanges{{Epoch: envelope.EpochID{1}, Slot: 1, Ranges: []envelope.Range{{From: 0, To: 3}, {From: 7, To: 7}}}}, Restored: 1 << 18,
+			Reason: RekeyCloned, Have: []format.ChainRanges{{Epoch: format.EpochID{1}, Slot: 1, Ranges: []format.Range{{From: 0, To: 3}, {From: 7, To: 7}}}}, Restored: 1 << 18,
 		}, func(b []byte) (any, error) { return ParseNeedRekey(b) }},
-		"room":          {RoomNews{Room: envelope.ConversationID{1}, Ops: [][]byte{{2}, {3}}, Signers: [][]byte{{4}}, Tips: [][32]byte{{5}, {6}}}, func(b []byte) (any, error) { return ParseRoomNews(b) }},
-		"room question": {RoomNews{Room: envelope.ConversationID{1}, Ask: true}, func(b []byte) (any, error) { return ParseRoomNews(b) }},
+		"room":          {RoomNews{Room: format.ConversationID{1}, Ops: [][]byte{{2}, {3}}, Signers: [][]byte{{4}}, Tips: [][32]byte{{5}, {6}}}, func(b []byte) (any, error) { return ParseRoomNews(b) }},
+		"room question": {RoomNews{Room: format.ConversationID{1}, Ask: true}, func(b []byte) (any, error) { return ParseRoomNews(b) }},
 		"profile":       {Profile{"Sgt. Müller"}, func(b []byte) (any, error) { return ParseProfile(b) }},
 		"call invite": {CallSignal{
 			Call: [callIDSize]byte{1, 2}, Kind: CallInvite, Node: identity.NodeID{9}, Commit: bytes.Repeat([]byte{3}, callCommitSize),
@@ -97,7 +97,7 @@ func TestContentRoundTrips(t *testing.T) {
 			}
 		}
 		if !strings.HasPrefix(name, "location") { // whose note ends with the body
-			if _, err := c.decode(append(bytes.Clone(body), 0)); !errors.Is(err, envelope.ErrMalformed) {
+			if _, err := c.decode(append(bytes.Clone(body), 0)); !errors.Is(err, format.ErrMalformed) {
 				t.Errorf("%s with a trailing byte: %v", name, err)
 			}
 		}
@@ -116,9 +116,9 @@ func TestContentSkipsUnknownKeys(t *testing.T) {
 }
 
 func TestContentLimits(t *testing.T) {
-	ranges := func(n int) (rs []envelope.Range) {
+	ranges := func(n int) (rs []format.Range) {
 		for i := range n {
-			rs = append(rs, envelope.Range{From: uint32(2 * i), To: uint32(2 * i)})
+			rs = append(rs, format.Range{From: uint32(2 * i), To: uint32(2 * i)})
 		}
 		return rs
 	}
@@ -154,14 +154,14 @@ func TestContentLimits(t *testing.T) {
 		"call status":        CallRecord{Status: maxCallStatus + 1},
 		"call time":          CallRecord{Began: maxFix + 1},
 		"note":               Location{Kind: LocationStatic, Note: strings.Repeat("x", MaxNote+1)},
-		"chains":             Receipt{make([]envelope.ChainRanges, MaxChains+1)},
-		"ranges":             Receipt{[]envelope.ChainRanges{{Ranges: ranges(MaxRanges + 1)}}},
-		"ranges descending":  Receipt{[]envelope.ChainRanges{{Ranges: []envelope.Range{{From: 5, To: 6}, {From: 6, To: 7}}}}},
-		"range backwards":    Receipt{[]envelope.ChainRanges{{Ranges: []envelope.Range{{From: 5, To: 4}}}}},
-		"recalls":            Recall{make([]envelope.Ref, MaxRecalls+1)},
+		"chains":             Receipt{make([]format.ChainRanges, MaxChains+1)},
+		"ranges":             Receipt{[]format.ChainRanges{{Ranges: ranges(MaxRanges + 1)}}},
+		"ranges descending":  Receipt{[]format.ChainRanges{{Ranges: []format.Range{{From: 5, To: 6}, {From: 6, To: 7}}}}},
+		"range backwards":    Receipt{[]format.ChainRanges{{Ranges: []format.Range{{From: 5, To: 4}}}}},
+		"recalls":            Recall{make([]format.Ref, MaxRecalls+1)},
 		"tips":               RoomNews{Tips: make([][32]byte, MaxRoomTips+1)},
 		"operations":         RoomNews{Ops: make([][]byte, MaxRoomOps+1)},
-		"rekeys":             NeedRekey{Epochs: make([]envelope.EpochID, MaxRekeys+1)},
+		"rekeys":             NeedRekey{Epochs: make([]format.EpochID, MaxRekeys+1)},
 		"prekeys in request": NeedRekey{Prekeys: make([]identity.PrekeyBundle, maxBundles+1)},
 		"display name":       Profile{strings.Repeat("x", MaxName+1)},
 	} {
@@ -169,10 +169,10 @@ func TestContentLimits(t *testing.T) {
 			t.Errorf("%s one past the limit: encoded", name)
 		}
 	}
-	if _, err := (Receipt{[]envelope.ChainRanges{{Ranges: ranges(MaxRanges)}}}).Encode(); err != nil {
+	if _, err := (Receipt{[]format.ChainRanges{{Ranges: ranges(MaxRanges)}}}).Encode(); err != nil {
 		t.Errorf("ranges at the limit: %v", err)
 	}
-	if body, err := (Text{Text: strings.Repeat("x", MaxText)}).Encode(); err != nil || len(body) > envelope.MaxBody {
+	if body, err := (Text{Text: strings.Repeat("x", MaxText)}).Encode(); err != nil || len(body) > format.MaxBody {
 		t.Errorf("text at the limit: %d bytes, %v", len(body), err)
 	}
 }
@@ -229,14 +229,14 @@ func TestContentDecodingIsStrict(t *testing.T) {
 		"stream unpacked":       {file, with(7, 10)},
 		"packed without stream": {file, with(8, 1)},
 		"epoch short":           {receipt, m{1: []any{chain(epoch[1:], 0)}}},
-		"slot too high":         {receipt, m{1: []any{chain(epoch, envelope.MaxMembers)}}},
+		"slot too high":         {receipt, m{1: []any{chain(epoch, format.MaxMembers)}}},
 		"half a range":          {receipt, m{1: []any{chain(epoch, 0, 1)}}},
 		"range past 2^32":       {receipt, m{1: []any{chain(epoch, 0, 1<<31, 1<<31)}}},
 		"range overflows":       {receipt, m{1: []any{chain(epoch, 0, 1<<63, 1<<63)}}},
 		"too many chains":       {receipt, m{1: many}},
 		"recall of a torn ref":  {recall, m{1: []any{[]any{epoch, 0}}}},
 		"recall index 2^32":     {recall, m{1: []any{[]any{epoch, 0, uint64(1 << 32)}}}},
-		"recall slot":           {recall, m{1: []any{[]any{epoch, envelope.MaxMembers, 0}}}},
+		"recall slot":           {recall, m{1: []any{[]any{epoch, format.MaxMembers, 0}}}},
 		"rekey bad prekey":      {rekey, m{1: 1, 4: []any{[]byte{1, 2, 3}}}},
 		"rekey bad epoch":       {rekey, m{1: 1, 2: []any{[]byte{1, 2, 3}}}},
 		"rekey reason":          {rekey, m{1: 256}},
@@ -246,11 +246,11 @@ func TestContentDecodingIsStrict(t *testing.T) {
 		if err != nil {
 			t.Fatal(name, err)
 		}
-		if err := c.parse(raw); !errors.Is(err, envelope.ErrMalformed) {
+		if err := c.parse(raw); !errors.Is(err, format.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if raw, _ := identity.Marshal(with(8, 2)); !errors.Is(file(raw), envelope.ErrUnsupported) {
+	if raw, _ := identity.Marshal(with(8, 2)); !errors.Is(file(raw), format.ErrUnsupported) {
 		t.Errorf("file of a later packing: %v", file(raw))
 	}
 }

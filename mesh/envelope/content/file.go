@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/fileseal"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -56,7 +56,7 @@ type wireFile struct {
 // Encode makes the body.
 func (f File) Encode() ([]byte, error) {
 	if len(f.Name) > maxFileName || len(f.Type) > maxMediaType || !utf8.ValidString(f.Name) || !utf8.ValidString(f.Type) {
-		return nil, fmt.Errorf("envelope: encode file: name of %d bytes, type of %d: %w", len(f.Name), len(f.Type), envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode file: name of %d bytes, type of %d: %w", len(f.Name), len(f.Type), format.ErrTooLarge)
 	}
 	if err := f.Seal.Check(); err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func ParseFile(body []byte) (File, error) {
 		return File{}, malformed("file")
 	}
 	if w.Packed&^(packZstd|packChanges) != 0 {
-		return File{}, fmt.Errorf("envelope: file packed by method %d: %w", w.Packed, envelope.ErrUnsupported)
+		return File{}, fmt.Errorf("envelope: file packed by method %d: %w", w.Packed, format.ErrUnsupported)
 	}
 	f := File{Name: w.Name, Type: w.Type, Preview: previewOf(w.Preview), Seal: fileseal.Seal{
 		Blob: blob.Descriptor{Root: blob.Root(w.Root), Length: w.Length},

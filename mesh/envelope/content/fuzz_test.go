@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 )
 
 // FuzzContent: every body reads to a value that is written and read back the
@@ -27,7 +27,7 @@ func FuzzContent(f *testing.F) {
 		decode := decoders[kinds[int(kind)%len(kinds)]]
 		v, err := decode(raw)
 		if err != nil {
-			if !errors.Is(err, envelope.ErrMalformed) && !errors.Is(err, envelope.ErrUnsupported) {
+			if !errors.Is(err, format.ErrMalformed) && !errors.Is(err, format.ErrUnsupported) {
 				t.Fatal(err)
 			}
 			return

@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -39,7 +39,7 @@ func (i Item) fits() bool {
 // Encode makes the body.
 func (i Item) Encode() ([]byte, error) {
 	if !i.fits() {
-		return nil, fmt.Errorf("envelope: encode item: %w", envelope.ErrMalformed)
+		return nil, fmt.Errorf("envelope: encode item: %w", format.ErrMalformed)
 	}
 	return identity.Marshal(i)
 }

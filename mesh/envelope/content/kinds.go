@@ -11,45 +11,45 @@ package content
 import (
 	"fmt"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
 // The kinds of content, each with the type that reads and writes its body.
 const (
-	TypeText       envelope.Type = 1  // Text, the only one that is packed
-	TypeFile       envelope.Type = 2  // File
-	TypeLocation   envelope.Type = 3  // Location
-	TypeReceipt    envelope.Type = 4  // Receipt: opened and durable; or ReplyKeys
-	TypeRecall     envelope.Type = 5  // Recall
-	TypeRead       envelope.Type = 6  // Receipt: shown
-	TypeNeedRekey  envelope.Type = 7  // NeedRekey
-	TypeProfile    envelope.Type = 8  // Profile
-	TypeComplete   envelope.Type = 9  // Receipt: all leaves of these files are here
-	TypeCall       envelope.Type = 10 // CallSignal: a step of a call
-	TypeCallRecord envelope.Type = 11 // CallRecord: how a call went
-	TypeRoom       envelope.Type = 12 // RoomNews: operations of a room
-	TypeEdit       envelope.Type = 13 // Edit
-	TypeReaction   envelope.Type = 14 // Reaction
-	TypeAck        envelope.Type = 15 // Ack: a person acknowledges a message
-	TypeMark       envelope.Type = 16 // Mark: among the devices of one user
-	TypeItem       envelope.Type = 17 // Item: a version of something shared
+	TypeText       format.Type = 1  // Text, the only one that is packed
+	TypeFile       format.Type = 2  // File
+	TypeLocation   format.Type = 3  // Location
+	TypeReceipt    format.Type = 4  // Receipt: opened and durable; or ReplyKeys
+	TypeRecall     format.Type = 5  // Recall
+	TypeRead       format.Type = 6  // Receipt: shown
+	TypeNeedRekey  format.Type = 7  // NeedRekey
+	TypeProfile    format.Type = 8  // Profile
+	TypeComplete   format.Type = 9  // Receipt: all leaves of these files are here
+	TypeCall       format.Type = 10 // CallSignal: a step of a call
+	TypeCallRecord format.Type = 11 // CallRecord: how a call went
+	TypeRoom       format.Type = 12 // RoomNews: operations of a room
+	TypeEdit       format.Type = 13 // Edit
+	TypeReaction   format.Type = 14 // Reaction
+	TypeAck        format.Type = 15 // Ack: a person acknowledges a message
+	TypeMark       format.Type = 16 // Mark: among the devices of one user
+	TypeItem       format.Type = 17 // Item: a version of something shared
 
-	TypeStart               = envelope.TypeStart // see envelope.Keyring.OpenStart
-	TypeTally envelope.Type = 21                 // Tally: receipts of a large room
+	TypeStart             = format.TypeStart // see envelope.Keyring.OpenStart
+	TypeTally format.Type = 21               // Tally: receipts of a large room
 
-	TypeWhole envelope.Type = 26 // Whole; who understands it understands a File with Changes
+	TypeWhole format.Type = 26 // Whole; who understands it understands a File with Changes
 
 	// KindNotes has no body. It says that messages are taken in an epoch of one user's devices alone.
-	KindNotes envelope.Type = 22
+	KindNotes format.Type = 22
 	// KindBorder has no body. It says that epochs with another network are understood.
-	KindBorder envelope.Type = 60
+	KindBorder format.Type = 60
 
 	// KindCalls has no body. It says that calls are taken from other nodes, and conferences.
-	KindCalls envelope.Type = 40
+	KindCalls format.Type = 40
 
-	TypeShortFix envelope.Type = 23 // a live Location in fewer bytes: see Shorten
-	TypeSaved    envelope.Type = 27 // Saved: a version of something in a drawer
+	TypeShortFix format.Type = 23 // a live Location in fewer bytes: see Shorten
+	TypeSaved    format.Type = 27 // Saved: a version of something in a drawer
 )
 
 // Understood are the kinds that this version understands. A device tells
@@ -68,4 +68,4 @@ var Understood = identity.KindsOf(
 // maxSeconds is the longest span that a body can name, in seconds.
 const maxSeconds = 1<<32 - 1
 
-func malformed(what string) error { return fmt.Errorf("envelope: %s: %w", what, envelope.ErrMalformed) }
+func malformed(what string) error { return fmt.Errorf("envelope: %s: %w", what, format.ErrMalformed) }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -62,7 +62,7 @@ func (m Mark) fits() bool {
 // Encode makes the body.
 func (m Mark) Encode() ([]byte, error) {
 	if !m.fits() {
-		return nil, fmt.Errorf("envelope: encode mark: %w", envelope.ErrMalformed)
+		return nil, fmt.Errorf("envelope: encode mark: %w", format.ErrMalformed)
 	}
 	w := wireMark{Kind: m.Kind, In: m.In.ID[:], InKind: string(m.In.Kind), Of: m.Of.Bytes(), Turn: m.Turn, Value: m.Value}
 	for _, id := range m.Kept {
@@ -82,7 +82,7 @@ func ParseMark(body []byte) (m Mark, err error) {
 		return m, malformed("mark")
 	}
 	if w.Kind > MarkDelete && w.Kind != MarkCompared {
-		return m, fmt.Errorf("envelope: mark of kind %d: %w", w.Kind, envelope.ErrUnsupported)
+		return m, fmt.Errorf("envelope: mark of kind %d: %w", w.Kind, format.ErrUnsupported)
 	}
 	of, ok := parseName(w.Of)
 	m = Mark{Kind: w.Kind, In: identity.Conversation{Kind: identity.ConversationKind(w.InKind), ID: [size]byte(w.In)}, Of: of, Turn: w.Turn, Value: w.Value}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -23,7 +23,7 @@ type wireProfile struct {
 // Encode makes the body.
 func (p Profile) Encode() ([]byte, error) {
 	if len(p.Name) > MaxName || !utf8.ValidString(p.Name) {
-		return nil, fmt.Errorf("envelope: encode profile: name of %d bytes, at most %d of UTF-8: %w", len(p.Name), MaxName, envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode profile: name of %d bytes, at most %d of UTF-8: %w", len(p.Name), MaxName, format.ErrTooLarge)
 	}
 	return identity.Marshal(wireProfile(p))
 }

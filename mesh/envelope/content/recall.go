@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -14,7 +14,7 @@ const MaxRecalls = 64
 // A Recall is the body of TypeRecall: readers drop these messages of the
 // recall's own sender.
 type Recall struct {
-	Messages []envelope.Ref
+	Messages []format.Ref
 }
 
 type wireRef struct {
@@ -31,7 +31,7 @@ type wireRecall struct {
 // Encode makes the body.
 func (r Recall) Encode() ([]byte, error) {
 	if len(r.Messages) > MaxRecalls {
-		return nil, fmt.Errorf("envelope: recall of %d messages, at most %d: %w", len(r.Messages), MaxRecalls, envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: recall of %d messages, at most %d: %w", len(r.Messages), MaxRecalls, format.ErrTooLarge)
 	}
 	w := wireRecall{Messages: []wireRef{}}
 	for _, m := range r.Messages {
@@ -49,10 +49,10 @@ func ParseRecall(body []byte) (Recall, error) {
 	}
 	var r Recall
 	for _, m := range w.Messages {
-		if len(m.Epoch) != 8 || m.Slot >= envelope.MaxMembers || m.Index >= 1<<32 {
+		if len(m.Epoch) != 8 || m.Slot >= format.MaxMembers || m.Index >= 1<<32 {
 			return Recall{}, malformed("recall")
 		}
-		r.Messages = append(r.Messages, envelope.Ref{Epoch: envelope.EpochID(m.Epoch), Slot: uint16(m.Slot), Index: uint32(m.Index)})
+		r.Messages = append(r.Messages, format.Ref{Epoch: format.EpochID(m.Epoch), Slot: uint16(m.Slot), Index: uint32(m.Index)})
 	}
 	return r, nil
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -17,7 +17,7 @@ const (
 // A Receipt is the body of TypeReceipt (opened and durable) and of TypeRead
 // (shown): cumulative ranges, so that the newest one says all.
 type Receipt struct {
-	Chains []envelope.ChainRanges
+	Chains []format.ChainRanges
 }
 
 type wireReceipt struct {
@@ -52,20 +52,20 @@ func ParseReceipt(body []byte) (Receipt, error) {
 	return Receipt{chains}, err
 }
 
-func encodeChains(chains []envelope.ChainRanges) ([]wireChain, error) {
+func encodeChains(chains []format.ChainRanges) ([]wireChain, error) {
 	if len(chains) > MaxChains {
-		return nil, fmt.Errorf("envelope: encode ranges of %d chains, at most %d: %w", len(chains), MaxChains, envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode ranges of %d chains, at most %d: %w", len(chains), MaxChains, format.ErrTooLarge)
 	}
 	out := make([]wireChain, 0, len(chains))
 	for _, c := range chains {
 		if len(c.Ranges) > MaxRanges {
-			return nil, fmt.Errorf("envelope: encode %d ranges, at most %d: %w", len(c.Ranges), MaxRanges, envelope.ErrTooLarge)
+			return nil, fmt.Errorf("envelope: encode %d ranges, at most %d: %w", len(c.Ranges), MaxRanges, format.ErrTooLarge)
 		}
 		w := wireChain{Epoch: slices.Clone(c.Epoch[:]), Slot: uint64(c.Slot), Ranges: []uint64{}}
 		next := uint64(0)
 		for _, r := range c.Ranges {
 			if uint64(r.From) < next || r.To < r.From {
-				return nil, fmt.Errorf("envelope: encode ranges: not ascending: %w", envelope.ErrMalformed)
+				return nil, fmt.Errorf("envelope: encode ranges: not ascending: %w", format.ErrMalformed)
 			}
 			w.Ranges = append(w.Ranges, uint64(r.From)-next, uint64(r.To-r.From))
 			next = uint64(r.To) + 1
@@ -75,23 +75,23 @@ func encodeChains(chains []envelope.ChainRanges) ([]wireChain, error) {
 	return out, nil
 }
 
-func parseChains(ws []wireChain) ([]envelope.ChainRanges, error) {
+func parseChains(ws []wireChain) ([]format.ChainRanges, error) {
 	if len(ws) > MaxChains {
 		return nil, malformed("ranges: too many chains")
 	}
-	var out []envelope.ChainRanges
+	var out []format.ChainRanges
 	for _, w := range ws {
-		if len(w.Epoch) != 8 || w.Slot >= envelope.MaxMembers || len(w.Ranges)%2 != 0 || len(w.Ranges)/2 > MaxRanges {
+		if len(w.Epoch) != 8 || w.Slot >= format.MaxMembers || len(w.Ranges)%2 != 0 || len(w.Ranges)/2 > MaxRanges {
 			return nil, malformed("ranges")
 		}
-		c := envelope.ChainRanges{Epoch: envelope.EpochID(w.Epoch), Slot: uint16(w.Slot)}
+		c := format.ChainRanges{Epoch: format.EpochID(w.Epoch), Slot: uint16(w.Slot)}
 		next := uint64(0)
 		for i := 0; i < len(w.Ranges); i += 2 {
 			skip, length := w.Ranges[i], w.Ranges[i+1]
 			if skip > 1<<32 || length > 1<<32 || next+skip+length >= 1<<32 {
 				return nil, malformed("ranges: index out of bounds")
 			}
-			c.Ranges = append(c.Ranges, envelope.Range{From: uint32(next + skip), To: uint32(next + skip + length)})
+			c.Ranges = append(c.Ranges, format.Range{From: uint32(next + skip), To: uint32(next + skip + length)})
 			next += skip + length + 1
 		}
 		out = append(out, c)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -30,15 +30,15 @@ const (
 // unexpired of the named messages again.
 type NeedRekey struct {
 	Reason  RekeyReason
-	Epochs  []envelope.EpochID      // that are of no more use
-	Missing []envelope.ChainRanges  // of the addressee's chains
+	Epochs  []format.EpochID        // that are of no more use
+	Missing []format.ChainRanges    // of the addressee's chains
 	Prekeys []identity.PrekeyBundle // fresh ones of the asking device
 	// Have is what the asking device holds of the addressee's chains. With
 	// Restored it asks for everything else that is still wanted: the device
 	// was put back from a copy then (prekey.RestoredAt). Programs that know neither
 	// do what the other fields say.
-	Have     []envelope.ChainRanges `json:",omitempty"`
-	Restored uint32                 `json:",omitempty"`
+	Have     []format.ChainRanges `json:",omitempty"`
+	Restored uint32               `json:",omitempty"`
 }
 
 type wireNeedRekey struct {
@@ -54,7 +54,7 @@ type wireNeedRekey struct {
 // Encode makes the body.
 func (n NeedRekey) Encode() ([]byte, error) {
 	if len(n.Epochs) > MaxRekeys || len(n.Prekeys) > maxBundles {
-		return nil, fmt.Errorf("envelope: encode need-rekey: %d epochs, %d prekeys: %w", len(n.Epochs), len(n.Prekeys), envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode need-rekey: %d epochs, %d prekeys: %w", len(n.Epochs), len(n.Prekeys), format.ErrTooLarge)
 	}
 	missing, err := encodeChains(n.Missing)
 	if err != nil {
@@ -94,7 +94,7 @@ func ParseNeedRekey(body []byte) (NeedRekey, error) {
 		if len(e) != 8 {
 			return NeedRekey{}, malformed("need-rekey: epoch")
 		}
-		n.Epochs = append(n.Epochs, envelope.EpochID(e))
+		n.Epochs = append(n.Epochs, format.EpochID(e))
 	}
 	for _, raw := range w.Prekeys {
 		p, err := identity.ParsePrekey(raw)

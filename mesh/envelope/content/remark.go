@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -84,7 +84,7 @@ type remark interface {
 func encodeRemark[R remark](v R) ([]byte, error) {
 	r := Remark(v)
 	if !v.fits() || r.Of.Sent < 0 {
-		return nil, fmt.Errorf("envelope: encode %T: %w", v, envelope.ErrMalformed)
+		return nil, fmt.Errorf("envelope: encode %T: %w", v, format.ErrMalformed)
 	}
 	return identity.Marshal(wireRemark{r.Of.Bytes(), r.Turn, r.Text})
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 )
@@ -30,7 +30,7 @@ type wireReplyKey struct {
 // Encode makes the body, of TypeReceipt.
 func (r ReplyKeys) Encode() ([]byte, error) {
 	if len(r) > MaxReplyKeys {
-		return nil, fmt.Errorf("envelope: encode %d reply keys, at most %d: %w", len(r), MaxReplyKeys, envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode %d reply keys, at most %d: %w", len(r), MaxReplyKeys, format.ErrTooLarge)
 	}
 	w := wireReplyKeys{Chains: []wireChain{}}
 	for _, k := range r {

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 )
@@ -30,7 +30,7 @@ func TestReplyKeysAreAReceipt(t *testing.T) {
 	if got, err := ParseReplyKeys(plain); err != nil || got != nil {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, err := make(ReplyKeys, MaxReplyKeys+1).Encode(); !errors.Is(err, envelope.ErrTooLarge) {
+	if _, err := make(ReplyKeys, MaxReplyKeys+1).Encode(); !errors.Is(err, format.ErrTooLarge) {
 		t.Errorf("one too many: %v", err)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -18,7 +18,7 @@ const (
 
 // RoomNews is the body of TypeRoom: operations of a room, for devices that may lack them.
 type RoomNews struct {
-	Room envelope.ConversationID
+	Room format.ConversationID
 	Ops  [][]byte // each an envelope.SignedOp, parents first
 	// Signers are the chains of issuers whose certificates the network hands out no more.
 	Signers [][]byte
@@ -74,7 +74,7 @@ func (n RoomNews) Encode() ([]byte, error) {
 		w.Tips = append(w.Tips, h[:]...)
 	}
 	if !w.fits() {
-		return nil, fmt.Errorf("envelope: encode news of a room: %w", envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode news of a room: %w", format.ErrTooLarge)
 	}
 	return identity.Marshal(w)
 }
@@ -85,7 +85,7 @@ func ParseRoomNews(body []byte) (n RoomNews, err error) {
 	if identity.UnmarshalOpen(body, &w) != nil || len(w.Room) != len(n.Room) || len(w.Tips)%tipSize != 0 || !w.fits() {
 		return n, malformed("news of a room")
 	}
-	n = RoomNews{Room: envelope.ConversationID(w.Room), Ask: w.Ask, Ops: append(n.Ops, w.Ops...), Signers: append(n.Signers, w.Signers...)}
+	n = RoomNews{Room: format.ConversationID(w.Room), Ask: w.Ask, Ops: append(n.Ops, w.Ops...), Signers: append(n.Signers, w.Signers...)}
 	n.Knock, n.Requests = w.Knock, append(n.Requests, w.Requests...)
 	for h := range slices.Chunk(w.Tips, tipSize) {
 		n.Tips = append(n.Tips, [32]byte(h))

@@ -6,7 +6,7 @@ import (
 	"reflect"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -18,14 +18,14 @@ func TestNewsOfJoining(t *testing.T) {
 			Requests: []RoomRequest{{identity.UserID{3}, [8]byte{4}, 5, RoomRefused}},
 		},
 	} {
-		n.Room = envelope.ConversationID{1}
+		n.Room = format.ConversationID{1}
 		body, err := n.Encode()
 		if got, _ := ParseRoomNews(body); err != nil || hex.EncodeToString(body) != want || !reflect.DeepEqual(got, n) {
 			t.Errorf("%x reads as %+v, %v", body, got, err)
 		}
 	}
 	body, _ := identity.Marshal(wireRoomNews{Room: make([]byte, 16), Requests: make([]RoomRequest, MaxRoomRequests+1)})
-	if _, err := ParseRoomNews(body); !errors.Is(err, envelope.ErrMalformed) {
+	if _, err := ParseRoomNews(body); !errors.Is(err, format.ErrMalformed) {
 		t.Errorf("too many requests: %v", err)
 	}
 }

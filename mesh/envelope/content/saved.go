@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -35,7 +35,7 @@ func (s Saved) fits() bool {
 // Encode makes the body.
 func (s Saved) Encode() ([]byte, error) {
 	if !s.fits() {
-		return nil, fmt.Errorf("envelope: encode saved item: %w", envelope.ErrMalformed)
+		return nil, fmt.Errorf("envelope: encode saved item: %w", format.ErrMalformed)
 	}
 	return identity.Marshal(s)
 }

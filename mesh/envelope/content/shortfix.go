@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 )
 
 // TypeShortFix is a live Location and the first bytes of its Unit in 15 bytes less, so that
@@ -24,7 +24,7 @@ func append24(b []byte, v int64) []byte { return append(b, byte(v>>16), byte(v>>
 func int24(b []byte) int64              { return int64(int8(b[0]))<<16 | int64(b[1])<<8 | int64(b[2]) }
 
 // Shorten returns the short form of a message; ok is false unless it says exactly the same.
-func Shorten(in envelope.Inner) (short envelope.Inner, ok bool) {
+func Shorten(in format.Inner) (short format.Inner, ok bool) {
 	if in.Type != TypeLocation || len(in.Body) < locationSize || len(in.Beside) < unitSize {
 		return in, false
 	}
@@ -46,7 +46,7 @@ func Shorten(in envelope.Inner) (short envelope.Inner, ok bool) {
 }
 
 // Lengthen undoes Shorten, and leaves other messages as they are. ParseLocation checks what it makes.
-func Lengthen(in envelope.Inner) envelope.Inner {
+func Lengthen(in format.Inner) format.Inner {
 	if in.Type != TypeShortFix {
 		return in
 	}

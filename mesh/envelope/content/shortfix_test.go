@@ -5,10 +5,10 @@ import (
 	"reflect"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 )
 
-func liveInner(t testing.TB, change func(*Location, *Unit)) envelope.Inner {
+func liveInner(t testing.TB, change func(*Location, *Unit)) format.Inner {
 	const sent = 1_772_366_400_000
 	l := Location{
 		Kind: LocationLive, Source: SourceGPS, Named: true, Latitude: 599127000, Longitude: -107461000, Altitude: -4130, Accuracy: 500,
@@ -20,7 +20,7 @@ func liveInner(t testing.TB, change func(*Location, *Unit)) envelope.Inner {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return envelope.Inner{Type: TypeLocation, Sent: sent, Body: body, Beside: u.Encode()}
+	return format.Inner{Type: TypeLocation, Sent: sent, Body: body, Beside: u.Encode()}
 }
 
 func TestShortFixSaysTheSameOrIsNotUsed(t *testing.T) {
@@ -53,7 +53,7 @@ func FuzzShortFix(f *testing.F) {
 	short, _ := Shorten(liveInner(f, func(*Location, *Unit) {}))
 	f.Add(short.Sent, short.Body, []byte("a-f-A"))
 	f.Fuzz(func(t *testing.T, sent uint64, body, beside []byte) {
-		long := Lengthen(envelope.Inner{Type: TypeShortFix, Sent: sent, Body: body, Beside: beside})
+		long := Lengthen(format.Inner{Type: TypeShortFix, Sent: sent, Body: body, Beside: beside})
 		if _, err := ParseLocation(long.Body); err != nil {
 			return
 		}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -92,7 +92,7 @@ func FuzzTalk(f *testing.F) {
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		for _, kind := range []string{"text", "edit", "reaction", "ack", "mark"} {
 			v, err := decoders[kind](raw)
-			if errors.Is(err, envelope.ErrMalformed) || errors.Is(err, envelope.ErrUnsupported) {
+			if errors.Is(err, format.ErrMalformed) || errors.Is(err, format.ErrUnsupported) {
 				continue
 			} else if err != nil {
 				t.Fatal(kind, err)

@@ -6,14 +6,14 @@ import (
 	"math/bits"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
 // The devices of one node confirm nearly the same messages. So their tallies go in one joint
 // message, which names each message once, with who has opened it, read it, and has its file.
 
-var tickKinds = [...]envelope.Type{TypeReceipt, TypeRead, TypeComplete}
+var tickKinds = [...]format.Type{TypeReceipt, TypeRead, TypeComplete}
 
 // A who has for each of tickKinds a bit for each signer.
 type who [len(tickKinds)]uint32
@@ -53,7 +53,7 @@ func joined(ticks []Tick) (out []Tick) {
 		}
 	}
 	for i, m := range out {
-		slices.SortFunc(m.Ranges, func(a, b envelope.Range) int { return cmp.Compare(a.From, b.From) })
+		slices.SortFunc(m.Ranges, func(a, b format.Range) int { return cmp.Compare(a.From, b.From) })
 		rs := m.Ranges[:0]
 		for _, r := range m.Ranges {
 			if n := len(rs) - 1; n >= 0 && uint64(rs[n].To)+1 == uint64(r.From) {
@@ -69,13 +69,13 @@ func joined(ticks []Tick) (out []Tick) {
 
 // JoinTallies makes the body of a joint message of TypeTally. The tallies are in the order of its signatures.
 func JoinTallies(tallies []Tally) ([]byte, error) {
-	if len(tallies) > envelope.MaxSigners {
-		return nil, envelope.ErrTooLarge
+	if len(tallies) > format.MaxSigners {
+		return nil, format.ErrTooLarge
 	}
 	var shared, apart wireTallies
-	all := map[envelope.Ref]who{}
+	all := map[format.Ref]who{}
 	for i, t := range tallies {
-		own := map[envelope.Ref]who{}
+		own := map[format.Ref]who{}
 		t.mark(i, all)
 		t.mark(i, own)
 		apart.Parts = append(apart.Parts, partsOf(own)...)
@@ -96,12 +96,12 @@ func JoinTallies(tallies []Tally) ([]byte, error) {
 	return body, err
 }
 
-func (t Tally) mark(signer int, marks map[envelope.Ref]who) {
+func (t Tally) mark(signer int, marks map[format.Ref]who) {
 	for _, m := range t.Ticks {
 		kind := slices.Index(tickKinds[:], m.Kind)
 		for _, r := range m.Ranges {
 			for n := uint64(r.From); n <= uint64(r.To) && kind >= 0; n++ {
-				at := envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: uint32(n)}
+				at := format.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: uint32(n)}
 				w := marks[at]
 				w[kind] |= 1 << signer
 				marks[at] = w
@@ -110,10 +110,10 @@ func (t Tally) mark(signer int, marks map[envelope.Ref]who) {
 	}
 }
 
-func partsOf(marks map[envelope.Ref]who) (parts []wirePart) {
+func partsOf(marks map[format.Ref]who) (parts []wirePart) {
 	by := map[who][]Tick{}
 	for at, w := range marks {
-		by[w] = append(by[w], Tick{TypeReceipt, envelope.ChainRanges{Epoch: at.Epoch, Slot: at.Slot, Ranges: []envelope.Range{{From: at.Index, To: at.Index}}}})
+		by[w] = append(by[w], Tick{TypeReceipt, format.ChainRanges{Epoch: at.Epoch, Slot: at.Slot, Ranges: []format.Range{{From: at.Index, To: at.Index}}}})
 	}
 	for _, w := range slices.SortedFunc(maps.Keys(by), func(a, b who) int { return slices.Compare(a[:], b[:]) }) {
 		lists, _ := listsOf(joined(by[w])) // they are in order
@@ -127,7 +127,7 @@ func partsOf(marks map[envelope.Ref]who) (parts []wirePart) {
 // SplitTallies reads the body of a joint message of TypeTally, and returns what each signer must have signed.
 func SplitTallies(body []byte, signers int) ([][]byte, error) {
 	var w wireTallies
-	if identity.UnmarshalOpen(body, &w) != nil || signers > envelope.MaxSigners {
+	if identity.UnmarshalOpen(body, &w) != nil || signers > format.MaxSigners {
 		return nil, malformed("tallies")
 	}
 	tallies, left := make([]Tally, signers), MaxTallied

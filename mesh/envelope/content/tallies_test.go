@@ -8,11 +8,11 @@ import (
 	"slices"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 )
 
-func tickOf(kind envelope.Type, slot uint16, from, to uint32) Tick {
-	return Tick{kind, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: slot, Ranges: []envelope.Range{{From: from, To: to}}}}
+func tickOf(kind format.Type, slot uint16, from, to uint32) Tick {
+	return Tick{kind, format.ChainRanges{Epoch: format.EpochID{1}, Slot: slot, Ranges: []format.Range{{From: from, To: to}}}}
 }
 
 // The example of LARGE.md.
@@ -52,7 +52,7 @@ func TestTalliesOfANode(t *testing.T) {
 		"a removal of a third": "a10281" + "8204" + epoch,
 	} {
 		raw, _ := hex.DecodeString(bad)
-		if _, err := SplitTallies(raw, 2); !errors.Is(err, envelope.ErrMalformed) {
+		if _, err := SplitTallies(raw, 2); !errors.Is(err, format.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

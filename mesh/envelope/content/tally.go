@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -24,8 +24,8 @@ type Tally struct {
 
 // A Tick says of some messages what a receipt of its kind would.
 type Tick struct {
-	Kind envelope.Type // TypeReceipt, TypeRead or TypeComplete
-	envelope.ChainRanges
+	Kind format.Type // TypeReceipt, TypeRead or TypeComplete
+	format.ChainRanges
 }
 
 // Compare orders ticks.
@@ -50,7 +50,7 @@ type wireTally struct {
 // before, its first index counted from the end of the range before in that slot, its length minus one.
 type wireTicks struct {
 	_      struct{} `cbor:",toarray"`
-	Kind   envelope.Type
+	Kind   format.Type
 	Epoch  []byte
 	Ranges []byte
 }
@@ -58,7 +58,7 @@ type wireTicks struct {
 // Encode makes the body.
 func (t Tally) Encode() ([]byte, error) {
 	if t.Ranges() > MaxTallied {
-		return nil, fmt.Errorf("envelope: encode a tally: %w", envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode a tally: %w", format.ErrTooLarge)
 	}
 	lists, err := listsOf(t.Ticks)
 	if err != nil {
@@ -107,7 +107,7 @@ func ParseTally(body []byte) (t Tally, err error) {
 			continue
 		}
 		ticks, ok := list.ticks(&left)
-		if !ok || len(t.Ticks) > 0 && t.Ticks[len(t.Ticks)-1].Compare(Tick{list.Kind, envelope.ChainRanges{Epoch: ticks[0].Epoch}}) >= 0 {
+		if !ok || len(t.Ticks) > 0 && t.Ticks[len(t.Ticks)-1].Compare(Tick{list.Kind, format.ChainRanges{Epoch: ticks[0].Epoch}}) >= 0 {
 			return Tally{}, malformed("tally: ranges")
 		}
 		t.Ticks = append(t.Ticks, ticks...)
@@ -116,7 +116,7 @@ func ParseTally(body []byte) (t Tally, err error) {
 }
 
 func (w wireTicks) ticks(left *int) (out []Tick, ok bool) {
-	if len(w.Epoch) != len(envelope.EpochID{}) {
+	if len(w.Epoch) != len(format.EpochID{}) {
 		return nil, false
 	}
 	var slot, next uint64
@@ -130,15 +130,15 @@ func (w wireTicks) ticks(left *int) (out []Tick, ok bool) {
 			n[i], b = v, b[size:]
 		}
 		if slot += n[0]; n[0] > 0 || out == nil {
-			out, next = append(out, Tick{w.Kind, envelope.ChainRanges{Epoch: envelope.EpochID(w.Epoch), Slot: uint16(slot)}}), 0
+			out, next = append(out, Tick{w.Kind, format.ChainRanges{Epoch: format.EpochID(w.Epoch), Slot: uint16(slot)}}), 0
 		}
 		from := next + n[1]
 		next = from + n[2] + 1
-		if *left--; *left < 0 || slot >= envelope.MaxMembers || next > 1<<32 {
+		if *left--; *left < 0 || slot >= format.MaxMembers || next > 1<<32 {
 			return nil, false
 		}
 		m := &out[len(out)-1]
-		m.Ranges = append(m.Ranges, envelope.Range{From: uint32(from), To: uint32(next - 1)})
+		m.Ranges = append(m.Ranges, format.Range{From: uint32(from), To: uint32(next - 1)})
 	}
 	return out, out != nil
 }

@@ -6,13 +6,13 @@ import (
 	"reflect"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 )
 
 var sampleTally = Tally{Removal: [8]byte{9, 9, 9, 9, 9, 9, 9, 9}, Ticks: []Tick{
-	{TypeReceipt, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: 0, Ranges: []envelope.Range{{From: 0, To: 2}, {From: 5, To: 5}}}},
-	{TypeReceipt, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: 300, Ranges: []envelope.Range{{From: 1 << 31, To: 1 << 31}}}},
-	{TypeRead, envelope.ChainRanges{Epoch: envelope.EpochID{1}, Slot: 7, Ranges: []envelope.Range{{From: 3, To: 4}}}},
+	{TypeReceipt, format.ChainRanges{Epoch: format.EpochID{1}, Slot: 0, Ranges: []format.Range{{From: 0, To: 2}, {From: 5, To: 5}}}},
+	{TypeReceipt, format.ChainRanges{Epoch: format.EpochID{1}, Slot: 300, Ranges: []format.Range{{From: 1 << 31, To: 1 << 31}}}},
+	{TypeRead, format.ChainRanges{Epoch: format.EpochID{1}, Slot: 7, Ranges: []format.Range{{From: 3, To: 4}}}},
 }}
 
 // The example of LARGE.md.
@@ -38,7 +38,7 @@ func TestTally(t *testing.T) {
 		"a short removal":   "a1024109",
 	} {
 		raw, _ := hex.DecodeString(bad)
-		if _, err := ParseTally(raw); !errors.Is(err, envelope.ErrMalformed) {
+		if _, err := ParseTally(raw); !errors.Is(err, format.ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

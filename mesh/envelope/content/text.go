@@ -6,7 +6,7 @@ import (
 	"slices"
 	"unicode/utf8"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -36,10 +36,10 @@ type wireText struct {
 // Encode makes the body.
 func (t Text) Encode() ([]byte, error) {
 	if len(t.Text) > MaxText || !utf8.ValidString(t.Text) {
-		return nil, fmt.Errorf("envelope: encode text of %d bytes, at most %d of UTF-8: %w", len(t.Text), MaxText, envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode text of %d bytes, at most %d of UTF-8: %w", len(t.Text), MaxText, format.ErrTooLarge)
 	}
 	if len(t.Mentions) > MaxMentions {
-		return nil, fmt.Errorf("envelope: encode text with %d mentions, at most %d: %w", len(t.Mentions), MaxMentions, envelope.ErrTooLarge)
+		return nil, fmt.Errorf("envelope: encode text with %d mentions, at most %d: %w", len(t.Mentions), MaxMentions, format.ErrTooLarge)
 	}
 	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again)}
 	for _, u := range t.Mentions {

@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/fileseal"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -33,7 +33,7 @@ func (b *bin) UnmarshalText(t []byte) (err error) { *b, err = hex.DecodeString(s
 func checkClass(t *testing.T, name, class string, err error) bool {
 	t.Helper()
 	want, known := map[string]error{
-		"ok": nil, "malformed": envelope.ErrMalformed, "forged": envelope.ErrForged, "unsupported": envelope.ErrUnsupported,
+		"ok": nil, "malformed": format.ErrMalformed, "forged": format.ErrForged, "unsupported": format.ErrUnsupported,
 	}[class]
 	if !known {
 		t.Fatalf("%s: unknown class %q", name, class)
@@ -226,7 +226,7 @@ func TestFileVectors(t *testing.T) {
 func writeFiles(t *testing.T) (vs []fileVector) {
 	add := func(name, class string, raw []byte, change func(f *File, l *leafStore)) {
 		l := &leafStore{}
-		s, _, err := fileseal.Encrypt(bytes.NewReader(raw), l, envelope.PadBucket)
+		s, _, err := fileseal.Encrypt(bytes.NewReader(raw), l, format.PadBucket)
 		if err != nil {
 			t.Fatal(err)
 		}

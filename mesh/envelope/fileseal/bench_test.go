@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 )
 
 type leafSink struct{ n int }
@@ -23,7 +23,7 @@ func BenchmarkEncryptFile(b *testing.B) {
 	var sealed Seal
 	for b.Loop() {
 		var err error
-		if sealed, _, err = Encrypt(strings.NewReader(string(raw)), &leafSink{}, envelope.PadBucket); err != nil {
+		if sealed, _, err = Encrypt(strings.NewReader(string(raw)), &leafSink{}, format.PadBucket); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -35,7 +35,7 @@ func BenchmarkDecryptFile(b *testing.B) {
 	raw := make([]byte, size)
 	rand.Read(raw)
 	var l leafStore
-	sealed, _, err := Encrypt(strings.NewReader(string(raw)), &l, envelope.PadBucket)
+	sealed, _, err := Encrypt(strings.NewReader(string(raw)), &l, format.PadBucket)
 	if err != nil {
 		b.Fatal(err)
 	}

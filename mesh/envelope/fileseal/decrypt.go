@@ -7,7 +7,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -34,7 +34,7 @@ func (s Seal) streamLength() uint64 {
 // the leaves, and the file is at most a hundred times the stream.
 func (s Seal) Check() error {
 	if err := s.Blob.Check(); err != nil {
-		return fmt.Errorf("envelope: file: %v: %w", err, envelope.ErrMalformed)
+		return fmt.Errorf("envelope: file: %v: %w", err, format.ErrMalformed)
 	}
 	g := s.Blob.Geometry()
 	switch {
@@ -82,7 +82,7 @@ func (s Seal) ReadRange(leaves LeafReader, offset uint64, n int) ([]byte, error)
 		return nil, err
 	}
 	if s.Packed {
-		return nil, fmt.Errorf("envelope: read range of a packed file: %w", envelope.ErrUnsupported)
+		return nil, fmt.Errorf("envelope: read range of a packed file: %w", format.ErrUnsupported)
 	}
 	var out []byte
 	for n > 0 && offset < s.Size {
@@ -147,7 +147,7 @@ func unpackFile(r io.Reader, w io.Writer, size uint64) error {
 // packFault keeps our own errors, which the decoder passes on, and makes its
 // own malformed.
 func packFault(err error) error {
-	for _, class := range []error{envelope.ErrForged, envelope.ErrMalformed, errLeaf} {
+	for _, class := range []error{format.ErrForged, format.ErrMalformed, errLeaf} {
 		if errors.Is(err, class) {
 			return err
 		}
@@ -170,6 +170,6 @@ func (t *faultTap) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
-func malformed(what string) error { return fmt.Errorf("envelope: %s: %w", what, envelope.ErrMalformed) }
+func malformed(what string) error { return fmt.Errorf("envelope: %s: %w", what, format.ErrMalformed) }
 
-func forged(what string) error { return fmt.Errorf("envelope: %s: %w", what, envelope.ErrForged) }
+func forged(what string) error { return fmt.Errorf("envelope: %s: %w", what, format.ErrForged) }

@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -51,7 +51,7 @@ type LeafWriter interface {
 // Encrypt seals what r yields into leaves. The leaves are complete only
 // when it returns nil; the hashes prove them to relays. Memory is bounded
 // whatever the length, but for 32 B per leaf.
-func Encrypt(r io.Reader, w LeafWriter, p envelope.Padding) (Seal, blob.Hashes, error) {
+func Encrypt(r io.Reader, w LeafWriter, p format.Padding) (Seal, blob.Hashes, error) {
 	t := &treeWriter{out: w}
 	s, err := EncryptRootless(r, t, p)
 	if err != nil {
@@ -77,7 +77,7 @@ func (t *treeWriter) WriteLeaf(i int, data []byte) error {
 
 // EncryptRootless is Encrypt for a writer that hashes the leaves itself, as a store
 // does. The caller puts the root it finds into the seal.
-func EncryptRootless(r io.Reader, w LeafWriter, p envelope.Padding) (Seal, error) {
+func EncryptRootless(r io.Reader, w LeafWriter, p format.Padding) (Seal, error) {
 	var s Seal
 	rand.Read(s.Key[:])
 	probe := make([]byte, packProbe)
@@ -167,12 +167,12 @@ func (s *Seal) copy(w io.Writer, probe []byte, r io.Reader) (size uint64, err er
 // Metadata Leakage from Encrypted Files and Communication with PURBs"), at
 // most 12 %, under 3 % from 5 MB on. It is never so short that the file would
 // be more than maxRatio times the stream, nor empty.
-func paddedLength(p envelope.Padding, stream, size uint64) uint64 {
+func paddedLength(p format.Padding, stream, size uint64) uint64 {
 	n := max(stream, (size+maxRatio-1)/maxRatio, 1)
 	switch {
-	case p == envelope.PadOff:
+	case p == format.PadOff:
 		return n
-	case p == envelope.Pad64 || n <= 512:
+	case p == format.Pad64 || n <= 512:
 		return (n + 63) / 64 * 64
 	}
 	exponent := bits.Len64(n) - 1

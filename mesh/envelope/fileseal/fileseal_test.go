@@ -13,7 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"outrider/mesh/blob"
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -28,7 +28,7 @@ func words(n int) []byte {
 	return []byte(strings.Repeat("the quick brown fox jumps over the lazy dog. ", n/45+1))[:n]
 }
 
-func encrypt(t testing.TB, raw []byte, p envelope.Padding) (Seal, *leafStore, blob.Hashes) {
+func encrypt(t testing.TB, raw []byte, p format.Padding) (Seal, *leafStore, blob.Hashes) {
 	t.Helper()
 	var l leafStore
 	s, h, err := Encrypt(iotest.HalfReader(bytes.NewReader(raw)), &l, p)
@@ -45,7 +45,7 @@ func TestFileRoundTrip(t *testing.T) {
 	sizes := []int{0, 1, 100, leafPlain - 1, leafPlain, leafPlain + 1, 2 * leafPlain, 100_000, packProbe - 1, packProbe, packProbe + 1, 3_000_000}
 	for _, size := range sizes {
 		for name, raw := range map[string][]byte{"noise": noise(size), "words": words(size), "zeros": make([]byte, size)} {
-			for _, p := range []envelope.Padding{envelope.PadBucket, envelope.Pad64, envelope.PadOff} {
+			for _, p := range []format.Padding{format.PadBucket, format.Pad64, format.PadOff} {
 				s, l, h := encrypt(t, raw, p)
 				if s.Packed != (name != "noise" && size > 1) {
 					t.Errorf("%d bytes of %s: packed %v", size, name, s.Packed)
@@ -69,27 +69,27 @@ func TestFileRoundTrip(t *testing.T) {
 
 func TestFileOverheadAndPadding(t *testing.T) {
 	for _, size := range []uint64{1, 64, 513, 5000, 16356, 20_000, 1 << 20, 5_000_000, 5_000_000_000} {
-		n := paddedLength(envelope.PadBucket, size, size)
+		n := paddedLength(format.PadBucket, size, size)
 		if n < size || size > 512 && float64(n) > 1.12*float64(size) || size >= 5_000_000 && float64(n) > 1.03*float64(size) {
 			t.Errorf("%d padded to %d", size, n)
 		}
-		if again := paddedLength(envelope.PadBucket, n, size); again != n {
+		if again := paddedLength(format.PadBucket, n, size); again != n {
 			t.Errorf("%d padded to %d and that to %d", size, n, again)
 		}
 	}
 	// Files of nearly the same length cannot be told apart.
-	if a, b := paddedLength(envelope.PadBucket, 5_000_000, 1), paddedLength(envelope.PadBucket, 5_010_000, 1); a != b {
+	if a, b := paddedLength(format.PadBucket, 5_000_000, 1), paddedLength(format.PadBucket, 5_010_000, 1); a != b {
 		t.Errorf("%d and %d", a, b)
 	}
-	if n := paddedLength(envelope.PadOff, 10, 100_000); n != 1000 {
+	if n := paddedLength(format.PadOff, 10, 100_000); n != 1000 {
 		t.Errorf("a stream a hundredth of the file must be %d bytes, not %d", 1000, n)
 	}
 }
 
 func TestEqualFilesAreNotRecognisable(t *testing.T) {
 	raw := noise(50_000)
-	a, la, _ := encrypt(t, raw, envelope.PadBucket)
-	b, lb, _ := encrypt(t, raw, envelope.PadBucket)
+	a, la, _ := encrypt(t, raw, format.PadBucket)
+	b, lb, _ := encrypt(t, raw, format.PadBucket)
 	if a.Blob.Root == b.Blob.Root || a.Key == b.Key || bytes.Equal(la.leaves[0], lb.leaves[0]) {
 		t.Fatal("two seals of one file are alike")
 	}
@@ -97,7 +97,7 @@ func TestEqualFilesAreNotRecognisable(t *testing.T) {
 
 func TestFileRandomAccess(t *testing.T) {
 	raw := noise(5*leafPlain + 77)
-	s, l, _ := encrypt(t, raw, envelope.PadBucket)
+	s, l, _ := encrypt(t, raw, format.PadBucket)
 	for _, c := range []struct {
 		offset uint64
 		n      int
@@ -113,8 +113,8 @@ func TestFileRandomAccess(t *testing.T) {
 	if _, err := s.ReadRange(reads, 3*leafPlain+1, 10); err != nil || reads.n != 1 {
 		t.Errorf("%d leaves read for ten bytes: %v", reads.n, err)
 	}
-	packed, lp, _ := encrypt(t, words(50_000), envelope.PadBucket)
-	if _, err := packed.ReadRange(lp, 0, 1); !errors.Is(err, envelope.ErrUnsupported) {
+	packed, lp, _ := encrypt(t, words(50_000), format.PadBucket)
+	if _, err := packed.ReadRange(lp, 0, 1); !errors.Is(err, format.ErrUnsupported) {
 		t.Errorf("range of a packed file: %v", err)
 	}
 }
@@ -128,9 +128,9 @@ func (c *countingLeaves) ReadLeaf(i int) ([]byte, error) { c.n++; return c.leafS
 
 func TestAttackLeaves(t *testing.T) {
 	raw := noise(6*leafPlain + 100)
-	s, l, h := encrypt(t, raw, envelope.PadBucket)
+	s, l, h := encrypt(t, raw, format.PadBucket)
 	last := len(l.leaves) - 1
-	_, lo, _ := encrypt(t, raw, envelope.PadBucket)
+	_, lo, _ := encrypt(t, raw, format.PadBucket)
 	change := func(f func(ls [][]byte) [][]byte) *leafStore { return &leafStore{f(slices.Clone(l.leaves))} }
 	for name, bad := range map[string]*leafStore{
 		"swapped":           change(func(ls [][]byte) [][]byte { ls[1], ls[2] = ls[2], ls[1]; return ls }),
@@ -143,7 +143,7 @@ func TestAttackLeaves(t *testing.T) {
 		"last in the midst": change(func(ls [][]byte) [][]byte { ls[0] = ls[last]; return ls }),
 	} {
 		var out bytes.Buffer
-		if err := Decrypt(s, bad, &out); !errors.Is(err, envelope.ErrForged) {
+		if err := Decrypt(s, bad, &out); !errors.Is(err, format.ErrForged) {
 			t.Errorf("leaf %s: %v", name, err)
 		}
 		if !bytes.HasPrefix(raw, out.Bytes()) {
@@ -166,14 +166,14 @@ func TestAttackLeaves(t *testing.T) {
 	}
 	short.Blob.Length = b.Length()
 	short.Blob.Root, _ = b.Finish()
-	if err := Decrypt(short, l, io.Discard); !errors.Is(err, envelope.ErrForged) {
+	if err := Decrypt(short, l, io.Discard); !errors.Is(err, format.ErrForged) {
 		t.Errorf("cut at a leaf's end: %v", err)
 	}
 	// A reader who knows the key cannot exchange a leaf either: the author
 	// signed the root.
 	forgedLeaf := identity.Seal(s.Key.leaves(), make([]byte, leafPlain), leafAAD(2, false))
 	bad := change(func(ls [][]byte) [][]byte { ls[2] = forgedLeaf; return ls })
-	if err := Decrypt(s, bad, io.Discard); !errors.Is(err, envelope.ErrForged) {
+	if err := Decrypt(s, bad, io.Discard); !errors.Is(err, format.ErrForged) {
 		t.Errorf("leaf by a reader: %v", err)
 	}
 	p := blob.Proof(h, 0)
@@ -182,11 +182,11 @@ func TestAttackLeaves(t *testing.T) {
 	}
 	wrong := s
 	wrong.Key[0] ^= 1
-	if err := Decrypt(wrong, l, io.Discard); !errors.Is(err, envelope.ErrForged) {
+	if err := Decrypt(wrong, l, io.Discard); !errors.Is(err, format.ErrForged) {
 		t.Errorf("wrong key: %v", err)
 	}
 	for _, i := range []int{-1, len(l.leaves)} {
-		if _, err := s.OpenLeaf(i, l.leaves[0]); !errors.Is(err, envelope.ErrForged) {
+		if _, err := s.OpenLeaf(i, l.leaves[0]); !errors.Is(err, format.ErrForged) {
 			t.Errorf("leaf %d: %v", i, err)
 		}
 	}
@@ -226,12 +226,12 @@ func TestAttackDecompressionBomb(t *testing.T) {
 		want   error
 	}{
 		"the control":         {pack(words(5000)), 5000, nil},
-		"size told too small": {bomb, uint64(50 * len(bomb)), envelope.ErrMalformed},
-		"size beyond ratio":   {bomb, 64 << 20, envelope.ErrMalformed},
-		"size told too large": {pack(words(5000)), 5001, envelope.ErrMalformed},
-		"size told one less":  {pack(words(5000)), 4999, envelope.ErrMalformed},
-		"not zstd":            {noise(500), 500, envelope.ErrMalformed},
-		"cut short":           {pack(words(5000))[:60], 5000, envelope.ErrMalformed},
+		"size told too small": {bomb, uint64(50 * len(bomb)), format.ErrMalformed},
+		"size beyond ratio":   {bomb, 64 << 20, format.ErrMalformed},
+		"size told too large": {pack(words(5000)), 5001, format.ErrMalformed},
+		"size told one less":  {pack(words(5000)), 4999, format.ErrMalformed},
+		"not zstd":            {noise(500), 500, format.ErrMalformed},
+		"cut short":           {pack(words(5000))[:60], 5000, format.ErrMalformed},
 		"huge window":         {pack(noise(100), zstd.WithWindowSize(512<<20), zstd.WithSingleSegment(false)), 100, nil},
 	} {
 		s, l := sealStream(t, c.stream)
@@ -247,7 +247,7 @@ func TestAttackDecompressionBomb(t *testing.T) {
 	// A frame that demands a window beyond the limit, whatever it holds.
 	s, l := sealStream(t, append([]byte{0x28, 0xb5, 0x2f, 0xfd, 0x00, 0x98}, make([]byte, 100)...)) // window 2^29
 	s.Size = 50
-	if err := Decrypt(s, l, io.Discard); !errors.Is(err, envelope.ErrMalformed) {
+	if err := Decrypt(s, l, io.Discard); !errors.Is(err, format.ErrMalformed) {
 		t.Errorf("window of 512 MiB: %v", err)
 	}
 }
@@ -255,32 +255,32 @@ func TestAttackDecompressionBomb(t *testing.T) {
 func TestPaddingOfAFileMustBeZero(t *testing.T) {
 	s, l := sealStream(t, noise(1000))
 	s.Packed, s.Size, s.Stream = false, 900, 900
-	if err := Decrypt(s, l, io.Discard); !errors.Is(err, envelope.ErrMalformed) {
+	if err := Decrypt(s, l, io.Discard); !errors.Is(err, format.ErrMalformed) {
 		t.Fatalf("%v", err)
 	}
 }
 
 func TestFileErrorsComeThrough(t *testing.T) {
 	boom := errors.New("boom")
-	if _, _, err := Encrypt(iotest.ErrReader(boom), &leafStore{}, envelope.PadBucket); !errors.Is(err, boom) {
+	if _, _, err := Encrypt(iotest.ErrReader(boom), &leafStore{}, format.PadBucket); !errors.Is(err, boom) {
 		t.Errorf("source: %v", err)
 	}
 	late := io.MultiReader(bytes.NewReader(noise(packProbe+10)), iotest.ErrReader(boom))
-	if _, _, err := Encrypt(late, &leafStore{}, envelope.PadBucket); !errors.Is(err, boom) {
+	if _, _, err := Encrypt(late, &leafStore{}, format.PadBucket); !errors.Is(err, boom) {
 		t.Errorf("source, later: %v", err)
 	}
 	for _, raw := range [][]byte{noise(100_000), words(10_000_000)} {
-		if _, _, err := Encrypt(bytes.NewReader(raw), failingLeaves{boom}, envelope.PadBucket); !errors.Is(err, boom) {
+		if _, _, err := Encrypt(bytes.NewReader(raw), failingLeaves{boom}, format.PadBucket); !errors.Is(err, boom) {
 			t.Errorf("leaf writer: %v", err)
 		}
-		s, l, _ := encrypt(t, raw, envelope.PadBucket)
+		s, l, _ := encrypt(t, raw, format.PadBucket)
 		if err := Decrypt(s, failingLeaves{boom}, io.Discard); !errors.Is(err, boom) {
 			t.Errorf("leaf reader: %v", err)
 		}
 		if err := Decrypt(s, l, failingWriter{boom}); !errors.Is(err, boom) {
 			t.Errorf("destination: %v", err)
 		}
-		if err := Decrypt(s, l, failingWriter{boom}); errors.Is(err, envelope.ErrMalformed) || errors.Is(err, envelope.ErrForged) {
+		if err := Decrypt(s, l, failingWriter{boom}); errors.Is(err, format.ErrMalformed) || errors.Is(err, format.ErrForged) {
 			t.Errorf("a full disk is blamed on the file: %v", err)
 		}
 	}
@@ -322,7 +322,7 @@ func FuzzDecryptFile(f *testing.F) {
 		s.Blob = blob.Descriptor{Root: root, Length: w.tree.Length()}
 		var out counter
 		err := Decrypt(s, &l, &out)
-		if err != nil && !errors.Is(err, envelope.ErrMalformed) {
+		if err != nil && !errors.Is(err, format.ErrMalformed) {
 			t.Fatal(err)
 		}
 		if verr := Verify(s, proven{&l}, 0); (verr == nil) != (err == nil) {

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"testing"
 
-	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/internal/format"
 	"outrider/mesh/identity"
 )
 
@@ -21,7 +21,7 @@ func TestProvenLeavesOpenAtEveryEdge(t *testing.T) {
 	const run = runLeaves * leafPlain
 	for _, n := range []int{0, 1, leafPlain, run - 1, run, run + 1, 2 * run, packProbe, packProbe + readSize + leafPlain} {
 		for _, raw := range [][]byte{noise(n), words(n)} {
-			for _, pad := range []envelope.Padding{envelope.PadOff, envelope.PadBucket} {
+			for _, pad := range []format.Padding{format.PadOff, format.PadBucket} {
 				s, l, _ := encrypt(t, raw, pad)
 				var out bytes.Buffer
 				if err := errors.Join(Verify(s, proven{l}, 0), Decrypt(s, proven{l}, &out)); err != nil || !bytes.Equal(out.Bytes(), raw) {
@@ -34,14 +34,14 @@ func TestProvenLeavesOpenAtEveryEdge(t *testing.T) {
 
 // A sender can name any leaves in its root: proven is not yet sealed.
 func TestVerifyFindsEachBadLeaf(t *testing.T) {
-	s, l, _ := encrypt(t, noise((2*runLeaves+3)*leafPlain), envelope.PadBucket)
+	s, l, _ := encrypt(t, noise((2*runLeaves+3)*leafPlain), format.PadBucket)
 	for i, leaf := range l.leaves {
 		leaf[len(leaf)/2]++
-		if err := Verify(s, proven{l}, 0); !errors.Is(err, envelope.ErrForged) {
+		if err := Verify(s, proven{l}, 0); !errors.Is(err, format.ErrForged) {
 			t.Errorf("leaf %d changed: %v", i, err)
 		}
 		end := uint64(i+1) * leafPlain
-		if err := Verify(s, proven{l}, end-1); !errors.Is(err, envelope.ErrForged) {
+		if err := Verify(s, proven{l}, end-1); !errors.Is(err, format.ErrForged) {
 			t.Errorf("leaf %d changed, and not read to its end: %v", i, err)
 		}
 		if err := Verify(s, proven{l}, end); (err == nil) != (end <= s.Size) {
@@ -50,7 +50,7 @@ func TestVerifyFindsEachBadLeaf(t *testing.T) {
 		leaf[len(leaf)/2]--
 	}
 	l.leaves = l.leaves[:runLeaves+1]
-	if err := Verify(s, proven{l}, 0); err == nil || errors.Is(err, envelope.ErrForged) {
+	if err := Verify(s, proven{l}, 0); err == nil || errors.Is(err, format.ErrForged) {
 		t.Errorf("a leaf that cannot be read is not the sender's fault: %v", err)
 	}
 }
@@ -63,7 +63,7 @@ func TestVerifyWantsZerosBehindTheFile(t *testing.T) {
 		stream[at] = 1
 		s, l := sealStream(t, stream)
 		s.Packed, s.Size, s.Stream = false, size, size
-		if err := Verify(s, proven{l}, 0); !errors.Is(err, envelope.ErrMalformed) {
+		if err := Verify(s, proven{l}, 0); !errors.Is(err, format.ErrMalformed) {
 			t.Errorf("a 1 at %d: %v", at, err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestVerifyWantsZerosBehindTheFile(t *testing.T) {
 
 func TestRootlessSealHasItsLength(t *testing.T) {
 	var l leafStore
-	s, err := EncryptRootless(bytes.NewReader(noise(2*leafPlain+1)), &l, envelope.PadOff)
+	s, err := EncryptRootless(bytes.NewReader(noise(2*leafPlain+1)), &l, format.PadOff)
 	if want := uint64(2*leafPlain + 1 + 3*identity.SealOverhead); err != nil || s.Blob.Length != want || !s.Blob.Root.IsZero() {
 		t.Fatalf("blob %v, want %d bytes and no root: %v", s.Blob, want, err)
 	}

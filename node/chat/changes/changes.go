@@ -10,9 +10,9 @@ import (
 
 	"outrider/mesh/blob"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Around is what the rest of a session does for changes.

@@ -9,8 +9,8 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // leafPlain is the content of a full leaf, bytes.

@@ -12,8 +12,8 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 const (

@@ -10,8 +10,8 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Admit refuses changes beside an archive, which could not tell what its readers saw.

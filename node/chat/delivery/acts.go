@@ -8,8 +8,8 @@ import (
 	"math"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 var errOnce = fmt.Errorf("chat: the name of an act has at most %d bytes: %w", chat.MaxOnce, chat.ErrInvalid)

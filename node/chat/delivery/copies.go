@@ -14,9 +14,9 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
 )
 

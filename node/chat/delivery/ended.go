@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"time"
 
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // A sender may take a message for alive when its reader does not any more: nobody

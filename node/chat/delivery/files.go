@@ -12,10 +12,10 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/changes"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
 	"outrider/offline/policy"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"outrider/mesh/envelope/fileseal"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // lookAgain is how soon a follower notices the end of its message, its session or its

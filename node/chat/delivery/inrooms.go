@@ -7,8 +7,8 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // maySayIn is mayWriteIn for what people read: a member of a room who may not write

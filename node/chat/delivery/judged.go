@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // JudgeOutgoing fails what is on its way to somebody who was revoked, or from

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"outrider/mesh/envelope"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/talk"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Live shares hold positions, and a disk keeps remnants of records that were

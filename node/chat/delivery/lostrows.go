@@ -10,9 +10,9 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Damage to a store can cost messages that were acknowledged long ago. The

@@ -6,8 +6,8 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // A note is a message of a user to themselves. Its reader is the device that has written it, so it is

@@ -7,8 +7,8 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
 )
 

@@ -6,8 +6,8 @@ import (
 	"sync"
 
 	"outrider/mesh/blob"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func PinKey(root blob.Root, msg chat.MessageID) string { return string(root[:]) + string(msg[:]) }

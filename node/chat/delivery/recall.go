@@ -9,9 +9,9 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {

@@ -6,9 +6,9 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Rules tells what policies keep from this user, and from others.

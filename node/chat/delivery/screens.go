@@ -1,8 +1,8 @@
 package delivery
 
 import (
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/items"
 	"outrider/node/chat/talk"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"outrider/mesh/bundle"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // undelivered knows the messages of this user that have not arrived yet, and keeps

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func FuzzBody(f *testing.F) {

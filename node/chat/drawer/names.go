@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 const idBytes = 8

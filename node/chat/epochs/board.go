@@ -5,8 +5,8 @@ import (
 
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // A Board says whether this device may still write: another board may have been

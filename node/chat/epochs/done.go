@@ -9,8 +9,8 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // A bundle for several users of a node is delivered to all of them again and again, until the

@@ -16,8 +16,8 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // ErrNoKeys means that no device of the recipient has a usable prekey here.

@@ -7,8 +7,8 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Members write in an epoch as soon as they hold it, so a start that has reached some must

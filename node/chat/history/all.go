@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // allAtOnce is how many rows All holds open.

@@ -9,7 +9,7 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // FillContent reads the body of a message that came into its record, by how

@@ -12,7 +12,7 @@ import (
 
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // Parts are what a user has, and the node knows nothing of.

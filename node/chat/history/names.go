@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // BucketChat holds everything of a user that is no row. A key is the user, a

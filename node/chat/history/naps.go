@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // bucketNaps holds, in the clear, for how long the node was off before runs

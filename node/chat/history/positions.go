@@ -1,6 +1,6 @@
 package history
 
-import "outrider/node/chat"
+import "outrider/node/chat/internal/chat"
 
 // maxPositions bounds what is noted while nobody looks at a map: each step of a live
 // position is a row of its own.

@@ -1,6 +1,6 @@
 package history
 
-import "outrider/node/chat"
+import "outrider/node/chat/internal/chat"
 
 // KindRead + order (8 B): message id; a row of reads that waits for the archive's logbook.
 const KindRead = 'l'

@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A Record is one message as it lies in a row: CBOR, padded, sealed under the

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A namedValue is what lies in the store: the name is sealed too.

@@ -7,7 +7,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // Put adds a new row to a tx: the row, its names, its expiry, and its place in

@@ -4,7 +4,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // Saved tells whether a row is a version of something in a drawer. It stays beyond Ends,

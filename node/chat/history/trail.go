@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A Trail is the way that led to a live position. It lies in that position's row, so

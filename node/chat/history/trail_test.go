@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // walk follows positions that come every 30 s and live for ttl seconds.

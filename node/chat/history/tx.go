@@ -8,7 +8,7 @@ import (
 
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A Tx gathers what is to become durable together, and what to do when it is.

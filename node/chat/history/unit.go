@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // Track tells apart the live positions of one device: none for its first, else one byte.

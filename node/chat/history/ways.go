@@ -10,7 +10,7 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A policy can have the tracks of its members kept for longer than their positions live. Those

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
 )
 

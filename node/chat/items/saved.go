@@ -7,8 +7,8 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Saved returns the saved versions that count, deletions too: of one conversation, or with

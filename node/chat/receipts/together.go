@@ -11,9 +11,9 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // When the tally of one user of a node is due, those of the others in that room go with it, in

@@ -9,8 +9,8 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // ErrElsewhere is the error of what belongs in a room, and came in another conversation.

@@ -12,8 +12,8 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Create makes a group or a room. It is durable on return, and its members are told

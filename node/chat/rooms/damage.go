@@ -6,7 +6,7 @@ import (
 
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A loss is what the disk has lost of a room. It may be a removal, so nothing is written

@@ -12,8 +12,8 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // defaults are the rooms that policies name. They have no operations: id and members

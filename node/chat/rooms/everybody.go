@@ -4,7 +4,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // Every network has one default room that no policy names, so that something can go to

@@ -11,9 +11,9 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // newsBytes is after how many bytes of operations and chains a message is full. One

@@ -13,9 +13,9 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Rooms are those of one user. The session's lock guards them.

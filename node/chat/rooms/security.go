@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // SecurityGroups returns the network's, each with the Members who can be in a room.

@@ -10,8 +10,8 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // ErrBehind means that a message cannot be judged by the operations that are here, or is

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // MaxWords is how many bytes of words the indexes of a node keep together.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func TestWhatMatches(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // MaxQuery is the longest query, in bytes.

@@ -13,8 +13,8 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Marks are what a user notes for themselves, alike on all their devices.

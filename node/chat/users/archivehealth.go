@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
+	"outrider/node/chat/internal/chat"
 )
 
 // An archiver is a program that drains a reader's queue.

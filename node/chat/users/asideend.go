@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // asideEvery is how often content that was set aside is looked at. Nobody

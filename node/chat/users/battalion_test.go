@@ -17,7 +17,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
 )
 

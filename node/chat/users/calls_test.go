@@ -11,8 +11,8 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/internal/chat"
 )
 
 var (

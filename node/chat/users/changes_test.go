@@ -10,9 +10,9 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // edition is a file of 400 kB of which each n has moved a part and changed a few bytes.

@@ -9,7 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func TestMain(m *testing.M) {

@@ -12,8 +12,8 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // TestRemarksConverge lets people with two devices each write, edit, react and recall, in a

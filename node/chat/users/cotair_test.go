@@ -10,7 +10,7 @@ import (
 	"outrider/atak/object"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // phoneAt is a position as the bridge sends it for a TAK client.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A crashCase is something to be cut off between any two of its durable steps.

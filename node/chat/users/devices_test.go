@@ -9,7 +9,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func TestTwoDevicesOfTheRecipient(t *testing.T) {

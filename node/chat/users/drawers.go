@@ -9,8 +9,8 @@ import (
 	"unicode/utf8"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func (tk talker) Drawers() chat.Drawers { return drawers(tk) }

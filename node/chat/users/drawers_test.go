@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func (d *device) drawers() chat.Drawers { return d.talk().(chat.Keeper).Drawers() }

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // What is over is not shown a second later, though the sweep, and with it the

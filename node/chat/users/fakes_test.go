@@ -17,8 +17,8 @@ import (
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/envelope/secret"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // The agent.

@@ -17,9 +17,9 @@ import (
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/say"
 )
 

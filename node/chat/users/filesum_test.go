@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/internal/chat"
 )
 
 func TestFileSumTellsFilesApart(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func (d *device) finder() chat.Finder { return d.talk().Find() }

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // L01: what a device knows beyond the place arrives.

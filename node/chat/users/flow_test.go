@@ -13,9 +13,9 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func TestWaitingForKeysSurvivesAndGoesByItself(t *testing.T) {

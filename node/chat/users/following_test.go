@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 var errReading = errors.New("still reading")

@@ -6,9 +6,9 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func (f finder) Forward(ctx context.Context, id chat.MessageID, to identity.Conversation, p bundle.Precedence, once string) (chat.Message, error) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A disk without room for what the keyring notes now and then locks nobody out

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // Who is in a group and comes to archive the network gets a copy of what the others

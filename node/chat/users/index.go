@@ -5,8 +5,8 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/search"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
 )
 

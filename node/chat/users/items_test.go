@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func (d *device) tryItem(draft chat.ItemDraft) (chat.Item, error) {

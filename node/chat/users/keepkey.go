@@ -2,7 +2,7 @@ package users
 
 import (
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // KeepKey returns the key of what a user has not sent yet and keeps outside the vault:

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A burst crosses the end of an epoch: what was sealed in the new one comes to

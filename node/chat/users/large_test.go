@@ -10,7 +10,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/room"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
 )
 

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // rewrite puts another form of a row into the store, as a later version may have left

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/internal/chat"
 )
 
 // L01: a live share is kept over a restart, ends by itself, and can be stopped.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"outrider/mesh/envelope"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // Logbook returns what a reader's session knows beside the messages.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // drained takes the reads that wait, as the archiver does.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A disk that loses the messages in the store costs nothing that somebody else

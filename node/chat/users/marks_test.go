@@ -11,7 +11,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func (d *device) mark(in identity.Conversation, c chat.MarkChange) {

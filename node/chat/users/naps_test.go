@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // A board was off for three days, and its clock is vouched for only hours after

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // wantAtRest wants that a device looks after no message any more.

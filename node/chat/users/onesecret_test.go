@@ -10,9 +10,9 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func (d *device) archives(t *testing.T, text string) bool {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A position stays on the map however many messages follow it, and what arrives

@@ -11,9 +11,9 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
+	"outrider/node/chat/internal/chat"
 )
 
 // rulesOf are the policies that a node knows.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // With the switch off at either end nobody hears that a message was read, nor that it was not.

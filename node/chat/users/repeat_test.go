@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/say"
 )
 

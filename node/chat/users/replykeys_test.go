@@ -13,8 +13,8 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/secret"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/internal/chat"
 )
 
 // keptRecords are a keyring's records in memory.

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // today is a scene in a year in which there are restores: fake time begins in

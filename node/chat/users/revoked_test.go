@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity/kdf"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // revoke takes somebody's certificates back, and everybody hears of it.

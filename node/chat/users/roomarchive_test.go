@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"outrider/mesh/envelope/room"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // notedRooms are the states of rooms in a reader's queue: who made each, and who is in it.

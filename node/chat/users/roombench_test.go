@@ -13,7 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/overlay"
 	"outrider/mesh/sim"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // A parcel is a bundle that the first of a battalion has made, and whose nodes it is for.

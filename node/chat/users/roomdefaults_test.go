@@ -10,7 +10,7 @@ import (
 
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // convoy is a security group as a policy of this minute has it.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
 )
 

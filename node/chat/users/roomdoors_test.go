@@ -7,7 +7,7 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 	"outrider/offline/deeplink"
 )
 

@@ -13,7 +13,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // TestRoomsUnderSplits lets six people change a group or room and write in it while the

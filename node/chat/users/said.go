@@ -8,9 +8,9 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // view makes what a user sees of a record.

@@ -14,10 +14,10 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/search"
 	"outrider/offline/typed"
 )

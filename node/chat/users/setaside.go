@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // asideBatch bounds what one commit moves: a row has up to 32 KiB, a bundle

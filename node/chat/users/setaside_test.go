@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // TestP04SetAsideAndEnded: content of two messages lies as sessions leave it; it is

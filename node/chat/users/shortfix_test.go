@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // The protobuf of such a position has 208 B.

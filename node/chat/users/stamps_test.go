@@ -7,7 +7,7 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // set makes a node's clock wrong by so much.

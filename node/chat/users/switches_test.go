@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // everywhere has all nodes know a user's policy.

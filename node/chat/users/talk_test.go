@@ -15,8 +15,8 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func (d *device) talk() chat.Talk { return d.session().Talk() }

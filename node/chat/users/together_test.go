@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
 )
 

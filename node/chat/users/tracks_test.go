@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // way lists the latitudes of the tracks that a device knows.

@@ -11,8 +11,8 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 func (tk talker) Transfers() chat.Transfers { return transfers(tk) }

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 func person(t *testing.T, d *device, id identity.UserID) chat.Person {

@@ -5,7 +5,7 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 )
 
 // Typists tells and hears who is typing. Nothing of it is stored.

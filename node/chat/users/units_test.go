@@ -14,8 +14,8 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
-	"outrider/node/chat"
 	"outrider/node/chat/epochs"
+	"outrider/node/chat/internal/chat"
 )
 
 func testKeys(w *world) (*device, chat.Keys) {

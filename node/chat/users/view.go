@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/talk"
 	"outrider/offline/typed"
 )

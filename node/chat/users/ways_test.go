@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // stretches returns the ids of the keys under which a device keeps tracks.

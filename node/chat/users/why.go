@@ -8,9 +8,9 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
-	"outrider/node/chat"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/receipts"
 	"outrider/node/chat/say"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"outrider/mesh/bundle"
-	"outrider/node/chat"
+	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/say"
 )
 

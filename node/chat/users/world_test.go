@@ -18,8 +18,8 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/chat"
 	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
 )
 
 // A world is a few nodes with fakes for everything beneath chat. What the

@@ -1,35 +1,6 @@
-// Package chat is what users mean by a message: conversations, text, files
-// and locations, who has read what, and why something has not arrived yet.
-//
-// The package has the words that those below it share. In users, a Service serves
-// the users hosted on one node: unlocking a user opens the keystore and the vault and
-// yields a Session, which can send and read; a locked user's mail stays at the node,
-// sealed, until the next unlocking.
-//
-// What they promise:
-//
-//   - A call that sends returns when the message is durable: it survives a
-//     power cut at any moment and goes by itself, under the same message id.
-//   - A reader sees a message once, however often it arrives, and what one
-//     device sent in the order it was sent.
-//   - A message that ends before it was delivered, or before it was read, leaves
-//     a line that says so.
-//   - A clock that was wrong for a while, anybody's, leaves no trace in order,
-//     stamps, keys or lifetimes.
-//   - An arrived message is acknowledged only when its row and its key are
-//     durable; only then is the network told to forget it.
-//   - A state shown is true now. A message that cannot go on says why, and
-//     what can be done.
-//   - Nothing readable is handed to the store: rows, names and file names are
-//     encrypted under keys that exist in the user's vault only. Row ids are
-//     random and conversation ids are keyed hashes.
-//
-// The order of writing is the same everywhere: rows first, then the vault,
-// then the mesh. A row whose key did not become durable is unreadable, was
-// never acknowledged to anybody, and is swept when the user unlocks.
-//
-// The package knows neither the agent nor the store nor the roster; deps.go
-// says what it needs of them.
+// Package chat declares the types and errors that the packages below node/chat share.
+// Everybody else imports node/chat, which exports them under the same names. They are
+// declared here so that node/chat can also export the service that is built on them.
 package chat
 
 import (
