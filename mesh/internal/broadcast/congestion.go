@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// An echo tells a sender that its frame waited in a queue, or that its rate is wrong.
+// An echo tells a sender which frame has arrived, how long it waited, and the rate.
 type echo struct {
 	record
 	due Time
@@ -15,7 +15,7 @@ type echo struct {
 // without Config.Overhead.
 func (e *Engine) Foreign(now Time, size int, sent bool) {
 	if sent {
-		e.pacer.sent(now, e.meter.air(size))
+		e.pacer.sent(now, e.meter.air(size), len(e.near.all))
 	} else {
 		e.pacer.heard(now, e.meter.air(size), e.timing().hold)
 		e.meter.arrived = now
@@ -44,7 +44,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if h.flags&flagPaired != 0 {
 		wait -= m.air(n.lastSize)
 	}
-	n.seq, n.lastSize, m.arrived = h.seq, size, at
+	n.seq, n.lastSize, n.rate, m.arrived = h.seq, size, unpackRate(h.rate), at
 	e.pacer.heard(now, m.air(size)*time.Duration(1+lost), t.hold/4)
 	if !n.confirmed {
 		return
@@ -52,14 +52,14 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	m.received(lost, max(wait, 0))
 
 	r := record{kind: kindEcho, to: n.name, seq: h.seq}
-	if wait > 3*t.frame+150*time.Millisecond {
+	if wait > 3*min(t.frame, t.frame*time.Duration(m.rate)/time.Duration(n.rate))+150*time.Millisecond {
 		r.size = int(min(wait.Milliseconds(), 1<<16-1))
 	}
-	if m.sure(now) && m.differs(unpackRate(h.rate), 25) {
+	if m.sure(now) && m.differs(n.rate, 25) || paired && m.differs(n.rate, 100) && !m.differs(m.samples[0], 25) {
 		r.rate = packRate(m.rate)
 	}
 	i := slices.IndexFunc(e.echoes, func(x echo) bool { return x.to == n.name })
-	switch needed := h.busy != 0 && (r.size > 0 || r.rate > 0); {
+	switch needed := (h.busy != 0 || paired) && (r.size > 0 || r.rate > 0) || h.flags&flagEchoWanted != 0; {
 	case needed && i >= 0:
 		e.echoes[i].record = r
 	case needed && now >= n.echoed:
@@ -76,7 +76,7 @@ func (e *Engine) probePeriod() time.Duration { return max(30*time.Second, 150*e.
 func (e *Engine) echoed(now Time, to Name) {
 	e.echoes = slices.DeleteFunc(e.echoes, func(x echo) bool { return x.to == to })
 	if n := e.near.get(to); n != nil {
-		n.echoed = now + 3*e.timing().rtt
+		n.echoed = now + 6*e.timing().frame + 100*time.Millisecond
 	}
 }
 
@@ -87,17 +87,19 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 		return
 	}
 	after := int(e.seq - r.seq)
-	if after >= len(e.pacer.sizes) || !n.echoes.Allow(now, 10*time.Second, 3) {
+	if after >= len(e.pacer.sizes) {
+		return
+	}
+	flight := e.pacer.echoed(e.seq, after)
+	if r.rate == 0 && r.size == 0 || !n.echoes.Allow(now, 10*time.Second, 3) {
 		return
 	}
 	if r.rate != 0 {
-		e.meter.adopt(min(max(unpackRate(r.rate), e.meter.rate/8), e.meter.rate*8))
+		e.meter.adopt(min(max(unpackRate(r.rate), e.near.rate()/8), max(e.near.rate(), e.meter.rate)*8))
 	}
 	if r.size > 0 {
-		var drain time.Duration
-		for i := range after {
-			drain += e.meter.air(int(e.pacer.sizes[uint8(e.seq)-uint8(i)]))
-		}
-		e.pacer.congested(now, min(drain, 4*time.Duration(r.size)*time.Millisecond, 8*time.Second), e.timing().rtt)
+		drain := min(e.meter.air(max(flight-2*e.frameSize(), 0)), 30*time.Second) // some has gone since
+		n.echoes.Charge(now, 3*drain)
+		e.pacer.congested(now, drain, e.timing().rtt)
 	}
 }

@@ -9,6 +9,7 @@ const (
 	maxWants   = 1024
 	maxWantsOf = 256     // that one neighbour has caused
 	maxPartial = 4 << 20 // bytes of bodies that are being collected
+	maxAsked   = 48      // items of a class that one holder is asked for at a time
 	maxTries   = 4       // unanswered requests, after which a holder is given up
 )
 
@@ -128,10 +129,25 @@ func (w *want) readyAt(near *neighbours) Time {
 	return w.ready
 }
 
+// foremost lists the wants that may be requested. The rest would only wait at the holder.
+func (in *inbox) foremost() (list []*want) {
+	if len(in.wants) <= maxAsked {
+		return in.wants
+	}
+	counts := map[uint64]int{}
+	for _, w := range in.wants {
+		queue := uint64(w.holder())<<8 | uint64(w.class)
+		if counts[queue]++; counts[queue] <= maxAsked || w.holder() == 0 || w.part != nil {
+			list = append(list, w)
+		}
+	}
+	return list
+}
+
 // due is when a request needs a frame.
 func (in *inbox) due(near *neighbours, t timing) Time {
 	at := never
-	for _, w := range in.wants {
+	for _, w := range in.foremost() {
 		at = min(at, w.readyAt(near)+w.class.patience())
 	}
 	return at + t.window/1024*time.Duration(in.jitter)
@@ -198,21 +214,24 @@ func (in *inbox) arrived(now Time, w *want, from Name, good bool) {
 // review gives up holders that are gone or silent, and wants that are of no more use. A
 // bundle without a holder is left to reconciliation.
 func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool) {
-	in.wants = slices.DeleteFunc(in.wants, func(w *want) bool {
+	for _, w := range slices.Clone(in.foremost()) {
 		if w.readyAt(near) > now {
-			return false
+			continue
 		}
 		for len(w.holders) > 0 && (w.tries >= maxTries || near.get(w.holder()) == nil) {
 			w.holders, w.tries = w.holders[1:], 0
 		}
 		abandoned := len(w.holders) == 0 && w.class < setCount && (w.part == nil || w.tries > 10)
-		return abandoned || !wanted(w.key, w.class)
-	})
+		if abandoned || !wanted(w.key, w.class) {
+			in.remove(w.key)
+		}
+	}
 }
 
 // fill adds the requests that are ready.
 func (in *inbox) fill(now Time, b *builder, near *neighbours, t timing) {
-	for i, first := range in.wants {
+	wants := in.foremost()
+	for i, first := range wants {
 		if first.readyAt(near) > now {
 			continue
 		}
@@ -220,7 +239,7 @@ func (in *inbox) fill(now Time, b *builder, near *neighbours, t timing) {
 		if n := near.get(r.to); n != nil {
 			r.seq = n.seq
 		}
-		for _, w := range in.wants[i:] {
+		for _, w := range wants[i:] {
 			if size := 9 + len(w.missing()); size <= room && w.class == r.class && w.holder() == r.to && w.readyAt(near) <= now {
 				r.requests, room = append(r.requests, request{w.key, w.missing()}), room-size
 				w.asked(now, t)
@@ -230,6 +249,11 @@ func (in *inbox) fill(now Time, b *builder, near *neighbours, t timing) {
 			return
 		}
 		b.add(r)
+		for _, w := range in.wants { // the next batch follows when this one is through
+			if w.class == r.class && w.holder() == r.to && w.tries == 0 && len(r.requests) > 8 {
+				w.latest = now + t.hold
+			}
+		}
 	}
 }
 

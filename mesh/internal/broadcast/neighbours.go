@@ -23,13 +23,15 @@ type neighbour struct {
 	hears     map[Name]Time // when it last listed them
 	archive   bool
 
-	seq      uint16
-	lastSize int
-	delay    baseline
-	busy     [Classes]Time // until when it has more of a class to send
-	digest   [setCount]uint32
-	asked    Time // its last request or comparison
-	echoed   Time // until when it needs no further echo
+	seq       uint16
+	lastSize  int
+	rate      int64 // as it has measured
+	delay     baseline
+	busy      [Classes]Time // until when it has more of a class to send
+	busySince [Classes]Time
+	digest    [setCount]uint32
+	asked     Time // its last request or comparison
+	echoed    Time // until when it needs no further echo
 
 	repair, compares, echoes limit.Bucket // what it can make us do
 }
@@ -109,6 +111,16 @@ func (t *neighbours) names(keep func(*neighbour) bool) (names []Name) {
 		}
 	}
 	return names
+}
+
+// rate is the median of the neighbours' estimates, the higher of two.
+func (t *neighbours) rate() int64 {
+	rates := make([]int64, len(t.all))
+	for i, n := range t.all {
+		rates[i] = n.rate
+	}
+	slices.Sort(rates)
+	return rates[len(rates)/2]
 }
 
 // within returns a test for having heard a sender, or being gone.

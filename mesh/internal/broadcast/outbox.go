@@ -7,9 +7,10 @@ import (
 )
 
 const (
-	maxJobs    = 1024 // beyond it the least urgent is left to reconciliation
-	allSymbols = 255
-	fairTurn   = 5 // every fifth frame serves the waiting classes in turn
+	maxJobs     = 1024 // beyond it the least urgent is left to reconciliation
+	allSymbols  = 255
+	expressSize = 700
+	fairTurn    = 5 // every fifth frame serves the waiting classes in turn
 )
 
 // A job is an item that waits to be sent.
@@ -25,7 +26,7 @@ type job struct {
 }
 
 // express reports whether the job is a short message that somebody is waiting for.
-func (j *job) express() bool { return j.Queue <= Mail && j.Size <= 700 }
+func (j *job) express() bool { return j.Queue <= Mail && j.Size <= expressSize }
 
 func (j *job) before(o *job) int {
 	return cmp.Or(cmp.Compare(j.Queue, o.Queue), cmp.Compare(o.Rank, j.Rank))
@@ -162,10 +163,19 @@ func (o *outbox) busy(now Time) (mask uint8) {
 	return mask
 }
 
+func (o *outbox) count(class Class) (n int) {
+	for _, j := range o.jobs {
+		if j.Class == class {
+			n++
+		}
+	}
+	return n
+}
+
 // order lists the jobs for the next frame. Only urgent traffic may starve the rest.
-func (o *outbox) order(now Time) []*job {
+func (o *outbox) order(now Time, paced bool) []*job {
 	busy := o.busy(now)
-	if o.frames++; o.frames%fairTurn != 0 || busy&(1<<Urgent) != 0 || busy&(busy-1) == 0 {
+	if o.frames++; !paced || o.frames%fairTurn != 0 || busy&(1<<Urgent) != 0 || busy&(busy-1) == 0 {
 		return slices.Clone(o.jobs)
 	}
 	for o.turn = (o.turn + 1) % Classes; busy&(busy-1)&(1<<o.turn) == 0; {

@@ -61,7 +61,10 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	n.heard, n.interval, n.archive = now, 2*time.Second*time.Duration(h.interval), h.flags&flagArchive != 0
 	for class := range Classes {
 		if h.busy&(1<<class) != 0 {
-			n.busy[class] = now + t.rtt + 2*t.frame
+			if now > n.busy[class]+t.rtt {
+				n.busySince[class] = now
+			}
+			n.busy[class] = now + t.rtt + 4*t.frame
 		} else {
 			n.busy[class] = min(n.busy[class], now)
 		}

@@ -16,11 +16,14 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		}
 		return
 	}
+	if now < n.busy[class] && now-max(c.opened, n.busySince[class]) < 3*t.hold {
+		return // what is missing may be in its queue
+	}
 	flux, ok := e.inFlux(now, class)
 	if !ok || !n.confirmed && n.probes >= 2*int(setCount) || !c.worthwhile(now, theirs^s.digest, flux) {
 		return
 	}
-	first := step{to: n.name, span: allKeys, sums: fewSums, opening: true, repeats: 2, ready: max(now, c.quiet, n.busy[class])}
+	first := step{to: n.name, span: allKeys, sums: fewSums, opening: true, repeats: 2, ready: max(now, c.quiet)}
 	first.due = first.ready + e.backoff(t)
 	switch {
 	case !e.settled(now, n) && class != Receipt:
@@ -33,10 +36,10 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 	c.steps = append(c.steps, first)
 }
 
-// inFlux fails while so much of a class is being fetched that a comparison can wait.
+// inFlux fails while so much of a class is being fetched or sent that a comparison can wait.
 func (e *Engine) inFlux(now Time, class Class) (basis, bool) {
 	wanted := e.in.keysOf(class)
-	if len(wanted) > maxChanges {
+	if len(wanted) > maxChanges || e.out.count(class) > maxChanges {
 		return e.sets[class].inFlux(now, nil), now-e.comparers[class].opened > 3*e.timing().hold
 	}
 	return e.sets[class].inFlux(now, wanted), true

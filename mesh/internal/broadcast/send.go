@@ -46,7 +46,10 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if beacon > now {
 		e.fillDigest(now, b)
 	}
-	e.paired = len(e.near.all) > 0 && now >= e.pacer.call && (now >= e.probe || data <= now && e.seq%pairEvery == 0)
+	if data <= now && b.payload[Urgent]+b.payload[Mail] > 0 && now >= e.pacer.express.Ready(e.expressCost(3*expressSize)) {
+		e.pacer.express.Charge(now, e.expressCost(len(b.buf)))
+	}
+	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (now >= e.probe || data <= now && e.seq%pairEvery == 0)
 	return e.finish(now, b, 0), now
 }
 
@@ -93,11 +96,23 @@ func (e *Engine) dataDue() Time {
 			yield[class] = max(yield[class], n.busyUntil(class))
 		}
 	}
-	at := never
+	at, express := never, e.pacer.express.Ready(e.expressCost(3*expressSize))
 	for _, j := range e.out.jobs {
-		at = min(at, max(j.due, e.pacer.ready(j.Queue, j.express(), yield[j.Queue])))
+		ready := e.pacer.ready(j.Queue, yield[j.Queue])
+		if j.express() {
+			ready = min(ready, express)
+		}
+		if j.express() && j.Queue == Urgent {
+			ready = min(ready, e.pacer.own)
+		}
+		at = min(at, max(j.due, ready))
 	}
 	return at
+}
+
+// expressCost keeps the short messages of all nodes that skip the pacing to half the channel.
+func (e *Engine) expressCost(size int) time.Duration {
+	return e.meter.air(size) * 2 * time.Duration(len(e.near.all)+2)
 }
 
 // feedbackFactor is how many times its airtime a node waits after feedback. Suppression
@@ -129,7 +144,7 @@ func (e *Engine) feedbackDue() Time {
 // fillData adds content. Unless it is this node's turn, only small items ride along.
 func (e *Engine) fillData(now Time, b *builder, turn bool) {
 	slot, small := e.timing().slot, false
-	for _, j := range e.out.order(now) {
+	for _, j := range e.out.order(now, now >= e.pacer.own) {
 		if j.ready > now || (!turn || small) && (j.Queue > Receipt || int(j.Size) > b.room()) {
 			continue
 		}
@@ -196,17 +211,24 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	if e.archive {
 		flags |= flagArchive
 	}
+	busy := e.out.busy(now)
+	if busy != 0 && e.pacer.flight > echoEvery {
+		flags |= flagEchoWanted
+	}
 	e.seq++
 	header{
-		flags: flags, seq: e.seq, clock: uint32(now.Milliseconds()) & clockMask, rate: packRate(e.meter.rate), busy: e.out.busy(now),
+		flags: flags, seq: e.seq, clock: uint32(now.Milliseconds()) & clockMask, rate: packRate(e.meter.rate), busy: busy,
 		interval: uint8((max(e.interval(now), e.beacon-now) + 2*time.Second - 1) / (2 * time.Second)),
 	}.put(b.buf)
 	size := len(b.buf)
 	air := e.meter.air(size)
-	e.pacer.sizes[uint8(e.seq)] = uint16(size)
-	e.pacer.sent(now, air-air/16+e.within(air/8)) // two senders must not stay in step
+	e.pacer.sizes[uint8(e.seq)] = uint16(size + e.cfg.Overhead)
+	e.pacer.sent(now, air-air/16+e.within(air/8), len(e.near.all)) // two senders must not stay in step
 	if b.payload != (usage{}) {
 		e.pacer.sentData(now, size, air, len(e.near.all)+1)
+	}
+	if busy != 0 {
+		e.pacer.sentBulk(size+e.cfg.Overhead, air, 2*echoEvery+int(e.meter.rate/4))
 	}
 	e.meter.used(now, size, b.payload)
 	e.in.jitter = e.rand.Int64N(1024)

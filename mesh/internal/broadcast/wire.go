@@ -16,8 +16,9 @@ const (
 	maxNote    = 64
 	clockMask  = 1<<24 - 1
 
-	flagPaired  = 1 << 0 // handed to the radio together with the frame before
-	flagArchive = 1 << 1 // the sender serves a compliance archive
+	flagPaired     = 1 << 0 // handed to the radio together with the frame before
+	flagArchive    = 1 << 1 // the sender serves a compliance archive
+	flagEchoWanted = 1 << 2 // much is in flight: one hearer is to say how far it has come
 )
 
 var errMalformed = errors.New("broadcast: malformed frame")

@@ -1,0 +1,284 @@
+package broadcast
+
+import (
+	"container/heap"
+	"crypto/sha256"
+	"encoding/binary"
+	"hash"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// A radio describes an emulated half-duplex channel, on which senders take turns.
+type radio struct {
+	nodes, bps int
+	loss       float64
+	chain      bool
+	frame      int
+	keying     time.Duration
+}
+
+const testOverhead = 124
+
+type world struct {
+	radio
+	t       testing.TB
+	rand    *rand.Rand
+	now     Time
+	events  events
+	order   int
+	all     []*station
+	apart   func(a, b int) bool
+	sending bool
+	turn    int
+	bodies  map[Key][]byte
+
+	air, longestWait time.Duration
+	bytes            [kinds]int
+	frames           int
+	log              hash.Hash
+}
+
+type event struct {
+	at    Time
+	order int
+	do    func()
+}
+
+type events []event
+
+func (e events) Len() int      { return len(e) }
+func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
+func (e events) Less(i, j int) bool {
+	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].order < e[j].order
+}
+func (e *events) Push(x any) { *e = append(*e, x.(event)) }
+func (e *events) Pop() (x any) {
+	x, *e = (*e)[len(*e)-1], (*e)[:len(*e)-1]
+	return x
+}
+
+// A station is an engine with a host in memory.
+type station struct {
+	*Engine
+	w       *world
+	index   int
+	alarm   Time
+	polls   int
+	queue   []queued
+	got     map[Key]Time
+	purged  map[Key]bool
+	carried map[Key][]Name
+	refuses func(Key) bool
+	lies    bool
+}
+
+type queued struct {
+	at    Time
+	frame []byte
+}
+
+func newWorld(t testing.TB, r radio, seed uint64) *world {
+	if r.frame == 0 {
+		r.frame = 1318
+	}
+	w := &world{radio: r, t: t, rand: rand.New(rand.NewPCG(seed, 0)), bodies: map[Key][]byte{}, log: sha256.New()}
+	for i := range r.nodes {
+		s := &station{w: w, index: i, alarm: never, got: map[Key]Time{}, purged: map[Key]bool{}, carried: map[Key][]Name{}}
+		s.Engine = New(0, Config{Self: Name(w.rand.Uint32() | 1), FrameSize: r.frame, Overhead: testOverhead, Rate: int64(r.bps / 8), Rand: rand.NewPCG(seed, uint64(i+1)), Host: s})
+		w.all = append(w.all, s)
+		w.after(0, s.poll)
+	}
+	return w
+}
+
+func (w *world) after(d time.Duration, do func()) {
+	w.order++
+	heap.Push(&w.events, event{w.now + d, w.order, do})
+}
+
+func (w *world) run(d time.Duration) {
+	end := w.now + d
+	for len(w.events) > 0 && w.events[0].at <= end {
+		e := heap.Pop(&w.events).(event)
+		w.now = e.at
+		e.do()
+	}
+	w.now = end
+}
+
+// await returns how long it takes until all stations have some items.
+func (w *world) await(most time.Duration, keys ...Key) time.Duration {
+	w.t.Helper()
+	start := w.now
+	for _, s := range w.all {
+		for _, key := range keys {
+			for !s.has(key) {
+				if w.run(100 * time.Millisecond); w.now-start > most {
+					w.t.Fatalf("station %d lacks an item after %v, has %d", s.index, most, len(s.got))
+				}
+			}
+		}
+	}
+	return w.now - start
+}
+
+func (w *world) inRange(a, b int) bool {
+	return a != b && (!w.chain || max(a-b, b-a) == 1) && (w.apart == nil || !w.apart(a, b))
+}
+
+func (w *world) transmit() {
+	for i := 0; i < len(w.all) && !w.sending; i++ {
+		w.turn = (w.turn + 1) % len(w.all)
+		s := w.all[w.turn]
+		if len(s.queue) == 0 {
+			continue
+		}
+		q := s.queue[0]
+		air := w.keying + time.Duration(len(q.frame)+testOverhead)*8*time.Second/time.Duration(w.bps)
+		s.queue, w.sending, w.air, w.longestWait = s.queue[1:], true, w.air+air, max(w.longestWait, w.now-q.at)
+		w.after(air, func() { w.sending = false; w.transmit() })
+		for _, to := range w.all {
+			if w.inRange(s.index, to.index) && w.rand.Float64() >= w.loss {
+				w.after(air+20*time.Millisecond+time.Duration(w.rand.Int64N(3e6)), func() {
+					if err := to.Receive(w.now, w.now, s.cfg.Self, q.frame); err != nil {
+						w.t.Fatal(err)
+					}
+					to.poll()
+				})
+			}
+		}
+	}
+}
+
+func (s *station) poll() {
+	w := s.w
+	for {
+		if s.polls++; s.polls > 5000+int(w.now/(5*time.Millisecond)) {
+			w.t.Fatalf("station %d polls in a busy loop at %v", s.index, w.now)
+		}
+		frame, next := s.Poll(w.now)
+		if frame == nil {
+			if next < s.alarm {
+				s.alarm = next
+				w.after(next-w.now, func() {
+					if s.alarm == next {
+						s.alarm = never
+						s.poll()
+					}
+				})
+			}
+			return
+		}
+		if len(frame) > w.frame {
+			w.t.Fatalf("frame of %d bytes", len(frame))
+		}
+		_, records, _ := parse(frame)
+		for _, r := range records {
+			w.bytes[r.kind] += len(r.appendBody(nil))
+		}
+		w.frames++
+		w.log.Write(frame)
+		s.queue = append(s.queue, queued{w.now, frame})
+		w.transmit()
+	}
+}
+
+func (s *station) has(key Key) bool {
+	_, ok := s.got[key]
+	return ok
+}
+
+func (w *world) invent(key Key, class Class, size int) Item {
+	body := make([]byte, size+8)
+	for i := 0; i < size; i += 8 {
+		binary.BigEndian.PutUint64(body[i:], w.rand.Uint64())
+	}
+	w.bodies[key] = body[:size]
+	return Item{Key: key, Size: uint32(size), Class: class, Queue: class}
+}
+
+func (s *station) write(class Class, size int) Key {
+	it := s.w.invent(Key(s.w.rand.Uint64()), class, size)
+	it.Own, s.got[it.Key] = true, s.w.now
+	s.Add(s.w.now, it)
+	s.w.after(0, s.poll)
+	return it.Key
+}
+
+// stock gives some stations old mail, and returns its keys.
+func (w *world) stock(n int, holders ...*station) (keys []Key) {
+	for range n {
+		it := w.invent(Key(w.rand.Uint64()), Mail, 330)
+		keys = append(keys, it.Key)
+		for _, s := range holders {
+			s.got[it.Key] = 0
+			s.hold(w.now, it)
+		}
+	}
+	return keys
+}
+
+// share makes a file that all other stations fetch.
+func (s *station) share(size int) (keys []Key) {
+	for key := Key(s.w.rand.Uint64()) << PieceBits; size > 0; key, size = key+1, size-16384 {
+		s.w.invent(key, File, min(size, 16384))
+		keys, s.got[key] = append(keys, key), s.w.now
+	}
+	for _, o := range s.w.all {
+		if o != s {
+			o.Fetch(s.w.now, File, keys)
+			o.poll()
+		}
+	}
+	return keys
+}
+
+func (s *station) Wants(key Key, _ Class) bool {
+	return !s.has(key) && !s.purged[key] && (s.refuses == nil || !s.refuses(key))
+}
+
+func (s *station) Piece(key Key, _ Name) (Item, bool) {
+	return Item{Key: key, Size: 16384, Class: File, Queue: File}, s.has(key)
+}
+
+func (s *station) Load(key Key, _ Class) (Content, bool) {
+	body := s.w.bodies[key]
+	if s.lies {
+		body = make([]byte, len(body))
+	}
+	return Content{Note: []byte{0x83, 0, 1, 0}, Body: body}, s.has(key)
+}
+
+func (s *station) Deliver(_ Name, _ bool, key Key, class Class, c Content) bool {
+	if want, ok := s.w.bodies[key]; !ok || !slices.Equal(c.Body, want) {
+		return false
+	}
+	s.w.after(10*time.Millisecond, func() { // the disk
+		s.got[key] = s.w.now
+		s.Add(s.w.now, Item{Key: key, Size: uint32(len(c.Body)), Class: class, Queue: class})
+		s.poll()
+	})
+	return true
+}
+
+func (s *station) Purge(key Key, _ Secret) {
+	s.w.after(10*time.Millisecond, func() {
+		s.purged[key] = true
+		s.Purged(s.w.now, key)
+		s.poll()
+	})
+}
+
+func (s *station) Carried(key Key, by Name) {
+	if i := slices.IndexFunc(s.w.all, func(o *station) bool { return o.cfg.Self == by }); i >= 0 && !s.w.all[i].has(key) {
+		s.w.t.Errorf("station %d is said to have custody of what it lacks", i)
+	}
+	s.carried[key] = append(s.carried[key], by)
+}
+
+func (s *station) PurgeKey(key Key) (Secret, bool) { return Secret{}, s.purged[key] }
+func (*station) Relay(Key)                         {}
+func (*station) Contact(Name, bool)                {}
