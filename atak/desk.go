@@ -171,13 +171,13 @@ func (d *desk) run(ctx context.Context) {
 				d.itemChanged(ctx, it)
 			}
 		case <-d.kick:
-			d.share(ctx, d.srv.cfg.Interval)
+			d.share(ctx, d.interval())
 		case <-tick.C:
 			if d.forgotten() {
 				d.share(ctx, 0) // where the device was last
 				return
 			}
-			d.share(ctx, d.srv.cfg.Interval)
+			d.share(ctx, d.interval())
 			d.board.Tick(ctx)
 			d.people.Forget(ctx)
 			d.unmarkExpired()

@@ -64,6 +64,15 @@ func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
 	signal(d.kick)
 }
 
+// interval is the least time between two positions of a device. A User with the method
+// PositionInterval can make it longer than the settings do.
+func (d *desk) interval() time.Duration {
+	if paced, ok := d.user.(interface{ PositionInterval() time.Duration }); ok {
+		return max(d.srv.cfg.Interval, paced.PositionInterval())
+	}
+	return d.srv.cfg.Interval
+}
+
 // share sends the newest position of each device whose last one is old enough. What was
 // overtaken meanwhile is never sent.
 func (d *desk) share(ctx context.Context, interval time.Duration) {
@@ -77,6 +86,9 @@ func (d *desk) share(ctx context.Context, interval time.Duration) {
 	}
 	d.mu.Unlock()
 	for _, own := range due {
+		if interval > d.srv.cfg.Interval { // or it would be stale before the next one is sent
+			own.at.Span = min(max(own.at.Span, 2*interval), maxSpan)
+		}
 		d.sendPosition(ctx, own.at, own.to)
 	}
 }

@@ -149,6 +149,7 @@ func (n *member) chatConfig() chat.Config {
 	return chat.Config{
 		Self: n.home.ID(), Network: n.root.ID(), TagKeys: n.tagKeys(), MaxTTL: d, MaxDelay: d,
 		ReplyKeys: n.cfg.LinkClass() != cla.Radio, NoLastResort: n.root.Preset() == identity.PresetOpsec,
+		Channel: func() chat.Channel { return thinnest(n.agent.Channels()) }, Unmarked: n.root.Preset() == identity.PresetOpsec,
 		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
 		Roster: everyone{n.people, n.border}, Policies: ownPolicies{n.rules, n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: chatClock{n.clock, n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"outrider/mesh"
 	"outrider/mesh/envelope/prekey"
@@ -82,14 +83,15 @@ func (p people) NodeName(id identity.NodeID) string {
 	return id.Short()
 }
 
-// PublishPrekeys brings a device's prekey bundles into the mesh.
+// PublishPrekeys brings those of a device's prekey bundles into the mesh that it lacks. The
+// newest goes first, so that the agent refuses one that it supersedes before that takes airtime.
 func (p people) PublishPrekeys(ctx context.Context, device identity.DeviceID, prekeys []prekey.Publication) error {
 	if _, ok := p.Roster.Device(device); !ok { // refused now, they would never be asked for again
 		return fmt.Errorf("node: publish prekeys: the device waits for its certificate: %w", mesh.ErrLater)
 	}
-	for _, k := range prekeys {
+	for _, k := range slices.Backward(prekeys) {
 		payload, err := p.Seal(roster.Prekey(k.Prekey, k.Kinds))
-		if err == nil {
+		if err == nil && !p.Has(payload) {
 			err = p.submit(ctx, payload, false)
 		}
 		if err != nil {

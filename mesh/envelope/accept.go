@@ -142,8 +142,8 @@ func (t *gapTable) limit(c *chains, live bool, added int, all iter.Seq[*chains])
 		return nil
 	}
 	mail, liveGaps := largest.mail.evictable(), largest.live.evictable()
-	n := min(over, len(mail))
-	return errors.Join(t.giveUp(largest, false, mail[:n]), t.giveUp(largest, true, liveGaps[:min(over-n, len(liveGaps))]))
+	n := min(over, len(liveGaps)) // positions first: newer ones have replaced them
+	return errors.Join(t.giveUp(largest, true, liveGaps[:n]), t.giveUp(largest, false, mail[:min(over-n, len(mail))]))
 }
 
 // countGaps counts the gaps of all chains and finds the member with the most.
@@ -163,6 +163,9 @@ func (t *gapTable) giveUp(c *chains, live bool, counters []uint32) error {
 	t.note(c)
 	return err
 }
+
+// IsLive tells whether an index is of the chain for live positions.
+func IsLive(index uint32) bool { return index&liveBit != 0 }
 
 // Received returns what was accepted of others in an epoch.
 func (k *Keyring) Received(id EpochID) []ChainRanges { return k.ranges(id, (*ratchet).received) }

@@ -37,17 +37,34 @@ func (k *Keyring) Newest(c ConversationID) (EpochID, bool) {
 func (k *Keyring) Issuers(id EpochID) (out []identity.DeviceID) {
 	k.lock()
 	defer k.mu.Unlock()
-	e := k.epochs.byID[id]
+	for _, e := range k.epochs.lineage(id) {
+		out = append(out, e.op.Issuer)
+	}
+	return out
+}
+
+// Lineage lists an epoch and those that a reader needs to get to it.
+func (k *Keyring) Lineage(id EpochID) (out []EpochID) {
+	k.lock()
+	defer k.mu.Unlock()
+	for _, e := range k.epochs.lineage(id) {
+		out = append(out, e.id)
+	}
+	return out
+}
+
+func (t *epochTable) lineage(id EpochID) (out []*epoch) {
+	e := t.byID[id]
 	if e == nil {
 		return nil
 	}
-	es := k.epochs.conversations[e.op.Conversation]
+	es := t.conversations[e.op.Conversation]
 	needs := TransportParent // any epoch before; TransportSubtree: the last with a tree
 	for _, o := range slices.Backward(es[:slices.Index(es, e)+1]) {
 		if needs == TransportSubtree && !o.op.dealt() {
 			continue
 		}
-		out = append(out, o.op.Issuer)
+		out = append(out, o)
 		if needs = o.op.Transport; needs != TransportParent && needs != TransportPairs && needs != TransportSubtree {
 			break
 		}
@@ -71,7 +88,7 @@ func (t *epochTable) info(e *epoch) EpochInfo {
 	return EpochInfo{
 		ID: e.id, Conversation: e.op.Conversation, Group: group, Issuer: e.op.Issuer, Sent: e.op.Sent,
 		Members: slices.Clone(e.roster), Slot: e.slot, Age: t.age.Since(e.learned), Due: t.due(e), Superseded: e.superseded != 0,
-		Large: e.op.Kind == OpLarge, Border: e.op.Border,
+		Large: e.op.Kind == OpLarge, Border: e.op.Border, Unused: e.pending,
 	}
 }
 
@@ -141,6 +158,25 @@ func (t *epochTable) newest(c ConversationID) *epoch {
 // due reports whether an epoch should be replaced.
 func (t *epochTable) due(e *epoch) bool {
 	return e.refresh || t.aged(e) >= RefreshAge || t.messages(e) >= RefreshMessages
+}
+
+// maxTurns bounds by how many turns the replacement of an epoch is put off.
+const maxTurns = 32
+
+// OthersFirst tells whether replacing an epoch that is due by age or use can still be left to the
+// members before this one. It is due for all at once; a turn is a minute, or two messages of each.
+func (k *Keyring) OthersFirst(id EpochID) bool {
+	k.lock()
+	defer k.mu.Unlock()
+	e := k.epochs.byID[id]
+	if e == nil || e.refresh {
+		return false
+	}
+	turn, messages := e.slot%maxTurns, 2
+	if e.op.Kind != OpLarge {
+		messages *= len(e.roster)
+	}
+	return k.epochs.aged(e) < RefreshAge+time.Duration(turn)*time.Minute && k.epochs.messages(e) < RefreshMessages+turn*messages
 }
 
 // aged is for how long an epoch, or what its secret went under, has been in use.

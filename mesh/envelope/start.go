@@ -62,6 +62,7 @@ type EpochInfo struct {
 	Due          bool          // time to start the next one
 	Superseded   bool          // a newer one is in use
 	Large        bool          // of StartLarge
+	Unused       bool          // started here and never written in: its wraps may not all be out
 
 	// What only OpenEpoch fills in.
 	Known    bool         // it was held already

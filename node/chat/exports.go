@@ -342,3 +342,6 @@ func Apart(rules Policies, people Roster, a, b identity.UserID) string {
 func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
 	return chat.PassRule(ctx, a, from, to)
 }
+
+// A Channel is what the node has measured of a shared radio channel: see Config.
+type Channel = chat.Channel

@@ -126,6 +126,7 @@ func (w *Shares) shareOne(ctx context.Context, s *users.Session, l chat.LiveShar
 	if again && l.Source == chat.LiveEntered {
 		return liveTick // what was typed stays as it is: once is enough
 	}
+	l.Every = max(l.Every, s.PositionInterval())
 	if left := l.Every - time.Since(last); again && left > 0 {
 		return left
 	}

@@ -113,6 +113,9 @@ func (u *account) SendPosition(ctx context.Context, to atak.ConversationID, p at
 	return u.failed(err)
 }
 
+// PositionInterval slows the clients' positions down on a full radio channel.
+func (u *account) PositionInterval() time.Duration { return u.session.PositionInterval() }
+
 func (u *account) OpenFile(ctx context.Context, id atak.MessageID) (io.ReadCloser, error) {
 	m, err := chat.ParseMessageID(string(id))
 	if err != nil {

@@ -19,3 +19,16 @@ func (r *Roster) Keeps(payload []byte) bool {
 	known := r.state.objects[o.key()]
 	return o.outlasts() && known != nil && known.sum == o.sum
 }
+
+// Has reports whether the roster has learnt the content of a sealed object, under the same
+// network secret or a newer one. Publishing it again would tell nobody anything.
+func (r *Roster) Has(payload []byte) bool {
+	o, err := r.read(payload)
+	if err != nil {
+		return false
+	}
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	known := r.state.objects[o.key()]
+	return known != nil && known.plain == o.plain && known.generation >= o.generation
+}

@@ -87,7 +87,7 @@ func newestNumber(d chat.Device) (n uint32) {
 func another(at, before uint32) bool { return at > before+1 }
 
 // Look does what is due for copies of this device and of others, whenever
-// somebody may have come or gone. What fails is tried again in a minute.
+// somebody may have come or gone. What fails is tried again within a minute.
 func (c *copies) Look(ctx context.Context) {
 	if err := c.run(ctx); err != nil && !c.hist.Closed() {
 		c.progress.Regrouped = true

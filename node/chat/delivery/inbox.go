@@ -74,11 +74,17 @@ type inbox struct {
 	items     *items.Shelf
 
 	pending map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
+	// stepWaits: among them is a step that needs another epoch, or this device's share of one.
+	stepWaits, epochCame bool
 }
 
 // OpenBatch opens what has arrived, and what has waited for the news of rooms among it.
 func (ib *inbox) OpenBatch(ctx context.Context, batch []chat.Arrived) {
-	ib.openBatch(ctx, batch)
+	ib.epochCame = false
+	if ib.openBatch(ctx, batch); ib.stepWaits && ib.epochCame && !ib.hist.Closed() {
+		ib.stepWaits = false
+		ib.retry(ctx)
+	}
 	ib.FollowRooms(ctx)
 }
 
@@ -191,6 +197,8 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	case errors.Is(err, envelope.ErrCloned):
 		o.T.Finally(func(ctx context.Context) { ib.copies.wentBack(ctx, true) })
 		o.done = append(o.done, ev)
+	case errors.Is(err, envelope.ErrKeyGone) && b.Header.Flags&bundle.FlagLive != 0: // a newer one has come
+		o.done = append(o.done, ev)
 	case errors.Is(err, envelope.ErrKeyGone):
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyKeyGone) })
 		o.done = append(o.done, ev)
@@ -246,13 +254,16 @@ func (ib *inbox) again(o *Opening, ev chat.Arrived) {
 
 // openEpoch opens the start of an epoch.
 func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle) {
-	info, err := ib.epochs.Ring.OpenEpoch(b.Header.Tag, b.Header.Raw(), b.Payload)
+	info, sealed, err := ib.epochs.OpenWrap(b)
 	var wrong *envelope.WrongSecret
 	switch {
 	case err == nil:
 		ib.began(ctx, o, info)
 		if !info.Opening { // which stays unconsumed: who else on this node needs it is not known
 			ib.owePurge(o, ev, b, bundle.PurgeKey(info.PurgeKey))
+			if sealed.Header.Precedence != b.Header.Precedence { // the first sending need not travel any more
+				o.purges = append(o.purges, release{ev, bundle.NewPurgeRecord(sealed, bundle.PurgeKey(info.PurgeKey))})
+			}
 		}
 	case errors.Is(err, envelope.ErrNotForUs): // the tag is watched no more
 	case errors.Is(err, envelope.ErrNoPrekey):
@@ -277,7 +288,7 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 func (ib *inbox) began(ctx context.Context, o *Opening, info envelope.EpochInfo) {
 	ib.oneSecret.PassOn(ctx, info) // before the epoch is kept: after a crash it is opened again
 	ib.arch.LetIn(info.Issuer)
-	o.epochs = true
+	o.epochs, ib.epochCame = true, true
 	if !info.Known || !ib.recs.Has(history.RecTags+info.ID.String()) {
 		ib.epochs.NoteTags(o.T, info.ID)
 		o.T.Finally(ib.watch)
@@ -298,6 +309,8 @@ func (ib *inbox) watch(ctx context.Context) {
 // startWaits keeps the start of an epoch for later.
 func (ib *inbox) startWaits(o *Opening, ev chat.Arrived, why error) {
 	switch o.later = append(o.later, ev); {
+	case errors.Is(why, envelope.ErrUnknownEpoch):
+		ib.stepWaits = true
 	case errors.Is(why, envelope.ErrOpening):
 		o.T.Finally(ib.watch)
 	case errors.Is(why, epochs.ErrUnarchived), errors.Is(why, epochs.ErrUnknownReader):

@@ -45,7 +45,7 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 // FreeStranded looks for such messages after devices may have come or gone.
 func (pr *progress) FreeStranded(ctx context.Context) {
 	if !pr.items.Give(ctx) {
-		pr.Regrouped = true // goes on in a minute
+		pr.Regrouped = true // goes on with the next round
 	}
 	for id := range pr.undelivered.Ids {
 		if pr.hist.Closed() || ctx.Err() != nil {
@@ -65,7 +65,7 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 			err = pr.outbox.reseal(ctx, r)
 		}
 		if err != nil && !history.Quiet(err) {
-			pr.Regrouped = true // tried again in a minute
+			pr.Regrouped = true // tried again with the next round
 			pr.Cfg.Log.Warn("chat: a message to a device that is gone cannot be sealed again now", "err", err)
 		}
 	}
@@ -83,6 +83,9 @@ func (pr *progress) stranded(r *history.Record) bool {
 	}
 	if r.Kind == identity.Direct {
 		return !pr.hasDevice(r, identity.UserID{}, r.In) && pr.epochs.Reachable(r.To())
+	}
+	if r.Unreceipted() && pr.Cfg.OnThinChannel() && r.Location().Fix.Source != chat.SourceEntered {
+		return false // the next one follows by itself, and all who share would start an epoch at once
 	}
 	states := r.States()
 	return slices.ContainsFunc(pr.outbox.addressees(r), func(u identity.UserID) bool {

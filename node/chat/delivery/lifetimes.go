@@ -55,7 +55,7 @@ func (lt *Lifetimes) Ending(r *history.Record) ending {
 		return endsWhole
 	case r.BurnEnds > 0 && now >= r.BurnEnds && now < r.Ends:
 		return endsBurned
-	case r.Out && !r.Synced && !r.Gone && !r.AllGot():
+	case r.Out && !r.Synced && !r.Gone && !r.AllGot() && !r.Unreceipted():
 		return endsUndelivered
 	case r.Unread() && lt.rules.Withheld(r) == "" && !lt.rules.readUntold(r):
 		return endsUnread

@@ -33,7 +33,7 @@ func (ob *outbox) epochAmong(ctx context.Context, r *history.Record, others []id
 	if ob.isNote(r) {
 		return ob.marks.NotesEpoch(ctx)
 	}
-	return ob.epochs.EpochAmong(ctx, r.To(), others, r.Prec)
+	return ob.epochs.EpochOfMessage(ctx, r, others)
 }
 
 // settleNote stops looking after a note that was handed over for the archive alone: that confirms nothing.

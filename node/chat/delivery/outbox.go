@@ -239,7 +239,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	}
 	epoch, err := ob.epochAmong(ctx, r, others)
 	if err == nil {
-		err = ob.rooms.Precede(ctx, r.To(), epoch)
+		err = ob.rooms.PrecedeAt(ctx, r.To(), epoch, r.Prec)
 	}
 	switch {
 	case errors.Is(err, epochs.ErrNoKeys):
@@ -329,6 +329,7 @@ func (ob *outbox) submitAll(ctx context.Context, r *history.Record) error {
 			return err
 		}
 	}
+	ob.epochs.RaiseWraps(ctx, r.Sealed.Epoch, r.Prec) // behind the message, which most readers can open
 	return nil
 }
 
@@ -486,5 +487,8 @@ func (ob *outbox) SendCall(ctx context.Context, to identity.UserID, c chat.CallS
 		return err
 	}
 	_, err = ob.epochs.SendControl(ctx, epoch, content.TypeCall, body, bundle.Immediate, CallLife)
+	if err == nil {
+		ob.epochs.RaiseWraps(ctx, epoch, bundle.Immediate)
+	}
 	return err
 }

@@ -47,7 +47,7 @@ func (pr *progress) Ripen() {
 
 // overtaken tells whether a message to a room is to be sealed again for a reader who has missed its epoch.
 func (pr *progress) overtaken(ctx context.Context, r *history.Record) bool {
-	if r.Kind != chat.KindRoom || !pr.outbox.canGive(r) || !r.Taken() || r.Settled() || r.State == chat.StateRecalled || r.SealedInVain() || len(r.Past) >= maxAgain {
+	if r.Kind != chat.KindRoom || !pr.outbox.canGive(r) || !r.Taken() || r.Settled() || r.Unreceipted() || r.State == chat.StateRecalled || r.SealedInVain() || len(r.Past) >= maxAgain {
 		return false
 	}
 	revoked := func(d identity.DeviceID) bool { _, good := pr.epochs.LookupDevice(d); return !good && d != pr.Device }

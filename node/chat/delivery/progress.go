@@ -99,6 +99,7 @@ func (pr *progress) theirsAlone(r *history.Record) bool {
 
 // purged: where one device reads, its purge is the receipt.
 func (pr *progress) Purged(ctx context.Context, ev chat.Purged) error {
+	pr.epochs.WithdrawCopies(ctx, ev)
 	if pr.epochs.ConfirmWrap(ev.ID) {
 		return nil
 	}

@@ -78,7 +78,8 @@ type Drawers struct {
 	shelf  *items.Shelf
 	rows   Rows
 
-	due int64 // when Tend looks again, s of Clock.Elapsed
+	due       int64 // when Tend looks again, s of Clock.Elapsed
+	lacksFile bool  // see FileArrived
 }
 
 // New returns the drawers of a user.

@@ -15,14 +15,16 @@ const (
 	removalStays = 365 * day
 	maxRepeated  = 100  // by one call, which has the session's lock
 	lookEvery    = 3600 // s
+	retryAfter   = 60   // s
 )
 
-// Tend shreds what has had its time, and sends again what somebody lacks. It is for every minute.
+// Tend shreds what has had its time, and sends again what somebody lacks. It returns at once
+// if there is nothing to do.
 func (d *Drawers) Tend(ctx context.Context) {
 	if !d.shelf.Stirred() && d.Elapsed() < d.due {
 		return
 	}
-	d.due = d.Elapsed() + lookEvery
+	d.due, d.lacksFile = d.Elapsed()+lookEvery, false
 	all, err := d.load(identity.Conversation{})
 	budget := maxRepeated
 	for in, h := range all {
@@ -33,7 +35,17 @@ func (d *Drawers) Tend(ctx context.Context) {
 	if err != nil && !history.Quiet(err) {
 		d.Cfg.Log.Warn("chat: a drawer waits to be tended", "err", err)
 	}
-	if err != nil || budget == 0 {
+	if err != nil {
+		d.shelf.Stirred() // by the attempt itself
+		d.due = d.Elapsed() + retryAfter
+	} else if budget == 0 {
+		d.due = 0
+	}
+}
+
+// FileArrived has Tend look again if it could not send something for want of its content.
+func (d *Drawers) FileArrived() {
+	if d.lacksFile {
 		d.due = 0
 	}
 }
@@ -62,7 +74,11 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h held, bu
 	others, added := d.people.Others(in), rooms.Added(d.rooms, in)
 	others = slices.DeleteFunc(others, func(u identity.UserID) bool { return !d.epochs.Reachable(identity.With(u)) })
 	for _, r := range stay {
-		if *budget == 0 || !d.isOwed(r, others, added) || r.File != nil && !d.rows.File(r).Complete {
+		if *budget == 0 || !d.isOwed(r, others, added) {
+			continue
+		}
+		if r.File != nil && !d.rows.File(r).Complete {
+			d.lacksFile = true
 			continue
 		}
 		*budget--

@@ -58,8 +58,9 @@ func (ep *Epochs) LoadWraps() error {
 			}
 			continue
 		}
-		ep.Wraps[id] = w
+		ep.Wraps[id], ep.sent[id] = w, &sentWrap{epoch: w.Epoch, at: w.At}
 	}
+	ep.forgetSent()
 	return nil
 }
 
@@ -108,6 +109,16 @@ func (ep *Epochs) EpochFor(ctx context.Context, c identity.Conversation, p bundl
 
 // EpochAmong is EpochFor for some of the other members of a conversation.
 func (ep *Epochs) EpochAmong(ctx context.Context, c identity.Conversation, others []identity.UserID, p bundle.Precedence) (envelope.EpochID, error) {
+	return ep.epochAmong(ctx, c, others, p, false)
+}
+
+// EpochOfMessage is EpochAmong for a row. What is sealed again goes in the newest epoch, since
+// a reader could not open an earlier one.
+func (ep *Epochs) EpochOfMessage(ctx context.Context, r *history.Record, others []identity.UserID) (envelope.EpochID, error) {
+	return ep.epochAmong(ctx, r.To(), others, r.Prec, len(r.Sealings()) == 0)
+}
+
+func (ep *Epochs) epochAmong(ctx context.Context, c identity.Conversation, others []identity.UserID, p bundle.Precedence, earlier bool) (envelope.EpochID, error) {
 	if ep.arch.Archives() {
 		return envelope.EpochID{}, chat.ErrReceiveOnly
 	}
@@ -119,7 +130,10 @@ func (ep *Epochs) EpochAmong(ctx context.Context, c identity.Conversation, other
 	for _, r := range to {
 		members = append(members, envelope.Member{User: r.User, Device: r.Device, Flags: r.Flags})
 	}
-	if id, ok := ep.Ring.EpochFor(ep.SealedAs(c), members); ok && !ep.unconfirmed(id) && !(ep.Cfg.ReplyKeys && ep.Ring.Outdone(id)) {
+	if id, ok := ep.Ring.EpochFor(ep.SealedAs(c), members); ok && !ep.unconfirmed(id) && !(ep.usesReplyKeys() && ep.Ring.Outdone(id)) {
+		return id, nil
+	}
+	if id, ok := ep.reuse(c, members, others, earlier); ok {
 		return id, nil
 	}
 	return ep.startEpoch(ctx, c, to, p)
@@ -169,7 +183,9 @@ func (ep *Epochs) startEpoch(ctx context.Context, c identity.Conversation, to []
 	}
 	for i, b := range bundles {
 		d, _ := ep.Cfg.Roster.Device(wraps[i].Device)
-		if err := ep.Hand(ctx, id, b, ep.nodesOf(d.User, d.ID)); err != nil {
+		readers := ep.nodesOf(d.User, d.ID)
+		ep.sent[b.ID()] = &sentWrap{epoch: id, readers: readers, at: ep.Elapsed()}
+		if err := ep.Hand(ctx, id, b, readers); err != nil {
 			return id, fmt.Errorf("chat: hand over epoch start: %w", err)
 		}
 	}
@@ -257,6 +273,7 @@ func (ep *Epochs) ConfirmWrap(id bundle.ID) bool {
 
 // ForgetEpochs drops the records of epochs that the keyring has destroyed.
 func (ep *Epochs) ForgetEpochs() error {
+	ep.forgetSent()
 	for name := range ep.recs.Records(history.RecTags) {
 		var id envelope.EpochID
 		if id.UnmarshalText([]byte(name[len(history.RecTags):])) != nil {
@@ -296,7 +313,7 @@ func New(own history.Owner, below history.Parts, watched *Watched) Parts {
 	u.Epochs = &Epochs{
 		Owner: own, Offered: make(map[identity.DeviceID][]identity.PrekeyBundle), Wraps: make(map[bundle.ID]wrapRecord),
 		hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, Watched: watched,
-		verified: make(map[identity.DeviceID][32]byte),
+		verified: make(map[identity.DeviceID][32]byte), sent: make(map[bundle.ID]*sentWrap),
 	}
 	u.ReplyKeys = &ReplyKeys{Owner: own, offered: make(map[identity.DeviceID]*offers), arch: u.Arch, epochs: u.Epochs}
 	u.OneSecret = &OneSecret{Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, epochs: u.Epochs}
@@ -322,6 +339,7 @@ type Epochs struct {
 	Unshown bool                                          // the prekeys could not be published; tried again soon
 
 	verified map[identity.DeviceID][32]byte // hash of the prekey whose signature was checked last
+	sent     map[bundle.ID]*sentWrap
 }
 
 // OfEpoch is the conversation that an epoch belongs to; zero if the epoch is

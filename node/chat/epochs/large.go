@@ -16,17 +16,24 @@ const (
 	// smallRoom is up to how many devices a room has epochs as two people have: a wrap for
 	// each, and receipts at once.
 	smallRoom = 8
+	// thinRoom takes its place on a thin channel, where each wrap takes up to seconds.
+	thinRoom = 3
 	// plainRoom is up to how many it has them while a device knows no others.
 	plainRoom = 64
+	// warmBytes is about the size of a start in a direct conversation.
+	warmBytes = 230
 )
 
 // large tells whether an epoch for some recipients is to be one of a large group.
 func (ep *Epochs) large(c identity.Conversation, to []envelope.Recipient) bool {
-	if c.Kind != chat.KindRoom || len(to) < smallRoom {
+	if c.Kind != chat.KindRoom || len(to) < thinRoom || len(to) < smallRoom && !ep.Cfg.OnThinChannel() {
 		return false
 	}
 	return len(to) >= plainRoom || !slices.ContainsFunc(to, func(r envelope.Recipient) bool { return !ep.starts(r.User) })
 }
+
+// Few tells whether so many devices make a small room.
+func Few(devices int) bool { return devices <= smallRoom }
 
 func (ep *Epochs) starts(u identity.UserID) bool {
 	return ep.Cfg.Roster.Understands(u, uint64(envelope.TypeStart))
@@ -92,7 +99,7 @@ func (ep *Epochs) startLarge(ctx context.Context, to []envelope.Recipient, opts 
 // sealStart makes the bundles of a start. Nobody waits for its wraps to be confirmed: among
 // many somebody is always away. See overtaken in delivery for who misses one.
 func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envelope.EpochID, p bundle.Precedence) (out []parcel, err error) {
-	message := func(e envelope.EpochID, body []byte) {
+	message := func(e envelope.EpochID, body []byte, p bundle.Precedence) {
 		b, failed := ep.sealControl(e, envelope.TypeStart, body, p, ep.Cfg.MaxTTL)
 		if err = errors.Join(err, failed); failed == nil {
 			out = append(out, parcel{b.Bundle.Append(nil), ep.Readers(e)})
@@ -101,11 +108,13 @@ func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envel
 	wrap := func(w envelope.Wrap, to ...identity.DeviceID) {
 		b, failed := ep.bundleOf(w)
 		if err = errors.Join(err, failed); failed == nil {
-			out = append(out, parcel{b.Append(nil), ep.nodesOfAll(to)})
+			readers := ep.nodesOfAll(to)
+			out = append(out, parcel{b.Append(nil), readers})
+			ep.sent[b.ID()] = &sentWrap{epoch: s.ID, readers: readers, at: ep.Elapsed(), opening: w.Device.IsZero()}
 		}
 	}
 	if s.Step != nil {
-		message(s.In, s.Step)
+		message(s.In, s.Step, Prerequisite(p, len(s.Step)))
 	}
 	if s.Opening != nil {
 		devices := slices.Clone(s.Warm)
@@ -114,11 +123,12 @@ func (ep *Epochs) sealStart(s envelope.Start, direct map[identity.DeviceID]envel
 		}
 		wrap(*s.Opening, devices...)
 	}
+	warm := Prerequisite(p, len(s.Warm)*warmBytes)
 	told := map[envelope.EpochID]bool{}
 	for _, d := range s.Warm {
 		if e := direct[d]; !told[e] {
 			told[e] = true
-			message(e, s.Secret)
+			message(e, s.Secret, warm)
 		}
 	}
 	for _, w := range s.Wraps {

@@ -9,11 +9,14 @@ import (
 	"outrider/node/chat/history"
 )
 
-// Trim keeps a receipt within its limits. The oldest ranges go first: they
-// have been told before.
+// Trim keeps a receipt within its limits. Live positions go first, then the
+// oldest ranges: they have been told before.
 func Trim(chains []envelope.ChainRanges) []envelope.ChainRanges {
 	chains = chains[max(0, len(chains)-content.MaxChains):]
 	for i, c := range chains {
+		for len(c.Ranges) > content.MaxRanges && envelope.IsLive(c.Ranges[len(c.Ranges)-1].From) {
+			c.Ranges = c.Ranges[:len(c.Ranges)-1]
+		}
 		chains[i].Ranges = c.Ranges[max(0, len(c.Ranges)-content.MaxRanges):]
 	}
 	return chains

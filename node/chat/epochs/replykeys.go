@@ -27,6 +27,9 @@ const (
 	OffersForMessage = 1
 )
 
+// usesReplyKeys tells whether the links can afford them: a key and the epoch that follows take 3 kB.
+func (ep *Epochs) usesReplyKeys() bool { return ep.Cfg.ReplyKeys && !ep.Cfg.OnThinChannel() }
+
 // An offers counts the reply keys of a day for one device.
 type offers struct {
 	since time.Duration
@@ -36,7 +39,7 @@ type offers struct {
 // Offer has a reply key sent to a device that speaks in an epoch, once what
 // is being opened is durable.
 func (rk *ReplyKeys) Offer(t *history.Tx, e envelope.EpochID, to identity.DeviceID, most int) {
-	if !rk.Cfg.ReplyKeys || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) {
+	if !rk.epochs.usesReplyKeys() || rk.arch.Archives() || !rk.epochs.Ring.Wanting(e) {
 		return
 	}
 	if rk.epochs.OfEpoch(e).Kind == chat.KindRoom {
@@ -87,7 +90,7 @@ func (rk *ReplyKeys) Take(t *history.Tx, m *envelope.Opened) error {
 	}
 	rk.epochs.Ring.TakeReplies(m.Device, keys)
 	c := rk.epochs.OfEpoch(m.Epoch)
-	if !rk.Cfg.ReplyKeys || c.IsZero() {
+	if !rk.epochs.usesReplyKeys() || c.IsZero() {
 		return nil
 	}
 	t.Finally(func(ctx context.Context) {

@@ -9,6 +9,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 )
@@ -34,7 +35,7 @@ func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Durati
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", err)
 	}
 	key := bundle.PurgeKey(d.PurgeKey())
-	h, err := ep.Header(d.Tag(), p, life, key, bundle.KindMessage, ep.ArchiveFlags(e))
+	h, err := ep.Header(d.Tag(), p, life, key, bundle.KindMessage, ep.flags(e, in.Type, live))
 	if err != nil {
 		return SealedBundle{}, err
 	}
@@ -46,6 +47,19 @@ func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Durati
 	b, err := ep.Made(h, payload, key)
 	b.Rec.Epoch, b.Rec.Slot, b.Rec.Index, b.Sole = e, d.Slot(), d.Index(), d.ReaderPurges()
 	return b, err
+}
+
+// flags are those of a message's header. By them a shared channel sends what people wrote first.
+func (ep *Epochs) flags(e envelope.EpochID, kind envelope.Type, live bool) bundle.Flags {
+	flags := ep.ArchiveFlags(e)
+	switch {
+	case ep.Cfg.Unmarked || ep.Crosses(e): // the other network may be one that marks nothing
+	case live:
+		flags |= bundle.FlagLive
+	case kind == content.TypeReceipt, kind == content.TypeRead, kind == content.TypeComplete, kind == content.TypeTally, kind == content.TypeMark:
+		flags |= bundle.FlagReceipt
+	}
+	return flags
 }
 
 func (ep *Epochs) Header(t identity.Tag, p bundle.Precedence, life time.Duration, key bundle.PurgeKey, kind bundle.Kind, flags bundle.Flags) (bundle.Header, error) {
@@ -101,7 +115,7 @@ func (ep *Epochs) SendJoint(ctx context.Context, e envelope.EpochID, kind envelo
 	}
 	var key bundle.PurgeKey // nobody purges it
 	rand.Read(key[:])
-	h, err := ep.Header(s.Tag, p, life, key, bundle.KindMessage, ep.ArchiveFlags(e))
+	h, err := ep.Header(s.Tag, p, life, key, bundle.KindMessage, ep.flags(e, kind, false))
 	if err != nil {
 		return err
 	}

@@ -109,6 +109,10 @@ func (r *Record) Live() bool {
 	return err == nil && l.Kind == content.LocationLive
 }
 
+// Unreceipted tells whether a message is a live position that has gone out to several devices.
+// None of them confirms it.
+func (r *Record) Unreceipted() bool { return r.Out && r.Taken() && !r.Sole && r.Live() }
+
 // fillCall reads a record of a call. Only what was not answered is news to
 // whoever was called.
 func (r *Record) fillCall(body []byte) error {

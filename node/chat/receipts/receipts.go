@@ -1,5 +1,5 @@
 // Package receipts tells authors what has arrived and what was read: at once among a few,
-// and summed up in a large room.
+// and summed up in a large room or on a thin channel.
 package receipts
 
 import (
@@ -59,8 +59,13 @@ func (rc *Receipts) Load() error {
 	return nil
 }
 
-// Confirm adds to a tx that the author of a message is to be told that it is here.
+// Confirm adds to a tx that the author of a message is to be told that it is here. Live
+// positions are not confirmed: the next one replaces one that is lost.
 func (rc *Receipts) Confirm(t *history.Tx, n Note) {
+	if envelope.IsLive(n.At.Index) {
+		return
+	}
+	rc.urgent = rc.urgent || n.Prec >= bundle.Immediate
 	if !rc.tallies.note(t, n) {
 		rc.owe(t, n.At.Epoch, oweReceipt)
 	}
@@ -69,6 +74,9 @@ func (rc *Receipts) Confirm(t *history.Tx, n Note) {
 // ConfirmRow is Confirm for what happens later: the message was read, or its file is complete.
 // That a message burns is told whatever the policy: its author must not give it again.
 func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Record) {
+	if envelope.IsLive(r.Sealed.Index) {
+		return
+	}
 	n := Note{Kind: kind, At: envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}, Prec: r.Prec}
 	name, what := history.RecShown, oweRead
 	if kind == content.TypeComplete {
@@ -88,6 +96,9 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 
 // ConfirmSeen adds to a tx that the user's other devices, and nobody else, are to take a message for read.
 func (rc *Receipts) ConfirmSeen(t *history.Tx, r *history.Record) {
+	if envelope.IsLive(r.Sealed.Index) {
+		return
+	}
 	rc.NoteIndex(t, history.RecSeen, r)
 	rc.owe(t, r.Sealed.Epoch, oweSeen)
 }
@@ -158,7 +169,7 @@ func (rc *Receipts) sendReceipt(ctx context.Context, info envelope.EpochInfo, ki
 	case name == ownOnly:
 		chains = rc.Noted(history.RecSeen, info.ID)
 	case kind == content.TypeReceipt:
-		chains = rc.WithoutHeld(info.ID, rc.epochs.Ring.Received(info.ID))
+		chains = rc.WithoutHeld(info.ID, withoutLive(rc.epochs.Ring.Received(info.ID)))
 	case kind == content.TypeRead:
 		chains = rc.Noted(history.RecShown, info.ID)
 	default:
@@ -172,6 +183,14 @@ func (rc *Receipts) sendReceipt(ctx context.Context, info envelope.EpochInfo, ki
 		part += "+"
 	}
 	return nil
+}
+
+// withoutLive leaves out live positions, of which each that was missed would add a range.
+func withoutLive(chains []envelope.ChainRanges) []envelope.ChainRanges {
+	for i, c := range chains {
+		chains[i].Ranges = slices.DeleteFunc(c.Ranges, func(r envelope.Range) bool { return envelope.IsLive(r.From) })
+	}
+	return slices.DeleteFunc(chains, func(c envelope.ChainRanges) bool { return len(c.Ranges) == 0 })
 }
 
 func (rc *Receipts) sendChains(ctx context.Context, info envelope.EpochInfo, kind envelope.Type, name string, chains []envelope.ChainRanges) error {
@@ -190,13 +209,14 @@ func (rc *Receipts) sendChains(ctx context.Context, info envelope.EpochInfo, kin
 	} else if err != nil {
 		return err
 	}
-	b, err := rc.epochs.SendControl(ctx, in, kind, body, bundle.Priority, epochs.ReceiptLife)
+	b, err := rc.epochs.SendControl(ctx, in, kind, body, bundle.Routine, epochs.ReceiptLife)
 	if errors.Is(err, envelope.ErrUnknownEpoch) || errors.Is(err, envelope.ErrReceiveOnly) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
+	rc.cost.add(len(body))
 	return rc.supersedeReceipt(ctx, history.RecNewest+info.ID.String()+"/"+name, b)
 }
 
@@ -208,15 +228,20 @@ func (rc *Receipts) supersedeReceipt(ctx context.Context, name string, b epochs.
 	}
 	var old history.SealedRecord
 	if rc.recs.Read(name, &old) {
-		if rec, err := rc.epochs.PurgeRecord(old); err == nil {
-			if err := rc.Cfg.Agent.Purge(ctx, rec); err != nil && !errors.Is(err, chat.ErrNotFound) {
-				rc.Cfg.Log.Debug("chat: withdraw an old receipt", "err", err) // its lifetime ends it
-			}
-		}
+		withdraw(ctx, rc.epochs, old)
 	}
 	t := rc.hist.Begin()
 	rc.recs.Set(t, name, b.Rec)
 	return rc.hist.CommitRows(ctx, t)
+}
+
+// withdraw purges a receipt or tally that a newer one repeats.
+func withdraw(ctx context.Context, ep *epochs.Epochs, old history.SealedRecord) {
+	if rec, err := ep.PurgeRecord(old); err == nil {
+		if err := ep.Cfg.Agent.Purge(ctx, rec); err != nil && !errors.Is(err, chat.ErrNotFound) {
+			ep.Cfg.Log.Debug("chat: withdraw an old receipt", "err", err) // its lifetime ends it
+		}
+	}
 }
 
 // NoteIndex adds a received message to the ranges kept under a name, to be
@@ -291,6 +316,8 @@ type Receipts struct {
 
 	owed   map[envelope.EpochID]owing
 	owedAt time.Duration // when they are sent, by Elapsed
+	urgent bool          // the delivery of an urgent message is among what is owed
+	cost   cost          // since Spent
 
 	// What the transaction tx has noted and owes so far.
 	tx    *history.Tx
@@ -300,10 +327,12 @@ type Receipts struct {
 
 // New returns the receipts of a user, to be loaded.
 func New(own history.Owner, below epochs.Parts) *Receipts {
-	return &Receipts{
+	rc := &Receipts{
 		Owner: own, hist: below.Hist, recs: below.Recs, board: below.Board, epochs: below.Epochs, owed: map[envelope.EpochID]owing{},
 		taken: map[bundle.ID][]int{}, tallies: &tallies{Owner: own, below: below, due: map[identity.Conversation]time.Duration{}},
 	}
+	rc.tallies.cost = &rc.cost
+	return rc
 }
 
 // SendDue sends receipts when they have been gathered for long enough. Tallies go by SendTallies.

@@ -46,6 +46,7 @@ type owed struct {
 type tallies struct {
 	history.Owner
 	below epochs.Parts
+	cost  *cost
 
 	due map[identity.Conversation]time.Duration
 	// staged are the records as the transaction tx leaves them.
@@ -72,23 +73,32 @@ type Note struct {
 	Size int64 // bytes that it brought
 }
 
+// serve tells whether the messages of an epoch are confirmed by tallies. On a thin channel those
+// of small rooms are too: one tally does for all kinds of receipt and all epochs, and stays short.
+func (ts *tallies) serve(info envelope.EpochInfo) bool {
+	old := func(m envelope.Member) bool { return !ts.Cfg.Roster.Understands(m.User, uint64(content.TypeTally)) }
+	return info.Large || info.Group.Kind == chat.KindRoom && info.Border.IsZero() && ts.Cfg.OnThinChannel() && !slices.ContainsFunc(info.Members, old)
+}
+
 // note adds to a tx that something is to be confirmed. It is false if the message's epoch has receipts.
 func (ts *tallies) note(t *history.Tx, n Note) bool {
 	info, _ := ts.below.Epochs.Ring.Info(n.At.Epoch)
-	if !info.Large {
+	if !ts.serve(info) {
 		return false
 	}
 	wait := Patience(len(info.Members))
-	if n.Prec >= bundle.Immediate {
+	if n.Prec >= bundle.Immediate || epochs.Few(len(info.Members)) {
 		wait = 0
 	}
-	ts.change(t, info.Group, len(info.Members), wait, n.Size, func(tally *content.Tally) {
-		if n.Kind == content.TypeRead { // which says that too
-			tick(tally, content.TypeReceipt, n.At, epochs.WithoutIndex)
-		}
-		tick(tally, n.Kind, n.At, epochs.AddIndex)
-	})
+	ts.change(t, info.Group, len(info.Members), wait, n.Size, func(tally *content.Tally) { add(tally, n.Kind, n.At) })
 	return true
+}
+
+func add(tally *content.Tally, kind envelope.Type, at envelope.Ref) {
+	if kind == content.TypeRead { // which says that too
+		tick(tally, content.TypeReceipt, at, epochs.WithoutIndex)
+	}
+	tick(tally, kind, at, epochs.AddIndex)
 }
 
 // NoteRemoval adds to a tx that the members of a room are to hear of which removal this device knows.

@@ -102,9 +102,9 @@ func (ts *tallies) signIn(ctx context.Context, c identity.Conversation, e envelo
 		return err
 	}
 	signer, err := ep.Ring.Signer(e, content.TypeTally)
-	if errors.Is(err, envelope.ErrUnsupported) || p.tally.Ranges() > content.MaxTallied/4 { // a small room, or more than may fit a joint message
-		_, err = ep.SendControl(ctx, e, content.TypeTally, body, bundle.Priority, ts.Cfg.MaxTTL) // no later one repeats it
-		return err
+	info, _ := ep.Ring.Info(e)
+	if errors.Is(err, envelope.ErrUnsupported) || err == nil && epochs.Few(len(info.Members)) || p.tally.Ranges() > content.MaxTallied/4 { // a small room, or more than may fit a joint message
+		return ts.sendAlone(ctx, e, body)
 	}
 	if err == nil {
 		p.signature = signer.Sign(body)
@@ -132,7 +132,8 @@ func sendJoint(ctx context.Context, e envelope.EpochID, parts []part) {
 	if err == nil {
 		err = chat.ErrLocked
 		parts[0].of.user(func(rc *Receipts) {
-			err = rc.epochs.SendJoint(ctx, e, content.TypeTally, body, signatures, bundle.Priority, rc.Cfg.MaxTTL)
+			err = rc.epochs.SendJoint(ctx, e, content.TypeTally, body, signatures, bundle.Routine, rc.Cfg.MaxTTL)
+			rc.cost.add(len(body) + (len(signatures)-1)*len(envelope.Signature{}))
 		})
 	}
 	for _, p := range parts {

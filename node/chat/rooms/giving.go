@@ -43,7 +43,7 @@ func (rs *Rooms) giveOwed(ctx context.Context, r *replica) error {
 	if err != nil {
 		return err
 	}
-	return rs.giveIn(ctx, r, e)
+	return rs.giveIn(ctx, r, e, bundle.Routine)
 }
 
 // Removers implements epochs.Rooms: the owner and the moderators.
@@ -81,22 +81,27 @@ func (rs *Rooms) hostsLack(r *replica) bool {
 
 // Precede sends what the readers of an epoch need to judge a message that follows in it.
 func (rs *Rooms) Precede(ctx context.Context, c identity.Conversation, e envelope.EpochID) error {
+	return rs.PrecedeAt(ctx, c, e, bundle.Routine)
+}
+
+// PrecedeAt is Precede for a message of some precedence.
+func (rs *Rooms) PrecedeAt(ctx context.Context, c identity.Conversation, e envelope.EpochID, p bundle.Precedence) error {
 	if r := rs.of(c); r != nil {
-		return rs.giveIn(ctx, r, e)
+		return rs.giveIn(ctx, r, e, p)
 	}
 	return rs.defaults.precede(ctx, c, e)
 }
 
 // giveIn sends the operations that some device of an epoch was not sent. In a new epoch
 // it sends the tips at least, by which a device finds out that something never came.
-func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID) error {
+func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID, p bundle.Precedence) error {
 	if r.damaged() {
 		return epochs.ErrNoKeys // the message waits
 	}
 	info, _ := rs.epochs.Ring.Info(e)
 	readers := slices.DeleteFunc(info.Members, func(m envelope.Member) bool { return m.Device == rs.Device })
 	if info.Large && len(readers) > 0 {
-		if err := rs.catchUp(ctx, r, readers); err != nil {
+		if err := rs.catchUp(ctx, r, readers, p); err != nil {
 			return err
 		}
 	}
@@ -108,7 +113,7 @@ func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID) err
 	if least == len(r.ops) && r.Epoch == e && !all {
 		return nil
 	}
-	if err := rs.send(ctx, r, e, r.ops[least:], r.log.Tips(content.MaxRoomTips)); err != nil {
+	if err := rs.send(ctx, r, e, r.ops[least:], r.log.Tips(content.MaxRoomTips), p); err != nil {
 		return err
 	}
 	for _, m := range readers {
@@ -124,7 +129,7 @@ const directBytes = 2000
 
 // catchUp sends newcomers the past of a large room in direct conversations, if they are few.
 // In the room it would travel to everybody.
-func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Member) error {
+func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Member, p bundle.Precedence) error {
 	given := make([]int, len(readers))
 	for i, m := range readers {
 		given[i] = min(r.Given[m.Device], len(r.ops))
@@ -150,7 +155,8 @@ func (rs *Rooms) catchUp(ctx context.Context, r *replica, readers []envelope.Mem
 			continue
 		}
 		if err == nil {
-			err = rs.send(ctx, r, e, r.ops[has:], r.log.Tips(content.MaxRoomTips))
+			err = rs.send(ctx, r, e, r.ops[has:], r.log.Tips(content.MaxRoomTips), p)
+			rs.epochs.RaiseWraps(ctx, e, p)
 		}
 		if err != nil {
 			return err
@@ -183,7 +189,7 @@ func (rs *Rooms) trimGiven(r *replica, keep []envelope.Member) {
 }
 
 // send seals operations in an epoch, in as many messages as they need. The last has the tips.
-func (rs *Rooms) send(ctx context.Context, r *replica, e envelope.EpochID, ops []heldOp, tips []room.Hash) error {
+func (rs *Rooms) send(ctx context.Context, r *replica, e envelope.EpochID, ops []heldOp, tips []room.Hash, p bundle.Precedence) error {
 	if r.stored < len(r.ops) { // nobody is given what a crash would take from this device
 		if err := rs.save(ctx, r); err != nil {
 			return err
@@ -193,9 +199,9 @@ func (rs *Rooms) send(ctx context.Context, r *replica, e envelope.EpochID, ops [
 		var news content.RoomNews
 		if news, ops = rs.fill(r, ops); len(ops) == 0 {
 			news.Tips = tips
-			return rs.seal(ctx, e, news)
+			return rs.sealAt(ctx, e, news, p)
 		}
-		if err := rs.seal(ctx, e, news); err != nil {
+		if err := rs.sealAt(ctx, e, news, p); err != nil {
 			return err
 		}
 	}
@@ -216,11 +222,20 @@ func (rs *Rooms) fill(r *replica, ops []heldOp) (content.RoomNews, []heldOp) {
 }
 
 func (rs *Rooms) seal(ctx context.Context, e envelope.EpochID, news content.RoomNews) error {
+	return rs.sealAt(ctx, e, news, bundle.Routine)
+}
+
+// sealAt sends news that a message of precedence p follows.
+func (rs *Rooms) sealAt(ctx context.Context, e envelope.EpochID, news content.RoomNews, p bundle.Precedence) error {
 	body, err := news.Encode()
 	if err != nil {
 		return err
 	}
-	_, err = rs.epochs.SendControl(ctx, e, content.TypeRoom, body, bundle.Priority, rs.Cfg.MaxTTL)
+	at := bundle.Priority
+	if len(news.Ops) > 0 { // no message waits for other news
+		at = epochs.Prerequisite(p, len(body))
+	}
+	_, err = rs.epochs.SendControl(ctx, e, content.TypeRoom, body, at, rs.Cfg.MaxTTL)
 	return err
 }
 
@@ -253,5 +268,5 @@ func (rs *Rooms) answer(ctx context.Context, r *replica, m *envelope.Opened, tip
 		return err
 	}
 	has := r.log.Known(tips)
-	return rs.send(ctx, r, e, slices.DeleteFunc(slices.Clone(r.ops), func(o heldOp) bool { return has(o.Hash) }), r.log.Tips(content.MaxRoomTips))
+	return rs.send(ctx, r, e, slices.DeleteFunc(slices.Clone(r.ops), func(o heldOp) bool { return has(o.Hash) }), r.log.Tips(content.MaxRoomTips), bundle.Routine)
 }

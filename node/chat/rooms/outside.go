@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
@@ -69,12 +70,20 @@ func (rs *Rooms) owe(r *replica, u identity.UserID) {
 // remind has the author of a message told, once an hour, who has not heard that one of the
 // two is outside. What they were sent before may never have come.
 func (rs *Rooms) remind(r *replica, m *envelope.Opened) {
-	if n := rs.exitOps(r, m.User); n > 0 && rs.due(pause{r.id, m.User, false}, n) {
+	if n := rs.exitOps(r, m.User); n > 0 && !rs.crossed(m, r.ops[n-1]) && rs.due(pause{r.id, m.User, false}, n) {
 		for _, d := range rs.Cfg.Roster.Devices(m.User) {
 			delete(r.Given, d.ID)
 		}
 		rs.owe(r, m.User)
+		rs.changed = true // so that it is sent now
 	}
+}
+
+// crossed tells whether, on a thin channel, a message was written while the news of an exit
+// may still have been on its way to the author. Each reminder costs a wrap and the room's past.
+func (rs *Rooms) crossed(m *envelope.Opened, exit heldOp) bool {
+	age := max(0, rs.NowMS()-int64(min(m.Inner.Written(), 1<<62))) / 1000
+	return rs.Cfg.OnThinChannel() && rs.Elapsed()-age-exit.learnt < int64(patience/time.Second)
 }
 
 // remindOutsider is remind for a message in the room that waits, and is looked at every
@@ -138,7 +147,7 @@ func (rs *Rooms) tellOne(ctx context.Context, r *replica, u identity.UserID) err
 	for _, o := range r.ops[max(0, n-content.MaxRoomTips):n] {
 		tips = append(slices.DeleteFunc(tips, r.log.Known([]room.Hash{o.Hash})), o.Hash)
 	}
-	return rs.send(ctx, r, e, r.ops[least:n], tips)
+	return rs.send(ctx, r, e, r.ops[least:n], tips, bundle.Routine)
 }
 
 // A pause keeps one person from being sent the same of a room again and again.

@@ -29,7 +29,9 @@ func (a agent) Submit(_ context.Context, b bundle.Bundle, _ []identity.NodeID) e
 		if a.n.full {
 			return fmt.Errorf("test: %w", chat.ErrFull)
 		}
-		a.n.accept(b, b.Hop.AgeDuration(), false)
+		if a.n.accept(b, b.Hop.AgeDuration(), false) && a.n.submitted != nil {
+			*a.n.submitted = append(*a.n.submitted, b)
+		}
 		return nil
 	})
 }
@@ -557,6 +559,9 @@ func (r roster) Devices(id identity.UserID) (out []chat.Device) {
 }
 
 func (r roster) view(d *device) chat.Device {
+	if d.user == r.n.keyless {
+		return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Chain: d.keys.Chain}
+	}
 	return chat.Device{ID: d.id, User: d.user.id, Key: d.keys.Device.Public(), Prekeys: slices.Clone(r.n.w.prekeys[d.id]), Chain: d.keys.Chain}
 }
 

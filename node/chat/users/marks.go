@@ -62,7 +62,7 @@ func (tk talker) Delete(ctx context.Context, id chat.MessageID) error {
 // underway tells whether a reader would lose a message, or its edit, if it were shredded here.
 func (tk talker) underway(r *history.Record) bool {
 	_, open := tk.s.parts.Undelivered.Ids[r.Msg]
-	return open && !r.Gone || r.Unsent() || tk.s.views.editPending(r)
+	return open && !r.Gone && !r.Unreceipted() || r.Unsent() || tk.s.views.editPending(r)
 }
 
 // mayMark refuses a change as a whole.

@@ -19,6 +19,7 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/search"
+	"outrider/node/chat/users/internal/airtime"
 	"outrider/offline/typed"
 )
 
@@ -32,6 +33,9 @@ type Service struct {
 	pins    *delivery.Pins
 	jobs    *delivery.Jobs
 	words   search.Budget
+
+	receipts  airtime.Receipts // Run's alone
+	positions airtime.Positions
 
 	unlocking sync.Mutex // one change of who is unlocked at a time
 
@@ -57,6 +61,9 @@ func New(cfg chat.Config) *Service {
 	}
 	if cfg.Policies == nil {
 		cfg.Policies = everything{}
+	}
+	if cfg.Channel == nil {
+		cfg.Channel = func() chat.Channel { return chat.Channel{} }
 	}
 	if cfg.ReceiptDelay <= 0 {
 		cfg.ReceiptDelay = 2 * time.Second
@@ -136,7 +143,8 @@ func (s *Service) Run(ctx context.Context) error {
 			for _, u := range s.unlocked() {
 				u.tick(ctx)
 			}
-			sendTallies(ctx, s.unlocked())
+			s.paceReceipts(ctx)
+			s.positions.Measure(s.cfg.Clock.Elapsed(), s.cfg.Channel())
 			s.refreshBanner()
 			s.flush(ctx)
 		case <-ctx.Done():
@@ -152,7 +160,7 @@ const rosterShare = 20
 
 func (s *Service) stop() {
 	for _, u := range s.unlocked() {
-		s.Lock(u.User)
+		s.lock(u.User) // the agent has stopped too, and takes no receipts
 	}
 	s.mu.Lock()
 	s.running = false
@@ -304,6 +312,13 @@ func (s *Service) Session(user identity.UserID) (*Session, bool) {
 
 // Lock drops a user's keys. Mail goes on arriving at the node and waits there.
 func (s *Service) Lock(user identity.UserID) {
+	if u, ok := s.Session(user); ok {
+		s.lastReceipts(u)
+	}
+	s.lock(user)
+}
+
+func (s *Service) lock(user identity.UserID) {
 	s.unlocking.Lock()
 	defer s.unlocking.Unlock()
 	s.mu.Lock()

@@ -40,7 +40,11 @@ type Session struct {
 }
 
 // ticks is when periodic work was done last, by Elapsed.
-type ticks struct{ minute, hour time.Duration }
+type ticks struct {
+	minute, hour time.Duration
+	regroup      backoff
+	drawers      time.Duration // not before this
+}
 
 // open makes the session of a user whose keystore was opened.
 func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys) (*Session, error) {
@@ -182,7 +186,7 @@ func (s *Session) tick(ctx context.Context) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Stamps.Look()
-	s.parts.Receipts.SendDue(ctx)
+	s.followUp(ctx)
 	now := s.Cfg.Clock.Elapsed()
 	if !s.parts.Hist.Closed() && now-s.tickets.minute >= time.Minute {
 		s.tickets.minute = now
@@ -218,7 +222,7 @@ func (s *Session) minute(ctx context.Context) {
 	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Inbox.ForgetRecalls(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
-	s.each(ctx, s.parts.Epochs.ShowAgain, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.regroup, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask, s.parts.Drawers.Tend)
+	s.each(ctx, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
 }
 
 // rosterChanged sends what waited for keys and opens what waited for
@@ -311,7 +315,7 @@ func (s *Session) archiveChanged(ctx context.Context) {
 		return
 	}
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateArchive})
-	s.each(ctx, s.parts.Progress.FailUnarchived, s.parts.Inbox.RetryPending, s.parts.Progress.ResumeUnsent)
+	s.each(ctx, s.parts.Progress.FailUnarchived, s.parts.Inbox.RetryPending, s.parts.Progress.ResumeUnsent, s.parts.Marks.TellOwed)
 }
 
 // policyChanged does what a new policy makes possible, and tells the screens
@@ -350,4 +354,5 @@ func (s *Session) fileChecked(ctx context.Context, id chat.MessageID, fault erro
 	}
 	defer s.mu.Unlock()
 	s.parts.Files.NoteChecked(ctx, id, fault)
+	s.parts.Drawers.FileArrived()
 }

@@ -10,7 +10,7 @@ import (
 
 // The protobuf of such a position has 208 B.
 func TestAPositionIsShortForWhoUnderstandsThat(t *testing.T) {
-	for old, size := range map[bool]int{false: 201, true: 265} {
+	for old, size := range map[bool]int{false: 203, true: 267} {
 		two := newBattalion(t, 2, 2)
 		a, b := two.all[0], two.all[1]
 		b.user.old = old

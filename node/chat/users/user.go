@@ -17,6 +17,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/users/internal/airtime"
 )
 
 // act runs one action on one message.
@@ -50,6 +51,9 @@ func (s *Session) post(ctx context.Context, a delivery.Address, by delivery.Act,
 	}
 	m := s.views.view(r)
 	if fresh {
+		if r.Live() {
+			s.svc.positions.Sent(s.Cfg.Clock.Elapsed(), airtime.Track{User: s.User, To: r.To(), Number: string(r.Track())})
+		}
 		s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
 		talker{s}.askOld(context.WithoutCancel(ctx), r)
 		tellOldOfDefault(context.WithoutCancel(ctx), s, r)

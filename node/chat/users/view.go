@@ -347,7 +347,7 @@ func (s *Session) Failures(context.Context) ([]chat.Message, error) {
 		if err != nil {
 			return nil, fmt.Errorf("chat: list failures: %w", err)
 		}
-		if st := s.parts.Lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() {
+		if st := s.parts.Lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() && !(st == chat.StateExpired && r.Unreceipted()) {
 			out = append(out, s.views.view(r))
 		}
 	}

@@ -98,7 +98,7 @@ func (vw *views) whySent(ctx context.Context, w *chat.Why, r *history.Record) {
 
 // tallyFact says so where a missing tick need not mean a missing message.
 func (vw *views) tallyFact(w *chat.Why, r *history.Record) {
-	if r.Sealed == nil || r.Prec >= bundle.Immediate || w.Message.State != chat.StateDelivered && !slices.Contains(goesOn, w.Message.State) {
+	if r.Sealed == nil || r.Live() || r.Prec >= bundle.Immediate || w.Message.State != chat.StateDelivered && !slices.Contains(goesOn, w.Message.State) {
 		return
 	}
 	if info, _ := vw.epochs.Ring.Info(r.Sealed.Epoch); info.Large {

@@ -152,6 +152,7 @@ type node struct {
 	store   *fakeStore
 	vaults  map[identity.UserID]*vaultDisk
 	hidden  map[identity.UserID]bool // users whose certificates have not arrived
+	keyless *user                    // whose prekeys have not arrived
 	changed chan struct{}
 
 	looked    atomic.Int64 // how often all users were asked for
@@ -171,6 +172,9 @@ type node struct {
 	purges     map[bundle.ID]bundle.PurgeRecord
 	watched    map[identity.Tag]bool
 	neighbours int
+	channel    chat.Channel
+	unmarked   bool
+	submitted  *[]bundle.Bundle // nil: not recorded
 	full       bool
 	untrusted  bool
 	skew       time.Duration // by which its clock is wrong
@@ -238,6 +242,11 @@ func (n *node) up() *node {
 		Self: n.id, Network: n.w.network, TagKeys: [][32]byte{{1}}, MaxTTL: 30 * 24 * time.Hour, MaxDelay: 30 * 24 * time.Hour, ReplyKeys: true,
 		Agent: agent{n}, Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},
 		Policies: rulesOf{n}, Archive: &n.archive, Groups: n.groups,
+		Unmarked: n.unmarked,
+		Channel: func() (c chat.Channel) {
+			n.change(func() { c = n.channel })
+			return c
+		},
 		Log: slog.New(slog.DiscardHandler),
 		Notify: func(u identity.UserID, up chat.Update) {
 			n.mu.Lock()

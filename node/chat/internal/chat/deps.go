@@ -346,6 +346,10 @@ type Config struct {
 
 	// ReceiptDelay is how long receipts are gathered; default 2 s.
 	ReceiptDelay time.Duration
+	// Channel returns the node's radio channel as it is now. It must not block; nil: there is none.
+	Channel func() Channel
+	// Unmarked keeps from relays which bundles are live positions and which are receipts.
+	Unmarked bool
 }
 
 // Outgrown tells of a user whose keys were replaced by those of a later

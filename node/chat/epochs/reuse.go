@@ -1,0 +1,60 @@
+package epochs
+
+import (
+	"slices"
+	"time"
+
+	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
+	"outrider/node/chat/internal/chat"
+)
+
+// The start of an epoch, the change of the room, and a newcomer's certificate and prekeys
+// arrive in any order. If each member who lacks one of them started an epoch for the devices
+// that it knows, the others would answer each with one more.
+
+// settling is for how long another member's epoch may be ahead of what is known here.
+const settling = 10 * time.Minute
+
+// fits tells whether an epoch has all the members, and beyond them only valid devices of
+// the others: those whose prekeys have not arrived here.
+func (ep *Epochs) fits(info envelope.EpochInfo, members []envelope.Member, others []identity.UserID) bool {
+	lacking := make(map[envelope.Member]bool, len(members))
+	for _, m := range members {
+		lacking[m] = true
+	}
+	for _, m := range info.Members {
+		if lacking[m] {
+			delete(lacking, m)
+		} else if d, ok := ep.Cfg.Roster.Device(m.Device); !ok || d.User != m.User || m.Flags != 0 || !slices.Contains(others, m.User) {
+			return false
+		}
+	}
+	return len(lacking) == 0
+}
+
+// reuse finds an epoch of a room that saves starting one. With earlier it looks behind
+// the epochs that other members have just started for other devices.
+func (ep *Epochs) reuse(c identity.Conversation, members []envelope.Member, others []identity.UserID, earlier bool) (envelope.EpochID, bool) {
+	newest, ok := ep.Ring.Newest(ep.SealedAs(c))
+	if !ok || c.Kind != chat.KindRoom {
+		return envelope.EpochID{}, false
+	}
+	// A device that has asked for an epoch may have lost the earlier ones.
+	earlier = earlier && !slices.ContainsFunc(members, func(m envelope.Member) bool { _, asked := ep.Offered[m.Device]; return asked })
+	ids := ep.Ring.Epochs(ep.SealedAs(c))
+	for _, id := range slices.Backward(ids[:slices.Index(ids, newest)+1]) {
+		info, _ := ep.Ring.Info(id)
+		due := info.Due && !(ep.Cfg.OnThinChannel() && ep.Ring.OthersFirst(id))
+		if due || info.Unused || !info.Border.IsZero() || ep.Ring.Spent(id) || ep.unconfirmed(id) {
+			break
+		}
+		if ep.fits(info, members, others) {
+			return id, true
+		}
+		if !earlier || info.Issuer == ep.Device || info.Age >= settling {
+			break
+		}
+	}
+	return envelope.EpochID{}, false
+}

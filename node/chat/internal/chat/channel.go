@@ -1,0 +1,25 @@
+package chat
+
+import "time"
+
+// A Channel is what the node has measured of the shared radio channel that leaves the least
+// to each node. The zero value stands for none.
+type Channel struct {
+	RateBps uint64
+	Nodes   int // in range, this one included
+	// Mail is the airtime that messages have taken so far. Files, keys, positions and
+	// receipts do not count.
+	Mail       time.Duration
+	BacklogAge time.Duration // of the oldest item that waits, of any kind
+}
+
+// thinBps is the rate for each node below which chat trades time for bytes.
+const thinBps = 200_000
+
+// Thin tells whether airtime is worth saving.
+func (c Channel) Thin() bool {
+	return c.Nodes > 1 && c.RateBps > 0 && c.RateBps/uint64(c.Nodes) < thinBps
+}
+
+// OnThinChannel tells whether the node shares a thin channel now.
+func (c *Config) OnThinChannel() bool { return c.Channel != nil && c.Channel().Thin() }

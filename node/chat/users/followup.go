@@ -1,0 +1,47 @@
+package users
+
+import (
+	"context"
+	"time"
+)
+
+// Certificates and keys come in crowds, and each round of regroup may start an epoch. So the
+// pause between rounds that follow each other doubles: up to crowdPause, and up to
+// failurePause while a round leaves work undone.
+const (
+	crowdPause   = 8 * time.Second
+	failurePause = time.Minute
+)
+
+// A backoff spaces rounds of work.
+type backoff struct {
+	next  time.Duration // by Elapsed
+	pause time.Duration
+}
+
+func (b *backoff) ran(now, longest time.Duration) {
+	if now > b.next+b.pause {
+		b.pause = 0
+	}
+	b.pause = min(max(time.Second, 2*b.pause), longest)
+	b.next = now + b.pause
+}
+
+// followUp does, within a second, the work that events have flagged.
+func (s *Session) followUp(ctx context.Context) {
+	p, now := s.parts, s.Cfg.Clock.Elapsed()
+	flagged := func() bool { return p.Progress.Regrouped || p.Epochs.Unshown }
+	if flagged() && now >= s.tickets.regroup.next {
+		s.each(ctx, p.Epochs.ShowAgain, s.regroup, p.Marks.TellOwed, p.Changes.Ask)
+		if flagged() {
+			s.tickets.regroup.ran(now, failurePause)
+		} else {
+			s.tickets.regroup.ran(now, crowdPause)
+		}
+	}
+	if now >= s.tickets.drawers { // it reads all that is saved, which may be much
+		began := s.Cfg.Clock.Elapsed()
+		s.each(ctx, p.Drawers.Tend)
+		s.tickets.drawers = began + min(rosterShare*(s.Cfg.Clock.Elapsed()-began), failurePause)
+	}
+}

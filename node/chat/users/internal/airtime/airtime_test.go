@@ -1,0 +1,74 @@
+package airtime
+
+import (
+	"testing"
+	"time"
+
+	"outrider/node/chat/internal/chat"
+)
+
+func TestPositionsTakeAQuarterAtMost(t *testing.T) {
+	for _, c := range []struct {
+		bps           uint64
+		nodes, tracks int
+		want          time.Duration
+	}{
+		{0, 0, 1, 0},
+		{100_000_000, 30, 1, 0},
+		{9600, 8, 1, 20 * time.Second},
+		{9600, 8, 3, time.Minute},
+		{9600, 30, 1, 75 * time.Second},
+		{64_000, 30, 1, 11250 * time.Millisecond},
+	} {
+		var p Positions
+		for i := range 2 * c.tracks {
+			p.Sent(0, Track{Number: string(rune(i / 2))})
+		}
+		if got := p.Interval(chat.Channel{RateBps: c.bps, Nodes: c.nodes}); got != c.want {
+			t.Errorf("%+v: every %v", c, got)
+		}
+	}
+}
+
+func TestPositionsGiveWayToMailButNotToFiles(t *testing.T) {
+	var p Positions
+	c := chat.Channel{RateBps: 9600, Nodes: 8}
+	for i, step := range []struct {
+		what          string
+		mail, backlog time.Duration
+		slow          bool
+	}{
+		{"a file", time.Second, time.Hour, false},
+		{"much mail that flows", 15 * time.Second, time.Second, false},
+		{"mail that backs up", 15 * time.Second, time.Minute, true},
+		{"afterwards", 0, 0, false},
+	} {
+		c.Mail, c.BacklogAge = c.Mail+step.mail, step.backlog
+		p.Measure(time.Duration(i+1)*window, c)
+		if got := p.Interval(c); got > 30*time.Second != step.slow {
+			t.Errorf("%s: every %v", step.what, got)
+		}
+	}
+}
+
+func TestReceiptsTakeTheirShare(t *testing.T) {
+	for _, c := range []chat.Channel{{RateBps: 9600, Nodes: 8}, {RateBps: 64_000, Nodes: 30}} {
+		for _, urgent := range []bool{false, true} {
+			var r Receipts
+			const span = 24 * time.Hour
+			bytes := 0
+			for now := time.Second; now < span; now += time.Second {
+				if r.Ready(now, c, c.Nodes, urgent) {
+					r.Sent(now, c, c.Nodes, 1, usualReceipt)
+					bytes += usualReceipt + receiptOverhead
+				}
+			}
+			if percent := float64(bytes*c.Nodes*8*100) / float64(c.RateBps) / span.Seconds(); percent < 2.7 || percent > 3.3 {
+				t.Errorf("%+v, urgent %v: %.1f %%", c, urgent, percent)
+			}
+			if !r.Ready(span, chat.Channel{}, c.Nodes, false) {
+				t.Error("receipts wait although the channel is gone")
+			}
+		}
+	}
+}

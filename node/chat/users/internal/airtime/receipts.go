@@ -1,0 +1,69 @@
+// Package airtime keeps receipts and live positions within their shares of a thin radio
+// channel. Each node takes an equal part of a share, so nodes need not agree on anything.
+package airtime
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"outrider/node/chat/internal/chat"
+)
+
+const (
+	receiptPercent = 3
+	// receiptOverhead is the bytes of bundle header, frame and repair beside a receipt's payload.
+	receiptOverhead = 250
+	usualReceipt    = 200 // bytes of payload
+	// maxGather bounds the wait of the first receipt after a pause. Within it, most of
+	// what is read at once is confirmed as delivered and read by one bundle.
+	maxGather = 20 * time.Second
+	maxPause  = 15 * time.Minute
+	// maxRelays is how often a node hears one bundle along a chain: before, from and behind itself.
+	maxRelays = 3
+)
+
+// period is how often bytes can be sent within a share of a channel.
+func period(c chat.Channel, bytes, percent int) time.Duration {
+	return time.Duration(float64(bytes) * 8 * 100 / float64(percent) / float64(c.RateBps) * float64(time.Second))
+}
+
+// Receipts decides when a node sends the receipts of all its users. It is for one goroutine.
+type Receipts struct {
+	gathered time.Duration // until when the receipts that are due wait for more; 0: none is due
+	paid     time.Duration // when the airtime of those that were sent is earned
+}
+
+// pause is how long a node is silent after some bytes. Members of a room beyond the nodes
+// in range are taken to be behind relays.
+func pause(c chat.Channel, devices, bytes int) time.Duration {
+	senders := max(c.Nodes, min(devices, maxRelays*c.Nodes))
+	return min(period(c, bytes*senders*senders/c.Nodes, receiptPercent), maxPause)
+}
+
+// Ready tells whether receipts that are due in a conversation of so many devices go now.
+// Urgent ones may overdraw the share by one receipt.
+func (r *Receipts) Ready(now time.Duration, c chat.Channel, devices int, urgent bool) bool {
+	if !c.Thin() {
+		return true
+	}
+	one := pause(c, devices, usualReceipt+receiptOverhead)
+	if r.gathered == 0 { // at random, or all readers of a message would answer at once
+		most := min(one, maxGather)
+		r.gathered = now + most/4 + rand.N(most*3/4+1)
+	}
+	if urgent {
+		r.gathered = min(r.gathered, now+rand.N(min(one, maxGather)/4+1))
+		return now >= max(r.gathered, r.paid-one)
+	}
+	return now >= max(r.gathered, r.paid)
+}
+
+// Sent charges the bundles that went after Ready, with so many bytes of payload in all.
+func (r *Receipts) Sent(now time.Duration, c chat.Channel, devices, bundles, bytes int) {
+	if r.gathered = 0; !c.Thin() {
+		r.paid = 0
+		return
+	}
+	d := pause(c, devices, bytes+bundles*receiptOverhead)
+	r.paid = max(r.paid, now) + d*3/4 + rand.N(d/2+1)
+}

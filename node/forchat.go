@@ -1,0 +1,18 @@
+package node
+
+import (
+	"outrider/mesh"
+	"outrider/node/chat"
+)
+
+// thinnest is the channel that leaves the least to each node. One on which nobody is heard
+// does not count: its rate is a guess.
+func thinnest(channels []mesh.ChannelStatus) (out chat.Channel) {
+	for _, c := range channels {
+		nodes := len(c.Neighbours) + 1
+		if nodes > 1 && (out.Nodes == 0 || c.RateBps/uint64(nodes) < out.RateBps/uint64(out.Nodes)) {
+			out = chat.Channel{RateBps: c.RateBps, Nodes: nodes, Mail: c.Airtime["urgent"] + c.Airtime["messages"], BacklogAge: c.BacklogAge}
+		}
+	}
+	return out
+}
