@@ -1,0 +1,148 @@
+package mesh_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/identity"
+	"outrider/mesh/meshtest"
+	"outrider/mesh/reconcile"
+)
+
+// An ether is a channel of 64 kb/s that loses a tenth of the frames, for virtual time.
+type ether struct {
+	t     *testing.T
+	frame int
+	chain bool
+
+	mu       sync.Mutex
+	rand     *rand.Rand
+	radios   []*radioNode
+	free     time.Time
+	recorded [][]byte
+	revoked  map[identity.NodeID]bool
+}
+
+// A radioNode is a shell with its medium and its trust.
+type radioNode struct {
+	*testNode
+	ether   *ether
+	place   int
+	events  *mesh.Subscription
+	heard   chan []byte
+	secrets [][]byte
+	away    bool
+}
+
+func secretOf(generation byte) []byte { return bytes.Repeat([]byte{0xa0 + generation}, 32) }
+
+func newEther(t *testing.T) *ether {
+	return &ether{t: t, frame: 1400, rand: rand.New(rand.NewPCG(1, 2)), revoked: map[identity.NodeID]bool{}}
+}
+
+func (e *ether) locked(do func()) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	do()
+}
+
+func (e *ether) start(n byte) *radioNode {
+	key := identity.PrivateKeyFromSeed([32]byte{n})
+	r := &radioNode{ether: e, place: int(n), heard: make(chan []byte, 4096), secrets: [][]byte{secretOf(0)}}
+	r.testNode = startNode(e.t, n, meshtest.NewStore(uint64(n)), func(c *mesh.ShellConfig) { c.Self = key.Public().NodeID() })
+	r.id, r.events = key.Public().NodeID(), r.Events()
+	e.locked(func() { e.radios = append(e.radios, r) })
+	var running sync.WaitGroup
+	e.t.Cleanup(running.Wait)
+	running.Go(func() {
+		if err := r.ServeChannel(e.t.Context(), mesh.ChannelConfig{Medium: r, Trust: r, Key: key, FrameSize: e.frame, Overhead: 42, RateBps: 64000}); err != nil {
+			e.t.Error(err)
+		}
+	})
+	return r
+}
+
+func (r *radioNode) Send(frame []byte) error {
+	e := r.ether
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(frame) > e.frame {
+		e.t.Errorf("frame of %d bytes", len(frame))
+	}
+	took := max(time.Until(e.free), 0) + time.Duration(len(frame)+42)*time.Second/8000
+	e.free, e.recorded = time.Now().Add(took), append(e.recorded, frame)
+	for _, to := range e.radios {
+		if to != r && !r.away && !to.away && (!e.chain || max(to.place-r.place, r.place-to.place) == 1) && e.rand.IntN(10) > 0 {
+			time.AfterFunc(took, func() { to.hear(frame) })
+		}
+	}
+	return nil
+}
+
+func (r *radioNode) hear(frame []byte) {
+	select {
+	case r.heard <- frame:
+	default:
+	}
+}
+
+func (r *radioNode) Recv(ctx context.Context) ([]byte, time.Time, error) {
+	select {
+	case frame := <-r.heard:
+		return frame, time.Now(), nil
+	case <-ctx.Done():
+		return nil, time.Time{}, ctx.Err()
+	}
+}
+
+func (r *radioNode) Keys() (keys [][]byte) {
+	r.ether.locked(func() { keys = slices.Clone(r.secrets) })
+	return keys
+}
+
+func (r *radioNode) Admit(peer identity.NodeID, hello []byte) (until time.Time, err error) {
+	r.ether.locked(func() {
+		if r.ether.revoked[peer] || !bytes.Equal(hello, bytes.Repeat(peer[:], 15)) {
+			err = errors.New("not admitted")
+		}
+	})
+	return until, err
+}
+
+func (r *radioNode) Hello() []byte                                { return bytes.Repeat(r.id[:], 15) }
+func (r *radioNode) Held() []byte                                 { return nil }
+func (r *radioNode) Give(identity.NodeID, []byte) ([]byte, error) { return r.Keys()[0], nil }
+
+func (r *radioNode) Take(_ identity.NodeID, secret []byte) error {
+	r.ether.locked(func() {
+		r.secrets = append(r.secrets, secret)
+		slices.SortFunc(r.secrets, func(a, b []byte) int { return bytes.Compare(b, a) })
+	})
+	r.SetGeneration(1, reconcile.Salt(r.Keys()[0]))
+	return nil
+}
+
+// onAir reports whether a recording of the channel contains some bytes.
+func (e *ether) onAir(b []byte) (found bool) {
+	e.locked(func() { found = bytes.Contains(bytes.Join(e.recorded, nil), b) })
+	return found
+}
+
+// soon lets up to half an hour of virtual time pass.
+func (e *ether) soon(what string, ok func() bool) {
+	e.t.Helper()
+	start := time.Now()
+	for ; !ok(); time.Sleep(250 * time.Millisecond) {
+		if time.Since(start) > 30*time.Minute {
+			e.t.Fatalf("never: %s", what)
+		}
+	}
+	e.t.Logf("%s after %v", what, time.Since(start))
+}
