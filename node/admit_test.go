@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 )
 
@@ -28,7 +29,7 @@ func (r *running) enrolments() (list []enrolmentView, err error) {
 // nodes; none at all if both are -1.
 func (r *running) awaitEnrolment(name string, users, nodes int) (e enrolmentView) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("an enrolment with %d users and %d nodes", users, nodes), func() error {
+	wait.NoError(r.t, fmt.Sprintf("an enrolment with %d users and %d nodes", users, nodes), func() error {
 		list, err := r.enrolments()
 		if err != nil {
 			return err
@@ -107,7 +108,7 @@ func TestAdmitByItself(t *testing.T) {
 	bob := s.join(joinRequest(link).Link, link.Password)
 	b := up(t, bob, s.settings())
 	s.admin.awaitEnrolment(bobName, -1, -1)
-	eventually(t, "bob's node to hear of it", func() error { // also before it knows a name
+	wait.NoError(t, "bob's node to hear of it", func() error { // also before it knows a name
 		list, err := b.enrolments()
 		if err == nil && len(list) != 0 {
 			err = fmt.Errorf("it still shows %v", list)
@@ -151,7 +152,7 @@ func TestLinkUsedTwice(t *testing.T) {
 	frozen := []sentMessage{b.send(s.alice, "from the real one, frozen"), m.send(s.alice, "from the thief, frozen")}
 	s.admin.login(s.alice, alicePassword)
 	for i, r := range []*running{b, m} {
-		eventually(t, "frozen mail at the admin's node", func() error {
+		wait.NoError(t, "frozen mail at the admin's node", func() error {
 			var got sentMessage
 			if err := r.do("GET", "/v1/messages/"+frozen[i].ID, nil, &got); err != nil || got.State != "queued" && got.State != "waiting-for-keys" {
 				return err

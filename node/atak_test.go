@@ -17,6 +17,7 @@ import (
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
 	"outrider/atak"
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/config"
 )
@@ -79,7 +80,7 @@ func certificateIn(t *testing.T, pkg []byte) tls.Certificate {
 // connected opens an event stream and waits until the bridge offers its protocols.
 func (r *running) connected(cert tls.Certificate) (*tls.Conn, error) {
 	stream, _ := r.cfg.ATAKAddrs()
-	eventually(r.t, "the bridge to listen", func() error { // a node is up without it
+	wait.NoError(r.t, "the bridge to listen", func() error { // a node is up without it
 		probe, err := net.Dial("tcp", stream.String())
 		if err != nil {
 			return err
@@ -105,7 +106,7 @@ func (r *running) connected(cert tls.Certificate) (*tls.Conn, error) {
 
 func (r *running) wantUnlocked(user identity.UserID, want bool) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("unlocked to be %v", want), func() error {
+	wait.NoError(r.t, fmt.Sprintf("unlocked to be %v", want), func() error {
 		var s struct {
 			Users []struct {
 				ID       identity.UserID
@@ -129,7 +130,7 @@ func TestL03CertificateOpensItsUser(t *testing.T) {
 	r := up(t, h, withBridge(t))
 	var code int
 	var pkg []byte
-	eventually(t, "the user's name", func() error {
+	wait.NoError(t, "the user's name", func() error {
 		code, pkg = r.post("/v1/atak/clients", `{"name":"`+aliceName+`","password":"`+alicePassword+`","host":"127.0.0.1"}`)
 		if code != http.StatusCreated {
 			return fmt.Errorf("%d %s", code, pkg)

@@ -12,12 +12,13 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/tak"
+	"outrider/field-tests/wait"
 )
 
 // enrolled makes a certificate for a user of this node.
 func (r *running) enrolled(name, password string) (cert tls.Certificate) {
 	r.t.Helper()
-	eventually(r.t, "the user's name", func() error {
+	wait.NoError(r.t, "the user's name", func() error {
 		code, pkg := r.post("/v1/atak/clients", `{"name":"`+name+`","password":"`+password+`","host":"127.0.0.1"}`)
 		if code != http.StatusCreated {
 			return fmt.Errorf("%d %s", code, pkg)

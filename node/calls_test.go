@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
@@ -28,7 +29,7 @@ func (r *running) ring(to identity.UserID, id media.CallID) (string, error) {
 // awaitCall waits until the user's only call is in a state, or with "" gone.
 func (r *running) awaitCall(state string) {
 	r.t.Helper()
-	eventually(r.t, "the call to be "+state, func() error {
+	wait.NoError(r.t, "the call to be "+state, func() error {
 		var out struct{ Calls []callSeen }
 		if err := r.do("GET", "/v1/calls", nil, &out); err != nil {
 			return err
@@ -65,7 +66,7 @@ func (r *running) records() (out []string) {
 
 func (r *running) awaitRecords(want ...string) {
 	r.t.Helper()
-	eventually(r.t, "the records", func() error {
+	wait.NoError(r.t, "the records", func() error {
 		if got := r.records(); strings.Join(got, " ") != strings.Join(want, " ") {
 			return fmt.Errorf("records %q, want %q", got, want)
 		}
@@ -76,7 +77,7 @@ func (r *running) awaitRecords(want ...string) {
 // keysOf waits until a user's keys are known.
 func (r *running) keysOf(user identity.UserID) {
 	r.t.Helper()
-	eventually(r.t, "the keys", func() error {
+	wait.NoError(r.t, "the keys", func() error {
 		var out struct {
 			Users []struct {
 				ID      identity.UserID

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/offline/deeplink"
 )
@@ -70,7 +71,7 @@ func wantCode(t *testing.T, err error, code string) {
 // await waits until the user has read exactly these texts.
 func (r *running) await(want ...string) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("the texts %q", want), func() error {
+	wait.NoError(r.t, fmt.Sprintf("the texts %q", want), func() error {
 		if got := r.texts(); !slices.Equal(got, want) {
 			return fmt.Errorf("%q", got)
 		}
@@ -183,7 +184,7 @@ func TestNewKeyAfterForgottenPassword(t *testing.T) {
 // awaitChangedKey waits until a user's contact has learned of their next key.
 func (r *running) awaitChangedKey(of identity.UserID) {
 	r.t.Helper()
-	eventually(r.t, "the changed key at a contact", func() error {
+	wait.NoError(r.t, "the changed key at a contact", func() error {
 		var people struct {
 			Users []struct {
 				ID         identity.UserID
@@ -281,7 +282,7 @@ func TestRecoverySheetOnAnotherNode(t *testing.T) {
 		Token  string
 		UserID identity.UserID `json:"user_id"`
 	}
-	eventually(t, "the certificate to cross", func() error {
+	wait.NoError(t, "the certificate to cross", func() error {
 		return b.ask("POST", "/v1/recovery/restore", map[string]string{"words": sheet.Words, "password": "found on another node"}, &s)
 	})
 	if s.UserID != alice {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
 	"outrider/node/chat"
@@ -83,7 +84,7 @@ func TestConversationOfThreeByTheAPI(t *testing.T) {
 		}
 	}
 	for _, who := range []speaker{a, b, c} {
-		eventually(t, who.name+" to hear both", func() error {
+		wait.NoError(t, who.name+" to hear both", func() error {
 			got, err := who.heard(in)
 			slices.Sort(got)
 			if err == nil && !slices.Equal(got, []string{"at the ford", "where are we"}) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/wait"
 	"outrider/node/chat"
 )
 
@@ -24,7 +25,7 @@ func TestM01LongTextsArriveTogether(t *testing.T) {
 		want, sent = append(want, text), append(sent, r.send(alice, text))
 	}
 	r.login(alice, alicePassword)
-	eventually(t, "the texts", func() error {
+	wait.NoError(t, "the texts", func() error {
 		if got := r.texts(); !slices.Equal(got, want) {
 			return fmt.Errorf("%d of %d are here", len(got), len(want))
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
 	"outrider/node/api"
@@ -49,7 +50,7 @@ func TestNameIsGivenOnce(t *testing.T) {
 	_, err := r.redeem(code.Code, carolPassword, false)
 	wantCode(t, err, "exists") // the name was given while the code waited
 	r.login(alice, alicePassword)
-	eventually(t, "carol to log in by name", func() error {
+	wait.NoError(t, "carol to log in by name", func() error {
 		return r.ask("POST", "/v1/session", map[string]string{"user": carolName, "password": carolPassword}, nil)
 	})
 	r.must(r.down())
@@ -67,7 +68,7 @@ func TestLinkAgainBeforeTheFirstIsUsed(t *testing.T) {
 		User           identity.UserID `json:"user_id"`
 		Link, Password string
 	}
-	eventually(t, "the first link to be known", func() error {
+	wait.NoError(t, "the first link to be known", func() error {
 		return r.ask("POST", "/v1/network/users", map[string]any{"name": bobName, "again": true, "admin_password": adminPassword, "addrs": []string{"127.0.0.1:9"}}, &link)
 	})
 	j, _, err := deeplink.OpenJoin(t.Context(), link.Link, []byte(link.Password), today())
@@ -99,9 +100,9 @@ func TestNamesakesLogIn(t *testing.T) {
 		return s.UserID, err
 	}
 	for _, id := range []identity.UserID{second, third} {
-		eventually(t, "the namesakes to be known", func() error { _, err := login(id.String(), carolPassword); return err })
+		wait.NoError(t, "the namesakes to be known", func() error { _, err := login(id.String(), carolPassword); return err })
 	}
-	eventually(t, "all three to bear the name", func() error {
+	wait.NoError(t, "all three to bear the name", func() error {
 		_, err := login(aliceName, carolPassword)
 		if err == nil || !strings.Contains(err.Error(), "2 users have that name here: use the id") {
 			return errors.Join(errors.New("not told"), err)

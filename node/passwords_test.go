@@ -6,6 +6,7 @@ import (
 	"os"
 	"testing"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
@@ -63,7 +64,7 @@ func TestNewPasswordProtectsFromWhoKnowsTheOldOne(t *testing.T) {
 // wantOpen waits until a user's keys are open, or closed.
 func (r *running) wantOpen(user identity.UserID, want bool) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("the keys to be open: %v", want), func() error {
+	wait.NoError(r.t, fmt.Sprintf("the keys to be open: %v", want), func() error {
 		var s struct {
 			Users []struct {
 				ID       identity.UserID

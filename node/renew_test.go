@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/clocks"
@@ -40,7 +41,7 @@ func (r *running) warnings() (codes []string, err error) {
 
 func (r *running) awaitWarning(code string, want bool) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("warning %s: %v", code, want), func() error {
+	wait.NoError(r.t, fmt.Sprintf("warning %s: %v", code, want), func() error {
 		codes, err := r.warnings()
 		if err == nil && slices.Contains(codes, code) != want {
 			err = fmt.Errorf("there are %v", codes)
@@ -71,7 +72,7 @@ func TestRenewal(t *testing.T) {
 	if got := time.Until(leaf().NotAfter); got > home.DeviceLease {
 		t.Fatalf("a new device lasts %v", got)
 	}
-	eventually(t, "a device that lasts as long as it may", func() error {
+	wait.NoError(t, "a device that lasts as long as it may", func() error {
 		r.login(alice, alicePassword)
 		if got := time.Until(leaf().NotAfter) - months; got < 89*24*time.Hour || got > home.DeviceLease {
 			return fmt.Errorf("it lasts %v", got)
@@ -98,7 +99,7 @@ func TestRenewalByAClockAhead(t *testing.T) {
 		in(ahead, &n)(of)
 		of.clock = clocks.New(of.clock.Clock, func() bool { return false }, clocks.Look)
 	})
-	eventually(t, "a device that is renewed", func() error {
+	wait.NoError(t, "a device that is renewed", func() error {
 		r.login(alice, alicePassword)
 		u, _ := n.member.roster.User(alice)
 		for _, d := range n.member.roster.Devices(alice) {
@@ -192,7 +193,7 @@ func TestTimeOffCountedLater(t *testing.T) {
 	synced.Store(true)
 	r.awaitWarning("age_uncertain", false)
 	r.awaitWarning("clock_unconfirmed", false)
-	eventually(t, "messages learn of the time switched off", func() error {
+	wait.NoError(t, "messages learn of the time switched off", func() error {
 		for p, err := range node.member.store.List("chat-naps", "") {
 			if off := binary.BigEndian.Uint64(p.Value); err != nil || off/3600 != 2 {
 				return fmt.Errorf("%d s: %v", off, err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/p2p"
 	"outrider/mesh/identity"
@@ -90,7 +91,7 @@ func (r *running) linked(peer identity.NodeID) (bool, error) {
 
 func (r *running) awaitLink(peer identity.NodeID, want bool) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("link to %s: %v", peer.Short(), want), func() error {
+	wait.NoError(r.t, fmt.Sprintf("link to %s: %v", peer.Short(), want), func() error {
 		got, err := r.linked(peer)
 		if err == nil && got != want {
 			err = fmt.Errorf("it is %v", got)
@@ -104,7 +105,7 @@ func newestGeneration(h *Home) uint32 { return h.Network().Secrets[0].Generation
 
 func awaitGeneration(t *testing.T, h *Home, want uint32) {
 	t.Helper()
-	eventually(t, fmt.Sprintf("network secret of generation %d", want), func() error {
+	wait.NoError(t, fmt.Sprintf("network secret of generation %d", want), func() error {
 		if got := newestGeneration(h); got != want {
 			return fmt.Errorf("it is %d", got)
 		}

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"outrider/field-tests/freeports"
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -139,35 +140,16 @@ func (r *running) do(method, path string, body, out any) error {
 // many times as long as a quiet one.
 const patience = time.Minute
 
-// eventually polls a condition of another goroutine's making.
-func eventually(t *testing.T, what string, ask func() error) {
-	t.Helper()
-	deadline := time.After(patience)
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		err := ask()
-		if err == nil {
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("waiting for %s: %v", what, err)
-		}
-	}
-}
-
 // noneLeft waits until no goroutine is left but those of before. Libraries let
 // some go without waiting for their end.
 func noneLeft(t *testing.T, before goleak.Option) {
 	t.Helper()
-	eventually(t, "the node's goroutines to end", func() error { return goleak.Find(before) })
+	wait.NoError(t, "the node's goroutines to end", func() error { return goleak.Find(before) })
 }
 
 func (r *running) login(user identity.UserID, password string) {
 	r.t.Helper()
-	eventually(r.t, "the login", func() error {
+	wait.NoError(r.t, "the login", func() error {
 		var s struct{ Token string }
 		err := r.do("POST", "/v1/session", map[string]string{"user": user.String(), "password": password}, &s)
 		r.token = s.Token
@@ -192,7 +174,7 @@ func (r *running) send(to identity.UserID, text string) (m sentMessage) {
 
 func (r *running) awaitState(id, state string) {
 	r.t.Helper()
-	eventually(r.t, "the state "+state, func() error {
+	wait.NoError(r.t, "the state "+state, func() error {
 		var m sentMessage
 		if err := r.do("GET", "/v1/messages/"+id, nil, &m); err != nil || m.State == state {
 			return err
@@ -286,7 +268,7 @@ func TestRun(t *testing.T) {
 // only when gossip last had it.
 func (r *running) heardNow(peer identity.NodeID) {
 	r.t.Helper()
-	eventually(r.t, "the peer to be up", func() error {
+	wait.NoError(r.t, "the peer to be up", func() error {
 		asked := time.Now().Truncate(time.Millisecond)
 		var out struct {
 			Peers []struct {
@@ -324,7 +306,7 @@ func TestNameOfAnInvitation(t *testing.T) {
 	send := func(to string) (m answer, err error) {
 		return m, r.do("POST", "/v1/messages", map[string]string{"to": to, "text": "welcome"}, &m)
 	}
-	eventually(t, "the invited to have a name", func() error {
+	wait.NoError(t, "the invited to have a name", func() error {
 		m, err := send(bobName)
 		if err == nil && (m.State != "waiting-for-keys" || m.ReasonCode != "no_keys" || m.To.Name != bobName) {
 			t.Errorf("to somebody invited: %+v", m)

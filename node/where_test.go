@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
@@ -66,7 +67,7 @@ func (r *running) places() (out []place, err error) {
 
 func (r *running) awaitPlace(lat float64) {
 	r.t.Helper()
-	eventually(r.t, fmt.Sprintf("the one position at %v", lat), func() error {
+	wait.NoError(r.t, fmt.Sprintf("the one position at %v", lat), func() error {
 		list, err := r.places()
 		if err != nil {
 			return err
@@ -137,7 +138,7 @@ func TestL01LiveShare(t *testing.T) {
 // awaitEnd waits until the one position is of a share that has ended.
 func (r *running) awaitEnd() {
 	r.t.Helper()
-	eventually(r.t, "the end of the live share", func() error {
+	wait.NoError(r.t, "the end of the live share", func() error {
 		list, err := r.places()
 		if err == nil && (len(list) != 1 || list[0].Location == nil || list[0].Location.LiveUntil.After(time.Now())) {
 			err = fmt.Errorf("%+v", list)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
 	"outrider/node/clocks"
@@ -130,7 +131,7 @@ func TestRenewalByStick(t *testing.T) {
 		t.Fatalf("bob's node ends on %v: too late for this test", was)
 	}
 	stick := t.TempDir()
-	eventually(t, "a renewal on the stick", func() error {
+	wait.NoError(t, "a renewal on the stick", func() error {
 		meetStick(t, alices, stick)
 		meetStick(t, bobs, stick)
 		if until := ends(); until.Before(time.Now().Add(days)) {
@@ -161,7 +162,7 @@ func TestRenewingBoardRevoked(t *testing.T) {
 	taken := s.admin.home
 	renewed := func(by identity.KeyID, want bool) {
 		t.Helper()
-		eventually(t, "who vouches for bob", func() error {
+		wait.NoError(t, "who vouches for bob", func() error {
 			chain, err := identity.ParseChain(bobs.member.roster.Hello())
 			if err == nil && (chain.Leaf().Issuer == by) != want {
 				err = errors.New("it is " + chain.Leaf().Issuer.String())

@@ -24,6 +24,7 @@ import (
 	"outrider/atak/relay"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
+	"outrider/field-tests/wait"
 )
 
 func must[T any](v T, err error) T {
@@ -238,11 +239,11 @@ func TestATAKServerIsJoined(t *testing.T) {
 	addr, stop := serve("127.0.0.1:0", cert)
 	f := join(addr)
 	running(t, f.Run)
-	eventually(t, "their position", func() bool { return len(r.lines("share")) > 0 })
+	wait.Until(t, "their position", func() bool { return len(r.lines("share")) > 0 })
 	send(client, stream.Say("theirs", "HQ", "1", "report"))
-	eventually(t, "their chat", func() bool { return len(r.lines("say")) > 0 })
+	wait.Until(t, "their chat", func() bool { return len(r.lines("say")) > 0 })
 	stop()
-	eventually(t, "the loss to be noticed", func() bool { return f.Fault() != "" })
+	wait.Until(t, "the loss to be noticed", func() bool { return f.Fault() != "" })
 	r.says("OUTRIDER-bob", stream.Say("OUTRIDER-bob", "bob", "2", "all well"))
 	serve(addr, cert)
 	var got []string

@@ -152,12 +152,3 @@ func running(t *testing.T, run func(context.Context)) (stop func()) {
 	t.Cleanup(stop)
 	return stop
 }
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("never happened: %s", what)
-		}
-	}
-}

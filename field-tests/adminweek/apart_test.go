@@ -12,11 +12,11 @@ import (
 // pair founds a network on alice's board, with its sheet, and has bob join.
 func pair(t *testing.T) *week {
 	w := newWeek(t)
-	w.alice, w.bob, w.sheet = w.box("alice"), w.box("bob"), filepath.Join(w.dir, "sheet.txt")
-	_, err := w.alice.CLI(w.soon(), scenario.AdminPassword+"\n", "network", "create", "eagle", "--sheet", w.sheet, "--password-file", "-")
-	w.must(err)
-	w.must(w.alice.HostUser(w.soon(), "alice"))
-	w.up(w.alice)
+	w.alice, w.bob, w.sheet = w.box("alice"), w.box("bob"), filepath.Join(w.Dir, "sheet.txt")
+	_, err := w.alice.CLI(w.Step(), scenario.AdminPassword+"\n", "network", "create", "eagle", "--sheet", w.sheet, "--password-file", "-")
+	w.Must(err)
+	w.Must(w.alice.HostUser(w.Step(), "alice"))
+	w.Start(w.alice, w.alice.Name)
 	w.joins(w.bob)
 	w.talks(w.alice, w.bob, "welcome")
 	return w
@@ -25,16 +25,16 @@ func pair(t *testing.T) *week {
 // joins brings a board in by alice's link.
 func (w *week) joins(b *scenario.Box) {
 	w.Helper()
-	inv, err := w.alice.Invite(w.soon(), b.Name, w.alice.GossipAddr(), w.bob.GossipAddr())
-	w.must(err)
-	w.must(b.Join(w.soon(), inv))
-	w.up(b)
+	inv, err := w.alice.Invite(w.Step(), b.Name, w.alice.GossipAddr(), w.bob.GossipAddr())
+	w.Must(err)
+	w.Must(b.Join(w.Step(), inv))
+	w.Start(b, b.Name)
 }
 
 // Each makes the second network secret, the first version of a policy and a user eve.
 func TestTwoAdminsApart(t *testing.T) {
 	w := pair(t)
-	w.must(w.alice.Stop())
+	w.Must(w.alice.Stop())
 	w.appoint(w.bob, "full")
 	decide := func(b *scenario.Box, forbidden string) {
 		w.does(b, "user", "add", "spy of "+b.Name, "--address", b.GossipAddr())
@@ -43,10 +43,10 @@ func TestTwoAdminsApart(t *testing.T) {
 		w.does(b, "config", "push", "convoy", "--member", "eve", forbidden, "off")
 	}
 	decide(w.bob, "--files")
-	w.must(w.bob.Stop())
-	w.up(w.alice)
+	w.Must(w.bob.Stop())
+	w.Start(w.alice, w.alice.Name)
 	decide(w.alice, "--location")
-	w.up(w.bob)
+	w.Start(w.bob, w.bob.Name)
 
 	for _, b := range []*scenario.Box{w.alice, w.bob} {
 		w.convoy(b, 1, false, false)
@@ -71,24 +71,24 @@ func TestTheOnlyAdminIsCaptured(t *testing.T) {
 	w.carol = w.box("carol")
 	w.joins(w.carol)
 	w.talks(w.carol, w.bob, "before")
-	w.must(w.bob.Stop())
+	w.Must(w.bob.Stop())
 	w.does(w.alice, "revoke", "node", w.ids[w.bob])
 	w.does(w.alice, "revoke", "user", "bob")
 	w.until("carol to go by the thief", func() bool { return w.state(w.carol, "bob") == "" })
-	w.must(w.alice.Stop())
+	w.Must(w.alice.Stop())
 
-	w.must(w.carol.Stop())
-	w.up(w.bob)
+	w.Must(w.carol.Stop())
+	w.Start(w.bob, w.bob.Name)
 	w.appoint(w.bob, "full")
 	w.does(w.bob, "admin", "remove", "founder", "--words-file", w.sheet)
-	w.up(w.carol)
+	w.Start(w.carol, w.carol.Name)
 	w.admins(w.carol, "bob full")
 	w.talks(w.bob, w.carol, "back")
 	w.talks(w.carol, w.bob, "welcome back")
 
 	// A forgotten password: the same board gets another key.
-	_, err := w.bob.CLI(w.soon(), scenario.AdminPassword+"\n", "admin", "add", "--replace", "--words-file", w.sheet, "--password-file", "-")
-	w.must(err)
+	_, err := w.bob.CLI(w.Step(), scenario.AdminPassword+"\n", "admin", "add", "--replace", "--words-file", w.sheet, "--password-file", "-")
+	w.Must(err)
 	for _, a := range get[wire.Admins](w, w.bob, "/v1/network/admins").Admins {
 		if !a.Removed && !a.Here {
 			w.does(w.bob, "admin", "remove", a.ID, "--words-file", w.sheet)

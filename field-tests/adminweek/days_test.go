@@ -14,9 +14,9 @@ import (
 
 func monday(w *week) {
 	w.alice, w.bob, w.carol, w.dave = w.box("alice"), w.box("bob"), w.box("carol"), w.box("dave")
-	w.must(w.alice.CreateNetwork(w.soon(), "eagle"))
-	w.must(w.alice.HostUser(w.soon(), "alice"))
-	w.up(w.alice)
+	w.Must(w.alice.CreateNetwork(w.Step(), "eagle"))
+	w.Must(w.alice.HostUser(w.Step(), "alice"))
+	w.Start(w.alice, w.alice.Name)
 	for _, b := range []*scenario.Box{w.bob, w.carol, w.dave} {
 		w.joins(b)
 	}
@@ -24,7 +24,7 @@ func monday(w *week) {
 		w.Errorf("doctor advises %q", got)
 	}
 
-	w.sheet = filepath.Join(w.dir, "sheet.txt")
+	w.sheet = filepath.Join(w.Dir, "sheet.txt")
 	w.refused(w.alice, "not that of this network", "admin", "sheet", "--words-file", w.file("other.txt", deeplink.SheetFrom([32]byte{1})))
 	w.does(w.alice, "admin", "sheet", "--out", w.sheet)
 	w.refused(w.alice, "on the network's sheet alone", "admin", "sheet")
@@ -48,18 +48,18 @@ func monday(w *week) {
 // The board is taken with its password. Dave's board is near it and far from the others,
 // and takes in all that the thief decides before it hears of the removal.
 func tuesday(w *week) {
-	w.must(w.bob.Stop())
-	w.must(w.carol.Stop())
+	w.Must(w.bob.Stop())
+	w.Must(w.carol.Stop())
 	w.does(w.alice, "user", "add", "mallory", "--address", w.alice.GossipAddr())
 	w.does(w.alice, "config", "push", "convoy", "--files", "on", "--location", "off")
 	w.does(w.alice, "revoke", "user", "carol")
 	w.convoy(w.dave, 2, true, false)
 	w.until("dave to go by the thief", func() bool { return w.state(w.dave, "mallory") != "" && w.state(w.dave, "carol") == "" })
-	w.must(w.dave.Stop())
-	w.must(w.alice.Stop())
+	w.Must(w.dave.Stop())
+	w.Must(w.alice.Stop())
 
-	w.up(w.bob)
-	w.up(w.carol)
+	w.Start(w.bob, w.bob.Name)
+	w.Start(w.carol, w.carol.Name)
 	out := w.does(w.bob, "admin", "remove", "founder", "--words-file", w.sheet)
 	for _, want := range []string{"kept users: alice, bob, carol, dave", "kept groups: convoy", "kept revocations: spy"} {
 		if !strings.Contains(out, want) {
@@ -70,7 +70,7 @@ func tuesday(w *week) {
 	w.admins(w.carol, "bob full")
 	w.send(w.carol, w.dave, "Tuesday")
 
-	w.up(w.dave)
+	w.Start(w.dave, w.dave.Name)
 	w.admins(w.dave, "bob full")
 	w.has(w.dave, "Tuesday")
 	w.convoy(w.dave, 1, false, true)
@@ -78,17 +78,17 @@ func tuesday(w *week) {
 		w.Error("dave lists the thief's user, or one who was revoked")
 	}
 
-	w.must(w.alice.Up(w.soon()))
+	w.Must(w.alice.Up(w.Step()))
 	w.does(w.alice, "config", "push", "convoy", "--files", "on")
 	w.talks(w.dave, w.bob, "the thief is back")
 	for _, b := range []*scenario.Box{w.bob, w.carol, w.dave} {
 		w.convoy(b, 1, false, true)
-		links, err := b.API.Links(w.soon())
-		if w.must(err); slices.ContainsFunc(links, func(l scenario.Link) bool { return l.Up && l.Node == w.ids[w.alice] }) {
+		links, err := b.API.Links(w.Step())
+		if w.Must(err); slices.ContainsFunc(links, func(l scenario.Link) bool { return l.Up && l.Node == w.ids[w.alice] }) {
 			w.Errorf("%s is linked to the captured board", b.Name)
 		}
 	}
-	w.must(w.alice.Stop())
+	w.Must(w.alice.Stop())
 }
 
 func wednesday(w *week) {
@@ -96,13 +96,13 @@ func wednesday(w *week) {
 	w.convoy(w.dave, 2, false, true)
 	w.does(w.bob, "config", "push", "convoy", "--location", "off") // files on was meant
 	w.convoy(w.dave, 3, false, false)
-	if _, err := w.dave.API.SendLocation(w.soon(), "carol", 46.9, 7.4, ""); err == nil {
+	if _, err := w.dave.API.SendLocation(w.Step(), "carol", 46.9, 7.4, ""); err == nil {
 		w.Error("the policy does not hold")
 	}
 	w.does(w.bob, "config", "back", "convoy")
 	w.convoy(w.dave, 4, false, true)
-	_, err := w.dave.API.SendLocation(w.soon(), "carol", 46.9, 7.4, "")
-	w.must(err)
+	_, err := w.dave.API.SendLocation(w.Step(), "carol", 46.9, 7.4, "")
+	w.Must(err)
 }
 
 // Carol may invite and no more. Four newcomers get a sheet each and 26 one link; two
@@ -113,22 +113,22 @@ func thursday(w *week) {
 	w.refused(w.carol, `the role "invite"`, "config", "push", "convoy", "--files", "on")
 	w.refused(w.carol, `the role "invite"`, "revoke", "user", "dave")
 
-	w.does(w.bob, "user", "invite", w.file("names.csv", "Name,Groups\nErin,convoy\nFinn,convoy\nGita,\nHugo,\n"), "--out", filepath.Join(w.dir, "sheets.html"), "--address", w.bob.GossipAddr())
+	w.does(w.bob, "user", "invite", w.file("names.csv", "Name,Groups\nErin,convoy\nFinn,convoy\nGita,\nHugo,\n"), "--out", filepath.Join(w.Dir, "sheets.html"), "--address", w.bob.GossipAddr())
 	var team wire.TeamLink
-	w.must(json.Unmarshal([]byte(w.does(w.carol, "--json", "user", "team", "scout", "--uses", "26", "--address", w.carol.GossipAddr())), &team))
+	w.Must(json.Unmarshal([]byte(w.does(w.carol, "--json", "user", "team", "scout", "--uses", "26", "--address", w.carol.GossipAddr())), &team))
 	mail := w.file("team.txt", fmt.Sprintf("%s\n\npassword %s\n", team.Link, team.Password))
 	var scouts []*scenario.Box
 	for _, name := range []string{"scout-1", "scout-26"} {
 		b := w.box(name)
 		join := func(as string) error {
-			_, err := b.CLI(w.soon(), scenario.UserPassword+"\n", "join", "--file", mail, "--as", as, "--user-password-file", "-")
+			_, err := b.CLI(w.Step(), scenario.UserPassword+"\n", "join", "--file", mail, "--as", as, "--user-password-file", "-")
 			return err
 		}
 		if name == "scout-26" && join("scout-27") == nil {
 			w.Fatal("the link has more uses than were asked for")
 		}
-		w.must(join(name))
-		w.up(b)
+		w.Must(join(name))
+		w.Start(b, b.Name)
 		scouts = append(scouts, b)
 	}
 	w.talks(scouts[0], scouts[1], "Thursday")
@@ -142,6 +142,6 @@ func thursday(w *week) {
 	w.does(w.bob, "revoke", "user", "scout-1")
 	w.talks(scouts[1], w.dave, "each has a ticket of their own")
 	for _, b := range scouts {
-		w.must(b.Stop())
+		w.Must(b.Stop())
 	}
 }

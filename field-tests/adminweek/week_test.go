@@ -2,7 +2,6 @@
 package adminweek
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -16,11 +15,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	scenario.Clean()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { scenario.Main(m) }
 
 // Each day begins as the one before has ended.
 func TestAdminsWeek(t *testing.T) {
@@ -43,13 +38,10 @@ func TestAdminsWeek(t *testing.T) {
 	}
 }
 
-// limit is for one step on a machine that is busy; a quiet one needs a second or two.
-const limit = time.Minute
-
 // A week has a board for each person, who is called as the board is.
 type week struct {
 	*testing.T
-	dir     string
+	*scenario.Rig
 	sheet   string // file with the network's 24 words
 	ids     map[*scenario.Box]string
 	clients map[*scenario.Box]*scenario.Client
@@ -62,68 +54,31 @@ type week struct {
 
 func newWeek(t *testing.T) *week {
 	t.Parallel()
-	return &week{T: t, dir: t.TempDir(), ids: map[*scenario.Box]string{}, clients: map[*scenario.Box]*scenario.Client{}}
-}
-
-func (w *week) must(err error) {
-	w.Helper()
-	if err != nil {
-		w.Fatal(err)
-	}
-}
-
-// soon is the time that one step has.
-func (w *week) soon() context.Context {
-	ctx, cancel := context.WithTimeout(w.Context(), limit)
-	w.Cleanup(cancel)
-	return ctx
+	return &week{T: t, Rig: scenario.NewRig(t), ids: map[*scenario.Box]string{}, clients: map[*scenario.Box]*scenario.Client{}}
 }
 
 func (w *week) until(what string, is func() bool) {
 	w.Helper()
-	w.must(scenario.Poll(w.soon(), what, func() (bool, error) { return is(), nil }))
+	w.Await(what, func() (bool, error) { return is(), nil })
 }
 
 // box makes a board that is in no network yet.
 func (w *week) box(name string) *scenario.Box {
-	b, err := scenario.NewBox(w.dir, name, scenario.Binary(w.T), "127.0.0.1")
-	w.must(err)
-	w.Cleanup(func() {
-		if b.Kill(); w.Failed() {
-			w.Logf("%s said:\n%s", name, b.Tail())
-		}
-	})
-	w.ids[b], err = b.Init(w.soon())
-	w.must(err)
-	w.must(b.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
+	b, id := w.Node(name, "127.0.0.1")
+	w.ids[b] = id
 	return b
-}
-
-// up starts a board and logs its person in.
-func (w *week) up(b *scenario.Box) {
-	w.Helper()
-	w.must(b.Up(w.soon()))
-	w.login(b)
-}
-
-func (w *week) login(b *scenario.Box) {
-	w.Helper()
-	w.must(scenario.Poll(w.soon(), b.Name+" to log in", func() (bool, error) {
-		_, err := b.API.Login(w.Context(), b.Name, scenario.UserPassword)
-		return err == nil, err
-	}))
 }
 
 // admin types a command that asks for the admin password.
 func (w *week) admin(b *scenario.Box, args ...string) (string, error) {
-	return b.CLI(w.soon(), scenario.AdminPassword+"\n", append(args, "--admin-password-file", "-")...)
+	return b.CLI(w.Step(), scenario.AdminPassword+"\n", append(args, "--admin-password-file", "-")...)
 }
 
 // does is admin for a command that must succeed.
 func (w *week) does(b *scenario.Box, args ...string) string {
 	w.Helper()
 	out, err := w.admin(b, args...)
-	w.must(err)
+	w.Must(err)
 	return out
 }
 
@@ -137,8 +92,8 @@ func (w *week) refused(b *scenario.Box, words string, args ...string) {
 
 func (w *week) appoint(b *scenario.Box, role string) {
 	w.Helper()
-	_, err := b.CLI(w.soon(), scenario.AdminPassword+"\n", "admin", "add", "--role", role, "--words-file", w.sheet, "--password-file", "-")
-	w.must(err)
+	_, err := b.CLI(w.Step(), scenario.AdminPassword+"\n", "admin", "add", "--role", role, "--words-file", w.sheet, "--password-file", "-")
+	w.Must(err)
 }
 
 // operator asks a board without anybody's login.
@@ -151,7 +106,7 @@ func (w *week) operator(b *scenario.Box) *scenario.Client {
 
 func get[T any](w *week, b *scenario.Box, path string) (out T) {
 	w.Helper()
-	w.must(w.operator(b).Do(w.soon(), "GET", path, nil, &out))
+	w.Must(w.operator(b).Do(w.Step(), "GET", path, nil, &out))
 	return out
 }
 
@@ -194,9 +149,9 @@ func (w *week) convoy(b *scenario.Box, sequence uint64, files, location bool) {
 // advice returns the ids of what doctor says of the network's admins.
 func (w *week) advice(b *scenario.Box) (ids []string) {
 	w.Helper()
-	out, _ := b.CLI(w.soon(), "", "--json", "doctor") // this machine has faults of its own
+	out, _ := b.CLI(w.Step(), "", "--json", "doctor") // this machine has faults of its own
 	var said struct{ Advice []struct{ ID string } }
-	w.must(json.NewDecoder(strings.NewReader(out)).Decode(&said))
+	w.Must(json.NewDecoder(strings.NewReader(out)).Decode(&said))
 	for _, a := range said.Advice {
 		ids = append(ids, a.ID)
 	}
@@ -205,7 +160,7 @@ func (w *week) advice(b *scenario.Box) (ids []string) {
 
 func (w *week) send(from, to *scenario.Box, text string) {
 	w.Helper()
-	w.must(scenario.Poll(w.soon(), "sending to "+to.Name, func() (bool, error) {
+	w.Must(scenario.Poll(w.Step(), "sending to "+to.Name, func() (bool, error) {
 		_, err := from.API.Send(w.Context(), to.Name, text)
 		return err == nil, err
 	}))
@@ -213,7 +168,7 @@ func (w *week) send(from, to *scenario.Box, text string) {
 
 func (w *week) has(b *scenario.Box, text string) {
 	w.Helper()
-	w.must(scenario.Poll(w.soon(), fmt.Sprintf("%s to have %q", b.Name, text), func() (bool, error) {
+	w.Must(scenario.Poll(w.Step(), fmt.Sprintf("%s to have %q", b.Name, text), func() (bool, error) {
 		list, err := b.API.Inbox(w.Context())
 		return slices.ContainsFunc(list, func(m scenario.Message) bool { return m.Words() == text }), err
 	}))
@@ -228,7 +183,7 @@ func (w *week) talks(from, to *scenario.Box, text string) {
 
 // file writes a text into a file of the week, and returns its path.
 func (w *week) file(name, text string) string {
-	path := filepath.Join(w.dir, name)
-	w.must(os.WriteFile(path, []byte(text), 0o600))
+	path := filepath.Join(w.Dir, name)
+	w.Must(os.WriteFile(path, []byte(text), 0o600))
 	return path
 }

@@ -31,11 +31,7 @@ import (
 	"outrider/field-tests/scenario"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	scenario.Clean()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { scenario.Main(m) }
 
 // patience is how long a test waits for what must happen.
 const patience = 2 * time.Minute

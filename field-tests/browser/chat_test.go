@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
 )
 
@@ -87,7 +88,7 @@ func TestReceiveLiveAndMarkRead(t *testing.T) {
 	st, c := withCharlie(t, PageOptions{})
 	st.s.Receive(c, "Two vehicles north", nil)
 	st.must(st.WaitMessage("Two vehicles north"))
-	until(t, "the read mark", func() bool { return last(st).State == "read" })
+	wait.Until(t, "the read mark", func() bool { return last(st).State == "read" })
 	st.must(st.Go("#/settings"))
 	d := st.s.AddUser("Delta", true, 1)
 	st.s.Receive(d, "Hello", nil)
@@ -99,7 +100,7 @@ func TestReceiveLiveAndMarkRead(t *testing.T) {
 		t.Error("a message that was not looked at is marked read")
 	}
 	st.must(st.OpenChat("Delta"))
-	until(t, "the read mark of the other chat", func() bool { return last(st).State == "read" })
+	wait.Until(t, "the read mark of the other chat", func() bool { return last(st).State == "read" })
 	st.must(st.Wait("no unread badge", `document.querySelector('#nav-badge').hidden`))
 	if n := requests(st, "/v1/read"); n != 2 {
 		t.Errorf("two messages were told as read in %d calls", n)
@@ -151,7 +152,7 @@ func TestDetailsExplainAndRecall(t *testing.T) {
 		t.Fatal("recalled without asking")
 	}
 	st.must(st.ClickText("Yes, recall"))
-	until(t, "the recall", func() bool { return last(st).State == "recalled" })
+	wait.Until(t, "the recall", func() bool { return last(st).State == "recalled" })
 	st.must(st.Press("\u001b"))
 	st.must(st.Wait("the recalled message", `!document.querySelector('dialog') && document.querySelector('.message.own .state')?.dataset.state === 'recalled'`))
 }
@@ -176,7 +177,7 @@ func TestFailuresStepper(t *testing.T) {
 	st.must(st.WaitText("Delta: The node tries again now."))
 	st.must(st.WaitText("2 of 2")) // the one in its place comes by itself
 	st.must(st.WaitText("to Echo"))
-	until(t, "the retry", func() bool { return st.s.Messages()[1].State == "queued" })
+	wait.Until(t, "the retry", func() bool { return st.s.Messages()[1].State == "queued" })
 	st.must(st.ClickText("Recall"))
 	st.must(st.ClickText("Recall"))
 	st.must(st.WaitText("All messages are on their way."))
@@ -473,7 +474,7 @@ func TestExpiredCanBeWrittenAgainAndWaitingPutAside(t *testing.T) {
 	st.must(st.Wait("no bar", `document.querySelector('#failures-bar').hidden`))
 	st.must(st.Focus("#compose"))
 	st.must(st.Press("\r"))
-	until(t, "the second try", func() bool { return len(st.s.Messages()) == 3 })
+	wait.Until(t, "the second try", func() bool { return len(st.s.Messages()) == 3 })
 	if m := last(st); *m.Text != "too late" || m.Precedence != "immediate" {
 		t.Errorf("the node has %+v", m)
 	}
@@ -487,7 +488,7 @@ func TestTypingWhileSending(t *testing.T) {
 	release := st.s.HoldAnswers("POST /v1/messages")
 	st.must(st.Focus("#compose"))
 	st.must(st.Press("one\r"))
-	until(t, "the first message at the node", func() bool { return len(st.s.Messages()) == 1 })
+	wait.Until(t, "the first message at the node", func() bool { return len(st.s.Messages()) == 1 })
 	st.must(st.Press("two\r"))
 	st.must(st.Wait("both, each by itself", `[...document.querySelectorAll('.waits .text')].map((e) => e.textContent).join() === 'one,two'`))
 	if n := len(st.s.Messages()); n != 1 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
 	"outrider/node/web"
 )
@@ -215,7 +216,7 @@ func TestHostileStringsTypedHere(t *testing.T) {
 		st.must(st.Fill("#compose", evil))
 		st.must(st.Focus("#compose"))
 		st.must(st.Press("\r"))
-		until(t, "the message", func() bool { ms := st.s.Messages(); return len(ms) > 0 && *ms[len(ms)-1].Text == evil })
+		wait.Until(t, "the message", func() bool { ms := st.s.Messages(); return len(ms) > 0 && *ms[len(ms)-1].Text == evil })
 		st.must(st.Fill("#search", evil))
 		sound(st, evil)
 		st.must(st.Fill("#search", ""))
@@ -307,7 +308,7 @@ func TestRecordNoticesWhatItIsFor(t *testing.T) {
 			if _, err := Eval[bool](p, `(() => { `+c.script+`; return true; })()`); err != nil {
 				t.Fatal(err)
 			}
-			until(t, "the record of "+name, func() bool {
+			wait.Until(t, "the record of "+name, func() bool {
 				return slices.ContainsFunc(p.Problems(), func(s string) bool { return strings.Contains(s, c.want) })
 			})
 			if owned, err := Eval[bool](p, `window.__owned !== undefined`); err != nil || owned {

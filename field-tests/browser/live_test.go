@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/field-tests/wait"
 )
 
 // typing puts a draft into the open conversation, the caret inside it.
@@ -34,7 +35,7 @@ func TestStreamResumesWhereItWasAndDraftStays(t *testing.T) {
 	st.s.CutStreams()
 	st.s.Receive(c, "during the cut", nil)
 	st.must(st.WaitMessage("during the cut"))
-	until(t, "the new stream", func() bool { return st.s.Streams() > opened })
+	wait.Until(t, "the new stream", func() bool { return st.s.Streams() > opened })
 	st.s.Receive(c, "after the cut", nil)
 	st.must(st.WaitMessage("after the cut"))
 	stillTyping(st)
@@ -174,13 +175,13 @@ func TestListOnItsWayHidesNoNewerMessage(t *testing.T) {
 	st, c := withCharlie(t, PageOptions{})
 	st.s.Receive(c, "first", nil)
 	st.must(st.WaitMessage("first"))
-	until(t, "quiet", func() bool { return last(st).State == "read" })
+	wait.Until(t, "quiet", func() bool { return last(st).State == "read" })
 	release := st.s.HoldAnswers("GET /messages")
 	defer release()
 	lists := func() int { return requests(st, "/messages") }
 	before, opened := lists(), st.s.Streams()
 	st.s.CutStreams() // the page asks for the list again when the stream is back
-	until(t, "the list asked for", func() bool { return lists() > before && st.s.Streams() > opened })
+	wait.Until(t, "the list asked for", func() bool { return lists() > before && st.s.Streams() > opened })
 	st.s.Receive(c, "second", nil)
 	st.must(st.WaitMessage("second"))
 	release()
@@ -190,7 +191,7 @@ func TestListOnItsWayHidesNoNewerMessage(t *testing.T) {
 			t.Fatal("the older list took the newer message off the screen")
 		}
 	}
-	until(t, "the second one read", func() bool { return last(st).State == "read" })
+	wait.Until(t, "the second one read", func() bool { return last(st).State == "read" })
 }
 
 // requests counts those whose path ends so.
@@ -214,7 +215,7 @@ func TestStatusOnItsWayHidesNoNewerBanner(t *testing.T) {
 	asked := func() int { return requests(st, "/status") }
 	before, opened := asked(), st.s.Streams()
 	st.s.CutStreams() // the page asks again when the stream is back
-	until(t, "the status asked for", func() bool { return asked() > before && st.s.Streams() > opened })
+	wait.Until(t, "the status asked for", func() bool { return asked() > before && st.s.Streams() > opened })
 	st.s.SetBanner(fakeapi.Banner{State: "contact", Contacts: 4})
 	st.must(st.WaitText("In contact with 4 nodes"))
 	release()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/field-tests/wait"
 	languages "outrider/node/lang"
 )
 
@@ -346,7 +347,7 @@ func TestNoWhiteFrameOnLoad(t *testing.T) {
 		if err := st.Fill("#search", "nobody"); err != nil { // is painted after all of the load
 			return err
 		}
-		until(t, "a frame of a later change", func() bool { return len(st.Frames()) > before })
+		wait.Until(t, "a frame of a later change", func() bool { return len(st.Frames()) > before })
 		return nil
 	})
 	st.must(err)
@@ -373,7 +374,7 @@ func TestRecordingSeesAFrameOfAnotherTheme(t *testing.T) {
 			return err
 		}
 		looked := 0
-		until(t, "a frame of the other theme", func() bool {
+		wait.Until(t, "a frame of the other theme", func() bool {
 			fresh := st.Frames()[looked:]
 			looked += len(fresh)
 			return slices.ContainsFunc(fresh, func(f []byte) bool {
@@ -473,7 +474,7 @@ func firstLoad(t *testing.T, lang string) {
 	st.must(st.Wait("all modules", `document.readyState === 'complete' && document.querySelector('#login-submit')`))
 	var total int64
 	var kinds []string
-	until(t, "the sizes", func() bool {
+	wait.Until(t, "the sizes", func() bool {
 		total, kinds = 0, nil
 		for _, r := range st.Requests() {
 			if strings.Contains(r.URL, "/v1/") {

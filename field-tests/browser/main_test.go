@@ -103,17 +103,6 @@ func eval[T any](st *stage, expression string) T {
 	return v
 }
 
-// until waits for something outside the page, as a request at the fake node.
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(Patience); !holds(); {
-		if time.Now().After(end) {
-			t.Fatalf("%s did not come in %v", what, Patience)
-		}
-		<-time.After(pause) // polling with a deadline: two real processes
-	}
-}
-
 // module is the JavaScript that imports one of the page's modules.
 func module(name string) string {
 	return `await import(new URL(` + quote(name) + `, document.querySelector('script[type="module"]').src).href)`

@@ -18,15 +18,13 @@ import (
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/runtime"
 	"github.com/chromedp/chromedp"
+
+	"outrider/field-tests/wait"
 )
 
 // Patience is how long waiting helpers wait before they give up. It is long:
 // nodes seal keys for seconds, and other windows share the processors.
 const Patience = 60 * time.Second
-
-// pause between two looks at the page; a real browser has no event for
-// "the words I wait for are there".
-const pause = 25 * time.Millisecond
 
 // A Request is one that the page made.
 type Request struct {
@@ -186,21 +184,8 @@ func (p *Page) Open(address string) error {
 	if _, err := p.navigate(address); err != nil {
 		return fmt.Errorf("browser: open %s: %w", address, err)
 	}
-	const there = `document.querySelector('#login-submit, #shell') !== null`
-	if err := p.waitFor(reloadAfter, "the page", there); err == nil || p.ctx.Err() != nil {
-		return err
-	}
-	// Seen once, beside two other browsers: a window stayed white for a minute. A
-	// person loads it again; what it was waiting for then is told.
-	fmt.Fprintf(os.Stderr, "browser: %s is loaded again; still loading: %v\n", address, p.pending())
-	if err := chromedp.Do(p.ctx, do(page.Reload, page.ReloadParams{})); err != nil {
-		return fmt.Errorf("browser: open %s again: %w", address, err)
-	}
-	return p.Wait("the page", there)
+	return p.Wait("the page", `document.querySelector('#login-submit, #shell') !== null`)
 }
-
-// reloadAfter is when a person who looks at a white window loads it again.
-const reloadAfter = 30 * time.Second
 
 // navigate loads an address and returns when its document, if there is a new
 // one, has taken the place of the old: what is asked next, the new one answers.
@@ -216,16 +201,9 @@ func (p *Page) navigate(address string) (refused string, err error) {
 		tree, err := cdp.Call(ctx, t, page.GetFrameTree, cdp.Empty{})
 		return err == nil && tree.FrameTree.Frame.LoaderID == r.LoaderID, err
 	}
-	for end := time.Now().Add(Patience); ; {
-		ok, err := chromedp.Run(p.ctx, there)
-		if ok {
-			return "", nil
-		}
-		if time.Now().After(end) || p.ctx.Err() != nil {
-			return "", errors.Join(errors.New("the document did not come"), err)
-		}
-		<-time.After(pause) // polling with a deadline: a real process
-	}
+	ctx, cancel := context.WithTimeout(p.ctx, Patience)
+	defer cancel()
+	return "", wait.Poll(ctx, "the document", func() (bool, error) { return chromedp.Run(p.ctx, there) })
 }
 
 // Problems returns everything the page did that no good page does.
@@ -276,29 +254,17 @@ func evaluate[T any](p *Page, expression string, how ...chromedp.EvaluateOption)
 func (p *Page) Wait(what, condition string) error { return p.wait(what, condition) }
 
 func (p *Page) wait(what, condition string, how ...chromedp.EvaluateOption) error {
-	return p.waitFor(Patience, what, condition, how...)
-}
-
-func (p *Page) waitFor(patience time.Duration, what, condition string, how ...chromedp.EvaluateOption) error {
-	end := time.Now().Add(patience)
-	for {
+	ctx, cancel := context.WithTimeout(p.ctx, Patience)
+	defer cancel()
+	err := wait.Poll(ctx, what, func() (bool, error) {
 		ok, err := evaluate[bool](p, `(async () => Boolean(await (`+condition+`)))()`, how...)
-		if ok && err == nil {
-			return nil
-		}
-		if errors.Is(err, context.Canceled) {
-			return err
-		}
-		if time.Now().After(end) {
-			shown, _ := Eval[string](p, `document.body?.innerText.slice(0, 2000) ?? ''`)
-			return fmt.Errorf("browser: %s did not come in %v (%v); still loading: %v; the page shows:\n%s", what, patience, err, p.pending(), shown)
-		}
-		select {
-		case <-p.ctx.Done():
-			return p.ctx.Err()
-		case <-time.After(pause):
-		}
+		return ok && err == nil, err
+	})
+	if err == nil || p.ctx.Err() != nil {
+		return err
 	}
+	shown, _ := Eval[string](p, `document.body?.innerText.slice(0, 2000) ?? ''`)
+	return fmt.Errorf("browser: %w; still loading: %v; the page shows:\n%s", err, p.pending(), shown)
 }
 
 // Screenshot returns what the window shows, as PNG.

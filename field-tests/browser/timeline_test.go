@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
 )
 
@@ -46,7 +47,7 @@ func TestNewMessageDoesNotMoveReader(t *testing.T) {
 	st.must(st.ClickText("1 new message"))
 	st.must(st.Wait("the end", atEnd))
 	st.must(st.ClickText("1 unread above"))
-	until(t, "the late one read", func() bool { return last(st).State == "read" })
+	wait.Until(t, "the late one read", func() bool { return last(st).State == "read" })
 }
 
 // afterFirst is a place behind the stand-in's first message.

@@ -14,6 +14,7 @@ import (
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/wait"
 )
 
 func TestC01SealedCallBetweenTwoBrowsers(t *testing.T) {
@@ -23,12 +24,12 @@ func TestC01SealedCallBetweenTwoBrowsers(t *testing.T) {
 	heard(t, 100, alice, bob)
 	var codes []string
 	for _, p := range []*phone{alice, bob} {
-		until(t, p.name+"'s loudspeaker", func() bool { r, _ := p.report(); return r.Energy > 1e-4 })
+		wait.Until(t, p.name+"'s loudspeaker", func() bool { r, _ := p.report(); return r.Energy > 1e-4 })
 		r, _ := p.report()
 		if r.Failed != 0 || r.Rebuilds != 0 || r.Connection != "connected" {
 			t.Errorf("%s: %+v", p.name, r)
 		}
-		until(t, p.name+"'s page to count as in use, so that it is not locked", func() bool {
+		wait.Until(t, p.name+"'s page to count as in use, so that it is not locked", func() bool {
 			ms, err := browser.Eval[float64](p.Page, `(async () => `+call("../lib/idle.mjs")+`.idle())()`)
 			p.must(err)
 			return ms < 1500 // no key or finger has touched it since it was loaded
@@ -74,7 +75,7 @@ func muting(t *testing.T, p *phone) {
 	t.Helper()
 	for _, speaks := range []bool{false, true} {
 		p.must(p.Click("#call-mute"))
-		until(t, "the microphone", func() bool { r, _ := p.report(); return r.Speaking == speaks })
+		wait.Until(t, "the microphone", func() bool { r, _ := p.report(); return r.Speaking == speaks })
 	}
 }
 
@@ -194,7 +195,7 @@ func TestC01WrongKeyIsSilent(t *testing.T) {
 	alice, bob := pair(t, options{script: [2]string{"", wrong}})
 	talking(alice, bob)
 	failed := 0
-	until(t, "the end", func() bool {
+	wait.Until(t, "the end", func() bool {
 		r, ok := bob.report()
 		if ok && r.plays() {
 			t.Fatalf("bob hears: %+v", r)
@@ -206,7 +207,7 @@ func TestC01WrongKeyIsSilent(t *testing.T) {
 		t.Error("no frame was tried")
 	}
 	bob.must(bob.WaitText("not sealed with the right key"))
-	until(t, "alice's end", func() bool { _, ok := alice.report(); return !ok })
+	wait.Until(t, "alice's end", func() bool { _, ok := alice.report(); return !ok })
 }
 
 // Chromium leaves a transform out without a word when it is set too late. As
@@ -215,7 +216,7 @@ func TestC01TransformThatIsNotEngagedIsSilent(t *testing.T) {
 	never := `Object.defineProperty(RTCRtpReceiver.prototype, 'transform', { get: () => null, set() {} });`
 	alice, bob := pair(t, options{script: [2]string{"", never}})
 	talking(alice, bob)
-	until(t, "a connection made anew", func() bool {
+	wait.Until(t, "a connection made anew", func() bool {
 		r, ok := bob.report()
 		if r.plays() {
 			t.Fatalf("bob's loudspeaker is on: %+v", r)
@@ -230,7 +231,7 @@ func TestC01MicrophoneStaysClosedWithoutATransform(t *testing.T) {
 	never := `Object.defineProperty(RTCRtpSender.prototype, 'transform', { get: () => null, set() {} });`
 	alice, bob := pair(t, options{script: [2]string{never, ""}})
 	talking(alice, bob)
-	until(t, "bob's connection made anew", func() bool {
+	wait.Until(t, "bob's connection made anew", func() bool {
 		r, _ := alice.report()
 		if r.Speaking || r.Sealed != 0 {
 			t.Fatalf("alice's microphone is open: %+v", r)
@@ -325,7 +326,7 @@ func TestC01StrangerCannotJoin(t *testing.T) {
 		}
 	}
 	before, _ := alice.report()
-	until(t, "more frames", func() bool { r, ok := alice.report(); return ok && r.Opened > before.Opened+20 })
+	wait.Until(t, "more frames", func() bool { r, ok := alice.report(); return ok && r.Opened > before.Opened+20 })
 	if f := shared.figures(t); f.Participants != 2 {
 		t.Errorf("%+v", f)
 	}
@@ -350,7 +351,7 @@ func TestC01BarFitsAPhone(t *testing.T) {
 	}
 	alice.must(alice.Focus("#call-end")) // with the keyboard alone
 	alice.must(alice.Press("\r"))
-	until(t, "the end", func() bool { _, a := alice.report(); _, b := bob.report(); return !a && !b })
+	wait.Until(t, "the end", func() bool { _, a := alice.report(); _, b := bob.report(); return !a && !b })
 	if dir := os.Getenv("SCREENSHOTS"); dir != "" {
 		alice.must(alice.SaveScreenshot(dir + "/call.png"))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/wait"
 )
 
 // seatReport is how a window's conference is.
@@ -34,7 +35,7 @@ func (p *phone) seat() (r seatReport) {
 
 func (p *phone) until(what string, holds func(seatReport) bool) {
 	p.t.Helper()
-	until(p.t, p.name+": "+what, func() bool { return holds(p.seat()) })
+	wait.Until(p.t, p.name+": "+what, func() bool { return holds(p.seat()) })
 }
 
 // hears waits for frames of each of some people that open, and for sound.
@@ -96,7 +97,7 @@ func sitDown(t *testing.T, b int, url, name string, o browser.PageOptions) *phon
 func (p *phone) makeRoom(title string, others ...string) {
 	p.t.Helper()
 	list, _ := json.Marshal(others)
-	until(p.t, "the room", func() bool {
+	wait.Until(p.t, "the room", func() bool {
 		ok, err := browser.Eval[bool](p.Page, fmt.Sprintf(`(async () => { const api = %s;
 			const members = (await api.call('GET', '/users')).users.filter((u) => u.has_keys && %s.includes(u.name)).map((u) => u.id);
 			return members.length === %d && Boolean(await api.call('POST', '/rooms', { body: { title: %q, members } })); })()`, call("../lib/api.mjs"), list, len(others), title))

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/net/websocket"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/wait"
 )
 
 // A firefox is Debian's own browser with one window, led by WebDriver BiDi:
@@ -56,7 +57,7 @@ func startFirefox(t *testing.T) *firefox {
 	}
 	t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
 	f := &firefox{t: t}
-	until(t, "Firefox", func() bool {
+	wait.Until(t, "Firefox", func() bool {
 		f.conn, err = websocket.Dial("ws://"+at+"/session", "", "http://"+at)
 		return err == nil
 	})
@@ -112,7 +113,7 @@ func (f *firefox) holds(expression string) bool {
 
 func (f *firefox) until(what, expression string) {
 	f.t.Helper()
-	until(f.t, "in Firefox, "+what, func() bool { return f.holds(expression) })
+	wait.Until(f.t, "in Firefox, "+what, func() bool { return f.holds(expression) })
 }
 
 func (f *firefox) login(url, name string) {
@@ -139,7 +140,7 @@ func TestC01Firefox(t *testing.T) {
 	report := `((r) => r && r.opened > 100 && r.speaking && !r.silent && r.energy > 1e-4)(` + call("call.mjs") + `.report())`
 	f.until("alice's voice", report)
 	heard(t, 100, alice)
-	until(t, "bob's voice", func() bool { r, _ := alice.report(); return r.Energy > 1e-4 })
+	wait.Until(t, "bob's voice", func() bool { r, _ := alice.report(); return r.Energy > 1e-4 })
 	steady(t, shared.payloads(t))
 	alice.must(alice.Click("#call-end"))
 	f.until("the end", call("call.mjs")+`.report() === null`)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/field-tests/wait"
 )
 
 // The tests run on a machine of their own (netns.Main) with one interface. At
@@ -125,7 +127,7 @@ func TestC01CallAtTheNodesOwnMachine(t *testing.T) {
 		_, err = c.Write([]byte("is anybody there?"))
 		return errors.Join(err, c.Close())
 	}))
-	until(t, "the neighbour's datagram to be refused", func() bool { return refused(t, at) > before })
+	wait.Until(t, "the neighbour's datagram to be refused", func() bool { return refused(t, at) > before })
 	must(asNeighbour(func() error {
 		if c, err := net.DialTimeout("tcp4", at.String(), time.Second); err == nil {
 			return errors.Join(errors.New("the neighbour reaches the port of calls"), c.Close())
@@ -137,7 +139,7 @@ func TestC01CallAtTheNodesOwnMachine(t *testing.T) {
 	moved := time.Now()
 	for _, p := range []*phone{alice, bob} {
 		r, _ := p.report()
-		until(t, p.name+" to hear again", func() bool {
+		wait.Until(t, p.name+" to hear again", func() bool {
 			now, ok := p.report()
 			if !ok {
 				t.Fatalf("the call ended %v after the address had changed", time.Since(moved))

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"outrider/field-tests/browser"
+	"outrider/field-tests/wait"
 )
 
 // loosened is a node that asks the browser for a codec that follows what is
@@ -31,14 +32,14 @@ func TestC01OlderBrowsersAndANodeThatAsksForMore(t *testing.T) {
 	heard(t, 100, alice, bob)
 	bob.do(`(window.shy = false, true)`)
 	bob.must(bob.Click("#call-mute")) // and silence is as long and as frequent as speech
-	until(t, "the loudspeaker to be asked again", func() bool {
+	wait.Until(t, "the loudspeaker to be asked again", func() bool {
 		n, err := browser.Eval[int](bob.Page, `window.played`)
 		return err == nil && n > 0
 	})
 	shared.payloads(t)
 	a, _ := alice.report()
 	heardMuted := func() bool { r, _ := alice.report(); return r.Opened > a.Opened+100 }
-	until(t, "silence", heardMuted)
+	wait.Until(t, "silence", heardMuted)
 	of := shared.payloads(t)
 	steady(t, of)
 	if n := sizes(of); n[1][sealedSize] < n[0][sealedSize]*3/4 {
@@ -55,7 +56,7 @@ func TestC01BrowserThatDoesNotKeepTheRate(t *testing.T) {
 	alice, bob := pair(t, options{script: [2]string{varies, ""}})
 	talking(alice, bob)
 	alice.must(alice.WaitText("This browser is too old to seal calls."))
-	until(t, "the end at bob", func() bool { _, ok := bob.report(); return !ok })
+	wait.Until(t, "the end at bob", func() bool { _, ok := bob.report(); return !ok })
 	for sender, sizes := range sizes(shared.payloads(t)) {
 		if len(sizes) > 1 {
 			t.Errorf("sender %d: frames of %d lengths: %v", sender, len(sizes), sizes)

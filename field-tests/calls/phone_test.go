@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/wait"
 )
 
 // Two phones at the page of a node elsewhere on the LAN. Their address changes
@@ -53,7 +54,7 @@ func TestC01PhoneComesBackFromAnotherNetwork(t *testing.T) {
 	back := time.Now()
 	for _, p := range []*phone{alice, bob} {
 		r, _ := p.report()
-		until(t, p.name+" to hear again", func() bool {
+		wait.Until(t, p.name+" to hear again", func() bool {
 			now, ok := p.report()
 			if !ok {
 				t.Fatalf("the call ended %v after the new address", time.Since(back))

@@ -1,6 +1,10 @@
 package calls
 
-import "testing"
+import (
+	"testing"
+
+	"outrider/field-tests/wait"
+)
 
 // sizes are how long the frames of both senders are, without the header in
 // which the counter grows, and how many came of each length.
@@ -56,5 +60,5 @@ func TestC01CommitmentCannotBeChangedLater(t *testing.T) {
 	alice, bob := pair(t, options{script: [2]string{"", late}})
 	talking(alice, bob)
 	bob.must(bob.WaitText("The other side’s key is not the one it had announced."))
-	until(t, "alice's end", func() bool { _, ok := alice.report(); return !ok })
+	wait.Until(t, "alice's end", func() bool { _, ok := alice.report(); return !ok })
 }

@@ -15,6 +15,7 @@ import (
 	"outrider/field-tests/browser"
 	"outrider/field-tests/netns"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
 )
 
@@ -158,11 +159,11 @@ func (w *world) figures(t *testing.T) wire.HealthCalls {
 // idle waits until the node has nothing of a call any more, its port included.
 func (w *world) idle(t *testing.T) {
 	t.Helper()
-	until(t, "an idle node", func() bool {
+	wait.Until(t, "an idle node", func() bool {
 		f := w.figures(t)
 		return f.Running == 0 && f.Participants == 0
 	})
-	until(t, "a closed port", func() bool {
+	wait.Until(t, "a closed port", func() bool {
 		c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: w.port})
 		if err != nil {
 			return false
@@ -174,16 +175,6 @@ func (w *world) idle(t *testing.T) {
 		}
 		return l.Close() == nil
 	})
-}
-
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !holds(); {
-		if time.Now().After(end) {
-			t.Fatalf("%s did not come in %v", what, patience)
-		}
-		<-time.After(20 * time.Millisecond) // polling with a deadline: real processes
-	}
 }
 
 // A phone is a window of a logged-in user.
@@ -300,7 +291,7 @@ func talking(alice, bob *phone) {
 func heard(t *testing.T, n int, phones ...*phone) {
 	t.Helper()
 	for _, p := range phones {
-		until(t, p.name+" hears", func() bool {
+		wait.Until(t, p.name+" hears", func() bool {
 			r, ok := p.report()
 			return ok && r.Opened >= n && r.Speaking && !r.Silent
 		})
@@ -311,7 +302,7 @@ func heard(t *testing.T, n int, phones ...*phone) {
 func hangUp(by, other *phone) {
 	by.t.Helper()
 	by.must(by.Click("#call-end"))
-	until(by.t, "the end at "+other.name, func() bool { _, ok := other.report(); return !ok })
+	wait.Until(by.t, "the end at "+other.name, func() bool { _, ok := other.report(); return !ok })
 }
 
 // over ends a call that may have ended by itself meanwhile, and waits until both
@@ -320,6 +311,6 @@ func over(phones ...*phone) {
 	phones[0].t.Helper()
 	phones[0].do(`(document.querySelector('#call-end')?.click(), true)`)
 	for _, p := range phones {
-		until(p.t, "the end at "+p.name, func() bool { _, ok := p.report(); return !ok })
+		wait.Until(p.t, "the end at "+p.name, func() bool { _, ok := p.report(); return !ok })
 	}
 }

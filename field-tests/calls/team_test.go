@@ -19,6 +19,7 @@ import (
 	"outrider/field-tests/linkemu"
 	"outrider/field-tests/netns"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/wait"
 )
 
 // A team is three nodes on an emulated medium: alice and dave at alpha, bob at bravo, carol
@@ -106,7 +107,7 @@ func (m *team) back(what string, p *phone) {
 // openPerson opens the conversation with somebody whose keys have to come from another node first.
 func (p *phone) openPerson(name string) {
 	p.t.Helper()
-	until(p.t, "the keys of "+name, func() bool {
+	wait.Until(p.t, "the keys of "+name, func() bool {
 		ok, err := browser.Eval[bool](p.Page, `(async () => (await `+call("../lib/api.mjs")+`.call('GET', '/users')).users.some((u) => u.has_keys && u.name === '`+name+`'))()`)
 		p.must(err)
 		return ok
@@ -124,7 +125,7 @@ func TestC01TeamCallOfTwo(t *testing.T) {
 	carol.press("#call-accept")
 	heard(t, 150, alice, carol)
 	for _, p := range []*phone{alice, carol} {
-		until(t, "sound at "+p.name, func() bool { r, _ := p.report(); return r.Energy > 1e-4 })
+		wait.Until(t, "sound at "+p.name, func() bool { r, _ := p.report(); return r.Energy > 1e-4 })
 	}
 	a, _ := alice.report()
 	if c, _ := carol.report(); a.Code != c.Code {

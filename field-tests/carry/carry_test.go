@@ -35,31 +35,15 @@ func TestMain(m *testing.M) {
 // who has joined by link. Neither knows an address of the other.
 func two(t *testing.T, ctx context.Context) (alpha, bravo *scenario.Box) {
 	t.Helper()
-	bin, dir := scenario.Binary(t), t.TempDir()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	box := func(name, ip string) *scenario.Box {
-		b, err := scenario.NewBox(dir, name, bin, ip)
-		must(err)
-		_, err = b.Init(ctx)
-		must(err)
-		must(b.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
-		return b
-	}
-	alpha, bravo = box("alpha", "127.0.0.1"), box("bravo", "127.0.0.2")
-	must(alpha.CreateNetwork(ctx, "eagle"))
-	must(alpha.HostUser(ctx, "alice"))
+	r := scenario.NewRig(t)
+	alpha, _ = r.Node("alpha", "127.0.0.1")
+	bravo, _ = r.Node("bravo", "127.0.0.2")
+	r.Found(alpha, "eagle", "alice")
 	inv, err := alpha.Invite(ctx, "bob", "127.0.0.99:7410") // nobody is there
-	must(err)
-	must(bravo.Join(ctx, inv))
-	for _, b := range []*scenario.Box{alpha, bravo} {
-		must(b.Up(ctx))
-		t.Cleanup(func() { b.Kill() })
-	}
+	r.Must(err)
+	r.Must(bravo.Join(ctx, inv))
+	r.Must(alpha.Up(ctx))
+	r.Must(bravo.Up(ctx))
 	return alpha, bravo
 }
 

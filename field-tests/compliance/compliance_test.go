@@ -22,73 +22,32 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files anew")
 
-func TestMain(m *testing.M) {
-	flag.Parse()
-	code := m.Run()
-	scenario.Clean()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { scenario.Main(m) }
 
 // A stage is alice at Alpha, bob at Bravo, and keeper at Charlie.
 type stage struct {
+	*scenario.Rig
 	t                     *testing.T
 	alpha, bravo, charlie *scenario.Box
 	keeper                string // user id
 	out                   string // the archive's folder
 }
 
-func (s *stage) must(err error) {
-	s.t.Helper()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *stage) await(ctx context.Context, what string, ask func() (bool, error)) {
-	s.t.Helper()
-	s.must(scenario.Poll(ctx, what, ask))
-}
-
-func newStage(t *testing.T, ctx context.Context) *stage {
+func newStage(t *testing.T) *stage {
 	t.Helper()
-	bin, dir := scenario.Binary(t), t.TempDir()
-	s := &stage{t: t, out: filepath.Join(dir, "archive")}
-	s.must(os.Mkdir(s.out, 0o700))
-	for i, box := range []**scenario.Box{&s.alpha, &s.bravo, &s.charlie} {
-		b, err := scenario.NewBox(dir, []string{"alpha", "bravo", "charlie"}[i], bin, fmt.Sprintf("127.0.0.%d", i+1))
-		s.must(err)
-		_, err = b.Init(ctx)
-		s.must(err)
-		s.must(b.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
-		*box = b
-	}
-	s.must(s.alpha.CreateNetwork(ctx, "eagle"))
-	s.must(s.alpha.HostUser(ctx, "alice"))
-	for _, g := range []struct {
-		name string
-		box  *scenario.Box
-	}{{"bob", s.bravo}, {"keeper", s.charlie}} {
-		inv, err := s.alpha.Invite(ctx, g.name, s.alpha.GossipAddr())
-		s.must(err)
-		s.must(g.box.Join(ctx, inv))
-		if g.name == "keeper" {
-			s.keeper = inv.User
-		}
-	}
-	for i, b := range []*scenario.Box{s.alpha, s.bravo, s.charlie} {
-		s.must(b.Up(ctx))
-		t.Cleanup(b.Kill)
-		s.login(ctx, b, []string{"alice", "bob", "keeper"}[i])
-	}
+	s := &stage{Rig: scenario.NewRig(t), t: t}
+	s.out = filepath.Join(s.Dir, "archive")
+	s.Must(os.Mkdir(s.out, 0o700))
+	s.alpha, _ = s.Node("alpha", "127.0.0.1")
+	s.bravo, _ = s.Node("bravo", "127.0.0.2")
+	s.charlie, _ = s.Node("charlie", "127.0.0.3")
+	s.Found(s.alpha, "eagle", "alice")
+	s.Join(s.alpha, s.bravo, "bob")
+	s.keeper = s.Join(s.alpha, s.charlie, "keeper")
+	s.Start(s.alpha, "alice")
+	s.Start(s.bravo, "bob")
+	s.Start(s.charlie, "keeper")
 	return s
-}
-
-func (s *stage) login(ctx context.Context, b *scenario.Box, name string) {
-	s.t.Helper()
-	s.await(ctx, name+" to log in", func() (bool, error) {
-		_, err := b.API.Login(ctx, name, scenario.UserPassword)
-		return err == nil, err
-	})
 }
 
 // designate lets the admin name keeper as archive reader, and waits until
@@ -96,9 +55,9 @@ func (s *stage) login(ctx context.Context, b *scenario.Box, name string) {
 func (s *stage) designate(ctx context.Context) {
 	s.t.Helper()
 	_, err := s.alpha.CLI(ctx, scenario.AdminPassword+"\n", "config", "push", "default", "--compliance", s.keeper, "--admin-password-file", "-")
-	s.must(err)
+	s.Must(err)
 	for _, b := range []*scenario.Box{s.alpha, s.bravo} {
-		s.await(ctx, "the archive to be known at "+b.Name, func() (bool, error) {
+		s.Await("the archive to be known at "+b.Name, func() (bool, error) {
 			v, err := readers(ctx, b)
 			return len(v) == 1 && v[0].User.ID == s.keeper && v[0].HasKeys, err
 		})
@@ -118,8 +77,8 @@ func (s *stage) say(ctx context.Context) {
 	bob, alice := s.person(ctx, s.alpha, "bob"), s.person(ctx, s.bravo, "alice")
 	delivered := func(b *scenario.Box, m scenario.Message, err error) scenario.Message {
 		s.t.Helper()
-		s.must(err)
-		s.await(ctx, "delivery", func() (bool, error) {
+		s.Must(err)
+		s.Await("delivery", func() (bool, error) {
 			m, err := b.API.Message(ctx, m.ID)
 			return m.State == "delivered", err
 		})
@@ -138,7 +97,7 @@ func (s *stage) say(ctx context.Context) {
 	}
 	m, err = s.bravo.API.Send(ctx, alice, "Move at first light")
 	delivered(s.bravo, m, err)
-	s.must(s.bravo.API.Do(ctx, "POST", "/v1/messages/"+m.ID+"/recall", nil, nil))
+	s.Must(s.bravo.API.Do(ctx, "POST", "/v1/messages/"+m.ID+"/recall", nil, nil))
 }
 
 const saidRecords = 7
@@ -147,7 +106,7 @@ var route = bytes.Repeat([]byte("blue route, waypoint by waypoint\n"), 2000)
 
 func (s *stage) person(ctx context.Context, b *scenario.Box, name string) (id string) {
 	s.t.Helper()
-	s.await(ctx, name+"'s keys at "+b.Name, func() (bool, error) {
+	s.Await(name+"'s keys at "+b.Name, func() (bool, error) {
 		users, err := b.API.Users(ctx)
 		for _, u := range users {
 			if u.Name == name && u.HasKeys {
@@ -176,7 +135,7 @@ func (s *stage) journal() []byte {
 // archived drains until the archive has n records.
 func (s *stage) archived(ctx context.Context, n int) {
 	s.t.Helper()
-	s.await(ctx, fmt.Sprintf("%d records", n), func() (bool, error) {
+	s.Await(fmt.Sprintf("%d records", n), func() (bool, error) {
 		if _, err := s.run(ctx); err != nil {
 			return false, err
 		}
@@ -191,13 +150,13 @@ func (s *stage) archived(ctx context.Context, n int) {
 func TestComplianceK01K05K09(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	s := newStage(t, ctx)
+	s := newStage(t)
 
 	// Before the designation nothing is for keeper, then or ever.
 	bob := s.person(ctx, s.alpha, "bob")
 	before, err := s.alpha.API.Send(ctx, bob, "said before anybody archived")
-	s.must(err)
-	s.await(ctx, "delivery", func() (bool, error) {
+	s.Must(err)
+	s.Await("delivery", func() (bool, error) {
 		m, err := s.alpha.API.Message(ctx, before.ID)
 		return m.State == "delivered", err
 	})
@@ -207,7 +166,7 @@ func TestComplianceK01K05K09(t *testing.T) {
 
 	s.designate(ctx)
 	_, err = s.alpha.CLI(ctx, scenario.UserPassword+"\n", "login", "alice", "--password-file", "-")
-	s.must(err)
+	s.Must(err)
 	if out, err := s.alpha.CLI(ctx, "", "compliance", "status"); err != nil || !strings.Contains(out, "archived by keeper, for everybody from ") && !strings.Contains(out, "archived by keeper, since ") {
 		t.Errorf("status: %q %v", out, err)
 	}
@@ -218,7 +177,7 @@ func TestComplianceK01K05K09(t *testing.T) {
 	if _, err := s.alpha.API.Send(ctx, s.keeper, "x"); !isAPI(err, &refusal, "bad_request") {
 		t.Errorf("writing to the reader: %v", err)
 	}
-	s.await(ctx, "keeper's node to know", func() (bool, error) {
+	s.Await("keeper's node to know", func() (bool, error) {
 		v, err := readers(ctx, s.charlie)
 		return len(v) == 1 && v[0].Self, err
 	})
@@ -226,9 +185,9 @@ func TestComplianceK01K05K09(t *testing.T) {
 		t.Errorf("the reader writes: %v", err)
 	}
 
-	s.must(s.charlie.Stop()) // away
+	s.Must(s.charlie.Stop()) // away
 	s.say(ctx)
-	s.must(s.charlie.Up(ctx)) // in contact again, keeper locked
+	s.Must(s.charlie.Up(ctx)) // in contact again, keeper locked
 	s.killed(ctx)
 	s.archived(ctx, saidRecords)
 	s.golden()
@@ -236,9 +195,9 @@ func TestComplianceK01K05K09(t *testing.T) {
 
 	// What came after: everything again from a node that was killed.
 	s.charlie.Kill()
-	s.must(s.charlie.Up(ctx))
+	s.Must(s.charlie.Up(ctx))
 	_, err = s.run(ctx)
-	s.must(err)
+	s.Must(err)
 	if n := bytes.Count(s.journal(), []byte("\n")); n != saidRecords {
 		t.Errorf("%d records after a restart, want %d", n, saidRecords)
 	}
@@ -246,7 +205,7 @@ func TestComplianceK01K05K09(t *testing.T) {
 		t.Error("what was said before the designation is in the archive")
 	}
 	_, err = s.charlie.CLI(ctx, scenario.UserPassword+"\n", "login", "keeper", "--password-file", "-")
-	s.must(err)
+	s.Must(err)
 	if out, err := s.charlie.CLI(ctx, "", "compliance", "verify", s.out); err != nil {
 		t.Errorf("verify: %s %v", out, err)
 	}
@@ -267,12 +226,12 @@ func (s *stage) killed(ctx context.Context) {
 	for i := range 4 {
 		cmd := exec.CommandContext(ctx, s.charlie.Bin, "--dir", s.charlie.Dir, "compliance", "run", "keeper", "--out", s.out, "--password-file", "-")
 		cmd.Stdin = strings.NewReader(scenario.UserPassword + "\n")
-		s.must(cmd.Start())
+		s.Must(cmd.Start())
 		want := min(i*2, saidRecords) // records that must be there before it dies
 		err := scenario.Poll(ctx, "some records", func() (bool, error) { return bytes.Count(s.journal(), []byte("\n")) >= want, nil })
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
-		s.must(err)
+		s.Must(err)
 	}
 }
 
@@ -280,20 +239,20 @@ func (s *stage) killed(ctx context.Context) {
 func (s *stage) golden() {
 	s.t.Helper()
 	got, err := Normalise(s.journal(), s.out)
-	s.must(err)
+	s.Must(err)
 	const path = "testdata/journal.golden"
 	if *update {
-		s.must(os.WriteFile(path, got, 0o644))
+		s.Must(os.WriteFile(path, got, 0o644))
 	}
 	want, err := os.ReadFile(path)
-	s.must(err)
+	s.Must(err)
 	if !bytes.Equal(got, want) {
 		s.t.Errorf("the journal is\n%s\nand not\n%s", got, want)
 	}
 	seen := map[string]bool{}
 	for line := range bytes.Lines(s.journal()) {
 		r, err := archive.Parse(bytes.TrimSpace(line))
-		s.must(err)
+		s.Must(err)
 		if seen[r.MessageID] {
 			s.t.Errorf("%s stands there twice", r.MessageID)
 		}
@@ -305,7 +264,7 @@ func (s *stage) attachment() {
 	s.t.Helper()
 	for line := range bytes.Lines(s.journal()) {
 		r, err := archive.Parse(bytes.TrimSpace(line))
-		s.must(err)
+		s.Must(err)
 		if r.File == nil {
 			continue
 		}
@@ -323,7 +282,7 @@ func (s *stage) elsewhere(ctx context.Context) {
 	s.t.Helper()
 	var digits string
 	known, err := s.alpha.API.Users(ctx)
-	s.must(err)
+	s.Must(err)
 	for _, u := range known {
 		if u.ID == s.keeper {
 			digits = u.Fingerprint
@@ -331,7 +290,7 @@ func (s *stage) elsewhere(ctx context.Context) {
 	}
 	there, mended, pruned := s.t.TempDir(), s.t.TempDir(), s.t.TempDir()
 	for _, dir := range []string{there, mended, pruned} {
-		s.must(os.CopyFS(dir, os.DirFS(s.out)))
+		s.Must(os.CopyFS(dir, os.DirFS(s.out)))
 	}
 	verify := func(dir string) (string, error) {
 		out, err := exec.CommandContext(ctx, s.charlie.Bin, "--dir", filepath.Join(there, "no node"), "compliance", "verify", dir, "--key", digits).CombinedOutput()
@@ -351,7 +310,7 @@ func (s *stage) elsewhere(ctx context.Context) {
 		before = fmt.Sprintf("%x", sha256.Sum256(line))
 		lines = append(append(lines, line...), '\n')
 	}
-	s.must(os.WriteFile(filepath.Join(mended, "receivedMessages.log"), lines, 0o600))
+	s.Must(os.WriteFile(filepath.Join(mended, "receivedMessages.log"), lines, 0o600))
 	if out, err := verify(mended); err == nil || !strings.Contains(out, "is not the one that the reader signed") {
 		s.t.Errorf("a chain that was made to fit: %s %v", out, err)
 	}
@@ -387,13 +346,13 @@ func (s *stage) diagnosed(ctx context.Context) {
 		if bytes.Equal(altered, whole) {
 			s.t.Fatalf("record %d cannot be altered: %s", i+1, line)
 		}
-		s.must(os.WriteFile(path, altered, 0o600))
+		s.Must(os.WriteFile(path, altered, 0o600))
 		finds(fmt.Sprintf("record %d altered", i+1), "archive-broken")
 	}
-	s.must(os.WriteFile(path, whole, 0o600))
-	s.must(os.Rename(s.out, s.out+"-away"))
+	s.Must(os.WriteFile(path, whole, 0o600))
+	s.Must(os.Rename(s.out, s.out+"-away"))
 	finds("no folder", "archive-folder")
-	s.must(os.Rename(s.out+"-away", s.out))
+	s.Must(os.Rename(s.out+"-away", s.out))
 }
 
 // spoiled: the archive refuses a folder that is not the one it knows, and
@@ -402,7 +361,7 @@ func (s *stage) spoiled(ctx context.Context) {
 	s.t.Helper()
 	whole, good := s.journal(), s.out
 	cutEnd := whole[:bytes.LastIndexByte(whole[:len(whole)-1], '\n')+1]
-	s.must(os.WriteFile(filepath.Join(good, "receivedMessages.log"), cutEnd, 0o600))
+	s.Must(os.WriteFile(filepath.Join(good, "receivedMessages.log"), cutEnd, 0o600))
 	out, err := s.charlie.CLI(ctx, "", "--json", "compliance", "verify", good)
 	var v struct {
 		Sound  bool

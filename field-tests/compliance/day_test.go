@@ -33,9 +33,9 @@ type day struct {
 func TestOfficersDay(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	d := &day{stage: newStage(t, ctx), ctx: ctx}
+	d := &day{stage: newStage(t), ctx: ctx}
 	d.at = d.charlie
-	d.must(os.CopyFS(d.out, os.DirFS("../../offline/compliance/testdata/e654c43")))
+	d.Must(os.CopyFS(d.out, os.DirFS("../../offline/compliance/testdata/e654c43")))
 	d.says("12 records in 2 files, 1 attachments", "verify")
 	for _, step := range []func(){d.morning, d.inquiry, d.retention, d.move, d.exports, d.account} {
 		step()
@@ -45,14 +45,14 @@ func TestOfficersDay(t *testing.T) {
 func (d *day) as(b *scenario.Box, args ...string) string {
 	d.t.Helper()
 	out, err := b.CLI(d.ctx, scenario.UserPassword+"\n", args...)
-	d.must(err)
+	d.Must(err)
 	return out
 }
 
 func (d *day) admin(args ...string) {
 	d.t.Helper()
 	_, err := d.alpha.CLI(d.ctx, scenario.AdminPassword+"\n", append(args, "--admin-password-file", "-")...)
-	d.must(err)
+	d.Must(err)
 }
 
 func (d *day) ask(verb string, args ...string) (string, error) {
@@ -83,7 +83,7 @@ func (d *day) written(book archive.Book, text string) {
 	if book != "" {
 		path = filepath.Join(d.out, "logbook", fmt.Sprintf("receivedMessages.%s.log", book))
 	}
-	d.await(d.ctx, text+" in "+path, func() (bool, error) {
+	d.Await(text+" in "+path, func() (bool, error) {
 		b, err := os.ReadFile(path)
 		return bytes.Contains(b, []byte(text)), err
 	})
@@ -93,10 +93,10 @@ func (d *day) written(book archive.Book, text string) {
 func (d *day) archiver() (stop func()) {
 	cmd := exec.CommandContext(d.ctx, d.at.Bin, "--dir", d.at.Dir, "compliance", "run", "keeper", "--out", d.out, "--password-file", "-")
 	cmd.Stdin, cmd.Stderr = strings.NewReader(scenario.UserPassword+"\n"), d.t.Output()
-	d.must(cmd.Start())
+	d.Must(cmd.Start())
 	return func() {
-		d.must(cmd.Process.Signal(syscall.SIGTERM))
-		d.must(cmd.Wait())
+		d.Must(cmd.Process.Signal(syscall.SIGTERM))
+		d.Must(cmd.Wait())
 	}
 }
 
@@ -110,7 +110,7 @@ func (d *day) found(args ...string) (out []*archive.Record) {
 	d.t.Helper()
 	for line := range strings.Lines(d.says("", "search", append(args, "--json")...)) {
 		r, err := archive.Parse([]byte(strings.TrimSpace(line)))
-		d.must(err)
+		d.Must(err)
 		out = append(out, r)
 	}
 	return out
@@ -132,7 +132,7 @@ func (d *day) texts(want string, args ...string) {
 // arrives waits until bob has a text, and returns its id there.
 func (d *day) arrives(text string) (id string) {
 	d.t.Helper()
-	d.await(d.ctx, "bob to have "+text, func() (bool, error) {
+	d.Await("bob to have "+text, func() (bool, error) {
 		inbox, err := d.bravo.API.Inbox(d.ctx)
 		for _, m := range inbox {
 			if m.Words() == text {
@@ -151,7 +151,7 @@ const (
 
 // morning is what there is to record. The room is older than the archive, which does not run yet.
 func (d *day) morning() {
-	d.must(d.alpha.HostUser(d.ctx, "carol"))
+	d.Must(d.alpha.HostUser(d.ctx, "carol"))
 	d.bravo.API.ShowRooms()
 	for _, name := range []string{"carol", "alice"} {
 		d.as(d.alpha, "login", name, "--password-file", "-")
@@ -164,16 +164,16 @@ func (d *day) morning() {
 	d.designate(d.ctx)
 
 	d.as(d.alpha, "send", "room:Convoy", forThree)
-	d.must(d.bravo.API.Do(d.ctx, "POST", "/v1/messages/"+d.arrives(forThree)+"/read", nil, nil))
+	d.Must(d.bravo.API.Do(d.ctx, "POST", "/v1/messages/"+d.arrives(forThree)+"/read", nil, nil))
 	d.as(d.alpha, "room", "remove", "Convoy", "carol")
 	d.as(d.alpha, "send", "room:Convoy", forTwo)
-	d.must(d.bravo.API.Do(d.ctx, "POST", "/v1/messages/"+d.arrives(forTwo)+"/read", nil, nil))
+	d.Must(d.bravo.API.Do(d.ctx, "POST", "/v1/messages/"+d.arrives(forTwo)+"/read", nil, nil))
 	alice := d.person(d.ctx, d.bravo, "alice")
 	_, err := d.bravo.API.SendFile(d.ctx, alice, "route.kmz", bytes.NewReader(route))
-	d.must(err)
-	d.must(d.bravo.API.Do(d.ctx, "POST", "/v1/users/"+alice+"/key", map[string]any{"fingerprint": d.digits(alice), "verified": true}, nil))
+	d.Must(err)
+	d.Must(d.bravo.API.Do(d.ctx, "POST", "/v1/users/"+alice+"/key", map[string]any{"fingerprint": d.digits(alice), "verified": true}, nil))
 	d.admin("config", "push", "default", "--location", "off")
-	d.await(d.ctx, "keeper's node to know", func() (bool, error) {
+	d.Await("keeper's node to know", func() (bool, error) {
 		v, err := readers(d.ctx, d.charlie)
 		return len(v) == 1, err
 	})
@@ -181,7 +181,7 @@ func (d *day) morning() {
 
 func (d *day) digits(user string) string {
 	known, err := d.bravo.API.Users(d.ctx)
-	d.must(err)
+	d.Must(err)
 	return known[slices.IndexFunc(known, func(u scenario.User) bool { return u.ID == user })].Fingerprint
 }
 
@@ -216,7 +216,7 @@ func (d *day) retention() {
 	d.says("the archiver has stopped", "lacks")
 	d.admin("revoke", "user", "carol")
 	d.as(d.alpha, "send", "bob", "during the pause")
-	d.await(d.ctx, "what happened in the pause", func() (bool, error) {
+	d.Await("what happened in the pause", func() (bool, error) {
 		d.once("--keep-days", "30")
 		out, err := d.ask("log", "network")
 		return bytes.Contains(d.journal(), []byte("during the pause")) && strings.Contains(out, "carol: revoked") && strings.Contains(out, "forbids positions"), err
@@ -227,7 +227,7 @@ func (d *day) retention() {
 	d.says("0 records removed", "prune", "--before", "2026-01-03")
 
 	d.onACopy(func() {
-		d.must(os.RemoveAll(filepath.Join(d.out, "logbook"))) // and the hold with it
+		d.Must(os.RemoveAll(filepath.Join(d.out, "logbook"))) // and the hold with it
 		d.refuses("holds may be missing", "prune", "--before", "2026-01-03")
 	})
 	d.onACopy(func() { // as it will be when today's records are old
@@ -239,7 +239,7 @@ func (d *day) retention() {
 
 	d.says("nothing is held", "release", "mora")
 	d.says("6 records removed, with 1 file", "prune", "--before", "2026-01-03")
-	d.must(filepath.WalkDir(d.out, func(path string, e os.DirEntry, err error) error {
+	d.Must(filepath.WalkDir(d.out, func(path string, e os.DirEntry, err error) error {
 		if b, _ := os.ReadFile(path); bytes.Contains(bytes.ToLower(b), []byte("fuel report")) || bytes.Equal(b, []byte("blue route\n")) { // a folder reads as nothing
 			d.t.Errorf("%s has what was removed", path)
 		}
@@ -250,7 +250,7 @@ func (d *day) retention() {
 func (d *day) onACopy(do func()) {
 	whole := d.out
 	d.out = d.t.TempDir()
-	d.must(os.CopyFS(d.out, os.DirFS(whole)))
+	d.Must(os.CopyFS(d.out, os.DirFS(whole)))
 	do()
 	d.out = whole
 }
@@ -261,17 +261,17 @@ func (d *day) move() {
 	d.as(d.charlie, "user", "sheet", "--file", sheet, "--password-file", "-")
 	d.as(d.bravo, "user", "restore", "--words-file", sheet, "--password-file", "-")
 	d.as(d.bravo, "login", "keeper", "--password-file", "-")
-	d.await(d.ctx, "alice to know both of keeper's devices", func() (bool, error) {
+	d.Await("alice to know both of keeper's devices", func() (bool, error) {
 		known, err := d.alpha.API.Users(d.ctx)
 		return slices.ContainsFunc(known, func(u scenario.User) bool { return u.ID == d.keeper && u.Devices == 2 }), err
 	})
 	gets := func(text string) {
 		d.as(d.alpha, "send", "room:Convoy", text)
-		d.await(d.ctx, text, func() (bool, error) { d.once(); return bytes.Contains(d.journal(), []byte(text)), nil })
+		d.Await(text, func() (bool, error) { d.once(); return bytes.Contains(d.journal(), []byte(text)), nil })
 	}
 	gets("while moving")
-	d.must(d.charlie.Stop())
-	d.must(os.Rename(d.out, d.out+"-moved"))
+	d.Must(d.charlie.Stop())
+	d.Must(os.Rename(d.out, d.out+"-moved"))
 	d.at, d.out = d.bravo, d.out+"-moved"
 	gets("after the move")
 	d.texts(forThree+"|after the move|"+forTwo+"|while moving", "--conversation", "Convoy")
@@ -288,9 +288,9 @@ func (d *day) exports() {
 
 	d.says("1 record in", "export", "--find", "route.kmz", "--format", "eml", "--to", filepath.Join(to, "mails"))
 	raw, err := os.ReadFile(filepath.Join(to, "mails", "0000001.eml"))
-	d.must(err)
+	d.Must(err)
 	m, err := mail.ReadMessage(bytes.NewReader(raw))
-	d.must(err)
+	d.Must(err)
 	if readers, err := m.Header.AddressList("To"); err != nil || len(readers) != 1 || readers[0].Name != "alice" || len(raw) < len(route) {
 		d.t.Errorf("the mail: %v %v, %d bytes", m.Header, err, len(raw))
 	}
@@ -313,7 +313,7 @@ func (d *day) account() {
 	var acts []string
 	for line := range strings.Lines(d.says("", "log", "acts", "--json")) {
 		var r struct{ Sender, Message string }
-		d.must(json.Unmarshal([]byte(line), &r))
+		d.Must(json.Unmarshal([]byte(line), &r))
 		acts = append(acts, r.Sender+" "+r.Message)
 	}
 	for _, want := range []string{

@@ -31,7 +31,7 @@ func (u *unit) wantChanges(got wire.IssuedConfig, want ...string) {
 
 func (u *unit) bobMaySendFiles(want bool, sequence uint64) {
 	u.t.Helper()
-	u.poll(fmt.Sprintf("bob's files to be %v by version %d", want, sequence), func() (bool, error) {
+	u.Await(fmt.Sprintf("bob's files to be %v by version %d", want, sequence), func() (bool, error) {
 		p := u.policyAt(u.bravo)
 		return p.Switches.Files.Allowed == want && (want || p.Configs[0].Sequence == sequence), nil
 	})
@@ -78,9 +78,9 @@ func TestPolicyIsChangedAndBroughtBack(t *testing.T) {
 func (u *unit) roll() map[string]string {
 	u.t.Helper()
 	text, err := u.alpha.CLI(u.ctx, "", "--json", "user", "invited")
-	u.must(err)
+	u.Must(err)
 	var all wire.Roll
-	u.must(json.Unmarshal([]byte(text), &all))
+	u.Must(json.Unmarshal([]byte(text), &all))
 	out := map[string]string{}
 	for _, p := range all.People {
 		out[p.Name] += fmt.Sprint(p.State, " ", p.Guest, " ", p.Groups)
@@ -93,9 +93,9 @@ func TestA11PeopleFromAList(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	u := newUnit(t, ctx)
-	list, sheets := filepath.Join(u.dir, "names.csv"), filepath.Join(u.dir, "sheets.html")
+	list, sheets := filepath.Join(u.Dir, "names.csv"), filepath.Join(u.Dir, "sheets.html")
 	invite := func(text string) error {
-		u.must(os.WriteFile(list, []byte(text), 0o600))
+		u.Must(os.WriteFile(list, []byte(text), 0o600))
 		_, err := u.admin("user", "invite", list, "--out", sheets, "--address", u.alpha.GossipAddr())
 		return err
 	}
@@ -103,30 +103,30 @@ func TestA11PeopleFromAList(t *testing.T) {
 	if err := invite(names + "a/b;;\r\n"); err == nil || !strings.Contains(err.Error(), "line 4") || len(u.roll()) != 2 {
 		t.Fatalf("a list with a mistake: %v; the network has %v", err, u.roll())
 	}
-	u.must(invite(names))
+	u.Must(invite(names))
 	u.alpha.Kill() // the second run needs no node, and leaves the first one's people alone
-	u.must(invite(names + "dora;medics;Gast\r\n"))
+	u.Must(invite(names + "dora;medics;Gast\r\n"))
 	want := map[string]string{"alice": "joined false []", "bob": "joined false [convoy]", "Jörg O'Neil": "invited false [convoy medics]", "dora": "invited true [medics]"}
 	if got := u.roll(); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Fatalf("%v, want %v", got, want)
 	}
-	u.must(u.alpha.Up(ctx))
+	u.Must(u.alpha.Up(ctx))
 
 	raw, err := os.ReadFile(sheets)
-	u.must(err)
+	u.Must(err)
 	pages := regexp.MustCompile(`(?s)class="link">(.*?)<.*?</section>.*?class="words">(.*?)<`).FindAllStringSubmatch(string(raw), -1)
 	if len(pages) != 2 {
 		t.Fatalf("%d sheets for two people", len(pages))
 	}
-	third, err := scenario.NewBox(u.dir, "third", scenario.Binary(t), "127.0.0.3")
-	u.must(err)
+	third, err := scenario.NewBox(u.Dir, "third", scenario.Binary(t), "127.0.0.3")
+	u.Must(err)
 	t.Cleanup(third.Kill)
 	_, err = third.Init(ctx)
-	u.must(err)
-	u.must(third.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
-	u.must(third.Join(ctx, scenario.Invitation{Link: html.UnescapeString(pages[0][1]), Password: pages[0][2]}))
-	u.up(third, "Jörg O'Neil")
-	u.poll("the newcomer to be known, and to know his groups", func() (bool, error) {
+	u.Must(err)
+	u.Must(third.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
+	u.Must(third.Join(ctx, scenario.Invitation{Link: html.UnescapeString(pages[0][1]), Password: pages[0][2]}))
+	u.Start(third, "Jörg O'Neil")
+	u.Await("the newcomer to be known, and to know his groups", func() (bool, error) {
 		return u.roll()["Jörg O'Neil"] == "joined false [convoy medics]" && len(u.policyAt(third).Groups) == 2, nil
 	})
 }

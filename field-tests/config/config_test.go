@@ -18,54 +18,30 @@ import (
 	"outrider/node/api/wire"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	scenario.Clean()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { scenario.Main(m) }
 
 // A unit is Alpha with alice, who holds the admin key, and Bravo with bob.
 type unit struct {
+	*scenario.Rig
 	t            *testing.T
 	ctx          context.Context
-	dir          string
 	alpha, bravo *scenario.Box
 	alphaID      string
 	typing       string // who is logged in at Alpha's command line
 }
 
-func (u *unit) must(err error) {
-	u.t.Helper()
-	if err != nil {
-		u.t.Fatal(err)
-	}
-}
-
 // newUnit makes the two nodes, lets them meet once, and stops Alpha.
 func newUnit(t *testing.T, ctx context.Context) *unit {
 	t.Helper()
-	u := &unit{t: t, ctx: ctx, dir: t.TempDir()}
-	bin := scenario.Binary(t)
-	box := func(name, ip string) (*scenario.Box, string) {
-		b, err := scenario.NewBox(u.dir, name, bin, ip)
-		u.must(err)
-		id, err := b.Init(ctx)
-		u.must(err)
-		u.must(b.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
-		t.Cleanup(b.Kill)
-		return b, id
-	}
-	u.alpha, u.alphaID = box("alpha", "127.0.0.1")
-	u.bravo, _ = box("bravo", "127.0.0.2")
-	u.must(u.alpha.CreateNetwork(ctx, "eagle"))
-	u.must(u.alpha.HostUser(ctx, "alice"))
-	inv, err := u.alpha.Invite(ctx, "bob", u.alpha.GossipAddr())
-	u.must(err)
-	u.must(u.bravo.Join(ctx, inv))
-	u.up(u.alpha, "alice")
-	u.up(u.bravo, "bob")
+	u := &unit{t: t, ctx: ctx, Rig: scenario.NewRig(t)}
+	u.alpha, u.alphaID = u.Node("alpha", "127.0.0.1")
+	u.bravo, _ = u.Node("bravo", "127.0.0.2")
+	u.Found(u.alpha, "eagle", "alice")
+	u.Join(u.alpha, u.bravo, "bob")
+	u.Start(u.alpha, "alice")
+	u.Start(u.bravo, "bob")
 	for b, peer := range map[*scenario.Box]string{u.alpha: "bob", u.bravo: "alice"} {
-		u.poll(b.Name+" to have keys of "+peer, func() (bool, error) {
+		u.Await(b.Name+" to have keys of "+peer, func() (bool, error) {
 			people, err := b.API.Users(ctx)
 			for _, p := range people {
 				if p.Name == peer && p.HasKeys {
@@ -78,24 +54,10 @@ func newUnit(t *testing.T, ctx context.Context) *unit {
 	return u
 }
 
-func (u *unit) poll(what string, ask func() (bool, error)) {
-	u.t.Helper()
-	u.must(scenario.Poll(u.ctx, what, ask))
-}
-
-func (u *unit) up(b *scenario.Box, user string) {
-	u.t.Helper()
-	u.must(b.Up(u.ctx))
-	u.poll(user+" to log in", func() (bool, error) {
-		_, err := b.API.Login(u.ctx, user, scenario.UserPassword)
-		return err == nil, nil
-	})
-}
-
 // cut shuts, or opens, Bravo's gate towards Alpha.
 func (u *unit) cut(shut bool) {
 	u.t.Helper()
-	u.must(u.bravo.API.SetLink(u.ctx, u.alphaID, !shut))
+	u.Must(u.bravo.API.SetLink(u.ctx, u.alphaID, !shut))
 }
 
 // issued is what config new and config push print.
@@ -103,8 +65,8 @@ func (u *unit) cut(shut bool) {
 func (u *unit) issue(args ...string) (out wire.IssuedConfig) {
 	u.t.Helper()
 	text, err := u.alpha.CLI(u.ctx, scenario.AdminPassword+"\n", append([]string{"--json", "config"}, append(args, "--admin-password-file", "-")...)...)
-	u.must(err)
-	u.must(json.Unmarshal([]byte(text), &out))
+	u.Must(err)
+	u.Must(json.Unmarshal([]byte(text), &out))
 	return out
 }
 
@@ -113,8 +75,8 @@ func (u *unit) apply(password, stdin, arg string) (out wire.OpenedConfig, err er
 	u.t.Helper()
 	args := []string{"--json", "config", "apply", arg}
 	if password != "" {
-		file := filepath.Join(u.dir, "password")
-		u.must(os.WriteFile(file, []byte(password+"\n"), 0o600))
+		file := filepath.Join(u.Dir, "password")
+		u.Must(os.WriteFile(file, []byte(password+"\n"), 0o600))
 		args = append(args, "--password-file", file)
 	}
 	text, err := u.bravo.CLI(u.ctx, stdin, args...)
@@ -126,7 +88,7 @@ func (u *unit) apply(password, stdin, arg string) (out wire.OpenedConfig, err er
 
 func (u *unit) policyAt(b *scenario.Box) (p wire.Policy) {
 	u.t.Helper()
-	u.must(b.API.Do(u.ctx, "GET", "/v1/policy", nil, &p))
+	u.Must(b.API.Do(u.ctx, "GET", "/v1/policy", nil, &p))
 	return p
 }
 
@@ -147,14 +109,14 @@ func refusedBy(err error, code string) bool {
 
 func (u *unit) message(b *scenario.Box, id string) (m scenario.Message) {
 	u.t.Helper()
-	u.must(b.API.Do(u.ctx, "GET", "/v1/messages/"+id, nil, &m))
+	u.Must(b.API.Do(u.ctx, "GET", "/v1/messages/"+id, nil, &m))
 	return m
 }
 
 // received waits until Bravo has n messages of a type, and returns them.
 func (u *unit) received(kind string, n int) (ids []string) {
 	u.t.Helper()
-	u.poll("bob to have it", func() (bool, error) {
+	u.Await("bob to have it", func() (bool, error) {
 		in, err := u.bravo.API.Inbox(u.ctx)
 		ids = nil
 		for _, m := range in {
@@ -175,7 +137,7 @@ func TestP02EachCarrier(t *testing.T) {
 	defer cancel()
 	u := newUnit(t, ctx)
 	u.cut(true)
-	u.must(u.alpha.Stop())
+	u.Must(u.alpha.Stop())
 
 	one := u.issue("new", "convoy", "--member", "bob", "--files", "off")
 	if _, err := u.apply("wrong words altogether", "", one.Link); err == nil || !strings.Contains(err.Error(), "bad_password") && !strings.Contains(err.Error(), "wrong password") {
@@ -185,14 +147,14 @@ func TestP02EachCarrier(t *testing.T) {
 		t.Fatalf("in force before anything was applied: %+v", p)
 	}
 	shown, err := u.bravo.CLI(ctx, one.Password+"\n", "config", "show", one.Link, "--password-file", "-")
-	u.must(err)
+	u.Must(err)
 	for _, want := range []string{"group convoy, version 1", "bob may no longer send or open files", "files      off", "signed by an admin of this network"} {
 		if !strings.Contains(shown, want) {
 			t.Errorf("config show does not say %q:\n%s", want, shown)
 		}
 	}
 	out, err := u.apply(one.Password, "", one.Link)
-	u.must(err)
+	u.Must(err)
 	if !out.InForce || out.Source != "link" {
 		t.Errorf("link: %+v", out)
 	}
@@ -206,22 +168,22 @@ func TestP02EachCarrier(t *testing.T) {
 
 	two := u.issue("new", "convoy", "--location", "off", "--no-password")
 	out, err = u.apply("", two.Link+"\n", "-")
-	u.must(err)
+	u.Must(err)
 	u.wantPolicy("standard input", 2, "link", false, false)
 	if _, err := u.bravo.API.SendLocation(ctx, "alice", 47, 8, ""); !refusedBy(err, "policy") {
 		t.Errorf("a position: %v", err)
 	}
 
-	code := filepath.Join(u.dir, "convoy.png")
+	code := filepath.Join(u.Dir, "convoy.png")
 	three := u.issue("new", "convoy", "--files", "on", "--qr-file", code)
 	out, err = u.apply(three.Password, "", code) // as a picture
-	u.must(err)
+	u.Must(err)
 	u.wantPolicy("QR code", 3, "link", true, false)
 
-	file := filepath.Join(u.dir, "convoy.orc")
+	file := filepath.Join(u.Dir, "convoy.orc")
 	four := u.issue("new", "convoy", "--files", "off", "--location", "on", "--out", file)
 	out, err = u.apply(four.Password, "", file)
-	u.must(err)
+	u.Must(err)
 	u.wantPolicy("file", 4, "file", false, true)
 
 	before := u.policyAt(u.bravo)
@@ -233,11 +195,11 @@ func TestP02EachCarrier(t *testing.T) {
 	// It holds over a restart, and while nothing runs.
 	u.bravo.Kill()
 	list, err := u.bravo.CLI(ctx, "", "config", "list")
-	u.must(err)
+	u.Must(err)
 	if !strings.Contains(list, "convoy") || !strings.Contains(list, "off") {
 		t.Errorf("config list: %s", list)
 	}
-	u.up(u.bravo, "bob")
+	u.Start(u.bravo, "bob")
 	u.wantPolicy("after kill -9", 4, "file", false, true)
 }
 
@@ -246,25 +208,25 @@ func TestP02EachCarrier(t *testing.T) {
 func (u *unit) refuseAll(old wire.IssuedConfig, file, password string) {
 	u.t.Helper()
 	raw, err := os.ReadFile(file)
-	u.must(err)
+	u.Must(err)
 	bad := func(name string, content []byte) string {
-		path := filepath.Join(u.dir, name)
-		u.must(os.WriteFile(path, content, 0o600))
+		path := filepath.Join(u.Dir, name)
+		u.Must(os.WriteFile(path, content, 0o600))
 		return path
 	}
 	flipped := bytes.Clone(raw)
 	flipped[len(raw)/2] ^= 1
-	foreign, err := scenario.NewBox(u.dir, "foreign", u.alpha.Bin, "127.0.0.3")
-	u.must(err)
+	foreign, err := scenario.NewBox(u.Dir, "foreign", u.alpha.Bin, "127.0.0.3")
+	u.Must(err)
 	_, err = foreign.Init(u.ctx)
-	u.must(err)
-	u.must(foreign.CreateNetwork(u.ctx, "raven"))
+	u.Must(err)
+	u.Must(foreign.CreateNetwork(u.ctx, "raven"))
 	text, err := foreign.CLI(u.ctx, scenario.AdminPassword+"\n", "--json", "config", "new", "convoy", "--admin-password-file", "-")
-	u.must(err)
+	u.Must(err)
 	var theirs wire.IssuedConfig
-	u.must(json.Unmarshal([]byte(text), &theirs))
+	u.Must(json.Unmarshal([]byte(text), &theirs))
 	invitation, err := u.alpha.Invite(u.ctx, "carol", "127.0.0.99:7410")
-	u.must(err)
+	u.Must(err)
 	for _, c := range []struct{ name, password, arg, says string }{
 		{"older", old.Password, old.Link, "newer version"},
 		{"one bit changed", password, bad("bit.orc", flipped), "damaged"},
@@ -292,21 +254,21 @@ func TestP05PushSupersedesTheLink(t *testing.T) {
 	u := newUnit(t, ctx)
 	link := u.issue("new", "convoy", "--member", "alice", "--files", "off", "--location", "off", "--no-password")
 	out, err := u.apply("", "", link.Link)
-	u.must(err)
+	u.Must(err)
 	if !out.InForce {
 		t.Fatalf("%+v", out)
 	}
 
 	body := bytes.Repeat([]byte("overlay "), 20_000)
 	sent, err := u.alpha.API.SendFile(ctx, "bob", "overlay.bin", bytes.NewReader(body))
-	u.must(err)
+	u.Must(err)
 	place, err := u.alpha.API.SendLocation(ctx, "bob", 47.1, 8.2, "")
-	u.must(err)
+	u.Must(err)
 	text, err := u.alpha.API.Send(ctx, "bob", "a text all the same")
-	u.must(err)
+	u.Must(err)
 	file := u.received("file", 1)[0]
 	where := u.received("location", 1)[0]
-	u.poll("the text to be delivered", func() (bool, error) {
+	u.Await("the text to be delivered", func() (bool, error) {
 		return u.message(u.alpha, text.ID).State == "delivered", nil
 	})
 	for _, id := range []string{file, where} {
@@ -327,27 +289,27 @@ func TestP05PushSupersedesTheLink(t *testing.T) {
 	if pushed.Sequence != link.Sequence+1 {
 		t.Errorf("pushed as version %d", pushed.Sequence)
 	}
-	u.poll("the pushed version to be in force at Bravo", func() (bool, error) {
+	u.Await("the pushed version to be in force at Bravo", func() (bool, error) {
 		p := u.policyAt(u.bravo)
 		return len(p.Configs) == 0 || p.Configs[0].Source == "mesh", nil
 	})
-	u.poll("the file to come free", func() (bool, error) {
+	u.Await("the file to come free", func() (bool, error) {
 		m := u.message(u.bravo, file)
 		return m.Withheld == "" && m.File != nil && m.File.Complete, nil
 	})
 	var got bytes.Buffer
-	u.must(u.bravo.API.File(ctx, file, &got))
+	u.Must(u.bravo.API.File(ctx, file, &got))
 	if !bytes.Equal(got.Bytes(), body) {
 		t.Error("the file is another")
 	}
-	u.poll("alice to be told that the file was delivered", func() (bool, error) {
+	u.Await("alice to be told that the file was delivered", func() (bool, error) {
 		return u.message(u.alpha, sent.ID).State == "delivered", nil
 	})
 	if m := u.message(u.bravo, where); m.Withheld != "convoy" {
 		t.Errorf("the position is free as well: %+v", m)
 	}
 	// Her own node has heard it too, and stops her before anything leaves.
-	u.poll("Alpha to stop alice", func() (bool, error) {
+	u.Await("Alpha to stop alice", func() (bool, error) {
 		_, err := u.alpha.API.SendLocation(ctx, "bob", 47.1, 8.2, "")
 		return refusedBy(err, "policy"), nil
 	})
@@ -363,7 +325,7 @@ func TestP05PushSupersedesTheLink(t *testing.T) {
 
 	// Withdrawn, everything is allowed, and no link counts any more.
 	u.issue("expire", "convoy")
-	u.poll("the withdrawal to reach Bravo", func() (bool, error) {
+	u.Await("the withdrawal to reach Bravo", func() (bool, error) {
 		return u.message(u.bravo, where).Withheld == "", nil
 	})
 	if _, err := u.apply("", "", newer.Link); err == nil || !strings.Contains(err.Error(), "withdrawn") {

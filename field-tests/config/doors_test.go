@@ -42,7 +42,7 @@ var rounds = [][]act{{
 		},
 		func(u *unit) bool {
 			var all json.RawMessage
-			u.must(u.bravo.API.Do(u.ctx, "GET", "/v1/objects", nil, &all))
+			u.Must(u.bravo.API.Do(u.ctx, "GET", "/v1/objects", nil, &all))
 			return strings.Contains(string(all), "Tank")
 		}},
 	{"guests", "off", "visitor",
@@ -54,8 +54,8 @@ var rounds = [][]act{{
 func fileAct(name, value, file, content string) act {
 	return act{name, value, "alice",
 		func(u *unit) []string {
-			u.must(os.WriteFile(filepath.Join(u.dir, file), []byte(content), 0o600))
-			return []string{"file", "send", "bob", filepath.Join(u.dir, file)}
+			u.Must(os.WriteFile(filepath.Join(u.Dir, file), []byte(content), 0o600))
+			return []string{"file", "send", "bob", filepath.Join(u.Dir, file)}
 		},
 		func(u *unit) error {
 			_, err := u.alpha.API.SendFile(u.ctx, "bob", file, strings.NewReader(content))
@@ -76,10 +76,10 @@ func patience(t *testing.T) context.Context {
 
 func (u *unit) bobHas(is func(wire.Message) bool) bool {
 	var all wire.Conversations
-	u.must(u.bravo.API.Do(u.ctx, "GET", "/v1/conversations", nil, &all))
+	u.Must(u.bravo.API.Do(u.ctx, "GET", "/v1/conversations", nil, &all))
 	return slices.ContainsFunc(all.Conversations, func(c wire.Conversation) bool {
 		var page wire.Messages
-		u.must(u.bravo.API.Do(u.ctx, "GET", "/v1/conversations/"+c.ID+"/messages", nil, &page))
+		u.Must(u.bravo.API.Do(u.ctx, "GET", "/v1/conversations/"+c.ID+"/messages", nil, &page))
 		return slices.ContainsFunc(page.Messages, is)
 	})
 }
@@ -87,7 +87,7 @@ func (u *unit) bobHas(is func(wire.Message) bool) bool {
 func (u *unit) at(b *scenario.Box, stdin string, args ...string) string {
 	u.t.Helper()
 	out, err := b.CLI(u.ctx, stdin, args...)
-	u.must(err)
+	u.Must(err)
 	return out
 }
 
@@ -104,7 +104,7 @@ func (u *unit) as(user string) {
 func (u *unit) wholly(user string) {
 	u.t.Helper()
 	if u.typing != user {
-		u.must(core.Enter(u.ctx, u.alpha, user))
+		u.Must(core.Enter(u.ctx, u.alpha, user))
 	}
 	u.as(user)
 }
@@ -112,10 +112,10 @@ func (u *unit) wholly(user string) {
 // hostGuest has a guest live on Alpha.
 func (u *unit) hostGuest(name string) {
 	u.t.Helper()
-	file := filepath.Join(u.dir, "user-password")
-	u.must(os.WriteFile(file, []byte(scenario.UserPassword+"\n"), 0o600))
+	file := filepath.Join(u.Dir, "user-password")
+	u.Must(os.WriteFile(file, []byte(scenario.UserPassword+"\n"), 0o600))
 	_, err := u.admin("user", "add", name, "--guest", "--here", "--password-file", file)
-	u.must(err)
+	u.Must(err)
 }
 
 // links are a version of the default policy for each round, and a last one that allows all.
@@ -156,8 +156,8 @@ func TestSendersNodeRefusesAtCommandAndAPI(t *testing.T) {
 		t.Errorf("audio at the API: %v", err)
 	}
 	var byCommand, byAPI wire.Message
-	u.must(json.Unmarshal([]byte(u.at(u.alpha, "", "--json", "send", "bob", "soon gone", "--ttl", "2d")), &byCommand))
-	u.must(u.alpha.API.Do(ctx, "POST", "/v1/messages", map[string]any{"to": "bob", "text": "soon gone"}, &byAPI))
+	u.Must(json.Unmarshal([]byte(u.at(u.alpha, "", "--json", "send", "bob", "soon gone", "--ttl", "2d")), &byCommand))
+	u.Must(u.alpha.API.Do(ctx, "POST", "/v1/messages", map[string]any{"to": "bob", "text": "soon gone"}, &byAPI))
 	if !livesAnHour(byCommand) || !livesAnHour(byAPI) {
 		t.Errorf("they end at %v and %v", byCommand.Expires, byAPI.Expires)
 	}
@@ -176,10 +176,10 @@ func livesAnHour(m wire.Message) bool {
 func TestReadersNodeWithholdsByEveryWay(t *testing.T) {
 	t.Parallel()
 	apart := func(t *testing.T, ctx context.Context, make func(context.Context, string, string) (*core.Units, error)) (*unit, *core.Units) {
-		u := &unit{t: t, ctx: ctx, dir: t.TempDir()}
-		both, err := make(ctx, scenario.Binary(t), u.dir)
-		t.Cleanup(func() { u.must(both.Close()) })
-		u.must(err)
+		u := &unit{t: t, ctx: ctx, Rig: scenario.NewRig(t)}
+		both, err := make(ctx, scenario.Binary(t), u.Dir)
+		t.Cleanup(func() { u.Must(both.Close()) })
+		u.Must(err)
 		u.alpha, u.bravo = both.Alpha, both.Bravo
 		return u, both
 	}
@@ -187,16 +187,16 @@ func TestReadersNodeWithholdsByEveryWay(t *testing.T) {
 		"link": func(t *testing.T, ctx context.Context) (*unit, func()) { return newUnit(t, ctx), func() {} },
 		"core": func(t *testing.T, ctx context.Context) (*unit, func()) {
 			u, both := apart(t, ctx, core.NewUnits)
-			u.must(both.Raise(ctx))
+			u.Must(both.Raise(ctx))
 			return u, func() {}
 		},
 		"stick": func(t *testing.T, ctx context.Context) (*unit, func()) {
 			u, _ := apart(t, ctx, core.Apart)
-			u.up(u.alpha, "alice")
-			u.up(u.bravo, "bob")
+			u.Start(u.alpha, "alice")
+			u.Start(u.bravo, "bob")
 			return u, func() {
 				for _, b := range []*scenario.Box{u.alpha, u.bravo} {
-					u.at(b, "", "carry", filepath.Join(u.dir, "stick"))
+					u.at(b, "", "carry", filepath.Join(u.Dir, "stick"))
 				}
 			}
 		},
@@ -214,7 +214,7 @@ func (u *unit) withholds(ferry func()) {
 	u.hostGuest("visitor")
 	links := u.links()
 	comes := func(what string, is func(wire.Message) bool) {
-		u.poll(what, func() (bool, error) { ferry(); return u.bobHas(is), nil })
+		u.Await(what, func() (bool, error) { ferry(); return u.bobHas(is), nil })
 	}
 	say := func(by, text string) {
 		u.as(by)
@@ -240,7 +240,7 @@ func (u *unit) withholds(ferry func()) {
 		}
 		u.at(u.bravo, "", "config", "apply", links[i+1])
 		for _, a := range round { // with no ferry: it was there all along
-			u.poll(a.name+" to come free", func() (bool, error) { return a.shown(u), nil })
+			u.Await(a.name+" to come free", func() (bool, error) { return a.shown(u), nil })
 		}
 	}
 }
@@ -250,15 +250,15 @@ func TestA13GuestIsListedBlockedAndUnblocked(t *testing.T) {
 	ctx := patience(t)
 	u := newUnit(t, ctx)
 	u.hostGuest("visitor")
-	u.must(core.Enter(ctx, u.alpha, "visitor"))
+	u.Must(core.Enter(ctx, u.alpha, "visitor"))
 	if _, err := u.admin("config", "guests", "block", "bob"); err == nil || !strings.Contains(err.Error(), `0 guests are called "bob"`) {
 		t.Errorf("a member is blocked: %v", err)
 	}
 	for _, verb := range []string{"block", "unblock"} {
 		_, err := u.admin("config", "guests", verb, "Visitor")
-		u.must(err)
+		u.Must(err)
 		for _, b := range []*scenario.Box{u.alpha, u.bravo} {
-			u.poll("the "+verb+" at "+b.Name, func() (bool, error) {
+			u.Await("the "+verb+" at "+b.Name, func() (bool, error) {
 				list := u.at(b, "", "config", "guests")
 				return strings.Contains(list, "visitor") && !strings.Contains(list, "alice") && strings.Contains(list, "blocked") == (verb == "block"), nil
 			})
@@ -282,15 +282,15 @@ func TestA12A28BotAnswersByTheAPI(t *testing.T) {
 	t.Parallel()
 	ctx := patience(t)
 	u := newUnit(t, ctx)
-	u.must(u.alpha.HostUser(ctx, "weatherbot"))
+	u.Must(u.alpha.HostUser(ctx, "weatherbot"))
 	for want, args := range map[string][]string{`"alice" does not`: {"bots", "--add", "alice"}, "a group of their own": {"default"}} {
 		if _, err := u.admin(append([]string{"config", "push", "--bots", "on"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v", args, err)
 		}
 	}
 	u.issue("push", "bots", "--add", "weatherbot", "--bots", "on")
-	u.must(core.Enter(ctx, u.alpha, "weatherbot"))
-	u.poll("bob to know the bot", func() (bool, error) {
+	u.Must(core.Enter(ctx, u.alpha, "weatherbot"))
+	u.Await("bob to know the bot", func() (bool, error) {
 		var all wire.Users
 		err := u.bravo.API.Do(ctx, "GET", "/v1/users", nil, &all)
 		return slices.ContainsFunc(all.Users, func(p wire.User) bool { return p.Name == "weatherbot" && p.Bot && p.HasKeys }), err
@@ -298,17 +298,17 @@ func TestA12A28BotAnswersByTheAPI(t *testing.T) {
 	u.alpha.API.ShowRooms()
 	u.bravo.API.ShowRooms()
 	var room wire.Room
-	u.must(u.bravo.API.Do(ctx, "POST", "/v1/rooms", map[string]any{"group": true, "title": "Convoy", "members": []string{"alice", "weatherbot"}}, &room))
+	u.Must(u.bravo.API.Do(ctx, "POST", "/v1/rooms", map[string]any{"group": true, "title": "Convoy", "members": []string{"alice", "weatherbot"}}, &room))
 	for _, text := range []string{"among people", "@weatherbot tomorrow?"} {
-		u.must(u.bravo.API.Do(ctx, "POST", "/v1/messages", map[string]any{"in": room.In, "text": text}, nil))
+		u.Must(u.bravo.API.Do(ctx, "POST", "/v1/messages", map[string]any{"in": room.In, "text": text}, nil))
 	}
-	u.poll("the question", func() (bool, error) {
+	u.Await("the question", func() (bool, error) {
 		in, err := u.alpha.API.Inbox(ctx)
 		if len(in) > 1 || len(in) == 1 && in[0].Words() != "@weatherbot tomorrow?" {
 			t.Fatalf("the bot has %+v", in)
 		}
 		return len(in) == 1, err
 	})
-	u.must(u.alpha.API.Do(ctx, "POST", "/v1/messages", map[string]any{"in": room.In, "text": "rain"}, nil))
-	u.poll("the answer", func() (bool, error) { return u.bobHas(func(m wire.Message) bool { return m.Words() == "rain" }), nil })
+	u.Must(u.alpha.API.Do(ctx, "POST", "/v1/messages", map[string]any{"in": room.In, "text": "rain"}, nil))
+	u.Await("the answer", func() (bool, error) { return u.bobHas(func(m wire.Message) bool { return m.Words() == "rain" }), nil })
 }

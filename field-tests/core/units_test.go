@@ -21,11 +21,7 @@ import (
 	"outrider/offline/coresync"
 )
 
-func TestMain(m *testing.M) {
-	code := m.Run()
-	scenario.Clean()
-	os.Exit(code)
-}
+func TestMain(m *testing.M) { scenario.Main(m) }
 
 // units adds what the tests ask of two units.
 type units struct{ *Units }

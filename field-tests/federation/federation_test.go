@@ -28,7 +28,7 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 		"not the code":      {"--code", "0000 0000 0000 0000 0000", "--group", "recce"},
 		"it has default, r": {"--code", code, "--group", "reece"},
 	} {
-		if _, err := s.try(carol, append([]string{"federation", "accept", offer, "--out", filepath.Join(s.dir, "none")}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := s.try(carol, append([]string{"federation", "accept", offer, "--out", filepath.Join(s.Dir, "none")}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Fatalf("want %q: %v", want, err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 		t.Errorf("carol writes to bob: %v", err)
 	}
 	m, err := bob.API.Send(s.ctx, carol.id, "by the id")
-	s.must(err)
+	s.Must(err)
 	if m.State != "waiting-for-keys" || !strings.Contains(m.Reason, "nobody with the identifier") {
 		t.Errorf("bob's node knows of carol: %s, %+v", m.State, m.Reason)
 	}
@@ -61,7 +61,7 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 
 	t.Log("all who were chosen have a room")
 	room := s.room(bob, "eagle + hawk")
-	s.must(bob.API.Do(s.ctx, "POST", "/v1/messages", map[string]any{"in": room, "text": "Radio check, all stations."}, &m))
+	s.Must(bob.API.Do(s.ctx, "POST", "/v1/messages", map[string]any{"in": room, "text": "Radio check, all stations."}, &m))
 	s.delivered(bob, m, nil)
 	for p, want := range map[person]int{alice: 1, erin: 1, carol: 0} {
 		if n := len(s.got(p, "Radio check, all stations.")); n != want {
@@ -74,10 +74,10 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 	file := make([]byte, 3<<20)
 	rand.Read(file)
 	sent, err := bob.API.SendFile(s.ctx, "erin@hawk", "overlay.kmz", bytes.NewReader(file))
-	s.must(err)
+	s.Must(err)
 	m, err = bob.API.Send(s.ctx, "erin@hawk", "While your border was down.")
-	s.must(err)
-	s.await("the own border to take it", func() (bool, error) {
+	s.Must(err)
+	s.Await("the own border to take it", func() (bool, error) {
 		now, err := bob.API.Message(s.ctx, m.ID)
 		if now.State == "at-node" {
 			t.Fatal("the border passes for erin's node")
@@ -89,11 +89,11 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 	s.up(carol)
 	s.delivered(bob, m, nil)
 	s.delivered(bob, sent, nil)
-	s.await("the file", func() (bool, error) {
+	s.Await("the file", func() (bool, error) {
 		var got bytes.Buffer
 		for _, m := range s.got(erin, "") {
 			if m.File != nil && m.File.Complete {
-				s.must(erin.API.File(s.ctx, m.ID, &got))
+				s.Must(erin.API.File(s.ctx, m.ID, &got))
 			}
 		}
 		return bytes.Equal(got.Bytes(), file), nil
@@ -122,11 +122,11 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 
 	t.Log("parting reaches every node of both, shuts the ports, and keeps names and messages")
 	var before wire.Agreements
-	s.must(alice.API.Do(s.ctx, "GET", "/v1/federation", nil, &before))
+	s.Must(alice.API.Do(s.ctx, "GET", "/v1/federation", nil, &before))
 	s.admin(alice, "federation", "part", "hawk")
 	s.state(erin, "they_parted")
 	for _, side := range []wire.AgreementSide{before.Agreements[0].Ours, before.Agreements[0].Theirs} {
-		s.await("the port to be shut", func() (bool, error) {
+		s.Await("the port to be shut", func() (bool, error) {
 			c, err := net.Dial("tcp", side.Addresses[0])
 			if err == nil {
 				c.Close()
@@ -154,7 +154,7 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 
 func (s *stage) room(p person, title string) (in string) {
 	s.Helper()
-	s.await("the room at "+p.Name, func() (bool, error) {
+	s.Await("the room at "+p.Name, func() (bool, error) {
 		var v wire.Rooms
 		err := p.API.Do(s.ctx, "GET", "/v1/rooms", nil, &v)
 		for _, r := range v.Rooms {
@@ -178,7 +178,7 @@ func TestN01EachArchiveGetsWhatWasAgreed(t *testing.T) {
 	s.finds(carol, "alice@eagle")
 
 	var told wire.Archive
-	s.must(alice.API.Do(s.ctx, "GET", "/v1/archive", nil, &told))
+	s.Must(alice.API.Do(s.ctx, "GET", "/v1/archive", nil, &told))
 	if len(told.Readers) != 1 || told.Readers[0].Network != "hawk" {
 		t.Errorf("alice is told of %+v", told.Readers)
 	}
@@ -188,7 +188,7 @@ func TestN01EachArchiveGetsWhatWasAgreed(t *testing.T) {
 	s.say(alice, carol, "carol@hawk", "On the record, from eagle.")
 	s.say(carol, alice, "alice@eagle", "On the record, from hawk.")
 	out := t.TempDir()
-	s.await("both texts in hawk's archive", func() (bool, error) {
+	s.Await("both texts in hawk's archive", func() (bool, error) {
 		if _, err := keeper.CLI(s.ctx, scenario.UserPassword+"\n", "compliance", "run", "keeper", "--out", out, "--once", "--password-file", "-"); err != nil {
 			t.Fatal(err)
 		}

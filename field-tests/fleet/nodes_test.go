@@ -38,7 +38,7 @@ func TestListOfNodes(t *testing.T) {
 	}
 
 	const name = "Fahrzeug drei, Übergang"
-	u.must(carol.Append("lisen = 1\n")) // a fault for doctor to find
+	u.Must(carol.Append("lisen = 1\n")) // a fault for doctor to find
 	u.admin("nodes", "name", "carol", name)
 	u.admin("nodes", "ask")
 	fault := func(n wire.ListedNode) (f wire.NodeFinding) {
@@ -70,8 +70,8 @@ func TestListOfNodes(t *testing.T) {
 
 	// The list outlives a restart with nobody near, and lies sealed on every disk.
 	for _, b := range u.boxes {
-		u.must(b.Stop())
-		u.must(filepath.WalkDir(b.Dir, func(path string, e fs.DirEntry, err error) error {
+		u.Must(b.Stop())
+		u.Must(filepath.WalkDir(b.Dir, func(path string, e fs.DirEntry, err error) error {
 			raw, _ := os.ReadFile(path)
 			if bytes.Contains(raw, []byte("Fahrzeug")) || bytes.Contains(raw, []byte("config-error")) {
 				t.Errorf("%s has a name or a finding in the clear", path)
@@ -79,7 +79,7 @@ func TestListOfNodes(t *testing.T) {
 			return err
 		}))
 	}
-	u.must(u.alpha.Up(u.ctx))
+	u.Must(u.alpha.Up(u.ctx))
 	u.until(name, "after a restart", func(n wire.ListedNode) bool { return fault(n).ID != "" })
 	if out := u.shows("peers"); !strings.Contains(out, name) {
 		t.Errorf("the name is missing:\n%s", out)
@@ -92,9 +92,9 @@ func TestListOfNodes(t *testing.T) {
 
 // systemd listens as the service manager does, and notes who says what.
 func (u *unit) systemd(b *scenario.Box) (said func() string) {
-	path := filepath.Join(u.dir, "notify")
+	path := filepath.Join(u.Dir, "notify")
 	c, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: path, Net: "unixgram"})
-	u.must(err)
+	u.Must(err)
 	u.Cleanup(func() { c.Close() })
 	b.Launch = func(cmd *exec.Cmd) error {
 		cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+path, "WATCHDOG_USEC=2000000")
@@ -119,7 +119,7 @@ func (u *unit) systemd(b *scenario.Box) (said func() string) {
 func TestPushedSettings(t *testing.T) {
 	u := found(t)
 	bravo := u.join("bravo", u.program(installed))
-	u.must(bravo.Stop())
+	u.Must(bravo.Stop())
 	said := u.systemd(bravo)
 	settled := func(state, why string) wire.ListedNode {
 		t.Helper()
@@ -143,14 +143,14 @@ func TestPushedSettings(t *testing.T) {
 	u.admin("nodes", "set", "bravo", "store.limit_mb=512")
 	u.admin("nodes", "set", "bravo", "page.lock_after=30m", "--watch", "1s")
 	settled("sent", "")
-	u.must(bravo.Up(u.ctx))
+	u.Must(bravo.Up(u.ctx))
 	u.runs(bravo, installed)
 	if n := settled("done", ""); len(n.Report.Pushed) != 2 {
 		t.Errorf("pushed: %v", n.Report.Pushed)
 	}
 	inForce("limit_mb = 512")
 	signs := strings.Count(said(), "WATCHDOG=1")
-	u.poll("the watchdog to be fed", func() (bool, error) { return strings.Count(said(), "WATCHDOG=1") > signs, nil })
+	u.Await("the watchdog to be fed", func() (bool, error) { return strings.Count(said(), "WATCHDOG=1") > signs, nil })
 	if s := said(); !strings.Contains(s, "READY=1") || strings.Contains(s, "STOPPING") {
 		t.Errorf("systemd heard:\n%s", s)
 	}
@@ -168,17 +168,17 @@ func TestPushedSettings(t *testing.T) {
 	// It starts, and has no neighbour any more.
 	u.admin("nodes", "set", "bravo", "log.level=warn", "--watch", "1s", "--within", "3s")
 	settled("trying", "")
-	u.must(u.alpha.Stop())
-	u.poll("bravo to go back", func() (bool, error) { return strings.Contains(bravo.Tail(), "why=no_contact"), nil })
-	u.must(u.alpha.Up(u.ctx))
+	u.Must(u.alpha.Stop())
+	u.Await("bravo to go back", func() (bool, error) { return strings.Contains(bravo.Tail(), "why=no_contact"), nil })
+	u.Must(u.alpha.Up(u.ctx))
 	settled("back", "no_contact")
 
 	// Who edits the file afterwards has the last word.
-	u.must(bravo.Append("[store]\nlimit_mb = 700\n"))
+	u.Must(bravo.Append("[store]\nlimit_mb = 700\n"))
 	inForce("limit_mb = 700")
 	u.admin("nodes", "set", "bravo", "--reset", "page.lock_after", "--watch", "1s")
 	if n := settled("done", ""); len(n.Report.Pushed) != 0 {
 		t.Errorf("pushed: %v", n.Report.Pushed)
 	}
-	u.must(bravo.Stop())
+	u.Must(bravo.Stop())
 }

@@ -59,8 +59,8 @@ var built = sync.OnceValue(func() (err error) {
 // A unit is a network with its founder's node.
 type unit struct {
 	*testing.T
+	*scenario.Rig
 	ctx   context.Context
-	dir   string
 	alpha *scenario.Box
 	boxes []*scenario.Box
 }
@@ -76,42 +76,23 @@ func foundWith(t *testing.T, program string) *unit {
 		t.Fatal(err)
 	}
 	ctx, done := context.WithTimeout(context.Background(), 8*time.Minute)
-	dir, err := os.MkdirTemp("", "unit-") // short: sockets lie in it
-	u := &unit{T: t, ctx: ctx, dir: dir}
-	u.must(err)
-	t.Cleanup(func() {
-		for _, b := range u.boxes {
-			if b.Kill(); t.Failed() {
-				t.Logf("%s:\n%s", b.Name, b.Tail())
-			}
-		}
-		done()
-		os.RemoveAll(dir)
-	})
+	t.Cleanup(done)
+	u := &unit{T: t, Rig: scenario.NewRig(t), ctx: ctx}
 	u.alpha = u.box("alice", u.program(program))
-	u.must(u.alpha.CreateNetwork(ctx, "eagle"))
-	u.must(u.alpha.HostUser(ctx, "alice"))
-	u.must(u.alpha.Up(ctx))
+	u.Found(u.alpha, "eagle", "alice")
+	u.Must(u.alpha.Up(ctx))
 	return u
-}
-
-func (u *unit) must(err error) {
-	u.Helper()
-	if err != nil {
-		u.Fatal(err)
-	}
 }
 
 func (u *unit) program(version string) string { return filepath.Join(programs, version) }
 
 func (u *unit) box(name, bin string) *scenario.Box {
 	u.Helper()
-	b, err := scenario.NewBox(u.dir, name, bin, "127.0.0.1")
-	u.must(err)
+	b := u.Blank(name, bin, "127.0.0.1")
 	u.boxes = append(u.boxes, b)
-	_, err = b.Init(u.ctx)
-	u.must(err)
-	u.must(b.Configure("lan", ""))
+	_, err := b.Init(u.ctx)
+	u.Must(err)
+	u.Must(b.Configure("lan", ""))
 	return b
 }
 
@@ -119,10 +100,8 @@ func (u *unit) box(name, bin string) *scenario.Box {
 func (u *unit) join(name, bin string) *scenario.Box {
 	u.Helper()
 	b := u.box(name, bin)
-	link, err := u.alpha.Invite(u.ctx, name, u.alpha.GossipAddr())
-	u.must(err)
-	u.must(b.Join(u.ctx, link))
-	u.must(b.Up(u.ctx))
+	u.Join(u.alpha, b, name)
+	u.Must(b.Up(u.ctx))
 	u.until(name, "listed", func(wire.ListedNode) bool { return true })
 	return b
 }
@@ -131,7 +110,7 @@ func (u *unit) join(name, bin string) *scenario.Box {
 func (u *unit) admin(args ...string) string {
 	u.Helper()
 	out, err := u.try(args...)
-	u.must(err)
+	u.Must(err)
 	return out
 }
 
@@ -143,7 +122,7 @@ func (u *unit) try(args ...string) (string, error) {
 func (u *unit) shows(args ...string) string {
 	u.Helper()
 	out, err := u.alpha.CLI(u.ctx, "", args...)
-	u.must(err)
+	u.Must(err)
 	return out
 }
 
@@ -152,27 +131,10 @@ func (u *unit) list(b *scenario.Box) (all wire.Nodes, err error) {
 	return all, err
 }
 
-func (u *unit) poll(what string, ask func() (bool, error)) {
-	u.Helper()
-	ctx, done := context.WithTimeout(u.ctx, 2*time.Minute)
-	defer done()
-	for {
-		ok, err := ask()
-		if ok {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			u.Fatalf("waited in vain for %s: %v", what, err)
-		case <-time.After(200 * time.Millisecond):
-		}
-	}
-}
-
 // until waits for something that the founder's list says of a node.
 func (u *unit) until(name, what string, is func(wire.ListedNode) bool) (found wire.ListedNode) {
 	u.Helper()
-	u.poll(name+" "+what, func() (bool, error) {
+	u.Await(name+" "+what, func() (bool, error) {
 		all, err := u.list(u.alpha)
 		if err != nil {
 			return false, err
@@ -197,7 +159,7 @@ func (u *unit) updated(name, state, why string) wire.ListedNode {
 
 func (u *unit) runs(b *scenario.Box, version string) {
 	u.Helper()
-	u.poll(b.Name+" to run "+version, func() (bool, error) {
+	u.Await(b.Name+" to run "+version, func() (bool, error) {
 		var h wire.Health
 		err := b.API.Do(u.ctx, "GET", "/v1/health", nil, &h)
 		return err == nil && h.Enrolled && h.Version == version, err
@@ -221,7 +183,7 @@ func (u *unit) child(b *scenario.Box) int {
 
 func (u *unit) login(b *scenario.Box) {
 	u.Helper()
-	u.poll("the login of "+b.Name, func() (bool, error) {
+	u.Await("the login of "+b.Name, func() (bool, error) {
 		_, err := b.API.Login(u.ctx, b.Name, scenario.UserPassword)
 		return err == nil, err
 	})
@@ -230,7 +192,7 @@ func (u *unit) login(b *scenario.Box) {
 func (u *unit) send(from, to *scenario.Box, text string) {
 	u.Helper()
 	u.login(from)
-	u.poll("sending", func() (bool, error) {
+	u.Await("sending", func() (bool, error) {
 		_, err := from.API.Send(u.ctx, to.Name, text)
 		return err == nil, err
 	})
@@ -239,7 +201,7 @@ func (u *unit) send(from, to *scenario.Box, text string) {
 func (u *unit) reads(b *scenario.Box, text string) {
 	u.Helper()
 	u.login(b)
-	u.poll(b.Name+" to read "+text, func() (bool, error) {
+	u.Await(b.Name+" to read "+text, func() (bool, error) {
 		inbox, err := b.API.Inbox(u.ctx)
 		raw, _ := json.Marshal(inbox)
 		return bytes.Contains(raw, []byte(text)), err
@@ -249,7 +211,7 @@ func (u *unit) reads(b *scenario.Box, text string) {
 func (u *unit) id(b *scenario.Box) string {
 	u.Helper()
 	all, err := u.list(b)
-	u.must(err)
+	u.Must(err)
 	for _, n := range all.Nodes {
 		if n.Self {
 			return n.ID
@@ -262,6 +224,6 @@ func (u *unit) id(b *scenario.Box) string {
 // part shuts the gates between two nodes.
 func (u *unit) part(a, b *scenario.Box) {
 	u.Helper()
-	u.must(a.API.SetLink(u.ctx, u.id(b), false))
-	u.must(b.API.SetLink(u.ctx, u.id(a), false))
+	u.Must(a.API.SetLink(u.ctx, u.id(b), false))
+	u.Must(b.API.SetLink(u.ctx, u.id(a), false))
 }

@@ -20,22 +20,22 @@ import (
 func (u *unit) carryWhile(b *scenario.Box, do func()) stick.Result {
 	u.Helper()
 	var told wire.CarryTerms
-	u.must(b.API.Do(u.ctx, "GET", "/v1/carry", nil, &told))
+	u.Must(b.API.Do(u.ctx, "GET", "/v1/carry", nil, &told))
 	terms, err := api.ReadCarryTerms(told)
-	u.must(err)
+	u.Must(err)
 	m, err := carry.Open(u.TempDir(), terms.Network)
-	u.must(err)
+	u.Must(err)
 	defer m.Close()
 	conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: b.Socket()})
-	u.must(err)
+	u.Must(err)
 	defer conn.Close()
 	req, err := http.NewRequestWithContext(u.ctx, http.MethodPost, "http://outrider/v1/carry", nil)
-	u.must(err)
+	u.Must(err)
 	req.Header = http.Header{"X-Outrider": {"1"}, "Connection": {"Upgrade"}, "Upgrade": {wire.CarryProtocol}, "Outrider-Medium": {m.ID().String()}}
-	u.must(req.Write(conn))
+	u.Must(req.Write(conn))
 	in := bufio.NewReader(conn)
 	resp, err := http.ReadResponse(in, req)
-	u.must(err)
+	u.Must(err)
 	if resp.StatusCode != http.StatusSwitchingProtocols {
 		u.Fatal(resp.Status)
 	}
@@ -52,7 +52,7 @@ func (u *unit) carryWhile(b *scenario.Box, do func()) stick.Result {
 	do()
 	release()
 	contact.Wait()
-	u.must(err)
+	u.Must(err)
 	return result
 }
 
@@ -62,12 +62,12 @@ func TestATrialWaitsForAStick(t *testing.T) {
 	bravo := u.join("bravo", u.program(installed))
 	result := u.carryWhile(bravo, func() {
 		u.admin("nodes", "set", "bravo", "page.lock_after=30m", "--watch", "1s")
-		u.poll("the order to be due", func() (bool, error) {
+		u.Await("the order to be due", func() (bool, error) {
 			return len(u.trials(bravo)) > 0 || strings.Contains(bravo.Tail(), "a trial waits for a stick"), nil
 		})
 	})
 	if !result.Complete {
 		t.Fatalf("the contact was cut: %+v", result)
 	}
-	u.poll("the trial", func() (bool, error) { return len(u.trials(bravo)) == 2, nil })
+	u.Await("the trial", func() (bool, error) { return len(u.trials(bravo)) == 2, nil })
 }

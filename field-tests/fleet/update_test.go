@@ -20,10 +20,10 @@ var trialLine = regexp.MustCompile(`time=(\S+) level=INFO msg="trial (begins|pas
 // trials returns when trials on a box began and passed.
 func (u *unit) trials(b *scenario.Box) (times []time.Time) {
 	log, err := os.ReadFile(b.Log())
-	u.must(err)
+	u.Must(err)
 	for _, m := range trialLine.FindAllStringSubmatch(string(log), -1) {
 		at, err := time.Parse(time.RFC3339Nano, m[1])
-		u.must(err)
+		u.Must(err)
 		times = append(times, at)
 	}
 	return times
@@ -36,7 +36,7 @@ func TestA24UpdateOnFriday(t *testing.T) {
 	u.login(dora) // she has keys before she goes
 	u.send(u.alpha, dora, "before the week")
 	u.reads(dora, "before the week")
-	u.must(dora.Stop())
+	u.Must(dora.Stop())
 
 	t.Log(u.admin("update", "add", newer, u.program(newer)))
 	for _, b := range []*scenario.Box{u.alpha, bravo, carol} {
@@ -52,7 +52,7 @@ func TestA24UpdateOnFriday(t *testing.T) {
 	for _, b := range []*scenario.Box{bravo, carol, u.alpha} {
 		u.updated(b.Name, "done", "")
 		u.runs(b, newer)
-		u.poll("the log", func() (bool, error) { return len(u.trials(b)) == 2, nil })
+		u.Await("the log", func() (bool, error) { return len(u.trials(b)) == 2, nil })
 		spans = append(spans, u.trials(b))
 	}
 	slices.SortFunc(spans[:2], func(a, b []time.Time) int { return a[0].Compare(b[0]) })
@@ -63,7 +63,7 @@ func TestA24UpdateOnFriday(t *testing.T) {
 	u.send(u.alpha, dora, "sent on Saturday")
 	t.Log(u.shows("update"))
 
-	u.must(dora.Up(u.ctx))
+	u.Must(dora.Up(u.ctx))
 	u.updated("dora", "done", "")
 	u.reads(dora, "sent on Saturday")
 	if out := u.shows("update"); !strings.Contains(out, "all nodes have it") {
@@ -75,25 +75,25 @@ func TestA24UpdateOnFriday(t *testing.T) {
 
 	// It stays over a power cut.
 	bravo.Kill()
-	u.must(bravo.Up(u.ctx))
+	u.Must(bravo.Up(u.ctx))
 	u.runs(bravo, newer)
 
 	// A newer installed package wins.
-	u.must(carol.Stop())
+	u.Must(carol.Stop())
 	carol.Bin = u.program(newest)
-	u.must(carol.Up(u.ctx))
+	u.Must(carol.Up(u.ctx))
 	u.runs(carol, newest)
 
 	// A program that has changed on the disk is not started.
-	u.must(dora.Stop())
+	u.Must(dora.Stop())
 	files, _ := filepath.Glob(filepath.Join(dora.Dir, "fleet", "outrider-*"))
 	if len(files) != 1 {
 		t.Fatalf("programs in the folder: %v", files)
 	}
 	other, err := os.ReadFile(u.program(newest))
-	u.must(err)
-	u.must(os.WriteFile(files[0], other, 0o700))
-	u.must(dora.Up(u.ctx))
+	u.Must(err)
+	u.Must(os.WriteFile(files[0], other, 0o700))
+	u.Must(dora.Up(u.ctx))
 	u.runs(dora, installed)
 	u.updated("dora", "back", "damaged")
 
@@ -121,13 +121,13 @@ func TestA24CrashGoesBackWithTheMail(t *testing.T) {
 	u.updated("bravo", "waiting", "")
 	u.admin("update", "start", newer, "--watch", "4s")
 	u.runs(bravo, newer)
-	u.must(scenario.Poll(u.ctx, "the guard to hear the node", func() (bool, error) { return strings.Contains(bravo.Tail(), "the node answers"), nil }))
+	u.Must(scenario.Poll(u.ctx, "the guard to hear the node", func() (bool, error) { return strings.Contains(bravo.Tail(), "the node answers"), nil }))
 	// The guard stands still, so that the trial lasts as long as the mail takes.
-	u.must(syscall.Kill(bravo.Pid(), syscall.SIGSTOP))
+	u.Must(syscall.Kill(bravo.Pid(), syscall.SIGSTOP))
 	u.send(u.alpha, bravo, "came during the trial")
 	u.reads(bravo, "came during the trial")
-	u.must(syscall.Kill(u.child(bravo), syscall.SIGKILL))
-	u.must(syscall.Kill(bravo.Pid(), syscall.SIGCONT))
+	u.Must(syscall.Kill(u.child(bravo), syscall.SIGKILL))
+	u.Must(syscall.Kill(bravo.Pid(), syscall.SIGCONT))
 
 	u.runs(bravo, installed)
 	u.updated("bravo", "back", "crashed")
@@ -138,7 +138,7 @@ func TestA24CrashGoesBackWithTheMail(t *testing.T) {
 	if len(u.trials(u.alpha)) > 0 {
 		t.Error("the next node has begun")
 	}
-	u.must(u.alpha.Stop()) // so that it comes from nowhere but the folder
+	u.Must(u.alpha.Stop()) // so that it comes from nowhere but the folder
 	u.reads(bravo, "came during the trial")
 }
 
@@ -148,15 +148,15 @@ func TestA24HangAndSolitudeGoBack(t *testing.T) {
 	u.admin("update", "add", newer, u.program(newer))
 	u.updated("bravo", "waiting", "")
 	u.onTrial(bravo, "10s")
-	u.must(syscall.Kill(u.child(bravo), syscall.SIGSTOP))
+	u.Must(syscall.Kill(u.child(bravo), syscall.SIGSTOP))
 	u.updated("bravo", "back", "silent")
 	u.runs(bravo, installed)
 
 	u.admin("update", "start", newer, "bravo", "--watch", "3s", "--within", "2s")
 	u.updated("bravo", "ready", "")
-	u.must(u.alpha.Stop())
-	u.poll("bravo to go back", func() (bool, error) { return strings.Contains(bravo.Tail(), "why=no_contact"), nil })
-	u.must(u.alpha.Up(u.ctx))
+	u.Must(u.alpha.Stop())
+	u.Await("bravo to go back", func() (bool, error) { return strings.Contains(bravo.Tail(), "why=no_contact"), nil })
+	u.Must(u.alpha.Up(u.ctx))
 	if n := u.updated("bravo", "back", "no_contact"); n.Report.Version != installed {
 		t.Errorf("it runs %s", n.Report.Version)
 	}
@@ -169,7 +169,7 @@ func TestA24ThroughOldNodeAndStick(t *testing.T) {
 	u.part(u.alpha, carol)
 	u.part(u.alpha, dora)
 	u.part(carol, dora)
-	u.must(dora.API.SetLink(u.ctx, u.until("bravo", "listed", func(wire.ListedNode) bool { return true }).ID, false))
+	u.Must(dora.API.SetLink(u.ctx, u.until("bravo", "listed", func(wire.ListedNode) bool { return true }).ID, false))
 
 	u.admin("nodes", "ask")
 	u.admin("update", "add", newer, u.program(newer))
@@ -180,26 +180,26 @@ func TestA24ThroughOldNodeAndStick(t *testing.T) {
 	u.send(carol, old, "from the new to the first")
 	u.reads(old, "from the new to the first")
 	log, err := os.ReadFile(old.Log())
-	u.must(err)
+	u.Must(err)
 	if alarm := regexp.MustCompile(`level=(WARN|ERROR).*`).FindAllString(string(log), -1); alarm != nil {
 		t.Errorf("the old node complains: %q", alarm)
 	}
 
-	u.poll("dora to be used to solitude", func() (bool, error) { // else her trial needs a neighbour
+	u.Await("dora to be used to solitude", func() (bool, error) { // else her trial needs a neighbour
 		all, err := u.list(dora)
 		return err == nil && !slices.ContainsFunc(all.Nodes, func(n wire.ListedNode) bool { return !n.Self && time.Since(n.LastSeen.Time) < 16*time.Second }), err
 	})
 	u.runs(dora, installed)
-	stick := filepath.Join(u.dir, "stick")
-	u.must(os.Mkdir(stick, 0o700))
+	stick := filepath.Join(u.Dir, "stick")
+	u.Must(os.Mkdir(stick, 0o700))
 	carry := func(b *scenario.Box) error { _, err := b.CLI(u.ctx, "", "carry", stick); return err }
-	u.must(carry(u.alpha))
-	u.must(carry(dora))
-	u.poll("dora's trial", func() (bool, error) { return len(u.trials(dora)) == 2, nil })
+	u.Must(carry(u.alpha))
+	u.Must(carry(dora))
+	u.Await("dora's trial", func() (bool, error) { return len(u.trials(dora)) == 2, nil })
 	u.runs(dora, newer)
-	u.poll("the stick to bring dora's report", func() (bool, error) {
-		u.must(carry(dora))
-		u.must(carry(u.alpha))
+	u.Await("the stick to bring dora's report", func() (bool, error) {
+		u.Must(carry(dora))
+		u.Must(carry(u.alpha))
 		return u.until("dora", "listed", func(wire.ListedNode) bool { return true }).Update.State == "done", nil
 	})
 }
@@ -227,7 +227,7 @@ func TestA24WaysOfAPackage(t *testing.T) {
 	stick := t.TempDir()
 	for _, b := range []*scenario.Box{u.alpha, carol} {
 		_, err := b.CLI(u.ctx, "", "carry", stick)
-		u.must(err)
+		u.Must(err)
 	}
 	u.updated("far", "waiting", "")
 

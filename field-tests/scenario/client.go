@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/url"
-	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
 )
 
@@ -174,26 +173,7 @@ func (c *Client) stream(ctx context.Context, path string, each func(Event)) erro
 // Poll calls ask until it returns true, an error that is final, or ctx ends.
 // It is for conditions of other processes, which no channel can tell.
 func Poll(ctx context.Context, what string, ask func() (bool, error)) error {
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	var last error
-	for {
-		ok, err := ask()
-		if ok {
-			return nil
-		}
-		if err != nil && (last == nil || ctx.Err() == nil) { // the question that was cut short tells least
-			last = err
-		}
-		select {
-		case <-ctx.Done():
-			if last != nil {
-				return fmt.Errorf("scenario: waiting for %s: %w (last answer: %v)", what, ctx.Err(), last)
-			}
-			return fmt.Errorf("scenario: waiting for %s: %w", what, ctx.Err())
-		case <-tick.C:
-		}
-	}
+	return wait.Poll(ctx, what, ask)
 }
 
 // Arrived calls each with the SHA-256 of every bundle that arrives under a

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/media/cascade"
 	"outrider/media/cascade/cascadetest"
 	"outrider/media/floor"
@@ -41,7 +42,7 @@ func TestAllHearAndTheSpeakerLearnsIt(t *testing.T) {
 		}
 		bob.got(id, sent)
 		carol.got(id, sent)
-		w.until("who has heard", func() bool { return len(alice.all("heard", id)) == 2 })
+		wait.Until(w, "who has heard", func() bool { return len(alice.all("heard", id)) == 2 })
 		heard := alice.all("heard", id)
 		if got := slices.Concat(heard[0].Users, heard[1].Users); !slices.Equal(got, []identity.UserID{bob.User, carol.User}) {
 			t.Errorf("heard by %v", got)

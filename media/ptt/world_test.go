@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/media/cascade/cascadetest"
 	"outrider/mesh/identity"
 )
@@ -147,18 +148,9 @@ func (p *page) all(kind string, spurt ID) []told {
 	return slices.DeleteFunc(slices.Clone(p.told), func(t told) bool { return t.Type != kind || t.Spurt != spurt })
 }
 
-func (w *world) until(what string, holds func() bool) {
-	w.Helper()
-	for began := time.Now(); !holds(); time.Sleep(10 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			w.Fatalf("%s has not come", what)
-		}
-	}
-}
-
 func (p *page) await(kind string, spurt ID) told {
 	p.w.Helper()
-	p.w.until(kind, func() bool { return len(p.all(kind, spurt)) > 0 })
+	wait.Until(p.w, kind, func() bool { return len(p.all(kind, spurt)) > 0 })
 	return p.all(kind, spurt)[0]
 }
 
@@ -172,7 +164,7 @@ func (p *page) listeners() int {
 // meet waits until the pages know of each other, and of no other.
 func (w *world) meet(all ...*page) {
 	w.Helper()
-	w.until("the list of listeners", func() bool { return !slices.ContainsFunc(all, func(p *page) bool { return p.listeners() != len(all) }) })
+	wait.Until(w, "the list of listeners", func() bool { return !slices.ContainsFunc(all, func(p *page) bool { return p.listeners() != len(all) }) })
 }
 
 const sealing = 20 // bytes that a page adds to a packet in a long spurt

@@ -16,6 +16,7 @@ import (
 
 	"github.com/pion/stun/v4"
 
+	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/media/rtc/rtctest"
 	"outrider/mesh/identity"
@@ -25,7 +26,7 @@ type options = rtctest.MemberOptions
 
 func (p *place) speaking(want ...*guest) {
 	p.t.Helper()
-	until(p.t, "the speakers", func() bool {
+	wait.Until(p.t, "the speakers", func() bool {
 		got := p.View(theCall, identity.UserID{}).Speaking
 		return len(got) == len(want) && !slices.ContainsFunc(want, func(g *guest) bool { return !slices.Contains(got, g.user) })
 	})
@@ -108,7 +109,7 @@ func TestC01HundredParticipants(t *testing.T) {
 		g.play(true)
 		g.level.Store(rtctest.Loud)
 	}
-	until(t, "three voices at everybody", func() bool {
+	wait.Until(t, "three voices at everybody", func() bool {
 		return !slices.ContainsFunc(all, func(g *guest) bool {
 			return slices.ContainsFunc(all[:3], func(from *guest) bool { return g != from && g.count(from, rtctest.Voice) < 10 })
 		})
@@ -130,7 +131,7 @@ func TestC02ListenersAreLimited(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	until(t, "a full room", func() (full bool) {
+	wait.Until(t, "a full room", func() (full bool) {
 		p.change(roomID{call: theCall}, true, func(r *room) { // without connections: those that nobody uses would be given up
 			for r.use = conference; len(r.all) < MaxListeners-1; {
 				l := newParticipant(r, identity.UserID{1, byte(len(r.all)), byte(len(r.all) >> 8)}, &listens)
@@ -156,7 +157,7 @@ func TestC03VideoFollowsSpeakerPinAndScreen(t *testing.T) {
 	shows := func(g *guest, track rtctest.Track) {
 		t.Helper()
 		eye.gets(t, g, track)
-		until(t, "the view", func() bool {
+		wait.Until(t, "the view", func() bool {
 			return p.View(theCall, eye.user).Video[0] == Shown{g.user, track == rtctest.Screen, track == rtctest.High}
 		})
 	}
@@ -174,9 +175,9 @@ func TestC03VideoFollowsSpeakerPinAndScreen(t *testing.T) {
 	if err := eye.AskKey(0); err != nil {
 		t.Fatal(err)
 	}
-	until(t, "the request for a key frame", func() bool { return a.KeysAsked(rtctest.High) > asked })
+	wait.Until(t, "the request for a key frame", func() bool { return a.KeysAsked(rtctest.High) > asked })
 	p.Watch(theCall, eye.user, Wish{Hidden: true})
-	until(t, "an empty slot", func() bool { return p.View(theCall, eye.user).Video[0] == Shown{} })
+	wait.Until(t, "an empty slot", func() bool { return p.View(theCall, eye.user).Video[0] == Shown{} })
 	eye.lacks(t, a, rtctest.High, b)
 	eye.decodable(t)
 }
@@ -239,7 +240,7 @@ func TestC01LossIsRepairedOnBothLegs(t *testing.T) {
 	up.loss.Store(5)
 	down.loss.Store(5)
 	before := len(eye.arrivals())
-	until(t, "300 packets without a gap", func() bool { return longestRun(eye.arrivals()[before:], rtctest.Low) >= 300 })
+	wait.Until(t, "300 packets without a gap", func() bool { return longestRun(eye.arrivals()[before:], rtctest.Low) >= 300 })
 	if p.Figures().Repeated == 0 {
 		t.Error("nothing was repeated")
 	}
@@ -255,7 +256,7 @@ func TestC01VideoYieldsToSpeechOnAThinLink(t *testing.T) {
 	eye.gets(t, a, rtctest.High)
 	thin.rate.Store(256_000)
 	thin.loss.Store(5)
-	until(t, "the low layer", func() bool { return p.View(theCall, eye.user).Video[0] == Shown{User: a.user} })
+	wait.Until(t, "the low layer", func() bool { return p.View(theCall, eye.user).Video[0] == Shown{User: a.user} })
 	eye.gets(t, a, rtctest.Low)
 	eye.gets(t, a, rtctest.Voice)
 	other.gets(t, a, rtctest.High)
@@ -337,7 +338,7 @@ func TestC05SlowTCPClientHoldsNobodyUp(t *testing.T) {
 	slow.gets(t, a, rtctest.Low)
 	stalled.Store(true)
 	a.sizes[rtctest.Low].Store(11_000)
-	until(t, "the slow client's video to be held back", func() bool { return p.View(theCall, slow.user).Thin })
+	wait.Until(t, "the slow client's video to be held back", func() bool { return p.View(theCall, slow.user).Thin })
 	eye.gets(t, a, rtctest.Voice)
 	eye.gets(t, a, rtctest.Low)
 	eye.decodable(t)
@@ -386,7 +387,7 @@ func TestC01WrongPasswordOrCertificateGetsNothing(t *testing.T) {
 	user := c.ufrag + ":" + regexp.MustCompile(`a=ice-ufrag:(\S+)`).FindStringSubmatch(offer)[1]
 	var first stun.Message
 	var right [][]byte
-	until(t, "an answer to a check", func() bool { // the node takes them in order
+	wait.Until(t, "an answer to a check", func() bool { // the node takes them in order
 		right = append(right, bindingRequest(t, user, c.password))
 		_, _ = conn.Write(bindingRequest(t, user, "another password of some length"))
 		_, _ = conn.Write(right[len(right)-1])

@@ -16,6 +16,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/media/rtc/rtctest"
 	"outrider/media/sframe"
@@ -119,21 +120,11 @@ func newPlace(t *testing.T, change func(*Config)) *place {
 		}
 	})
 	t.Cleanup(p.stop)
-	until(t, "the server", func() bool {
+	wait.Until(t, "the server", func() bool {
 		_, err := p.Join(t.Context(), theCall, alice, media.Offer{SDP: "v=0\r\n"})
 		return !errors.Is(err, errStopped)
 	})
 	return p
-}
-
-func until(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !holds(); {
-		if time.Now().After(end) {
-			t.Fatalf("%s did not come in %v", what, patience)
-		}
-		<-time.After(5 * time.Millisecond) // polling with a deadline: real sockets
-	}
 }
 
 // client makes a client whose frames are sealed for slot me; the other's open.
@@ -192,7 +183,7 @@ func talk(t *testing.T, what string, holds func() bool, clients ...*rtctest.Clie
 	}
 	defer wg.Wait()
 	defer cancel()
-	until(t, what, holds)
+	wait.Until(t, what, holds)
 }
 
 func TestC01TwoClientsHearEachOtherAndTheNodeCannot(t *testing.T) {
@@ -202,13 +193,13 @@ func TestC01TwoClientsHearEachOtherAndTheNodeCannot(t *testing.T) {
 	p.connect(bob, b, false)
 	talk(t, "20 frames each way", func() bool { return a.Counts().Opened > 20 && b.Counts().Opened > 20 }, a, b)
 	for _, c := range []*rtctest.Client{a, b} {
-		until(t, "what was received to be opened", func() bool { n := c.Counts(); return n.Received == n.Opened+n.Failed })
+		wait.Until(t, "what was received to be opened", func() bool { n := c.Counts(); return n.Received == n.Opened+n.Failed })
 		if n := c.Counts(); n.Failed != 0 {
 			t.Errorf("%+v", n)
 		}
 	}
 	// The server counts a frame after the client may have it.
-	until(t, "40 frames to be counted", func() bool { return p.Figures().Forwarded >= 40 })
+	wait.Until(t, "40 frames to be counted", func() bool { return p.Figures().Forwarded >= 40 })
 	if f := p.Figures(); f.Participants != 2 {
 		t.Errorf("%+v", f)
 	}
@@ -254,7 +245,7 @@ func TestC01WrongKeyOpensNothing(t *testing.T) {
 	p.connect(alice, a, false)
 	p.connect(bob, b, false)
 	talk(t, "20 frames", func() bool { return b.Counts().Received > 20 }, a)
-	until(t, "what was received to be tried", func() bool { n := b.Counts(); return n.Received == n.Opened+n.Failed })
+	wait.Until(t, "what was received to be tried", func() bool { n := b.Counts(); return n.Received == n.Opened+n.Failed })
 	if n := b.Counts(); n.Opened != 0 {
 		t.Errorf("%+v", n)
 	}
@@ -292,7 +283,7 @@ func TestC01ClientThatGoesIsNoticedAndEverythingIsFreed(t *testing.T) {
 		t.Fatal("nobody noticed")
 	}
 	p.End(theCall)
-	until(t, "closed ports", func() bool { return !p.Listening() && p.Figures().Participants == 0 })
+	wait.Until(t, "closed ports", func() bool { return !p.Listening() && p.Figures().Participants == 0 })
 	select {
 	case u := <-p.gone:
 		t.Errorf("%v is gone, who was put out", u)
@@ -354,7 +345,7 @@ func TestC01GarbageOffersCostNothing(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	until(t, "closed ports", func() bool { return !p.Listening() })
+	wait.Until(t, "closed ports", func() bool { return !p.Listening() })
 	if f := p.Figures(); f.Participants != 0 {
 		t.Errorf("%+v", f)
 	}

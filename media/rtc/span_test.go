@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/media/cascade"
 	"outrider/media/cascade/cascadetest"
 	"outrider/media/rtc/rtctest"
@@ -27,7 +28,7 @@ func chain(t *testing.T, n int, shape cascadetest.Shape) (*cascadetest.Network, 
 		p.Span(theCall, ids)
 	}
 	for _, p := range places {
-		until(t, "the other nodes", func() bool { return len(p.Reach(theCall)) == n-1 })
+		wait.Until(t, "the other nodes", func() bool { return len(p.Reach(theCall)) == n-1 })
 	}
 	return net, places
 }
@@ -69,7 +70,7 @@ func TestC01ConferenceOnThreeNodes(t *testing.T) {
 	net.Cut(nodes[0].cfg.Bus, nodes[1].cfg.Bus)
 	nodes[0].speaking(a, b)
 	nodes[2].speaking(c, d)
-	until(t, "an empty slot", func() bool { return nodes[2].View(theCall, eye.user).Video[0] == Shown{} })
+	wait.Until(t, "an empty slot", func() bool { return nodes[2].View(theCall, eye.user).Video[0] == Shown{} })
 	net.Link(nodes[0].cfg.Bus, nodes[1].cfg.Bus, cable)
 	eye.gets(t, a, rtctest.Voice)
 	eye.gets(t, a, rtctest.High)
@@ -80,7 +81,7 @@ func TestC01ThinWayBetweenNodesGetsTheLowLayerRepaired(t *testing.T) {
 	_, nodes := chain(t, 2, cascadetest.Shape{Rate: 256_000, Delay: 20 * time.Millisecond, Loss: 0.05})
 	a, eye := nodes[0].enter(1, options{Layers: 2}), nodes[1].enter(2, options{VideoSlots: 1})
 	a.level.Store(rtctest.Loud)
-	until(t, "75 packets of the low layer in a row", func() bool { return longestRun(eye.arrivals(), rtctest.Low) >= 75 })
+	wait.Until(t, "75 packets of the low layer in a row", func() bool { return longestRun(eye.arrivals(), rtctest.Low) >= 75 })
 	if v := nodes[1].View(theCall, eye.user); v.Video[0].High {
 		t.Errorf("%+v", v)
 	}
@@ -93,7 +94,7 @@ func TestC01NodeThatIsNotOfTheCallIsNotHeard(t *testing.T) {
 	net.Link(nodes[0].cfg.Bus, bus, cable)
 	other := newPlace(t, func(c *Config) { untapped(c); c.Bus = bus })
 	other.Span(theCall, []identity.NodeID{nodes[0].cfg.Bus.Self()})
-	until(t, "the way", func() bool { return len(other.Reach(theCall)) == 1 })
+	wait.Until(t, "the way", func() bool { return len(other.Reach(theCall)) == 1 })
 	stranger, clock, ear := other.enter(1, options{}), nodes[1].enter(2, options{}), nodes[0].enter(3, options{})
 	stranger.level.Store(rtctest.Loud)
 	clock.level.Store(rtctest.Loud)
@@ -113,7 +114,7 @@ func TestC01SharedLinkGetsLowerLayers(t *testing.T) {
 	net, nodes := chain(t, 3, cable)
 	net.Link(nodes[1].cfg.Bus, nodes[2].cfg.Bus, cascadetest.Shape{Rate: 850_000})
 	a, b, eye := nodes[0].enter(1, options{Layers: 2}), nodes[1].enter(2, options{Layers: 2}), nodes[2].enter(3, options{VideoSlots: 2})
-	until(t, "two seconds of both pictures without a gap", func() bool {
+	wait.Until(t, "two seconds of both pictures without a gap", func() bool {
 		whole, last := map[byte]int{}, map[int]uint16{}
 		for _, got := range eye.arrivals() {
 			if whole[got.from] += boolInt(got.first); got.Seq != last[got.Slot]+1 {

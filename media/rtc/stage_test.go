@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/media/rtc/rtctest"
 	"outrider/mesh/identity"
@@ -143,14 +144,14 @@ func (g *guest) count(from *guest, t rtctest.Track) (n int) {
 func (g *guest) gets(t *testing.T, from *guest, track rtctest.Track) {
 	t.Helper()
 	before := g.count(from, track)
-	until(t, fmt.Sprintf("track %d of guest %d at guest %d", track, from.id, g.id), func() bool { return g.count(from, track) >= before+10 })
+	wait.Until(t, fmt.Sprintf("track %d of guest %d at guest %d", track, from.id, g.id), func() bool { return g.count(from, track) >= before+10 })
 }
 
 // lacks holds that a track comes to an end while another's voice goes on. On a busy
 // machine much of it may still be under way: each track has a queue of its own.
 func (g *guest) lacks(t *testing.T, from *guest, track rtctest.Track, clock *guest) {
 	t.Helper()
-	until(t, fmt.Sprintf("the end of track %d of guest %d at guest %d", track, from.id, g.id), func() bool {
+	wait.Until(t, fmt.Sprintf("the end of track %d of guest %d at guest %d", track, from.id, g.id), func() bool {
 		before := g.count(from, track)
 		for range 3 {
 			g.gets(t, clock, rtctest.Voice)

@@ -218,18 +218,3 @@ func (n *node) sees(want ...int) bool {
 	}
 	return up == len(want)
 }
-
-// eventually polls until ok, since real sockets and timers are involved.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	end := time.After(patience)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-end:
-			t.Fatalf("never happened: %s", what)
-		}
-	}
-}

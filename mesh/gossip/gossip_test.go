@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 )
 
@@ -53,7 +54,7 @@ func TestFindEachOther(t *testing.T) {
 	a := start(t, 1, calmly)
 	b := start(t, 2, with(seeds(a), calmly))
 	c := start(t, 3, with(seeds(b), calmly))
-	eventually(t, "three nodes see one another", func() bool {
+	wait.Until(t, "three nodes see one another", func() bool {
 		return a.sees(2, 3) && b.sees(1, 3) && c.sees(1, 2)
 	})
 	for _, m := range a.Members() {
@@ -62,10 +63,10 @@ func TestFindEachOther(t *testing.T) {
 			t.Fatalf("mesh addresses %v, want %s", m.Addrs, want)
 		}
 	}
-	eventually(t, "all have all others in their books", func() bool {
+	wait.Until(t, "all have all others in their books", func() bool {
 		return a.book.has(id(2)) && a.book.has(id(3)) && c.book.has(id(1)) && c.book.has(id(2))
 	})
-	eventually(t, "direct contact is noted", func() bool {
+	wait.Until(t, "direct contact is noted", func() bool {
 		return a.hears(2) && a.hears(3)
 	})
 }
@@ -73,14 +74,14 @@ func TestFindEachOther(t *testing.T) {
 func TestGoneAndBackElsewhere(t *testing.T) {
 	a := start(t, 1, nil)
 	b := start(t, 2, seeds(a))
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	b.stop(t)
-	eventually(t, "a notices that b left", func() bool { return a.sees() })
+	wait.Until(t, "a notices that b left", func() bool { return a.sees() })
 	was, _ := b.book.get(id(2))
 
 	// Back with its book, without seeds, on another port.
 	b2 := start(t, 2, func(c *Config) { c.Book = b.book })
-	eventually(t, "b is back at another address", func() bool { return a.sees(2) && b2.sees(1) })
+	wait.Until(t, "b is back at another address", func() bool { return a.sees(2) && b2.sees(1) })
 	if now, _ := b2.book.get(id(2)); now.Epoch <= was.Epoch {
 		t.Fatalf("epoch went from %d to %d over a restart", was.Epoch, now.Epoch)
 	}
@@ -91,7 +92,7 @@ func TestGoneAndBackElsewhere(t *testing.T) {
 func TestCrashedAndBackElsewhere(t *testing.T) {
 	a := start(t, 1, nil)
 	b := start(t, 2, seeds(a))
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	port := netip.MustParseAddrPort(b.Addr())
 	a.gate.set(id(2), false) // so that a does not hear it leave
 	b.stop(t)
@@ -101,7 +102,7 @@ func TestCrashedAndBackElsewhere(t *testing.T) {
 		defer taken.Close()
 	}
 	b2 := start(t, 2, func(c *Config) { c.Book = b.book })
-	eventually(t, "b is back at another address, in the book too", func() bool {
+	wait.Until(t, "b is back at another address, in the book too", func() bool {
 		p, _ := a.book.get(id(2))
 		return a.sees(2) && b2.sees(1) && len(p.Gossip) > 0 && p.Gossip[0] == b2.Addr()
 	})
@@ -117,10 +118,10 @@ func TestRunEndsAmidProbes(t *testing.T) {
 		c.Profile.ProbeInterval, c.Profile.ProbeTimeout = interval, interval-100*time.Millisecond
 		c.Profile.SuspicionMult = 50
 	})
-	eventually(t, "they meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "they meet", func() bool { return a.sees(2) && b.sees(1) })
 	a.gate.set(id(2), false) // so that b does not hear it leave
 	a.stop(t)
-	eventually(t, "b probes a", func() bool { return count("memberlist.(*Memberlist).probeNode") > 0 })
+	wait.Until(t, "b probes a", func() bool { return count("memberlist.(*Memberlist).probeNode") > 0 })
 	begin := time.Now()
 	b.stop(t)
 	for count("hashicorp/memberlist") > 0 {
@@ -148,8 +149,8 @@ func TestGateIsALinkDown(t *testing.T) {
 		c.Gate = g
 	})
 	c := start(t, 3, seeds(b)) // c would talk to a
-	eventually(t, "b sees both, c sees both", func() bool { return b.sees(1, 3) && c.sees(1, 2) })
-	eventually(t, "a sees only b", func() bool { return a.sees(2) })
+	wait.Until(t, "b sees both, c sees both", func() bool { return b.sees(1, 3) && c.sees(1, 2) })
+	wait.Until(t, "a sees only b", func() bool { return a.sees(2) })
 	rounds := c.rounds(t, 2, 20) // c has probed in turn, so a as well
 	for _, m := range c.Members() {
 		if m.ID == id(1) && !m.LastHeard.IsZero() {
@@ -160,15 +161,15 @@ func TestGateIsALinkDown(t *testing.T) {
 	// With c's gate closed as well, neither lists the other.
 	c.gate.set(id(1), false)
 	c.Recheck()
-	eventually(t, "c sees only b", func() bool { return c.sees(2) })
+	wait.Until(t, "c sees only b", func() bool { return c.sees(2) })
 
 	// And up again.
 	a.gate.set(id(3), true)
 	a.Recheck()
 	c.gate.set(id(1), true)
 	c.Recheck()
-	eventually(t, "all see all", func() bool { return a.sees(2, 3) && c.sees(1, 2) })
-	eventually(t, "a and c talk", func() bool {
+	wait.Until(t, "all see all", func() bool { return a.sees(2, 3) && c.sees(1, 2) })
+	wait.Until(t, "a and c talk", func() bool {
 		return slices.ContainsFunc(c.Members(), func(m Neighbour) bool { return m.ID == id(1) && !m.LastHeard.IsZero() })
 	})
 }
@@ -177,7 +178,7 @@ func TestGateIsALinkDown(t *testing.T) {
 func (n *node) rounds(t *testing.T, from, times int) int {
 	var last time.Time
 	for i := 0; i < times; {
-		eventually(t, "another probe", func() bool {
+		wait.Until(t, "another probe", func() bool {
 			for _, m := range n.Members() {
 				if m.ID == id(from) && m.LastHeard.After(last) {
 					last = m.LastHeard
@@ -200,7 +201,7 @@ func TestSplitHeals(t *testing.T) {
 			for i := 1; i <= 4; i++ {
 				all = append(all, start(t, i, seeds(all...)))
 			}
-			eventually(t, "four meet", func() bool {
+			wait.Until(t, "four meet", func() bool {
 				return all[0].sees(2, 3, 4) && all[1].sees(1, 3, 4) && all[2].sees(1, 2, 4) && all[3].sees(1, 2, 3)
 			})
 			split := func(up bool) { // at one moment, as when a link comes or goes
@@ -220,7 +221,7 @@ func TestSplitHeals(t *testing.T) {
 			apart := func() bool {
 				return all[0].dead(3, 4) && all[1].dead(3, 4) && all[2].dead(1, 2) && all[3].dead(1, 2)
 			}
-			eventually(t, "the halves take each other for dead", apart)
+			wait.Until(t, "the halves take each other for dead", apart)
 			all[0].rounds(t, 2, 15) // long enough for memberlist to forget them
 			split(true)
 			if told {
@@ -229,7 +230,7 @@ func TestSplitHeals(t *testing.T) {
 				}
 			}
 			begin := time.Now()
-			eventually(t, "the split heals", func() bool {
+			wait.Until(t, "the split heals", func() bool {
 				return all[0].sees(2, 3, 4) && all[1].sees(1, 3, 4) && all[2].sees(1, 2, 4) && all[3].sees(1, 2, 3)
 			})
 			t.Logf("healed after %v, turns every %v", time.Since(begin).Round(time.Millisecond), quick().RejoinInterval)
@@ -260,7 +261,7 @@ func TestWrongKeyIsIgnored(t *testing.T) {
 		c.SecretKeys = [][]byte{slices.Repeat([]byte{9}, 32)}
 		c.Book = newBook(Peer{ID: id(1), Gossip: []string{a.Addr()}}, Peer{ID: id(2), Gossip: []string{b.Addr()}})
 	})
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	at := netip.MustParseAddrPort(a.Addr())
 	c, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(at))
 	if err != nil {
@@ -269,7 +270,7 @@ func TestWrongKeyIsIgnored(t *testing.T) {
 	defer c.Close()
 	aead, _ := sealer(slices.Repeat([]byte{9}, 32))
 	sealed := aead.Seal(append([]byte{1}, make([]byte, 12)...), make([]byte, 12), []byte("hello"), nil)
-	eventually(t, "a warns of packets it cannot open", func() bool {
+	wait.Until(t, "a warns of packets it cannot open", func() bool {
 		c.Write(sealed)
 		return strings.Contains(log.String(), "no key of this network opens")
 	})
@@ -277,7 +278,7 @@ func TestWrongKeyIsIgnored(t *testing.T) {
 	if !x.sees() || a.knows(3) || b.knows(3) || a.book.has(id(3)) || b.book.has(id(3)) {
 		t.Fatal("a node with another key got in")
 	}
-	eventually(t, "a and b go on", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b go on", func() bool { return a.sees(2) && b.sees(1) })
 }
 
 type lockedBuffer struct {
@@ -301,7 +302,7 @@ func TestKeyRotation(t *testing.T) {
 	older, newer := oneKey[0], slices.Repeat([]byte{2}, 32)
 	a := start(t, 1, calmly)
 	b := start(t, 2, with(seeds(a), calmly))
-	eventually(t, "they meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "they meet", func() bool { return a.sees(2) && b.sees(1) })
 	for _, step := range []struct {
 		n    *node
 		keys [][]byte
@@ -319,13 +320,13 @@ func TestKeyRotation(t *testing.T) {
 		with(seeds(a), calmly)(c)
 		c.SecretKeys = [][]byte{newer}
 	})
-	eventually(t, "a newcomer with the new key gets in", func() bool { return c.sees(1, 2) })
+	wait.Until(t, "a newcomer with the new key gets in", func() bool { return c.sees(1, 2) })
 	late := start(t, 4, seeds(a)) // still has the old key only
 	a.rounds(t, 2, 5)
 	if !late.sees() || a.knows(4) {
 		t.Fatal("a node that has only the forgotten key got in")
 	}
-	eventually(t, "the others go on", func() bool { return a.sees(2, 3) })
+	wait.Until(t, "the others go on", func() bool { return a.sees(2, 3) })
 	for _, bad := range [][][]byte{nil, {make([]byte, 31)}} {
 		if a.SetKeys(bad) == nil {
 			t.Fatalf("%d keys of a wrong kind were taken", len(bad))
@@ -341,7 +342,7 @@ func TestOffReportsTheBook(t *testing.T) {
 		c.Gate = newGate()
 		c.Gate.(*gate).set(id(3), false)
 	})
-	eventually(t, "the allowed peer of the book is reported", func() bool { return n.sees(2) })
+	wait.Until(t, "the allowed peer of the book is reported", func() bool { return n.sees(2) })
 	if m := n.Members()[0]; m.Addrs[0] != "10.0.0.2:7411" || !m.LastHeard.Equal(heard) {
 		t.Fatalf("reported %+v", m)
 	}
@@ -355,9 +356,9 @@ func TestOwnAddressChanges(t *testing.T) {
 	a := start(t, 1, nil)
 	var second atomic.Bool
 	moving := newMoving(t, &second, a)
-	eventually(t, "they meet", func() bool { return a.sees(2) && moving.sees(1) })
+	wait.Until(t, "they meet", func() bool { return a.sees(2) && moving.sees(1) })
 	second.Store(true)
-	eventually(t, "a follows b to its new address", func() bool {
+	wait.Until(t, "a follows b to its new address", func() bool {
 		m := a.Members()
 		return len(m) == 1 && slices.Contains(m[0].Addrs, "127.0.0.2:7002") && moving.sees(1)
 	})
@@ -447,5 +448,5 @@ func TestBookThatRefuses(t *testing.T) {
 	a := start(t, 1, calmly)
 	known := newBook(Peer{ID: id(1), Gossip: []string{a.Addr()}, Epoch: 1})
 	b := start(t, 2, func(c *Config) { calmly(c); c.Book = sickBook{known} })
-	eventually(t, "they meet by what the book still tells", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "they meet by what the book still tells", func() bool { return a.sees(2) && b.sees(1) })
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
 )
@@ -84,7 +85,7 @@ func TestForgedMetadata(t *testing.T) {
 	good := metadata{Epoch: 5, MeshPort: 7411}
 	a := start(t, 1, calmly)
 	b := start(t, 2, with(seeds(a), calmly))
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	for name, meta := range map[string]func(netip.AddrPort) []byte{
 		"unsigned":          func(netip.AddrPort) []byte { return nil },
 		"garbage":           func(netip.AddrPort) []byte { return slices.Repeat([]byte{0xa1}, maxMetadata) },
@@ -99,17 +100,17 @@ func TestForgedMetadata(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := sneak(t, a, id(8), meta)
-			eventually(t, "the insider has a's state", func() bool { return x.NumMembers() == 3 })
+			wait.Until(t, "the insider has a's state", func() bool { return x.NumMembers() == 3 })
 			b.rounds(t, 1, 2)
 			if a.knows(8) || b.knows(8) || a.book.has(id(8)) || b.book.has(id(8)) {
 				t.Fatal("an entry that its node did not sign was taken")
 			}
-			eventually(t, "a and b go on", func() bool { return a.sees(2) && b.sees(1) })
+			wait.Until(t, "a and b go on", func() bool { return a.sees(2) && b.sees(1) })
 		})
 	}
 	t.Run("control", func(t *testing.T) {
 		sneak(t, a, id(8), signed(t, 8, good))
-		eventually(t, "an honest entry is taken", func() bool { return a.sees(2, 8) && a.book.has(id(8)) })
+		wait.Until(t, "an honest entry is taken", func() bool { return a.sees(2, 8) && a.book.has(id(8)) })
 	})
 }
 
@@ -118,11 +119,11 @@ func TestForgedMetadata(t *testing.T) {
 func TestOldMetadataIsRefused(t *testing.T) {
 	a := start(t, 1, calmly)
 	b := start(t, 2, with(seeds(a), calmly))
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	here := b.Addr()
 	sneak(t, a, id(2), signed(t, 2, metadata{Epoch: 1, MeshPort: 6666}))
 	a.rounds(t, 2, 5)
-	eventually(t, "the book knows b", func() bool { return a.book.has(id(2)) })
+	wait.Until(t, "the book knows b", func() bool { return a.book.has(id(2)) })
 	if m := a.Members(); len(m) != 1 || m[0].Addrs[0] != "127.0.0.1:7002" {
 		t.Fatalf("a was misled about b: %+v", m)
 	}
@@ -170,7 +171,7 @@ func TestMemberLimit(t *testing.T) {
 func TestFloods(t *testing.T) {
 	a := start(t, 1, nil)
 	b := start(t, 2, seeds(a))
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	preamble := func() []byte {
 		p, err := sealPreamble(oneKey[0], greeting{id(7), 1}, nil)
 		if err != nil {
@@ -212,10 +213,10 @@ func TestFloods(t *testing.T) {
 				t.Errorf("heap grew by %d kB during the flood", (h-heap)>>10)
 			}
 			c := start(t, 3, seeds(a))
-			eventually(t, "a newcomer gets in", func() bool { return c.sees(1, 2) })
+			wait.Until(t, "a newcomer gets in", func() bool { return c.sees(1, 2) })
 			c.stop(t)
 			stop()
-			eventually(t, "it is forgotten again", func() bool { return a.sees(2) && b.sees(1) })
+			wait.Until(t, "it is forgotten again", func() bool { return a.sees(2) && b.sees(1) })
 		})
 	}
 }
@@ -276,7 +277,7 @@ func pausing(ctx context.Context, d time.Duration) {
 func TestOversizePackets(t *testing.T) {
 	a := start(t, 1, calmly)
 	b := start(t, 2, with(seeds(a), calmly))
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	c, err := net.Dial("udp", a.Addr())
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 )
@@ -20,10 +21,10 @@ func TestGoodbyes(t *testing.T) {
 				n, with := 10*int(class)+2*try, func(c *Config) { c.Profile = ProfileOf(class) }
 				a := start(t, n, with)
 				b := start(t, n+1, func(c *Config) { with(c); c.Seeds = []string{a.Addr()} })
-				eventually(t, "they meet", func() bool { return a.knows(n+1) && b.knows(n) })
+				wait.Until(t, "they meet", func() bool { return a.knows(n+1) && b.knows(n) })
 				b.stop(t)
 				said := time.Now()
-				eventually(t, "the goodbye arrives", func() bool { return !a.knows(n + 1) })
+				wait.Until(t, "the goodbye arrives", func() bool { return !a.knows(n + 1) })
 				if took := time.Since(said); took > ProfileOf(class).ProbeInterval {
 					t.Errorf("%v: gone after %v: given up, not told", class, took)
 				}
@@ -38,14 +39,14 @@ func TestLiveMemberMoves(t *testing.T) {
 	a := start(t, 1, calmly)
 	book := newBook()
 	before := start(t, 2, with(calmly, seeds(a), func(c *Config) { c.Book = book }))
-	eventually(t, "they meet", func() bool { return a.sees(2) && before.sees(1) })
+	wait.Until(t, "they meet", func() bool { return a.sees(2) && before.sees(1) })
 	before.gate.set(id(1), false) // the goodbye gets nowhere
 	before.stop(t)
 	if !a.knows(2) {
 		t.Fatal("given up already")
 	}
 	after := start(t, 2, with(calmly, seeds(a), func(c *Config) { c.Book, c.MeshPort = book, 7999 }))
-	eventually(t, "it is taken at its new address", func() bool {
+	wait.Until(t, "it is taken at its new address", func() bool {
 		a.Gossip.mu.Lock()
 		defer a.Gossip.mu.Unlock()
 		m := a.members[id(2)]
@@ -89,7 +90,7 @@ func TestDirections(t *testing.T) {
 	start(t, 4, with(calmly, seeds(stranger), func(c *Config) {
 		c.Directed = func(identity.NodeID, netip.AddrPort) { t.Error("a stranger is directed") }
 	}))
-	eventually(t, "the stranger is turned away", func() bool { n, _ := stranger.Foreign(); return n > 0 })
+	wait.Until(t, "the stranger is turned away", func() bool { n, _ := stranger.Foreign(); return n > 0 })
 }
 
 // What memberlist sends to a member goes where that was heard, and by turns

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"testing"
 	"time"
+
+	"outrider/field-tests/wait"
 )
 
 // What gossip loses is found by comparing what members see.
@@ -15,9 +17,9 @@ func TestViewsAreCompared(t *testing.T) {
 	}
 	a := start(t, 1, silent)
 	b := start(t, 2, with(seeds(a), silent))
-	eventually(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
+	wait.Until(t, "a and b meet", func() bool { return a.sees(2) && b.sees(1) })
 	c := start(t, 3, with(seeds(a), silent))
-	eventually(t, "b hears of c, who has met a only", func() bool { return b.sees(1, 3) && c.sees(1, 2) })
+	wait.Until(t, "b hears of c, who has met a only", func() bool { return b.sees(1, 3) && c.sees(1, 2) })
 }
 
 // Lists are exchanged when views differ for a while, and ever less often when that

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/config"
@@ -281,18 +282,6 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// eventually waits until f returns nil.
-func eventually(t *testing.T, what string, f func() error) {
-	t.Helper()
-	var err error
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if err = f(); err == nil {
-			return
-		}
-	}
-	t.Fatalf("%s: %v", what, err)
-}
-
 // TestN04HandoutTells: why the CA cannot be handed out, and what to do.
 func TestN04HandoutTells(t *testing.T) {
 	p := newNode(t).page("127.0.0.1:0")
@@ -336,11 +325,11 @@ func TestN04HandoutEndsByItself(t *testing.T) {
 	if err := p.handout.openAt(at, time.Now().Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the hand-out", serves)
+	wait.NoError(t, "the hand-out", serves)
 	if err := p.handout.openAt(at, time.Now().Add(time.Millisecond)); err != nil { // sooner than before
 		t.Fatal(err)
 	}
-	eventually(t, "its end", func() error {
+	wait.NoError(t, "its end", func() error {
 		if p.handout.open() {
 			return errors.New("it is open")
 		}
@@ -349,7 +338,7 @@ func TestN04HandoutEndsByItself(t *testing.T) {
 	if err := p.handout.openAt(at, time.Now().Add(time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the hand-out again", serves)
+	wait.NoError(t, "the hand-out again", serves)
 	p.handout.shut()
 	if err := serves(); err == nil {
 		t.Error("it serves when shut")

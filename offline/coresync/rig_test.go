@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"outrider/field-tests/core"
+	"outrider/field-tests/wait"
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -145,15 +146,10 @@ func patiently(t testing.TB) context.Context {
 	return ctx
 }
 
-// until waits for a condition.
+// until waits long enough for the servers to hold several elections.
 func until(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	ctx := patiently(t)
-	for !ok() {
-		if !pause(ctx, context.Background(), 10*time.Millisecond) {
-			t.Fatalf("never: %s", what)
-		}
-	}
+	wait.Within(t, 3*wait.Limit, what, func() (bool, error) { return ok(), nil })
 }
 
 func newTag() (t identity.Tag) {

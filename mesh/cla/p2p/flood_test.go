@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"outrider/field-tests/wait"
 )
 
 // A flood of strangers leaves an admitted link, newcomers from elsewhere, and
@@ -65,7 +67,7 @@ func TestFloods(t *testing.T) {
 			}
 			passes(t, c.next(t), a.next(t))
 			stop()
-			eventually(t, "the crowd is gone", func() bool {
+			wait.Until(t, "the crowd is gone", func() bool {
 				return a.door.count() == 0 && runtime.NumGoroutine() < routines+30
 			})
 			passes(t, la, lb)
@@ -83,20 +85,6 @@ func heapBytes() uint64 {
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
-}
-
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	end := time.After(patience)
-	for !ok() {
-		select {
-		case <-tick.C:
-		case <-end:
-			t.Fatalf("never happened: %s", what)
-		}
-	}
 }
 
 // afterNoise proves a key and then writes first on a hello stream, or nothing

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
@@ -27,7 +28,7 @@ func stranger(t testing.TB, n *node, k int, change func(*Config)) session {
 	t.Helper()
 	l := newLayer(t, k, change)
 	var s session
-	eventually(t, "the door has room for a stranger", func() (ok bool) {
+	wait.Until(t, "the door has room for a stranger", func() (ok bool) {
 		var err error
 		s, err = l.dialTCP(soon(t), n.self, n.Addrs()[0])
 		if err != nil && !errors.Is(err, errBusy) {
@@ -398,7 +399,7 @@ func TestConnectionLimit(t *testing.T) {
 		t.Fatalf("connection %d: %v, %v, want %v", maxConns+1, m.Code, err, codeBusy)
 	}
 	last.Close()
-	eventually(t, "a place is free", func() bool {
+	wait.Until(t, "a place is free", func() bool {
 		n.mu.Lock()
 		defer n.mu.Unlock()
 		return n.conns < maxConns
@@ -424,7 +425,7 @@ func TestQUICStrangersAreLimited(t *testing.T) {
 	}
 	defer q.close()
 	// A link may be up a moment before its peer has left the door.
-	eventually(t, "the door is free", func() bool { return a.door.count() == 0 })
+	wait.Until(t, "the door is free", func() bool { return a.door.count() == 0 })
 	s, err := q.dial(soon(t), a.self, a.Addrs()[0])
 	if err != nil {
 		t.Fatalf("the first stranger: %v", err)
@@ -440,7 +441,7 @@ func TestQUICStrangersAreLimited(t *testing.T) {
 	passes(t, la, lb)
 	wantGone(t, s) // its time is over
 	passes(t, lb, la)
-	eventually(t, "the place is free", func() bool { return a.door.count() == 0 })
+	wait.Until(t, "the place is free", func() bool { return a.door.count() == 0 })
 }
 
 // An address that was only claimed yields to one that was proven, and the
@@ -500,7 +501,7 @@ func TestKnocksAreLimited(t *testing.T) {
 		c.Close()
 	}
 	var r crowd.Report
-	eventually(t, "the strangers are counted", func() bool { r = a.Refused(); return r.Refused >= uint64(tries) })
+	wait.Until(t, "the strangers are counted", func() bool { r = a.Refused(); return r.Refused >= uint64(tries) })
 	if len(r.Offenders) != 1 || r.Offenders[0].Addr != netip.MustParseAddr("127.0.0.1") {
 		t.Errorf("offenders: %+v", r.Offenders)
 	}

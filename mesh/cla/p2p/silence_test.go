@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 )
@@ -33,7 +34,7 @@ func TestSilenceEndsALink(t *testing.T) {
 				t.Fatal(err)
 			}
 			k := la.(*link)
-			eventually(t, "an answer", func() bool {
+			wait.Until(t, "an answer", func() bool {
 				k.silence.mu.Lock()
 				defer k.silence.mu.Unlock()
 				heard, _ := k.conn.Heard()

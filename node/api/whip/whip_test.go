@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/media/rtc"
 	"outrider/media/rtc/rtctest"
@@ -57,7 +58,7 @@ func newYard(t *testing.T) *yard {
 	wg.Go(func() { _ = server.Run(t.Context()) })
 	wg.Go(func() { _ = y.Cameras.Run(t.Context()) })
 	t.Cleanup(wg.Wait)
-	y.until("the server", func() bool {
+	wait.Until(y.T, "the server", func() bool {
 		_, _, err := server.Play(t.Context(), "gate", media.Offer{})
 		return errors.Is(err, media.ErrInvalid)
 	})
@@ -80,15 +81,6 @@ func (y *yard) must(err error) {
 	y.Helper()
 	if err != nil {
 		y.Fatal(err)
-	}
-}
-
-func (y *yard) until(what string, holds func() bool) {
-	y.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); <-time.After(10 * time.Millisecond) { // polling with a deadline: real sockets
-		if time.Now().After(end) {
-			y.Fatalf("%s did not come", what)
-		}
 	}
 }
 
@@ -157,7 +149,7 @@ func TestWHIPInWHEPOut(t *testing.T) {
 		y.must(errors.Join(camera.Show(rtctest.Low, []byte{0, 7}), camera.Say([]byte("sound"), rtctest.Silent)))
 		return got[0].Load() > 5 && got[1].Load() > 5
 	}
-	y.until("picture and sound", flows)
+	wait.Until(y.T, "picture and sound", flows)
 	if c := y.gate(); !c.Live || c.Sealed || c.Video != "VP8" || !c.Audio || c.Viewers != 1 {
 		t.Errorf("%+v", c)
 	}
@@ -167,7 +159,7 @@ func TestWHIPInWHEPOut(t *testing.T) {
 	camera, sending := y.connect(whipPath, y.send, sender) // it comes back from another address; the viewer stays
 	got[0].Store(0)
 	got[1].Store(0)
-	y.until("picture and sound again", flows)
+	wait.Until(y.T, "picture and sound again", flows)
 
 	const fragment = "application/trickle-ice-sdpfrag"
 	y.ask(204, "GET", sending, y.send, "")
@@ -212,7 +204,7 @@ func TestTokensHaveOneRightAndAreKeptNowhere(t *testing.T) {
 	y.connect(whipPath, y.send, sender)
 	y.must(y.Remove("gate"))
 	y.ask(401, "POST", whipPath, y.send, offer)
-	y.until("closed ports", func() bool { return !y.deps.Forwarder.Listening() })
+	wait.Until(y.T, "closed ports", func() bool { return !y.deps.Forwarder.Listening() })
 }
 
 func TestNamesAndNumberOfCameras(t *testing.T) {
@@ -256,7 +248,7 @@ func TestC04PolicyHoldsForPicturesThatAreOpen(t *testing.T) {
 		}
 		y.must(m.Accept(t.Context(), answer.SDP))
 		rule.Store(true)
-		y.until("the end of the picture", func() bool { return camera.Say([]byte{1}, 0) == nil && y.gate().Viewers == 0 })
+		wait.Until(y.T, "the end of the picture", func() bool { return camera.Say([]byte{1}, 0) == nil && y.gate().Viewers == 0 })
 	}
 	if _, err := show(); !errors.Is(err, errBarred) || !y.gate().Live {
 		t.Errorf("%v, %+v", err, y.gate())

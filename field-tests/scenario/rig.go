@@ -1,0 +1,114 @@
+package scenario
+
+import (
+	"context"
+	"os"
+	"testing"
+
+	"outrider/field-tests/wait"
+)
+
+// Main runs a package's tests and removes the programs that were built for them.
+func Main(m *testing.M) {
+	defer Clean()
+	m.Run()
+}
+
+// A Rig runs the node processes of one test. Its methods end the test on an error.
+// When the test ends the nodes are killed, and their logs are shown if it failed.
+type Rig struct {
+	Dir string // holds the nodes' folders
+	tb  testing.TB
+}
+
+// stepLimit is for one step on a busy machine; a quiet one needs seconds.
+const stepLimit = 2 * wait.Limit
+
+// NewRig returns a rig without nodes.
+func NewRig(tb testing.TB) *Rig {
+	tb.Helper()
+	dir, err := os.MkdirTemp("", "rig-") // shorter than tb.TempDir: the path of a socket is limited
+	r := &Rig{Dir: dir, tb: tb}
+	r.Must(err)
+	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return r
+}
+
+// Must ends the test if err is not nil.
+func (r *Rig) Must(err error) {
+	r.tb.Helper()
+	if err != nil {
+		r.tb.Fatal(err)
+	}
+}
+
+// Step returns a context with the deadline for one step.
+func (r *Rig) Step() context.Context {
+	ctx, cancel := context.WithTimeout(r.tb.Context(), stepLimit)
+	r.tb.Cleanup(cancel)
+	return ctx
+}
+
+// Await waits until ask returns true.
+func (r *Rig) Await(what string, ask func() (bool, error)) {
+	r.tb.Helper()
+	wait.Within(r.tb, stepLimit, what, ask)
+}
+
+// Blank returns a device that has the program bin and no node folder yet.
+func (r *Rig) Blank(name, bin, ip string) *Box {
+	r.tb.Helper()
+	b, err := NewBox(r.Dir, name, bin, ip)
+	r.Must(err)
+	r.tb.Cleanup(func() {
+		if b.Kill(); r.tb.Failed() {
+			r.tb.Logf("log of %s:\n%s", name, b.Tail())
+		}
+	})
+	return b
+}
+
+// Node returns a stopped node that is in no network yet, and its ID.
+func (r *Rig) Node(name, ip string) (*Box, string) {
+	r.tb.Helper()
+	b := r.Blank(name, Binary(r.tb), ip)
+	id, err := b.Init(r.Step())
+	r.Must(err)
+	r.Must(b.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
+	return b, id
+}
+
+// Found creates a network on b, with its first user.
+func (r *Rig) Found(b *Box, network, user string) {
+	r.tb.Helper()
+	r.Must(b.CreateNetwork(r.Step(), network))
+	r.Must(b.HostUser(r.Step(), user))
+}
+
+// Join has admin invite a user who joins on b. It returns the user's ID.
+func (r *Rig) Join(admin, b *Box, user string) string {
+	r.tb.Helper()
+	invitation, err := admin.Invite(r.Step(), user, admin.GossipAddr())
+	r.Must(err)
+	r.Must(b.Join(r.Step(), invitation))
+	return invitation.User
+}
+
+// Start starts b and logs the user in. It returns the user's ID.
+func (r *Rig) Start(b *Box, user string) string {
+	r.tb.Helper()
+	r.Must(b.Up(r.Step()))
+	return r.Login(b, user)
+}
+
+// Login logs the user in at b's API, once the node is ready. It returns the user's ID.
+func (r *Rig) Login(b *Box, user string) (id string) {
+	r.tb.Helper()
+	ctx := r.Step()
+	r.Await(user+" to log in", func() (bool, error) {
+		me, err := b.API.Login(ctx, user, UserPassword)
+		id = me.ID
+		return err == nil, err
+	})
+	return id
+}
