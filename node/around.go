@@ -11,6 +11,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/chat"
 	"outrider/node/clocks"
+	"outrider/node/internal/radio"
 	"outrider/node/reach"
 	"outrider/store"
 )
@@ -28,11 +29,24 @@ type Around struct {
 	Apart  func(func())                              // store.Options.Apart
 	Bus    func(*cascade.Bus)                        // is given the bus of live frames once the node has all its parts
 
+	// Interfaces lists the network interfaces that are measured and may become broadcast
+	// channels. It is asked every few seconds. With Links set, nil means none.
+	Interfaces func() []Interface
+
 	// Groups are kinds of conversation with more than two members, beside groups and rooms.
 	Groups map[identity.ConversationKind]chat.Group
 }
 
+// An Interface has a Name, an Addr (IPv4 with its subnet), an MTU, and a function Open that returns its Socket.
+type Interface = radio.Interface
+
+// A Socket sends and receives the UDP datagrams of an Interface.
+type Socket = radio.Socket
+
 func (a Around) withDefaults() Around {
+	if a.Links != nil && a.Interfaces == nil {
+		a.Interfaces = func() []Interface { return nil }
+	}
 	if a.Links == nil {
 		a.Links = func(c p2p.Config) (reach.Links, error) { return p2p.New(c) }
 	}

@@ -63,19 +63,23 @@ func (n *member) assemble(m *home.Membership) error {
 		return err
 	}
 	lanes := datagram.UDP(n.cfg.DatagramAddrs())
-	n.bus = cascade.New(cascade.Config{Self: n.home.ID(), Lanes: lanes, Dial: func() { n.reach.News() }, Lost: func() { n.reach.Hurry() }, Log: n.log})
+	n.bus = cascade.New(cascade.Config{Self: n.home.ID(), Lanes: lanes, Dial: func() { n.reach.Call() }, Lost: func() { n.reach.Hurry() }, Log: n.log})
 	n.agent = mesh.NewShell(mesh.ShellConfig{
 		Self: n.home.ID(), Store: held, Judge: judge{n.roster}, Salt: newest.ReconcileSalt(), Generation: uint64(newest.Generation),
 		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: n.clock, TimeOff: n.clock.TimeOff, WallCertain: n.clock.Trusted,
 		Want: func(id identity.NodeID) bool { return n.reach.Want(id) }, Live: n.bus,
 	})
 	n.control.Use(n.agent)
-	way, err := n.way(m, admission{n.roster, n.home.JoinVoid}, handover{n})
+	trust := channelTrust{admission{n.roster, n.home.JoinVoid}, handover{n}, n.home}
+	way, err := n.way(m, trust.admission, trust.handover)
 	if err != nil {
 		return err
 	}
 	way.Lanes = lanes
-	n.reach, err = reach.New(way, reach.Member{Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: peerName(n), Tell: n.hub.Link, Vouched: n.roster.HeardOfNode})
+	n.reach, err = reach.New(way, reach.Member{
+		Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: peerName(n), Tell: n.hub.Link, Vouched: n.roster.HeardOfNode,
+		Broadcast: n.agent, Trust: trust, Root: n.root.Raw(), Demands: callDemands(n.bus),
+	})
 	if err != nil {
 		return err
 	}
@@ -179,7 +183,8 @@ func limits(c config.Config, p identity.Preset) mesh.Limits {
 // the one over IP here.
 func (n *Node) way(m *home.Membership, a p2p.Admission, s p2p.Secrets) (reach.Deps, error) {
 	ip, err := n.around.Links(p2p.Config{
-		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s, Features: p2p.FeatureHaul, Profile: p2p.ProfileOf(n.cfg.LinkClass()), Log: n.log,
+		Key: n.home.Key(), Listen: n.cfg.MeshListen(), Admission: a, Gate: n.gate, Secrets: s,
+		Features: p2p.FeatureHaul | p2p.FeatureDialBack, Path: n.near.Path, Profile: p2p.ProfileOf(n.cfg.LinkClass()), Log: n.log,
 	})
 	return reach.Deps{
 		Key: n.home.Key(), Settings: n.cfg, Network: m.ID, Seeds: m.Seeds, Keys: gossipKeys(m, n.clock.Now()), Layers: reach.Layers{{Links: ip, Class: n.cfg.LinkClass()}},

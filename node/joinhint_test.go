@@ -26,7 +26,7 @@ func TestJoinHint(t *testing.T) {
 	}
 	_, port, _ := net.SplitHostPort(shut)
 	got := joinHint([]string{shut})
-	for _, want := range []string{shut + ": that machine is there, but nothing listens", "udp dport { " + port + ", 7411, 7412 } accept", "ufw allow proto udp to any port " + port + ",7411", "outrider up", "mesh.listen may name another port than 7411 there"} {
+	for _, want := range []string{shut + ": that machine is there, but nothing listens", "udp dport { " + port + ", 7411, 7412, 7414 } accept", "ufw allow proto udp to any port " + port + ",7411", "outrider up", "mesh.listen may name another port than 7411 there"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}

@@ -122,8 +122,10 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 		return config.PortHint(errors.Join(err, doors.close()))
 	}
 	n.near.SetKeys(gossipKeys(m, n.clock.Now()).All)
+	measure := reach.Measure(n.cfg, n.home.ID(), n.near, n.around.Interfaces, n.log)
 	announce := reach.Announce(n.cfg, n.home.ID(), n.near, n.log)
 	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return measure(ctx) })
 	g.Go(func() error { return announce(ctx) })
 	g.Go(func() error { return doors.Serve(ctx, doors) })
 	g.Go(func() error { return doors.page.Run(ctx) })

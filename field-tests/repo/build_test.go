@@ -228,7 +228,7 @@ test -s lines
 sh -e lines
 nft list chain inet filter input`
 	out, err := unplugged(t, t.TempDir(), []string{"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin"}, "sh", "-c", script, bin)
-	if err != nil || !strings.Contains(out, "udp dport { 7410, 7411, 7412 } accept") || !strings.Contains(out, "tcp dport { 7410, 7411 } accept") {
+	if err != nil || !strings.Contains(out, "udp dport { 7410, 7411, 7412, 7414 } accept") || !strings.Contains(out, "tcp dport { 7410, 7411 } accept") {
 		t.Errorf("%v\n%s", err, out)
 	}
 }

@@ -343,7 +343,7 @@ func TestJoinWithNobodyInReach(t *testing.T) {
 	out := p.run(second, "outrider join")
 	for _, want := range []string{
 		"nobody answers yet; the node keeps trying", p.world.Addr("first", "lan").String() + ":7410: that machine is there, but nothing listens",
-		"nft 'add rule inet filter input udp dport { 7410, 7411, 7412 } accept", "ufw allow proto tcp to any port 7410,7411", "next: outrider up, then outrider login",
+		"nft 'add rule inet filter input udp dport { 7410, 7411, 7412, 7414 } accept", "ufw allow proto tcp to any port 7410,7411", "next: outrider up, then outrider login",
 	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("join does not say %q:\n%s", want, out)

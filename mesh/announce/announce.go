@@ -82,6 +82,8 @@ type Config struct {
 	Pace time.Duration
 	// On says which addresses of this machine are announced, each on its wire.
 	On func(here.Addr) bool
+	// Quiet, where set, names the interfaces on which nothing is sent for now.
+	Quiet func(iface string) bool
 	// Keys returns the gossip keys of all network secrets, newest first. There is one at least.
 	Keys func() [][]byte
 	// Known reports whether a node is in contact already, Around how many are.
@@ -106,8 +108,9 @@ type Announcer struct {
 	wires []*wire
 	crowd *crowd.Crowd
 
-	mu   sync.Mutex
-	talk *talker
+	mu    sync.Mutex
+	talk  *talker
+	quiet map[string]bool // by interface, as last asked
 }
 
 // Open opens the sockets; nothing is said or heard before Run. It must come
@@ -177,15 +180,19 @@ func (a *Announcer) look(now time.Time) {
 func (a *Announcer) speak(now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	a.followQuiet(now)
 	if !a.talk.due(now) {
 		return a.talk.next.Sub(now)
 	}
 	key := a.talk.key(now)
 	for _, w := range a.wires {
-		for _, index := range w.on {
+		for _, on := range w.on {
+			if a.quiet[on.Iface] {
+				continue
+			}
 			packet, err := a.talk.say(now, key)
 			if err == nil {
-				err = w.send(packet, index)
+				err = w.send(packet, on.Index)
 			}
 			if err != nil {
 				a.c.Log.Debug("not announced", "err", err)
@@ -193,6 +200,20 @@ func (a *Announcer) speak(now time.Time) time.Duration {
 		}
 	}
 	return a.talk.next.Sub(now)
+}
+
+// followQuiet begins anew when an interface is no longer quiet. a.mu is held.
+func (a *Announcer) followQuiet(now time.Time) {
+	was := a.quiet
+	a.quiet = map[string]bool{}
+	for _, w := range a.wires {
+		for _, on := range w.on {
+			a.quiet[on.Iface] = a.c.Quiet != nil && a.c.Quiet(on.Iface)
+			if was[on.Iface] && !a.quiet[on.Iface] {
+				a.talk.begin(now)
+			}
+		}
+	}
 }
 
 // hear listens until the socket is closed.

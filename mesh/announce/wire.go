@@ -33,7 +33,7 @@ type wire struct {
 	enter func(*net.Interface) error
 	close func()
 
-	on    []int // interfaces where we announce ourselves
+	on    []here.Addr // one for each interface where we announce ourselves
 	addrs []netip.Addr
 }
 
@@ -108,10 +108,10 @@ func (w *wire) follow(all []here.Addr, on func(here.Addr) bool) (fresh bool) {
 		}
 		w.addrs = append(w.addrs, a.IP)
 		fresh = fresh || !slices.Contains(was, a.IP)
-		if slices.Contains(w.on, a.Index) {
+		if slices.ContainsFunc(w.on, func(o here.Addr) bool { return o.Index == a.Index }) {
 			continue
 		}
-		w.on = append(w.on, a.Index)
+		w.on = append(w.on, a)
 		// An interface that is entered already refuses; one that came back is entered anew.
 		_ = w.enter(&net.Interface{Index: a.Index, Name: a.Iface})
 	}

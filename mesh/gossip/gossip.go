@@ -69,6 +69,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -113,7 +114,11 @@ type Config struct {
 	// Directed, where set, is told of a node that has a newer secret of the
 	// network than we have, and where it takes links. It must not wait.
 	Directed func(identity.NodeID, netip.AddrPort)
-	Log      *slog.Logger
+	// Permit, where set, is asked before anything is sent to an address, and with
+	// inbound before something authentic from there is taken. It must not call
+	// Gossip. Call Recheck when it permits more.
+	Permit func(ip netip.Addr, inbound bool) bool
+	Log    *slog.Logger
 }
 
 // Gossip keeps track of the nodes around.
@@ -128,6 +133,7 @@ type Gossip struct {
 
 	foreign foreign // what other networks sent
 	lines   *memberlistLog
+	stalls  atomic.Int32    // streams in a row that were connected and then timed out
 	atDoor  [2]*crowd.Crowd // of packets and of streams
 
 	changes chan Change
@@ -150,6 +156,8 @@ type Gossip struct {
 	seeds   []string
 	turns   *turns
 	views   views
+	held    bool // Permit kept an address from being joined
+	reboot  bool // and may permit it now
 }
 
 // A member is a node we know of, live or not. Gossip.mu guards it.
@@ -281,6 +289,7 @@ func (g *Gossip) Recheck() {
 		g.changed(id)
 	}
 	g.turns.reset()
+	g.reboot, g.held = g.reboot || g.held, false
 	g.mu.Unlock()
 	g.poke()
 }
@@ -377,6 +386,12 @@ func (g *Gossip) Addr() string {
 func (g *Gossip) allowed(id identity.NodeID) bool {
 	return g.c.Gate == nil || g.c.Gate.Allowed(id)
 }
+
+// permits is Config.Permit, which may be nil.
+type permits func(ip netip.Addr, inbound bool) bool
+
+func (p permits) to(ip netip.Addr) bool   { return p == nil || p(ip, false) }
+func (p permits) from(ip netip.Addr) bool { return p == nil || p(ip, true) }
 
 // keys returns the group keys, newest first.
 func (g *Gossip) keys() [][]byte { return g.ring.GetKeys() }

@@ -42,6 +42,7 @@ var (
 	errForged   = errors.New("signature is not the node's")
 	errOutsider = errors.New("not sealed with a key of the group")
 	errBlocked  = errors.New("node is switched off")
+	errNotHere  = errors.New("gossip is off on this interface")
 	errOlder    = errors.New("one side has an older secret of the network; a link brings the newer one")
 )
 
@@ -211,6 +212,9 @@ func (t *transport) hear(c net.Conn, keys [][]byte) (g greeting, err error) {
 	if !t.allowed(g.id) {
 		t.meet(c, g)
 		return g, errBlocked
+	}
+	if !t.permit.from(crowd.Of(c.RemoteAddr().String())) {
+		return g, errNotHere
 	}
 	if !bytes.Equal(key, keys[0]) {
 		return g, t.direct(c, key, theirs)

@@ -71,7 +71,7 @@ func (g *Gossip) instance(ctx context.Context, epoch uint64, first bool) error {
 	t := &transport{
 		self: g.self, keys: g.keys, allowed: g.allowed, met: g.met, owner: g.owner, heard: g.heard, route: g.route,
 		former: g.formerKeys, links: uint16(g.c.MeshPort), directed: g.directed,
-		foreign: g.lines.countUnopened, atDoor: g.atDoor,
+		foreign: g.lines.countUnopened, atDoor: g.atDoor, permit: g.c.Permit, stalled: func() { g.stalls.Add(1) },
 	}
 	if err := t.listen(g.bind); err != nil {
 		return err
@@ -263,10 +263,14 @@ func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
 	turn := time.NewTimer(jittered(g.pause()))
 	defer turn.Stop()
 	for {
+		nudge, exchange := g.nudge, g.sync
+		if g.backOff() > 0 {
+			nudge, exchange = nil, nil
+		}
 		select {
 		case <-turn.C:
-		case <-g.nudge:
-		case member := <-g.sync:
+		case <-nudge:
+		case member := <-exchange:
 			if _, err := m.Join([]string{member}); err != nil {
 				g.log.Debug("lists not exchanged", "err", err)
 			}
@@ -274,7 +278,15 @@ func (g *Gossip) rejoin(ctx context.Context, m *memberlist.Memberlist) {
 		case <-ctx.Done():
 			return
 		}
-		g.joinOne(ctx, m, g.pick(0))
+		g.mu.Lock()
+		reboot := g.reboot
+		g.reboot = false
+		g.mu.Unlock()
+		if reboot && g.backOff() == 0 {
+			g.boot(ctx, m)
+		} else {
+			g.joinOne(ctx, m, g.pick(0))
+		}
 		turn.Reset(jittered(g.pause()))
 	}
 }
@@ -285,12 +297,16 @@ const sharers = 4
 
 // pause is the time between our turns.
 func (g *Gossip) pause() time.Duration {
-	return g.c.Profile.RejoinInterval * time.Duration(max(sharers, g.Around())) / sharers
+	return g.c.Profile.RejoinInterval * time.Duration(max(sharers, g.Around())) / sharers << g.backOff()
 }
+
+// backOff is how often the pause is doubled. One stream that stalls may be a node
+// that hangs; several in a row are congestion.
+func (g *Gossip) backOff() int32 { return min(max(g.stalls.Load()-1, 0), 3) }
 
 // boot tries everybody once until somebody answers.
 func (g *Gossip) boot(ctx context.Context, m *memberlist.Memberlist) {
-	for tried := 0; ctx.Err() == nil; tried++ {
+	for tried := 0; ctx.Err() == nil && g.backOff() == 0; tried++ {
 		addr := g.pick(tried)
 		if addr == "" || g.joinOne(ctx, m, addr) {
 			return
@@ -309,7 +325,7 @@ func (g *Gossip) pick(tried int) string {
 	var addrs []string
 	for _, s := range g.seeds {
 		if at, err := netip.ParseAddrPort(s); err == nil {
-			if at == g.at {
+			if at == g.at || g.holds(s) {
 				continue
 			}
 			if id := g.owners[at]; !id.IsZero() && g.members[id] != nil && (g.members[id].live || !g.allowed(id)) {
@@ -325,7 +341,7 @@ func (g *Gossip) pick(tried int) string {
 	}
 	for _, id := range g.silent() {
 		for _, a := range g.members[id].peer.Gossip {
-			if a != g.at.String() && !slices.Contains(addrs, a) {
+			if a != g.at.String() && !slices.Contains(addrs, a) && !g.holds(a) {
 				addrs = append(addrs, a)
 			}
 		}
@@ -335,9 +351,19 @@ func (g *Gossip) pick(tried int) string {
 	return g.turns.pick(time.Now(), addrs)
 }
 
+// holds reports whether Permit forbids joining an address. g.mu is held.
+func (g *Gossip) holds(addr string) bool {
+	at, err := netip.ParseAddrPort(addr)
+	held := err == nil && !permits(g.c.Permit).to(at.Addr())
+	g.held = g.held || held
+	return held
+}
+
 // joinOne exchanges state with whoever is at addr and reports whether
 // somebody was.
 func (g *Gossip) joinOne(ctx context.Context, m *memberlist.Memberlist, addr string) bool {
+	stalls := g.stalls.Load()
+	defer g.stalls.CompareAndSwap(stalls, stalls/2) // a turn without a stall
 	if addr == "" {
 		return false
 	}

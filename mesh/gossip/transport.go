@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"time"
 
@@ -66,8 +67,10 @@ type transport struct {
 	directed func(identity.NodeID, netip.AddrPort)               // a member gave directions to its port for links
 	addr     func() (netip.AddrPort, error)                      // to advertise
 	foreign  func()                                              // something came that no key of ours opens; may be nil
-	atDoor   [2]*crowd.Crowd                                     // who sends packets, who opens streams
-	ctx      context.Context                                     // ends dials
+	permit   permits
+	stalled  func()          // a dialled stream has timed out; may be nil
+	atDoor   [2]*crowd.Crowd // who sends packets, who opens streams
+	ctx      context.Context // ends dials
 	cancel   context.CancelFunc
 	udp      *net.UDPConn
 	tcp      *net.TCPListener
@@ -195,7 +198,7 @@ func (t *transport) receive() {
 			continue
 		}
 		from = netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
-		if !t.passes("", from) || !t.genuine(b[:n], from, &past) {
+		if !t.passes("", from) || !t.genuine(b[:n], from, &past) || !t.permit.from(from.Addr()) {
 			continue
 		}
 		t.heard(from)
@@ -279,7 +282,7 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	if err != nil {
 		return time.Time{}, err
 	}
-	if !t.passes(a.Name, at) {
+	if !t.passes(a.Name, at) || !t.permit.to(at.Addr()) {
 		return time.Now(), nil
 	}
 	_, err = t.udp.WriteToUDPAddrPort(b, at)
@@ -311,7 +314,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	if err != nil {
 		return nil, err
 	}
-	if !t.passes(a.Name, at) {
+	if !t.passes(a.Name, at) || !t.permit.to(at.Addr()) {
 		return nil, errBlocked
 	}
 	d := net.Dialer{Timeout: timeout, KeepAlive: -1}
@@ -382,7 +385,7 @@ func (t *transport) greet(c *streamConn) {
 	c.SetDeadline(time.Now().Add(greetTime))
 	if _, err := t.exchange(c, false); err != nil {
 		c.Close()
-		if !errors.Is(err, errOlder) {
+		if !errors.Is(err, errOlder) && !errors.Is(err, errNotHere) {
 			t.atDoor[streamDoor].Refuse(c.source)
 		}
 		return
@@ -485,6 +488,9 @@ func (c *streamConn) Read(b []byte) (int, error) {
 	}
 	n, err := c.Conn.Read(b[:min(int64(len(b)), c.left)])
 	c.left -= int64(n)
+	if c.dialled && c.t.stalled != nil && errors.Is(err, os.ErrDeadlineExceeded) {
+		c.t.stalled()
+	}
 	return n, err
 }
 

@@ -32,7 +32,9 @@ func (g *Gossip) route(name string, at netip.AddrPort) netip.AddrPort {
 	if m == nil {
 		return at
 	}
-	ways := slices.DeleteFunc(m.ways(), func(w netip.AddrPort) bool { return w == g.at }) // ours cannot be theirs
+	ways := slices.DeleteFunc(m.ways(), func(w netip.AddrPort) bool {
+		return w == g.at || !permits(g.c.Permit).to(w.Addr()) // ours cannot be theirs
+	})
 	if len(ways) == 0 {
 		return at
 	}

@@ -21,6 +21,8 @@ type Addr struct {
 	Carrier   bool // a cable or a radio is there
 	Bridge    bool
 	Multicast bool
+	Bits      int // length of the subnet prefix
+	MTU       int
 }
 
 // Addrs lists the addresses of the interfaces that are up.
@@ -37,7 +39,7 @@ func Addrs() []Addr {
 		}
 		at := Addr{
 			Iface: i.Name, Index: i.Index, Carrier: i.Flags&net.FlagRunning != 0, Bridge: bridge(i.Name),
-			Multicast: i.Flags&net.FlagMulticast != 0,
+			Multicast: i.Flags&net.FlagMulticast != 0, MTU: i.MTU,
 		}
 		for _, a := range addrs {
 			n, ok := a.(*net.IPNet)
@@ -46,6 +48,7 @@ func Addrs() []Addr {
 			}
 			if ip, ok := netip.AddrFromSlice(n.IP); ok {
 				at.IP = ip.Unmap()
+				at.Bits, _ = n.Mask.Size()
 				out = append(out, at)
 			}
 		}

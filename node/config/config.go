@@ -56,6 +56,7 @@ type Gossip struct {
 type Mesh struct {
 	Listen    []string `toml:"listen"`
 	Advertise []string `toml:"advertise"`
+	Broadcast string   `toml:"broadcast"`
 }
 
 // Page is the web page for the node's users.
@@ -136,7 +137,7 @@ func Default() Config {
 		Profile:       ProfileLAN,
 		MemoryLimitMB: 128,
 		Gossip:        Gossip{Listen: "0.0.0.0:7410", Seeds: []string{}, Announce: true},
-		Mesh:          Mesh{Listen: []string{"0.0.0.0:7411"}, Advertise: []string{}},
+		Mesh:          Mesh{Listen: []string{"0.0.0.0:7411"}, Advertise: []string{}, Broadcast: BroadcastAuto},
 		Page:          Page{Listen: []string{"127.0.0.1:7480"}, AllowedHosts: []string{}, MDNS: true, CAPort: portPageCA, LockAfter: "1h"},
 		Store:         Store{LimitMB: 2048, FilesLimitMB: 8192, ReservePercent: 30, FreeFloorMB: 256},
 		ATAK:          ATAK{Listen: "0.0.0.0", ListenHTTPS: "0.0.0.0", ShareWith: []string{"*"}, IntervalS: 30, Feeds: []string{}},
@@ -209,7 +210,12 @@ func (c Config) Seeds() []string { return withPort(c.Gossip.Seeds, portGossip) }
 // and hears others do so: not on thin radios, and not where only this machine
 // reaches it.
 func (c Config) Announces() bool {
-	return c.Gossip.Announce && c.Profile != ProfileRadio && slices.ContainsFunc(c.MeshListen(), func(s string) bool {
+	return c.Gossip.Announce && c.Profile != ProfileRadio && c.meshOutside()
+}
+
+// meshOutside says whether other machines can reach the mesh listener.
+func (c Config) meshOutside() bool {
+	return slices.ContainsFunc(c.MeshListen(), func(s string) bool {
 		a, err := netip.ParseAddrPort(s)
 		return err == nil && !a.Addr().Unmap().IsLoopback()
 	})

@@ -39,6 +39,10 @@ var Fields = []Field{
 	{"mesh.advertise", "list of address[:port], at most 3",
 		"Addresses others should use to reach this node, best first; they go into\n" +
 			"join links. Empty: those of the interfaces that are up."},
+	{"mesh.broadcast", "auto, on or off",
+		"Send mail once to all who share a radio channel, 7414/udp. auto: on each\n" +
+			"interface that is measured below 1.5 Mb/s. on: on all interfaces. off: unicast\n" +
+			"links only, and nothing is measured."},
 
 	{"page.listen", "list of address[:port], at most 4",
 		"Where the web page is served. On loopback plain HTTP, port 7480; on any\n" +

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"outrider/mesh/announce"
+	"outrider/node/internal/radio"
 )
 
 // Our port numbers: none below 1024, no two alike. They are defaults, every
@@ -38,7 +39,7 @@ type Port struct {
 
 // spare says whether the node does without the port where another socket has it.
 func (p Port) spare() bool {
-	return p.Name == portAnnounce || p.Name == portLive || p.Name == atakEnroll || p.Name == portMulticast
+	return p.Name == portAnnounce || p.Name == portLive || p.Name == portBroadcast || p.Name == atakEnroll || p.Name == portMulticast
 }
 
 // Outside says whether other machines have to reach the port, so that a
@@ -84,6 +85,7 @@ func (c Config) Ports() []Port {
 	}
 	t = append(t,
 		c.borderPort(),
+		Port{portBroadcast, "udp", radio.Port, anyAddr, "mesh.broadcast", c.Mesh.Broadcast != BroadcastOff && c.meshOutside(), "measures interfaces, carries bundles on shared radio channels"},
 		c.callPort("udp", "voice, sealed between the ends; open during a call"),
 		c.callPort("tcp", "voice where udp is blocked; open during a call"))
 	return append(append(t, c.pagePorts()...), c.atakPorts()...)
@@ -178,10 +180,11 @@ func (c Config) pagePorts() []Port {
 }
 
 const (
-	pageCA       = "page-ca"
-	atakEnroll   = "atak-enroll"
-	portAnnounce = "announce"
-	portLive     = "datagram"
+	pageCA        = "page-ca"
+	atakEnroll    = "atak-enroll"
+	portAnnounce  = "announce"
+	portLive      = "datagram"
+	portBroadcast = "broadcast"
 )
 
 // Rare tells whether others may take a port from us, and a firewall that shuts it

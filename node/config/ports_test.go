@@ -68,7 +68,7 @@ func TestNextPortIsFree(t *testing.T) {
 
 func TestFirewallOpensOnlyWhatIsOutside(t *testing.T) {
 	got := strings.Join(Firewall(Default().Ports()), "\n")
-	want := `nft 'add rule inet filter input udp dport { 7410, 7411, 7412 } accept comment "outrider gossip, mesh, datagram"'
+	want := `nft 'add rule inet filter input udp dport { 7410, 7411, 7412, 7414 } accept comment "outrider gossip, mesh, datagram, broadcast"'
 nft 'add rule inet filter input tcp dport { 7410, 7411 } accept comment "outrider gossip, mesh"'`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
@@ -272,7 +272,7 @@ func TestHelperHoldsAPort(t *testing.T) {
 
 func TestFirewallUFW(t *testing.T) {
 	got := strings.Join(FirewallUFW(Default().Ports()), "\n")
-	want := `ufw allow proto udp to any port 7410,7411,7412 comment 'outrider gossip, mesh, datagram'
+	want := `ufw allow proto udp to any port 7410,7411,7412,7414 comment 'outrider gossip, mesh, datagram, broadcast'
 ufw allow proto tcp to any port 7410,7411 comment 'outrider gossip, mesh'`
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

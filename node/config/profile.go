@@ -10,6 +10,13 @@ const (
 	ProfileRadio = "radio" // shared channels below 200 kb/s
 )
 
+// The values of mesh.broadcast.
+const (
+	BroadcastAuto = "auto" // on interfaces that are measured to be thin
+	BroadcastOn   = "on"   // on all interfaces
+	BroadcastOff  = "off"  // nowhere, and nothing is measured
+)
+
 // LinkClass returns the class of medium that the profile stands for.
 func (c Config) LinkClass() cla.Class {
 	switch c.Profile {

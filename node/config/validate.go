@@ -42,6 +42,9 @@ func (c Config) Validate() error {
 	v.addrs("mesh.listen", c.Mesh.Listen, portMesh)
 	v.count("mesh.advertise", len(c.Mesh.Advertise), 0, advertiseMax)
 	v.peers("mesh.advertise", c.Mesh.Advertise, portMesh)
+	if c.Mesh.Broadcast != "" { // empty is auto
+		v.oneOf("mesh.broadcast", c.Mesh.Broadcast, BroadcastAuto, BroadcastOn, BroadcastOff)
+	}
 	v.count("page.listen", len(c.Page.Listen), 0, pageListenMax)
 	v.addrs("page.listen", c.Page.Listen, 0)
 	v.count("page.allowed_hosts", len(c.Page.AllowedHosts), 0, allowedHostMax)

@@ -25,13 +25,17 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 	listens := listeners(c)
 	a, err := announce.Open(announce.Config{
 		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: pace(c.LinkClass()),
-		On: func(a here.Addr) bool { return listening(listens, a.IP) }, Keys: near.allKeys, Known: near.member, Around: near.around, Found: near.announced, Log: log,
+		On: func(a here.Addr) bool { return listening(listens, a.IP) }, Quiet: near.quietOn,
+		Keys: near.allKeys, Known: near.member, Around: near.around, Found: near.announced, Log: log,
 	})
 	if err != nil {
 		log.Warn("neighbours on the wire are found by their addresses only", "err", err)
 		return off
 	}
-	return a.Run
+	return func(ctx context.Context) error {
+		near.awaitMeasurement(ctx)
+		return a.Run(ctx)
+	}
 }
 
 // pace is the time between two announcements on a wire. On Wi-Fi they go out at

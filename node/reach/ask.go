@@ -39,7 +39,9 @@ func (a Asker) Run(ctx context.Context) error {
 			if !a.Alone() {
 				break
 			}
-			a.ask(ctx, addr)
+			if a.Near.pathTo(addr).Open() {
+				a.ask(ctx, addr)
+			}
 		}
 	}
 }

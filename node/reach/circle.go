@@ -77,7 +77,11 @@ func (d *dialer) look(around []gossip.Neighbour) {
 			d.probe(id)
 		}
 	}
-	chosen := overlay.Choose(d.self, peers, rings(d.class))
+	class := d.class
+	if d.near.sparse() {
+		class = cla.Radio
+	}
+	chosen := overlay.Choose(d.self, peers, rings(class))
 	c.ask = append(chosen.Ask, d.more(c, peers, chosen.Ask)...)
 	for _, id := range append(chosen.Expect, c.ask...) {
 		c.needed[id] = true
@@ -107,7 +111,7 @@ func rings(c cla.Class) int {
 // a radio behind a hill: a dial has failed for long, or gossip, which tries everybody
 // in turn, has heard others tell of it only.
 func (d *dialer) isPatchy(c circle, asked map[identity.NodeID]bool) bool {
-	if d.class == cla.Radio {
+	if d.class == cla.Radio && !d.near.sparse() {
 		return true
 	}
 	now := time.Now()

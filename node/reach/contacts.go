@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/store"
@@ -51,6 +52,8 @@ type contact struct {
 	tx    uint64                 // of those that ended
 	rx    uint64
 	near  *nearness // the contact it is part of
+
+	channel string // the interface on whose broadcast channel it is a neighbour, if any
 }
 
 // nearness is one contact in the history.
@@ -134,6 +137,10 @@ func (c *contacts) of(peer identity.NodeID) *contact {
 func (c *contacts) opened(peer identity.NodeID, addr, class string, count func() (tx, rx uint64)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.open(peer, addr, class, count)
+}
+
+func (c *contacts) open(peer identity.NodeID, addr, class string, count func() (tx, rx uint64)) {
 	k := c.of(peer)
 	k.link.Addr, k.link.Class, k.link.Up, k.link.Since = addr, class, true, time.Now()
 	k.count = count
@@ -166,6 +173,35 @@ func (c *contacts) closed(peer identity.NodeID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.of(peer)
+	c.end(k)
+	if k.channel != "" {
+		c.open(peer, k.channel, cla.Radio.String(), nil)
+	}
+}
+
+// onChannels takes the neighbours on broadcast channels, and returns whose contact
+// began or ended by that. A link to the same peer is shown in its place.
+func (c *contacts) onChannels(peers map[identity.NodeID]string) (changed []identity.NodeID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for peer := range peers {
+		c.of(peer)
+	}
+	for peer, k := range c.byID {
+		k.channel = peers[peer]
+		if k.count != nil || k.link.Up == (k.channel != "") {
+			continue
+		}
+		if changed = append(changed, peer); k.link.Up {
+			c.end(k)
+		} else {
+			c.open(peer, k.channel, cla.Radio.String(), nil)
+		}
+	}
+	return changed
+}
+
+func (c *contacts) end(k *contact) {
 	if k.count != nil {
 		tx, rx := k.count()
 		k.tx, k.rx, k.count = k.tx+tx, k.rx+rx, nil
@@ -346,6 +382,9 @@ func (c *contacts) one(peer identity.NodeID) (api.Link, bool) {
 func (k *contact) now() api.Link {
 	l := k.link
 	l.TxBytes, l.RxBytes = k.tx, k.rx
+	if k.channel != "" {
+		l.LastHeard = time.Now()
+	}
 	if k.count != nil {
 		tx, rx := k.count()
 		l.TxBytes, l.RxBytes, l.LastHeard = l.TxBytes+tx, l.RxBytes+rx, time.Now()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"outrider/mesh/cla"
+	"outrider/mesh/crowd"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
 )
@@ -57,6 +58,8 @@ type dialer struct {
 	changes   <-chan gossip.Change
 	found     <-chan struct{}
 	idle      func(cla.Class) time.Duration // between contacts when there is nothing new
+	near      *Near                         // knows what was measured
+	covered   func() bool                   // a broadcast channel has neighbours; may be nil
 
 	kick     chan struct{}
 	expected atomic.Pointer[map[identity.NodeID]bool]
@@ -80,9 +83,11 @@ type attempt struct {
 	stray bool               // gossip did not see it
 	addrs []string           // where it is dialled
 	stop  context.CancelFunc // ends the dial
+	cut   bool               // its link is ending in the middle of something
 	moved bool               // the dial was ended: it is found elsewhere
 	next  time.Time
 	pause time.Duration
+	rest  time.Time // before which news do not repeat a dial that timed out
 
 	fails   int       // in a row
 	failing time.Time // since when
@@ -93,7 +98,9 @@ type attempt struct {
 func newDialer(self identity.NodeID, l Layers, near *Near, g Finder, gate *Gate, vouched func(identity.NodeID) bool) *dialer {
 	d := &dialer{
 		self: self, class: l.thinnest(), dial: l.Dial, connected: l.Connected, probe: l.probe, allowed: gate.Allowed, vouched: vouched,
-		members: near.Members, strays: g.Remembered, wires: wires, changes: g.Changes(), found: near.News(), idle: idleContact,
+		members: func() []gossip.Neighbour { return near.diallable(near.Members()) },
+		strays:  func() []gossip.Neighbour { return near.diallable(g.Remembered()) },
+		near:    near, wires: wires, changes: g.Changes(), found: near.News(), idle: idleContact,
 	}
 	if vouched == nil {
 		d.vouched = func(identity.NodeID) bool { return true }
@@ -104,6 +111,9 @@ func newDialer(self identity.NodeID, l Layers, near *Near, g Finder, gate *Gate,
 }
 
 func (d *dialer) begin() {
+	if d.near == nil {
+		d.near = NewNear()
+	}
 	d.kick = make(chan struct{}, 1)
 	d.peers, d.open, d.wanted = map[identity.NodeID]*attempt{}, map[identity.NodeID]*standing{}, map[identity.NodeID]time.Time{}
 }
@@ -259,7 +269,7 @@ const forgetAfter = 10 * time.Minute
 // only way to others. Those who wait for their turn longest come first.
 func (d *dialer) search(around []gossip.Neighbour) []gossip.Neighbour {
 	linked := func(nb gossip.Neighbour) bool { return d.connected(nb.ID) }
-	alone := !slices.ContainsFunc(around, linked)
+	alone := !slices.ContainsFunc(around, linked) && (d.covered == nil || !d.covered())
 	if !alone && !d.misses() {
 		return nil
 	}
@@ -305,7 +315,7 @@ func (d *dialer) missed(a *attempt) bool { return a != nil && time.Now().Before(
 // was last.
 func (d *dialer) due(ctx context.Context, nb gossip.Neighbour, stray bool) (context.Context, bool) {
 	peer := nb.ID
-	if !d.allowed(peer) || d.connected(peer) {
+	if !d.allowed(peer) || d.connected(peer) || len(d.near.diallable([]gossip.Neighbour{nb})) == 0 {
 		return nil, false
 	}
 	d.mu.Lock()
@@ -335,6 +345,15 @@ func (d *dialer) attempt(peer identity.NodeID) *attempt {
 func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 	began := time.Now()
 	class, err := d.dial(ctx, nb.ID, nb.Addrs)
+	took := time.Since(began)
+	for _, addr := range nb.Addrs {
+		if took >= slowDial && d.near.member(nb.ID) {
+			d.near.radios.Recheck(crowd.Of(addr))
+		}
+	}
+	if len(nb.Addrs) > 0 && d.near.pathTo(nb.Addrs[0]).Mode.Thin() {
+		class = cla.Radio
+	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a := d.peers[nb.ID]
@@ -342,7 +361,7 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 	a.busy = false
 	switch {
 	case err == nil:
-		a.pause, a.fails = retryFirst, 0
+		a.pause, a.fails, a.rest = retryFirst, 0, time.Time{}
 		a.next = time.Now().Add(d.idle(class))
 	case a.moved:
 		a.pause, a.next = retryFirst, time.Time{}
@@ -361,7 +380,8 @@ func (d *dialer) try(ctx context.Context, nb gossip.Neighbour) {
 		if a.fails++; a.fails == 1 {
 			a.failing = time.Now()
 		}
-		if time.Since(began) >= slowDial {
+		if took >= slowDial {
+			a.rest = time.Now().Add(min(took*time.Duration(a.fails-1), retryMost))
 			a.fails = max(a.fails, believed)
 		}
 		if a.fails == believed {
@@ -394,7 +414,7 @@ func (d *dialer) hurry() {
 
 // hurries reports whether a dial that has failed is repeated at once. d.mu is held.
 func (d *dialer) hurries() bool {
-	if d.class == cla.Radio || !time.Now().Before(d.hurried) {
+	if d.class == cla.Radio || d.near.sparse() || !time.Now().Before(d.hurried) {
 		return false
 	}
 	others := 0
@@ -420,15 +440,34 @@ func (d *dialer) news() {
 func (d *dialer) forgive(all bool) (apart bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	all = all || len(d.open) == 0
+	alone, now := len(d.open) == 0, time.Now()
 	for id, a := range d.peers {
-		if a.busy || !all && (a.fails > 0 || !d.needs(id)) {
+		if a.busy || !all && !alone && (a.fails > 0 || !d.needs(id)) {
+			continue
+		}
+		if !all && a.fails > 0 && now.Before(a.rest) {
+			if a.rest.Before(a.next) {
+				a.next = a.rest
+			}
 			continue
 		}
 		a.next, a.pause = time.Time{}, retryFirst
 		apart = apart || !d.connected(id)
 	}
 	return apart
+}
+
+// failing lists those who are around and whose last dials have failed.
+func (d *dialer) failing() (out []identity.NodeID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id := range d.circle.around {
+		if a := d.peers[id]; a != nil && a.fails >= believed && d.open[id] == nil {
+			out = append(out, id)
+		}
+	}
+	slices.SortFunc(out, identity.NodeID.Compare)
+	return out
 }
 
 func (d *dialer) rouse() {

@@ -16,8 +16,8 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A radio is the world as a dialer sees it.
-type radio struct {
+// A world is what a dialer sees.
+type world struct {
 	mu     sync.Mutex
 	around []identity.NodeID
 	lost   []identity.NodeID // remembered, not around
@@ -33,8 +33,8 @@ type radio struct {
 
 var errNobody = errors.New("nobody there")
 
-func newRadio(idle time.Duration, around ...identity.NodeID) *radio {
-	r := &radio{
+func newWorld(idle time.Duration, around ...identity.NodeID) *world {
+	r := &world{
 		around: around, up: map[identity.NodeID]bool{}, shut: map[identity.NodeID]bool{}, dials: map[identity.NodeID][]time.Time{},
 		changes: make(chan gossip.Change, 1),
 	}
@@ -47,7 +47,7 @@ func newRadio(idle time.Duration, around ...identity.NodeID) *radio {
 	return r
 }
 
-func (r *radio) dial(ctx context.Context, peer identity.NodeID, addrs []string) (cla.Class, error) {
+func (r *world) dial(ctx context.Context, peer identity.NodeID, addrs []string) (cla.Class, error) {
 	r.mu.Lock()
 	r.dials[peer] = append(r.dials[peer], time.Now())
 	answer := r.answer
@@ -58,23 +58,23 @@ func (r *radio) dial(ctx context.Context, peer identity.NodeID, addrs []string) 
 	return cla.LAN, answer(ctx, peer)
 }
 
-func (r *radio) connected(id identity.NodeID) bool { return r.is(r.up, id) }
-func (r *radio) allowed(id identity.NodeID) bool   { return !r.is(r.shut, id) }
+func (r *world) connected(id identity.NodeID) bool { return r.is(r.up, id) }
+func (r *world) allowed(id identity.NodeID) bool   { return !r.is(r.shut, id) }
 
-func (r *radio) is(m map[identity.NodeID]bool, id identity.NodeID) bool {
+func (r *world) is(m map[identity.NodeID]bool, id identity.NodeID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return m[id]
 }
 
-func (r *radio) set(m map[identity.NodeID]bool, id identity.NodeID, v bool) {
+func (r *world) set(m map[identity.NodeID]bool, id identity.NodeID, v bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m[id] = v
 }
 
-func (r *radio) members() []gossip.Neighbour { return r.listed(&r.around) }
-func (r *radio) strays() []gossip.Neighbour {
+func (r *world) members() []gossip.Neighbour { return r.listed(&r.around) }
+func (r *world) strays() []gossip.Neighbour {
 	all := r.listed(&r.lost)
 	for i := range all {
 		all[i].Addrs = []string{"192.0.2.9:7411"} // where it was last
@@ -82,7 +82,7 @@ func (r *radio) strays() []gossip.Neighbour {
 	return all
 }
 
-func (r *radio) listed(ids *[]identity.NodeID) []gossip.Neighbour {
+func (r *world) listed(ids *[]identity.NodeID) []gossip.Neighbour {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := make([]gossip.Neighbour, len(*ids))
@@ -92,14 +92,14 @@ func (r *radio) listed(ids *[]identity.NodeID) []gossip.Neighbour {
 	return out
 }
 
-func (r *radio) dialled(id identity.NodeID) []time.Time {
+func (r *world) dialled(id identity.NodeID) []time.Time {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.dials[id])
 }
 
 // during runs the dialer in a bubble of fake time while do looks at it.
-func (r *radio) during(t *testing.T, do func()) {
+func (r *world) during(t *testing.T, do func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
@@ -114,7 +114,7 @@ func (r *radio) during(t *testing.T, do func()) {
 func TestDialerBacksOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id := madeUpNode(1)
-		r := newRadio(time.Second, id)
+		r := newWorld(time.Second, id)
 		r.during(t, func() { time.Sleep(3 * time.Hour) })
 		at := r.dialled(id)
 		pause := retryFirst
@@ -135,7 +135,7 @@ func TestDialerBacksOff(t *testing.T) {
 func TestDialerWakeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id := madeUpNode(1)
-		r := newRadio(time.Second, id)
+		r := newWorld(time.Second, id)
 		r.during(t, func() {
 			time.Sleep(time.Hour)
 			before := len(r.dialled(id))
@@ -157,7 +157,7 @@ func TestDialerWakeUp(t *testing.T) {
 func TestDialerLeavesAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		met, shut, gone := madeUpNode(1), madeUpNode(2), madeUpNode(3)
-		r := newRadio(time.Second, met, shut)
+		r := newWorld(time.Second, met, shut)
 		r.set(r.up, met, true)
 		r.set(r.shut, shut, true)
 		r.during(t, func() {
@@ -187,7 +187,7 @@ func TestDialerLeavesAlone(t *testing.T) {
 func TestDialerIdle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id, idle := madeUpNode(1), 15*time.Minute
-		r := newRadio(idle, id)
+		r := newWorld(idle, id)
 		r.answer = func(context.Context, identity.NodeID) error { return nil }
 		r.during(t, func() {
 			time.Sleep(idle - retryFirst)
@@ -216,7 +216,7 @@ func TestDialerIdle(t *testing.T) {
 func TestDialerUnderLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		id := madeUpNode(1)
-		r := newRadio(time.Hour, id)
+		r := newWorld(time.Hour, id)
 		r.answer = func(context.Context, identity.NodeID) error { r.set(r.up, id, true); return nil }
 		r.during(t, func() {
 			synctest.Wait()
@@ -242,7 +242,7 @@ func TestDialerUnderLoad(t *testing.T) {
 func TestDialerHangingDial(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stuck, other := madeUpNode(1), madeUpNode(2)
-		r := newRadio(time.Second, stuck, other)
+		r := newWorld(time.Second, stuck, other)
 		r.answer = func(ctx context.Context, peer identity.NodeID) error {
 			if peer == stuck {
 				<-ctx.Done()
@@ -266,7 +266,7 @@ func TestDialerHangingDial(t *testing.T) {
 
 func TestDialerNews(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRadio(time.Second)
+		r := newWorld(time.Second)
 		id := madeUpNode(1)
 		r.during(t, func() {
 			time.Sleep(retryFirst/2 + 1)
@@ -291,7 +291,7 @@ func TestDialerNews(t *testing.T) {
 func TestDialerSearchesWhileAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		around := madeUpNode(0)
-		r := newRadio(time.Second, around)
+		r := newWorld(time.Second, around)
 		for i := range 40 {
 			r.lost = append(r.lost, madeUpNode(i+1))
 		}
@@ -336,7 +336,7 @@ func TestDialerSearchesWhileAlone(t *testing.T) {
 // While a peer is looked for where it was last, it turns up somewhere else.
 func TestDialerFollowsWhoMoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRadio(retryFirst)
+		r := newWorld(retryFirst)
 		moved := madeUpNode(1)
 		r.lost = []identity.NodeID{moved}
 		waiting := make(chan struct{}, 1)
@@ -367,7 +367,7 @@ func TestDialerFollowsWhoMoved(t *testing.T) {
 // Who was looked for in vain for long is dialled at once when it is around again.
 func TestDialerGreetsWhoWasLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRadio(retryFirst)
+		r := newWorld(retryFirst)
 		id := madeUpNode(1)
 		r.lost = []identity.NodeID{id}
 		r.during(t, func() {
@@ -390,7 +390,7 @@ func TestDialerGreetsWhoWasLost(t *testing.T) {
 func TestDialerMissesWhoGossipDidNotSee(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		other, id := madeUpNode(1), madeUpNode(2)
-		r := newRadio(time.Second, other)
+		r := newWorld(time.Second, other)
 		r.lost = []identity.NodeID{id}
 		r.set(r.up, other, true)
 		r.during(t, func() {

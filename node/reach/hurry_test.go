@@ -15,7 +15,7 @@ import (
 func hurried(t *testing.T, class cla.Class, times int) (after []time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		id := madeUpNode(1)
-		r := newRadio(time.Second, id)
+		r := newWorld(time.Second, id)
 		r.dialer.class = class
 		r.during(t, func() {
 			time.Sleep(time.Hour + time.Millisecond)
@@ -62,7 +62,7 @@ func TestHurryLeavesRoomForOtherDials(t *testing.T) {
 			absent = append(absent, madeUpNode(i+1))
 		}
 		const timeout = 5 * time.Second
-		r := newRadio(time.Second, absent...)
+		r := newWorld(time.Second, absent...)
 		r.answer = func(ctx context.Context, _ identity.NodeID) error {
 			select {
 			case <-time.After(timeout):

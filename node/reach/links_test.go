@@ -403,7 +403,7 @@ func TestTheOnlyPairThatHearsEachOther(t *testing.T) {
 // and the honest neighbours are linked at once.
 func TestDialerAmongAThousandNames(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRadio(time.Second)
+		r := newWorld(time.Second)
 		for i := range 1030 {
 			r.around = append(r.around, madeUpNode(i))
 			r.fakes = map[identity.NodeID]bool{}

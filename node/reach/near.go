@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/announce"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
+	"outrider/node/internal/radio"
 )
 
 const (
@@ -34,8 +35,9 @@ type Gossip interface {
 // linked first, and the link brings the secret. Near outlives the gossip that a
 // node has while it enrols.
 type Near struct {
-	now  func() time.Time
-	news chan struct{} // 1 deep
+	now    func() time.Time
+	news   chan struct{} // 1 deep
+	radios *radio.Radios // set by Measure
 
 	mu     sync.Mutex
 	gossip Gossip // nil before the first
@@ -51,7 +53,7 @@ type spot struct {
 
 // NewNear returns a Near that has found nobody.
 func NewNear() *Near {
-	return &Near{now: time.Now, news: make(chan struct{}, 1), found: map[identity.NodeID]spot{}}
+	return &Near{now: time.Now, radios: &radio.Radios{}, news: make(chan struct{}, 1), found: map[identity.NodeID]spot{}}
 }
 
 // Follow names the gossip that is asked and told from now on.

@@ -15,6 +15,8 @@
 //     closes. It is dialled again for news, or after 5 and 15 minutes.
 //   - A node without any link dials the peers of its book, two at once. Who missed a
 //     new secret cannot read gossip; a link brings the secret.
+//   - On a broadcast channel nothing is dialled or gossiped, but for calls (live.go) and
+//     for unicast nodes that this node was elected to serve (share.go).
 //   - Contacts are one record per stay, written 2 s after a change and each minute, at
 //     most 1,000 for 24 h. They lie in the clear, as the peer book does.
 package reach
@@ -30,6 +32,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"outrider/media/cascade"
+	"outrider/mesh"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/datagram"
 	"outrider/mesh/crowd"
@@ -37,6 +41,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/config"
+	"outrider/node/internal/radio"
 	"outrider/store"
 )
 
@@ -77,7 +82,7 @@ type Keys struct{ Now, All [][]byte }
 func (d Deps) finder(b *book, p gossip.Profile) (Finder, error) {
 	g, err := d.Finder(gossip.Config{
 		Self: d.Key.Public().NodeID(), Key: d.Key, SecretKeys: d.Keys.Now, FormerKeys: d.Keys.All, Directed: d.Near.Found, Bind: d.Settings.GossipAddr().String(),
-		MeshPort: meshPort(d.Settings), Profile: p, Seeds: d.seeds(), Book: b, Gate: d.Gate, Log: d.Log,
+		MeshPort: meshPort(d.Settings), Profile: p, Seeds: d.seeds(), Book: b, Gate: d.Gate, Permit: d.Near.mayGossip, Log: d.Log,
 	})
 	if err == nil {
 		d.Near.Follow(g)
@@ -116,6 +121,12 @@ type Member struct {
 	// Vouched reports whether a certificate of a node is known, valid or not.
 	// Neighbours without one are not relied on. Nil: they all are.
 	Vouched func(identity.NodeID) bool
+
+	// These are needed after Measure.
+	Broadcast Broadcaster
+	Trust     mesh.ChannelTrust
+	Root      []byte // the root record, for nodes that enrol
+	Demands   func(onDemand func(cla.Info) bool) []cascade.Demand
 }
 
 // A Reach is the way of a member to others.
@@ -128,6 +139,8 @@ type Reach struct {
 	dialer   *dialer
 	contacts *contacts
 	traffic  traffic
+	channels *channels
+	live     *liveLinks
 }
 
 // New makes a Reach. Nothing is opened before Run.
@@ -139,6 +152,15 @@ func New(d Deps, m Member) (*Reach, error) {
 		return nil, err
 	}
 	r.dialer = newDialer(d.Key.Public().NodeID(), d.Layers, d.Near, r.gossip, d.Gate, m.Vouched)
+	r.channels, r.live = newChannels(d, m), newLiveLinks(d, m)
+	r.dialer.covered = func() bool { return len(r.channels.peers()) > 0 }
+	known := d.seeds()
+	peers, _ := r.book.Peers() // gossip warns of damage
+	for _, p := range peers {
+		known = append(known, p.Addrs...)
+	}
+	d.Near.probeAt(known)
+	d.Near.radios.SetRoot(m.Root)
 	return r, nil
 }
 
@@ -151,6 +173,7 @@ func (r *Reach) Run(ctx context.Context) error {
 	g.Go(func() error { return r.d.asker(r.profile, alone).Run(ctx) })
 	g.Go(func() error { return r.dialer.run(ctx) })
 	g.Go(func() error { return r.contacts.run(ctx) })
+	g.Go(func() error { return r.followModes(ctx) })
 	return g.Wait()
 }
 
@@ -160,8 +183,20 @@ func (r *Reach) Ready() []<-chan struct{} { return append(r.d.Layers.Ready(), r.
 // Serve keeps count of a link until it ends. The link may come from elsewhere than
 // a layer, as that of a stick does.
 func (r *Reach) Serve(ctx context.Context, l cla.Link) {
-	l = r.hauled(l)
 	info := l.Info()
+	if liveOnly(info) {
+		r.serveLive(ctx, l)
+		return
+	}
+	ip, radios := crowd.Of(info.Addr), r.d.Near.radios
+	if !radios.Serve(ip, radio.Short(l.Peer())) {
+		return
+	}
+	radios.Met(ip)
+	defer r.redialOnlyWay(l)
+	if l = r.hauled(l); radios.Path(ip).Ours {
+		l = &sharedLink{Link: l, path: func() radio.Path { return radios.Path(ip) }}
+	}
 	r.contacts.opened(l.Peer(), info.Addr, info.Class.String(), l.Counters)
 	defer r.TellLink(l.Peer()) // the agent's word may have come to screens before the next line
 	defer r.contacts.closed(l.Peer())
@@ -169,6 +204,33 @@ func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 	defer r.dialer.opened(l)()
 	r.m.Serve(ctx, l)
 }
+
+func (r *Reach) serveLive(ctx context.Context, l cla.Link) {
+	if r.m.Broadcast == nil {
+		return
+	}
+	defer r.traffic.count(l.Info().Class, l.Counters)()
+	defer r.live.opened(l)()
+	if err := r.m.Broadcast.ServeLive(ctx, l); err != nil && ctx.Err() == nil {
+		r.d.Log.Debug("link for calls ended", "peer", l.Peer().Short(), "err", err)
+	}
+}
+
+// redialOnlyWay replaces an ended link to a peer that cannot dial this node.
+func (r *Reach) redialOnlyWay(l cla.Link) {
+	if k, ok := l.(interface{ OnlyWay() bool }); ok && k.OnlyWay() {
+		r.dialer.unfinished(l.Peer())
+	}
+}
+
+// Call has links made for a call that began or changed.
+func (r *Reach) Call() {
+	r.dialer.news()
+	r.live.wake()
+}
+
+// FailingDials lists the neighbours that are heard and cannot be dialled.
+func (r *Reach) FailingDials() []identity.NodeID { return r.dialer.failing() }
 
 // News has neighbours dialled who are not linked: there is something for them.
 func (r *Reach) News() { r.dialer.news() }
@@ -182,8 +244,8 @@ func (r *Reach) Unfinished(peer identity.NodeID) { r.dialer.unfinished(peer) }
 
 // Want asks for a link with a neighbour, for some minutes: there is something for it
 // alone. It reports whether there is one, or the neighbour is in reach and is dialled
-// now. It does not wait.
-func (r *Reach) Want(peer identity.NodeID) bool { return r.dialer.want(peer) }
+// now; never over a broadcast channel. It does not wait.
+func (r *Reach) Want(peer identity.NodeID) bool { return !r.live.has(peer) && r.dialer.want(peer) }
 
 // WakeUp has all neighbours dialled now: a way was opened, or who was turned away
 // may be admitted.
@@ -193,6 +255,9 @@ func (r *Reach) WakeUp() { r.dialer.wakeUp() }
 func (r *Reach) Recheck() {
 	for _, l := range r.d.Layers {
 		l.Recheck()
+	}
+	if r.m.Broadcast != nil {
+		r.m.Broadcast.RecheckChannels()
 	}
 }
 

@@ -28,6 +28,7 @@ func Seek(d Deps) (*Seeker, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.Near.probeAt(d.seeds())
 	return &Seeker{d, g, p}, nil
 }
 
@@ -62,9 +63,13 @@ const askAgain = 2 * time.Second
 func (s *Seeker) Root(ctx context.Context, byStick <-chan *identity.RootRecord) (*identity.RootRecord, error) {
 	tick := time.NewTicker(askAgain)
 	defer tick.Stop()
+	radios, modes := s.d.Near.radios, modeWatch{}
 	asked := map[identity.NodeID]time.Time{}
 	for {
-		around := s.d.Near.Members()
+		if modes.opened(radios) {
+			s.gossip.Recheck()
+		}
+		around := s.d.Near.diallable(s.d.Near.Members())
 		rand.Shuffle(len(around), func(i, j int) { around[i], around[j] = around[j], around[i] })
 		for _, nb := range around {
 			if nb.New || time.Since(asked[nb.ID]) < askAgain {
@@ -84,6 +89,11 @@ func (s *Seeker) Root(ctx context.Context, byStick <-chan *identity.RootRecord) 
 			return nil, ctx.Err()
 		case root := <-byStick:
 			return root, nil
+		case raw := <-radios.Roots():
+			if root, err := identity.ParseRoot(raw); err == nil && root.ID() == s.d.Network {
+				return root, nil
+			}
+		case <-radios.Changed():
 		case <-s.d.Near.News():
 		case <-tick.C:
 		}

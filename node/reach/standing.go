@@ -22,15 +22,17 @@ const (
 
 // A standing is an open link.
 type standing struct {
-	link    cla.Link
-	since   time.Time
-	spare   time.Time // since when nobody needs it, zero while somebody does
-	carried uint64    // when it was looked at last
+	link     cla.Link
+	since    time.Time
+	spare    time.Time // since when nobody needs it, zero while somebody does
+	carried  uint64    // when it was looked at last
+	thin     bool      // its interface was, when it began
+	measured uint64    // carried when that was last measured
 }
 
 // opened notes a link until the function that it returns is called.
 func (d *dialer) opened(l cla.Link) (ended func()) {
-	s := &standing{link: l, since: time.Now()}
+	s := &standing{link: l, since: time.Now(), thin: d.near.pathTo(l.Info().Addr).Mode.Thin()}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.open[l.Peer()] = s
@@ -47,8 +49,29 @@ func (d *dialer) opened(l cla.Link) (ended func()) {
 		if a.brief++; time.Since(s.since) >= briefLink {
 			a.brief = 0
 		}
+		if s.thin && !l.Info().Dialled && d.near.pathTo(l.Info().Addr).Mode.Thin() && !a.cut { // or each end would reopen what the other lets close
+			a.next = later(a.next, s.since.Add(d.idle(cla.Radio)))
+		}
+		a.cut = false
 		if _, around := d.circle.around[l.Peer()]; !around {
 			a.kept = time.Now().Add(missTime)
+		}
+	}
+}
+
+// review closes the links that do not fit, and ends dials to addresses that are no longer open.
+func (d *dialer) review(fits func(*standing) bool, open func(addr string) bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for id, s := range d.open {
+		if !fits(s) {
+			_ = s.link.Close()
+			d.attempt(id).next, d.told = time.Time{}, true
+		}
+	}
+	for _, a := range d.peers {
+		if a.busy && len(a.addrs) > 0 && !slices.ContainsFunc(a.addrs, open) {
+			a.stop()
 		}
 	}
 }
@@ -59,6 +82,7 @@ func (d *dialer) unfinished(peer identity.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	a := d.attempt(peer)
+	a.cut = d.open[peer] != nil
 	if soon := time.Now().Add(retryFirst << min(a.brief, 6)); soon.Before(a.next) {
 		a.next = soon
 	}

@@ -151,7 +151,7 @@ func (k *link) leaveIdleLane() bool {
 		k.out.bytes = 0
 		return false
 	}
-	if !k.leaveLane(k.conn.layer.profile.WriteTimeout) {
+	if !k.leaveLane(k.conn.profile.WriteTimeout) {
 		k.cut()
 	}
 	return true
@@ -188,7 +188,7 @@ func (k *link) sendByLane(ctx context.Context, frame []byte, hold bool) error {
 // flushLane writes a record. If that fails, or ctx ends meanwhile, the link ends.
 func (k *link) flushLane(ctx context.Context) error {
 	n := k.out.lane
-	_ = n.conn.SetWriteDeadline(time.Now().Add(k.conn.layer.profile.WriteTimeout))
+	_ = n.conn.SetWriteDeadline(time.Now().Add(k.conn.profile.WriteTimeout))
 	stop := context.AfterFunc(ctx, func() { _ = n.conn.SetWriteDeadline(longAgo) })
 	defer stop()
 	k.out.writing.Store(n)

@@ -16,9 +16,11 @@ import (
 // A conn is a connection and what its peer said in its hello.
 type conn struct {
 	session
-	layer   *Layer
-	dialled bool
-	theirs  message // their hello
+	layer    *Layer
+	dialled  bool
+	profile  Profile
+	features uint64  // of our hello
+	theirs   message // their hello
 
 	// Guarded by layer.mu.
 	over   uint64      // number of the newest link that the peer said is over
@@ -33,10 +35,24 @@ type conn struct {
 	handing handing
 }
 
+func (l *Layer) newConn(s session, dialled bool) *conn {
+	path := l.pathTo(s.Addr())
+	c := &conn{session: s, layer: l, dialled: dialled, profile: l.profileOn(path), features: l.features | l.ownFeatures()}
+	switch {
+	case !dialled:
+		l.reachedBy(s.Peer(), s.Addr())
+	case path.LiveOnly:
+		c.features = c.features&^FeatureDialBack | FeatureLiveOnly
+	case l.wasReachedBy(s.Peer(), s.Addr()):
+		c.features &^= FeatureDialBack
+	}
+	return c
+}
+
 // welcome serves an inbound connection from its first stream on: as a
 // stranger until ctx ends, then, if admitted, until it ends.
 func (l *Layer) welcome(ctx context.Context, s session, v *visitor) {
-	c := &conn{session: s, layer: l}
+	c := l.newConn(s, false)
 	defer c.Close()
 	if !l.allowed(c.Peer()) {
 		l.turned.refused.Add(1)
@@ -47,6 +63,9 @@ func (l *Layer) welcome(ctx context.Context, s session, v *visitor) {
 	err := c.hearOut(ctx, v)
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
+	}
+	if err != nil && c.theirs.Chain == nil && l.awaitsDialBack(c.Peer()) {
+		return
 	}
 	if err != nil {
 		l.turned.refused.Add(1)
@@ -107,7 +126,7 @@ func (c *conn) answerHello(ctx context.Context, s stream) error {
 		c.refuse(ctx, s, codeFor(err))
 		return fmt.Errorf("hello: %w", err)
 	}
-	if err := writeMessage(s, c.layer.hello(c.Peer())); err != nil {
+	if err := writeMessage(s, c.hello()); err != nil {
 		return fmt.Errorf("answer hello: %v", err)
 	}
 	last, err := readMessage(r)
@@ -141,7 +160,7 @@ func (c *conn) introduce(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("open hello: %v", err)
 	}
-	first, err := appendMessage(nil, c.layer.hello(c.Peer()))
+	first, err := appendMessage(nil, c.hello())
 	if err != nil {
 		return err
 	}
@@ -182,11 +201,12 @@ func (c *conn) confirm(s stream) error {
 }
 
 // hello returns what we say of ourselves.
-func (l *Layer) hello(to identity.NodeID) message {
-	over, _ := l.over(to)
+func (c *conn) hello() message {
+	l := c.layer
+	over, _ := l.over(c.Peer())
 	return message{
-		MinVersion: l.versions[0], MaxVersion: l.versions[1], Features: l.features | l.ownFeatures(),
-		Class: uint8(l.profile.Class), Instance: l.instance, Number: over,
+		MinVersion: l.versions[0], MaxVersion: l.versions[1], Features: c.features,
+		Class: uint8(c.profile.Class), Instance: l.instance, Number: over,
 		Chain: l.admission.Hello(),
 	}
 }
@@ -238,13 +258,13 @@ func (c *conn) judgeHello(m message) error {
 
 // info describes the link that c will carry.
 func (c *conn) info() cla.Info {
-	p := c.layer.profile
+	p := c.profile
 	class := min(p.Class, cla.Class(c.theirs.Class))
 	return cla.Info{
 		Class: class, RateBps: min(p.RateBps, ProfileOf(class).RateBps),
 		Addr: c.Addr(), Dialled: c.dialled,
 		Version:  min(c.layer.versions[1], c.theirs.MaxVersion),
-		Features: (c.layer.features | FeatureFewLinks) & c.theirs.Features,
+		Features: (c.layer.features|FeatureFewLinks)&c.theirs.Features | (c.features|c.theirs.Features)&FeatureLiveOnly,
 	}
 }
 
@@ -263,7 +283,7 @@ func (l *Layer) attend(c *conn) {
 
 // handle serves one stream of an admitted peer.
 func (l *Layer) handle(c *conn, s stream) {
-	_ = s.SetDeadline(time.Now().Add(l.profile.HelloTimeout))
+	_ = s.SetDeadline(time.Now().Add(c.profile.HelloTimeout))
 	r := bufio.NewReaderSize(s, readBuffer)
 	ours := []string{protoRoot, protoMesh}
 	if l.handover != nil {

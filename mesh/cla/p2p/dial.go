@@ -109,7 +109,7 @@ func (l *Layer) endTurn(id identity.NodeID) {
 // peer.
 func (l *Layer) connect(ctx context.Context, id identity.NodeID, addrs []string) error {
 	return l.each(ctx, id, addrs, func(ctx context.Context, s session) error {
-		c := &conn{session: s, layer: l, dialled: true}
+		c := l.newConn(s, true)
 		stop := context.AfterFunc(ctx, c.Close)
 		err := c.introduce(ctx)
 		if !stop() && err == nil {
@@ -158,12 +158,12 @@ func (l *Layer) Ask(ctx context.Context, addr string) (id identity.NodeID, root 
 		return id, nil, err
 	}
 	defer leave()
-	s, err := l.patiently(ctx, func(ctx context.Context) (session, error) { return l.dialTCP(ctx, identity.NodeID{}, addr) })
+	s, err := l.patiently(ctx, addr, func(ctx context.Context) (session, error) { return l.dialTCP(ctx, identity.NodeID{}, addr) })
 	if err != nil {
 		return id, nil, fmt.Errorf("p2p: ask at %s: %w", addr, err)
 	}
 	defer s.Close()
-	ctx, cancel := context.WithTimeout(ctx, l.profile.HelloTimeout)
+	ctx, cancel := context.WithTimeout(ctx, l.dialProfile(addr).HelloTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, s.Close)
 	defer stop()
@@ -194,12 +194,6 @@ func (l *Layer) each(ctx context.Context, id identity.NodeID, addrs []string, us
 	if !l.allowed(id) {
 		return fmt.Errorf("peer is switched off: %w", cla.ErrRefused)
 	}
-	select {
-	case l.dialing <- struct{}{}:
-		defer func() { <-l.dialing }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 	errs := []error{cla.ErrUnreachable}
 	for _, addr := range addrs {
 		err := l.secured(ctx, id, addr, use)
@@ -217,12 +211,21 @@ func (l *Layer) each(ctx context.Context, id identity.NodeID, addrs []string, us
 // secured connects to one address and calls use within the time that a
 // stranger has.
 func (l *Layer) secured(ctx context.Context, id identity.NodeID, addr string, use func(context.Context, session) error) error {
-	timed := func(s session) error {
-		ctx, cancel := context.WithTimeout(ctx, l.profile.HelloTimeout)
-		defer cancel()
-		return use(ctx, s)
+	done, err := l.queue(ctx, addr)
+	if err != nil {
+		return err
 	}
-	s, err := l.patiently(ctx, func(ctx context.Context) (session, error) { return l.dialFastest(ctx, id, addr) })
+	defer done()
+	timed := func(s session) error {
+		ctx, cancel := context.WithTimeout(ctx, l.dialProfile(addr).HelloTimeout)
+		defer cancel()
+		err := use(ctx, s)
+		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			l.stalls.note(addr)
+		}
+		return err
+	}
+	s, err := l.patiently(ctx, addr, func(ctx context.Context) (session, error) { return l.dialFastest(ctx, id, addr) })
 	if err != nil {
 		return err
 	}
@@ -233,7 +236,7 @@ func (l *Layer) secured(ctx context.Context, id identity.NodeID, addr string, us
 	// On QUIC the dialler is connected before the other side has judged: its
 	// door may be full, put us out for our own attempt on TCP, or not like our
 	// certificate by its clock. TCP has none of that.
-	s, err = l.patiently(ctx, func(ctx context.Context) (session, error) { return l.dialTCP(ctx, id, addr) })
+	s, err = l.patiently(ctx, addr, func(ctx context.Context) (session, error) { return l.dialTCP(ctx, id, addr) })
 	if err != nil {
 		return err
 	}
@@ -241,13 +244,13 @@ func (l *Layer) secured(ctx context.Context, id identity.NodeID, addr string, us
 }
 
 // patiently dials, again if the door there was full.
-func (l *Layer) patiently(ctx context.Context, dial func(context.Context) (session, error)) (s session, err error) {
+func (l *Layer) patiently(ctx context.Context, addr string, dial func(context.Context) (session, error)) (s session, err error) {
 	err = errBusy
 	for try := 0; errors.Is(err, errBusy) && try <= busyRetries; try++ {
 		if try > 0 && !pause(ctx, jitter(busyPause<<(try-1))) {
 			return nil, ctx.Err()
 		}
-		dctx, cancel := context.WithTimeout(ctx, l.profile.DialTimeout)
+		dctx, cancel := context.WithTimeout(ctx, l.dialProfile(addr).DialTimeout)
 		s, err = dial(dctx)
 		cancel()
 	}
@@ -262,7 +265,7 @@ func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 // that fails or takes long.
 func (l *Layer) dialFastest(ctx context.Context, id identity.NodeID, addr string) (session, error) {
 	q := l.quicPort()
-	if q == nil {
+	if q == nil || !l.dialProfile(addr).QUIC {
 		return l.dialTCP(ctx, id, addr)
 	}
 	type result struct {

@@ -31,7 +31,6 @@ type handover struct {
 	secrets  Secrets
 	unsealed bool
 	self     identity.NodeID
-	timeout  time.Duration
 	stays    func(*conn) bool // judges a peer again
 	log      *slog.Logger
 }
@@ -113,14 +112,14 @@ func (h *handover) with(c *conn) {
 // once opens the stream on which that happens. A peer of before this protocol
 // answers "na", which ends it.
 func (h *handover) once(c *conn) {
-	ctx, cancel := context.WithTimeout(context.Background(), h.timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.profile.HelloTimeout)
 	defer cancel()
 	s, err := c.Open(ctx)
 	if err != nil {
 		return // the connection has ended
 	}
 	defer context.AfterFunc(ctx, s.Reset)()
-	_ = s.SetDeadline(time.Now().Add(h.timeout))
+	_ = s.SetDeadline(time.Now().Add(c.profile.HelloTimeout))
 	if err := h.offer(c, s); err != nil {
 		h.log.Debug("secrets not handed over", "peer", c.Peer().Short(), "err", err)
 		s.Reset()

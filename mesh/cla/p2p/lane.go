@@ -155,7 +155,7 @@ func (n *lane) ReadByte() (byte, error) {
 
 // dialLane opens the link's n-th lane, at the port that its QUIC packets come from.
 func (k *link) dialLane(ctx context.Context, s laneSecrets, number uint64) (*lane, error) {
-	p := k.conn.layer.profile
+	p := k.conn.profile
 	ctx, cancel := context.WithTimeout(ctx, p.DialTimeout)
 	defer cancel()
 	d := net.Dialer{KeepAlive: -1, Control: p.tuneLane}

@@ -35,6 +35,7 @@ const (
 const (
 	maxStrangers       = 4        // inbound connections before admission, together
 	maxDials           = 4        // outbound connections before admission, together
+	maxPatientDials    = 2        // besides, on thin and congested paths
 	maxStrangerBytes   = 32 << 10 // what a stranger may send in all, on TCP
 	maxStrangerStreams = 4        // streams a stranger may open in all
 	maxConns           = 64       // admitted connections

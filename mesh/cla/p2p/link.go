@@ -48,7 +48,8 @@ type link struct {
 	idleMu  sync.Mutex
 	idle    *time.Timer
 	silence listener
-	probed  time.Time // guarded by layer.mu
+	kept    atomic.Bool // open though idle, see dialback.go
+	probed  time.Time   // guarded by layer.mu
 }
 
 var _ cla.Link = (*link)(nil)
@@ -65,10 +66,10 @@ func newLink(c *conn, s stream, r *bufio.Reader) *link {
 func (k *link) start() {
 	k.stream.Count()
 	k.conn.layer.wg.Go(k.read)
-	if p := k.conn.layer.profile; p.Silence > 0 && k.info.Class == p.Class { // a peer on a radio may be silent for longer
+	if p := k.conn.profile; p.Silence > 0 && k.info.Class == p.Class { // a peer on a radio may be silent for longer
 		k.conn.EndSilent(p.Silence)
 	}
-	if d := k.conn.layer.profile.IdleClose; d > 0 {
+	if d := k.conn.profile.IdleClose; d > 0 {
 		k.idleMu.Lock()
 		k.idle = time.AfterFunc(d, k.closeIdle)
 		k.idleMu.Unlock()
@@ -214,7 +215,7 @@ func (k *link) write(ctx context.Context, b []byte) (n int, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = k.stream.SetWriteDeadline(longAgo) })
 	defer stop()
 	for n < len(b) {
-		deadline := time.Now().Add(k.conn.layer.profile.WriteTimeout)
+		deadline := time.Now().Add(k.conn.profile.WriteTimeout)
 		_ = k.stream.SetWriteDeadline(deadline)
 		// Only now: whoever ends the write says so first and sets a deadline
 		// then, which must not be overtaken by ours.
@@ -254,7 +255,7 @@ func (k *link) over() error {
 func (k *link) drain(ctx context.Context) {
 	for {
 		n, changed := k.stream.Queued(k.handed)
-		if n <= uint64(k.conn.layer.profile.Unsent) {
+		if n <= uint64(k.conn.profile.Unsent) {
 			return
 		}
 		select {
@@ -274,8 +275,18 @@ func (k *link) touch() { k.used.Store(int64(time.Since(k.since))) }
 
 // closeIdle closes the link if no frame has passed for the profile's time.
 func (k *link) closeIdle() {
-	limit := k.conn.layer.profile.IdleClose
+	limit := k.conn.profile.IdleClose
 	quiet := time.Since(k.since) - time.Duration(k.used.Load())
+	select {
+	case <-k.conn.Done():
+		return
+	default:
+	}
+	if quiet >= limit && k.staysOpen() {
+		quiet = 0
+	} else { // a dial back takes time
+		quiet = time.Since(k.since) - time.Duration(k.used.Load())
+	}
 	if quiet >= limit {
 		k.conn.layer.log.Debug("link idle", "peer", k.Peer().Short(), "dur", quiet)
 		_ = k.Close()

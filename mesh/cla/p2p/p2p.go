@@ -23,6 +23,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -68,6 +69,8 @@ type Config struct {
 	Secrets   Secrets // nil hands over nothing
 	Profile   Profile // zero for ProfileOf(cla.LAN)
 	Features  uint64  // feature bits told to peers
+	// Path, if set, is asked for each connection. It must not call the layer.
+	Path func(netip.Addr) Path
 	// Now is the time that admissions end by, default time.Now.
 	Now func() time.Time
 	Log *slog.Logger
@@ -100,6 +103,7 @@ type Layer struct {
 	starved sparse // what is logged of failed accepts
 	turned  turnedAway
 	dialing chan struct{} // a place for each dial in progress
+	patient chan struct{} // the same on thin and congested paths
 	ready   chan struct{} // closed when Run listens
 	lanes   atomic.Int32  // open ones
 	wg      sync.WaitGroup
@@ -111,11 +115,12 @@ type Layer struct {
 	addrs    []string
 	quic     []*quicPort
 	peers    map[identity.NodeID]*peerState
-	conns    int                        // admitted connections
-	accepted uint64                     // mesh streams accepted
-	opened   uint64                     // mesh streams opened
-	rechecks uint64                     // calls of Recheck
-	expected func(identity.NodeID) bool // see Expect
+	reached  map[identity.NodeID]netip.Addr // from where peers have connected to us
+	conns    int                            // admitted connections
+	accepted uint64                         // mesh streams accepted
+	opened   uint64                         // mesh streams opened
+	rechecks uint64                         // calls of Recheck
+	expected func(identity.NodeID) bool     // see Expect
 }
 
 var _ cla.Layer = (*Layer)(nil)
@@ -152,7 +157,7 @@ func New(c Config) (*Layer, error) {
 	}
 	gologshim.SetDefaultHandler(c.Log.Handler())
 	l := &Layer{
-		transport: &transport{profile: c.Profile, key: key, noise: nt, resetKey: reset, memory: newBudget(maxMemory)},
+		transport: &transport{profile: c.Profile, path: c.Path, key: key, noise: nt, resetKey: reset, memory: newBudget(maxMemory)},
 		admission: c.Admission, gate: c.Gate, listen: c.Listen,
 		features: c.Features, versions: [2]uint16{c.protocolMin, c.protocolMax},
 		now: c.Now, log: c.Log,
@@ -160,11 +165,13 @@ func New(c Config) (*Layer, error) {
 		door:    newDoor(c.Profile.HelloTimeout / graceShare),
 		crowd:   crowd.New("mesh", knocks, c.Log),
 		dialing: make(chan struct{}, maxDials),
+		patient: make(chan struct{}, maxPatientDials),
+		reached: make(map[identity.NodeID]netip.Addr),
 		ready:   make(chan struct{}),
 		peers:   make(map[identity.NodeID]*peerState),
 	}
 	if c.Secrets != nil {
-		l.handover = &handover{secrets: c.Secrets, unsealed: c.unsealed, self: l.self, timeout: c.Profile.HelloTimeout, stays: l.recheck, log: c.Log}
+		l.handover = &handover{secrets: c.Secrets, unsealed: c.unsealed, self: l.self, stays: l.recheck, log: c.Log}
 	}
 	return l, nil
 }

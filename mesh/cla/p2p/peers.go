@@ -98,7 +98,7 @@ func (l *Layer) admit(c *conn) error {
 	p.conns = append(p.conns, c)
 	l.conns++
 	c.timer = time.AfterFunc(l.nextLook(c), func() { l.look(c) })
-	c.unused = time.AfterFunc(l.profile.HelloTimeout, c.closeUnused)
+	c.unused = time.AfterFunc(c.profile.HelloTimeout, c.closeUnused)
 	if l.leads(c.Peer()) {
 		l.decide(c.Peer(), p)
 	}
@@ -255,7 +255,7 @@ func (p *peerState) replaced(c *conn) {
 
 // openMesh opens the mesh stream on c and starts the link.
 func (l *Layer) openMesh(id identity.NodeID, c *conn, serial uint64) {
-	ctx, cancel := context.WithTimeout(context.Background(), l.profile.HelloTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), c.profile.HelloTimeout)
 	defer cancel()
 	stop := context.AfterFunc(ctx, c.Close)
 	s, r, number, err := c.proposeMesh(ctx, serial)

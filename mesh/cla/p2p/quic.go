@@ -120,6 +120,9 @@ type visitorKey struct{}
 
 // knockQUIC finds a place for an inbound connection before its handshake.
 func (l *Layer) knockQUIC(ctx context.Context, from *quic.ClientInfo) (context.Context, error) {
+	if l.pathTo(from.RemoteAddr.String()).Thin { // the dialler falls back to TCP
+		return nil, errBusy
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	source := crowd.Of(from.RemoteAddr.String())
 	if !l.crowd.Admit(source) {

@@ -24,7 +24,7 @@ type listener struct {
 
 // listen ends the connection if nothing at all comes back for the profile's time.
 func (k *link) listen() {
-	limit := k.conn.layer.profile.Silence
+	limit := k.conn.profile.Silence
 	heard, known := k.conn.Heard()
 	if limit == 0 || !known {
 		return
@@ -56,7 +56,7 @@ func (k *link) silent() bool {
 	s := &k.silence
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	left := k.conn.layer.profile.Silence - time.Since(s.at)
+	left := k.conn.profile.Silence - time.Since(s.at)
 	switch {
 	case s.over:
 	case heard != s.heard:
@@ -99,7 +99,7 @@ func (l *Layer) Probe(peer identity.NodeID) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := l.peers[peer]
-	if l.run == nil || p == nil || p.live == nil || l.profile.Silence == 0 || time.Since(p.live.probed) < probePause {
+	if l.run == nil || p == nil || p.live == nil || p.live.conn.profile.Silence == 0 || time.Since(p.live.probed) < probePause {
 		return
 	}
 	k := p.live

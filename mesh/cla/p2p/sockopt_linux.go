@@ -13,6 +13,9 @@ import (
 // longer be overtaken by something more urgent. Options
 // that a kernel does not know are not worth losing a contact over.
 func (p Profile) tuneSocket(_, _ string, c syscall.RawConn) error {
+	if err := p.limitSegments("", "", c); err != nil {
+		return err
+	}
 	return c.Control(func(fd uintptr) {
 		if p.SendBuffer > 0 {
 			_ = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_SNDBUF, p.SendBuffer)
@@ -20,6 +23,18 @@ func (p Profile) tuneSocket(_, _ string, c syscall.RawConn) error {
 		}
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	})
+}
+
+// radioSegment makes IPv4 packets of 1,280 bytes. Some radios drop larger ones
+// without an ICMP error, and TCP would repeat them for ever.
+const radioSegment = 1240
+
+// limitSegments takes effect before a connection is made, for both directions.
+func (p Profile) limitSegments(_, _ string, c syscall.RawConn) error {
+	if p.Class == cla.LAN {
+		return nil
+	}
+	return c.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_MAXSEG, radioSegment) })
 }
 
 // tuneLane bounds what waits in a lane's socket, and leaves its buffer to the kernel.

@@ -13,6 +13,8 @@ import (
 // in the field.
 func (p Profile) tuneSocket(_, _ string, _ syscall.RawConn) error { return nil }
 
+func (p Profile) limitSegments(_, _ string, _ syscall.RawConn) error { return nil }
+
 func endSilent(syscall.RawConn, time.Duration) {}
 
 func (p Profile) tuneLane(_, _ string, _ syscall.RawConn) error { return nil }

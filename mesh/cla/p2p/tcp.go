@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -64,6 +65,8 @@ func (w *wire) drop() {
 // multiplexes. It knows who the peer is, not whether that is one of us.
 type transport struct {
 	profile  Profile
+	path     func(netip.Addr) Path // may be nil
+	stalls   stalls
 	key      crypto.PrivKey
 	noise    *noise.Transport
 	resetKey quic.StatelessResetKey
@@ -73,7 +76,7 @@ type transport struct {
 // listenTCP listens on addr ("host:port"). Go's keep-alive is off: yamux has
 // one, and the profile says how often.
 func (t *transport) listenTCP(ctx context.Context, addr string) (net.Listener, error) {
-	lc := net.ListenConfig{KeepAlive: -1}
+	lc := net.ListenConfig{KeepAlive: -1, Control: t.profile.limitSegments}
 	return lc.Listen(ctx, "tcp", addr)
 }
 
@@ -106,6 +109,12 @@ const acceptPause = 100 * time.Millisecond
 // knock finds a place for an inbound connection and serves it there.
 func (l *Layer) knock(ctx context.Context, c net.Conn) {
 	w, source := newWire(c), crowd.Of(c.RemoteAddr().String())
+	path := l.pathTo(c.RemoteAddr().String())
+	if path.Refuse {
+		w.drop()
+		return
+	}
+	profile := l.profileOn(path)
 	if !l.crowd.Admit(source) {
 		l.turned.crowded.Add(1)
 		w.drop()
@@ -119,11 +128,11 @@ func (l *Layer) knock(ctx context.Context, c net.Conn) {
 		return
 	}
 	if raw, err := c.(*net.TCPConn).SyscallConn(); err == nil {
-		_ = l.profile.tuneSocket("", "", raw)
+		_ = profile.tuneSocket("", "", raw)
 	}
 	l.wg.Go(func() {
 		defer v.leave()
-		ctx, cancel := context.WithTimeout(ctx, l.profile.HelloTimeout)
+		ctx, cancel := context.WithTimeout(ctx, profile.HelloTimeout)
 		defer cancel()
 		s, err := l.secure(ctx, w, true, "")
 		if errors.Is(err, errLane) {
@@ -145,7 +154,7 @@ func (l *Layer) knock(ctx context.Context, c net.Conn) {
 // dialTCP connects and secures; id is zero for whoever answers. errBusy means that the other side closed
 // before it had proved its key, as a full door does.
 func (t *transport) dialTCP(ctx context.Context, id identity.NodeID, addr string) (session, error) {
-	d := net.Dialer{KeepAlive: -1, Control: t.profile.tuneSocket}
+	d := net.Dialer{KeepAlive: -1, Control: t.profileTo(addr).tuneSocket}
 	c, err := d.DialContext(ctx, "tcp", addr)
 	if errors.Is(err, syscall.ECONNRESET) { // accepted, and dropped before we looked
 		return nil, fmt.Errorf("%w: %v", errBusy, err)
@@ -164,6 +173,9 @@ func (t *transport) dialTCP(ctx context.Context, id identity.NodeID, addr string
 	s, err := t.secure(ctx, w, false, p)
 	if err != nil {
 		w.drop()
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			t.stalls.note(addr)
+		}
 		var mismatch sec.ErrPeerIDMismatch
 		if ctx.Err() == nil && !errors.As(err, &mismatch) {
 			err = fmt.Errorf("%w: %v", errBusy, err)
@@ -246,7 +258,7 @@ func (t *transport) multiplex(conn net.Conn, w *wire, id identity.NodeID, inboun
 		open = yamux.Server
 	}
 	mem := &account{all: t.memory, wire: w, limit: maxPeerStreams*yamuxWindow + int64(t.profile.Window)}
-	y, err := open(p, t.yamuxConfig(), mem.span)
+	y, err := open(p, t.profileTo(w.RemoteAddr().String()).yamuxConfig(), mem.span)
 	if err != nil {
 		return nil, err
 	}
@@ -255,15 +267,15 @@ func (t *transport) multiplex(conn net.Conn, w *wire, id identity.NodeID, inboun
 
 // yamuxConfig is yamux for thin links. By default it ends a link on which one write
 // takes 10 s, which 64 KB do below 52 kb/s.
-func (t *transport) yamuxConfig() *yamux.Config {
+func (p Profile) yamuxConfig() *yamux.Config {
 	c := yamux.DefaultConfig()
 	c.AcceptBacklog = maxPeerStreams
 	c.MaxIncomingStreams = maxPeerStreams
-	c.KeepAliveInterval = max(t.profile.KeepAlive, t.profile.KeepAliveTCP)
-	c.ConnectionWriteTimeout = t.profile.WriteTimeout
+	c.KeepAliveInterval = max(p.KeepAlive, p.KeepAliveTCP)
+	c.ConnectionWriteTimeout = p.WriteTimeout
 	c.MeasureRTTInterval = time.Hour
-	c.MaxMessageSize = uint32(t.profile.Message)
-	c.MaxStreamWindowSize = uint32(t.profile.Window)
+	c.MaxMessageSize = uint32(p.Message)
+	c.MaxStreamWindowSize = uint32(p.Window)
 	c.LogOutput = io.Discard // every error also ends the session, where we log it
 	c.ReadBufSize = 0        // Noise buffers
 	return c

@@ -1,0 +1,199 @@
+package radio
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var newKey, oldKey = bytes.Repeat([]byte{2}, 32), bytes.Repeat([]byte{1}, 32)
+
+// An air is a half-duplex channel in virtual time, on which senders take turns.
+type air struct {
+	rate, groupRate uint64 // groupRate: of multicast and broadcast, if it differs
+	loss            float64
+	delay, jitter   time.Duration
+	stall           time.Duration // a fifth of the datagrams are up to so much later, as on a busy machine
+	drops           func(from, to int, dst netip.Addr) bool
+
+	t       *testing.T
+	running sync.WaitGroup
+	mu      sync.Mutex
+	hosts   []*host
+	waiting []*host
+	busy    bool
+	used    time.Duration
+	tape    []datagram
+}
+
+type host struct {
+	*Radios
+	air     *air
+	index   int
+	queue   []outgoing
+	in      chan datagram
+	last    time.Time
+	plugged bool
+}
+
+type outgoing struct {
+	data []byte
+	to   netip.Addr
+}
+
+func addrOf(i int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}) }
+
+func (a *air) during(t *testing.T, do func(*testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		a.t = t
+		t.Cleanup(a.running.Wait)
+		do(t)
+	})
+}
+
+func (a *air) set(change func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change()
+}
+
+// add starts a node. Its ID is its index plus one unless change sets another.
+func (a *air) add(change ...func(*Config)) *host {
+	h := &host{air: a, index: len(a.hosts), in: make(chan datagram, 4096), plugged: true}
+	c := Config{Self: ShortID(h.index + 1), MeshPort: 7411, Keys: func() [][]byte { return [][]byte{newKey, oldKey} }, Log: slog.New(slog.DiscardHandler)}
+	c.Interfaces = func() (all []Interface) {
+		a.set(func() {
+			if h.plugged {
+				all = []Interface{{Name: "air", Addr: netip.PrefixFrom(addrOf(h.index), 24), MTU: 1500, Open: func() (Socket, error) { return h, nil }}}
+			}
+		})
+		return all
+	}
+	for _, f := range change {
+		f(&c)
+	}
+	h.Radios = Open(c)
+	h.SetRoot(testRoot)
+	a.set(func() { a.hosts = append(a.hosts, h) })
+	a.running.Go(func() { _ = h.Run(a.t.Context()) })
+	return h
+}
+
+var testRoot = bytes.Repeat([]byte("root record"), 490)
+
+// start switches nodes on within half a second, in no order of their IDs.
+func (a *air) start(nodes int) {
+	for _, id := range rand.Perm(nodes) {
+		a.add(func(c *Config) { c.Self = ShortID(100 + id) })
+		time.Sleep(rand.N(500 * time.Millisecond / time.Duration(nodes)))
+	}
+}
+
+// await waits until all hosts satisfy a condition.
+func (a *air) await(what string, limit time.Duration, holds func(*host) bool) time.Duration {
+	a.t.Helper()
+	began := time.Now()
+	for {
+		i := slices.IndexFunc(a.hosts, func(h *host) bool { return !holds(h) })
+		if i < 0 {
+			return time.Since(began)
+		}
+		if time.Since(began) > limit {
+			a.t.Fatalf("%s: not within %v; node %d has %+v", what, limit, i, a.hosts[i].Status())
+		}
+		time.Sleep(10*time.Millisecond + time.Since(began)/50)
+	}
+}
+
+func onChannel(h *host) bool { return len(h.Channels()) == 1 }
+func isFast(h *host) bool {
+	s := h.Status()[0]
+	return s.Mode == Links && s.RateBps > 0
+}
+
+// connect does what the broadcast link does: it reports all in range as neighbours.
+func (a *air) connect() {
+	a.t.Helper()
+	a.await("channel", time.Minute, onChannel)
+	for _, h := range a.hosts {
+		for _, o := range a.hosts {
+			if h != o && (a.drops == nil || !a.drops(o.index, h.index, group.Addr())) {
+				h.Channels()[0].Contact(o.cfg.Self, true)
+			}
+		}
+	}
+}
+
+func (a *air) airtime() (d time.Duration) {
+	a.set(func() { d = a.used })
+	return d
+}
+
+func (h *host) Close() error { return nil }
+
+func (h *host) Send(b []byte, to netip.AddrPort) error {
+	a := h.air
+	a.set(func() {
+		if h.queue = append(h.queue, outgoing{b, to.Addr()}); len(h.queue) == 1 {
+			a.waiting = append(a.waiting, h)
+		}
+		a.transmit()
+	})
+	return nil
+}
+
+func (a *air) transmit() {
+	if a.busy || len(a.waiting) == 0 {
+		return
+	}
+	from := a.waiting[0]
+	out, rate := from.queue[0], a.rate
+	toAll := out.to.IsMulticast() || out.to == addrOf(254)
+	if toAll && a.groupRate > 0 {
+		rate = a.groupRate
+	}
+	d, source := airtime(len(out.data), rate), netip.AddrPortFrom(addrOf(from.index), Port)
+	a.busy, a.used, a.tape = true, a.used+d, append(a.tape, datagram{data: out.data, from: source})
+	time.AfterFunc(d, func() {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		for _, h := range a.hosts {
+			if h == from || !toAll && out.to != addrOf(h.index) || rand.Float64() < a.loss || a.drops != nil && a.drops(from.index, h.index, out.to) {
+				continue
+			}
+			late := a.delay + rand.N(a.jitter+1)
+			if rand.N(5) == 0 {
+				late += rand.N(a.stall + 1)
+			}
+			h.last = later(h.last, time.Now().Add(late))
+			h.in <- datagram{out.data, source, h.last}
+		}
+		if a.busy, a.waiting, from.queue = false, a.waiting[1:], from.queue[1:]; len(from.queue) > 0 {
+			a.waiting = append(a.waiting, from)
+		}
+		a.transmit()
+	})
+}
+
+func (h *host) Recv(ctx context.Context) ([]byte, netip.AddrPort, time.Time, error) {
+	select {
+	case d := <-h.in:
+		time.Sleep(time.Until(d.at))
+		return d.data, d.from, d.at, nil
+	case <-ctx.Done():
+		return nil, netip.AddrPort{}, time.Time{}, ctx.Err()
+	}
+}
+
+func radioAt(rate uint64, loss float64) *air {
+	return &air{rate: rate, loss: loss, delay: 20 * time.Millisecond, jitter: 5 * time.Millisecond}
+}
+
+func chain(from, to int, _ netip.Addr) bool { return from-to > 1 || to-from > 1 }

@@ -1,0 +1,160 @@
+package radio
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+const (
+	maxEchoes  = 40
+	beaconSize = 100 // typical, for timers
+	firstHello = 180 * time.Millisecond
+	slowHello  = time.Minute
+)
+
+// beacons is when a station broadcasts, and what it knows about broadcast here.
+type beacons struct {
+	hello    time.Time // next request for an echo
+	hellos   int
+	answer   time.Time // next echo for those who asked
+	news     time.Time // next beacon with a verdict, claims or topics
+	repeats  int
+	measured bool
+	last     time.Time
+	sent     int
+
+	multicast, subnet bool // a beacon of another host has arrived that way
+	twoWay            bool // and another host has heard ours
+}
+
+// asks reports whether this station still needs an echo.
+func (s *station) asks() bool {
+	return s.survey.verdict == unmeasured || s.survey.verdict == thin && !s.beacons.twoWay
+}
+
+// turn is a random wait within which the neighbours' beacons seldom overlap.
+func (s *station) turn(now time.Time) time.Time {
+	n := max(len(s.neighbours), s.peers.count(func(p *peer) bool { return now.Sub(p.heard) < time.Hour }))
+	slot := s.airtime(beaconSize)
+	if s.survey.verdict == thin {
+		slot += 20 * time.Millisecond // latency
+	}
+	return later(now, s.beacons.last.Add(10*slot)).Add(rand.N(time.Duration(min(n, maxEchoes)+1) * slot))
+}
+
+// publish has a beacon sent at a time, and repeated against loss.
+func (s *station) publish(at time.Time, repeats int) {
+	advance(&s.beacons.news, at)
+	s.beacons.repeats = max(s.beacons.repeats, repeats)
+}
+
+func (s *station) sendBeacons(now time.Time) {
+	b := &s.beacons
+	hello, news := s.asks() && due(b.hello, now), due(b.news, now)
+	if hello {
+		b.hellos++
+		b.hello = now.Add(s.helloPause())
+	}
+	if news {
+		if b.news = (time.Time{}); b.repeats > 0 {
+			b.repeats--
+			b.news = now.Add(jitter(500*time.Millisecond + 8*s.airtime(beaconSize)))
+		}
+	}
+	if hello || news {
+		s.sendBeacon(s.cfg.Keys()[0], now)
+	}
+	if due(b.answer, now) {
+		b.answer = time.Time{}
+		if p := s.peers.latest(func(p *peer) bool { return p.owed }); p != nil {
+			s.sendBeacon(p.key, now)
+			b.answer = s.turn(now)
+		}
+	}
+}
+
+func (s *station) helloPause() time.Duration {
+	pause := firstHello << min(max(s.beacons.hellos-3, 0), 10)
+	if s.beacons.multicast || s.beacons.subnet {
+		pause = max(pause, time.Second+time.Duration(len(s.peers))*300*time.Millisecond)
+	}
+	return jitter(min(pause, slowHello))
+}
+
+func (s *station) sendBeacon(key []byte, now time.Time) {
+	b := &s.beacons
+	out := beacon{rate: uint32(s.survey.rate), meshPort: s.cfg.MeshPort}
+	if bytes.Equal(key, s.cfg.Keys()[0]) {
+		out.claims, out.topics = s.claims.list(), s.topics.adverts(now)
+	}
+	for _, p := range s.peers {
+		waits := p.owed || b.measured && p.Verdict == unmeasured && now.Sub(p.beacon) < recently
+		if waits && bytes.Equal(p.key, key) && len(out.echoes) < maxEchoes {
+			out.echoes, p.owed = append(out.echoes, p.Session), false
+		}
+	}
+	var flags uint8
+	if s.asks() {
+		flags |= flagAsks
+	}
+	if b.measured {
+		flags |= flagMeasured
+	}
+	// Until multicast is known to work, both ways are tried.
+	to := s.everybody()
+	if b.sent++; to != group && (b.sent%4 == 1 || !b.subnet && b.sent%2 == 1) {
+		to = group
+	}
+	if to != group {
+		flags |= flagSubnet
+	}
+	b.last, b.measured = now, b.measured && !b.news.IsZero()
+	s.send(kindBeacon, flags, key, out.encode(), to)
+}
+
+// everybody is the address that reaches all neighbours.
+func (s *station) everybody() netip.AddrPort {
+	all, ok := subnetBroadcast(s.Addr)
+	if !ok || s.beacons.multicast && s.peers.count(func(p *peer) bool { return p.Flags&flagSubnetOnly != 0 }) == 0 {
+		return group
+	}
+	return netip.AddrPortFrom(all, Port)
+}
+
+func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
+	in, ok := parseBeacon(body)
+	if !ok {
+		return
+	}
+	b, first := &s.beacons, p.beacon.IsZero()
+	p.beacon, p.meshPort = now, in.meshPort
+	if h.Flags&flagAsks != 0 {
+		p.owed = true
+	}
+	if s.remote(p) {
+		b.subnet, b.multicast = b.subnet || h.Flags&flagSubnet != 0, b.multicast || h.Flags&flagSubnet == 0
+		if first && s.survey.verdict == unmeasured {
+			b.hello = now.Add(s.helloPause())
+		}
+		echoed := slices.Contains(in.echoes, s.session) // so it is no recording
+		b.twoWay = b.twoWay || echoed
+		s.compare(p, h, uint64(in.rate), echoed, now)
+		if h.Verdict == s.survey.verdict {
+			for _, session := range in.echoes {
+				if other := s.peers[session]; other != nil {
+					other.owed = false
+				}
+			}
+		}
+	}
+	if b.answer.IsZero() && s.peers.count(func(p *peer) bool { return p.owed }) > 0 {
+		b.answer = s.turn(now)
+	}
+	if p.current && s.neighbours[p.Node] {
+		s.hearClaims(p.Node, in.claims, now)
+		s.hearTopics(p.Node, in.topics, now)
+	}
+}

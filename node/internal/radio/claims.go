@@ -1,0 +1,102 @@
+package radio
+
+import (
+	"maps"
+	"net/netip"
+	"time"
+)
+
+const (
+	maxClaims    = 32
+	claimTime    = 5 * time.Minute
+	claimRefresh = 90 * time.Second
+)
+
+// claims elect the node that serves a unicast node: one on a broadcast channel
+// that does not take part in it. Whoever has a link with it claims its address,
+// and the lowest claimant wins.
+type claims struct {
+	own       map[netip.Addr]claim
+	others    map[netip.Addr]claim
+	published time.Time
+}
+
+type claim struct {
+	node  ShortID // own: the node served, zero before a link; others: the claimant
+	until time.Time
+}
+
+func newClaims() claims {
+	return claims{own: map[netip.Addr]claim{}, others: map[netip.Addr]claim{}}
+}
+
+func (c *claims) list() (out [][4]byte) {
+	for ip, own := range c.own {
+		if own.node != 0 {
+			out = append(out, ip.As4())
+		}
+	}
+	return out
+}
+
+func (s *station) tendClaims(now time.Time) {
+	c := &s.claims
+	maps.DeleteFunc(c.others, func(_ netip.Addr, o claim) bool { return now.After(o.until) || !s.neighbours[o.node] })
+	maps.DeleteFunc(c.own, func(ip netip.Addr, o claim) bool {
+		return now.After(o.until) || s.channel == nil || s.neighbours[o.node] || o.node == 0 && s.takesPart(ip, now)
+	})
+	if len(c.list()) > 0 && now.Sub(c.published) >= claimRefresh {
+		c.published = now
+		s.publish(now, 1)
+	}
+}
+
+func (s *station) hearClaims(by ShortID, addrs [][4]byte, now time.Time) {
+	c := &s.claims
+	maps.DeleteFunc(c.others, func(_ netip.Addr, o claim) bool { return o.node == by })
+	for _, a := range addrs {
+		ip := netip.AddrFrom4(a)
+		if c.own[ip].node != 0 && s.cfg.Self < by {
+			s.publish(s.turn(now), 0)
+			continue
+		}
+		if o, taken := c.others[ip]; taken && o.node < by || len(c.others) >= maxPeers {
+			continue
+		}
+		c.others[ip] = claim{by, now.Add(claimTime)}
+		if _, ours := c.own[ip]; ours {
+			delete(c.own, ip)
+			signal(s.shared.changed)
+		}
+	}
+}
+
+// takesPart reports whether the node at ip is on the broadcast link, or about to be.
+func (s *station) takesPart(ip netip.Addr, now time.Time) bool {
+	p := s.peers.latest(func(p *peer) bool { return p.addr == ip })
+	return p != nil && (s.neighbours[p.Node] || p.Verdict != thin && now.Sub(p.beacon) < checkPause)
+}
+
+// Serve is told of authenticated unicast traffic from ip, and reports whether this
+// node is to answer. node is who has a link from there, or zero for gossip.
+func (r *Radios) Serve(ip netip.Addr, node ShortID) bool {
+	ip, serve := ip.Unmap(), true
+	r.at(ip, func(s *station) {
+		if s.mode != Broadcast {
+			return
+		}
+		c, now := &s.claims, time.Now()
+		own, ours := c.own[ip]
+		_, taken := c.others[ip]
+		if taken || s.neighbours[node] || !ours && (len(c.own) >= maxClaims || node == 0 && s.takesPart(ip, now)) {
+			serve = false
+			return
+		}
+		if node != 0 && own.node == 0 {
+			own.node, c.published = node, time.Time{}
+			signal(s.kick)
+		}
+		c.own[ip] = claim{own.node, now.Add(claimTime)}
+	})
+	return serve
+}

@@ -1,0 +1,122 @@
+package radio
+
+import (
+	"slices"
+	"time"
+)
+
+// A verdict is what a node has concluded about an interface.
+type verdict uint8
+
+const (
+	unmeasured verdict = iota
+	thin
+	fast
+)
+
+// limit is the rate in bit/s below which a sample counts as thin. It depends on
+// the verdict in force, so that a rate near the limit does not flip the mode.
+func (v verdict) limit() uint64 {
+	return [...]uint64{unmeasured: 1_500_000, thin: 1_800_000, fast: 1_200_000}[v]
+}
+
+const (
+	trainLength = 4
+	smallProbe  = 128 // bytes; a train of them takes 0.6 s at 9.6 kb/s
+	slowestRate = 1200
+	// A gap shorter than clearGap may be jitter or a busy processor.
+	clearGap = 12 * time.Millisecond
+)
+
+// airtime is how long a datagram occupies a channel.
+func airtime(size int, rate uint64) time.Duration {
+	return time.Duration(size+Overhead) * 8 * time.Second / time.Duration(max(rate, slowestRate))
+}
+
+func rateOf(bytes int, d time.Duration) uint64 {
+	return uint64(bytes) * 8 * uint64(time.Second) / uint64(max(d, 10*time.Microsecond))
+}
+
+// A train is a few datagrams that a neighbour sends back to back. Each two of
+// them are a packet pair: the narrowest link on the way sets their distance.
+type train struct {
+	size  int
+	asked time.Time
+	ends  time.Time // when the rest counts as lost; zero before the first pair
+
+	last    trainPart
+	arrived time.Time
+	heard   int
+	own     []uint64 // rates of the pairs
+	shared  []uint64 // the same, counting what else was heard in between
+}
+
+// add takes a datagram. heard counts all bytes received on the interface.
+func (t *train) add(p trainPart, at time.Time, heard int) {
+	if !t.arrived.IsZero() {
+		if p.Index <= t.last.Index {
+			return
+		}
+		gap, bytes := at.Sub(t.arrived), int(p.Index-t.last.Index)*(t.size+Overhead)
+		senderStalled := time.Duration(p.Micros-t.last.Micros)*time.Microsecond > gap/2
+		if rate := rateOf(bytes, gap); !senderStalled || rate >= thin.limit() {
+			t.own, t.shared = append(t.own, rate), append(t.shared, rateOf(max(bytes, heard-t.heard), gap))
+		}
+		t.ends = at.Add(3*gap + 100*time.Millisecond)
+	}
+	if p.Index == trainLength-1 {
+		t.ends = at
+	}
+	t.last, t.arrived, t.heard = p, at, heard
+}
+
+func median(v []uint64) uint64 { return slices.Sorted(slices.Values(v))[len(v)/2] }
+
+// A meter draws a verdict from trains. They start small and grow until their gaps are clear.
+type meter struct {
+	verdict verdict
+	rate    uint64
+	size    int // of the next train's datagrams
+	largest int
+
+	leaning verdict  // of the samples in streak
+	streak  []uint64 // consecutive samples against the verdict
+}
+
+// add takes a train with at least one pair and reports whether the verdict is now
+// confirmed or changed. seconded says that a neighbour disagrees with it.
+func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
+	own, rate := median(t.own), median(t.shared)
+	m.size = int(min(max(own/8/40, smallProbe), uint64(m.largest))) // gaps of 25 ms
+	says, certain := fast, t.size >= m.largest
+	if own < limit {
+		says, certain, rate = thin, certain || airtime(t.size, own) >= clearGap, min(rate, limit)
+		if !certain {
+			return false
+		}
+	}
+	if says != m.leaning {
+		m.leaning, m.streak = says, nil
+	}
+	m.streak = append(m.streak, rate)
+	if says != m.verdict && (!certain || len(m.streak) < m.needed(seconded)) {
+		return false
+	}
+	m.verdict, m.rate, m.streak = says, median(m.streak), nil
+	if says == fast {
+		m.size = smallProbe
+	}
+	return true
+}
+
+// needed is how long a streak changes the verdict.
+func (m *meter) needed(seconded bool) int {
+	n := 2
+	if m.verdict != unmeasured && !seconded {
+		n += 2
+	}
+	if m.leaning == thin && slices.Max(m.streak) > slices.Min(m.streak)*3/2 {
+		n += 2 // a narrow link gives steady gaps, a busy machine does not
+	}
+	return n
+}

@@ -1,0 +1,166 @@
+package radio
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/binary"
+	"net/netip"
+
+	"outrider/mesh/identity"
+)
+
+// The first byte of a datagram. PROTOCOL.md has the format.
+const (
+	markFrame = 0xB1 // the broadcast link's, opaque here
+	markProbe = 0xB2
+)
+
+const (
+	nonceSize = 12
+	emptySize = 1 + nonceSize + 19 + 16 // mark, nonce, header, tag
+)
+
+type kind uint8
+
+const (
+	kindBeacon kind = 1 + iota
+	kindTrainRequest
+	kindTrain
+	kindRootRequest
+	kindRoot
+)
+
+// Flags of a header.
+const (
+	flagAsks       = 1 << iota // the sender wants a beacon that echoes its session
+	flagSubnet                 // sent to the subnet's broadcast address
+	flagSubnetOnly             // the sender hears subnet broadcasts and no multicast
+	flagHeard                  // in a train: the sender has heard a beacon of the receiver
+	flagMeasured               // in a beacon: the sender has just measured
+	flagRoot                   // the sender has the root record
+)
+
+// A ShortID is the first eight bytes of a node ID.
+type ShortID uint64
+
+// Short returns the ShortID of a node.
+func Short(id identity.NodeID) ShortID { return ShortID(binary.BigEndian.Uint64(id[:])) }
+
+type header struct {
+	Kind    kind
+	Flags   uint8
+	Verdict verdict
+	Node    ShortID
+	Session uint32 // random for each start of an interface
+	Seq     uint32
+}
+
+type beaconHead struct {
+	Rate                   uint32
+	MeshPort               uint16
+	Echoes, Claims, Topics uint8
+}
+
+type beacon struct {
+	rate     uint32
+	meshPort uint16
+	echoes   []uint32  // sessions whose beacons were heard
+	claims   [][4]byte // addresses of unicast nodes that the sender serves
+	topics   []advert
+}
+
+type trainRequest struct {
+	ID   uint32
+	Size uint16 // of each datagram
+}
+
+type trainPart struct {
+	ID     uint32
+	Index  uint8
+	Micros uint32 // since the first was sent
+}
+
+type rootPart struct{ Index, Count uint8 }
+
+// encode concatenates values of fixed size.
+func encode(values ...any) (b []byte) {
+	for _, v := range values {
+		b, _ = binary.Append(b, binary.BigEndian, v) // fails only for types without a fixed size
+	}
+	return b
+}
+
+// decode is the reverse of encode. Later versions may append fields.
+func decode(b []byte, values ...any) (rest []byte, ok bool) {
+	for _, v := range values {
+		n, err := binary.Decode(b, binary.BigEndian, v)
+		if err != nil {
+			return nil, false
+		}
+		b = b[n:]
+	}
+	return b, true
+}
+
+func (b beacon) encode() []byte {
+	return encode(beaconHead{b.rate, b.meshPort, uint8(len(b.echoes)), uint8(len(b.claims)), uint8(len(b.topics))}, b.echoes, b.claims, b.topics)
+}
+
+func parseBeacon(body []byte) (beacon, bool) {
+	var h beaconHead
+	body, ok := decode(body, &h)
+	if !ok || h.Echoes > maxEchoes || h.Claims > maxClaims || h.Topics > maxTopics {
+		return beacon{}, false
+	}
+	b := beacon{h.Rate, h.MeshPort, make([]uint32, h.Echoes), make([][4]byte, h.Claims), make([]advert, h.Topics)}
+	_, ok = decode(body, b.echoes, b.claims, b.topics)
+	return b, ok
+}
+
+func newAEAD(key []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}
+
+// associated binds a packet to its source, so that a recording cannot direct replies elsewhere.
+func associated(from netip.Addr) []byte {
+	return append([]byte("outrider/v1/probe\x00"), from.AsSlice()...)
+}
+
+func seal(key []byte, from netip.Addr, h header, body []byte) ([]byte, error) {
+	aead, err := newAEAD(key)
+	if err != nil {
+		return nil, err
+	}
+	b := make([]byte, 1+nonceSize, emptySize+len(body))
+	b[0] = markProbe
+	if _, err := rand.Read(b[1:]); err != nil {
+		return nil, err
+	}
+	return aead.Seal(b, b[1:], encode(h, body), associated(from)), nil
+}
+
+// open tries the keys in turn. key is nil if none fits or the packet is malformed.
+func open(keys [][]byte, from netip.Addr, b []byte) (h header, body, key []byte) {
+	if len(b) < emptySize || b[0] != markProbe {
+		return h, nil, nil
+	}
+	for _, k := range keys {
+		aead, err := newAEAD(k)
+		if err != nil {
+			continue
+		}
+		plain, err := aead.Open(nil, b[1:1+nonceSize], b[1+nonceSize:], associated(from))
+		if err != nil {
+			continue
+		}
+		if body, ok := decode(plain, &h); ok && h.Verdict <= fast {
+			return h, body, k
+		}
+	}
+	return h, nil, nil
+}

@@ -1,0 +1,314 @@
+// Package radio measures each IPv4 interface and decides how the node uses it: with
+// unicast links, or as one shared broadcast channel. For a channel it provides the
+// medium, hands the root record to enrolling nodes, elects who serves nodes that
+// cannot broadcast, and finds the links that a call needs.
+//
+// Its packets are authenticated with a network secret only, so what they say is a
+// hint and admits nobody. PROTOCOL.md has the format and the rules.
+package radio
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// Port is the UDP port of probes and of the broadcast link.
+	Port = 7414
+	// Overhead is what Ethernet, IP and UDP add to a datagram.
+	Overhead = 42
+
+	// maxFrame makes an IP packet of 1,280 bytes. Radios and tunnels that silently
+	// drop full-size packets pass that, because IPv6 requires it.
+	maxFrame = 1252
+	minFrame = 200
+
+	scanInterval = 5 * time.Second
+)
+
+// group is in the block that switches forward without IGMP. Announcements have 224.0.0.254.
+var group = netip.AddrPortFrom(netip.AddrFrom4([4]byte{224, 0, 0, 214}), Port)
+
+// A Socket carries the datagrams of one interface.
+type Socket interface {
+	// Send sends to a host, a multicast group or the subnet's broadcast address. It does not wait.
+	Send(b []byte, to netip.AddrPort) error
+	// Recv returns the next datagram of another node, which the caller keeps, and when it arrived.
+	Recv(ctx context.Context) (b []byte, from netip.AddrPort, at time.Time, err error)
+	Close() error
+}
+
+// An Interface is a network interface that may lead to a radio.
+type Interface struct {
+	Name string
+	Addr netip.Prefix // this node's IPv4 address, with the length of the subnet
+	MTU  int
+	Open func() (Socket, error)
+
+	index int // changes when a device is plugged in again
+}
+
+func (i Interface) frameSize() int { return min(max(i.MTU-28, minFrame), maxFrame) }
+
+func (i Interface) same(o Interface) bool {
+	return i.Name == o.Name && i.Addr == o.Addr && i.MTU == o.MTU && i.index == o.index
+}
+
+// A Mode is how an interface is used.
+type Mode uint8
+
+// The modes.
+const (
+	Links     Mode = iota // fast, or nobody answers probes: gossip and links by the profile
+	Measuring             // nothing but probes is started
+	Broadcast             // thin: the broadcast link carries all mail
+	Sparse                // thin, and broadcast reaches nobody: few links with radio timings
+)
+
+func (m Mode) String() string { return [...]string{"links", "measuring", "broadcast", "sparse"}[m] }
+
+// Thin reports whether the interface is treated as a radio.
+func (m Mode) Thin() bool { return m == Broadcast || m == Sparse }
+
+// Quiet reports whether gossip, announcements and dials stay off the interface.
+func (m Mode) Quiet() bool { return m == Broadcast || m == Measuring }
+
+// Config is what Radios needs.
+type Config struct {
+	Self       ShortID
+	MeshPort   uint16
+	Always     bool // broadcast whatever the rate
+	Interfaces func() []Interface
+	Keys       func() [][]byte // gossip keys of all network secrets, newest first; at least one
+	Log        *slog.Logger
+}
+
+// shared is what the node and all its stations tell each other.
+type shared struct {
+	changed chan struct{}
+	roots   chan []byte
+	root    atomic.Pointer[[]byte]
+	known   atomic.Pointer[[]netip.Addr]
+	topics  atomic.Pointer[[]uint32]
+}
+
+// Radios follows the interfaces of a node. The zero value has none and restricts nothing.
+type Radios struct {
+	cfg    Config
+	shared shared
+	failed map[string]bool // interfaces whose failure was logged
+
+	mu       sync.Mutex
+	stations []*station
+}
+
+// Open opens the sockets of the present interfaces. Run closes them.
+func Open(c Config) *Radios {
+	r := &Radios{cfg: c, failed: map[string]bool{}, shared: shared{changed: make(chan struct{}, 1), roots: make(chan []byte, 1)}}
+	r.scan()
+	return r
+}
+
+// Run serves the interfaces until ctx ends.
+func (r *Radios) Run(ctx context.Context) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	tick := time.NewTicker(scanInterval)
+	defer tick.Stop()
+	for {
+		for _, s := range r.all() {
+			if s.stop == nil {
+				var own context.Context
+				own, s.stop = context.WithCancel(ctx)
+				running.Go(func() { s.run(own) })
+			}
+		}
+		select {
+		case <-tick.C:
+			r.scan()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+func (r *Radios) scan() {
+	present, before := r.cfg.Interfaces(), r.all()
+	var now []*station
+	for _, s := range before {
+		if slices.ContainsFunc(present, s.same) {
+			now = append(now, s)
+		} else {
+			s.stop()
+		}
+	}
+	for _, i := range present {
+		if slices.ContainsFunc(now, func(s *station) bool { return s.same(i) }) {
+			continue
+		}
+		socket, err := i.Open()
+		if err == nil {
+			now = append(now, newStation(i, socket, r.cfg, &r.shared))
+		} else if !r.failed[i.Name] {
+			r.failed[i.Name] = true
+			r.cfg.Log.Warn("interface cannot be measured and uses unicast links", "interface", i.Name, "err", err)
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.stations = now; !slices.Equal(before, now) {
+		signal(r.shared.changed)
+	}
+}
+
+func (r *Radios) all() []*station {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stations
+}
+
+// each calls f for every station, with its lock held.
+func (r *Radios) each(f func(*station)) {
+	for _, s := range r.all() {
+		s.mu.Lock()
+		f(s)
+		s.mu.Unlock()
+	}
+}
+
+// at calls f for the station that leads to another host, if there is one: where
+// the host was heard, else by its subnet.
+func (r *Radios) at(ip netip.Addr, f func(*station)) {
+	var best *station
+	most, local := 0, false
+	r.each(func(s *station) {
+		fit := 0
+		if s.Addr.Contains(ip) {
+			fit = 1 + s.Addr.Bits()
+		}
+		if s.peers.count(func(p *peer) bool { return p.addr == ip }) > 0 {
+			fit += 64
+		}
+		if fit > most {
+			best, most = s, fit
+		}
+		local = local || ip == s.Addr.Addr()
+	})
+	if best != nil && !local {
+		best.mu.Lock()
+		defer best.mu.Unlock()
+		f(best)
+	}
+}
+
+// Changed receives when a mode, a channel, a claim or a route has changed. It has one reader.
+func (r *Radios) Changed() <-chan struct{} { return r.shared.changed }
+
+// SetKnown names addresses where nodes have been. They are probed while no beacon is heard.
+func (r *Radios) SetKnown(addrs []netip.Addr) {
+	if old := r.shared.known.Swap(&addrs); old == nil {
+		r.each(func(s *station) {
+			if s.met.IsZero() && s.survey.searches > 0 {
+				s.survey.next = time.Now()
+				signal(s.kick)
+			}
+		})
+	}
+}
+
+// Recheck has the interface towards ip measured soon, unless it is known to be thin.
+func (r *Radios) Recheck(ip netip.Addr) {
+	r.at(ip.Unmap(), func(s *station) {
+		if s.mode == Links {
+			s.recheck(time.Now())
+			signal(s.kick)
+		}
+	})
+}
+
+// Met says that a node has answered at ip. An interface without a verdict is probed there.
+func (r *Radios) Met(ip netip.Addr) {
+	r.at(ip.Unmap(), func(s *station) {
+		if now := time.Now(); s.met.IsZero() && now.Sub(s.survey.tried) >= checkPause {
+			s.survey.tried = now
+			s.request(ip.Unmap(), s.cfg.Keys()[0], now)
+		}
+	})
+}
+
+// A Path is how a host is reached.
+type Path struct {
+	Interface string
+	Mode      Mode
+	RateBps   uint64
+	Shared    bool // the broadcast link has neighbours here
+	Unicast   int  // nodes here that do not take part in it
+	Neighbour bool // the host takes part
+	Ours      bool // a unicast node that this node serves
+	Taken     bool // a unicast node that a neighbour serves
+}
+
+// Open reports whether gossip and dials for mail may go there.
+func (p Path) Open() bool { return !p.Mode.Quiet() || p.Ours }
+
+// Path returns the path to a host.
+func (r *Radios) Path(ip netip.Addr) (p Path) {
+	ip = ip.Unmap()
+	r.at(ip, func(s *station) {
+		p = Path{Interface: s.Name, Mode: s.mode, RateBps: s.survey.rate, Shared: len(s.neighbours) > 0}
+		_, p.Ours = s.claims.own[ip]
+		_, p.Taken = s.claims.others[ip]
+		if peer := s.peers.latest(func(p *peer) bool { return p.addr == ip }); peer != nil && s.neighbours[peer.Node] {
+			p.Neighbour, p.Ours, p.Taken = true, false, false
+		}
+		p.Unicast = len(s.claims.others) + len(s.claims.list())
+	})
+	return p
+}
+
+// Addr returns where a channel neighbour takes links, if a beacon of it was heard.
+func (r *Radios) Addr(node ShortID) (at netip.AddrPort) {
+	r.each(func(s *station) {
+		if p := s.peers.latest(func(p *peer) bool { return p.Node == node && p.meshPort != 0 }); p != nil && s.neighbours[node] {
+			at = netip.AddrPortFrom(p.addr, p.meshPort)
+		}
+	})
+	return at
+}
+
+// Channels lists the channels on which the broadcast link is to run.
+func (r *Radios) Channels() (out []*Channel) {
+	r.each(func(s *station) {
+		if s.channel != nil {
+			out = append(out, s.channel)
+		}
+	})
+	return out
+}
+
+// Status describes an interface.
+type Status struct {
+	Name    string
+	Mode    Mode
+	RateBps uint64       // 0 if not measured
+	Unicast []netip.Addr // nodes on a broadcast channel that do not take part in it
+}
+
+// Status describes all interfaces.
+func (r *Radios) Status() (out []Status) {
+	r.each(func(s *station) {
+		unicast := slices.Collect(maps.Keys(s.claims.others))
+		for _, a := range s.claims.list() {
+			unicast = append(unicast, netip.AddrFrom4(a))
+		}
+		slices.SortFunc(unicast, netip.Addr.Compare)
+		out = append(out, Status{s.Name, s.mode, s.survey.rate, unicast})
+	})
+	return out
+}

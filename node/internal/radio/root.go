@@ -1,0 +1,83 @@
+package radio
+
+import (
+	"bytes"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+const (
+	rootPartSize = 960
+	maxRootParts = 9 // a root record has at most 8 KiB
+)
+
+// A rootFetch collects the root record for a node that is enrolling. Parts are
+// broadcast, so that nodes which enrol together share them.
+type rootFetch struct {
+	parts  [][]byte
+	next   time.Time
+	silent int // requests since the last part
+}
+
+// SetRoot names the root record that is served to enrolling nodes. Until then the
+// record is requested on every broadcast channel.
+func (r *Radios) SetRoot(raw []byte) { r.shared.root.Store(&raw) }
+
+// Roots delivers root records that neighbours sent. The caller verifies them.
+func (r *Radios) Roots() <-chan []byte { return r.shared.roots }
+
+func (f *rootFetch) missing() int {
+	return slices.IndexFunc(f.parts, func(p []byte) bool { return p == nil })
+}
+
+func (s *station) askRoot(now time.Time) {
+	f := &s.fetch
+	if s.channel == nil || s.shared.root.Load() != nil || now.Before(f.next) {
+		return
+	}
+	p := s.peers.ask(now, func(p *peer) bool { return s.remote(p) && p.Flags&flagRoot != 0 })
+	if p == nil { // one of them may have got it since
+		p = s.peers.ask(now, s.remote)
+	}
+	if p == nil {
+		return
+	}
+	f.next = now.Add(jitter((300*time.Millisecond + 2*s.airtime(rootPartSize)) << min(f.silent/3, 5)))
+	f.silent++
+	s.send(kindRootRequest, 0, p.key, []byte{byte(max(f.missing(), 0))}, netip.AddrPortFrom(p.addr, Port))
+}
+
+func (s *station) sendRoot(p *peer, body []byte, now time.Time) {
+	root := s.shared.root.Load()
+	if root == nil || len(body) == 0 {
+		return
+	}
+	parts := slices.Collect(slices.Chunk(*root, rootPartSize))
+	if i := body[0]; int(i) < len(parts) && s.mayReply(len(parts[i]), now) {
+		s.send(kindRoot, 0, p.key, encode(rootPart{i, uint8(len(parts))}, parts[i]), s.everybody())
+	}
+}
+
+func (s *station) hearRoot(body []byte, now time.Time) {
+	var part rootPart
+	data, ok := decode(body, &part)
+	if !ok || s.shared.root.Load() != nil || part.Index >= part.Count || part.Count > maxRootParts || len(data) == 0 {
+		return
+	}
+	f := &s.fetch
+	if len(f.parts) != int(part.Count) {
+		f.parts = make([][]byte, part.Count)
+	}
+	// Of those who enrol together the lowest asks first.
+	rank := s.peers.count(func(p *peer) bool { return p.Flags&flagRoot == 0 && p.Node < s.cfg.Self && now.Sub(p.heard) < recently })
+	f.parts[part.Index], f.silent, f.next = data, 0, now.Add(time.Duration(2*rank)*s.airtime(rootPartSize))
+	if f.missing() >= 0 {
+		return
+	}
+	select {
+	case s.shared.roots <- bytes.Join(f.parts, nil):
+	default:
+	}
+	f.parts, f.next = nil, now.Add(checkPause) // again only if it was not the right one
+}

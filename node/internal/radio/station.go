@@ -1,0 +1,251 @@
+package radio
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"sync"
+	"time"
+
+	"outrider/mesh/crowd"
+)
+
+const (
+	silenceHold = 700 * time.Millisecond // unicast waits so long for a first sign of a neighbour
+	measureHold = 30 * time.Second       // and so long for a verdict after that
+	echoHold    = 4 * time.Second        // and so long for a sign that broadcast works
+	lonelyAfter = time.Minute            // a channel without neighbours lets unicast look for some
+)
+
+// probeLimits bound the packets that are decrypted.
+var probeLimits = crowd.Limits{
+	Stranger: crowd.Rate{Burst: 64, Every: 20 * time.Millisecond},
+	All:      crowd.Rate{Burst: 1024, Every: time.Millisecond},
+	Known:    crowd.Rate{Burst: 64, Every: 20 * time.Millisecond},
+}
+
+// A station is this node on one interface.
+type station struct {
+	Interface
+	cfg     Config
+	socket  Socket
+	session uint32
+	crowd   *crowd.Crowd
+	shared  *shared
+	kick    chan struct{}
+	stop    context.CancelFunc
+
+	mu      sync.Mutex
+	seq     uint32
+	peers   peers
+	heard   int // bytes
+	started time.Time
+	met     time.Time // when another host was first heard
+	hold    time.Time // until when unicast waits
+	replies time.Time // until when the airtime for replies is spent
+	mode    Mode
+	channel *Channel // nil unless the broadcast link is to run
+
+	neighbours map[ShortID]bool // on the broadcast link
+	company    time.Time        // when there last was one, or the link started
+
+	beacons   beacons
+	survey    survey
+	claims    claims
+	topics    topics
+	withdrawn map[ShortID]time.Time // anchors whose adverts may still circulate, and until when
+	fetch     rootFetch
+}
+
+func newStation(i Interface, socket Socket, c Config, sh *shared) *station {
+	now := time.Now()
+	s := &station{
+		Interface: i, cfg: c, socket: socket, shared: sh, session: rand.Uint32(), crowd: crowd.New("probes", probeLimits, c.Log),
+		kick: make(chan struct{}, 1), peers: peers{}, started: now, hold: now.Add(silenceHold), mode: Measuring,
+		neighbours: map[ShortID]bool{}, claims: newClaims(), topics: topics{}, withdrawn: map[ShortID]time.Time{},
+	}
+	s.survey = survey{meter: meter{size: smallProbe, largest: i.frameSize()}, trains: map[uint32]*train{}, next: now.Add(silenceHold / 2)}
+	s.beacons.hello = now
+	return s
+}
+
+func (s *station) run(ctx context.Context) {
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		for {
+			b, from, at, err := s.socket.Recv(ctx)
+			if err != nil {
+				return
+			}
+			s.receive(b, from, at)
+		}
+	})
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		timer.Reset(time.Until(s.step()))
+		select {
+		case <-timer.C:
+		case <-s.kick:
+		case <-ctx.Done():
+		}
+	}
+	_ = s.socket.Close()
+	reader.Wait()
+}
+
+// step does what is due and returns when to be called again.
+func (s *station) step() time.Time {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	s.measure(now)
+	s.chooseMode(now)
+	s.tendClaims(now)
+	s.tendTopics(now)
+	s.sendBeacons(now)
+	s.askRoot(now)
+	next := now.Add(5 * time.Second)
+	for _, t := range []time.Time{s.hold, s.beacons.hello, s.beacons.answer, s.beacons.news, s.survey.next, s.survey.firstEnd(), s.fetch.next} {
+		if t.After(now) && t.Before(next) {
+			next = t
+		}
+	}
+	return next
+}
+
+func (s *station) chooseMode(now time.Time) {
+	broadcast := s.cfg.Always || s.survey.verdict == thin && s.beacons.twoWay
+	if broadcast != (s.channel != nil) {
+		s.channel, s.company = nil, now
+		clear(s.neighbours)
+		if broadcast {
+			s.channel = newChannel(s)
+		}
+		signal(s.shared.changed)
+	}
+	mode := Links
+	switch {
+	case broadcast && (len(s.neighbours) > 0 || now.Sub(s.company) < lonelyAfter):
+		mode = Broadcast
+	case s.survey.verdict == fast:
+	case now.Before(s.hold) && !broadcast:
+		mode = Measuring
+	case s.survey.verdict == thin:
+		mode = Sparse
+	}
+	if mode == s.mode {
+		return
+	}
+	if mode.Thin() || s.mode.Thin() {
+		s.cfg.Log.Info("interface mode changed", "interface", s.Name, "mode", mode.String(), "rate", s.survey.rate)
+	}
+	s.mode = mode
+	signal(s.shared.changed)
+}
+
+func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.heard += len(b) + Overhead
+	if len(b) > 0 && b[0] == markFrame {
+		if s.channel != nil {
+			s.channel.deliver(b, at)
+		}
+		return
+	}
+	if !s.crowd.Admit(from.Addr()) {
+		return
+	}
+	keys, now := s.cfg.Keys(), time.Now()
+	h, body, key := open(keys, from.Addr(), b)
+	if key == nil || h.Node == s.cfg.Self {
+		return
+	}
+	p := s.peers.accept(h, from.Addr(), now)
+	if p == nil {
+		return
+	}
+	s.crowd.Vouch(p.addr)
+	p.key, p.current = key, bytes.Equal(key, keys[0])
+	if s.remote(p) {
+		s.meet(p, now)
+	}
+	switch h.Kind {
+	case kindBeacon:
+		s.hearBeacon(p, h, body, now)
+	case kindTrainRequest:
+		s.sendTrain(p, from, body, now)
+	case kindTrain:
+		s.hearTrain(p, h, body, at)
+	case kindRootRequest:
+		s.sendRoot(p, body, now)
+	case kindRoot:
+		s.hearRoot(body, now)
+	}
+	signal(s.kick)
+}
+
+// remote reports whether a peer's packets cross the medium.
+func (s *station) remote(p *peer) bool { return p.addr != s.Addr.Addr() }
+
+func (s *station) send(k kind, flags uint8, key, body []byte, to netip.AddrPort) {
+	if s.beacons.subnet && !s.beacons.multicast {
+		flags |= flagSubnetOnly
+	}
+	if s.shared.root.Load() != nil {
+		flags |= flagRoot
+	}
+	s.seq++
+	b, err := seal(key, s.Addr.Addr(), header{k, flags, s.survey.verdict, s.cfg.Self, s.session, s.seq}, body)
+	if err == nil {
+		err = s.socket.Send(b, to)
+	}
+	if err != nil {
+		s.cfg.Log.Debug("probe not sent", "interface", s.Name, "err", err)
+	}
+}
+
+// airtime is how long a datagram takes here, as far as is known.
+func (s *station) airtime(size int) time.Duration {
+	if s.survey.verdict == unmeasured {
+		return airtime(size, 32_000)
+	}
+	return airtime(size, min(s.survey.rate, 4_000_000))
+}
+
+// mayReply keeps replies to requests within a tenth of the channel, after a burst.
+func (s *station) mayReply(size int, now time.Time) bool {
+	if s.replies.Sub(now) > 90*time.Second {
+		return false
+	}
+	s.replies = later(s.replies, now).Add(10 * s.airtime(size))
+	return true
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// advance moves a deadline forward to t. A zero deadline is not set.
+func advance(deadline *time.Time, t time.Time) {
+	if deadline.IsZero() || t.Before(*deadline) {
+		*deadline = t
+	}
+}
+
+func due(deadline, now time.Time) bool { return !deadline.IsZero() && !now.Before(deadline) }
+
+// jitter returns d ± 25 %.
+func jitter(d time.Duration) time.Duration { return d*3/4 + rand.N(d/2+1) }

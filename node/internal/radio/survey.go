@@ -1,0 +1,254 @@
+package radio
+
+import (
+	"math/rand/v2"
+	"net/netip"
+	"time"
+)
+
+const (
+	maxRequests = 16 // in one measurement
+	maxMisses   = 8  // unanswered requests after which a peer counts as gone
+	rankSlot    = 1500 * time.Millisecond
+	startLull   = 120 * time.Millisecond // longer than a beacon at 9.6 kb/s
+	checkPause  = 10 * time.Second       // at least, between two measurements
+	fastCheck   = 15 * time.Minute
+)
+
+// A survey schedules the measurements of an interface.
+type survey struct {
+	meter
+	trains   map[uint32]*train
+	next     time.Time // of the next request
+	requests int       // in the measurement in progress
+	silent   int       // requests since the last train
+	searches int       // requests to addresses where nobody was heard
+	ended    time.Time // the last measurement, ours or a neighbour's
+	tried    time.Time // a host that has a link and was not heard here
+	changed  time.Time // the verdict
+	flaps    int       // thin verdicts in a row that did not last
+}
+
+func (v *survey) firstEnd() (first time.Time) {
+	for _, t := range v.trains {
+		if !t.ends.IsZero() {
+			advance(&first, t.ends)
+		}
+	}
+	return first
+}
+
+// meet schedules the first measurement. Of nodes that start together the lowest
+// measures, and the others adopt a thin verdict from it.
+func (s *station) meet(p *peer, now time.Time) {
+	v := &s.survey
+	if v.verdict != unmeasured {
+		return
+	}
+	first := s.met.IsZero()
+	if first {
+		s.met, s.hold = now, now.Add(measureHold)
+	}
+	switch {
+	case v.requests > 0:
+	case now.Sub(s.met) >= measureHold:
+		s.recheck(now)
+	case p.Verdict == fast || first && now.Sub(s.started) > silenceHold:
+		v.next = now
+	case first || p.beacon.IsZero() && v.next.After(now):
+		rank := s.peers.count(func(o *peer) bool { return s.remote(o) && !o.beacon.IsZero() && o.Node < s.cfg.Self })
+		if p.Kind == kindBeacon && p.Node < s.cfg.Self || p.Verdict == thin {
+			rank++
+		}
+		v.next = now.Add(startLull + time.Duration(min(rank, 8))*rankSlot)
+	}
+}
+
+// compare acts on the verdict in a neighbour's beacon.
+func (s *station) compare(p *peer, h header, rate uint64, fresh bool, now time.Time) {
+	v := &s.survey
+	switch {
+	case h.Verdict == unmeasured:
+	case v.verdict == unmeasured:
+		if h.Verdict != thin || !p.current || s.saying(fast, now) > 0 {
+			return
+		}
+		if !fresh {
+			advance(&s.beacons.hello, s.turn(now))
+			return
+		}
+		v.verdict, v.rate = thin, min(max(rate, slowestRate), thin.limit())
+		s.concluded(unmeasured, now)
+	case h.Verdict != v.verdict:
+		if v.requests == 0 {
+			advance(&v.next, later(s.turn(now), v.ended.Add(checkPause/5<<v.flaps)))
+		}
+	case h.Flags&flagMeasured != 0 && v.requests == 0 && p.current && s.saying(thin+fast-v.verdict, now) == 0:
+		v.ended, v.next = now, now.Add(s.checkInterval(now))
+	}
+}
+
+// saying counts the neighbours that have lately stated a verdict.
+func (s *station) saying(v verdict, now time.Time) int {
+	return s.peers.count(func(p *peer) bool { return p.current && p.Verdict == v && now.Sub(p.heard) < recently })
+}
+
+// recheck has the rate measured soon.
+func (s *station) recheck(now time.Time) {
+	if v := &s.survey; v.requests == 0 && s.mode != Measuring {
+		pause := checkPause << v.flaps
+		if v.verdict != fast {
+			pause = max(pause, 100*trainLength*s.airtime(smallProbe))
+		}
+		advance(&v.next, later(now, v.ended.Add(jitter(pause))))
+	}
+}
+
+// checkInterval is the time between routine measurements of all neighbours together.
+// A young thin verdict is checked sooner.
+func (s *station) checkInterval(now time.Time) time.Duration {
+	v := &s.survey
+	switch v.verdict {
+	case fast:
+		return jitter(fastCheck)
+	case unmeasured:
+		return jitter(slowHello)
+	}
+	pause := max(min(now.Sub(v.changed)+2*time.Second, time.Minute), 300*trainLength*s.airtime(smallProbe))
+	if !s.beacons.twoWay { // nobody hears that we have measured
+		pause *= time.Duration(min(1+len(s.peers), 8))
+	}
+	return pause + rand.N(pause)
+}
+
+func (s *station) measure(now time.Time) {
+	v := &s.survey
+	for id, t := range v.trains {
+		if due(t.ends, now) || now.Sub(t.asked) > time.Minute {
+			delete(v.trains, id)
+			s.evaluate(t, now)
+		}
+	}
+	if !due(v.next, now) {
+		return
+	}
+	if v.requests >= maxRequests {
+		s.concluded(v.verdict, now)
+		return
+	}
+	p := s.peers.ask(now, func(p *peer) bool { return s.remote(p) && p.misses < maxMisses })
+	if p == nil {
+		s.search(now)
+		return
+	}
+	if v.silent >= 3 && v.size > smallProbe { // large datagrams may not get through
+		v.size = max(v.size/2, smallProbe)
+		v.largest = max(v.size, s.frameSize()/4)
+	}
+	v.next = now.Add(jitter(time.Duration(2+v.silent) * 500 * time.Millisecond))
+	v.requests++
+	v.silent++
+	s.request(p.addr, p.key, now)
+}
+
+// search asks at known addresses, in case the medium drops broadcasts.
+func (s *station) search(now time.Time) {
+	v := &s.survey
+	var near []netip.Addr
+	if known := s.shared.known.Load(); known != nil {
+		for _, ip := range *known {
+			if s.Addr.Contains(ip) && ip != s.Addr.Addr() {
+				near = append(near, ip)
+			}
+		}
+	}
+	if len(near) > 0 {
+		s.request(near[rand.N(len(near))], s.cfg.Keys()[0], now)
+	}
+	v.requests, v.silent, v.ended = 0, 0, now
+	v.next = now.Add(jitter(min(silenceHold<<min(v.searches, 12), fastCheck)))
+	v.searches++
+}
+
+func (s *station) request(to netip.Addr, key []byte, now time.Time) {
+	id, v := rand.Uint32(), &s.survey
+	v.trains[id] = &train{size: v.size, asked: now}
+	s.send(kindTrainRequest, 0, key, encode(trainRequest{id, uint16(v.size)}), netip.AddrPortFrom(to, Port))
+}
+
+func (s *station) sendTrain(p *peer, to netip.AddrPort, body []byte, now time.Time) {
+	var r trainRequest
+	if _, ok := decode(body, &r); !ok || r.Size < smallProbe || r.Size > maxFrame || !s.mayReply(trainLength*int(r.Size), now) {
+		return
+	}
+	var flags uint8
+	if !p.beacon.IsZero() {
+		flags = flagHeard
+	}
+	padded := make([]byte, r.Size-emptySize)
+	for i := range uint8(trainLength) {
+		copy(padded, encode(trainPart{r.ID, i, uint32(time.Since(now).Microseconds())}))
+		s.send(kindTrain, flags, p.key, padded, to)
+	}
+}
+
+func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
+	var part trainPart
+	_, ok := decode(body, &part)
+	t := s.survey.trains[part.ID]
+	if !ok || t == nil || part.Index >= trainLength || emptySize+len(body) != t.size {
+		return
+	}
+	s.beacons.twoWay = s.beacons.twoWay || h.Flags&flagHeard != 0 && !p.beacon.IsZero()
+	t.add(part, at, s.heard)
+	s.survey.silent, s.survey.next = 0, later(s.survey.next, later(t.ends, at.Add(500*time.Millisecond)))
+}
+
+func (s *station) evaluate(t *train, now time.Time) {
+	v := &s.survey
+	if t.ends.IsZero() {
+		return
+	}
+	// Near the limit all follow the lowest node, so that neighbours agree.
+	was, guide := v.verdict, v.verdict
+	if p := s.peers.best(func(p *peer) bool {
+		return p.current && p.Verdict != unmeasured && now.Sub(p.heard) < recently && (p.Node < s.cfg.Self || was == unmeasured)
+	}, func(a, b *peer) bool { return a.Node < b.Node }); p != nil {
+		guide = p.Verdict
+	}
+	if len(t.own) == 0 || !v.add(t, guide.limit(), s.saying(thin+fast-was, now) > 0) {
+		if v.next = now; was != unmeasured { // let a burst of other traffic pass
+			v.next = now.Add(300 * time.Millisecond)
+		}
+		return
+	}
+	s.concluded(was, now)
+	s.beacons.measured = true
+	if s.publish(now, 0); v.verdict != was && (v.verdict == thin || was == thin) {
+		s.publish(now, 2)
+	}
+}
+
+// concluded ends a measurement.
+func (s *station) concluded(was verdict, now time.Time) {
+	v := &s.survey
+	if v.verdict != was {
+		if was == thin {
+			if v.flaps = min(v.flaps+1, 6); now.Sub(v.changed) > time.Minute {
+				v.flaps = 0
+			}
+		}
+		v.changed, s.hold = now, now.Add(echoHold)
+		if s.beacons.multicast || s.beacons.subnet {
+			s.hold = now.Add(measureHold)
+		}
+		s.beacons.hellos, s.beacons.hello = 3, now.Add(time.Second)
+		for _, p := range s.peers {
+			p.owed = p.Verdict == unmeasured && now.Sub(p.beacon) < recently
+		}
+		s.beacons.answer = s.turn(now)
+	}
+	clear(v.trains)
+	v.requests, v.silent, v.streak, v.largest = 0, 0, nil, s.frameSize()
+	v.ended, v.next = now, now.Add(s.checkInterval(now))
+}

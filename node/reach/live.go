@@ -1,0 +1,128 @@
+package reach
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"outrider/media/cascade"
+	"outrider/mesh/cla"
+	"outrider/mesh/cla/p2p"
+	"outrider/mesh/crowd"
+	"outrider/mesh/identity"
+	"outrider/node/internal/radio"
+)
+
+// liveRate is the least rate of a channel on which links for calls are made, in bit/s.
+// No voice fits below it.
+const liveRate = 12_000
+
+func liveOnly(i cla.Info) bool { return i.Features&p2p.FeatureLiveOnly != 0 }
+
+// liveLinks makes the links that calls, push-to-talk and cameras need between the
+// neighbours of a broadcast channel. They carry no mail and close when idle.
+type liveLinks struct {
+	radios  *radio.Radios
+	layers  Layers
+	demands func(onDemand func(cla.Info) bool) []cascade.Demand
+	changed chan struct{} // 1 deep
+	dials   sync.WaitGroup
+
+	mu    sync.Mutex
+	open  map[identity.NodeID]cla.Link
+	tries map[identity.NodeID]*attempt
+}
+
+func newLiveLinks(d Deps, m Member) *liveLinks {
+	return &liveLinks{
+		radios: d.Near.radios, layers: d.Layers, demands: m.Demands, changed: make(chan struct{}, 1),
+		open: map[identity.NodeID]cla.Link{}, tries: map[identity.NodeID]*attempt{},
+	}
+}
+
+func (l *liveLinks) wake() {
+	select {
+	case l.changed <- struct{}{}:
+	default:
+	}
+}
+
+// opened notes a link until the function that it returns is called.
+func (l *liveLinks) opened(link cla.Link) (ended func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open[link.Peer()] = link
+	return func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.open, link.Peer())
+	}
+}
+
+func (l *liveLinks) has(peer identity.NodeID) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.open[peer] != nil
+}
+
+// needed advertises this node's topics and returns the next hops to their anchors.
+func (l *liveLinks) needed() (next []radio.ShortID) {
+	var own []uint32
+	for _, d := range l.demands(liveOnly) {
+		if d.Local {
+			own = append(own, d.Tag())
+		}
+		for _, route := range l.radios.Routes(d.Tag()) {
+			if d.Local || !slices.Contains(d.Nodes, uint64(route.Anchor)) {
+				next = append(next, route.Next)
+			}
+		}
+	}
+	l.radios.SetTopics(own)
+	return next
+}
+
+// connect dials the neighbours that are needed.
+func (l *liveLinks) connect(ctx context.Context, neighbours map[identity.NodeID]string) {
+	var next []radio.ShortID
+	if len(neighbours) > 0 {
+		next = l.needed()
+	} else {
+		l.radios.SetTopics(nil)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, link := range l.open {
+		if l.radios.Path(crowd.Of(link.Info().Addr)).Mode != radio.Broadcast {
+			_ = link.Close() // it is in the way of a link for mail
+		}
+	}
+	maps.DeleteFunc(l.tries, func(peer identity.NodeID, a *attempt) bool {
+		return !a.busy && !slices.Contains(next, radio.Short(peer))
+	})
+	for peer := range neighbours {
+		if slices.Contains(next, radio.Short(peer)) && !l.layers.Connected(peer) {
+			l.dial(ctx, peer)
+		}
+	}
+}
+
+// dial starts a dial unless one is under way or has just ended. l.mu is held.
+func (l *liveLinks) dial(ctx context.Context, peer identity.NodeID) {
+	if l.tries[peer] == nil {
+		l.tries[peer] = &attempt{pause: retryFirst}
+	}
+	a, at := l.tries[peer], l.radios.Addr(radio.Short(peer))
+	if rate := l.radios.Path(at.Addr()).RateBps; a.busy || time.Now().Before(a.next) || !at.IsValid() || rate > 0 && rate < liveRate {
+		return
+	}
+	a.busy = true
+	l.dials.Go(func() {
+		_, _ = l.layers.Dial(ctx, peer, []string{at.String()})
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		a.busy, a.next, a.pause = false, time.Now().Add(a.pause), min(2*a.pause, retryMost)
+	})
+}

@@ -1,0 +1,72 @@
+package reach
+
+import (
+	"context"
+	"maps"
+	"time"
+
+	"outrider/mesh/crowd"
+	"outrider/node/internal/radio"
+)
+
+const (
+	reviewInterval = 2 * time.Second
+	recheckBytes   = 16 << 10 // carried by a link, after which its interface is measured again
+)
+
+// followModes keeps channels, links, dials and gossip in line with the modes of
+// the interfaces until ctx ends.
+func (r *Reach) followModes(ctx context.Context) error {
+	radios := r.d.Near.radios
+	defer r.live.dials.Wait()
+	defer r.channels.follow(ctx, nil)
+	tick := time.NewTicker(reviewInterval)
+	defer tick.Stop()
+	modes := modeWatch{}
+	for {
+		r.channels.follow(ctx, radios.Channels())
+		peers := r.channels.peers()
+		for _, peer := range r.contacts.onChannels(peers) {
+			r.TellLink(peer)
+		}
+		if modes.opened(radios) {
+			r.gossip.Recheck()
+			r.dialer.wakeUp()
+		}
+		r.dialer.review(r.fits, func(addr string) bool { return r.d.Near.pathTo(addr).Open() })
+		r.live.connect(ctx, peers)
+		select {
+		case <-radios.Changed():
+		case <-r.channels.changed:
+		case <-r.live.changed:
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// A modeWatch remembers the mode of each interface.
+type modeWatch map[string]radio.Mode
+
+// opened reports whether an interface has changed to a mode with links since the last call.
+func (w modeWatch) opened(radios *radio.Radios) (opened bool) {
+	before := maps.Clone(w)
+	clear(w)
+	for _, s := range radios.Status() {
+		was, known := before[s.Name]
+		w[s.Name], opened = s.Mode, opened || !s.Mode.Quiet() && (!known || was != s.Mode)
+	}
+	return opened
+}
+
+// fits reports whether a link for mail still suits its interface. One that was made
+// for another rate is made anew.
+func (r *Reach) fits(s *standing) bool {
+	radios, ip := r.d.Near.radios, crowd.Of(s.link.Info().Addr)
+	if tx, rx := s.link.Counters(); tx+rx-s.measured >= recheckBytes {
+		s.measured = tx + rx
+		radios.Recheck(ip)
+	}
+	return radios.Path(ip).Mode.Thin() == s.thin && radios.Serve(ip, radio.Short(s.link.Peer()))
+}

@@ -1,0 +1,122 @@
+package reach
+
+import (
+	"context"
+	"log/slog"
+	"net/netip"
+	"slices"
+	"time"
+
+	"outrider/mesh/cla/p2p"
+	"outrider/mesh/crowd"
+	"outrider/mesh/gossip"
+	"outrider/mesh/identity"
+	"outrider/node/config"
+	"outrider/node/internal/radio"
+)
+
+// Measure opens the interfaces for probes and broadcast, and returns what serves
+// them until its context ends. It comes before every other use of near. Nil
+// interfaces are those of this machine on which the node takes links.
+func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func() []radio.Interface, log *slog.Logger) func(context.Context) error {
+	port := uint16(meshPort(c))
+	if listens := listeners(c); interfaces == nil && len(listens) > 0 {
+		port = listens[0].Port()
+		interfaces = func() []radio.Interface {
+			return radio.System(func(ip netip.Addr) bool { return listening(listens, ip) })
+		}
+	}
+	if interfaces == nil || c.Mesh.Broadcast == config.BroadcastOff {
+		return func(context.Context) error { return nil }
+	}
+	near.radios = radio.Open(radio.Config{
+		Self: radio.Short(self), MeshPort: port, Always: c.Mesh.Broadcast == config.BroadcastOn, Interfaces: interfaces, Keys: near.allKeys, Log: log,
+	})
+	return near.radios.Run
+}
+
+// Path tells the links what was measured about the way to a host.
+func (n *Near) Path(ip netip.Addr) p2p.Path {
+	p := n.radios.Path(ip)
+	return p2p.Path{Thin: p.Mode.Thin(), RateBps: p.RateBps, LiveOnly: p.Neighbour, Refuse: p.Taken}
+}
+
+func (n *Near) pathTo(addr string) radio.Path { return n.radios.Path(crowd.Of(addr)) }
+
+// mayGossip keeps gossip off broadcast channels, except with unicast nodes that this node serves.
+func (n *Near) mayGossip(ip netip.Addr, inbound bool) bool {
+	if inbound {
+		return n.radios.Serve(ip, 0)
+	}
+	return n.radios.Path(ip).Open()
+}
+
+func (n *Near) anyInterface(is func(radio.Status) bool) bool {
+	return slices.ContainsFunc(n.radios.Status(), is)
+}
+
+func (n *Near) quietOn(name string) bool {
+	return n.anyInterface(func(s radio.Status) bool { return s.Name == name && s.Mode.Quiet() })
+}
+
+// sparse reports whether links cross a thin channel.
+func (n *Near) sparse() bool {
+	return n.anyInterface(func(s radio.Status) bool { return s.Mode == radio.Sparse })
+}
+
+// awaitMeasurement waits for the first verdicts, which on a LAN take a moment.
+func (n *Near) awaitMeasurement(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for ctx.Err() == nil && n.anyInterface(func(s radio.Status) bool { return s.Mode == radio.Measuring }) {
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// diallable leaves out the addresses that must not be dialled for mail, and the
+// neighbours who have no other.
+func (n *Near) diallable(all []gossip.Neighbour) (out []gossip.Neighbour) {
+	if !n.anyInterface(func(s radio.Status) bool { return s.Mode.Quiet() }) {
+		return all
+	}
+	for _, nb := range all {
+		open := slices.DeleteFunc(slices.Clone(nb.Addrs), func(a string) bool { return !n.pathTo(a).Open() })
+		if len(open) > 0 || len(nb.Addrs) == 0 {
+			nb.Addrs = open
+			out = append(out, nb)
+		}
+	}
+	return out
+}
+
+// probeAt has addresses probed in case the medium drops broadcasts.
+func (n *Near) probeAt(addrs []string) {
+	var ips []netip.Addr
+	for _, a := range addrs {
+		if at, err := netip.ParseAddrPort(a); err == nil {
+			ips = append(ips, at.Addr().Unmap())
+		}
+	}
+	n.radios.SetKnown(ips)
+}
+
+// An Interface is how a network interface is used.
+type Interface struct {
+	Name    string
+	Mode    string // links, measuring, broadcast or sparse
+	RateBps uint64 // as probes measured it, 0 if nobody answered
+	// Unicast are the nodes on a broadcast channel that need a link of their own:
+	// those of an earlier release, with broadcast off, or that hear no broadcasts.
+	Unicast []netip.Addr
+}
+
+// Interfaces lists the interfaces that are measured.
+func (r *Reach) Interfaces() (out []Interface) {
+	for _, s := range r.d.Near.radios.Status() {
+		out = append(out, Interface{s.Name, s.Mode.String(), s.RateBps, s.Unicast})
+	}
+	return out
+}
