@@ -65,12 +65,12 @@ func (s *station) sendBeacons(now time.Time) {
 		}
 	}
 	if hello || news {
-		s.sendBeacon(s.cfg.Keys()[0], now)
+		s.sendBeacon(s.cfg.Keys()[0], hello, now)
 	}
 	if due(b.answer, now) {
 		b.answer = time.Time{}
 		if p := s.peers.latest(func(p *peer) bool { return p.owed }); p != nil {
-			s.sendBeacon(p.key, now)
+			s.sendBeacon(p.key, false, now)
 			b.answer = s.turn(now)
 		}
 	}
@@ -79,12 +79,12 @@ func (s *station) sendBeacons(now time.Time) {
 func (s *station) helloPause() time.Duration {
 	pause := firstHello << min(max(s.beacons.hellos-3, 0), 10)
 	if s.beacons.multicast || s.beacons.subnet {
-		pause = max(pause, time.Second+time.Duration(len(s.peers))*300*time.Millisecond)
+		pause = (time.Second + time.Duration(len(s.peers))*300*time.Millisecond) << min(s.beacons.hellos/3, 6)
 	}
 	return jitter(min(pause, slowHello))
 }
 
-func (s *station) sendBeacon(key []byte, now time.Time) {
+func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 	b := &s.beacons
 	out := beacon{rate: uint32(s.survey.rate), meshPort: s.cfg.MeshPort}
 	if bytes.Equal(key, s.cfg.Keys()[0]) {
@@ -97,7 +97,7 @@ func (s *station) sendBeacon(key []byte, now time.Time) {
 		}
 	}
 	var flags uint8
-	if s.asks() {
+	if asks {
 		flags |= flagAsks
 	}
 	if b.measured {
@@ -131,6 +131,12 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 	}
 	b, first := &s.beacons, p.beacon.IsZero()
 	p.beacon, p.meshPort = now, in.meshPort
+	if s.survey.verdict == unmeasured && s.remote(p) { // all we could tell is that they are not alone
+		b.answer = time.Time{}
+		for _, other := range s.peers {
+			other.owed = other.owed && !bytes.Equal(other.key, p.key)
+		}
+	}
 	if h.Flags&flagAsks != 0 {
 		p.owed = true
 	}
@@ -142,16 +148,18 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 		echoed := slices.Contains(in.echoes, s.session) // so it is no recording
 		b.twoWay = b.twoWay || echoed
 		s.compare(p, h, uint64(in.rate), echoed, now)
-		if h.Verdict == s.survey.verdict {
+		if h.Verdict == s.survey.verdict || s.survey.verdict == unmeasured {
 			for _, session := range in.echoes {
 				if other := s.peers[session]; other != nil {
-					other.owed = false
+					other.owed, other.told = false, other.told || h.Verdict != unmeasured
 				}
 			}
 		}
 	}
 	if b.answer.IsZero() && s.peers.count(func(p *peer) bool { return p.owed }) > 0 {
-		b.answer = s.turn(now)
+		if b.answer = s.turn(now); s.survey.verdict == unmeasured {
+			b.answer = now.Add(s.lull() + time.Duration(s.rank())*s.rankSlot()/4)
+		}
 	}
 	if p.current && s.neighbours[p.Node] {
 		s.hearClaims(p.Node, in.claims, now)

@@ -26,6 +26,7 @@ const (
 	slowestRate = 1200
 	// A gap shorter than clearGap may be jitter or a busy processor.
 	clearGap = 12 * time.Millisecond
+	wideGap  = 70 * time.Millisecond
 )
 
 // airtime is how long a datagram occupies a channel.
@@ -62,7 +63,7 @@ func (t *train) add(p trainPart, at time.Time, heard int) {
 		if rate := rateOf(bytes, gap); !senderStalled || rate >= thin.limit() {
 			t.own, t.shared = append(t.own, rate), append(t.shared, rateOf(max(bytes, heard-t.heard), gap))
 		}
-		t.ends = at.Add(3*gap + 100*time.Millisecond)
+		t.ends = at.Add(2*gap*time.Duration(trainLength-1-p.Index) + 100*time.Millisecond)
 	}
 	if p.Index == trainLength-1 {
 		t.ends = at
@@ -95,11 +96,22 @@ func (m *meter) add(t *train, limit uint64, seconded bool) (done bool) {
 			return false
 		}
 	}
+	wide := len(t.own) > 1 && airtime(t.size, slices.Max(t.own)) >= wideGap
+	if wide { // jitter is small against it, and other traffic only widens gaps
+		rate = min(slices.Max(t.shared), limit)
+	}
 	if says != m.leaning {
 		m.leaning, m.streak = says, nil
 	}
 	m.streak = append(m.streak, rate)
-	if says != m.verdict && (!certain || len(m.streak) < m.needed(seconded)) {
+	needed := m.needed(seconded)
+	if wide { // more trains would cost seconds
+		needed = min(needed, 2)
+		if m.verdict == unmeasured || seconded {
+			needed = 1
+		}
+	}
+	if says != m.verdict && (!certain || len(m.streak) < needed) {
 		return false
 	}
 	m.verdict, m.rate, m.streak = says, median(m.streak), nil
@@ -115,8 +127,8 @@ func (m *meter) needed(seconded bool) int {
 	if m.verdict != unmeasured && !seconded {
 		n += 2
 	}
-	if m.leaning == thin && slices.Max(m.streak) > slices.Min(m.streak)*3/2 {
-		n += 2 // a narrow link gives steady gaps, a busy machine does not
+	if m.leaning == thin && slices.Max(m.streak) > min(slices.Min(m.streak)*3/2, thin.limit()/3) {
+		n += 2 // a narrow link gives steady gaps, a busy machine does not; near the limit trains are cheap
 	}
 	return n
 }

@@ -21,6 +21,7 @@ type peer struct {
 	heard    time.Time
 	beacon   time.Time // when its latest beacon was heard
 	owed     bool      // it waits for an echo
+	told     bool      // a neighbour has told it a verdict
 	misses   int       // requests since it was last heard
 	asked    time.Time
 }

@@ -7,10 +7,9 @@ import (
 )
 
 const (
-	maxRequests = 16 // in one measurement
-	maxMisses   = 8  // unanswered requests after which a peer counts as gone
-	rankSlot    = 1500 * time.Millisecond
-	startLull   = 120 * time.Millisecond // longer than a beacon at 9.6 kb/s
+	maxRequests = 16                     // in one measurement
+	maxMisses   = 8                      // unanswered requests after which a peer counts as gone
+	startLull   = 180 * time.Millisecond // longer than two beacons at 9.6 kb/s
 	checkPause  = 10 * time.Second       // at least, between two measurements
 	fastCheck   = 15 * time.Minute
 )
@@ -39,7 +38,7 @@ func (v *survey) firstEnd() (first time.Time) {
 }
 
 // meet schedules the first measurement. Of nodes that start together the lowest
-// measures, and the others adopt a thin verdict from it.
+// measures, and the others adopt its verdict.
 func (s *station) meet(p *peer, now time.Time) {
 	v := &s.survey
 	if v.verdict != unmeasured {
@@ -50,18 +49,31 @@ func (s *station) meet(p *peer, now time.Time) {
 		s.met, s.hold = now, now.Add(measureHold)
 	}
 	switch {
-	case v.requests > 0:
+	case v.requests > 0 && (p.Kind != kindBeacon || !p.beacon.IsZero()):
 	case now.Sub(s.met) >= measureHold:
 		s.recheck(now)
 	case p.Verdict == fast || first && now.Sub(s.started) > silenceHold:
 		v.next = now
 	case first || p.beacon.IsZero() && v.next.After(now):
-		rank := s.peers.count(func(o *peer) bool { return s.remote(o) && !o.beacon.IsZero() && o.Node < s.cfg.Self })
+		rank := s.rank()
 		if p.Kind == kindBeacon && p.Node < s.cfg.Self || p.Verdict == thin {
 			rank++
 		}
-		v.next = now.Add(startLull + time.Duration(min(rank, 8))*rankSlot)
+		rank += v.requests // its request is still queued
+		v.next = now.Add(s.lull() + time.Duration(min(rank, 16))*s.rankSlot())
 	}
+}
+
+func (s *station) rank() int {
+	return s.peers.count(func(p *peer) bool { return s.remote(p) && !p.beacon.IsZero() && p.Node < s.cfg.Self })
+}
+
+// lull is the silence after which the first beacons of all who start together are over.
+func (s *station) lull() time.Duration { return startLull * time.Duration(min(1+len(s.peers)/3, 3)) }
+
+// rankSlot is the time that a node has for its measurement before the next one tries.
+func (s *station) rankSlot() time.Duration {
+	return time.Second + time.Duration(min(len(s.peers), 30))*150*time.Millisecond
 }
 
 // compare acts on the verdict in a neighbour's beacon.
@@ -70,14 +82,18 @@ func (s *station) compare(p *peer, h header, rate uint64, fresh bool, now time.T
 	switch {
 	case h.Verdict == unmeasured:
 	case v.verdict == unmeasured:
-		if h.Verdict != thin || !p.current || s.saying(fast, now) > 0 {
+		// An old fast verdict is not adopted: it is checked seldom, and measuring is cheap.
+		if !p.current || s.saying(thin+fast-h.Verdict, now) > 0 || h.Verdict == fast && (!fresh || h.Flags&flagMeasured == 0) {
 			return
 		}
 		if !fresh {
-			advance(&s.beacons.hello, s.turn(now))
+			if v.requests == 0 && now.Sub(s.met) < measureHold {
+				v.next = later(v.next, now.Add(s.rankSlot()))
+			}
+			advance(&s.beacons.hello, later(s.turn(now), s.beacons.last.Add(30*airtime(beaconSize, rate))))
 			return
 		}
-		v.verdict, v.rate = thin, min(max(rate, slowestRate), thin.limit())
+		v.verdict, v.rate = h.Verdict, max(rate, slowestRate)
 		s.concluded(unmeasured, now)
 	case h.Verdict != v.verdict:
 		if v.requests == 0 {
@@ -145,7 +161,7 @@ func (s *station) measure(now time.Time) {
 		v.size = max(v.size/2, smallProbe)
 		v.largest = max(v.size, s.frameSize()/4)
 	}
-	v.next = now.Add(jitter(time.Duration(2+v.silent) * 500 * time.Millisecond))
+	v.next = now.Add(jitter((time.Second + time.Duration(min(len(s.peers), 30))*50*time.Millisecond) << min(v.requests/4+v.silent/2, 4)))
 	v.requests++
 	v.silent++
 	s.request(p.addr, p.key, now)
@@ -201,7 +217,7 @@ func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
 	}
 	s.beacons.twoWay = s.beacons.twoWay || h.Flags&flagHeard != 0 && !p.beacon.IsZero()
 	t.add(part, at, s.heard)
-	s.survey.silent, s.survey.next = 0, later(s.survey.next, later(t.ends, at.Add(500*time.Millisecond)))
+	s.survey.silent, s.survey.next = 0, later(s.survey.next, later(t.ends, at.Add(min(2*at.Sub(t.asked), checkPause))))
 }
 
 func (s *station) evaluate(t *train, now time.Time) {
@@ -244,7 +260,7 @@ func (s *station) concluded(was verdict, now time.Time) {
 		}
 		s.beacons.hellos, s.beacons.hello = 3, now.Add(time.Second)
 		for _, p := range s.peers {
-			p.owed = p.Verdict == unmeasured && now.Sub(p.beacon) < recently
+			p.owed = p.Verdict == unmeasured && !p.told && now.Sub(p.beacon) < recently
 		}
 		s.beacons.answer = s.turn(now)
 	}
