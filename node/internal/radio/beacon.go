@@ -158,7 +158,7 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 	}
 	if b.answer.IsZero() && s.peers.count(func(p *peer) bool { return p.owed }) > 0 {
 		if b.answer = s.turn(now); s.survey.verdict == unmeasured {
-			b.answer = now.Add(s.lull() + time.Duration(s.rank())*s.rankSlot()/4)
+			b.answer = now.Add(s.lull() - startLull/3 + time.Duration(s.rank(p))*s.rankSlot()/4)
 		}
 	}
 	if p.current && s.neighbours[p.Node] {

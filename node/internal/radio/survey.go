@@ -55,7 +55,7 @@ func (s *station) meet(p *peer, now time.Time) {
 	case p.Verdict == fast || first && now.Sub(s.started) > silenceHold:
 		v.next = now
 	case first || p.beacon.IsZero() && v.next.After(now):
-		rank := s.rank()
+		rank := s.rank(p)
 		if p.Kind == kindBeacon && p.Node < s.cfg.Self || p.Verdict == thin {
 			rank++
 		}
@@ -64,8 +64,9 @@ func (s *station) meet(p *peer, now time.Time) {
 	}
 }
 
-func (s *station) rank() int {
-	return s.peers.count(func(p *peer) bool { return s.remote(p) && !p.beacon.IsZero() && p.Node < s.cfg.Self })
+// rank counts the lower nodes whose beacons were heard, but for one.
+func (s *station) rank(except *peer) int {
+	return s.peers.count(func(p *peer) bool { return p != except && s.remote(p) && !p.beacon.IsZero() && p.Node < s.cfg.Self })
 }
 
 // lull is the silence after which the first beacons of all who start together are over.
