@@ -76,10 +76,9 @@ func (n *member) assemble(m *home.Membership) error {
 		return err
 	}
 	way.Lanes = lanes
-	broadcast, _ := any(n.agent).(reach.Broadcaster)
 	n.reach, err = reach.New(way, reach.Member{
 		Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: peerName(n), Tell: n.hub.Link, Vouched: n.roster.HeardOfNode,
-		Broadcast: broadcast, Trust: trust, Root: n.root.Raw(), Demands: callDemands(n.bus),
+		Broadcast: n.agent, Trust: trust, Root: n.root.Raw(), Demands: callDemands(n.bus),
 	})
 	if err != nil {
 		return err

@@ -63,9 +63,6 @@ func newChannels(d Deps, m Member) *channels {
 
 // follow runs the link on exactly the wanted channels. One goroutine calls it.
 func (c *channels) follow(ctx context.Context, wanted []*radio.Channel) {
-	if c.agent == nil {
-		return
-	}
 	for ch, stop := range c.running {
 		if !slices.Contains(wanted, ch) {
 			stop()
