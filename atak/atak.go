@@ -32,6 +32,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"time"
 
 	"outrider/atak/board"
@@ -214,4 +215,7 @@ type Config struct {
 	Accounts Accounts
 	Log      *slog.Logger
 	Now      func() time.Time
+
+	// Listen opens the listeners for Stream and HTTPS. Nil stands for TCP.
+	Listen func(addr string) (net.Listener, error)
 }

@@ -62,6 +62,9 @@ func New(cfg Config) *Server {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Listen == nil {
+		cfg.Listen = stream.Listen
+	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
@@ -112,12 +115,12 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	ctx, stop := context.WithCancel(ctx)
 	defer s.wg.Wait()
 	defer stop()
-	events, err := stream.Listen(s.cfg.Stream)
+	events, err := s.cfg.Listen(s.cfg.Stream)
 	if err != nil {
 		return err
 	}
 	defer events.Close()
-	files, err := stream.Listen(s.cfg.HTTPS)
+	files, err := s.cfg.Listen(s.cfg.HTTPS)
 	if err != nil {
 		return err
 	}

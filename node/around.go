@@ -33,6 +33,9 @@ type Around struct {
 	// channels. It is asked every few seconds. With Links set, nil means none.
 	Interfaces func() []Interface
 
+	// ListenTAK opens the stream and HTTPS listeners of the TAK bridge.
+	ListenTAK func(addr string) (net.Listener, error)
+
 	// Groups are kinds of conversation with more than two members, beside groups and rooms.
 	Groups map[identity.ConversationKind]chat.Group
 }

@@ -46,6 +46,7 @@ type Deps struct {
 	Hosts    func() []string                  // the names and addresses under which others reach this machine, the best first
 	Now      func() time.Time
 	Log      *slog.Logger
+	Listen   func(addr string) (net.Listener, error) // nil: TCP
 }
 
 // Users are those whose keys lie on this node.
@@ -92,7 +93,7 @@ func New(d Deps) (*Bridge, error) {
 	b.srv = atak.New(atak.Config{
 		Stream: stream.String(), HTTPS: https.String(), Version: d.Version, ShareWith: d.Settings.ATAK.ShareWith,
 		Interval: time.Duration(d.Settings.ATAK.IntervalS) * time.Second, TLS12: d.Settings.ATAK.TLS12,
-		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now,
+		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now, Listen: d.Listen,
 	})
 	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
 	d.Unlocks.drop = b.Drop
