@@ -101,6 +101,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeTyping(n.typing.Type),
 			api.ServeLinkPreviews(n.previewHosts),
 			api.ServeNodes(n.fleet),
+			api.ServePing(n.reach.Ping),
 			api.ServeNets(n.nets),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
 			api.ServeCameras(n.cameras),

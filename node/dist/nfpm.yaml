@@ -1,4 +1,4 @@
-# The Debian package. `.ci/deb` sets the variables and runs nfpm on this file.
+# The Debian package. `.ci/deb` sets the variables, adds the documents and runs nfpm.
 name: outrider
 arch: ${DEB_ARCH}
 platform: linux
@@ -8,10 +8,9 @@ section: net
 priority: optional
 maintainer: Outrider developers <outrider@localhost>
 description: |-
-  messages, files and positions across a broken mesh
-  An Outrider node stores, carries and forwards sealed messages, files and
-  positions between machines whose links are never all up at once. Only the
-  recipients can read them.
+  end-to-end encrypted messaging over a delay-tolerant mesh
+  An Outrider node stores, carries and forwards chat, files, positions and ATAK
+  traffic between machines with intermittent links. It needs no server.
 license: Apache-2.0
 mtime: 2026-01-01T00:00:00Z
 depends:
@@ -76,9 +75,6 @@ contents:
   - src: ${DEB_STAGE}/copyright
     dst: /usr/share/doc/outrider/copyright
     expand: true
-    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
-  - src: CHANGES.md
-    dst: /usr/share/doc/outrider/CHANGES.md
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
 
 scripts:

@@ -18,8 +18,9 @@ import (
 func adminRecordCmd(a *app) *cobra.Command {
 	var last int
 	c := &cobra.Command{
-		Use:   "record",
-		Short: "What was done with the admin's key on this node",
+		Use:     "audit",
+		Aliases: []string{"record"},
+		Short:   "What was done with the admin's key on this node",
 		Long: `Record lists the acts of this node's admin, the newest first: those of the admin page,
 those of commands, also while no node ran, and wrong passwords and codes. An act is
 named by its call in API.md, or by its command. Times are those of the node's clock.
@@ -209,7 +210,8 @@ name that nobody has changes nothing. Who was revoked before is passed over.`,
 			return a.do(cmd.Context(), http.MethodPost, "/v1/admin/revocations", in, &out, show)
 		},
 	}
-	c.Flags().BoolVar(&forEver, "for-ever", false, "do it; nobody is ever un-revoked")
+	c.Flags().BoolVar(&forEver, "yes", false, "revoke them; this cannot be undone")
+	formerFlag(c, "for-ever", "yes")
 	c.Flags().BoolVar(&nodes, "nodes", false, "the list names nodes")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c

@@ -16,9 +16,8 @@ import (
 
 func adminCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "admin",
-		GroupID: groupUser,
-		Short:   "The network's admins, and its recovery sheet",
+		Use:   "admin",
+		Short: "The network's admins, and its recovery sheet",
 		Long: `Admin says who may decide in the network. The 24 words of the network's sheet are
 its root key: they alone add and remove admins, on any node, with nobody in reach.`,
 		Example: "  outrider admin sheet\n  outrider admin add --role invite\n  outrider admin remove founder",

@@ -38,7 +38,8 @@ func execute(ctx context.Context, a *app, root *cobra.Command, args []string) er
 		},
 		Opened: func() { opened = true },
 	}
-	err := root.ExecuteContext(caller.With(ctx))
+	cmd, err := root.ExecuteContextC(caller.With(ctx))
+	suggestNames(ctx, a, cmd, err)
 	if dir, none := a.dir(); opened && err != nil && none == nil {
 		e := caller.Act()
 		e.Refused = "failed"
@@ -92,8 +93,9 @@ func adminSecondCmd(a *app) *cobra.Command {
 	var file string
 	var on, off bool
 	c := &cobra.Command{
-		Use:   "second",
-		Short: "The admin's second factor: an app's codes, and ten on paper",
+		Use:     "2fa",
+		Aliases: []string{"second"},
+		Short:   "The admin's second factor: an app's codes, and ten on paper",
 		Long: `Second tells whether the admin's key on this node needs a code beside the password.
 With --on it shows a secret for any TOTP app, asks for the app's code, and prints ten
 codes for paper, each good once. The admin page and every command then ask for a code.

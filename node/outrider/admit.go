@@ -11,9 +11,8 @@ import (
 
 func (a *app) admitCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "admit",
-		GroupID: groupUser,
-		Short:   "Decide who stays in the network",
+		Use:   "admit",
+		Short: "Decide who stays in the network",
 		Long: `Whoever has used a join link stays in the network, and certificates renew
 themselves. The admin's node sees to both, without a password: an hour after a
 link was used it confirms the user and their node, which closes the link, and it

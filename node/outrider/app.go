@@ -32,15 +32,19 @@ func init() { cobra.EnableCommandSorting = false } // ours is the order of first
 
 // root builds the command tree.
 func (a *app) root() *cobra.Command {
+	var showVersion bool
 	root := &cobra.Command{
 		Use:           "outrider",
 		Short:         "Messages, files and positions across a broken mesh",
-		Long:          rootLong + topicNames(),
-		Example:       "  outrider init\n  outrider network create eagle\n  outrider up",
+		Long:          rootLong,
+		Example:       "  outrider help send\n  outrider help topics",
 		Args:          cobra.ArbitraryArgs,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if showVersion {
+				return a.versionCmd().RunE(cmd, nil)
+			}
 			if len(args) == 0 {
 				return cmd.Help()
 			}
@@ -49,79 +53,19 @@ func (a *app) root() *cobra.Command {
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return &failure{exit: exitUsage, code: "usage", message: err.Error(), next: cmd.CommandPath() + " --help"}
+		return &failure{exit: exitUsage, code: "usage", message: err.Error(), hint: suggestFlag(cmd, err), next: cmd.CommandPath() + " --help"}
 	})
 	pf := root.PersistentFlags()
-	pf.StringVar(&a.dirFlag, "dir", "", "the node's folder (default $OUTRIDER_DIR, else "+systemDir+" for root, else ~/.local/share/outrider,\nor if that is not there and a node runs in "+systemDir+", that one)")
+	pf.StringVar(&a.dirFlag, "dir", "", "data directory (default $OUTRIDER_DIR; see outrider help init)")
 	pf.BoolVar(&a.json, "json", false, "print JSON, one value per line")
 	pf.BoolVar(&a.rooms, "rooms", false, "with --json, lists and events have groups and rooms too")
-	root.AddGroup(&cobra.Group{ID: groupNode, Title: "The node:"}, &cobra.Group{ID: groupUser, Title: "Users and messages:"},
-		&cobra.Group{ID: groupTool, Title: "Tools:"})
+	root.Flags().BoolVar(&showVersion, "version", false, "print the version")
 	root.SetHelpCommand(a.helpCmd(root))
 	root.SetHelpFunc(a.help(root.HelpFunc()))
 	root.SetUsageTemplate(usageTemplate)
-	for _, c := range a.verbs() {
-		root.AddCommand(c)
-	}
+	addCommands(a, root)
 	prepare(root)
 	return root
-}
-
-// usageTemplate is what follows a command's text in its help; the example
-// comes last, where the eye ends.
-const usageTemplate = `Usage:
-{{- if and .HasAvailableSubCommands (index .Annotations "exit-codes")}}
-  {{.UseLine}} [flags]{{end}}
-  {{if .HasAvailableSubCommands}}{{.CommandPath}} VERB{{else}}{{.UseLine}}{{end}}{{if .HasAvailableFlags}} [flags]{{end}}
-{{- if .HasAvailableSubCommands}}{{$cmds := .Commands}}{{if eq (len .Groups) 0}}
-
-Verbs:{{range $cmds}}{{if .IsAvailableCommand}}
-  {{rpad .Name .NamePadding }} {{.Short}}{{end}}{{end}}{{else}}{{range $group := .Groups}}
-
-{{.Title}}{{range $cmds}}{{if and (eq .GroupID $group.ID) (or .IsAvailableCommand (eq .Name "help"))}}
-  {{rpad .Name .NamePadding }} {{.Short}}{{end}}{{end}}{{end}}{{end}}{{end}}
-{{- if .HasAvailableLocalFlags}}
-
-Flags:
-{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}
-{{- if .HasAvailableInheritedFlags}}
-
-Global flags:
-{{.InheritedFlags.FlagUsages | trimTrailingWhitespaces}}{{end}}
-{{- with index .Annotations "exit-codes"}}
-
-Exit codes: {{.}} (outrider exit-codes says what they mean){{end}}
-{{- if .HasExample}}
-
-Examples:
-{{.Example}}{{end}}
-`
-
-const rootLong = `Outrider stores, carries and forwards sealed messages, files and positions
-between nodes whose links are never all up at once.
-
-A node lives in one folder (--dir). "outrider up" runs it; the other verbs talk
-to it through the socket in that folder.
-
-"outrider help TOPIC" prints a page of the handbook, how to do something:
-`
-
-const (
-	groupNode = "node"
-	groupUser = "user"
-	groupTool = "tool"
-)
-
-// verbs lists every command, in the order of the help.
-func (a *app) verbs() []*cobra.Command {
-	return []*cobra.Command{
-		a.initCmd(), a.upCmd(), a.networkCmd(), a.joinCmd(),
-		a.statusCmd(), a.peersCmd(), a.contactsCmd(), a.linksCmd(), a.linkCmd(), a.topCmd(), a.doctorCmd(), a.reportCmd(), nodesCmd(a), updateCmd(a), a.pageCmd(), a.backupCmd(), a.restoreCmd(), a.destroyCmd(),
-		a.userCmd(), a.admitCmd(), a.revokeCmd(), adminCmd(a), federationCmd(a), a.loginCmd(), a.logoutCmd(), a.lockCmd(),
-		a.atakCmd(), a.sendCmd(), a.inboxCmd(), a.groupCmd(), a.roomCmd(), a.fileCmd(), a.photoCmd(), a.drawerCmd(), a.locationCmd(), a.objectCmd(), a.mapCmd(), cameraCmd(a), a.carryCmd(), a.coreCmd(), a.complianceCmd(),
-		a.messageCmd(), a.whyCmd(), a.retryCmd(), a.recallCmd(), a.failuresCmd(),
-		a.configCmd(), a.openCmd(), a.simCmd(), a.versionCmd(), a.completionCmd(), a.manCmd(), a.exitCodesCmd(),
-	}
 }
 
 // prepare gives every command what all of them share.
@@ -160,15 +104,6 @@ func exits(codes ...exitCode) map[string]string {
 		list = append(list, fmt.Sprint(int(c)))
 	}
 	return map[string]string{annotationExit: strings.Join(list, ", ")}
-}
-
-func unknownVerb(cmd *cobra.Command, word string) error {
-	f := &failure{exit: exitUsage, code: "usage", message: fmt.Sprintf("%s has no verb %q", cmd.CommandPath(), shorten(word)), next: cmd.CommandPath() + " --help"}
-	cmd.SuggestionsMinimumDistance = 2
-	if near := cmd.SuggestionsFor(word); len(near) > 0 {
-		f.hint = "did you mean " + strings.Join(near, " or ") + "?"
-	}
-	return f
 }
 
 // dir returns the node's folder.

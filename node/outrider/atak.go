@@ -24,9 +24,8 @@ const packageBytesMax = 1 << 20
 
 func (a *app) atakCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "atak",
-		GroupID: groupUser,
-		Short:   "Let ATAK, WinTAK and iTAK use this node as their TAK server",
+		Use:   "atak",
+		Short: "Let ATAK, WinTAK and iTAK use this node as their TAK server",
 		Long: `Atak enrols the TAK clients of this node's users, by a package or by a one-time
 password, lists them, and withdraws them. The bridge itself is turned on in
 outrider.toml:

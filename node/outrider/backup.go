@@ -28,9 +28,8 @@ type backupFlags struct {
 func (a *app) backupCmd() *cobra.Command {
 	var f backupFlags
 	c := &cobra.Command{
-		Use:     "backup FILE|FOLDER",
-		GroupID: groupNode,
-		Short:   "Copy the node into a sealed file, for another board",
+		Use:   "backup FILE|FOLDER",
+		Short: "Copy the node into a sealed file, for another board",
 		Long: `Backup copies all of the node into one file under a password: its identity, its
 network, its users and what they can still read. The node may run; it is not
 stopped. In a folder, such as a stick, the file gets a name with the date. A file

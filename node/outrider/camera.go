@@ -12,9 +12,8 @@ import (
 
 func cameraCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "camera",
-		GroupID: groupNode,
-		Short:   "Let cameras and drones send video to the node, not sealed",
+		Use:   "camera",
+		Short: "Let cameras and drones send video to the node, not sealed",
 		Long: `A camera sends by WHIP. The node's users watch it on the page, and programs by
 WHEP. It is not sealed: the node can see it. "outrider help cameras" tells how.`,
 		Example: "  outrider camera add gate\n  outrider camera list",

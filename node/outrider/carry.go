@@ -27,9 +27,8 @@ import (
 func (a *app) carryCmd() *cobra.Command {
 	var known, watch bool
 	c := &cobra.Command{
-		Use:     "carry FOLDER",
-		GroupID: groupNode,
-		Short:   "Exchange bundles with a stick or any folder",
+		Use:   "carry FOLDER",
+		Short: "Exchange bundles with a stick or any folder",
 		Long: `Carry is a contact with a stick: the node gives it what it would give a passing
 node, and takes what others gave it. Do it at one node, take the stick along,
 do it at the next. Everything on the stick is sealed; it may be pulled out at

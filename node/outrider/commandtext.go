@@ -17,7 +17,7 @@ func verbsEnd(root *cobra.Command, text string) (int, *cobra.Command) {
 	c, end := root, 0
 	for at := 0; at < len(text); {
 		word := text[at:]
-		if n := strings.IndexFunc(word, func(r rune) bool { return r != '-' && (r < 'a' || r > 'z') }); n >= 0 {
+		if n := strings.IndexFunc(word, func(r rune) bool { return r != '-' && (r < 'a' || r > 'z') && (r < '0' || r > '9') }); n >= 0 {
 			word = word[:n]
 		}
 		var sub *cobra.Command

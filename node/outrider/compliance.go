@@ -19,8 +19,8 @@ import (
 
 func (a *app) complianceCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "compliance",
-		GroupID: groupUser,
+		Use:     "archive",
+		Aliases: []string{"compliance"},
 		Short:   "Archive what a network says, visibly",
 		Long: `Compliance writes the archive of a network whose configuration names an archive
 reader (outrider config push GROUP --compliance NAME). The reader is a user like

@@ -290,8 +290,9 @@ func (a *app) complianceLog(ctx context.Context, o compliance.Options, q questio
 
 func (a *app) complianceLacksCmd() *cobra.Command {
 	return inquiryCmd(&cobra.Command{
-		Use:   "lacks DIR",
-		Short: "What an archive knows that it does not have",
+		Use:     "gaps DIR",
+		Aliases: []string{"lacks"},
+		Short:   "What an archive knows that it does not have",
 		Long: `Lacks lists messages that somebody has read and that never came, files without
 content, answers without their message, and versions of policies that were not seen.
 It exits with 10 if there is one.

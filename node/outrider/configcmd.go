@@ -17,18 +17,15 @@ import (
 
 func (a *app) configCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "config",
-		GroupID: groupTool,
-		Short:   "This node's settings, and the network's signed policies",
-		Long: `Config has two subjects. Check, ports and show without an argument work on the
-settings file of the node's folder, ` + config.FileName + `, or on the one given with
---file. New, push, apply, list, back and expire, and show with an argument, work on
-signed configs: what an admin decides for the users of the network. None of them
-needs a running node.`,
-		Example: "  outrider config check\n  outrider config new convoy --member bravo --files off --out convoy.orc\n  outrider config apply convoy.orc",
+		Use:   "config",
+		Short: "Show and change this node's settings",
+		Long: `Config reads and changes this node's settings, which are stored in ` + config.FileName + `
+in the data directory. The node need not be running. Changes take effect at its
+next start. For rules that apply across the network, see "outrider policy".`,
+		Example: "  outrider config get profile\n  outrider config set profile radio\n  outrider config check",
 	}
-	c.AddCommand(a.configCheckCmd(), a.configShowCmd(), a.configPortsCmd(),
-		a.configNewCmd(), a.configApplyCmd(), a.configPushCmd(), a.configListCmd(), configBackCmd(a), configGuestsCmd(a), a.configExpireCmd())
+	c.AddCommand(configGetCmd(a), configSetCmd(a), configUnsetCmd(a), a.configShowCmd(), a.configCheckCmd(), a.configPortsCmd())
+	c.AddCommand(formerConfigCommands(a)...)
 	return c
 }
 

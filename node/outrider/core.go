@@ -14,9 +14,8 @@ import (
 
 func (a *app) coreCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "core",
-		GroupID: groupNode,
-		Short:   "The far server that connects units while a backhaul is there",
+		Use:   "core",
+		Short: "The far server that connects units while a backhaul is there",
 		Long: `Core tells how the way to the core stands, and runs a core to try it with.
 
 The core is a cluster of NATS servers far away. While it is in reach, a node

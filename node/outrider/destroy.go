@@ -18,9 +18,8 @@ import (
 func (a *app) destroyCmd() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
-		Use:     "destroy",
-		GroupID: groupNode,
-		Short:   "End this node for good: no key on it opens anything any more",
+		Use:   "destroy",
+		Short: "End this node for good: no key on it opens anything any more",
 		Long: `Destroy is for a board that is about to be taken. It ends the node, overwrites
 every key in its folder within about a second, and then removes what they had
 sealed: identity, network, users, admin keys, mail, and the copies that repair,

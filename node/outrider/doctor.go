@@ -29,9 +29,8 @@ const answerTime = 10 * time.Second
 func (a *app) doctorCmd() *cobra.Command {
 	var repair, forget bool
 	cmd := &cobra.Command{
-		Use:     "doctor",
-		GroupID: groupNode,
-		Short:   "Find what is wrong with this box, and its cure",
+		Use:   "doctor",
+		Short: "Find what is wrong with this box, and its cure",
 		Long: `Doctor looks at clock, disk, memory, ports, firewall, certificate, settings and
 the node's folder, whether the node runs or not, and names every fault with what
 cures it. It changes nothing: it writes one small file and removes it, tries

@@ -23,7 +23,7 @@ import (
 
 func (a *app) drawerCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use: "drawer", GroupID: groupUser, Short: "Files and texts that a conversation keeps",
+		Use: "saved", Aliases: []string{"drawer"}, Short: "Files and texts that a conversation keeps",
 		Long: `Each conversation has a drawer with folders. What is in it outlives its message and
 reaches who joins later. In a room only moderators change it. WITH is a person,
 group:TITLE or room:TITLE. ENTRY is a path in the drawer, such as maps/north.pdf.`,
@@ -109,7 +109,7 @@ func (v drawerVerbs) save() *cobra.Command {
 	return placeFlags(drawerVerb("save MESSAGE", "Keep a message's text or file", `Save puts the text or file of a message into the drawer of its conversation. Who has
 the file does not get it again. A message that burns is not saved.`,
 		"save k3v7x2ma5qhd6yw2nfzj4tbe4u --folder maps", cobra.ExactArgs(1), func(ctx context.Context, args []string) (err error) {
-			if to.Message, err = messageID(args[0]); err != nil {
+			if to.Message, err = messageID(ctx, v.app, args[0]); err != nil {
 				return err
 			}
 			var e wire.Entry

@@ -19,9 +19,8 @@ import (
 
 func federationCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "federation",
-		GroupID: groupUser,
-		Short:   "Join hands with another network for a time",
+		Use:   "federation",
+		Short: "Join hands with another network for a time",
 		Long: `Two networks join hands by an agreement that an admin of each signs, for chosen
 groups and a chosen time. One offers, the other accepts the offer, and the first
 accepts the answer. Each does it on the node that is to meet the other network:
@@ -273,8 +272,9 @@ func federationListCmd(a *app) *cobra.Command {
 func federationPartCmd(a *app) *cobra.Command {
 	var adminFile string
 	c := &cobra.Command{
-		Use:   "part NETWORK",
-		Short: "End an agreement before its time",
+		Use:     "end NETWORK",
+		Aliases: []string{"part"},
+		Short:   "End an agreement before its time",
 		Long: `Part ends the agreement on each node as the word reaches it, in both networks.
 Any full admin of either can, on their own node. What has arrived stays with its
 readers. A new agreement joins the networks again.`,

@@ -26,9 +26,8 @@ import (
 
 func (a *app) fileCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "file",
-		GroupID: groupUser,
-		Short:   "Send and fetch files and folders",
+		Use:   "file",
+		Short: "Send and fetch files and folders",
 		Long: `File sends a file or a folder to another user, or writes a received one to disk
 once it is complete. What was carried over a link stays carried: after a cut the
 rest follows, never the whole again.`,
@@ -314,7 +313,7 @@ is kept as NAME.old1. Standard output gets a folder as a tar archive.`,
 }
 
 func (a *app) getFile(ctx context.Context, id, output string, force, wait bool) error {
-	id, err := messageID(id)
+	id, err := messageID(ctx, a, id)
 	if err != nil {
 		return err
 	}

@@ -18,7 +18,6 @@ import (
 func (a *app) inboxCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "inbox",
-		GroupID: groupUser,
 		Short:   "Read messages, or watch them come",
 		Long:    "Inbox lists conversations and messages, or prints what arrives as it arrives.",
 		Example: "  outrider inbox list\n  outrider inbox list bravo\n  outrider inbox watch",

@@ -20,9 +20,8 @@ import (
 
 func (a *app) locationCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "location",
-		GroupID: groupUser,
-		Short:   "Share a position",
+		Use:   "location",
+		Short: "Share a position",
 		Long: `Location sends a position to another user, once or for a set time, and shows
 where this node is. Where it is the node knows from a receiver: see
 position.source in outrider config show.`,

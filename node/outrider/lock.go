@@ -13,9 +13,8 @@ import (
 func (a *app) lockCmd() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
-		Use:     "lock",
-		GroupID: groupUser,
-		Short:   "Lock the keys of one user, or of all, at once",
+		Use:   "lock",
+		Short: "Lock the keys of one user, or of all, at once",
 		Long: `Lock ends every session of the user who is logged in, on pages and here, and
 drops the keys from the node's memory. TAK clients of the user wait too, until
 the next login. The node goes on relaying; mail that comes is kept sealed.

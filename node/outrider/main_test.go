@@ -34,7 +34,9 @@ var update = flag.Bool("update", false, "write the golden files anew")
 func TestMain(m *testing.M) {
 	testscript.Main(leakChecked{m}, map[string]func(){
 		"outrider": func() {
-			provision = &fakeProvisioner{}
+			if os.Getenv("REAL_NODE") == "" {
+				provision = &fakeProvisioner{}
+			}
 			version = "1.2.3"
 			os.Exit(checkedMain())
 		},
@@ -116,6 +118,11 @@ func TestScripts(t *testing.T) {
 				return err
 			}
 			e.Setenv("JOINLINK", link)
+			repository, err := filepath.Abs("../..")
+			if err != nil {
+				return err
+			}
+			e.Setenv("REPOSITORY", repository)
 			if err := os.CopyFS(filepath.Join(e.WorkDir, "dist"), os.DirFS("../dist")); err != nil {
 				return err
 			}
@@ -132,6 +139,9 @@ func TestScripts(t *testing.T) {
 
 			"terminate": terminate,
 			"envsubst":  envSubst,
+			"loopback":  loopbackSettings,
+			"until":     until,
+			"capture":   capture,
 		},
 	})
 }
@@ -309,7 +319,7 @@ func (*fakeProvisioner) Up(ctx context.Context, o upOptions, ready func(upInfo))
 func everyCommand(c *cobra.Command) []*cobra.Command {
 	all := []*cobra.Command{c}
 	for _, s := range c.Commands() {
-		if s.Name() != "help" {
+		if s.Name() != "help" && !s.Hidden {
 			all = append(all, everyCommand(s)...)
 		}
 	}

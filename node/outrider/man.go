@@ -11,7 +11,6 @@ import (
 func (a *app) manCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:         "man",
-		GroupID:     groupTool,
 		Short:       "Print the manual page",
 		Long:        "Man prints the manual page outrider(1), made from the same texts as the help.",
 		Example:     "  outrider man > outrider.1\n  outrider man | man -l -",
@@ -33,7 +32,7 @@ func manual(root *cobra.Command) string {
 	paragraphs(&b, root.Long)
 	b.WriteString(".SH GLOBAL FLAGS\n")
 	flags(&b, root.PersistentFlags())
-	b.WriteString(".SH VERBS\n")
+	b.WriteString(".SH COMMANDS\n")
 	verbs(&b, root)
 	b.WriteString(".SH EXIT STATUS\n")
 	for _, e := range exitCodes {
@@ -53,7 +52,7 @@ func manual(root *cobra.Command) string {
 
 func verbs(b *strings.Builder, cmd *cobra.Command) {
 	for _, c := range cmd.Commands() {
-		if c.Name() == "help" || c.IsAdditionalHelpTopicCommand() {
+		if c.Name() == "help" || c.Hidden || c.IsAdditionalHelpTopicCommand() {
 			continue
 		}
 		if !c.HasSubCommands() || c.Annotations[annotationExit] != "" { // else it does nothing by itself

@@ -21,9 +21,8 @@ import (
 
 func (a *app) mapCmd() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "map",
-		GroupID: groupNode,
-		Short:   "Add, list and remove the map files of the page",
+		Use:   "map",
+		Short: "Add, list and remove the map files of the page",
 		Long: `The page draws its map from PMTiles files in the folder maps of the node. They
 are for all users of the node, and are not sealed. "outrider help maps" tells
 where such files come from.`,

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
@@ -18,7 +17,6 @@ import (
 func (a *app) messageCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "message",
-		GroupID: groupUser,
 		Short:   "Show, answer, edit or mark a message",
 		Long:    "Message shows one message with all that is known about it, or does something with it.",
 		Example: "  outrider message show k3v7x2ma5qhd6yw2nfzj4tbe4u",
@@ -34,7 +32,7 @@ that is shown on a terminal counts as read; with --json or in a pipe only if
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := messagePath(args[0], "")
+			path, err := messagePath(cmd.Context(), a, args[0], "")
 			if err != nil {
 				return err
 			}
@@ -64,27 +62,9 @@ that is shown on a terminal counts as read; with --json or in a pipe only if
 		},
 	}
 	read.add(show)
-	c.AddCommand(show)
+	c.AddCommand(show, a.whyCmd(), a.failuresCmd(), a.retryCmd(), a.recallCmd())
 	c.AddCommand(messageVerbs{a}.all()...)
 	return c
-}
-
-// messageID reads the identifier of a message: no other word is put into a path.
-func messageID(word string) (string, error) {
-	id, err := chat.ParseMessageID(word)
-	if err != nil {
-		return "", &failure{exit: exitUsage, code: "usage", message: fmt.Sprintf("%q is no identifier of a message: 26 characters, a to z and 2 to 7", shorten(word)),
-			hint: "outrider inbox list USER shows it at the end of each line"}
-	}
-	return id.String(), nil
-}
-
-func messagePath(word, action string) (string, error) {
-	id, err := messageID(word)
-	if action != "" {
-		action = "/" + action
-	}
-	return "/v1/messages/" + id + action, err
 }
 
 func (a *app) showMessage(m wire.Message) {
@@ -177,9 +157,8 @@ func gist(m wire.Message) string {
 
 func (a *app) whyCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "why MESSAGE",
-		GroupID: groupUser,
-		Short:   "Where a message is and what it waits for",
+		Use:   "why MESSAGE",
+		Short: "Where a message is and what it waits for",
 		Long: `Why tells in plain words where a message is, what this node knows of it, what
 will happen by itself, and what a person can do: in the language that LC_ALL,
 LC_MESSAGES or LANG names if the page has it, else in English.`,
@@ -187,7 +166,7 @@ LC_MESSAGES or LANG names if the page has it, else in English.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			path, err := messagePath(args[0], "why")
+			path, err := messagePath(cmd.Context(), a, args[0], "why")
 			if err != nil {
 				return err
 			}
@@ -212,10 +191,9 @@ its readers' devices shred it. What was read cannot be unread.`)
 func (a *app) actOnMessage(verb, shortText, long string) *cobra.Command {
 	return &cobra.Command{
 		Use:         verb + " MESSAGE",
-		GroupID:     groupUser,
 		Short:       shortText,
 		Long:        long,
-		Example:     "  outrider " + verb + " k3v7x2ma5qhd6yw2nfzj4tbe4u",
+		Example:     "  outrider message " + verb + " k3v7x2ma5qhd6yw2nfzj4tbe4u",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -226,7 +204,7 @@ func (a *app) actOnMessage(verb, shortText, long string) *cobra.Command {
 
 // postAction does something to one message and prints what became of it.
 func (a *app) postAction(ctx context.Context, word, verb string) error {
-	path, err := messagePath(word, verb)
+	path, err := messagePath(ctx, a, word, verb)
 	if err != nil {
 		return err
 	}
@@ -236,9 +214,8 @@ func (a *app) postAction(ctx context.Context, word, verb string) error {
 
 func (a *app) failuresCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "failures",
-		GroupID: groupUser,
-		Short:   "Messages that cannot go on, and why",
+		Use:   "failures",
+		Short: "Messages that cannot go on, and why",
 		Long: `Failures lists the messages that cannot go on by themselves, each with the
 reason and what to do: retry it, recall it, or wait for what it names.`,
 		Example:     "  outrider failures\n  outrider retry k3v7x2ma5qhd6yw2nfzj4tbe4u",

@@ -18,8 +18,8 @@ import (
 
 func nodesCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "nodes",
-		GroupID: groupNode,
+		Use:     "node",
+		Aliases: []string{"nodes"},
 		Short:   "All nodes of the network, and how they are",
 		Long: `Nodes lists every node of the network with what it has reported last: version, free
 disk, clock, power, and what doctor found there. It sends nothing. Nodes report once
@@ -63,7 +63,8 @@ report less often. A node that is asked alone sends doctor's sentences too.`,
 		in.Node, in.Name = args[0], args[1]
 		return nil
 	})
-	c.AddCommand(show, ask, name, nodesSetCmd(a))
+	c.AddCommand(defaultAction(c, "list", "List all nodes with their last report"), show, ask, name, nodesSetCmd(a),
+		a.linksCmd(), a.contactsCmd(), nodeBlockCmd(a), nodeUnblockCmd(a))
 	return c
 }
 
@@ -121,9 +122,8 @@ What is changed in its outrider.toml afterwards wins. These can be pushed:
 
 func updateCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
-		Use:     "update",
-		GroupID: groupNode,
-		Short:   "Bring a new version to all nodes, with no internet",
+		Use:   "update",
+		Short: "Bring a new version to all nodes, with no internet",
 		Long: `Update shows the newest package, and how far each node is with it. A package travels
 over the mesh and on sticks, and waits at each node for an admin's word.`,
 		Example:     "  outrider update\n  outrider update add 0.3.0 outrider-0.3.0-linux-*\n  outrider update start 0.3.0",
@@ -181,7 +181,7 @@ the word is given again. A node that is out of reach follows when the word gets 
 		Long:    "Stop keeps nodes that have not begun from running the package. The others keep it.",
 		Example: "  outrider update stop", Args: cobra.NoArgs,
 	}, func(context.Context, *wire.NodesCall, []string) error { return nil })
-	c.AddCommand(add, start, stop)
+	c.AddCommand(defaultAction(c, "status", "Show the progress of the rollout"), add, start, stop)
 	return c
 }
 

@@ -15,7 +15,7 @@ import (
 
 func (a *app) objectCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use: "object", GroupID: groupUser, Short: "Markers, drawings and alerts on the shared map",
+		Use: "object", Short: "Markers, drawings and alerts on the shared map",
 		Long: `Object lists, makes, changes and deletes what stands on the shared map. The page and
 TAK clients show the same objects.`,
 		Example: "  outrider object put rv1 48.137,11.575 --label \"Rally point\"\n  outrider object list",

@@ -15,9 +15,8 @@ import (
 
 func (a *app) openCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "open LINK",
-		GroupID: groupTool,
-		Short:   "Say what to do with a link",
+		Use:   "open LINK",
+		Short: "Say what to do with a link",
 		Long: `Open looks at a link that a browser or mail program handed over (the desktop
 registers it for outrider:// links) and says what to type. It changes nothing: a
 link brings this machine into a network only by "outrider join", with the

@@ -14,8 +14,8 @@ import (
 func (a *app) pageCmd() *cobra.Command {
 	var caFor, networkCA string
 	c := &cobra.Command{
-		Use:     "page",
-		GroupID: groupNode,
+		Use:     "web",
+		Aliases: []string{"page"},
 		Short:   "Where the web page is, with a QR code",
 		Long: `Page prints the addresses of the node's web page, the fingerprint of the CA that
 vouches for it, and a QR code to open it on a phone.

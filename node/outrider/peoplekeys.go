@@ -53,7 +53,7 @@ func nameFor(p wire.User) string {
 func (a *app) userKeyCmd() *cobra.Command {
 	var accept bool
 	c := &cobra.Command{
-		Use:   "key NAME [DIGITS]",
+		Use:   "key USER [DIGITS]",
 		Short: "Compare a person's key, or accept a changed one",
 		Long: `Key shows six groups of digits that stand for a person's key. The person sees the
 same digits on their node, with the same command and their own name. Ask for them

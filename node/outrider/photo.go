@@ -24,7 +24,7 @@ type photoFlags struct {
 func (a *app) photoCmd() *cobra.Command {
 	var f photoFlags
 	c := &cobra.Command{
-		Use: "photo TO FILE", GroupID: groupUser, Short: "Send a photo or a video without its place",
+		Use: "photo TO FILE", Short: "Send a photo or a video without its place",
 		Long: `Photo sends a JPEG, PNG, MP4 or MOV without the place, time and camera that are
 written in it. A small preview arrives before the file.
 

@@ -39,10 +39,23 @@ type configFlags struct {
 	dryRun, isNew           bool
 }
 
+func policyCmd(a *app) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "policy",
+		Short: "Set the rules for security groups",
+		Long: `A policy is a set of rules that an admin signs for a security group. It reaches
+other nodes over the mesh (set) or as a link, QR code or file (export).
+The node need not be running.`,
+		Example: "  outrider policy set convoy --member bravo --files off\n  outrider policy list\n  outrider policy undo convoy",
+	}
+	c.AddCommand(a.configListCmd(), a.configPushCmd(), configBackCmd(a), a.configExpireCmd(), a.configNewCmd(), policyShowCmd(a), a.configApplyCmd(), configGuestsCmd(a))
+	return c
+}
+
 func (a *app) configNewCmd() *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
-		Use:   "new GROUP",
+		Use:   "export GROUP",
 		Short: "Issue a group's policy as link, QR code and file",
 		Long: `New makes the next version of the policy of a security group and signs it with
 the admin key, which needs no network and nobody in reach. It prints a link, on a
@@ -90,7 +103,7 @@ once more.`,
 func (a *app) configPushCmd() *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
-		Use:   "push GROUP",
+		Use:   "set GROUP",
 		Short: "Issue a group's policy into the mesh",
 		Long: `Push makes the next version of a group's policy and brings it into the mesh, where
 it goes right behind FLASH to every node. What was pushed outranks every link and
@@ -118,7 +131,7 @@ Before it asks for the password it says what will change, and for whom.`,
 func (a *app) configExpireCmd() *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
-		Use:   "expire GROUP",
+		Use:   "withdraw GROUP",
 		Short: "Withdraw a group's policy",
 		Long: `Expire takes a group's policy back: every version so far, links and files included,
 counts no more on any node that hears of it, and can be applied nowhere. The

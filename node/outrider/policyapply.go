@@ -128,3 +128,20 @@ func (a *app) showApplied(v wire.OpenedConfig) {
 	a.printf("version %d of group %s is on this node\n", v.Sequence, clean(v.Group))
 	a.showChanges(v)
 }
+
+func policyShowCmd(a *app) *cobra.Command {
+	var f givenFlags
+	c := &cobra.Command{
+		Use:         "show LINK|FILE|-",
+		Short:       "Preview an exported policy",
+		Long:        "Show verifies an exported policy and prints what it would change on this node.",
+		Example:     "  outrider policy show convoy.orc",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.configGiven(cmd.Context(), args[0], f, "/v1/configs/read", a.showOpened)
+		},
+	}
+	passwordFlag(c, &f.passwordFile, "password-file", "the policy link's password")
+	return c
+}

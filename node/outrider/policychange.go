@@ -15,7 +15,7 @@ import (
 func configBackCmd(a *app) *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
-		Use:   "back GROUP [VERSION]",
+		Use:   "undo GROUP [VERSION]",
 		Short: "Bring an earlier version of a group's policy back",
 		Long: `Back pushes a new version that says what an earlier one said: members, switches,
 rooms and who archives. Without VERSION it is the one before the newest, so back

@@ -78,9 +78,8 @@ type joined struct {
 
 func (a *app) initCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "init",
-		GroupID: groupNode,
-		Short:   "Make a new node in its folder",
+		Use:   "init",
+		Short: "Make a new node in its folder",
 		Long: `Init makes the node's folder, its keys and a settings file with every default
 explained. It changes nothing in a folder that holds a node already.`,
 		Example:     "  outrider init\n  outrider init --dir /srv/outrider",
@@ -108,7 +107,6 @@ explained. It changes nothing in a folder that holds a node already.`,
 func (a *app) networkCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "network",
-		GroupID: groupNode,
 		Short:   "Found a network",
 		Long:    "Network founds a new network with this node as its first.",
 		Example: "  outrider network create eagle",
@@ -373,9 +371,8 @@ type joinFlags struct{ file, as, passwordFile, userPasswordFile string }
 func (a *app) joinCmd() *cobra.Command {
 	var f joinFlags
 	c := &cobra.Command{
-		Use:     "join [LINK]",
-		GroupID: groupNode,
-		Short:   "Join a network with a link",
+		Use:   "join [LINK]",
+		Short: "Join a network with a link",
 		Long: `Join applies a join link: this node becomes one of the network's, and the user
 named in the link lives on it. The link is an argument, or is read from --file,
 which may be a picture (PNG or JPEG) of its QR code; - reads standard input; with

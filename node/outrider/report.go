@@ -21,9 +21,8 @@ func (a *app) reportCmd() *cobra.Command {
 	var to string
 	var addresses bool
 	c := &cobra.Command{
-		Use:     "report",
-		GroupID: groupNode,
-		Short:   "Pack what a developer needs into one file",
+		Use:   "report",
+		Short: "Pack what a developer needs into one file",
 		Long: `Report writes one zip file: version, settings, the node's figures, what doctor
 finds, the newest log lines, the stacks of the last crash, and facts of kernel,
 processor, memory and disk. No key, text or position is in it. The names of

@@ -20,9 +20,8 @@ type restoreFlags struct {
 func (a *app) restoreCmd() *cobra.Command {
 	var f restoreFlags
 	c := &cobra.Command{
-		Use:     "restore FILE",
-		GroupID: groupNode,
-		Short:   "Make a node again from a backup, on this board",
+		Use:   "restore FILE",
+		Short: "Make a node again from a backup, on this board",
 		Long: `Restore puts what "outrider backup" saved into the node's folder. All of the file is
 read and checked before anything changes. A folder that holds a node is refused;
 with --replace its content is moved into a folder beside.

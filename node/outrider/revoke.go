@@ -18,9 +18,8 @@ func revokedText(r wire.Revoked) string {
 
 func (a *app) revokeCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use:     "revoke",
-		GroupID: groupUser,
-		Short:   "Take back a user or a node for ever",
+		Use:   "revoke",
+		Short: "Take back a user or a node for ever",
 		Long: `Revoke takes back what was lost or captured. It needs the network's admin
 password, on the running node that holds the admin key.`,
 		Example: "  outrider revoke user bravo\n  outrider revoke node bravo",

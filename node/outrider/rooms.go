@@ -46,7 +46,7 @@ Wherever a command takes a person to write to, room:TITLE names the room.`)
 
 func (v roomVerbs) command(short, long string) *cobra.Command {
 	c := &cobra.Command{
-		Use: v.word, GroupID: groupUser, Short: short, Long: long,
+		Use: v.word, Short: short, Long: long,
 		Example: v.example("create Convoy bravo charlie") + "\n  outrider send " + v.word + ":Convoy \"we leave at six\"\n  outrider inbox list " + v.word + ":Convoy",
 	}
 	c.AddCommand(v.create(), v.list(), v.show(), v.add(), v.remove(), v.leave(), v.set(), v.delete())

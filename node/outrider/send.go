@@ -137,9 +137,8 @@ func (f *textFlags) add(c *cobra.Command) {
 func (a *app) sendCmd() *cobra.Command {
 	var f textFlags
 	c := &cobra.Command{
-		Use:     "send TO TEXT...",
-		GroupID: groupUser,
-		Short:   "Send a text",
+		Use:   "send TO TEXT...",
+		Short: "Send a text",
 		Long: `Send writes a text to a user, named by name or identifier, to group:TITLE or
 room:TITLE, or to what "outrider inbox list --json" has in its field in. It returns
 when the message is safe on this node's disk; from there it goes by itself, also

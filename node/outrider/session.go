@@ -23,9 +23,8 @@ const tokenMax = 512
 func (a *app) loginCmd() *cobra.Command {
 	var passwordFile string
 	c := &cobra.Command{
-		Use:     "login NAME",
-		GroupID: groupUser,
-		Short:   "Unlock a user's keys on this node",
+		Use:   "login NAME",
+		Short: "Unlock a user's keys on this node",
 		Long: `Login unlocks the keys of a user who lives on this node and remembers the
 session for this account, until "outrider logout" or the session ends.
 
@@ -77,9 +76,8 @@ func (a *app) login(ctx context.Context, name, passwordFile string) error {
 
 func (a *app) logoutCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "logout",
-		GroupID: groupUser,
-		Short:   "End the session and lock the keys",
+		Use:   "logout",
+		Short: "End the session and lock the keys",
 		Long: `Logout ends this session on the node and forgets it here. When it was the
 user's last one, the node drops the user's keys from memory; mail that comes
 is then kept sealed until the next login.`,
@@ -103,6 +101,26 @@ is then kept sealed until the next login.`,
 				return err
 			}
 			return a.answer(raw, func() { a.printf("logged out\n") })
+		},
+	}
+}
+
+func whoamiCmd(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use:         "whoami",
+		Short:       "Show who is logged in",
+		Long:        "Whoami prints the user of the current session and when the session expires.",
+		Example:     "  outrider whoami",
+		Args:        cobra.NoArgs,
+		Annotations: exits(exitNotRunning, exitLogin),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			var s wire.Session
+			return a.do(cmd.Context(), http.MethodGet, "/v1/session", nil, &s, func() {
+				a.printf("user     %s\nid       %s\nexpires  %s\n", clean(s.Name), clean(s.UserID), when(s.Expires.Time))
+				if !s.Revoked.IsZero() {
+					a.printf("revoked  %s\n", when(s.Revoked.Time))
+				}
+			})
 		},
 	}
 }

@@ -67,10 +67,9 @@ type simFlags struct {
 func (a *app) simCmd() *cobra.Command {
 	var f simFlags
 	c := &cobra.Command{
-		Use:     "sim --trace FILE",
-		GroupID: groupTool,
-		Short:   "Try a network on paper: play a contact trace in virtual time",
-		Long:    simLong,
+		Use:   "sim --trace FILE",
+		Short: "Try a network on paper: play a contact trace in virtual time",
+		Long:  simLong,
 		Example: "  outrider sim --trace exercise.csv\n  outrider sim --trace exercise.csv --load messages.csv --rate 64kbit --ttl 6h\n" +
 			"  outrider sim --trace day.csv.gz --from 08:00 --until 12:00 --seed 7 --json",
 		Args:        cobra.NoArgs,

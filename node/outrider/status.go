@@ -21,9 +21,8 @@ import (
 
 func (a *app) statusCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "status",
-		GroupID: groupNode,
-		Short:   "How the node is doing",
+		Use:   "status",
+		Short: "How the node is doing",
 		Long: `Status tells who this node is, whom it is in contact with now, how full its
 store is, whether the core can be reached or when it last could, and how many
 were turned away at which of its ports; outrider peers names them.`,
@@ -105,9 +104,8 @@ func bannerText(b wire.Banner) string {
 func (a *app) peersCmd() *cobra.Command {
 	var addresses bool
 	c := &cobra.Command{
-		Use:     "peers",
-		GroupID: groupNode,
-		Short:   "Every node this one has met",
+		Use:   "peers",
+		Short: "Every node this one has met",
 		Long: `Peers lists every node this one knows of: its name, how it stands, and when it was
 last heard. "up" is linked; "in reach" is near, and linked when there is something
 for it; "shut" is shut by the operator. --addresses adds where each can be reached.
@@ -159,9 +157,8 @@ func (a *app) showOffenders(os []wire.Offender) {
 
 func (a *app) contactsCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "contacts",
-		GroupID: groupNode,
-		Short:   "Who was near in the last 24 hours, and what it carried",
+		Use:   "history",
+		Short: "Who was near in the last 24 hours, and what it carried",
 		Long: `Contacts lists the times when other nodes were near, the newest first: when,
 how long, and the bytes sent and received. An interruption of less than a
 minute counts as the same contact. The list goes back 24 hours and survives a
@@ -190,9 +187,8 @@ func (a *app) showContacts(cs []wire.Contact) {
 
 func (a *app) linksCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:     "links",
-		GroupID: groupNode,
-		Short:   "Links and the bytes they carried",
+		Use:   "links",
+		Short: "Links and the bytes they carried",
 		Long: `Links lists the links to other nodes: address, class of link, bytes sent and
 received. The bytes are the links' own counters.`,
 		Example:     "  outrider links",
@@ -238,31 +234,30 @@ func (a *app) tableOr(none string, head []string, rows [][]string) {
 	a.table(head, rows)
 }
 
-func (a *app) linkCmd() *cobra.Command {
-	c := &cobra.Command{
-		Use:     "link",
-		GroupID: groupNode,
-		Short:   "Open or shut the link to one node",
-		Long: `Link opens or shuts this node's own gate towards another node: when shut, this
-node neither dials it nor answers it. The change is kept over restarts and takes
-effect at once. It can be made while the node is not running, too.`,
-		Example: "  outrider link down q5j2w6ay\n  outrider link up q5j2w6ay",
+func nodeBlockCmd(a *app) *cobra.Command {
+	return linkStateCmd(a, "block", "down", "Block the link to a node", "Block stops this node from connecting to another node and from answering it.")
+}
+
+func nodeUnblockCmd(a *app) *cobra.Command {
+	return linkStateCmd(a, "unblock", "up", "Allow the link to a node again", "Unblock lets this node connect to a blocked node again.")
+}
+
+func linkStateCmd(a *app, name, state, short, long string) *cobra.Command {
+	return &cobra.Command{
+		Use:   name + " NODE",
+		Short: short,
+		Long: long + `
+The change takes effect at once and survives restarts.
+
+NODE is a name or id prefix from "outrider peers". While this node is stopped,
+give the full id.`,
+		Example:     "  outrider node " + name + " q5j2w6ay",
+		Args:        cobra.ExactArgs(1),
+		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.setLink(cmd.Context(), args[0], state)
+		},
 	}
-	for _, word := range []string{"up", "down"} {
-		text := map[string]string{"up": "Open the link to a node again", "down": "Shut the link to a node"}[word]
-		c.AddCommand(&cobra.Command{
-			Use:         word + " NODE",
-			Short:       text,
-			Long:        text + ". NODE is a node's identifier, its first\ncharacters, or its name as \"outrider peers\" shows them.",
-			Example:     "  outrider link " + word + " q5j2w6ay",
-			Args:        cobra.ExactArgs(1),
-			Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict),
-			RunE: func(cmd *cobra.Command, args []string) error {
-				return a.setLink(cmd.Context(), args[0], word)
-			},
-		})
-	}
-	return c
 }
 
 func (a *app) setLink(ctx context.Context, word, up string) error {

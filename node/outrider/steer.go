@@ -76,13 +76,14 @@ func steerCmds(a *app) []*cobra.Command {
 		return func() (wire.Steering, error) { return wire.Steering{State: &state}, nil }
 	}
 	var f steerFlags
-	ways := verb("steer", "Choose the ways and hours of a file, or see when it will be there",
+	ways := verb("schedule", "Choose the ways and hours of a file, or see when it will be there",
 		`Steer says which links a file may take from or to this node, and in which hours.
 Without a flag it tells how the file stands and when it will be there.`,
 		func() (wire.Steering, error) { return f.parse() })
 	ways.Example += " --not-over-radio --hours 22:00-06:00"
 	f.add(ways)
 	ways.Flags().BoolVar(&f.anyWay, "any-way", false, "let the file take every link again")
+	ways.Aliases = []string{"steer"}
 	return []*cobra.Command{
 		verb("pause", "Stop a file on its way, and keep what has crossed",
 			`Pause stops a file at this node, at its sender or at its reader, also over
@@ -98,7 +99,7 @@ the parts that are here and fetches no more; the message stays.`, to("cancelled"
 }
 
 func steerFile(ctx context.Context, a *app, word string, s wire.Steering) error {
-	id, err := messageID(word)
+	id, err := messageID(ctx, a, word)
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func (v messageVerbs) verb(c *cobra.Command, run func(ctx context.Context, path 
 	}
 	c.Example, c.Annotations = strings.Join(examples, "\n"), exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := messagePath(args[0], "")
+		path, err := messagePath(cmd.Context(), v.app, args[0], "")
 		if err != nil {
 			return err
 		}

@@ -35,9 +35,8 @@ func (a *app) topCmd() *cobra.Command {
 	var once bool
 	interval := 2
 	c := &cobra.Command{
-		Use:     "top",
-		GroupID: groupNode,
-		Short:   "Watch the node at work",
+		Use:   "top",
+		Short: "Watch the node at work",
 		Long: `Top shows what is held by precedence, the links with their rates, store, clock,
 memory and neighbours, anew every two seconds. Only what changed is sent to the
 terminal, so that it can be used over a serial line of 9,600 baud; 40 columns

@@ -40,9 +40,9 @@ type upInfo struct {
 func (a *app) upCmd() *cobra.Command {
 	var file string
 	c := &cobra.Command{
-		Use:     "up",
-		GroupID: groupNode,
-		Short:   "Run the node until it is told to stop",
+		Use:        "up",
+		SuggestFor: []string{"start", "run"},
+		Short:      "Run the node until it is told to stop",
 		Long: `Up runs the node on its folder until SIGINT or SIGTERM, then closes everything in
 order and ends with 0. After a power cut or kill it starts again with all it had
 acknowledged. Users' keys are locked at the start; the node relays all the same.

@@ -12,7 +12,6 @@ import (
 func (a *app) userCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "user",
-		GroupID: groupUser,
 		Short:   "Add users, list who is known",
 		Long:    "User adds users to the network, or lists those this node knows of.",
 		Example: "  outrider user add bravo\n  outrider user list",

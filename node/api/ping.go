@@ -1,0 +1,25 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+)
+
+// ServePing adds the endpoint with which the operator tests the path to a neighbour.
+func ServePing(ping func(context.Context, identity.NodeID) wire.Ping) Feature {
+	return func(m *router) {
+		m.operator("POST /v1/peers/{node}/ping", func(w http.ResponseWriter, r *http.Request) error {
+			node, err := identity.ParseNodeID(r.PathValue("node"))
+			if err != nil {
+				return badRequest("node must be a full node id")
+			}
+			result := ping(r.Context(), node)
+			m.timeouts.Bound(w, r) // a slow link may have used up the time for the response
+			writeJSON(w, http.StatusOK, result)
+			return nil
+		})
+	}
+}
