@@ -6,47 +6,59 @@ BENCH   ?= .
 RUNS    ?= 1
 SEEDS   ?= 1000
 FUZZ    ?= 2000x
-KILLS   ?= 12
+KILLS   ?= 60
 WEEK_HOURS ?= 4
-WATCH   ?= .
 SHAKE   ?= ./mesh/cla/... ./node/... ./store/... ./offline/... ./atak/... ./media/...
 FIELD_FUZZ_S ?= 300
+PREFIX  ?= /usr/local
 VERSION ?= $(shell sh .ci/version)
 
 # Checkouts in different folders share what the compiler has made.
 export GOFLAGS := $(strip $(GOFLAGS) -trimpath)
-
-STATICCHECK = honnef.co/go/tools/cmd/staticcheck@v0.8.2
+# As in a release, so that tests and tools compile nothing a second time.
+export CGO_ENABLED := 0
+export GO
 
 # The same sources and the same Go give the same bytes, wherever they lie.
 BUILD = CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -ldflags "-s -w -buildid= -X main.version=$(VERSION)"
 DEB   = GO='$(GO)' VERSION='$(VERSION)' bash .ci/deb
 STAGE = @sh .ci/stage
+TEST  = sh .ci/test
+# The tests of the stage that is being made, and a short run of their fuzz targets.
+SUITE = env OUTRIDER_FUZZ=$(FUZZ) $(TEST) -timeout 40m $$(sh .ci/packages $@)
 
-# These have stages of their own and are left out of the race stage.
-OWN_STAGE = ^field-tests/(repo|sim|faults|scenario|browser|demo|atak|install|meet|twomachines|operate|carry|config|attack|calls|compliance|federation|core|compat|replace|adminweek|week|lan|live|rooms|fleet|find)(/|$$)
-
-.PHONY: build run test check setup help field field-short bench soak shake release packages source-bundle clean go \
-	stages fmt vet arm staticcheck page unit demonstration processes watched race fuzz fips sim weeks kills repo scenario lan browser attack
+.PHONY: build install uninstall run test check setup help field field-short bench figures screenshots soak shake \
+	release packages source-bundle clean go programs fmt vet arm staticcheck page repo unit race fuzz fips sim weeks \
+	demonstration scenario processes kills browser realtime video attack lan artifacts boards debian
 
 build: go
 	@mkdir -p bin
 	$(BUILD) -o bin/outrider ./node/outrider
 
+# Under sudo, install what the user has built: root may have no Go.
+install: $(if $(and $(SUDO_USER),$(wildcard bin/outrider)),,build)
+	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' sh .ci/install program bin/outrider
+
+uninstall:
+	@PREFIX='$(PREFIX)' DESTDIR='$(DESTDIR)' sh .ci/install remove
+
 # The servers of a core (outrider core dev), as go.mod pins them.
 bin/nats-server: go.mod
 	@mkdir -p bin
-	CGO_ENABLED=0 $(GO) build -trimpath -o bin/nats-server github.com/nats-io/nats-server/v2
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags "-s -w" -o bin/nats-server github.com/nats-io/nats-server/v2
 	@touch $@
 
 help:
 	@echo 'make                build bin/outrider'
+	@echo 'make install        install the program below PREFIX (/usr/local); make uninstall removes it'
 	@echo 'make run            build, then show three nodes at work; stays up until Ctrl-C'
 	@echo 'make test           set-up, format, vet, JavaScript, repository, the tests of all packages, the demonstration'
-	@echo 'make check          format, vet, staticcheck, JavaScript, race tests, fuzz, FIPS, simulation, kills, repository'
+	@echo 'make check          the checks that start no node process: make test with staticcheck, race, fuzz, FIPS and simulation'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
-	@echo 'make field-short    what CI adds to make test: the rest of check with fewer race tests, scenario, weeks, browser, boards, the package'
+	@echo 'make field-short    all that CI runs; field-tests/README.md lists its stages, each a target of its own'
 	@echo 'make field          all field tests, hours: also every race test, crowds on one wire, updates of the service, voice over radios'
+	@echo 'make figures FROM=f record the output of make bench in FIGURES.md'
+	@echo 'make screenshots    retake the pictures of README and handbook'
 	@echo 'make soak SEEDS=n   the simulation over n seeds'
 	@echo 'make shake SHAKE=p  the tests of packages p with goroutines stopped at random, RUNS times: finds what fails by chance'
 	@echo 'make release        static binaries and .deb packages for amd64, arm64 and armv7 (armhf), with checksums, in bin/release'
@@ -64,130 +76,132 @@ run: build bin/nats-server
 setup: go
 	$(STAGE) set-up sh .ci/setup
 
-# Stages run one after the other: two cores are few, and timings are read.
+# Compiled before any test's deadline runs.
+programs: go
+	$(STAGE) programs sh -c '$(GO) list -export ./node/outrider >/dev/null && make -s bin/nats-server'
+
 test: go
-	@rm -f bin/stages
-	@for s in setup fmt vet page repo unit demonstration; do $(MAKE) --no-print-directory $$s || exit 1; done
-	@sh .ci/stage --summary
+	@rm -rf bin/logs && sh .ci/setup unit && $(MAKE) -s programs
+	@FUZZ= bash .ci/stages 'unit+demonstration video' 'fmt vet page repo'
 
 check: go
-	@for s in fmt vet arm staticcheck page repo race fuzz fips sim kills; do $(MAKE) --no-print-directory $$s || exit 1; done
+	@rm -rf bin/logs && $(MAKE) -s setup programs
+	@bash .ci/stages 'unit race' 'fmt vet staticcheck page repo arm fips sim'
+
+field-short: go
+	@rm -rf bin/logs && $(MAKE) -s -j setup programs
+	@bash .ci/stages 'unit processes+browser realtime attack weeks+debian race boards' 'fmt vet page repo staticcheck artifacts fips sim'
 
 fmt:
-	$(STAGE) format sh .ci/format
+	$(STAGE) $@ sh .ci/format
 
 vet: go
-	$(STAGE) vet $(GO) vet ./...
+	$(STAGE) $@ $(GO) vet -tags field ./...
 
 arm: go
-	$(STAGE) vet-32-bit env CGO_ENABLED=0 GOARCH=arm GOARM=7 $(GO) build -o /dev/null ./node/outrider
+	$(STAGE) $@ env GOARCH=arm GOARM=7 $(GO) build -o /dev/null ./node/outrider
 
 staticcheck: go
-	$(STAGE) staticcheck $(GO) run $(STATICCHECK) ./...
+	$(STAGE) $@ sh .ci/staticcheck
 
 # New JavaScript, linted and typed.
 page:
-	$(STAGE) page sh .ci/page/check
+	$(STAGE) $@ sh .ci/page/check
 
-repo: go
-	$(STAGE) repository $(GO) test -timeout 15m ./field-tests/repo
-
-race: go
-	$(STAGE) race env GO='$(GO)' sh .ci/race '$(OWN_STAGE)'
-
-unit: go
-	$(STAGE) unit env GO='$(GO)' sh .ci/race '$(OWN_STAGE)' unwatched
-
-# What race adds to unit, in the packages whose path matches WATCH.
-watched: go
-	$(STAGE) race env GO='$(GO)' sh .ci/race '$(OWN_STAGE)' watched '$(value WATCH)'
-
-fuzz: go
-	$(STAGE) fuzz env GO='$(GO)' sh .ci/fuzz $(FUZZ) 1
-
-# The validated module and the crypto packages, strictly and as shipped.
-FIPS_PACKAGES = ./mesh/identity ./mesh/envelope/...
-fips: go
-	$(STAGE) fips env GOFIPS140=v1.0.0 GODEBUG=fips140=only $(GO) test -timeout 10m $(FIPS_PACKAGES)
-	$(STAGE) fips-module env GOFIPS140=v1.0.0 GODEBUG=fips140=on $(GO) test -timeout 10m $(FIPS_PACKAGES)
+repo weeks: go
+	$(STAGE) $@ $(SUITE)
 
 sim: go
-	$(STAGE) simulation env SIM_SEEDS=120 $(GO) test -count=1 -timeout 15m ./field-tests/sim/...
+	$(STAGE) $@ env SIM_SEEDS=120 $(SUITE)
 
-# A unit's week, whole nodes in virtual time.
-weeks: go
-	$(STAGE) weeks $(GO) test -count=1 -timeout 15m ./field-tests/week
+# Tests mostly wait, so more packages run at once than there are processors.
+unit: programs
+	$(STAGE) $@ $(SUITE) -p 5 -shuffle=on
 
-kills: build
-	$(STAGE) kills env KILLS=$(KILLS) $(GO) test -count=1 -parallel 3 -timeout 30m ./field-tests/faults/...
+processes: programs
+	$(STAGE) $@ env KILLS=$(KILLS) $(SUITE) -p 4
 
-scenario: demonstration processes
+browser: programs
+	$(STAGE) $@ $(SUITE) -p 2 -parallel 2
 
-# It is timed, and so runs alone.
-demonstration: build bin/nats-server
-	$(STAGE) demonstration $(GO) test -count=1 -timeout 15m -run '^TestDemonstration$$' ./field-tests/demo
+# Speech and video need the processor on time; floods and crowds take all of it.
+realtime attack lan: programs
+	$(STAGE) $@ $(SUITE) -p 1
 
-# Real nodes mostly wait for each other: more packages run at once than there are
-# processors, the long ones first.
-processes: build bin/nats-server
-	$(STAGE) scenario $(GO) test -count=1 -p 4 -timeout 25m -skip '^TestDemonstration$$' ./field-tests/demo/... ./field-tests/scenario/... ./field-tests/core/... ./field-tests/compat ./field-tests/fleet ./field-tests/replace ./field-tests/adminweek ./field-tests/operate/... ./field-tests/carry/... ./field-tests/atak/... ./field-tests/twomachines/... ./field-tests/meet ./field-tests/config/... ./field-tests/compliance/... ./field-tests/federation ./field-tests/find
+# The part of realtime that needs no browser.
+video: go
+	$(STAGE) $@ $(TEST) -shuffle=on ./media/rtc
 
-# Thirty nodes on one wire.
-lan: build
-	$(STAGE) lan $(GO) test -count=1 -timeout 15m ./field-tests/lan
+race: programs
+	$(STAGE) $@ sh .ci/race
 
-browser: build
-	$(STAGE) browser $(GO) test -count=1 -p 3 -parallel 2 -timeout 30m ./field-tests/browser/... ./field-tests/calls/... ./field-tests/rooms
+fuzz: go
+	$(STAGE) $@ sh .ci/fuzz $(FUZZ) 1
 
-# What strangers outside the network can do to a node.
-attack: build
-	$(STAGE) attack $(GO) test -count=1 -timeout 15m ./field-tests/attack
+# The validated module and the crypto packages, strictly and as shipped.
+FIPS = GOFIPS140=v1.0.0 $(TEST) -timeout 40m ./mesh/identity ./mesh/envelope/...
+fips: go
+	$(STAGE) fips env GODEBUG=fips140=only $(FIPS)
+	$(STAGE) fips-module env GODEBUG=fips140=on $(FIPS)
 
-# Too long for make test.
-LONGER = arm staticcheck fips watched fuzz sim processes weeks browser
+artifacts: go
+	$(STAGE) $@ make --no-print-directory release
 
-field: build release
-	@for s in $(LONGER) lan; do $(MAKE) --no-print-directory $$s || exit 1; done
-	$(STAGE) field-attack env ATTACK=long $(GO) test -count=1 -timeout 0 ./field-tests/attack
-	$(STAGE) field-kills env KILLS=1000 $(GO) test -count=1 -timeout 0 ./field-tests/faults/...
-	$(STAGE) field-rooms env ROOM_SEEDS=10000 MUTANTS=all $(GO) test -count=1 -timeout 0 ./mesh/envelope/room ./field-tests/mutants
-	$(STAGE) field-room-splits env ROOM_SEEDS=1000 $(GO) test -count=1 -timeout 0 -run RoomsUnderSplits ./node/chat/users
-	$(STAGE) field-battalion env ROOM_DAY=full $(GO) test -count=1 -timeout 0 -v -run DayOfABattalion ./node/chat/users
-	$(STAGE) field-day $(GO) test -tags field -count=1 -timeout 0 -v -run DayOfA ./field-tests/rooms
-	$(STAGE) field-spreadsheet $(GO) test -tags field -count=1 -run Spreadsheet ./offline/compliance/export
-	$(STAGE) field-damage env OUTRIDER_DAMAGE=all $(GO) test -count=1 -timeout 0 -run DamageTable ./node
-	$(STAGE) field-fuzz env GO='$(GO)' sh .ci/fuzz $(FIELD_FUZZ_S)s
-	$(STAGE) field-sim env SIM_SEEDS=2000 $(GO) test -count=1 -timeout 0 ./field-tests/sim/...
-	$(STAGE) field-weeks env WEEK_HOURS=$(WEEK_HOURS) $(GO) test -count=1 -timeout 0 -v -run TestWeeks ./field-tests/week
-	$(STAGE) field-lan env OUTRIDER_LAN=100 $(GO) test -count=1 -timeout 0 -v ./field-tests/lan
-	$(STAGE) field-boards $(GO) test -tags field -count=1 -timeout 0 -v ./field-tests/scenario/...
-	$(STAGE) field-sim-boards $(GO) test -tags field -count=1 -timeout 0 -run SameLogOnAllBoards ./field-tests/sim
-	$(STAGE) field-sim-large $(GO) test -tags field -count=1 -timeout 0 -v -run LargeForces ./mesh/sim
-	$(STAGE) field-sticks $(GO) test -tags field -count=1 -timeout 0 -v -run EveryFileSystem ./field-tests/carry
-	$(STAGE) field-folders $(GO) test -tags field -count=1 -v -run RealFilesystems ./node/folder
-	$(STAGE) field-install $(GO) test -tags field -count=1 -timeout 0 -v ./field-tests/install/...
-	$(STAGE) field-calls $(GO) test -tags field -count=1 -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
-	$(STAGE) field-cameras $(GO) test -tags field -count=1 -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
-	$(STAGE) field-live $(GO) test -tags field -count=1 -timeout 0 -v -run Voice ./field-tests/live
-	$(STAGE) field-nets $(GO) test -tags field -count=1 -timeout 0 -v -run ANet ./field-tests/live
-	$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 0 ./field-tests/bench
-	$(STAGE) field-bundle env FIELD=long $(GO) test -count=1 -timeout 0 -run Bundle ./field-tests/repo
-	@sh .ci/stage --summary
+boards: programs
+	$(STAGE) $@ $(TEST) -tags field -timeout 40m -run ThreeBoards ./field-tests/scenario
 
-# CI has 90 minutes for make test and this, and all race tests alone take 25. So it watches
-# whole nodes, and the packages where sockets feed goroutines. New long tests go into field.
-field-short: export WATCH = ^(node|node/(api|reach|mdns)|mesh/(cla/.*|gossip)|media/.*)$$
-field-short: build release attack
-	@for s in $(LONGER); do $(MAKE) --no-print-directory $$s || exit 1; done
-	$(STAGE) field-kills env KILLS=200 $(GO) test -count=1 -timeout 30m ./field-tests/faults/...
-	$(STAGE) field-boards $(GO) test -tags field -count=1 -timeout 30m -run ThreeBoards ./field-tests/scenario/...
-	$(STAGE) field-install $(GO) test -count=1 -timeout 30m -v -run 'InstallUpgrade|FirstMessage' ./field-tests/install/...
+debian: programs
+	$(STAGE) $@ $(TEST) -timeout 40m -v -run 'InstallUpgrade|FirstMessage' ./field-tests/install
+
+# Parts of processes, and its other name.
+demonstration: programs
+	$(STAGE) $@ $(TEST) -timeout 15m -run '^TestDemonstration$$' ./field-tests/demo
+
+kills: programs
+	$(STAGE) $@ env KILLS=$(KILLS) $(TEST) -parallel 3 -timeout 40m ./field-tests/faults
+
+scenario: processes
+
+# New long tests go here. The summary fails if a stage has.
+field: go
+	-@$(MAKE) --no-print-directory -k field-short lan
+	-$(STAGE) field-race sh .ci/race all
+	-$(STAGE) field-attack env ATTACK=long $(TEST) -timeout 0 ./field-tests/attack
+	-$(STAGE) field-kills env KILLS=1000 $(TEST) -timeout 0 ./field-tests/faults/...
+	-$(STAGE) field-rooms env ROOM_SEEDS=10000 MUTANTS=all $(TEST) -timeout 0 ./mesh/envelope/room ./field-tests/mutants
+	-$(STAGE) field-room-splits env ROOM_SEEDS=1000 $(TEST) -timeout 0 -run RoomsUnderSplits ./node/chat/users
+	-$(STAGE) field-battalion env ROOM_DAY=full $(TEST) -timeout 0 -v -run DayOfABattalion ./node/chat/users
+	-$(STAGE) field-day $(TEST) -tags field -timeout 0 -v -run DayOfA ./field-tests/rooms
+	-$(STAGE) field-spreadsheet $(TEST) -tags field -run Spreadsheet ./offline/compliance/export
+	-$(STAGE) field-damage env OUTRIDER_DAMAGE=all $(TEST) -timeout 0 -run DamageTable ./node
+	-$(STAGE) field-fuzz sh .ci/fuzz $(FIELD_FUZZ_S)s
+	-$(STAGE) field-sim env SIM_SEEDS=2000 $(TEST) -timeout 0 ./field-tests/sim/...
+	-$(STAGE) field-weeks env WEEK_HOURS=$(WEEK_HOURS) $(TEST) -timeout 0 -v -run TestWeeks ./field-tests/week
+	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
+	-$(STAGE) field-boards $(TEST) -tags field -timeout 0 -v ./field-tests/scenario/...
+	-$(STAGE) field-sim-boards $(TEST) -tags field -timeout 0 -run SameLogOnAllBoards ./field-tests/sim
+	-$(STAGE) field-sim-large $(TEST) -tags field -timeout 0 -v -run LargeForces ./mesh/sim
+	-$(STAGE) field-sticks $(TEST) -tags field -timeout 0 -v -run EveryFileSystem ./field-tests/carry
+	-$(STAGE) field-folders $(TEST) -tags field -v -run RealFilesystems ./node/folder
+	-$(STAGE) field-install $(TEST) -tags field -timeout 0 -v ./field-tests/install/...
+	-$(STAGE) field-calls $(TEST) -tags field -timeout 0 -v -run 'Firefox|PhoneComesBack|Browser|Team' ./field-tests/calls
+	-$(STAGE) field-cameras $(TEST) -tags field -v -run 'FFmpeg|GStreamer' ./field-tests/browser/cameras
+	-$(STAGE) field-live $(TEST) -tags field -timeout 0 -v -run Voice ./field-tests/live
+	-$(STAGE) field-nets $(TEST) -tags field -timeout 0 -v -run ANet ./field-tests/live
+	-$(STAGE) field-logins $(GO) test -run '^$$' -bench Logins -benchtime 1x -timeout 0 ./field-tests/bench
+	-$(STAGE) field-bundle env FIELD=long $(TEST) -timeout 0 -run Bundle ./field-tests/repo
 	@sh .ci/stage --summary
 
 # Only packages that have such a benchmark are compiled.
 bench: go
-	@packages=$$($(GO) run ./field-tests/bench/find '$(BENCH)') && set -x && \
+	@packages=$$($(GO) run ./field-tests/bench/find '$(BENCH)') && sh .ci/setup bench $$packages >&2 && set -x && \
 	$(GO) test -run '^$$' -bench '$(BENCH)' -count $(RUNS) -timeout 0 $$packages
+
+figures: go
+	$(GO) run ./field-tests/bench/figures $(FROM)
+
+screenshots: programs
+	HANDBOOK_PICTURES=$(CURDIR)/node/handbook/pictures $(GO) test -count=1 -run HandbookPictures ./field-tests/browser/tour
 
 soak: go
 	SIM_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 0 -v ./field-tests/sim/...
@@ -195,7 +209,7 @@ soak: go
 # A process for each run: tests that share servers cannot be repeated in one.
 shake: go
 	@overlay=$$($(GO) run ./field-tests/shake bin/shake) && for run in $$(seq $(RUNS)); do \
-		GOFLAGS="$(GOFLAGS) -overlay=$$overlay" $(GO) test -shuffle=on -count=1 -p 4 -timeout 0 $(SHAKE) || exit 1; \
+		GOFLAGS="$(GOFLAGS) -overlay=$$overlay" $(TEST) -shuffle=on -p 4 -timeout 0 $(SHAKE) || exit 1; \
 	done
 
 release: go
@@ -209,6 +223,7 @@ release: go
 
 # Debian packages of the three binaries, and of a core's server for what servers are.
 packages: export NOTICES = bin/release/outrider-$(VERSION)-notices.txt
+packages: export TOOL = $(wildcard bin/release/outrider-$(VERSION)-linux-$(shell $(GO) env GOHOSTARCH))
 packages:
 	$(DEB) amd64 bin/release/outrider-$(VERSION)-linux-amd64 bin/release/outrider_$(VERSION)_amd64.deb
 	$(DEB) arm64 bin/release/outrider-$(VERSION)-linux-arm64 bin/release/outrider_$(VERSION)_arm64.deb

@@ -182,7 +182,7 @@ func buildPowerCut(t *testing.T) string {
 	}
 	goOutput(t, "mod", "edit", "-replace", module+"="+filepath.Join(dir, "ristretto"), mod)
 	program := filepath.Join(dir, "powercut.test")
-	goOutput(t, "test", "-c", "-trimpath", "-mod=mod", "-modfile", mod, "-o", program, ".")
+	goOutput(t, "test", "-c", "-vet=off", "-ldflags=-s -w", "-trimpath", "-mod=mod", "-modfile", mod, "-o", program, ".")
 	return program
 }
 

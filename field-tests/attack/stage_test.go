@@ -120,7 +120,7 @@ func newStage(t *testing.T, f form) *stage {
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	s := &stage{}
-	bin := scenario.Binary(t)
+	bin := scenario.Shipped(t) // a flood of logins must cost what it does in the field
 	s.a = scenario.NewBoxAlone(dir, "a", bin, nodeA.String())
 	s.b = scenario.NewBoxAlone(dir, "b", bin, nodeB.String())
 	s.b.Page = 7580 // loopback is shared

@@ -23,7 +23,7 @@ var Server = sync.OnceValues(func() (string, error) {
 	if newer(path, filepath.Join(root, "go.mod")) {
 		return path, nil
 	}
-	cmd := exec.Command("go", "build", "-trimpath", "-o", path, "github.com/nats-io/nats-server/v2")
+	cmd := exec.Command("go", "build", "-trimpath", "-ldflags", "-s -w", "-o", path, "github.com/nats-io/nats-server/v2")
 	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build nats-server: %v: %s", err, out)

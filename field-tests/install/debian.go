@@ -34,7 +34,7 @@ var root struct {
 }
 
 // Root returns a Debian root file system that must not be written to. It is
-// made once and kept in bin.
+// made once and kept in the user's cache folder.
 func Root(ctx context.Context) (string, error) {
 	root.once.Do(func() { root.dir, root.err = makeRoot(ctx, packages) })
 	return root.dir, root.err
@@ -44,7 +44,7 @@ func makeRoot(ctx context.Context, packages []string) (string, error) {
 	if os.Geteuid() != 0 {
 		return "", errors.New("install: a Debian machine boots for root only: run the test as root")
 	}
-	top, err := scenario.Root()
+	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
@@ -52,7 +52,7 @@ func makeRoot(ctx context.Context, packages []string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(top, "bin", "debian", fmt.Sprintf("%s-%.4x", suite, sha256.Sum256([]byte(strings.Join(packages, " "))))) // another list, another root
+	dir := filepath.Join(cache, "outrider", "debian", fmt.Sprintf("%s-%.4x", suite, sha256.Sum256([]byte(strings.Join(packages, " "))))) // another list, another root
 	if _, err := os.Stat(filepath.Join(dir, "usr/lib/systemd/systemd")); err == nil {
 		return dir, nil
 	}

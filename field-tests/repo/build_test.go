@@ -134,6 +134,15 @@ func TestBuildIsReproducible(t *testing.T) {
 	if out := command(t, work, nil, "go", "version", "-m", here); !strings.Contains(out, "CGO_ENABLED=0") {
 		t.Errorf("cgo is on:\n%s", out)
 	}
+	t.Run("it is no test build", func(t *testing.T) {
+		if strings.Contains(strings.Join(flags, " "), "testBuild") {
+			t.Errorf("built with %q", flags)
+		}
+		command(t, work, nil, "sh", "-ec", `"$0" --dir n init; echo 'a long admin password' | "$0" --dir n network create eagle --password-file -`, here)
+		if !strings.Contains(read(t, work, "n", "admin", "keys"), "OL1\x01\x40\x03\x04") {
+			t.Error("the admin key is not protected by Argon2id with 64 MiB, 3 passes and 4 lanes")
+		}
+	})
 }
 
 // buildFlags reads the flags of the Makefile's build.
@@ -207,11 +216,14 @@ func TestStageFailsAndCounts(t *testing.T) {
 	if out, err := run("one", "true"); err != nil || !regexp.MustCompile(`== one: good, \d+ s, processors \d+ % busy\n`).MatchString(out) {
 		t.Errorf("%v %s", err, out)
 	}
-	out, err := run("two", "sh", "-c", "exit 7")
+	if out, err := run("--summary"); err != nil || !strings.Contains(out, "together") {
+		t.Errorf("%v %s", err, out)
+	}
+	out, err := run("two", "sh", "-c", "echo noise; echo --- FAIL: TestSeven; exit 7")
 	if code := err.(*exec.ExitError).ExitCode(); code != 7 || !strings.Contains(out, "== two: FAILED with 7") {
 		t.Errorf("%d %s", code, out)
 	}
-	if out, err := run("--summary"); err != nil || !strings.Contains(out, "together") || strings.Count(out, "\n") != 4 {
+	if out, err := run("--summary"); err == nil || !strings.HasSuffix(out, "two.log\n--- FAIL: TestSeven\n") {
 		t.Errorf("%v %s", err, out)
 	}
 }
@@ -219,7 +231,7 @@ func TestStageFailsAndCounts(t *testing.T) {
 // The nftables lines of the port table are loaded where they can do no harm.
 func TestFirewallLinesAreNftables(t *testing.T) {
 	bin := filepath.Join(t.TempDir(), "outrider")
-	command(t, root(t), []string{"CGO_ENABLED=0"}, "go", "build", "-o", bin, "./node/outrider")
+	command(t, root(t), []string{"CGO_ENABLED=0"}, "go", "build", "-ldflags", "-s -w", "-o", bin, "./node/outrider")
 	script := `set -e
 nft 'add table inet filter'
 nft 'add chain inet filter input { type filter hook input priority 0; policy drop; }'

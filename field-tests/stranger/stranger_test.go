@@ -18,6 +18,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -104,14 +105,21 @@ func freeAddrs(t *testing.T, n int) (addrs []string) {
 	return nil
 }
 
+// program has the password cost of a release, as the documents describe it.
+const program = "../../bin/_test/outrider-stranger"
+
+var build = sync.OnceValues(func() ([]byte, error) {
+	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w", "-o", program, "../../node/outrider")
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	return cmd.CombinedOutput()
+})
+
 // startReal builds the program, founds a network and starts the node.
 func startReal(t *testing.T) *real {
 	t.Helper()
 	dir := t.TempDir()
-	n := &real{t: t, bin: filepath.Join(dir, "outrider"), dir: filepath.Join(dir, "node")}
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", n.bin, "./node/outrider")
-	build.Dir, build.Env = "../..", append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
+	n := &real{t: t, bin: program, dir: filepath.Join(dir, "node")}
+	if out, err := build(); err != nil {
 		t.Fatalf("build: %v: %s", err, out)
 	}
 	var self struct{ Node string }

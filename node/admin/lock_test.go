@@ -1,66 +1,52 @@
 package admin
 
 import (
-	"sync/atomic"
+	"bytes"
+	"context"
+	"runtime/debug"
 	"testing"
-	"time"
-
-	"outrider/node/home"
 )
 
 // TestStateIsFreeWhileKeysAreDerived: whoever asks for the state while an
 // operator's password is being worked on, such as `outrider status`, is
-// answered at once. An answer during the work proves it; a machine too busy to
-// ask in time tries again.
+// answered at once.
 func TestStateIsFreeWhileKeysAreDerived(t *testing.T) {
 	h, _, _ := founded(t)
-	actions := map[string]func(name string) error{
-		"host": func(name string) error {
-			_, err := Of(h).HostUser(t.Context(), UserRequest{Name: name, AdminPassword: []byte(adminPassword)}, []byte("a user's password"))
+	actions := map[string]func(ctx context.Context, name string) error{
+		"host": func(ctx context.Context, name string) error {
+			_, err := Of(h).HostUser(ctx, UserRequest{Name: name, AdminPassword: []byte(adminPassword)}, []byte("a user's password"))
 			return err
 		},
-		"invite": func(name string) error {
-			_, err := Of(h).InviteUser(t.Context(), UserRequest{Name: name, AdminPassword: []byte(adminPassword), Addrs: []string{"192.0.2.1:7410"}})
+		"invite": func(ctx context.Context, name string) error {
+			_, err := Of(h).InviteUser(ctx, UserRequest{Name: name, AdminPassword: []byte(adminPassword), Addrs: []string{"192.0.2.1:7410"}})
 			return err
 		},
 	}
 	for name, act := range actions {
 		t.Run(name, func(t *testing.T) {
-			for range 20 {
-				if answeredDuring(t, h, func() error { return act(name) }) {
-					return
+			asked := false
+			ctx := duringDerive{t.Context(), func() { // deadlocks if the state is locked
+				asked = true
+				if users, err := h.Accounts.Users(); err != nil || len(users) == 0 || h.Network() == nil {
+					t.Errorf("%d users, %v", len(users), err)
 				}
+			}}
+			if err := act(ctx, name); err != nil || !asked {
+				t.Errorf("asked during a derivation: %v; %v", asked, err)
 			}
-			t.Error("nobody was ever answered while keys were derived")
 		})
 	}
 }
 
-// answeredDuring reports whether the state could be read while act was at work:
-// three times in a row, as one answer may have come in act's last moment.
-func answeredDuring(t *testing.T, h *home.Home, act func() error) bool {
-	t.Helper()
-	done := make(chan error, 1)
-	var begun atomic.Bool
-	go func() { begun.Store(true); done <- act() }()
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for answers := 0; ; {
-		select {
-		case err := <-done:
-			if err != nil {
-				t.Fatal(err)
-			}
-			return answers >= 3
-		case <-tick.C:
-		}
-		if !begun.Load() {
-			continue
-		}
-		users, err := h.Accounts.Users()
-		if err != nil || len(users) == 0 || h.Network() == nil {
-			t.Fatalf("%d users, %v", len(users), err)
-		}
-		answers++
+// duringDerive calls do when kdf.Derive checks its context, just before it hashes.
+type duringDerive struct {
+	context.Context
+	do func()
+}
+
+func (c duringDerive) Err() error {
+	if bytes.Contains(debug.Stack(), []byte("kdf.Derive(")) {
+		c.do()
 	}
+	return c.Context.Err()
 }
