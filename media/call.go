@@ -88,6 +88,9 @@ type Call struct {
 	PeerKey    []byte // once it has come
 	PeerRandom []byte // with the invite or the answer; nil from clients that send none
 	Ready      bool   // both keys were sent: reveal is out, or has come
+
+	// Deprecated: use In.User.
+	Peer identity.UserID
 }
 
 // Duration is how long the two were connected.

@@ -132,7 +132,7 @@ func (c *Calls) Start(now time.Time, user identity.UserID, in identity.Conversat
 			return Effect{}, fmt.Errorf("media: that call id is taken: %w", ErrInvalid)
 		}
 	}
-	call := &Call{ID: id, User: user, In: in, Outgoing: true, Node: c.self, State: StateCalling, Began: now, Commit: bytes.Clone(commit)}
+	call := &Call{ID: id, User: user, In: in, Peer: in.User(), Outgoing: true, Node: c.self, State: StateCalling, Began: now, Commit: bytes.Clone(commit)}
 	c.sides[side{user, id}] = call
 	return Effect{Call: *call, Send: &Signal{Call: id, Kind: KindInvite, Node: c.self, Commit: call.Commit, Random: bytes.Clone(random)}}, nil
 }
@@ -305,10 +305,10 @@ func (c *Calls) invited(now time.Time, user identity.UserID, in identity.Convers
 	case again, in.Kind != identity.Direct, in == identity.With(user), len(s.Commit) != CommitSize, !randomFits(s.Random), s.Node.IsZero():
 		return nil
 	case c.busy(user), len(c.sides) >= MaxCalls:
-		refused := Call{ID: s.Call, User: user, In: in, State: StateDeclined, Reason: ReasonBusy, Began: now, Over: now}
+		refused := Call{ID: s.Call, User: user, In: in, Peer: in.User(), State: StateDeclined, Reason: ReasonBusy, Began: now, Over: now}
 		return []Effect{{Call: refused, Send: &Signal{Call: s.Call, Kind: KindEnd, Reason: ReasonBusy}}}
 	}
-	call := &Call{ID: s.Call, User: user, In: in, Node: s.Node, State: StateRinging, Began: now, Commit: bytes.Clone(s.Commit), PeerRandom: bytes.Clone(s.Random)}
+	call := &Call{ID: s.Call, User: user, In: in, Peer: in.User(), Node: s.Node, State: StateRinging, Began: now, Commit: bytes.Clone(s.Commit), PeerRandom: bytes.Clone(s.Random)}
 	c.sides[side{user, s.Call}] = call
 	return []Effect{{Call: *call, Send: &Signal{Call: s.Call, Kind: KindRing}}}
 }

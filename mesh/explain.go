@@ -26,6 +26,11 @@ type Explanation struct {
 	Waits      Wait
 	Peer       identity.NodeID // the neighbour it waits for: WaitSending, WaitPeer
 	Sent       int             // of Size, with WaitSending
+
+	// Way is "flood", "spray" or "control"; Why is one English sentence.
+	//
+	// Deprecated: use State and Waits.
+	Way, Why string
 }
 
 // A State is how a bundle stands on a node.
@@ -70,7 +75,7 @@ func (w Wait) String() string {
 // Explain tells how a bundle stands.
 func (m *Machine) Explain(now Time, id bundle.ID) Explanation {
 	m.now = max(m.now, now)
-	x := Explanation{ID: id}
+	x := Explanation{ID: id, Why: stateSentences[StateUnknown]}
 	slot := m.idx.find(id)
 	if slot == 0 {
 		return x
@@ -87,6 +92,7 @@ func (m *Machine) Explain(now Time, id bundle.ID) Explanation {
 	case held:
 		m.explainWait(&x, slot)
 	}
+	x.Way, x.Why = scopeWord(m.idx.scope(e)), x.sentence()
 	return x
 }
 

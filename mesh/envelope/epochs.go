@@ -88,7 +88,7 @@ func (t *epochTable) info(e *epoch) EpochInfo {
 	return EpochInfo{
 		ID: e.id, Conversation: e.op.Conversation, Group: group, Issuer: e.op.Issuer, Sent: e.op.Sent,
 		Members: slices.Clone(e.roster), Slot: e.slot, Age: t.age.Since(e.learned), Due: t.due(e), Superseded: e.superseded != 0,
-		Large: e.op.Kind == OpLarge, Border: e.op.Border, Unused: e.pending,
+		Large: e.op.Kind == OpLarge, Border: e.op.Border, Kind: e.op.Kind, Unused: e.pending,
 	}
 }
 

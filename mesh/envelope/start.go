@@ -33,6 +33,11 @@ type EpochOptions struct {
 	Group identity.Conversation
 	// Border is set if the conversation is with another network.
 	Border identity.NetworkID
+
+	// ReplyKeys makes StartEpoch attach a reply key of 1.2 kB to each wrap.
+	//
+	// Deprecated: use [Keyring.OfferReply]. Release 1 keeps a key from a wrap on disk.
+	ReplyKeys bool
 }
 
 // A Wrap is the start of an epoch for one device, to be sent as a bundle of
@@ -70,6 +75,9 @@ type EpochInfo struct {
 	PurgeKey PurgeKey     // of the wrap
 	Secret   *EpochSecret // to be given to PassOn; nil if nobody needs it
 	Opening  bool         // the bundle is for many, and has no purge key
+
+	// Deprecated: use Group and Large.
+	Kind OpKind
 }
 
 // StartEpoch makes an epoch of a conversation. All recipients of a direct one
@@ -83,6 +91,11 @@ func (k *Keyring) StartEpoch(to []Recipient, opts EpochOptions) (EpochID, []Wrap
 		return EpochID{}, nil, err
 	}
 	defer s.clear()
+	if opts.ReplyKeys {
+		if err := k.attachReplyKeys(s.outgoing); err != nil {
+			return EpochID{}, nil, err
+		}
+	}
 	if err := s.exchange(k, opts); err != nil {
 		return EpochID{}, nil, err
 	}
@@ -133,6 +146,7 @@ type outgoing struct {
 	enc     []byte
 	wrapper wrapper
 	secret  []byte // sealed
+	reply   []byte // see EpochOptions.ReplyKeys
 }
 
 // once tells whether nothing but reply keys was used, archive readers apart.
@@ -295,7 +309,7 @@ func (k *Keyring) tagKey() [32]byte {
 func (s *starting) wrapAll(k *Keyring) (wraps []Wrap, err error) {
 	leaves := make([]treeHash, len(s.outgoing))
 	for i, o := range s.outgoing {
-		leaves[i] = wrapLeaf(o.to.Device, o.number, o.wrap.Header, o.enc, o.secret, nil)
+		leaves[i] = wrapLeaf(o.to.Device, o.number, o.wrap.Header, o.enc, o.secret, o.reply)
 	}
 	levels, root := [][]treeHash(nil), treeHash{}
 	if len(leaves) > 0 { // else a user with a single device writes notes
@@ -309,7 +323,7 @@ func (s *starting) wrapAll(k *Keyring) (wraps []Wrap, err error) {
 		f.Passer, f.Issued = k.self.Device[:], s.issued
 	}
 	for i, o := range s.outgoing {
-		f.Leaf, f.Path, f.Secret = uint64(i), treePath(levels, i), o.secret
+		f.Leaf, f.Path, f.Secret, f.Reply = uint64(i), treePath(levels, i), o.secret, o.reply
 		if err := o.seal(f, k.self.Padding); err != nil {
 			return nil, err
 		}

@@ -32,6 +32,11 @@ type Profile struct {
 	// SyncInterval is the least time between two exchanges of lists with members
 	// who see others than we do (view.go).
 	SyncInterval time.Duration
+
+	// PushPullInterval is that of memberlist's own periodic exchange of lists; 0 is none.
+	//
+	// Deprecated: use SyncInterval, which costs nothing while the lists agree.
+	PushPullInterval time.Duration
 }
 
 // ProfileOf returns the profile for a class of links. The one for cla.Radio
@@ -75,8 +80,8 @@ func (p Profile) apply(c *memberlist.Config) {
 	c.AwarenessMaxMultiplier = p.AwarenessMax
 	c.GossipInterval, c.GossipNodes = p.GossipInterval, p.GossipNodes
 	c.RetransmitMult = p.RetransmitMult
-	c.PushPullInterval = 0      // see view.go
-	c.EnableCompression = false // keys and signatures have nothing to give
+	c.PushPullInterval = p.PushPullInterval // 0 in our profiles: see view.go
+	c.EnableCompression = false             // keys and signatures have nothing to give
 	c.GossipToTheDeadTime = p.GossipToTheDeadTime
 	c.UDPBufferSize = p.PacketBytes
 	c.TCPTimeout = p.StreamTimeout

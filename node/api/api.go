@@ -81,6 +81,20 @@ type Config struct {
 	Shut     func(identity.UserID)
 	Timeouts listen.Timeouts
 	Now      func() time.Time // monotonic; default time.Now
+
+	// Each of these that is not nil adds a feature.
+
+	ATAK      ATAK                         // Deprecated: use [ServeATAK].
+	Accounts  Accounts                     // Deprecated: use [ServeAccounts].
+	Bundles   Bundles                      // Deprecated: use [ServeBundles].
+	Calls     Calls                        // Deprecated: use [ServeCalls].
+	Carrier   Carrier                      // Deprecated: use [ServeCarrier].
+	Configs   Configs                      // Deprecated: use [ServeConfigs].
+	Core      Core                         // Deprecated: use [ServeCore].
+	Door      Door                         // Deprecated: use [ServePage].
+	Health    func(context.Context) Health // Deprecated: use [ServeHealth].
+	Provision Provision                    // Deprecated: use [ServeProvision].
+	Records   RecordsFunc                  // Deprecated: use [ServeArchive].
 }
 
 // Chat is what the API needs of the users hosted here. ChatService adapts
@@ -146,6 +160,7 @@ func New(cfg Config) *Server {
 		nodeRoutes{node: cfg.Node, chat: cfg.Chat, old: cfg.OldDevice}.add, in.add, peopleRoutes{}.add, messageRoutes{}.add, roomRoutes{}.add,
 		fileRoutes{most: cfg.MaxFile, progress: cfg.Timeouts.Progress, log: cfg.Log}.add, placeRoutes{own: cfg.Position}.add, archiveRoutes{}.add, s.router.streams.add,
 	}
+	always = append(always, cfg.deprecatedFeatures()...)
 	for _, f := range append(always, cfg.Features...) {
 		f(s.router)
 	}

@@ -44,6 +44,9 @@ type PageInfo struct {
 	CAUntil   time.Time
 	Uncovered []string   // addresses of the node that the CA does not vouch for
 	NetworkCA *NetworkCA // nil when the page does not answer under it
+
+	// Deprecated: use CA.
+	CAName, Fingerprint string
 }
 
 // MaxCAFor is the longest the CA is handed out at one asking.
@@ -66,6 +69,9 @@ func (p pageRoutes) page(w http.ResponseWriter, r *http.Request) error {
 	info, err := p.door.Page(r.Context())
 	if err != nil {
 		return err
+	}
+	if info.CA == (Authority{}) {
+		info.CA = Authority{Name: info.CAName, Fingerprint: info.Fingerprint}
 	}
 	out := wire.Page{URLs: orEmpty(info.URLs), Name: info.Name, CA: authorityView(info.CA, info.CAURLs), Uncovered: info.Uncovered}
 	if len(info.CAURLs) > 0 {

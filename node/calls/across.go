@@ -81,7 +81,7 @@ func (c *Calls) take(now time.Time, h heardSignal) []media.Effect {
 	case h.signal.Node != c.node.Node && !c.understands(peer):
 		return nil
 	case c.mayTalk(h.user, peer) != nil:
-		refused := media.Call{ID: h.signal.Call, User: h.user, In: h.in, State: media.StateFailed, Reason: media.ReasonPolicy, Began: now, Over: now}
+		refused := media.Call{ID: h.signal.Call, User: h.user, In: h.in, Peer: h.in.User(), State: media.StateFailed, Reason: media.ReasonPolicy, Began: now, Over: now}
 		return []media.Effect{{Call: refused, Send: &media.Signal{Call: refused.ID, Kind: media.KindEnd, Reason: media.ReasonPolicy}}}
 	}
 	effects := c.machine.Take(now, h.user, h.in, h.signal)

@@ -135,6 +135,7 @@ func (p *Page) Page(context.Context) (api.PageInfo, error) {
 		return api.PageInfo{}, fmt.Errorf("%w: %w", api.ErrNoNetwork, err)
 	}
 	info := api.PageInfo{URLs: slices.Concat(p.urls(at), p.LocalURLs()), CA: authorityOf(own), CAUntil: p.handout.until()}
+	info.CAName, info.Fingerprint = info.CA.Name, info.CA.Fingerprint
 	if p.cfg.MDNS() {
 		info.Name = p.localName()
 	}

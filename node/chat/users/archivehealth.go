@@ -41,7 +41,7 @@ func (s *Service) ArchiveHealth() (out []chat.ArchiveHealth) {
 		s.mu.Unlock()
 		if u, ok := s.Session(r.User); ok {
 			if st, err := u.ArchiveState(context.Background()); err == nil {
-				h.Waiting, h.Oldest, h.Head = st.Waiting, st.Oldest, st.Head
+				h.Waiting, h.Oldest, h.Head, h.Records = st.Waiting, st.Oldest, st.Head, st.Head.N
 			}
 		}
 		out = append(out, h)

@@ -125,6 +125,9 @@ type ArchiveHealth struct {
 	Head    ArchiveHead // where the archive ends, as told last; zero while the reader is locked
 	Folder  string      // where an archiver last said that it writes
 	Seen    time.Time
+
+	// Deprecated: use Head.N.
+	Records uint64
 }
 
 // MaxArchiveBatch is how many entries ArchiveNext returns at most.
