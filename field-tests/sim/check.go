@@ -80,7 +80,7 @@ func (w *World) checkArrived(n *node, ev mesh.Arrived) {
 	switch {
 	case w.age(m) > m.lifetime+slack+m.understated && !w.faults.Forgetful && !w.faults.Flip:
 		w.fail("node %d was handed %v %v after its end", n.Index, ev.ID, w.age(m)-m.lifetime)
-	case n.consumed[ev.ID] && !late && !(w.faults.Small && w.faults.Kills): // a reader's bundle that made room for higher precedence is known until a restart only
+	case n.consumed[ev.ID] && !late && !(n.small() && n.Boots > 1): // a reader's bundle that made room for higher precedence is known until a restart only
 		w.fail("node %d was handed %v again", n.Index, ev.ID)
 	case !m.control && m.to != n.Index:
 		w.fail("node %d was handed mail of node %d", n.Index, m.to)
@@ -165,10 +165,10 @@ func (w *World) checkNow() {
 	}
 }
 
-// readersReplica is 1 if the reader's node may have passed its replica on, as it would
+// readersReplica is 1 if the reader's node has passed its replica on, as it would
 // for the other readers of a room. That one cost no budget.
 func (w *World) readersReplica(m *message) int {
-	if !m.arrived {
+	if !m.passedOn {
 		return 0
 	}
 	for r := range w.nodes[m.to].Store.Records() {
@@ -179,12 +179,28 @@ func (w *World) readersReplica(m *message) int {
 	return 1
 }
 
+// checkWaiting: a full store delays a message, but its author keeps it.
+func (w *World) checkWaiting() {
+	for _, m := range w.messages() {
+		if !w.alive(m) || m.control || m.arrived {
+			continue
+		}
+		w.count.Waited++
+		if !w.nodes[m.from].Store.Holds(m.id) {
+			w.fail("node %d no longer holds its undelivered message %v: %s", m.from, m.id, w.where(m))
+		}
+	}
+	for _, n := range w.nodes {
+		w.checkTokens(n)
+	}
+}
+
 // checkEnd: after the network healed, everything alive is where it belongs.
 func (w *World) checkEnd() {
 	w.checkNow()
 	for _, m := range w.messages() {
 		switch {
-		case !w.alive(m) || w.faults.Small || m.control:
+		case !w.alive(m) || m.control:
 		case !m.arrived:
 			w.fail("message %v from %d to %d (%d bytes, blob %v) was not delivered in %v: %s",
 				m.id, m.from, m.to, len(m.payload), m.blob != nil, w.age(m), w.where(m))
@@ -194,9 +210,7 @@ func (w *World) checkEnd() {
 	}
 	for _, n := range w.nodes {
 		w.checkTokens(n)
-		if !w.faults.Small {
-			w.checkControl(n)
-		}
+		w.checkControl(n)
 	}
 }
 

@@ -82,7 +82,16 @@ func (w *World) hangup(e *sim.End, reason string) {
 }
 
 // aired puts what goes on the air into the event log.
-func (w *World) aired(e *sim.End, _ mesh.Send, frame []byte) { w.note(e.Node.Index, 's', frame) }
+func (w *World) aired(e *sim.End, o mesh.Send, frame []byte) {
+	w.note(e.Node.Index, 's', frame)
+	load, ok := o.Load.(mesh.LoadBundle)
+	if !ok {
+		return
+	}
+	if m := w.sent[load.ID]; m != nil && m.to == e.Node.Index {
+		m.passedOn = true
+	}
+}
 
 // heard delivers a frame, and what a hostile neighbour makes of it.
 func (w *World) heard(e *sim.End, frame []byte, take func([]byte)) {

@@ -58,11 +58,14 @@ func (n *node) writeTime() time.Duration {
 	return d
 }
 
+// small reports whether the node begins with a store that holds only a few messages.
+func (n *node) small() bool { return n.w.faults.Small && n.Index%3 == 0 }
+
 // boot starts the agent from what is on disk.
 func (n *node) boot() {
 	c := n.Config()
 	c.Generation, c.Salt = n.generation, saltOf(n.generation)
-	if n.w.faults.Small && n.Index%3 == 0 {
+	if n.small() && !n.w.enlarged {
 		c.Limits.Bytes = 60_000
 	}
 	n.applied = map[[16]byte]uint64{}

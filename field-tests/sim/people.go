@@ -27,6 +27,7 @@ type message struct {
 	blob     *blob.Descriptor
 	control  bool
 	budget   int  // of replicas, as its author has set it
+	passedOn bool // its reader's node has sent it to a neighbour
 	stuck    bool // a node has said so: it goes to everybody
 
 	understated time.Duration // by how much neighbours have made it younger

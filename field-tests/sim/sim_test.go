@@ -20,7 +20,7 @@ var pointNames = [points]string{
 // The first simulation of every commit: 30 nodes, two hours of faults, and
 // forty minutes in which the healed network must deliver the rest.
 func standard(seed uint64) Config {
-	return Config{Seed: seed, Nodes: 30, Faulty: 2 * time.Hour, Heal: 40 * time.Minute, Messages: 150}
+	return Config{Seed: seed, Nodes: 30, Faulty: 2 * time.Hour, Heal: 40 * time.Minute, Messages: 150, Small: os.Getenv("SIM_SMALL") != ""}
 }
 
 func env(t testing.TB, name string, def int) int {
@@ -37,7 +37,7 @@ func env(t testing.TB, name string, def int) int {
 
 // TestSeeds plays SIM_SEEDS seeds (default 20). A failing one is printed;
 // SIM_SEED=n plays it alone and tells what happens. From 100 seeds on, every fault
-// point has to be reached.
+// point has to be reached. SIM_SMALL=1 gives every seed small stores, not one in four.
 func TestSeeds(t *testing.T) {
 	if os.Getenv("SIM_SEED") != "" {
 		c := standard(uint64(env(t, "SIM_SEED", 0)))
@@ -76,6 +76,9 @@ func TestSeeds(t *testing.T) {
 	if total.Delivered == 0 || total.Purged == 0 || total.Expired == 0 || total.BlobsDone == 0 {
 		t.Errorf("nothing happened: %+v", total)
 	}
+	if total.Waited == 0 && count >= 100 {
+		t.Error("no message has waited for space in a small store")
+	}
 	for p, n := range total.Struck {
 		if n == 0 && count >= 100 {
 			t.Errorf("no seed has reached the fault point %q", pointNames[p])
@@ -96,6 +99,7 @@ func (s *Stats) add(o Stats) {
 	s.Delivered += o.Delivered
 	s.Purged += o.Purged
 	s.Expired += o.Expired
+	s.Waited += o.Waited
 	s.Blobs += o.Blobs
 	s.BlobsDone += o.BlobsDone
 	for p, n := range o.Struck {

@@ -21,6 +21,7 @@ type Config struct {
 	Faulty   time.Duration // how long faults and contacts go on
 	Heal     time.Duration // how long the healed network has
 	Messages int
+	Small    bool                 // small stores, whatever the seed draws
 	Verbose  func(string, ...any) // nil for silence
 }
 
@@ -38,6 +39,7 @@ type World struct {
 	count    Stats
 	broken   []string
 	healed   bool
+	enlarged bool // the small stores have their usual size
 
 	generation uint64 // newest of the network secret
 }
@@ -48,6 +50,7 @@ type Stats struct {
 	Kills                                int
 	Accepted, Refused, Delivered, Purged int
 	Expired                              int
+	Waited                               int // undelivered until the small stores were enlarged
 	Blobs, BlobsDone                     int
 	Faults                               string
 	Struck                               [points]int
@@ -127,6 +130,11 @@ func Run(c Config) (logHash string, stats Stats, violations []string) {
 		w.heal()
 		w.until(c.Faulty + c.Heal)
 	}
+	if len(w.broken) == 0 && w.faults.Small {
+		w.checkWaiting()
+		w.enlargeStores()
+		w.until(c.Faulty + 2*c.Heal)
+	}
 	if len(w.broken) == 0 {
 		w.checkEnd()
 		w.checkSecrets()
@@ -139,7 +147,7 @@ func Run(c Config) (logHash string, stats Stats, violations []string) {
 func (w *World) drawFaults() {
 	r := w.Rand("faults", 0)
 	coin := func() bool { return r.IntN(2) == 0 }
-	w.faults = faults{coin(), coin(), coin(), coin(), r.IntN(4) == 0, coin(), r.IntN(3) == 0, r.IntN(4) == 0, coin()}
+	w.faults = faults{coin(), coin(), coin(), coin(), r.IntN(4) == 0, coin(), r.IntN(3) == 0, r.IntN(4) == 0 || w.cfg.Small, coin()}
 }
 
 // planContacts lets nodes meet: mostly within units of five or six, sometimes
@@ -223,6 +231,18 @@ func (w *World) heal() {
 			stay(a, b)
 		}
 	}
+}
+
+// enlargeStores restarts the nodes with small stores without that limit, so that
+// everything that waited for space must now be delivered.
+func (w *World) enlargeStores() {
+	w.enlarged = true
+	for _, n := range w.nodes {
+		if n.small() {
+			n.Off(true)
+		}
+	}
+	w.heal()
 }
 
 func sortedContacts(m map[[2]int]*contact) []*contact {
