@@ -13,7 +13,7 @@ import (
 // word, stays when the founder is removed, and refuses the founder's node.
 func TestFounderIsRemovedAmongBoth(t *testing.T) {
 	t.Parallel()
-	was, is := Old(t), scenario.Binary(t)
+	was, is := Old(t), scenario.Shipped(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	p := newPair(t, ctx, was, was)

@@ -13,49 +13,74 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"sync"
+	"syscall"
 	"testing"
 
 	"outrider/field-tests/scenario"
 )
 
-// Released is the commit whose program, data and wire formats later versions
-// must understand.
+// Released is the commit of release 1.
 const Released = "e654c4318c98"
 
-// Old returns the program as it was at Released. It is built once and kept
-// below bin.
+// A release is a commit whose program, data and wire formats later versions must understand.
+type release struct{ name, commit string }
+
+var (
+	release1 = release{"release1", Released}
+	release2 = release{"release2", "d9e1c3ad8f4d"}
+)
+
+// Old returns the program of release 1.
 func Old(tb testing.TB) string {
 	tb.Helper()
-	bin, err := old()
+	return release1.program(tb)
+}
+
+// program is built once and kept in the user's cache, for all checkouts.
+func (r release) program(tb testing.TB) string {
+	tb.Helper()
+	bin, err := r.cached()
 	if err != nil {
-		tb.Fatal(err)
+		tb.Fatalf("compat: build the program of commit %s: %v", r.commit, err)
 	}
 	return bin
 }
 
-var old = sync.OnceValues(func() (string, error) {
+func (r release) cached() (string, error) {
 	root, err := scenario.Root()
 	if err != nil {
 		return "", err
 	}
-	bin := filepath.Join(root, "bin", "released", "outrider-"+Released)
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	bin := filepath.Join(cache, "outrider", "released", "outrider-"+r.commit)
+	if err := os.MkdirAll(filepath.Dir(bin), 0o755); err != nil {
+		return "", err
+	}
+	// Several test programs ask at once.
+	lock, err := os.Create(bin + ".lock")
+	if err != nil {
+		return "", err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return "", err
+	}
 	if _, err := os.Stat(bin); err == nil {
 		return bin, nil
 	}
-	if err := build(root, bin); err != nil {
-		return "", fmt.Errorf("compat: build the program of commit %s: %w", Released, err)
-	}
-	return bin, nil
-})
+	return bin, r.build(root, bin)
+}
 
 // errNoHistory is for shallow clones and unpacked sources.
 var errNoHistory = errors.New("the history here does not reach that commit: get the whole of it with `git fetch --unshallow`; " +
 	"sources without a history cannot run this test, a clone can")
 
-// build compiles the tree of Released, below bin so that whoever is stopped in
+// build compiles the tree of the release, beside bin so that whoever is stopped in
 // the middle leaves nothing elsewhere.
-func build(root, bin string) error {
+func (r release) build(root, bin string) error {
 	top := filepath.Dir(bin)
 	if err := os.MkdirAll(top, 0o755); err != nil {
 		return err
@@ -65,11 +90,11 @@ func build(root, bin string) error {
 		return err
 	}
 	defer os.RemoveAll(work)
-	if err := checkOut(root, work); err != nil {
+	if err := r.checkOut(root, work); err != nil {
 		return err
 	}
 	made := filepath.Join(work, "outrider")
-	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version=0.1.0-dev."+Released, "-o", made, "./node/outrider")
+	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version=0.1.0-dev."+r.commit, "-o", made, "./node/outrider")
 	cmd.Dir, cmd.Env = filepath.Join(work, "src"), append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
@@ -77,14 +102,14 @@ func build(root, bin string) error {
 	return os.Rename(made, bin) // whole or not there, whoever else builds it
 }
 
-// checkOut unpacks the sources of Released into work/src.
-func checkOut(root, work string) error {
-	if out, err := exec.Command("git", "-C", root, "cat-file", "-e", Released+"^{commit}").CombinedOutput(); err != nil {
+// checkOut unpacks the sources of the release into work/src.
+func (r release) checkOut(root, work string) error {
+	if out, err := exec.Command("git", "-C", root, "cat-file", "-e", r.commit+"^{commit}").CombinedOutput(); err != nil {
 		return fmt.Errorf("%w (%s)", errNoHistory, strings.TrimSpace(string(out)))
 	}
 	archive := filepath.Join(work, "src.tar")
 	for _, args := range [][]string{
-		{"git", "-C", root, "archive", "--prefix=src/", "-o", archive, Released},
+		{"git", "-C", root, "archive", "--prefix=src/", "-o", archive, r.commit},
 		{"tar", "-x", "-C", work, "-f", archive},
 	} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {

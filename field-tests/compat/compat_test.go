@@ -220,12 +220,23 @@ func (p *pair) gates(t *testing.T, ctx context.Context, open bool) {
 	}))
 }
 
-// TestOldAndNew: a network of a node of the released version and one of this
+// withEachRelease runs a test with the program of each release and that of this tree.
+func withEachRelease(t *testing.T, test func(t *testing.T, was, is string)) {
+	t.Parallel()
+	for _, r := range []release{release1, release2} {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, r.program(t), scenario.Shipped(t))
+		})
+	}
+}
+
+// TestOldAndNew: a network of a node of a released version and one of this
 // tree, each of them in either part. They talk over a link, then by a stick
 // alone, and then the old one is updated.
-func TestOldAndNew(t *testing.T) {
-	t.Parallel()
-	was, is := Old(t), scenario.Binary(t)
+func TestOldAndNew(t *testing.T) { withEachRelease(t, oldAndNew) }
+
+func oldAndNew(t *testing.T, was, is string) {
 	for _, c := range []struct{ name, founder, joiner string }{{"old founds", was, is}, {"new founds", is, was}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -287,7 +298,7 @@ func (s side) everything(t *testing.T, ctx context.Context) map[string]string {
 			body = s.read(t, ctx, m.ID)
 		}
 		m.Hint = ""             // words may get better
-		m.In, m.Place = "", ""  // the released version has neither
+		m.In, m.Place = "", ""  // release 1 has neither
 		m.Expires = wire.Time{} // a lifetime stands still while the node is off
 		raw, err := json.Marshal(m)
 		must(t, err)
@@ -298,9 +309,9 @@ func (s side) everything(t *testing.T, ctx context.Context) map[string]string {
 
 // TestOldAndNewThroughTheCore: the same two reach each other through a core only,
 // which is of the released version first and then updated.
-func TestOldAndNewThroughTheCore(t *testing.T) {
-	t.Parallel()
-	was, is := Old(t), scenario.Binary(t)
+func TestOldAndNewThroughTheCore(t *testing.T) { withEachRelease(t, oldAndNewThroughTheCore) }
+
+func oldAndNewThroughTheCore(t *testing.T, was, is string) {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	p := newPair(t, ctx, was, is)
@@ -331,7 +342,7 @@ func TestNoHistory(t *testing.T) {
 	if out, err := exec.Command("git", "init", "-q", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	err := build(dir, filepath.Join(dir, "bin", "outrider"))
+	err := release1.build(dir, filepath.Join(dir, "bin", "outrider"))
 	if !errors.Is(err, errNoHistory) {
 		t.Errorf("a clone without the commit: %v", err)
 	}

@@ -21,7 +21,7 @@ func TestOldNodeGetsFoldersWhole(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	p := newPair(t, ctx, scenario.Binary(t), Old(t))
+	p := newPair(t, ctx, scenario.Shipped(t), Old(t))
 	_, err := p.alice.CLI(ctx, scenario.UserPassword+"\n", "login", "alice", "--password-file", "-")
 	must(t, err)
 	dir, sheet := t.TempDir(), make([]byte, fileBytes)

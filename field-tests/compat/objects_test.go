@@ -21,7 +21,7 @@ func TestOldNodeAndTheSharedMap(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	now := scenario.Binary(t)
+	now := scenario.Shipped(t)
 	p := newPair(t, ctx, now, Old(t))
 	spare, err := scenario.NewBox(t.TempDir(), "ports", now, "127.0.0.1")
 	must(t, err)

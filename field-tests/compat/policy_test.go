@@ -14,7 +14,7 @@ func TestOldNodeTakesANewPolicy(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	old := Old(t)
-	p := newPair(t, ctx, scenario.Binary(t), old)
+	p := newPair(t, ctx, scenario.Shipped(t), old)
 	_, err := p.alice.CLI(ctx, scenario.AdminPassword+"\n", "config", "push", "default", "--files", "off", "--read-receipts", "off",
 		"--room", "Rest", "--network-room", "All", "--admin-password-file", "-")
 	must(t, err)

@@ -15,7 +15,7 @@ import (
 // secret with them and goes on exchanging mail.
 func TestRevocationAmongBoth(t *testing.T) {
 	t.Parallel()
-	was, is := Old(t), scenario.Binary(t)
+	was, is := Old(t), scenario.Shipped(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	p := newPair(t, ctx, is, was)

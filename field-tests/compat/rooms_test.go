@@ -17,7 +17,7 @@ func TestOldNodeInAGroup(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	old, now := Old(t), scenario.Binary(t)
+	old, now := Old(t), scenario.Shipped(t)
 	p := newPair(t, ctx, now, old)
 	var group wire.Room
 	must(t, p.alice.API.Do(ctx, "POST", "/v1/rooms", wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new("Convoy")}, Group: true, Members: []string{"bob"}}, &group))
@@ -53,13 +53,8 @@ func TestOldNodeInAGroup(t *testing.T) {
 	inGroup := func() {
 		t.Helper()
 		must(t, scenario.Poll(ctx, "the group's message", func() (bool, error) {
-			var r wire.Room
-			var page wire.MessagePage
-			err := p.bob.API.Do(ctx, "GET", "/v1/rooms/"+group.In, nil, &r)
-			if err == nil {
-				err = p.bob.API.Do(ctx, "GET", "/v1/conversations/"+r.Conversation+"/messages", nil, &page)
-			}
-			return len(page.Messages) == 1 && page.Messages[0].Words() == "to all", err
+			got, err := p.bob.textsIn(ctx, group.In)
+			return slices.Equal(got, []string{"to all"}), err
 		}))
 	}
 	private()
@@ -74,4 +69,45 @@ func TestOldNodeInAGroup(t *testing.T) {
 	private()
 	become(now)
 	inGroup()
+}
+
+// Release 2 and this tree each create a group. Both members write in both, and get receipts.
+func TestRelease2InAGroup(t *testing.T) {
+	t.Parallel()
+	was, is := release2.program(t), scenario.Shipped(t)
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	p := newPair(t, ctx, is, was)
+	for _, s := range [][2]side{{p.alice, p.bob}, {p.bob, p.alice}} {
+		var group wire.Room
+		must(t, s[0].API.Do(ctx, "POST", "/v1/rooms", wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new("Of " + s[0].user)}, Group: true, Members: []string{s[1].user}}, &group))
+		s[0].writesIn(t, ctx, group.In, s[1])
+		s[1].writesIn(t, ctx, group.In, s[0])
+	}
+}
+
+// writesIn sends a text to a group and waits until the reader shows it and the receipt is back.
+func (s side) writesIn(t *testing.T, ctx context.Context, group string, reader side) {
+	t.Helper()
+	text := "from " + s.user
+	var sent wire.Message
+	must(t, s.API.Do(ctx, "POST", "/v1/messages", wire.NewText{Draft: wire.Draft{In: group}, Text: text}, &sent))
+	must(t, scenario.Poll(ctx, "the text "+text, func() (bool, error) {
+		got, err := reader.textsIn(ctx, group)
+		return slices.Contains(got, text), err
+	}))
+	s.reaches(t, ctx, &parcel{ids: []string{sent.ID}}, "delivered", func() {})
+}
+
+func (s side) textsIn(ctx context.Context, group string) (texts []string, err error) {
+	var r wire.Room
+	if err := s.API.Do(ctx, "GET", "/v1/rooms/"+group, nil, &r); err != nil {
+		return nil, err
+	}
+	var page wire.MessagePage
+	err = s.API.Do(ctx, "GET", "/v1/conversations/"+r.Conversation+"/messages", nil, &page)
+	for _, m := range page.Messages {
+		texts = append(texts, m.Words())
+	}
+	return texts, err
 }

@@ -17,7 +17,7 @@ func TestOldNodeAndRemarks(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	old, now := Old(t), scenario.Binary(t)
+	old, now := Old(t), scenario.Shipped(t)
 	p := newPair(t, ctx, now, old)
 	do := func(s side, path string, body any) (m wire.Message) {
 		t.Helper()

@@ -16,7 +16,7 @@ func TestOldNodeAndSteering(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
-	p := newPair(t, ctx, scenario.Binary(t), Old(t))
+	p := newPair(t, ctx, scenario.Shipped(t), Old(t))
 	now, old := p.alice, p.bob
 	data := make([]byte, 12<<20)
 	rand.NewChaCha8([32]byte{15}).Read(data)
