@@ -30,7 +30,6 @@ type (
 	Recall         = content.Recall
 	Receipt        = content.Receipt
 	RekeyReason    = content.RekeyReason
-	Text           = content.Text
 )
 
 // Deprecated: use package content.
@@ -133,8 +132,19 @@ func ParseRecall(body []byte) (Recall, error) { return content.ParseRecall(body)
 // Deprecated: use [content.ParseReceipt].
 func ParseReceipt(body []byte) (Receipt, error) { return content.ParseReceipt(body) }
 
+// Text is a plain text. Unlike content.Text it is comparable.
+//
+// Deprecated: use [content.Text].
+type Text struct{ Text string }
+
+// Encode returns the body of a message of TypeText.
+func (t Text) Encode() ([]byte, error) { return content.Text{Text: t.Text}.Encode() }
+
 // Deprecated: use [content.ParseText].
-func ParseText(body []byte) (Text, error) { return content.ParseText(body) }
+func ParseText(body []byte) (Text, error) {
+	t, err := content.ParseText(body)
+	return Text{Text: t.Text}, err
+}
 
 // Deprecated: use [content.HoldStep].
 func HoldStep(seconds uint32) uint32 { return content.HoldStep(seconds) }

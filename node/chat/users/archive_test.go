@@ -189,6 +189,9 @@ func TestK05QueueIsWrittenOnce(t *testing.T) {
 		}
 		dk.node.restart()
 		p.settle()
+		if h := dk.session().svc.ArchiveHealth(); len(h) != 1 || h[0].Head.N != 1 || h[0].Records != 1 {
+			t.Errorf("%+v", h)
+		}
 		st, err := dk.session().ArchiveState(t.Context())
 		if err != nil || !st.Reader || st.Waiting != 1 || st.Head.N != 1 || st.Head.Hash != head.Hash {
 			t.Fatalf("%+v, %v", st, err)
