@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/prekey"
@@ -38,7 +39,7 @@ func TestARestartPublishesNothingAgain(t *testing.T) {
 		var m *member
 		r := upWith(t, h, onLoopback(t), func(made *Node) { n = made })
 		r.login(alice, alicePassword)
-		eventually(t, "the prekeys", func() error {
+		wait.NoError(t, "the prekeys", func() error {
 			n.asked.RLock()
 			defer n.asked.RUnlock()
 			if m = n.member; m == nil || len(m.people.Devices(alice)) != 1 || len(m.people.Devices(alice)[0].Prekeys) != 2 {
