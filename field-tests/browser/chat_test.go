@@ -49,7 +49,7 @@ func TestSendAndFollowStates(t *testing.T) {
 		t.Fatalf("the node has %d messages", n)
 	}
 	st.must(st.WaitState(text, "queued"))
-	for state, words := range map[string]string{"waiting-for-keys": "waits for their key", "carried": "on its way", "at-core": "at the core", "at-node": "at their node"} {
+	for state, words := range map[string]string{"waiting-for-keys": "waiting for key", "carried": "on its way", "at-core": "at the core", "at-node": "at their node"} {
 		st.s.Update(m.ID, func(m *fakeapi.Message) { m.State = state })
 		st.must(st.WaitState(text, state))
 		if got := eval[string](st, plainText(`document.querySelector('.message .word')`)); got != words {
@@ -211,7 +211,7 @@ func TestRefusedFileCanBeRetriedOrDismissed(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.must(st.Attach(path))
-	st.must(st.WaitText("The node has no room for new messages"))
+	st.must(st.WaitText("The node has no space for new messages"))
 	st.s.Fail("POST /v1/files", 0, "", "", "")
 	st.must(st.ClickText("Retry"))
 	st.must(st.WaitMessage("a.txt"))
@@ -235,7 +235,7 @@ func TestFileArrivesInPiecesAndIsDownloaded(t *testing.T) {
 	})
 	st.s.SetContent(m.ID, picture.Bytes())
 	st.must(st.WaitMessage("bridge.png"))
-	st.must(st.WaitText("nothing of it has arrived yet"))
+	st.must(st.WaitText("Waiting for the file to arrive"))
 	st.s.Update(m.ID, func(m *fakeapi.Message) { m.File.Have = 34_000 })
 	st.must(st.WaitText("34 kB of 100 kB here"))
 	if v := eval[float64](st, `document.querySelector('.message progress').value / document.querySelector('.message progress').max`); v != 0.34 {
@@ -353,7 +353,7 @@ func TestTooLongTextIsNotSentAndNotLost(t *testing.T) {
 func TestRefusedMessageKeepsDraftAndSaysWhy(t *testing.T) {
 	t.Parallel()
 	for code, words := range map[string]string{
-		"store_full": "The node has no room for new messages", "too_many_waiting": "Too many of your messages are still waiting",
+		"store_full": "The node has no space for new messages", "too_many_waiting": "Too many of your messages are still waiting",
 		"something_new": "The mast has fallen. Put it up.",
 	} {
 		t.Run(code, func(t *testing.T) {
@@ -392,8 +392,8 @@ func TestPeopleAndSearch(t *testing.T) {
 	st.must(st.Fill("#search", "QUARRY"))
 	st.must(st.Wait("the message", `document.querySelector('#found mark')?.textContent === 'quarry'`))
 	st.must(st.Fill("#search", "nobody at all"))
-	st.must(st.WaitText("No chat and nobody is called"))
-	st.must(st.WaitText("No message has these words"))
+	st.must(st.WaitText("No chats or people found for"))
+	st.must(st.WaitText("No messages found"))
 	st.must(st.OpenChat("Zoë Haas"))
 	st.must(st.WaitText("The keys of Zoë Haas have not arrived here"))
 	st.must(st.Send("waits for you"))
@@ -403,14 +403,14 @@ func TestPeopleAndSearch(t *testing.T) {
 func TestBannerTellsTheSituation(t *testing.T) {
 	t.Parallel()
 	st := in(t, PageOptions{}, nil)
-	st.must(st.WaitText("Alone: no other node in reach"))
+	st.must(st.WaitText("Offline: no other node in range"))
 	seen := time.Now().Add(-3*time.Hour - time.Minute).UTC()
 	st.s.SetBanner(fakeapi.Banner{State: "contact", Contacts: 1, CoreLast: wire.AtOrNull(seen)})
 	st.must(st.WaitText("In contact with 1 node · core seen 3 h ago"))
 	st.s.SetBanner(fakeapi.Banner{State: "contact", Contacts: 4})
 	st.must(st.WaitText("In contact with 4 nodes"))
 	st.s.SetBanner(fakeapi.Banner{State: "core", Contacts: 2, CoreLast: wire.AtOrNull(seen)})
-	st.must(st.WaitText("Core in reach, in contact with 2 nodes"))
+	st.must(st.WaitText("Core reachable, in contact with 2 nodes"))
 }
 
 func TestMeshShowsNeighbours(t *testing.T) {
@@ -418,7 +418,7 @@ func TestMeshShowsNeighbours(t *testing.T) {
 	st := in(t, PageOptions{}, func(s *fakeapi.Server) { fillWorld(s) })
 	st.must(st.Go("#/mesh"))
 	st.must(st.Wait("for how long", upFor47(`linked for `, ``)))
-	for _, words := range []string{"Bravo", "heard", "6.1 MB", "843 kB", "LAN", "Radio", "blocked by the operator", "out of reach for 7 h", "7 contacts in detail"} {
+	for _, words := range []string{"Bravo", "heard", "6.1 MB", "843 kB", "LAN", "Radio", "blocked by the operator", "unreachable for 7 h", "7 contacts in detail"} {
 		st.must(st.WaitText(words))
 	}
 	if got := eval[string](st, `document.querySelectorAll('.strip-svg')[1].getAttribute('aria-label').replace(/[\u2068\u2069]/g, '')`); got != "Bravo: 2 contacts, 5 h in all" {
@@ -461,7 +461,7 @@ func TestExpiredCanBeWrittenAgainAndWaitingPutAside(t *testing.T) {
 		s.Sent(s.AddUser("Haas", false, 1), "no keys yet", func(m *fakeapi.Message) { m.State, m.ReasonCode = "waiting-for-keys", "no_keys" })
 	})
 	st.must(st.Click("#failures-bar"))
-	st.must(st.WaitText("Its time ran out before it reached Charlie."))
+	st.must(st.WaitText("It expired before it reached Charlie."))
 	if eval[bool](st, plainText(`document.querySelector('dialog')`)+`.includes('Retry')`) {
 		t.Error("an expired message can be retried")
 	}
@@ -514,7 +514,7 @@ func TestFailureWhileTypingKeepsBoth(t *testing.T) {
 	st.must(st.Wait("the draft handed over", `document.querySelector('#compose').value === ''`))
 	st.must(st.Press("tw"))
 	release()
-	st.must(st.WaitText("The node has no room"))
+	st.must(st.WaitText("The node has no space"))
 	if got := eval[string](st, `document.querySelector('#compose').value`); got != "one\ntw" {
 		t.Errorf("the draft is %q", got)
 	}
@@ -592,7 +592,7 @@ func TestChangedKeyIsComparedByKeyboard(t *testing.T) {
 	t.Parallel()
 	st, c := withCharlie(t, PageOptions{})
 	st.s.SetUser(c.ID, func(u *fakeapi.User) { u.KeyChanged = true })
-	st.must(st.WaitText("Charlie has another key than before."))
+	st.must(st.WaitText("The key of Charlie has changed."))
 	eval[bool](st, `document.activeElement.blur(), true`)
 	tabTo(st, ".key-notice .button")
 	st.must(st.Press("\r"))
@@ -608,11 +608,11 @@ func TestChangedKeyIsComparedByKeyboard(t *testing.T) {
 	st.must(st.Wait("the button again", `!document.querySelector('dialog [data-focus="trust"]').disabled`))
 	eval[bool](st, `document.querySelector('dialog [data-focus="trust"]').focus(), true`)
 	st.must(st.Press("\r"))
-	st.must(st.WaitText("Noted: you have compared this key."))
+	st.must(st.WaitText("Key marked as verified."))
 	st.must(st.Press("\u001b"))
 	st.must(st.Wait("no notice", `!document.querySelector('.key-notice')`))
 	st.must(st.Go("#/people"))
-	st.must(st.Wait("the mark", `[...document.querySelectorAll('.person')].some((p) => p.textContent.includes('Charlie') && p.textContent.includes('compared'))`))
+	st.must(st.Wait("the mark", `[...document.querySelectorAll('.person')].some((p) => p.textContent.includes('Charlie') && p.textContent.includes('verified'))`))
 }
 
 // What the node tells as codes is said in the user's language; what the page

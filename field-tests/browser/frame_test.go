@@ -156,12 +156,12 @@ func TestNeighboursLinkedAndInReach(t *testing.T) {
 	}
 	st.must(st.Click(`[data-nav="more"]`))
 	st.must(st.Click(`.more a[href="#/mesh"]`))
-	listed("Linked: linked, Near: in reach, Far: out of reach")
-	st.must(st.WaitText("in reach, linked when there is something for it"))
+	listed("Linked: linked, Near: reachable, Far: unreachable")
+	st.must(st.WaitText("reachable, linked on demand"))
 	st.must(st.Wait("the same in the picture", `['up', 'reach', 'down'].every((c) => document.querySelectorAll('.mesh-svg .neighbour.' + c).length === 1)`))
 	near.Up, linked.Up = true, false
 	st.s.SetLinks(far, near, linked)
-	listed("Near: linked, Linked: in reach, Far: out of reach")
+	listed("Near: linked, Linked: reachable, Far: unreachable")
 }
 
 // Phones take a PNG for the home screen, and of the size that is promised.

@@ -58,12 +58,12 @@ func TestPollingWhenStreamsAreRefused(t *testing.T) {
 	st, c := withCharlie(t, PageOptions{})
 	typing(st)
 	st.s.RefuseStreams(true)
-	st.must(st.WaitText("Live updates are cut; asking every few seconds."))
+	st.must(st.WaitText("Live updates are unavailable; checking every few seconds."))
 	st.s.Receive(c, "found by asking", nil)
 	st.must(st.WaitMessage("found by asking"))
 	stillTyping(st)
 	st.s.RefuseStreams(false)
-	st.must(st.Wait("live updates", `!`+plainText(`document.querySelector('#banner')`)+`.includes('Live updates are cut')`))
+	st.must(st.Wait("live updates", `!`+plainText(`document.querySelector('#banner')`)+`.includes('Live updates are unavailable')`))
 	stillTyping(st)
 }
 
@@ -72,7 +72,7 @@ func TestNodeAwayAndBack(t *testing.T) {
 	st, c := withCharlie(t, PageOptions{})
 	typing(st)
 	st.s.Stop()
-	st.must(st.WaitText("The node does not answer. Trying again by itself"))
+	st.must(st.WaitText("The node does not answer. Trying again automatically"))
 	stillTyping(st)
 	st.s.Receive(c, "while you were away", nil)
 	st.s.Start()
@@ -119,10 +119,10 @@ func TestMessageOfKilledNodeIsSettled(t *testing.T) {
 	st.must(st.WaitKept())
 	st.must(st.Send("first"))
 	st.s.RefuseStreams(true) // so that no event tells it
-	st.must(st.WaitText("Live updates are cut"))
+	st.must(st.WaitText("Live updates are unavailable"))
 	st.s.LoseNextAnswer(true)
 	pressSend(st, "did this go?")
-	st.must(st.WaitText("Waits for the node"))
+	st.must(st.WaitText("Waiting for the node"))
 	st.s.Start()
 	st.must(st.Wait("nothing to wait", `!document.querySelector('.waits')`))
 	sentOnce(st, "did this go?")
@@ -135,7 +135,7 @@ func TestUnansweredMessageGoesByItself(t *testing.T) {
 	st.must(st.Send("first"))
 	st.s.Stop()
 	pressSend(st, "hold this")
-	st.must(st.WaitText("Waits for the node"))
+	st.must(st.WaitText("Waiting for the node"))
 	st.s.Start()
 	sentOnce(st, "hold this")
 }
@@ -165,7 +165,7 @@ func TestUpgradedNodeOffersNewPage(t *testing.T) {
 	st.s.SetVersion("2.0.0")
 	st.s.CutStreams()
 	st.must(st.WaitText("The node was updated."))
-	st.must(st.ClickText("Load the new page"))
+	st.must(st.ClickText("Reload the page"))
 	st.must(st.Wait("the page without the notice", `document.querySelector('#app:not([hidden]) #banner') && !`+plainText(`document.body`)+`.includes('was updated')`))
 }
 
@@ -209,7 +209,7 @@ func requests(st *stage, path string) (n int) {
 func TestStatusOnItsWayHidesNoNewerBanner(t *testing.T) {
 	t.Parallel()
 	st := in(t, PageOptions{}, nil)
-	st.must(st.WaitText("Alone: no other node in reach"))
+	st.must(st.WaitText("Offline: no other node in range"))
 	release := st.s.HoldAnswers("GET /status")
 	defer release()
 	asked := func() int { return requests(st, "/status") }

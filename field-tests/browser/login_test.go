@@ -145,7 +145,7 @@ func TestLockedPageSaysWhyAndKeepsDraft(t *testing.T) {
 	st.must(st.Wait("the page anew", `!window.before`))
 	st.must(st.WaitMessage("for alice alone"))
 	st.must(st.Fill("#compose", "On the ridge, and"))
-	back("Nobody had touched this page")
+	back("Locked after a period of inactivity")
 }
 
 func TestAnotherUserAfterRestartSeesNothingOfTheFirst(t *testing.T) {

@@ -411,7 +411,7 @@ func TestThemeFollowsDeviceUntilChosen(t *testing.T) {
 		t.Errorf("theme %s after a reload", got)
 	}
 	st.must(st.Go("#/settings"))
-	st.must(st.ClickText("As the device"))
+	st.must(st.ClickText("System"))
 	st.must(st.Wait("the device's theme", `document.documentElement.dataset.theme === 'night' && localStorage.length === 0`))
 }
 

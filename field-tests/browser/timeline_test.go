@@ -128,11 +128,11 @@ func TestWhatWaitsForKeysIsNotCalledStuck(t *testing.T) {
 			s.Sent(c, "waits", func(m *fakeapi.Message) { m.State = "waiting-for-keys" })
 		}
 	})
-	st.must(st.WaitText("30 messages wait for keys and go by themselves"))
+	st.must(st.WaitText("30 messages wait for keys and are sent automatically"))
 	st.s.Sent(st.s.AddUser("Charlie", true, 1), "does not go", func(m *fakeapi.Message) { m.State = "failed" })
 	st.must(st.WaitText("1 message is stuck"))
 	st.must(st.Click("#failures-bar"))
-	st.must(st.ClickText("Put aside all 30 that wait for keys"))
+	st.must(st.ClickText("Dismiss all 30 waiting for keys"))
 	st.must(st.WaitText("1 of 1"))
 	st.must(st.WaitText("does not go"))
 }

@@ -55,7 +55,7 @@ func fillWorld(s *fakeapi.Server) map[string]fakeapi.Person {
 	})
 	charlie := map[string]any{"name": "Charlie"}
 	s.SetWhy(f.ID, fakeapi.Why{
-		Summary: "The message cannot go on.", SummarySaid: fakeapi.Sentence{Code: "state_failed"},
+		Summary: "The message could not be sent.", SummarySaid: fakeapi.Sentence{Code: "state_failed"},
 		Facts:     []string{"Sent 120 s ago, precedence ROUTINE.", "The certificates of Charlie were revoked.", "2 nodes are in contact."},
 		FactsSaid: []fakeapi.Sentence{{Code: "sent", Args: map[string]any{"age_s": 120, "precedence": "routine"}}, {Code: "keys_revoked", Args: charlie}, {Code: "contact", Args: map[string]any{"n": 2}}},
 		Todo:      "Recall the message; ask an administrator.", TodoSaid: &fakeapi.Sentence{Code: "hint_revoked", Args: charlie},

@@ -206,7 +206,7 @@ func TestC01WrongKeyIsSilent(t *testing.T) {
 	if failed == 0 {
 		t.Error("no frame was tried")
 	}
-	bob.must(bob.WaitText("not sealed with the right key"))
+	bob.must(bob.WaitText("not encrypted with the right key"))
 	wait.Until(t, "alice's end", func() bool { _, ok := alice.report(); return !ok })
 }
 
@@ -284,7 +284,7 @@ func TestC08DeclinedAndCancelled(t *testing.T) {
 func TestC01BrowserThatCannotSealIsTold(t *testing.T) {
 	alice, bob := pair(t, options{script: [2]string{`delete window.RTCRtpScriptTransform; delete RTCRtpSender.prototype.createEncodedStreams;`, `Object.defineProperty(window, 'isSecureContext', { value: false });`}})
 	alice.must(alice.Click("#call-start"))
-	alice.must(alice.WaitText("This browser is too old to seal calls."))
+	alice.must(alice.WaitText("This browser is too old to encrypt calls."))
 	bob.must(bob.Click("#call-start"))
 	bob.must(bob.WaitText("Install the page’s CA certificate"))
 	if f := shared.figures(t); f.Running != 0 {

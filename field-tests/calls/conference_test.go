@@ -330,7 +330,7 @@ func TestC01ConferenceStaysClosed(t *testing.T) {
 	}
 	alice.press("#conference-invite", ".conf-way[data-peer]")
 	bob.press("#conference-accept")
-	bob.must(bob.WaitText("was not sealed"))
+	bob.must(bob.WaitText("was not encrypted"))
 	if opened, err := browser.Eval[[]string](bob.Page, `window.opened`); err != nil || len(opened) > 0 {
 		t.Errorf("without the worker the page has set %v: %v", opened, err)
 	}

@@ -55,7 +55,7 @@ func TestC01BrowserThatDoesNotKeepTheRate(t *testing.T) {
 		RTCPeerConnection.prototype.setRemoteDescription = function (d) { return set.call(this, { ...d, sdp: d.sdp.replace(/cbr=1;maxaveragebitrate=.*/g, 'maxaveragebitrate=96000') }); };`
 	alice, bob := pair(t, options{script: [2]string{varies, ""}})
 	talking(alice, bob)
-	alice.must(alice.WaitText("This browser is too old to seal calls."))
+	alice.must(alice.WaitText("This browser is too old to encrypt calls."))
 	wait.Until(t, "the end at bob", func() bool { _, ok := bob.report(); return !ok })
 	for sender, sizes := range sizes(shared.payloads(t)) {
 		if len(sizes) > 1 {

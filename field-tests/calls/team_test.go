@@ -133,7 +133,7 @@ func TestC01TeamCallOfTwo(t *testing.T) {
 	}
 	must(t, m.world.Cut("air", "bravo", "charlie"))
 	cut := time.Now()
-	alice.must(alice.WaitText("No link carries a voice"))
+	alice.must(alice.WaitText("No link to the other side"))
 	t.Logf("a cut: said after %v", time.Since(cut).Round(100*time.Millisecond))
 	must(t, m.world.Heal("air", "bravo", "charlie"))
 	a, _ = alice.report()

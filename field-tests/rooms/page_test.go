@@ -133,7 +133,7 @@ func (p phone) ownsAgain(u unit, title string) {
 	answer := linkIn(p.t, u.admin("room", "sign", p.link()))
 	must(p.t, p.Fill("#room-link", answer))
 	p.fits("petition")
-	p.click("Take the answer")
+	p.click("Accept the answer")
 	p.shows("#room-members", "aliceOwner")
 
 	u.run(u.Charlie, "room", "leave", title)
@@ -146,7 +146,7 @@ func (p phone) ownsAgain(u unit, title string) {
 	p.shows("#messages .change", "carol left")
 	u.run(u.Charlie, "room", "join", photo)
 	p.shows("#room-asking", "carol")
-	p.shows("#room-links", "Holds until")
+	p.shows("#room-links", "Valid until")
 	p.fits("asking")
 	p.click("Answer \u2068carol\u2069", "Approve")
 	p.shows("#room-members", "carol")

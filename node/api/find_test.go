@@ -73,7 +73,7 @@ func TestExportSpeaksTheReadersLanguage(t *testing.T) {
 	b := newBench(t)
 	token := b.login("Alice")
 	for query, want := range map[string]string{
-		"": "burns after reading", "&lang=es": "se destruye al leerse", "&lang=de&format=html": `<html lang="de">`,
+		"": "burns after reading", "&lang=es": "se borra al leerse", "&lang=de&format=html": `<html lang="de">`,
 	} {
 		if doc := b.socket("GET", "/v1/export?to=Bob"+query, "").bearer(token).want(200, "").Body.String(); !strings.Contains(doc, want) {
 			t.Errorf("%q lacks %q:\n%s", query, want, doc)

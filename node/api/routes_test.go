@@ -483,7 +483,7 @@ func TestListsOfFilesAndContacts(t *testing.T) {
 func TestWhyForm(t *testing.T) {
 	b := newBench(t)
 	w := b.page("GET", "/v1/messages/"+msg7+"/why", "").cookie(b.login("Alice")).want(200, "")
-	if field(t, w, "summary") != "The message is sealed on this node and waits for a neighbour to take it." || field(t, w, "summary_said", "code") != "state_queued" ||
+	if field(t, w, "summary") != "The message is encrypted on this node and waits for a neighbour to take it." || field(t, w, "summary_said", "code") != "state_queued" ||
 		field(t, w, "facts") != "[2 nodes are in contact.]" || field(t, w, "facts_said") != "[map[args:map[n:2] code:contact]]" || field(t, w, "next_said", "code") != "next_queued" {
 		t.Errorf("why: %s", w.Body)
 	}

@@ -55,7 +55,7 @@ func TestA02A03A04A05TheWayIn(t *testing.T) {
 	first.Shows(".codes", "-")
 	paper := rig.Eval[[]string](first.Screen, `[...document.querySelectorAll('dialog .codes li')].map((e) => e.textContent)`)
 	first.press("#paper-noted")
-	first.Shows("#second-state", "on paper: 10")
+	first.Shows("#second-state", "Backup codes left: 10")
 
 	// It holds for commands, and one code does for all calls of one.
 	refused("second factor is needed", withCode("", "admit", "renew"))

@@ -48,10 +48,10 @@ func gate(t *testing.T) (rig.Person, wire.CameraTokens) {
 func watch(alice rig.Person) rig.Screen {
 	s := alice.Phone()
 	s.Tap(`a[href="#/more"]`, "")
-	s.Tap("#more-cameras", "not sealed")
-	s.Shows(".cameras", "Not sealed")
+	s.Tap("#more-cameras", "not end-to-end encrypted")
+	s.Shows(".cameras", "Not end-to-end encrypted")
 	s.Tap("#cameras-list button", "Watch")
-	s.Shows("dialog:has(#camera-picture)", "Not sealed")
+	s.Shows("dialog:has(#camera-picture)", "Not end-to-end encrypted")
 	return s
 }
 
@@ -119,7 +119,7 @@ func TestCameraIsWatchedOnThePage(t *testing.T) {
 	if status := rig.Eval[int](camera, "end()"); status != 200 {
 		t.Errorf("DELETE: %d", status)
 	}
-	s.Shows("#camera-status", "Does not send")
+	s.Shows("#camera-status", "Not streaming")
 	start()
 	sees(alice, s, 640)
 

@@ -360,7 +360,7 @@ func TestP04FirstPasswordByCode(t *testing.T) {
 	}
 	must(t, p.Show(secure+"c/", "the door", `document.querySelector('#door-code')`))
 	must(t, errors.Join(p.Fill("#door-code", strings.ToLower(c.Code)), p.Click("#door-form-submit")))
-	must(t, p.Wait("the warning", `document.querySelector('#door-newkey')?.innerText.includes('stay sealed')`))
+	must(t, p.Wait("the warning", `document.querySelector('#door-newkey')?.innerText.includes('stay encrypted')`))
 	must(t, choose(p, "a second password"))
 	must(t, p.Wait("the refusal", `document.querySelector('#door-form-error').innerText.includes('Tick the box')`))
 	must(t, errors.Join(p.Click("#door-agree"), p.Click("#door-form-submit")))
@@ -426,6 +426,6 @@ func TestP02LandingPageTellsAPhoneWhatToDo(t *testing.T) {
 	must(t, p.Click("#door-have-code"))
 	must(t, p.Wait("the way to a code", `document.querySelector('#door-code')`))
 	must(t, p.Show(secure+"c/#J5JDE", "a link that is cut short", `document.querySelector('#door-link')`))
-	must(t, p.Show(secure+"c/#something", "what is no link", `document.querySelector('.notice')?.innerText.includes('not whole')`))
+	must(t, p.Show(secure+"c/#something", "what is no link", `document.querySelector('.notice')?.innerText.includes('incomplete')`))
 	must(t, box.Stop())
 }

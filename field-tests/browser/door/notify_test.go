@@ -50,7 +50,7 @@ func TestM18NotificationsOverHTTPS(t *testing.T) {
 	away(func() {
 		bob.Run("send", "alice", "two")
 		bob.Run("send", "alice", "-p", "immediate", "--burn", "1m", "code 4711")
-		notes("IMMEDIATE · bob|It burns once it is read.", "New message · bob|two")
+		notes("IMMEDIATE · bob|It is erased after reading.", "New message · bob|two")
 
 		t.Log("a policy takes the texts away, also of what is shown already")
 		alice.Admin("config", "push", "default", "--previews", "off")

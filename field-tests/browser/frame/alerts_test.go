@@ -99,7 +99,7 @@ func TestNobodyMissesAnAlert(t *testing.T) {
 	t.Log("what is recalled alerts no more, and what burns is not given away")
 	a.Must(a.Go("#/more"))
 	bob.Run("send", "alice", "-p", "flash", "--burn", "1m", "code 4711")
-	a.Shows("#alert", "It burns once it is read.")
+	a.Shows("#alert", "It is erased after reading.")
 	a.Lacks("#alert", "4711")
 	bob.Run("recall", bob.Has("alice", "code 4711"))
 	a.Lacks("#alert-open", "")
@@ -147,7 +147,7 @@ func TestM18NotificationsShowWhatIsAllowed(t *testing.T) {
 		a.Must(a.Wait("the notifications "+strings.Join(want, ", "), `felt.notes.map((n) => n.words).join() === `+strconv.Quote(strings.Join(want, ","))))
 	}
 	a.Must(a.Go("#/settings"))
-	a.Shows("#alerting", "Nothing signals while the phone has put the page to sleep")
+	a.Shows("#alerting", "There are no alerts while the phone has put the page to sleep")
 	bob.Run("send", "alice", "zero")
 	a.Shows("#nav-badge", "1")
 	notes() // somebody looks at the page
@@ -191,7 +191,7 @@ func TestM18NotificationsShowWhatIsAllowed(t *testing.T) {
 	rig.Eval[bool](untouched, `fetch('/v1/session', { method: 'POST', headers: { 'X-Outrider': '1', 'Content-Type': 'application/json' },
 		body: JSON.stringify({ user: 'alice', password: `+strconv.Quote(scenario.UserPassword)+` }) }).then((r) => r.ok)`)
 	untouched.Reload()
-	untouched.Shows("#sound-hint", "No sound until you touch the page")
+	untouched.Shows("#sound-hint", "No sound until you tap the page")
 	untouched.Judge("no-sound")
 	untouched.Must(untouched.Click("h1"))
 	untouched.Lacks("#sound-hint", "")

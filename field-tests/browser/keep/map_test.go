@@ -55,7 +55,7 @@ func TestMapUploadGoesOnWhereItStopped(t *testing.T) {
 	layers()
 	s.Must(s.Pick("#map-upload", path))
 	reaches(part)
-	s.Shows(".map-going", "waits for the node")
+	s.Shows(".map-going", "is waiting for the node")
 	s.Must(s.Click("#map-upload-stop"))
 	s.Lacks(".map-going", "")
 	reaches(0)

@@ -139,7 +139,7 @@ func TestPhotos(t *testing.T) {
 	for name, c := range map[string]struct {
 		data []byte
 		says string
-	}{"kept.jpg": {upright, "learns where it was taken"}, "other.heic": {[]byte("QZ-no browser reads this"), "goes as it is"}} {
+	}{"kept.jpg": {upright, "learns where it was taken"}, "other.heic": {[]byte("QZ-no browser reads this"), "is sent unchanged"}} {
 		s.Must(s.Attach(file(t, name, c.data)))
 		s.Shows("#photo-send", "")
 		if name == "other.heic" {

@@ -48,7 +48,7 @@ func TestNothingTypedIsLost(t *testing.T) {
 		return false
 	})
 	write(s, "#compose", "one")
-	s.Shows(".waits", "Waits for the node")
+	s.Shows(".waits", "Waiting for the node")
 	hasDraft(other, "")
 	other.Shows(".waits", "one")
 	write(other, "#compose", "two")
@@ -118,8 +118,8 @@ func TestRefusedAndOldMessagesStand(t *testing.T) {
 		return true
 	})
 	net.back()
-	s.Shows(".waits.bad", "no room")
-	s.Shows(".waits", "Waits for the refused message")
+	s.Shows(".waits.bad", "no space")
+	s.Shows(".waits", "Waiting for the refused message")
 	exactly(bob, "alice", "contact")
 	s.Judge("refused")
 	s.Tap(".waits .button", "Retry")
@@ -127,9 +127,9 @@ func TestRefusedAndOldMessagesStand(t *testing.T) {
 
 	net.leave()
 	write(s, "#compose", "move now")
-	s.Shows(".waits", "Waits for the node")
+	s.Shows(".waits", "Waiting for the node")
 	rig.Eval[bool](s, `((now) => { Date.now = () => now() + 25 * 3600e3; })(Date.now), true`)
-	s.Shows(".waits", "does it still hold?")
+	s.Shows(".waits", "send it anyway?")
 	net.back()
 	s.Tap(".waits .button", "Send now")
 	exactly(bob, "alice", "contact", "one", "two", "move now")
@@ -227,7 +227,7 @@ func TestStorageHasNoPlainText(t *testing.T) {
 				t.Errorf("%s: the storage has %q", host, plain)
 			}
 		}
-		if !hasParts(s) || secure && !finds(s, "Waits for the refused message") {
+		if !hasParts(s) || secure && !finds(s, "Waiting for the refused message") {
 			t.Errorf("%s: the search misses the sealed file, or the page's own", host)
 		}
 		rig.Eval[bool](s, async(`return (await import(`+module("keep/store.mjs")+`)).tryWrite([{key: 'control', value: {box: new TextEncoder().encode('QZ-control')}}])`))
@@ -323,7 +323,7 @@ func TestWithoutStorage(t *testing.T) {
 	net.leave()
 	write(s, "#compose", "one")
 	s.Must(s.Attach(file(t, "two.txt", []byte("two"))))
-	s.Shows(".upload", "Waits for the node")
+	s.Shows(".upload", "Waiting for the node")
 	s.Must(s.Wait("the question", "!"+free))
 	alice.Run("lock")
 	net.back()

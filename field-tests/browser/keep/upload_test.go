@@ -57,7 +57,7 @@ func TestUploadGoesOnWhereItStopped(t *testing.T) {
 
 	upTo.Store(2 * part)
 	s.Must(s.Attach(path))
-	s.Shows(".upload[data-kept]", "Waits for the node")
+	s.Shows(".upload[data-kept]", "Waiting for the node")
 	s.Must(s.Send("a text does not wait for it"))
 	rig.Must(t, os.Remove(path))
 	upTo.Store(4 * part)
@@ -118,7 +118,7 @@ func TestFileThatCannotBeKept(t *testing.T) {
 	upTo.Store(part)
 	s.Must(s.Attach(path))
 	s.Shows(".upload .waits-words", "Leave this tab open")
-	s.Shows(".upload", "Waits for the node")
+	s.Shows(".upload", "Waiting for the node")
 	if rig.Eval[bool](s, `dispatchEvent(new Event('beforeunload', {cancelable: true}))`) {
 		t.Error("the page can be left without a question")
 	}

@@ -86,7 +86,7 @@ func TestByCommand(t *testing.T) {
 
 	_, own, theirs = send(t, alice, bob, "never.bin", "--only-by-stick")
 	alice.Until("cancelled", "file", "cancel", own)
-	bob.Until("took the message back", "why", theirs)
+	bob.Until("recalled the message", "why", theirs)
 
 	data, _, theirs = send(t, alice, bob, "stick.bin", "--only-by-stick")
 	bob.Until("is held back at", "why", theirs)
@@ -151,7 +151,7 @@ func TestOnThePage(t *testing.T) {
 	b.Judge("steering")
 	b.Tap("#steer button", "Resume")
 
-	a.Shows("#why", "goes only by stick")
+	a.Shows("#why", "goes only by USB drive")
 	a.Shows("#steer", "Until")
 	rig.Eval[bool](a, `[0, 1].every((i) => document.getElementById('steer-' + i).value = new Date(Date.now() + (6 + i) * 3600000).toTimeString().slice(0, 5))`)
 	a.Tap("#steer button", "Keep to these hours")

@@ -80,7 +80,7 @@ func TestOnThePage(t *testing.T) {
 	carol.Until("answered    alice", "message", "show", carol.Has(convoy, "@alice report"))
 	p.open("move")
 	p.Shows("#acks", "carolno answer")
-	p.tap("Send again")
+	p.tap("Resend")
 	p.Shows("#acks", "Direct messages sent: 1")
 	p.Judge("acks")
 	carol.Run("message", "acknowledge", carol.Has("alice", "move"))

@@ -79,7 +79,7 @@ func TestUnreadAndEndedIsANote(t *testing.T) {
 				t.Errorf("%s conversations %+v, %v", when, c, err)
 			}
 			w, err := p.da.session().Why(t.Context(), sent.ID)
-			if err != nil || !strings.Contains(fmt.Sprint(w.Facts), "no word has come that Bob had read it") || strings.Contains(fmt.Sprint(w.Facts), "expires in") {
+			if err != nil || !strings.Contains(fmt.Sprint(w.Facts), "no read receipt from Bob") || strings.Contains(fmt.Sprint(w.Facts), "expires in") {
 				t.Errorf("%s why: %+v, %v", when, w, err)
 			}
 		}

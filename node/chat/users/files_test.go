@@ -327,11 +327,11 @@ func TestWhyAndBanner(t *testing.T) {
 		}
 		p.a.hide(p.bob)
 		m := p.da.text(p.bob, "x")
-		want(m.ID, "cannot be sealed yet", "just now", "No usable keys", "It is sealed and goes as soon as", "expires in 30 days")
+		want(m.ID, "cannot be encrypted yet", "just now", "No usable keys", "It is encrypted and goes as soon as", "expires in 30 days")
 		p.world.change(func() { p.bob.ended = true })
 		p.a.show(p.bob)
 		synctest.Wait()
-		want(p.da.text(p.bob, "y").ID, "cannot be sealed yet", "certificate of Bob has ended")
+		want(p.da.text(p.bob, "y").ID, "cannot be encrypted yet", "certificate of Bob has expired")
 		p.world.change(func() { p.bob.ended = false })
 		p.a.rosterChanged()
 		synctest.Wait()

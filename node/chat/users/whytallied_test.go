@@ -26,7 +26,7 @@ func TestWhySaysThatTicksComeLate(t *testing.T) {
 			t.Errorf("among three: %s", got)
 		}
 		q.create(false, ten)
-		if got := late(bundle.Priority); got != "Readers in a large room sum up their receipts, so each can come up to 16 s late." {
+		if got := late(bundle.Priority); got != "Receipts in a large room are batched, so each can come up to 16 s late." {
 			t.Errorf("among ten: %q", got)
 		}
 		if got := late(bundle.Immediate); got != "" {

@@ -5,9 +5,9 @@ export default {
   'alert.call': 'Call',
   'alert.open': 'Open',
   'alert.more': '+{n} more',
-  'alert.silence': 'Stop the signal',
+  'alert.silence': 'Silence the alert',
   'alert.in': '{name} in {room}',
   'alert.message': 'New message',
-  'alert.burns': 'It burns once it is read.',
-  'alert.touch': 'No sound until you touch the page',
+  'alert.burns': 'It is erased after reading.',
+  'alert.touch': 'No sound until you tap the page',
 };

@@ -1,11 +1,11 @@
 // @ts-check
 export default {
-  'cameras.off': 'Cameras are off on this node. Whoever runs the node turns them on in its settings.',
+  'cameras.off': 'Cameras are off on this node. The operator turns them on in its settings.',
   'cameras.none': 'This node has no camera yet.',
   'cameras.guest': 'Guests cannot watch cameras.',
-  'cameras.unsealed': 'Not sealed: the node can see and hear this.',
-  'cameras.live': 'Sends now',
-  'cameras.still': 'Does not send',
+  'cameras.unsealed': 'Not end-to-end encrypted: the node can see and hear this.',
+  'cameras.live': 'Streaming',
+  'cameras.still': 'Not streaming',
   'cameras.watch': 'Watch',
   'cameras.sound': 'Play the sound',
   'cameras.picture': 'Picture of {name}',

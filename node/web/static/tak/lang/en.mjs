@@ -1,7 +1,7 @@
 // @ts-check
 export default {
   'tak.title': 'Connect ATAK',
-  'tak.off': 'The TAK bridge of this node is off. Whoever runs the node turns it on in its settings.',
+  'tak.off': 'The TAK bridge of this node is off. The operator turns it on in its settings.',
   'tak.what': 'Your TAK app can use this node as its server. It then writes and reads as you.',
   'tak.app': 'Your app',
   'tak.trust': '1. Make the app trust this node',
