@@ -168,9 +168,9 @@ func eachFile(t *testing.T, do func(path string, data []byte)) {
 	}
 }
 
-func TestReadmeHasThePortTable(t *testing.T) {
-	if want := config.PortTable(config.Default().Ports()); !strings.Contains(read(t, root(t), "README.md"), want) {
-		t.Errorf("the README's port table is not that of node/config:\n%s", want)
+func TestHandbookHasThePortTable(t *testing.T) {
+	if want := config.PortTable(config.Default().Ports()); !strings.Contains(read(t, root(t), "node/handbook/ports.md"), want) {
+		t.Errorf("the table in node/handbook/ports.md is not that of node/config:\n%s", want)
 	}
 }
 

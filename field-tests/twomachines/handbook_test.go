@@ -18,7 +18,6 @@ import (
 	"outrider/field-tests/gpsd"
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/twomachines"
-	"outrider/node/config"
 	"outrider/node/handbook"
 	"outrider/node/maps/mapstest"
 )
@@ -60,11 +59,12 @@ func TestHandbook(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.found()
-	r.carryOut("archive", "first", "outrider config push default --compliance keeper") // it counts from the next minute
+	r.carryOut("archive", "first", "outrider policy set default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
-	order := []string{"members", "inviting", "messages", "files", "transfers", "chats", "writing", "groups", "drawers", "photos", "joining", "phones", "atak", "objects", "enrolment", "feeds", "position", "missions", "maps", "stick", "policies", "switches", "federation", "core", "calls", "cameras", "talk", "health", "passwords", "archive", "updates", "nodes", "adminpage", "admins", "lost", "backup"}
+	order := []string{"install", "ports", "members", "messages", "api", "files", "groups", "saved", "phones", "atak", "objects", "feeds", "maps", "missions", "usb", "policies", "federation", "core", "cameras", "health", "passwords", "archive", "updates", "nodes", "adminpage", "admins", "lost", "backup"}
 	for _, p := range handbook.Pages() {
-		if !slices.Contains(order, p.Topic) {
+		commands := slices.ContainsFunc(p.Blocks(), func(b handbook.Block) bool { return strings.HasPrefix(b.Kind, "sh ") })
+		if commands && !slices.Contains(order, p.Topic) {
 			t.Errorf("nobody carries out the page %q", p.Topic)
 		}
 	}
@@ -75,7 +75,7 @@ func TestHandbook(t *testing.T) {
 		}
 		for _, b := range p.Blocks() {
 			where, isShell := strings.CutPrefix(b.Kind, "sh ")
-			if !isShell || where == "other" { // each needs a new machine: TestReadmeLineByLine
+			if !isShell || where == "setup" || where == "other" { // see settings and TestReadmeLineByLine
 				continue
 			}
 			for _, line := range b.Lines {
@@ -83,6 +83,7 @@ func TestHandbook(t *testing.T) {
 			}
 		}
 	}
+	r.carryOut("install", "third", "outrider down")
 	r.named(t)
 }
 
@@ -112,7 +113,7 @@ func (r *reader) found() {
 	r.until(second, "outrider login bravo", "")
 }
 
-// settings writes what the pages say below which heading of outrider.toml.
+// settings runs the blocks marked "sh setup", which must come before the node starts.
 func (r *reader) settings(m *twomachines.Machine) {
 	r.Helper()
 	var receiver *gpsd.Server
@@ -121,22 +122,15 @@ func (r *reader) settings(m *twomachines.Machine) {
 	}
 	r.Cleanup(func() { receiver.Close() })
 	receiver.Move(46.94809, 7.44744)
-	var lines []string
 	for _, p := range handbook.Pages() {
 		for _, b := range p.Blocks() {
-			if b.Kind == "toml" && p.Topic == "feeds" { // they name other machines; field-tests/atak/feeds runs such
-				if _, err := config.Parse([]byte(strings.Join(b.Lines, "\n"))); err != nil {
-					r.Error(err)
-				}
-			} else if b.Kind == "toml" {
-				lines = append(lines, b.Lines...)
+			if b.Kind != "sh setup" {
+				continue
+			}
+			for _, line := range b.Lines {
+				r.run(m, strings.ReplaceAll(line, "gpsd://127.0.0.1", receiver.Source()))
 			}
 		}
-	}
-	text := strings.ReplaceAll(strings.Join(lines, "\n"), "gpsd://127.0.0.1", receiver.Source())
-	name := filepath.Join(strings.TrimPrefix(m.Env[2], "OUTRIDER_DIR="), "outrider.toml")
-	if err := os.WriteFile(name, []byte(text+"\n"), 0o600); err != nil {
-		r.Fatal(err)
 	}
 }
 
@@ -163,7 +157,7 @@ func (r *reader) carryOut(topic, where, line string) {
 	typed = fmt.Sprintf("cd %s && %s", r.dir, typed)
 	r.Logf("%s, %s: %s", topic, where, line)
 	switch {
-	case strings.Contains(typed, "&& outrider compliance run "):
+	case strings.Contains(typed, "&& outrider archive run "):
 		r.archive(m, typed)
 	case strings.HasSuffix(typed, "&& outrider top"):
 		r.while(m, typed, func() bool { return true })
@@ -171,7 +165,7 @@ func (r *reader) carryOut(topic, where, line string) {
 		r.try(m, typed+" || test $? = 10") // this machine has faults of its own
 	case strings.Contains(typed, "&& outrider admin remove bravo --dry-run"):
 		r.until(m, typed, "") // word of the new admin is on its way
-	case strings.Contains(typed, "&& outrider nodes set "):
+	case strings.Contains(typed, "&& outrider node set "):
 		// The far node starts anew for it, which must be over before somebody types there.
 		r.try(m, typed+" --watch 1s")
 		r.until(m, `outrider nodes --json | tr -d ' \n'`, `"settings":{"state":"done"}`)

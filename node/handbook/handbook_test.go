@@ -1,61 +1,85 @@
 package handbook
 
 import (
-	"encoding/xml"
-	"errors"
-	"io"
+	"io/fs"
+	"reflect"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-// Every file is a page, and every page is text that both a browser and a terminal
-// can show.
 func TestPages(t *testing.T) {
-	entries, err := files.ReadDir(".")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if !slices.Contains(topics, strings.TrimSuffix(e.Name(), ".md")) {
-			t.Errorf("%s is no topic", e.Name())
-		}
+	names, err := fs.Glob(files, "[a-z]*")
+	if err != nil || len(names) != len(Pages()) {
+		t.Errorf("README.md lists %d pages, but the files are %v (%v)", len(Pages()), names, err)
 	}
 	kind := regexp.MustCompile(`^(text|item|step|toml|sh [a-z]+)$`)
+	code := regexp.MustCompile(`(?s)<code.*?</code>`)
+	help := regexp.MustCompile("`outrider help ([^`]+)`")
 	for _, p := range Pages() {
-		if n := strings.Count(p.text, "\n"); p.Title == "" || n > 60 {
-			t.Errorf("%s: %q has %d lines: a page is short", p.Topic, p.Title, n)
+		if n := strings.Count(p.text, "\n"); p.Title == "" || n > 200 {
+			t.Errorf("%s: %q has %d lines: split it", p.Topic, p.Title, n)
 		}
 		for _, b := range p.Blocks() {
 			if !kind.MatchString(b.Kind) {
 				t.Errorf("%s: a block of the kind %q", p.Topic, b.Kind)
 			}
 		}
-		if text := p.Text(); strings.Contains(text, "```") || strings.Contains(text, "**") {
-			t.Errorf("%s: marks are left in the text", p.Topic)
+		if prose := code.ReplaceAllString(p.HTML(), ""); strings.ContainsAny(prose, "*`|") || strings.Contains(prose, "<!--") {
+			t.Errorf("%s: some Markdown was not rendered: %s", p.Topic, prose)
 		}
-		body := p.HTML()
-		d := xml.NewDecoder(strings.NewReader("<body>" + body + "</body>"))
-		for err = error(nil); err == nil; {
-			_, err = d.Token()
-		}
-		if !errors.Is(err, io.EOF) || strings.Contains(body, "**") || strings.Contains(body, "`") {
-			t.Errorf("%s: %v in %s", p.Topic, err, body)
-		}
-		for _, m := range helpMark.FindAllStringSubmatch(body, -1) {
-			if !slices.Contains(topics, m[1]) {
+		for _, m := range help.FindAllStringSubmatch(p.Text(), -1) {
+			if _, ok := Find(m[1]); !ok {
 				t.Errorf("%s: there is no page on %q", p.Topic, m[1])
 			}
 		}
 	}
 }
 
-func TestHTML(t *testing.T) {
-	p := Page{Title: "A < B", text: "Type `outrider help core`,\nor **ask**.\n\n- one\n  more\n- two\n\n```sh first\noutrider up &\n```\n"}
-	want := "<h1>A &lt; B</h1>\n<p>Type <a href=\"/handbook/core\"><code>outrider help core</code></a>,\nor <strong>ask</strong>.</p>\n" +
-		"<ul>\n<li>one\nmore</li>\n<li>two</li>\n</ul>\n<pre>outrider up &amp;</pre>\n"
-	if got := p.HTML(); got != want {
+func TestReleasedTopicsAreFound(t *testing.T) {
+	for topic := range strings.FieldsSeq(`members inviting admins adminpage phones passwords messages files transfers
+		writing chats groups drawers photos joining calls cameras talk atak objects enrolment feeds missions position
+		maps stick policies switches federation archive core health nodes updates backup lost`) {
+		if _, ok := Find(topic); !ok {
+			t.Errorf("no page on %q", topic)
+		}
+	}
+}
+
+// Pictures are part of the binary, which travels over radios in an update.
+func TestPicturesAreSmallAndUsed(t *testing.T) {
+	var all strings.Builder
+	for _, p := range Pages() {
+		all.WriteString(p.text)
+	}
+	names, err := fs.Glob(Pictures, "pictures/*")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range names {
+		if data, err := Pictures.ReadFile(name); err != nil || len(data) > 80_000 {
+			t.Errorf("%s has %d bytes (%v)", name, len(data), err)
+		}
+		if !strings.Contains(all.String(), "("+name+")") {
+			t.Errorf("no page shows %s", name)
+		}
+	}
+}
+
+func TestRendering(t *testing.T) {
+	p := Page{Title: "A < B", text: "## Use\n\nSee [the core](core.md),\nor **ask**.\n\n![Map](pictures/map.png)\n\n" +
+		"1. " + strings.Repeat("word ", 13) + "`outrider core sync`\n\n| A | B | C |\n|---|---|---|\n| a | b | c |\n\n```sh first\noutrider up &\n```\n"}
+	for _, want := range []string{"<h1>A &lt; B</h1>", "<h2>Use</h2>", `href="/handbook/core"`, `src="/handbook/pictures/map.png"`, "<td>b</td>", "up &amp;"} {
+		if !strings.Contains(p.HTML(), want) {
+			t.Errorf("no %s in %s", want, p.HTML())
+		}
+	}
+	want := "A < B\n\nUse\n---\n\nSee the core (`outrider help core`), or ask.\n\n" +
+		"1." + strings.Repeat(" word", 13) + "\n   `outrider core sync`\n\n  a\n      B: b\n      C: c\n\n    outrider up &\n"
+	if got := p.Text(); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
+	}
+	if b := p.Blocks(); !reflect.DeepEqual(b[len(b)-1], Block{"sh first", []string{"outrider up &"}}) {
+		t.Errorf("blocks: %q", b)
 	}
 }

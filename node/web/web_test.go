@@ -506,7 +506,7 @@ func TestHandbook(t *testing.T) {
 	holes := regexp.MustCompile(strings.Join(regexp.MustCompile(`@\w+`).FindAllString(handbookPage, -1), "|"))
 	pages := 0
 	for path := range site().assets {
-		if !strings.HasPrefix(path, handbookPath) {
+		if !strings.HasPrefix(path, handbookPath) || strings.HasSuffix(path, ".png") {
 			continue
 		}
 		pages++
@@ -519,6 +519,9 @@ func TestHandbook(t *testing.T) {
 				t.Errorf("%s leads to %s: status %d", path, m[1], code)
 			}
 		}
+	}
+	if code := get(t, Handler(), "GET", handbookPath+"drawers", nil).StatusCode; code != 200 {
+		t.Errorf("a page's former address: status %d", code)
 	}
 	if pages < 10 {
 		t.Errorf("%d pages", pages)

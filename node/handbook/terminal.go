@@ -1,0 +1,108 @@
+package handbook
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/yuin/goldmark/ast"
+	table "github.com/yuin/goldmark/extension/ast"
+)
+
+const columns = 80
+
+// Text is the page for a terminal: wrapped, without pictures, and with help commands for links.
+func (p Page) Text() string {
+	doc, src := p.parse()
+	parts := []string{p.Title}
+	for _, n := range children(doc) {
+		if lines := src.block(n); len(lines) > 0 {
+			parts = append(parts, strings.Join(lines, "\n"))
+		}
+	}
+	return strings.Join(parts, "\n\n") + "\n"
+}
+
+func (s source) block(n ast.Node) (lines []string) {
+	switch n := n.(type) {
+	case *ast.Heading:
+		title := s.inline(n)
+		return []string{title, strings.Repeat("-", utf8.RuneCountInString(title))}
+	case *ast.FencedCodeBlock, *ast.CodeBlock:
+		for _, line := range s.lines(n) {
+			lines = append(lines, "    "+line)
+		}
+	case *ast.List:
+		for i, item := range children(n) {
+			marker := "- "
+			if n.IsOrdered() {
+				marker = fmt.Sprintf("%d. ", n.Start+i)
+			}
+			lines = append(lines, wrap(marker, s.inline(item))...)
+		}
+	case *table.Table:
+		return s.table(n)
+	default:
+		return wrap("", s.inline(n))
+	}
+	return lines
+}
+
+// table prints each row as a list entry, because most tables are wider than a terminal.
+func (s source) table(n ast.Node) (lines []string) {
+	rows := children(n)
+	heads := children(rows[0])
+	if len(heads) > 2 {
+		rows = rows[1:] // each cell gets its heading instead
+	}
+	for _, row := range rows {
+		cells := children(row)
+		lines = append(lines, wrap("  ", s.inline(cells[0]))...)
+		for i, cell := range cells[1:] {
+			text := s.inline(cell)
+			if len(heads) > 2 {
+				text = s.inline(heads[i+1]) + ": " + text
+			}
+			lines = append(lines, wrap("      ", text)...)
+		}
+	}
+	return lines
+}
+
+func (s source) inline(parent ast.Node) string {
+	var b strings.Builder
+	for _, n := range children(parent) {
+		switch n := n.(type) {
+		case *ast.Image:
+		case *ast.Text:
+			b.Write(n.Value(s))
+			if n.SoftLineBreak() {
+				b.WriteByte(' ')
+			}
+		case *ast.CodeSpan:
+			b.WriteString("`" + s.inline(n) + "`")
+		case *ast.Link:
+			fmt.Fprintf(&b, "%s (`outrider help %s`)", s.inline(n), strings.TrimSuffix(string(n.Destination), ".md"))
+		default:
+			b.WriteString(s.inline(n))
+		}
+	}
+	return b.String()
+}
+
+// unbroken matches a word. Code counts as one word, so that commands can be copied.
+var unbroken = regexp.MustCompile("(?:`[^`]*`|\\S)+")
+
+// wrap fills lines with text. The first begins with prefix and the others align with it.
+func wrap(prefix, text string) (lines []string) {
+	for _, word := range unbroken.FindAllString(text, -1) {
+		if last := len(lines) - 1; last >= 0 && utf8.RuneCountInString(lines[last]+word) < columns {
+			lines[last] += " " + word
+			continue
+		}
+		lines = append(lines, prefix+word)
+		prefix = strings.Repeat(" ", len(prefix))
+	}
+	return lines
+}
