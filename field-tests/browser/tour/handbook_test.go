@@ -35,7 +35,6 @@ func TestHandbookPictures(t *testing.T) {
 	alice, bob := rig.Two(t)
 	alice.Ctx, bob.Ctx = t.Context(), t.Context() // pictures take long
 	life(t, alice, bob)
-	bob.Run("location", "share", "alice", "47.993,10.992", "--note", "At the ford")
 
 	const patrol, report, answer = "group:Patrol", "The bridge is down. We are checking the ford.", "Copied. Send the new route when you have it."
 	bob.Run("group", "create", "Patrol", "alice")
@@ -65,7 +64,7 @@ func TestHandbookPictures(t *testing.T) {
 	phone.Shows("#alert-open", "")
 	take(phone, "alert")
 
-	admin := rig.Window(t, browser.PageOptions{Width: 1100, Height: 560})
+	admin := rig.Window(t, browser.PageOptions{Width: 1100, Height: 660})
 	admin.Must(admin.Open(alice.PageURL() + "admin/"))
 	admin.Must(admin.Press(scenario.AdminPassword + "\r"))
 	admin.Shows("#people-count", "")
