@@ -35,6 +35,7 @@ type (
 	CallSignal      = chat.CallSignal
 	CallStatus      = chat.CallStatus
 	Carried         = chat.Carried
+	Channel         = chat.Channel
 	Clock           = chat.Clock
 	ClockSource     = chat.ClockSource
 	Config          = chat.Config
@@ -342,6 +343,3 @@ func Apart(rules Policies, people Roster, a, b identity.UserID) string {
 func PassRule(ctx context.Context, a Agent, from, to blob.Root) error {
 	return chat.PassRule(ctx, a, from, to)
 }
-
-// A Channel is what the node has measured of a shared radio channel: see Config.
-type Channel = chat.Channel
