@@ -57,6 +57,7 @@ func (n *member) countOff(ctx context.Context, off time.Duration) {
 	counted, err := n.agent.CountOff(ctx, off)
 	if counted {
 		n.log.Info("the clock can be trusted now; time switched off is counted", "dur", off)
+		n.control.RewrapSoon()
 		err = n.chat.CountOff(ctx, off)
 	}
 	if err != nil && ctx.Err() == nil {

@@ -14,7 +14,7 @@ func TestOldNodeOpensFlaggedBundles(t *testing.T) {
 }
 
 func opensFlaggedBundles(t *testing.T, old string) {
-	now := scenario.Binary(t)
+	now := scenario.Shipped(t)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	p := newPair(t, ctx, now, old)

@@ -49,6 +49,18 @@ func (k *Desk) keepAlive(ctx context.Context, list []rewrap.Held) {
 		} else if done > 0 {
 			k.d.Log.Info("control objects got new bundles", "count", done)
 		}
-		pause(ctx, wait)
+		select {
+		case <-ctx.Done():
+		case <-k.aged:
+		case <-time.After(wait):
+		}
+	}
+}
+
+// RewrapSoon is told that the agent has counted the time switched off.
+func (k *Desk) RewrapSoon() {
+	select {
+	case k.aged <- struct{}{}:
+	default:
 	}
 }

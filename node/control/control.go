@@ -65,6 +65,7 @@ type Desk struct {
 	d     Deps
 	agent *mesh.Shell
 	soon  chan struct{} // 1 deep: there is something to publish
+	aged  chan struct{} // 1 deep: bundles may have expired
 
 	again [][]byte           // that were in their copy only
 	first []rewrap.Held      // objects as the agent will find them at its start
@@ -82,7 +83,7 @@ type Desk struct {
 // Open has the roster learn what is on the disk. It comes before the agent, which
 // drops at its start what has died meanwhile.
 func Open(d Deps) (*Desk, error) {
-	k := &Desk{d: d, soon: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
+	k := &Desk{d: d, soon: make(chan struct{}, 1), aged: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
 	var err error
 	if k.first, err = recall(d.Roster, d.Store, d.Log, k.told); err != nil {
 		return nil, err

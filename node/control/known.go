@@ -134,7 +134,7 @@ func (k *Desk) remember() error {
 		there[sha256.Sum256(h.Payload)] = true
 	}
 	objects = slices.DeleteFunc(objects, func(o []byte) bool { return there[sha256.Sum256(o)] || k.d.Roster.Has(o) }) // the store may have another sealing
-	for found := true; found; { // an object may come before its issuer
+	for found := true; found; {                                                                                       // an object may come before its issuer
 		before := len(objects)
 		objects = slices.DeleteFunc(objects, k.takeKnown)
 		found = len(objects) < before
