@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"context"
 	"path/filepath"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 func TestFounderIsRemovedAmongBoth(t *testing.T) {
 	t.Parallel()
 	was, is := Old(t), scenario.Shipped(t)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, was, was)
 	carol := newSide(t, ctx, "carol", is)

@@ -31,6 +31,14 @@ func TestMain(m *testing.M) {
 // limit is for a machine that is busy; a quiet one needs a tenth of it.
 const limit = 5 * time.Minute
 
+// withLimit starts the limit once the programs are built, which takes minutes with a cold cache.
+func withLimit(t *testing.T) (context.Context, context.CancelFunc) {
+	t.Helper()
+	Old(t)
+	scenario.Shipped(t)
+	return context.WithTimeout(t.Context(), limit)
+}
+
 func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
@@ -240,7 +248,7 @@ func oldAndNew(t *testing.T, was, is string) {
 	for _, c := range []struct{ name, founder, joiner string }{{"old founds", was, is}, {"new founds", is, was}} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			ctx, cancel := withLimit(t)
 			defer cancel()
 			p := newPair(t, ctx, c.founder, c.joiner)
 			p.exchange(t, ctx, "link", func() {})
@@ -312,7 +320,7 @@ func (s side) everything(t *testing.T, ctx context.Context) map[string]string {
 func TestOldAndNewThroughTheCore(t *testing.T) { withEachRelease(t, oldAndNewThroughTheCore) }
 
 func oldAndNewThroughTheCore(t *testing.T, was, is string) {
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, was, is)
 	p.gates(t, ctx, false)

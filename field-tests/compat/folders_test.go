@@ -3,7 +3,6 @@ package compat
 import (
 	"archive/tar"
 	"bytes"
-	"context"
 	"encoding/json"
 	"io"
 	"math/rand/v2"
@@ -19,7 +18,7 @@ import (
 // An old node gets a folder as an archive that it can open, and every version of it whole.
 func TestOldNodeGetsFoldersWhole(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, scenario.Shipped(t), Old(t))
 	_, err := p.alice.CLI(ctx, scenario.UserPassword+"\n", "login", "alice", "--password-file", "-")

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -19,7 +18,7 @@ import (
 // is shown nothing of an object for everybody. After the update it has the object.
 func TestOldNodeAndTheSharedMap(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	now := scenario.Shipped(t)
 	p := newPair(t, ctx, now, Old(t))

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"context"
 	"testing"
 
 	"outrider/field-tests/scenario"
@@ -11,7 +10,7 @@ import (
 // An old node takes a policy with a switch and rooms that it does not know, and enforces the rest.
 func TestOldNodeTakesANewPolicy(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	old := Old(t)
 	p := newPair(t, ctx, scenario.Shipped(t), old)

@@ -16,7 +16,7 @@ import (
 func TestRevocationAmongBoth(t *testing.T) {
 	t.Parallel()
 	was, is := Old(t), scenario.Shipped(t)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, is, was)
 	carol, dave := newSide(t, ctx, "carol", is), newSide(t, ctx, "dave", is)

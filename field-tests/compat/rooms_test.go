@@ -15,7 +15,7 @@ import (
 // folder that has a group.
 func TestOldNodeInAGroup(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	old, now := Old(t), scenario.Shipped(t)
 	p := newPair(t, ctx, now, old)
@@ -75,7 +75,7 @@ func TestOldNodeInAGroup(t *testing.T) {
 func TestRelease2InAGroup(t *testing.T) {
 	t.Parallel()
 	was, is := release2.program(t), scenario.Shipped(t)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, is, was)
 	for _, s := range [][2]side{{p.alice, p.bob}, {p.bob, p.alice}} {

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +14,7 @@ import (
 // can be asked again. The old program still opens a folder that has all this.
 func TestOldNodeAndRemarks(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	old, now := Old(t), scenario.Shipped(t)
 	p := newPair(t, ctx, now, old)

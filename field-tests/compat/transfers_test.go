@@ -2,7 +2,6 @@ package compat
 
 import (
 	"bytes"
-	"context"
 	"math/rand/v2"
 	"testing"
 
@@ -14,7 +13,7 @@ import (
 // node holds them, although the old one knows nothing of that.
 func TestOldNodeAndSteering(t *testing.T) {
 	t.Parallel()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, scenario.Shipped(t), Old(t))
 	now, old := p.alice, p.bob
