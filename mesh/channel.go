@@ -112,6 +112,9 @@ func (t *channelTable) item(idx *index, slot uint32) (broadcast.Item, bool) {
 	if it.Queue = it.Class; e.is(flagDemoted) {
 		it.Queue = max(it.Queue, broadcast.Mail)
 	}
+	if it.Class == broadcast.Control && e.size < 1024 {
+		it.Rank++ // reading takes certificates; the larger prekeys are for writing
+	}
 	if e.is(flagUrgent) {
 		it.Rank = 2*uint8(bundle.Flash) - 1
 	}
@@ -197,15 +200,15 @@ func (m *Machine) wantsBundle(key broadcast.Key, class broadcast.Class) bool {
 	return m.lacksKept(e) || e.wanted() && m.freeKiB() > uint64(e.size+RecordCost)>>10
 }
 
-// heardBundle stores a bundle from a channel, charged to its sender. The hop part gives no
-// replica budget, since all hearers would multiply it: each copy counts as one replica.
+// heardBundle stores a bundle from a channel, charged to its sender. Each copy counts as one
+// replica at most: all hearers would multiply a larger budget.
 func (m *Machine) heardBundle(in channelBundle) {
 	m.count.Received++
 	h := in.head
 	a := &arrival{head: h, token: in.token, link: noLink, peer: m.peerOf(in.from)}
 	a.head.Hop.Budget = 0
 	gateway := m.readyLinks() > 0
-	a.replica = !m.cfg.Opsec && (routing.ScopeOf(h.Header, h.Size, false) == routing.Spray || h.Blob != nil && (in.cheap || gateway))
+	a.replica = !m.cfg.Opsec && (routing.ScopeOf(h.Header, h.Size, false) == routing.Spray || h.Blob != nil && (in.cheap && h.Hop.Budget > 0 || gateway))
 	switch {
 	case a.peer == nil:
 		m.drop(DropShare)

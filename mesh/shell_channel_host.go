@@ -141,6 +141,9 @@ func (h *channelHost) Load(key broadcast.Key, class broadcast.Class) (broadcast.
 		return broadcast.Content{}, false
 	}
 	b.Hop = b.Hop.Next(0)
+	if e := h.entry(key); b.Header.Kind == bundle.KindBlob && (b.Hop.Age < 20 || e.is(flagOwn) && e.replicas < 3) {
+		b.Hop.Budget = 1 // asks for carriers; a latecomer would have the file sent again for itself alone
+	}
 	raw := b.Append(nil)
 	return broadcast.Content{Note: raw[1 : 1+raw[0]], Body: raw[1+raw[0]:]}, true
 }

@@ -38,7 +38,8 @@ type comparer struct {
 	steps     []step
 	standings []*standing
 	quiet     Time // until when a comparison is under way, ours or an overheard one
-	opened    Time
+	opened    Time // by this node
+	last      Time // by any
 }
 
 func (c *comparer) standing(diff uint32, flux basis) *standing {
@@ -64,30 +65,31 @@ func (c *comparer) open(now Time, diff uint32, flux basis, t timing) bool {
 		c.standings = append(c.standings[max(0, len(c.standings)-31):], s)
 	}
 	s.next, s.tries = now+min(t.rtt<<s.tries, 10*time.Minute), min(s.tries+1, 14)
-	c.opened, c.quiet = now, now+t.rtt
+	c.opened, c.last, c.quiet = now, now, now+t.rtt
 	return s.tries <= 3
 }
 
 // overheard lets another node's comparison go first: its result is likely ours too.
-func (c *comparer) overheard(until Time) {
+func (c *comparer) overheard(now Time, t timing) {
+	until := now + 2*t.rtt
 	for i := range c.steps {
 		if s := &c.steps[i]; s.opening && s.ready < until && s.repeats > 0 {
 			s.ready, s.due, s.repeats = until, until+s.due-s.ready, s.repeats-1
 		}
 	}
-	c.quiet = max(c.quiet, until)
+	c.last, c.quiet = now, max(c.quiet, until)
 }
 
 // refine answers sums that did not suffice. The quarters begin at a random one, so that a
 // full queue does not always drop the same.
-func (c *comparer) refine(now Time, from Name, r *record, most, first int) {
+func (c *comparer) refine(now Time, from Name, r *record, count, most, first int) {
 	c.steps = slices.DeleteFunc(c.steps, func(s step) bool { return s.opening })
 	add := func(in span) {
 		if !slices.ContainsFunc(c.steps, func(s step) bool { return s.to == from && s.span == in }) {
 			c.steps = slices.Insert(c.steps[:min(len(c.steps), maxSteps-1)], 0, step{to: from, span: in, sums: reconcile.MaxSums, ready: now, due: now})
 		}
 	}
-	if len(r.keys) <= fewSums && len(r.keys) < most {
+	if len(r.keys) <= fewSums && len(r.keys) < most || count <= min(reconcile.MaxSums*3/2, most) {
 		add(r.span)
 		return
 	}

@@ -61,6 +61,9 @@ func New(now Time, c Config) *Engine {
 // Reset replaces all items, at the start and when their keys change. Nothing is pushed.
 func (e *Engine) Reset(now Time, items []Item) {
 	e.inventory = inventory{out: outbox{load: e.host.Load}, kept: archiveFeed{known: map[Key][]Name{}, due: never}}
+	for i := range e.comparers {
+		e.comparers[i].last = -never
+	}
 	e.in.jitter = e.rand.Int64N(1024)
 	for _, it := range items {
 		e.hold(now, it)
@@ -169,7 +172,7 @@ func (e *Engine) relay(now Time, it Item, from *neighbour) {
 	if len(targets) > 0 {
 		e.push(now, it, targets, it.Queue.patience()/8+e.within(t.slot))
 	}
-	if have.target != 0 || it.Class < Large {
+	if have.target != 0 || it.Class < Large && from.busyUntil(Large) <= now {
 		e.notices.add(have)
 	}
 }

@@ -115,6 +115,9 @@ func (w *want) coveredBy(q request) bool {
 // asked waits for the answer to a request, ours or an overheard one.
 func (w *want) asked(now Time, t timing) {
 	wait := t.rtt << max(w.tries-1, 0)
+	if w.class > Mail {
+		wait *= 2
+	}
 	if len(w.holders) == 0 {
 		wait = min((t.rtt+t.window)<<w.tries, 5*time.Minute)
 	}
@@ -266,9 +269,20 @@ func (in *inbox) seekAgain(at Time) {
 	}
 }
 
+// fetching has a bit for each class of which a holder is being asked for something.
+func (in *inbox) fetching() (mask uint8) {
+	for _, w := range in.wants {
+		if len(w.holders) > 0 {
+			mask |= 1 << w.class
+		}
+	}
+	return mask
+}
+
+// keysOf lists the first few of them.
 func (in *inbox) keysOf(class Class) (keys []Key) {
 	for _, w := range in.wants {
-		if w.class == class && len(w.holders) > 0 {
+		if w.class == class && len(w.holders) > 0 && len(keys) < maxChanges {
 			keys = append(keys, w.key)
 		}
 	}

@@ -23,15 +23,15 @@ type neighbour struct {
 	hears     map[Name]Time // when it last listed them
 	archive   bool
 
-	seq       uint16
-	lastSize  int
-	rate      int64 // as it has measured
-	delay     baseline
-	busy      [Classes]Time // until when it has more of a class to send
-	busySince [Classes]Time
-	digest    [setCount]uint32
-	asked     Time // its last request or comparison
-	echoed    Time // until when it needs no further echo
+	seq      uint16
+	lastSize int
+	rate     int64 // as it has measured
+	delay    baseline
+	busy     [Classes]Time // until when it has more of a class to send
+	fetching uint8
+	digest   [setCount]uint32
+	asked    Time // its last request or comparison
+	echoed   Time // until when it needs no further echo
 
 	repair, compares, echoes limit.Bucket // what it can make us do
 }

@@ -163,15 +163,6 @@ func (o *outbox) busy(now Time) (mask uint8) {
 	return mask
 }
 
-func (o *outbox) count(class Class) (n int) {
-	for _, j := range o.jobs {
-		if j.Class == class {
-			n++
-		}
-	}
-	return n
-}
-
 // order lists the jobs for the next frame. Only urgent traffic may starve the rest.
 func (o *outbox) order(now Time, paced bool) []*job {
 	busy := o.busy(now)

@@ -59,12 +59,10 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 		e.kept.wake(now)
 	}
 	n.heard, n.interval, n.archive = now, 2*time.Second*time.Duration(h.interval), h.flags&flagArchive != 0
+	n.fetching = h.fetching
 	for class := range Classes {
 		if h.busy&(1<<class) != 0 {
-			if now > n.busy[class]+t.rtt {
-				n.busySince[class] = now
-			}
-			n.busy[class] = now + t.rtt + 4*t.frame
+			n.busy[class] = now + t.rtt + 8*t.frame
 		} else {
 			n.busy[class] = min(n.busy[class], now)
 		}
@@ -222,7 +220,11 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 		if now < n.repair.Ready(3*repairBurst) {
 			it.Queue = max(it.Queue, File)
 		}
-		e.out.request(now, it, n.name, q.missing, r.seq, t.rtt)
+		inFlight := t.rtt + max(e.pacer.own-now, 0)
+		if e.out.busy(now) != 0 { // more frames follow, and the next request shows what was lost
+			inFlight = 4 * t.rtt
+		}
+		e.out.request(now, it, n.name, q.missing, r.seq, inFlight)
 	case r.class == File && len(e.near.beyond(n)) > 0:
 		e.host.Relay(q.key)
 	case r.class < setCount:

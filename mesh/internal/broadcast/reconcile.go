@@ -16,11 +16,8 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		}
 		return
 	}
-	if now < n.busy[class] && now-max(c.opened, n.busySince[class]) < 3*t.hold {
-		return // what is missing may be in its queue
-	}
-	flux, ok := e.inFlux(now, class)
-	if !ok || !n.confirmed && n.probes >= 2*int(setCount) || !c.worthwhile(now, theirs^s.digest, flux) {
+	flux := s.inFlux(now, e.in.keysOf(class))
+	if e.premature(now, class) || !n.confirmed && n.probes >= 2*int(setCount) || !c.worthwhile(now, theirs^s.digest, flux) {
 		return
 	}
 	first := step{to: n.name, span: allKeys, sums: fewSums, opening: true, repeats: 2, ready: max(now, c.quiet)}
@@ -28,6 +25,8 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 	switch {
 	case !e.settled(now, n) && class != Receipt:
 		first.sums = 4 * fewSums
+	case class == Receipt && !e.settled(now, n):
+		return
 	case class.patience() > 0:
 		first.ready, first.due = max(first.ready, c.opened+3*class.patience()), never
 	default:
@@ -36,13 +35,22 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 	c.steps = append(c.steps, first)
 }
 
-// inFlux fails while so much of a class is being fetched or sent that a comparison can wait.
-func (e *Engine) inFlux(now Time, class Class) (basis, bool) {
-	wanted := e.in.keysOf(class)
-	if len(wanted) > maxChanges || e.out.count(class) > maxChanges {
-		return e.sets[class].inFlux(now, nil), now-e.comparers[class].opened > 3*e.timing().hold
+// premature reports whether an earlier comparison is still taking effect. After a merge
+// every pair of nodes differs, but all hear what one pair exchanges.
+func (e *Engine) premature(now Time, class Class) bool {
+	t, moving := e.timing(), e.out.busy(now)|e.in.fetching()
+	for _, n := range e.near.all {
+		if now-n.heard < t.hold/2 {
+			moving |= n.fetching
+		}
+		if now < n.busy[class] {
+			moving |= 1 << class
+		}
 	}
-	return e.sets[class].inFlux(now, wanted), true
+	if class == Receipt && moving&(1<<Urgent|1<<Mail|1<<Control) != 0 {
+		return now-e.comparers[class].last < 12*t.hold
+	}
+	return moving&(1<<class) != 0 && now-e.comparers[class].last < t.hold*time.Duration(1+class)/2
 }
 
 // mostKeys is how many keys or sums one comparison can hold.
@@ -65,8 +73,8 @@ func (e *Engine) fillComparisons(now Time, b *builder, class Class) {
 			continue
 		}
 		diff := n.digest[class] ^ s.digest
-		flux, ok := e.inFlux(now, class)
-		if st.opening && (!ok || flux.reduce(diff) == 0) {
+		flux := s.inFlux(now, e.in.keysOf(class))
+		if st.opening && (e.premature(now, class) || flux.reduce(diff) == 0) {
 			continue
 		}
 		r := s.describe(st.span, st.sums, e.mostKeys())
@@ -89,7 +97,7 @@ func (e *Engine) onComparison(now Time, n *neighbour, r *record) {
 	s, c, t := &e.sets[r.class], &e.comparers[r.class], e.timing()
 	if r.to != e.cfg.Self {
 		if e.near.get(r.to) != nil {
-			c.overheard(now + t.rtt)
+			c.overheard(now, t)
 		}
 		return
 	}
@@ -97,10 +105,10 @@ func (e *Engine) onComparison(now Time, n *neighbour, r *record) {
 	if !n.compares.Allow(now, 50*time.Millisecond+time.Duration(len(s.items))*10*time.Microsecond, 32) {
 		return
 	}
-	c.overheard(now + t.rtt)
+	c.overheard(now, t)
 	onlyHere, onlyThere, ok := s.difference(r)
 	if !ok {
-		c.refine(now, n.name, r, e.mostKeys(), e.rand.IntN(4))
+		c.refine(now, n.name, r, len(s.keys(r.span)), e.mostKeys(), e.rand.IntN(4))
 		return
 	}
 	slices.Sort(onlyHere)

@@ -217,7 +217,7 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	}
 	e.seq++
 	header{
-		flags: flags, seq: e.seq, clock: uint32(now.Milliseconds()) & clockMask, rate: packRate(e.meter.rate), busy: busy,
+		flags: flags, seq: e.seq, clock: uint32(now.Milliseconds()) & clockMask, rate: packRate(e.meter.rate), busy: busy, fetching: e.in.fetching(),
 		interval: uint8((max(e.interval(now), e.beacon-now) + 2*time.Second - 1) / (2 * time.Second)),
 	}.put(b.buf)
 	size := len(b.buf)

@@ -12,7 +12,7 @@ const (
 	// MinFrame is the smallest frame size that an engine works with.
 	MinFrame = 112
 
-	headerSize = 9
+	headerSize = 10
 	maxNote    = 64
 	clockMask  = 1<<24 - 1
 
@@ -30,11 +30,12 @@ type header struct {
 	clock    uint32 // the sender's, in ms
 	rate     uint8  // see packRate
 	busy     uint8  // a bit for each class of which more waits to be sent
+	fetching uint8  // the same of what is being requested
 	interval uint8  // longest silence of the sender, in units of 2 s
 }
 
 func (h header) put(b []byte) {
-	copy(b, []byte{h.flags, byte(h.seq >> 8), byte(h.seq), byte(h.clock >> 16), byte(h.clock >> 8), byte(h.clock), h.rate, h.busy, h.interval})
+	copy(b, []byte{h.flags, byte(h.seq >> 8), byte(h.seq), byte(h.clock >> 16), byte(h.clock >> 8), byte(h.clock), h.rate, h.busy, h.fetching, h.interval})
 }
 
 // packRate codes bytes per second as a 4-bit exponent and a 4-bit mantissa.
@@ -218,7 +219,7 @@ func readAll[T Key | uint32](r *reader, width int) (list []T) {
 // parse reads a frame and skips records of unknown kinds. The result aliases frame.
 func parse(frame []byte) (h header, records []record, err error) {
 	r := reader{data: frame}
-	h = header{uint8(r.fixed(1)), uint16(r.fixed(2)), uint32(r.fixed(3)), uint8(r.fixed(1)), uint8(r.fixed(1)), uint8(r.fixed(1))}
+	h = header{uint8(r.fixed(1)), uint16(r.fixed(2)), uint32(r.fixed(3)), uint8(r.fixed(1)), uint8(r.fixed(1)), uint8(r.fixed(1)), uint8(r.fixed(1))}
 	for len(r.data) > 0 {
 		t := r.fixed(1)
 		body := reader{data: r.take(r.number(len(frame)))}
