@@ -24,8 +24,9 @@ type board struct {
 	name  string
 	id    identity.NodeID
 	owner *person
-	root  string // its folders lie below
-	lives int    // how many folders it has had
+	root  string                     // its folders lie below
+	equip func(*node.Options, *life) // adds to the node before it starts; may be nil
+	lives int                        // how many folders it has had
 
 	clock atomic.Int64 // how far the clock is off, in nanoseconds
 	free  atomic.Int64 // of the disk, in bytes; -1 for enough
@@ -45,6 +46,7 @@ func (b *board) morning() string { return filepath.Join(b.root, "morning") }
 type life struct {
 	home *home.Home
 	door *door
+	tak  *door // for TAK clients, if it has any
 	disk *disk
 	dead chan struct{} // closed when it was killed
 	stop context.CancelFunc
@@ -70,13 +72,17 @@ func (b *board) up() error {
 	l := &life{home: home, door: newDoor(), disk: &disk{board: b}, dead: make(chan struct{}), stop: stop, done: make(chan error, 1)}
 	l.disk.blow = func() { b.die(l) }
 	ready := make(chan struct{})
-	n := node.New(node.Options{Home: home, Config: settings(), Version: "week", Log: b.w.log.With("board", b.name), Around: node.Around{
+	o := node.Options{Home: home, Config: settings(), Version: "week", Log: b.w.log.With("board", b.name), Around: node.Around{
 		Links: b.w.air.links, Finder: b.w.air.finder, Disk: l.disk.fs(),
 		Apart:  func(f func()) { l.disk.change(func() { b.w.apart.do(f) }) },
 		Listen: func(string) (net.Listener, error) { return l.door, nil },
 		Now:    func() time.Time { return meshtest.SetWrong(time.Now(), b.w.begin, time.Duration(b.clock.Load())) },
 		Synced: func() bool { return b.clock.Load() == 0 },
-	}})
+	}}
+	if b.equip != nil {
+		b.equip(&o, l)
+	}
+	n := node.New(o)
 	go func() { l.done <- errors.Join(n.Run(ctx, func(node.Ready) { close(ready) }), home.Close()) }()
 	select {
 	case <-ready:

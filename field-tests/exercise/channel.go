@@ -1,0 +1,209 @@
+package exercise
+
+import (
+	"bytes"
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	udpOverhead = 42
+	queueLimit  = 2 * time.Second // of airtime in one radio
+	latency     = 20 * time.Millisecond
+	senseDelay  = 2 * time.Millisecond // until others notice a carrier
+	senseSlots  = 16
+)
+
+// Addr is a node's address on the channel.
+func Addr(node int) netip.Addr { return netip.AddrFrom4([4]byte{10, 77, 1, byte(node + 1)}) }
+
+// A Channel is a Radio in memory, for real or virtual time.
+type Channel struct {
+	mu         sync.Mutex
+	radio      Radio
+	rand       *rand.Rand
+	ports      []*Port
+	waiting    []*Port // with something to send, in turn
+	onAir      []*burst
+	air        time.Duration
+	collisions int
+}
+
+// A Port is one node's radio.
+type Port struct {
+	channel *Channel
+	node    int
+	hears   []bool
+	queue   []datagram
+	inbox   chan datagram
+	arrives time.Time // the last frame: none overtakes another
+}
+
+type datagram struct {
+	data     []byte
+	from, to netip.AddrPort
+	at       time.Time
+}
+
+type burst struct {
+	from     *Port
+	start    time.Time
+	overlaps []*Port
+}
+
+// NewChannel returns a channel on which nobody hears anybody yet.
+func NewChannel(nodes int, seed uint64) *Channel {
+	c := &Channel{rand: rand.New(rand.NewPCG(seed, 1))}
+	for i := range nodes {
+		c.ports = append(c.ports, &Port{channel: c, node: i, hears: make([]bool, nodes), inbox: make(chan datagram, 256)})
+	}
+	return c
+}
+
+// Tune changes the radio and who hears whom.
+func (c *Channel) Tune(r Radio, hears func(a, b int) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.radio = r
+	for a, p := range c.ports {
+		for b := range p.hears {
+			p.hears[b] = a != b && hears(a, b)
+		}
+	}
+}
+
+// Counters returns the time of all transmissions, and how many receptions collisions spoilt.
+func (c *Channel) Counters() (air time.Duration, collisions int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.air, c.collisions
+}
+
+// Open returns a node's radio, without what it heard while the node was off.
+func (c *Channel) Open(node int) *Port {
+	p := c.ports[node]
+	for len(p.inbox) > 0 {
+		<-p.inbox
+	}
+	return p
+}
+
+func (c *Channel) airtime(d datagram) time.Duration {
+	if c.radio.Bps == 0 {
+		return 0
+	}
+	return c.radio.Keying + time.Duration(len(d.data)+udpOverhead)*8*time.Second/time.Duration(c.radio.Bps)
+}
+
+func (c *Channel) later(d time.Duration, do func()) {
+	time.AfterFunc(d, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		do()
+	})
+}
+
+// Send queues a datagram, or drops it if the radio's queue is full.
+func (p *Port) Send(b []byte, to netip.AddrPort) error {
+	c := p.channel
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	d := datagram{data: bytes.Clone(b), from: netip.AddrPortFrom(Addr(p.node), to.Port()), to: to}
+	queued := c.airtime(d)
+	for _, q := range p.queue {
+		queued += c.airtime(q)
+	}
+	if len(p.queue) > 0 && queued > queueLimit {
+		return nil
+	}
+	if p.queue = append(p.queue, d); len(p.queue) == 1 {
+		c.waiting = append(c.waiting, p)
+		c.contend()
+	}
+	return nil
+}
+
+// busy reports whether a radio has to wait.
+func (c *Channel) busy(p *Port) bool {
+	return slices.ContainsFunc(c.onAir, func(b *burst) bool {
+		return !c.radio.Collisions || p.hears[b.from.node] && time.Since(b.start) >= senseDelay
+	})
+}
+
+func (c *Channel) contend() {
+	c.waiting = slices.DeleteFunc(c.waiting, func(p *Port) bool {
+		switch {
+		case c.busy(p):
+			return false
+		case !c.radio.Collisions:
+			c.transmit(p)
+			return true
+		}
+		c.later(senseDelay*time.Duration(c.rand.IntN(senseSlots)), func() {
+			if c.busy(p) {
+				c.waiting = append(c.waiting, p)
+			} else {
+				c.transmit(p)
+			}
+		})
+		return true
+	})
+}
+
+func (c *Channel) transmit(p *Port) {
+	d, b := p.queue[0], &burst{from: p, start: time.Now()}
+	for _, o := range c.onAir {
+		o.overlaps, b.overlaps = append(o.overlaps, p), append(b.overlaps, o.from)
+	}
+	c.onAir, c.air = append(c.onAir, b), c.air+c.airtime(d)
+	c.later(c.airtime(d), func() {
+		c.onAir = slices.DeleteFunc(c.onAir, func(o *burst) bool { return o == b })
+		for _, to := range c.ports {
+			c.land(d, b, to)
+		}
+		if p.queue = p.queue[1:]; len(p.queue) > 0 {
+			c.waiting = append(c.waiting, p)
+		}
+		c.contend()
+	})
+}
+
+func (c *Channel) land(d datagram, b *burst, to *Port) {
+	addr := d.to.Addr()
+	if !to.hears[b.from.node] || !addr.IsMulticast() && addr.As4()[3] != 255 && addr != Addr(to.node) || c.rand.Float64() < c.radio.Loss {
+		return
+	}
+	if slices.ContainsFunc(b.overlaps, func(o *Port) bool { return o == to || to.hears[o.node] }) {
+		c.collisions++
+		return
+	}
+	if d.at = time.Now(); c.radio.Bps > 0 {
+		d.at = d.at.Add(latency + time.Duration(c.rand.Int64N(int64(latency/4))))
+	}
+	if d.at.Before(to.arrives) {
+		d.at = to.arrives
+	}
+	to.arrives = d.at
+	select {
+	case to.inbox <- d:
+	default: // the node is off
+	}
+}
+
+// Recv returns the next datagram.
+func (p *Port) Recv(ctx context.Context) ([]byte, netip.AddrPort, time.Time, error) {
+	select {
+	case d := <-p.inbox:
+		pause(ctx, time.Until(d.at))
+		return bytes.Clone(d.data), d.from, d.at, ctx.Err()
+	case <-ctx.Done():
+		return nil, netip.AddrPort{}, time.Time{}, ctx.Err()
+	}
+}
+
+// Close leaves the radio on.
+func (*Port) Close() error { return nil }

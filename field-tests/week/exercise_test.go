@@ -1,0 +1,76 @@
+package week
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"outrider/field-tests/exercise"
+	"outrider/node/home"
+)
+
+// TestExercise plays the short rows of exercise.Table, or with EXERCISE=all every row, each
+// in a process of its own as the weeks are. EXERCISE=name plays one row in this process;
+// WEEK_SEED and WEEK_LOG apply.
+func TestExercise(t *testing.T) {
+	only, played := os.Getenv("EXERCISE"), false
+	for _, row := range exercise.Table {
+		switch {
+		case only == row.Name:
+			playExercise(t, row)
+		case only == "all" || only == "" && row.Short:
+			t.Run(row.Name, func(t *testing.T) {
+				t.Parallel()
+				cmd := exec.Command(os.Args[0], "-test.run=^TestExercise$")
+				cmd.Env = append(os.Environ(), "GOGC=400", "EXERCISE="+row.Name)
+				out, err := cmd.CombinedOutput()
+				if t.Logf("%s", out); err != nil {
+					t.Error(err)
+				}
+			})
+		default:
+			continue
+		}
+		played = true
+	}
+	if !played {
+		t.Fatalf("exercise.Table has no row %q", only)
+	}
+}
+
+func playExercise(t *testing.T, row exercise.Row) {
+	home.SealAtFloor()
+	dir, a := scratch(t), newApart()
+	defer a.end()
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(cmp.Or(os.Getenv("WEEK_LOG"), "error"))); err != nil {
+		t.Fatal(err)
+	}
+	if os.Getenv("WEEK_SEED") != "" {
+		row.Seed = number(t, "WEEK_SEED")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(began))
+		s, err := newSquad(t.Context(), dir, row.Plan, a, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level})))
+		if err != nil {
+			t.Fatal(err)
+		}
+		result, err := exercise.Run(t.Context(), row.Plan, s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, collisions := s.channel.Counters()
+		fmt.Printf("%s: %v; %d collisions\n", row.Name, result, collisions)
+		if row.Collisions != (collisions > 0) {
+			t.Error("collisions are not as planned")
+		}
+		if err := row.Check(result); err != nil {
+			t.Error(err)
+		}
+	})
+}
