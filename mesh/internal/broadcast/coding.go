@@ -24,8 +24,8 @@ func symbolsOf(size, block int) int {
 	return (min(max(size-block*blockSize, 0), blockSize) + symbolSize - 1) / symbolSize
 }
 
-func code(k int) reedsolomon.Encoder {
-	c, err := reedsolomon.New(k, codeSymbols-k, reedsolomon.WithCauchyMatrix(), reedsolomon.WithMaxGoroutines(1), reedsolomon.WithInversionCache(false))
+func code(k, symbols int) reedsolomon.Encoder {
+	c, err := reedsolomon.New(k, symbols-k, reedsolomon.WithCauchyMatrix(), reedsolomon.WithMaxGoroutines(1), reedsolomon.WithInversionCache(false))
 	must(err)
 	return c
 }
@@ -37,26 +37,22 @@ func must(err error) {
 	}
 }
 
-// An encoder makes the symbols of one body.
-type encoder struct {
-	Content
-	blocks [maxBlocks][]byte // all symbols of a block, made when first needed
-}
-
-// symbols returns n symbols from an index on; after 255 comes 0.
-func (e *encoder) symbols(block int, index uint8, n int) (out []byte) {
-	if e.blocks[block] == nil {
-		all := make([]byte, codeSymbols*symbolSize)
-		copy(all[:blockSize], e.Body[block*blockSize:])
-		shards := make([][]byte, codeSymbols)
-		for i := range shards {
-			shards[i] = all[i*symbolSize:][:symbolSize]
+// encode returns n symbols of a block from an index on; after 255 comes 0. It computes the
+// rows of the Cauchy matrix one by one, since most of the parity is never needed.
+func encode(body []byte, block int, index uint8, n int) []byte {
+	var gf reedsolomon.LowLevel
+	k := symbolsOf(len(body), block)
+	data, out := make([]byte, k*symbolSize), make([]byte, n*symbolSize)
+	copy(data, body[block*blockSize:])
+	for i := range n {
+		row, symbol := index+uint8(i), out[i*symbolSize:][:symbolSize]
+		if int(row) < k {
+			copy(symbol, data[int(row)*symbolSize:])
+			continue
 		}
-		must(code(symbolsOf(len(e.Body), block)).Encode(shards))
-		e.blocks[block] = all
-	}
-	for ; n > 0; n, index = n-1, index+1 {
-		out = append(out, e.blocks[block][int(index)*symbolSize:][:symbolSize]...)
+		for column := range k {
+			gf.GalMulSliceXor(reedsolomon.Inv(row^uint8(column)), data[column*symbolSize:][:symbolSize], symbol)
+		}
 	}
 	return out
 }
@@ -100,10 +96,13 @@ func (d *decoder) lacks() (n int) {
 func (d *decoder) body() (out []byte) {
 	for b := range d.missing {
 		shards, k := make([][]byte, codeSymbols), symbolsOf(d.size, b)
+		used := k
 		for i, s := range d.blocks[b] {
-			shards[i] = s[:]
+			shards[i], used = s[:], max(used, int(i)+1)
 		}
-		must(code(k).ReconstructData(shards))
+		if used > k {
+			must(code(k, used).ReconstructData(shards[:used]))
+		}
 		out = append(out, bytes.Join(shards[:k], nil)...)
 	}
 	return out[:d.size]

@@ -32,7 +32,9 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 		lost = 0 // it was out of range
 	}
 	excess, gap := n.delay.excess(at, h.clock), at-m.arrived
-	if n.confirmed && 4*size >= e.frameSize() && (paired || excess > gap+gap/8+10*time.Millisecond) {
+	queued := excess > gap+gap/8+10*time.Millisecond
+	behindOwn := excess > at-n.lastAt && h.flags&flagPaired == 0 // otherwise it waited for others, and slowing its sender is no cure
+	if n.confirmed && 4*size >= e.frameSize() && (paired || queued || gap < m.air(size)*2/3) {
 		m.sample(now, size, gap)
 		period := e.probePeriod()
 		if m.differs(m.samples[0], 100) {
@@ -44,7 +46,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	if h.flags&flagPaired != 0 {
 		wait -= m.air(n.lastSize)
 	}
-	n.seq, n.lastSize, n.rate, m.arrived = h.seq, size, unpackRate(h.rate), at
+	n.seq, n.lastSize, n.lastAt, n.rate, m.arrived = h.seq, size, at, unpackRate(h.rate), at
 	e.pacer.heard(now, m.air(size)*time.Duration(1+lost), t.hold/4)
 	if !n.confirmed {
 		return
@@ -52,7 +54,7 @@ func (e *Engine) measure(now, at Time, n *neighbour, h header, size int) {
 	m.received(lost, max(wait, 0))
 
 	r := record{kind: kindEcho, to: n.name, seq: h.seq}
-	if wait > 3*min(t.frame, t.frame*time.Duration(m.rate)/time.Duration(n.rate))+150*time.Millisecond {
+	if behindOwn && wait > 3*min(t.frame, t.frame*time.Duration(m.rate)/time.Duration(n.rate))+150*time.Millisecond {
 		r.size = int(min(wait.Milliseconds(), 1<<16-1))
 	}
 	if m.sure(now) && m.differs(n.rate, 25) || paired && m.differs(n.rate, 100) && !m.differs(m.samples[0], 25) {
@@ -94,7 +96,7 @@ func (e *Engine) onEcho(now Time, n *neighbour, r *record) {
 	if r.rate == 0 && r.size == 0 || !n.echoes.Allow(now, 10*time.Second, 3) {
 		return
 	}
-	if r.rate != 0 {
+	if r.rate != 0 && (r.size > 0 || unpackRate(r.rate) > e.meter.rate || e.meter.differs(e.near.rate(), 25)) { // a lower rate shows as a queue, or to most neighbours
 		e.meter.adopt(min(max(unpackRate(r.rate), e.near.rate()/8), max(e.near.rate(), e.meter.rate)*8))
 	}
 	if r.size > 0 {

@@ -27,13 +27,15 @@ type Engine struct {
 	near  neighbours
 	inventory
 
-	archive bool // this node serves one
-	seq     uint16
-	active  Time // when an item came last
-	beacon  Time // when the digest needs a frame
-	probe   Time // when the rate needs a sample
-	paired  bool // the next frame follows at once
-	echoes  []echo
+	archive  bool // this node serves one
+	seq      uint16
+	active   Time // when an item came last
+	beacon   Time // when the digest needs a frame
+	probe    Time // when the rate needs a sample
+	backlog  Time // until when our last frame says that messages wait
+	relieved Time // when feedback about all classes last had room
+	paired   bool // the next frame follows at once
+	echoes   []echo
 }
 
 // inventory is all state that is keyed by items.
@@ -143,11 +145,14 @@ func (e *Engine) copies(now Time, class Class, targets int) int {
 		return 1
 	case crowded || loss < 1:
 		return 0
-	case class == Mail, class <= Receipt && loss*targets >= 30 && e.meter.loadPercent(now) < 60:
+	case class == Mail, class <= Receipt && loss*targets >= 30 && e.spare(now):
 		return 1
 	}
 	return 0
 }
+
+// spare reports whether there is airtime for repeating what others said about positions and receipts.
+func (e *Engine) spare(now Time) bool { return now >= e.pressed() && e.meter.loadPercent(now) < 60 }
 
 // settled reports whether there was time to learn who else hears a neighbour.
 func (e *Engine) settled(now Time, n *neighbour) bool {
@@ -172,7 +177,7 @@ func (e *Engine) relay(now Time, it Item, from *neighbour) {
 	if len(targets) > 0 {
 		e.push(now, it, targets, it.Queue.patience()/8+e.within(t.slot))
 	}
-	if have.target != 0 || it.Class < Large && from.busyUntil(Large) <= now {
+	if have.target != 0 || it.Class < Large && from.busyUntil(Large) <= now && (it.Class <= Mail || e.spare(now)) {
 		e.notices.add(have)
 	}
 }
@@ -210,8 +215,13 @@ func (e *Engine) Purged(now Time, key Key) {
 			n.target = name
 		}
 	}
-	if it.Class.patience() == 0 && (from == nil || n.target != 0) { // it is the author's delivery receipt
+	switch ours := from == nil || n.target != 0; {
+	case ours && it.Class.patience() == 0: // it is the author's delivery receipt
 		n.due = now + e.timing().rtt + e.within(4*e.timing().window)
+	case ours:
+		n.class = Mail // it goes with the item that replaces it
+	case it.Class > Mail && !e.spare(now):
+		return
 	}
 	e.notices.add(n)
 }

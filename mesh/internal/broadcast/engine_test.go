@@ -251,7 +251,7 @@ func TestFlashOvertakesAndFilesKeepAShare(t *testing.T) {
 		for range 600 {
 			last = w.all[0].write(Mail, 2000)
 		}
-		w.await(time.Minute, w.all[sender].share(40_000)...)
+		w.await(100*sec, w.all[sender].share(40_000)...)
 		w.await(sec, w.all[sender].write(Urgent, 300))
 		if w.all[2].has(last) {
 			t.Error("the backlog was through already")

@@ -148,10 +148,12 @@ func (in *inbox) foremost() (list []*want) {
 }
 
 // due is when a request needs a frame.
-func (in *inbox) due(near *neighbours, t timing) Time {
+func (in *inbox) due(last Class, near *neighbours, t timing) Time {
 	at := never
 	for _, w := range in.foremost() {
-		at = min(at, w.readyAt(near)+w.class.patience())
+		if w.class <= last {
+			at = min(at, w.readyAt(near)+w.class.patience())
+		}
 	}
 	return at + t.window/1024*time.Duration(in.jitter)
 }
@@ -232,10 +234,10 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 }
 
 // fill adds the requests that are ready.
-func (in *inbox) fill(now Time, b *builder, near *neighbours, t timing) {
+func (in *inbox) fill(now Time, b *builder, last Class, near *neighbours, t timing) {
 	wants := in.foremost()
 	for i, first := range wants {
-		if first.readyAt(near) > now {
+		if first.class > last || first.readyAt(near) > now {
 			continue
 		}
 		r, room := record{kind: kindWant, class: first.class, to: first.holder()}, b.room()-6

@@ -61,7 +61,7 @@ func (m *meter) sample(now Time, size int, gap time.Duration) {
 	if now-m.sampled > loadWindow {
 		m.fresh = 0
 	}
-	if best := slices.Max(m.samples[:2]); best < m.rate/4 {
+	if best := slices.Max(m.samples[:3]); best < m.rate/3 {
 		m.adopt(best)
 		m.fresh = 2
 	}

@@ -24,6 +24,7 @@ type neighbour struct {
 	archive   bool
 
 	seq      uint16
+	lastAt   Time
 	lastSize int
 	rate     int64 // as it has measured
 	delay    baseline

@@ -53,17 +53,22 @@ func (q *notices) overheard(k kind, key Key, inRange func(Name) bool) {
 
 func (n *notice) said() { n.left, n.due = n.left-1, never }
 
-func (q *notices) due() Time {
+func (q *notices) due(last Class) Time {
 	at := never
 	for _, n := range q.list {
-		at = min(at, n.due)
+		if n.class <= last {
+			at = min(at, n.due)
+		}
 	}
 	return at
 }
 
-func (q *notices) fill(b *builder) {
+func (q *notices) fill(b *builder, last Class) {
 	var done [kinds][Classes]bool
 	for i, first := range q.list {
+		if first.class > last {
+			break
+		}
 		if first.kind == kindPurge {
 			if b.add(record{kind: kindPurge, key: first.key, data: first.secret[:]}) {
 				first.said()

@@ -52,7 +52,7 @@ type outbox struct {
 	frames  int
 	turn    Class
 
-	current  *encoder
+	current  *Content
 	key      Key
 	loadedAt Time
 }
@@ -176,13 +176,13 @@ func (o *outbox) order(now Time, paced bool) []*job {
 	return slices.Concat(o.jobs[i:], o.jobs[:i])
 }
 
-func (o *outbox) encoderOf(now Time, j *job) *encoder {
+func (o *outbox) contentOf(now Time, j *job) *Content {
 	if o.current == nil || o.key != j.Key || now-o.loadedAt > time.Second { // the note has the item's age
 		c, ok := o.load(j.Key, j.Class)
 		if !ok {
 			return nil
 		}
-		o.current, o.key, o.loadedAt = &encoder{Content: c}, j.Key, now
+		o.current, o.key, o.loadedAt = &c, j.Key, now
 	}
 	return o.current
 }
@@ -190,17 +190,17 @@ func (o *outbox) encoderOf(now Time, j *job) *encoder {
 // fill adds as much of a job as fits, and reports whether the frame has room for more. A
 // further copy follows after gap, since losses come in bursts.
 func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duration) bool {
-	enc := o.encoderOf(now, j)
+	c := o.contentOf(now, j)
 	const symbolsHead = 8 + 1 + 3 + 2
 	largest := b.limit - headerSize - recordOverhead
-	if enc == nil || symbolsHead+len(enc.Note)+symbolSize > largest {
+	if c == nil || symbolsHead+len(c.Note)+symbolSize > largest {
 		o.remove(j.Key)
 		return true
 	}
 	h := o.history.use(j.Key)
 	note := func(block, n int) { h.bursts = append(h.bursts[max(0, len(h.bursts)-7):], burst{now, seq, block, n}) }
-	if 9+len(enc.Note)+len(enc.Body) <= largest {
-		if !b.add(record{kind: kindWhole, class: j.Class, key: j.Key, note: enc.Note, data: enc.Body}) {
+	if 9+len(c.Note)+len(c.Body) <= largest {
+		if !b.add(record{kind: kindWhole, class: j.Class, key: j.Key, note: c.Note, data: c.Body}) {
 			return false
 		}
 		note(0, allSymbols)
@@ -211,11 +211,11 @@ func (o *outbox) fill(now Time, b *builder, j *job, seq uint16, gap time.Duratio
 		return true
 	}
 	for block := range j.need {
-		j.need[block] = min(j.need[block], symbolsOf(len(enc.Body), block))
-		if n := min(j.need[block], (b.room()-symbolsHead-len(enc.Note))/symbolSize); n > 0 {
+		j.need[block] = min(j.need[block], symbolsOf(len(c.Body), block))
+		if n := min(j.need[block], (b.room()-symbolsHead-len(c.Note))/symbolSize); n > 0 {
 			b.add(record{
-				kind: kindSymbols, class: j.Class, key: j.Key, note: enc.Note, size: len(enc.Body),
-				block: uint8(block), index: h.next[block], data: enc.symbols(block, h.next[block], n),
+				kind: kindSymbols, class: j.Class, key: j.Key, note: c.Note, size: len(c.Body),
+				block: uint8(block), index: h.next[block], data: encode(c.Body, block, h.next[block], n),
 			})
 			note(block, n)
 			h.next[block] += uint8(n)

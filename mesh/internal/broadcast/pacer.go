@@ -20,7 +20,10 @@ type pacer struct {
 	share    time.Duration // of the channel that all senders together aim at
 	own      Time          // when our own frames have had their time
 	shared   Time          // the same of all frames sent and heard
-	floor    Time          // when we may send whatever others do: nobody is starved
+	last     Time          // when our last frame with content went
+	lastAir  time.Duration
+	leaves   Time // when our last frame is half out of the radio
+	stalled  Time
 	feedback limit.Bucket
 	express  limit.Bucket // short messages that go ahead of all these
 	turns    int          // frames of others that may still go before our last
@@ -36,16 +39,16 @@ type pacer struct {
 }
 
 func (p *pacer) sent(now Time, air time.Duration, neighbours int) {
-	p.turns = neighbours
+	p.turns, p.leaves = neighbours, max(p.leaves+air/2, now)+air/2
 	p.own = max(p.own, now) + air*100/p.share
 	p.shared = max(p.shared, now) + air*100/p.share
 }
 
-// sentData notes a frame with content, of which so many nodes may want a share.
-func (p *pacer) sentData(now Time, size int, air time.Duration, nodes int) {
-	p.floor = now + air*time.Duration(max(nodes, 6))*100/p.share
+// sentData notes a frame with content.
+func (p *pacer) sentData(now Time, size int, air time.Duration) {
+	p.last, p.lastAir = now, air
 	p.callNext = now + time.Duration(size)*time.Second/time.Duration(max(p.callRate, minRate))
-	p.share = min(p.share+1, maxShare)
+	p.share = min(p.share+2, maxShare)
 }
 
 // echoEvery is how many bytes may be in flight before an echo is asked for.
@@ -59,8 +62,7 @@ func (p *pacer) sentBulk(size int, air time.Duration, window int) {
 		return
 	}
 	p.stalls = min(p.stalls+1, 5)
-	p.floor += air << p.stalls
-	p.shared += air << p.stalls
+	p.stalled = p.own + air<<p.stalls
 }
 
 // echoed returns how many bytes were sent in the last frames, after one that has arrived.
@@ -68,17 +70,19 @@ func (p *pacer) echoed(last uint16, frames int) (bytes int) {
 	for i := range frames {
 		bytes += int(p.sizes[uint8(last)-uint8(i)])
 	}
-	p.flight = min(p.flight, bytes)
+	if p.flight = min(p.flight, bytes); p.flight < 2*echoEvery {
+		p.stalled = 0
+	}
 	return bytes
 }
 
 // heard counts another node's frame. If one of ours is still in the radio, that has had
 // to wait for it.
 func (p *pacer) heard(now Time, air, most time.Duration) {
-	if p.own > now-air && p.turns > 0 {
-		p.own, p.turns = p.own+air, p.turns-1
+	if p.leaves > now-air && p.turns > 0 {
+		p.own, p.leaves, p.turns = p.own+air, p.leaves+air, p.turns-1
 	}
-	p.shared = min(max(p.shared, now-air)+air*100/p.share, max(p.shared, now+most))
+	p.shared = min(max(p.shared, now-air)+air*100/p.share, now+most)
 }
 
 // congested slows down after one of our frames waited in the radio, and pauses until
@@ -91,10 +95,13 @@ func (p *pacer) congested(now Time, drain, rtt time.Duration) {
 	p.own = max(p.own, now+drain)
 }
 
-// ready is when content of a class may go, given until when others have more urgent
-// content.
-func (p *pacer) ready(class Class, yield Time) Time {
-	at := max(p.own, min(max(p.shared, yield), p.floor))
+// ready is when content of a class may go, given how many others send the same class and
+// until when they send more urgent ones. Whatever is heard, the most urgent senders share
+// two thirds of the channel, and each other one keeps a turn in so many.
+func (p *pacer) ready(class Class, rivals int, yield Time, turn int) Time {
+	unit := p.lastAir * 100 / p.share
+	at := max(min(p.shared, p.last+unit*time.Duration(rivals+1)*4/3), yield)
+	at = max(min(at, p.last+unit*time.Duration(turn)), p.own, p.stalled)
 	if class > Live {
 		at = max(at, min(p.call, p.callNext))
 	}
@@ -107,6 +114,7 @@ type timing struct {
 	slot   time.Duration // until a short frame has been heard
 	window time.Duration // that competing answers are spread over, so that one suppresses the rest
 	rtt    time.Duration // until an answer is overdue
+	busy   time.Duration // for which a sender is believed that it has more to send
 	hold   time.Duration // longest that a request waits for a busy holder
 }
 
@@ -115,6 +123,7 @@ func timingOf(m *meter, frame, neighbours int) (t timing) {
 	t.slot = m.air(60) + 25*time.Millisecond + m.queue/2
 	t.window = t.slot * time.Duration(min(max(neighbours, 2), 32))
 	t.rtt = 2*(t.frame+m.queue) + 150*time.Millisecond
+	t.busy = t.rtt + 8*t.frame
 	t.hold = max(50*t.frame, m.air(48<<10)) + t.rtt
 	return t
 }

@@ -62,7 +62,7 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 	n.fetching = h.fetching
 	for class := range Classes {
 		if h.busy&(1<<class) != 0 {
-			n.busy[class] = now + t.rtt + 8*t.frame
+			n.busy[class] = now + t.busy
 		} else {
 			n.busy[class] = min(n.busy[class], now)
 		}

@@ -19,7 +19,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 			return frame, now
 		}
 	}
-	data, feedback, beacon := e.dataDue(), e.feedbackDue(), max(e.beacon, e.pacer.own)
+	data, feedback, beacon := e.dataDue(now), e.feedbackDue(), max(e.beacon, e.pacer.own)
 	if at := min(data, feedback, beacon); at > now {
 		return nil, min(next, at)
 	}
@@ -49,7 +49,7 @@ func (e *Engine) Poll(now Time) (frame []byte, next Time) {
 	if data <= now && b.payload[Urgent]+b.payload[Mail] > 0 && now >= e.pacer.express.Ready(e.expressCost(3*expressSize)) {
 		e.pacer.express.Charge(now, e.expressCost(len(b.buf)))
 	}
-	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (now >= e.probe || data <= now && e.seq%pairEvery == 0)
+	e.paired = len(e.near.all) > 0 && now >= max(e.pacer.call, e.pacer.own) && (data <= now || now >= e.pressed()) && (now >= e.probe || data <= now && e.seq%pairEvery == 0)
 	return e.finish(now, b, 0), now
 }
 
@@ -89,26 +89,40 @@ func (e *Engine) secondOfPair(now Time) []byte {
 }
 
 // dataDue is when the next frame with content goes.
-func (e *Engine) dataDue() Time {
-	var yield [Classes]Time
+func (e *Engine) dataDue(now Time) Time {
+	var ready [Classes]Time
 	for class := range Classes {
+		rivals, senders, yield := 0, 0, Time(0)
 		for _, n := range e.near.all {
-			yield[class] = max(yield[class], n.busyUntil(class))
+			if yield = max(yield, n.busyUntil(class)); now < n.busy[class] {
+				rivals++
+			}
+			if now < n.busyUntil(Classes) {
+				senders++
+			}
 		}
+		ready[class] = e.pacer.ready(class, rivals, yield, 4+4*senders)
 	}
-	at, express := never, e.pacer.express.Ready(e.expressCost(3*expressSize))
+	at, express := never, max(e.pacer.express.Ready(e.expressCost(3*expressSize)), e.pacer.leaves-e.timing().frame/2)
 	for _, j := range e.out.jobs {
-		ready := e.pacer.ready(j.Queue, yield[j.Queue])
-		if j.express() {
-			ready = min(ready, express)
+		if at = min(at, max(j.due, ready[j.Queue])); j.express() {
+			at = min(at, max(j.due, express))
 		}
-		if j.express() && j.Queue == Urgent {
-			ready = min(ready, e.pacer.own)
-		}
-		at = min(at, max(j.due, ready))
 	}
 	return at
 }
+
+// pressed returns until when messages wait for the channel, here or at a neighbour.
+// Meanwhile nobody repeats or asks for anything less urgent, except now and then.
+func (e *Engine) pressed() (until Time) {
+	for _, n := range e.near.all {
+		until = max(until, n.busyUntil(Live))
+	}
+	return max(until, e.backlog)
+}
+
+// restrained returns until when feedback is about messages only.
+func (e *Engine) restrained() Time { return min(e.pressed(), e.relieved+2*e.timing().hold) }
 
 // expressCost keeps the short messages of all nodes that skip the pacing to half the channel.
 func (e *Engine) expressCost(size int) time.Duration {
@@ -131,10 +145,14 @@ func (e *Engine) feedbackDue() Time {
 	if len(e.near.all) == 0 {
 		return never
 	}
-	at := min(e.near.due, e.notices.due(), e.in.due(&e.near, e.timing()))
-	for i := range e.comparers {
-		at = min(at, e.comparers[i].due())
+	due := func(last Class) Time {
+		at := min(e.notices.due(last), e.in.due(last, &e.near, e.timing()))
+		for i := range min(last+1, setCount) {
+			at = min(at, e.comparers[i].due())
+		}
+		return at
 	}
+	at := min(e.near.due, due(Mail), max(due(Kept), e.restrained()+e.backoff(e.timing())))
 	for _, x := range e.echoes {
 		at = min(at, x.due)
 	}
@@ -143,9 +161,12 @@ func (e *Engine) feedbackDue() Time {
 
 // fillData adds content. Unless it is this node's turn, only small items ride along.
 func (e *Engine) fillData(now Time, b *builder, turn bool) {
-	slot, small := e.timing().slot, false
+	slot, small, rider := e.timing().slot, false, Receipt
+	if now < e.pressed() {
+		rider = Mail
+	}
 	for _, j := range e.out.order(now, now >= e.pacer.own) {
-		if j.ready > now || (!turn || small) && (j.Queue > Receipt || int(j.Size) > b.room()) {
+		if j.ready > now || (!turn || small) && (j.Queue > rider || int(j.Size) > b.room()) {
 			continue
 		}
 		before := len(b.buf)
@@ -165,6 +186,10 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 			e.echoed(now, x.to)
 		}
 	}
+	last := Mail
+	if now >= e.restrained() {
+		last = Kept
+	}
 	listFirst := now >= e.near.due
 	if listFirst {
 		e.near.fill(now, b, 0)
@@ -173,12 +198,17 @@ func (e *Engine) fillFeedback(now Time, b *builder) {
 	e.fillComparisons(now, b, Mail)
 	if len(e.near.all) > 0 {
 		e.in.review(now, &e.near, e.host.Wants)
-		e.in.fill(now, b, &e.near, e.timing())
+		e.in.fill(now, b, last, &e.near, e.timing())
 	}
 	if b.empty() && e.feedbackDue() > now {
 		return // the rest does not deserve a frame
 	}
-	e.notices.fill(b)
+	if e.notices.fill(b, last); last == Mail {
+		return
+	}
+	if b.room() > e.frameSize()/4 || b.payload == (usage{}) {
+		e.relieved = now
+	}
 	for class := Live; class < setCount; class++ {
 		e.fillComparisons(now, b, class)
 	}
@@ -215,6 +245,9 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	if busy != 0 && e.pacer.flight > echoEvery {
 		flags |= flagEchoWanted
 	}
+	if e.backlog = 0; busy&(1<<Urgent|1<<Mail) != 0 {
+		e.backlog = now + e.timing().busy
+	}
 	e.seq++
 	header{
 		flags: flags, seq: e.seq, clock: uint32(now.Milliseconds()) & clockMask, rate: packRate(e.meter.rate), busy: busy, fetching: e.in.fetching(),
@@ -225,7 +258,7 @@ func (e *Engine) finish(now Time, b *builder, flags uint8) []byte {
 	e.pacer.sizes[uint8(e.seq)] = uint16(size + e.cfg.Overhead)
 	e.pacer.sent(now, air-air/16+e.within(air/8), len(e.near.all)) // two senders must not stay in step
 	if b.payload != (usage{}) {
-		e.pacer.sentData(now, size, air, len(e.near.all)+1)
+		e.pacer.sentData(now, size, air)
 	}
 	if busy != 0 {
 		e.pacer.sentBulk(size+e.cfg.Overhead, air, 2*echoEvery+int(e.meter.rate/4))
