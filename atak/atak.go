@@ -1,6 +1,6 @@
 // Package atak is a bridge for TAK clients: to a stock ATAK, WinTAK or iTAK
 // the node is its TAK server, and what the client says goes through the mesh
-// as the user's own sealed messages.
+// as the user's own encrypted messages.
 //
 //	position (own SA event)         <-> live location
 //	GeoChat to one person           <-> text
@@ -13,7 +13,7 @@
 // keys, so that the node can act for the user while the client is connected,
 // and cannot once it was taken without the client (DESIGN.md).
 //
-// What the package promises:
+// Guarantees:
 //
 //   - Nothing is acknowledged to a client before it is durable, and what cannot
 //     be carried is refused in words the client shows.

@@ -121,7 +121,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, d *desk) er
 		Active bool
 	}
 	if json.NewDecoder(io.LimitReader(r.Body, 1<<20)).Decode(&rows) != nil {
-		http.Error(w, "the body is no list of groups, or has more than 1 MiB", http.StatusBadRequest)
+		http.Error(w, "the body is not a list of groups, or has more than 1 MiB", http.StatusBadRequest)
 		return nil
 	}
 	list, err := d.roll.channels(r.Context())

@@ -110,7 +110,7 @@ func (c *client) read(ctx context.Context) {
 				srv.note(func(st *Stats) { st.Broken++ })
 				srv.lose(stream.Connection, stream.Malformed)
 				srv.log.Warn("atak: a client's stream was ended", "err", err)
-				c.lastWord("The connection was ended: your device sent an event of more than 16 MiB, or what is no event.")
+				c.lastWord("The connection was ended: your device sent an invalid event, or one of more than 16 MiB.")
 			} else if !errors.Is(err, io.EOF) && ctx.Err() == nil {
 				srv.log.Debug("atak: a client's stream ended", "err", err)
 			}
@@ -233,7 +233,7 @@ func (c *client) put(p *stream.Packet) {
 	c.mu.Unlock()
 	c.hangUp() // not under mu: who counts the clients may wait for it, and has the server's lock
 	c.desk.srv.note(func(st *Stats) { st.Overflow++ })
-	c.desk.srv.log.Warn("atak: a client takes nothing and was closed")
+	c.desk.srv.log.Warn("atak: disconnected a client that stopped reading")
 }
 
 // pace waits until the queue is half empty. Who has much to say at once calls it

@@ -165,7 +165,7 @@ func (s *Server) tooMany() { s.lose(stream.Connection, stream.TooMany) }
 func (s *Server) oldTLS() {
 	s.note(func(st *Stats) { st.OldTLS++ })
 	s.lose(stream.Connection, stream.OldTLS)
-	s.log.Warn("atak: a client was refused: it speaks no TLS 1.3; update it, or set atak.tls12")
+	s.log.Warn("atak: a client was refused: it does not support TLS 1.3; update it, or set atak.tls12")
 }
 
 // onOldTLS calls old when a client offers no version, or with 1.2 no cipher, that conf takes.

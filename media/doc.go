@@ -1,8 +1,8 @@
-// Package media is calls as the nodes of their participants see them: who
-// calls whom, what state that is in, and which signals and records come of it.
+// Package media implements call signalling: who calls whom, the state of each call,
+// and the signals and call records that result.
 //
 // A Call is one user's side of a call; the two sides may live on two nodes and
-// learn of each other by signals alone, which travel as sealed messages:
+// learn of each other by signals alone, which travel as encrypted messages:
 //
 //	caller                               callee
 //	calling   -- invite (commitment) -->  ringing
@@ -16,6 +16,6 @@
 // Calls is the machine: it does no I/O and reads no clock; what it wants done
 // it returns as effects. It sees commitments and public keys pass and can make
 // nothing of them: the call's keys are agreed by the ends (media/agree), the
-// frames sealed by them (media/sframe), and media/rtc forwards what it cannot
+// frames encrypted by them (media/sframe), and media/rtc forwards what it cannot
 // open.
 package media

@@ -36,7 +36,7 @@ func (s *Shell) restoreRules(m *Machine) error {
 		return fmt.Errorf("mesh: restore the rules of files: %w", err)
 	}
 	if book, err := steer.ParseBook(raw); err != nil {
-		s.log.Error("files are no longer paused or kept to their ways and hours: steer them again", "err", err)
+		s.log.Error("transfer schedules and pauses were lost: set them again with outrider file schedule", "err", err)
 	} else {
 		m.Step(0, RestoredRules{book})
 	}

@@ -176,7 +176,7 @@ func TestC01CallsThatCannotBe(t *testing.T) {
 	if err := b.down(); err != nil {
 		t.Errorf("Run returned %v", err)
 	}
-	if _, err := a.ring(link.User, media.CallID{1}); err == nil || !strings.Contains(err.Error(), `"no_link"`) || !strings.Contains(err.Error(), "voice memo") {
+	if _, err := a.ring(link.User, media.CallID{1}); err == nil || !strings.Contains(err.Error(), `"no_link"`) || !strings.Contains(err.Error(), "voice note") {
 		t.Errorf("somebody out of reach: %v", err)
 	}
 	if err := a.down(); err != nil {

@@ -66,7 +66,7 @@ func (s rootSeeker) CarryTerms() api.CarryTerms { return api.CarryTerms{Network:
 func (s rootSeeker) TakeRoot(ctx context.Context, raw []byte) error {
 	root, err := identity.ParseRoot(raw)
 	if err != nil || root.ID() != s.network {
-		return fmt.Errorf("node: the stick's root record is not that of the network joined: %w", chat.ErrInvalid)
+		return fmt.Errorf("node: the USB drive's root record is not that of the network joined: %w", chat.ErrInvalid)
 	}
 	select {
 	case s.found <- root:

@@ -111,7 +111,7 @@ func TestFolderReplaced(t *testing.T) {
 	}
 	select {
 	case err := <-r.done:
-		if !errors.Is(err, home.ErrReplaced) || !strings.Contains(err.Error(), "start the node anew") {
+		if !errors.Is(err, home.ErrReplaced) || !strings.Contains(err.Error(), "restart the node") {
 			t.Errorf("the node ended with %v", err)
 		}
 	case <-time.After(patience):

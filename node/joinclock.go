@@ -26,7 +26,7 @@ func (n *member) judgeJoin(ran time.Duration, stepped bool) error {
 		return err
 	}
 	if void {
-		n.log.Error("this node's join does not count: the link had ended", "err", ErrJoinVoid)
+		n.log.Error("this node's join is invalid: the join link had expired", "err", ErrJoinVoid)
 		n.reach.Recheck()
 	}
 	return nil

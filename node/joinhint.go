@@ -72,7 +72,7 @@ func knockText(err error) string {
 	case errors.Is(err, unix.ECONNREFUSED):
 		return "that machine is there, but nothing listens on the port"
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH):
-		return "there is no way to that address from here"
+		return "there is no route to that address from here"
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return "no answer at all: wrong address, no link, or a firewall that drops"
 	}

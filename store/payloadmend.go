@@ -23,9 +23,9 @@ func (s *Store) mendPayload(r Record, payload []byte) bool {
 			if sha256.Sum256(payload) != r.PayloadHash {
 				continue
 			}
-			s.o.Log.Warn("store: a flipped bit in a payload was put right", "bundle", r.ID)
+			s.o.Log.Warn("store: a flipped bit in a payload was repaired", "bundle", r.ID)
 			if err := s.Commit(context.Background(), movePayload{r.ID, r.place, payload}); err != nil {
-				s.o.Log.Warn("store: cannot write a payload that was put right", "bundle", r.ID, "err", err)
+				s.o.Log.Warn("store: cannot write a payload that was repaired", "bundle", r.ID, "err", err)
 			}
 			return true
 		}

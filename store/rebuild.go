@@ -41,7 +41,7 @@ func (s *Store) rebuildIndex() error {
 		}
 	}
 	c := r.state.count
-	s.o.Log.Warn("store: the index was damaged and was put in order again; neighbours are asked for what is missing", "bundles", c.bundles, "rows", c.rows)
+	s.o.Log.Warn("store: the index was damaged and was rebuilt; neighbours are asked for what is missing", "bundles", c.bundles, "rows", c.rows)
 	return s.kv.Settled()
 }
 

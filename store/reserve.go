@@ -112,6 +112,6 @@ func (s *Store) release() bool {
 	if os.Remove(filepath.Join(s.dir, reserveName)) != nil {
 		return false
 	}
-	s.o.Log.Warn("store: the disk is full; the space that was kept back for this is in use now: free some")
+	s.o.Log.Warn("store: the disk is full and the reserve is in use: free some space")
 	return true
 }

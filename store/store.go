@@ -171,7 +171,7 @@ func Open(dir string, o Options) (_ *Store, err error) {
 		}
 	}()
 	if full != nil {
-		o.Log.Warn("store: the disk has no room: what is here can be read, nothing is taken until there is some", "why", full)
+		o.Log.Warn("store: the disk is full: read-only until space is freed", "why", full)
 	}
 	if err := s.loadState(); err != nil {
 		return nil, err

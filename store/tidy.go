@@ -56,7 +56,7 @@ func (s *Store) leave(n uint32, err error) {
 	defer s.mu.Unlock()
 	if _, ok := s.state.segments[n]; ok {
 		s.untidy[n] = true
-		s.o.Log.Warn("store: cannot tidy a payload segment", "segment", n, "err", err)
+		s.o.Log.Warn("store: cannot compact a payload segment", "segment", n, "err", err)
 	}
 }
 

@@ -1,6 +1,6 @@
-// Package board keeps the maps of one user's TAK clients true: who is a contact, where their
-// devices are, and which objects and alerts stand. It knows neither connections nor chat:
-// a Desk says what it needs of them.
+// Package board keeps the map state of one user's TAK clients up to date: contacts,
+// device positions, objects and alerts. It reaches connections and chat only through
+// the Desk interface.
 package board
 
 import (

@@ -2,7 +2,7 @@
 // clients tell each other things, in both forms that are on their wires: XML
 // (TAK protocol version 0) and protobuf (version 1).
 //
-// What the package promises:
+// Guarantees:
 //
 //   - Reading is bounded: an event has at most MaxEvent bytes, MaxElements
 //     elements and MaxDepth levels; document types and entities of one's own

@@ -87,7 +87,7 @@ func fields(b []byte, each func(protowire.Number, value) error) error {
 	for count := 0; len(b) > 0; count++ {
 		num, wire, n := protowire.ConsumeTag(b)
 		if n < 0 || count > MaxElements {
-			return malformed("it is no protobuf message")
+			return malformed("it is not a protobuf message")
 		}
 		b = b[n:]
 		var v value
@@ -201,7 +201,7 @@ func parseDetail(b []byte) ([]Element, error) {
 // parseLoose reads the text of xmlDetail: elements without one around them.
 func parseLoose(v value) ([]Element, error) {
 	if v.bytes == nil {
-		return nil, malformed("a detail is no text")
+		return nil, malformed("a detail is not text")
 	}
 	if len(v.bytes) > MaxEvent-len("<detail></detail>") {
 		return nil, tooLarge("its detail")

@@ -23,7 +23,7 @@ func ParseXML(b []byte) (Event, error) {
 		return Event{}, err
 	}
 	if root.Name != "event" {
-		return Event{}, malformed("the outer element is no event")
+		return Event{}, malformed("the outer element is not an event")
 	}
 	return eventOf(root)
 }
@@ -41,7 +41,7 @@ func ParseElement(b []byte) (*Element, error) {
 			break
 		}
 		if err != nil {
-			return nil, malformed("it is no XML (" + syntax(err) + ")")
+			return nil, malformed("it is not XML (" + syntax(err) + ")")
 		}
 		if err := p.token(t); err != nil {
 			return nil, err
@@ -168,7 +168,7 @@ func eventOf(root *Element) (Event, error) {
 	for name, v := range map[string]*float64{"lat": &e.Point.Lat, "lon": &e.Point.Lon} {
 		n, err := strconv.ParseFloat(strings.TrimSpace(point.Attr(name)), 64)
 		if err != nil {
-			return Event{}, malformed("the " + name + " of its point is no number")
+			return Event{}, malformed("the " + name + " of its point is not a number")
 		}
 		*v = n
 	}

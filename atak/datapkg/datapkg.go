@@ -1,7 +1,7 @@
 // Package datapkg reads and writes TAK data packages: zip files with a
 // manifest that says what each entry is.
 //
-// A package is made by a stranger's device and unpacked by another one, so
+// A package is made by an untrusted device and unpacked by another one, so
 // what passes Check is harmless to unpack: no entry leaves the folder it is
 // unpacked in, none appears twice, and nothing inflates beyond MaxInflated.
 // Check unpacks nothing to disk.
@@ -43,7 +43,7 @@ var ErrUnsafe = errors.New("datapkg: refused")
 
 // Files that are no packages. Both wrap ErrUnsafe.
 var (
-	ErrNoZip      = refused("it is no zip file")
+	ErrNoZip      = refused("it is not a zip file")
 	ErrNoManifest = refused("it has no " + ManifestName) // and is harmless to unpack
 )
 
@@ -102,7 +102,7 @@ func Check(r io.ReaderAt, size int64) (Manifest, error) {
 		case names[fold]:
 			return Manifest{}, refused("two entries have one name")
 		case f.Mode()&fs.ModeType&^fs.ModeDir != 0:
-			return Manifest{}, refused("an entry is no file")
+			return Manifest{}, refused("an entry is not a file")
 		}
 		names[fold] = true
 		b, err := inflate(f, &budget, strings.EqualFold(name, ManifestName))
@@ -151,7 +151,7 @@ func safeName(name string) bool {
 func inflate(f *zip.File, budget *int64, keep bool) ([]byte, error) {
 	r, err := f.Open()
 	if err != nil {
-		return nil, refused("an entry is packed in a way that is not known")
+		return nil, refused("an entry uses an unsupported compression method")
 	}
 	defer r.Close()
 	var b bytes.Buffer

@@ -1,6 +1,6 @@
-// Package depot is the file server of the TAK bridge, for one user: the sealed spool of
-// uploads, the packages in the drawers of the user's rooms, the way to the missions, and
-// what is known of the map as files.
+// Package depot is the TAK bridge's file server for one user. It serves the encrypted
+// upload spool, the data packages in the saved files of the user's rooms, missions,
+// and map exports.
 //
 // It knows no clients and no chat: Host says what it needs of them.
 package depot
@@ -35,7 +35,7 @@ const PackageType = "application/x-zip-compressed"
 // Errors that callers tell apart.
 var (
 	ErrNotFound = errors.New("atak: not found")
-	ErrFull     = errors.New("atak: no room for another file")
+	ErrFull     = errors.New("atak: no space for another file")
 	ErrTooLarge = errors.New("atak: the file is too large")
 	ErrBad      = errors.New("bad request")
 )

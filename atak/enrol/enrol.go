@@ -1,7 +1,7 @@
-// Package enrol is the port at which a TAK client gets its certificate: the client
-// makes a key, shows a one-time password, and has the key signed.
+// Package enrol is the certificate enrolment listener for TAK clients: a client
+// generates a key, presents a one-time password, and receives a certificate.
 //
-// What the package promises:
+// Guarantees:
 //
 //   - The port is open only while a password is good.
 //   - A password signs one key. The same key gets the same certificate again, for a

@@ -1,11 +1,11 @@
-// Package feed joins a group to what is no client of the node: sources of many
-// tracks, the multicast of a LAN, and another TAK server.
+// Package feed connects a group to CoT endpoints other than TAK clients: sensors with
+// many tracks, LAN multicast, and other TAK servers.
 //
-// What the package promises:
+// Guarantees:
 //
 //   - Nothing leaves unless the feed's settings ask for it and a policy names the
 //     group, both when the gateway hears it and when it leaves.
-//   - What came by a way does not go back by it, and what a node has sent no node takes in.
+//   - What came by a feed does not go back by it, and what a node has sent no node takes in.
 //   - A feed speaks for nobody of the network, and to nobody but its group.
 //   - What a feed costs the mesh is bounded by its settings, whatever it is sent.
 //
@@ -129,9 +129,9 @@ func (f *Feed) note(err error) {
 	f.fault = fault
 	f.mu.Unlock()
 	if news && err != nil {
-		f.Log.Warn("atak: a feed does not work", "feed", f.Name, "err", err)
+		f.Log.Warn("atak: a feed is down", "feed", f.Name, "err", err)
 	} else if news {
-		f.Log.Info("atak: a feed works", "feed", f.Name)
+		f.Log.Info("atak: a feed is up", "feed", f.Name)
 	}
 }
 

@@ -31,7 +31,7 @@ const (
 	ourTag = "Outrider-" // begins the flow tags of nodes
 )
 
-var errNotClear = errors.New("nothing leaves: no policy names the group; an admin does that with outrider config push GROUP --in-the-clear TITLE")
+var errNotClear = errors.New("nothing leaves: no policy names the group; an admin does that with outrider policy set GROUP --in-the-clear TITLE")
 
 // An intake takes what a feed brings to its group. Tracks and objects go two ways: at the
 // feed's rate to the clients of this node, and thinned out into the mesh.

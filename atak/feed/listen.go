@@ -128,7 +128,7 @@ func (in *intake) serve(ctx context.Context, conn net.Conn) {
 		}
 	})
 	if errors.Is(err, tak.ErrJunk) || errors.Is(err, tak.ErrTooLarge) {
-		tell("Feed " + in.Name + " ends the connection: it has got an event of more than 16 MiB, or what is no event")
+		tell("Feed " + in.Name + " ends the connection: it received an invalid event, or one of more than 16 MiB")
 		if conn.SetReadDeadline(time.Now().Add(time.Second)) == nil {
 			_, _ = io.Copy(io.Discard, conn) // closing with unread bytes would lose the word
 		}
@@ -182,7 +182,7 @@ func (h *holders) serve(ctx context.Context, raw net.Conn) {
 	}
 	refuse := func(reason stream.Reason, why string) {
 		h.Losses.Add(stream.Connection, reason, 1)
-		notice := stream.Notice(fmt.Sprintf("Feed %s takes nothing of you: %s.", h.Name, why))
+		notice := stream.Notice(fmt.Sprintf("Feed %s rejects your events: %s.", h.Name, why))
 		_ = conn.SetDeadline(time.Now().Add(time.Second))
 		_, _ = conn.Write(tak.AppendDocument(nil, notice.Event.XML()))
 	}

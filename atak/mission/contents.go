@@ -323,4 +323,4 @@ func (c call) archive() error {
 }
 
 // ErrOnItsWay is the answer for a file that is listed, and not all here.
-var ErrOnItsWay = refuse(http.StatusServiceUnavailable, "a file has not come to this node yet, or has ended; try again later")
+var ErrOnItsWay = refuse(http.StatusServiceUnavailable, "a file has not reached this node yet, or has expired; try again later")

@@ -2,7 +2,7 @@
 // the people of a room keep together. It has no state: each answer is made of the
 // items as they are, so nodes that have the same items give the same answers.
 //
-// README.md has the spaces and keys, and what becomes of changes on both sides of a split.
+// README.md has the spaces and keys, and what becomes of changes on both sides of a partition.
 package mission
 
 import (

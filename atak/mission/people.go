@@ -281,7 +281,7 @@ func (c call) uninvite() error {
 		return c.put(c.ctx, roles, p.UID, grant{Role: has.Role})
 	}
 	if c.as == reader {
-		return refuse(http.StatusForbidden, "a reader takes back no invitation of another")
+		return refuse(http.StatusForbidden, "a read-only member cannot withdraw another's invitation")
 	}
 	if open, err := c.invitations(c.ctx, p.UID); err != nil || len(open) == 0 {
 		return err

@@ -1,6 +1,6 @@
-// Package object is what stands on a shared map: markers, drawings, routes, requests for
-// evacuation, alerts. An object is a CoT event and is kept whole, whatever a client has
-// said in it. An Object is the part of it that a simple map draws and changes.
+// Package object models shared map objects: markers, drawings, routes, evacuation
+// requests and alerts. Each is a CoT event and is stored unabridged. An Object is the
+// subset that a simple map can draw and edit.
 package object
 
 import (

@@ -52,11 +52,11 @@ func CheckHost(host string) error {
 	case err == nil && !ip.Is4():
 		return fmt.Errorf("atak: %q is an IPv6 address, which a TAK client's settings (host:port:ssl) have no room for; name an IPv4 address or a host name", host)
 	case err == nil && (ip.IsUnspecified() || ip.IsMulticast()):
-		return fmt.Errorf("atak: %q is no address that clients could reach; name an IPv4 address of this node or a host name", host)
+		return fmt.Errorf("atak: %q is not an address that clients could reach; name an IPv4 address of this node or a host name", host)
 	case err == nil || isHostName(host):
 		return nil
 	}
-	return fmt.Errorf("atak: %q is no IPv4 address and no host name; name one without the port, which is that of the node's atak.listen", host)
+	return fmt.Errorf("atak: %q is not an IPv4 address or a host name; name one without the port, which is that of the node's atak.listen", host)
 }
 
 // isHostName takes letters, digits and inner hyphens between dots. The last part

@@ -113,10 +113,10 @@ func TestL03HostsOfAPackage(t *testing.T) {
 		}
 	}
 	for host, says := range map[string]string{
-		"": "no host name", "bad host": "no host name", "bad host:99": "without the port", "192.0.2.1:8089": "without the port", "192.0.2": "no IPv4 address",
-		"192.0.2.256": "no IPv4 address", "-a.example": "no host name", "a-.example": "no host name", "a..b": "no host name", "a.": "no host name",
-		"a_b": "no host name", "nöde": "no host name", "a\nb": "no host name", long + "a": "no host name", strings.Repeat(long+".", 3) + strings.Repeat("b", 62): "no host name",
-		"::1": "IPv6", "[::1]": "no host name", "fe80::1%eth0": "IPv6", "::ffff:192.0.2.1": "IPv6", "::": "IPv6", "0.0.0.0": "could reach", "239.2.3.1": "could reach",
+		"": "or a host name; name one", "bad host": "or a host name; name one", "bad host:99": "without the port", "192.0.2.1:8089": "without the port", "192.0.2": "not an IPv4 address",
+		"192.0.2.256": "not an IPv4 address", "-a.example": "or a host name; name one", "a-.example": "or a host name; name one", "a..b": "or a host name; name one", "a.": "or a host name; name one",
+		"a_b": "or a host name; name one", "nöde": "or a host name; name one", "a\nb": "or a host name; name one", long + "a": "or a host name; name one", strings.Repeat(long+".", 3) + strings.Repeat("b", 62): "or a host name; name one",
+		"::1": "IPv6", "[::1]": "or a host name; name one", "fe80::1%eth0": "IPv6", "::ffff:192.0.2.1": "IPv6", "::": "IPv6", "0.0.0.0": "could reach", "239.2.3.1": "could reach",
 	} {
 		if err := CheckHost(host); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%q: %v", host, err)

@@ -1,6 +1,6 @@
 // Package relay is a bridge without a node, for load tools and for trying a client:
 // what one client says the others get. It has the bridge's reader, queues and
-// writer, and no users, no sealing, no mesh and no disk.
+// writer, and no users, no encryption, no mesh and no disk.
 package relay
 
 import (

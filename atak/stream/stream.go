@@ -1,12 +1,13 @@
-// Package stream is one TAK connection as both of its ends need it: events read in
-// either form, a queue that sheds, and a writer that encodes nothing twice.
+// Package stream implements either end of a TAK connection: a reader for XML and
+// protobuf, a bounded queue that drops stale positions, and a writer that encodes
+// each event once.
 //
-// What the package promises:
+// Guarantees:
 //
 //   - A reader that keeps up loses nothing and gets everything in order.
 //   - A reader that lags loses positions only: first those that a newer one has
 //     overtaken, then the oldest. Each is counted, and the reader is told.
-//   - Putting never waits. A queue that is full of what may not be shed ends.
+//   - Putting never waits. A queue that is full of what may not be dropped ends.
 package stream
 
 import (

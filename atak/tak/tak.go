@@ -47,7 +47,7 @@ var (
 	// be used any more.
 	ErrTooLarge = errors.New("tak: read: message too large")
 	// ErrJunk means that the stream carries no messages.
-	ErrJunk = errors.New("tak: read: this is no TAK stream")
+	ErrJunk = errors.New("tak: read: this is not a TAK stream")
 )
 
 // A Message is one event in either form, or a client's <auth>.
@@ -104,7 +104,7 @@ func (r *Reader) frame() (Message, error) {
 	case errors.Is(err, io.EOF):
 		return Message{}, io.ErrUnexpectedEOF
 	case err != nil && !errors.Is(err, io.ErrUnexpectedEOF):
-		return Message{}, fmt.Errorf("%w: its length is no number", ErrTooLarge)
+		return Message{}, fmt.Errorf("%w: its length is not a number", ErrTooLarge)
 	case err != nil:
 		return Message{}, err
 	case n > MaxSkipped:

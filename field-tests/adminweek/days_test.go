@@ -27,13 +27,13 @@ func monday(w *week) {
 	w.sheet = filepath.Join(w.Dir, "sheet.txt")
 	w.refused(w.alice, "not that of this network", "admin", "sheet", "--words-file", w.file("other.txt", deeplink.SheetFrom([32]byte{1})))
 	w.does(w.alice, "admin", "sheet", "--out", w.sheet)
-	w.refused(w.alice, "on the network's sheet alone", "admin", "sheet")
+	w.refused(w.alice, "only on the network's recovery sheet", "admin", "sheet")
 	w.appoint(w.bob, "full")
 	w.admins(w.alice, "founder full", "bob full")
 	if got := w.advice(w.alice); len(got) > 0 {
 		w.Errorf("doctor still advises %q", got)
 	}
-	w.refused(w.alice, "only the network's sheet", "revoke", "node", w.ids[w.bob])
+	w.refused(w.alice, "needs the network's recovery phrase", "revoke", "node", w.ids[w.bob])
 
 	w.does(w.alice, "config", "push", "convoy", "--member", "carol,dave", "--files", "off")
 	w.does(w.alice, "user", "add", "spy", "--address", w.bob.GossipAddr())

@@ -302,7 +302,7 @@ func (s *stage) namesOffenders(t *testing.T) {
 	log, err := os.ReadFile(s.a.Log())
 	must(t, err)
 	const most = 256 << 10
-	lines := bytes.Count(log, []byte("strangers refused"))
+	lines := bytes.Count(log, []byte("rate limit reached: too many connections"))
 	named := strings.Contains(string(log), "addr=10.66.") && strings.Contains(string(log), "listener=page-ca")
 	if lines == 0 || len(log) > most || !named {
 		t.Errorf("the log has %d bytes, %d lines about strangers:\n%s", len(log), lines, log[:min(len(log), 4000)])

@@ -62,11 +62,11 @@ func TestPolicyIsChangedAndBroughtBack(t *testing.T) {
 		t.Errorf("a slip: %+v", slip)
 	}
 	for want, args := range map[string][]string{
-		"no member of group convoy": {"push", "convoy", "--remove", "alice"},
-		"it has 1, 2, 3, 5, 6":      {"back", "convoy", "4"},
-		"no version of group":       {"back", "convyo"},
-		"added and removed":         {"push", "convoy", "--add", "bob", "--remove", "bob"},
-		"all who are in no other":   {"push", "default", "--add", "bob"},
+		"not a member of group convoy": {"push", "convoy", "--remove", "alice"},
+		"it has 1, 2, 3, 5, 6":         {"back", "convoy", "4"},
+		"no version of group":          {"back", "convyo"},
+		"added and removed":            {"push", "convoy", "--add", "bob", "--remove", "bob"},
+		"all who are in no other":      {"push", "default", "--add", "bob"},
 	} {
 		if _, err := u.admin(append([]string{"config"}, args...)...); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v: %v, want %q", args, err, want)

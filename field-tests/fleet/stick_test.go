@@ -63,7 +63,7 @@ func TestATrialWaitsForAStick(t *testing.T) {
 	result := u.carryWhile(bravo, func() {
 		u.admin("nodes", "set", "bravo", "page.lock_after=30m", "--watch", "1s")
 		u.Await("the order to be due", func() (bool, error) {
-			return len(u.trials(bravo)) > 0 || strings.Contains(bravo.Tail(), "a trial waits for a stick"), nil
+			return len(u.trials(bravo)) > 0 || strings.Contains(bravo.Tail(), "the trial period is delayed until the USB sync ends"), nil
 		})
 	})
 	if !result.Complete {

@@ -122,7 +122,7 @@ func (p phone) joinsByLink(u unit, title string) {
 	ask(linkIn(p.t, u.run(u.Bravo, "room", "link", title)))
 	u.until(u.Bravo, "alice, by a link of bob", "room", "show", title)
 	u.run(u.Bravo, "room", "approve", title, "alice")
-	p.shows("#messages .change", "bob added alice. Newcomers read no message from before.")
+	p.shows("#messages .change", "bob added alice. New members cannot read earlier messages.")
 }
 
 // An admin makes her the owner. She lets Carol in by a code on her screen, and deletes the room.

@@ -1,5 +1,5 @@
-// Package agree is how the two ends of a call agree on its keys, so that
-// whoever carries their messages learns none.
+// Package agree implements the key agreement between the two ends of a call. Nodes
+// that relay its messages do not learn the keys.
 //
 // Each end makes a P-256 key for this one call. The caller sends a commitment
 // to its public key, the callee answers with its own, and only then the caller
@@ -17,7 +17,7 @@
 // they are. For the same reason an end takes the other's commitment and random
 // bytes as they were when it answered, or revealed its key, and never later ones.
 //
-// The random bytes travel in sealed messages only. So whoever has recorded a
+// The random bytes travel in encrypted messages only. So whoever has recorded a
 // call and can one day compute the shared secret from the public keys still
 // lacks a part. An end that sends none is an earlier one: then both leave them
 // out.

@@ -1,6 +1,6 @@
-// Package cascade carries live frames between nodes: voice, video and the small
-// words that steer them. Nothing is stored, and nothing is opened: what a frame
-// holds was sealed by those who talk.
+// Package cascade forwards live frames between nodes: voice, video and their control
+// messages. Frames are end-to-end encrypted, and are neither stored nor decrypted
+// here.
 //
 // A node joins a topic and sends frames to the other nodes that have joined it.
 // Frames cross nodes that have not. FORMAT.md says what neighbours tell each

@@ -141,7 +141,7 @@ func (l *link) post(m []byte) {
 func (l *link) tick(now hop.Time) {
 	l.touched = false
 	if l.hop.Broken() && !l.closed {
-		l.bus.cfg.Log.Warn("a neighbour's link carries no calls until it is made anew", "peer", l.side.Peer().Short())
+		l.bus.cfg.Log.Warn("a neighbour's link cannot carry calls until it reconnects", "peer", l.side.Peer().Short())
 		l.close()
 	}
 	if l.closed {

@@ -1,6 +1,6 @@
-// Package conference keeps who is in a call of many, on every node that has
-// somebody in it, and carries the boxes in which their pages hand each other
-// keys. It holds none of those keys.
+// Package conference tracks the participants of a conference on every node that hosts
+// one of them, and relays the encrypted keys that their browsers exchange. It cannot
+// decrypt those keys.
 //
 // No node leads. Each tells the others of its own seats, and each judges every
 // seat for itself: by the signature of its user's device, by the room or the

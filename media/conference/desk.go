@@ -57,7 +57,7 @@ func (d *Desk) do(step func(now time.Time) error) error {
 	d.mu.Unlock()
 	for _, c := range chores {
 		if _, err := c.user.Keep(context.Background(), c.in, c.record); err != nil {
-			d.cfg.Log.Warn("calls: the record of a conference was not kept", "err", err)
+			d.cfg.Log.Warn("calls: cannot save the record of a conference", "err", err)
 		}
 	}
 	return err

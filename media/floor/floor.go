@@ -1,6 +1,7 @@
-// Package floor decides who speaks on a push-to-talk net. Every node keeps a Floor of
-// its own and asks nobody: it gives the floor at once unless it hears a speaker. So
-// each side of a split has a floor. Where two speak, every node picks the same winner.
+// Package floor implements floor control for a push-to-talk channel. Each node
+// decides locally and grants the floor at once unless it hears a speaker, so each
+// side of a partition keeps working. If two speak at once, every node picks the same
+// winner.
 //
 // A Floor has no clock and starts nothing. It is not safe for concurrent use.
 package floor

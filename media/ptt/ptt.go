@@ -1,6 +1,6 @@
-// Package ptt is a node's part of push-to-talk. It gives the floor, carries sealed
-// packets from the speaker's page to the pages of all who listen, repairs what the way
-// loses, and says who has heard. It has no key that opens a packet.
+// Package ptt is the node's side of push-to-talk. It grants the floor, forwards
+// encrypted packets from the speaker's browser to the listeners, repairs packet loss,
+// and reports who has heard. It cannot decrypt the packets.
 //
 // DESIGN.md says why, and what nodes and pages tell each other.
 package ptt

@@ -1,12 +1,13 @@
-// Package rtc moves the media of calls between clients and their node, and over
-// the bus between nodes. It is the only package that knows pion.
+// Package rtc is the node's selective forwarding unit (SFU). It moves WebRTC media
+// between clients and their node, and over the bus between nodes. It is the only
+// package that imports pion.
 //
 // A Server forwards calls of two (Join), conferences (Enter) and the feeds of
 // machines (Publish, Play). In calls the payload is an SFrame that no key of the
 // node opens. A receiver has a fixed number of slots, on which the senders
 // change without a leap in sequence numbers and timestamps. DESIGN.md says why.
 //
-// What the package promises:
+// Guarantees:
 //
 //   - One UDP port and one TCP port serve everybody. They are open while
 //     somebody is connected and closed otherwise: a node where nobody calls

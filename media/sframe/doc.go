@@ -1,7 +1,7 @@
-// Package sframe seals media frames between the ends of a call, so that the
-// nodes which forward them cannot open them (RFC 9605).
+// Package sframe encrypts media frames end to end with SFrame (RFC 9605), so that the
+// nodes that forward them cannot decrypt them.
 //
-// A sealed frame is
+// An encrypted frame is
 //
 //	config  1 byte: X, K (3 bits), Y, C (3 bits)
 //	KID     0 to 8 bytes, big endian, none when K itself is the value (X = 0)
@@ -15,7 +15,7 @@
 // What the package promises beyond the RFC: a frame is opened once (a window
 // of Window counters below the newest one), a counter that leaps by more than
 // MaxJump is refused before any work, only authentic frames move the window,
-// and one key seals at most MaxFrames frames.
+// and one key encrypts at most MaxFrames frames.
 //
 // Only the ends of a call import this package. A test holds that no node does.
 package sframe

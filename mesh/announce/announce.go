@@ -1,8 +1,7 @@
-// Package announce lets nodes of a network that hang on one wire find each
-// other without knowing an address. Each says now and then, to all on the wire,
-// that it is there.
+// Package announce implements LAN discovery: nodes of one network find each other
+// through periodic encrypted multicast announcements.
 //
-// What it promises. Strangers learn nothing: an announcement is 108 random bytes
+// Guarantees. Outsiders learn nothing: an announcement is 108 random bytes
 // to them, never twice the same, and says neither node nor network. Nodes that
 // have only an older secret of the network are understood and answered. Who
 // plays back a recording gets no reaction: a node believes only those who repeat
@@ -23,25 +22,25 @@
 //	             mesh port  2 bytes, big endian, TCP and UDP
 //	             gossip port  2 bytes
 //	             numbers    4 × 8 bytes, of announcements heard lately that were
-//	                        sealed with the same key; zero for none
+//	                        encrypted with the same key; zero for none
 //	             reserved   11 bytes, zero, not read
 //	tag        16 bytes
 //
-// The address is that which the packet comes from. A node seals with its newest
+// The address is that which the packet comes from. A node encrypts with its newest
 // key, and every second time with an older one while it hears somebody who
 // seals with that.
 //
-// # Why it is so
+// # Rationale
 //
 //   - Nobody answers: a reply would tell who plays back a recording that a node of the
 //     network is here, and clocks are too wrong to tell old packets by their time. Cost:
 //     two nodes find each other a second or two later.
 //   - Multicast, since broadcast would reach the gossip sockets of earlier versions. Port
 //     7410, since firewalls that let gossip in let this in.
-//   - Ten neighbours put as much on the wire as two, 54 kB an hour. With more, each says
-//     4.5 kB an hour: those who are in contact may be on other wires, and who comes to
+//   - Ten neighbours put as much on the LAN as two, 54 kB an hour. With more, each says
+//     4.5 kB an hour: those who are in contact may be on other LANs, and who comes to
 //     this one is to be found soon.
-//   - Who has an old secret, so also a node that was revoked, sees who is on its wire. How
+//   - Who has an old secret, so also a node that was revoked, sees who is on its LAN. How
 //     often a node speaks tells whether it is alone.
 package announce
 

@@ -1,5 +1,5 @@
-// Package blob describes large sealed content that relays carry in pieces:
-// what they need in order to verify a piece, and nothing that opens it.
+// Package blob describes large encrypted content that relays carry in chunks. A
+// Merkle tree lets them verify each chunk without decrypting it.
 //
 // A blob is ciphertext cut into leaves of 16 KiB (the last may be shorter).
 // Its root commits to every leaf and to the length:

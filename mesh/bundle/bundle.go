@@ -1,11 +1,11 @@
 // Package bundle defines the unit that nodes store, carry and forward.
 //
-// A bundle on a link, on disk and on a stick is three byte strings, each with
+// A bundle on a link, on disk and on a USB drive is three byte strings, each with
 // its length in front as an unsigned varint (as protobuf's; encoding/binary):
 //
 //	hop     CBOR array [age s, hop count, replica budget, ...]; rewritten at each hop, outside the id
 //	header  deterministic CBOR map with integer keys, immutable, at most 256 bytes
-//	payload a sealed envelope, opaque here, at most 64 KiB
+//	payload an encrypted envelope, opaque here, at most 64 KiB
 //
 // Header keys: 1 version, 2 tag (8 B), 3 precedence, 4 lifetime (minutes),
 // 5 purge commitment (8 B), 6 payload kind, 7 flags (absent when 0). A relay

@@ -1,5 +1,5 @@
-// Package crowd bounds what sources that nobody vouches for may cost a
-// listener, so that a crowd at the door takes nothing from those inside.
+// Package crowd rate-limits unauthenticated peers at a listener, so that a connection
+// flood does not starve authenticated ones.
 //
 // A source is a household: an IPv4 address, or the /64 that an IPv6 host
 // chooses its addresses from. Each household has an allowance of its own, and
@@ -12,7 +12,7 @@
 // since all of them have the same address.
 //
 // Who is refused is counted, and named in the log at most once a minute.
-// Memory is bounded: 4,096 strangers and 1,024 known households, some 100
+// Memory is bounded: 4,096 unknown and 1,024 known households, some 100
 // bytes each.
 package crowd
 
@@ -306,7 +306,7 @@ func (c *Crowd) refuse(g *guest, at source, now time.Time) (tell func()) {
 	c.told, c.untold = now, 0
 	clear(c.untoldBy)
 	return func() {
-		c.log.Warn("strangers refused: more than the listener takes from one address, or from all that it does not know",
+		c.log.Warn("rate limit reached: too many connections from one address, or from unauthenticated peers in total",
 			"listener", c.name, "refused", n, "addr", worst.String(), "of_addr", of)
 	}
 }

@@ -40,7 +40,7 @@ var (
 	ErrOwn = errors.New("own message")
 	// ErrCloned: the message is signed by this very device and was not sealed
 	// here: this keyring, or another one, was put back from a copy. See Elsewhere.
-	ErrCloned = errors.New("this device sealed it elsewhere")
+	ErrCloned = errors.New("this device encrypted it elsewhere")
 	// ErrWrongSecret: the issuer of an epoch gave this device a secret that is
 	// not the one it signed for everybody. See WrongSecret.
 	ErrWrongSecret = errors.New("not the secret that the others got")
@@ -93,7 +93,7 @@ func (e *Repeated) Is(target error) bool { return target == ErrDuplicate }
 // An Elsewhere is the ErrCloned that says when the message was written.
 type Elsewhere struct{ Sent uint64 } // hlc, ms since 1970
 
-func (e *Elsewhere) Error() string { return "envelope: open: this device sealed it elsewhere" }
+func (e *Elsewhere) Error() string { return "envelope: open: this device encrypted it elsewhere" }
 
 // Is makes the error an ErrCloned.
 func (e *Elsewhere) Is(target error) bool { return target == ErrCloned }

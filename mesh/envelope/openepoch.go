@@ -214,7 +214,7 @@ func (s *Self) issuer(e *epoch) (identity.PublicKey, error) {
 	}
 	slot := e.roster.slot(e.op.Issuer)
 	if slot < 0 || e.op.Issuer == s.Device || e.roster[slot].Flags&MemberCompliance != 0 {
-		return identity.PublicKey{}, forged("open epoch: issuer is no sending member")
+		return identity.PublicKey{}, forged("open epoch: issuer is not a sending member")
 	}
 	if err := s.named(e); err != nil {
 		return identity.PublicKey{}, err

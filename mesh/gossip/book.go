@@ -32,7 +32,7 @@ type Book interface {
 // make up nodes; beyond this many, new ones are not taken.
 const maxPeers = 1024
 
-var errTooMany = errors.New("no room for another member")
+var errTooMany = errors.New("no space for another member")
 
 const maxGossipAddrs = 3
 

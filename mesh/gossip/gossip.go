@@ -409,7 +409,7 @@ func (g *Gossip) owner(at netip.AddrPort) identity.NodeID {
 func (g *Gossip) loadBook() (epoch uint64) {
 	peers, err := g.c.Book.Peers()
 	if err != nil {
-		g.log.Warn("the peer book cannot be read whole", "err", err)
+		g.log.Warn("the list of known peers is partly unreadable", "err", err)
 	}
 	epoch = uint64(max(time.Now().Unix(), 1))
 	g.mu.Lock()

@@ -272,7 +272,7 @@ func TestWrongKeyIsIgnored(t *testing.T) {
 	sealed := aead.Seal(append([]byte{1}, make([]byte, 12)...), make([]byte, 12), []byte("hello"), nil)
 	wait.Until(t, "a warns of packets it cannot open", func() bool {
 		c.Write(sealed)
-		return strings.Contains(log.String(), "no key of this network opens")
+		return strings.Contains(log.String(), "cannot decrypt gossip")
 	})
 	b.rounds(t, 1, 10)
 	if !x.sees() || a.knows(3) || b.knows(3) || a.book.has(id(3)) || b.book.has(id(3)) {

@@ -42,7 +42,7 @@ func (l *memberlistLog) countUnopened() {
 		l.foreign.note(l.now())
 	}
 	if now := l.now(); now.Sub(l.told) >= tellEvery {
-		l.log.Warn("gossip that no key of this network opens: another network on the same port, an old key, or an attack", "packets", l.unopened)
+		l.log.Warn("cannot decrypt gossip with this network's keys: another network on the same port, an old key, or an attack", "packets", l.unopened)
 		l.told, l.unopened = now, 0
 	}
 }

@@ -40,7 +40,7 @@ const confirmSize = nonceSize + tagSize
 
 var (
 	errForged   = errors.New("signature is not the node's")
-	errOutsider = errors.New("not sealed with a key of the group")
+	errOutsider = errors.New("not encrypted with a key of the group")
 	errBlocked  = errors.New("node is switched off")
 	errNotHere  = errors.New("gossip is off on this interface")
 	errOlder    = errors.New("one side has an older secret of the network; a link brings the newer one")

@@ -60,7 +60,7 @@ func (g *Gossip) Run(ctx context.Context) error {
 		if !errors.Is(err, errMoved) {
 			return fmt.Errorf("gossip: run: %w", err)
 		}
-		g.log.Info("own address changed, joining anew")
+		g.log.Info("own address changed, rejoining")
 		epoch++
 	}
 }
@@ -125,7 +125,7 @@ func (g *Gossip) introduce(epoch uint64, here place) ([]byte, error) {
 	}
 	own := Peer{ID: g.self, Gossip: []string{here.at.String()}, Addrs: m.meshAddrs(here.at), Epoch: epoch}
 	if err := g.c.Book.Remember(own); err != nil { // a full disk: the clock gives the next epoch
-		g.log.Warn("peer book not written", "err", err)
+		g.log.Warn("cannot save the list of known peers", "err", err)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -252,7 +252,7 @@ func (g *Gossip) write(ctx context.Context) {
 			continue
 		}
 		if err := g.c.Book.Remember(peers...); err != nil {
-			g.log.Warn("peer book not written", "peers", len(peers), "err", err)
+			g.log.Warn("cannot save the list of known peers", "peers", len(peers), "err", err)
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Package here tells which addresses this machine has, and at which of them
-// other machines best reach it.
+// Package here lists this machine's addresses and ranks them by how well other
+// machines can reach them.
 package here
 
 import (

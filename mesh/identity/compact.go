@@ -17,7 +17,7 @@ type delegateBody struct {
 // key and the issuer: at most 110 bytes.
 func CompactDelegate(c Certificate) ([]byte, error) {
 	if c.Class != ClassDelegate || len(c.raw) < SignatureSize {
-		return nil, fmt.Errorf("identity: compact certificate: %v is no issued delegate: %w", c.Class, ErrRole)
+		return nil, fmt.Errorf("identity: compact certificate: %v is not an issued delegate: %w", c.Class, ErrRole)
 	}
 	nb, _ := minutes(c.NotBefore)
 	na, _ := minutes(c.NotAfter)

@@ -9,7 +9,7 @@
 //	  admin                issues, revokes, configures
 //	    user               a person; signs the devices it uses
 //	      device           one user on one node; signs messages and prekeys
-//	    node               a box that may forward and cannot read
+//	    node               a machine that may forward and cannot read
 //	    delegate           the one-use key of a join link: one user, one node, or both
 //	      user -> device   provisional, until an admin confirms
 //	      node             provisional

@@ -1,5 +1,5 @@
-// Package steer has what people decide about a file on its way, and when it will be
-// there. It is pure, and computes with integers only.
+// Package steer defines a file's transfer schedule and estimates its arrival time. It
+// does no I/O and uses integers only.
 package steer
 
 import (
@@ -26,7 +26,7 @@ func ParseWay(s string) (Way, error) {
 	if i := slices.Index(wayNames, s); i >= 0 || s == "" {
 		return Way(max(i, 0)), nil
 	}
-	return 0, errors.New("the way is any, not-over-radio or only-by-stick")
+	return 0, errors.New("the allowed links must be any, not-over-radio or only-by-stick")
 }
 
 // A Medium is what a link runs over.

@@ -1,6 +1,6 @@
-// Package swarm has the rules by which the parts of a file are fetched from several
-// neighbours and given to several: which file first, which parts from whom, and how
-// much at once. It is pure, and computes with integers only.
+// Package swarm schedules the exchange of file chunks with several neighbours: which
+// file first, which chunks from whom, and how many at once. It does no I/O and uses
+// integers only.
 package swarm
 
 import (

@@ -1,21 +1,20 @@
-// Package admin is what a node with an admin's key decides by itself: who used
-// a join link stays admitted, and certificates are renewed before they end, or
-// after it.
+// Package admin implements what an admin's node does automatically: it confirms users
+// who have used a join link, and renews certificates before or after they expire.
 //
 // The password opens the admin's key, which may decide everything. While it is
 // typed, the root key certifies the node's own key to renew, and signs the
 // certificates of the years to come (SignAhead). From then on the node renews
-// without a password. What its key can do to a network whose board was taken is
+// without a password. What its key can do to a network whose machine was taken is
 // in mesh/identity/IDENTITY.md, section 10.
 //
-// These rules bind:
+// Invariants:
 //
 //   - A revocation is one write of the state file, with the next network secret. The
 //     node acts on it before it answers. Whoever stands on the same join link gets a
 //     final certificate first.
 //   - An enrolment's request is its provisional certificates. In a conflict a person
 //     compares what `outrider admit list` marks on the real node.
-//   - Only the root key adds or removes an admin. It is on the network's sheet, and is
+//   - Only the root key adds or removes an admin. It is on the recovery sheet, and is
 //     held for the time of one call (Council).
 //   - A name is given once, judged by the roster and by what this folder has issued.
 //     Two nodes that are cut off can still make namesakes; the password then tells who

@@ -101,7 +101,7 @@ func (d *Devices) reportUser(user identity.UserID, chain identity.Chain) error {
 		return nil
 	}
 	if err := d.publish(roster.Certificate(chain)); err != nil {
-		return fmt.Errorf("admin: report a user whose certificate has ended: %w", err)
+		return fmt.Errorf("admin: report a user whose certificate has expired: %w", err)
 	}
 	return nil
 }

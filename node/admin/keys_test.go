@@ -152,7 +152,7 @@ func TestHostUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Of(guest).HostUser(t.Context(), q, []byte(bobPassword))
-	wantError(t, err, api.ErrNotAdmin, "network create")
+	wantError(t, err, api.ErrNotAdmin, "on an admin's node")
 
 	id, err := Of(h).HostUser(t.Context(), q, []byte(bobPassword))
 	if err != nil {

@@ -157,7 +157,7 @@ func (o *Office) Run(ctx context.Context) error {
 		soon = o.Devices.renewOpen() || soon
 		done, err := o.decide(ctx)
 		if err != nil {
-			o.Log.Warn("nobody is confirmed or renewed", "err", err)
+			o.Log.Warn("cannot confirm or renew certificates", "err", err)
 		} else if done != (Done{}) {
 			o.Log.Info("certificates issued", "users", done.Users, "nodes", done.Nodes)
 		}

@@ -98,7 +98,7 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 type spentSheet struct{}
 
 func (spentSheet) Error() string {
-	return "the sheet is right, but it opens nothing on this node any more"
+	return "the recovery phrase is right, but it no longer decrypts anything on this node"
 }
 
 // Hint names the ways that are left.

@@ -113,7 +113,7 @@ func (o *Office) revokeKeys(ctx context.Context, a home.Signer, k roster.Keys) (
 		return 0, err
 	}
 	if slices.ContainsFunc(k.Own, func(key identity.PublicKey) bool { return o.Roster.Shielded(key, a.Cert) }) {
-		return 0, &chat.Plain{Text: "that is the node of an admin, which only the network's sheet puts out: outrider admin remove", Is: chat.ErrRole}
+		return 0, &chat.Plain{Text: "that is an admin's node; removing it needs the network's recovery phrase: outrider admin remove", Is: chat.ErrRole}
 	}
 	o.secrets.Lock()
 	defer o.secrets.Unlock()

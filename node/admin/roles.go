@@ -24,7 +24,7 @@ func RoleName(c identity.Certificate) string {
 }
 
 // ErrRemoved means that the key on this node is an admin's no more.
-var ErrRemoved = &chat.Plain{Text: "the admin of this node was removed; with the network's sheet it becomes one again: outrider admin add", Is: chat.ErrRole}
+var ErrRemoved = &chat.Plain{Text: "the admin of this node was removed; add it again with the network's recovery phrase: outrider admin add", Is: chat.ErrRole}
 
 // May returns chat.ErrRole, in words, unless an admin has all of a role.
 func May(a home.Signer, need identity.Role) error {

@@ -20,7 +20,7 @@ import (
 var rootlessFile = filepath.Join("admin", "rootless")
 
 // ErrRootGone means that the sheet cannot be shown here.
-var ErrRootGone = &chat.Plain{Text: "the root key is not on this node: it is on the network's sheet alone. Copy that sheet to have another", Is: chat.ErrState}
+var ErrRootGone = &chat.Plain{Text: "the root key is not on this node: it is only on the network's recovery sheet. Copy that sheet to have another", Is: chat.ErrState}
 
 // RootHere reports whether the root key lies in a node's folder.
 func RootHere(dir string) bool {
@@ -88,7 +88,7 @@ func (k Keys) root(words string) (key identity.RootKey, err error) {
 		return key, &chat.Plain{Text: err.Error(), Is: api.ErrWords}
 	}
 	if key, err = identity.RootKeyFromSeed(seed); err == nil && key.Public() != record.Key() {
-		err = &chat.Plain{Text: "these words are a sheet, but not that of this network: it may be a user's, or another network's; nothing was changed", Is: api.ErrWords}
+		err = &chat.Plain{Text: "this recovery phrase is not that of this network: it may be a user's, or another network's; nothing was changed", Is: api.ErrWords}
 	}
 	return key, err
 }

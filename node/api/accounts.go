@@ -86,7 +86,7 @@ var (
 	// ErrNewKey means that the person must agree to a new key first.
 	ErrNewKey = errors.New("api: this code makes a new key")
 	// ErrWords means that the words of a recovery sheet are wrong.
-	ErrWords = errors.New("api: these words are no recovery sheet of this network")
+	ErrWords = errors.New("api: these words are not a recovery phrase of this network")
 )
 
 // Limits of codes and passwords.

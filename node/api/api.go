@@ -1,8 +1,8 @@
-// Package api serves a node's HTTP interface: the same calls over a unix
+// Package api serves a node's HTTP interface: the same endpoints over a unix
 // socket for the operator's programs and over page listeners for browsers.
 // API.md is its reference and is kept equal to the code.
 //
-// What the package promises:
+// Guarantees:
 //
 //   - Nothing a browser on another site, a rebound DNS name, or a machine
 //     nearby can send changes anything or reads anything: page requests are

@@ -39,7 +39,7 @@ func TestK01WhoArchivesIsTold(t *testing.T) {
 	u.refusedBy = []chat.Refused{{Code: chat.RefusedUnarchived, Count: 2, From: []chat.Person{{ID: bob, Name: "Bob"}}}, {Code: chat.RefusedReader, Count: 1},
 		{Code: chat.RefusedSecret, Count: 1, Proofs: [][]byte{{1, 2, 3}}}}
 	got := b.socket("GET", "/v1/archive", "").bearer(token).want(200, "").Body.String()
-	for _, want := range []string{`"name":"Bob"`, `"has_keys":true`, `"code":"unarchived"`, `"code":"unknown_reader"`, `"text":"sealed `, `"hint":"it opens`, `"text":"begun `, `"proofs":["AQID"]`} {
+	for _, want := range []string{`"name":"Bob"`, `"has_keys":true`, `"code":"unarchived"`, `"code":"unknown_reader"`, `"text":"rejected: `, `"hint":"it opens`, `"text":"begun `, `"proofs":["AQID"]`} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s is missing in %s", want, got)
 		}

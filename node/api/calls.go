@@ -55,14 +55,14 @@ var callClasses = []struct {
 	hint   string
 }{
 	{ErrCallsOff, http.StatusConflict, "calls_off", "set enabled = true below [calls] in outrider.toml and start the node again"},
-	{ErrElsewhere, http.StatusConflict, "elsewhere", "write a message or send a voice memo; their node needs an update"},
+	{ErrElsewhere, http.StatusConflict, "elsewhere", "write a message or send a voice note; their node needs an update"},
 	{media.ErrNotFound, http.StatusNotFound, "not_found", ""},
 	{media.ErrState, http.StatusConflict, "wrong_state", ""},
 	{media.ErrBusy, http.StatusConflict, "in_call", "end that call first"},
 	{media.ErrFull, http.StatusServiceUnavailable, "too_many_calls", "try again when another call is over"},
 	{media.ErrPort, http.StatusServiceUnavailable, "calls_port", "the operator can see with `outrider doctor` who has the port, or change calls.listen"},
 	{media.ErrOnePerson, http.StatusConflict, "one_person", "start a conference"},
-	{media.ErrNoLink, http.StatusConflict, "no_link", "send a voice memo"},
+	{media.ErrNoLink, http.StatusConflict, "no_link", "send a voice note"},
 	{conference.ErrFull, http.StatusConflict, "conference_full", "try again when somebody has left"},
 	{conference.ErrModerator, http.StatusForbidden, "not_moderator", ""},
 	{conference.ErrOutside, http.StatusForbidden, "not_invited", ""},

@@ -136,7 +136,7 @@ func (c carryRoutes) carry(w http.ResponseWriter, r *http.Request) error {
 		return nil // gone
 	}
 	if err := c.Carry(r.Context(), conn, medium); err != nil {
-		c.log.Warn("contact with a stick failed", "err", err)
+		c.log.Warn("sync with a USB drive failed", "err", err)
 	}
 	return nil
 }

@@ -99,7 +99,7 @@ func TestP02ConfigCalls(t *testing.T) {
 // What a policy forbids has a code of its own, and names group and type.
 func TestF03PolicyError(t *testing.T) {
 	f := classify(fmt.Errorf("chat: %w", &chat.PolicyError{Group: "convoy", Type: chat.TypeFile}))
-	if f.Status != 403 || f.Code != "policy" || f.Group != "convoy" || f.Type != string(chat.TypeFile) || !strings.Contains(f.Message, "group convoy forbids files") || !strings.Contains(f.Hint, "config push convoy") {
+	if f.Status != 403 || f.Code != "policy" || f.Group != "convoy" || f.Type != string(chat.TypeFile) || !strings.Contains(f.Message, "group convoy forbids files") || !strings.Contains(f.Hint, "policy set convoy") {
 		t.Errorf("%+v", f)
 	}
 }

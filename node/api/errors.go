@@ -23,7 +23,7 @@ var (
 	// ErrConflict means that the thing exists already.
 	ErrConflict = errors.New("api: exists already")
 	// ErrNotAdmin means that no admin key lies on this node.
-	ErrNotAdmin = errors.New("api: this node holds no admin key; run this where `outrider network create` was run")
+	ErrNotAdmin = errors.New("api: this node holds no admin key; run this on an admin's node")
 	// ErrAdminPassword means that the admin password is wrong.
 	ErrAdminPassword = errors.New("api: wrong admin password")
 	// ErrLoopback means that a link would name only addresses that nobody else
@@ -70,11 +70,11 @@ var classes = []struct {
 }{
 	{ErrAdminPassword, http.StatusUnauthorized, "bad_password", "it is the password that was chosen at outrider network create"},
 	{warden.ErrSecondNeeded, http.StatusForbidden, "second_needed", "a script gives it in OUTRIDER_ADMIN_CODE"},
-	{warden.ErrSecond, http.StatusForbidden, "bad_second", "wait for the app's next code; if this node's clock is wrong, give two in a row, or one from the paper"},
+	{warden.ErrSecond, http.StatusForbidden, "bad_second", "wait for the app's next code; if this node's clock is wrong, give two in a row, or a backup code"},
 	{warden.ErrPaperOnly, http.StatusForbidden, "paper_only", "unless that was you, somebody knows the admin password"},
 	{warden.ErrTypePassword, http.StatusForbidden, "type_password", ""},
 	{ErrNotAdmin, http.StatusForbidden, "not_admin", ""},
-	{chat.ErrPassword, http.StatusUnauthorized, "bad_password", "check the name and the password; capitals count in the password"},
+	{chat.ErrPassword, http.StatusUnauthorized, "bad_password", "check the name and the password; the password is case-sensitive"},
 	{chat.ErrBusy, http.StatusServiceUnavailable, "busy", "try again in a few seconds"},
 	{kdf.ErrDamaged, http.StatusConflict, "keys_damaged", "a recovery sheet brings a user's keys back: outrider user restore; a backup of the node has them too: outrider restore"},
 	{chat.ErrLocked, http.StatusUnauthorized, "locked", "log in again"},
@@ -82,19 +82,19 @@ var classes = []struct {
 	{chat.ErrNotFound, http.StatusNotFound, "not_found", ""},
 	{chat.ErrFull, http.StatusInsufficientStorage, "store_full", "free space on the node or raise its limit; nothing was sent"},
 	{chat.ErrTooMany, http.StatusInsufficientStorage, "too_many_waiting", "recall messages that are no longer needed; nothing was sent"},
-	{chat.ErrNotComplete, http.StatusConflict, "not_complete", "the rest arrives by itself; ask again later"},
-	{chat.ErrGone, http.StatusGone, "gone", "the content was shredded on this node"},
+	{chat.ErrNotComplete, http.StatusConflict, "not_complete", "the rest arrives automatically; ask again later"},
+	{chat.ErrGone, http.StatusGone, "gone", "the content was erased on this node"},
 	{chat.ErrOtherKey, http.StatusConflict, "other_key", "compare the fingerprint that GET /v1/users gives now"},
 	{chat.ErrRepeat, http.StatusConflict, "key_reused", "give each message an Idempotency-Key of its own; nothing was sent"},
-	{chat.ErrReceiveOnly, http.StatusForbidden, "receive_only", "a compliance reader only receives; send as another user"},
+	{chat.ErrReceiveOnly, http.StatusForbidden, "receive_only", "an archive user only receives; send as another user"},
 	{chat.ErrRole, http.StatusForbidden, "not_allowed", ""},
 	{chat.ErrRoomState, http.StatusConflict, "room_state", ""},
 	{chat.ErrState, http.StatusConflict, "wrong_state", ""},
-	{chat.ErrPolicy, http.StatusForbidden, "policy", "an admin can change it with: outrider config push"},
+	{chat.ErrPolicy, http.StatusForbidden, "policy", "an admin can change it with: outrider policy set"},
 	{ErrNoNetwork, http.StatusConflict, "no_network", "create one with: outrider network create NAME, or join one with: outrider join LINK"},
-	{ErrNotMet, http.StatusServiceUnavailable, "busy", "`outrider doctor` tells what to look at; a stick brings the network too: outrider carry"},
-	{ErrCode, http.StatusUnauthorized, "bad_code", "a code is good once and for a short time: ask for a new one with `outrider user code NAME` on the node"},
-	{ErrNewKey, http.StatusConflict, "new_key", "send new_key: true if the person agrees: contacts see that the key has changed, and messages from before stay sealed"},
+	{ErrNotMet, http.StatusServiceUnavailable, "busy", "run `outrider doctor` to find the cause, or sync by USB drive: outrider carry"},
+	{ErrCode, http.StatusUnauthorized, "bad_code", "a setup code works once and for a short time: ask for a new one with `outrider user code NAME` on the node"},
+	{ErrNewKey, http.StatusConflict, "new_key", "send new_key: true if the person agrees: contacts see that the key has changed, and messages from before stay encrypted"},
 	{ErrWords, http.StatusUnauthorized, "bad_words", "check each of the 24 words and their order"},
 	{deeplink.ErrWeakPassword, http.StatusBadRequest, "weak_password", ""}, // the text says what to do
 	{ErrNoFix, http.StatusConflict, "no_fix", "wait under open sky, or give the position by hand"},
@@ -125,7 +125,7 @@ func classify(err error) *wire.Error {
 		}
 	}
 	if r, ok := errors.AsType[*chat.RevokedError](err); ok {
-		f = fail(http.StatusForbidden, "revoked", Sentence(err), "ask an administrator: who is to come back gets new certificates")
+		f = fail(http.StatusForbidden, "revoked", Sentence(err), "ask an administrator for new certificates")
 		f.Since = wire.At(r.Since)
 	}
 	if r, ok := errors.AsType[*chat.ReplacedError](err); ok {

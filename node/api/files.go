@@ -273,7 +273,7 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 	}
 	defer body.Close()
 	if as != "" && file.MediaType != folder.MediaType {
-		return fail(http.StatusConflict, "not_a_folder", "the file of that message is no folder", "ask for it without as")
+		return fail(http.StatusConflict, "not_a_folder", "the file of that message is not a folder", "ask for it without as")
 	}
 	out := &progressWriter{w: w, rc: http.NewResponseController(w), timeout: f.progress, waits: wait != ""}
 	if as == "list" {

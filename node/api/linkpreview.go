@@ -12,7 +12,7 @@ import (
 // ServeLinkPreviews adds the call that fetches the title of a web page. hosts tells a
 // user's value of the switch link-previews; empty where they are off.
 func ServeLinkPreviews(hosts func(identity.UserID) string) Feature {
-	const hint = "an admin can allow them: outrider config push GROUP --links on --link-previews HOST"
+	const hint = "an admin can allow them: outrider policy set GROUP --links on --link-previews HOST"
 	maker := linkpreview.New()
 	return func(m *router) {
 		m.user("POST /v1/link-preview", func(w http.ResponseWriter, r *http.Request, ses *session) error {

@@ -79,7 +79,7 @@ func secretBody(r *http.Request, in any) error {
 // private refuses secrets that crossed a wire in the clear.
 func private(r *http.Request) error {
 	if !listen.From(r).Operator && r.TLS == nil && !listen.Loopback(r) {
-		return fail(http.StatusForbidden, "tls_required", "passwords are taken over https only", "use the https address that `outrider page` prints")
+		return fail(http.StatusForbidden, "tls_required", "passwords are taken over https only", "use the https address that `outrider web` prints")
 	}
 	return nil
 }

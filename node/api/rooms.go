@@ -214,7 +214,7 @@ func membersOf(ctx context.Context, u User, names, groups []string) (ids []ident
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(groups))) {
 		i := slices.IndexFunc(known, func(g chat.SecurityGroup) bool { return strings.EqualFold(g.Name, name) })
 		if i < 0 {
-			return nil, fail(http.StatusNotFound, "not_found", "no security group of that name has a policy at this node", "outrider config list shows those that have")
+			return nil, fail(http.StatusNotFound, "not_found", "no security group of that name has a policy at this node", "outrider policy list shows those that have")
 		}
 		if len(known[i].Members) == 0 {
 			return nil, badRequest("the security group %s has nobody who can be in a room", known[i].Name)

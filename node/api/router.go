@@ -53,7 +53,7 @@ func (m *router) anybody(pattern string, h handler) {
 		m.timeouts.Bound(w, r)
 		if err := h(w, r); err != nil {
 			if classify(err).Status == http.StatusInternalServerError && r.Context().Err() == nil {
-				m.log.Error("api: a call failed", "call", pattern, "err", err)
+				m.log.Error("api: a request failed", "call", pattern, "err", err)
 			}
 			writeError(w, err)
 		}

@@ -1,6 +1,6 @@
-// Package archive joins chat and the archive of what a network says (package
-// compliance): whom the policies name as its readers, the records of what a reader's
-// device got, and the signatures of a copy.
+// Package archive connects chat to the compliance archive (package compliance). It
+// finds the archive users that policies name, turns what they receive into records,
+// and handles the signatures of a copy.
 package archive
 
 import (

@@ -69,7 +69,7 @@ func SpoilBackup(file string) error {
 	}
 	defer f.Close()
 	if !backup.Is(f) {
-		return fmt.Errorf("board: %s is no backup any more", file)
+		return fmt.Errorf("board: %s is no longer a backup", file)
 	}
 	if _, err := f.WriteAt(make([]byte, 64<<10), 0); err != nil {
 		return err

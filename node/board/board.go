@@ -1,7 +1,6 @@
-// Package board takes a node's folder from one board to another: it copies the
-// folder while the node runs, puts the copy into a sealed file, makes a folder
-// of it again, and notices when a folder is a copy. It knows the names of
-// files that matter for that, and nothing of what is in them.
+// Package board backs up and restores a node's data directory. It takes a snapshot
+// while the node runs, writes it to an encrypted file, restores it, and detects a
+// directory that is a copy. It knows the relevant file names, but not their formats.
 package board
 
 import (

@@ -28,10 +28,10 @@ type Saving struct {
 }
 
 // ErrInside means that a backup was to lie in the folder it saves.
-var ErrInside = errors.New("a backup inside the node's folder is lost with it: name another place, best a stick")
+var ErrInside = errors.New("a backup inside the data directory would be lost with it: choose another location, such as a USB drive")
 
 // ErrOccupied means that a file that is no backup has the name.
-var ErrOccupied = errors.New("there is a file of that name which is no backup: choose another name")
+var ErrOccupied = errors.New("there is a file of that name which is not a backup: choose another name")
 
 // Save makes a backup of a folder, whether a node runs on it or not. The file has
 // its name only when it is whole and on the disk.

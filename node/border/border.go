@@ -1,8 +1,9 @@
-// Package border joins a node to the other networks that its admins have agreements with.
+// Package border implements federation with other networks, including the federation
+// gateway.
 //
 // On every node it tells chat who their people are and who may write with them. On the one
 // node that an agreement names it also meets the other network's, and takes across what is
-// sealed for people there. The two meshes never touch. offline/federation/FEDERATION.md
+// encrypted for people there. The two meshes never touch. offline/federation/FEDERATION.md
 // has the reasons and the formats.
 package border
 
@@ -85,7 +86,7 @@ func (b *Border) Run(ctx context.Context) error {
 		}
 		before = v
 		if err := b.post.follow(ctx, v); err != nil && ctx.Err() == nil {
-			b.Log.Warn("the border to another network is not kept", "err", err)
+			b.Log.Warn("cannot run the federation gateway", "err", err)
 		}
 		var look <-chan time.Time
 		if len(v.links) > 0 { // the clock may be set meanwhile

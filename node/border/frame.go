@@ -45,7 +45,7 @@ type frame struct {
 	Leaves uint32 `cbor:"6,keyasint,omitempty"`
 }
 
-var errFrame = errors.New("the other border broke the protocol")
+var errFrame = errors.New("the other federation gateway violated the protocol")
 
 func (f frame) writeTo(w io.Writer) (int, error) {
 	raw, err := identity.Marshal(f)

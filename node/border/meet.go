@@ -106,7 +106,7 @@ func (p *post) greet(ctx context.Context, raw net.Conn, dialled bool) (*tls.Conn
 	}
 	hello, _, err := readFrame(conn)
 	if err == nil && (hello.Kind != frameHello || !bytes.Equal(hello.Data, sum[:])) {
-		err = errors.New("the other border goes by another agreement")
+		err = errors.New("the other federation gateway uses a different agreement")
 	}
 	return conn, l, err
 }
@@ -153,7 +153,7 @@ func (p *post) listen(ctx context.Context, on bool) {
 	case on && set && p.listener == nil:
 		ln, err := net.Listen("tcp", addr.String())
 		if err != nil && p.deaf == nil {
-			p.b.Log.Warn("the other network's border cannot call this node: see federation.listen")
+			p.b.Log.Warn("the other network's gateway cannot connect to this node: see federation.listen")
 		}
 		if p.listener, p.deaf = ln, err; err == nil {
 			p.running.Go(func() { p.accept(ctx, ln) })

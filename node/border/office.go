@@ -128,7 +128,7 @@ func (o Office) half(q wire.AgreementTerms, offered time.Time) (h federation.Hal
 func (o Office) addresses(typed []string) (list []netip.AddrPort, err error) {
 	listen, on := o.Settings.FederationAddr()
 	if len(typed) > federation.MaxAddrs {
-		return nil, refuse(chat.ErrInvalid, "a border has at most %d addresses", federation.MaxAddrs)
+		return nil, refuse(chat.ErrInvalid, "a federation gateway has at most %d addresses", federation.MaxAddrs)
 	}
 	for _, text := range typed {
 		a, err := netip.ParseAddrPort(strings.TrimSpace(text))
@@ -136,7 +136,7 @@ func (o Office) addresses(typed []string) (list []netip.AddrPort, err error) {
 			a, err = netip.AddrPortFrom(ip, listen.Port()), nil
 		}
 		if err != nil || federation.CheckAddr(a) != nil {
-			return nil, refuse(chat.ErrInvalid, "%.60q is no address at which this node can be called; give one such as 10.0.0.5 or 10.0.0.5:7413", text)
+			return nil, refuse(chat.ErrInvalid, "%.60q is not an address at which this node can be called; give one such as 10.0.0.5 or 10.0.0.5:7413", text)
 		}
 		list = append(list, a)
 	}
@@ -173,7 +173,7 @@ func (o Office) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.Agr
 		return out, err
 	}
 	if len(ours.Addrs)+len(theirs.Addrs) == 0 {
-		return out, refuse(chat.ErrInvalid, "neither border has an address; give this node's")
+		return out, refuse(chat.ErrInvalid, "neither gateway has an address; give this node's")
 	}
 	if out.Ours = o.ourSide(ours); q.DryRun {
 		return out, nil

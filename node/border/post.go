@@ -125,7 +125,7 @@ func (p *post) hear(ctx context.Context, events *mesh.Subscription) {
 		switch e := e.(type) {
 		case mesh.Arrived:
 			if err := p.arrived(ctx, e); err != nil && ctx.Err() == nil && !errors.Is(err, mesh.ErrUnknown) {
-				p.b.Log.Warn("mail for another network waits", "err", err)
+				p.b.Log.Warn("messages for another network are delayed", "err", err)
 			}
 		case mesh.Purged:
 			p.each(func(c *crossing) { c.gone(e.ID) })

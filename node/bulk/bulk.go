@@ -1,5 +1,6 @@
 // Package bulk moves large files between a command and the disk or the node's socket
-// with few copies. Where the system has no short way it takes the usual one.
+// with few copies. It falls back to ordinary copying where the system has no faster
+// method.
 package bulk
 
 import (

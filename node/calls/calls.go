@@ -1,6 +1,5 @@
-// Package calls joins the machine of calls (media), the sealed messages in which its
-// signals travel (chat), the server that forwards what it cannot open (media/rtc),
-// and the page (api).
+// Package calls connects the call state machine (media), the encrypted messages that
+// carry its signals (chat), the SFU (media/rtc) and the web app (api).
 package calls
 
 import (
@@ -146,11 +145,11 @@ func (c *Calls) carryOut(ctx context.Context, effects ...media.Effect) {
 		}
 		c.follow(e.Call)
 		if err := c.tell(ctx, e); err != nil && !errors.Is(err, chat.ErrLocked) {
-			c.node.Log.Warn("calls: the other side was not told", "err", err)
+			c.node.Log.Warn("calls: cannot signal the other side", "err", err)
 		}
 		if e.Record != nil {
 			if err := c.keep(ctx, e); err != nil {
-				c.node.Log.Warn("calls: the record was not kept", "err", err)
+				c.node.Log.Warn("calls: cannot save the call record", "err", err)
 			}
 		}
 	}

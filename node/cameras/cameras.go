@@ -1,6 +1,6 @@
-// Package cameras knows which machines may send their picture to the node, and
-// who may watch. What they send is not sealed: a camera has no keys of the
-// network, so the node could decode it. It is kept nowhere and stays on this node.
+// Package cameras controls which cameras may stream to the node and who may watch.
+// Streams are not end-to-end encrypted: a camera has no network keys, so the node
+// could decode them. They are neither stored nor forwarded to other nodes.
 package cameras
 
 import (
@@ -89,7 +89,7 @@ func Check(raw []byte) error {
 func parse(raw []byte) (map[string]hashes, error) {
 	var known map[string]hashes
 	if json.Unmarshal(raw, &known) != nil || known == nil {
-		return nil, errors.New("it is no list of cameras")
+		return nil, errors.New("it is not a list of cameras")
 	}
 	for name, h := range known {
 		if !validName.MatchString(name) || len(h.Send) != sha256.Size || len(h.Watch) != sha256.Size {

@@ -1,11 +1,11 @@
-// Package clocks tells what a node may believe of the time: whether its own clock is
-// vouched for, and how long the node was switched off.
+// Package clocks decides whether the node's clock is trusted, and measures the node's
+// downtime.
 //
-// These rules bind:
+// Invariants:
 //
 //   - Time switched off counts once something vouches for the clock, and only from a
 //     date that a trusted clock has written. Else a clock that stood at 1970 would end
-//     all mail when it is set. Cost: some bundles live longer.
+//     all messages when it is set. Cost: some bundles live longer.
 //   - A join by an unconfirmed clock is judged again when the clock is right. A late
 //     one is void: the node greets nobody until it has a new link, and keeps what it
 //     holds. An admin's confirmation settles it.

@@ -1,13 +1,13 @@
 // Package config holds the settings of one node: one struct, decoded strictly
 // from TOML, with a default, a unit and a sentence for every field.
 //
-// What it promises: a file with an unknown key, a wrong type or a value out of
+// Guarantees: a file with an unknown key, a wrong type or a value out of
 // bounds is refused with the line it stands on and, for a misspelt key, the
 // key that was probably meant; nothing is read as something else, nothing is
 // dropped in silence. An empty file is a complete configuration. Reading needs
 // no running node and opens no socket (Check does, to find busy ports).
 //
-// The settings are local to a box: where it listens, how much it keeps, which
+// The settings are local to a machine: where it listens, how much it keeps, which
 // kind of link it hears. What a network decides (lifetimes, presets, who may
 // join) travels in signed objects and is no business of this file.
 package config

@@ -21,7 +21,7 @@ func (v *validator) core(c Core) {
 	v.count("core.servers", len(c.Servers), 0, coreServersMax)
 	for _, s := range c.Servers {
 		if !validServer(s) {
-			v.fail("core.servers", "for example \"core.example.org:4222\"", "%q is no name or address with a port", shorten(s))
+			v.fail("core.servers", "for example \"core.example.org:4222\"", "%q is not a name or address with a port", shorten(s))
 		}
 	}
 	v.count("core.pins", len(c.Pins), 0, corePinsMax)
@@ -33,7 +33,7 @@ func (v *validator) core(c Core) {
 	v.count("core.via", len(c.Via), 0, way.Most)
 	for i, entry := range c.Via {
 		if _, err := way.Parse(entry); err != nil {
-			v.fail("core.via", err.Error(), "entry %d is no way", i+1)
+			v.fail("core.via", err.Error(), "entry %d is not a valid route", i+1)
 		}
 	}
 	for _, f := range [][2]string{{"core.seed_file", c.SeedFile}, {"core.cert_file", c.CertFile}, {"core.key_file", c.KeyFile}, {"core.ca_file", c.CAFile}} {

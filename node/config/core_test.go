@@ -19,7 +19,7 @@ func TestCoreSettings(t *testing.T) {
 	}
 	list := func(s string, n int) string { return strings.Repeat("\""+s+"\", ", n-1) + "\"" + s + "\"" }
 	for name, x := range map[string][2]string{
-		"no port":        {"[core]\nservers = [\"core\"]\nseed_file = \"x\"\nca_file = \"x\"", "core.servers: \"core\" is no name"},
+		"no port":        {"[core]\nservers = [\"core\"]\nseed_file = \"x\"\nca_file = \"x\"", "core.servers: \"core\" is not a name or address"},
 		"port 0":         {"[core]\nservers = [\"core:0\"]\nseed_file = \"x\"\nca_file = \"x\"", "core.servers: \"core:0\""},
 		"nine servers":   {"[core]\nservers = [" + list("a:1", 9) + "]\nseed_file = \"x\"\nca_file = \"x\"", "core.servers: 9 entries"},
 		"no seed":        {"[core]\nservers = [\"a:1\"]\nca_file = \"x\"", "core.seed_file: the core has to know this node"},

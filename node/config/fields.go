@@ -17,67 +17,67 @@ type Field struct {
 // Fields is every setting in the order of the sample file.
 var Fields = []Field{
 	{"profile", "lan, wifi or radio",
-		"The slowest kind of link this node hears others on. It sets gossip and link\n" +
+		"The slowest kind of link between this node and others. It sets gossip and link\n" +
 			"timing: lan for cable, wifi from 200 kb/s, radio below that."},
 	{"memory_limit_mb", "MiB, 0 or 32 to 1048576",
 		"Memory the Go runtime tries to stay below. 0 leaves it without a limit.\n" +
-			"128 suits a board of 512 MB."},
+			"128 suits a machine of 512 MB."},
 
 	{"gossip.listen", "address:port",
-		"Where neighbours are found, udp and tcp. Without a port: 7410."},
+		"Listen address for neighbour discovery, udp and tcp. Without a port: 7410."},
 	{"gossip.seeds", "list of address[:port], at most 16",
 		"Gossip addresses of nodes to try besides those in join links and those of every\n" +
 			"node ever met: for nodes behind a router whose addresses have all changed."},
 	{"gossip.announce", "true or false",
-		"Tell everybody on the wire now and then that a node is here, and hear others do\n" +
+		"Announce this node on the LAN periodically, and listen for others that do\n" +
 			"so, 7410/udp: nodes of one network find each other without an address. To others\n" +
-			"it is noise. Never with profile radio."},
+			"it looks like random data. Never with profile radio."},
 
 	{"mesh.listen", "list of address:port, 1 to 4",
-		"Where other nodes hand over bundles, tcp and udp. Without a port: 7411.\n" +
+		"Listen address for bundles from other nodes, tcp and udp. Without a port: 7411.\n" +
 			"Add \"[::]:7411\" for IPv6."},
 	{"mesh.advertise", "list of address[:port], at most 3",
 		"Addresses others should use to reach this node, best first; they go into\n" +
 			"join links. Empty: those of the interfaces that are up."},
 	{"mesh.broadcast", "auto, on or off",
-		"Send mail once to all who share a radio channel, 7414/udp. auto: on each\n" +
+		"Send messages once to all who share a radio channel, 7414/udp. auto: on each\n" +
 			"interface that is measured below 1.5 Mb/s. on: on all interfaces. off: unicast\n" +
 			"links only, and nothing is measured."},
 
 	{"page.listen", "list of address[:port], at most 4",
-		"Where the web page is served. On loopback plain HTTP, port 7480; on any\n" +
-			"other address TLS only, port 7443. An empty list turns the page off."},
+		"Where the web app is served. On loopback plain HTTP, port 7480; on any\n" +
+			"other address TLS only, port 7443. An empty list turns the web app off."},
 	{"page.allowed_hosts", "list of host names, at most 16",
 		"Names a browser may use for this node beside its addresses and localhost.\n" +
 			"Requests for any other name are refused."},
 	{"page.name", "one label of letters, digits and -",
-		"The page's name on the LAN, to which .local is added. Empty: outrider- and\n" +
+		"The web app's name on the LAN, to which .local is added. Empty: outrider- and\n" +
 			"the first characters of the node's identifier."},
 	{"page.mdns", "true or false",
 		"Answer on the LAN to that name (multicast DNS, 5353/udp), and to no other.\n" +
-			"Only with profile lan, and where the page is served beyond loopback."},
+			"Only with profile lan, and where the web app is served beyond loopback."},
 	{"page.ca", "true or false",
-		"Hand out the page's CA certificate all the time, in plain HTTP. It can be\n" +
-			"done for some minutes instead: outrider page --ca-for 15m."},
+		"Hand out the web app's CA certificate all the time, in plain HTTP. It can be\n" +
+			"done for some minutes instead: outrider web --ca-for 15m."},
 	{"page.ca_port", "port, 0 to 65535",
-		"Where that is done, on the addresses where the page is served with TLS."},
+		"Where that is done, on the addresses where the web app is served with TLS."},
 	{"page.lock_after", "time such as 30m or 8h, 1m to 168h; 0 is never",
-		"Lock a page that nobody has touched for so long: its user logs in again, and\n" +
+		"Lock the web app after this long without input: its user logs in again, and\n" +
 			"finds what was typed. Programs and the outrider command are not locked."},
 
 	{"store.limit_mb", "MB, 16 to 1000000",
 		"Space on the disk, about, for messages carried and kept: they may fill half of\n" +
 			"it, the other half is for their index and for what was deleted and not yet\n" +
 			"cleared away. When it is full the neighbour with the largest share loses\n" +
-			"first; the node's own mail is never evicted."},
+			"first; the node's own messages are never evicted."},
 	{"store.files_limit_mb", "MB, 0 to 100000000",
-		"Space for the parts of files, own and carried; carried ones are taken until\n" +
+		"Space for file chunks, own and relayed; relayed ones are accepted until\n" +
 			"half of it is used. 0 carries none."},
 	{"store.reserve_percent", "percent, 0 to 90",
-		"Share of the room for messages that is kept for this node's own users: what\n" +
+		"Share of the message store that is reserved for this node's own users: what\n" +
 			"is only carried never fills it."},
 	{"store.free_floor_mb", "MB, 0 to 1000000",
-		"Space on the disk that is never used: below it new mail is refused."},
+		"Disk space that is always left free: below it new messages are refused."},
 
 	{"atak.enabled", "true or false",
 		"Whether ATAK, WinTAK and iTAK can use this node as their TAK server. Each\n" +
@@ -85,18 +85,18 @@ var Fields = []Field{
 	{"atak.listen", "address[:port]",
 		"Where TAK clients connect, TLS. Without a port: TAK's own."},
 	{"atak.listen_https", "address[:port]",
-		"Where TAK clients fetch and hand in files, TLS. Without a port: TAK's own."},
+		"Where TAK clients download and upload files, TLS. Without a port: TAK's own."},
 	{"atak.listen_enroll", "address[:port], or empty",
 		"Where TAK clients get a certificate for a one-time password, TLS; open only\n" +
-			"while one is good. Empty: where they connect, at TAK's own port."},
+			"while one is valid. Empty: where they connect, at TAK's own port."},
 	{"atak.share_with", "list of names or ids, at most 64; \"*\" is everybody",
-		"Who gets the positions of this node's TAK clients, each sealed for its reader.\n" +
+		"Who gets the positions of this node's TAK clients, end-to-end encrypted.\n" +
 			"group:TITLE sends them once to a group or room. An empty list shares none."},
 	{"atak.interval_s", "seconds, 1 to 3600",
-		"The least time between two positions of one user. Only the newest is sent."},
+		"Minimum time between two positions of one user. Only the newest is sent."},
 	{"atak.tls12", "true or false",
-		"Takes TLS 1.2 from old clients too. It shows their certificates to whoever\n" +
-			"listens; with one of them and this node's disk that user's mail can be read."},
+		"Accept TLS 1.2 from old clients too. It shows their certificates to whoever\n" +
+			"listens; with one of them and this node's disk that user's messages can be read."},
 	{"atak.feeds", "list of WAY://WHERE?name=NAME&group=TITLE, at most 16",
 		"Sources of many tracks (tls, tcp, udp), a LAN's multicast, or a TAK server to\n" +
 			"join, each for one group. See outrider help feeds."},
@@ -105,15 +105,15 @@ var Fields = []Field{
 		"Whether users of this node can call each other. The port is open while\n" +
 			"somebody is in a call, and shut otherwise."},
 	{"calls.listen", "address[:port], or empty",
-		"Where the sealed media of calls is taken and given, udp and tcp. Without a\n" +
-			"port: 7420. Empty: where the page is served. On loopback the other addresses\n" +
+		"Listen address for the encrypted media of calls, udp and tcp. Without a\n" +
+			"port: 7420. Empty: where the web app is served. On loopback the other addresses\n" +
 			"of this machine take calls too, but only its own."},
 	{"calls.force_tcp", "true or false",
 		"Leave udp out, for networks that drop it. Calls then stutter where packets\n" +
 			"are lost."},
 	{"calls.cameras", "true or false",
 		"Take video from cameras and drones by WHIP, for the page and for WHEP. It is\n" +
-			"not sealed: this node can see it. See \"outrider help cameras\"."},
+			"not end-to-end encrypted: this node can see it. See \"outrider help cameras\"."},
 
 	{"position.source", "gpsd://address[:port], a path, or empty",
 		"The node's receiver: gpsd (port 2947), or a serial device that speaks NMEA 0183\n" +
@@ -121,11 +121,11 @@ var Fields = []Field{
 			"/usr/share/doc/outrider/examples. Its position is sent only when a user shares it."},
 
 	{"core.servers", "list of name-or-address:port, at most 8",
-		"The servers of the core, which takes mail for far units while a backhaul is\n" +
-			"there. An empty list turns it off. See outrider core --help."},
+		"The core's servers, which relay messages to remote sites while a backhaul is\n" +
+			"up. An empty list turns it off. See outrider core --help."},
 	{"core.seed_file", "path",
 		"This node's nkey at the core, from whoever runs it; readable by the node alone.\n" +
-			"This and the paths below may begin in the node's folder."},
+			"This and the paths below may be relative to the data directory."},
 	{"core.cert_file", "path, or empty",
 		"Certificate that this node shows to the core's servers."},
 	{"core.key_file", "path, or empty",
@@ -136,20 +136,20 @@ var Fields = []Field{
 		"Public keys that the servers may show, the current and the backup. With any\n" +
 			"other key nothing is sent, whoever has signed its certificate."},
 	{"core.via", "list of direct, socks5://address:port or http://address:port, at most 4",
-		"The ways to the core, tried in this order; an empty list is direct. Behind a\n" +
-			"proxy and a blank may stand a file with its login. See \"outrider help core\"."},
+		"Routes to the core, tried in this order; an empty list is direct. After a\n" +
+			"proxy and a space, name its login file if it has one. See \"outrider help core\"."},
 
 	{"log.level", "debug, info, warn or error",
-		"The least urgent lines that are written."},
+		"The lowest level that is logged."},
 	{"log.format", "text or json",
-		"How log lines look, on standard error."},
+		"The format of log lines on standard error."},
 
 	{"federation.listen", "address[:port], or empty",
-		"Where another network's border calls this node. The port is open only while\n" +
-			"an agreement names this node. Empty: this node only calls."},
+		"Listen address of the federation gateway. The port is open only while\n" +
+			"an agreement names this node. Empty: outgoing connections only."},
 
 	{"metrics.listen", "loopback address[:port], or empty",
-		"Where figures for Prometheus are handed out, at /metrics; \"127.0.0.1\" takes\n" +
+		"Listen address for Prometheus metrics, at /metrics; \"127.0.0.1\" uses\n" +
 			"port 7490. Empty: nowhere. Everybody on this machine can read them."},
 }
 

@@ -102,7 +102,7 @@ func Parse(data []byte) (Config, error) {
 	}
 	text, err := typed.Text(data)
 	if e, ok := errors.AsType[*typed.EncodingError](err); ok {
-		return Config{}, &Error{Line: e.Line, Message: fmt.Sprintf("the byte 0x%02x is no UTF-8: the file was saved in an old code page", e.Byte), Hint: "save it again with the encoding UTF-8"}
+		return Config{}, &Error{Line: e.Line, Message: fmt.Sprintf("the byte 0x%02x is not UTF-8: the file was saved in an old code page", e.Byte), Hint: "save it again with the encoding UTF-8"}
 	}
 	data = []byte(text)
 	data = data[:len(data):len(data)] // the library finds positions by capacity

@@ -86,7 +86,7 @@ func (c Config) Ports() []Port {
 	t = append(t,
 		c.borderPort(),
 		Port{portBroadcast, "udp", radio.Port, anyAddr, "mesh.broadcast", c.Mesh.Broadcast != BroadcastOff && c.meshOutside(), "measures interfaces, carries bundles on shared radio channels"},
-		c.callPort("udp", "voice, sealed between the ends; open during a call"),
+		c.callPort("udp", "calls, end-to-end encrypted; open during a call"),
 		c.callPort("tcp", "voice where udp is blocked; open during a call"))
 	return append(append(t, c.pagePorts()...), c.atakPorts()...)
 }
@@ -107,7 +107,7 @@ func (c Config) DatagramAddrs() (all []netip.AddrPort) {
 
 // borderPort is reserved: few nodes ever open it, and those only for a time.
 func (c Config) borderPort() Port {
-	row := reserved("border", "tcp", portBorder, anyAddr, "another network's border, on the node that an agreement names")
+	row := reserved("border", "tcp", portBorder, anyAddr, "federation gateway, on the node that an agreement names")
 	row.Key = "federation.listen"
 	if a, on := c.FederationAddr(); on {
 		row.Port, row.Addr = a.Port(), a.Addr()
@@ -166,7 +166,7 @@ func (c Config) pagePorts() []Port {
 		row.Key = "page.ca_port"
 		ca = []Port{row}
 	}
-	next := reserved("page-tls-2", "tcp", c.NextPort(c.PagePort()), anyAddr, "web page under a second certificate authority, where outrider page says so")
+	next := reserved("page-tls-2", "tcp", c.NextPort(c.PagePort()), anyAddr, "web page under a second certificate authority, where outrider web says so")
 	next.Key = "page.listen"
 	secure = append(secure, next)
 	mdns := reserved("mdns", "udp", portMDNS, anyAddr, "answers to the page's .local name, when the page is served on a LAN")

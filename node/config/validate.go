@@ -50,11 +50,11 @@ func (c Config) Validate() error {
 	v.count("page.allowed_hosts", len(c.Page.AllowedHosts), 0, allowedHostMax)
 	v.hosts("page.allowed_hosts", c.Page.AllowedHosts)
 	if n := c.Page.Name; n != "" && (strings.Contains(n, ".") || !validHost(n)) {
-		v.fail("page.name", "one label such as node7, without .local", "%q is no name", shorten(n))
+		v.fail("page.name", "one label such as node7, without .local", "%q is not a valid name", shorten(n))
 	}
 	v.within("page.ca_port", c.Page.CAPort, 0, 65535)
 	if d, err := time.ParseDuration(c.Page.LockAfter); err != nil || d != 0 && (d < time.Minute || d > 7*24*time.Hour) {
-		v.fail("page.lock_after", "for example 30m or 8h, at most 168h; 0 never locks it", "%q is no such time", shorten(c.Page.LockAfter))
+		v.fail("page.lock_after", "for example 30m or 8h, at most 168h; 0 never locks it", "%q is not an allowed duration", shorten(c.Page.LockAfter))
 	}
 	if c.Page.CA && !slices.ContainsFunc(c.Page.Listeners(), func(l PageListener) bool { return l.TLS }) {
 		v.fail("page.ca", "add an address that others reach to page.listen, for example \"0.0.0.0\"", "the page is served on this machine only, so nobody needs its certificate")
@@ -95,7 +95,7 @@ func (v *validator) position(source string) {
 	case source == "":
 	case strings.HasPrefix(source, "/"):
 		if len(source) > devicePathMax || strings.ContainsFunc(source, unicode.IsControl) || filepath.Clean(source) != source || source == "/" {
-			v.fail("position.source", hint, "%q is no path of a device", shorten(source))
+			v.fail("position.source", hint, "%q is not a device path", shorten(source))
 		}
 	default:
 		if a, err := parseGPSD(source); err != nil {
@@ -112,7 +112,7 @@ func (v *validator) metrics(listen string) {
 		return
 	}
 	if a, err := parseAddr(listen, portMetrics); err != nil || !a.Addr().IsLoopback() {
-		v.fail("metrics.listen", "for example 127.0.0.1; from elsewhere ask through an ssh tunnel", "%q is no loopback address", shorten(listen))
+		v.fail("metrics.listen", "for example 127.0.0.1; from elsewhere ask through an ssh tunnel", "%q is not a loopback address", shorten(listen))
 	}
 }
 
@@ -181,7 +181,7 @@ func (v *validator) peers(key string, list []string, port uint16) {
 func (v *validator) hosts(key string, list []string) {
 	for _, s := range list {
 		if !validHost(s) {
-			v.fail(key, "a name such as node7.local, without scheme and port", "%q is no host name", shorten(s))
+			v.fail(key, "a name such as node7.local, without scheme and port", "%q is not a host name", shorten(s))
 		}
 	}
 }

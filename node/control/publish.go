@@ -72,7 +72,7 @@ func (k *Desk) publish(ctx context.Context) error {
 		k.tell(err != nil)
 		var again <-chan time.Time
 		if noRoom(err) { // they wait in the folder until there is
-			k.d.Log.Warn("what this node has to tell the network waits for space on the disk", "err", err)
+			k.d.Log.Warn("this node's control objects are delayed until the disk has free space", "err", err)
 			again = time.After(publishAgain)
 		} else if err != nil {
 			if ctx.Err() != nil {

@@ -1,5 +1,5 @@
-// Package disk watches the disk that a node lives on: a stick that is pulled out,
-// or a card that takes nothing any more, is told at once and not when mail is lost.
+// Package disk monitors the disk that holds the data directory. An unplugged USB
+// drive or a card that rejects writes is reported at once, before messages are lost.
 package disk
 
 import (
@@ -87,7 +87,7 @@ func (w *Watch) Run(ctx context.Context) error {
 		case <-tick.C:
 		}
 		if err := w.d.Present(); errors.Is(err, home.ErrReplaced) {
-			return fmt.Errorf("%w; start the node anew: it then runs on the one that is there", err)
+			return fmt.Errorf("%w; restart the node to use the one that is there now", err)
 		}
 		if w.tell() != "" || !w.resume() || time.Since(w.began) < reserveAfter {
 			continue
@@ -108,7 +108,7 @@ func (w *Watch) resume() bool {
 		w.d.Log.Debug("the disk is still full", "err", err)
 		return false
 	}
-	w.d.Log.Info("there is room on the disk again: mail is taken")
+	w.d.Log.Info("the disk has free space again: messages are accepted")
 	return true
 }
 
@@ -122,7 +122,7 @@ func (w *Watch) tell() (why string) {
 	case why == "":
 		w.d.Log.Info("the node's disk is there again")
 	default:
-		w.d.Log.Error("the node's disk takes nothing any more: look at it, then start the node anew", "err", why)
+		w.d.Log.Error("cannot write to the node's disk: check it, then restart the node", "err", why)
 	}
 	w.said = why
 	return why
@@ -133,9 +133,9 @@ func (w *Watch) tell() (why string) {
 func TellRepairs(s *keep.Shelf, log *slog.Logger) {
 	s.Tell(func(r keep.Note) {
 		if r.Lost {
-			log.Error("a damaged file was set right as far as possible; look at the disk", "file", r.File, "what", r.Done, "copy", r.Kept)
+			log.Error("a damaged file was repaired as far as possible; check the disk", "file", r.File, "what", r.Done, "copy", r.Kept)
 		} else {
-			log.Warn("a damaged file was put right; look at the disk", "file", r.File, "what", r.Done, "copy", r.Kept)
+			log.Warn("a damaged file was repaired; check the disk", "file", r.File, "what", r.Done, "copy", r.Kept)
 		}
 	})
 }

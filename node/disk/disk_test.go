@@ -37,7 +37,7 @@ func TestToldOnce(t *testing.T) {
 	}
 	gone = nil
 	w.tell()
-	if text := log.String(); strings.Count(text, "takes nothing any more") != 1 || strings.Count(text, "there again") != 1 {
+	if text := log.String(); strings.Count(text, "cannot write to the node's disk") != 1 || strings.Count(text, "there again") != 1 {
 		t.Errorf("the log says %q", text)
 	}
 }

@@ -20,10 +20,10 @@ func Advise(a Admins) []Finding {
 			out = append(out, Finding{ID: id, Severity: Advice, Sentence: sentence, Cure: cure})
 		}
 	}
-	advise(a.RootHere, "no-sheet", "The network's root key lies on this node, and no sheet was confirmed: it is lost with the node, and whoever captures node and password owns the network.",
+	advise(a.RootHere, "no-sheet", "The network's root key is on this node, and no recovery sheet was confirmed: it is lost with the node, and whoever captures node and password owns the network.",
 		"Run `outrider admin sheet`, and keep the sheet away from every node.")
 	advise(a.Here && a.Full < 2, "one-admin", "The network has one full admin at most: while that node is away, nobody can be revoked.",
-		"Run `outrider admin add` on a second node, with the network's sheet.")
+		"Run `outrider admin add` on a second node, with the network's recovery phrase.")
 	advise(a.Here && a.SecretStale, "secret-stale", "Admins have decided apart from each other, and somebody who was put out may have the newest network secret.",
 		"Run `outrider admit renew` on a full admin's node: it makes the next one.")
 	return out

@@ -15,10 +15,10 @@ func TestA20Carry(t *testing.T) {
 	}{
 		"none":    {Carry{}, nil},
 		"good":    {Carry{Ended: at}, nil},
-		"full":    {Carry{Ended: at, Full: true}, []string{"The stick that was here last (2026-11-23 12:00) is full: not everything found room on it."}},
-		"damaged": {Carry{Ended: at, Damaged: true}, []string{"The stick that was here last (2026-11-23 12:00) has lost part of what it held."}},
-		"both": {Carry{Ended: at, Full: true, Damaged: true}, []string{"The stick that was here last (2026-11-23 12:00) is full: not everything found room on it.",
-			"The stick that was here last (2026-11-23 12:00) has lost part of what it held."}},
+		"full":    {Carry{Ended: at, Full: true}, []string{"The last USB drive used here (2026-11-23 12:00) is full: not everything fitted on it."}},
+		"damaged": {Carry{Ended: at, Damaged: true}, []string{"The last USB drive used here (2026-11-23 12:00) has lost part of its data."}},
+		"both": {Carry{Ended: at, Full: true, Damaged: true}, []string{"The last USB drive used here (2026-11-23 12:00) is full: not everything fitted on it.",
+			"The last USB drive used here (2026-11-23 12:00) has lost part of its data."}},
 	} {
 		var got []string
 		e := quiet(t)

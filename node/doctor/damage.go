@@ -23,7 +23,7 @@ func checkDamage(_ context.Context, e Env) (out []Finding) {
 				copies++
 			}
 			if d.Lost {
-				lost = "not all of them could be saved (neighbours are asked for the mail that is missing)"
+				lost = "not all of them could be saved (missing messages are requested from neighbours)"
 			}
 		}
 		out = append(out, found("files-repaired", "dir", e.Dir, "files", filesOf(list), "when", list[len(list)-1].When.Local().Format("2006-01-02 15:04"),

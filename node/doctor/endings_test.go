@@ -18,8 +18,8 @@ func TestEndings(t *testing.T) {
 		got = append(got, string(f.Severity)+" "+f.Sentence+" "+f.Cure)
 	}
 	all := strings.Join(got, "\n")
-	if len(got) != mostEndings+1 || !strings.HasPrefix(got[0], "fault The certificate of user 0 ended on 2027-02-27") ||
-		!strings.HasPrefix(got[1], "warning The certificate of user 1 ends on 2027-03-04") || !strings.Contains(got[5], "4 further users and nodes") || strings.Contains(all, "{") {
+	if len(got) != mostEndings+1 || !strings.HasPrefix(got[0], "fault The certificate of user 0 expired on 2027-02-27") ||
+		!strings.HasPrefix(got[1], "warning The certificate of user 1 expires on 2027-03-04") || !strings.Contains(got[5], "4 further users and nodes") || strings.Contains(all, "{") {
 		t.Errorf("found:\n%s", all)
 	}
 	e.Folder.Floor = e.Now().AddDate(0, 0, 4)

@@ -9,9 +9,9 @@ import (
 // setting that gives it more room.
 func TestA20StoreFull(t *testing.T) {
 	for kind, want := range map[string][2]string{
-		"bundles": {"Messages take 7 MB of the 8 MB they may: what finds no room is refused.", "Raise store.limit_mb, or bring the node near those its mail is for."},
-		"relayed": {"Messages that came from other nodes take 7 MB of the 8 MB they may: what finds no room is refused.", "Raise store.limit_mb, or bring the node near those its mail is for."},
-		"files":   {"Files take 7 MB of the 8 MB they may: what finds no room is refused.", "Raise store.files_limit_mb, or bring the node near those its mail is for."},
+		"bundles": {"Messages take 7 MB of the 8 MB allowed: what does not fit is refused.", "Raise store.limit_mb, or bring the node in range of its messages' recipients."},
+		"relayed": {"Messages that came from other nodes take 7 MB of the 8 MB allowed: what does not fit is refused.", "Raise store.limit_mb, or bring the node in range of its messages' recipients."},
+		"files":   {"Files take 7 MB of the 8 MB allowed: what does not fit is refused.", "Raise store.files_limit_mb, or bring the node in range of its messages' recipients."},
 	} {
 		e := quiet(t)
 		e.Running.Shares = []Share{{Kind: kind, Used: 7_900_000, Limit: 8_000_000}}

@@ -1,5 +1,5 @@
-// Package figures gathers how a node is: for GET /v1/health, and for programs that
-// watch many nodes (node/metrics).
+// Package figures collects a node's health data and metrics for GET /v1/health and
+// node/metrics.
 package figures
 
 import (
@@ -102,7 +102,7 @@ func (f *Figures) Health(ctx context.Context) wire.Health {
 		h.Store.Failing = m.Failing()
 		st, err := m.Store.Stats()
 		if err != nil {
-			f.d.Log.Warn("the store does not tell its size", "err", err)
+			f.d.Log.Warn("cannot read the store's size", "err", err)
 		}
 		h.Store.IndexBytes, h.Store.FreeBytes, h.Store.Syncs = st.IndexBytes, st.FreeBytes, st.Syncs
 		Shares(m.Status(), m.Store, f.d.Settings, &h.Store)

@@ -159,7 +159,7 @@ func (k *Desk) readFile(name string) [][]byte {
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			k.d.Log.Warn("what was noted of nodes cannot be read", "file", name, "err", err)
+			k.d.Log.Warn("cannot read the saved node reports", "file", name, "err", err)
 		}
 		return nil
 	}
@@ -225,6 +225,6 @@ func (k *Desk) saveReports(lately time.Duration) {
 	}
 	k.book.reportsChanged, k.book.reportsSaved = false, time.Now()
 	if err := k.writeFile(reportsFile, all...); err != nil {
-		k.d.Log.Warn("reports of nodes are not kept", "err", err)
+		k.d.Log.Warn("cannot save node reports", "err", err)
 	}
 }

@@ -1,10 +1,10 @@
-// Package fleet lets admins see and steer the nodes of a network: one list of all,
-// names, settings from afar, and updates. FLEET.md has the formats and the reasons.
+// Package fleet lets admins manage a network's nodes remotely: the node list, names,
+// settings and update rollouts. FLEET.md has the formats and the reasons.
 //
-// These rules bind:
+// Invariants:
 //
 //   - A network in which no admin has given an order spends no byte on this.
-//   - Every node reads all notes, so that any board can become an admin's.
+//   - Every node reads all notes, so that any machine can become an admin's.
 //   - What a node does follows from the newest orders and its boot state, at each look.
 //     So notes may come twice, late and in any order.
 //   - Notes are never marked as consumed: the agent tells of them again at each start.

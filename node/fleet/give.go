@@ -63,7 +63,7 @@ func (k *Desk) give(ctx context.Context, q wire.NodesCall, kind note.Kind, fill 
 		return &chat.Plain{Text: needs[kind], Is: chat.ErrRole}
 	}
 	if !k.trusted(o) {
-		return &chat.Plain{Text: "the admin key of this node was removed, or its certificate has ended", Is: chat.ErrRole}
+		return &chat.Plain{Text: "the admin key of this node was removed, or its certificate has expired", Is: chat.ErrRole}
 	}
 	k.giving.Lock()
 	defer k.giving.Unlock()

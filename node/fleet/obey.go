@@ -62,7 +62,7 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 	}
 	// First of all: what is carried out must outrank its forerunners after a restart.
 	if err := k.saveOrders(); err != nil {
-		k.d.Log.Warn("orders wait: they cannot be kept", "err", err)
+		k.d.Log.Warn("admin commands are delayed: cannot save them", "err", err)
 		sleep(ctx, idleLook)
 		return busyLook
 	}
@@ -83,7 +83,7 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 	if trial != nil {
 		s.Begin(*trial)
 		if err := s.Save(k.d.Home.Place()); err != nil {
-			k.d.Log.Warn("a trial waits: it cannot be noted", "err", err)
+			k.d.Log.Warn("the trial period is delayed: cannot save the boot state", "err", err)
 			sleep(ctx, idleLook)
 			return busyLook
 		}
@@ -118,14 +118,14 @@ func (k *Desk) waitsForStick(due bool) bool {
 	}
 	if k.held.IsZero() {
 		k.held = time.Now()
-		k.d.Log.Info("a trial waits for a stick")
+		k.d.Log.Info("the trial period is delayed until the USB sync ends")
 	}
 	return time.Since(k.held) < stickPatience
 }
 
 // leave says that a trial begins, and ends the node.
 func (k *Desk) leave(ctx context.Context, now news, s boot.State) {
-	k.d.Log.Info("the node starts anew for a trial", "update", s.Trial.Update)
+	k.d.Log.Info("restarting the node for a trial period", "update", s.Trial.Update)
 	now.AskedMe = k.voice.said.News.AskedMe // answered after the start, with words
 	r := k.report(ctx, now, s, findingsAge)
 	withoutWords(r.Findings)
@@ -179,7 +179,7 @@ func (k *Desk) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Tr
 	k.d.Log.Warn("pushed settings are refused", "err", err)
 	s.Settings = note.Outcome{Order: o.Number, State: note.Refused, Why: note.BadSettings}
 	if err := s.Save(k.d.Home.Place()); err != nil {
-		k.d.Log.Warn("the refusal is not noted", "err", err)
+		k.d.Log.Warn("cannot save the refusal", "err", err)
 	}
 	return nil
 }

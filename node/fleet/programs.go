@@ -49,7 +49,7 @@ func (k *Desk) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why
 			k.d.Agent.Watch(nil, []identity.Tag{st.program.Tag()})
 		}
 		if err := s.Tidy(dir, p); err != nil {
-			k.d.Log.Warn("old programs stay in the folder", "err", err)
+			k.d.Log.Warn("cannot delete old programs", "err", err)
 		}
 		if *st = (stock{program: p, tidy: true}); p.Size > 0 {
 			k.d.Agent.Watch([]identity.Tag{p.Tag()}, nil)
@@ -111,7 +111,7 @@ func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error)
 	head, _ := in.Peek(20) // a short one has no architecture
 	arch := archOf(head)
 	if arch == "" {
-		return wire.Program{}, invalid("this is no program for Linux: give the binary of a release, not its .deb")
+		return wire.Program{}, invalid("this is not a program for Linux: give the binary of a release, not its .deb")
 	}
 	w, err := k.d.Blobs.NewWriter()
 	if err != nil {

@@ -94,7 +94,7 @@ func (k *Desk) speak(ctx context.Context, now news, s boot.State) (left bool) {
 		withoutWords(r.Findings)
 	}
 	if err := k.say(ctx, r, now); err != nil && ctx.Err() == nil {
-		k.d.Log.Warn("this node's report waits", "err", err)
+		k.d.Log.Warn("this node's report is delayed", "err", err)
 		sleep(ctx, idleLook)
 	}
 	return false

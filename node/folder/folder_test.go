@@ -273,11 +273,11 @@ func sparseArchive(t *testing.T) []byte {
 
 func TestBombsAreNeverUnpacked(t *testing.T) {
 	for want, b := range map[string][]byte{
-		"sparse":       sparseArchive(t),
-		"folders deep": archive(t, "ok", strings.Repeat("d/", MaxDepth)+"x"),
-		"a path in it": archive(t, "ok", strings.Repeat("n", MaxPath+1)),
-		"no whole tar": archive(t, "ok", strings.Repeat("n", 90))[:3*block+10],
-		"no entry":     nil,
+		"sparse":             sparseArchive(t),
+		"folders deep":       archive(t, "ok", strings.Repeat("d/", MaxDepth)+"x"),
+		"a path in it":       archive(t, "ok", strings.Repeat("n", MaxPath+1)),
+		"not a complete tar": archive(t, "ok", strings.Repeat("n", 90))[:3*block+10],
+		"no entry":           nil,
 	} {
 		around := t.TempDir()
 		_, _, err := Unpack(bytes.NewReader(b), filepath.Join(around, "got"), false)

@@ -67,7 +67,7 @@ func (rd *reader) fault() error {
 	if rd.src.err != nil {
 		return rd.src.err
 	}
-	return refused("it is no whole tar archive")
+	return refused("it is not a complete tar archive")
 }
 
 // Read reads the content of the current entry.

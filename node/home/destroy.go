@@ -297,14 +297,14 @@ func end(ctx context.Context, name string, mode, node int) (lock *os.File, kille
 	}
 	for _, pid := range pids {
 		if kerr := unix.Kill(pid, unix.SIGKILL); kerr != nil && !errors.Is(kerr, unix.ESRCH) {
-			err = errors.Join(err, fmt.Errorf("process %d has the node's keys in its memory and could not be ended (%v): switch the board off", pid, kerr))
+			err = errors.Join(err, fmt.Errorf("process %d has the node's keys in its memory and could not be ended (%v): switch the machine off", pid, kerr))
 			continue
 		}
 		killed = append(killed, pid)
 	}
 	for deadline := time.Now().Add(endTime); !free(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) || ctx.Err() != nil {
-			return lock, killed, errors.Join(err, errors.New("a process still has the folder open: switch the board off"))
+			return lock, killed, errors.Join(err, errors.New("a process still has the folder open: switch the machine off"))
 		}
 	}
 	return lock, killed, err

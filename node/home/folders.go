@@ -123,7 +123,7 @@ func (u *folders) unlock(dir string, kek [32]byte) (*vault.Vault, error) {
 		}
 		return v, nil
 	}
-	return nil, fmt.Errorf("home: the keystore was put back from before a change of password, the vault was not: put back both: %w", err)
+	return nil, fmt.Errorf("home: the keystore was restored from before a password change, but the vault was not: restore both: %w", err)
 }
 
 // ErrLater means that the new password counts, and the vault keeps its earlier

@@ -1,18 +1,18 @@
-// Package home is a node's folder: its state file, its keys, the users whose keys
-// lie here, and the lock of the process that has it open. It knows neither the API
-// nor what runs on the folder.
+// Package home manages a node's data directory: the state file, the node's keys, its
+// users' keystores and the process lock. It depends on neither the API nor the
+// running node.
 //
-// These rules bind:
+// Invariants:
 //
 //   - A new password gives the user's vault a new key. The earlier key is written under
 //     the new one, then the keystore is replaced, then the vault changes its key: after
 //     any crash the password that counts opens the vault. TAK clients get the new key
-//     sealed for them. Cost: a login that began before the change is repeated.
+//     encrypted for them. Cost: a login that began before the change is repeated.
 //   - New keys after a forgotten password are decided by the state file. The old
-//     keystore and vault are set aside, as sealed as they were.
+//     keystore and vault are set aside, still encrypted.
 //   - A recovery sheet is the user key's seed in 24 words, so it works on any node of
 //     the network.
-//   - A one-time code is never written here. It ends when it is spent, with its time,
+//   - A setup code is never written here. It ends when it is spent, with its time,
 //     or with the node.
 package home
 
@@ -37,7 +37,7 @@ var (
 	// ErrNotInitialised means that the folder holds no node.
 	ErrNotInitialised = errors.New("no node in this folder; run `outrider init` first")
 	// ErrStateLost means that the folder holds what only its state file opens.
-	ErrStateLost = errors.New("this folder holds keys or mail of a node, but its state file is missing; restore it from a backup, or use another --dir")
+	ErrStateLost = errors.New("this folder holds keys or messages of a node, but its state file is missing; restore it from a backup, or use another --dir")
 	// ErrInitialised means that the folder already holds a node.
 	ErrInitialised = errors.New("this folder already holds a node; `outrider up` starts it")
 	// ErrNoNetwork means that the node belongs to no network yet.

@@ -1,5 +1,5 @@
-// Package lang has the languages in which a node speaks to people. Each is one
-// file of this folder, named by its ISO 639 code, and no list names them.
+// Package lang holds the translations. Each language is one file in this directory,
+// named by its ISO 639 code and found automatically.
 //
 // English is the source. Its words lie beside what says them: in lang/en.mjs of
 // each part of the page, and in package say. en.json has the rest.

@@ -1,6 +1,6 @@
-// Package live sends where users are: it reads the node's position receiver, takes
-// what users' devices tell, and sends for each live share the position that is due,
-// while its user's keys are open.
+// Package live implements live position sharing. It takes positions from the node's
+// receiver or a user's device, and sends them when due, while the user's keys are
+// unlocked.
 package live
 
 import (

@@ -51,7 +51,7 @@ func (p *Post) tell(e mesh.Event) {
 	case mesh.BlobComplete:
 		p.d.Chat(chat.BlobComplete{Root: e.Root})
 	case mesh.FalsePart:
-		p.d.Log.Warn("a neighbour gave a false part of a file and is not asked for that file for an hour", "peer", e.Peer.Short())
+		p.d.Log.Warn("a neighbour sent a corrupt chunk and is not asked for that file for an hour", "peer", e.Peer.Short())
 	case mesh.LinkUp:
 		if e.Peer != p.d.CoreNode { // the way to the core tells of itself
 			p.d.Contact(e.Peer, true)

@@ -1,5 +1,5 @@
-// Package mail joins chat, the mesh's agent and the store: each gets the others in
-// its own words. Programs on the node send and receive through it, too.
+// Package mail adapts chat, the mesh agent and the store to each other's interfaces.
+// Programs on the node also send and receive through it.
 package mail
 
 import (

@@ -1,6 +1,6 @@
 // Package maps keeps the map files of a node: PMTiles, version 3, in one folder.
 // The folder is all the state there is, so a file that is copied into it is a map
-// at once. Maps are for all users of the node and are not sealed.
+// at once. Maps are for all users of the node and are not encrypted.
 package maps
 
 import (
@@ -30,7 +30,7 @@ const (
 
 // Why a map is refused.
 var (
-	ErrNotMap   = errors.New("maps: this is no PMTiles map")
+	ErrNotMap   = errors.New("maps: this is not a PMTiles map")
 	ErrName     = errors.New("maps: the name of a map ends in .pmtiles, has at most 100 bytes and no slash, and does not begin with a dot")
 	ErrExists   = errors.New("maps: a map of this name is here already")
 	ErrNotFound = errors.New("maps: there is no map of this name")

@@ -1,7 +1,7 @@
-// Package mdns has one name below .local on the LAN (RFC 6762), so that people
-// can type a name in place of an address.
+// Package mdns is a multicast DNS responder (RFC 6762) for one .local name, so that
+// people can type a name instead of an address.
 //
-// What it promises: before it answers to a name it asks whether another machine
+// Guarantees: before it answers to a name it asks whether another machine
 // has it, and takes the next one if so (sections 8 and 9); it speaks of that
 // name only, with the addresses of the interface that the question came in on
 // and nothing else about the machine; it says at once which kind of address the
@@ -12,7 +12,7 @@
 // most answersPerSecond, however many questions come. It shares the port with
 // other responders of the machine, and speaks over IPv4 and IPv6.
 //
-// Why it is so:
+// Rationale:
 //
 //   - The responder is ours: libraries that announce services tell the LAN about the
 //     machine.
@@ -246,9 +246,9 @@ func (r *Responder) tell() {
 	r.told = name
 	switch {
 	case name == "":
-		r.Log.Warn("the page's .local names are all taken on the LAN; it is reached by address", "tried", namesMost)
+		r.Log.Warn("the web app's .local names are all taken on the LAN; it is reached by address", "tried", namesMost)
 	case r.claim.n > 1:
-		r.Log.Warn("the page's .local name belongs to another machine on the LAN; the next one is used", "number", r.claim.n)
+		r.Log.Warn("the web app's .local name belongs to another machine on the LAN; the next one is used", "number", r.claim.n)
 	}
 	if r.Has != nil {
 		r.Has(name)

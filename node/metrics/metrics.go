@@ -1,4 +1,4 @@
-// Package metrics writes a node's figures for Prometheus.
+// Package metrics exports a node's metrics for Prometheus.
 //
 // Table is the one list of them: METRICS.md, the dashboard and the alert rules
 // in node/dist are held to it by tests. What is not in the table cannot be
@@ -7,11 +7,11 @@
 //
 // Names begin with outrider_, units are base units. Labels tell classes of
 // link, precedences and reasons; no label ever tells a node, a user, a room or
-// an address. Figures of single neighbours belong to `outrider links` and
+// an address. Metrics of single neighbours belong to `outrider links` and
 // `outrider top`, which only the operator can ask.
 //
 // The text is Prometheus' exposition format 0.0.4, written here: the library adds
-// 815 kB to the binary, and its registry would be empty, since all figures come from
+// 815 kB to the binary, and its registry would be empty, since all metrics come from
 // parts that count for themselves.
 //
 // Nothing listens until metrics.listen is set: any user of the machine can read

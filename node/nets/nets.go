@@ -1,5 +1,5 @@
-// Package nets joins push-to-talk (media/ptt) with the node: who is in a group and what
-// policy allows them (chat), and the socket over which a page talks (API.md).
+// Package nets connects push-to-talk channels (media/ptt) to group membership and
+// policy (chat), and to the web app's socket (API.md).
 package nets
 
 import (
@@ -22,7 +22,7 @@ const (
 )
 
 var (
-	errMany   = errors.New("too many nets are heard at once: switch one off")
+	errMany   = errors.New("too many channels are on: switch one off")
 	errPolicy = errors.New("a policy allows this user no live voice")
 )
 

@@ -28,7 +28,7 @@ func TestErrorsHaveOneExitCodeBothWays(t *testing.T) {
 		code string
 		text string
 	}{
-		{fmt.Errorf("node: open admin keys: %w", api.ErrNotAdmin), exitRefused, "not_admin", "this node holds no admin key; run this where `outrider network create` was run"},
+		{fmt.Errorf("node: open admin keys: %w", api.ErrNotAdmin), exitRefused, "not_admin", "this node holds no admin key; run this on an admin's node"},
 		{fmt.Errorf("node: open admin keys: %w", api.ErrAdminPassword), exitRefused, "bad_password", "the admin password is wrong; nothing was changed"},
 		{fmt.Errorf("%w: node: add user: %w", api.ErrNoNetwork, home.ErrNoNetwork), exitSetup, "no_network", ""},
 		{fmt.Errorf("chat: 2 people have that name: use the id: %w", chat.ErrAmbiguous), exitConflict, "ambiguous", ""},
@@ -71,7 +71,7 @@ func TestErrorsNameNoPackage(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := listen.Socket(path)
-	if got := api.Sentence(fmt.Errorf("node: up: %w", err)); got != "up: listen on socket: something that is no socket has that name" {
+	if got := api.Sentence(fmt.Errorf("node: up: %w", err)); got != "up: listen on socket: something that is not a socket has that name" {
 		t.Error(got)
 	}
 }

@@ -59,11 +59,11 @@ func (a *authorities) load() {
 			a.rec.Before, a.rec.Shared, a.rec.Generation = true, sharedKept, secret.Generation
 		}
 	default:
-		a.d.Log.Warn("the key of the page's certificate is lost, and a new one is made: devices install it again (outrider page --ca-for 15m)", "err", err)
+		a.d.Log.Warn("the key of the web app's certificate is lost, and a new one is made: devices install it again (outrider web --ca-for 15m)", "err", err)
 		a.rec = newRecord()
 	}
 	if err := a.save(a.rec); err != nil {
-		a.d.Log.Warn("the key of the page's certificate cannot be written, and will be another after the next start", "err", err)
+		a.d.Log.Warn("the key of the web app's certificate cannot be written, and will be another after the next start", "err", err)
 	}
 }
 
@@ -195,7 +195,7 @@ func (a *authorities) hour() {
 		return
 	}
 	if err := a.save(r); err != nil {
-		a.d.Log.Warn("cannot note whether devices need the network's page authority", "err", err)
+		a.d.Log.Warn("cannot record whether devices need the network's page authority", "err", err)
 	}
 }
 

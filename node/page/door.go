@@ -166,7 +166,7 @@ func (d *door) start(ctx context.Context, all []net.Listener, served *sync.WaitG
 	}
 	served.Go(func() {
 		if err := l.Serve(ctx, d.serve); err != nil && ctx.Err() == nil && !errors.Is(err, net.ErrClosed) {
-			d.log.Warn("a door of the page shut early", "door", d.what, "err", err)
+			d.log.Warn("a listener of the web app stopped unexpectedly", "door", d.what, "err", err)
 		}
 	})
 	return stop

@@ -1,8 +1,8 @@
-// Package page is the web page as phones and laptops on a node's network meet
-// it: at which names and addresses, under whose certificate, and how a device
-// comes to trust it. What the page shows is node/web.
+// Package page makes the web app reachable from phones and laptops: its names,
+// addresses and TLS certificates, and how a device comes to trust them. The web app
+// itself is node/web.
 //
-// What it promises: only this node has the key that vouches for its page, and
+// Guarantees: only this node has the key that vouches for its page, and
 // that key vouches for nobody else's. The authority that all nodes of a network
 // share answers where devices from before still need it, or where an admin asks
 // for it; authority.go has the rules.

@@ -82,7 +82,7 @@ func openRecord(raw []byte, node identity.PrivateKey) (r record, err error) {
 	}
 	plain, err := b.Open(nil, nil, raw[len(fileMagic):], []byte(fileMagic))
 	if err != nil {
-		return r, errors.New("sealed by another node")
+		return r, errors.New("encrypted by another node")
 	}
 	if err := identity.UnmarshalOpen(plain, &r); err != nil {
 		return r, err

@@ -7,12 +7,12 @@
 // generation of the network's secret makes the same, to the last byte, and can
 // pose as the page of every other towards who trusts it.
 //
-// A Keeper holds the certificates of one node's page and makes them anew before
+// A Keeper holds the certificates of one node's page and renews them before
 // they end and whenever the node's addresses are no longer those in them.
 //
 // # The two authorities
 //
-// The node's own has a random key, sealed under the node's key in its folder. It vouches
+// The node's own has a random key, encrypted under the node's key in its folder. It vouches
 // for private addresses, the node's names on the LAN, and what page.listen and
 // page.allowed_hosts name. When these change, devices that use the new ones install it
 // again. Some Android releases do not hold an authority to its limits.
@@ -23,9 +23,9 @@
 // the admin says off, or a revocation changes the network's secret. Until then any node
 // can pose as this page towards such a device.
 //
-// # Why it is so
+// # Rationale
 //
-//   - No admin's certificate for each node: a node joins with no admin in reach, and its
+//   - No admin's certificate for each node: a node joins with no admin reachable, and its
 //     users would have to click a warning away until one came by.
 //   - Each name has a certificate of its own: a client refuses a whole certificate for
 //     one name that its authority does not cover. It has no subject, which GnuTLS would

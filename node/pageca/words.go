@@ -10,7 +10,7 @@ import (
 
 // commands are what the instructions ask people to type, in every language.
 var commands = map[string]string{
-	"console":  "outrider page",
+	"console":  "outrider web",
 	"hashfile": "certutil -hashfile outrider-ca.crt SHA256",
 	"openssl":  "openssl x509 -noout -fingerprint -sha256 -in outrider-ca.pem",
 	"nssdb":    "certutil -d sql:$HOME/.pki/nssdb -A -t C,, -n outrider -i outrider-ca.pem",

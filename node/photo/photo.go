@@ -1,5 +1,5 @@
-// Package photo makes a photo or a video fit to be sent: without what it tells of place, time
-// and camera, smaller if that is wanted, and with one small frame as a preview.
+// Package photo prepares a photo or video for sending: it removes location, time and
+// camera metadata, optionally scales it down, and makes a thumbnail.
 //
 // JPEG and PNG are decoded here. MP4 and MOV are cleaned here and not decoded: their frame
 // and their smaller sizes take an ffmpeg of the machine. Nothing is written to a disk.
@@ -46,7 +46,7 @@ type Refusal string
 
 func (r Refusal) Error() string { return string(r) }
 
-const errUnknown = Refusal("that is no whole JPEG, PNG, MP4 or MOV, so the place cannot be taken out of it: convert it, or send it as the original")
+const errUnknown = Refusal("that is not a complete JPEG, PNG, MP4 or MOV, so its location metadata cannot be removed: convert it, or send it as the original")
 
 // ParseSize reads a size; none is Full.
 func ParseSize(word string) (Size, error) {

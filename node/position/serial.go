@@ -34,7 +34,7 @@ func openSerial(path string) (*os.File, error) {
 	})
 	if err != nil {
 		f.Close()
-		return nil, fmt.Errorf("position: the receiver is no serial device: %w", err)
+		return nil, fmt.Errorf("position: the receiver is not a serial device: %w", err)
 	}
 	return f, nil
 }

@@ -124,7 +124,7 @@ func (s *Source) Run(ctx context.Context) error {
 			pause, told = pauseMin, false
 		}
 		if !told {
-			s.o.Log.Warn("position: the receiver is not read; it is tried again", "err", err)
+			s.o.Log.Warn("position: cannot read the receiver; retrying", "err", err)
 			told = true
 		}
 		select {

@@ -29,7 +29,7 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 		Keys: near.allKeys, Known: near.member, Around: near.around, Found: near.announced, Log: log,
 	})
 	if err != nil {
-		log.Warn("neighbours on the wire are found by their addresses only", "err", err)
+		log.Warn("LAN discovery is unavailable; neighbours are found by their addresses only", "err", err)
 		return off
 	}
 	return func(ctx context.Context) error {

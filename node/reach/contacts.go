@@ -108,13 +108,13 @@ func (c *contacts) load() {
 	defer c.mu.Unlock()
 	for kv, err := range c.store.List(bucketContacts, "") {
 		if err != nil {
-			c.log.Warn("the contacts of earlier cannot be read whole", "err", err)
+			c.log.Warn("the contact history is partly unreadable", "err", err)
 			break
 		}
 		n, err := parseNearness(kv.Key, kv.Value)
 		if err != nil { // of another version, or damaged
 			c.gone = append(c.gone, kv.Key)
-			c.log.Warn("a contact of earlier is not readable", "err", err)
+			c.log.Warn("an entry of the contact history is unreadable", "err", err)
 			continue
 		}
 		if n.rec.End == 0 {

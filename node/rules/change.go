@@ -40,7 +40,7 @@ func earlier(issued issuedFile, group string, number, newest uint64) (found poli
 	case len(known) == 0:
 		text = fmt.Sprintf("no version of group %s was issued on this node", group)
 	case number == 0:
-		text = fmt.Sprintf("this node has no earlier version of group %s; outrider config expire %[1]s takes its policy back", group)
+		text = fmt.Sprintf("this node has no earlier version of group %s; outrider policy withdraw %[1]s takes its policy back", group)
 	default:
 		text = fmt.Sprintf("this node has no version %d of group %s; it has %s", number, group, strings.Join(known, ", "))
 	}
@@ -58,7 +58,7 @@ func (d Desk) amend(c *policy.Config, add, remove []string) error {
 		found = slices.DeleteFunc(found, func(id identity.UserID) bool { return !slices.Contains(c.Members, id) })
 		switch len(found) {
 		case 0:
-			return &chat.Plain{Text: fmt.Sprintf("%q is no member of group %s; nothing was changed", who, c.Group), Is: chat.ErrNotFound}
+			return &chat.Plain{Text: fmt.Sprintf("%q is not a member of group %s; nothing was changed", who, c.Group), Is: chat.ErrNotFound}
 		case 1:
 			leave = append(leave, found[0])
 		default:

@@ -1,5 +1,5 @@
-// Package rules keeps, judges, issues and applies signed configs: what a network's
-// admins decided that its users may do.
+// Package rules stores, validates, issues and applies signed policies, which say what
+// a network's users may do.
 package rules
 
 import (
@@ -77,7 +77,7 @@ func Load(h *home.Home, known *roster.Roster, log *slog.Logger) (*Rules, error) 
 		r.known.Seen = map[string]uint64{}
 	}
 	if err := r.refresh(); err != nil { // a full disk keeps no node from starting
-		log.Error("a pushed config is not kept over a restart", "err", err)
+		log.Error("cannot save a pushed policy", "err", err)
 	}
 	return r, nil
 }
@@ -127,7 +127,7 @@ func (r *Rules) Run(ctx context.Context) error {
 		news := r.roster.Changed()
 		err := r.refresh()
 		if err != nil && !told {
-			r.log.Error("a pushed config is not kept over a restart", "err", err)
+			r.log.Error("cannot save a pushed policy", "err", err)
 		}
 		told = err != nil
 		select {
@@ -202,7 +202,7 @@ func (r *Rules) judge() {
 	for _, k := range r.known.Versions {
 		v, err := k.version()
 		if err != nil {
-			r.log.Warn("a kept config cannot be read", "err", err)
+			r.log.Warn("cannot read a saved policy", "err", err)
 			continue
 		}
 		if r.revoked(v.Signed) {
@@ -218,7 +218,7 @@ func (r *Rules) judge() {
 			r.state.Groups[i].Seen = max(g.Seen, r.known.Seen[g.Group])
 		}
 		if len(g.Against) > 0 {
-			r.log.Warn("one number of a config stands for two things: the stricter value of each field is in force", "err", "equivocation")
+			r.log.Warn("two policies have the same version number: the stricter value of each option applies", "err", "equivocation")
 		}
 	}
 }
@@ -293,7 +293,7 @@ func (r *Rules) Confirm(now time.Time, ran time.Duration, stepped bool) error {
 	next.Versions = nil
 	for _, k := range r.known.Versions {
 		if k.Mark != nil && k.Mark.Late(now, ran, stepped) {
-			r.log.Warn("a config does not count: it had ended when it was applied")
+			r.log.Warn("a policy is ignored: it had expired when it was applied")
 			continue
 		}
 		k.Mark = nil

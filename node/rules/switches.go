@@ -24,7 +24,7 @@ func setSwitches(c *policy.Config, q api.NewConfig) error {
 	for _, name := range slices.Sorted(maps.Keys(asked)) {
 		s, ok := policy.Find(name)
 		if !ok {
-			return &chat.Plain{Text: fmt.Sprintf("there is no switch %.40q; outrider config push --help lists them", name), Is: chat.ErrInvalid}
+			return &chat.Plain{Text: fmt.Sprintf("there is no policy option %.40q; outrider policy set --help lists them", name), Is: chat.ErrInvalid}
 		}
 		if err := s.Set(c, asked[name]); err != nil {
 			return &chat.Plain{Text: name + ": " + err.Error(), Is: chat.ErrInvalid}

@@ -1,7 +1,7 @@
-// Package stick is a stick as a neighbour of a node: a node that sleeps (package
-// carry). While it is plugged in, an agent wakes on it and talks to the node's own
-// agent as any neighbour does, over the API's socket. So the stick is read and written
-// with the rights of whoever plugged it in, and the node needs none to its files.
+// Package stick syncs a node with a USB drive (package carry). While the drive is
+// plugged in, a second agent runs on its store and talks to the node's agent like any
+// neighbour, over the API socket. The drive is thus accessed with the permissions of
+// whoever plugged it in, and the node needs none.
 package stick
 
 import (

@@ -87,7 +87,7 @@ func New(d Deps) (*Bridge, error) {
 		return nil, fmt.Errorf("node: up: TAK clients: %w", err)
 	}
 	if err := b.sealGateway(); err != nil {
-		d.Log.Warn("the TAK gateway's secret stays unsealed", "err", err)
+		d.Log.Warn("the TAK gateway's secret stays unencrypted", "err", err)
 	}
 	stream, https := d.Settings.ATAKAddrs()
 	b.srv = atak.New(atak.Config{
@@ -143,7 +143,7 @@ func (b *Bridge) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		b.node.Log.Error("the TAK bridge has failed; it is tried again", "err", config.PortHint(err))
+		b.node.Log.Error("the TAK bridge has failed; retrying", "err", config.PortHint(err))
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():

@@ -1,5 +1,5 @@
-// Package typing carries signs that somebody is typing between nodes. They go live or not at
-// all: nothing is queued or stored, and thin or slow ways get none.
+// Package typing carries typing indicators between nodes. They are never queued or
+// stored, and are not sent over low-bandwidth or high-latency paths.
 //
 // A node takes part only while somebody has typed on it lately, so one that serves
 // commands or TAK clients alone spends nothing.

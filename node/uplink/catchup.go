@@ -47,7 +47,7 @@ func (c *session) catchUp(ctx context.Context) {
 		again, err := c.catchOne(ctx, m, asOf)
 		if err != nil {
 			if ctx.Err() == nil {
-				c.u.node.Log.Warn("what lies at the core cannot be listed; it is asked again", "err", err)
+				c.u.node.Log.Warn("cannot list what the core holds; retrying", "err", err)
 			}
 			again = catchMin
 		}

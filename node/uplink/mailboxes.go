@@ -25,7 +25,7 @@ func (c *session) read(ctx context.Context) {
 	parts.Go(func() {
 		defer end()
 		if err := c.u.edge.Pull(ctx, func(p coresync.Parcel) error { return c.take(ctx, p) }); err != nil && ctx.Err() == nil {
-			c.u.node.Log.Warn("nothing can be taken from the core", "err", err)
+			c.u.node.Log.Warn("cannot download from the core", "err", err)
 		}
 	})
 	for ctx.Err() == nil { // tags come and go
@@ -48,7 +48,7 @@ func changePause(m coresync.Mailboxes) time.Duration {
 func (c *session) tell(ctx context.Context, told *coresync.Mailboxes) *coresync.Mailboxes {
 	told, err := c.watch(ctx, told)
 	if err != nil && ctx.Err() == nil {
-		c.u.node.Log.Warn("the core does not take this node's mailboxes; it is asked again", "err", err)
+		c.u.node.Log.Warn("cannot register this node's mailboxes with the core; retrying", "err", err)
 		sleep(ctx, changePause(c.reads()))
 	}
 	return told

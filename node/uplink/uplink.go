@@ -1,8 +1,7 @@
-// Package uplink is the core as a neighbour of a node. The core is handled like a
-// stick that is far away (package carry): a second agent inside this process
-// stands for it, and is linked to the node's own agent while the core is in reach.
-// So what goes up and what comes down is scheduled, charged, judged and verified as
-// with any neighbour. That agent has the core itself for a store.
+// Package uplink syncs a node with the core. As with a USB drive (package carry), a
+// second agent in this process uses the core as its store, and is linked to the
+// node's agent while the core is reachable. Uploads and downloads are thus scheduled,
+// accounted and verified as with any neighbour.
 package uplink
 
 import (
@@ -171,7 +170,7 @@ func (u *Uplink) readReached() (t time.Time) {
 		err = t.UnmarshalText(raw)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		u.node.Log.Warn("when the core was reached last is not known any more", "err", err)
+		u.node.Log.Warn("cannot read the time of the last core contact", "err", err)
 	}
 	return t
 }
@@ -184,7 +183,7 @@ func (u *Uplink) writeReached() {
 		}
 	}
 	if err != nil {
-		u.node.Log.Warn("when the core was reached cannot be written", "err", err)
+		u.node.Log.Warn("cannot save the time of the last core contact", "err", err)
 	}
 }
 
@@ -288,12 +287,12 @@ func (c *session) contacts(ctx context.Context) error {
 			return unlessEnded(ctx, err)
 		}
 		if core != c.core {
-			c.u.node.Log.Warn("another core answers than before; everything is handed over anew")
+			c.u.node.Log.Warn("the core's identity has changed; uploading everything again")
 			return nil
 		}
 		c.contact(ctx, up)
 		if c.roomAgain() {
-			c.u.node.Log.Info("the core has room again; what it had none for is handed over anew")
+			c.u.node.Log.Info("the core has free space again; uploading what it refused")
 			return nil
 		}
 	}
@@ -394,7 +393,7 @@ func (c *session) take(ctx context.Context, p coresync.Parcel) error {
 		c.u.edge.Ack(p)
 		return nil
 	case err != nil && !errors.Is(err, mesh.ErrExists):
-		c.u.node.Log.Warn("a parcel from the core is not taken; it comes again later", "bundle", p.ID, "err", err)
+		c.u.node.Log.Warn("cannot accept a delivery from the core; it is delivered again later", "bundle", p.ID, "err", err)
 		c.store.drop(p, false)
 		c.putOff(p)
 		return nil
@@ -460,7 +459,7 @@ func (c *session) putOff(p coresync.Parcel) {
 	c.store.putOff.Add(keyOf(p))
 	left, err := c.cursor.Lacks(p.Tag())
 	if err != nil {
-		c.u.node.Log.Warn("which mailboxes need a list cannot be written; the core delivers again", "err", err)
+		c.u.node.Log.Warn("cannot save which mailboxes need listing; the core delivers again", "err", err)
 		return
 	}
 	c.lists.Ack(p)

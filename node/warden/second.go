@@ -13,10 +13,10 @@ import (
 
 // What is said about the second factor.
 var (
-	ErrSecondNeeded = errors.New("the admin's second factor is needed too: the code of the app, or one from the paper")
+	ErrSecondNeeded = errors.New("a 2FA code is required: use the authenticator app or a backup code")
 	ErrSecond       = errors.New("the code is wrong, or was used already; nothing was changed")
 	ErrPaperOnly    = errors.New("ten codes in a row were wrong: only a code from the paper opens now")
-	ErrNotBegun     = errors.New("no second factor is being set up")
+	ErrNotBegun     = errors.New("no 2FA setup is in progress")
 )
 
 const (

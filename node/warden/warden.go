@@ -1,18 +1,19 @@
-// Package warden stands before the admin's key. Whoever opens the key, from the
-// admin page or by a command, with the node running or not, passes Unlock: it asks
-// for the second factor, and sees to it that the act is written down.
+// Package warden implements admin authentication. Every use of the admin key goes
+// through Unlock, from the admin page or a command, with the node running or not.
+// Unlock checks two-factor authentication (2FA) and has the action written to the
+// audit log.
 //
-// These rules bind:
+// Invariants:
 //
-//   - The second factor guards the ways to the key, not its file. Who can write the
-//     node's folder and knows the password needs no code.
+//   - 2FA protects access to the key, not its file. Who can write the
+//     data directory and knows the password needs no code.
 //   - A code is good once. A command that makes several calls names its run, and
 //     the code holds for that run.
 //   - No state of the node's clock keeps the owner out: two codes in a row set the
-//     pace anew, and a code from the paper needs no clock.
-//   - A record that cannot be written stops no act: a revocation must not wait for a
+//     clock offset, and a backup code needs no clock.
+//   - An audit log failure stops no action: a revocation must not wait for a
 //     full disk.
-//   - What is written here is sealed under the node's key.
+//   - What is written here is encrypted under the node's key.
 package warden
 
 import (
@@ -224,7 +225,7 @@ func (w Warden) read() (s state, err error) {
 		err = identity.UnmarshalOpen(raw, &s)
 	}
 	if err != nil {
-		return s, fmt.Errorf("the admin's second factor cannot be read: %v; deleting %s and its copy ends it, and all tokens", err, w.home.Path(stateFile))
+		return s, fmt.Errorf("cannot read the admin's 2FA settings: %v; deleting %s and its copy turns 2FA off and revokes all tokens", err, w.home.Path(stateFile))
 	}
 	return s, nil
 }

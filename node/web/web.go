@@ -1,11 +1,11 @@
-// Package web serves the node's page: plain ES modules, one style sheet and one
+// Package web serves the web app: plain ES modules, one style sheet and one
 // document, embedded in the binary. There is no build step and the page asks
 // nothing of any other origin.
 //
 // Paths:
 //
 //	/                 the document; revalidated on every load (ETag)
-//	/c/               the door, a document for who has no password here yet
+//	/c/               the enrolment page, for users without a password here
 //	/admin/           the admin page
 //	/handbook/        the handbook, a document for each of its pages
 //	/v/...            libraries of others, with their versions in their names

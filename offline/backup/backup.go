@@ -1,5 +1,5 @@
-// Package backup writes and reads sealed copies of folders, as one file. The
-// form is BACKUP.md. It knows nothing of what is in the folder.
+// Package backup writes and reads an encrypted backup of a directory as one file,
+// whatever the directory holds. BACKUP.md has the format.
 package backup
 
 import (
@@ -21,7 +21,7 @@ import (
 // Errors of a backup.
 var (
 	// ErrNoBackup means that a file does not begin as a backup does.
-	ErrNoBackup = errors.New("this is no backup of outrider")
+	ErrNoBackup = errors.New("this is not an Outrider backup")
 	// ErrLater means that a later version of the program wrote the file.
 	ErrLater = errors.New("a later version wrote this backup: restore it with that version")
 	// ErrPassword means that the password does not open the backup.

@@ -2,7 +2,7 @@
 // a backhaul that breaks. The core is a NATS JetStream cluster far away; this
 // package alone knows it. CORE.md is its wire form, DESIGN.md says why.
 //
-// What it promises:
+// Guarantees:
 //
 //   - Whatever Put returned nil for is stored by a majority of the core's
 //     servers. A cut, a server or an edge that dies in between costs a second

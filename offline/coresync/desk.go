@@ -64,10 +64,10 @@ type Desk struct {
 }
 
 // errDeskCut ends a desk whose connection will not come back by itself.
-var errDeskCut = errors.New("coresync: desk: the connection to the servers has ended for good; start the desk again")
+var errDeskCut = errors.New("coresync: core service: the connection to the servers is closed; restart outrider core desk")
 
 // errOldServer: the desk needs what older servers do not have.
-var errOldServer = fmt.Errorf("coresync: desk: the nats-server is too old; a core needs %d.%d or later (`make bin/nats-server` builds one)", serverMajor, serverMinor)
+var errOldServer = fmt.Errorf("coresync: core service: the nats-server is too old; a core needs %d.%d or later (`make bin/nats-server` builds one)", serverMajor, serverMinor)
 
 // NewDesk makes a desk; Run starts it.
 func NewDesk(c DeskConfig, log *slog.Logger) (*Desk, error) {
@@ -95,7 +95,7 @@ func (d *Desk) Run(ctx context.Context, ready func()) error {
 		return fmt.Errorf("%w; it is %s", errOldServer, v)
 	}
 	if nc.MaxPayload() < maxChunk {
-		return fmt.Errorf("coresync: desk: the servers take messages of %d bytes only, and files need %d: set max_payload to 1MB in their settings", nc.MaxPayload(), maxChunk)
+		return fmt.Errorf("coresync: core service: the servers take messages of %d bytes only, and files need %d: set max_payload to 1MB in their settings", nc.MaxPayload(), maxChunk)
 	}
 	if err := d.makeStreams(ctx); err != nil || ctx.Err() != nil {
 		return err
@@ -103,11 +103,11 @@ func (d *Desk) Run(ctx context.Context, ready func()) error {
 	questions := make(chan *nats.Msg, 4096) // the library drops what is more; it is asked again
 	sub, err := nc.ChanQueueSubscribe(deskSubject("*"), deskQueue, questions)
 	if err != nil {
-		return fmt.Errorf("coresync: desk: %v", err)
+		return fmt.Errorf("coresync: core service: %v", err)
 	}
 	defer func() { _ = sub.Unsubscribe() }()
 	if err := nc.FlushTimeout(askTimeout); err != nil {
-		return fmt.Errorf("coresync: desk: %v", err)
+		return fmt.Errorf("coresync: core service: %v", err)
 	}
 	if ready != nil {
 		ready()
@@ -139,7 +139,7 @@ func newEnough(version string) bool {
 // deskPatience is how long a desk waits for a server that starts together with it.
 const deskPatience = 15 * time.Second
 
-var errNotListening = errors.New("coresync: desk: no server listens")
+var errNotListening = errors.New("coresync: core service: no server listens")
 
 func (d *Desk) connect() (*nats.Conn, error) {
 	ended := make(chan error, 1)
@@ -157,11 +157,11 @@ func (d *Desk) connect() (*nats.Conn, error) {
 	}
 	if d.js, err = jetstream.New(nc); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("coresync: desk: %v", err)
+		return nil, fmt.Errorf("coresync: core service: %v", err)
 	}
 	if d.first, err = nc.JetStream(); err != nil {
 		nc.Close()
-		return nil, fmt.Errorf("coresync: desk: %v", err)
+		return nil, fmt.Errorf("coresync: core service: %v", err)
 	}
 	return nc, nil
 }
@@ -176,7 +176,7 @@ func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg) {
 			// back to whoever asked, and nowhere else.
 			node := strings.TrimPrefix(m.Subject, deskSubject(""))
 			if !validNode(node) || !strings.HasPrefix(m.Reply, inboxPrefix(node)+".") {
-				d.log.Warn("a question that asks for an answer to somebody else was dropped")
+				d.log.Warn("dropped a request whose reply address belongs to another node")
 				continue
 			}
 			raw, err := identity.Marshal(d.reply(ctx, m))
@@ -184,7 +184,7 @@ func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg) {
 				err = m.Respond(raw)
 			}
 			if err != nil {
-				d.log.Warn("an answer of the desk could not be sent", "err", err)
+				d.log.Warn("the core service cannot send an answer", "err", err)
 			}
 		}
 	}
@@ -200,7 +200,7 @@ func (d *Desk) reply(ctx context.Context, m *nats.Msg) answer {
 	defer cancel()
 	a, err := d.answer(ctx, node, q)
 	if err != nil {
-		d.log.Warn("the desk could not answer", "question", q.Ask, "err", err)
+		d.log.Warn("the core service could not answer", "question", q.Ask, "err", err)
 		return answer{Verdict: deskFailed}
 	}
 	if a.Verdict == 0 {

@@ -72,7 +72,7 @@ func ReadSeed(path string) (Seed, error) {
 	case err != nil:
 		return Seed{}, fmt.Errorf("%w: seed file: %v", ErrCredentials, err)
 	case !info.Mode().IsRegular() || info.Size() > maxSeedFile:
-		return Seed{}, fmt.Errorf("%w: %s is no seed file", ErrCredentials, path)
+		return Seed{}, fmt.Errorf("%w: %s is not a seed file", ErrCredentials, path)
 	case info.Mode().Perm()&0o077 != 0:
 		return Seed{}, fmt.Errorf("%w: others can read the seed file %s (mode %04o); chmod 600 it", ErrCredentials, path, info.Mode().Perm())
 	}

@@ -177,14 +177,14 @@ func (e *Edge) down(err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if s := e.live; s != nil {
-		e.log.Info("core out of reach")
+		e.log.Info("core unreachable")
 		e.status.Since, e.status.Reached = time.Now(), time.Now()
 		e.repace(s)
 		e.live = nil
 		e.turn()
 	}
 	if e.status.Error == nil && !errors.Is(err, errCut) && e.status.Tried == 0 {
-		e.log.Warn("core cannot be reached; it will be tried again and again", "err", err)
+		e.log.Warn("core cannot be reached; retrying", "err", err)
 	}
 	e.status.Up, e.status.Error = false, err
 	e.status.Tried++

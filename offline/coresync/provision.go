@@ -124,7 +124,7 @@ func planned(plan Plan) (*Provisioned, error) {
 		return nil, fmt.Errorf("%w: it has %d nodes at most", ErrPlan, provisionNodes)
 	}
 	if plan.BoxGB < 1 || plan.FilesGB < 1 {
-		return nil, fmt.Errorf("%w: mail and files need 1 GB each at least", ErrPlan)
+		return nil, fmt.Errorf("%w: messages and files need 1 GB each at least", ErrPlan)
 	}
 	for i, name := range plan.Nodes {
 		if !validName(name) || slices.Contains(plan.Nodes[:i], name) {
@@ -162,7 +162,7 @@ func splitServer(s string) (host string, port int, err error) {
 	host = strings.TrimSuffix(strings.TrimPrefix(host, "["), "]")
 	bad := strings.Trim(strings.ToLower(host), "abcdefghijklmnopqrstuvwxyz0123456789.-") != "" || strings.Trim(host, ".-") != host
 	if host == "" || len(host) > 253 || net.ParseIP(host) == nil && bad {
-		return "", 0, fmt.Errorf("%w: %q is no server: give a name or an address, with or without :port", ErrPlan, s)
+		return "", 0, fmt.Errorf("%w: %q is not a server: give a name or an address, with or without :port", ErrPlan, s)
 	}
 	return host, port, nil
 }
@@ -233,7 +233,7 @@ func ReadDesk(dir string) (c DeskConfig, err error) {
 	d := keyDir{dir}
 	raw, err := os.ReadFile(d.path("desk.json"))
 	if err != nil {
-		return c, fmt.Errorf("coresync: desk: %w", err)
+		return c, fmt.Errorf("coresync: core service: %w", err)
 	}
 	var f deskFile
 	if err := json.Unmarshal(raw, &f); err != nil || f.Replicas < 1 || f.BoxGB < 1 || f.FilesGB < 1 {

@@ -54,7 +54,7 @@ func (e *Edge) putBundle(ctx context.Context, b bundle.Bundle, age func() uint32
 		return e.stored(fate, err)
 	}
 	e.count(func(st *Status) { st.Squatted++ })
-	e.log.Warn("somebody has filed something else under a bundle's name; it goes under another", "bundle", id)
+	e.log.Warn("the core holds other data under a bundle's name; using another name", "bundle", id)
 	m.subject = retrySubject(b.Header.Tag, id, rand.Uint64())
 	m.there = boxed(ctx, m.subject)
 	return e.stored(e.putSure(ctx, m))

@@ -198,11 +198,11 @@ func parseQuestion(data []byte) (q question, err error) {
 
 func parseAnswer(data []byte) (a answer, err error) {
 	if err := identity.Unmarshal(data, &a); err != nil || a.Verdict == 0 || len(a.Core) != 0 && len(a.Core) != 16 || len(a.Holders) > maxHolders || len(a.Data) > max(maxChunk, listNames*nameBytes) {
-		return a, fmt.Errorf("coresync: the desk's answer does not parse: %w", ErrMalformed)
+		return a, fmt.Errorf("coresync: the core service's answer does not parse: %w", ErrMalformed)
 	}
 	for _, h := range a.Holders {
 		if !validNode(h.Node) || len(h.Chunks) > (blob.MaxLeaves/chunkLeaves+7)/8 {
-			return a, fmt.Errorf("coresync: the desk's answer names no node: %w", ErrMalformed)
+			return a, fmt.Errorf("coresync: the core service's answer names no node: %w", ErrMalformed)
 		}
 	}
 	return a, nil

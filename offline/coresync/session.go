@@ -24,7 +24,7 @@ var (
 	// errUnsent: it was cut before a message went.
 	errUnsent = fmt.Errorf("%w before", errCut)
 	// errOldDesk: a desk of the first version does not know the question.
-	errOldDesk = fmt.Errorf("%w: the core's desk is older than this program", ErrRefused)
+	errOldDesk = fmt.Errorf("%w: the core service is older than this program", ErrRefused)
 )
 
 // A session is one connection, from its greeting to its cut.
@@ -242,11 +242,11 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	reply, err := s.nc.RequestWithContext(ctx, deskSubject(s.node), raw)
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
-		return a, errors.New("coresync: the core's desk does not run; start outrider core desk there")
+		return a, errors.New("coresync: the core service is not running; start outrider core desk there")
 	case s.ctx.Err() != nil:
 		return a, errCut
 	case err != nil:
-		return a, fmt.Errorf("coresync: the core's desk does not answer: %w", errLost)
+		return a, fmt.Errorf("coresync: the core service does not answer: %w", errLost)
 	}
 	if a, err = parseAnswer(reply.Data); err != nil {
 		return a, err
@@ -257,9 +257,9 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 			s.old.Store(true)
 			return a, errOldDesk
 		}
-		return a, fmt.Errorf("%w: the desk does not take question %d", ErrRefused, q.Ask)
+		return a, fmt.Errorf("%w: the core service does not support request %d", ErrRefused, q.Ask)
 	case deskFailed:
-		return a, fmt.Errorf("coresync: the desk cannot answer now: %w", errLost)
+		return a, fmt.Errorf("coresync: the core service cannot answer now: %w", errLost)
 	}
 	return a, nil
 }
@@ -283,7 +283,7 @@ func (s *session) hello() error {
 		return err
 	}
 	if len(a.Core) != len(s.core) {
-		return fmt.Errorf("coresync: the desk does not say which core this is: %w", ErrMalformed)
+		return fmt.Errorf("coresync: the core service does not say which core this is: %w", ErrMalformed)
 	}
 	s.core, s.began, s.now = [16]byte(a.Core), time.Now(), a.Now
 	return nil

@@ -70,11 +70,11 @@ func (d *Desk) makeStreams(ctx context.Context) error {
 	}
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
-		return fmt.Errorf("coresync: desk: stream BOX: %v", err)
+		return fmt.Errorf("coresync: core service: stream BOX: %v", err)
 	}
 	raw, err := hex.DecodeString(st.CachedInfo().Config.Metadata[metaCore])
 	if err != nil || len(raw) != len(d.core) {
-		return errors.New("coresync: desk: the stream BOX was not made by a desk; remove it or use another account")
+		return errors.New("coresync: core service: the stream BOX was not made by a core service; remove it or use another account")
 	}
 	d.core = [16]byte(raw)
 	return nil
@@ -99,7 +99,7 @@ func (d *Desk) makeStream(ctx context.Context, c jetstream.StreamConfig) error {
 			return nil
 		}
 		if !pause(ctx, context.Background(), 50*time.Millisecond) {
-			return fmt.Errorf("coresync: desk: stream %s: %v", c.Name, err)
+			return fmt.Errorf("coresync: core service: stream %s: %v", c.Name, err)
 		}
 	}
 }
@@ -114,11 +114,11 @@ func (d *Desk) watchRoom(ctx context.Context) {
 			}
 			if name == streamBox {
 				if err := d.shrink(ctx, st.CachedInfo()); err != nil {
-					d.log.Warn("room for FLASH cannot be taken back", "err", err)
+					d.log.Warn("cannot reclaim the space reserved for FLASH", "err", err)
 				}
 			}
 			if used, all := st.CachedInfo().State.Bytes, st.CachedInfo().Config.MaxBytes; all > 0 && used > uint64(all)/100*deskNearly {
-				d.log.Warn("the core is nearly full: start the desk with more room", "stream", name, "percent", used/(uint64(all)/100), "limit_gb", all/1e9)
+				d.log.Warn("the core is nearly full: restart the core service with higher storage limits", "stream", name, "percent", used/(uint64(all)/100), "limit_gb", all/1e9)
 			}
 		}
 		pause(ctx, context.Background(), deskLook)

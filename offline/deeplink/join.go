@@ -169,7 +169,7 @@ func ParseJoin(f Frame) (Join, error) {
 func decodeJoin(content []byte) (w joinWire, err error) {
 	var head []any
 	if err := identity.UnmarshalOpen(content, &head); err != nil || len(head) == 0 {
-		return w, fmt.Errorf("deeplink: read join: content is no array: %w", ErrDamaged)
+		return w, fmt.Errorf("deeplink: read join: content is not an array: %w", ErrDamaged)
 	}
 	switch kind, ok := head[0].(uint64); {
 	case ok && kind == kindUpdate:

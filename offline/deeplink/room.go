@@ -20,7 +20,7 @@ const RoomScheme = "outrider://r/#"
 const MaxRoomLink = 16 << 10
 
 // ErrNoRoomLink means that a text holds none, or is longer than MaxRoomLink.
-var ErrNoRoomLink = errors.New("that is no link of a group or room: those begin with " + RoomScheme)
+var ErrNoRoomLink = errors.New("that is not an invite link of a group or room: those begin with " + RoomScheme)
 
 // An Invitation lets its holder ask to join a room.
 type Invitation struct {

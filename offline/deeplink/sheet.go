@@ -18,7 +18,7 @@ const SheetWords = 24
 
 // ErrSheet means that words are no recovery sheet: one is not of our list,
 // they are too few or too many, or the check does not fit.
-var ErrSheet = errors.New("these are not the 24 words of a recovery sheet")
+var ErrSheet = errors.New("these are not the 24 words of a recovery phrase")
 
 // SheetFrom writes a secret as the words of a recovery sheet.
 func SheetFrom(secret [32]byte) string {
@@ -45,11 +45,11 @@ type SheetError struct {
 func (e *SheetError) Error() string {
 	switch {
 	case e.Place > 0 && e.Count == SheetWords:
-		return fmt.Sprintf("word %d is on no recovery sheet: compare its letters with yours", e.Place)
+		return fmt.Sprintf("word %d is not in the word list: check its spelling", e.Place)
 	case e.Count == SheetWords:
-		return "each word is on some recovery sheet, but together they are none: one is another than on yours, or two changed places"
+		return "the recovery phrase has a wrong checksum: a word is wrong, or two changed places"
 	}
-	return fmt.Sprintf("a recovery sheet has %d words, these are %d", SheetWords, e.Count)
+	return fmt.Sprintf("a recovery phrase has %d words, these are %d", SheetWords, e.Count)
 }
 
 func (e *SheetError) Is(err error) bool { return err == ErrSheet }

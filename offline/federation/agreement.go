@@ -1,5 +1,6 @@
-// Package federation is what two networks say to each other: the agreement of their
-// admins, and who is who on the other side. FEDERATION.md has the formats and the reasons.
+// Package federation defines what two federated networks exchange: their admins'
+// agreement and the identities on each side. FEDERATION.md has the formats and the
+// reasons.
 package federation
 
 import (
@@ -197,7 +198,7 @@ type Agreement struct{ Offer, Answer Half }
 // Errors of two halves that make no agreement.
 var (
 	ErrOwnOffer = errors.New("both halves are of one network")
-	ErrPresets  = errors.New("the networks keep mail for different times")
+	ErrPresets  = errors.New("the networks have different message lifetimes")
 )
 
 // Check tells whether the halves belong together.

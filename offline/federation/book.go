@@ -179,7 +179,7 @@ func (b *Book) Apply(body []byte) (news bool, err error) {
 	b.parked = nil
 	for _, w := range parked {
 		if _, err := b.apply(w); err != nil {
-			b.log.Warn("a stored word of another network is not genuine", "err", err)
+			b.log.Warn("a stored control message of another network fails verification", "err", err)
 		}
 	}
 	return news, err

@@ -1,5 +1,5 @@
-// Package invite turns a list of names, as a spreadsheet saves it, into sheets to
-// print: one for each person, with the join link and its password on two halves.
+// Package invite turns a CSV list of names into printable invitations, one per
+// person, with the join link and its password on separate halves.
 package invite
 
 import (

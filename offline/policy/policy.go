@@ -1,6 +1,5 @@
-// Package policy is what an admin decides for the users of a network: security
-// groups with switches that say what their members may do, and which reader, if any,
-// archives what the network says.
+// Package policy defines policies: security groups, the options that say what their
+// members may do, and the archive user, if any.
 //
 // One version of a group's policy is the body of an identity.SignedConfig,
 // whose scope is the group's name: CBOR, a map with integer keys.
@@ -11,7 +10,7 @@
 //	4  withdrawn  true: this version and all before it count no more
 //	5  rooms      titles of the default rooms of the group's members, ascending
 //	6  rooms of all  the same for everybody of the network
-//	7  clear      those of these titles whose rooms may leave the network unsealed, ascending
+//	7  clear      those of these titles whose rooms may leave the network unencrypted, ascending
 //	8  tracks     hours for which the members' tracks are kept; absent: no longer than their positions
 //
 // Keys that are not known here are skipped and noticed: a later version may

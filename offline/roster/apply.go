@@ -101,7 +101,7 @@ func (r *Roster) revive(woken []*object) (ready []*object) {
 		case errors.As(err, &need):
 			r.park(o, need.on) // there is room: it has just been taken out
 		case err != nil:
-			r.log.Warn("a stored control object is not genuine", "err", err)
+			r.log.Warn("a stored control object fails verification", "err", err)
 		default:
 			ready = append(ready, o)
 		}

@@ -152,7 +152,7 @@ func (r *Roster) checkGiven(w givenWire) (g Generation, err error) {
 	case !v.For(g.Secret):
 		return g, fmt.Errorf("the secret is not the one vouched for: %w", identity.ErrSignature)
 	case r.verifier.Authenticate(chain) != nil:
-		return g, fmt.Errorf("voucher by a stranger: %w", identity.ErrRole)
+		return g, fmt.Errorf("voucher by an unknown issuer: %w", identity.ErrRole)
 	}
 	if err := v.Verify(r.root.ID(), admin); err != nil {
 		return g, err

@@ -32,7 +32,7 @@ func (l Line) NewPassword() ([]byte, error) {
 	for _, r := range l.text {
 		joins := (r == '\u200c' || r == '\u200d') && before >= 0x80 // scripts and emoji that need it
 		if r != ' ' && !joins && (!unicode.IsGraphic(r) || unicode.IsSpace(r) || Invisible(r)) {
-			return nil, fmt.Errorf("it holds a character that nobody sees (%U): type it anew instead of copying it", r)
+			return nil, fmt.Errorf("it contains an invisible character (%U): type it instead of copying it", r)
 		}
 		before = r
 	}

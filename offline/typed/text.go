@@ -1,6 +1,6 @@
-// Package typed reads text as people type and save it: whatever program wrote
-// the file, and whatever mail or a word processor did to it on the way. What
-// cannot be read in one way only is an error that names line, value and cure.
+// Package typed normalises text that people have typed or saved, undoing what
+// editors, email and word processors do to it. Ambiguous input gives an error that
+// names the line, the value and the fix.
 package typed
 
 import (
@@ -21,7 +21,7 @@ type EncodingError struct {
 }
 
 func (e *EncodingError) Error() string {
-	return fmt.Sprintf("line %d has the byte 0x%02x, which is no UTF-8: the file was saved in an old code page; save it again with the encoding UTF-8", e.Line, e.Byte)
+	return fmt.Sprintf("line %d has the byte 0x%02x, which is not UTF-8: the file was saved in an old code page; save it again with the encoding UTF-8", e.Line, e.Byte)
 }
 
 // form is how letters are written in bytes.

@@ -1,4 +1,4 @@
-// Package keep holds on to small files that a node cannot do without.
+// Package keep stores small, essential files redundantly and repairs them.
 //
 // Write keeps a file twice: as it is, and in a copy beside it that knows its
 // own hash. Read finds out which of the two is right, puts the other one
@@ -12,7 +12,7 @@
 // knows of no copies: such a program gives NAME a new time, and then NAME
 // counts.
 //
-// A Shelf is where the bytes of damaged files are kept, see shelf.go.
+// A Shelf is the quarantine, where the bytes of damaged files are kept, see shelf.go.
 package keep
 
 import (

@@ -97,12 +97,12 @@ func (v *Vault) absent() error {
 func (v *Vault) mendPage(sealed []byte, at int64) {
 	v.mended.Do(func() {
 		v.shelf.KeepOpen(v.path(pagesName), "had damaged pages, which were put right from their copy")
-		v.log.Warn("store: vault: a page was damaged and was put right from its copy")
+		v.log.Warn("store: vault: a page was damaged and was repaired from its copy")
 	})
 	if _, err := v.pages.WriteAt(sealed, at); err == nil {
 		err = v.pages.Sync()
 		if err != nil {
-			v.log.Warn("store: vault: cannot sync a page that was put right", "err", err)
+			v.log.Warn("store: vault: cannot sync a page that was repaired", "err", err)
 		}
 	}
 }

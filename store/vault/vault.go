@@ -1,5 +1,5 @@
-// Package vault keeps small secrets that can really be destroyed: a shredded one
-// cannot be recovered from anything the disk ever held.
+// Package vault stores small secrets with secure deletion: an erased secret cannot be
+// recovered from anything the disk ever held.
 //
 //	anchor             opens the topmost page: two slots, each twice (anchor.go)
 //	pages, pages.copy  pages of 4 KiB (page.go), and the same once more (mirror.go)

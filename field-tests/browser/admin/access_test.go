@@ -58,7 +58,7 @@ func TestA02A03A04A05TheWayIn(t *testing.T) {
 	first.Shows("#second-state", "Backup codes left: 10")
 
 	// It holds for commands, and one code does for all calls of one.
-	refused("second factor is needed", withCode("", "admit", "renew"))
+	refused("2FA code is required", withCode("", "admit", "renew"))
 	refused("used already", withCode(wardentest.Code(secret, now), "admit", "renew"))
 	list := file(t, "anna,convoy\nben,convoy\n")
 	rig.Must(t, withCode(wardentest.Code(secret, now.Add(30*time.Second)), "user", "invite", list, "--out", list+".html", "--address", alice.GossipAddr()))
@@ -104,7 +104,7 @@ func TestA02A03A04A05TheWayIn(t *testing.T) {
 
 	// With no node running too.
 	rig.Must(t, alice.Stop())
-	refused("second factor is needed", withCode("", "config", "push", "convoy", "--files", "off"))
+	refused("2FA code is required", withCode("", "config", "push", "convoy", "--files", "off"))
 	refused("used already", withCode(paper[1], "user", "add", "carl", "--address", alice.GossipAddr()))
 	rig.Must(t, withCode(paper[2], "user", "add", "carl", "--address", alice.GossipAddr()))
 	rig.Must(t, alice.Up(alice.Ctx))

@@ -40,7 +40,7 @@ func TestPhotosByCommandAndAPI(t *testing.T) {
 	rig.Must(t, err)
 	rig.Must(t, alice.API.Do(alice.Ctx, http.MethodPost, "/v1/photos?to=bob&name=ford.jpg", bytes.NewReader(data), nil))
 	rig.Must(t, os.WriteFile(file, []byte(place), 0o600))
-	alice.Refused("place cannot be taken out", "photo", "bob", file)
+	alice.Refused("location metadata cannot be removed", "photo", "bob", file)
 
 	var got wire.Messages
 	bob.Poll("both photos", func() (bool, error) {

@@ -14,5 +14,5 @@ func (s *Server) getKeep(*http.Request) (int, any, *wire.Error) {
 
 // noUploads is a node without room for a file in parts, which then comes whole.
 func (*Server) noUploads(*http.Request) (int, any, *wire.Error) {
-	return 0, nil, refuse(http.StatusInsufficientStorage, "no_room_for_upload", "the disk has no room for this file twice")
+	return 0, nil, refuse(http.StatusInsufficientStorage, "no_room_for_upload", "the disk has no space for this file twice")
 }

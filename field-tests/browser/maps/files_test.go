@@ -26,7 +26,7 @@ func TestMapFiles(t *testing.T) {
 	stick, valley := t.TempDir(), mapstest.Vector()
 	written(t, stick, "valley.pmtiles", valley)
 	broken := written(t, stick, "cut.pmtiles", valley[:len(valley)/2])
-	bob.Refused("cut.pmtiles: this is no PMTiles map: it is cut short", "map", "add", stick)
+	bob.Refused("cut.pmtiles: this is not a PMTiles map: it is cut short", "map", "add", stick)
 	rig.Must(t, os.Remove(broken))
 	bob.Until("has these maps already", "map", "add", stick)
 	bob.Refused("is here already", "map", "add", written(t, t.TempDir(), "valley.pmtiles", slices.Concat(valley, make([]byte, 8<<20))))

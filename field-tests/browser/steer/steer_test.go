@@ -81,7 +81,7 @@ func TestByCommand(t *testing.T) {
 	bob.Run("file", "resume", theirs)
 	got(t, bob, theirs, data)
 	alice.Until("arrived", "file", "steer", own)
-	bob.Refused("nothing left to steer", "file", "cancel", theirs)
+	bob.Refused("nothing left to schedule", "file", "cancel", theirs)
 	alice.Refused("exit status 2", "file", "steer", own, "--hours", "tonight")
 
 	_, own, theirs = send(t, alice, bob, "never.bin", "--only-by-stick")

@@ -88,7 +88,7 @@ func (c *conn) hearOut(ctx context.Context, v *visitor) error {
 		proto, err := choose(s, protoRoot, protoHello)
 		if err != nil {
 			s.Reset()
-			return fmt.Errorf("no protocol for strangers: %v", err)
+			return fmt.Errorf("no protocol for unauthenticated peers: %v", err)
 		}
 		v.speaks()
 		if proto == protoHello {

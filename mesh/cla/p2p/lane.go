@@ -43,7 +43,7 @@ const (
 )
 
 // errLane is how secure tells that a connection wants to be a lane.
-var errLane = errors.New("a lane, not a session")
+var errLane = errors.New("a side channel, not a session")
 
 // laneSecrets are those of one lane.
 type laneSecrets struct {
@@ -232,7 +232,7 @@ func (l *Layer) welcomeLane(ctx context.Context, w *wire) error {
 		_, _ = w.Write(s.answer[:]) // without it the peer does not use the lane
 		return nil
 	}
-	return errors.New("lane of no link")
+	return errors.New("side channel belongs to no link")
 }
 
 func (l *Layer) liveLinks() (all []*link) {
@@ -257,7 +257,7 @@ func (in *inLanes) offer(n *lane, number uint64) error {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if number <= in.newest || in.waiting != nil {
-		return errors.New("lane out of turn")
+		return errors.New("unexpected side channel")
 	}
 	in.newest, in.waiting = number, n
 	return nil

@@ -39,7 +39,7 @@ func (c code) String() string {
 	case codeVersion:
 		return "no common protocol version: upgrade one of the nodes"
 	case codeBusy:
-		return "no room for another connection"
+		return "connection limit reached"
 	case codeDuplicate:
 		return "connected already"
 	}

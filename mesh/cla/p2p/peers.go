@@ -30,7 +30,7 @@ import (
 
 var (
 	errVersion   = errors.New("no common protocol version")
-	errCrowded   = errors.New("no room for another connection")
+	errCrowded   = errors.New("connection limit reached")
 	errDuplicate = errors.New("linked already")
 )
 
@@ -445,7 +445,7 @@ func (l *Layer) recheck(c *conn) bool {
 		err = identity.ErrExpired
 	}
 	if err != nil {
-		l.log.Info("peer may not stay", "peer", c.Peer().Short(), "err", err)
+		l.log.Info("peer is no longer admitted", "peer", c.Peer().Short(), "err", err)
 		c.Close()
 		return false
 	}

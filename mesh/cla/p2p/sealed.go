@@ -95,7 +95,7 @@ func takeSealed(w io.Writer, r *bufio.Reader, info []byte, wanted func() bool) (
 	}
 	given, err := hpke.Open(key, hpke.HKDFSHA256(), hpke.AES256GCM(), info, sealed)
 	if err != nil {
-		return nil, fmt.Errorf("sealed secrets do not open: %w", identity.ErrMalformed)
+		return nil, fmt.Errorf("cannot decrypt the secrets: %w", identity.ErrMalformed)
 	}
 	return given, nil
 }

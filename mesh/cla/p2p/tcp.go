@@ -29,7 +29,7 @@ type netConn = net.Conn
 func be32(b []byte) uint32 { return binary.BigEndian.Uint32(b) }
 
 // errAllowance ends a stranger that sends more than a hello can need.
-var errAllowance = errors.New("stranger sent too much")
+var errAllowance = errors.New("unauthenticated peer sent too much")
 
 // A wire is a TCP connection below Noise. Until its peer is admitted it
 // passes only maxStrangerBytes, so that a stranger can fill no window.
@@ -186,7 +186,7 @@ func (t *transport) dialTCP(ctx context.Context, id identity.NodeID, addr string
 }
 
 // errBusy is a connection that ended before its peer was proven.
-var errBusy = errors.New("closed before the handshake was over, the other node may be busy with strangers")
+var errBusy = errors.New("closed before the handshake was over, the other node may be rate limiting new connections")
 
 // secure makes a session of a TCP connection: Noise, then yamux. expect is
 // the peer to be found there, empty for anybody.

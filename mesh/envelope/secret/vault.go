@@ -114,7 +114,7 @@ func (b Box) Key(id ID) (k [32]byte, err error) {
 // Shred forgets a secret with the next commit.
 func (b Box) Shred(id ID) error {
 	if err := b.vault.Shred(id); err != nil {
-		return fmt.Errorf("envelope: shred secret: %w", err)
+		return fmt.Errorf("envelope: erase secret: %w", err)
 	}
 	return nil
 }

@@ -2,7 +2,7 @@
 //
 // It promises that no derivation exceeds 64 MiB or 6 passes, whatever a file
 // or a link asks for; that one derivation runs at a time, with four waiting
-// at most, so that a board of 512 MB survives four logins at once; and that
+// at most, so that a machine of 512 MB survives four logins at once; and that
 // the memory is back with the operating system when Derive returns.
 //
 // In bytes, parameters are

@@ -1,5 +1,5 @@
-// Package conferences has the calls of the HTTP interface for calls of many.
-// Package api binds them, and API.md describes them.
+// Package conferences implements the HTTP endpoints for conferences. Package api
+// routes them, and API.md describes them.
 package conferences
 
 import (

@@ -51,7 +51,7 @@ func (c *Console) act(w http.ResponseWriter, r *http.Request, next http.Handler,
 
 func (c *Console) note(e warden.Entry) {
 	if err := c.warden.Note(e); err != nil {
-		c.Log.Error("an admin's act is not in the record", "err", err)
+		c.Log.Error("cannot write an admin action to the audit log", "err", err)
 	}
 }
 

@@ -1,15 +1,16 @@
-// Package console lets the admin page make the admin's calls, and writes down every act
-// of an admin, by the page or by a command.
+// Package console gives the admin page access to the admin endpoints, and writes
+// every admin action to the audit log, whether it came from that page or from a
+// command.
 //
-// A call needs nothing of its own for that. The page's session stands in for the socket at
+// An endpoint needs nothing of its own for that. The page's session stands in for the socket at
 // the paths listed here, and for the password wherever the key is opened (package warden).
 //
-// These rules bind:
+// Invariants:
 //
 //   - A session's token has two halves: a cookie that no script reads, and a header that no
 //     other site or port can set. A user's session counts for nothing here, nor this one there.
 //   - Nothing is served over plain HTTP to another machine.
-//   - An act is written down before it is answered.
+//   - An action is logged before it is answered.
 package console
 
 import (
@@ -141,7 +142,7 @@ func invalid(format string, args ...any) *wire.Error {
 var (
 	errNoSession = refuse(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token was revoked", "log in again at /admin/")
 	errNotHere   = refuse(http.StatusForbidden, "operator_only", "an admin's session or token does not reach this call", "use the outrider command on the node itself")
-	errPlain     = refuse(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider page` prints")
+	errPlain     = refuse(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider web` prints")
 	errUnmeant   = refuse(http.StatusForbidden, "missing_header", "the request lacks Origin, or the header X-Outrider: 1", "programs use the node's socket")
 )
 

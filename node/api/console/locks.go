@@ -20,7 +20,7 @@ const (
 	lockLasts   = time.Hour // after the last guess that was judged
 )
 
-var errLockedOut = refuse(http.StatusForbidden, "admin_locked", "the admin page is locked after too many wrong guesses",
+var errLockedOut = refuse(http.StatusForbidden, "admin_locked", "the admin page is locked after too many failed logins",
 	"it ends after an hour, by a code from the paper, or on the node with: outrider admin locks --end")
 
 // locks has at most lockAfar addresses of other machines, since no more may guess.

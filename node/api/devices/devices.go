@@ -1,5 +1,5 @@
-// Package devices has the calls with which users connect their own TAK clients.
-// Package api binds them, and says who asks.
+// Package devices implements the HTTP endpoints with which users enrol their own TAK
+// clients. Package api routes and authenticates the requests.
 package devices
 
 import (

@@ -1,5 +1,5 @@
-// Package drawers has the calls of the HTTP interface for what conversations have saved.
-// Package api binds them, and API.md describes them.
+// Package drawers implements the HTTP endpoints for a conversation's saved files.
+// Package api routes them, and API.md describes them.
 package drawers
 
 import (

@@ -1,5 +1,6 @@
-// Package find has the calls of the HTTP interface for many messages: search, days, alerts,
-// reading, emptying, forwarding and export. Package api binds them, and API.md describes them.
+// Package find implements the HTTP endpoints that work on many messages: search,
+// days, alerts, marking as read, emptying, forwarding and export. Package api routes
+// them, and API.md describes them.
 package find
 
 import (

@@ -37,7 +37,7 @@ func (g Gate) Admit(r *http.Request) error {
 	}
 	if !g.allows(r.Host) {
 		return &wire.Error{Status: http.StatusMisdirectedRequest, Code: "wrong_host", Message: "this node is not known under that name",
-			Hint: "use one of the addresses that `outrider page` prints, or add the name to page.allowed_hosts"}
+			Hint: "use one of the addresses that `outrider web` prints, or add the name to page.allowed_hosts"}
 	}
 	if site := r.Header.Get("Sec-Fetch-Site"); site == "cross-site" || site == "same-site" {
 		if IsCall(r.URL.Path) || r.Method != http.MethodGet {

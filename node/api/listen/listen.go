@@ -1,7 +1,7 @@
-// Package listen serves HTTP to operators on a unix socket and to browsers and
-// scrapers on TCP. Nobody can hold all connections or ask without end: strangers,
-// known addresses and accounts of this machine have limits of their own, and every
-// request has its deadlines. A handler learns from From who asks.
+// Package listen serves HTTP to operators on a unix socket, and to browsers and
+// scrapers on TCP. Unauthenticated peers, known addresses and local accounts have
+// separate connection and rate limits, and every request has deadlines. From
+// identifies the caller to a handler.
 package listen
 
 import (
@@ -148,7 +148,7 @@ func Socket(path string) (net.Listener, error) {
 	}
 	if st, err := os.Lstat(path); err == nil {
 		if st.Mode()&os.ModeSocket == 0 {
-			return nil, fmt.Errorf("api: listen on socket: something that is no socket has that name")
+			return nil, fmt.Errorf("api: listen on socket: something that is not a socket has that name")
 		}
 		if err := os.Remove(path); err != nil {
 			return nil, fmt.Errorf("api: listen on socket: %w", err)

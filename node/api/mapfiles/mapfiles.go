@@ -1,5 +1,5 @@
-// Package mapfiles has the calls of the HTTP interface for the node's map files.
-// Package api binds them, and API.md describes them.
+// Package mapfiles implements the HTTP endpoints for the node's map files. Package
+// api routes them, and API.md describes them.
 package mapfiles
 
 import (

@@ -1,5 +1,5 @@
-// Package nodes has the calls of the HTTP interface for the list of all nodes, their
-// settings and updates. Package api binds them, and API.md describes them.
+// Package nodes implements the HTTP endpoints for the node list, remote settings and
+// updates. Package api routes them, and API.md describes them.
 package nodes
 
 import (

@@ -1,5 +1,5 @@
-// Package objects has the calls of the HTTP interface for the shared map. Package api
-// binds them, and API.md describes them.
+// Package objects implements the HTTP endpoints for shared map objects. Package api
+// routes them, and API.md describes them.
 //
 // One id may stand in several conversations, since a TAK client sends a marker to one
 // person after the other. Users see one object: an alert before all else, then the newest.

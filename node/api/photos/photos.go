@@ -1,5 +1,5 @@
-// Package photos has the call of the HTTP interface that sends a photo or a video. Package api
-// binds it, and API.md describes it.
+// Package photos implements the HTTP endpoint that sends a photo or a video. Package
+// api routes it, and API.md describes it.
 package photos
 
 import (

@@ -1,6 +1,6 @@
-// Package picture has the calls of the HTTP interface that tell what a user knows of the
-// map: tracks, and all of it as KML or GeoJSON. Package api binds them, and API.md
-// describes them.
+// Package picture implements the HTTP endpoints that export a user's map: tracks, and
+// the whole map as KML or GeoJSON. Package api routes them, and API.md describes
+// them.
 package picture
 
 import (

@@ -1,7 +1,8 @@
-// Package squeeze compresses JSON so that its length tells nothing of people's words.
+// Package squeeze compresses JSON so that the compressed length does not leak the
+// content of users' texts.
 //
-// An answer has a stranger's text beside a friend's. Ordinary gzip gets shorter when the two
-// agree, and lengths show through TLS: a stranger on the same Wi-Fi could guess a text letter by
+// An answer has an attacker's text beside a friend's. Ordinary gzip gets shorter when the two
+// agree, and lengths show through TLS: an attacker on the same Wi-Fi could guess a text letter by
 // letter (BREACH). Here only field names, punctuation and the values of some fields are ever
 // repeated or referred to. All else goes byte by byte under the fixed code of RFC 1951,
 // section 3.2.6. No library lets its caller say which bytes may be matched.

@@ -1,6 +1,6 @@
-// Package talk has the calls of the HTTP interface for what people do with messages
-// that exist: edit, react, acknowledge, star, delete, and marks of conversations.
-// Package api binds them, and API.md describes them.
+// Package talk implements the HTTP endpoints that edit, react to, acknowledge, star
+// and delete messages, and set flags on conversations. Package api routes them, and
+// API.md describes them.
 package talk
 
 import (

@@ -1,5 +1,5 @@
-// Package transfers has the calls of the HTTP interface that steer files on their way.
-// Package api binds them, and API.md describes them.
+// Package transfers implements the HTTP endpoints for the transfer schedules of
+// files. Package api routes them, and API.md describes them.
 package transfers
 
 import (

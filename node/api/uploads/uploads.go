@@ -1,7 +1,7 @@
-// Package uploads keeps files that come in parts, until they are whole and sent.
-// Package api binds it, and API.md describes the calls.
+// Package uploads stores resumable uploads until they are complete and sent. Package
+// api routes its endpoints, and API.md describes them.
 //
-// An upload is one file of pieces, each sealed by itself (XChaCha20-Poly1305, a random
+// An upload is one file of pieces, each encrypted by itself (XChaCha20-Poly1305, a random
 // nonce before it, its number as additional data). The length of that file says how
 // much is here, so nothing else is stored and nothing is synced: what a power cut
 // has damaged does not open, is cut off, and comes again. Name and key of the file
@@ -217,7 +217,7 @@ func (u *Upload) admit(at int64) error {
 	}
 	free, err := f.free(f.dir)
 	if err == nil && free < 2*u.Size-at+f.floor+Reserve {
-		err = noRoom("the disk has no room for this file twice")
+		err = noRoom("the disk has no space for this file twice")
 	}
 	return err
 }

@@ -1,6 +1,5 @@
-// Package whip has the calls of the HTTP interface for machines that send video
-// by WHIP (RFC 9725) or fetch it by WHEP. Package api binds them, and API.md
-// describes them.
+// Package whip implements the HTTP endpoints for publishing video by WHIP (RFC 9725)
+// and playing it by WHEP. Package api routes them, and API.md describes them.
 package whip
 
 import (

@@ -7,24 +7,24 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"age_uncertain", "how long this node was switched off is not known: messages may live longer here than meant", "nothing is lost; connect GPS or NTP and it is counted"},
 	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock; until then no certificates are issued here, and nothing expires early"},
 	{"clock_unconfirmed", "nothing has confirmed this node's clock since it started", "nothing is lost; connect GPS or NTP, or compare the clock by hand"},
-	{"config_conflict", "two versions of a group's policy carry one number and differ; the stricter value of each field is in force", "ask the admins whether both are theirs; outrider config list shows which"},
-	{"config_past_date", "a group's policy in force here is past its date", "it stays in force; ask the admin for a newer one (outrider config list)"},
+	{"config_conflict", "two versions of a group's policy carry one number and differ; the stricter value of each field is in force", "ask the admins whether both are theirs; outrider policy list shows which"},
+	{"config_past_date", "a group's policy in force here is past its date", "it stays in force; ask the admin for a newer one (outrider policy list)"},
 	{"config_unverified", "a policy was applied while the clock was not confirmed; its dates are judged again when it is", "connect GPS or NTP"},
-	{"device_ends", "a user's device certificate ends within 30 days", "the user logs in on this node once"},
-	{"disk_failing", "this node's disk takes nothing any more: no message can be sent, received or marked here", "look at the disk (dmesg, df, mount), then start the node anew; outrider doctor tells more"},
-	{"disk_full", "the disk of this node is nearly full: what is here can be read, but new mail and files are refused", "free space on the disk; the node goes on by itself"},
-	{"files_repaired", "the disk had damaged files of this node, which were put right as far as possible", "outrider doctor tells which; look at the disk, and remove the note with outrider doctor --repair --forget"},
+	{"device_ends", "a user's device certificate expires within 30 days", "the user logs in on this node once"},
+	{"disk_failing", "this node cannot write to its disk: no message can be sent, received or marked here", "check the disk (dmesg, df, mount), then restart the node; outrider doctor tells more"},
+	{"disk_full", "the disk of this node is nearly full: what is here can be read, but new messages and files are refused", "free space on the disk; the node resumes automatically"},
+	{"files_repaired", "files of this node were corrupt on disk, and were repaired as far as possible", "outrider doctor tells which; check the disk, and remove the note with outrider doctor --repair --forget"},
 	{"join_unverified", "this node joined while its clock was not confirmed; the link's validity is checked when it is", "connect GPS or NTP, or ask the admin for outrider admit accept"},
-	{"board_replaced", "another board was restored from a copy of this one and goes on for it; what is here can be read, and nothing is sent", "use the other board; if that one is gone, stop this node, outrider restore --here, outrider up"},
-	{"old_board", "the board that this one was restored from has turned up and has retired", "go on here; what only the old board holds can be read there until it expires"},
-	{"join_void", "the join link of this node had ended when it was used, so it speaks to nobody", "ask the admin for a new link, then outrider join; what is stored here is kept"},
-	{"members_end", "certificates of users or nodes end within 30 days, or have ended, and do not renew themselves", "outrider admit list says whose, and what to do"},
-	{"node_ends", "this node's certificate ends within 30 days", "it is renewed by itself once the admin's node is up; then meet any node, or bring a stick from one"},
+	{"board_replaced", "this node was replaced by one restored from its backup; messages can be read here, but not sent", "use the other machine; if that one is gone, stop this node, outrider restore --here, outrider up"},
+	{"old_board", "the machine that this node was restored from has reappeared; it no longer sends messages", "keep using this node; messages that only the old machine holds can be read there until they expire"},
+	{"join_void", "the join link of this node had expired when it was used, so it cannot connect to other nodes", "ask the admin for a new link, then outrider join; what is stored here is kept"},
+	{"members_end", "certificates of users or nodes expire within 30 days, or have expired, and are not renewed automatically", "outrider admit list says whose, and what to do"},
+	{"node_ends", "this node's certificate expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
 	{"page_shared", "this device opened the page under the certificate that all nodes of the network share, and each of them can pose as this page", "open /install/ on the page and install this node's own certificate"},
-	{"policy_lost", "this node's policies were damaged on its disk: files and positions are refused until they come again", "meet another node; a policy that came by link or file is applied again with outrider config apply"},
+	{"policy_lost", "this node's policies were damaged on its disk: files and positions are refused until they come again", "meet another node; a policy that came by link or file is applied again with outrider policy apply"},
 	{"renewal_off", "no certificate of this network renews itself yet", "type the admin password once: outrider admit renew"},
-	{"store_full", "this node's store is more than 90 % full; mail and files that find no room are refused", "outrider doctor tells what fills it; raise the limit below [store], or bring the node near those its mail is for"},
-	{"user_ends", "the certificate of a user of this node ends within 30 days", "it is renewed by itself once the admin's node is up; then meet any node, or bring a stick from one"},
+	{"store_full", "this node's store is more than 90 % full; messages and files that do not fit are refused", "outrider doctor tells what fills it; raise the limit below [store], or bring the node in range of its messages' recipients"},
+	{"user_ends", "the certificate of a user of this node expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
 }
 
 // Warned puts codes into words. missing is how many bytes are to be freed on
@@ -39,7 +39,7 @@ func Warned(codes []string, missing uint64) []Warning {
 			v := Warning{Code: w.Code, Message: w.Message, Hint: w.Hint}
 			if c == "disk_full" && missing > 0 {
 				v.Bytes = missing
-				v.Hint = fmt.Sprintf("free %d MB on the disk; the node goes on by itself", (missing+999_999)/1_000_000)
+				v.Hint = fmt.Sprintf("free %d MB on the disk; the node resumes automatically", (missing+999_999)/1_000_000)
 			}
 			out = append(out, v)
 		}

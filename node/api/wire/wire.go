@@ -1,6 +1,6 @@
-// Package wire has what a node's HTTP interface says, as types, and a client that
-// says it. There is no server in it: package api, the outrider command and the test
-// instruments all speak in these types. ../API.md is the reference.
+// Package wire defines the request and response types of a node's HTTP API, and a
+// client for it. Package api, the outrider command and the test tools share these
+// types. ../API.md is the reference.
 //
 // Names, order and absence of fields are part of the interface. A new field leaves
 // itself out while it is empty: a node of an earlier version refuses requests with

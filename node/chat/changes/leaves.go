@@ -150,6 +150,6 @@ func (c *Changes) seal(ctx context.Context, like content.File, write func(io.Wri
 // forget deletes a blob that no row has come to need.
 func (c *Changes) forget(ctx context.Context, root blob.Root) {
 	if err := c.Cfg.Blobs.Drop(context.WithoutCancel(ctx), root); err != nil {
-		c.Cfg.Log.Warn("chat: delete a file's leaves", "err", err)
+		c.Cfg.Log.Warn("chat: cannot delete a file's chunks", "err", err)
 	}
 }

@@ -50,7 +50,7 @@ func (c *Changes) Prepare(ctx context.Context, d chat.FileDraft, body []byte, ro
 	})
 	if err != nil {
 		if !errors.Is(err, errTooMuch) && ctx.Err() == nil {
-			c.Cfg.Log.Info("chat: a file goes whole, as its changes could not be made", "err", err)
+			c.Cfg.Log.Info("chat: cannot compute a file's delta; sending the whole file", "err", err)
 		}
 		return plain
 	}
@@ -146,7 +146,7 @@ func (c *Changes) TakeAsk(t *history.Tx, m *envelope.Opened) error {
 			err = c.around.Reseal(ctx, r)
 		}
 		if err != nil && !history.Quiet(err) {
-			c.Cfg.Log.Warn("chat: give the whole of a file", "err", err) // the reader asks again
+			c.Cfg.Log.Warn("chat: cannot send the whole file", "err", err) // the reader asks again
 		}
 	})
 	return nil

@@ -72,11 +72,11 @@ func (c *Changes) built(ctx context.Context, id chat.MessageID, whole content.Fi
 	}
 	c.hist.Change(t, r)
 	if err := c.hist.Commit(ctx, t); err != nil {
-		c.Cfg.Log.Warn("chat: note what became of a file's changes", "err", err)
+		c.Cfg.Log.Warn("chat: cannot save the state of a file's delta", "err", err)
 		return false
 	}
 	if fault != nil {
-		c.Cfg.Log.Info("chat: the whole of a file is asked for", "err", fault)
+		c.Cfg.Log.Info("chat: requesting the whole file", "err", fault)
 		c.Ask(ctx)
 		return false
 	}
@@ -109,7 +109,7 @@ func (c *Changes) Again(t *history.Tx, first, r *history.Record, stored bool) {
 	c.hist.Change(t, first)
 	t.Finally(func(ctx context.Context) {
 		if err := chat.PassRule(ctx, c.Cfg.Agent, was.Root, r.File.Root); err != nil {
-			c.Cfg.Log.Warn("chat: a file that comes whole has lost its rule", "err", err)
+			c.Cfg.Log.Warn("chat: a file that is resent in full has lost its transfer schedule", "err", err)
 		}
 		c.around.Check(first.Msg)
 	})

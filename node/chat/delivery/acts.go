@@ -12,7 +12,7 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-var errOnce = fmt.Errorf("chat: the name of an act has at most %d bytes: %w", chat.MaxOnce, chat.ErrInvalid)
+var errOnce = fmt.Errorf("chat: an idempotency key has at most %d bytes: %w", chat.MaxOnce, chat.ErrInvalid)
 
 // An Act is one wish to send something. Whoever loses the answer repeats the
 // act under the same name, and the message exists once: its row keeps a keyed

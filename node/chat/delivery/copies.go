@@ -52,7 +52,7 @@ func (c *copies) startOver(at time.Time, folder int64) error {
 	if err := c.epochs.Ring.StartOver(at, seen); err != nil {
 		return fmt.Errorf("chat: start over: %w", err)
 	}
-	c.Cfg.Log.Warn("chat: this device was put back from a copy; it asks the others for what it does not have")
+	c.Cfg.Log.Warn("chat: this device was restored from a backup; requesting missing data from the others")
 	c.epochs.Unshown, c.progress.Regrouped = true, true // the new prekeys go out, and questions to everybody
 	return c.board.Save(func(b *epochs.BackRecord) {
 		*b = epochs.BackRecord{Folder: cmp.Or(folder, b.Folder), At: prekey.RestoredAt(c.epochs.Ring.NextPrekey()), Redo: true, Began: c.NowMS(), Elapsed: c.Elapsed()}
@@ -68,7 +68,7 @@ func (c *copies) wentBack(ctx context.Context, own bool) {
 		return
 	}
 	if err := c.startOver(c.Cfg.Clock.Now(), 0); err != nil {
-		c.Cfg.Log.Warn("chat: a sign that this device was put back from a copy waits", "err", err)
+		c.Cfg.Log.Warn("chat: this device seems restored from a backup, but cannot start over yet", "err", err)
 		return
 	}
 	c.Look(ctx)
@@ -92,7 +92,7 @@ func (c *copies) Look(ctx context.Context) {
 	if err := c.run(ctx); err != nil && !c.hist.Closed() {
 		c.progress.Regrouped = true
 		if !history.Quiet(err) {
-			c.Cfg.Log.Warn("chat: what a restored device needs waits", "err", err)
+			c.Cfg.Log.Warn("chat: recovery of a restored device is delayed", "err", err)
 		}
 	}
 }
@@ -131,7 +131,7 @@ func (c *copies) hearOld() error {
 	d, _ := c.Cfg.Roster.Device(c.Device)
 	for _, p := range d.Prekeys {
 		if at := p.NotBefore.UnixMilli(); p.Number == 0 && !p.NotBefore.Before(prekey.RestoreTime(c.board.Back.At)) && at > c.board.Back.Old {
-			c.Cfg.Log.Warn("chat: the board that this one was restored from has turned up; it has retired", "seen", p.NotBefore)
+			c.Cfg.Log.Warn("chat: the machine that this node was restored from has reappeared; it no longer sends messages", "seen", p.NotBefore)
 			return c.board.Save(func(b *epochs.BackRecord) { b.Old = at })
 		}
 	}
@@ -435,7 +435,7 @@ func (c *copies) retire(ctx context.Context, at uint32) error {
 		return nil
 	}
 	since := prekey.RestoreTime(at)
-	c.Cfg.Log.Warn("chat: another board was restored from a copy of this one and goes on for it; this one sends and opens nothing more", "restored", since)
+	c.Cfg.Log.Warn("chat: this node was replaced by one restored from its backup; it no longer sends or decrypts messages", "restored", since)
 	for _, v := range c.hist.Convs {
 		if err := c.handOver(ctx, v.To(), since); err != nil {
 			return err

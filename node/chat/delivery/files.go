@@ -99,7 +99,7 @@ func (fs *Files) dropFile(t *history.Tx, r *history.Record) {
 			return
 		}
 		if err := fs.Cfg.Blobs.Drop(context.Background(), root); err != nil {
-			fs.Cfg.Log.Warn("chat: delete a file's leaves", "err", err)
+			fs.Cfg.Log.Warn("chat: cannot delete a file's chunks", "err", err)
 		}
 	})
 }
@@ -191,7 +191,7 @@ func (fs *Files) NoteChecked(ctx context.Context, id chat.MessageID, fault error
 		fs.receipts.ConfirmRow(t, content.TypeComplete, r)
 	}
 	if err := fs.hist.Commit(ctx, t); err != nil {
-		fs.Cfg.Log.Warn("chat: note that a file is complete", "err", err)
+		fs.Cfg.Log.Warn("chat: cannot record that a file is complete", "err", err)
 		return
 	}
 	if r.File.Done {

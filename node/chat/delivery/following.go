@@ -103,7 +103,7 @@ func (f *follower) look() (view chat.File, err error) {
 	if f.seal.Size == 0 {
 		f.seal = seal
 	} else if seal != f.seal {
-		return view, fmt.Errorf("chat: the file was sent anew: %w", chat.ErrNotComplete)
+		return view, fmt.Errorf("chat: the file was sent again: %w", chat.ErrNotComplete)
 	}
 	return view, nil
 }

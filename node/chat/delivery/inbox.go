@@ -118,7 +118,7 @@ func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 	}
 	if err := ib.Settle(ctx, o); err != nil {
 		if !history.Quiet(err) {
-			ib.Cfg.Log.Warn("chat: arrived bundles wait", "err", err)
+			ib.Cfg.Log.Warn("chat: processing of received bundles is delayed", "err", err)
 		}
 		for _, ev := range batch {
 			ib.wait(ev)
@@ -206,7 +206,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 		o.T.Finally(func(ctx context.Context) { ib.epochs.AskRekey(ctx, ev.Tag, content.RekeyTooFarAhead) })
 		o.later = append(o.later, ev)
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
-		ib.Cfg.Log.Debug("chat: dropped a bundle that does not open", "bundle", ev.ID, "err", err)
+		ib.Cfg.Log.Debug("chat: dropped a bundle that cannot be decrypted", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
 	default: // unknown sender or epoch, a later version, too many at once, a fault of ours
 		o.later = append(o.later, ev)
@@ -274,10 +274,10 @@ func (ib *inbox) openEpoch(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		ib.oneSecret.Keep(o.T, wrong)
 		o.done = append(o.done, ev)
 	case errors.Is(err, epochs.ErrReaderSends):
-		ib.Cfg.Log.Info("chat: an epoch waits that has an archive reader as a member", "bundle", ev.ID) // the designation may have ended
+		ib.Cfg.Log.Info("chat: an epoch waits that has an archive user as a member", "bundle", ev.ID) // the designation may have ended
 		o.later = append(o.later, ev)
 	case errors.Is(err, envelope.ErrForged), errors.Is(err, envelope.ErrMalformed):
-		ib.Cfg.Log.Debug("chat: dropped an epoch start that does not open", "bundle", ev.ID, "err", err)
+		ib.Cfg.Log.Debug("chat: dropped an epoch start that cannot be decrypted", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
 	default:
 		ib.startWaits(o, ev, err)
@@ -314,7 +314,7 @@ func (ib *inbox) startWaits(o *Opening, ev chat.Arrived, why error) {
 	case errors.Is(why, envelope.ErrOpening):
 		o.T.Finally(ib.watch)
 	case errors.Is(why, epochs.ErrUnarchived), errors.Is(why, epochs.ErrUnknownReader):
-		ib.Cfg.Log.Info("chat: an epoch waits", "bundle", ev.ID, "err", why)
+		ib.Cfg.Log.Info("chat: an epoch is delayed", "bundle", ev.ID, "err", why)
 		ib.arch.NoteRefused(ev.ID, why)
 	}
 }

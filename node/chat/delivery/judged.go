@@ -34,7 +34,7 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 			continue
 		}
 		if err := pr.outbox.setState(ctx, r, state, fail); err != nil && !history.Quiet(err) {
-			pr.Cfg.Log.Warn("chat: a message and a revocation", "err", err)
+			pr.Cfg.Log.Warn("chat: cannot apply a revocation to a message", "err", err)
 		}
 		if !pr.hist.Closed() {
 			pr.undelivered.Ids[id] = r.Unsent()
@@ -66,7 +66,7 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 		}
 		if err != nil && !history.Quiet(err) {
 			pr.Regrouped = true // tried again with the next round
-			pr.Cfg.Log.Warn("chat: a message to a device that is gone cannot be sealed again now", "err", err)
+			pr.Cfg.Log.Warn("chat: a message to a device that is gone cannot be encrypted again now", "err", err)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (pr *progress) FailUnarchived(ctx context.Context) {
 			continue // a row that cannot be read is somebody else's to report
 		}
 		if err := pr.outbox.setState(ctx, r, chat.StateFailed, history.FailUnarchived); err != nil && !history.Quiet(err) {
-			pr.Cfg.Log.Warn("chat: a message was sealed before the archive was known", "err", err)
+			pr.Cfg.Log.Warn("chat: a message was encrypted before the archive was known", "err", err)
 		}
 	}
 }

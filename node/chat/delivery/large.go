@@ -53,7 +53,7 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		return err == nil && ib.takeTally(o, m) == nil
 	})
 	if err != nil {
-		ib.Cfg.Log.Debug("chat: dropped a bundle that does not open", "bundle", ev.ID, "err", err)
+		ib.Cfg.Log.Debug("chat: dropped a bundle that cannot be decrypted", "bundle", ev.ID, "err", err)
 	}
 	if waits {
 		o.later = append(o.later, ev)
@@ -123,6 +123,6 @@ func (ib *inbox) announce(ctx context.Context) {
 	t := ib.hist.Begin()
 	ib.rooms.Announce(t, ib.receipts.NoteRemoval)
 	if err := ib.hist.CommitRows(ctx, t); err != nil && !history.Quiet(err) {
-		ib.Cfg.Log.Warn("chat: note that a removal is known", "err", err)
+		ib.Cfg.Log.Warn("chat: cannot record that a removal is known", "err", err)
 	}
 }

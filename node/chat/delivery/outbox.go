@@ -33,7 +33,7 @@ func (ob *outbox) mayWriteIn(c identity.Conversation) error {
 	case c == identity.With(ob.User):
 		return fmt.Errorf("chat: a message to oneself goes nowhere: %w", chat.ErrInvalid)
 	case c.Kind == identity.Direct && ob.arch.Reader(c.ID) != nil:
-		return fmt.Errorf("chat: an archive reader gets a copy of everything and is written to by nobody: %w", chat.ErrInvalid)
+		return fmt.Errorf("chat: an archive user gets a copy of everything and cannot be written to: %w", chat.ErrInvalid)
 	case c.Kind == identity.Direct && ob.people.Apart(c.ID):
 		return &chat.Plain{Text: "they are of another network, and no agreement covers you both now; ask an admin", Is: chat.ErrRole}
 	case c.Kind == identity.Direct:
@@ -378,7 +378,7 @@ func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 	st := ob.lifetimes.StateOf(r)
 	switch {
 	case r.Out && !r.Synced && st == chat.StateWaiting:
-		return fmt.Errorf("%w: it waits for keys, and goes by itself as soon as they arrive", chat.ErrState)
+		return fmt.Errorf("%w: it waits for keys, and is sent automatically as soon as they arrive", chat.ErrState)
 	case !r.Out || r.Synced || st != chat.StateQueued && st != chat.StateFailed:
 		return fmt.Errorf("%w: only what is queued or has failed can be tried again", chat.ErrState)
 	}

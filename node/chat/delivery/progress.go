@@ -180,7 +180,7 @@ func (pr *progress) ResumeOne(ctx context.Context, id chat.MessageID) {
 		err = pr.catchUp(ctx, r)
 	}
 	if err != nil && !history.Quiet(err) {
-		pr.Cfg.Log.Warn("chat: an outgoing message cannot go on now", "err", err)
+		pr.Cfg.Log.Warn("chat: an outgoing message is delayed", "err", err)
 	}
 }
 

@@ -46,7 +46,7 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	}
 	ob.screens.Changed(r)
 	if err := ob.tellRecall(ctx, r); err != nil && !history.Quiet(err) {
-		ob.Cfg.Log.Warn("chat: a recall waits", "err", err) // it is durable that it is owed
+		ob.Cfg.Log.Warn("chat: a recall is delayed", "err", err) // it is durable that it is owed
 	}
 	return nil
 }

@@ -166,7 +166,7 @@ func (sh *shares) TellEnds(ctx context.Context) {
 			continue
 		}
 		if err := sh.tellEnd(ctx, to, *r); err != nil && !history.Quiet(err) {
-			sh.Cfg.Log.Warn("chat: the end of a live share waits", "err", err)
+			sh.Cfg.Log.Warn("chat: the end of a live share is delayed", "err", err)
 		}
 	}
 	if !sh.hist.Closed() {

@@ -145,11 +145,11 @@ func (ib *inbox) admit(m *envelope.Opened) error {
 // shown is dropped.
 func (ib *inbox) turnAway(o *Opening, ev chat.Arrived, m *envelope.Opened, why error) {
 	if errors.Is(why, epochs.ErrReaderSends) {
-		ib.Cfg.Log.Warn("chat: dropped a message of an archive reader, who may not send", "bundle", ev.ID)
+		ib.Cfg.Log.Warn("chat: dropped a message of an archive user, who may not send", "bundle", ev.ID)
 		o.msgs, o.done = append(o.msgs, m), append(o.done, ev)
 		return
 	}
-	ib.Cfg.Log.Info("chat: a message waits", "bundle", ev.ID, "err", why)
+	ib.Cfg.Log.Info("chat: a message is delayed", "bundle", ev.ID, "err", why)
 	ib.arch.NoteRefused(ev.ID, why)
 	ib.epochs.Ring.Refuse(m)
 	o.later = append(o.later, ev)
@@ -333,7 +333,7 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	if n.Reason == content.RekeyCloned || n.Restored > 0 {
 		o.T.Finally(func(ctx context.Context) {
 			if err := ib.copies.take(ctx, m, n); err != nil && !history.Quiet(err) {
-				ib.Cfg.Log.Warn("chat: answer a device that was put back from a copy", "err", err)
+				ib.Cfg.Log.Warn("chat: cannot answer a device that was restored from a backup", "err", err)
 			}
 		})
 		return nil
@@ -345,7 +345,7 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	o.T.Finally(func(ctx context.Context) {
 		if ib.epochs.RekeyDue("by/" + history.DeviceIn(m.Device, c)) {
 			if err := ib.outbox.rekeyAll(ctx, c, m.Device, n); err != nil && !history.Quiet(err) {
-				ib.Cfg.Log.Warn("chat: seal again", "err", err)
+				ib.Cfg.Log.Warn("chat: re-encrypt", "err", err)
 			}
 		}
 	})

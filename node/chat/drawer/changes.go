@@ -21,7 +21,7 @@ func (d *Drawers) May(in identity.Conversation) error {
 		return err
 	}
 	if !rooms.Keeps(d.rooms, in, d.User) {
-		return &chat.Plain{Text: "only moderators change the drawer of this room", Is: chat.ErrRole}
+		return &chat.Plain{Text: "only moderators can change the saved files of this room", Is: chat.ErrRole}
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, ke
 		}
 	}
 	if raw.Len() > chat.MaxItemBody {
-		return &chat.Plain{Text: "that text is too long for a drawer: put it in as a file", Is: chat.ErrInvalid}
+		return &chat.Plain{Text: "that text is too long to save: add it as a file", Is: chat.ErrInvalid}
 	}
 	p, err := d.shelf.Plan(chat.ItemDraft{To: in, Space: space, Key: key, Body: raw.Bytes()})
 	if err != nil {
@@ -55,7 +55,7 @@ func (d *Drawers) write(ctx context.Context, in identity.Conversation, space, ke
 
 func (s state) hasRoom() error {
 	if len(s.Entries)+len(s.Folders) >= chat.MaxInDrawer {
-		return &chat.Plain{Text: fmt.Sprintf("a drawer has at most %d entries and folders: remove some", chat.MaxInDrawer), Is: chat.ErrState}
+		return &chat.Plain{Text: fmt.Sprintf("saved files are limited to %d entries and folders: remove some", chat.MaxInDrawer), Is: chat.ErrState}
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func (d *Drawers) MoveFolder(ctx context.Context, in identity.Conversation, from
 		}
 		return d.write(ctx, in, folders, to, &body{}, nil)
 	case !slices.Contains(s.Folders, from):
-		return &chat.Plain{Text: "the drawer has no such folder", Is: chat.ErrNotFound}
+		return &chat.Plain{Text: "no such folder in the saved files", Is: chat.ErrNotFound}
 	case within(to, from):
 		return &chat.Plain{Text: "a folder does not go into itself", Is: chat.ErrInvalid}
 	case to == "" && len(moved) > 0:
@@ -216,7 +216,7 @@ func (d *Drawers) moveAll(ctx context.Context, s state, moved []chat.Entry, from
 // Keep is chat.Drawers.Keep.
 func (d *Drawers) Keep(ctx context.Context, in identity.Conversation, days int) error {
 	if days < 0 || days > chat.MaxKeepDays {
-		return &chat.Plain{Text: fmt.Sprintf("a drawer keeps for 1 to %d days, or with 0 until an entry is removed", chat.MaxKeepDays), Is: chat.ErrInvalid}
+		return &chat.Plain{Text: fmt.Sprintf("saved files are kept for 1 to %d days, or with 0 until they are removed", chat.MaxKeepDays), Is: chat.ErrInvalid}
 	}
 	if err := d.May(in); err != nil {
 		return err

@@ -244,7 +244,7 @@ func (d *Drawers) Search(words string) (found []chat.Entry, err error) {
 	return found, err
 }
 
-var errNoEntry = &chat.Plain{Text: "the drawer has no such entry", Is: chat.ErrNotFound}
+var errNoEntry = &chat.Plain{Text: "no such entry in the saved files", Is: chat.ErrNotFound}
 
 func (s state) entry(id string) (chat.Entry, error) {
 	if i := slices.IndexFunc(s.Entries, func(e chat.Entry) bool { return e.ID == id }); i >= 0 {

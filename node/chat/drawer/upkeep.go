@@ -33,7 +33,7 @@ func (d *Drawers) Tend(ctx context.Context) {
 		}
 	}
 	if err != nil && !history.Quiet(err) {
-		d.Cfg.Log.Warn("chat: a drawer waits to be tended", "err", err)
+		d.Cfg.Log.Warn("chat: maintenance of saved files is delayed", "err", err)
 	}
 	if err != nil {
 		d.shelf.Stirred() // by the attempt itself

@@ -129,7 +129,7 @@ func (ep *Epochs) Hand(ctx context.Context, e envelope.EpochID, b bundle.Bundle,
 		info, _ := ep.Ring.Info(e)
 		if p := ep.people.partner(func(p *chat.Partner) bool { return p.Border == info.Border }); p != nil {
 			if err := ep.Cfg.Partners.Cross(ctx, p, b.Header.Tag); err != nil {
-				return fmt.Errorf("tell the border: %w", err)
+				return fmt.Errorf("notify the federation gateway: %w", err)
 			}
 		}
 	}

@@ -261,7 +261,7 @@ func (ep *Epochs) ConfirmWrap(id bundle.ID) bool {
 			err = ep.recs.PutRecord(history.RecHomes+w.Epoch.String(), b)
 		}
 		if err != nil {
-			ep.Cfg.Log.Warn("chat: note where a recipient is", "err", err)
+			ep.Cfg.Log.Warn("chat: cannot record where a recipient is", "err", err)
 		}
 	}
 	delete(ep.Wraps, id)

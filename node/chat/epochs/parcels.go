@@ -65,6 +65,6 @@ func (ep *Epochs) HandOver(ctx context.Context) error {
 // ResumeStart is HandOver for after a crash, or a full node.
 func (ep *Epochs) ResumeStart(ctx context.Context) {
 	if err := ep.HandOver(ctx); err != nil && !history.Quiet(err) {
-		ep.Cfg.Log.Warn("chat: the start of an epoch waits", "err", err)
+		ep.Cfg.Log.Warn("chat: the start of an epoch is delayed", "err", err)
 	}
 }

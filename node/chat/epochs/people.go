@@ -167,7 +167,7 @@ func (pp *People) Revoked() (since time.Time, is bool) {
 		err = pp.recs.PutRecord(recRevoked, b) // later revocations of others must not move it
 	}
 	if err != nil {
-		pp.Cfg.Log.Warn("chat: note a revocation", "err", err)
+		pp.Cfg.Log.Warn("chat: cannot record a revocation", "err", err)
 	}
 	return since, true
 }

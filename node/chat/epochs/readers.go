@@ -44,9 +44,9 @@ const maxPastReaders = 64
 
 // Errors of judgement. What they refuse waits.
 var (
-	ErrUnarchived    = errors.New("chat: sealed without the archive reader that the network's configuration names")
-	ErrUnknownReader = errors.New("chat: sealed for an archive reader that no configuration known here names")
-	ErrReaderSends   = errors.New("chat: from an archive reader, who may not send")
+	ErrUnarchived    = errors.New("chat: encrypted without the archive user that the network's configuration names")
+	ErrUnknownReader = errors.New("chat: encrypted for an archive user that no configuration known here names")
+	ErrReaderSends   = errors.New("chat: from an archive user, who may not send")
 )
 
 // Load reads what was known and takes in what is known now.

@@ -59,7 +59,7 @@ func (st *Stamps) Look() {
 		err = st.recs.PutRecord(recClock, b)
 	}
 	if err != nil && !Quiet(err) {
-		st.Cfg.Log.Warn("chat: note that the clock was set", "err", err)
+		st.Cfg.Log.Warn("chat: cannot record that the clock was set", "err", err)
 	}
 }
 

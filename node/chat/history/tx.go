@@ -127,7 +127,7 @@ func (h *History) CommitRows(ctx context.Context, t *Tx) error {
 	}
 	for _, id := range t.shreds {
 		if err := h.Vault.Shred(id); err != nil {
-			return h.Broken(fmt.Errorf("chat: shred: %w", err))
+			return h.Broken(fmt.Errorf("chat: erase: %w", err))
 		}
 		h.shredded = true
 	}

@@ -157,7 +157,7 @@ func (ts *tallies) settle(c identity.Conversation, r *round) {
 	if r.err != nil {
 		ts.due[c] = max(ts.due[c], ts.Cfg.Clock.Elapsed()+time.Minute)
 		if !history.Quiet(r.err) {
-			ts.Cfg.Log.Warn("chat: send a tally", "err", r.err)
+			ts.Cfg.Log.Warn("chat: cannot send batched receipts", "err", r.err)
 		}
 	}
 }

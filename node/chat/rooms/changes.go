@@ -207,7 +207,7 @@ func (rs *Rooms) mayAdd(r *replica, users []identity.UserID) error {
 	for _, u := range users {
 		switch {
 		case rs.arch.Reader(u) != nil:
-			return &chat.Plain{Text: "an archive reader gets a copy of everything and is a member of nothing", Is: chat.ErrInvalid}
+			return &chat.Plain{Text: "an archive user gets a copy of everything and cannot be a member", Is: chat.ErrInvalid}
 		case rs.Cfg.Partners.Of(u) != nil:
 			return &chat.Plain{Text: "people of another network are written to one by one, or in the room of the agreement", Is: chat.ErrInvalid}
 		case rs.Cfg.Roster.Revoked(u):

@@ -31,7 +31,7 @@ func (r *replica) damaged() bool {
 	return len(r.ops) < r.lost.had || slices.ContainsFunc(r.lost.missing, func(h room.Hash) bool { return r.log.Get(h) == nil })
 }
 
-var errDamaged = &chat.Plain{Text: "this node's disk has lost a change of it; try again when a member has been in reach", Is: chat.ErrRoomState}
+var errDamaged = &chat.Plain{Text: "a change to it was lost from this node's disk; try again after a contact with a member", Is: chat.ErrRoomState}
 
 // wantBack has Ask ask for what is lost: at once, and another member each hour.
 func wantBack(rs *Rooms, r *replica) {

@@ -193,7 +193,7 @@ func (ds *defaults) look(ctx context.Context) {
 		}
 		if err := rs.hist.CommitRows(ctx, t); err != nil {
 			if !history.Quiet(err) {
-				rs.Cfg.Log.Warn("chat: keep a default room", "err", err)
+				rs.Cfg.Log.Warn("chat: cannot update a default room", "err", err)
 			}
 			return
 		}

@@ -310,7 +310,7 @@ func (ds Doors) look(ctx context.Context, r *replica) {
 		err = errors.Join(err, ds.write(r, d))
 	}
 	if err != nil && !history.Quiet(err) {
-		rs.Cfg.Log.Warn("chat: news of who asks to join a room waits", "err", err)
+		rs.Cfg.Log.Warn("chat: notice of a join request is delayed", "err", err)
 	}
 }
 

@@ -28,7 +28,7 @@ func (rs *Rooms) deliver(ctx context.Context, r *replica) {
 	}
 	err := errors.Join(rs.giveOwed(ctx, r), rs.tellOutside(ctx, r))
 	if err != nil && !history.Quiet(err) {
-		rs.Cfg.Log.Warn("chat: a change of a room waits", "err", err)
+		rs.Cfg.Log.Warn("chat: a room change is delayed", "err", err)
 	}
 }
 

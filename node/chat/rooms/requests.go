@@ -88,7 +88,7 @@ func (ds Doors) Join(ctx context.Context, text string) (c identity.Conversation,
 	case rs.NowMS()/1000 >= q.Ends:
 		return c, invalid(deeplink.ErrExpired.Error())
 	case q.Maker == rs.User || rs.Cfg.Roster.Revoked(q.Maker):
-		return c, invalid("who made this link is no member any more: ask a member for a new one")
+		return c, invalid("the creator of this link is no longer a member: ask a member for a new one")
 	case !again && len(qs.all()) >= maxOwnRequests:
 		return c, &chat.Plain{Text: fmt.Sprintf("you have asked to join %d groups and rooms, which is the limit; a request is forgotten a week after its answer", maxOwnRequests), Is: chat.ErrRoomState}
 	}
@@ -136,7 +136,7 @@ func (qs *requests) look(ctx context.Context) {
 			}
 		}
 		if unlessNoKeys(err) != nil && !history.Quiet(err) {
-			rs.Cfg.Log.Warn("chat: a request to join a room waits", "err", err)
+			rs.Cfg.Log.Warn("chat: a request to join a room is delayed", "err", err)
 		}
 	}
 }

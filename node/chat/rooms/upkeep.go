@@ -45,7 +45,7 @@ func lastWord(ctx context.Context, rs *Rooms, r *replica) {
 		err = rs.Precede(ctx, r.in(), e)
 	}
 	if unlessNoKeys(err) != nil && !history.Quiet(err) {
-		rs.Cfg.Log.Warn("chat: the deletion of a room waits", "err", err)
+		rs.Cfg.Log.Warn("chat: the deletion of a room is delayed", "err", err)
 	}
 }
 
@@ -58,7 +58,7 @@ func (rs *Rooms) Minute(ctx context.Context) {
 			return
 		}
 		if err := rs.tend(ctx, r); err != nil && !history.Quiet(err) {
-			rs.Cfg.Log.Warn("chat: look after a room", "err", err)
+			rs.Cfg.Log.Warn("chat: room maintenance failed", "err", err)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func (rs *Rooms) Ask(ctx context.Context) {
 		case now-t.since >= int64(patience/time.Second)<<t.doubled && rs.mayAct() == nil:
 			err := rs.ask(ctx, w)
 			if err != nil && !errors.Is(err, epochs.ErrNoKeys) && !history.Quiet(err) {
-				rs.Cfg.Log.Warn("chat: ask for news of a room", "err", err)
+				rs.Cfg.Log.Warn("chat: cannot request a room's changes", "err", err)
 			}
 			for other, t := range rs.wants {
 				if err == nil && other.room == w.room {

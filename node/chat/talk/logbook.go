@@ -83,7 +83,7 @@ func (rm *Remarks) readRow(id chat.MessageID) (*history.Record, error) {
 	case errors.Is(err, chat.ErrNotFound), errors.Is(err, history.ErrUnreadable):
 		return nil, nil
 	case err == nil && (r.Type != chat.TypeRead || r.Arch == nil):
-		return nil, fmt.Errorf("chat: not an entry of the logbook: %w", chat.ErrInvalid)
+		return nil, fmt.Errorf("chat: not an entry of the audit log: %w", chat.ErrInvalid)
 	}
 	return r, err
 }
@@ -93,7 +93,7 @@ func (rm *Remarks) Reads() (out []chat.ArchiveEntry, err error) {
 	rows := 0
 	for p, err := range rm.Cfg.Store.List(history.BucketChat, rm.hist.Key(history.KindRead)) {
 		if err != nil {
-			return nil, fmt.Errorf("chat: read the logbook's queue: %w", err)
+			return nil, fmt.Errorf("chat: read the audit log's queue: %w", err)
 		}
 		if len(p.Value) != len(chat.MessageID{}) {
 			return nil, history.ErrShape

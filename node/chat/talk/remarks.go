@@ -68,7 +68,7 @@ func (rm *Remarks) drop(ctx context.Context, r *history.Record) {
 	t := rm.hist.Begin()
 	rm.rows.Erase(t, r)
 	if err := rm.hist.Commit(ctx, t); err != nil && !history.Quiet(err) {
-		rm.Cfg.Log.Warn("chat: a remark stays beside its message", "err", err) // until both end
+		rm.Cfg.Log.Warn("chat: cannot erase the record of an edit or reaction", "err", err) // until both end
 	}
 }
 

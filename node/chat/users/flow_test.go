@@ -63,7 +63,7 @@ func TestMessageToAnUnknownIDWaits(t *testing.T) {
 		if f, err := p.da.session().Failures(t.Context()); err != nil || len(f) != 1 || f[0].Reason.Code != "unknown_id" {
 			t.Errorf("failures %+v, %v", f, err)
 		}
-		if _, err := p.da.session().Retry(t.Context(), m.ID); !errors.Is(err, chat.ErrState) || !strings.Contains(err.Error(), "goes by itself") || strings.Contains(err.Error(), "\n") {
+		if _, err := p.da.session().Retry(t.Context(), m.ID); !errors.Is(err, chat.ErrState) || !strings.Contains(err.Error(), "is sent automatically") || strings.Contains(err.Error(), "\n") {
 			t.Errorf("retry of what waits for keys: %v", err)
 		}
 		p.change(func() { p.invited = map[identity.UserID]string{stranger: "Frank"} })

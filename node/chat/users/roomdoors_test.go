@@ -141,7 +141,7 @@ func TestLinksEnd(t *testing.T) {
 		foreign.Network[0]++
 		hostile.Title = strings.Repeat("x", 200)
 		for text, want := range map[string]string{
-			short.Link: "has expired", "hello": "no link of a group", left.Link[:60]: "damaged",
+			short.Link: "has expired", "hello": "not an invite link of a group", left.Link[:60]: "damaged",
 			must(deeplink.RoomLink(foreign)): "another network", must(deeplink.RoomLink(hostile)): "damaged",
 		} {
 			_, err := q.desk("C").Join(t.Context(), text)

@@ -214,7 +214,7 @@ func (s *Session) minute(ctx context.Context) {
 		s.Cfg.Log.Warn("chat: sweep tracks", "err", err)
 	}
 	if err := s.parts.Epochs.Ring.Sweep(); errors.Is(err, chat.ErrFull) {
-		s.Cfg.Log.Warn("chat: old keys stay longer", "err", err) // nothing was written, and users go on reading
+		s.Cfg.Log.Warn("chat: cannot erase old keys yet", "err", err) // nothing was written, and users go on reading
 	} else if err != nil {
 		s.parts.Hist.Broken(err)
 		return
@@ -257,7 +257,7 @@ func (s *Session) handle(ctx context.Context, ev any) {
 		s.parts.Files.BlobEvent(ev.Root, true)
 	}
 	if err != nil && !history.Quiet(err) {
-		s.Cfg.Log.Warn("chat: note an event", "err", err)
+		s.Cfg.Log.Warn("chat: cannot record an event", "err", err)
 	}
 }
 
@@ -287,7 +287,7 @@ func (s *Session) regroup(ctx context.Context) {
 // with the next change.
 func (s *Session) meetPeople(ctx context.Context) {
 	if err := s.parts.People.MeetNew(ctx); err != nil && !history.Quiet(err) {
-		s.Cfg.Log.Warn("chat: note people's keys", "err", err)
+		s.Cfg.Log.Warn("chat: cannot record people's keys", "err", err)
 	}
 	if !s.parts.Hist.Closed() {
 		s.parts.Copies.Look(ctx)
@@ -311,7 +311,7 @@ func (s *Session) archiveChanged(ctx context.Context) {
 	s.parts.Recs.Set(t, epochs.RecArchive, *next)
 	t.Then(func() { s.parts.Arch.State = *next })
 	if err := s.parts.Hist.CommitRows(ctx, t); err != nil {
-		s.Cfg.Log.Warn("chat: note who archives", "err", err)
+		s.Cfg.Log.Warn("chat: cannot record who archives", "err", err)
 		return
 	}
 	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateArchive})

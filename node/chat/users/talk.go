@@ -26,7 +26,7 @@ type talker struct{ s *Session }
 
 func notNow(text string) error { return &chat.Plain{Text: text, Is: chat.ErrState} }
 
-var errEnded = notNow("that message has ended, burnt or was taken back")
+var errEnded = notNow("that message has expired, was erased after reading, or was recalled")
 
 func checkText(text string) error {
 	if text == "" || len(text) > chat.MaxText || !utf8.ValidString(text) {
@@ -144,7 +144,7 @@ func (tk talker) tellOld(ctx context.Context, of *history.Record, kind envelope.
 			continue
 		}
 		if _, err := tk.direct(ctx, of, u, of.Prec, delivery.Act{}, line, false); err != nil && !history.Quiet(err) {
-			tk.s.Cfg.Log.Warn("chat: a reader with an old node gets no plain line", "err", err)
+			tk.s.Cfg.Log.Warn("chat: cannot send fallback text to a recipient on an earlier release", "err", err)
 		}
 	}
 }

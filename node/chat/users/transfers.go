@@ -19,7 +19,7 @@ func (tk talker) Transfers() chat.Transfers { return transfers(tk) }
 
 type transfers struct{ s *Session }
 
-var errNoHelm = errors.New("chat: the agent does not steer files")
+var errNoHelm = errors.New("chat: the agent does not support transfer schedules")
 
 // steerFirst gives a new file its rule before any part of it can leave.
 func steerFirst(ctx context.Context, agent chat.Agent, f *history.FileRecord, r steer.Rule) error {
@@ -72,7 +72,7 @@ func (tr transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change
 	return tr.with(ctx, id, func(ctx context.Context, helm chat.Helm, r *history.Record) error {
 		s, cancel := tr.s, c.State != nil && *c.State == steer.Cancelled
 		if s.views.transfer(ctx, helm, r).Done {
-			return notNow("the file has arrived; there is nothing left to steer")
+			return notNow("the file has arrived; there is nothing left to schedule")
 		}
 		if cancel && sentHere(r) {
 			return s.parts.Outbox.Recall(ctx, r)

@@ -190,7 +190,7 @@ func repeatFile(ctx context.Context, s *Session, d chat.FileDraft, a delivery.Ad
 			return chat.Message{}, err
 		}
 		return s.post(ctx, a, act, func(*history.Record, *history.Tx) error {
-			return fmt.Errorf("chat: the message of this act is gone: %w", chat.ErrGone)
+			return fmt.Errorf("chat: the message with this idempotency key is gone: %w", chat.ErrGone)
 		})
 	}
 	if m, err := repeat(sum); !errors.Is(err, chat.ErrRepeat) {

@@ -79,36 +79,36 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 		return chat.Reason{Code: history.ReasonUnread, Text: "its time ran out, and no word has come that " + name + " had read it", Hint: "send it again if it still matters"}
 	}
 	if g := vw.rules.Stopped(r); g != "" && (m.State == chat.StateQueued || m.State == chat.StateWaiting) {
-		return chat.Reason{Code: "policy", Text: "the policy of group " + g + " forbids it now", Hint: "it goes by itself when a newer policy allows it; or recall it"}
+		return chat.Reason{Code: "policy", Text: "the policy of group " + g + " forbids it now", Hint: "it is sent automatically when a newer policy allows it; or recall it"}
 	}
 	if g := vw.rules.WithheldThere(r); g != "" && delivery.Rank[m.State] >= delivery.Rank[chat.StateQueued] && (m.State == chat.StateQueued || m.State == chat.StateCarried || m.State == chat.StateAtCore || m.State == chat.StateAtNode) {
 		return chat.Reason{Code: "withheld", Text: "the policy of group " + g + " withholds it from " + name, Hint: "nothing to do: " + name + " gets it when a newer policy allows it"}
 	}
 	if u, ok := vw.Cfg.Roster.User(vw.User); ok && u.Frozen && slices.Contains(goesOn, m.State) {
-		return chat.Reason{Code: "frozen", Text: "your join link was used twice: until an administrator decides, nobody opens what you send", Hint: "ask an administrator; it then goes by itself"}
+		return chat.Reason{Code: "frozen", Text: "your join link was used twice: until an administrator decides, nobody opens what you send", Hint: "ask an administrator; it is then sent automatically"}
 	}
 	switch m.State {
 	case chat.StateWaiting:
 		if vw.people.All(r.To(), vw.people.Apart) {
-			return chat.Reason{Code: "no_agreement", Text: "no agreement with the network of " + name + " covers you both now", Hint: "it goes by itself if the admins make one in its lifetime; or recall it"}
+			return chat.Reason{Code: "no_agreement", Text: "no agreement with the network of " + name + " covers you both now", Hint: "it is sent automatically if the admins make one in its lifetime; or recall it"}
 		}
 		if _, ok := vw.epochs.ReaderRecipients(nil); !ok {
 			return chat.Reason{Code: "no_archive_keys", Text: "this network is archived, and the keys of its archive have not arrived at this node",
-				Hint: "they come by themselves with the next contact that has them; the message then goes by itself"}
+				Hint: "they come automatically with the next contact that has them; the message is then sent automatically"}
 		}
 		if u := r.To().User(); !u.IsZero() && vw.people.Unknown(u) {
 			return chat.Reason{Code: "unknown_id", Text: "nobody with the identifier " + u.String() + " is known at this node",
-				Hint: "compare it with theirs: if it is right, the message goes by itself once their keys have arrived, else recall it"}
+				Hint: "compare it with theirs: if it is right, the message is sent automatically once their keys have arrived, else recall it"}
 		}
 		return chat.Reason{Code: "no_keys", Text: "the keys of " + name + " have not arrived at this node",
-			Hint: "they come by themselves with the next contact that has them; the message then goes by itself"}
+			Hint: "they come automatically with the next contact that has them; the message is then sent automatically"}
 	case chat.StateFailed:
 		return failReason(r.Fail, name)
 	case chat.StateExpired:
 		return chat.Reason{Code: "expired", Text: "its time ran out before it reached " + name, Hint: "send it again if it still matters"}
 	case chat.StateQueued:
 		if c := vw.Cfg.Agent.Contacts(); c.Neighbours == 0 && !c.Core {
-			return chat.Reason{Code: "no_contact", Text: "no other node is in contact", Hint: "move closer, or check the links; it goes by itself with the next contact"}
+			return chat.Reason{Code: "no_contact", Text: "no other node is in contact", Hint: "move closer, or check the links; it is sent automatically with the next contact"}
 		}
 		return chat.Reason{Code: "underway", Text: "no neighbour has taken it yet", Hint: "nothing to do"}
 	case chat.StateCarried, chat.StateAtCore, chat.StateAtNode:
@@ -120,7 +120,7 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 		}
 	}
 	if r.Weak && m.State != chat.StateRecalled {
-		return chat.Reason{Code: "weak_keys", Text: "it was sealed with a long-lived key, because no newer one of " + name + " was known", Hint: "nothing to do; later messages use newer keys"}
+		return chat.Reason{Code: "weak_keys", Text: "it was encrypted with a long-lived key, because no newer one of " + name + " was known", Hint: "nothing to do; later messages use newer keys"}
 	}
 	return chat.Reason{}
 }
@@ -137,7 +137,7 @@ func (vw *views) incomingReason(r *history.Record) chat.Reason {
 	case r.State == chat.StateRecalled:
 		return chat.Reason{Code: "recalled", Text: "the sender took it back", Hint: ""}
 	case vw.burned(r):
-		return chat.Reason{Code: "burned", Text: "it was shredded after reading, as its sender asked", Hint: ""}
+		return chat.Reason{Code: "burned", Text: "it was erased after reading, as its sender asked", Hint: ""}
 	case r.Clone:
 		return chat.Reason{Code: "cloned", Text: "two different messages claim one place: the sender's device was copied or rolled back", Hint: "ask the sender by another way, and have the device revoked"}
 	case r.Late || r.Talk.Edit != nil && r.Talk.Edit.Late:
@@ -157,13 +157,13 @@ func failReason(code, name string) chat.Reason {
 	case history.FailSelfRevoked:
 		return chat.Reason{Code: code, Text: "your own certificates were revoked: nobody opens it any more", Hint: "ask an administrator"}
 	case history.FailFull:
-		return chat.Reason{Code: code, Text: "this node has no room for it", Hint: "free space or raise the limit, then retry"}
+		return chat.Reason{Code: code, Text: "this node has no space for it", Hint: "free space or raise the limit, then retry"}
 	case history.FailUnarchived:
 		return chat.Reason{Code: code, Text: "it was written before this node knew that the network is archived, and is not delivered without the archive",
 			Hint: "retry it, then it is archived too; or recall it"}
 	case history.FailKeyChanged:
 		return chat.Reason{Code: code, Text: name + " has another key than the one that you compared, and nobody can open this any more",
-			Hint: "compare the new key, then retry: it is sealed for that one; or recall it"}
+			Hint: "verify the new key, then retry: it is encrypted for that one; or recall it"}
 	case history.FailOutside:
 		return chat.Reason{Code: code, Text: "before it could go, you or all whom it was for have left " + name, Hint: "recall it"}
 	case history.FailNoRoom:

@@ -140,7 +140,7 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 			c, err = g.start(path, OnTrial)
 		}
 		if err != nil {
-			g.Log.Error("a trial cannot begin", "err", err)
+			g.Log.Error("cannot start the trial period", "err", err)
 			why = note.CannotStart
 		}
 	}
@@ -154,7 +154,7 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 		}
 	}
 	if why != "" {
-		g.Log.Warn("the node goes back to what it ran before", "why", why, "update", t.Update)
+		g.Log.Warn("rolling back to the previous version and settings", "why", why, "update", t.Update)
 		if c != nil {
 			c.stop()
 		}
@@ -173,7 +173,7 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 // next start.
 func (g *Guard) save(s State) {
 	if err := s.Save(g.Dir); err != nil {
-		g.Log.Error("what the node starts with is not noted", "err", err)
+		g.Log.Error("cannot save the boot state", "err", err)
 	}
 }
 

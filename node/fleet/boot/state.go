@@ -1,14 +1,15 @@
-// Package boot decides what a node starts with, and watches a change until it is
-// proven. The installed program cannot be replaced by a service that may write one
-// folder only. So it stays, starts a newer one from that folder, and is there to go back.
+// Package boot is the supervisor: it chooses the program and settings that a node
+// starts with, and watches each change through a trial period. The service can write
+// only its data directory, so it cannot replace the installed program. That program
+// stays, starts the newer one from the data directory, and can roll back.
 //
-// These rules bind:
+// Invariants:
 //
 //   - The node writes the state only to begin a trial or to refuse an order, and only
-//     while no trial is on. All else is the guard's. Each step is one write.
+//     while no trial is on. All else is the supervisor's. Each step is one write.
 //   - A program is whole on the disk before the state names it.
 //   - A version must not store anything during its trial that the one before cannot read.
-//   - The state, the variable Guarded and GET /v1/nodes/pulse are what an installed guard
+//   - The state, the variable Guarded and GET /v1/nodes/pulse are what an installed supervisor
 //     knows of later versions. They keep their meaning.
 package boot
 

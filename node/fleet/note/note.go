@@ -1,5 +1,5 @@
-// Package note has the formats by which admins and nodes speak of nodes: orders,
-// reports, and the seal around both. FLEET.md in the folder above describes them.
+// Package note defines the encrypted messages of fleet management: commands from
+// admins and reports from nodes. ../FLEET.md describes them.
 package note
 
 import (

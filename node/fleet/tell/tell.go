@@ -1,5 +1,5 @@
-// Package tell puts the list of nodes into words for a terminal. Far nodes wrote much
-// of it: the caller cleans what it prints.
+// Package tell formats the node list for a terminal. Much of the text comes from
+// remote nodes, so the caller must sanitise it.
 package tell
 
 import (
@@ -15,7 +15,7 @@ import (
 )
 
 var states = map[string]string{
-	"sent": "on its way", note.Waiting: "waits for the word", note.Ready: "waits for its turn", note.Trying: "on trial",
+	"sent": "on its way", note.Waiting: "rollout not started", note.Ready: "waits for its turn", note.Trying: "on trial",
 	note.Done: "done", note.Back: "went back", note.Refused: "refused",
 }
 
@@ -28,13 +28,13 @@ var reasons = map[string]string{
 	note.Interrupted:  "the box went down three times during the trial",
 	note.Damaged:      "the program is not the one that was signed",
 	note.NoProgram:    "the package has no program for its architecture",
-	note.NoRoom:       "its disk has no room for the program",
+	note.NoRoom:       "its disk has no space for the program",
 	note.NotNewer:     "it runs a later version",
 	note.BadSettings:  "they do not fit the rest of its settings",
 }
 
 var updateStates = map[string]string{
-	"waiting": "waits for the word: outrider update start",
+	"waiting": "rollout not started: outrider update start",
 	"running": "goes node by node",
 	"halted":  "halted, since a node went back; outrider update start tries again",
 	"stopped": "stopped by an admin",

@@ -1,5 +1,5 @@
-// Package export writes records of an archive for other programs: as they stand, as a table,
-// as mails, and as pages for a browser. What users wrote stays text in each.
+// Package export converts archive records for other programs: unchanged, as a table,
+// as emails or as HTML. User text is never interpreted as markup.
 package export
 
 import (

@@ -1,5 +1,6 @@
-// Package inquiry answers an officer's questions from an archive alone: what was said by
-// whom, who could see it, what is held, and what the archive lacks.
+// Package inquiry answers a compliance officer's questions from an archive alone: who
+// said what, who could see it, what is under legal hold, and where the archive has
+// gaps.
 package inquiry
 
 import (

@@ -100,7 +100,7 @@ func (l *lacks) ofNetwork(book compliance.Options) error {
 			if reader := e.Facts["reader"]; reader != readers[e.Subject] && reader != "" {
 				l.add(NoteStart, r, "the policy of %s names %s since %s at the latest: nothing is copied from before it did", e.Subject, reader, e.Facts["made"])
 			} else if reader != readers[e.Subject] {
-				l.add(NoteStart, r, "the policy of %s names no reader any more", e.Subject)
+				l.add(NoteStart, r, "the policy of %s no longer names an archive user", e.Subject)
 			}
 			versions[e.Subject], readers[e.Subject] = v, e.Facts["reader"]
 		}
@@ -134,7 +134,7 @@ func (l *lacks) ofArchiver(book compliance.Options, first *compliance.Record) er
 				l.add(NoteMoved, r, "the archiver moved from node %s to node %s: what reached only the first waits there, until the archiver runs there once more", from, to)
 			}
 			if start == nil && late {
-				l.add(NoteLogbook, r, "the logbook begins after record %s: people, policies, reads and acts are not recorded before", e.Facts["records"])
+				l.add(NoteLogbook, r, "the audit log begins after record %s: people, policies, reads and actions are not recorded before", e.Facts["records"])
 			}
 			start, stop = r, nil
 		case compliance.ActStop:
@@ -143,7 +143,7 @@ func (l *lacks) ofArchiver(book compliance.Options, first *compliance.Record) er
 		return nil
 	})
 	if start == nil && late {
-		l.add(NoteLogbook, first, "there is no logbook: people, policies, reads and acts are not recorded")
+		l.add(NoteLogbook, first, "there is no audit log: people, policies, reads and actions are not recorded")
 	}
 	if stop != nil {
 		l.add(NotePause, stop, "the archiver has stopped: what came since waits at its node")

@@ -47,7 +47,7 @@ type Way struct {
 // file behind a blank. Its errors do not repeat the entry, which may hold a password.
 func Parse(entry string) (Way, error) {
 	if len(entry) > maxEntry || strings.ContainsFunc(entry, unicode.IsControl) {
-		return Way{}, fmt.Errorf("a way is one line of %d bytes at most", maxEntry)
+		return Way{}, fmt.Errorf("the proxy address must be one line of at most %d bytes", maxEntry)
 	}
 	first, file, _ := strings.Cut(strings.TrimSpace(entry), " ")
 	if strings.EqualFold(first, Direct) && file == "" {
@@ -61,7 +61,7 @@ func Parse(entry string) (Way, error) {
 		u.Scheme = "socks5"
 	}
 	if err != nil || u.Scheme != "socks5" && u.Scheme != "http" || u.Hostname() == "" || u.Path+u.RawQuery+u.Fragment != "" {
-		return Way{}, errors.New("a way is direct, socks5://HOST:PORT or http://HOST:PORT")
+		return Way{}, errors.New("the route must be direct, socks5://HOST:PORT or http://HOST:PORT")
 	}
 	if port, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || port == 0 {
 		return Way{}, errors.New("a proxy needs its port, from 1 to 65535")
@@ -89,7 +89,7 @@ func (w *Way) Load() error {
 	case err != nil:
 		return err
 	case !info.Mode().IsRegular() || info.Size() > maxEntry:
-		return fmt.Errorf("%s is no login for a proxy", w.LoginFile)
+		return fmt.Errorf("%s is not a login for a proxy", w.LoginFile)
 	case info.Mode().Perm()&0o077 != 0:
 		return fmt.Errorf("others can read %s (mode %04o); chmod 600 it", w.LoginFile, info.Mode().Perm())
 	}

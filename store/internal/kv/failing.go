@@ -94,6 +94,6 @@ func (d *DB) closeBadger() error {
 	case err := <-done:
 		return err
 	case <-time.After(closeGrace):
-		return fmt.Errorf("the disk takes nothing any more: %w", d.state())
+		return fmt.Errorf("the disk no longer accepts writes: %w", d.state())
 	}
 }

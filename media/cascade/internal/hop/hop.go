@@ -1,6 +1,6 @@
-// Package hop is what two neighbours do for live frames: packets as sealed
-// datagrams or over their link, messages that are repeated until they arrive,
-// a budget, and knowing whether the other is still there.
+// Package hop carries live frames between two neighbours, as encrypted datagrams or
+// over their link. It adds retransmission of control messages, a bandwidth budget and
+// liveness detection.
 //
 // A Hop has no clock and no lock. Its owner gives it the time, and calls Tick
 // after anything else and when Tick said so.

@@ -31,13 +31,13 @@ func (e *RevokedError) Error() string {
 type ReplacedError struct{ Since time.Time }
 
 func (e *ReplacedError) Error() string {
-	return "chat: another board was restored from a copy of this one on " + e.Since.UTC().Format("2006-01-02 at 15:04 UTC") +
+	return "chat: this node was replaced by one restored from its backup on " + e.Since.UTC().Format("2006-01-02 at 15:04 UTC") +
 		" and goes on for it: write there. What is here can be read; nothing was sent"
 }
 
 // Hint says what to do if it is the other board that is gone.
 func (e *ReplacedError) Hint() string {
-	return "if this board is to go on: stop the node, outrider restore --here, outrider up"
+	return "to keep using this machine: stop the node, outrider restore --here, outrider up"
 }
 
 // ErrPolicy is wrapped by every PolicyError.
@@ -53,7 +53,7 @@ type PolicyError struct {
 }
 
 func (e *PolicyError) Error() string {
-	what := "files and voice memos"
+	what := "files and voice notes"
 	if e.Type == TypeLocation {
 		what = "sharing positions"
 	}
@@ -77,7 +77,7 @@ func (e *PolicyError) Is(target error) bool { return target == ErrPolicy }
 // Hint says what can be done.
 func (e *PolicyError) Hint() string {
 	if e.Group == UnknownGroup {
-		return "they come from a neighbour, or with: outrider config apply LINK"
+		return "they come from a neighbour, or with: outrider policy apply LINK"
 	}
-	return "an admin can change it with: outrider config push " + e.Group
+	return "an admin can change it with: outrider policy set " + e.Group
 }
