@@ -70,7 +70,7 @@ func (n *member) assemble(m *home.Membership) error {
 		Want: func(id identity.NodeID) bool { return n.reach.Want(id) }, Live: n.bus,
 	})
 	n.control.Use(n.agent)
-	trust := channelTrust{admission{n.roster, n.home.JoinVoid}, handover{n}, n.home}
+	trust := channelTrust{admission{n.roster, n.home.JoinVoid}, handover{n}}
 	way, err := n.way(m, trust.admission, trust.handover)
 	if err != nil {
 		return err
@@ -78,7 +78,7 @@ func (n *member) assemble(m *home.Membership) error {
 	way.Lanes = lanes
 	n.reach, err = reach.New(way, reach.Member{
 		Store: n.store, Now: n.clock.Now, Serve: n.serveLink, Linked: n.linked, NameOf: peerName(n), Tell: n.hub.Link, Vouched: n.roster.HeardOfNode,
-		Broadcast: n.agent, Trust: trust, Root: n.root.Raw(), Demands: callDemands(n.bus),
+		Broadcast: n.agent, Trust: trust, Demands: callDemands(n.bus),
 	})
 	if err != nil {
 		return err

@@ -2,20 +2,16 @@ package node
 
 import (
 	"slices"
-	"time"
 
 	"outrider/media/cascade"
 	"outrider/mesh/cla"
 )
 
-// channelTrust gives broadcast channels the admission and the secrets that links have.
+// channelTrust implements reach.Trust.
 type channelTrust struct {
 	admission
 	handover
-	home *Home
 }
-
-func (t channelTrust) Keys() [][]byte { return gossipKeys(t.home.Network(), time.Time{}).All }
 
 // callDemands lists what needs links on a broadcast channel. Typing indicators are not worth one.
 func callDemands(bus *cascade.Bus) func(func(cla.Info) bool) []cascade.Demand {

@@ -57,7 +57,7 @@ func newTeam(t *testing.T) *team {
 		b := scenario.NewBoxAlone(dir, name, shared.box.Bin, m.world.Addr(name, "air").String())
 		b.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
 		_, err := b.Init(ctx)
-		must(t, err, os.WriteFile(b.Dir+"/outrider.toml", fmt.Appendf(nil, "[gossip]\nlisten = %q\n[mesh]\nlisten = [\"%s:%d\"]\n[page]\nlisten = [\"127.0.0.1\", \"10.9.%d.1\"]\n", b.GossipAddr(), b.IP, b.Mesh, i), 0o640))
+		must(t, err, os.WriteFile(b.Dir+"/outrider.toml", fmt.Appendf(nil, "[gossip]\nlisten = %q\n[mesh]\nbroadcast = \"off\" # standing links are shaped and cut here\nlisten = [\"%s:%d\"]\n[page]\nlisten = [\"127.0.0.1\", \"10.9.%d.1\"]\n", b.GossipAddr(), b.IP, b.Mesh, i), 0o640))
 		t.Cleanup(func() {
 			if b.Kill(); t.Failed() {
 				t.Logf("%s:\n%s", name, b.Tail())

@@ -42,7 +42,7 @@ type unit struct {
 	ear   *scenario.Box
 }
 
-func newUnit(t *testing.T, profile, duplex string, names []string, apart ...[2]string) *unit {
+func newUnit(t *testing.T, profile, broadcast, duplex string, names []string, apart ...[2]string) *unit {
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	t.Cleanup(cancel)
 	u := &unit{T: t, ctx: ctx, boxes: map[string]*scenario.Box{}}
@@ -61,6 +61,7 @@ func newUnit(t *testing.T, profile, duplex string, names []string, apart ...[2]s
 		}
 		_, err := b.Init(ctx)
 		u.must(err)
+		b.Broadcast = broadcast
 		u.must(b.Configure(profile, ""))
 		u.boxes[name], u.ear = b, b
 		t.Cleanup(b.Kill)
@@ -167,7 +168,7 @@ func (u *unit) received(name string) int64 {
 
 func TestVoiceCrossesARelayAndOutlivesIt(t *testing.T) {
 	t.Parallel()
-	u := newUnit(t, "wifi", "full", []string{"alice", "bob", "carol", "dave"}, [2]string{"alice", "dave"})
+	u := newUnit(t, "wifi", "off", "full", []string{"alice", "bob", "carol", "dave"}, [2]string{"alice", "dave"})
 	u.awaitLinks("bob", 3)
 	u.awaitLinks("carol", 3)
 	u.speak()
@@ -189,8 +190,15 @@ func TestVoiceCrossesARelayAndOutlivesIt(t *testing.T) {
 }
 
 func TestVoiceAndFlashPassAFile(t *testing.T) {
+	for _, broadcast := range []string{"off", "on"} {
+		t.Run("broadcast="+broadcast, func(t *testing.T) { voiceAndFlashPassAFile(t, broadcast) })
+	}
+}
+
+func voiceAndFlashPassAFile(t *testing.T, broadcast string) {
 	t.Parallel()
-	u := newUnit(t, "radio", "half", []string{"alice", "bob"})
+	u := newUnit(t, "radio", broadcast, "half", []string{"alice", "bob"})
+	u.awaitLinks("bob", 1)
 	alice, bob := u.boxes["alice"].API, u.boxes["bob"].API
 	_, err := alice.Login(u.ctx, "alice", scenario.UserPassword)
 	u.must(err)
@@ -226,10 +234,24 @@ func TestVoiceAndFlashPassAFile(t *testing.T) {
 	}
 }
 
+func TestVoiceCrossesABroadcastChannel(t *testing.T) {
+	t.Parallel()
+	u := newUnit(t, "lan", "on", "half", []string{"alice", "bob", "carol"}, [2]string{"alice", "carol"})
+	u.awaitLinks("bob", 2)
+	u.narrow(128_000, 20, 0.02)
+	if strings.Contains(u.logOf(u.boxes["bob"]), "link up") {
+		t.Error("a link before anybody needs one")
+	}
+	t.Logf("heard %v after the join", u.speak())
+	if share, _, _ := u.listen("through a relay", 10*time.Second); share < 0.8 {
+		t.Error("not usable")
+	}
+}
+
 // A radio's links close after a minute without a frame.
 func TestANetWakesIdleRadiosAndKeepsThem(t *testing.T) {
 	t.Parallel()
-	u := newUnit(t, "radio", "half", []string{"alice", "bob", "carol"}, [2]string{"alice", "carol"})
+	u := newUnit(t, "radio", "off", "half", []string{"alice", "bob", "carol"}, [2]string{"alice", "carol"})
 	u.awaitLinks("bob", 2)
 	u.narrow(64_000, 20, 0)
 	u.awaitLinks("bob", 0)

@@ -28,6 +28,8 @@ type Box struct {
 	Gossip int      // ports; all other listeners hang on these
 	Mesh   int
 	Page   int
+	// Broadcast is what Configure writes for mesh.broadcast; empty leaves the default.
+	Broadcast string
 	// Launch starts the node's process; nil is cmd.Start.
 	Launch func(cmd *exec.Cmd) error
 
@@ -72,6 +74,9 @@ func (b *Box) PageURL() string { return fmt.Sprintf("http://127.0.0.1:%d/", b.Pa
 func (b *Box) Configure(profile, extra string) error {
 	toml := fmt.Sprintf("profile = %q\n\n[gossip]\nlisten = \"%s:%d\"\n\n[mesh]\nlisten = [\"%s:%d\"]\n\n[page]\nlisten = [\"127.0.0.1:%d\"]\n%s",
 		profile, b.IP, b.Gossip, b.IP, b.Mesh, b.Page, extra)
+	if b.Broadcast != "" {
+		toml = strings.Replace(toml, "[mesh]\n", fmt.Sprintf("[mesh]\nbroadcast = %q\n", b.Broadcast), 1)
+	}
 	return os.WriteFile(filepath.Join(b.Dir, "outrider.toml"), []byte(toml), 0o640)
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/cla"
+	"outrider/mesh/cla/p2p"
 	"outrider/mesh/identity"
 	"outrider/node/internal/radio"
 )
@@ -19,6 +20,12 @@ type Broadcaster interface {
 	ServeLive(context.Context, cla.Link) error
 	Channels() []mesh.ChannelStatus
 	RecheckChannels()
+}
+
+// Trust gives broadcast channels the admission and the secrets that links have.
+type Trust interface {
+	p2p.Admission
+	p2p.Secrets
 }
 
 // channels runs the broadcast link on each thin interface and knows its neighbours.
@@ -43,20 +50,23 @@ type onChannel struct {
 
 // gated adds the operator's gate to the admission of a channel.
 type gated struct {
-	mesh.ChannelTrust
+	Trust
 	gate *Gate
+	near *Near
 }
+
+func (g gated) Keys() [][]byte { return g.near.allKeys() }
 
 func (g gated) Admit(peer identity.NodeID, hello []byte) (time.Time, error) {
 	if !g.gate.Allowed(peer) {
 		return time.Time{}, cla.ErrRefused
 	}
-	return g.ChannelTrust.Admit(peer, hello)
+	return g.Trust.Admit(peer, hello)
 }
 
 func newChannels(d Deps, m Member) *channels {
 	return &channels{
-		agent: m.Broadcast, key: d.Key, trust: gated{m.Trust, d.Gate}, radios: d.Near.radios, log: d.Log,
+		agent: m.Broadcast, key: d.Key, trust: gated{m.Trust, d.Gate, d.Near}, radios: d.Near.radios, log: d.Log,
 		changed: make(chan struct{}, 1), running: map[*radio.Channel]func(){}, neighbours: map[onChannel]bool{},
 	}
 }
@@ -73,7 +83,15 @@ func (c *channels) follow(ctx context.Context, wanted []*radio.Channel) {
 		if c.running[ch] == nil {
 			ctx, cancel := context.WithCancel(ctx)
 			var served sync.WaitGroup
-			served.Go(func() { c.serve(ctx, ch) })
+			served.Go(func() {
+				for pause := retryFirst; ctx.Err() == nil; pause = min(2*pause, retryMost) {
+					c.serve(ctx, ch)
+					select {
+					case <-time.After(pause):
+					case <-ctx.Done():
+					}
+				}
+			})
 			c.running[ch] = func() { cancel(); served.Wait() }
 		}
 		for _, s := range c.agent.Channels() {
@@ -89,7 +107,7 @@ func (c *channels) serve(ctx context.Context, ch *radio.Channel) {
 		Name: ch.Name, Medium: ch, FrameSize: ch.FrameSize, Overhead: radio.Overhead, RateBps: ch.RateBps, Key: c.key, Trust: c.trust,
 		Contact: func(peer identity.NodeID, up bool) { c.contact(onChannel{peer, ch}, up) },
 	})
-	if err != nil && ctx.Err() == nil { // without neighbours the interface falls back to links
+	if err != nil && ctx.Err() == nil {
 		c.log.Error("broadcast link ended", "interface", ch.Name, "err", err)
 	}
 	for peer := range c.peers() {

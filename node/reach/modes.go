@@ -11,7 +11,8 @@ import (
 
 const (
 	reviewInterval = 2 * time.Second
-	recheckBytes   = 16 << 10 // carried by a link, after which its interface is measured again
+	jamTime        = 8 * time.Second // a measurement that takes longer is hindered by the links
+	recheckBytes   = 1 << 10         // carried by a link, after which its interface is measured again
 )
 
 // followModes keeps channels, links, dials and gossip in line with the modes of
@@ -68,5 +69,9 @@ func (r *Reach) fits(s *standing) bool {
 		s.measured = tx + rx
 		radios.Recheck(ip)
 	}
-	return radios.Path(ip).Mode.Thin() == s.thin && radios.Serve(ip, radio.Short(s.link.Peer()))
+	mode := radios.Path(ip).Mode
+	if mode != radio.Measuring || s.trusted.IsZero() {
+		s.trusted = time.Now()
+	}
+	return time.Since(s.trusted) < jamTime && mode.Thin() == s.thin && radios.Serve(ip, radio.Short(s.link.Peer()))
 }

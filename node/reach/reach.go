@@ -33,7 +33,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/media/cascade"
-	"outrider/mesh"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/datagram"
 	"outrider/mesh/crowd"
@@ -124,8 +123,7 @@ type Member struct {
 
 	// These are needed after Measure.
 	Broadcast Broadcaster
-	Trust     mesh.ChannelTrust
-	Root      []byte // the root record, for nodes that enrol
+	Trust     Trust
 	Demands   func(onDemand func(cla.Info) bool) []cascade.Demand
 }
 
@@ -160,7 +158,9 @@ func New(d Deps, m Member) (*Reach, error) {
 		known = append(known, p.Addrs...)
 	}
 	d.Near.probeAt(known)
-	d.Near.radios.SetRoot(m.Root)
+	if m.Trust != nil {
+		d.Near.radios.SetRoot(m.Trust.RootRecord())
+	}
 	return r, nil
 }
 
@@ -193,6 +193,7 @@ func (r *Reach) Serve(ctx context.Context, l cla.Link) {
 		return
 	}
 	radios.Met(ip)
+	defer radios.Recheck(ip)
 	defer r.redialOnlyWay(l)
 	if l = r.hauled(l); radios.Path(ip).Ours {
 		l = &sharedLink{Link: l, path: func() radio.Path { return radios.Path(ip) }}
@@ -340,6 +341,9 @@ func (r *Reach) Peers(context.Context) (out []api.Peer) {
 	for _, id := range r.m.Linked() {
 		peer := of(id)
 		peer.Up, peer.InReach = true, true
+		if at := r.d.Near.radios.Addr(radio.Short(id)); at.IsValid() && !slices.Contains(peer.Addrs, at.String()) {
+			peer.Addrs = append([]string{at.String()}, peer.Addrs...)
+		}
 	}
 	for _, id := range r.d.Gate.Blocked() {
 		of(id)

@@ -27,6 +27,7 @@ type standing struct {
 	spare    time.Time // since when nobody needs it, zero while somebody does
 	carried  uint64    // when it was looked at last
 	thin     bool      // its interface was, when it began
+	trusted  time.Time // when that was last not in doubt
 	measured uint64    // carried when that was last measured
 }
 

@@ -137,6 +137,17 @@ func boxes(world *netns.World, dir, bin string) func(name string) (*scenario.Box
 	}
 }
 
+// unicast is for measurements of the link itself, which a thin channel would replace.
+func unicast(newBox func(string) (*scenario.Box, error)) func(string) (*scenario.Box, error) {
+	return func(name string) (*scenario.Box, error) {
+		box, err := newBox(name)
+		if err == nil {
+			box.Broadcast = "off"
+		}
+		return box, err
+	}
+}
+
 // talk lets both users write once, so that each has keys and an open epoch of
 // the other, and then sends what is measured. The first window is without a
 // message.

@@ -38,6 +38,9 @@ func newPair(tb testing.TB, profile string) pair {
 		box.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
 		_, err := box.Init(ctx)
 		rig.Must(tb, err)
+		if profile == "radio" { // or the mode would change in the middle of a sentence
+			box.Broadcast = "on"
+		}
 		rig.Must(tb, box.Configure(profile, ""))
 		tb.Cleanup(box.Kill)
 		all = append(all, rig.Person{Box: box, User: name, TB: tb, Ctx: ctx})

@@ -251,7 +251,9 @@ func (l *Layer) patiently(ctx context.Context, addr string, dial func(context.Co
 			return nil, ctx.Err()
 		}
 		dctx, cancel := context.WithTimeout(ctx, l.dialProfile(addr).DialTimeout)
+		began := time.Now()
 		s, err = dial(dctx)
+		l.stalls.dialled(addr, err != nil && (isTimeout(err) || errors.Is(dctx.Err(), context.DeadlineExceeded)), err == nil && time.Since(began) < quicLead)
 		cancel()
 	}
 	return s, err

@@ -53,6 +53,7 @@ func (t *transport) profileTo(addr string) Profile { return t.profileOn(t.pathTo
 // dialProfile is profileTo, adapted to congestion.
 func (t *transport) dialProfile(addr string) Profile {
 	p := t.profileTo(addr)
+	p.QUIC = p.QUIC && !t.stalls.jammed()
 	level := t.stalls.level(addr)
 	if level > 0 && p.Class != cla.Radio {
 		p.QUIC, p.DialTimeout, p.HelloTimeout = false, p.DialTimeout<<level, p.HelloTimeout<<level
@@ -83,8 +84,9 @@ const (
 // stalls remembers handshakes that timed out although the other host answered.
 // Unlike silence, that is a sign of congestion.
 type stalls struct {
-	mu sync.Mutex
-	at map[string]stall
+	mu     sync.Mutex
+	at     map[string]stall
+	silent map[netip.Addr]time.Time // dials that timed out since the last quick one
 }
 
 type stall struct {
@@ -99,6 +101,29 @@ func (s *stalls) note(addr string) {
 		s.at = map[string]stall{}
 	}
 	s.at[addr] = stall{s.at[addr].count + 1, time.Now()}
+}
+
+// dialled takes the outcome of a dial.
+func (s *stalls) dialled(addr string, timedOut, quick bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if quick || s.silent == nil {
+		s.silent = map[netip.Addr]time.Time{}
+	}
+	if quick {
+		delete(s.at, addr)
+	} else if timedOut {
+		s.silent[crowd.Of(addr)] = time.Now()
+	}
+}
+
+// jammed reports whether several hosts are silent and none answers quickly. They may
+// be gone, or QUIC's large first packets fill the medium. TCP's are small.
+func (s *stalls) jammed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.silent, func(_ netip.Addr, at time.Time) bool { return time.Since(at) > stallTime })
+	return len(s.silent) >= 3
 }
 
 // level is how often the timeouts for addr are doubled. Stalls at two other hosts

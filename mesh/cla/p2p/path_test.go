@@ -54,6 +54,18 @@ func TestStalledHandshakesMakeDialsPatient(t *testing.T) {
 	}
 }
 
+func TestSilenceOfManyEndsQUICUntilOneAnswers(t *testing.T) {
+	lan, hosts := transport{profile: ProfileOf(cla.LAN)}, []string{"192.0.2.1:7411", "192.0.2.2:7411", "192.0.2.3:7411"}
+	for i, addr := range hosts {
+		if lan.stalls.dialled(addr, true, false); lan.dialProfile(addr).QUIC != (i < 2) {
+			t.Errorf("wrong transport after %d timeouts", i+1)
+		}
+	}
+	if lan.stalls.dialled(hosts[0], false, true); !lan.dialProfile(hosts[1]).QUIC {
+		t.Error("QUIC does not come back")
+	}
+}
+
 func TestIdleLinkStaysOnlyBehindNAT(t *testing.T) {
 	for _, nat := range []bool{false, true} {
 		set := func(c *Config) { c.Features, c.Profile.QUIC, c.Profile.IdleClose = FeatureDialBack, false, time.Hour }

@@ -77,6 +77,7 @@ func (c *Channel) Observed(rate uint64) {
 	s := c.station
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.observed = rate
 	if v := &s.survey; v.verdict == thin && rate > min(4*v.rate, thin.limit()) {
 		s.recheck(time.Now())
 		signal(s.kick)

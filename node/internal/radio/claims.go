@@ -18,6 +18,7 @@ const (
 type claims struct {
 	own       map[netip.Addr]claim
 	others    map[netip.Addr]claim
+	frames    map[netip.Addr]time.Time // when a frame of the broadcast link last came from there
 	published time.Time
 }
 
@@ -27,7 +28,20 @@ type claim struct {
 }
 
 func newClaims() claims {
-	return claims{own: map[netip.Addr]claim{}, others: map[netip.Addr]claim{}}
+	return claims{own: map[netip.Addr]claim{}, others: map[netip.Addr]claim{}, frames: map[netip.Addr]time.Time{}}
+}
+
+func (c *claims) heardFrame(from netip.Addr, at time.Time) {
+	if len(c.frames) >= maxPeers {
+		clear(c.frames)
+	}
+	c.frames[from] = at
+}
+
+// broadcasts reports whether the node at ip is on the broadcast link right now. One
+// that has left it stays a neighbour for a while, and its dials must not be refused.
+func (s *station) broadcasts(ip netip.Addr, node ShortID, now time.Time) bool {
+	return s.neighbours[node] && now.Sub(s.claims.frames[ip]) < staleFrame
 }
 
 func (c *claims) list() (out [][4]byte) {
@@ -42,9 +56,13 @@ func (c *claims) list() (out [][4]byte) {
 func (s *station) tendClaims(now time.Time) {
 	c := &s.claims
 	maps.DeleteFunc(c.others, func(_ netip.Addr, o claim) bool { return now.After(o.until) || !s.neighbours[o.node] })
+	claimed := len(c.list())
 	maps.DeleteFunc(c.own, func(ip netip.Addr, o claim) bool {
-		return now.After(o.until) || s.channel == nil || s.neighbours[o.node] || o.node == 0 && s.takesPart(ip, now)
+		return now.After(o.until) || s.channel == nil || s.broadcasts(ip, o.node, now) || o.node == 0 && s.takesPart(ip, now)
 	})
+	if n := len(c.list()); n < claimed && s.channel != nil {
+		s.publish(s.turn(now), 1)
+	}
 	if len(c.list()) > 0 && now.Sub(c.published) >= claimRefresh {
 		c.published = now
 		s.publish(now, 1)
@@ -88,7 +106,7 @@ func (r *Radios) Serve(ip netip.Addr, node ShortID) bool {
 		c, now := &s.claims, time.Now()
 		own, ours := c.own[ip]
 		_, taken := c.others[ip]
-		if taken || s.neighbours[node] || !ours && (len(c.own) >= maxClaims || node == 0 && s.takesPart(ip, now)) {
+		if taken || s.broadcasts(ip, node, now) || !ours && (len(c.own) >= maxClaims || node == 0 && s.takesPart(ip, now)) {
 			serve = false
 			return
 		}

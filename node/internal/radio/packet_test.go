@@ -53,6 +53,7 @@ func FuzzReceive(f *testing.F) {
 		if kind(k) != kindRoot {
 			s.shared.root.Store(&testRoot)
 		}
+		s.hold = time.Time{}
 		s.step()
 		s.channel.Contact(2, true)
 		s.survey.trains[1] = &train{size: emptySize + len(body)}

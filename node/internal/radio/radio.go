@@ -244,7 +244,6 @@ func (r *Radios) Met(ip netip.Addr) {
 
 // A Path is how a host is reached.
 type Path struct {
-	Interface string
 	Mode      Mode
 	RateBps   uint64
 	Shared    bool // the broadcast link has neighbours here
@@ -261,11 +260,11 @@ func (p Path) Open() bool { return !p.Mode.Quiet() || p.Ours }
 func (r *Radios) Path(ip netip.Addr) (p Path) {
 	ip = ip.Unmap()
 	r.at(ip, func(s *station) {
-		p = Path{Interface: s.Name, Mode: s.mode, RateBps: s.survey.rate, Shared: len(s.neighbours) > 0}
+		p = Path{Mode: s.mode, RateBps: max(s.survey.rate, s.observed), Shared: len(s.neighbours) > 0}
 		_, p.Ours = s.claims.own[ip]
 		_, p.Taken = s.claims.others[ip]
 		if peer := s.peers.latest(func(p *peer) bool { return p.addr == ip }); peer != nil && s.neighbours[peer.Node] {
-			p.Neighbour, p.Ours, p.Taken = true, false, false
+			p.Neighbour, p.Taken = !p.Ours, p.Taken && !s.broadcasts(ip, peer.Node, time.Now())
 		}
 		p.Unicast = len(s.claims.others) + len(s.claims.list())
 	})

@@ -85,6 +85,7 @@ func TestChangesAreFollowed(t *testing.T) {
 		time.Sleep(time.Minute)
 		a.set(func() { a.rate = 64_000 })
 		a.hosts[3].Recheck(addrOf(0))
+		a.await("dials wait", 5*time.Second, func(*host) bool { return a.hosts[3].Status()[0].Mode == Measuring })
 		a.await("channel", time.Minute, onChannel)
 
 		h := a.hosts[0]
@@ -178,6 +179,8 @@ func TestOneNodeServesAUnicastNode(t *testing.T) {
 	a.during(t, func(t *testing.T) {
 		first, second, third, old := a.add(), a.add(), a.add(), addrOf(50)
 		a.connect()
+		_ = second.Channels()[0].Send([]byte{markFrame})
+		time.Sleep(time.Second)
 		if first.Serve(addrOf(1), 2) || first.Path(old).Open() {
 			t.Error("unicast is open on a channel")
 		}
@@ -189,6 +192,9 @@ func TestOneNodeServesAUnicastNode(t *testing.T) {
 			if p := h.Path(old); h.Serve(old, 50) != (h == second) || p.Open() != (h == second) || !slices.Equal(h.Status()[0].Unicast, []netip.Addr{old}) {
 				t.Errorf("node %d: %+v", h.index, p)
 			}
+		}
+		if !first.Serve(addrOf(1), 2) {
+			t.Error("a neighbour that has stopped broadcasting is refused")
 		}
 		third.Channels()[0].Contact(2, false)
 		if time.Sleep(time.Second); !third.Serve(old, 50) {

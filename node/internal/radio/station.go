@@ -36,16 +36,17 @@ type station struct {
 	kick    chan struct{}
 	stop    context.CancelFunc
 
-	mu      sync.Mutex
-	seq     uint32
-	peers   peers
-	heard   int // bytes
-	started time.Time
-	met     time.Time // when another host was first heard
-	hold    time.Time // until when unicast waits
-	replies time.Time // until when the airtime for replies is spent
-	mode    Mode
-	channel *Channel // nil unless the broadcast link is to run
+	mu       sync.Mutex
+	seq      uint32
+	peers    peers
+	heard    int // bytes
+	started  time.Time
+	met      time.Time // when another host was first heard
+	hold     time.Time // until when unicast waits
+	replies  time.Time // until when the airtime for replies is spent
+	mode     Mode
+	observed uint64   // rate, by the broadcast link
+	channel  *Channel // nil unless the broadcast link is to run
 
 	neighbours map[ShortID]bool // on the broadcast link
 	company    time.Time        // when there last was one, or the link started
@@ -116,9 +117,12 @@ func (s *station) step() time.Time {
 }
 
 func (s *station) chooseMode(now time.Time) {
-	broadcast := s.cfg.Always || s.survey.verdict == thin && s.beacons.twoWay
+	broadcast := s.survey.verdict == thin && s.beacons.twoWay
+	if s.cfg.Always { // it starts with a rate, if one is to be had
+		broadcast = s.channel != nil || s.survey.verdict != unmeasured || !now.Before(s.hold)
+	}
 	if broadcast != (s.channel != nil) {
-		s.channel, s.company = nil, now
+		s.channel, s.company, s.observed = nil, now, 0
 		clear(s.neighbours)
 		if broadcast {
 			s.channel = newChannel(s)
@@ -130,6 +134,9 @@ func (s *station) chooseMode(now time.Time) {
 	case broadcast && (len(s.neighbours) > 0 || now.Sub(s.company) < lonelyAfter):
 		mode = Broadcast
 	case s.survey.verdict == fast:
+		if s.survey.doubted && now.Before(s.hold) {
+			mode = Measuring
+		}
 	case now.Before(s.hold) && !broadcast:
 		mode = Measuring
 	case s.survey.verdict == thin:
@@ -152,6 +159,7 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	if len(b) > 0 && b[0] == markFrame {
 		if s.channel != nil {
 			s.channel.deliver(b, at)
+			s.claims.heardFrame(from.Addr(), at)
 		}
 		return
 	}

@@ -11,6 +11,7 @@ const (
 	maxMisses   = 8                      // unanswered requests after which a peer counts as gone
 	startLull   = 180 * time.Millisecond // longer than two beacons at 9.6 kb/s
 	checkPause  = 10 * time.Second       // at least, between two measurements
+	longQueue   = 1500 * time.Millisecond
 	fastCheck   = 15 * time.Minute
 )
 
@@ -25,6 +26,7 @@ type survey struct {
 	ended    time.Time // the last measurement, ours or a neighbour's
 	tried    time.Time // a host that has a link and was not heard here
 	changed  time.Time // the verdict
+	doubted  bool      // the fast verdict, by the measurement in progress
 	flaps    int       // thin verdicts in a row that did not last
 }
 
@@ -146,6 +148,9 @@ func (s *station) measure(now time.Time) {
 			s.evaluate(t, now)
 		}
 	}
+	if signs := len(v.streak) + min(v.silent/2, 1); v.verdict == fast && signs+min(s.saying(thin, now), 1) >= 2 {
+		s.doubt(now)
+	}
 	if !due(v.next, now) {
 		return
 	}
@@ -166,6 +171,14 @@ func (s *station) measure(now time.Time) {
 	v.requests++
 	v.silent++
 	s.request(p.addr, p.key, now)
+}
+
+// doubt holds dials and gossip back until the measurement ends. If the rate has
+// fallen, they would jam the channel so that no train gets through.
+func (s *station) doubt(now time.Time) {
+	if !s.survey.doubted {
+		s.survey.doubted, s.hold = true, now.Add(measureHold)
+	}
 }
 
 // search asks at known addresses, in case the medium drops broadcasts.
@@ -218,6 +231,9 @@ func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
 	}
 	s.beacons.twoWay = s.beacons.twoWay || h.Flags&flagHeard != 0 && !p.beacon.IsZero()
 	t.add(part, at, s.heard)
+	if s.survey.verdict == fast && at.Sub(t.asked) > longQueue {
+		s.doubt(at)
+	}
 	s.survey.silent, s.survey.next = 0, later(s.survey.next, later(t.ends, at.Add(min(2*at.Sub(t.asked), checkPause))))
 }
 
@@ -266,6 +282,7 @@ func (s *station) concluded(was verdict, now time.Time) {
 		s.beacons.answer = s.turn(now)
 	}
 	clear(v.trains)
+	v.doubted = false
 	v.requests, v.silent, v.streak, v.largest = 0, 0, nil, s.frameSize()
 	v.ended, v.next = now, now.Add(s.checkInterval(now))
 }
