@@ -1,21 +1,16 @@
 package compat
 
 import (
-	"context"
 	"testing"
 
 	"outrider/field-tests/scenario"
 )
 
 // Live positions and receipts have header flags that earlier releases do not know.
-func TestOldNodeOpensFlaggedBundles(t *testing.T) {
-	t.Parallel()
-	opensFlaggedBundles(t, Old(t))
-}
+func TestOldNodeOpensFlaggedBundles(t *testing.T) { withEachRelease(t, opensFlaggedBundles) }
 
-func opensFlaggedBundles(t *testing.T, old string) {
-	now := scenario.Shipped(t)
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+func opensFlaggedBundles(t *testing.T, old, now string) {
+	ctx, cancel := withLimit(t)
 	defer cancel()
 	p := newPair(t, ctx, now, old)
 	await := func(s side, id, state string) {
