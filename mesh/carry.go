@@ -40,7 +40,7 @@ func (m *Machine) blobCopies(d *blob.Descriptor) uint8 {
 
 // fetches reports whether the leaves of a blob are wanted here.
 func (m *Machine) fetches(st *blobState) bool {
-	if st.own || m.cfg.Opsec || m.cfg.Blind || m.cfg.ReadsAll || len(st.hosts) > 0 {
+	if st.own || m.cfg.Opsec || m.cfg.Blind || m.cfg.ReadsAll || len(st.hosts) > 0 || m.now < st.channel.relay {
 		return true
 	}
 	if st.desc.Length <= routing.FloodMax {

@@ -77,11 +77,11 @@ func (t *channelTable) neighbours() []identity.NodeID {
 	return slices.SortedFunc(maps.Keys(t.heard), identity.NodeID.Compare)
 }
 
+func (t *channelTable) flagged(slot uint32, f bundle.Flags) bool {
+	return int(slot) < len(t.flags) && bundle.Flags(t.flags[slot])&f != 0
+}
+
 func (t *channelTable) class(slot uint32, e *entry) broadcast.Class {
-	var flags bundle.Flags
-	if int(slot) < len(t.flags) {
-		flags = bundle.Flags(t.flags[slot])
-	}
 	control := e.kind == uint8(bundle.KindControl)
 	switch {
 	case e.state == purged:
@@ -90,11 +90,11 @@ func (t *channelTable) class(slot uint32, e *entry) broadcast.Class {
 		return broadcast.Urgent
 	case control:
 		return broadcast.Control
-	case flags&bundle.FlagReceipt != 0:
+	case t.flagged(slot, bundle.FlagReceipt):
 		return broadcast.Receipt
 	case e.header >= bundle.Immediate:
 		return broadcast.Urgent
-	case flags&bundle.FlagLive != 0:
+	case t.flagged(slot, bundle.FlagLive):
 		return broadcast.Live
 	case e.size > routing.FloodMax && e.kind != uint8(bundle.KindEpoch):
 		return broadcast.Large
@@ -126,7 +126,7 @@ func (t *channelTable) news(idx *index, in Input, resalted bool) (n channelNews,
 	switch in := in.(type) {
 	case channelsChanged:
 		resalted = in.by > 0
-	case BlobOpened, BlobsWritten, Watched, Steered, Daytime, PeerDown:
+	case BlobOpened, BlobsWritten, Watched, Steered, Daytime, PeerDown, channelDemand:
 		n.pieces = true
 	case Received:
 		n.pieces = in.Frame.kind() == typeBlobAsk || in.Frame.kind() == typeCarry
@@ -178,6 +178,8 @@ func (m *Machine) fromChannel(in Input) {
 		m.event(LinkDown{Peer: in.peer, Class: cla.Radio})
 	case channelBundle:
 		m.heardBundle(in)
+	case channelDemand:
+		m.demanded(in)
 	case channelPiece:
 		m.heardPiece(in)
 	case channelCustody:

@@ -40,7 +40,15 @@ type channelPiece struct {
 	token Token
 }
 
-func (channelPiece) input() {}
+// channelDemand is a neighbour's request for a piece that is not here. Beyond says that we
+// hear nodes that it does not.
+type channelDemand struct {
+	key    broadcast.Key
+	beyond bool
+}
+
+func (channelPiece) input()  {}
+func (channelDemand) input() {}
 
 // onChannel is what a blobState knows of channels.
 type onChannel struct {
@@ -99,7 +107,7 @@ func (m *Machine) fetchesByChannel(st *blobState, now Time) bool {
 		return false
 	}
 	asked := func(l *link) bool { return l != nil && l.blob.subs[st.desc.Root] }
-	wanted := m.fetches(st) || now < st.channel.relay || slices.ContainsFunc(m.slots[:], asked)
+	wanted := m.fetches(st) || slices.ContainsFunc(m.slots[:], asked)
 	return wanted && (st.own || m.blobs.used+m.leavesComing()+blob.LeafSize <= m.lim.BlobBytes)
 }
 
@@ -140,6 +148,32 @@ func (m *Machine) missingKept() (keys []broadcast.Key) {
 		}
 	}
 	return keys
+}
+
+// demanded fetches a file for a neighbour, if this node has sources that it has not.
+func (m *Machine) demanded(in channelDemand) {
+	_, st := m.blobs.piece(m.cfg.Salt, in.key)
+	if st == nil || !in.beyond && m.channels.open == 1 && m.readyLinks() == 0 {
+		return
+	}
+	fetched := m.fetches(st)
+	if st.channel.relay = m.now.Add(relayFor); !fetched {
+		m.askAll(st)
+	}
+}
+
+// seeksForChannel reports whether to answer a query from a link in place of the nodes on a
+// channel, whose tags are not known: for a file that one of them asked for, and for a large
+// bundle once its recipient was not found on the links.
+func (m *Machine) seeksForChannel(f queryFrame) bool {
+	if len(m.channels.heard) == 0 {
+		return false
+	}
+	slot := m.slotOf(f.errand())
+	if root, file := m.blobs.bySlot[slot]; file {
+		return m.now < m.blobs.byRoot[root].channel.relay && !m.whole(slot)
+	}
+	return slot == 0 && f.Query&wideQuery != 0
 }
 
 func (m *Machine) heardPiece(in channelPiece) {

@@ -186,3 +186,22 @@ func TestChannelFeedsAnArchiveThatWasAway(t *testing.T) {
 		e.soon("it has the bundle", func() bool { return archive.store.Holds(msg.ID()) })
 	})
 }
+
+func TestChannelGetsLargeMailFromFarAlongLinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := newEther(t)
+		reader, gateway := e.start(1), e.start(2)
+		reader.Watch([]identity.Tag{tagOf(9)}, nil)
+		author := gateway.testNode
+		for n := byte(3); n < 6; n++ {
+			next := startNode(t, n, meshtest.NewStore(uint64(n)), nil)
+			join(t, author, next, 1, lan)
+			author = next
+		}
+		e.locked(func() { reader.away = true })
+		time.Sleep(time.Hour) // nodes that are always together give each other no replicas
+		e.locked(func() { reader.away = false })
+		e.soon("the file arrives", complete(reader.testNode, e.share(&radioNode{testNode: author}, 50_000)))
+		e.crosses(&radioNode{testNode: author}, reader, 1, 9000)
+	})
+}

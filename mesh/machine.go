@@ -172,7 +172,7 @@ func (m *Machine) take(in Input) {
 		m.countOff(in)
 	case Steered, RestoredRules, Daytime:
 		steering{m}.take(in)
-	case channelsChanged, channelContact, channelBundle, channelPiece, channelCustody:
+	case channelsChanged, channelContact, channelBundle, channelPiece, channelDemand, channelCustody:
 		m.fromChannel(in)
 	}
 }

@@ -331,7 +331,7 @@ func (m *Machine) receivedQuery(l *link, f queryFrame) {
 	}
 	q.seen[f.Query] = &seenQuery{from: l.id, errand: x, flow: flow{f.Tag, l.peer.index}, at: m.now}
 	switch p := q.paths[x]; {
-	case m.lacks(x):
+	case m.lacks(x) || m.seeksForChannel(f):
 		m.send(l, pathFrame{Query: f.Query, Tag: f.Tag})
 		return
 	case f.Query&stuckQuery != 0 && m.noteStuck(x): // news for everybody

@@ -112,14 +112,7 @@ func (h *channelHost) Piece(key broadcast.Key, by broadcast.Name) (it broadcast.
 	return it, ok
 }
 
-func (h *channelHost) Relay(key broadcast.Key) {
-	h.shell.look(func(m *Machine, now Time) {
-		if _, st := m.blobs.piece(m.cfg.Salt, key); st != nil {
-			st.channel.relay = now.Add(relayFor)
-		}
-	})
-	h.shell.onChannels(channelNews{pieces: true}.apply)
-}
+func (h *channelHost) Relay(key broadcast.Key, beyond bool) { h.shell.post(channelDemand{key, beyond}) }
 
 // entry returns a copy of what the index has under a key.
 func (h *channelHost) entry(key broadcast.Key) (e entry) {
@@ -141,7 +134,7 @@ func (h *channelHost) Load(key broadcast.Key, class broadcast.Class) (broadcast.
 		return broadcast.Content{}, false
 	}
 	b.Hop = b.Hop.Next(0)
-	if e := h.entry(key); b.Header.Kind == bundle.KindBlob && (b.Hop.Age < 20 || e.is(flagOwn) && e.replicas < 3) {
+	if e := h.entry(key); b.Header.Kind == bundle.KindBlob && (b.Hop.Age < 20 || e.is(flagOwn) && e.replicas < 2) {
 		b.Hop.Budget = 1 // asks for carriers; a latecomer would have the file sent again for itself alone
 	}
 	raw := b.Append(nil)

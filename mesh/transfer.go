@@ -21,7 +21,11 @@ func (m *Machine) queueFor(l *link, slot uint32) {
 	}
 	reads := l.peer.serves(m.tags.hash(m, e.tag))
 	left := time.Duration(e.left(m.now)) * time.Second
-	l.queue[level].push(ranked{routing.Rank(reads, e.state == purged, int(e.size), left, e.seq), m.idx.ref(slot)})
+	size := int(e.size)
+	if e.state != purged && m.channels.flagged(slot, bundle.FlagReceipt) {
+		reads, size = false, 2*routing.FloodMax // behind every text
+	}
+	l.queue[level].push(ranked{routing.Rank(reads, e.state == purged, size, left, e.seq), m.idx.ref(slot)})
 	l.dirty = true
 }
 

@@ -88,8 +88,9 @@ type Host interface {
 	Wants(Key, Class) bool
 	// Piece describes a piece of a file that a neighbour asks for, if it can be sent.
 	Piece(key Key, by Name) (Item, bool)
-	// Relay asks the host to fetch a file for a neighbour that finds no source.
-	Relay(Key)
+	// Relay asks the host to fetch a file for a neighbour that finds no source. Beyond says
+	// that this node hears others that are out of the neighbour's range.
+	Relay(key Key, beyond bool)
 	Load(Key, Class) (Content, bool)
 	// Deliver takes a received item, and returns false if it does not match its key. Sole
 	// says that all of it came from that sender. Engine.Add follows once it is on disk.

@@ -110,6 +110,10 @@ func (e *Engine) dispatch(now Time, n *neighbour, r *record) {
 // want notes that a neighbour has an item. It returns nil if that is not to be fetched.
 func (e *Engine) want(now Time, n *neighbour, key Key, class Class) *want {
 	w := e.in.find(key)
+	if w != nil && class < w.class && w.class != File { // whoever named it first may have understated it
+		e.in.remove(key)
+		w = nil
+	}
 	if w == nil {
 		if _, held := e.item(key); held || e.in.resting(now, key) || !e.host.Wants(key, class) {
 			return nil
@@ -225,8 +229,8 @@ func (e *Engine) onRequest(now Time, n *neighbour, r *record, q request) {
 			inFlight = 4 * t.rtt
 		}
 		e.out.request(now, it, n.name, q.missing, r.seq, inFlight)
-	case r.class == File && len(e.near.beyond(n)) > 0:
-		e.host.Relay(q.key)
+	case r.class == File:
+		e.host.Relay(q.key, len(e.near.beyond(n)) > 0)
 	case r.class < setCount:
 		e.tellPurged(n, q.key, r.class, now+t.slot+e.backoff(t))
 	}

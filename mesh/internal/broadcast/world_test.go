@@ -280,5 +280,5 @@ func (s *station) Carried(key Key, by Name) {
 }
 
 func (s *station) PurgeKey(key Key) (Secret, bool) { return Secret{}, s.purged[key] }
-func (*station) Relay(Key)                         {}
+func (*station) Relay(Key, bool)                   {}
 func (*station) Contact(Name, bool)                {}
