@@ -119,7 +119,7 @@ func (w *want) asked(now Time, t timing) {
 		wait *= 2
 	}
 	if len(w.holders) == 0 {
-		wait = min((t.rtt+t.window)<<w.tries, 5*time.Minute)
+		wait = min((t.rtt+t.window)<<min(w.tries, 6), 5*time.Minute)
 	}
 	w.ready, w.latest, w.tries = now+wait, now+t.hold, min(w.tries+1, 12)
 }
