@@ -295,7 +295,7 @@ func TestM01CarryRefused(t *testing.T) {
 		}
 	}
 	fails(alpha, filepath.Join(stick, "not-mounted"), "mounted")
-	fails(bravo, stick, "has not met its network")
+	fails(bravo, stick, "has not contacted its network")
 	if left, err := os.ReadDir(stick); err != nil || len(left) > 0 {
 		t.Errorf("a refused carry leaves %v on the stick, %v", left, err)
 	}
@@ -303,7 +303,7 @@ func TestM01CarryRefused(t *testing.T) {
 	if err := os.WriteFile(text, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	fails(alpha, text, "not a directory", "name the folder")
+	fails(alpha, text, "not a directory", "mount point")
 	fails(alpha, readOnly(t, stick), "read-only", "remount,rw")
 	carry(t, ctx, alpha, stick)
 	labels, err := filepath.Glob(filepath.Join(stick, "outrider-carry", "*", "label"))
@@ -332,7 +332,7 @@ func TestM01CarryRefused(t *testing.T) {
 	if err := os.WriteFile(labels[0], raw, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	fails(alpha, stick, "label", "begin anew")
+	fails(alpha, stick, "label", "sync again")
 	raw[60] ^= 1
 	if err := os.WriteFile(labels[0], raw, 0o644); err != nil {
 		t.Fatal(err)
@@ -416,7 +416,7 @@ func TestM01CarryFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = alpha.CLI(ctx, "", "carry", stick)
-	if err == nil || !strings.Contains(err.Error(), "the stick is full") || !strings.Contains(err.Error(), "make room on the stick") {
+	if err == nil || !strings.Contains(err.Error(), "the drive is full") || !strings.Contains(err.Error(), "free some space on the drive") {
 		t.Fatalf("a full stick: %v", err)
 	}
 	t.Log(err)

@@ -62,11 +62,11 @@ func TestSticksOfEveryFileSystem(t *testing.T) {
 			carry(t, ctx, alpha, at)
 			sh(`umount "$AT"`)
 
-			want := "a file finds no room"
+			want := "a file does not fit"
 			if kind == "fat32" && !strings.Contains(sh("cat /proc/filesystems"), "vfat") {
-				want = "has refused a write" // fusefat tells no size, and when it is full says "not permitted"
+				want = "writing the drive failed" // fusefat tells no size, and when it is full says "not permitted"
 			} else { // the package leaves FAT to the kernel
-				if said := sh(`../../node/dist/carry-plugged $D "$AT"; findmnt "$AT" || echo unmounted`); !strings.HasSuffix(said, "can be taken out.\nunmounted") {
+				if said := sh(`../../node/dist/carry-plugged $D "$AT"; findmnt "$AT" || echo unmounted`); !strings.HasSuffix(said, "can be removed.\nunmounted") {
 					t.Errorf("plugged in: %s", said)
 				}
 			}
@@ -78,7 +78,7 @@ func TestSticksOfEveryFileSystem(t *testing.T) {
 
 			send(70 << 20)
 			_, err := alpha.CLI(ctx, "", "carry", at)
-			if t.Log(err); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "make room") {
+			if t.Log(err); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "free some space") {
 				t.Errorf("a file that is larger than the stick: %v", err)
 			}
 		})

@@ -31,7 +31,7 @@ func TestAStickThatIsPluggedInIsCarriedWithAndAStrangeOneLeftAlone(t *testing.T)
 	}
 	defer func() { cancel(); _ = watch.Wait() }()
 	said := bufio.NewScanner(out)
-	for stick, want := range map[string]string{strange: "is left alone", ours: "can be taken out"} {
+	for stick, want := range map[string]string{strange: "is left alone", ours: "can be removed"} {
 		at := filepath.Join(media, "MY STICK "+filepath.Base(stick))
 		if err := errors.Join(os.Mkdir(at, 0o700), unix.Mount(stick, at, "", unix.MS_BIND, "")); err != nil {
 			t.Fatal(err)

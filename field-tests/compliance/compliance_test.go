@@ -160,7 +160,7 @@ func TestComplianceK01K05K09(t *testing.T) {
 		m, err := s.alpha.API.Message(ctx, before.ID)
 		return m.State == "delivered", err
 	})
-	if _, err := s.run(ctx); err == nil || !strings.Contains(err.Error(), "not named as archive reader") {
+	if _, err := s.run(ctx); err == nil || !strings.Contains(err.Error(), "not named as archive user") {
 		t.Errorf("without a designation: %v", err)
 	}
 
@@ -316,7 +316,7 @@ func (s *stage) elsewhere(ctx context.Context) {
 	}
 
 	later := time.Now().UTC().AddDate(0, 0, 2).Format(time.DateOnly)
-	if out, err := s.charlie.CLI(ctx, "", "compliance", "prune", pruned, "--before", later, "--hold", "nobdy"); err == nil || !strings.Contains(err.Error(), "nobody and no conversation") {
+	if out, err := s.charlie.CLI(ctx, "", "compliance", "prune", pruned, "--before", later, "--hold", "nobdy"); err == nil || !strings.Contains(err.Error(), "no user or conversation") {
 		s.t.Errorf("a mistyped name: %s %v", out, err)
 	}
 	out, err := s.charlie.CLI(ctx, "", "compliance", "prune", pruned, "--before", later)

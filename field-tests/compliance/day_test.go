@@ -203,7 +203,7 @@ func (d *day) inquiry() {
 	}
 	d.says("key of alice", "search", "--user", "bob")
 
-	d.refuses("nobody and no conversation", "hold", "morra")
+	d.refuses("no user or conversation", "hold", "morra")
 	d.says("inquiry 12", "hold", "mora", "--why", "inquiry 12")
 	if out, err := d.alpha.CLI(d.ctx, "", "compliance", "release", d.out, "mora"); err == nil || !strings.Contains(err.Error(), "only a reader") {
 		d.t.Errorf("alice releases: %s %v", out, err)
@@ -231,13 +231,13 @@ func (d *day) retention() {
 		d.refuses("holds may be missing", "prune", "--before", "2026-01-03")
 	})
 	d.onACopy(func() { // as it will be when today's records are old
-		d.says("they tell who is in a room", "prune", "--before", time.Now().UTC().AddDate(0, 0, 2).Format(time.DateOnly))
+		d.says("they record room membership", "prune", "--before", time.Now().UTC().AddDate(0, 0, 2).Format(time.DateOnly))
 		d.says("files and 1 reads", "log", "acts")
 		d.says("removed by retention", "verify")
 		d.texts("", "--conversation", "Convoy")
 	})
 
-	d.says("nothing is held", "release", "mora")
+	d.says("no legal holds", "release", "mora")
 	d.says("6 records removed, with 1 file", "prune", "--before", "2026-01-03")
 	d.Must(filepath.WalkDir(d.out, func(path string, e os.DirEntry, err error) error {
 		if b, _ := os.ReadFile(path); bytes.Contains(bytes.ToLower(b), []byte("fuel report")) || bytes.Equal(b, []byte("blue route\n")) { // a folder reads as nothing
@@ -297,7 +297,7 @@ func (d *day) exports() {
 
 	pages := []string{"--conversation", "Convoy", "--format", "html", "--to", filepath.Join(to, "pages")}
 	d.says("records in", "export", pages...)
-	d.refuses("exists already", "export", pages...)
+	d.refuses("already exists", "export", pages...)
 	for name, want := range map[string]string{"index.html": d.digits(d.keeper), "conversation-1-1.html": "read by <bdi>bob"} {
 		if b, err := os.ReadFile(filepath.Join(to, "pages", name)); err != nil || !bytes.Contains(b, []byte(want)) {
 			d.t.Errorf("no %q in %s: %s %v", want, name, b, err)

@@ -231,7 +231,7 @@ func (u *unit) refuseAll(old wire.IssuedConfig, file, password string) {
 		{"older", old.Password, old.Link, "newer version"},
 		{"one bit changed", password, bad("bit.orc", flipped), "damaged"},
 		{"truncated", password, bad("short.orc", raw[:len(raw)-7]), "damaged"},
-		{"10 MB", password, bad("huge.orc", append(bytes.Clone(raw), make([]byte, 10<<20)...)), "larger than any link or config"},
+		{"10 MB", password, bad("huge.orc", append(bytes.Clone(raw), make([]byte, 10<<20)...)), "larger than any link or policy"},
 		{"another network's", theirs.Password, theirs.Link, "of another network"},
 		{"a join link", invitation.Password, invitation.Link, "outrider join"},
 	} {

@@ -341,7 +341,7 @@ func banner(t *testing.T, ctx context.Context, u *units) {
 	poll(t, ctx, "the banner to say that it is not", func() (bool, error) { b := state(); return b.State == "alone" && b.CoreLast != "", nil })
 	out, err := u.Alpha.CLI(ctx, "", "core", "status")
 	must(t, err)
-	if !strings.Contains(out, "out of reach; last in reach") {
+	if !strings.Contains(out, "unreachable; last reached") {
 		t.Errorf("core status says %q", out)
 	}
 	u.AlphaWay.Restore()

@@ -128,7 +128,7 @@ func TestALongChatByCallsAndCommands(t *testing.T) {
 	d.says(Text(1234)[:40], "inbox", "search", "#1234", "--in", "bob")
 	d.says("Brücke", "inbox", "search", "BRUCKE", "--limit", "1")
 	d.says(`"next":"`, "--json", "inbox", "search", "ford")
-	d.says("no message has", "inbox", "search", "nowhere")
+	d.says("no matching messages", "inbox", "search", "nowhere")
 
 	var whole wire.Messages
 	d.must(json.Unmarshal([]byte(d.says("", "--json", "inbox", "export", "bob")), &whole))
@@ -138,12 +138,12 @@ func TestALongChatByCallsAndCommands(t *testing.T) {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "bob.html")
-	d.says("not sealed", "inbox", "export", "bob", "--format", "html", "--output", file)
-	d.says("exists already", "inbox", "export", "bob", "--output", file)
+	d.says("not encrypted", "inbox", "export", "bob", "--format", "html", "--output", file)
+	d.says("already exists", "inbox", "export", "bob", "--output", file)
 
 	d.says(" read", "message", "forward", last.ID, "alice")
 	d.says("add --yes", "inbox", "empty", "bob")
-	d.says("shredded on this node: 1500", "inbox", "empty", "bob", "--yes")
+	d.says("erased on this node: 1500", "inbox", "empty", "bob", "--yes")
 	d.says(Text(1499), "inbox", "export", "alice")
 	var found wire.Found
 	if d.get("/v1/search?q=%23", &found); len(found.Messages) != 1 || found.Messages[0].To.Name != "alice" {

@@ -27,7 +27,7 @@ func TestListOfNodes(t *testing.T) {
 			t.Errorf("%s keeps something before any admin has asked", b.Name)
 		}
 	}
-	if out := u.shows("nodes"); strings.Count(out, "no report") != 2 || !strings.Contains(out, "nodes ask") {
+	if out := u.shows("nodes"); strings.Count(out, "no report") != 2 || !strings.Contains(out, "node ask") {
 		t.Errorf("before the question:\n%s", out)
 	}
 	if _, err := bravo.CLI(u.ctx, scenario.AdminPassword+"\n", "--json", "nodes", "ask", "--admin-password-file", "-"); !strings.Contains(fmt.Sprint(err), "not_admin") {

@@ -279,29 +279,29 @@ func (b *bench) afterInstall(m *install.Machine) {
 	b.run(m, "", "outrider", "config", "check", "--file", "/usr/share/doc/outrider/examples/outrider.toml")
 }
 
-// shells are scripts that print what each shell makes of "outrider contac" and
+// shells are scripts that print what each shell makes of "outrider federa" and
 // a tab.
 var shells = map[string]string{
 	"bash": `. /usr/share/bash-completion/bash_completion
 _completion_loader outrider
-COMP_LINE="outrider contac" COMP_POINT=15 COMP_WORDS=(outrider contac) COMP_CWORD=1
+COMP_LINE="outrider federa" COMP_POINT=15 COMP_WORDS=(outrider federa) COMP_CWORD=1
 $(complete -p outrider | sed 's/.*-F \([^ ]*\).*/\1/')
 echo "${COMPREPLY[@]}"`,
 	"zsh": `zmodload zsh/zpty
 zpty shell TERM=dumb zsh -f -i
 zpty -w shell 'PS1=; unsetopt zle_bracketed_paste; autoload -Uz compinit; compinit -u -D; echo re""ady'
 zpty -r -m shell said '*ready*'
-zpty -w -n shell $'outrider contac\t' # and no return: the program would name the verb itself
-zpty -r -m shell said '*contacts*' && print -r -- "$said"
+zpty -w -n shell $'outrider federa\t' # and no return: the program would name the verb itself
+zpty -r -m shell said '*federation*' && print -r -- "$said"
 zpty -d shell`,
-	"fish": `complete -C "outrider contac"`,
+	"fish": `complete -C "outrider federa"`,
 }
 
 // completes types half a verb in each shell.
 func (b *bench) completes(m *install.Machine) {
 	b.Helper()
 	for shell, script := range shells {
-		if out := b.run(m, "", "timeout", "60", shell, "-c", script); !strings.Contains(out, "contacts") {
+		if out := b.run(m, "", "timeout", "60", shell, "-c", script); !strings.Contains(out, "federation") {
 			b.Errorf("%s completes to %q", shell, out)
 		}
 	}

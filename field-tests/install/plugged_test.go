@@ -93,7 +93,7 @@ func TestAStickInAUSBSocket(t *testing.T) {
 			t.Fatalf("want %q:\n%s", want, said)
 		}
 	}
-	const atFar, done = "mount /dev/sda1 /mnt; far carry /mnt; umount /mnt", "can be taken out"
+	const atFar, done = "mount /dev/sda1 /mnt; far carry /mnt; umount /mnt", "can be removed"
 
 	plugged("unmet condition")
 	s.run("mkdir -p /etc/outrider; touch /etc/outrider/carry-when-plugged")
@@ -110,7 +110,7 @@ func TestAStickInAUSBSocket(t *testing.T) {
 		name := strings.Fields(format)[0]
 		s.run(fmt.Sprintf("cd /srv; wipefs -a /dev/sda1; %s /dev/sda1; head -c 3M /dev/urandom >%[2]s; far file send bob %[2]s; %s", format, name, atFar))
 		plugged(done)
-		s.await(`outrider file list | grep "` + name + `.*all here"`)
+		s.await(`outrider file list | grep "` + name + `.*complete"`)
 		s.run(fmt.Sprintf(`outrider file get $(outrider file list | awk '/%s/ { print $NF }') --output - | cmp - /srv/%[1]s`, name))
 		if left := s.run("grep -ls sda1 /proc/[0-9]*/mountinfo || true"); left != "" {
 			t.Errorf("%s: the stick is still mounted: %s", name, left)
@@ -118,7 +118,7 @@ func TestAStickInAUSBSocket(t *testing.T) {
 	}
 
 	s.run("cd /srv; mkfs.vfat -F 32 /dev/sda1; head -c 140M /dev/urandom >large; far file send bob large")
-	if _, err := s.pc.Run(atFar); err == nil || !strings.Contains(err.Error(), "a file finds no room") {
+	if _, err := s.pc.Run(atFar); err == nil || !strings.Contains(err.Error(), "a file does not fit") {
 		t.Errorf("a file that is larger than the stick: %v", err)
 	}
 }

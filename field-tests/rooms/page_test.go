@@ -190,7 +190,7 @@ func TestRemovalIsKnownToSome(t *testing.T) {
 	u.Charlie.Kill()
 	u.run(u.Alpha, "room", "remove", "Convoy", "bob")
 	out := u.run(u.Alpha, "room", "show", "Convoy")
-	for _, want := range []string{"removal     of bob: known to 1 of 2\n", "unconfirmed carol\n", "the removed read what they write"} {
+	for _, want := range []string{"removal     of bob: known to 1 of 2\n", "unconfirmed carol\n", "removed members can read their messages"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
 		}

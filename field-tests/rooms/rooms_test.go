@@ -119,7 +119,7 @@ func TestGroupByCommand(t *testing.T) {
 	u.until(bob, "understood  [delivered to 1 of 1", "inbox", "list", "group:Convoy")
 	u.until(bob, "of carol: known to 2 of 2", "group", "show", "Convoy")
 	u.run(bob, "link", "up", u.CharlieID)
-	u.until(carol, "are not in it any more", "group", "show", "Convoy")
+	u.until(carol, "are no longer a member", "group", "show", "Convoy")
 	u.refused(carol, "exit status 5: outrider: you have left it or were removed", "send", "group:Convoy", "hello?")
 
 	u.run(bob, "group", "add", "Convoy", "carol")
@@ -151,7 +151,7 @@ func (u unit) byPolicy() {
 		u.t.Errorf("the room of the medics:\n%s", out)
 	}
 	u.admin("config", "push", "medics", "--member", "alice,carol")
-	u.until(bob, "are not in it any more", "room", "show", "Aid, forward")
+	u.until(bob, "are no longer a member", "room", "show", "Aid, forward")
 	u.until(alice, "carol", "room", "show", "Aid, forward")
 	u.admin("config", "expire", "medics")
 	u.until(carol, "frozen", "room", "show", "All")

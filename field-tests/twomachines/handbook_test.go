@@ -94,6 +94,7 @@ func (r *reader) found() {
 	r.answers(first, second)
 	second.Answers["New admin password"] = adminPassword
 	for _, m := range r.machines {
+		m.Answers["Current password"] = alicePassword
 		m.Answers["New password"], m.Answers["Password"], m.Answers["Destroy the node"] = alicePassword, alicePassword, "yes"
 	}
 	r.run(first, "outrider init")
@@ -176,7 +177,7 @@ func (r *reader) carryOut(topic, where, line string) {
 	}
 	if words := newWords.FindStringSubmatch(r.said); words != nil { // of a config or a backup
 		for _, m := range r.machines {
-			m.Answers["Password of the config"], m.Answers["Password of the backup"] = words[1], words[1]
+			m.Answers["Password of the policy"], m.Answers["Password of the backup"] = words[1], words[1]
 		}
 	}
 }

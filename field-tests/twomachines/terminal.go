@@ -114,7 +114,7 @@ func (t *Terminal) take(text string) {
 		return
 	}
 	t.asked = t.out.Len()
-	if strings.HasPrefix(ask[1], "The same once more") {
+	if strings.HasPrefix(ask[1], "Repeat the password") {
 		fmt.Fprintf(t.master, "%s\n", t.last)
 		return
 	}

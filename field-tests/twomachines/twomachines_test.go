@@ -76,7 +76,7 @@ func (p *people) run(m *twomachines.Machine, line string) string {
 	}
 	p.Cleanup(term.Kill)
 	if inBackground {
-		if err := term.Await(p.ctx, " is up, page "); err != nil {
+		if err := term.Await(p.ctx, " is up, web app "); err != nil {
 			p.Fatal(err)
 		}
 		return term.Output()

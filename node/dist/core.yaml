@@ -10,7 +10,7 @@ priority: optional
 maintainer: Outrider developers <outrider@localhost>
 description: |-
   server of an Outrider core
-  Units that never meet exchange sealed mail through a core: one NATS server or
+  Units that never meet exchange encrypted messages through a core: one NATS server or
   three. This is the server program with its services; `outrider core provision`
   writes their settings.
 license: Apache-2.0

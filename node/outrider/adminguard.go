@@ -20,18 +20,20 @@ func adminRecordCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "audit",
 		Aliases: []string{"record"},
-		Short:   "What was done with the admin's key on this node",
-		Long: `Record lists the acts of this node's admin, the newest first: those of the admin page,
-those of commands, also while no node ran, and wrong passwords and codes. An act is
-named by its call in API.md, or by its command. Times are those of the node's clock.
+		Short:   "Show the audit log of this node's admin",
+		Long: `Audit lists this node's admin actions, newest first: from the admin page, from
+commands (also while the node was stopped), and failed logins. An action is
+named by its command, or by its endpoint in node/api/API.md. Times are from the
+node's clock.
 
-The record lies sealed in the node's folder. Whoever can write the folder can delete it.`,
-		Example:     "  outrider admin record\n  outrider admin record --last 0 --json",
+The log is stored encrypted in the data directory. Anyone who can write to that
+directory can delete it.`,
+		Example:     "  outrider admin audit\n  outrider admin audit --last 0 --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if last < 0 {
-				return usageError("--last is 0 or more")
+				return usageError("--last must be 0 or more")
 			}
 			all, err := readRecord(cmd.Context(), a, last)
 			if err != nil {
@@ -48,14 +50,14 @@ The record lies sealed in the node's folder. Whoever can write the folder can de
 				}
 				rows = append(rows, []string{when(e.At.Time), strings.TrimSpace(e.Via + " " + e.From), e.Act, strings.Join(e.About, ", "), outcome})
 			}
-			a.tableOr("nothing yet", []string{"WHEN", "BY", "ACT", "ABOUT", "OUTCOME"}, rows)
+			a.tableOr("nothing yet", []string{"WHEN", "BY", "ACTION", "ABOUT", "OUTCOME"}, rows)
 			if all.Damaged > 0 {
 				a.printf("%s damaged\n", plural(all.Damaged, "entry is", "entries are"))
 			}
 			return a.werr
 		},
 	}
-	c.Flags().IntVar(&last, "last", 50, "how many acts; 0 is all")
+	c.Flags().IntVar(&last, "last", 50, "number of entries; 0 for all")
 	return c
 }
 
@@ -78,17 +80,18 @@ func adminLocksCmd(a *app) *cobra.Command {
 	var end, logout bool
 	c := &cobra.Command{
 		Use:   "locks",
-		Short: "Who is locked out of the admin page, and the end of it",
-		Long: `Locks lists the addresses from which the admin page (/admin/) was given a wrong password
-or code. Five lock that address out, 25 all other machines, for an hour. Commands are
-never locked out. A code from the paper logs in through a lock, and a restart ends all.`,
+		Short: "List or clear lockouts of the admin page",
+		Long: `Locks lists the addresses with failed logins to the admin page (/admin/). Five
+failures lock that address out for an hour; 25 lock out all remote machines.
+Commands are never locked out. A backup code bypasses a lockout, and a restart
+clears all lockouts.`,
 		Example:     "  outrider admin locks\n  outrider admin locks --end",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitRefused, exitBusy),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case end && logout:
-				return usageError("give --end or --logout")
+				return usageError("use either --end or --logout")
 			case end:
 				return adminAct(cmd.Context(), a, file, "/v1/admin/locks/end", wire.AdminAct{}, nil, func() { a.printf("nobody is locked out\n") })
 			case logout:
@@ -100,14 +103,14 @@ never locked out. A code from the paper logs in through a lock, and a restart en
 				for _, l := range all.Locks {
 					rows = append(rows, []string{l.From, strconv.Itoa(l.Attempts), map[bool]string{true: "locked out"}[l.Locked]})
 				}
-				a.tableOr("no wrong guess in the last hour", []string{"FROM", "WRONG", "STATE"}, rows)
+				a.tableOr("no failed logins in the last hour", []string{"FROM", "WRONG", "STATE"}, rows)
 				if all.Afar {
 					a.printf("all other machines are locked out\n")
 				}
 			})
 		},
 	}
-	c.Flags().BoolVar(&end, "end", false, "end all locks")
+	c.Flags().BoolVar(&end, "end", false, "clear all lockouts")
 	c.Flags().BoolVar(&logout, "logout", false, "end the session of the admin page, wherever it is open")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
@@ -118,10 +121,11 @@ func adminTokenCmd(a *app) *cobra.Command {
 	var revoke bool
 	c := &cobra.Command{
 		Use:   "token [LABEL]",
-		Short: "Tokens with which a program reads the state of the network",
-		Long: `Token lists the tokens, or makes one with a label and prints it once. A program sends it
-to the page's address as "Authorization: Bearer TOKEN". It reads people, nodes, policies,
-health and the record, until it is revoked. It changes nothing and opens no key.`,
+		Short: "Manage read-only API tokens",
+		Long: `Token lists the API tokens or, with a label, creates one and prints it once. A
+program sends it to the web app's address as "Authorization: Bearer TOKEN".
+Until it is revoked, it can read users, nodes, policies, health and the audit
+log. It cannot change anything or unlock a key.`,
 		Example:     "  outrider admin token wallboard\n  outrider admin token wallboard --revoke",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
@@ -145,7 +149,7 @@ health and the record, until it is revoked. It changes nothing and opens no key.
 			})
 		},
 	}
-	c.Flags().BoolVar(&revoke, "revoke", false, "end the token of this label")
+	c.Flags().BoolVar(&revoke, "revoke", false, "revoke the token with this label")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
 }
@@ -154,19 +158,20 @@ func userSignOutCmd(a *app) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "signout WHO",
-		Short: "End somebody's sessions, on every node",
-		Long: `Signout is for a lost phone. It sends a signed order through the mesh: each node that
-hears it ends the person's sessions and closes their keys. They log in again with their
-password; if that is known too, they change it, or you revoke them.
+		Short: "Log a user out on every node",
+		Long: `Signout is for a lost phone. It sends a signed command over the mesh; each node
+that receives it ends the user's sessions and locks their keys. The user can log
+in again. If the password is compromised too, have them change it, or revoke
+them.
 
-Nodes from before this command neither obey the order nor pass it on.`,
+Release 1 nodes neither apply nor forward this command.`,
 		Example:     "  outrider user signout bravo",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var out wire.SignedOut
 			return adminAct(cmd.Context(), a, file, "/v1/admin/signout", wire.AdminAct{Who: args[0]}, &out, func() {
-				a.printf("the sessions of %s end on each node that hears of it\n", clean(cmp.Or(out.Name, out.ID)))
+				a.printf("the sessions of %s end on each node that receives the command\n", clean(cmp.Or(out.Name, out.ID)))
 			})
 		},
 	}
@@ -179,11 +184,12 @@ func revokeListCmd(a *app) *cobra.Command {
 	var nodes, forEver bool
 	c := &cobra.Command{
 		Use:   "list FILE",
-		Short: "Take back everybody of a list",
-		Long: `List reads names or ids from a file as outrider user invite does, and says who they are.
-With --for-ever it revokes them all at once, with one new network secret. A list with a
-name that nobody has changes nothing. Who was revoked before is passed over.`,
-		Example:     "  outrider revoke list left.csv\n  outrider revoke list left.csv --for-ever",
+		Short: "Revoke everyone listed in a file",
+		Long: `List reads names or ids from a file in the format of "outrider user invite" and
+shows who would be revoked. With --yes it revokes them all and rotates the
+network secret once. If any name is unknown, nothing is changed. Users who are
+already revoked are skipped.`,
+		Example:     "  outrider revoke list left.csv\n  outrider revoke list left.csv --yes",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -212,21 +218,21 @@ name that nobody has changes nothing. Who was revoked before is passed over.`,
 	}
 	c.Flags().BoolVar(&forEver, "yes", false, "revoke them; this cannot be undone")
 	formerFlag(c, "for-ever", "yes")
-	c.Flags().BoolVar(&nodes, "nodes", false, "the list names nodes")
+	c.Flags().BoolVar(&nodes, "nodes", false, "the file lists nodes, not users")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
 }
 
 func showRevokedMany(a *app, r wire.RevokedMany, done bool) {
 	if len(r.Already) > 0 {
-		a.printf("revoked before: %s\n", clean(strings.Join(r.Already, ", ")))
+		a.printf("already revoked: %s\n", clean(strings.Join(r.Already, ", ")))
 	}
 	switch names := clean(strings.Join(r.Names, ", ")); {
 	case len(r.Names) == 0:
 		a.printf("nothing was changed\n")
 	case done:
-		a.printf("revoked: %s\nnodes that are out of reach hear of it at their next contact\n", names)
+		a.printf("revoked: %s\nunreachable nodes learn of it at their next contact\n", names)
 	default:
-		a.printf("would be revoked: %s\nnothing was changed; --for-ever does it\n", names)
+		a.printf("would be revoked: %s\nnothing was changed; add --yes to revoke them\n", names)
 	}
 }

@@ -17,9 +17,9 @@ import (
 func adminCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admin",
-		Short: "The network's admins, and its recovery sheet",
-		Long: `Admin says who may decide in the network. The 24 words of the network's sheet are
-its root key: they alone add and remove admins, on any node, with nobody in reach.`,
+		Short: "Manage admins, 2FA and the root key",
+		Long: `Admin manages the network's admins. Adding or removing one needs the network's
+recovery phrase, the 24 words that encode its root key. Both work offline.`,
 		Example: "  outrider admin sheet\n  outrider admin add --role invite\n  outrider admin remove founder",
 	}
 	c.AddCommand(adminListCmd(a), adminSheetCmd(a), adminAddCmd(a), adminRemoveCmd(a), adminSecondCmd(a), adminRecordCmd(a), adminLocksCmd(a), adminTokenCmd(a))
@@ -29,8 +29,8 @@ its root key: they alone add and remove admins, on any node, with nobody in reac
 func adminListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "list",
-		Short:       "Who the admins are",
-		Long:        "List shows the admins that this node has heard of, with their roles and nodes.",
+		Short:       "List the admins",
+		Long:        "List shows the admins known to this node, with their roles and nodes.",
 		Example:     "  outrider admin list",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitRefused),
@@ -54,7 +54,7 @@ func adminListCmd(a *app) *cobra.Command {
 }
 
 func wordsFlag(c *cobra.Command, file *string) {
-	c.Flags().StringVar(file, "words-file", "", "read the network's sheet from this file; - is standard input (default: ask)")
+	c.Flags().StringVar(file, "words-file", "", "read the network's recovery phrase from this file; - is standard input (default: prompt)")
 }
 
 func adminAddCmd(a *app) *cobra.Command {
@@ -62,15 +62,15 @@ func adminAddCmd(a *app) *cobra.Command {
 	var wordsFile, passwordFile string
 	c := &cobra.Command{
 		Use:   "add",
-		Short: "Make this node an admin's, with the network's sheet",
-		Long: `Add makes an admin key on this node, sealed under a new password. It asks for the
-24 words of the network's sheet and does not keep them. No other admin has to be
-in reach. Every node holds the admin to the role:
+		Short: "Create an admin key on this node",
+		Long: `Add creates an admin key on this node, encrypted with a new password. It asks
+for the network's recovery phrase and does not store it. No other admin need be
+reachable. Every node enforces the admin's role:
 
-    full     everything but adding and removing admins without the sheet
-    invite   adds people, and gives them new keys
-    policy   issues the policies of groups
-    read     looks, and changes nothing`,
+    full     everything; adding and removing admins also needs the phrase
+    invite   add users and give them new keys
+    policy   issue policies
+    read     read-only access`,
 		Example:     "  outrider admin add\n  outrider admin add --role invite --words-file sheet.txt --password-file admin.pw",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
@@ -92,13 +92,13 @@ in reach. Every node holds the admin to the role:
 			q.AdminPassword = string(password)
 			var out wire.Admin
 			return a.do(ctx, http.MethodPost, "/v1/network/admins", q, &out, func() {
-				a.printf("this node is an admin's now: role %s, id %s\nput the sheet away again\n", clean(out.Role), clean(out.ID))
+				a.printf("this node now has an admin key: role %s, id %s\nreturn the recovery sheet to a safe place\n", clean(out.Role), clean(out.ID))
 				a.next("outrider admin list")
 			})
 		},
 	}
 	c.Flags().StringVar(&q.Role, "role", "full", "full, invite, policy or read")
-	c.Flags().BoolVar(&q.Replace, "replace", false, "replace the admin key that lies here, after a forgotten password")
+	c.Flags().BoolVar(&q.Replace, "replace", false, "replace this node's admin key, after a forgotten password")
 	wordsFlag(c, &wordsFile)
 	passwordFlag(c, &passwordFile, "password-file", "the new admin password")
 	return c
@@ -109,17 +109,18 @@ func adminRemoveCmd(a *app) *cobra.Command {
 	var wordsFile, passwordFile string
 	c := &cobra.Command{
 		Use:   "remove WHO",
-		Short: "Remove an admin for ever, with the network's sheet",
-		Long: `Remove takes an admin's say away and revokes their node. WHO is a name or an id of
-"outrider admin list". It runs on the node of another full admin, and needs that
-admin's password and the network's sheet.
+		Short: "Remove an admin permanently",
+		Long: `Remove invalidates an admin's key and revokes their node. WHO is a name or id
+from "outrider admin list". Run it on another full admin's node, with that
+admin's password and the network's recovery phrase.
 
-The people, nodes, links, policies and revocations of the removed admin stay as far
-as this node has heard of them; all else that the key has signed, or will sign, is
-void. After a capture look at --dry-run first, and name with --without what a thief
-may have done: a person, a group, an id, or a whole kind such as "revocations".
+The users, nodes, join links, policies and revocations that the removed admin
+issued stay valid if this node knows of them. Everything else signed with that
+key becomes invalid. After a capture, review --dry-run first and use --without
+to exclude what an attacker may have issued: a user, a security group, an id, or
+a whole kind such as "revocations".
 
-Users with keys on that node are not revoked with it: outrider revoke user.`,
+Users with keys on that node are not revoked; use "outrider revoke user".`,
 		Example:     "  outrider admin remove founder --dry-run\n  outrider admin remove founder --without mallory --without revocations\n  outrider admin remove bravo --keep-node",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
@@ -128,9 +129,9 @@ Users with keys on that node are not revoked with it: outrider revoke user.`,
 			return removeAdmin(cmd.Context(), a, q, wordsFile, passwordFile)
 		},
 	}
-	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "say what would stay, and change nothing")
-	c.Flags().BoolVar(&q.KeepNode, "keep-node", false, "their node is in good hands and stays in the network")
-	c.Flags().StringArrayVar(&q.Without, "without", nil, "a name, an id or a kind of what is not to stay; can be repeated")
+	c.Flags().BoolVar(&q.DryRun, "dry-run", false, "show what would stay valid, and change nothing")
+	c.Flags().BoolVar(&q.KeepNode, "keep-node", false, "do not revoke the admin's node")
+	c.Flags().StringArrayVar(&q.Without, "without", nil, "a name, id or kind to invalidate too (repeatable)")
 	wordsFlag(c, &wordsFile)
 	passwordFlag(c, &passwordFile, "admin-password-file", "the admin password")
 	return c
@@ -171,8 +172,8 @@ func removeAdmin(ctx context.Context, a *app, q wire.AdminRemoval, wordsFile, pa
 			a.printf("nothing was changed\n")
 			return
 		}
-		a.printf("admin %s is removed; the network secret is now of generation %d\n", clean(cmp.Or(out.Admin.Name, out.Admin.ID)), out.Generation)
-		a.printf("nodes that are out of reach hear of it at their next contact\n")
+		a.printf("admin %s is removed; the network secret was rotated\n", clean(cmp.Or(out.Admin.Name, out.Admin.ID)))
+		a.printf("unreachable nodes learn of it at their next contact\n")
 	})
 }
 

@@ -29,7 +29,7 @@ func execute(ctx context.Context, a *app, root *cobra.Command, args []string) er
 			if code := a.env(codeVariable); code != "" {
 				return code
 			}
-			code, _ := a.prompt(ctx, "Code of the app, or from the paper", true) // without one the node says what is needed
+			code, _ := a.prompt(ctx, "Authenticator code or backup code", true) // without one the node says what is needed
 			return string(code)
 		}),
 		Act: func() warden.Entry {
@@ -95,45 +95,47 @@ func adminSecondCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "2fa",
 		Aliases: []string{"second"},
-		Short:   "The admin's second factor: an app's codes, and ten on paper",
-		Long: `Second tells whether the admin's key on this node needs a code beside the password.
-With --on it shows a secret for any TOTP app, asks for the app's code, and prints ten
-codes for paper, each good once. The admin page and every command then ask for a code.
-A script gives it in ` + codeVariable + `.
+		Short:   "Set up two-factor authentication for the admin key",
+		Long: `This command shows whether this node's admin key needs two-factor authentication
+(2FA). With --on it shows a secret for a TOTP authenticator app, asks for a code
+and prints ten single-use backup codes. The admin page and all admin commands
+then ask for a code. Scripts pass it in ` + codeVariable + `.
 
-If this node's clock is wrong, type two codes of the app, one after the other, on one
-line. A code from the paper needs no clock. After ten wrong codes only those open.
+If this node's clock is wrong, type two consecutive codes on one line. Backup
+codes do not depend on the clock. After ten wrong codes, only backup codes are
+accepted.
 
-It protects against somebody who has learnt the password and reaches the page or the
-socket. It does not protect against who has the node's folder or a backup as well.`,
-		Example:     "  outrider admin second\n  outrider admin second --on",
+2FA protects against someone who knows the password and can reach the admin page
+or the socket. It does not help if they also have the data directory or a
+backup.`,
+		Example:     "  outrider admin 2fa\n  outrider admin 2fa --on",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitRefused, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case on && off:
-				return usageError("give --on or --off")
+				return usageError("use either --on or --off")
 			case on:
 				return secondOn(cmd.Context(), a, file)
 			case off:
-				return adminAct(cmd.Context(), a, file, "/v1/admin/second/end", wire.AdminAct{}, nil, func() { a.printf("the password alone opens the admin's key\n") })
+				return adminAct(cmd.Context(), a, file, "/v1/admin/second/end", wire.AdminAct{}, nil, func() { a.printf("two-factor authentication is off\n") })
 			}
 			var s wire.SecondFactor
 			return a.do(cmd.Context(), http.MethodGet, "/v1/admin/second", nil, &s, func() {
 				if !s.On {
-					a.printf("the password alone opens the admin's key\n")
-					a.next("outrider admin second --on")
+					a.printf("two-factor authentication is off\n")
+					a.next("outrider admin 2fa --on")
 					return
 				}
-				a.printf("a code is needed beside the password; %s left on paper\n", plural(s.PaperLeft, "code is", "codes are"))
+				a.printf("two-factor authentication is on; %s left\n", plural(s.PaperLeft, "backup code is", "backup codes are"))
 				if s.PaperOnly {
 					a.printf("%s; somebody knows the password\n", warden.ErrPaperOnly)
 				}
 			})
 		},
 	}
-	c.Flags().BoolVar(&on, "on", false, "set it up, or set it up anew with new codes for paper")
-	c.Flags().BoolVar(&off, "off", false, "end it")
+	c.Flags().BoolVar(&on, "on", false, "turn 2FA on, or set it up again with new backup codes")
+	c.Flags().BoolVar(&off, "off", false, "turn 2FA off")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
 }
@@ -147,7 +149,7 @@ func secondOn(ctx context.Context, a *app, file string) error {
 	var s wire.NewSecond
 	err := a.do(ctx, http.MethodPost, "/v1/admin/second/begin", in, &s, func() {
 		a.showQR(s.Link)
-		a.printf("give the app this secret: %s\n", clean(s.Secret))
+		a.printf("enter this secret in your authenticator app: %s\n", clean(s.Secret))
 	})
 	if err != nil {
 		return err
@@ -159,14 +161,14 @@ func secondOn(ctx context.Context, a *app, file string) error {
 		}
 		in.Code, _ = line.Text()
 	} else {
-		code, err := a.prompt(ctx, "Code of the app (two in a row if this node's clock is wrong)", true)
+		code, err := a.prompt(ctx, "Authenticator code (two in a row if this node's clock is wrong)", true)
 		if err != nil {
 			return err
 		}
 		in.Code = string(code)
 	}
 	return a.do(ctx, http.MethodPost, "/v1/admin/second/confirm", in, &s, func() {
-		a.printf("a code is needed from now on. Write these on paper and keep it apart from the phone;\neach opens once, and they are not shown again:\n\n")
+		a.printf("two-factor authentication is on. Keep these backup codes away from the phone;\neach works once, and they are not shown again:\n\n")
 		for _, code := range s.Paper {
 			a.printf("    %s\n", clean(code))
 		}

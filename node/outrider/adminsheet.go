@@ -22,19 +22,21 @@ func adminSheetCmd(a *app) *cobra.Command {
 	var confirm bool
 	c := &cobra.Command{
 		Use:   "sheet",
-		Short: "Take the root key off this node, onto a sheet of 24 words",
-		Long: `Sheet shows the network's root key as 24 words. When they have been typed back, at
-once or later with --confirm, the key is erased from the node, and a captured node
-no longer owns the network. Daily work does not need the sheet.
+		Short: "Move the root key to a recovery sheet",
+		Long: `Sheet shows the network's root key as a recovery phrase of 24 words. Once you
+type it back, now or later with --confirm, the key is erased from the node, so
+capturing the node no longer gives control of the network. Daily work does not
+need the phrase.
 
-With --out the sheet goes into a new file, and the key is erased when that has been
-read back. Print the file and delete it. Backups from before still hold the key.`,
-		Example:     "  outrider admin sheet\n  outrider admin sheet --confirm\n  outrider admin sheet --out /media/stick/sheet.txt",
+With --out the sheet is written to a new file, and the key is erased after the
+file has been read back. Print the file, then delete it. Earlier backups still
+contain the key.`,
+		Example:     "  outrider admin sheet\n  outrider admin sheet --confirm\n  outrider admin sheet --out /media/usb/sheet.txt",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if confirm = confirm || wordsFile != ""; confirm && out != "" {
-				return usageError("--out confirms by itself; leave out --confirm and --words-file")
+				return usageError("--out cannot be combined with --confirm or --words-file")
 			}
 			ctx := cmd.Context()
 			dir, err := a.dir()
@@ -60,8 +62,8 @@ read back. Print the file and delete it. Backups from before still hold the key.
 			return errors.Join(err, a.werr)
 		},
 	}
-	c.Flags().StringVar(&out, "out", "", "write the sheet to this new file, and erase the key")
-	c.Flags().BoolVar(&confirm, "confirm", false, "ask for the words, and erase the key if they are right")
+	c.Flags().StringVar(&out, "out", "", "write the recovery sheet to this new file, and erase the root key")
+	c.Flags().BoolVar(&confirm, "confirm", false, "ask for the recovery phrase, and erase the root key if it is correct")
 	wordsFlag(c, &wordsFile)
 	passwordFlag(c, &passwordFile, "admin-password-file", "the admin password")
 	return c
@@ -128,7 +130,7 @@ func (s *networkSheet) show(ctx context.Context, ask bool) error {
 	s.Words = words
 	s.say("\n%s\n", page)
 	if !ask {
-		s.say("The root key leaves this node when you have typed them back: %s\n", s.a.inDir("outrider admin sheet --confirm"))
+		s.say("The root key is erased from this node once you type the words back: %s\n", s.a.inDir("outrider admin sheet --confirm"))
 		return nil
 	}
 	s.say("Write them down, then type them from your paper. Ctrl-C leaves the root key here.\n")
@@ -142,7 +144,7 @@ func (s *networkSheet) ask(ctx context.Context, file string) error {
 	}
 	_, err = s.do(ctx, "/v1/network/sheet/confirm", words, func(k admin.Keys) (string, error) { return "", k.ConfirmSheet(ctx, s.password, words) })
 	if s.Erased = err == nil; s.Erased {
-		s.say("the sheet is right, and the root key is no longer on this node\n")
+		s.say("the recovery phrase is correct, and the root key is no longer on this node\n")
 	}
 	return err
 }
@@ -159,7 +161,7 @@ func (s *networkSheet) save(ctx context.Context, file string) error {
 func newSheetFile(file string) (*os.File, error) {
 	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
-		return nil, &failure{exit: exitSetup, code: "no_file", message: err.Error() + "; nothing was changed", hint: "name a new file for the sheet"}
+		return nil, &failure{exit: exitSetup, code: "no_file", message: err.Error() + "; nothing was changed", hint: "choose a new file for the recovery sheet"}
 	}
 	return f, nil
 }
@@ -183,7 +185,7 @@ func (s *networkSheet) saveTo(ctx context.Context, f *os.File) error {
 		return err
 	}
 	s.File = f.Name()
-	s.say("the network's sheet is in %s: print it, then delete the file\n", clean(s.File))
+	s.say("the network's recovery sheet is in %s: print it, then delete the file\n", clean(s.File))
 	return s.ask(ctx, filepath.Clean(s.File))
 }
 
@@ -196,6 +198,6 @@ func sheetOfNew(ctx context.Context, a *app, dir string, password []byte, file *
 	if onScreen(a) && s.show(ctx, false) == nil { // else the network is founded all the same
 		return nil
 	}
-	s.say("the root key lies on this node until its sheet is made: %s\n", a.inDir("outrider admin sheet"))
+	s.say("the root key stays on this node until you make its recovery sheet: %s\n", a.inDir("outrider admin sheet"))
 	return nil
 }

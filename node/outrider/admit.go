@@ -12,16 +12,15 @@ import (
 func (a *app) admitCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admit",
-		Short: "Decide who stays in the network",
-		Long: `Whoever has used a join link stays in the network, and certificates renew
-themselves. The admin's node sees to both, without a password: an hour after a
-link was used it confirms the user and their node, which closes the link, and it
-renews what ends within 60 days or has ended. Admit is for what a person wants
-to decide: at once, against somebody, or in a conflict.
+		Short: "Confirm or refuse new users, and renew certificates",
+		Long: `Admission and renewal are automatic and need no password. An hour after a join
+link is used, the admin's node confirms the user and their node, which closes
+the link. It also renews certificates that have expired or expire within 60
+days. Use admit to confirm a user early, refuse one or resolve a conflict.
 
-A link that was used twice freezes its users: they receive and what they send is
-not accepted. Only a person can tell who is the right one: "admit list" on that
-person's own node marks which key and node are theirs.`,
+If a join link is used twice, its users are frozen: they receive messages, but
+what they send is rejected. Run "outrider admit list" on the real user's node to
+see which key and node are theirs.`,
 		Example: "  outrider admit list\n  outrider admit accept bravo",
 	}
 	c.AddCommand(a.admitListCmd(), a.admitAcceptCmd(), a.admitRefuseCmd(), a.admitRenewCmd(), a.admitAutoCmd())
@@ -31,11 +30,11 @@ person's own node marks which key and node are theirs.`,
 func (a *app) admitListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Links that are open or wait for a decision, and certificates that end",
-		Long: `List shows each link that is still good: unused, waiting for the admin, or used
-more than once (conflict). Keys and nodes of the node it runs on are marked with
-a star. Below stand certificates that end within 30 days or have ended, and what
-keeps them from renewing themselves.`,
+		Short: "List open join links and expiring certificates",
+		Long: `List shows each valid join link: unused, waiting for the admin, or used more
+than once (conflict). A star marks this node and its keys. It then lists
+certificates that have expired or expire within 30 days, and what prevents their
+renewal.`,
 		Example:     "  outrider admit list",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitBusy),
@@ -46,7 +45,7 @@ keeps them from renewing themselves.`,
 				for _, e := range out.Enrolments {
 					rows = append(rows, []string{e.Name, e.ID, e.State, names(e.Users), names(e.Nodes), when(e.Ends.Time)})
 				}
-				a.tableOr("nothing waits", []string{"NAME", "ID", "STATE", "USER KEYS", "NODES", "ENDS"}, rows)
+				a.tableOr("nothing is pending", []string{"NAME", "ID", "STATE", "USER KEYS", "NODES", "EXPIRES"}, rows)
 				a.showEndings(out.Endings)
 			})
 		},
@@ -62,7 +61,7 @@ func (a *app) showEndings(list []wire.Ending) {
 		rows = append(rows, []string{e.Name, e.Kind, short(e.ID), when(e.Ends.Time), e.Hint})
 	}
 	a.printf("\n")
-	a.tableOr("", []string{"CERTIFICATE OF", "KIND", "ID", "ENDS", "WHY"}, rows)
+	a.tableOr("", []string{"CERTIFICATE OF", "KIND", "ID", "EXPIRES", "WHY"}, rows)
 }
 
 // names lists ids, a star after those of this node.
@@ -83,9 +82,9 @@ func (a *app) admitAcceptCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "accept WHO",
 		Short: "Confirm a user and their node",
-		Long: `Accept issues the final certificates, the node's before the user's. In a conflict
---user-key and --node say which of those that "admit list" shows are the right
-ones; the others are refused from then on.`,
+		Long: `Accept issues the final certificates for the node and the user. In a conflict,
+choose the right ones from "outrider admit list" with --user-key and --node; the
+others are rejected from then on.`,
 		Example:     "  outrider admit accept bravo\n  outrider admit accept bravo --user-key 0123456789abcdef --node NODE",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
@@ -112,8 +111,8 @@ func (a *app) admitRefuseCmd() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:         "refuse WHO",
-		Short:       "Revoke a link and all that was made with it",
-		Long:        "Refuse revokes a link with every user key and node that was made with it.",
+		Short:       "Revoke a join link and everything created with it",
+		Long:        "Refuse revokes a join link and every user key and node created with it.",
 		Example:     "  outrider admit refuse bravo",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
@@ -134,11 +133,11 @@ func (a *app) admitRenewCmd() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "renew",
-		Short: "Confirm what waits and renew what ends soon",
-		Long: `Renew does at once what the admin's node does by itself in time: it confirms every
-link that was used once, and issues anew the certificates of users and nodes that
-end within 60 days or have ended. Devices renew themselves when their user logs
-in; guests end on the day that was set.`,
+		Short: "Confirm pending users and renew certificates now",
+		Long: `Renew confirms every join link that was used once, and reissues user and node
+certificates that have expired or expire within 60 days. The admin's node also
+does this on its own schedule. Device certificates are renewed at login. Guests
+expire on their set date.`,
 		Example:     "  outrider admit renew --admin-password-file admin.pw",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitRefused, exitConflict, exitBusy),
@@ -159,22 +158,22 @@ func (a *app) admitAutoCmd() *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "auto on|off",
-		Short: "Confirm and renew without being asked",
-		Long: `Auto keeps the admin key open in the running node's memory: it does by itself what
-"admit renew" does, until auto off or the node's end. Whoever captures the running
-node then has the admin key.`,
+		Short: "Keep the admin key unlocked to confirm and renew",
+		Long: `Auto keeps the admin key unlocked in memory, so that the node does the work of
+"outrider admit renew" automatically until you turn this off or the node stops.
+Anyone who captures the running node then has the admin key.`,
 		Example:     "  outrider admit auto on\n  outrider admit auto off",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var in wire.AdminCall
-			path, text := "/v1/network/admin/lock", "the admin key is closed\n"
+			path, text := "/v1/network/admin/lock", "the admin key is locked\n"
 			switch args[0] {
 			case "on":
 				if err := a.adminPassword(cmd.Context(), &in, file); err != nil {
 					return err
 				}
-				path, text = "/v1/network/admin/unlock", "the admin key is open until auto off or the node's end\n"
+				path, text = "/v1/network/admin/unlock", "the admin key is unlocked until auto off, or until the node stops\n"
 			case "off":
 			default:
 				return usageError("auto %q: use on or off", shorten(args[0]))

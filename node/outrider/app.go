@@ -35,7 +35,7 @@ func (a *app) root() *cobra.Command {
 	var showVersion bool
 	root := &cobra.Command{
 		Use:           "outrider",
-		Short:         "Messages, files and positions across a broken mesh",
+		Short:         "End-to-end encrypted messaging over a delay-tolerant mesh",
 		Long:          rootLong,
 		Example:       "  outrider help send\n  outrider help topics",
 		Args:          cobra.ArbitraryArgs,
@@ -58,7 +58,7 @@ func (a *app) root() *cobra.Command {
 	pf := root.PersistentFlags()
 	pf.StringVar(&a.dirFlag, "dir", "", "data directory (default $OUTRIDER_DIR; see outrider help init)")
 	pf.BoolVar(&a.json, "json", false, "print JSON, one value per line")
-	pf.BoolVar(&a.rooms, "rooms", false, "with --json, lists and events have groups and rooms too")
+	pf.BoolVar(&a.rooms, "rooms", false, "with --json, include groups and rooms in lists and events")
 	root.Flags().BoolVar(&showVersion, "version", false, "print the version")
 	root.SetHelpCommand(a.helpCmd(root))
 	root.SetHelpFunc(a.help(root.HelpFunc()))
@@ -75,7 +75,7 @@ func prepare(cmd *cobra.Command) {
 		cmd.Args = cobra.ArbitraryArgs
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
 			if len(args) == 0 {
-				return &failure{exit: exitUsage, code: "usage", message: cmd.CommandPath() + ": which of its verbs?", next: cmd.CommandPath() + " --help"}
+				return &failure{exit: exitUsage, code: "usage", message: cmd.CommandPath() + ": a subcommand is required", next: cmd.CommandPath() + " --help"}
 			}
 			return unknownVerb(cmd, args[0])
 		}
@@ -120,7 +120,7 @@ func (a *app) dir() (string, error) {
 	if base == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", &failure{exit: exitSetup, code: "no_folder", message: "no home folder: " + err.Error(), hint: "name the node's folder with --dir or OUTRIDER_DIR"}
+			return "", &failure{exit: exitSetup, code: "no_folder", message: "cannot find the home directory: " + err.Error(), hint: "set the data directory with --dir or OUTRIDER_DIR"}
 		}
 		base = filepath.Join(home, ".local", "share")
 	}

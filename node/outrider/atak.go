@@ -25,16 +25,15 @@ const packageBytesMax = 1 << 20
 func (a *app) atakCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "atak",
-		Short: "Let ATAK, WinTAK and iTAK use this node as their TAK server",
-		Long: `Atak enrols the TAK clients of this node's users, by a package or by a one-time
-password, lists them, and withdraws them. The bridge itself is turned on in
-outrider.toml:
+		Short: "Connect ATAK, WinTAK and iTAK to this node",
+		Long: `Atak enrols, lists and withdraws the TAK clients of this node's users. First
+turn the TAK bridge on and restart the node:
 
-  [atak]
-  enabled = true
+  outrider config set atak.enabled true
 
-Positions, chats, groups and data packages of a client then travel as that
-user's own sealed messages, and what others send the user is shown in the client.`,
+A client's positions, chats, groups and data packages are then sent as its
+user's end-to-end encrypted messages, and the client shows what the user
+receives.`,
 		Example: "  outrider atak enroll alice --to alice.zip\n  outrider atak list",
 	}
 	c.AddCommand(a.atakEnrollCmd(), a.atakInviteCmd(), a.atakGatewayCmd(), a.atakListCmd(), a.atakWithdrawCmd(), a.atakServeCmd())
@@ -53,15 +52,15 @@ func (a *app) atakEnrollCmd() *cobra.Command {
 	var e atakEnrolment
 	c := &cobra.Command{
 		Use:   "enroll NAME",
-		Short: "Make a connection package for a user's TAK client",
-		Long: `Enroll makes a connection package: a zip file that a TAK client imports without
-any network. It holds a certificate with its key, this bridge's CA, and where to
-connect. NAME is a user whose keys are on this node; the password is needed once.
+		Short: "Create a connection package for a user's TAK client",
+		Long: `Enroll creates a connection package: a zip file that a TAK client imports
+offline. It contains a certificate and key, the bridge's CA and the address to
+connect to. NAME is a user of this node, whose password is needed once.
 
-Who has the package is that user's client: while it is connected, the node holds
-the user's keys open. Hand it over as you would a password, delete it after the
-import, and withdraw it when the device is lost.`,
-		Example:     "  outrider atak enroll alice --to alice.zip\n  outrider atak enroll alice --address 192.168.7.1 --to /media/stick/alice.zip",
+Anyone with the package can connect as that user, and the user's keys are
+unlocked while they are connected. Treat it like a password: delete it after the
+import, and withdraw it if the device is lost.`,
+		Example:     "  outrider atak enroll alice --to alice.zip\n  outrider atak enroll alice --address 192.168.7.1 --to /media/usb/alice.zip",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -86,7 +85,7 @@ func (a *app) atakEnroll(ctx context.Context, name string, e atakEnrolment) erro
 	}
 	f, err := os.OpenFile(e.to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // before a certificate is made
 	if errors.Is(err, fs.ErrExist) {
-		return &failure{exit: exitConflict, code: "exists", message: e.to + " exists already and was not touched", hint: "name another file with --to"}
+		return &failure{exit: exitConflict, code: "exists", message: e.to + " already exists and was not touched", hint: "choose another file with --to"}
 	}
 	if err != nil {
 		return &failure{exit: exitUsage, code: "no_file", message: "write package: " + err.Error()}
@@ -127,7 +126,7 @@ func (a *app) writeATAKPackage(ctx context.Context, c *client, f *os.File, name 
 	defer resp.Body.Close()
 	pkg, err := io.ReadAll(io.LimitReader(resp.Body, packageBytesMax+1))
 	if err != nil || len(pkg) > packageBytesMax {
-		return "", &failure{exit: exitFailed, code: "bad_answer", message: "the node's answer broke off or is too long"}
+		return "", &failure{exit: exitFailed, code: "bad_answer", message: "the node's response was cut off or is too long"}
 	}
 	_, err = f.Write(pkg)
 	return resp.Header.Get("X-Outrider-Client"), errors.Join(err, f.Sync())
@@ -136,7 +135,7 @@ func (a *app) writeATAKPackage(ctx context.Context, c *client, f *os.File, name 
 func (a *app) atakListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:         "list",
-		Short:       "Certificates that TAK clients may connect with",
+		Short:       "List the certificates of TAK clients",
 		Long:        "List shows every certificate that was issued and not withdrawn, with its user.",
 		Example:     "  outrider atak list",
 		Args:        cobra.NoArgs,
@@ -164,15 +163,15 @@ func (a *app) atakListCmd() *cobra.Command {
 func (a *app) atakWithdrawCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "withdraw ID",
-		Short: "Make a TAK client's certificate worthless",
-		Long: `Withdraw forgets what a certificate opens and closes the connections of its
-user. The user's other clients connect again by themselves.`,
+		Short: "Revoke a TAK client's certificate",
+		Long: `Withdraw invalidates a certificate and closes its user's TAK connections. The
+user's other clients reconnect automatically.`,
 		Example:     "  outrider atak withdraw 4f0c3a5be2d19477a0c86e1f52b3d990",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if id, err := hex.DecodeString(args[0]); err != nil || len(id) == 0 {
-				return usageError("%q is no identifier of a TAK client: outrider atak list shows them", shorten(args[0]))
+				return usageError("%q is not a TAK client id; see outrider atak list", shorten(args[0]))
 			}
 			return a.do(cmd.Context(), http.MethodDelete, "/v1/atak/clients/"+args[0], nil, nil, func() {
 				a.printf("withdrawn\n")

@@ -36,13 +36,13 @@ func (a *app) atakInviteCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "invite NAME",
 		Short: "Let a user's TAK client enrol with a one-time password",
-		Long: `Invite makes a one-time password with which a TAK client gets its certificate
-from this node. The client makes its key itself, so the key is in no file. The
-password is good for 15 minutes; port 8446 is open only while one is.
+		Long: `Invite creates a one-time password with which a TAK client requests its
+certificate from this node. The client generates its own key. The password is
+valid for 15 minutes, and port 8446 is open only during that time.
 
-The client must know this node first: import the trust package, which holds no
-secret and is the same for all. Then open the link, or type name and password.
-Users can do all this themselves on the page, under More.`,
+First import the trust package into the client; it contains no secret and is the
+same for everyone. Then open the link, or type the name and password. Users can
+also do this themselves in the web app, under More.`,
 		Example:     "  outrider atak invite alice --trust trust.zip",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
@@ -55,7 +55,7 @@ Users can do all this themselves on the page, under More.`,
 
 func (a *app) atakInvite(ctx context.Context, name string, e atakEnrolment) error {
 	if _, err := os.Lstat(e.to); err == nil {
-		return &failure{exit: exitConflict, code: "exists", message: e.to + " exists already and was not touched", hint: "name another file with --trust"}
+		return &failure{exit: exitConflict, code: "exists", message: e.to + " already exists and was not touched", hint: "choose another file with --trust"}
 	}
 	password, err := a.takPassword(ctx, name, e.passwordFile)
 	if err != nil {
@@ -85,14 +85,14 @@ func (a *app) atakGatewayCmd() *cobra.Command {
 	var passwordFile string
 	c := &cobra.Command{
 		Use:   "gateway NAME",
-		Short: "Name the user as whom feeds, multicast and a TAK server speak",
-		Long: `Gateway lets this node act as NAME without a password, for the entries of
-atak.feeds. What they bring is sent as that user's messages, to groups that the
-user is in. A node has one gateway. It is withdrawn as any client is.
+		Short: "Choose the user for feeds, multicast and a TAK server",
+		Long: `Gateway lets this node act as NAME, without a password, for the feeds in
+atak.feeds. Their events are sent as that user's messages to the user's groups.
+A node has one gateway user; withdraw it like any TAK client.
 
-The node keeps this user's keys open, and whoever takes the node reads what the
-user can. So make a user for this alone, and add it only to the groups it serves.
-See outrider help feeds.`,
+This user's keys stay unlocked, so anyone who captures the node can read the
+user's messages. Create a dedicated user and add it only to the groups it
+serves. See "outrider help feeds".`,
 		Example:     "  outrider atak gateway tower",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
@@ -103,7 +103,7 @@ See outrider help feeds.`,
 			}
 			var made wire.TAKClient
 			return a.do(cmd.Context(), http.MethodPut, "/v1/atak/gateway", wire.NewTAKClient{Name: args[0], Password: password}, &made, func() {
-				a.printf("%s is this node's gateway. Whoever takes the node reads what %[1]s can.\n", clean(made.Name))
+				a.printf("%s is this node's gateway. Anyone who captures the node can read %[1]s's messages.\n", clean(made.Name))
 			})
 		},
 	}
@@ -118,25 +118,25 @@ func (a *app) atakServeCmd() *cobra.Command {
 	)
 	c := &cobra.Command{
 		Use:   "serve --dev",
-		Short: "Run a bridge without a node, for load tools",
-		Long: `Serve passes events between TAK clients on this machine, in plain TCP, as XML or
-protobuf. It has the bridge's reader, queues and writer. It has no users, no
-sealing, no mesh and no disk, and so listens on loopback only. When it is stopped
-it prints what it has refused or shed.`,
+		Short: "Run a standalone TAK bridge for load tests",
+		Long: `Serve relays XML or protobuf events between TAK clients over plain TCP, using
+the bridge's reader, queues and writer. It has no users, encryption, mesh or
+storage, so it listens on loopback only. On exit it prints what it rejected or
+dropped.`,
 		Example:     "  outrider atak serve --dev",
 		Args:        cobra.NoArgs,
 		Annotations: exits(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !dev {
-				return usageError("serve is for trying and measuring, and needs --dev; a node's bridge is turned on in outrider.toml")
+				return usageError("serve is for testing and needs --dev; a node's TAK bridge is turned on with the setting atak.enabled")
 			}
 			if at, err := netip.ParseAddrPort(listen); err != nil || !at.Addr().IsLoopback() {
-				return usageError("%q is no loopback address with a port: nothing here is protected", shorten(listen))
+				return usageError("%q is not a loopback address with a port; this server is unprotected", shorten(listen))
 			}
 			return a.atakServe(cmd.Context(), listen)
 		},
 	}
-	c.Flags().BoolVar(&dev, "dev", false, "yes, without users, sealing and mesh")
+	c.Flags().BoolVar(&dev, "dev", false, "confirm running without users, encryption or mesh")
 	c.Flags().StringVar(&listen, "listen", fmt.Sprint("127.0.0.1:", tak.PortPlain), "loopback address and port")
 	return c
 }
@@ -144,7 +144,7 @@ it prints what it has refused or shed.`,
 func (a *app) atakServe(ctx context.Context, listen string) error {
 	l, err := stream.Listen(listen)
 	if err != nil {
-		return &failure{exit: exitFailed, code: "listen", message: err.Error(), hint: "name another port with --listen"}
+		return &failure{exit: exitFailed, code: "listen", message: err.Error(), hint: "choose another port with --listen"}
 	}
 	r := relay.Relay{Version: "dev"}
 	if a.json {

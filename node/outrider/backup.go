@@ -29,25 +29,25 @@ func (a *app) backupCmd() *cobra.Command {
 	var f backupFlags
 	c := &cobra.Command{
 		Use:   "backup FILE|FOLDER",
-		Short: "Copy the node into a sealed file, for another board",
-		Long: `Backup copies all of the node into one file under a password: its identity, its
-network, its users and what they can still read. The node may run; it is not
-stopped. In a folder, such as a stick, the file gets a name with the date. A file
-has its name only when it is whole: an interrupted backup leaves the earlier one.
+		Short: "Save the node to an encrypted file",
+		Long: `Backup saves the whole node to one password-encrypted file: its identity,
+network, users and their messages. The node can keep running. Given a directory,
+such as a USB drive, it names the file by date. An interrupted backup leaves the
+previous file intact.
 
-With --words the password is six new words, which are printed once. Users' mail
-in the file stays under each user's own password too. Who has file and password
-has the node: see offline/backup/BACKUP.md.
+With --words it generates a six-word passphrase and prints it once. Each user's
+messages also stay encrypted with that user's password. Anyone with the file and
+its password can run the node; see offline/backup/BACKUP.md.
 
-"outrider restore" makes a node of it again.`,
-		Example:     "  outrider backup /media/stick\n  outrider backup /media/stick --words --check\n  outrider backup node.backup --password-file backup.pw",
+Use "outrider restore" to restore it.`,
+		Example:     "  outrider backup /media/usb\n  outrider backup /media/usb --words --check\n  outrider backup node.backup --password-file backup.pw",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitConflict, exitBusy, exitSetup),
 		RunE:        func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args[0], f) },
 	}
 	passwordFlag(c, &f.passwordFile, "password-file", "the backup's password")
-	c.Flags().BoolVar(&f.words, "words", false, "make a password of six words and print it")
-	c.Flags().BoolVar(&f.check, "check", false, "read the file again when it is written")
+	c.Flags().BoolVar(&f.words, "words", false, "generate a six-word passphrase and print it")
+	c.Flags().BoolVar(&f.check, "check", false, "verify the file after writing it")
 	c.MarkFlagsMutuallyExclusive("password-file", "words")
 	return c
 }
@@ -101,7 +101,7 @@ func (a *app) backup(ctx context.Context, to string, f backupFlags) error {
 	if f.words {
 		a.printf("its password: %s\nIt is shown this once. Keep it apart from the file.\n", out.Password)
 	}
-	a.next("outrider restore %s, on the board that takes over", oneWord(clean(filepath.Base(to))))
+	a.next("outrider restore %s, on the replacement machine", oneWord(clean(filepath.Base(to))))
 	return a.werr
 }
 
@@ -174,18 +174,18 @@ var boardFailures = []struct {
 	{board.ErrBusy, exitBusy, "busy", ""},
 	{board.ErrInside, exitUsage, "inside", ""},
 	{board.ErrOccupied, exitConflict, "exists", ""},
-	{board.ErrInUse, exitConflict, "running", "stop the node first, or name another folder with --dir"},
-	{board.ErrNotEmpty, exitConflict, "not_empty", "with --replace it is moved into a folder beside, from where it can be taken back; or name another folder with --dir"},
-	{backup.ErrPassword, exitRefused, "bad_password", "six words can be typed with spaces or hyphens; nothing was changed"},
+	{board.ErrInUse, exitConflict, "running", "stop the node first, or choose another directory with --dir"},
+	{board.ErrNotEmpty, exitConflict, "not_empty", "--replace moves the existing data aside and keeps it; or choose another directory with --dir"},
+	{backup.ErrPassword, exitRefused, "bad_password", "a passphrase can be typed with spaces or hyphens; nothing was changed"},
 	{backup.ErrNoBackup, exitUsage, "no_backup", "name the file that outrider backup wrote; nothing was changed"},
 	{backup.ErrLater, exitSetup, "later_version", "nothing was changed"},
-	{backup.ErrCut, exitSetup, "backup_cut", "copy it again from where it came, or take an earlier one; nothing was changed"},
-	{backup.ErrDamaged, exitSetup, "backup_damaged", "copy it again from where it came, or take an earlier one; nothing was changed"},
-	{syscall.EFBIG, exitSetup, "too_large", "the stick's file system takes files of up to 4 GiB only: format it as exFAT or ext4, or use another"},
-	{syscall.ENOSPC, exitBusy, "no_room", "make room there, or use another stick; nothing was changed"},
-	{syscall.EROFS, exitSetup, "read_only", "the stick or disk cannot be written: mount it for writing, or use another"},
-	{fs.ErrPermission, exitSetup, "no_permission", "do it as root, or as the account that runs the node"},
-	{fs.ErrNotExist, exitMissing, "no_file", "look at the name, and whether the stick is mounted"},
+	{backup.ErrCut, exitSetup, "backup_cut", "copy the file again, or use an earlier backup; nothing was changed"},
+	{backup.ErrDamaged, exitSetup, "backup_damaged", "copy the file again, or use an earlier backup; nothing was changed"},
+	{syscall.EFBIG, exitSetup, "too_large", "the drive's file system limits files to 4 GiB: format it as exFAT or ext4, or use another"},
+	{syscall.ENOSPC, exitBusy, "no_room", "free some space, or use another drive; nothing was changed"},
+	{syscall.EROFS, exitSetup, "read_only", "the drive is read-only: mount it for writing, or use another"},
+	{fs.ErrPermission, exitSetup, "no_permission", "run this as root, or as the account that runs the node"},
+	{fs.ErrNotExist, exitMissing, "no_file", "check the path, and that the drive is mounted"},
 }
 
 func boardFailure(what string, err error) error {

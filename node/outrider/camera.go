@@ -13,15 +13,16 @@ import (
 func cameraCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "camera",
-		Short: "Let cameras and drones send video to the node, not sealed",
-		Long: `A camera sends by WHIP. The node's users watch it on the page, and programs by
-WHEP. It is not sealed: the node can see it. "outrider help cameras" tells how.`,
+		Short: "Receive video from cameras and drones",
+		Long: `Cameras send video by WHIP. Users watch it in the web app, and programs by WHEP.
+It is not end-to-end encrypted: the node can see it. See
+"outrider help cameras".`,
 		Example: "  outrider camera add gate\n  outrider camera list",
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:         "add NAME",
 		Short:       "Add a camera, and print its addresses and tokens",
-		Long:        "Add prints a token to send and one to watch. The node keeps neither.",
+		Long:        "Add prints one token for sending and one for watching. The node stores neither.",
 		Example:     "  outrider camera add gate",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitConflict),
@@ -29,13 +30,13 @@ WHEP. It is not sealed: the node can see it. "outrider help cameras" tells how.`
 			var made wire.CameraTokens
 			return a.do(cmd.Context(), http.MethodPost, "/v1/cameras", wire.NewCamera{Name: args[0]}, &made, func() {
 				a.printf("send (WHIP)   %s\n  token       %s\nwatch (WHEP)  %s\n  token       %s\n\n", clean(made.WHIP), clean(made.SendToken), clean(made.WHEP), clean(made.WatchToken))
-				a.printf("Put an address that \"outrider page\" prints before each path. The tokens are\nshown this once. What the camera sends is not sealed: this node can see it.\n")
+				a.printf("Prefix each path with an address from \"outrider web\". The tokens are shown only\nonce. The video is not end-to-end encrypted: this node can see it.\n")
 			})
 		},
 	}, &cobra.Command{
 		Use:         "list",
 		Short:       "List the cameras of the node",
-		Long:        "List shows which cameras send, and how many watch.",
+		Long:        "List shows which cameras are sending, and their number of viewers.",
 		Example:     "  outrider camera list",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -46,7 +47,7 @@ WHEP. It is not sealed: the node can see it. "outrider help cameras" tells how.`
 	}, &cobra.Command{
 		Use:         "remove NAME",
 		Short:       "Remove a camera",
-		Long:        "Remove voids the camera's tokens and ends its connections at once.",
+		Long:        "Remove revokes the camera's tokens and closes its connections.",
 		Example:     "  outrider camera remove gate",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitConflict),
@@ -59,19 +60,19 @@ WHEP. It is not sealed: the node can see it. "outrider help cameras" tells how.`
 
 func camerasText(list wire.Cameras) (text string) {
 	if !list.Enabled {
-		return "cameras are off: set cameras = true below [calls] in outrider.toml\n"
+		return "cameras are off; to turn them on: outrider config set calls.cameras true\n"
 	}
 	if len(list.Cameras) == 0 {
 		return "no cameras\n"
 	}
 	for _, c := range list.Cameras {
-		state := "does not send"
+		state := "not sending"
 		if c.Live && c.Video == "" {
 			state = fmt.Sprintf("sends sound, %d watching", c.Viewers)
 		} else if c.Live {
 			state = fmt.Sprintf("sends %s at %d kb/s, %d watching", clean(c.Video), c.RateBps/1000, c.Viewers)
 		}
-		text += fmt.Sprintf("%s: %s; not sealed\n", clean(c.Name), state)
+		text += fmt.Sprintf("%s: %s; not end-to-end encrypted\n", clean(c.Name), state)
 	}
 	return text
 }

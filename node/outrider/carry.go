@@ -28,19 +28,18 @@ func (a *app) carryCmd() *cobra.Command {
 	var known, watch bool
 	c := &cobra.Command{
 		Use:   "carry FOLDER",
-		Short: "Exchange bundles with a stick or any folder",
-		Long: `Carry is a contact with a stick: the node gives it what it would give a passing
-node, and takes what others gave it. Do it at one node, take the stick along,
-do it at the next. Everything on the stick is sealed; it may be pulled out at
-any moment, and the next carry goes on from there. It keeps bundles until they
-have arrived or their lifetime ends.
+		Short: "Sync with a USB drive or any directory",
+		Long: `Carry syncs the node with a USB drive as if the drive were a passing node. Run
+it at one node, take the drive to the next and run it there. Everything on the
+drive is encrypted. If it is unplugged early, the next sync resumes. Bundles
+stay on it until they are delivered or expire.
 
-FOLDER is where the stick is mounted, or any folder that exists. FAT32, exFAT,
-NTFS and ext4 all do. A carry may take all the room that other files leave.
+FOLDER is the drive's mount point or any existing directory. FAT32, exFAT, NTFS
+and ext4 are supported. A sync may use all free space.
 
-With --watch it goes on, and carries with each stick that is mounted below FOLDER
-and has been at a node of this network.`,
-		Example:     "  outrider carry /media/stick\n  outrider carry /media/stick --json\n  outrider carry --watch /media",
+With --watch it keeps running and syncs every drive mounted below FOLDER that
+this network has used before.`,
+		Example:     "  outrider carry /media/usb\n  outrider carry /media/usb --json\n  outrider carry --watch /media",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -50,8 +49,8 @@ and has been at a node of this network.`,
 			return a.carry(cmd.Context(), args[0], known)
 		},
 	}
-	c.Flags().BoolVar(&known, "known", false, "leave a stick alone that has not been at a node of this network")
-	c.Flags().BoolVar(&watch, "watch", false, "carry with each known stick that is mounted below FOLDER, until stopped")
+	c.Flags().BoolVar(&known, "known", false, "skip a drive that this network has not used before")
+	c.Flags().BoolVar(&watch, "watch", false, "sync each known drive mounted below FOLDER, until interrupted")
 	return c
 }
 
@@ -62,7 +61,7 @@ func carryPlugged(ctx context.Context, a *app, folder string) error {
 		return err
 	}
 	if !a.json {
-		a.printf("waiting for sticks below %s\n", clean(folder))
+		a.printf("waiting for USB drives below %s\n", clean(folder))
 	}
 	return carryFailure(folder, stick.Watch(ctx, folder, func(at string) bool {
 		if !running(ctx, dir) {
@@ -103,7 +102,7 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 			return carryFailure(folder, err)
 		}
 		if !made && onlyKnown {
-			return a.answer([]byte(`{"left_alone":true}`), func() { a.printf("%s has not been at a node of this network, and is left alone\n", clean(folder)) })
+			return a.answer([]byte(`{"left_alone":true}`), func() { a.printf("%s is left alone: this network has not used it before\n", clean(folder)) })
 		}
 		if !made {
 			return errNoRoot
@@ -129,50 +128,50 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 	if a.json {
 		return a.emit(out)
 	}
-	a.printf("taken onto the stick: %d, given to the node: %d; the stick holds %d bundles, %s\n", out.Took, out.Gave, out.Held, bytesText(out.Bytes))
+	a.printf("copied to the drive: %d, to the node: %d; the drive holds %d bundles, %s\n", out.Took, out.Gave, out.Held, bytesText(out.Bytes))
 	if d := m.Damage(); d != (carry.Damage{}) {
-		a.printf("The stick lost %d entries and %s since it was used last. Check it, and carry with another one too.\n", d.Frames, bytesText(d.Bytes))
+		a.printf("The drive lost %d entries and %s since its last use. Check it, and sync a second drive too.\n", d.Frames, bytesText(d.Bytes))
 	}
 	if result.Full {
 		return noRoom(folder, result)
 	}
 	if result.Failed {
-		return &failure{exit: exitBusy, code: "incomplete", message: "not everything could cross: the stick has refused a write or a read, and does not say that it is full",
-			hint: "what did cross is safe; see whether it has room, check it with fsck, or take another", next: "outrider carry " + oneWord(folder)}
+		return &failure{exit: exitBusy, code: "incomplete", message: "sync incomplete: reading or writing the drive failed, though it does not report being full",
+			hint: "what was copied is safe; check the drive's free space, run fsck, or use another", next: "outrider carry " + oneWord(folder)}
 	}
 	if !out.Complete {
-		return &failure{exit: exitBusy, code: "incomplete", message: "not everything could cross: the contact was cut",
-			hint: "what did cross is safe", next: "outrider carry " + oneWord(folder)}
+		return &failure{exit: exitBusy, code: "incomplete", message: "sync incomplete: the connection was interrupted",
+			hint: "what was copied is safe", next: "outrider carry " + oneWord(folder)}
 	}
-	a.printf("The stick can be taken out.\n")
+	a.printf("The drive can be removed.\n")
 	return nil
 }
 
 // noRoom says which limit was met, and what helps against that one.
 func noRoom(folder string, r stick.Result) error {
-	f := &failure{exit: exitBusy, code: "medium_full", next: "outrider carry " + oneWord(folder), hint: "what crossed is safe; "}
+	f := &failure{exit: exitBusy, code: "medium_full", next: "outrider carry " + oneWord(folder), hint: "what was copied is safe; "}
 	room, others := r.Room, max(0, r.Room.Size-r.Room.Free-r.Room.Ours)
 	shares := fmt.Sprintf("of its %s, %s are free, %s are carried and %s are other files or the file system's", bytesText(room.Size), bytesText(room.Free), bytesText(room.Ours), bytesText(others))
 	if room.Size == 0 {
-		shares = "it does not tell its size, and " + bytesText(room.Ours) + " are carried"
+		shares = "its size is unknown, and " + bytesText(room.Ours) + " are carried"
 	}
 	switch r.Lack {
 	case stick.LacksCount:
-		f.message = fmt.Sprintf("the stick is full: it keeps track of %d bundles at most, however much is free", stick.MaxBundles)
+		f.message = fmt.Sprintf("the drive is full: it holds %d bundles at most, regardless of free space", stick.MaxBundles)
 	case stick.LacksShare:
-		f.message = "this node has used its share of the stick, which the nodes whose mail it has share evenly: " + shares
+		f.message = "this node has used its share of the drive, which is divided evenly between sending nodes: " + shares
 	case stick.LacksFile:
-		f.message = fmt.Sprintf("a file finds no room: carried files may take %s; %s", bytesText(room.ForFiles()), shares)
+		f.message = fmt.Sprintf("a file does not fit: carried files may take %s; %s", bytesText(room.ForFiles()), shares)
 		if others > room.Size/2 {
-			f.message = "the stick is full of other files, and " + f.message
+			f.message = "the drive is full of other files, and " + f.message
 		}
 	default:
-		f.message = "the stick is full: " + shares
+		f.message = "the drive is full: " + shares
 	}
 	if r.Lack != stick.LacksCount && others > room.Size/4 {
-		f.hint += "make room on the stick, "
+		f.hint += "free some space on the drive, "
 	}
-	f.hint += "take another stick too, or carry again once others have taken what is theirs"
+	f.hint += "use a second drive, or sync again after this one has visited other nodes"
 	return f
 }
 
@@ -192,15 +191,15 @@ var carryFailures = []struct {
 	exit       exitCode
 	code, hint string
 }{
-	{fs.ErrNotExist, exitMissing, "no_folder", "is the stick mounted? The folder must exist"},
-	{unix.ENOTDIR, exitMissing, "not_a_folder", "name the folder where the stick is mounted"},
-	{unix.EROFS, exitSetup, "read_only", "the stick takes nothing, and a carry writes down what was taken: move its switch, or mount it for writing (mount -o remount,rw FOLDER); one that turned read-only by itself needs fsck first, or copy its folder " + carry.Folder + " to another stick"},
-	{fs.ErrPermission, exitSetup, "no_permission", "the stick must be writable for you; on ext4 its folder " + carry.Folder + " belongs to who carried first: chown -R it"},
-	{carry.ErrForeign, exitConflict, "foreign_medium", "use another folder of the stick for this network"},
-	{carry.ErrNotMedium, exitSetup, "not_medium", "rename its folder " + carry.Folder + " and begin anew; what it held is still at the nodes that gave it"},
-	{carry.ErrBusy, exitConflict, "medium_busy", "wait until the other carry has ended"},
-	{carry.ErrFull, exitBusy, "medium_full", "make room on the stick"},
-	{carry.ErrBroken, exitSetup, "medium_failed", "take it out, put it in again and repeat; nothing that was acknowledged is lost"},
+	{fs.ErrNotExist, exitMissing, "no_folder", "is the drive mounted? The directory must exist"},
+	{unix.ENOTDIR, exitMissing, "not_a_folder", "give the drive's mount point"},
+	{unix.EROFS, exitSetup, "read_only", "a sync must write to the drive: check its write-protect switch, or remount it (mount -o remount,rw FOLDER); if it became read-only by itself, run fsck first or copy its directory " + carry.Folder + " to another drive"},
+	{fs.ErrPermission, exitSetup, "no_permission", "the drive must be writable for you; on ext4 its directory " + carry.Folder + " belongs to the account that synced first: chown -R it"},
+	{carry.ErrForeign, exitConflict, "foreign_medium", "use another directory on the drive for this network"},
+	{carry.ErrNotMedium, exitSetup, "not_medium", "rename its directory " + carry.Folder + " and sync again; the sending nodes still have what it held"},
+	{carry.ErrBusy, exitConflict, "medium_busy", "wait for the other sync to finish"},
+	{carry.ErrFull, exitBusy, "medium_full", "free some space on the drive"},
+	{carry.ErrBroken, exitSetup, "medium_failed", "unplug it, plug it in and try again; nothing that was acknowledged is lost"},
 }
 
 // carryFailure says what to do about an error of the stick.
@@ -222,8 +221,8 @@ func (c *client) carryTerms(ctx context.Context) (t api.CarryTerms, err error) {
 	return api.ReadCarryTerms(in)
 }
 
-var errNoRoot error = &failure{exit: exitConflict, code: "no_root", message: "the node has not met its network yet, and the stick does not know it either",
-	hint: "carry with a stick that was at a node of the network, or let the node meet one"}
+var errNoRoot error = &failure{exit: exitConflict, code: "no_root", message: "the node has not contacted its network yet, and the drive has no record of it",
+	hint: "use a drive that was synced at another node of the network, or connect to such a node"}
 
 // exchangeRoot lets the network's root record travel: a node that has joined
 // and met nobody learns it from the stick, and is then asked again.

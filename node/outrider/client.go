@@ -128,7 +128,7 @@ func (c *client) transportError(ctx context.Context, err error) error {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
-		return notRunning(c.dir, "start it, or name another folder with --dir")
+		return notRunning(c.dir, "start it, or choose another directory with --dir")
 	case errors.Is(err, fs.ErrPermission):
 		return &failure{exit: exitRefused, code: "no_permission", message: "the socket in " + c.dir + " may not be used by this user",
 			hint: "use the account that runs the node, or one of its group"}
@@ -137,14 +137,14 @@ func (c *client) transportError(ctx context.Context, err error) error {
 	if errors.As(err, &u) {
 		err = u.Err
 	}
-	return &failure{exit: exitFailed, code: "no_answer", message: "the node gave no answer: " + err.Error()}
+	return &failure{exit: exitFailed, code: "no_answer", message: "no response from the node: " + err.Error()}
 }
 
 // notRunning says what comes first: a node, or its start.
 func notRunning(dir, hint string) *failure {
 	f := &failure{exit: exitNotRunning, code: "not_running", message: "no node is running on " + dir, hint: hint, next: startCommand(dir)}
 	if _, err := os.Stat(filepath.Join(dir, "state")); errors.Is(err, fs.ErrNotExist) {
-		f.message, f.hint, f.next = "there is no node in "+dir+" yet", "make one, or name another folder with --dir", "outrider init"
+		f.message, f.hint, f.next = "there is no node in "+dir+" yet", "create one, or choose another directory with --dir", "outrider init"
 	}
 	return f
 }
@@ -189,7 +189,7 @@ func (c *client) call(ctx context.Context, method, path string, in, out any) (js
 	case err != nil:
 		return nil, c.transportError(ctx, err)
 	case len(raw) > answerMax:
-		return nil, &failure{exit: exitFailed, code: "bad_answer", message: "the node's answer is too long"}
+		return nil, &failure{exit: exitFailed, code: "bad_answer", message: "the node's response is too long"}
 	case len(raw) == 0 && out == nil:
 		return nil, nil
 	}
@@ -197,7 +197,7 @@ func (c *client) call(ctx context.Context, method, path string, in, out any) (js
 		out = new(json.RawMessage)
 	}
 	if err := json.Unmarshal(raw, out); err != nil {
-		return nil, &failure{exit: exitFailed, code: "bad_answer", message: "the node's answer is no JSON of the expected form", hint: "is the node of another version? see outrider version"}
+		return nil, &failure{exit: exitFailed, code: "bad_answer", message: "the node's response is not the expected JSON", hint: "the node may run another version; compare outrider version and outrider status"}
 	}
 	return raw, nil
 }

@@ -21,21 +21,19 @@ func (a *app) complianceCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "archive",
 		Aliases: []string{"compliance"},
-		Short:   "Archive what a network says, visibly",
-		Long: `Compliance writes the archive of a network whose configuration names an archive
-reader (outrider config push GROUP --compliance NAME). The reader is a user like
-any other, but for this: it gets a copy of everything said from the next full
-minute on, from a node that has heard of it at once, sends nothing, and everybody
-sees "archived by NAME" in each conversation.
+		Short:   "Run, search and verify the compliance archive",
+		Long: `Archive keeps a compliance copy of a network's messages. A policy names the
+archive user (outrider policy set GROUP --compliance NAME). That user receives a
+copy of every message from the next full minute on, or at once from nodes that
+have the policy, and cannot send. Every conversation shows "archived by NAME".
 
-On the reader's node, "run" writes what has arrived into a folder, until it is
-stopped. While it does not run, nothing is lost: copies wait at the node, also
-while the reader is locked. Every hour the reader's key signs where the archive
-ends: "verify" says up to when that is proven, on any machine.
+On the archive user's node, "run" starts the archiver, which writes the copies
+to a directory. While it is stopped or the user is locked, copies wait at the
+node. The archive is signed every hour, and "verify" checks it on any machine.
 
-Beside the messages the archive has a logbook: people, policies, who has read what,
-and every command that was run on the archive.`,
-		Example: "  outrider compliance run keeper --out /srv/archive\n  outrider compliance status\n  outrider compliance verify /srv/archive",
+The archive's audit log records users, policies, read receipts and every command
+run on the archive.`,
+		Example: "  outrider archive run keeper --out /srv/archive\n  outrider archive status\n  outrider archive verify /srv/archive",
 	}
 	c.AddCommand(a.complianceRunCmd(), a.complianceStatusCmd(), a.complianceVerifyCmd(), a.complianceExportCmd(), a.compliancePruneCmd(),
 		a.complianceSearchCmd(), a.complianceShowCmd(), a.complianceLogCmd(), a.complianceLacksCmd(), a.complianceHoldCmd(), a.complianceReleaseCmd())
@@ -53,24 +51,26 @@ func (a *app) complianceRunCmd() *cobra.Command {
 	var o complianceRun
 	c := &cobra.Command{
 		Use:   "run NAME",
-		Short: "Write what arrives for the archive reader NAME into a folder",
-		Long: `Run unlocks the archive reader and writes what arrives into the folder --out,
-one JSON record per line in receivedMessages.log and files beside it, until it
-is stopped (SIGTERM). A record is on disk before the node lets its copy go:
-whatever is killed when, no record is lost and none is there twice.
+		Short: "Run the archiver for the archive user NAME",
+		Long: `Run unlocks the archive user and writes incoming messages to the directory --out
+until it is stopped (SIGTERM): one JSON record per line in receivedMessages.log,
+with attachments beside it. A record is on disk before the node releases its
+copy, so a crash neither loses nor duplicates records.
 
-With every hour, and when it ends, the reader's key signs the archive's end in
-receivedMessages.seals: keep that file and the folder logbook with the others.
+Every hour and on exit, the archive user's key signs the end of the archive in
+receivedMessages.seals. Keep that file and the directory "logbook" (the audit
+log) with the rest.
 
-With --keep-days it does once a day what "prune" does, if something confirms the
-node's clock. To pause, stop it. To move, restore the reader on the other node
-("outrider user restore"), run it here once more, and go on there with the folder.
+With --keep-days it prunes daily, provided that the node's clock is trusted. To
+pause, stop it. To move it, restore the archive user on the new node
+("outrider user restore"), run it here once more, then continue there with the
+same directory.
 
-The folder must exist: it is never made, because its disk might only be
-unmounted. The password is asked for, or read from --password-file (for a file
-descriptor name /dev/fd/N), or from a systemd credential (--credential).`,
-		Example: "  outrider compliance run keeper --out /srv/archive\n  outrider compliance run keeper --out /srv/archive --credential keeper\n" +
-			"  outrider compliance run keeper --out /srv/archive --password-file /dev/fd/3 --once",
+The directory is never created, since its disk might just be unmounted. The
+password comes from a prompt, --password-file (/dev/fd/N for a file descriptor)
+or a systemd credential (--credential).`,
+		Example: "  outrider archive run keeper --out /srv/archive\n  outrider archive run keeper --out /srv/archive --credential keeper\n" +
+			"  outrider archive run keeper --out /srv/archive --password-file /dev/fd/3 --once",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy, exitSetup, exitFault),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -79,22 +79,22 @@ descriptor name /dev/fd/N), or from a systemd credential (--credential).`,
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&o.Dir, "out", "", "the archive's folder (needed)")
+	f.StringVar(&o.Dir, "out", "", "the archive directory (required)")
 	archiveFlags(c, &o.Options)
-	f.Int64Var(&o.MaxBytes, "rotate-bytes", compliance.DefaultMaxBytes, "size at which a new journal file is begun")
-	f.BoolVar(&o.LegacyID, "legacy-id", false, "write id beside message_id, for old readers")
-	f.BoolVar(&o.LegacyQUID, "legacy-quid", false, "write quid in place of guid in saved items, for old readers")
-	f.BoolVar(&o.once, "once", false, "end when nothing waits any more")
-	f.BoolVar(&o.fresh, "fresh", false, "begin a new archive although the node knows of another")
-	f.UintVar(&o.keepDays, "keep-days", 0, "remove what is older than so many days and not held (default: nothing)")
-	passwordFlag(c, &o.passwordFile, "password-file", "the reader's password")
-	f.StringVar(&o.credential, "credential", "", "read the reader's password from this systemd credential (systemd.exec(5), LoadCredential=)")
+	f.Int64Var(&o.MaxBytes, "rotate-bytes", compliance.DefaultMaxBytes, "size at which to start a new journal file")
+	f.BoolVar(&o.LegacyID, "legacy-id", false, "write id as well as message_id, for older parsers")
+	f.BoolVar(&o.LegacyQUID, "legacy-quid", false, "write quid instead of guid in saved items, for older parsers")
+	f.BoolVar(&o.once, "once", false, "exit when nothing is waiting")
+	f.BoolVar(&o.fresh, "fresh", false, "start a new archive even if the node knows of another")
+	f.UintVar(&o.keepDays, "keep-days", 0, "remove records older than this many days unless on legal hold (default: keep all)")
+	passwordFlag(c, &o.passwordFile, "password-file", "the archive user's password")
+	f.StringVar(&o.credential, "credential", "", "read the archive user's password from this systemd credential (systemd.exec(5), LoadCredential=)")
 	return c
 }
 
 func (a *app) complianceRun(ctx context.Context, o complianceRun) error {
 	if o.Dir == "" {
-		return usageError("--out must name the archive's folder")
+		return usageError("--out must name the archive directory")
 	}
 	if o.keepDays > maxKeepDays {
 		return usageError("--keep-days is at most %d; without it nothing is removed", maxKeepDays)
@@ -146,11 +146,11 @@ func archiveError(err error) error {
 	case errors.Is(err, compliance.ErrNoFolder):
 		f.exit, f.code = exitMissing, "no_folder"
 	case errors.Is(err, compliance.ErrBusy):
-		f.exit, f.code, f.hint = exitConflict, "busy", "stop the other `outrider compliance run` first"
+		f.exit, f.code, f.hint = exitConflict, "busy", "stop the other `outrider archive run` first"
 	case errors.Is(err, compliance.ErrDamaged):
-		f.exit, f.code, f.hint = exitFault, "damaged", "move the folder aside as it is, and go on in a new one with --fresh"
+		f.exit, f.code, f.hint = exitFault, "damaged", "move the directory aside unchanged, and continue in a new one with --fresh"
 	case errors.Is(err, compliance.ErrFull):
-		f.exit, f.code, f.hint = exitBusy, "full", "free space; nothing is lost meanwhile, the node keeps what waits"
+		f.exit, f.code, f.hint = exitBusy, "full", "free some disk space; the node keeps waiting messages meanwhile"
 	}
 	return f
 }
@@ -181,9 +181,9 @@ func recordsOf(e wire.ArchiveEntry) (out []*compliance.Record, err error) {
 	}
 	switch {
 	case len(out) == 0:
-		return nil, bad("the node's answer has an entry without a record")
+		return nil, bad("the node's response has an entry without a record")
 	case e.File != nil && (out[len(out)-1].File == nil || out[len(out)-1].Outrider == nil):
-		return nil, bad("the node's answer has a file without its record")
+		return nil, bad("the node's response has a file without its record")
 	}
 	return out, nil
 }
@@ -206,7 +206,7 @@ func endOf(q wire.ArchiveQueue) (compliance.Head, error) {
 	}
 	b, err := hex.DecodeString(q.Head.Hash)
 	if err != nil || len(b) != len(h.Hash) {
-		return h, &failure{exit: exitFailed, code: "bad_answer", message: "the node's answer makes no sense"}
+		return h, &failure{exit: exitFailed, code: "bad_answer", message: "the node's response is invalid"}
 	}
 	h.Hash = [32]byte(b)
 	return h, nil
@@ -242,8 +242,8 @@ func (r *archiver) begin(ctx context.Context, fresh bool) error {
 		return err
 	}
 	if !q.Reader && q.Waiting == 0 {
-		return &failure{exit: exitConflict, code: "no_reader", message: r.name + " is not named as archive reader by any configuration known here",
-			hint: "an admin names it with: outrider config push GROUP --compliance NAME"}
+		return &failure{exit: exitConflict, code: "no_reader", message: r.name + " is not named as archive user by any policy on this node",
+			hint: "an admin names it with: outrider policy set GROUP --compliance NAME"}
 	}
 	known, err := endOf(q)
 	if err != nil || fresh {
@@ -256,7 +256,7 @@ func (r *archiver) begin(ctx context.Context, fresh bool) error {
 			hint: "is its disk mounted? --fresh begins a new archive"}
 	case have.N < known.N, have.N == known.N && have.Hash != known.Hash:
 		return &failure{exit: exitFault, code: "other_archive", message: fmt.Sprintf("the folder ends with record %d and is not the archive of %d records that the node knows of", have.N, known.N),
-			hint: "`outrider compliance verify` says what is missing; --fresh begins a new archive"}
+			hint: "`outrider archive verify` says what is missing; --fresh begins a new archive"}
 	}
 	if n := r.j.Healed(); n > 0 && !r.a.json {
 		r.a.printf("the last line was cut (%d bytes); it was never acknowledged and is written again\n", n)
@@ -381,7 +381,7 @@ func (r *archiver) attach(ctx context.Context, e wire.ArchiveEntry, rec *complia
 		return archiveError(err)
 	}
 	if uint64(at.Size) != e.File.Size {
-		return &failure{exit: exitFailed, code: "bad_answer", message: "the node's answer broke off"}
+		return &failure{exit: exitFailed, code: "bad_answer", message: "the node's response was cut off"}
 	}
 	rec.File.LocalFilename, rec.Outrider.SHA256 = at.Path, hex.EncodeToString(at.SHA256[:])
 	return nil
@@ -407,11 +407,11 @@ func (r *archiver) said(n, files int) error {
 func (a *app) complianceStatusCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Who archives, and what waits to be archived",
-		Long: `Status tells who archives what the logged-in user says and is told, since when,
-and what was not let in because of it. If that user is the archive reader, it
-also tells what waits at this node and where the archive ends.`,
-		Example:     "  outrider compliance status\n  outrider compliance status --json",
+		Short: "Show who archives, and the backlog",
+		Long: `Status shows who archives the logged-in user's messages, since when, and what
+was rejected because of it. For the archive user it also shows the backlog at
+this node and the archive's last record.`,
+		Example:     "  outrider archive status\n  outrider archive status --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.complianceStatus(cmd.Context()) },
@@ -482,7 +482,7 @@ func (a *app) showArchive(v wire.Archive, q wire.ArchiveQueue) {
 		case r.Self:
 			a.printf("this user archives, %s\n", since)
 		case r.Network != "":
-			a.printf("what is said with people of %s is archived by %s, %s\n", clean(r.Network), clean(r.User.Name), since)
+			a.printf("messages with users of %s are archived by %s, %s\n", clean(r.Network), clean(r.User.Name), since)
 		case r.HasKeys:
 			a.printf("archived by %s, %s\n", clean(r.User.Name), since)
 		default:
@@ -510,7 +510,7 @@ func (a *app) archiveNotice(ctx context.Context, c *client) {
 	}
 	for _, r := range v.Readers {
 		if r.Network != "" {
-			_, _ = fmt.Fprintf(a.err, "what is said with people of %s is ", clean(r.Network))
+			_, _ = fmt.Fprintf(a.err, "messages with users of %s are ", clean(r.Network))
 		}
 		_, _ = fmt.Fprintf(a.err, "archived by %s\n", clean(r.User.Name))
 	}

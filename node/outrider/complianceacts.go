@@ -38,7 +38,7 @@ func openActs(ctx context.Context, c *client, o compliance.Options) (b *actBook,
 	b.reader, b.noReader = readerAt(ctx, c)
 	b.j, err = compliance.OpenBook(o, compliance.Acts)
 	if errors.Is(err, compliance.ErrBusy) {
-		return nil, &failure{exit: exitConflict, code: "busy", message: "another command writes the logbook, and nothing is done that is not written there", hint: "try again when pruning has ended"}
+		return nil, &failure{exit: exitConflict, code: "busy", message: "another command is writing the audit log, and every action must be logged", hint: "try again when pruning has ended"}
 	}
 	return b, err
 }
@@ -78,7 +78,7 @@ func (b *actBook) write(what act) error {
 	r := compliance.NewEvent(time.Now(), what.words, compliance.Event{Kind: what.kind, Subject: what.subject, Facts: facts}, rand.Text())
 	r.Sender, r.Outrider.From = b.reader.Name, b.reader.ID
 	if line, err := r.Encode(); err != nil || len(line) > compliance.MaxAct {
-		return usageError("this is too long for the logbook, which takes %d bytes an act; ask for less at once", compliance.MaxAct)
+		return usageError("the request exceeds the audit log's limit of %d bytes per action; split it up", compliance.MaxAct)
 	}
 	return b.j.Append(r)
 }
@@ -129,9 +129,9 @@ func (a *app) witness(ctx context.Context, o compliance.Options, what act) error
 	c, _ := a.client() // nil: this machine has no node
 	switch err := noteAct(ctx, c, o, what); {
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS):
-		_, _ = fmt.Fprintln(a.err, "outrider: the archive cannot be written, so this is not in its logbook")
+		_, _ = fmt.Fprintln(a.err, "outrider: the archive cannot be written, so this is not in its audit log")
 	case errors.Is(err, compliance.ErrDamaged):
-		_, _ = fmt.Fprintln(a.err, "outrider: the logbook is damaged, so this is not in it; `outrider compliance verify` says where")
+		_, _ = fmt.Fprintln(a.err, "outrider: the audit log is damaged, so this is not in it; `outrider archive verify` says where")
 	case err != nil:
 		return archiveError(err)
 	}

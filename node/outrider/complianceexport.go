@@ -32,25 +32,25 @@ func (a *app) complianceExportCmd() *cobra.Command {
 	var key string
 	c := &cobra.Command{
 		Use:   "export DIR",
-		Short: "Copy records out of an archive, checked",
-		Long: `Export checks an archive as verify does and copies records: all, or those that
-are asked for as with "search".
+		Short: "Verify an archive and export its records",
+		Long: `Export verifies an archive and copies all records, or those that match the
+filters of "search".
 
-  jsonl   the records as they stand, one in a line
-  csv     a table, one record a row; text that a spreadsheet could take for a
-          formula, a number or a date has an apostrophe in front
-  eml     a folder with a mail for each record, files attached
-  html    a folder of pages for any browser: open index.html in it
+  jsonl   the records unchanged, one per line
+  csv     one record per row; text that a spreadsheet could read as a formula,
+          number or date is prefixed with an apostrophe
+  eml     a directory with one email per record, files attached
+  html    a directory of web pages: open index.html
 
-Of an archive that is not sound the sound records are copied. What is wrong is
-listed on standard error, with --to also in FILE.findings.json, and export exits
-with 10. With --all the records in which something is wrong are copied, too.
+If verification fails, only intact records are copied (all with --all). The
+problems are listed on standard error and, with --to, in FILE.findings.json. The
+exit code is then 10.
 
-Records of calls name their participants by hashes. With --to FILE, and calls
-among the records, FILE.participants.json says whose they are.`,
-		Example: "  outrider compliance export /srv/archive --since 2026-01-02 --until 2026-01-03 --to january.jsonl\n" +
-			"  outrider compliance export /srv/archive --user mora --find fuel --format csv --to mora.csv\n" +
-			"  outrider compliance export /srv/archive --conversation Convoy --format html --to convoy",
+Call records identify participants by hashes. With --to FILE,
+FILE.participants.json maps them to users.`,
+		Example: "  outrider archive export /srv/archive --since 2026-01-02 --until 2026-01-03 --to january.jsonl\n" +
+			"  outrider archive export /srv/archive --user mora --find fuel --format csv --to mora.csv\n" +
+			"  outrider archive export /srv/archive --conversation Convoy --format html --to convoy",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitConflict, exitFault),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -76,8 +76,8 @@ among the records, FILE.participants.json says whose they are.`,
 	o.flags(c)
 	f.StringVar(&o.to, "to", "", "file or folder to write, which must not exist (default standard output)")
 	f.StringVar(&o.format, "format", "jsonl", "jsonl, csv, eml or html")
-	f.BoolVar(&o.bom, "bom", false, "begin a table with the mark by which Excel knows UTF-8")
-	f.BoolVar(&o.all, "all", false, "also records in which something is wrong")
+	f.BoolVar(&o.bom, "bom", false, "start CSV with a UTF-8 byte order mark, for Excel")
+	f.BoolVar(&o.all, "all", false, "include records that fail verification")
 	keyFlag(c, &key)
 	archiveFlags(c, &o.Options)
 	return c
@@ -91,7 +91,7 @@ func day(s string, none time.Time) (time.Time, error) {
 	}
 	t, err := time.Parse(time.DateOnly, s)
 	if err != nil {
-		return t, usageError("%q is no day; write it as 2026-01-02", s)
+		return t, usageError("%q is not a date; write it as 2026-01-02", s)
 	}
 	return t, nil
 }
@@ -118,7 +118,7 @@ func (a *app) complianceExport(ctx context.Context, o complianceExport) error {
 	if o.all || rep.Spoilt == 0 {
 		left = ""
 	}
-	return &failure{exit: exitFault, code: "not_sound", message: "the archive is not what was written" + left, next: "outrider compliance verify " + oneWord(o.Dir)}
+	return &failure{exit: exitFault, code: "not_sound", message: "the archive failed verification" + left, next: "outrider archive verify " + oneWord(o.Dir)}
 }
 
 func (a *app) exportTo(ctx context.Context, o complianceExport, rep compliance.Report) error {
@@ -230,7 +230,7 @@ func (x *exporting) note() []string {
 	if p := x.rep.Proof; p != nil {
 		return append(note, fmt.Sprintf("The key %s signed it up to record %d on %s.", chat.Fingerprint(p.By.User, p.By.Key), p.N, signedAt(p)))
 	}
-	return append(note, "No signature vouches for it.")
+	return append(note, "It has no valid signature.")
 }
 
 func (x *exporting) write(w export.Writer) error {
@@ -247,7 +247,7 @@ func (x *exporting) write(w export.Writer) error {
 }
 
 func existsFailure(path string) error {
-	return &failure{exit: exitConflict, code: "exists", message: path + " exists already and was not touched"}
+	return &failure{exit: exitConflict, code: "exists", message: path + " already exists and was not touched"}
 }
 
 // newJSON writes a value into a file that must not exist.

@@ -20,14 +20,14 @@ type complianceHold struct {
 func (a *app) complianceHoldCmd() *cobra.Command {
 	return a.holdCmd(a.complianceHold, &cobra.Command{
 		Use:   "hold DIR [NAME]",
-		Short: "Keep a person's or a conversation's records from retention",
-		Long: `Hold keeps records whatever "prune" and --keep-days say, until "release" ends it.
-NAME is a person, with all that they wrote or could see; a room's title; two people
-as "mora+haas"; or a conversation's id. What comes later is held too. One NAME can
-be held for several matters. Without NAME the holds in force are listed.
+		Short: "Place a legal hold on a user or conversation",
+		Long: `Hold exempts records from "prune" and --keep-days until "release". NAME is a
+user (everything they sent or could see), a room title, two users as
+"mora+haas", or a conversation id. Future records are held too. One NAME can be
+held for several matters. Without NAME it lists the current holds.
 
-It needs the reader logged in on this node. The archiver may run meanwhile.`,
-		Example: "  outrider compliance hold /srv/archive mora --why \"inquiry 12\"\n  outrider compliance hold /srv/archive",
+The archive user must be logged in on this node. The archiver can keep running.`,
+		Example: "  outrider archive hold /srv/archive mora --why \"inquiry 12\"\n  outrider archive hold /srv/archive",
 		Args:    cobra.RangeArgs(1, 2),
 	})
 }
@@ -35,11 +35,11 @@ It needs the reader logged in on this node. The archiver may run meanwhile.`,
 func (a *app) complianceReleaseCmd() *cobra.Command {
 	return a.holdCmd(a.complianceRelease, &cobra.Command{
 		Use:   "release DIR NAME",
-		Short: "End a hold",
-		Long: `Release ends the hold of NAME, so that retention removes its records with the
-others. Of several holds --why names the one. The reader's key signs that, so the
-reader must be logged in on this node.`,
-		Example: "  outrider compliance release /srv/archive mora\n  outrider compliance release /srv/archive mora --why \"inquiry 12\"",
+		Short: "Release a legal hold",
+		Long: `Release ends the legal hold on NAME, so that retention applies to its records
+again. If there are several holds, select one with --why. The archive user signs
+the release and must be logged in on this node.`,
+		Example: "  outrider archive release /srv/archive mora\n  outrider archive release /srv/archive mora --why \"inquiry 12\"",
 		Args:    cobra.ExactArgs(2),
 	})
 }
@@ -68,7 +68,7 @@ func (a *app) holdCmd(change func(context.Context, *actBook, complianceHold, []i
 		for _, h := range holds {
 			rows = append(rows, []string{h.Of, h.Why, utc(h.Since), h.By})
 		}
-		a.tableOr("nothing is held", []string{"HELD", "WHY", "SINCE (UTC)", "BY"}, rows)
+		a.tableOr("no legal holds", []string{"HELD", "WHY", "SINCE (UTC)", "BY"}, rows)
 		return a.werr
 	}
 	c.Flags().StringVar(&o.why, "why", "", "the matter that the hold is for")
@@ -119,7 +119,7 @@ func (a *app) complianceHold(ctx context.Context, acts *actBook, o complianceHol
 	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }) {
 		return nil, nil
 	}
-	return o.act(compliance.ActHold, "held"), allKnown(ctx, acts.c, o.Options, []string{o.of}, "nothing is held by that")
+	return o.act(compliance.ActHold, "held"), allKnown(ctx, acts.c, o.Options, []string{o.of}, "no hold was placed")
 }
 
 func (a *app) complianceRelease(_ context.Context, _ *actBook, o complianceHold, holds []inquiry.Hold) (*act, error) {
@@ -129,7 +129,7 @@ func (a *app) complianceRelease(_ context.Context, _ *actBook, o complianceHold,
 	} else if o.why != "" {
 		meant = nil
 	}
-	list := "outrider compliance hold " + oneWord(o.Dir)
+	list := "outrider archive hold " + oneWord(o.Dir)
 	switch len(meant) {
 	case 0:
 		return nil, &failure{exit: exitMissing, code: "not_found", message: "there is no such hold of " + shorten(o.of), next: list}

@@ -33,7 +33,7 @@ func (r *archiver) openLogbook(ctx context.Context) error {
 	var at wire.Logbook
 	var f *failure
 	if _, err := r.c.call(ctx, http.MethodGet, logbookPath, nil, &at); errors.As(err, &f) && (f.exit == exitMissing || f.exit == exitConflict) {
-		_, _ = fmt.Fprintln(r.a.err, "outrider: the node gives no logbook, so only messages are archived; start it anew if it is of an earlier version")
+		_, _ = fmt.Fprintln(r.a.err, "outrider: the node provides no audit log, so only messages are archived; restart it if it runs an older version")
 		return nil
 	} else if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (r *archiver) openLogbook(ctx context.Context) error {
 			facts: map[string]string{"node": at.Node, "folder": r.folder, "records": fmt.Sprint(r.j.Head().N)}})
 	}
 	if errors.Is(err, compliance.ErrDamaged) {
-		return &failure{exit: exitFault, code: "damaged", message: "logbook: " + err.Error(), hint: "put the folder logbook back from a copy, or move it aside as it is: a new one is begun"}
+		return &failure{exit: exitFault, code: "damaged", message: "logbook: " + err.Error(), hint: "restore the directory logbook from a copy, or move it aside to start a new audit log"}
 	} else if err != nil {
 		return archiveError(err)
 	}
@@ -79,7 +79,7 @@ func (l *archiveLog) note(r *compliance.Record) {
 func (r *archiver) end(ctx context.Context) {
 	if r.log != nil {
 		if err := noteAct(context.WithoutCancel(ctx), r.c, r.o, act{kind: compliance.ActStop, words: fmt.Sprintf("stopped the archiver after record %d", r.j.Head().N)}); err != nil {
-			_, _ = fmt.Fprintf(r.a.err, "outrider: the stop is not in the logbook: %s\n", clean(err.Error()))
+			_, _ = fmt.Fprintf(r.a.err, "outrider: the stop is not in the audit log: %s\n", clean(err.Error()))
 		}
 		defer r.log.network.Close() // everything in them is on disk
 		defer r.log.reads.Close()
@@ -171,7 +171,7 @@ func (r *archiver) tidy(ctx context.Context) {
 		r.pruned, r.indexed = time.Now(), 0
 		p := compliancePrune{Options: r.o, before: time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, -r.keepDays), byClock: true}
 		if _, err := p.prune(ctx, r.c, r.j, r.log.reads); err != nil {
-			_, _ = fmt.Fprintf(r.a.err, "outrider: retention waits for tomorrow: %s\n", clean(err.Error()))
+			_, _ = fmt.Fprintf(r.a.err, "outrider: pruning is postponed until tomorrow: %s\n", clean(err.Error()))
 		}
 	}
 	if n := r.j.Head().N + r.log.reads.Head().N; n != r.indexed {

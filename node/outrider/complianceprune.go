@@ -32,31 +32,32 @@ func (a *app) compliancePruneCmd() *cobra.Command {
 	var before string
 	c := &cobra.Command{
 		Use:   "prune DIR",
-		Short: "Remove what is older than a day, with a signed record of it",
-		Long: `Prune removes the records of messages that were sent before a day (UTC), and the
-copies of their files. The reader's key signs which records went, so that "verify"
-tells them from records that somebody took away. There is no way back.
+		Short: "Remove records from before a date",
+		Long: `Prune permanently removes the records and attachments of messages sent before a
+date (UTC). The archive user signs the removal, so that "verify" can tell it
+from tampering.
 
-What "outrider compliance hold" holds stays. --hold holds more, for this once: a
-person's name or id keeps all that they wrote or could see, a room's title or a
-conversation's id keeps that. --hold-file reads such lines from a file. A name that
-nobody bears is an error, and nothing is removed.
+Records on legal hold stay. --hold and --hold-file add holds for this run: a
+user's name or id keeps everything they sent or could see; a room title or
+conversation id keeps that conversation. If a name is unknown, nothing is
+removed.
 
-The logbook's reads go alike. Its people, policies and acts stay, and so do the
-changes of a room that goes on or has records left: they tell who could see what.
+Read receipts in the audit log are pruned too. Its users, policies and actions
+stay. So do the changes of a room that still exists or has records, because they
+show who could see what.
 
-Records in which something is wrong stay, with the one behind them, and so does
-the newest of all. It needs the reader logged in on this node, and that no
-"outrider compliance run" writes the archive: what comes meanwhile waits.`,
-		Example: "  outrider compliance prune /srv/archive --before 2026-01-01 --dry-run\n" +
-			"  outrider compliance prune /srv/archive --before 2026-01-01 --hold mora --hold lindqvist\n" +
-			"  outrider compliance prune /srv/archive --before 2026-01-01 --hold-file holds.txt",
+Records that fail verification stay, as do the record after each and the newest
+record. The archive user must be logged in on this node and the archiver
+stopped; new messages wait meanwhile.`,
+		Example: "  outrider archive prune /srv/archive --before 2026-01-01 --dry-run\n" +
+			"  outrider archive prune /srv/archive --before 2026-01-01 --hold mora --hold lindqvist\n" +
+			"  outrider archive prune /srv/archive --before 2026-01-01 --hold-file holds.txt",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy, exitSetup, exitFault),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o.Dir = args[0]
 			if before == "" {
-				return usageError("--before must name a day, as 2026-01-02: what was sent earlier is removed")
+				return usageError("--before needs a date such as 2026-01-02; earlier messages are removed")
 			}
 			if o.before, err = day(before, time.Time{}); err != nil {
 				return err
@@ -65,11 +66,11 @@ the newest of all. It needs the reader logged in on this node, and that no
 		},
 	}
 	f := c.Flags()
-	f.StringVar(&before, "before", "", "the first day that stays, as 2026-01-02 (needed)")
-	f.StringArrayVar(&o.hold, "hold", nil, "a person or conversation whose records stay; may be repeated")
-	f.StringVar(&o.holdFile, "hold-file", "", "a file with such persons and conversations, one in a line")
-	f.BoolVar(&o.try, "dry-run", false, "only say what would go")
-	f.BoolVar(&o.despite, "despite-logbook", false, "prune although the logbook is not sound, and holds may be missing from it")
+	f.StringVar(&before, "before", "", "the first day to keep, as 2026-01-02 (required)")
+	f.StringArrayVar(&o.hold, "hold", nil, "a user or conversation whose records to keep (repeatable)")
+	f.StringVar(&o.holdFile, "hold-file", "", "a file of users and conversations to keep, one per line")
+	f.BoolVar(&o.try, "dry-run", false, "show what would be removed")
+	f.BoolVar(&o.despite, "despite-logbook", false, "prune even if the audit log fails verification and may be missing holds")
 	archiveFlags(c, &o.Options)
 	return c
 }
@@ -112,14 +113,14 @@ func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
 	}
 	a.printf("%s %s, with %s; %d stay\n", plural(int(done.Removed), "record", "records"), what, plural(done.Attachments, "file", "files"), done.Left)
 	if done.Held > 0 {
-		a.printf("%d older ones are held back\n", done.Held)
+		a.printf("%d older ones are on legal hold\n", done.Held)
 	}
 	if done.Needed > 0 {
-		a.printf("%d older ones stay because they tell who is in a room\n", done.Needed)
+		a.printf("%d older ones stay because they record room membership\n", done.Needed)
 	}
 	if done.Unsound > 0 {
-		a.printf("%d older ones stay because something is wrong with them or the one before\n", done.Unsound)
-		a.next("outrider compliance verify %s", oneWord(o.Dir))
+		a.printf("%d older ones stay because they or the preceding record failed verification\n", done.Unsound)
+		a.next("outrider archive verify %s", oneWord(o.Dir))
 	}
 	return a.werr
 }
@@ -145,7 +146,7 @@ func (o compliancePrune) prune(ctx context.Context, c *client, messages, reads *
 		return done, err
 	}
 	if o.byClock && (proof.Clock == "unsynced" || time.Since(proof.At).Abs() > time.Hour) {
-		return done, errors.New("nothing confirms this machine's clock")
+		return done, errors.New("this machine's clock is not trusted")
 	}
 	p, err := o.plan(proof.By)
 	if err != nil {
@@ -176,8 +177,8 @@ func (o compliancePrune) plan(reader compliance.Signer) (p compliance.Pruning, e
 		return p, err
 	}
 	if !books.Sound() && !o.despite {
-		return p, &failure{exit: exitFault, code: "not_sound", message: "the logbook is not what was written, so holds may be missing from it; nothing was removed",
-			hint: "put the folder logbook back from a copy, or name every hold with --hold and add --despite-logbook", next: "outrider compliance verify " + oneWord(o.Dir)}
+		return p, &failure{exit: exitFault, code: "not_sound", message: "the audit log failed verification, so holds may be missing from it; nothing was removed",
+			hint: "restore the directory logbook from a copy, or give every hold with --hold and add --despite-logbook", next: "outrider archive verify " + oneWord(o.Dir)}
 	}
 	holds, err := inquiry.Holds(o.Options, reader)
 	if err != nil {
@@ -208,8 +209,8 @@ func (a *app) ownArchive(ctx context.Context, c *client, j *compliance.Journal) 
 		return err
 	}
 	if have := j.Head(); known.N == 0 || have != known {
-		return &failure{exit: exitConflict, code: "other_archive", message: "the user who is logged in here is not the reader of this archive, or the archive goes on since the node was told of it",
-			hint: "log in as the archive reader; `outrider compliance run NAME --out DIR --once` brings both together"}
+		return &failure{exit: exitConflict, code: "other_archive", message: "the logged-in user is not this archive's user, or the archive has records that the node does not know of",
+			hint: "log in as the archive user; `outrider archive run NAME --out DIR --once` brings the node up to date"}
 	}
 	return nil
 }
@@ -276,7 +277,7 @@ func allKnown(ctx context.Context, c *client, o compliance.Options, names []stri
 			return archiveError(err)
 		}
 		if !known {
-			return &failure{exit: exitMissing, code: "not_found", message: "nobody and no conversation in the archive is called " + shorten(name) + "; " + outcome, next: "outrider user list"}
+			return &failure{exit: exitMissing, code: "not_found", message: "no user or conversation in the archive is called " + shorten(name) + "; " + outcome, next: "outrider user list"}
 		}
 	}
 	return nil

@@ -49,7 +49,7 @@ func (r *archiver) seal(ctx context.Context, last bool) {
 	r.again = now.Add(signAgain)
 	if r.unsigned.IsZero() { // once
 		r.unsigned = now
-		_, _ = fmt.Fprintf(r.a.err, "outrider: the archive's end is not signed now: %s; trying again\n", clean(err.Error()))
+		_, _ = fmt.Fprintf(r.a.err, "outrider: cannot sign the archive: %s; trying again\n", clean(err.Error()))
 	}
 }
 
@@ -92,7 +92,7 @@ func (c *client) sign(ctx context.Context, s compliance.Statement) ([]byte, erro
 		wire.ArchiveDone{IDs: []string{}, Head: wire.ArchiveEnd{N: s.N, Hash: s.Hash}, Sign: &s}, &out)
 	var f *failure
 	if errors.As(err, &f) && f.code == "bad_request" {
-		return nil, &failure{exit: exitFailed, code: "earlier_node", message: "the node that runs is of an earlier version, which signs nothing; start it anew"}
+		return nil, &failure{exit: exitFailed, code: "earlier_node", message: "the running node is an older version that cannot sign archives; restart it"}
 	}
 	return []byte(out.Signature), err
 }

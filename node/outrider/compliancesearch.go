@@ -24,10 +24,10 @@ type question struct {
 
 func (q *question) flags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringVar(&q.since, "since", "", "first day or moment (UTC), as 2026-01-02 or \"2026-01-02 14:30\"")
-	f.StringVar(&q.until, "until", "", "day after the last, as 2026-01-03, or the moment")
-	f.StringArrayVar(&q.People, "user", nil, "only what this person, by name or id, wrote or could see")
-	f.StringArrayVar(&q.Conversations, "conversation", nil, "only this room, by title or id, or these two, as mora+haas")
+	f.StringVar(&q.since, "since", "", "first date or time (UTC), as 2026-01-02 or \"2026-01-02 14:30\"")
+	f.StringVar(&q.until, "until", "", "the day after the last, as 2026-01-03, or the end time")
+	f.StringArrayVar(&q.People, "user", nil, "only what this user (name or id) sent or could see")
+	f.StringArrayVar(&q.Conversations, "conversation", nil, "only this room (title or id) or direct chat (as mora+haas)")
 	f.StringArrayVar(&q.Words, "find", nil, "only records with this word")
 }
 
@@ -113,14 +113,15 @@ func (a *app) complianceSearchCmd() *cobra.Command {
 	var limit uint16
 	c := inquiryCmd(&cobra.Command{
 		Use:   "search DIR",
-		Short: "Find records by person, word, time and conversation",
-		Long: `Search lists records in the order of the archive. --user, --conversation and --find
-may be repeated: one of the people, one of the conversations, and every word. A word
-is found in texts, edits, file names and titles, within longer ones too, whatever
-its capitals. With --json the records are printed as they stand.
+		Short: "Find records by user, word, time and conversation",
+		Long: `Search lists matching records in archive order. The filters are repeatable: a
+record must match any --user, any --conversation and every --find. Words match
+case-insensitively anywhere in texts, edits, file names and titles. With --json
+the records are printed unchanged.
 
-It needs no node and checks no signature: "export" finds the same, checked.`,
-		Example: "  outrider compliance search /srv/archive --find fuel --since 2026-01-02\n  outrider compliance search /srv/archive --conversation mora+haas",
+It needs no node and verifies no signature; "export" takes the same filters and
+verifies.`,
+		Example: "  outrider archive search /srv/archive --find fuel --since 2026-01-02\n  outrider archive search /srv/archive --conversation mora+haas",
 	}, func(ctx context.Context, o compliance.Options, _ []string) error {
 		if err := q.read(); err != nil {
 			return err
@@ -128,7 +129,7 @@ It needs no node and checks no signature: "export" finds the same, checked.`,
 		return a.complianceSearch(ctx, o, q, int(limit))
 	})
 	q.flags(c)
-	c.Flags().Uint16Var(&limit, "limit", 100, "how many records at most; 0: all")
+	c.Flags().Uint16Var(&limit, "limit", 100, "maximum number of records; 0 for all")
 	return c
 }
 
@@ -175,7 +176,7 @@ func (a *app) complianceSearch(ctx context.Context, o compliance.Options, q ques
 		return archiveError(err)
 	}
 	if err = list.end(); more {
-		_, _ = fmt.Fprintf(a.err, "these are the first %d; ask more narrowly, or raise --limit\n", limit)
+		_, _ = fmt.Fprintf(a.err, "these are the first %d; narrow the search, or raise --limit\n", limit)
 	}
 	return err
 }
@@ -183,14 +184,14 @@ func (a *app) complianceSearch(ctx context.Context, o compliance.Options, q ques
 func (a *app) complianceShowCmd() *cobra.Command {
 	return inquiryCmd(&cobra.Command{
 		Use:   "show DIR RECORD",
-		Short: "One message: who could see it, who has read it, what became of it",
-		Long: `Show tells of one record, by its number or its message_id, who could see it at that
-moment, who has read it and when, and what edited, answered or recalled it. It
-needs no node.
+		Short: "Show a record with its recipients and history",
+		Long: `Show prints one record, given its number or message_id: who could see it at the
+time, who read it and when, and any edits, replies or recall. It needs no node.
 
-In a room it names the members at that moment and those whom the message was sealed
-for. They differ while a change has not reached the author.`,
-		Example: "  outrider compliance show /srv/archive 812",
+For a room it lists both the members at the time and the users for whom the
+message was encrypted. They differ if a membership change had not reached the
+sender.`,
+		Example: "  outrider archive show /srv/archive 812",
 		Args:    cobra.ExactArgs(2),
 	}, func(ctx context.Context, o compliance.Options, args []string) error {
 		cast, err := a.inquire(ctx, o, "looked at record "+args[0])
@@ -200,7 +201,7 @@ for. They differ while a change has not reached the author.`,
 		s, err := cast.Story(o, args[0])
 		switch {
 		case errors.Is(err, inquiry.ErrNoRecord):
-			return &failure{exit: exitMissing, code: "not_found", message: "the archive has no record " + shorten(args[0]), next: "outrider compliance search " + oneWord(o.Dir)}
+			return &failure{exit: exitMissing, code: "not_found", message: "the archive has no record " + shorten(args[0]), next: "outrider archive search " + oneWord(o.Dir)}
 		case err != nil:
 			return archiveError(err)
 		case a.json:
@@ -218,15 +219,15 @@ func (a *app) showStory(s inquiry.Story) {
 	for _, w := range s.Witnesses {
 		switch name := clean(w.Name); {
 		case r.X().Audience != "" && !w.Member:
-			a.printf("  %s: no member then, but it was sealed for them\n", name)
+			a.printf("  %s: not a member then, but it was encrypted for them\n", name)
 		case r.X().Audience != "" && !w.Sealed:
-			a.printf("  %s: a member, though this copy was not sealed for them\n", name)
+			a.printf("  %s: a member, though this copy was not encrypted for them\n", name)
 		default:
 			a.printf("  %s\n", name)
 		}
 	}
 	for _, read := range s.Reads {
-		a.printf("read by %s, told %s UTC\n", clean(read.Sender), utc(inquiry.Time(read)))
+		a.printf("read by %s, reported %s UTC\n", clean(read.Sender), utc(inquiry.Time(read)))
 	}
 	for _, l := range s.Later {
 		a.printf("record %d, %s from %s, %s UTC  %s\n", l.X().N, clean(export.Kind(l)), clean(l.Sender), utc(inquiry.Time(l)), clean(shorten(export.Body(l))))
@@ -237,22 +238,22 @@ func (a *app) complianceLogCmd() *cobra.Command {
 	var q question
 	c := inquiryCmd(&cobra.Command{
 		Use:   "log DIR [network|reads|acts]",
-		Short: "The logbook: people and policies, reads, the officer's own acts",
-		Long: `Log lists a book of the archive's logbook, or network and acts:
+		Short: "Show the archive's audit log",
+		Long: `Log lists one part of the archive's audit log; by default, network and acts:
 
-  network   people with their keys and devices, and policies, whenever they changed;
-            whom rooms' messages were sealed for; numbers that have not come
-  reads     who has read which message
-  acts      every start, stop, search, export, check, hold and removal
+  network   changes of users, keys, devices and policies; recipients of room
+            messages; missing sequence numbers
+  reads     who read which message
+  acts      every start, stop, search, export, verification, hold and removal
 
-It takes the questions of "search". With --json the records are printed as they stand.`,
-		Example: "  outrider compliance log /srv/archive acts\n  outrider compliance log /srv/archive network --user mora",
+It takes the filters of "search". With --json the records are printed unchanged.`,
+		Example: "  outrider archive log /srv/archive acts\n  outrider archive log /srv/archive network --user mora",
 		Args:    cobra.RangeArgs(1, 2),
 	}, func(ctx context.Context, o compliance.Options, args []string) error {
 		books := []compliance.Book{compliance.Network, compliance.Acts}
 		if len(args) > 0 {
 			if books = []compliance.Book{compliance.Book(args[0])}; !slices.Contains(compliance.Books, books[0]) {
-				return usageError("the books are network, reads and acts, not %q", args[0])
+				return usageError("choose network, reads or acts, not %q", args[0])
 			}
 		}
 		if err := q.read(); err != nil {
@@ -292,15 +293,14 @@ func (a *app) complianceLacksCmd() *cobra.Command {
 	return inquiryCmd(&cobra.Command{
 		Use:     "gaps DIR",
 		Aliases: []string{"lacks"},
-		Short:   "What an archive knows that it does not have",
-		Long: `Lacks lists messages that somebody has read and that never came, files without
-content, answers without their message, and versions of policies that were not seen.
-It exits with 10 if there is one.
+		Short:   "List what is known to be missing from an archive",
+		Long: `Gaps lists messages that were read but never archived, files without content,
+replies without their original, and missing policy versions. It exits with 10 if
+there are any.
 
-It also notes the archive's bounds: since when its reader is named, that the archiver
-has moved or stopped, and numbers that authors used and that have not come. What was
-changed in the folder or taken from it, "verify" says.`,
-		Example: "  outrider compliance lacks /srv/archive",
+It also notes when archiving began, when the archiver moved or stopped, and
+missing sequence numbers. To detect changed or deleted records, use "verify".`,
+		Example: "  outrider archive gaps /srv/archive",
 	}, func(ctx context.Context, o compliance.Options, _ []string) error {
 		cast, err := a.inquire(ctx, o, "asked what the archive lacks")
 		if err != nil {

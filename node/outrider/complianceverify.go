@@ -20,25 +20,24 @@ func (a *app) complianceVerifyCmd() *cobra.Command {
 	var key string
 	c := &cobra.Command{
 		Use:   "verify DIR",
-		Short: "Check an archive: its records, its files, its end",
-		Long: `Verify reads a whole archive and says which records were changed, removed or put
-in, also where the chain of hashes was made to fit again, and which files are not
-the ones that were archived.
+		Short: "Check an archive for tampering and damage",
+		Long: `Verify reads a whole archive and reports changed, removed or inserted records,
+even if the hash chain was recomputed, and attachments that differ from the
+originals.
 
-It says up to when the archive's end is proven. On the reader's node, with the
-reader logged in, that is up to now. Elsewhere it is the last signature of the
-reader's key, at most an hour before the end. Whose key has signed you see by its
-digits: compare them with "outrider user key NAME" on any node of the network, or
-give them with --key. Records of 0.1.0-dev.e654c43 are named by no signature until
-"outrider compliance run" goes on with the archive.
+It reports up to when the archive is proven complete. On the archive user's
+node, with that user logged in, that is now. Elsewhere it is the last signature,
+at most an hour before the end. Compare the signing key's fingerprint with
+"outrider user key NAME" on any node, or pass it with --key. Release 1 records
+are unsigned until the archiver continues the archive.
 
-Files are looked for by their names in "attachments" in the folder, so that a
-copied or moved archive is checked with its own, or in --attachments.
+Attachments are looked up by name in the archive's "attachments" directory, or
+in --attachments, so a copied archive is checked against its own files.
 
-It exits with 10 when something is wrong. A file that was taken away, a last line
-that a power cut tore, and what retention removed are named and are no fault.`,
-		Example: "  outrider compliance verify /srv/archive\n  outrider compliance verify /media/stick/archive --key \"48213 00917 55120 39044 71286 62035\"\n" +
-			"  outrider compliance verify /srv/archive --json",
+It exits with 10 if verification fails. A deleted attachment, a last line cut
+off by a power failure and pruned records are reported but do not fail it.`,
+		Example: "  outrider archive verify /srv/archive\n  outrider archive verify /media/usb/archive --key \"48213 00917 55120 39044 71286 62035\"\n" +
+			"  outrider archive verify /srv/archive --json",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitFault),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -56,12 +55,12 @@ that a power cut tore, and what retention removed are named and are no fault.`,
 
 // archiveFlags say where the parts of an archive lie.
 func archiveFlags(c *cobra.Command, o *compliance.Options) {
-	c.Flags().StringVar(&o.Attachments, "attachments", "", "folder for files, if it is not \"attachments\" in the archive's")
-	c.Flags().StringVar(&o.Prefix, "prefix", compliance.DefaultPrefix, "begin of the journal files' names")
+	c.Flags().StringVar(&o.Attachments, "attachments", "", "directory of attachments (default: \"attachments\" in the archive)")
+	c.Flags().StringVar(&o.Prefix, "prefix", compliance.DefaultPrefix, "prefix of the journal file names")
 }
 
 func keyFlag(c *cobra.Command, key *string) {
-	c.Flags().StringVar(key, "key", "", "the reader's public key, or the digits that stand for it: only its signatures count")
+	c.Flags().StringVar(key, "key", "", "accept only signatures by this public key or fingerprint")
 }
 
 // trusted reads a key as people have it: whole, or as the digits by which it is
@@ -131,7 +130,7 @@ func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error 
 		return err
 	}
 	if err := a.witness(ctx, o, act{kind: compliance.ActVerify, words: fmt.Sprintf("verified %d records: %s", rep.Records, verdict(rep))}); err != nil {
-		_, _ = fmt.Fprintf(a.err, "outrider: this check is not in the logbook: %s\n", clean(err.Error()))
+		_, _ = fmt.Fprintf(a.err, "outrider: this check is not in the audit log: %s\n", clean(err.Error()))
 	}
 	if a.json {
 		if rep.Findings == nil {
@@ -146,16 +145,16 @@ func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error 
 		a.showFaults(a.printf, rep)
 		a.printf("%d records in %d files, %d attachments\n", rep.Records, rep.Files, rep.Attachments)
 		if rep.Events > 0 {
-			a.printf("%d more in the logbook\n", rep.Events)
+			a.printf("%d more in the audit log\n", rep.Events)
 		}
 		if rep.Removed > 0 {
-			a.printf("%d more were removed by retention, which the reader has signed\n", rep.Removed)
+			a.printf("%d more were removed by retention, which the archive user has signed\n", rep.Removed)
 		}
 		a.showProof(ctx, rep, o.Trust != nil)
 		err = a.werr
 	}
 	if err == nil && !rep.Sound() {
-		return &failure{exit: exitFault, code: "not_sound", message: "the archive is not what was written", said: a.json}
+		return &failure{exit: exitFault, code: "not_sound", message: "the archive failed verification", said: a.json}
 	}
 	return err
 }
@@ -176,8 +175,8 @@ func (a *app) showProof(ctx context.Context, rep compliance.Report, named bool) 
 	case rep.EndKnown:
 		a.printf("the end is proven up to now: the node knows the same last record, %d\n", rep.Head.N)
 	case p == nil:
-		a.printf("the end is not proven: no signature of the reader fits. Records may be missing at the end, or the whole may have been written anew.\n" +
-			"Check it on the reader's node with the reader logged in; `outrider compliance run` signs it there.\n")
+		a.printf("the end is not proven: there is no valid signature by the archive user. Records may be missing at the end, or the archive may have been rewritten.\n" +
+			"Check it on the archive user's node with the archive user logged in; `outrider archive run` signs it there.\n")
 	default:
 		a.printf("the end is proven up to %s: record %d, signed by the key %s\n", signedAt(p), p.N, chat.Fingerprint(p.By.User, p.By.Key))
 		if more := rep.Head.N - p.N; more > 0 {
@@ -186,7 +185,7 @@ func (a *app) showProof(ctx context.Context, rep compliance.Report, named bool) 
 		if name := a.keyOwner(ctx, p.By); name != "" {
 			a.printf("that is the key of %s\n", clean(name))
 		} else if !named {
-			a.printf("compare the digits with those of `outrider user key NAME` on a node of the network\n")
+			a.printf("compare the fingerprint with that from `outrider user key NAME` on a node of the network\n")
 		}
 	}
 }
@@ -195,7 +194,7 @@ func (a *app) showProof(ctx context.Context, rep compliance.Report, named bool) 
 func signedAt(p *compliance.Proof) string {
 	at := p.At.UTC().Format("2006-01-02 15:04 UTC")
 	if p.Clock == "unsynced" {
-		at += " by a clock that nothing confirmed"
+		at += " by an untrusted clock"
 	}
 	return at
 }

@@ -31,7 +31,7 @@ next start. For rules that apply across the network, see "outrider policy".`,
 
 // settingsFlag names the settings file.
 func settingsFlag(c *cobra.Command) *string {
-	return c.Flags().String("file", "", "the settings file (default: "+config.FileName+" in the node's folder)")
+	return c.Flags().String("file", "", "the settings file (default: "+config.FileName+" in the data directory)")
 }
 
 // loadFile reads the settings; a node without a file has the defaults.
@@ -88,12 +88,11 @@ func (a *app) configCheckCmd() *cobra.Command {
 	var path *string
 	c := &cobra.Command{
 		Use:   "check",
-		Short: "Find mistakes before the node does",
-		Long: `Check reads the settings and reports every mistake with its line: unknown keys
-and the one that was probably meant, values out of bounds, ports that collide.
-Then it tries the ports and names the program that has a busy one, if the system
-tells; those of this node itself, when it runs, are as they should be. It exits
-with 9 when something is wrong.`,
+		Short: "Validate the settings and test the ports",
+		Long: `Check reports every mistake in the settings with its line: unknown keys, values
+out of range and conflicting ports. It then tests the ports and, where possible,
+names the program that uses a busy one. Ports used by this node itself are fine.
+It exits with 9 if it finds a problem.`,
 		Example:     "  outrider config check\n  outrider config check --file outrider.toml",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
@@ -133,7 +132,7 @@ func (a *app) nodeThere() error {
 		return setupError(err)
 	case errors.Is(err, home.ErrNotInitialised):
 		return &failure{exit: exitMissing, code: codeNoNode, message: "there is neither a node nor a settings file in " + dir,
-			hint: "name another folder with --dir, or a settings file with --file", next: "outrider init"}
+			hint: "choose another directory with --dir, or a settings file with --file", next: "outrider init"}
 	}
 	return nil
 }
@@ -164,7 +163,7 @@ func (a *app) showFindings(from string, found []config.Finding) {
 		a.printf("%s\n  %s\n", clean(f.Message), clean(f.Hint))
 	}
 	if len(found) == 0 {
-		a.printf("%s: good, all ports can be had\n", clean(from))
+		a.printf("%s: valid, all ports are available\n", clean(from))
 	}
 }
 
@@ -174,13 +173,13 @@ func (a *app) configShowCmd() *cobra.Command {
 	var f givenFlags
 	c := &cobra.Command{
 		Use:   "show [LINK|FILE|-]",
-		Short: "Print the settings in force, or what a signed config would change",
-		Long: `Show prints every setting with its meaning, unit and default, as a settings file
-that can be edited. With --defaults it prints the file a new node starts with.
+		Short: "Print all settings with explanations",
+		Long: `Show prints every setting with its meaning, unit and default, in the format of
+the settings file. With --defaults it prints the file that a new node starts
+with.
 
-With a link, a file or - it verifies a signed config as apply does, says in plain
-words what it would change on this node, and changes nothing.`,
-		Example:     "  outrider config show\n  outrider config show --defaults > outrider.toml\n  outrider config show convoy.orc",
+With an argument it does the same as "outrider policy show".`,
+		Example:     "  outrider config show\n  outrider config show --defaults > outrider.toml",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -201,9 +200,9 @@ words what it would change on this node, and changes nothing.`,
 			return a.emit(settingsJSON(c))
 		},
 	}
-	c.Flags().BoolVar(&defaults, "defaults", false, "the defaults, whatever the file says")
+	c.Flags().BoolVar(&defaults, "defaults", false, "print the defaults and ignore the file")
 	path = settingsFlag(c)
-	passwordFlag(c, &f.passwordFile, "password-file", "the signed config's password")
+	passwordFlag(c, &f.passwordFile, "password-file", "the policy link's password")
 	return c
 }
 
@@ -228,9 +227,9 @@ func (a *app) configPortsCmd() *cobra.Command {
 	var path *string
 	c := &cobra.Command{
 		Use:   "ports",
-		Short: "The port table, and the firewall lines for it",
-		Long: `Ports prints every port this node uses or has reserved, and the nftables or ufw
-commands that let other nodes in. The README's table is this one.`,
+		Short: "List the ports and firewall rules",
+		Long: `Ports prints every port that this node uses or reserves, and the nftables or ufw
+commands that let other nodes connect.`,
 		Example:     "  outrider config ports",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
@@ -250,7 +249,7 @@ commands that let other nodes in. The README's table is this one.`,
 			a.table([]string{"PORT", "LISTENS ON", "NAME", "SETTING", "USE"}, rows)
 			lines := config.Firewall(ports)
 			if len(lines) == 0 {
-				a.printf("\nNothing here can be reached from other machines, so no firewall need let anybody in.\n")
+				a.printf("\nNo port is reachable from other machines, so no firewall rule is needed.\n")
 				return a.werr
 			}
 			a.printf("\nTo let other machines in, with nftables (table inet filter, chain input):\n")

@@ -15,20 +15,14 @@ import (
 func (a *app) coreCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "core",
-		Short: "The far server that connects units while a backhaul is there",
-		Long: `Core tells how the way to the core stands, and runs a core to try it with.
+		Short: "Connect distant sites through optional relay servers",
+		Long: `The core is an optional cluster of NATS servers. While it is reachable, a node
+uploads the bundles that it would give a neighbour and downloads those for its
+users. The core sees only encrypted bundles and opaque tags. The node keeps each
+bundle until it is acknowledged or expires.
 
-The core is a cluster of NATS servers far away. While it is in reach, a node
-leaves there what it would give a neighbour, and takes what lies there for its
-users. It sees sealed bundles and opaque tags only; the node keeps everything
-until its receipt comes or its lifetime ends. Whoever runs the core (outrider core
-provision) makes credentials for the node, and outrider core use puts them into its
-settings:
-
-  [core]
-  servers   = ["core.example.org:4222"]
-  seed_file = "core/unit7.seed"
-  pins      = ["47DEQpj8HBSa+/TImW+5JCeuQeRkm5NMpJWZG3hSuFU="]`,
+The core's operator creates credentials for each node with
+"outrider core provision". Install them on the node with "outrider core use".`,
 		Example: "  outrider core status\n  outrider core sync\n  outrider core dev --dir /tmp/core\n  outrider core provision core1.example.org --node unit7",
 	}
 	c.AddCommand(a.coreStatusCmd(), a.coreSyncCmd(), a.coreUseCmd(), a.coreDevCmd(), a.coreProvisionCmd(), a.coreDeskCmd())
@@ -38,10 +32,9 @@ settings:
 func (a *app) coreStatusCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "Whether the core is in reach, or when it last was",
-		Long: `Status tells whether the core is in reach, or since when it is not and why,
-what waits to go up or to be taken in, and what went and came since the node
-was started.`,
+		Short: "Show the connection to the core",
+		Long: `Status shows whether the core is reachable, or since when and why it is not,
+what is queued, and the traffic since the node started.`,
 		Example:     "  outrider core status\n  outrider core status --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -54,16 +47,16 @@ was started.`,
 
 func (a *app) showCore(s wire.Core) {
 	if !s.Configured {
-		a.printf("no core is configured (set servers below [core] in outrider.toml)\n")
+		a.printf("no core is configured (see outrider core use)\n")
 		return
 	}
 	switch {
 	case s.Up:
-		a.printf("core     in reach\n")
+		a.printf("core     reachable\n")
 	case s.Reached.IsZero():
-		a.printf("core     out of reach, and it never was in reach\n")
+		a.printf("core     unreachable; never reached\n")
 	default:
-		a.printf("core     out of reach; last in reach %s (%s ago)\n", s.Reached.Local().Format("2006-01-02 15:04"), time.Since(s.Reached.Time).Round(time.Second))
+		a.printf("core     unreachable; last reached %s (%s ago)\n", s.Reached.Local().Format("2006-01-02 15:04"), time.Since(s.Reached.Time).Round(time.Second))
 	}
 	if s.Error != "" {
 		a.printf("why      %s\n", clean(s.Error))
@@ -71,15 +64,15 @@ func (a *app) showCore(s wire.Core) {
 	a.printf("as       %s\n", clean(cmp.Or(s.Node, "nobody: the seed cannot be used")))
 	a.printf("reads    %s\n", plural(s.Mailboxes, "mailbox", "mailboxes"))
 	a.printf("up       %d stored, %d there already, %d sent again, %d waiting\n", s.Stored, s.Present, s.Resent, s.Waiting)
-	a.printf("down     %d taken, %d arriving\n", s.Pulled, s.Arriving)
+	a.printf("down     %d received, %d arriving\n", s.Pulled, s.Arriving)
 	if s.Full {
-		a.printf("warning  the core has no room; everything is kept here\n")
+		a.printf("warning  the core is full; everything is kept here\n")
 	}
 	if s.Squatted > 0 {
-		a.printf("warning  %s occupied at the core by somebody else; they went under other names\n", plural(int(s.Squatted), "bundle's name was", "bundles' names were"))
+		a.printf("warning  %s already taken at the core; they were stored under other names\n", plural(int(s.Squatted), "bundle's name was", "bundles' names were"))
 	}
 	if s.Malformed > 0 {
-		a.printf("warning  %s at the core not what they were filed as; they were dropped\n", plural(int(s.Malformed), "parcel was", "parcels were"))
+		a.printf("warning  %s mislabelled at the core and dropped\n", plural(int(s.Malformed), "bundle was", "bundles were"))
 	}
 }
 
@@ -87,11 +80,10 @@ func (a *app) coreSyncCmd() *cobra.Command {
 	wait := time.Minute
 	c := &cobra.Command{
 		Use:   "sync",
-		Short: "Try the core now, and wait until everything has crossed",
-		Long: `Sync tries to reach the core at once and returns when everything has gone up
-and come down, or when nothing moves any more. The node does the same by itself
-whenever the backhaul appears; this is for scripts, and for whoever holds the
-antenna.`,
+		Short: "Sync with the core now and wait for the result",
+		Long: `Sync connects to the core now and returns when everything is transferred or
+progress stops. The node also syncs automatically whenever the backhaul is up;
+this command is for scripts and short connection windows.`,
 		Example:     "  outrider core sync\n  outrider core sync --wait 5m --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitConflict, exitBusy),
@@ -113,10 +105,10 @@ func (a *app) coreSync(ctx context.Context, wait time.Duration) error {
 	}
 	if !s.Up {
 		return &failure{exit: exitBusy, code: "unreachable", message: fmt.Sprintf("the core was not reached in %s: %s", wait, s.Error),
-			hint: "everything is kept and goes up by itself when the backhaul is there", next: "outrider core status"}
+			hint: "everything is kept and uploaded automatically when the backhaul returns", next: "outrider core status"}
 	}
 	if !s.InSync {
-		return &failure{exit: exitBusy, code: "incomplete", message: "not everything has crossed yet", hint: "the node goes on by itself", next: "outrider core status"}
+		return &failure{exit: exitBusy, code: "incomplete", message: "the sync is not complete yet", hint: "the node continues in the background", next: "outrider core status"}
 	}
 	return nil
 }

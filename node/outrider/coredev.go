@@ -23,16 +23,16 @@ func (a *app) coreDevCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a core of three servers on this machine",
-		Long: `Dev runs a whole core on this machine: three NATS servers with mutual TLS, and
-the desk that gives each node its mailboxes. It writes certificates, keys and the
-servers' configuration into --dir (here the core's folder, default
-~/.local/share/outrider-core), listens on loopback only, and ends with Ctrl-C.
+		Long: `Dev runs a test core on loopback until interrupted: three NATS servers with
+mutual TLS, and the mailbox service. It writes certificates, keys and server
+settings to --dir, which here is the core's directory (default
+~/.local/share/outrider-core).
 
-The servers are NATS's own program: nats-server on the PATH, beside this program,
-or named with --nats-server; "make bin/nats-server" builds it.
+It needs nats-server on the PATH, next to this program or given with
+--nats-server. In a source checkout, "make bin/nats-server" builds it.
 
-outrider core dev add NAME makes a node's credentials, also while the core runs,
-and prints the lines for the node's outrider.toml, for outrider core use.`,
+"outrider core dev add NAME" creates a node's credentials, also while the core
+runs.`,
 		Example: "  outrider core dev --dir /tmp/core\n  outrider core dev add unit7 --dir /tmp/core | outrider core use -",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
@@ -46,7 +46,7 @@ and prints the lines for the node's outrider.toml, for outrider core use.`,
 		},
 	}
 	c.Flags().StringVar(&server, "nats-server", "", "the server program (default nats-server on the PATH, or beside this program)")
-	c.Flags().IntVar(&port, "port", port, "first of six ports in a row, three for nodes and three among the servers; 0 picks free ones; only when the folder is new")
+	c.Flags().IntVar(&port, "port", port, "first of six consecutive ports (three for nodes, three for the cluster); 0 picks free ones; only for a new directory")
 	c.AddCommand(a.coreDevAddCmd())
 	return c
 }
@@ -60,7 +60,7 @@ func (a *app) coreDir() (string, error) {
 	if base == "" {
 		home, err := os.UserHomeDir()
 		if err != nil {
-			return "", &failure{exit: exitSetup, code: "no_folder", message: "no home folder: " + err.Error(), hint: "name the core's folder with --dir"}
+			return "", &failure{exit: exitSetup, code: "no_folder", message: "cannot find the home directory: " + err.Error(), hint: "set the core's directory with --dir"}
 		}
 		base = filepath.Join(home, ".local", "share")
 	}
@@ -80,7 +80,7 @@ func (a *app) coreDev(ctx context.Context, server string, port int) error {
 	}
 	d, err := coresync.MakeDev(dir, port)
 	if err != nil {
-		return &failure{exit: exitConflict, code: "no_core", message: trimmed(err), hint: "choose other ports with --port, or another folder with --dir"}
+		return &failure{exit: exitConflict, code: "no_core", message: trimmed(err), hint: "choose other ports with --port, or another directory with --dir"}
 	}
 	log := slog.New(slog.NewTextHandler(a.err, nil))
 	err = d.Run(ctx, server, log, func() { a.devReady(dir, d) })
@@ -96,16 +96,16 @@ func (a *app) devReady(dir string, d *coresync.Dev) {
 		return
 	}
 	a.printf("the core is up: %s\n", strings.Join(d.Servers(), " "))
-	a.printf("a node's credentials, and the lines for its outrider.toml: outrider core dev add NAME --dir %s\n", clean(dir))
+	a.printf("to create a node's credentials: outrider core dev add NAME --dir %s\n", clean(dir))
 }
 
 func (a *app) coreDevAddCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "add NAME",
-		Short: "Make a node's credentials",
-		Long: `Add makes the credentials of a node, lets a core that runs know, and prints the
-lines for the node's outrider.toml. Adding a name again prints them again. NAME is
-yours to choose; the node's own name and network stay unknown to the core.`,
+		Short: "Create a node's credentials",
+		Long: `Add creates a node's credentials, reloads a running core, and prints the
+settings for "outrider core use". Adding the same name prints them again. NAME
+is any label; the core does not learn the node's own name or network.`,
 		Example:     "  outrider core dev add unit7 --dir /tmp/core\n  outrider core dev add unit7 --json",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitSetup),
@@ -157,14 +157,15 @@ func (a *app) coreDeskCmd() *cobra.Command {
 	replicas, box, files := 3, 10, 100
 	c := &cobra.Command{
 		Use:   "desk",
-		Short: "Serve the mailboxes of a core (beside its servers)",
-		Long: `Desk is the core's own service and runs beside its NATS servers: it makes the
-streams, gives each node the mailboxes that it names, and tells what is there of
-a file. Nodes cannot use the core without it. Several may run; they share the
-work. Its account may do what it likes; what nodes may do is in CORE.md.
+		Short: "Run a core's mailbox service",
+		Long: `The mailbox service runs next to the core's NATS servers. It creates the
+streams, gives each node the mailboxes that it asks for, and reports which
+chunks of a file are stored. Nodes cannot use the core without it. Several
+instances share the load. Its account is unrestricted; offline/coresync/CORE.md
+lists the nodes' permissions.
 
-With --dir it takes its settings from the folder of a server that outrider core
-provision has written.`,
+With --dir it reads its settings from a server directory written by
+"outrider core provision".`,
 		Example:     "  outrider core desk --dir /var/lib/outrider-core\n  outrider core desk --server core1:4222 --server core2:4222 --seed desk.seed --cert desk.crt --key desk.key --ca ca.crt",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitSetup),
@@ -174,15 +175,15 @@ provision has written.`,
 		},
 	}
 	f := c.Flags()
-	f.StringArrayVar(&d.Servers, "server", nil, "a server of the core, host:port; may be given again")
-	f.StringVar(&d.SeedFile, "seed", "", "file with the desk's nkey seed")
-	f.StringVar(&d.CertFile, "cert", "", "the desk's certificate")
+	f.StringArrayVar(&d.Servers, "server", nil, "a server of the core, host:port (repeatable)")
+	f.StringVar(&d.SeedFile, "seed", "", "file with the service's nkey seed")
+	f.StringVar(&d.CertFile, "cert", "", "the service's certificate")
 	f.StringVar(&d.KeyFile, "key", "", "the certificate's key")
 	f.StringVar(&d.CAFile, "ca", "", "CA that has signed the servers' certificates")
-	f.StringArrayVar(&d.Pins, "pin", nil, "SHA-256 of a server's public key in base64; may be given again")
-	f.IntVar(&replicas, "replicas", replicas, "servers that keep each message, when the streams are made")
-	f.IntVar(&box, "box-gb", box, "GB that mail may take; a running core gets more room, never less")
-	f.IntVar(&files, "files-gb", files, "GB that files may take; the same")
+	f.StringArrayVar(&d.Pins, "pin", nil, "SHA-256 of a server's public key in base64 (repeatable)")
+	f.IntVar(&replicas, "replicas", replicas, "number of replicas for new streams")
+	f.IntVar(&box, "box-gb", box, "storage for messages, in GB; on a running core it can only grow")
+	f.IntVar(&files, "files-gb", files, "storage for files, in GB; on a running core it can only grow")
 	return c
 }
 
@@ -199,7 +200,7 @@ func (a *app) coreDesk(ctx context.Context, c coresync.DeskConfig) error {
 	}
 	d, err := coresync.NewDesk(c, slog.New(slog.NewTextHandler(a.err, nil)))
 	if err == nil {
-		err = d.Run(ctx, func() { a.printf("the desk serves\n") })
+		err = d.Run(ctx, func() { a.printf("the mailbox service is running\n") })
 	}
 	if err != nil {
 		return &failure{exit: exitSetup, code: "desk_failed", message: trimmed(err)}

@@ -14,16 +14,15 @@ func (a *app) coreProvisionCmd() *cobra.Command {
 	plan := coresync.Plan{BoxGB: 10, FilesGB: 100}
 	c := &cobra.Command{
 		Use:   "provision SERVER...",
-		Short: "Write the settings, certificates and accounts of a real core",
-		Long: `Provision writes all that a core of one server or three needs into a folder that can
-be carried to them: the tested settings with their reasons, certificates, accounts,
-and for each node its credentials with the lines for its outrider.toml. SERVER is
-where nodes reach it, a name or an address; the port is 4222 unless it is given.
+		Short: "Generate the files for a production core",
+		Long: `Provision generates everything for a core of one or three servers: commented
+settings, certificates, accounts, and credentials for each node. SERVER is the
+name or address at which nodes reach it; the default port is 4222.
 
-With three servers one may fail. Nothing is overwritten: --dir (default
-outrider-core, here) must be new or empty. Keep its folder home, which has the keys.`,
+Three servers tolerate the loss of one. --dir (default ./outrider-core) must be
+new or empty. Keep its subdirectory "home", which holds the keys.`,
 		Example: "  outrider core provision core1.example.org core2.example.org core3.example.org --node unit7 --node unit8\n" +
-			"  outrider core provision 10.0.0.5 --node unit7 --dir /media/stick/core",
+			"  outrider core provision 10.0.0.5 --node unit7 --dir /media/usb/core",
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 && len(args) != 3 {
 				return usageError("name one server or three: outrider core provision core1.example.org")
@@ -37,9 +36,9 @@ outrider-core, here) must be new or empty. Keep its folder home, which has the k
 		},
 	}
 	f := c.Flags()
-	f.StringArrayVar(&plan.Nodes, "node", nil, "a node that may use the core, by a name of yours; may be given again")
-	f.IntVar(&plan.BoxGB, "box-gb", plan.BoxGB, "GB that mail may take on each server")
-	f.IntVar(&plan.FilesGB, "files-gb", plan.FilesGB, "GB that files may take")
+	f.StringArrayVar(&plan.Nodes, "node", nil, "a label for a node that may use the core (repeatable)")
+	f.IntVar(&plan.BoxGB, "box-gb", plan.BoxGB, "storage for messages on each server, in GB")
+	f.IntVar(&plan.FilesGB, "files-gb", plan.FilesGB, "storage for files, in GB")
 	c.AddCommand(a.coreProvisionAddCmd())
 	return c
 }
@@ -65,7 +64,7 @@ func (a *app) provisionDir() string { return cmp.Or(a.dirFlag, "outrider-core") 
 func provisionFailed(err error) error {
 	switch {
 	case errors.Is(err, coresync.ErrInTheWay):
-		return &failure{exit: exitConflict, code: "exists", message: trimmed(err), hint: "choose another folder with --dir"}
+		return &failure{exit: exitConflict, code: "exists", message: trimmed(err), hint: "choose another directory with --dir"}
 	case errors.Is(err, coresync.ErrNoCore):
 		return &failure{exit: exitSetup, code: "no_core", message: trimmed(err), next: "outrider core provision --help"}
 	case errors.Is(err, coresync.ErrPlan), errors.Is(err, coresync.ErrNodeName):
@@ -77,10 +76,10 @@ func provisionFailed(err error) error {
 func (a *app) coreProvisionAddCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "add NAME",
-		Short: "Make the credentials of one more node",
-		Long: `Add makes the credentials of one more node in the folder of a provisioned core, and
-names it in the servers' accounts.conf, which then has to be copied to each of them.`,
-		Example:     "  outrider core provision add unit9 --dir /media/stick/core\n  outrider core provision add unit9 --json",
+		Short: "Create credentials for another node",
+		Long: `Add creates credentials for another node in a provisioned core's directory and
+adds it to accounts.conf. Copy that file to each server afterwards.`,
+		Example:     "  outrider core provision add unit9 --dir /media/usb/core\n  outrider core provision add unit9 --json",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitConflict, exitSetup),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -90,7 +89,7 @@ names it in the servers' accounts.conf, which then has to be copied to each of t
 			}
 			next := []string{
 				"On each server: copy its new accounts.conf into /var/lib/outrider-core, then: systemctl reload outrider-core",
-				"On the node: outrider core use nodes/" + args[0] + ", then start it again",
+				"On the node: outrider core use nodes/" + args[0] + ", then restart it",
 			}
 			if a.json {
 				return a.emit(map[string]any{"dir": p.Dir(), "node": args[0], "next": next})

@@ -26,11 +26,11 @@ func (a *app) coreUseCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "use FOLDER",
 		Short: "Let this node use a core",
-		Long: `Use takes what the core's operator has made for this node, the folder nodes/NAME of
-outrider core provision: it copies the credentials into the node's folder and writes
-the lines of core.toml below [core] in its outrider.toml. The node uses the core when
-it is started again. With - it reads such lines from standard input.`,
-		Example:     "  outrider core use /media/stick/nodes/unit7\n  outrider core dev add unit7 --dir /tmp/core | outrider core use -",
+		Long: `Use installs a node's directory nodes/NAME from "outrider core provision": it
+copies the credentials to the data directory and adds core.toml to the settings.
+The node uses the core after a restart. With - it reads the settings from
+standard input.`,
+		Example:     "  outrider core use /media/usb/nodes/unit7\n  outrider core dev add unit7 --dir /tmp/core | outrider core use -",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitConflict, exitSetup),
 		RunE: func(_ *cobra.Command, args []string) error {
@@ -65,7 +65,7 @@ func (a *app) coreUse(from string) error {
 	}
 	c, err := config.Parse([]byte(changed))
 	if err != nil {
-		return &failure{exit: exitSetup, code: "bad_settings", message: "the lines do not fit " + settings + ": " + err.Error()}
+		return &failure{exit: exitSetup, code: "bad_settings", message: "the core settings are not valid in " + settings + ": " + err.Error()}
 	}
 	if err = writeCore(dir, files); err == nil {
 		err = keep.Replace(settings, []byte(changed))
@@ -76,7 +76,7 @@ func (a *app) coreUse(from string) error {
 	if a.json {
 		return a.emit(map[string]any{"dir": dir, "servers": c.Core.Servers})
 	}
-	a.printf("this node uses the core at %s when it is started again\n", clean(strings.Join(c.Core.Servers, ", ")))
+	a.printf("this node uses the core at %s after a restart\n", clean(strings.Join(c.Core.Servers, ", ")))
 	return a.werr
 }
 
@@ -143,7 +143,7 @@ var (
 func withCore(settings, lines string) (string, error) {
 	lines = strings.TrimSpace(strings.ReplaceAll(lines, "\r\n", "\n"))
 	if !strings.HasPrefix(lines, "[core]") {
-		return "", errors.New("these are no lines for a core: they begin with [core]")
+		return "", errors.New("these are not core settings: they must begin with [core]")
 	}
 	if strings.Contains(settings, lines) {
 		return settings, nil
@@ -157,7 +157,7 @@ func withCore(settings, lines string) (string, error) {
 		table = table[:next[0]]
 	}
 	if coreServer.MatchString(table) {
-		return "", errors.New("this node uses another core: remove what stands below [core] in its outrider.toml first")
+		return "", errors.New("this node uses another core; first run: outrider config unset core")
 	}
 	return settings[:at[0]] + lines + settings[at[1]:], nil
 }

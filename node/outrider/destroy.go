@@ -19,21 +19,21 @@ func (a *app) destroyCmd() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use:   "destroy",
-		Short: "End this node for good: no key on it opens anything any more",
-		Long: `Destroy is for a board that is about to be taken. It ends the node, overwrites
-every key in its folder within about a second, and then removes what they had
-sealed: identity, network, users, admin keys, mail, and the copies that repair,
-restore and backup have left on this machine. It needs no password, and works
-with the node running, hanging or stopped. Nothing brings the node back.
+		Short: "Erase this node's keys and data permanently",
+		Long: `Destroy is for a machine that is about to be captured. It stops the node and
+overwrites every key in the data directory within about a second. It then
+removes the data: identity, network, users, admin keys, messages, and the copies
+that repair, restore and backup left on this machine. It needs no password and
+works whether the node is running, hung or stopped. It cannot be undone.
 
-It asks once; with --yes it does not. Then it names what it could not reach.
-Another node with the admin key should revoke this one.`,
+It asks for confirmation unless --yes is given, and lists what it could not
+erase. An admin on another node should then revoke this one.`,
 		Example:     "  outrider destroy\n  outrider destroy --yes",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitRefused, exitFault),
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.destroy(cmd.Context(), yes) },
 	}
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return c
 }
 
@@ -56,10 +56,10 @@ func (a *app) destroy(ctx context.Context, yes bool) error {
 		return err
 	}
 	if _, err := os.Stat(dir); err != nil {
-		return &failure{exit: exitMissing, code: codeNoNode, message: "there is no node in " + dir, hint: "name the node's folder with --dir"}
+		return &failure{exit: exitMissing, code: codeNoNode, message: "there is no node in " + dir, hint: "set the data directory with --dir"}
 	}
 	if !holdsNode(dir) { // a mistyped --dir must not cost somebody's files
-		return &failure{exit: exitMissing, code: codeNoNode, message: dir + " holds no node: nothing was touched", hint: "name the node's folder with --dir"}
+		return &failure{exit: exitMissing, code: codeNoNode, message: dir + " holds no node: nothing was touched", hint: "set the data directory with --dir"}
 	}
 	out := destroyed{Dir: dir}
 	id, network := home.NameOf(dir)
@@ -69,7 +69,7 @@ func (a *app) destroy(ctx context.Context, yes bool) error {
 		if network != "" {
 			what += ", network " + network
 		}
-		answer, err := a.askLine(ctx, what+", with all keys and mail, for good? Type yes")
+		answer, err := a.askLine(ctx, what+", with all keys and messages, permanently? Type yes")
 		if err != nil {
 			return withHint(err, "no_terminal", "use --yes")
 		}
@@ -85,12 +85,12 @@ func (a *app) destroy(ctx context.Context, yes bool) error {
 	d, err := home.Destroy(ctx, home.Order{
 		Dir: dir, Files: coreKeys(dir, c.Core), Node: nodeProcess(ctx, dir), Told: func(d home.Destruction) {
 			if !a.json {
-				a.printf("no key of this node is left (%.1f s); removing what they had sealed\n", d.Keys.Seconds())
+				a.printf("no key of this node is left (%.1f s); removing the encrypted data\n", d.Keys.Seconds())
 			}
 		},
 	})
 	if err != nil {
-		return &failure{exit: exitRefused, code: "no_permission", message: err.Error(), hint: "do it as root, or as the account that runs the node"}
+		return &failure{exit: exitRefused, code: "no_permission", message: err.Error(), hint: "run this as root, or as the account that runs the node"}
 	}
 	out.KeysMS, out.Backups, out.Away, out.Left = d.Keys.Milliseconds(), d.Backups, d.Away, d.Left
 	out.Others = d.Others
@@ -103,7 +103,7 @@ func (a *app) destroy(ctx context.Context, yes bool) error {
 		a.showDestroyed(out)
 	}
 	if err == nil && len(out.Left) > 0 {
-		err = &failure{exit: exitFault, code: "not_all", message: "not everything could be destroyed: " + strings.Join(out.Left, "; "), hint: "repeat it as root; or break the board's disk"}
+		err = &failure{exit: exitFault, code: "not_all", message: "not everything could be destroyed: " + strings.Join(out.Left, "; "), hint: "run it again as root, or physically destroy the disk"}
 	}
 	return err
 }
@@ -159,25 +159,25 @@ func (a *app) showDestroyed(d destroyed) {
 	for _, b := range d.Backups {
 		a.printf("destroyed the backup %s\n", clean(b))
 	}
-	a.printf("the node in %s is gone\n\nNot in reach of this command:\n", clean(d.Dir))
+	a.printf("the node in %s is gone\n\nThis command could not erase:\n", clean(d.Dir))
 	for _, b := range d.Away {
-		a.printf("  the backup %s, on a medium that is not here\n", clean(b))
+		a.printf("  the backup %s, on a drive that is not connected\n", clean(b))
 	}
 	if len(d.Away) == 0 {
-		a.printf("  copies of the folder and backups that were moved or copied elsewhere\n")
+		a.printf("  copies of the data directory and backups that were moved or copied elsewhere\n")
 	}
 	for _, f := range d.Archive {
-		a.printf("  the archive in %s, which is in the clear\n", clean(f))
+		a.printf("  the archive in %s, which is unencrypted\n", clean(f))
 	}
 	if len(d.Archive) == 0 {
-		a.printf("  the folder of an archive, if one was written on this machine: it is in the clear\n")
+		a.printf("  the folder of an archive, if one was written on this machine: it is unencrypted\n")
 	}
 	if len(d.Core) > 0 {
-		a.printf("  sealed mail in the core (%s), until it expires there\n", clean(strings.Join(d.Core, ", ")))
+		a.printf("  encrypted messages in the core (%s), until they expire there\n", clean(strings.Join(d.Core, ", ")))
 	}
-	a.printf("  sealed mail that other nodes carry, until it expires\n")
+	a.printf("  encrypted messages that other nodes carry, until they expire\n")
 	if len(d.Others) > 0 {
-		a.printf("  files in the folder that are not the node's: %s\n", clean(strings.Join(d.Others, ", ")))
+		a.printf("  files in the data directory that are not the node's: %s\n", clean(strings.Join(d.Others, ", ")))
 	}
 	a.printf("On a node with the admin key: outrider revoke node %s\n", clean(cmp.Or(d.Node, "NODE")))
 }

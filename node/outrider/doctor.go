@@ -30,20 +30,18 @@ func (a *app) doctorCmd() *cobra.Command {
 	var repair, forget bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find what is wrong with this box, and its cure",
-		Long: `Doctor looks at clock, disk, memory, ports, firewall, certificate, settings and
-the node's folder, whether the node runs or not, and names every fault with what
-cures it. It changes nothing: it writes one small file and removes it, tries
-ports for a moment, and reads. Root sees more: the firewall's rules, and who has
-a port.
+		Short: "Diagnose problems and suggest fixes",
+		Long: `Doctor checks the clock, disk, memory, ports, firewall, certificate, settings
+and data directory, and prints each problem with its fix. The node need not be
+running. Apart from one temporary file and a brief test of the ports, it only
+reads. As root it also sees firewall rules and which program uses a port.
 
-It exits with 10 when it finds something, with 0 when all is well. Advice on
-one admin or no sheet is about the network, and leaves that 0.
+It exits with 10 if it finds a problem. Advice about having only one admin or no
+recovery sheet does not affect the exit code.
 
-With --repair it puts right what a disk has damaged in the node's folder, while
-the node is stopped. It keeps a copy of each damaged file (at most 64 copies and
-64 MB, the oldest go first), saves what can be saved, and lists what was done. A
-node does the same when it starts.`,
+With --repair it repairs corrupt files of a stopped node and lists what it did.
+The originals go into quarantine (at most 64 files and 64 MB; the oldest are
+dropped first). A node does the same at each start.`,
 		Example:     "  outrider doctor\n  outrider doctor --json\n  outrider doctor --repair\n  outrider doctor --repair --forget",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitConflict, exitSetup, exitFault),
@@ -66,14 +64,14 @@ node does the same when it starts.`,
 			return err
 		},
 	}
-	cmd.Flags().BoolVar(&repair, "repair", false, "put damaged files of a stopped node right, and list what was done")
-	cmd.Flags().BoolVar(&forget, "forget", false, "with --repair: remove the list and the copies of damaged files")
+	cmd.Flags().BoolVar(&repair, "repair", false, "repair corrupt files of a stopped node")
+	cmd.Flags().BoolVar(&forget, "forget", false, "with --repair: clear the repair history and the quarantine")
 	return cmd
 }
 
 func (a *app) showDoctor(found []doctor.Finding) {
 	for _, f := range found {
-		a.printf("%s: %s\n  cure: %s\n  (%s)\n", f.Severity, clean(f.Sentence), clean(f.Cure), f.ID)
+		a.printf("%s: %s\n  fix: %s\n  (%s)\n", f.Severity, clean(f.Sentence), clean(f.Cure), f.ID)
 	}
 	if len(found) == 0 {
 		a.printf("all is well\n")
@@ -151,7 +149,7 @@ func (a *app) runningNode(ctx context.Context, dir string) doctor.Running {
 		r.Refused = true
 		return r
 	case errors.As(err, &f) && f.exit == exitMissing: // a node from before this call
-		h.Version = "from before health could be asked"
+		h.Version = "too old to report its health"
 	default:
 		return r
 	}

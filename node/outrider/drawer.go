@@ -23,23 +23,24 @@ import (
 
 func (a *app) drawerCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use: "saved", Aliases: []string{"drawer"}, Short: "Files and texts that a conversation keeps",
-		Long: `Each conversation has a drawer with folders. What is in it outlives its message and
-reaches who joins later. In a room only moderators change it. WITH is a person,
-group:TITLE or room:TITLE. ENTRY is a path in the drawer, such as maps/north.pdf.`,
-		Example: "  outrider drawer put group:Convoy north.pdf --folder maps\n  outrider drawer list group:Convoy",
+		Use: "saved", Aliases: []string{"drawer"}, Short: "Manage a conversation's saved files",
+		Long: `Each conversation can save files and texts in folders. They outlive their
+messages, and members who join later receive them. In a room only moderators can
+change them. WITH is a user, group:TITLE or room:TITLE. ENTRY is a path such as
+maps/north.pdf.`,
+		Example: "  outrider saved put group:Convoy north.pdf --folder maps\n  outrider saved list group:Convoy",
 	}
 	v := drawerVerbs{a}
 	c.AddCommand(v.list(), v.search(), v.save(), v.put(), v.get(), v.folder(), v.move(), v.remove(), v.keep())
 	return c
 }
 
-// drawerVerbs builds the verbs of "outrider drawer".
+// drawerVerbs builds the subcommands of "outrider saved".
 type drawerVerbs struct{ *app }
 
 func drawerVerb(use, short, long, example string, args cobra.PositionalArgs, run func(context.Context, []string) error) *cobra.Command {
 	return &cobra.Command{
-		Use: use, Short: short, Long: long, Example: "  outrider drawer " + example, Args: args,
+		Use: use, Short: short, Long: long, Example: "  outrider saved " + example, Args: args,
 		Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE:        func(cmd *cobra.Command, args []string) error { return run(cmd.Context(), args) },
 	}
@@ -51,14 +52,14 @@ func entryRow(e wire.Entry) []string {
 	size := bytesText(int64(len(e.Text)))
 	if f := e.File; f != nil {
 		if size = bytesText(int64(f.Size)); !f.Complete {
-			size += fmt.Sprintf(", %d %% here", f.Have*100/max(1, f.Total))
+			size += fmt.Sprintf(", %d %% received", f.Have*100/max(1, f.Total))
 		}
 	}
 	return []string{entryPath(e), size, e.ByName, when(e.Saved.Time)}
 }
 
 func (v drawerVerbs) list() *cobra.Command {
-	return drawerVerb("list WITH", "What is in a drawer", "List shows the folders and entries of a drawer, and for how long it keeps them.",
+	return drawerVerb("list WITH", "List saved files", "List shows a conversation's saved files and folders, and how long they are kept.",
 		"list group:Convoy", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
 			var d wire.Drawer
 			return v.do(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(args[0]).Encode(), nil, &d, func() {
@@ -70,7 +71,7 @@ func (v drawerVerbs) list() *cobra.Command {
 					rows = append(rows, entryRow(e))
 				}
 				slices.SortFunc(rows, func(a, b []string) int { return strings.Compare(a[0], b[0]) })
-				v.tableOr("the drawer is empty", []string{"ENTRY", "SIZE", "BY", "SAVED"}, rows)
+				v.tableOr("no saved files", []string{"ENTRY", "SIZE", "BY", "SAVED"}, rows)
 				if d.PolicyDays > 0 && (d.KeepDays == 0 || d.PolicyDays < d.KeepDays) {
 					v.printf("By your policy an entry stays here for %d days.\n", d.PolicyDays)
 				} else if d.KeepDays > 0 {
@@ -81,7 +82,7 @@ func (v drawerVerbs) list() *cobra.Command {
 }
 
 func (v drawerVerbs) search() *cobra.Command {
-	return drawerVerb("search WORD...", "Find entries of all drawers by name", "Search lists the entries whose path has all the words. Case and accents do not count.",
+	return drawerVerb("search WORD...", "Find saved files in all conversations", "Search lists the entries whose path contains all the words, ignoring case and accents.",
 		"search north pdf", cobra.MinimumNArgs(1), func(ctx context.Context, args []string) error {
 			var found wire.Entries
 			return v.do(ctx, http.MethodGet, "/v1/drawer/search?"+url.Values{"q": {strings.Join(args, " ")}}.Encode(), nil, &found, func() {
@@ -89,13 +90,13 @@ func (v drawerVerbs) search() *cobra.Command {
 				for _, e := range found.Entries {
 					rows = append(rows, append(entryRow(e), e.With))
 				}
-				v.tableOr("no entry has these words", []string{"ENTRY", "SIZE", "BY", "SAVED", "WITH"}, rows)
+				v.tableOr("no matching entries", []string{"ENTRY", "SIZE", "BY", "SAVED", "WITH"}, rows)
 			})
 		})
 }
 
 func (v drawerVerbs) tellSaved(e *wire.Entry) func() {
-	return func() { v.printf("%s is in the drawer\n", clean(entryPath(*e))) }
+	return func() { v.printf("%s is saved\n", clean(entryPath(*e))) }
 }
 
 func placeFlags(c *cobra.Command, to *wire.DrawerChange) *cobra.Command {
@@ -106,8 +107,9 @@ func placeFlags(c *cobra.Command, to *wire.DrawerChange) *cobra.Command {
 
 func (v drawerVerbs) save() *cobra.Command {
 	var to wire.DrawerChange
-	return placeFlags(drawerVerb("save MESSAGE", "Keep a message's text or file", `Save puts the text or file of a message into the drawer of its conversation. Who has
-the file does not get it again. A message that burns is not saved.`,
+	return placeFlags(drawerVerb("save MESSAGE", "Save a message's text or file", `Save adds a message's text or file to its conversation's saved files. Members
+who have the file do not download it again. Burn-after-reading messages cannot
+be saved.`,
 		"save k3v7x2ma5qhd6yw2nfzj4tbe4u --folder maps", cobra.ExactArgs(1), func(ctx context.Context, args []string) (err error) {
 			if to.Message, err = messageID(ctx, v.app, args[0]); err != nil {
 				return err
@@ -119,8 +121,8 @@ the file does not get it again. A message that burns is not saved.`,
 
 func (v drawerVerbs) put() *cobra.Command {
 	var to wire.DrawerChange
-	return placeFlags(drawerVerb("put WITH FILE", "Put a file into a drawer", `Put puts a file into a drawer, with no message in the conversation. It replaces
-nothing: a second north.pdf is shown as north (2).pdf.`,
+	return placeFlags(drawerVerb("put WITH FILE", "Add a file from disk", `Put adds a file to the saved files without posting a message. It never
+overwrites: a second north.pdf appears as north (2).pdf.`,
 		"put group:Convoy north.pdf --folder maps", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			f, size, err := openPlainFile(args[1])
 			if err != nil {
@@ -152,7 +154,7 @@ nothing: a second north.pdf is shown as north (2).pdf.`,
 func openPlainFile(name string) (*os.File, int64, error) {
 	st, err := os.Stat(name)
 	if err == nil && !st.Mode().IsRegular() {
-		return nil, 0, &failure{exit: exitUsage, code: "not_a_file", message: name + " is no file"}
+		return nil, 0, &failure{exit: exitUsage, code: "not_a_file", message: name + " is not a file"}
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -178,7 +180,7 @@ func (v drawerVerbs) find(ctx context.Context, with, what string) (drawerSpot, e
 		return drawerSpot{d.Entries[i], d.Folders}, nil
 	}
 	if err == nil && !slices.Contains(d.Folders, what) {
-		err = &failure{exit: exitMissing, code: "not_found", message: "the drawer has no " + clean(what), next: "outrider drawer list " + with}
+		err = &failure{exit: exitMissing, code: "not_found", message: "there is no saved file " + clean(what), next: "outrider saved list " + with}
 	}
 	return drawerSpot{wire.Entry{In: d.In, Folder: what}, d.Folders}, err
 }
@@ -249,15 +251,15 @@ func (v drawerVerbs) change(ctx context.Context, call, with string, c wire.Drawe
 }
 
 func (v drawerVerbs) folder() *cobra.Command {
-	return drawerVerb("folder WITH PATH", "Make a folder", "Folder makes an empty folder. Two who make the same one have one.",
+	return drawerVerb("folder WITH PATH", "Create a folder", "Folder creates an empty folder. Folders with the same path are merged.",
 		"folder group:Convoy maps/north", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			return v.change(ctx, "folder", args[0], wire.DrawerChange{Folder: args[1]}, args[1]+" is a folder")
 		})
 }
 
 func (v drawerVerbs) move() *cobra.Command {
-	return drawerVerb("move WITH ENTRY PATH", "Move or rename an entry or a folder", `Move gives an entry or a folder another path. Where PATH is a folder or ends with a
-slash, it goes in there under its name. No file travels again.`,
+	return drawerVerb("move WITH ENTRY PATH", "Move or rename an entry or a folder", `Move changes the path of an entry or folder. If PATH is a folder or ends with a
+slash, the entry moves into it. No file is transferred again.`,
 		"move group:Convoy north.pdf maps/", cobra.ExactArgs(3), func(ctx context.Context, args []string) error {
 			e, err := v.find(ctx, args[0], args[1])
 			if err != nil {
@@ -279,7 +281,7 @@ slash, it goes in there under its name. No file travels again.`,
 }
 
 func (v drawerVerbs) remove() *cobra.Command {
-	return drawerVerb("remove WITH ENTRY", "Remove an entry or an empty folder", "Remove shreds an entry for everybody, or removes a folder without entries.",
+	return drawerVerb("remove WITH ENTRY", "Remove an entry or an empty folder", "Remove erases an entry for everybody, or removes a folder without entries.",
 		"remove group:Convoy maps/north.pdf", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			e, err := v.find(ctx, args[0], args[1])
 			if err != nil {
@@ -293,8 +295,9 @@ func (v drawerVerbs) remove() *cobra.Command {
 }
 
 func (v drawerVerbs) keep() *cobra.Command {
-	return drawerVerb("keep WITH DAYS", "Say for how long a drawer keeps", `Keep has every entry shredded so many days after it was saved, those that are there
-too. With 0 an entry stays until it is removed. A policy may say fewer days.`,
+	return drawerVerb("keep WITH DAYS", "Set how long saved files are kept", `Keep erases every entry, including existing ones, this many days after it was
+saved. With 0, entries stay until they are removed. A policy may set a lower
+limit.`,
 		"keep group:Convoy 90", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
 			days, err := strconv.Atoi(strings.TrimSuffix(args[1], "d"))
 			if err != nil {

@@ -28,7 +28,7 @@ func (c *client) events(ctx context.Context, each func(wire.Event) (bool, error)
 				last = e.ID
 			}
 			if !json.Valid(e.Data) {
-				cause = &failure{exit: exitFailed, code: "bad_answer", message: "an event is no JSON"}
+				cause = &failure{exit: exitFailed, code: "bad_answer", message: "an event is not valid JSON"}
 				return false, cause
 			}
 			more, err := each(e)

@@ -100,7 +100,7 @@ func TestWatchFollows(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	for l := range text {
-		if l == "alone, nobody in reach" {
+		if l == "alone, no node reachable" {
 			break
 		}
 	}
@@ -132,8 +132,8 @@ func TestBrokenAnswers(t *testing.T) {
 		exit   int
 		want   string
 	}{
-		"no JSON":    {func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>") }, 1, "no JSON of the expected form"},
-		"wrong type": {func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"uptime_s":"long"}`) }, 1, "expected form"},
+		"no JSON":    {func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>") }, 1, "not the expected JSON"},
+		"wrong type": {func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"uptime_s":"long"}`) }, 1, "expected JSON"},
 		"endless": {func(w http.ResponseWriter, _ *http.Request) {
 			for range answerMax/(1<<20) + 1 {
 				w.Write(make([]byte, 1<<20))
@@ -142,8 +142,8 @@ func TestBrokenAnswers(t *testing.T) {
 		"cut": {func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Length", "100")
 			io.WriteString(w, "{")
-		}, 1, "gave no answer"},
-		"hangs up":   {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, 1, "gave no answer"},
+		}, 1, "no response"},
+		"hangs up":   {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, 1, "no response"},
 		"bare error": {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(500) }, 1, "500 Internal Server Error"},
 		"redirect": {func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "http://192.0.2.1/", http.StatusFound)

@@ -34,16 +34,16 @@ var exitCodes = []struct {
 	text string
 }{
 	{exitOK, "done"},
-	{exitFailed, "failed for a reason that has no number of its own"},
-	{exitUsage, "wrong usage: an unknown verb or flag, a missing or malformed argument"},
-	{exitNotRunning, "no node is running on this folder"},
+	{exitFailed, "any other failure"},
+	{exitUsage, "usage error: an unknown command or flag, a missing or malformed argument"},
+	{exitNotRunning, "no node is running on this data directory"},
 	{exitLogin, "nobody is logged in, or the session has ended"},
 	{exitRefused, "refused: wrong password, or not allowed"},
 	{exitMissing, "no such user, message, node or file"},
-	{exitConflict, "not as things stand: exists already, ambiguous, or not complete yet"},
-	{exitBusy, "no room or too many tries: try again later"},
-	{exitSetup, "the folder or the settings cannot be used as they are"},
-	{exitFault, "doctor has found a fault"},
+	{exitConflict, "conflict: already exists, ambiguous, or not complete yet"},
+	{exitBusy, "out of space or rate-limited: try again later"},
+	{exitSetup, "the data directory or the settings are unusable"},
+	{exitFault, "a check found a problem (doctor, archive)"},
 }
 
 // A failure is an error with all an operator needs: what happened, what to do

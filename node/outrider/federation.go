@@ -20,12 +20,12 @@ import (
 func federationCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "federation",
-		Short: "Join hands with another network for a time",
-		Long: `Two networks join hands by an agreement that an admin of each signs, for chosen
-groups and a chosen time. One offers, the other accepts the offer, and the first
-accepts the answer. Each does it on the node that is to meet the other network:
-its border. Then the chosen people write with each other, as NAME@NETWORK, and
-have a room together. Nobody else of the other network is seen.`,
+		Short: "Federate with another network for a limited time",
+		Long: `Two networks federate through an agreement that an admin of each signs, for
+chosen security groups and a limited time. One admin makes an offer, the other
+accepts it, and the first accepts the answer. Each does so on the node that will
+be the federation gateway. The chosen users can then message each other as
+NAME@NETWORK and share a room. All other users stay invisible.`,
 		Example: "  outrider federation offer --group recce --for 3d --out offer.txt\n  outrider federation list",
 	}
 	c.AddCommand(federationOfferCmd(a), federationAcceptCmd(a), federationListCmd(a), federationPartCmd(a))
@@ -38,9 +38,9 @@ type termsFlags struct {
 }
 
 func (f *termsFlags) add(c *cobra.Command, out string) {
-	c.Flags().StringSliceVar(&f.Groups, "group", nil, "a `GROUP` whose members take part; default is that of all who are in no other")
-	c.Flags().StringVar(&f.span, "for", "", "the `TIME` for which it holds, such as 12h or 3d; 366d at most")
-	c.Flags().StringSliceVar(&f.Addresses, "address", nil, "an `ADDRESS` at which the other border reaches this node (default: its own)")
+	c.Flags().StringSliceVar(&f.Groups, "group", nil, "a security `GROUP` that takes part; the group default is everyone in no other")
+	c.Flags().StringVar(&f.span, "for", "", "the `TIME` for which it is valid, such as 12h or 3d; at most 366d")
+	c.Flags().StringSliceVar(&f.Addresses, "address", nil, "an `ADDRESS` at which the other gateway reaches this node (default: its own)")
 	c.Flags().StringVar(&f.out, "out", out, "the new `FILE` for the other admin")
 	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
 }
@@ -59,7 +59,7 @@ func (f *termsFlags) readSpan() error {
 // sign makes a call with the admin password, and writes the paper that comes of it.
 func (f *termsFlags) sign(ctx context.Context, a *app, path string, writes bool, show func(wire.AgreementPaper)) error {
 	if _, err := os.Lstat(f.out); writes && err == nil { // found out before anything is signed
-		return &failure{exit: exitConflict, code: "exists", message: clean(f.out) + " is there already", hint: "name a new file with --out"}
+		return &failure{exit: exitConflict, code: "exists", message: clean(f.out) + " already exists", hint: "name a new file with --out"}
 	}
 	password, err := a.password(ctx, f.adminFile, "Admin password")
 	if err != nil {
@@ -90,10 +90,10 @@ func federationOfferCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "offer --group GROUP --for TIME",
 		Short: "Write an offer for another network's admin",
-		Long: `Offer writes a file for the admin of another network. Nothing changes until you
-have accepted their answer. The file names this network, the groups, this node
-and its addresses, and no person. A new agreement replaces an earlier one with
-the same network, and conversations go on.`,
+		Long: `Offer writes a file for another network's admin. Nothing changes until you
+accept their answer. The file names this network, the security groups, this node
+and its addresses, but no user. A new agreement replaces an earlier one with the
+same network; conversations continue.`,
 		Example:     "  outrider federation offer --group recce --for 3d --out offer.txt",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
@@ -120,10 +120,11 @@ func federationAcceptCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "accept FILE",
 		Short: "Sign another admin's offer, or their answer to yours",
-		Long: `Accept shows what the other admin has signed, and asks for the code that they
-tell you by voice: anybody can make a file that bears their network's name. An
-offer needs your own groups, and gives an answer to take back. --for can shorten
-it. Mail goes once both admins have accepted and the two borders reach each other.`,
+		Long: `Accept shows what the other admin signed and asks for the code that they tell
+you by voice, because anyone can create a file with their network's name.
+Accepting an offer needs your own security groups and produces an answer to
+return; --for can shorten the agreement. Messages flow once both admins have
+accepted and the gateways can reach each other.`,
 		Example:     "  outrider federation accept offer.txt --group convoy --out answer.txt\n  outrider federation accept answer.txt",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
@@ -136,8 +137,8 @@ it. Mail goes once both admins have accepted and the two borders reach each othe
 	}
 	f.add(c, "answer.txt")
 	c.Flags().StringVar(&f.Code, "code", "", "the `CODE` that the other admin has told you")
-	c.Flags().StringVar(&f.Name, "name", "", "the `NAME` behind the @ of their people (default: their network's)")
-	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "say what would be signed, and sign nothing")
+	c.Flags().StringVar(&f.Name, "name", "", "the `NAME` after the @ for their users (default: their network's name)")
+	c.Flags().BoolVar(&f.DryRun, "dry-run", false, "show what would be signed, and sign nothing")
 	return c
 }
 
@@ -204,42 +205,42 @@ func sideText(who string, s wire.AgreementSide, counted bool) string {
 	if counted {
 		text += fmt.Sprintf(": %d can write now", s.People)
 	}
-	text += fmt.Sprintf("\n      border %.8s at %s\n", s.Border, clean(cmp.Or(strings.Join(s.Addresses, ", "), "no address: it only calls")))
+	text += fmt.Sprintf("\n      gateway %.8s at %s\n", s.Border, clean(cmp.Or(strings.Join(s.Addresses, ", "), "no address: outgoing connections only")))
 	if s.Archived {
-		text += "      this network archives all that is said under the agreement\n"
+		text += "      this network archives all messages under the agreement\n"
 	}
 	return text
 }
 
 var agreementStates = map[string]string{
-	"in_force":         "in force",
-	"ended":            "its time is over",
+	"in_force":         "active",
+	"ended":            "expired",
 	"parted":           "ended by an admin of this network",
 	"they_parted":      "ended by an admin of theirs",
 	"signer_removed":   "ended: the admin who signed it was removed",
-	"border_revoked":   "ended: one of its borders was revoked",
-	"archive_changed":  "held up: this network's archive is not the one that was agreed to; make a new agreement",
-	"archive_outdated": "held up: this network's archive must log in once on a node of this version",
-	"too_many":         "held up: the chosen groups have more than 250 people",
-	"policies_lost":    "held up until this node has its policies again",
+	"border_revoked":   "ended: one of its gateways was revoked",
+	"archive_changed":  "suspended: this network's archive is not the one that was agreed to; make a new agreement",
+	"archive_outdated": "suspended: this network's archive user must log in once on a node of this version",
+	"too_many":         "suspended: the chosen groups have more than 250 people",
+	"policies_lost":    "suspended until this node has its policies again",
 }
 
 func agreementText(g wire.Agreement) string {
 	text := fmt.Sprintf("%s: %s\n", clean(g.Name), cmp.Or(agreementStates[g.State], clean(g.State)))
 	switch {
 	case g.Untold:
-		return text + "      their border has not confirmed that yet; this node goes on calling it\n"
+		return text + "      their gateway has not confirmed that yet; this node keeps trying\n"
 	case g.State != "in_force":
 		return text
 	}
 	text += sideText("they", g.Theirs, true) + sideText("we", g.Ours, true)
 	switch {
 	case g.Contact:
-		text += fmt.Sprintf("      the borders are in contact: %s sent, %s received\n", bytesText(int64(g.SentBytes)), bytesText(int64(g.ReceivedBytes)))
+		text += fmt.Sprintf("      the gateways are in contact: %s sent, %s received\n", bytesText(int64(g.SentBytes)), bytesText(int64(g.ReceivedBytes)))
 	case g.BorderHere && !g.LastContact.IsZero():
-		text += "      no contact with their border since " + when(g.LastContact.Time) + "; mail waits\n"
+		text += "      no contact with their gateway since " + when(g.LastContact.Time) + "; messages are queued\n"
 	case g.BorderHere:
-		text += "      no contact yet: has their admin accepted, and can one border reach the other's address?\n"
+		text += "      no contact yet: has their admin accepted, and can one gateway reach the other's address?\n"
 	}
 	if g.PortBusy {
 		text += "      this node's port is taken: see federation.listen\n"
@@ -250,8 +251,8 @@ func agreementText(g wire.Agreement) string {
 func federationListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "list",
-		Short:       "The agreements, and how each stands",
-		Long:        "List shows the newest agreement with each network. On its border it also tells\nwhether the other one is in contact.",
+		Short:       "List the agreements and their state",
+		Long:        "List shows the newest agreement with each network. On the federation gateway it\nalso shows whether the other gateway is connected.",
 		Example:     "  outrider federation list",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitSetup),
@@ -274,11 +275,12 @@ func federationPartCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "end NETWORK",
 		Aliases: []string{"part"},
-		Short:   "End an agreement before its time",
-		Long: `Part ends the agreement on each node as the word reaches it, in both networks.
-Any full admin of either can, on their own node. What has arrived stays with its
-readers. A new agreement joins the networks again.`,
-		Example:     "  outrider federation part hawk",
+		Short:   "End an agreement early",
+		Long: `End terminates the agreement in both networks, on each node as the command
+reaches it. Any full admin of either network can run it on their own node.
+Delivered messages stay with their recipients. A new agreement federates the
+networks again.`,
+		Example:     "  outrider federation end hawk",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {

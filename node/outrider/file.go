@@ -27,10 +27,9 @@ import (
 func (a *app) fileCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "file",
-		Short: "Send and fetch files and folders",
-		Long: `File sends a file or a folder to another user, or writes a received one to disk
-once it is complete. What was carried over a link stays carried: after a cut the
-rest follows, never the whole again.`,
+		Short: "Send and receive files and folders",
+		Long: `File sends files and folders, and writes received ones to disk. An interrupted
+transfer resumes where it stopped.`,
 		Example: "  outrider file send bravo map.pdf\n  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u --output map.pdf",
 	}
 	c.AddCommand(a.fileSendCmd(), a.fileListCmd(), a.fileGetCmd())
@@ -46,14 +45,15 @@ func (a *app) fileSendCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "send TO PATH",
 		Short: "Send a file or a folder to a user",
-		Long: `Send hands a file to the node, which seals it before anything is stored. With -
-for PATH standard input is sent; --name is then needed.
+		Long: `Send passes a file to the node, which encrypts it before storing it. With - for
+PATH it sends standard input and needs --name.
 
-A folder goes as one message, with its names, times and links. Links that lead
-out of it, pipes and devices are left out, and named.
+A folder is sent as one message, with its names, times and symbolic links. Links
+that point outside it, pipes and devices are skipped and listed.
 
-If all readers have an earlier version that you sent under the same name in the
-same conversation, only the changes go. Who lacks it after all asks for the whole.`,
+If all recipients have an earlier version that you sent under the same name in
+the same conversation, only the changes are sent. A recipient who no longer has
+it requests the whole file.`,
 		Example:     "  outrider file send bravo map.pdf\n  outrider file send bravo maps/\n  tar c maps | outrider file send bravo - --name maps.tar",
 		Args:        cobra.ExactArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
@@ -65,7 +65,7 @@ same conversation, only the changes go. Who lacks it after all asks for the whol
 	burn.add(c)
 	ways.add(c)
 	c.Flags().StringVar(&name, "name", "", "the name the recipient sees (default: that of the file)")
-	c.Flags().BoolVar(&f.whole, "whole", false, "send all of it, even if the readers have an earlier version")
+	c.Flags().BoolVar(&f.whole, "whole", false, "send the whole file even if the recipients have an earlier version")
 	return c
 }
 
@@ -142,7 +142,7 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 			a.showOddEntries(src.plan.Report)
 		}
 		if m.File != nil && m.File.Changes > 0 {
-			a.printf("only what has changed goes: %s of %s\n", bytesText(int64(m.File.Changes)), bytesText(int64(m.File.Size)))
+			a.printf("sending only the changes: %s of %s\n", bytesText(int64(m.File.Changes)), bytesText(int64(m.File.Size)))
 		}
 		a.cut(m, f)
 		a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })
@@ -229,7 +229,7 @@ func (a *app) openSource(path string) (io.ReadCloser, int64, error) {
 		err = &failure{exit: exitUsage, code: "is_folder", message: path + " is a folder", hint: "a folder is sent by another command", next: "outrider file send TO " + path}
 	}
 	if err == nil && !st.Mode().IsRegular() {
-		err = &failure{exit: exitUsage, code: "not_a_file", message: path + " is a pipe or a device, not a file", hint: "what it gives can be sent from standard input",
+		err = &failure{exit: exitUsage, code: "not_a_file", message: path + " is a pipe or a device, not a file", hint: "send its contents through standard input",
 			next: "outrider file send TO - --name NAME < " + path}
 	}
 	if err != nil {
@@ -243,9 +243,9 @@ func (a *app) fileListCmd() *cobra.Command {
 	var before string
 	c := &cobra.Command{
 		Use:   "list",
-		Short: "Files sent and received, and how much of each is here",
-		Long: `List shows the files of all conversations, the newest first: how much of each is
-here, its size, from whom or to whom, and how far it has got.`,
+		Short: "List sent and received files",
+		Long: `List shows the files of all conversations, newest first, with their progress,
+size, sender or recipient, and delivery state.`,
 		Example:     "  outrider file list\n  outrider file list --limit 200 --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing),
@@ -261,8 +261,8 @@ here, its size, from whom or to whom, and how far it has got.`,
 			return a.do(cmd.Context(), http.MethodGet, "/v1/files?"+q.Encode(), nil, &out, func() { a.showFiles(out.Messages) })
 		},
 	}
-	c.Flags().IntVar(&limit, "limit", 50, "how many files")
-	c.Flags().StringVar(&before, "before", "", "only files before that of this message")
+	c.Flags().IntVar(&limit, "limit", 50, "number of files")
+	c.Flags().StringVar(&before, "before", "", "only files older than this message")
 	return c
 }
 
@@ -272,9 +272,9 @@ func (a *app) showFiles(ms []wire.Message) {
 		if m.File == nil {
 			continue
 		}
-		here := "all here"
+		here := "complete"
 		if f := m.File; !f.Complete {
-			here = strconv.FormatUint(f.Have*100/max(1, f.Total), 10) + " % here"
+			here = strconv.FormatUint(f.Have*100/max(1, f.Total), 10) + " % received"
 		}
 		who := "from " + m.From.Label()
 		if m.Outgoing {
@@ -291,14 +291,15 @@ func (a *app) fileGetCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "get MESSAGE",
 		Short: "Write a received file or folder to disk",
-		Long: `Get writes the file of a message to the current folder, under its own name made
-safe, or to --output: a file, a folder, or - for standard output. An existing
-file is kept unless --force is given. A file that is not complete yet is not written.
-With --wait it is written as it comes, and gets its name when all of it is here.
+		Long: `Get writes a message's file to the current directory under a sanitised name, or
+to --output: a file, a directory, or - for standard output. An existing file is
+kept unless --force is given. An incomplete file is an error; with --wait it is
+written as it arrives and gets its final name when complete.
 
-A folder is written whole or not at all, and nothing outside it. Names that the
-filesystem cannot have are changed, and listed. With --force an existing folder
-is kept as NAME.old1. Standard output gets a folder as a tar archive.`,
+A folder is written completely or not at all, and nothing is written outside it.
+Names that the file system does not support are changed and listed. With --force
+an existing folder is kept as NAME.old1. On standard output a folder is a tar
+archive.`,
 		Example:     "  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u\n  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u --output - | tar x",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
@@ -308,7 +309,7 @@ is kept as NAME.old1. Standard output gets a folder as a tar archive.`,
 	}
 	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
 	c.Flags().BoolVar(&force, "force", false, "replace an existing file or folder")
-	c.Flags().BoolVar(&wait, "wait", false, "wait for what has not arrived yet")
+	c.Flags().BoolVar(&wait, "wait", false, "wait until the file is complete")
 	return c
 }
 
@@ -345,7 +346,7 @@ func (a *app) getFile(ctx context.Context, id, output string, force, wait bool) 
 	if wait {
 		query = "?wait=1"
 		if f := m.File; f != nil && !f.Complete && !a.json {
-			fmt.Fprintf(a.err, "%d %% is here; waiting for the rest\n", f.Have*100/max(1, f.Total))
+			fmt.Fprintf(a.err, "%d %% received; waiting for the rest\n", f.Have*100/max(1, f.Total))
 		}
 	}
 	resp, err := c.request(ctx, http.MethodGet, path+query, "", nil, 0)
@@ -426,13 +427,13 @@ func (a *app) showWritten(w written) {
 }
 
 func existsAlready(path string) error {
-	return &failure{exit: exitConflict, code: "exists", message: path + " exists already", hint: "choose another name with --output, or add --force"}
+	return &failure{exit: exitConflict, code: "exists", message: path + " already exists", hint: "choose another name with --output, or add --force"}
 }
 
 // cannotWrite says why nothing was written to path.
 func cannotWrite(path string, err error) error {
 	if st, serr := os.Stat(filepath.Dir(path)); serr != nil || !st.IsDir() {
-		return &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + filepath.Dir(path), hint: "make it first, or choose another with --output"}
+		return &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + filepath.Dir(path), hint: "create it first, or choose another with --output"}
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return existsAlready(path)

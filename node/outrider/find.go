@@ -34,10 +34,10 @@ func (v findVerbs) search() *cobra.Command {
 	var in, before string
 	var limit int
 	c := &cobra.Command{
-		Use: "search WORD...", Short: "Find messages by their words", Args: cobra.MinimumNArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
-		Long: `Search lists the messages that have all the words, the newest first. It looks in
-texts, names of files and notes of positions. Case and accents do not count.
-Nothing counts as read. With - for WORD the words are read from standard input.`,
+		Use: "search WORD...", Short: "Search messages", Args: cobra.MinimumNArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
+		Long: `Search lists the messages that contain all the words, newest first. It covers
+texts, file names and position notes, ignores case and accents, and marks
+nothing as read. With - for WORD it reads the words from standard input.`,
 		Example: "  outrider inbox search bridge north\n  outrider inbox search ford --in group:Convoy",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if limit < 1 || limit > 200 {
@@ -54,7 +54,7 @@ Nothing counts as read. With - for WORD the words are read from standard input.`
 			q["q"], q["limit"], q["before"] = []string{words}, []string{strconv.Itoa(limit)}, []string{before}
 			var out wire.Found
 			return v.do(cmd.Context(), http.MethodGet, "/v1/search?"+q.Encode(), nil, &out, func() {
-				messageVerbs(v).lines(wire.Messages{Messages: out.Messages}, "no message has these words")
+				messageVerbs(v).lines(wire.Messages{Messages: out.Messages}, "no matching messages")
 				if out.Next != "" {
 					v.printf("there are older ones: add --before %s\n", out.Next)
 				}
@@ -62,8 +62,8 @@ Nothing counts as read. With - for WORD the words are read from standard input.`
 		},
 	}
 	c.Flags().StringVar(&in, "in", "", "only with this person, or in group:TITLE or room:TITLE")
-	c.Flags().IntVar(&limit, "limit", 50, "how many messages")
-	c.Flags().StringVar(&before, "before", "", "go on where a search has ended")
+	c.Flags().IntVar(&limit, "limit", 50, "number of messages")
+	c.Flags().StringVar(&before, "before", "", "continue an earlier search from here")
 	return c
 }
 
@@ -72,9 +72,9 @@ func (v findVerbs) export() *cobra.Command {
 	var force bool
 	c := &cobra.Command{
 		Use: "export WHOM", Short: "Write a conversation to a file", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
-		Long: `Export writes your conversation with a person, group:TITLE or room:TITLE to standard
-output or to --output. What it writes is not sealed, and does not end when the
-messages do. Messages that burn are left out. Files are named and not included.`,
+		Long: `Export writes your conversation with a user, group:TITLE or room:TITLE to
+standard output or --output. The export is unencrypted and does not expire.
+Burn-after-reading messages are omitted. Files are listed but not included.`,
 		Example: "  outrider inbox export bravo\n  outrider inbox export group:Convoy --format html --output convoy.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if v.json && output == "-" && !cmd.Flags().Changed("format") {
@@ -121,17 +121,18 @@ func (v findVerbs) download(ctx context.Context, path, output string, force bool
 	if v.json {
 		return v.emit(map[string]any{"path": output, "bytes": n})
 	}
-	v.printf("%s, %s, not sealed\n", clean(output), bytesText(n))
+	v.printf("%s, %s, not encrypted\n", clean(output), bytesText(n))
 	return nil
 }
 
 func (v findVerbs) empty() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
-		Use: "empty WHOM --yes", Short: "Shred a conversation's messages on this node", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
-		Long: `Empty shreds your messages with a person, group:TITLE or room:TITLE on this node,
-unread ones too. It cannot be undone. Other people and your other devices keep
-theirs. Your own messages stay until all their readers have them.`,
+		Use: "empty WHOM --yes", Short: "Erase a conversation's messages on this node", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
+		Long: `Empty erases your conversation with a user, group:TITLE or room:TITLE on this
+node, including unread messages. It cannot be undone. Other users and your other
+devices keep their copies. Messages that you sent stay until all recipients have
+them.`,
 		Example: "  outrider inbox empty bravo --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if !yes {
@@ -145,7 +146,7 @@ theirs. Your own messages stay until all their readers have them.`,
 				if out.Kept > 0 {
 					kept = fmt.Sprintf("; kept %d of yours, still on the way", out.Kept)
 				}
-				v.printf("shredded on this node: %d%s\n", out.Removed, kept)
+				v.printf("erased on this node: %d%s\n", out.Removed, kept)
 			})
 		},
 	}
@@ -156,9 +157,10 @@ theirs. Your own messages stay until all their readers have them.`,
 func (v messageVerbs) forward() *cobra.Command {
 	var f sendFlags
 	c := v.verb(&cobra.Command{
-		Use: "forward MESSAGE TO", Short: "Send a text, file or position on to somebody", Args: cobra.ExactArgs(2),
-		Long: `Forward sends a copy to a person, group:TITLE or room:TITLE, as your own message.
-It does not name the author. A message that burns is not forwarded.`,
+		Use: "forward MESSAGE TO", Short: "Forward a text, file or position", Args: cobra.ExactArgs(2),
+		Long: `Forward sends a copy to a user, group:TITLE or room:TITLE as your own message,
+without naming the original sender. Burn-after-reading messages cannot be
+forwarded.`,
 	}, func(ctx context.Context, path string, args []string) (err error) {
 		var in wire.Forwarding
 		in.To, in.In = whom(args[0])
@@ -168,6 +170,6 @@ It does not name the author. A message that burns is not forwarded.`,
 		return v.post(ctx, path+"/forward", f, in)
 	}, "group:Convoy")
 	c.Flags().StringVarP(&f.precedence, "precedence", "p", "", "routine (default), priority, immediate or flash")
-	c.Flags().StringVar(&f.once, "once", "", "name this act: repeated under the same name it sends nothing twice")
+	c.Flags().StringVar(&f.once, "once", "", "idempotency key: repeating the command with it sends nothing twice")
 	return c
 }

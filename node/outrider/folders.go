@@ -38,7 +38,7 @@ func unreadFolder(err error) error {
 	if why, ok := errors.AsType[folder.Refusal](err); ok {
 		return &failure{exit: exitUsage, code: "bad_folder", message: why.Error()}
 	}
-	return &failure{exit: exitFailed, code: "read", message: "the folder cannot be read whole: " + err.Error(), hint: "nothing was sent; mend that, and send it again"}
+	return &failure{exit: exitFailed, code: "read", message: "cannot read the whole folder: " + err.Error(), hint: "nothing was sent; fix that and try again"}
 }
 
 // sendFolder packs while it sends. If packing fails the body ends early, and the node sends nothing.

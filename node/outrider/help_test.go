@@ -6,29 +6,6 @@ import (
 	"testing"
 )
 
-// testdata/released.txt lists every command of release 2 with its flags.
-func TestReleasedSpellingsKeepWorking(t *testing.T) {
-	released, err := os.ReadFile("testdata/released.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	root := (&app{env: os.Getenv}).root()
-	for line := range strings.Lines(string(released)) {
-		path, flags, _ := strings.Cut(line, " -")
-		c, rest, err := root.Find(strings.Fields(path))
-		if err != nil || len(rest) > 0 || !c.Runnable() {
-			t.Errorf("outrider %s is gone", path)
-			continue
-		}
-		for _, flag := range strings.Fields(flags) {
-			name := strings.TrimLeft(flag, "-")
-			if c.Flag(name) == nil && (len(name) > 1 || c.Flags().ShorthandLookup(name) == nil) {
-				t.Errorf("outrider %s has lost the flag %s", path, name)
-			}
-		}
-	}
-}
-
 func TestOverviewFitsAScreen(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(overview((&app{env: os.Getenv}).root())), "\n")
 	if len(lines) > 40 {

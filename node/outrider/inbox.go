@@ -18,7 +18,7 @@ import (
 func (a *app) inboxCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "inbox",
-		Short:   "Read messages, or watch them come",
+		Short:   "Read, search and watch messages",
 		Long:    "Inbox lists conversations and messages, or prints what arrives as it arrives.",
 		Example: "  outrider inbox list\n  outrider inbox list bravo\n  outrider inbox watch",
 	}
@@ -34,13 +34,13 @@ func (a *app) inboxListCmd() *cobra.Command {
 	var read reading
 	c := &cobra.Command{
 		Use:   "list [USER]",
-		Short: "Conversations, or the messages of one",
-		Long: `List shows every conversation with its last message and how many are unread.
-With a user, group:TITLE or room:TITLE it shows the messages there, newest last.
+		Short: "List conversations, or the messages of one",
+		Long: `List shows every conversation with its last message and unread count. With a
+user, group:TITLE or room:TITLE it shows that conversation's messages, newest
+last.
 
-Messages that are shown whole on a terminal count as read: their senders are told,
-and burn times begin. With --json or in a pipe nothing counts as read, unless
---read says so.`,
+Messages shown in full on a terminal are marked as read, which sends read
+receipts and starts burn timers. With --json or in a pipe, that needs --read.`,
 		Example:     "  outrider inbox list\n  outrider inbox list bravo --limit 100\n  outrider inbox list bravo --keep-unread",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
@@ -54,7 +54,7 @@ and burn times begin. With --json or in a pipe nothing counts as read, unless
 			return a.listMessages(cmd.Context(), args[0], before, limit, read)
 		},
 	}
-	c.Flags().IntVar(&limit, "limit", 50, "how many messages")
+	c.Flags().IntVar(&limit, "limit", 50, "number of messages")
 	c.Flags().StringVar(&before, "before", "", "only messages before this one")
 	read.add(c)
 	return c
@@ -167,10 +167,10 @@ func (a *app) showLine(m wire.Message) {
 func (a *app) inboxDismissCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "dismiss MESSAGE",
-		Short: "Take a message out of the list of failures",
-		Long: `Dismiss takes a message out of the list of failures for good. The message stays
-as it is; should it fail in another way, it is listed again.`,
-		Example:     "  outrider failures\n  outrider inbox dismiss k3v7x2ma5qhd6yw2nfzj4tbe4u",
+		Short: "Remove a message from the list of failures",
+		Long: `Dismiss removes a message from the list of failures without changing it. If it
+fails for another reason, it is listed again.`,
+		Example:     "  outrider message failures\n  outrider inbox dismiss k3v7x2ma5qhd6yw2nfzj4tbe4u",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -184,9 +184,9 @@ func (a *app) inboxWatchCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "watch",
 		Short: "Print messages and their states as they change",
-		Long: `Watch prints what happens until it is interrupted: messages that arrive, states
-that change, files that grow, contacts. A connection that breaks is taken up
-again where it was. With --json each line is one event with its name and data.`,
+		Long: `Watch prints events until interrupted: new messages, state changes, file
+progress and contacts. After a lost connection it resumes where it stopped. With
+--json each line is one event with its name and data.`,
 		Example:     "  outrider inbox watch\n  outrider inbox watch --json --count 1",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),
@@ -197,7 +197,7 @@ again where it was. With --json each line is one event with its name and data.`,
 			return a.watch(cmd.Context(), count)
 		},
 	}
-	c.Flags().IntVar(&count, "count", 0, "end after this many events (default: never)")
+	c.Flags().IntVar(&count, "count", 0, "exit after this many events (default: never)")
 	return c
 }
 

@@ -37,33 +37,33 @@ func userInviteCmd(a *app) *cobra.Command {
 	v := inviter{a: a}
 	c := &cobra.Command{
 		Use:   "invite FILE",
-		Short: "Add everybody of a list, with a sheet for each to print",
-		Long: `Invite reads names from a file as a spreadsheet saves it (CSV; - is standard
-input), and makes a join link for each who has none. It writes one page for each
-person, to be printed from a browser: the QR code on one half, its password on the
-other. Hand the halves over apart from each other, and delete the file then.
+		Short: "Add users from a CSV file, with printable invitations",
+		Long: `Invite reads names from a CSV file (- is standard input) and creates a join link
+for everyone who has none. It writes one invitation per person, to print from a
+browser: the QR code on one half, its password on the other. Deliver the halves
+separately, then delete the file.
 
     Name,Groups,Role
     bravo,convoy,
     Anna Haas,"convoy, medics",guest
 
-Columns are known by their headings: Name or Callsign, or First name and Last name;
-Groups; Role, which is member or guest. Other columns are left alone. Without
-headings the order is name, groups, role. A list has 2,048 names at most.
+Columns are recognised by their headings: Name or Callsign, or First name and
+Last name; Groups; Role (member or guest). Other columns are ignored. Without
+headings the order is name, groups, role. The limit is 2,048 names.
 
-The people are added to their security groups, and those policies are pushed. Nobody
-is taken out of one. A list with a mistake changes nothing. Type it again after an
-interruption or with more names: who has a link or has joined gets no new one.`,
+Users are added to their security groups, never removed, and the policies are
+sent over the mesh. A file with a mistake changes nothing. It is safe to repeat
+the command after an interruption or with more names: nobody gets a second link.`,
 		Example:     "  outrider user invite names.csv --dry-run\n  outrider user invite names.csv --out sheets.html --ttl 48h",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE:        func(cmd *cobra.Command, args []string) error { return v.run(cmd.Context(), args[0]) },
 	}
 	fl := c.Flags()
-	fl.StringVar(&v.out, "out", "sheets.html", "the file of the sheets; new ones are added to it")
-	fl.StringVar(&v.ttl, "ttl", "7d", "how long the links can be used, 1m to 30d; guests end then")
+	fl.StringVar(&v.out, "out", "sheets.html", "file for the invitations; new ones are appended")
+	fl.StringVar(&v.ttl, "ttl", "7d", "how long the join links are valid, 1m to 30d; guests expire then")
 	fl.StringSliceVar(&v.addrs, "address", nil, "address of this node to put into the links, best first; at most 3 (default: the node's own)")
-	fl.BoolVar(&v.dryRun, "dry-run", false, "say who would get a link and who has joined, and change nothing")
+	fl.BoolVar(&v.dryRun, "dry-run", false, "show who would get a link and who has joined, and change nothing")
 	passwordFlag(c, &v.adminFile, "admin-password-file", "the admin password")
 	return c
 }
@@ -150,7 +150,7 @@ func (v *inviter) lookUp(ctx context.Context) error {
 			v.people = append(v.people, found[0])
 		default:
 			return &failure{exit: exitConflict, code: "ambiguous", message: fmt.Sprintf("line %d: %d people of the network are called %s; nothing was changed", row.Line, len(found), row.Name),
-				hint: "take the line out, and add the right one by id: outrider config push GROUP --add ID"}
+				hint: "remove the line, and add the right one by id: outrider policy set GROUP --add ID"}
 		}
 	}
 	return nil
@@ -207,7 +207,7 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 	}
 	sheets, err := invite.OpenSheets(v.out)
 	if err != nil {
-		return &failure{exit: exitSetup, code: "no_file", message: v.out + ": " + err.Error() + "; nothing was changed", hint: "name another file with --out"}
+		return &failure{exit: exitSetup, code: "no_file", message: v.out + ": " + err.Error() + "; nothing was changed", hint: "choose another file with --out"}
 	}
 	defer func() {
 		if cerr := sheets.Close(); err == nil {
@@ -222,7 +222,7 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 			continue
 		}
 		if ctx.Err() != nil {
-			return &failure{exit: exitFailed, code: "interrupted", message: "interrupted", hint: "the same command goes on where it stopped"}
+			return &failure{exit: exitFailed, code: "interrupted", message: "interrupted", hint: "repeat the command to continue"}
 		}
 		u := wire.NewUser{Name: p.Name, Addrs: v.addrs, TTLS: &seconds, AdminPassword: v.admin}
 		if p.Guest {
@@ -234,8 +234,8 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 			return err
 		}
 		if err := sheets.Add(invite.Sheet{Network: network, Name: link.Name, Link: link.Link, Password: link.Password, Expires: link.Expires}); err != nil {
-			return &failure{exit: exitSetup, code: "no_file", message: errors.Join(fmt.Errorf("%s has a link, but no sheet", p.Name), err).Error(),
-				hint: "outrider user add NAME --again makes another; the same command goes on with the others"}
+			return &failure{exit: exitSetup, code: "no_file", message: errors.Join(fmt.Errorf("%s has a join link, but no invitation", p.Name), err).Error(),
+				hint: "outrider user add NAME --again creates another; repeat this command for the rest"}
 		}
 		p.UserID, p.State = link.User, wire.ListedInvited
 		v.tell("%d of %d: %s", i+1, len(v.people), p.Name)
@@ -286,7 +286,7 @@ func (v *inviter) show(printed bool) error {
 		}
 		return v.a.werr
 	}
-	v.a.printf("print %s from a browser, then delete it: who has the file can join\n", clean(v.out))
+	v.a.printf("print %s from a browser, then delete it: anyone with the file can join\n", clean(v.out))
 	v.a.next("outrider user invited")
 	return v.a.werr
 }
@@ -294,10 +294,10 @@ func (v *inviter) show(printed bool) error {
 func userInvitedCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "invited",
-		Short: "Who has joined, and who has not",
-		Long: `Invited lists everybody of the network with their security groups. Who is "invited"
-has a link, and this node has not heard that it was used. Who is "ended" has a
-certificate that waits for its renewal. It needs no login and no running node.`,
+		Short: "Show who has joined",
+		Long: `Invited lists all users with their security groups. "invited" means that this
+node has not seen their join link used; "ended" means that their certificate has
+expired and awaits renewal. It needs neither a login nor a running node.`,
 		Example:     "  outrider user invited\n  outrider user invited --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitRefused, exitMissing, exitSetup),

@@ -62,7 +62,7 @@ func badLink(file bool, err error) error {
 	case errors.Is(err, deeplink.ErrVersion):
 		f.code, f.hint = "link_version", ""
 	case errors.Is(err, deeplink.ErrNoLink) && file:
-		f.message, f.hint = "this file is no join link and no config of Outrider", "ask for it again, as a file or as a QR code"
+		f.message, f.hint = "this file is neither a join link nor a policy", "ask for it again, as a file or as a QR code"
 	case !errors.Is(err, deeplink.ErrNoLink):
 		f.hint = "ask for it again, as a file or as a QR code"
 	}
@@ -76,7 +76,7 @@ func linkFromFile(path string, most int64) (found deeplink.Found, pictured bool,
 		return found, pictured, err
 	}
 	if int64(len(raw)) > most {
-		return found, pictured, usageError("%s is larger than any link or config (%d KiB)", shorten(path), most>>10)
+		return found, pictured, usageError("%s is larger than any link or policy (%d KiB)", shorten(path), most>>10)
 	}
 	found, err = findIn(raw)
 	return found, pictured, err
@@ -102,7 +102,7 @@ func (a *app) linkFromInput(most int, alone bool) (found deeplink.Found, err err
 	if head, _ := lines.Peek(3); string(head) == "OR1" {
 		raw, err := io.ReadAll(io.LimitReader(lines, int64(most)+1))
 		if err == nil && len(raw) > most {
-			err = usageError("standard input is longer than any link or config (%d KiB)", most>>10)
+			err = usageError("standard input is longer than any link or policy (%d KiB)", most>>10)
 		}
 		if err != nil {
 			return found, err
@@ -116,7 +116,7 @@ func (a *app) linkFromInput(most int, alone bool) (found deeplink.Found, err err
 			return deeplink.Find(text.String())
 		}
 		if errors.Is(lerr, typed.ErrLong) || text.Len() > most {
-			return found, usageError("standard input is longer than any link or config (%d KiB)", most>>10)
+			return found, usageError("standard input is longer than any link or policy (%d KiB)", most>>10)
 		}
 		if lerr != nil {
 			return found, lerr

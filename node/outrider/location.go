@@ -22,9 +22,9 @@ func (a *app) locationCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "location",
 		Short: "Share a position",
-		Long: `Location sends a position to another user, once or for a set time, and shows
-where this node is. Where it is the node knows from a receiver: see
-position.source in outrider config show.`,
+		Long: `Location shares a position, once or for a set time, and shows where this node
+is. The node reads its position from the GPS receiver in the setting
+position.source.`,
 		Example: "  outrider location share bravo 48.13743 11.57549\n  outrider location share bravo --live 30m\n  outrider location here",
 	}
 	c.AddCommand(a.locationHereCmd(), a.locationShareCmd(), a.locationLiveCmd(), a.locationStopCmd(), pictureCmd(a))
@@ -45,17 +45,14 @@ func (a *app) locationShareCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "share TO [PLACE]",
 		Short: "Send a position to a user",
-		Long: `Share sends a position (WGS 84) as it is written on maps and receivers: degrees,
-with minutes and seconds or without, the letters N, S, E and W before or behind
-or a minus for south and west, or an MGRS reference. The command shows what it
-has read: the MGRS reference, and the distance from here if this node knows where
-it is.
+		Long: `Share sends a WGS 84 position: an MGRS reference, or degrees with optional
+minutes and seconds. Put N, S, E or W before or after the numbers, or a minus
+for south and west. It prints the position as MGRS, with the distance from this
+node if known.
 
-With --here the position is this node's own. With --live it is sent again and
-again for that time, each one in place of the one before; it goes on after a
-restart of the node as soon as you have logged in, and ends by itself or with
-outrider location stop. A position given by hand with --live goes once and
-holds until the end.`,
+--here sends this node's position. --live keeps sending updates for the given
+time, or until "outrider location stop"; after a restart it resumes when you log
+in. A typed position with --live is sent once and stays current for that time.`,
 		Example: "  outrider location share bravo 48.13743 11.57549 --accuracy 5 --note \"rally point\"\n  outrider location share bravo 32U PU 91611 34783\n" +
 			"  outrider location share bravo N 48 08.246 E 011 34.529\n  outrider location share bravo -33.85678 151.21530\n" +
 			"  outrider location share bravo --here\n  outrider location share bravo --live 30m --every 1m\n  outrider location share bravo 48.13743 11.57549 --live 8h",
@@ -67,8 +64,8 @@ holds until the end.`,
 	}
 	f.send.add(c)
 	c.Flags().Float64Var(&f.accuracy, "accuracy", 0, "radius of uncertainty in metres")
-	c.Flags().StringVar(&f.note, "note", "", "a few words to go with it")
-	c.Flags().BoolVar(&f.here, "here", false, "send where this node is")
+	c.Flags().StringVar(&f.note, "note", "", "a short note")
+	c.Flags().BoolVar(&f.here, "here", false, "send this node's position")
 	c.Flags().StringVar(&f.live, "live", "", "share for this time, 10s to 24h: where this node is, or the position given")
 	c.Flags().StringVar(&f.every, "every", "", "with --live: how often, 10s to 1h (default 1m)")
 	return c
@@ -78,15 +75,15 @@ func (a *app) shareLocation(ctx context.Context, args []string, f shareFlags) er
 	own := f.here || f.live != "" && len(args) == 1
 	switch {
 	case own && len(args) != 1:
-		return usageError("--here sends where this node is: name only whom to send it to")
+		return usageError("--here sends this node's position: give only the recipient")
 	case f.here && f.live != "":
 		return usageError("--live without a position sends where this node is: leave out --here")
 	case !own && len(args) == 1:
-		return usageError("name whom to send it to, and latitude and longitude or an MGRS reference; or use --here")
+		return usageError("give a recipient, and latitude and longitude or an MGRS reference; or use --here")
 	case own && f.accuracy != 0:
-		return usageError("--accuracy goes with a position given by hand")
+		return usageError("--accuracy needs a typed position")
 	case f.every != "" && f.live == "":
-		return usageError("--every goes with --live")
+		return usageError("--every needs --live")
 	case f.live != "":
 		return a.shareLive(ctx, args, f)
 	}
@@ -164,7 +161,7 @@ func (a *app) shareLive(ctx context.Context, args []string, f shareFlags) error 
 	}
 	span, err := parseDuration(f.live)
 	if err != nil || span < 10*time.Second || span > 24*time.Hour {
-		return usageError("--live %q: want a time from 10s to 24h", shorten(f.live))
+		return usageError("--live %q: expected a duration from 10s to 24h", shorten(f.live))
 	}
 	in := wire.NewShare{ForS: int64(span / time.Second)}
 	in.To, in.In = whom(args[0])
@@ -177,7 +174,7 @@ func (a *app) shareLive(ctx context.Context, args []string, f shareFlags) error 
 	if f.every != "" {
 		every, err := parseDuration(f.every)
 		if err != nil || every < 10*time.Second || every > time.Hour {
-			return usageError("--every %q: want a time from 10s to 1h", shorten(f.every))
+			return usageError("--every %q: expected a duration from 10s to 1h", shorten(f.every))
 		}
 		s := int64(every / time.Second)
 		in.EveryS = &s
@@ -195,7 +192,7 @@ func (a *app) locationLiveCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:         "live",
 		Short:       "List who gets your position now",
-		Long:        "Live lists the live shares that have not ended.",
+		Long:        "Live lists your active live shares.",
 		Example:     "  outrider location live",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),
@@ -216,8 +213,8 @@ func (a *app) locationStopCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop [TO]",
 		Short: "End live shares",
-		Long: `Stop ends the live share with a user, or all of them. The last position that was
-sent goes once more, marked as the last, and stays with its reader.`,
+		Long: `Stop ends the live share with one user, or all live shares. The last position is
+sent again, marked as final, and stays with the recipient.`,
 		Example:     "  outrider location stop bravo\n  outrider location stop",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing),

@@ -14,13 +14,14 @@ func (a *app) lockCmd() *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:   "lock",
-		Short: "Lock the keys of one user, or of all, at once",
-		Long: `Lock ends every session of the user who is logged in, on pages and here, and
-drops the keys from the node's memory. TAK clients of the user wait too, until
-the next login. The node goes on relaying; mail that comes is kept sealed.
+		Short: "Lock the keys of one user or all users",
+		Long: `Lock ends all of the logged-in user's sessions, in the web app and on the
+command line, and erases the keys from memory. The user's TAK clients pause
+until the next login. The node keeps relaying, and stores incoming messages
+encrypted.
 
-With --all it locks all users of this node. Whoever may use the node's socket may
-do that; no login is needed.`,
+With --all it locks every user of this node. That needs no login, only access to
+the node's socket.`,
 		Example:     "  outrider lock\n  outrider lock --all",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),

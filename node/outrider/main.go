@@ -1,8 +1,8 @@
 // Outrider is the command of an Outrider node: it runs the node, sets up
 // networks and users, and talks to the running node through the Unix socket in
-// its folder. There is no second path into a running node's store.
+// its data directory. There is no second path into a running node's store.
 //
-// One file per verb; `outrider help` lists them, `outrider exit-codes` the
+// One file per command; `outrider help --all` lists them, `outrider exit-codes` the
 // numbers a script can rely on.
 package main
 

@@ -28,7 +28,7 @@ func manual(root *cobra.Command) string {
 	var b strings.Builder
 	b.WriteString(".TH OUTRIDER 1 \"\" Outrider \"User commands\"\n")
 	fmt.Fprintf(&b, ".SH NAME\noutrider \\- %s\n", roff(strings.ToLower(root.Short[:1])+root.Short[1:]))
-	b.WriteString(".SH SYNOPSIS\n.B outrider\n.I verb\n[\\fIarguments\\fR] [\\fIflags\\fR]\n.SH DESCRIPTION\n")
+	b.WriteString(".SH SYNOPSIS\n.B outrider\n.I command\n[\\fIarguments\\fR] [\\fIflags\\fR]\n.SH DESCRIPTION\n")
 	paragraphs(&b, root.Long)
 	b.WriteString(".SH GLOBAL FLAGS\n")
 	flags(&b, root.PersistentFlags())
@@ -40,9 +40,9 @@ func manual(root *cobra.Command) string {
 	}
 	b.WriteString(".SH ENVIRONMENT\n")
 	for _, e := range [][2]string{
-		{"OUTRIDER_DIR", "The node's folder, as --dir."},
-		{codeVariable, "The admin's second factor, in place of the question on the terminal."},
-		{"OUTRIDER_TOKEN", "A session's token, in place of the one that login keeps."},
+		{"OUTRIDER_DIR", "The data directory, as --dir."},
+		{codeVariable, "The admin's 2FA code, instead of the prompt."},
+		{"OUTRIDER_TOKEN", "A session token, instead of the one saved by login."},
 		{"GOMEMLIMIT", "Overrides memory_limit_mb of the settings."},
 	} {
 		fmt.Fprintf(&b, ".TP\n.B %s\n%s\n", e[0], roff(e[1]))

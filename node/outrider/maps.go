@@ -22,18 +22,19 @@ import (
 func (a *app) mapCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "map",
-		Short: "Add, list and remove the map files of the page",
-		Long: `The page draws its map from PMTiles files in the folder maps of the node. They
-are for all users of the node, and are not sealed. "outrider help maps" tells
-where such files come from.`,
-		Example: "  outrider map add /media/stick\n  outrider map list",
+		Short: "Manage the web app's offline maps",
+		Long: `The web app draws its map from PMTiles files in the data directory's "maps"
+directory. They are unencrypted and shared by all users of the node. See
+"outrider help maps" for sources.`,
+		Example: "  outrider map add /media/usb\n  outrider map list",
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "add FILE|FOLDER",
-		Short: "Copy a map file, or all of a stick, to the node",
-		Long: `Add checks a .pmtiles file and copies it to the node. Of a folder it takes every
-such file there and in its folder maps, but for those whose names the node has.`,
-		Example:     "  outrider map add valley.pmtiles\n  outrider map add /media/stick",
+		Short: "Copy map files to the node",
+		Long: `Add validates a .pmtiles file and copies it to the node. Given a directory, it
+copies every such file from it and from its "maps" subdirectory, skipping names
+that the node already has.`,
+		Example:     "  outrider map add valley.pmtiles\n  outrider map add /media/usb",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitConflict, exitBusy),
 		RunE:        func(cmd *cobra.Command, args []string) error { return a.addMaps(cmd.Context(), args[0]) },
@@ -46,7 +47,7 @@ such file there and in its folder maps, but for those whose names the node has.`
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Maps
-			return a.do(cmd.Context(), http.MethodGet, "/v1/maps", nil, &out, func() { a.showMaps(out.Maps, "no maps: the page shows a grid") })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/maps", nil, &out, func() { a.showMaps(out.Maps, "no maps: the web app shows a grid") })
 		},
 	}, &cobra.Command{
 		Use:         "remove NAME",

@@ -14,15 +14,15 @@ type markVerbs struct{ *app }
 
 func (v markVerbs) all() []*cobra.Command {
 	return []*cobra.Command{
-		v.verb("mute WHOM", "bravo", "Keep a conversation from calling for attention", `Mute keeps a person, group:TITLE or room:TITLE out of "outrider inbox watch" and of the
-page's count. FLASH, IMMEDIATE and what mentions you are never muted.`, func(c *wire.MarkChange, on *bool) { c.Muted = on }),
+		v.verb("mute WHOM", "bravo", "Mute a conversation", `Mute hides a user, group:TITLE or room:TITLE from "outrider inbox watch" and the
+web app's unread count. FLASH, IMMEDIATE and mentions are never muted.`, func(c *wire.MarkChange, on *bool) { c.Muted = on }),
 		v.verb("pin WHOM", "group:Convoy", "Keep a conversation at the top of the list", "Pin puts a person, group:TITLE or room:TITLE before the others, on all your devices.",
 			func(c *wire.MarkChange, on *bool) { c.Pinned = on }),
-		v.verb("block USER", "bravo", "Hide a person's direct mail, calls and new groups", `Block hides your conversation with a person, FLASH too, and declines groups that they
-add you to from now on. They are not told. What they write in groups that you are in
-is shown. With --undo all that has not ended meanwhile is there again.`, func(c *wire.MarkChange, on *bool) { c.Blocked = on }),
-		v.verb("decline GROUP", "group:Convoy", "Leave a group or room and take it from the list", `Decline leaves group:TITLE or room:TITLE and hides it until somebody adds you again.
-With --undo and its id it is listed again; you stay outside.`, func(c *wire.MarkChange, on *bool) { c.Declined = on }),
+		v.verb("block USER", "bravo", "Block a user's direct messages, calls and new groups", `Block hides your conversation with a user, including FLASH, and declines groups
+that they add you to. They are not notified. Their messages in your groups stay
+visible. --undo restores all messages that have not expired.`, func(c *wire.MarkChange, on *bool) { c.Blocked = on }),
+		v.verb("decline GROUP", "group:Convoy", "Leave a group or room and hide it", `Decline leaves group:TITLE or room:TITLE and hides it until someone adds you
+again. With --undo and its id it is listed again, but you do not rejoin.`, func(c *wire.MarkChange, on *bool) { c.Declined = on }),
 		v.list(),
 	}
 }
@@ -40,17 +40,17 @@ func (v markVerbs) verb(use, example, short, long string, set func(*wire.MarkCha
 			if marks := marksText(m.Marks); marks != "" {
 				v.printf("%s: %s\n", clean(labelIn(m.In, m.With)), marks)
 			} else {
-				v.printf("%s has no mark\n", clean(labelIn(m.In, m.With)))
+				v.printf("%s has no flags\n", clean(labelIn(m.In, m.With)))
 			}
 		})
 	}
-	c.Flags().BoolVar(&undo, "undo", false, "take the mark off")
+	c.Flags().BoolVar(&undo, "undo", false, "undo this")
 	return c
 }
 
 func (v markVerbs) list() *cobra.Command {
 	return &cobra.Command{
-		Use: "marks", Short: "What is muted, pinned, blocked or declined", Long: "Marks lists the conversations that you have muted, pinned, blocked or declined.",
+		Use: "marks", Short: "List muted, pinned, blocked and declined conversations", Long: "Marks lists the conversations that you have muted, pinned, blocked or declined.",
 		Example: "  outrider inbox marks", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.AllMarked
@@ -59,7 +59,7 @@ func (v markVerbs) list() *cobra.Command {
 				for _, m := range out.Marks {
 					rows = append(rows, []string{labelIn(m.In, m.With), marksText(m.Marks), m.In})
 				}
-				v.tableOr("nothing is muted, pinned, blocked or declined", []string{"WITH", "MARKS", "ID"}, rows)
+				v.tableOr("nothing is muted, pinned, blocked or declined", []string{"WITH", "FLAGS", "ID"}, rows)
 			})
 		},
 	}

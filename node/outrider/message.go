@@ -17,17 +17,17 @@ import (
 func (a *app) messageCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "message",
-		Short:   "Show, answer, edit or mark a message",
-		Long:    "Message shows one message with all that is known about it, or does something with it.",
+		Short:   "Show, reply to, edit, trace or recall a message",
+		Long:    "These commands act on one message. MESSAGE is its id, or a unique prefix of at\nleast 4 characters.",
 		Example: "  outrider message show k3v7x2ma5qhd6yw2nfzj4tbe4u",
 	}
 	var read reading
 	show := &cobra.Command{
 		Use:   "show MESSAGE",
 		Short: "Show one message",
-		Long: `Show prints a message: who, when, what, and how far it has got. A received message
-that is shown on a terminal counts as read; with --json or in a pipe only if
---read says so.`,
+		Long: `Show prints a message with its sender, times and delivery state. On a terminal
+this marks a received message as read; with --json or in a pipe, that needs
+--read.`,
 		Example:     "  outrider message show k3v7x2ma5qhd6yw2nfzj4tbe4u\n  outrider message show k3v7x2ma5qhd6yw2nfzj4tbe4u --keep-unread",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing),
@@ -115,7 +115,7 @@ func fileText(f wire.File) string {
 		s += ", " + f.MediaType
 	}
 	if !f.Complete && f.Total > 0 {
-		s += ", " + strconv.FormatUint(f.Have*100/f.Total, 10) + " % here"
+		s += ", " + strconv.FormatUint(f.Have*100/f.Total, 10) + " % received"
 	}
 	return s
 }
@@ -137,7 +137,7 @@ func gist(m wire.Message) string {
 	case m.Withheld != "":
 		what := map[string]string{"file": "file", "location": "position"}[m.Type]
 		if m.Withheld == chat.UnknownGroup {
-			return "[" + cmp.Or(what, "message") + " withheld until this node's policies, damaged on its disk, come again]"
+			return "[" + cmp.Or(what, "message") + " withheld until this node's corrupt policies are received again]"
 		}
 		return "[" + cmp.Or(what, "message") + " withheld by the policy of group " + m.Withheld + "]"
 	case m.ReasonCode == "expired_unread":
@@ -146,7 +146,7 @@ func gist(m wire.Message) string {
 		return "[burned]"
 	case m.ReasonCode == "late_author":
 		m.ReasonCode = ""
-		return "[its author may write here no more] " + gist(m)
+		return "[the sender may no longer write here] " + gist(m)
 	case m.File != nil:
 		return "[file] " + fileText(*m.File)
 	case m.Location != nil:
@@ -158,11 +158,11 @@ func gist(m wire.Message) string {
 func (a *app) whyCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "why MESSAGE",
-		Short: "Where a message is and what it waits for",
-		Long: `Why tells in plain words where a message is, what this node knows of it, what
-will happen by itself, and what a person can do: in the language that LC_ALL,
-LC_MESSAGES or LANG names if the page has it, else in English.`,
-		Example:     "  outrider why k3v7x2ma5qhd6yw2nfzj4tbe4u",
+		Short: "Explain where a message is and what it waits for",
+		Long: `Why explains where a message is, what happens next and what you can do. It uses
+the language of LC_ALL, LC_MESSAGES or LANG if the web app supports it,
+otherwise English.`,
+		Example:     "  outrider message why k3v7x2ma5qhd6yw2nfzj4tbe4u",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -177,15 +177,15 @@ LC_MESSAGES or LANG names if the page has it, else in English.`,
 }
 
 func (a *app) retryCmd() *cobra.Command {
-	return a.actOnMessage("retry", "Send a message that is queued or failed once more",
-		`Retry offers the same message again, under the same identity: a recipient who
-has it already sees it once. It applies to messages that are queued or failed.`)
+	return a.actOnMessage("retry", "Resend a queued or failed message",
+		`Retry sends a queued or failed message again with the same id, so recipients
+never see it twice.`)
 }
 
 func (a *app) recallCmd() *cobra.Command {
-	return a.actOnMessage("recall", "Take a message back",
-		`Recall takes a message back from all: every node that carries it drops it, and
-its readers' devices shred it. What was read cannot be unread.`)
+	return a.actOnMessage("recall", "Delete a sent message for everyone",
+		`Recall deletes a message for everyone: relays drop it and the recipients'
+devices erase it. Recipients may already have read it.`)
 }
 
 func (a *app) actOnMessage(verb, shortText, long string) *cobra.Command {
@@ -214,11 +214,10 @@ func (a *app) postAction(ctx context.Context, word, verb string) error {
 
 func (a *app) failuresCmd() *cobra.Command {
 	return &cobra.Command{
-		Use:   "failures",
-		Short: "Messages that cannot go on, and why",
-		Long: `Failures lists the messages that cannot go on by themselves, each with the
-reason and what to do: retry it, recall it, or wait for what it names.`,
-		Example:     "  outrider failures\n  outrider retry k3v7x2ma5qhd6yw2nfzj4tbe4u",
+		Use:         "failures",
+		Short:       "List failed messages and the reasons",
+		Long:        `Failures lists the messages that are stuck, each with the reason and what to do.`,
+		Example:     "  outrider message failures\n  outrider message retry k3v7x2ma5qhd6yw2nfzj4tbe4u",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {

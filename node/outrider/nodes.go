@@ -20,13 +20,13 @@ func nodesCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "node",
 		Aliases: []string{"nodes"},
-		Short:   "All nodes of the network, and how they are",
-		Long: `Nodes lists every node of the network with what it has reported last: version, free
-disk, clock, power, and what doctor found there. It sends nothing. Nodes report once
-an admin has asked: outrider nodes ask.
+		Short:   "List, configure and block the network's nodes",
+		Long: `List every node of the network with its last report: version, free disk space,
+clock, power and problems. This sends nothing. Nodes start reporting when an
+admin runs "outrider node ask".
 
 NODE is a name from the list, or the first 8 characters of an id.`,
-		Example:     "  outrider nodes\n  outrider nodes --json",
+		Example:     "  outrider node list\n  outrider node list --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -34,31 +34,31 @@ NODE is a name from the list, or the first 8 characters of an id.`,
 			return a.do(cmd.Context(), http.MethodGet, "/v1/nodes", nil, &all, func() {
 				a.table(tell.Nodes(all, time.Now()))
 				if all.Asked.IsZero() && len(all.Nodes) > 1 {
-					a.next("outrider nodes ask")
+					a.next("outrider node ask")
 				}
 			})
 		},
 	}
 	show := &cobra.Command{
-		Use: "show NODE", Short: "All that one node has reported",
-		Long:    "Show prints the last report of a node. After outrider nodes ask NODE it has doctor's\nsentences and cures too.",
-		Example: "  outrider nodes show \"vehicle 3\"", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitMissing),
+		Use: "show NODE", Short: "Show a node's last report",
+		Long:    "Show prints a node's last report. After \"outrider node ask NODE\" it includes\ndoctor's findings and fixes.",
+		Example: "  outrider node show \"vehicle 3\"", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitMissing),
 		RunE: func(cmd *cobra.Command, args []string) error { return showNode(cmd.Context(), a, args[0]) },
 	}
-	ask := order(a, "/v1/nodes/ask", "asked; answers come as the links allow", "outrider nodes", &cobra.Command{
-		Use: "ask [NODE]", Short: "Have all nodes report, or one",
-		Long: `Ask has all nodes report now, and then by themselves for as long as mail lives in this
-network: daily, and when something changes. In a network of more than 96 nodes they
-report less often. A node that is asked alone sends doctor's sentences too.`,
-		Example: "  outrider nodes ask\n  outrider nodes ask \"vehicle 3\"", Args: cobra.MaximumNArgs(1),
+	ask := order(a, "/v1/nodes/ask", "reports requested; they arrive as links allow", "outrider node list", &cobra.Command{
+		Use: "ask [NODE]", Short: "Request reports from all nodes or one",
+		Long: `Ask requests a report from all nodes. They then report daily and on changes, for
+the network's maximum message lifetime; less often in networks of more than 96
+nodes. A node that is asked individually also sends doctor's full findings.`,
+		Example: "  outrider node ask\n  outrider node ask \"vehicle 3\"", Args: cobra.MaximumNArgs(1),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
 		in.Node = strings.Join(args, "")
 		return nil
 	})
-	name := order(a, "/v1/nodes/name", "named", "outrider nodes", &cobra.Command{
+	name := order(a, "/v1/nodes/name", "named", "outrider node list", &cobra.Command{
 		Use: "name NODE NAME", Short: "Give a node a name",
-		Long:    "Name gives a node a name of up to 64 bytes. An empty one takes it away.",
-		Example: "  outrider nodes name bravo \"vehicle 3\"", Args: cobra.ExactArgs(2),
+		Long:    "Name gives a node a name of up to 64 bytes. An empty one removes it.",
+		Example: "  outrider node name bravo \"vehicle 3\"", Args: cobra.ExactArgs(2),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
 		in.Node, in.Name = args[0], args[1]
 		return nil
@@ -77,7 +77,7 @@ func showNode(ctx context.Context, a *app, who string) error {
 	if _, err := c.call(ctx, http.MethodGet, "/v1/nodes", nil, &all); err != nil {
 		return err
 	}
-	err = &failure{exit: exitMissing, code: "not_found", message: "no node has that name or id", next: "outrider nodes"}
+	err = &failure{exit: exitMissing, code: "not_found", message: "no node has that name or id", next: "outrider node list"}
 	for _, n := range all.Nodes {
 		switch {
 		case !strings.EqualFold(n.Name, who) && (len(who) < 8 || !strings.HasPrefix(n.ID, who)):
@@ -96,14 +96,14 @@ func showNode(ctx context.Context, a *app, who string) error {
 func nodesSetCmd(a *app) *cobra.Command {
 	var reset []string
 	var times trialTimes
-	c := order(a, "/v1/nodes/settings", "sent; the node tries the settings, and goes back if they cut it off", "outrider nodes", &cobra.Command{
-		Use: "set NODE KEY=VALUE...", Short: "Change settings of a far node",
-		Long: `Set pushes settings to a node. The node starts anew with them, so its users log in
-again. It goes back if it cannot start, stops answering or finds no neighbour.
-What is changed in its outrider.toml afterwards wins. These can be pushed:
+	c := order(a, "/v1/nodes/settings", "sent; the node tries the settings, and rolls back if they disconnect it", "outrider node list", &cobra.Command{
+		Use: "set NODE KEY=VALUE...", Short: "Change a remote node's settings",
+		Long: `Set sends settings to a node, which restarts and so logs its users out. It rolls
+back if it cannot start, stops responding or finds no neighbour. A later local
+change takes precedence. These settings can be changed remotely:
 
 ` + tell.Keys(config.Pushable()),
-		Example: "  outrider nodes set \"vehicle 3\" profile=wifi gossip.seeds=10.0.0.1,10.0.0.2\n  outrider nodes set \"vehicle 3\" --reset profile", Args: cobra.MinimumNArgs(1),
+		Example: "  outrider node set \"vehicle 3\" profile=wifi gossip.seeds=10.0.0.1,10.0.0.2\n  outrider node set \"vehicle 3\" --reset profile", Args: cobra.MinimumNArgs(1),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
 		in.Node, in.Reset, in.Set = args[0], reset, map[string]string{}
 		for _, arg := range args[1:] {
@@ -115,7 +115,7 @@ What is changed in its outrider.toml afterwards wins. These can be pushed:
 		}
 		return times.into(in)
 	})
-	c.Flags().StringSliceVar(&reset, "reset", nil, "a `key` for which the node's own file is to count again")
+	c.Flags().StringSliceVar(&reset, "reset", nil, "a `key` to reset to the node's local value")
 	times.flags(c)
 	return c
 }
@@ -123,9 +123,10 @@ What is changed in its outrider.toml afterwards wins. These can be pushed:
 func updateCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "update",
-		Short: "Bring a new version to all nodes, with no internet",
-		Long: `Update shows the newest package, and how far each node is with it. A package travels
-over the mesh and on sticks, and waits at each node for an admin's word.`,
+		Short: "Roll out a new version to all nodes, offline",
+		Long: `Show the newest update package and each node's progress. A package travels over
+the mesh and on USB drives. No node installs it until an admin runs
+"outrider update start".`,
 		Example:     "  outrider update\n  outrider update add 0.3.0 outrider-0.3.0-linux-*\n  outrider update start 0.3.0",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -142,12 +143,12 @@ over the mesh and on sticks, and waits at each node for an admin's word.`,
 		},
 	}
 	var way string
-	add := order(a, "/v1/updates", "signed; the package travels, and waits at each node for your word", "outrider update", &cobra.Command{
-		Use: "add VERSION FILE...", Short: "Sign programs as a package, and spread it",
-		Long: `Add signs the binaries of a release, one for each architecture, and gives them to the
-mesh. Compare the hashes with those of the release: your signature lets a program
-run on every node. VERSION is what the new program's outrider version prints.
-The package takes the place of the one before. It takes an admin with all roles.`,
+	add := order(a, "/v1/updates", "signed; the package is being distributed, and is installed once you start the rollout", "outrider update", &cobra.Command{
+		Use: "add VERSION FILE...", Short: "Sign binaries as an update package and distribute it",
+		Long: `Add signs a release's binaries, one per architecture, and distributes them over
+the mesh. Compare the hashes with the release's: your signature lets a binary
+run on every node. VERSION is what the new binary prints for "outrider version".
+The package replaces the previous one. This needs a full admin.`,
 		Example: "  outrider update add 0.3.0 outrider-0.3.0-linux-amd64 outrider-0.3.0-linux-arm64", Args: cobra.RangeArgs(2, 9),
 	}, func(ctx context.Context, in *wire.NodesCall, args []string) error {
 		in.Version, in.Way = args[0], way
@@ -162,23 +163,24 @@ The package takes the place of the one before. It takes an admin with all roles.
 		}
 		return nil
 	})
-	add.Flags().StringVar(&way, "way", "any", "which links it may take: any, not-over-radio or only-by-stick")
+	add.Flags().StringVar(&way, "way", "any", "allowed links: any, not-over-radio or only-by-stick (USB drive)")
 	var times trialTimes
-	start := order(a, "/v1/updates/start", "the word is given; nodes take their turns", "outrider update", &cobra.Command{
-		Use: "start VERSION [NODE...]", Short: "Give the word, to all nodes or some",
-		Long: `Start has the nodes run the package, one after the other and this one last. Each starts
-anew, so its users log in again. A node goes back by itself if the new version cannot
-start, crashes, stops answering or finds no neighbour. The others then wait until
-the word is given again. A node that is out of reach follows when the word gets there.`,
+	start := order(a, "/v1/updates/start", "rollout started; nodes update one at a time", "outrider update", &cobra.Command{
+		Use: "start VERSION [NODE...]", Short: "Start the rollout on all or some nodes",
+		Long: `Start installs the package on one node at a time, this one last. Each node
+restarts, which logs its users out. A node rolls back if the new version cannot
+start, crashes, stops responding or finds no neighbour; the rollout then pauses
+until you start it again. Unreachable nodes update when the command reaches
+them.`,
 		Example: "  outrider update start 0.3.0 \"vehicle 3\"\n  outrider update start 0.3.0", Args: cobra.MinimumNArgs(1),
 	}, func(_ context.Context, in *wire.NodesCall, args []string) error {
 		in.Version, in.Nodes = args[0], args[1:]
 		return times.into(in)
 	})
 	times.flags(start)
-	stop := order(a, "/v1/updates/stop", "stopped; a node that has begun ends its trial", "outrider update", &cobra.Command{
-		Use: "stop", Short: "Take the word back",
-		Long:    "Stop keeps nodes that have not begun from running the package. The others keep it.",
+	stop := order(a, "/v1/updates/stop", "rollout stopped; a node that has begun finishes its trial period", "outrider update", &cobra.Command{
+		Use: "stop", Short: "Stop the rollout",
+		Long:    "Stop keeps further nodes from installing the package. Updated nodes keep it.",
 		Example: "  outrider update stop", Args: cobra.NoArgs,
 	}, func(context.Context, *wire.NodesCall, []string) error { return nil })
 	c.AddCommand(defaultAction(c, "status", "Show the progress of the rollout"), add, start, stop)
@@ -229,7 +231,7 @@ func order(a *app, path, done, next string, c *cobra.Command, fill func(context.
 type trialTimes struct{ watch, within time.Duration }
 
 func (t *trialTimes) flags(c *cobra.Command) {
-	c.Flags().DurationVar(&t.watch, "watch", 0, "how long a node must answer before the change stays (default 2m)")
+	c.Flags().DurationVar(&t.watch, "watch", 0, "trial period: how long a node must respond before the change is kept (default 2m)")
 	c.Flags().DurationVar(&t.within, "within", 0, "how soon it must have a neighbour again (default by its profile: 5m, 15m, 45m)")
 }
 

@@ -70,7 +70,7 @@ func (n notifier) watch(ctx context.Context, pid int, alive func(context.Context
 			return
 		}
 		if err != nil {
-			log.Warn("no sign of life to the watchdog", "err", err)
+			log.Warn("cannot notify the systemd watchdog", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -15,8 +15,8 @@ import (
 
 func (a *app) objectCmd() *cobra.Command {
 	c := &cobra.Command{
-		Use: "object", Short: "Markers, drawings and alerts on the shared map",
-		Long: `Object lists, makes, changes and deletes what stands on the shared map. The page and
+		Use: "object", Short: "Manage markers, drawings and alerts on the map",
+		Long: `Object lists, creates, changes and deletes shared map objects. The web app and
 TAK clients show the same objects.`,
 		Example: "  outrider object put rv1 48.137,11.575 --label \"Rally point\"\n  outrider object list",
 	}
@@ -32,7 +32,7 @@ func objectPath(id string) string { return "/v1/objects/" + url.PathEscape(id) }
 
 func (v objectVerbs) list() *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "What stands on the map", Long: "List shows the objects of all your conversations, the newest last.",
+		Use: "list", Short: "List map objects", Long: "List shows the objects of all your conversations, the newest last.",
 		Example: "  outrider object list --json", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Objects
@@ -41,7 +41,7 @@ func (v objectVerbs) list() *cobra.Command {
 				for _, o := range out.Objects {
 					rows = append(rows, []string{o.ID, o.Kind, o.Label, fmt.Sprintf("%.5f,%.5f", o.Points[0][0], o.Points[0][1]), o.AuthorName})
 				}
-				v.tableOr("nothing stands on the map", []string{"ID", "KIND", "LABEL", "AT", "BY"}, rows)
+				v.tableOr("no map objects", []string{"ID", "KIND", "LABEL", "AT", "BY"}, rows)
 			})
 		},
 	}
@@ -50,11 +50,12 @@ func (v objectVerbs) list() *cobra.Command {
 func (v objectVerbs) put() *cobra.Command {
 	var said wire.Object
 	c := &cobra.Command{
-		Use: "put ID [LAT,LON]...", Short: "Make or change an object",
-		Long: `Put makes an object, or changes what you name of the one with that id. A new one goes
-to everybody, unless --to names a person, group:TITLE or room:TITLE. Points are in
-degrees; write -- before the first that begins with a minus. An emergency goes at
-FLASH and alerts every TAK client until you delete it, for a day at most.`,
+		Use: "put ID [LAT,LON]...", Short: "Create or change a map object",
+		Long: `Put creates an object, or changes the given fields of an existing one. A new
+object goes to everyone unless --to names a user, group:TITLE or room:TITLE.
+Points are in degrees; put -- before the first negative one. An emergency is
+sent as FLASH and alerts every TAK client until you delete it, for a day at
+most.`,
 		Example: "  outrider object put t1 48.137,11.575 --type a-h-G --label Tank\n  outrider object put r1 48.1,11.5 48.2,11.6 --kind route --to group:Convoy",
 		Args:    cobra.MinimumNArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
 	}
@@ -62,8 +63,8 @@ FLASH and alerts every TAK client until you delete it, for a day at most.`,
 	f.StringVar(&said.To, "to", "", "who gets it: a person, group:TITLE or room:TITLE")
 	f.StringVar(&said.Kind, "kind", "", "marker (the default), line, area, circle, route or emergency")
 	f.StringVar(&said.Type, "type", "", "CoT type, such as a-h-G")
-	f.StringVar(&said.Label, "label", "", "what the map calls it")
-	f.StringVar(&said.Remarks, "remarks", "", "more words")
+	f.StringVar(&said.Label, "label", "", "label on the map")
+	f.StringVar(&said.Remarks, "remarks", "", "free-text remarks")
 	f.StringVar(&said.Colour, "colour", "", "#rrggbb")
 	f.StringVar(&said.Fill, "fill", "", "#rrggbb or #rrggbbaa")
 	f.Float64Var(&said.RadiusM, "radius", 0, "of a circle, in metres")
@@ -126,7 +127,7 @@ func pointsOf(args []string) (points [][]float64, err error) {
 
 func (v objectVerbs) remove() *cobra.Command {
 	return &cobra.Command{
-		Use: "delete ID", Short: "Take an object off all maps", Long: "Delete takes an object off the maps of all who got it. It cancels an emergency of yours.",
+		Use: "delete ID", Short: "Delete a map object for everyone", Long: "Delete removes an object from all recipients' maps, or cancels your emergency.",
 		Example: "  outrider object delete t1", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return v.do(cmd.Context(), http.MethodDelete, objectPath(args[0]), nil, nil, func() { v.printf("%s is deleted\n", clean(args[0])) })

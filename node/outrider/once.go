@@ -61,6 +61,6 @@ func (c *client) sendOnce(ctx context.Context, once string, send func() error) e
 }
 
 func unsure(once string) error {
-	return &failure{exit: exitFailed, code: "unsure", message: "the node gave no answer; it may have taken the message or not",
-		hint: "when it answers again, repeat the same command with --once " + once + "\nthe message then exists once"}
+	return &failure{exit: exitFailed, code: "unsure", message: "no response from the node; it may or may not have accepted the message",
+		hint: "when it is back, repeat the same command with --once " + once + "\nthe message will not be sent twice"}
 }

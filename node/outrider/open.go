@@ -16,12 +16,10 @@ import (
 func (a *app) openCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "open LINK",
-		Short: "Say what to do with a link",
-		Long: `Open looks at a link that a browser or mail program handed over (the desktop
-registers it for outrider:// links) and says what to type. It changes nothing: a
-link brings this machine into a network only by "outrider join", with the
-password that goes with it, and a signed config is put in force only by "outrider
-config apply".`,
+		Short: "Explain what to do with an outrider:// link",
+		Long: `Open is the desktop's handler for outrider:// links. It prints the command to
+run and changes nothing. Only "outrider join" uses a join link, and only
+"outrider policy apply" applies a policy link.`,
 		Example:     "  outrider open 'outrider://c/#...'",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(),
@@ -42,9 +40,9 @@ config apply".`,
 func (a *app) openLink(link string) error {
 	frame, err := deeplink.DecodeLink(link)
 	if err != nil {
-		f := &failure{exit: exitUsage, code: "link_damaged", message: "this is no whole link of Outrider", hint: "ask for it again, as a file or as a QR code"}
+		f := &failure{exit: exitUsage, code: "link_damaged", message: "this is not a complete Outrider link", hint: "ask for it again, as a file or as a QR code"}
 		if errors.Is(err, deeplink.ErrVersion) {
-			f.code, f.hint = "link_version", "it needs a later Outrider than this one"
+			f.code, f.hint = "link_version", "it needs a newer version of Outrider"
 		}
 		return f
 	}
@@ -60,11 +58,11 @@ func (a *app) openLink(link string) error {
 	if a.json {
 		return a.emit(map[string]any{"link": link, "dir": dir, "node_here": here, "next": "outrider join"})
 	}
-	a.printf("This link brings a machine and one person into an Outrider network. It works\nonce, and only with the password that was handed over with it.\n\n")
+	a.printf("This join link adds a machine and one user to an Outrider network. It works\nonce, and only with its password.\n\n")
 	if here {
-		a.printf("The node in %s would take the person in.", clean(dir))
+		a.printf("The user would be added to the node in %s.", clean(dir))
 	} else {
-		a.printf("There is no node in %s yet; join makes one.", clean(dir))
+		a.printf("There is no node in %s yet; join creates one.", clean(dir))
 	}
 	a.printf(" To do that, type:\n\n  %s '%s'\n\n", a.inDir("outrider join"), clean(link))
 	return a.werr
@@ -73,11 +71,11 @@ func (a *app) openLink(link string) error {
 // openUpdate explains a signed config.
 func (a *app) openUpdate(link, dir string) error {
 	if a.json {
-		return a.emit(map[string]any{"link": link, "dir": dir, "next": "outrider config apply"})
+		return a.emit(map[string]any{"link": link, "dir": dir, "next": "outrider policy apply"})
 	}
-	a.printf("This link is no join: it holds what an admin decides for the users of a network,\nfor nodes that are in that network already.\n\n")
+	a.printf("This is a policy link: it holds an admin's rules for the users of a network,\nand works only on nodes that are already in that network.\n\n")
 	a.printf("To see what it would change on the node in %s, and then to apply it, type:\n\n", clean(dir))
-	a.printf("  %s '%s'\n  %s '%s'\n\n", a.inDir("outrider config show"), clean(link), a.inDir("outrider config apply"), clean(link))
+	a.printf("  %s '%s'\n  %s '%s'\n\n", a.inDir("outrider policy show"), clean(link), a.inDir("outrider policy apply"), clean(link))
 	return a.werr
 }
 

@@ -19,7 +19,7 @@ func asOwner(dir string) error {
 		return nil // the folder will be root's own
 	}
 	if err != nil {
-		return fmt.Errorf("look at %s: %w", dir, err)
+		return fmt.Errorf("cannot access %s: %w", dir, err)
 	}
 	owner, ok := st.Sys().(*syscall.Stat_t)
 	if !ok || owner.Uid == 0 {

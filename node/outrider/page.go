@@ -16,30 +16,29 @@ func (a *app) pageCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "web",
 		Aliases: []string{"page"},
-		Short:   "Where the web page is, with a QR code",
-		Long: `Page prints the addresses of the node's web page, the fingerprint of the CA that
-vouches for it, and a QR code to open it on a phone.
+		Short:   "Show the web app's address and QR code",
+		Long: `Web prints the web app's addresses, the fingerprint of its certificate authority
+(CA) and a QR code for phones.
 
-A phone or laptop trusts the page of this node once the node's CA is installed.
-With --ca-for the CA is handed out in plain HTTP for that long, with
-instructions for each system; the QR code then leads there. They say where each
-system shows the fingerprint: compare it with the one printed here. --ca-for 0
-ends it at once.
+A phone or laptop trusts the web app once the node's CA is installed. --ca-for
+serves the CA over plain HTTP for that long, with instructions for each system;
+the QR code then leads there. Compare the fingerprint on the device with the one
+printed here. --ca-for 0 stops serving it.
 
-The CA of the whole network is one that all its nodes share: each of them, and
-whoever captures one, can pose as the page of every other. A node from before
-nodes had their own goes on answering under it for devices that have no other,
-until none has come for 30 days or you say --network-ca off. With --network-ca on
-it stays, or is offered, for devices that move between nodes.`,
-		Example:     "  outrider page\n  outrider page --ca-for 15m\n  outrider page --network-ca off",
+The network CA is shared by all nodes, so anyone who captures one node can
+impersonate the web app of every other. A node upgraded from release 1 keeps
+using it for devices that have no other CA, until none has connected for 30 days
+or you pass --network-ca off. --network-ca on keeps or offers it, for devices
+that move between nodes.`,
+		Example:     "  outrider web\n  outrider web --ca-for 15m\n  outrider web --network-ca off",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitConflict),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.page(cmd.Context(), caFor, networkCA)
 		},
 	}
-	c.Flags().StringVar(&caFor, "ca-for", "", "hand the CA out for this long, at most 24h; 0 ends it")
-	c.Flags().StringVar(&networkCA, "network-ca", "", "on or off: answer under the CA that all nodes of the network share, too")
+	c.Flags().StringVar(&caFor, "ca-for", "", "serve the CA certificate for this long, at most 24h; 0 stops")
+	c.Flags().StringVar(&networkCA, "network-ca", "", "on or off: also use the CA that all nodes share")
 	return c
 }
 
@@ -47,7 +46,7 @@ func (a *app) page(ctx context.Context, caFor, networkCA string) error {
 	var info wire.Page
 	show := func() { a.showPage(info) }
 	if caFor != "" && networkCA != "" {
-		return usageError("--ca-for and --network-ca are two commands: one after the other")
+		return usageError("--ca-for and --network-ca cannot be combined; run two commands")
 	}
 	switch networkCA {
 	case "":
@@ -73,7 +72,7 @@ func (a *app) page(ctx context.Context, caFor, networkCA string) error {
 
 func (a *app) showPage(p wire.Page) {
 	for _, u := range p.URLs {
-		a.printf("page         %s\n", clean(u))
+		a.printf("web app      %s\n", clean(u))
 	}
 	a.showAuthority("CA", p.CA)
 	to := ""
@@ -84,23 +83,23 @@ func (a *app) showPage(p wire.Page) {
 		}
 	}
 	for i, u := range p.CA.URLs {
-		a.printf("hands it out %s until %s\n", clean(u), when(p.CA.Until.Time))
+		a.printf("CA download  %s until %s\n", clean(u), when(p.CA.Until.Time))
 		if i == 0 {
 			to = u
 		}
 	}
 	if len(p.Uncovered) > 0 {
-		a.printf("not covered  %s: browsers warn there. If this is no address of the internet, add it to\n             page.allowed_hosts and start the node again; then devices install the CA again\n", clean(strings.Join(p.Uncovered, ", ")))
+		a.printf("not covered  %s: browsers warn there. If this is not a public address, add it to\n             page.allowed_hosts and restart the node; then devices install the CA again\n", clean(strings.Join(p.Uncovered, ", ")))
 	}
 	if n := p.NetworkCA; n != nil {
 		a.printf("\n")
 		for _, u := range n.URLs {
-			a.printf("page         %s\n", clean(u))
+			a.printf("web app      %s\n", clean(u))
 		}
 		a.showAuthority("network's CA", n.Authority)
-		a.printf("             All nodes of the network share it, and each can pose as this page.\n")
+		a.printf("             All nodes of the network share it, and each can impersonate this web app.\n")
 		if n.Ends {
-			a.printf("             It is for devices that have no other yet, and ends when none has come for\n             30 days, or now: outrider page --network-ca off\n")
+			a.printf("             It is for devices that have no other yet, and expires when none has connected for\n             30 days, or now: outrider web --network-ca off\n")
 		}
 		a.printf("\n")
 	}
@@ -109,7 +108,8 @@ func (a *app) showPage(p wire.Page) {
 		if len(p.URLs) > 0 {
 			where = "is for this machine only"
 		}
-		a.printf("The page %s. For phones and laptops write this into outrider.toml and\nstart the node again:\n\n[page]\nlisten = [\"127.0.0.1\", \"0.0.0.0\"]\n", where)
+		a.printf("The web app %s. For phones and laptops, change page.listen and restart the node.\n", where)
+		a.next("outrider config set page.listen 127.0.0.1 0.0.0.0")
 		return
 	}
 	a.showQR(to + "#") // QR codes of ours part at the #

@@ -9,21 +9,25 @@ import (
 )
 
 // TestPageForThisMachineOnly: who cannot reach the page from a phone is told
-// which lines to write, and those lines do it.
+// which command to run, and its values do it.
 func TestPageForThisMachineOnly(t *testing.T) {
 	for says, urls := range map[string][]string{
-		"The page is for this machine only.": {"http://127.0.0.1:7480/"},
-		"The page is off.":                   nil,
+		"The web app is for this machine only.": {"http://127.0.0.1:7480/"},
+		"The web app is off.":                   nil,
 	} {
 		var out strings.Builder
 		a := &app{out: &out}
 		a.showPage(wire.Page{URLs: urls})
 		text := out.String()
-		_, lines, ok := strings.Cut(text, "start the node again:\n\n")
+		_, values, ok := strings.Cut(text, "next: outrider config set page.listen ")
 		if !strings.Contains(text, says) || !ok {
 			t.Fatalf("with %v: %s", urls, text)
 		}
-		c, err := config.Parse([]byte(lines))
+		lines, err := config.Set(nil, "page.listen", strings.Fields(values))
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, err := config.Parse(lines)
 		if err != nil {
 			t.Fatalf("%v\n%s", err, lines)
 		}

@@ -88,7 +88,7 @@ func (a *app) newPassword(ctx context.Context, file, prompt string) ([]byte, err
 	if file != "" {
 		return first, nil
 	}
-	again, err := a.passwordLine(ctx, "", "The same once more")
+	again, err := a.passwordLine(ctx, "", "Repeat the password")
 	if err != nil {
 		return nil, err
 	}

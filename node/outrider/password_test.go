@@ -96,7 +96,7 @@ func waitForEcho(t *testing.T, f *os.File, want bool) {
 func TestPasswordsAreNotEchoed(t *testing.T) {
 	cmd, master, slave := onTerminal(t)
 	var screen strings.Builder
-	for _, prompt := range []string{"New admin password: ", "The same once more: "} {
+	for _, prompt := range []string{"New admin password: ", "Repeat the password: "} {
 		seen(t, master, &screen, prompt)
 		waitForEcho(t, slave, false)
 		if _, err := master.WriteString("typed secret\n"); err != nil {

@@ -35,7 +35,7 @@ func (a *app) keyNotes(ctx context.Context, c *client, matters func(wire.User) b
 
 func (a *app) keyNote(p wire.User) {
 	if p.KeyChanged {
-		a.printf("%s has another key than before: after a lost password or node, or because somebody poses as them\n", clean(p.Label()))
+		a.printf("%s's key has changed: they lost a password or node, or someone is impersonating them\n", clean(p.Label()))
 		a.next("outrider user key %s", nameFor(p))
 	}
 }
@@ -54,13 +54,13 @@ func (a *app) userKeyCmd() *cobra.Command {
 	var accept bool
 	c := &cobra.Command{
 		Use:   "key USER [DIGITS]",
-		Short: "Compare a person's key, or accept a changed one",
-		Long: `Key shows six groups of digits that stand for a person's key. The person sees the
-same digits on their node, with the same command and their own name. Ask for them
-by voice or face to face, and type what you hear behind the name: then the key is
-marked as compared. Digits that differ mean that somebody else holds this key.
+		Short: "Verify a user's fingerprint, or accept a changed key",
+		Long: `Key shows a user's fingerprint: six groups of digits. The user sees the same
+digits by running this command with their own name. Have them read the digits to
+you by voice or in person, and pass them as DIGITS to mark the key as verified.
+If they differ, the key belongs to someone else.
 
-With --accept a changed key is taken without a comparison, and the warning ends.`,
+--accept accepts a changed key without verification and clears the warning.`,
 		Example:     "  outrider user key bravo\n  outrider user key bravo 48213 00917 55120 39044 71286 62035\n  outrider user key bravo --accept",
 		Args:        cobra.RangeArgs(1, 7),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
@@ -71,7 +71,7 @@ With --accept a changed key is taken without a comparison, and the warning ends.
 			return a.userKey(cmd.Context(), args[0], strings.Join(args[1:], ""), accept)
 		},
 	}
-	c.Flags().BoolVar(&accept, "accept", false, "take a changed key without a comparison")
+	c.Flags().BoolVar(&accept, "accept", false, "accept a changed key without verifying it")
 	return c
 }
 
@@ -90,8 +90,8 @@ func (a *app) userKey(ctx context.Context, who, heard string, accept bool) error
 	}
 	switch {
 	case heard != "" && (p.Fingerprint == "" || onlyDigits(heard) != onlyDigits(p.Fingerprint)):
-		return &failure{exit: exitConflict, code: "other_key", message: fmt.Sprintf("these are not the digits of %s's key here: %s", p.Label(), p.Fingerprint),
-			hint: "ask again, digit by digit; if they still differ, somebody else holds this key: write nothing to it, and tell an admin"}
+		return &failure{exit: exitConflict, code: "other_key", message: fmt.Sprintf("the digits do not match the fingerprint of %s's key: %s", p.Label(), p.Fingerprint),
+			hint: "check each digit again; if they still differ, the key belongs to someone else: send nothing, and tell an admin"}
 	case heard == "" && !accept:
 		if a.json {
 			return a.emit(struct { // the digits also where there are none yet
@@ -109,24 +109,24 @@ func (a *app) userKey(ctx context.Context, who, heard string, accept bool) error
 	}
 	return a.answer(raw, func() {
 		if accept {
-			a.printf("the key of %s is accepted; it was not compared\n", clean(p.Label()))
+			a.printf("the key of %s is accepted, but not verified\n", clean(p.Label()))
 			return
 		}
-		a.printf("the key of %s is compared and right\n", clean(p.Label()))
+		a.printf("the key of %s is verified\n", clean(p.Label()))
 	})
 }
 
 func (a *app) showKey(p wire.User) {
-	state := "not compared yet"
+	state := "not verified"
 	switch {
 	case p.Self:
 		state = "yours: read these digits to whoever asks for them"
 	case p.KeyChanged:
-		state = "ANOTHER KEY THAN BEFORE, not compared yet"
+		state = "KEY CHANGED, not verified"
 	case p.Verified:
-		state = "compared"
+		state = "verified"
 	}
-	a.printf("%-11s %s\n%-11s %s\n%-11s %s\n", "key of", clean(p.Label()), "digits", clean(p.Fingerprint), "state", state)
+	a.printf("%-11s %s\n%-11s %s\n%-11s %s\n", "key of", clean(p.Label()), "fingerprint", clean(p.Fingerprint), "state", state)
 	if !p.Self && !p.Verified {
 		a.next("outrider user key %s DIGITS, with what they read to you; or --accept in place of the digits", nameFor(p))
 	}
@@ -140,7 +140,7 @@ func pick(list []wire.User, who string) (wire.User, error) {
 	found := typed.Named(list, func(p wire.User) string { return p.Name }, who)
 	switch len(found) {
 	case 0:
-		return wire.User{}, &failure{exit: exitMissing, code: "not_found", message: fmt.Sprintf("nobody known here is called %q", shorten(who)), next: "outrider user list"}
+		return wire.User{}, &failure{exit: exitMissing, code: "not_found", message: fmt.Sprintf("no known user is called %q", shorten(who)), next: "outrider user list"}
 	case 1:
 		return found[0], nil
 	}
@@ -154,5 +154,5 @@ func namesakes(found []wire.User, who string) error {
 		ids = append(ids, p.ID+" for "+p.Name)
 	}
 	return &failure{exit: exitConflict, code: "ambiguous", message: fmt.Sprintf("%d people are called %q", len(found), shorten(who)),
-		hint: "use the identifier: " + strings.Join(ids, ", "), next: "outrider user list"}
+		hint: "use the id: " + strings.Join(ids, ", "), next: "outrider user list"}
 }

@@ -24,16 +24,16 @@ type photoFlags struct {
 func (a *app) photoCmd() *cobra.Command {
 	var f photoFlags
 	c := &cobra.Command{
-		Use: "photo TO FILE", Short: "Send a photo or a video without its place",
-		Long: `Photo sends a JPEG, PNG, MP4 or MOV without the place, time and camera that are
-written in it. A small preview arrives before the file.
+		Use: "photo TO FILE", Short: "Send a photo or video without location metadata",
+		Long: `Photo sends a JPEG, PNG, MP4 or MOV without its location, time and camera
+metadata. A small preview arrives before the file.
 
   --size small     at most 640 pixels on the longer side
   --size medium    at most 1,280
-  --size full      every pixel as it is
-  --size original  every byte as it is, with the place
+  --size full      full resolution
+  --size original  the unchanged file, including location metadata
 
-A video's preview and its smaller sizes need ffmpeg on this machine.`,
+Video previews and smaller video sizes need ffmpeg on this machine.`,
 		Example: "  outrider photo bravo bridge.jpg --size small\n  outrider photo group:Convoy ford.mov",
 		Args:    cobra.ExactArgs(2), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.send(cmd.Context(), a, args[0], args[1]) },
@@ -67,7 +67,7 @@ func (f photoFlags) send(ctx context.Context, a *app, to, path string) error {
 	}
 	made, err := photo.Make(ctx, file, cmp.Or(f.name, filepath.Base(path)), size)
 	if refusal, is := errors.AsType[photo.Refusal](err); is {
-		return &failure{exit: exitUsage, code: "not_that_size", message: clean(path) + ": " + string(refusal), hint: "nothing was sent; --size says how it goes"}
+		return &failure{exit: exitUsage, code: "not_that_size", message: clean(path) + ": " + string(refusal), hint: "nothing was sent; try another --size"}
 	} else if err != nil {
 		return err
 	}

@@ -20,9 +20,9 @@ func pictureCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "export",
 		Short: "Write positions, tracks and map objects as KML or GeoJSON",
-		Long: `Export writes what you know of the map for other programs: where everybody is, the
-way they came, and what was marked. --since and --until take a span before now or
-a time. What is written is in the clear, and does not end with the positions.`,
+		Long: `Export writes the positions, tracks and map objects that you can see, for use in
+other programs. --since and --until take a time, or a duration before now. The
+export is unencrypted and does not expire.`,
 		Example:     "  outrider location export --output now.kml\n  outrider location export --format geojson --since 2h --until 2026-03-01T12:00:00Z",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
@@ -45,7 +45,7 @@ func (f pictureFlags) query(asJSON bool) (url.Values, error) {
 	case f.format != "kml" && f.format != "geojson":
 		return nil, usageError("--format is kml or geojson")
 	case f.format == "kml" && asJSON && f.output == "-":
-		return nil, usageError("KML is no JSON: add --output, or leave out --json")
+		return nil, usageError("KML is not JSON: add --output, or leave out --json")
 	}
 	q := url.Values{"format": {f.format}}
 	for name, v := range map[string]string{"since": f.since, "until": f.until} {
@@ -55,7 +55,7 @@ func (f pictureFlags) query(asJSON bool) (url.Values, error) {
 		if _, err := time.Parse(time.RFC3339, v); err == nil {
 			q.Set(name, v)
 		} else if v != "" {
-			return nil, usageError("--%s takes a span such as 2h, or a time such as 2026-03-01T12:00:00Z", name)
+			return nil, usageError("--%s takes a duration such as 2h, or a time such as 2026-03-01T12:00:00Z", name)
 		}
 	}
 	return q, nil

@@ -56,35 +56,33 @@ func (a *app) configNewCmd() *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
 		Use:   "export GROUP",
-		Short: "Issue a group's policy as link, QR code and file",
-		Long: `New makes the next version of the policy of a security group and signs it with
-the admin key, which needs no network and nobody in reach. It prints a link, on a
-terminal as a QR code too, and the password made for it; --out writes the same as
-a file. Whoever applies it on a node of this network (outrider config apply) puts
-it in force there.
+		Short: "Issue a policy as a link, QR code or file",
+		Long: `Export creates the next version of a security group's policy and signs it with
+the admin key, offline. It prints a policy link (on a terminal also as a QR
+code) and its password; --out writes it to a file. It takes effect on each node
+where someone runs "outrider policy apply".
 
-The group "default" is everybody who is in no other. What is not given stays as it
-was in the version before; a new group allows everything.
+The group "default" is everyone who is in no other. Options that you omit keep
+their previous values; a new group allows everything.
 
-  --files off      no file attachments and no voice memos: none is sent, none opened
-  --location off   no positions are shared and none shown
+  --files off      files and voice notes cannot be sent or opened
+  --location off   positions are neither shared nor shown
   --read-receipts off
-                   nobody is told who has read a message, only that it arrived
-  --previews off   notifications of phones show no text, at most the sender
-  --keep-days N    drawers shred what was saved more than N days ago; 0: no limit
-  --atak off       members have no TAK client, and are on the map of none
-  --compliance U   the user U archives everything said from the next full minute on;
-                   all members see that
-  --room TITLE     every member is in this room, and nobody else
+                   senders see delivery, but not who has read a message
+  --previews off   phone notifications show no text, at most the sender
+  --keep-days N    saved files are erased after N days; 0 for no limit
+  --atak off       members cannot use TAK clients and do not appear on them
+  --compliance U   user U archives all messages from the next full minute on;
+                   all members can see this
+  --room TITLE     a room of exactly the group's members
   --network-room TITLE
-                   everybody of the network is in this room
+                   a room of everyone in the network
 
-A link may go without a password (--no-password): then only nodes of this network
-can open it. A file or a code to print needs one. With a compliance reader a link
-is good for a day at most, else for up to 30 days. --again prints the newest link
-once more.`,
-		Example: "  outrider config new convoy --member bravo --member charlie --files off --out convoy.orc\n" +
-			"  outrider config new default --location off --no-password\n  outrider config new convoy --again",
+With --no-password only nodes of this network can decrypt the link. Files and
+printed QR codes always need a password. A link is valid for up to 30 days, or
+one day if it names an archive user. --again reprints the newest link.`,
+		Example: "  outrider policy export convoy --member bravo --member charlie --files off --out convoy.orc\n" +
+			"  outrider policy export default --location off --no-password\n  outrider policy export convoy --again",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE:        func(cmd *cobra.Command, args []string) error { return a.configNew(cmd, args[0], f) },
@@ -92,7 +90,7 @@ once more.`,
 	fl := c.Flags()
 	issueFlags(c, &f)
 	fl.BoolVar(&f.open, "no-password", false, "a link without a password, for nodes of this network only")
-	fl.BoolVar(&f.again, "again", false, "print the newest link of the group once more; its password is not kept")
+	fl.BoolVar(&f.again, "again", false, "reprint the group's newest link; its password is not stored")
 	fl.StringVar(&f.out, "out", "", "write it to this file too (name.orc)")
 	fl.StringVar(&f.qrFile, "qr-file", "", "write the QR code to this file, .png or .svg")
 	fl.BoolVar(&f.noQR, "no-qr", false, "do not draw the link as a QR code (none is drawn unless the output is a terminal)")
@@ -104,15 +102,15 @@ func (a *app) configPushCmd() *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
 		Use:   "set GROUP",
-		Short: "Issue a group's policy into the mesh",
-		Long: `Push makes the next version of a group's policy and brings it into the mesh, where
-it goes right behind FLASH to every node. What was pushed outranks every link and
-file of the group. Without a running node it leaves with the next outrider up.
-What is not given stays as it was in the version before. A user named with
---compliance archives everything said from the next full minute on.
+		Short: "Change a policy and send it over the mesh",
+		Long: `Set creates the next version of a security group's policy and sends it to every
+node, with precedence just below FLASH. It overrides all exported links and
+files for the group. If the node is stopped, it is sent at the next start.
+Options that you omit keep their previous values. A user named with --compliance
+archives all messages from the next full minute on.
 
-Before it asks for the password it says what will change, and for whom.`,
-		Example:     "  outrider config push convoy --files on\n  outrider config push convoy --add delta --remove bravo --dry-run\n  outrider config push default --compliance archive\n  outrider config push convoy --room Convoy",
+It shows what will change, and for whom, before asking for the password.`,
+		Example:     "  outrider policy set convoy --files on\n  outrider policy set convoy --add delta --remove bravo --dry-run\n  outrider policy set default --compliance archive\n  outrider policy set convoy --room Convoy",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -133,11 +131,10 @@ func (a *app) configExpireCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "withdraw GROUP",
 		Short: "Withdraw a group's policy",
-		Long: `Expire takes a group's policy back: every version so far, links and files included,
-counts no more on any node that hears of it, and can be applied nowhere. The
-group's members are then ruled by the other groups they are in, or by "default".
-It goes by the mesh; a later version can be issued as before.`,
-		Example:     "  outrider config expire convoy",
+		Long: `Withdraw invalidates all versions of a security group's policy, including links
+and files, on every node that the command reaches over the mesh. The members
+then follow their other groups, or "default". You can issue a new version later.`,
+		Example:     "  outrider policy withdraw convoy",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -150,17 +147,17 @@ It goes by the mesh; a later version can be issued as before.`,
 
 func issueFlags(c *cobra.Command, f *configFlags) {
 	fl := c.Flags()
-	fl.StringSliceVar(&f.members, "member", nil, "a member of the group, name or id; all of them: those not named are no members any more")
-	fl.StringSliceVar(&f.add, "add", nil, "one more member, name or id; the others stay")
-	fl.StringSliceVar(&f.remove, "remove", nil, "a member who leaves; the others stay")
-	fl.BoolVar(&f.isNew, "new", false, "the group is meant to be new: do not ask, though another has nearly its name")
+	fl.StringSliceVar(&f.members, "member", nil, "a member's name or id (repeatable); replaces the member list")
+	fl.StringSliceVar(&f.add, "add", nil, "add a member, by name or id")
+	fl.StringSliceVar(&f.remove, "remove", nil, "remove a member, by name or id")
+	fl.BoolVar(&f.isNew, "new", false, "create the group without asking, even if another has a similar name")
 	switchFlags(c)
-	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room of all members; all of them: those not named are frozen; none: no room")
-	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "the same for a room of everybody in the network")
-	fl.StringArrayVar(&f.clear, "in-the-clear", nil, "title of such a room that feeds may send on unsealed; all of them; none: no room")
-	fl.StringVar(&f.compliance, "compliance", "", "the user who archives everything, name or id; none: nobody")
-	fl.StringVar(&f.ttl, "ttl", "", "how long it can be applied, for example 36h or 5d (default 7d; with a reader 24h; pushed: no end)")
-	fl.StringVar(&f.maxAge, "max-age", "", "refuse it when older than this by any time an admin has signed, whatever the clock says")
+	fl.StringArrayVar(&f.rooms, "room", nil, "title of a room for all members (repeatable); rooms not listed are frozen; none for no room")
+	fl.StringArrayVar(&f.networkRooms, "network-room", nil, "like --room, for everyone in the network")
+	fl.StringArrayVar(&f.clear, "in-the-clear", nil, "title of such a room that feeds may forward unencrypted (repeatable); replaces the list; none for no room")
+	fl.StringVar(&f.compliance, "compliance", "", "the archive user, by name or id; none for no archive")
+	fl.StringVar(&f.ttl, "ttl", "", "how long it can be applied, such as 36h or 5d (default 7d; 24h with an archive user; unlimited over the mesh)")
+	fl.StringVar(&f.maxAge, "max-age", "", "reject it once older than this by any admin-signed time, regardless of the node's clock")
 	signFlags(c, f)
 }
 
@@ -265,7 +262,7 @@ func writeCarriers(v wire.IssuedConfig, f configFlags) error {
 	}
 	if f.out != "" {
 		if err := os.WriteFile(f.out, frame, 0o600); err != nil {
-			return &failure{exit: exitSetup, code: "no_file", message: "the config is issued, but its file was not written: " + err.Error(), next: "outrider config new " + v.Group + " --again --out FILE"}
+			return &failure{exit: exitSetup, code: "no_file", message: "the policy is issued, but its file was not written: " + err.Error(), next: "outrider policy export " + v.Group + " --again --out FILE"}
 		}
 	}
 	if f.qrFile != "" {
@@ -277,15 +274,15 @@ func writeCarriers(v wire.IssuedConfig, f configFlags) error {
 func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 	switch {
 	case v.Withdrawn:
-		a.printf("the policy of group %s is withdrawn: no version up to %d counts any more\n", clean(v.Group), v.Sequence)
-		a.printf("it goes to every node by the mesh\n")
+		a.printf("the policy of group %s is withdrawn: versions up to %d are invalid\n", clean(v.Group), v.Sequence)
+		a.printf("it is sent to every node over the mesh\n")
 		return
 	case v.Pushed:
-		a.printf("version %d of group %s goes to every node by the mesh\n", v.Sequence, clean(v.Group))
+		a.printf("version %d of group %s is sent to every node over the mesh\n", v.Sequence, clean(v.Group))
 		a.showSwitches(v.Config)
 		return
 	}
-	a.printf("version %d of group %s, to be used on a node of this network with: outrider config apply\n\n%s\n\n", v.Sequence, clean(v.Group), clean(v.Link))
+	a.printf("version %d of group %s, to be used on a node of this network with: outrider policy apply\n\n%s\n\n", v.Sequence, clean(v.Group), clean(v.Link))
 	if !f.noQR {
 		a.showQR(v.Link)
 	}
@@ -303,7 +300,7 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 	if f.qrFile != "" {
 		a.printf("code       %s\n", clean(f.qrFile))
 	}
-	a.printf("It rules nobody before it is applied or pushed: outrider config push %s sends it to all.\n", clean(v.Group))
+	a.printf("It has no effect until it is applied. To send it to all nodes: outrider policy set %s\n", clean(v.Group))
 }
 
 func (a *app) showSwitches(v wire.Config) {
@@ -325,7 +322,7 @@ func (a *app) showSwitches(v wire.Config) {
 		a.printf("archived   by user %s, whose name has not arrived at this node yet\n", clean(short(v.Compliance)))
 	}
 	if v.Later {
-		a.printf("note: a later version made it; what this one does not know is not enforced here\n")
+		a.printf("note: a newer release issued it; options unknown to this node are not enforced here\n")
 	}
 }
 
@@ -337,7 +334,7 @@ func showDefaultRooms(a *app, v wire.Config) {
 		a.printf("room       %s, for everybody\n", clean(title))
 	}
 	for _, title := range v.Clear {
-		a.printf("unsealed   %s may leave in the clear\n", clean(title))
+		a.printf("feeds      %s may be forwarded unencrypted\n", clean(title))
 	}
 }
 
@@ -355,12 +352,12 @@ func memberNames(list []wire.ConfigUser) string {
 func (a *app) configListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Policies in force here, and configs issued here",
-		Long: `List shows the policy of each security group in force on this node: version, way
-it came, switches, members, and what is past its date. On a node with the admin
-key it also shows what was issued there and can still be applied; a link can be
-printed again with outrider config new GROUP --again.`,
-		Example:     "  outrider config list\n  outrider config list --json",
+		Short: "List active policies and those issued here",
+		Long: `List shows each security group's active policy on this node: version, source,
+options, members and expiry. On an admin's node it also shows the policies
+issued there that can still be applied. To reprint a link, use
+"outrider policy export GROUP --again".`,
+		Example:     "  outrider policy list\n  outrider policy list --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.configList(cmd.Context()) },
@@ -408,9 +405,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		}
 		rows = append(rows, []string{c.Group, fmt.Sprint(c.Sequence), c.Source, onWord[c.Files], onWord[c.Location], dateText(c), who})
 	}
-	a.tableOr("no policy is in force here: everything is allowed", []string{"GROUP", "VERSION", "CAME BY", "FILES", "LOCATION", "DATE", "MEMBERS"}, rows)
+	a.tableOr("no policy applies here: everything is allowed", []string{"GROUP", "VERSION", "SOURCE", "FILES", "LOCATION", "DATE", "MEMBERS"}, rows)
 	for _, r := range readers {
-		a.printf("%s archives everything that is said\n", clean(r.Name))
+		a.printf("%s archives all messages\n", clean(r.Name))
 	}
 	for _, c := range list {
 		showDefaultRooms(a, c)
@@ -418,10 +415,10 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 			a.printf("%s in group %s\n", clean(says), clean(c.Group))
 		}
 		if c.Conflict {
-			a.printf("ALARM: two versions of group %s carry the number %d and differ; the stricter value of each field is in force\n", clean(c.Group), c.Sequence)
+			a.printf("ALARM: two versions of group %s carry the number %d and differ; the stricter value of each field applies\n", clean(c.Group), c.Sequence)
 		}
 		if c.Seen > c.Sequence {
-			a.printf("note: version %d of group %s was seen, but version %d from the %s outranks it\n", c.Seen, clean(c.Group), c.Sequence, clean(c.Source))
+			a.printf("note: version %d of group %s was seen, but version %d from the %s overrides it\n", c.Seen, clean(c.Group), c.Sequence, clean(c.Source))
 		}
 	}
 }
@@ -430,9 +427,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 func dateText(c wire.Config) string {
 	switch {
 	case c.Expires.IsZero():
-		return "no end"
+		return "no expiry"
 	case c.PastDays > 0:
-		return plural(c.PastDays, "day", "days") + " past date"
+		return plural(c.PastDays, "day", "days") + " past expiry"
 	}
 	return "until " + when(c.Expires.Time)
 }

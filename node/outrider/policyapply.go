@@ -13,31 +13,30 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// givenFlags are the flags of config show and config apply.
+// givenFlags are the flags of policy show and policy apply.
 type givenFlags struct{ passwordFile string }
 
 func (a *app) configApplyCmd() *cobra.Command {
 	var f givenFlags
 	c := &cobra.Command{
 		Use:   "apply LINK|FILE|-",
-		Short: "Put a signed config in force on this node",
-		Long: `Apply verifies a config that an admin handed out and puts it in force on this node:
-a link as the argument, a file, a picture (PNG or JPEG) of its QR code, or - for
-standard input. Its password, if it has one, is taken from the same text or asked
-for. Nothing is sent, and nobody need be in reach.
+		Short: "Apply an exported policy on this node",
+		Long: `Apply verifies an exported policy and applies it on this node, offline. It takes
+a link, a file, a picture (PNG or JPEG) of the QR code, or - for standard input.
+If there is a password, it is read from the same text or prompted for.
 
-It changes nothing when the config is damaged, altered, of another network, ended,
-not by an admin, or older than what this node knows; the answer says which. What
-was pushed by the mesh outranks a file, a file a link; within one kind the higher
-version counts, whenever it came.`,
-		Example:     "  outrider config apply convoy.orc\n  outrider config apply photo.jpg\n  outrider config apply 'outrider://c/#...'\n  outrider config apply - --password-file link.pw < link.txt",
+A policy is rejected, with the reason, if it is corrupt, altered, from another
+network, expired, not signed by an admin, or older than this node's. A policy
+from the mesh overrides one from a file, and a file overrides a link. Among
+those of one kind, the highest version applies.`,
+		Example:     "  outrider policy apply convoy.orc\n  outrider policy apply photo.jpg\n  outrider policy apply 'outrider://c/#...'\n  outrider policy apply - --password-file link.pw < link.txt",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.configGiven(cmd.Context(), args[0], f, "/v1/configs/apply", a.showApplied)
 		},
 	}
-	passwordFlag(c, &f.passwordFile, "password-file", "the config's password")
+	passwordFlag(c, &f.passwordFile, "password-file", "the policy link's password")
 	return c
 }
 
@@ -58,7 +57,7 @@ func (a *app) configGiven(ctx context.Context, arg string, f givenFlags, path st
 	defer done()
 	q := map[string]any{"link": deeplink.Link(frame), "file": file}
 	if deeplink.NeedsPassword(frame) {
-		p, err := a.linkPassword(ctx, given, f.passwordFile, "Password of the config")
+		p, err := a.linkPassword(ctx, given, f.passwordFile, "Password of the policy")
 		if err != nil {
 			return err
 		}
@@ -87,7 +86,7 @@ func (a *app) readConfig(arg string, alone bool) (found deeplink.Found, file boo
 	}
 	err = badLink(arg != "-" && !strings.Contains(arg, "#"), err)
 	if f, ok := errors.AsType[*failure](err); ok && f.message == api.Sentence(deeplink.ErrDamaged) {
-		f.message = "this config is damaged or not whole"
+		f.message = "this policy is damaged or incomplete"
 	}
 	return found, file, err
 }
@@ -112,15 +111,15 @@ func (a *app) showChanges(v wire.OpenedConfig) {
 	case !v.Changed:
 		a.printf("  nothing changes: this node knows it already\n")
 	case !v.InForce:
-		a.printf("  it is kept, but something that outranks it stays in force\n")
+		a.printf("  it is stored, but another version overrides it\n")
 	case len(v.Changes) == 0:
 		a.printf("  nothing changes for the users of this node\n")
 	}
 	if v.Conflict {
-		a.printf("ALARM: two versions of this group carry the number %d and differ. The stricter value\nof each field is in force. Ask the admin to issue a new version.\n", v.Sequence)
+		a.printf("ALARM: two versions of this group carry the number %d and differ. The stricter value\nof each field applies. Ask the admin to issue a new version.\n", v.Sequence)
 	}
 	if v.Unverified {
-		a.printf("note: this node's clock is not confirmed; the dates are judged again when it is\n")
+		a.printf("note: this node's clock is not trusted; the dates are checked again once it is\n")
 	}
 }
 

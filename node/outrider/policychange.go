@@ -16,19 +16,19 @@ func configBackCmd(a *app) *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
 		Use:   "undo GROUP [VERSION]",
-		Short: "Bring an earlier version of a group's policy back",
-		Long: `Back pushes a new version that says what an earlier one said: members, switches,
-rooms and who archives. Without VERSION it is the one before the newest, so back
-undoes a push or an expire, and a second back undoes the first. "outrider config
-list" shows the versions: the last 400 that were issued on this node.`,
-		Example:     "  outrider config back convoy\n  outrider config back convoy 3 --dry-run",
+		Short: "Restore an earlier version of a policy",
+		Long: `Undo sends a new version with the members, options, rooms and archive user of an
+earlier one. The default is the previous version, so it reverts a set or
+withdraw, and a second undo reverts the first. "outrider policy list" shows the
+last 400 versions issued on this node.`,
+		Example:     "  outrider policy undo convoy\n  outrider policy undo convoy 3 --dry-run",
 		Args:        cobra.RangeArgs(1, 2),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			var version uint64
 			if len(args) == 2 {
 				if version, err = strconv.ParseUint(args[1], 10, 64); err != nil || version == 0 {
-					return usageError("VERSION %q: give a number from outrider config list", shorten(args[1]))
+					return usageError("VERSION %q: give a number from outrider policy list", shorten(args[1]))
 				}
 			}
 			f.isNew = true // only a group that has had versions can go back
@@ -41,7 +41,7 @@ list" shows the versions: the last 400 that were issued on this node.`,
 
 // signFlags are those of every verb that signs a policy.
 func signFlags(c *cobra.Command, f *configFlags) {
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "say what would change and for whom, and change nothing")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would change and for whom, and change nothing")
 	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
 }
 

@@ -18,10 +18,11 @@ func configGuestsCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "guests",
 		Short: "List, block and unblock guests",
-		Long: `Guests lists the guests that this node has heard of, and which of them are blocked.
-A blocked guest writes and calls with nobody. The block is the security group
-` + blockedGuests + `, which has --guests off and is pushed as any policy is.`,
-		Example:     "  outrider config guests\n  outrider config guests block visitor",
+		Long: `Guests lists the guests known to this node and which are blocked. A blocked
+guest cannot message or call anyone. Blocking uses the security group
+` + blockedGuests + `,
+whose policy has --guests off and is sent over the mesh like any other.`,
+		Example:     "  outrider policy guests\n  outrider policy guests block visitor",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitRefused, exitMissing, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -37,18 +38,18 @@ A blocked guest writes and calls with nobody. The block is the security group
 			for _, p := range all.People {
 				rows = append(rows, []string{p.Name, short(p.UserID), p.State, map[bool]string{true: "blocked"}[slices.Contains(p.Groups, blockedGuests)]})
 			}
-			a.tableOr("this node has heard of no guest", []string{"NAME", "ID", "STATE", ""}, rows)
+			a.tableOr("no guests are known to this node", []string{"NAME", "ID", "STATE", ""}, rows)
 			return a.werr
 		},
 	}
 	c.AddCommand(
-		guestVerb(a, "block", "Keep a guest from writing and calling with anybody",
-			"Block pushes a policy by which the guest writes and calls with nobody. What they send\nmeanwhile stays unopened. To end a guest for good: outrider revoke user.",
+		guestVerb(a, "block", "Block a guest's messages and calls",
+			"Block sends a policy that stops the guest's messages and calls. What they send\nmeanwhile is withheld. To remove a guest permanently: outrider revoke user.",
 			func(q *wire.NewConfig, id string) {
 				q.Add, q.Settings = []string{id}, map[string]string{"guests": policy.Off}
 			}),
-		guestVerb(a, "unblock", "Let a blocked guest write again",
-			"Unblock pushes a policy by which the guest writes again. What stayed unopened is shown.",
+		guestVerb(a, "unblock", "Unblock a guest",
+			"Unblock sends a policy that lets the guest write again. Withheld messages appear.",
 			func(q *wire.NewConfig, id string) { q.Remove = []string{id} }))
 	return c
 }
@@ -57,7 +58,7 @@ func guestVerb(a *app, name, short, long string, change func(q *wire.NewConfig, 
 	f := configFlags{isNew: true}
 	c := &cobra.Command{
 		Use: name + " GUEST", Short: short, Long: long,
-		Example:     "  outrider config guests " + name + " visitor",
+		Example:     "  outrider policy guests " + name + " visitor",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -69,7 +70,7 @@ func guestVerb(a *app, name, short, long string, change func(q *wire.NewConfig, 
 				return !p.Guest || p.UserID != args[0] && !typed.SameName(p.Name, args[0])
 			})
 			if len(found) != 1 {
-				return &failure{exit: exitMissing, code: "not_found", message: fmt.Sprintf("%d guests are called %q here; give the name or id of one", len(found), shorten(args[0])), next: "outrider config guests --json"}
+				return &failure{exit: exitMissing, code: "not_found", message: fmt.Sprintf("%d guests are called %q here; give the name or id of one", len(found), shorten(args[0])), next: "outrider policy guests --json"}
 			}
 			q := wire.NewConfig{Group: blockedGuests, Push: true}
 			change(&q, found[0].UserID)

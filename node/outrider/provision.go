@@ -79,9 +79,16 @@ type joined struct {
 func (a *app) initCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "init",
-		Short: "Make a new node in its folder",
-		Long: `Init makes the node's folder, its keys and a settings file with every default
-explained. It changes nothing in a folder that holds a node already.`,
+		Short: "Create a node",
+		Long: `Init creates the data directory, the node's keys and a settings file that
+explains every default. It never changes an existing node.
+
+All commands use the first of these as the data directory:
+
+  --dir
+  $OUTRIDER_DIR
+  /var/lib/outrider         for root, or if a node runs there and you have none
+  ~/.local/share/outrider   or $XDG_DATA_HOME/outrider`,
 		Example:     "  outrider init\n  outrider init --dir /srv/outrider",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitConflict, exitSetup),
@@ -107,8 +114,8 @@ explained. It changes nothing in a folder that holds a node already.`,
 func (a *app) networkCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "network",
-		Short:   "Found a network",
-		Long:    "Network founds a new network with this node as its first.",
+		Short:   "Create a network",
+		Long:    "Network creates a new network with this node as its first member.",
 		Example: "  outrider network create eagle",
 	}
 	c.AddCommand(a.networkCreateCmd())
@@ -119,13 +126,14 @@ func (a *app) networkCreateCmd() *cobra.Command {
 	var preset, passwordFile, sheetFile string
 	c := &cobra.Command{
 		Use:   "create NAME",
-		Short: "Found a network and become its admin",
-		Long: `Create makes a network: its root record, signed twice, and an admin key, which is
-sealed under the password asked for and stays on this node. The preset bounds
-how long messages live and are carried: standard 30 days, lean 6, opsec 3.
+		Short: "Create a network and become its admin",
+		Long: `Create generates a network's root key and an admin key, which stays on this
+node, encrypted with the password you choose. The preset limits message
+lifetime: standard 30 days, lean 6, opsec 3.
 
-It ends with the network's recovery sheet, on a terminal or in the file of --sheet.
-The root key stays on this node until the sheet is confirmed: outrider admin sheet.`,
+It then shows the network's recovery phrase on the terminal, or writes it to
+--sheet. The root key stays on this node until you confirm the phrase; see
+"outrider admin sheet".`,
 		Example:     "  outrider network create eagle\n  outrider network create eagle --preset lean --password-file admin.pw",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitSetup),
@@ -190,21 +198,19 @@ func (a *app) userAddCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user to the network",
-		Long: `Add issues a user, which needs the network's admin password. Without --here it
-prints a join link for another node, on a terminal of 105 columns as a QR code
-too, the password of the link, when the link expires, and the addresses inside:
-those of this machine's interfaces, at most 3, unless --address names others. Tell link
-and password apart from each other: who has both can join. With --address
-127.0.0.1 the link is for trying a second node on this machine, and no other.
+		Long: `Add issues a user's join link and needs the admin password. It prints the link
+(as a QR code too on a terminal of 105 columns), its password, its expiry and
+the addresses in it: up to 3 of this machine's, or those from --address. Send
+the link and the password separately, because anyone with both can join. With
+--address 127.0.0.1 the link works only for a second node on this machine.
 
-A name is given once, capitals aside, also while its link has not been used.
+Names are unique, ignoring case. An unused link reserves its name.
 
-With --here the user lives on this node; the user's own password is asked for.
+With --here the user is created on this node, and you set their password.
 
-With --again the link is for a user there is, after a forgotten password, a lost
-node or a lost link: it brings them new keys, and everybody sees that their key
-changed.
-On the node where they live: outrider user code NAME --link FILE.`,
+With --again the link gives an existing user new keys, after a lost password,
+node or link. Everyone sees that the key has changed. To use it on their current
+node, run "outrider user code NAME --link FILE".`,
 		Example:     "  outrider user add bravo\n  outrider user add bravo --ttl 48h --address 192.168.7.1\n  outrider user add alice --here",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
@@ -213,10 +219,10 @@ On the node where they live: outrider user code NAME --link FILE.`,
 		},
 	}
 	fl := c.Flags()
-	fl.BoolVar(&f.again, "again", false, "a new link for a user there is: new keys")
-	fl.BoolVar(&f.here, "here", false, "the user lives on this node; no link")
-	fl.StringVar(&f.ttl, "ttl", "7d", "how long the link can be used, 1m to 30d")
-	fl.BoolVar(&f.guest, "guest", false, "a guest: ends on the day set by --ttl, after 7 days at most")
+	fl.BoolVar(&f.again, "again", false, "issue a new join link, with new keys, for an existing user")
+	fl.BoolVar(&f.here, "here", false, "create the user on this node, without a join link")
+	fl.StringVar(&f.ttl, "ttl", "7d", "how long the join link is valid, 1m to 30d")
+	fl.BoolVar(&f.guest, "guest", false, "add a guest, who expires after --ttl (at most 7 days)")
 	fl.BoolVar(&f.noQR, "no-qr", false, "do not draw the link as a QR code (none is drawn unless the output is a terminal)")
 	fl.StringSliceVar(&f.addrs, "address", nil, "address of this node to put into the link, best first; at most 3 (default: the node's own)")
 	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
@@ -238,7 +244,7 @@ func (a *app) addUser(ctx context.Context, name string, f userAddFlags) error {
 	case f.here && f.again:
 		return usageError("--again makes a link; for a user on this node: outrider user code %s", oneWord(shorten(name)))
 	case !f.here && f.passwordFile != "":
-		return usageError("--password-file goes with --here; the password of a link is made by the node")
+		return usageError("--password-file needs --here; the node generates a join link's password")
 	}
 	dir, err := a.dir()
 	if err != nil {
@@ -333,7 +339,7 @@ func (a *app) issueUser(ctx context.Context, dir string, u wire.NewUser) (inv in
 
 func (a *app) showInvitation(inv invitation, next string, qr bool) {
 	if inv.Link == "" {
-		a.printf("user %s lives on this node\n", clean(inv.Name))
+		a.printf("user %s was added on this node\n", clean(inv.Name))
 		a.next("%soutrider login %s", next, oneWord(clean(inv.Name)))
 		return
 	}
@@ -372,17 +378,18 @@ func (a *app) joinCmd() *cobra.Command {
 	var f joinFlags
 	c := &cobra.Command{
 		Use:   "join [LINK]",
-		Short: "Join a network with a link",
-		Long: `Join applies a join link: this node becomes one of the network's, and the user
-named in the link lives on it. The link is an argument, or is read from --file,
-which may be a picture (PNG or JPEG) of its QR code; - reads standard input; with
-none of these it is asked for. A file or standard input may hold other text too: a
-mail, or what "outrider user add" printed. The link's password is taken from there,
-from --password-file, or asked for, and so is a new password for the user's keys on
-this node. Where there is no node yet, join makes one.
+		Short: "Join a network with a join link",
+		Long: `Join adds this node, and the user named in a join link, to a network. It creates
+the node if there is none.
 
-Join succeeds with nobody in reach; the node keeps trying the addresses in the
-link, and join says what may be in the way.`,
+Give the link as an argument, at the prompt, as - for standard input, or with
+--file, which may be a picture (PNG or JPEG) of the QR code. The input may
+contain other text, such as an email or the output of "outrider user add". The
+link's password is read from that text, from --password-file or from a prompt.
+You then set the user's own password.
+
+Joining works offline. The node keeps trying the addresses in the link, and join
+reports what may prevent a connection.`,
 		Example:     "  outrider join\n  outrider join 'outrider://c/#...'\n  outrider join --file bravo.orc\n  outrider join --file photo.jpg\n  outrider join - --password-file link.pw --user-password-file bravo.pw < link.txt",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),

@@ -35,14 +35,14 @@ func qrWriter(path string) func(io.Writer, deeplink.Code) error {
 func writeQR(path, link string) error {
 	code, err := deeplink.QR(link)
 	if err != nil {
-		return &failure{exit: exitUsage, code: "too_large", message: "no QR code: " + err.Error(), hint: "hand it out as a link or as a file (--out)"}
+		return &failure{exit: exitUsage, code: "too_large", message: "no QR code: " + err.Error(), hint: "share it as a link or as a file (--out)"}
 	}
 	var b bytes.Buffer
 	if err := qrWriter(path)(&b, code); err != nil {
 		return fmt.Errorf("QR code: %w", err)
 	}
 	if err := os.WriteFile(path, b.Bytes(), 0o600); err != nil {
-		return &failure{exit: exitSetup, code: "no_file", message: "the config is issued, but its QR code was not written: " + err.Error()}
+		return &failure{exit: exitSetup, code: "no_file", message: "the policy is issued, but its QR code was not written: " + err.Error()}
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func readLinkFile(path string, most int64) (raw []byte, pictured bool, err error
 	text, err := readQR(b)
 	if err != nil {
 		return nil, true, &failure{exit: exitUsage, code: "no_qr", message: shorten(path) + ": " + err.Error(),
-			hint: "take the picture again, sharp and straight, with the white margin around the code; or hand the link over as text"}
+			hint: "take the picture again, sharp and straight, with the white margin around the code; or give the link as text"}
 	}
 	return []byte(text), true, nil
 }

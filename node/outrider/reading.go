@@ -15,7 +15,7 @@ import (
 type reading struct{ mark, keep bool }
 
 func (r *reading) add(c *cobra.Command) {
-	c.Flags().BoolVar(&r.mark, "read", false, "mark what is shown as read (a terminal always does, --json and pipes only with this)")
+	c.Flags().BoolVar(&r.mark, "read", false, "mark the shown messages as read (the default on a terminal, but not with --json or in a pipe)")
 	c.Flags().BoolVar(&r.keep, "keep-unread", false, "mark nothing as read")
 }
 
@@ -44,7 +44,7 @@ func (r reading) tell(ctx context.Context, a *app, c *client, ms []wire.Message,
 		}
 	}
 	if cut > 0 && !a.json {
-		a.printf("%s shown in part only and unread still: outrider message show MESSAGE\n", plural(cut, "message is", "messages are"))
+		a.printf("%s truncated and still unread: outrider message show MESSAGE\n", plural(cut, "message is", "messages are"))
 	}
 	return a.werr
 }

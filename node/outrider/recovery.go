@@ -26,17 +26,17 @@ func (a *app) userCodeCmd() *cobra.Command {
 	var f codeFlags
 	c := &cobra.Command{
 		Use:   "code NAME",
-		Short: "A one-time code, to set a password on the page",
-		Long: `Code lets a person set a password on the node's page, once, within a short time.
-The node must be running; a code ends when it is used, when its time is over, or
-when the node stops.
+		Short: "Create a setup code for the web app",
+		Long: `Code creates a one-time setup code with which a user sets a password in the web
+app. The node must be running. The code is valid until it is used, it expires or
+the node stops.
 
-For a name that is not in the network yet it makes a new user, who lives on this
-node. For a user of this node it is the way back after a forgotten password: the
-user gets a new key, contacts see that the key has changed, and messages from
-before stay sealed. (A recovery sheet avoids that: outrider user sheet.)
+A new name creates a user on this node. For an existing user of this node it
+replaces a forgotten password: the user gets a new key, others see that it has
+changed, and earlier messages stay unreadable. A recovery sheet avoids that; see
+"outrider user sheet".
 
-It needs the admin's key on this node, or a join link from where that key is.`,
+It needs an admin key on this node, or a join link from an admin.`,
 		Example:     "  outrider user code bravo\n  outrider user code bravo --for 1h\n  outrider user code bravo --link bravo.orc --link-password-file bravo.pw",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitConflict, exitBusy),
@@ -45,7 +45,7 @@ It needs the admin's key on this node, or a join link from where that key is.`,
 		},
 	}
 	fl := c.Flags()
-	fl.StringVar(&f.ttl, "for", "15m", "how long the code is good, 1m to 24h")
+	fl.StringVar(&f.ttl, "for", "15m", "how long the code is valid, 1m to 24h")
 	fl.StringVar(&f.link, "link", "", "read a join link from this file; - is standard input")
 	passwordFlag(c, &f.adminFile, "admin-password-file", "the admin password")
 	passwordFlag(c, &f.linkPasswordFile, "link-password-file", "the link's password")
@@ -68,7 +68,7 @@ func (a *app) userCode(ctx context.Context, args []string, f codeFlags) error {
 		}
 	} else {
 		if err := a.mustAdmin(ctx); err != nil {
-			return withHint(err, "not_admin", "or open a link that was made there: outrider user code --link FILE")
+			return withHint(err, "not_admin", "or use a join link from an admin: outrider user code --link FILE")
 		}
 		admin, err := a.password(ctx, f.adminFile, "Admin password")
 		if err != nil {
@@ -113,9 +113,9 @@ func (a *app) codeLink(ctx context.Context, f codeFlags, q *wire.NewCode, name [
 
 func (a *app) showCode(c wire.Code) {
 	if c.NewKey {
-		a.printf("%s lives here already. The code makes a NEW key: contacts see that it has changed,\nand messages from before stay sealed.\n", clean(c.Name))
+		a.printf("%s is already on this node. The code makes a NEW key: others see that it has changed,\nand earlier messages stay unreadable.\n", clean(c.Name))
 	}
-	a.printf("code for %s: %s\ngood once, until %s\n", clean(c.Name), clean(c.Code), when(c.Expires.Time))
+	a.printf("code for %s: %s\nvalid once, until %s\n", clean(c.Name), clean(c.Code), when(c.Expires.Time))
 	at := func(url string) string { return clean(strings.SplitN(url, "#", 2)[0]) }
 	switch {
 	case c.URL != "":
@@ -124,7 +124,8 @@ func (a *app) showCode(c wire.Code) {
 	case c.LocalURL != "":
 		a.printf("enter it at %s on this machine\n", at(c.LocalURL))
 	default:
-		a.printf("The page is off, so it can be entered nowhere yet. Write this into outrider.toml, start the\nnode again, and make a new code:\n\n[page]\nlisten = [\"127.0.0.1\"]\n")
+		a.printf("The web app is off, so the code cannot be entered. Turn it on, restart the node\nand create a new code.\n")
+		a.next("outrider config set page.listen 127.0.0.1")
 	}
 }
 
@@ -133,20 +134,19 @@ func (a *app) userPasswordCmd() *cobra.Command {
 	var endSheet bool
 	c := &cobra.Command{
 		Use:   "password",
-		Short: "Change the password of the user who is logged in",
-		Long: `Password puts the keys of the user who is logged in under another password, of at
-least 12 characters, and the messages here under another key: the earlier password
-opens nothing of them any more, not even with an old copy of the keystore. Other
-sessions of the user end.
+		Short: "Change your password",
+		Long: `Password sets a new password of at least 12 characters and re-keys your messages
+on this node. The old password no longer decrypts them, even with an old copy of
+the keystore. Your other sessions end.
 
-Who had both the earlier password and a copy of this machine's disk has what is on
-the recovery sheet, too. --end-sheet keeps the sheet from opening the messages here;
-a new key (outrider user code) keeps them from acting as this user.`,
+Anyone who had both the old password and a copy of this disk also has your
+recovery phrase. --end-sheet stops the phrase from decrypting the messages here.
+Only a new key (outrider user code) stops them from impersonating you.`,
 		Example:     "  outrider user password\n  outrider user password --end-sheet\n  outrider user password --old-password-file old.pw --password-file new.pw",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitBusy),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			old, err := a.password(cmd.Context(), oldFile, "Password until now")
+			old, err := a.password(cmd.Context(), oldFile, "Current password")
 			if err != nil {
 				return err
 			}
@@ -158,8 +158,8 @@ a new key (outrider user code) keeps them from acting as this user.`,
 			return a.do(cmd.Context(), http.MethodPost, "/v1/password", q, nil, func() { a.printf("the password is changed\n") })
 		},
 	}
-	c.Flags().BoolVar(&endSheet, "end-sheet", false, "the recovery sheet opens no messages on this node any more")
-	passwordFlag(c, &oldFile, "old-password-file", "the password until now")
+	c.Flags().BoolVar(&endSheet, "end-sheet", false, "stop the recovery phrase from decrypting messages on this node")
+	passwordFlag(c, &oldFile, "old-password-file", "the current password")
 	passwordFlag(c, &newFile, "password-file", "the new password")
 	return c
 }
@@ -168,14 +168,14 @@ func (a *app) userSheetCmd() *cobra.Command {
 	var passwordFile, file string
 	c := &cobra.Command{
 		Use:   "sheet",
-		Short: "A recovery sheet of the user who is logged in",
-		Long: `Sheet writes 24 words that bring the user's key back when the password is
-forgotten: on this node with everything that is here, on another node of the
-network without the messages. Who has the words is that user: print the sheet,
-lock it away, and delete the file. It needs the password.
+		Short: "Create your recovery sheet",
+		Long: `Sheet asks for your password and writes your recovery phrase: 24 words that
+restore your key if you forget the password. On this node they also restore your
+messages. Anyone with the phrase can act as you, so print the sheet, lock it
+away and delete the file.
 
-The file is HTML to be printed, or text if its name ends in .txt; without --file
-the words go to standard output. Make a new sheet after a change of key.`,
+The file is printable HTML, or text if its name ends in .txt. Without --file the
+phrase goes to standard output. Make a new sheet after a key change.`,
 		Example:     "  outrider user sheet --file sheet.html\n  outrider user sheet",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitBusy),
@@ -187,7 +187,7 @@ the words go to standard output. Make a new sheet after a change of key.`,
 			return a.sheet(cmd.Context(), password, file)
 		},
 	}
-	c.Flags().StringVar(&file, "file", "", "write the sheet to this new file, readable for its owner only")
+	c.Flags().StringVar(&file, "file", "", "write the recovery sheet to this new file, readable only by its owner")
 	passwordFlag(c, &passwordFile, "password-file", "the password")
 	return c
 }
@@ -264,11 +264,11 @@ func (a *app) userRestoreCmd() *cobra.Command {
 	var wordsFile, passwordFile string
 	c := &cobra.Command{
 		Use:   "restore",
-		Short: "Set a new password with a recovery sheet",
-		Long: `Restore brings a user's key back with the 24 words of a recovery sheet and puts it
-under a new password, of at least 12 characters. On the node where the sheet was
-made the messages there can be read again. On another node of the network the
-user lives from then on too, with the same key.`,
+		Short: "Set a new password with a recovery phrase",
+		Long: `Restore recovers a user's key from the recovery phrase and sets a new password
+of at least 12 characters. On the node where the sheet was made, the messages
+become readable again. On another node of the network, it adds the user there
+with the same key.`,
 		Example:     "  outrider user restore\n  outrider user restore --words-file sheet.words --password-file new.pw",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitRefused, exitConflict, exitBusy),
@@ -284,7 +284,7 @@ user lives from then on too, with the same key.`,
 			return a.restore(cmd.Context(), words, p)
 		},
 	}
-	c.Flags().StringVar(&wordsFile, "words-file", "", "read the 24 words from this file, a sheet as it was written too; - is standard input")
+	c.Flags().StringVar(&wordsFile, "words-file", "", "read the recovery phrase or sheet from this file; - is standard input")
 	passwordFlag(c, &passwordFile, "password-file", "the new password")
 	return c
 }

@@ -25,8 +25,8 @@ func (a *app) repair(forget bool) error {
 	}
 	if home.Locked(dir) {
 		return &failure{
-			exit: exitConflict, code: "running", message: "a node is running on this folder, and has its files open",
-			hint: "it puts damaged files right whenever it starts: start it anew, or stop it and repeat this", next: "systemctl restart outrider",
+			exit: exitConflict, code: "running", message: "a node is running on this data directory",
+			hint: "it repairs corrupt files at each start: restart it, or stop it and try again", next: "systemctl restart outrider",
 		}
 	}
 	before := node.Look(dir).Repairs
@@ -62,7 +62,7 @@ func (a *app) showRepairs(before, found []home.Repair, kept string) {
 		size += r.Size
 	}
 	if size > 0 {
-		a.printf("\nWhat damaged files held is kept in %s (%s).\n%s removes it.\n", clean(kept), bytesText(size), a.inDir("outrider doctor --repair --forget"))
+		a.printf("\nThe corrupt originals are quarantined in %s (%s).\n%s removes them.\n", clean(kept), bytesText(size), a.inDir("outrider doctor --repair --forget"))
 	}
 }
 

@@ -22,14 +22,13 @@ func (a *app) reportCmd() *cobra.Command {
 	var addresses bool
 	c := &cobra.Command{
 		Use:   "report",
-		Short: "Pack what a developer needs into one file",
-		Long: `Report writes one zip file: version, settings, the node's figures, what doctor
-finds, the newest log lines, the stacks of the last crash, and facts of kernel,
-processor, memory and disk. No key, text or position is in it. The names of
-people, and folders that people name, are replaced by words; so are IP addresses
-and host names, unless --addresses is given. It works whether the node runs or
-not. Look into it before you hand it on.`,
-		Example:     "  outrider report\n  outrider report --to /media/stick",
+		Short: "Collect diagnostics for a bug report",
+		Long: `Report writes a zip file with the version, settings, metrics, doctor's findings,
+recent log lines, the last crash's stack traces and system information. It
+contains no keys, messages or positions. User names and personal paths are
+redacted, as are IP addresses and host names unless --addresses is given. The
+node need not be running. Review the file before sharing it.`,
+		Example:     "  outrider report\n  outrider report --to /media/usb",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -44,7 +43,7 @@ not. Look into it before you hand it on.`,
 			return a.werr
 		},
 	}
-	c.Flags().StringVar(&to, "to", ".", "the folder or stick to write to")
+	c.Flags().StringVar(&to, "to", ".", "the directory to write to")
 	c.Flags().BoolVar(&addresses, "addresses", false, "keep IP addresses and host names")
 	return c
 }
@@ -56,7 +55,7 @@ func (a *app) writeReport(ctx context.Context, to string, addresses bool) (strin
 		return "", err
 	}
 	if st, err := os.Stat(to); err != nil || !st.IsDir() {
-		return "", &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + to, hint: "is the stick mounted?"}
+		return "", &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + to, hint: "is the drive mounted?"}
 	}
 	now := time.Now()
 	parts, err := a.reportParts(ctx, dir, now, addresses)
@@ -70,7 +69,7 @@ func (a *app) writeReport(ctx context.Context, to string, addresses bool) (strin
 	}
 	err = errors.Join(report.Write(f, now, parts), f.Sync(), f.Close()) // a stick is pulled out soon
 	if err != nil {
-		err = errors.Join(&failure{exit: exitSetup, code: "not_written", message: "report: " + err.Error(), hint: "is there room on it?"}, os.Remove(path))
+		err = errors.Join(&failure{exit: exitSetup, code: "not_written", message: "report: " + err.Error(), hint: "check the free space"}, os.Remove(path))
 	}
 	return path, err
 }
@@ -132,14 +131,14 @@ func indented(v any) []byte {
 func keepTraces(o *upOptions) (stop func()) {
 	var ends []func() error
 	if l, err := report.OpenLog(o.Dir); err != nil {
-		o.Log.Warn("no log is kept in the folder", "err", err)
+		o.Log.Warn("cannot open the log file", "err", err)
 	} else {
 		kept := slog.NewTextHandler(l, &slog.HandlerOptions{Level: slog.LevelInfo, ReplaceAttr: report.Quiet})
 		o.Log = slog.New(slog.NewMultiHandler(o.Log.Handler(), kept))
 		ends = append(ends, l.Close)
 	}
 	if end, err := report.WatchCrashes(o.Dir); err != nil {
-		o.Log.Warn("the stacks of a crash are not kept", "err", err)
+		o.Log.Warn("cannot open the crash log", "err", err)
 	} else {
 		ends = append(ends, end)
 	}
@@ -147,7 +146,7 @@ func keepTraces(o *upOptions) (stop func()) {
 	return func() {
 		for i := len(ends) - 1; i >= 0; i-- {
 			if err := ends[i](); err != nil {
-				log.Warn("traces not closed", "err", err)
+				log.Warn("cannot close the log files", "err", err)
 			}
 		}
 	}

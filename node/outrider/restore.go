@@ -21,19 +21,18 @@ func (a *app) restoreCmd() *cobra.Command {
 	var f restoreFlags
 	c := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Make a node again from a backup, on this board",
-		Long: `Restore puts what "outrider backup" saved into the node's folder. All of the file is
-read and checked before anything changes. A folder that holds a node is refused;
-with --replace its content is moved into a folder beside.
+		Short: "Restore a node from a backup",
+		Long: `Restore unpacks a backup into the data directory, after verifying the whole
+file. It refuses a directory that holds a node; --replace moves that node aside.
 
-The node then knows that it is a copy. When its users log in, it asks the others
-for what came since the backup, and gets what still lives there. What was burned
-or recalled since stays gone. If the old board turns up, it retires by itself: its
-users can still read there, and are told.
+When users log in, the restored node asks its peers for unexpired messages since
+the backup. Messages that were burned or recalled since then stay erased. If the
+original machine reappears, it retires automatically: its users are notified and
+can still read their messages there.
 
-With --here and without FILE this folder, which another board was restored from,
-goes on as the node, and the other one retires.`,
-		Example:     "  outrider restore /media/stick/outrider-eagle-o5km3mdz-20261222-140000.backup\n  outrider restore node.backup --check\n  outrider restore --here",
+To keep the original instead, run this on it with --here and without FILE. The
+restored copy then retires.`,
+		Example:     "  outrider restore /media/usb/outrider-eagle-o5km3mdz-20261222-140000.backup\n  outrider restore node.backup --check\n  outrider restore --here",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -48,8 +47,8 @@ goes on as the node, and the other one retires.`,
 	}
 	passwordFlag(c, &f.passwordFile, "password-file", "the backup's password")
 	c.Flags().BoolVar(&f.check, "check", false, "read and check the file, and change nothing")
-	c.Flags().BoolVar(&f.replace, "replace", false, "move what is in the folder into one beside")
-	c.Flags().BoolVar(&f.here, "here", false, "this folder goes on, and the board that was restored from its copy retires")
+	c.Flags().BoolVar(&f.replace, "replace", false, "move the existing node's data aside")
+	c.Flags().BoolVar(&f.here, "here", false, "keep this node, and retire the one restored from its backup")
 	return c
 }
 
@@ -77,7 +76,7 @@ func (a *app) restoreNode(ctx context.Context, file string, f restoreFlags) erro
 		if a.json {
 			return a.emit(out)
 		}
-		a.printf("%s is whole: node %s of network %s as it was at %s, %d files, %s\n", clean(file), clean(short(out.Node)), clean(out.Network), when(out.Taken), out.Files, bytesText(out.Bytes))
+		a.printf("%s is intact: node %s of network %s as it was at %s, %d files, %s\n", clean(file), clean(short(out.Node)), clean(out.Network), when(out.Taken), out.Files, bytesText(out.Bytes))
 		return a.werr
 	}
 	if err := asOwner(dir); err != nil {
@@ -96,9 +95,9 @@ func (a *app) restoreNode(ctx context.Context, file string, f restoreFlags) erro
 		a.printf("what was there is in %s; delete it when it is not needed\n", clean(res.Aside))
 	}
 	if res.Settings {
-		a.printf("the settings of this board were kept\n")
+		a.printf("the settings of this machine were kept\n")
 	}
-	a.printf("When users log in, the node asks the others for what came since. If the old board turns up, it retires by itself.\n")
+	a.printf("When users log in, the node asks its peers for newer messages. If the old machine reappears, it retires automatically.\n")
 	a.next("%s, then outrider login NAME", startCommand(dir))
 	return a.werr
 }
@@ -121,7 +120,7 @@ func (a *app) goOn() error {
 	if a.json {
 		return a.emit(saved{Dir: dir})
 	}
-	a.printf("this board goes on; another one with the same node retires when it hears of it\n")
+	a.printf("this machine stays active; any other copy of the node retires when it learns of this\n")
 	a.next("%s, then outrider login NAME", startCommand(dir))
 	return a.werr
 }

@@ -19,22 +19,22 @@ func revokedText(r wire.Revoked) string {
 func (a *app) revokeCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "revoke",
-		Short: "Take back a user or a node for ever",
-		Long: `Revoke takes back what was lost or captured. It needs the network's admin
-password, on the running node that holds the admin key.`,
+		Short: "Revoke a user or node permanently",
+		Long: `Revoke invalidates a lost or captured user or node. Run it on an admin's running
+node, with the admin password.`,
 		Example: "  outrider revoke user bravo\n  outrider revoke node bravo",
 	}
 	c.AddCommand(
-		a.revokeOneCmd("user", "Take back a user", `User takes back a user and all devices of theirs: what they send from then on is
-not accepted by anybody who has heard of it, and nothing more is sealed to them.
-A join link that nobody has used yet is taken back in the same way.
+		a.revokeOneCmd("user", "Revoke a user", `Revoke a user and all their devices. Nodes that know of the revocation reject
+the user's messages and no longer encrypt to them. This also revokes an unused
+join link.
 
-The user's node stays a relay; revoke it as well if it is lost.`),
-		a.revokeOneCmd("node", "Take back a node", `Node takes back a node: whoever hears of it closes the connection to it at once
-and admits it no more. WHO is its id, or the name of the user it was issued for.
+The user's node keeps relaying; if it is lost, revoke it too.`),
+		a.revokeOneCmd("node", "Revoke a node", `Revoke a node. Nodes that learn of the revocation disconnect it at once and
+reject it from then on. WHO is its id, or the name of the user it was issued
+for.
 
-Users with keys on that node are not taken back with it; revoke those as well if
-the node is lost.`),
+Users with keys on that node are not revoked; if it is lost, revoke them too.`),
 		revokeListCmd(a),
 	)
 	return c
@@ -47,9 +47,9 @@ func (a *app) revokeOneCmd(kind, short, long string) *cobra.Command {
 		Short: short,
 		Long: long + `
 
-Nobody is ever un-revoked: whoever is to come back gets a new link, by
-outrider user add NAME --again. The name is never given to another person. Each
-revocation also starts a new network secret, which the revoked are never handed.`,
+A revocation cannot be undone. To let a user return, issue a new join link with
+"outrider user add NAME --again". A name is never given to another person. Each
+revocation rotates the network secret, and revoked nodes never get the new one.`,
 		Example:     "  outrider revoke " + kind + " bravo\n  outrider revoke " + kind + " bravo --admin-password-file admin.pw",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
@@ -85,6 +85,6 @@ func (a *app) adminPassword(ctx context.Context, in *wire.AdminCall, file string
 }
 
 func (a *app) showRevoked(r wire.Revoked) {
-	a.printf("%s %s is revoked; the network secret is now of generation %d\n", clean(r.Kind), clean(revokedText(r)), r.Generation)
-	a.printf("nodes that are out of reach hear of it at their next contact\n")
+	a.printf("%s %s is revoked; the network secret was rotated\n", clean(r.Kind), clean(revokedText(r)))
+	a.printf("unreachable nodes learn of it at their next contact\n")
 }

@@ -31,17 +31,18 @@ func (v roomVerbs) example(lines ...string) string {
 }
 
 func (a *app) groupCmd() *cobra.Command {
-	return roomVerbs{a, "group"}.command("Write with several people as equals", `A group is a conversation of up to `+strconv.Itoa(chat.MaxInRoom)+` people. Every member adds, removes and renames,
-with no server, also while the network is split. "outrider room" has moderators.
+	return roomVerbs{a, "group"}.command("Create and manage group chats", `A group is a conversation of up to `+strconv.Itoa(chat.MaxInRoom)+` users.
+Any member can add and remove members or rename it, even during a partition. For
+a moderated conversation, see "outrider room".
 
-Wherever a command takes a person to write to, group:TITLE names the group.`)
+Use group:TITLE wherever a command takes a recipient.`)
 }
 
 func (a *app) roomCmd() *cobra.Command {
-	return roomVerbs{a, "room"}.command("Write with several people, under moderators", `A room is a group in which only moderators change members and settings. It can set
-timers for all messages, and keep members from writing.
+	return roomVerbs{a, "room"}.command("Create and manage moderated rooms", `A room is a group in which only moderators change members and settings. It can
+set timers for all messages and be read-only for members.
 
-Wherever a command takes a person to write to, room:TITLE names the room.`)
+Use room:TITLE wherever a command takes a recipient.`)
 }
 
 func (v roomVerbs) command(short, long string) *cobra.Command {
@@ -65,9 +66,10 @@ func (v roomVerbs) create() *cobra.Command {
 	var groups []string
 	c := &cobra.Command{
 		Use:   "create TITLE [USER...]",
-		Short: "Make a " + v.word,
-		Long: "Create makes a " + v.word + ` of you and the users. It returns when that is safe on this
-node's disk; the others learn of it with the next contact.`,
+		Short: "Create a " + v.word,
+		Long: "Create makes a " + v.word + ` with you and the given users.
+It returns once that is saved on this node; the others learn of it at the next
+contact.`,
 		Example:     v.example("create Convoy bravo charlie", `create "2nd section" bravo --description "callsign 21"`, "create Convoy --security-group convoy"),
 		Args:        cobra.MinimumNArgs(1),
 		Annotations: exits(roomExits...),
@@ -85,7 +87,7 @@ node's disk; the others learn of it with the next contact.`,
 	}
 	f.add(c, v.group())
 	securityGroupFlag(c, &groups)
-	c.Flags().StringVar(&once, "once", "", "name this act: repeated under the same name it makes no second "+v.word)
+	c.Flags().StringVar(&once, "once", "", "idempotency key: repeating the command with it creates no second "+v.word)
 	return c
 }
 
@@ -119,8 +121,8 @@ func (v roomVerbs) make(ctx context.Context, in wire.NewRoom, once string) error
 func (v roomVerbs) list() *cobra.Command {
 	return &cobra.Command{
 		Use:         "list",
-		Short:       "Your groups and rooms",
-		Long:        "List shows your groups and rooms. One that you have left stays until its messages\nhave ended.",
+		Short:       "List your groups and rooms",
+		Long:        "List shows your groups and rooms. One that you have left stays until its messages\nexpire.",
 		Example:     v.example("list"),
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),
@@ -140,7 +142,7 @@ func (v roomVerbs) list() *cobra.Command {
 func (v roomVerbs) show() *cobra.Command {
 	return &cobra.Command{
 		Use:         "show TITLE",
-		Short:       "Members, settings, and who changed what",
+		Short:       "Show members, settings and change history",
 		Long:        "Show prints a " + v.word + ", named by its title or its id, as this node knows it.",
 		Example:     v.example("show Convoy"),
 		Args:        cobra.ExactArgs(1),
@@ -180,15 +182,15 @@ func (v roomVerbs) add() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "add TITLE [USER...]",
 		Aliases: []string{"approve"},
-		Short:   "Add people, or approve who asks to join",
-		Long:    "Add lets people in. They read what is written from now on, and nothing from before.",
+		Short:   "Add members or approve join requests",
+		Long:    "Add adds members. They can read new messages, but not earlier ones.",
 		Example: v.example("add Convoy delta echo", "add Convoy --security-group medics"),
 		Args:    cobra.MinimumNArgs(1),
 	}
 	securityGroupFlag(c, &groups)
 	return v.changing(c, func(names []string) (any, error) {
 		if len(names)+len(groups) == 0 {
-			return nil, &failure{exit: exitUsage, code: "usage", message: "add whom? Name people, or a --security-group", next: c.CommandPath() + " --help"}
+			return nil, &failure{exit: exitUsage, code: "usage", message: "nobody to add: give users or --security-group", next: c.CommandPath() + " --help"}
 		}
 		return wire.RoomPeople{Members: names, SecurityGroups: groups}, nil
 	})
@@ -197,9 +199,10 @@ func (v roomVerbs) add() *cobra.Command {
 func (v roomVerbs) remove() *cobra.Command {
 	return v.changing(&cobra.Command{
 		Use:   "remove TITLE USER...",
-		Short: "Remove people",
-		Long: `Remove puts people out. They cannot read what members write after hearing of it.
-Members who are cut off go on writing to them until they hear.`,
+		Short: "Remove members",
+		Long: `Remove removes members. They cannot decrypt messages from senders who know of
+the removal. Members who are offline keep sending to them until they learn of
+it.`,
 		Example: v.example("remove Convoy delta"),
 		Args:    cobra.MinimumNArgs(2),
 	}, people)
@@ -208,10 +211,10 @@ Members who are cut off go on writing to them until they hear.`,
 func (v roomVerbs) leave() *cobra.Command {
 	return v.changing(&cobra.Command{
 		Use:   "leave TITLE",
-		Short: "Leave it",
-		Long: `Leave takes you out and tells the others. Your messages there stay until they end.
-The owner of a room first hands it over: outrider room role TITLE owner USER.
-An only member who leaves deletes it.`,
+		Short: "Leave the conversation",
+		Long: `Leave removes you and notifies the others. Your messages stay until they expire.
+A room's owner must first transfer it with
+"outrider room role TITLE owner USER". If the last member leaves, it is deleted.`,
 		Example: v.example("leave Convoy"),
 		Args:    cobra.ExactArgs(1),
 	}, func([]string) (any, error) { return nil, nil })
@@ -220,9 +223,10 @@ An only member who leaves deletes it.`,
 func (v roomVerbs) delete() *cobra.Command {
 	return v.changing(&cobra.Command{
 		Use:   "delete TITLE",
-		Short: "End it for all",
-		Long: `Delete ends it for all members, for good. Only its owner can: who made it, unless it
-was handed over. Nobody writes there again; its messages stay until they end.`,
+		Short: "Delete the conversation for everyone",
+		Long: `Delete closes the conversation permanently for all members. Only its owner can
+do that: the creator, unless it was transferred. Its messages stay until they
+expire.`,
 		Example: v.example("delete Convoy"),
 		Args:    cobra.ExactArgs(1),
 	}, func([]string) (any, error) { return nil, nil })
@@ -231,9 +235,9 @@ was handed over. Nobody writes there again; its messages stay until they end.`,
 func (v roomVerbs) role() *cobra.Command {
 	return v.changing(&cobra.Command{
 		Use:   "role TITLE ROLE USER...",
-		Short: "Make moderators, members, or another owner",
-		Long: `Role makes people a member or a moderator, or one of them the owner. Nobody can
-remove the owner. An owner who hands the room over becomes a moderator.`,
+		Short: "Change members' roles or transfer ownership",
+		Long: `Role makes users members or moderators, or one user the owner. The owner cannot
+be removed. The previous owner becomes a moderator.`,
 		Example: v.example("role Convoy moderator bravo", "role Convoy owner bravo"),
 		Args:    cobra.MinimumNArgs(3),
 	}, func(args []string) (any, error) {
@@ -247,7 +251,7 @@ func (v roomVerbs) set() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "set TITLE",
 		Short:   "Change the title or other settings",
-		Long:    "Set changes what its flags name and leaves the rest.",
+		Long:    "Set changes only the settings given as flags.",
 		Example: v.example(`set Convoy --title "Convoy north"`),
 		Args:    cobra.ExactArgs(1),
 	}
@@ -259,7 +263,7 @@ func (v roomVerbs) set() *cobra.Command {
 			s.Title = &title
 		}
 		if err == nil && s == (wire.RoomSettings{}) {
-			err = &failure{exit: exitUsage, code: "usage", message: "set what?", next: c.CommandPath() + " --help"}
+			err = &failure{exit: exitUsage, code: "usage", message: "nothing to set: give at least one flag", next: c.CommandPath() + " --help"}
 		}
 		return s, err
 	})
@@ -272,12 +276,12 @@ type roomFlags struct {
 }
 
 func (f *roomFlags) add(c *cobra.Command, group bool) {
-	c.Flags().StringVar(&f.description, "description", "", "what it is for")
+	c.Flags().StringVar(&f.description, "description", "", "a description")
 	if group {
 		return
 	}
-	c.Flags().StringVar(&f.ttl, "ttl", "", "messages end after this time at the latest, 1m to 366d; off leaves it to their writers")
-	c.Flags().StringVar(&f.burn, "burn", "", "texts and files are shredded so long after they were read, 1s to 366d, or off")
+	c.Flags().StringVar(&f.ttl, "ttl", "", "maximum message lifetime, 1m to 366d; off leaves it to the sender")
+	c.Flags().StringVar(&f.burn, "burn", "", "erase texts and files this long after reading, 1s to 366d, or off")
 	c.Flags().BoolVar(&f.moderatorsOnly, "moderators-only", false, "only moderators write; =false lets all write again")
 }
 
@@ -351,7 +355,7 @@ func standing(r wire.Room) string {
 var requestTexts = map[string]string{
 	"waiting":    "have asked to join, and wait for an answer",
 	"refused":    "have asked to join, and were refused",
-	"link_ended": "have asked by a link that holds no more; ask a member for a new one",
+	"link_ended": "used an invite link that is no longer valid; ask a member for a new one",
 }
 
 func timerText(s uint32) string {
@@ -369,7 +373,7 @@ func (a *app) showRoom(r wire.Room) {
 		row("", strings.TrimSuffix(line, "\n"))
 	}
 	if r.TTLS > 0 {
-		row("messages", "end after "+timerText(r.TTLS))
+		row("messages", "expire after "+timerText(r.TTLS))
 	}
 	if r.BurnS > 0 {
 		row("burn", timerText(r.BurnS)+" after they were read")
@@ -388,15 +392,15 @@ func (a *app) showRoom(r wire.Room) {
 		row("you", requestTexts[r.Request])
 		return
 	case r.Role == "outside":
-		row("you", "are not in it any more")
+		row("you", "are no longer a member")
 	default:
-		row("newcomers", "read what is written after they came, and no message from before")
+		row("newcomers", "can read only messages sent after they joined")
 	}
 	if gone := r.Removal; gone != nil {
 		row("removal", fmt.Sprintf("of %s: known to %d of %d", labels(gone.Of), gone.Known, len(r.Members)))
 		if len(gone.Unaware) > 0 {
 			row("unconfirmed", labels(gone.Unaware))
-			row("", "until these hear of it, the removed read what they write")
+			row("", "until these learn of it, removed members can read their messages")
 		}
 	}
 	rows := [][]string{}
@@ -433,7 +437,7 @@ func defaultText(d wire.DefaultRoom) string {
 func memberNote(m wire.RoomMember) string {
 	switch {
 	case m.KeyChanged:
-		return "has another key: outrider user key " + m.ID
+		return "key changed: outrider user key " + m.ID
 	case m.Outdated:
 		return "their node needs an update to show it"
 	case !m.HasKeys:
@@ -449,11 +453,11 @@ func stepText(s wire.RoomStep) string {
 		by = "an admin of the network"
 	}
 	text := by + " " + map[string]string{
-		"create": "made it", "add": "added " + whom, "remove": "removed " + whom, "leave": "left", "delete": "deleted it",
+		"create": "created it", "add": "added " + whom, "remove": "removed " + whom, "leave": "left", "delete": "deleted it",
 		"role": "gave " + whom + " the role " + s.Role, "settings": "set " + settingsText(s.RoomSettings),
 	}[s.Kind]
 	if s.Void {
-		text += " (void: the right to it was gone)"
+		text += " (void: no longer permitted)"
 	}
 	return text
 }

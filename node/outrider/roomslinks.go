@@ -19,10 +19,10 @@ func (v roomVerbs) link() *cobra.Command {
 	var ttl, qrFile string
 	c := &cobra.Command{
 		Use:   "link TITLE",
-		Short: "Make a link by which others ask to join",
-		Long: `Link prints a link, on a terminal as a QR code too. Whoever opens it asks to join,
-and is in only when a moderator approves; in a group any member does. Requests go
-through you: they reach the others while you are logged in on this node.`,
+		Short: "Create an invite link",
+		Long: `Link prints an invite link, on a terminal also as a QR code. Opening it sends a
+join request, which a moderator must approve (in a group, any member). Requests
+reach the others only while you are logged in on this node.`,
 		Example:     v.example("link Convoy", "link Convoy --ttl 2h --qr-file convoy.png"),
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(roomExits...),
@@ -45,7 +45,7 @@ through you: they reach the others while you are logged in on this node.`,
 			return writeQR(qrFile, l.Link)
 		},
 	}
-	c.Flags().StringVar(&ttl, "ttl", "7d", "how long it holds, 1m to 30d")
+	c.Flags().StringVar(&ttl, "ttl", "7d", "how long the link is valid, 1m to 30d")
 	c.Flags().StringVar(&qrFile, "qr-file", "", "write the QR code to this file, .png or .svg")
 	return c
 }
@@ -58,8 +58,8 @@ func (v roomVerbs) showLink(what, link string) {
 func (v roomVerbs) revoke() *cobra.Command {
 	return v.changing(&cobra.Command{
 		Use:     "revoke TITLE [ID]",
-		Short:   "End a link of yours",
-		Long:    "Revoke ends the link with that id, or all that you have made on this node. Who has\nasked by it already still waits for an answer.",
+		Short:   "Revoke your invite links",
+		Long:    "Revoke invalidates one invite link, or all that you created on this node.\nPending join requests stay.",
 		Example: v.example("revoke Convoy 3fa94c01", "revoke Convoy"),
 		Args:    cobra.RangeArgs(1, 2),
 	}, func(args []string) (any, error) { return wire.RevokedRoomLink{ID: cmp.Or(args...)}, nil })
@@ -68,8 +68,8 @@ func (v roomVerbs) revoke() *cobra.Command {
 func (v roomVerbs) refuse() *cobra.Command {
 	return v.changing(&cobra.Command{
 		Use:     "refuse TITLE USER...",
-		Short:   "Refuse who asks to join",
-		Long:    "Refuse tells people who ask to join that they stay out. To ask again they need a new link.",
+		Short:   "Refuse join requests",
+		Long:    "Refuse rejects join requests. To ask again, those users need a new invite link.",
 		Example: v.example("refuse Convoy delta"),
 		Args:    cobra.MinimumNArgs(2),
 	}, people)
@@ -110,8 +110,8 @@ func (v roomVerbs) linkText(arg string) (string, error) {
 func (v roomVerbs) join() *cobra.Command {
 	return v.byLink(&cobra.Command{
 		Use:   "join LINK|FILE|-",
-		Short: "Ask to join, by a member's link",
-		Long: `Join asks to be let in. It takes the link, a file that holds it, or a picture (PNG or
+		Short: "Ask to join with an invite link",
+		Long: `Join sends a join request. It takes the link, a file that holds it, or a picture (PNG or
 JPEG) of its QR code. The answer shows in "outrider ` + v.word + ` list".`,
 		Example: v.example("join 'outrider://r/#...'", "join photo.jpg"),
 	})
@@ -123,7 +123,7 @@ func (v roomVerbs) petition() *cobra.Command {
 		Short: "Ask an admin to name a new owner",
 		Long: `Petition is for a ` + v.word + ` whose owner is lost or revoked. It prints a link that asks
 an admin of the network to make the member USER the owner. The admin answers with
-"outrider ` + v.word + ` sign", and you take that in with "outrider ` + v.word + ` accept".`,
+"outrider ` + v.word + ` sign", and you apply that with "outrider ` + v.word + ` accept".`,
 		Example:     v.example("petition Convoy bravo"),
 		Args:        cobra.ExactArgs(2),
 		Annotations: exits(roomExits...),
@@ -142,9 +142,9 @@ func (v roomVerbs) sign() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "sign LINK|FILE|-",
 		Short: "Answer a petition, as an admin",
-		Long: `Sign makes the person whom a petition names the only owner, on the node that has the
-admin key. It says who and where before it asks for the password. Anybody who was
-ever a member can write a petition: make sure that the owner is really lost.`,
+		Long: `Sign makes the user named in a petition the only owner. Run it on an admin's
+node. It shows the user and conversation before asking for the password. Any
+past member can write a petition, so confirm that the owner is really lost.`,
 		Example:     v.example("sign petition.txt --dry-run", "sign petition.txt"),
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
@@ -173,19 +173,19 @@ ever a member can write a petition: make sure that the owner is really lost.`,
 				return err
 			}
 			return v.do(cmd.Context(), http.MethodPost, "/v1/petitions/sign", wire.GivenPetition{Link: link, AdminPassword: string(admin)}, &p, func() {
-				v.showLink("\ngive this back to who asked: outrider "+v.word+" accept LINK", p.Link)
+				v.showLink("\nreturn this to the petitioner: outrider "+v.word+" accept LINK", p.Link)
 			})
 		},
 	}
 	passwordFlag(c, &adminFile, "admin-password-file", "the admin password")
-	c.Flags().BoolVar(&dry, "dry-run", false, "say what is asked for, and sign nothing")
+	c.Flags().BoolVar(&dry, "dry-run", false, "show what is asked for, and sign nothing")
 	return c
 }
 
 func (v roomVerbs) accept() *cobra.Command {
 	return v.byLink(&cobra.Command{
 		Use:     "accept LINK|FILE|-",
-		Short:   "Take an admin's answer to a petition",
+		Short:   "Apply an admin's answer to a petition",
 		Long:    "Accept tells all members whom the admin has made the owner. A former owner stays as a\nmoderator, in a group as a member, and can be removed.",
 		Example: v.example("accept answer.txt"),
 	})

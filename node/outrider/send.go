@@ -41,8 +41,8 @@ type sendFlags struct {
 
 func (f *sendFlags) add(c *cobra.Command) {
 	c.Flags().StringVarP(&f.precedence, "precedence", "p", "", "routine, priority, immediate or flash (default routine)")
-	c.Flags().StringVar(&f.once, "once", "", "name this message: sent again under the same name it exists once (default: a new name)")
-	c.Flags().StringVar(&f.ttl, "ttl", "", "give up after this time, 1m to 366d, for example 90m, 36h or 5d; at most and by default the network's limit")
+	c.Flags().StringVar(&f.once, "once", "", "idempotency key: repeating the command with it sends nothing twice (default: random)")
+	c.Flags().StringVar(&f.ttl, "ttl", "", "lifetime, 1m to 366d, such as 90m, 36h or 5d (default and maximum: the network's limit)")
 }
 
 // parse checks the flags; ttl is in whole seconds, 0 = not given.
@@ -81,7 +81,7 @@ func parseSpan(s string, least, most time.Duration) (time.Duration, error) {
 		d, err = time.Duration(n)*24*time.Hour, derr
 	}
 	if err != nil || d < least || d > most {
-		return 0, fmt.Errorf("want a time from %s to %s, such as 90m, 36h or 5d", spanText(least), spanText(most))
+		return 0, fmt.Errorf("expected a duration from %s to %s, such as 90m, 36h or 5d", spanText(least), spanText(most))
 	}
 	return d, nil
 }
@@ -103,7 +103,7 @@ func spanText(d time.Duration) string {
 type burnFlag struct{ after string }
 
 func (b *burnFlag) add(c *cobra.Command) {
-	c.Flags().StringVar(&b.after, "burn", "", "shred it at the recipient so long after it was read, 1s to 366d, for example 30s or 10m")
+	c.Flags().StringVar(&b.after, "burn", "", "erase it at the recipient this long after reading, 1s to 366d, such as 30s or 10m")
 }
 
 // seconds is 0 for a message that does not burn.
@@ -130,22 +130,22 @@ type textFlags struct {
 func (f *textFlags) add(c *cobra.Command) {
 	f.sendFlags.add(c)
 	f.burn.add(c)
-	c.Flags().BoolVar(&f.askAck, "ask-ack", false, "ask each reader to acknowledge it; outrider message show names who has not")
-	c.Flags().BoolVar(&f.preview, "preview", false, "put the title of the text's first web address below it, if a policy allows that")
+	c.Flags().BoolVar(&f.askAck, "ask-ack", false, "ask each recipient to acknowledge it (see outrider message show)")
+	c.Flags().BoolVar(&f.preview, "preview", false, "add the title of the first URL in the text, if a policy allows it")
 }
 
 func (a *app) sendCmd() *cobra.Command {
 	var f textFlags
 	c := &cobra.Command{
 		Use:   "send TO TEXT...",
-		Short: "Send a text",
-		Long: `Send writes a text to a user, named by name or identifier, to group:TITLE or
-room:TITLE, or to what "outrider inbox list --json" has in its field in. It returns
-when the message is safe on this node's disk; from there it goes by itself, also
-after a power cut. With - for TEXT it is read from standard input.
+		Short: "Send a text message",
+		Long: `Send writes a text message. TO is a user's name or id, group:TITLE, room:TITLE,
+or the field "in" from "outrider inbox list --json". With - for TEXT it reads
+standard input.
 
-If the recipient's keys have not arrived yet the message waits and goes as soon
-as they do.`,
+It returns once the message is on this node's disk. Delivery then continues
+automatically, even after a power cut. If the recipient's keys have not arrived
+yet, the message waits for them.`,
 		Example:     "  outrider send bravo \"bridge is down, use the ford\"\n  outrider send bravo --precedence flash --ttl 30m contact north\n  outrider send bravo --burn 30s \"the code is 4711\"\n  date | outrider send bravo -",
 		Args:        cobra.MinimumNArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),

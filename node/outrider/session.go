@@ -24,13 +24,12 @@ func (a *app) loginCmd() *cobra.Command {
 	var passwordFile string
 	c := &cobra.Command{
 		Use:   "login NAME",
-		Short: "Unlock a user's keys on this node",
-		Long: `Login unlocks the keys of a user who lives on this node and remembers the
-session for this account, until "outrider logout" or the session ends.
+		Short: "Log in and unlock your keys",
+		Long: `Login unlocks the keys of a user of this node, and saves the session for your
+system account until "outrider logout" or until it expires.
 
-The password is asked for, or read from --password-file; it is never taken from
-the command line. A program can be given a session in OUTRIDER_TOKEN instead;
-with --json the token is printed.`,
+The password comes from a prompt or --password-file, never from an argument.
+--json prints the session token, which programs can pass in OUTRIDER_TOKEN.`,
 		Example:     "  outrider login alice\n  outrider login alice --password-file alice.pw",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitBusy),
@@ -69,7 +68,7 @@ func (a *app) login(ctx context.Context, name, passwordFile string) error {
 	return a.answer(raw, func() {
 		a.printf("logged in as %s until %s\n", clean(out.Name), when(out.Expires.Time))
 		if !out.Revoked.IsZero() {
-			a.printf("%s was revoked on %s: what is here can be read, and nobody accepts what %s sends\n", clean(out.Name), when(out.Revoked.Time), clean(out.Name))
+			a.printf("%s was revoked on %s: stored messages can be read, but nobody accepts what %s sends\n", clean(out.Name), when(out.Revoked.Time), clean(out.Name))
 		}
 	})
 }
@@ -78,9 +77,9 @@ func (a *app) logoutCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "logout",
 		Short: "End the session and lock the keys",
-		Long: `Logout ends this session on the node and forgets it here. When it was the
-user's last one, the node drops the user's keys from memory; mail that comes
-is then kept sealed until the next login.`,
+		Long: `Logout ends this session. If it was the user's last one, the node erases the
+user's keys from memory and keeps incoming messages encrypted until the next
+login.`,
 		Example:     "  outrider logout",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -134,7 +133,7 @@ func (a *app) tokenPath(dir string) (string, error) {
 		if cache == "" {
 			home, err := os.UserHomeDir()
 			if err != nil {
-				return "", &failure{exit: exitSetup, code: "no_folder", message: "nowhere to keep the session: " + err.Error(), hint: "set XDG_RUNTIME_DIR or HOME, or use OUTRIDER_TOKEN"}
+				return "", &failure{exit: exitSetup, code: "no_folder", message: "cannot save the session: " + err.Error(), hint: "set XDG_RUNTIME_DIR or HOME, or use OUTRIDER_TOKEN"}
 			}
 			cache = filepath.Join(home, ".cache")
 		}
@@ -172,18 +171,18 @@ func (a *app) saveToken(dir, token string) error {
 		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return fmt.Errorf("keep the session: %w", err)
+		return fmt.Errorf("cannot save the session: %w", err)
 	}
 	f, err := os.CreateTemp(filepath.Dir(path), ".token-*") // 0600
 	if err != nil {
-		return fmt.Errorf("keep the session: %w", err)
+		return fmt.Errorf("cannot save the session: %w", err)
 	}
 	_, err = f.WriteString(token + "\n")
 	if err = errors.Join(err, f.Close()); err == nil {
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		return fmt.Errorf("keep the session: %w", errors.Join(err, os.Remove(f.Name())))
+		return fmt.Errorf("cannot save the session: %w", errors.Join(err, os.Remove(f.Name())))
 	}
 	return nil
 }
@@ -194,7 +193,7 @@ func (a *app) dropToken(dir string) error {
 		return err
 	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("forget the session: %w", err)
+		return fmt.Errorf("cannot delete the saved session: %w", err)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func (a *app) sheetWords(ctx context.Context, file string) (string, error) {
 	case "-":
 	case "":
 		next = func() (string, error) {
-			raw, err := a.prompt(ctx, "The 24 words", false)
+			raw, err := a.prompt(ctx, "Recovery phrase (24 words)", false)
 			return typed.OneLine(raw).Loose(), err
 		}
 	default:
@@ -81,9 +81,9 @@ func badSheet(err error) error {
 	if err == nil {
 		return nil
 	}
-	f := &failure{exit: exitRefused, code: "bad_words", message: err.Error(), hint: "compare each word with the sheet; it can be cut to its first four letters"}
+	f := &failure{exit: exitRefused, code: "bad_words", message: err.Error(), hint: "check each word against the recovery sheet; the first four letters are enough"}
 	if e, ok := errors.AsType[*deeplink.SheetError](err); ok && e.Place > 0 {
-		f.message = fmt.Sprintf("word %d, %q, is on no recovery sheet", e.Place, shorten(e.Word))
+		f.message = fmt.Sprintf("word %d, %q, is not in the recovery word list", e.Place, shorten(e.Word))
 	}
 	return f
 }

@@ -16,9 +16,9 @@ import (
 )
 
 // simLong has an exercise of one's own as an example; a test plays it.
-const simLong = `Sim plays a contact trace through the agent that runs on every node, in virtual
-time, and says what arrives, how long it takes and what it costs on the air. It
-needs no node and no network, and one --seed gives one result everywhere.
+const simLong = `Sim replays a contact trace through the real routing code, in virtual time, and
+reports what arrives, how long it takes and what it costs on the air. It needs
+no node and no network, and the same --seed gives the same result everywhere.
 
 A trace says who can reach whom, and when: one line for each contact that begins
 (up) or ends (down). Write one of your own exercise in a text file or a
@@ -40,20 +40,20 @@ Without --load one message is sent every 30 s between two nodes drawn by the
 seed: 70 % have 1 kB, 22 % 5 to 20 kB, 6 % 50 to 150 kB and 2 % 500 kB. What is
 larger than 32 KiB goes as a file.
 
-With --rooms 12 the nodes are drawn into rooms of 12, and each message is for all
-others in its sender's room. It then counts once for each reader. Each reader
-answers with a receipt, whose bytes count as payload, and the sender purges the
-message when all have answered.
+With --rooms 12 the nodes are drawn into rooms of 12, and each message is for
+all others in its sender's room. It then counts once for each recipient. Each
+recipient answers with a receipt, whose bytes count as payload, and the sender
+purges the message when all have answered.
 
-Times are seconds, 08:30 (24:10 is after midnight) or 2026-05-04T08:30, all of one
-form. Lines may be in any order, columns separated by commas, semicolons, tabs or
-spaces, and the file packed with gzip. Up to 4,000 nodes, 5 million contacts and 1
-million messages are taken.
+Times are seconds, 08:30 (24:10 is after midnight) or 2026-05-04T08:30, all of
+one form. Lines may be in any order, columns separated by commas, semicolons,
+tabs or spaces, and the file compressed with gzip. Up to 4,000 nodes, 5 million
+contacts and 1 million messages are supported.
 
-Each node sends at --rate to one neighbour at a time. The result is compared with
-an oracle, which knows all contacts and has the network for each message alone,
-and with flooding, which gives everybody a copy. Bytes are those of frames: what
-TCP/IP, finding each other and opening links cost is not in them.
+Each node sends at --rate to one neighbour at a time. The result is compared
+with an oracle, which knows all contacts and has the network for each message
+alone, and with flooding, which gives everybody a copy. Bytes are those of
+frames: what TCP/IP, discovery and link setup cost is not included.
 
 Ctrl-C ends it with the result so far.`
 
@@ -68,7 +68,7 @@ func (a *app) simCmd() *cobra.Command {
 	var f simFlags
 	c := &cobra.Command{
 		Use:   "sim --trace FILE",
-		Short: "Try a network on paper: play a contact trace in virtual time",
+		Short: "Simulate a network from a contact trace",
 		Long:  simLong,
 		Example: "  outrider sim --trace exercise.csv\n  outrider sim --trace exercise.csv --load messages.csv --rate 64kbit --ttl 6h\n" +
 			"  outrider sim --trace day.csv.gz --from 08:00 --until 12:00 --seed 7 --json",
@@ -76,21 +76,21 @@ func (a *app) simCmd() *cobra.Command {
 		Annotations: exits(exitMissing),
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.sim(cmd.Context(), f) },
 	}
-	c.Flags().StringVar(&f.trace, "trace", "", "who can reach whom, and when; - is standard input")
-	c.Flags().StringVar(&f.load, "load", "", "who writes to whom (default: drawn by the seed)")
-	c.Flags().StringVar(&f.rate, "rate", "2Mbit", "what a node sends, such as 64kbit or 8kB/s")
-	c.Flags().StringVar(&f.ttl, "ttl", "6h", "lifetime of messages for which the workload says none, 1m to 30d")
-	c.Flags().Uint64Var(&f.seed, "seed", 1, "all chance there is")
-	c.Flags().StringVar(&f.from, "from", "", "begin here: a time as in the trace, or 2h after its beginning")
-	c.Flags().StringVar(&f.until, "until", "", "end here")
-	c.Flags().IntVar(&f.every, "every", 1, "send only every so-many-th message")
-	c.Flags().IntVar(&f.rooms, "rooms", 0, "send each message to a room of so many nodes, 2 to 500")
+	c.Flags().StringVar(&f.trace, "trace", "", "contact trace file; - is standard input")
+	c.Flags().StringVar(&f.load, "load", "", "workload file (default: generated from the seed)")
+	c.Flags().StringVar(&f.rate, "rate", "2Mbit", "each node's send rate, such as 64kbit or 8kB/s")
+	c.Flags().StringVar(&f.ttl, "ttl", "6h", "default message lifetime, 1m to 30d")
+	c.Flags().Uint64Var(&f.seed, "seed", 1, "random seed")
+	c.Flags().StringVar(&f.from, "from", "", "start time: as in the trace, or an offset such as 2h")
+	c.Flags().StringVar(&f.until, "until", "", "end time")
+	c.Flags().IntVar(&f.every, "every", 1, "send only every Nth message")
+	c.Flags().IntVar(&f.rooms, "rooms", 0, "send each message to a room of this many nodes, 2 to 500")
 	return c
 }
 
 func (a *app) sim(ctx context.Context, f simFlags) error {
 	if f.trace == "" {
-		return &failure{exit: exitUsage, code: "usage", message: "--trace: which contacts?", next: "outrider sim --help"}
+		return &failure{exit: exitUsage, code: "usage", message: "--trace is required", next: "outrider sim --help"}
 	}
 	o := sim.Options{Seed: f.seed, Every: f.every, Rooms: f.rooms}
 	var err error
@@ -219,7 +219,7 @@ func (a *app) showSim(r *sim.Report) {
 	}
 	a.table([]string{"MESSAGES", "SENT", "ARRIVED", "ORACLE", "SHARE", "MEDIAN", "90 %", "ORACLE'S MEDIAN"}, append(rows, simRow("all", r.Outcome)))
 	if r.Refused > 0 {
-		a.printf("%s not taken by the sender's node, which was full\n", plural(r.Refused, "message was", "messages were"))
+		a.printf("%s rejected by the sender's node, which was full\n", plural(r.Refused, "message was", "messages were"))
 	}
 	b := r.Bytes
 	a.printf("on the air: %s, of which payload %s, purge records %s, control %s\n", bytesText(b.Total), bytesText(b.Payload), bytesText(b.Purge), bytesText(b.Control))

@@ -22,10 +22,10 @@ import (
 func (a *app) statusCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
-		Short: "How the node is doing",
-		Long: `Status tells who this node is, whom it is in contact with now, how full its
-store is, whether the core can be reached or when it last could, and how many
-were turned away at which of its ports; outrider peers names them.`,
+		Short: "Show the node's status",
+		Long: `Status shows this node's identity, current contacts, storage use, connection to
+the core, warnings, and rejected connections per port. "outrider peers" lists
+the rejected addresses.`,
 		Example:     "  outrider status\n  outrider status --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -92,7 +92,7 @@ func bannerText(b wire.Banner) string {
 	}
 	switch b.State {
 	case "alone":
-		return "alone, nobody in reach" + core
+		return "alone, no node reachable" + core
 	case "contact":
 		return "in contact with " + plural(b.Contacts, "node", "nodes") + core
 	case "core":
@@ -105,12 +105,17 @@ func (a *app) peersCmd() *cobra.Command {
 	var addresses bool
 	c := &cobra.Command{
 		Use:   "peers",
-		Short: "Every node this one has met",
-		Long: `Peers lists every node this one knows of: its name, how it stands, and when it was
-last heard. "up" is linked; "in reach" is near, and linked when there is something
-for it; "shut" is shut by the operator. --addresses adds where each can be reached.
-Addresses that were turned away at this node's ports since it started, because
-they asked too much or could not prove that they belong here, follow.`,
+		Short: "List known peers and whether they are reachable",
+		Long: `Peers lists every node known to this one, with its state and when it was last
+heard:
+
+  up          connected
+  reachable   nearby; connects when there is something to send
+  down        not reachable now
+  blocked     blocked with "outrider node block"
+
+It then lists the addresses rejected since the node started, for exceeding a
+rate limit or failing authentication.`,
 		Example:     "  outrider peers",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -121,7 +126,7 @@ they asked too much or could not prove that they belong here, follow.`,
 				for _, p := range out.Peers {
 					state := linkState(p.Up, p.Blocked)
 					if state == "down" && p.InReach {
-						state = "in reach"
+						state = "reachable"
 					}
 					row := []string{short(p.ID), p.Name, state, when(p.LastHeard.Time)}
 					if addresses {
@@ -133,12 +138,12 @@ they asked too much or could not prove that they belong here, follow.`,
 				if addresses {
 					head = append(head, "ADDRESSES")
 				}
-				a.tableOr("no node met yet", head, rows)
+				a.tableOr("no peers yet", head, rows)
 				a.showOffenders(out.Refused)
 			})
 		},
 	}
-	c.Flags().BoolVar(&addresses, "addresses", false, "where each can be reached, too")
+	c.Flags().BoolVar(&addresses, "addresses", false, "also show each peer's addresses")
 	return c
 }
 
@@ -152,18 +157,17 @@ func (a *app) showOffenders(os []wire.Offender) {
 		rows = append(rows, []string{o.Listener, o.Addr, fmt.Sprint(o.Refused), when(o.Last.Time)})
 	}
 	a.printf("\n")
-	a.tableOr("", []string{"TURNED AWAY AT", "ADDRESS", "TIMES", "LAST"}, rows)
+	a.tableOr("", []string{"REJECTED AT", "ADDRESS", "TIMES", "LAST"}, rows)
 }
 
 func (a *app) contactsCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",
-		Short: "Who was near in the last 24 hours, and what it carried",
-		Long: `Contacts lists the times when other nodes were near, the newest first: when,
-how long, and the bytes sent and received. An interruption of less than a
-minute counts as the same contact. The list goes back 24 hours and survives a
-restart.`,
-		Example:     "  outrider contacts\n  outrider contacts --json",
+		Short: "List this node's contacts of the last 24 hours",
+		Long: `History lists this node's contacts with neighbours, newest first, with their
+duration and the bytes sent and received. An interruption of under a minute does
+not end a contact. The list covers 24 hours and survives restarts.`,
+		Example:     "  outrider node history\n  outrider node history --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -188,10 +192,10 @@ func (a *app) showContacts(cs []wire.Contact) {
 func (a *app) linksCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "links",
-		Short: "Links and the bytes they carried",
-		Long: `Links lists the links to other nodes: address, class of link, bytes sent and
-received. The bytes are the links' own counters.`,
-		Example:     "  outrider links",
+		Short: "List this node's links and their traffic",
+		Long: `Links lists the links to other nodes with their address, class and byte
+counters.`,
+		Example:     "  outrider node links",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -210,7 +214,7 @@ received. The bytes are the links' own counters.`,
 func linkState(up, blocked bool) string {
 	switch {
 	case blocked:
-		return "shut"
+		return "blocked"
 	case up:
 		return "up"
 	}
@@ -269,7 +273,9 @@ func (a *app) setLink(ctx context.Context, word, up string) error {
 	if err != nil {
 		return err
 	}
-	return a.answer(raw, func() { a.printf("link to %s is %s\n", short(id), map[string]string{"up": "open", "down": "shut"}[up]) })
+	return a.answer(raw, func() {
+		a.printf("link to %s is %s\n", short(id), map[string]string{"up": "allowed", "down": "blocked"}[up])
+	})
 }
 
 // changeLink asks the running node, or opens the folder when none runs: then
@@ -278,7 +284,7 @@ func (a *app) changeLink(ctx context.Context, c *client, word, up string) (id st
 	if word != "" && !running(ctx, c.dir) {
 		node, perr := identity.ParseNodeID(word)
 		if perr != nil {
-			return "", nil, notRunning(c.dir, "while none runs, name the other node by its whole identifier")
+			return "", nil, notRunning(c.dir, "while it is stopped, give the other node's full id")
 		}
 		return node.String(), nil, provision.SetLink(ctx, c.dir, node.String(), up == "up")
 	}
@@ -295,7 +301,7 @@ func (c *client) findNode(ctx context.Context, word string) (string, error) {
 		return id.String(), nil
 	}
 	if word == "" {
-		return "", usageError("which node? its identifier, the first characters of it, or its name")
+		return "", usageError("give a node's name, id or id prefix")
 	}
 	var out wire.Peers
 	if _, err := c.call(ctx, http.MethodGet, "/v1/peers", nil, &out); err != nil {
@@ -312,16 +318,16 @@ func (c *client) findNode(ctx context.Context, word string) (string, error) {
 		return hits[0], nil
 	case 0:
 		return "", &failure{exit: exitMissing, code: "not_found", message: fmt.Sprintf("no node %q among the peers", shorten(word)),
-			hint: "a node that was never met can be named by its whole identifier", next: "outrider peers"}
+			hint: "for a node that this one has never met, give the full id", next: "outrider peers"}
 	}
-	return "", &failure{exit: exitConflict, code: "ambiguous", message: fmt.Sprintf("%q names %d nodes", shorten(word), len(hits)),
-		hint: "give more characters of the identifier", next: "outrider peers"}
+	return "", &failure{exit: exitConflict, code: "ambiguous", message: fmt.Sprintf("%q matches %d nodes", shorten(word), len(hits)),
+		hint: "give more characters of the id", next: "outrider peers"}
 }
 
 // decodeRaw decodes an answer that was kept as it came.
 func decodeRaw(raw json.RawMessage, out any) error {
 	if err := json.Unmarshal(raw, out); err != nil {
-		return &failure{exit: exitFailed, code: "bad_answer", message: "the node's answer is no JSON of the expected form"}
+		return &failure{exit: exitFailed, code: "bad_answer", message: "the node's response is not the expected JSON"}
 	}
 	return nil
 }

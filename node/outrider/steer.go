@@ -21,15 +21,15 @@ type steerFlags struct {
 }
 
 func (f *steerFlags) add(c *cobra.Command) {
-	c.Flags().BoolVar(&f.notRadio, "not-over-radio", false, "keep the file off links of the profiles wifi and radio")
-	c.Flags().BoolVar(&f.stick, "only-by-stick", false, "keep the file off all links: it goes with a stick")
-	c.Flags().StringVar(&f.hours, "hours", "", "the time of day in which it goes, such as 22:00-06:00, with Z behind for UTC; or always")
+	c.Flags().BoolVar(&f.notRadio, "not-over-radio", false, "do not use links with the profile wifi or radio")
+	c.Flags().BoolVar(&f.stick, "only-by-stick", false, "transfer the file only by USB drive")
+	c.Flags().StringVar(&f.hours, "hours", "", "time of day for the transfer, such as 22:00-06:00 (append Z for UTC), or always")
 }
 
 func (f steerFlags) parse() (s wire.Steering, err error) {
 	for way, on := range []bool{steer.AnyWay: f.anyWay, steer.NotOverRadio: f.notRadio, steer.OnlyByStick: f.stick} {
 		if on && s.Way != nil {
-			return s, usageError("a file has one way: give one of --not-over-radio, --only-by-stick and --any-way")
+			return s, usageError("use only one of --not-over-radio, --only-by-stick and --any-way")
 		} else if on {
 			s.Way = new(steer.Way(way).String())
 		}
@@ -76,24 +76,24 @@ func steerCmds(a *app) []*cobra.Command {
 		return func() (wire.Steering, error) { return wire.Steering{State: &state}, nil }
 	}
 	var f steerFlags
-	ways := verb("schedule", "Choose the ways and hours of a file, or see when it will be there",
-		`Steer says which links a file may take from or to this node, and in which hours.
-Without a flag it tells how the file stands and when it will be there.`,
+	ways := verb("schedule", "Set or show a file's transfer schedule",
+		`Schedule sets which links a file may use from or to this node, and at what
+hours. Without flags it shows the transfer's state and estimated arrival.`,
 		func() (wire.Steering, error) { return f.parse() })
 	ways.Example += " --not-over-radio --hours 22:00-06:00"
 	f.add(ways)
-	ways.Flags().BoolVar(&f.anyWay, "any-way", false, "let the file take every link again")
+	ways.Flags().BoolVar(&f.anyWay, "any-way", false, "allow all links again")
 	ways.Aliases = []string{"steer"}
 	return []*cobra.Command{
-		verb("pause", "Stop a file on its way, and keep what has crossed",
-			`Pause stops a file at this node, at its sender or at its reader, also over
-restarts. What has crossed stays. Copies that others carry go on.`, to("paused")),
-		verb("resume", "Let a paused or cancelled file go on",
-			`Resume lets a file go on where it stopped. One that its reader has cancelled
-begins anew. Its ways and hours stay as they are.`, to("going")),
-		verb("cancel", "Give up a file on its way",
-			`Cancel recalls a file that you have sent. Of one that you are getting it deletes
-the parts that are here and fetches no more; the message stays.`, to("cancelled")),
+		verb("pause", "Pause a transfer",
+			`Pause suspends sending or receiving a file at this node, even across restarts.
+Transferred chunks are kept. Other nodes keep forwarding their copies.`, to("paused")),
+		verb("resume", "Resume a paused or cancelled transfer",
+			`Resume continues a transfer where it stopped, or restarts one that the recipient
+cancelled. Its schedule is unchanged.`, to("going")),
+		verb("cancel", "Cancel a transfer",
+			`Cancel recalls a file that you sent. For an incoming file it deletes the
+received chunks and stops the download; the message stays.`, to("cancelled")),
 		ways,
 	}
 }

@@ -25,7 +25,7 @@ func keepFromSwap(ctx context.Context, log *slog.Logger) {
 	for {
 		swap := strings.Join(doctor.OpenSwap("/proc", "/sys", os.Getpid()), ", ")
 		if swap != "" && !lockMemory() && swap != told {
-			log.Warn("open keys can reach a disk: this process may not lock its memory, and there is swap that is neither zram nor encrypted; outrider doctor tells what to do", "swap", swap)
+			log.Warn("unlocked keys may be swapped to disk: memory cannot be locked, and swap is neither zram nor encrypted; see outrider doctor", "swap", swap)
 		}
 		told = swap
 		select {

@@ -46,9 +46,9 @@ func (v messageVerbs) change(ctx context.Context, path string, body any) error {
 func (v messageVerbs) reply() *cobra.Command {
 	var f textFlags
 	c := v.verb(&cobra.Command{
-		Use: "reply MESSAGE TEXT...", Short: "Answer a message, in its conversation", Args: cobra.MinimumNArgs(2),
-		Long: `Reply sends a text that names a message. Readers see the beginning of that above it,
-for as long as they have it. @NAME in any text mentions a member.`,
+		Use: "reply MESSAGE TEXT...", Short: "Reply to a message", Args: cobra.MinimumNArgs(2),
+		Long: `Reply sends a text that quotes a message. Recipients see the start of the
+original for as long as they have it. @NAME in any text mentions a member.`,
 	}, func(ctx context.Context, path string, words []string) error {
 		c, err := v.client()
 		if err != nil {
@@ -67,10 +67,10 @@ for as long as they have it. @NAME in any text mentions a member.`,
 
 func (v messageVerbs) edit() *cobra.Command {
 	return v.verb(&cobra.Command{
-		Use: "edit MESSAGE TEXT...", Short: "Give your own text other words", Args: cobra.MinimumNArgs(2),
-		Long: `Edit changes a text for all who got it. It is marked as edited, and ends when it
-would have. An archive keeps every wording. With - for TEXT that is read from
-standard input.`,
+		Use: "edit MESSAGE TEXT...", Short: "Edit a text that you sent", Args: cobra.MinimumNArgs(2),
+		Long: `Edit changes a text for all recipients and marks it as edited. Its expiry is
+unchanged. An archive keeps every version. With - for TEXT it reads standard
+input.`,
 	}, func(ctx context.Context, path string, words []string) error {
 		text, err := v.textOf(words)
 		if err != nil {
@@ -83,22 +83,22 @@ standard input.`,
 func (v messageVerbs) react() *cobra.Command {
 	var undo bool
 	c := v.verb(&cobra.Command{
-		Use: "react MESSAGE [SIGN]", Short: "Put a sign or a short word under a message", Args: cobra.RangeArgs(1, 2),
+		Use: "react MESSAGE [SIGN]", Short: "React with an emoji or a short word", Args: cobra.RangeArgs(1, 2),
 		Long: "React sets your reaction to a message, in place of your earlier one.",
 	}, func(ctx context.Context, path string, args []string) error {
 		if undo == (len(args) > 0) {
-			return usageError("give a sign, or --undo")
+			return usageError("give a reaction, or --undo")
 		}
 		return v.change(ctx, path+"/react", wire.NewReaction{Reaction: new(strings.Join(args, ""))})
 	}, "+1", "--undo")
-	c.Flags().BoolVar(&undo, "undo", false, "take your reaction back")
+	c.Flags().BoolVar(&undo, "undo", false, "remove your reaction")
 	return c
 }
 
 func (v messageVerbs) acknowledge() *cobra.Command {
 	return v.verb(&cobra.Command{
-		Use: "acknowledge MESSAGE", Short: "Tell its sender that you have understood it", Args: cobra.ExactArgs(1), Aliases: []string{"ack"},
-		Long: "Acknowledge answers a message that was sent with --ask-ack. Only its sender is told.\nIt cannot be taken back.",
+		Use: "acknowledge MESSAGE", Short: "Acknowledge a message", Args: cobra.ExactArgs(1), Aliases: []string{"ack"},
+		Long: "Acknowledge answers a message that was sent with --ask-ack. Only its sender is told.\nIt cannot be undone.",
 	}, func(ctx context.Context, path string, _ []string) error {
 		return v.change(ctx, path+"/acknowledge", nil)
 	}, "")
@@ -107,9 +107,10 @@ func (v messageVerbs) acknowledge() *cobra.Command {
 func (v messageVerbs) again() *cobra.Command {
 	var f sendFlags
 	c := v.verb(&cobra.Command{
-		Use: "again MESSAGE", Short: "Send it again to who has not acknowledged it", Args: cobra.ExactArgs(1),
-		Long: `Again sends a message that asks for acknowledgement to each who has not answered, as
-a direct message. An answer to either counts. "outrider message show" names them.`,
+		Use: "again MESSAGE", Short: "Resend to recipients who have not acknowledged", Args: cobra.ExactArgs(1),
+		Long: `Again resends a message, as a direct message, to each recipient who has not
+acknowledged it. Acknowledging either copy counts. "outrider message show" lists
+those recipients.`,
 	}, func(ctx context.Context, path string, _ []string) error {
 		precedence, _, err := f.parse()
 		if err != nil {
@@ -131,7 +132,7 @@ a direct message. An answer to either counts. "outrider message show" names them
 		return v.answer(raw, func() { v.lines(out, "nobody is left to ask") })
 	}, "", "--precedence flash")
 	c.Flags().StringVarP(&f.precedence, "precedence", "p", "", "priority, immediate or flash, if that is higher than the message's")
-	c.Flags().StringVar(&f.once, "once", "", "name this act: repeated under the same name it sends nothing twice")
+	c.Flags().StringVar(&f.once, "once", "", "idempotency key: repeating the command with it sends nothing twice")
 	return c
 }
 
@@ -147,31 +148,31 @@ func (v messageVerbs) lines(list wire.Messages, none string) {
 func (v messageVerbs) star() *cobra.Command {
 	var undo bool
 	c := v.verb(&cobra.Command{
-		Use: "star MESSAGE", Short: "Mark a message to find it again", Args: cobra.ExactArgs(1),
-		Long: "Star marks a message on all your devices. It ends when it would have.",
+		Use: "star MESSAGE", Short: "Star a message", Args: cobra.ExactArgs(1),
+		Long: "Star marks a message on all your devices. Its expiry is unchanged.",
 	}, func(ctx context.Context, path string, _ []string) error {
 		return v.change(ctx, path+"/star", wire.NewStar{Starred: new(!undo)})
 	}, "", "--undo")
-	c.Flags().BoolVar(&undo, "undo", false, "take the star off")
+	c.Flags().BoolVar(&undo, "undo", false, "remove the star")
 	return c
 }
 
 func (v messageVerbs) starred() *cobra.Command {
 	return &cobra.Command{
-		Use: "starred", Short: "Your messages with a star", Long: "Starred lists the newest 200 messages that you have given a star.",
+		Use: "starred", Short: "List starred messages", Long: "Starred lists your newest 200 starred messages.",
 		Example: "  outrider message starred", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Messages
-			return v.do(cmd.Context(), http.MethodGet, "/v1/starred", nil, &out, func() { v.lines(out, "no message has a star") })
+			return v.do(cmd.Context(), http.MethodGet, "/v1/starred", nil, &out, func() { v.lines(out, "no starred messages") })
 		},
 	}
 }
 
 func (v messageVerbs) remove() *cobra.Command {
 	return v.verb(&cobra.Command{
-		Use: "delete MESSAGE", Short: "Shred a message on your own devices", Args: cobra.ExactArgs(1),
-		Long: `Delete shreds a message on all your devices. Others keep it: "outrider recall" takes
-your own message back from them.`,
+		Use: "delete MESSAGE", Short: "Erase a message on your own devices", Args: cobra.ExactArgs(1),
+		Long: `Delete erases a message on all your devices. Other users keep it; to delete your
+own message for everyone, use "outrider message recall".`,
 	}, func(ctx context.Context, path string, _ []string) error {
 		return v.do(ctx, http.MethodDelete, path, nil, nil, func() { v.printf("deleted on your devices\n") })
 	}, "")
@@ -231,7 +232,7 @@ func saidRows(m wire.Message, row func(name, value string)) {
 	row("mentions", labels(m.Mentions))
 	edited := when(m.Edited.Time)
 	if m.EditPending {
-		edited += "; not all readers have the new words yet"
+		edited += "; not all recipients have the edit yet"
 	}
 	row("edited", edited)
 	for _, r := range m.Reactions {

@@ -20,15 +20,15 @@ func userTeamCmd(a *app) *cobra.Command {
 	var ttl, file string
 	c := &cobra.Command{
 		Use:   "team NAME",
-		Short: "One link for several people, with a ticket for each",
-		Long: `Team makes one join link and one password for up to 100 people. With --uses they
-are called NAME-1, NAME-2 and so on; --names gives other names. Each of them runs
-"outrider join --file FILE --as NAME" and is a user of their own, who can be revoked
-alone. Nobody has to be in reach for it.
+		Short: "Create one join link for several users",
+		Long: `Team creates one join link and password for up to 100 users. With --uses they
+are named NAME-1, NAME-2 and so on; --names sets other names. Each runs
+"outrider join --file FILE --as NAME" and becomes a separate user who can be
+revoked individually. This works offline.
 
-Whoever has link and password can take any of the names. A name that is taken twice
-shows in "outrider admit list". The link is too long for a QR code: hand it on as a
-file, or print a sheet for each with "outrider user invite".`,
+Anyone with the link and password can claim any of the names. A name claimed
+twice appears in "outrider admit list". The link is too long for a QR code:
+share it as a file, or print invitations with "outrider user invite".`,
 		Example:     "  outrider user team convoy --uses 12\n  outrider user team medics --names anna,bo,cy --ttl 48h",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
@@ -51,10 +51,10 @@ file, or print a sheet for each with "outrider user invite".`,
 		},
 	}
 	fl := c.Flags()
-	fl.IntVar(&q.Uses, "uses", 0, "how many people the link is for")
-	fl.StringSliceVar(&q.Names, "names", nil, "what they are called, in place of --uses")
-	fl.StringVar(&ttl, "ttl", "7d", "how long the link can be used, 1m to 30d")
-	fl.BoolVar(&q.Guest, "guest", false, "guests: they end on the day set by --ttl, after 7 days at most")
+	fl.IntVar(&q.Uses, "uses", 0, "number of users")
+	fl.StringSliceVar(&q.Names, "names", nil, "their names, instead of --uses")
+	fl.StringVar(&ttl, "ttl", "7d", "how long the join link is valid, 1m to 30d")
+	fl.BoolVar(&q.Guest, "guest", false, "add guests, who expire after --ttl (at most 7 days)")
 	fl.StringSliceVar(&q.Addrs, "address", nil, "address of this node to put into the link, best first; at most 3 (default: the node's own)")
 	c.MarkFlagsOneRequired("uses", "names")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")

@@ -36,12 +36,11 @@ func (a *app) topCmd() *cobra.Command {
 	interval := 2
 	c := &cobra.Command{
 		Use:   "top",
-		Short: "Watch the node at work",
-		Long: `Top shows what is held by precedence, the links with their rates, store, clock,
-memory and neighbours, anew every two seconds. Only what changed is sent to the
-terminal, so that it can be used over a serial line of 9,600 baud; 40 columns
-and 16 lines are enough. q quits. With --once it prints one picture and ends;
-rates are then those of one interval.`,
+		Short: "Show live node statistics",
+		Long: `Top shows queues by precedence, link rates, storage, clock, memory and
+neighbours, refreshed every two seconds. It redraws only what changed, so it
+works over a 9,600 baud serial line, in 40 columns and 16 lines. Press q to
+quit. --once prints one snapshot, with rates measured over one interval.`,
 		Example:     "  outrider top\n  outrider top --once\n  outrider top --once --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -56,8 +55,8 @@ rates are then those of one interval.`,
 			return a.topScreen(cmd.Context(), pause)
 		},
 	}
-	c.Flags().BoolVar(&once, "once", false, "print one picture and end")
-	c.Flags().IntVar(&interval, "interval", interval, "seconds between two looks at the node")
+	c.Flags().BoolVar(&once, "once", false, "print one snapshot and exit")
+	c.Flags().IntVar(&interval, "interval", interval, "seconds between refreshes")
 	return c
 }
 

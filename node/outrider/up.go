@@ -42,17 +42,18 @@ func (a *app) upCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:        "up",
 		SuggestFor: []string{"start", "run"},
-		Short:      "Run the node until it is told to stop",
-		Long: `Up runs the node on its folder until SIGINT or SIGTERM, then closes everything in
-order and ends with 0. After a power cut or kill it starts again with all it had
-acknowledged. Users' keys are locked at the start; the node relays all the same.
+		Short:      "Run the node",
+		Long: `Up runs the node in the foreground until Ctrl-C, SIGTERM or "outrider down",
+then shuts down cleanly and exits with 0. Everything that it acknowledged
+survives a crash or power cut. Users' keys start locked; the node relays
+regardless.
 
-It prints one line when it takes requests; its log goes to standard error. Under
-systemd it says so to the service manager too, and shows the watchdog a sign of
-life as long as the agent answers. Root runs it as the owner of the folder.
+It prints one line when ready and logs to standard error. Under systemd it
+reports readiness and notifies the watchdog. Started as root, it runs as the
+owner of the data directory.
 
-After an update or pushed settings the node runs in a second process, which this
-one starts and watches: see outrider help updates.`,
+After an update or a remote settings change, this process supervises the node as
+a child process. See "outrider help updates".`,
 		Example:     "  outrider up\n  outrider up --dir /srv/outrider --config lab.toml",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitConflict, exitSetup),
@@ -60,7 +61,7 @@ one starts and watches: see outrider help updates.`,
 			return a.up(cmd.Context(), file)
 		},
 	}
-	c.Flags().StringVar(&file, "config", "", "the settings file (default: "+config.FileName+" in the node's folder)")
+	c.Flags().StringVar(&file, "config", "", "the settings file (default: "+config.FileName+" in the data directory)")
 	return c
 }
 
@@ -100,7 +101,7 @@ func (a *app) up(ctx context.Context, file string) error {
 			})
 		})
 	}
-	g.Up = func() { ready("up, as an admin has ordered") }
+	g.Up = func() { ready("up, with an admin's update or settings") }
 	g.Here = func(ctx context.Context) error {
 		defer debug.FreeOSMemory() // a guard needs little
 		return a.serve(ctx, dir, file, ready)
@@ -138,13 +139,13 @@ func (a *app) serve(ctx context.Context, dir, file string, ready func(status str
 			_ = a.emit(info) // a lost line is kept in a.werr
 			return
 		}
-		a.printf("node %s is up, page %s\n", clean(short(info.Node)), clean(strings.Join(info.Pages, " ")))
+		a.printf("node %s is up, web app %s\n", clean(short(info.Node)), clean(strings.Join(info.Pages, " ")))
 	})
 }
 
 func (a *app) notify(log *slog.Logger, n notifier, state ...string) {
 	if err := n.tell(state...); err != nil {
-		log.Warn("systemd not told", "err", err)
+		log.Warn("cannot notify systemd", "err", err)
 	}
 }
 

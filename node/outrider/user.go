@@ -12,8 +12,8 @@ import (
 func (a *app) userCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:     "user",
-		Short:   "Add users, list who is known",
-		Long:    "User adds users to the network, or lists those this node knows of.",
+		Short:   "Add, invite and list users",
+		Long:    "User manages the network's users, their passwords and their keys.",
 		Example: "  outrider user add bravo\n  outrider user list",
 	}
 	c.AddCommand(a.userAddCmd(), userInviteCmd(a), userInvitedCmd(a), userTeamCmd(a), a.userListCmd(), a.userKeyCmd(), a.userCodeCmd(), a.userPasswordCmd(), a.userSheetCmd(), a.userRestoreCmd(), userSignOutCmd(a))
@@ -23,11 +23,10 @@ func (a *app) userCmd() *cobra.Command {
 func (a *app) userListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "Everybody this node knows of",
-		Long: `List shows the people of the network as far as their certificates have arrived:
-name, identifier, number of devices, and whether a message could be sealed to
-them now. Who has another key than before is named below, with the way to compare
-and accept it.`,
+		Short: "List known users",
+		Long: `List shows the users whose certificates have reached this node: name, id, number
+of devices, and whether their encryption keys are here. Users whose key has
+changed are listed below, with the command to verify it.`,
 		Example:     "  outrider user list",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),

@@ -11,8 +11,8 @@ import (
 func (a *app) versionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:         "version",
-		Short:       "Which build this is",
-		Long:        "Version prints the version of this program, of the Go it was built with, and the\nmachine it was built for.",
+		Short:       "Print the version",
+		Long:        "Version prints this program's version, its Go version and its platform.",
 		Example:     "  outrider version",
 		Args:        cobra.NoArgs,
 		Annotations: exits(),
@@ -27,13 +27,13 @@ func (a *app) versionCmd() *cobra.Command {
 }
 
 func (a *app) exitCodesCmd() *cobra.Command {
-	long := "Every verb ends with one of these numbers. They keep their meaning.\n"
+	long := "Every command exits with one of these codes. Their meanings are stable.\n"
 	for _, e := range exitCodes {
 		long += fmt.Sprintf("\n  %d  %s", e.code, e.text)
 	}
 	return &cobra.Command{
 		Use:     "exit-codes",
-		Short:   "The exit codes and what they mean",
+		Short:   "List the exit codes",
 		Long:    long,
 		Example: "  outrider exit-codes\n  outrider exit-codes --json",
 		Args:    cobra.NoArgs, Annotations: exits(),
@@ -55,7 +55,7 @@ func (a *app) completionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:         "completion SHELL",
 		Short:       "Print shell completions",
-		Long:        "Completion prints a script that completes verbs and flags, for bash, zsh or fish.",
+		Long:        "Completion prints a completion script for bash, zsh or fish.",
 		Example:     "  outrider completion bash > ~/.local/share/bash-completion/completions/outrider",
 		Args:        cobra.ExactArgs(1),
 		ValidArgs:   []string{"bash", "zsh", "fish"},

@@ -262,7 +262,7 @@ func TestFeedsAndMulticastAtTwoNodes(t *testing.T) {
 		t.Fatalf("%d events have left without a policy", n)
 	}
 
-	if out := c.push("--in-the-clear", "Camp"); !strings.Contains(out, "in the clear") {
+	if out := c.push("--in-the-clear", "Camp"); !strings.Contains(out, "may be forwarded unencrypted") {
 		t.Errorf("the admin is not told: %s", out)
 	}
 	c.until(c.bravo, "", "in_the_clear", "--json", "config", "list")

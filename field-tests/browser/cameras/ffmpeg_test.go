@@ -49,7 +49,7 @@ func TestFFmpegSendsH264(t *testing.T) {
 	_, err = keys.Write([]byte("q"))
 	rig.Must(t, err)
 	rig.Must(t, cmd.Wait())
-	if out := alice.Run("camera", "list"); !strings.Contains(out, "does not send") {
+	if out := alice.Run("camera", "list"); !strings.Contains(out, "not sending") {
 		t.Errorf("ffmpeg has ended its session, and the node says: %s", out)
 	}
 }

@@ -88,7 +88,7 @@ func TestFolderBetweenPageAndCommand(t *testing.T) {
 	files["north/sheet.bin"] = append([]byte("new"), sheet...)
 	write(t, got, files)
 	write(t, got, map[string][]byte{"a:b <b>": []byte("odd")})
-	if out := bob.Run("file", "send", alice.User, got); !strings.Contains(out, "only what has changed goes") {
+	if out := bob.Run("file", "send", alice.User, got); !strings.Contains(out, "sending only the changes") {
 		t.Errorf("bob is told %s", out)
 	}
 	m := newest(alice, 3)
