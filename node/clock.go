@@ -56,12 +56,12 @@ func (n *member) watchClock(ctx context.Context) error {
 func (n *member) countOff(ctx context.Context, off time.Duration) {
 	counted, err := n.agent.CountOff(ctx, off)
 	if counted {
-		n.log.Info("the clock can be trusted now; time switched off is counted", "dur", off)
+		n.log.Info("the clock is now trusted; downtime counts towards message lifetimes", "dur", off)
 		n.control.RewrapSoon()
 		err = n.chat.CountOff(ctx, off)
 	}
 	if err != nil && ctx.Err() == nil {
-		n.log.Warn("time switched off is not counted everywhere; old messages live longer", "err", err)
+		n.log.Warn("cannot apply downtime everywhere; old messages expire later", "err", err)
 	}
 }
 
@@ -77,7 +77,7 @@ func (n *Node) keepFloor(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 		if err := n.home.RaiseFloor(n.clock.Floor()); err != nil {
-			n.log.Warn("cannot write the time below which no clock is right", "err", err)
+			n.log.Warn("cannot save the clock's lower bound", "err", err)
 		}
 	}
 	return nil

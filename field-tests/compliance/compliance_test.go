@@ -311,7 +311,7 @@ func (s *stage) elsewhere(ctx context.Context) {
 		lines = append(append(lines, line...), '\n')
 	}
 	s.Must(os.WriteFile(filepath.Join(mended, "receivedMessages.log"), lines, 0o600))
-	if out, err := verify(mended); err == nil || !strings.Contains(out, "is not the one that the reader signed") {
+	if out, err := verify(mended); err == nil || !strings.Contains(out, "is not the one that the archive user signed") {
 		s.t.Errorf("a chain that was made to fit: %s %v", out, err)
 	}
 

@@ -205,7 +205,7 @@ func (d *day) inquiry() {
 
 	d.refuses("no user or conversation", "hold", "morra")
 	d.says("inquiry 12", "hold", "mora", "--why", "inquiry 12")
-	if out, err := d.alpha.CLI(d.ctx, "", "compliance", "release", d.out, "mora"); err == nil || !strings.Contains(err.Error(), "only a reader") {
+	if out, err := d.alpha.CLI(d.ctx, "", "compliance", "release", d.out, "mora"); err == nil || !strings.Contains(err.Error(), "only an archive user") {
 		d.t.Errorf("alice releases: %s %v", out, err)
 	}
 	stop()

@@ -239,7 +239,7 @@ func (u *unit) refuseAll(old wire.IssuedConfig, file, password string) {
 			u.t.Errorf("%s: %v, want %q", c.name, err, c.says)
 		}
 	}
-	if _, err := u.bravo.CLI(u.ctx, old.Link+"\n"+old.Password+"\n"+scenario.UserPassword+"\n", "join", "-", "--password-file", "-", "--user-password-file", "-"); err == nil || !strings.Contains(err.Error(), "config apply") {
+	if _, err := u.bravo.CLI(u.ctx, old.Link+"\n"+old.Password+"\n"+scenario.UserPassword+"\n", "join", "-", "--password-file", "-", "--user-password-file", "-"); err == nil || !strings.Contains(err.Error(), "policy apply") {
 		u.t.Errorf("a config given to join: %v", err)
 	}
 }

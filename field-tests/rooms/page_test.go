@@ -61,7 +61,7 @@ func TestRoomOnThePage(t *testing.T) {
 	choose("bob")
 	fits("create")
 	must(t, p.ClickText("Create"))
-	shows("#messages .change", "alice made "+title)
+	shows("#messages .change", "alice created "+title)
 	must(t, p.Send("first order"))
 	u.until(u.Bravo, "first order", "inbox", "list", "room:"+title, "--read")
 	shows("#messages .state", "delivered to 1 of 1, read by 1")

@@ -22,7 +22,7 @@ type Logbook struct {
 	Of       func(reader identity.UserID) (chat.Logbook, error)
 }
 
-var errNoReader = &chat.Plain{Text: "only a reader of the archive has a logbook", Is: chat.ErrState}
+var errNoReader = &chat.Plain{Text: "only an archive user has an audit log", Is: chat.ErrState}
 
 // of returns the logbook of who is or was a reader, and whether they are.
 func (l Logbook) of(ctx context.Context, reader identity.UserID) (chat.Logbook, bool, error) {

@@ -45,7 +45,7 @@ func (k *Desk) keepAlive(ctx context.Context, list []rewrap.Held) {
 			list, err = k.lasting()
 		}
 		if err != nil && ctx.Err() == nil {
-			k.d.Log.Warn("control objects are not kept alive", "err", err)
+			k.d.Log.Warn("cannot renew the bundles of control objects", "err", err)
 		} else if done > 0 {
 			k.d.Log.Info("control objects got new bundles", "count", done)
 		}

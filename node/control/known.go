@@ -93,7 +93,7 @@ func (k *Desk) keepCopy(ctx context.Context) {
 			}
 		}
 		if err != nil {
-			k.d.Log.Warn("cannot write a copy of what is known of people", "err", err)
+			k.d.Log.Warn("cannot write the roster's backup copy", "err", err)
 		}
 		if ctx.Err() == nil {
 			pause(ctx, knownEvery)
@@ -140,7 +140,7 @@ func (k *Desk) remember() error {
 		found = len(objects) < before
 	}
 	if len(k.again) > 0 {
-		k.d.Log.Info("what is known of people was in its copy only, and is in the store again", "objects", len(k.again))
+		k.d.Log.Info("restored the roster from its backup copy", "objects", len(k.again))
 	}
 	return nil
 }

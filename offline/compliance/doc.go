@@ -30,7 +30,7 @@
 //
 // Below x_outrider every record carries its number and the SHA-256 of the line
 // before it, across files: a change, a gap and a removal can be seen (Verify).
-// The reader's key signs the end, so that nobody can make the chain anew. A
+// The reader's key signs the end, so that nobody can rebuild the chain. A
 // record is never split, and is on disk (fsync) when Append returns.
 //
 // A signature is a JSON object in a line of its own:

@@ -294,7 +294,7 @@ func (j *Journal) recallFrom(f io.ReaderAt, size, n int64) error {
 		}
 		r, err := Parse(s.Bytes())
 		if err != nil || r.Outrider == nil || r.Outrider.N == 0 {
-			return fmt.Errorf("%w: one of its newest lines is no record of this archive; `outrider compliance verify` says which", ErrDamaged)
+			return fmt.Errorf("%w: one of its newest lines is not a record of this archive; `outrider archive verify` says which", ErrDamaged)
 		}
 		j.known.add(r.MessageID)
 		j.head = Head{N: r.Outrider.N, Hash: sha256.Sum256(s.Bytes())}

@@ -61,10 +61,10 @@ const actsPatience = 10 * time.Second
 func OpenBook(o Options, b Book) (*Journal, error) {
 	if err := os.Mkdir(filepath.Join(o.Dir, logbook), 0o700); err == nil {
 		if err := syncDir(o.Dir); err != nil {
-			return nil, fmt.Errorf("compliance: begin the logbook: %w", err)
+			return nil, fmt.Errorf("compliance: begin the audit log: %w", err)
 		}
 	} else if !errors.Is(err, fs.ErrExist) {
-		return nil, fmt.Errorf("compliance: begin the logbook: %w", full(err))
+		return nil, fmt.Errorf("compliance: begin the audit log: %w", full(err))
 	}
 	for began := time.Now(); ; time.Sleep(20 * time.Millisecond) {
 		j, err := Open(o.Book(b))
@@ -179,10 +179,10 @@ func (r *Report) verifyBook(o Options) (err error) {
 	case !book.Sound(): // said more exactly
 	case other > 0:
 		book.Findings = append(book.Findings, Finding{Code: FindChanged, File: name, Record: other,
-			Text: fmt.Sprintf("the reader signed another record %d with the messages: this book was written anew, there or before", other)})
+			Text: fmt.Sprintf("the archive user signed another record %d with the messages: this audit log was rewritten, there or before", other)})
 	case book.Head.N < most:
 		book.Findings = append(book.Findings, Finding{Code: FindEnd, File: name,
-			Text: fmt.Sprintf("this book ends with record %d, and the reader signed %d of them with the messages", book.Head.N, most)})
+			Text: fmt.Sprintf("this audit log ends with record %d, and the archive user signed %d of them with the messages", book.Head.N, most)})
 	}
 	for _, f := range book.Findings {
 		f.File = filepath.Join(logbook, f.File)

@@ -36,7 +36,7 @@ func (v *verifier) readSeals() error {
 	err := v.o.eachSeal(func(line int, s seal, bad error) {
 		switch {
 		case bad != nil:
-			v.find(FindSignature, place{name, line}, 0, "this line is no signature, or it does not hold")
+			v.find(FindSignature, place{name, line}, 0, "this line is not a valid signature")
 		case v.o.Trust != nil && !v.o.Trust(s.by):
 			others++
 		default:
@@ -113,13 +113,13 @@ const lookAround = 64
 // and made everything behind it anew is found at that place.
 func (v *verifier) compare(n uint64, m Mark) (named bool) {
 	if v.wasRemoved(n, n) {
-		v.spoil(FindLeftover, v.at, n, "record %d stands here, though its removal was signed: the removal was interrupted, and `outrider compliance prune` ends it, or somebody has put it back", n)
+		v.spoil(FindLeftover, v.at, n, "record %d stands here, though its removal was signed: the removal was interrupted, and `outrider archive prune` ends it, or somebody has put it back", n)
 	}
 	want := v.rep.Head.N + 1
 	if n < want { // out of order, or there twice, as chain says
 		is, known := v.mark(n)
 		if known && is != m {
-			v.spoil(FindChanged, v.at, n, "record %d is not the one that the reader signed", n)
+			v.spoil(FindChanged, v.at, n, "record %d is not the one that the archive user signed", n)
 		}
 		return known && is == m
 	}
@@ -155,7 +155,7 @@ func (v *verifier) compare(n uint64, m Mark) (named bool) {
 		}
 	}
 	v.foreign++
-	v.spoil(FindChanged, v.at, n, "record %d is not the one that the reader signed", n)
+	v.spoil(FindChanged, v.at, n, "record %d is not the one that the archive user signed", n)
 	return false
 }
 
@@ -201,7 +201,7 @@ func (v *verifier) remade(n uint64, who string) {
 			v.rep.spoilt[r.place] = FindChanged
 		}
 	case !explained:
-		v.find(FindChanged, v.at, n, "%s another record %d: the chain before it was made anew, though each record says what was signed", who, n)
+		v.find(FindChanged, v.at, n, "%s another record %d: the chain before it was rebuilt, though each record says what was signed", who, n)
 	}
 	v.unnamed, v.proven = v.unnamed[i:], -1 // what follows stands on this
 }

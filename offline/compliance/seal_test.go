@@ -163,7 +163,7 @@ func TestMendedChainIsNamedToTheRecord(t *testing.T) {
 		text   string // in it
 		left   string // records that are given
 	}{
-		{"one changed", changed(7), FindChanged, 7, "record 7 is not the one that the reader signed", strings.Replace(all, " 7 ", " ", 1)},
+		{"one changed", changed(7), FindChanged, 7, "record 7 is not the one that the archive user signed", strings.Replace(all, " 7 ", " ", 1)},
 		{"the first changed", changed(1), FindChanged, 1, "record 1 is not", strings.TrimPrefix(all, "1 ")},
 		{"the last that was signed changed", changed(20), FindChanged, 20, "record 20 is not", strings.Replace(all, " 20 ", " ", 1)},
 		{"two taken out", func(l [][]byte) [][]byte { return append(l[:11:11], l[13:]...) }, FindGap, 0, "records 12 to 13 were taken out", strings.Replace(all, " 12 13 ", " ", 1)},
@@ -224,7 +224,7 @@ func TestMissingFilesHaveTheirWords(t *testing.T) {
 	for _, c := range []struct{ file, code, text string }{
 		{files[0], FindBeginning, "before it are missing, and nobody signed their removal"},
 		{files[1], FindGap, "a file was taken away"},
-		{log(whole), FindEnd, "the reader signed 60 of them on 2026-01-02T16:00:00Z"},
+		{log(whole), FindEnd, "the archive user signed 60 of them on 2026-01-02T16:00:00Z"},
 	} {
 		dir := copied(t, whole)
 		must(t, os.Remove(filepath.Join(dir, filepath.Base(c.file))))

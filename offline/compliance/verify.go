@@ -156,7 +156,7 @@ func (v *verifier) take(l journalLine) error {
 	}
 	r, err := Parse(l.text)
 	if !l.whole || err != nil || r.Outrider == nil || r.Outrider.N == 0 {
-		v.spoil(FindMalformed, v.at, 0, "this line is no record of an archive")
+		v.spoil(FindMalformed, v.at, 0, "this line is not a record of an archive")
 		v.rep.Head.Hash = sha256.Sum256(l.text) // the next one says whether it was always so
 		v.rep.Head.N++
 		v.begun, v.last, v.named = true, v.at, false
@@ -242,7 +242,7 @@ func (v *verifier) end() {
 		return
 	}
 	if s := v.newest(); s != nil && s.N > last {
-		v.find(FindEnd, at, 0, "the archive ends with record %d, and the reader signed %d of them on %s: the last ones were taken away, or the folder was copied while it was written; then copy it again",
+		v.find(FindEnd, at, 0, "the archive ends with record %d, and the archive user signed %d of them on %s: the last ones were taken away, or the folder was copied while it was written; then copy it again",
 			last, s.N, s.At.Format(time.RFC3339))
 	}
 }

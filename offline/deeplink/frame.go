@@ -1,4 +1,4 @@
-// Package deeplink seals signed configuration under a password and carries it
+// Package deeplink encrypts signed configuration under a password and carries it
 // as a link, a QR code or a file: the same bytes each time.
 //
 //	"OR1" | kdf id 1 | kdf parameters 3 | salt 16 | nonce 12 |
@@ -7,9 +7,9 @@
 // The contents are the join object, which brings a new node into a network,
 // several of these for a team, and the update, a signed config for nodes that are in it. The first
 // bit of the kdf id tells them apart before a password is asked for. An update
-// may go without a password: it is then sealed to the nodes of its network.
+// may go without a password: it is then encrypted to the nodes of its network.
 //
-// The signature says who issued it, the seal keeps it from whoever finds the
+// The signature says who issued it, the encryption keeps it from whoever finds the
 // link; knowing the password does not help to alter it. DEEPLINK.md has the
 // format in full.
 package deeplink
@@ -60,12 +60,12 @@ var (
 	// ErrTooLarge: it does not fit its carrier.
 	ErrTooLarge = errors.New("too large")
 	// ErrIsUpdate: a config update was given where a join link is wanted.
-	ErrIsUpdate = errors.New("this is no join link but a config for nodes that are in the network already; use it there with: outrider config apply")
+	ErrIsUpdate = errors.New("this is not a join link but a policy link, for nodes that are in the network already; use it there with: outrider policy apply")
 	// ErrIsJoin: a join link was given where a config update is wanted.
 	ErrIsJoin = errors.New("this is a join link, not a config; use it with: outrider join")
 	// ErrSecret: it is sealed to a network, or to a time of it, that this node
 	// does not know.
-	ErrSecret = errors.New("sealed without a password for nodes of another network, or of a newer network secret than this node has heard of")
+	ErrSecret = errors.New("encrypted without a password for nodes of another network, or of a newer network secret than this node has heard of")
 	// ErrWeakPassword: the password is too short to protect what it seals.
 	ErrWeakPassword = errors.New("password must have at least 12 characters: take a longer one, for example six words")
 )

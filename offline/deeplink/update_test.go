@@ -98,7 +98,7 @@ func TestP02UpdateRefused(t *testing.T) {
 			t.Errorf("%s: %v, want %v", name, err, c.err)
 		}
 	}
-	if _, _, err := OpenJoin(t.Context(), Link(locked), password, noon); !errors.Is(err, ErrIsUpdate) || !strings.Contains(err.Error(), "config apply") {
+	if _, _, err := OpenJoin(t.Context(), Link(locked), password, noon); !errors.Is(err, ErrIsUpdate) || !strings.Contains(err.Error(), "policy apply") {
 		t.Errorf("an update given to join: %v", err)
 	}
 	flag := appendCheck(append(append(bytes.Clone(locked[:3]), locked[3]&^flagUpdate), locked[4:len(locked)-checkSize]...))

@@ -60,7 +60,7 @@ type Switch struct {
 // place in the API and its words; field-tests/config has the test that it is enforced.
 var Table = []Switch{
 	{Name: "files", key: 1, lost: Off, field: allows(func(c *Config) *bool { return &c.Switches.Files }),
-		Help: "on or off: file attachments and voice memos", Says: "files are off", may: "send or open files"},
+		Help: "on or off: file attachments and voice notes", Says: "files are off", may: "send or open files"},
 	{Name: "max-file", key: 18, field: size(func(c *Config) *uint64 { return &c.Switches.MaxFile }),
 		Help: "the largest file, for example 500kB or 20MB; off: the node's limit", Says: "files have %s at most"},
 	{Name: "preview-types", key: 20, lost: None, field: endings(func(c *Config) *string { return &c.Switches.PreviewTypes }),
@@ -86,7 +86,7 @@ var Table = []Switch{
 	{Name: "max-lifetime", key: 19, field: lifetime(func(c *Config) *time.Duration { return &c.Switches.MaxLifetime }),
 		Help: "the longest life of a message, for example 12h or 3d; off: the network's", Says: "messages live for %s at most"},
 	{Name: "keep-days", key: 6, field: days(func(c *Config) *uint16 { return &c.Switches.KeepDays }),
-		Help: "for how many days drawers keep an entry at most; 0: no limit", Says: "drawers keep for %s days at most"},
+		Help: "the maximum number of days that saved files are kept; 0: no limit", Says: "saved files are kept for %s days at most"},
 	{Name: "audio", key: 10, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoAudio }),
 		Help: "on or off: calls and push-to-talk", Says: "calls and push-to-talk are off", may: "call or use push-to-talk"},
 	{Name: "video", key: 11, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoVideo }),
