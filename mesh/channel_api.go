@@ -59,4 +59,7 @@ type ChannelStatus struct {
 	Tx, Rx       uint64        // bytes
 	Rejected     uint64        // frames that were malformed, forged, replayed or over a rate limit
 	Neighbours   []identity.NodeID
+
+	LoadByKind map[string]int // LoadPercent divided among the kinds of Airtime
+	MessageAge time.Duration  // of the oldest short message in the backlog
 }

@@ -64,8 +64,10 @@ func (s *Shell) Channels() (list []ChannelStatus) {
 		c.RateBps, c.LoadPercent, c.LossPercent, c.QueueDelay = uint64(st.Rate)*8, st.Load, st.Loss, st.QueueDelay
 		c.Backlog, c.BacklogBytes, c.BacklogAge = st.Backlog, st.BacklogBytes, st.BacklogAge
 		c.Airtime, c.Neighbours = map[string]time.Duration{}, slices.Clone(c.Neighbours)
+		c.LoadByKind, c.MessageAge = map[string]int{}, st.MessageAge
 		for class, d := range st.Airtime {
 			c.Airtime[airtimeKinds[class]] += d
+			c.LoadByKind[airtimeKinds[class]] += st.LoadByClass[class]
 		}
 		list = append(list, c)
 	}

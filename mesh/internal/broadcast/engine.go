@@ -286,24 +286,30 @@ type Stats struct {
 	Backlog      int
 	BacklogBytes int64
 	BacklogAge   time.Duration
+	MessageAge   time.Duration // BacklogAge of Urgent and Mail alone
+	LoadByClass  [Classes + 1]int
 }
 
 // Stats returns the measurements.
 func (e *Engine) Stats(now Time) Stats {
 	s := Stats{Rate: e.meter.rate, Load: e.meter.loadPercent(now), Loss: e.meter.lossPercent(), QueueDelay: e.meter.queue, Airtime: e.meter.airtime}
-	count := func(since Time, size int) {
+	s.LoadByClass = e.meter.loadByClass(now)
+	count := func(class Class, since Time, size int) {
+		if class <= Mail {
+			s.MessageAge = max(s.MessageAge, now-since)
+		}
 		s.Backlog, s.BacklogBytes, s.BacklogAge = s.Backlog+1, s.BacklogBytes+int64(size), max(s.BacklogAge, now-since)
 	}
 	for _, j := range e.out.jobs {
-		count(j.since, int(j.Size))
+		count(j.Class, j.since, int(j.Size))
 	}
 	for _, w := range e.in.wants {
 		switch {
 		case !slices.ContainsFunc(w.holders, func(h Name) bool { return e.near.get(h) != nil }): // it waits for a contact
 		case w.part != nil:
-			count(w.since, w.part.lacks()*symbolSize)
+			count(w.class, w.since, w.part.lacks()*symbolSize)
 		default:
-			count(w.since, 0)
+			count(w.class, w.since, 0)
 		}
 	}
 	return s

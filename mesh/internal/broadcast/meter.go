@@ -27,6 +27,7 @@ type meter struct {
 
 	airtime  [Classes + 1]time.Duration // the last is overhead
 	recent   time.Duration              // airtime, decaying over loadWindow
+	recentBy [Classes + 1]time.Duration // the same, divided as airtime is
 	recentAt Time
 }
 
@@ -92,21 +93,37 @@ func (m *meter) lossPercent() int { return m.loss * 100 / lossUnit }
 // used counts a frame that was sent or heard.
 func (m *meter) used(now Time, size int, payload usage) {
 	rest := m.air(size)
-	m.recent, m.recentAt = m.decayed(now)+rest, now
+	for class, d := range m.recentBy {
+		m.recentBy[class] = m.decayed(now, d)
+	}
+	m.recent, m.recentAt = m.decayed(now, m.recent)+rest, now
 	for class, n := range payload {
 		d := m.air(n - m.overhead)
 		m.airtime[class] += d
+		m.recentBy[class] += d
 		rest -= d
 	}
 	m.airtime[Classes] += rest
+	m.recentBy[Classes] += rest
 }
 
-func (m *meter) decayed(now Time) time.Duration {
+func (m *meter) decayed(now Time, d time.Duration) time.Duration {
 	left := max(loadWindow-(now-m.recentAt), 0)
-	return m.recent / (loadWindow / time.Millisecond) * (left / time.Millisecond)
+	return d / (loadWindow / time.Millisecond) * (left / time.Millisecond)
 }
 
-func (m *meter) loadPercent(now Time) int { return int(min(100, m.decayed(now)*100/loadWindow)) }
+func (m *meter) loadPercent(now Time) int {
+	return int(min(100, m.decayed(now, m.recent)*100/loadWindow))
+}
+
+// loadByClass divides the load, in percentage points.
+func (m *meter) loadByClass(now Time) (load [Classes + 1]int) {
+	whole := max(loadWindow, m.decayed(now, m.recent))
+	for class, d := range m.recentBy {
+		load[class] = int((m.decayed(now, d)*100 + whole/2) / whole)
+	}
+	return load
+}
 
 // A baseline is the lowest one-way delay of a neighbour's frames, including the offset
 // between the clocks. It covers two windows, so that it follows drift and route changes.
