@@ -58,6 +58,7 @@ func (l *liveLinks) opened(link cla.Link) (ended func()) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		delete(l.open, link.Peer())
+		l.wake()
 	}
 }
 
@@ -120,6 +121,7 @@ func (l *liveLinks) dial(ctx context.Context, peer identity.NodeID) {
 	}
 	a.busy = true
 	l.dials.Go(func() {
+		defer l.wake()
 		_, _ = l.layers.Dial(ctx, peer, []string{at.String()})
 		l.mu.Lock()
 		defer l.mu.Unlock()

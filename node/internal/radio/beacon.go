@@ -78,7 +78,7 @@ func (s *station) sendBeacons(now time.Time) {
 
 func (s *station) helloPause() time.Duration {
 	pause := firstHello << min(max(s.beacons.hellos-3, 0), 10)
-	if s.beacons.multicast || s.beacons.subnet {
+	if s.beacons.multicast || s.beacons.subnet || s.overheard {
 		pause = (time.Second + time.Duration(len(s.peers))*300*time.Millisecond) << min(s.beacons.hellos/3, 6)
 	}
 	return jitter(min(pause, slowHello))

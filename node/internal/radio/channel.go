@@ -65,7 +65,7 @@ func (c *Channel) Contact(node ShortID, up bool) {
 	if delete(s.neighbours, node); up {
 		s.neighbours[node] = true
 		if len(s.topics) > 0 {
-			s.publish(s.turn(s.company), 1)
+			s.publish(s.turn(s.company), 3)
 		}
 	}
 	signal(s.kick)

@@ -135,6 +135,23 @@ func TestNewcomerWithAnOlderSecretGetsTheRoot(t *testing.T) {
 	})
 }
 
+func TestLateRootPartsAreNotRequestedOverAndOver(t *testing.T) {
+	a := radioAt(9600, 0)
+	a.during(t, func(t *testing.T) {
+		a.start(4)
+		a.connect()
+		a.set(func() { a.delay, a.tape = 2*time.Second, nil })
+		h := a.add()
+		h.shared.root.Store(nil)
+		a.await("root record", time.Minute, func(*host) bool { return len(h.Roots()) > 0 })
+		a.set(func() {
+			if parts := slices.DeleteFunc(a.tape, func(d datagram) bool { return len(d.data) < rootPartSize/2 }); len(parts) > 9 {
+				t.Errorf("%d datagrams for six parts", len(parts))
+			}
+		})
+	})
+}
+
 func TestRecordingsDecideNothing(t *testing.T) {
 	recorded := radioAt(64_000, 0)
 	recorded.during(t, func(*testing.T) {

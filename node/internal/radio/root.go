@@ -17,6 +17,7 @@ const (
 type rootFetch struct {
 	parts  [][]byte
 	next   time.Time
+	cursor int // all missing parts are requested before one is repeated: it may only be queued
 	silent int // requests since the last part
 }
 
@@ -27,8 +28,14 @@ func (r *Radios) SetRoot(raw []byte) { r.shared.root.Store(&raw) }
 // Roots delivers root records that neighbours sent. The caller verifies them.
 func (r *Radios) Roots() <-chan []byte { return r.shared.roots }
 
-func (f *rootFetch) missing() int {
-	return slices.IndexFunc(f.parts, func(p []byte) bool { return p == nil })
+// missing returns the first part from an index on that has not arrived, or -1.
+func (f *rootFetch) missing(from int) int {
+	for i := from; i < maxRootParts; i++ {
+		if f.parts == nil || i < len(f.parts) && f.parts[i] == nil {
+			return i
+		}
+	}
+	return -1
 }
 
 func (s *station) askRoot(now time.Time) {
@@ -43,9 +50,16 @@ func (s *station) askRoot(now time.Time) {
 	if p == nil {
 		return
 	}
-	f.next = now.Add(jitter((300*time.Millisecond + 2*s.airtime(rootPartSize)) << min(f.silent/3, 5)))
+	if f.missing(f.cursor) < 0 {
+		f.cursor = 0
+	}
+	i, pause := f.missing(f.cursor), (300*time.Millisecond+2*s.airtime(rootPartSize))<<min(f.silent/3, 5)
+	if f.cursor = i + 1; f.missing(f.cursor) < 0 {
+		pause *= 2
+	}
+	f.next = now.Add(jitter(pause))
 	f.silent++
-	s.send(kindRootRequest, 0, p.key, []byte{byte(max(f.missing(), 0))}, netip.AddrPortFrom(p.addr, Port))
+	s.send(kindRootRequest, 0, p.key, []byte{byte(i)}, netip.AddrPortFrom(p.addr, Port))
 }
 
 func (s *station) sendRoot(p *peer, body []byte, now time.Time) {
@@ -65,14 +79,21 @@ func (s *station) hearRoot(body []byte, now time.Time) {
 	if !ok || s.shared.root.Load() != nil || part.Index >= part.Count || part.Count > maxRootParts || len(data) == 0 {
 		return
 	}
+	s.company = now
 	f := &s.fetch
 	if len(f.parts) != int(part.Count) {
 		f.parts = make([][]byte, part.Count)
 	}
+	if f.parts[part.Index] != nil {
+		return
+	}
 	// Of those who enrol together the lowest asks first.
 	rank := s.peers.count(func(p *peer) bool { return p.Flags&flagRoot == 0 && p.Node < s.cfg.Self && now.Sub(p.heard) < recently })
-	f.parts[part.Index], f.silent, f.next = data, 0, now.Add(time.Duration(2*rank)*s.airtime(rootPartSize))
-	if f.missing() >= 0 {
+	f.parts[part.Index], f.silent = data, 0
+	if f.missing(f.cursor) >= 0 {
+		f.next = now.Add(time.Duration(2*rank) * s.airtime(rootPartSize))
+	}
+	if f.missing(0) >= 0 {
 		return
 	}
 	select {

@@ -36,17 +36,18 @@ type station struct {
 	kick    chan struct{}
 	stop    context.CancelFunc
 
-	mu       sync.Mutex
-	seq      uint32
-	peers    peers
-	heard    int // bytes
-	started  time.Time
-	met      time.Time // when another host was first heard
-	hold     time.Time // until when unicast waits
-	replies  time.Time // until when the airtime for replies is spent
-	mode     Mode
-	observed uint64   // rate, by the broadcast link
-	channel  *Channel // nil unless the broadcast link is to run
+	mu        sync.Mutex
+	seq       uint32
+	peers     peers
+	heard     int // bytes
+	started   time.Time
+	met       time.Time // when another host was first heard
+	hold      time.Time // until when unicast waits
+	replies   time.Time // until when the airtime for replies is spent
+	mode      Mode
+	overheard bool     // a frame of a broadcast link, before the verdict
+	observed  uint64   // rate, by the broadcast link
+	channel   *Channel // nil unless the broadcast link is to run
 
 	neighbours map[ShortID]bool // on the broadcast link
 	company    time.Time        // when there last was one, or the link started
@@ -131,7 +132,7 @@ func (s *station) chooseMode(now time.Time) {
 	}
 	mode := Links
 	switch {
-	case broadcast && (len(s.neighbours) > 0 || now.Sub(s.company) < lonelyAfter):
+	case broadcast && (len(s.neighbours) > 0 || now.Sub(s.company) < max(lonelyAfter, 200*s.airtime(rootPartSize))):
 		mode = Broadcast
 	case s.survey.verdict == fast:
 		if s.survey.doubted && now.Before(s.hold) {
@@ -160,6 +161,9 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 		if s.channel != nil {
 			s.channel.deliver(b, at)
 			s.claims.heardFrame(from.Addr(), at)
+		} else if !s.overheard && s.survey.verdict == unmeasured { // once, since anybody can send this
+			s.overheard, s.hold = true, later(s.hold, at.Add(measureHold/3))
+			signal(s.kick)
 		}
 		return
 	}

@@ -192,7 +192,7 @@ func (s *station) search(now time.Time) {
 			}
 		}
 	}
-	if len(near) > 0 {
+	if len(near) > 0 && (!s.overheard || !now.Before(s.hold)) {
 		s.request(near[rand.N(len(near))], s.cfg.Keys()[0], now)
 	}
 	v.requests, v.silent, v.ended = 0, 0, now
