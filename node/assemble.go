@@ -86,7 +86,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.post = mail.New(mail.Deps{
 		Agent: n.agent, Chat: func(e chat.Event) { n.chat.Handle(e) }, Wake: n.reach.News, Control: n.control.Apply, Contact: n.contact,
 		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() },
-		Contacts: n.reach.Contacts, Now: n.clock.Now, Log: n.log,
+		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Now: n.clock.Now, Log: n.log,
 	})
 	n.border = n.newBorder(book)
 	n.nets = n.newNets()
@@ -155,7 +155,7 @@ func (n *member) chatConfig() chat.Config {
 		ReplyKeys: n.cfg.LinkClass() != cla.Radio, NoLastResort: n.root.Preset() == identity.PresetOpsec,
 		Channel: func() chat.Channel { return thinnest(n.agent.Channels()) }, Unmarked: n.root.Preset() == identity.PresetOpsec,
 		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
-		Roster: everyone{n.people, n.border}, Policies: ownPolicies{n.rules, n.border}, Partners: n.border,
+		Roster: namedRoster{everyone{n.people, n.border}, peerName(n)}, Policies: ownPolicies{n.rules, n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: chatClock{n.clock, n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
 	}
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"outrider/mesh"
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
 
@@ -12,7 +13,17 @@ func thinnest(channels []mesh.ChannelStatus) (out chat.Channel) {
 		nodes := len(c.Neighbours) + 1
 		if nodes > 1 && (out.Nodes == 0 || c.RateBps/uint64(nodes) < out.RateBps/uint64(out.Nodes)) {
 			out = chat.Channel{RateBps: c.RateBps, Nodes: nodes, Mail: c.Airtime["urgent"] + c.Airtime["messages"], BacklogAge: c.BacklogAge}
+			out.Backlog, out.Overloaded, out.Load, out.Loss = c.Backlog, overloaded(c), c.LoadPercent, c.LossPercent
+			out.MessageLoad, out.FileLoad, out.PositionLoad = c.LoadByKind["urgent"]+c.LoadByKind["messages"], c.LoadByKind["files"], c.LoadByKind["positions"]
 		}
 	}
 	return out
 }
+
+// namedRoster has chat name nodes as the list of peers does, also by an admin's choice.
+type namedRoster struct {
+	everyone
+	nameOf func(identity.NodeID) string
+}
+
+func (r namedRoster) NodeName(id identity.NodeID) string { return r.nameOf(id) }

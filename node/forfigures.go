@@ -14,6 +14,7 @@ func (n *member) forFigures() figures.Member {
 		Status: n.status, Neighbours: n.neighbours, Reach: n.reach, Hosted: n.chat.Hosted, Store: n.store, Failing: n.disk.Failing, Endings: n.endingKinds,
 		Rest: func(h *wire.Health) {
 			n.coreHealth(h)
+			h.Channels = n.radioChannels()
 			tak := n.bridge.Stats()
 			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.bridge.Losses()
 			h.TAKFeeds = n.bridge.Feeds()

@@ -43,7 +43,10 @@ func joinHint(seeds []string) string {
 	if len(seeds) == 0 {
 		return "the link names no address: the node waits to be found by a neighbour"
 	}
-	said := knock(seeds)
+	return knockHint(seeds, knock(seeds))
+}
+
+func knockHint(seeds []string, said []error) string {
 	if slices.Contains(said, nil) {
 		return "a node answers at " + seeds[slices.Index(said, nil)]
 	}
@@ -51,6 +54,11 @@ func joinHint(seeds []string) string {
 	b.WriteString("nobody answers yet; the node keeps trying:\n")
 	for i, a := range seeds {
 		fmt.Fprintf(&b, "  %s: %v\n", a, knockText(said[i]))
+	}
+	if slices.ContainsFunc(said, timedOut) {
+		b.WriteString("that is normal on a slow or busy radio. If `outrider status` shows no contact a few minutes after `outrider up`,\n" +
+			"run `outrider doctor` on both machines: it checks the firewall")
+		return b.String()
 	}
 	b.WriteString("on that machine, is `outrider up` running, and does its firewall let others in? One of these does:")
 	ports := config.Default()
@@ -67,14 +75,18 @@ func joinHint(seeds []string) string {
 
 // knockText puts the usual answers of a network into words.
 func knockText(err error) string {
-	var timeout net.Error
 	switch {
 	case errors.Is(err, unix.ECONNREFUSED):
 		return "that machine is there, but nothing listens on the port"
 	case errors.Is(err, unix.ENETUNREACH), errors.Is(err, unix.EHOSTUNREACH):
 		return "there is no route to that address from here"
-	case errors.As(err, &timeout) && timeout.Timeout():
-		return "no answer at all: wrong address, no link, or a firewall that drops"
+	case timedOut(err):
+		return fmt.Sprintf("no answer within %.0f s", knockTime.Seconds())
 	}
 	return err.Error()
+}
+
+func timedOut(err error) bool {
+	var timeout net.Error
+	return errors.As(err, &timeout) && timeout.Timeout()
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"net"
+	"os"
 	"strings"
 	"testing"
 )
@@ -30,5 +31,12 @@ func TestJoinHint(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}
+	}
+}
+
+func TestJoinHintPrintsNoFirewallRulesAfterATimeout(t *testing.T) {
+	got := knockHint([]string{"192.0.2.7:7410"}, []error{os.ErrDeadlineExceeded})
+	if strings.Contains(got, "ufw") || !strings.Contains(got, "slow or busy radio") || !strings.Contains(got, "outrider doctor") {
+		t.Error(got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/node/api"
+	"outrider/node/api/wire"
 	"outrider/node/reach"
 )
 
@@ -23,6 +24,10 @@ func (o operator) Status(context.Context) api.Status {
 	st := n.status()
 	s.Bundles, s.Bytes, s.LimitBytes, s.Contacts = st.Held, st.Bytes, st.MaxByte, len(n.linked())
 	s.Syncs = n.store.Syncs()
+	s.Channels = n.radioChannels()
+	for _, id := range o.FailingDials() {
+		s.FailingDials = append(s.FailingDials, wire.NamedNode{Node: id.String(), Name: peerName(n)(id)})
+	}
 	s.Warnings, s.Missing = append(n.warnings(), n.disk.Warnings()...), n.disk.Missing()
 	for _, h := range n.chat.Hosted() {
 		s.Locked = s.Locked && !h.Unlocked

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/node/api/wire"
 )
 
 // TestWarningsOfTheNode: what the node warns of is on the status screen in the
@@ -32,4 +33,22 @@ func TestWarningsOfTheNode(t *testing.T) {
 
 	st.s.Warn()
 	st.must(st.Wait("no warning any more", `!document.querySelector('#warnings') && `+unseen))
+}
+
+func TestStatusShowsRadioChannels(t *testing.T) {
+	t.Parallel()
+	st := in(t, PageOptions{}, func(s *fakeapi.Server) {
+		s.SetRadios(wire.Channel{Interface: "hf", Mode: "sparse", RateBps: 9600}, wire.Channel{
+			Interface: "vhf", Mode: "broadcast", RateBps: 64_000, LoadPercent: 90, LoadByKind: map[string]int{"files": 20, "messages": 70},
+			Backlog: 40, BacklogBytes: 9000, BacklogAgeS: 180, Overloaded: true,
+		})
+	})
+	st.must(st.Go("#/status"))
+	st.must(st.Wait("the channels", `document.querySelector('.status-body')?.textContent.includes('vhf')`))
+	got := eval[string](st, `document.querySelector('.status-body').textContent`)
+	for _, want := range []string{"9.6 kb/s", "reaches no other node", "64 kb/s", "Messages 70%, Files 20%", "Longest wait", "overloaded"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in %q", want, got)
+		}
+	}
 }

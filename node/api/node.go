@@ -42,6 +42,9 @@ type Status struct {
 	Missing     uint64   // bytes that must be freed on the disk before new mail is taken
 	// Refused is who was turned away at the listeners, each kind apart.
 	Refused []crowd.Report
+
+	Channels     []wire.Channel
+	FailingDials []wire.NamedNode // heard, but no link comes up
 }
 
 // A Peer is a node this one knows of.
@@ -130,6 +133,7 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *http.Request) error {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
 		out.Warnings = wire.Warned(st.Warnings, st.Missing)
+		out.Channels, out.FailingDials = st.Channels, st.FailingDials
 	}
 	writeJSON(w, http.StatusOK, out)
 	return nil

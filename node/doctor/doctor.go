@@ -100,6 +100,7 @@ type Running struct {
 	TAKFeeds  []Feed
 	// ClockHidden: the node may not ask the kernel how the clock is kept.
 	ClockHidden bool
+	Radio       Radio
 }
 
 // Share is what content of one kind takes of the store.
@@ -155,7 +156,7 @@ func Examine(ctx context.Context, e Env) []Finding {
 	out := []Finding{}
 	for _, check := range []func(context.Context, Env) []Finding{
 		checkFolder, checkDamage, checkConfig, checkClock, checkDisk, checkStore, checkMemory, checkCPU, checkFiles,
-		checkNode, checkPorts, checkFirewall, checkPage, checkMesh, checkPolicy, checkATAK, checkCalls, checkPosition, checkCore, checkArchive, checkCarry, checkEndings,
+		checkNode, checkPorts, checkFirewall, checkPage, checkMesh, checkRadio, checkPolicy, checkATAK, checkCalls, checkPosition, checkCore, checkArchive, checkCarry, checkEndings,
 	} {
 		out = append(out, check(ctx, e)...)
 	}

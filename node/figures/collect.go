@@ -2,6 +2,7 @@ package figures
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"time"
@@ -23,6 +24,7 @@ func (f *Figures) collect(ctx context.Context) *metrics.Set {
 		s.Add("outrider_ending_certificates", float64(endings[kind]), kind)
 	}
 	collectMesh(s, h)
+	collectChannels(s, h.Channels)
 	collectCounts(s, h.Counters)
 	collectStore(s, h.Store)
 	for _, source := range clockSources {
@@ -87,6 +89,26 @@ func collectMesh(s *metrics.Set, h wire.Health) {
 	s.Add("outrider_mesh_strangers_refused_total", float64(h.Crowded), "crowded")
 	s.Add("outrider_mesh_strangers_refused_total", float64(h.Refused), "refused")
 	s.Add("outrider_gossip_foreign_total", float64(h.Foreign))
+}
+
+func collectChannels(s *metrics.Set, channels []wire.Channel) {
+	if len(channels) == 0 { // every metric is there from the start
+		channels = []wire.Channel{{Interface: "none", AirtimeS: map[string]float64{"overhead": 0}}}
+	}
+	for _, c := range channels {
+		s.Add("outrider_channel_rate_bytes_per_second", float64(c.RateBps)/8, c.Interface)
+		s.Add("outrider_channel_contacts", float64(c.Neighbours), c.Interface)
+		s.Add("outrider_channel_load_ratio", float64(c.LoadPercent)/100, c.Interface)
+		s.Add("outrider_channel_loss_ratio", float64(c.LossPercent)/100, c.Interface)
+		s.Add("outrider_channel_backlog_bundles", float64(c.Backlog), c.Interface)
+		s.Add("outrider_channel_backlog_bytes", float64(c.BacklogBytes), c.Interface)
+		s.Add("outrider_channel_backlog_oldest_seconds", float64(c.BacklogAgeS), c.Interface)
+		s.Add("outrider_channel_message_oldest_seconds", float64(c.MessageAgeS), c.Interface)
+		s.Add("outrider_channel_rejected_frames_total", float64(c.Rejected), c.Interface)
+		for _, kind := range slices.Sorted(maps.Keys(c.AirtimeS)) {
+			s.Add("outrider_channel_airtime_seconds_total", c.AirtimeS[kind], c.Interface, kind)
+		}
+	}
 }
 
 func collectCounts(s *metrics.Set, c wire.HealthCounts) {

@@ -49,7 +49,10 @@ func TestAllIsTold(t *testing.T) {
 		Reach:      nearby{heard}, Store: s, Failing: func() string { return "" },
 		Hosted:  func() []chat.Hosted { return []chat.Hosted{{Unlocked: true}, {Waiting: 2}} },
 		Endings: func() map[string]int { return map[string]int{"user": 9} },
-		Rest:    func(h *wire.Health) { h.Calls.Running = 1 },
+		Rest: func(h *wire.Health) {
+			h.Calls.Running = 1
+			h.Channels = []wire.Channel{{Interface: "vhf", RateBps: 64_000, LoadPercent: 25, AirtimeS: map[string]float64{"files": 1.5}}}
+		},
 	}
 	var member bool
 	f := New(Deps{Version: "v1", Started: heard, Settings: config.Default(), Clock: rightClock{}, Synced: func() bool { return true }, Log: slog.New(slog.DiscardHandler),
@@ -74,6 +77,8 @@ func TestAllIsTold(t *testing.T) {
 	for _, want := range []string{
 		`outrider_mesh_link_sent_bytes_total{class="lan"} 70`, `outrider_mesh_waiting_bundles{class="lan"} 6`, `outrider_ending_certificates{kind="user"} 9`,
 		`outrider_waiting_for_users_bundles 2`, `outrider_calls_running 1`, `outrider_gossip_foreign_total 5`,
+		`outrider_channel_rate_bytes_per_second{interface="vhf"} 8000`, `outrider_channel_load_ratio{interface="vhf"} 0.25`,
+		`outrider_channel_airtime_seconds_total{interface="vhf",kind="files"} 1.5`,
 	} {
 		if !strings.Contains(text.String(), want+"\n") {
 			t.Errorf("no %s in\n%s", want, text.String())

@@ -42,6 +42,8 @@ type Deps struct {
 	Contacts func(context.Context) ([]api.Contact, error)
 	Now      func() time.Time
 	Log      *slog.Logger
+	// FailingDials lists the nodes that are heard and cannot be dialled. It may be nil.
+	FailingDials func() []identity.NodeID
 }
 
 // A Post gives chat the agent in chat's own words, and tells what happens there.
@@ -118,7 +120,8 @@ func (p *Post) Unaged(id bundle.ID) bool { return p.d.Agent.Unaged(id) }
 // Explain implements chat.Agent.
 func (p *Post) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	x := p.d.Agent.Explain(id)
-	out := chat.Explanation{Held: x.State == mesh.StateHeld || x.State == mesh.StateWriting, Purged: x.State == mesh.StatePurged, Straight: x.Back, Age: x.Age, Note: note(x)}
+	out := chat.Explanation{Held: x.State == mesh.StateHeld || x.State == mesh.StateWriting, Purged: x.State == mesh.StatePurged, Straight: x.Back, Age: x.Age, Note: note(x), Peer: x.Peer}
+	out.DialsFail = x.Waits == mesh.WaitContact && p.d.FailingDials != nil && len(p.d.FailingDials()) > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if t := p.traces[id]; t != nil {

@@ -2,10 +2,13 @@ package mail
 
 import (
 	"testing"
+	"time"
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
+	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/node/api"
 )
 
 func TestTracesAreBounded(t *testing.T) {
@@ -38,5 +41,18 @@ func TestTracesAreBounded(t *testing.T) {
 			t.Errorf("%v stands twice", c.Short())
 		}
 		seen[c] = true
+	}
+}
+
+func TestForecastUsesTheMeasuredRate(t *testing.T) {
+	now, peers := time.Now(), []identity.NodeID{{1}}
+	o := outlook{
+		now:      now,
+		contacts: map[identity.NodeID][]api.Contact{peers[0]: {{Peer: peers[0], Class: cla.Radio.String(), Start: now.Add(-time.Hour)}}},
+		channels: []mesh.ChannelStatus{{RateBps: 9600, LoadPercent: 50, Neighbours: peers}},
+	}
+	// Half of 9.6 kb/s needs 200 s for the bytes alone.
+	if f := o.forecast(120_000, mesh.Flow{}, peers); f == nil || f.In < 200*time.Second || f.In > 400*time.Second {
+		t.Errorf("%+v", f)
 	}
 }

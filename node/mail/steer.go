@@ -70,6 +70,7 @@ type outlook struct {
 	now      time.Time
 	rule     steer.Rule
 	contacts map[identity.NodeID][]api.Contact
+	channels []mesh.ChannelStatus
 }
 
 // usualRates are the bytes of files a second that a class of link is good for, until
@@ -77,7 +78,7 @@ type outlook struct {
 var usualRates = map[string]uint64{cla.Radio.String(): 7_000, cla.WiFi.String(): 28_000, cla.LAN.String(): 10_000_000}
 
 func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
-	o := outlook{now: p.d.Now(), rule: t.Rule, contacts: map[identity.NodeID][]api.Contact{}}
+	o := outlook{now: p.d.Now(), rule: t.Rule, contacts: map[identity.NodeID][]api.Contact{}, channels: p.d.Agent.Channels()}
 	list, _ := p.d.Contacts(ctx) // without them there is no forecast
 	for _, k := range list {
 		medium := steer.Radio
@@ -91,6 +92,18 @@ func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
 	return o
 }
 
+// rate estimates the bytes of files per second in a contact. On a channel that is the
+// airtime which other traffic leaves, less losses and a quarter for frames and pauses.
+func (o outlook) rate(k api.Contact) uint64 {
+	for _, c := range o.channels {
+		if k.Class == cla.Radio.String() && slices.Contains(c.Neighbours, k.Peer) {
+			spare := min(100-c.LoadPercent+c.LoadByKind["files"]+c.LoadByKind["overhead"], 100)
+			return max(c.RateBps/8*uint64(max(spare, 10)*(100-c.LossPercent))*3/4/(100*100), 1)
+		}
+	}
+	return usualRates[k.Class]
+}
+
 func (o outlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *steer.Forecast {
 	if o.rule.State != steer.Going {
 		return nil
@@ -98,7 +111,7 @@ func (o outlook) forecast(left uint64, flow mesh.Flow, ends []identity.NodeID) *
 	c := steer.Case{Left: left + flow.Ahead, Rate: flow.Rate, Hours: o.rule.Hours}
 	for _, id := range ends {
 		for _, k := range o.contacts[id] {
-			usual := usualRates[k.Class]
+			usual := o.rate(k)
 			carried := max(k.TxBytes, k.RxBytes) / uint64(max(cmp.Or(k.End, o.now).Sub(k.Start)/time.Second, 1))
 			if flow.Moving && !k.End.IsZero() && k.Class != cla.LAN.String() && carried < usual/10 {
 				continue // a thin link is closed when it idles, which says nothing of a busy one

@@ -39,7 +39,7 @@ func full() *Set {
 }
 
 func TestTable(t *testing.T) {
-	unit := regexp.MustCompile(`_(bytes|seconds|total|bundles|info|contacts|known|enrolled|users|source|floor|goroutines|running|participants|certificates)(_total)?$`)
+	unit := regexp.MustCompile(`_(bytes|bytes_per_second|ratio|seconds|total|bundles|info|contacts|known|enrolled|users|source|floor|goroutines|running|participants|certificates)(_total)?$`)
 	forbidden := []string{"peer", "node", "user", "room", "addr", "id", "name"}
 	seen := map[string]bool{}
 	for _, m := range Table {

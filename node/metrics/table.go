@@ -31,6 +31,17 @@ var Table = []Metric{
 	{"outrider_mesh_strangers_refused_total", Counter, []string{"reason"}, "Inbound connections that did not become links: crowded (connection limit reached) or refused (not admitted)."},
 	{"outrider_gossip_foreign_total", Counter, nil, "Gossip that no key of this network opens: another network, an old key, or noise."},
 
+	{"outrider_channel_rate_bytes_per_second", Gauge, []string{"interface"}, "Measured rate of a radio channel. A node without one reports zeros for the interface none."},
+	{"outrider_channel_contacts", Gauge, []string{"interface"}, "Nodes in two-way contact by broadcast."},
+	{"outrider_channel_load_ratio", Gauge, []string{"interface"}, "Share of about the last 30 s taken by broadcast frames sent or heard."},
+	{"outrider_channel_loss_ratio", Gauge, []string{"interface"}, "Share of the neighbours' frames that were lost, a moving average."},
+	{"outrider_channel_backlog_bundles", Gauge, []string{"interface"}, "Bundles and file blocks that wait to be sent or received."},
+	{"outrider_channel_backlog_bytes", Gauge, []string{"interface"}, "Size of the backlog as far as it is known, in bytes."},
+	{"outrider_channel_backlog_oldest_seconds", Gauge, []string{"interface"}, "How long the oldest item of the backlog has waited, in seconds."},
+	{"outrider_channel_message_oldest_seconds", Gauge, []string{"interface"}, "How long the oldest short message of the backlog has waited, in seconds."},
+	{"outrider_channel_rejected_frames_total", Counter, []string{"interface"}, "Frames that were malformed, forged, replayed or over a rate limit."},
+	{"outrider_channel_airtime_seconds_total", Counter, []string{"interface", "kind"}, "Airtime of frames sent or heard, in seconds, by kind: urgent, messages, positions, keys, receipts, files, overhead."},
+
 	{"outrider_store_bytes", Gauge, []string{"kind"}, "Space used, in bytes: bundles, relayed (those of them that came from neighbours), files, index."},
 	{"outrider_store_limit_bytes", Gauge, []string{"kind"}, "Storage limits, in bytes: bundles (half of store.limit_mb), relayed (the share of that which neighbours may fill), files (store.files_limit_mb)."},
 	{"outrider_store_free_bytes", Gauge, nil, "Free space on the store's disk, in bytes."},

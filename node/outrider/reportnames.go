@@ -20,6 +20,7 @@ import (
 func (a *app) redactor(ctx context.Context, e doctor.Env, addresses bool) *report.Redactor {
 	r := &report.Redactor{Addresses: addresses}
 	r.Hide("folder", e.Dir)
+	r.Hide("node", e.Running.Radio.FailingDials...)
 	for _, x := range e.Running.Archives {
 		r.Hide("user", x.Reader)
 		r.Hide("folder", x.Folder)

@@ -43,7 +43,10 @@ func (a *app) showStatus(s wire.Status) {
 	}
 	a.printf("node     %s\n", clean(strings.TrimSpace(s.Node+" "+s.Name)))
 	a.printf("network  %s\n", clean(network))
-	a.printf("contact  %s\n", clean(bannerText(s.Banner)))
+	a.printf("contact  %s\n", clean(contactLine(s)))
+	for _, c := range s.Channels {
+		a.printf("channel  %s\n", strings.Join(radioLines(c), "\n         "))
+	}
 	a.printf("store    %s, %s of %s\n", plural(s.Store.Bundles, "bundle", "bundles"), bytesText(s.Store.Bytes), bytesText(s.Store.LimitBytes))
 	a.printf("running  %s, version %s\n", time.Duration(s.UptimeS)*time.Second, clean(s.Version))
 	if r := refusedText(s.Refused); r != "" {

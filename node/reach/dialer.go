@@ -457,12 +457,13 @@ func (d *dialer) forgive(all bool) (apart bool) {
 	return apart
 }
 
-// failing lists those who are around and whose last dials have failed.
+// failing lists those who are around and whose dials have failed for longer than
+// a node that lost its power stays around.
 func (d *dialer) failing() (out []identity.NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for id := range d.circle.around {
-		if a := d.peers[id]; a != nil && a.fails >= believed && d.open[id] == nil {
+		if a := d.peers[id]; a != nil && a.fails >= believed && d.open[id] == nil && time.Since(a.failing) >= patchyAfter {
 			out = append(out, id)
 		}
 	}

@@ -73,6 +73,7 @@ type Server struct {
 	shares   []Share
 	told     []Place
 	warnings []Warning
+	radios   []wire.Channel
 	archive  []string // names of those who archive
 	forbids  string   // the group whose policy forbids files and positions
 	version  string
@@ -445,6 +446,9 @@ func (s *Server) SlowStyles(d time.Duration) { s.mu.Lock(); defer s.mu.Unlock();
 
 // Warn makes the node warn of these and of nothing else.
 func (s *Server) Warn(w ...Warning) { s.mu.Lock(); defer s.mu.Unlock(); s.warnings = w }
+
+// SetRadios sets the radio channels in the status.
+func (s *Server) SetRadios(c ...wire.Channel) { s.mu.Lock(); defer s.mu.Unlock(); s.radios = c }
 
 // Fail answers a call ("POST /v1/messages") with an error until it is cleared
 // with an empty code.

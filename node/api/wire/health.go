@@ -16,6 +16,7 @@ type Health struct {
 	Refused       uint64          `json:"strangers_refused"` // were not admitted
 	Queue         []HealthQueue   `json:"queue"`             // FLASH first
 	Links         []HealthLinks   `json:"links"`             // by class
+	Channels      []Channel       `json:"channels,omitempty"`
 	Store         HealthStore     `json:"store"`
 	Clock         HealthClock     `json:"clock"`
 	Memory        HealthMemory    `json:"memory"`

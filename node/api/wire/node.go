@@ -15,6 +15,9 @@ type Status struct {
 	Users    []Hosted          `json:"users,omitzero"` // for the operator
 	Version  string            `json:"version"`
 	Warnings []Warning         `json:"warnings,omitzero"` // not for strangers
+
+	Channels     []Channel   `json:"channels,omitempty"`
+	FailingDials []NamedNode `json:"failing_dials,omitempty"` // heard, but no link comes up
 }
 
 // A NetworkName names a network.

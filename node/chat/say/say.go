@@ -14,6 +14,7 @@ import (
 // arguments, so that every screen can say it in its user's language. The
 // arguments are strings (names), lists of names, and integers; a name ending
 // in _s is seconds, one ending in _bytes bytes, and n chooses the plural form.
+// Only kbps may be a fraction.
 type Sentence struct {
 	Code string
 	Args map[string]any
@@ -59,7 +60,7 @@ func argument(l *lang.Language, name string, v any) string {
 	switch {
 	case number && strings.HasSuffix(name, "_s"):
 		return spanIn(l, time.Duration(n)*time.Second)
-	case number:
+	case number && name != "kbps":
 		return fmt.Sprint(n)
 	}
 	switch v := v.(type) {
@@ -151,6 +152,15 @@ var sayEN = map[string]say{
 	"spread":         all("Others carry it too: a recipient is unreachable, or did not open it at once."),
 	"came_straight":  all("It came straight from its sender's node."),
 	"move_closer":    all("Move closer to another node, or check the links."),
+
+	"channel":         all("Radio channel: {kbps} kb/s, load {load} %, frame loss {loss} %."),
+	"channel_airtime": all("Airtime: messages {messages} %, files {files} %, positions {positions} %, keys, receipts and overhead {rest} %."),
+	"channel_backlog": all("Items in the backlog: {n}. The oldest has waited {age_s}."),
+	"channel_turn":    all("It waits for airtime, and is repeated until a neighbour has it."),
+	"channel_sent":    all("Nodes on the channel that missed it ask for it again. It waits for a receipt."),
+	"channel_full":    all("The channel is overloaded. Do not send it again. Use a higher precedence only for what is urgent."),
+	"dials_fail":      all("Other nodes are heard, but no link comes up. Run outrider doctor on this node."),
+	"file_relayed":    all("The arrival time is unknown: a node at the other end is not in direct range. Nodes in between relay the file."),
 
 	"file_due":          all("The file should be there in {left_s}, if the link stays as it is."),
 	"file_due_contacts": {"The file should be there in {left_s}, with 1 more contact, if contacts come as in the last day.", "The file should be there in {left_s}, with {n} more contacts, if contacts come as in the last day."},

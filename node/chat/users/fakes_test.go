@@ -126,7 +126,8 @@ func (a agent) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	a.n.mu.Lock()
 	defer a.n.mu.Unlock()
 	_, purged := a.n.purges[id]
-	ex := chat.Explanation{Purged: purged}
+	ex := a.n.waits
+	ex.Purged = purged
 	if h := a.n.held[id]; h != nil {
 		ex.Held, ex.AtReader, ex.Age = true, h.atReader, h.age+time.Since(h.at)
 		for _, c := range h.carriers {

@@ -162,7 +162,11 @@ func (vw *views) transfer(ctx context.Context, helm chat.Helm, r *history.Record
 	case f != nil:
 		t.Due = toldWith("file_due", args{"left_s": int64(f.In / time.Second)})
 	case t.Left > 0 && len(t.Holding) == 0 && t.Rule.Way != steer.OnlyByStick:
-		t.Facts = append(t.Facts, told("file_due_unknown"))
+		code := "file_due_unknown"
+		if vw.onChannel() && t.Rule.Way.Takes(steer.Radio) {
+			code = "file_relayed"
+		}
+		t.Facts = append(t.Facts, told(code))
 	}
 	return t
 }

@@ -8,6 +8,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
+	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -32,6 +33,9 @@ func (s *Session) Why(ctx context.Context, id chat.MessageID) (chat.Why, error) 
 		s.views.whySent(ctx, &w, r)
 	}
 	s.views.fileFacts(ctx, &w, r)
+	if underWay(w, r) {
+		channelFacts(&w, s.Cfg.Channel())
+	}
 	return w, nil
 }
 
@@ -118,7 +122,7 @@ func (vw *views) reasonOf(w *chat.Why) {
 	if say.Known("hint_"+code) && (stuck(m.State) || code == history.ReasonUnread) {
 		w.Todo = toldWith("hint_"+code, about)
 	}
-	if m.State == chat.StateQueued && code == "no_contact" {
+	if m.State == chat.StateQueued && code == "no_contact" && w.Todo.Code == "" {
 		w.Todo = told("move_closer")
 	}
 }
@@ -150,15 +154,23 @@ func (vw *views) carrierFacts(ctx context.Context, w *chat.Why, r *history.Recor
 		}
 		fact(w, "taken_by", args{"nodes": names})
 	}
+	if ex.DialsFail && w.Message.State == chat.StateQueued {
+		w.Todo = told("dials_fail")
+	}
 	if ex.Straight {
 		fact(w, "straight", nil)
-	} else if len(carriers) > 0 {
+	} else if len(carriers) > 0 && !vw.onChannel() { // there all carry everything
 		fact(w, "spread", nil)
 	}
 	switch {
 	case ex.Purged:
 		fact(w, "acknowledged", nil)
+	case ex.Held && ex.Note.Code == "neighbours_had" && vw.onChannel(): // not all confirm a broadcast
+		fact(w, "channel_sent", nil)
 	case ex.Held && ex.Note.Code != "":
+		if ex.Note.Args["node"] != nil && ex.Peer != (identity.NodeID{}) {
+			ex.Note.Args["node"] = vw.Cfg.Roster.NodeName(ex.Peer)
+		}
 		w.Facts = append(w.Facts, ex.Note)
 	case !ex.Held:
 		fact(w, "not_held", nil)

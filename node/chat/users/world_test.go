@@ -173,6 +173,7 @@ type node struct {
 	watched    map[identity.Tag]bool
 	neighbours int
 	channel    chat.Channel
+	waits      chat.Explanation // what Explain starts from
 	unmarked   bool
 	submitted  *[]bundle.Bundle // nil: not recorded
 	full       bool

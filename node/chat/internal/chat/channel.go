@@ -11,6 +11,11 @@ type Channel struct {
 	// receipts do not count.
 	Mail       time.Duration
 	BacklogAge time.Duration // of the oldest item that waits, of any kind
+	Backlog    int
+	Overloaded bool
+
+	Load, Loss                          int // recent, in per cent
+	MessageLoad, FileLoad, PositionLoad int // parts of Load
 }
 
 // thinBps is the rate for each node below which chat trades time for bytes.

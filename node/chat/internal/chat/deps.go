@@ -51,6 +51,9 @@ type Explanation struct {
 	Carriers []identity.NodeID // neighbours that took a copy, oldest first, at most 16
 	AtReader bool              // one of them serves the bundle's tag
 	Note     say.Sentence      // what it waits for, may be zero
+	Peer     identity.NodeID   // the node that Note speaks of, if any
+	// DialsFail: it waits for a contact, and nodes are heard that cannot be dialled.
+	DialsFail bool
 }
 
 // Contacts is who is in contact now.

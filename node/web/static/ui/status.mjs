@@ -33,9 +33,11 @@ function content(s) {
       [t('status.version'), text.label(s.version, 40)],
       [t('status.uptime'), Number.isFinite(s.uptime_s) ? span(s.uptime_s) : null],
     ])),
+    ...(s.channels ?? []).map(channel),
     store(s.store),
     card(t('status.reach'), facts([
       [t('status.contacts'), Number.isFinite(s.contacts) ? number(s.contacts) : null],
+      [t('status.failing_dials'), s.failing_dials ? h('bdi', s.failing_dials.map((n) => text.label(n.name, 40)).join(', ')) : null],
       [t('status.core'), core(state.banner)],
     ])),
     card(t('status.page'), facts([
@@ -75,4 +77,22 @@ function store(st) {
       [t('status.bundles'), Number.isFinite(st.bundles) ? number(st.bundles) : null],
       [t('status.space'), limited ? t('status.space_of', { used: bytes(Number(st.bytes)), limit: bytes(Number(st.limit_bytes)) }) : bytes(Number(st.bytes))],
     ]));
+}
+
+function channel(c) {
+  const title = t('status.channel', { name: text.label(c.interface, 20) });
+  const notice = (words) => h('p', { class: 'reason' }, icon('warn'), h('span', words));
+  const rate = [t('status.rate'), number(c.rate_bps / 1000, { style: 'unit', unit: 'kilobit-per-second', maximumFractionDigits: 1 })];
+  if (c.mode === 'sparse') return card(title, notice(t('status.sparse')), facts([rate]));
+  const kinds = Object.entries(c.load_by_kind).filter(([, n]) => n > 0).sort((a, b) => b[1] - a[1]);
+  const share = ([kind, n]) => [t(`status.kind.${kind}`), percentText(n)].join(' ');
+  return card(title, c.overloaded ? notice(t('status.overloaded')) : null, facts([
+    rate,
+    [t('status.contacts'), number(c.neighbours)],
+    [t('status.load'), percentText(c.load_percent)],
+    [t('status.airtime'), kinds.map(share).join(', ')],
+    [t('status.loss'), percentText(c.loss_percent)],
+    [t('status.backlog'), c.backlog_bytes ? `${number(c.backlog)} (${bytes(c.backlog_bytes)})` : number(c.backlog)],
+    [t('status.backlog_age'), c.backlog ? span(c.backlog_age_s) : null],
+  ]));
 }

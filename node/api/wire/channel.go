@@ -1,0 +1,57 @@
+package wire
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// A Channel is what a node has measured of a shared radio channel.
+type Channel struct {
+	Interface    string `json:"interface"`
+	Mode         string `json:"mode"` // broadcast or sparse
+	RateBps      uint64 `json:"rate_bps"`
+	Neighbours   int    `json:"neighbours"` // by broadcast
+	LoadPercent  int    `json:"load_percent"`
+	LossPercent  int    `json:"loss_percent"`
+	QueueDelayMS int64  `json:"queue_delay_ms"`
+
+	LoadByKind map[string]int     `json:"load_by_kind"` // percentage points of LoadPercent
+	AirtimeS   map[string]float64 `json:"airtime_s"`    // by kind, since the channel was opened
+
+	Backlog      int   `json:"backlog"`
+	BacklogBytes int64 `json:"backlog_bytes"`
+	BacklogAgeS  int64 `json:"backlog_age_s"`
+	MessageAgeS  int64 `json:"message_age_s"`
+	Overloaded   bool  `json:"overloaded"`
+
+	Rejected uint64   `json:"rejected"`
+	Unicast  []string `json:"unicast,omitempty"` // addresses of nodes that need a link of their own
+}
+
+// RateText is the rate with its unit, such as "9.6 kb/s".
+func (c Channel) RateText() string {
+	if c.RateBps < 20_000 {
+		return fmt.Sprintf("%.1f kb/s", float64(c.RateBps)/1000)
+	}
+	return fmt.Sprintf("%.0f kb/s", float64(c.RateBps)/1000)
+}
+
+// Kinds lists the kinds of traffic that take airtime now, the largest first.
+func (c Channel) Kinds() []string {
+	kinds := slices.SortedFunc(maps.Keys(c.LoadByKind), func(a, b string) int {
+		return cmp.Or(cmp.Compare(c.LoadByKind[b], c.LoadByKind[a]), cmp.Compare(a, b))
+	})
+	return slices.DeleteFunc(kinds, func(k string) bool { return c.LoadByKind[k] == 0 })
+}
+
+// LoadText is the load by kind, such as "files 60 %, overhead 12 %".
+func (c Channel) LoadText() string {
+	var parts []string
+	for _, k := range c.Kinds() {
+		parts = append(parts, fmt.Sprintf("%s %d %%", k, c.LoadByKind[k]))
+	}
+	return cmp.Or(strings.Join(parts, ", "), "idle")
+}

@@ -1,0 +1,47 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"outrider/node/api/wire"
+)
+
+func TestRadioFindings(t *testing.T) {
+	on := func(c wire.Channel) []wire.Channel {
+		c.Interface, c.Mode, c.RateBps, c.Neighbours = "vhf", "broadcast", 64_000, 7
+		return []wire.Channel{c}
+	}
+	full := on(wire.Channel{Overloaded: true, LoadPercent: 90, BacklogAgeS: 180, LoadByKind: map[string]int{"overhead": 45, "positions": 40, "files": 5}})
+	stalled := on(wire.Channel{LoadPercent: 4, BacklogAgeS: 600})
+	sparse := []wire.Channel{{Interface: "hf", Mode: "sparse", RateBps: 9600}}
+	for name, c := range map[string]struct {
+		radio     Radio
+		id, words string
+	}{
+		"a file in spare airtime": {radio: Radio{Channels: on(wire.Channel{LoadPercent: 95, LossPercent: 10, BacklogAgeS: 900})}},
+		"alone":                   {radio: Radio{Channels: sparse}},
+		"alone on one of two":     {radio: Radio{Channels: append(on(wire.Channel{}), sparse...), Contacts: 7}},
+		"held back by a call":     {radio: Radio{Channels: stalled, InCall: true}},
+		"rare stalls":             {radio: Radio{Stalls: 4}},
+
+		"full":            {Radio{Channels: full}, "channel-full", "3m0s old. Airtime: overhead 45 %, positions 40 %, files 5 %. Share positions less often"},
+		"lossy":           {Radio{Channels: on(wire.Channel{LossPercent: 40})}, "channel-loss", "vhf loses 40 %"},
+		"no broadcast":    {Radio{Channels: sparse, Contacts: 2}, "broadcast-blocked", "hf (9.6 kb/s)"},
+		"earlier release": {Radio{Channels: on(wire.Channel{Unicast: []string{"192.0.2.7"}})}, "channel-unicast-nodes", "192.0.2.7"},
+		"dials fail":      {Radio{FailingDials: []string{"bravo"}}, "dials-failing", "bravo"},
+		"stalled channel": {Radio{Channels: stalled}, "mtu-black-hole", "10m0s old"},
+		"stalled links":   {Radio{Stalls: 20}, "mtu-black-hole", "20 links"},
+	} {
+		got := checkRadio(t.Context(), Env{Running: Running{Uptime: time.Hour, Radio: c.radio}})
+		if join(ids(got)) != c.id {
+			t.Errorf("%s: found %v, want %q", name, ids(got), c.id)
+		}
+		for _, f := range got {
+			if text := f.Sentence + " " + f.Cure; !strings.Contains(text, c.words) || strings.Contains(text, "{") {
+				t.Errorf("%s: %s", name, text)
+			}
+		}
+	}
+}
