@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 func demo(t *testing.T, args ...string) (out string, err error) {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "demo")
-	if out, err := exec.Command("go", "build", "-ldflags", "-s -w", "-o", bin, ".").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-ldflags", "-s -w -X outrider/mesh/identity/kdf.testBuild=1", "-o", bin, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	cmd := exec.Command(bin, append([]string{"-bin", scenario.Binary(t), "-dir", t.TempDir(), "-exit"}, args...)...)
@@ -40,7 +40,7 @@ func demo(t *testing.T, args ...string) (out string, err error) {
 // TestDemonstration: every step is played, all that was sent is delivered, the
 // contents equal, and Bravo killed on the way.
 func TestDemonstration(t *testing.T) {
-	out, err := demo(t, "-limit", "10m")
+	out, err := demo(t, "-limit", "10m", "-squad", "1s")
 	t.Log(out)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +54,7 @@ func TestDemonstration(t *testing.T) {
 	if sum == nil || len(sum[1]) < 2 || sum[1] != sum[2] || sum[1] != sum[3] {
 		t.Errorf("the summary: %q", sum)
 	}
-	for _, want := range []string{"killed (SIGKILL)", "alpha   -> charlie         0 bytes"} {
+	for _, want := range []string{"killed (SIGKILL)", "alpha   -> charlie         0 bytes", "FLASH text to the room: 7 of 7 have it", "measures the channel"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("the demonstration does not say %q", want)
 		}

@@ -1,7 +1,8 @@
 // Demo shows Outrider at work: three nodes on this machine, Alpha, Bravo and
 // Charlie. Alpha and Charlie never hear each other; Bravo hears one of them at
 // a time, and is killed hard once on the way. A message, a file of 5 MB and a
-// position go from Alpha to Charlie, and an answer comes back.
+// position go from Alpha to Charlie, and an answer comes back. At the end a squad
+// of eight shares an emulated radio channel.
 //
 // Every line of the story is an event of a node. The nodes stay up until
 // Ctrl-C, so that a browser can join in.
@@ -27,7 +28,7 @@ func run() int {
 	dir := flag.String("dir", "", "folder for the three nodes (default: a new one, removed at the end)")
 	without := flag.Bool("without-bravo", false, "do not start Bravo: nothing can arrive")
 	exit := flag.Bool("exit", false, "end after the summary instead of staying up")
-	limit := flag.Duration("limit", 2*time.Minute, "give up after this long")
+	limit := flag.Duration("limit", 5*time.Minute, "give up after this long")
 	flag.Parse()
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -37,6 +37,7 @@ var steps = []step{
 	compliance(),
 	sealedCall(),
 	group(),
+	squad(),
 }
 
 // prepare lets all steps set up what they need.

@@ -40,6 +40,11 @@ type Plan struct {
 	Seed   uint64
 	Idle   time.Duration // from power-on to the work
 	Work   time.Duration
+	// TextEvery replaces the 20 to 30 s between texts, for a short run.
+	TextEvery time.Duration
+	// Narrate, if set, is told what happens, from several goroutines. The work then
+	// begins when all have the first text, and ends when all have the last.
+	Narrate func(who, format string, args ...any)
 }
 
 // A Field is the nodes of a run, numbered from 0, and their channel. Node 0 has founded the
@@ -97,6 +102,9 @@ func Run(ctx context.Context, p Plan, f Field) (res Result, err error) {
 	r.mark("drain")
 	until(ctx, 90*time.Second, func() bool { return r.missing() == 0 })
 	res = r.result(air)
+	if err := r.narrateChannel(); err != nil {
+		return res, err
+	}
 	if err := f.Tune(Radio{}, r.hears); err != nil {
 		return res, err
 	}

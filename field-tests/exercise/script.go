@@ -2,11 +2,13 @@ package exercise
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"outrider/node/api/wire"
@@ -71,6 +73,9 @@ func (r *run) powerOn() error {
 	if err := r.change("power"); err != nil {
 		return err
 	}
+	if r.Narrate != nil {
+		r.Narrate("squad", "all switch on together, on the radio alone, with default mesh settings")
+	}
 	defer pause(r.ctx, r.Idle)
 	return each(r.unit(), func(m *member) error {
 		if err := m.start(r.ctx); err != nil || m.node > 0 {
@@ -85,11 +90,19 @@ func (r *run) work() {
 	for _, m := range r.unit() {
 		r.after(time.Duration(r.draw(int(positionEvery/time.Millisecond)))*time.Millisecond, func() error { return r.patrol(m) })
 	}
-	for at := r.Work / 72; at < r.Work; at += time.Duration(20_000+r.draw(10_000)) * time.Millisecond {
-		r.after(at, func() error { return r.write("text", r.anybody()) })
+	var unwritten atomic.Int32
+	writeAt := func(at time.Duration, kind string) {
+		unwritten.Add(1)
+		r.after(at, func() error {
+			defer unwritten.Add(-1)
+			return r.write(kind, r.anybody())
+		})
+	}
+	for at := r.Work / 72; at < r.Work; at += cmp.Or(r.TextEvery, time.Duration(20_000+r.draw(10_000))*time.Millisecond) {
+		writeAt(at, "text")
 	}
 	for at := r.Work / 9; at < r.Work; at += time.Minute {
-		r.after(at, func() error { return r.write("flash", r.anybody()) })
+		writeAt(at, "flash")
 	}
 	if r.Events {
 		r.after(r.Work*34/100, r.photo)
@@ -101,6 +114,7 @@ func (r *run) work() {
 		r.after(r.Work*83/100, r.powerCut)
 	}
 	pause(r.ctx, r.Work)
+	until(r.ctx, 10*time.Minute, func() bool { return unwritten.Load() == 0 }) // a busy machine writes late
 }
 
 func (r *run) anybody() *member {
@@ -155,6 +169,7 @@ func (r *run) write(kind string, by *member) error {
 		return err
 	}
 	r.note(m)
+	r.narrateMessage(m, precedence)
 	return nil
 }
 
