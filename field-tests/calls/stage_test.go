@@ -19,9 +19,6 @@ import (
 	"outrider/node/api/wire"
 )
 
-// patience is how long a test waits for what must happen.
-const patience = 60 * time.Second
-
 // world is what all tests share: two Chromiums and a node with three users.
 type world struct {
 	browsers [2]*browser.Browser
