@@ -55,6 +55,7 @@ func TestHandbookPictures(t *testing.T) {
 	phone := alice.Page(browser.PageOptions{Width: 380, Height: 700, Mobile: true})
 	phone.Must(phone.Go("#/map"))
 	phone.Shows("#map .place-mark", "")
+	phone.Shows(`.map-base[data-state]`, "") // the base map loads after the markers
 	phone.Tap("#map-all", "")
 	take(phone, "map")
 
