@@ -214,7 +214,7 @@ func TestAnAlertIsCarriedOnceRepeatedConfirmedAndCancelled(t *testing.T) {
 	cancel := alert
 	cancel.Type = object.Cancel
 	b.send(cancel)
-	b.waitText("only who has raised an alert cancels it")
+	b.waitText("only the user who raised an alert can cancel it")
 	b.send(deletes(alert.UID))
 	b.done()
 	if got := b.carried(); len(got) > 0 {

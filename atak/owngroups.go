@@ -13,7 +13,7 @@ import (
 const updatedText, kickedText = "[UPDATED CONTACTS]", "[KICKED FROM GROUP]"
 
 var (
-	errForeignGroup = errors.New("that group was made on another device and is none of this network; write in one that the node has shown, or make your own")
+	errForeignGroup = errors.New("that group was made on another device and does not belong to this network; use a group that the node lists, or create your own")
 	errFixedGroup   = errors.New("a device changes only the groups that it has made; change this one on the node's page")
 	errLonelyGroup  = errors.New("nobody in that group is known at this node")
 )

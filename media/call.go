@@ -210,7 +210,7 @@ var (
 	// ErrFull means that the node has as many calls as it takes.
 	ErrFull = errors.New("media: too many calls on this node")
 	// ErrNoLink means that no way to the other's node is fast enough.
-	ErrNoLink = errors.New("media: no link can carry a voice to that person now")
+	ErrNoLink = errors.New("media: no link to that person can carry a call now")
 	// ErrPort means that the port of calls cannot be opened.
 	ErrPort = errors.New("media: the port of calls cannot be opened")
 )

@@ -63,10 +63,10 @@ func ruin(path, how string) error {
 // cannot log in, or for a node that does not start: that must not be.
 const (
 	nothing = "nothing"
-	letters = "messages from before" // some or all
-	file    = "files from before"
+	letters = "earlier messages" // some or all
+	file    = "earlier files"
 	both    = letters + ", " + file
-	ports   = "own settings" // the defaults hold
+	ports   = "custom settings" // the defaults hold
 )
 
 // damageTable says, for each kind of file in a node's folder and each damage,
@@ -79,20 +79,20 @@ var damageTable = []struct {
 	{"state", "the node's keys and network", [5]string{nothing, nothing, nothing, nothing, nothing}},
 	{"outrider.toml", "settings", [5]string{nothing, nothing, ports, nothing, nothing}},
 	{"admin/keys", "an administrator's keys", [5]string{nothing, nothing, nothing, nothing, nothing}},
-	{"known", "what the network has said of people", [5]string{nothing, nothing, nothing, nothing, nothing}},
-	{"admin/ahead", "certificates signed ahead", [5]string{nothing, nothing, nothing, nothing, nothing}},
-	{"page-ca", "the key of the page's certificates", [5]string{nothing, nothing, nothing, nothing, nothing}},
+	{"known", "cached control objects (the roster)", [5]string{nothing, nothing, nothing, nothing, nothing}},
+	{"admin/ahead", "pre-signed certificates", [5]string{nothing, nothing, nothing, nothing, nothing}},
+	{"page-ca", "the web app's CA key", [5]string{nothing, nothing, nothing, nothing, nothing}},
 	{"users/*/keystore", "a user's keys", [5]string{nothing, nothing, nothing, nothing, nothing}},
-	{"users/*/recovery", "what a recovery sheet opens", [5]string{nothing, nothing, nothing, nothing, nothing}},
+	{"users/*/recovery", "recovery copy, decrypted by the recovery phrase", [5]string{nothing, nothing, nothing, nothing, nothing}},
 	{"users/*/vault/pages", "the keys of a user's messages", [5]string{nothing, nothing, nothing, nothing, nothing}},
-	{"users/*/vault/anchor", "what opens them", [5]string{nothing, nothing, both, both, both}},
+	{"users/*/vault/anchor", "the key that decrypts them", [5]string{nothing, nothing, both, both, both}},
 	{"db/index/*.sst", "index, older part", [5]string{nothing, letters, letters, letters, letters}},
 	{"db/index/*.mem", "index, newest part", [5]string{nothing, both, both, both, both}},
 	{"db/index/MANIFEST", "index, list of its files", [5]string{nothing, nothing, nothing, nothing, nothing}},
 	{"db/index/KEYREGISTRY", "index, other files", [5]string{nothing, nothing, nothing, nothing, nothing}},
-	{"db/payload/*.seg", "what the node carries", [5]string{nothing, nothing, nothing, nothing, nothing}},
+	{"db/payload/*.seg", "stored bundles", [5]string{nothing, nothing, nothing, nothing, nothing}},
 	{"db/blobs/*/*.leaves", "content of files", [5]string{file, file, file, file, file}},
-	{"db/blobs/*/*.proofs", "what proves that content", [5]string{file, file, file, file, file}},
+	{"db/blobs/*/*.proofs", "Merkle proofs of that content", [5]string{file, file, file, file, file}},
 }
 
 // used is a node's folder after some use, as a power cut leaves it.

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrJoinVoid means that the link this node joined with had ended.
-var ErrJoinVoid = errors.New("the join link of this node had ended when it was used, as its clock knows now; ask the admin for a new link and run outrider join")
+var ErrJoinVoid = errors.New("the join link of this node had expired when it was used, according to the corrected clock; ask the admin for a new link and run outrider join")
 
 // judgeJoin decides about a join that was accepted unverified; ran is how long
 // this node has been up, stepped whether its clock was set since. An admin's final

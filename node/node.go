@@ -3,10 +3,10 @@
 // package knows everybody; what two parts need of each other is translated
 // here, in one file for each pair.
 //
-// A Home is the node's folder: identity, network, users. A Node is a Home that
-// runs. A node that has joined but met nobody yet first looks for a neighbour
-// to hand it the network's root record (enrol.go). Only then can it tell friend
-// from stranger, and lives on as a member (member.go).
+// A Home is the data directory: identity, network, users. A Node is a Home that runs. A
+// node that has joined but met nobody yet first looks for a neighbour to hand it the
+// network's root record (enrol.go). Only then can it authenticate peers and run as a member
+// (member.go).
 package node
 
 import (

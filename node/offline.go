@@ -26,7 +26,7 @@ import (
 // AddUser issues a user.
 func AddUser(ctx context.Context, h *Home, c config.Config, u api.NewUser) (api.AddedUser, error) {
 	if u.Again {
-		return api.AddedUser{}, fmt.Errorf("node: add user: a link for a user there is needs the running node; outrider up: %w", chat.ErrInvalid)
+		return api.AddedUser{}, fmt.Errorf("node: add user: a link for an existing user needs the running node; outrider up: %w", chat.ErrInvalid)
 	}
 	keys := admin.Keys{Home: h}
 	if err := keys.CanInvite(); err != nil {

@@ -143,7 +143,7 @@ func (o *Objects) repeatAlerts() {
 }
 
 // ErrOthers refuses to cancel another's alert.
-var ErrOthers = errors.New("only who has raised an alert cancels it")
+var ErrOthers = errors.New("only the user who raised an alert can cancel it")
 
 // Cancel ends an alert of the user, and reports whether that was news. One that is not known
 // here may have been raised at another node, and still be under way.

@@ -165,7 +165,7 @@ func inflate(f *zip.File, budget *int64, keep bool) ([]byte, error) {
 	case n > limit && keep:
 		return nil, refused(fmt.Sprintf("its manifest has more than %d bytes", maxManifest))
 	case n > limit:
-		return nil, refused("it inflates to more than is taken")
+		return nil, refused("it inflates to more than the size limit")
 	case err != nil:
 		return nil, refused("an entry is damaged")
 	case keep:
@@ -179,7 +179,7 @@ func parseManifest(b []byte) (Manifest, error) {
 	d := xml.NewDecoder(bytes.NewReader(b))
 	d.CharsetReader = typed.Charset
 	if err := d.Decode(&w); err != nil {
-		return Manifest{}, refused("its manifest is none")
+		return Manifest{}, refused("its manifest is invalid")
 	}
 	var m Manifest
 	for _, p := range w.Config {

@@ -93,5 +93,5 @@ func (h Depot) exportKML(w http.ResponseWriter, r *http.Request) error {
 
 // refuseTrack answers a device that publishes the track that it has recorded.
 func (h Depot) refuseTrack(_ http.ResponseWriter, _ *http.Request) error {
-	return h.refuse("Your recorded track was not published: others have the way of the positions that you share. To give them more, export it and send the file.")
+	return h.refuse("Your recorded track was not published: others see the track of the positions that you share. To give them more, export it and send the file.")
 }

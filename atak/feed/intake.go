@@ -196,7 +196,7 @@ func (in *intake) carry(j job) {
 	out, full := l.put(j, first)
 	for _, o := range out {
 		if full && !stream.IsPosition(&o.Event) {
-			in.refuse(o, stream.Full, "too many wait for the mesh")
+			in.refuse(o, stream.Full, "too many events are queued for the mesh")
 		} else {
 			in.thinned(o)
 		}

@@ -189,7 +189,7 @@ func (h *holders) serve(ctx context.Context, raw net.Conn) {
 	serial := conn.ConnectionState().PeerCertificates[0].SerialNumber.String()
 	in := h.enter(ctx, serial, conn.ConnectionState())
 	if in == nil {
-		refuse(stream.TooMany, "too many speak at once")
+		refuse(stream.TooMany, "too many senders at once")
 		_, _ = io.Copy(io.Discard, conn) // closing with unread bytes would lose the word
 		return
 	}

@@ -69,7 +69,7 @@ func Parse(entry string) (Spec, error) {
 	keys = append([]string{"name", "group", "rate", "mesh"}, keys...)
 	values, err := url.ParseQuery(query)
 	if err != nil {
-		return Spec{}, errors.New("behind ? stand key=value, parted by &; write & % + ; in a value as %26 %25 %2B %3B")
+		return Spec{}, errors.New("options after ? must be key=value, separated by &; write & % + ; in a value as %26 %25 %2B %3B")
 	}
 	for key, list := range values {
 		if !slices.Contains(keys, key) || len(list) > 1 {

@@ -101,7 +101,7 @@ func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) erro
 	for part := range strings.FieldsFuncSeq(strings.TrimPrefix(r.URL.EscapedPath(), Prefix), func(r rune) bool { return r == '/' }) {
 		word, err := url.PathUnescape(part)
 		if err != nil {
-			return refuse(http.StatusBadRequest, "the path is none")
+			return refuse(http.StatusBadRequest, "the path is invalid")
 		}
 		path = append(path, word)
 	}
@@ -130,7 +130,7 @@ func (s Service) Serve(w http.ResponseWriter, r *http.Request, node string) erro
 			return rt.do(c)
 		}
 	}
-	return refuse(http.StatusNotFound, "this node has no such call of missions")
+	return refuse(http.StatusNotFound, "this node has no such mission endpoint")
 }
 
 // enter finds the call's mission, and checks the user's role in it.

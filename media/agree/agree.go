@@ -9,20 +9,18 @@
 //	caller <- callee   answer   callee's key, 32 random bytes
 //	caller -> callee   reveal   caller's key
 //
-// From the shared secret and the random bytes both derive the call secret, from
-// that a base key for each sender (media/sframe), and a code of six digits that
-// the two people read to each other. Whoever stands between them and shows each
-// a key of its own must have chosen it before it knew the other's: its codes are
-// equal once in a million calls. Without the commitment it could try keys until
-// they are. For the same reason an end takes the other's commitment and random
-// bytes as they were when it answered, or revealed its key, and never later ones.
+// From the shared secret and the random bytes both derive the call secret, from that a base
+// key for each sender (media/sframe), and a code of six digits that the two people read to
+// each other. A man in the middle must choose its keys before it knows theirs, so the codes
+// match only once in a million calls. Without the commitment it could try keys until they
+// are. For the same reason an end takes the other's commitment and random bytes as they
+// were when it answered, or revealed its key, and never later ones.
 //
-// The random bytes travel in encrypted messages only. So whoever has recorded a
-// call and can one day compute the shared secret from the public keys still
-// lacks a part. An end that sends none is an earlier one: then both leave them
-// out.
+// The random bytes travel in encrypted messages only. So whoever has recorded a call and
+// can one day compute the shared secret from the public keys still lacks a part. An end
+// that sends none runs an earlier release: then both leave them out.
 //
-// Only the ends of a call import this package: the page has the same in
+// Only the ends of a call import this package: the web app implements the same protocol in
 // node/web/static/call/keys.mjs, and testdata/vectors.json is for both.
 package agree
 

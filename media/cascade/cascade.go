@@ -66,7 +66,7 @@ const (
 var (
 	ErrSize    = errors.New("cascade: a frame has 1 to 1,300 bytes, one of control up to 8,192")
 	ErrClass   = errors.New("cascade: no such class")
-	ErrTopics  = errors.New("cascade: this node is in 64 calls and nets already: leave one")
+	ErrTopics  = errors.New("cascade: this node is in 64 calls and channels already: leave one")
 	ErrStreams = errors.New("cascade: too many streams at once: try again in a minute")
 	ErrBusy    = errors.New("cascade: too much control at once: try again in a few seconds")
 	ErrLeft    = errors.New("cascade: the topic was left")

@@ -41,7 +41,7 @@ const (
 
 // Errors that callers tell apart, beside those of package media.
 var (
-	ErrFull      = errors.New("conference: it has 100 who speak, or 500 who listen")
+	ErrFull      = errors.New("conference: the limit of 100 speakers or 500 listeners is reached")
 	ErrModerator = errors.New("conference: only its host and the room's moderators do that")
 	ErrOutside   = errors.New("conference: not a member of its room, not invited, or removed from it")
 )

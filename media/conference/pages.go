@@ -145,7 +145,7 @@ func (d *Desk) Order(s Seat, verb Verb, about identity.UserID) error {
 		case !p.moderates(p.user):
 			return ErrModerator
 		case verb == Remove && p.moderates(about):
-			return fmt.Errorf("conference: who moderates is not removed: %w", media.ErrInvalid)
+			return fmt.Errorf("conference: a moderator cannot be removed: %w", media.ErrInvalid)
 		}
 		o := order{Verb: verb, At: max(d.cfg.Now().UnixMilli(), p.orders[about].At+1)}
 		if o.Proof, err = p.page.user.Vouch(o.statement(p.id, about)); err != nil || !o.beats(p.orders[about]) {

@@ -36,11 +36,11 @@ const (
 
 // Why a page is not let in, or is put out.
 var (
-	ErrFull    = errors.New("this net has 128 listeners at this node already: listen at another")
-	ErrInvalid = errors.New("the page has sent what is no part of push-to-talk")
-	ErrOutside = errors.New("only members of the group hear its net")
+	ErrFull    = errors.New("this channel has 128 listeners at this node already: listen at another")
+	ErrInvalid = errors.New("the web app sent an invalid push-to-talk message")
+	ErrOutside = errors.New("only members of the group can listen to its channel")
 	ErrSlow    = errors.New("the page does not keep up")
-	ErrAgain   = errors.New("the page has connected anew")
+	ErrAgain   = errors.New("the web app has reconnected")
 )
 
 // An ID names a spurt, which is what one press sends, or a page.

@@ -1,14 +1,13 @@
 // Package announce implements LAN discovery: nodes of one network find each other
 // through periodic encrypted multicast announcements.
 //
-// Guarantees. Outsiders learn nothing: an announcement is 108 random bytes
-// to them, never twice the same, and says neither node nor network. Nodes that
-// have only an older secret of the network are understood and answered. Who
-// plays back a recording gets no reaction: a node believes only those who repeat
-// a number that it said itself in the last minutes, and when it speaks depends
-// on nothing that it hears. What is found is a hint: whoever has a secret of the
-// network, also an old one, can announce anything, and only a certificate makes
-// a neighbour (mesh/cla/p2p).
+// Guarantees. Outsiders learn nothing: an announcement is 108 random bytes to them, never
+// twice the same, and says neither node nor network. Nodes that have only an older secret
+// of the network are understood and answered. A replay gets no reaction: a node accepts
+// only announcements that echo a number it sent in the last minutes, and its timing does
+// not depend on what it receives. What is found is a hint: whoever has a secret of the
+// network, also an old one, can announce anything, and only a certificate makes a neighbour
+// (mesh/cla/p2p).
 //
 // # Format
 //
@@ -26,21 +25,20 @@
 //	             reserved   11 bytes, zero, not read
 //	tag        16 bytes
 //
-// The address is that which the packet comes from. A node encrypts with its newest
-// key, and every second time with an older one while it hears somebody who
-// seals with that.
+// The address is that which the packet comes from. A node encrypts with its newest key, and
+// every second time with an older one while a peer still uses that key.
 //
 // # Rationale
 //
-//   - Nobody answers: a reply would tell who plays back a recording that a node of the
-//     network is here, and clocks are too wrong to tell old packets by their time. Cost:
-//     two nodes find each other a second or two later.
+//   - Nobody answers: a reply would tell a replaying attacker that a node of the network is
+//     here, and clocks are too wrong to tell old packets by their time. Cost: two nodes
+//     find each other a second or two later.
 //   - Multicast, since broadcast would reach the gossip sockets of earlier versions. Port
 //     7410, since firewalls that let gossip in let this in.
-//   - Ten neighbours put as much on the LAN as two, 54 kB an hour. With more, each says
-//     4.5 kB an hour: those who are in contact may be on other LANs, and who comes to
-//     this one is to be found soon.
-//   - Who has an old secret, so also a node that was revoked, sees who is on its LAN. How
+//   - Ten neighbours put as much on the LAN as two, 54 kB an hour. With more, each sends
+//     4.5 kB an hour: its neighbours may be on other LANs, and a newcomer to this one must
+//     be found quickly.
+//   - Any holder of an old secret, including a revoked node, sees who is on its LAN. How
 //     often a node speaks tells whether it is alone.
 package announce
 

@@ -1,19 +1,16 @@
 // Package crowd rate-limits unauthenticated peers at a listener, so that a connection
 // flood does not starve authenticated ones.
 //
-// A source is a household: an IPv4 address, or the /64 that an IPv6 host
-// chooses its addresses from. Each household has an allowance of its own, and
-// all that nobody vouches for share one besides, so that a thousand addresses
-// get no more work out of a node than a few do. A listener vouches for a
-// household when somebody in it has proved who they are; for an hour it is then
-// known: it has a larger allowance of its own and does not touch the shared one.
+// A source is an IPv4 address or an IPv6 /64. Each source has its own rate limit, and all
+// unknown sources also share one, so that a thousand addresses cause no more work than a
+// few. After a peer has authenticated, its source is known for an hour: it gets a higher
+// limit and is exempt from the shared one.
 //
 // On listeners that only this machine reaches, a source is one of its accounts,
 // since all of them have the same address.
 //
-// Who is refused is counted, and named in the log at most once a minute.
-// Memory is bounded: 4,096 unknown and 1,024 known households, some 100
-// bytes each.
+// Rejected sources are counted, and logged at most once a minute. Memory is bounded: 4,096
+// unknown and 1,024 known sources, some 100 bytes each.
 package crowd
 
 import (

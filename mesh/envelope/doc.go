@@ -10,8 +10,8 @@
 //	wrap     KEM ciphertext (1,120 B) || nonce (12) || AES-256-GCM( frame ) || tag (16)
 //	frame    operation, roster, wrapped secret, path to the signed root of all wraps, signature; padded
 //
-// From the secret every device of the roster gets two ratchet chains, one for
-// mail and one for live positions. A message is one step of one chain:
+// From the secret every device of the roster gets two ratchet chains, one for messages and
+// one for live positions. A message is one step of one chain:
 //
 //	payload  masked slot and index (6 B) || nonce (12) || AES-256-GCM( inner ) || tag (16)
 //	inner    length of fields (2 B) || fields (CBOR) || Ed25519 signature (64) || zeros

@@ -22,13 +22,13 @@
 //	signature  64 bytes, Ed25519 by the NodeID, domain "gossip-member", over
 //	             NodeID (32) || gossip IP (16, IPv4 mapped) || gossip port (2, big endian) || body
 //
-// so that it vouches for the address it is spread with. While a member is
-// live, metadata with a smaller epoch is refused. Entries that fail are
-// ignored as a whole and reach neither membership nor the book.
+// so that it authenticates the address it is spread with. While a member is live, metadata
+// with a smaller epoch is refused. Entries that fail are ignored as a whole and reach
+// neither membership nor the book.
 //
-// Packets are memberlist's, protocol version 2, sealed with the newest key
-// (AES-GCM, encryption version 1, no label). A stream begins with a preamble
-// of each side, the dialler's first,
+// Packets are memberlist's, protocol version 2, encrypted with the newest key (AES-GCM,
+// encryption version 1, no label). A stream begins with a preamble of each side, the
+// dialler's first,
 //
 //	magic      "OGS2"
 //	nonce      12 bytes
@@ -37,7 +37,7 @@
 //	           dialler's whole preamble, of NodeID (32) || gossip port (2)
 //	tag        16 bytes
 //
-// then the dialler's confirmation, that it is here and not a recording,
+// then the dialler's confirmation, which rules out a replay,
 //
 //	nonce      12 bytes
 //	tag        16 bytes, AES-256-GCM of nothing, additional data
@@ -45,15 +45,13 @@
 //
 // and continues with memberlist's push/pull.
 //
-// A dialler whose preamble is sealed under an older secret than the other's
-// newest could not read what follows. It is answered under its own key, in the
-// form of a preamble, with additional data "outrider/v1/gossip-directions\x00" ||
-// the dialler's whole preamble, and the port for links in place of the gossip
-// port; then the stream ends. A link brings the newer secret to whoever is
-// admitted.
+// A dialler whose preamble is encrypted under an older secret than the other's newest could
+// not read what follows. It is answered under its own key, in the form of a preamble, with
+// additional data "outrider/v1/gossip-directions\x00" || the dialler's whole preamble, and
+// the port for links in place of the gossip port; then the stream ends. A link brings the
+// newer secret to whoever is admitted.
 //
-// A side that cannot open the
-// preamble, or whose gate is closed for the NodeID, closes the stream.
+// A side that cannot decrypt the preamble, or has blocked the NodeID, closes the stream.
 //
 // Limits: 2,048 bytes a packet, 256 KiB a stream, 16 inbound streams at once,
 // 8 of one address and 8 of addresses without members, 1,024 members; packets

@@ -2,9 +2,9 @@
 // many there are, and so that the network holds together. It does no I/O, reads no
 // clock and uses integers only; the same peers give the same answer on every machine.
 //
-// All nodes of one LAN stand on a few rings, each time in another order, which
-// follows from their ids. A node asks for a link with the next one on each ring, and
-// has one from the one before. Nobody has to agree on anything:
+// All nodes of one LAN are placed on a few rings, each in a different order, which follows
+// from their ids. A node asks for a link with the next one on each ring, and has one from
+// the one before. Nobody has to agree on anything:
 //
 //   - Each ring alone holds all nodes of the LAN together, whoever of them is gone:
 //     the next one takes the place.
@@ -13,13 +13,13 @@
 //     still one piece, but for one in ten such days, on which one node waits until
 //     it has chosen again. Any two nodes are four or five links apart.
 //   - One that comes or goes changes the links of eight others. All others last.
-//   - A node with a foot on two LANs is on the rings of both, so that the only way
-//     from one to the other is always in use.
-//   - Nobody gets more than one place at a node by one id, wherever it stands.
+//   - A node on two LANs is on the rings of both, so that the only route from one to the
+//     other is always in use.
+//   - One id gets at most one link slot at a node, whatever its ring positions.
 //
-// Who is not on a LAN of ours may be reached or not, by a router or a modem that
-// others lack. Of each other place that is near on the rings one node is linked, as
-// if no neighbour had a way there.
+// Nodes outside the local LANs may be reachable only through a router or modem that others
+// lack. A node therefore links to one node of each other site that is near on the rings, as
+// if no neighbour had a route there.
 package overlay
 
 import (

@@ -30,11 +30,11 @@ func (o *Office) again(u *api.NewUser) (UserRequest, error) {
 	found := o.holders(u.Name)
 	switch {
 	case len(found) == 0:
-		return UserRequest{}, fmt.Errorf("admin: add user: nobody known here is called so; a new user needs no --again: %w", chat.ErrNotFound)
+		return UserRequest{}, fmt.Errorf("admin: add user: no user of that name is known here; a new user needs no --again: %w", chat.ErrNotFound)
 	case len(found) > 1:
 		return UserRequest{}, fmt.Errorf("admin: add user: %d users have that name; give the id (outrider user list): %w", len(found), chat.ErrAmbiguous)
 	case u.Here:
-		return UserRequest{}, fmt.Errorf("admin: add user: new keys on this node come by outrider user code: %w", chat.ErrInvalid)
+		return UserRequest{}, fmt.Errorf("admin: add user: for new keys on this node, use outrider user code: %w", chat.ErrInvalid)
 	}
 	if known, ok := o.Roster.User(found[0]); ok {
 		u.Name = known.Name // an id may have been given

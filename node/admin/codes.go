@@ -137,7 +137,7 @@ func (a *Accounts) keep(c *code) error {
 		return !time.Now().Before(o.expires) || o.user == c.user || typed.SameName(o.name, c.name)
 	})
 	if len(a.codes) >= maxCodes {
-		return fmt.Errorf("admin: new code: %d codes are waiting, which is all there may be at once: %w", maxCodes, chat.ErrBusy)
+		return fmt.Errorf("admin: new code: %d setup codes are unused, which is the limit: %w", maxCodes, chat.ErrBusy)
 	}
 	a.codes = append(a.codes, c)
 	return nil

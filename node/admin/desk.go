@@ -1,24 +1,22 @@
 // Package admin implements what an admin's node does automatically: it confirms users
 // who have used a join link, and renews certificates before or after they expire.
 //
-// The password opens the admin's key, which may decide everything. While it is
-// typed, the root key certifies the node's own key to renew, and signs the
-// certificates of the years to come (SignAhead). From then on the node renews
-// without a password. What its key can do to a network whose machine was taken is
-// in mesh/identity/IDENTITY.md, section 10.
+// The password unlocks the admin key, which has full authority. While it is typed, the root
+// key certifies the node's own key to renew, and signs the certificates of the years to
+// come (SignAhead). From then on the node renews without a password. What its key can do to
+// a network whose machine was taken is in mesh/identity/IDENTITY.md, section 10.
 //
 // Invariants:
 //
-//   - A revocation is one write of the state file, with the next network secret. The
-//     node acts on it before it answers. Whoever stands on the same join link gets a
+//   - A revocation is one write of the state file, with the next network secret. The node
+//     acts on it before it answers. Anyone else who depends on the same join link gets a
 //     final certificate first.
 //   - An enrolment's request is its provisional certificates. In a conflict a person
 //     compares what `outrider admit list` marks on the real node.
 //   - Only the root key adds or removes an admin. It is on the recovery sheet, and is
 //     held for the time of one call (Council).
-//   - A name is given once, judged by the roster and by what this folder has issued.
-//     Two nodes that are cut off can still make namesakes; the password then tells who
-//     logs in.
+//   - Names are unique, checked against the roster and what this node has issued. Two
+//     partitioned nodes can still issue the same name; the password then tells who logs in.
 package admin
 
 import (

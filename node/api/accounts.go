@@ -82,7 +82,7 @@ type Restored struct {
 var (
 	// ErrCode means that a code is wrong, spent or has expired; it does not
 	// say which.
-	ErrCode = errors.New("api: this code is not good, or not any more")
+	ErrCode = errors.New("api: this setup code is invalid or has expired")
 	// ErrNewKey means that the person must agree to a new key first.
 	ErrNewKey = errors.New("api: this code makes a new key")
 	// ErrWords means that the words of a recovery sheet are wrong.

@@ -179,7 +179,7 @@ func (a queueRoutes) done(w http.ResponseWriter, r *http.Request, ses *session) 
 	}
 	line, err := a.sign(ses.id, *in.Sign)
 	if errors.Is(err, compliance.ErrMalformed) {
-		return badRequest("sign says what no archive has")
+		return badRequest("sign is not a valid archive statement")
 	}
 	if err != nil {
 		return err

@@ -95,7 +95,7 @@ func queryOf(r *http.Request, known ...string) (map[string]string, error) {
 		case !slices.Contains(known, k):
 			return nil, badRequest("the query has an unknown field; it takes %v", known)
 		case len(v) != 1:
-			return nil, badRequest("query field %s stands twice", k)
+			return nil, badRequest("query field %s appears twice", k)
 		case !utf8.ValidString(v[0]):
 			return nil, badRequest("the query is malformed")
 		}

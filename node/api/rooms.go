@@ -170,7 +170,7 @@ func roleOf(kind envelope.OpKind, in wire.RoomPeople) (room.Role, error) {
 	role := room.Role(max(0, slices.Index(roles, in.Role)))
 	switch {
 	case kind == envelope.OpRemove && in.Role != "":
-		return 0, badRequest("who is removed gets no role")
+		return 0, badRequest("a member who is being removed cannot be given a role")
 	case kind == envelope.OpAdd && in.Role == "":
 		return room.Member, nil
 	case kind == envelope.OpAdd && role != room.Member && role != room.Moderator:

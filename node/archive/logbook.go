@@ -108,7 +108,7 @@ func (l Logbook) Done(ctx context.Context, reader identity.UserID, done wire.Log
 	}
 	line, err := l.Notaries.Sign(reader, *done.Sign)
 	if errors.Is(err, compliance.ErrMalformed) || !slices.Contains(compliance.Books, done.Sign.Book) {
-		return out, &chat.Plain{Text: "sign says what no book of an archive has", Is: chat.ErrInvalid}
+		return out, &chat.Plain{Text: "sign is not a valid statement about an archive's audit log", Is: chat.ErrInvalid}
 	}
 	return wire.Signature{Signature: string(line)}, err
 }

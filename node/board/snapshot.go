@@ -160,7 +160,7 @@ func (l *look) read() error {
 		}
 	}
 	if err := out.Flush(); err != nil {
-		return fmt.Errorf("board: make room on the disk of %s: %w", l.dir, err)
+		return fmt.Errorf("board: free some space on the disk of %s: %w", l.dir, err)
 	}
 	return nil
 }

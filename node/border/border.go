@@ -1,10 +1,10 @@
 // Package border implements federation with other networks, including the federation
 // gateway.
 //
-// On every node it tells chat who their people are and who may write with them. On the one
-// node that an agreement names it also meets the other network's, and takes across what is
-// encrypted for people there. The two meshes never touch. offline/federation/FEDERATION.md
-// has the reasons and the formats.
+// On every node it tells chat which users the other networks have and who may message them.
+// On the gateway that an agreement names, it also connects to the other network's gateway
+// and forwards encrypted messages for users there. The two meshes never touch.
+// offline/federation/FEDERATION.md has the reasons and the formats.
 package border
 
 import (

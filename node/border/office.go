@@ -179,7 +179,7 @@ func (o Office) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.Agr
 		return out, nil
 	}
 	if digits(q.Code) != digits(out.Code) {
-		return out, refuse(chat.ErrInvalid, "that is not the code of this paper: it is not the one that the other admin made, or a digit is wrong. Nothing was signed")
+		return out, refuse(chat.ErrInvalid, "that is not the code of this offer or answer: it is not the one that the other admin made, or a digit is wrong. Nothing was signed")
 	}
 	admin, err := o.Admin(ctx, []byte(q.AdminPassword))
 	if err != nil {
@@ -215,7 +215,7 @@ func digits(code string) string {
 func (o Office) read(q wire.AgreementTerms) (a federation.Agreement, theirs federation.Half, err error) {
 	own := o.Roster.Root()
 	if a, err = federation.ReadPaper([]byte(q.Paper)); err != nil {
-		return a, theirs, refuse(chat.ErrInvalid, "the paper cannot be used: %v", err)
+		return a, theirs, refuse(chat.ErrInvalid, "the offer or answer cannot be used: %v", err)
 	}
 	offered := a.Offer.Root.ID() == own.ID()
 	if theirs = a.Offer; offered {

@@ -37,8 +37,8 @@ var (
 	ErrExists   = errors.New("a camera has that name already")
 	ErrTooMany  = fmt.Errorf("a node has %d cameras at most: remove one", MaxCameras)
 	ErrNotFound = errors.New("there is no such camera or connection")
-	ErrGuest    = errors.New("guests do not watch cameras")
-	ErrToken    = errors.New("the token is not one of this camera")
+	ErrGuest    = errors.New("guests are not allowed to watch cameras")
+	ErrToken    = errors.New("the token is not valid for this camera")
 )
 
 var validName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`)

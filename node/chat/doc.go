@@ -1,19 +1,19 @@
 // Package chat is what users mean by a message: conversations, text, files
 // and locations, who has read what, and why something has not arrived yet.
 //
-// Its types are declared and documented in internal/chat. In users, a Service serves
-// the users hosted on one node: unlocking a user opens the keystore and the vault and
-// yields a Session, which can send and read; a locked user's mail stays at the node,
-// sealed, until the next unlocking.
+// Its types are declared and documented in internal/chat. In users, a Service serves the
+// users hosted on one node: unlocking a user opens the keystore and the vault and yields a
+// Session, which can send and read; a locked user's messages stay encrypted on the node
+// until the next login.
 //
 // What they promise:
 //
-//   - A call that sends returns when the message is durable: it survives a
-//     power cut at any moment and goes by itself, under the same message id.
-//   - A reader sees a message once, however often it arrives, and what one
-//     device sent in the order it was sent.
-//   - A message that ends before it was delivered, or before it was read, leaves
-//     a line that says so.
+//   - A call that sends returns when the message is durable: it survives a power cut at any
+//     moment and is sent automatically, under the same message id.
+//   - A recipient sees a message once, however often it arrives, and what one device sent
+//     in the order it was sent.
+//   - A message that expires before it was delivered, or before it was read, leaves a line
+//     that says so.
 //   - A clock that was wrong for a while, anybody's, leaves no trace in order,
 //     stamps, keys or lifetimes.
 //   - An arrived message is acknowledged only when its row and its key are

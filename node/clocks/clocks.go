@@ -3,11 +3,11 @@
 //
 // Invariants:
 //
-//   - Time switched off counts once something vouches for the clock, and only from a
-//     date that a trusted clock has written. Else a clock that stood at 1970 would end
-//     all messages when it is set. Cost: some bundles live longer.
-//   - A join by an unconfirmed clock is judged again when the clock is right. A late
-//     one is void: the node greets nobody until it has a new link, and keeps what it
+//   - Downtime counts once the clock is trusted, and only from a date that a trusted clock
+//     has written. Otherwise a clock that read 1970 would expire all messages when it is
+//     set. Cost: some bundles live longer.
+//   - A join with an untrusted clock is checked again when the clock is right. A late one
+//     is void: the node connects to no peer until it has a new join link, and keeps what it
 //     holds. An admin's confirmation settles it.
 package clocks
 

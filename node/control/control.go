@@ -3,16 +3,16 @@
 // mesh, has the roster learn what is stored and what arrives, puts each into a new
 // bundle before its bundle dies, and keeps a copy beside the store.
 //
-// These rules bind:
+// Invariants:
 //
-//   - The roster is built anew at each start, from the control objects in the store.
-//     These are never marked as consumed.
-//   - An object whose issuer is not known yet is put off. The next change of the roster
+//   - The roster is rebuilt at each start, from the control objects in the store. These are
+//     never marked as consumed.
+//   - An object whose issuer is not known yet is deferred. The next change of the roster
 //     tries it again.
-//   - The roster says when somebody may have been put out. Only then are neighbours
-//     judged anew, not for each certificate that arrives.
-//   - An object of this node's own leaves the folder once the roster has learnt it. A
-//     request waits for that (Await), so that it sees what the request before it did.
+//   - The roster says when somebody may have lost admission. Only then are neighbours
+//     checked again, not for each certificate that arrives.
+//   - An object of this node's own leaves the data directory once the roster has learnt it.
+//     A request waits for that (Await), so that it sees what the request before it did.
 package control
 
 import (

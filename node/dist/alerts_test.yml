@@ -55,8 +55,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, job: outrider}
             exp_annotations:
-              summary: 'Certificates that the node on a knows end within 30 days and were not renewed.'
-              cure: '`outrider admit list` says whose, and what keeps them from renewing themselves.'
+              summary: 'Certificates that the node on a knows expire within 30 days and were not renewed.'
+              cure: '`outrider admit list` shows whose they are and why automatic renewal failed.'
   - name: OutriderDown
     interval: 1m
     input_series:
@@ -67,8 +67,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, job: outrider}
             exp_annotations:
-              summary: 'The node on a gives no figures.'
-              cure: 'See whether the box has power, then `systemctl status outrider` and `outrider doctor`.'
+              summary: 'The node on a is not serving metrics.'
+              cure: 'Check that the machine has power, then run `systemctl status outrider` and `outrider doctor`.'
   - name: OutriderRestarts
     interval: 1m
     input_series:
@@ -92,8 +92,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, job: outrider}
             exp_annotations:
-              summary: 'The node on a has heard no neighbour for an hour.'
-              cure: 'Check antenna, cable and firewall; `outrider doctor` looks at the last.'
+              summary: 'The node on a has had no contact with a neighbour for an hour.'
+              cure: 'Check antenna, cable and firewall; `outrider doctor` checks the firewall.'
   - name: OutriderNeverEnrolled
     interval: 1m
     input_series:
@@ -105,7 +105,7 @@ tests:
           - exp_labels: {severity: warning, instance: a, job: outrider}
             exp_annotations:
               summary: 'The node on a has joined but not met its network yet.'
-              cure: 'Bring it near a node of the network, or ask for a link with an address that can be reached.'
+              cure: 'Bring it near a node of the network, or ask for a join link with a reachable address.'
   - name: OutriderFlashWaits
     interval: 1m
     input_series:
@@ -117,7 +117,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, job: outrider, precedence: flash}
             exp_annotations:
-              summary: 'FLASH is ten minutes old on a and bundles wait on its links.'
+              summary: 'A FLASH message has been queued for ten minutes on a and bundles wait on its links.'
               cure: "`outrider top` shows which links are full or stalled."
   - name: OutriderStoreNearlyFull
     interval: 1m
@@ -133,8 +133,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, job: outrider, kind: bundles}
             exp_annotations:
-              summary: 'The store on a is more than 90 % full of bundles; what finds no room is refused.'
-              cure: 'Raise store.limit_mb, for files store.files_limit_mb, or bring the node near those its mail is for.'
+              summary: 'The store on a is more than 90 % full of bundles; data that does not fit is rejected.'
+              cure: 'Raise store.limit_mb, for files store.files_limit_mb, or bring the node near the recipients of its messages.'
   - name: OutriderDiskBelowFloor
     interval: 1m
     input_series:
@@ -147,8 +147,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, job: outrider}
             exp_annotations:
-              summary: 'The disk of a has less free than store.free_floor_mb; new mail is refused.'
-              cure: 'Free space on that disk, or move the node''s folder to a larger one.'
+              summary: 'The disk of a has less free space than store.free_floor_mb; new messages are rejected.'
+              cure: 'Free space on that disk, or move the data directory to a larger one.'
   - name: OutriderClockWrong
     interval: 1m
     input_series:
@@ -159,7 +159,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, instance: a, job: outrider}
             exp_annotations:
-              summary: 'The clock of a stands before a time that has certainly passed.'
+              summary: 'The clock of a is behind a time that is known to have passed.'
               cure: 'Set it, for example `date -s ''2026-11-22 12:00''`, or connect GPS.'
   - name: OutriderClockUnconfirmed
     interval: 1m
@@ -171,7 +171,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, instance: a, job: outrider, source: none}
             exp_annotations:
-              summary: 'Nothing confirms the clock of a.'
+              summary: 'No trusted time source confirms the clock of a.'
               cure: 'Run an NTP or GPS daemon, or let the node meet one that carries an admin''s signed time.'
   - name: OutriderStrangersKnock
     interval: 1m
@@ -183,8 +183,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, job: outrider}
             exp_annotations:
-              summary: 'More than one stranger a second is turned away by a.'
-              cure: 'Another network or an attacker is in reach; the node''s log says who was refused and why.'
+              summary: 'More than one unauthenticated peer per second is rejected by a.'
+              cure: 'Another network or an attacker can reach this node; the node''s log says who was refused and why.'
   - name: OutriderForeignNetwork
     interval: 1m
     input_series:
@@ -195,7 +195,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: info, instance: a, job: outrider}
             exp_annotations:
-              summary: 'The node on a hears a network that is not its own.'
+              summary: 'The node on a receives gossip from another network.'
               cure: 'Use other ports, or see whether somebody joined the wrong network.'
   - name: OutriderStalls
     interval: 1m
@@ -232,7 +232,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a, job: outrider}
             exp_annotations:
-              summary: 'The node on a uses half as much memory again as memory_limit_mb.'
+              summary: 'The node on a uses more than 150 % of memory_limit_mb.'
               cure: "`outrider report` collects what a developer needs."
   - name: OutriderSlowDelivery
     interval: 1m
@@ -247,4 +247,4 @@ tests:
           - exp_labels: {severity: info, instance: a, job: outrider}
             exp_annotations:
               summary: 'One in ten bundles reaches a after more than twelve hours.'
-              cure: 'More contacts, or a carrier that moves between the groups, would help.'
+              cure: 'Connect the nodes more often, or carry a node or USB drive between the partitions.'

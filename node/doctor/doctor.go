@@ -1,26 +1,25 @@
 // Package doctor diagnoses common faults of a machine and suggests fixes, whether or
 // not its node is running.
 //
-// Kinds (table.go) is the one list of findings; each has an id for programs, a
-// severity, a sentence and a fix. Every check asks the machine itself: it
-// writes and syncs a file, tries the ports, reads the firewall's rules, shakes
-// hands with the page. Nothing is changed, and what was written is removed.
+// Kinds (table.go) is the one list of findings; each has an id for programs, a severity, a
+// sentence and a fix. Every check asks the machine itself: it writes and syncs a file,
+// tries the ports, reads the firewall's rules, makes a TLS handshake with the web app.
+// Nothing is changed, and what was written is removed.
 //
 // A check that cannot be made (a file of the kernel that is not there, rules
 // only root may read) finds nothing; where a second way exists it is taken.
 //
 // Rationale:
 //
-//   - The command looks, not the node: faults that keep a node from starting must
+//   - The command runs the checks, not the node: faults that keep a node from starting must
 //     be found too. What only a running node knows it tells over GET /v1/health.
-//   - The firewall is judged by leading a packet through its rules. What a rule
-//     matches may be unknown (source addresses, limits); then nothing is claimed.
-//     Without root an own address is tried, whose silence is a finding and whose
-//     answer proves nothing.
-//   - Warnings end with 10, as faults do, since a script asks whether anything is to
-//     be done. So a machine without AES instructions never ends with 0.
-//   - All has a bound: each knock 2 s, each program that is asked 5 s, the node 10 s;
-//     16 jumps and 100,000 rules for a packet.
+//   - The firewall is checked by tracing a packet through its rules. What a rule matches
+//     may be unknown (source addresses, limits); then nothing is claimed. Without root an
+//     own address is tried, whose silence is a finding and whose answer proves nothing.
+//   - Warnings exit with 10, as faults do, since a script asks whether anything is to be
+//     done. So a machine without AES instructions never exits with 0.
+//   - Everything is bounded: each port probe 2 s, each program that is asked 5 s, the node
+//     10 s; 16 jumps and 100,000 rules for a packet.
 package doctor
 
 import (

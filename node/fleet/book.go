@@ -19,7 +19,7 @@ const maxOrders = 2000
 
 var (
 	errEarly    = errors.New("its node is not known yet")
-	errNotValid = errors.New("its admin has no say any more")
+	errNotValid = errors.New("its admin is no longer authorised")
 )
 
 // A slot holds the one order that counts.

@@ -89,7 +89,7 @@ func (k *Desk) sign(ctx context.Context, o note.Order, admin home.Signer) error 
 	k.mu.Unlock()
 	raw, err := o.Sign(k.d.Roster.Root().ID(), admin.Key, admin.Cert)
 	if errors.Is(err, note.ErrMalformed) {
-		return invalid("this is too much for one order: give it in parts")
+		return invalid("this is too much for one command: split it into several")
 	}
 	if err == nil {
 		_, err = note.ReadOrder(k.d.Roster.Root(), raw) // better here than at every node

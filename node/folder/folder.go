@@ -1,6 +1,6 @@
-// Package folder makes one file of a folder, and a folder of that file. The file is a
-// tar archive, so it travels as any other and opens anywhere. Nothing in an archive is
-// trusted: every use goes through one reader, which keeps what stays inside the folder.
+// Package folder packs a folder into one file and unpacks it. The file is a tar archive, so
+// it travels as any other and opens anywhere. Nothing in an archive is trusted: every use
+// goes through one reader, which keeps what stays inside the folder.
 // mesh/envelope/FOLDERS.md has the format.
 package folder
 

@@ -39,7 +39,7 @@ var (
 
 // ErrStranger means that nothing can be sealed for an heir, since it has not come
 // since this node knows of public halves.
-var ErrStranger = errors.New("home: this client must come once before it can be given a new key")
+var ErrStranger = errors.New("home: this client must connect once before it can be given a new key")
 
 // Introduce notes the public half of an heir's secret, once.
 func Introduce(path string, secret [32]byte) error {

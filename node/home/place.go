@@ -52,7 +52,7 @@ func (n named) Error() string { return n.text }
 func (n named) Unwrap() error { return n.error }
 
 // ErrReplaced is wrapped by Present when another folder is where the opened one was.
-var ErrReplaced = errors.New("the node's folder is another one than at the start: its disk was taken away, or it was replaced")
+var ErrReplaced = errors.New("the data directory has changed since the node started: its disk was taken away, or it was replaced")
 
 // Present reports whether the folder is still where it was opened: its disk can be
 // taken away, and it can be moved, removed or replaced.

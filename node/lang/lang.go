@@ -1,8 +1,8 @@
 // Package lang holds the translations. Each language is one file in this directory,
 // named by its ISO 639 code and found automatically.
 //
-// English is the source. Its words lie beside what says them: in lang/en.mjs of
-// each part of the page, and in package say. en.json has the rest.
+// English is the source. Its strings are beside the code that uses them: in lang/en.mjs of
+// each part of the web app, and in package say. en.json has the rest.
 package lang
 
 import (

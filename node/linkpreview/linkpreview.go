@@ -1,6 +1,6 @@
-// Package linkpreview fetches the title of a web page for a text that somebody writes.
-// The preview becomes lines of that text. So the writer sees what goes, every version and
-// every archive shows it, and no reader's node contacts the page.
+// Package linkpreview fetches the title of a web page for a text that somebody writes. The
+// preview becomes lines of that text. So the sender sees what is sent, every version and
+// every archive shows it, and no recipient's node contacts the page.
 package linkpreview
 
 import (

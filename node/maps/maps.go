@@ -38,7 +38,7 @@ var (
 	ErrTooMany  = errors.New("maps: a node holds at most 32 maps")
 	ErrNoRoom   = errors.New("maps: with this map the disk would have less than 256 MiB for messages")
 	ErrBusy     = errors.New("maps: another map is being added")
-	ErrOffset   = errors.New("maps: the upload goes on from another place")
+	ErrOffset   = errors.New("maps: the upload must resume at a different offset")
 	ErrNotYours = errors.New("maps: somebody else has added this map")
 )
 

@@ -18,17 +18,17 @@
 //     machine.
 //   - Probes ask everybody, not for an answer to us alone. Of several responders on one
 //     machine only one hears such an answer.
-//   - Anybody on the LAN can take the name away. The page's certificate keeps them from
-//     passing for the page. 15 conflicts slow the tries down to one in 5 s. When name-2
-//     to name-20 are taken too, it is silent for ten minutes.
+//   - Anybody on the LAN can take the name away. The web app's certificate prevents
+//     impersonation. 15 conflicts slow the tries down to one in 5 s. When name-2 to name-20
+//     are taken too, it is silent for ten minutes.
 //   - A kind of address that the name lacks is denied (NSEC): Macs wait five seconds
 //     otherwise. Link-local IPv6 addresses are not told, since browsers cannot use them.
-//   - It is on in the profile lan only, and where the page is served beyond loopback: it
+//   - It is on in the profile lan only, and where the web app is served beyond loopback: it
 //     is noise on a radio, and it tells that a node is there.
 //
-// mdns.go runs it, claim.go decides whose a name is, answer.go answers,
-// message.go reads and writes the other packets, wire.go has the sockets,
-// addresses.go knows this machine's addresses, watch.go hears of new ones.
+// mdns.go runs it, claim.go decides whose a name is, answer.go answers, message.go reads
+// and writes the other packets, wire.go has the sockets, addresses.go knows this machine's
+// addresses, watch.go detects new ones.
 package mdns
 
 import (

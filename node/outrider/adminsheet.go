@@ -113,7 +113,7 @@ func (s *networkSheet) text(ctx context.Context) (words, page string, err error)
 			page = strings.TrimRight(page, " ") + "\n"
 		}
 	}
-	return words, page + "\nWho has these words owns the network. Keep them on paper, away from every node.\n", err
+	return words, page + "\nAnyone with these words owns the network. Keep them on paper, away from every node.\n", err
 }
 
 func (s *networkSheet) say(format string, args ...any) {

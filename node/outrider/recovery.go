@@ -243,7 +243,7 @@ func sheetText(s wire.Sheet) string {
 			b.WriteString(" ")
 		}
 	}
-	b.WriteString("\nWho has these words is this user. Keep them where nobody else comes.\nTo use them: outrider user restore, or the page of a node, \"I have a recovery sheet\".\n")
+	b.WriteString("\nAnyone with these words can impersonate this user. Store them securely.\nTo use them: outrider user restore, or in the web app, \"I have a recovery sheet\".\n")
 	return b.String()
 }
 
@@ -254,8 +254,8 @@ body{font:14pt/1.5 sans-serif;margin:2cm}ol{columns:3;font:16pt/2 monospace;padd
 <h1>Recovery sheet</h1>
 <p>User <strong>{{.S.Name}}</strong>, network <strong>{{.S.Network}}</strong><br>{{.S.UserID}}</p>
 <ol>{{range .Words}}<li>{{.}}</li>{{end}}</ol>
-<p>Who has these words is this user. Keep them where nobody else comes, and delete the file this was printed from.</p>
-<p>To use them: on a node of the network <code>outrider user restore</code>, or on its page “I have a recovery sheet”.
+<p>Anyone with these words can impersonate this user. Store them securely, and delete the file this was printed from.</p>
+<p>To use them: on a node of the network <code>outrider user restore</code>, or in its web app “I have a recovery sheet”.
 Each word can be cut to its first four letters.</p>
 </body></html>
 `))

@@ -2,10 +2,9 @@
 // addresses and TLS certificates, and how a device comes to trust them. The web app
 // itself is node/web.
 //
-// Guarantees: only this node has the key that vouches for its page, and
-// that key vouches for nobody else's. The authority that all nodes of a network
-// share answers where devices from before still need it, or where an admin asks
-// for it; authority.go has the rules.
+// Guarantees: only this node holds the CA key of its web app, and that key certifies no
+// other node. The network-wide CA is used where previously enrolled devices still need it,
+// or where an admin asks for it; authority.go has the rules.
 package page
 
 import (

@@ -1,27 +1,26 @@
 // Package pageca makes the X.509 certificate authorities of web pages, and is
 // used for nothing else: the mesh knows no X.509.
 //
-// NewOwn makes the authority of one node. It may vouch for servers only, for
-// the addresses and names in its Scope only, and for no further authority. New
-// makes the one that all nodes of a network share: every node that holds a
-// generation of the network's secret makes the same, to the last byte, and can
-// pose as the page of every other towards who trusts it.
+// NewOwn makes the authority of one node. It may certify only servers with the addresses
+// and names in its Scope, and no other CA. New makes the one that all nodes of a network
+// share: every node that holds a generation of the network's secret makes the same, to the
+// last byte, and can impersonate any other node's web app to a device that trusts it.
 //
-// A Keeper holds the certificates of one node's page and renews them before
-// they end and whenever the node's addresses are no longer those in them.
+// A Keeper holds the certificates of one node's web app and renews them before they expire
+// and whenever the node's addresses are no longer those in them.
 //
 // # The two authorities
 //
-// The node's own has a random key, encrypted under the node's key in its folder. It vouches
-// for private addresses, the node's names on the LAN, and what page.listen and
+// The node's own has a random key, encrypted under the node's key in the data directory. It
+// certifies private addresses, the node's names on the LAN, and what page.listen and
 // page.allowed_hosts name. When these change, devices that use the new ones install it
 // again. Some Android releases do not hold an authority to its limits.
 //
-// The network's is there where an admin asks for it (outrider page --network-ca on), and
-// on nodes whose page was in use before nodes had their own: those answer under it at
-// port 7443, and under their own at 7444, until no device has come with it for 30 days,
-// the admin says off, or a revocation changes the network's secret. Until then any node
-// can pose as this page towards such a device.
+// The network's CA is used where an admin asks for it (outrider page --network-ca on), and
+// on nodes whose web app was in use before nodes had their own: those answer under it at
+// port 7443, and under their own at 7444, until no device has come with it for 30 days, the
+// admin says off, or a revocation changes the network's secret. Until then any node can
+// impersonate this web app to such a device.
 //
 // # Rationale
 //
@@ -33,7 +32,7 @@
 //   - A certificate lasts 395 days, since Apple takes 398, and begins 30 in the past for
 //     slow clocks. Its key lies in memory only.
 //   - The authority is handed out in plain HTTP, since the device trusts nothing yet. That
-//     page takes nothing, has no script, and is shut but for the minutes asked for.
+//     page takes nothing, has no script, and is open only for the minutes asked for.
 package pageca
 
 import (

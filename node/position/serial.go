@@ -79,7 +79,7 @@ func setSpeed(f *os.File, speed uint32) error {
 func (s *Source) listen(f *os.File) error {
 	set, err := speedOf(f)
 	if err != nil {
-		return fmt.Errorf("position: which speed has the receiver: %w", err)
+		return fmt.Errorf("position: get the receiver's speed: %w", err)
 	}
 	tries := append([]uint32{set}, slices.DeleteFunc(slices.Clone(speeds), func(v uint32) bool { return v == set })...)
 	var r nmea
@@ -103,7 +103,7 @@ func (s *Source) listen(f *os.File) error {
 			return fmt.Errorf("position: read the receiver: %w", err)
 		}
 		if time.Since(heard) > silence {
-			return errors.New("position: the receiver says nothing that can be read")
+			return errors.New("position: the receiver sends no readable data")
 		}
 		if !known && time.Since(since) >= wait {
 			if err := setSpeed(f, tries[try%len(tries)]); err != nil {

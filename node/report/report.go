@@ -1,12 +1,12 @@
 // Package report collects logs and crash data into one redacted file that can be
 // shared with a developer.
 //
-// A running node writes its log lines also into two small files of its folder
-// (Log), and the stacks of all goroutines when it dies of a panic or a fatal
-// signal (WatchCrashes). `outrider report` packs both with settings, metrics,
-// the doctor's findings and facts of the machine. No key, name, text or
-// position is in it: the log has none (Quiet), and a Redactor replaces what the
-// other sources name. Addresses and host names are replaced unless asked for.
+// A running node writes its log lines also into two small files in its data directory
+// (Log), and the stacks of all goroutines when it dies of a panic or a fatal signal
+// (WatchCrashes). `outrider report` packs both with settings, metrics, the doctor's
+// findings and facts of the machine. No key, name, text or position is in it: the log has
+// none (Quiet), and a Redactor replaces what the other sources name. Addresses and host
+// names are replaced unless asked for.
 //
 // Its sources hold no secrets, so there is no filter that could miss one. There is no
 // core dump: it would hold every key. The log's files have 256 to 512 KiB and are never

@@ -31,7 +31,7 @@ func fillClear(c *policy.Config, q api.NewConfig) (err error) {
 		return err
 	}
 	if slices.ContainsFunc(c.Clear, func(title string) bool { return !c.Names(title) }) {
-		return &chat.Plain{Text: "only a default room of this policy may leave in the clear: name it with --room or --network-room too", Is: chat.ErrInvalid}
+		return &chat.Plain{Text: "only a default room of this policy may be forwarded unencrypted: name it with --room or --network-room too", Is: chat.ErrInvalid}
 	}
 	return nil
 }

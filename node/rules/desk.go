@@ -27,7 +27,7 @@ var ErrConfigOlder = errors.New("this node knows a newer version of this group's
 var ErrConfigWithdrawn = errors.New("an admin has withdrawn this version; nothing was changed")
 
 // ErrNoRootYet means that the node cannot judge an admin's signature yet.
-var ErrNoRootYet = errors.New("this node has not met its network yet, so it cannot tell its admins; apply the config after the first contact")
+var ErrNoRootYet = errors.New("this node has not met its network yet, so it cannot verify its admins; apply the policy after the first contact")
 
 // errIssuerRevoked means that an admin's certificate was taken back.
 var errIssuerRevoked = errors.New("the admin who issued it has been revoked")

@@ -88,11 +88,11 @@ func (w Warden) Note(e Entry) error {
 	}
 	f, err := os.OpenFile(w.home.Place(recordFile), os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
 	if err != nil {
-		return fmt.Errorf("write the admin's record: %w", err)
+		return fmt.Errorf("write the audit log: %w", err)
 	}
 	_, err = f.Write(lines)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("write the admin's record: %w", err)
+		return fmt.Errorf("write the audit log: %w", err)
 	}
 	return nil
 }
@@ -111,12 +111,12 @@ func (w Warden) Record(before int64, limit int) (p Page, err error) {
 		return p, nil
 	}
 	if err != nil {
-		return p, fmt.Errorf("read the admin's record: %w", err)
+		return p, fmt.Errorf("read the audit log: %w", err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return p, fmt.Errorf("read the admin's record: %w", err)
+		return p, fmt.Errorf("read the audit log: %w", err)
 	}
 	if before <= 0 || before > info.Size() {
 		before = info.Size()
@@ -124,7 +124,7 @@ func (w Warden) Record(before int64, limit int) (p Page, err error) {
 	start := max(0, before-window)
 	raw := make([]byte, before-start)
 	if _, err := f.ReadAt(raw, start); err != nil {
-		return p, fmt.Errorf("read the admin's record: %w", err)
+		return p, fmt.Errorf("read the audit log: %w", err)
 	}
 	p = readLines(w.key(identity.LabelAdminRecord), raw, start == 0, limit)
 	p.Before += start

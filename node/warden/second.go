@@ -15,7 +15,7 @@ import (
 var (
 	ErrSecondNeeded = errors.New("a 2FA code is required: use the authenticator app or a backup code")
 	ErrSecond       = errors.New("the code is wrong, or was used already; nothing was changed")
-	ErrPaperOnly    = errors.New("ten codes in a row were wrong: only a code from the paper opens now")
+	ErrPaperOnly    = errors.New("ten codes in a row were wrong: only a backup code is accepted now")
 	ErrNotBegun     = errors.New("no 2FA setup is in progress")
 )
 

@@ -5,10 +5,10 @@
 //
 // Invariants:
 //
-//   - 2FA protects access to the key, not its file. Who can write the
-//     data directory and knows the password needs no code.
-//   - A code is good once. A command that makes several calls names its run, and
-//     the code holds for that run.
+//   - 2FA protects access to the key, not its file. Anyone who can write the data directory
+//     and knows the password needs no code.
+//   - A code is valid once. A command that makes several requests names its run, and the
+//     code holds for that run.
 //   - No state of the node's clock keeps the owner out: two codes in a row set the
 //     clock offset, and a backup code needs no clock.
 //   - An audit log failure stops no action: a revocation must not wait for a

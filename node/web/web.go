@@ -1,6 +1,6 @@
-// Package web serves the web app: plain ES modules, one style sheet and one
-// document, embedded in the binary. There is no build step and the page asks
-// nothing of any other origin.
+// Package web serves the web app: plain ES modules, one style sheet and one document,
+// embedded in the binary. There is no build step and the app requests nothing from any
+// other origin.
 //
 // Paths:
 //

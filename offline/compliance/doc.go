@@ -13,14 +13,13 @@
 // the keys in alphabetical order and missing where they do not apply. What
 // Outrider adds stands below the one key x_outrider.
 //
-// msg_ts is the author's word where that is within an hour of when the message
-// came to a node whose clock is trusted, less the age it was carried with; it
-// is never after it came. Then clock says what that clock is trusted for: ntp
-// if the kernel says that something sets it (NTP, or a daemon that listens to
-// GPS: gnss is never written), peer if a time that an admin signed agrees with
-// it. Without a trusted clock, or with an author further off, msg_ts is when
-// the message came less its age, and clock is unsynced. sent is the author's
-// word where msg_ts is not.
+// msg_ts is the sender's timestamp where that is within an hour of when the message came to
+// a node whose clock is trusted, less the age it was carried with; it is never after it
+// came. Then clock says what that clock is trusted for: ntp if the kernel says that
+// something sets it (NTP, or a daemon that listens to GPS: gnss is never written), peer if
+// a time that an admin signed agrees with it. Without a trusted clock, or with a sender
+// further off, msg_ts is when the message came less its age, and clock is unsynced. sent is
+// the sender's timestamp where msg_ts is not.
 //
 // A call has two records, its start and its end: its caller tells both in one
 // message when it is over. The start lies before the end by what the caller's
@@ -28,23 +27,22 @@
 // this order, from which an export makes the map beside it. DESIGN.md says what
 // is not written of a call.
 //
-// Below x_outrider every record carries its number and the SHA-256 of the line
-// before it, across files: a change, a gap and a removal can be seen (Verify).
-// The reader's key signs the end, so that nobody can rebuild the chain. A
-// record is never split, and is on disk (fsync) when Append returns.
+// Below x_outrider every record carries its number and the SHA-256 of the line before it,
+// across files: a change, a gap and a removal can be seen (Verify). The archive user's key
+// signs the end, so that nobody can rebuild the chain. A record is never split, and is on
+// disk (fsync) when Append returns.
 //
 // A signature is a JSON object in a line of its own:
 //
 //	{"archive": {...}, "user", "key", "signer", "voucher", "sig"}
 //
-// archive is a Statement; sig is signer's signature of its bytes, and voucher is
-// the reader's key's of user and signer. Both are Ed25519, in the domains
+// archive is a Statement; sig is signer's signature of its bytes, and voucher is the
+// archive user's signature of user and signer. Both are Ed25519, in the domains
 // archive-seal and archive-signer of mesh/identity.
 //
-// A power cut can tear the last line. It was never acknowledged, so Open
-// removes it, and whoever reads the queue writes it again. Records that the
-// archive has are known by their message id, so that nothing stands in it
-// twice.
+// A power cut can tear the last line. It was never acknowledged, so Open removes it, and
+// whoever reads the queue writes it again. Records that the archive has are known by their
+// message id, so that none is written twice.
 //
 // The package knows nothing of chat or the mesh: node translates.
 package compliance
@@ -75,7 +73,7 @@ var (
 	// the journal, and nobody said so.
 	ErrOtherMount = errors.New("the attachments lie on another file system")
 	// ErrElsewhere: the copies of files lie in a folder that was not named.
-	ErrElsewhere = errors.New("the folder of the files must be named")
+	ErrElsewhere = errors.New("the attachments folder must be specified")
 	// ErrBusy: another program writes this archive.
 	ErrBusy = errors.New("another program writes this archive")
 	// ErrDamaged: the end of the journal is not what was written.

@@ -42,7 +42,7 @@ func (w *waiting) before(v *waiting) bool {
 
 // errCrowded is for what is not even tried while a stream has no room: enough
 // else waits for that.
-var errCrowded = fmt.Errorf("%w, and much else waits for room", ErrFull)
+var errCrowded = fmt.Errorf("%w, and many other uploads are waiting for space", ErrFull)
 
 func (q *queue) isFull() bool {
 	q.mu.Lock()

@@ -1,13 +1,13 @@
-// Package deeplink encrypts signed configuration under a password and carries it
-// as a link, a QR code or a file: the same bytes each time.
+// Package deeplink encrypts signed policyuration under a password and carries it as a link,
+// a QR code or a file: the same bytes each time.
 //
 //	"OR1" | kdf id 1 | kdf parameters 3 | salt 16 | nonce 12 |
 //	AES-256-GCM( CBOR of the content | issuer's key id 8 | Ed25519 signature 64 ) | check 2
 //
-// The contents are the join object, which brings a new node into a network,
-// several of these for a team, and the update, a signed config for nodes that are in it. The first
-// bit of the kdf id tells them apart before a password is asked for. An update
-// may go without a password: it is then encrypted to the nodes of its network.
+// The contents are the join object, which brings a new node into a network, several of
+// these for a team, and the update, a signed policy for nodes that are in it. The first bit
+// of the kdf id tells them apart before a password is asked for. An update may go without a
+// password: it is then encrypted to the nodes of its network.
 //
 // The signature says who issued it, the encryption keeps it from whoever finds the
 // link; knowing the password does not help to alter it. DEEPLINK.md has the
@@ -62,7 +62,7 @@ var (
 	// ErrIsUpdate: a config update was given where a join link is wanted.
 	ErrIsUpdate = errors.New("this is not a join link but a policy link, for nodes that are in the network already; use it there with: outrider policy apply")
 	// ErrIsJoin: a join link was given where a config update is wanted.
-	ErrIsJoin = errors.New("this is a join link, not a config; use it with: outrider join")
+	ErrIsJoin = errors.New("this is a join link, not a policy link; use it with: outrider join")
 	// ErrSecret: it is sealed to a network, or to a time of it, that this node
 	// does not know.
 	ErrSecret = errors.New("encrypted without a password for nodes of another network, or of a newer network secret than this node has heard of")

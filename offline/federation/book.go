@@ -238,7 +238,7 @@ func (b *Book) read(w Word) (r reading, err error) {
 	case saysPerson:
 		return b.readPerson(w)
 	}
-	return r, fmt.Errorf("a word of a later version: %w", roster.ErrLater)
+	return r, fmt.Errorf("a control message of a later version: %w", roster.ErrLater)
 }
 
 func (b *Book) readStanding(w Word) (r reading, err error) {

@@ -95,7 +95,7 @@ func Read(raw []byte, check func(name string) error) ([]Person, error) {
 		}
 		key := typed.NameKey(p.Name)
 		if at, twice := lineOf[key]; twice && err == nil {
-			err = fmt.Errorf("%s stands in line %d too, and a name is given once", p.Name, at)
+			err = fmt.Errorf("%s is also in line %d; names must be unique", p.Name, at)
 		}
 		if lineOf[key] = r.line; err == nil {
 			people = append(people, p)

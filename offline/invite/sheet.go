@@ -58,7 +58,7 @@ var page = template.Must(template.New("").Parse(`<article><section>{{.Code}}
 type Sheets struct{ f *os.File }
 
 // ErrOtherFile means that a file is there and holds something else.
-var ErrOtherFile = errors.New("the file is there and holds no sheets")
+var ErrOtherFile = errors.New("the file exists and contains no invitations")
 
 // OpenSheets makes a file that only its owner reads, or goes on in one.
 func OpenSheets(path string) (*Sheets, error) {

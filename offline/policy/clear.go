@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// checkClear holds what may leave in the clear to the version's own default rooms: nobody
+// checkClear holds what may be forwarded unencrypted to the version's own default rooms: nobody
 // can give another room their titles.
 func (c Config) checkClear() error {
 	if !slices.Equal(c.Clear, titles(c.Clear)) {
 		return fmt.Errorf("rooms in the clear out of order: %w", ErrMalformed)
 	}
 	if slices.ContainsFunc(c.Clear, func(title string) bool { return !c.Names(title) }) {
-		return fmt.Errorf("only a default room of the same policy may leave in the clear: %w", ErrMalformed)
+		return fmt.Errorf("only a default room of the same policy may be forwarded unencrypted: %w", ErrMalformed)
 	}
 	return nil
 }

@@ -1,10 +1,10 @@
-// Package roster keeps who is who: certificates, revocations, prekeys and
-// display names, as far as this node has heard of them.
+// Package roster is the network's directory: certificates, revocations, prekeys and display
+// names, as far as this node has received them.
 //
-// They travel as control objects. A control object is state, not messages: of each
-// kind and subject the highest number wins, and nothing is stored, forwarded or
-// believed before the chain of signatures up to the root record has been
-// checked. On the air, on disk and on USB drives an object is
+// They travel as control objects. A control object is state, not messages: of each kind and
+// subject the highest number wins, and nothing is stored, forwarded or trusted before the
+// chain of signatures up to the root record has been checked. On the air, on disk and on
+// USB drives an object is
 //
 //	generation 4 B | nonce 12 B | AES-256-GCM( CBOR [kind, body, parents] )
 //

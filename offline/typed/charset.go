@@ -17,5 +17,5 @@ func Charset(label string, in io.Reader) (io.Reader, error) {
 	case "iso-8859-1", "latin1", "windows-1252":
 		return charmap.Windows1252.NewDecoder().Reader(in), nil // both, as browsers read them
 	}
-	return nil, errors.New("typed: an encoding that is not taken")
+	return nil, errors.New("typed: unsupported encoding")
 }

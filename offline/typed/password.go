@@ -24,7 +24,7 @@ func (l Line) NewPassword() ([]byte, error) {
 	}
 	switch {
 	case strings.TrimSpace(l.text) != l.text:
-		return nil, fmt.Errorf("it begins or ends with a space, which nobody sees: take it off")
+		return nil, fmt.Errorf("it begins or ends with a space, which is invisible: remove it")
 	case strings.Contains(l.text, "\t"):
 		return nil, fmt.Errorf("it holds a tab, which pages and phones cannot type: put a space there")
 	}

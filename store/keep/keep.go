@@ -1,16 +1,14 @@
 // Package keep stores small, essential files redundantly and repairs them.
 //
-// Write keeps a file twice: as it is, and in a copy beside it that knows its
-// own hash. Read finds out which of the two is right, puts the other one
-// right, and says so. A file that was stored without a copy gets one when it
-// is read.
+// Write keeps a file twice: as it is, and in a copy beside it that knows its own hash. Read
+// finds out which of the two is right, repairs the other, and reports it. A file that was
+// stored without a copy gets one when it is read.
 //
 //	NAME       the bytes that were written
 //	NAME.copy  "outrider copy 1\n", time of NAME 8, SHA-256 32, the same bytes
 //
-// The hash covers time and bytes. The time tells damage from a program that
-// knows of no copies: such a program gives NAME a new time, and then NAME
-// counts.
+// The hash covers time and bytes. The time tells damage from a program that knows of no
+// copies: such a program gives NAME a new time, and then NAME wins.
 //
 // A Shelf is the quarantine, where the bytes of damaged files are kept, see shelf.go.
 package keep

@@ -1,5 +1,5 @@
-// Package rtctest is a call's client without a browser: for tests of media/rtc
-// and for the demonstration. It seals and opens as the page does, in Go.
+// Package rtctest is a call's client without a browser: for tests of media/rtc and for the
+// demonstration. It encrypts and decrypts as the web app does, in Go.
 package rtctest
 
 import (

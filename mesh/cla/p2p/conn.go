@@ -134,7 +134,7 @@ func (c *conn) answerHello(ctx context.Context, s stream) error {
 		return fmt.Errorf("hello not confirmed: %v", err)
 	}
 	if last.Code != codeOK {
-		return fmt.Errorf("peer would not have us: %v", last.Code)
+		return fmt.Errorf("peer rejected this node: %v", last.Code)
 	}
 	_ = s.Close()
 	c.over = last.Number

@@ -1,14 +1,13 @@
 // Package p2p is the convergence layer over IP: TCP with Noise and yamux,
 // and QUIC where the link is fat, in libp2p's wire formats.
 //
-// What it promises. A link is to a node that proved a certificate of our
-// network and that nobody has switched off; when its admission ends, so does
-// the link, at once. Until then a connection is a stranger: it may fetch the
-// root record and introduce itself, it has one of four places, little time
-// and little memory, and admitted peers do not notice a crowd of them. Two
-// nodes have at most one live link, whoever dialled and however often.
-// Nothing runs that nobody asked for: no discovery, relays, identify, pings
-// of its own; the streams and their messages are in STREAMS.md.
+// A link exists only to a node that has proved a certificate of this network and is not
+// blocked; it closes as soon as that admission ends. An unauthenticated connection may only
+// fetch the root record and introduce itself. It gets one of four slots and limited time
+// and memory, so a connection flood does not affect admitted peers. Two nodes have at most
+// one live link, whoever dialled and however often. Nothing runs that nobody asked for: no
+// discovery, relays, identify, pings of its own; the streams and their messages are in
+// STREAMS.md.
 //
 // Of go-libp2p only the parts that define the wire are used (keys, Noise, TLS
 // certificates, yamux). Its host and swarm would bring timers that slow links

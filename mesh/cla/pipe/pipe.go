@@ -1,6 +1,6 @@
-// Package pipe is a convergence layer over a byte stream that somebody else
-// has opened and vouches for, such as a unix socket to the node's operator:
-// each frame goes behind its length as a uvarint. It proves nobody's identity.
+// Package pipe is a convergence layer over a byte stream that the caller has opened and
+// trusts, such as a unix socket to the node's operator: each frame is prefixed with its
+// length as a uvarint. It proves nobody's identity.
 package pipe
 
 import (

@@ -178,7 +178,7 @@ func (c *Console) revokeMany(_ http.ResponseWriter, r *http.Request) (any, error
 	case len(in.Names) == 0 || len(in.Names) > invite.MaxPeople:
 		return nil, invalid("names has 1 to %d names or ids", invite.MaxPeople)
 	case !in.DryRun && !in.ForEver:
-		return nil, invalid("nobody is ever un-revoked: say for_ever, or dry_run to see who is meant")
+		return nil, invalid("revocation is permanent: set for_ever, or dry_run to see who is meant")
 	}
 	return c.Office.RevokeMany(r.Context(), in)
 }

@@ -2,13 +2,15 @@
 // every admin action to the audit log, whether it came from that page or from a
 // command.
 //
-// An endpoint needs nothing of its own for that. The page's session stands in for the socket at
-// the paths listed here, and for the password wherever the key is opened (package warden).
+// An endpoint needs nothing of its own for that. The admin page's session stands in for the
+// socket at the paths listed here, and for the password wherever the key is opened (package
+// warden).
 //
 // Invariants:
 //
 //   - A session's token has two halves: a cookie that no script reads, and a header that no
-//     other site or port can set. A user's session counts for nothing here, nor this one there.
+//     other site or port can set. A user's session is not valid here, nor is an admin's
+//     session at user endpoints.
 //   - Nothing is served over plain HTTP to another machine.
 //   - An action is logged before it is answered.
 package console

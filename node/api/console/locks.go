@@ -21,7 +21,7 @@ const (
 )
 
 var errLockedOut = refuse(http.StatusForbidden, "admin_locked", "the admin page is locked after too many failed logins",
-	"it ends after an hour, by a code from the paper, or on the node with: outrider admin locks --end")
+	"it ends after an hour, with a backup code, or on the node with: outrider admin locks --end")
 
 // locks has at most lockAfar addresses of other machines, since no more may guess.
 type locks struct {

@@ -123,7 +123,7 @@ func list(r Request) (any, error) {
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-var errOthersAlert = &chat.Plain{Text: "only who has raised an alert changes or cancels it", Is: chat.ErrState}
+var errOthersAlert = &chat.Plain{Text: "only the user who raised an alert can change or cancel it", Is: chat.ErrState}
 
 // read reads the body and finds what stands under the id.
 func (r Request) read(body any) ([]held, error) {

@@ -42,7 +42,7 @@ type Call struct {
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
-var errTooLarge = invalid(fmt.Sprintf("the node takes the place out of %d MiB at most: send a larger video with outrider photo", MaxBytes>>20))
+var errTooLarge = invalid(fmt.Sprintf("the node removes location metadata from files of %d MiB at most: send a larger video with outrider photo", MaxBytes>>20))
 
 // Send sends it, and returns what the sender should know.
 func (d Desk) Send(ctx context.Context, c Call) (m chat.Message, notes []string, err error) {

@@ -79,7 +79,7 @@ func walkObject(d *json.Decoder, depth int) error {
 		key, ok := t.(string)
 		key = strings.ToLower(key) // as the decoder matches fields
 		if !ok || seen[key] {
-			return refuse("a field stands twice in the body")
+			return refuse("a field appears twice in the body")
 		}
 		seen[key] = true
 		if err := walkValue(d, depth); err != nil {

@@ -31,7 +31,7 @@ func (ob *outbox) mayWriteIn(c identity.Conversation) error {
 	case c.IsZero():
 		return fmt.Errorf("chat: no recipient: %w", chat.ErrInvalid)
 	case c == identity.With(ob.User):
-		return fmt.Errorf("chat: a message to oneself goes nowhere: %w", chat.ErrInvalid)
+		return fmt.Errorf("chat: you cannot send a message to yourself: %w", chat.ErrInvalid)
 	case c.Kind == identity.Direct && ob.arch.Reader(c.ID) != nil:
 		return fmt.Errorf("chat: an archive user gets a copy of everything and cannot be written to: %w", chat.ErrInvalid)
 	case c.Kind == identity.Direct && ob.people.Apart(c.ID):

@@ -1,5 +1,5 @@
-// Package delivery brings messages from one user to others: written down, sealed,
-// handed over, opened, acknowledged, and ended when their time is over.
+// Package delivery implements a message's life cycle: it is stored, encrypted, submitted to
+// the mesh, decrypted, acknowledged, and erased when it expires.
 package delivery
 
 import (

@@ -121,7 +121,7 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 }
 
 // errLate means that a message's own time was over when it came.
-var errLate = errors.New("chat: message came after its time")
+var errLate = errors.New("chat: message expired before it arrived")
 
 // errNoRoom means that the author of an item has too many here.
 var errNoRoom = errors.New("chat: too many items of one author")

@@ -178,7 +178,7 @@ func (d *Drawers) MoveFolder(ctx context.Context, in identity.Conversation, from
 	case !slices.Contains(s.Folders, from):
 		return &chat.Plain{Text: "no such folder in the saved files", Is: chat.ErrNotFound}
 	case within(to, from):
-		return &chat.Plain{Text: "a folder does not go into itself", Is: chat.ErrInvalid}
+		return &chat.Plain{Text: "a folder cannot be moved into itself", Is: chat.ErrInvalid}
 	case to == "" && len(moved) > 0:
 		return &chat.Plain{Text: "the folder is not empty: move or remove what is in it first", Is: chat.ErrState}
 	}

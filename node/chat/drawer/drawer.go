@@ -1,9 +1,9 @@
-// Package drawer has what the people of a conversation have saved: files and texts in
-// folders. All of it is saved items, of which the same version counts on every device.
+// Package drawer implements a conversation's saved files: files and texts in folders. They
+// are stored as saved items, which converge to the same version on every device.
 //
-// An entry's content and its place are two items. So a move sends no file again, and
-// never undoes a removal. A folder is a path that entries name: no split can make a
-// circle of folders or leave an entry without one.
+// An entry's content and its path are two items. So a move sends no file again, and never
+// undoes a removal. A folder is a path that entries name: no partition can create a cycle
+// of folders or leave an entry without one.
 //
 // mesh/envelope/SAVED.md has the format and the rules.
 package drawer

@@ -1,5 +1,5 @@
-// Package epochs has the keys that a user writes with: who is in a conversation, who
-// archives it, in which epoch something is sealed, and how a new one begins.
+// Package epochs manages a user's sending keys: a conversation's members and archive user,
+// the epoch in which a message is encrypted, and the start of new epochs.
 package epochs
 
 import (

@@ -1,6 +1,6 @@
-// Package history keeps what one user has written and received: each message a
-// sealed row, its key in the user's vault, and beside them sealed values under names that tell
-// the store nothing. It holds no lock: the session that it belongs to has one.
+// Package history stores one user's sent and received messages. Each is an encrypted row
+// whose key is in the user's vault. Other encrypted values are stored under opaque names.
+// It holds no lock: the session that it belongs to has one.
 package history
 
 import (

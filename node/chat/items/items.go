@@ -1,6 +1,6 @@
-// Package items has what the people of a conversation keep together under names. Each
-// version of an item is a hidden row, sent and ended as a text is. Of an item's versions
-// the same one counts on every device, in any order of arrival, and the others are shredded.
+// Package items implements named items that a conversation's members share. Each version is
+// a hidden row that is sent and expires like a text. The same version wins on every device,
+// in any order of arrival, and the others are erased.
 //
 // mesh/envelope/ENVELOPE.md, section 15, has the rules.
 package items

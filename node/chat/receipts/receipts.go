@@ -1,5 +1,5 @@
-// Package receipts tells authors what has arrived and what was read: at once among a few,
-// and summed up in a large room or on a thin channel.
+// Package receipts sends delivery and read receipts: immediately in small conversations,
+// and aggregated in a large room or on a slow channel.
 package receipts
 
 import (

@@ -96,11 +96,11 @@ func (ds Doors) MakeLink(c identity.Conversation, life time.Duration) (chat.Room
 		return chat.RoomLink{}, err
 	}
 	if life < time.Minute || life > chat.MaxLinkLife {
-		return chat.RoomLink{}, &chat.Plain{Text: "a link holds for a minute at least, and for 30 days at most", Is: chat.ErrInvalid}
+		return chat.RoomLink{}, &chat.Plain{Text: "an invite link is valid for a minute at least, and for 30 days at most", Is: chat.ErrInvalid}
 	}
 	d := ds.read(r.id)
 	if len(ds.links(r, d)) >= chat.MaxRoomLinks {
-		return chat.RoomLink{}, &chat.Plain{Text: fmt.Sprintf("you have %d links to it out, which is the limit; revoke one", chat.MaxRoomLinks), Is: chat.ErrRoomState}
+		return chat.RoomLink{}, &chat.Plain{Text: fmt.Sprintf("you have %d active invite links to it, which is the limit; revoke one", chat.MaxRoomLinks), Is: chat.ErrRoomState}
 	}
 	if len(d.Links) >= maxLinks {
 		i := slices.IndexFunc(d.Links, func(l link) bool { return !ds.holds(r, l) })
@@ -156,7 +156,7 @@ func (ds Doors) Refuse(c identity.Conversation, users []identity.UserID) error {
 		return err
 	}
 	if !decides(r, ds.rs.User) {
-		return &chat.Plain{Text: "only moderators answer who asks to join", Is: chat.ErrRole}
+		return &chat.Plain{Text: "only moderators answer requests to join", Is: chat.ErrRole}
 	}
 	d := ds.read(r.id)
 	d.served(r)

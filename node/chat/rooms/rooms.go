@@ -1,7 +1,7 @@
 // Package rooms keeps the groups and rooms of one user: their operations, who has been
 // given which, and whose messages count there.
 //
-// Package room judges operations. Here they are made, stored, and carried in sealed
+// Package room validates operations. Here they are made, stored, and carried in encrypted
 // messages of the room itself. mesh/envelope/ENVELOPE.md, section 13, has the rules.
 package rooms
 

@@ -1,7 +1,7 @@
 // Package search knows, in memory, where the messages of one unlocked user stand and which
 // words they have. Nothing of it is written to a disk.
 //
-// It only says where to look. Whoever asks reads the row, and judges by that.
+// The index returns candidates only. The caller reads each row to confirm the match.
 package search
 
 import (

@@ -364,7 +364,7 @@ func (s *Session) Trust(ctx context.Context, id identity.UserID, fingerprint str
 	case !ok:
 		return chat.Person{}, chat.ErrNotFound
 	case id == s.User:
-		return chat.Person{}, fmt.Errorf("chat: one's own key needs no comparing: %w", chat.ErrInvalid)
+		return chat.Person{}, fmt.Errorf("chat: you do not need to verify your own key: %w", chat.ErrInvalid)
 	case fingerprint != chat.Fingerprint(u.ID, u.Key):
 		return chat.Person{}, chat.ErrOtherKey
 	}

@@ -1,4 +1,5 @@
-// Package wardentest is the app on an admin's phone, for tests. It shares no code with the warden.
+// Package wardentest is a TOTP authenticator, for tests. It shares no code with package
+// warden.
 package wardentest
 
 import (

@@ -54,7 +54,7 @@ func Parse(entry string) (Way, error) {
 		return Way{}, nil
 	}
 	if strings.Contains(first, "@") {
-		return Way{}, errors.New("a password does not stand in the settings: put NAME:PASSWORD into a file, and name that behind a blank")
+		return Way{}, errors.New("the settings must not contain a password: put NAME:PASSWORD into a file, and add its path after a space")
 	}
 	u, err := url.Parse(strings.TrimSuffix(first, "/"))
 	if err == nil && u.Scheme == "socks5h" { // names are resolved by the proxy in any case

@@ -311,7 +311,7 @@ var (
 	// ErrAmbiguous means that a name stands for more than one person: use an id.
 	ErrAmbiguous = errors.New("chat: the name is ambiguous")
 	// ErrBusy means that too many people unlock at once; try again.
-	ErrBusy = errors.New("chat: too many unlockings at once")
+	ErrBusy = errors.New("chat: too many logins at once")
 	// ErrLocked means that the user's keys are not open.
 	ErrLocked = errors.New("chat: user is locked")
 	// ErrNotFound means that there is no such message, conversation or person.

@@ -1,4 +1,4 @@
-// Package airtime keeps receipts and live positions within their shares of a thin radio
+// Package airtime keeps receipts and live positions within their shares of a slow radio
 // channel. Each node takes an equal part of a share, so nodes need not agree on anything.
 package airtime
 
