@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"outrider/mesh/cla"
+	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
 	"outrider/node/internal/radio"
 )
@@ -28,6 +29,26 @@ func TestChannelContactOutlastsALink(t *testing.T) {
 	shown("radio", true)
 	c.onChannels(nil)
 	shown("radio", false)
+}
+
+type askingGossip struct {
+	Gossip
+	ask func()
+}
+
+func (g askingGossip) Members() []gossip.Neighbour {
+	g.ask()
+	return nil
+}
+
+// Gossip may wait for an interface that is reading the keys.
+func TestKeysAreReadableWhileGossipIsAsked(t *testing.T) {
+	n, keys := NewNear(), 0
+	n.SetKeys([][]byte{{1}})
+	n.Follow(askingGossip{ask: func() { keys = len(n.allKeys()) }})
+	if n.Members(); keys != 1 {
+		t.Errorf("%d keys", keys)
+	}
 }
 
 type endless struct{ cla.Link }

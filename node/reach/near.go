@@ -39,9 +39,12 @@ type Near struct {
 	news   chan struct{} // 1 deep
 	radios *radio.Radios // set by Measure
 
+	// The keys are read under the locks of interfaces, which gossip takes while mu may be held.
+	keysMu sync.Mutex
+	keys   [][]byte
+
 	mu     sync.Mutex
 	gossip Gossip // nil before the first
-	keys   [][]byte
 	found  map[identity.NodeID]spot
 }
 
@@ -65,14 +68,14 @@ func (n *Near) Follow(g Gossip) {
 
 // SetKeys replaces the gossip keys of all network secrets, newest first.
 func (n *Near) SetKeys(keys [][]byte) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.keysMu.Lock()
+	defer n.keysMu.Unlock()
 	n.keys = keys
 }
 
 func (n *Near) allKeys() [][]byte {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.keysMu.Lock()
+	defer n.keysMu.Unlock()
 	return n.keys
 }
 
