@@ -84,11 +84,12 @@ type arrival struct {
 
 // A plan is a message that waits for its time.
 type plan struct {
-	kind kind
-	key  *groupKey
-	name uint32 // whom it is about, if anybody
-	due  time.Duration
-	body []byte
+	kind    kind
+	key     *groupKey
+	name    uint32 // whom it is about, if anybody
+	due     time.Duration
+	body    []byte
+	repeats int // if it is not answered
 }
 
 // New starts a session. Recheck must be called before frames are sealed or opened.
@@ -219,11 +220,18 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 		})
 		e.whos.Charge(now, e.period())
 		return [][]byte{e.seal(p.key, kindWho, p.body)}
+	case kindNewer: // who needs it may never have been able to read our hello
+		if now >= e.hellos.Ready(32*e.period()) {
+			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
+		}
 	case kindHello:
 		prefix, p.body, e.helloAt = e.claim, e.hello, now+e.cfg.Window()
 		e.hellos.Charge(now, 4*e.period())
 	}
-	e.cancel(p)
+	if e.cancel(p); p.repeats > 0 {
+		p.repeats, p.due = p.repeats-1, now+4*e.cfg.Window()+e.jitter()
+		e.plan(p)
+	}
 	for _, f := range fragments(p.body, room-len(prefix)) {
 		frames = append(frames, e.seal(p.key, p.kind, slices.Concat(prefix, f)))
 	}
@@ -318,6 +326,9 @@ func (e *Endpoint) onHello(now time.Duration, f frame) (payloads []Payload, memb
 	s.hello = hello
 	e.judge(now, s)
 	e.cancel(plan{kind: kindWho, key: f.key, name: s.id.name()})
+	if s.admitted && f.key.mark != e.keys[0].mark {
+		e.offerNewer(now, f.key)
+	}
 	early := e.early
 	e.early = nil
 	for _, a := range early {

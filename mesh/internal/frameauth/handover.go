@@ -76,7 +76,7 @@ func (e *Endpoint) onNewer(now time.Duration, s *session, under *groupKey, their
 		}
 	}
 	body := slices.Concat(binary.BigEndian.AppendUint32(nil, s.id.name()), h.key.PublicKey().Bytes(), e.cfg.Trust.Held())
-	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.jitter(), body: body})
+	e.plan(plan{kind: kindRequest, key: under, due: now + 3*e.jitter(), body: body, repeats: 3})
 	return nil
 }
 
@@ -106,6 +106,7 @@ func (e *Endpoint) onGrant(now time.Duration, s *session, sealed []byte) error {
 		return err
 	}
 	e.handover.key = nil
+	e.plans = slices.DeleteFunc(e.plans, func(p plan) bool { return p.kind == kindRequest })
 	if err := e.cfg.Trust.Take(s.node, given); err != nil {
 		return err
 	}
