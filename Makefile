@@ -90,7 +90,7 @@ check: go
 
 field-short: go
 	@rm -rf bin/logs && $(MAKE) -s -j setup programs
-	@bash .ci/stages 'unit processes+browser realtime attack weeks+debian race boards' 'fmt vet page repo staticcheck artifacts fips sim'
+	@bash .ci/stages 'unit processes+browser realtime weeks+debian race boards' 'fmt vet page repo staticcheck artifacts fips sim' attack
 
 fmt:
 	$(STAGE) $@ sh .ci/format

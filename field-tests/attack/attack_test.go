@@ -147,7 +147,10 @@ func (s *stage) play(t *testing.T, i int, r row, f form) {
 		must(t, err)
 		return now > before || r.listener == "" || float64(times)/took.Seconds() <= 3*allowed[r.listener]
 	}
-	for len(res.calm) < f.pairs || !counted() {
+	// A slow machine needs more windows for the same number of attacks.
+	volume := float64(r.least) * float64(f.pairs) * f.window.Seconds()
+	for len(res.calm) < f.pairs || float64(times) < volume || !counted() {
+		must(t, ctx.Err())
 		times, took = s.pair(t, ctx, i, f, res, times, took)
 	}
 	keptShare := res.judge()
@@ -159,9 +162,6 @@ func (s *stage) play(t *testing.T, i int, r row, f form) {
 	forward, page := median(res.calm, func(x rate) float64 { return x.forward }), median(res.calm, func(x rate) float64 { return x.page })
 	t.Logf("%-34s %9.0f %4.0f %7.0f%% %4.0f %7.0f%% %7.0f%% %8d %9d %3.0f→%3.0f%% %4.0f %6.0f", r.name, res.attacks, forward, 100*res.kept.forward, page, 100*res.kept.page, 100*res.kept.scrapes,
 		res.worst.Milliseconds(), res.refused, 100*res.cpuCalm/float64(len(res.calm)), 100*res.cpuUnder/float64(len(res.under)), res.rss, res.rss-res.rssCalm)
-	if times == 0 && r.least > 0 {
-		t.Error("no attack was made")
-	}
 	if !f.pace && !keptShare {
 		t.Errorf("honest work kept %.0f %% of forwarding, %.0f %% of the page and %.0f %% of scrapes, want %.0f", 100*res.kept.forward, 100*res.kept.page, 100*res.kept.scrapes, 100*share)
 	}
