@@ -51,7 +51,7 @@ bin/nats-server: go.mod
 help:
 	@echo 'make                build bin/outrider'
 	@echo 'make install        install the program below PREFIX (/usr/local); make uninstall removes it'
-	@echo 'make run            build, then show three nodes at work; stays up until Ctrl-C'
+	@echo 'make run            build, then show three nodes at work and a squad on one radio channel; stays up until Ctrl-C'
 	@echo 'make test           set-up, format, vet, JavaScript, repository, the tests of all packages, the demonstration'
 	@echo 'make check          the checks that start no node process: make test with staticcheck, race, fuzz, FIPS and simulation'
 	@echo 'make bench BENCH=x  Go benchmarks whose name matches x, such as Contact or Idle/lan; RUNS=5 | sh .ci/median for medians'
@@ -177,6 +177,8 @@ field: go
 	-$(STAGE) field-fuzz sh .ci/fuzz $(FIELD_FUZZ_S)s
 	-$(STAGE) field-sim env SIM_SEEDS=2000 $(TEST) -timeout 0 ./field-tests/sim/...
 	-$(STAGE) field-weeks env WEEK_HOURS=$(WEEK_HOURS) $(TEST) -timeout 0 -v -run TestWeeks ./field-tests/week
+	-$(STAGE) field-exercise env EXERCISE=all $(TEST) -timeout 0 -v -run TestExercise ./field-tests/week
+	-$(STAGE) field-exercise-processes $(TEST) -tags field -timeout 0 -v ./field-tests/exercise
 	-$(STAGE) field-lan env OUTRIDER_LAN=100 $(TEST) -timeout 0 -v ./field-tests/lan
 	-$(STAGE) field-boards $(TEST) -tags field -timeout 0 -v ./field-tests/scenario/...
 	-$(STAGE) field-sim-boards $(TEST) -tags field -timeout 0 -run SameLogOnAllBoards ./field-tests/sim
