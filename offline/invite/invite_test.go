@@ -56,7 +56,7 @@ func TestWrongListNamesItsCause(t *testing.T) {
 		"Name\n":                       "no names",
 		"PK\x03\x04":                   "save it as CSV",
 		"Name\nJ\xf6rg\n":              "line 2 has the byte 0xf6",
-		"Name\nbo\n\nBO\n":             "line 4: BO stands in line 2 too",
+		"Name\nbo\n\nBO\n":             "line 4: BO is also in line 2",
 		"Name,Role\nbo,king\n":         `line 2: the role "king"`,
 		"Name,Group\n,alpha\nbo,a&b\n": "line 2: the name is missing\nline 3: \"a&b\" cannot name a group",
 		"Soldier,Group\nbo,alpha\n":    "none says Name",
