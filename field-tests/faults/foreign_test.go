@@ -38,11 +38,6 @@ func TestForeignNode(t *testing.T) {
 	d.must(configure(d.a, "", x.GossipAddr(), d.b.GossipAddr()))
 	d.must(configure(d.b, "", x.GossipAddr(), d.a.GossipAddr()))
 	d.up(x, d.a, d.b)
-	var before scenario.Status
-	d.must(scenario.Poll(d.ctx, "the foreign node to have what it founded its network with", func() (_ bool, err error) {
-		before, err = x.API.Status(d.ctx)
-		return before.Store.Bundles >= 2, err // the certificates of its admin and its own
-	}))
 
 	p := &pair{a: d.a, b: d.b, tag: rawTag}
 	l := &ledger{acked: map[[32]byte]bool{}, seen: map[[32]byte]bool{}}
@@ -71,8 +66,12 @@ func TestForeignNode(t *testing.T) {
 	}
 	after, err := x.API.Status(d.ctx)
 	d.must(err)
-	if after.Contacts != 0 || after.Store.Bundles != before.Store.Bundles {
-		t.Errorf("the foreign node has %d contacts, and %d bundles after %d", after.Contacts, after.Store.Bundles, before.Store.Bundles)
+	// Its store grows by what it publishes itself, so count what each side has received.
+	var theirs, ours struct{ Counters struct{ Received uint64 } }
+	d.must(x.API.Do(d.ctx, "GET", "/v1/health", nil, &theirs))
+	d.must(d.b.API.Do(d.ctx, "GET", "/v1/health", nil, &ours))
+	if after.Contacts != 0 || theirs.Counters.Received != 0 || ours.Counters.Received == 0 {
+		t.Errorf("the foreign node has %d contacts and received %d bundles, a member %d", after.Contacts, theirs.Counters.Received, ours.Counters.Received)
 	}
 	d.stop(d.a, d.b, x)
 }
