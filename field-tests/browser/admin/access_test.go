@@ -122,6 +122,6 @@ func TestA02A03A04A05TheWayIn(t *testing.T) {
 	rig.Must(t, lines.Decode(&told))
 	io.WriteString(in, wardentest.Code(told.Secret, time.Now())+"\n")
 	rig.Must(t, errors.Join(lines.Decode(&told), on.Wait()))
-	has(t, alice.Run("admin", "second"), "10 codes are left")
+	has(t, alice.Run("admin", "second"), "10 backup codes are left")
 	rig.Must(t, withCode(told.Paper[0], "admit", "renew"))
 }

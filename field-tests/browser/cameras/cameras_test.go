@@ -97,7 +97,7 @@ const publish = `(async (path, token) => {
 
 func TestCameraIsWatchedOnThePage(t *testing.T) {
 	alice, tokens := gate(t)
-	alice.Until("gate: does not send; not sealed", "camera", "list")
+	alice.Until("gate: not sending; not end-to-end encrypted", "camera", "list")
 	camera := alice.Page(browser.PageOptions{})
 	start := func() {
 		if status := rig.Eval[int](camera, fmt.Sprintf(publish, tokens.WHIP, tokens.SendToken)); status != 201 {
@@ -108,7 +108,7 @@ func TestCameraIsWatchedOnThePage(t *testing.T) {
 	s := watch(alice)
 	sees(alice, s, 640)
 	s.Judge("camera")
-	if out := alice.Until("1 watching; not sealed", "camera", "list"); !strings.Contains(out, "sends VP8") {
+	if out := alice.Until("1 watching; not end-to-end encrypted", "camera", "list"); !strings.Contains(out, "sends VP8") {
 		t.Error(out)
 	}
 	rig.Eval[bool](camera, "high(false)") // a real decoder follows the change of layers

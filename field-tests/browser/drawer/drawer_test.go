@@ -50,7 +50,7 @@ func TestDrawerByCommandAndPage(t *testing.T) {
 	alice.Until("from the page", "drawer", "get", "bob", "maps/note.bin", "-o", "-")
 	alice.Run("drawer", "move", "bob", "maps", "old/")
 	alice.Admin("config", "push", "default", "--keep-days", "30")
-	s.Shows(".drawer", "stays: 30")
+	s.Shows(".drawer", "auto-delete: 30")
 	fill(s, "#drawer-search", "sou")
 	s.Tap("#drawer-rows button", "old/maps/south.pdf")
 	s.Tap("#drawer-remove", "")

@@ -38,7 +38,7 @@ func TestByCommand(t *testing.T) {
 	bob.Until("(starred)", "message", "starred")
 	alice.Run("recall", own)
 	carol.Until("@Carol drives (reply to a message that is not here)", "inbox", "list", convoy)
-	bob.Until("no message has a star", "message", "starred")
+	bob.Until("no starred messages", "message", "starred")
 
 	alice.Run("send", convoy, "--ask-ack", "move")
 	order := alice.Has(convoy, "move")
