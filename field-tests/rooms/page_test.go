@@ -206,7 +206,7 @@ func TestRemovalIsKnownToSome(t *testing.T) {
 	de.shows("#room-removal", "Entfernt: bob. Das wissen 1 von 2.1 Mitglied hat es nicht bestätigtcarolBis ein Mitglied")
 	de.fits("removal")
 	en := members("", "Members and settings")
-	en.shows("#room-removal", "Removal of bob: known to 1 of 2.1 member has not confirmed itcarolUntil a member hears")
+	en.shows("#room-removal", "Removal of bob: known to 1 of 2.1 member has not confirmed itcarolRemoved people can read")
 
 	must(t, u.Charlie.Up(u.ctx))
 	u.login(u.Charlie, "carol")
