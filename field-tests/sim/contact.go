@@ -85,6 +85,10 @@ func (w *World) hangup(e *sim.End, reason string) {
 func (w *World) aired(e *sim.End, o mesh.Send, frame []byte) {
 	w.note(e.Node.Index, 's', frame)
 	load, ok := o.Load.(mesh.LoadBundle)
+	const carry = 0x19 // a file's replicas move by this frame: id, then their number
+	if len(frame) == 18 && frame[0] == carry && frame[17] >= 1 && frame[17] <= 32 {
+		load.ID, ok = [16]byte(frame[1:]), true
+	}
 	if !ok {
 		return
 	}
