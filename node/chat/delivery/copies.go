@@ -163,14 +163,44 @@ func (c *copies) askAll(ctx context.Context) error {
 			return nil
 		}
 		var asked uint32
-		if c.recs.Read(epochs.RecBackAsked+history.RecordName(v), &asked) && asked >= c.board.Back.At || c.arch.Archives() || c.outbox.mayWriteIn(v) != nil || !c.epochs.Reachable(v) {
+		again := c.recs.Read(epochs.RecBackAsked+history.RecordName(v), &asked) && asked >= c.board.Back.At
+		if again && !c.requestLost(v) || c.arch.Archives() || c.outbox.mayWriteIn(v) != nil || !c.epochs.Reachable(v) {
 			continue
+		}
+		if again { // a new epoch, for their new prekeys
+			if err := c.epochs.Ring.Refresh(c.epochs.SealedAs(v)); err != nil {
+				return err
+			}
 		}
 		if err := c.ask(ctx, v); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// recAskedAmong + conversation holds restores(conversation) as it was when this device asked last.
+const recAskedAmong = "back/among/"
+
+// requestLost tells whether a device of a conversation has been restored while this
+// one's request may have been on its way. It may have lost the prekey that opens the request.
+func (c *copies) requestLost(in identity.Conversation) bool {
+	if c.Elapsed()-c.board.Back.Elapsed >= int64(epochs.ReceiptLife/time.Second) {
+		return false
+	}
+	var then uint32
+	c.recs.Read(recAskedAmong+history.RecordName(in), &then)
+	return then != c.restores(in)
+}
+
+// restores is a number that changes when a device of another member is restored.
+func (c *copies) restores(in identity.Conversation) (sum uint32) {
+	for _, u := range c.people.Others(in) {
+		for _, d := range c.Cfg.Roster.Devices(u) {
+			sum += prekey.RestoredAt(newestNumber(d))
+		}
+	}
+	return sum
 }
 
 // ask tells the devices of one conversation, and the other ones of this user, what this
@@ -181,7 +211,11 @@ func (c *copies) ask(ctx context.Context, in identity.Conversation) error {
 		n.Have = append(n.Have, c.epochs.Ring.Received(e)...)
 	}
 	n.Have = epochs.Trim(n.Have)
+	among := c.restores(in) // read first: the roster may change while the request is encrypted
 	if err := c.epochs.SendRekey(ctx, n, in); err != nil {
+		return err
+	}
+	if err := c.note(recAskedAmong+history.RecordName(in), among); err != nil {
 		return err
 	}
 	return c.note(epochs.RecBackAsked+history.RecordName(in), c.board.Back.At)

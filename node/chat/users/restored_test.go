@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"outrider/mesh/envelope/prekey"
 	"outrider/node/chat/internal/chat"
 )
 
@@ -120,6 +121,34 @@ func TestMessageAfterARestoredFolder(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Both ends are restored before they meet. The first one's request is encrypted
+// to a prekey that the second has lost with its restore, so it has to ask again.
+func TestBothEndsAreRestored(t *testing.T) {
+	today(t, func(t *testing.T, p *pair) {
+		p.da.text(p.bob, "before")
+		p.settle()
+		ofAlice := p.a.copyFolder()
+		p.db.text(p.alice, "since")
+		p.settle()
+		ofBob := p.b.copyFolder()
+		p.a.down()
+		p.b.down()
+		p.rest(2*prekey.Life + 24*time.Hour) // no prekey of the copies is current any more
+		p.b.up()
+		p.db.unlock()
+		p.a.up()
+		p.meetFor(time.Minute)
+
+		p.a.putBack(ofAlice, true)
+		p.rest(time.Minute)
+		p.b.putBack(ofBob, true)
+		p.meetFor(5 * time.Minute)
+		if got := texts(p.da.with(p.bob)); len(got) != 2 || !slices.Contains(got, "since") {
+			t.Errorf("alice has %q", got)
+		}
+	})
 }
 
 // A node whose folder was put back gets again what it had received since, and
