@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -289,22 +288,17 @@ func (r *running) readsFile() bool {
 }
 
 // TestDamageTable damages each kind of file in each way and uses the node. CI
-// draws some of the cases; OUTRIDER_DAMAGE=all (make field) tries all.
+// tries one way for each kind; OUTRIDER_DAMAGE=all (make field) tries all.
 func TestDamageTable(t *testing.T) {
 	t.Parallel()
 	type damaged struct{ row, how int }
 	var cases []damaged
 	for i := range damageTable {
 		for j := range damages {
-			cases = append(cases, damaged{i, j})
+			if os.Getenv("OUTRIDER_DAMAGE") == "all" || j == (i+2)%len(damages) {
+				cases = append(cases, damaged{i, j})
+			}
 		}
-	}
-	if os.Getenv("OUTRIDER_DAMAGE") != "all" {
-		seed := rand.Uint64()
-		t.Logf("seed %d", seed)
-		rng := rand.New(rand.NewPCG(seed, 0))
-		rng.Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
-		cases = cases[:8]
 	}
 	for _, c := range cases {
 		row, how := damageTable[c.row], damages[c.how]
