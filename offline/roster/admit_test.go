@@ -140,6 +140,24 @@ func TestTwoRedemptions(t *testing.T) {
 	}
 }
 
+// A device's certificate carries the ticket that its user joined with. A node that
+// learns the user's final certificate first must still take it, and no other taker's.
+func TestDeviceAfterItsTicketIsClosed(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	r := n.roster()
+	k := n.ticket("carol", 1)
+	carol, _ := n.redeem(k, "carol")
+	thief, _ := n.redeem(k, "thief")
+	final := n.issue(n.admin, identity.Certificate{Class: identity.ClassUser, Subject: carol.id[:], Key: carol.user.Public()})
+	n.accept(r, Certificate(identity.Chain{final, n.aCert}), Certificate(k.chain))
+
+	n.refuse(r, Certificate(thief.devChain), Superseded, ErrClosed)
+	n.accept(r, Certificate(carol.devChain), n.prekey(carol.device, 0))
+	if d := r.Devices(carol.id); len(d) != 1 || d[0].Chain.Provisional() || d[0].Chain.Leaf().Key != carol.device.Public() {
+		t.Errorf("carol's devices: %+v", d)
+	}
+}
+
 // TestRevokingOneThaws: revoking the thief's key is a decision too.
 func TestRevokingOneThaws(t *testing.T) {
 	n := newNetwork(t, "eagle")

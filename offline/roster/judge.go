@@ -117,13 +117,7 @@ func (r *Roster) chainFor(o *object) (identity.Chain, error) {
 	case KindRemoval:
 		return identity.Chain{o.removal.admin}, nil
 	case KindDevice:
-		// What it carries may be of an admin who was removed since.
-		if chain, err := r.upward(o.cert, o.parents); err != nil || !r.state.void(chain) {
-			return chain, err
-		}
-		if known := r.state.issuerChain(o.cert); known != nil {
-			return append(identity.Chain{o.cert}, known...), nil
-		}
+		return r.deviceUpward(o.cert, o.parents)
 	case KindPrekey, KindLastResort:
 		if c := r.state.deviceChain(o.prekey.Device); c != nil {
 			o.signer, o.holder = c.Leaf().Key.ID(), c.Leaf().UserID()
@@ -146,7 +140,23 @@ func (r *Roster) carriedSigner(o *object, is func(identity.Certificate) bool, ne
 	}
 	c := o.parents[0].Leaf()
 	o.signer, o.holder = c.Key.ID(), c.UserID()
+	if c.Class == identity.ClassDevice {
+		return r.deviceUpward(c, o.parents[1:])
+	}
 	return r.upward(c, o.parents[1:])
+}
+
+// deviceUpward is upward for a device. The certificates that it carries may be of an
+// admin who was removed since, or of a ticket that the user's final certificate has
+// closed. It then rests on the best known certificate of the same user key.
+func (r *Roster) deviceUpward(c identity.Certificate, carried []identity.Chain) (identity.Chain, error) {
+	chain, err := r.upward(c, carried)
+	if err == nil && (r.state.void(chain) || r.state.ticketClosed(chain)) {
+		if known := r.state.issuerChain(c); known != nil {
+			return append(identity.Chain{c}, known...), nil
+		}
+	}
+	return chain, err
 }
 
 // upward builds the chain from c to its admin, from what came along and what
