@@ -20,9 +20,10 @@ func monday(w *week) {
 	for _, b := range []*scenario.Box{w.bob, w.carol, w.dave} {
 		w.joins(b)
 	}
-	if got := w.advice(w.alice); !slices.Equal(got, []string{"no-sheet", "one-admin"}) {
-		w.Errorf("doctor advises %q", got)
-	}
+	w.Await("doctor's advice to a sole admin", func() (bool, error) { // her node is listed as an admin's once it has issued certificates
+		got := w.advice(w.alice)
+		return slices.Equal(got, []string{"no-sheet", "one-admin"}), fmt.Errorf("it advises %q", got)
+	})
 
 	w.sheet = filepath.Join(w.Dir, "sheet.txt")
 	w.refused(w.alice, "not that of this network", "admin", "sheet", "--words-file", w.file("other.txt", deeplink.SheetFrom([32]byte{1})))
