@@ -51,14 +51,14 @@ func fillWorld(s *fakeapi.Server) map[string]fakeapi.Person {
 	})
 	f := s.Sent(c, "Need two litres of hydraulic fluid at next contact.", func(m *fakeapi.Message) {
 		at(2*time.Minute, "failed")(m)
-		m.ReasonCode, m.Reason, m.Hint = "revoked", "the certificates of Charlie were revoked", "recall the message; ask an administrator"
+		m.ReasonCode, m.Reason, m.Hint = "revoked", "the certificates of Charlie were revoked", "recall the message; ask an admin"
 	})
 	charlie := map[string]any{"name": "Charlie"}
 	s.SetWhy(f.ID, fakeapi.Why{
 		Summary: "The message could not be sent.", SummarySaid: fakeapi.Sentence{Code: "state_failed"},
 		Facts:     []string{"Sent 120 s ago, precedence ROUTINE.", "The certificates of Charlie were revoked.", "2 nodes are in contact."},
 		FactsSaid: []fakeapi.Sentence{{Code: "sent", Args: map[string]any{"age_s": 120, "precedence": "routine"}}, {Code: "keys_revoked", Args: charlie}, {Code: "contact", Args: map[string]any{"n": 2}}},
-		Todo:      "Recall the message; ask an administrator.", TodoSaid: &fakeapi.Sentence{Code: "hint_revoked", Args: charlie},
+		Todo:      "Recall the message; ask an admin.", TodoSaid: &fakeapi.Sentence{Code: "hint_revoked", Args: charlie},
 	})
 	s.Receive(p["Mora Lindqvist"], "Water is sorted. Two pallets left at the school.", at(70*time.Minute, "delivered"))
 	s.Receive(p["Mora Lindqvist"], "And the generator runs again.", func(m *fakeapi.Message) { at(65*time.Minute, "delivered")(m); m.Unread = true })

@@ -111,7 +111,7 @@ func (t *tree) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if !ok {
 		w.Header().Set("Cache-Control", "no-store")
-		plainError(w, r, http.StatusNotFound, "web: no such page; the page of this node is at /")
+		plainError(w, r, http.StatusNotFound, "web: no such page; the web app is at /")
 		return
 	}
 	a.serve(w, r)

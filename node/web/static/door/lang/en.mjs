@@ -29,7 +29,7 @@ export default {
   'config.title': 'A policy for nodes of this network',
   'config.intro': 'This link is not an invitation. It holds a policy signed by an admin, for nodes that are already in the network. It stays on this device: your browser sent nothing of it.',
   'config.phone': 'On a phone or a laptop that only uses a node there is nothing to do: the operator applies it there.',
-  'config.machine': 'On the node: copy the link, type there “outrider config apply -” and paste it; “outrider config show -” first says what it would change. If it has a password, you were told that separately.',
+  'config.machine': 'On the node: copy the link, type there “outrider policy apply -” and paste it; “outrider policy show -” first says what it would change. If it has a password, you were told that separately.',
   'link.copy': 'Copy the link',
   'link.copied': 'Copied',
   'link.open': 'Open with Outrider on this computer',
