@@ -283,7 +283,11 @@ func (a *app) cut(m wire.Message, f sendFlags) {
 
 func (a *app) sent(m wire.Message) {
 	a.printf("%s %s\n", clean(m.ID), clean(stateText(m)))
-	if m.ReasonCode == "unknown_id" {
+	switch m.ReasonCode {
+	case "underway": // the usual case, whose hint is "nothing to do"
+		a.printf("  stored on this node; it is delivered automatically\n")
+		return
+	case "unknown_id", "no_keys", "no_archive_keys", "no_contact": // their hints refer to the reason
 		a.printf("  %s\n", clean(m.Reason))
 	}
 	if m.Hint != "" {
