@@ -280,7 +280,7 @@ func (d *desk) replay(ctx context.Context, c *client) {
 	}
 	if len(list) > maxReplay {
 		list = list[1:]
-		c.tellAs("before-"+string(list[0].ID), fmt.Sprintf("You have more than %d unread messages. The oldest are on the node's page.", maxReplay))
+		c.tellAs("before-"+string(list[0].ID), fmt.Sprintf("You have more than %d unread messages. Read the oldest in the web app.", maxReplay))
 	}
 	for _, m := range list {
 		switch {

@@ -86,12 +86,12 @@ func (d *desk) lookAt(ctx context.Context, m Message) {
 		d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+", which was not given to your device: "+err.Error())
 	case errors.Is(err, ErrFull), errors.Is(err, ErrTooLarge):
 		d.srv.lose(stream.File, stream.Full)
-		d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+". There is no space to give it to your device: open it on the node's page.")
+		d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+". There is no space to give it to your device: open it in the web app.")
 	case err != nil:
 		if ctx.Err() == nil {
 			d.srv.log.Warn("atak: a file could not be given to the clients", "err", err)
 			d.srv.lose(stream.File, stream.Failed)
-			d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+", which could not be given to your device: open it on the node's page.")
+			d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+", which could not be given to your device: open it in the web app.")
 		}
 	default:
 		for _, c := range d.all() {

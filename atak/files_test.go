@@ -106,7 +106,7 @@ func TestPackagesOnTheServer(t *testing.T) {
 	c.want("GET /sync/"+hash+"/metadata", nil, 200, `"SubmissionUser":"alpha"`)
 	c.want("GET /sync/content?hash="+hash, nil, 200, string(data))
 	c.quiet("an offer", isOffer)
-	c.want("DELETE /sync/delete?hash="+hash, nil, 403, "only they")
+	c.want("DELETE /sync/delete?hash="+hash, nil, 403, "only the user who uploaded it")
 	a.want("DELETE /sync/delete?hash="+hash, nil, 200, "")
 	c.want(search, nil, 200, `"resultCount":0`)
 }

@@ -394,7 +394,7 @@ func TestWhatIsTooOldToBeGivenIsMentioned(t *testing.T) {
 		}
 	}
 	a := n[0].device("ANDROID-aa", "alpha")
-	a.waitText("The oldest are on the node's page")
+	a.waitText("Read the oldest in the web app")
 	a.waitText("text 1.")
 	a.waitText(fmt.Sprintf("text %d.", maxReplay))
 }

@@ -39,11 +39,11 @@ func standing(groups []Group, title string) (Group, error) {
 	}
 	switch len(found) {
 	case 0:
-		return Group{}, misaddressed(fmt.Sprintf("you are in no room called %[1]q. Ask to be added to it, or make it on the node's page or with: outrider room create %[1]q NAME NAME", title))
+		return Group{}, misaddressed(fmt.Sprintf("you are in no room called %[1]q. Ask to be added to it, or create it in the web app or with: outrider room create %[1]q NAME NAME", title))
 	case 1:
 		return found[0], nil
 	}
-	return Group{}, misaddressed(fmt.Sprintf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others on the node's page", len(found), title))
+	return Group{}, misaddressed(fmt.Sprintf("you are in %d rooms called %q. Write in one of them under Groups, or leave or rename the others in the web app", len(found), title))
 }
 
 // called returns those of a title that the user is in.

@@ -112,7 +112,7 @@ func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {
 	if r.Context().Err() == nil {
 		s.log.Warn("atak: a request failed", "err", err)
 	}
-	http.Error(w, "the node could not do it; its log has more", http.StatusInternalServerError)
+	http.Error(w, "the request failed on the node; see outrider logs there", http.StatusInternalServerError)
 }
 
 // answer is the frame that most JSON answers stand in.

@@ -14,7 +14,7 @@ const updatedText, kickedText = "[UPDATED CONTACTS]", "[KICKED FROM GROUP]"
 
 var (
 	errForeignGroup = errors.New("that group was made on another device and does not belong to this network; use a group that the node lists, or create your own")
-	errFixedGroup   = errors.New("a device changes only the groups that it has made; change this one on the node's page")
+	errFixedGroup   = errors.New("a device changes only the groups that it has made; change this one in the web app")
 	errLonelyGroup  = errors.New("nobody in that group is known at this node")
 )
 
@@ -106,7 +106,7 @@ func (d *desk) ownGroup(ctx context.Context, c *client, device string, e cot.Eve
 	said = len(out) == 0 && text != updatedText && text != kickedText
 	unlisted := slices.DeleteFunc(slices.Clone(g.Members), func(p Person) bool { return p.ID == d.self.ID || slices.Contains(l.people, p.ID) })
 	if names := namesOf(unlisted); said && names != "" {
-		c.repeat("What you write in “" + g.Title + "” also goes to " + names + ", whom your device does not list. The node's page removes people.")
+		c.repeat("What you write in “" + g.Title + "” also goes to " + names + ", whom your device does not list. You can remove people in the web app.")
 	}
 	return g.address(), said, nil
 }

@@ -197,7 +197,7 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 		s.refused()
 		s.log.Warn("atak: a client was refused", "err", err)
 		if !errors.Is(err, ErrRefused) {
-			err = errors.New("the node cannot open your keys now; its log says why")
+			err = errors.New("the node cannot unlock your keys now; its log says why")
 		}
 		stream.LastWord(conn, s.refrain.Notice("This node does not serve you: "+err.Error()+"."))
 		return

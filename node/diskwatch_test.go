@@ -32,7 +32,7 @@ func TestDiskGoesAway(t *testing.T) {
 	if err := os.Rename(h.Dir(), away); err != nil {
 		t.Fatal(err)
 	}
-	if why := n.member.disk.Failing(); !strings.Contains(why, "folder is gone") {
+	if why := n.member.disk.Failing(); !strings.Contains(why, "data directory is gone") {
 		t.Errorf("the disk is said to fail by %q", why)
 	}
 	if codes := (operator{Reach: n.member.reach, n: n.member}).Status(t.Context()).Warnings; !slices.Contains(codes, "disk_failing") {

@@ -58,7 +58,7 @@ func Join(ctx context.Context, h *Home, j api.NewJoin) (api.Joined, error) {
 func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (desk api.Configs, close func() error, err error) {
 	m := h.Network()
 	if m == nil {
-		return nil, nil, fmt.Errorf("node: configs: %w", home.ErrNoNetwork)
+		return nil, nil, fmt.Errorf("node: policies: %w", home.ErrNoNetwork)
 	}
 	clock := h.Clock(time.Now)
 	d := rules.Deps{Home: h, Settings: c, Clock: clock, Links: clocks.Set{Clock: clock}, Published: func() {}, Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
@@ -69,7 +69,7 @@ func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (desk api.Config
 	if m.Root != nil {
 		var st *store.Store
 		if d.Roster, st, err = atRest(h, c, log); err != nil {
-			return nil, nil, fmt.Errorf("node: configs: %w", err)
+			return nil, nil, fmt.Errorf("node: policies: %w", err)
 		}
 		close = st.Close
 	}

@@ -39,7 +39,7 @@ func TestIssue(t *testing.T) {
 	_, err = d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Members: []string{"nobody"}, AdminPassword: pw})
 	wantError(t, err, chat.ErrNotFound, "nobody")
 	_, err = d.IssueConfig(t.Context(), api.NewConfig{Group: "../x", AdminPassword: pw})
-	wantError(t, err, chat.ErrInvalid, "small letters")
+	wantError(t, err, chat.ErrInvalid, "lowercase letters")
 	first, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Members: []string{aliceName}, Files: &no, AdminPassword: pw})
 	if err != nil {
 		t.Fatal(err)

@@ -194,7 +194,7 @@ func openHint(err error) error {
 	case errors.Is(err, kv.ErrInUse):
 		return ErrInUse
 	case errors.Is(err, kv.ErrCorrupt):
-		return fmt.Errorf("%w; keep a copy of the folder db, then restore it from a backup, or remove its parts index and payload (what is stored only here is lost then)", err)
+		return fmt.Errorf("%w; keep a copy of the directory db, then restore it from a backup, or remove its parts index and payload (what is stored only here is lost then)", err)
 	}
 	return translate(err)
 }

@@ -193,7 +193,7 @@ func (e *Event) Check() error {
 		case strings.TrimSpace(f.value) == "":
 			return malformed("it has no " + f.name)
 		case len(f.value) > MaxID:
-			return tooLarge(fmt.Sprintf("its %s has %d bytes, at most %d are taken", f.name, len(f.value), MaxID))
+			return tooLarge(fmt.Sprintf("its %s has %d bytes, the limit is %d", f.name, len(f.value), MaxID))
 		}
 	}
 	switch {

@@ -55,7 +55,7 @@ const (
 // known are skipped.
 func ParseProto(b []byte) (Event, error) {
 	if len(b) > MaxEvent {
-		return Event{}, tooLarge(fmt.Sprintf("%d bytes, at most %d are taken", len(b), MaxEvent))
+		return Event{}, tooLarge(fmt.Sprintf("%d bytes, the limit is %d", len(b), MaxEvent))
 	}
 	var e *Event
 	err := fields(b, func(n protowire.Number, v value) (err error) {
@@ -151,7 +151,7 @@ func parseEvent(b []byte) (Event, error) {
 
 func textOf(v value) (string, error) {
 	if v.bytes == nil || !utf8.Valid(v.bytes) || !isXMLText(v.bytes) {
-		return "", malformed("a text is none")
+		return "", malformed("a text field is invalid")
 	}
 	return string(v.bytes), nil
 }
@@ -211,7 +211,7 @@ func parseLoose(v value) ([]Element, error) {
 		return nil, err
 	}
 	if root.Name != "detail" {
-		return nil, malformed("its detail is none")
+		return nil, malformed("its detail is invalid")
 	}
 	return root.Children, nil
 }

@@ -31,7 +31,7 @@ func ParseXML(b []byte) (Event, error) {
 // ParseElement reads one XML document as a tree, under the limits of an event.
 func ParseElement(b []byte) (*Element, error) {
 	if len(b) > MaxEvent {
-		return nil, tooLarge(fmt.Sprintf("%d bytes, at most %d are taken", len(b), MaxEvent))
+		return nil, tooLarge(fmt.Sprintf("%d bytes, the limit is %d", len(b), MaxEvent))
 	}
 	p := parser{d: xml.NewDecoder(bytes.NewReader(b))}
 	p.d.CharsetReader = charset.Charset
@@ -86,7 +86,7 @@ func (p *parser) token(t xml.Token) error {
 			return malformed("text stands outside of the event")
 		}
 	case xml.Directive:
-		return malformed("document types and entities are not taken")
+		return malformed("document types and entities are not allowed")
 	}
 	return nil
 }

@@ -88,7 +88,7 @@ func Check(r io.ReaderAt, size int64) (Manifest, error) {
 	case err != nil && !errors.Is(err, zip.ErrInsecurePath):
 		return Manifest{}, ErrNoZip
 	case len(z.File) > MaxEntries:
-		return Manifest{}, refused(fmt.Sprintf("it has %d entries, at most %d are taken", len(z.File), MaxEntries))
+		return Manifest{}, refused(fmt.Sprintf("it has %d entries, the limit is %d", len(z.File), MaxEntries))
 	}
 	budget := min(MaxInflated, max(freeRatio, size*MaxRatio))
 	names := make(map[string]bool)
@@ -98,7 +98,7 @@ func Check(r io.ReaderAt, size int64) (Manifest, error) {
 		fold := strings.ToLower(strings.TrimSuffix(name, "/"))
 		switch {
 		case !safeName(name):
-			return Manifest{}, refused("an entry's name leads out of the folder it is unpacked in, or is none")
+			return Manifest{}, refused("an entry's name is invalid or leads out of the folder it is unpacked in")
 		case names[fold]:
 			return Manifest{}, refused("two entries have one name")
 		case f.Mode()&fs.ModeType&^fs.ModeDir != 0:

@@ -107,7 +107,7 @@ func bodyOf(w http.ResponseWriter, r *http.Request) (io.Reader, string, error) {
 	}
 	form, err := r.MultipartReader()
 	if err != nil {
-		return nil, "", bad("the form is none")
+		return nil, "", bad("the body is not a valid form")
 	}
 	for range 16 {
 		part, err := form.NextPart()
@@ -238,7 +238,7 @@ func (h Depot) remove(_ http.ResponseWriter, r *http.Request) error {
 	}
 	others, err := h.withdraw(r.Context(), hash)
 	if err = cmp.Or(err, h.Spool.remove(hash)); err == nil && others {
-		return &mission.Refusal{Status: http.StatusForbidden, Text: "somebody else has put it on the server, and only they take it off"}
+		return &mission.Refusal{Status: http.StatusForbidden, Text: "only the user who uploaded it can remove it"}
 	}
 	return err
 }

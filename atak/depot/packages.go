@@ -157,7 +157,7 @@ func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Even
 		left -= int64(len(b))
 		e, fault := cot.ParseXML(b)
 		if events = append(events, e); fault != nil {
-			return bad("an event of the package is none, or all have more than %d bytes", maxMarksOfPackage)
+			return bad("an event of the package is invalid, or together they exceed %d bytes", maxMarksOfPackage)
 		}
 		return err
 	})

@@ -62,7 +62,7 @@ func (h Depot) eventHistory(w http.ResponseWriter, r *http.Request) error {
 func (h Depot) exportKML(w http.ResponseWriter, r *http.Request) error {
 	r.Body = http.MaxBytesReader(w, r.Body, 16<<10)
 	if r.ParseForm() != nil {
-		return bad("the form is none, or has more than 16 KiB")
+		return bad("the form is invalid, or has more than 16 KiB")
 	}
 	span, err := mission.SpanOf(r.Form.Get("secago"), r.Form.Get("startTime"), r.Form.Get("endTime"), h.Now())
 	if err != nil {

@@ -52,7 +52,7 @@ func (d *Door) refuse(w http.ResponseWriter, err error) {
 	default:
 		d.Losses.Add(stream.Enrolment, stream.Failed, 1)
 		d.Log.Warn("atak: an enrolment failed", "err", err)
-		http.Error(w, "the node could not do it; its log has more", http.StatusInternalServerError)
+		http.Error(w, "enrolment failed on the node; see outrider logs there", http.StatusInternalServerError)
 	}
 }
 

@@ -40,7 +40,7 @@ const (
 )
 
 // ErrVoid is for an issuer to say that its invitation holds no more.
-var ErrVoid = errors.New("the one-time password is wrong, used or too old; get a new one on the node's page")
+var ErrVoid = errors.New("the one-time password is wrong, used or expired; get a new one in the web app")
 
 // An Invitation lets one client in.
 type Invitation struct {

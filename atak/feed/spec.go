@@ -85,7 +85,7 @@ func Parse(entry string) (Spec, error) {
 	}
 	switch {
 	case !isName(s.Name):
-		return Spec{}, errors.New("name= is needed: 1 to 32 small letters, digits and hyphens")
+		return Spec{}, errors.New("name= is needed: 1 to 32 lowercase letters, digits and hyphens")
 	case strings.TrimSpace(s.Group) == "":
 		return Spec{}, errors.New("group= is needed: the title of the group or room it is for")
 	case s.Way == Server && (s.Cert == "" || s.Trust == ""):

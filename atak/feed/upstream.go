@@ -49,7 +49,7 @@ func (f *Feed) upstream(ctx context.Context) {
 func (o *outlet) connect(ctx context.Context) error {
 	conn, err := o.dial(ctx)
 	if err != nil {
-		return fmt.Errorf("the server is not reached: %w", err)
+		return fmt.Errorf("cannot reach the server: %w", err)
 	}
 	var beside sync.WaitGroup
 	defer beside.Wait()

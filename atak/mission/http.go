@@ -192,7 +192,7 @@ func checkName(what, s string) error {
 func (c call) body(into any) error {
 	b, err := io.ReadAll(io.LimitReader(c.r.Body, maxBody+1))
 	if err != nil || len(b) > maxBody || json.Unmarshal(b, into) != nil {
-		return refuse(http.StatusBadRequest, "the body is not the JSON of this call, or has more than %d bytes", maxBody)
+		return refuse(http.StatusBadRequest, "the body is not valid JSON for this endpoint, or has more than %d bytes", maxBody)
 	}
 	return nil
 }
@@ -371,7 +371,7 @@ func (c call) create(name string) error {
 		return err
 	}
 	if slices.Contains([]string{"all", "guid", "logs", "invitations"}, name) {
-		return refuse(http.StatusBadRequest, "%q is a word of the interface: choose another name", name)
+		return refuse(http.StatusBadRequest, "%q is reserved by the API: choose another name", name)
 	}
 	in, err := c.room()
 	if err != nil {

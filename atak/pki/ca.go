@@ -88,7 +88,7 @@ func OpenCA(dir string) (*CA, error) {
 	key, ok := pair.PrivateKey.(*rsa.PrivateKey)
 	cert, err := x509.ParseCertificate(pair.Certificate[0])
 	if err != nil || !ok {
-		return nil, fmt.Errorf("atak: read CA: %s holds no CA of ours", dir)
+		return nil, fmt.Errorf("atak: read CA: %s is not a TAK bridge CA", dir)
 	}
 	return &CA{cert: cert, key: key}, nil
 }

@@ -108,7 +108,7 @@ func (r *Reader) frame() (Message, error) {
 	case err != nil:
 		return Message{}, err
 	case n > MaxSkipped:
-		return Message{}, fmt.Errorf("%w: it announces %d bytes, at most %d are taken", ErrTooLarge, n, MaxMessage)
+		return Message{}, fmt.Errorf("%w: it announces %d bytes, the limit is %d", ErrTooLarge, n, MaxMessage)
 	case n > MaxMessage:
 		if _, err := r.r.Discard(int(n)); err != nil {
 			return Message{}, err

@@ -24,10 +24,10 @@ func friday(w *week) {
 	}
 	w.Must(w.dave.Stop())
 	w.does(w.carol, "nodes", "ask")
-	w.refused(w.carol, "all roles", "update", "add", version, "/bin/true")
+	w.refused(w.carol, "only a full admin", "update", "add", version, "/bin/true")
 	w.does(w.bob, "update", "add", version, program)
 	reaches(w.carol, "waiting")
-	w.refused(w.carol, "all roles", "update", "start", version)
+	w.refused(w.carol, "only a full admin", "update", "start", version)
 	w.does(w.bob, "update", "start", version, "--watch", "1s")
 	reaches(w.carol, "done")
 	reaches(w.bob, "done")

@@ -76,7 +76,7 @@ func TestEnrolmentWithAOneTimePassword(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := a.enrolByPassword(t, ctx, inv); err == nil || !strings.Contains(err.Error(), "wrong, used or too old") {
+	if _, _, err := a.enrolByPassword(t, ctx, inv); err == nil || !strings.Contains(err.Error(), "wrong, used or expired") {
 		t.Errorf("the password served a second key: %v", err)
 	}
 

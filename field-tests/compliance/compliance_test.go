@@ -374,11 +374,11 @@ func (s *stage) spoiled(ctx context.Context) {
 		s.t.Errorf("running on a cut end: %v", err)
 	}
 	s.out = s.t.TempDir()
-	if _, err := s.run(ctx); err == nil || !strings.Contains(err.Error(), "folder is empty") {
+	if _, err := s.run(ctx); err == nil || !strings.Contains(err.Error(), "directory is empty") {
 		s.t.Errorf("running on an empty folder: %v", err)
 	}
 	s.out = filepath.Join(s.out, "gone")
-	if _, err := s.run(ctx); err == nil || !strings.Contains(err.Error(), "not there") {
+	if _, err := s.run(ctx); err == nil || !strings.Contains(err.Error(), "does not exist") {
 		s.t.Errorf("running without a folder: %v", err)
 	}
 }

@@ -142,7 +142,7 @@ func TestN01TwoUnitsJoinHandsAndPart(t *testing.T) {
 	if old := s.got(erin, "We hold the northern ford."); len(old) != 1 || old[0].From.Name != "bob@eagle" {
 		t.Errorf("after the parting: %+v", old)
 	}
-	if _, err := s.try(alice, "federation", "accept", answer, "--code", code); err == nil || !strings.Contains(err.Error(), "ended for good") {
+	if _, err := s.try(alice, "federation", "accept", answer, "--code", code); err == nil || !strings.Contains(err.Error(), "ended permanently") {
 		t.Errorf("the old answer is taken again: %v", err)
 	}
 

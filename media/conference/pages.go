@@ -115,7 +115,7 @@ func (p place) news(after uint64, patient bool) (News, bool) {
 // Post carries a page's boxes to other pages. Those for seats that are gone are dropped.
 func (d *Desk) Post(s Seat, boxes []Box) error {
 	if len(boxes) > maxSeats || slices.ContainsFunc(boxes, func(b Box) bool { return !boxFits(b.Data) }) {
-		return fmt.Errorf("conference: at most %d boxes of 1 to %d bytes at a time: %w", maxSeats, MaxBox, media.ErrInvalid)
+		return fmt.Errorf("conference: at most %d encrypted keys of 1 to %d bytes at a time: %w", maxSeats, MaxBox, media.ErrInvalid)
 	}
 	return d.at(s, func(_ time.Time, p place) error {
 		p.carry(s.Number, boxes)
@@ -141,7 +141,7 @@ func (d *Desk) Order(s Seat, verb Verb, about identity.UserID) error {
 	return d.at(s, func(now time.Time, p place) (err error) {
 		switch {
 		case verb < Hush || verb > End || (verb == End) != about.IsZero() || verb != End && !p.met[about]:
-			return fmt.Errorf("conference: an order is about somebody who is in, an end about nobody: %w", media.ErrInvalid)
+			return fmt.Errorf("conference: a moderator command must name a participant, and end must name none: %w", media.ErrInvalid)
 		case !p.moderates(p.user):
 			return ErrModerator
 		case verb == Remove && p.moderates(about):

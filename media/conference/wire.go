@@ -43,7 +43,7 @@ type post struct {
 	Data []byte
 }
 
-var errWord = errors.New("conference: no word of a node")
+var errWord = errors.New("conference: malformed control message")
 
 func parseWord(plain []byte) (w word, err error) {
 	if identity.UnmarshalOpen(plain, &w) != nil || w.From > w.To || len(w.Entries) > entriesPerWord || len(w.Boxes) > boxesPerWord ||

@@ -102,7 +102,7 @@ func (n *net) notary() Notary {
 	for _, p := range n.pages {
 		return p.notary
 	}
-	panic("ptt: a net without a page")
+	panic("ptt: no browser is connected to the channel")
 }
 
 func (n *net) hasRoom() bool {

@@ -39,7 +39,7 @@ var (
 	ErrFull    = errors.New("this channel has 128 listeners at this node already: listen at another")
 	ErrInvalid = errors.New("the web app sent an invalid push-to-talk message")
 	ErrOutside = errors.New("only members of the group can listen to its channel")
-	ErrSlow    = errors.New("the page does not keep up")
+	ErrSlow    = errors.New("the web app cannot keep up")
 	ErrAgain   = errors.New("the web app has reconnected")
 )
 

@@ -207,7 +207,7 @@ func (c *connection) negotiate(ctx context.Context, text string) (string, error)
 	answer, err := c.pc.CreateAnswer(nil)
 	gathered := webrtc.GatheringCompletePromise(c.pc)
 	if err != nil || c.pc.SetLocalDescription(answer) != nil {
-		return "", errOffer("it has no codec or key that serves")
+		return "", errOffer("it has no usable codec or key")
 	}
 	select {
 	case <-gathered:

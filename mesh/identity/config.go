@@ -61,7 +61,7 @@ func (c SignedConfig) Sign(network NetworkID, admin PrivateKey) (SignedConfig, e
 	c.Issuer = admin.Public().ID()
 	w, err := c.wire()
 	if err != nil {
-		return c, fmt.Errorf("identity: sign config: %w", err)
+		return c, fmt.Errorf("identity: sign policy: %w", err)
 	}
 	body, err := Marshal(w)
 	if err != nil {
@@ -96,14 +96,14 @@ func (c SignedConfig) wire() (configBody, error) {
 // ParseConfig reads a signed config. Verify checks its signature.
 func ParseConfig(raw []byte) (SignedConfig, error) {
 	if len(raw) <= SignatureSize || len(raw) > MaxConfig {
-		return SignedConfig{}, fmt.Errorf("identity: parse config: %d bytes: %w", len(raw), ErrMalformed)
+		return SignedConfig{}, fmt.Errorf("identity: parse policy: %d bytes: %w", len(raw), ErrMalformed)
 	}
 	var w configBody
 	if err := Unmarshal(raw[:len(raw)-SignatureSize], &w); err != nil {
-		return SignedConfig{}, fmt.Errorf("identity: parse config: %w", err)
+		return SignedConfig{}, fmt.Errorf("identity: parse policy: %w", err)
 	}
 	if len(w.Issuer) != len(KeyID{}) || w.Supersedes == nil || len(w.Supersedes) != 0 && (len(w.Supersedes) != 32 || isZero(w.Supersedes)) {
-		return SignedConfig{}, fmt.Errorf("identity: parse config: issuer or hash of wrong length: %w", ErrMalformed)
+		return SignedConfig{}, fmt.Errorf("identity: parse policy: issuer or hash of wrong length: %w", ErrMalformed)
 	}
 	c := SignedConfig{
 		Issuer: KeyID(w.Issuer), Scope: w.Scope, Sequence: w.Sequence, Handout: w.Handout,
@@ -114,7 +114,7 @@ func ParseConfig(raw []byte) (SignedConfig, error) {
 		c.Expires = fromMinutes(w.Expires)
 	}
 	if err := c.check(w); err != nil {
-		return SignedConfig{}, fmt.Errorf("identity: parse config: %w", err)
+		return SignedConfig{}, fmt.Errorf("identity: parse policy: %w", err)
 	}
 	return c, nil
 }
@@ -145,15 +145,15 @@ func (c SignedConfig) check(w configBody) error {
 func (c SignedConfig) Verify(network NetworkID, admin Certificate) error {
 	switch {
 	case admin.Class != ClassAdmin || admin.Roles&RoleConfig == 0:
-		return fmt.Errorf("identity: verify config: signed by a %v without the role config: %w", admin.Class, ErrRole)
+		return fmt.Errorf("identity: verify policy: signed by a %v without the role config: %w", admin.Class, ErrRole)
 	case c.NotBefore.Before(admin.NotBefore.Add(-skew)) || !c.NotBefore.Before(admin.NotAfter):
-		return fmt.Errorf("identity: verify config: signed outside the admin's validity: %w", ErrRole)
+		return fmt.Errorf("identity: verify policy: signed outside the admin's validity: %w", ErrRole)
 	case admin.Key.ID() != c.Issuer || len(c.raw) <= SignatureSize:
-		return fmt.Errorf("identity: verify config: %w", ErrSignature)
+		return fmt.Errorf("identity: verify policy: %w", ErrSignature)
 	}
 	split := len(c.raw) - SignatureSize
 	if !admin.Key.Verify(DomainConfig, certMessage(network, c.raw[:split]), c.raw[split:]) {
-		return fmt.Errorf("identity: verify config: %w", ErrSignature)
+		return fmt.Errorf("identity: verify policy: %w", ErrSignature)
 	}
 	return nil
 }
@@ -175,18 +175,18 @@ func (c SignedConfig) CheckTime(clock Clock) (unverified bool, err error) {
 	}
 	now := clock.Now()
 	if floor, ok := clock.(interface{ Lowest() time.Time }); ok && c.MaxAge > 0 && floor.Lowest().Sub(c.NotBefore) > c.MaxAge {
-		return false, fmt.Errorf("identity: config of %s is older than its maximum age of %v: %w", c.NotBefore.Format(time.RFC3339), c.MaxAge, ErrExpired)
+		return false, fmt.Errorf("identity: policy of %s is older than its maximum age of %v: %w", c.NotBefore.Format(time.RFC3339), c.MaxAge, ErrExpired)
 	}
 	if !clock.Trusted() {
 		return true, nil
 	}
 	switch {
 	case now.Before(c.NotBefore.Add(-skew)):
-		return false, fmt.Errorf("identity: config begins %s: %w", c.NotBefore.Format(time.RFC3339), ErrNotYetValid)
+		return false, fmt.Errorf("identity: policy begins %s: %w", c.NotBefore.Format(time.RFC3339), ErrNotYetValid)
 	case !now.Before(c.Expires):
-		return false, fmt.Errorf("identity: config ended %s: %w", c.Expires.Format(time.RFC3339), ErrExpired)
+		return false, fmt.Errorf("identity: policy ended %s: %w", c.Expires.Format(time.RFC3339), ErrExpired)
 	case c.MaxAge > 0 && now.Sub(c.NotBefore) > c.MaxAge:
-		return false, fmt.Errorf("identity: config of %s is older than its maximum age of %v: %w", c.NotBefore.Format(time.RFC3339), c.MaxAge, ErrExpired)
+		return false, fmt.Errorf("identity: policy of %s is older than its maximum age of %v: %w", c.NotBefore.Format(time.RFC3339), c.MaxAge, ErrExpired)
 	}
 	return false, nil
 }

@@ -100,7 +100,7 @@ func (o *Office) enrolment(who string) (found roster.Enrolment, err error) {
 	}
 	switch {
 	case len(ids) == 0:
-		return found, fmt.Errorf("admin: admit: nothing waits under that name or id; outrider admit list shows what does: %w", chat.ErrNotFound)
+		return found, fmt.Errorf("admin: admit: nothing is pending for that name or id; see outrider admit list: %w", chat.ErrNotFound)
 	case len(ids) > 1:
 		return found, fmt.Errorf("admin: admit: %d people have that name, give the id of the one you mean (%s): %w", len(ids), strings.Join(ids, ", "), chat.ErrState)
 	}

@@ -40,7 +40,7 @@ func (c Council) remove(ctx context.Context, q wire.AdminRemoval) (out wire.Remo
 	case err != nil:
 		return out, err
 	case a.Cert.Key == gone.Cert.Key:
-		return out, &chat.Plain{Text: "that is the admin of this node; remove it on the node of another", Is: chat.ErrInvalid}
+		return out, &chat.Plain{Text: "that is the admin of this node; run the command on another full admin's node", Is: chat.ErrInvalid}
 	case c.Clock.Suspect():
 		return out, ErrClockWrong
 	}

@@ -28,9 +28,9 @@ type Archiver interface {
 // refusedTexts say what was not let in, and what becomes of it.
 var refusedTexts = map[string][2]string{
 	chat.RefusedUnarchived: {"rejected: not encrypted for the archive that this network's policy names",
-		"it opens when its sender's node has heard of the configuration and the sender has sent it again"},
+		"it can be read once its sender's node has the policy and the sender has sent it again"},
 	chat.RefusedReader: {"rejected: encrypted for an archive that no known policy names",
-		"it opens when a configuration that names the archive has come; ask an administrator if none comes"},
+		"it can be read once a policy that names the archive arrives; ask an admin if none does"},
 	chat.RefusedSecret: {"begun with another secret for you than for the others: the program at the other end is changed or broken",
 		"it opens when another member's node has passed the right secret on; proofs has what the device signed"},
 }

@@ -114,7 +114,7 @@ type atakRoutes struct{ ATAK }
 func atakError(err error) error {
 	if errors.Is(err, ErrATAKOff) {
 		return fail(http.StatusConflict, "atak_off", "the TAK bridge of this node is off",
-			"set enabled = true below [atak] in outrider.toml and start the node again")
+			"run `outrider config set atak.enabled true` and restart the node")
 	}
 	if errors.Is(err, ErrATAKPort) {
 		return fail(http.StatusConflict, "wrong_state", err.Error(), "free the port, move it with atak.listen_enroll, or use a connection package")

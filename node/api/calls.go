@@ -54,7 +54,7 @@ var callClasses = []struct {
 	code   string
 	hint   string
 }{
-	{ErrCallsOff, http.StatusConflict, "calls_off", "set enabled = true below [calls] in outrider.toml and start the node again"},
+	{ErrCallsOff, http.StatusConflict, "calls_off", "run `outrider config set calls.enabled true` and restart the node"},
 	{ErrElsewhere, http.StatusConflict, "elsewhere", "write a message or send a voice note; their node needs an update"},
 	{media.ErrNotFound, http.StatusNotFound, "not_found", ""},
 	{media.ErrState, http.StatusConflict, "wrong_state", ""},

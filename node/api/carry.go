@@ -116,11 +116,11 @@ func (c carryRoutes) result(w http.ResponseWriter, r *http.Request) error {
 func (c carryRoutes) carry(w http.ResponseWriter, r *http.Request) error {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), wire.CarryProtocol) {
 		w.Header().Set("Upgrade", wire.CarryProtocol)
-		return fail(http.StatusUpgradeRequired, "upgrade", "this call turns the connection into a link", "use outrider carry, or ask for Upgrade: "+wire.CarryProtocol)
+		return fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a connection upgrade", "use outrider carry, or ask for Upgrade: "+wire.CarryProtocol)
 	}
 	medium, err := identity.ParseNodeID(r.Header.Get("Outrider-Medium"))
 	if err != nil {
-		return fail(http.StatusBadRequest, "bad_medium", "Outrider-Medium is not the name of a medium", "")
+		return fail(http.StatusBadRequest, "bad_medium", "Outrider-Medium is not a valid USB drive id", "")
 	}
 	rc := http.NewResponseController(w)
 	conn, buf, err := rc.Hijack()

@@ -41,7 +41,7 @@ const (
 // ErrConfig means that a config is not applied: ended, not yet valid, older
 // than what is known, of another network, or by somebody who may not. The text
 // says which.
-var ErrConfig = errors.New("api: config refused")
+var ErrConfig = errors.New("api: policy refused")
 
 // A Policy is what holds now.
 type Policy struct {

@@ -98,7 +98,7 @@ var classes = []struct {
 	{ErrWords, http.StatusUnauthorized, "bad_words", "check each of the 24 words and their order"},
 	{deeplink.ErrWeakPassword, http.StatusBadRequest, "weak_password", ""}, // the text says what to do
 	{ErrNoFix, http.StatusConflict, "no_fix", "wait under open sky, or give the position by hand"},
-	{ErrNoCore, http.StatusConflict, "no_core", "set servers below [core] in the node's settings; whoever runs the core makes the files for it"},
+	{ErrNoCore, http.StatusConflict, "no_core", "get this node's credentials from the core's operator, and install them with: outrider core use"},
 	{ErrNoReceiver, http.StatusConflict, "no_receiver", "set position.source in the node's settings, or give the position by hand"},
 	{ErrConflict, http.StatusConflict, "exists", ""},
 	{ErrLoopback, http.StatusConflict, "loopback", "outrider user add NAME --address ADDRESS names one"},
@@ -117,7 +117,7 @@ func classify(err error) *wire.Error {
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return fail(http.StatusRequestEntityTooLarge, "too_large", "the body is larger than allowed", "GET /v1/status is not affected; see the limits in API.md")
 	}
-	f := fail(http.StatusInternalServerError, "internal", "the node could not do this", "the node's log tells more")
+	f := fail(http.StatusInternalServerError, "internal", "the node could not do this", "see the node's log: outrider logs")
 	for _, c := range classes {
 		if errors.Is(err, c.is) {
 			f = fail(c.status, c.code, Sentence(err), c.hint)
@@ -125,7 +125,7 @@ func classify(err error) *wire.Error {
 		}
 	}
 	if r, ok := errors.AsType[*chat.RevokedError](err); ok {
-		f = fail(http.StatusForbidden, "revoked", Sentence(err), "ask an administrator for new certificates")
+		f = fail(http.StatusForbidden, "revoked", Sentence(err), "ask an admin for new certificates")
 		f.Since = wire.At(r.Since)
 	}
 	if r, ok := errors.AsType[*chat.ReplacedError](err); ok {

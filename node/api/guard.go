@@ -58,7 +58,7 @@ func (s *Server) Handler() http.Handler {
 func (s *Server) serveWeb(w http.ResponseWriter, r *http.Request) {
 	if s.cfg.Web == nil || listen.From(r).Operator {
 		secure(w.Header())
-		writeError(w, fail(http.StatusNotFound, "not_found", "there is no such path", "the calls are under /v1, see API.md"))
+		writeError(w, fail(http.StatusNotFound, "not_found", "there is no such path", "the endpoints are under /v1, see API.md"))
 		return
 	}
 	s.cfg.Web.ServeHTTP(w, r)
@@ -93,7 +93,7 @@ func (s *Server) survive(w http.ResponseWriter, r *http.Request) {
 	}
 	s.cfg.Log.Error("api: handler panicked", "err", v, "stack", string(debug.Stack()))
 	secure(w.Header())
-	writeError(w, fail(http.StatusInternalServerError, "internal", "the node could not do this", "the node's log tells more"))
+	writeError(w, fail(http.StatusInternalServerError, "internal", "the node could not do this", "see the node's log: outrider logs"))
 }
 
 // requireIntent guards calls that change something. A browser sends cookies

@@ -19,7 +19,7 @@ const idleHeader = "Outrider-Idle"
 
 // errPageLocked and errLocked say why a session is gone that there was.
 var (
-	errPageLocked = fail(http.StatusUnauthorized, "page_locked", "the page was locked, because nobody had touched it for a while", "log in again; the node's setting page.lock_after says after which time")
+	errPageLocked = fail(http.StatusUnauthorized, "page_locked", "the web app was locked after a period without input", "log in again; the node's setting page.lock_after sets that period")
 	errLocked     = fail(http.StatusUnauthorized, "locked", "somebody has locked the keys with `outrider lock`", "log in again")
 )
 

@@ -18,7 +18,7 @@ func ServeNets(n *nets.Nets) Feature {
 			}
 			if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 				w.Header().Set("Upgrade", "websocket")
-				return fail(http.StatusUpgradeRequired, "upgrade", "this call turns the connection into a WebSocket", "")
+				return fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a WebSocket upgrade", "")
 			}
 			// No page can set X-Outrider on a socket. Each names its origin, which the gate has compared.
 			if _, byCookie := tokenOf(r); byCookie && r.Header.Get("Origin") == "" {

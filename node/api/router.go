@@ -64,7 +64,7 @@ func (m *router) anybody(pattern string, h handler) {
 func (m *router) operator(pattern string, h handler) {
 	m.anybody(pattern, func(w http.ResponseWriter, r *http.Request) error {
 		if !listen.From(r).Operator {
-			return fail(http.StatusForbidden, "operator_only", "this call is for the node's operator", "use the outrider command on the node itself")
+			return fail(http.StatusForbidden, "operator_only", "this endpoint is for the node's operator", "use the outrider command on the node itself")
 		}
 		return h(w, r)
 	})

@@ -135,7 +135,7 @@ func syncDir(dir string) error {
 }
 
 // ErrInUse means that a node or a command has the folder open.
-var ErrInUse = errors.New("a node is running on this folder")
+var ErrInUse = errors.New("a node is running on this data directory")
 
 // lock takes the folder's lock, as a node does.
 func lock(dir string) (*os.File, error) {

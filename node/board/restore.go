@@ -16,7 +16,7 @@ import (
 )
 
 // ErrNotEmpty means that a folder holds something that a restore would replace.
-var ErrNotEmpty = errors.New("the folder holds a node already")
+var ErrNotEmpty = errors.New("the data directory holds a node already")
 
 const (
 	stagePattern = "restore.part-"

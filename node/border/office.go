@@ -69,7 +69,7 @@ func side(h federation.Half) wire.AgreementSide {
 // Offer implements api.Federation.
 func (o Office) Offer(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
 	if q.ForS <= 0 {
-		return out, refuse(chat.ErrInvalid, "say for how long the agreement is to hold")
+		return out, refuse(chat.ErrInvalid, "specify how long the agreement is valid")
 	}
 	h, err := o.half(q, time.Time{})
 	if err != nil {
@@ -96,7 +96,7 @@ func (o Office) ourSide(h federation.Half) wire.AgreementSide {
 func (o Office) half(q wire.AgreementTerms, offered time.Time) (h federation.Half, err error) {
 	h = federation.Half{Root: o.Roster.Root(), Readers: o.readers(), Border: o.self(), Until: offered}
 	if q.ForS < 0 || q.ForS > 0 && q.ForS < 60 || q.ForS > int64(federation.MaxSpan/time.Second) {
-		return h, refuse(chat.ErrInvalid, "an agreement holds for a minute at least and %d days at most", federation.MaxSpan/(24*time.Hour))
+		return h, refuse(chat.ErrInvalid, "an agreement is valid for at least a minute and at most %d days", federation.MaxSpan/(24*time.Hour))
 	}
 	if until := o.Now().Add(time.Duration(q.ForS)*time.Second + time.Minute - 1).Truncate(time.Minute); q.ForS > 0 && (offered.IsZero() || until.Before(offered)) {
 		h.Until = until
@@ -136,7 +136,7 @@ func (o Office) addresses(typed []string) (list []netip.AddrPort, err error) {
 			a, err = netip.AddrPortFrom(ip, listen.Port()), nil
 		}
 		if err != nil || federation.CheckAddr(a) != nil {
-			return nil, refuse(chat.ErrInvalid, "%.60q is not an address at which this node can be called; give one such as 10.0.0.5 or 10.0.0.5:7413", text)
+			return nil, refuse(chat.ErrInvalid, "%.60q is not an address at which this node can be reached; give one such as 10.0.0.5 or 10.0.0.5:7413", text)
 		}
 		list = append(list, a)
 	}
@@ -228,7 +228,7 @@ func (o Office) read(q wire.AgreementTerms) (a federation.Agreement, theirs fede
 	case !offered && a.Answer.Root != nil:
 		err = refuse(chat.ErrInvalid, "this is an answer, for the admin of the network that made the offer")
 	case offered && (len(q.Groups) > 0 || q.ForS != 0 || len(q.Addresses) > 0):
-		err = refuse(chat.ErrInvalid, "your groups, time and addresses stand in your offer; for others make a new one")
+		err = refuse(chat.ErrInvalid, "your offer fixes your groups, duration and addresses; to change them, make a new offer")
 	case offered && o.Roster.KeyRevoked(a.Offer.Admin.Key):
 		err = refuse(chat.ErrState, "the admin who made the offer was removed; make a new one")
 	case theirs.Root.Preset() != own.Preset():
@@ -236,7 +236,7 @@ func (o Office) read(q wire.AgreementTerms) (a federation.Agreement, theirs fede
 	case !o.Now().Before(theirs.Until):
 		err = refuse(chat.ErrState, "its time ended on %s; a new offer is needed", theirs.Until.UTC().Format("2006-01-02 15:04 UTC"))
 	case offered && slices.ContainsFunc(pacts, func(p federation.Pact) bool { return p.Sum() == a.Sum() && (p.Parting != nil || p.TheyParted) }):
-		err = refuse(chat.ErrState, "this agreement was ended for good; a new offer is needed")
+		err = refuse(chat.ErrState, "this agreement was ended permanently; a new offer is needed")
 	case len(pacts) >= federation.MaxPacts:
 		err = refuse(chat.ErrState, "this network has made %d agreements, the most that it can", federation.MaxPacts)
 	}
@@ -254,7 +254,7 @@ func (o Office) label(typed string, other *identity.RootRecord) (string, error) 
 	}
 	switch {
 	case !federation.ValidLabel(label):
-		return "", refuse(chat.ErrInvalid, "%q cannot stand behind an @: give the network a name of up to 24 letters, digits and hyphens", label)
+		return "", refuse(chat.ErrInvalid, "%q cannot follow the @ in a user name: give the network a name of up to 24 letters, digits and hyphens", label)
 	case label == federation.LabelOf(o.Roster.Root().Name()), slices.ContainsFunc(v.links, func(l *link) bool { return l.Partner.Label == label }):
 		return "", refuse(chat.ErrState, "another network is called %s here; give this one a name of its own", label)
 	}

@@ -115,7 +115,7 @@ func (c *Cameras) locked(f func() error) error {
 			c.known, err = parse(raw)
 		}
 		if err != nil {
-			return fmt.Errorf("cameras: read the list: %w; delete the files %s* in the node's folder and add the cameras again", err, FileName)
+			return fmt.Errorf("cameras: read the list: %w; delete the files %s* in the data directory and add the cameras again", err, FileName)
 		}
 	}
 	return f()

@@ -81,7 +81,7 @@ var Fields = []Field{
 
 	{"atak.enabled", "true or false",
 		"Whether ATAK, WinTAK and iTAK can use this node as their TAK server. Each\n" +
-			"client is enrolled first: on the page, or by outrider atak enroll."},
+			"client is enrolled first: in the web app, or by outrider atak enroll."},
 	{"atak.listen", "address[:port]",
 		"Where TAK clients connect, TLS. Without a port: TAK's own."},
 	{"atak.listen_https", "address[:port]",
@@ -112,7 +112,7 @@ var Fields = []Field{
 		"Leave udp out, for networks that drop it. Calls then stutter where packets\n" +
 			"are lost."},
 	{"calls.cameras", "true or false",
-		"Take video from cameras and drones by WHIP, for the page and for WHEP. It is\n" +
+		"Take video from cameras and drones by WHIP, for the web app and WHEP. It is\n" +
 			"not end-to-end encrypted: this node can see it. See \"outrider help cameras\"."},
 
 	{"position.source", "gpsd://address[:port], a path, or empty",

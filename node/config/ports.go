@@ -133,16 +133,16 @@ func (c Config) atakPorts() []Port {
 	return append([]Port{
 		{"atak", "tcp", stream.Port(), stream.Addr(), "atak.listen", true, "events of TAK clients, TLS"},
 		{"atak-https", "tcp", https.Port(), https.Addr(), "atak.listen_https", true, "files of TAK clients, TLS"},
-		{atakEnroll, "tcp", enroll.Port(), enroll.Addr(), "atak.listen_enroll", true, "certificates for TAK clients, TLS; open while a one-time password is good"},
+		{atakEnroll, "tcp", enroll.Port(), enroll.Addr(), "atak.listen_enroll", true, "certificates for TAK clients, TLS; open while a one-time password is valid"},
 	}, c.feedPorts()...)
 }
 
 func (c Config) pagePorts() []Port {
 	var plain, secure, ca []Port
 	for _, l := range c.Page.Listeners() {
-		row := Port{"page", "tcp", l.Addr.Port(), l.Addr.Addr(), "page.listen", true, "web page for users, plain HTTP"}
+		row := Port{"page", "tcp", l.Addr.Port(), l.Addr.Addr(), "page.listen", true, "web app, plain HTTP"}
 		if l.TLS {
-			row.Name, row.Use = "page-tls", "web page for users, TLS"
+			row.Name, row.Use = "page-tls", "web app, TLS"
 			secure = append(secure, row)
 			if c.Page.CA || c.Page.CAPort != 0 { // else it has a port only while it is asked for
 				ca = append(ca, Port{pageCA, "tcp", uint16(c.Page.CAPort), row.Addr, "page.ca_port", true, useCA})
@@ -152,12 +152,12 @@ func (c Config) pagePorts() []Port {
 		}
 	}
 	if len(secure) == 0 {
-		row := reserved("page-tls", "tcp", portPageTLS, anyAddr, "web page for users, TLS, when page.listen names another interface")
+		row := reserved("page-tls", "tcp", portPageTLS, anyAddr, "web app, TLS, when page.listen names another interface")
 		row.Key = "page.listen"
 		secure = append(secure, row)
 	}
 	if len(plain) == 0 {
-		row := reserved("page", "tcp", portPage, loopback, "web page for users, plain HTTP")
+		row := reserved("page", "tcp", portPage, loopback, "web app, plain HTTP")
 		row.Key = "page.listen"
 		plain = append(plain, row)
 	}
@@ -166,12 +166,12 @@ func (c Config) pagePorts() []Port {
 		row.Key = "page.ca_port"
 		ca = []Port{row}
 	}
-	next := reserved("page-tls-2", "tcp", c.NextPort(c.PagePort()), anyAddr, "web page under a second certificate authority, where outrider web says so")
+	next := reserved("page-tls-2", "tcp", c.NextPort(c.PagePort()), anyAddr, "web app under a second certificate authority, if outrider web shows one")
 	next.Key = "page.listen"
 	secure = append(secure, next)
-	mdns := reserved("mdns", "udp", portMDNS, anyAddr, "answers to the page's .local name, when the page is served on a LAN")
+	mdns := reserved("mdns", "udp", portMDNS, anyAddr, "resolves the web app's .local name, when the web app is served on a LAN")
 	mdns.Key, mdns.Open = "page.mdns", c.MDNS()
-	metrics := reserved("metrics", "tcp", portMetrics, loopback, "Prometheus metrics, when asked for")
+	metrics := reserved("metrics", "tcp", portMetrics, loopback, "Prometheus metrics, when enabled")
 	metrics.Key = "metrics.listen"
 	if a, on := c.MetricsAddr(); on {
 		metrics.Port, metrics.Addr, metrics.Open = a.Port(), a.Addr(), true
@@ -194,7 +194,7 @@ func (c Config) Rare(p Port) bool {
 	return p.Name == pageCA && !c.Page.CA || p.spare() && p.Name != portMulticast
 }
 
-const useCA = "hands out the page's CA certificate and nothing else, when asked for"
+const useCA = "serves only the web app's CA certificate, when enabled"
 
 // PagePort is where other machines reach the page: the first of page.listen
 // that is not loopback, else the port that is reserved for it.

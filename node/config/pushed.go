@@ -31,7 +31,7 @@ func (c Config) Push(key, value string) (Config, error) {
 	case !known && nearest(key) != "":
 		return c, &Error{Key: key, Message: "no such setting", Hint: "did you mean " + nearest(key) + "?"}
 	case !slices.Contains(Pushable(), key):
-		return c, &Error{Key: key, Message: "this cannot be pushed", Hint: "these can: " + strings.Join(Pushable(), ", ")}
+		return c, &Error{Key: key, Message: "this setting cannot be changed remotely", Hint: "these can: " + strings.Join(Pushable(), ", ")}
 	case len(value) > valueMax || strings.ContainsFunc(value, unicode.IsControl):
 		return c, &Error{Key: key, Message: "a value is one line of 512 bytes at most"}
 	}

@@ -57,7 +57,7 @@ func (c Config) Validate() error {
 		v.fail("page.lock_after", "for example 30m or 8h, at most 168h; 0 never locks it", "%q is not an allowed duration", shorten(c.Page.LockAfter))
 	}
 	if c.Page.CA && !slices.ContainsFunc(c.Page.Listeners(), func(l PageListener) bool { return l.TLS }) {
-		v.fail("page.ca", "add an address that others reach to page.listen, for example \"0.0.0.0\"", "the page is served on this machine only, so nobody needs its certificate")
+		v.fail("page.ca", "add an address that others reach to page.listen, for example \"0.0.0.0\"", "the web app is served on this machine only, so nobody needs its certificate")
 	}
 	v.within("store.limit_mb", c.Store.LimitMB, 16, 1_000_000)
 	v.within("store.files_limit_mb", c.Store.FilesLimitMB, 0, 100_000_000)
@@ -155,7 +155,7 @@ func (v *validator) addrs(key string, list []string, port uint16) {
 			continue
 		}
 		if a.Port() != 0 && seen[a] {
-			v.fail(key, "", "%q stands twice", shorten(s))
+			v.fail(key, "", "%q is listed twice", shorten(s))
 		}
 		seen[a] = true
 	}

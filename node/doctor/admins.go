@@ -24,7 +24,7 @@ func Advise(a Admins) []Finding {
 		"Run `outrider admin sheet`, and keep the sheet away from every node.")
 	advise(a.Here && a.Full < 2, "one-admin", "The network has one full admin at most: while that node is away, nobody can be revoked.",
 		"Run `outrider admin add` on a second node, with the network's recovery phrase.")
-	advise(a.Here && a.SecretStale, "secret-stale", "Admins have decided apart from each other, and somebody who was put out may have the newest network secret.",
-		"Run `outrider admit renew` on a full admin's node: it makes the next one.")
+	advise(a.Here && a.SecretStale, "secret-stale", "Admins made changes while partitioned from each other, and a revoked user or node may have the newest network secret.",
+		"Run `outrider admit renew` on a full admin's node: it rotates the secret.")
 	return out
 }

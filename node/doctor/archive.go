@@ -18,7 +18,7 @@ import (
 const (
 	archiveBehind   = time.Hour // a copy that waits longer has been forgotten
 	archiveFreeMin  = 64 << 20  // bytes: less, and the next files do not fit
-	archiveReadMost = 256 << 20 // bytes of journals; more is for `outrider compliance verify`
+	archiveReadMost = 256 << 20 // bytes of journals; more is for `outrider archive verify`
 )
 
 // Archive is what the node tells of one archive reader.

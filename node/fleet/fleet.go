@@ -208,7 +208,7 @@ func (k *Desk) read(ctx context.Context, id bundle.ID) {
 		}
 		k.mu.Unlock()
 	} else if err != nil {
-		k.d.Log.Debug("a note about nodes is not taken", "bundle", id, "err", err)
+		k.d.Log.Debug("rejected a node report or admin command", "bundle", id, "err", err)
 	}
 }
 

@@ -35,11 +35,11 @@ func sorted(err error) error {
 }
 
 var needs = map[note.Kind]string{
-	note.Ask:      "this takes an admin's key",
-	note.Name:     "nodes are named by an admin who may set policy",
-	note.Settings: "settings are pushed by an admin who may set policy",
-	note.Package:  "only an admin with all roles may sign a program",
-	note.Word:     "only an admin with all roles may start or stop an update",
+	note.Ask:      "this needs an admin key",
+	note.Name:     "naming a node needs the admin role policy or full",
+	note.Settings: "changing settings remotely needs the admin role policy or full",
+	note.Package:  "only a full admin may sign a program",
+	note.Word:     "only a full admin may start or stop an update",
 }
 
 // give signs an order and sends it. fill completes it once the admin is known to have a say.
@@ -121,11 +121,11 @@ func (k *Desk) find(who string) (id identity.NodeID, err error) {
 	}
 	switch len(given) {
 	case 0:
-		return id, notFound("no node has that name or id; `outrider nodes` lists them")
+		return id, notFound("no node has that name or id; `outrider node list` lists them")
 	case 1:
 		return given[0], nil
 	}
-	return id, invalid("%d nodes are called so: name one by its id, which `outrider nodes` shows", len(given))
+	return id, invalid("%d nodes have that name: name one by its id, which `outrider node list` shows", len(given))
 }
 
 // Ask has one node report, or all; all then go on reporting while the order lives.

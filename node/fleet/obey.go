@@ -176,7 +176,7 @@ func (k *Desk) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Tr
 	if err == nil {
 		return k.trial(ctx, o, setup)
 	}
-	k.d.Log.Warn("pushed settings are refused", "err", err)
+	k.d.Log.Warn("remote settings are refused", "err", err)
 	s.Settings = note.Outcome{Order: o.Number, State: note.Refused, Why: note.BadSettings}
 	if err := s.Save(k.d.Home.Place()); err != nil {
 		k.d.Log.Warn("cannot save the refusal", "err", err)

@@ -152,7 +152,7 @@ func (k *Desk) drafted(hashes []string) (list []note.Program, err error) {
 	for _, hash := range hashes {
 		i := slices.IndexFunc(k.drafts, func(p note.Program) bool { return hex.EncodeToString(p.SHA256[:]) == hash })
 		if i < 0 {
-			return nil, notFound("no program with that hash was handed in since the node's start")
+			return nil, notFound("no program with that hash was uploaded since the node's start")
 		}
 		if slices.ContainsFunc(list, func(p note.Program) bool { return p.Arch == k.drafts[i].Arch }) {
 			return nil, invalid("two programs are for %s: a package has one for each architecture", k.drafts[i].Arch)

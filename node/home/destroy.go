@@ -243,7 +243,7 @@ func wipeOutside(dir string, files []string) (left []string) {
 		if ferr == nil {
 			var has uint32
 			if has, ferr = ownerOf(f.Stat()); ferr == nil && (err != nil || has != owner) {
-				ferr = fmt.Errorf("%s belongs to another account than the node's folder: delete it yourself", name)
+				ferr = fmt.Errorf("%s belongs to another account than the data directory: delete it yourself", name)
 			}
 			if ferr == nil {
 				ferr = errors.Join(blank(f), os.Remove(name))
@@ -304,7 +304,7 @@ func end(ctx context.Context, name string, mode, node int) (lock *os.File, kille
 	}
 	for deadline := time.Now().Add(endTime); !free(); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) || ctx.Err() != nil {
-			return lock, killed, errors.Join(err, errors.New("a process still has the folder open: switch the machine off"))
+			return lock, killed, errors.Join(err, errors.New("a process still has the data directory open: switch the machine off"))
 		}
 	}
 	return lock, killed, err

@@ -35,20 +35,20 @@ import (
 // Errors of a node's folder. Each has a message that says what to type next.
 var (
 	// ErrNotInitialised means that the folder holds no node.
-	ErrNotInitialised = errors.New("no node in this folder; run `outrider init` first")
+	ErrNotInitialised = errors.New("no node in this data directory; run `outrider init` first")
 	// ErrStateLost means that the folder holds what only its state file opens.
-	ErrStateLost = errors.New("this folder holds keys or messages of a node, but its state file is missing; restore it from a backup, or use another --dir")
+	ErrStateLost = errors.New("this data directory holds keys or messages of a node, but its state file is missing; restore it from a backup, or use another --dir")
 	// ErrInitialised means that the folder already holds a node.
-	ErrInitialised = errors.New("this folder already holds a node; `outrider up` starts it")
+	ErrInitialised = errors.New("this data directory already holds a node; `outrider up` starts it")
 	// ErrNoNetwork means that the node belongs to no network yet.
 	ErrNoNetwork = errors.New("this node belongs to no network yet; run `outrider network create NAME` or `outrider join`")
 	// ErrHasNetwork means that the node already belongs to a network.
 	ErrHasNetwork = errors.New("this node already belongs to a network")
 	// ErrRunning means that a running node has the folder open.
-	ErrRunning = errors.New("a node is already running on this folder; stop it, or use another --dir")
+	ErrRunning = errors.New("a node is already running on this data directory; stop it, or use another --dir")
 	// ErrAtWork means that another process has the folder open, which answers
 	// nobody.
-	ErrAtWork = errors.New("another outrider command is at work on this folder, or a node is starting or stopping; try again in a moment")
+	ErrAtWork = errors.New("another outrider command is using this data directory, or a node is starting or stopping; try again in a moment")
 )
 
 // A Home is a node's folder, opened by this process alone.
@@ -234,7 +234,7 @@ func (h *Home) Path(elem ...string) string {
 func (h *Home) load() error {
 	raw, _, err := keep.Read(h.Place("state"), checkState, h.shelf)
 	if errors.Is(err, keep.ErrDamaged) {
-		return fmt.Errorf("home: read state: %v; restore %s from a backup, or remove the folder and join again", err, h.Path("state"))
+		return fmt.Errorf("home: read state: %v; restore %s from a backup, or remove the data directory and join again", err, h.Path("state"))
 	}
 	if err != nil {
 		return fmt.Errorf("home: read state: %v", err)

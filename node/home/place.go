@@ -59,7 +59,7 @@ var ErrReplaced = errors.New("the data directory has changed since the node star
 func (h *Home) Present() error {
 	is, err := os.Stat(h.Path("lock"))
 	if err != nil {
-		return fmt.Errorf("the node's folder is gone: its disk was taken away, or it was removed (%v)", errors.Unwrap(err))
+		return fmt.Errorf("the data directory is gone: its disk was taken away, or it was removed (%v)", errors.Unwrap(err))
 	}
 	was, err := h.lock.Stat()
 	if err != nil || !os.SameFile(is, was) {

@@ -7,7 +7,7 @@
 //
 // Names begin with outrider_, units are base units. Labels tell classes of
 // link, precedences and reasons; no label ever tells a node, a user, a room or
-// an address. Metrics of single neighbours belong to `outrider links` and
+// an address. Metrics of single neighbours belong to `outrider node links` and
 // `outrider top`, which only the operator can ask.
 //
 // The text is Prometheus' exposition format 0.0.4, written here: the library adds

@@ -252,10 +252,10 @@ func (r *archiver) begin(ctx context.Context, fresh bool) error {
 	have := r.j.Head()
 	switch {
 	case have.N < known.N && have.N == 0:
-		return &failure{exit: exitFault, code: "empty_folder", message: fmt.Sprintf("the folder is empty, and the node knows of %d records", known.N),
+		return &failure{exit: exitFault, code: "empty_folder", message: fmt.Sprintf("the directory is empty, and the node knows of %d records", known.N),
 			hint: "is its disk mounted? --fresh begins a new archive"}
 	case have.N < known.N, have.N == known.N && have.Hash != known.Hash:
-		return &failure{exit: exitFault, code: "other_archive", message: fmt.Sprintf("the folder ends with record %d and is not the archive of %d records that the node knows of", have.N, known.N),
+		return &failure{exit: exitFault, code: "other_archive", message: fmt.Sprintf("the directory ends with record %d and is not the archive of %d records that the node knows of", have.N, known.N),
 			hint: "`outrider archive verify` says what is missing; --fresh begins a new archive"}
 	}
 	if n := r.j.Healed(); n > 0 && !r.a.json {

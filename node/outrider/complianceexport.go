@@ -65,7 +65,7 @@ FILE.participants.json maps them to users.`,
 			case !o.folder() && o.format != "jsonl" && o.format != "csv":
 				return usageError("--format is eml, html, jsonl or csv, not %q", o.format)
 			case o.folder() && o.to == "":
-				return usageError("--format %s writes a folder: name it with --to", o.format)
+				return usageError("--format %s writes a directory: name it with --to", o.format)
 			case o.bom && o.format != "csv":
 				return usageError("--bom is for --format csv")
 			}
@@ -74,7 +74,7 @@ FILE.participants.json maps them to users.`,
 	}
 	f := c.Flags()
 	o.flags(c)
-	f.StringVar(&o.to, "to", "", "file or folder to write, which must not exist (default standard output)")
+	f.StringVar(&o.to, "to", "", "file or directory to write, which must not exist (default standard output)")
 	f.StringVar(&o.format, "format", "jsonl", "jsonl, csv, eml or html")
 	f.BoolVar(&o.bom, "bom", false, "start CSV with a UTF-8 byte order mark, for Excel")
 	f.BoolVar(&o.all, "all", false, "include records that fail verification")

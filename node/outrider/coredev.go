@@ -191,7 +191,7 @@ func (a *app) coreDesk(ctx context.Context, c coresync.DeskConfig) error {
 	if a.dirFlag != "" && len(c.Servers) == 0 {
 		provisioned, err := coresync.ReadDesk(a.dirFlag)
 		if err != nil {
-			return &failure{exit: exitSetup, code: "no_core", message: trimmed(err), hint: "--dir is the folder of a server that outrider core provision has written"}
+			return &failure{exit: exitSetup, code: "no_core", message: trimmed(err), hint: "--dir must be the directory of a server that outrider core provision has written"}
 		}
 		c = provisioned
 	}

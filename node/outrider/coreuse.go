@@ -46,7 +46,7 @@ func (a *app) coreUse(from string) error {
 	}
 	lines, files, err := coreFolder(a.in, from)
 	if err != nil {
-		return &failure{exit: exitMissing, code: "no_core", message: err.Error(), hint: "name the folder nodes/NAME that outrider core provision has written"}
+		return &failure{exit: exitMissing, code: "no_core", message: err.Error(), hint: "name the directory nodes/NAME that outrider core provision has written"}
 	}
 	if err := asOwner(dir); err != nil {
 		return &failure{exit: exitSetup, code: "no_folder", message: err.Error()}

@@ -170,7 +170,7 @@ func (a *app) showDestroyed(d destroyed) {
 		a.printf("  the archive in %s, which is unencrypted\n", clean(f))
 	}
 	if len(d.Archive) == 0 {
-		a.printf("  the folder of an archive, if one was written on this machine: it is unencrypted\n")
+		a.printf("  the directory of an archive, if one was written on this machine: it is unencrypted\n")
 	}
 	if len(d.Core) > 0 {
 		a.printf("  encrypted messages in the core (%s), until they expire there\n", clean(strings.Join(d.Core, ", ")))

@@ -433,7 +433,7 @@ func existsAlready(path string) error {
 // cannotWrite says why nothing was written to path.
 func cannotWrite(path string, err error) error {
 	if st, serr := os.Stat(filepath.Dir(path)); serr != nil || !st.IsDir() {
-		return &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + filepath.Dir(path), hint: "create it first, or choose another with --output"}
+		return &failure{exit: exitMissing, code: "no_folder", message: "there is no directory " + filepath.Dir(path), hint: "create it first, or choose another with --output"}
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return existsAlready(path)

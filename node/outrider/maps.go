@@ -85,7 +85,7 @@ func (a *app) showMaps(list []wire.Map, none string) {
 func mapFiles(from string) (files []string, folder bool, err error) {
 	info, err := os.Stat(from)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, false, &failure{exit: exitMissing, code: "not_found", message: "there is no file or folder " + from}
+		return nil, false, &failure{exit: exitMissing, code: "not_found", message: "there is no file or directory " + from}
 	}
 	if err != nil || !info.IsDir() {
 		return []string{from}, false, err

@@ -442,7 +442,7 @@ func (a *app) showIssuedList(list []wire.IssuedConfig) {
 		case c.Withdrawn:
 			how, state = "withdrawal", ""
 		case c.Pushed:
-			how, state = "pushed", ""
+			how, state = "mesh", ""
 		case !c.Live:
 			state = "over"
 		}

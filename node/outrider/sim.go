@@ -146,7 +146,7 @@ func (a *app) readFile(path string, read func(io.Reader) error) error {
 			return &failure{exit: exitMissing, code: "no_file", message: err.Error()}
 		}
 		if st, err := f.Stat(); err == nil && st.IsDir() {
-			return errors.Join(usageError("%s is a folder: name the file in it", path), f.Close())
+			return errors.Join(usageError("%s is a directory: name the file in it", path), f.Close())
 		}
 		in = f
 	}

@@ -76,7 +76,7 @@ func TestSimRefuses(t *testing.T) {
 	}{
 		{nil, exitUsage, "--trace"},
 		{[]string{"--trace", "nowhere.csv"}, exitMissing, "nowhere.csv"},
-		{[]string{"--trace", t.TempDir()}, exitUsage, "is a folder"},
+		{[]string{"--trace", t.TempDir()}, exitUsage, "is a directory"},
 		{[]string{"--trace", bad}, exitUsage, `bad.csv: line 2: "gone" is neither up nor down`},
 		{[]string{"--trace", good, "--load", good}, exitUsage, "line 1: no column"},
 		{[]string{"--trace", good, "--rate", "64"}, exitUsage, "64kbit or 8kB/s"},

@@ -189,13 +189,13 @@ func (a *authorities) hour() {
 	}
 	if r.Quiet >= quietHours || !a.sharing() {
 		r.Shared, r.Quiet = sharedOff, 0
-		a.d.Log.Info("the page answers under this node's own authority only: no device needs that of the network any more")
+		a.d.Log.Info("the web app now uses only this node's CA: no device needs the network CA any more")
 	}
 	if r.Shared == a.rec.Shared && r.Quiet == a.rec.Quiet {
 		return
 	}
 	if err := a.save(r); err != nil {
-		a.d.Log.Warn("cannot record whether devices need the network's page authority", "err", err)
+		a.d.Log.Warn("cannot record whether devices need the network CA", "err", err)
 	}
 }
 

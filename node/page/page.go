@@ -66,8 +66,8 @@ func New(d Deps) *Page {
 	p := &Page{d: d, cfg: d.Settings}
 	p.who = authorities{d: d, names: p.names}
 	p.who.load()
-	p.handout = &door{what: "the page's CA is handed out in plain HTTP", move: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
-	p.beside = &door{what: "the page answers on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), log: d.Log, wake: make(chan struct{}, 1)}
+	p.handout = &door{what: "serving the web app's CA certificate over plain HTTP", move: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
+	p.beside = &door{what: "the web app also listens on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), log: d.Log, wake: make(chan struct{}, 1)}
 	return p
 }
 
@@ -216,7 +216,7 @@ func (p *Page) Run(ctx context.Context) error {
 	}
 	if p.who.two() && len(p.outside(p.cfg.NextPort)) > 0 {
 		if err := p.openBeside(); err != nil {
-			p.d.Log.Warn("devices with this node's own certificate cannot open the page yet", "err", err)
+			p.d.Log.Warn("devices with this node's own certificate cannot open the web app yet", "err", err)
 		}
 	}
 	var wait sync.WaitGroup
@@ -224,7 +224,7 @@ func (p *Page) Run(ctx context.Context) error {
 		wait.Go(func() {
 			r := mdns.Responder{Name: wantedName(p.cfg, p.d.ID()), Has: func(name string) { p.local.Store(&name) }, Log: p.d.Log}
 			if err := r.Run(ctx); err != nil && ctx.Err() == nil {
-				p.d.Log.Warn("the page's .local name is not answered to", "err", err)
+				p.d.Log.Warn("cannot answer mDNS queries for the web app's .local name", "err", err)
 			}
 		})
 	}
@@ -247,7 +247,7 @@ var errNoNetwork = errors.New("this node belongs to no network yet")
 
 var errAlone = fmt.Errorf("node: page: %w", &refusal{
 	"the page is served on this machine only, so nobody needs its certificate",
-	`set page.listen = ["127.0.0.1", "0.0.0.0"] in outrider.toml and start the node again`,
+	`run outrider config set page.listen 127.0.0.1 0.0.0.0, and restart the node`,
 })
 
 // A refusal is what cannot be done as things stand, and what to do.

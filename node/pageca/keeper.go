@@ -92,7 +92,7 @@ func (k *Keeper) Certificate(server string, local netip.Addr) (*tls.Certificate,
 		return nil, err
 	}
 	if ok {
-		k.log.Info("page certificate renewed", "until", cert.Leaf.NotAfter.Format(time.DateOnly))
+		k.log.Info("web app certificate renewed", "until", cert.Leaf.NotAfter.Format(time.DateOnly))
 	}
 	if len(k.held) > MaxNames { // names that the page had once
 		clear(k.held)

@@ -16,7 +16,7 @@
 // page.allowed_hosts name. When these change, devices that use the new ones install it
 // again. Some Android releases do not hold an authority to its limits.
 //
-// The network's CA is used where an admin asks for it (outrider page --network-ca on), and
+// The network's CA is used where an admin asks for it (outrider web --network-ca on), and
 // on nodes whose web app was in use before nodes had their own: those answer under it at
 // port 7443, and under their own at 7444, until no device has come with it for 30 days, the
 // admin says off, or a revocation changes the network's secret. Until then any node can

@@ -38,7 +38,7 @@ const (
 var reasons = map[Unclear]string{
 	NoPlace:     "want degrees like 48.13743 11.57549 or N 48° 08.246' E 011° 34.529', or an MGRS reference like 32U PU 91611 34783",
 	LetterO:     "O is west in Spanish, French, Italian and Portuguese, and east in German: write W or E",
-	CommaTwice:  "it can be read in two ways, because the comma can be a decimalComma comma: write points, like 48.5 11.5",
+	CommaTwice:  "it can be read in two ways, because the comma can be a decimal separator: use decimal points, like 48.5 11.5",
 	NoZone:      "the reference has no zone: put it in front, like 32U PU 916 347",
 	OddDigits:   "a reference has as many digits for east as for north, like 32U PU 916 347",
 	OutOfRange:  "latitude comes first and ends at 90, longitude ends at 180",

@@ -48,6 +48,6 @@ func clearChanges(before, after policy.State) (lines []string) {
 		}
 	}
 	only(after, before, "may leave the network IN THE CLEAR, by multicast or to a TAK server")
-	only(before, after, "leaves in the clear no more")
+	only(before, after, "is no longer forwarded unencrypted")
 	return lines
 }

@@ -78,7 +78,7 @@ func (d Desk) ApplyConfig(ctx context.Context, q api.GivenConfig) (api.OpenedCon
 func (d Desk) open(ctx context.Context, q api.GivenConfig) (v policy.Version, k kept, err error) {
 	m := d.Home.Network()
 	if m == nil {
-		return v, k, fmt.Errorf("rules: read config: %w", home.ErrNoNetwork)
+		return v, k, fmt.Errorf("rules: read policy: %w", home.ErrNoNetwork)
 	}
 	frame, err := deeplink.DecodeLink(q.Link)
 	if err != nil {
@@ -89,7 +89,7 @@ func (d Desk) open(ctx context.Context, q api.GivenConfig) (v policy.Version, k 
 		return v, k, err
 	}
 	if err := d.authorise(u); err != nil {
-		return v, k, fmt.Errorf("rules: read config: %w", err)
+		return v, k, fmt.Errorf("rules: read policy: %w", err)
 	}
 	if v.Config, err = policy.Read(u.Config); err != nil {
 		return v, k, err
@@ -143,7 +143,7 @@ func (d Desk) outcome(v policy.Version, k kept) (out api.OpenedConfig, err error
 	m := d.Home.Network()
 	out = api.OpenedConfig{ConfigState: d.stateView(policy.Group{Version: v, Seen: v.Sequence}), Network: m.ID, NetworkName: m.Name, Issuer: fmt.Sprintf("%x", v.Signed.Issuer[:])}
 	if err := d.Rules.admits(v); err != nil {
-		return out, fmt.Errorf("rules: apply config: %w", err)
+		return out, fmt.Errorf("rules: apply policy: %w", err)
 	}
 	before, after := d.Rules.with(k)
 	for _, g := range after.Groups {
@@ -184,12 +184,12 @@ func (d Desk) commonChanges(before, after policy.State) (lines []string) {
 	was, is := before.ComplianceReaders(), after.ComplianceReaders()
 	for _, id := range is {
 		if !slices.Contains(was, id) {
-			lines = append(lines, fmt.Sprintf("%s reads along: everything said from now on is archived", d.nameOf(id)))
+			lines = append(lines, fmt.Sprintf("%s is the archive user: all messages are archived from now on", d.nameOf(id)))
 		}
 	}
 	for _, id := range was {
 		if !slices.Contains(is, id) {
-			lines = append(lines, fmt.Sprintf("%s no longer reads along", d.nameOf(id)))
+			lines = append(lines, fmt.Sprintf("%s no longer archives messages", d.nameOf(id)))
 		}
 	}
 	return append(lines, roomChanges(before, after)...)

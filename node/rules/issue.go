@@ -58,7 +58,7 @@ func (d Desk) loadIssued() (f issuedFile, err error) {
 		err = identity.Unmarshal(raw, &f)
 	}
 	if err != nil {
-		return f, fmt.Errorf("rules: read the list of issued configs: %w; restore %s from a backup: without it a number could be given twice", err, d.Home.Path(issuedName))
+		return f, fmt.Errorf("rules: read the list of issued policies: %w; restore %s from a backup: without it a version number could be used twice", err, d.Home.Path(issuedName))
 	}
 	return f, nil
 }
@@ -80,7 +80,7 @@ func (d Desk) addIssued(c issuedConfig) error {
 	}
 	raw, err := identity.Marshal(f)
 	if err != nil {
-		return fmt.Errorf("rules: list of issued configs: %w", err)
+		return fmt.Errorf("rules: list of issued policies: %w", err)
 	}
 	return d.Home.Keep(issuedName, raw)
 }
@@ -105,14 +105,14 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	m := d.Home.Network()
 	switch {
 	case m == nil:
-		return out, fmt.Errorf("rules: issue config: %w", home.ErrNoNetwork)
+		return out, fmt.Errorf("rules: issue policy: %w", home.ErrNoNetwork)
 	case !d.Home.IsAdmin():
-		return out, fmt.Errorf("rules: issue config: %w", api.ErrNotAdmin)
+		return out, fmt.Errorf("rules: issue policy: %w", api.ErrNotAdmin)
 	case d.Roster == nil:
-		return out, fmt.Errorf("rules: issue config: %w", ErrNoRootYet)
+		return out, fmt.Errorf("rules: issue policy: %w", ErrNoRootYet)
 	}
 	if err := policy.CheckName(q.Group); err != nil {
-		return out, fmt.Errorf("rules: issue config: %w", err)
+		return out, fmt.Errorf("rules: issue policy: %w", err)
 	}
 	if q.Again {
 		return d.again(q.Group)
@@ -194,10 +194,10 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 	}
 	prev, known, highest := d.previous(issued, q.Group)
 	if q.Withdraw && !known {
-		return c, fmt.Errorf("rules: issue config: group %s has no policy here: %w", q.Group, chat.ErrNotFound)
+		return c, fmt.Errorf("rules: issue policy: group %s has no policy here: %w", q.Group, chat.ErrNotFound)
 	}
 	if !known && len(d.groups(issued)) >= policy.MaxGroups {
-		return c, fmt.Errorf("rules: issue config: a network has at most %d security groups: %w", policy.MaxGroups, chat.ErrInvalid)
+		return c, fmt.Errorf("rules: issue policy: a network has at most %d security groups: %w", policy.MaxGroups, chat.ErrInvalid)
 	}
 	now := d.Clock.Now()
 	c = policy.Config{
@@ -281,11 +281,11 @@ func (d Desk) findUser(who string) (id identity.UserID, err error) {
 	}
 	switch {
 	case err != nil:
-		return id, fmt.Errorf("rules: issue config: %q: %w: %w", who, err, chat.ErrInvalid)
+		return id, fmt.Errorf("rules: issue policy: %q: %w: %w", who, err, chat.ErrInvalid)
 	case len(list) == 0:
-		return id, fmt.Errorf("rules: issue config: nobody called %q is known here; give the user's id: %w", who, chat.ErrNotFound)
+		return id, fmt.Errorf("rules: issue policy: nobody called %q is known here; give the user's id: %w", who, chat.ErrNotFound)
 	case len(list) > 1:
-		return id, fmt.Errorf("rules: issue config: %d users are called %q, give the id (outrider user list): %w", len(list), who, chat.ErrState)
+		return id, fmt.Errorf("rules: issue policy: %d users are called %q, give the id (outrider user list): %w", len(list), who, chat.ErrState)
 	}
 	return list[0], nil
 }
@@ -353,12 +353,12 @@ func (d Desk) again(group string) (out api.IssuedConfig, err error) {
 	for _, c := range list { // the newest first
 		if c.Group == group && c.Link != "" {
 			if !c.Live {
-				return out, fmt.Errorf("rules: issue config: the newest link of group %s can no longer be applied; make a new one: %w", group, chat.ErrState)
+				return out, fmt.Errorf("rules: issue policy: the newest link of group %s can no longer be applied; make a new one: %w", group, chat.ErrState)
 			}
 			return c, nil
 		}
 	}
-	return out, fmt.Errorf("rules: issue config: no link of group %s was issued here: %w", group, chat.ErrNotFound)
+	return out, fmt.Errorf("rules: issue policy: no link of group %s was issued here: %w", group, chat.ErrNotFound)
 }
 
 // Issued lists what was issued here, by group, the newest first.
@@ -370,7 +370,7 @@ func (d Desk) Issued(context.Context) (out []api.IssuedConfig, err error) {
 	for _, c := range f.Configs {
 		v, err := (kept{Raw: c.Raw}).version()
 		if err != nil {
-			return nil, fmt.Errorf("rules: read the list of issued configs: %w", err)
+			return nil, fmt.Errorf("rules: read the list of issued policies: %w", err)
 		}
 		out = append(out, d.issuedView(v.Config, v.Signed, c.Frame))
 	}

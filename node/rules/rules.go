@@ -77,7 +77,7 @@ func Load(h *home.Home, known *roster.Roster, log *slog.Logger) (*Rules, error) 
 		r.known.Seen = map[string]uint64{}
 	}
 	if err := r.refresh(); err != nil { // a full disk keeps no node from starting
-		log.Error("cannot save a pushed policy", "err", err)
+		log.Error("cannot save a policy received over the mesh", "err", err)
 	}
 	return r, nil
 }
@@ -127,7 +127,7 @@ func (r *Rules) Run(ctx context.Context) error {
 		news := r.roster.Changed()
 		err := r.refresh()
 		if err != nil && !told {
-			r.log.Error("cannot save a pushed policy", "err", err)
+			r.log.Error("cannot save a policy received over the mesh", "err", err)
 		}
 		told = err != nil
 		select {

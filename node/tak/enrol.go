@@ -79,7 +79,7 @@ func (b *Bridge) grant(ctx context.Context, e api.NewTAKClient) (grant, error) {
 		return grant{}, &refusal{chat.ErrAmbiguous, "several users of this node have that name: use the id", "outrider status lists the users of this node"}
 	}
 	if len(found) == 0 {
-		return grant{}, &refusal{chat.ErrNotFound, "no user of that name has their keys on this node", "outrider status lists the users of this node; enroll others where they live"}
+		return grant{}, &refusal{chat.ErrNotFound, "no user of that name has their keys on this node", "outrider status lists the users of this node; enrol other users on their own nodes"}
 	}
 	who := found[0]
 	sealed, err := b.node.Users.Keystore(who.User)

@@ -111,7 +111,7 @@ func userIDs(people []atak.PersonID) ([]identity.UserID, error) {
 	for i, p := range people {
 		var err error
 		if ids[i], err = identity.ParseUserID(string(p)); err != nil {
-			return nil, &atak.Forbidden{Rule: "one of its contacts is nobody of this network"}
+			return nil, &atak.Forbidden{Rule: "one of its contacts is not a user of this network"}
 		}
 	}
 	return ids, nil

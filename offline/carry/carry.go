@@ -20,17 +20,17 @@ import (
 // Errors that callers distinguish.
 var (
 	// ErrForeign: the folder belongs to another network.
-	ErrForeign = errors.New("carry: the folder holds bundles of another network")
+	ErrForeign = errors.New("carry: the USB drive holds bundles of another network")
 	// ErrNotMedium: there are files, but not those of a medium.
-	ErrNotMedium = errors.New("carry: not a carry folder, or its label is damaged")
+	ErrNotMedium = errors.New("carry: the USB drive has no Outrider data, or its label is damaged")
 	// ErrBusy: another process uses the folder.
-	ErrBusy = errors.New("carry: another program uses the folder")
+	ErrBusy = errors.New("carry: another program is using the USB drive")
 	// ErrFull: no space is left. Nothing of the call was kept.
-	ErrFull = errors.New("carry: the medium is full")
+	ErrFull = errors.New("carry: the USB drive is full")
 	// ErrBroken: a write failed; nothing more is promised until it is opened anew.
-	ErrBroken = errors.New("carry: the medium failed; take it out, put it in again and repeat")
+	ErrBroken = errors.New("carry: the USB drive failed; unplug it, plug it in and try again")
 	// ErrNotFound: no such bundle, purge record, leaf or proof here.
-	ErrNotFound = errors.New("carry: not on the medium")
+	ErrNotFound = errors.New("carry: not on the USB drive")
 	// ErrVerify: a leaf or proof does not fit its root.
 	ErrVerify = errors.New("carry: does not verify")
 )

@@ -68,12 +68,12 @@ var (
 	ErrMalformed = errors.New("malformed record")
 	// ErrNoFolder: the folder is not there. It is not made unasked: its disk
 	// may only be unmounted.
-	ErrNoFolder = errors.New("the archive folder is not there")
+	ErrNoFolder = errors.New("the archive directory does not exist")
 	// ErrOtherMount: the attachments would lie on another file system than
 	// the journal, and nobody said so.
-	ErrOtherMount = errors.New("the attachments lie on another file system")
+	ErrOtherMount = errors.New("the attachments are on another file system")
 	// ErrElsewhere: the copies of files lie in a folder that was not named.
-	ErrElsewhere = errors.New("the attachments folder must be specified")
+	ErrElsewhere = errors.New("the attachments directory must be specified")
 	// ErrBusy: another program writes this archive.
 	ErrBusy = errors.New("another program writes this archive")
 	// ErrDamaged: the end of the journal is not what was written.

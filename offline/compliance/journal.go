@@ -145,7 +145,7 @@ func (o *Options) folders() error {
 	}
 	same, err := sameDevice(dir, o.Attachments)
 	if err == nil && !same {
-		err = fmt.Errorf("%w than the journal: name the folder with --attachments if that is meant", ErrOtherMount)
+		err = fmt.Errorf("%w than the journal: name the directory with --attachments if that is meant", ErrOtherMount)
 	}
 	return err
 }

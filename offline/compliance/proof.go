@@ -113,7 +113,7 @@ const lookAround = 64
 // and made everything behind it anew is found at that place.
 func (v *verifier) compare(n uint64, m Mark) (named bool) {
 	if v.wasRemoved(n, n) {
-		v.spoil(FindLeftover, v.at, n, "record %d stands here, though its removal was signed: the removal was interrupted, and `outrider archive prune` ends it, or somebody has put it back", n)
+		v.spoil(FindLeftover, v.at, n, "record %d is present, though its removal was signed: the removal was interrupted, and `outrider archive prune` ends it, or somebody has put it back", n)
 	}
 	want := v.rep.Head.N + 1
 	if n < want { // out of order, or there twice, as chain says
@@ -140,7 +140,7 @@ func (v *verifier) compare(n uint64, m Mark) (named bool) {
 	for k := uint64(1); k <= lookAround; k++ {
 		if is, ok := v.mark(v.expect + k); ok && is == m {
 			if first := v.expect + uint64(v.foreign); k > uint64(v.foreign) {
-				v.find(FindGap, v.at, 0, "records %d to %d were taken out before this line, and the chain was made to fit again", first, v.expect+k-1)
+				v.find(FindGap, v.at, 0, "records %d to %d were taken out before this line, and the hash chain was recomputed", first, v.expect+k-1)
 			}
 			v.expect, v.foreign = v.expect+k+1, 0
 			return true
@@ -149,7 +149,7 @@ func (v *verifier) compare(n uint64, m Mark) (named bool) {
 			continue
 		}
 		if is, ok := v.mark(v.expect - k); ok && is == m {
-			v.find(FindChanged, v.at, 0, "%d records were put in before this line, and the chain was made to fit again", k)
+			v.find(FindChanged, v.at, 0, "%d records were put in before this line, and the hash chain was recomputed", k)
 			v.expect, v.foreign = v.expect-k+1, 0
 			return true
 		}
@@ -169,7 +169,7 @@ func (v *verifier) prove() {
 			v.rep.Proof = &Proof{N: s.N, At: s.At, Clock: s.Clock, By: s.by}
 			v.unnamed, v.proven = nil, v.found()
 		default:
-			v.remade(s.N, "the reader signed")
+			v.remade(s.N, "the archive user signed")
 		}
 	}
 }
@@ -192,7 +192,7 @@ func (v *verifier) remade(n uint64, who string) {
 	list := v.unnamed[:i]
 	switch {
 	case len(list) > 0:
-		text := "%s another record %d: one of the records %d to %d was changed and the chain made to fit again; which one cannot be told"
+		text := "%s another record %d: one of the records %d to %d was changed and the hash chain recomputed; which one cannot be told"
 		if explained {
 			text = "%s another record %d: whether one of the records %d to %d was changed, too, cannot be told"
 		}

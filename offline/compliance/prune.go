@@ -299,7 +299,7 @@ func (j *Journal) copyNamed(r *Record) (string, error) {
 		return "", nil
 	}
 	if err == nil && filepath.Dir(path) != j.o.Attachments {
-		err = fmt.Errorf("%w: the copies of files lie in %s", ErrElsewhere, filepath.Dir(path))
+		err = fmt.Errorf("%w: the attachments are in %s", ErrElsewhere, filepath.Dir(path))
 	}
 	return path, err
 }

@@ -148,10 +148,10 @@ func (v *verifier) take(l journalLine) error {
 	v.at = l.place
 	switch l.state {
 	case torn:
-		v.find(NoteTorn, v.at, 0, "the last line is cut: a power cut tore it, or the folder was copied while it was written; it was never acknowledged, and the next start takes it away")
+		v.find(NoteTorn, v.at, 0, "the last line is cut: a power cut tore it, or the directory was copied while it was written; it was never acknowledged, and the next start takes it away")
 		return nil
 	case repeated:
-		v.find(NoteRepeated, place{file: l.file}, 0, "this file begins as one before it: the folder was copied while a new file was begun; it was passed over")
+		v.find(NoteRepeated, place{file: l.file}, 0, "this file begins as one before it: the directory was copied while a new file was begun; it was passed over")
 		return nil
 	}
 	r, err := Parse(l.text)
@@ -199,17 +199,17 @@ func (v *verifier) chain(r *Record) (next bool) {
 	case !v.begun:
 		v.find(FindBeginning, v.at, 0, "the archive begins with record %d: %d before it are missing, and nobody signed their removal; they were taken away, or are kept elsewhere", at, at-1)
 	case at < want && slices.ContainsFunc(v.gaps, func(g Range) bool { return g.From <= at && at <= g.To }):
-		v.find(FindDouble, v.at, at, "record %d stands here behind record %d", at, v.rep.Head.N)
+		v.find(FindDouble, v.at, at, "record %d is out of order: it follows record %d", at, v.rep.Head.N)
 		return false
 	case at < want:
-		v.spoil(FindDouble, v.at, at, "record %d stands here again, behind record %d", at, v.rep.Head.N)
+		v.spoil(FindDouble, v.at, at, "record %d is repeated after record %d", at, v.rep.Head.N)
 		return false
 	case at > want && v.at.line == 1:
-		v.find(FindGap, v.at, 0, "records %d to %d are missing before this file: a file was taken away, or the folder was copied while a new one was begun; then copy it again", want, at-1)
+		v.find(FindGap, v.at, 0, "records %d to %d are missing before this file: a file was taken away, or the directory was copied while a new one was begun; then copy it again", want, at-1)
 	case at > want:
 		v.find(FindGap, v.at, 0, "records %d to %d are missing before this line", want, at-1)
 	case v.named:
-		v.find(FindChanged, v.at, at, "record %d does not stand on the line before it any more; what both say is as it was signed", at)
+		v.find(FindChanged, v.at, at, "record %d no longer matches the hash of the line before it; the content of both is as it was signed", at)
 	default:
 		v.spoil(FindChanged, v.last, want-1, "record %d is not the one that was written", want-1)
 	}
@@ -242,7 +242,7 @@ func (v *verifier) end() {
 		return
 	}
 	if s := v.newest(); s != nil && s.N > last {
-		v.find(FindEnd, at, 0, "the archive ends with record %d, and the archive user signed %d of them on %s: the last ones were taken away, or the folder was copied while it was written; then copy it again",
+		v.find(FindEnd, at, 0, "the archive ends with record %d, and the archive user signed %d of them on %s: the last ones were taken away, or the directory was copied while it was written; then copy it again",
 			last, s.N, s.At.Format(time.RFC3339))
 	}
 }

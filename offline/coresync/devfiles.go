@@ -34,7 +34,7 @@ func validName(name string) bool {
 }
 
 // ErrNoDev: there is no development core in the folder.
-var ErrNoDev = errors.New("coresync: there is no development core in this folder")
+var ErrNoDev = errors.New("coresync: there is no development core in this directory")
 
 // devState is dev.json.
 type devState struct {

@@ -27,9 +27,9 @@ const (
 
 // Errors of Provision.
 var (
-	ErrInTheWay = errors.New("coresync: the folder is there already and not empty; nothing is overwritten")
+	ErrInTheWay = errors.New("coresync: the directory exists and is not empty; nothing is overwritten")
 	ErrPlan     = errors.New("coresync: this cannot be a core")
-	ErrNoCore   = errors.New("coresync: there is no provisioned core in this folder")
+	ErrNoCore   = errors.New("coresync: there is no provisioned core in this directory")
 )
 
 // A Plan is a core to provision.
@@ -345,5 +345,5 @@ func (p *Provisioned) Next() (steps []string) {
 		steps = append(steps, fmt.Sprintf("On %s: install the package outrider-core, copy the files of %s into /var/lib/outrider-core, open %s.", s.Host, s.Name, ports))
 	}
 	return append(steps, "There: systemctl enable --now outrider-core outrider-core-desk",
-		"On each node, with its folder from nodes: outrider core use nodes/NAME, then start it again. There outrider core status tells how it stands.")
+		"On each node, with its directory from nodes: outrider core use nodes/NAME, then restart it. Check the connection with outrider core status.")
 }

@@ -10,9 +10,9 @@ import (
 func (p *Provisioned) serverConf(i int) string {
 	s := p.state.Servers[i]
 	conf := fmt.Sprintf(`# A server of an Outrider core, written by "outrider core provision".
-# Start it in this folder: nats-server -c nats-server.conf
-# It must be nats-server 2.14 or later: the desk resets consumers, which older
-# ones cannot.
+# Start it in this directory: nats-server -c nats-server.conf
+# It must be nats-server 2.14 or later: the core service resets consumers, which
+# older ones cannot.
 
 server_name: %q
 listen: %q
@@ -30,7 +30,7 @@ tls {
 # The largest message is a chunk of a file: 525 kB.
 max_payload: 1MB
 
-# Only whole messages are signs of life, and one takes minutes on a thin line.
+# Only whole messages are signs of life, and one takes minutes on a slow link.
 # With less than these, such a connection ends before anything has arrived.
 ping_interval: "30s"
 ping_max: 2
@@ -40,8 +40,8 @@ jetstream {
   store_dir: "data"
   domain: core
   max_mem: 256MB
-  # What the desk may fill, and a tenth for the servers' own records. Each server
-  # keeps everything.
+  # What the core service may fill, and a tenth for the servers' own records. Each
+  # server keeps everything.
   max_file: %dGB
   # What a node was told is stored survives a power cut. By itself the server
   # writes to the disk every 2 minutes and would lose that much.
@@ -63,7 +63,7 @@ include "accounts.conf"
 # own, so that no node's certificate opens it: who is in here may do anything.
 cluster {
   name: core
-  # Nodes know the servers by their settings: no news of them on thin lines.
+  # Nodes know the servers by their settings: do not advertise them over slow links.
   no_advertise: true
   listen: %q
   routes: [
@@ -92,9 +92,9 @@ func listenOn(host string, port int) string {
 	return net.JoinHostPort(host, fmt.Sprint(port))
 }
 
-const accountsHead = `Who may do what, written by "outrider core provision". The same file lies on all
+const accountsHead = `Who may do what, written by "outrider core provision". The same file is on all
 servers. After a change: systemctl reload outrider-core, or nats-server --signal reload.
-A node may put mail into any mailbox, and read those that the desk gives it. No
+A node may put mail into any mailbox, and read those that the core service gives it. No
 wildcards, no streams, no other node's files.`
 
 // readme tells whoever carries the folder what to do.
@@ -104,7 +104,7 @@ func (p *Provisioned) readme() string {
 	for i, step := range p.Next() {
 		fmt.Fprintf(&b, "%d. %s\n", i+1, step)
 	}
-	b.WriteString("\nKeep the folder home: it has the keys of both CAs, and a backup key for a server to come.\n" +
-		"Nobody needs them on a server or a node.\n\nAnother node: outrider core provision add NAME --dir THIS-FOLDER\n")
+	b.WriteString("\nKeep the directory home: it has the keys of both CAs, and a backup key for a server to come.\n" +
+		"Nobody needs them on a server or a node.\n\nAnother node: outrider core provision add NAME --dir THIS-DIRECTORY\n")
 	return b.String()
 }

@@ -182,7 +182,7 @@ func checkFrame(frame []byte) error {
 	case len(frame) > MaxFrame:
 		return fmt.Errorf("%d bytes exceed %d: %w", len(frame), MaxFrame, ErrTooLarge)
 	case len(frame) < len(magic) || string(frame[:2]) != magic[:2]:
-		return fmt.Errorf("no config link: %w", ErrDamaged)
+		return fmt.Errorf("not a policy link: %w", ErrDamaged)
 	case string(frame[:len(magic)]) != magic:
 		return ErrVersion
 	case len(frame) <= overhead:

@@ -135,7 +135,7 @@ func parseUpdate(f Frame) (u Update, err error) {
 		return Update{}, err
 	}
 	if u.Config.Issuer != u.Admin.Key.ID() {
-		return Update{}, fmt.Errorf("deeplink: read update: a config by somebody else than the frame: %w", ErrIssuer)
+		return Update{}, fmt.Errorf("deeplink: read update: the policy and the link have different issuers: %w", ErrIssuer)
 	}
 	return u, nil
 }

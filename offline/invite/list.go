@@ -83,7 +83,7 @@ func Read(raw []byte, check func(name string) error) ([]Person, error) {
 	case len(rows) == 0:
 		return nil, errors.New("it has no names")
 	case len(rows) > MaxPeople:
-		return nil, fmt.Errorf("it has %d names, at most %d are taken at once", len(rows), MaxPeople)
+		return nil, fmt.Errorf("it has %d names, the limit is %d", len(rows), MaxPeople)
 	}
 	var people []Person
 	var faults []error

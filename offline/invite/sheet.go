@@ -24,7 +24,7 @@ type Sheet struct {
 // opening begins a file of sheets. It needs no end, so a sheet is whole as soon as it is
 // written, and a later run goes on in the same file.
 const opening = `<!doctype html>
-<html lang="en"><meta charset="utf-8"><title>Outrider: sheets for joining</title>
+<html lang="en"><meta charset="utf-8"><title>Outrider invitations</title>
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'">
 <style>
 @page { margin: 12mm }
@@ -41,12 +41,12 @@ svg { float: right; width: 100mm; height: 100mm; margin-left: 4mm }
 
 var page = template.Must(template.New("").Parse(`<article><section>{{.Code}}
 <h1>{{.Name}}</h1>
-<p>Your link to the network {{.Network}}. It is good until {{.Expires.UTC.Format "2006-01-02 15:04 UTC"}}, and for you alone.
+<p>Your link to the network {{.Network}}. It is valid until {{.Expires.UTC.Format "2006-01-02 15:04 UTC"}}, and for you alone.
 <p>Take a photo of the code. On your node, type:<br><code>outrider join --file photo.jpg</code>
 <p>It asks for the password from the other half of this sheet.
 <p class="link">{{.Link}}</p>
 </section><section>
-<p>Cut here. Hand this half over apart from the other: who has both can join.
+<p>Cut here. Deliver the two halves separately: anyone with both can join.
 <h1>{{.Name}}</h1>
 <p>The password of your link:
 <p class="words">{{.Password}}</p>

@@ -262,7 +262,7 @@ func CheckName(s string) error {
 		ok = ok && (r >= 'a' && r <= 'z' || r >= '0' && r <= '9' || r == '-')
 	}
 	if !ok {
-		return fmt.Errorf("a group's name has 1 to %d small letters, digits and hyphens: %w", MaxName, ErrMalformed)
+		return fmt.Errorf("a group's name has 1 to %d lowercase letters, digits and hyphens: %w", MaxName, ErrMalformed)
 	}
 	return nil
 }

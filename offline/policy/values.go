@@ -220,7 +220,7 @@ func endings(at func(*Config) *string) field {
 			return len(e) > 16 || e == All || e == None || strings.Trim(e, "abcdefghijklmnopqrstuvwxyz0123456789") != ""
 		}
 		if text != None && (len(list) == 0 || len(list) > MaxPreviewTypes || slices.ContainsFunc(list, odd)) {
-			return "", fmt.Errorf("give up to %d endings of letters and digits, such as jpg,png, or all, or none", MaxPreviewTypes)
+			return "", fmt.Errorf("give up to %d file extensions of letters and digits, such as jpg,png, or all, or none", MaxPreviewTypes)
 		}
 		return strings.Join(titles(list), ","), nil
 	}

@@ -32,7 +32,7 @@ func (o *object) parseConfig() (err error) {
 		return err
 	}
 	if o.config.Handout != identity.Pushed {
-		return fmt.Errorf("a config that was handed out, not pushed: %w", identity.ErrRole)
+		return fmt.Errorf("a policy that was exported, not sent over the mesh: %w", identity.ErrRole)
 	}
 	o.placeConfig()
 	return nil

@@ -26,7 +26,7 @@ func (l Line) NewPassword() ([]byte, error) {
 	case strings.TrimSpace(l.text) != l.text:
 		return nil, fmt.Errorf("it begins or ends with a space, which is invisible: remove it")
 	case strings.Contains(l.text, "\t"):
-		return nil, fmt.Errorf("it holds a tab, which pages and phones cannot type: put a space there")
+		return nil, fmt.Errorf("it holds a tab, which cannot be typed in a browser: put a space there")
 	}
 	before := rune(0)
 	for _, r := range l.text {

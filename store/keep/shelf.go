@@ -184,7 +184,7 @@ func ReadRottenInto(buf []byte, path string) (raw []byte, holes int, err error) 
 		return nil, 0, err
 	}
 	if info.IsDir() {
-		return nil, 0, fmt.Errorf("%s is a folder", filepath.Base(path))
+		return nil, 0, fmt.Errorf("%s is a directory", filepath.Base(path))
 	}
 	if raw = buf[:cap(buf)]; int64(len(raw)) < info.Size() {
 		raw = make([]byte, info.Size())

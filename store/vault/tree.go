@@ -181,7 +181,7 @@ func (v *Vault) damaged(err error, atMost int, salvage bool) error {
 		return err
 	}
 	if !salvage {
-		return fmt.Errorf("%w: restore the folder from a backup made while the vault was closed, or open it with salvage, without the at most %d secrets in that page", err, atMost)
+		return fmt.Errorf("%w: restore the directory from a backup made while the vault was closed, or open it with salvage, without the at most %d secrets in that page", err, atMost)
 	}
 	v.log.Error("store: vault: left out a damaged page", "err", err)
 	v.shelf.LoseOpen(v.path(pagesName), fmt.Sprintf("a page and its copy are damaged: at most %d keys are lost, and with them what they open", atMost))

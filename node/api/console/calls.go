@@ -59,7 +59,7 @@ func (c *Console) body(r *http.Request) (in wire.AdminAct, err error) {
 		return in, invalid("a password has at most %d bytes, a name %d", maxPassword, maxWho)
 	}
 	if in.DryRun && r.URL.Path != "/v1/admin/revocations" {
-		return in, invalid("this call has no dry_run")
+		return in, invalid("this endpoint has no dry_run")
 	}
 	return in, nil
 }

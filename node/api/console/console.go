@@ -143,7 +143,7 @@ func invalid(format string, args ...any) *wire.Error {
 
 var (
 	errNoSession = refuse(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token was revoked", "log in again at /admin/")
-	errNotHere   = refuse(http.StatusForbidden, "operator_only", "an admin's session or token does not reach this call", "use the outrider command on the node itself")
+	errNotHere   = refuse(http.StatusForbidden, "operator_only", "an admin's session or token is not valid for this endpoint", "use the outrider command on the node itself")
 	errPlain     = refuse(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider web` prints")
 	errUnmeant   = refuse(http.StatusForbidden, "missing_header", "the request lacks Origin, or the header X-Outrider: 1", "programs use the node's socket")
 )

@@ -57,7 +57,7 @@ func (g Gate) Admit(r *http.Request) error {
 // proxy that would lend them the operator's rights.
 func admitSocket(r *http.Request) error {
 	if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {
-		return forbidden("browsers are served on the page's address, not through the socket")
+		return forbidden("browsers are served on the web app's address, not through the socket")
 	}
 	return nil
 }

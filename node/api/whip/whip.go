@@ -127,7 +127,7 @@ var refusals = []struct {
 	code   string
 	hint   string
 }{
-	{cameras.ErrOff, http.StatusConflict, "cameras_off", "set cameras = true below [calls] in outrider.toml and start the node again"},
+	{cameras.ErrOff, http.StatusConflict, "cameras_off", "run `outrider config set calls.cameras true` and restart the node"},
 	{cameras.ErrToken, http.StatusUnauthorized, "bad_token", "send the token that `outrider camera add` has printed as Authorization: Bearer"},
 	{cameras.ErrGuest, http.StatusForbidden, "not_allowed", ""},
 	{cameras.ErrName, http.StatusBadRequest, "bad_request", ""},

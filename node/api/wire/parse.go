@@ -28,7 +28,7 @@ func Parse(b []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
-		return refuse("the body is not what this call takes: %v", jsonCause(err))
+		return refuse("the body is not what this endpoint takes: %v", jsonCause(err))
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock; until then no certificates are issued here, and nothing expires early"},
 	{"clock_unconfirmed", "nothing has confirmed this node's clock since it started", "nothing is lost; connect GPS or NTP, or compare the clock by hand"},
 	{"config_conflict", "two versions of a group's policy carry one number and differ; the stricter value of each field is in force", "ask the admins whether both are theirs; outrider policy list shows which"},
-	{"config_past_date", "a group's policy in force here is past its date", "it stays in force; ask the admin for a newer one (outrider policy list)"},
+	{"config_past_date", "a security group's active policy has expired", "it stays in force; ask the admin for a newer one (outrider policy list)"},
 	{"config_unverified", "a policy was applied while the clock was not confirmed; its dates are judged again when it is", "connect GPS or NTP"},
 	{"device_ends", "a user's device certificate expires within 30 days", "the user logs in on this node once"},
 	{"disk_failing", "this node cannot write to its disk: no message can be sent, received or marked here", "check the disk (dmesg, df, mount), then restart the node; outrider doctor tells more"},
@@ -20,10 +20,10 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"join_void", "the join link of this node had expired when it was used, so it cannot connect to other nodes", "ask the admin for a new link, then outrider join; what is stored here is kept"},
 	{"members_end", "certificates of users or nodes expire within 30 days, or have expired, and are not renewed automatically", "outrider admit list says whose, and what to do"},
 	{"node_ends", "this node's certificate expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
-	{"page_shared", "this device opened the page under the certificate that all nodes of the network share, and each of them can pose as this page", "open /install/ on the page and install this node's own certificate"},
+	{"page_shared", "this device opened the web app with the CA that all nodes of the network share, so any of them can impersonate it", "open /install/ in the web app and install this node's own certificate"},
 	{"policy_lost", "this node's policies were damaged on its disk: files and positions are refused until they come again", "meet another node; a policy that came by link or file is applied again with outrider policy apply"},
 	{"renewal_off", "no certificate of this network renews itself yet", "type the admin password once: outrider admit renew"},
-	{"store_full", "this node's store is more than 90 % full; messages and files that do not fit are refused", "outrider doctor tells what fills it; raise the limit below [store], or bring the node in range of its messages' recipients"},
+	{"store_full", "this node's store is more than 90 % full; messages and files that do not fit are refused", "outrider doctor tells what fills it; raise store.limit_mb or store.files_limit_mb, or bring the node in range of its messages' recipients"},
 	{"user_ends", "the certificate of a user of this node expires within 30 days", "it is renewed automatically once the admin's node is up; then meet any node, or bring a USB drive from one"},
 }
 

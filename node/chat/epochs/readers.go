@@ -44,8 +44,8 @@ const maxPastReaders = 64
 
 // Errors of judgement. What they refuse waits.
 var (
-	ErrUnarchived    = errors.New("chat: encrypted without the archive user that the network's configuration names")
-	ErrUnknownReader = errors.New("chat: encrypted for an archive user that no configuration known here names")
+	ErrUnarchived    = errors.New("chat: encrypted without the archive user that the network's policy names")
+	ErrUnknownReader = errors.New("chat: encrypted for an archive user that no policy known here names")
 	ErrReaderSends   = errors.New("chat: from an archive user, who may not send")
 )
 

@@ -52,7 +52,7 @@ func Accept(ctx context.Context, rs *Rooms, text string) (c identity.Conversatio
 	case err != nil || r.log.Get(op.Hash) != nil:
 		return c, err
 	case slices.ContainsFunc(op.Parents, func(h room.Hash) bool { return r.log.Get(h) == nil }):
-		return c, &chat.Plain{Text: "this node has not heard all that the admin's answer builds on; give it to the member who asked", Is: chat.ErrRoomState}
+		return c, &chat.Plain{Text: "this node lacks room changes that the admin's answer depends on; give it to the member who asked", Is: chat.ErrRoomState}
 	case r.now.Role(owner) == room.Outside:
 		return c, &chat.Plain{Text: "the new owner is no longer a member", Is: chat.ErrRoomState}
 	}

@@ -43,7 +43,7 @@ func (tk talker) alive(r *history.Record) error {
 	case r.Arch != nil:
 		return chat.ErrReceiveOnly
 	case r.Live():
-		return notNow("a live position gives way to the next; nothing can refer to it")
+		return notNow("a live position is replaced by the next, so nothing can refer to it")
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (tk talker) Edit(ctx context.Context, id chat.MessageID, text string) (chat
 		case !r.Out || r.Type != chat.TypeText:
 			return notNow("only your own texts can be edited")
 		case r.Talk.Ask:
-			return notNow("people acknowledge these very words: recall the message and send another")
+			return notNow("a message that asks for acknowledgement cannot be edited: recall it and send another")
 		case r.Words() == text:
 			return nil
 		}
@@ -181,7 +181,7 @@ func (tk talker) direct(ctx context.Context, of *history.Record, to identity.Use
 
 func (tk talker) React(ctx context.Context, id chat.MessageID, sign string) (chat.Message, error) {
 	if !content.IsReaction(sign) {
-		return chat.Message{}, &chat.Plain{Text: fmt.Sprintf("a reaction is a sign or a word of at most %d bytes, without blanks", content.MaxReaction), Is: chat.ErrInvalid}
+		return chat.Message{}, &chat.Plain{Text: fmt.Sprintf("a reaction is an emoji or a word of at most %d bytes, without spaces", content.MaxReaction), Is: chat.ErrInvalid}
 	}
 	return tk.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
 		var old history.Said
@@ -239,9 +239,9 @@ func (tk talker) AskAgain(ctx context.Context, id chat.MessageID, prec bundle.Pr
 		case err != nil:
 			return err
 		case !r.Out || !r.Talk.Ask:
-			return notNow("only your own message that asks for acknowledgement can go again")
+			return notNow("only your own message that asks for acknowledgement can be resent")
 		case r.Synced:
-			return notNow("it can go again from the device that sent it")
+			return notNow("it can be resent from the device that sent it")
 		}
 		acks, err := p.Remarks.Acks(r)
 		if err != nil {

@@ -76,7 +76,7 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	}
 	name := m.To.Name
 	if m.State == chat.StateDelivered && vw.lifetimes.Lapsed(r) {
-		return chat.Reason{Code: history.ReasonUnread, Text: "its time ran out, and no word has come that " + name + " had read it", Hint: "send it again if it still matters"}
+		return chat.Reason{Code: history.ReasonUnread, Text: "it expired with no confirmation that " + name + " had read it", Hint: "send it again if it still matters"}
 	}
 	if g := vw.rules.Stopped(r); g != "" && (m.State == chat.StateQueued || m.State == chat.StateWaiting) {
 		return chat.Reason{Code: "policy", Text: "the policy of group " + g + " forbids it now", Hint: "it is sent automatically when a newer policy allows it; or recall it"}
@@ -85,7 +85,7 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 		return chat.Reason{Code: "withheld", Text: "the policy of group " + g + " withholds it from " + name, Hint: "nothing to do: " + name + " gets it when a newer policy allows it"}
 	}
 	if u, ok := vw.Cfg.Roster.User(vw.User); ok && u.Frozen && slices.Contains(goesOn, m.State) {
-		return chat.Reason{Code: "frozen", Text: "your join link was used twice: until an administrator decides, nobody opens what you send", Hint: "ask an administrator; it is then sent automatically"}
+		return chat.Reason{Code: "frozen", Text: "your join link was used twice: until an admin resolves the conflict, your messages are rejected", Hint: "ask an admin; it is then sent automatically"}
 	}
 	switch m.State {
 	case chat.StateWaiting:
@@ -105,7 +105,7 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	case chat.StateFailed:
 		return failReason(r.Fail, name)
 	case chat.StateExpired:
-		return chat.Reason{Code: "expired", Text: "its time ran out before it reached " + name, Hint: "send it again if it still matters"}
+		return chat.Reason{Code: "expired", Text: "it expired before it reached " + name, Hint: "send it again if it still matters"}
 	case chat.StateQueued:
 		if c := vw.Cfg.Agent.Contacts(); c.Neighbours == 0 && !c.Core {
 			return chat.Reason{Code: "no_contact", Text: "no other node is in contact", Hint: "move closer, or check the links; it is sent automatically with the next contact"}
@@ -133,15 +133,15 @@ func (vw *views) burned(r *history.Record) bool {
 func (vw *views) incomingReason(r *history.Record) chat.Reason {
 	switch {
 	case vw.lifetimes.Lapsed(r):
-		return chat.Reason{Code: history.ReasonUnread, Text: "expired unread: its time ran out before you read it", Hint: "ask its sender for it if it still matters"}
+		return chat.Reason{Code: history.ReasonUnread, Text: "expired unread: it expired before you read it", Hint: "ask its sender for it if it still matters"}
 	case r.State == chat.StateRecalled:
-		return chat.Reason{Code: "recalled", Text: "the sender took it back", Hint: ""}
+		return chat.Reason{Code: "recalled", Text: "the sender recalled it", Hint: ""}
 	case vw.burned(r):
 		return chat.Reason{Code: "burned", Text: "it was erased after reading, as its sender asked", Hint: ""}
 	case r.Clone:
-		return chat.Reason{Code: "cloned", Text: "two different messages claim one place: the sender's device was copied or rolled back", Hint: "ask the sender by another way, and have the device revoked"}
+		return chat.Reason{Code: "cloned", Text: "two different messages have the same sequence number: the sender's device was copied or rolled back", Hint: "ask the sender over another channel, and have the device revoked"}
 	case r.Late || r.Talk.Edit != nil && r.Talk.Edit.Late:
-		return chat.Reason{Code: "late_author", Text: "its author may write here no more, and dates it before that", Hint: "ask a moderator before you act on it"}
+		return chat.Reason{Code: "late_author", Text: "its sender may no longer write here; the message is dated before that change", Hint: "ask a moderator before you act on it"}
 	case r.File != nil && r.File.Bad:
 		return chat.Reason{Code: "file_bad", Text: "the file is not what its sender announced", Hint: "ask for it again"}
 	case r.File != nil && !r.File.Done:
@@ -153,16 +153,16 @@ func (vw *views) incomingReason(r *history.Record) chat.Reason {
 func failReason(code, name string) chat.Reason {
 	switch code {
 	case history.FailRevoked:
-		return chat.Reason{Code: code, Text: "the certificates of " + name + " were revoked", Hint: "recall the message; ask an administrator"}
+		return chat.Reason{Code: code, Text: "the certificates of " + name + " were revoked", Hint: "recall the message; ask an admin"}
 	case history.FailSelfRevoked:
-		return chat.Reason{Code: code, Text: "your own certificates were revoked: nobody opens it any more", Hint: "ask an administrator"}
+		return chat.Reason{Code: code, Text: "your own certificates were revoked: nobody accepts it any more", Hint: "ask an admin"}
 	case history.FailFull:
 		return chat.Reason{Code: code, Text: "this node has no space for it", Hint: "free space or raise the limit, then retry"}
 	case history.FailUnarchived:
 		return chat.Reason{Code: code, Text: "it was written before this node knew that the network is archived, and is not delivered without the archive",
 			Hint: "retry it, then it is archived too; or recall it"}
 	case history.FailKeyChanged:
-		return chat.Reason{Code: code, Text: name + " has another key than the one that you compared, and nobody can open this any more",
+		return chat.Reason{Code: code, Text: name + " has another key than the one that you verified, and nobody can open this any more",
 			Hint: "verify the new key, then retry: it is encrypted for that one; or recall it"}
 	case history.FailOutside:
 		return chat.Reason{Code: code, Text: "before it could go, you or all whom it was for have left " + name, Hint: "recall it"}

@@ -75,7 +75,7 @@ func (g *Guard) Run(ctx context.Context) error {
 	for first := true; ctx.Err() == nil; first = false {
 		s, err := Load(g.Dir)
 		if err != nil {
-			g.Log.Error("updates and pushed settings are lost: the installed program starts with its file", "err", err)
+			g.Log.Error("updates and remote settings are lost: starting the installed program with outrider.toml", "err", err)
 		}
 		if s.Trial == nil && !first {
 			return nil // the node has ended by itself

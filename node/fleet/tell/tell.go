@@ -25,7 +25,7 @@ var reasons = map[string]string{
 	note.Silent:       "it did not answer",
 	note.NoContact:    "it found no neighbour",
 	note.WrongVersion: "the program is of another version than the package says",
-	note.Interrupted:  "the box went down three times during the trial",
+	note.Interrupted:  "the machine went down three times during the trial",
 	note.Damaged:      "the program is not the one that was signed",
 	note.NoProgram:    "the package has no program for its architecture",
 	note.NoRoom:       "its disk has no space for the program",
@@ -36,7 +36,7 @@ var reasons = map[string]string{
 var updateStates = map[string]string{
 	"waiting": "rollout not started: outrider update start",
 	"running": "goes node by node",
-	"halted":  "halted, since a node went back; outrider update start tries again",
+	"halted":  "halted, since a node rolled back; outrider update start tries again",
 	"stopped": "stopped by an admin",
 	"done":    "all nodes have it",
 }
@@ -145,7 +145,7 @@ func Node(n wire.ListedNode, now time.Time) (lines []string) {
 	}
 	r := n.Report
 	if r == nil {
-		say("report", "none yet: outrider nodes ask")
+		say("report", "none yet: outrider node ask")
 		return lines
 	}
 	say("report", span(now.Sub(r.At.Time))+" old")
@@ -158,7 +158,7 @@ func Node(n wire.ListedNode, now time.Time) (lines []string) {
 	}
 	for _, f := range r.Findings {
 		if say(f.Severity, strings.TrimSpace(f.Sentence+" ("+f.ID+")")); f.Cure != "" {
-			say("  cure", f.Cure)
+			say("  fix", f.Cure)
 		}
 	}
 	return lines
@@ -172,7 +172,7 @@ func Program(p wire.Program) string {
 // Update describes a package.
 func Update(u *wire.Update) []string {
 	if u == nil {
-		return []string{"no package is known here; an admin brings one with: outrider update add"}
+		return []string{"no package is known here; an admin adds one with: outrider update add"}
 	}
 	lines := []string{fmt.Sprintf("version %s: %s", u.Version, cmp.Or(updateStates[u.State], u.State))}
 	for _, p := range u.Programs {

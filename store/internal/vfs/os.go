@@ -81,7 +81,7 @@ func (OS) Remove(name string) error { return os.Remove(name) }
 func (o OS) MkdirAll(dir string) error {
 	if info, err := os.Stat(dir); err == nil {
 		if !info.IsDir() {
-			return fmt.Errorf("%s is not a folder", dir)
+			return fmt.Errorf("%s is not a directory", dir)
 		}
 		return nil
 	}

@@ -32,7 +32,7 @@ type ReplacedError struct{ Since time.Time }
 
 func (e *ReplacedError) Error() string {
 	return "chat: this node was replaced by one restored from its backup on " + e.Since.UTC().Format("2006-01-02 at 15:04 UTC") +
-		" and goes on for it: write there. What is here can be read; nothing was sent"
+		", which is now the active one: send from there. Messages here can still be read; nothing was sent"
 }
 
 // Hint says what to do if it is the other board that is gone.

@@ -92,7 +92,7 @@ func KdfError(err error) error {
 	case errors.Is(err, kdf.ErrBusy):
 		return ErrBusy
 	case errors.Is(err, kdf.ErrDamaged):
-		return fmt.Errorf("the user's keystore is damaged: restore the folder users from a backup: %w", err)
+		return fmt.Errorf("the user's keystore is damaged: restore the directory users from a backup: %w", err)
 	}
 	return err
 }

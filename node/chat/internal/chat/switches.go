@@ -40,10 +40,10 @@ func Apart(rules Policies, people Roster, a, b identity.UserID) string {
 // switchWords is what a switch forbids, by its name.
 var switchWords = map[string]string{
 	"map":            "map objects",
-	"guests":         "writing between these two, of whom one is a guest",
+	"guests":         "messages between these two users, one of whom is a guest",
 	"bots":           "a bot to read what does not mention it",
 	"typing":         "showing who is typing",
 	"audio":          "calls and push-to-talk",
 	"video":          "camera and screen",
-	"other-networks": "writing with other networks",
+	"other-networks": "messaging other networks",
 }
