@@ -8,10 +8,10 @@
 //	data package sent to somebody   <-> file
 //	marker, drawing, route, alert   <-> shared item
 //
-// A client proves itself with a certificate that this node's own CA issued for
-// one user; the certificate also carries the secret that opens the user's
-// keys, so that the node can act for the user while the client is connected,
-// and cannot once it was taken without the client (DESIGN.md).
+// A client authenticates with a certificate that this node's own CA issued for one user.
+// The certificate also carries the secret that unlocks the user's keys. The node can
+// therefore act for the user while the client is connected, but a node captured without
+// the client cannot (DESIGN.md).
 //
 // Guarantees:
 //

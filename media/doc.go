@@ -11,11 +11,10 @@
 //	          -- reveal (key) ---------->
 //	over      <-- end (reason) --------->  over
 //
-// Calls of many are in media/conference.
+// Conferences are in media/conference.
 //
-// Calls is the machine: it does no I/O and reads no clock; what it wants done
-// it returns as effects. It sees commitments and public keys pass and can make
-// nothing of them: the call's keys are agreed by the ends (media/agree), the
-// frames encrypted by them (media/sframe), and media/rtc forwards what it cannot
-// open.
+// Calls is the state machine. It does no I/O, reads no clock, and returns its actions as
+// effects. It sees only commitments and public keys: the endpoints agree on the call's
+// keys (media/agree) and encrypt the frames (media/sframe), and media/rtc forwards the
+// ciphertext.
 package media

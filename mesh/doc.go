@@ -1,12 +1,11 @@
-// Package mesh is the bundle agent: it accepts bundles, keeps them, passes
-// them on when it meets a neighbour, and hands over what is for this node. It
-// has no means to open what it carries.
+// Package mesh is the delay-tolerant networking (DTN) bundle agent. It stores bundles,
+// forwards them to neighbours, and delivers those addressed to this node. It cannot
+// decrypt them.
 //
-// Machine decides everything and touches nothing: Step(now, input) returns
-// outputs. It reads no clock, does no I/O, starts no goroutine, depends on no
-// map order, uses no floating point and draws from a source it is given, so
-// that a simulation with a seed runs the very code of the product. Shell
-// drives it on a node: links, store, timers, calls and subscriptions.
+// Machine is a deterministic state machine: Step(now, input) returns outputs. It reads no
+// clock, does no I/O, starts no goroutine, depends on no map order, uses no floating
+// point and takes randomness from its caller, so a seeded simulation runs the production
+// code. Shell drives it on a node: links, store, timers, calls and subscriptions.
 //
 // What the package promises:
 //
@@ -19,5 +18,5 @@
 //   - Every bundle that is dropped or refused is counted under a reason.
 //   - Memory, queues and what is in flight are bounded; see Limits.
 //
-// PROTOCOL.md is the wire; DESIGN.md says why.
+// PROTOCOL.md specifies the wire protocol, and DESIGN.md has the rationale.
 package mesh

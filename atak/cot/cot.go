@@ -1,15 +1,15 @@
-// Package cot reads and writes Cursor-on-Target events, the unit in which TAK
-// clients tell each other things, in both forms that are on their wires: XML
-// (TAK protocol version 0) and protobuf (version 1).
+// Package cot reads and writes Cursor-on-Target (CoT) events, the messages that TAK
+// clients exchange, in both wire formats: XML (TAK protocol version 0) and protobuf
+// (version 1).
 //
 // Guarantees:
 //
-//   - Reading is bounded: an event has at most MaxEvent bytes, MaxElements
-//     elements and MaxDepth levels; document types and entities of one's own
-//     are refused, so nothing can be blown up by expansion.
-//   - An event that is returned is valid by the rule that ATAK itself applies:
-//     uid, type and how are there, and the point lies on Earth. Heights and
-//     errors that are no numbers are unknown; a time that is none is now.
+//   - Reading is bounded: an event has at most MaxEvent bytes, MaxElements elements and
+//     MaxDepth levels; DTDs and custom entities are rejected, which prevents entity
+//     expansion attacks.
+//   - A returned event passes ATAK's own validation: uid, type and how are present, and
+//     the coordinates are in range. A height or error that is not a number reads as
+//     unknown, and an invalid time as now.
 //   - Attributes and elements of the detail that the package does not know survive:
 //     reading one form and writing another loses none of them.
 //   - Whatever is written can be read back.

@@ -3,11 +3,12 @@
 //
 // Guarantees:
 //
-//   - The port is open only while a password is good.
+//   - The port is open only while a password is valid.
 //   - A password signs one key. The same key gets the same certificate again, for a
 //     client whose answer was lost.
 //   - Passwords and what they stand for are in memory only.
-//   - Of a request only its key counts: the issuer says what the certificate is.
+//   - Only the public key is taken from a certificate request. The issuer sets all other
+//     fields.
 package enrol
 
 import (

@@ -3,11 +3,12 @@
 //
 // Guarantees:
 //
-//   - Nothing leaves unless the feed's settings ask for it and a policy names the
-//     group, both when the gateway hears it and when it leaves.
-//   - What came by a feed does not go back by it, and what a node has sent no node takes in.
-//   - A feed speaks for nobody of the network, and to nobody but its group.
-//   - What a feed costs the mesh is bounded by its settings, whatever it is sent.
+//   - An event is exported only if the feed's settings ask for it and a policy names the
+//     group, both when the gateway receives the event and when it sends it.
+//   - An event never returns through the feed that it came from, and no node imports an
+//     event that a node has exported.
+//   - A feed cannot impersonate a user of the network, and reaches only its group.
+//   - A feed's settings bound its mesh traffic, whatever it receives.
 //
 // The package knows neither users nor the mesh: Node and Group say what it needs.
 package feed

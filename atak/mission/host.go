@@ -1,6 +1,6 @@
-// Package mission serves the missions (Data Sync) of TAK clients from the items that
-// the people of a room keep together. It has no state: each answer is made of the
-// items as they are, so nodes that have the same items give the same answers.
+// Package mission serves TAK missions (Data Sync) from the replicated items of a room. It
+// is stateless: each response is computed from the current items, so nodes with the same
+// items give the same responses.
 //
 // README.md has the spaces and keys, and what becomes of changes on both sides of a partition.
 package mission

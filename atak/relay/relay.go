@@ -1,6 +1,6 @@
-// Package relay is a bridge without a node, for load tools and for trying a client:
-// what one client says the others get. It has the bridge's reader, queues and
-// writer, and no users, no encryption, no mesh and no disk.
+// Package relay is a standalone TAK bridge for load tests and for trying a client. It
+// forwards each client's events to the others with the bridge's reader, queues and
+// writer, but has no users, encryption, mesh or storage.
 package relay
 
 import (

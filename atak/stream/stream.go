@@ -7,7 +7,8 @@
 //   - A reader that keeps up loses nothing and gets everything in order.
 //   - A reader that lags loses positions only: first those that a newer one has
 //     overtaken, then the oldest. Each is counted, and the reader is told.
-//   - Putting never waits. A queue that is full of what may not be dropped ends.
+//   - Enqueuing never blocks. A queue that fills with events that cannot be dropped is
+//     closed.
 package stream
 
 import (

@@ -2,10 +2,10 @@
 // one of them, and relays the encrypted keys that their browsers exchange. It cannot
 // decrypt those keys.
 //
-// No node leads. Each tells the others of its own seats, and each judges every
-// seat for itself: by the signature of its user's device, by the room or the
-// host's pass, and by the policy. FORMAT.md says what nodes tell each other,
-// ../DESIGN.md why.
+// There is no leader. Each node announces its own participants (seats), and validates
+// every participant itself: by the device's signature, by room membership or the host's
+// invitation, and by the policy. FORMAT.md says what nodes tell each other, ../DESIGN.md
+// why.
 package conference
 
 import (

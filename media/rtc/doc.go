@@ -2,10 +2,10 @@
 // between clients and their node, and over the bus between nodes. It is the only
 // package that imports pion.
 //
-// A Server forwards calls of two (Join), conferences (Enter) and the feeds of
-// machines (Publish, Play). In calls the payload is an SFrame that no key of the
-// node opens. A receiver has a fixed number of slots, on which the senders
-// change without a leap in sequence numbers and timestamps. DESIGN.md says why.
+// A Server forwards one-to-one calls (Join), conferences (Enter) and camera streams
+// (Publish, Play). In calls the payload is an SFrame that the node cannot decrypt. A
+// receiver has a fixed number of slots, which switch between senders without a jump in
+// sequence numbers or timestamps. DESIGN.md has the rationale.
 //
 // Guarantees:
 //

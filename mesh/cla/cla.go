@@ -1,5 +1,5 @@
-// Package cla defines the convergence layer: what the agent needs of a way
-// to reach another node, and nothing of how that way works.
+// Package cla defines the convergence layer: the interface between the mesh agent and a
+// transport.
 //
 // A Link is one contact: an ordered, authenticated pipe of frames to one
 // admitted neighbour. It may be cut at any moment, also in the middle of a

@@ -1,7 +1,6 @@
-// Package envelope seals what people write and opens what they receive. It
-// promises that nobody but the devices of an epoch's roster reads a message,
-// that every message is by the device it names, and that a key that was used
-// is gone.
+// Package envelope implements end-to-end encryption. It guarantees that only the devices
+// in an epoch's roster can read a message, that every message is authenticated as coming
+// from the device it names, and that a message key is erased after use.
 //
 // An epoch is a secret shared by a set of devices. It is delivered to each of
 // them in a wrap (HPKE, hybrid KEM) that hides everything, sender and roster
@@ -21,10 +20,10 @@
 //
 // A Keyring holds one device's epochs and chains. The packages around it:
 //
-//	secret    where its secrets lie, and how they are forgotten
+//	secret    storage and erasure of its secrets
 //	prekey    the keys with which others start epochs with the device
-//	content   what a message can say
-//	fileseal  what is too large for a message
+//	content   message bodies
+//	fileseal  file encryption
 //
-// ENVELOPE.md has every byte.
+// ENVELOPE.md specifies the formats.
 package envelope

@@ -1,13 +1,12 @@
-// Package gossip finds out which nodes are around. It runs memberlist (SWIM:
-// probes, suspicion, gossip) on a UDP and a TCP socket of one port, keyed
-// with secrets of the network, and adds what memberlist lacks: entries signed
-// by the nodes they are about, a book of peers that never forgets, a loop
-// that re-joins silent peers for ever and so heals any split, and a gate that
-// makes links down look like links down.
+// Package gossip finds out which nodes are around. It runs memberlist (SWIM: probes,
+// suspicion, gossip) on a UDP and a TCP socket of one port, keyed with secrets of the
+// network, and adds what memberlist lacks: entries signed by the nodes that they
+// describe, a persistent list of known peers, endless retries of silent peers to heal
+// partitions, and a block list that makes blocked nodes appear unreachable.
 //
-// What it says is a hint where a neighbour may be reached. It authorises
-// nothing: whoever has the group key can claim any address, and who connects
-// there must prove a certificate (mesh/cla/p2p).
+// Its results are only hints of where a neighbour may be reached, and authorise nothing.
+// Any holder of the group key can claim any address, so a peer must still present a
+// certificate (mesh/cla/p2p).
 //
 // # Formats
 //

@@ -1,6 +1,6 @@
-// Package identity says who is who in a network: keys, certificates and the
-// root record they hang from, routing tags, and the one CBOR dialect and the
-// one table of labels that every other package uses.
+// Package identity defines a network's keys, certificates, root record and routing tags.
+// It also holds the CBOR encoding rules and the domain separation labels that all other
+// packages use.
 //
 // A network is its root record. Everything else is a chain of compact
 // certificates that ends in it:

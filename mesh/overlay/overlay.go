@@ -1,18 +1,18 @@
-// Package overlay decides which neighbours a node keeps links with: few, however
-// many there are, and so that the network holds together. It does no I/O, reads no
-// clock and uses integers only; the same peers give the same answer on every machine.
+// Package overlay selects the few neighbours with which a node keeps links, so that the
+// network stays connected at any size. It does no I/O, reads no clock and uses integers
+// only; the same peers give the same answer on every machine.
 //
 // All nodes of one LAN are placed on a few rings, each in a different order, which follows
 // from their ids. A node asks for a link with the next one on each ring, and has one from
 // the one before. Nobody has to agree on anything:
 //
-//   - Each ring alone holds all nodes of the LAN together, whoever of them is gone:
-//     the next one takes the place.
-//   - Several rings in unlike orders are a random graph with twice as many links a
-//     node. With four, a third of 1,000 nodes can vanish at once and the rest is
-//     still one piece, but for one in ten such days, on which one node waits until
-//     it has chosen again. Any two nodes are four or five links apart.
-//   - One that comes or goes changes the links of eight others. All others last.
+//   - Each ring alone connects all nodes of the LAN. If a node leaves, its successor
+//     takes its place.
+//   - Several rings in independent orders form a random graph with two links per node and
+//     ring. With four rings, a third of 1,000 nodes can vanish at once and the rest stays
+//     connected, except that in one case of ten a single node is cut off until it selects
+//     again. Any two nodes are four or five links apart.
+//   - A node that joins or leaves changes the links of only eight others.
 //   - A node on two LANs is on the rings of both, so that the only route from one to the
 //     other is always in use.
 //   - One id gets at most one link slot at a node, whatever its ring positions.

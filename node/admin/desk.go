@@ -1,10 +1,11 @@
 // Package admin implements what an admin's node does automatically: it confirms users
 // who have used a join link, and renews certificates before or after they expire.
 //
-// The password unlocks the admin key, which has full authority. While it is typed, the root
-// key certifies the node's own key to renew, and signs the certificates of the years to
-// come (SignAhead). From then on the node renews without a password. What its key can do to
-// a network whose machine was taken is in mesh/identity/IDENTITY.md, section 10.
+// The password unlocks the admin key, which has full authority. While it is typed, the
+// root key certifies the node's own key to renew, and signs the certificates of the years
+// to come (SignAhead). From then on the node renews without a password.
+// mesh/identity/IDENTITY.md, section 10, says what an attacker gains by capturing that
+// key.
 //
 // Invariants:
 //

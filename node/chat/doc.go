@@ -1,5 +1,5 @@
-// Package chat is what users mean by a message: conversations, text, files
-// and locations, who has read what, and why something has not arrived yet.
+// Package chat implements messaging for users: conversations, texts, files and positions,
+// read receipts, and the reasons why a message has not arrived yet.
 //
 // Its types are declared and documented in internal/chat. In users, a Service serves the
 // users hosted on one node: unlocking a user opens the keystore and the vault and yields a
@@ -28,6 +28,6 @@
 // then the mesh. A row whose key did not become durable is unreadable, was
 // never acknowledged to anybody, and is swept when the user unlocks.
 //
-// The package knows neither the agent nor the store nor the roster;
-// Config says what it needs of them.
+// The package does not import the agent, the store or the roster. Config declares the
+// interfaces that it needs.
 package chat

@@ -7,9 +7,8 @@
 // dropped in silence. An empty file is a complete configuration. Reading needs
 // no running node and opens no socket (Check does, to find busy ports).
 //
-// The settings are local to a machine: where it listens, how much it keeps, which
-// kind of link it hears. What a network decides (lifetimes, presets, who may
-// join) travels in signed objects and is no business of this file.
+// Settings are local to a machine: listen addresses, storage limits and the link profile.
+// Network-wide rules (lifetimes, presets, who may join) travel in signed objects instead.
 package config
 
 import (

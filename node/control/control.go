@@ -1,7 +1,7 @@
-// Package control keeps the control objects of a network: who belongs to it, who
-// was revoked, which policies hold. It brings those that this node made into the
-// mesh, has the roster learn what is stored and what arrives, puts each into a new
-// bundle before its bundle dies, and keeps a copy beside the store.
+// Package control manages a network's control objects: certificates, revocations and
+// policies. It publishes those created on this node, applies stored and incoming ones to
+// the roster, republishes each before its bundle expires, and keeps a backup copy outside
+// the store.
 //
 // Invariants:
 //

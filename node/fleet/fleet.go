@@ -3,10 +3,10 @@
 //
 // Invariants:
 //
-//   - A network in which no admin has given an order spends no byte on this.
+//   - Fleet management causes no traffic until an admin issues a command.
 //   - Every node reads all notes, so that any machine can become an admin's.
-//   - What a node does follows from the newest orders and its boot state, at each look.
-//     So notes may come twice, late and in any order.
+//   - A node's actions depend only on the newest commands and its boot state, so notes
+//     may arrive twice, late and in any order.
 //   - Notes are never marked as consumed: the agent tells of them again at each start.
 package fleet
 

@@ -1,11 +1,10 @@
-// Package position knows where the node is and how places relate: the newest
-// fix of a receiver, MGRS references, distance and bearing.
+// Package position provides the node's position from a GPS receiver, MGRS conversion, and
+// distance and bearing.
 //
-// A Source reads a receiver, through gpsd or straight from its serial device
-// (NMEA 0183), for as long as it runs, and connects again whenever it must.
-// It promises that a fix is never older than it says: ages are counted from
-// when the fix was read, by a clock that nobody sets. Lines are bounded, and
-// what is not understood is passed over. Positions are in no log and no error.
+// A Source reads a receiver, through gpsd or straight from its serial device (NMEA 0183),
+// for as long as it runs, and connects again whenever it must. A fix's age is measured
+// from when it was read, by the monotonic clock, so it is never understated. Line length
+// is bounded, and unknown input is skipped. Positions never appear in logs or errors.
 package position
 
 import (

@@ -1,6 +1,6 @@
-// Package reach is who is near and how a node gets to them: its link layers,
-// gossip, the peer book, the operator's gate, the dialler, and the list of who was
-// in contact.
+// Package reach discovers neighbours and connects to them. It holds the transports,
+// gossip, the list of known peers, the operator's block list, the dialler and the contact
+// history.
 //
 // A Seeker looks for the first neighbour of a node that has joined a network and
 // met nobody of it; a Reach serves a node from then on. Neither authorises

@@ -1,8 +1,8 @@
-// Package rewrap keeps control objects alive. They travel in bundles, and a
-// bundle dies when its lifetime is over, after a year at most; who somebody is
-// and who was revoked must be known for longer. So each node puts what still
-// counts into a new bundle in time. All make the same one, and of two bundles
-// with one object the mesh keeps the one with the longer lifetime.
+// Package rewrap republishes control objects before their bundles expire. A bundle lives
+// for a year at most, but certificates and revocations must be known for longer. Each
+// node therefore puts objects that are still valid into a new bundle in time. All nodes
+// create the same bundle, and of two bundles with one object the mesh keeps the one with
+// the longer lifetime.
 package rewrap
 
 import (

@@ -1,13 +1,13 @@
-// Package carry keeps bundles on removable media.
+// Package carry keeps bundles on USB drives and other removable media.
 //
-// A medium acts as a passive node: it holds bundles, purge records and file chunks as a
+// A drive acts as a passive node: it holds bundles, purge records and file chunks as a
 // relay does, can decrypt none of them, and takes part in the mesh while it is plugged in
 // (node: carry.go). This package is its store: files that survive being pulled out at any
 // moment, on file systems as poor as FAT, in a form that CARRY.md describes to whoever
 // wants to read a USB drive without Outrider.
 //
-// A folder serves one network. Nothing in it is secret: bundles are encrypted, and anyone
-// who carries a USB drive learns of them what a relay learns.
+// A directory on the drive serves one network. Nothing in it is secret: bundles are
+// encrypted, and anyone who carries a USB drive learns of them what a relay learns.
 package carry
 
 import (

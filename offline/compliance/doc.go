@@ -1,31 +1,30 @@
 // Package compliance writes and reads the archive of a network's messages.
 //
-// An archive is a folder. Its journal is one JSON object per line (UTF-8, \n):
+// An archive is a directory. Its journal is one JSON object per line (UTF-8, \n):
 //
 //	receivedMessages.log                    what is being written
 //	receivedMessages_20260102T100301.log    full files, by the UTC second they were closed
-//	receivedMessages.seals                  the reader's signatures
+//	receivedMessages.seals                  the archive user's signatures
 //	attachments/attachment_20260102100712044_route.kmz
-//	logbook/                                what the format has no record for: see Book
+//	logbook/                                the audit log: see Book
 //	index/                                  for searches; may be deleted
 //
 // The records are those of the compliance service that archives already read, with
 // the keys in alphabetical order and missing where they do not apply. What
 // Outrider adds stands below the one key x_outrider.
 //
-// msg_ts is the sender's timestamp where that is within an hour of when the message came to
-// a node whose clock is trusted, less the age it was carried with; it is never after it
-// came. Then clock says what that clock is trusted for: ntp if the kernel says that
-// something sets it (NTP, or a daemon that listens to GPS: gnss is never written), peer if
-// a time that an admin signed agrees with it. Without a trusted clock, or with a sender
-// further off, msg_ts is when the message came less its age, and clock is unsynced. sent is
-// the sender's timestamp where msg_ts is not.
+// msg_ts is the sender's timestamp if the node's clock is trusted and that timestamp is
+// within an hour of the arrival time minus the bundle's age. It is never later than the
+// arrival. The field clock then names the source of trust: ntp if the kernel reports a
+// synchronised clock (NTP or a GPS daemon; gnss is never written), or peer if the clock
+// agrees with a time that an admin signed. Otherwise msg_ts is the arrival time minus the
+// age, clock is unsynced, and sent holds the sender's timestamp.
 //
-// A call has two records, its start and its end: its caller tells both in one
-// message when it is over. The start lies before the end by what the caller's
-// clock counted. It has the hashes of its sender's and its receiver's name, in
-// this order, from which an export makes the map beside it. DESIGN.md says what
-// is not written of a call.
+// A call has a start and an end record, both from one message that the caller sends when
+// the call ends. The start time is the end time minus the duration that the caller
+// measured. The start record has the hashes of the sender's and the receiver's name, in
+// that order, from which an export builds its map of participants. DESIGN.md lists what
+// is not recorded.
 //
 // Below x_outrider every record carries its number and the SHA-256 of the line before it,
 // across files: a change, a gap and a removal can be seen (Verify). The archive user's key

@@ -1,20 +1,20 @@
-// Package coresync brings bundles and files to the core and from there, over
-// a backhaul that breaks. The core is a NATS JetStream cluster far away; this
-// package alone knows it. CORE.md is its wire form, DESIGN.md says why.
+// Package coresync exchanges bundles and files with the core over an unreliable backhaul.
+// The core is a remote NATS JetStream cluster, and only this package depends on NATS.
+// CORE.md specifies the protocol, and DESIGN.md has the rationale.
 //
 // Guarantees:
 //
-//   - Whatever Put returned nil for is stored by a majority of the core's
-//     servers. A cut, a server or an edge that dies in between costs a second
-//     sending, of at most the window, and stores nothing twice: the core
-//     refuses a second message of one subject, and that counts as success.
-//   - Nothing is believed because the core says it: a bundle must have the id
-//     it is filed under, a chunk must fit its tree, and its age only grows.
+//   - When Put returns nil, a majority of the core's servers has stored the data. If the
+//     connection, a server or the node fails earlier, at most one window is sent again.
+//     Nothing is stored twice: the core rejects a second message on a subject, and that
+//     counts as success.
+//   - Nothing from the core is trusted: a bundle must have the id that it is stored
+//     under, a chunk must match its Merkle tree, and a bundle's age only grows.
 //   - The core sees tags and ciphertext. It can lose and delay, not read.
 //   - A server that does not show a pinned key gets nothing, ever.
 //
-// An Edge is the node's side. A Desk is the core's own service beside its
-// servers: it lets each node read the mailboxes it names, and no others.
+// An Edge is the node's client. A Desk is the mailbox service that runs beside the core's
+// servers. It lets each node read only the mailboxes that it names.
 package coresync
 
 import (

@@ -1,5 +1,5 @@
-// Package deeplink encrypts signed policyuration under a password and carries it as a link,
-// a QR code or a file: the same bytes each time.
+// Package deeplink encodes join links and policy links. The content is signed, then
+// encrypted with a password. A link, a QR code and a file all carry the same bytes:
 //
 //	"OR1" | kdf id 1 | kdf parameters 3 | salt 16 | nonce 12 |
 //	AES-256-GCM( CBOR of the content | issuer's key id 8 | Ed25519 signature 64 ) | check 2

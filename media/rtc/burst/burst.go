@@ -1,11 +1,11 @@
 // Package burst reads UDP packets, and writes many in one system call, on Linux.
 //
-// Packages net and golang.org/x/net make their calls as ones that may block.
-// Each then wakes the runtime's monitor thread, which at the pace of speech
-// costs more than the packet. These never block, and say so.
+// Packages net and golang.org/x/net issue system calls as potentially blocking. Each call
+// then wakes the runtime's monitor thread, which at audio packet rates costs more than
+// the packet. The calls here never block, so they bypass that.
 //
-// Packets of one size that follow each other to one address pass the kernel as one
-// message, which it cuts apart at the end (UDP_SEGMENT).
+// Consecutive packets of equal size to one address pass through the kernel as one
+// message, which it segments last (UDP_SEGMENT).
 package burst
 
 import (

@@ -1,6 +1,6 @@
-// Package datagram has what is needed to send datagrams beside a link: a lane to
-// the link's neighbour, a seal that is keyed over the link, and numbers that are
-// read and remembered.
+// Package datagram provides a datagram channel beside a link: a UDP path to the link's
+// neighbour, encryption with keys exchanged over the link, and packet numbers for replay
+// detection.
 package datagram
 
 import "encoding/binary"

@@ -1,7 +1,7 @@
-// Package haul carries the frames of a link by datagrams while its medium loses
-// packets. TCP takes each loss for a full queue and waits; a radio just loses
-// some. Frames keep their order, and go back to the link where datagrams do not
-// pass. HAUL.md has the format.
+// Package haul implements ARQ over UDP. It carries a link's frames as datagrams while the
+// path loses packets, because TCP mistakes radio loss for congestion and slows down.
+// Frames keep their order, and return to the link if datagrams do not get through.
+// HAUL.md has the format.
 package haul
 
 import (

@@ -1,13 +1,12 @@
-// Package p2p is the convergence layer over IP: TCP with Noise and yamux,
-// and QUIC where the link is fat, in libp2p's wire formats.
+// Package p2p is the convergence layer over IP: TCP with Noise and yamux, and QUIC on
+// fast links, in libp2p's wire formats.
 //
 // A link exists only to a node that has proved a certificate of this network and is not
-// blocked; it closes as soon as that admission ends. An unauthenticated connection may only
-// fetch the root record and introduce itself. It gets one of four slots and limited time
-// and memory, so a connection flood does not affect admitted peers. Two nodes have at most
-// one live link, whoever dialled and however often. Nothing runs that nobody asked for: no
-// discovery, relays, identify, pings of its own; the streams and their messages are in
-// STREAMS.md.
+// blocked; it closes as soon as that admission ends. An unauthenticated connection may
+// only fetch the root record and introduce itself. It gets one of four slots and limited
+// time and memory, so a connection flood does not affect admitted peers. Two nodes have
+// at most one live link, whoever dialled and however often. It runs no libp2p discovery,
+// relays, identify or ping. STREAMS.md specifies the streams and their messages.
 //
 // Of go-libp2p only the parts that define the wire are used (keys, Noise, TLS
 // certificates, yamux). Its host and swarm would bring timers that slow links

@@ -1,5 +1,5 @@
-// Package content is what a message can say: the bodies that package envelope
-// seals, one file for each kind.
+// Package content defines the message bodies that package envelope encrypts, one file for
+// each kind.
 //
 // Most bodies are CBOR maps with integer keys, and readers skip keys they do
 // not know. A location has a fixed layout. Each Parse function checks every

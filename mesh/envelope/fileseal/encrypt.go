@@ -1,6 +1,6 @@
-// Package fileseal seals large content for everybody who gets its key: it is
-// cut into leaves that relays carry as a blob and can check, and not open. The
-// key travels in a message.
+// Package fileseal encrypts files. The ciphertext is split into chunks (leaves) that
+// relays carry as a blob and can verify but not decrypt. The file's key travels in a
+// message.
 package fileseal
 
 import (

@@ -1,9 +1,9 @@
-// Package room says who is in a room or group, and what it is called.
+// Package room computes the membership and settings of a room or group.
 //
-// A room is a set of signed operations, each of which names those that its issuer
-// knew. A [Log] takes them in any order, [Log.Judge] gives the [Room] that they add
-// up to, and [Room.Draft] makes the next one. Whoever has the same operations sees
-// the same room. The package has no I/O, no clock and no secret.
+// A room is a CRDT: a graph of signed operations, each naming the operations that its
+// issuer knew. A [Log] accepts them in any order, [Log.Judge] computes the resulting
+// [Room], and [Room.Draft] creates the next operation. Replicas with the same operations
+// compute the same room. The package has no I/O, no clock and no secret.
 //
 // ROOMS.md has the format and the rules, with their reasons.
 package room

@@ -1,5 +1,5 @@
-// Package secret keeps the secrets of one device in a vault that can forget
-// them, and counts the time by which they are destroyed.
+// Package secret stores one device's secrets in a vault with secure deletion, and tracks
+// the elapsed time after which they are erased.
 package secret
 
 import (

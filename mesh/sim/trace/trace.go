@@ -1,6 +1,6 @@
-// Package trace reads who could talk to whom and when (a contact trace) and who
-// wrote to whom (a workload), as people and programs write them, and works out
-// what no network could do better and what plain flooding would send.
+// Package trace parses contact traces (who can reach whom, and when) and workloads (who
+// sends to whom). It also computes two baselines: the best possible delivery, and the
+// traffic of plain flooding.
 package trace
 
 import (

@@ -1,7 +1,8 @@
-// Package changes sends, of a file that went to the same conversation before, only what
-// differs. The sender keeps the whole beside the changes, and gives it to all readers
-// when one cannot use them. A reader builds the whole and keeps it as a blob of its own,
-// so no version needs an earlier one to stay. mesh/envelope/FOLDERS.md has the format.
+// Package changes implements delta transfer: of a file that was sent to the same
+// conversation before, only the differences travel. The sender also keeps the full file,
+// and sends it to all recipients if one cannot apply the delta. A recipient rebuilds the
+// full file and stores it as its own blob, so no version depends on an earlier one.
+// mesh/envelope/FOLDERS.md has the format.
 package changes
 
 import (

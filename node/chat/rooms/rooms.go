@@ -1,5 +1,5 @@
-// Package rooms keeps the groups and rooms of one user: their operations, who has been
-// given which, and whose messages count there.
+// Package rooms manages one user's groups and rooms: their operations, which members have
+// received each, and whose messages are accepted.
 //
 // Package room validates operations. Here they are made, stored, and carried in encrypted
 // messages of the room itself. mesh/envelope/ENVELOPE.md, section 13, has the rules.

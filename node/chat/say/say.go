@@ -1,4 +1,4 @@
-// Package say has the sentences in which a node tells people something, in each language.
+// Package say holds the node's status messages for users, in each language.
 package say
 
 import (

@@ -1,5 +1,5 @@
-// Package search knows, in memory, where the messages of one unlocked user stand and which
-// words they have. Nothing of it is written to a disk.
+// Package search is an in-memory index of one unlocked user's messages, by order and by
+// word. It is never written to disk.
 //
 // The index returns candidates only. The caller reads each row to confirm the match.
 package search

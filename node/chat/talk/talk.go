@@ -1,6 +1,6 @@
-// Package talk has what people do with messages that exist. Remarks (edits, reactions,
-// acknowledgements) are for others, marks (mute, pin, block, decline, star, delete)
-// for the user's own devices. Both come out the same in any order of arrival.
+// Package talk implements actions on existing messages. Remarks (edits, reactions,
+// acknowledgements) go to other users, and marks (mute, pin, block, decline, star,
+// delete) to the user's own devices. Both converge in any order of arrival.
 //
 // mesh/envelope/ENVELOPE.md, section 14, has the rules.
 package talk

@@ -1,5 +1,5 @@
-// Package users serves the users of a node: it logs them in, leads what the agent tells
-// to them, and answers what they ask. Unlocking a user gives a Session.
+// Package users serves the users of a node: it logs them in, dispatches the mesh agent's
+// events to them, and handles their requests. Unlocking a user gives a Session.
 package users
 
 import (

@@ -1,5 +1,5 @@
-// Package vfs is the few things the store asks of a file system, so that
-// tests can put one underneath that loses power (storetest.Disk).
+// Package vfs is the store's file system interface. Tests substitute an implementation
+// that simulates power cuts (storetest.Disk).
 //
 // The promises are those of POSIX and no more: what was written is durable
 // after File.Sync; a name that was made, renamed or removed is durable after
