@@ -34,7 +34,7 @@ func TestMain(m *testing.M) {
 const docHead = `# What outrider doctor finds
 
 Each finding with its id (for programs: ` + "`outrider doctor --json`" + `), its message, and its fix. Words in braces stand for what was found. A fault means that something
-does not work or that mail is in danger; a warning means that it works for now, or badly. ` + "`outrider doctor`" + ` ends with 10 when it has either, else with 0.
+does not work or that messages are at risk; a warning means that it works for now, or badly. ` + "`outrider doctor`" + ` exits with 10 if it finds either, otherwise with 0.
 This page is written from the program's own table: ` + "`go test ./node/doctor -update`" + `.
 
 `
