@@ -62,7 +62,7 @@ func TestWrongListNamesItsCause(t *testing.T) {
 		"Soldier,Group\nbo,alpha\n":    "none says Name",
 		"Name\n\"Haas, Anna\"\n":       "line 2: no comma",
 
-		strings.Repeat("a\n", MaxPeople+1): "at most 2048",
+		strings.Repeat("a\n", MaxPeople+1): "the limit is 2048",
 		strings.Repeat("a", MaxBytes+1):    "larger than 4 MiB",
 	} {
 		if got, err := Read([]byte(text), noComma); err == nil || !strings.Contains(err.Error(), want) {
