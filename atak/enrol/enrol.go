@@ -3,11 +3,12 @@
 //
 // Guarantees:
 //
-//   - The port is open only while a password is good.
+//   - The port is open only while a password is valid.
 //   - A password signs one key. The same key gets the same certificate again, for a
 //     client whose answer was lost.
 //   - Passwords and what they stand for are in memory only.
-//   - Of a request only its key counts: the issuer says what the certificate is.
+//   - Only the public key is taken from a certificate request. The issuer sets all other
+//     fields.
 package enrol
 
 import (
@@ -40,7 +41,7 @@ const (
 )
 
 // ErrVoid is for an issuer to say that its invitation holds no more.
-var ErrVoid = errors.New("the one-time password is wrong, used or too old; get a new one on the node's page")
+var ErrVoid = errors.New("the one-time password is wrong, used or expired; get a new one in the web app")
 
 // An Invitation lets one client in.
 type Invitation struct {

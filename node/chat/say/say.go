@@ -1,4 +1,4 @@
-// Package say has the sentences in which a node tells people something, in each language.
+// Package say holds the node's status messages for users, in each language.
 package say
 
 import (
@@ -127,7 +127,7 @@ var sayEN = map[string]say{
 	"shredded_in":    all("It is erased in {left_s}."),
 	"expires_in":     all("It expires in {left_s}."),
 	"keys_revoked":   all("The certificates of {name} were revoked."),
-	"keys_ended":     all("The certificate of {name} has expired. The message waits for the next one, which the administrator's node issues. Guests get none."),
+	"keys_ended":     all("The certificate of {name} has expired. The message waits for the next one, which the admin's node issues. Guests get none."),
 	"keys_none":      all("No usable keys of {name} are known here."),
 	"id_unknown":     all("Nobody with the identifier {id} is known here."),
 	"keys_known":     {"Keys of {name} are known for 1 device.", "Keys of {name} are known for {n} devices."},
@@ -202,10 +202,10 @@ var sayEN = map[string]say{
 	"reason_expired":         all("It expired before it reached {name}."),
 	"reason_archive_started": all("It was encrypted before this node knew that the network is archived."),
 	"reason_key_changed":     all("{name} no longer has the key that you verified, and nobody can open this any more."),
-	"hint_revoked":           all("Recall the message; ask an administrator."),
+	"hint_revoked":           all("Recall the message; ask an admin."),
 	"hint_store_full":        all("Free space or raise the limit, then retry."),
 	"hint_no_room":           all("Retry tomorrow, or recall what is no longer needed."),
-	"hint_self_revoked":      all("Ask an administrator."),
+	"hint_self_revoked":      all("Ask an admin."),
 	"hint_expired_unread":    all("Send it again if it still matters."),
 	"hint_expired":           all("Send it again if it still matters."),
 	"hint_archive_started":   all("Retry it, then it is archived too; or recall it."),
