@@ -132,7 +132,7 @@ type node struct {
 	ups map[identity.NodeID]bool // as Changes told
 }
 
-func start(t testing.TB, n int, change func(*Config)) *node {
+func start(t testing.TB, n int, change func(*Config), prepare ...func(*Gossip)) *node {
 	t.Helper()
 	nd := &node{book: newBook(), gate: newGate(), done: make(chan error, 1), ups: make(map[identity.NodeID]bool)}
 	c := Config{
@@ -151,6 +151,9 @@ func start(t testing.TB, n int, change func(*Config)) *node {
 	g, err := New(c)
 	if err != nil {
 		t.Fatal(err)
+	}
+	for _, f := range prepare {
+		f(g)
 	}
 	nd.Gossip = g
 	ctx, cancel := context.WithCancel(context.Background())

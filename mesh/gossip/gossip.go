@@ -129,6 +129,8 @@ type Gossip struct {
 	locate func(port uint16) place // where we are, replaced by tests
 	look   time.Duration           // between calls of locate
 
+	create func(*memberlist.Config) (*memberlist.Memberlist, error) // replaced by tests
+
 	foreign foreign // what other networks sent
 	lines   *memberlistLog
 	stalls  atomic.Int32    // streams in a row that were connected and then timed out
@@ -204,7 +206,7 @@ func New(c Config) (*Gossip, error) {
 		turns: newTurns(c.Profile.RejoinInterval, c.Profile.RejoinMax),
 	}
 	g.former = c.FormerKeys
-	g.locate, g.look = g.here, watchAddrs
+	g.locate, g.look, g.create = g.here, watchAddrs, memberlist.Create
 	g.lines = &memberlistLog{log: g.log, now: time.Now, foreign: &g.foreign}
 	g.atDoor = newDoors(g.log)
 	return g, g.SetKeys(c.SecretKeys)

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 )
@@ -111,25 +113,26 @@ func TestCrashedAndBackElsewhere(t *testing.T) {
 // A probe to a silent peer waits for its interval. Run does not, and leaves no
 // probe behind.
 func TestRunEndsAmidProbes(t *testing.T) {
-	const interval = 8 * time.Second
-	a := start(t, 1, nil)
-	b := start(t, 2, func(c *Config) {
-		seeds(a)(c)
-		c.Profile.ProbeInterval, c.Profile.ProbeTimeout = interval, interval-100*time.Millisecond
-		c.Profile.SuspicionMult = 50
+	var running *memberlist.Config
+	b := start(t, 2, calmly, func(g *Gossip) {
+		g.create = func(c *memberlist.Config) (*memberlist.Memberlist, error) {
+			running = c
+			return memberlist.Create(c)
+		}
+	})
+	// Probes start at the interval that memberlist was created with, but each now waits
+	// longer than the test does. There is no probe before the first peer.
+	running.ProbeInterval, running.ProbeTimeout = time.Hour, time.Hour
+	a := start(t, 1, func(c *Config) {
+		calmly(c)
+		c.Seeds = []string{b.Addr()}
 	})
 	wait.Until(t, "they meet", func() bool { return a.sees(2) && b.sees(1) })
 	a.gate.set(id(2), false) // so that b does not hear it leave
 	a.stop(t)
 	wait.Until(t, "b probes a", func() bool { return count("memberlist.(*Memberlist).probeNode") > 0 })
-	begin := time.Now()
 	b.stop(t)
-	for count("hashicorp/memberlist") > 0 {
-		if d := time.Since(begin); d > interval*3/4 { // the probe has only begun
-			t.Fatalf("memberlist still runs %v after the end amid a probe", d)
-		}
-		runtime.Gosched()
-	}
+	wait.Until(t, "memberlist to end", func() bool { return count("hashicorp/memberlist") == 0 })
 }
 
 // count counts the goroutines that are in a function.

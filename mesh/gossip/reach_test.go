@@ -18,16 +18,15 @@ func TestGoodbyes(t *testing.T) {
 	for _, class := range []cla.Class{cla.LAN, cla.WiFi, cla.Radio} {
 		for try := range 2 {
 			all.Go(func() {
-				n, with := 10*int(class)+2*try, func(c *Config) { c.Profile = ProfileOf(class) }
+				n, with := 10*int(class)+2*try, func(c *Config) {
+					c.Profile = ProfileOf(class)
+					c.Profile.ProbeInterval = 24 * time.Hour // no probe gives b up, so only its goodbye removes it
+				}
 				a := start(t, n, with)
 				b := start(t, n+1, func(c *Config) { with(c); c.Seeds = []string{a.Addr()} })
 				wait.Until(t, "they meet", func() bool { return a.knows(n+1) && b.knows(n) })
 				b.stop(t)
-				said := time.Now()
-				wait.Until(t, "the goodbye arrives", func() bool { return !a.knows(n + 1) })
-				if took := time.Since(said); took > ProfileOf(class).ProbeInterval {
-					t.Errorf("%v: gone after %v: given up, not told", class, took)
-				}
+				wait.Until(t, "the goodbye on "+class.String(), func() bool { return !a.knows(n + 1) })
 			})
 		}
 	}

@@ -85,7 +85,7 @@ func (g *Gossip) instance(ctx context.Context, epoch uint64, first bool) error {
 	}
 	t.start(ctx)
 	defer t.stop()
-	m, err := memberlist.Create(g.memberlistConfig(t, d))
+	m, err := g.create(g.memberlistConfig(t, d))
 	if err != nil {
 		return fmt.Errorf("memberlist: %v", err)
 	}
