@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -199,16 +200,18 @@ func fullCore(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 	if f := put(t, running(t, conf), Item{Bundle: &first}); f != Present {
 		t.Errorf("what the core has already: fate %d", f)
 	}
+	release := holdQueue(e)
 	for _, flash := range []bundle.Bundle{
 		urgent(t, letter(t, newTag(), bundle.KindMessage, make([]byte, 500))), urgent(t, letter(t, newTag(), bundle.KindMessage, make([]byte, 60_000))),
 		letter(t, newTag(), bundle.KindEpoch, make([]byte, 2000)), // without it FLASH cannot be read
 	} {
 		record := bundle.NewPurgeRecord(flash, aKey)
-		began := time.Now()
 		put(t, e, Item{Bundle: &flash})
-		put(t, running(t, conf), Item{Purge: &record}) // from a node that does not know yet
-		if took := time.Since(began); took > fullFirst || !e.Status().Full {
-			t.Errorf("FLASH of %d bytes takes %v; full: %v", len(flash.Payload), took, e.Status().Full)
+		other := running(t, conf) // a node that does not know yet
+		holdQueue(other)
+		put(t, other, Item{Purge: &record})
+		if !e.Status().Full {
+			t.Errorf("the core is not full after a FLASH of %d bytes", len(flash.Payload))
 		}
 		for _, subject := range []string{boxSubject(flash.Header.Tag, flash.ID()), purgeSubject(record)} {
 			if n, err := c.Count(ctx, subject); err != nil || n != 1 {
@@ -219,7 +222,23 @@ func fullCore(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 	if err := desk.makeStreams(ctx); err != nil { // as at the start of a desk with more room
 		t.Fatal(err)
 	}
+	release()
 	rest.Wait()
+}
+
+// holdQueue takes the first place in the queue for a full core until release is
+// called. A message that is stored meanwhile has not waited for its turn.
+func holdQueue(e *Edge) (release func()) {
+	q, first := e.queues[streamBox], &waiting{urgent: bundle.Flash}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.waiting = slices.Insert(q.waiting, 0, first)
+	return func() {
+		q.mu.Lock()
+		defer q.mu.Unlock()
+		q.leave(first)
+		q.wake()
+	}
 }
 
 // urgent is the same bundle as a FLASH message.
