@@ -170,13 +170,18 @@ var (
 )
 
 // newsHang leaves a page's next question for news unanswered, as one is that went from an
-// address which is gone. It notes when the page asks for a key, and when it gives the question up.
-const newsHang = `(() => { const real = window.fetch;
+// address which is gone. Once the page has asked for a key, timers of more than 4 s stand still
+// until it gives the question up: only the short timer for a missing key can end the wait.
+const newsHang = `(() => { const real = window.fetch, later = window.setTimeout, held = [];
+	window.setTimeout = (f, ms, ...more) => later(() => {
+		if (ms > 4000 && window.hang?.asked && !window.hang.ended) held.push(() => f(...more));
+		else f(...more);
+	}, ms);
 	window.fetch = (url, how) => {
-		if (window.hang && url.endsWith('/boxes')) window.hang.asked ??= performance.now();
+		if (window.hang && url.endsWith('/boxes')) window.hang.asked = true;
 		if (window.hang || !/seats.*after=/.test(url)) return real(url, how);
 		window.hang = {};
-		return new Promise((_, reject) => how.signal.addEventListener('abort', () => { window.hang.ended = performance.now(); reject(how.signal.reason); }));
+		return new Promise((_, reject) => how.signal.addEventListener('abort', () => { window.hang.ended = true; held.forEach((f) => later(f)); reject(how.signal.reason); }));
 	};
 	return true; })()`
 
@@ -244,9 +249,7 @@ func TestC01C03Conference(t *testing.T) {
 	carol.must(carol.WaitText("You were removed"))
 	opened := bob.seat().Opened
 	bob.until("alice under her new key", func(r seatReport) bool { return r.People == 2 && r.Opened > opened+75 })
-	if ms, err := browser.Eval[float64](bob.Page, `window.hang.ended - (window.hang.asked ?? window.hang.ended)`); err != nil || ms > 4000 {
-		t.Errorf("without her key bob has waited %.0f ms for news that hung: %v", ms, err)
-	}
+	bob.must(bob.Wait("the end of the question that hung", `window.hang.ended`))
 	bob.press("#conference-fold")
 	bob.openRoom("Ridge")
 	bob.look("bar")
