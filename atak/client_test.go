@@ -46,7 +46,7 @@ func TestClientThatTakesNothingLocksNobodyOut(t *testing.T) {
 	}()
 	select {
 	case <-asked:
-	case <-time.After(10 * time.Second):
+	case <-time.After(patience):
 		t.Error("a client that is being closed does not answer")
 	}
 	srv.mu.Unlock()

@@ -41,8 +41,9 @@ func TestCore(t *testing.T) {
 	b.socket("POST", "/v1/core/sync", `{"wait_s":1}`).want(409, "no_core")
 	f.status = CoreStatus{Configured: true, Reached: aTime, ErrorSince: aTime, Code: "pin", Error: "another key", Waiting: 3, Resent: 2}
 	says(`"code":"pin"`, `"waiting":3`, `"resent":2`, `"last_reached":"`+wire.At(aTime).String()+`"`)
+	asked := time.Now()
 	b.socket("POST", "/v1/core/sync", `{"wait_s":600}`).want(200, "")
-	if f.waited < 590*time.Second {
+	if f.waited+time.Since(asked) < 600*time.Second {
 		t.Errorf("waited %v", f.waited)
 	}
 	for _, body := range []string{`{"wait_s":0}`, `{"wait_s":601}`, `{}`, `{"wait":1}`} {

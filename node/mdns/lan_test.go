@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/field-tests/netns"
+	"outrider/field-tests/wait"
 )
 
 // The tests run in a network namespace of their own: there is no other
@@ -134,7 +135,7 @@ func (p *phone) ask(t *testing.T, packet []byte) {
 // next waits for the next packet that counts.
 func (p *phone) next(t *testing.T, what string, counts func(said) bool) said {
 	t.Helper()
-	late := time.After(30 * time.Second)
+	late := time.After(wait.Limit)
 	for {
 		select {
 		case s := <-p.said:
@@ -145,7 +146,7 @@ func (p *phone) next(t *testing.T, what string, counts func(said) bool) said {
 				return s
 			}
 		case <-late:
-			t.Fatalf("waited 30 s for %s", what)
+			t.Fatalf("waited %v for %s", wait.Limit, what)
 		}
 	}
 }
