@@ -34,6 +34,17 @@ func TestAxeFindsABrokenRule(t *testing.T) {
 	}
 }
 
+func TestThePageStandsStillWhileAxeRuns(t *testing.T) {
+	t.Parallel()
+	st := in(t, phone, nil)
+	eval[bool](st, `setInterval(() => { window.interrupted ||= window.axe?._running; }), true`)
+	_, err := st.Axe()
+	st.must(err)
+	if !eval[bool](st, `axe._running === false && !window.interrupted`) {
+		t.Error("a timer of the page ran between two rules")
+	}
+}
+
 // SHOTS=folder go test -run Pictures writes every screen in every size and theme. A window of
 // 640 px is a laptop's at 200 %.
 func TestPictures(t *testing.T) {

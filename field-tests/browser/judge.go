@@ -49,6 +49,11 @@ var axeSource = sync.OnceValues(func() (string, error) {
 	return string(source), nil
 })
 
+// withoutYielding is the setTimeout that axe gets. Axe yields to the page after each rule,
+// and throws if the page replaces an element meanwhile. With microtasks it checks one
+// state of the document.
+const withoutYielding = `(f, ms, ...more) => ms === 0 ? queueMicrotask(() => f(...more)) : setTimeout(f, ms, ...more)`
+
 // Axe holds what the window shows to the rules of axe-core, WCAG 2.2 AA and its
 // best practices, and returns a line for each element that breaks one.
 func (p *Page) Axe() ([]string, error) {
@@ -57,13 +62,12 @@ func (p *Page) Axe() ([]string, error) {
 		return nil, err
 	}
 	if there, _ := Eval[bool](p, `'axe' in window`); !there {
-		if _, err := Eval[bool](p, source+"\n;true"); err != nil {
+		if _, err := Eval[bool](p, "((setTimeout) => {"+source+"\n})("+withoutYielding+"), true"); err != nil {
 			return nil, err
 		}
 	}
 	// Without preload axe fetches no style sheets, which the page's policy would count against the page.
-	// It throws when the page replaces an element that it is looking at; then it looks again.
-	return Eval[[]string](p, `((run) => run().catch(run))(() => axe.run(document, { preload: false, resultTypes: ['violations'], rules: { 'target-size': { enabled: true }, 'label-content-name-mismatch': { enabled: true } } }))
+	return Eval[[]string](p, `axe.run(document, { preload: false, resultTypes: ['violations'], rules: { 'target-size': { enabled: true }, 'label-content-name-mismatch': { enabled: true } } })
 		.then((r) => r.violations.flatMap((v) => v.nodes.map((n) => v.id + ' at ' + n.target.join(' ') + ': ' + n.failureSummary.replace(/\s+/g, ' '))))`)
 }
 
