@@ -9,12 +9,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/scenario"
+	"outrider/mesh/identity/kdf"
 )
 
 func TestMain(m *testing.M) {
@@ -24,10 +26,14 @@ func TestMain(m *testing.M) {
 }
 
 // demo runs the demonstration as a newcomer's make run does, to its summary.
-func demo(t *testing.T, args ...string) (out string, err error) {
+func demo(t testing.TB, args ...string) (out string, err error) {
 	t.Helper()
 	bin := filepath.Join(t.TempDir(), "demo")
-	if out, err := exec.Command("go", "build", "-ldflags", "-s -w -X outrider/mesh/identity/kdf.testBuild=1", "-o", bin, ".").CombinedOutput(); err != nil {
+	link := "-s -w"
+	if kdf.Default() == kdf.Floor() { // a test build, and so are the nodes
+		link += " -X outrider/mesh/identity/kdf.testBuild=1"
+	}
+	if out, err := exec.Command("go", "build", "-ldflags", link, "-o", bin, ".").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	cmd := exec.Command(bin, append([]string{"-bin", scenario.Binary(t), "-dir", t.TempDir(), "-exit"}, args...)...)
@@ -35,6 +41,27 @@ func demo(t *testing.T, args ...string) (out string, err error) {
 	cmd.Stdout, cmd.Stderr = &b, &b
 	err = cmd.Run()
 	return b.String(), err
+}
+
+var summary = regexp.MustCompile(`\nsent (\d+), delivered (\d+), contents equal (\d+), ([\d.]+) s\n`)
+
+// BenchmarkDemonstration is the time that the summary of make run states. The target is a minute.
+func BenchmarkDemonstration(b *testing.B) {
+	var total float64
+	for b.Loop() {
+		out, err := demo(b, "-limit", "10m", "-squad", "1s")
+		sum := summary.FindStringSubmatch(out)
+		if err != nil || sum == nil {
+			b.Fatalf("%v\n%s", err, out)
+		}
+		seconds, err := strconv.ParseFloat(sum[4], 64)
+		if err != nil {
+			b.Fatal(err)
+		}
+		total += seconds
+	}
+	b.ReportMetric(total/float64(b.N), "s")
+	b.ReportMetric(0, "ns/op")
 }
 
 // TestDemonstration: every step is played, all that was sent is delivered, the
@@ -50,7 +77,7 @@ func TestDemonstration(t *testing.T) {
 			t.Errorf("the step %q is not told", st.title)
 		}
 	}
-	sum := regexp.MustCompile(`\nsent (\d+), delivered (\d+), contents equal (\d+), ([\d.]+) s\n`).FindStringSubmatch(out)
+	sum := summary.FindStringSubmatch(out)
 	if sum == nil || len(sum[1]) < 2 || sum[1] != sum[2] || sum[1] != sum[3] {
 		t.Errorf("the summary: %q", sum)
 	}

@@ -45,18 +45,18 @@ const limit = 10 * time.Minute
 
 // bench is one network of machines.
 type bench struct {
-	*testing.T
+	testing.TB
 	ctx   context.Context
 	world *netns.World
 	dir   string
 	debs  map[string]string
 }
 
-func newBench(t *testing.T, names ...string) *bench {
+func newBench(t testing.TB, names ...string) *bench {
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	t.Cleanup(cancel)
 	w := netns.New(t, linkemu.Scenario{Nodes: names, Nets: []linkemu.Net{{Name: "lan", Subnet: "192.168.7.0/24"}}})
-	return &bench{T: t, ctx: ctx, world: w, dir: t.TempDir(), debs: map[string]string{}}
+	return &bench{TB: t, ctx: ctx, world: w, dir: t.TempDir(), debs: map[string]string{}}
 }
 
 // machine boots a fresh Debian in the node of that name.
@@ -498,8 +498,21 @@ func (b *bench) delivered(from, to *install.Machine, user, text string) {
 	})
 }
 
+func TestFirstMessage(t *testing.T) { firstMessage(t) }
+
+// BenchmarkFirstMessage is the time from dpkg -i on two fresh machines to the first
+// message read. The target is a minute.
+func BenchmarkFirstMessage(b *testing.B) {
+	var took time.Duration
+	for b.Loop() {
+		took += firstMessage(b)
+	}
+	b.ReportMetric(took.Seconds()/float64(b.N), "s")
+	b.ReportMetric(0, "ns/op")
+}
+
 // Two fresh machines with the package in hand, to the first message read.
-func TestFirstMessage(t *testing.T) {
+func firstMessage(t testing.TB) time.Duration {
 	b := newBench(t, "alpha", "bravo")
 	alpha, bravo := b.machine("alpha"), b.machine("bravo")
 	if _, err := install.Package(b.ctx, b.dir, "1.0.0"); err != nil {
@@ -518,4 +531,5 @@ func TestFirstMessage(t *testing.T) {
 	b.delivered(bravo, alpha, "alice", "first light")
 	all := time.Since(start)
 	t.Logf("dpkg -i on both: %.1f s; joined and logged in: %.1f s; first message delivered: %.1f s", installed.Seconds(), joined.Seconds(), all.Seconds())
+	return all
 }

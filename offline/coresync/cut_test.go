@@ -294,3 +294,17 @@ func TestCoreThinLine(t *testing.T) {
 		}
 	}
 }
+
+// BenchmarkRefusal is the time until a node learns that it may not publish on a subject.
+// The servers send no reply, so a node that missed their error would wait for quietAfter.
+func BenchmarkRefusal(b *testing.B) {
+	s, err := edge(b, "refused").session(patiently(b))
+	if err != nil {
+		b.Fatal(err)
+	}
+	for b.Loop() {
+		_, err := s.publish(b.Context(), streamBox, "$JS.API.STREAM.INFO.BOX", []byte("x"))
+		wantErr(b, err, ErrRefused)
+	}
+	b.ReportMetric(b.Elapsed().Seconds()*1000/float64(b.N), "ms")
+}
