@@ -3,6 +3,7 @@ package rtc
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -230,17 +231,30 @@ func TestC05TCPOnlyInMidCall(t *testing.T) {
 	}
 }
 
+// Each leg loses one packet in twenty, and one repair in five. The losses are planned,
+// since random ones now and then outlast the node's requests.
 func TestC01LossIsRepairedOnBothLegs(t *testing.T) {
 	t.Parallel()
 	p := newPlace(t, untapped)
 	up, down := &radio{t: t}, &radio{t: t}
-	a, eye := p.enter(1, options{Layers: 1, Repair: true}, up.way), p.enter(2, options{VideoSlots: 1, Repair: true}, down.way)
+	a := p.enter(1, options{Layers: 1, Repair: true}, up.way)
+	// Without reports the node cannot take a busy machine for a full link and pause the video.
+	eye := p.enter(2, options{VideoSlots: 1, Repair: true, Insist: true, ReportEvery: time.Hour}, down.way)
 	a.sizes[rtctest.Low].Store(4000)
 	eye.gets(t, a, rtctest.Low)
-	up.loss.Store(5)
-	down.loss.Store(5)
-	before := len(eye.arrivals())
-	wait.Until(t, "300 packets without a gap", func() bool { return longestRun(eye.arrivals()[before:], rtctest.Low) >= 300 })
+	up.plan(func(seq uint16) int { return boolInt(seq%20 == 5) + boolInt(seq%100 == 5) })
+	down.plan(func(seq uint16) int { return boolInt(seq%20 == 15) + boolInt(seq%100 == 15) })
+	clean := eye.count(a, rtctest.Low)
+	wait.NoError(t, "every packet from the first to the 300th with losses", func() error {
+		got := slices.DeleteFunc(eye.arrivals(), func(x arrival) bool { return !x.Video })
+		for i := range uint16(clean + 300) {
+			if seq := got[0].Seq + i; !slices.ContainsFunc(got, func(x arrival) bool { return x.Seq == seq }) {
+				return fmt.Errorf("packet %d is missing", seq)
+			}
+		}
+		return nil
+	})
+	wait.Until(t, "losses on both legs", func() bool { return up.losses() >= 15 && down.losses() >= 15 })
 	if p.Figures().Repeated == 0 {
 		t.Error("nothing was repeated")
 	}

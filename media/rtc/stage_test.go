@@ -2,6 +2,7 @@ package rtc
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -246,6 +247,34 @@ type radio struct {
 	mu     sync.Mutex
 	far    net.Conn
 	client net.Addr
+	lose   func(seq uint16) int // how often a packet of video is lost before it passes; may be nil
+	lost   map[uint16]int
+}
+
+// plan sets which packets of video are lost from now on.
+func (r *radio) plan(lose func(seq uint16) int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lose, r.lost = lose, map[uint16]int{}
+}
+
+// losses counts the packets that the plan has lost at least once.
+func (r *radio) losses() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.lost)
+}
+
+// passes decides the fate of a datagram. SRTP leaves the header readable. r.mu is held.
+func (r *radio) passes(b []byte) bool {
+	const rtpVersion, videoType = 2, 96
+	if r.lose != nil && len(b) >= 12 && b[0]>>6 == rtpVersion && b[1]&0x7f == videoType {
+		if seq := binary.BigEndian.Uint16(b[2:]); r.lost[seq] < r.lose(seq) {
+			r.lost[seq]++
+			return false
+		}
+	}
+	return rand.Int32N(100) >= r.loss.Load()
 }
 
 func (r *radio) way(answer string) string {
@@ -264,7 +293,7 @@ func (r *radio) way(answer string) string {
 					return
 				}
 				r.mu.Lock()
-				if r.client = from; rand.Int32N(100) >= r.loss.Load() {
+				if r.client = from; r.passes(buf[:n]) {
 					_, _ = r.far.Write(buf[:n])
 				}
 				r.mu.Unlock()
@@ -300,7 +329,7 @@ func (r *radio) move() {
 				free = now.Add(max(free.Sub(now), 0) + time.Duration(int64(n+28)*8*int64(time.Second)/rate))
 			}
 			r.mu.Lock()
-			if rand.Int32N(100) >= r.loss.Load() {
+			if r.passes(buf[:n]) {
 				_, _ = r.near.WriteTo(buf[:n], r.client)
 			}
 			r.mu.Unlock()

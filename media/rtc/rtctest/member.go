@@ -55,6 +55,8 @@ type MemberOptions struct {
 	H264       bool // in place of VP8
 	TCPOnly    bool
 	Repair     bool // it asks for what is lost, repeats what is asked for, and reports
+	// Insist has it ask for a lost packet until it comes, and not only eight times.
+	Insist bool
 	// ReportEvery is the time between its reports on each slot; zero means 400 ms.
 	ReportEvery time.Duration
 	// Got is told of every packet, by a goroutine for each slot; may be nil.
@@ -110,7 +112,7 @@ func NewMember(o MemberOptions) (*Member, error) {
 		m.RegisterHeaderExtension(webrtc.RTPHeaderExtensionCapability{URI: sdp.AudioLevelURI}, webrtc.RTPCodecTypeAudio),
 		webrtc.ConfigureSimulcastExtensionHeaders(&m))
 	if o.Repair {
-		asks, err1 := nack.NewGeneratorInterceptor(nack.GeneratorInterval(50*time.Millisecond), nack.GeneratorMaxNacksPerPacket(8))
+		asks, err1 := nack.NewGeneratorInterceptor(nack.GeneratorInterval(50*time.Millisecond), nack.GeneratorMaxNacksPerPacket(uint16(8*boolInt(!o.Insist))))
 		repeats, err2 := nack.NewResponderInterceptor()
 		reports, err3 := report.NewReceiverInterceptor(report.ReceiverInterval(cmp.Or(o.ReportEvery, 400*time.Millisecond)))
 		err = errors.Join(err, err1, err2, err3)
