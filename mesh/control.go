@@ -34,6 +34,12 @@ func (m *Machine) judged(in Judged) {
 	if a == nil {
 		return
 	}
+	if a.stale && in.Verdict.Code == VerdictLater { // what it lacked may have come since
+		a.stale = false
+		m.emit(JudgeControl{a.token})
+		return
+	}
+	a.stale = false
 	delete(m.judging, in.Token)
 	switch in.Verdict.Code {
 	case VerdictAccept:

@@ -64,6 +64,27 @@ func TestControlObjectsWaitForTheirParents(t *testing.T) {
 	r.noLeaks()
 }
 
+// The parent is applied after the judge has looked at the child and before its verdict arrives.
+func TestRejudgeOvertakesAVerdict(t *testing.T) {
+	r := newRig(t)
+	a, b := r.node(1, nil), r.node(2, nil)
+	accept := b.judge
+	b.judge = func([]byte) mesh.Judgement {
+		b.judge = accept
+		b.input(mesh.Rejudge{})
+		return mesh.Judgement{Code: mesh.VerdictLater}
+	}
+	child := control(t, 1, "child", time.Hour)
+	if err := a.submit(child, mesh.SubmitOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	r.connect(a, b, cla.LAN)
+	if got := b.state(child.ID()); got != "held" {
+		t.Fatalf("the child is %s, and waits for the next periodic attempt", got)
+	}
+	r.noLeaks()
+}
+
 func versions(p []byte) mesh.Judgement {
 	if p[0] == 'x' {
 		return mesh.Judgement{Code: mesh.VerdictForged}

@@ -155,6 +155,9 @@ func (m *Machine) take(in Input) {
 	case BlobsWritten:
 		m.blobsWritten(in)
 	case Rejudge:
+		for _, a := range m.judging {
+			a.stale = true
+		}
 		m.rejudge()
 	case Reconsider:
 		reconsider(m)

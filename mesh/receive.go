@@ -20,6 +20,7 @@ type arrival struct {
 	replica bool // heard on a channel, and carried on as one replica
 	pieces  bool // put together here, so that its hash is still to be checked
 	mixed   bool // and from more than one source
+	stale   bool // Rejudge came while it was with the judge
 	begun   Time // when it was first put off
 }
 
