@@ -163,6 +163,8 @@ func (s *Shell) serve(ctx context.Context, m *Machine) {
 	defer alarm.Stop()
 	save := time.NewTicker(savePeriod)
 	defer save.Stop()
+	minute := time.NewTimer(s.toNextMinute())
+	defer minute.Stop()
 	for {
 		var in Input
 		select {
@@ -173,6 +175,9 @@ func (s *Shell) serve(ctx context.Context, m *Machine) {
 			in = Wake{}
 		case <-save.C:
 			s.saveTime()
+			continue
+		case <-minute.C:
+			minute.Reset(s.toNextMinute())
 			in = s.daytime()
 		}
 		if q, ok := in.(query); ok {

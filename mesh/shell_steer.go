@@ -21,11 +21,18 @@ func (s *Shell) Transfer(root blob.Root) (t Transfer) {
 	return t
 }
 
-func (s *Shell) daytime() Daytime {
+func (s *Shell) wallTime() time.Time {
 	if s.cfg.Clock != nil {
-		return Daytime{steer.Minute(s.cfg.Clock.Now())}
+		return s.cfg.Clock.Now()
 	}
-	return Daytime{steer.Minute(time.Now())}
+	return time.Now()
+}
+
+func (s *Shell) daytime() Daytime { return Daytime{steer.Minute(s.wallTime())} }
+
+// toNextMinute is the time until a transfer schedule may next begin or end.
+func (s *Shell) toNextMinute() time.Duration {
+	return time.Duration(60-s.wallTime().Second()) * time.Second
 }
 
 // restoreRules gives a new machine its rules. Those that cannot be read are no reason
