@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -19,24 +20,12 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"outrider/atak/cot"
 	"outrider/atak/tak"
+	"outrider/field-tests/wait"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(settling{m}) }
-
-// settling gives what the last test left behind the time to end, which on a
-// busy machine is more than goleak does.
-type settling struct{ *testing.M }
-
-func (s settling) Run() int {
-	code := s.M.Run()
-	for end := time.Now().Add(patience); goleak.Find() != nil && time.Now().Before(end); {
-	}
-	return code
-}
+func TestMain(m *testing.M) { os.Exit(wait.NoLeaks(m.Run())) }
 
 // patience is how long a test waits for what must happen.
 const patience = time.Minute
@@ -414,16 +403,10 @@ func (n *node) start() {
 // eventually waits until the node's counters are as they must become.
 func (n *node) eventually(what string, holds func(Stats) bool) {
 	n.t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	end := time.After(patience)
-	for !holds(n.srv.Stats()) {
-		select {
-		case <-tick.C:
-		case <-end:
-			n.t.Fatalf("never happened: %s: %+v", what, n.srv.Stats())
-		}
-	}
+	wait.Within(n.t, patience, what, func() (bool, error) {
+		stats := n.srv.Stats()
+		return holds(stats), fmt.Errorf("%+v", stats)
+	})
 }
 
 // enrol makes a client's certificate by way of its connection package.

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	poll "outrider/field-tests/wait"
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
@@ -45,11 +46,7 @@ func TestSmallBundlesTravelTogether(t *testing.T) {
 		serving.Go(func() { a.AddLink(context.Background(), countedLink{la, &frames}) })
 		serving.Go(func() { b.AddLink(context.Background(), countedLink{lb, &frames}) })
 		wait(t, got, func(mesh.LinkUp) bool { return true })
-		for deadline := time.Now().Add(patience); b.Status().Held < mail; time.Sleep(time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("%d of %d bundles came", b.Status().Held, mail)
-			}
-		}
+		poll.Until(t, "all bundles", func() bool { return b.Status().Held >= mail })
 		if n := frames.Load(); old && n < mail || !old && n > mail/2 {
 			t.Errorf("%d frames for %d bundles, old neighbour %v", n, mail, old)
 		}

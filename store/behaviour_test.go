@@ -13,10 +13,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/store"
@@ -65,9 +65,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 		must(t, s.Commit(t.Context(), store.DeleteBundle{ID: p.Record.ID}))
 	}
 	must(t, s.Close())
-	for end := time.Now().Add(time.Minute); goleak.Find(before) != nil && time.Now().Before(end); { // they may take their time to end
-	}
-	goleak.VerifyNone(t, before)
+	wait.NoError(t, "the goroutines to end", func() error { return goleak.Find(before) })
 }
 
 func TestEpochIsOfTheDatabase(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
 	"outrider/atak/stream"
+	"outrider/field-tests/wait"
 )
 
 func must[T any](v T, err error) T {
@@ -141,9 +142,7 @@ func TestThePortIsOpenOnlyWhileAPasswordIsGood(t *testing.T) {
 		b.mu.Lock()
 		b.by[keyOf(password)].timer.Reset(0)
 		b.mu.Unlock()
-		for b.knows(password) {
-			time.Sleep(time.Millisecond)
-		}
+		wait.Until(t, "the password to expire", func() bool { return !b.knows(password) })
 	}
 	first, second := b.invite("alice"), b.invite("bob")
 	expire(first)

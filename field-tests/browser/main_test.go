@@ -3,15 +3,12 @@ package browser
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"strings"
 	"testing"
-	"time"
-
-	"go.uber.org/goleak"
 
 	"outrider/field-tests/browser/fakeapi"
+	"outrider/field-tests/wait"
 	"outrider/node/web"
 )
 
@@ -34,15 +31,7 @@ func run(m *testing.M) int {
 		return code
 	}
 	chromium.Close()
-	err := goleak.Find()
-	for end := time.Now().Add(Patience); err != nil && time.Now().Before(end); { // what was told to end may need a while
-		err = goleak.Find()
-	}
-	if err != nil && code == 0 {
-		fmt.Fprintln(os.Stderr, "goroutines are left:", err)
-		return 1
-	}
-	return code
+	return wait.NoLeaks(code)
 }
 
 // A stage is a fake node and a window on it. Whatever the window does that no

@@ -20,6 +20,7 @@ import (
 
 	"outrider/field-tests/linkemu"
 	"outrider/field-tests/pcap"
+	"outrider/field-tests/wait"
 )
 
 // helperEnv makes the test binary a small program inside a node.
@@ -233,11 +234,7 @@ func TestKillTakesTheChildrenToo(t *testing.T) {
 	if err := p.Wait(t.Context()); err == nil {
 		t.Error("a killed process ended well")
 	}
-	for deadline := time.Now().Add(patience); syscall.Kill(child, 0) == nil && !zombie(child); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("the child outlived its parent's kill")
-		}
-	}
+	wait.Until(t, "the child to end with its parent", func() bool { return syscall.Kill(child, 0) != nil || zombie(child) })
 	if err := echo(t, w, "x"); err == nil {
 		t.Error("a killed program answers")
 	}

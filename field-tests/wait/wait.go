@@ -40,11 +40,16 @@ func NoError(tb testing.TB, what string, check func() error) {
 // Within is Poll that ends the test after limit.
 func Within(tb testing.TB, limit time.Duration, what string, ask func() (bool, error)) {
 	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), limit) // not the test's: cleanups wait too
-	defer cancel()
-	if err := Poll(ctx, what, ask); err != nil {
+	if err := For(limit, what, ask); err != nil {
 		tb.Fatal(err)
 	}
+}
+
+// For is Poll with a limit, for callers that have no test to end.
+func For(limit time.Duration, what string, ask func() (bool, error)) error {
+	ctx, cancel := context.WithTimeout(context.Background(), limit) // not the test's: cleanups wait too
+	defer cancel()
+	return Poll(ctx, what, ask)
 }
 
 // Poll asks until the answer is true or ctx ends. An error from ask does not end

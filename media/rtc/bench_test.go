@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/media/rtc/rtctest"
 	"outrider/mesh/identity"
@@ -207,11 +208,7 @@ func (l *load) speak(m *rtctest.Member, phase time.Duration) {
 // measure reports what the server's process spends. Packets per core are those
 // that leave it; those that come in cost as well and are not counted.
 func (l *load) measure(settled func() bool) {
-	for end := time.Now().Add(patience); !settled(); time.Sleep(100 * time.Millisecond) {
-		if time.Now().After(end) {
-			l.b.Fatal("not all flows have begun")
-		}
-	}
+	wait.Until(l.b, "all flows to begin", settled)
 	time.Sleep(time.Second)
 	l.mu.Lock()
 	l.delays = nil

@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"outrider/field-tests/wait"
 	"outrider/media"
 	"outrider/media/rtc/rtctest"
@@ -29,18 +27,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	_ = flag.Set("test.parallel", "16") // they wait for speech at its own pace
-	goleak.VerifyTestMain(settling{m})
-}
-
-// settling gives what the last test left behind the time to end, which on a
-// busy machine is more than goleak does.
-type settling struct{ *testing.M }
-
-func (s settling) Run() int {
-	code := s.M.Run()
-	for end := time.Now().Add(patience); goleak.Find() != nil && time.Now().Before(end); {
-	}
-	return code
+	os.Exit(wait.NoLeaks(m.Run()))
 }
 
 // patience is how long a test waits for what must happen.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"log/slog"
 	mathrand "math/rand/v2"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
@@ -71,19 +73,11 @@ func meet(t *testing.T, a, b *testAgent) (part func()) {
 // holds waits until an agent can read bundles as they were sent.
 func (a *testAgent) holds(t *testing.T, want []bundle.Bundle) {
 	t.Helper()
-	deadline := time.After(time.Minute)
 	for _, w := range want {
-		for {
+		wait.Within(t, wait.Limit, fmt.Sprint("bundle ", w.ID()), func() (bool, error) {
 			got, err := a.Load(t.Context(), w.ID())
-			if err == nil && bytes.Equal(got.Payload, w.Payload) {
-				break
-			}
-			select {
-			case <-deadline:
-				t.Fatalf("bundle %v is not here: %v", w.ID(), err)
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
+			return err == nil && bytes.Equal(got.Payload, w.Payload), err
+		})
 	}
 }
 

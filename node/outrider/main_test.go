@@ -23,6 +23,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/api/wire"
@@ -205,12 +206,10 @@ func randomFile(ts *testscript.TestScript, _ bool, args []string) {
 
 // waitFor waits until a file of a running program holds a text: waitfor FILE TEXT.
 func waitFor(ts *testscript.TestScript, _ bool, args []string) {
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if b, err := os.ReadFile(ts.MkAbs(args[0])); err == nil && strings.Contains(string(b), args[1]) {
-			return
-		}
-	}
-	ts.Fatalf("%s does not come to hold %q", args[0], args[1])
+	ts.Check(wait.For(wait.Limit, fmt.Sprintf("%s to hold %q", args[0], args[1]), func() (bool, error) {
+		b, err := os.ReadFile(ts.MkAbs(args[0]))
+		return err == nil && strings.Contains(string(b), args[1]), err
+	}))
 }
 
 // onlyFiles checks what a folder holds: only DIR NAME...

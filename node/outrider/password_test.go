@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/field-tests/wait"
 )
 
 // openTerminal makes a pseudo-terminal (pts(4)): what a person types goes into
@@ -85,12 +87,7 @@ func echoes(t *testing.T, f *os.File) bool {
 // moment before the echo goes.
 func waitForEcho(t *testing.T, f *os.File, want bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if echoes(t, f) == want {
-			return
-		}
-	}
-	t.Fatalf("the terminal's echo does not become %v", want)
+	wait.Until(t, fmt.Sprint("the terminal's echo to be ", want), func() bool { return echoes(t, f) == want })
 }
 
 func TestPasswordsAreNotEchoed(t *testing.T) {

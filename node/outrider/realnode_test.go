@@ -3,11 +3,11 @@ package main
 import (
 	"fmt"
 	"regexp"
-	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"outrider/field-tests/freeports"
+	"outrider/field-tests/wait"
 )
 
 // loopbackSettings moves a node to free loopback ports, and sets $GOSSIP: loopback DIR.
@@ -23,12 +23,10 @@ func loopbackSettings(ts *testscript.TestScript, _ bool, args []string) {
 // until runs outrider until its output matches: until PATTERN ARGS...
 func until(ts *testscript.TestScript, _ bool, args []string) {
 	want := regexp.MustCompile(args[0])
-	for deadline := time.Now().Add(2 * time.Minute); time.Now().Before(deadline); time.Sleep(200 * time.Millisecond) {
-		if ts.Exec("outrider", args[1:]...) == nil && want.MatchString(ts.ReadFile("stdout")) {
-			return
-		}
-	}
-	ts.Fatalf("the output never matched %s", want)
+	ts.Check(wait.For(2*wait.Limit, "output that matches "+args[0], func() (bool, error) {
+		err := ts.Exec("outrider", args[1:]...)
+		return err == nil && want.MatchString(ts.ReadFile("stdout")), err
+	}))
 }
 
 // capture sets a variable to the first group of a match in the last output: capture NAME PATTERN.

@@ -16,6 +16,8 @@ import (
 
 	"go.uber.org/goleak"
 	"golang.org/x/sys/unix"
+
+	"outrider/field-tests/wait"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -220,15 +222,14 @@ func runSource(t *testing.T, o Options) *Source {
 	return s
 }
 
-func waitFix(t *testing.T, s *Source, is func(Fix) bool) Fix {
+func waitFix(t *testing.T, s *Source, is func(Fix) bool) (found Fix) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if f, age, ok := s.Latest(); ok && age < time.Minute && is(f) {
-			return f
-		}
-	}
-	t.Fatal("no such fix came")
-	return Fix{}
+	wait.Until(t, "the fix", func() bool {
+		f, age, ok := s.Latest()
+		found = f
+		return ok && age < time.Minute && is(f)
+	})
+	return found
 }
 
 func TestL01SourceReadsGPSDAndConnectsAgain(t *testing.T) {
@@ -266,14 +267,11 @@ func TestL01SourceReadsGPSDAndConnectsAgain(t *testing.T) {
 func TestL01SourceReadsASerialDevice(t *testing.T) {
 	master, slave := openPTY(t)
 	s := runSource(t, Options{Device: slave})
-	end := time.Now().Add(30 * time.Second)
-	for ; time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	wait.Until(t, "a fix", func() bool {
 		fmt.Fprintf(master, "038,N,half a line\r\n%s\r\n%s\r\n", ggaLine, rmcLine)
-		if f, _, ok := s.Latest(); ok && f.SpeedMS > 11 && f.AltitudeM > 592 {
-			return
-		}
-	}
-	t.Fatal("no fix came")
+		f, _, ok := s.Latest()
+		return ok && f.SpeedMS > 11 && f.AltitudeM > 592
+	})
 }
 
 // A receiver that speaks at 4800 is understood, whatever speed was set: at others
@@ -281,7 +279,7 @@ func TestL01SourceReadsASerialDevice(t *testing.T) {
 func TestL01SourceFindsTheSpeed(t *testing.T) {
 	master, slave := openPTY(t)
 	s := runSource(t, Options{Device: slave})
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+	wait.Until(t, "a fix", func() bool {
 		said := rmcLine + "\r\n"
 		if speed, err := speedOf(master); err != nil {
 			t.Fatal(err)
@@ -291,11 +289,9 @@ func TestL01SourceFindsTheSpeed(t *testing.T) {
 		if _, err := master.WriteString(said); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, ok := s.Latest(); ok {
-			return
-		}
-	}
-	t.Fatal("no fix came")
+		_, _, ok := s.Latest()
+		return ok
+	})
 }
 
 func openPTY(t *testing.T) (*os.File, string) {

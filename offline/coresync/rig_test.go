@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	mrand "math/rand/v2"
 	"os"
@@ -12,8 +11,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"go.uber.org/goleak"
 
 	"outrider/field-tests/core"
 	"outrider/field-tests/wait"
@@ -25,15 +22,7 @@ import (
 func TestMain(m *testing.M) {
 	code := m.Run()
 	theRig.close()
-	err := goleak.Find()
-	for end := time.Now().Add(time.Minute); err != nil && time.Now().Before(end); { // what the last test left behind ends
-		err = goleak.Find()
-	}
-	if err != nil && code == 0 {
-		fmt.Fprintln(os.Stderr, err)
-		code = 1
-	}
-	os.Exit(code)
+	os.Exit(wait.NoLeaks(code))
 }
 
 // rig is a real cluster of three servers and its desk, one for all tests of

@@ -8,30 +8,19 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
+	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/clatest"
 	"outrider/mesh/identity"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(settling{m}) }
-
-// settling gives what the last test left behind the time to end, which on a
-// busy machine is more than goleak does.
-type settling struct{ *testing.M }
-
-func (s settling) Run() int {
-	code := s.M.Run()
-	for end := time.Now().Add(patience); goleak.Find() != nil && time.Now().Before(end); {
-	}
-	return code
-}
+func TestMain(m *testing.M) { os.Exit(wait.NoLeaks(m.Run())) }
 
 // patience bounds what has to happen; nothing waits so long unless it fails.
 const patience = time.Minute

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"outrider/field-tests/wait"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 )
@@ -544,13 +545,8 @@ func TestLayerHearsOfAnEndFirst(t *testing.T) {
 			defer a.mu.Unlock()
 			wg.Go(func() { end(here.(*link), there.(*link)) })
 			telling := fmt.Appendf(nil, "(*Layer).ended(%p", a.Layer)
-			ctx, stacks := soon(t), make([]byte, 1<<20)
-			for !bytes.Contains(stacks[:runtime.Stack(stacks, true)], telling) {
-				if ctx.Err() != nil {
-					t.Fatal("the layer is not told")
-				}
-				runtime.Gosched()
-			}
+			stacks := make([]byte, 1<<20)
+			wait.Until(t, "the layer to be told", func() bool { return bytes.Contains(stacks[:runtime.Stack(stacks, true)], telling) })
 			if here.(*link).over() != nil {
 				t.Fatal("the link has ended, and the layer still counts it")
 			}

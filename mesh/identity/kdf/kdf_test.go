@@ -10,9 +10,10 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/crypto/argon2"
+
+	"outrider/field-tests/wait"
 )
 
 var (
@@ -103,11 +104,7 @@ func TestQueue(t *testing.T) {
 			done <- err
 		}()
 	}
-	for deadline := time.Now().Add(time.Minute); len(queue) < 1+maxWaiting; runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("%d in the queue", len(queue))
-		}
-	}
+	wait.Until(t, "a full queue", func() bool { return len(queue) >= 1+maxWaiting })
 	if _, err := Derive(t.Context(), password, salt, Floor()); !errors.Is(err, ErrBusy) {
 		t.Errorf("fifth to wait: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"outrider/field-tests/wait"
 	"outrider/node/chat/internal/chat"
 )
 
@@ -28,10 +29,13 @@ func packOnce() {
 	reader := to.unlock()
 	ctx := context.Background()
 	must(from.unlock().Send(ctx, chat.Draft{To: with(bob.id), Text: strings.Repeat("packed ", 100)}))
-	for end := time.Now().Add(time.Minute); len(must(reader.Conversations(ctx))) == 0; time.Sleep(time.Millisecond) {
-		if n.rosterChanged(); time.Now().After(end) {
-			panic("the first text has not arrived")
-		}
+	err := wait.For(wait.Limit, "the first text", func() (bool, error) {
+		n.rosterChanged()
+		all, err := reader.Conversations(ctx)
+		return len(all) > 0, err
+	})
+	if err != nil {
+		panic(err)
 	}
 }
 

@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
+	"outrider/field-tests/wait"
 	"outrider/store/internal/kv"
 )
 
@@ -201,9 +201,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 	d := open(t, t.TempDir())
 	must(t, d.Write(batch("a", "1")))
 	must(t, d.Close())
-	for end := time.Now().Add(time.Minute); goleak.Find(before) != nil && time.Now().Before(end); { // they may take their time to end
-	}
-	goleak.VerifyNone(t, before)
+	wait.NoError(t, "the goroutines to end", func() error { return goleak.Find(before) })
 }
 
 func TestSecondOpen(t *testing.T) {
