@@ -3,7 +3,9 @@ package scenario
 import (
 	"context"
 	"os"
+	"os/exec"
 	"testing"
+	"time"
 
 	"outrider/field-tests/wait"
 )
@@ -17,8 +19,9 @@ func Main(m *testing.M) {
 // A Rig runs the node processes of one test. Its methods end the test on an error.
 // When the test ends the nodes are killed, and their logs are shown if it failed.
 type Rig struct {
-	Dir string // holds the nodes' folders
-	tb  testing.TB
+	Dir   string // holds the nodes' folders
+	tb    testing.TB
+	limit time.Duration // for one step
 }
 
 // stepLimit is for one step on a busy machine; a quiet one needs seconds.
@@ -28,9 +31,15 @@ const stepLimit = 2 * wait.Limit
 func NewRig(tb testing.TB) *Rig {
 	tb.Helper()
 	dir, err := os.MkdirTemp("", "rig-") // shorter than tb.TempDir: the path of a socket is limited
-	r := &Rig{Dir: dir, tb: tb}
+	r := &Rig{Dir: dir, limit: stepLimit, tb: tb}
 	r.Must(err)
 	tb.Cleanup(func() { _ = os.RemoveAll(dir) })
+	return r
+}
+
+// Patient sets a longer limit for each step and returns r.
+func (r *Rig) Patient(limit time.Duration) *Rig {
+	r.limit = limit
 	return r
 }
 
@@ -44,7 +53,7 @@ func (r *Rig) Must(err error) {
 
 // Step returns a context with the deadline for one step.
 func (r *Rig) Step() context.Context {
-	ctx, cancel := context.WithTimeout(r.tb.Context(), stepLimit)
+	ctx, cancel := context.WithTimeout(r.tb.Context(), r.limit)
 	r.tb.Cleanup(cancel)
 	return ctx
 }
@@ -52,7 +61,7 @@ func (r *Rig) Step() context.Context {
 // Await waits until ask returns true.
 func (r *Rig) Await(what string, ask func() (bool, error)) {
 	r.tb.Helper()
-	wait.Within(r.tb, stepLimit, what, ask)
+	wait.Within(r.tb, r.limit, what, ask)
 }
 
 // Blank returns a device that has the program bin and no node folder yet.
@@ -60,9 +69,24 @@ func (r *Rig) Blank(name, bin, ip string) *Box {
 	r.tb.Helper()
 	b, err := NewBox(r.Dir, name, bin, ip)
 	r.Must(err)
+	return r.own(b)
+}
+
+// Alone is Blank for a device that has ip for itself and uses the default ports. If enter
+// is not nil, the node is started inside it: pass the Do of a network namespace.
+func (r *Rig) Alone(name, bin, ip string, enter func(func() error) error) *Box {
+	b := NewBoxAlone(r.Dir, name, bin, ip)
+	if enter != nil {
+		b.Launch = func(cmd *exec.Cmd) error { return enter(cmd.Start) }
+	}
+	return r.own(b)
+}
+
+// own kills b when the test ends, and shows its log if the test failed.
+func (r *Rig) own(b *Box) *Box {
 	r.tb.Cleanup(func() {
 		if b.Kill(); r.tb.Failed() {
-			r.tb.Logf("log of %s:\n%s", name, b.Tail())
+			r.tb.Logf("log of %s:\n%s", b.Name, b.Tail())
 		}
 	})
 	return b
@@ -72,10 +96,33 @@ func (r *Rig) Blank(name, bin, ip string) *Box {
 func (r *Rig) Node(name, ip string) (*Box, string) {
 	r.tb.Helper()
 	b := r.Blank(name, Binary(r.tb), ip)
+	return b, r.Prepare(b, "\n[store]\nfree_floor_mb = 16\n")
+}
+
+// Prepare makes b's node folder with the profile lan and further settings. It returns the node's ID.
+func (r *Rig) Prepare(b *Box, settings string) string {
+	r.tb.Helper()
 	id, err := b.Init(r.Step())
 	r.Must(err)
-	r.Must(b.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
-	return b, id
+	r.Must(b.Configure("lan", settings))
+	return id
+}
+
+// ThreeNodes returns a stopped Trio on loopback.
+func (r *Rig) ThreeNodes(people [3]string) *Trio {
+	r.tb.Helper()
+	bin := Binary(r.tb)
+	trio, err := NewTrio(r.Step(), func(name string) (*Box, error) { return r.Blank(name, bin, "127.0.0.1"), nil }, people)
+	r.Must(err)
+	return trio
+}
+
+// Ports returns n ports that are free on loopback.
+func (r *Rig) Ports(n int) []int {
+	r.tb.Helper()
+	ports, err := FreePorts("127.0.0.1", n)
+	r.Must(err)
+	return ports
 }
 
 // Found creates a network on b, with its first user.
