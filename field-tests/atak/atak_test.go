@@ -77,26 +77,14 @@ func pair(t *testing.T, ctx context.Context) (a, b *station) {
 // pairWith is pair with further settings by the name of the node.
 func pairWith(t *testing.T, ctx context.Context, settings map[string]string) (a, b *station) {
 	t.Helper()
-	dir, bin := t.TempDir(), scenario.Binary(t)
+	r := scenario.NewRig(t).Patient(10 * time.Minute)
 	var ids [2]string
 	var out [2]*station
 	for i, name := range []string{"alpha", "bravo"} {
-		box, err := scenario.NewBox(dir, name, bin, "127.0.0.1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		spare, err := scenario.NewBox(dir, name+"-ports", bin, "127.0.0.1")
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := &station{Box: box, user: []string{"alice", "bob"}[i], stream: spare.Gossip, https: spare.Mesh}
-		if ids[i], err = box.Init(ctx); err != nil {
-			t.Fatal(err)
-		}
+		box, ports := r.Blank(name, scenario.Binary(t), "127.0.0.1"), r.Ports(2)
+		s := &station{Box: box, user: []string{"alice", "bob"}[i], stream: ports[0], https: ports[1]}
 		extra := fmt.Sprintf("\n[atak]\nenabled = true\nlisten = \"127.0.0.1:%d\"\nlisten_https = \"127.0.0.1:%d\"\ninterval_s = 1\n", s.stream, s.https)
-		if err := box.Configure("lan", extra+settings[name]); err != nil {
-			t.Fatal(err)
-		}
+		ids[i] = r.Prepare(box, extra+settings[name])
 		t.Cleanup(func() {
 			if err := box.Stop(); err != nil {
 				t.Errorf("%v\n%s", err, box.Tail())
@@ -105,23 +93,10 @@ func pairWith(t *testing.T, ctx context.Context, settings map[string]string) (a,
 		out[i] = s
 	}
 	out[0].peer, out[1].peer = ids[1], ids[0]
-	steps := []func() error{
-		func() error { return out[0].CreateNetwork(ctx, "eagle") },
-		func() error { return out[0].HostUser(ctx, "alice") },
-		func() error {
-			inv, err := out[0].Invite(ctx, "bob", out[0].GossipAddr())
-			if err != nil {
-				return err
-			}
-			return out[1].Join(ctx, inv)
-		},
-		func() error { return out[0].Up(ctx) }, func() error { return out[1].Up(ctx) },
-	}
-	for _, do := range steps {
-		if err := do(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	r.Found(out[0].Box, "eagle", "alice")
+	r.Join(out[0].Box, out[1].Box, "bob")
+	r.Must(out[0].Up(ctx))
+	r.Must(out[1].Up(ctx))
 	return out[0], out[1]
 }
 

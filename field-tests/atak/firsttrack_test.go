@@ -14,26 +14,13 @@ import (
 // BenchmarkFirstTrack is the time from a client's first packet, with TLS, to somebody's
 // position on its map. With closed keys the node has just started and opens them first.
 func BenchmarkFirstTrack(b *testing.B) {
-	ctx, dir := b.Context(), b.TempDir()
-	must := func(err error) {
-		b.Helper()
-		if err != nil {
-			b.Fatal(err)
-		}
-	}
-	box, err := scenario.NewBox(dir, "alpha", scenario.Binary(b), "127.0.0.1")
-	must(err)
-	ports, err := scenario.NewBox(dir, "ports", "", "127.0.0.1")
-	must(err)
-	_, err = box.Init(ctx)
-	must(err)
-	addr := fmt.Sprint("127.0.0.1:", ports.Gossip)
-	must(box.Configure("lan", fmt.Sprintf("[atak]\nenabled = true\nlisten = %q\nlisten_https = \"127.0.0.1:0\"\ninterval_s = 1\n", addr)))
-	must(box.CreateNetwork(ctx, "eagle"))
-	must(box.HostUser(ctx, "alice"))
+	r := scenario.NewRig(b)
+	ctx, dir, must := b.Context(), r.Dir, r.Must
+	box, addr := r.Blank("alpha", scenario.Binary(b), "127.0.0.1"), fmt.Sprint("127.0.0.1:", r.Ports(1)[0])
+	r.Prepare(box, fmt.Sprintf("[atak]\nenabled = true\nlisten = %q\nlisten_https = \"127.0.0.1:0\"\ninterval_s = 1\n", addr))
+	r.Found(box, "eagle", "alice")
 	must(box.HostUser(ctx, "bob"))
 	must(box.Up(ctx))
-	defer box.Kill()
 	listens := func() {
 		must(scenario.Poll(ctx, "the bridge", func() (bool, error) {
 			conn, err := net.Dial("tcp", addr)

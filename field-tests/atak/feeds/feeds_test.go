@@ -78,30 +78,19 @@ func newCamp(t *testing.T) *camp {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	t.Cleanup(cancel)
 	c := &camp{T: t, ctx: ctx, wire: netns.NewWire(t, 3), socks: map[netip.AddrPort]*net.UDPConn{}}
-	dir, bin := t.TempDir(), scenario.Binary(t)
-	t.Setenv("XDG_RUNTIME_DIR", dir)
+	r, bin := scenario.NewRig(t), scenario.Binary(t)
+	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	box := func(i int, name, feeds string) *scenario.Box {
-		b := scenario.NewBoxAlone(dir, name, bin, c.wire.Addr(i).String())
-		b.Launch = func(cmd *exec.Cmd) error { return c.wire.Node(i).Do(cmd.Start) }
-		_, err := b.Init(ctx)
-		c.must(err)
-		c.must(b.Configure("lan", `[atak]`+"\nenabled = true\ninterval_s = 1\n"+`feeds = ["multicast://lan?name=camp&group=Camp&out=true"`+feeds+"]\n"))
-		t.Cleanup(func() {
-			if b.Kill(); t.Failed() {
-				t.Logf("%s said:\n%s", name, b.Tail())
-			}
-		})
+		b := r.Alone(name, bin, c.wire.Addr(i).String(), c.wire.Node(i).Do)
+		r.Prepare(b, `[atak]`+"\nenabled = true\ninterval_s = 1\n"+`feeds = ["multicast://lan?name=camp&group=Camp&out=true"`+feeds+"]\n")
 		return b
 	}
 	c.alpha = box(0, "alpha", "")
 	c.bravo = box(1, "bravo", `, "udp://0.0.0.0?name=planes&group=Air", "tcp://0.0.0.0?name=trucks&group=Air&mesh=0", "tls://0.0.0.0:8090?name=boats&group=Air",
 "server-tcp://127.0.0.1:8088?name=hq&group=Camp&out=true"`)
-	c.must(c.alpha.CreateNetwork(ctx, "eagle"))
-	c.must(c.alpha.HostUser(ctx, "alice"))
+	r.Found(c.alpha, "eagle", "alice")
 	c.must(c.alpha.HostUser(ctx, "tower"))
-	inv, err := c.alpha.Invite(ctx, "bob", c.alpha.GossipAddr())
-	c.must(err)
-	c.must(c.bravo.Join(ctx, inv))
+	r.Join(c.alpha, c.bravo, "bob")
 	hq, err := c.wire.Node(1).Start(exec.Command(bin, "atak", "serve", "--dev", "--listen", "127.0.0.1:8088"))
 	c.must(err)
 	t.Cleanup(hq.Kill)
