@@ -114,18 +114,13 @@ func newStage(t *testing.T, f form) *stage {
 	if err := ownStage(); err != nil {
 		t.Fatal(err)
 	}
-	dir, err := os.MkdirTemp("", "attack-") // short: sockets lie in it
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	r := scenario.NewRig(t).Patient(5 * time.Minute)
 	s := &stage{}
 	bin := scenario.Shipped(t) // a flood of logins must cost what it does in the field
-	s.a = scenario.NewBoxAlone(dir, "a", bin, nodeA.String())
-	s.b = scenario.NewBoxAlone(dir, "b", bin, nodeB.String())
+	s.a = r.Alone("a", bin, nodeA.String(), nil)
+	s.b = r.Alone("b", bin, nodeB.String(), nil)
 	s.b.Page = 7580 // loopback is shared
-	must(t, s.provision(ctx))
-	t.Cleanup(func() { s.a.Kill(); s.b.Kill() })
+	s.provision(r)
 	must(t, s.a.Up(ctx))
 	if _, err := s.a.CLI(ctx, "", "page", "--ca-for", "2h"); err != nil {
 		t.Fatal(err)
@@ -142,8 +137,8 @@ func newStage(t *testing.T, f form) *stage {
 		Mesh: addr(nodeA, 7411), Gossip: addr(nodeA, 7410), Page: addr(nodeA, 7443), CA: addr(nodeA, 7481), Metrics: "127.0.0.1:7490", MDNS: addr(nodeA, 5353),
 		Socket: s.a.Socket(), Datagrams: rec.datagrams, Streams: rec.beginnings(),
 	}
-	must(t, openTo(dir, s.a.Dir))
-	file := filepath.Join(dir, "targets.json")
+	must(t, openTo(r.Dir, s.a.Dir))
+	file := filepath.Join(r.Dir, "targets.json")
 	must(t, s.outside.start(t, s.at, file))
 	must(t, s.next.start(t, s.at, file, neighbourEnv+"=1"))
 	return s
@@ -159,35 +154,16 @@ func must(t *testing.T, err error) {
 func addr(a netip.Addr, port int) string { return netip.AddrPortFrom(a, uint16(port)).String() }
 
 // provision makes the network: alice on A, and bob, who joins on B.
-func (s *stage) provision(ctx context.Context) error {
-	for _, b := range []*scenario.Box{s.a, s.b} {
-		if _, err := b.Init(ctx); err != nil {
-			return err
-		}
-		if err := b.Configure("lan", ""); err != nil {
-			return err
-		}
-	}
+func (s *stage) provision(r *scenario.Rig) {
+	r.Prepare(s.a, "")
+	r.Prepare(s.b, "")
 	file := filepath.Join(s.a.Dir, "outrider.toml")
 	raw, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
+	r.Must(err)
 	text := strings.Replace(string(raw), `"127.0.0.1:7480"`, `"127.0.0.1:7480", "10.66.0.1:7443"`, 1) + "\n[metrics]\nlisten = \"127.0.0.1:7490\"\n"
-	if err := os.WriteFile(file, []byte(text), 0o640); err != nil {
-		return err
-	}
-	if err := s.a.CreateNetwork(ctx, "eagle"); err != nil {
-		return err
-	}
-	if err := s.a.HostUser(ctx, "alice"); err != nil {
-		return err
-	}
-	inv, err := s.a.Invite(ctx, "bob", s.a.GossipAddr())
-	if err != nil {
-		return err
-	}
-	return s.b.Join(ctx, inv)
+	r.Must(os.WriteFile(file, []byte(text), 0o640))
+	r.Found(s.a, "eagle", "alice")
+	r.Join(s.a, s.b, "bob")
 }
 
 // meet waits until both nodes have each other as a contact.
