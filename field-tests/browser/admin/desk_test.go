@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"outrider/field-tests/browser"
 	"outrider/field-tests/browser/rig"
@@ -94,11 +95,9 @@ func file(tb testing.TB, text string) string {
 
 // another returns a node that belongs to no network yet.
 func another(beside rig.Person, name string) *scenario.Box {
-	b, err := scenario.NewBox(beside.TB.TempDir(), name, scenario.Binary(beside.TB), "127.0.0.1")
-	rig.Must(beside.TB, err)
-	_, err = b.Init(beside.Ctx)
-	rig.Must(beside.TB, err)
-	rig.Must(beside.TB, b.Configure("lan", ""))
+	r := scenario.NewRig(beside.TB).Patient(5 * time.Minute)
+	b := r.Blank(name, scenario.Binary(beside.TB), "127.0.0.1")
+	r.Prepare(b, "")
 	return b
 }
 

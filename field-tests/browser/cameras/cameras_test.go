@@ -21,18 +21,12 @@ func gate(t *testing.T) (rig.Person, wire.CameraTokens) {
 	bin := scenario.Binary(t) // building it is not on the test's time
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	t.Cleanup(cancel)
-	box, err := scenario.NewBox(t.TempDir(), "alpha", bin, "127.0.0.1")
-	rig.Must(t, err)
-	_, err = box.Init(ctx)
-	rig.Must(t, err)
-	ports, err := scenario.FreePorts("127.0.0.1", 1)
-	rig.Must(t, err)
-	calls := fmt.Sprintf("\n[calls]\nlisten = \"127.0.0.1:%d\"\n", ports[0])
-	rig.Must(t, box.Configure("lan", calls))
-	rig.Must(t, box.CreateNetwork(ctx, "eagle"))
-	rig.Must(t, box.HostUser(ctx, "alice"))
+	r := scenario.NewRig(t).Patient(5 * time.Minute)
+	box := r.Blank("alpha", bin, "127.0.0.1")
+	calls := fmt.Sprintf("\n[calls]\nlisten = \"127.0.0.1:%d\"\n", r.Ports(1)[0])
+	r.Prepare(box, calls)
+	r.Found(box, "eagle", "alice")
 	rig.Must(t, box.Up(ctx))
-	t.Cleanup(box.Kill)
 	alice := rig.Person{Box: box, User: "alice", TB: t, Ctx: ctx}
 	alice.Refused("cameras are off", "camera", "add", "gate")
 

@@ -70,7 +70,7 @@ func ip(args ...string) error {
 func startNode(t *testing.T) *scenario.Box {
 	t.Helper()
 	ctx := t.Context()
-	box := scenario.NewBoxAlone(t.TempDir(), "n", scenario.Binary(t), firstIP)
+	box := scenario.NewRig(t).Alone("n", scenario.Binary(t), firstIP, nil)
 	if _, err := box.Init(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +84,6 @@ func startNode(t *testing.T) *scenario.Box {
 	if err := box.Up(ctx); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(box.Kill)
 	return box
 }
 

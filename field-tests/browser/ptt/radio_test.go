@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -31,26 +30,22 @@ func newPair(tb testing.TB, profile string) pair {
 	names := []string{"alice", "bob"}
 	p := pair{world: netns.New(tb, linkemu.Scenario{Nodes: names, Nets: []linkemu.Net{{Name: "air", Subnet: "10.79.0.0/24", Duplex: "half", FrameOH: -ethernet}}})}
 	var all []rig.Person
+	r := scenario.NewRig(tb).Patient(5 * time.Minute)
 	for _, name := range names {
 		node := p.world.Node(name)
-		box := scenario.NewBoxAlone(tb.TempDir(), name, scenario.Binary(tb), p.world.Addr(name, "air").String())
+		box := r.Alone(name, scenario.Binary(tb), p.world.Addr(name, "air").String(), node.Do)
 		box.Page = bridge(tb, node)
-		box.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
 		_, err := box.Init(ctx)
 		rig.Must(tb, err)
 		if profile == "radio" { // or the mode would change in the middle of a sentence
 			box.Broadcast = "on"
 		}
 		rig.Must(tb, box.Configure(profile, ""))
-		tb.Cleanup(box.Kill)
 		all = append(all, rig.Person{Box: box, User: name, TB: tb, Ctx: ctx})
 	}
 	alice, bob := all[0], all[1]
-	rig.Must(tb, alice.CreateNetwork(ctx, "eagle"))
-	rig.Must(tb, alice.HostUser(ctx, alice.User))
-	invitation, err := alice.Invite(ctx, bob.User, alice.GossipAddr())
-	rig.Must(tb, err)
-	rig.Must(tb, bob.Join(ctx, invitation))
+	r.Found(alice.Box, "eagle", alice.User)
+	r.Join(alice.Box, bob.Box, bob.User)
 	for _, person := range all {
 		rig.Must(tb, person.Up(ctx))
 	}

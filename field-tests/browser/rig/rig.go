@@ -75,21 +75,15 @@ const patience = 5 * time.Minute
 // Two returns alice at alpha, who is the network's admin, and bob at bravo. Each has the other's keys.
 func Two(tb testing.TB) (alice, bob Person) {
 	tb.Helper()
-	ctx, newBox := begin(tb)
+	ctx, r := begin(tb)
 	box := func(name string) *scenario.Box {
-		b, err := newBox(name)
-		Must(tb, err)
-		_, err = b.Init(ctx)
-		Must(tb, err)
-		Must(tb, b.Configure("lan", ""))
+		b := r.Blank(name, scenario.Binary(tb), "127.0.0.1")
+		r.Prepare(b, "")
 		return b
 	}
 	alice, bob = Person{box("alpha"), "alice", tb, ctx}, Person{box("bravo"), "bob", tb, ctx}
-	Must(tb, alice.CreateNetwork(ctx, "eagle"))
-	Must(tb, alice.HostUser(ctx, alice.User))
-	invitation, err := alice.Invite(ctx, bob.User, alice.GossipAddr())
-	Must(tb, err)
-	Must(tb, bob.Join(ctx, invitation))
+	r.Found(alice.Box, "eagle", alice.User)
+	r.Join(alice.Box, bob.Box, bob.User)
 	raise(alice, bob)
 	return alice, bob
 }
@@ -104,30 +98,24 @@ func Three(tb testing.TB) (alice, bob, carol Person) {
 // Trio is Three for tests that need the ids of the nodes too.
 func Trio(tb testing.TB) (*scenario.Trio, []Person) {
 	tb.Helper()
-	ctx, newBox := begin(tb)
-	trio, err := scenario.NewTrio(ctx, newBox, [3]string{"alice", "bob", "carol"})
-	Must(tb, err)
+	ctx, r := begin(tb)
+	trio := r.ThreeNodes([3]string{"alice", "bob", "carol"})
 	all := []Person{{trio.Alpha, "alice", tb, ctx}, {trio.Bravo, "bob", tb, ctx}, {trio.Charlie, "carol", tb, ctx}}
 	raise(all...)
 	return trio, all
 }
 
-func begin(tb testing.TB) (context.Context, func(name string) (*scenario.Box, error)) {
+func begin(tb testing.TB) (context.Context, *scenario.Rig) {
 	tb.Helper()
-	bin, dir := scenario.Binary(tb), tb.TempDir()
+	scenario.Binary(tb) // building it is not on the test's time
 	ctx, cancel := context.WithTimeout(tb.Context(), patience)
 	tb.Cleanup(cancel)
-	return ctx, func(name string) (*scenario.Box, error) { return scenario.NewBox(dir, name, bin, "127.0.0.1") }
+	return ctx, scenario.NewRig(tb).Patient(patience)
 }
 
 func raise(all ...Person) {
 	for _, p := range all {
 		Must(p.TB, p.Up(p.Ctx))
-		p.TB.Cleanup(func() {
-			if p.Kill(); p.TB.Failed() {
-				p.TB.Logf("%s said:\n%s", p.Name, p.Tail())
-			}
-		})
 	}
 	for _, p := range all {
 		p.Login()

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"outrider/field-tests/browser/rig"
 	"outrider/field-tests/scenario"
@@ -25,16 +26,11 @@ func TestFiveReadersCostOneCopy(t *testing.T) {
 	t.Parallel()
 	alice, bob := rig.Two(t)
 	readers, names := []rig.Person{bob}, []string{"bob", "carol", "dave", "erin", "frank"}
+	r := scenario.NewRig(t).Patient(5 * time.Minute)
 	for _, name := range names[1:] {
-		box, err := scenario.NewBox(t.TempDir(), name, alice.Bin, alice.IP)
-		rig.Must(t, err)
-		t.Cleanup(box.Kill)
-		_, err = box.Init(alice.Ctx)
-		rig.Must(t, err)
-		rig.Must(t, box.Configure("lan", ""))
-		invitation, err := alice.Invite(alice.Ctx, name, alice.GossipAddr())
-		rig.Must(t, err)
-		rig.Must(t, box.Join(alice.Ctx, invitation))
+		box := r.Blank(name, alice.Bin, alice.IP)
+		r.Prepare(box, "")
+		r.Join(alice.Box, box, name)
 		rig.Must(t, box.Up(alice.Ctx))
 		readers = append(readers, rig.Person{Box: box, User: name, TB: t, Ctx: alice.Ctx})
 	}

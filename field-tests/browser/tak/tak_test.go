@@ -78,9 +78,9 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 	}
 	open().Shows("dialog", "bridge of this node is off")
 
-	ports := must(scenario.NewBox(t.TempDir(), "ports", "", "127.0.0.1"))
+	ports := must(scenario.FreePorts("127.0.0.1", 2))
 	rig.Must(t, alice.Stop())
-	rig.Must(t, alice.Append(fmt.Sprintf("[atak]\nenabled = true\nlisten = \"127.0.0.1:%d\"\nlisten_https = \"127.0.0.1:0\"\nlisten_enroll = \"127.0.0.1:%d\"\n", ports.Gossip, ports.Mesh)))
+	rig.Must(t, alice.Append(fmt.Sprintf("[atak]\nenabled = true\nlisten = \"127.0.0.1:%d\"\nlisten_https = \"127.0.0.1:0\"\nlisten_enroll = \"127.0.0.1:%d\"\n", ports[0], ports[1])))
 	rig.Must(t, alice.Up(alice.Ctx))
 	s := open()
 	s.Shows("#tak-devices", "None is enrolled")
@@ -96,12 +96,12 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 
 	link := must(url.Parse(scan(s)))
 	asked := link.Query()
-	if link.Scheme != "tak" || asked.Get("host") != fmt.Sprint("127.0.0.1:", ports.Gossip) || asked.Get("username") != "alice" {
+	if link.Scheme != "tak" || asked.Get("host") != fmt.Sprint("127.0.0.1:", ports[0]) || asked.Get("username") != "alice" {
 		t.Fatalf("the code says %s", link)
 	}
 	s.Shows("#tak-token", asked.Get("token"))
 	csr := must(x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))))
-	req := must(http.NewRequest("POST", fmt.Sprintf("https://127.0.0.1:%d/Marti/api/tls/signClient/v2", ports.Mesh), strings.NewReader(base64.StdEncoding.EncodeToString(csr))))
+	req := must(http.NewRequest("POST", fmt.Sprintf("https://127.0.0.1:%d/Marti/api/tls/signClient/v2", ports[1]), strings.NewReader(base64.StdEncoding.EncodeToString(csr))))
 	req.SetBasicAuth(asked.Get("username"), asked.Get("token"))
 	resp := must((&http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted(s)}, DisableKeepAlives: true}).RoundTrip(req))
 	if resp.Body.Close(); resp.StatusCode != http.StatusOK {
