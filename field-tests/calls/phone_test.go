@@ -27,7 +27,7 @@ func TestC01PhoneComesBackFromAnotherNetwork(t *testing.T) {
 	if err := os.WriteFile(there, fmt.Appendf(nil, "#!/bin/sh\nexec nsenter --net=%s %s \"$@\"\n", neighbourNet, shared.box.Bin), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	box := scenario.NewBoxAlone(dir, "bravo", there, neighbourIP)
+	box := scenario.NewRig(t).Alone("bravo", there, neighbourIP, nil)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"runtime"
 	"slices"
 	"strings"
@@ -42,7 +41,7 @@ func must(t *testing.T, errs ...error) {
 
 func newTeam(t *testing.T) *team {
 	must(t, errWorld)
-	ctx, dir := t.Context(), t.TempDir()
+	ctx, r := t.Context(), scenario.NewRig(t)
 	m := &team{t: t, world: netns.New(t, linkemu.Scenario{Seed: 1, Nodes: nodeNames, Nets: []linkemu.Net{{Name: "air", Subnet: "10.77.0.0/24", Duplex: "full", Rate: 50e6, DelayMS: 1}}})}
 	must(t, m.world.Cut("air", "alpha", "charlie"))
 	runtime.LockOSThread()
@@ -54,16 +53,10 @@ func newTeam(t *testing.T) *team {
 			return errors.Join(ip("link", "add", "desk", "type", "veth", "peer", "name", name), ip("link", "set", name, "netns", here),
 				ip("addr", "add", fmt.Sprintf("10.9.%d.1/24", i), "dev", "desk"), ip("link", "set", "desk", "up"))
 		}), ip("addr", "add", fmt.Sprintf("10.9.%d.2/24", i), "dev", name), ip("link", "set", name, "up"))
-		b := scenario.NewBoxAlone(dir, name, shared.box.Bin, m.world.Addr(name, "air").String())
-		b.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
+		t.Cleanup(func() { _ = ip("link", "del", name) })
+		b := r.Alone(name, shared.box.Bin, m.world.Addr(name, "air").String(), node.Do)
 		_, err := b.Init(ctx)
 		must(t, err, os.WriteFile(b.Dir+"/outrider.toml", fmt.Appendf(nil, "[gossip]\nlisten = %q\n[mesh]\nbroadcast = \"off\" # standing links are shaped and cut here\nlisten = [\"%s:%d\"]\n[page]\nlisten = [\"127.0.0.1\", \"10.9.%d.1\"]\n", b.GossipAddr(), b.IP, b.Mesh, i), 0o640))
-		t.Cleanup(func() {
-			if b.Kill(); t.Failed() {
-				t.Logf("%s:\n%s", name, b.Tail())
-			}
-			_ = ip("link", "del", name)
-		})
 		m.boxes[i] = b
 	}
 	alpha := m.boxes[0]

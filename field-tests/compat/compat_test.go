@@ -59,17 +59,10 @@ type pair struct{ alice, bob side }
 // newSide makes a node that belongs to no network yet.
 func newSide(t *testing.T, ctx context.Context, user, bin string) side {
 	t.Helper()
-	b, err := scenario.NewBox(t.TempDir(), user, bin, "127.0.0.1")
-	must(t, err)
+	b := scenario.NewRig(t).Blank(user, bin, "127.0.0.1")
 	id, err := b.Init(ctx)
 	must(t, err)
 	must(t, b.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
-	t.Cleanup(func() {
-		b.Kill()
-		if t.Failed() {
-			t.Logf("%s's node said:\n%s", user, b.Tail())
-		}
-	})
 	return side{b, id, user}
 }
 

@@ -307,7 +307,7 @@ func (d *day) exports() {
 
 // account is given on a machine without a node.
 func (d *day) account() {
-	d.at = scenario.NewBoxAlone(d.t.TempDir(), "elsewhere", d.at.Bin, "127.0.0.1")
+	d.at = scenario.NewRig(d.t).Alone("elsewhere", d.at.Bin, "127.0.0.1", nil)
 	d.says("12 more were removed by retention", "verify", "--key", d.digits(d.keeper))
 	d.says("could see it:\n  alice\n  bob\n  carol\n", "show", d.found("--find", "bridge")[0].MessageID)
 	var acts []string

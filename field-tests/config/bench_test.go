@@ -15,21 +15,11 @@ import (
 func BenchmarkInvite(b *testing.B) {
 	b.Run("people=30", func(b *testing.B) {
 		ctx := b.Context()
-		must := func(err error) {
-			if err != nil {
-				b.Helper()
-				b.Fatal(err)
-			}
-		}
 		for b.Loop() {
 			b.StopTimer()
-			dir := b.TempDir()
-			box, err := scenario.NewBox(dir, "alpha", scenario.Binary(b), "127.0.0.1")
-			must(err)
-			b.Cleanup(box.Kill)
-			_, err = box.Init(ctx)
-			must(err)
-			must(box.Configure("lan", ""))
+			r := scenario.NewRig(b)
+			box, dir, must := r.Blank("alpha", scenario.Binary(b), "127.0.0.1"), r.Dir, r.Must
+			r.Prepare(box, "")
 			must(box.CreateNetwork(ctx, "eagle"))
 			must(box.Up(ctx))
 			names := "Name,Group\n"
@@ -39,7 +29,7 @@ func BenchmarkInvite(b *testing.B) {
 			list, sheets := filepath.Join(dir, "names.csv"), filepath.Join(dir, "sheets.html")
 			must(os.WriteFile(list, []byte(names), 0o600))
 			b.StartTimer()
-			_, err = box.CLI(ctx, scenario.AdminPassword+"\n", "user", "invite", list, "--out", sheets, "--address", box.GossipAddr(), "--admin-password-file", "-")
+			_, err := box.CLI(ctx, scenario.AdminPassword+"\n", "user", "invite", list, "--out", sheets, "--address", box.GossipAddr(), "--admin-password-file", "-")
 			must(err)
 			if raw, err := os.ReadFile(sheets); err != nil || strings.Count(string(raw), "<article>") != 30 {
 				b.Fatalf("not 30 sheets: %v", err)

@@ -118,12 +118,7 @@ func TestA11PeopleFromAList(t *testing.T) {
 	if len(pages) != 2 {
 		t.Fatalf("%d sheets for two people", len(pages))
 	}
-	third, err := scenario.NewBox(u.Dir, "third", scenario.Binary(t), "127.0.0.3")
-	u.Must(err)
-	t.Cleanup(third.Kill)
-	_, err = third.Init(ctx)
-	u.Must(err)
-	u.Must(third.Configure("lan", "\n[store]\nfree_floor_mb = 16\n"))
+	third, _ := u.Node("third", "127.0.0.3")
 	u.Must(third.Join(ctx, scenario.Invitation{Link: html.UnescapeString(pages[0][1]), Password: pages[0][2]}))
 	u.Start(third, "Jörg O'Neil")
 	u.Await("the newcomer to be known, and to know his groups", func() (bool, error) {

@@ -216,10 +216,7 @@ func (u *unit) refuseAll(old wire.IssuedConfig, file, password string) {
 	}
 	flipped := bytes.Clone(raw)
 	flipped[len(raw)/2] ^= 1
-	foreign, err := scenario.NewBox(u.Dir, "foreign", u.alpha.Bin, "127.0.0.3")
-	u.Must(err)
-	_, err = foreign.Init(u.ctx)
-	u.Must(err)
+	foreign, _ := u.Node("foreign", "127.0.0.3")
 	u.Must(foreign.CreateNetwork(u.ctx, "raven"))
 	text, err := foreign.CLI(u.ctx, scenario.AdminPassword+"\n", "--json", "config", "new", "convoy", "--admin-password-file", "-")
 	u.Must(err)

@@ -108,13 +108,7 @@ func TestBrowserToBrowser(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	bin, dir := scenario.Binary(t), t.TempDir()
-	trio, err := scenario.NewTrio(ctx, func(name string) (*scenario.Box, error) {
-		return scenario.NewBox(dir, name, bin, "127.0.0.1")
-	}, scenario.People)
-	if err != nil {
-		t.Fatal(err)
-	}
+	trio := scenario.NewRig(t).Patient(3 * time.Minute).ThreeNodes(scenario.People)
 	s := scenario.NewStory(t.Context(), trio, &bytes.Buffer{})
 	defer func() {
 		if err := s.Close(); err != nil {
@@ -125,7 +119,7 @@ func TestBrowserToBrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Keys cross, so that carol is among the people alice can write to.
-	err = s.Ferry(ctx, s.AlphaID, func() (bool, error) {
+	err := s.Ferry(ctx, s.AlphaID, func() (bool, error) {
 		users, err := s.Alpha.API.Users(ctx)
 		for _, u := range users {
 			if u.ID == s.Carol && u.HasKeys {

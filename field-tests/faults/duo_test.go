@@ -120,6 +120,15 @@ func newDuo(t *testing.T) *duo {
 	return d
 }
 
+// third returns another node, in no network yet.
+func (d *duo) third(name string) *scenario.Box {
+	d.t.Helper()
+	b := scenario.NewRig(d.t).Blank(name, d.a.Bin, "127.0.0.1")
+	_, err := b.Init(d.ctx)
+	d.must(err)
+	return b
+}
+
 func copyBox(t *testing.T, parent string, from *scenario.Box) *scenario.Box {
 	t.Helper()
 	b, err := scenario.NewBox(parent, from.Name, from.Bin, "127.0.0.1")

@@ -8,7 +8,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -28,11 +27,7 @@ import (
 func TestForeignNode(t *testing.T) {
 	t.Parallel()
 	d := newDuo(t)
-	x, err := scenario.NewBox(filepath.Dir(d.a.Dir), "x", d.a.Bin, "127.0.0.1")
-	d.must(err)
-	t.Cleanup(x.Kill)
-	_, err = x.Init(d.ctx)
-	d.must(err)
+	x := d.third("x")
 	d.must(x.CreateNetwork(d.ctx, "hawk"))
 	d.must(configure(x, "", d.a.GossipAddr(), d.b.GossipAddr()))
 	d.must(configure(d.a, "", x.GossipAddr(), d.b.GossipAddr()))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -19,11 +18,7 @@ func TestJoinWithoutAdmin(t *testing.T) {
 	d := newDuo(t)
 	inv, err := d.a.Invite(d.ctx, "carol", d.b.GossipAddr())
 	d.must(err)
-	c, err := scenario.NewBox(filepath.Dir(d.a.Dir), "c", d.a.Bin, "127.0.0.1")
-	d.must(err)
-	t.Cleanup(c.Kill)
-	_, err = c.Init(d.ctx)
-	d.must(err)
+	c := d.third("c")
 	d.must(configure(c, ""))
 
 	d.up(d.b) // a has not been up since it issued the link
@@ -63,21 +58,14 @@ func TestJoinRefusals(t *testing.T) {
 	wrong.Password = "not-the-password"
 	damaged := inv
 	damaged.Link = inv.Link[:len(inv.Link)/2] + "AAAA" + inv.Link[len(inv.Link)/2+4:]
-	c, err := scenario.NewBox(filepath.Dir(d.a.Dir), "c", d.a.Bin, "127.0.0.1")
-	d.must(err)
-	t.Cleanup(c.Kill)
-	_, err = c.Init(d.ctx)
-	d.must(err)
+	c := d.third("c")
 	d.must(configure(c, ""))
 	d.failsWith(c, []string{"up"}, "no network yet", "outrider join")
 	d.wantSays(c.Join(d.ctx, wrong), "password")
 	d.wantSays(c.Join(d.ctx, damaged), "damaged")
 	d.must(c.Join(d.ctx, inv))
 	d.wantSays(c.Join(d.ctx, inv), "on this node already")
-	foreign, err := scenario.NewBox(filepath.Dir(d.a.Dir), "f", d.a.Bin, "127.0.0.1")
-	d.must(err)
-	_, err = foreign.Init(d.ctx)
-	d.must(err)
+	foreign := d.third("f")
 	d.must(foreign.CreateNetwork(d.ctx, "hawk"))
 	d.wantSays(foreign.Join(d.ctx, inv), "hawk", "--dir")
 }
@@ -99,10 +87,9 @@ func TestJoinLinkLives(t *testing.T) {
 		t.Errorf("a link of 5 minutes ends in %v", left)
 	}
 	box := func(name string, now time.Time) *scenario.Box {
-		b, err := scenario.NewBox(filepath.Dir(d.a.Dir), name, bin, "127.0.0.1")
-		d.must(err)
+		b := scenario.NewRig(t).Blank(name, bin, "127.0.0.1")
 		b.Wrap = []string{"env", fmt.Sprintf("%s=%d", shiftVariable, int64(time.Until(now).Seconds()))}
-		_, err = b.Init(d.ctx)
+		_, err := b.Init(d.ctx)
 		d.must(err)
 		return b
 	}

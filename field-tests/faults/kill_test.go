@@ -42,34 +42,12 @@ const rawTag = "eaaaaaaaaaaaa"
 
 func newPair(t *testing.T, ctx context.Context) *pair {
 	t.Helper()
-	dir, bin := t.TempDir(), scenario.Binary(t)
-	p := &pair{tag: rawTag}
-	var err error
-	for _, x := range []struct {
-		box  **scenario.Box
-		name string
-	}{{&p.a, "a"}, {&p.b, "b"}} {
-		if *x.box, err = scenario.NewBox(dir, x.name, bin, "127.0.0.1"); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := (*x.box).Init(ctx); err != nil {
-			t.Fatal(err)
-		}
-		if err := (*x.box).Configure("lan", ""); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup((*x.box).Kill)
-	}
-	if err := p.a.CreateNetwork(ctx, "faults"); err != nil {
-		t.Fatal(err)
-	}
-	inv, err := p.a.Invite(ctx, "b", p.a.GossipAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.b.Join(ctx, inv); err != nil {
-		t.Fatal(err)
-	}
+	r, bin := scenario.NewRig(t).Patient(limit), scenario.Binary(t)
+	p := &pair{a: r.Blank("a", bin, "127.0.0.1"), b: r.Blank("b", bin, "127.0.0.1"), tag: rawTag}
+	r.Prepare(p.a, "")
+	r.Prepare(p.b, "")
+	r.Must(p.a.CreateNetwork(ctx, "faults"))
+	r.Join(p.a, p.b, "b")
 	return p
 }
 

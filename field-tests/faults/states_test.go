@@ -2,7 +2,6 @@ package faults
 
 import (
 	"fmt"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -27,11 +26,7 @@ func TestWaitsForKeys(t *testing.T) {
 	d.login(d.a, "alice")
 	d.await(d.a, m.ID, "waiting-for-keys")
 
-	c, err := scenario.NewBox(filepath.Dir(d.a.Dir), "c", d.a.Bin, "127.0.0.1")
-	d.must(err)
-	t.Cleanup(c.Kill)
-	_, err = c.Init(d.ctx)
-	d.must(err)
+	c := d.third("c")
 	d.must(configure(c, ""))
 	d.must(c.Join(d.ctx, inv))
 	d.up(c)

@@ -52,19 +52,15 @@ func (d desk) get(path string, out any) {
 
 func newDesk(tb testing.TB, n, unread int) desk {
 	d, ctx := desk{TB: tb}, tb.Context()
-	var err error
-	d.Box, err = scenario.NewBox(tb.TempDir(), "alpha", scenario.Binary(tb), "127.0.0.1")
-	d.must(err)
-	_, err = d.Init(ctx)
-	d.must(err)
-	d.must(d.Configure("lan", ""))
+	r := scenario.NewRig(tb)
+	d.Box = r.Blank("alpha", scenario.Binary(tb), "127.0.0.1")
+	r.Prepare(d.Box, "")
 	d.must(d.CreateNetwork(ctx, "eagle"))
 	ids := map[string]string{"alice": "", "bob": ""}
 	for name := range ids {
 		d.must(d.HostUser(ctx, name))
 	}
 	d.must(d.Up(ctx))
-	tb.Cleanup(d.Kill)
 	for name := range ids {
 		p, err := d.API.Login(ctx, name, scenario.UserPassword)
 		d.must(err)
@@ -74,7 +70,7 @@ func newDesk(tb testing.TB, n, unread int) desk {
 	d.must(Seed(ctx, d.Box, ids["alice"], ids["bob"], n, unread))
 	d.must(d.Up(ctx))
 	began := time.Now()
-	_, err = d.API.Login(ctx, "alice", scenario.UserPassword)
+	_, err := d.API.Login(ctx, "alice", scenario.UserPassword)
 	d.must(err)
 	d.login = time.Since(began)
 	var all wire.Conversations

@@ -50,8 +50,9 @@ func newUnit(t *testing.T, profile, broadcast, duplex string, names []string, ap
 	for _, pair := range apart {
 		u.must(u.world.Cut("air", pair[0], pair[1]))
 	}
+	r := scenario.NewRig(t)
 	for i, name := range names {
-		b := scenario.NewBoxAlone(t.TempDir(), name, scenario.Binary(t), u.world.Addr(name, "air").String())
+		b := r.Alone(name, scenario.Binary(t), u.world.Addr(name, "air").String(), nil)
 		role := map[int]string{0: "mouth", len(names) - 1: "ear"}[i]
 		b.Launch = func(cmd *exec.Cmd) error {
 			if role != "" {
@@ -64,7 +65,6 @@ func newUnit(t *testing.T, profile, broadcast, duplex string, names []string, ap
 		b.Broadcast = broadcast
 		u.must(b.Configure(profile, ""))
 		u.boxes[name], u.ear = b, b
-		t.Cleanup(b.Kill)
 	}
 	first := u.boxes[names[0]]
 	u.must(first.CreateNetwork(ctx, "unit"))

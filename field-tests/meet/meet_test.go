@@ -48,18 +48,12 @@ func on(t *testing.T, bins map[string]string) *wire {
 	slices.Sort(names)
 	w := &wire{T: t, ctx: ctx, boxes: map[string]*scenario.Box{}, ids: map[string]string{}}
 	w.world = netns.New(t, linkemu.Scenario{Nodes: names, Nets: []linkemu.Net{{Name: "lan", Subnet: "192.168.7.0/24"}}})
+	r := scenario.NewRig(t)
 	for _, n := range names {
-		b := scenario.NewBoxAlone(t.TempDir(), n, bins[n], w.world.Addr(n, "lan").String())
-		b.Launch = func(cmd *exec.Cmd) error { return w.world.Node(n).Do(cmd.Start) }
+		b := r.Alone(n, bins[n], w.world.Addr(n, "lan").String(), w.world.Node(n).Do)
 		id, err := b.Init(ctx)
 		w.must(err)
 		w.boxes[n], w.ids[n] = b, id
-		t.Cleanup(b.Kill)
-		t.Cleanup(func() {
-			if t.Failed() {
-				t.Logf("%s:\n%s", n, b.Tail())
-			}
-		})
 	}
 	return w
 }

@@ -97,12 +97,7 @@ func copied(t *testing.T, from *template, name string) *scenario.Box {
 
 func box(t *testing.T, name string) *scenario.Box {
 	t.Helper()
-	b, err := scenario.NewBox(t.TempDir(), name, scenario.Binary(t), outside)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(b.Kill)
-	return b
+	return scenario.NewRig(t).Blank(name, scenario.Binary(t), outside)
 }
 
 func configure(t *testing.T, b *scenario.Box, extra string) {

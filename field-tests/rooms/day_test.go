@@ -71,27 +71,18 @@ func newDay(t *testing.T) *day {
 		t: t, ctx: ctx, box: map[string]*scenario.Box{}, node: map[string]string{}, in: map[string]string{},
 		said: map[string][]said{}, rolls: map[string][]roll{},
 	}
-	bin, dir := scenario.Binary(t), t.TempDir()
+	r := scenario.NewRig(t).Patient(15 * time.Minute)
 	for name := range strings.FieldsSeq(everybody) {
-		b, err := scenario.NewBox(dir, name, bin, "127.0.0.1")
-		must(t, err)
+		b := r.Blank(name, scenario.Binary(t), "127.0.0.1")
 		d.box[name] = b
 		b.API.ShowRooms()
-		d.node[name], err = b.Init(ctx)
-		must(t, errors.Join(err, b.Configure("lan", "")))
+		d.node[name] = r.Prepare(b, "")
 		if hq := d.box["alice"]; b == hq {
-			must(t, errors.Join(b.CreateNetwork(ctx, "eagle"), b.HostUser(ctx, name)))
+			r.Found(b, "eagle", name)
 		} else {
-			invitation, err := hq.Invite(ctx, name, hq.GossipAddr())
-			must(t, err)
-			must(t, b.Join(ctx, invitation))
+			r.Join(hq, b, name)
 		}
 		must(t, b.Up(ctx))
-		t.Cleanup(func() {
-			if b.Kill(); t.Failed() {
-				t.Logf("%s said:\n%s", name, b.Tail())
-			}
-		})
 	}
 	d.admin("push", "default", "--compliance", "keeper")
 	for name := range d.box {

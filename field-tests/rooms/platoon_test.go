@@ -92,9 +92,7 @@ func newPlatoon(t *testing.T) (*day, *scenario.Trio) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Minute)
 	t.Cleanup(cancel)
 	d := &day{t: t, ctx: ctx, box: map[string]*scenario.Box{}, in: map[string]string{}, said: map[string][]said{}, rolls: map[string][]roll{}}
-	bin, dir := scenario.Binary(t), t.TempDir()
-	trio, err := scenario.NewTrio(ctx, func(name string) (*scenario.Box, error) { return scenario.NewBox(dir, name, bin, "127.0.0.1") }, scenario.People)
-	must(t, err)
+	trio := scenario.NewRig(t).Patient(20 * time.Minute).ThreeNodes(scenario.People)
 	nodes := map[*scenario.Box]string{trio.Alpha: atAlpha, trio.Bravo: atBravo, trio.Charlie: atCharlie}
 	for b, people := range nodes {
 		for _, name := range strings.Fields(people)[1:] {
@@ -108,11 +106,6 @@ func newPlatoon(t *testing.T) (*day, *scenario.Trio) {
 	}
 	for b, people := range nodes {
 		must(t, b.Up(ctx))
-		t.Cleanup(func() {
-			if b.Kill(); t.Failed() {
-				t.Logf("%s said:\n%s", b.Name, b.Tail())
-			}
-		})
 		for name := range strings.FieldsSeq(people) {
 			d.box[name] = &scenario.Box{Name: name, API: scenario.NewClient(b.Socket())}
 			d.box[name].API.ShowRooms()

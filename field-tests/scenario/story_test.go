@@ -56,7 +56,8 @@ type field struct {
 // are out of each other's reach; whom Bravo reaches, the story decides.
 func newField(t *testing.T, ctx context.Context, bins map[string]string, wrap map[string][]string) *field {
 	t.Helper()
-	f := &field{dir: t.TempDir()}
+	r := scenario.NewRig(t)
+	f := &field{dir: r.Dir}
 	off := false
 	f.world = netns.New(t, linkemu.Scenario{
 		Seed: 1, Nodes: []string{"alpha", "bravo", "charlie"},
@@ -64,10 +65,9 @@ func newField(t *testing.T, ctx context.Context, bins map[string]string, wrap ma
 		Links: []linkemu.Change{},
 	})
 	newBox := func(name string) (*scenario.Box, error) {
-		b := scenario.NewBoxAlone(f.dir, name, bins[name], f.world.Addr(name, "air").String())
-		b.Wrap = wrap[name]
 		node := f.world.Node(name)
-		b.Launch = func(cmd *exec.Cmd) error { return node.Do(cmd.Start) }
+		b := r.Alone(name, bins[name], f.world.Addr(name, "air").String(), node.Do)
+		b.Wrap = wrap[name]
 		capture, err := node.Capture("air", filepath.Join(f.dir, name+".pcap"))
 		f.captures = append(f.captures, capture)
 		return b, err
@@ -76,11 +76,6 @@ func newField(t *testing.T, ctx context.Context, bins map[string]string, wrap ma
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		for _, b := range []*scenario.Box{trio.Alpha, trio.Bravo, trio.Charlie} {
-			b.Kill()
-		}
-	})
 	f.Story = scenario.NewStory(ctx, trio, testWriter{t})
 	f.Hears = f.hears
 	return f
