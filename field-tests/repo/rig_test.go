@@ -18,6 +18,7 @@ var (
 // ownLoops are files whose loops do not wait for a condition.
 var ownLoops = []string{
 	"field-tests/live/live_test.go", // watches that links stay up
+	"field-tests/repo/rig_test.go",  // has examples
 	"node/fleet/boot/guard_test.go", // plays a running node
 }
 
