@@ -202,7 +202,8 @@ func TestMissionsAcrossACut(t *testing.T) {
 }
 
 func missionPackage(t *testing.T) string {
-	const event = `<event version="2.0" uid="packed" type="b-m-p-s-m" how="h-e" time="2026-03-01T12:00:00Z" start="2026-03-01T12:00:00Z" stale="2036-03-01T12:00:00Z">` +
+	stale := time.Now().UTC().AddDate(9, 0, 0).Format(time.RFC3339)
+	event := `<event version="2.0" uid="packed" type="b-m-p-s-m" how="h-e" time="2026-03-01T12:00:00Z" start="2026-03-01T12:00:00Z" stale="` + stale + `">` +
 		`<point lat="48" lon="11" hae="0" ce="1" le="1"/><detail><contact callsign="packed"/></detail></event>`
 	var b bytes.Buffer
 	file := filepath.Join(t.TempDir(), "m.zip")
