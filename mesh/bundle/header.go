@@ -78,11 +78,12 @@ type Header struct {
 	Commitment Commitment
 	Kind       Kind
 	Flags      Flags
+	Serial     Serial // of a live position
 
 	raw []byte
 }
 
-// wireHeader is the CBOR form. Keys beyond 7 belong to later versions and are
+// wireHeader is the CBOR form. Keys beyond 8 belong to later versions and are
 // skipped when reading; the bytes are kept as they came.
 type wireHeader struct {
 	Version    uint64 `cbor:"1,keyasint"`
@@ -92,6 +93,8 @@ type wireHeader struct {
 	Commitment []byte `cbor:"5,keyasint"`
 	Kind       uint64 `cbor:"6,keyasint,omitempty"`
 	Flags      uint64 `cbor:"7,keyasint,omitempty"`
+
+	Serial cbor.RawMessage `cbor:"8,keyasint,omitempty"`
 }
 
 var (
@@ -121,12 +124,14 @@ func (h Header) Encode() (Header, error) {
 		return h, fmt.Errorf("bundle: encode header: version %d, only %d can be written", h.Version, Version)
 	case h.Precedence > Flash:
 		return h, fmt.Errorf("bundle: encode header: %v is out of range", h.Precedence)
+	case h.Serial.Number > MaxSerial:
+		return h, fmt.Errorf("bundle: encode header: serial %d is above %d", h.Serial.Number, MaxSerial)
 	case h.Lifetime < time.Minute || h.Lifetime > MaxLifetime || h.Lifetime%time.Minute != 0:
 		return h, fmt.Errorf("bundle: encode header: lifetime %v is not whole minutes from 1 min to %v", h.Lifetime, MaxLifetime)
 	}
 	raw, err := encMode.Marshal(wireHeader{
 		Version: h.Version, Tag: h.Tag[:], Precedence: uint64(h.Precedence), Lifetime: uint64(h.Lifetime / time.Minute),
-		Commitment: h.Commitment[:], Kind: uint64(h.Kind), Flags: uint64(h.Flags),
+		Commitment: h.Commitment[:], Kind: uint64(h.Kind), Flags: uint64(h.Flags), Serial: h.Serial.encode(),
 	})
 	if err != nil {
 		return h, fmt.Errorf("bundle: encode header: %v", err)
@@ -158,7 +163,7 @@ func ParseHeader(raw []byte) (Header, error) {
 	return Header{
 		Version: w.Version, Tag: identity.Tag(w.Tag), Precedence: Precedence(w.Precedence),
 		Lifetime: time.Duration(w.Lifetime) * time.Minute, Commitment: Commitment(w.Commitment),
-		Kind: Kind(w.Kind), Flags: Flags(w.Flags), raw: bytes.Clone(raw),
+		Kind: Kind(w.Kind), Flags: Flags(w.Flags), Serial: parseSerial(w.Serial), raw: bytes.Clone(raw),
 	}, nil
 }
 
