@@ -13,7 +13,7 @@ const (
 	DropNoSpace    Reason = "no_space"         // store or index full
 	DropShare      Reason = "share"            // the neighbour's share is used up
 	DropEvicted    Reason = "evicted"          // made room for higher precedence
-	DropSuperseded Reason = "superseded"       // a newer control object is here
+	DropSuperseded Reason = "superseded"       // a newer control object or live position is here
 	DropForged     Reason = "forged"           // control object or purge key does not verify
 	DropLater      Reason = "later_full"       // put off, and too much was put off already
 	DropCollision  Reason = "short_collision"  // another bundle has this short id

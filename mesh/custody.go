@@ -85,6 +85,7 @@ func (m *Machine) addEntry(e entry) uint32 {
 func (m *Machine) removeEntry(slot uint32) {
 	m.leave(slot)
 	m.unawait(slot)
+	m.series.remove(slot)
 	e := &m.idx.entries[slot]
 	m.channels.touch(e)
 	m.charge(e, -e.cost())

@@ -34,6 +34,7 @@ const (
 	featureRecall     = 1 << 4 // remembers a neighbour's tags from one link to the next
 	featureSwarm      = 1 << 5 // names other takers of a group, stops runs, tells how a blob is steered
 	featureLive       = 1 << 6 // takes LIVE
+	featureSeries     = 1 << 7 // lets a live position replace the earlier ones of its series
 )
 
 // The frame types.
@@ -83,7 +84,7 @@ const (
 	CodeNoSpace    Code = 3  // refused for space or share; will be asked for when there is some
 	CodeExpired    Code = 4  // older than its lifetime
 	CodeBad        Code = 5  // hash, key or signature does not fit
-	CodeSuperseded Code = 6  // a newer control object is here
+	CodeSuperseded Code = 6  // a newer control object or live position is here
 	CodePurged     Code = 7  // removed here by a purge record
 	CodeRestart    Code = 8  // the offset does not continue what is here; send from 0
 	CodeBusy       Code = 9  // arriving from another neighbour, or too much at once

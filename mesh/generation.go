@@ -70,7 +70,7 @@ func (m *Machine) features() uint64 {
 	case m.cfg.Blind:
 		return featureSwarm // a stick: see routes
 	}
-	const all = featureDirect | featureGather | featureGeneration | featureRoute | featureRecall | featureSwarm
+	const all = featureDirect | featureGather | featureGeneration | featureRoute | featureRecall | featureSwarm | featureSeries
 	if m.cfg.Live {
 		return all | featureLive
 	}

@@ -23,7 +23,7 @@ const (
 	purging                 // on disk, its tombstone being written
 	purged                  // tombstone on disk
 	refused                 // no space for it: in the set, wanted back; damaged on disk: wanted back
-	superseded              // a newer control object is held; not in the set
+	superseded              // a newer control object or live position has come; not in the set
 	expired                 // lifetime ended; remembered for a while, not in the set
 )
 

@@ -71,6 +71,7 @@ type Machine struct {
 	direct   directTable
 	blobs    blobTable
 	channels channelTable
+	series   seriesTable
 	space    space
 	expiry   Time // when the next lifetime ends, at the earliest
 	wantNext Time
@@ -93,6 +94,7 @@ func NewMachine(c Config) *Machine {
 		m.tags.all, m.tags.version = true, 1
 	}
 	m.channels.heard = map[identity.NodeID]int{}
+	m.series = seriesTable{byID: map[seriesID]*series{}, bySlot: map[uint32]*position{}}
 	m.count.Dropped = map[Reason]uint64{}
 	m.peers = []*peer{{id: c.Self}}
 	return m

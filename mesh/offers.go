@@ -220,6 +220,7 @@ func (m *Machine) picks(l *link, short uint64) bool {
 		return !m.avoided(l.peer, short) && m.ask(l, short)
 	}
 	m.heardOf(slot)
+	m.stillHeld(l, slot)
 	e := &m.idx.entries[slot]
 	if m.lacksKept(e) {
 		return m.ask(l, short)

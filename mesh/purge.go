@@ -10,8 +10,12 @@ func (m *Machine) purgeAsked(in PurgeAsked) {
 		m.emit(Reply{in.Req, ErrPurgeKey})
 		return
 	}
-	done := func(err error) { m.emit(Reply{in.Req, err}) }
-	if code := m.purge(in.Record, in.Record.ID(), nil, done); code != CodeDurable {
+	id, done := in.Record.ID(), func(err error) { m.emit(Reply{in.Req, err}) }
+	if m.series.replacedAt(&m.idx, m.idx.find(id)) != nil {
+		done(nil) // its successor does that
+		return
+	}
+	if code := m.purge(in.Record, id, nil, done); code != CodeDurable {
 		err := error(nil) // purged already, or its lifetime is over: nothing is left to do
 		switch code {
 		case CodeNoSpace:
@@ -176,6 +180,8 @@ func (m *Machine) tombWritten(slot uint32, seq uint64, teller *peer, t Tombstone
 	m.event(Purged{ID: e.id, Key: t.Record.Key})
 	m.freed()
 	m.spread(slot)
+	m.series.remove(slot) // it joins again as a tombstone
+	m.joinSeries(slot, t.Record)
 }
 
 // purgeFailed puts an entry back as it was.

@@ -61,6 +61,7 @@ func (m *Machine) screen(l *link, h transferHead) (Code, bool) {
 	if !m.marked(l, h) {
 		m.heardOf(slot)
 	}
+	m.stillHeld(l, slot)
 	switch e.state {
 	case refused:
 		if e.wanted() {
@@ -191,6 +192,7 @@ func (m *Machine) refuseForSpace(a *arrival, e entry, why Reason) {
 		e.state = refused
 		slot := m.addEntry(e)
 		m.join(slot)
+		m.joinSeries(slot, a.head.unkeyed())
 		m.wantNext = min(m.wantNext, m.now.Add(wantPeriod))
 	}
 	m.refuse(a, CodeNoSpace, ErrFull)
@@ -248,6 +250,9 @@ func (m *Machine) stored(a *arrival, at ref, victims []uint32, err error) {
 	m.superseding(at.slot)
 	m.to(at.slot, held)
 	m.join(at.slot)
+	if m.joinSeries(at.slot, a.head.unkeyed()); e.state != held {
+		return // a later position is here
+	}
 	if a.head.Blob != nil {
 		m.blobRef(at.slot, *a.head.Blob)
 	}

@@ -32,6 +32,7 @@ func (m *Machine) restoreBundle(r Record) {
 		m.byEntry[slot] = meta.Key
 	}
 	m.join(slot)
+	m.joinSeries(slot, bundle.PurgeRecord{Hop: r.Hop, Header: r.Header, PayloadHash: r.PayloadHash})
 	if r.Blob != nil {
 		m.blobRef(slot, *r.Blob)
 		m.restoreReplicas(slot, r)
@@ -94,6 +95,7 @@ func (m *Machine) restoreTombstone(t Tombstone) {
 	slot = m.addEntry(e)
 	m.idx.alias(slot)
 	m.join(slot)
+	m.joinSeries(slot, t.Record)
 }
 
 // restorePeer returns the index of the neighbour to charge; 0, this node, if
@@ -112,6 +114,6 @@ func (m *Machine) restorePeer(id [32]byte) uint16 {
 // died while the node was off.
 func (m *Machine) started() {
 	m.began, m.before = m.now.secs(), m.seq
-	m.rootStale = true
+	m.rootStale, m.series.restored = true, true
 	m.expire()
 }

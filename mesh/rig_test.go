@@ -3,6 +3,7 @@ package mesh_test
 import (
 	"context"
 	"crypto/sha256"
+	"encoding/binary"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -265,7 +266,8 @@ func (x *rigNode) send(o mesh.Send) {
 		return
 	}
 	if x.old && mesh.FrameName(frame[0]) == "STATE" {
-		frame[4] = 0 // no heads before it
+		_, n := binary.Uvarint(frame[4:]) // no heads before the features
+		frame = slices.Replace(frame, 4, 4+n, 0)
 	}
 	x.frames = append(x.frames, mesh.FrameName(frame[0]))
 	x.bytes += len(frame)

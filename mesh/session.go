@@ -208,6 +208,7 @@ func (m *Machine) resolve(l *link, remote, local []uint64) (want []uint64) {
 		there[short] = true
 		if slot := m.idx.byShort[short]; slot != 0 {
 			m.differs(l, slot, short)
+			m.stillHeld(l, slot)
 		} else if !m.avoided(l.peer, short) && m.ask(l, short) {
 			want = append(want, short)
 		}

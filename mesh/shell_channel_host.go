@@ -236,7 +236,10 @@ func (h *channelHost) Purge(key broadcast.Key, secret broadcast.Secret) {
 func (h *channelHost) PurgeKey(key broadcast.Key) (broadcast.Secret, bool) {
 	e := h.entry(key)
 	if e.state != purged {
-		return broadcast.Secret{}, false
+		var released bundle.PurgeKey
+		var ok bool
+		h.shell.look(func(m *Machine, _ Time) { released, ok = m.series.releasedKey(&m.idx, m.idx.byShort[uint64(key)]) })
+		return released, ok
 	}
 	t, err := h.shell.cfg.Store.Tombstone(h.ctx, e.id)
 	return t.Record.Key, err == nil

@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -146,7 +147,8 @@ func TestOldNodesBringNoOldCost(t *testing.T) {
 		isOld := func(n *Node) bool { return n.Index >= nodes-old }
 		c.Hooks.Alter = func(e *End, _ mesh.Send, frame []byte) []byte {
 			if mesh.FrameName(frame[0]) == "STATE" && (isOld(e.Node) || isOld(e.Peer.Node)) {
-				frame[4] = 0 // the features, with no heads before them
+				_, n := binary.Uvarint(frame[4:]) // the features, with no heads before them
+				frame = slices.Replace(frame, 4, 4+n, 0)
 			}
 			return frame
 		}

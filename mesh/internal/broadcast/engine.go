@@ -112,7 +112,7 @@ func (e *Engine) Add(now Time, it Item) {
 	case from != nil:
 		e.relay(now, it, from)
 	case it.Own && it.Class == Live:
-		e.push(now, it, everybody, 200*time.Millisecond) // for the purge of the one before
+		e.push(now, it, everybody, 200*time.Millisecond) // for the purge of the one before, if it needs one
 	case it.Own:
 		e.push(now, it, everybody, it.Queue.patience()/4)
 	case it.Queue == Urgent:

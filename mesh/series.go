@@ -1,0 +1,185 @@
+package mesh
+
+import (
+	"slices"
+
+	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
+	"outrider/mesh/routing"
+)
+
+// A live position with a serial releases the purge keys of the earlier ones of its series.
+// So it is their tombstone: each node that stores it deletes them, and writes and sends
+// nothing else. A purge record is made from the released key only for a neighbour that
+// would not get there by itself: it knows no series, or the newest position is not here
+// to be given to it.
+
+const (
+	// maxReplaced bounds the replaced positions that are remembered, in memory only. One
+	// that is forgotten costs a transfer if a neighbour still has it, and is replaced again.
+	maxReplaced = 4096
+	// maxTwins bounds the bundles of one number: anybody can copy a serial.
+	maxTwins = 4
+)
+
+type seriesID struct {
+	tag   identity.Tag
+	first bundle.PurgeKey
+}
+
+type series struct {
+	id     seriesID
+	newest bundle.Serial
+	slots  []uint32 // of the entries with that serial
+}
+
+type position struct {
+	*series
+	record bundle.PurgeRecord // has its key once the position is replaced
+}
+
+type seriesTable struct {
+	byID     map[seriesID]*series
+	bySlot   map[uint32]*position
+	replaced []ref // the oldest first
+	restored bool  // the store has been read, so tombstones can be numbered
+}
+
+// add notes an entry that is held, refused or purged, and returns the slots that are
+// outdated now. Its own is among them if it came late.
+func (t *seriesTable) add(slot uint32, r bundle.PurgeRecord) (outdated []uint32) {
+	serial := r.Header.Serial
+	id := seriesID{r.Header.Tag, serial.Back(1).Key}
+	s := t.byID[id]
+	if s == nil {
+		s = &series{id: id}
+		t.byID[id] = s
+	}
+	switch {
+	case serial.Number < s.newest.Number:
+		outdated = []uint32{slot}
+	case serial.Number > s.newest.Number:
+		outdated, s.newest, s.slots = s.slots, serial, []uint32{slot}
+	case len(s.slots) < maxTwins:
+		s.slots = append(s.slots, slot)
+	default:
+		return nil
+	}
+	t.bySlot[slot] = &position{s, bundle.PurgeRecord{Hop: bundle.Hop{Count: r.Hop.Count}, Header: r.Header, PayloadHash: r.PayloadHash}}
+	return outdated
+}
+
+func (t *seriesTable) remove(slot uint32) {
+	p := t.bySlot[slot]
+	if p == nil {
+		return
+	}
+	delete(t.bySlot, slot)
+	if i := slices.Index(p.slots, slot); i >= 0 {
+		if p.slots = slices.Delete(p.slots, i, i+1); len(p.slots) == 0 {
+			delete(t.byID, p.id)
+		}
+	}
+}
+
+// successor returns the slot of the newest position of a series, 0 if that is not held.
+func (s *series) successor(idx *index) uint32 {
+	for _, slot := range s.slots {
+		if idx.entries[slot].state == held {
+			return slot
+		}
+	}
+	return 0
+}
+
+// replacedAt returns the position in a slot if it was replaced without a purge record.
+func (t *seriesTable) replacedAt(idx *index, slot uint32) *position {
+	if idx.entries[slot].state != superseded {
+		return nil
+	}
+	return t.bySlot[slot]
+}
+
+// releasedKey returns the purge key of a replaced position for a neighbour on a channel
+// that still holds it, unless the channel offers the successor.
+func (t *seriesTable) releasedKey(idx *index, slot uint32) (bundle.PurgeKey, bool) {
+	p := t.replacedAt(idx, slot)
+	if p == nil || idx.entries[p.successor(idx)].is(flagInSet) {
+		return bundle.PurgeKey{}, false
+	}
+	return p.record.Key, true
+}
+
+func (l *link) needsPurges() bool { return l != nil && l.ready && l.remote.Features&featureSeries == 0 }
+
+// joinSeries lets a bundle or tombstone replace the earlier positions of its series. A blind
+// agent replaces nothing: any release may read its USB drive or core.
+func (m *Machine) joinSeries(slot uint32, r bundle.PurgeRecord) {
+	h := r.Header
+	live := h.Kind == bundle.KindMessage && h.Flags&(bundle.FlagLive|bundle.FlagArchive) == bundle.FlagLive
+	if !live || h.Serial.Number == 0 || m.idx.entries[slot].size > routing.FloodMax || m.cfg.Blind || m.series.bySlot[slot] != nil {
+		return
+	}
+	for _, old := range m.series.add(slot, r) {
+		m.replace(old)
+	}
+	for len(m.series.replaced) > maxReplaced {
+		oldest := m.series.replaced[0]
+		m.series.replaced = m.series.replaced[1:]
+		if e := m.idx.at(oldest); e != nil && e.state == superseded {
+			m.removeEntry(oldest.slot)
+		}
+	}
+}
+
+// replace removes an outdated position if the released key fits it, as a purge record would.
+func (m *Machine) replace(slot uint32) {
+	e, p := &m.idx.entries[slot], m.series.bySlot[slot]
+	p.record.Key = p.newest.Back(p.record.Header.Serial.Number + 1).Key
+	if e.state != held && e.state != refused || !p.record.Valid() {
+		m.series.remove(slot)
+		return
+	}
+	next := p.successor(&m.idx)
+	if m.series.restored && (next == 0 || slices.ContainsFunc(m.slots[:], (*link).needsPurges)) {
+		m.purgeReplaced(slot)
+		return
+	}
+	if next != 0 && e.is(flagInSet) {
+		m.unback(next) // it has to get to all who have this one
+	}
+	if e.state == held || e.is(flagOwn) {
+		m.remove([]Op{DeleteBundle{e.id}})
+	}
+	m.leave(slot)
+	m.unawait(slot)
+	e.set(flagBack, false)
+	m.to(slot, superseded)
+	m.drop(DropSuperseded)
+	m.series.replaced = append(m.series.replaced, m.idx.ref(slot))
+	m.freed()
+}
+
+func (m *Machine) purgeReplaced(slot uint32) {
+	p := m.series.bySlot[slot]
+	if m.purge(p.record, m.idx.entries[slot].id, nil, func(error) {}) == CodeDurable {
+		m.series.remove(slot)
+	}
+}
+
+// stillHeld takes note that a neighbour has an entry, which may be a replaced position.
+func (m *Machine) stillHeld(l *link, slot uint32) {
+	p := m.series.replacedAt(&m.idx, slot)
+	if p == nil {
+		return
+	}
+	if next := p.successor(&m.idx); next != 0 && !l.needsPurges() {
+		m.heardOf(next)
+		return
+	}
+	m.purgeReplaced(slot)
+}
+
+func (h transferHead) unkeyed() bundle.PurgeRecord {
+	return bundle.PurgeRecord{Hop: h.Hop, Header: h.Header, PayloadHash: h.PayloadHash}
+}
