@@ -187,6 +187,10 @@ func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 		if _, ok := ob.undelivered.Ids[r.Msg]; ok {
 			ob.undelivered.Ids[r.Msg] = r.Unsent()
 		}
+		if old := r.Replaces; old != nil { // the agent makes no purge record if r has replaced it
+			r.Replaces = nil
+			ob.PurgeOwn(ctx, *old)
+		}
 	}()
 	if !r.Unsent() || r.State == chat.StateFailed && (r.Fail == history.FailRevoked || r.Fail == history.FailSelfRevoked) {
 		return nil
@@ -260,7 +264,11 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if err != nil {
 		return false, err
 	}
-	sealed, err := ob.epochs.Seal(epoch, r.Prec, r.Left(ob.Elapsed()), ob.epochs.Shortest(epoch, inner), r.Live())
+	var before bundle.ID
+	if r.Replaces != nil {
+		before = r.Replaces.ID
+	}
+	sealed, err := ob.epochs.SealAfter(before, epoch, r.Prec, r.Left(ob.Elapsed()), ob.epochs.Shortest(epoch, inner), r.Live())
 	if err != nil {
 		return false, err
 	}
@@ -456,7 +464,11 @@ func (ob *outbox) supersede(ctx context.Context, t *history.Tx, r *history.Recor
 	if old != nil {
 		r.Follow(old, ob.NowMS(), ob.Elapsed())
 		ob.lifetimes.erase(t, old)
-		if old.Taken() && !old.Settled() {
+		switch {
+		case !old.Taken() || old.Settled():
+		case ob.epochs.InSeries(old.Sealed.ID):
+			r.Replaces = old.Sealed
+		default:
 			t.Then(func() { ob.PurgeOwn(ctx, *old.Sealed) })
 		}
 	}

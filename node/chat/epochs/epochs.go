@@ -340,6 +340,7 @@ type Epochs struct {
 
 	verified map[identity.DeviceID][32]byte // hash of the prekey whose signature was checked last
 	sent     map[bundle.ID]*sentWrap
+	series   map[bundle.ID]series // by its newest position
 }
 
 // OfEpoch is the conversation that an epoch belongs to; zero if the epoch is

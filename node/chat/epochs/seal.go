@@ -23,6 +23,11 @@ type SealedBundle struct {
 
 // Seal drafts and seals one message in an epoch.
 func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
+	return ep.SealAfter(bundle.ID{}, e, p, life, in, live)
+}
+
+// SealAfter is Seal for a message that may be a live position and replace the one before.
+func (ep *Epochs) SealAfter(before bundle.ID, e envelope.EpochID, p bundle.Precedence, life time.Duration, in envelope.Inner, live bool) (SealedBundle, error) {
 	if ep.arch.Archives() {
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", envelope.ErrReceiveOnly)
 	}
@@ -34,8 +39,13 @@ func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Durati
 	if err != nil {
 		return SealedBundle{}, fmt.Errorf("chat: seal: %w", err)
 	}
-	key := bundle.PurgeKey(d.PurgeKey())
-	h, err := ep.Header(d.Tag(), p, life, key, bundle.KindMessage, ep.flags(e, in.Type, live))
+	key, flags := bundle.PurgeKey(d.PurgeKey()), ep.flags(e, in.Type, live)
+	var s series
+	if flags == bundle.FlagLive && !d.ReaderPurges() { // archives and sole readers need the purge record
+		s = ep.nextInSeries(before, d.Tag(), life)
+		key = s.purgeKey()
+	}
+	h, err := ep.header(bundle.Header{Tag: d.Tag(), Precedence: p, Lifetime: life, Kind: bundle.KindMessage, Flags: flags, Serial: s.serial()}, key)
 	if err != nil {
 		return SealedBundle{}, err
 	}
@@ -46,6 +56,9 @@ func (ep *Epochs) Seal(e envelope.EpochID, p bundle.Precedence, life time.Durati
 	}
 	b, err := ep.Made(h, payload, key)
 	b.Rec.Epoch, b.Rec.Slot, b.Rec.Index, b.Sole = e, d.Slot(), d.Index(), d.ReaderPurges()
+	if err == nil && s.number > 0 {
+		ep.keepSeries(b.Rec.ID, s)
+	}
 	return b, err
 }
 
@@ -63,10 +76,13 @@ func (ep *Epochs) flags(e envelope.EpochID, kind envelope.Type, live bool) bundl
 }
 
 func (ep *Epochs) Header(t identity.Tag, p bundle.Precedence, life time.Duration, key bundle.PurgeKey, kind bundle.Kind, flags bundle.Flags) (bundle.Header, error) {
-	life = min((max(life, time.Minute) + time.Minute - 1).Truncate(time.Minute), ep.Cfg.MaxTTL.Truncate(time.Minute))
-	h, err := bundle.Header{
-		Version: bundle.Version, Tag: t, Precedence: p, Lifetime: life, Commitment: key.Commit(t), Kind: kind, Flags: flags,
-	}.Encode()
+	return ep.header(bundle.Header{Tag: t, Precedence: p, Lifetime: life, Kind: kind, Flags: flags}, key)
+}
+
+func (ep *Epochs) header(h bundle.Header, key bundle.PurgeKey) (bundle.Header, error) {
+	h.Version, h.Commitment = bundle.Version, key.Commit(h.Tag)
+	h.Lifetime = min((max(h.Lifetime, time.Minute) + time.Minute - 1).Truncate(time.Minute), ep.Cfg.MaxTTL.Truncate(time.Minute))
+	h, err := h.Encode()
 	if err != nil {
 		return h, fmt.Errorf("chat: make header: %w", err)
 	}

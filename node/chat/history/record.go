@@ -75,6 +75,8 @@ type Record struct {
 	Item   *ItemRecord `cbor:"70,keyasint,omitempty"`
 	Unit   []byte      `cbor:"71,keyasint,omitempty"` // content.Unit, of a live position
 	Moment uint64      `cbor:"62,keyasint,omitempty"` // where its writer says it stands: see order.go
+
+	Replaces *SealedRecord `cbor:"-"` // our live position before this one, until this one is first sent
 }
 
 // A Doubt is a device that has gone on to a later epoch without confirming a message.

@@ -119,6 +119,36 @@ func TestPositionsInARoomHaveNoReceipts(t *testing.T) {
 	})
 }
 
+func TestPositionsInARoomFormASeries(t *testing.T) {
+	inSquad(t, 3, func(t *testing.T, q *squad) {
+		q.create(false, "BC")
+		q.meetFor(6 * time.Minute)
+		var before bundle.Bundle
+		next := func(ttl time.Duration) (replaces bool) {
+			b := q.submits(func() {
+				must(q.one("A").session().SendLocation(t.Context(), chat.LocationDraft{To: q.in, Location: phoneAt(48, 0), TTL: ttl}))
+			})[0]
+			replaces, before = bundle.NewPurgeRecord(before, b.Header.Serial.Key).Valid(), b
+			return replaces
+		}
+		next(time.Hour)
+		for i := 2; i <= bundle.MaxSerial+2; i++ {
+			if got := next(time.Hour); got != (i != bundle.MaxSerial+1) {
+				t.Fatalf("position %d releases the key of the one before: %v", i, got)
+			}
+		}
+		if next(time.Minute) {
+			t.Error("a position is the tombstone of one that outlives it")
+		}
+		q.a.change(func() { q.a.unmarked = true })
+		q.a.restart()
+		if next(time.Hour); before.Header.Serial.Number != 0 {
+			t.Error("an unmarked position has a serial")
+		}
+		q.settle()
+	})
+}
+
 func TestUnmarkedBundlesTellRelaysNoKind(t *testing.T) {
 	inSquad(t, 3, func(t *testing.T, q *squad) {
 		for _, n := range q.nodes {
