@@ -281,6 +281,55 @@ func frameOf(seq uint16, records ...record) []byte {
 	return b.buf
 }
 
+func TestAMemberThatTricklesSymbolsLosesItsTurn(t *testing.T) {
+	for _, sizes := range [][]int{{maxBody}, {4000, 5000}} {
+		w := newWorld(t, radio{nodes: 2, bps: 64000}, 1)
+		victim, holder := w.all[0], w.all[1]
+		w.run(30 * sec)
+		it := w.invent(77, Mail, 3000)
+		for i := range 2000 {
+			w.after(time.Duration(i)*sec, func() {
+				symbol := record{kind: kindSymbols, class: Mail, key: it.Key, size: sizes[i%len(sizes)], index: uint8(i % 128), data: make([]byte, symbolSize)}
+				symbol.block = uint8(i / 128 % blocksOf(symbol.size))
+				if err := victim.Receive(w.now, w.now, 2, frameOf(uint16(i), record{kind: kindEcho, to: victim.cfg.Self}, symbol)); err != nil {
+					t.Fatal(err)
+				}
+				victim.poll()
+			})
+		}
+		w.run(sec)
+		it.Own, holder.got[it.Key] = true, w.now
+		holder.Add(w.now, it)
+		holder.poll()
+		w.await(6*time.Minute, it.Key)
+	}
+}
+
+type purgeCounter struct {
+	Host
+	calls int
+}
+
+func (c *purgeCounter) Purge(Key, Secret) { c.calls++ }
+
+// The host reads the whole bundle to check a purge key.
+func TestFalsePurgeKeysCostBoundedReading(t *testing.T) {
+	w := newWorld(t, radio{nodes: 1, bps: 1_000_000}, 1)
+	victim := w.all[0]
+	host := &purgeCounter{Host: victim}
+	victim.host = host
+	purges := slices.Repeat([]record{{kind: kindPurge, key: victim.write(Large, 60_000), data: make([]byte, 16)}}, 45)
+	for i := range 1000 {
+		w.run(10 * time.Millisecond)
+		if err := victim.Receive(w.now, w.now, 2, frameOf(uint16(i), purges...)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if host.calls == 0 || host.calls*60_000 > 30<<20 {
+		t.Errorf("%d reads in ten seconds", host.calls)
+	}
+}
+
 func TestAFloodingMemberCostsBoundedWork(t *testing.T) {
 	w := newWorld(t, radio{nodes: 3, bps: 64000}, 1)
 	victim := w.all[0]

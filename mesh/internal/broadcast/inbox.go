@@ -25,6 +25,7 @@ type want struct {
 
 	part   *decoder
 	source Name // of all its symbols; 0 if there were several
+	begun  Time // the first symbol of this attempt; 0 before it
 }
 
 // An arrival is an item that was handed to the host. If it is wanted again, the host has
@@ -174,6 +175,10 @@ func (in *inbox) collect(now Time, w *want, from *neighbour, r *record, t timing
 	if strict && from.name != w.holder() {
 		return nil
 	}
+	if in.stalled(now, w, t) {
+		in.arrived(now, w, from.name, false)
+		return nil
+	}
 	if w.part == nil || w.part.size != r.size || strict && w.source != from.name {
 		in.makeRoom(r.size)
 		w.part, w.source = newDecoder(r.size), from.name
@@ -193,6 +198,19 @@ func (in *inbox) collect(now Time, w *want, from *neighbour, r *record, t timing
 	return w.part.body()
 }
 
+// stalled reports whether an attempt has lasted so long that another holder gets its turn.
+// A member could keep an item out by a false symbol now and then.
+func (in *inbox) stalled(now Time, w *want, t timing) bool {
+	if w.begun == 0 {
+		w.begun = now
+	}
+	turn := max(5*time.Minute, 1000*t.frame)
+	if a := in.arrivals.get(w.key); a != nil {
+		turn <<= a.count // the channel may just be full
+	}
+	return len(w.holders) > 1 && now-w.begun > turn
+}
+
 // makeRoom drops the symbols of the least urgent items.
 func (in *inbox) makeRoom(size int) {
 	for _, w := range in.wants {
@@ -210,7 +228,7 @@ func (in *inbox) arrived(now Time, w *want, from Name, good bool) {
 	if good {
 		a.from, a.retry = from, now+5*time.Second<<a.count
 		in.remove(w.key)
-	} else if w.part = nil; len(w.holders) > 1 {
+	} else if w.part, w.begun = nil, 0; len(w.holders) > 1 {
 		w.holders = append(w.holders[1:], w.holders[0])
 	}
 	a.count = min(a.count+1, 8)
@@ -224,7 +242,7 @@ func (in *inbox) review(now Time, near *neighbours, wanted func(Key, Class) bool
 			continue
 		}
 		for len(w.holders) > 0 && (w.tries >= maxTries || near.get(w.holder()) == nil) {
-			w.holders, w.tries = w.holders[1:], 0
+			w.holders, w.tries, w.begun = w.holders[1:], 0, 0
 		}
 		abandoned := len(w.holders) == 0 && w.class < setCount && (w.part == nil || w.tries > 10)
 		if abandoned || !wanted(w.key, w.class) {

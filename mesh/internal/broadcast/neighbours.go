@@ -34,7 +34,7 @@ type neighbour struct {
 	asked    Time // its last request or comparison
 	echoed   Time // until when it needs no further echo
 
-	repair, compares, echoes limit.Bucket // what it can make us do
+	repair, compares, echoes, purges limit.Bucket // what it can make us do
 }
 
 // expires allows for four lost beacons.

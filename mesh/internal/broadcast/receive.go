@@ -182,7 +182,11 @@ func (e *Engine) tellPurged(n *neighbour, key Key, class Class, due Time) {
 func (e *Engine) onPurge(now Time, n *neighbour, key Key, secret Secret) {
 	e.notices.overheard(kindPurge, key, e.near.within(n))
 	if it, held := e.item(key); held {
-		e.in.arrivals.use(^key).from = n.name // apart from the item's own arrival
+		if now < n.purges.Ready(2*time.Second) {
+			return // a later comparison brings it again
+		}
+		n.purges.Charge(now, time.Duration(1+it.Size/2048)*time.Millisecond) // the host reads the item to check the key
+		e.in.arrivals.use(^key).from = n.name                                // apart from the item's own arrival
 		e.sets[it.Class].changed(now, key)
 		e.host.Purge(key, secret)
 	} else if w := e.in.find(key); w != nil && w.class < setCount {
