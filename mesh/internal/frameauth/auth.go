@@ -166,8 +166,10 @@ func (p plan) same(o plan) bool {
 	return p.kind == o.kind && p.name == o.name && p.key.mark == o.key.mark
 }
 
+// plan limits questions only: anybody with an old secret can cause them, and all else is
+// bounded by the keys and the admitted sessions.
 func (e *Endpoint) plan(p plan) {
-	if len(e.plans) < maxSessions && !slices.ContainsFunc(e.plans, p.same) {
+	if (p.kind != kindWho || len(e.plans) < maxSessions) && !slices.ContainsFunc(e.plans, p.same) {
 		e.plans = append(e.plans, p)
 	}
 }
@@ -298,13 +300,13 @@ func (e *Endpoint) claimant(now time.Duration, f frame) *session {
 	name := f.session.name()
 	s, known := e.sessions[name]
 	if !known {
-		s = &session{id: f.session, node: identity.NodeID(f.body)}
+		s = &session{id: f.session, node: identity.NodeID(f.body), since: now}
 	}
 	if s.id != f.session || name == e.Name() || s.node == identity.NodeID(e.claim) || !e.verify(now, s, f) {
 		return nil
 	}
 	if !known {
-		if old := e.sessions.victim(s.node); old != nil {
+		if old := e.sessions.victim(now, s.node); old != nil {
 			e.cfg.Dropped(old.id.name())
 			delete(e.sessions, old.id.name())
 		}

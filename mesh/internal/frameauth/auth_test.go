@@ -129,6 +129,37 @@ func TestAFloodUnderTheNetworkKeyCostsBoundedWork(t *testing.T) {
 	}
 }
 
+func TestRecordingsOfEarlierRunsDoNotEndASession(t *testing.T) {
+	victim, _ := start(t, 1)
+	sender, _ := start(t, 2)
+	flush(t, time.Second, sender, victim)
+	for i := range 3 * maxSessionsOf {
+		earlier, _ := start(t, 2)
+		flush(t, time.Duration(2+i)*time.Second, earlier, victim)
+	}
+	if _, known := victim.Node(sender.Name()); !known || len(victim.sessions) != maxSessionsOf {
+		t.Errorf("the running session is known: %t, among %d", known, len(victim.sessions))
+	}
+}
+
+func TestUnknownSessionsDoNotCrowdOutAHello(t *testing.T) {
+	victim, _ := start(t, 1)
+	asker, _ := start(t, 2)
+	victim.Poll(time.Second) // its first hello is lost
+	now := 2 * time.Second
+	for i := range 2 * maxSessions {
+		victim.Open(now, now, frame{key: asker.keys[0], session: sessionID{1, byte(i), byte(i >> 8)}, counter: 1}.seal(asker.cfg.Key))
+	}
+	victim.Open(now, now, asker.seal(asker.keys[0], kindWho, binary.BigEndian.AppendUint32(nil, victim.Name())))
+	if len(victim.plans) > maxSessions+1 {
+		t.Errorf("%d plans", len(victim.plans))
+	}
+	flush(t, now+time.Second, victim, asker)
+	if _, known := asker.Node(victim.Name()); !known {
+		t.Error("the request for a hello was not answered")
+	}
+}
+
 func FuzzOpen(f *testing.F) {
 	for k := range byte(kindGrant + 1) {
 		f.Add(k, append([]byte{0, 0, 0, 1}, make([]byte, 80)...))

@@ -9,7 +9,8 @@ import (
 
 const (
 	maxSessions   = 512
-	maxSessionsOf = 4 // one node
+	maxSessionsOf = 4                // one node
+	maxSilence    = 10 * time.Minute // of a session that is running
 )
 
 // A session is one run of another node that has proven its key.
@@ -19,6 +20,7 @@ type session struct {
 	hello    []byte // nil until it is complete
 	admitted bool
 	judged   time.Duration
+	since    time.Duration
 	heard    time.Duration
 	replays  window
 	message  assembly
@@ -37,9 +39,10 @@ func (t sessions) get(id sessionID) *session {
 }
 
 // victim returns the session that has to make room for another of a node, if any: the one
-// silent for longest, and one that is not admitted first.
-func (t sessions) victim(node identity.NodeID) *session {
-	var ofAll, ofNode *session
+// silent for longest, and one that is not admitted first. While all of a node's sessions may
+// be running the youngest goes, or recordings of earlier runs would push the real one out.
+func (t sessions) victim(now time.Duration, node identity.NodeID) *session {
+	var ofAll, ofNode, youngest *session
 	count := 0
 	for _, s := range t {
 		if ofAll == nil || ofAll.admitted && !s.admitted || ofAll.admitted == s.admitted && s.heard < ofAll.heard {
@@ -49,9 +52,14 @@ func (t sessions) victim(node identity.NodeID) *session {
 			if count++; ofNode == nil || s.heard < ofNode.heard {
 				ofNode = s
 			}
+			if youngest == nil || s.since > youngest.since {
+				youngest = s
+			}
 		}
 	}
 	switch {
+	case count >= maxSessionsOf && now-ofNode.heard < maxSilence:
+		return youngest
 	case count >= maxSessionsOf:
 		return ofNode
 	case len(t) >= maxSessions:
