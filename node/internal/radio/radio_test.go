@@ -191,6 +191,24 @@ func TestRequestsCostBoundedAirtime(t *testing.T) {
 	})
 }
 
+func TestVerdictsUnderAnOlderSecretCauseNoMeasurement(t *testing.T) {
+	a := radioAt(9600, 0)
+	a.during(t, func(t *testing.T) {
+		a.start(2)
+		a.connect()
+		time.Sleep(time.Minute)
+		from, before := netip.AddrPortFrom(addrOf(9), Port), a.airtime()
+		for seq := range uint32(300) {
+			b, _ := seal(oldKey, from.Addr(), header{Kind: kindBeacon, Verdict: fast, Node: 9, Session: 9, Seq: seq}, beacon{}.encode())
+			a.hosts[0].in <- datagram{b, from, time.Now()}
+			time.Sleep(time.Second)
+		}
+		if used := a.airtime() - before; used > 10*time.Second {
+			t.Errorf("measuring took %v of five minutes", used)
+		}
+	})
+}
+
 func TestOneNodeServesAUnicastNode(t *testing.T) {
 	a := radioAt(64_000, 0)
 	a.during(t, func(t *testing.T) {

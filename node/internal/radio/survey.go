@@ -99,7 +99,7 @@ func (s *station) compare(p *peer, h header, rate uint64, fresh bool, now time.T
 		v.verdict, v.rate = h.Verdict, max(rate, slowestRate)
 		s.concluded(unmeasured, now)
 	case h.Verdict != v.verdict:
-		if v.requests == 0 {
+		if v.requests == 0 && p.current {
 			advance(&v.next, later(s.turn(now), v.ended.Add(checkPause/5<<v.flaps)))
 		}
 	case h.Flags&flagMeasured != 0 && v.requests == 0 && p.current && s.saying(thin+fast-v.verdict, now) == 0:
