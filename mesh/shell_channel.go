@@ -162,6 +162,7 @@ func newChannelDriver(ctx context.Context, s *Shell, c ChannelConfig) *channelDr
 	d.auth = frameauth.New(frameauth.Config{
 		Key: c.Key, Trust: c.Trust, FrameSize: c.FrameSize, Rand: chance,
 		Window:  func() time.Duration { return d.engine.Window() },
+		Quiet:   func() time.Duration { return d.engine.QuietWindow() },
 		Dropped: func(name uint32) { d.engine.Forget(broadcast.Name(name)) },
 	})
 	d.host = &channelHost{ctx: ctx, shell: s, nodeOf: d.auth.Node, notify: c.Contact, contacts: map[identity.NodeID]broadcast.Name{}}

@@ -270,6 +270,14 @@ func (e *Engine) timing() timing { return timingOf(&e.meter, e.frameSize(), len(
 // Window is the time over which nodes spread answers that compete.
 func (e *Engine) Window() time.Duration { return max(e.timing().window, 6*e.timing().slot) }
 
+// QuietWindow is what Window would be if no frame waited in a radio.
+func (e *Engine) QuietWindow() time.Duration {
+	m := e.meter
+	m.queue = 0
+	t := timingOf(&m, e.frameSize(), len(e.near.all))
+	return max(t.window, 6*t.slot)
+}
+
 func (e *Engine) within(d time.Duration) time.Duration {
 	return time.Duration(e.rand.Int64N(int64(d) + 1))
 }

@@ -46,6 +46,7 @@ type Config struct {
 	FrameSize int
 	Rand      rand.Source          // for timers only
 	Window    func() time.Duration // over which competing answers are spread
+	Quiet     func() time.Duration // the same on a channel without a queue
 	Dropped   func(name uint32)    // a sender is no longer admitted
 }
 
@@ -241,7 +242,8 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 }
 
 // period is the unit of the limits on what strangers and recordings can make a node send.
-func (e *Endpoint) period() time.Duration { return max(10*e.cfg.Window(), 2*time.Second) }
+// It leaves the queue out: what was charged during congestion would be owed long after.
+func (e *Endpoint) period() time.Duration { return max(10*e.cfg.Quiet(), 2*time.Second) }
 
 // Open takes a frame from the medium, and returns the payloads that it makes available.
 // Member is false for a frame that does not count as the traffic of an admitted node.

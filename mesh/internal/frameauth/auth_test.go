@@ -34,11 +34,13 @@ func (t *trust) Admit(identity.NodeID, []byte) (until time.Time, err error) {
 	return until, err
 }
 
+func shortWindow() time.Duration { return 200 * time.Millisecond }
+
 func start(t testing.TB, n int) (*Endpoint, *trust) {
 	tr := &trust{keys: [][]byte{make([]byte, 32)}}
 	e := New(Config{
 		Key: identity.PrivateKeyFromSeed([32]byte{byte(n), byte(n >> 8)}), Trust: tr, FrameSize: 200, Rand: rand.NewPCG(1, 1),
-		Window: func() time.Duration { return 200 * time.Millisecond }, Dropped: func(uint32) {},
+		Window: shortWindow, Quiet: shortWindow, Dropped: func(uint32) {},
 	})
 	if err := e.Recheck(0); err != nil {
 		t.Fatal(err)
@@ -156,6 +158,19 @@ func TestUnknownSessionsDoNotCrowdOutAHello(t *testing.T) {
 	}
 	flush(t, now+time.Second, victim, asker)
 	if _, known := asker.Node(victim.Name()); !known {
+		t.Error("the request for a hello was not answered")
+	}
+}
+
+func TestHellosAreAnsweredSoonAfterCongestion(t *testing.T) {
+	a, _ := start(t, 1)
+	a.cfg.Window = func() time.Duration { return time.Minute }
+	b, _ := start(t, 2)
+	who := b.seal(b.keys[0], kindWho, binary.BigEndian.AppendUint32(nil, a.Name()))
+	a.Poll(time.Second) // its first hello is lost
+	a.cfg.Window = shortWindow
+	a.Open(2*time.Minute, 2*time.Minute, who)
+	if flush(t, 2*time.Minute+time.Second, a, b); len(b.sessions) == 0 {
 		t.Error("the request for a hello was not answered")
 	}
 }
