@@ -9,7 +9,10 @@ import (
 	"outrider/mesh/internal/limit"
 )
 
-const maxNeighbours = 127
+const (
+	maxNeighbours = 127
+	crowd         = 12 // neighbours, above which their lists could fill the channel
+)
 
 // A neighbour is a node that was heard lately.
 type neighbour struct {

@@ -48,7 +48,7 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 		if n = e.near.add(now, from); n == nil {
 			return nil
 		}
-		e.near.tell(now + t.slot + e.within(2*e.Window()))
+		e.listNeighbours(now + t.slot + e.within(2*e.Window()))
 		e.in.seekAgain(now + t.rtt)
 		e.active = now
 	} else if now-n.heard > 3*n.interval || int16(h.seq-n.seq) > 8 {
@@ -68,6 +68,15 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 		}
 	}
 	return n
+}
+
+// listNeighbours has the list sent. In a crowd that starts together it changes with every
+// frame, so all lists together are kept to about a quarter of the channel.
+func (e *Engine) listNeighbours(at Time) {
+	if n := len(e.near.all); n > crowd {
+		at = max(at, e.near.told+4*time.Duration(n)*e.meter.air(50+4*n))
+	}
+	e.near.tell(at)
 }
 
 func (e *Engine) dispatch(now Time, n *neighbour, r *record) {
@@ -96,7 +105,7 @@ func (e *Engine) dispatch(now Time, n *neighbour, r *record) {
 			e.confirm(n, i >= 0)
 		}
 		if i >= 0 && i < int(r.unsure) && now-e.near.told > e.timing().rtt {
-			e.near.tell(now + e.within(2*e.Window()))
+			e.listNeighbours(now + e.within(2*e.Window()))
 		}
 	case kindEcho:
 		e.onEcho(now, n, r)

@@ -27,6 +27,7 @@ const (
 	maxEarly     = 64               // frames kept until their sender's hello arrives
 	judgePeriod  = 30 * time.Second // certificates expire and are renewed without an event
 	strangerCost = 5 * time.Millisecond
+	crowd        = 12 // sessions, above which questions are spaced
 )
 
 // Trust is mesh.ChannelTrust.
@@ -75,7 +76,7 @@ type Endpoint struct {
 	rejected uint64
 
 	strangers, forgeries, hellos, whos limit.Bucket
-	helloAt                            time.Duration // earliest time of the next
+	helloAt, whoAt                     time.Duration // earliest time of the next
 }
 
 type arrival struct {
@@ -221,7 +222,9 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 			}
 			return together
 		})
-		e.whos.Charge(now, e.period())
+		if e.whos.Charge(now, e.period()); len(e.sessions) > crowd { // the answers wait behind those to all others
+			e.whoAt = now + max(2*e.cfg.Quiet(), 2*time.Second)
+		}
 		return [][]byte{e.seal(p.key, kindWho, p.body)}
 	case kindNewer: // who needs it may never have been able to read our hello
 		if now >= e.hellos.Ready(32*e.period()) {
@@ -276,7 +279,7 @@ func (e *Endpoint) onWho(now time.Duration, f frame) {
 }
 
 func (e *Endpoint) askWho(now time.Duration, f frame) {
-	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.whos.Ready(12*e.period())) + e.jitter()})
+	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.whoAt, e.whos.Ready(12*e.period())) + e.jitter()})
 }
 
 // verify checks counter and signature, and bounds the work that false ones can cause.

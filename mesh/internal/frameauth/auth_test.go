@@ -175,6 +175,24 @@ func TestHellosAreAnsweredSoonAfterCongestion(t *testing.T) {
 	}
 }
 
+func TestQuestionsAreSpacedInACrowd(t *testing.T) {
+	e, _ := start(t, 0)
+	for i := 1; i <= crowd+1; i++ {
+		other, _ := start(t, i)
+		flush(t, time.Second, other, e)
+	}
+	unknown, _ := start(t, 99)
+	e.Poll(time.Second)
+	asked := 0
+	for now := time.Second; now < 5*time.Second; now += 100 * time.Millisecond {
+		e.Open(now, now, unknown.Seal(nil))
+		asked += flush(t, now, e, unknown)
+	}
+	if asked != 2 {
+		t.Errorf("%d questions in four seconds", asked)
+	}
+}
+
 func FuzzOpen(f *testing.F) {
 	for k := range byte(kindGrant + 1) {
 		f.Add(k, append([]byte{0, 0, 0, 1}, make([]byte, 80)...))
