@@ -1,9 +1,12 @@
 package compat
 
 import (
+	"math"
+	"slices"
 	"testing"
 
 	"outrider/field-tests/scenario"
+	"outrider/node/api/wire"
 )
 
 // Live positions and receipts have header flags that earlier releases do not know.
@@ -33,4 +36,33 @@ func opensFlaggedBundles(t *testing.T, old, now string) {
 		must(t, p.alice.API.Do(ctx, "POST", "/v1/messages/"+m.ID+"/read", nil, nil))
 	}
 	await(p.bob, text.ID, "read")
+}
+
+// Positions to several readers have a serial in their header, which release 2 does not know.
+func TestRelease2ShowsASeriesOfPositions(t *testing.T) {
+	t.Parallel()
+	was, is := release2.program(t), scenario.Shipped(t)
+	ctx, cancel := withLimit(t)
+	defer cancel()
+	p, carol := newPair(t, ctx, is, was), newSide(t, ctx, "carol", is)
+	p.alice.invites(t, ctx, carol)
+	must(t, carol.Up(ctx))
+	carol.login(t, ctx)
+	p.alice.knows(t, ctx, "carol")
+	var group wire.Room
+	must(t, p.alice.API.Do(ctx, "POST", "/v1/rooms", wire.NewRoom{RoomSettings: wire.RoomSettings{Title: new("Patrol")}, Group: true, Members: []string{"bob", "carol"}}, &group))
+	for _, lat := range []float64{48.25, 48.5, 48.75} {
+		must(t, p.alice.API.Do(ctx, "POST", "/v1/locations", map[string]any{"in": group.In, "lat": lat, "lon": 11.5, "live": true}, nil))
+		for _, s := range []side{p.bob, carol} {
+			must(t, scenario.Poll(ctx, "the position at "+s.user+"'s node", func() (bool, error) {
+				var r wire.Room
+				if err := s.API.Do(ctx, "GET", "/v1/rooms/"+group.In, nil, &r); err != nil {
+					return false, err
+				}
+				var page wire.MessagePage
+				err := s.API.Do(ctx, "GET", "/v1/conversations/"+r.Conversation+"/messages", nil, &page)
+				return slices.ContainsFunc(page.Messages, func(m wire.Message) bool { return m.Location != nil && math.Abs(m.Location.Lat-lat) < .01 }), err
+			}))
+		}
+	}
 }
