@@ -9,7 +9,10 @@ import (
 	"outrider/mesh/internal/limit"
 )
 
-const maxNeighbours = 127
+const (
+	maxNeighbours = 127
+	crowd         = 12 // neighbours, above which their lists could fill the channel
+)
 
 // A neighbour is a node that was heard lately.
 type neighbour struct {
@@ -34,7 +37,7 @@ type neighbour struct {
 	asked    Time // its last request or comparison
 	echoed   Time // until when it needs no further echo
 
-	repair, compares, echoes limit.Bucket // what it can make us do
+	repair, compares, echoes, purges limit.Bucket // what it can make us do
 }
 
 // expires allows for four lost beacons.

@@ -48,7 +48,7 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 		if n = e.near.add(now, from); n == nil {
 			return nil
 		}
-		e.near.tell(now + t.slot + e.within(2*e.Window()))
+		e.listNeighbours(now + t.slot + e.within(2*e.Window()))
 		e.in.seekAgain(now + t.rtt)
 		e.active = now
 	} else if now-n.heard > 3*n.interval || int16(h.seq-n.seq) > 8 {
@@ -68,6 +68,15 @@ func (e *Engine) greet(now Time, from Name, h header) *neighbour {
 		}
 	}
 	return n
+}
+
+// listNeighbours has the list sent. In a crowd that starts together it changes with every
+// frame, so all lists together are kept to about a quarter of the channel.
+func (e *Engine) listNeighbours(at Time) {
+	if n := len(e.near.all); n > crowd {
+		at = max(at, e.near.told+4*time.Duration(n)*e.meter.air(50+4*n))
+	}
+	e.near.tell(at)
 }
 
 func (e *Engine) dispatch(now Time, n *neighbour, r *record) {
@@ -96,7 +105,7 @@ func (e *Engine) dispatch(now Time, n *neighbour, r *record) {
 			e.confirm(n, i >= 0)
 		}
 		if i >= 0 && i < int(r.unsure) && now-e.near.told > e.timing().rtt {
-			e.near.tell(now + e.within(2*e.Window()))
+			e.listNeighbours(now + e.within(2*e.Window()))
 		}
 	case kindEcho:
 		e.onEcho(now, n, r)
@@ -182,7 +191,11 @@ func (e *Engine) tellPurged(n *neighbour, key Key, class Class, due Time) {
 func (e *Engine) onPurge(now Time, n *neighbour, key Key, secret Secret) {
 	e.notices.overheard(kindPurge, key, e.near.within(n))
 	if it, held := e.item(key); held {
-		e.in.arrivals.use(^key).from = n.name // apart from the item's own arrival
+		if now < n.purges.Ready(2*time.Second) {
+			return // a later comparison brings it again
+		}
+		n.purges.Charge(now, time.Duration(1+it.Size/2048)*time.Millisecond) // the host reads the item to check the key
+		e.in.arrivals.use(^key).from = n.name                                // apart from the item's own arrival
 		e.sets[it.Class].changed(now, key)
 		e.host.Purge(key, secret)
 	} else if w := e.in.find(key); w != nil && w.class < setCount {

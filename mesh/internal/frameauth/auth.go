@@ -27,6 +27,7 @@ const (
 	maxEarly     = 64               // frames kept until their sender's hello arrives
 	judgePeriod  = 30 * time.Second // certificates expire and are renewed without an event
 	strangerCost = 5 * time.Millisecond
+	crowd        = 12 // sessions, above which questions are spaced
 )
 
 // Trust is mesh.ChannelTrust.
@@ -46,6 +47,7 @@ type Config struct {
 	FrameSize int
 	Rand      rand.Source          // for timers only
 	Window    func() time.Duration // over which competing answers are spread
+	Quiet     func() time.Duration // the same on a channel without a queue
 	Dropped   func(name uint32)    // a sender is no longer admitted
 }
 
@@ -74,7 +76,7 @@ type Endpoint struct {
 	rejected uint64
 
 	strangers, forgeries, hellos, whos limit.Bucket
-	helloAt                            time.Duration // earliest time of the next
+	helloAt, whoAt                     time.Duration // earliest time of the next
 }
 
 type arrival struct {
@@ -166,8 +168,10 @@ func (p plan) same(o plan) bool {
 	return p.kind == o.kind && p.name == o.name && p.key.mark == o.key.mark
 }
 
+// plan limits questions only: anybody with an old secret can cause them, and all else is
+// bounded by the keys and the admitted sessions.
 func (e *Endpoint) plan(p plan) {
-	if len(e.plans) < maxSessions && !slices.ContainsFunc(e.plans, p.same) {
+	if (p.kind != kindWho || len(e.plans) < maxSessions) && !slices.ContainsFunc(e.plans, p.same) {
 		e.plans = append(e.plans, p)
 	}
 }
@@ -218,7 +222,9 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 			}
 			return together
 		})
-		e.whos.Charge(now, e.period())
+		if e.whos.Charge(now, e.period()); len(e.sessions) > crowd { // the answers wait behind those to all others
+			e.whoAt = now + max(2*e.cfg.Quiet(), 2*time.Second)
+		}
 		return [][]byte{e.seal(p.key, kindWho, p.body)}
 	case kindNewer: // who needs it may never have been able to read our hello
 		if now >= e.hellos.Ready(32*e.period()) {
@@ -239,7 +245,8 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 }
 
 // period is the unit of the limits on what strangers and recordings can make a node send.
-func (e *Endpoint) period() time.Duration { return max(10*e.cfg.Window(), 2*time.Second) }
+// It leaves the queue out: what was charged during congestion would be owed long after.
+func (e *Endpoint) period() time.Duration { return max(10*e.cfg.Quiet(), 2*time.Second) }
 
 // Open takes a frame from the medium, and returns the payloads that it makes available.
 // Member is false for a frame that does not count as the traffic of an admitted node.
@@ -272,7 +279,7 @@ func (e *Endpoint) onWho(now time.Duration, f frame) {
 }
 
 func (e *Endpoint) askWho(now time.Duration, f frame) {
-	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.whos.Ready(12*e.period())) + e.jitter()})
+	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.whoAt, e.whos.Ready(12*e.period())) + e.jitter()})
 }
 
 // verify checks counter and signature, and bounds the work that false ones can cause.
@@ -298,13 +305,13 @@ func (e *Endpoint) claimant(now time.Duration, f frame) *session {
 	name := f.session.name()
 	s, known := e.sessions[name]
 	if !known {
-		s = &session{id: f.session, node: identity.NodeID(f.body)}
+		s = &session{id: f.session, node: identity.NodeID(f.body), since: now}
 	}
 	if s.id != f.session || name == e.Name() || s.node == identity.NodeID(e.claim) || !e.verify(now, s, f) {
 		return nil
 	}
 	if !known {
-		if old := e.sessions.victim(s.node); old != nil {
+		if old := e.sessions.victim(now, s.node); old != nil {
 			e.cfg.Dropped(old.id.name())
 			delete(e.sessions, old.id.name())
 		}

@@ -34,11 +34,13 @@ func (t *trust) Admit(identity.NodeID, []byte) (until time.Time, err error) {
 	return until, err
 }
 
+func shortWindow() time.Duration { return 200 * time.Millisecond }
+
 func start(t testing.TB, n int) (*Endpoint, *trust) {
 	tr := &trust{keys: [][]byte{make([]byte, 32)}}
 	e := New(Config{
 		Key: identity.PrivateKeyFromSeed([32]byte{byte(n), byte(n >> 8)}), Trust: tr, FrameSize: 200, Rand: rand.NewPCG(1, 1),
-		Window: func() time.Duration { return 200 * time.Millisecond }, Dropped: func(uint32) {},
+		Window: shortWindow, Quiet: shortWindow, Dropped: func(uint32) {},
 	})
 	if err := e.Recheck(0); err != nil {
 		t.Fatal(err)
@@ -126,6 +128,68 @@ func TestAFloodUnderTheNetworkKeyCostsBoundedWork(t *testing.T) {
 	}
 	if tr.admits > 310 || answers > 20 || len(victim.early) > maxEarly {
 		t.Errorf("%d chains verified, %d frames sent, %d kept", tr.admits, answers, len(victim.early))
+	}
+}
+
+func TestRecordingsOfEarlierRunsDoNotEndASession(t *testing.T) {
+	victim, _ := start(t, 1)
+	sender, _ := start(t, 2)
+	flush(t, time.Second, sender, victim)
+	for i := range 3 * maxSessionsOf {
+		earlier, _ := start(t, 2)
+		flush(t, time.Duration(2+i)*time.Second, earlier, victim)
+	}
+	if _, known := victim.Node(sender.Name()); !known || len(victim.sessions) != maxSessionsOf {
+		t.Errorf("the running session is known: %t, among %d", known, len(victim.sessions))
+	}
+}
+
+func TestUnknownSessionsDoNotCrowdOutAHello(t *testing.T) {
+	victim, _ := start(t, 1)
+	asker, _ := start(t, 2)
+	victim.Poll(time.Second) // its first hello is lost
+	now := 2 * time.Second
+	for i := range 2 * maxSessions {
+		victim.Open(now, now, frame{key: asker.keys[0], session: sessionID{1, byte(i), byte(i >> 8)}, counter: 1}.seal(asker.cfg.Key))
+	}
+	victim.Open(now, now, asker.seal(asker.keys[0], kindWho, binary.BigEndian.AppendUint32(nil, victim.Name())))
+	if len(victim.plans) > maxSessions+1 {
+		t.Errorf("%d plans", len(victim.plans))
+	}
+	flush(t, now+time.Second, victim, asker)
+	if _, known := asker.Node(victim.Name()); !known {
+		t.Error("the request for a hello was not answered")
+	}
+}
+
+func TestHellosAreAnsweredSoonAfterCongestion(t *testing.T) {
+	a, _ := start(t, 1)
+	a.cfg.Window = func() time.Duration { return time.Minute }
+	b, _ := start(t, 2)
+	who := b.seal(b.keys[0], kindWho, binary.BigEndian.AppendUint32(nil, a.Name()))
+	a.Poll(time.Second) // its first hello is lost
+	a.cfg.Window = shortWindow
+	a.Open(2*time.Minute, 2*time.Minute, who)
+	if flush(t, 2*time.Minute+time.Second, a, b); len(b.sessions) == 0 {
+		t.Error("the request for a hello was not answered")
+	}
+}
+
+func TestQuestionsAreSpacedInACrowd(t *testing.T) {
+	e, _ := start(t, 0)
+	for i := 1; i <= crowd+1; i++ {
+		other, _ := start(t, i)
+		flush(t, time.Second, other, e)
+	}
+	unknown, _ := start(t, 99)
+	e.Poll(time.Second)
+	asked := 0
+	for now := time.Second; now < 5*time.Second; now += 100 * time.Millisecond {
+		e.Open(now, now, unknown.Seal(nil))
+		asked += flush(t, now, e, unknown)
+	}
+	if asked != 2 {
+		t.Errorf("%d questions in four seconds", asked)
 	}
 }
 
