@@ -140,11 +140,12 @@ func TestLockedPageSaysWhyAndKeepsDraft(t *testing.T) {
 	st.must(st.Fill("#compose", "On the ridge, and"))
 	st.s.Lock()
 	back("outrider lock")
-	st.s.LockPages(3 * time.Second)
+	st.s.LockPages(time.Minute)
 	eval[bool](st, `(window.before = true, location.reload(), true)`)
 	st.must(st.Wait("the page anew", `!window.before`))
 	st.must(st.WaitMessage("for alice alone"))
 	st.must(st.Fill("#compose", "On the ridge, and"))
+	eval[bool](st, `(now => { Date.now = () => now() + 60000; return true; })(Date.now)`)
 	back("Locked after a period of inactivity")
 }
 
