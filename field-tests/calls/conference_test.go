@@ -211,6 +211,7 @@ func TestC01C03Conference(t *testing.T) {
 	carol.press("[data-conference]")
 	carol.hears("alice", "bob")
 	alice.hears("carol")
+	bob.hears("carol") // the digits cover all who speak
 	if a, b := alice.digits(), bob.digits(); a != b {
 		t.Errorf("alice reads %s, bob %s", a, b)
 	}
