@@ -156,6 +156,21 @@ func TestAFileIsSentOnceAndRepairedOnce(t *testing.T) {
 	}
 }
 
+// A holder's next symbols may be ones that the receiver has: it has restarted, or relays
+// have used up the code. The one that is missing can be a hundred requests away.
+func TestRepairGetsPastKnownSymbols(t *testing.T) {
+	w := newWorld(t, radio{nodes: 2, bps: 64000}, 1)
+	w.run(30 * sec)
+	key := w.all[0].share(blockSize)[0]
+	part := newDecoder(blockSize)
+	part.add(0, 0, w.bodies[key][:blockSize-symbolSize])
+	w.all[1].in.find(key).part = part
+	w.await(30*sec, key)
+	if got := w.bytes[kindSymbols]; got > 2*blockSize {
+		t.Errorf("%d bytes for one symbol", got)
+	}
+}
+
 func TestOldMailIsReconciled(t *testing.T) {
 	for _, c := range []struct{ common, each, frame int }{{5000, 3, 0}, {5000, 200, 0}, {0, 600, 0}, {500, 40, MinFrame}} {
 		w := newWorld(t, radio{nodes: 4, bps: 64000, loss: .1, frame: c.frame}, 1)

@@ -26,6 +26,7 @@ type want struct {
 	part   *decoder
 	source Name // of all its symbols; 0 if there were several
 	begun  Time // the first symbol of this attempt; 0 before it
+	known  int  // symbols that requests have brought in vain since the last useful one
 }
 
 // An arrival is an item that was handed to the host. If it is wanted again, the host has
@@ -101,11 +102,19 @@ func (w *want) prefer(n Name) {
 	w.holders = slices.Insert(rest[:min(len(rest), 3)], 0, n)
 }
 
+// missing is how many symbols to ask for in each block. The code has only 256, so a holder
+// may come round to those that are here; the requests then grow until they get past them.
 func (w *want) missing() []byte {
 	if w.part == nil {
 		return nil
 	}
-	return w.part.missing
+	counts := slices.Clone(w.part.missing)
+	for block, n := range counts {
+		if n > 0 {
+			counts[block] = byte(min(int(n)+2*w.known, symbolsOf(w.part.size, block)))
+		}
+	}
+	return counts
 }
 
 // coveredBy reports whether the answer to another node's request would complete it.
@@ -181,11 +190,15 @@ func (in *inbox) collect(now Time, w *want, from *neighbour, r *record, t timing
 	}
 	if w.part == nil || w.part.size != r.size || strict && w.source != from.name {
 		in.makeRoom(r.size)
-		w.part, w.source = newDecoder(r.size), from.name
+		w.part, w.source, w.known = newDecoder(r.size), from.name, 0
 	}
 	if !w.part.add(r.block, r.index, r.data) {
+		if w.tries > 0 && w.part.missing[r.block] > 0 {
+			w.known = min(w.known+len(r.data)/symbolSize, codeSymbols)
+		}
 		return nil
 	}
+	w.known = 0
 	if w.source != from.name {
 		w.source = 0
 	}
