@@ -332,6 +332,23 @@ func (s *Shell) Explain(id bundle.ID) (x Explanation) {
 	return x
 }
 
+// Arrival returns the number of a held bundle in the order of arrival, 0 if it is not held.
+func (s *Shell) Arrival(id bundle.ID) (n uint64) {
+	s.look(func(m *Machine, _ Time) {
+		if slot := m.idx.find(id); slot != 0 {
+			n = m.idx.entries[slot].seq
+		}
+	})
+	return n
+}
+
+// Arrivals returns the highest such number when the agent started, and now. Numbers above
+// the first may have been used in an earlier run. ok is false once the agent has ended.
+func (s *Shell) Arrivals() (atStart, now uint64, ok bool) {
+	ok = s.look(func(m *Machine, _ Time) { atStart, now = m.before, m.seq })
+	return atStart, now, ok
+}
+
 // Status sums up the agent.
 func (s *Shell) Status() (st Status) {
 	s.look(func(m *Machine, now Time) { st = m.Status(now) })

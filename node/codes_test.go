@@ -181,6 +181,26 @@ func TestNewKeyAfterForgottenPassword(t *testing.T) {
 	again.must(again.down())
 }
 
+func TestANewKeyLosesNoUnopenedMail(t *testing.T) {
+	t.Parallel()
+	h, alice, _ := founded(t)
+	r := up(t, h, onLoopback(t))
+	carol, err := r.redeem(r.code(carolName).Code, carolPassword, false)
+	r.must(err)
+	r.login(alice, alicePassword)
+	r.awaitState(r.send(carol, "first").ID, "delivered")
+	r.must(r.down())
+
+	r = up(t, h, r.cfg) // Carol is logged out
+	r.login(alice, alicePassword)
+	r.awaitState(r.send(carol, "last report").ID, "at-node")
+	_, err = r.redeem(r.code(aliceName).Code, "the-new-password-of-alice", true)
+	r.must(err)
+	r.login(carol, carolPassword)
+	r.await("first", "last report")
+	r.must(r.down())
+}
+
 // awaitChangedKey waits until a user's contact has learned of their next key.
 func (r *running) awaitChangedKey(of identity.UserID) {
 	r.t.Helper()

@@ -31,6 +31,8 @@ var refusedTexts = map[string][2]string{
 		"it can be read once its sender's node has the policy and the sender has sent it again"},
 	chat.RefusedReader: {"rejected: encrypted for an archive that no known policy names",
 		"it can be read once a policy that names the archive arrives; ask an admin if none does"},
+	chat.RefusedOldKey: {"held back: it arrived after this node had learnt that its sender's key is no longer valid",
+		"ask the sender to send it again with a valid key"},
 	chat.RefusedSecret: {"begun with another secret for you than for the others: the program at the other end is changed or broken",
 		"it opens when another member's node has passed the right secret on; proofs has what the device signed"},
 }

@@ -117,6 +117,12 @@ func (p *Post) Load(ctx context.Context, id bundle.ID) (bundle.Bundle, error) {
 // Unaged implements chat.Agent.
 func (p *Post) Unaged(id bundle.ID) bool { return p.d.Agent.Unaged(id) }
 
+// Arrival tells chat whether a bundle came before a key ended.
+func (p *Post) Arrival(id bundle.ID) uint64 { return p.d.Agent.Arrival(id) }
+
+// Arrivals is [mesh.Shell.Arrivals].
+func (p *Post) Arrivals() (atStart, now uint64, ok bool) { return p.d.Agent.Arrivals() }
+
 // Explain implements chat.Agent.
 func (p *Post) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	x := p.d.Agent.Explain(id)

@@ -86,6 +86,7 @@ func (a *app) listConversations(ctx context.Context) error {
 		a.keyNotes(ctx, c, func(p wire.User) bool {
 			return slices.ContainsFunc(out.Conversations, func(c wire.Conversation) bool { return c.With.ID == p.ID })
 		})
+		a.heldNotes(ctx, c, func(wire.Person) bool { return true })
 	})
 }
 
@@ -116,6 +117,7 @@ func (a *app) listMessages(ctx context.Context, who, before string, limit int, r
 			a.showLine(m)
 		}
 		a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == with.With.ID })
+		a.heldNotes(ctx, c, func(p wire.Person) bool { return p.ID == with.With.ID })
 	})
 	if err != nil || !seen {
 		return err

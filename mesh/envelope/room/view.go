@@ -60,6 +60,7 @@ type Step struct {
 type Room struct {
 	View
 	seats map[identity.UserID]seat // of the members
+	ended map[identity.UserID]Role // that users would have had whom the network has ended
 	heads []*op                    // those that matter most come first
 	spent map[identity.UserID]int  // weight of the members' operations
 	worn  int                      // of all
@@ -74,8 +75,13 @@ type seat struct {
 func (r *Room) Role(u identity.UserID) Role { return r.seats[u].Role }
 
 // MayWrite reports whether a user may send messages.
-func (r *Room) MayWrite(u identity.UserID) bool {
-	return !r.Deleted && (r.Role(u) >= Moderator || r.Role(u) == Member && !r.ModeratorsOnly)
+func (r *Room) MayWrite(u identity.UserID) bool { return r.writes(r.Role(u)) }
+
+// CouldWrite reports whether a user may not send messages only because the network has ended them.
+func (r *Room) CouldWrite(u identity.UserID) bool { return r.writes(r.ended[u]) }
+
+func (r *Room) writes(role Role) bool {
+	return !r.Deleted && (role >= Moderator || role == Member && !r.ModeratorsOnly)
 }
 
 func (j *judge) room() *Room {
@@ -94,6 +100,12 @@ func (j *judge) room() *Room {
 		r.Members, r.seats[s.User], r.spent[s.User] = append(r.Members, s.Seat), s, j.weights[s.User]
 	}
 	slices.SortFunc(r.Members, func(a, b Seat) int { return a.User.Compare(b.User) })
+	r.ended = map[identity.UserID]Role{}
+	for u, is := range j.facts.Ended {
+		if is {
+			r.ended[u] = j.seatOf(u, nil).Role
+		}
+	}
 	for u := range j.weights {
 		if j.floods(u) {
 			r.Flooders = append(r.Flooders, u)

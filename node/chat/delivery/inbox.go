@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -36,6 +37,9 @@ type Opening struct {
 	tallies  []func() error          // done after those
 	tallied  map[chat.MessageID]bool // rows that tallies have changed
 	shares   map[string]*shareRecord // of live positions that are archived, as this batch leaves them
+
+	lateOf      identity.UserID // whose ended key the current bundle has, if a user would miss it
+	heldChanged bool
 }
 
 // A release is a purge record that acknowledges a bundle.
@@ -73,7 +77,8 @@ type inbox struct {
 	marks     *talk.Marks
 	items     *items.Shelf
 
-	pending map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
+	pending  map[bundle.ID]chat.Arrived    // arrived, cannot be opened yet
+	heldBack map[bundle.ID]identity.UserID // those of them that wait because of their sender's key
 	// stepWaits: among them is a step that needs another epoch, or this device's share of one.
 	stepWaits, epochCame bool
 }
@@ -110,7 +115,9 @@ func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 		delete(ib.pending, ev.ID)
 		if !opened[ev.ID] { // the ring knows of duplicates only once the batch is settled
 			opened[ev.ID] = true
+			waiting := len(o.later)
 			ib.openOne(ctx, o, ev)
+			ib.noteHeld(o, ev, len(o.later) > waiting)
 		}
 	}
 	for _, ev := range o.later {
@@ -166,6 +173,9 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 		o.later = append(o.later, ev)
 		return
 	}
+	judge := &ib.epochs.Standing
+	judge.Bundle, judge.Start = ev.ID, b.Header.Kind == bundle.KindEpoch
+	defer func() { judge.Bundle = bundle.ID{} }()
 	switch b.Header.Kind {
 	case bundle.KindMessage:
 		ib.openMessage(ctx, o, ev, b)
@@ -182,11 +192,16 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 	m, err := ib.epochs.Ring.Open(b.Header.Tag, b.Header.Raw(), b.Payload)
 	var twice *envelope.Repeated
 	var joint *envelope.Joint
+	if err == nil {
+		m.Inner = content.Lengthen(m.Inner)
+	}
 	switch {
+	case err == nil && ib.holdsBack(o, m):
+		ib.epochs.Ring.Refuse(m)
+		o.later = append(o.later, ev)
 	case err == nil && m.Inner.Type == content.TypeStart:
 		ib.takeStart(ctx, o, ev, b, m)
 	case err == nil:
-		m.Inner = content.Lengthen(m.Inner)
 		ib.take(ctx, o, ev, b, m)
 	case errors.As(err, &joint):
 		ib.takeJoint(ctx, o, ev, b, joint)
@@ -308,6 +323,7 @@ func (ib *inbox) watch(ctx context.Context) {
 
 // startWaits keeps the start of an epoch for later.
 func (ib *inbox) startWaits(o *Opening, ev chat.Arrived, why error) {
+	ib.noteUnknown(o, why)
 	switch o.later = append(o.later, ev); {
 	case errors.Is(why, envelope.ErrUnknownEpoch):
 		ib.stepWaits = true

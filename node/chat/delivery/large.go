@@ -15,6 +15,7 @@ import (
 
 // takeStart takes a message that starts an epoch of a large room.
 func (ib *inbox) takeStart(ctx context.Context, o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) {
+	ib.epochs.Standing.Start = true
 	switch info, err := ib.epochs.Ring.OpenStart(m); {
 	case err == nil:
 		ib.began(ctx, o, info)
@@ -39,6 +40,9 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		return
 	}
 	waits, err := ib.receipts.TakeJoint(o.T, ev.ID, j, func(m *envelope.Opened) bool {
+		if ib.holdsBack(o, m) {
+			return false
+		}
 		if ib.epochs.IsArchive(j.Epoch) {
 			m.Inner.Sent = uint64(max(0, ib.NowMS()-b.Hop.AgeDuration().Milliseconds())) // a joint message bears no date
 			if err := ib.queue.takeArchive(ctx, o, ev, b, m); !errors.Is(err, envelope.ErrMalformed) {

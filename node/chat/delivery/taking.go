@@ -103,6 +103,8 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return ib.takeTally(o, m)
 	case t == content.TypeRecall:
 		return ib.takeRecall(o, m)
+	case (t == content.TypeNeedRekey || t == content.TypeWhole || t == content.TypeCall) && ib.oldKey(m):
+		return nil // nothing can be sent to that device any more
 	case t == content.TypeNeedRekey:
 		return ib.takeNeedRekey(o, m)
 	case t == content.TypeWhole:
@@ -216,7 +218,7 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 	if err := ib.files.changes.Admit(r, m.Epoch); err != nil {
 		return err
 	}
-	r.Late = late && !r.Out
+	r.Late, r.OldKey = late && !r.Out, ib.oldKey(m)
 	ib.rules.shorten(r, m.User)
 	if ib.recalledBefore(m) || ib.marks.Deleted(r.To(), r.Name()) {
 		return nil

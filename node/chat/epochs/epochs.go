@@ -18,6 +18,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/standing"
 )
 
 // ErrNoKeys means that no device of the recipient has a usable prekey here.
@@ -338,6 +339,8 @@ type Epochs struct {
 	Wraps   map[bundle.ID]wrapRecord                      // own wraps that are not acknowledged
 	Unshown bool                                          // the prekeys could not be published; tried again soon
 
+	Standing standing.Judge // of former devices, in the bundle that is being opened
+
 	verified map[identity.DeviceID][32]byte // hash of the prekey whose signature was checked last
 	sent     map[bundle.ID]*sentWrap
 	series   map[bundle.ID]series // by its newest position
@@ -448,8 +451,20 @@ func (ep *Epochs) OtherThan(e envelope.EpochID, u identity.UserID) ([16]byte, id
 	return u, identity.Direct // notes to oneself
 }
 
-// LookupDevice is the keyring's view of the roster: devices whose messages may
-// be believed.
+// LookupSigner is the keyring's view of the roster. It has former devices too, so the
+// inbox judges each message by its standing. An epoch is judged here: to open it is to keep it.
+func (ep *Epochs) LookupSigner(id identity.DeviceID) (envelope.Device, bool) {
+	if d, ok := ep.LookupDevice(id); ok {
+		return d, true
+	}
+	st, chain := ep.Standing.Of(id)
+	if st == standing.None || ep.Standing.Start && !st.Opens() {
+		return envelope.Device{}, false
+	}
+	return envelope.Device{User: chain.Leaf().UserID(), Key: chain.Leaf().Key}, true
+}
+
+// LookupDevice finds a device whose messages are believed now.
 func (ep *Epochs) LookupDevice(id identity.DeviceID) (envelope.Device, bool) {
 	d, ok := ep.Cfg.Roster.Device(id)
 	if !ok {

@@ -95,7 +95,8 @@ func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) 
 	if visible && !rs.inside(r) && r.now.Role(m.User) != room.Outside {
 		rs.remind(r, m)
 	}
-	if r.now.MayWrite(m.User) || !visible && r.now.Role(m.User) != room.Outside {
+	// The inbox passes on a revoked user's message only if it came before the revocation.
+	if r.now.MayWrite(m.User) || r.now.CouldWrite(m.User) || !visible && r.now.Role(m.User) != room.Outside {
 		return false, nil
 	}
 	end := r.silenced(m.User)

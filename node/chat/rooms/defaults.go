@@ -207,7 +207,7 @@ func (ds *defaults) look(ctx context.Context) {
 // admit is Rooms.Admit in a default room.
 func (ds *defaults) admit(d *defaultRoom, m *envelope.Opened, visible bool) (late bool, err error) {
 	rs := ds.rs
-	if has(d.Members, m.User) {
+	if has(d.Members, m.User) || rs.Cfg.Roster.Revoked(m.User) && inGroup(rs.Cfg.Policies, d.Group, m.User) {
 		if d.Frozen && visible && rs.Elapsed()-d.Out >= rs.longest() { // until then from those who had not heard
 			return false, ErrBehind
 		}

@@ -110,6 +110,9 @@ func (rs *Rooms) signer(r *replica, d identity.DeviceID) identity.Chain {
 	if known, ok := rs.Cfg.Roster.Device(d); ok {
 		return known.Chain
 	}
+	if _, chain := rs.epochs.Standing.Of(d); chain != nil {
+		return chain
+	}
 	if chain := r.offered[d]; chain != nil && len(r.signers) < maxSigners && rs.Cfg.Roster.Authentic(chain) {
 		return chain
 	}

@@ -30,6 +30,14 @@ func peopleOf(rs *Rooms, g chat.SecurityGroup) []identity.UserID {
 	return slices.DeleteFunc(users, func(u identity.UserID) bool { return rs.arch.Reader(u) != nil || rs.Cfg.Roster.Revoked(u) })
 }
 
+// inGroup tells whether the policies put a user in a security group, revoked or not. The
+// empty name stands for everybody.
+func inGroup(p chat.Policies, name string, u identity.UserID) bool {
+	return name == "" || slices.ContainsFunc(p.Groups(), func(g chat.SecurityGroup) bool {
+		return g.Name == name && (has(g.Members, u) || g.Rest && !has(g.Except, u))
+	})
+}
+
 // listed tells whether a policy names a user. Such an id is not mistyped, even if
 // nothing else of its user has arrived here.
 func listed(p chat.Policies, u identity.UserID) bool {

@@ -137,6 +137,21 @@ func (a agent) Explain(_ context.Context, id bundle.ID) chat.Explanation {
 	return ex
 }
 
+func (a agent) Arrival(id bundle.ID) uint64 {
+	a.n.mu.Lock()
+	defer a.n.mu.Unlock()
+	if h := a.n.held[id]; h != nil {
+		return uint64(h.seq)
+	}
+	return 0
+}
+
+func (a agent) Arrivals() (atStart, now uint64, ok bool) {
+	a.n.mu.Lock()
+	defer a.n.mu.Unlock()
+	return uint64(a.n.seqAtStart), uint64(a.n.seq), true
+}
+
 func (a agent) Contacts() chat.Contacts {
 	a.n.mu.Lock()
 	defer a.n.mu.Unlock()
@@ -536,6 +551,17 @@ func (r roster) Revoked(id identity.UserID) bool {
 	defer r.n.w.mu.Unlock()
 	u := r.n.w.users[id]
 	return u != nil && u.revoked
+}
+
+func (r roster) KeyRevoked(key identity.PublicKey) bool {
+	r.n.w.mu.Lock()
+	defer r.n.w.mu.Unlock()
+	for _, u := range r.n.w.users {
+		if u.revoked && u.key.Public() == key {
+			return true
+		}
+	}
+	return false
 }
 
 func (r roster) RevokedAt(id identity.UserID) time.Time {

@@ -18,6 +18,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/standing"
 	"outrider/node/chat/search"
 	"outrider/node/chat/users/internal/airtime"
 	"outrider/offline/typed"
@@ -30,6 +31,7 @@ type Service struct {
 	inbox   mailbox
 	naps    *history.Naps
 	watched *epochs.Watched
+	formers *standing.Table
 	pins    *delivery.Pins
 	jobs    *delivery.Jobs
 	words   search.Budget
@@ -74,7 +76,7 @@ func New(cfg chat.Config) *Service {
 		waiting:   make(map[identity.UserID]map[bundle.ID]bool),
 		archivers: make(map[identity.UserID]archiver),
 	}
-	s.watched = epochs.NewWatched(&s.cfg)
+	s.watched, s.formers = epochs.NewWatched(&s.cfg), standing.NewTable(&s.cfg)
 	return s
 }
 
@@ -92,7 +94,7 @@ func (s *Service) flush(ctx context.Context) {
 // what waits, sends receipts, and shreds what has expired. When it returns,
 // all users are locked.
 func (s *Service) Run(ctx context.Context) error {
-	if err := errors.Join(s.pins.Load(), s.watched.Load()); err != nil {
+	if err := errors.Join(s.pins.Load(), s.formers.Load(ctx), s.watched.Load()); err != nil {
 		return err
 	}
 	s.jobs.Begin(ctx)
@@ -122,6 +124,7 @@ func (s *Service) Run(ctx context.Context) error {
 			s.dispatch(ctx, s.inbox.take())
 		case <-changed:
 			begin, next := time.Now(), s.cfg.Roster.Changed()
+			s.formers.Look(ctx)
 			for _, u := range s.unlocked() {
 				u.rosterChanged(ctx)
 			}
@@ -140,6 +143,7 @@ func (s *Service) Run(ctx context.Context) error {
 				u.archiveChanged(ctx)
 			}
 		case <-tick.C:
+			s.formers.Look(ctx)
 			for _, u := range s.unlocked() {
 				u.tick(ctx)
 			}

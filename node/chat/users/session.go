@@ -67,6 +67,7 @@ func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys
 func (s *Service) assemble(own history.Owner, vault chat.Vault) *Session {
 	u := &Session{Owner: own, svc: s}
 	u.parts = delivery.New(own, epochs.New(own, history.New(own, vault, s.naps), s.watched), s.pins, s.jobs)
+	u.parts.Epochs.Standing.Table = s.formers
 	u.views = &views{
 		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
 		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks,
@@ -96,7 +97,7 @@ func (s *Session) load(ctx context.Context, keys chat.Keys) error {
 	ring, err := envelope.NewKeyring(s.parts.Hist.Vault, s.parts.Recs, envelope.Self{
 		Kinds:   content.Understood,
 		Network: s.Cfg.Network, TagKeys: s.svc.tagKeys(), User: s.User, Device: s.Device, Key: keys.Device,
-		NotAfter: keys.Chain.Leaf().NotAfter, MaxDelay: s.Cfg.MaxDelay, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupDevice), Permit: s.parts.Arch.Permit, Group: s.parts.People.JudgeGroup, Elapsed: s.Cfg.Clock.Elapsed,
+		NotAfter: keys.Chain.Leaf().NotAfter, MaxDelay: s.Cfg.MaxDelay, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupSigner), Permit: s.parts.Arch.Permit, Group: s.parts.People.JudgeGroup, Elapsed: s.Cfg.Clock.Elapsed,
 		NoLastResort: s.Cfg.NoLastResort, Border: s.parts.People.JudgeBorder,
 	}, s.Cfg.Clock.Now)
 	if err != nil {

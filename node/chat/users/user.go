@@ -409,8 +409,8 @@ func (s *Session) Archived(context.Context) ([]chat.Archived, error) {
 	return out, nil
 }
 
-// Refused lists what was not let in because of the archive since the user
-// unlocked.
+// Refused lists what was not let in since the user unlocked, because of the
+// archive or of its sender's key.
 func (s *Session) Refused(context.Context) ([]chat.Refused, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -435,7 +435,7 @@ func (s *Session) Refused(context.Context) ([]chat.Refused, error) {
 		}
 	}
 	slices.SortFunc(out, func(a, b chat.Refused) int { return len(a.Code) - len(b.Code) })
-	return append(out, s.parts.OneSecret.Refused()...), nil
+	return slices.Concat(out, s.parts.OneSecret.Refused(), s.parts.Inbox.HeldBack()), nil
 }
 
 // ArchiveNext returns what waits to be archived and is ready, oldest first: at

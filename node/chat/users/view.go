@@ -140,6 +140,8 @@ func (vw *views) incomingReason(r *history.Record) chat.Reason {
 		return chat.Reason{Code: "burned", Text: "it was erased after reading, as its sender asked", Hint: ""}
 	case r.Clone:
 		return chat.Reason{Code: "cloned", Text: "two different messages have the same sequence number: the sender's device was copied or rolled back", Hint: "ask the sender over another channel, and have the device revoked"}
+	case r.OldKey:
+		return chat.Reason{Code: "old_key", Text: "it was sent with a key that is no longer valid", Hint: "confirm it with its sender before you act on it"}
 	case r.Late || r.Talk.Edit != nil && r.Talk.Edit.Late:
 		return chat.Reason{Code: "late_author", Text: "its sender may no longer write here; the message is dated before that change", Hint: "ask a moderator before you act on it"}
 	case r.File != nil && r.File.Bad:

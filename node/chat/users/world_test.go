@@ -169,6 +169,7 @@ type node struct {
 	blobs      map[blob.Root]*fakeBlob
 	held       map[bundle.ID]*heldBundle
 	seq        int
+	seqAtStart int
 	purges     map[bundle.ID]bundle.PurgeRecord
 	watched    map[identity.Tag]bool
 	neighbours int
@@ -239,6 +240,15 @@ func (n *node) locked(do func() error) error {
 // up starts the node; its users are locked.
 func (n *node) up() *node {
 	n.w.t.Helper()
+	n.change(func() { // as the real agent, it uses the numbers of what is gone again
+		n.seq = 0
+		for _, all := range []map[bundle.ID]*heldBundle{n.held, n.kept} {
+			for _, h := range all {
+				n.seq = max(n.seq, h.seq)
+			}
+		}
+		n.seqAtStart = n.seq
+	})
 	n.svc = New(chat.Config{
 		Self: n.id, Network: n.w.network, TagKeys: [][32]byte{{1}}, MaxTTL: 30 * 24 * time.Hour, MaxDelay: 30 * 24 * time.Hour, ReplyKeys: true,
 		Agent: agent{n}, Store: storeOf{n}, Accounts: accounts{n}, Blobs: blobsOf{n}, Roster: roster{n}, Clock: clock{n},

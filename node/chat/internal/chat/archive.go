@@ -38,9 +38,9 @@ type Archived struct {
 	Partner string
 }
 
-// A Refused is a kind of thing that was not let in because of the archive.
+// A Refused is a kind of thing that was not let in.
 type Refused struct {
-	Code  string // RefusedUnarchived or RefusedReader
+	Code  string // one of the constants Refused…
 	Count int    // bundles that wait here, or that were dropped
 	From  []Person
 	// Proofs are what their devices signed, for envelope.CheckWrongSecret
@@ -64,6 +64,10 @@ var ErrReceiveOnly = errors.New("chat: this user archives what others say, and s
 // RefusedSecret: a device began a conversation with another secret for this user than
 // for the others. Proofs has what it signed.
 const RefusedSecret = "wrong_secret"
+
+// RefusedOldKey: it came after this node had learnt that its sender's key is revoked,
+// replaced or expired. It is kept until it expires.
+const RefusedOldKey = "old_key"
 
 // A Ref names a message for the archive, the same at every device.
 type Ref struct {
