@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -64,7 +65,7 @@ func (l Logbook) Next(ctx context.Context, reader identity.UserID, network bool)
 		for _, g := range gaps {
 			facts = append(facts, l.gap(g, now))
 		}
-		for _, e := range epochs {
+		for _, e := range append(epochs, envelope.EpochID{}) { // so that the gaps of unopened copies are closed too
 			out.Epochs = append(out.Epochs, e.String())
 		}
 	}
@@ -134,7 +135,10 @@ func (s Recorder) read(e chat.ArchiveEntry) *compliance.Record {
 }
 
 func (s Recorder) gap(g chat.ArchiveGap, now time.Time) *compliance.Record {
-	return s.in(g.ArchiveEntry, compliance.NewEvent(now, fmt.Sprintf("%d numbers have not come", g.Missing), compliance.Event{
-		Kind: compliance.EventGap, Subject: fmt.Sprintf("%v/%v", g.Ref.Epoch, g.Ref.Device), Facts: map[string]string{"missing": fmt.Sprint(g.Missing)},
-	}, now.String()))
+	e := compliance.Event{Kind: compliance.EventGap, Subject: fmt.Sprintf("%v/%v", g.Ref.Epoch, g.Ref.Device), Facts: map[string]string{"missing": fmt.Sprint(g.Missing)}}
+	if g.Unopened {
+		e.Facts["unopened"] = g.Ref.Device.String()
+		return compliance.NewEvent(now, fmt.Sprintf("%d copies cannot be opened", g.Missing), e, now.String())
+	}
+	return s.in(g.ArchiveEntry, compliance.NewEvent(now, fmt.Sprintf("%d numbers have not come", g.Missing), e, now.String()))
 }

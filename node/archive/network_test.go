@@ -76,3 +76,19 @@ func TestOnlyANamedReaderHearsOfTheNetwork(t *testing.T) {
 		}
 	}
 }
+
+func TestOldKeysAndUnopenedCopiesAreRecorded(t *testing.T) {
+	for want, keys := range map[string][2]bool{"": {}, "valid_on_arrival": {true, false}, "invalid_on_arrival": {true, true}} {
+		rs := Recorder{}.Records(textOf(func(e *chat.ArchiveEntry) { e.OldKey, e.LateKey = keys[0], keys[1] }))
+		if got := rs[0].Outrider.OldKey; got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+	raw, err := Recorder{}.gap(chat.ArchiveGap{Missing: 2, Unopened: true}, said).Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r, err := compliance.Parse(raw); err != nil || r.Event().Facts["unopened"] == "" || r.Event().Facts["missing"] != "2" {
+		t.Errorf("%s, %v", raw, err)
+	}
+}

@@ -51,6 +51,11 @@ func (s Recorder) begin(e chat.ArchiveEntry) (*compliance.Record, time.Time) {
 		Bundle: e.Bundle.String(), Node: s.Node, Received: e.Received.UTC().Format(time.RFC3339), Clock: clock,
 		AgeMS: &age, Hops: &hops, Sent: sentWord(e.Sent, at), From: e.From.ID.String(),
 	}
+	if e.LateKey {
+		r.Outrider.OldKey = "invalid_on_arrival"
+	} else if e.OldKey {
+		r.Outrider.OldKey = "valid_on_arrival"
+	}
 	if e.Group.Kind == identity.Direct {
 		r.Receiver, r.Outrider.To = e.To.Name, e.To.ID.String()
 	} else { // the format names a receiver only between two

@@ -27,7 +27,7 @@ const (
 	EventPerson   = "person"   // a user's id; facts: state, since, role, key, devices
 	EventPolicy   = "policy"   // a group's name; people: its members; facts: version, state, issuer, made, forbids, rooms, reader, body
 	EventAudience = "audience" // named by messages; people: whom they were sealed for
-	EventGap      = "gap"      // epoch/device: one device's messages in a conversation; facts: missing
+	EventGap      = "gap"      // epoch/device: one device's messages in a conversation; facts: missing, and unopened if the epoch is zero
 )
 
 // EventRead is that of the book Reads. Its subject is a message_id.

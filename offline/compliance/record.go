@@ -204,6 +204,7 @@ type Extensions struct {
 	About    string   `json:"about,omitempty"`    // text: the message that it repeats
 	Original string   `json:"original,omitempty"` // "missing": the id of the message that it is about names no record
 	Audience string   `json:"audience,omitempty"` // in a room: the subject of the event that lists whom it was sealed for
+	OldKey   string   `json:"old_key,omitempty"`  // the sender's key had ended: "valid_on_arrival" or "invalid_on_arrival"
 	Event    *Event   `json:"event,omitempty"`    // of TypeEvent
 	N        uint64   `json:"n,omitempty"`        // number of the record in the archive, from 1
 	Prev     string   `json:"prev,omitempty"`     // SHA-256 of the line before; of Genesis in the first

@@ -38,7 +38,9 @@ type Opening struct {
 	tallied  map[chat.MessageID]bool // rows that tallies have changed
 	shares   map[string]*shareRecord // of live positions that are archived, as this batch leaves them
 
-	lateOf      identity.UserID // whose ended key the current bundle has, if a user would miss it
+	lateOf      identity.UserID   // whose ended key the current bundle has, if a user would miss it
+	keyless     identity.DeviceID // for want of whose key it waits
+	unopened    int
 	heldChanged bool
 }
 
@@ -175,7 +177,11 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	}
 	judge := &ib.epochs.Standing
 	judge.Bundle, judge.Start = ev.ID, b.Header.Kind == bundle.KindEpoch
-	defer func() { judge.Bundle = bundle.ID{} }()
+	waiting := len(o.later)
+	defer func() {
+		judge.Bundle = bundle.ID{}
+		ib.noteUnopened(o, ev, len(o.later) > waiting)
+	}()
 	switch b.Header.Kind {
 	case bundle.KindMessage:
 		ib.openMessage(ctx, o, ev, b)
@@ -224,6 +230,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 		ib.Cfg.Log.Debug("chat: dropped a bundle that cannot be decrypted", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
 	default: // unknown sender or epoch, a later version, too many at once, a fault of ours
+		ib.noteUnknown(o, err)
 		o.later = append(o.later, ev)
 	}
 }

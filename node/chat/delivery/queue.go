@@ -16,6 +16,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/standing"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
@@ -64,6 +65,8 @@ func (qu *queue) takeArchive(ctx context.Context, o *Opening, ev chat.Arrived, b
 		AgeMS: b.Hop.AgeDuration().Milliseconds(), Clock: qu.Cfg.Clock.Source(),
 		Due: qu.Elapsed() + int64(max(qu.stamps.Remaining(m.Inner, b.Hop), 0)/time.Second),
 	}
+	st, _ := qu.epochs.Standing.Of(m.Device)
+	r.OldKey, r.Arch.LateKey = st != standing.None, st > standing.InTime
 	r.Arch.To, r.Arch.Kind = qu.epochs.OtherThan(m.Epoch, m.User)
 	switch m.Inner.Type {
 	case content.TypeRecall:
@@ -254,6 +257,7 @@ func (qu *queue) archiveEntry(r *history.Record) chat.ArchiveEntry {
 		ID: r.Msg, Ref: a.Ref, Conversation: a.Conv, From: qu.people.Person(a.From), To: qu.people.Partner(identity.Conversation{Kind: a.Kind, ID: a.To}), Type: r.Type, Text: r.Text, About: a.About,
 		Sent: time.UnixMilli(r.SentMS), Received: time.UnixMilli(r.GotMS), Age: time.Duration(a.AgeMS) * time.Millisecond, Clock: a.Clock,
 		TTL: time.Duration(r.TTL) * time.Second, Burn: time.Duration(r.Burn) * time.Second, Bundle: r.Sealed.ID, Hops: r.Hops,
+		OldKey: r.OldKey, LateKey: a.LateKey,
 	}
 	if a.Kind != identity.Direct {
 		e.Group = identity.Conversation{Kind: a.Kind, ID: a.To}

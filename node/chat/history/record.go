@@ -481,6 +481,8 @@ type ArchRecord struct {
 
 	Room *chat.RoomState `cbor:"12,keyasint,omitempty"` // as a change has left it
 	Read []Place         `cbor:"13,keyasint,omitempty"` // what From has read
+
+	LateKey bool `cbor:"14,keyasint,omitempty"` // its sender's key had ended when it arrived
 }
 
 // ExpiredNote is how long a note stays of a message that was not delivered, or

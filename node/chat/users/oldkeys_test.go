@@ -224,3 +224,64 @@ func TestRoomMessagesOfARevokedMember(t *testing.T) {
 		})
 	}
 }
+
+func TestTheArchiveKeepsMailOfAKeyThatHasEnded(t *testing.T) {
+	eachEnding(t, func(t *testing.T, _ string, end func(*pair, *user)) {
+		for _, late := range []bool{false, true} {
+			archived(t, func(t *testing.T, p *pair, dk *device) {
+				p.nameEverywhere(dk.user)
+				before := 0
+				if !late { // what Bob purges in an epoch that the archive does not know, it fetches only after its login
+					p.da.text(p.bob, "zero")
+					p.settle()
+					before = 1
+				}
+				p.tell()
+				dk.node.svc.Lock(dk.user.id)
+				p.da.text(p.bob, "sold the fuel")
+				p.settle()
+				p.a.svc.Lock(p.alice.id)
+				end(p, p.alice)
+				p.settle()
+				dk.unlock()
+				p.settle()
+				if es := dk.queue(t)[before:]; len(es) != 1 || es[0].Text != "sold the fuel" || !es[0].OldKey || es[0].LateKey != late {
+					t.Errorf("late %v: %+v", late, es)
+				}
+			})
+		}
+	})
+}
+
+func TestTheArchiveNamesCopiesThatItCannotOpen(t *testing.T) {
+	archived(t, func(t *testing.T, p *pair, dk *device) {
+		unopened := func() (n int) {
+			gaps, _, _ := Logbook(dk.session()).Gaps()
+			for _, g := range gaps {
+				if g.Unopened && g.Ref.Device == p.da.id {
+					n += g.Missing
+				}
+			}
+			return n
+		}
+		p.nameEverywhere(dk.user)
+		dk.node.hide(p.alice)
+		p.tell()
+		p.da.text(p.bob, "from somebody whom the archive does not know")
+		p.meetFor(2 * time.Minute)
+		if unopened() == 0 {
+			t.Error("nothing is known to be missing")
+		}
+		was := dk.node.copyFolder()
+		dk.node.show(p.alice)
+		p.meetFor(time.Minute)
+		if unopened() != 0 || len(dk.queue(t)) != 1 {
+			t.Errorf("with the certificate: %d unopened, %+v", unopened(), dk.queue(t))
+		}
+		dk.node.putBack(was, false) // without the bundles, as after their expiry
+		p.rest(2 * time.Minute)
+		if unopened() == 0 {
+			t.Error("the gap has gone with its bundles")
+		}
+	})
+}

@@ -248,11 +248,13 @@ func TestArchiveSaysWhatItLacks(t *testing.T) {
 		event(21, compliance.ActStart, "", "node", "a"), event(22, compliance.ActStart, "", "node", "b"), event(40, compliance.ActStop, ""))
 	write(t, o, compliance.Network, event(1, compliance.EventPolicy, "default", "version", "3", "reader", "keeper"),
 		event(23, compliance.EventPolicy, "default", "version", "4", "reader", "keeper"), event(24, compliance.EventPolicy, "default", "version", "6", "reader", "keeper"),
-		event(25, compliance.EventGap, "a", "missing", "2"), event(26, compliance.EventGap, "a", "missing", "0"), event(27, compliance.EventGap, "b", "missing", "1"))
+		event(25, compliance.EventGap, "a", "missing", "2"), event(26, compliance.EventGap, "a", "missing", "0"), event(27, compliance.EventGap, "b", "missing", "1"),
+		event(33, compliance.EventGap, "c", "missing", "1", "unopened", "c"), event(34, compliance.EventGap, "c", "missing", "0"), event(35, compliance.EventGap, "d", "missing", "1", "unopened", "d"))
 	write(t, o, compliance.Reads, read(28, "haas", "m2", "missing"), read(29, "haas", "never", "missing"), read(30, "berg", "never", "missing"))
 	must(t, j.Append(with(said(31, "mora", "haas", ""), func(r *compliance.Record) { r.Outrider.File = "missing" }),
-		with(said(32, "mora", "haas", ""), func(r *compliance.Record) { r.Outrider.Original = "missing" })))
-	if got, want := codes(), "start moved policy! gap message! file! original! pause"; got != want {
+		with(said(32, "mora", "haas", ""), func(r *compliance.Record) { r.Outrider.Original = "missing" }),
+		with(said(36, "mora", "haas", ""), func(r *compliance.Record) { r.Outrider.OldKey = "invalid_on_arrival" })))
+	if got, want := codes(), "start moved policy! gap message! file! original! unopened! old_key pause"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

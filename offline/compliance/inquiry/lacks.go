@@ -24,6 +24,8 @@ const (
 	LackFile     = "file"     // its content never came
 	LackOriginal = "original" // of an edit or an answer
 	LackPolicy   = "policy"   // versions were replaced before the archiver saw them
+	LackUnopened = "unopened" // copies have come from a device without a valid key
+	NoteOldKey   = "old_key"  // a record came after its sender's key had ended
 	NoteGap      = "gap"      // a device has used numbers that have not come
 	NoteStart    = "start"    // nothing was copied before
 	NotePause    = "pause"    // the archiver does not run
@@ -37,7 +39,7 @@ type lacks struct {
 }
 
 func (l *lacks) add(code string, r *compliance.Record, text string, args ...any) {
-	note := code == NoteGap || code == NoteStart || code == NotePause || code == NoteMoved || code == NoteLogbook
+	note := code == NoteGap || code == NoteOldKey || code == NoteStart || code == NotePause || code == NoteMoved || code == NoteLogbook
 	l.list = append(l.list, Lack{Code: code, At: Time(r), Text: fmt.Sprintf(text, args...), Note: note})
 }
 
@@ -71,6 +73,9 @@ func (l *lacks) ofMessages(o compliance.Options) (first *compliance.Record, err 
 			first = r
 		}
 		delete(unmet, r.MessageID) // it came after the word that it was read
+		if r.X().OldKey == "invalid_on_arrival" {
+			l.add(NoteOldKey, r, "record %d arrived after the key of %s had been revoked, replaced or had expired: somebody else may have sent it", r.X().N, r.Sender)
+		}
 		if r.X().File == "missing" {
 			l.add(LackFile, r, "record %d: the content of the file %q from %s never came", r.X().N, r.Said(), r.Sender)
 		}
@@ -107,7 +112,12 @@ func (l *lacks) ofNetwork(book compliance.Options) error {
 		return nil
 	})
 	newest, sums := map[string]*compliance.Record{}, map[string]int{} // by conversation and author
-	for _, r := range gaps {
+	for _, subject := range slices.Sorted(maps.Keys(gaps)) {
+		r := gaps[subject]
+		if facts := r.Event().Facts; facts["unopened"] != "" {
+			l.add(LackUnopened, r, "%s messages or conversations of device %s cannot be opened: no valid key of it is known here", facts["missing"], facts["unopened"])
+			continue
+		}
 		key := r.VGroupID + r.X().From
 		if n, _ := strconv.Atoi(r.Event().Facts["missing"]); n > 0 {
 			if sums[key] += n; newest[key] == nil || Time(r).After(Time(newest[key])) {

@@ -100,6 +100,8 @@ type ArchiveEntry struct {
 	Bundle       bundle.ID
 	Hops         int
 	Audience     []identity.UserID // in a group: whom it was sealed for, if that is still known
+	// OldKey: the sender's key had ended when it was opened. LateKey: already when it arrived.
+	OldKey, LateKey bool
 }
 
 // An ArchiveHead is where the archive ended.

@@ -28,4 +28,7 @@ type Logbook interface {
 type ArchiveGap struct {
 	ArchiveEntry // the conversation, who wrote, and in Ref the epoch and the device
 	Missing      int
+	// Unopened: Missing counts copies that have come and are not opened, for want of a valid key
+	// of the device in Ref. Nothing else is known of them.
+	Unopened bool
 }

@@ -56,5 +56,6 @@ func (j *Judge) Of(id identity.DeviceID) (Standing, identity.Chain) {
 	return Late, f.chain
 }
 
-// Opens tells whether a bundle of this standing is decrypted for its content.
-func (s Standing) Opens() bool { return s <= Replaced }
+// Opens tells whether a bundle of this standing is decrypted for its content. An archive
+// records what members hold back: they may have got it in time.
+func (s Standing) Opens(archive bool) bool { return s <= Replaced || archive && s == Late }
