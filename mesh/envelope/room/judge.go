@@ -12,6 +12,9 @@ import (
 type Facts struct {
 	Ended   map[identity.UserID]bool   // users who are in the network no more
 	Revoked map[identity.DeviceID]bool // keys, those of admins too
+	// Timely are operations of revoked keys that this device had before it learnt of the
+	// revocation. They count here at once, and elsewhere when a member follows them: see Room.Fragile.
+	Timely map[Hash]bool
 }
 
 type verdict uint8
@@ -90,11 +93,11 @@ func (l *Log) Judge(f Facts) *Room {
 }
 
 // vouch voids what a revoked key or a flooding user did, unless somebody else has
-// built on it: that was before.
+// built on it or it is timely: that was before.
 func (j *judge) vouch() {
 	j.vouched[0] = true
 	for i, o := range slices.Backward(j.ops) {
-		if !j.vouched[i] && (j.facts.Revoked[o.device] || j.floods(o.author)) {
+		if !j.vouched[i] && (!j.facts.Timely[o.hash] && j.facts.Revoked[o.device] || j.floods(o.author)) {
 			j.verdicts[i] = void
 			continue
 		}
@@ -103,6 +106,21 @@ func (j *judge) vouch() {
 			j.vouched[p.index] = true
 		}
 	}
+}
+
+// fragile returns the operations that stand only because they, or later ones, are timely.
+func (j *judge) fragile() (out []Hash) {
+	followed := make([]bool, len(j.ops))
+	for i, o := range slices.Backward(j.ops[1:]) {
+		if followed[i+1] || !(j.floods(o.author) || j.facts.Revoked[o.device]) {
+			for _, p := range o.parents {
+				followed[p.index] = true
+			}
+		} else if j.of(o) == stands {
+			out = append(out, o.hash)
+		}
+	}
+	return out
 }
 
 // threats are the removals that void an operation if they stand: those of its author

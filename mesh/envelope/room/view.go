@@ -59,6 +59,10 @@ type Step struct {
 // A Room is a View, and what it takes to change it. Later operations do not alter it.
 type Room struct {
 	View
+	// Fragile are the operations that stand here by Facts.Timely alone. A member should
+	// follow them with an OpMerge, which makes them stand everywhere.
+	Fragile []Hash
+
 	seats map[identity.UserID]seat // of the members
 	ended map[identity.UserID]Role // that users would have had whom the network has ended
 	heads []*op                    // those that matter most come first
@@ -90,7 +94,7 @@ func (j *judge) room() *Room {
 		seats: map[identity.UserID]seat{}, heads: j.heads(), spent: map[identity.UserID]int{}, worn: j.weight,
 	}
 	r.Branches, r.Unconfirmed = len(r.heads), j.unconfirmed()
-	r.Unsettled = j.unsettled()
+	r.Unsettled, r.Fragile = j.unsettled(), j.fragile()
 	r.Deleted = slices.ContainsFunc(r.Steps, func(s Step) bool { return s.Delete && s.Stood })
 	for i, s := range j.seats() {
 		if i >= MaxMembers {

@@ -28,7 +28,7 @@ type world struct {
 func newWorld(t testing.TB) *world {
 	return &world{
 		t: t, keys: map[string]identity.PrivateKey{}, signers: map[identity.DeviceID]Signer{}, names: map[identity.UserID]string{},
-		facts: Facts{map[identity.UserID]bool{}, map[identity.DeviceID]bool{}},
+		facts: Facts{Ended: map[identity.UserID]bool{}, Revoked: map[identity.DeviceID]bool{}},
 	}
 }
 

@@ -98,6 +98,9 @@ func (rs *Rooms) giveIn(ctx context.Context, r *replica, e envelope.EpochID, p b
 	if r.damaged() {
 		return epochs.ErrNoKeys // the message waits
 	}
+	if err := rs.vouch(ctx, r); err != nil { // or a new device would take a removal for void
+		return err
+	}
 	info, _ := rs.epochs.Ring.Info(e)
 	readers := slices.DeleteFunc(info.Members, func(m envelope.Member) bool { return m.Device == rs.Device })
 	if info.Large && len(readers) > 0 {
@@ -265,6 +268,9 @@ func (rs *Rooms) answer(ctx context.Context, r *replica, m *envelope.Opened, tip
 	}
 	e, err := rs.direct(ctx, m.User)
 	if err != nil {
+		return err
+	}
+	if err := rs.vouch(ctx, r); err != nil {
 		return err
 	}
 	has := r.log.Known(tips)

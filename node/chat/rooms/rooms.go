@@ -16,6 +16,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/internal/standing"
 )
 
 // Rooms are those of one user. The session's lock guards them.
@@ -81,6 +82,7 @@ type replica struct {
 type heldOp struct {
 	room.Held
 	learnt int64 // s of Clock.Elapsed
+	timely bool  // it came while its key was valid
 }
 
 // maxSigners bounds the chains that news can make a replica remember.
@@ -147,7 +149,9 @@ func (rs *Rooms) inside(r *replica) bool { return r.now.Role(rs.User) != room.Ou
 func (rs *Rooms) judge(r *replica) bool {
 	fresh := r.log.After(len(r.ops))
 	for _, o := range fresh {
-		r.ops = append(r.ops, heldOp{o, rs.Elapsed()})
+		_, valid := rs.epochs.LookupDevice(o.Issuer)
+		st, _ := rs.epochs.Standing.Of(o.Issuer)
+		r.ops = append(r.ops, heldOp{o, rs.Elapsed(), valid || st == standing.InTime})
 	}
 	f := rs.factsOf(r)
 	if len(fresh) == 0 && r.now != nil && maps.Equal(f.Ended, r.facts.Ended) && maps.Equal(f.Revoked, r.facts.Revoked) {
@@ -165,7 +169,7 @@ func (rs *Rooms) judge(r *replica) bool {
 // factsOf counts every key as revoked whose messages are not believed now. A
 // certificate that has ended must not go on changing rooms.
 func (rs *Rooms) factsOf(r *replica) room.Facts {
-	f := room.Facts{Ended: map[identity.UserID]bool{}, Revoked: map[identity.DeviceID]bool{}}
+	f := room.Facts{Ended: map[identity.UserID]bool{}, Revoked: map[identity.DeviceID]bool{}, Timely: map[room.Hash]bool{}}
 	for u := range r.log.Users() {
 		if rs.Cfg.Roster.Revoked(u) {
 			f.Ended[u] = true
@@ -178,6 +182,11 @@ func (rs *Rooms) factsOf(r *replica) room.Facts {
 		}
 		if !valid && d != rs.Device {
 			f.Revoked[d] = true
+		}
+	}
+	for _, o := range r.ops {
+		if o.timely && f.Revoked[o.Issuer] {
+			f.Timely[o.Hash] = true
 		}
 	}
 	return f

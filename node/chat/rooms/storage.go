@@ -43,6 +43,7 @@ type value struct {
 	Number int                     `cbor:"4,keyasint,omitempty"`
 	Learnt int64                   `cbor:"5,keyasint,omitempty"`
 	Chain  []byte                  `cbor:"6,keyasint,omitempty"`
+	Timely bool                    `cbor:"7,keyasint,omitempty"`
 }
 
 // recGuests is the record of Rooms.guests.
@@ -95,7 +96,7 @@ func (rs *Rooms) restore(id envelope.ConversationID, vs []value) *replica {
 			clear(r.Exits)
 			break
 		}
-		r.ops = append(r.ops, heldOp{room.Held{Hash: s.Hash, Raw: r.log.Get(s.Hash), Issuer: s.Issuer}, v.Learnt})
+		r.ops = append(r.ops, heldOp{room.Held{Hash: s.Hash, Raw: r.log.Get(s.Hash), Issuer: s.Issuer}, v.Learnt, v.Timely})
 	}
 	r.stored = len(r.ops)
 	rs.judge(r)
@@ -109,7 +110,7 @@ func (rs *Rooms) save(ctx context.Context, r *replica) error {
 	if r.stored < len(r.ops) {
 		signed := map[identity.DeviceID]bool{}
 		for i, o := range r.ops {
-			v := value{Room: r.id, Op: o.Raw, Number: i, Learnt: o.learnt}
+			v := value{Room: r.id, Op: o.Raw, Number: i, Learnt: o.learnt, Timely: o.timely}
 			if !signed[o.Issuer] {
 				signed[o.Issuer], v.Chain = true, r.signers[o.Issuer].Marshal()
 			}

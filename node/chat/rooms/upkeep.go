@@ -106,9 +106,14 @@ func forget(ctx context.Context, rs *Rooms, r *replica) error {
 // confirm builds on the changes of others, and repeats removals that hang by a thread:
 // see room.View. Members take turns of a minute, so that the first who is there does it for all.
 func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
-	unconfirmed := slices.ContainsFunc(r.now.Unconfirmed, func(u identity.UserID) bool { return u != rs.User })
+	unconfirmed := len(r.now.Fragile) > 0 || slices.ContainsFunc(r.now.Unconfirmed, func(u identity.UserID) bool { return u != rs.User })
 	if !unconfirmed && len(r.now.Unsettled) == 0 || rs.mayAct() != nil || rs.Elapsed()-r.quiet < 60*int64(1+rs.turn(r)) {
 		return nil
+	}
+	if len(r.now.Fragile) > 0 {
+		err := rs.vouch(ctx, r)
+		rs.deliver(ctx, r)
+		return err
 	}
 	c := room.Change{Kind: envelope.OpMerge}
 	if i := slices.IndexFunc(r.now.Unsettled, func(u identity.UserID) bool { return u != rs.User }); i >= 0 && decides(r, rs.User) &&
@@ -128,6 +133,30 @@ func (rs *Rooms) confirm(ctx context.Context, r *replica) error {
 	}
 	rs.deliver(ctx, r)
 	return nil
+}
+
+// vouch follows what a key did before it ended, so that it stands also for those who got it
+// too late. They have not opened that news, so they are sent the operations again.
+func (rs *Rooms) vouch(ctx context.Context, r *replica) error {
+	merge := room.Change{Kind: envelope.OpMerge}
+	if len(r.now.Fragile) == 0 || rs.mayAct() != nil {
+		return nil
+	}
+	if _, err := r.now.Draft(rs.User, merge); err != nil {
+		return nil // this user is outside, or has made too many
+	}
+	first := slices.IndexFunc(r.ops, func(o heldOp) bool { return slices.Contains(r.now.Fragile, o.Hash) })
+	for d, n := range r.Given {
+		r.Given[d] = min(n, first)
+	}
+	for u, e := range r.Exits {
+		if e.Ops > first && !rs.Cfg.Roster.Revoked(u) {
+			e.Ops = len(r.ops) + 1 // with the merge
+			r.Exits[u] = e
+			rs.owe(r, u)
+		}
+	}
+	return rs.change(ctx, r, merge)
 }
 
 // turn is this user's place among the members, drawn anew for each state of the room.

@@ -285,3 +285,60 @@ func TestTheArchiveNamesCopiesThatItCannotOpen(t *testing.T) {
 		}
 	})
 }
+
+func TestARoomOutlastsItsCreatorsKey(t *testing.T) {
+	eachEnding(t, func(t *testing.T, name string, end func(*pair, *user)) {
+		inSquad(t, 3, func(t *testing.T, q *squad) {
+			q.tell()
+			q.create(false, "BC")
+			q.says("A", "go")
+			q.settle()
+			q.a.svc.Lock(q.one("A").user.id)
+			end(q.pair, q.one("A").user)
+			q.b.restart()
+			q.says("C", "who leads?")
+			q.settle()
+			want := "Convoy:ABC"
+			if name == "revoked" {
+				want = "Convoy:BC"
+			}
+			q.wantMembers("BC", want)
+			q.wantTexts("BC", "go", "who leads?")
+		})
+	})
+}
+
+// B is logged out and gets the removal of C in time. C and D get it too late, and with it
+// what a thief has done since.
+func TestARemovalOutlastsItsIssuersKey(t *testing.T) {
+	eachEnding(t, func(t *testing.T, name string, end func(*pair, *user)) {
+		inSquad(t, 5, func(t *testing.T, q *squad) {
+			q.create(false, "BCD")
+			q.meetFor(10 * time.Minute)
+			b := q.one("B")
+			q.b.svc.Lock(b.user.id)
+			q.do("A", q.remove("C"))
+			q.among("AB")
+			q.do("A", q.add("E"))
+			q.do("A", q.remove("D"))
+			q.a.svc.Lock(q.one("A").user.id)
+			end(q.pair, q.one("A").user)
+			q.settle()
+			b.unlock()
+			want := "Convoy:ABD"
+			if name == "revoked" {
+				want = "Convoy:BD"
+			}
+			q.rest(time.Second)
+			q.wantMembers("B", want)
+			q.meetFor(5 * time.Minute)
+			q.wantMembers("BCD", want)
+			if m := q.says("D", "secret"); q.opens("C", "D", m) {
+				t.Error("the removed member has the key")
+			}
+			q.settle()
+			q.wantTexts("BD", "secret")
+			q.wantTexts("CE")
+		})
+	})
+}
