@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
@@ -54,6 +55,14 @@ func (ob *outbox) addressees(r *history.Record) []identity.UserID {
 	}
 	meant := r.States()
 	return slices.DeleteFunc(others, func(u identity.UserID) bool { _, is := meant[u]; return !is || ob.rules.apart(u) != "" })
+}
+
+// flashWaits is for how many seconds a FLASH waits for a room to catch up.
+const flashWaits = 60
+
+// awaitsMembers tells whether a message waits until a restored node knows who is in its room.
+func (ob *outbox) awaitsMembers(r *history.Record) bool {
+	return ob.rooms.CatchingUp(r.To()) && (r.Prec < bundle.Flash || ob.Elapsed()-(r.Ends-r.TTL) < flashWaits)
 }
 
 // excuse stops a message from waiting for those who are in its room no more.

@@ -238,7 +238,7 @@ func (ob *outbox) sealMessage(ctx context.Context, r *history.Record) (ok bool, 
 	if len(others) == 0 && r.Kind == chat.KindRoom {
 		return false, ob.setState(ctx, r, chat.StateFailed, history.FailOutside)
 	}
-	if ob.remarks.Holds(r, others) {
+	if ob.remarks.Holds(r, others) || ob.awaitsMembers(r) {
 		return false, ob.setState(ctx, r, chat.StateWaiting, "")
 	}
 	epoch, err := ob.epochAmong(ctx, r, others)
@@ -385,6 +385,10 @@ func (ob *outbox) mayWrite() error {
 func (ob *outbox) Retry(ctx context.Context, r *history.Record) error {
 	st := ob.lifetimes.StateOf(r)
 	switch {
+	case r.Out && !r.Synced && st == chat.StateWaiting && ob.rooms.CatchingUp(r.To()):
+		if err := ob.rooms.StopWaiting(ctx, r.To()); err != nil {
+			return err
+		}
 	case r.Out && !r.Synced && st == chat.StateWaiting:
 		return fmt.Errorf("%w: it waits for keys, and is sent automatically as soon as they arrive", chat.ErrState)
 	case !r.Out || r.Synced || st != chat.StateQueued && st != chat.StateFailed:

@@ -113,6 +113,9 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 		return ib.takeCall(o, b, m)
 	case t == content.TypeRoom:
 		_, err := ib.rooms.Take(ctx, o.T, m)
+		if err == nil && ib.rooms.Restoring() {
+			o.T.Finally(ib.progress.ResumeUnsent)
+		}
 		return err
 	case t == content.TypeMark:
 		return ib.marks.Take(ctx, o.T, m)

@@ -47,6 +47,9 @@ func (rs *Rooms) Create(ctx context.Context, d chat.RoomDraft) (c identity.Conve
 	}
 	r := rs.newReplica(room.Of(first))
 	r.From, r.Once = rs.User, once
+	if rs.Restoring() {
+		r.Recovery = recovery{Folder: rs.board.Back.Folder, Done: true}
+	}
 	if err := r.log.Add(first.Raw); err != nil {
 		return c, false, err
 	}

@@ -76,7 +76,8 @@ type replica struct {
 	stored int        // of ops
 	said   [16]said   // read as needed
 	lost   loss
-	quiet  int64 // since when nothing has changed, s of Clock.Elapsed
+	asked  []identity.UserID // after a restore
+	quiet  int64             // since when nothing has changed, s of Clock.Elapsed
 }
 
 type heldOp struct {

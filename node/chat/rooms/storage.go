@@ -24,6 +24,8 @@ type state struct {
 	Tell  []identity.UserID         `cbor:"6,keyasint,omitempty"` // who are to be told of an exit
 	Out   int64                     `cbor:"7,keyasint,omitempty"` // since when this user is outside, s of Clock.Elapsed
 	Exits map[identity.UserID]exit  `cbor:"8,keyasint,omitempty"`
+
+	Recovery recovery `cbor:"9,keyasint,omitzero"`
 }
 
 func (s state) clone() state {

@@ -74,6 +74,9 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	if whole && inRoom && (r.now.Role(m.User) != room.Outside || r.silenced(m.User) != nil) {
 		rs.noteGiven(r, info, news)
 	}
+	if whole && !inRoom && len(news.Tips) > 0 { // news in the room may be older than the backup
+		rs.noteAnswer(r, m.User)
+	}
 	if changed {
 		rs.tell(r)
 	}

@@ -28,6 +28,7 @@ func (rs *Rooms) Look(ctx context.Context) {
 		if rs.judge(r) {
 			rs.tell(r)
 		}
+		rs.askMembers(ctx, r)
 		rs.deliver(ctx, r)
 		lastWord(ctx, rs, r)
 		DoorsOf(rs).look(ctx, r)
@@ -210,7 +211,7 @@ func (rs *Rooms) Ask(ctx context.Context) {
 			return
 		case now-t.last >= 60:
 			delete(rs.wants, w)
-		case now-t.since >= int64(patience/time.Second)<<t.doubled && rs.mayAct() == nil:
+		case (now-t.since >= int64(patience/time.Second)<<t.doubled || t.doubled == 0 && rs.Restoring()) && rs.mayAct() == nil:
 			err := rs.ask(ctx, w)
 			if err != nil && !errors.Is(err, epochs.ErrNoKeys) && !history.Quiet(err) {
 				rs.Cfg.Log.Warn("chat: cannot request a room's changes", "err", err)

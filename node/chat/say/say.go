@@ -151,7 +151,10 @@ var sayEN = map[string]say{
 	"straight":       all("It goes straight to its recipients; nobody else carries it."),
 	"spread":         all("Others carry it too: a recipient is unreachable, or did not open it at once."),
 	"came_straight":  all("It came straight from its sender's node."),
-	"move_closer":    all("Move closer to another node, or check the links."),
+
+	"catching_up":      all("This node was restored from a backup, and asks the members whether anybody has been removed since."),
+	"catching_up_next": all("It is sent when they answer, or after a day (FLASH: two minutes). Retry sends it now, to the members known here."),
+	"move_closer":      all("Move closer to another node, or check the links."),
 
 	"channel":         all("Radio channel: {kbps} kb/s, load {load} %, frame loss {loss} %."),
 	"channel_airtime": all("Airtime: messages {messages} %, files {files} %, positions {positions} %, keys, receipts and overhead {rest} %."),

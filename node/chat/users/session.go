@@ -70,7 +70,7 @@ func (s *Service) assemble(own history.Owner, vault chat.Vault) *Session {
 	u.parts.Epochs.Standing.Table = s.formers
 	u.views = &views{
 		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
-		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks,
+		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms,
 	}
 	u.parts.Screens.View, u.parts.Files.Checked = u.views.view, u.fileChecked
 	u.parts.Changes.Locked = func(do func()) {

@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 	"outrider/offline/typed"
 )
@@ -89,6 +90,10 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 	}
 	switch m.State {
 	case chat.StateWaiting:
+		if vw.rooms.CatchingUp(r.To()) {
+			return chat.Reason{Code: "catching_up", Text: "this node was restored from a backup, and asks the members whether anybody has been removed since",
+				Hint: "it is sent when they answer, or after a day (FLASH: two minutes); retry sends it now, to the members known here"}
+		}
 		if vw.people.All(r.To(), vw.people.Apart) {
 			return chat.Reason{Code: "no_agreement", Text: "no agreement with the network of " + name + " covers you both now", Hint: "it is sent automatically if the admins make one in its lifetime; or recall it"}
 		}
@@ -417,6 +422,7 @@ func (vw *views) newer(r, o *history.Record) int {
 // views makes what a user sees of a record.
 type views struct {
 	history.Owner
+	rooms     *rooms.Rooms
 	stamps    *history.Stamps
 	people    *epochs.People
 	board     *epochs.Board

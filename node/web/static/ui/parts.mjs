@@ -236,7 +236,7 @@ export const roomModules = onDemand('../rooms/rooms.mjs');
 const ENDED = new Set(['expired', 'recalled']);
 
 /** What retry and recall apply to; the node has the last word. */
-export const canRetry = (m) => isOwn(m) && (m.state === 'queued' || m.state === 'failed');
+export const canRetry = (m) => isOwn(m) && (m.state === 'queued' || m.state === 'failed' || m.reason_code === 'catching_up');
 export const canRecall = (m) => isOwn(m) && !ENDED.has(m.state);
 
 /** Opens the details of a message. Their module comes with those of talk, so it is here when the node is away. */

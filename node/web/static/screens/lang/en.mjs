@@ -85,6 +85,8 @@ export default {
   'why.straight': 'It goes straight to its recipients; nobody else carries it.',
   'why.spread': 'Others carry it too: a recipient is unreachable, or did not open it at once.',
   'why.came_straight': 'It came straight from its sender\'s node.',
+  'why.catching_up': 'This node was restored from a backup, and asks the members whether anybody has been removed since.',
+  'why.catching_up_next': 'It is sent when they answer, or after a day (FLASH: two minutes). Retry sends it now, to the members known here.',
   'why.channel': 'Radio channel: {kbps} kb/s, load {load} %, frame loss {loss} %.',
   'why.channel_airtime': 'Airtime: messages {messages} %, files {files} %, positions {positions} %, keys, receipts and overhead {rest} %.',
   'why.channel_backlog': 'Items in the backlog: {n}. The oldest has waited {age_s}.',
