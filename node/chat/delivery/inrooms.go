@@ -65,10 +65,14 @@ func (ob *outbox) awaitsMembers(r *history.Record) bool {
 	return ob.rooms.CatchingUp(r.To()) && (r.Prec < bundle.Flash || ob.Elapsed()-(r.Ends-r.TTL) < flashWaits)
 }
 
-// excuse stops a message from waiting for those who are in its room no more.
+// excuse stops a message from waiting for those who are in its room no more, and fails one
+// whose sender turns out to have been removed.
 func (pr *progress) excuse(ctx context.Context, r *history.Record) error {
 	if r.Kind != chat.KindRoom || !r.Out || r.Synced || r.Gone || r.Sealed == nil {
 		return nil
+	}
+	if r.State != chat.StateRecalled && r.State != chat.StateExpired && !r.Unreceipted() && !r.AllGot() && pr.outbox.rooms.Silenced(r.To(), r.SentMS-r.Ahead) {
+		return pr.outbox.setState(ctx, r, chat.StateFailed, history.FailRemoved)
 	}
 	still, states := map[identity.UserID]bool{}, r.States()
 	for _, u := range pr.outbox.addressees(r) {

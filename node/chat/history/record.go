@@ -394,7 +394,7 @@ func (r *Record) Left(elapsed int64) time.Duration {
 // SealedInVain tells whether a message failed for how, or for whom, it is sealed,
 // wherever its bundle goes.
 func (r *Record) SealedInVain() bool {
-	return r.State == chat.StateFailed && (r.Fail == FailUnarchived || r.Fail == FailKeyChanged || r.Fail == FailRevoked || r.Fail == FailSelfRevoked)
+	return r.State == chat.StateFailed && (r.Fail == FailUnarchived || r.Fail == FailKeyChanged || r.Fail == FailRevoked || r.Fail == FailSelfRevoked || r.Fail == FailRemoved)
 }
 
 // Reason codes. API.md lists them.
@@ -408,6 +408,7 @@ const (
 
 	FailUnarchived = "archive_started"
 	FailKeyChanged = "key_changed"
+	FailRemoved    = "removed"
 	FailOutside    = "not_in_room"
 )
 

@@ -131,6 +131,17 @@ func (r *replica) silenced(u identity.UserID) *room.Step {
 	return nil
 }
 
+// Silenced tells whether this user had lost the right to write in a room at a moment, in ms
+// since 1970. Members who know that show no message of that date.
+func (rs *Rooms) Silenced(c identity.Conversation, at int64) bool {
+	r := rs.of(c)
+	if r == nil || r.now.MayWrite(rs.User) {
+		return false
+	}
+	end := r.silenced(rs.User)
+	return end != nil && uint64(max(at, 0)) > end.Sent
+}
+
 // joined returns the first step that gave a user a place.
 func (r *replica) joined(u identity.UserID) *room.Step {
 	for i, s := range r.now.Steps {

@@ -403,7 +403,7 @@ func TestWordsOfOutsiders(t *testing.T) {
 		q.rest(time.Minute)
 		q.a.lose(func() { q.do("A", q.remove("C")) }) // nobody hears of it, not even C
 		q.rest(time.Minute)
-		q.says("C", "too late")
+		late := q.says("C", "too late")
 		q.forge("D", "A", "a stranger", time.Now().Add(-90*time.Second))
 		q.forge("C", "A", "long ago", time.Now().Add(-3*time.Hour))
 		q.among("ACD")
@@ -413,6 +413,9 @@ func TestWordsOfOutsiders(t *testing.T) {
 		q.meetFor(30 * time.Minute)
 		q.wantMembers("C", "Convoy:AB")
 		q.wantMembers("D", "none")
+		if f := must(q.one("C").session().Failures(t.Context())); len(f) != 1 || f[0].ID != late.ID || f[0].Reason.Code != "removed" {
+			t.Errorf("C's failures: %q", marked(f))
+		}
 	})
 }
 

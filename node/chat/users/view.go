@@ -173,6 +173,8 @@ func failReason(code, name string) chat.Reason {
 			Hint: "verify the new key, then retry: it is encrypted for that one; or recall it"}
 	case history.FailOutside:
 		return chat.Reason{Code: code, Text: "before it could go, you or all whom it was for have left " + name, Hint: "recall it"}
+	case history.FailRemoved:
+		return chat.Reason{Code: code, Text: "you had lost the right to write in " + name + " when you sent it; members who knew that do not show it", Hint: "send it to the people directly if it still matters"}
 	case history.FailNoRoom:
 		return chat.Reason{Code: code, Text: "too many conversations are open at once", Hint: "retry tomorrow, or recall what is no longer needed"}
 	}

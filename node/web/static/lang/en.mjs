@@ -292,6 +292,8 @@ export default {
   'hint.old_key': 'Confirm it with its sender before you act on it.',
   'reason.not_in_room': 'Before it could be sent, you or all its recipients left the group or room.',
   'hint.not_in_room': 'Recall it.',
+  'reason.removed': 'You had lost the right to write here when you sent it. Members who knew that do not show it.',
+  'hint.removed': 'Send it to the people directly if it still matters.',
   'reason.no_room': 'Too many conversations are open at once.',
   'hint.no_room': 'Retry tomorrow, or recall what is no longer needed.',
   'reason.file_bad': 'The file is not what its sender announced.',
