@@ -38,6 +38,7 @@ func (n *member) assemble(m *home.Membership) error {
 	if err != nil {
 		return fmt.Errorf("node: own certificate: %w", err)
 	}
+	n.restoreClock()
 	n.roster = newRoster(n.root, m, n.clock.Clock, n.log)
 	book := federation.NewBook(n.roster, n.clock.Clock, n.log)
 	newest := m.Newest()

@@ -2,13 +2,16 @@ package node
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"outrider/mesh"
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/clocks"
 	"outrider/node/home"
 	"outrider/offline/roster"
+	"outrider/store"
 )
 
 // chatClock is what chat knows of time: the date as certificates are judged by, and
@@ -37,8 +40,12 @@ func (c chatClock) Source() chat.ClockSource {
 // watchClock does what has waited for a trusted clock, as soon as there is one: the
 // time switched off is counted, and what the clock let in is judged again.
 func (n *member) watchClock(ctx context.Context) error {
+	behind := n.clock.Suspect()
 	if !n.clock.Await(ctx, n.roster.Changed) {
 		return nil
+	}
+	if behind {
+		n.clockSettled()
 	}
 	if off, some := n.clock.Uncounted(); some {
 		n.countOff(ctx, off)
@@ -65,18 +72,59 @@ func (n *member) countOff(ctx context.Context, off time.Duration) {
 	}
 }
 
-// keepFloor writes the lowest time that can be right, now and then and at the
-// end, for the next start. A disk that takes nothing keeps the older one, which
-// is no reason to stop.
-func (n *Node) keepFloor(ctx context.Context) error {
+// confirmClock takes the operator's word for the time.
+func (n *member) confirmClock(ctx context.Context, now time.Time) error {
+	if !n.clock.Overrule(now) {
+		return &chat.Plain{Text: "the node's clock is more than an hour from that time; set the clock, then try again", Is: chat.ErrState}
+	}
+	n.log.Info("the operator confirmed the clock")
+	n.clockSettled()
+	return n.saveClock(ctx)
+}
+
+// clockSettled wakes what was refused or put off by the date.
+func (n *member) clockSettled() {
+	n.roster.Announce()
+	n.reach.WakeUp()
+}
+
+// The clock's evidence is in the store: earlier releases refuse a state file with a
+// field that they do not know.
+const bucketClock, keyEvidence = "clock", "evidence"
+
+// restoreClock gives the clock the evidence of the last run. Without it the floor
+// still holds.
+func (n *member) restoreClock() {
+	var e roster.ClockEvidence
+	if raw, err := n.store.Get(bucketClock, keyEvidence); err != nil || identity.UnmarshalOpen(raw, &e) != nil {
+		e = roster.ClockEvidence{}
+	}
+	n.clock.Restore(e, n.home.IsAdmin)
+}
+
+// saveClock writes the floor and its evidence for the next start.
+func (n *member) saveClock(ctx context.Context) error {
+	n.keepingClock.Lock()
+	defer n.keepingClock.Unlock()
+	raw, err := identity.Marshal(n.clock.Evidence())
+	if err == nil {
+		err = n.store.Commit(context.WithoutCancel(ctx), store.PutKV{Bucket: bucketClock, Key: keyEvidence, Value: raw})
+	}
+	return errors.Join(err, n.home.KeepFloor(n.clock.Floor()))
+}
+
+// keepFloor saves the clock now and then and at the end. A disk that takes nothing
+// keeps the older floor, which is no reason to stop.
+func (n *member) keepFloor(ctx context.Context) error {
 	tick := time.NewTicker(home.FloorStep)
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		select {
 		case <-tick.C:
+			n.clock.VouchedBy() // asks the kernel: NTP may have come after an admin's date
 		case <-ctx.Done():
 		}
-		if err := n.home.RaiseFloor(n.clock.Floor()); err != nil {
+		if err := n.saveClock(ctx); err != nil {
 			n.log.Warn("cannot save the clock's lower bound", "err", err)
 		}
 	}

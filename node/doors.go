@@ -102,6 +102,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeLinkPreviews(n.previewHosts),
 			api.ServeNodes(n.fleet),
 			api.ServePing(n.reach.Ping),
+			api.ServeClock(n.confirmClock),
 			api.ServeNets(n.nets),
 			api.ServeMaps(maps.In(n.home.Path("maps"))),
 			api.ServeCameras(n.cameras),

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"encoding/hex"
+
 	"outrider/mesh"
 	"outrider/node/admin"
 	"outrider/node/api/wire"
@@ -14,6 +16,9 @@ func (n *member) forFigures() figures.Member {
 		Status: n.status, Neighbours: n.neighbours, Reach: n.reach, Hosted: n.chat.Hosted, Store: n.store, Failing: n.disk.Failing, Endings: n.endingKinds,
 		Rest: func(h *wire.Health) {
 			n.coreHealth(h)
+			if signer, date := n.clock.Disputed(); !date.IsZero() {
+				h.Clock.Disputed, h.Clock.DisputedBy = date, hex.EncodeToString(signer[:])
+			}
 			h.Channels = n.radioChannels()
 			tak := n.bridge.Stats()
 			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.bridge.Losses()

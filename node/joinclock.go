@@ -41,6 +41,9 @@ func (n *member) warnings() (codes []string) {
 	case !n.clock.Trusted():
 		codes = append(codes, "clock_unconfirmed")
 	}
+	if _, date := n.clock.Disputed(); !date.IsZero() {
+		codes = append(codes, "clock_disputed")
+	}
 	st := n.status()
 	if st.AgeUncertain {
 		codes = append(codes, "age_uncertain")

@@ -44,6 +44,8 @@ import (
 type member struct {
 	*Node
 
+	keepingClock sync.Mutex // held from reading the clock's floor to writing it
+
 	root    *identity.RootRecord
 	store   *store.Store
 	roster  *roster.Roster

@@ -211,7 +211,7 @@ func TestWrongClockIsToldOf(t *testing.T) {
 	if err := h.RaiseFloor(time.Now().Add(72 * time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	r := up(t, h, onLoopback(t))
+	r := upWith(t, h, onLoopback(t), byBattery(0))
 	r.awaitWarning("clock_behind", true)
 	down(t, r)
 }

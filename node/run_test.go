@@ -385,7 +385,7 @@ func TestRunClockBehind(t *testing.T) {
 	if err := joined.RaiseFloor(time.Now().Add(3 * time.Hour)); err != nil {
 		t.Fatal(err)
 	}
-	a, b := up(t, adminHome, ca), up(t, joined, cb)
+	a, b := up(t, adminHome, ca), upWith(t, joined, cb, byBattery(0))
 	b.login(link.User, bobPassword)
 	m := b.send(alice, "sent by a clock that is three hours wrong")
 	a.login(alice, alicePassword)

@@ -9,6 +9,8 @@ import (
 
 	"outrider/field-tests/scenario"
 	"outrider/mesh/identity"
+	"outrider/offline/roster"
+	"outrider/store"
 )
 
 // cut takes the end of a file of a node, whose copy stays whole, and returns its
@@ -68,6 +70,7 @@ func oldCertificate(days int, id string) func(*testing.T) {
 	return func(t *testing.T) {
 		b := founded(t, "aged")
 		setFloor(t, b, time.Now().AddDate(0, 0, days))
+		proveFloor(t, b, time.Now().AddDate(0, 0, days))
 		up(t, b)
 		expect(t, consult(t, b, nil), id, "user "+aliceName)
 	}
@@ -79,6 +82,22 @@ func futureFloor(t *testing.T) {
 	b := founded(t, "floor")
 	setFloor(t, b, time.Unix(2082758400, 0)) // 2036
 	expect(t, consult(t, b, nil), "clock-below-floor", "2036")
+}
+
+// proveFloor keeps this machine's NTP from taking a floor back.
+func proveFloor(t *testing.T, b *scenario.Box, floor time.Time) {
+	t.Helper()
+	raw, err := identity.Marshal(roster.ClockEvidence{Proven: floor.Unix()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := store.Open(filepath.Join(b.Dir, "db"), store.Options{})
+	if err == nil {
+		err = errors.Join(s.Commit(t.Context(), store.PutKV{Bucket: "clock", Key: "evidence", Value: raw}), s.Close())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // setFloor sets the time before which no clock of a node is right.

@@ -320,7 +320,8 @@ func (c Certificate) Renews() bool {
 
 // CheckTime judges the certificate by a clock. A trusted clock is obeyed. One
 // that is not grants Grace after the end, and asks nothing of the begin: it
-// may simply stand at 1970.
+// may simply stand at 1970. Nor does a clock whose method Highest says that an
+// admin has signed a date as late as the begin.
 func (c Certificate) CheckTime(clock Clock) error {
 	now, end := clock.Now(), c.NotAfter
 	if !clock.Trusted() {
@@ -328,6 +329,9 @@ func (c Certificate) CheckTime(clock Clock) error {
 	}
 	if !now.Before(end) {
 		return fmt.Errorf("identity: %v certificate ended %s: %w", c.Class, c.NotAfter.Format(time.RFC3339), ErrExpired)
+	}
+	if signed, ok := clock.(interface{ Highest() time.Time }); ok && !signed.Highest().Before(c.NotBefore.Add(-skew)) {
+		return nil
 	}
 	if clock.Trusted() && now.Before(c.NotBefore.Add(-skew)) {
 		return fmt.Errorf("identity: %v certificate begins %s: %w", c.Class, c.NotBefore.Format(time.RFC3339), ErrNotYetValid)

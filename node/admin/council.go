@@ -76,8 +76,6 @@ func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err e
 		return a, &chat.Plain{Text: "this node has an admin already; after a forgotten password, or for another role, give --replace and then remove the former one", Is: api.ErrConflict}
 	case board.Turn() == identity.MaxTurns:
 		return a, &chat.Plain{Text: fmt.Sprintf("a node can get an admin key at most %d times; use another node", identity.MaxTurns), Is: chat.ErrState}
-	case c.Clock.Suspect():
-		return a, ErrClockWrong
 	}
 	root, err := c.keys.root(q.Words)
 	if err == nil {

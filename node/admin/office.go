@@ -18,7 +18,7 @@ import (
 
 // ErrClockWrong means that the clock stands below what is certain: what it
 // would issue might be void.
-var ErrClockWrong = errors.New("this node's clock is behind a time that an admin has signed; set it, then try again")
+var ErrClockWrong = errors.New("this node's clock is behind a time that an admin has signed; set it, or if it is right run outrider clock confirm, then try again")
 
 // ErrLocked means that a decision needs the admin key, and neither its
 // password was given nor was it unlocked.

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"time"
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
@@ -41,8 +42,6 @@ func (c Council) remove(ctx context.Context, q wire.AdminRemoval) (out wire.Remo
 		return out, err
 	case a.Cert.Key == gone.Cert.Key:
 		return out, &chat.Plain{Text: "that is the admin of this node; run the command on another full admin's node", Is: chat.ErrInvalid}
-	case c.Clock.Suspect():
-		return out, ErrClockWrong
 	}
 	var boards []identity.PublicKey
 	if !q.KeepNode {
@@ -206,6 +205,9 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 		}
 	}
 	for _, config := range newest {
+		if config.NotBefore.After(now) { // a wrong date must not become this admin's claim
+			config.NotBefore = now.Truncate(time.Minute)
+		}
 		if config, err = config.Sign(network, a.Key); err != nil {
 			return nil, err
 		}

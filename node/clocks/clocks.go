@@ -26,7 +26,8 @@ import (
 const Look = 10 * time.Second
 
 // A Clock is a node's clock from its start on. It becomes trusted when the kernel says
-// that NTP or GPS disciplines it, or when an admin signed a time that agrees with it.
+// that NTP or GPS disciplines it, when an admin signed a time that agrees with it, or when
+// the operator confirms it.
 type Clock struct {
 	*roster.Clock
 	started time.Time
@@ -55,6 +56,14 @@ func (c *Clock) confirm() {
 func (c *Clock) VouchedBy() roster.Voucher {
 	c.confirm()
 	return c.Clock.VouchedBy()
+}
+
+// Disputed asks the kernel first: its word ends a dispute.
+func (c *Clock) Disputed() (signer identity.KeyID, date time.Time) {
+	if _, date = c.Clock.Disputed(); !date.IsZero() {
+		c.confirm()
+	}
+	return c.Clock.Disputed()
 }
 
 // TimeOff tells how long the node was switched off, by the wall clock, and whether

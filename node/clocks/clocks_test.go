@@ -26,5 +26,14 @@ func TestWhoVouches(t *testing.T) {
 	synced = false
 	want("NTP went again", roster.VouchedTime)
 	c.Observe(now.AddDate(1, 0, 0))
+	want("an admin signed a time that NTP refutes", roster.VouchedTime)
+
+	c = New(roster.NewClock(func() time.Time { return now }, time.Time{}), func() bool { return synced }, Look)
+	c.Observe(now)
+	c.Observe(now.AddDate(1, 0, 0))
 	want("an admin signed a time that lies ahead", roster.VouchedNot)
+	synced = true
+	if _, date := c.Disputed(); !date.IsZero() {
+		t.Errorf("NTP has come, and %v is still disputed", date)
+	}
 }

@@ -100,6 +100,9 @@ type Running struct {
 	// ClockHidden: the node may not ask the kernel how the clock is kept.
 	ClockHidden bool
 	Radio       Radio
+	// Disputed is a date ahead of the node's clock, signed by the admin DisputedBy; or zero.
+	Disputed   time.Time
+	DisputedBy string
 }
 
 // Share is what content of one kind takes of the store.
@@ -196,6 +199,8 @@ func checkClock(_ context.Context, e Env) []Finding {
 		return []Finding{found("clock-unset", "now", now.Format(form))}
 	case now.Before(e.Folder.Floor):
 		return []Finding{found("clock-below-floor", "now", now.Format(form), "floor", e.Folder.Floor.Local().Format(form))}
+	case !e.Running.Disputed.IsZero():
+		return []Finding{found("clock-disputed", "now", now.Format(form), "date", e.Running.Disputed.Local().Format(form), "admin", e.Running.DisputedBy)}
 	case e.Running.ClockHidden:
 		return []Finding{found("clock-hidden")}
 	case !e.Synced():

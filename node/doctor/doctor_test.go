@@ -143,6 +143,10 @@ func TestClock(t *testing.T) {
 	if got := ids(checkClock(t.Context(), e)); !slices.Equal(got, []string{"clock-hidden"}) {
 		t.Errorf("a node that may not ask: %v", got)
 	}
+	e.Running.Disputed, e.Running.DisputedBy = firstClock.AddDate(9, 0, 0), "0123456789abcdef"
+	if got := ids(checkClock(t.Context(), e)); !slices.Equal(got, []string{"clock-disputed"}) {
+		t.Errorf("a signed date ahead of the clock: %v", got)
+	}
 }
 
 // tree writes files below a new folder.

@@ -47,9 +47,27 @@ const FloorStep = time.Hour
 func (h *Home) RaiseFloor(t time.Time) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	return h.raiseFloor(t)
+}
+
+// KeepFloor is RaiseFloor for a floor that may also have been taken back.
+func (h *Home) KeepFloor(t time.Time) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t.Unix() >= h.state.Clock.Floor {
+		return h.raiseFloor(t)
+	}
+	return h.writeFloor(t)
+}
+
+func (h *Home) raiseFloor(t time.Time) error {
 	if t.Unix() < h.state.Clock.Floor+int64(FloorStep/time.Second) {
 		return nil
 	}
+	return h.writeFloor(t)
+}
+
+func (h *Home) writeFloor(t time.Time) error {
 	return h.attempt(func() error {
 		h.state.Clock.Floor = t.Unix()
 		return nil

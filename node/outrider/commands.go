@@ -22,7 +22,7 @@ func addCommands(a *app, root *cobra.Command) {
 	group("Monitor", a.statusCmd(), a.peersCmd(), pingCmd(a), logsCmd(a), a.doctorCmd())
 	group("Administer", a.userCmd(), nodesCmd(a), policyCmd(a), updateCmd(a), a.backupCmd())
 	root.AddCommand(
-		adminCmd(a), a.admitCmd(), a.complianceCmd(), cameraCmd(a), a.carryCmd(), a.completionCmd(), a.coreCmd(), a.destroyCmd(),
+		adminCmd(a), a.admitCmd(), a.complianceCmd(), cameraCmd(a), a.carryCmd(), clockCmd(a), a.completionCmd(), a.coreCmd(), a.destroyCmd(),
 		a.exitCodesCmd(), federationCmd(a), a.lockCmd(), a.logoutCmd(), a.manCmd(), a.mapCmd(), a.objectCmd(), a.openCmd(),
 		a.photoCmd(), a.reportCmd(), a.restoreCmd(), a.revokeCmd(), a.roomCmd(), a.drawerCmd(), a.simCmd(), a.topCmd(),
 		a.versionCmd(), whoamiCmd(a),

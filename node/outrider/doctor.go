@@ -160,6 +160,7 @@ func (a *app) runningNode(ctx context.Context, dir string) doctor.Running {
 	}
 	r.Core, r.TAKRefused, r.Disk = a.coreOf(ctx), h.TAKRefused, h.Store.Failing
 	r.TAKOldTLS, r.ClockHidden = h.TAKOldTLS, h.Clock.Hidden
+	r.Disputed, r.DisputedBy = h.Clock.Disputed, h.Clock.DisputedBy
 	r.Radio = a.radioOf(ctx, h)
 	for _, f := range h.TAKFeeds {
 		r.TAKFeeds = append(r.TAKFeeds, doctor.Feed(f))

@@ -69,6 +69,11 @@ func (r *Roster) enter(o *object) {
 		default:
 			r.observe(chain)
 		}
+		if clock, ok := r.clock.(weigher); ok && o.Kind == KindPrekey {
+			clock.witness(o.holder, o.prekey.NotBefore)
+		} else if ok && o.Kind == KindRemoval {
+			clock.forget(o.removal.admin.Key.ID())
+		}
 		todo = append(todo, r.revive(woken)...)
 	}
 }
@@ -109,22 +114,32 @@ func (r *Roster) revive(woken []*object) (ready []*object) {
 	return ready
 }
 
-// observe tells the clock the times at which the root or an admin has signed.
-// The key that renews lies open, so it moves no clock.
-func (r *Roster) observe(chain identity.Chain, more ...time.Time) {
-	clock, ok := r.clock.(interface{ Observe(time.Time) })
-	if !ok {
-		return
-	}
+// A weigher is a Clock, or embeds one.
+type weigher interface {
+	found(created time.Time)
+	observe(signer identity.KeyID, signed time.Time)
+	witness(user identity.UserID, begin time.Time)
+	forget(signer identity.KeyID)
+}
+
+// observe tells the clock the times at which the admin of a chain has signed. The root
+// key signed the first admin's certificate by the same clock. The key that renews lies
+// open, so it moves no clock.
+func (r *Roster) observe(chain identity.Chain, dates ...time.Time) {
 	for i, c := range chain {
 		switch {
 		case c.Class == identity.ClassAdmin && c.Generation >= SignedAhead:
 			// signed long before its begin
 		case c.Class == identity.ClassAdmin, chain[i+1].Class == identity.ClassAdmin && !chain[i+1].Renews():
-			clock.Observe(c.NotBefore)
+			dates = append(dates, c.NotBefore)
 		}
 	}
-	for _, t := range more {
-		clock.Observe(t)
+	for _, t := range dates {
+		switch clock := r.clock.(type) {
+		case weigher:
+			clock.observe(chain[len(chain)-1].Key.ID(), t)
+		case interface{ Observe(time.Time) }:
+			clock.Observe(t)
+		}
 	}
 }

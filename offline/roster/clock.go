@@ -3,77 +3,138 @@ package roster
 import (
 	"sync"
 	"time"
+
+	"outrider/mesh/identity"
 )
 
-// agreement is how near an independent time must be for the local clock to
-// count as right.
-const agreement = time.Hour
+const (
+	// agreement is how near an independent time must be for the local clock to
+	// count as right.
+	agreement = time.Hour
+	// tolerance is how far the local clock may be below the floor. It is just under an
+	// hour, so that a clock set for the wrong time zone is noticed.
+	tolerance = agreement - 5*time.Minute
+	// prekeyLead is how far ahead of a right clock a prekey may begin: the next one
+	// is published a week early.
+	prekeyLead = 8 * day
+)
 
 // A Voucher says what a clock is trusted for. The later ones are better.
 type Voucher uint8
 
 const (
 	VouchedNot   Voucher = iota // nothing has confirmed it
-	VouchedAdmin                // a time that an admin signed agrees with it
+	VouchedAdmin                // a time that an admin signed agrees with it, or the operator says so
 	VouchedTime                 // NTP or GPS
 )
 
-// A Clock is the node's clock for certificates: never earlier than a floor that
-// only ever rises, through times that admins signed and through GPS or NTP, and
-// that moves on with the time that has passed. What ordinary members say never
-// touches it. It is safe for concurrent use.
+// A bound is a time that moves on with elapsed time. That is monotonic where the
+// clock's readings are, so setting the clock does not move it.
+type bound struct {
+	at, mark time.Time      // it was at when the local clock read mark
+	signer   identity.KeyID // the admin on whose word alone it rests, or zero
+}
+
+func (b bound) on(now time.Time) time.Time { return b.at.Add(max(0, now.Sub(b.mark))) }
+
+func (b *bound) raise(t, now time.Time, signer identity.KeyID) {
+	if t.After(b.on(now)) {
+		*b = bound{t.Round(0), now, signer}
+	}
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
+}
+
+// A Clock is the node's clock for certificates: the local clock, but never earlier
+// than a floor, so that setting it back revives nothing that has expired.
+//
+// The floor rises to what NTP or GPS say, and to a date that an admin has signed once
+// the local clock has reached it. A signed date ahead of the local clock is one signer's
+// claim. It is followed only if something else shows that the local clock is behind, and
+// only until its signer is removed or NTP, GPS or the operator contradict it.
+//
+// It is safe for concurrent use.
 type Clock struct {
 	now func() time.Time
 
-	mu    sync.Mutex
-	floor time.Time // no earlier than this ...
-	mark  time.Time // ... when now() said this
-	under Voucher   // who said so
-	by    Voucher   // the best of those who agreed with now()
+	mu       sync.Mutex
+	proven   bound   // the part of the floor that only the operator can take back
+	floor    bound   // kept from the last run, or reached by the local clock
+	followed bound   // a claim of this run that the local clock has not reached
+	under    Voucher // who raised the highest of them
+	by       Voucher // the best of those who agreed with now()
+	sourced  bool    // NTP, GPS or the operator is among them
+
+	created time.Time                     // of the network
+	claims  map[identity.KeyID]time.Time  // each admin's latest date
+	removed map[identity.KeyID]bool       // admins whose dates count no more
+	members map[identity.UserID]time.Time // the begin of each user's latest prekey
+	highest time.Time                     // of all signed dates and former floors
+	refuted time.Time                     // no claim up to this is followed
+	signs   func() bool                   // an admin signs by this very clock
 }
 
 // NewClock returns a clock over now, with the floor kept from the last run.
 // It is not trusted until Observe or Confirm makes it so.
 func NewClock(now func() time.Time, floor time.Time) *Clock {
-	return &Clock{now: now, floor: floor.Round(0), mark: now()}
+	mark := now()
+	return &Clock{
+		now: now, proven: bound{mark: mark}, floor: bound{at: floor.Round(0), mark: mark}, followed: bound{mark: mark},
+		claims: map[identity.KeyID]time.Time{}, removed: map[identity.KeyID]bool{}, members: map[identity.UserID]time.Time{},
+		signs: func() bool { return false },
+	}
 }
 
 // Now returns the larger of the local clock and the floor.
 func (c *Clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, lowest := c.read()
-	if now.Before(lowest) {
-		return lowest.UTC()
-	}
-	return now.UTC()
+	return later(c.read(c.now())).UTC()
 }
 
-// read returns the local clock, and the floor moved on by elapsed time. The
-// elapsed time is monotonic where now gives that, so setting the clock does
-// not move it.
-func (c *Clock) read() (wall, lowest time.Time) {
-	now := c.now()
-	return now.Round(0), c.floor.Add(max(0, now.Sub(c.mark)))
+// read returns the local clock and the floor at a reading.
+func (c *Clock) read(now time.Time) (wall, lowest time.Time) {
+	return now.Round(0), later(c.floor.on(now), c.followed.on(now))
 }
 
 // Lowest returns the time before which it cannot be, whatever the local clock
-// shows: the floor, moved on by the time that has passed.
+// shows, if no admin has signed a wrong date: the floor, or a claim beyond it that
+// nothing has refuted.
 func (c *Clock) Lowest() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, lowest := c.read()
-	return lowest.UTC()
+	_, lowest := c.read(c.now())
+	_, date := c.topClaim()
+	return later(lowest, date).UTC()
+}
+
+// Highest returns the latest date that an admin has signed, right or wrong. A
+// certificate that begins before it counts as begun: one that was issued by a fast
+// clock has replaced its holder's last one, and nothing can replace it in turn.
+func (c *Clock) Highest() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.highest
 }
 
 // voucher returns who vouches for the local clock. Whoever agreed with it did so
 // when it was near the floor, and both move on alike: a clock that has left the
 // floor behind was set since, and nobody has vouched for that.
-func (c *Clock) voucher(now, lowest time.Time) Voucher {
-	if now.Sub(lowest) > agreement {
+func (c *Clock) voucher(wall, lowest time.Time) Voucher {
+	if wall.Sub(lowest) > agreement {
 		return VouchedNot
 	}
 	return c.by
+}
+
+// certain reports whether the word of NTP, GPS or the operator still holds.
+func (c *Clock) certain(now time.Time) bool {
+	return c.sourced && c.voucher(c.read(now)) != VouchedNot
 }
 
 // Trusted reports whether the time was confirmed since the clock was made, and
@@ -81,7 +142,7 @@ func (c *Clock) voucher(now, lowest time.Time) Voucher {
 func (c *Clock) Trusted() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.voucher(c.read()) != VouchedNot
+	return c.voucher(c.read(c.now())) != VouchedNot
 }
 
 // VouchedBy returns the best of what vouches for Now as it stands: for the
@@ -90,58 +151,170 @@ func (c *Clock) Trusted() bool {
 func (c *Clock) VouchedBy() Voucher {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	switch now, lowest := c.read(); {
-	case !now.Before(lowest):
-		return c.voucher(now, lowest)
+	wall, lowest := c.read(c.now())
+	switch _, date := c.topClaim(); {
+	case date.Sub(later(wall, lowest)) > agreement:
+		return VouchedNot
+	case !wall.Before(lowest):
+		return c.voucher(wall, lowest)
 	case c.under == VouchedTime:
 		return VouchedTime
-	case lowest.Sub(now) <= agreement:
+	case lowest.Sub(wall) <= agreement:
 		return min(c.by, VouchedAdmin)
 	}
 	return VouchedNot
 }
 
-// Suspect reports whether the local clock stands below the floor, which is
-// wrong by definition: show it, and issue no certificates.
+// Suspect reports whether the local clock stands about an hour or more below the floor:
+// show it, and issue no certificates.
 func (c *Clock) Suspect() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, lowest := c.read()
-	return now.Before(lowest)
+	wall, lowest := c.read(c.now())
+	return lowest.Sub(wall) >= tolerance
+}
+
+// Disputed returns a date that an admin has signed and that is more than an hour
+// ahead of Now. Either clock may be the wrong one. The date is zero if there is none,
+// or if NTP, GPS or the operator has decided.
+func (c *Clock) Disputed() (signer identity.KeyID, date time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if signer, date = c.topClaim(); date.Sub(later(c.read(c.now()))) > agreement {
+		return signer, date.UTC()
+	}
+	return identity.KeyID{}, time.Time{}
+}
+
+// topClaim returns the latest claim that is not refuted.
+func (c *Clock) topClaim() (signer identity.KeyID, date time.Time) {
+	for id, t := range c.claims {
+		if t.After(date) && t.After(c.refuted) {
+			signer, date = id, t
+		}
+	}
+	return signer, date
 }
 
 // Observe takes a time that an admin signed, once the signature has been
-// checked. It raises the floor. It makes the clock trusted only if the local
-// clock agrees: the object may be weeks old, so a local clock behind it is
-// wrong and the floor is merely a bound, while one far ahead may be right or
-// years off.
-func (c *Clock) Observe(signed time.Time) {
+// checked. It makes the clock trusted only if the local clock agrees: the object
+// may be weeks old, so a local clock far ahead of it may be right or years off. A
+// roster tells its clock who signed; all times given here count as one signer's.
+func (c *Clock) Observe(signed time.Time) { c.observe(identity.KeyID{}, signed) }
+
+func (c *Clock) observe(signer identity.KeyID, signed time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, lowest := c.read()
-	if signed.After(lowest) {
-		c.raise(signed, VouchedAdmin)
+	if c.highest = later(c.highest, signed); c.removed[signer] {
+		return
 	}
-	if now.Sub(signed).Abs() <= agreement {
-		c.by = max(c.by, VouchedAdmin)
+	now := c.now()
+	wall, lowest := c.read(now)
+	if signed.Sub(wall) <= agreement {
+		if wall.Sub(signed) <= agreement {
+			if c.voucher(wall, lowest) == VouchedNot {
+				c.by, c.sourced = VouchedNot, false // they spoke before the clock was set
+			}
+			c.by = max(c.by, VouchedAdmin)
+		}
+		if signed.After(wall) {
+			signed = wall
+		}
+		c.floor.raise(signed, now, identity.KeyID{})
+		if signed.After(c.proven.on(now)) && !c.signs() { // else both may be one clock's word
+			c.proven.raise(signed, now, identity.KeyID{})
+		}
 	}
+	c.claims[signer] = later(c.claims[signer], signed)
+	c.weigh(now)
+}
+
+// weigh follows the latest claim if the local clock is shown to be behind.
+func (c *Clock) weigh(now time.Time) {
+	wall, lowest := c.read(now)
+	switch signer, date := c.topClaim(); {
+	case date.Sub(wall) <= agreement || !date.After(lowest):
+	case c.certain(now):
+		if date.Sub(lowest) > agreement {
+			c.refuted = date
+		}
+	case lowest.Sub(wall) >= agreement || c.outvoted(wall):
+		c.followed, c.under = bound{date, now, signer}, VouchedAdmin
+	}
+}
+
+// outvoted reports whether two admins, or most users and at least two, are ahead of
+// the local clock. A board without a battery often starts with the time at which it was
+// switched off, which its floor does not give away.
+func (c *Clock) outvoted(wall time.Time) bool {
+	admins, users := 0, 0
+	for _, t := range c.claims {
+		if t.Sub(wall) > agreement && t.After(c.refuted) {
+			admins++
+		}
+	}
+	for _, t := range c.members {
+		if t.Sub(wall) > prekeyLead {
+			users++
+		}
+	}
+	return admins >= 2 || users >= 2 && 2*users > len(c.members)
+}
+
+// witness takes the begin of a user's prekey. It can second an admin's date, and
+// moves nothing by itself.
+func (c *Clock) witness(user identity.UserID, begin time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.members[user] = later(c.members[user], begin)
+	if now := c.now(); begin.Sub(now) > prekeyLead {
+		c.weigh(now)
+	}
+}
+
+// found takes the time at which the network was made: a clock before it was never set.
+func (c *Clock) found(created time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if created = created.Add(-agreement); created.After(c.refuted) {
+		c.created = created
+		c.floor.raise(created, c.now(), identity.KeyID{})
+	}
+}
+
+// forget drops the dates of a removed admin, and a floor that rests on them.
+func (c *Clock) forget(signer identity.KeyID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	c.removed[signer] = true
+	delete(c.claims, signer)
+	if c.followed.signer == signer {
+		c.followed = bound{mark: now}
+	}
+	if c.floor.signer == signer {
+		c.floor = c.proven
+		c.floor.raise(c.created, now, identity.KeyID{})
+	}
+	c.weigh(now)
 }
 
 // Confirm takes a time from GPS or NTP. If the local clock agrees with it the
 // clock is trusted; if it is behind, the floor is raised and the clock is
-// trusted; if it is ahead, somebody has to set it.
+// trusted; if it is ahead, somebody has to set it. A floor that rests on signed dates
+// alone comes down to t. NTP and GPS can be forged, so a proven one does not.
 func (c *Clock) Confirm(t time.Time) (agrees bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, lowest := c.read()
-	if t.After(lowest) {
-		c.raise(t, VouchedTime)
+	now := c.now()
+	wall, _ := c.read(now)
+	if c.proven.on(now).Sub(t) < agreement {
+		c.settle(t, now, VouchedTime)
+		if wall.Sub(t) <= agreement {
+			c.by, c.sourced = VouchedTime, true
+		}
 	}
-	agrees = now.Sub(t).Abs() <= agreement
-	if !now.After(t.Add(agreement)) {
-		c.by = VouchedTime
-	}
-	return agrees
+	return wall.Sub(t).Abs() <= agreement
 }
 
 // Vouch takes somebody's word that the local clock is right as it stands, such
@@ -150,7 +323,32 @@ func (c *Clock) Vouch() {
 	c.Confirm(c.now())
 }
 
-func (c *Clock) raise(t time.Time, by Voucher) { c.floor, c.mark, c.under = t.Round(0), c.now(), by }
+// Overrule takes the time from the operator. If the local clock agrees with it, that
+// outranks all other evidence; if not, nothing changes.
+func (c *Clock) Overrule(t time.Time) (agrees bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	if now.Round(0).Sub(t).Abs() > agreement {
+		return false
+	}
+	c.proven = bound{mark: now}
+	c.settle(now, now, VouchedAdmin)
+	c.by, c.sourced = VouchedAdmin, true
+	return true
+}
+
+// settle puts the floor to a time that is believed, and refutes what lies beyond it.
+func (c *Clock) settle(t, now time.Time, by Voucher) {
+	if _, lowest := c.read(now); lowest.Sub(t) > agreement {
+		c.highest = later(c.highest, lowest) // certificates may have been issued by it
+	}
+	if c.highest.Sub(t) > agreement {
+		c.refuted = c.highest
+	}
+	c.proven.raise(t, now, identity.KeyID{})
+	c.floor, c.followed, c.under = c.proven, bound{mark: now}, by
+}
 
 // Floor returns what to keep for the next start: the floor moved on by the
 // time that has passed, and the local time once that is trusted. An untrusted
@@ -158,9 +356,42 @@ func (c *Clock) raise(t time.Time, by Voucher) { c.floor, c.mark, c.under = t.Ro
 func (c *Clock) Floor() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, lowest := c.read()
-	if c.voucher(now, lowest) != VouchedNot && now.After(lowest) {
-		return now.UTC()
+	wall, lowest := c.read(c.now())
+	if c.voucher(wall, lowest) != VouchedNot {
+		return later(wall, lowest).UTC()
 	}
 	return lowest.UTC()
+}
+
+// ClockEvidence is what a clock keeps for the next start beside its floor. Times are
+// Unix seconds. Without it all of the floor can be taken back by NTP or GPS.
+type ClockEvidence struct {
+	Proven  int64          `cbor:"1,keyasint"`
+	Highest int64          `cbor:"2,keyasint"`
+	Refuted int64          `cbor:"3,keyasint"`
+	Signer  identity.KeyID `cbor:"4,keyasint"` // on whose word the floor rests
+}
+
+// Evidence returns what to keep with Floor.
+func (c *Clock) Evidence() ClockEvidence {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	e := ClockEvidence{Proven: c.proven.on(now).Unix(), Highest: c.highest.Unix(), Refuted: c.refuted.Unix(), Signer: c.floor.signer}
+	if c.followed.on(now).After(c.floor.on(now)) {
+		e.Signer = c.followed.signer
+	}
+	return e
+}
+
+// Restore takes the evidence of the last run, before a roster is made. signs tells
+// whether an admin's key is on this node.
+func (c *Clock) Restore(e ClockEvidence, signs func() bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	c.signs, c.floor.signer = signs, e.Signer
+	c.highest, c.refuted = later(c.highest, time.Unix(e.Highest, 0)), later(c.refuted, time.Unix(e.Refuted, 0))
+	c.proven.raise(time.Unix(e.Proven, 0), now, identity.KeyID{})
+	c.floor.raise(time.Unix(e.Proven, 0), now, identity.KeyID{})
 }

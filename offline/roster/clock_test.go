@@ -1,6 +1,7 @@
 package roster
 
 import (
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -118,9 +119,9 @@ func TestClockRemembersWhoVouched(t *testing.T) {
 	c.Observe(epoch)
 	want("another time of an admin", VouchedTime, true)
 	c.Observe(epoch.Add(agreement))
-	want("an admin's time an hour ahead, which is shown", VouchedAdmin, true)
+	want("an admin's time an hour ahead", VouchedTime, true)
 	c.Observe(epoch.Add(agreement + time.Second))
-	want("an admin's time that is only a bound", VouchedNot, true)
+	want("an admin's time that NTP refutes", VouchedTime, true)
 	c.Confirm(epoch.Add(2 * agreement))
 	want("a GPS time ahead of all", VouchedTime, true)
 }
@@ -163,5 +164,201 @@ func TestRosterFeedsClock(t *testing.T) {
 	n.accept(r, n.revoke(r, n.admin, seeded("x").Public()))
 	if !c.Now().Equal(epoch.AddDate(0, 0, 1)) {
 		t.Errorf("a revocation: %v", c.Now())
+	}
+}
+
+// A timed node is a roster with a real Clock, which can be restarted.
+type timed struct {
+	*Roster
+	n     *network
+	c     *Clock
+	wall  time.Time // what its local clock shows
+	signs bool
+	held  []Object
+}
+
+func (n *network) timed(wall time.Time) *timed {
+	b := &timed{n: n, wall: wall}
+	b.start(time.Time{}, ClockEvidence{})
+	return b
+}
+
+func (b *timed) start(floor time.Time, e ClockEvidence) {
+	b.c = NewClock(func() time.Time { return meshtest.SetWrong(epoch, epoch, b.wall.Sub(epoch)) }, floor)
+	b.c.Restore(e, func() bool { return b.signs })
+	b.Roster = New(b.n.root, []identity.NetworkSecret{b.n.secret}, b.c, slog.New(slog.DiscardHandler))
+	if err := b.SetOwn(b.n.node(seeded("own node"), nil)); err != nil {
+		b.n.t.Fatal(err)
+	}
+	held := b.held
+	b.held = nil
+	b.hear(held...)
+}
+
+func (b *timed) restart() { b.start(b.c.Floor(), b.c.Evidence()) }
+
+func (b *timed) hear(objects ...Object) {
+	b.n.t.Helper()
+	for _, o := range objects {
+		payload, err := b.Seal(o)
+		if err := errors.Join(err, b.Apply(payload)); err != nil {
+			b.n.t.Fatal(err)
+		}
+	}
+	b.held = append(b.held, objects...)
+}
+
+// shows checks the time now and after a restart.
+func (b *timed) shows(when string, want time.Time) {
+	b.n.t.Helper()
+	for _, run := range []string{"", ", after a restart"} {
+		if got := b.c.Now(); !got.Equal(want) {
+			b.n.t.Fatalf("%s%s: it is %v, want %v", when, run, got, want)
+		}
+		if run == "" {
+			b.restart()
+		}
+	}
+}
+
+// dated is a policy that the network's admin pushes at a time.
+func (n *network) dated(at time.Time) Object {
+	n.t.Helper()
+	c, err := identity.SignedConfig{Scope: "default", Sequence: uint64(at.Unix()), Handout: identity.Pushed, NotBefore: at, Body: []byte{0xa0}}.Sign(n.root.ID(), n.admin)
+	return Config(ok(n.t, c, err))
+}
+
+var (
+	today    = epoch.AddDate(0, 0, 10)
+	nextYear = epoch.AddDate(1, 6, 0)
+)
+
+func TestOneSignerCannotMoveTheClock(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	bo, _ := n.appoint("bo", identity.RoleConfig)
+	for _, ahead := range []time.Time{today.Add(10 * time.Minute), nextYear} {
+		b := n.timed(today)
+		b.hear(alone(bo.aCert), n.dated(today), bo.dated(ahead))
+		b.shows("one admin's date", today)
+		signer, date := b.c.Disputed()
+		if named := signer == bo.aCert.Key.ID() && date.Equal(ahead); b.c.Suspect() || named != ahead.Equal(nextYear) {
+			t.Errorf("signed %v: suspect %v, disputed %v", ahead, b.c.Suspect(), date)
+		}
+		if ahead.Equal(nextYear) && !b.c.Lowest().Equal(ahead) {
+			t.Errorf("a policy's maximum age is counted to %v", b.c.Lowest())
+		}
+	}
+}
+
+// A board that starts with the time at which it was switched off catches up.
+func TestASecondedDateIsFollowed(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	bo, _ := n.appoint("bo", identity.RoleConfig)
+	date := today.AddDate(0, 0, 100)
+
+	b := n.timed(today)
+	b.hear(alone(bo.aCert), n.dated(date), bo.dated(date.Add(-day)))
+	b.shows("two admins", date)
+
+	b = n.timed(today)
+	var people []person
+	for _, name := range []string{"al", "bea", "cy", "dee"} {
+		p := n.person(name)
+		people = append(people, p)
+		b.hear(Certificate(p.chain), Certificate(p.devChain), n.prekey(p.device, 17)) // next week's
+	}
+	b.hear(n.dated(date), n.prekey(people[0].device, 110), n.prekey(people[1].device, 110))
+	b.shows("an admin and half of the users", today)
+	b.hear(n.prekey(people[2].device, 300))
+	b.shows("an admin and most users", date)
+}
+
+// A clock that was never set has nothing better than one admin's word, until that is
+// contradicted.
+func TestAFollowedDateIsTakenBack(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	bo, _ := n.appoint("bo", identity.RoleConfig)
+	for name, cure := range map[string]func(b *timed){
+		"removal":  func(b *timed) { b.hear(n.removal(b.Roster, Estate{Admin: bo.aCert})) },
+		"NTP":      func(b *timed) { b.wall = today; b.c.Vouch() },
+		"operator": func(b *timed) { b.wall = today; b.c.Overrule(today) },
+	} {
+		for _, restarted := range []bool{false, true} {
+			b := n.timed(time.Unix(0, 0))
+			b.hear(alone(bo.aCert), n.dated(today), bo.dated(nextYear))
+			if !b.c.Now().Equal(nextYear) {
+				t.Fatalf("a clock that is not set shows %v", b.c.Now())
+			}
+			if restarted {
+				b.restart()
+			}
+			cure(b)
+			b.wall = time.Unix(0, 0)
+			b.shows(name, today)
+		}
+	}
+}
+
+// Earlier releases kept a wrong date as the floor, and nothing beside it.
+func TestAFloorOfAnEarlierReleaseIsTakenBack(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	for name, cure := range map[string]func(*Clock){"NTP": (*Clock).Vouch, "operator": func(c *Clock) { c.Overrule(today) }} {
+		b := n.timed(today)
+		b.start(nextYear, ClockEvidence{})
+		b.shows("before "+name, nextYear)
+		cure(b.c)
+		if !b.c.Trusted() || b.c.Suspect() {
+			t.Errorf("%s: trusted %v, suspect %v", name, b.c.Trusted(), b.c.Suspect())
+		}
+		b.shows(name, today)
+
+		// What was issued by the wrong date has replaced what was right.
+		b.c.Vouch()
+		for begin, want := range map[time.Time]error{nextYear: nil, nextYear.Add(day): identity.ErrNotYetValid} {
+			c := n.issue(n.admin, identity.Certificate{Class: identity.ClassNode, Key: seeded("x").Public(), NotBefore: begin, NotAfter: begin.Add(day)})
+			if err := c.CheckTime(b.c); !errors.Is(err, want) {
+				t.Errorf("%s: a certificate from %v: %v", name, begin, err)
+			}
+		}
+	}
+}
+
+// An admin's date that agrees with that admin's own clock proves nothing.
+func TestAnAdminsOwnClockIsTakenBack(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	b := n.timed(nextYear)
+	b.signs = true
+	b.hear(n.dated(nextYear))
+	b.restart()
+	b.wall = today
+	b.c.Vouch()
+	b.shows("NTP", today)
+}
+
+func TestAClockSetBackRevivesNothing(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	ended := n.node(seeded("ended"), nil)
+	for name, learn := range map[string]func(b *timed){
+		"NTP":             func(b *timed) { b.c.Vouch() },
+		"the operator":    func(b *timed) { b.c.Overrule(nextYear) },
+		"an admin's date": func(b *timed) { b.hear(n.dated(nextYear)) },
+	} {
+		b := n.timed(nextYear)
+		learn(b)
+		b.wall = today
+		for range 2 {
+			b.c.Vouch() // a forged NTP server
+			b.c.Overrule(nextYear)
+			if _, err := b.AdmitNode(ended.Leaf().NodeID(), ended.Marshal()); !errors.Is(err, identity.ErrExpired) || !b.c.Suspect() {
+				t.Errorf("confirmed by %s, then set back: %v", name, err)
+			}
+			b.restart()
+		}
+		b.wall = nextYear
+		for range 5 { // nor in small steps
+			b.wall = b.wall.Add(-agreement + time.Minute)
+			b.c.Vouch()
+		}
+		b.shows(name, nextYear)
 	}
 }

@@ -90,6 +90,9 @@ func New(root *identity.RootRecord, secrets []identity.NetworkSecret, clock iden
 	for _, s := range secrets {
 		r.AddSecret(s)
 	}
+	if clock, ok := clock.(weigher); ok {
+		clock.found(root.Created())
+	}
 	return r
 }
 

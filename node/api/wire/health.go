@@ -113,6 +113,15 @@ type HealthClock struct {
 	Hidden     bool    `json:"hidden,omitempty"` // the node may not ask the kernel how the clock is kept
 	BelowFloor bool    `json:"below_floor"`
 	OffsetS    float64 `json:"offset_s"` // what the kernel still has to correct
+
+	// Disputed is a date more than an hour ahead of the clock, signed by the admin DisputedBy.
+	Disputed   time.Time `json:"disputed,omitzero"`
+	DisputedBy string    `json:"disputed_by,omitempty"`
+}
+
+// ClockConfirmation is the body and the answer of POST /v1/clock/confirm.
+type ClockConfirmation struct {
+	Now time.Time `json:"now"`
 }
 
 // HealthMemory is the process.

@@ -5,8 +5,9 @@ import "fmt"
 // knownWarnings are all there are. A code never changes its meaning.
 var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"age_uncertain", "how long this node was switched off is not known: messages may live longer here than meant", "nothing is lost; connect GPS or NTP and it is counted"},
-	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock; until then no certificates are issued here, and nothing expires early"},
-	{"clock_unconfirmed", "nothing has confirmed this node's clock since it started", "nothing is lost; connect GPS or NTP, or compare the clock by hand"},
+	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock, or if it is right confirm today's date (outrider clock confirm); until then no certificates are issued here"},
+	{"clock_disputed", "an admin has signed a date that is ahead of this node's clock; the node keeps to its own", "check the clock and set it if it is wrong, then confirm today's date (outrider clock confirm)"},
+	{"clock_unconfirmed", "nothing has confirmed this node's clock since it started", "nothing is lost; connect GPS or NTP, or confirm today's date (outrider clock confirm)"},
 	{"config_conflict", "two versions of a group's policy carry one number and differ; the stricter value of each field is in force", "ask the admins whether both are theirs; outrider policy list shows which"},
 	{"config_past_date", "a security group's active policy has expired", "it stays in force; ask the admin for a newer one (outrider policy list)"},
 	{"config_unverified", "a policy was applied while the clock was not confirmed; its dates are judged again when it is", "connect GPS or NTP"},
