@@ -123,6 +123,19 @@ func TestANetworkWithAWrongFloorRecovers(t *testing.T) {
 	down(t, c.admin, c.bob)
 }
 
+// An admin's board without a battery starts far behind its floor.
+func TestTheReceiverSetsTheClock(t *testing.T) {
+	t.Parallel()
+	h, _, _ := founded(t)
+	c := onLoopback(t)
+	gpsd, _ := gpsdAt(t)
+	c.Position.Source = "gpsd://" + gpsd
+	r := upWith(t, h, c, byBattery(-10*twoYears))
+	r.awaitWarning("clock_behind", false)
+	r.mustPost("/v1/network/renew", wire.AdminCall{AdminPassword: adminPassword})
+	down(t, r)
+}
+
 func TestTheRecoveryPhraseNeedsNoClock(t *testing.T) {
 	t.Parallel()
 	c := newCouple(t)

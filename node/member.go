@@ -160,5 +160,5 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 func newWhereabouts(n *member) *live.Shares {
-	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Now, Log: n.log})
+	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Now, Log: n.log, Time: n.clock.Receive})
 }

@@ -33,7 +33,7 @@ func gpsdAt(t *testing.T) (addr string, lat *atomic.Int64) {
 			go func() {
 				defer c.Close()
 				for {
-					if _, err := fmt.Fprintf(c, `{"class":"TPV","mode":2,"lat":%d,"lon":11,"eph":6}`+"\n", lat.Load()); err != nil {
+					if _, err := fmt.Fprintf(c, `{"class":"TPV","mode":2,"lat":%d,"lon":11,"eph":6,"time":%q}`+"\n", lat.Load(), time.Now().Format(time.RFC3339)); err != nil {
 						return
 					}
 					time.Sleep(50 * time.Millisecond) // a receiver reports by its own clock; nothing waits for this

@@ -58,6 +58,14 @@ func (c *Clock) VouchedBy() roster.Voucher {
 	return c.Clock.VouchedBy()
 }
 
+// Receive takes the time of the node's GPS receiver, unless the kernel or an earlier
+// reading has confirmed the clock.
+func (c *Clock) Receive(t time.Time) {
+	if c.VouchedBy() != roster.VouchedTime {
+		c.Clock.Receive(t)
+	}
+}
+
 // Disputed asks the kernel first: its word ends a dispute.
 func (c *Clock) Disputed() (signer identity.KeyID, date time.Time) {
 	if _, date = c.Clock.Disputed(); !date.IsZero() {

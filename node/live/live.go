@@ -31,6 +31,7 @@ type Deps struct {
 	Chat     Chat
 	Now      func() time.Time
 	Log      *slog.Logger
+	Time     func(time.Time) // is told the receiver's time; may be nil
 }
 
 // Chat has the users whose keys are open.
@@ -59,8 +60,10 @@ var _ api.Position = (*Shares)(nil)
 // New makes the Shares of a node. Nothing is opened before Run.
 func New(d Deps) *Shares {
 	gpsd, device := d.Settings.PositionSource()
+	receiver := position.New(position.Options{GPSD: gpsd, Device: device, Log: d.Log})
+	receiver.OnTime(d.Time)
 	return &Shares{
-		d: d, receiver: position.New(position.Options{GPSD: gpsd, Device: device, Log: d.Log}),
+		d: d, receiver: receiver,
 		wake: make(chan struct{}, 1), sent: make(map[chat.MessageID]time.Time), device: make(map[identity.UserID]position.Fix),
 	}
 }

@@ -23,6 +23,7 @@ type tpv struct {
 	EPY    *float64 `json:"epy"`
 	Track  *float64 `json:"track"` // degrees from true north
 	Speed  *float64 `json:"speed"` // m/s
+	Time   any      `json:"time"`  // RFC 3339; a number in old versions
 }
 
 // simulated is the status of a receiver in demonstration mode.
@@ -56,6 +57,9 @@ func parseGPSD(raw []byte, now time.Time) (f Fix, ok bool, err error) {
 	}
 	if r.Speed != nil && *r.Speed >= 0 {
 		f.SpeedMS = *r.Speed
+	}
+	if text, ok := r.Time.(string); ok {
+		f.UTC, _ = time.Parse(time.RFC3339, text) // the place is good without it
 	}
 	return f, true, nil
 }

@@ -30,7 +30,7 @@ const (
 var errSentence = errors.New("position: not a good NMEA sentence")
 
 // An nmea reader turns NMEA 0183 sentences into fixes: GGA for height and
-// accuracy, RMC for course and speed, either for the place; GLL, which says no
+// accuracy, RMC for course, speed and time, either for the place; GLL, which says no
 // more than the place, where neither comes. The others are passed over.
 type nmea struct {
 	gga, rmc Fix
@@ -142,6 +142,9 @@ func parseRMC(v []string) (Fix, bool, error) {
 	}
 	if c := decimal(v[7]); c >= 0 && c <= 360 {
 		f.CourseDeg = c
+	}
+	if t, err := time.Parse("020106 150405", v[8]+" "+v[0]); err == nil {
+		f.UTC = t
 	}
 	return f, true, nil
 }

@@ -39,6 +39,8 @@ type Fix struct {
 	AltitudeM float64   // above the ellipsoid
 	CourseDeg float64   // from true north
 	SpeedMS   float64
+
+	UTC time.Time // by the receiver; zero if it did not say
 }
 
 func blank() Fix {
@@ -66,7 +68,8 @@ type Options struct {
 
 // A Source reads one receiver.
 type Source struct {
-	o Options
+	o    Options
+	tell func(time.Time) // may be nil
 
 	mu  sync.Mutex
 	up  bool // there is a connection
@@ -80,6 +83,10 @@ func New(o Options) *Source {
 	}
 	return &Source{o: o}
 }
+
+// OnTime has tell called with the receiver's time at each fix that has one. It comes
+// before Run.
+func (s *Source) OnTime(tell func(time.Time)) { s.tell = tell }
 
 // Latest returns the newest fix and its age; ok is false when there was none.
 func (s *Source) Latest() (f Fix, age time.Duration, ok bool) {
@@ -175,8 +182,15 @@ func (s *Source) connect(up bool) {
 	s.up = up
 }
 
+// firstYear had begun when this was written. Old receivers count weeks modulo 1,024,
+// and so report a date 19 years ago.
+const firstYear = 2026
+
 // found keeps a fix.
 func (s *Source) found(f Fix) {
+	if s.tell != nil && f.UTC.Year() >= firstYear {
+		s.tell(f.UTC)
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fix = &f

@@ -70,6 +70,9 @@ type Clock struct {
 	by       Voucher // the best of those who agreed with now()
 	sourced  bool    // NTP, GPS or the operator is among them
 
+	shift   time.Duration // from the local clock to a GPS receiver that contradicts it
+	shifted time.Time     // the reading at which that was measured
+
 	created time.Time                     // of the network
 	claims  map[identity.KeyID]time.Time  // each admin's latest date
 	removed map[identity.KeyID]bool       // admins whose dates count no more
@@ -97,9 +100,14 @@ func (c *Clock) Now() time.Time {
 	return later(c.read(c.now())).UTC()
 }
 
-// read returns the local clock and the floor at a reading.
+// read returns the local clock and the floor at a reading. A receiver's time stands in
+// for the local clock until somebody sets that.
 func (c *Clock) read(now time.Time) (wall, lowest time.Time) {
-	return now.Round(0), later(c.floor.on(now), c.followed.on(now))
+	wall = now.Round(0)
+	if c.shift != 0 && (wall.Sub(c.shifted.Round(0))-now.Sub(c.shifted)).Abs() <= agreement {
+		wall = wall.Add(c.shift)
+	}
+	return wall, later(c.floor.on(now), c.followed.on(now))
 }
 
 // Lowest returns the time before which it cannot be, whatever the local clock
@@ -209,6 +217,13 @@ func (c *Clock) observe(signer identity.KeyID, signed time.Time) {
 		return
 	}
 	now := c.now()
+	c.claims[signer] = later(c.claims[signer], c.reach(signed, now))
+	c.weigh(now)
+}
+
+// reach raises the floor to a signed date if the local clock has reached it. It returns
+// the date, less the tolerance by which it may be ahead.
+func (c *Clock) reach(signed, now time.Time) time.Time {
 	wall, lowest := c.read(now)
 	if signed.Sub(wall) <= agreement {
 		if wall.Sub(signed) <= agreement {
@@ -225,8 +240,7 @@ func (c *Clock) observe(signer identity.KeyID, signed time.Time) {
 			c.proven.raise(signed, now, identity.KeyID{})
 		}
 	}
-	c.claims[signer] = later(c.claims[signer], signed)
-	c.weigh(now)
+	return signed
 }
 
 // weigh follows the latest claim if the local clock is shown to be behind.
@@ -306,8 +320,11 @@ func (c *Clock) forget(signer identity.KeyID) {
 func (c *Clock) Confirm(t time.Time) (agrees bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now := c.now()
-	wall, _ := c.read(now)
+	return c.confirm(t, c.now())
+}
+
+func (c *Clock) confirm(t, now time.Time) (agrees bool) {
+	wall := now.Round(0)
 	if c.proven.on(now).Sub(t) < agreement {
 		c.settle(t, now, VouchedTime)
 		if wall.Sub(t) <= agreement {
@@ -315,6 +332,34 @@ func (c *Clock) Confirm(t time.Time) (agrees bool) {
 		}
 	}
 	return wall.Sub(t).Abs() <= agreement
+}
+
+// Receive takes the time of a GPS receiver. If the local clock agrees, that is Confirm.
+// If not, the receiver's time stands in for the local clock, and like it is not trusted
+// until an admin's date agrees: the signal can be forged, and a trusted clock that is
+// ahead expires messages.
+func (c *Clock) Receive(t time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	wall, lowest := c.read(now)
+	switch shift := t.Sub(now.Round(0)); {
+	case shift.Abs() <= agreement:
+		c.confirm(t, now)
+	case c.certain(now) || c.proven.on(now).Sub(t) >= agreement:
+	default:
+		c.shift, c.shifted = shift, now
+		if t.Sub(wall).Abs() > agreement {
+			c.by, c.sourced = VouchedNot, false
+		}
+		if c.refute(t, now); lowest.Sub(t) >= agreement {
+			c.floor, c.followed = c.proven, bound{mark: now}
+			c.floor.raise(t, now, identity.KeyID{})
+		}
+		for _, signed := range c.claims {
+			c.reach(signed, now)
+		}
+	}
 }
 
 // Vouch takes somebody's word that the local clock is right as it stands, such
@@ -338,14 +383,20 @@ func (c *Clock) Overrule(t time.Time) (agrees bool) {
 	return true
 }
 
-// settle puts the floor to a time that is believed, and refutes what lies beyond it.
-func (c *Clock) settle(t, now time.Time, by Voucher) {
+// refute marks the dates beyond a time as wrong.
+func (c *Clock) refute(t, now time.Time) {
 	if _, lowest := c.read(now); lowest.Sub(t) > agreement {
 		c.highest = later(c.highest, lowest) // certificates may have been issued by it
 	}
 	if c.highest.Sub(t) > agreement {
 		c.refuted = c.highest
 	}
+}
+
+// settle puts the floor to a time that is believed.
+func (c *Clock) settle(t, now time.Time, by Voucher) {
+	c.refute(t, now)
+	c.shift = 0
 	c.proven.raise(t, now, identity.KeyID{})
 	c.floor, c.followed, c.under = c.proven, bound{mark: now}, by
 }

@@ -362,3 +362,37 @@ func TestAClockSetBackRevivesNothing(t *testing.T) {
 		b.shows(name, nextYear)
 	}
 }
+
+func TestGPSSetsTheClock(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	for name, wall := range map[string]time.Time{"not set": time.Unix(0, 0), "behind": epoch.Add(day), "right": today, "ahead": nextYear} {
+		b := n.timed(wall)
+		b.hear(n.dated(nextYear.Add(day))) // followed by the clock that is not set
+		b.c.Receive(today)
+		if _, date := b.c.Disputed(); !b.c.Now().Equal(today) || b.c.Suspect() || !date.IsZero() || b.c.Trusted() != (name == "right") {
+			t.Errorf("a clock that is %s: %v, suspect %v, trusted %v, disputed %v", name, b.c.Now(), b.c.Suspect(), b.c.Trusted(), date)
+		}
+		if b.hear(n.dated(today)); !b.c.Trusted() {
+			t.Errorf("a clock that is %s: GPS and an admin agree, and it is not trusted", name)
+		}
+		if b.wall = today; !b.c.Now().Equal(today) {
+			t.Errorf("a clock that was %s and is set: %v", name, b.c.Now())
+		}
+	}
+}
+
+func TestAForgedGPSSignalLeavesNoTrace(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	b := n.timed(today)
+	b.hear(n.dated(today))
+	if b.c.Receive(nextYear); b.c.Trusted() {
+		t.Error("a signal that contradicts the clock is trusted")
+	}
+	b.restart()
+	b.shows("a signal from the future", today)
+	b.c.Receive(epoch)
+	b.shows("a signal from the past", today)
+	b.c.Receive(today)
+	b.c.Receive(nextYear)
+	b.shows("a signal that jumps", today)
+}
