@@ -1,6 +1,8 @@
 package node
 
 import (
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -168,6 +170,9 @@ func TestOutOfStorage(t *testing.T) {
 		var out wire.Enrolments
 		if err := c.admin.do("GET", "/v1/network/enrolments", nil, &out); err != nil || len(out.Endings) == 0 {
 			t.Fatalf("%d certificates have expired: %v", len(out.Endings), err)
+		}
+		if !slices.ContainsFunc(out.Endings, func(e wire.Ending) bool { return strings.Contains(e.Hint, "outrider clock confirm") }) {
+			t.Errorf("the cure is not named: %+v", out.Endings)
 		}
 		c.admin.confirmClock(off)
 		c.talk("out of storage")

@@ -84,7 +84,7 @@ var endingHints = map[string]string{
 	"guest":      "a guest ends on the day that was set; a new link brings them back (outrider user add NAME --again --guest)",
 	"conflict":   "the join link was used more than once: outrider admit accept, with the key and node of the right one",
 	"no_renewer": "automatic renewal is not enabled yet: type the admin password once on the admin's node (outrider admit renew)",
-	"away":       "the admin's node renews it after a contact or a sync by USB drive; check that it is up and its clock is right",
+	"away":       "the admin's node renews it after a contact or a sync by USB drive; check that it is up, and after months in storage confirm today's date there (outrider clock confirm)",
 	"login":      "the user has not logged in for two months; the next login renews it",
 }
 
