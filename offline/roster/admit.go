@@ -105,6 +105,10 @@ func (r *Roster) AdmitNode(peer identity.NodeID, hello []byte) (until time.Time,
 		r.met(board) // the root's word for an admin's board outranks a thief's revocation
 	}
 	until, err = r.admit(chain)
+	if errors.Is(err, identity.ErrNotYetValid) {
+		r.observe(chain) // as in Judge
+		until, err = r.admit(chain)
+	}
 	if errors.Is(err, identity.ErrExpired) {
 		r.knock(chain)
 	}

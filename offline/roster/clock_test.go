@@ -396,3 +396,32 @@ func TestAForgedGPSSignalLeavesNoTrace(t *testing.T) {
 	b.c.Receive(nextYear)
 	b.shows("a signal that jumps", today)
 }
+
+// A certificate from a fast clock has replaced the right one wherever it was issued, and
+// nobody renews it for years. A confirmed clock must not shut its holder out meanwhile.
+func TestACertificateFromAFastClockCounts(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	bo, _ := n.appoint("bo", identity.RoleAdmin)
+	early := identity.Certificate{Class: identity.ClassNode, Key: seeded("early").Public(), NotBefore: nextYear, NotAfter: nextYear.Add(day)}
+	chain := identity.Chain{bo.issue(bo.admin, early), bo.aCert}
+	for name, meet := range map[string]func(b *timed) error{
+		"object": func(b *timed) error { return n.give(b.Roster, Certificate(chain)).Err },
+		"hello":  func(b *timed) error { _, err := b.AdmitNode(early.Key.NodeID(), chain.Marshal()); return err },
+	} {
+		b := n.timed(today)
+		b.hear(alone(bo.aCert), n.dated(today))
+		if err := meet(b); err != nil || !b.c.Trusted() || !b.c.Now().Equal(today) {
+			t.Errorf("%s: %v; it is %v, trusted %v", name, err, b.c.Now(), b.c.Trusted())
+		}
+		if signer, _ := b.c.Disputed(); signer != bo.aCert.Key.ID() {
+			t.Errorf("%s: the signer is not named", name)
+		}
+
+		b = n.timed(today)
+		b.hear(alone(bo.aCert), n.dated(today))
+		b.hear(n.removal(b.Roster, Estate{Admin: bo.aCert}))
+		if err := meet(b); !errors.Is(err, ErrRevoked) || b.c.Highest().After(today) {
+			t.Errorf("%s of a removed admin: %v, dates up to %v", name, err, b.c.Highest())
+		}
+	}
+}

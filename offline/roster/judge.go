@@ -40,7 +40,7 @@ func onKey(k identity.KeyID) string       { return "k" + string(k[:]) }
 func onDevice(d identity.DeviceID) string { return "d" + string(d[:]) }
 
 // Judge says whether a sealed control object is genuine and new, and changes
-// nothing but the daily budget. The whole chain of signatures up to the root
+// nothing but the daily budget and the clock's claims. The whole chain of signatures up to the root
 // record is checked before anything else is believed.
 func (r *Roster) Judge(payload []byte) Verdict {
 	o, err := r.read(payload)
@@ -48,6 +48,10 @@ func (r *Roster) Judge(payload []byte) Verdict {
 		return r.annex.Judge(o.body)
 	}
 	if err == nil {
+		err = r.admissible(o)
+	}
+	if errors.Is(err, identity.ErrNotYetValid) && o != nil && o.chain != nil {
+		r.observe(o.chain) // it counts as begun if an admin has signed that date
 		err = r.admissible(o)
 	}
 	v := Verdict{Code: codeOf(err), Err: err}
