@@ -44,6 +44,8 @@ import (
 type member struct {
 	*Node
 
+	keepingClock sync.Mutex // held from reading the clock's floor to writing it
+
 	root    *identity.RootRecord
 	store   *store.Store
 	roster  *roster.Roster
@@ -158,5 +160,5 @@ func sleep(ctx context.Context, d time.Duration) {
 }
 
 func newWhereabouts(n *member) *live.Shares {
-	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Now, Log: n.log})
+	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Now, Log: n.log, Time: n.clock.Receive})
 }
