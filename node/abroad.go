@@ -15,11 +15,12 @@ import (
 	"outrider/node/home"
 	"outrider/node/rules"
 	"outrider/offline/federation"
+	"outrider/offline/roster"
 )
 
 func (n *member) newBorder(book *federation.Book) *border.Border {
 	return border.New(border.Deps{
-		Key: n.home.Key(), Publish: n.home.Publish, Roster: n.roster, Book: book, Rules: borderRules{n.rules}, Agent: n.agent, Store: n.store, Settings: n.cfg, Now: n.clock.Now, Log: n.log,
+		Key: n.home.Key(), Publish: n.home.Publish, Roster: n.roster, Book: book, Rules: borderRules{n.rules, n.roster}, Agent: n.agent, Store: n.store, Settings: n.cfg, Now: n.clock.Now, Log: n.log,
 		Objects: n.control.Stored, Submit: n.control.Submit, Watch: n.post.WatchBeside, Wake: n.reach.News, Retag: n.retag,
 		Published: func(ctx context.Context) { n.publishSoon(); n.control.Await(ctx) },
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
@@ -35,10 +36,21 @@ func (n *member) newBorder(book *federation.Book) *border.Border {
 	})
 }
 
-type borderRules struct{ *rules.Rules }
+type borderRules struct {
+	*rules.Rules
+	roster *roster.Roster
+}
 
-func (r borderRules) Readers() []chat.ArchiveReader { return archive.Named{Rules: r.Rules}.Readers() }
-func (r borderRules) Lost() bool                    { return r.State().Lost }
+// Readers leaves out an archive user whose key is not the pinned one. That suspends the
+// agreements that name the user: other networks do not know the pin.
+func (r borderRules) Readers() []chat.ArchiveReader {
+	return slices.DeleteFunc(archive.Named{Rules: r.Rules}.Readers(), func(a chat.ArchiveReader) bool {
+		u, ok := r.roster.User(a.User)
+		return ok && r.State().PinsOtherKey(u.ID, u.Key)
+	})
+}
+
+func (r borderRules) Lost() bool { return r.State().Lost }
 
 // tagKeys are this network's, the newest first, and then those that it has with others.
 func (n *member) tagKeys() [][32]byte {

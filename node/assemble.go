@@ -56,7 +56,7 @@ func (n *member) assemble(m *home.Membership) error {
 	if n.rules, err = rules.Load(n.home, n.roster, n.log); err != nil {
 		return err
 	}
-	n.people = people{Roster: n.roster, submit: n.control.Submit}
+	n.people = people{Roster: n.roster, submit: n.control.Submit, rules: n.rules}
 
 	held, err := mail.ForAgent(n.store, n.home.Restored())
 	if err != nil {

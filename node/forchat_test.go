@@ -58,7 +58,7 @@ func TestARestartPublishesNothingAgain(t *testing.T) {
 	keys, err := chat.OpenKeys(t.Context(), alice, []byte(alicePassword), sealed)
 	check(err)
 	device, submitted := m.people.Devices(alice)[0], 0
-	p := people{m.roster, func(context.Context, []byte, bool) error { submitted++; return nil }}
+	p := people{Roster: m.roster, submit: func(context.Context, []byte, bool) error { submitted++; return nil }}
 	for i, kinds := range []identity.Kinds{content.Understood, identity.FirstKinds} { // unchanged, then changed
 		for _, k := range device.Prekeys {
 			list, err := identity.SignKinds(m.root.ID(), keys.Device, k, kinds)

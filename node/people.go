@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/rules"
 	"outrider/offline/roster"
 )
 
@@ -16,6 +17,7 @@ import (
 type people struct {
 	*roster.Roster
 	submit func(ctx context.Context, payload []byte, urgent bool) error
+	rules  *rules.Rules // nil for another network's roster
 }
 
 var _ chat.Roster = people{}
@@ -48,9 +50,17 @@ func chatUser(u roster.User) chat.User {
 func (p people) Devices(id identity.UserID) []chat.Device {
 	var out []chat.Device
 	for _, d := range p.Roster.Devices(id) {
-		out = append(out, chatDevice(d))
+		if !p.unpinned(d) {
+			out = append(out, chatDevice(d))
+		}
 	}
 	return out
+}
+
+// unpinned tells a device of an archive user under another key than the policy pins.
+// Chat is not told of it, so nothing is encrypted for it.
+func (p people) unpinned(d roster.Device) bool {
+	return p.rules != nil && p.rules.State().PinsOtherKey(d.User, d.Chain.Parents().Leaf().Key)
 }
 
 func (p people) Device(id identity.DeviceID) (chat.Device, bool) {

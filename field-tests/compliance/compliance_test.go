@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,10 @@ func newStage(t *testing.T) *stage {
 // alice and bob have been told and could seal to it.
 func (s *stage) designate(ctx context.Context) {
 	s.t.Helper()
+	s.Await("keeper's key, which the policy pins", func() (bool, error) {
+		users, err := s.alpha.API.Users(ctx)
+		return slices.ContainsFunc(users, func(u scenario.User) bool { return u.ID == s.keeper && u.Devices > 0 }), err
+	})
 	_, err := s.alpha.CLI(ctx, scenario.AdminPassword+"\n", "config", "push", "default", "--compliance", s.keeper, "--admin-password-file", "-")
 	s.Must(err)
 	for _, b := range []*scenario.Box{s.alpha, s.bravo} {

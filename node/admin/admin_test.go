@@ -13,17 +13,18 @@ import (
 
 // An office is a desk with a network of its own, by a clock that the test sets.
 type office struct {
-	t      *testing.T
-	now    time.Time
-	up     time.Duration
-	sure   bool
-	root   *identity.RootRecord
-	admin  home.Signer
-	board  identity.PrivateKey
-	ahead  Ahead
-	roster *roster.Roster
-	desk   *Desk
-	here   []identity.UserID
+	t       *testing.T
+	now     time.Time
+	up      time.Duration
+	sure    bool
+	root    *identity.RootRecord
+	rootKey identity.RootKey
+	admin   home.Signer
+	board   identity.PrivateKey
+	ahead   Ahead
+	roster  *roster.Roster
+	desk    *Desk
+	here    []identity.UserID
 }
 
 func (o *office) Now() time.Time { return o.now }
@@ -44,7 +45,7 @@ func key(word string) identity.PrivateKey {
 func newOffice(t *testing.T) *office {
 	o := &office{t: t, now: time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC), sure: true, board: key("board")}
 	root, rootKey, err := identity.CreateRoot("eagle", identity.PresetStandard, o.now)
-	o.root = must(t, root, err)
+	o.root, o.rootKey = must(t, root, err), rootKey
 	cert, err := rootKey.IssueAdmin(root.ID(), identity.Certificate{Key: key("admin").Public(), Roles: identity.RoleAdmin, NotBefore: o.now, NotAfter: o.now.Add(Lease)})
 	o.admin = home.Signer{Key: key("admin"), Cert: must(t, cert, err)}
 	o.ahead, err = SignAhead(root.ID(), rootKey, o.admin.Key.Public(), o.board.Public(), o.now)

@@ -287,6 +287,9 @@ func (a *Accounts) byAdmin(ctx context.Context, q api.NewCode) (*code, error) {
 		id, name = old.ID, old.Name
 	}
 	by, err := o.keys.OpenFor(ctx, q.AdminPassword, identity.RoleIssue)
+	if err == nil {
+		err = mayReplaceKeys(by, o.Roster, id)
+	}
 	if err != nil {
 		return nil, err
 	}

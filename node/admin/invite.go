@@ -136,6 +136,8 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 			return UserLink{}, err
 		}
 		q.User, q.Generation = newUserID(), 1
+	} else if err := mayReplaceKeys(a, cmp.Or(k.Roster, q.Roster), q.User); err != nil {
+		return UserLink{}, err
 	}
 	now := time.Now()
 	join, err := newTicket(m, a, q, now, wholeMinute(now.Add(ttl)))

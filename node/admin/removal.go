@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/offline/policy"
 	"outrider/offline/roster"
 	"outrider/offline/typed"
 )
@@ -206,10 +208,35 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 		}
 	}
 	for _, config := range newest {
-		if config, err = config.Sign(network, a.Key); err != nil {
+		if config, err = c.reissue(config, a); errors.Is(err, policy.ErrMalformed) {
+			continue // it is in force nowhere, or cannot be one version
+		} else if err != nil {
 			return nil, err
 		}
 		objects = append(objects, roster.Config(config))
 	}
 	return objects, nil
+}
+
+// reissue signs a removed admin's version of a policy as a. The archive user is the one
+// in force: a's signature would give effect to one that a limited admin has named.
+func (c Council) reissue(kept identity.SignedConfig, a home.Signer) (identity.SignedConfig, error) {
+	next, err := policy.Read(kept)
+	if err != nil {
+		return kept, err
+	}
+	var known []policy.Version
+	for _, o := range c.Roster.Configs() {
+		if v, err := policy.Read(o.Config); err == nil && v.Group == kept.Scope {
+			known = append(known, policy.Version{Config: v, Signed: o.Config, Source: policy.FromMesh, Limited: o.Chain.Leaf().Roles&identity.RoleAdmin != identity.RoleAdmin})
+		}
+	}
+	for _, g := range policy.Judge(known).Groups {
+		if next.Withdrawn {
+			g.Sequence, g.NotBefore = next.Sequence, next.NotBefore
+			next = g.Config
+		}
+		next.Compliance, next.ReaderKey = g.Compliance, g.ReaderKey
+	}
+	return next.Sign(c.Roster.Root().ID(), a.Key)
 }

@@ -7,6 +7,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/offline/roster"
 )
 
 // roles are what an admin can be made, by the names that people use. Every node checks
@@ -58,4 +59,13 @@ func (k Keys) standing(a home.Signer) error {
 		return ErrRemoved
 	}
 	return nil
+}
+
+// mayReplaceKeys refuses new keys for a confirmed or revoked user unless the admin has
+// all roles: whoever holds them receives that user's messages.
+func mayReplaceKeys(a home.Signer, r *roster.Roster, id identity.UserID) error {
+	if r == nil || !r.UserConfirmed(id) && !r.Revoked(id) {
+		return nil
+	}
+	return May(a, identity.RoleAdmin)
 }

@@ -14,6 +14,9 @@ type Policy struct {
 	Source   string // link, file or mesh
 	Expires  time.Time
 	Conflict bool // one number, two contents
+
+	ReaderUnpinned bool // it names an archive user, but no key
+	ReaderIgnored  bool // an admin without all roles has named one
 }
 
 // checkPolicy looks at what admins decided for users.
@@ -25,6 +28,12 @@ func checkPolicy(_ context.Context, e Env) (out []Finding) {
 		version := fmt.Sprint(p.Version)
 		if p.Conflict {
 			out = append(out, found("policy-conflict", "group", p.Group, "version", version))
+		}
+		if p.ReaderUnpinned {
+			out = append(out, found("archive-unpinned", "group", p.Group))
+		}
+		if p.ReaderIgnored {
+			out = append(out, found("archive-ignored", "group", p.Group))
 		}
 		if past := e.Now().Sub(p.Expires); !p.Expires.IsZero() && past > 0 {
 			out = append(out, found("policy-past-date", "group", p.Group, "version", version, "days", days(past)))

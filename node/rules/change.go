@@ -16,7 +16,10 @@ import (
 
 // inherit lets c say what another version says.
 func inherit(c *policy.Config, from policy.Config) {
-	c.Switches, c.Members, c.Compliance = from.Switches, from.Members, from.Compliance
+	if c.Compliance != from.Compliance { // going back to a version does not bring back a replaced key
+		c.Compliance, c.ReaderKey = from.Compliance, from.ReaderKey
+	}
+	c.Switches, c.Members = from.Switches, from.Members
 	c.Rooms, c.NetworkRooms, c.Clear, c.KeepTracks = from.Rooms, from.NetworkRooms, from.Clear, from.KeepTracks
 }
 

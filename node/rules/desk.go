@@ -192,7 +192,7 @@ func (d Desk) commonChanges(before, after policy.State) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s no longer archives messages", d.nameOf(id)))
 		}
 	}
-	return append(lines, roomChanges(before, after)...)
+	return slices.Concat(lines, d.keyChanges(before, after), roomChanges(before, after))
 }
 
 func (d Desk) nameOf(id identity.UserID) string {
@@ -294,7 +294,7 @@ func configError(err error) error {
 		return fmt.Errorf("%w: %w", api.ErrLink, err)
 	case errors.Is(err, policy.ErrWindow), errors.Is(err, policy.ErrMalformed):
 		return fmt.Errorf("%w: %w", err, chat.ErrInvalid)
-	case errors.Is(err, chat.ErrInvalid), errors.Is(err, chat.ErrNotFound), errors.Is(err, chat.ErrState):
+	case errors.Is(err, chat.ErrInvalid), errors.Is(err, chat.ErrNotFound), errors.Is(err, chat.ErrState), errors.Is(err, errReaderRole):
 		return err
 	}
 	return api.FolderError(err)

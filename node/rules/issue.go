@@ -134,7 +134,7 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	if err != nil {
 		return out, err
 	}
-	signed, err := c.Sign(m.ID, a.Key)
+	signed, err := d.sign(c, q, a)
 	if err != nil {
 		return out, err
 	}
@@ -154,6 +154,16 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	out = d.issuedView(c, signed, frame)
 	out.Password = password
 	return out, nil
+}
+
+// sign completes c with what depends on its issuer.
+func (d Desk) sign(c policy.Config, q api.NewConfig, a home.Signer) (identity.SignedConfig, error) {
+	if limited(a.Cert) {
+		if err := d.keepReader(&c, q); err != nil {
+			return identity.SignedConfig{}, err
+		}
+	}
+	return c.Sign(d.Roster.Root().ID(), a.Key)
 }
 
 // push writes a version down and has it brought into the mesh.
@@ -248,15 +258,8 @@ func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
 	if err := setSwitches(c, q); err != nil {
 		return err
 	}
-	if q.Compliance != nil {
-		c.Compliance = identity.UserID{}
-		if *q.Compliance != "" {
-			id, err := d.findUser(*q.Compliance)
-			if err != nil {
-				return err
-			}
-			c.Compliance = id
-		}
+	if err := d.fillReader(c, q.Compliance); err != nil {
+		return err
 	}
 	if q.Members == nil {
 		return nil

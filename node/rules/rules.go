@@ -233,7 +233,17 @@ func (k kept) version() (policy.Version, error) {
 		return policy.Version{}, err
 	}
 	c, err := policy.Read(s)
-	return policy.Version{Config: c, Signed: s, Source: k.Source, Unverified: k.Mark != nil}, err
+	return policy.Version{Config: c, Signed: s, Source: k.Source, Unverified: k.Mark != nil, Limited: k.limited()}, err
+}
+
+// limited is false for the list of issued versions, which holds no certificates.
+func (k kept) limited() bool {
+	admin, err := identity.ParseCertificate(k.Admin)
+	return err == nil && limited(admin)
+}
+
+func limited(admin identity.Certificate) bool {
+	return admin.Roles&identity.RoleAdmin != identity.RoleAdmin
 }
 
 func (f file) clone() file {
@@ -280,7 +290,8 @@ func (f *file) add(k kept) {
 func sameState(a, b policy.State) bool {
 	return a.Lost == b.Lost && maps.Equal(a.Withdrawn, b.Withdrawn) && slices.EqualFunc(a.Groups, b.Groups, func(x, y policy.Group) bool {
 		return x.Signed.Hash() == y.Signed.Hash() && x.Source == y.Source && x.Switches == y.Switches && x.Seen == y.Seen &&
-			x.Unverified == y.Unverified && slices.Equal(x.Against, y.Against) && slices.Equal(x.Members, y.Members) && x.Compliance == y.Compliance
+			x.Unverified == y.Unverified && slices.Equal(x.Against, y.Against) && slices.Equal(x.Members, y.Members) && x.Compliance == y.Compliance &&
+			x.ReaderKey == y.ReaderKey
 	})
 }
 

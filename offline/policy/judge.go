@@ -37,6 +37,8 @@ type Version struct {
 	Source Source
 	// Unverified: a clock that was not to be trusted has let it in.
 	Unverified bool
+	// Limited: its issuer lacks a role, and has no say about the archive user.
+	Limited bool
 }
 
 // A Group is the policy of one group as it is in force.
@@ -49,6 +51,8 @@ type Group struct {
 	Against [][32]byte
 	// Disputed are the members whom only some of those versions list.
 	Disputed []identity.UserID
+	// ReaderIgnored: a limited version names another archive user than the one in force.
+	ReaderIgnored bool
 }
 
 // A State is what follows from all versions known.
@@ -70,37 +74,70 @@ const Unknown = "?"
 // order of the versions does not matter.
 func Judge(versions []Version) State {
 	st := State{Withdrawn: map[string]uint64{}}
-	seen := map[string]uint64{}
+	byGroup := map[string][]Version{}
 	for _, v := range versions {
-		seen[v.Group] = max(seen[v.Group], v.Sequence)
-		if v.Withdrawn {
-			st.Withdrawn[v.Group] = max(st.Withdrawn[v.Group], v.Sequence)
-		}
+		byGroup[v.Group] = append(byGroup[v.Group], v)
 	}
-	best := map[string][]Version{}
-	for _, v := range versions {
-		if v.Sequence <= st.Withdrawn[v.Group] {
-			continue
+	for name, list := range byGroup {
+		g, withdrawn := judgeGroup(list)
+		if withdrawn > 0 {
+			st.Withdrawn[name] = withdrawn
 		}
-		list := best[v.Group]
-		switch c := compare(list, v); {
-		case c < 0:
-			list = []Version{v}
-		case c == 0:
-			list = append(list, v)
+		if g.Sequence > 0 {
+			st.Groups = append(st.Groups, g)
 		}
-		best[v.Group] = list
-	}
-	for name, list := range best {
-		for _, v := range versions { // one number stands for one thing, whatever the way
-			if v.Group == name && v.Sequence == list[0].Sequence && v.Source < list[0].Source && !v.Withdrawn {
-				list = append(list, v)
-			}
-		}
-		st.Groups = append(st.Groups, merge(list, seen[name]))
 	}
 	slices.SortFunc(st.Groups, func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
 	return st
+}
+
+// judgeGroup takes the archive user from the versions of admins with all roles, and the
+// rest from all versions. Nodes keep each admin's newest version, so the former remain.
+func judgeGroup(list []Version) (g Group, withdrawn uint64) {
+	full, _ := inForce(without(list, func(v Version) bool { return v.Limited }))
+	if !full.Compliance.IsZero() {
+		list = without(list, func(v Version) bool { return v.Limited && v.Withdrawn && v.Sequence >= full.Sequence })
+	}
+	g, withdrawn = inForce(list)
+	g.ReaderIgnored = g.Limited && !g.Compliance.IsZero() && g.Compliance != full.Compliance
+	g.Compliance, g.ReaderKey = full.Compliance, full.ReaderKey
+	if !g.Compliance.IsZero() && g.NotBefore.Before(full.NotBefore) {
+		g.NotBefore = full.NotBefore // archiving begins by this date
+	}
+	return g, withdrawn
+}
+
+func without(list []Version, drop func(Version) bool) []Version {
+	return slices.DeleteFunc(slices.Clone(list), drop)
+}
+
+// inForce judges the versions of one group. g is zero if none counts.
+func inForce(list []Version) (g Group, withdrawn uint64) {
+	var seen uint64
+	for _, v := range list {
+		if seen = max(seen, v.Sequence); v.Withdrawn {
+			withdrawn = max(withdrawn, v.Sequence)
+		}
+	}
+	var best []Version
+	for _, v := range list {
+		switch c := compare(best, v); {
+		case v.Sequence <= withdrawn:
+		case c < 0:
+			best = []Version{v}
+		case c == 0:
+			best = append(best, v)
+		}
+	}
+	if best == nil {
+		return g, withdrawn
+	}
+	for _, v := range list { // one number stands for one thing, whatever the way
+		if v.Sequence == best[0].Sequence && v.Source < best[0].Source && !v.Withdrawn {
+			best = append(best, v)
+		}
+	}
+	return merge(best, seen), withdrawn
 }
 
 // compare orders what stands against a version: below 0 means that it wins.
@@ -130,9 +167,7 @@ func merge(list []Version, seen uint64) Group {
 		g.Against = append(g.Against, h)
 		g.Switches = g.Switches.Stricter(v.Switches)
 		g.Members = append(slices.Clone(g.Members), v.Members...)
-		if g.Compliance != v.Compliance {
-			g.Compliance = identity.UserID{}
-		}
+		g.keepCommonReader(v.Config)
 		g.Clear, g.KeepTracks = clearOfBoth(g.Config, v.Config), min(g.KeepTracks, v.KeepTracks)
 		g.Rooms, g.NetworkRooms = titles(g.Rooms, v.Rooms), titles(g.NetworkRooms, v.NetworkRooms)
 		g.Later = g.Later || v.Later

@@ -12,6 +12,7 @@
 //	6  rooms of all  the same for everybody of the network
 //	7  clear      those of these titles whose rooms may leave the network unencrypted, ascending
 //	8  tracks     hours for which the members' tracks are kept; absent: no longer than their positions
+//	9  reader key the user key that the reader must have, 32 bytes; absent: any
 //
 // Keys that are not known here are skipped and noticed: a later version may
 // forbid more, and what is known is enforced all the same.
@@ -70,6 +71,9 @@ type Config struct {
 	Compliance identity.UserID // archives everything; zero: nobody
 	Withdrawn  bool
 
+	// ReaderKey is the user key of Compliance. Zero, as in releases 1 and 2, stands for any.
+	ReaderKey identity.PublicKey
+
 	// Rooms and NetworkRooms are the titles of default rooms: for the members, and for everybody.
 	Rooms, NetworkRooms []string
 	// Clear are those of them whose rooms a TAK bridge may send on unsealed.
@@ -91,10 +95,11 @@ type body struct {
 	OfAll      []string       `cbor:"6,keyasint,omitempty"`
 	Clear      []string       `cbor:"7,keyasint,omitempty"`
 	Tracks     uint64         `cbor:"8,keyasint,omitempty"`
+	ReaderKey  []byte         `cbor:"9,keyasint,omitempty"`
 }
 
 // knownKeys is the highest key of a body that is known here.
-const knownKeys = 8
+const knownKeys = 9
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -111,6 +116,9 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 	}
 	if !c.Compliance.IsZero() {
 		b.Compliance = c.Compliance[:]
+	}
+	if c.Pinned() {
+		b.ReaderKey = c.ReaderKey[:]
 	}
 	raw, err := identity.Marshal(b)
 	if err != nil {
@@ -171,6 +179,9 @@ func (c *Config) readBody(raw []byte) error {
 	}
 	c.Later = c.Later || later
 	copy(c.Compliance[:], b.Compliance)
+	if n := copy(c.ReaderKey[:], b.ReaderKey); len(b.ReaderKey) > 0 && (len(b.ReaderKey) != n || n != len(c.ReaderKey) || !c.Pinned()) {
+		return fmt.Errorf("the archive user's key: %w", ErrMalformed)
+	}
 	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear = b.Withdrawn, b.Rooms, b.OfAll, b.Clear
 	c.KeepTracks = time.Duration(min(b.Tracks, uint64(MaxKeepTracks/time.Hour))) * time.Hour
 	if c.Later {
@@ -211,6 +222,8 @@ func (c Config) check() error {
 		return fmt.Errorf("%d members, a group has at most %d: %w", len(c.Members), MaxMembers, ErrMalformed)
 	case c.KeepTracks < 0 || c.KeepTracks > MaxKeepTracks || c.KeepTracks%time.Hour != 0:
 		return fmt.Errorf("tracks are kept for whole hours, and 30 days at most: %w", ErrMalformed)
+	case c.Pinned() && c.Compliance.IsZero():
+		return fmt.Errorf("an archive user's key without an archive user: %w", ErrMalformed)
 	case c.Group == Default && len(c.Members) > 0:
 		return fmt.Errorf("group %s lists no members, it has all who are in no other: %w", Default, ErrMalformed)
 	}

@@ -109,7 +109,7 @@ func many(n int) (out []identity.UserID) {
 
 // A later version's switch is noticed, and what is known is enforced.
 func TestP05LaterVersion(t *testing.T) {
-	raw, err := identity.Marshal(map[uint64]any{2: map[uint64]any{1: true, 7: true}, 9: "x"})
+	raw, err := identity.Marshal(map[uint64]any{2: map[uint64]any{1: true, 7: true}, 99: "x"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -328,6 +328,9 @@ func TestP01Clocks(t *testing.T) {
 func FuzzRead(f *testing.F) {
 	s := sign(f, convoy(), adminA)
 	f.Add(s.Raw())
+	pinned := convoy()
+	pinned.ReaderKey = adminB.Public()
+	f.Add(sign(f, pinned, adminA).Raw())
 	f.Add(sign(f, Config{Group: Default, Sequence: 1, Pushed: true, NotBefore: epoch, Switches: Allowed}, adminA).Raw())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := identity.ParseConfig(b)

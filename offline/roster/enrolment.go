@@ -175,3 +175,11 @@ func (r *register) UserChain(user identity.UserID, key identity.PublicKey) ident
 	}
 	return o.chain
 }
+
+// UserConfirmed reports whether an admin or a renewal has ever certified a key of the user.
+func (r *register) UserConfirmed(id identity.UserID) bool {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	_, final := r.state.finalGeneration(id)
+	return final
+}

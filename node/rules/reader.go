@@ -1,0 +1,63 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/chat"
+	"outrider/offline/policy"
+)
+
+var errReaderRole = &chat.Plain{Text: "only an admin with all roles may name, change or remove the archive user; outrider admin list shows who may", Is: chat.ErrRole}
+
+// fillReader enters the archive user who is asked for, and pins the key that the user has
+// now. A pinned key changes only when the user is named again.
+func (d Desk) fillReader(c *policy.Config, who *string) (err error) {
+	if who != nil {
+		id := identity.UserID{}
+		if *who != "" {
+			if id, err = d.findUser(*who); err != nil {
+				return err
+			}
+		}
+		if id != c.Compliance {
+			c.Compliance, c.ReaderKey = id, identity.PublicKey{}
+		}
+	}
+	if u, ok := d.Roster.User(c.Compliance); ok && !u.Frozen && (who != nil || !c.Pinned()) {
+		c.ReaderKey = u.Key
+	}
+	return nil
+}
+
+// keepReader refuses a limited admin's change of the archive user, which nodes would
+// ignore. Otherwise c repeats the one in force, for nodes of releases 1 and 2.
+func (d Desk) keepReader(c *policy.Config, q api.NewConfig) error {
+	var now policy.Group
+	groups := d.Rules.State().Groups
+	if i := slices.IndexFunc(groups, func(g policy.Group) bool { return g.Group == c.Group }); i >= 0 {
+		now = groups[i]
+	}
+	if (q.Compliance != nil || q.Withdraw || q.Back != nil) && c.Compliance != now.Compliance || q.Compliance != nil && c.ReaderKey != now.ReaderKey {
+		return errReaderRole
+	}
+	c.Compliance, c.ReaderKey = now.Compliance, now.ReaderKey
+	return nil
+}
+
+// keyChanges says which archive users' keys are pinned anew, or cannot be pinned.
+func (d Desk) keyChanges(before, after policy.State) (lines []string) {
+	for _, g := range after.Groups {
+		i := slices.IndexFunc(before.Groups, func(o policy.Group) bool { return o.Group == g.Group && o.Compliance == g.Compliance })
+		switch {
+		case g.Compliance.IsZero():
+		case i < 0 && !g.Pinned():
+			lines = append(lines, fmt.Sprintf("the key of %s is not pinned: an admin with all roles should name the archive user again once the key has arrived", d.nameOf(g.Compliance)))
+		case i >= 0 && g.Pinned() && g.ReaderKey != before.Groups[i].ReaderKey:
+			lines = append(lines, fmt.Sprintf("the archive goes to the key %s of %s", chat.Fingerprint(g.Compliance, g.ReaderKey), d.nameOf(g.Compliance)))
+		}
+	}
+	return lines
+}
