@@ -58,9 +58,18 @@ func TestTwoAdminsApart(t *testing.T) {
 	if got := w.advice(w.alice); !slices.Equal(got, []string{"secret-stale"}) {
 		w.Errorf("doctor advises %q", got)
 	}
+	merged := func(b *scenario.Box) bool {
+		return slices.ContainsFunc(get[wire.Status](w, b, "/v1/status").Warnings, func(x wire.Warning) bool { return x.Code == "config_merged" })
+	}
+	if !merged(w.alice) || !merged(w.bob) {
+		w.Error("an admin is not told that the policies were merged")
+	}
 	w.talks(w.bob, w.alice, "under two secrets of one number")
 	w.does(w.bob, "config", "push", "convoy", "--add", "bob")
 	w.convoy(w.alice, 2, false, false)
+	if merged(w.alice) {
+		w.Error("the next version does not end the warning")
+	}
 	w.until("the next secret", func() bool { return !get[wire.Admins](w, w.alice, "/v1/network/admins").SecretStale })
 	w.talks(w.alice, w.bob, "under the next one")
 }

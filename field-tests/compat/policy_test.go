@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"path/filepath"
 	"testing"
 
 	"outrider/field-tests/scenario"
@@ -24,5 +25,34 @@ func TestOldNodeTakesANewPolicy(t *testing.T) {
 	}))
 	if !got.Configs[0].Later || got.Switches.Files.Allowed || !got.Switches.Location.Allowed {
 		t.Errorf("%+v, %+v", got.Configs[0], got.Switches)
+	}
+}
+
+// Both releases take a version that pins the archive user's key and has a history.
+func TestReleasesTakeAPolicyOfSeveralAdmins(t *testing.T) {
+	t.Parallel()
+	for _, r := range []release{release1, release2} {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			old := r.program(t)
+			ctx, cancel := withLimit(t)
+			defer cancel()
+			p := newPair(t, ctx, scenario.Shipped(t), old)
+			admin := func(args ...string) {
+				t.Helper()
+				_, err := p.alice.CLI(ctx, scenario.AdminPassword+"\n", args...)
+				must(t, err)
+			}
+			sheet := filepath.Join(t.TempDir(), "sheet.txt")
+			admin("admin", "sheet", "--out", sheet, "--admin-password-file", "-")
+			admin("admin", "add", "--replace", "--words-file", sheet, "--password-file", "-")
+			admin("policy", "set", "default", "--room", "Rest", "--admin-password-file", "-")
+			admin("policy", "set", "default", "--room", "none", "--files", "off", "--compliance", "alice", "--admin-password-file", "-")
+			must(t, scenario.Poll(ctx, "the policy at the old node", func() (bool, error) {
+				var got wire.Policy
+				err := p.bob.API.Do(ctx, "GET", "/v1/policy", nil, &got)
+				return len(got.Configs) == 1 && got.Configs[0].Sequence == 2 && !got.Switches.Files.Allowed && len(got.Readers) == 1, err
+			}))
+		})
 	}
 }

@@ -268,7 +268,7 @@ func turnedAway(id string, version uint16) func(t *testing.T) {
 var inside = []string{"clock-hidden", "clock-unset", "clock-unsynchronised", "memory-low", "page-certificate-expired", "page-certificate-address", "page-silent",
 	"atak-silent", "position-silent", "peers-silent", "swap-open",
 	"channel-full", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "dials-failing", "mtu-black-hole",
-	"core-pin", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-behind",
+	"core-pin", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
 	"archive-unpinned", "archive-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
 

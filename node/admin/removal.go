@@ -218,25 +218,20 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 	return objects, nil
 }
 
-// reissue signs a removed admin's version of a policy as a. The archive user is the one
-// in force: a's signature would give effect to one that a limited admin has named.
+// reissue signs, under the number of a removed admin's version, the policy that is in
+// force. A plain copy would replace a's own concurrent changes, and would give effect to an
+// archive user whom a limited admin has named.
 func (c Council) reissue(kept identity.SignedConfig, a home.Signer) (identity.SignedConfig, error) {
-	next, err := policy.Read(kept)
-	if err != nil {
-		return kept, err
-	}
 	var known []policy.Version
 	for _, o := range c.Roster.Configs() {
 		if v, err := policy.Read(o.Config); err == nil && v.Group == kept.Scope {
-			known = append(known, policy.Version{Config: v, Signed: o.Config, Source: policy.FromMesh, Limited: o.Chain.Leaf().Roles&identity.RoleAdmin != identity.RoleAdmin})
+			known = append(known, policy.Version{Config: v, Signed: o.Config, Limited: o.Chain.Leaf().Roles&identity.RoleAdmin != identity.RoleAdmin})
 		}
 	}
-	for _, g := range policy.Judge(known).Groups {
-		if next.Withdrawn {
-			g.Sequence, g.NotBefore = next.Sequence, next.NotBefore
-			next = g.Config
-		}
-		next.Compliance, next.ReaderKey = g.Compliance, g.ReaderKey
-	}
+	base := policy.Base(known)
+	next := base.Config
+	next.Sequence, next.NotBefore = kept.Sequence, kept.NotBefore
+	next.Members = slices.DeleteFunc(slices.Clone(next.Members), func(id identity.UserID) bool { return slices.Contains(base.Disputed, id) })
+	next.Follow(known, a.Key.Public().ID())
 	return next.Sign(c.Roster.Root().ID(), a.Key)
 }

@@ -74,3 +74,14 @@ func TestReissuedPolicyKeepsTheArchiveUser(t *testing.T) {
 		}
 	}
 }
+
+func TestReissuedPolicyKeepsAConcurrentBan(t *testing.T) {
+	o := newOffice(t)
+	gone := o.appoint(identity.RoleAdmin)
+	o.push(policy.Config{Sequence: 1, Switches: policy.Switches{Files: true}}, o.admin)
+	theirs := policy.Config{Sequence: 2, Switches: policy.Switches{Location: true}}
+	theirs.Follow(nil, gone.Key.Public().ID())
+	if got := o.reissued(o.push(theirs, gone)); got.Switches != (policy.Switches{}) {
+		t.Errorf("%+v", got.Switches)
+	}
+}

@@ -85,6 +85,7 @@ type ConfigState struct {
 	Members         []Reader // empty for the group "default"
 	Seen            uint64   // the highest sequence that was seen; above Sequence another source holds it back
 	Conflict        bool     // one number, two contents
+	Merged          bool     // of versions that admins made concurrently
 	Unverified      bool     // let in by a clock that is not confirmed
 	Later           bool     // made by a later version: not all of it is enforced here
 	Compliance      identity.UserID
@@ -168,7 +169,7 @@ func configView(c ConfigState) wire.Config {
 		Group: c.Group, Sequence: c.Sequence, Source: c.Source, Issued: wire.At(c.Issued), Expires: wire.At(c.Expires), PastDays: c.PastDays, Files: c.Files, Location: c.Location,
 		Seen: c.Seen, Conflict: c.Conflict, Unverified: c.Unverified, Later: c.Later, Members: configUserViews(c.Members),
 		NoReadReceipts: c.NoReadReceipts, NoATAK: c.NoATAK, NoPreviews: c.NoPreviews, KeepDays: c.KeepDays, Rooms: c.Rooms, NetworkRooms: c.NetworkRooms, Clear: c.Clear,
-		KeepTracksH: int(c.KeepTracks / time.Hour), Settings: c.Settings,
+		KeepTracksH: int(c.KeepTracks / time.Hour), Settings: c.Settings, Merged: c.Merged,
 	}
 	if !c.Compliance.IsZero() {
 		out.Compliance, out.Reader = c.Compliance.String(), c.ComplianceName

@@ -14,6 +14,7 @@ type Policy struct {
 	Source   string // link, file or mesh
 	Expires  time.Time
 	Conflict bool // one number, two contents
+	Merged   bool // of versions that admins made concurrently
 
 	ReaderUnpinned bool // it names an archive user, but no key
 	ReaderIgnored  bool // an admin without all roles has named one
@@ -28,6 +29,9 @@ func checkPolicy(_ context.Context, e Env) (out []Finding) {
 		version := fmt.Sprint(p.Version)
 		if p.Conflict {
 			out = append(out, found("policy-conflict", "group", p.Group, "version", version))
+		}
+		if p.Merged {
+			out = append(out, found("policy-merged", "group", p.Group))
 		}
 		if p.ReaderUnpinned {
 			out = append(out, found("archive-unpinned", "group", p.Group))

@@ -417,6 +417,9 @@ func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
 		if c.Conflict {
 			a.printf("ALARM: two versions of group %s carry the number %d and differ; the stricter value of each field applies\n", clean(c.Group), c.Sequence)
 		}
+		if c.Merged {
+			a.printf("note: admins changed group %s concurrently; removals and stricter values won. Confirm it: outrider policy set %[1]s\n", clean(c.Group))
+		}
 		if c.Seen > c.Sequence {
 			a.printf("note: version %d of group %s was seen, but version %d from the %s overrides it\n", c.Seen, clean(c.Group), c.Sequence, clean(c.Source))
 		}

@@ -91,7 +91,8 @@ func (d Desk) foresee(c policy.Config) (out api.Foreseen, err error) {
 		return out, err
 	}
 	before := d.Rules.State()
-	prev, known, _ := d.previous(issued, c.Group)
+	prev := policy.Base(d.versions(issued, c.Group))
+	known := prev.Sequence > 0 && !prev.Withdrawn
 	if known && prev.Pushed { // it may not have been round the mesh yet
 		before = replaced(before, prev.Config)
 	}

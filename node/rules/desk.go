@@ -148,7 +148,7 @@ func (d Desk) outcome(v policy.Version, k kept) (out api.OpenedConfig, err error
 	before, after := d.Rules.with(k)
 	for _, g := range after.Groups {
 		if g.Group == v.Group {
-			out.InForce = g.Source == v.Source && g.Sequence == v.Sequence
+			out.InForce = g.Source == v.Source && (g.Sequence == v.Sequence || g.Merged)
 			out.Conflict, out.Seen = len(g.Against) > 0, g.Seen
 		}
 	}
@@ -222,7 +222,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts, NoATAK: g.Switches.NoATAK,
 		NoPreviews: g.Switches.NoPreviews, KeepDays: g.Switches.KeepDays, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms, Clear: g.Clear, KeepTracks: g.KeepTracks,
-		Settings: g.Values(),
+		Settings: g.Values(), Merged: g.Merged,
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()

@@ -611,11 +611,11 @@ func TestGroupLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, err := m.desk.nextConfig(api.NewConfig{Group: "one-more"})
+	_, _, err := m.desk.nextConfig(api.NewConfig{Group: "one-more"})
 	if !errors.Is(err, chat.ErrInvalid) || !strings.Contains(err.Error(), "at most 100") {
 		t.Errorf("one group too many: %v", err)
 	}
-	if _, err := m.desk.nextConfig(api.NewConfig{Group: "g7"}); err != nil {
+	if _, _, err := m.desk.nextConfig(api.NewConfig{Group: "g7"}); err != nil {
 		t.Errorf("another version of a group there is: %v", err)
 	}
 }

@@ -117,7 +117,7 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	if q.Again {
 		return d.again(q.Group)
 	}
-	c, err := d.nextConfig(q)
+	c, from, err := d.nextConfig(q)
 	if err != nil {
 		return out, err
 	}
@@ -134,7 +134,7 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	if err != nil {
 		return out, err
 	}
-	signed, err := d.sign(c, q, a)
+	signed, err := d.sign(c, from, q, a)
 	if err != nil {
 		return out, err
 	}
@@ -156,12 +156,16 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	return out, nil
 }
 
-// sign completes c with what depends on its issuer.
-func (d Desk) sign(c policy.Config, q api.NewConfig, a home.Signer) (identity.SignedConfig, error) {
+// sign completes c with what depends on its issuer. from are the versions that c was made
+// from; it must not claim to know one that has arrived since.
+func (d Desk) sign(c policy.Config, from []policy.Version, q api.NewConfig, a home.Signer) (identity.SignedConfig, error) {
 	if limited(a.Cert) {
 		if err := d.keepReader(&c, q); err != nil {
 			return identity.SignedConfig{}, err
 		}
+	}
+	if len(d.Roster.Admins()) > 1 { // a single admin's versions need no history, and stay short
+		c.Follow(from, a.Key.Public().ID())
 	}
 	return c.Sign(d.Roster.Root().ID(), a.Key)
 }
@@ -196,18 +200,20 @@ func (d Desk) seal(ctx context.Context, q api.NewConfig, a home.Signer, m *home.
 	return frame, password, err
 }
 
-// nextConfig is what the next version of a group says.
-func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
+// nextConfig is what the next version of a group says, and the versions that it is made from.
+func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, from []policy.Version, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
-		return c, err
+		return c, from, err
 	}
-	prev, known, highest := d.previous(issued, q.Group)
+	from = d.versions(issued, q.Group)
+	prev, highest := policy.Base(from), d.highest(issued, q.Group)
+	known := prev.Sequence > 0 && !prev.Withdrawn
 	if q.Withdraw && !known {
-		return c, fmt.Errorf("rules: issue policy: group %s has no policy here: %w", q.Group, chat.ErrNotFound)
+		return c, from, fmt.Errorf("rules: issue policy: group %s has no policy here: %w", q.Group, chat.ErrNotFound)
 	}
 	if !known && len(d.groups(issued)) >= policy.MaxGroups {
-		return c, fmt.Errorf("rules: issue policy: a network has at most %d security groups: %w", policy.MaxGroups, chat.ErrInvalid)
+		return c, from, fmt.Errorf("rules: issue policy: a network has at most %d security groups: %w", policy.MaxGroups, chat.ErrInvalid)
 	}
 	now := d.Clock.Now()
 	c = policy.Config{
@@ -218,27 +224,28 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 		c.Supersedes = prev.Signed.Hash()
 		if !q.Withdraw {
 			inherit(&c, prev.Config)
+			c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(id identity.UserID) bool { return slices.Contains(prev.Disputed, id) })
 		}
 	}
 	if q.Back != nil {
 		old, err := earlier(issued, q.Group, *q.Back, highest)
 		if err != nil {
-			return c, err
+			return c, from, err
 		}
 		inherit(&c, old)
 	}
 	if !q.Withdraw {
 		if err := d.fill(&c, q); err != nil {
-			return c, err
+			return c, from, err
 		}
 		if err := d.amend(&c, q.Add, q.Remove); err != nil {
-			return c, err
+			return c, from, err
 		}
 		if err := d.checkBots(c); err != nil {
-			return c, err
+			return c, from, err
 		}
 		if err := fillRooms(&c, q); err != nil {
-			return c, err
+			return c, from, err
 		}
 	}
 	switch {
@@ -250,7 +257,7 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, err error) {
 	default:
 		c.Expires = now.Add(configTTLDefault)
 	}
-	return c, nil
+	return c, from, nil
 }
 
 // fill enters what is asked for.
@@ -293,27 +300,28 @@ func (d Desk) findUser(who string) (id identity.UserID, err error) {
 	return list[0], nil
 }
 
-// previous finds the newest version of a group that is known, issued here or
-// not, and the highest sequence ever seen.
-func (d Desk) previous(issued issuedFile, group string) (prev policy.Version, known bool, highest uint64) {
-	take := func(v policy.Version) {
-		if highest = max(highest, v.Sequence); !known || v.Sequence > prev.Sequence {
-			prev, known = v, true
-		}
-	}
+// highest is the highest sequence of a group that was ever seen or issued here.
+func (d Desk) highest(issued issuedFile, group string) uint64 {
+	highest := d.Rules.seen(group)
 	for _, v := range issued.versions() {
 		if v.Group == group {
-			take(v)
+			highest = max(highest, v.Sequence)
 		}
 	}
-	for _, g := range d.Rules.State().Groups {
-		if g.Group == group {
-			if take(g.Version); g.Sequence == prev.Sequence {
-				prev = g.Version // it has what another admin said under that number too
-			}
+	return highest
+}
+
+// versions are those of a group that count, issued here or not.
+func (d Desk) versions(issued issuedFile, group string) []policy.Version {
+	list := d.Rules.versions(group)
+	for _, v := range issued.versions() {
+		if v.Group == group && !d.Rules.revoked(v.Signed) {
+			chain, _ := d.Roster.AdminChain(v.Signed.Issuer)
+			v.Limited = chain != nil && limited(chain.Leaf())
+			list = append(list, v)
 		}
 	}
-	return prev, known && !prev.Withdrawn, max(highest, d.Rules.seen(group))
+	return list
 }
 
 func (f issuedFile) versions() (out []policy.Version) {

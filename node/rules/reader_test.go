@@ -17,11 +17,11 @@ func (m *ministry) issue(by home.Signer, q api.NewConfig) error {
 	m.t.Helper()
 	d := m.desk
 	q.Push = true
-	c, err := d.nextConfig(q)
+	c, from, err := d.nextConfig(q)
 	if err != nil {
 		return err
 	}
-	signed, err := d.sign(c, q, by)
+	signed, err := d.sign(c, from, q, by)
 	if err == nil {
 		m.tell(d.Roster, roster.Config(signed))
 		err = d.Rules.refresh()

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"maps"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -288,11 +289,19 @@ func (f *file) add(k kept) {
 
 // sameState reports whether nothing that anybody sees has changed.
 func sameState(a, b policy.State) bool {
-	return a.Lost == b.Lost && maps.Equal(a.Withdrawn, b.Withdrawn) && slices.EqualFunc(a.Groups, b.Groups, func(x, y policy.Group) bool {
-		return x.Signed.Hash() == y.Signed.Hash() && x.Source == y.Source && x.Switches == y.Switches && x.Seen == y.Seen &&
-			x.Unverified == y.Unverified && slices.Equal(x.Against, y.Against) && slices.Equal(x.Members, y.Members) && x.Compliance == y.Compliance &&
-			x.ReaderKey == y.ReaderKey
-	})
+	return a.Lost == b.Lost && maps.Equal(a.Withdrawn, b.Withdrawn) && reflect.DeepEqual(a.Groups, b.Groups)
+}
+
+// versions returns those of a group that count.
+func (r *Rules) versions(group string) (list []policy.Version) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, k := range r.known.Versions {
+		if v, err := k.version(); err == nil && v.Group == group && !r.revoked(v.Signed) {
+			list = append(list, v)
+		}
+	}
+	return list
 }
 
 // Confirm judges again what an unconfirmed clock has let in, once the time is
@@ -323,7 +332,7 @@ func (r *Rules) admits(v policy.Version) error {
 	}
 	for _, k := range r.known.Versions {
 		o, err := k.version()
-		if err == nil && o.Group == v.Group && o.Source >= v.Source && o.Sequence > v.Sequence && !r.revoked(o.Signed) {
+		if err == nil && o.Group == v.Group && (o.Source > v.Source && o.Sequence > v.Sequence || o.Source == v.Source && o.Replaces(v)) && !r.revoked(o.Signed) {
 			return fmt.Errorf("version %d, this is %d: %w", o.Sequence, v.Sequence, ErrConfigOlder)
 		}
 	}
@@ -398,6 +407,9 @@ func (r *Rules) Warnings(now time.Time) (codes []string) {
 	for _, g := range st.Groups {
 		if len(g.Against) > 0 {
 			codes = append(codes, "config_conflict")
+		}
+		if g.Merged && r.home.IsAdmin() {
+			codes = append(codes, "config_merged")
 		}
 		if pastDays(g.Expires, now) > 0 {
 			codes = append(codes, "config_past_date")

@@ -43,13 +43,16 @@ type Version struct {
 
 // A Group is the policy of one group as it is in force.
 type Group struct {
-	Version        // the one in force; of two that contradict each other, one of them
+	Version        // the one in force; of several, the signed form of one and the merged content of all
 	Seen    uint64 // the highest sequence that has been seen of this group
 	// Against are the hashes of the versions that claim the same sequence and
 	// differ, if one admin has signed two of them; the stricter value of each field is
-	// in force then. It is so too where admins decided apart, which is no fault.
+	// in force then.
 	Against [][32]byte
-	// Disputed are the members whom only some of those versions list.
+	// Merged: admins changed it without knowing of each other's change, which is no fault.
+	Merged bool
+	// Disputed are the members of whom the versions do not tell whether one admin has
+	// added them or another has removed them.
 	Disputed []identity.UserID
 	// ReaderIgnored: a limited version names another archive user than the one in force.
 	ReaderIgnored bool
@@ -70,8 +73,8 @@ type State struct {
 const Unknown = "?"
 
 // Judge works out what is in force: of each group the versions that were not
-// withdrawn; of these the highest source; of these the highest sequence. The
-// order of the versions does not matter.
+// withdrawn; of these the highest source; of these all that no other replaces,
+// merged. The order of the versions does not matter.
 func Judge(versions []Version) State {
 	st := State{Withdrawn: map[string]uint64{}}
 	byGroup := map[string][]Version{}
@@ -83,7 +86,7 @@ func Judge(versions []Version) State {
 		if withdrawn > 0 {
 			st.Withdrawn[name] = withdrawn
 		}
-		if g.Sequence > 0 {
+		if !g.Withdrawn {
 			st.Groups = append(st.Groups, g)
 		}
 	}
@@ -111,78 +114,57 @@ func without(list []Version, drop func(Version) bool) []Version {
 	return slices.DeleteFunc(slices.Clone(list), drop)
 }
 
-// inForce judges the versions of one group. g is zero if none counts.
+// inForce judges the versions of one group. g.Withdrawn is set if only withdrawals count.
 func inForce(list []Version) (g Group, withdrawn uint64) {
+	if len(list) == 0 {
+		return g, 0
+	}
 	var seen uint64
 	for _, v := range list {
 		if seen = max(seen, v.Sequence); v.Withdrawn {
 			withdrawn = max(withdrawn, v.Sequence)
 		}
 	}
-	var best []Version
-	for _, v := range list {
-		switch c := compare(best, v); {
-		case v.Sequence <= withdrawn:
-		case c < 0:
-			best = []Version{v}
-		case c == 0:
-			best = append(best, v)
-		}
-	}
-	if best == nil {
-		return g, withdrawn
-	}
-	for _, v := range list { // one number stands for one thing, whatever the way
-		if v.Sequence == best[0].Sequence && v.Source < best[0].Source && !v.Withdrawn {
-			best = append(best, v)
-		}
-	}
-	return merge(best, seen), withdrawn
-}
-
-// compare orders what stands against a version: below 0 means that it wins.
-func compare(list []Version, v Version) int {
-	if len(list) == 0 {
-		return -1
-	}
-	return cmp.Or(cmp.Compare(list[0].Source, v.Source), cmp.Compare(list[0].Sequence, v.Sequence))
-}
-
-// merge makes one of the versions that claim one place. Normally there is one;
-// of several the stricter value of each field holds: who is in any of them is
-// a member, what any forbids is forbidden, and nobody reads along whom not all
-// name. A room that any names goes on.
-func merge(list []Version, seen uint64) Group {
-	slices.SortFunc(list, func(a, b Version) int {
-		x, y := a.Signed.Hash(), b.Signed.Hash()
-		return cmp.Or(cmp.Compare(b.Source, a.Source), slices.Compare(x[:], y[:]))
+	ends := without(list, func(v Version) bool { return !v.Withdrawn })
+	standing := without(list, func(v Version) bool {
+		return v.Withdrawn || slices.ContainsFunc(ends, func(end Version) bool { return end.withdraws(v) })
 	})
-	g := Group{Version: list[0], Seen: seen}
-	for _, v := range list[1:] {
-		h := v.Signed.Hash()
-		if h == list[0].Signed.Hash() || slices.Contains(g.Against, h) {
-			g.Unverified = g.Unverified && v.Unverified
-			continue
-		}
-		g.Against = append(g.Against, h)
-		g.Switches = g.Switches.Stricter(v.Switches)
-		g.Members = append(slices.Clone(g.Members), v.Members...)
-		g.keepCommonReader(v.Config)
-		g.Clear, g.KeepTracks = clearOfBoth(g.Config, v.Config), min(g.KeepTracks, v.KeepTracks)
-		g.Rooms, g.NetworkRooms = titles(g.Rooms, v.Rooms), titles(g.NetworkRooms, v.NetworkRooms)
-		g.Later = g.Later || v.Later
+	var source Source
+	for _, v := range standing {
+		source = max(source, v.Source)
 	}
-	if !doubleTongued(list) {
-		g.Against = nil
+	best := without(standing, func(v Version) bool { return v.Source < source })
+	if len(best) == 0 || source == FromMesh {
+		best = append(best, ends...)
 	}
-	slices.SortFunc(g.Members, identity.UserID.Compare)
-	g.Members = slices.Compact(g.Members)
-	for _, m := range g.Members {
-		if slices.ContainsFunc(list, func(v Version) bool { return !v.lists(m) }) {
-			g.Disputed = append(g.Disputed, m)
+	heads := without(best, func(v Version) bool {
+		return slices.ContainsFunc(best, func(other Version) bool { return other.Replaces(v) })
+	})
+	top := slices.MaxFunc(heads, func(a, b Version) int { return cmp.Compare(a.Sequence, b.Sequence) }).Sequence
+	for _, v := range standing { // one number stands for one thing, whatever the way
+		if v.Sequence == top && v.Source < source {
+			heads = append(heads, v)
 		}
 	}
-	return g
+	g = merge(heads)
+	g.Sequence, g.Seen = top, seen
+	return g, withdrawn
+}
+
+// Replaces reports whether v has a higher number than another version of its group, and
+// its issuer knew of that one. A version without a history is taken to know all.
+func (v Version) Replaces(other Version) bool {
+	return v.Sequence > other.Sequence && v.covers(other)
+}
+
+func (v Version) covers(other Version) bool {
+	return v.history == nil || v.Signed.Issuer == other.Signed.Issuer || v.saw(other.Signed.Issuer, other.Sequence)
+}
+
+// withdraws is Replaces for a withdrawal. It also ends the links and files that its issuer
+// did not know: a leaked one may have been applied nowhere yet.
+func (v Version) withdraws(other Version) bool {
+	return v.Sequence >= other.Sequence && (!other.Pushed || v.covers(other))
 }
 
 // doubleTongued reports whether one admin has signed two different ones of the versions.

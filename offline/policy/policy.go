@@ -13,6 +13,7 @@
 //	7  clear      those of these titles whose rooms may leave the network unencrypted, ascending
 //	8  tracks     hours for which the members' tracks are kept; absent: no longer than their positions
 //	9  reader key the user key that the reader must have, 32 bytes; absent: any
+//	10 history    the edits that this version includes, see edit; absent: it replaces all lower numbers
 //
 // Keys that are not known here are skipped and noticed: a later version may
 // forbid more, and what is known is enforced all the same.
@@ -23,6 +24,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -84,6 +86,8 @@ type Config struct {
 	// Later is set by Read: a later program has written more than is known
 	// here, which cannot be enforced.
 	Later bool
+
+	history []edit // see Follow
 }
 
 type body struct {
@@ -96,10 +100,11 @@ type body struct {
 	Clear      []string       `cbor:"7,keyasint,omitempty"`
 	Tracks     uint64         `cbor:"8,keyasint,omitempty"`
 	ReaderKey  []byte         `cbor:"9,keyasint,omitempty"`
+	History    []edit         `cbor:"10,keyasint,omitempty"`
 }
 
 // knownKeys is the highest key of a body that is known here.
-const knownKeys = 9
+const knownKeys = 10
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -111,6 +116,7 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 		return identity.SignedConfig{}, fmt.Errorf("policy: sign: %w", err)
 	}
 	b := body{Switches: c.Switches.encode(), Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear, Tracks: uint64(c.KeepTracks / time.Hour)}
+	b.History = c.history
 	for _, m := range c.Members {
 		b.Members = append(b.Members, m[:]...)
 	}
@@ -182,7 +188,7 @@ func (c *Config) readBody(raw []byte) error {
 	if n := copy(c.ReaderKey[:], b.ReaderKey); len(b.ReaderKey) > 0 && (len(b.ReaderKey) != n || n != len(c.ReaderKey) || !c.Pinned()) {
 		return fmt.Errorf("the archive user's key: %w", ErrMalformed)
 	}
-	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear = b.Withdrawn, b.Rooms, b.OfAll, b.Clear
+	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear, c.history = b.Withdrawn, b.Rooms, b.OfAll, b.Clear, b.History
 	c.KeepTracks = time.Duration(min(b.Tracks, uint64(MaxKeepTracks/time.Hour))) * time.Hour
 	if c.Later {
 		return nil // only the program that wrote it knows its one form
@@ -232,7 +238,7 @@ func (c Config) check() error {
 			return fmt.Errorf("members out of order: %w", ErrMalformed)
 		}
 	}
-	if err := c.checkSwitches(); err != nil {
+	if err := cmp.Or(c.checkSwitches(), c.checkHistory()); err != nil {
 		return err
 	}
 	if err := c.checkRooms(); err != nil || c.Pushed {

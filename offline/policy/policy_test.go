@@ -331,6 +331,8 @@ func FuzzRead(f *testing.F) {
 	pinned := convoy()
 	pinned.ReaderKey = adminB.Public()
 	f.Add(sign(f, pinned, adminA).Raw())
+	pinned.Follow([]Version{version(f, FromMesh, adminB, group(2, Allowed, user(3)))}, adminA.Public().ID())
+	f.Add(sign(f, pinned, adminA).Raw())
 	f.Add(sign(f, Config{Group: Default, Sequence: 1, Pushed: true, NotBefore: epoch, Switches: Allowed}, adminA).Raw())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := identity.ParseConfig(b)
@@ -357,7 +359,11 @@ func FuzzRead(f *testing.F) {
 		if err != nil || !bytes.Equal(again.Body, s.Body) {
 			t.Fatalf("reads as %+v, which is written differently: %v", c, err)
 		}
-		Judge([]Version{{Config: c, Signed: s, Source: FromLink}}).Policy(user(1))
+		known := []Version{{Config: c, Signed: s, Source: FromLink}, version(t, FromLink, adminB, Config{Group: c.Group, Sequence: c.Sequence})}
+		Judge(known).Policy(user(1))
+		if c.Follow(known, adminA.Public().ID()); c.checkHistory() != nil {
+			t.Fatalf("no version can follow %+v", c)
+		}
 	})
 }
 

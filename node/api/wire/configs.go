@@ -65,6 +65,7 @@ type Config struct {
 	Members    []ConfigUser `json:"members,omitempty"`
 	Seen       uint64       `json:"seen"` // the highest number seen
 	Conflict   bool         `json:"conflict,omitempty"`
+	Merged     bool         `json:"merged,omitempty"`
 	Unverified bool         `json:"unverified,omitempty"`
 	Later      bool         `json:"later,omitempty"`
 	Compliance string       `json:"compliance,omitempty"` // who archives

@@ -8,6 +8,7 @@ var knownWarnings = []struct{ Code, Message, Hint string }{
 	{"clock_behind", "this node's clock is behind a time that an admin has signed", "set the clock; until then no certificates are issued here, and nothing expires early"},
 	{"clock_unconfirmed", "nothing has confirmed this node's clock since it started", "nothing is lost; connect GPS or NTP, or compare the clock by hand"},
 	{"config_conflict", "two versions of a group's policy carry one number and differ; the stricter value of each field is in force", "ask the admins whether both are theirs; outrider policy list shows which"},
+	{"config_merged", "admins changed a group's policy concurrently; the changes were merged, and removals and stricter values won", "check it with outrider policy list, then confirm it with outrider policy set GROUP"},
 	{"config_past_date", "a security group's active policy has expired", "it stays in force; ask the admin for a newer one (outrider policy list)"},
 	{"config_unverified", "a policy was applied while the clock was not confirmed; its dates are judged again when it is", "connect GPS or NTP"},
 	{"device_ends", "a user's device certificate expires within 30 days", "the user logs in on this node once"},

@@ -222,6 +222,8 @@ export default {
   'warn.clock_unconfirmed.todo': 'Nothing is lost. Connect GPS or NTP to the node, or compare its clock by hand.',
   'warn.config_conflict': 'Two versions of a group’s policy carry one number and differ. The stricter value of each is in force.',
   'warn.config_conflict.todo': 'Ask the admins whether both are theirs.',
+  'warn.config_merged': 'Admins changed a group’s policy concurrently. The changes were merged; removals and stricter values won.',
+  'warn.config_merged.todo': 'Check the policy, then confirm it: outrider policy set GROUP',
   'warn.config_past_date': 'An active policy has expired.',
   'warn.config_past_date.todo': 'It stays in force. Ask an admin for a newer one.',
   'warn.config_unverified': 'A policy was applied while the clock was not confirmed.',
