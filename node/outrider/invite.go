@@ -185,9 +185,9 @@ func (v *inviter) foresee(ctx context.Context) error {
 		}
 		switch {
 		case seen.Like != "":
-			v.tell("group %s is new and allows everything; did you mean %s?", g, seen.Like)
+			v.tell("group %s is new and starts with the options of default; did you mean %s?", g, seen.Like)
 		case seen.New:
-			v.tell("group %s is new and allows everything", g)
+			v.tell("group %s is new and starts with the options of default", g)
 		}
 	}
 	return nil

@@ -63,7 +63,7 @@ code) and its password; --out writes it to a file. It takes effect on each node
 where someone runs "outrider policy apply".
 
 The group "default" is everyone who is in no other. Options that you omit keep
-their previous values; a new group allows everything.
+their previous values; a new group starts with those of "default".
 
   --files off      files and voice notes cannot be sent or opened
   --location off   positions are neither shared nor shown

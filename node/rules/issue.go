@@ -226,6 +226,10 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, from []policy.Versio
 			inherit(&c, prev.Config)
 			c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(id identity.UserID) bool { return slices.Contains(prev.Disputed, id) })
 		}
+	} else if rest := policy.Base(d.versions(issued, policy.Default)); rest.Sequence > 0 {
+		// Its members leave default, and must not lose its restrictions by that.
+		c.Switches, c.KeepTracks = rest.Switches, rest.KeepTracks
+		c.Switches.Tag = "" // that of default holds for a group without one
 	}
 	if q.Back != nil {
 		old, err := earlier(issued, q.Group, *q.Back, highest)

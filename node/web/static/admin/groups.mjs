@@ -103,7 +103,9 @@ function groupScreen(group) {
     fixed ??= await Promise.all([get('/network/people'), get('/configs/switches')]);
     const [policy, issued] = await Promise.all([get('/policy'), get('/configs')]);
     const its = (/** @type {Config[]} */ list) => list.filter((c) => c.group === group);
-    return { now: its(policy.configs)[0] ?? { group, sequence: 0 }, versions: its(issued.issued) };
+    // A new group starts with the options of default, except its tag.
+    const inherited = Object.entries(policy.configs.find((/** @type {Config} */ c) => c.group === EVERYBODY)?.settings ?? {}).filter(([name]) => name !== 'tag');
+    return { now: its(policy.configs)[0] ?? { group, sequence: 0, settings: Object.fromEntries(inherited) }, versions: its(issued.issued) };
   };
   return screen(title(group), live(load, ({ now, versions }) => [editor(now, fixed[1].switches, fixed[0].people), history(now, fixed[1].switches, versions)]).el);
 }
