@@ -164,6 +164,15 @@ func TestLinkUsedTwice(t *testing.T) {
 		t.Errorf("alice reads %q of a frozen user", got)
 	}
 
+	toBob := s.admin.send(link.User, "for the real one")
+	var waits struct {
+		State      string
+		ReasonCode string `json:"reason_code"`
+	}
+	if err := s.admin.do("GET", "/v1/messages/"+toBob.ID, nil, &waits); err != nil || waits.State != "waiting-for-keys" || waits.ReasonCode != "recipient_frozen" {
+		t.Errorf("a message to a frozen user: %+v, %v", waits, err)
+	}
+
 	// Nobody is confirmed by guessing.
 	if err := s.post("renew", map[string]string{}); err != nil {
 		t.Fatal(err)
@@ -183,8 +192,12 @@ func TestLinkUsedTwice(t *testing.T) {
 	s.admin.awaitLink(mallory.ID(), false)
 	s.admin.awaitLink(bob.ID(), true)
 	b.awaitState(frozen[0].ID, "delivered")
-	if got := s.admin.texts(); len(got) != 1 || got[0] != "from the real one, frozen" {
+	s.admin.awaitState(toBob.ID, "delivered")
+	if got := slices.Sorted(slices.Values(s.admin.texts())); !slices.Equal(got, []string{"for the real one", "from the real one, frozen"}) {
 		t.Errorf("alice reads %q", got)
+	}
+	if got := m.texts(); !slices.Equal(got, []string{"from the thief, frozen"}) {
+		t.Errorf("the thief reads %q", got)
 	}
 	down(t, s.admin, b, m)
 }

@@ -47,7 +47,12 @@ func chatUser(u roster.User) chat.User {
 	return chat.User{ID: u.ID, Name: u.Name, Key: u.Key, Frozen: u.Frozen, Ended: u.Ended, Guest: u.Roles&identity.RoleGuest != 0}
 }
 
+// Devices are those to encrypt for. A frozen user has none: nobody knows yet which of
+// those who used the join link is meant.
 func (p people) Devices(id identity.UserID) []chat.Device {
+	if len(p.Conflicts(id)) > 0 {
+		return nil
+	}
 	var out []chat.Device
 	for _, d := range p.Roster.Devices(id) {
 		if !p.unpinned(d) {

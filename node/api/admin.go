@@ -66,7 +66,7 @@ type Enrolment struct {
 const (
 	EnrolmentUnused   = "unused"
 	EnrolmentWaiting  = "waiting"
-	EnrolmentConflict = "conflict" // used more than once: the users may only receive
+	EnrolmentConflict = "conflict" // used more than once: the users neither send nor receive
 )
 
 // An Ending is a certificate that ends soon, or has ended, and why it does not

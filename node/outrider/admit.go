@@ -18,7 +18,7 @@ link is used, the admin's node confirms the user and their node, which closes
 the link. It also renews certificates that have expired or expire within 60
 days. Use admit to confirm a user early, refuse one or resolve a conflict.
 
-If a join link is used twice, its users are frozen: they receive messages, but
+If a join link is used twice, its users are frozen: messages to them wait, and
 what they send is rejected. Run "outrider admit list" on the real user's node to
 see which key and node are theirs.`,
 		Example: "  outrider admit list\n  outrider admit accept bravo",

@@ -287,7 +287,7 @@ func (a *app) sent(m wire.Message) {
 	case "underway": // the usual case, whose hint is "nothing to do"
 		a.printf("  stored on this node; it is delivered automatically\n")
 		return
-	case "unknown_id", "no_keys", "no_archive_keys", "no_contact": // their hints refer to the reason
+	case "unknown_id", "no_keys", "no_archive_keys", "recipient_frozen", "no_contact": // their hints refer to the reason
 		a.printf("  %s\n", clean(m.Reason))
 	}
 	if m.Hint != "" {

@@ -42,8 +42,8 @@ type User struct {
 	Generation  uint32
 	Roles       identity.Role
 	Provisional bool // an admin has not confirmed the enrolment yet
-	// Frozen: one ticket was redeemed twice. Until an admin decides, the user
-	// may receive and what it sends must not be accepted.
+	// Frozen: one ticket was redeemed twice. Until an admin decides, nothing
+	// must be encrypted for the user, and what it sends must not be accepted.
 	Frozen bool
 	Until  time.Time // when the certificate ends
 	// Ended: its time is over and it waits for its renewal. The name stays

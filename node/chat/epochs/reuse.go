@@ -26,7 +26,7 @@ func (ep *Epochs) fits(info envelope.EpochInfo, members []envelope.Member, other
 	for _, m := range info.Members {
 		if lacking[m] {
 			delete(lacking, m)
-		} else if d, ok := ep.Cfg.Roster.Device(m.Device); !ok || d.User != m.User || m.Flags != 0 || !slices.Contains(others, m.User) {
+		} else if m.Flags != 0 || !slices.Contains(others, m.User) || !slices.ContainsFunc(ep.Cfg.Roster.Devices(m.User), func(d chat.Device) bool { return d.ID == m.Device }) {
 			return false
 		}
 	}

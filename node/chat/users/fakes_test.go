@@ -548,7 +548,7 @@ func (r roster) Devices(id identity.UserID) (out []chat.Device) {
 	r.n.w.mu.Lock()
 	defer r.n.w.mu.Unlock()
 	u := r.n.w.users[id]
-	if !r.see(u) || u.ended {
+	if !r.see(u) || u.ended || u.frozen {
 		return nil
 	}
 	for _, d := range u.devices {

@@ -96,6 +96,10 @@ func (vw *views) reason(r *history.Record, m chat.Message) chat.Reason {
 			return chat.Reason{Code: "no_archive_keys", Text: "this network is archived, and the keys of its archive have not arrived at this node",
 				Hint: "they come automatically with the next contact that has them; the message is then sent automatically"}
 		}
+		if u, _ := vw.Cfg.Roster.User(r.To().User()); u.Frozen {
+			return chat.Reason{Code: "recipient_frozen", Text: "the join link of " + name + " was used twice: nothing is sent until an admin decides who that is",
+				Hint: "ask an admin; it is then sent automatically"}
+		}
 		if u := r.To().User(); !u.IsZero() && vw.people.Unknown(u) {
 			return chat.Reason{Code: "unknown_id", Text: "nobody with the identifier " + u.String() + " is known at this node",
 				Hint: "compare it with theirs: if it is right, the message is sent automatically once their keys have arrived, else recall it"}

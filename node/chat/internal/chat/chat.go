@@ -114,7 +114,7 @@ type Person struct {
 	Fingerprint string // of the key, to be compared by voice
 	Verified    bool   // the user compared it
 	KeyChanged  bool   // it is not the one the user knew
-	Frozen      bool   // may receive; what it sends is not accepted
+	Frozen      bool   // is sent nothing, and what it sends is not accepted
 	Archive     bool   // a reader of the archive: gets a copy of everything, and is written to by nobody
 	Guest, Bot  bool
 	Tag         string // of the security group: see policy.ReadTag

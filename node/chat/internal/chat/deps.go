@@ -257,7 +257,7 @@ type User struct {
 	ID     identity.UserID
 	Name   string // from the profile, empty before it arrived
 	Key    identity.PublicKey
-	Frozen bool // may receive; what it sends must not be accepted
+	Frozen bool // has no Devices; what it sends must not be accepted
 	Ended  bool // the certificate's time is over
 	Guest  bool
 }

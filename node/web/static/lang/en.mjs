@@ -276,6 +276,8 @@ export default {
   'hint.not_opened': 'Nothing needs to be done: it opens when {name} logs in.',
   'reason.restored': 'It was restored from a backup and may have been read since.',
   'hint.restored': "It is shown when its sender's node says that it was not, or after a day.",
+  'reason.recipient_frozen': 'The join link of {name} was used twice: nothing is sent until an admin decides who that is.',
+  'hint.recipient_frozen': 'Ask an admin; it is then sent automatically.',
   'reason.frozen': 'Your join link was used twice: until an admin decides, nobody accepts what you send.',
   'hint.frozen': 'Ask an admin; it is then sent automatically.',
   'reason.revoked': 'The certificates of {name} were revoked.',
