@@ -78,6 +78,7 @@ type Feed struct {
 	Node   Node
 	TLS    *tls.Config // of the bridge: it asks for a client certificate
 	Dir    string      // where paths begin
+	Pins   string      // the folder for the keys of servers; empty: Dir
 	Losses *stream.Losses
 	Log    *slog.Logger
 

@@ -52,7 +52,7 @@ func TestSpecs(t *testing.T) {
 }
 
 func FuzzSpec(f *testing.F) {
-	f.Add("server://hq:8089?name=a&group=G&cert=c&trust=t&out=true&rate=3")
+	f.Add("server://hq:8089?name=a&group=G&cert=c&trust=t&out=true&rate=3&pin=" + strings.Repeat("aB", 32))
 	f.Fuzz(func(t *testing.T, entry string) {
 		if s, err := Parse(entry); err == nil && (s.Rate < 1 || s.Name == "" || s.Out && s.Listen.IsValid()) {
 			t.Errorf("%+v", s)

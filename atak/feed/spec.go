@@ -50,10 +50,12 @@ type Spec struct {
 	Out  bool         // what is said in the group leaves
 
 	Cert, Trust, PasswordFile string // server: PKCS#12 or PEM
+	Pin                       string // server: SHA-256 of its public key, in hexadecimal; empty: that of the first connection
 }
 
 var (
 	isName      = regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,31}$`).MatchString
+	isPin       = regexp.MustCompile(`^[0-9a-f]{64}$`).MatchString
 	isInterface = regexp.MustCompile(`^[A-Za-z0-9._-]{1,15}$`).MatchString
 )
 
@@ -118,7 +120,7 @@ func (s *Spec) place(where string) (keys []string, err error) {
 		if s.Remote = where; s.Way == PlainServer {
 			return []string{"out"}, nil
 		}
-		return []string{"out", "cert", "trust", "password_file"}, nil
+		return []string{"out", "cert", "trust", "password_file", "pin"}, nil
 	}
 	return nil, errors.New("it begins with tls://, tcp://, udp://, multicast://, server:// or server-tcp://")
 }
@@ -139,6 +141,10 @@ func (s *Spec) set(key, value string) (err error) {
 	case "from":
 		if s.From, err = netip.ParsePrefix(value); err != nil {
 			return errors.New("addresses such as 192.168.7.0/24 or 192.168.7.9/32")
+		}
+	case "pin":
+		if s.Pin = strings.ToLower(value); !isPin(s.Pin) {
+			return errors.New("the SHA-256 of the server's public key, as 64 hexadecimal digits")
 		}
 	case "out":
 		if s.Out = value == "true"; !s.Out && value != "false" {

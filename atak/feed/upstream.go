@@ -105,15 +105,28 @@ func (f *Feed) dial(ctx context.Context) (net.Conn, error) {
 	if f.Way == PlainServer {
 		return plain.DialContext(ctx, "tcp", f.Remote)
 	}
-	conf, err := f.clientTLS()
+	pin, err := f.pin()
 	if err != nil {
 		return nil, err
 	}
-	return (&tls.Dialer{NetDialer: plain, Config: conf}).DialContext(ctx, "tcp", f.Remote)
+	conf, err := f.clientTLS(pin)
+	if err != nil {
+		return nil, err
+	}
+	conn, err := (&tls.Dialer{NetDialer: plain, Config: conf}).DialContext(ctx, "tcp", f.Remote)
+	if err != nil || pin != "" {
+		return conn, err
+	}
+	// Only the finished handshake proves that the server has the key of its certificate.
+	if err := f.keepPin(pinOf(conn.(*tls.Conn).ConnectionState().PeerCertificates[0])); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // clientTLS reads the files anew, so that they can be renewed under a node that runs.
-func (f *Feed) clientTLS() (*tls.Config, error) {
+func (f *Feed) clientTLS(pin string) (*tls.Config, error) {
 	var failed error
 	read := func(path string) []byte {
 		if !filepath.IsAbs(path) {
@@ -142,15 +155,20 @@ func (f *Feed) clientTLS() (*tls.Config, error) {
 		MinVersion:           tls.VersionTLS12,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert, nil },
 		// TAK servers are seldom named in their certificates as they are reached. As ATAK
-		// does, the chain is checked and the name is not.
+		// does, the chain is checked and the name is not. The pin tells the server from its clients.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			between := x509.NewCertPool()
 			for _, c := range s.PeerCertificates[1:] {
 				between.AddCert(c)
 			}
-			_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between})
-			return err
+			if _, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between}); err != nil {
+				return err
+			}
+			if shown := pinOf(s.PeerCertificates[0]); pin != "" && shown != pin && (f.Pin != "" || !onlyForServers(s.PeerCertificates[0])) {
+				return fmt.Errorf("%w; if its admin confirms the new key, set pin=%s on the feed", errOtherKey, shown)
+			}
+			return nil
 		},
 	}, nil
 }

@@ -12,7 +12,7 @@ import (
 
 func (d Deps) feeds() (out []*feed.Feed) {
 	for _, spec := range d.Settings.Feeds() {
-		out = append(out, &feed.Feed{Spec: spec, Dir: filepath.Dir(d.Folder)})
+		out = append(out, &feed.Feed{Spec: spec, Dir: filepath.Dir(d.Folder), Pins: d.Folder})
 	}
 	return out
 }

@@ -1,0 +1,63 @@
+package feed
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"outrider/store/keep"
+)
+
+// Some TAK servers give their clients certificates without an extended key usage, which
+// are valid for a server too. So a feed pins its server's key.
+
+var errOtherKey = errors.New("the server's key is not the pinned one")
+
+func pinOf(c *x509.Certificate) string {
+	sum := sha256.Sum256(c.RawSubjectPublicKeyInfo)
+	return hex.EncodeToString(sum[:])
+}
+
+// onlyForServers tells a certificate that no client can have been given. It may differ from
+// a pin that was learnt: an Outrider bridge makes a new key at every start.
+func onlyForServers(c *x509.Certificate) bool {
+	return slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth})
+}
+
+// pinFile is named after the server's address, so a feed that is pointed elsewhere pins anew.
+func (f *Feed) pinFile() string {
+	sum := sha256.Sum256([]byte(f.Remote))
+	return filepath.Join(cmp.Or(f.Pins, f.Dir), fmt.Sprintf("server-%x.pin", sum[:8]))
+}
+
+// pin returns the key that the server must have; empty before the first connection.
+func (f *Feed) pin() (string, error) {
+	if f.Pin != "" {
+		return f.Pin, nil
+	}
+	raw, err := os.ReadFile(f.pinFile())
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	pin := strings.TrimSpace(string(raw))
+	if err == nil && !isPin(pin) {
+		err = fmt.Errorf("%s is corrupt; set pin= on the feed, or delete the file to trust the next server", f.pinFile())
+	}
+	return pin, err
+}
+
+func (f *Feed) keepPin(pin string) error {
+	if err := keep.Replace(f.pinFile(), []byte(pin+"\n")); err != nil {
+		return fmt.Errorf("save the server's key: %w", err)
+	}
+	f.Log.Info("atak: a feed has pinned its server's key", "feed", f.Name, "pin", pin)
+	return nil
+}
