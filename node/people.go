@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/rules"
 	"outrider/offline/roster"
 )
 
@@ -16,6 +17,7 @@ import (
 type people struct {
 	*roster.Roster
 	submit func(ctx context.Context, payload []byte, urgent bool) error
+	rules  *rules.Rules // nil for another network's roster
 }
 
 var _ chat.Roster = people{}
@@ -45,12 +47,25 @@ func chatUser(u roster.User) chat.User {
 	return chat.User{ID: u.ID, Name: u.Name, Key: u.Key, Frozen: u.Frozen, Ended: u.Ended, Guest: u.Roles&identity.RoleGuest != 0}
 }
 
+// Devices are those to encrypt for. A frozen user has none: nobody knows yet which of
+// those who used the join link is meant.
 func (p people) Devices(id identity.UserID) []chat.Device {
+	if len(p.Conflicts(id)) > 0 {
+		return nil
+	}
 	var out []chat.Device
 	for _, d := range p.Roster.Devices(id) {
-		out = append(out, chatDevice(d))
+		if !p.unpinned(d) {
+			out = append(out, chatDevice(d))
+		}
 	}
 	return out
+}
+
+// unpinned tells a device of an archive user under another key than the policy pins.
+// Chat is not told of it, so nothing is encrypted for it.
+func (p people) unpinned(d roster.Device) bool {
+	return p.rules != nil && p.rules.State().PinsOtherKey(d.User, d.Chain.Parents().Leaf().Key)
 }
 
 func (p people) Device(id identity.DeviceID) (chat.Device, bool) {

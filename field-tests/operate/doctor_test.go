@@ -268,9 +268,9 @@ func turnedAway(id string, version uint16) func(t *testing.T) {
 var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-unsynchronised", "memory-low", "page-certificate-expired", "page-certificate-address", "page-silent",
 	"atak-silent", "position-silent", "peers-silent", "swap-open",
 	"channel-full", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "dials-failing", "mtu-black-hole",
-	"core-pin", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-behind",
+	"core-pin", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
-	"archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
+	"archive-unpinned", "archive-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
 
 func TestA20EveryFaultIsNamedWithItsCure(t *testing.T) {
 	for _, k := range doctor.Kinds {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/offline/policy"
 	"outrider/offline/roster"
 	"outrider/offline/typed"
 )
@@ -208,10 +210,30 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 		if config.NotBefore.After(now) { // a wrong date must not become this admin's claim
 			config.NotBefore = now.Truncate(time.Minute)
 		}
-		if config, err = config.Sign(network, a.Key); err != nil {
+		if config, err = c.reissue(config, a); errors.Is(err, policy.ErrMalformed) {
+			continue // it is in force nowhere, or cannot be one version
+		} else if err != nil {
 			return nil, err
 		}
 		objects = append(objects, roster.Config(config))
 	}
 	return objects, nil
+}
+
+// reissue signs, under the number of a removed admin's version, the policy that is in
+// force. A plain copy would replace a's own concurrent changes, and would give effect to an
+// archive user whom a limited admin has named.
+func (c Council) reissue(kept identity.SignedConfig, a home.Signer) (identity.SignedConfig, error) {
+	var known []policy.Version
+	for _, o := range c.Roster.Configs() {
+		if v, err := policy.Read(o.Config); err == nil && v.Group == kept.Scope {
+			known = append(known, policy.Version{Config: v, Signed: o.Config, Limited: o.Chain.Leaf().Roles&identity.RoleAdmin != identity.RoleAdmin})
+		}
+	}
+	base := policy.Base(known)
+	next := base.Config
+	next.Sequence, next.NotBefore = kept.Sequence, kept.NotBefore
+	next.Members = slices.DeleteFunc(slices.Clone(next.Members), func(id identity.UserID) bool { return slices.Contains(base.Disputed, id) })
+	next.Follow(known, a.Key.Public().ID())
+	return next.Sign(c.Roster.Root().ID(), a.Key)
 }

@@ -16,7 +16,10 @@ import (
 
 // inherit lets c say what another version says.
 func inherit(c *policy.Config, from policy.Config) {
-	c.Switches, c.Members, c.Compliance = from.Switches, from.Members, from.Compliance
+	if c.Compliance != from.Compliance { // going back to a version does not bring back a replaced key
+		c.Compliance, c.ReaderKey = from.Compliance, from.ReaderKey
+	}
+	c.Switches, c.Members = from.Switches, from.Members
 	c.Rooms, c.NetworkRooms, c.Clear, c.KeepTracks = from.Rooms, from.NetworkRooms, from.Clear, from.KeepTracks
 }
 
@@ -88,7 +91,8 @@ func (d Desk) foresee(c policy.Config) (out api.Foreseen, err error) {
 		return out, err
 	}
 	before := d.Rules.State()
-	prev, known, _ := d.previous(issued, c.Group)
+	prev := policy.Base(d.versions(issued, c.Group))
+	known := prev.Sequence > 0 && !prev.Withdrawn
 	if known && prev.Pushed { // it may not have been round the mesh yet
 		before = replaced(before, prev.Config)
 	}

@@ -148,7 +148,7 @@ func (d Desk) outcome(v policy.Version, k kept) (out api.OpenedConfig, err error
 	before, after := d.Rules.with(k)
 	for _, g := range after.Groups {
 		if g.Group == v.Group {
-			out.InForce = g.Source == v.Source && g.Sequence == v.Sequence
+			out.InForce = g.Source == v.Source && (g.Sequence == v.Sequence || g.Merged)
 			out.Conflict, out.Seen = len(g.Against) > 0, g.Seen
 		}
 	}
@@ -192,7 +192,7 @@ func (d Desk) commonChanges(before, after policy.State) (lines []string) {
 			lines = append(lines, fmt.Sprintf("%s no longer archives messages", d.nameOf(id)))
 		}
 	}
-	return append(lines, roomChanges(before, after)...)
+	return slices.Concat(lines, d.keyChanges(before, after), roomChanges(before, after))
 }
 
 func (d Desk) nameOf(id identity.UserID) string {
@@ -222,7 +222,7 @@ func (d Desk) stateView(g policy.Group) api.ConfigState {
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts, NoATAK: g.Switches.NoATAK,
 		NoPreviews: g.Switches.NoPreviews, KeepDays: g.Switches.KeepDays, Rooms: g.Rooms, NetworkRooms: g.NetworkRooms, Clear: g.Clear, KeepTracks: g.KeepTracks,
-		Settings: g.Values(),
+		Settings: g.Values(), Merged: g.Merged,
 	}
 	if g.Source != 0 {
 		c.Source = g.Source.String()
@@ -294,7 +294,7 @@ func configError(err error) error {
 		return fmt.Errorf("%w: %w", api.ErrLink, err)
 	case errors.Is(err, policy.ErrWindow), errors.Is(err, policy.ErrMalformed):
 		return fmt.Errorf("%w: %w", err, chat.ErrInvalid)
-	case errors.Is(err, chat.ErrInvalid), errors.Is(err, chat.ErrNotFound), errors.Is(err, chat.ErrState):
+	case errors.Is(err, chat.ErrInvalid), errors.Is(err, chat.ErrNotFound), errors.Is(err, chat.ErrState), errors.Is(err, errReaderRole):
 		return err
 	}
 	return api.FolderError(err)

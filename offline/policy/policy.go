@@ -12,6 +12,8 @@
 //	6  rooms of all  the same for everybody of the network
 //	7  clear      those of these titles whose rooms may leave the network unencrypted, ascending
 //	8  tracks     hours for which the members' tracks are kept; absent: no longer than their positions
+//	9  reader key the user key that the reader must have, 32 bytes; absent: any
+//	10 history    the edits that this version includes, see edit; absent: it replaces all lower numbers
 //
 // Keys that are not known here are skipped and noticed: a later version may
 // forbid more, and what is known is enforced all the same.
@@ -22,6 +24,7 @@ package policy
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -70,6 +73,9 @@ type Config struct {
 	Compliance identity.UserID // archives everything; zero: nobody
 	Withdrawn  bool
 
+	// ReaderKey is the user key of Compliance. Zero, as in releases 1 and 2, stands for any.
+	ReaderKey identity.PublicKey
+
 	// Rooms and NetworkRooms are the titles of default rooms: for the members, and for everybody.
 	Rooms, NetworkRooms []string
 	// Clear are those of them whose rooms a TAK bridge may send on unsealed.
@@ -80,6 +86,8 @@ type Config struct {
 	// Later is set by Read: a later program has written more than is known
 	// here, which cannot be enforced.
 	Later bool
+
+	history []edit // see Follow
 }
 
 type body struct {
@@ -91,10 +99,12 @@ type body struct {
 	OfAll      []string       `cbor:"6,keyasint,omitempty"`
 	Clear      []string       `cbor:"7,keyasint,omitempty"`
 	Tracks     uint64         `cbor:"8,keyasint,omitempty"`
+	ReaderKey  []byte         `cbor:"9,keyasint,omitempty"`
+	History    []edit         `cbor:"10,keyasint,omitempty"`
 }
 
 // knownKeys is the highest key of a body that is known here.
-const knownKeys = 8
+const knownKeys = 10
 
 // Sign signs c as admin.
 func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (identity.SignedConfig, error) {
@@ -106,11 +116,15 @@ func (c Config) Sign(network identity.NetworkID, admin identity.PrivateKey) (ide
 		return identity.SignedConfig{}, fmt.Errorf("policy: sign: %w", err)
 	}
 	b := body{Switches: c.Switches.encode(), Withdrawn: c.Withdrawn, Rooms: c.Rooms, OfAll: c.NetworkRooms, Clear: c.Clear, Tracks: uint64(c.KeepTracks / time.Hour)}
+	b.History = c.history
 	for _, m := range c.Members {
 		b.Members = append(b.Members, m[:]...)
 	}
 	if !c.Compliance.IsZero() {
 		b.Compliance = c.Compliance[:]
+	}
+	if c.Pinned() {
+		b.ReaderKey = c.ReaderKey[:]
 	}
 	raw, err := identity.Marshal(b)
 	if err != nil {
@@ -171,7 +185,10 @@ func (c *Config) readBody(raw []byte) error {
 	}
 	c.Later = c.Later || later
 	copy(c.Compliance[:], b.Compliance)
-	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear = b.Withdrawn, b.Rooms, b.OfAll, b.Clear
+	if n := copy(c.ReaderKey[:], b.ReaderKey); len(b.ReaderKey) > 0 && (len(b.ReaderKey) != n || n != len(c.ReaderKey) || !c.Pinned()) {
+		return fmt.Errorf("the archive user's key: %w", ErrMalformed)
+	}
+	c.Withdrawn, c.Rooms, c.NetworkRooms, c.Clear, c.history = b.Withdrawn, b.Rooms, b.OfAll, b.Clear, b.History
 	c.KeepTracks = time.Duration(min(b.Tracks, uint64(MaxKeepTracks/time.Hour))) * time.Hour
 	if c.Later {
 		return nil // only the program that wrote it knows its one form
@@ -211,6 +228,8 @@ func (c Config) check() error {
 		return fmt.Errorf("%d members, a group has at most %d: %w", len(c.Members), MaxMembers, ErrMalformed)
 	case c.KeepTracks < 0 || c.KeepTracks > MaxKeepTracks || c.KeepTracks%time.Hour != 0:
 		return fmt.Errorf("tracks are kept for whole hours, and 30 days at most: %w", ErrMalformed)
+	case c.Pinned() && c.Compliance.IsZero():
+		return fmt.Errorf("an archive user's key without an archive user: %w", ErrMalformed)
 	case c.Group == Default && len(c.Members) > 0:
 		return fmt.Errorf("group %s lists no members, it has all who are in no other: %w", Default, ErrMalformed)
 	}
@@ -219,7 +238,7 @@ func (c Config) check() error {
 			return fmt.Errorf("members out of order: %w", ErrMalformed)
 		}
 	}
-	if err := c.checkSwitches(); err != nil {
+	if err := cmp.Or(c.checkSwitches(), c.checkHistory()); err != nil {
 		return err
 	}
 	if err := c.checkRooms(); err != nil || c.Pushed {
