@@ -84,6 +84,8 @@ func (n *member) confirmClock(ctx context.Context, now time.Time) error {
 
 // clockSettled wakes what was refused or put off by the date.
 func (n *member) clockSettled() {
+	n.agent.Reconsider() // what seemed expired
+	n.agent.Rejudge()
 	n.roster.Announce()
 	n.reach.WakeUp()
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
@@ -45,12 +46,21 @@ type couple struct {
 
 func newCouple(t *testing.T) *couple {
 	t.Helper()
-	s, link := newSquad(t)
+	h, alice, link := founded(t)
+	s := &squad{t: t, alice: alice, cfg: onLoopback(t)}
+	var n *Node
+	s.admin = upWith(t, h, s.cfg, func(of *Node) { n = of; byBattery(0)(of) })
 	c := &couple{squad: s, user: link.User}
 	c.bob = up(t, s.join(joinRequest(link).Link, link.Password), s.settings())
 	s.admin.awaitEnrolment(bobName, 1, 1)
 	s.admin.mustPost("/v1/network/renew", wire.AdminCall{AdminPassword: adminPassword})
 	c.talk("on the first day")
+	wait.NoError(t, "the key that renews", func() error {
+		if len(n.member.roster.Renewers()) == 0 {
+			return errors.New("it is not published")
+		}
+		return nil
+	})
 	return c
 }
 
@@ -72,7 +82,7 @@ func (c *couple) talk(text string) {
 
 // An admin pushes a policy by a clock that is two years ahead, and the admin's node
 // renews all certificates by that date.
-func TestOneFastClockStopsNobody(t *testing.T) {
+func TestOneFastClockMovesNoOther(t *testing.T) {
 	t.Parallel()
 	c := newCouple(t)
 	var n *Node
@@ -94,13 +104,13 @@ func TestOneFastClockStopsNobody(t *testing.T) {
 	c.admin.awaitWarning("clock_behind", true)
 	wantError(t, c.admin.do("POST", "/v1/clock/confirm", wire.ClockConfirmation{Now: time.Now().Add(24 * time.Hour)}, new(any)), nil, "409")
 	c.admin.confirmClock(0)
-	c.talk("after the confirmation")
+	c.admin.awaitLink(c.bob.home.ID(), true)
 
 	c.bob.confirmClock(0)
 	c.restart(byBattery(0), byBattery(0))
 	c.admin.mustPost("/v1/network/renew", wire.AdminCall{AdminPassword: adminPassword})
 	c.bob.awaitWarning("clock_disputed", false)
-	c.talk("after a restart")
+	c.admin.awaitLink(c.bob.home.ID(), true)
 	down(t, c.admin, c.bob)
 }
 
