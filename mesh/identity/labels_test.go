@@ -15,7 +15,7 @@ import (
 // writtenOut are the labels that other packages spell themselves, with the
 // folder that may.
 var writtenOut = map[string]string{
-	"bundle": "mesh/bundle", "purge": "mesh/bundle", "root": "mesh/reconcile", "announcement": "mesh/announce", "gossip-directions": "mesh/gossip", "gossip-stream": "mesh/gossip", "gossip-confirm": "mesh/gossip",
+	"bundle": "mesh/bundle", "purge": "mesh/bundle", "serial": "mesh/bundle", "root": "mesh/reconcile", "announcement": "mesh/announce", "gossip-directions": "mesh/gossip", "gossip-stream": "mesh/gossip", "gossip-confirm": "mesh/gossip",
 	"vault-page": "store/vault", "vault-anchor": "store/vault", "admin-keys": "node/admin", "service-wrap": "node/chat/internal/chat",
 	"call-commit": "media/agree", "call-secret": "media/agree", "call-sender": "media/agree", "call-code": "media/agree",
 	"topic": "media/cascade", "probe": "node/internal/radio", "backup": "offline/backup", "ledger-box": "node/uplink", "ledger-purge": "node/uplink", "core-purge": "offline/coresync",
