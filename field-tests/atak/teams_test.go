@@ -78,7 +78,7 @@ func TestTeamsAndKeptTracksWithTheNewestLibrary(t *testing.T) {
 	s.atBob("55.25", "location", "export", "--format", "geojson")
 	_, err = s.a.CLI(s.ctx, "", "recall", sent.ID)
 	s.must(err)
-	s.atBob("took it back", "--json", "inbox", "list", "alice")
+	s.atBob("the sender recalled it", "--json", "inbox", "list", "alice")
 	s.atBob("[10.5,56.25]", "location", "export", "--format", "geojson", "--since", "1h")
 	var shared struct{ Objects []struct{ In string } } // all are for everybody
 	s.must(s.a.API.Do(s.ctx, "GET", "/v1/objects", nil, &shared))
