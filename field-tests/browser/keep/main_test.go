@@ -96,9 +96,16 @@ func phone(p rig.Person, address, with string) rig.Screen {
 	s := rig.Window(p.TB, small)
 	s.Must(s.Open(address))
 	login(s, p)
+	openChat(s, with)
+	return s
+}
+
+// openChat also waits for the timeline, whose modules must be loaded before a test leaves the Wi-Fi.
+func openChat(s rig.Screen, with string) {
+	s.TB.Helper()
 	s.Must(s.OpenChat(with))
 	s.Must(s.WaitKept())
-	return s
+	s.Must(s.Wait("the timeline", `document.querySelector('#waiting')`))
 }
 
 func login(s rig.Screen, p rig.Person) {

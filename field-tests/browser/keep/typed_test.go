@@ -317,8 +317,7 @@ func TestWithoutStorage(t *testing.T) {
 	s := rig.Window(t, browser.PageOptions{Script: `IDBFactory.prototype.open = () => { throw new DOMException('', 'SecurityError'); };`})
 	s.Must(s.Open(net.URL))
 	login(s, alice)
-	s.Must(s.OpenChat("bob"))
-	s.Must(s.WaitKept())
+	openChat(s, "bob")
 	const free = `dispatchEvent(new Event('beforeunload', {cancelable: true}))`
 	net.leave()
 	write(s, "#compose", "one")
