@@ -28,9 +28,9 @@ func (n *real) until(ctx context.Context, want string, times int, args ...string
 // node has sealed it opens wraps, news and texts, and finds the members that the node shows.
 func TestStrangerInARoom(t *testing.T) {
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir()) // where the command keeps its logins
+	real := startReal(t)                     // before the deadline begins: it may have to build the program
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	real := startReal(t)
 	login := func(name string) { real.cli(userPassword+"\n", "login", name, "--password-file", "-") }
 	for _, name := range []string{"bob", "alice"} {
 		real.cli(adminPassword+"\n"+userPassword+"\n", "user", "add", name, "--here", "--admin-password-file", "-", "--password-file", "-")
