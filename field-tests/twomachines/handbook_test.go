@@ -154,7 +154,7 @@ func (r *reader) carryOut(topic, where, line string) {
 	}
 	r.known[typed] = true
 	typed = strings.NewReplacer("/media/stick", filepath.Join(r.dir, "stick"), "/srv/archive", filepath.Join(r.dir, "archive"),
-		"MESSAGE", r.message, " SENT", " "+messageID.FindString(r.said), " ID", " "+clientID.FindString(r.said)).Replace(typed)
+		"confirm 2026-11-22", "confirm $(date -u +%F)", "MESSAGE", r.message, " SENT", " "+messageID.FindString(r.said), " ID", " "+clientID.FindString(r.said)).Replace(typed)
 	typed = fmt.Sprintf("cd %s && %s", r.dir, typed)
 	r.Logf("%s, %s: %s", topic, where, line)
 	switch {
