@@ -12,7 +12,6 @@ import (
 const (
 	reviewInterval = 2 * time.Second
 	jamTime        = 8 * time.Second // a measurement that takes longer is hindered by the links
-	recheckBytes   = 1 << 10         // carried by a link, after which its interface is measured again
 )
 
 // followModes keeps channels, links, dials and gossip in line with the modes of
@@ -65,9 +64,9 @@ func (w modeWatch) opened(radios *radio.Radios) (opened bool) {
 // for another rate is made anew.
 func (r *Reach) fits(s *standing) bool {
 	radios, ip := r.d.Near.radios, crowd.Of(s.link.Info().Addr)
-	if tx, rx := s.link.Counters(); tx+rx-s.measured >= recheckBytes {
+	if tx, rx := s.link.Counters(); tx+rx > s.measured {
+		radios.Carried(ip, uint64(tx+rx-s.measured))
 		s.measured = tx + rx
-		radios.Recheck(ip)
 	}
 	mode := radios.Path(ip).Mode
 	if mode != radio.Measuring || s.trusted.IsZero() {

@@ -28,7 +28,7 @@ type standing struct {
 	carried  uint64    // when it was looked at last
 	thin     bool      // its interface was, when it began
 	trusted  time.Time // when that was last not in doubt
-	measured uint64    // carried when that was last measured
+	measured uint64    // bytes that were reported to the interface
 }
 
 // opened notes a link until the function that it returns is called.

@@ -232,6 +232,18 @@ func (r *Radios) Recheck(ip netip.Addr) {
 	})
 }
 
+// Carried counts the bytes of a link to ip. Traffic has a fast interface measured again,
+// because it would jam the channel if the rate has fallen.
+func (r *Radios) Carried(ip netip.Addr, bytes uint64) {
+	r.at(ip.Unmap(), func(s *station) {
+		if s.survey.carried += bytes; s.survey.carried >= checkBytes && s.mode == Links {
+			s.survey.carried = 0
+			s.recheck(time.Now())
+			signal(s.kick)
+		}
+	})
+}
+
 // Met says that a node has answered at ip. An interface without a verdict is probed there.
 func (r *Radios) Met(ip netip.Addr) {
 	r.at(ip.Unmap(), func(s *station) {

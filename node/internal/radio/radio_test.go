@@ -101,6 +101,24 @@ func TestChangesAreFollowed(t *testing.T) {
 	})
 }
 
+// A few texts on a LAN cause no probes, but traffic that could jam a slow channel does.
+func TestTrafficCausesAMeasurement(t *testing.T) {
+	a := &air{rate: 10e6, delay: time.Millisecond}
+	a.during(t, func(t *testing.T) {
+		a.start(3)
+		a.await("links", 5*time.Second, isFast)
+		time.Sleep(time.Minute)
+		a.set(func() { a.rate = 64_000 })
+		h := a.hosts[2]
+		h.Carried(addrOf(0), checkBytes/2)
+		if time.Sleep(time.Minute); !isFast(h) {
+			t.Error("half the bytes have caused a measurement")
+		}
+		h.Carried(addrOf(1), checkBytes/2)
+		a.await("channel", time.Minute, onChannel)
+	})
+}
+
 func TestWithoutBroadcastLinksAreSparse(t *testing.T) {
 	a := radioAt(64_000, 0)
 	a.drops = func(_, to int, dst netip.Addr) bool { return dst != addrOf(to) }

@@ -13,6 +13,7 @@ const (
 	checkPause  = 10 * time.Second       // at least, between two measurements
 	longQueue   = 1500 * time.Millisecond
 	fastCheck   = 15 * time.Minute
+	checkBytes  = 16 << 10 // on all links of an interface together; a check costs about 1 kB
 )
 
 // A survey schedules the measurements of an interface.
@@ -28,6 +29,7 @@ type survey struct {
 	changed  time.Time // the verdict
 	doubted  bool      // the fast verdict, by the measurement in progress
 	flaps    int       // thin verdicts in a row that did not last
+	carried  uint64    // bytes on links since they last caused a measurement
 }
 
 func (v *survey) firstEnd() (first time.Time) {
