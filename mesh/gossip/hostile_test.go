@@ -100,7 +100,14 @@ func TestForgedMetadata(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			x := sneak(t, a, id(8), meta)
-			wait.Until(t, "the insider has a's state", func() bool { return x.NumMembers() == 3 })
+			// Nobody gossips to the insider, so it has to pull: a state in which b was suspect for a moment tells it nothing of b.
+			wait.Within(t, wait.Limit, "the insider has a's state", func() (bool, error) {
+				if x.NumMembers() == 3 {
+					return true, nil
+				}
+				_, err := x.Join([]string{a.Addr()})
+				return x.NumMembers() == 3, err
+			})
 			b.rounds(t, 1, 2)
 			if a.knows(8) || b.knows(8) || a.book.has(id(8)) || b.book.has(id(8)) {
 				t.Fatal("an entry that its node did not sign was taken")
