@@ -90,6 +90,7 @@ func (n *member) server(d *doors) *api.Server {
 	return api.New(api.Config{
 		Hosts: d.hosts, HostAllowed: d.page.HostAllowed, OldDevice: d.page.OldDevice, Hub: n.hub, Web: d.page.WithInstall(n.page()), Log: n.log,
 		Chat: n.calls.Chat(n.unlocks.Chat(api.ChatService(n.chat))), Node: operator{n.reach, n}, Position: n.where, PageLock: n.cfg.Page.Lock(), Shut: n.unlocks.Shut, CatchUp: n.control.Await,
+		Standing: n.standing,
 		Features: []api.Feature{
 			api.ServeHealth(n.figures.Health), api.ServeBundles(n.post), api.ServeCarrier(carrier{n}), api.ServePage(d.page), api.ServeAccounts(n.accounts),
 			api.ServeCalls(n.calls), api.ServeConferences(n.calls.Conferences()), api.ServeArchive(n.recorder().Records, n.seals.Sign), api.ServeLogbook(n.logbook()),

@@ -9,6 +9,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 	"outrider/offline/deeplink"
 )
 
@@ -110,12 +111,12 @@ func goodPassword(p string, names ...string) error {
 func ServeAccounts(a Accounts) Feature {
 	return func(m *router) {
 		r := accountRoutes{a, m.logins}
-		m.operator("POST /v1/codes", r.newCode)
-		m.anybody("POST /v1/codes/check", r.checkCode)
-		m.anybody("POST /v1/codes/redeem", r.redeem)
-		m.user("POST /v1/password", r.changePassword)
-		m.user("POST /v1/recovery", r.sheet)
-		m.anybody("POST /v1/recovery/restore", r.restore)
+		m.Handle("POST /v1/codes", httpd.Admins, r.newCode)
+		m.Handle("POST /v1/codes/check", httpd.Public, r.checkCode)
+		m.Handle("POST /v1/codes/redeem", httpd.Public, r.redeem)
+		m.Handle("POST /v1/password", httpd.Users, r.changePassword)
+		m.Handle("POST /v1/recovery", httpd.Users, r.sheet)
+		m.Handle("POST /v1/recovery/restore", httpd.Public, r.restore)
 	}
 }
 
@@ -126,14 +127,14 @@ type accountRoutes struct {
 
 // guess is an attempt at what has no name of its own: a stranger who guesses
 // delays nobody else.
-func (a accountRoutes) guess(r *http.Request, what string, guess func() error) error {
-	return a.in.attempt(r, what+" from "+listen.Source(r), "too many attempts", guess)
+func (a accountRoutes) guess(r *httpd.Request, what string, guess func() error) error {
+	return a.in.attempt(r, what+" from "+listen.Source(r.Request), "too many attempts", guess)
 }
 
 // newCode is POST /v1/codes.
-func (a accountRoutes) newCode(w http.ResponseWriter, r *http.Request) error {
+func (a accountRoutes) newCode(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewCode
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	q := NewCode{Name: in.Name, AdminPassword: []byte(in.AdminPassword), Link: in.Link, LinkPassword: []byte(in.LinkPassword), TTL: codeTTL}
@@ -154,12 +155,12 @@ func (a accountRoutes) newCode(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, wire.Code{Code: c.Code, Name: c.Name, NewKey: c.NewKey, Expires: wire.At(c.Expires), URL: c.URL, LocalURL: c.LocalURL})
+	httpd.WriteJSON(w, http.StatusCreated, wire.Code{Code: c.Code, Name: c.Name, NewKey: c.NewKey, Expires: wire.At(c.Expires), URL: c.URL, LocalURL: c.LocalURL})
 	return nil
 }
 
 // checkCode is POST /v1/codes/check.
-func (a accountRoutes) checkCode(w http.ResponseWriter, r *http.Request) error {
+func (a accountRoutes) checkCode(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.GivenCode
 	if err := secretBody(r, &in); err != nil {
 		return err
@@ -172,12 +173,12 @@ func (a accountRoutes) checkCode(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.CodeInfo{Name: c.Name, Network: c.NetworkName, NewKey: c.NewKey, Expires: wire.At(c.Expires), Words: c.Words})
+	httpd.WriteJSON(w, http.StatusOK, wire.CodeInfo{Name: c.Name, Network: c.NetworkName, NewKey: c.NewKey, Expires: wire.At(c.Expires), Words: c.Words})
 	return nil
 }
 
 // redeem is POST /v1/codes/redeem.
-func (a accountRoutes) redeem(w http.ResponseWriter, r *http.Request) error {
+func (a accountRoutes) redeem(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.RedeemedCode
 	if err := secretBody(r, &in); err != nil {
 		return err
@@ -200,7 +201,7 @@ func (a accountRoutes) redeem(w http.ResponseWriter, r *http.Request) error {
 }
 
 // changePassword is POST /v1/password.
-func (a accountRoutes) changePassword(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewPassword
 	if err := secretBody(r, &in); err != nil {
 		return err
@@ -208,25 +209,25 @@ func (a accountRoutes) changePassword(w http.ResponseWriter, r *http.Request, se
 	if in.Old == "" || len(in.Old) > maxPassword {
 		return badRequest("old must have 1 to %d bytes", maxPassword)
 	}
-	if err := goodPassword(in.Password, ses.name); err != nil {
+	if err := goodPassword(in.Password, sessionOf(r).name); err != nil {
 		return err
 	}
-	err := a.guess(r, ses.id.String(), func() error {
-		return a.ChangePassword(r.Context(), ses.id, []byte(in.Old), []byte(in.Password))
+	err := a.guess(r, r.User.String(), func() error {
+		return a.ChangePassword(r.Context(), r.User, []byte(in.Old), []byte(in.Password))
 	})
 	if err == nil && in.EndSheet {
-		err = a.EndSheet(r.Context(), ses.id)
+		err = a.EndSheet(r.Context(), r.User)
 	}
 	if err != nil {
 		return err
 	}
-	a.in.sessions.endUser(ses.id, ses)
+	a.in.sessions.endUser(r.User, sessionOf(r))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
 // sheet is POST /v1/recovery.
-func (a accountRoutes) sheet(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (a accountRoutes) sheet(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Password
 	if err := secretBody(r, &in); err != nil {
 		return err
@@ -235,19 +236,19 @@ func (a accountRoutes) sheet(w http.ResponseWriter, r *http.Request, ses *sessio
 		return badRequest("password must have 1 to %d bytes", maxPassword)
 	}
 	var sheet Sheet
-	err := a.guess(r, ses.id.String(), func() (err error) {
-		sheet, err = a.RecoverySheet(r.Context(), ses.id, []byte(in.Password))
+	err := a.guess(r, r.User.String(), func() (err error) {
+		sheet, err = a.RecoverySheet(r.Context(), r.User, []byte(in.Password))
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.Sheet{UserID: sheet.User.String(), Name: sheet.Name, Network: sheet.NetworkName, Words: sheet.Words})
+	httpd.WriteJSON(w, http.StatusOK, wire.Sheet{UserID: sheet.User.String(), Name: sheet.Name, Network: sheet.NetworkName, Words: sheet.Words})
 	return nil
 }
 
 // restore is POST /v1/recovery/restore.
-func (a accountRoutes) restore(w http.ResponseWriter, r *http.Request) error {
+func (a accountRoutes) restore(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Restore
 	if err := secretBody(r, &in); err != nil {
 		return err

@@ -286,7 +286,7 @@ func TestP04CallsAreDocumented(t *testing.T) {
 	b, _ := accountBench(t)
 	doc := textOf(t, "API.md")
 	for _, p := range []string{"/v1/codes", "/v1/codes/check", "/v1/codes/redeem", "/v1/password", "/v1/recovery", "/v1/recovery/restore", "/v1/page", "/v1/page/ca", "/v1/page/network-ca"} {
-		if !strings.Contains(doc, p) || !slices.ContainsFunc(b.srv.router.patterns, func(s string) bool { return strings.HasSuffix(s, " "+p) }) {
+		if !strings.Contains(doc, p) || !slices.ContainsFunc(b.patterns(), func(s string) bool { return strings.HasSuffix(s, " "+p) }) {
 			t.Errorf("%s is missing in API.md or in the server", p)
 		}
 	}

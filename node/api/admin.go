@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // Admin is what the operator of a node with an admin key may decide. Calls
@@ -99,21 +100,21 @@ type Acceptance struct {
 type adminRoutes struct{ admin Admin }
 
 func (a adminRoutes) add(m *router) {
-	m.operator("POST /v1/network/revocations", a.revoke)
-	m.operator("GET /v1/network/enrolments", a.enrolments)
-	m.operator("POST /v1/network/enrolments/accept", a.accept)
-	m.operator("POST /v1/network/enrolments/refuse", a.refuse)
-	m.operator("POST /v1/network/renew", a.renew)
-	m.operator("POST /v1/network/admin/unlock", a.unlock)
-	m.operator("POST /v1/network/admin/lock", a.lock)
+	m.Handle("POST /v1/network/revocations", httpd.Admins, a.revoke)
+	m.Handle("GET /v1/network/enrolments", httpd.Monitors, a.enrolments)
+	m.Handle("POST /v1/network/enrolments/accept", httpd.Admins, a.accept)
+	m.Handle("POST /v1/network/enrolments/refuse", httpd.Admins, a.refuse)
+	m.Handle("POST /v1/network/renew", httpd.Admins, a.renew)
+	m.Handle("POST /v1/network/admin/unlock", httpd.Operator, a.unlock)
+	m.Handle("POST /v1/network/admin/lock", httpd.Operator, a.lock)
 }
 
 // maxWho bounds a name or an id.
 const maxWho = 256
 
 // readAdmin reads a body. needWho says that it must name somebody.
-func readAdmin(r *http.Request, needWho bool) (in wire.AdminCall, err error) {
-	if err := decodeJSON(r, &in); err != nil {
+func readAdmin(r *httpd.Request, needWho bool) (in wire.AdminCall, err error) {
+	if err := r.Decode(&in); err != nil {
 		return in, err
 	}
 	switch {
@@ -125,7 +126,7 @@ func readAdmin(r *http.Request, needWho bool) (in wire.AdminCall, err error) {
 	return in, nil
 }
 
-func (a adminRoutes) revoke(w http.ResponseWriter, r *http.Request) error {
+func (a adminRoutes) revoke(w http.ResponseWriter, r *httpd.Request) error {
 	in, err := readAdmin(r, true)
 	if err != nil {
 		return err
@@ -137,11 +138,11 @@ func (a adminRoutes) revoke(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, out)
+	httpd.WriteJSON(w, http.StatusCreated, out)
 	return nil
 }
 
-func (a adminRoutes) enrolments(w http.ResponseWriter, r *http.Request) error {
+func (a adminRoutes) enrolments(w http.ResponseWriter, r *httpd.Request) error {
 	list, err := a.admin.Enrolments(r.Context())
 	if err != nil {
 		return err
@@ -159,11 +160,11 @@ func (a adminRoutes) enrolments(w http.ResponseWriter, r *http.Request) error {
 	for _, e := range endings {
 		out.Endings = append(out.Endings, wire.Ending{Kind: e.Kind, ID: e.ID, Name: e.Name, Ends: wire.At(e.Ends), Why: e.Why, Hint: endingHints[e.Why]})
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
-func (a adminRoutes) accept(w http.ResponseWriter, r *http.Request) error {
+func (a adminRoutes) accept(w http.ResponseWriter, r *httpd.Request) error {
 	in, err := readAdmin(r, true)
 	if err != nil {
 		return err
@@ -177,11 +178,11 @@ func (a adminRoutes) accept(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, out)
+	httpd.WriteJSON(w, http.StatusCreated, out)
 	return nil
 }
 
-func (a adminRoutes) refuse(w http.ResponseWriter, r *http.Request) error {
+func (a adminRoutes) refuse(w http.ResponseWriter, r *httpd.Request) error {
 	in, err := readAdmin(r, true)
 	if err != nil {
 		return err
@@ -190,11 +191,11 @@ func (a adminRoutes) refuse(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, out)
+	httpd.WriteJSON(w, http.StatusCreated, out)
 	return nil
 }
 
-func (a adminRoutes) renew(w http.ResponseWriter, r *http.Request) error {
+func (a adminRoutes) renew(w http.ResponseWriter, r *httpd.Request) error {
 	in, err := readAdmin(r, false)
 	if err != nil {
 		return err
@@ -203,11 +204,11 @@ func (a adminRoutes) renew(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, out)
+	httpd.WriteJSON(w, http.StatusCreated, out)
 	return nil
 }
 
-func (a adminRoutes) unlock(w http.ResponseWriter, r *http.Request) error {
+func (a adminRoutes) unlock(w http.ResponseWriter, r *httpd.Request) error {
 	in, err := readAdmin(r, false)
 	if err != nil {
 		return err
@@ -215,17 +216,17 @@ func (a adminRoutes) unlock(w http.ResponseWriter, r *http.Request) error {
 	if err := a.admin.UnlockAdmin(r.Context(), []byte(in.AdminPassword)); err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.AdminKey{Unlocked: true})
+	httpd.WriteJSON(w, http.StatusOK, wire.AdminKey{Unlocked: true})
 	return nil
 }
 
-func (a adminRoutes) lock(w http.ResponseWriter, r *http.Request) error {
+func (a adminRoutes) lock(w http.ResponseWriter, r *httpd.Request) error {
 	if _, err := readAdmin(r, false); err != nil {
 		return err
 	}
 	if err := a.admin.LockAdmin(r.Context()); err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.AdminKey{})
+	httpd.WriteJSON(w, http.StatusOK, wire.AdminKey{})
 	return nil
 }

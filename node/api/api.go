@@ -8,6 +8,8 @@
 //     nearby can send changes anything or reads anything: page requests are
 //     checked for Host, Origin and a header that no foreign page can set, and
 //     everything of a user needs that user's session.
+//   - Every route names its audience and policy options (ROUTES.md). Other
+//     callers are refused before its handler runs.
 //   - Every request is bounded in size, time and memory, also those of slow
 //     and hostile clients.
 //   - An answer that says "created" comes after the message is durable.
@@ -22,6 +24,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -30,17 +33,18 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/httpd"
 )
 
 // Limits of the interface. API.md lists them.
 const (
-	MaxJSON        = 256 << 10 // bytes of a JSON body
-	MaxSessions    = 256       // sessions in all
-	MaxUserSession = 16        // sessions of one user; the oldest idle one goes first
-	MaxStreams     = 64        // event streams in all
-	MaxUserStreams = 16        // event streams of one user
-	ringEvents     = 512       // events kept for resuming, per user
-	ringBytes      = 1 << 20   // bytes of events kept, per user
+	MaxJSON        = httpd.MaxJSON // bytes of a JSON body
+	MaxSessions    = 256           // sessions in all
+	MaxUserSession = 16            // sessions of one user; the oldest idle one goes first
+	MaxStreams     = 64            // event streams in all
+	MaxUserStreams = 16            // event streams of one user
+	ringEvents     = 512           // events kept for resuming, per user
+	ringBytes      = 1 << 20       // bytes of events kept, per user
 )
 
 // Config is what a Server is made of.
@@ -57,6 +61,9 @@ type Config struct {
 
 	Chat Chat
 	Node Node
+	// Standing is asked for each request of a user. If nil, the router takes every user
+	// for a member without a policy.
+	Standing func(identity.UserID) Standing
 	// Position is where the node is; nil while it is enrolling.
 	Position Position
 	// Features are the calls that not every node has, see the Serve functions.
@@ -137,6 +144,7 @@ type Server struct {
 	gate   listen.Gate
 	logins *logins
 	router *router
+	mux    *httpd.Router
 }
 
 // New returns a server. It listens on what cfg names once Run is called.
@@ -164,8 +172,12 @@ func New(cfg Config) *Server {
 	for _, f := range append(always, cfg.Features...) {
 		f(s.router)
 	}
+	s.mux = s.router.build()
 	return s
 }
+
+// Routes returns the route table.
+func (s *Server) Routes() httpd.Table { return slices.Clone(s.router.Table) }
 
 // Run keeps the sessions, and serves the listeners of the configuration, until
 // ctx ends or a listener fails. Then every user is locked.

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/offline/compliance"
 )
 
@@ -39,15 +40,17 @@ var refusedTexts = map[string][2]string{
 
 type archiveRoutes struct{}
 
-func (a archiveRoutes) add(m *router) { m.user("GET /v1/archive", a.archive) }
+func (a archiveRoutes) add(m *router) {
+	m.Handle("GET /v1/archive", httpd.Users, a.archive)
+}
 
 // archive is GET /v1/archive: who archives what the user says and is told.
-func (archiveRoutes) archive(w http.ResponseWriter, r *http.Request, ses *session) error {
-	readers, err := ses.user.Archived(r.Context())
+func (archiveRoutes) archive(w http.ResponseWriter, r *httpd.Request) error {
+	readers, err := userOf(r).Archived(r.Context())
 	if err != nil {
 		return err
 	}
-	refused, err := ses.user.Refused(r.Context())
+	refused, err := userOf(r).Refused(r.Context())
 	if err != nil {
 		return err
 	}
@@ -62,7 +65,7 @@ func (archiveRoutes) archive(w http.ResponseWriter, r *http.Request, ses *sessio
 		}
 		out.Refused = append(out.Refused, v)
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
@@ -70,8 +73,8 @@ func (archiveRoutes) archive(w http.ResponseWriter, r *http.Request, ses *sessio
 func ServeArchive(records RecordsFunc, sign SignFunc) Feature {
 	return func(m *router) {
 		a := queueRoutes{records, sign}
-		m.user("GET /v1/archive/queue", a.queue)
-		m.user("POST /v1/archive/done", a.done)
+		m.Handle("GET /v1/archive/queue", httpd.Users, a.queue)
+		m.Handle("POST /v1/archive/done", httpd.Users, a.done)
 	}
 }
 
@@ -85,13 +88,13 @@ const maxFolder = 4096
 
 // queue is GET /v1/archive/queue?limit=&folder=: how a reader's queue stands,
 // and its first entries that are ready.
-func (a queueRoutes) queue(w http.ResponseWriter, r *http.Request, ses *session) error {
-	q, err := queryOf(r, "limit", "folder")
+func (a queueRoutes) queue(w http.ResponseWriter, r *httpd.Request) error {
+	q, err := r.Query("limit", "folder")
 	if err != nil {
 		return err
 	}
 	if f := q["folder"]; f != "" && len(f) <= maxFolder {
-		ses.user.Archiving(f)
+		userOf(r).Archiving(f)
 	}
 	limit := 0
 	if l := q["limit"]; l != "" {
@@ -99,13 +102,13 @@ func (a queueRoutes) queue(w http.ResponseWriter, r *http.Request, ses *session)
 			return badRequest("limit must be 0 to %d", chat.MaxArchiveBatch)
 		}
 	}
-	st, err := ses.user.ArchiveState(r.Context())
+	st, err := userOf(r).ArchiveState(r.Context())
 	if err != nil {
 		return err
 	}
 	entries := []wire.ArchiveEntry{}
 	if limit > 0 {
-		if entries, err = a.entries(r.Context(), ses.user, limit); err != nil {
+		if entries, err = a.entries(r.Context(), userOf(r), limit); err != nil {
 			return err
 		}
 	}
@@ -113,7 +116,7 @@ func (a queueRoutes) queue(w http.ResponseWriter, r *http.Request, ses *session)
 	if st.Head.N > 0 {
 		head.Hash = hex.EncodeToString(st.Head.Hash[:])
 	}
-	writeJSON(w, http.StatusOK, wire.ArchiveQueue{Reader: st.Reader, Waiting: st.Waiting, Files: st.Files, Oldest: wire.AtOrNull(st.Oldest), Head: head, Entries: entries})
+	httpd.WriteJSON(w, http.StatusOK, wire.ArchiveQueue{Reader: st.Reader, Waiting: st.Waiting, Files: st.Files, Oldest: wire.AtOrNull(st.Oldest), Head: head, Entries: entries})
 	return nil
 }
 
@@ -152,9 +155,9 @@ func (a queueRoutes) entries(ctx context.Context, u Archiver, n int) ([]wire.Arc
 
 // done is POST /v1/archive/done: entries are in the archive, on its
 // disk, and where it ends now. With sign the reader's key signs that.
-func (a queueRoutes) done(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (a queueRoutes) done(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.ArchiveDone
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	hash, err := hex.DecodeString(in.Head.Hash)
@@ -172,21 +175,21 @@ func (a queueRoutes) done(w http.ResponseWriter, r *http.Request, ses *session) 
 		}
 		ids = append(ids, id)
 	}
-	if err := ses.user.ArchiveDone(r.Context(), ids, chat.ArchiveHead{N: in.Head.N, Hash: [32]byte(hash)}); err != nil {
+	if err := userOf(r).ArchiveDone(r.Context(), ids, chat.ArchiveHead{N: in.Head.N, Hash: [32]byte(hash)}); err != nil {
 		return err
 	}
 	if in.Sign == nil {
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-	line, err := a.sign(ses.id, *in.Sign)
+	line, err := a.sign(r.User, *in.Sign)
 	if errors.Is(err, compliance.ErrMalformed) {
 		return badRequest("sign is not a valid archive statement")
 	}
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.Signature{Signature: string(line)})
+	httpd.WriteJSON(w, http.StatusOK, wire.Signature{Signature: string(line)})
 	return nil
 }
 
@@ -199,25 +202,25 @@ type Logbook interface {
 // ServeLogbook adds the calls with which a compliance reader writes the archive's logbook.
 func ServeLogbook(l Logbook) Feature {
 	return func(m *router) {
-		m.user("GET /v1/archive/logbook", func(w http.ResponseWriter, r *http.Request, ses *session) error {
-			q, err := queryOf(r, "network")
+		m.Handle("GET /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
+			q, err := r.Query("network")
 			if err != nil {
 				return err
 			}
-			out, err := l.Next(r.Context(), ses.id, q["network"] == "1")
+			out, err := l.Next(r.Context(), r.User, q["network"] == "1")
 			if err == nil {
-				writeJSON(w, http.StatusOK, out)
+				httpd.WriteJSON(w, http.StatusOK, out)
 			}
 			return err
 		})
-		m.user("POST /v1/archive/logbook", func(w http.ResponseWriter, r *http.Request, ses *session) error {
+		m.Handle("POST /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
 			var in wire.LogbookDone
-			if err := decodeJSON(r, &in); err != nil {
+			if err := r.Decode(&in); err != nil {
 				return err
 			}
-			out, err := l.Done(r.Context(), ses.id, in)
+			out, err := l.Done(r.Context(), r.User, in)
 			if err == nil {
-				writeJSON(w, http.StatusOK, out)
+				httpd.WriteJSON(w, http.StatusOK, out)
 			}
 			return err
 		})

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/devices"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 	"outrider/offline/typed"
 )
 
@@ -56,50 +57,29 @@ func (c TAKClient) Wire() wire.TAKClient {
 func ServeATAK(a ATAK) Feature {
 	return func(m *router) {
 		r := atakRoutes{a}
-		m.operator("GET /v1/atak/clients", r.clients)
-		m.operator("POST /v1/atak/clients", r.enroll)
-		m.operator("DELETE /v1/atak/clients/{id}", r.withdraw)
+		m.Handle("GET /v1/atak/clients", httpd.Operator, r.clients)
+		m.Handle("POST /v1/atak/clients", httpd.Operator, r.enroll)
+		m.Handle("DELETE /v1/atak/clients/{id}", httpd.Operator, r.withdraw)
 		if b, ok := a.(devices.Bridge); ok {
-			user, operator := devices.Calls(b)
-			for pattern, call := range user {
-				m.user(pattern, func(w http.ResponseWriter, r *http.Request, ses *session) error { return m.device(w, r, ses.id, call) })
-			}
-			for pattern, call := range operator {
-				m.operator(pattern, func(w http.ResponseWriter, r *http.Request) error { return m.device(w, r, identity.UserID{}, call) })
-			}
+			m.Include(devices.Routes(b, m.logins.attemptTAK).MapErrors(atakError))
 		}
 	}
 }
 
-// device makes a call of package devices. Users name nobody but themselves.
-func (m *router) device(w http.ResponseWriter, r *http.Request, user identity.UserID, call devices.Call) error {
-	out, err := call(devices.Request{Request: r, User: user, Guess: func(try func(wire.NewTAKClient) (any, error)) (out any, err error) {
-		var in wire.NewTAKClient
-		if err := secretBody(r, &in); err != nil {
-			return nil, err
-		}
-		if !user.IsZero() {
-			in.Name = user.String()
-		}
-		if err := checkTAKClient(in); err != nil {
-			return nil, err
-		}
-		err = m.logins.attempt(r, typed.NameKey(in.Name), "too many wrong passwords", func() (err error) { out, err = try(in); return err })
-		return out, err
-	}})
-	switch pkg, isZip := out.([]byte); {
-	case err != nil:
-		return atakError(err)
-	case isZip:
-		w.Header().Set("Content-Type", "application/zip")
-		w.Header().Set("Content-Disposition", `attachment; filename="outrider-trust.zip"`)
-		_, _ = w.Write(pkg) // who has gone asks again
-	case out == nil:
-		w.WriteHeader(http.StatusNoContent)
-	default:
-		writeJSON(w, http.StatusOK, out)
+// attemptTAK is a devices.Attempt. Users name nobody but themselves.
+func (l *logins) attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (out any, err error) {
+	var in wire.NewTAKClient
+	if err := secretBody(r, &in); err != nil {
+		return nil, err
 	}
-	return nil
+	if !r.User.IsZero() {
+		in.Name = r.User.String()
+	}
+	if err := checkTAKClient(in); err != nil {
+		return nil, err
+	}
+	err = l.attempt(r, typed.NameKey(in.Name), "too many wrong passwords", func() (err error) { out, err = try(in); return err })
+	return out, err
 }
 
 func checkTAKClient(in wire.NewTAKClient) error {
@@ -124,9 +104,9 @@ func atakError(err error) error {
 
 // enroll is POST /v1/atak/clients. The answer is the package itself; the
 // header names the certificate.
-func (a atakRoutes) enroll(w http.ResponseWriter, r *http.Request) error {
+func (a atakRoutes) enroll(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewTAKClient
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	if err := checkTAKClient(in); err != nil {
@@ -144,7 +124,7 @@ func (a atakRoutes) enroll(w http.ResponseWriter, r *http.Request) error {
 }
 
 // clients is GET /v1/atak/clients.
-func (a atakRoutes) clients(w http.ResponseWriter, r *http.Request) error {
+func (a atakRoutes) clients(w http.ResponseWriter, r *httpd.Request) error {
 	list, err := a.Clients(r.Context())
 	if err != nil {
 		return atakError(err)
@@ -153,12 +133,12 @@ func (a atakRoutes) clients(w http.ResponseWriter, r *http.Request) error {
 	for i, c := range list {
 		out.Clients[i] = c.Wire()
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // withdraw is DELETE /v1/atak/clients/{id}.
-func (a atakRoutes) withdraw(w http.ResponseWriter, r *http.Request) error {
+func (a atakRoutes) withdraw(w http.ResponseWriter, r *httpd.Request) error {
 	id := r.PathValue("id")
 	if b, err := hex.DecodeString(id); err != nil || len(b) != 16 || hex.EncodeToString(b) != id {
 		return badRequest("the path must name a client by its id, 32 hexadecimal digits")

@@ -13,6 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // Bundles lets programs on the node send and receive payloads of their own:
@@ -45,8 +46,8 @@ type RawArrived struct {
 func ServeBundles(b Bundles) Feature {
 	return func(m *router) {
 		r := bundleRoutes{b, m.streams, m.log}
-		m.operator("POST /v1/bundles", r.submit)
-		m.operator("GET /v1/bundles/arrived", r.arrived)
+		m.Handle("POST /v1/bundles", httpd.Operator, r.submit)
+		m.Handle("GET /v1/bundles/arrived", httpd.Operator, r.arrived)
 	}
 }
 
@@ -57,8 +58,8 @@ type bundleRoutes struct {
 }
 
 // submit is POST /v1/bundles.
-func (b bundleRoutes) submit(w http.ResponseWriter, r *http.Request) error {
-	q, err := queryOf(r, "tag", "precedence", "lifetime_min")
+func (b bundleRoutes) submit(w http.ResponseWriter, r *httpd.Request) error {
+	q, err := r.Query("tag", "precedence", "lifetime_min")
 	if err != nil {
 		return err
 	}
@@ -79,12 +80,12 @@ func (b bundleRoutes) submit(w http.ResponseWriter, r *http.Request) error {
 		raw.Lifetime = time.Duration(n) * time.Minute
 	}
 	if raw.Payload, err = io.ReadAll(http.MaxBytesReader(nil, r.Body, bundle.MaxPayload)); err != nil {
-		return bodyError(err)
+		return httpd.BodyError(err)
 	}
 	if len(raw.Payload) == 0 {
 		return badRequest("the body is the payload and must not be empty")
 	}
-	leave, err := listen.From(r).Submit(r.Context())
+	leave, err := listen.From(r.Request).Submit(r.Context())
 	if err != nil {
 		return err
 	}
@@ -93,13 +94,13 @@ func (b bundleRoutes) submit(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, wire.BundleID{ID: id.String()})
+	httpd.WriteJSON(w, http.StatusCreated, wire.BundleID{ID: id.String()})
 	return nil
 }
 
 // arrived is GET /v1/bundles/arrived.
-func (b bundleRoutes) arrived(w http.ResponseWriter, r *http.Request) error {
-	q, err := queryOf(r, "tag")
+func (b bundleRoutes) arrived(w http.ResponseWriter, r *httpd.Request) error {
+	q, err := r.Query("tag")
 	if err != nil {
 		return err
 	}
@@ -116,7 +117,7 @@ func (b bundleRoutes) arrived(w http.ResponseWriter, r *http.Request) error {
 		return nil
 	}
 	err = b.Arrived(r.Context(), tag, func(a RawArrived) error {
-		return st.send(a.ID.String(), "bundle", encode(wire.ArrivedBundle{ID: a.ID.String(), SHA256: hex.EncodeToString(a.SHA256[:]), Size: a.Size}))
+		return st.send(a.ID.String(), "bundle", httpd.Encode(wire.ArrivedBundle{ID: a.ID.String(), SHA256: hex.EncodeToString(a.SHA256[:]), Size: a.Size}))
 	})
 	if err != nil {
 		b.log.Debug("api: arrived stream ended", "err", err)

@@ -11,9 +11,9 @@ import (
 	"outrider/media/conference"
 	"outrider/mesh/identity"
 	"outrider/node/api/conferences"
-	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // Calls is what users do with calls. While the settings have them off every
@@ -82,33 +82,19 @@ func callError(err error) error {
 func ServeCalls(c Calls) Feature {
 	return func(m *router) {
 		r := callRoutes{c}
-		m.user("GET /v1/calls", r.list)
-		m.user("POST /v1/calls", r.start)
-		m.user("POST /v1/calls/{id}/answer", r.answer)
-		m.user("POST /v1/calls/{id}/key", r.reveal)
-		m.user("POST /v1/calls/{id}/media", r.media)
-		m.user("POST /v1/calls/{id}/end", r.end)
+		m.Handle("GET /v1/calls", httpd.Users, r.list)
+		m.Handle("POST /v1/calls", httpd.Active, r.start, httpd.Audio)
+		m.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.Audio)
+		m.Handle("POST /v1/calls/{id}/key", httpd.Active, r.reveal, httpd.Audio)
+		m.Handle("POST /v1/calls/{id}/media", httpd.Active, r.media, httpd.Audio, httpd.PerItem("video"), httpd.PerItem("tcp-only"))
+		m.Handle("POST /v1/calls/{id}/end", httpd.Users, r.end)
 	}
 }
 
-// ServeConferences adds the calls of package conferences.
+// ServeConferences adds the routes of package conferences.
 func ServeConferences(d conferences.Desk) Feature {
-	return func(m *router) {
-		for pattern, call := range conferences.Calls(d) {
-			m.user(pattern, func(w http.ResponseWriter, r *http.Request, ses *session) error {
-				out, err := call(conferences.Request{Request: talkRequest(w, r, ses, m.timeouts.Progress), Me: ses.id, Loopback: fromHere(r)})
-				if err == nil && out == nil {
-					w.WriteHeader(http.StatusNoContent)
-				} else if err == nil {
-					writeSqueezed(w, r, out)
-				}
-				return callError(err)
-			})
-		}
-	}
+	return func(m *router) { m.Include(conferences.Routes(d).MapErrors(callError)) }
 }
-
-func fromHere(r *http.Request) bool { return listen.From(r).Operator || listen.Loopback(r) }
 
 // Seated publishes that a user has taken a seat in a conference, or has none any more.
 func (h *Hub) Seated(user identity.UserID, id media.CallID, in bool) {
@@ -152,8 +138,8 @@ func callLogView(c *chat.Call) *wire.CallLog {
 }
 
 // list is GET /v1/calls.
-func (c callRoutes) list(w http.ResponseWriter, _ *http.Request, ses *session) error {
-	list, err := c.calls.Of(ses.id)
+func (c callRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
+	list, err := c.calls.Of(r.User)
 	if err != nil {
 		return callError(err)
 	}
@@ -161,17 +147,17 @@ func (c callRoutes) list(w http.ResponseWriter, _ *http.Request, ses *session) e
 	for i, c := range list {
 		out.Calls[i] = callView(c)
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // start is POST /v1/calls.
-func (c callRoutes) start(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (c callRoutes) start(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewCall
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	to, err := callee(r, ses.user, in)
+	to, err := callee(r, userOf(r), in)
 	if err != nil {
 		return err
 	}
@@ -184,14 +170,14 @@ func (c callRoutes) start(w http.ResponseWriter, r *http.Request, ses *session) 
 	if err != nil || err2 != nil {
 		return badRequest("commit and random must be base64url without padding")
 	}
-	call, err := c.calls.Start(r.Context(), ses.id, to, id, commit, random)
+	call, err := c.calls.Start(r.Context(), r.User, to, id, commit, random)
 	return answerCall(w, http.StatusCreated, call, err)
 }
 
 // callee is who is called. Whatever names nobody is not found, as in all versions.
-func callee(r *http.Request, u User, in wire.NewCall) (identity.Conversation, error) {
+func callee(r *httpd.Request, u User, in wire.NewCall) (identity.Conversation, error) {
 	if in.In != "" {
-		return conversationOf(r, u, in.To, in.In)
+		return r.Conversation(in.To, in.In)
 	}
 	user, err := u.Resolve(r.Context(), in.To)
 	return identity.With(user), err
@@ -201,12 +187,12 @@ func answerCall(w http.ResponseWriter, status int, c Call, err error) error {
 	if err != nil {
 		return callError(err)
 	}
-	writeJSON(w, status, callView(c))
+	httpd.WriteJSON(w, status, callView(c))
 	return nil
 }
 
 // answer is POST /v1/calls/{id}/answer.
-func (c callRoutes) answer(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (c callRoutes) answer(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CallAnswer
 	id, err := callIn(r, &in)
 	if err != nil {
@@ -217,12 +203,12 @@ func (c callRoutes) answer(w http.ResponseWriter, r *http.Request, ses *session)
 	if err != nil || err2 != nil {
 		return badRequest("key and random must be base64url without padding")
 	}
-	call, err := c.calls.Answer(r.Context(), ses.id, id, key, random)
+	call, err := c.calls.Answer(r.Context(), r.User, id, key, random)
 	return answerCall(w, http.StatusOK, call, err)
 }
 
 // reveal is POST /v1/calls/{id}/key.
-func (c callRoutes) reveal(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (c callRoutes) reveal(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CallKey
 	id, err := callIn(r, &in)
 	if err != nil {
@@ -232,13 +218,13 @@ func (c callRoutes) reveal(w http.ResponseWriter, r *http.Request, ses *session)
 	if err != nil {
 		return badRequest("key must be base64url without padding")
 	}
-	call, err := c.calls.Reveal(r.Context(), ses.id, id, key)
+	call, err := c.calls.Reveal(r.Context(), r.User, id, key)
 	return answerCall(w, http.StatusOK, call, err)
 }
 
 // callIn reads the call that a path names, and the body.
-func callIn(r *http.Request, body any) (media.CallID, error) {
-	if err := decodeJSON(r, body); err != nil {
+func callIn(r *httpd.Request, body any) (media.CallID, error) {
+	if err := r.Decode(body); err != nil {
 		return media.CallID{}, err
 	}
 	id, err := media.ParseCallID(r.PathValue("id"))
@@ -246,7 +232,7 @@ func callIn(r *http.Request, body any) (media.CallID, error) {
 }
 
 // media is POST /v1/calls/{id}/media.
-func (c callRoutes) media(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (c callRoutes) media(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.MediaOffer
 	id, err := callIn(r, &in)
 	if err != nil {
@@ -255,15 +241,15 @@ func (c callRoutes) media(w http.ResponseWriter, r *http.Request, ses *session) 
 	if in.Transport != "" && in.Transport != "tcp" {
 		return badRequest(`transport must be left out, or "tcp"`)
 	}
-	offer := media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: fromHere(r)}
+	offer := media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: r.Local}
 	if err := offer.Check(); err != nil {
 		return callError(err)
 	}
-	answer, err := c.calls.Media(r.Context(), ses.id, id, offer)
+	answer, err := c.calls.Media(r.Context(), r.User, id, offer)
 	if err != nil {
 		return callError(err)
 	}
-	writeJSON(w, http.StatusOK, wire.MediaAnswer{SDP: answer.SDP})
+	httpd.WriteJSON(w, http.StatusOK, wire.MediaAnswer{SDP: answer.SDP})
 	return nil
 }
 
@@ -271,7 +257,7 @@ func (c callRoutes) media(w http.ResponseWriter, r *http.Request, ses *session) 
 var endReasons = map[string]media.Reason{"": media.ReasonHangup, "lost": media.ReasonLost, "keys": media.ReasonKeys}
 
 // end is POST /v1/calls/{id}/end.
-func (c callRoutes) end(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (c callRoutes) end(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CallEnd
 	id, err := callIn(r, &in)
 	if err != nil {
@@ -281,6 +267,6 @@ func (c callRoutes) end(w http.ResponseWriter, r *http.Request, ses *session) er
 	if !ok {
 		return badRequest(`reason must be left out, "lost" or "keys"`)
 	}
-	call, err := c.calls.End(r.Context(), ses.id, id, reason)
+	call, err := c.calls.End(r.Context(), r.User, id, reason)
 	return answerCall(w, http.StatusOK, call, err)
 }

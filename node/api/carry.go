@@ -14,6 +14,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // A Carrier meets sticks: media whose agent runs in the operator's command
@@ -62,10 +63,10 @@ func ReadCarryTerms(t wire.CarryTerms) (out CarryTerms, err error) {
 func ServeCarrier(c Carrier) Feature {
 	return func(m *router) {
 		r := carryRoutes{c, m.node, m.log}
-		m.operator("GET /v1/carry", r.terms)
-		m.operator("POST /v1/carry", r.carry)
-		m.operator("POST /v1/carry/root", r.takeRoot)
-		m.operator("POST /v1/carry/result", r.result)
+		m.Handle("GET /v1/carry", httpd.Operator, r.terms)
+		m.Handle("POST /v1/carry", httpd.Operator, r.carry)
+		m.Handle("POST /v1/carry/root", httpd.Operator, r.takeRoot)
+		m.Handle("POST /v1/carry/result", httpd.Operator, r.result)
 	}
 }
 
@@ -75,9 +76,9 @@ type carryRoutes struct {
 	log  *slog.Logger
 }
 
-func (c carryRoutes) terms(w http.ResponseWriter, r *http.Request) error {
+func (c carryRoutes) terms(w http.ResponseWriter, r *httpd.Request) error {
 	t := c.CarryTerms()
-	writeJSON(w, http.StatusOK, wire.CarryTerms{
+	httpd.WriteJSON(w, http.StatusOK, wire.CarryTerms{
 		Node: c.node.Status(r.Context()).Node.String(), Network: t.Network.String(), Root: t.Root, Salt: hex.EncodeToString(t.Salt[:]), Generation: t.Generation,
 		Opsec: t.Opsec, CeilingS: int64(t.Ceiling / time.Second), ClockTrusted: t.ClockTrusted,
 	})
@@ -87,7 +88,7 @@ func (c carryRoutes) terms(w http.ResponseWriter, r *http.Request) error {
 // maxRootRecord is the most a root record has, in bytes (/outrider/root/1).
 const maxRootRecord = 8 << 10
 
-func (c carryRoutes) takeRoot(w http.ResponseWriter, r *http.Request) error {
+func (c carryRoutes) takeRoot(w http.ResponseWriter, r *httpd.Request) error {
 	raw, err := io.ReadAll(io.LimitReader(r.Body, maxRootRecord+1))
 	if err != nil {
 		return err
@@ -102,9 +103,9 @@ func (c carryRoutes) takeRoot(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (c carryRoutes) result(w http.ResponseWriter, r *http.Request) error {
+func (c carryRoutes) result(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CarryResult
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	c.Carried(in)
@@ -113,7 +114,7 @@ func (c carryRoutes) result(w http.ResponseWriter, r *http.Request) error {
 }
 
 // carry turns the connection into a link of the mesh.
-func (c carryRoutes) carry(w http.ResponseWriter, r *http.Request) error {
+func (c carryRoutes) carry(w http.ResponseWriter, r *httpd.Request) error {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), wire.CarryProtocol) {
 		w.Header().Set("Upgrade", wire.CarryProtocol)
 		return fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a connection upgrade", "use outrider carry, or ask for Upgrade: "+wire.CarryProtocol)

@@ -20,7 +20,7 @@ func (release1Page) Page(context.Context) (PageInfo, error) {
 func TestRelease1ConfigAddsRoutes(t *testing.T) {
 	type anyCore = Core // as a field, Core would hide the method of that name
 	bare := func(c *Config) { c.Features = nil }
-	without := newBench(t, bare).srv.router.patterns
+	without := newBench(t, bare).patterns()
 	for route, set := range map[string]func(*Config){
 		"GET /v1/atak/clients":  func(c *Config) { c.ATAK = struct{ ATAK }{} },
 		"POST /v1/codes":        func(c *Config) { c.Accounts = struct{ Accounts }{} },
@@ -34,7 +34,7 @@ func TestRelease1ConfigAddsRoutes(t *testing.T) {
 		"GET /v1/health":        func(c *Config) { c.Health = func(context.Context) Health { return Health{} } },
 		"GET /v1/archive/queue": func(c *Config) { c.Records = func(chat.ArchiveEntry) []*compliance.Record { return nil } },
 	} {
-		if with := newBench(t, bare, set).srv.router.patterns; slices.Contains(without, route) || !slices.Contains(with, route) {
+		if with := newBench(t, bare, set).patterns(); slices.Contains(without, route) || !slices.Contains(with, route) {
 			t.Errorf("%s does not follow its field", route)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 	"outrider/offline/policy"
 )
 
@@ -202,18 +203,18 @@ func openedView(c OpenedConfig) wire.OpenedConfig {
 // ServeConfigs adds the calls about signed configs.
 func ServeConfigs(c Configs) Feature {
 	return func(m *router) {
-		r := configRoutes{c, m.sessions}
-		m.operatorOrUser("GET /v1/policy", r.policy)
-		m.operator("GET /v1/configs", r.issued)
-		m.operator("POST /v1/configs", r.issue)
-		m.operator("GET /v1/configs/switches", switchTable)
-		m.operator("POST /v1/configs/read", r.given(c.ReadConfig))
-		m.operator("POST /v1/configs/apply", r.given(c.ApplyConfig))
+		r := configRoutes{c}
+		m.HandlePersonal("GET /v1/policy", httpd.Monitors|httpd.Users, r.policy)
+		m.Handle("GET /v1/configs", httpd.Admins, r.issued)
+		m.Handle("POST /v1/configs", httpd.Admins, r.issue)
+		m.Handle("GET /v1/configs/switches", httpd.Admins, switchTable)
+		m.Handle("POST /v1/configs/read", httpd.Admins, r.given(c.ReadConfig))
+		m.Handle("POST /v1/configs/apply", httpd.Operator, r.given(c.ApplyConfig))
 		if p, ok := c.(Peopled); ok {
-			m.operator("GET /v1/network/people", func(w http.ResponseWriter, r *http.Request) error {
+			m.Handle("GET /v1/network/people", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
 				out, err := p.People(r.Context())
 				if err == nil {
-					writeJSON(w, http.StatusOK, out)
+					httpd.WriteJSON(w, http.StatusOK, out)
 				}
 				return err
 			})
@@ -221,18 +222,11 @@ func ServeConfigs(c Configs) Feature {
 	}
 }
 
-type configRoutes struct {
-	configs  Configs
-	sessions *sessions
-}
+type configRoutes struct{ configs Configs }
 
 // policy is GET /v1/policy: for a user their own, for the operator all.
-func (c configRoutes) policy(w http.ResponseWriter, r *http.Request) error {
-	var user identity.UserID
-	if ses := c.sessions.of(r); ses != nil {
-		user = ses.id
-	}
-	p, err := c.configs.Policy(r.Context(), user)
+func (c configRoutes) policy(w http.ResponseWriter, r *httpd.Request) error {
+	p, err := c.configs.Policy(r.Context(), r.User)
 	if err != nil {
 		return err
 	}
@@ -240,19 +234,19 @@ func (c configRoutes) policy(w http.ResponseWriter, r *http.Request) error {
 	for i, one := range p.Configs {
 		out.Configs[i] = configView(one)
 	}
-	if !user.IsZero() {
+	if !r.User.IsZero() {
 		out.Groups, out.Switches = orEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews, NoATAK: p.NoATAK, Typing: p.Typing}
 		out.Switches.Settings = map[string]wire.Setting{}
 		for name, s := range p.Settings {
 			out.Switches.Settings[name] = wire.Setting(s)
 		}
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // issued is GET /v1/configs.
-func (c configRoutes) issued(w http.ResponseWriter, r *http.Request) error {
+func (c configRoutes) issued(w http.ResponseWriter, r *httpd.Request) error {
 	list, err := c.configs.Issued(r.Context())
 	if err != nil {
 		return err
@@ -261,24 +255,24 @@ func (c configRoutes) issued(w http.ResponseWriter, r *http.Request) error {
 	for i, one := range list {
 		out.Issued[i] = issuedView(one)
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // switchTable is GET /v1/configs/switches.
-func switchTable(w http.ResponseWriter, _ *http.Request) error {
+func switchTable(w http.ResponseWriter, _ *httpd.Request) error {
 	var out wire.SwitchTable
 	for _, s := range policy.Table {
 		out.Switches = append(out.Switches, wire.SwitchRow{Name: s.Name, Kind: string(s.Kind()), Help: s.Help, Default: s.Default()})
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // issue is POST /v1/configs.
-func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
+func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewConfig
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	const year = 366 * 24 * 60
@@ -314,18 +308,18 @@ func (c configRoutes) issue(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if in.DryRun {
-		writeJSON(w, http.StatusOK, issuedView(out))
+		httpd.WriteJSON(w, http.StatusOK, issuedView(out))
 		return nil
 	}
-	writeJSON(w, http.StatusCreated, issuedView(out))
+	httpd.WriteJSON(w, http.StatusCreated, issuedView(out))
 	return nil
 }
 
 // given makes POST /v1/configs/read and /apply.
-func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, error)) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, error)) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.GivenConfig
-		if err := decodeJSON(r, &in); err != nil {
+		if err := r.Decode(&in); err != nil {
 			return err
 		}
 		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > maxPassword {
@@ -335,7 +329,7 @@ func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, e
 		if err != nil {
 			return err
 		}
-		writeJSON(w, http.StatusOK, openedView(out))
+		httpd.WriteJSON(w, http.StatusOK, openedView(out))
 		return nil
 	}
 }
@@ -346,7 +340,8 @@ func ConfigsHandler(c Configs) http.Handler {
 	cfg := Config{Log: slog.New(slog.DiscardHandler), Now: time.Now, Hub: NewHub(), Timeouts: listen.Timeouts{}.WithDefaults()}
 	m := newRouter(newLogins(cfg), cfg)
 	ServeConfigs(c)(m)
+	mux := m.build()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		m.ServeHTTP(w, r.WithContext(listen.Visitor{Operator: true}.With(r.Context())))
+		mux.ServeHTTP(w, r.WithContext(listen.Visitor{Operator: true}.With(r.Context())))
 	})
 }

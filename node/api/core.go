@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // Core is the far server, if this node has one.
@@ -46,8 +47,8 @@ const maxSync = 10 * time.Minute
 func ServeCore(c Core) Feature {
 	return func(m *router) {
 		r := coreRoutes{c, m.timeouts.Progress}
-		m.operatorOrUser("GET /v1/core", r.status)
-		m.operator("POST /v1/core/sync", r.sync)
+		m.Handle("GET /v1/core", httpd.Insiders, r.status)
+		m.Handle("POST /v1/core/sync", httpd.Operator, r.sync)
 	}
 }
 
@@ -65,15 +66,15 @@ func coreView(c CoreStatus) wire.Core {
 }
 
 // status is GET /v1/core.
-func (c coreRoutes) status(w http.ResponseWriter, _ *http.Request) error {
-	writeJSON(w, http.StatusOK, coreView(c.core.Core()))
+func (c coreRoutes) status(w http.ResponseWriter, _ *httpd.Request) error {
+	httpd.WriteJSON(w, http.StatusOK, coreView(c.core.Core()))
 	return nil
 }
 
 // sync is POST /v1/core/sync.
-func (c coreRoutes) sync(w http.ResponseWriter, r *http.Request) error {
+func (c coreRoutes) sync(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.CoreSync
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	wait := time.Duration(in.WaitS) * time.Second
@@ -90,6 +91,6 @@ func (c coreRoutes) sync(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, coreView(st))
+	httpd.WriteJSON(w, http.StatusOK, coreView(st))
 	return nil
 }

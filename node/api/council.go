@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // Admins is who may decide in the network, and the sheet that says so.
@@ -20,30 +21,30 @@ type Admins interface {
 // ServeAdmins adds the calls for admins.
 func ServeAdmins(a Admins) Feature {
 	return func(m *router) {
-		m.operator("GET /v1/network/admins", func(w http.ResponseWriter, r *http.Request) error {
+		m.Handle("GET /v1/network/admins", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
 			out, err := a.List(r.Context())
 			if err == nil {
-				writeJSON(w, http.StatusOK, out)
+				httpd.WriteJSON(w, http.StatusOK, out)
 			}
 			return err
 		})
-		m.operator("POST /v1/network/admins", posted(a.Add))
-		m.operator("POST /v1/network/admins/remove", posted(a.Remove))
-		m.operator("POST /v1/network/sheet", posted(a.Sheet))
-		m.operator("POST /v1/network/sheet/confirm", posted(a.ConfirmSheet))
-		m.operator("POST /v1/network/teams", posted(a.InviteTeam))
+		m.Handle("POST /v1/network/admins", httpd.Admins, posted(a.Add))
+		m.Handle("POST /v1/network/admins/remove", httpd.Admins, posted(a.Remove))
+		m.Handle("POST /v1/network/sheet", httpd.Admins, posted(a.Sheet))
+		m.Handle("POST /v1/network/sheet/confirm", httpd.Admins, posted(a.ConfirmSheet))
+		m.Handle("POST /v1/network/teams", httpd.Admins, posted(a.InviteTeam))
 	}
 }
 
-func posted[In, Out any](call func(context.Context, In) (Out, error)) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func posted[In, Out any](call func(context.Context, In) (Out, error)) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
 		var in In
-		if err := decodeJSON(r, &in); err != nil {
+		if err := r.Decode(&in); err != nil {
 			return err
 		}
 		out, err := call(r.Context(), in)
 		if err == nil {
-			writeJSON(w, http.StatusOK, out)
+			httpd.WriteJSON(w, http.StatusOK, out)
 		}
 		return err
 	}

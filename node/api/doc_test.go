@@ -33,7 +33,7 @@ func textOf(t *testing.T, pattern string) string {
 func TestDocumentIsComplete(t *testing.T) {
 	doc := textOf(t, "API.md")
 	b := newBench(t)
-	for _, p := range b.srv.router.patterns {
+	for _, p := range b.patterns() {
 		method, path, _ := strings.Cut(p, " ")
 		path = strings.NewReplacer("/v1/messages/{id}", "/v1/messages/{id}", "/v1/files/{id}", "/v1/files/{message id}").Replace(path)
 		parts := strings.Split(path, "/")
@@ -41,7 +41,7 @@ func TestDocumentIsComplete(t *testing.T) {
 			t.Errorf("%s %s is missing", method, path)
 		}
 	}
-	code := textOf(t, "*.go") + textOf(t, "listen/*.go")
+	code := textOf(t, "*.go") + textOf(t, "listen/*.go") + textOf(t, "../internal/httpd/*.go")
 	words := map[string][]string{
 		"error code": submatches(code, `(?s)fail\(http\.\w+,\s*"(\w+)"`, `http\.Status\w+, "(\w+)", `, `Code: "(\w+)"`),
 		"reason":     submatches(textOf(t, "../chat/*/*.go"), `Reason\{Code: "(\w+)"`, `Fail\w+\s+= "(\w+)"`),

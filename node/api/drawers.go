@@ -8,18 +8,19 @@ import (
 	"time"
 
 	"outrider/node/api/drawers"
+	"outrider/node/internal/httpd"
 )
 
 // drawerRoutes binds the calls of package drawers that move files.
 func drawerRoutes(m *router) {
-	m.user("POST /v1/drawer/files", func(w http.ResponseWriter, r *http.Request, ses *session) error {
-		return m.files.taking(w, r, ses, func(body io.Reader) (any, error) {
-			return drawers.Put(talkRequest(w, r, ses, m.timeouts.Progress), mediaType(r), body)
+	m.Handle("POST /v1/drawer/files", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
+		return m.files.taking(w, r, func(body io.Reader) (any, error) {
+			return drawers.Upload(r, mediaType(r), body)
 		})
-	})
-	m.user("GET /v1/drawer/files/{id}", func(w http.ResponseWriter, r *http.Request, ses *session) error {
-		defer m.sessions.transfer(ses)()
-		file, body, err := drawers.Open(talkRequest(w, r, ses, m.timeouts.Progress))
+	}, httpd.SavedFiles, httpd.PerItem("max-file"))
+	m.Handle("GET /v1/drawer/files/{id}", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
+		defer r.Session.Hold()()
+		file, body, err := drawers.Download(r)
 		if err != nil {
 			return err
 		}
@@ -34,12 +35,12 @@ func drawerRoutes(m *router) {
 			panic(http.ErrAbortHandler) // the length is announced: the client must see that it is cut
 		}
 		return nil
-	})
+	}, httpd.PerItem("files"), httpd.PerItem("max-file"))
 }
 
 // taking gives a call its body as a file, and answers with what it has made of it.
-func (f fileRoutes) taking(w http.ResponseWriter, r *http.Request, ses *session, call func(io.Reader) (any, error)) error {
-	defer f.sessions.transfer(ses)()
+func (f fileRoutes) taking(w http.ResponseWriter, r *httpd.Request, call func(io.Reader) (any, error)) error {
+	defer r.Session.Hold()()
 	if r.ContentLength > f.most {
 		return f.tooLarge()
 	}
@@ -50,9 +51,9 @@ func (f fileRoutes) taking(w http.ResponseWriter, r *http.Request, ses *session,
 	case errors.Is(err, errFileTooLarge):
 		return f.tooLarge()
 	case err != nil && body.err != nil:
-		return bodyError(body.err)
+		return httpd.BodyError(body.err)
 	case err == nil:
-		writeJSON(w, http.StatusCreated, out)
+		httpd.WriteJSON(w, http.StatusCreated, out)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity/kdf"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 )
@@ -57,7 +58,7 @@ func writeError(w http.ResponseWriter, err error) {
 		secs := int64((f.RetryAfter + time.Second - 1) / time.Second)
 		w.Header().Set("Retry-After", strconv.FormatInt(secs, 10))
 	}
-	writeJSON(w, f.Status, wire.Failed{Error: f})
+	httpd.WriteJSON(w, f.Status, wire.Failed{Error: f})
 }
 
 // classes maps the errors of the parts behind the API to answers. The first

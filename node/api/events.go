@@ -10,12 +10,13 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
+	"outrider/node/internal/httpd"
 )
 
 // streams are the open event streams, which are bounded.
 type streams struct {
 	hub      *Hub
-	sessions *sessions
+	callers  callers
 	timeouts listen.Timeouts
 
 	mu  sync.Mutex
@@ -23,11 +24,13 @@ type streams struct {
 	by  map[identity.UserID]int
 }
 
-func newStreams(hub *Hub, t *sessions, times listen.Timeouts) *streams {
-	return &streams{hub: hub, sessions: t, timeouts: times, by: make(map[identity.UserID]int)}
+func newStreams(hub *Hub, who callers, times listen.Timeouts) *streams {
+	return &streams{hub: hub, callers: who, timeouts: times, by: make(map[identity.UserID]int)}
 }
 
-func (s *streams) add(m *router) { m.anybody("GET /v1/events", s.events) }
+func (s *streams) add(m *router) {
+	m.HandlePersonal("GET /v1/events", httpd.Operator|httpd.Users, s.events)
+}
 
 // A stream writes server-sent events (WHATWG HTML, section 9.2). Every write
 // has a deadline, so a reader that stops reading is cut off, not waited for.
@@ -85,18 +88,15 @@ func (st *stream) write(text string) error {
 
 // events is GET /v1/events: a user's events with a session, the node's own
 // through the socket without one.
-func (s *streams) events(w http.ResponseWriter, r *http.Request) error {
-	ses := s.sessions.of(r)
+func (s *streams) events(w http.ResponseWriter, r *httpd.Request) error {
+	ses := sessionOf(r)
 	var user *identity.UserID
-	switch {
-	case ses != nil:
-		user = &ses.id
-	case !listen.From(r).Operator:
-		return s.sessions.missing(r)
+	if ses != nil {
+		user = &r.User
 	}
 	rg := s.hub.ringOf(user)
 	if rg == nil {
-		return errNoSession
+		return httpd.ErrNoSession
 	}
 	st, close, err := s.open(w, user)
 	if err != nil {
@@ -111,7 +111,7 @@ func (s *streams) events(w http.ResponseWriter, r *http.Request) error {
 
 // follow writes events until the client goes, the session ends, or the server
 // stops.
-func (s *streams) follow(r *http.Request, st *stream, rg *ring, ses *session) {
+func (s *streams) follow(r *httpd.Request, st *stream, rg *ring, ses *session) {
 	pos, ok := s.startPosition(r, rg, st)
 	beat := time.NewTicker(s.timeouts.Beat)
 	defer beat.Stop()
@@ -129,7 +129,7 @@ func (s *streams) follow(r *http.Request, st *stream, rg *ring, ses *session) {
 			continue
 		}
 		for _, e := range evs {
-			if !hidden(r, e.in) && st.send(s.hub.idText(e.seq), e.kind, e.data) != nil {
+			if s.visible(r, e) && st.send(s.hub.idText(e.seq), e.kind, e.data) != nil {
 				return
 			}
 			pos = e.seq
@@ -148,15 +148,24 @@ func (s *streams) follow(r *http.Request, st *stream, rg *ring, ses *session) {
 		case <-r.Context().Done():
 			return
 		}
-		if ses != nil && !s.sessions.alive(ses) {
+		if ses != nil && !s.callers.sessions.alive(ses) {
 			return
 		}
 	}
 }
 
+// visible keeps events about neighbours from those who may not list them. The standing
+// is checked for each, since it can change while a stream is open.
+func (s *streams) visible(r *httpd.Request, e event) bool {
+	if e.kind == "link" && !r.Kind.Has(httpd.Operator) {
+		return s.callers.user(sessionOf(r)).Kind.Has(httpd.Insiders)
+	}
+	return !r.Hidden(e.in)
+}
+
 // startPosition finds where a stream goes on: behind Last-Event-ID if that is
 // still in the ring, else at the newest event after a reset.
-func (s *streams) startPosition(r *http.Request, rg *ring, st *stream) (uint64, bool) {
+func (s *streams) startPosition(r *httpd.Request, rg *ring, st *stream) (uint64, bool) {
 	id := r.Header.Get("Last-Event-ID")
 	if id != "" {
 		if seq, ok := s.hub.position(id); ok {

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // Federation makes and ends agreements with other networks.
@@ -19,20 +20,20 @@ type Federation interface {
 // ServeFederation adds the calls of outrider federation.
 func ServeFederation(f Federation) Feature {
 	return func(m *router) {
-		m.operator("GET /v1/federation", func(w http.ResponseWriter, r *http.Request) error {
-			writeJSON(w, http.StatusOK, f.Agreements(r.Context()))
+		m.Handle("GET /v1/federation", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
+			httpd.WriteJSON(w, http.StatusOK, f.Agreements(r.Context()))
 			return nil
 		})
-		m.operator("POST /v1/federation/offer", onTerms(f.Offer))
-		m.operator("POST /v1/federation/accept", onTerms(f.Accept))
-		m.operator("POST /v1/federation/part", onTerms(f.Part))
+		m.Handle("POST /v1/federation/offer", httpd.Admins, onTerms(f.Offer))
+		m.Handle("POST /v1/federation/accept", httpd.Admins, onTerms(f.Accept))
+		m.Handle("POST /v1/federation/part", httpd.Admins, onTerms(f.Part))
 	}
 }
 
-func onTerms[T any](do func(context.Context, wire.AgreementTerms) (T, error)) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func onTerms[T any](do func(context.Context, wire.AgreementTerms) (T, error)) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.AgreementTerms
-		if err := decodeJSON(r, &in); err != nil {
+		if err := r.Decode(&in); err != nil {
 			return err
 		}
 		if len(in.AdminPassword) > maxPassword {
@@ -40,7 +41,7 @@ func onTerms[T any](do func(context.Context, wire.AgreementTerms) (T, error)) ha
 		}
 		out, err := do(r.Context(), in)
 		if err == nil {
-			writeJSON(w, http.StatusOK, out)
+			httpd.WriteJSON(w, http.StatusOK, out)
 		}
 		return err
 	}

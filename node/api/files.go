@@ -16,6 +16,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/folder"
+	"outrider/node/internal/httpd"
 )
 
 // Files are what a user sends and gets.
@@ -37,16 +38,16 @@ type fileRoutes struct {
 
 func (f fileRoutes) add(m *router) {
 	f.sessions, f.routes, m.files = m.sessions, m, &f
-	m.user("GET /v1/files", f.list)
-	m.user("POST /v1/files", f.send)
-	m.user("GET /v1/files/{id}", f.get)
+	m.Handle("GET /v1/files", httpd.Users, f.list, httpd.PerItem("files"), httpd.PerItem("max-file"))
+	m.Handle("POST /v1/files", httpd.Active, f.send, httpd.Files, httpd.PerItem("max-file"))
+	m.Handle("GET /v1/files/{id}", httpd.Users, f.get, httpd.PerItem("files"), httpd.PerItem("max-file"))
 }
 
 // send is POST /v1/files: the body is the file, streamed; the rest stands
 // in the query. With upload, the file has come before.
-func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) error {
-	defer f.sessions.transfer(ses)()
-	q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "way", "hours", "upload", "size")
+func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
+	defer r.Session.Hold()()
+	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "way", "hours", "upload", "size")
 	if err != nil {
 		return err
 	}
@@ -64,21 +65,21 @@ func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) e
 			return badRequest("burn_s must be 0 to %d", int64(maxTTLSeconds))
 		}
 	}
-	to, prec, ttl, err := addressed(r, ses.user, in)
+	to, prec, ttl, err := addressed(r, in)
 	if err != nil {
 		return err
 	}
 	if r.ContentLength > f.most {
 		return f.tooLarge()
 	}
-	once, err := onceOf(r)
+	once, err := r.IdempotencyKey()
 	if err != nil {
 		return err
 	}
 	body := &progressReader{r: &limitedBody{r: r.Body, left: f.most}, rc: http.NewResponseController(w), timeout: f.progress}
 	var file io.Reader = body
 	if q["upload"] != "" || q["size"] != "" {
-		whole, err := f.routes.uploads.open(r, ses, q["upload"], q["size"])
+		whole, err := f.routes.uploads.open(r, q["upload"], q["size"])
 		if err != nil {
 			return err
 		}
@@ -101,18 +102,18 @@ func (f fileRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) e
 		defer cleaned.Close()
 		file = &limitedBody{r: cleaned, left: f.most}
 	}
-	m, err := ses.user.SendFile(r.Context(), d, file)
+	m, err := userOf(r).SendFile(r.Context(), d, file)
 	_ = body.rc.SetWriteDeadline(time.Now().Add(f.progress)) // the answer's time begins now, however long the file took
 	switch {
 	case errors.Is(err, errFileTooLarge):
 		return f.tooLarge()
 	case err != nil && body.err != nil:
-		return bodyError(body.err)
+		return httpd.BodyError(body.err)
 	case err != nil || report == nil:
 		return created(w, m, folderFault(err, http.StatusBadRequest))
 	}
 	w.Header().Set("Location", "/v1/messages/"+m.ID.String())
-	writeJSON(w, http.StatusCreated, struct {
+	httpd.WriteJSON(w, http.StatusCreated, struct {
 		wire.Message
 		Folder *folder.Report `json:"folder"`
 	}{messageView(m), report})
@@ -128,7 +129,7 @@ func folderFault(err error, status int) error {
 }
 
 // list is GET /v1/files: the files of all conversations.
-func (f fileRoutes) list(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (f fileRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 	before, limit, err := pageOf(r)
 	if err != nil {
 		return err
@@ -136,7 +137,7 @@ func (f fileRoutes) list(w http.ResponseWriter, r *http.Request, ses *session) e
 	var ms []chat.Message
 	for more := true; more && len(ms) < limit; { // what is hidden makes no page shorter
 		n := limit - len(ms)
-		page, err := ses.user.Files(r.Context(), before, n)
+		page, err := userOf(r).Files(r.Context(), before, n)
 		if err != nil {
 			return err
 		}
@@ -145,7 +146,7 @@ func (f fileRoutes) list(w http.ResponseWriter, r *http.Request, ses *session) e
 		}
 		ms = append(ms, shown(r, page)...)
 	}
-	writeJSON(w, http.StatusOK, wire.MessagePage{Messages: messageViews(ms), More: len(ms) == limit})
+	httpd.WriteJSON(w, http.StatusOK, wire.MessagePage{Messages: messageViews(ms), More: len(ms) == limit})
 	return nil
 }
 
@@ -154,7 +155,7 @@ func (f fileRoutes) tooLarge() error {
 }
 
 // mediaType takes the request's Content-Type as the file's, if it is one.
-func mediaType(r *http.Request) string {
+func mediaType(r *httpd.Request) string {
 	mt, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || len(mt) > chat.MaxMediaType {
 		return "application/octet-stream"
@@ -220,19 +221,19 @@ func (p *progressWriter) Write(b []byte) (int, error) {
 }
 
 // follow opens a file that may be on its way. Waiting keeps no session open, and ends with it.
-func (f fileRoutes) follow(w http.ResponseWriter, r *http.Request, ses *session, id chat.MessageID) (chat.File, io.ReadCloser, error) {
+func (f fileRoutes) follow(w http.ResponseWriter, r *httpd.Request, id chat.MessageID) (chat.File, io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(r.Context())
 	go func() {
 		select {
-		case <-ses.ended:
+		case <-sessionOf(r).ended:
 		case <-ctx.Done():
 		}
 		cancel()
 	}()
-	file, body, err := ses.user.FollowFile(ctx, id)
+	file, body, err := userOf(r).FollowFile(ctx, id)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(f.progress))
 	if err != nil && ctx.Err() != nil {
-		err = f.sessions.missing(r)
+		err = f.sessions.missing(r.Request)
 	}
 	return file, body, err
 }
@@ -242,7 +243,7 @@ const listedEntries = 1000
 
 // get is GET /v1/files/{id}: the file once all of it is here, or with wait as it comes. It is
 // always an attachment of unknown type: nothing a peer sent is shown by the browser.
-func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (f fileRoutes) get(w http.ResponseWriter, r *httpd.Request) error {
 	id, err := messageID(r)
 	if err != nil {
 		return err
@@ -256,10 +257,10 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 	wait := r.URL.Query().Get("wait")
 	switch wait {
 	case "":
-		defer f.sessions.transfer(ses)()
-		file, body, err = ses.user.OpenFile(r.Context(), id)
+		defer r.Session.Hold()()
+		file, body, err = userOf(r).OpenFile(r.Context(), id)
 	case "1":
-		file, body, err = f.follow(w, r, ses, id)
+		file, body, err = f.follow(w, r, id)
 	default:
 		return badRequest("wait must be 1")
 	}
@@ -280,7 +281,7 @@ func (f fileRoutes) get(w http.ResponseWriter, r *http.Request, ses *session) er
 		list, err := folder.List(body, listedEntries)
 		_ = out.rc.SetWriteDeadline(time.Now().Add(f.progress))
 		if err == nil {
-			writeSqueezed(w, r, list)
+			httpd.WriteCompressed(w, r, list)
 		}
 		return folderFault(err, http.StatusConflict)
 	}

@@ -3,7 +3,6 @@ package api
 import (
 	"net/http"
 	"runtime/debug"
-	"strings"
 
 	"outrider/node/api/listen"
 )
@@ -40,16 +39,16 @@ func (s *Server) Handler() http.Handler {
 		secure(w.Header())
 		w.Header().Set("Cache-Control", "no-store")
 		s.logins.sessions.noteInput(r)
-		if _, pattern := s.router.Handler(r); pattern == "" {
-			writeError(w, s.router.noRoute(w, r))
+		if s.mux.Match(r) == "" {
+			writeError(w, s.mux.NoRoute(w, r))
 			return
 		}
 		if s.cfg.CatchUp != nil {
 			s.cfg.CatchUp(r.Context())
 		}
 		if s.router.console == nil {
-			s.router.ServeHTTP(w, r)
-		} else if err := s.router.console.Serve(w, r, s.router); err != nil {
+			s.mux.ServeHTTP(w, r)
+		} else if err := s.router.console.Authenticate(w, r, s.mux); err != nil {
 			writeError(w, err)
 		}
 	})
@@ -62,23 +61,6 @@ func (s *Server) serveWeb(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	s.cfg.Web.ServeHTTP(w, r)
-}
-
-// noRoute tells a wrong path from a wrong method.
-func (m *router) noRoute(w http.ResponseWriter, r *http.Request) error {
-	var allow []string
-	for _, method := range []string{http.MethodGet, http.MethodPost, http.MethodDelete} {
-		probe := r.Clone(r.Context())
-		probe.Method = method
-		if _, pattern := m.Handler(probe); pattern != "" {
-			allow = append(allow, method)
-		}
-	}
-	if len(allow) == 0 {
-		return fail(http.StatusNotFound, "not_found", "there is no such endpoint", "see API.md for the list")
-	}
-	w.Header().Set("Allow", strings.Join(allow, ", "))
-	return fail(http.StatusMethodNotAllowed, "method_not_allowed", "this path takes "+strings.Join(allow, ", "), "")
 }
 
 // survive keeps the server alive when a handler panics, which is a bug of

@@ -3,8 +3,6 @@ package api
 import (
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
-	"fmt"
 	"strconv"
 	"strings"
 	"sync"
@@ -15,6 +13,7 @@ import (
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // A Hub keeps the newest events of every unlocked user, and of the node, in
@@ -92,26 +91,18 @@ func (h *Hub) about(user identity.UserID, in identity.Conversation, kind string,
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if r := h.users[user]; r != nil {
-		r.put(event{kind: kind, data: encode(data), in: in})
+		r.put(event{kind: kind, data: httpd.Encode(data), in: in})
 	}
 }
 
 func (h *Hub) all(kind string, data any) {
-	b := encode(data)
+	b := httpd.Encode(data)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.node.add(kind, b)
 	for _, r := range h.users {
 		r.add(kind, b)
 	}
-}
-
-func encode(v any) []byte {
-	b, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Sprintf("api: encode: %v", err)) // our own types
-	}
-	return b
 }
 
 // open starts keeping events of a user.

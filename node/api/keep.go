@@ -9,6 +9,8 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/uploads"
 	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // betweenParts is how long a page stays open for the next part of an upload.
@@ -27,26 +29,26 @@ func ServeKeep(key func(identity.UserID) ([32]byte, error), dir string, floor in
 	return func(m *router) {
 		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), m: m}
 		m.uploads, m.sessions.tidy = k, func() { k.folder.Sweep(time.Now()) }
-		m.user("GET /v1/keep", k.secret)
-		m.user("GET /v1/uploads/{name}", k.upload)
-		m.user("POST /v1/uploads/{name}", k.upload)
-		m.user("DELETE /v1/uploads/{name}", k.upload)
+		m.Handle("GET /v1/keep", httpd.Users, k.secret)
+		m.Handle("GET /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
+		m.Handle("POST /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
+		m.Handle("DELETE /v1/uploads/{name}", httpd.Users, k.upload)
 	}
 }
 
-func (k *keepRoutes) secret(w http.ResponseWriter, _ *http.Request, ses *session) error {
-	key, err := k.key(ses.id)
+func (k *keepRoutes) secret(w http.ResponseWriter, r *httpd.Request) error {
+	key, err := k.key(r.User)
 	if err != nil {
 		return err
 	}
 	secret := identity.Derive(key, identity.LabelKeystoreVault, []byte("browser"))
-	stamp := identity.Derive(key, identity.LabelKeystoreVault, []byte("stamp"), ses.key[:])
-	writeJSON(w, http.StatusOK, wire.Keep{Secret: hex.EncodeToString(secret[:]), Stamp: hex.EncodeToString(stamp[:16])})
+	stamp := identity.Derive(key, identity.LabelKeystoreVault, []byte("stamp"), sessionOf(r).key[:])
+	httpd.WriteJSON(w, http.StatusOK, wire.Keep{Secret: hex.EncodeToString(secret[:]), Stamp: hex.EncodeToString(stamp[:16])})
 	return nil
 }
 
-func (k *keepRoutes) named(ses *session, name, size string) (*uploads.Upload, error) {
-	key, err := k.key(ses.id)
+func (k *keepRoutes) named(r *httpd.Request, name, size string) (*uploads.Upload, error) {
+	key, err := k.key(r.User)
 	if err != nil {
 		return nil, err
 	}
@@ -57,14 +59,17 @@ func (k *keepRoutes) named(ses *session, name, size string) (*uploads.Upload, er
 	return u, err
 }
 
-func (k *keepRoutes) upload(w http.ResponseWriter, r *http.Request, ses *session) error {
-	q, err := queryOf(r, "size", "at")
+func (k *keepRoutes) upload(w http.ResponseWriter, r *httpd.Request) error {
+	q, err := r.Query("size", "at")
 	if err != nil {
 		return err
 	}
-	u, err := k.named(ses, r.PathValue("name"), q["size"])
+	u, err := k.named(r, r.PathValue("name"), q["size"])
 	if err != nil {
 		return err
+	}
+	if why := r.Policy.Refuses(chat.Parcel{Type: chat.TypeFile, Size: uint64(u.Size)}); why != nil && r.Method != http.MethodDelete {
+		return why
 	}
 	switch r.Method {
 	case http.MethodDelete:
@@ -73,27 +78,27 @@ func (k *keepRoutes) upload(w http.ResponseWriter, r *http.Request, ses *session
 		}
 		return err
 	case http.MethodPost:
-		done := k.m.sessions.transfer(ses)
+		done := r.Session.Hold()
 		defer time.AfterFunc(betweenParts, done)
 		body := &progressReader{r: r.Body, rc: http.NewResponseController(w), timeout: k.m.timeouts.Progress}
 		err = u.Append(q["at"], body)
 		_ = body.rc.SetWriteDeadline(time.Now().Add(body.timeout))
 		if body.err != nil {
-			return bodyError(body.err)
+			return httpd.BodyError(body.err)
 		} else if err != nil {
 			return err
 		}
 	}
-	writeJSON(w, http.StatusOK, wire.Upload{Have: u.Have()})
+	httpd.WriteJSON(w, http.StatusOK, wire.Upload{Have: u.Have()})
 	return nil
 }
 
 // open returns the file of a complete upload, for a request without a body.
-func (k *keepRoutes) open(r *http.Request, ses *session, name, size string) (io.ReadCloser, error) {
+func (k *keepRoutes) open(r *httpd.Request, name, size string) (io.ReadCloser, error) {
 	if k == nil || r.ContentLength != 0 {
 		return nil, badRequest("upload names a file that came by POST /v1/uploads, and takes no body")
 	}
-	u, err := k.named(ses, name, size)
+	u, err := k.named(r, name, size)
 	if err != nil {
 		return nil, err
 	}

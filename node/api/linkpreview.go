@@ -6,6 +6,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 	"outrider/node/linkpreview"
 )
 
@@ -15,12 +16,12 @@ func ServeLinkPreviews(hosts func(identity.UserID) string) Feature {
 	const hint = "an admin can allow them: outrider policy set GROUP --links on --link-previews HOST"
 	maker := linkpreview.New()
 	return func(m *router) {
-		m.user("POST /v1/link-preview", func(w http.ResponseWriter, r *http.Request, ses *session) error {
+		m.Handle("POST /v1/link-preview", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 			var body wire.LinkPreview
-			if err := decodeJSON(r, &body); err != nil {
+			if err := r.Decode(&body); err != nil {
 				return err
 			}
-			p, err := maker.Make(r.Context(), body.Text, hosts(ses.id))
+			p, err := maker.Make(r.Context(), body.Text, hosts(r.User))
 			switch {
 			case errors.Is(err, linkpreview.ErrHost):
 				return fail(http.StatusForbidden, "preview_off", err.Error(), hint)
@@ -29,8 +30,8 @@ func ServeLinkPreviews(hosts func(identity.UserID) string) Feature {
 			case err != nil:
 				return fail(http.StatusConflict, "no_preview", err.Error(), "the text can go without one")
 			}
-			writeJSON(w, http.StatusOK, wire.LinkPreview{Text: p.Lines()})
+			httpd.WriteJSON(w, http.StatusOK, wire.LinkPreview{Text: p.Lines()})
 			return nil
-		})
+		}, httpd.PerItem("links"), httpd.PerItem("link-previews"))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/httpd"
 )
 
 // A page that is left open locks itself: its session ends when the person there
@@ -118,7 +119,7 @@ func (t *sessions) missing(r *http.Request) error {
 	if why := t.gone[key]; why != nil {
 		return why
 	}
-	return errNoSession
+	return httpd.ErrNoSession
 }
 
 // remember keeps why sessions ended, for who comes back with them. The caller

@@ -10,6 +10,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/offline/typed"
 )
 
@@ -37,15 +38,15 @@ func newLogins(cfg Config) *logins {
 }
 
 func (l *logins) add(m *router) {
-	m.anybody("POST /v1/session", l.login)
-	m.user("GET /v1/session", l.session)
-	m.user("DELETE /v1/session", l.logout)
-	m.user("POST /v1/lock", l.lockOwn)
-	m.operator("POST /v1/lock/all", l.lockAll)
+	m.Handle("POST /v1/session", httpd.Public, l.login)
+	m.Handle("GET /v1/session", httpd.Users, l.session)
+	m.Handle("DELETE /v1/session", httpd.Users, l.logout)
+	m.Handle("POST /v1/lock", httpd.Users, l.lockOwn)
+	m.Handle("POST /v1/lock/all", httpd.Operator, l.lockAll)
 }
 
 // login is POST /v1/session.
-func (l *logins) login(w http.ResponseWriter, r *http.Request) error {
+func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Login
 	if err := secretBody(r, &in); err != nil {
 		return err
@@ -66,27 +67,27 @@ func (l *logins) login(w http.ResponseWriter, r *http.Request) error {
 }
 
 // secretBody reads a body that holds a secret, from a page that may send one.
-func secretBody(r *http.Request, in any) error {
-	if err := requireIntent(r, false); err != nil {
+func secretBody(r *httpd.Request, in any) error {
+	if err := requireIntent(r.Request, false); err != nil {
 		return err
 	}
 	if err := private(r); err != nil {
 		return err
 	}
-	return decodeJSON(r, in)
+	return r.Decode(in)
 }
 
 // private refuses secrets that crossed a wire in the clear.
-func private(r *http.Request) error {
-	if !listen.From(r).Operator && r.TLS == nil && !listen.Loopback(r) {
+func private(r *httpd.Request) error {
+	if !listen.From(r.Request).Operator && r.TLS == nil && !listen.Loopback(r.Request) {
 		return fail(http.StatusForbidden, "tls_required", "passwords are taken over https only", "use the https address that `outrider web` prints")
 	}
 	return nil
 }
 
 // attempt runs one guess at the secret called what.
-func (l *logins) attempt(r *http.Request, what, tooMany string, guess func() error) (err error) {
-	wait := l.guesses.Try(r, what, func() listen.Outcome {
+func (l *logins) attempt(r *httpd.Request, what, tooMany string, guess func() error) (err error) {
+	wait := l.guesses.Try(r.Request, what, func() listen.Outcome {
 		err = guess()
 		switch {
 		case err == nil:
@@ -105,15 +106,15 @@ func (l *logins) attempt(r *http.Request, what, tooMany string, guess func() err
 }
 
 // start begins a session and answers with it.
-func (l *logins) start(w http.ResponseWriter, r *http.Request, u User) {
+func (l *logins) start(w http.ResponseWriter, r *httpd.Request, u User) {
 	token, ses := l.sessions.create(u)
-	v := listen.From(r)
+	v := listen.From(r.Request)
 	v.Vouch()
 	l.hub.open(ses.id)
 	browser := !v.Operator && r.Header.Get("Origin") != ""
 	if browser {
 		l.sessions.atPage(ses)
-		l.sessions.give(ses, holderOf(r))
+		l.sessions.give(ses, holderOf(r.Request))
 	}
 	out := l.view(ses)
 	if at := u.Self().Revoked; !at.IsZero() {
@@ -121,16 +122,16 @@ func (l *logins) start(w http.ResponseWriter, r *http.Request, u User) {
 	}
 	if browser {
 		// A browser needs no token: scripts then never see one.
-		http.SetCookie(w, cookie(r, token, int(l.sessions.limit/time.Second)))
+		http.SetCookie(w, cookie(r.Request, token, int(l.sessions.limit/time.Second)))
 	} else {
 		out.Token = token
 	}
-	writeJSON(w, http.StatusCreated, out)
+	httpd.WriteJSON(w, http.StatusCreated, out)
 }
 
 // enter begins the session of a user whose password was just set. Sessions
 // from before end.
-func (l *logins) enter(w http.ResponseWriter, r *http.Request, user identity.UserID, password string) error {
+func (l *logins) enter(w http.ResponseWriter, r *httpd.Request, user identity.UserID, password string) error {
 	l.sessions.endUser(user, nil)
 	u, err := l.chat.Login(r.Context(), user.String(), []byte(password))
 	if err != nil {
@@ -141,10 +142,10 @@ func (l *logins) enter(w http.ResponseWriter, r *http.Request, user identity.Use
 }
 
 // session is GET /v1/session.
-func (l *logins) session(w http.ResponseWriter, _ *http.Request, ses *session) error {
-	out := l.view(ses)
-	out.Name = ses.user.Self().Name
-	writeJSON(w, http.StatusOK, out)
+func (l *logins) session(w http.ResponseWriter, r *httpd.Request) error {
+	out := l.view(sessionOf(r))
+	out.Name = userOf(r).Self().Name
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
@@ -158,10 +159,10 @@ func (l *logins) view(ses *session) wire.Session {
 }
 
 // logout is DELETE /v1/session.
-func (l *logins) logout(w http.ResponseWriter, r *http.Request, ses *session) error {
-	l.sessions.end(ses)
-	l.sessions.endLocked(ses.id)
-	http.SetCookie(w, cookie(r, "", -1))
+func (l *logins) logout(w http.ResponseWriter, r *httpd.Request) error {
+	l.sessions.end(sessionOf(r))
+	l.sessions.endLocked(r.User)
+	http.SetCookie(w, cookie(r.Request, "", -1))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -204,15 +205,15 @@ func (l *logins) lockFor(why error, only ...identity.UserID) []wire.Person {
 }
 
 // lockOwn is POST /v1/lock.
-func (l *logins) lockOwn(w http.ResponseWriter, r *http.Request, ses *session) error {
-	l.lock(ses.id)
-	http.SetCookie(w, cookie(r, "", -1))
-	writeJSON(w, http.StatusOK, wire.Locked{Locked: []wire.Person{{ID: ses.id.String(), Name: ses.name}}})
+func (l *logins) lockOwn(w http.ResponseWriter, r *httpd.Request) error {
+	l.lock(r.User)
+	http.SetCookie(w, cookie(r.Request, "", -1))
+	httpd.WriteJSON(w, http.StatusOK, wire.Locked{Locked: []wire.Person{{ID: r.User.String(), Name: sessionOf(r).name}}})
 	return nil
 }
 
 // lockAll is POST /v1/lock/all.
-func (l *logins) lockAll(w http.ResponseWriter, _ *http.Request) error {
-	writeJSON(w, http.StatusOK, wire.Locked{Locked: l.lock()})
+func (l *logins) lockAll(w http.ResponseWriter, _ *httpd.Request) error {
+	httpd.WriteJSON(w, http.StatusOK, wire.Locked{Locked: l.lock()})
 	return nil
 }

@@ -11,10 +11,14 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/api/drawers"
 	"outrider/node/api/find"
+	"outrider/node/api/objects"
 	"outrider/node/api/talk"
+	"outrider/node/api/transfers"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 const defaultPage = 50
@@ -37,42 +41,45 @@ type Mail interface {
 type messageRoutes struct{}
 
 func (c messageRoutes) add(m *router) {
-	m.user("GET /v1/conversations", c.conversations)
-	m.user("GET /v1/conversations/{id}/messages", c.conversation)
-	m.user("POST /v1/messages", c.send)
-	m.user("GET /v1/messages/{id}", c.message)
-	m.user("GET /v1/messages/{id}/why", c.why)
-	m.user("POST /v1/messages/{id}/retry", action(Mail.Retry))
-	m.user("POST /v1/messages/{id}/recall", action(Mail.Recall))
-	m.user("POST /v1/messages/{id}/read", action(Mail.Read))
-	m.user("POST /v1/messages/{id}/dismiss", action(Mail.Dismiss))
-	m.user("GET /v1/failures", c.failures)
-	talkRoutes(m)
-	objectRoutes(m)
+	m.Handle("GET /v1/conversations", httpd.Users, c.conversations, httpd.PerItem("files"), httpd.PerItem("location"))
+	m.Handle("GET /v1/conversations/{id}/messages", httpd.Users, c.conversation, httpd.PerItem("files"), httpd.PerItem("location"))
+	m.Handle("POST /v1/messages", httpd.Active, c.send, httpd.PerItem("guests"), httpd.PerItem("other-networks"), httpd.PerItem("max-lifetime"))
+	m.Handle("GET /v1/messages/{id}", httpd.Users, c.message, httpd.PerItem("files"), httpd.PerItem("location"))
+	m.Handle("GET /v1/messages/{id}/why", httpd.Users, c.why)
+	m.Handle("POST /v1/messages/{id}/retry", httpd.Active, action(Mail.Retry), httpd.PerItem("files"), httpd.PerItem("location"))
+	m.Handle("POST /v1/messages/{id}/recall", httpd.Users, action(Mail.Recall))
+	m.Handle("POST /v1/messages/{id}/read", httpd.Users, action(Mail.Read), httpd.PerItem("read-receipts"))
+	m.Handle("POST /v1/messages/{id}/dismiss", httpd.Users, action(Mail.Dismiss))
+	m.Handle("GET /v1/failures", httpd.Users, c.failures)
+	m.Include(talk.Routes())
+	m.Include(find.Routes())
+	m.Include(drawers.Routes())
+	m.Include(transfers.Routes())
+	m.Include(objects.Routes())
 	drawerRoutes(m)
 	photoRoutes(m)
 }
 
-func (messageRoutes) conversations(w http.ResponseWriter, r *http.Request, ses *session) error {
-	cs, err := ses.user.Conversations(r.Context())
+func (messageRoutes) conversations(w http.ResponseWriter, r *httpd.Request) error {
+	cs, err := userOf(r).Conversations(r.Context())
 	if err != nil {
 		return err
 	}
-	cs = slices.DeleteFunc(cs, func(c chat.Conversation) bool { return hidden(r, c.To) })
+	cs = slices.DeleteFunc(cs, func(c chat.Conversation) bool { return r.Hidden(c.To) })
 	out := wire.Conversations{Conversations: make([]wire.Conversation, len(cs))}
 	for i, c := range cs {
 		out.Conversations[i] = conversationView(c)
 	}
-	writeSqueezed(w, r, out)
+	httpd.WriteCompressed(w, r, out)
 	return nil
 }
 
-func (messageRoutes) conversation(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (messageRoutes) conversation(w http.ResponseWriter, r *httpd.Request) error {
 	conv, err := chat.ParseConversationID(r.PathValue("id"))
 	if err != nil {
 		return err
 	}
-	q, err := queryOf(r, "before", "after", "around", "at", "limit")
+	q, err := r.Query("before", "after", "around", "at", "limit")
 	if err != nil {
 		return err
 	}
@@ -82,10 +89,10 @@ func (messageRoutes) conversation(w http.ResponseWriter, r *http.Request, ses *s
 	}
 	var part chat.Window
 	if at == (chat.Where{Limit: at.Limit, Before: at.Before}) {
-		part.Messages, err = ses.user.Messages(r.Context(), conv, at.Before, at.Limit)
+		part.Messages, err = userOf(r).Messages(r.Context(), conv, at.Before, at.Limit)
 		part.Older, part.Newer = len(part.Messages) == at.Limit, !at.Before.IsZero()
 	} else {
-		part, err = ses.user.Talk().Find().Window(r.Context(), conv, at)
+		part, err = userOf(r).Talk().Find().Window(r.Context(), conv, at)
 	}
 	if err != nil {
 		return err
@@ -94,13 +101,13 @@ func (messageRoutes) conversation(w http.ResponseWriter, r *http.Request, ses *s
 	if !part.At.IsZero() {
 		out.At = part.At.String()
 	}
-	writeSqueezed(w, r, out)
+	httpd.WriteCompressed(w, r, out)
 	return nil
 }
 
 // pageOf reads which part of a list is wanted.
-func pageOf(r *http.Request) (before chat.MessageID, limit int, err error) {
-	q, err := queryOf(r, "before", "limit")
+func pageOf(r *httpd.Request) (before chat.MessageID, limit int, err error) {
+	q, err := r.Query("before", "limit")
 	if err != nil {
 		return before, 0, err
 	}
@@ -119,19 +126,19 @@ func pageOf(r *http.Request) (before chat.MessageID, limit int, err error) {
 }
 
 // send is POST /v1/messages. The answer comes after the message is durable.
-func (messageRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (messageRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewText
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	to, prec, ttl, err := addressed(r, ses.user, in.Draft)
+	to, prec, ttl, err := addressed(r, in.Draft)
 	if err != nil {
 		return err
 	}
 	if in.BurnS < 0 || in.BurnS > maxTTLSeconds {
 		return badRequest("burn_s must be 0 to %d", int64(maxTTLSeconds))
 	}
-	once, err := onceOf(r)
+	once, err := r.IdempotencyKey()
 	if err != nil {
 		return err
 	}
@@ -139,25 +146,8 @@ func (messageRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) 
 	if in.ReplyTo != "" && d.ReplyTo.UnmarshalText([]byte(in.ReplyTo)) != nil {
 		return badRequest("reply_to must be the id of a message")
 	}
-	m, err := ses.user.Send(r.Context(), d)
+	m, err := userOf(r).Send(r.Context(), d)
 	return created(w, m, err)
-}
-
-// onceOf reads Idempotency-Key, the name a client gave to its act of sending:
-// printable ASCII without space, opaque to the node.
-func onceOf(r *http.Request) (string, error) {
-	vs := r.Header.Values("Idempotency-Key")
-	if len(vs) == 0 {
-		return "", nil
-	}
-	ok := len(vs) == 1 && vs[0] != "" && len(vs[0]) <= chat.MaxOnce
-	for i := 0; ok && i < len(vs[0]); i++ {
-		ok = vs[0][i] > ' ' && vs[0][i] < 0x7f
-	}
-	if !ok {
-		return "", badRequest("Idempotency-Key must have 1 to %d printable ASCII characters", chat.MaxOnce)
-	}
-	return vs[0], nil
 }
 
 func created(w http.ResponseWriter, m chat.Message, err error) error {
@@ -165,7 +155,7 @@ func created(w http.ResponseWriter, m chat.Message, err error) error {
 		return err
 	}
 	w.Header().Set("Location", "/v1/messages/"+m.ID.String())
-	writeJSON(w, http.StatusCreated, messageView(m))
+	httpd.WriteJSON(w, http.StatusCreated, messageView(m))
 	return nil
 }
 
@@ -174,7 +164,7 @@ func created(w http.ResponseWriter, m chat.Message, err error) error {
 const maxTTLSeconds = 366 * 24 * 3600
 
 // addressed reads the conversation, precedence and TTL.
-func addressed(r *http.Request, u User, in wire.Draft) (to identity.Conversation, p bundle.Precedence, ttl time.Duration, err error) {
+func addressed(r *httpd.Request, in wire.Draft) (to identity.Conversation, p bundle.Precedence, ttl time.Duration, err error) {
 	if in.Precedence != "" {
 		if p, err = bundle.ParsePrecedence(in.Precedence); err != nil {
 			return to, p, 0, badRequest("precedence must be routine, priority, immediate or flash")
@@ -186,81 +176,81 @@ func addressed(r *http.Request, u User, in wire.Draft) (to identity.Conversation
 		}
 		ttl = time.Duration(*in.TTLS) * time.Second
 	}
-	to, err = conversationOf(r, u, in.To, in.In)
+	to, err = r.Conversation(in.To, in.In)
 	return to, p, ttl, err
 }
 
 // conversationOf is what a request writes to: a person, or a conversation of any
 // kind. It never takes one for the other, because versions that know only people
 // take every id in to for one.
-func conversationOf(r *http.Request, u User, to, in string) (identity.Conversation, error) {
+func conversationOf(ctx context.Context, u User, to, in string) (identity.Conversation, error) {
 	switch {
 	case in != "" && to != "":
 		return identity.Conversation{}, badRequest("to names a person and in a conversation: leave one of them out")
 	case in != "":
-		return namedConversation(r.Context(), u, in)
+		return namedConversation(ctx, u, in)
 	case to == "" || len(to) > maxName:
 		return identity.Conversation{}, badRequest("to must be a user id or a unique name")
 	}
-	user, err := u.Resolve(r.Context(), to)
+	user, err := u.Resolve(ctx, to)
 	return identity.With(user), err
 }
 
-func messageID(r *http.Request) (chat.MessageID, error) {
+func messageID(r *httpd.Request) (chat.MessageID, error) {
 	return chat.ParseMessageID(r.PathValue("id"))
 }
 
-func (messageRoutes) message(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (messageRoutes) message(w http.ResponseWriter, r *httpd.Request) error {
 	id, err := messageID(r)
 	if err != nil {
 		return err
 	}
-	m, err := ses.user.Message(r.Context(), id)
+	m, err := userOf(r).Message(r.Context(), id)
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, messageView(m))
+	httpd.WriteJSON(w, http.StatusOK, messageView(m))
 	return nil
 }
 
-func (messageRoutes) why(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (messageRoutes) why(w http.ResponseWriter, r *httpd.Request) error {
 	id, err := messageID(r)
 	if err != nil {
 		return err
 	}
-	y, err := ses.user.Why(r.Context(), id)
+	y, err := userOf(r).Why(r.Context(), id)
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, whyView(y))
+	httpd.WriteJSON(w, http.StatusOK, whyView(y))
 	return nil
 }
 
 // action makes a handler of a call on one message.
-func action(do func(Mail, context.Context, chat.MessageID) (chat.Message, error)) userHandler {
-	return func(w http.ResponseWriter, r *http.Request, ses *session) error {
+func action(do func(Mail, context.Context, chat.MessageID) (chat.Message, error)) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
 		id, err := messageID(r)
 		if err != nil {
 			return err
 		}
-		if err := emptyBody(r); err != nil {
+		if err := r.Decode(nil); err != nil {
 			return err
 		}
-		m, err := do(ses.user, r.Context(), id)
+		m, err := do(userOf(r), r.Context(), id)
 		if err != nil {
 			return err
 		}
-		writeJSON(w, http.StatusOK, messageView(m))
+		httpd.WriteJSON(w, http.StatusOK, messageView(m))
 		return nil
 	}
 }
 
-func (messageRoutes) failures(w http.ResponseWriter, r *http.Request, ses *session) error {
-	ms, err := ses.user.Failures(r.Context())
+func (messageRoutes) failures(w http.ResponseWriter, r *httpd.Request) error {
+	ms, err := userOf(r).Failures(r.Context())
 	if err != nil {
 		return err
 	}
-	writeSqueezed(w, r, wire.Messages{Messages: messageViews(shown(r, ms))})
+	httpd.WriteCompressed(w, r, wire.Messages{Messages: messageViews(shown(r, ms))})
 	return nil
 }
 

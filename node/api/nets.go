@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"outrider/mesh/identity"
+	"outrider/node/internal/httpd"
 	"outrider/node/nets"
 )
 
 // ServeNets adds the socket over which a page hears and speaks on a group's net.
 func ServeNets(n *nets.Nets) Feature {
 	return func(m *router) {
-		m.user("GET /v1/rooms/{in}/net", func(w http.ResponseWriter, r *http.Request, ses *session) error {
+		m.Handle("GET /v1/rooms/{in}/net", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 			in, err := identity.ParseConversation(r.PathValue("in"))
 			if err != nil {
 				return badRequest("the path must name a group or room, as its field in does")
@@ -21,11 +22,12 @@ func ServeNets(n *nets.Nets) Feature {
 				return fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a WebSocket upgrade", "")
 			}
 			// No page can set X-Outrider on a socket. Each names its origin, which the gate has compared.
-			if _, byCookie := tokenOf(r); byCookie && r.Header.Get("Origin") == "" {
+			if _, byCookie := tokenOf(r.Request); byCookie && r.Header.Get("Origin") == "" {
 				return fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
 			}
-			n.Serve(w, r, nets.Caller{User: ses.id, In: in, Ended: ses.ended, Alive: func() bool { return m.sessions.alive(ses) }})
+			ses := sessionOf(r)
+			n.Serve(w, r.Request, nets.Caller{User: r.User, In: in, Ended: ses.ended, Alive: func() bool { return m.sessions.alive(ses) }})
 			return nil
-		})
+		}, httpd.PerItem("audio"), httpd.PerItem("guests"))
 	}
 }

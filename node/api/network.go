@@ -7,6 +7,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // Provision is what the operator may do to the network and its users.
@@ -75,9 +76,9 @@ type Joined struct {
 func ServeProvision(p Provision) Feature {
 	return func(m *router) {
 		r := networkRoutes{p}
-		m.operator("GET /v1/network", r.network)
-		m.operator("POST /v1/network/users", r.addUser)
-		m.operator("POST /v1/network/join", r.join)
+		m.Handle("GET /v1/network", httpd.Monitors, r.network)
+		m.Handle("POST /v1/network/users", httpd.Admins, r.addUser)
+		m.Handle("POST /v1/network/join", httpd.Operator, r.join)
 		adminRoutes{p}.add(m)
 	}
 }
@@ -85,12 +86,12 @@ func ServeProvision(p Provision) Feature {
 type networkRoutes struct{ Provision }
 
 // network is GET /v1/network.
-func (n networkRoutes) network(w http.ResponseWriter, r *http.Request) error {
+func (n networkRoutes) network(w http.ResponseWriter, r *httpd.Request) error {
 	v, err := n.Network(r.Context())
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.Network{ID: v.ID.String(), Name: v.Name, Preset: v.Preset, Fingerprint: v.Fingerprint, Admin: v.Admin})
+	httpd.WriteJSON(w, http.StatusOK, wire.Network{ID: v.ID.String(), Name: v.Name, Preset: v.Preset, Fingerprint: v.Fingerprint, Admin: v.Admin})
 	return nil
 }
 
@@ -103,9 +104,9 @@ const (
 )
 
 // addUser is POST /v1/network/users.
-func (n networkRoutes) addUser(w http.ResponseWriter, r *http.Request) error {
+func (n networkRoutes) addUser(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewUser
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	u := NewUser{
@@ -140,7 +141,7 @@ func (n networkRoutes) addUser(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, addedView(a))
+	httpd.WriteJSON(w, http.StatusCreated, addedView(a))
 	return nil
 }
 
@@ -156,9 +157,9 @@ func addedView(a AddedUser) wire.AddedUser {
 }
 
 // join is POST /v1/network/join.
-func (n networkRoutes) join(w http.ResponseWriter, r *http.Request) error {
+func (n networkRoutes) join(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Join
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	switch {
@@ -176,7 +177,7 @@ func (n networkRoutes) join(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusCreated, wire.Joined{
+	httpd.WriteJSON(w, http.StatusCreated, wire.Joined{
 		Network: wire.NetworkName{ID: j.Network.String(), Name: j.NetworkName}, UserID: j.User.String(), Name: j.Name, Reached: j.Reached, Hint: j.Hint,
 	})
 	return nil

@@ -7,9 +7,9 @@ import (
 
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
-	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // Node is what the API needs of the node itself.
@@ -92,30 +92,24 @@ const apiVersion = "1"
 
 // nodeRoutes are the calls about the node and its neighbours.
 type nodeRoutes struct {
-	node     Node
-	chat     Chat
-	old      func(*http.Request) bool // Config.OldDevice
-	sessions *sessions
+	node Node
+	chat Chat
+	old  func(*http.Request) bool // Config.OldDevice
 }
 
 func (n nodeRoutes) add(m *router) {
-	n.sessions = m.sessions
-	m.anybody("GET /v1/status", n.status)
-	m.operatorOrUser("GET /v1/peers", n.peers)
-	m.operatorOrUser("GET /v1/links", n.links)
-	m.operatorOrUser("GET /v1/contacts", n.contacts)
-	m.operator("POST /v1/links/{node}/up", n.setLink(true))
-	m.operator("POST /v1/links/{node}/down", n.setLink(false))
+	m.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status)
+	m.Handle("GET /v1/peers", httpd.Monitors|httpd.Member, n.peers)
+	m.Handle("GET /v1/links", httpd.Insiders, n.links)
+	m.Handle("GET /v1/contacts", httpd.Insiders, n.contacts)
+	m.Handle("POST /v1/links/{node}/up", httpd.Operator, n.setLink(true))
+	m.Handle("POST /v1/links/{node}/down", httpd.Operator, n.setLink(false))
 }
 
 // status is GET /v1/status, for the operator, for logged-in users, and for
 // the login screen on the machine itself.
-func (n nodeRoutes) status(w http.ResponseWriter, r *http.Request) error {
-	operator := listen.From(r).Operator
-	user := !operator && n.sessions.of(r) != nil // a program that watches the node keeps nobody logged in
-	if !operator && !user && !listen.Loopback(r) {
-		return errNoSession
-	}
+func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
+	operator, user := r.Kind.Has(httpd.Monitors), r.Kind.Has(httpd.Users)
 	st := n.node.Status(r.Context())
 	out := wire.Status{
 		Node: st.Node.String(), Name: st.Name, Version: st.Version, API: apiVersion, UptimeS: int64(st.Uptime / time.Second),
@@ -129,13 +123,16 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *http.Request) error {
 		out.Users = hostedViews(n.chat.Hosted())
 	}
 	if operator || user { // whoever is in the room may be the one who can mend it
-		if !operator && n.old != nil && n.old(r) {
+		if !operator && n.old != nil && n.old(r.Request) {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
 		out.Warnings = wire.Warned(st.Warnings, st.Missing)
 		out.Channels, out.FailingDials = st.Channels, st.FailingDials
 	}
-	writeJSON(w, http.StatusOK, out)
+	if user && !r.Kind.Has(httpd.Insiders) {
+		out.Links, out.Channels, out.FailingDials = []wire.Link{}, nil, nil
+	}
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
@@ -152,14 +149,14 @@ func bannerView(b chat.Banner) wire.Banner {
 	return wire.Banner{State: string(b.State), Contacts: b.Contacts, CoreLast: wire.AtOrNull(b.CoreLast)}
 }
 
-func (n nodeRoutes) peers(w http.ResponseWriter, r *http.Request) error {
+func (n nodeRoutes) peers(w http.ResponseWriter, r *httpd.Request) error {
 	out := wire.Peers{Peers: []wire.Peer{}, Refused: offenders(n.node.Status(r.Context()).Refused)}
 	for _, p := range n.node.Peers(r.Context()) {
 		out.Peers = append(out.Peers, wire.Peer{
 			ID: p.ID.String(), Name: p.Name, Addrs: orEmpty(p.Addrs), Up: p.Up, InReach: p.InReach, Blocked: p.Blocked, LastHeard: wire.AtOrNull(p.LastHeard),
 		})
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
@@ -170,8 +167,8 @@ func orEmpty(l []string) []string {
 	return l
 }
 
-func (n nodeRoutes) links(w http.ResponseWriter, r *http.Request) error {
-	writeJSON(w, http.StatusOK, wire.Links{Links: linkViews(n.node.Links(r.Context()))})
+func (n nodeRoutes) links(w http.ResponseWriter, r *httpd.Request) error {
+	httpd.WriteJSON(w, http.StatusOK, wire.Links{Links: linkViews(n.node.Links(r.Context()))})
 	return nil
 }
 
@@ -191,7 +188,7 @@ func linkView(l Link) wire.Link {
 }
 
 // contacts is GET /v1/contacts.
-func (n nodeRoutes) contacts(w http.ResponseWriter, r *http.Request) error {
+func (n nodeRoutes) contacts(w http.ResponseWriter, r *httpd.Request) error {
 	cs, err := n.node.Contacts(r.Context())
 	if err != nil {
 		return err
@@ -203,7 +200,7 @@ func (n nodeRoutes) contacts(w http.ResponseWriter, r *http.Request) error {
 			TxBytes: c.TxBytes, RxBytes: c.RxBytes, Times: c.Times,
 		}
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
@@ -227,19 +224,19 @@ func offenders(rs []crowd.Report) []wire.Offender {
 }
 
 // setLink makes POST /v1/links/{node}/up and /down.
-func (n nodeRoutes) setLink(up bool) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
+func (n nodeRoutes) setLink(up bool) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
 		id, err := identity.ParseNodeID(r.PathValue("node"))
 		if err != nil {
 			return badRequest("the path must name a node by its id")
 		}
-		if err := emptyBody(r); err != nil {
+		if err := r.Decode(nil); err != nil {
 			return err
 		}
 		if err := n.node.SetLink(r.Context(), id, up); err != nil {
 			return err
 		}
-		writeJSON(w, http.StatusOK, wire.Gate{Node: id.String(), Blocked: !up})
+		httpd.WriteJSON(w, http.StatusOK, wire.Gate{Node: id.String(), Blocked: !up})
 		return nil
 	}
 }
@@ -247,8 +244,8 @@ func (n nodeRoutes) setLink(up bool) handler {
 // ServeHealth adds the call for the operator's programs that tells how the node is.
 func ServeHealth(health func(context.Context) wire.Health) Feature {
 	return func(m *router) {
-		m.operator("GET /v1/health", func(w http.ResponseWriter, r *http.Request) error {
-			writeJSON(w, http.StatusOK, health(r.Context()))
+		m.Handle("GET /v1/health", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
+			httpd.WriteJSON(w, http.StatusOK, health(r.Context()))
 			return nil
 		})
 	}

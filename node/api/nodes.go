@@ -1,22 +1,8 @@
 package api
 
-import (
-	"net/http"
+import "outrider/node/api/nodes"
 
-	"outrider/node/api/nodes"
-)
-
-// ServeNodes adds the calls of package nodes, for the operator.
+// ServeNodes adds the routes of package nodes.
 func ServeNodes(f nodes.Fleet) Feature {
-	return func(m *router) {
-		for pattern, call := range nodes.Calls(f, decodeJSON, m.timeouts.Progress) {
-			m.operator(pattern, func(w http.ResponseWriter, r *http.Request) error {
-				answer, err := call(w, r)
-				if err == nil {
-					writeJSON(w, http.StatusOK, answer)
-				}
-				return err
-			})
-		}
-	}
+	return func(m *router) { m.Include(nodes.Routes(f)) }
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // A Door is what the operator may ask about the web page, and do to let phones
@@ -56,16 +57,16 @@ const MaxCAFor = 24 * time.Hour
 func ServePage(d Door) Feature {
 	return func(m *router) {
 		r := pageRoutes{d}
-		m.operator("GET /v1/page", r.page)
-		m.operator("POST /v1/page/ca", r.openCA)
-		m.operator("POST /v1/page/network-ca", r.useNetworkCA)
+		m.Handle("GET /v1/page", httpd.Operator, r.page)
+		m.Handle("POST /v1/page/ca", httpd.Operator, r.openCA)
+		m.Handle("POST /v1/page/network-ca", httpd.Operator, r.useNetworkCA)
 	}
 }
 
 type pageRoutes struct{ door Door }
 
 // page is GET /v1/page.
-func (p pageRoutes) page(w http.ResponseWriter, r *http.Request) error {
+func (p pageRoutes) page(w http.ResponseWriter, r *httpd.Request) error {
 	info, err := p.door.Page(r.Context())
 	if err != nil {
 		return err
@@ -80,7 +81,7 @@ func (p pageRoutes) page(w http.ResponseWriter, r *http.Request) error {
 	if n := info.NetworkCA; n != nil {
 		out.NetworkCA = &wire.NetworkAuthority{Ends: n.Ends, Authority: authorityView(n.Authority, n.URLs)}
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
@@ -89,9 +90,9 @@ func authorityView(a Authority, urls []string) wire.Authority {
 }
 
 // openCA is POST /v1/page/ca.
-func (p pageRoutes) openCA(w http.ResponseWriter, r *http.Request) error {
+func (p pageRoutes) openCA(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.OpenCA
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	if in.ForS == nil || *in.ForS < 0 || *in.ForS > int64(MaxCAFor/time.Second) {
@@ -104,9 +105,9 @@ func (p pageRoutes) openCA(w http.ResponseWriter, r *http.Request) error {
 }
 
 // useNetworkCA is POST /v1/page/network-ca.
-func (p pageRoutes) useNetworkCA(w http.ResponseWriter, r *http.Request) error {
+func (p pageRoutes) useNetworkCA(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.UseNetworkCA
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	if in.On == nil {

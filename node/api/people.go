@@ -8,6 +8,7 @@ import (
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // People is whom a user knows.
@@ -22,12 +23,12 @@ type People interface {
 type peopleRoutes struct{}
 
 func (p peopleRoutes) add(m *router) {
-	m.user("GET /v1/users", p.users)
-	m.user("POST /v1/users/{id}/key", p.trustKey)
+	m.Handle("GET /v1/users", httpd.Users, p.users, httpd.PerItem("guests"))
+	m.Handle("POST /v1/users/{id}/key", httpd.Active, p.trustKey)
 }
 
-func (peopleRoutes) users(w http.ResponseWriter, r *http.Request, ses *session) error {
-	people, err := ses.user.People(r.Context())
+func (peopleRoutes) users(w http.ResponseWriter, r *httpd.Request) error {
+	people, err := userOf(r).People(r.Context())
 	if err != nil {
 		return err
 	}
@@ -35,28 +36,28 @@ func (peopleRoutes) users(w http.ResponseWriter, r *http.Request, ses *session) 
 	for i, p := range people {
 		out.Users[i] = userView(p)
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // trustKey is POST /v1/users/{id}/key.
-func (peopleRoutes) trustKey(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (peopleRoutes) trustKey(w http.ResponseWriter, r *httpd.Request) error {
 	id, err := identity.ParseUserID(r.PathValue("id"))
 	if err != nil {
 		return badRequest("the path must name a user by the id")
 	}
 	var in wire.Trust
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	if in.Fingerprint == "" || in.Verified == nil {
 		return badRequest("fingerprint and verified are needed")
 	}
-	p, err := ses.user.Trust(r.Context(), id, in.Fingerprint, *in.Verified)
+	p, err := userOf(r).Trust(r.Context(), id, in.Fingerprint, *in.Verified)
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, userView(p))
+	httpd.WriteJSON(w, http.StatusOK, userView(p))
 	return nil
 }
 

@@ -10,13 +10,14 @@ import (
 	"outrider/node/api/photos"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // photoRoutes binds the call of package photos.
 func photoRoutes(m *router) {
 	desk := photos.NewDesk()
-	m.user("POST /v1/photos", func(w http.ResponseWriter, r *http.Request, ses *session) error {
-		q, err := queryOf(r, "to", "in", "name", "precedence", "ttl_s", "burn_s", "size", "preview")
+	m.Handle("POST /v1/photos", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
+		q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "size", "preview")
 		if err != nil {
 			return err
 		}
@@ -30,18 +31,18 @@ func photoRoutes(m *router) {
 			in.TTLS = &ttl
 		}
 		d := chat.FileDraft{Name: q["name"], MediaType: mediaType(r), Burn: time.Duration(burn) * time.Second}
-		if d.To, d.Precedence, d.TTL, err = addressed(r, ses.user, in); err != nil {
+		if d.To, d.Precedence, d.TTL, err = addressed(r, in); err != nil {
 			return err
 		}
-		if d.Once, err = onceOf(r); err != nil {
+		if d.Once, err = r.IdempotencyKey(); err != nil {
 			return err
 		}
-		return m.files.taking(w, r, ses, func(body io.Reader) (any, error) {
+		return m.files.taking(w, r, func(body io.Reader) (any, error) {
 			sent, notes, err := desk.Send(r.Context(), photos.Call{
-				Draft: d, Size: q["size"], Preview: q["preview"], Body: body, Length: r.ContentLength, Send: ses.user.SendFile,
-				Patiently: talkRequest(w, r, ses, m.timeouts.Progress).Patiently,
+				Draft: d, Size: q["size"], Preview: q["preview"], Body: body, Length: r.ContentLength, Send: userOf(r).SendFile,
+				Patiently: r.WithoutDeadline,
 			})
 			return wire.SentPhoto{Message: messageView(sent), Notes: append([]string{}, notes...)}, err
 		})
-	})
+	}, httpd.Files, httpd.PerItem("max-file"))
 }

@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/picture"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/node/position"
 )
 
@@ -58,17 +60,17 @@ type placeRoutes struct {
 
 func (p placeRoutes) add(m *router) {
 	p.sessions = m.sessions
-	m.user("POST /v1/locations", p.send)
-	m.user("GET /v1/locations", p.places)
-	pictureRoutes(m)
+	m.Handle("POST /v1/locations", httpd.Active, p.send, httpd.Location)
+	m.Handle("GET /v1/locations", httpd.Users, p.places, httpd.PerItem("location"))
+	m.Include(picture.Routes())
 	if p.own == nil {
 		return
 	}
-	m.operatorOrUser("GET /v1/position", p.position)
-	m.user("GET /v1/locations/live", p.shares)
-	m.user("POST /v1/locations/live", p.share)
-	m.user("DELETE /v1/locations/live", p.stop)
-	m.user("PUT /v1/locations/live/position", p.moved)
+	m.Handle("GET /v1/position", httpd.Insiders, p.position, httpd.Location)
+	m.Handle("GET /v1/locations/live", httpd.Users, p.shares)
+	m.Handle("POST /v1/locations/live", httpd.Active, p.share, httpd.Location)
+	m.Handle("DELETE /v1/locations/live", httpd.Users, p.stop)
+	m.Handle("PUT /v1/locations/live/position", httpd.Active, p.moved, httpd.Location)
 }
 
 // known is nil for NaN, which JSON cannot say; tenths are enough.
@@ -90,7 +92,7 @@ func gridOf(lat, lon float64) string {
 }
 
 // position is GET /v1/position.
-func (p placeRoutes) position(w http.ResponseWriter, _ *http.Request) error {
+func (p placeRoutes) position(w http.ResponseWriter, _ *httpd.Request) error {
 	own := p.own.Own()
 	out := wire.Position{State: string(own.State)}
 	if f := own.Fix; f != nil {
@@ -99,40 +101,43 @@ func (p placeRoutes) position(w http.ResponseWriter, _ *http.Request) error {
 			AccuracyM: known(f.AccuracyM), AltitudeM: known(f.AltitudeM), CourseDeg: known(f.CourseDeg), SpeedMS: known(f.SpeedMS),
 		}
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // places is GET /v1/locations.
-func (placeRoutes) places(w http.ResponseWriter, r *http.Request, ses *session) error {
-	ms, err := ses.user.Places(r.Context())
+func (placeRoutes) places(w http.ResponseWriter, r *httpd.Request) error {
+	ms, err := userOf(r).Places(r.Context())
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.Messages{Messages: messageViews(shown(r, ms))})
+	httpd.WriteJSON(w, http.StatusOK, wire.Messages{Messages: messageViews(shown(r, ms))})
 	return nil
 }
 
 // send is POST /v1/locations.
-func (p placeRoutes) send(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (p placeRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewLocation
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
+		return err
+	}
+	if err := r.Require(httpd.Insiders); in.Here && err != nil { // the sender can read what was sent
 		return err
 	}
 	l, err := p.placeOf(in)
 	if err != nil {
 		return err
 	}
-	to, prec, ttl, err := addressed(r, ses.user, in.Draft)
+	to, prec, ttl, err := addressed(r, in.Draft)
 	if err != nil {
 		return err
 	}
-	once, err := onceOf(r)
+	once, err := r.IdempotencyKey()
 	if err != nil {
 		return err
 	}
 	l.Note, l.Live = in.Note, in.Live
-	m, err := ses.user.SendLocation(r.Context(), chat.LocationDraft{Once: once, To: to, Precedence: prec, TTL: ttl, Location: l, Here: in.Here})
+	m, err := userOf(r).SendLocation(r.Context(), chat.LocationDraft{Once: once, To: to, Precedence: prec, TTL: ttl, Location: l, Here: in.Here})
 	return created(w, m, err)
 }
 
@@ -218,9 +223,9 @@ func checkPlace(p wire.Place) error {
 }
 
 // moved is PUT /v1/locations/live/position: where the user's device is now.
-func (p placeRoutes) moved(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (p placeRoutes) moved(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Moved
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	if err := checkPlace(in.Place); err != nil {
@@ -230,7 +235,7 @@ func (p placeRoutes) moved(w http.ResponseWriter, r *http.Request, ses *session)
 	if in.AccuracyM > 0 {
 		f.AccuracyM = in.AccuracyM
 	}
-	if err := p.own.Moved(ses.id, f); err != nil {
+	if err := p.own.Moved(r.User, f); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
@@ -245,24 +250,27 @@ func orNaN(v *float64) float64 {
 }
 
 // share is POST /v1/locations/live.
-func (p placeRoutes) share(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (p placeRoutes) share(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewShare
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	d, err := shareOf(in)
 	if err != nil {
 		return err
 	}
-	if d.To, _, _, err = addressed(r, ses.user, wire.Draft{To: in.To, In: in.In}); err != nil {
+	if err := r.Require(httpd.Insiders); d.Source == chat.LiveReceiver && err != nil {
 		return err
 	}
-	l, err := p.own.ShareLive(r.Context(), ses.id, d)
+	if d.To, _, _, err = addressed(r, wire.Draft{To: in.To, In: in.In}); err != nil {
+		return err
+	}
+	l, err := p.own.ShareLive(r.Context(), r.User, d)
 	if err != nil {
 		return err
 	}
-	p.sessions.shareFor(ses.id, d.Span)
-	writeJSON(w, http.StatusCreated, liveView(l))
+	p.sessions.shareFor(r.User, d.Span)
+	httpd.WriteJSON(w, http.StatusCreated, liveView(l))
 	return nil
 }
 
@@ -297,8 +305,8 @@ func shareOf(in wire.NewShare) (d chat.LiveDraft, err error) {
 }
 
 // shares is GET /v1/locations/live.
-func (p placeRoutes) shares(w http.ResponseWriter, r *http.Request, ses *session) error {
-	list, err := p.own.LiveShares(r.Context(), ses.id)
+func (p placeRoutes) shares(w http.ResponseWriter, r *httpd.Request) error {
+	list, err := p.own.LiveShares(r.Context(), r.User)
 	if err != nil {
 		return err
 	}
@@ -306,26 +314,26 @@ func (p placeRoutes) shares(w http.ResponseWriter, r *http.Request, ses *session
 	for i, l := range list {
 		out.Shares[i] = liveView(l)
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // stop is DELETE /v1/locations/live?to= or ?in=.
-func (p placeRoutes) stop(w http.ResponseWriter, r *http.Request, ses *session) error {
+func (p placeRoutes) stop(w http.ResponseWriter, r *httpd.Request) error {
 	var to identity.Conversation
 	if q := r.URL.Query(); q.Get("to") != "" || q.Get("in") != "" {
 		var err error
-		if to, err = conversationOf(r, ses.user, q.Get("to"), q.Get("in")); err != nil {
+		if to, err = r.Conversation(q.Get("to"), q.Get("in")); err != nil {
 			return err
 		}
 	}
-	n, err := p.own.StopLive(r.Context(), ses.id, to)
+	n, err := p.own.StopLive(r.Context(), r.User, to)
 	if err != nil {
 		return err
 	}
-	if left, err := p.own.LiveShares(r.Context(), ses.id); err == nil && len(left) == 0 {
-		p.sessions.shareFor(ses.id, 0)
+	if left, err := p.own.LiveShares(r.Context(), r.User); err == nil && len(left) == 0 {
+		p.sessions.shareFor(r.User, 0)
 	}
-	writeJSON(w, http.StatusOK, wire.Stopped{Stopped: n})
+	httpd.WriteJSON(w, http.StatusOK, wire.Stopped{Stopped: n})
 	return nil
 }

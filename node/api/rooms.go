@@ -12,6 +12,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/offline/typed"
 )
 
@@ -27,102 +28,96 @@ type Rooms interface {
 type roomRoutes struct{}
 
 func (c roomRoutes) add(m *router) {
-	m.user("GET /v1/rooms", c.list)
-	m.user("POST /v1/rooms", c.create)
-	m.user("GET /v1/rooms/security-groups", c.securityGroups)
-	m.user("GET /v1/rooms/{in}", inRoom(oneRoom))
-	m.user("POST /v1/rooms/{in}/settings", changing(envelope.OpSetPolicy))
-	m.user("POST /v1/rooms/{in}/add", changing(envelope.OpAdd))
-	m.user("POST /v1/rooms/{in}/remove", changing(envelope.OpRemove))
-	m.user("POST /v1/rooms/{in}/role", changing(envelope.OpSetRole))
-	m.user("POST /v1/rooms/{in}/leave", changing(envelope.OpLeave))
-	m.user("POST /v1/rooms/{in}/delete", inRoom(deleteRoom))
-	m.user("POST /v1/rooms/{in}/link", makeLink)
-	m.user("POST /v1/rooms/{in}/revoke", inRoom(revokeLink))
-	m.user("POST /v1/rooms/{in}/refuse", inRoom(refuse))
-	m.user("POST /v1/rooms/{in}/petition", petition)
-	m.user("POST /v1/rooms/join", byLink(chat.RoomDesk.Join))
-	m.user("POST /v1/rooms/accept", byLink(chat.RoomDesk.Accept))
+	m.Handle("GET /v1/rooms", httpd.Users, c.list)
+	m.Handle("POST /v1/rooms", httpd.Active, c.create)
+	m.Handle("GET /v1/rooms/security-groups", httpd.Member, c.securityGroups)
+	m.Handle("GET /v1/rooms/{in}", httpd.Users, inRoom(oneRoom))
+	m.Handle("POST /v1/rooms/{in}/settings", httpd.Active, changing(envelope.OpSetPolicy))
+	m.Handle("POST /v1/rooms/{in}/add", httpd.Active, changing(envelope.OpAdd))
+	m.Handle("POST /v1/rooms/{in}/remove", httpd.Active, changing(envelope.OpRemove))
+	m.Handle("POST /v1/rooms/{in}/role", httpd.Active, changing(envelope.OpSetRole))
+	m.Handle("POST /v1/rooms/{in}/leave", httpd.Users, changing(envelope.OpLeave))
+	m.Handle("POST /v1/rooms/{in}/delete", httpd.Active, inRoom(deleteRoom))
+	m.Handle("POST /v1/rooms/{in}/link", httpd.Active, makeLink)
+	m.Handle("POST /v1/rooms/{in}/revoke", httpd.Users, inRoom(revokeLink))
+	m.Handle("POST /v1/rooms/{in}/refuse", httpd.Active, inRoom(refuse))
+	m.Handle("POST /v1/rooms/{in}/petition", httpd.Active, petition)
+	m.Handle("POST /v1/rooms/join", httpd.Active, byLink(chat.RoomDesk.Join))
+	m.Handle("POST /v1/rooms/accept", httpd.Active, byLink(chat.RoomDesk.Accept))
 }
 
-// hidden reports whether a conversation is kept out of the lists and events of a request:
-// a program from before rooms would answer its messages as private ones.
-func hidden(r *http.Request, c identity.Conversation) bool {
-	return c.Kind == chat.KindRoom && r.Header.Get(wire.RoomsHeader) != "1"
+func shown(r *httpd.Request, ms []chat.Message) []chat.Message {
+	return slices.DeleteFunc(ms, func(m chat.Message) bool { return r.Hidden(m.In) })
 }
 
-func shown(r *http.Request, ms []chat.Message) []chat.Message {
-	return slices.DeleteFunc(ms, func(m chat.Message) bool { return hidden(r, m.In) })
-}
-
-func (roomRoutes) list(w http.ResponseWriter, r *http.Request, ses *session) error {
-	all, err := ses.user.Rooms(r.Context())
+func (roomRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
+	all, err := userOf(r).Rooms(r.Context())
 	if err != nil {
 		return err
 	}
 	out := wire.Rooms{Rooms: make([]wire.Room, len(all))}
 	for i, v := range all {
-		out.Rooms[i] = roomView(v)
+		out.Rooms[i] = roomFor(r, v)
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
 // inRoom makes the handler of a call that names a room, and answers with it.
-func inRoom(do func(*http.Request, User, identity.Conversation) (chat.Room, error)) userHandler {
-	return func(w http.ResponseWriter, r *http.Request, ses *session) error {
-		c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
+func inRoom(do func(*httpd.Request, User, identity.Conversation) (chat.Room, error)) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
+		c, err := namedConversation(r.Context(), userOf(r), r.PathValue("in"))
 		if err != nil {
 			return err
 		}
-		v, err := do(r, ses.user, c)
+		v, err := do(r, userOf(r), c)
 		if err != nil {
 			return err
 		}
-		writeJSON(w, http.StatusOK, roomView(v))
+		httpd.WriteJSON(w, http.StatusOK, roomFor(r, v))
 		return nil
 	}
 }
 
-func oneRoom(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+func oneRoom(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
 	return u.Room(r.Context(), c)
 }
 
-func deleteRoom(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
-	if err := emptyBody(r); err != nil {
+func deleteRoom(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
+	if err := r.Decode(nil); err != nil {
 		return chat.Room{}, err
 	}
 	return u.ChangeRoom(r.Context(), c, room.Change{Kind: envelope.OpSetPolicy, Delete: true})
 }
 
-func (roomRoutes) create(w http.ResponseWriter, r *http.Request, ses *session) (err error) {
+func (roomRoutes) create(w http.ResponseWriter, r *httpd.Request) (err error) {
 	var in wire.NewRoom
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	d := chat.RoomDraft{Group: in.Group}
 	if d.Edit, err = editOf(in.RoomSettings); err != nil {
 		return err
 	}
-	if d.Members, err = membersOf(r.Context(), ses.user, in.Members, in.SecurityGroups); err != nil {
+	if d.Members, err = membersOf(r, in.Members, in.SecurityGroups); err != nil {
 		return err
 	}
-	if d.Once, err = onceOf(r); err != nil {
+	if d.Once, err = r.IdempotencyKey(); err != nil {
 		return err
 	}
-	v, err := ses.user.CreateRoom(r.Context(), d)
+	v, err := userOf(r).CreateRoom(r.Context(), d)
 	if err != nil {
 		return err
 	}
 	w.Header().Set("Location", "/v1/rooms/"+v.In.String())
-	writeJSON(w, http.StatusCreated, roomView(v))
+	httpd.WriteJSON(w, http.StatusCreated, roomFor(r, v))
 	return nil
 }
 
 // changing makes the handler of one kind of change.
-func changing(kind envelope.OpKind) userHandler {
-	return inRoom(func(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
-		change, err := changeOf(r, u, kind)
+func changing(kind envelope.OpKind) httpd.Handler {
+	return inRoom(func(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
+		change, err := changeOf(r, kind)
 		if err != nil {
 			return chat.Room{}, err
 		}
@@ -130,14 +125,14 @@ func changing(kind envelope.OpKind) userHandler {
 	})
 }
 
-func changeOf(r *http.Request, u User, kind envelope.OpKind) (c room.Change, err error) {
+func changeOf(r *httpd.Request, kind envelope.OpKind) (c room.Change, err error) {
 	c.Kind = kind
 	switch kind {
 	case envelope.OpLeave:
-		return c, emptyBody(r)
+		return c, r.Decode(nil)
 	case envelope.OpSetPolicy:
 		var in wire.RoomSettings
-		if err := decodeJSON(r, &in); err != nil {
+		if err := r.Decode(&in); err != nil {
 			return c, err
 		}
 		if in == (wire.RoomSettings{}) {
@@ -147,7 +142,7 @@ func changeOf(r *http.Request, u User, kind envelope.OpKind) (c room.Change, err
 		return c, err
 	}
 	var in wire.RoomPeople
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return c, err
 	}
 	switch {
@@ -159,7 +154,7 @@ func changeOf(r *http.Request, u User, kind envelope.OpKind) (c room.Change, err
 	if c.Role, err = roleOf(kind, in); err != nil {
 		return c, err
 	}
-	c.Users, err = membersOf(r.Context(), u, in.Members, in.SecurityGroups)
+	c.Users, err = membersOf(r, in.Members, in.SecurityGroups)
 	return c, err
 }
 
@@ -190,7 +185,8 @@ func editOf(s wire.RoomSettings) (room.Edit, error) {
 	return room.Edit{Title: s.Title, Description: s.Description, Lifetime: s.TTLS, Burn: s.BurnS, ModeratorsOnly: s.ModeratorsOnly}, nil
 }
 
-func membersOf(ctx context.Context, u User, names, groups []string) (ids []identity.UserID, err error) {
+func membersOf(r *httpd.Request, names, groups []string) (ids []identity.UserID, err error) {
+	ctx, u := r.Context(), userOf(r)
 	if len(names) > chat.MaxInRoom {
 		return nil, badRequest("members names %d people; a group or room has at most %d", len(names), chat.MaxInRoom)
 	}
@@ -206,6 +202,9 @@ func membersOf(ctx context.Context, u User, names, groups []string) (ids []ident
 	}
 	if len(groups) == 0 {
 		return ids, nil
+	}
+	if err := r.Require(httpd.Member); err != nil { // the room would list the groups' members
+		return nil, err
 	}
 	known, err := u.RoomDesk().SecurityGroups(ctx)
 	if err != nil {
@@ -226,8 +225,8 @@ func membersOf(ctx context.Context, u User, names, groups []string) (ids []ident
 	return ids, nil
 }
 
-func (roomRoutes) securityGroups(w http.ResponseWriter, r *http.Request, ses *session) error {
-	all, err := ses.user.RoomDesk().SecurityGroups(r.Context())
+func (roomRoutes) securityGroups(w http.ResponseWriter, r *httpd.Request) error {
+	all, err := userOf(r).RoomDesk().SecurityGroups(r.Context())
 	if err != nil {
 		return err
 	}
@@ -235,7 +234,7 @@ func (roomRoutes) securityGroups(w http.ResponseWriter, r *http.Request, ses *se
 	for i, g := range all {
 		out.Groups[i] = wire.SecurityGroup{Name: g.Name, People: len(g.Members)}
 	}
-	writeJSON(w, http.StatusOK, out)
+	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
 
@@ -290,6 +289,16 @@ func removalView(r chat.Room) *wire.RoomRemoval {
 		}
 	}
 	return v
+}
+
+// roomFor names nobody else to a blocked or revoked user: a default room can list the whole network.
+func roomFor(r *httpd.Request, v chat.Room) wire.Room {
+	out := roomView(v)
+	if !r.Kind.Has(httpd.Active) {
+		out.Members = slices.DeleteFunc(out.Members, func(m wire.RoomMember) bool { return m.ID != r.User.String() })
+		out.Steps, out.Asking, out.Removal = nil, nil, nil
+	}
+	return out
 }
 
 func roomView(r chat.Room) wire.Room {

@@ -10,6 +10,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/offline/deeplink"
 )
 
@@ -20,16 +21,16 @@ func roomLinkView(l chat.RoomLink) wire.RoomLink {
 	return wire.RoomLink{ID: l.ID, Link: l.Link, Ends: wire.At(l.Ends)}
 }
 
-func makeLink(w http.ResponseWriter, r *http.Request, ses *session) error {
-	c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
+func makeLink(w http.ResponseWriter, r *httpd.Request) error {
+	c, err := namedConversation(r.Context(), userOf(r), r.PathValue("in"))
 	if err != nil {
 		return err
 	}
 	var in wire.NewRoomLink
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	l, err := ses.user.RoomDesk().MakeLink(r.Context(), c, cmp.Or(time.Duration(in.TTLS)*time.Second, linkLife))
+	l, err := userOf(r).RoomDesk().MakeLink(r.Context(), c, cmp.Or(time.Duration(in.TTLS)*time.Second, linkLife))
 	if err != nil {
 		return err
 	}
@@ -37,58 +38,58 @@ func makeLink(w http.ResponseWriter, r *http.Request, ses *session) error {
 	if code, err := deeplink.QR(l.Link); err == nil {
 		out.QR = code.Rows()
 	}
-	writeJSON(w, http.StatusCreated, out)
+	httpd.WriteJSON(w, http.StatusCreated, out)
 	return nil
 }
 
-func revokeLink(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
+func revokeLink(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
 	var in wire.RevokedRoomLink
-	if err := decodeJSON(r, &in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return chat.Room{}, err
 	}
 	return u.RoomDesk().RevokeLink(r.Context(), c, in.ID)
 }
 
-func refuse(r *http.Request, u User, c identity.Conversation) (chat.Room, error) {
-	named, err := changeOf(r, u, envelope.OpRemove)
+func refuse(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error) {
+	named, err := changeOf(r, envelope.OpRemove)
 	if err != nil {
 		return chat.Room{}, err
 	}
 	return u.RoomDesk().Refuse(r.Context(), c, named.Users)
 }
 
-func petition(w http.ResponseWriter, r *http.Request, ses *session) error {
-	c, err := namedConversation(r.Context(), ses.user, r.PathValue("in"))
+func petition(w http.ResponseWriter, r *httpd.Request) error {
+	c, err := namedConversation(r.Context(), userOf(r), r.PathValue("in"))
 	if err != nil {
 		return err
 	}
-	named, err := changeOf(r, ses.user, envelope.OpRemove)
+	named, err := changeOf(r, envelope.OpRemove)
 	if err != nil {
 		return err
 	}
 	if len(named.Users) > 1 {
 		return badRequest("a room has one owner")
 	}
-	link, err := ses.user.RoomDesk().Petition(r.Context(), c, named.Users[0])
+	link, err := userOf(r).RoomDesk().Petition(r.Context(), c, named.Users[0])
 	if err != nil {
 		return err
 	}
-	writeJSON(w, http.StatusOK, wire.GivenRoomLink{Link: link})
+	httpd.WriteJSON(w, http.StatusOK, wire.GivenRoomLink{Link: link})
 	return nil
 }
 
 // byLink makes the handler of a call whose link says which room is meant.
-func byLink(do func(chat.RoomDesk, context.Context, string) (chat.Room, error)) userHandler {
-	return func(w http.ResponseWriter, r *http.Request, ses *session) error {
+func byLink(do func(chat.RoomDesk, context.Context, string) (chat.Room, error)) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.GivenRoomLink
-		if err := decodeJSON(r, &in); err != nil {
+		if err := r.Decode(&in); err != nil {
 			return err
 		}
-		v, err := do(ses.user.RoomDesk(), r.Context(), in.Link)
+		v, err := do(userOf(r).RoomDesk(), r.Context(), in.Link)
 		if err != nil {
 			return err
 		}
-		writeJSON(w, http.StatusOK, roomView(v))
+		httpd.WriteJSON(w, http.StatusOK, roomFor(r, v))
 		return nil
 	}
 }
@@ -102,10 +103,10 @@ type Petitions interface {
 
 // ServePetitions adds those calls.
 func ServePetitions(p Petitions) Feature {
-	answer := func(do func(context.Context, wire.GivenPetition) (wire.Petition, error)) handler {
-		return func(w http.ResponseWriter, r *http.Request) error {
+	answer := func(do func(context.Context, wire.GivenPetition) (wire.Petition, error)) httpd.Handler {
+		return func(w http.ResponseWriter, r *httpd.Request) error {
 			var in wire.GivenPetition
-			if err := decodeJSON(r, &in); err != nil {
+			if err := r.Decode(&in); err != nil {
 				return err
 			}
 			if len(in.AdminPassword) > maxPassword {
@@ -113,13 +114,13 @@ func ServePetitions(p Petitions) Feature {
 			}
 			out, err := do(r.Context(), in)
 			if err == nil {
-				writeJSON(w, http.StatusOK, out)
+				httpd.WriteJSON(w, http.StatusOK, out)
 			}
 			return err
 		}
 	}
 	return func(m *router) {
-		m.operator("POST /v1/petitions/read", answer(p.ReadPetition))
-		m.operator("POST /v1/petitions/sign", answer(p.SignPetition))
+		m.Handle("POST /v1/petitions/read", httpd.Admins, answer(p.ReadPetition))
+		m.Handle("POST /v1/petitions/sign", httpd.Admins, answer(p.SignPetition))
 	}
 }

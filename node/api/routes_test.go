@@ -166,13 +166,19 @@ func TestEveryCall(t *testing.T) {
 	}
 }
 
+func (b *bench) patterns() (all []string) {
+	for _, route := range b.srv.Routes() {
+		all = append(all, route.Pattern)
+	}
+	return all
+}
+
 // Every route of the server is in the table above, so that none is untested.
 func TestEveryRouteIsInTheTable(t *testing.T) {
 	b := newBench(t)
-	routes := b.srv.router
 	seen := make(map[string]bool)
 	for _, c := range calls {
-		_, pattern := routes.Handler(b.socket(c.method, c.path, "").Request)
+		pattern := b.srv.mux.Match(b.socket(c.method, c.path, "").Request)
 		if pattern == "" {
 			t.Errorf("%s %s reaches no route", c.method, c.path)
 		}
@@ -181,8 +187,8 @@ func TestEveryRouteIsInTheTable(t *testing.T) {
 	for _, p := range []string{"POST /v1/session", "GET /v1/events", "GET /v1/bundles/arrived", "POST /v1/lock", "POST /v1/lock/all"} { // have tests of their own
 		seen[p] = true
 	}
-	if len(seen) != len(b.srv.router.patterns) {
-		t.Errorf("%d routes are tested, there are %d", len(seen), len(b.srv.router.patterns))
+	if len(seen) != len(b.patterns()) {
+		t.Errorf("%d routes are tested, there are %d", len(seen), len(b.patterns()))
 	}
 }
 

@@ -199,9 +199,6 @@ func tokenOf(r *http.Request) (token string, byCookie bool) {
 	return c.Value, true
 }
 
-// errNoSession is the answer to whoever is not logged in.
-var errNoSession = fail(http.StatusUnauthorized, "no_session", "you are not logged in", "log in with POST /v1/session")
-
 // userHeader names the user whom a request is meant for. The tabs of a browser share
 // one cookie: what waits in one must not go in the name of who logged in at another.
 const userHeader = "Outrider-User"

@@ -5,25 +5,26 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // ServeTyping adds the call by which a user says that they are typing.
 func ServeTyping(types func(user identity.UserID, in identity.Conversation) error) Feature {
 	return func(m *router) {
-		m.user("POST /v1/typing", func(w http.ResponseWriter, r *http.Request, ses *session) error {
+		m.Handle("POST /v1/typing", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 			var body wire.Types
-			if err := decodeJSON(r, &body); err != nil {
+			if err := r.Decode(&body); err != nil {
 				return err
 			}
-			in, err := conversationOf(r, ses.user, "", body.In)
+			in, err := r.Conversation("", body.In)
 			if err == nil {
-				err = types(ses.id, in)
+				err = types(r.User, in)
 			}
 			if err == nil {
 				w.WriteHeader(http.StatusNoContent)
 			}
 			return err
-		})
+		}, httpd.Typing)
 	}
 }
 

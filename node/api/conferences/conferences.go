@@ -11,9 +11,9 @@ import (
 	"outrider/media"
 	"outrider/media/conference"
 	"outrider/mesh/identity"
-	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // A Desk is what users do with conferences.
@@ -27,38 +27,25 @@ type Desk interface {
 	Name(identity.UserID) string
 }
 
-// A Request is one call of a user who is logged in.
-type Request struct {
-	talk.Request
-	Me       identity.UserID
-	Loopback bool // it comes from this machine
-}
-
-// A Call returns the answer, or nil for none.
-type Call func(Request) (any, error)
-
-// Calls are the calls by their patterns.
-func Calls(d Desk) map[string]Call {
-	const seat = " /v1/conferences/{id}/seats/{seat}"
+// Routes returns the endpoints of this package.
+func Routes(d Desk) (t httpd.Table) {
 	c := calls{d}
-	return map[string]Call{
-		"POST /v1/conferences":            c.start,
-		"POST /v1/conferences/{id}/seats": c.join,
-		"GET" + seat:                      c.seated(c.news),
-		"PUT" + seat:                      c.seated(set),
-		"DELETE" + seat:                   c.seated(leave),
-		"POST" + seat + "/media":          c.seated(connect),
-		"POST" + seat + "/boxes":          c.seated(post),
-		"POST" + seat + "/orders":         c.seated(order),
-		"POST" + seat + "/invitations":    c.seated(c.invite),
-	}
+	t.Handle("POST /v1/conferences", httpd.Active, httpd.Compressed(c.start), httpd.Audio)
+	t.Handle("POST /v1/conferences/{id}/seats", httpd.Active, httpd.Compressed(c.join), httpd.Audio)
+	t.Handle("GET /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(c.news))
+	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.seated(set), httpd.Audio)
+	t.Handle("DELETE /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(leave))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.seated(connect), httpd.Audio, httpd.PerItem("video"), httpd.PerItem("tcp-only"))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.seated(post), httpd.Audio)
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.seated(order), httpd.Audio)
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/invitations", httpd.Active, c.seated(c.invite), httpd.Audio)
+	return t
 }
 
 type calls struct{ desk Desk }
 
-// A seatRequest is one of a page that has joined.
-type seatRequest struct {
-	Request
+// A participant is a client that has joined.
+type participant struct {
 	seats *conference.Desk
 	seat  conference.Seat
 }
@@ -67,8 +54,8 @@ var text = base64.RawURLEncoding
 
 func invalid(what string) error { return fmt.Errorf("%s: %w", what, media.ErrInvalid) }
 
-func (c calls) seated(call func(seatRequest) (any, error)) Call {
-	return func(r Request) (any, error) {
+func (c calls) seated(call func(*httpd.Request, participant) (any, error)) httpd.Handler {
+	return httpd.Compressed(func(r *httpd.Request) (any, error) {
 		id, err := media.ParseCallID(r.PathValue("id"))
 		if err != nil {
 			return nil, err
@@ -81,32 +68,32 @@ func (c calls) seated(call func(seatRequest) (any, error)) Call {
 		if err != nil {
 			return nil, err
 		}
-		return call(seatRequest{r, seats, conference.Seat{Call: id, User: r.Me, Number: conference.Number(number)}})
-	}
+		return call(r, participant{seats, conference.Seat{Call: id, User: r.User, Number: conference.Number(number)}})
+	})
 }
 
-func (c calls) start(r Request) (any, error) {
+func (c calls) start(r *httpd.Request) (any, error) {
 	var in struct {
 		To        string `json:"to"`
 		In        string `json:"in"`
 		Broadcast bool   `json:"broadcast"`
 		Video     bool   `json:"video"`
 	}
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
-	where, err := r.Whom(in.To, in.In)
+	where, err := r.Conversation(in.To, in.In)
 	if err != nil {
 		return nil, err
 	}
-	m, err := c.desk.Start(r.Context(), r.Me, where, in.Broadcast, in.Video)
+	m, err := c.desk.Start(r.Context(), r.User, where, in.Broadcast, in.Video)
 	if err != nil {
 		return nil, err
 	}
-	return r.View(m), nil
+	return r.Session.MessageView(m), nil
 }
 
-func (c calls) join(r Request) (any, error) {
+func (c calls) join(r *httpd.Request) (any, error) {
 	var in struct {
 		Message string `json:"message"`
 		Key     string `json:"key"`
@@ -114,7 +101,7 @@ func (c calls) join(r Request) (any, error) {
 	}
 	id, err := media.ParseCallID(r.PathValue("id"))
 	if err == nil {
-		err = r.Body(&in)
+		err = r.Decode(&in)
 	}
 	if err != nil {
 		return nil, err
@@ -127,11 +114,11 @@ func (c calls) join(r Request) (any, error) {
 	if err != nil {
 		return nil, invalid("key must be base64url without padding")
 	}
-	j, err := c.desk.Join(r.Context(), r.Me, id, message, key, in.flags())
+	j, err := c.desk.Join(r.Context(), r.User, id, message, key, in.flags())
 	return Joined{Seat: uint32(j.Seat), Context: text.EncodeToString(j.Context[:]), Speaks: j.Speaks, Rules: rulesOf(j.Policy)}, err
 }
 
-func (c calls) news(r seatRequest) (any, error) {
+func (c calls) news(r *httpd.Request, p participant) (any, error) {
 	query, err := r.Query("after")
 	if err != nil {
 		return nil, err
@@ -141,40 +128,40 @@ func (c calls) news(r seatRequest) (any, error) {
 		return nil, invalid("after is a number")
 	}
 	var n conference.News
-	r.Patiently(func() { n, err = r.seats.News(r.Context(), r.seat, after) })
+	r.WithoutDeadline(func() { n, err = p.seats.News(r.Context(), p.seat, after) })
 	return newsOf(n, c.desk.Name), err
 }
 
-func set(r seatRequest) (any, error) {
+func set(r *httpd.Request, p participant) (any, error) {
 	var in struct {
 		Doing
 		Hidden bool `json:"hidden"`
 	}
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
-	return nil, r.seats.Set(r.seat, in.flags(), in.Hidden)
+	return nil, p.seats.Set(p.seat, in.flags(), in.Hidden)
 }
 
-func leave(r seatRequest) (any, error) { return nil, r.seats.Leave(r.seat) }
+func leave(_ *httpd.Request, p participant) (any, error) { return nil, p.seats.Leave(p.seat) }
 
-func connect(r seatRequest) (any, error) {
+func connect(r *httpd.Request, p participant) (any, error) {
 	var in wire.MediaOffer
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
 	if in.Transport != "" && in.Transport != "tcp" {
 		return nil, invalid(`transport must be left out, or "tcp"`)
 	}
-	answer, err := r.seats.Media(r.Context(), r.seat, media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: r.Loopback})
+	answer, err := p.seats.Media(r.Context(), p.seat, media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: r.Local})
 	return wire.MediaAnswer{SDP: answer.SDP}, err
 }
 
-func post(r seatRequest) (any, error) {
+func post(r *httpd.Request, p participant) (any, error) {
 	var in struct {
 		Boxes []Box `json:"boxes"`
 	}
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
 	boxes := make([]conference.Box, len(in.Boxes))
@@ -185,17 +172,17 @@ func post(r seatRequest) (any, error) {
 		}
 		boxes[i] = conference.Box{Seat: conference.Number(b.Seat), Data: data}
 	}
-	return nil, r.seats.Post(r.seat, boxes)
+	return nil, p.seats.Post(p.seat, boxes)
 }
 
 var verbs = map[string]conference.Verb{"mute": conference.Hush, "unmute": conference.Lift, "remove": conference.Remove, "end": conference.End}
 
-func order(r seatRequest) (_ any, err error) {
+func order(r *httpd.Request, p participant) (_ any, err error) {
 	var in struct {
 		Verb string `json:"verb"`
 		User string `json:"user"`
 	}
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
 	var about identity.UserID
@@ -205,19 +192,19 @@ func order(r seatRequest) (_ any, err error) {
 	if err != nil || verbs[in.Verb] == 0 {
 		return nil, invalid("verb is mute, unmute or remove with a user's id, or end")
 	}
-	return nil, r.seats.Order(r.seat, verbs[in.Verb], about)
+	return nil, p.seats.Order(p.seat, verbs[in.Verb], about)
 }
 
-func (c calls) invite(r seatRequest) (any, error) {
+func (c calls) invite(r *httpd.Request, p participant) (any, error) {
 	var in struct {
 		To string `json:"to"`
 	}
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
-	guest, err := r.Whom(in.To, "")
+	guest, err := r.Conversation(in.To, "")
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.desk.Invite(r.Context(), r.seat, guest.User())
+	return nil, c.desk.Invite(r.Context(), p.seat, guest.User())
 }

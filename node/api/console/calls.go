@@ -12,38 +12,40 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/node/internal/httpd"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/invite"
 	"outrider/offline/typed"
 )
 
-// A Call returns its answer; nil is none.
-type Call func(w http.ResponseWriter, r *http.Request) (any, error)
+// Routes returns the endpoints of this package.
+func (c *Console) Routes() httpd.Table { return append(c.sessionRoutes(), c.adminRoutes()...) }
 
-// Entrance are the calls that judge by themselves who makes them.
-func (c *Console) Entrance() map[string]Call {
-	return map[string]Call{"POST " + sessionPath: c.login, "GET " + sessionPath: c.current, "DELETE " + sessionPath: c.logout}
+// sessionRoutes check the admin's password or session themselves.
+func (c *Console) sessionRoutes() (t httpd.Table) {
+	t.Handle("POST "+sessionPath, httpd.Public, c.login)
+	t.Handle("GET "+sessionPath, httpd.Public, c.current)
+	t.Handle("DELETE "+sessionPath, httpd.Public, c.logout)
+	return t
 }
 
-// Calls are those for the operator, and so for an admin's session.
-func (c *Console) Calls() map[string]Call {
-	return map[string]Call{
-		"GET /v1/admin/record":          c.record,
-		"GET /v1/admin/second":          c.second,
-		"POST /v1/admin/second/begin":   c.withKey(typedAgain, c.beginSecond),
-		"POST /v1/admin/second/confirm": c.withKey(bySession, c.confirmSecond),
-		"POST /v1/admin/second/end":     c.withKey(typedAgain, func(wire.AdminAct, home.Signer) (any, error) { return nil, c.warden.EndSecond() }),
-		"GET /v1/admin/locks":           func(http.ResponseWriter, *http.Request) (any, error) { return c.locks.list(c.Now()), nil },
-		"POST /v1/admin/locks/end":      c.withKey(bySession, func(wire.AdminAct, home.Signer) (any, error) { c.locks.end(); return nil, nil }),
-		"GET /v1/admin/tokens":          c.tokens,
-		"POST /v1/admin/tokens":         c.withKey(bySession, c.newToken),
-		"POST /v1/admin/tokens/revoke":  c.withKey(bySession, c.revokeToken),
-		"POST /v1/admin/signout":        c.signOut,
-		"POST /v1/admin/revocations":    c.revokeMany,
-		"POST /v1/admin/qr":             c.drawLink,
-		"POST /v1/admin/list":           c.readList,
-	}
+func (c *Console) adminRoutes() (t httpd.Table) {
+	t.Handle("GET /v1/admin/record", httpd.Monitors, httpd.JSON(c.record))
+	t.Handle("GET /v1/admin/second", httpd.Admins, httpd.JSON(c.second))
+	t.Handle("POST /v1/admin/second/begin", httpd.Admins, c.withKey(typedAgain, c.beginSecond))
+	t.Handle("POST /v1/admin/second/confirm", httpd.Admins, c.withKey(bySession, c.confirmSecond))
+	t.Handle("POST /v1/admin/second/end", httpd.Admins, c.withKey(typedAgain, func(wire.AdminAct, home.Signer) (any, error) { return nil, c.warden.EndSecond() }))
+	t.Handle("GET /v1/admin/locks", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return c.locks.list(c.Now()), nil }))
+	t.Handle("POST /v1/admin/locks/end", httpd.Admins, c.withKey(bySession, func(wire.AdminAct, home.Signer) (any, error) { c.locks.end(); return nil, nil }))
+	t.Handle("GET /v1/admin/tokens", httpd.Admins, httpd.JSON(c.tokens))
+	t.Handle("POST /v1/admin/tokens", httpd.Admins, c.withKey(bySession, c.newToken))
+	t.Handle("POST /v1/admin/tokens/revoke", httpd.Admins, c.withKey(bySession, c.revokeToken))
+	t.Handle("POST /v1/admin/signout", httpd.Admins, httpd.JSON(c.signOut))
+	t.Handle("POST /v1/admin/revocations", httpd.Admins, httpd.JSON(c.revokeMany))
+	t.Handle("POST /v1/admin/qr", httpd.Admins, httpd.JSON(c.drawLink))
+	t.Handle("POST /v1/admin/list", httpd.Admins, httpd.JSON(c.readList))
+	return t
 }
 
 const (
@@ -51,8 +53,8 @@ const (
 	maxLabel = 64
 )
 
-func (c *Console) body(r *http.Request) (in wire.AdminAct, err error) {
-	if err := c.door.Body(r, &in); err != nil {
+func (c *Console) body(r *httpd.Request) (in wire.AdminAct, err error) {
+	if err := c.door.Body(r.Request, &in); err != nil {
 		return in, err
 	}
 	if len(in.AdminPassword) > maxPassword || len(in.Who) > maxWho {
@@ -71,8 +73,8 @@ const (
 )
 
 // withKey makes a call for whoever can open the key. That it was left unlocked is not enough.
-func (c *Console) withKey(again bool, do func(wire.AdminAct, home.Signer) (any, error)) Call {
-	return func(_ http.ResponseWriter, r *http.Request) (any, error) {
+func (c *Console) withKey(again bool, do func(wire.AdminAct, home.Signer) (any, error)) httpd.Handler {
+	return httpd.JSON(func(r *httpd.Request) (any, error) {
 		in, err := c.body(r)
 		password := []byte(in.AdminPassword)
 		switch {
@@ -88,10 +90,10 @@ func (c *Console) withKey(again bool, do func(wire.AdminAct, home.Signer) (any, 
 			return nil, err
 		}
 		return do(in, key)
-	}
+	})
 }
 
-func (c *Console) record(_ http.ResponseWriter, r *http.Request) (any, error) {
+func (c *Console) record(r *httpd.Request) (any, error) {
 	number := func(name string, otherwise int64) int64 {
 		text := r.URL.Query().Get(name)
 		n, err := strconv.ParseInt(text, 10, 64)
@@ -114,7 +116,7 @@ func (c *Console) record(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return out, err
 }
 
-func (c *Console) second(http.ResponseWriter, *http.Request) (any, error) {
+func (c *Console) second(*httpd.Request) (any, error) {
 	s, err := c.warden.Second()
 	return wire.SecondFactor{On: s.On, PaperLeft: s.Paper, PaperOnly: s.PaperOnly}, err
 }
@@ -132,7 +134,7 @@ func (c *Console) confirmSecond(in wire.AdminAct, _ home.Signer) (any, error) {
 	return wire.NewSecond{Paper: paper}, err
 }
 
-func (c *Console) tokens(http.ResponseWriter, *http.Request) (any, error) {
+func (c *Console) tokens(*httpd.Request) (any, error) {
 	list, err := c.warden.Tokens()
 	out := wire.AdminTokens{Tokens: []wire.AdminToken{}}
 	for _, t := range list {
@@ -160,7 +162,7 @@ func (c *Console) revokeToken(in wire.AdminAct, _ home.Signer) (any, error) {
 	return nil, err
 }
 
-func (c *Console) signOut(_ http.ResponseWriter, r *http.Request) (any, error) {
+func (c *Console) signOut(r *httpd.Request) (any, error) {
 	in, err := c.body(r)
 	if err != nil {
 		return nil, err
@@ -168,7 +170,7 @@ func (c *Console) signOut(_ http.ResponseWriter, r *http.Request) (any, error) {
 	return c.Office.SignOut(r.Context(), in.Who, []byte(in.AdminPassword))
 }
 
-func (c *Console) revokeMany(_ http.ResponseWriter, r *http.Request) (any, error) {
+func (c *Console) revokeMany(r *httpd.Request) (any, error) {
 	in, err := c.body(r)
 	switch {
 	case err != nil:
@@ -184,7 +186,7 @@ func (c *Console) revokeMany(_ http.ResponseWriter, r *http.Request) (any, error
 }
 
 // drawLink gives the page the QR code that the command prints.
-func (c *Console) drawLink(_ http.ResponseWriter, r *http.Request) (any, error) {
+func (c *Console) drawLink(r *httpd.Request) (any, error) {
 	in, err := c.body(r)
 	if err != nil {
 		return nil, err
@@ -207,7 +209,7 @@ func (c *Console) drawLink(_ http.ResponseWriter, r *http.Request) (any, error) 
 }
 
 // readList reads a spreadsheet's file for the page, as the command does for itself.
-func (c *Console) readList(_ http.ResponseWriter, r *http.Request) (any, error) {
+func (c *Console) readList(r *httpd.Request) (any, error) {
 	in, err := c.body(r)
 	if err != nil {
 		return nil, err

@@ -3,7 +3,7 @@
 // command.
 //
 // An endpoint needs nothing of its own for that. The admin page's session stands in for the
-// socket at the paths listed here, and for the password wherever the key is opened (package
+// socket at the routes that admit it, and for the password wherever the key is opened (package
 // warden).
 //
 // Invariants:
@@ -28,6 +28,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/home"
+	"outrider/node/internal/httpd"
 	"outrider/node/warden"
 )
 
@@ -110,20 +111,10 @@ func (c *Console) Run(ctx context.Context) error {
 	}
 }
 
-var (
-	// adminPaths are where the admin's calls lie, each with all below it.
-	adminPaths = []string{
-		"/v1/admin", "/v1/network", "/v1/configs", "/v1/nodes", "/v1/updates", "/v1/federation", "/v1/petitions",
-	}
-	// socketOnly are among those and not for the page: they are the node's affair, or would
-	// leave the key open beyond the session.
-	socketOnly = []string{"/v1/network/join", "/v1/network/admin", "/v1/configs/apply"}
-	// readings are for a token too. None of them holds a link or another secret.
-	readings = []string{
-		"/v1/network", "/v1/network/people", "/v1/network/enrolments", "/v1/network/admins", "/v1/nodes",
-		"/v1/policy", "/v1/status", "/v1/peers", "/v1/health", "/v1/admin/record",
-	}
-)
+// adminPaths are the paths below which changes are written to the audit log.
+var adminPaths = []string{
+	"/v1/admin", "/v1/network", "/v1/configs", "/v1/nodes", "/v1/updates", "/v1/federation", "/v1/petitions",
+}
 
 func below(path string, list []string) bool {
 	return slices.ContainsFunc(list, func(p string) bool { return path == p || strings.HasPrefix(path, p+"/") })
@@ -143,7 +134,6 @@ func invalid(format string, args ...any) *wire.Error {
 
 var (
 	errNoSession = refuse(http.StatusUnauthorized, "no_admin_session", "the admin's session is over, or the token was revoked", "log in again at /admin/")
-	errNotHere   = refuse(http.StatusForbidden, "operator_only", "an admin's session or token is not valid for this endpoint", "use the outrider command on the node itself")
 	errPlain     = refuse(http.StatusForbidden, "tls_required", "the admin page works on the node itself, or over https", "use the https address that `outrider web` prints")
 	errUnmeant   = refuse(http.StatusForbidden, "missing_header", "the request lacks Origin, or the header X-Outrider: 1", "programs use the node's socket")
 )
@@ -163,13 +153,12 @@ func meant(r *http.Request) error {
 	return private(r)
 }
 
-// Serve hands a call to next, as the operator's if an admin's session or token makes it. An
-// error means that nothing was answered.
-func (c *Console) Serve(w http.ResponseWriter, r *http.Request, next http.Handler) error {
-	path := r.URL.Path
+// Authenticate checks an admin's session or token, and hands the request to next, which must
+// authorise it by its [Kind]. An error means that nothing was answered.
+func (c *Console) Authenticate(w http.ResponseWriter, r *http.Request, next http.Handler) error {
 	token, isToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "+warden.TokenPrefix)
 	switch {
-	case path == sessionPath:
+	case r.URL.Path == sessionPath:
 		next.ServeHTTP(w, r)
 	case listen.From(r).Operator:
 		c.act(w, r, next, warden.Entry{Via: warden.ViaCommand}, nil)
@@ -178,10 +167,7 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, next http.Handle
 		if err != nil {
 			return err
 		}
-		if below(path, socketOnly) || !ofAdmin(path) && !(reads(r) && slices.Contains(readings, path)) {
-			return errNotHere
-		}
-		c.act(w, asOperator(r), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
+		c.act(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
 	case isToken:
 		if err := private(r); err != nil {
 			return err
@@ -190,10 +176,7 @@ func (c *Console) Serve(w http.ResponseWriter, r *http.Request, next http.Handle
 		if by, err := identity.ParseCertificate(t.By); !ok || err != nil || c.removed(by) {
 			return errNoSession
 		}
-		if !reads(r) || !slices.Contains(readings, path) {
-			return errNotHere
-		}
-		next.ServeHTTP(w, asOperator(r))
+		next.ServeHTTP(w, asOperator(r, httpd.AdminToken))
 	default:
 		next.ServeHTTP(w, r)
 	}
@@ -204,12 +187,20 @@ func (c *Console) removed(admin identity.Certificate) bool {
 	return c.Roster.Removed(admin) || c.Roster.KeyRevoked(admin.Key)
 }
 
+type kindKey struct{}
+
+// Kind tells whether Authenticate found an admin's session or token. It is 0 otherwise.
+func Kind(r *http.Request) httpd.Audience {
+	kind, _ := r.Context().Value(kindKey{}).(httpd.Audience)
+	return kind
+}
+
 // asOperator is the request without the user who may be logged in at the same browser.
-func asOperator(r *http.Request) *http.Request {
+func asOperator(r *http.Request, kind httpd.Audience) *http.Request {
 	v := listen.From(r)
 	v.Vouch()
 	v.Operator = true
-	r = r.Clone(v.With(r.Context()))
+	r = r.Clone(v.With(context.WithValue(r.Context(), kindKey{}, kind)))
 	r.Header.Del("Cookie")
 	r.Header.Del("Authorization")
 	return r

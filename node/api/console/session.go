@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 	"outrider/node/warden"
 )
 
@@ -125,26 +126,26 @@ func (c *Console) sessionLeft(r *http.Request) (*session, time.Duration, error) 
 var errRemoved = refuse(http.StatusForbidden, "not_allowed", "the admin of this node was removed", "")
 
 // login is POST /v1/admin/session.
-func (c *Console) login(w http.ResponseWriter, r *http.Request) (any, error) {
-	if err := meant(r); err != nil {
-		return nil, err
+func (c *Console) login(w http.ResponseWriter, r *httpd.Request) error {
+	if err := meant(r.Request); err != nil {
+		return err
 	}
 	in, err := c.body(r)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if in.AdminPassword == "" {
-		return nil, invalid("admin_password is needed")
+		return invalid("admin_password is needed")
 	}
-	from, code := listen.Source(r), r.Header.Get(wire.SecondHeader)
-	if !c.locks.begin(from, listen.Loopback(r), c.Now(), code != "" && c.warden.OnPaper(code)) {
-		return nil, errLockedOut
+	from, code := listen.Source(r.Request), r.Header.Get(wire.SecondHeader)
+	if !c.locks.begin(from, listen.Loopback(r.Request), c.Now(), code != "" && c.warden.OnPaper(code)) {
+		return errLockedOut
 	}
 	s := &session{pass: new(warden.Pass)}
 	ctx := warden.Caller{Code: func() string { return code }, Pass: s.pass}.With(r.Context())
 	e := warden.Entry{Via: warden.ViaPage, From: from, Act: "admin/session"}
 	verdict := listen.Unjudged
-	wait := c.door.Guesses.Try(r, "the admin from "+from, func() listen.Outcome {
+	wait := c.door.Guesses.Try(r.Request, "the admin from "+from, func() listen.Outcome {
 		key, failed := c.Office.Key(ctx, []byte(in.AdminPassword))
 		if s.admin, err = key.Cert, failed; err == nil && c.removed(s.admin) {
 			err = errRemoved
@@ -166,16 +167,16 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) (any, error) {
 	}
 	if err != nil {
 		s.pass.Wipe()
-		return nil, err
+		return err
 	}
 	cookie, header := rand.Text(), rand.Text()
 	s.token, s.input, s.ends = tokenOf(cookie, header), c.Now(), c.Now().Add(lastEnd)
 	c.seat.take(s)
-	listen.From(r).Vouch()
-	setCookie(w, r, cookie, 0)
+	listen.From(r.Request).Vouch()
+	setCookie(w, r.Request, cookie, 0)
 	out := c.view(s, idleEnd)
 	out.Token = header
-	return out, nil
+	return httpd.Respond(w, out, nil)
 }
 
 var roleNames = []struct {
@@ -194,27 +195,27 @@ func (c *Console) view(s *session, left time.Duration) wire.AdminSession {
 }
 
 // current is GET /v1/admin/session.
-func (c *Console) current(_ http.ResponseWriter, r *http.Request) (any, error) {
-	s, left, err := c.sessionLeft(r)
+func (c *Console) current(w http.ResponseWriter, r *httpd.Request) error {
+	s, left, err := c.sessionLeft(r.Request)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return c.view(s, left), nil
+	return httpd.Respond(w, c.view(s, left), nil)
 }
 
 // logout is DELETE /v1/admin/session. The operator ends whichever there is.
-func (c *Console) logout(w http.ResponseWriter, r *http.Request) (any, error) {
-	if listen.From(r).Operator {
+func (c *Console) logout(w http.ResponseWriter, r *httpd.Request) error {
+	if listen.From(r.Request).Operator {
 		c.seat.end(nil)
 		c.note(warden.Entry{Via: warden.ViaCommand, Act: "admin/session/end"})
-		return nil, nil
+		return httpd.Respond(w, nil, nil)
 	}
-	s, err := c.session(r)
+	s, err := c.session(r.Request)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	c.seat.end(s)
-	c.note(warden.Entry{Via: warden.ViaPage, From: listen.Source(r), Act: "admin/session/end"})
-	setCookie(w, r, "", -1)
-	return nil, nil
+	c.note(warden.Entry{Via: warden.ViaPage, From: listen.Source(r.Request), Act: "admin/session/end"})
+	setCookie(w, r.Request, "", -1)
+	return httpd.Respond(w, nil, nil)
 }

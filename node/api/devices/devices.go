@@ -13,6 +13,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // A Bridge is the TAK bridge, on or off. User is a name or an id.
@@ -25,47 +26,53 @@ type Bridge interface {
 	Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClient, error)
 }
 
-// A Request is one call.
-type Request struct {
-	*http.Request
-	User identity.UserID // zero: the operator
-	// Guess reads a body with a password, and counts try as one guess at it.
-	Guess func(try func(wire.NewTAKClient) (any, error)) (any, error)
+// An Attempt reads a body with a password, and counts try against the limit on wrong passwords.
+type Attempt func(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (any, error)
+
+// Routes returns the endpoints of this package.
+func Routes(b Bridge, attempt Attempt) (t httpd.Table) {
+	t.Handle("GET /v1/atak/devices", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return b.Devices(r.Context(), r.User) }))
+	t.Handle("DELETE /v1/atak/devices/{id}", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return nil, b.Forget(r.Context(), r.User, r.PathValue("id")) }))
+	t.Handle("GET /v1/atak/devices/trust", httpd.Active, serveTrust(b), httpd.ATAK)
+	t.Handle("POST /v1/atak/devices", httpd.Active, withPassword(b, attempt, Bridge.Package), httpd.ATAK)
+	t.Handle("POST /v1/atak/devices/invite", httpd.Active, withPassword(b, attempt, invite), httpd.ATAK)
+	t.Handle("POST /v1/atak/invitations", httpd.Operator, withPassword(b, attempt, invite))
+	t.Handle("PUT /v1/atak/gateway", httpd.Operator, withPassword(b, attempt, Bridge.Gateway))
+	return t
 }
 
-// A Call returns what is written as JSON, the bytes of a zip file, or nil.
-type Call func(Request) (any, error)
-
-// Calls returns the calls of users and those of the operator, by their patterns.
-func Calls(b Bridge) (user, operator map[string]Call) {
-	invite := guessing(func(ctx context.Context, c wire.NewTAKClient) (any, error) {
-		inv, err := b.Invite(ctx, c)
-		inv.QR, inv.ITAKQR = rows(inv.Link), rows(inv.ITAK)
-		return inv, err
-	})
-	user = map[string]Call{
-		"GET /v1/atak/devices":         func(r Request) (any, error) { return b.Devices(r.Context(), r.User) },
-		"DELETE /v1/atak/devices/{id}": func(r Request) (any, error) { return nil, b.Forget(r.Context(), r.User, r.PathValue("id")) },
-		"GET /v1/atak/devices/trust":   func(r Request) (any, error) { return b.Trust(reachedAt(r.Request), r.URL.Query().Get("layout")) },
-		"POST /v1/atak/devices":        guessing(func(ctx context.Context, c wire.NewTAKClient) (any, error) { return b.Package(ctx, c) }),
-		"POST /v1/atak/devices/invite": invite,
-	}
-	operator = map[string]Call{
-		"POST /v1/atak/invitations": invite,
-		"PUT /v1/atak/gateway":      guessing(func(ctx context.Context, c wire.NewTAKClient) (any, error) { return b.Gateway(ctx, c) }),
-	}
-	return user, operator
+func invite(b Bridge, ctx context.Context, c wire.NewTAKClient) (wire.TAKInvitation, error) {
+	inv, err := b.Invite(ctx, c)
+	inv.QR, inv.ITAKQR = rows(inv.Link), rows(inv.ITAK)
+	return inv, err
 }
 
-func guessing(call func(context.Context, wire.NewTAKClient) (any, error)) Call {
-	return func(r Request) (any, error) {
-		return r.Guess(func(c wire.NewTAKClient) (any, error) {
+func withPassword[T any](b Bridge, attempt Attempt, do func(Bridge, context.Context, wire.NewTAKClient) (T, error)) httpd.Handler {
+	return httpd.JSON(func(r *httpd.Request) (any, error) {
+		return attempt(r, func(c wire.NewTAKClient) (any, error) {
 			if c.Host == "" {
 				c.Host = reachedAt(r.Request)
 			}
-			return call(r.Context(), c)
+			return do(b, r.Context(), c)
 		})
+	})
+}
+
+func serveTrust(b Bridge) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
+		zip, err := trustPackage(b, r.Request)
+		if err != nil {
+			return err
+		}
+		w.Header().Set("Content-Type", "application/zip")
+		w.Header().Set("Content-Disposition", `attachment; filename="outrider-trust.zip"`)
+		_, _ = w.Write(zip) // a client that is gone asks again
+		return nil
 	}
+}
+
+func trustPackage(b Bridge, r *http.Request) ([]byte, error) {
+	return b.Trust(reachedAt(r), r.URL.Query().Get("layout"))
 }
 
 // reachedAt returns the address by which another machine has come to the page: its TAK

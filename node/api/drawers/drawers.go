@@ -8,35 +8,24 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
-// Calls are the calls that move no file, by their patterns.
-func Calls() map[string]talk.Call {
-	return map[string]talk.Call{
-		"GET /v1/drawer": list, "GET /v1/drawer/search": search, "POST /v1/drawer/save": save,
-		"POST /v1/drawer/move": change(func(r talk.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
-			e, err := of(r).Move(r.Context(), in, c.ID, c.Folder, c.Name)
-			return view(e), err
-		}),
-		"POST /v1/drawer/remove": change(func(r talk.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
-			return nil, of(r).Remove(r.Context(), in, c.ID)
-		}),
-		"POST /v1/drawer/folder": change(func(r talk.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
-			return nil, of(r).MoveFolder(r.Context(), in, c.Was, c.Folder)
-		}),
-		"POST /v1/drawer/keep": change(func(r talk.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
-			if c.Days == nil {
-				return nil, &chat.Plain{Text: "days is needed; 0 keeps until an entry is removed", Is: chat.ErrInvalid}
-			}
-			return nil, of(r).Keep(r.Context(), in, *c.Days)
-		}),
-	}
+// Routes returns the endpoints that transfer no file.
+func Routes() (t httpd.Table) {
+	t.Handle("GET /v1/drawer", httpd.Users, httpd.Compressed(list))
+	t.Handle("GET /v1/drawer/search", httpd.Users, httpd.Compressed(search))
+	t.Handle("POST /v1/drawer/save", httpd.Active, httpd.Compressed(save), httpd.PerItem("files"))
+	t.Handle("POST /v1/drawer/move", httpd.Active, change(move))
+	t.Handle("POST /v1/drawer/remove", httpd.Active, change(remove))
+	t.Handle("POST /v1/drawer/folder", httpd.Active, change(moveFolder))
+	t.Handle("POST /v1/drawer/keep", httpd.Active, change(keep))
+	return t
 }
 
-func of(r talk.Request) chat.Drawers { return r.User.(chat.Keeper).Drawers() }
+func of(r *httpd.Request) chat.Drawers { return r.Session.Talk().(chat.Keeper).Drawers() }
 
 // Changed tells whether an update is of a drawer.
 func Changed(u chat.Update) bool {
@@ -63,14 +52,14 @@ func views(list []chat.Entry) []wire.Entry {
 }
 
 // named reads a query that names a conversation.
-func named(r talk.Request, more ...string) (in identity.Conversation, q map[string]string, err error) {
+func named(r *httpd.Request, more ...string) (in identity.Conversation, q map[string]string, err error) {
 	if q, err = r.Query(append(more, "to", "in")...); err == nil {
-		in, err = r.Whom(q["to"], q["in"])
+		in, err = r.Conversation(q["to"], q["in"])
 	}
 	return in, q, err
 }
 
-func list(r talk.Request) (any, error) {
+func list(r *httpd.Request) (any, error) {
 	in, _, err := named(r)
 	if err != nil {
 		return nil, err
@@ -81,11 +70,11 @@ func list(r talk.Request) (any, error) {
 	}, err
 }
 
-func search(r talk.Request) (any, error) {
+func search(r *httpd.Request) (any, error) {
 	q, err := r.Query("q", "to", "in")
 	var only identity.Conversation
 	if err == nil && q["to"]+q["in"] != "" {
-		only, err = r.Whom(q["to"], q["in"])
+		only, err = r.Conversation(q["to"], q["in"])
 	}
 	if err != nil {
 		return nil, err
@@ -95,9 +84,9 @@ func search(r talk.Request) (any, error) {
 	return wire.Entries{Entries: views(found)}, err
 }
 
-func save(r talk.Request) (any, error) {
+func save(r *httpd.Request) (any, error) {
 	var c wire.DrawerChange
-	if err := r.Body(&c); err != nil {
+	if err := r.Decode(&c); err != nil {
 		return nil, err
 	}
 	id, err := chat.ParseMessageID(c.Message)
@@ -108,27 +97,47 @@ func save(r talk.Request) (any, error) {
 	return view(e), err
 }
 
-func change(do func(talk.Request, identity.Conversation, wire.DrawerChange) (any, error)) talk.Call {
-	return func(r talk.Request) (any, error) {
+func change(do func(*httpd.Request, identity.Conversation, wire.DrawerChange) (any, error)) httpd.Handler {
+	return httpd.Compressed(func(r *httpd.Request) (any, error) {
 		var c wire.DrawerChange
-		if err := r.Body(&c); err != nil {
+		if err := r.Decode(&c); err != nil {
 			return nil, err
 		}
-		in, err := r.Whom(c.To, c.In)
+		in, err := r.Conversation(c.To, c.In)
 		if err != nil {
 			return nil, err
 		}
 		return do(r, in, c)
-	}
+	})
 }
 
-// Put answers POST /v1/drawer/files.
-func Put(r talk.Request, mediaType string, file io.Reader) (wire.Entry, error) {
+func move(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
+	e, err := of(r).Move(r.Context(), in, c.ID, c.Folder, c.Name)
+	return view(e), err
+}
+
+func remove(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
+	return nil, of(r).Remove(r.Context(), in, c.ID)
+}
+
+func moveFolder(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
+	return nil, of(r).MoveFolder(r.Context(), in, c.Was, c.Folder)
+}
+
+func keep(r *httpd.Request, in identity.Conversation, c wire.DrawerChange) (any, error) {
+	if c.Days == nil {
+		return nil, &chat.Plain{Text: "days is needed; 0 keeps until an entry is removed", Is: chat.ErrInvalid}
+	}
+	return nil, of(r).Keep(r.Context(), in, *c.Days)
+}
+
+// Upload answers POST /v1/drawer/files.
+func Upload(r *httpd.Request, mediaType string, file io.Reader) (wire.Entry, error) {
 	in, q, err := named(r, "folder", "name")
 	if err != nil {
 		return wire.Entry{}, err
 	}
-	once, err := r.Once()
+	once, err := r.IdempotencyKey()
 	if err != nil {
 		return wire.Entry{}, err
 	}
@@ -136,8 +145,8 @@ func Put(r talk.Request, mediaType string, file io.Reader) (wire.Entry, error) {
 	return view(e), err
 }
 
-// Open opens what GET /v1/drawer/files/{id} answers with.
-func Open(r talk.Request) (chat.File, io.ReadCloser, error) {
+// Download opens what GET /v1/drawer/files/{id} answers with.
+func Download(r *httpd.Request) (chat.File, io.ReadCloser, error) {
 	in, _, err := named(r)
 	if err != nil {
 		return chat.File{}, nil, err

@@ -12,9 +12,9 @@ import (
 	"time"
 	"unicode"
 
-	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/node/lang"
 )
 
@@ -43,9 +43,9 @@ var formats = map[string]format{
 	"json": {media: "application/json", head: jsonHead, message: jsonMessage, between: ",\n", end: "\n]}\n"},
 }
 
-// Export is GET /v1/export. It holds one page at a time, and each write has so long. An error
+// export is GET /v1/export. It holds one page at a time, and each write has a deadline. An error
 // after the first byte breaks the connection, so that nobody takes a part for the whole.
-func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error {
+func export(w http.ResponseWriter, r *httpd.Request) error {
 	q, err := r.Query("in", "to", "tz", "format", "lang")
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 	if err != nil {
 		return err
 	}
-	row, err := r.User.Find().Conversation(r.Context(), c)
+	row, err := r.Session.Talk().Find().Conversation(r.Context(), c)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 	rc := http.NewResponseController(w)
 	var b bytes.Buffer
 	to := reader{zone, lang.Of(code)}
-	f.head(&b, r.Row(row), to)
+	f.head(&b, r.Session.ConversationView(row), to)
 	between := ""
 	for page := (chat.Window{Newer: true}); page.Newer; b.Reset() {
 		if page, err = nextPage(r, row.ID, page.Messages); err != nil {
@@ -80,13 +80,13 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 		}
 		for _, m := range page.Messages {
 			b.WriteString(between)
-			f.message(&b, exported(r.View(m)), to)
+			f.message(&b, exported(r.Session.MessageView(m)), to)
 			between = f.between
 		}
 		if !page.Newer {
 			b.WriteString(f.end)
 		}
-		_ = rc.SetWriteDeadline(time.Now().Add(progress))
+		_ = rc.SetWriteDeadline(time.Now().Add(r.Pause))
 		if _, err := w.Write(b.Bytes()); err != nil {
 			panic(http.ErrAbortHandler)
 		}
@@ -95,13 +95,13 @@ func Export(w http.ResponseWriter, r talk.Request, progress time.Duration) error
 }
 
 // nextPage goes on behind the last of a page's messages that is still there.
-func nextPage(r talk.Request, conv chat.ConversationID, page []chat.Message) (next chat.Window, err error) {
+func nextPage(r *httpd.Request, conv chat.ConversationID, page []chat.Message) (next chat.Window, err error) {
 	const size = 100
 	if len(page) == 0 {
-		return r.User.Find().Window(r.Context(), conv, chat.Where{Start: true, Limit: size})
+		return r.Session.Talk().Find().Window(r.Context(), conv, chat.Where{Start: true, Limit: size})
 	}
 	for i := len(page) - 1; i >= 0; i-- {
-		if next, err = r.User.Find().Window(r.Context(), conv, chat.Where{After: page[i].ID, Limit: size}); !errors.Is(err, chat.ErrNotFound) {
+		if next, err = r.Session.Talk().Find().Window(r.Context(), conv, chat.Where{After: page[i].ID, Limit: size}); !errors.Is(err, chat.ErrNotFound) {
 			break
 		}
 	}

@@ -7,25 +7,27 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/http"
 	"strconv"
 	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
-// Calls are the calls that answer with JSON, by their patterns.
-func Calls() map[string]talk.Call {
-	return map[string]talk.Call{
-		"GET /v1/search": search,
-		"GET /v1/days":   days,
-		"GET /v1/alerts": alerts,
-		"POST /v1/read":  read,
-		"POST /v1/empty": empty,
-	}
+// Routes returns the endpoints of this package.
+func Routes() (t httpd.Table) {
+	t.Handle("GET /v1/search", httpd.Users, httpd.Compressed(search), httpd.PerItem("files"), httpd.PerItem("location"))
+	t.Handle("GET /v1/days", httpd.Users, httpd.Compressed(days))
+	t.Handle("GET /v1/alerts", httpd.Users, httpd.Compressed(alerts), httpd.PerItem("files"), httpd.PerItem("location"))
+	t.Handle("POST /v1/read", httpd.Users, httpd.Compressed(read), httpd.PerItem("read-receipts"))
+	t.Handle("POST /v1/empty", httpd.Users, httpd.Compressed(empty))
+	t.Handle("POST /v1/messages/{id}/forward", httpd.Active, forward, httpd.PerItem("files"), httpd.PerItem("location"))
+	t.Handle("GET /v1/export", httpd.Users, export, httpd.PerItem("files"), httpd.PerItem("location"))
+	return t
 }
 
 func invalid(format string, args ...any) error {
@@ -42,10 +44,10 @@ func limitOf(s string) (int, error) {
 	return n, nil
 }
 
-func views(r talk.Request, ms []chat.Message) []wire.Message {
+func views(r *httpd.Request, ms []chat.Message) []wire.Message {
 	out := make([]wire.Message, len(ms))
 	for i, m := range ms {
-		out[i] = r.View(m)
+		out[i] = r.Session.MessageView(m)
 	}
 	return out
 }
@@ -75,19 +77,19 @@ func Where(q map[string]string) (w chat.Where, err error) {
 	return w, err
 }
 
-func search(r talk.Request) (any, error) {
+func search(r *httpd.Request) (any, error) {
 	q, err := r.Query("q", "in", "to", "limit", "before")
 	if err != nil {
 		return nil, err
 	}
 	s := chat.Search{Query: q["q"], Before: q["before"], Except: r.Hidden}
 	if s.Limit, err = limitOf(q["limit"]); err == nil && q["to"]+q["in"] != "" {
-		s.In, err = r.Whom(q["to"], q["in"])
+		s.In, err = r.Conversation(q["to"], q["in"])
 	}
 	if err != nil {
 		return nil, err
 	}
-	found, next, err := r.User.Find().Search(r.Context(), s)
+	found, next, err := r.Session.Talk().Find().Search(r.Context(), s)
 	return wire.Found{Messages: views(r, found), Next: next}, err
 }
 
@@ -104,16 +106,16 @@ func zoneOf(tz string) (*time.Location, error) {
 }
 
 // inZone reads the conversation and the zone of a query.
-func inZone(r talk.Request, q map[string]string) (identity.Conversation, *time.Location, error) {
+func inZone(r *httpd.Request, q map[string]string) (identity.Conversation, *time.Location, error) {
 	zone, err := zoneOf(q["tz"])
 	if err != nil {
 		return identity.Conversation{}, nil, err
 	}
-	c, err := r.Whom(q["to"], q["in"])
+	c, err := r.Conversation(q["to"], q["in"])
 	return c, zone, err
 }
 
-func days(r talk.Request) (any, error) {
+func days(r *httpd.Request) (any, error) {
 	q, err := r.Query("in", "to", "tz")
 	if err != nil {
 		return nil, err
@@ -122,7 +124,7 @@ func days(r talk.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all, err := r.User.Find().Days(r.Context(), c, zone)
+	all, err := r.Session.Talk().Find().Days(r.Context(), c, zone)
 	out := wire.Days{Days: make([]wire.Day, len(all))}
 	for i, d := range all {
 		out.Days[i] = wire.Day{Day: d.Date, Count: d.Count, First: d.First.String()}
@@ -130,23 +132,23 @@ func days(r talk.Request) (any, error) {
 	return out, err
 }
 
-func alerts(r talk.Request) (any, error) {
-	ms, err := r.User.Find().Alerts(r.Context())
-	return r.List(ms), err
+func alerts(r *httpd.Request) (any, error) {
+	ms, err := r.Session.Talk().Find().Alerts(r.Context())
+	return r.MessageList(ms), err
 }
 
 // changed is a conversation as it is now.
-func changed(r talk.Request, c identity.Conversation) (wire.Changed, error) {
-	row, err := r.User.Find().Conversation(r.Context(), c)
+func changed(r *httpd.Request, c identity.Conversation) (wire.Changed, error) {
+	row, err := r.Session.Talk().Find().Conversation(r.Context(), c)
 	if errors.Is(err, chat.ErrNotFound) {
 		return wire.Changed{}, nil
 	}
-	return wire.Changed{Row: new(r.Row(row))}, err
+	return wire.Changed{Row: new(r.Session.ConversationView(row))}, err
 }
 
-func read(r talk.Request) (any, error) {
+func read(r *httpd.Request) (any, error) {
 	var in wire.Reading
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
 	if (in.IDs == nil) == (in.UpTo == "") {
@@ -161,14 +163,14 @@ func read(r talk.Request) (any, error) {
 			return nil, err
 		}
 	}
-	c, err := r.Whom(in.To, in.In)
+	c, err := r.Conversation(in.To, in.In)
 	if err != nil {
 		return nil, err
 	}
 	if in.UpTo == "" {
-		err = r.User.Find().Read(r.Context(), c, ids)
+		err = r.Session.Talk().Find().Read(r.Context(), c, ids)
 	} else {
-		r.Patiently(func() { err = r.User.Find().Skip(r.Context(), c, ids[0]) })
+		r.WithoutDeadline(func() { err = r.Session.Talk().Find().Skip(r.Context(), c, ids[0]) })
 	}
 	if err != nil {
 		return nil, err
@@ -176,42 +178,51 @@ func read(r talk.Request) (any, error) {
 	return changed(r, c)
 }
 
-func empty(r talk.Request) (any, error) {
+func empty(r *httpd.Request) (any, error) {
 	var in wire.Whom
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
-	c, err := r.Whom(in.To, in.In)
+	c, err := r.Conversation(in.To, in.In)
 	if err != nil {
 		return nil, err
 	}
 	var out wire.Emptied
-	if r.Patiently(func() { out.Removed, out.Kept, err = r.User.Find().Empty(r.Context(), c) }); err != nil {
+	if r.WithoutDeadline(func() { out.Removed, out.Kept, err = r.Session.Talk().Find().Empty(r.Context(), c) }); err != nil {
 		return nil, err
 	}
 	out.Changed, err = changed(r, c)
 	return out, err
 }
 
-// Forward is POST /v1/messages/{id}/forward.
-func Forward(r talk.Request) (m chat.Message, err error) {
+func forward(w http.ResponseWriter, r *httpd.Request) error {
+	m, err := sendCopy(r)
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Location", "/v1/messages/"+m.ID.String())
+	httpd.WriteJSON(w, http.StatusCreated, r.Session.MessageView(m))
+	return nil
+}
+
+func sendCopy(r *httpd.Request) (m chat.Message, err error) {
 	var in wire.Forwarding
 	id, err := chat.ParseMessageID(r.PathValue("id"))
-	if err = cmp.Or(err, r.Body(&in)); err != nil {
+	if err = cmp.Or(err, r.Decode(&in)); err != nil {
 		return m, err
 	}
 	p, err := bundle.ParsePrecedence(cmp.Or(in.Precedence, "routine"))
 	if err != nil {
 		return m, invalid("precedence must be routine, priority, immediate or flash")
 	}
-	once, err := r.Once()
+	once, err := r.IdempotencyKey()
 	if err != nil {
 		return m, err
 	}
-	to, err := r.Whom(in.To, in.In)
+	to, err := r.Conversation(in.To, in.In)
 	if err != nil {
 		return m, err
 	}
-	r.Patiently(func() { m, err = r.User.Find().Forward(r.Context(), id, to, p, once) })
+	r.WithoutDeadline(func() { m, err = r.Session.Talk().Find().Forward(r.Context(), id, to, p, once) })
 	return m, err
 }

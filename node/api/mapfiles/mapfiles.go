@@ -13,6 +13,7 @@ import (
 
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 	"outrider/node/maps"
 )
 
@@ -22,21 +23,40 @@ type Mail interface {
 	OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error)
 }
 
-// A Request is one call of the operator or of a user who is logged in.
-type Request struct {
-	*http.Request
-	Maps  *maps.Folder
-	By    string        // the user's id; "" is the operator
-	Mail  Mail          // nil without a session
-	Pause time.Duration // the longest between two pieces of a map
+// Routes returns the endpoints of this package.
+func Routes(folder *maps.Folder) (t httpd.Table) {
+	t.HandlePersonal("GET /v1/maps", httpd.Operator|httpd.Active, serve(folder, library.list), httpd.Map, httpd.Objects)
+	t.HandlePersonal("GET /v1/maps/{name}", httpd.Operator|httpd.Active, serve(folder, library.get), httpd.Map, httpd.Objects)
+	t.HandlePersonal("POST /v1/maps/{name}", httpd.Insiders, serve(folder, library.add), httpd.Map, httpd.Objects, httpd.Files)
+	t.HandlePersonal("DELETE /v1/maps/{name}", httpd.Insiders, serve(folder, library.remove))
+	return t
 }
 
-// A Call answers by itself, or returns a status with what is to be sent as JSON.
-type Call func(http.ResponseWriter, Request) (status int, answer any, err error)
+// A library is the map folder as one caller uses it.
+type library struct {
+	folder *maps.Folder
+	by     string // the user's id; "" is the operator
+	mail   Mail   // nil without a session
+}
 
-// Calls are the calls by their patterns.
-func Calls() map[string]Call {
-	return map[string]Call{"GET /v1/maps": list, "GET /v1/maps/{name}": get, "POST /v1/maps/{name}": add, "DELETE /v1/maps/{name}": remove}
+// An operation returns status 0 if it has written the response itself.
+type operation func(library, http.ResponseWriter, *httpd.Request) (status int, body any, err error)
+
+func serve(folder *maps.Folder, op operation) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
+		l := library{folder: folder, mail: r.Session}
+		if !r.Kind.Has(httpd.Operator) {
+			l.by = r.User.String()
+		}
+		if r.Session != nil && r.Method == http.MethodPost {
+			defer r.Session.Hold()()
+		}
+		status, body, err := op(l, w, r)
+		if err == nil && status != 0 {
+			httpd.WriteJSON(w, status, body)
+		}
+		return err
+	}
 }
 
 var refusals = []struct {
@@ -67,10 +87,10 @@ func refused(err error) error {
 	return err
 }
 
-func (r Request) view(m maps.Map) wire.Map {
+func (l library) view(m maps.Map) wire.Map {
 	out := wire.Map{
 		Name: m.Name, Size: m.Size, Tag: m.Tag, Kind: m.Kind, MinZoom: m.MinZoom, MaxZoom: m.MaxZoom, Bounds: m.Bounds,
-		Attribution: m.Attribution, Layers: m.Layers, Removable: r.By == "" || r.By == m.By,
+		Attribution: m.Attribution, Layers: m.Layers, Removable: l.by == "" || l.by == m.By,
 	}
 	if m.Problem != nil {
 		out.Problem = sentence(m.Problem)
@@ -78,13 +98,13 @@ func (r Request) view(m maps.Map) wire.Map {
 	return out
 }
 
-func list(_ http.ResponseWriter, r Request) (int, any, error) {
-	all, err := r.Maps.List()
+func (l library) list(http.ResponseWriter, *httpd.Request) (int, any, error) {
+	all, err := l.folder.List()
 	out := wire.Maps{Maps: make([]wire.Map, len(all))}
 	for i, m := range all {
-		out.Maps[i] = r.view(m)
+		out.Maps[i] = l.view(m)
 	}
-	if u, ok := r.Maps.Begun(r.By); ok {
+	if u, ok := l.folder.Begun(l.by); ok {
 		out.Begun = &wire.MapUpload{Name: u.Name, Size: u.Size, Have: u.Have}
 	}
 	return http.StatusOK, out, err
@@ -92,8 +112,8 @@ func list(_ http.ResponseWriter, r Request) (int, any, error) {
 
 // get answers ranges of the file as it lies there: readers count its bytes, so it is
 // never gzipped. It stays no-store: the tiles in a cache would tell where one looked.
-func get(w http.ResponseWriter, r Request) (int, any, error) {
-	file, m, err := r.Maps.Open(r.PathValue("name"))
+func (l library) get(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
+	file, m, err := l.folder.Open(r.PathValue("name"))
 	if err != nil {
 		return 0, nil, refused(err)
 	}
@@ -103,70 +123,70 @@ func get(w http.ResponseWriter, r Request) (int, any, error) {
 	http.ServeContent(w, r.Request, "", time.Time{}, struct {
 		io.Reader
 		io.Seeker
-	}{r.paced(w, file), file})
+	}{paced(w, r, file), file})
 	return 0, nil, nil
 }
 
-func add(w http.ResponseWriter, r Request) (int, any, error) {
+func (l library) add(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
 	if r.URL.Query().Has("fits") {
-		return fits(r)
+		return l.fits(r)
 	}
 	if r.URL.Query().Has("upload") {
-		return goOn(w, r)
+		return l.goOn(w, r)
 	}
 	from, size := io.Reader(r.Body), r.ContentLength
 	if message := r.URL.Query().Get("message"); message != "" {
-		file, body, err := r.fileOf(message)
+		file, body, err := l.fileOf(r, message)
 		if err != nil {
 			return 0, nil, err
 		}
 		defer body.Close()
 		from, size = body, int64(file.Size)
 	}
-	body := r.paced(w, from)
-	m, err := r.Maps.Add(r.PathValue("name"), r.By, body, size)
+	body := paced(w, r, from)
+	m, err := l.folder.Add(r.PathValue("name"), l.by, body, size)
 	if body.err != nil && from == io.Reader(r.Body) {
 		return 0, nil, &wire.Error{Status: http.StatusBadRequest, Code: "bad_request", Message: "the map did not arrive whole", Hint: "send it again"}
 	}
-	return http.StatusCreated, r.view(m), refused(err)
+	return http.StatusCreated, l.view(m), refused(err)
 }
 
 // fits answers beforehand: a client that is still sending does not hear a refusal.
-func fits(r Request) (int, any, error) {
-	u, err := r.upload("fits")
+func (l library) fits(r *httpd.Request) (int, any, error) {
+	u, err := l.upload(r, "fits")
 	if err != nil {
 		return 0, nil, err
 	}
 	if !r.URL.Query().Has("upload") {
-		return http.StatusNoContent, nil, refused(r.Maps.Takes(u.Name, u.Size))
+		return http.StatusNoContent, nil, refused(l.folder.Takes(u.Name, u.Size))
 	}
-	have, err := r.Maps.Has(u)
+	have, err := l.folder.Has(u)
 	return http.StatusOK, wire.MapUpload{Name: u.Name, Size: u.Size, Have: have}, refused(err)
 }
 
-func goOn(w http.ResponseWriter, r Request) (int, any, error) {
-	u, err := r.upload("size")
+func (l library) goOn(w http.ResponseWriter, r *httpd.Request) (int, any, error) {
+	u, err := l.upload(r, "size")
 	if err == nil {
-		u.Have, err = r.bytes("at")
+		u.Have, err = byteCount(r, "at")
 	}
 	if err != nil {
 		return 0, nil, err
 	}
-	body := r.paced(w, r.Body)
-	m, err := r.Maps.GoOn(u, body)
+	body := paced(w, r, r.Body)
+	m, err := l.folder.GoOn(u, body)
 	if body.err != nil {
 		err = maps.ErrOffset
 	}
-	return http.StatusCreated, r.view(m), refused(err)
+	return http.StatusCreated, l.view(m), refused(err)
 }
 
-func (r Request) upload(size string) (u maps.Upload, err error) {
-	u = maps.Upload{Name: r.PathValue("name"), By: r.By, Key: r.URL.Query().Get("upload")}
-	u.Size, err = r.bytes(size)
+func (l library) upload(r *httpd.Request, size string) (u maps.Upload, err error) {
+	u = maps.Upload{Name: r.PathValue("name"), By: l.by, Key: r.URL.Query().Get("upload")}
+	u.Size, err = byteCount(r, size)
 	return u, err
 }
 
-func (r Request) bytes(name string) (int64, error) {
+func byteCount(r *httpd.Request, name string) (int64, error) {
 	n, err := strconv.ParseUint(r.URL.Query().Get(name), 10, 63)
 	if err != nil {
 		return 0, &chat.Plain{Text: name + " is a number of bytes", Is: chat.ErrInvalid}
@@ -175,30 +195,30 @@ func (r Request) bytes(name string) (int64, error) {
 }
 
 // fileOf opens the file of a message, unless its sender wanted it gone after reading.
-func (r Request) fileOf(message string) (chat.File, io.ReadCloser, error) {
+func (l library) fileOf(r *httpd.Request, message string) (chat.File, io.ReadCloser, error) {
 	id, err := chat.ParseMessageID(message)
 	if err != nil {
 		return chat.File{}, nil, err
 	}
-	if r.Mail == nil {
+	if l.mail == nil {
 		return chat.File{}, nil, chat.ErrLocked
 	}
-	m, err := r.Mail.Message(r.Context(), id)
+	m, err := l.mail.Message(r.Context(), id)
 	if err != nil {
 		return chat.File{}, nil, err
 	}
 	if m.BurnAfter > 0 {
 		return chat.File{}, nil, &chat.Plain{Text: "a file that burns after reading cannot become a map", Is: chat.ErrState}
 	}
-	return r.Mail.OpenFile(r.Context(), id)
+	return l.mail.OpenFile(r.Context(), id)
 }
 
-func remove(_ http.ResponseWriter, r Request) (int, any, error) {
+func (l library) remove(_ http.ResponseWriter, r *httpd.Request) (int, any, error) {
 	if r.URL.Query().Has("upload") {
-		r.Maps.GiveUp(r.By)
+		l.folder.GiveUp(l.by)
 		return http.StatusNoContent, nil, nil
 	}
-	return http.StatusNoContent, nil, refused(r.Maps.Remove(r.PathValue("name"), r.By))
+	return http.StatusNoContent, nil, refused(l.folder.Remove(r.PathValue("name"), l.by))
 }
 
 // A pacer lets a call take as long as it needs while its bytes keep moving.
@@ -209,7 +229,7 @@ type pacer struct {
 	err   error // why reading ended early
 }
 
-func (r Request) paced(w http.ResponseWriter, from io.Reader) *pacer {
+func paced(w http.ResponseWriter, r *httpd.Request, from io.Reader) *pacer {
 	return &pacer{from: from, rc: http.NewResponseController(w), pause: r.Pause}
 }
 

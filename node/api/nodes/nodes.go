@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
 )
 
 // Fleet is what the calls ask. Its orders take the admin key.
@@ -25,37 +26,34 @@ type Fleet interface {
 	Stop(context.Context, wire.NodesCall) error
 }
 
-// A Call returns its answer.
-type Call func(http.ResponseWriter, *http.Request) (any, error)
-
-// Calls are the calls by their patterns. decode reads a JSON body; pause is how long an
-// upload may stand still.
-func Calls(f Fleet, decode func(*http.Request, any) error, pause time.Duration) map[string]Call {
-	order := func(give func(context.Context, wire.NodesCall) error) Call {
-		return func(_ http.ResponseWriter, r *http.Request) (any, error) {
+// Routes returns the endpoints of this package.
+func Routes(f Fleet) (t httpd.Table) {
+	order := func(give func(context.Context, wire.NodesCall) error) httpd.Handler {
+		return httpd.JSON(func(r *httpd.Request) (any, error) {
 			var in wire.NodesCall
-			if err := decode(r, &in); err != nil {
+			if err := r.Decode(&in); err != nil {
 				return nil, err
 			}
 			if err := give(r.Context(), in); err != nil {
 				return nil, err
 			}
 			return f.List(r.Context()), nil
-		}
+		})
 	}
-	return map[string]Call{
-		"GET /v1/nodes":           func(_ http.ResponseWriter, r *http.Request) (any, error) { return f.List(r.Context()), nil },
-		"GET /v1/nodes/pulse":     func(http.ResponseWriter, *http.Request) (any, error) { return f.Pulse(), nil },
-		"POST /v1/nodes/ask":      order(f.Ask),
-		"POST /v1/nodes/name":     order(f.Name),
-		"POST /v1/nodes/settings": order(f.Push),
-		"POST /v1/updates":        order(f.Offer),
-		"POST /v1/updates/start":  order(f.Start),
-		"POST /v1/updates/stop":   order(f.Stop),
-		"POST /v1/updates/programs": func(w http.ResponseWriter, r *http.Request) (any, error) {
-			return f.HandIn(r.Context(), paced{r.Body, http.NewResponseController(w), pause})
-		},
+	upload := func(w http.ResponseWriter, r *httpd.Request) error {
+		program, err := f.HandIn(r.Context(), paced{r.Body, http.NewResponseController(w), r.Pause})
+		return httpd.Respond(w, program, err)
 	}
+	t.Handle("GET /v1/nodes", httpd.Monitors, httpd.JSON(func(r *httpd.Request) (any, error) { return f.List(r.Context()), nil }))
+	t.Handle("GET /v1/nodes/pulse", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) { return f.Pulse(), nil }))
+	t.Handle("POST /v1/nodes/ask", httpd.Admins, order(f.Ask))
+	t.Handle("POST /v1/nodes/name", httpd.Admins, order(f.Name))
+	t.Handle("POST /v1/nodes/settings", httpd.Admins, order(f.Push))
+	t.Handle("POST /v1/updates", httpd.Admins, order(f.Offer))
+	t.Handle("POST /v1/updates/start", httpd.Admins, order(f.Start))
+	t.Handle("POST /v1/updates/stop", httpd.Admins, order(f.Stop))
+	t.Handle("POST /v1/updates/programs", httpd.Admins, upload)
+	return t
 }
 
 // paced gives a body time as long as it moves.

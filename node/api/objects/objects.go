@@ -8,9 +8,7 @@ package objects
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
-	"time"
 
 	"outrider/atak/cot"
 	"outrider/atak/object"
@@ -18,24 +16,15 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
-// A Request is one call of a user who is logged in.
-type Request struct {
-	*http.Request
-	User chat.Items
-	Now  time.Time
-
-	Body func(into any) error // nil: there must be none
-	Whom func(to, in string) (identity.Conversation, error)
-}
-
-// A Call returns the answer, or nil for none.
-type Call func(Request) (any, error)
-
-// Calls are the calls by their patterns.
-func Calls() map[string]Call {
-	return map[string]Call{"GET /v1/objects": list, "PUT /v1/objects/{id}": put, "DELETE /v1/objects/{id}": remove}
+// Routes returns the endpoints of this package.
+func Routes() (t httpd.Table) {
+	t.Handle("GET /v1/objects", httpd.Users, httpd.JSON(list), httpd.PerItem("location"), httpd.PerItem("map"))
+	t.Handle("PUT /v1/objects/{id}", httpd.Active, httpd.JSON(put), httpd.Objects, httpd.PerItem("map"))
+	t.Handle("DELETE /v1/objects/{id}", httpd.Active, httpd.JSON(remove), httpd.Objects, httpd.PerItem("map"))
+	return t
 }
 
 // A held object is an item that stands and can be read.
@@ -110,8 +99,8 @@ func Events(ctx context.Context, from chat.Items) (out []cot.Event, err error) {
 	return out, err
 }
 
-func list(r Request) (any, error) {
-	all, err := shown(r.Context(), r.User)
+func list(r *httpd.Request) (any, error) {
+	all, err := shown(r.Context(), r.Session.Talk().Items())
 	out, kind := wire.Objects{Objects: []wire.Object{}}, r.URL.Query().Get("kind")
 	for _, h := range all {
 		if v := h.view(); kind == "" || v.Kind == kind {
@@ -126,11 +115,11 @@ func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInv
 var errOthersAlert = &chat.Plain{Text: "only the user who raised an alert can change or cancel it", Is: chat.ErrState}
 
 // read reads the body and finds what stands under the id.
-func (r Request) read(body any) ([]held, error) {
-	if err := r.Body(body); err != nil {
+func read(r *httpd.Request, body any) ([]held, error) {
+	if err := r.Decode(body); err != nil {
 		return nil, err
 	}
-	items, err := r.User.List(r.Context(), object.Space, r.PathValue("id"))
+	items, err := r.Session.Talk().Items().List(r.Context(), object.Space, r.PathValue("id"))
 	return standing(items), err
 }
 
@@ -147,9 +136,9 @@ func objectOf(in wire.Object) (object.Object, error) {
 	return o, nil
 }
 
-func put(r Request) (any, error) {
+func put(r *httpd.Request) (any, error) {
 	var in wire.Object
-	before, err := r.read(&in)
+	before, err := read(r, &in)
 	if err != nil {
 		return nil, err
 	}
@@ -169,7 +158,7 @@ func put(r Request) (any, error) {
 	case in.In == wire.Everybody && in.To == "":
 		d.To = identity.Conversation{}
 	case in.To != "" || in.In != "":
-		if d.To, err = r.Whom(in.To, in.In); err != nil {
+		if d.To, err = r.Conversation(in.To, in.In); err != nil {
 			return nil, err
 		}
 	}
@@ -177,7 +166,7 @@ func put(r Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := o.Event(d.Key, old, r.Now)
+	e, err := o.Event(d.Key, old, r.Received)
 	if err == nil {
 		d.Body, err = object.Pack(e)
 	}
@@ -187,13 +176,13 @@ func put(r Request) (any, error) {
 	if d.TTL = object.Life(&e); d.Personal {
 		d.Precedence = bundle.Flash
 	}
-	i, err := r.User.Put(r.Context(), d)
+	i, err := r.Session.Talk().Items().Put(r.Context(), d)
 	return held{i, e}.view(), err
 }
 
 // remove deletes an id wherever it stands.
-func remove(r Request) (any, error) {
-	all, err := r.read(nil)
+func remove(r *httpd.Request) (any, error) {
+	all, err := read(r, nil)
 	if err == nil && len(all) == 0 {
 		err = &chat.Plain{Text: "no object has that id", Is: chat.ErrNotFound}
 	}
@@ -202,7 +191,7 @@ func remove(r Request) (any, error) {
 			err = errors.Join(err, errOthersAlert)
 			continue
 		}
-		_, failed := r.User.Put(r.Context(), chat.ItemDraft{To: h.In, Space: h.Space, Key: h.Key, Personal: h.Personal, Precedence: h.Precedence, TTL: object.Life(&h.event)})
+		_, failed := r.Session.Talk().Items().Put(r.Context(), chat.ItemDraft{To: h.In, Space: h.Space, Key: h.Key, Personal: h.Personal, Precedence: h.Precedence, TTL: object.Life(&h.event)})
 		err = errors.Join(err, failed)
 	}
 	return nil, err

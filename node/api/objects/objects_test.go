@@ -23,6 +23,9 @@ var (
 	bob = identity.With(identity.UserID{2})
 )
 
+// The tests go through the adapters of release 2, and so cover those too.
+var listCall, putCall, removeCall = Calls()["GET /v1/objects"], Calls()["PUT /v1/objects/{id}"], Calls()["DELETE /v1/objects/{id}"]
+
 // A shelf keeps the last that was put in each conversation.
 type shelf struct {
 	chat.Items
@@ -60,7 +63,7 @@ func (s *shelf) call(do Call, target, id, body string) (any, error) {
 
 func (s *shelf) put(t *testing.T, id, body string) wire.Object {
 	t.Helper()
-	o, err := s.call(put, "/", id, body)
+	o, err := s.call(putCall, "/", id, body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,7 +71,7 @@ func (s *shelf) put(t *testing.T, id, body string) wire.Object {
 }
 
 func (s *shelf) list(query string) []wire.Object {
-	out, _ := s.call(list, "/"+query, "", "")
+	out, _ := s.call(listCall, "/"+query, "", "")
 	return out.(wire.Objects).Objects
 }
 
@@ -93,10 +96,10 @@ func TestAChangeKeepsWhatAClientSaidAndGoesToNobodyNew(t *testing.T) {
 	if o, _ := Changed(chat.Update{Kind: chat.UpdateItem, Item: &gone}); o.Deleted || o.Label != "moved" {
 		t.Errorf("deleted in one of them: %+v", o)
 	}
-	if _, err := s.call(remove, "/", "n", ""); err != nil || len(s.list("")) > 0 {
+	if _, err := s.call(removeCall, "/", "n", ""); err != nil || len(s.list("")) > 0 {
 		t.Errorf("deleted: %v, %+v", err, s.list(""))
 	}
-	if _, err := s.call(remove, "/", "n", ""); !errors.Is(err, chat.ErrNotFound) {
+	if _, err := s.call(removeCall, "/", "n", ""); !errors.Is(err, chat.ErrNotFound) {
 		t.Errorf("deleted twice: %v", err)
 	}
 }
@@ -110,7 +113,7 @@ func TestAnAlertIsFlashAndItsAuthorsAlone(t *testing.T) {
 		t.Errorf("%+v", i)
 	}
 	s.items[1].Author.Self = false
-	for _, do := range []Call{put, remove} {
+	for _, do := range []Call{putCall, removeCall} {
 		if _, err := s.call(do, "/", "911", alert); !errors.Is(err, chat.ErrState) {
 			t.Errorf("another's alert: %v", err)
 		}
@@ -127,7 +130,7 @@ func TestWhatIsNoObjectIsRefused(t *testing.T) {
 		"OUTRIDER-x": `{"kind":"marker","points":[[1,2]]}`, strings.Repeat("x", 513): `{"kind":"marker","points":[[1,2]]}`,
 	} {
 		s := new(shelf)
-		if _, err := s.call(put, "/", id, body); !errors.Is(err, chat.ErrInvalid) || len(s.items) > 0 {
+		if _, err := s.call(putCall, "/", id, body); !errors.Is(err, chat.ErrInvalid) || len(s.items) > 0 {
 			t.Errorf("%.20s %s: %v", id, body, err)
 		}
 	}

@@ -12,18 +12,35 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/geo"
-	"outrider/mesh/identity"
+	"outrider/node/api/objects"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
-// A Request is one call of a user who is logged in.
-type Request struct {
-	*http.Request
-	Tracker chat.Tracker
-	Objects func(context.Context) ([]cot.Event, error)
-	Places  func(context.Context) ([]chat.Message, error)
-	Hidden  func(identity.Conversation) bool // from the lists of this request
+// Routes returns the endpoints of this package.
+func Routes() (t httpd.Table) {
+	t.Handle("GET /v1/picture", httpd.Users, withLayers(layers.export), httpd.Location, httpd.PerItem("map"))
+	t.Handle("GET /v1/tracks", httpd.Users, withLayers(layers.serveTracks), httpd.Location)
+	return t
+}
+
+// layers are the contents of a user's map.
+type layers struct {
+	tracker chat.Tracker
+	objects func(context.Context) ([]cot.Event, error)
+	places  func(context.Context) ([]chat.Message, error)
+}
+
+func withLayers(serve func(layers, http.ResponseWriter, *httpd.Request) error) httpd.Handler {
+	return func(w http.ResponseWriter, r *httpd.Request) error {
+		tracker, ok := r.Session.Talk().(chat.Tracker)
+		if !ok {
+			return chat.ErrNotFound
+		}
+		events := func(ctx context.Context) ([]cot.Event, error) { return objects.Events(ctx, r.Session.Talk().Items()) }
+		return serve(layers{tracker, events, r.Session.Places}, w, r)
+	}
 }
 
 // Tracks is the answer of GET /v1/tracks.
@@ -55,7 +72,7 @@ func (s span) has(t time.Time) bool {
 	return !t.Before(s.since) && (s.until.IsZero() || !t.After(s.until))
 }
 
-func (r Request) span() (s span, err error) {
+func spanOf(r *httpd.Request) (s span, err error) {
 	for name, t := range map[string]*time.Time{"since": &s.since, "until": &s.until} {
 		if v := r.URL.Query().Get(name); v != "" {
 			if *t, err = time.Parse(time.RFC3339, v); err != nil {
@@ -66,18 +83,22 @@ func (r Request) span() (s span, err error) {
 	return s, nil
 }
 
-func (r Request) tracks(s span) ([]chat.Track, error) {
-	list, err := r.Tracker.Tracks(r.Context(), s.since, s.until)
+func (ls layers) tracks(r *httpd.Request, s span) ([]chat.Track, error) {
+	list, err := ls.tracker.Tracks(r.Context(), s.since, s.until)
 	return slices.DeleteFunc(list, func(t chat.Track) bool { return r.Hidden(t.In) }), err
 }
 
-// Tracks answers GET /v1/tracks.
-func (r Request) Tracks() (out Tracks, err error) {
-	s, err := r.span()
+func (ls layers) serveTracks(w http.ResponseWriter, r *httpd.Request) error {
+	out, err := ls.trackList(r)
+	return httpd.Respond(w, out, err)
+}
+
+func (ls layers) trackList(r *httpd.Request) (out Tracks, err error) {
+	s, err := spanOf(r)
 	if err != nil {
 		return out, err
 	}
-	list, err := r.tracks(s)
+	list, err := ls.tracks(r, s)
 	out.Tracks = make([]Track, len(list))
 	for i, t := range list {
 		out.Tracks[i] = Track{UserID: t.Who.ID.String(), Name: t.Who.Name, Device: t.Source()}
@@ -88,13 +109,13 @@ func (r Request) Tracks() (out Tracks, err error) {
 	return out, err
 }
 
-// Export answers GET /v1/picture.
-func (r Request) Export(w http.ResponseWriter) error {
+// export answers GET /v1/picture.
+func (ls layers) export(w http.ResponseWriter, r *httpd.Request) error {
 	format := r.URL.Query().Get("format")
 	if format != "kml" && format != "geojson" {
 		return invalid("format is kml or geojson")
 	}
-	features, err := r.features()
+	features, err := ls.features(r)
 	if err != nil {
 		return err
 	}
@@ -111,12 +132,12 @@ func (r Request) Export(w http.ResponseWriter) error {
 	return nil
 }
 
-func (r Request) features() (out []geo.Feature, err error) {
-	s, err := r.span()
+func (ls layers) features(r *httpd.Request) (out []geo.Feature, err error) {
+	s, err := spanOf(r)
 	if err != nil {
 		return nil, err
 	}
-	tracks, err := r.tracks(s)
+	tracks, err := ls.tracks(r, s)
 	if err != nil {
 		return nil, err
 	}
@@ -130,16 +151,16 @@ func (r Request) features() (out []geo.Feature, err error) {
 			out = append(out, geo.Way(uid+".track", t.Who.Name, points))
 		}
 	}
-	objects, err := r.Objects(r.Context())
+	events, err := ls.objects(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range objects {
+	for _, e := range events {
 		if s.until.IsZero() || !e.Time.After(s.until) { // it still stands, however old it is
 			out = append(out, geo.Of(e))
 		}
 	}
-	places, err := r.Places(r.Context())
+	places, err := ls.places(r.Context())
 	for _, m := range places {
 		if l := m.Location; !l.Live && s.has(m.Sent) && !r.Hidden(m.In) {
 			out = append(out, geo.Feature{UID: m.ID.String(), Name: m.From.Name, Remarks: l.Note, Time: m.Sent, Stale: m.Expires, Points: []geo.Point{{Lat: l.Lat, Lon: l.Lon}}})

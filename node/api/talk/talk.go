@@ -4,127 +4,94 @@
 package talk
 
 import (
-	"net/http"
 	"slices"
 
 	"outrider/mesh/bundle"
-	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
-// A Request is one call of a user who is logged in, with how the server reads and
-// writes what all its calls have.
-type Request struct {
-	*http.Request
-	User chat.Talk
-
-	Body   func(into any) error // nil: there must be none
-	Once   func() (string, error)
-	Whom   func(to, in string) (identity.Conversation, error)
-	Hidden func(identity.Conversation) bool // from the lists of this request
-	View   func(chat.Message) wire.Message
-	Row    func(chat.Conversation) wire.Conversation
-	Query  func(known ...string) (map[string]string, error)
-	// Patiently does work that may take longer than a call has.
-	Patiently func(work func())
-}
-
-// A Call returns the answer, or nil for none.
-type Call func(Request) (any, error)
-
-// Calls are the calls by their patterns.
-func Calls() map[string]Call {
-	return map[string]Call{
-		"POST /v1/messages/{id}/edit":        onMessage(edit),
-		"POST /v1/messages/{id}/react":       onMessage(react),
-		"POST /v1/messages/{id}/acknowledge": onMessage(acknowledge),
-		"POST /v1/messages/{id}/star":        onMessage(star),
-		"POST /v1/messages/{id}/again":       again,
-		"DELETE /v1/messages/{id}":           remove,
-		"GET /v1/starred":                    starred,
-		"GET /v1/marks":                      marked,
-		"POST /v1/marks":                     mark,
-	}
+// Routes returns the endpoints of this package.
+func Routes() (t httpd.Table) {
+	t.Handle("POST /v1/messages/{id}/edit", httpd.Active, onMessage(edit))
+	t.Handle("POST /v1/messages/{id}/react", httpd.Active, onMessage(react))
+	t.Handle("POST /v1/messages/{id}/acknowledge", httpd.Active, onMessage(acknowledge))
+	t.Handle("POST /v1/messages/{id}/star", httpd.Users, onMessage(star))
+	t.Handle("POST /v1/messages/{id}/again", httpd.Active, httpd.Compressed(again))
+	t.Handle("DELETE /v1/messages/{id}", httpd.Users, httpd.Compressed(remove))
+	t.Handle("GET /v1/starred", httpd.Users, httpd.Compressed(starred), httpd.PerItem("files"), httpd.PerItem("location"))
+	t.Handle("GET /v1/marks", httpd.Users, httpd.Compressed(marked))
+	t.Handle("POST /v1/marks", httpd.Users, httpd.Compressed(mark))
+	return t
 }
 
 func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }
 
 // read returns the message that the path names, and reads the body.
-func (r Request) read(body any) (chat.MessageID, error) {
+func read(r *httpd.Request, body any) (chat.MessageID, error) {
 	id, err := chat.ParseMessageID(r.PathValue("id"))
 	if err != nil {
 		return id, err
 	}
-	return id, r.Body(body)
+	return id, r.Decode(body)
 }
 
-// List writes the messages that this request may see.
-func (r Request) List(ms []chat.Message) wire.Messages {
-	out := wire.Messages{Messages: []wire.Message{}}
-	for _, m := range ms {
-		if !r.Hidden(m.In) {
-			out.Messages = append(out.Messages, r.View(m))
-		}
-	}
-	return out
-}
-
-func onMessage(do func(Request) (chat.Message, error)) Call {
-	return func(r Request) (any, error) {
+func onMessage(do func(*httpd.Request) (chat.Message, error)) httpd.Handler {
+	return httpd.Compressed(func(r *httpd.Request) (any, error) {
 		m, err := do(r)
-		return r.View(m), err
-	}
+		return r.Session.MessageView(m), err
+	})
 }
 
-func edit(r Request) (chat.Message, error) {
+func edit(r *httpd.Request) (chat.Message, error) {
 	var in wire.NewWords
-	id, err := r.read(&in)
+	id, err := read(r, &in)
 	if err != nil {
 		return chat.Message{}, err
 	}
-	return r.User.Edit(r.Context(), id, in.Text)
+	return r.Session.Talk().Edit(r.Context(), id, in.Text)
 }
 
-func react(r Request) (chat.Message, error) {
+func react(r *httpd.Request) (chat.Message, error) {
 	var in wire.NewReaction
-	id, err := r.read(&in)
+	id, err := read(r, &in)
 	if err == nil && in.Reaction == nil {
 		err = invalid("reaction is needed; an empty one takes yours back")
 	}
 	if err != nil {
 		return chat.Message{}, err
 	}
-	return r.User.React(r.Context(), id, *in.Reaction)
+	return r.Session.Talk().React(r.Context(), id, *in.Reaction)
 }
 
-func acknowledge(r Request) (chat.Message, error) {
-	id, err := r.read(nil)
+func acknowledge(r *httpd.Request) (chat.Message, error) {
+	id, err := read(r, nil)
 	if err != nil {
 		return chat.Message{}, err
 	}
-	return r.User.Acknowledge(r.Context(), id)
+	return r.Session.Talk().Acknowledge(r.Context(), id)
 }
 
-func star(r Request) (chat.Message, error) {
+func star(r *httpd.Request) (chat.Message, error) {
 	var in wire.NewStar
-	id, err := r.read(&in)
+	id, err := read(r, &in)
 	if err == nil && in.Starred == nil {
 		err = invalid("starred is needed, true or false")
 	}
 	if err != nil {
 		return chat.Message{}, err
 	}
-	return r.User.Star(r.Context(), id, *in.Starred)
+	return r.Session.Talk().Star(r.Context(), id, *in.Starred)
 }
 
-func again(r Request) (any, error) {
+func again(r *httpd.Request) (any, error) {
 	var in wire.AskAgain
 	var body any
 	if r.ContentLength != 0 {
 		body = &in
 	}
-	id, err := r.read(body)
+	id, err := read(r, body)
 	if err != nil {
 		return nil, err
 	}
@@ -134,29 +101,29 @@ func again(r Request) (any, error) {
 			return nil, invalid("precedence must be routine, priority, immediate or flash")
 		}
 	}
-	once, err := r.Once()
+	once, err := r.IdempotencyKey()
 	if err != nil {
 		return nil, err
 	}
-	sent, err := r.User.AskAgain(r.Context(), id, p, once)
-	return r.List(sent), err
+	sent, err := r.Session.Talk().AskAgain(r.Context(), id, p, once)
+	return r.MessageList(sent), err
 }
 
-func remove(r Request) (any, error) {
-	id, err := r.read(nil)
+func remove(r *httpd.Request) (any, error) {
+	id, err := read(r, nil)
 	if err != nil {
 		return nil, err
 	}
-	return nil, r.User.Delete(r.Context(), id)
+	return nil, r.Session.Talk().Delete(r.Context(), id)
 }
 
-func starred(r Request) (any, error) {
-	ms, err := r.User.Starred(r.Context())
-	return r.List(ms), err
+func starred(r *httpd.Request) (any, error) {
+	ms, err := r.Session.Talk().Starred(r.Context())
+	return r.MessageList(ms), err
 }
 
-func marked(r Request) (any, error) {
-	all, err := r.User.Marked(r.Context())
+func marked(r *httpd.Request) (any, error) {
+	all, err := r.Session.Talk().Marked(r.Context())
 	out := wire.AllMarked{Marks: []wire.Marked{}}
 	for _, m := range slices.DeleteFunc(all, func(m chat.Marked) bool { return r.Hidden(m.In) }) {
 		out.Marks = append(out.Marks, markedView(m))
@@ -164,19 +131,19 @@ func marked(r Request) (any, error) {
 	return out, err
 }
 
-func mark(r Request) (any, error) {
+func mark(r *httpd.Request) (any, error) {
 	var in wire.MarkChange
-	if err := r.Body(&in); err != nil {
+	if err := r.Decode(&in); err != nil {
 		return nil, err
 	}
 	change := chat.MarkChange{Muted: in.Muted, Pinned: in.Pinned, Blocked: in.Blocked, Declined: in.Declined, Unread: in.Unread}
 	if change == (chat.MarkChange{}) {
 		return nil, invalid("name at least one of muted, pinned, blocked, declined and unread")
 	}
-	c, err := r.Whom(in.To, in.In)
+	c, err := r.Conversation(in.To, in.In)
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.User.Mark(r.Context(), c, change)
+	m, err := r.Session.Talk().Mark(r.Context(), c, change)
 	return markedView(m), err
 }

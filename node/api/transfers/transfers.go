@@ -8,14 +8,16 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
-	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
-// Calls are the calls by their patterns.
-func Calls() map[string]talk.Call {
-	return map[string]talk.Call{"GET /v1/files/{id}/transfer": show, "POST /v1/files/{id}/transfer": change}
+// Routes returns the endpoints of this package.
+func Routes() (t httpd.Table) {
+	t.Handle("GET /v1/files/{id}/transfer", httpd.Users, httpd.Compressed(show))
+	t.Handle("POST /v1/files/{id}/transfer", httpd.Users, httpd.Compressed(change))
+	return t
 }
 
 var states = []string{steer.Going: "going", steer.Paused: "paused", steer.Cancelled: "cancelled"}
@@ -53,19 +55,19 @@ func parse(in wire.Steering) (c steer.Change, err error) {
 	return c, nil
 }
 
-func show(r talk.Request) (any, error) {
+func show(r *httpd.Request) (any, error) {
 	id, err := chat.ParseMessageID(r.PathValue("id"))
 	if err != nil {
 		return nil, err
 	}
-	return view(r.User.Transfers().Transfer(r.Context(), id))
+	return view(r.Session.Talk().Transfers().Transfer(r.Context(), id))
 }
 
-func change(r talk.Request) (any, error) {
+func change(r *httpd.Request) (any, error) {
 	var in wire.Steering
 	id, err := chat.ParseMessageID(r.PathValue("id"))
 	if err == nil {
-		err = r.Body(&in)
+		err = r.Decode(&in)
 	}
 	if err != nil {
 		return nil, err
@@ -77,7 +79,7 @@ func change(r talk.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return view(r.User.Transfers().Steer(r.Context(), id, c))
+	return view(r.Session.Talk().Transfers().Steer(r.Context(), id, c))
 }
 
 func view(t chat.Transfer, err error) (any, error) {

@@ -13,36 +13,32 @@ import (
 
 	"outrider/media"
 	"outrider/media/rtc"
-	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/cameras"
+	"outrider/node/internal/httpd"
 )
 
 const sdpType = "application/sdp"
 
-// A Call answers by itself or returns an error to be written.
-type Call func(http.ResponseWriter, *http.Request) error
-
-// Calls are the calls by their patterns. Each checks the token itself.
-func Calls(c *cameras.Cameras) map[string]Call {
-	calls := map[string]Call{}
+// Routes returns the endpoints of this package. Each checks the camera's token itself.
+func Routes(c *cameras.Cameras) (t httpd.Table) {
 	for end, as := range map[string]cameras.Right{"whip": cameras.Send, "whep": cameras.Watch} {
-		calls["POST /v1/cameras/{name}/"+end] = func(w http.ResponseWriter, r *http.Request) error { return connect(c, as, w, r) }
-		calls["GET /v1/cameras/{name}/"+end] = func(w http.ResponseWriter, r *http.Request) error {
+		t.Handle("POST /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return connect(c, as, w, r) })
+		t.Handle("GET /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error {
 			return done(w, http.StatusNoContent, c.Admit(r.PathValue("name"), token(r), as))
-		}
-		calls["OPTIONS /v1/cameras/{name}/"+end] = func(w http.ResponseWriter, _ *http.Request) error {
+		})
+		t.Handle("OPTIONS /v1/cameras/{name}/"+end, httpd.Public, func(w http.ResponseWriter, _ *httpd.Request) error {
 			w.Header().Set("Accept-Post", sdpType)
 			return nil
-		}
+		})
 	}
 	for _, method := range []string{http.MethodGet, http.MethodPatch, http.MethodDelete} {
-		calls[method+" /v1/cameras/{name}/sessions/{id}"] = func(w http.ResponseWriter, r *http.Request) error { return session(c, w, r) }
+		t.Handle(method+" /v1/cameras/{name}/sessions/{id}", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return session(c, w, r) })
 	}
-	return calls
+	return t
 }
 
-func token(r *http.Request) string {
+func token(r *httpd.Request) string {
 	scheme, t, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		return ""
@@ -60,17 +56,14 @@ func done(w http.ResponseWriter, status int, err error) error {
 	return Refusal(err)
 }
 
-func hasType(r *http.Request, want string) error {
+func hasType(r *httpd.Request, want string) error {
 	if t, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); t != want {
 		return &wire.Error{Status: http.StatusUnsupportedMediaType, Code: "bad_content_type", Message: "the body must be " + want}
 	}
 	return nil
 }
 
-// Local tells whether a request comes from the node's own machine.
-func Local(r *http.Request) bool { return listen.From(r).Operator || listen.Loopback(r) }
-
-func connect(c *cameras.Cameras, as cameras.Right, w http.ResponseWriter, r *http.Request) error {
+func connect(c *cameras.Cameras, as cameras.Right, w http.ResponseWriter, r *httpd.Request) error {
 	name := r.PathValue("name")
 	if err := c.Admit(name, token(r), as); err != nil { // before a stranger's body is read
 		return done(w, 0, err)
@@ -85,7 +78,7 @@ func connect(c *cameras.Cameras, as cameras.Right, w http.ResponseWriter, r *htt
 	if len(offer) > rtc.MaxOffer {
 		return &wire.Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("an offer has %d bytes at most", rtc.MaxOffer)}
 	}
-	id, answer, err := c.Connect(r.Context(), name, token(r), as, media.Offer{SDP: string(offer), Loopback: Local(r)})
+	id, answer, err := c.Connect(r.Context(), name, token(r), as, media.Offer{SDP: string(offer), Loopback: r.Local})
 	if err != nil {
 		return done(w, 0, err)
 	}
@@ -103,7 +96,7 @@ func connect(c *cameras.Cameras, as cameras.Right, w http.ResponseWriter, r *htt
 	return nil
 }
 
-func session(c *cameras.Cameras, w http.ResponseWriter, r *http.Request) error {
+func session(c *cameras.Cameras, w http.ResponseWriter, r *httpd.Request) error {
 	var id rtc.Session // zero is nobody's
 	if b, err := hex.DecodeString(r.PathValue("id")); err == nil && len(b) == len(id) {
 		id = rtc.Session(b)

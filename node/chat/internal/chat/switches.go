@@ -41,6 +41,8 @@ func Apart(rules Policies, people Roster, a, b identity.UserID) string {
 var switchWords = map[string]string{
 	"map":            "map objects",
 	"guests":         "messages between these two users, one of whom is a guest",
+	"blocked":        "this to a blocked guest",
+	"atak":           "TAK clients",
 	"bots":           "a bot to read what does not mention it",
 	"typing":         "showing who is typing",
 	"audio":          "calls and push-to-talk",

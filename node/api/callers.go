@@ -1,0 +1,109 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/console"
+	"outrider/node/api/listen"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/internal/httpd"
+)
+
+// Standing is what the network says about a user now. It decides which routes they may use.
+type Standing struct {
+	Guest     bool
+	Blocked   bool // a guest for whom Policy.NoGuests is set, or whose access has expired
+	Revoked   bool
+	RevokedAt time.Time
+	Policy    chat.Policy
+}
+
+// callers authenticates requests for the router.
+type callers struct {
+	sessions *sessions
+	standing func(identity.UserID) Standing // Config.Standing
+}
+
+// identify looks for a session only where the route has a use for one, because finding it extends its life.
+func (c callers) identify(r *http.Request, route httpd.Route) (httpd.Caller, error) {
+	if kind := console.Kind(r); kind != 0 {
+		return httpd.Caller{Kind: kind}, nil
+	}
+	visitor := httpd.Caller{Kind: httpd.Anonymous}
+	if listen.From(r).Operator {
+		visitor.Kind = httpd.Operator
+	} else if listen.Loopback(r) {
+		visitor.Kind = httpd.Loopback
+	}
+	operator := visitor.Kind & httpd.Operator
+	if !route.Audience.Has(httpd.Users) || route.Audience.Has(operator) && !route.Personal {
+		return visitor, nil
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		_, byCookie := tokenOf(r)
+		if err := requireIntent(r, byCookie); err != nil {
+			return visitor, err
+		}
+	}
+	if ses := c.sessions.of(r); ses != nil {
+		user := c.user(ses)
+		user.Kind |= operator
+		return user, nil
+	}
+	if route.Audience.Has(visitor.Kind | httpd.Loopback) { // the login screen's routes do not say why a session ended
+		return visitor, nil
+	}
+	return visitor, c.sessions.missing(r)
+}
+
+// user asks for the standing each time, so that a block or revocation applies to open sessions.
+func (c callers) user(ses *session) httpd.Caller {
+	out := httpd.Caller{Kind: httpd.Member, User: ses.id, Session: userSession{ses.user, ses, c.sessions}}
+	if c.standing == nil {
+		return out
+	}
+	s := c.standing(ses.id)
+	out.Policy = s.Policy
+	switch {
+	case s.Revoked:
+		out.Kind, out.RevokedAt = httpd.Revoked, cmp.Or(ses.user.Self().Revoked, s.RevokedAt) // chat remembers the first date it learnt
+	case s.Blocked:
+		out.Kind = httpd.Blocked
+	case s.Guest:
+		out.Kind = httpd.Guest
+	}
+	return out
+}
+
+// userSession implements httpd.Session.
+type userSession struct {
+	User
+	session *session
+	table   *sessions
+}
+
+func (s userSession) Conversation(ctx context.Context, to, in string) (identity.Conversation, error) {
+	return conversationOf(ctx, s.User, to, in)
+}
+
+func (s userSession) Hold() func() { return s.table.transfer(s.session) }
+
+func (userSession) MessageView(m chat.Message) wire.Message { return messageView(m) }
+
+func (userSession) ConversationView(c chat.Conversation) wire.Conversation {
+	return conversationView(c)
+}
+
+// sessionOf returns nil for a request without a user.
+func sessionOf(r *httpd.Request) *session {
+	s, _ := r.Session.(userSession)
+	return s.session
+}
+
+// userOf is for routes that admit users only.
+func userOf(r *httpd.Request) User { return sessionOf(r).user }

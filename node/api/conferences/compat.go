@@ -1,0 +1,37 @@
+package conferences
+
+import (
+	"outrider/mesh/identity"
+	"outrider/node/api/internal/release2"
+	"outrider/node/api/talk"
+	"outrider/node/internal/httpd"
+)
+
+// Names of release 2: see node/COMPATIBILITY.md.
+
+// A Request is one call of a user who is logged in.
+//
+// Deprecated: the node serves these endpoints through its route table; use package api.
+type Request struct {
+	talk.Request
+	Me       identity.UserID
+	Loopback bool // it comes from this machine
+}
+
+// A Call returns the answer, or nil for none.
+//
+// Deprecated: the node serves these endpoints through its route table; use package api.
+type Call func(Request) (any, error)
+
+// Calls returns the handlers by pattern.
+//
+// Deprecated: the node serves these endpoints through its route table; use package api.
+func Calls(d Desk) map[string]Call {
+	return release2.Calls(Routes(d), func(h httpd.Handler) Call {
+		return func(r Request) (any, error) {
+			req := release2.Fields(r.Request).Adapt()
+			req.User, req.Local = r.Me, r.Loopback
+			return release2.Result(h, nil, req)
+		}
+	})
+}

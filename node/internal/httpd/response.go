@@ -1,0 +1,101 @@
+package httpd
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"outrider/node/api/listen"
+	"outrider/node/api/squeeze"
+	"outrider/node/api/wire"
+)
+
+// JSON makes a handler of a function that returns the response. A nil response is 204.
+func JSON(f func(*Request) (any, error)) Handler {
+	return func(w http.ResponseWriter, r *Request) error {
+		v, err := f(r)
+		return Respond(w, v, err)
+	}
+}
+
+// Compressed is [JSON] with [WriteCompressed].
+func Compressed(f func(*Request) (any, error)) Handler {
+	return func(w http.ResponseWriter, r *Request) error {
+		v, err := f(r)
+		if err != nil || v == nil {
+			return Respond(w, nil, err)
+		}
+		WriteCompressed(w, r, v)
+		return nil
+	}
+}
+
+// Respond returns err if there is one. Otherwise it writes v with 200, or 204 for nil.
+func Respond(w http.ResponseWriter, v any, err error) error {
+	switch {
+	case err != nil:
+	case v == nil:
+		WriteJSON(w, http.StatusNoContent, nil)
+	default:
+		WriteJSON(w, http.StatusOK, v)
+	}
+	return err
+}
+
+// A ValueWriter is a ResponseWriter that takes JSON responses before they are encoded.
+type ValueWriter interface{ WriteValue(v any) }
+
+// WriteJSON writes a response, without a body if v is nil.
+func WriteJSON(w http.ResponseWriter, status int, v any) {
+	if values, ok := w.(ValueWriter); ok {
+		values.WriteValue(v)
+	} else if v == nil {
+		w.WriteHeader(status)
+	} else {
+		writeBody(w, status, append(Encode(v), '\n'))
+	}
+}
+
+// WriteCompressed is WriteJSON for lists of messages and conversations, which are
+// compressed for clients that accept it.
+func WriteCompressed(w http.ResponseWriter, r *Request, v any) {
+	if values, ok := w.(ValueWriter); ok {
+		values.WriteValue(v)
+		return
+	}
+	b := append(Encode(v), '\n')
+	w.Header().Add("Vary", "Accept-Encoding")
+	if len(b) > 1024 && !listen.From(r.Request).Operator && squeeze.Accepted(r.Header.Get("Accept-Encoding")) {
+		if short := squeeze.JSON(b); len(short) < len(b) {
+			w.Header().Set("Content-Encoding", "gzip")
+			b = short
+		}
+	}
+	writeBody(w, http.StatusOK, b)
+}
+
+// Encode marshals one of the API's own types, which cannot fail.
+func Encode(v any) []byte {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("httpd: encode: %v", err))
+	}
+	return b
+}
+
+func writeBody(w http.ResponseWriter, status int, b []byte) {
+	h := w.Header()
+	h.Set("Content-Type", "application/json; charset=utf-8")
+	h.Set("Content-Length", strconv.Itoa(len(b)))
+	w.WriteHeader(status)
+	_, _ = w.Write(b) // a client that is gone needs no answer
+}
+
+func fail(status int, code, message, hint string) *wire.Error {
+	return &wire.Error{Status: status, Code: code, Message: message, Hint: hint}
+}
+
+func badRequest(format string, args ...any) *wire.Error {
+	return fail(http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...), "")
+}
