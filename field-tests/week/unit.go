@@ -23,7 +23,7 @@ const (
 // admin.
 var names = []string{"Alfa", "Bravo", "Charlie", "Delta", "Echo", "Foxtrot", "Golf", "Hotel"}
 
-// A unit is eight nodes that have joined and never ran, in folders to be copied.
+// A unit is some nodes that have joined and never ran, in folders to be copied.
 type unit struct {
 	dir   string
 	users []identity.UserID // in the order of names
@@ -35,7 +35,7 @@ type unit struct {
 var began = time.Date(2026, 12, 7, 5, 0, 0, 0, time.UTC)
 
 // newUnit founds the network at the first node and lets the others join by link.
-func newUnit(ctx context.Context, dir string) (*unit, error) {
+func newUnit(ctx context.Context, dir string, names []string) (*unit, error) {
 	u := &unit{dir: dir}
 	first, err := node.Init(filepath.Join(dir, names[0]))
 	if err != nil {

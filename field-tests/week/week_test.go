@@ -119,7 +119,7 @@ func play(t *testing.T, c Config, tell func(string, ...any)) (w *world) {
 	}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(began))
-		u, err := newUnit(t.Context(), filepath.Join(dir, "unit"))
+		u, err := newUnit(t.Context(), filepath.Join(dir, "unit"), names)
 		if err != nil {
 			t.Fatal(err)
 		}

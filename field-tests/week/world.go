@@ -31,7 +31,7 @@ type world struct {
 // newWorld copies the unit into dir.
 func newWorld(c Config, u *unit, dir string, a apart, log *slog.Logger) (*world, error) {
 	w := &world{c: c, air: newAir(c.Seed), apart: a, log: log, known: map[string]bool{}, stick: stickIn(dir), ledger: ledger{mark: map[string]*message{}}}
-	for i, name := range names {
+	for i, name := range names[:len(u.nodes)] {
 		b := &board{w: w, name: name, id: u.nodes[i], root: filepath.Join(dir, name)}
 		b.free.Store(-1)
 		b.owner = &person{w: w, name: name, id: u.users[i], board: b}

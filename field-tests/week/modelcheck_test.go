@@ -1,0 +1,211 @@
+package week
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"outrider/node/api/wire"
+	"outrider/offline/compliance"
+)
+
+// findings are violations. Each begins with the name of its invariant.
+type findings []string
+
+func (f *findings) add(format string, args ...any) { *f = append(*f, fmt.Sprintf(format, args...)) }
+
+// remaining are the users who are still in the network.
+func (m *model) remaining() []*user {
+	return slices.DeleteFunc(slices.Clone(m.users[:writers]), func(u *user) bool { return u.lost || u.view.revoked })
+}
+
+// unsettled lists what must end once all nodes are in contact and all users logged in.
+func (m *model) unsettled() (f findings) {
+	for _, u := range m.users {
+		m.look(u)
+	}
+	for _, l := range m.mail {
+		m.checkDelivery(&f, l)
+		m.checkSecrecy(&f, l)
+	}
+	m.checkRoom(&f)
+	m.checkNetwork(&f)
+	m.checkArchive(&f)
+	return f
+}
+
+func (m *model) everRemoved(u *user) bool {
+	return slices.ContainsFunc(m.removals, func(r *removal) bool { return r.of == u })
+}
+
+// checkDelivery: every accepted message is shown to each recipient, or one of the two is told why not.
+func (m *model) checkDelivery(f *findings, l *mail) {
+	var have, lack []string
+	for _, u := range m.remaining() {
+		_, has := u.view.messages[l.mark]
+		switch {
+		case !slices.Contains(l.to, u) || l.inRoom && (m.everRemoved(u) || !u.view.hasMember(u) || u.revocation != nil):
+		case has:
+			have = append(have, u.name)
+		case l.shown[u] > 0 && u.newKeySince(l.shown[u]-1): // history stays under the old password
+		case l.destroyed(u):
+		case l.by.revocation != nil && slices.Contains(u.view.heldBack, l.by.uid()) && (l.waited || !l.inTime(u)):
+		case m.reported(l, u):
+			lack = append(lack, u.name)
+		default:
+			f.add("lost: %s lacks %s, which its sender last saw as %s (%s)", u.name, l.mark, l.last.State, l.last.ReasonCode)
+		}
+	}
+	if len(have) > 0 && len(lack) > 0 && l.by.revocation == nil {
+		f.add("diverged: %v have %s, %v do not (%s)", have, l.mark, lack, l.last.ReasonCode)
+	}
+}
+
+// destroyed tells whether no readable copy may be left: the sender cannot send it again, and
+// either it had not left their node or the recipient has lost keys too.
+func (l *mail) destroyed(to *user) bool {
+	from := l.by
+	if !from.forgot(l.at) && from.revocation == nil {
+		return false
+	}
+	return len(to.newKeys) > 0 || len(to.restores) > 0 ||
+		from.forgot(l.at) && l.waited || (from.lost || from.rolledBack(l.at)) && !l.heldBy(to)
+}
+
+// reported tells whether the sender sees a failure that the script has given cause for.
+func (m *model) reported(l *mail, to *user) bool {
+	v := l.last
+	if v.State != "failed" {
+		return v.State == "expired" && l.by.wrongClock
+	}
+	switch v.ReasonCode {
+	case "revoked":
+		return to.revocation != nil
+	case "self_revoked":
+		return l.by.revocation != nil && (l.waited || !l.inTime(to))
+	case "removed", "not_in_room":
+		return m.everRemoved(l.by) || !l.by.view.hasMember(l.by)
+	}
+	return false
+}
+
+// firm tells whether a removal must last: nobody has reversed it or removed its author, and if the
+// author has lost their key or their data, a lasting member's node had it before.
+func (m *model) firm(r *removal) bool {
+	if r.of.added > m.created.at || r.by.added > m.created.at || m.everRemoved(r.by) {
+		return false
+	}
+	return !r.by.forgot(r.at) && r.by.revocation == nil || slices.ContainsFunc(m.users, func(u *user) bool { return u != r.by && m.steady(u) && r.inTime(u) })
+}
+
+// steady tells whether nothing has happened to a founding member of the room.
+func (m *model) steady(u *user) bool {
+	return u.added == m.created.at && !m.everRemoved(u) && u.revocation == nil && len(u.newKeys)+len(u.restores) == 0
+}
+
+// checkSecrecy: nobody reads what was written after its sender's node knew of their revocation or removal.
+// Users to whom it was never addressed are checked at every look.
+func (m *model) checkSecrecy(f *findings, l *mail) {
+	knew := func(x *fact) bool { return x.reached[l.by] > 0 && x.reached[l.by] < l.at }
+	for u := range l.shown {
+		if r := u.revocation; r != nil && len(u.newKeys) == 0 && knew(r) && r.heldBy(l.by) {
+			f.add("disclosed: %s reads %s after their revocation", u.name, l.mark)
+		}
+		for _, r := range m.removals {
+			// A restored node forgets a removal, and learns it again only if a member answers in time.
+			if l.inRoom && r.of == u && m.firm(r) && knew(r.fact) && (r.inTime(l.by) && len(l.by.newKeys)+len(l.by.restores) == 0 || l.informed[r]) {
+				f.add("disclosed: %s reads %s after their removal", u.name, l.mark)
+			}
+		}
+	}
+}
+
+// checkRoom: members see one room and the same saved files, nobody drops out unless removed, and no removal is undone.
+func (m *model) checkRoom(f *findings) {
+	if m.room == "" {
+		return
+	}
+	for _, u := range m.remaining() {
+		if !u.view.hasMember(u) {
+			if m.steady(u) && m.created.inTime(u) {
+				f.add("expelled: %s is not in the room, though nobody removed them", u.name)
+			}
+			continue
+		}
+		for _, r := range m.removals {
+			if m.firm(r) && u.view.hasMember(r.of) && u != r.of {
+				f.add("undone: %s sees %s in the room again", u.name, r.of.name)
+			}
+		}
+		for _, o := range m.remaining() {
+			if !u.view.hasMember(o) {
+				continue
+			}
+			if a, b := describe(u.view.room), describe(o.view.room); a != b {
+				f.add("diverged: the room is %s for %s, and %s for %s", a, u.name, b, o.name)
+			} else if !slices.Equal(u.view.saved, o.view.saved) && u.name < o.name {
+				f.add("diverged: saved files are %v for %s, and %v for %s", u.view.saved, u.name, o.view.saved, o.name)
+			}
+		}
+	}
+}
+
+func describe(r wire.Room) string {
+	var seats []string
+	for _, s := range r.Members {
+		seats = append(seats, strings.TrimSuffix(s.Name, surname)+s.Role)
+	}
+	slices.Sort(seats)
+	return fmt.Sprintf("%q (%s)", r.Title, strings.Join(seats, ", "))
+}
+
+// lasts tells whether some node surely still has a fact.
+func (m *model) lasts(x *fact) bool { return x != nil && slices.ContainsFunc(m.users, x.heldBy) }
+
+// checkNetwork: all nodes have the bans and revocations of both admins, and no others.
+func (m *model) checkNetwork(f *findings) {
+	var first map[string]bool
+	for _, u := range m.users[:writers] {
+		if u.lost {
+			continue
+		}
+		if !u.view.revoked && m.lasts(u.revocation) && len(u.newKeys) == 0 {
+			f.add("revocation: %s is not revoked", u.name)
+		}
+		var p wire.Policy
+		m.must(u.operate("GET /v1/policy", nil, &p))
+		c := wire.Config{Location: true}
+		if len(p.Configs) > 0 {
+			c = p.Configs[0]
+		}
+		banned := map[string]bool{"location": !c.Location, "atak": c.NoATAK, "previews": c.NoPreviews}
+		if first == nil {
+			first = banned
+		}
+		for option, is := range banned {
+			if is != first[option] || is && m.bans[option] == nil || !is && m.lasts(m.bans[option]) {
+				f.add("policy: %s is banned for %s: %v", option, u.name, is)
+			}
+		}
+	}
+}
+
+// checkArchive: whatever somebody was shown has a record, or the archive names a gap that can be it.
+func (m *model) checkArchive(f *findings) {
+	if m.archived == nil {
+		return
+	}
+	reader := m.users[archiver]
+	var book wire.Logbook
+	reader.get("/v1/archive/logbook?network=1", &book)
+	events := m.records(book.Network)
+	for _, l := range m.mail {
+		named := slices.ContainsFunc(events, func(r compliance.Record) bool {
+			e := r.X().Event
+			return e != nil && e.Kind == compliance.EventGap && (r.X().From == l.by.uid() || e.Facts["unopened"] != "" && (l.by.revocation != nil || len(l.by.newKeys) > 0))
+		})
+		if len(l.shown) > 0 && !m.archived[l.mark] && !(named && (l.waited || !l.inTime(reader))) {
+			f.add("unarchived: %s was read and has no record; a gap is named: %v", l.mark, named)
+		}
+	}
+}

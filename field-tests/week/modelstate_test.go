@@ -1,0 +1,310 @@
+package week
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/node"
+	"outrider/node/api/wire"
+	"outrider/offline/compliance"
+)
+
+// contact is how long two nodes in reach may take to link and exchange what they hold.
+const contact = 20 * time.Second
+
+// A model records what users did and saw, through the API alone. Moments are step numbers, from 1.
+type model struct {
+	*world
+	now   int
+	users []*user
+	ntp   bool // right clocks are disciplined
+
+	room     string // as a draft names it
+	created  *fact
+	mail     []*mail
+	removals []*removal
+	bans     map[string]*fact
+	facts    []*fact
+
+	archived map[string]bool // by mark; nil without an archive
+	done     map[string]int  // operations that took effect
+}
+
+type user struct {
+	*board
+	token string // empty while logged out
+	side  int    // of a partition
+	view  view   // at the last look
+
+	loggedIn   int // first after the last restore
+	backup     int
+	restores   []rollback
+	restored   time.Time // last
+	newKeys    []int
+	revocation *fact // the first
+	added      int   // to the room, last
+	lost       bool  // with the node
+	wrongClock bool  // at any time
+}
+
+// A rollback is a restore, which undoes on one node what happened between two moments.
+type rollback struct{ backup, at int }
+
+// A view is what a user is shown.
+type view struct {
+	revoked  bool
+	messages map[string]wire.Message // by mark
+	heldBack []string                // senders
+	room     wire.Room
+	saved    []string
+}
+
+// A fact is something that was done on one node. Another node surely has it after a contact.
+type fact struct {
+	by      *user
+	at      int
+	reached map[*user]int
+}
+
+type mail struct {
+	*fact
+	mark, id string
+	inRoom   bool
+	waited   bool // for keys, so it was encrypted at an unknown later moment
+	to       []*user
+	barred   map[*user]string  // who must not read it, and why
+	informed map[*removal]bool // a member could tell its sender of these at once
+	last     wire.Message      // as its sender saw it
+	shown    map[*user]int     // when first
+}
+
+type removal struct {
+	*fact
+	of *user
+}
+
+func newModel(w *world) *model {
+	m := &model{world: w, created: new(fact), bans: map[string]*fact{}, done: map[string]int{}}
+	for _, b := range w.boards {
+		b.equip = func(o *node.Options, l *life) {
+			l.door.api.Rooms = true
+			o.Around.Disk = nil // it has no faults here
+			o.Around.Synced = func() bool { return m.ntp && b.clock.Load() == 0 }
+		}
+		m.users = append(m.users, &user{board: b})
+	}
+	return m
+}
+
+func (u *user) uid() string      { return u.owner.id.String() }
+func (u *user) fullName() string { return u.name + " " + surname }
+
+func (u *user) request(token, route string, body, out any) error {
+	l := u.alive()
+	if l == nil {
+		return errOff
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), callLimit)
+	defer cancel()
+	method, path, _ := strings.Cut(route, " ")
+	return l.door.ask(ctx, call{method: method, path: path, token: token, body: body}, out)
+}
+
+func (u *user) ask(route string, body, out any) error     { return u.request(u.token, route, body, out) }
+func (u *user) operate(route string, body, out any) error { return u.request("", route, body, out) }
+
+// get reads what a user can always read.
+func (u *user) get(path string, out any) {
+	if err := u.ask("GET "+path, nil, out); err != nil {
+		u.w.fail("api: %s cannot read %s: %v", u.name, path, err)
+	}
+}
+
+func (u *user) newKeySince(at int) bool {
+	return slices.ContainsFunc(u.newKeys, func(k int) bool { return k > at })
+}
+
+// rolledBack tells whether a restore has undone a moment.
+func (u *user) rolledBack(at int) bool {
+	return slices.ContainsFunc(u.restores, func(r rollback) bool { return r.backup <= at && at < r.at })
+}
+
+// forgot tells whether the user's own record of a moment is gone.
+func (u *user) forgot(at int) bool { return u.lost || u.newKeySince(at) || u.rolledBack(at) }
+
+func (v view) hasMember(u *user) bool {
+	return slices.ContainsFunc(v.room.Members, func(s wire.RoomMember) bool { return s.ID == u.uid() })
+}
+
+func (m *model) newFact(by *user) *fact {
+	f := &fact{by: by, at: m.now, reached: map[*user]int{by: m.now}}
+	m.facts = append(m.facts, f)
+	return f
+}
+
+// heldBy tells whether a user's node surely has the fact.
+func (f *fact) heldBy(u *user) bool {
+	return f.reached[u] > 0 && !u.lost && !u.rolledBack(f.reached[u])
+}
+
+// inTime tells whether a node surely had the fact before its author's key ended.
+func (f *fact) inTime(u *user) bool {
+	return f.heldBy(u) && (f.by.revocation == nil || f.reached[u] < f.by.revocation.at) &&
+		!slices.ContainsFunc(f.by.newKeys, func(k int) bool { return f.at < k && k <= f.reached[u] })
+}
+
+// pass lets time go by, and notes which nodes have been linked throughout its second half.
+func (m *model) pass(d time.Duration) {
+	if d < contact {
+		time.Sleep(d)
+		return
+	}
+	time.Sleep(d / 2)
+	before := m.links()
+	time.Sleep(d / 2)
+	for pair := range m.links() {
+		if before[pair] {
+			m.inform(pair[0], pair[1])
+		}
+		for _, f := range m.facts {
+			if before[pair] && f.by == pair[0] && f.heldBy(f.by) && !f.heldBy(pair[1]) {
+				f.reached[pair[1]] = m.now
+			}
+		}
+	}
+}
+
+// inform notes the removals that a linked member could report to the sender of this step's message.
+func (m *model) inform(sender, member *user) {
+	for _, l := range m.mail {
+		for _, r := range m.removals {
+			if l.at == m.now && l.by == sender && sender.loggedIn == m.now && member.token != "" && m.steady(member) && r.inTime(member) {
+				l.informed[r] = true
+			}
+		}
+	}
+}
+
+func (m *model) links() map[[2]*user]bool {
+	out := map[[2]*user]bool{}
+	for _, u := range m.users {
+		for _, e := range m.air.around(u.id) {
+			if e.Connected(u.id) {
+				out[[2]*user{u, m.users[slices.IndexFunc(m.users, func(o *user) bool { return o.id == e.self })]}] = true
+			}
+		}
+	}
+	return out
+}
+
+// look reads all that a logged-in user is shown.
+func (m *model) look(u *user) {
+	if u.token == "" {
+		return
+	}
+	if u == m.users[archiver] {
+		m.readArchive(u)
+		return
+	}
+	var (
+		session wire.Session
+		notices wire.Archive
+		convs   wire.Conversations
+		drawer  wire.Drawer
+	)
+	if u.revocation != nil { // only a login tells
+		m.must(u.operate("POST /v1/session", wire.Login{User: u.uid(), Password: userPassword}, &session))
+		m.must(u.request(session.Token, "DELETE /v1/session", nil, nil))
+	}
+	u.get("/v1/archive", &notices)
+	u.get("/v1/conversations", &convs)
+	u.view = view{revoked: session.Revoked != wire.Time{}, messages: map[string]wire.Message{}}
+	for _, r := range notices.Refused {
+		for _, p := range r.From {
+			u.view.heldBack = append(u.view.heldBack, p.ID)
+		}
+	}
+	for _, c := range convs.Conversations {
+		var page wire.MessagePage
+		u.get("/v1/conversations/"+c.ID+"/messages?limit=200", &page)
+		for _, v := range page.Messages {
+			m.see(u, v)
+		}
+	}
+	if m.lookAtRoom(u); u.view.hasMember(u) && m.done["save"] > 0 {
+		u.get("/v1/drawer?in="+m.room, &drawer)
+	}
+	for _, e := range drawer.Entries {
+		if e.File != nil && e.File.Complete {
+			u.view.saved = append(u.view.saved, e.Name)
+		}
+	}
+	slices.Sort(u.view.saved)
+}
+
+func (m *model) lookAtRoom(u *user) {
+	u.view.room = wire.Room{}
+	if m.room == "" {
+		return
+	}
+	if err := u.ask("GET /v1/rooms/"+m.room, nil, &u.view.room); err != nil && !wire.Is(err, "not_found") {
+		m.fail("api: %s cannot read the room: %v", u.name, err)
+	}
+}
+
+func (m *model) see(u *user, v wire.Message) {
+	mark := v.Words()
+	if v.File != nil {
+		mark = v.File.Name
+	}
+	i := slices.IndexFunc(m.mail, func(l *mail) bool { return l.mark == mark || l.by == u && l.id == v.ID })
+	if i < 0 {
+		return
+	}
+	l := m.mail[i]
+	if _, twice := u.view.messages[l.mark]; twice {
+		m.fail("duplicate: %s has %s twice", u.name, l.mark)
+	}
+	if why := l.barred[u]; why != "" {
+		m.fail("disclosed: %s reads %s, but %s", u.name, l.mark, why)
+	}
+	switch {
+	case l.by == u:
+		l.last = v
+	case v.File != nil && !v.File.Complete:
+		return
+	case l.shown[u] == 0:
+		l.shown[u] = m.now
+		if body := []byte(nil); v.File != nil {
+			if u.get("/v1/files/"+v.ID, &body); string(body) != l.mark {
+				m.fail("corrupt: %s reads %q in %s", u.name, body, l.mark)
+			}
+		}
+	}
+	u.view.messages[l.mark] = v
+}
+
+// readArchive reads the records that the archiver would write.
+func (m *model) readArchive(u *user) {
+	var q wire.ArchiveQueue
+	u.get("/v1/archive/queue?limit=100", &q)
+	clear(m.archived)
+	for _, e := range q.Entries {
+		for _, r := range m.records(e.Records) {
+			m.archived[r.Said()] = true
+		}
+	}
+}
+
+func (m *model) records(lines []json.RawMessage) []compliance.Record {
+	out := make([]compliance.Record, len(lines))
+	for i, line := range lines {
+		if err := json.Unmarshal(line, &out[i]); err != nil {
+			m.fail("api: %v", err)
+		}
+	}
+	return out
+}
