@@ -14,7 +14,8 @@
 //   - A server that does not show a pinned key gets nothing, ever.
 //
 // An Edge is the node's client. A Desk is the mailbox service that runs beside the core's
-// servers. It lets each node read only the mailboxes that it names.
+// servers. It lets each node read only the mailboxes that it names, in order of precedence
+// (see Feed), and deletes what is purged or has expired.
 package coresync
 
 import (
@@ -102,6 +103,10 @@ var (
 	ErrMalformed = errors.New("coresync: malformed")
 	// ErrTooMany: more than 4,096 mailboxes.
 	ErrTooMany = errors.New("coresync: too many tags")
+	// ErrMetered: the item is below the link's minimum precedence, or the day's budget is spent.
+	ErrMetered = errors.New("coresync: held back on a metered link")
+	// ErrNoFeed: the mailbox service is of an earlier release.
+	ErrNoFeed = errors.New("coresync: the core service has no feeds; upgrade it")
 )
 
 // A Core is a place far away where bundles are left and found. An Edge
@@ -150,6 +155,8 @@ type Item struct {
 	// Aged, unless nil, is asked for the age of bundle or purge record right
 	// before each sending, in seconds.
 	Aged func() uint32
+	// Urgent makes a control object go as FLASH. Its header does not tell a revocation from a prekey.
+	Urgent bool
 }
 
 // ID is that of the bundle, also of a purge record.
@@ -166,14 +173,8 @@ func (it Item) ID() (id bundle.ID) {
 // Precedence is how urgent it is here. Files go when nothing else does. The start of
 // an epoch goes as FLASH: without it no FLASH message of the epoch can be read.
 func (it Item) Precedence() bundle.Precedence {
-	var h bundle.Header
-	switch {
-	case it.Purge != nil:
-		h = it.Purge.Header
-	case it.Bundle != nil:
-		h = it.Bundle.Header
-	}
-	if h.Kind == bundle.KindEpoch {
+	h, _ := it.head()
+	if h.Kind == bundle.KindEpoch || it.urgentControl() {
 		return bundle.Flash
 	}
 	return h.Precedence

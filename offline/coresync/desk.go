@@ -2,12 +2,14 @@ package coresync
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -41,11 +43,13 @@ type DeskConfig struct {
 	Replicas   int
 	BoxBytes   int64
 	FilesBytes int64
+	// Recreate replaces streams of an earlier release, which forbid deletion, by empty ones.
+	Recreate bool
 }
 
 // A Desk is the core's own service. It makes the streams, gives each node the
-// mailboxes it names, and tells what is there of a file. It keeps no state:
-// several may run, and each question is answered by one of them.
+// mailboxes it names, and tells what is there of a file. It stores nothing outside
+// the streams: several may run, and each question is answered by one of them.
 //
 // It stands between the nodes and JetStream's own interface because that
 // knows wildcards: a node that may set the filter of its consumer, or ask for
@@ -61,6 +65,12 @@ type Desk struct {
 	nodes keyed                 // a node's consumers change one after the other
 	ended chan error            // why the library has given the connection up
 	read  recentChunks
+
+	instance  [4]byte // begins the handles of this instance's feeds
+	index     *index
+	current   atomic.Bool // the index has reached the end of BOX, and follows it
+	polling   nodeCounts
+	fileGrace time.Duration
 }
 
 // errDeskCut ends a desk whose connection will not come back by itself.
@@ -71,7 +81,8 @@ var errOldServer = fmt.Errorf("coresync: core service: the nats-server is too ol
 
 // NewDesk makes a desk; Run starts it.
 func NewDesk(c DeskConfig, log *slog.Logger) (*Desk, error) {
-	d := &Desk{cfg: c, log: log}
+	d := &Desk{cfg: c, log: log, index: newIndex(), polling: nodeCounts{n: map[string]int{}}, fileGrace: fileGrace}
+	_, _ = rand.Read(d.instance[:])
 	var err error
 	if d.seed, err = ReadSeed(c.SeedFile); err != nil {
 		return nil, err
@@ -100,31 +111,40 @@ func (d *Desk) Run(ctx context.Context, ready func()) error {
 	if err := d.makeStreams(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
-	questions := make(chan *nats.Msg, 4096) // the library drops what is more; it is asked again
-	sub, err := nc.ChanQueueSubscribe(deskSubject("*"), deskQueue, questions)
-	if err != nil {
-		return fmt.Errorf("coresync: core service: %v", err)
-	}
-	defer func() { _ = sub.Unsubscribe() }()
-	if err := nc.FlushTimeout(askTimeout); err != nil {
-		return fmt.Errorf("coresync: core service: %v", err)
-	}
-	if ready != nil {
-		ready()
-	}
+	return d.serve(ctx, nc, ready)
+}
+
+// serve takes requests once the index is built. Until then other instances get them.
+func (d *Desk) serve(ctx context.Context, nc *nats.Conn, ready func()) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	for range deskWork {
-		workers.Go(func() { d.work(ctx, questions) })
-	}
-	workers.Go(func() { d.watchRoom(ctx) })
-	select {
-	case <-ctx.Done():
-		return nil
-	case err := <-d.ended:
-		return errors.Join(errDeskCut, err)
+	built, failed := make(chan struct{}, 1), make(chan error, 1)
+	workers.Go(func() { failed <- d.tail(ctx, sync.OnceFunc(func() { signal(built) })) })
+	for {
+		select {
+		case err := <-failed:
+			return err
+		case err := <-d.ended:
+			return errors.Join(errDeskCut, err)
+		case <-built:
+		}
+		questions := make(chan *nats.Msg, 4096) // the library drops what is more; it is asked again
+		_, forwarded := nc.ChanSubscribe(d.instanceSubject(d.instance[:], "*"), questions)
+		_, direct := nc.ChanQueueSubscribe(deskSubject("*"), deskQueue, questions)
+		if err := errors.Join(forwarded, direct, nc.FlushTimeout(askTimeout)); err != nil {
+			return fmt.Errorf("coresync: core service: %v", err)
+		}
+		if ready != nil {
+			ready()
+		}
+		for range deskWork {
+			workers.Go(func() { d.work(ctx, questions, &workers) })
+		}
+		workers.Go(func() { d.watchRoom(ctx) })
+		workers.Go(func() { d.sweep(ctx) })
+		workers.Go(func() { d.sweepFiles(ctx) })
 	}
 }
 
@@ -166,37 +186,57 @@ func (d *Desk) connect() (*nats.Conn, error) {
 	return nc, nil
 }
 
-func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg) {
+func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync.WaitGroup) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case m := <-questions:
-			// The desk may write where nodes may not: what it answers goes
-			// back to whoever asked, and nowhere else.
-			node := strings.TrimPrefix(m.Subject, deskSubject(""))
-			if !validNode(node) || !strings.HasPrefix(m.Reply, inboxPrefix(node)+".") {
+			node, ok := d.sender(m)
+			if !ok {
 				d.log.Warn("dropped a request whose reply address belongs to another node")
 				continue
 			}
-			raw, err := identity.Marshal(d.reply(ctx, m))
-			if err == nil {
-				err = m.Respond(raw)
-			}
-			if err != nil {
-				d.log.Warn("the core service cannot send an answer", "err", err)
+			switch q, err := parseQuestion(m.Data); {
+			case err != nil:
+				d.respond(m, answer{Verdict: deskBad})
+			case q.Ask != askPoll && q.Ask != askFollow:
+				d.respond(m, d.reply(ctx, node, q))
+			case d.polling.add(node, 1): // waiting for news or another instance must not occupy a worker
+				polls.Go(func() {
+					defer d.polling.add(node, -1)
+					d.respond(m, d.reply(ctx, node, q))
+				})
+			default:
+				d.respond(m, answer{Verdict: deskFailed})
 			}
 		}
 	}
 }
 
-func (d *Desk) reply(ctx context.Context, m *nats.Msg) answer {
-	node := strings.TrimPrefix(m.Subject, deskSubject(""))
-	q, err := parseQuestion(m.Data)
-	if err != nil {
-		return answer{Verdict: deskBad}
+// sender returns the node of a request. The service may write where nodes may not, so
+// the answer must go to that node, or to the instance that forwarded the request.
+func (d *Desk) sender(m *nats.Msg) (node string, ok bool) {
+	node, direct := strings.CutPrefix(m.Subject, deskSubject(""))
+	asker := node
+	if !direct {
+		node, asker = strings.TrimPrefix(m.Subject, d.instanceSubject(d.instance[:], "")), d.seed.Node
 	}
-	ctx, cancel := context.WithTimeout(ctx, deskTimeout)
+	return node, validNode(node) && strings.HasPrefix(m.Reply, inboxPrefix(asker)+".")
+}
+
+func (d *Desk) respond(m *nats.Msg, a answer) {
+	raw, err := identity.Marshal(a)
+	if err == nil {
+		err = m.Respond(raw)
+	}
+	if err != nil {
+		d.log.Warn("the core service cannot send an answer", "err", err)
+	}
+}
+
+func (d *Desk) reply(ctx context.Context, node string, q question) answer {
+	ctx, cancel := context.WithTimeout(ctx, deskTimeout+q.wait())
 	defer cancel()
 	a, err := d.answer(ctx, node, q)
 	if err != nil {
@@ -213,7 +253,13 @@ func (d *Desk) answer(ctx context.Context, node string, q question) (answer, err
 	switch q.Ask {
 	case askHello:
 		now, err := d.coreTime(ctx)
-		return answer{Core: d.core[:], Now: now.UnixNano()}, err
+		return answer{Core: d.core[:], Now: now.UnixNano(), Data: []byte{feedVersion}}, err
+	case askFollow, askPoll:
+		return d.feed(ctx, node, q)
+	case askStore:
+		return d.store(ctx, q)
+	case askPresent:
+		return d.present(q), nil
 	case askBoxes, askChange:
 		unlock := d.nodes.lock(node)
 		defer unlock()

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"outrider/mesh/bundle"
@@ -42,22 +41,26 @@ func resized(c jetstream.StreamConfig, most, room int64) jetstream.StreamConfig 
 	return c
 }
 
-// urgent stores a FLASH message. It is absent when there is no room for it either.
+// urgent stores a FLASH message, an urgent control object, or a purge record in place of its
+// bundle: otherwise a full core could never delete. It is absent when there is no room for it either.
 func (d *Desk) urgent(ctx context.Context, q question) (answer, error) {
 	subject, _, _, err := unpackName(q.Name)
 	if err != nil {
 		return answer{}, err
 	}
-	if p, err := openParcel(subject, q.Data); err != nil || (Item{Bundle: p.Bundle, Purge: p.Purge}).Precedence() != bundle.Flash {
+	p, err := openParcel(subject, q.Data)
+	it := Item{Bundle: p.Bundle, Purge: p.Purge, Urgent: true}
+	flash := it.Precedence() == bundle.Flash
+	if err != nil || !flash && p.Purge == nil {
 		return answer{Verdict: deskForged}, nil
 	}
-	for range urgentTries {
-		msg := &nats.Msg{Subject: subject, Data: q.Data, Header: nats.Header{"Nats-Expected-Stream": {streamBox}}}
-		reply, err := d.js.Conn().RequestMsgWithContext(ctx, msg)
-		if err != nil {
+	if !flash {
+		if err := d.makeRoom(ctx, p.ID); err != nil {
 			return answer{}, err
 		}
-		present, err := readPubAck(reply.Data)
+	}
+	for range urgentTries {
+		present, err := d.publish(ctx, subject, q.Data, boxHeader(q.Origin, it.urgentControl()))
 		switch {
 		case present:
 			m, err := d.last(ctx, streamBox, subject)
@@ -74,6 +77,8 @@ func (d *Desk) urgent(ctx context.Context, q question) (answer, error) {
 			return answer{}, nil
 		case !errors.Is(err, ErrFull):
 			return answer{}, err
+		case !flash:
+			return answer{Verdict: deskAbsent}, nil
 		default:
 			if more, err := d.moreRoom(ctx, len(q.Data)); !more {
 				return answer{Verdict: deskAbsent}, err
@@ -82,6 +87,19 @@ func (d *Desk) urgent(ctx context.Context, q question) (answer, error) {
 		pause(ctx, context.Background(), urgentPause)
 	}
 	return answer{Verdict: deskAbsent}, nil
+}
+
+// makeRoom deletes a bundle whose purge record is about to be stored.
+func (d *Desk) makeRoom(ctx context.Context, id bundle.ID) error {
+	e := d.index.find(itemKey{id: id})
+	if e == nil || !e.purgeable || e.file != nil {
+		return nil
+	}
+	st, err := d.stream(ctx, streamBox)
+	if err != nil {
+		return err
+	}
+	return d.delete(ctx, st, e)
 }
 
 // moreRoom lets the stream of mail grow by one message.

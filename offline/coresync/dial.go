@@ -32,6 +32,17 @@ type Config struct {
 	Ways []way.Way // tried in this order; none: direct
 	// ProxyOnly tells whether direct connections are forbidden now; nil: never.
 	ProxyOnly func() bool
+	// Policy returns what a signed policy adds now: further pins, and ways to try before Ways. It may be nil.
+	Policy func() (pins []string, ways []way.Way)
+
+	Metering Metering
+}
+
+func (c Config) policy() (pins []string, ways []way.Way) {
+	if c.Policy == nil {
+		return nil, nil
+	}
+	return c.Policy()
 }
 
 func (c Config) proxyOnly() bool { return c.ProxyOnly != nil && c.ProxyOnly() }
@@ -95,14 +106,15 @@ func ReadSeed(path string) (Seed, error) {
 // A pinned connection keeps what the last handshake found wrong, since the
 // library's own errors do not say.
 type trust struct {
-	pins [][32]byte
-	tls  *tls.Config
-	fail func(error)
+	pins   [][32]byte
+	policy func() ([]string, []way.Way)
+	tls    *tls.Config
+	fail   func(error)
 }
 
 // newTrust reads the certificates.
 func newTrust(c Config, fail func(error)) (*trust, error) {
-	t := &trust{fail: fail, tls: &tls.Config{MinVersion: tls.VersionTLS13}}
+	t := &trust{fail: fail, policy: c.policy, tls: &tls.Config{MinVersion: tls.VersionTLS13}}
 	for _, s := range c.Pins {
 		pin, err := ParsePin(s)
 		if err != nil {
@@ -145,7 +157,8 @@ func (t *trust) check(s tls.ConnectionState) error {
 		return ErrPin
 	}
 	leaf := s.PeerCertificates[0]
-	if slices.Contains(t.pins, sha256.Sum256(leaf.RawSubjectPublicKeyInfo)) {
+	more, _ := t.policy()
+	if slices.Contains(t.pins, sha256.Sum256(leaf.RawSubjectPublicKeyInfo)) || slices.Contains(more, PinOf(leaf)) {
 		return nil
 	}
 	err := fmt.Errorf("%w: it shows %s", ErrPin, PinOf(leaf))
@@ -155,8 +168,8 @@ func (t *trust) check(s tls.ConnectionState) error {
 
 // dial makes one connection. It ends for good with the first cut: the next
 // session begins with a connection of its own.
-func dial(c Config, by way.Way, seed Seed, t *trust, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *pulse, error) {
-	p := &pulse{way: by, since: time.Now(), stall: min((pingsOut+1)*ping, stallMost)} // a write that is stuck counts as silence, too
+func dial(c Config, by way.Way, seed Seed, t *trust, m *meter, ping time.Duration, onError func(error), onClosed func()) (*nats.Conn, *pulse, error) {
+	p := &pulse{way: by, meter: m, since: time.Now(), stall: min((pingsOut+1)*ping, stallMost)} // a write that is stuck counts as silence, too
 	nc, err := nats.Connect(strings.Join(serverURLs(c.Servers), ","),
 		nats.Nkey(seed.Node, seed.pair.Sign),
 		nats.Secure(t.tls),

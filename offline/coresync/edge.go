@@ -2,6 +2,7 @@ package coresync
 
 import (
 	"context"
+	crand "crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -9,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/offline/coresync/way"
 )
 
@@ -28,6 +30,11 @@ type Status struct {
 	Malformed       uint64    // parcels that were not what they were filed as
 	Full            bool      // the core has no room
 	Clock           time.Time // what the core's clock says, while it is up
+
+	Pending      int               // items that wait at the core for this node's feed, at most
+	Limited      bool              // the link is metered, and some mail is held back
+	Minimum      bundle.Precedence // the lowest that crosses now
+	Used, Budget int64             // bytes today; Budget is 0 without a limit
 }
 
 // An Edge is a node's way to its core.
@@ -36,6 +43,10 @@ type Edge struct {
 	log   *slog.Logger
 	seed  Seed
 	trust *trust
+	meter *meter
+
+	origin [originBytes]byte // random; marks the uploads of this run
+	series seriesSeen
 
 	up, fetch *flow             // of the line: what is put, and parts of files that are asked for
 	queues    map[string]*queue // of each stream
@@ -56,8 +67,10 @@ func New(c Config, log *slog.Logger) (*Edge, error) {
 	e := &Edge{
 		cfg: c, log: log, up: newFlow(), fetch: newFlow(), inPieces: make(chan struct{}, 1),
 		queues:  map[string]*queue{streamBox: newQueue(true), streamFiles: newQueue(false)},
-		changed: make(chan struct{}), poke: make(chan struct{}, 1), ping: pingEvery,
+		changed: make(chan struct{}), poke: make(chan struct{}, 1), ping: pingEvery, meter: newMeter(c.Metering),
 	}
+	e.up.fit, e.fetch.fit = e.meter.fit, e.meter.fit
+	_, _ = crand.Read(e.origin[:])
 	if len(c.Servers) == 0 || len(c.Servers) > maxServers || len(c.Pins) > maxPins {
 		return nil, fmt.Errorf("%w: 1 to %d servers and at most %d pins", ErrCredentials, maxServers, maxPins)
 	}
@@ -86,14 +99,23 @@ func (e *Edge) wrong(err error) {
 // Run keeps a connection until ctx ends. It never gives up: a backhaul that
 // was away for nine days is there again on the tenth.
 func (e *Edge) Run(ctx context.Context) error {
-	for ctx.Err() == nil {
+	var saving sync.WaitGroup
+	defer saving.Wait()
+	saving.Go(func() {
+		e.meter.run(ctx, func(err error) { e.log.Warn("cannot save the link's byte count", "err", err) })
+	})
+	for refused := 0; ctx.Err() == nil; {
+		rest, before := retryWait, e.meter.add(0)
 		s, err := e.reach(ctx)
 		if err == nil {
 			e.serve(s)
-			err = errCut
+			err, refused = errCut, 0
+		} else if e.meter.DailyBytes > 0 && e.meter.add(0) != before { // refused handshakes would use up the budget
+			rest = min(retryWait<<min(refused, 10), fullLast)
+			refused++
 		}
 		e.down(err)
-		wait := time.NewTimer(retryWait + rand.N(retryJitter))
+		wait := time.NewTimer(rest + rand.N(retryJitter))
 		select {
 		case <-ctx.Done():
 		case <-wait.C:
@@ -113,11 +135,11 @@ func (e *Edge) Poke() {
 }
 
 // open connects and learns which core it is.
-func (e *Edge) open(ctx context.Context, by way.Way) (*session, error) {
+func (e *Edge) open(ctx context.Context, by way.Way, ways []way.Way) (*session, error) {
 	sctx, cancel := context.WithCancelCause(ctx)
-	s := &session{node: e.seed.Node, ctx: sctx, cancel: cancel, under: map[uint64]*publish{}}
+	s := &session{ways: ways, node: e.seed.Node, ctx: sctx, cancel: cancel, under: map[uint64]*publish{}}
 	e.wrong(nil)
-	nc, pulse, err := dial(e.cfg, by, e.seed, e.trust, e.pingTime(), s.heard, func() { cancel(errCut) })
+	nc, pulse, err := dial(e.cfg, by, e.seed, e.trust, e.meter, e.pingTime(), s.heard, func() { cancel(errCut) })
 	if err != nil {
 		cancel(err)
 		return nil, e.better(err)
@@ -147,6 +169,9 @@ func (e *Edge) better(err error) error {
 func (e *Edge) pingTime() time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if e.meter.DailyBytes > 0 {
+		return max(e.ping, meteredPing)
+	}
 	return e.ping
 }
 
@@ -210,6 +235,8 @@ func (e *Edge) Status() Status {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	st := e.status
+	st.Minimum, st.Used, st.Budget = e.meter.minimum(), e.meter.add(0).Bytes, e.meter.DailyBytes
+	st.Limited = st.Minimum > bundle.Routine
 	st.Full = e.queues[streamBox].isFull() || e.queues[streamFiles].isFull()
 	if st.Up {
 		st.Reached = time.Now()

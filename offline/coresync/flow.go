@@ -17,6 +17,8 @@ import (
 // waits for nobody. Nor does it wait for the starts of epochs, of which a node may
 // have hundreds when it comes back: they are only the first of those that wait.
 type flow struct {
+	fit func(limit int) int // lowers the limit on a metered link
+
 	mu      sync.Mutex
 	limit   int           // bytes
 	used    int           // bytes under way...
@@ -33,6 +35,7 @@ type passage struct {
 	bulk   bool // files go when nothing else waits
 	waits  bool // is no FLASH itself, though it may be as urgent
 	size   int
+	more   int // items of a batch beyond the first
 
 	num   uint64
 	pass  chan struct{}
@@ -40,7 +43,7 @@ type passage struct {
 	tight bool      // others had to wait then
 }
 
-func newFlow() *flow { return &flow{limit: flowFirst} }
+func newFlow() *flow { return &flow{limit: flowFirst, fit: func(limit int) int { return limit }} }
 
 func (p *passage) compare(q *passage) int {
 	switch {
@@ -85,20 +88,20 @@ func (f *flow) enter(ctx context.Context, p *passage) error {
 }
 
 func (f *flow) fits(p *passage) bool {
-	return f.under == 0 || f.under < windowParcels && f.used+p.size <= f.limit
+	return f.under == 0 || f.under+p.more < windowParcels && f.used+p.size <= f.fit(f.limit)
 }
 
 func (f *flow) begin(p *passage) {
 	p.at, p.tight = time.Now(), len(f.waiting) > 0 || 2*(f.used+p.size) > f.limit
 	f.used += p.size
-	f.under++
+	f.under += 1 + p.more
 	close(p.pass)
 }
 
 // end lets others through.
 func (f *flow) end(p *passage) {
 	f.used -= p.size
-	f.under--
+	f.under -= 1 + p.more
 	for len(f.waiting) > 0 && f.fits(f.waiting[0]) {
 		next := f.waiting[0]
 		f.waiting = f.waiting[1:]
@@ -129,9 +132,15 @@ func (f *flow) idle(took time.Duration) {
 	f.quick = min(took, flowQuick)
 }
 
+func (f *flow) roundTrip() time.Duration {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.quick
+}
+
 // room is how many bytes may be under way.
 func (f *flow) room() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.limit
+	return f.fit(f.limit)
 }

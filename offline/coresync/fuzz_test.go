@@ -51,7 +51,8 @@ func FuzzOpenChunk(f *testing.F) {
 func FuzzDeskMessages(f *testing.F) {
 	for _, q := range []question{{Ask: askHello}, {Ask: askBoxes, Tags: make([]byte, 16)}, {Ask: askHave, Root: make([]byte, 32)},
 		{Ask: askPart, Root: make([]byte, 32), Node: "U" + strings.Repeat("A", 55), Size: 1}, {Ask: askPieces, Root: make([]byte, 32)},
-		{Ask: askChange, Was: make([]byte, digestBytes), Left: make([]byte, 8)}, {Ask: askUrgent, Name: make([]byte, nameBytes), Data: []byte{0}}} {
+		{Ask: askChange, Was: make([]byte, digestBytes), Left: make([]byte, 8)}, {Ask: askUrgent, Name: make([]byte, nameBytes), Data: []byte{0}},
+		{Ask: askFollow, Origin: make([]byte, originBytes)}, {Ask: askPoll, Feed: make([]byte, handleBytes), Turn: 2, Wait: 1}} {
 		raw, err := identity.Marshal(q)
 		if err != nil {
 			f.Fatal(err)

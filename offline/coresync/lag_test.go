@@ -67,31 +67,6 @@ func (c *ownCore) kill(i int) {
 	}
 }
 
-// serving runs a desk until the test ends.
-func (c *ownCore) serving() *Desk {
-	c.t.Helper()
-	if err := c.await(patiently(c.t)); err != nil {
-		c.t.Fatal(err)
-	}
-	desk, err := c.desk(slog.New(slog.DiscardHandler))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ready, ended := make(chan struct{}), make(chan error, 1)
-	go func() { ended <- desk.Run(ctx, func() { close(ready) }) }()
-	c.t.Cleanup(func() {
-		cancel()
-		<-ended
-	})
-	select {
-	case <-ready:
-	case err := <-ended:
-		c.t.Fatal(err)
-	}
-	return desk
-}
-
 // leaders makes one server lead all streams, and returns which.
 func (c *ownCore) leaders(desk *Desk) (leader int) {
 	c.t.Helper()
@@ -125,7 +100,7 @@ func TestCoreInTrouble(t *testing.T) {
 	for i := range devServers {
 		c.start(i)
 	}
-	desk := c.serving()
+	desk, _ := c.instance(false)
 	t.Run("without the desk's key", func(t *testing.T) { deskKeyMissing(t, c, desk, conf) })
 	t.Run("full", func(t *testing.T) { fullCore(t, c, desk, conf) })
 	t.Run("proposed", func(t *testing.T) { presentIsStored(t, c, desk, conf) })
@@ -205,7 +180,9 @@ func fullCore(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 		urgent(t, letter(t, newTag(), bundle.KindMessage, make([]byte, 500))), urgent(t, letter(t, newTag(), bundle.KindMessage, make([]byte, 60_000))),
 		letter(t, newTag(), bundle.KindEpoch, make([]byte, 2000)), // without it FLASH cannot be read
 	} {
-		record := bundle.NewPurgeRecord(flash, aKey)
+		earlier := flash // a purge record of flash itself would delete it before it is counted
+		earlier.Payload = []byte("earlier")
+		record := bundle.NewPurgeRecord(earlier, aKey)
 		put(t, e, Item{Bundle: &flash})
 		other := running(t, conf) // a node that does not know yet
 		holdQueue(other)
@@ -219,6 +196,8 @@ func fullCore(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 			}
 		}
 	}
+	revocation := letter(t, newTag(), bundle.KindControl, make([]byte, 20_000))
+	put(t, e, Item{Bundle: &revocation, Urgent: true})
 	if err := desk.makeStreams(ctx); err != nil { // as at the start of a desk with more room
 		t.Fatal(err)
 	}
@@ -264,6 +243,11 @@ func presentIsStored(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 	for _, e := range []*Edge{first, second} {
 		warm := mail(t, newTag(), 10)
 		put(t, e, Item{Bundle: &warm})
+		s, err := e.session(patiently(t))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.feeds.Store(false) // no batches: the mailbox service may lose its server next
 	}
 	for i := range devServers {
 		if i != leader {
@@ -338,7 +322,7 @@ func TestCoreLaggingServer(t *testing.T) {
 	a, ctx := edge(t, "lag-a"), patiently(t)
 	m := mail(t, newTag(), 100)
 	d, chunks := file(t, 1000)
-	r := bundle.NewPurgeRecord(m, aKey)
+	r := bundle.NewPurgeRecord(mail(t, newTag(), 100), aKey)
 	for _, it := range []Item{{Bundle: &m}, {Purge: &r}, {Chunk: &chunks[0]}} {
 		put(t, a, it)
 	}

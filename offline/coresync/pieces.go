@@ -118,7 +118,7 @@ func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, gr
 func (e *Edge) part(ctx context.Context, q question) (a answer, err error) {
 	err = e.again(ctx, func(s *session) error {
 		p := &passage{bulk: true, size: int(q.Size)}
-		if err := e.fetch.enter(ctx, p); err != nil {
+		if err := e.enterBulk(ctx, e.fetch, p); err != nil {
 			return err
 		}
 		a, err = s.ask(ctx, q)
@@ -126,6 +126,20 @@ func (e *Edge) part(ctx context.Context, q question) (a answer, err error) {
 		return err
 	})
 	return a, err
+}
+
+// enterBulk lets a part of a file into a flow once there is budget for it.
+func (e *Edge) enterBulk(ctx context.Context, f *flow, p *passage) error {
+	for {
+		if err := f.enter(ctx, p); err != nil || !e.meter.spent() {
+			return err
+		}
+		f.leave(p, false)
+		*p = passage{bulk: true, size: p.size}
+		if err := e.meter.await(ctx); err != nil {
+			return err
+		}
+	}
 }
 
 // partSize is how much is asked for at once: a third of what may be under way. A cut makes

@@ -19,6 +19,7 @@ type pulse struct {
 	stall time.Duration // for one record to leave
 	conn  atomic.Pointer[pulsing]
 
+	meter   *meter
 	way     way.Way
 	refused error // by a proxy, which the library would sum up as "no servers"
 }
@@ -52,6 +53,7 @@ func (c *pulsing) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
 		c.pulse.in.Add(int64(n))
+		c.pulse.meter.add(n)
 		c.pulse.at.Store(int64(time.Since(c.pulse.since)))
 	}
 	return n, err
@@ -69,7 +71,9 @@ func (c *pulsing) Write(b []byte) (int, error) {
 	if err := c.Conn.SetWriteDeadline(end); err != nil {
 		return 0, err
 	}
-	return c.Conn.Write(b)
+	n, err := c.Conn.Write(b)
+	c.pulse.meter.add(n)
+	return n, err
 }
 
 func (c *pulsing) SetWriteDeadline(t time.Time) error {
@@ -78,13 +82,13 @@ func (c *pulsing) SetWriteDeadline(t time.Time) error {
 }
 
 // expecting is for an answer of the desk. It ends when too little comes in for
-// too long, or so much that the answer must have been lost.
-func (s *session) expecting(ctx context.Context) (context.Context, context.CancelFunc) {
+// too long, or so much that the answer must have been lost. The desk may hold it for wait.
+func (s *session) expecting(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	began := s.pulse.in.Load()
 	go func() {
 		defer cancel()
-		tick := time.NewTicker(askTimeout)
+		tick := time.NewTicker(max(askTimeout, wait+askTimeout/2))
 		defer tick.Stop()
 		for last := began; ; {
 			select {

@@ -15,12 +15,23 @@ func (e *Edge) Put(ctx context.Context, it Item) (Fate, error) {
 	switch {
 	case it.Chunk != nil:
 		return e.putChunk(ctx, *it.Chunk)
-	case it.Purge != nil:
-		return e.putPurge(ctx, *it.Purge, it.Aged)
-	case it.Bundle != nil:
-		return e.putBundle(ctx, *it.Bundle, it.Aged)
+	case it.Purge == nil && it.Bundle == nil:
+		return 0, errors.New("coresync: put: nothing")
+	case !it.class().passes(e.meter.minimum()):
+		return 0, ErrMetered
 	}
-	return 0, errors.New("coresync: put: nothing")
+	if fate, err := e.putBatched(ctx, it); !errors.Is(err, errUnbatched) {
+		return fate, err
+	}
+	h, _ := it.head()
+	m := message{
+		stream: streamBox, subject: it.subject(), item: it, urgent: it.Precedence(), waits: h.Precedence < bundle.Flash, size: it.payloadSize(), data: it.content,
+	}
+	if it.Bundle != nil {
+		return e.putBundle(ctx, *it.Bundle, m)
+	}
+	m.there = boxed(ctx, m.subject)
+	return e.stored(e.putSure(ctx, m))
 }
 
 func aged(h bundle.Hop, age func() uint32) bundle.Hop {
@@ -35,13 +46,8 @@ var errForged = errors.New("coresync: something else lies there")
 
 // putBundle puts a bundle under its own subject, and under another when
 // somebody has filed something else there.
-func (e *Edge) putBundle(ctx context.Context, b bundle.Bundle, age func() uint32) (Fate, error) {
-	id, hop := b.ID(), b.Hop
-	m := message{stream: streamBox, subject: boxSubject(b.Header.Tag, id), urgent: Item{Bundle: &b}.Precedence(), waits: b.Header.Precedence < bundle.Flash, size: len(b.Payload)}
-	m.data = func() []byte {
-		b.Hop = aged(hop, age)
-		return b.Append(nil)
-	}
+func (e *Edge) putBundle(ctx context.Context, b bundle.Bundle, m message) (Fate, error) {
+	id := b.ID()
 	m.there = func(s *session) (bool, error) {
 		a, err := s.ask(ctx, question{Ask: askCheck, Tag: b.Header.Tag[:], ID: id[:]})
 		if err == nil && a.Verdict == deskForged {
@@ -56,17 +62,6 @@ func (e *Edge) putBundle(ctx context.Context, b bundle.Bundle, age func() uint32
 	e.count(func(st *Status) { st.Squatted++ })
 	e.log.Warn("the core holds other data under a bundle's name; using another name", "bundle", id)
 	m.subject = retrySubject(b.Header.Tag, id, rand.Uint64())
-	m.there = boxed(ctx, m.subject)
-	return e.stored(e.putSure(ctx, m))
-}
-
-func (e *Edge) putPurge(ctx context.Context, r bundle.PurgeRecord, age func() uint32) (Fate, error) {
-	hop := r.Hop
-	m := message{stream: streamBox, subject: purgeSubject(r), urgent: Item{Purge: &r}.Precedence(), waits: r.Header.Precedence < bundle.Flash}
-	m.data = func() []byte {
-		r.Hop = aged(hop, age)
-		return r.Append(nil)
-	}
 	m.there = boxed(ctx, m.subject)
 	return e.stored(e.putSure(ctx, m))
 }
@@ -120,6 +115,7 @@ func (e *Edge) chunkMessage(ctx context.Context, c Chunk, data []byte) message {
 // A message is what is put on a subject of a stream.
 type message struct {
 	stream, subject string
+	item            Item // of a message for BOX
 	urgent          bundle.Precedence
 	bulk            bool                         // a part of a file
 	waits           bool                         // is no FLASH itself, though as urgent if it starts an epoch
@@ -179,7 +175,8 @@ func (e *Edge) putSure(ctx context.Context, m message) (fate Fate, err error) {
 // line too.
 func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, err error) {
 	q := e.queues[m.stream]
-	flash := m.urgent == bundle.Flash && m.stream == streamBox
+	h, _ := m.item.head()
+	flash := h.Precedence == bundle.Flash || h.Kind == bundle.KindEpoch || s.feeds.Load() && (m.item.Purge != nil || m.item.urgentControl())
 	if flash && q.isFull() {
 		if stored, err := e.pushUrgent(ctx, s, m); stored || err != nil {
 			return false, err
@@ -189,7 +186,7 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 		return false, err
 	}
 	p := &passage{urgent: m.urgent, bulk: m.bulk, waits: m.waits, size: m.size}
-	if err := e.up.enter(ctx, p); err != nil {
+	if err := e.enterUp(ctx, m, p); err != nil {
 		q.done(err)
 		return false, err
 	}
@@ -198,7 +195,11 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 		q.done(errUnsent)
 		return false, errUnsent
 	}
-	present, err = s.publish(ctx, m.stream, m.subject, m.data())
+	if m.stream == streamBox {
+		present, err = s.publishWith(ctx, boxHeader(e.origin[:], m.item.urgentControl()), m.subject, m.data())
+	} else {
+		present, err = s.publish(ctx, m.stream, m.subject, m.data())
+	}
 	full := errors.Is(err, ErrFull)
 	e.up.leave(p, err == nil || full)
 	q.done(err)
@@ -208,6 +209,19 @@ func (e *Edge) push(ctx context.Context, s *session, m message) (present bool, e
 		}
 	}
 	return present, err
+}
+
+// enterUp waits for the link. The budget may run out meanwhile.
+func (e *Edge) enterUp(ctx context.Context, m message, p *passage) error {
+	if m.bulk {
+		return e.enterBulk(ctx, e.up, p)
+	}
+	err := e.up.enter(ctx, p)
+	if err == nil && m.stream == streamBox && !m.item.class().passes(e.meter.minimum()) {
+		e.up.leave(p, false)
+		return ErrMetered
+	}
+	return err
 }
 
 // pushUrgent has the desk store a FLASH message in a full core, in the room that
@@ -221,9 +235,15 @@ func (e *Edge) pushUrgent(ctx context.Context, s *session, m message) (stored bo
 	if err := e.up.enter(ctx, p); err != nil {
 		return false, err
 	}
-	a, err := s.ask(ctx, question{Ask: askUrgent, Name: n.pack(), Data: m.data()})
+	q := question{Ask: askUrgent, Name: n.pack(), Data: m.data()}
+	if s.feeds.Load() {
+		q.Origin = e.origin[:]
+	}
+	a, err := s.ask(ctx, q)
 	e.up.leave(p, false) // how long the desk takes says nothing of the line
 	switch {
+	case errors.Is(err, ErrNoFeed):
+		return false, errLost
 	case errors.Is(err, errOldDesk):
 		return false, nil
 	case err == nil && a.Verdict == deskForged:

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"time"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -23,21 +24,11 @@ func openParcel(subject string, data []byte) (p Parcel, err error) {
 		return p, fmt.Errorf("coresync: a parcel of %d bytes: %w", len(data), ErrMalformed)
 	}
 	p.ID = n.id
-	if n.purge {
-		r, err := bundle.ParsePurgeRecord(data)
-		if err != nil || !r.Valid() || r.ID() != n.id || r.Header.Tag != n.tag || purgeSubject(r) != subject {
-			return p, fmt.Errorf("coresync: a purge record is not what it was filed as: %w", ErrMalformed)
-		}
-		p.Purge = &r
-		return p, nil
+	got, err := readItem(data, n.purge)
+	if err != nil || got.ID != n.id || got.Tag() != n.tag || n.purge && purgeSubject(*got.Purge) != subject {
+		return p, fmt.Errorf("coresync: a bundle or purge record is not what it was filed as: %w", ErrMalformed)
 	}
-	b, err := bundle.Parse(data)
-	if err != nil || b.ID() != n.id || b.Header.Tag != n.tag {
-		return p, fmt.Errorf("coresync: a bundle is not what it was filed as: %w", ErrMalformed)
-	}
-	b.Payload = bytes.Clone(b.Payload)
-	p.Bundle = &b
-	return p, nil
+	return got, nil
 }
 
 // appendChunk encodes a chunk: length of the proof (2 B), proof, leaves.
@@ -97,6 +88,23 @@ const (
 	askPieces = 9  // which pieces of a chunk has the asking node put?
 	askChange = 10 // read other mailboxes than until now
 	askUrgent = 11 // store this FLASH message although the core is full
+
+	// Protocol version 2.
+	askFollow  = 12 // open a feed, or change its mailboxes
+	askPoll    = 13 // the next items of a feed
+	askStore   = 14 // store a batch
+	askPresent = 15 // which of these items need no upload?
+)
+
+// Limits of protocol version 2.
+const (
+	feedVersion = 2
+	handleBytes = 8
+	originBytes = 8
+	maxFollowed = 1 << 16 // mailboxes of a feed
+	maxListed   = 1024    // items or short names in a list
+	maxPoll     = 256 << 10
+	maxPollWait = 2 * time.Minute
 )
 
 // A question to the desk. Lists of tags are one byte string, so that they
@@ -119,7 +127,24 @@ type question struct {
 	Was   []byte `cbor:"14,keyasint,omitempty"` // digest of the mailboxes until now
 	Left  []byte `cbor:"15,keyasint,omitempty"` // tags that are not read any more
 	LeftP []byte `cbor:"16,keyasint,omitempty"` // the same of purge records
+
+	Feed    []byte `cbor:"17,keyasint,omitempty"` // its handle
+	Turn    uint32 `cbor:"18,keyasint,omitempty"` // counts the requests of a feed
+	Seen    uint32 `cbor:"19,keyasint,omitempty"` // the turn of the last poll whose answer was taken
+	Wanted  []byte `cbor:"20,keyasint,omitempty"` // bitmap of that answer's offers
+	Wait    uint8  `cbor:"21,keyasint,omitempty"` // seconds
+	Origin  []byte `cbor:"22,keyasint,omitempty"` // marks a node's uploads, so that they are not sent back
+	Shared  bool   `cbor:"23,keyasint,omitempty"`
+	Minimum uint8  `cbor:"24,keyasint,omitempty"` // precedence
+	Mark    []byte `cbor:"25,keyasint,omitempty"` // up to which the node has these mailboxes
 }
+
+// needsFeeds is true of a request that only version 2 understands.
+func (q question) needsFeeds() bool {
+	return q.Ask >= askFollow && q.Ask <= askPresent || len(q.Origin) > 0
+}
+
+func (q question) wait() time.Duration { return min(time.Duration(q.Wait)*time.Second, maxPollWait) }
 
 // The desk's verdicts.
 const (
@@ -140,6 +165,10 @@ type answer struct {
 	More    bool     `cbor:"7,keyasint,omitempty"` // the list goes on
 	Since   int64    `cbor:"8,keyasint,omitempty"` // when the core began to deliver to the node, by its clock, in ns
 	Size    uint32   `cbor:"9,keyasint,omitempty"` // of the whole chunk
+
+	Offers  []byte `cbor:"10,keyasint,omitempty"` // short names
+	Pending uint32 `cbor:"11,keyasint,omitempty"` // items that the feed has not delivered
+	Mark    []byte `cbor:"12,keyasint,omitempty"` // up to which it has delivered everything
 }
 
 // A holder's chunks are a bitmap, lowest bit first.
@@ -187,10 +216,16 @@ func parseQuestion(data []byte) (q question, err error) {
 		ok = len(q.Root) == blob.HashSize
 	case askChunk:
 		ok = len(q.Root) == blob.HashSize && validNode(q.Node) && q.Index < maxChunks
+	case askFollow:
+		ok = tags(MaxTags, q.Tags, q.Purges, q.Left) && (len(q.Feed) == handleBytes || len(q.Feed) == 0 && len(q.Origin) > 0)
+	case askPoll:
+		ok = len(q.Feed) == handleBytes && q.Size <= maxPoll && bundle.Precedence(q.Minimum) <= bundle.Flash
+	case askStore, askPresent:
+		ok = len(q.Data) > 0
 	default:
 		ok = false
 	}
-	if !ok {
+	if !ok || len(q.Origin) != 0 && len(q.Origin) != originBytes {
 		return q, fmt.Errorf("coresync: a question out of bounds: %w", ErrMalformed)
 	}
 	return q, nil

@@ -14,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"outrider/mesh/identity"
+	"outrider/offline/coresync/way"
 )
 
 // errLost ends a publish of which no answer will come any more, errCut one
@@ -31,6 +32,7 @@ var (
 type session struct {
 	nc    *nats.Conn
 	pulse *pulse
+	ways  []way.Way // in force when it was opened
 	node  string
 	core  [16]byte
 	began time.Time // of our clock, when the core's said...
@@ -40,6 +42,9 @@ type session struct {
 	cancel context.CancelCauseFunc
 	acked  atomic.Uint64 // publishes answered
 	old    atomic.Bool   // the desk does not know the questions beyond askBox
+	feeds  atomic.Bool   // it speaks protocol version 2
+
+	batches batcher
 
 	mu      sync.Mutex
 	seq     uint64
@@ -83,12 +88,16 @@ func (s *session) heard(err error) {
 // publish sends one message to a stream and waits until it is stored there.
 // present says that it was already.
 func (s *session) publish(ctx context.Context, stream, subject string, data []byte) (present bool, err error) {
+	return s.publishWith(ctx, nats.Header{"Nats-Expected-Stream": {stream}}, subject, data)
+}
+
+func (s *session) publishWith(ctx context.Context, h nats.Header, subject string, data []byte) (present bool, err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	stop := context.AfterFunc(s.ctx, func() { fail(errCut) })
 	defer stop()
 	num := s.enter(subject, len(data), fail)
-	msg := &nats.Msg{Subject: subject, Data: data, Header: nats.Header{"Nats-Expected-Stream": {stream}}}
+	msg := &nats.Msg{Subject: subject, Data: data, Header: h}
 	reply, err := s.nc.RequestMsgWithContext(ctx, msg)
 	s.leave(num, err == nil)
 	if err != nil {
@@ -221,6 +230,9 @@ func later(a, b time.Time) time.Time {
 
 // ask asks the desk.
 func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
+	if q.needsFeeds() && !s.feeds.Load() {
+		return a, ErrNoFeed
+	}
 	if q.Ask > askBox && s.old.Load() {
 		return a, errOldDesk
 	}
@@ -236,14 +248,15 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	if len(q.Data) > 0 {
 		ctx, end = s.carrying(ctx, len(raw))
 	} else {
-		ctx, end = s.expecting(ctx)
+		ctx, end = s.expecting(ctx, q.wait())
 	}
 	defer end()
 	reply, err := s.nc.RequestWithContext(ctx, deskSubject(s.node), raw)
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
 		return a, errors.New("coresync: the core service is not running; start outrider core desk there")
-	case s.ctx.Err() != nil:
+	case s.ctx.Err() != nil, err != nil && s.nc.IsClosed():
+		s.cancel(errCut) // as in sending
 		return a, errCut
 	case err != nil:
 		return a, fmt.Errorf("coresync: the core service does not answer: %w", errLost)
@@ -253,6 +266,10 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	}
 	switch a.Verdict {
 	case deskBad:
+		if q.needsFeeds() { // instances of two releases run side by side
+			s.feeds.Store(false)
+			return a, ErrNoFeed
+		}
 		if q.Ask > askBox {
 			s.old.Store(true)
 			return a, errOldDesk
@@ -286,6 +303,7 @@ func (s *session) hello() error {
 		return fmt.Errorf("coresync: the core service does not say which core this is: %w", ErrMalformed)
 	}
 	s.core, s.began, s.now = [16]byte(a.Core), time.Now(), a.Now
+	s.feeds.Store(len(a.Data) > 0 && a.Data[0] >= feedVersion)
 	return nil
 }
 

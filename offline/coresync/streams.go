@@ -59,11 +59,11 @@ func (d *Desk) makeStreams(ctx context.Context) error {
 		Metadata: map[string]string{metaCore: hex.EncodeToString(id[:]), metaRoom: strconv.FormatInt(d.cfg.BoxBytes, 10)},
 	}
 	files := jetstream.StreamConfig{Name: streamFiles, Subjects: []string{"or.f.>"}, MaxAge: boxAge, MaxBytes: d.cfg.FilesBytes, MaxMsgSize: maxChunk}
-	for _, c := range []jetstream.StreamConfig{box, files} {
+	for _, c := range []jetstream.StreamConfig{files, box} { // BOX last: its new id makes nodes upload again
 		c.Storage, c.Replicas, c.Retention = jetstream.FileStorage, d.cfg.Replicas, jetstream.LimitsPolicy
 		c.Discard, c.DiscardNewPerSubject, c.MaxMsgsPerSubject = jetstream.DiscardNew, true, 1
 		c.Duplicates = time.Second // ids are subjects; the library's window of message ids is not used
-		c.DenyDelete, c.DenyPurge, c.AllowDirect = true, true, true
+		c.AllowDirect = true
 		if err := d.makeStream(ctx, c); err != nil {
 			return err
 		}
@@ -76,7 +76,12 @@ func (d *Desk) makeStreams(ctx context.Context) error {
 	if err != nil || len(raw) != len(d.core) {
 		return errors.New("coresync: core service: the stream BOX was not made by a core service; remove it or use another account")
 	}
-	d.core = [16]byte(raw)
+	if st.CachedInfo().Config.DenyDelete {
+		d.log.Warn("the streams of an earlier release forbid deletion, so delivered messages stay for 30 days; see --recreate-streams in outrider help core")
+	}
+	if d.core == [16]byte{} {
+		d.core = [16]byte(raw)
+	}
 	return nil
 }
 
@@ -91,6 +96,10 @@ func (d *Desk) makeStream(ctx context.Context, c jetstream.StreamConfig) error {
 		switch {
 		case errors.Is(err, jetstream.ErrStreamNotFound):
 			_, err = d.js.CreateStream(try, c)
+		case err == nil && st.CachedInfo().Config.DenyDelete && d.cfg.Recreate:
+			if err = d.js.DeleteStream(try, c.Name); err == nil {
+				_, err = d.js.CreateStream(try, c)
+			}
 		case err == nil && st.CachedInfo().Config.MaxBytes < c.MaxBytes:
 			_, err = d.js.UpdateStream(try, resized(st.CachedInfo().Config, c.MaxBytes, c.MaxBytes))
 		}

@@ -10,7 +10,7 @@ import (
 	"outrider/offline/coresync/way"
 )
 
-// policyEvery is how soon a direct connection ends that a new policy forbids.
+// policyEvery is how soon a connection follows a new policy.
 const policyEvery = time.Second
 
 // loadWays returns the ways with their logins; the direct one if there is none.
@@ -27,15 +27,30 @@ func loadWays(named []way.Way) ([]way.Way, error) {
 	return ways, nil
 }
 
+// ways are those of the policy, then the node's other ones: a wrong policy must not cut
+// off the node that needs the next. A policy holds no logins; the node's settings do.
+func (e *Edge) ways() (list []way.Way) {
+	_, first := e.cfg.policy()
+	rest := slices.Clone(e.cfg.Ways)
+	for _, w := range first {
+		if i := slices.IndexFunc(rest, func(own way.Way) bool { return own.String() == w.String() }); i >= 0 {
+			w = rest[i]
+			rest = slices.Delete(rest, i, i+1)
+		}
+		list = append(list, w)
+	}
+	return append(list, rest...)
+}
+
 // reach takes the first way on which the core itself answers: what blocks a way often
 // lets the connection begin. The error is the last way's, unless a wrong key was shown.
 func (e *Edge) reach(ctx context.Context) (*session, error) {
-	why := ErrNoProxy
-	for _, by := range e.cfg.Ways {
+	why, ways := ErrNoProxy, e.ways()
+	for _, by := range ways {
 		if !by.Proxied() && e.cfg.proxyOnly() {
 			continue
 		}
-		s, err := e.open(ctx, by)
+		s, err := e.open(ctx, by, ways)
 		if err == nil || ctx.Err() != nil {
 			return s, err
 		}
@@ -49,14 +64,11 @@ func (e *Edge) reach(ctx context.Context) (*session, error) {
 	return nil, why
 }
 
-// heedPolicy ends a direct connection when it is forbidden.
+// heedPolicy ends a connection when it is forbidden, or the order of ways changes.
 func (e *Edge) heedPolicy(s *session) {
-	if s.pulse.way.Proxied() || e.cfg.ProxyOnly == nil {
-		return
-	}
 	tick := time.NewTicker(policyEvery)
 	defer tick.Stop()
-	for !e.cfg.ProxyOnly() {
+	for (s.pulse.way.Proxied() || !e.cfg.proxyOnly()) && slices.Equal(s.ways, e.ways()) {
 		select {
 		case <-s.ctx.Done():
 			return

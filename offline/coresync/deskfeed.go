@@ -1,0 +1,201 @@
+package coresync
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"golang.org/x/sync/errgroup"
+
+	"outrider/mesh/identity"
+)
+
+// The mailbox service's side of protocol version 2. CORE.md, section 6.
+
+const (
+	feedRequests = 8                     // of one node at once
+	pollGather   = 50 * time.Millisecond // for the rest of a batch whose first item has arrived
+	loadWork     = 16                    // messages read at once for one answer
+)
+
+// instanceSubject reaches the instance that holds a feed. The servers give a node's
+// request to any instance, and the accounts of existing cores allow no other subject.
+func (d *Desk) instanceSubject(handle []byte, node string) string {
+	return inboxPrefix(d.seed.Node) + ".feed." + hex.EncodeToString(handle[:len(d.instance)]) + "." + node
+}
+
+func (d *Desk) feed(ctx context.Context, node string, q question) (answer, error) {
+	switch {
+	case len(q.Feed) == 0:
+		q.Feed = make([]byte, handleBytes)
+		_, _ = rand.Read(q.Feed[copy(q.Feed, d.instance[:]):])
+		d.index.openFeed(node, q.Feed, q.Origin)
+		return answer{Verdict: d.index.follow(node, q), Data: q.Feed}, nil
+	case !bytes.HasPrefix(q.Feed, d.instance[:]):
+		return d.forward(ctx, node, q)
+	case q.Ask == askFollow:
+		return answer{Verdict: d.index.follow(node, q)}, nil
+	}
+	return d.poll(ctx, node, q)
+}
+
+func (d *Desk) forward(ctx context.Context, node string, q question) (answer, error) {
+	raw, err := identity.Marshal(q)
+	if err != nil {
+		return answer{}, err
+	}
+	reply, err := d.js.Conn().RequestWithContext(ctx, d.instanceSubject(q.Feed, node), raw)
+	if errors.Is(err, nats.ErrNoResponders) {
+		return answer{Verdict: deskAbsent}, nil
+	}
+	if err != nil {
+		return answer{}, err
+	}
+	return parseAnswer(reply.Data)
+}
+
+// poll answers as soon as the feed has something, or when the node's wait is over.
+func (d *Desk) poll(ctx context.Context, node string, q question) (answer, error) {
+	wake := d.index.beginPoll(node, q)
+	if wake == nil {
+		return answer{Verdict: deskAbsent}, nil
+	}
+	waiting, cancel := context.WithTimeout(ctx, q.wait())
+	defer cancel()
+	for {
+		next, ok := d.index.next(node, q)
+		if !ok {
+			return answer{Verdict: deskAbsent}, nil
+		}
+		if ctx.Err() != nil {
+			return answer{Verdict: deskFailed}, nil // the node waits a moment, and finds another instance
+		}
+		if len(next.items)+len(next.offers) > 0 || waiting.Err() != nil {
+			data, err := d.loadAll(ctx, next)
+			return answer{Data: data, Offers: packShortNames(next.offers), Pending: uint32(next.pending), Mark: next.mark}, err
+		}
+		select {
+		case <-waiting.Done():
+		case <-wake:
+			pause(ctx, waiting, pollGather)
+		}
+	}
+}
+
+// loadAll makes an item list. What another instance has deleted meanwhile is left out.
+func (d *Desk) loadAll(ctx context.Context, next delivery) ([]byte, error) {
+	parts := make([][]byte, len(next.items))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(loadWork)
+	for i, e := range next.items {
+		g.Go(func() error {
+			p, err := readItem(e.data, e.purge)
+			found := err == nil
+			if !found {
+				p, found, err = d.load(ctx, &e)
+			}
+			if found {
+				p.grow(next.now.Sub(time.Unix(0, e.at.stored)))
+				parts[i] = appendItem(nil, p.item())
+			}
+			return err
+		})
+	}
+	err := g.Wait()
+	return slices.Concat(parts...), err
+}
+
+// store publishes a batch in order, and answers with a Fate for each item. For 0, the node finds
+// out what is wrong by publishing that item itself.
+func (d *Desk) store(ctx context.Context, q question) (answer, error) {
+	parcels, err := readItems(q.Data)
+	if err != nil || len(parcels) > batchItems {
+		return answer{Verdict: deskBad}, nil
+	}
+	nc, acks := d.js.Conn(), make(chan *nats.Msg, len(parcels))
+	inbox := nc.NewInbox() + "."
+	sub, err := nc.ChanSubscribe(inbox+"*", acks)
+	if err != nil {
+		return answer{}, err
+	}
+	defer func() { _ = sub.Unsubscribe() }()
+	places, fates := map[string]int{}, make([]byte, len(parcels))
+	for i, p := range parcels {
+		msg := &nats.Msg{Subject: p.item().subject(), Reply: inbox + strconv.Itoa(i), Data: p.item().content(), Header: boxHeader(q.Origin, false)}
+		if nc.PublishMsg(msg) == nil {
+			places[msg.Reply] = i
+		}
+	}
+	for range places {
+		select {
+		case <-ctx.Done():
+		case ack := <-acks:
+			i := places[ack.Subject]
+			p := parcels[i]
+			// A duplicate may be a forgery or an uncommitted proposal. The index has neither.
+			if present, err := readPubAck(ack.Data); err == nil && (!present || d.index.present(Name{Tag: p.Tag(), ID: p.ID, Purge: p.Purge != nil})) {
+				fates[i] = byte(fateOf(present))
+			}
+		}
+	}
+	return answer{Data: fates}, nil
+}
+
+func boxHeader(origin []byte, urgent bool) nats.Header {
+	h := nats.Header{}
+	if len(origin) > 0 {
+		h.Set(headerOrigin, hex.EncodeToString(origin))
+	}
+	if urgent {
+		h.Set(headerUrgent, "1")
+	}
+	return h
+}
+
+// publish stores a message in BOX; present says that its subject was taken.
+func (d *Desk) publish(ctx context.Context, subject string, data []byte, h nats.Header) (present bool, err error) {
+	reply, err := d.js.Conn().RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Data: data, Header: h})
+	if err != nil {
+		return false, err
+	}
+	return readPubAck(reply.Data)
+}
+
+func (d *Desk) present(q question) (a answer) {
+	names, err := readShortNames(q.Data)
+	if err != nil {
+		return answer{Verdict: deskBad}
+	}
+	for i, n := range names {
+		if d.index.present(n) {
+			a.Data = setChunk(a.Data, i)
+		}
+	}
+	return a
+}
+
+// nodeCounts counts each node's feed requests that are being answered.
+type nodeCounts struct {
+	mu sync.Mutex
+	n  map[string]int
+}
+
+// add changes a node's count, unless that would exceed feedRequests.
+func (c *nodeCounts) add(node string, delta int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.n[node]+delta > feedRequests {
+		return false
+	}
+	if c.n[node] += delta; c.n[node] == 0 {
+		delete(c.n, node)
+	}
+	return true
+}
