@@ -27,7 +27,7 @@ func (n *member) newUplink() *uplink.Uplink {
 		Now:     n.clock.Now,
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },
 		Changed: func() { n.chat.Handle(chat.ContactsChanged{}) },
-		Log:     n.log, ProxyOnly: n.proxyOnly,
+		Log:     n.log, ProxyOnly: n.proxyOnly, Policy: n.corePolicy, Urgent: n.roster.Urgent,
 	})
 }
 
@@ -40,6 +40,11 @@ func (n *member) proxyOnly() bool {
 	}
 	here, err := n.home.Accounts.Users()
 	return err != nil || slices.ContainsFunc(here, func(u identity.UserID) bool { return s.Policy(u).CoreByProxy })
+}
+
+func (n *member) corePolicy() (pins []string, ways []way.Way) {
+	here, _ := n.home.Accounts.Users() // without them the group "default" still holds
+	return n.rules.State().Core(here)
 }
 
 // previewHosts are those whose pages may be fetched for a user.

@@ -55,6 +55,8 @@ var proofs = map[string]struct {
 		proof{"own", "page", "field-tests/browser/cameras TestCameraIsWatchedOnThePage"})},
 	"keep-tracks":   {list: []proof{{"far", "chat", users + "TestAPolicyKeepsTracksLongerThanTheirPositions"}}, oneEnd: "it rules what others keep"},
 	"tcp-only":      {list: []proof{{"own", "calls", "media/rtc TestC05TCPOnlyInMidCall"}, {"own", "page", "field-tests/calls TestC04C05PolicyInMidCall"}}, oneEnd: "it rules the way from a browser to its node"},
+	"core-via":      {list: []proof{{"own", "core", "field-tests/core TestP06P08PolicyBringsPinAndRoutes"}}, oneEnd: "it rules the way from a node to the core"},
+	"core-pins":     {list: []proof{{"own", "core", "field-tests/core TestP06P08PolicyBringsPinAndRoutes"}}, oneEnd: "it rules the way from a node to the core"},
 	"core-by-proxy": {list: []proof{{"own", "core", "field-tests/core TestN03P08TheCoreThroughProxies"}}, oneEnd: "it rules the way from a node to the core"},
 	"keep-days":     {list: []proof{{"own", "chat", users + "TestPoliciesBindADrawer"}}, oneEnd: "it rules what the user keeps"},
 	"previews":      {list: []proof{{"own", "page", "field-tests/browser/frame TestM18NotificationsShowWhatIsAllowed"}}, oneEnd: shownOnly},

@@ -111,6 +111,9 @@ type Core struct {
 	CAFile   string   `toml:"ca_file"`
 	Pins     []string `toml:"pins"`
 	Via      []string `toml:"via"`
+
+	DailyMB       int    `toml:"daily_mb"`
+	MinPrecedence string `toml:"min_precedence"`
 }
 
 // Log is what the node tells its operator.
@@ -140,7 +143,7 @@ func Default() Config {
 		Page:          Page{Listen: []string{"127.0.0.1:7480"}, AllowedHosts: []string{}, MDNS: true, CAPort: portPageCA, LockAfter: "1h"},
 		Store:         Store{LimitMB: 2048, FilesLimitMB: 8192, ReservePercent: 30, FreeFloorMB: 256},
 		ATAK:          ATAK{Listen: "0.0.0.0", ListenHTTPS: "0.0.0.0", ShareWith: []string{"*"}, IntervalS: 30, Feeds: []string{}},
-		Core:          Core{Servers: []string{}, Pins: []string{}, Via: []string{}},
+		Core:          Core{Servers: []string{}, Pins: []string{}, Via: []string{}, MinPrecedence: "routine"},
 		Calls:         Calls{Enabled: true},
 		Federation:    Federation{Listen: "0.0.0.0:7413"},
 		Log:           Log{Level: "info", Format: "text"},

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"outrider/mesh/bundle"
 	"outrider/offline/coresync/way"
 )
 
@@ -40,6 +41,10 @@ func (v *validator) core(c Core) {
 		if len(f[1]) > corePathMax || strings.ContainsRune(f[1], 0) {
 			v.fail(f[0], "a path", "%q is no path", shorten(f[1]))
 		}
+	}
+	v.within("core.daily_mb", c.DailyMB, 0, 1_000_000)
+	if _, err := bundle.ParsePrecedence(c.MinPrecedence); err != nil && c.MinPrecedence != "" {
+		v.fail("core.min_precedence", "use routine, priority, immediate or flash", "%q is not a precedence", shorten(c.MinPrecedence))
 	}
 	if len(c.Servers) == 0 {
 		return

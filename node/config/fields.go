@@ -138,6 +138,11 @@ var Fields = []Field{
 	{"core.via", "list of direct, socks5://address:port or http://address:port, at most 4",
 		"Routes to the core, tried in this order; an empty list is direct. After a\n" +
 			"proxy and a space, name its login file if it has one. See \"outrider help core\"."},
+	{"core.daily_mb", "MB, 0 to 1000000",
+		"Budget of a metered link for each day in UTC, both directions together; 0 is\n" +
+			"no limit. Once it is spent, only FLASH, keys, revocations and policies cross."},
+	{"core.min_precedence", "routine, priority, immediate or flash",
+		"Messages and files of a lower precedence do not cross the link to the core."},
 
 	{"log.level", "debug, info, warn or error",
 		"The lowest level that is logged."},

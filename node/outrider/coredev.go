@@ -159,8 +159,8 @@ func (a *app) coreDeskCmd() *cobra.Command {
 		Use:   "desk",
 		Short: "Run a core's mailbox service",
 		Long: `The mailbox service runs next to the core's NATS servers. It creates the
-streams, gives each node the mailboxes that it asks for, and reports which
-chunks of a file are stored. Nodes cannot use the core without it. Several
+streams, gives each node the mailboxes that it asks for, and deletes what is
+delivered or has expired. Nodes cannot use the core without it. Several
 instances share the load. Its account is unrestricted; offline/coresync/CORE.md
 lists the nodes' permissions.
 
@@ -181,6 +181,7 @@ With --dir it reads its settings from a server directory written by
 	f.StringVar(&d.KeyFile, "key", "", "the certificate's key")
 	f.StringVar(&d.CAFile, "ca", "", "CA that has signed the servers' certificates")
 	f.StringArrayVar(&d.Pins, "pin", nil, "SHA-256 of a server's public key in base64 (repeatable)")
+	f.BoolVar(&d.Recreate, "recreate-streams", false, "replace streams of an earlier release, which forbid deletion, by empty ones; see outrider help core")
 	f.IntVar(&replicas, "replicas", replicas, "number of replicas for new streams")
 	f.IntVar(&box, "box-gb", box, "storage for messages, in GB; on a running core it can only grow")
 	f.IntVar(&files, "files-gb", files, "storage for files, in GB; on a running core it can only grow")
@@ -193,6 +194,7 @@ func (a *app) coreDesk(ctx context.Context, c coresync.DeskConfig) error {
 		if err != nil {
 			return &failure{exit: exitSetup, code: "no_core", message: trimmed(err), hint: "--dir must be the directory of a server that outrider core provision has written"}
 		}
+		provisioned.Recreate = c.Recreate
 		c = provisioned
 	}
 	if len(c.Servers) == 0 || c.SeedFile == "" || c.Replicas < 1 || c.Replicas > 5 || c.BoxBytes < 1 || c.FilesBytes < 1 {

@@ -12,6 +12,7 @@ import (
 
 const (
 	followRest = 5 * time.Minute // between two lists of a mailbox from which the core does not deliver by itself
+	aliveMost  = 4 * coresync.MaxWatched
 	aliveFor   = 24 * time.Hour
 )
 
@@ -29,6 +30,9 @@ func (f *followed) Came(p coresync.Parcel) {
 	defer f.mu.Unlock()
 	if f.alive == nil {
 		f.alive = map[mailbox]time.Time{}
+	}
+	if len(f.alive) >= aliveMost {
+		clear(f.alive) // with a feed, Choose never runs to drop old ones
 	}
 	f.alive[mailbox{false, p.Tag()}] = time.Now()
 	if p.Purge != nil {

@@ -41,7 +41,8 @@ type coreStore struct {
 	edge   coreEdge
 	ledger *coresync.Ledger
 	epoch  [8]byte
-	put    func([]bundle.ID) // bundles that are at the core now
+	put    func([]bundle.ID)         // bundles that are at the core now
+	urgent func(control []byte) bool // may be nil
 	files  coreFiles
 	work   *pool
 	putOff rests       // what the node did not take
@@ -254,12 +255,17 @@ func (s *coreStore) putting(it coresync.Item, key [16]byte) (put func() error) {
 		case errors.Is(err, coresync.ErrFull):
 			s.left.Store(true)
 			return mesh.ErrStoreFull
+		case errors.Is(err, coresync.ErrMetered):
+			return mesh.ErrStoreFull
 		case err != nil:
 			return fmt.Errorf("uplink: %w", err)
 		}
 		s.ledger.Add(key)
 		if it.Bundle != nil {
 			s.put([]bundle.ID{id})
+			if s.files.deleted(*it.Bundle) {
+				s.left.Store(true)
+			}
 		}
 		return nil
 	}
@@ -299,7 +305,8 @@ func (s *coreStore) item(op mesh.Op, began time.Time) (it *coresync.Item, key [1
 			return nil, key, &r.ID
 		}
 		b := bundle.Bundle{Hop: r.Hop, Header: r.Header, Payload: op.Payload}
-		return &coresync.Item{Bundle: &b, Aged: ageing(r.Hop.Age, began)}, r.ID, nil
+		urgent := r.Header.Kind == bundle.KindControl && s.urgent != nil && s.urgent(op.Payload)
+		return &coresync.Item{Bundle: &b, Urgent: urgent, Aged: ageing(r.Hop.Age, began)}, r.ID, nil
 	case mesh.PutTombstone:
 		t := op.Tombstone
 		delete(s.mine, t.ID)

@@ -27,6 +27,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/config"
 	"outrider/offline/coresync"
+	"outrider/offline/coresync/way"
 	"outrider/store/keep"
 )
 
@@ -59,7 +60,9 @@ type Deps struct {
 	Changed  func()                        // hears that the core came or went, and each minute
 	Log      *slog.Logger
 
-	ProxyOnly func() bool // whether a policy forbids the direct way; may be nil
+	ProxyOnly func() bool                            // whether a policy forbids the direct way; may be nil
+	Policy    func() (pins []string, ways []way.Way) // what a policy adds to the settings; may be nil
+	Urgent    func(payload []byte) bool              // whether a control object goes before all mail; may be nil
 }
 
 // Uplink is a node's way to its core. A nil one is that of a node without.
@@ -89,7 +92,9 @@ func New(d Deps) *Uplink {
 	u := &Uplink{node: d}
 	u.reached = u.readReached()
 	c := Edge(d.Settings, d.Folder)
-	c.ProxyOnly = d.ProxyOnly
+	c.ProxyOnly, c.Policy = d.ProxyOnly, d.Policy
+	c.Metering = coresync.Metering{DailyBytes: int64(d.Settings.DailyMB) * 1e6, File: d.file("usage")}
+	c.Metering.Minimum, _ = bundle.ParsePrecedence(d.Settings.MinPrecedence) // validated; empty is routine
 	if u.edge, u.broken = coresync.New(c, d.Log); u.broken == nil && d.Preset == identity.PresetOpsec {
 		u.broken = errOpsec
 	}
@@ -220,6 +225,8 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	down := newDownloads(u.edge, u.node.Agent.Lacks, func(root blob.Root, leaves []int) { c.agent.LeavesHere(root, leaves) })
 	c.store = newCoreStore(ctx, u.edge, ledger, c.isThere, down)
 	c.store.purgesRead(done.Purges())
+	c.store.urgent, c.feed = u.node.Urgent, u.edge.NewFeed(core, u.node.file("checkpoint"), feedReader{c})
+	c.store.purgesRead(c.feed.Purges())
 	defer c.store.files.close()
 	secret := u.node.Secret()
 	c.generation = secret.Generation
@@ -254,11 +261,13 @@ func (u *Uplink) set(a *mesh.Shell, s *coreStore) {
 type session struct {
 	u          *Uplink
 	lists      lists
+	feed       *coresync.Feed
 	core       [16]byte
 	ledger     *coresync.Ledger
 	agent      *mesh.Shell
 	store      *coreStore
 	generation uint32
+	overBudget bool // the link's daily budget has run out in this session
 	cursor     *cursor
 	follows    followed
 	arrived    chan struct{} // 1 deep: a parcel waits for the node
@@ -292,14 +301,18 @@ func (c *session) contacts(ctx context.Context) error {
 		}
 		c.contact(ctx, up)
 		if c.roomAgain() {
-			c.u.node.Log.Info("the core has free space again; uploading what it refused")
+			c.u.node.Log.Info("uploading what the core lacks or had no space or budget for")
 			return nil
 		}
 	}
 }
 
-// roomAgain tells whether the core takes what it had no room for.
-func (c *session) roomAgain() bool { return c.store.left.Load() && c.u.edge.TakesMail() }
+// roomAgain tells whether the core takes what it had no room for, or the link no budget.
+func (c *session) roomAgain() bool {
+	st := c.u.edge.Status()
+	c.overBudget = c.overBudget || st.Budget > 0 && st.Used >= st.Budget
+	return c.store.left.Load() && c.u.edge.TakesMail() || c.overBudget && st.Used < st.Budget
+}
 
 // contact lasts as long as the connection. What goes up does not wait for what
 // comes down.
@@ -311,7 +324,7 @@ func (c *session) contact(ctx, up context.Context) {
 	var parts sync.WaitGroup
 	defer parts.Wait()
 	parts.Go(func() { defer end(); c.link(ctx) })
-	parts.Go(func() { defer end(); c.read(ctx) })
+	parts.Go(func() { defer end(); c.download(ctx) })
 	for ctx.Err() == nil && !c.roomAgain() {
 		sleep(ctx, coreBoxes)
 	}
@@ -457,6 +470,9 @@ func (c *session) settleOne(p *spooled, here, there mesh.Standing) {
 // so this is acknowledged too, and a list of its mailbox finds it again.
 func (c *session) putOff(p coresync.Parcel) {
 	c.store.putOff.Add(keyOf(p))
+	if c.feed != nil {
+		c.feed.Retry(p.Tag(), max(c.store.putOff.Left(keyOf(p)), restMin))
+	}
 	left, err := c.cursor.Lacks(p.Tag())
 	if err != nil {
 		c.u.node.Log.Warn("cannot save which mailboxes need listing; the core delivers again", "err", err)

@@ -35,6 +35,8 @@ type Switches struct {
 	LinkPreviews string        // hosts whose pages the user's node may fetch for a preview, or Public
 	Tag          string        // see ReadTag
 	QuickAnswers string        // one a line
+	CorePins     string        // further keys that the core's servers may show, see State.Core
+	CoreVia      string        // routes to the core, in order
 }
 
 // Allowed is what holds where no policy says otherwise.
@@ -95,6 +97,10 @@ var Table = []Switch{
 		Help: "on or off: calls use TCP alone", Says: "calls use TCP alone", may: "call over UDP"},
 	{Name: "core-by-proxy", key: 25, field: demands(func(c *Config) *bool { return &c.Switches.CoreByProxy }),
 		Help: "on or off: the members' nodes reach the core only through a proxy of core.via", Says: "the core is reached only through a proxy", may: "reach the core without a proxy"},
+	{Name: "core-via", key: 28, field: coreRoutes(func(c *Config) *string { return &c.Switches.CoreVia }),
+		Help: "routes to the core that are tried before core.via, for example http://10.0.0.1:3128,direct; none", Says: "the first routes to the core are %s"},
+	{Name: "core-pins", key: 27, field: corePins(func(c *Config) *string { return &c.Switches.CorePins }),
+		Help: "certificate pins that are accepted besides core.pins, with commas; none", Says: "the core may also show the keys %s"},
 	{Name: "other-networks", key: 13, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoOtherNetworks }),
 		Help: "on or off: messaging users of federated networks", Says: "other networks are off", may: "message other networks"},
 	{Name: "guests", key: 14, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoGuests }),
