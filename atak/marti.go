@@ -22,26 +22,6 @@ const quick = 15 * time.Second
 // A deskHandler serves one user's request.
 type deskHandler func(w http.ResponseWriter, r *http.Request, d *desk) error
 
-func (s *Server) routes() *http.ServeMux {
-	m := http.NewServeMux()
-	for pattern, h := range map[string]deskHandler{
-		"GET /Marti/api/version":                   s.version,
-		"GET /Marti/api/version/config":            s.versionConfig,
-		"GET /Marti/api/clientEndPoints":           s.clientEndPoints,
-		"GET /Marti/api/contacts/all":              s.contacts,
-		"GET /Marti/api/groups/all":                s.listChannels,
-		"PUT /Marti/api/groups/active":             s.setChannels,
-		"GET /Marti/api/groups/groupCacheEnabled":  s.groupCache,
-		"GET /Marti/api/device/profile/connection": noContent,
-	} {
-		m.HandleFunc(pattern, s.served(h))
-	}
-	for pattern, call := range depot.Calls() {
-		m.HandleFunc(pattern, s.served(func(w http.ResponseWriter, r *http.Request, d *desk) error { return call(d.depot(), w, r) }))
-	}
-	return m
-}
-
 // served finds the user of a request's certificate, bounds the request's time,
 // and turns errors into answers.
 func (s *Server) served(h deskHandler) http.HandlerFunc {

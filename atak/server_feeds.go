@@ -14,6 +14,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/feed"
+	"outrider/atak/object"
 	"outrider/atak/pki"
 	"outrider/atak/stream"
 )
@@ -23,6 +24,8 @@ type Gates struct {
 	Gateway func() (Credential, error) // fails with ErrNoGateway
 	Clear   func(ConversationID) bool  // a policy lets the group leave in the clear
 	Tracks  func(PersonID) bool        // no policy keeps positions from or of the user
+	// Withholds tells whether another policy keeps a position or a map object of one user from another. It may be nil.
+	Withholds func(from, to PersonID, isObject bool) bool
 }
 
 // ErrNoGateway means that no user was named for feeds to speak as.
@@ -324,8 +327,12 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 		gu.noteShown(&e, g)
 	}
 	p := stream.Pack(gu.srv.dress(Item{}, e))
+	isObject := !stream.IsPosition(&e) && !object.IsAlert(e.Type)
 	for _, d := range gu.desks() {
 		if !g.has(d.self.ID) || !d.roll.hears(ctx, g.In) || !gu.Tracks(d.self.ID) {
+			continue
+		}
+		if gu.Withholds != nil && gu.Withholds(own.self.ID, d.self.ID, isObject) {
 			continue
 		}
 		for _, c := range d.all() {

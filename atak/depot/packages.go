@@ -132,6 +132,11 @@ func (h Depot) things(ctx context.Context) ([]cot.Event, error) {
 }
 
 func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Event, files []mission.File, err error) {
+	if policy, ok := h.Host.(interface{ Permit(option string) error }); ok { // the route of missions does not need files
+		if err := policy.Permit("files"); err != nil {
+			return nil, nil, err
+		}
+	}
 	f, err := h.take(w, r, "mission.zip", "", true)
 	if err != nil {
 		return nil, nil, err

@@ -19,21 +19,13 @@ import (
 	"outrider/atak/stream"
 )
 
-func (d *Door) routes() http.Handler {
-	m := http.NewServeMux()
-	m.HandleFunc("GET /Marti/api/tls/config", config)
-	m.HandleFunc("POST /oauth/token", d.token)
-	m.HandleFunc("POST /Marti/api/tls/signClient", d.signing(asKeyStore))
-	m.HandleFunc("POST /Marti/api/tls/signClient/v2", d.signing(asText))
-	m.HandleFunc("GET /Marti/api/tls/profile/enrollment", func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusNoContent) // iTAK gives up on any error here
-	})
-	return http.MaxBytesHandler(m, maxRequest)
+func (*Door) profile(w http.ResponseWriter, _ *http.Request) {
+	w.WriteHeader(http.StatusNoContent) // iTAK gives up on any error here
 }
 
 // config says which names a request is to have. Clients look for this very prefix, and
 // some fail on the media type of XML.
-func config(w http.ResponseWriter, _ *http.Request) {
+func (*Door) config(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain")
 	fmt.Fprint(w, `<?xml version="1.0" encoding="UTF-8" standalone="yes"?>`+
 		`<ns2:certificateConfig xmlns="http://bbn.com/marti/xml/config" xmlns:ns2="com.bbn.marti.config"><nameEntries>`+
@@ -59,15 +51,13 @@ func (d *Door) refuse(w http.ResponseWriter, err error) {
 // token is for libraries that log in first. They want the form of a JWT; its last part
 // is the password again, and nothing else of it counts.
 func (d *Door) token(w http.ResponseWriter, r *http.Request) {
-	password := r.FormValue("password")
-	if !d.knows(password) {
-		d.refuse(w, ErrVoid)
-		return
-	}
+	password := formPassword(r)
 	now, code := time.Now(), base64.RawURLEncoding.EncodeToString
 	claims := fmt.Appendf(nil, `{"sub":"enrolment","aud":"outrider","nbf":%d,"iat":%[1]d,"exp":%d}`, now.Unix(), now.Add(Life).Unix())
 	writeJSON(w, map[string]string{"token_type": "bearer", "access_token": code([]byte(`{"alg":"HS256"}`)) + "." + code(claims) + "." + code([]byte(password))})
 }
+
+func formPassword(r *http.Request) string { return r.FormValue("password") }
 
 // passwordOf finds the password of a request. The user's name beside it adds nothing.
 func passwordOf(r *http.Request) string {
@@ -79,8 +69,8 @@ func passwordOf(r *http.Request) string {
 	return string(password)
 }
 
-func (d *Door) signing(answer func(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) error) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
+func signing(answer func(w http.ResponseWriter, r *http.Request, cert, ca *x509.Certificate) error) func(*Door, http.ResponseWriter, *http.Request) {
+	return func(d *Door, w http.ResponseWriter, r *http.Request) {
 		cert, err := d.signed(r)
 		if err == nil {
 			w.Header().Set("Cache-Control", "no-store")
@@ -93,10 +83,6 @@ func (d *Door) signing(answer func(w http.ResponseWriter, r *http.Request, cert,
 }
 
 func (d *Door) signed(r *http.Request) (*x509.Certificate, error) {
-	password := passwordOf(r)
-	if !d.knows(password) {
-		return nil, ErrVoid
-	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
 		return nil, errRequest
@@ -105,7 +91,7 @@ func (d *Door) signed(r *http.Request) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.sign(password, req)
+	return d.sign(passwordOf(r), req)
 }
 
 var errRequest = errors.New("the body must be a signed certificate request in base64, of at most 16 KiB, for an RSA key of 2048 to 8192 bits or an ECDSA key of at least 256")

@@ -252,5 +252,6 @@ func (b *Bridge) permitted(user identity.UserID) error {
 
 func (b *Bridge) inGoodStanding(user identity.UserID) bool {
 	u, ok := b.node.Roster.User(user)
-	return ok && !u.Frozen && !b.node.Roster.Revoked(user)
+	expiredGuest := u.Ended && u.Roles&identity.RoleGuest != 0 // a member's certificate will be renewed
+	return ok && !u.Frozen && !expiredGuest && !b.node.Roster.Revoked(user)
 }

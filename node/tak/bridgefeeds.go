@@ -28,6 +28,7 @@ func (b *Bridge) runFeeds(ctx context.Context) {
 			user, err := identity.ParseUserID(string(id))
 			return err == nil && b.node.Policies.Policy(user).NoLocation == ""
 		},
+		Withholds: b.withholds,
 	}, b.feeds)
 	if err != nil {
 		b.node.Log.Error("the TAK bridge's feeds do not start", "err", err)

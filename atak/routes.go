@@ -1,0 +1,104 @@
+package atak
+
+import (
+	"net/http"
+
+	"outrider/atak/depot"
+	"outrider/atak/mission"
+)
+
+// A Route is an endpoint of the HTTPS port. All have one audience: the holders of a
+// client certificate that [Accounts] accepts, which is asked for each request.
+type Route struct {
+	Pattern string   // as for http.ServeMux
+	Needs   []string // policy options that must be on: see [Restricted]
+}
+
+// Restricted is a [User] to whom a policy applies.
+type Restricted interface {
+	// Permit returns a [Forbidden] error if the option files, location or map is off.
+	Permit(option string) error
+}
+
+// Routes returns the table of the HTTPS port. A handler without a row is not served.
+func Routes() []Route {
+	files, positions, objects := []string{"files"}, []string{"location"}, []string{"location", "map"}
+	return []Route{
+		{"GET /Marti/api/version", nil},
+		{"GET /Marti/api/version/config", nil},
+		{"GET /Marti/api/clientEndPoints", nil},
+		{"GET /Marti/api/contacts/all", nil},
+		{"GET /Marti/api/groups/all", nil},
+		{"PUT /Marti/api/groups/active", nil},
+		{"GET /Marti/api/groups/groupCacheEnabled", nil},
+		{"GET /Marti/api/device/profile/connection", nil},
+		{"GET /files/api/config", nil},
+		{"GET /Marti/files/api/config", nil},
+
+		{"GET /Marti/sync/missionquery", files},
+		{"POST /Marti/sync/missionupload", files},
+		{"POST /Marti/sync/upload", files},
+		{"GET /Marti/sync/content", files},
+		{"GET /Marti/sync/search", files},
+		{"GET /Marti/sync/{hash}/metadata", files},
+		{"PUT /Marti/api/sync/metadata/{hash}/{what}", files},
+		{"DELETE /Marti/sync/delete", nil},
+
+		{mission.Prefix, objects},
+		{mission.Prefix + "/", objects},
+		{"GET /Marti/api/cot/xml/{uid}", positions},
+		{"GET /Marti/api/cot/xml/{uid}/all", positions},
+		{"GET /Marti/api/cot/sa", positions},
+		{"/Marti/ExportMissionKML", positions},
+		{"GET /Marti/TracksKML", positions},
+		{"POST /Marti/TracksKML", positions},
+	}
+}
+
+func (s *Server) routes() *http.ServeMux {
+	mux, handlers := http.NewServeMux(), s.handlers()
+	for _, route := range Routes() {
+		mux.HandleFunc(route.Pattern, s.served(route.guard(handlers[route.Pattern])))
+	}
+	return mux
+}
+
+func (s *Server) handlers() map[string]deskHandler {
+	all := map[string]deskHandler{
+		"GET /Marti/api/version":                   s.version,
+		"GET /Marti/api/version/config":            s.versionConfig,
+		"GET /Marti/api/clientEndPoints":           s.clientEndPoints,
+		"GET /Marti/api/contacts/all":              s.contacts,
+		"GET /Marti/api/groups/all":                s.listChannels,
+		"PUT /Marti/api/groups/active":             s.setChannels,
+		"GET /Marti/api/groups/groupCacheEnabled":  s.groupCache,
+		"GET /Marti/api/device/profile/connection": noContent,
+	}
+	for pattern, call := range depot.Calls() {
+		all[pattern] = func(w http.ResponseWriter, r *http.Request, d *desk) error { return call(d.depot(), w, r) }
+	}
+	return all
+}
+
+// guard checks the policy before the first byte of a body is read.
+func (route Route) guard(next deskHandler) deskHandler {
+	return func(w http.ResponseWriter, r *http.Request, d *desk) error {
+		user := host{d: d}
+		for _, option := range route.Needs {
+			if err := user.Permit(option); err != nil {
+				if r.Method == http.MethodPost { // clients do not show why an upload failed
+					user.Tell("Not sent: " + err.Error() + ".")
+				}
+				return err
+			}
+		}
+		return next(w, r, d)
+	}
+}
+
+func (h host) Permit(option string) error {
+	if user, ok := h.d.user.(Restricted); ok {
+		return user.Permit(option)
+	}
+	return nil
+}
