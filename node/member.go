@@ -132,7 +132,11 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.fleet.Run(ctx, notes) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error {
-		return doors.serve(ctx, n.server(doors), func() { ready(n.ready(m, doors)) }, n.reach.Ready()...)
+		server := n.server(doors)
+		if n.onServe != nil {
+			n.onServe(server)
+		}
+		return doors.serve(ctx, server, func() { ready(n.ready(m, doors)) }, n.reach.Ready()...)
 	})
 	return g.Wait()
 }

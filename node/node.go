@@ -60,6 +60,7 @@ type Node struct {
 	cfg     config.Config
 	version string
 	web     http.Handler
+	onServe func(*api.Server) // lets tests read the route table; may be nil
 	log     *slog.Logger
 	around  Around
 	box     fleet.Box

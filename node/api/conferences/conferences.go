@@ -33,11 +33,11 @@ func Routes(d Desk) (t httpd.Table) {
 	t.Handle("POST /v1/conferences", httpd.Active, httpd.Compressed(c.start), httpd.Audio)
 	t.Handle("POST /v1/conferences/{id}/seats", httpd.Active, httpd.Compressed(c.join), httpd.Audio)
 	t.Handle("GET /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(c.news))
-	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.seated(set), httpd.Audio)
+	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.seated(set), httpd.PerItem("audio"))
 	t.Handle("DELETE /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(leave))
 	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.seated(connect), httpd.Audio, httpd.PerItem("video"), httpd.PerItem("tcp-only"))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.seated(post), httpd.Audio)
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.seated(order), httpd.Audio)
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.seated(post), httpd.PerItem("audio"))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.seated(order), httpd.PerItem("audio"))
 	t.Handle("POST /v1/conferences/{id}/seats/{seat}/invitations", httpd.Active, c.seated(c.invite), httpd.Audio)
 	return t
 }

@@ -195,7 +195,7 @@ func (s *Session) Self() chat.Person {
 	return p
 }
 
-// People lists everybody the roster knows.
+// People lists those in the roster whom the user may know of.
 func (s *Session) People(context.Context) ([]chat.Person, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func (s *Session) People(context.Context) ([]chat.Person, error) {
 		return nil, fmt.Errorf("chat: list hosted users: %w", err)
 	}
 	var out []chat.Person
-	for _, u := range epochs.Directory(s.Cfg, s.User) {
+	for _, u := range s.views.listed() {
 		out = append(out, s.views.describe(u.ID, hosted))
 	}
 	slices.SortFunc(out, func(a, b chat.Person) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
