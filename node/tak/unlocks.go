@@ -20,6 +20,7 @@ type Unlocks struct {
 	page   map[identity.UserID]bool
 	tak    map[identity.UserID]int
 	barred map[identity.UserID]bool // the bridge has to wait for a login
+	drops  uint64                   // how often the bridge was the last to need somebody's keys
 }
 
 // NewUnlocks counts for lock, which drops a user's keys.
@@ -63,6 +64,7 @@ func (u *Unlocks) give(user identity.UserID) {
 	}
 	delete(u.tak, user)
 	if !u.page[user] {
+		u.drops++
 		u.lock(user)
 	}
 }
@@ -76,15 +78,26 @@ type countedChat struct {
 }
 
 func (c countedChat) Login(ctx context.Context, name string, password []byte) (api.User, error) {
+	c.unlocks.mu.Lock()
+	drops := c.unlocks.drops
+	c.unlocks.mu.Unlock()
 	u, err := c.Chat.Login(ctx, name, password)
 	if err != nil {
 		return nil, err
 	}
+	user := u.Self().ID
 	c.unlocks.mu.Lock()
-	c.unlocks.page[u.Self().ID] = true
-	delete(c.unlocks.barred, u.Self().ID)
+	raced := c.unlocks.drops != drops
+	first := !c.unlocks.page[user]
+	c.unlocks.page[user] = true
+	delete(c.unlocks.barred, user)
 	c.unlocks.mu.Unlock()
-	return u, nil
+	if raced { // a departing TAK client may have closed the keys before this login counted
+		if u, err = c.Chat.Login(ctx, name, password); err != nil && first {
+			c.Lock(user)
+		}
+	}
+	return u, err
 }
 
 func (c countedChat) Lock(user identity.UserID) {

@@ -1,0 +1,38 @@
+package tak
+
+import (
+	"context"
+	"testing"
+
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/chat"
+	"outrider/node/chat/users"
+)
+
+// hookedChat calls opened where a login has opened the keys.
+type hookedChat struct {
+	api.Chat
+	api.User
+	opened func()
+}
+
+func (c hookedChat) Self() chat.Person { return guest }
+
+func (c hookedChat) Login(context.Context, string, []byte) (api.User, error) {
+	c.opened()
+	return c, nil
+}
+
+func TestLoginSurvivesADepartingClient(t *testing.T) {
+	open := false
+	u := NewUnlocks(func(identity.UserID) { open = false })
+	_, err := u.Chat(hookedChat{opened: func() {
+		open = true
+		_, _ = u.take(guest.ID, func() (*users.Session, error) { return nil, nil })
+		u.give(guest.ID)
+	}}).Login(t.Context(), "", nil)
+	if err != nil || !open {
+		t.Errorf("after the login: keys open %v, error %v", open, err)
+	}
+}
