@@ -42,7 +42,9 @@ func TestAFeedShowsItsTracksToMembersOnly(t *testing.T) {
 	}
 	devices["id-member"].wait("the track", isPlane)
 	devices["id-outsider"].quiet("a track of a group of others", isPlane)
-	barred = "id-member"
+	g.Withholds = func(_, to PersonID, isObject bool) bool { return to == "id-member" && !isObject }
+	_ = show(air, "withheld")
+	g.Withholds, barred = nil, "id-member"
 	_ = show(air, "second")
 	barred = "id-tower"
 	if own, foreign := show(air, "third"), show(other, "fourth"); !errors.Is(own, errNoTracks) || !errors.Is(foreign, errNoGroup) {

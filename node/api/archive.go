@@ -207,7 +207,7 @@ func ServeLogbook(l Logbook) Feature {
 			if err != nil {
 				return err
 			}
-			out, err := l.Next(r.Context(), r.User, q["network"] == "1")
+			out, err := l.Next(r.Context(), r.User, q["network"] == "1" && r.Kind.Has(httpd.Active)) // it lists all users
 			if err == nil {
 				httpd.WriteJSON(w, http.StatusOK, out)
 			}

@@ -122,7 +122,12 @@ func TestCameraIsWatchedOnThePage(t *testing.T) {
 	_, err := alice.CLI(alice.Ctx, scenario.AdminPassword+"\n"+scenario.UserPassword+"\n",
 		"user", "add", visitor.User, "--here", "--guest", "--admin-password-file", "-", "--password-file", "-")
 	rig.Must(t, err)
-	watch(visitor).Shows("#camera-status", "Guests cannot watch")
+	guest := visitor.Phone()
+	guest.Tap(`a[href="#/more"]`, "")
+	guest.Tap("#more-cameras", "not end-to-end encrypted")
+	guest.Shows(".cameras", "Guests cannot watch")
+	rig.Eval[string](guest, `location.hash = '#/mesh'`)
+	guest.Shows(".page.mesh", "Your role does not allow")
 
 	alice.Admin("config", "push", "default", "--video", "off")
 	alice.Until("0 watching", "camera", "list")

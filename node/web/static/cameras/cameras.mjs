@@ -31,7 +31,7 @@ const unsealed = () => h('p', { class: 'cameras-unsealed' }, icon('warn'), t('ca
  */
 async function repeat(el, status, step) {
   while (el.open && el.isConnected) {
-    const words = await step().catch(errorText);
+    const words = await step().catch((e) => (e?.code === 'not_allowed' ? t('cameras.guest') : errorText(e)));
     if (status.textContent !== words) status.textContent = words;
     await new Promise((resolve) => { setTimeout(resolve, LOOK_MS); });
   }
@@ -95,7 +95,6 @@ async function watch({ name, audio, video: codec }) {
       } catch (e) {
         const { code } = /** @type {{code?: string}} */ (e);
         if (code === 'wrong_state' || code === 'not_found') return t('cameras.still');
-        if (code === 'not_allowed') return t('cameras.guest');
         if (code === 'bad_request') return t('cameras.codec');
         throw e;
       }

@@ -49,7 +49,7 @@ export default {
   'error.not_complete': 'The file is not complete yet. The rest arrives automatically at the next contact.',
   'error.not_found': 'This is no longer on the node.',
   'error.gone': 'The content was erased on this node.',
-  'error.not_allowed': 'Your role in this group or room does not allow that.',
+  'error.not_allowed': 'Your role does not allow that.',
   'error.room_state': 'That is not possible in this group or room now.',
   'error.wrong_state': 'This is no longer possible: the message’s status has changed.',
   'error.key_reused': 'The node has another message with this ID. Send it again.',

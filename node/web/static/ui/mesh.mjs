@@ -5,8 +5,9 @@ import * as text from '../lib/text.mjs';
 import { ago, currentLanguage, now, span, t } from '../lib/i18n.mjs';
 import * as model from '../model.mjs';
 import { state } from '../model.mjs';
+import { refreshers } from '../model/refresh.mjs';
 import { carried, history } from './contacts.mjs';
-import { aged, emptyState, shortID } from './parts.mjs';
+import { aged, emptyState, errorText, shortID } from './parts.mjs';
 import { picture, wide } from './picture.mjs';
 import { headBelowMore } from '../screens/more.mjs';
 
@@ -18,11 +19,12 @@ export function meshView() {
   const note = h('div', { hidden: true });
   const el = h('section', { class: 'page mesh' }, headBelowMore(t('mesh.title')), note,
     h('div', { class: 'mesh-top' }, image, h('section', { class: 'mesh-past' }, lately, past)), near, list);
+  let refusal = ''; // guests may not list neighbours
   const paint = () => {
     const nodes = sorted(state.nodes ?? []);
     note.hidden = nodes.length > 0;
     near.hidden = nodes.length === 0;
-    if (!nodes.length) replace(note, state.nodes === null ? h('p', { class: 'empty' }, t('chats.loading')) : emptyState('mesh', t('mesh.empty_title'), t('mesh.empty')));
+    if (!nodes.length) replace(note, state.nodes === null ? h('p', { class: 'empty' }, refusal || t('chats.loading')) : emptyState('mesh', t('mesh.empty_title'), t('mesh.empty')));
     replace(image, picture(state.status?.name ? text.label(state.status.name, 40) : t('mesh.self'), nodes.map(drawn)));
     reconcile(list, nodes, (n) => n.id, (n) => JSON.stringify([n, currentLanguage()]), card);
   };
@@ -39,7 +41,11 @@ export function meshView() {
   wide.addEventListener('change', paint); // the phone was turned
   const ask = () => { model.soon('nodes'); model.soon('contacts'); };
   const timer = setInterval(ask, 10000); // counters have no events
-  ask();
+  refreshers.nodes().catch((e) => {
+    if (e?.status === 403) refusal = errorText(e);
+    paint();
+  });
+  model.soon('contacts');
   paint();
   paintPast();
   return { el, leave: () => { leaves.forEach((f) => f()); clearInterval(timer); wide.removeEventListener('change', paint); } };
