@@ -157,12 +157,13 @@ func (m *Machine) rejudge() {
 	}
 }
 
-// reconsider forgets which control objects have lost, but for those that a failed write
-// would bring back. Neighbours give them again when the sets are compared.
+// reconsider forgets which control objects have lost or expired, but for those that a failed
+// write would bring back, and asks the neighbours for them. Comparisons that brought
+// nothing have backed off by then, at both ends.
 func reconsider(m *Machine) {
 	var gone []uint32
 	for slot, e := range m.idx.all() {
-		if e.state == superseded && !e.is(flagKept) {
+		if (e.state == superseded || e.state == expired && e.kind == uint8(bundle.KindControl)) && !e.is(flagKept) {
 			gone = append(gone, slot)
 		}
 	}
@@ -171,8 +172,22 @@ func reconsider(m *Machine) {
 			gone = slices.DeleteFunc(gone, func(slot uint32) bool { return slot == head.undo.slot })
 		}
 	}
+	var lacking []uint64
 	for _, slot := range gone {
+		if e := &m.idx.entries[slot]; e.seq == 0 || e.state == expired { // else a newer one has replaced it
+			lacking = append(lacking, m.idx.short(e.id))
+		}
 		m.removeEntry(slot)
+	}
+	for _, l := range m.slots {
+		if l == nil || !l.ready || !m.agrees(l) || m.level(l) {
+			continue
+		}
+		clear(l.peer.shun)
+		want := slices.DeleteFunc(slices.Clone(lacking), func(short uint64) bool { return !m.ask(l, short) })
+		for part := range slices.Chunk(want, maxShorts) {
+			m.send(l, wantFrame{Shorts: part})
+		}
 	}
 }
 

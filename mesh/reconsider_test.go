@@ -30,3 +30,28 @@ func TestRefusedControlObjectIsReconsidered(t *testing.T) {
 		t.Errorf("state %s at the next contact", got)
 	}
 }
+
+// By a clock that is ahead a control object is refused, or expires as soon as it is stored.
+func TestReconsideredObjectComesOverTheOpenLink(t *testing.T) {
+	for name, wrong := range map[string]mesh.Judgement{"refused": {Code: mesh.VerdictSuperseded}, "expired": {Code: mesh.VerdictAccept, Left: time.Second}} {
+		for _, id := range []byte{1, 3} { // either end may lead a comparison
+			r := newRig(t)
+			a, b := r.node(2, nil), r.node(id, nil)
+			verdict := wrong
+			b.judge = func([]byte) mesh.Judgement { return verdict }
+			object := control(t, 1, "a prekey", 24*time.Hour)
+			if err := a.submit(object, mesh.SubmitOptions{}); err != nil {
+				t.Fatal(err)
+			}
+			r.connect(a, b, cla.LAN)
+			r.advance(20 * time.Minute)
+			before := b.state(object.ID())
+			verdict = mesh.Judgement{Code: mesh.VerdictAccept, Number: 1}
+			b.step(mesh.Reconsider{})
+			r.advance(5 * time.Second)
+			if got := b.state(object.ID()); before == "held" || got != "held" {
+				t.Errorf("%s at node %d: %s, then %s", name, id, before, got)
+			}
+		}
+	}
+}
