@@ -18,6 +18,8 @@ type Policy struct {
 
 	ReaderUnpinned bool // it names an archive user, but no key
 	ReaderIgnored  bool // an admin without all roles has named one
+
+	AudienceIgnored bool // such an admin has added readers to its default rooms
 }
 
 // checkPolicy looks at what admins decided for users.
@@ -38,6 +40,9 @@ func checkPolicy(_ context.Context, e Env) (out []Finding) {
 		}
 		if p.ReaderIgnored {
 			out = append(out, found("archive-ignored", "group", p.Group))
+		}
+		if p.AudienceIgnored {
+			out = append(out, found("audience-ignored", "group", p.Group))
 		}
 		if past := e.Now().Sub(p.Expires); !p.Expires.IsZero() && past > 0 {
 			out = append(out, found("policy-past-date", "group", p.Group, "version", version, "days", days(past)))

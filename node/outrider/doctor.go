@@ -125,7 +125,7 @@ func folderOf(dir string) doctor.Folder {
 	f.Damaged, f.Repaired = damageOf(g.Damaged), damageOf(g.Repairs)
 	for _, p := range g.Policies {
 		f.Policies = append(f.Policies, doctor.Policy{Group: p.Group, Version: p.Sequence, Seen: p.Seen, Source: p.Source.String(), Expires: p.Expires, Conflict: len(p.Against) > 0,
-			Merged: p.Merged, ReaderUnpinned: !p.Compliance.IsZero() && !p.Pinned(), ReaderIgnored: p.ReaderIgnored})
+			Merged: p.Merged, ReaderUnpinned: !p.Compliance.IsZero() && !p.Pinned(), ReaderIgnored: p.ReaderIgnored, AudienceIgnored: p.AudienceIgnored})
 	}
 	switch {
 	case g.Absent:

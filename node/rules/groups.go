@@ -26,6 +26,7 @@ func (r *Rules) Groups() (out []chat.SecurityGroup) {
 			return disputed
 		})
 		if s.Rest {
+			s.Except = slices.Clone(st.Released)
 			for _, other := range st.Groups {
 				s.Except = append(s.Except, other.Members...)
 				if other.NotBefore.After(s.Issued) {
@@ -37,6 +38,15 @@ func (r *Rules) Groups() (out []chat.SecurityGroup) {
 		out = append(out, s)
 	}
 	return out
+}
+
+var errAudienceRole = &chat.Plain{
+	Text: "only an admin with all roles may let more people read this group's default rooms; outrider admin list shows who may", Is: chat.ErrRole,
+}
+
+// widens tells whether nodes would ignore members or unencrypted rooms of a limited admin's version.
+func widens(c policy.Config, from []policy.Version) bool {
+	return policy.Base(append(slices.Clone(from), policy.Version{Config: c, Limited: true})).AudienceIgnored
 }
 
 // fillRooms enters the default rooms that are asked for.

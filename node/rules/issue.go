@@ -163,6 +163,9 @@ func (d Desk) sign(c policy.Config, from []policy.Version, q api.NewConfig, a ho
 		if err := d.keepReader(&c, q); err != nil {
 			return identity.SignedConfig{}, err
 		}
+		if widens(c, from) {
+			return identity.SignedConfig{}, errAudienceRole
+		}
 	}
 	if len(d.Roster.Admins()) > 1 { // a single admin's versions need no history, and stay short
 		c.Follow(from, a.Key.Public().ID())

@@ -289,7 +289,7 @@ func (f *file) add(k kept) {
 
 // sameState reports whether nothing that anybody sees has changed.
 func sameState(a, b policy.State) bool {
-	return a.Lost == b.Lost && maps.Equal(a.Withdrawn, b.Withdrawn) && reflect.DeepEqual(a.Groups, b.Groups)
+	return a.Lost == b.Lost && slices.Equal(a.Released, b.Released) && maps.Equal(a.Withdrawn, b.Withdrawn) && reflect.DeepEqual(a.Groups, b.Groups)
 }
 
 // versions returns those of a group that count.

@@ -56,6 +56,12 @@ type Group struct {
 	Disputed []identity.UserID
 	// ReaderIgnored: a limited version names another archive user than the one in force.
 	ReaderIgnored bool
+	// AudienceIgnored: a limited version lets more people read a default room than admins
+	// with all roles have. Such members are Disputed.
+	AudienceIgnored bool
+
+	approved []identity.UserID // the members by the versions of admins with all roles
+	guarded  bool              // those versions name default rooms
 }
 
 // A State is what follows from all versions known.
@@ -67,6 +73,9 @@ type State struct {
 	// Lost: a disk has damaged what was known, and it has not come again. Until
 	// then all that a policy can forbid is forbidden, by Unknown.
 	Lost bool
+	// Released are the users whom only limited admins have taken out of a group, by id. They
+	// do not enter the rooms of "default" by that.
+	Released []identity.UserID
 }
 
 // Unknown stands for a group whose policy was lost. No group has that name.
@@ -83,6 +92,9 @@ func Judge(versions []Version) State {
 	}
 	for name, list := range byGroup {
 		g, withdrawn := judgeGroup(list)
+		if name != Default {
+			st.Released = append(st.Released, g.released()...)
+		}
 		if withdrawn > 0 {
 			st.Withdrawn[name] = withdrawn
 		}
@@ -91,17 +103,22 @@ func Judge(versions []Version) State {
 		}
 	}
 	slices.SortFunc(st.Groups, func(a, b Group) int { return cmp.Compare(a.Group, b.Group) })
+	if rest := st.rest(); rest == nil || !rest.guarded {
+		st.Released = nil
+	}
+	slices.SortFunc(st.Released, identity.UserID.Compare)
 	return st
 }
 
-// judgeGroup takes the archive user from the versions of admins with all roles, and the
-// rest from all versions. Nodes keep each admin's newest version, so the former remain.
+// judgeGroup takes the archive user and the audience of rooms from the versions of admins with
+// all roles, and the rest from all versions. Nodes keep each admin's newest version, so the former remain.
 func judgeGroup(list []Version) (g Group, withdrawn uint64) {
 	full, _ := inForce(without(list, func(v Version) bool { return v.Limited }))
 	if !full.Compliance.IsZero() {
 		list = without(list, func(v Version) bool { return v.Limited && v.Withdrawn && v.Sequence >= full.Sequence })
 	}
 	g, withdrawn = inForce(list)
+	g.limitAudience(full)
 	g.ReaderIgnored = g.Limited && !g.Compliance.IsZero() && g.Compliance != full.Compliance
 	g.Compliance, g.ReaderKey = full.Compliance, full.ReaderKey
 	if !g.Compliance.IsZero() && g.NotBefore.Before(full.NotBefore) {
