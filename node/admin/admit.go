@@ -20,6 +20,9 @@ import (
 func (o *Office) finals(a home.Signer, e roster.Enrolment, users, nodes []identity.Certificate) (out []roster.Object, err error) {
 	now := o.Clock.Now()
 	for _, c := range slices.Concat(nodes, users) {
+		if !o.Roster.MayCertify(a.Cert, c) {
+			return nil, May(a, identity.RoleAdmin)
+		}
 		x, err := o.desk.Certify(a, roster.Place{Cert: c, Provisional: true, Guest: e.Delegate.Guest()}, now)
 		if err != nil {
 			return nil, err

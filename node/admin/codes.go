@@ -233,6 +233,9 @@ func (a *Accounts) byLink(ctx context.Context, q api.NewCode) (*code, error) {
 // the admin made for that (UserRequest.Generation).
 func (a *Accounts) nextByLink(j deeplink.Join, user identity.UserID) (*code, error) {
 	known, ok := a.office.Roster.User(user)
+	for _, gone := range a.office.Roster.Gone(user.String()) {
+		known, ok = roster.User{Name: gone.Name, Generation: gone.Generation}, true
+	}
 	switch {
 	case j.Network != a.office.Home.Network().ID:
 		return nil, fmt.Errorf("admin: new code: the link is for another network: %w", chat.ErrInvalid)
@@ -319,6 +322,13 @@ func (a *Accounts) whoIs(name string) (u roster.User, here bool, err error) {
 	if id, err := identity.ParseUserID(name); err == nil {
 		if known, ok := o.Roster.User(id); ok {
 			found = []roster.User{known}
+		}
+	}
+	if len(found) == 0 { // a revoked user comes back under their own name
+		for _, gone := range o.Roster.Gone(name) {
+			if o.Home.Hosts(gone.ID) {
+				found = append(found, roster.User{ID: gone.ID, Name: gone.Name, Generation: gone.Generation})
+			}
 		}
 	}
 	switch {

@@ -169,7 +169,7 @@ func (d *Desk) serve(s home.Signer, due func(roster.Place, time.Time) bool) (don
 		if p.Cert.Class == identity.ClassCompliance && s.Cert.Roles == identity.RoleIssue && !s.Cert.Renews() {
 			continue // no matter for who only invites
 		}
-		if p.Conflict || p.Guest || d.issued[string(p.Cert.Raw())] || !due(p, now) {
+		if p.Conflict || p.Guest || d.issued[string(p.Cert.Raw())] || !due(p, now) || !d.deps.Roster.MayCertify(s.Cert, p.Cert) {
 			continue
 		}
 		o, err := d.Certify(s, p, now)

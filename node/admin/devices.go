@@ -54,6 +54,9 @@ func (d *Devices) RenewDevice(ctx context.Context, user identity.UserID, passwor
 	end := home.DeviceEnd(now, parents.Leaf())
 	due := leaf.NotAfter.Before(now.Add(renewAhead)) || keys.Chain.Provisional() && !parents.Provisional()
 	if !due || !end.After(leaf.NotAfter.Add(time.Hour)) {
+		if _, known := d.Roster.DeviceCertificate(leaf.DeviceID()); !known { // a clock that was ahead has expired it
+			return keys, d.publish(roster.Certificate(append(identity.Chain{leaf}, parents...)))
+		}
 		return keys, nil
 	}
 	cert, err := identity.IssueDevice(d.Roster.Root().ID(), keys.User, keys.Device, identity.Certificate{

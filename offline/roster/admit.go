@@ -145,7 +145,7 @@ func (r *Roster) standsNow(chain identity.Chain) error {
 	case r.state.chainRevoked(chain):
 		return ErrRevoked
 	}
-	return chain.CheckTime(r.clock)
+	return r.inTime(chain)
 }
 
 // OnKnock has f called with the object that tells the network of a neighbour

@@ -153,6 +153,16 @@ func (c *Clock) Trusted() bool {
 	return c.voucher(c.read(c.now())) != VouchedNot
 }
 
+// Corroborated is Trusted by evidence that cannot have come from this very clock, as a date
+// signed on an admin's node can. What cannot be undone, such as expiring messages, needs it.
+func (c *Clock) Corroborated() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	wall, lowest := c.read(now)
+	return c.voucher(wall, lowest) != VouchedNot && later(wall, lowest).Sub(c.proven.on(now)) <= agreement
+}
+
 // VouchedBy returns the best of what vouches for Now as it stands: for the
 // local clock, or, where that is behind, for the floor. An old time that an
 // admin signed is only a bound.

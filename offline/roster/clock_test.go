@@ -425,3 +425,19 @@ func TestACertificateFromAFastClockCounts(t *testing.T) {
 		}
 	}
 }
+
+// A node that joins later has heard no admin sign the date of such a renewal.
+func TestARenewalFromAFastClockCounts(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	_, board := n.appoint("bo", identity.RoleAdmin)
+	first := n.node(seeded("renewed"), nil)
+	next := first[0]
+	next.NotBefore, next.NotAfter = nextYear, nextYear.Add(day)
+	next = n.issue(seeded("bo board"), next)
+	b := n.timed(today)
+	b.c.Vouch()
+	n.accept(b.Roster, alone(board), Renewal(next, board, first[:1]))
+	if _, err := b.AdmitNode(next.NodeID(), identity.Chain{next, board}.Marshal()); err != nil || b.c.Highest().After(today) {
+		t.Errorf("%v; dates up to %v count as signed", err, b.c.Highest())
+	}
+}

@@ -66,7 +66,7 @@ func (r *register) spent(d identity.Certificate) bool {
 
 func (r *register) redeemedUsers(d identity.Certificate) (out []identity.Certificate) {
 	for _, o := range r.state.users[identity.UserID(d.Subject)] {
-		if o.chain.Provisional() && o.cert.Issuer == d.Key.ID() && r.usable(o.chain) && !r.state.ticketClosed(o.chain) {
+		if o.chain.Provisional() && o.cert.Issuer == d.Key.ID() && r.counts(o) && !r.state.ticketClosed(o.chain) {
 			out = append(out, o.cert)
 		}
 	}

@@ -322,6 +322,9 @@ func (r *Roster) admissible(o *object) error {
 		}
 		return ErrRevoked
 	}
+	if r.state.usurps(o) || r.state.contests(o) {
+		return fmt.Errorf("new keys by an admin who may only invite: %w", ErrSuperseded)
+	}
 	if err := r.checkTime(o); err != nil {
 		return err
 	}
@@ -353,7 +356,7 @@ func (r *Roster) admissible(o *object) error {
 // ended, they may have been renewed before they signed, and the renewal may be on its
 // way: what is refused now is never asked for again.
 func (r *Roster) checkTime(o *object) error {
-	err := o.chain.CheckTime(r.clock)
+	err := r.inTime(o.chain)
 	switch ended := errors.Is(err, identity.ErrExpired); {
 	case ended && o.outlasts():
 		return nil

@@ -116,6 +116,19 @@ func (r *Roster) proofOf(c identity.Certificate, carried []identity.Chain) (proo
 	return proof, nil
 }
 
+// inTime judges the dates of a chain. What a node publishes by itself to extend an
+// admission counts as begun: by a fast clock it has replaced the certificate before it, and
+// it admits nobody new.
+func (r *register) inTime(chain identity.Chain) error {
+	for i, c := range chain {
+		extends := c.Class == identity.ClassAdmin && c.Generation >= SignedAhead || chain[i+1:].Leaf().Renews()
+		if err := c.CheckTime(r.clock); err != nil && !(extends && errors.Is(err, identity.ErrNotYetValid)) {
+			return err
+		}
+	}
+	return nil
+}
+
 // A Place is what somebody has in the network: a user, a node or a reader of
 // the archive whom an admin has admitted and nobody has revoked. It is there
 // whether its certificate still counts or not.
@@ -205,7 +218,7 @@ func (r *register) redeemedTwice(ticket identity.Certificate) bool {
 // stands reports whether nobody has taken back what an object grants; its time
 // may be over.
 func (s *state) stands(o *object) bool {
-	return !s.chainRevoked(o.chain) && !s.proofRevoked(o) && !s.ticketClosed(o.chain)
+	return !s.chainRevoked(o.chain) && !s.proofRevoked(o) && !s.ticketClosed(o.chain) && !s.usurps(o)
 }
 
 // pick returns the object that wins among those that pass.

@@ -180,7 +180,7 @@ func (r *register) Revoked(user identity.UserID) bool {
 	defer r.mu.RUnlock()
 	certs := r.state.users[user]
 	for _, o := range certs {
-		if !r.state.chainRevoked(o.chain) && !r.state.outdated(o) && !r.state.lost(o) {
+		if !r.state.chainRevoked(o.chain) && !r.state.outdated(o) && !r.state.lost(o) && !r.state.usurps(o) {
 			return false
 		}
 	}

@@ -194,7 +194,7 @@ func (s *state) closeUser(uid identity.UserID) {
 
 func (s *state) finalGeneration(uid identity.UserID) (generation uint32, ok bool) {
 	for _, o := range s.users[uid] {
-		if !o.chain.Provisional() && !s.void(o.chain) {
+		if !o.chain.Provisional() && !s.void(o.chain) && !s.usurps(o) {
 			generation, ok = max(generation, o.cert.Generation), true
 		}
 	}

@@ -256,17 +256,19 @@ func (s *state) newest(id identity.UserID, pass func(*object) bool) (out []*obje
 // words of two admins stand side by side, so the later has not replaced it.
 func (s *state) outdated(o *object) bool {
 	return !o.chain.Provisional() && slices.ContainsFunc(s.users[o.cert.UserID()], func(x *object) bool {
-		return x.cert.Generation > o.cert.Generation && len(x.chain) == 2 && len(x.proof) == 0 && !s.void(x.chain)
+		return x.cert.Generation > o.cert.Generation && len(x.chain) == 2 && len(x.proof) == 0 && !s.void(x.chain) && !s.usurps(x)
 	})
 }
 
 // counts reports whether an object stands and its time has not ended. The lock
 // is held.
-func (r *register) counts(o *object) bool { return r.usable(o.chain) && !r.state.proofRevoked(o) }
+func (r *register) counts(o *object) bool {
+	return r.usable(o.chain) && !r.state.proofRevoked(o) && !r.state.usurps(o)
+}
 
 // usable reports whether a chain counts now. The lock is held.
 func (r *register) usable(c identity.Chain) bool {
-	return c != nil && !r.state.chainRevoked(c) && c.CheckTime(r.clock) == nil
+	return c != nil && !r.state.chainRevoked(c) && r.inTime(c) == nil
 }
 
 // name returns what the user's devices, or failing them an admin, say the
