@@ -67,7 +67,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.bus = cascade.New(cascade.Config{Self: n.home.ID(), Lanes: lanes, Dial: func() { n.reach.Call() }, Lost: func() { n.reach.Hurry() }, Log: n.log})
 	n.agent = mesh.NewShell(mesh.ShellConfig{
 		Self: n.home.ID(), Store: held, Judge: judge{n.roster}, Salt: newest.ReconcileSalt(), Generation: uint64(newest.Generation),
-		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: n.clock, TimeOff: n.clock.TimeOff, WallCertain: n.clock.Trusted,
+		Opsec: n.root.Preset() == identity.PresetOpsec, Limits: limits(n.cfg, n.root.Preset()), Log: n.log, Clock: strictClock{n.clock}, TimeOff: n.clock.TimeOff, WallCertain: n.clock.Trusted,
 		Want: func(id identity.NodeID) bool { return n.reach.Want(id) }, Live: n.bus,
 	})
 	n.control.Use(n.agent)

@@ -37,6 +37,11 @@ func (c chatClock) Source() chat.ClockSource {
 	return chat.ClockUnsynced
 }
 
+// strictClock is trusted only when it is corroborated. The agent expires control objects by it.
+type strictClock struct{ *clocks.Clock }
+
+func (c strictClock) Trusted() bool { return c.Corroborated() }
+
 // watchClock does what has waited for a trusted clock, as soon as there is one: the
 // time switched off is counted, and what the clock let in is judged again.
 func (n *member) watchClock(ctx context.Context) error {
@@ -47,14 +52,17 @@ func (n *member) watchClock(ctx context.Context) error {
 	if behind {
 		n.clockSettled()
 	}
-	if off, some := n.clock.Uncounted(); some {
-		n.countOff(ctx, off)
-	}
 	ran, stepped := n.clock.Ran()
 	if err := n.rules.Confirm(n.clock.Now(), ran, stepped); err != nil {
 		return err
 	}
-	return n.judgeJoin(ran, stepped)
+	if err := n.judgeJoin(ran, stepped); err != nil || !n.clock.AwaitCorroborated(ctx, n.roster.Changed) {
+		return err
+	}
+	if off, some := n.clock.Uncounted(); some {
+		n.countOff(ctx, off)
+	}
+	return nil
 }
 
 // countOff makes what was here before this run older by the time switched off.

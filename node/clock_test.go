@@ -102,15 +102,37 @@ func TestOneFastClockMovesNoOther(t *testing.T) {
 		t.Errorf("Bob's clock: %+v, %v", h.Clock, err)
 	}
 	c.admin.awaitWarning("clock_behind", true)
+	c.admin.awaitLink(c.bob.home.ID(), true) // which brings keys that seem expired
 	wantError(t, c.admin.do("POST", "/v1/clock/confirm", wire.ClockConfirmation{Now: time.Now().Add(24 * time.Hour)}, new(any)), nil, "409")
 	c.admin.confirmClock(0)
-	c.admin.awaitLink(c.bob.home.ID(), true)
+	c.talk("after the confirmation")
+	if got := c.admin.texts(); !slices.Contains(got, "on the first day") {
+		t.Errorf("the admin's own date has expired messages: %q", got)
+	}
 
 	c.bob.confirmClock(0)
 	c.restart(byBattery(0), byBattery(0))
 	c.admin.mustPost("/v1/network/renew", wire.AdminCall{AdminPassword: adminPassword})
 	c.bob.awaitWarning("clock_disputed", false)
-	c.admin.awaitLink(c.bob.home.ID(), true)
+	c.talk("after a restart")
+	down(t, c.admin, c.bob)
+}
+
+// Both nodes have believed a wrong date, and have expired every device and prekey by it.
+func TestAWronglyConfirmedDateIsTakenBack(t *testing.T) {
+	t.Parallel()
+	c := newCouple(t)
+	for _, ahead := range []time.Duration{2 * twoYears, 0} {
+		c.restart(byBattery(ahead), byBattery(ahead))
+		for _, r := range []*running{c.admin, c.bob} {
+			r.confirmClock(ahead)
+			if ahead > 0 {
+				r.awaitWarning("age_uncertain", false)
+			}
+		}
+		c.admin.awaitLink(c.bob.home.ID(), true)
+	}
+	c.talk("by the right date")
 	down(t, c.admin, c.bob)
 }
 

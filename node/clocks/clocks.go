@@ -3,7 +3,7 @@
 //
 // Invariants:
 //
-//   - Downtime counts once the clock is trusted, and only from a date that a trusted clock
+//   - Downtime counts once the clock is corroborated, and only from a date that a trusted clock
 //     has written. Otherwise a clock that read 1970 would expire all messages when it is
 //     set. Cost: some bundles live longer.
 //   - A join with an untrusted clock is checked again when the clock is right. A late one
@@ -81,7 +81,7 @@ func (c *Clock) TimeOff(saved time.Time) (off time.Duration, certain bool) {
 	c.confirm()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Suspect() || !c.Trusted() {
+	if c.Suspect() || !c.Corroborated() {
 		c.saved = saved
 		return 0, false
 	}
@@ -92,12 +92,21 @@ func (c *Clock) TimeOff(saved time.Time) (off time.Duration, certain bool) {
 // Await returns true once the clock can be trusted, and false when ctx has ended.
 // changed is closed when an admin may have signed a time.
 func (c *Clock) Await(ctx context.Context, changed func() <-chan struct{}) bool {
+	return c.await(ctx, changed, c.Trusted)
+}
+
+// AwaitCorroborated is Await until the clock is corroborated too.
+func (c *Clock) AwaitCorroborated(ctx context.Context, changed func() <-chan struct{}) bool {
+	return c.await(ctx, changed, c.Corroborated)
+}
+
+func (c *Clock) await(ctx context.Context, changed func() <-chan struct{}, good func() bool) bool {
 	tick := time.NewTicker(c.look)
 	defer tick.Stop()
 	for {
 		news := changed()
 		c.confirm()
-		if c.Trusted() && !c.Suspect() {
+		if good() && !c.Suspect() {
 			return true
 		}
 		select {
