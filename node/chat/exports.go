@@ -187,6 +187,7 @@ const (
 	MinLiveEvery      = chat.MinLiveEvery
 	MinTTL            = chat.MinTTL
 	RefusedReader     = chat.RefusedReader
+	RefusedRemoval    = chat.RefusedRemoval
 	RefusedOldKey     = chat.RefusedOldKey
 	RefusedSecret     = chat.RefusedSecret
 	RefusedUnarchived = chat.RefusedUnarchived

@@ -48,6 +48,12 @@ func Of(s envelope.SignedOp) envelope.ConversationID {
 	return s.Conversation
 }
 
+// ChangeOf returns what an operation says. Nothing of it is verified.
+func ChangeOf(s envelope.SignedOp) (Change, error) {
+	c, _, err := parseBody(s.Kind, s.Body)
+	return c, err
+}
+
 // Add takes an encoded envelope.SignedOp. One that it has already changes nothing.
 // One whose parents are not all here waits for them: see Missing.
 //

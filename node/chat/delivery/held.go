@@ -42,17 +42,20 @@ type HeldReceipt struct {
 
 	Size     uint64 `cbor:"10,keyasint,omitempty"` // these two as in chat.Parcel
 	Personal bool   `cbor:"11,keyasint,omitempty"`
+
+	Unverified bool `cbor:"12,keyasint,omitempty"` // never told: the other members would take it for a witness
 }
 
 var typesOf = map[envelope.Type]chat.Type{content.TypeFile: chat.TypeFile, content.TypeLocation: chat.TypeLocation, content.TypeItem: chat.TypeItem, content.TypeSaved: chat.TypeSaved}
 
 // holdBack notes the receipt of a message that is withheld, and reports
 // whether it is.
-func (hs *heldReceipts) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened) bool {
+func (hs *heldReceipts) holdBack(t *history.Tx, ev chat.Arrived, m *envelope.Opened, unverified bool) bool {
 	p := parcelIn(m)
 	h := HeldReceipt{
 		Bundle: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index, From: m.User, Type: typesOf[m.Inner.Type], Sole: m.ReaderPurges,
 		Barred: hs.rules.rule(m.User, p) != "", Ends: hs.Elapsed() + int64(hs.Cfg.MaxTTL.Seconds()), Size: p.Size, Personal: p.Personal,
+		Unverified: unverified,
 	}
 	if !hs.rules.holds(h) || hs.heldCount() >= MaxHeld {
 		return false

@@ -40,6 +40,8 @@ type Opening struct {
 
 	lateOf      identity.UserID   // whose ended key the current bundle has, if a user would miss it
 	keyless     identity.DeviceID // for want of whose key it waits
+	preview     rooms.Preview     // of the current bundle, if it is news of a room that is held back
+	unverified  bool              // it is opened only because the user asks for it
 	unopened    int
 	heldChanged bool
 }
@@ -79,8 +81,9 @@ type inbox struct {
 	marks     *talk.Marks
 	items     *items.Shelf
 
-	pending  map[bundle.ID]chat.Arrived    // arrived, cannot be opened yet
-	heldBack map[bundle.ID]identity.UserID // those of them that wait because of their sender's key
+	pending   map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
+	heldBack  map[bundle.ID]heldBack     // those of them that wait because of their sender's key
+	releasing bool                       // the user has asked for the batch that is being opened
 	// stepWaits: among them is a step that needs another epoch, or this device's share of one.
 	stepWaits, epochCame bool
 }
@@ -179,7 +182,7 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	judge.Bundle, judge.Start = ev.ID, b.Header.Kind == bundle.KindEpoch
 	waiting := len(o.later)
 	defer func() {
-		judge.Bundle = bundle.ID{}
+		judge.Bundle, judge.Believed, o.unverified = bundle.ID{}, false, false
 		ib.noteUnopened(o, ev, len(o.later) > waiting)
 	}()
 	switch b.Header.Kind {
@@ -317,7 +320,10 @@ func (ib *inbox) began(ctx context.Context, o *Opening, info envelope.EpochInfo)
 	}
 	if !info.Known {
 		ib.rooms.NoteEpoch(o.T, info)
-		ib.replyKeys.Offer(o.T, info.ID, info.Issuer, epochs.OffersForStart)
+		late, err := epochs.CountLate(ib.epochs, info.Issuer)
+		if o.T.Err = errors.Join(o.T.Err, err); !late {
+			ib.replyKeys.Offer(o.T, info.ID, info.Issuer, epochs.OffersForStart)
+		}
 	}
 }
 

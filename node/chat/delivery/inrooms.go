@@ -71,7 +71,7 @@ func (pr *progress) excuse(ctx context.Context, r *history.Record) error {
 	if r.Kind != chat.KindRoom || !r.Out || r.Synced || r.Gone || r.Sealed == nil {
 		return nil
 	}
-	if r.State != chat.StateRecalled && r.State != chat.StateExpired && !r.Unreceipted() && !r.AllGot() && pr.outbox.rooms.Silenced(r.To(), r.SentMS-r.Ahead) {
+	if r.State != chat.StateRecalled && r.State != chat.StateExpired && !r.Unreceipted() && !r.AllGot() && pr.outbox.rooms.Silenced(r.To(), pr.User, r.SentMS-r.Ahead) {
 		return pr.outbox.setState(ctx, r, chat.StateFailed, history.FailRemoved)
 	}
 	still, states := map[identity.UserID]bool{}, r.States()

@@ -77,6 +77,11 @@ func (ib *inbox) takeTally(o *Opening, m *envelope.Opened) error {
 	}
 	o.T.Then(func() { ib.progress.heardIn(m) })
 	ib.rooms.TakeRemoval(o.T, m, tally.Removal)
+	chains := make([]envelope.ChainRanges, len(tally.Ticks))
+	for i, c := range tally.Ticks {
+		chains[i] = c.ChainRanges
+	}
+	rooms.NoteWitness(ib.rooms, o.T, m, chains)
 	o.tallies = append(o.tallies, func() error { return ib.takeTicks(o, m, tally.Ticks) })
 	return nil
 }

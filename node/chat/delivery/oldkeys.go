@@ -12,6 +12,7 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/internal/standing"
+	"outrider/node/chat/rooms"
 )
 
 // holdsBack tells whether a message has to wait because its sender's key has ended. It
@@ -25,18 +26,69 @@ func (ib *inbox) holdsBack(o *Opening, m *envelope.Opened) bool {
 	if st == standing.Stale && !o.lateOf.IsZero() {
 		o.keyless = m.Device
 	}
-	if archive := st != standing.None && ib.epochs.IsArchive(m.Epoch); archive || st != standing.Replaced {
+	if archive := st != standing.None && ib.epochs.IsArchive(m.Epoch); archive || st != standing.Replaced && st != standing.Late {
 		return !st.Opens(archive)
 	}
-	// The old key may be stolen. It adds only what is shown with a warning, and changes nothing that is here.
-	switch t {
-	case content.TypeStart:
+	// The old key may be stolen. By itself it adds only what is shown with a warning, and removals.
+	replaced := st == standing.Replaced
+	switch {
+	case t == content.TypeStart:
 		return false
+	case t == content.TypeRoom:
+		p := rooms.PreviewOf(ib.rooms, m)
+		if o.preview = p; !p.More && len(p.Removes) == 0 {
+			o.lateOf = identity.UserID{} // nobody misses it
+		}
+		ib.epochs.Standing.Believed = replaced && (ib.releasing || !p.More && len(p.Removes) > 0)
+		return !ib.epochs.Standing.Believed
+	case !isVisible(t) || m.User == ib.User:
+		return true
+	case replaced && (ib.releasing || onlyAdds(m)), rooms.Witnessed(ib.rooms, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, m.User):
+		return false
+	}
+	o.unverified = ib.releasing && onlyAdds(m) && ib.holds.heldCount() < MaxHeld
+	return !o.unverified
+}
+
+// onlyAdds tells whether a message changes nothing that is here, and can bear a warning.
+func onlyAdds(m *envelope.Opened) bool {
+	switch m.Inner.Type {
 	case content.TypeText, content.TypeFile, content.TypeLocation:
 		var r history.Record
-		return m.User == ib.User || r.FillContent(m.Inner) == nil && r.Live()
+		return r.FillContent(m.Inner) != nil || !r.Live()
 	}
-	return true
+	return false
+}
+
+// Release opens what is held back of a sender, as far as the standing of the key allows.
+func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, left int) {
+	held := func() (all []chat.Arrived) {
+		for id, h := range ib.heldBack {
+			if ev, waits := ib.pending[id]; waits && h.from == from {
+				all = append(all, ev)
+			}
+		}
+		return all
+	}
+	before := held()
+	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // one may need another
+		for batch := range slices.Chunk(todo, MaxBatch) {
+			if !ib.hist.Closed() {
+				ib.releasing = true
+				ib.openBatch(ctx, batch)
+				ib.releasing = false
+			}
+		}
+	}
+	ib.FollowRooms(ctx)
+	left = len(held())
+	return max(0, len(before)-left), left
+}
+
+// heldBack describes a bundle that waits because its sender's key has ended.
+type heldBack struct {
+	from identity.UserID
+	rooms.Preview
 }
 
 // oldKey tells whether the key of a message's sender has ended.
@@ -57,11 +109,11 @@ func (ib *inbox) noteUnknown(o *Opening, err error) {
 
 // noteHeld keeps count of what is held back, after each attempt to open a bundle.
 func (ib *inbox) noteHeld(o *Opening, ev chat.Arrived, waits bool) {
-	from := o.lateOf
-	o.lateOf = identity.UserID{}
-	_, was := ib.heldBack[ev.ID]
+	from, preview := o.lateOf, o.preview
+	o.lateOf, o.preview = identity.UserID{}, rooms.Preview{}
+	old, was := ib.heldBack[ev.ID]
 	is := waits && !from.IsZero() && ib.rules.apart(from) == "" && (was || len(ib.heldBack) < chat.MaxPending)
-	if is == was {
+	if is == was && (!is || slices.Equal(old.Removes, preview.Removes)) {
 		return
 	}
 	if !o.heldChanged {
@@ -72,7 +124,7 @@ func (ib *inbox) noteHeld(o *Opening, ev chat.Arrived, waits bool) {
 		delete(ib.heldBack, ev.ID)
 		return
 	}
-	ib.heldBack[ev.ID] = from
+	ib.heldBack[ev.ID] = heldBack{from, preview}
 	if in := identity.With(from); from != ib.User && !ib.arch.Archives() && ib.hist.Convs[ib.hist.ConvOf(in)] == nil {
 		_, c := ib.hist.Conv(o.T, in) // where the web app shows the notice
 		c.AtMS, c.At = ib.NowMS(), ib.Cfg.Clock.Elapsed().Milliseconds()
@@ -131,14 +183,24 @@ func (ib *inbox) Unopened() (out []chat.ArchiveGap) {
 	return out
 }
 
-// HeldBack lists by sender what waits because their key has ended.
+// HeldBack lists by sender what waits because their key has ended, and by room the removals among it.
 func (ib *inbox) HeldBack() (out []chat.Refused) {
 	counts := map[identity.UserID]int{}
-	for _, u := range ib.heldBack {
-		counts[u]++
+	removed := map[identity.Conversation][]identity.UserID{}
+	for _, h := range ib.heldBack {
+		if counts[h.from]++; len(h.Removes) > 0 {
+			removed[h.In] = append(removed[h.In], h.Removes...)
+		}
 	}
 	for _, u := range slices.SortedFunc(maps.Keys(counts), identity.UserID.Compare) {
 		out = append(out, chat.Refused{Code: chat.RefusedOldKey, Count: counts[u], From: []chat.Person{ib.rules.people.Person(u)}})
+	}
+	for _, in := range slices.SortedFunc(maps.Keys(removed), identity.Conversation.Compare) {
+		r := chat.Refused{Code: chat.RefusedRemoval, In: in, Title: ib.rooms.Name(in)}
+		for _, u := range slices.Compact(slices.SortedFunc(slices.Values(removed[in]), identity.UserID.Compare)) {
+			r.Count, r.From = r.Count+1, append(r.From, ib.rules.people.Person(u))
+		}
+		out = append(out, r)
 	}
 	return out
 }

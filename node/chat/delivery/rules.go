@@ -89,7 +89,7 @@ func (ru *Rules) barred(m *envelope.Opened) bool {
 // holds tells whether what a held receipt is for is withheld now.
 func (ru *Rules) holds(h HeldReceipt) bool {
 	p := chat.Parcel{Type: h.Type, Size: h.Size, Personal: h.Personal}
-	return ru.rule(ru.User, p) != "" || h.Barred && ru.rule(h.From, p) != ""
+	return h.Unverified || ru.rule(ru.User, p) != "" || h.Barred && ru.rule(h.From, p) != ""
 }
 
 // WithheldReason is told to a user whose message it is.

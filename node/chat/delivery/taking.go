@@ -67,10 +67,10 @@ func (ib *inbox) take(ctx context.Context, o *Opening, ev chat.Arrived, b bundle
 	}
 	o.msgs = append(o.msgs, m)
 	ib.epochs.NoteHome(o.T, m.Device, ev.From)
-	if visible {
+	if visible && !o.unverified {
 		ib.replyKeys.Offer(o.T, m.Epoch, m.Device, epochs.OffersForMessage)
 	}
-	held := visible && ib.holds.holdBack(o.T, ev, m)
+	held := visible && ib.holds.holdBack(o.T, ev, m, o.unverified)
 	if m.ReaderPurges {
 		ib.owePurge(o, ev, b, bundle.PurgeKey(m.PurgeKey))
 		if !held {
@@ -221,7 +221,7 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 	if err := ib.files.changes.Admit(r, m.Epoch); err != nil {
 		return err
 	}
-	r.Late, r.OldKey = late && !r.Out, ib.oldKey(m)
+	r.Late, r.OldKey, r.Unverified = late && !r.Out, ib.oldKey(m), o.unverified
 	ib.rules.shorten(r, m.User)
 	if ib.recalledBefore(m) || ib.marks.Deleted(r.To(), r.Name()) {
 		return nil
@@ -370,6 +370,7 @@ func (ib *inbox) takeReceipt(o *Opening, m *envelope.Opened) error {
 	if m.User != ib.User && ib.epochs.Ring.Ahead(rec.Chains) {
 		o.T.Finally(func(ctx context.Context) { ib.copies.wentBack(ctx, false) })
 	}
+	rooms.NoteWitness(ib.rooms, o.T, m, rec.Chains)
 	o.deferred = append(o.deferred, func() error { return ib.takeChains(o, m, rec) })
 	return nil
 }

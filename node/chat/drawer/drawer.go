@@ -173,7 +173,7 @@ func (d *Drawers) view(in identity.Conversation, h held) chat.Drawer {
 		if moved, ok := h.body(places, r.Item.Key); ok {
 			b.Folder, b.Name = moved.Folder, moved.Name
 		}
-		if r.Item.Lasting.Repeats == 0 {
+		if r.Item.Lasting.Repeats == 0 || r.Item.Copy {
 			b.By = d.author(r)
 		}
 		e := chat.Entry{

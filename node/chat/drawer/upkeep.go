@@ -7,6 +7,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/items"
 	"outrider/node/chat/rooms"
 )
 
@@ -68,13 +69,19 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h held, bu
 			return err
 		}
 	}
-	if d.May(in) != nil {
+	if d.rows.May(in) != nil {
 		return nil
 	}
 	others, added := d.people.Others(in), rooms.Added(d.rooms, in)
 	others = slices.DeleteFunc(others, func(u identity.UserID) bool { return !d.epochs.Reachable(identity.With(u)) })
+	keeps, keys := rooms.Keeps(d.rooms, in, d.User), d.newKeys(others)
 	for _, r := range stay {
-		if *budget == 0 || !d.isOwed(r, others, added) {
+		plan, lacking := d.shelf.Repeat(r), d.owedToKeys(r, others, keys)
+		owed := len(lacking) > 0 || d.isOwed(r, others, added)
+		if !keeps {
+			plan, owed = plan.For(lacking), len(lacking) > 0 && items.Copied(r)
+		}
+		if *budget == 0 || !owed || r.Item.Copy {
 			continue
 		}
 		if r.File != nil && !d.rows.File(r).Complete {
@@ -82,7 +89,7 @@ func (d *Drawers) tend(ctx context.Context, in identity.Conversation, h held, bu
 			continue
 		}
 		*budget--
-		if err := d.rows.Send(ctx, in, d.shelf.Repeat(r), r.File); err != nil {
+		if err := d.rows.Send(ctx, in, plan, r.File); err != nil {
 			return err
 		}
 	}

@@ -458,7 +458,7 @@ func (ep *Epochs) LookupSigner(id identity.DeviceID) (envelope.Device, bool) {
 		return d, true
 	}
 	st, chain := ep.Standing.Of(id)
-	if st == standing.None || ep.Standing.Start && !st.Opens(ep.arch.Archives()) {
+	if st == standing.None || ep.Standing.Start && !st.Opens(ep.arch.Archives()) && (st != standing.Late || ep.lateStarts(id) >= maxLateStarts) {
 		return envelope.Device{}, false
 	}
 	return envelope.Device{User: chain.Leaf().UserID(), Key: chain.Leaf().Key}, true

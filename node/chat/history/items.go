@@ -29,7 +29,10 @@ type ItemRecord struct {
 
 	// Only of saved items.
 	Lasting content.Lasting `cbor:"21,keyasint,omitzero"`
-	Met     [][4]byte       `cbor:"22,keyasint,omitempty"` // the others in its room when the row was made
+	Met     [][4]byte       `cbor:"22,keyasint,omitempty"` // the others in its room when the row was made, and the keys of those who have new ones
+	// Copy: a member who may not change saved files has sent it for this user's new key. It
+	// loses against any other version, and is not passed on.
+	Copy bool `cbor:"23,keyasint,omitempty"`
 }
 
 // Left is what stays when the content is shredded.

@@ -69,7 +69,8 @@ type Record struct {
 	Talk Talk `cbor:"60,keyasint,omitzero"`
 	Loud bool `cbor:"61,keyasint,omitempty"` // it came unread and is never muted
 
-	OldKey bool `cbor:"83,keyasint,omitempty"` // its sender's key had ended when it was opened
+	OldKey     bool `cbor:"83,keyasint,omitempty"` // its sender's key had ended when it was opened
+	Unverified bool `cbor:"90,keyasint,omitempty"` // it was held back for that, and the user asked for it
 
 	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
 

@@ -29,7 +29,7 @@ type Talk struct {
 	// About is what a remark is about, or what a text repeats or corrects.
 	About *content.MessageName `cbor:"8,keyasint,omitempty"`
 	Turn  uint32               `cbor:"9,keyasint,omitempty"`
-	For   []identity.UserID    `cbor:"10,keyasint,omitempty"` // an edit in a room: who got the message
+	For   []identity.UserID    `cbor:"10,keyasint,omitempty"` // an edit in a room: who got the message; a saved copy: who lacks it
 	Old   []identity.UserID    `cbor:"11,keyasint,omitempty"` // readers who did not understand a remark when it was sealed
 	On    bool                 `cbor:"12,keyasint,omitempty"` // a mark in the archive's queue
 }
@@ -86,7 +86,7 @@ func (t Talk) Left() Talk { return Talk{Ask: t.Ask, Acks: t.Acks, About: t.About
 
 // Narrow takes from the readers of a new message those whom it is not for.
 func (r *Record) Narrow() {
-	if r.Type == chat.TypeEdit {
+	if r.Type == chat.TypeEdit || r.Type == chat.TypeSaved && r.Talk.For != nil {
 		r.Devices = slices.DeleteFunc(r.Devices, func(d DeviceRecord) bool { return !slices.Contains(r.Talk.For, d.User) })
 		r.Talk.For = nil
 	}

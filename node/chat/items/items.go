@@ -63,6 +63,12 @@ func (sh *Shelf) author(r *history.Record) identity.UserID {
 // compare orders the versions of an item. At the same version a deletion wins: nobody
 // makes an item stay by giving it the highest.
 func compare(a, b *history.Record) int {
+	if a.Item.Copy != b.Item.Copy {
+		if a.Item.Copy {
+			return -1
+		}
+		return 1
+	}
 	void := func(r *history.Record) int { return 1 - min(len(r.Item.Body), 1) }
 	return cmp.Or(cmp.Compare(a.Version(), b.Version()), void(a)-void(b), cmp.Compare(a.Item.Lasting.Age, b.Item.Lasting.Age), cmp.Compare(a.SentMS, b.SentMS),
 		bytes.Compare(a.From[:], b.From[:]), bytes.Compare(a.Item.Body, b.Item.Body))
@@ -198,7 +204,8 @@ func (sh *Shelf) Settle(ctx context.Context, r *history.Record) {
 type Plan struct {
 	Same  *history.Record // it says nothing that this row does not: nothing is sent
 	TTL   time.Duration
-	after uint64 // the version that it has to pass
+	only  []identity.UserID // the recipients, if not all
+	after uint64            // the version that it has to pass
 	item  history.ItemRecord
 }
 
@@ -237,7 +244,7 @@ func (sh *Shelf) Fill(r *history.Record, p Plan) {
 	}
 	r.Type, r.Item = chat.TypeItem, &p.item
 	if content.IsSavedSpace(p.item.Space) {
-		r.Type = chat.TypeSaved
+		r.Type, r.Talk.For = chat.TypeSaved, p.only
 		sh.meet(r)
 	}
 	sh.use(r, 1)

@@ -6,7 +6,6 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/chat/rooms"
 )
 
 // An account is an author's items, or saved ones: a full drawer keeps nothing off the map.
@@ -58,7 +57,7 @@ func (sh *Shelf) fits(by account, more usage, times int, patience int64) bool {
 // unopened. Its author may have twice the limits: not all deletions are here yet. A saved
 // one waits too while its author is not known to keep the drawer.
 func (sh *Shelf) Admit(r *history.Record) bool {
-	if r.Saved() && !rooms.Keeps(sh.rooms, r.To(), sh.author(r)) || !sh.fits(sh.account(r), usage{}.plus(r, 1), 2, 60) {
+	if r.Saved() && !sh.admitSaved(r) || !sh.fits(sh.account(r), usage{}.plus(r, 1), 2, 60) {
 		return false
 	}
 	sh.use(r, 1)

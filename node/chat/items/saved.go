@@ -40,12 +40,15 @@ func (sh *Shelf) Repeat(of *history.Record) Plan {
 	return p
 }
 
-// meet notes who is in a room when a saved version comes.
+// meet notes who is in a conversation when a saved version comes.
 func (sh *Shelf) meet(r *history.Record) {
 	sh.calm = false
-	if r.Kind == chat.KindRoom {
-		for _, u := range sh.people.Others(r.To()) {
+	for _, u := range sh.people.Others(r.To()) {
+		if r.Kind == chat.KindRoom {
 			r.Item.Met = append(r.Item.Met, history.Short(u))
+		}
+		if key, is := sh.NewKey(u); is && !(r.OldKey && u == r.By()) {
+			r.Item.Met = append(r.Item.Met, key)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (rc *Receipts) Confirm(t *history.Tx, n Note) {
 // ConfirmRow is Confirm for what happens later: the message was read, or its file is complete.
 // That a message burns is told whatever the policy: its author must not give it again.
 func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Record) {
-	if envelope.IsLive(r.Sealed.Index) {
+	if envelope.IsLive(r.Sealed.Index) || r.Unverified {
 		return
 	}
 	n := Note{Kind: kind, At: envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}, Prec: r.Prec}

@@ -78,7 +78,7 @@ func (rs *Rooms) guestOver(g guest) bool {
 func (rs *Rooms) longest() int64 { return int64(rs.Cfg.MaxTTL / time.Second) }
 
 // Admit judges a message by its room, if it has one. late is true of one whose author
-// may write there no more, and dates it before that.
+// may write there no more, and dates it before that or has a witness.
 func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) {
 	c := rs.epochs.OfEpoch(m.Epoch)
 	if c.Kind != chat.KindRoom || m.Inner.Type == content.TypeRoom {
@@ -95,7 +95,8 @@ func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) 
 	if visible && !rs.inside(r) && r.now.Role(m.User) != room.Outside {
 		rs.remind(r, m)
 	}
-	// The inbox passes on a revoked user's message only if it came before the revocation.
+	// The inbox passes on a revoked user's message only if it came before the revocation, here or at
+	// a witness, or if the user asks for it.
 	if r.now.MayWrite(m.User) || r.now.CouldWrite(m.User) || !visible && r.now.Role(m.User) != room.Outside {
 		return false, nil
 	}
@@ -103,7 +104,7 @@ func (rs *Rooms) Admit(m *envelope.Opened, visible bool) (late bool, err error) 
 	switch {
 	case end != nil && !visible && m.Inner.Type != content.TypeNeedRekey: // receipts and recalls, for what was said before
 		return false, nil
-	case end != nil && visible && r.wroteInTime(m, end) && rs.Elapsed()-r.learnt(end.Hash) < rs.longest():
+	case end != nil && visible && (r.wroteInTime(m, end) || witnessed(rs, m)) && rs.Elapsed()-r.learnt(end.Hash) < rs.longest():
 		return true, nil
 	case r.Exits[m.User].Ops > 0:
 		rs.remindOutsider(r, m)
@@ -131,14 +132,18 @@ func (r *replica) silenced(u identity.UserID) *room.Step {
 	return nil
 }
 
-// Silenced tells whether this user had lost the right to write in a room at a moment, in ms
-// since 1970. Members who know that show no message of that date.
-func (rs *Rooms) Silenced(c identity.Conversation, at int64) bool {
+// Silenced tells whether a user had lost the right to write in a room at a moment, in ms
+// since 1970. A message of that date is shown only with a witness.
+func (rs *Rooms) Silenced(c identity.Conversation, u identity.UserID, at int64) bool {
+	if d := rs.defaults.of(c); d != nil {
+		end, gone := d.Gone[u]
+		return gone && at > end.Until && !rs.Cfg.Roster.Revoked(u)
+	}
 	r := rs.of(c)
-	if r == nil || r.now.MayWrite(rs.User) {
+	if r == nil || r.now.MayWrite(u) || r.now.CouldWrite(u) {
 		return false
 	}
-	end := r.silenced(rs.User)
+	end := r.silenced(u)
 	return end != nil && uint64(max(at, 0)) > end.Sent
 }
 

@@ -222,7 +222,7 @@ func (ds *defaults) admit(d *defaultRoom, m *envelope.Opened, visible bool) (lat
 	switch {
 	case known && !visible && m.Inner.Type != content.TypeNeedRekey:
 		return false, nil
-	case known && visible && m.Inner.Written() <= uint64(end.Until) && rs.Elapsed()-end.Learnt < rs.longest():
+	case known && visible && (m.Inner.Written() <= uint64(end.Until) || witnessed(rs, m)) && rs.Elapsed()-end.Learnt < rs.longest():
 		return true, nil
 	}
 	return false, ErrBehind

@@ -41,6 +41,8 @@ type Rooms struct {
 	tried    map[identity.UserID]int // operations of this minute in news that has to wait, by sender
 	changed  bool
 
+	witnesses witnesses
+
 	Tell func(chat.Update) // the user's screens
 }
 
@@ -52,11 +54,13 @@ func New(own history.Owner, below epochs.Parts) *Rooms {
 		tried: map[identity.UserID]int{},
 	}
 	rs.defaults.rs, rs.requests.rs = rs, rs
+	rs.witnesses = witnesses{Owner: own, recs: below.Recs, epochs: below.Epochs}
 	below.People.Rooms = rs
 	drop := below.Hist.Drop
 	below.Hist.Drop = func() {
 		drop()
 		clear(rs.kept)
+		clear(rs.witnesses.kept)
 		rs.arriving, rs.defaults.rooms, rs.requests.kept = nil, nil, nil
 	}
 	return rs

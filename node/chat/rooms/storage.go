@@ -55,6 +55,7 @@ const recGuests = "guests"
 func (rs *Rooms) Load(chain identity.Chain) error {
 	rs.chain = chain
 	rs.recs.Read(recGuests, &rs.guests)
+	rs.witnesses.load()
 	values := map[envelope.ConversationID][]value{}
 	for p, err := range rs.Cfg.Store.List(history.BucketChat, rs.hist.Key(history.KindRoom)) {
 		if err != nil {

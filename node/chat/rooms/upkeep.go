@@ -53,6 +53,11 @@ func lastWord(ctx context.Context, rs *Rooms, r *replica) {
 // Minute does what is due by time, and Look.
 func (rs *Rooms) Minute(ctx context.Context) {
 	clear(rs.tried)
+	t := rs.hist.Begin()
+	rs.witnesses.sweep(t)
+	if err := rs.hist.CommitRows(ctx, t); err != nil && !history.Quiet(err) {
+		rs.Cfg.Log.Warn("chat: cannot delete old receipts", "err", err)
+	}
 	rs.Look(ctx)
 	for _, r := range rs.sorted() {
 		if rs.hist.Closed() || ctx.Err() != nil || rs.arch.Archives() {
@@ -74,6 +79,9 @@ func (rs *Rooms) tend(ctx context.Context, r *replica) error {
 	if r.damaged() {
 		wantBack(rs, r)
 		return nil
+	}
+	if err := stayOut(ctx, rs, r); err != nil {
+		return err
 	}
 	if r.now.Deleted && rs.inside(r) {
 		if err := rs.confirm(ctx, r); err != nil {

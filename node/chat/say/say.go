@@ -198,7 +198,7 @@ var sayEN = map[string]say{
 	"reason_store_full":      all("This node has no space for it."),
 	"reason_not_in_room":     all("Before it could be sent, you or all its recipients left the group or room."),
 	"hint_not_in_room":       all("Recall it."),
-	"reason_removed":         all("You had lost the right to write here when you sent it. Members who knew that do not show it."),
+	"reason_removed":         all("You had lost the right to write here. It is shown only if a member got it before learning that."),
 	"hint_removed":           all("Send it to the people directly if it still matters."),
 	"reason_no_room":         all("Too many conversations are open at once."),
 	"reason_weak_keys":       all("It was encrypted with a long-lived key, because no newer one of {name} was known."),

@@ -410,12 +410,13 @@ func TestWordsOfOutsiders(t *testing.T) {
 		if ms := q.messages(q.one("A")); len(ms) != 1 || ms[0].Text != "in time" || ms[0].Reason.Code != "late_author" {
 			t.Errorf("A has %+v", ms)
 		}
-		q.meetFor(30 * time.Minute)
-		q.wantMembers("C", "Convoy:AB")
-		q.wantMembers("D", "none")
 		if f := must(q.one("C").session().Failures(t.Context())); len(f) != 1 || f[0].ID != late.ID || f[0].Reason.Code != "removed" {
 			t.Errorf("C's failures: %q", marked(f))
 		}
+		q.meetFor(30 * time.Minute)
+		q.wantMembers("C", "Convoy:AB")
+		q.wantMembers("D", "none")
+		q.one("C").wantState(late.ID, chat.StateDelivered) // B got it without the removal, and is its witness
 	})
 }
 

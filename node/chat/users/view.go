@@ -149,10 +149,12 @@ func (vw *views) incomingReason(r *history.Record) chat.Reason {
 		return chat.Reason{Code: "burned", Text: "it was erased after reading, as its sender asked", Hint: ""}
 	case r.Clone:
 		return chat.Reason{Code: "cloned", Text: "two different messages have the same sequence number: the sender's device was copied or rolled back", Hint: "ask the sender over another channel, and have the device revoked"}
+	case r.Unverified:
+		return chat.Reason{Code: "unverified", Text: "unverified: it arrived after its key had been revoked or had expired, so somebody else may have sent it", Hint: "confirm it with its sender before you act on it"}
 	case r.OldKey:
 		return chat.Reason{Code: "old_key", Text: "it was sent with a key that is no longer valid", Hint: "confirm it with its sender before you act on it"}
-	case r.Late || r.Talk.Edit != nil && r.Talk.Edit.Late:
-		return chat.Reason{Code: "late_author", Text: "its sender may no longer write here; the message is dated before that change", Hint: "ask a moderator before you act on it"}
+	case r.Late || r.Talk.Edit != nil && r.Talk.Edit.Late || vw.rooms.Silenced(r.To(), r.By(), r.SentMS-r.Ahead):
+		return chat.Reason{Code: "late_author", Text: "its sender may no longer write here", Hint: "ask a moderator before you act on it"}
 	case r.File != nil && r.File.Bad:
 		return chat.Reason{Code: "file_bad", Text: "the file is not what its sender announced", Hint: "ask for it again"}
 	case r.File != nil && !r.File.Done:
@@ -178,7 +180,7 @@ func failReason(code, name string) chat.Reason {
 	case history.FailOutside:
 		return chat.Reason{Code: code, Text: "before it could go, you or all whom it was for have left " + name, Hint: "recall it"}
 	case history.FailRemoved:
-		return chat.Reason{Code: code, Text: "you had lost the right to write in " + name + " when you sent it; members who knew that do not show it", Hint: "send it to the people directly if it still matters"}
+		return chat.Reason{Code: code, Text: "you had lost the right to write in " + name + " when you sent it; it is shown only if a member received it before learning of that", Hint: "send it to the people directly if it still matters"}
 	case history.FailNoRoom:
 		return chat.Reason{Code: code, Text: "too many conversations are open at once", Hint: "retry tomorrow, or recall what is no longer needed"}
 	}

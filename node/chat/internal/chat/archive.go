@@ -46,6 +46,10 @@ type Refused struct {
 	// Proofs are what their devices signed, for envelope.CheckWrongSecret
 	// (RefusedSecret only).
 	Proofs [][]byte
+
+	// The room of a RefusedRemoval.
+	In    identity.Conversation
+	Title string
 }
 
 // Why something is not let in because of the archive.
@@ -68,6 +72,10 @@ const RefusedSecret = "wrong_secret"
 // RefusedOldKey: it came after this node had learnt that its sender's key is revoked,
 // replaced or expired. It is kept until it expires.
 const RefusedOldKey = "old_key"
+
+// RefusedRemoval: such a key has removed the users From from the room In. They are members
+// until a moderator repeats it.
+const RefusedRemoval = "old_key_removal"
 
 // A Ref names a message for the archive, the same at every device.
 type Ref struct {

@@ -29,6 +29,8 @@ type Judge struct {
 	Table  *Table
 	Bundle bundle.ID // zero: none
 	Start  bool      // it starts an epoch
+	// Believed: a key that is only replaced counts in it as if it had come in time.
+	Believed bool
 }
 
 // Of returns the standing of a device, and its chain unless that is None.
@@ -50,6 +52,8 @@ func (j *Judge) Of(id identity.DeviceID) (Standing, identity.Chain) {
 		return InTime, f.chain
 	case cfg.Clock.Elapsed()-time.Duration(f.Ended)*time.Second > cfg.MaxTTL:
 		return Stale, f.chain
+	case j.Believed && j.Table.replaced(f):
+		return InTime, f.chain
 	case j.Table.replaced(f):
 		return Replaced, f.chain
 	}
