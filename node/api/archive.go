@@ -33,7 +33,9 @@ var refusedTexts = map[string][2]string{
 	chat.RefusedReader: {"rejected: encrypted for an archive that no known policy names",
 		"it can be read once a policy that names the archive arrives; ask an admin if none does"},
 	chat.RefusedOldKey: {"held back: it arrived after this node had learnt that its sender's key is no longer valid",
-		"ask the sender to send it again with a valid key"},
+		"ask the sender to send it again with a valid key, or open it with outrider inbox release"},
+	chat.RefusedRemoval: {"held back: a key that is no longer valid has removed these members, and they still receive the room's messages",
+		"if the removal was meant, a moderator has to repeat it"},
 	chat.RefusedSecret: {"begun with another secret for you than for the others: the program at the other end is changed or broken",
 		"it opens when another member's node has passed the right secret on; proofs has what the device signed"},
 }
@@ -42,6 +44,7 @@ type archiveRoutes struct{}
 
 func (a archiveRoutes) add(m *router) {
 	m.Handle("GET /v1/archive", httpd.Users, a.archive)
+	m.Handle("POST /v1/users/{id}/release", httpd.Active, release)
 }
 
 // archive is GET /v1/archive: who archives what the user says and is told.
@@ -60,6 +63,9 @@ func (archiveRoutes) archive(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	for _, f := range refused {
 		v := wire.Refused{Code: f.Code, Count: f.Count, From: []wire.Person{}, Text: refusedTexts[f.Code][0], Hint: refusedTexts[f.Code][1], Proofs: f.Proofs}
+		if !f.In.IsZero() {
+			v.In, v.Title = f.In.String(), f.Title
+		}
 		for _, p := range f.From {
 			v.From = append(v.From, personView(p))
 		}

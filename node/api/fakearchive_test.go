@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
 
@@ -29,3 +30,5 @@ type fakeArchive struct {
 }
 
 func (u *fakeUser) Archiving(string) {}
+
+func (u *fakeUser) Release(context.Context, identity.UserID) (int, int, error) { return 0, 0, nil }

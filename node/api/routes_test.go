@@ -119,6 +119,7 @@ var calls = []struct {
 	{"POST", "/v1/drawer/folder", `{"to":"Bob","folder":"maps"}`, 204, "user"},
 	{"POST", "/v1/drawer/keep", `{"to":"Bob","days":0}`, 204, "user"},
 	{"GET", "/v1/archive", "", 200, "user"},
+	{"POST", "/v1/users/" + bob.String() + "/release", "", 200, "user"},
 	{"POST", "/v1/bundles?tag=" + someT.String(), "payload", 201, "operator"},
 	{"GET", "/v1/network", "", 200, "operator"},
 	{"POST", "/v1/network/users", `{"name":"Carol","admin_password":"a"}`, 201, "operator"},

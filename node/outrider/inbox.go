@@ -22,7 +22,7 @@ func (a *app) inboxCmd() *cobra.Command {
 		Long:    "Inbox lists conversations and messages, or prints what arrives as it arrives.",
 		Example: "  outrider inbox list\n  outrider inbox list bravo\n  outrider inbox watch",
 	}
-	c.AddCommand(a.inboxListCmd(), a.inboxWatchCmd(), a.inboxDismissCmd())
+	c.AddCommand(a.inboxListCmd(), a.inboxWatchCmd(), a.inboxDismissCmd(), inboxReleaseCmd(a))
 	c.AddCommand(findVerbs{a}.all()...)
 	c.AddCommand(markVerbs{a}.all()...)
 	return c

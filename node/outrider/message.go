@@ -147,6 +147,9 @@ func gist(m wire.Message) string {
 	case m.ReasonCode == "late_author":
 		m.ReasonCode = ""
 		return "[the sender may no longer write here] " + gist(m)
+	case m.ReasonCode == "unverified":
+		m.ReasonCode = ""
+		return "[unverified: somebody else may have sent it] " + gist(m)
 	case m.ReasonCode == "old_key":
 		m.ReasonCode = ""
 		return "[sent with a key that is no longer valid] " + gist(m)

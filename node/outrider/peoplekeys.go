@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
-	"outrider/node/chat"
 	"outrider/offline/typed"
 )
 
@@ -30,19 +29,6 @@ func (a *app) keyNotes(ctx context.Context, c *client, matters func(wire.User) b
 	for _, p := range list {
 		if matters(p) {
 			a.keyNote(p)
-		}
-	}
-}
-
-// heldNotes says whose messages are held back because their key has ended.
-func (a *app) heldNotes(ctx context.Context, c *client, matters func(wire.Person) bool) {
-	var v wire.Archive
-	if _, err := c.call(ctx, http.MethodGet, "/v1/archive", nil, &v); err != nil {
-		return
-	}
-	for _, r := range v.Refused {
-		if r.Code == chat.RefusedOldKey && len(r.From) == 1 && matters(r.From[0]) {
-			a.printf("%s from %s held back: the key was no longer valid on arrival\n", plural(r.Count, "message", "messages"), clean(r.From[0].Name))
 		}
 	}
 }

@@ -28,7 +28,7 @@ func messageOf(m chat.Message) atak.Message {
 	if m.State == chat.StateFailed || m.State == chat.StateExpired {
 		out.Failed = m.Reason.Text
 	}
-	if m.Reason.Code == "late_author" || m.Reason.Code == "old_key" {
+	if m.Reason.Code == "late_author" || m.Reason.Code == "old_key" || m.Reason.Code == "unverified" {
 		out.Caveat = m.Reason.Text
 	}
 	if m.Withheld != "" && !m.Out {

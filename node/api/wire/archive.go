@@ -30,6 +30,15 @@ type Refused struct {
 	Hint  string   `json:"hint"`
 	// Proofs is for envelope.CheckWrongSecret.
 	Proofs [][]byte `json:"proofs,omitempty"`
+	// In and Title are the room of a removal that is held back.
+	In    string `json:"in,omitempty"`
+	Title string `json:"title,omitempty"`
+}
+
+// Released answers POST /v1/users/{id}/release.
+type Released struct {
+	Opened int `json:"opened"`
+	Left   int `json:"left"`
 }
 
 // An ArchiveQueue answers GET /v1/archive/queue.

@@ -64,11 +64,16 @@ export function composer(to, person, onsent) {
 function paintArchive(/** @type {Composer} */ c) {
   const { readers = [], refused = [] } = model.state.archive ?? {};
   const said = readers.map((/** @type {any} */ r) => (r.self ? t('archive.self') : t(r.network ? 'archive.by_partner' : r.has_keys ? 'archive.by' : 'archive.by_no_keys', { name: text.label(r.user?.name, 64), network: r.network })));
+  let release = null;
   for (const r of refused) {
-    if ((r.from ?? []).some((/** @type {{id: string}} */ p) => p.id === personIn(c.to))) said.push(t(`archive.${r.code}`));
+    for (const p of r.from ?? []) {
+      if (r.in ? r.in !== c.to : p.id !== personIn(c.to)) continue;
+      said.push(t(`archive.${r.code}`, { name: text.label(p.name, 64) }));
+      if (r.code === 'old_key') release = h('button', { type: 'button', class: 'button', id: 'release', onclick: () => api.release(p.id).then((v) => c.say(v.left ? t('archive.left') : ''), (e) => c.say(errorText(e))) }, t('archive.release'));
+    }
   }
   c.archived.hidden = said.length === 0;
-  replace(c.archived, said.length ? [icon('lock'), h('span', said.join(' '))] : []);
+  replace(c.archived, said.length ? [icon('lock'), h('span', said.join(' ')), release] : []);
 }
 
 /** What a policy forbids cannot be pressed, and says why. */

@@ -38,7 +38,7 @@ export function messageItem(m) {
     p === 'ROUTINE' ? null : h('div', { class: 'bubble-head' }, precedenceChip(p)),
     own || personIn(m.in) ? null : h('div', { class: 'bubble-head by' }, name(m.from, 'author'), standing(m.from)),
     talk.above(m), h('div', { class: 'bubble-body' }, kept(m), talk.below(m),
-      (m.state === 'failed' || ['late_author', 'old_key', 'catching_up'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
+      (m.state === 'failed' || ['late_author', 'old_key', 'unverified', 'catching_up'].includes(m.reason_code)) && reasonText(m) ? h('p', { class: 'reason' }, icon('warn'), h('bdi', reasonText(m))) : null,
       lastLine(m)));
   bubble.addEventListener('click', (e) => {
     if (e.target.closest('a, button, input, label') || String(getSelection()) !== '') return;

@@ -115,7 +115,7 @@ export default {
   'why.reason_store_full': 'This node has no space for it.',
   'why.reason_not_in_room': 'Before it could be sent, you or all its recipients left the group or room.',
   'why.hint_not_in_room': 'Recall it.',
-  'why.reason_removed': 'You had lost the right to write here when you sent it. Members who knew that do not show it.',
+  'why.reason_removed': 'You had lost the right to write here. It is shown only if a member got it before learning that.',
   'why.hint_removed': 'Send it to the people directly if it still matters.',
   'why.reason_no_room': 'Too many conversations are open at once.',
   'why.reason_weak_keys': 'It was encrypted with a long-lived key, because no newer one of {name} was known.',
