@@ -1,9 +1,11 @@
 package core
 
 import (
+	"bytes"
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +17,7 @@ type Backhaul struct {
 	listeners []net.Listener
 	gate      gate
 	up, down  lane
+	delay     atomic.Int64
 
 	mu          sync.Mutex
 	live        map[net.Conn]bool
@@ -49,6 +52,9 @@ func (b *Backhaul) Thin(rate int64) {
 	b.up.thin(rate)
 	b.down.thin(rate)
 }
+
+// Delay makes everything take so much longer, each way.
+func (b *Backhaul) Delay(d time.Duration) { b.delay.Store(int64(d)) }
 
 // Drop ends all connections, with what is under way on them.
 func (b *Backhaul) Drop() {
@@ -116,6 +122,7 @@ func (b *Backhaul) relay(down net.Conn, to string) {
 	done := make(chan struct{}, 2)
 	copyGated := func(dst, src net.Conn, line *lane, count bool) {
 		defer func() { done <- struct{}{} }()
+		late := delayLine{to: dst}
 		buf := make([]byte, 16<<10)
 		for {
 			n, err := src.Read(buf[:line.most(len(buf))])
@@ -127,7 +134,7 @@ func (b *Backhaul) relay(down net.Conn, to string) {
 				return
 			}
 			line.pass(n)
-			if _, werr := dst.Write(buf[:n]); err != nil || werr != nil {
+			if werr := late.write(buf[:n], time.Duration(b.delay.Load())); err != nil || werr != nil {
 				return
 			}
 		}
@@ -135,6 +142,33 @@ func (b *Backhaul) relay(down net.Conn, to string) {
 	go copyGated(up, down, &b.up, true)
 	go copyGated(down, up, &b.down, false)
 	<-done
+}
+
+// A delayLine writes later, and in order.
+type delayLine struct {
+	to   net.Conn
+	last chan struct{} // closed when the last delayed write is done
+}
+
+func (l *delayLine) write(data []byte, after time.Duration) error {
+	before := l.last
+	write := func() error {
+		if before != nil {
+			<-before
+		}
+		_, err := l.to.Write(data)
+		return err
+	}
+	if after == 0 || len(data) == 0 {
+		return write()
+	}
+	done := make(chan struct{})
+	data, l.last = bytes.Clone(data), done
+	time.AfterFunc(after, func() {
+		defer close(done)
+		_ = write() // the other direction sees the end of the connection
+	})
+	return nil
 }
 
 // A lane is one direction.
