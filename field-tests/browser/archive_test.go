@@ -25,3 +25,12 @@ func TestK01ArchiveIsShown(t *testing.T) {
 	st.s.Archive()
 	st.must(st.Wait("no notice any more", notice+`.hidden`))
 }
+
+func TestHeldBackMailIsReleased(t *testing.T) {
+	t.Parallel()
+	st, c := withCharlie(t, PageOptions{})
+	st.s.HoldBack(c)
+	st.must(st.Wait("the button", `document.querySelector('#release')?.innerText.includes('unverified')`))
+	st.must(st.Click("#release"))
+	st.must(st.Wait("no notice any more", `document.querySelector('#compose-archived').hidden`))
+}

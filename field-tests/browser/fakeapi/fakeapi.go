@@ -75,7 +75,8 @@ type Server struct {
 	warnings []Warning
 	radios   []wire.Channel
 	archive  []string // names of those who archive
-	forbids  string   // the group whose policy forbids files and positions
+	heldBack []wire.Refused
+	forbids  string // the group whose policy forbids files and positions
 	version  string
 	name     string
 	epoch    int

@@ -46,6 +46,7 @@ var calls = map[string]call{
 	"GET /v1/links":                       (*Server).getLinks,
 	"GET /v1/contacts":                    (*Server).getContacts,
 	"GET /v1/files":                       (*Server).getFiles,
+	"POST /v1/users/{id}/release":         (*Server).postRelease,
 	"POST /v1/users/{id}/key":             (*Server).postKey,
 	"POST /v1/messages/{id}/dismiss":      act("dismiss"),
 	"GET /v1/conversations":               (*Server).getConversations,
