@@ -87,7 +87,7 @@ func (route Route) guard(next deskHandler) deskHandler {
 		for _, option := range route.Needs {
 			if err := user.Permit(option); err != nil {
 				if r.Method == http.MethodPost { // clients do not show why an upload failed
-					user.Tell("Not sent: " + err.Error() + ".")
+					user.Tell("Your upload was refused: " + err.Error())
 				}
 				return err
 			}

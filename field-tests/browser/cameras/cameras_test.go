@@ -124,10 +124,11 @@ func TestCameraIsWatchedOnThePage(t *testing.T) {
 	rig.Must(t, err)
 	guest := visitor.Phone()
 	guest.Tap(`a[href="#/more"]`, "")
+	guest.Tap(`a[href="#/mesh"]`, "")
+	guest.Shows(".page.mesh", "Your role does not allow")
+	guest.Tap(`a[href="#/more"]`, "")
 	guest.Tap("#more-cameras", "not end-to-end encrypted")
 	guest.Shows(".cameras", "Guests cannot watch")
-	rig.Eval[string](guest, `location.hash = '#/mesh'`)
-	guest.Shows(".page.mesh", "Your role does not allow")
 
 	alice.Admin("config", "push", "default", "--video", "off")
 	alice.Until("0 watching", "camera", "list")
