@@ -216,6 +216,9 @@ type Config struct {
 	Log      *slog.Logger
 	Now      func() time.Time
 
+	// Room returns an error unless n more bytes of files may be written below Dir. It may be nil.
+	Room func(n int64) error
+
 	// Listen opens the listeners for Stream and HTTPS. Nil stands for TCP.
 	Listen func(addr string) (net.Listener, error)
 }

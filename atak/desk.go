@@ -186,9 +186,6 @@ func (d *desk) run(ctx context.Context) {
 			for _, c := range d.all() {
 				worker.Go(func() { d.people.Introduce(ctx, screen{c}) }) // it may have to wait for the client
 			}
-			if err := d.spool.Sweep(false); err != nil {
-				d.srv.log.Warn("atak: sweep files", "err", err)
-			}
 		case <-d.over:
 			return
 		case <-ctx.Done():

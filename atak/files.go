@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
@@ -59,8 +60,14 @@ func (d *desk) sendFile(ctx context.Context, device string, to Person, e cot.Eve
 // lookAtPackages takes files that came for the user, one at a time, checks
 // that unpacking them can do no harm, and offers them to the clients.
 func (d *desk) lookAtPackages(ctx context.Context) {
+	prune := time.NewTicker(time.Minute)
+	defer prune.Stop()
 	for {
 		select {
+		case <-prune.C:
+			if err := d.spool.Prune(); err != nil {
+				d.srv.log.Warn("atak: delete the files of ended messages", "err", err)
+			}
 		case <-d.packages.ready:
 			for _, m := range d.packages.take() {
 				if ctx.Err() == nil {

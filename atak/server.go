@@ -135,6 +135,7 @@ func (s *Server) Run(ctx context.Context) (err error) {
 	}()
 	s.listens()
 	g, gctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.sweepSpools(gctx) })
 	g.Go(func() error {
 		return stream.Serve(gctx, s.guard(events), func(ctx context.Context, conn net.Conn) { s.serveStream(ctx, conn, conf) })
 	})
@@ -266,7 +267,7 @@ func (s *Server) deskOf(ctx context.Context, cred Credential) (*desk, error) {
 
 // newDesk opens a desk with one worker; the caller holds mu.
 func (s *Server) newDesk(user User) (*desk, error) {
-	sp, err := openSpoolOf(user, filepath.Join(s.cfg.Dir, "spool", string(user.Self().ID)), s.cfg.Now)
+	sp, err := s.openSpool(user)
 	if err != nil {
 		return nil, err
 	}

@@ -3,6 +3,7 @@ package atak
 import (
 	"context"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -20,13 +21,42 @@ type (
 // A User may have had other spool keys before.
 type formerKeys interface{ EarlierSpoolKeys() [][32]byte }
 
-// openSpoolOf opens the spool of a user.
-func openSpoolOf(user User, dir string, now func() time.Time) (*spool, error) {
+// A User may have a key for each message with a file: see depot.Spool.MessageKey.
+type messageKeys interface {
+	MessageKey(id string) ([32]byte, error)
+}
+
+// openSpool opens the spool of a user.
+func (s *Server) openSpool(user User) (*spool, error) {
 	var earlier [][32]byte
 	if had, ok := user.(formerKeys); ok {
 		earlier = had.EarlierSpoolKeys()
 	}
-	return depot.OpenSpool(dir, now, user.SpoolKey(), earlier...)
+	sp, err := depot.OpenSpool(filepath.Join(s.spoolDir(), string(user.Self().ID)), s.cfg.Now, user.SpoolKey(), earlier...)
+	if err != nil {
+		return nil, err
+	}
+	sp.Room = s.cfg.Room
+	if keys, ok := user.(messageKeys); ok {
+		sp.MessageKey = keys.MessageKey
+	}
+	return sp, nil
+}
+
+func (s *Server) spoolDir() string { return filepath.Join(s.cfg.Dir, "spool") }
+
+// sweepSpools deletes old files of all users, hourly until ctx ends.
+func (s *Server) sweepSpools(ctx context.Context) error {
+	for {
+		if err := depot.SweepAll(s.spoolDir(), s.cfg.Now); err != nil {
+			s.log.Warn("atak: sweep files", "err", err)
+		}
+		select {
+		case <-time.After(time.Hour):
+		case <-ctx.Done():
+			return nil
+		}
+	}
 }
 
 // A Filer is a User that also has the files of its conversations.

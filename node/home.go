@@ -11,6 +11,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/control"
 	"outrider/node/home"
+	"outrider/node/internal/space"
 	"outrider/node/page"
 	"outrider/node/rules"
 	"outrider/offline/policy"
@@ -96,5 +97,6 @@ func keepSettings(h *Home) {
 func storeOptions(c config.Config, shelf *keep.Shelf, log *slog.Logger) store.Options {
 	return store.Options{
 		MaxBytes: uint64(c.StoreLimit()), MaxBlobBytes: uint64(max(1, c.FilesLimit())), FreeFloor: uint64(max(1, c.FreeFloor())), Shelf: shelf, Log: log,
+		BlobReserve: uint64(space.FileReserve(c.FreeFloor())),
 	}
 }

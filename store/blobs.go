@@ -230,10 +230,11 @@ func (b *Blobs) room(n uint64) error {
 	if err != nil {
 		return err
 	}
-	if free < b.o.FreeFloor+n {
-		return fmt.Errorf("%d MB are to be freed on the disk: %w", (b.o.FreeFloor-free)/1e6+1, ErrFull)
+	floor := b.o.FreeFloor + b.o.BlobReserve
+	if free < floor+n {
+		return fmt.Errorf("%d MB are to be freed on the disk: %w", (floor+n-free)/1e6+1, ErrFull)
 	}
-	if free-b.o.FreeFloor >= plenty {
+	if free-floor >= plenty {
 		b.leeway = runBytes
 	}
 	return nil

@@ -83,6 +83,8 @@ type Options struct {
 	// that grows is accepted. Default 64 MiB. Bookkeeping and purges go on to a
 	// quarter of it, or to 24 MiB if that is less, values and deletion to 8 MiB.
 	FreeFloor uint64
+	// BlobReserve is the space above FreeFloor, in bytes, that blobs leave to bundles.
+	BlobReserve uint64
 	// SegmentBytes is the size at which a new payload segment is begun.
 	// Default 16 MiB, at most 1 GiB.
 	SegmentBytes uint32

@@ -71,6 +71,9 @@ func (h Depot) take(w http.ResponseWriter, r *http.Request, name, hash string, i
 	if err != nil {
 		return Entry{}, err
 	}
+	if err := h.Spool.fits(max(0, r.ContentLength)); err != nil {
+		return Entry{}, err
+	}
 	if kind == "" || kind == "application/octet-stream" {
 		kind = typeOf(name)
 	}

@@ -76,7 +76,9 @@ func (h Depot) Stat(ctx context.Context, hash string) (mission.File, error) {
 }
 
 func (h Depot) Share(ctx context.Context, in string, f mission.File) error {
-	if _, err := h.locate(ctx, in, f); !errors.Is(err, mission.ErrOnItsWay) {
+	if id, err := h.locate(ctx, in, f); err == nil {
+		return h.Spool.sent(f.Hash, id)
+	} else if !errors.Is(err, mission.ErrOnItsWay) {
 		return err
 	}
 	r, err := h.Spool.open(Entry{Hash: f.Hash, Size: f.Size})
@@ -87,8 +89,11 @@ func (h Depot) Share(ctx context.Context, in string, f mission.File) error {
 	if f.Type == PackageType {
 		f.Type = zipType
 	}
-	_, err = h.SendFile(ctx, in, Held{Name: f.Name, Type: f.Type}, "", io.NewSectionReader(r, 0, f.Size))
-	return err
+	id, err := h.SendFile(ctx, in, Held{Name: f.Name, Type: f.Type}, "", io.NewSectionReader(r, 0, f.Size))
+	if err != nil {
+		return err
+	}
+	return h.Spool.sent(f.Hash, id)
 }
 
 // describe finds what is noted of a file, in the spool or in a drawer, and who brought it.
@@ -131,7 +136,7 @@ func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
 	defer r.Close()
 	f := entryOf(e)
 	f.Tool = "private" // it is listed for as long as it is in its drawer
-	if f, err = h.Spool.add(f, e.Hash, r); err != nil {
+	if f, err = h.Spool.addCopy(id, f, e.Hash, r); err != nil {
 		return f, err
 	}
 	if _, err := h.checkPackage(f); !harmless(err, Held{Name: f.Name, Type: f.Type}) {

@@ -18,6 +18,14 @@ import (
 // Offer sends an upload to a conversation, and returns its message. A quick picture goes
 // as its photo.
 func (h Depot) Offer(ctx context.Context, to string, f Entry, once string) (string, error) {
+	id, err := h.send(ctx, to, f, once)
+	if err != nil {
+		return "", err
+	}
+	return id, h.Spool.sent(f.Hash, id)
+}
+
+func (h Depot) send(ctx context.Context, to string, f Entry, once string) (string, error) {
 	r, err := h.Spool.open(f)
 	if err != nil {
 		return "", err
@@ -81,7 +89,7 @@ func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) 
 		return Entry{}, err
 	}
 	defer r.Close()
-	f, err := h.Spool.add(Entry{Name: m.Name, Type: PackageType, Creator: from, Tool: "public"}, "", r)
+	f, err := h.Spool.addCopy(m.ID, Entry{Name: m.Name, Type: PackageType, Creator: from, Tool: "public"}, "", r)
 	if err != nil {
 		return f, err
 	}
@@ -97,7 +105,7 @@ func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) 
 	if harmless(err, m) {
 		body := piped(func(w io.Writer) error { return datapkg.Wrap(w, f.Hash[:32], f.Name, plain, f.Size) })
 		defer body.Close()
-		wrapped, err := h.Spool.add(Entry{Name: datapkg.FileName(f.Name) + ".zip", Type: PackageType, Creator: f.Creator, Tool: "private"}, "", body)
+		wrapped, err := h.Spool.addCopy(m.ID, Entry{Name: datapkg.FileName(f.Name) + ".zip", Type: PackageType, Creator: f.Creator, Tool: "private"}, "", body)
 		return wrapped, errors.Join(err, h.Spool.remove(f.Hash))
 	}
 	return f, errors.Join(err, h.Spool.remove(f.Hash))

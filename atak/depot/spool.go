@@ -9,7 +9,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -31,8 +30,15 @@ import (
 //	           there is no entry
 //
 // NAME is a keyed hash of the file's SHA-256. Both are synced before an upload
-// is acknowledged, so it survives a power cut.
+// is acknowledged, so it survives a power cut. The file of a message has zeros
+// in place of the salt: see copies.go.
 type Spool struct {
+	// MessageKey returns a key that is erased with a message, and from then on ErrNotFound.
+	// If it is nil, files end only by age.
+	MessageKey func(message string) ([32]byte, error)
+	// Room returns an error unless n more bytes may be written to the disk. It may be nil.
+	Room func(n int64) error
+
 	dir     string
 	key     [32]byte
 	earlier [][32]byte // keys that files from before a new password lie under
@@ -44,12 +50,27 @@ type Spool struct {
 func (s *Spool) under(hash string) *Spool {
 	hash = strings.ToLower(hash)
 	for _, key := range append([][32]byte{s.key}, s.earlier...) {
-		then := &Spool{dir: s.dir, key: key, now: s.now}
+		then := s.withKey(key)
 		if _, err := os.Lstat(then.path(hash, ".meta")); err == nil {
 			return then
 		}
 	}
 	return s
+}
+
+func (s *Spool) withKey(key [32]byte) *Spool {
+	return &Spool{MessageKey: s.MessageKey, dir: s.dir, key: key, now: s.now}
+}
+
+// fits asks the disk budget.
+func (s *Spool) fits(n int64) error {
+	if s.Room == nil {
+		return nil
+	}
+	if err := s.Room(n); err != nil {
+		return fmt.Errorf("%w: %w", ErrFull, err)
+	}
+	return nil
 }
 
 // An Entry is one file of a spool.
@@ -129,6 +150,17 @@ func chunkNonce(i int64) []byte { return binary.BigEndian.AppendUint64(make([]by
 // uploader states, empty when it states none. The file is durable when add
 // returns nil.
 func (s *Spool) add(e Entry, want string, r io.Reader) (Entry, error) {
+	return s.addCopy("", e, want, r)
+}
+
+// addCopy is add for the file of a message, with which it ends.
+func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entry, error) {
+	bound := message != "" && s.MessageKey != nil
+	salt, head := make([]byte, saltSize), make([]byte, saltSize)
+	rand.Read(salt) // never fails, says its documentation
+	if !bound {
+		head = salt
+	}
 	used, err := s.used() // uploads that run now count as far as they are
 	if err != nil {
 		return e, err
@@ -138,7 +170,7 @@ func (s *Spool) add(e Entry, want string, r io.Reader) (Entry, error) {
 		return e, fmt.Errorf("atak: keep file: %w", err)
 	}
 	defer os.Remove(f.Name()) // gone already when all went well
-	e.Hash, e.Size, err = s.write(f, r, min(MaxPackage, max(0, maxSpool-used)))
+	e.Hash, e.Size, err = s.write(f, head, salt, r, min(MaxPackage, max(0, maxSpool-used)))
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return e, err
 	}
@@ -156,19 +188,28 @@ func (s *Spool) add(e Entry, want string, r io.Reader) (Entry, error) {
 		return e, errors.Join(err, ErrFull)
 	}
 	e.At = s.now().UTC()
+	at, old, _ := s.find(e.Hash)
+	next := record{Entry: e}
+	if bound {
+		next.Salt = salt
+		if next.keys, err = s.with(old.keys, message); err != nil {
+			return e, err
+		}
+	}
+	if bound || old.Hash == "" || old.Salt != nil { // a crash must not leave data and salt that do not match
+		if err := unlink(at.path(e.Hash, ".meta")); err != nil {
+			return e, fmt.Errorf("atak: keep file: %w", err)
+		}
+	}
 	if err := os.Rename(f.Name(), s.path(e.Hash, ".data")); err != nil {
 		return e, fmt.Errorf("atak: keep file: %w", err)
 	}
-	return e, s.writeMeta(e)
+	return e, s.writeMeta(next)
 }
 
 // write seals what r yields, and stops a byte past limit.
-func (s *Spool) write(w io.Writer, r io.Reader, limit int64) (hash string, size int64, err error) {
-	salt := make([]byte, saltSize)
-	if _, err := rand.Read(salt); err != nil {
-		return "", 0, fmt.Errorf("atak: keep file: %w", err)
-	}
-	if _, err := w.Write(salt); err != nil {
+func (s *Spool) write(w io.Writer, head, salt []byte, r io.Reader, limit int64) (hash string, size int64, err error) {
+	if _, err := w.Write(head); err != nil {
 		return "", 0, fmt.Errorf("atak: keep file: %w", err)
 	}
 	aead, sum := s.seal(salt, "data"), sha256.New()
@@ -177,6 +218,9 @@ func (s *Spool) write(w io.Writer, r io.Reader, limit int64) (hash string, size 
 	for i := int64(0); ; i++ {
 		n, err := io.ReadFull(r, buf)
 		if n > 0 {
+			if err := s.fits(int64(n + sealSize)); err != nil {
+				return "", 0, err
+			}
 			if _, werr := w.Write(aead.Seal(nil, chunkNonce(i), buf[:n], nil)); werr != nil {
 				return "", 0, fmt.Errorf("atak: keep file: %w", werr)
 			}
@@ -191,54 +235,60 @@ func (s *Spool) write(w io.Writer, r io.Reader, limit int64) (hash string, size 
 	}
 }
 
-func (s *Spool) writeMeta(e Entry) error {
-	b, err := json.Marshal(e)
-	if err != nil || len(b) > maxMeta {
-		return errors.New("atak: keep file: its name is too long")
+func (s *Spool) writeMeta(r record) error {
+	b, err := r.encode()
+	if err != nil {
+		return err
 	}
-	return WriteFile(s.path(e.Hash, ".meta"), s.Seal("meta", b))
+	return WriteFile(s.path(r.Hash, ".meta"), s.Seal("meta", b))
 }
 
 // Find returns an entry by its hash.
 func (s *Spool) Find(hash string) (Entry, error) {
-	if len(hash) != 64 {
-		return Entry{}, ErrNotFound
-	}
-	s = s.under(hash)
-	return s.readMeta(s.path(strings.ToLower(hash), ".meta"))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, r, err := s.find(hash)
+	return r.Entry, err
 }
 
-func (s *Spool) readMeta(path string) (Entry, error) {
+// find also returns the spool under whose key the file lies. The caller holds mu.
+func (s *Spool) find(hash string) (*Spool, record, error) {
+	at := s.under(hash)
+	r, err := at.readMeta(at.path(strings.ToLower(hash), ".meta"))
+	return at, r, err
+}
+
+// readMeta deletes a file whose messages have ended.
+func (s *Spool) readMeta(path string) (record, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Entry{}, ErrNotFound
+		return record{}, ErrNotFound
 	}
 	if err != nil {
-		return Entry{}, fmt.Errorf("atak: read file: %w", err)
+		return record{}, fmt.Errorf("atak: read file: %w", err)
 	}
-	var e Entry
-	if len(b) < 12 {
-		return e, ErrNotFound
+	plain, _ := s.withKey(s.key).Unseal("meta", b) // nil under another key: a user who was enrolled anew
+	r, err := s.decode(plain)
+	if errors.Is(err, errEnded) {
+		err = errors.Join(ErrNotFound, unlink(path))
 	}
-	plain, err := s.seal(nil, "meta").Open(nil, b[:12], b[12:], nil)
-	if err != nil || json.Unmarshal(plain, &e) != nil {
-		return Entry{}, ErrNotFound // of another key: a user who was enrolled anew
-	}
-	return e, nil
+	return r, err
 }
 
 // list returns all entries, the newest first.
 func (s *Spool) list() ([]Entry, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	names, err := filepath.Glob(filepath.Join(s.dir, "*.meta"))
 	if err != nil {
 		return nil, fmt.Errorf("atak: list files: %w", err)
 	}
 	var out []Entry
 	for _, key := range append([][32]byte{s.key}, s.earlier...) {
-		then := &Spool{key: key}
+		then := s.withKey(key)
 		for _, n := range names {
-			if e, err := then.readMeta(n); err == nil {
-				out = append(out, e)
+			if r, err := then.readMeta(n); err == nil {
+				out = append(out, r.Entry)
 			}
 		}
 	}
@@ -250,26 +300,19 @@ func (s *Spool) list() ([]Entry, error) {
 func (s *Spool) change(hash string, edit func(*Entry)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e, err := s.Find(hash)
+	at, r, err := s.find(hash)
 	if err != nil {
 		return err
 	}
-	edit(&e)
-	return s.under(hash).writeMeta(e)
+	edit(&r.Entry)
+	return at.writeMeta(r)
 }
 
 // remove forgets a file; one that is not there is no error.
 func (s *Spool) remove(hash string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	var errs []error
-	at := s.under(hash)
-	for _, kind := range []string{".meta", ".data"} {
-		if err := os.Remove(at.path(strings.ToLower(hash), kind)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
+	return unlink(s.under(hash).path(strings.ToLower(hash), ".meta"))
 }
 
 // Sweep removes what is too old, and at the start what a crash left half
@@ -293,7 +336,9 @@ func (s *Spool) Sweep(start bool) error {
 			half = errors.Is(err, fs.ErrNotExist)
 		}
 		if half && start || s.now().Sub(info.ModTime()) > spoolTime {
-			errs = append(errs, os.Remove(filepath.Join(s.dir, d.Name())))
+			if err := os.Remove(filepath.Join(s.dir, d.Name())); !errors.Is(err, fs.ErrNotExist) { // SweepAll may have been faster
+				errs = append(errs, err)
+			}
 		}
 	}
 	return errors.Join(errs...)
@@ -323,19 +368,24 @@ type spoolFile struct {
 
 // open opens a file for reading; the caller closes it.
 func (s *Spool) open(e Entry) (*spoolFile, error) {
-	s = s.under(e.Hash)
-	f, err := os.Open(s.path(e.Hash, ".data"))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, r, err := s.find(e.Hash)
+	if err != nil {
+		return nil, err
+	}
+	f, err := os.Open(at.path(e.Hash, ".data"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, ErrNotFound
 	}
 	if err != nil {
 		return nil, fmt.Errorf("atak: read file: %w", err)
 	}
-	salt := make([]byte, saltSize)
-	if _, err := io.ReadFull(f, salt); err != nil {
+	salt, err := r.saltOf(f)
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("atak: read file: %w", err), f.Close())
 	}
-	return &spoolFile{f: f, aead: s.seal(salt, "data"), size: e.Size, at: -1}, nil
+	return &spoolFile{f: f, aead: at.seal(salt, "data"), size: e.Size, at: -1}, nil
 }
 
 func (f *spoolFile) Close() error { return f.f.Close() }

@@ -13,6 +13,7 @@ import (
 
 	"outrider/mesh/envelope/content"
 	"outrider/node/api/transfers"
+	"outrider/node/api/uploads"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/folder"
@@ -78,8 +79,12 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	body := &progressReader{r: &limitedBody{r: r.Body, left: f.most}, rc: http.NewResponseController(w), timeout: f.progress}
 	var file io.Reader = body
+	var upload *uploads.Upload
 	if q["upload"] != "" || q["size"] != "" {
-		whole, err := f.routes.uploads.open(r, q["upload"], q["size"])
+		if upload, err = f.routes.uploads.toSend(r, q["upload"], q["size"]); err != nil {
+			return err
+		}
+		whole, err := upload.Open()
 		if err != nil {
 			return err
 		}
@@ -103,6 +108,9 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		file = &limitedBody{r: cleaned, left: f.most}
 	}
 	m, err := userOf(r).SendFile(r.Context(), d, file)
+	if err == nil && upload != nil {
+		upload.Sent(fileLives(userOf(r), m.ID))
+	}
 	_ = body.rc.SetWriteDeadline(time.Now().Add(f.progress)) // the answer's time begins now, however long the file took
 	switch {
 	case errors.Is(err, errFileTooLarge):

@@ -1,8 +1,8 @@
 package api
 
 import (
+	"context"
 	"encoding/hex"
-	"io"
 	"net/http"
 	"time"
 
@@ -93,14 +93,18 @@ func (k *keepRoutes) upload(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// open returns the file of a complete upload, for a request without a body.
-func (k *keepRoutes) open(r *httpd.Request, name, size string) (io.ReadCloser, error) {
+// toSend returns the upload that a request without a body names.
+func (k *keepRoutes) toSend(r *httpd.Request, name, size string) (*uploads.Upload, error) {
 	if k == nil || r.ContentLength != 0 {
 		return nil, badRequest("upload names a file that came by POST /v1/uploads, and takes no body")
 	}
-	u, err := k.named(r, name, size)
-	if err != nil {
-		return nil, err
+	return k.named(r, name, size)
+}
+
+// fileLives returns a test of whether the user can still read the file of a message.
+func fileLives(u User, id chat.MessageID) func() bool {
+	return func() bool {
+		_, file, err := u.OpenFile(context.Background(), id)
+		return err == nil && file.Close() == nil
 	}
-	return u.Open()
 }

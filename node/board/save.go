@@ -25,6 +25,7 @@ type Saving struct {
 	Cost     kdf.Params
 	Info     backup.Info // Taken, Files and Bytes are filled in
 	Progress Progress
+	Room     func(bytes int64) error // may refuse the size of the backup; nil allows any
 }
 
 // ErrInside means that a backup was to lie in the folder it saves.
@@ -50,6 +51,11 @@ func Save(ctx context.Context, s Saving) (info backup.Info, err error) {
 	}
 	defer l.close()
 	s.Info.Taken, s.Info.Files, s.Info.Bytes = time.Now().Truncate(time.Millisecond), len(l.parts), l.bytes
+	if s.Room != nil {
+		if err := s.Room(l.bytes); err != nil {
+			return info, fmt.Errorf("board: %w", err)
+		}
+	}
 	if err := noteBackup(s.Dir, s.File); err != nil {
 		return info, err
 	}

@@ -24,6 +24,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
+	"outrider/node/internal/space"
 	"outrider/store"
 )
 
@@ -78,9 +79,8 @@ func (k *Desk) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why
 
 // unpack leaves the room that mail needs.
 func (k *Desk) unpack(p note.Program) error {
-	var disk unix.Statfs_t
-	if unix.Statfs(k.d.Home.Place(), &disk) == nil && disk.Bavail*uint64(disk.Bsize) < uint64(p.Size+k.d.Settings.FreeFloor()) {
-		return unix.ENOSPC
+	if err := space.On(k.d.Home.Place(), k.d.Settings.FreeFloor()).Ask(p.Size); errors.Is(err, unix.ENOSPC) {
+		return err
 	}
 	return boot.Place(k.d.Home.Place(), p, func(w io.Writer) error { return fileseal.Decrypt(p.Seal(), leaves{k.d.Blobs, p.Root}, w) })
 }

@@ -17,6 +17,8 @@ import (
 	"unicode/utf8"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/node/internal/space"
 )
 
 // Limits of a folder.
@@ -25,7 +27,7 @@ const (
 	MaxMaps  = 32
 	MaxSize  = 16 << 30  // bytes of a map that is added
 	MaxName  = 100       // bytes
-	KeptFree = 256 << 20 // of the disk: a map never takes the room of messages
+	KeptFree = 256 << 20 // of the disk, by a folder from In
 )
 
 // Why a map is refused.
@@ -36,7 +38,7 @@ var (
 	ErrNotFound = errors.New("maps: there is no map of this name")
 	ErrTooLarge = errors.New("maps: a map has at most 16 GiB")
 	ErrTooMany  = errors.New("maps: a node holds at most 32 maps")
-	ErrNoRoom   = errors.New("maps: with this map the disk would have less than 256 MiB for messages")
+	ErrNoRoom   = errors.New("maps: with this map the disk would have too little space for messages")
 	ErrBusy     = errors.New("maps: another map is being added")
 	ErrOffset   = errors.New("maps: the upload must resume at a different offset")
 	ErrNotYours = errors.New("maps: somebody else has added this map")
@@ -55,7 +57,7 @@ type Map struct {
 // A Folder holds maps.
 type Folder struct {
 	dir    string
-	free   func() (int64, error)
+	disk   space.Budget
 	adding sync.Mutex
 }
 
@@ -64,13 +66,10 @@ type Folder struct {
 const incoming = ".incoming"
 
 // In returns the folder at dir, which is made with the first map.
-func In(dir string) *Folder {
-	return &Folder{dir: dir, free: func() (int64, error) {
-		var st unix.Statfs_t
-		err := unix.Statfs(dir, &st)
-		return int64(st.Bavail) * int64(st.Bsize), err
-	}}
-}
+func In(dir string) *Folder { return Within(dir, KeptFree-space.Reserve) }
+
+// Within is In under the disk budget of a node that keeps floor bytes free.
+func Within(dir string, floor int64) *Folder { return &Folder{dir: dir, disk: space.On(dir, floor)} }
 
 // Named reports whether a map may have this name.
 func Named(name string) bool {
@@ -237,12 +236,10 @@ func (f *Folder) prepare(name string, size, have int64) error {
 }
 
 func (f *Folder) roomFor(n int64) error {
-	free, err := f.free()
-	if err != nil {
-		return failed("add", err)
-	}
-	if free-n < KeptFree {
+	if err := f.disk.Ask(n); errors.Is(err, unix.ENOSPC) {
 		return ErrNoRoom
+	} else if err != nil {
+		return failed("add", err)
 	}
 	return nil
 }

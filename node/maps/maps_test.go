@@ -24,7 +24,7 @@ var vector, raster = mapstest.Vector(), mapstest.Raster(color.White)
 
 func folder(t *testing.T) *Folder {
 	f := In(filepath.Join(t.TempDir(), "maps"))
-	f.free = func() (int64, error) { return 1 << 40, nil }
+	f.disk.Free = func() (int64, error) { return 1 << 40, nil }
 	return f
 }
 
@@ -128,7 +128,7 @@ func TestLimitsAreRefusedBeforeTheBytes(t *testing.T) {
 	_, err := f.Add("x.pmtiles", "", unread, MaxSize+1)
 	is(t, "size", err, ErrTooLarge)
 	free := int64(KeptFree + 99)
-	f.free = func() (int64, error) { free -= 50; return free + 50, nil }
+	f.disk.Free = func() (int64, error) { free -= 50; return free + 50, nil }
 	_, err = f.Add("x.pmtiles", "", unread, 100)
 	is(t, "room", err, ErrNoRoom)
 	_, err = f.Add("x.pmtiles", "", bytes.NewReader(vector), -1)

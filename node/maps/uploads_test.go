@@ -72,7 +72,7 @@ func TestUploadEnds(t *testing.T) {
 		},
 		"no room": func(f *Folder) {
 			free := int64(1 << 40)
-			f.free = func() (was int64, _ error) { was, free = free, 0; return was, nil }
+			f.disk.Free = func() (was int64, _ error) { was, free = free, 0; return was, nil }
 			_, err := f.GoOn(Upload{u.Name, u.By, u.Key, u.Size, 200}, bytes.NewReader(vector[200:]))
 			is(t, "full", err, ErrNoRoom)
 		},

@@ -20,6 +20,7 @@ import (
 
 	"outrider/node/api"
 	"outrider/node/api/wire"
+	"outrider/node/internal/space"
 	"outrider/node/stick"
 	"outrider/offline/carry"
 )
@@ -115,7 +116,7 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 	if terms, err = c.exchangeRoot(ctx, m, terms); err != nil {
 		return errors.Join(carryFailure(folder, err), m.Close())
 	}
-	result, err := c.carryContact(ctx, m, terms, a.carryProgress())
+	result, err := c.carryContact(ctx, diskBudget(a, m.Dir()), m, terms, a.carryProgress())
 	out := carried{
 		Medium: m.ID().String(), Took: result.Took, Gave: result.Gave, Held: result.Held, Bytes: result.Bytes, Complete: result.Complete,
 		Damaged: m.Damage().Frames, Lack: string(result.Lack), Free: result.Room.Free,
@@ -258,7 +259,7 @@ const rootLook = 100 * time.Millisecond
 
 // carryContact makes a connection a link of the mesh and serves the stick on
 // it.
-func (c *client) carryContact(ctx context.Context, m *carry.Medium, t api.CarryTerms, progress func(stick.Progress)) (r stick.Result, err error) {
+func (c *client) carryContact(ctx context.Context, disk space.Budget, m *carry.Medium, t api.CarryTerms, progress func(stick.Progress)) (r stick.Result, err error) {
 	conn, err := dialSocket(ctx, c.dir)
 	if err != nil {
 		return r, c.transportError(ctx, err)
@@ -284,5 +285,5 @@ func (c *client) carryContact(ctx context.Context, m *carry.Medium, t api.CarryT
 		defer resp.Body.Close()
 		return r, fmt.Errorf("carry: the node answers %s", resp.Status)
 	}
-	return stick.Contact(ctx, m, t, conn.(*net.UnixConn), in, slog.New(slog.DiscardHandler), progress)
+	return stick.ContactWithin(ctx, disk, m, t, conn.(*net.UnixConn), in, slog.New(slog.DiscardHandler), progress)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -339,6 +340,9 @@ func (r *archiver) messages(ctx context.Context) (int, error) {
 	if err != nil || len(q.Entries) == 0 {
 		return 0, err
 	}
+	if err := archiveRoom(r.a, r.o.Dir, 0); err != nil {
+		return 0, err
+	}
 	ids, files := []string{}, 0
 	var records []*compliance.Record
 	for _, e := range q.Entries {
@@ -370,6 +374,9 @@ func (r *archiver) messages(ctx context.Context) (int, error) {
 
 // attach writes the copy of a file.
 func (r *archiver) attach(ctx context.Context, e wire.ArchiveEntry, rec *compliance.Record) error {
+	if err := archiveRoom(r.a, cmp.Or(r.o.Attachments, r.o.Dir), int64(e.File.Size)); err != nil {
+		return err
+	}
 	resp, err := r.c.request(ctx, http.MethodGet, "/v1/files/"+e.ID, "", nil, 0)
 	if err != nil {
 		return err

@@ -354,6 +354,11 @@ func (a *app) getFile(ctx context.Context, id, output string, force, wait bool) 
 		return err
 	}
 	defer resp.Body.Close()
+	if output != "-" && m.File != nil {
+		if err := diskBudget(a, filepath.Dir(filepath.Clean(output))).Ask(int64(m.File.Size)); err != nil {
+			return cannotWrite(output, err)
+		}
+	}
 	body := &watchedBody{ReadCloser: resp.Body}
 	resp.Body = body
 	got := written{Path: output, SentAs: sentAs}

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/mesh"
+	"outrider/node/internal/space"
 	"outrider/offline/carry"
 )
 
@@ -22,13 +23,16 @@ type Room struct {
 }
 
 // roomOf asks the file system.
-func roomOf(m *carry.Medium) (r Room, err error) {
+func roomOf(m *carry.Medium, disk space.Budget) (r Room, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(m.Dir(), &st); err != nil {
 		return r, fmt.Errorf("node: carry: %w", err)
 	}
 	block := int64(st.Bsize)
 	r.Size, r.Free = int64(min(st.Blocks, 1<<40))*block, int64(min(st.Bavail, 1<<40))*block
+	if left, err := disk.Left(); err == nil {
+		r.Free = max(0, min(r.Free, left))
+	}
 	return r, filepath.WalkDir(m.Dir(), func(name string, _ fs.DirEntry, err error) error {
 		var st unix.Stat_t
 		if err == nil && unix.Lstat(name, &st) == nil {

@@ -17,6 +17,7 @@ import (
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/reconcile"
 	"outrider/node/api"
+	"outrider/node/internal/space"
 	"outrider/offline/carry"
 )
 
@@ -52,8 +53,13 @@ const (
 // until both have what the other could give. in holds what was already read of
 // conn; progress may be nil.
 func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
+	return ContactWithin(ctx, space.Budget{}, m, t, conn, in, log, progress)
+}
+
+// ContactWithin is Contact for a directory that may be on the node's own disk.
+func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t api.CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
 	m.KeepSpare()
-	room, err := roomOf(m)
+	room, err := roomOf(m, disk)
 	if err != nil {
 		return r, err
 	}
@@ -88,7 +94,7 @@ func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.C
 	}
 	r.Full = r.Lack != ""
 	r.Complete = r.Complete && !r.Full
-	r.Room, err = roomOf(m)
+	r.Room, err = roomOf(m, disk)
 	return r, err
 }
 

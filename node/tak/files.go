@@ -2,6 +2,7 @@ package tak
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"time"
@@ -26,6 +27,19 @@ func (u *account) SendTyped(ctx context.Context, to atak.ConversationID, f atak.
 	}
 	m, err := u.session.SendFile(ctx, chat.FileDraft{To: id, Name: f.Name, MediaType: f.MediaType, Once: once}, r)
 	return atak.MessageID(m.ID.String()), u.failed(err)
+}
+
+// MessageKey ties the bridge's copy of a file to its message.
+func (u *account) MessageKey(id string) (key [32]byte, err error) {
+	m, err := chat.ParseMessageID(id)
+	if err != nil {
+		return key, atak.ErrNotFound
+	}
+	key, err = u.session.CopyKey(m)
+	if errors.Is(err, chat.ErrGone) || errors.Is(err, chat.ErrNotFound) {
+		return key, atak.ErrNotFound
+	}
+	return key, u.failed(err)
 }
 
 // Files looks through all of a conversation: a drawer's file may be its oldest message.

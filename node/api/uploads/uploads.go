@@ -1,7 +1,7 @@
 // Package uploads stores resumable uploads until they are complete and sent. Package
 // api routes its endpoints, and API.md describes them.
 //
-// An upload is one file of pieces, each encrypted by itself (XChaCha20-Poly1305, a random
+// An upload is one file of pieces, each encrypted by itself (AES-256-GCM, a random
 // nonce before it, its number as additional data). The length of that file says how
 // much is here, so nothing else is stored and nothing is synced: what a power cut
 // has damaged does not open, is cut off, and comes again. Name and key of the file
@@ -26,10 +26,9 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
+	"outrider/node/internal/space"
 )
 
 // Limits. API.md lists them.
@@ -37,7 +36,7 @@ const (
 	Piece    = 64 << 10       // bytes that are kept together
 	MaxName  = 128            // bytes
 	MaxUser  = 16             // uploads of one user
-	Reserve  = 64 << 20       // bytes of the disk that uploads leave to mail, above the floor
+	Reserve  = space.Reserve  // bytes of the disk that uploads leave to mail, above the floor
 	Lifetime = 24 * time.Hour // after the last piece
 )
 
@@ -48,35 +47,25 @@ const (
 
 // A Folder holds the uploads of all users. It is made with the first one.
 type Folder struct {
-	dir   string
-	floor int64
-	free  func(dir string) (int64, error)
+	dir  string
+	disk space.Budget
 
 	// mu is held for one piece or one look, never while a client is waited for: who
 	// comes back after a break need not wait for the old connection to time out.
-	mu sync.Mutex
+	mu   sync.Mutex
+	sent map[string]sending // by path
 }
 
 // In returns the uploads in dir. floor is the bytes of the disk that nothing may use.
-func In(dir string, floor int64) *Folder { return &Folder{dir: dir, floor: floor, free: freeBytes} }
+func In(dir string, floor int64) *Folder { return &Folder{dir: dir, disk: space.On(dir, floor)} }
 
-func freeBytes(dir string) (int64, error) {
-	var st unix.Statfs_t
-	err := unix.Statfs(dir, &st)
-	return int64(min(st.Bavail, 1<<40)) * int64(st.Bsize), err
-}
-
-// Sweep removes the uploads whose time is over. One from the future, after the clock
-// was set back, ends likewise.
+// Sweep removes the uploads whose time or message is over.
 func (f *Folder) Sweep(now time.Time) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
 	list, _ := os.ReadDir(f.dir) // no folder, no uploads
 	for _, e := range list {
-		if info, err := e.Info(); err == nil && now.Sub(info.ModTime()).Abs() > Lifetime {
-			_ = os.Remove(filepath.Join(f.dir, e.Name())) // tried again at the next sweep
-		}
+		f.expire(filepath.Join(f.dir, e.Name()), now)
 	}
+	f.forgetRemoved()
 }
 
 // An Upload is one file of one user, of which nothing need be here yet.
@@ -127,7 +116,11 @@ func (f *Folder) Upload(key [32]byte, name, size string) (*Upload, error) {
 		return nil, err
 	}
 	owner := hex.EncodeToString(derive("upload user")[:8])
-	return &Upload{Size: int64(n), folder: f, owner: owner, aead: aead, path: filepath.Join(f.dir, owner+hex.EncodeToString(derive("upload name", which)[:16]))}, nil
+	path := filepath.Join(f.dir, owner+hex.EncodeToString(derive("upload name", which)[:16]))
+	if info, err := os.Stat(path); err == nil && info.ModTime().Equal(sentTime) {
+		f.expire(path, time.Now())
+	}
+	return &Upload{Size: int64(n), folder: f, owner: owner, aead: aead, path: path}, nil
 }
 
 // Have returns how many bytes are here.
@@ -215,8 +208,8 @@ func (u *Upload) admit(at int64) error {
 			return noRoom(fmt.Sprintf("you have %d uploads already", MaxUser))
 		}
 	}
-	free, err := f.free(f.dir)
-	if err == nil && free < 2*u.Size-at+f.floor+Reserve {
+	err := f.disk.Ask(2*u.Size - at)
+	if errors.Is(err, syscall.ENOSPC) {
 		err = noRoom("the disk has no space for this file twice")
 	}
 	return err

@@ -21,7 +21,7 @@ var (
 
 func folder(t testing.TB) *Folder {
 	f := In(filepath.Join(t.TempDir(), "uploads"), 1000)
-	f.free = func(string) (int64, error) { return 1 << 40, nil }
+	f.disk.Free = func() (int64, error) { return 1 << 40, nil }
 	return f
 }
 
@@ -72,7 +72,7 @@ func TestGoesOnAfterBreakAndRestart(t *testing.T) {
 	if err := u.Append("0", io.MultiReader(bytes.NewReader(file[:2*Piece+9]), iotest.ErrReader(cut))); !errors.Is(err, cut) {
 		t.Fatal(err)
 	}
-	u = upload(t, &Folder{dir: f.dir, free: f.free}, alice, "a")
+	u = upload(t, &Folder{dir: f.dir, disk: f.disk}, alice, "a")
 	_, early := u.Open()
 	for _, err := range []error{early, u.Append("0", bytes.NewReader(file))} {
 		if e := refused(t, err, "wrong_offset"); *e.Have != 2*Piece {
@@ -147,7 +147,7 @@ func TestLimits(t *testing.T) {
 	refused(t, upload(t, f, alice, "more").Append("0", bytes.NewReader(file)), "no_room_for_upload")
 	u := upload(t, f, bob, "a")
 	refused(t, u.Append("0", io.MultiReader(bytes.NewReader(file), bytes.NewReader(file))), "bad_request")
-	f.free = func(string) (int64, error) { return f.floor + Reserve + 2*u.Size - 1, nil }
+	f.disk.Free = func() (int64, error) { return f.disk.Floor + Reserve + 2*u.Size - 1, nil }
 	refused(t, u.Append("0", bytes.NewReader(file)), "no_room_for_upload")
 	if u.Have() != 0 {
 		t.Errorf("%d bytes of what was refused stay", u.Have())

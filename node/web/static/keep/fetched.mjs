@@ -2,6 +2,7 @@
 // The bytes of photos and voice notes that were shown lately, in memory only.
 import { fileBlob } from '../lib/api.mjs';
 import { on } from '../model.mjs';
+import { held } from '../model/threads.mjs';
 
 const MOST = 24 << 20; // bytes
 
@@ -24,4 +25,8 @@ export function fetched(m) {
   return one.blob;
 }
 
+// A message that is burned, recalled, expired or deleted has no file any more.
+on('thread', () => {
+  for (const id of recent.keys()) if (!held(id)?.file) recent.delete(id);
+});
 on('forgotten', () => recent.clear());
