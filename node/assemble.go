@@ -21,6 +21,7 @@ import (
 	"outrider/node/control"
 	"outrider/node/disk"
 	"outrider/node/home"
+	"outrider/node/internal/credentials"
 	"outrider/node/mail"
 	"outrider/node/reach"
 	"outrider/node/rules"
@@ -98,10 +99,11 @@ func (n *member) assemble(m *home.Membership) error {
 	n.typing = newTyping(n)
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
 	n.disk = disk.New(disk.Deps{Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log})
-	if n.bridge, err = n.newBridge(); err != nil {
+	if n.bridge, err = tak.New(n.takDeps()); err != nil {
 		return err
 	}
-	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.pageDoor, Lock: n.chat.Lock, NewVault: n.bridge.Drop})
+	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.pageDoor, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere})
+	n.signOuts = credentials.OpenOrders(n.roster, credentialSources(n), n.home.Place("signouts"), n.home.Shelf(), n.log)
 	n.core = n.newUplink()
 	n.fleet = n.newFleet()
 	n.where = newWhereabouts(n)

@@ -26,6 +26,7 @@ import (
 	"outrider/node/disk"
 	"outrider/node/fleet"
 	"outrider/node/home"
+	"outrider/node/internal/credentials"
 	"outrider/node/live"
 	"outrider/node/mail"
 	"outrider/node/nets"
@@ -69,6 +70,7 @@ type member struct {
 	cameras *cameras.Cameras // nil: the same
 
 	accounts *admin.Accounts
+	signOuts *credentials.Orders
 	admin    *admin.Office
 	disk     *disk.Watch
 	fleet    *fleet.Desk
@@ -124,6 +126,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.cameras.Run(ctx) })
 	g.Go(func() error { return n.where.Run(ctx) })
 	g.Go(func() error { return n.followSecrets(ctx) })
+	g.Go(func() error { return n.signOuts.Run(ctx) })
 	g.Go(func() error { return n.admin.Run(ctx) })
 	g.Go(func() error { return n.watchClock(ctx) })
 	g.Go(func() error { return n.rules.Run(ctx) })

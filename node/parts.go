@@ -79,12 +79,12 @@ func (n *member) newNotaries() *archive.Notaries {
 	)
 }
 
-func (n *member) newBridge() (*tak.Bridge, error) {
-	return tak.New(tak.Deps{
+func (n *member) takDeps() tak.Deps {
+	return tak.Deps{
 		Settings: n.cfg, Version: n.version, Node: n.home.ID(), Key: n.home.Key(), Folder: n.home.Place("atak"), Shelf: n.home.Shelf(), Chat: n.chat, Unlocks: n.unlocks,
 		Users: n.home.Accounts, Roster: n.roster, Policies: n.rules, Hosts: n.hosts, Now: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
 		Clear: func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
-	})
+	}
 }
 
 // hosts are the names under which others may reach this machine, best first.

@@ -47,6 +47,9 @@ type Doors struct {
 	Page     Page                       // where codes are typed
 	Lock     func(user identity.UserID) // forgets a user's open keys
 	NewVault func(user identity.UserID) // what opens a user's keys without the password has to open them anew
+
+	// DeviceHere returns a user's device on this node, or zero if that is not known. It may be nil.
+	DeviceHere func(user identity.UserID) identity.DeviceID
 }
 
 // Page is where the node's page is.

@@ -57,8 +57,8 @@ func (o *Office) isRevoked(r api.Revoked) bool {
 	return err == nil && o.Roster.Met(id) && len(keys.Own)+len(keys.Tickets) == 0
 }
 
-// SignOut has every node that hears of it end a user's sessions and close their keys.
-func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out wire.SignedOut, err error) {
+// knownUser finds one user whom this node has heard of.
+func (o *Office) knownUser(who string) (out identity.UserID, err error) {
 	found, err := o.Roster.FindUser(who)
 	found = slices.DeleteFunc(found, func(id identity.UserID) bool { return !o.Roster.Met(id) })
 	switch {
@@ -67,14 +67,23 @@ func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out 
 	case len(found) > 1:
 		return out, fmt.Errorf("admin: %d users have that name; give the id: %w", len(found), chat.ErrAmbiguous)
 	}
+	return found[0], nil
+}
+
+// SignOut has every node that hears of it end a user's credentials and close their keys.
+func (o *Office) SignOut(ctx context.Context, who string, password []byte) (out wire.SignedOut, err error) {
+	user, err := o.knownUser(who)
+	if err != nil {
+		return out, err
+	}
 	a, err := o.KeyFor(ctx, password, identity.RoleRevoke)
 	if err != nil {
 		return out, Sorted(err)
 	}
-	order, err := o.Roster.SignOut(found[0], a.Key, o.Clock.Now())
+	order, err := o.Roster.SignOut(user, a.Key, o.Clock.Now())
 	if err != nil {
 		return out, err
 	}
-	name, _ := o.Roster.Heard(found[0])
-	return wire.SignedOut{ID: found[0].String(), Name: name}, Sorted(o.publish(order))
+	name, _ := o.Roster.Heard(user)
+	return wire.SignedOut{ID: user.String(), Name: name}, Sorted(o.publish(order))
 }

@@ -92,7 +92,8 @@ func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 	}
 	var found []identity.NodeID
 	for _, k := range o.Roster.Nodes() {
-		if o.NameOfNode(k.ID) == who || k.ID.Short() == who || o.NameGiven != nil && who != "" && o.NameGiven(k.ID) == who {
+		_, user := o.issuedFor(k)
+		if who != "" && user == who || o.NameOfNode(k.ID) == who || k.ID.Short() == who || o.NameGiven != nil && who != "" && o.NameGiven(k.ID) == who {
 			found = append(found, k.ID)
 		}
 	}

@@ -111,6 +111,9 @@ func (l *logins) start(w http.ResponseWriter, r *httpd.Request, u User) {
 	v := listen.From(r.Request)
 	v.Vouch()
 	l.hub.open(ses.id)
+	if !v.Operator {
+		l.sessions.noteSource(ses, listen.Source(r.Request))
+	}
 	browser := !v.Operator && r.Header.Get("Origin") != ""
 	if browser {
 		l.sessions.atPage(ses)

@@ -32,6 +32,7 @@ type session struct {
 	expires time.Time     // wall clock, for people
 	used    time.Time     // monotonic
 	ended   chan struct{} // closed when the session is over
+	from    string        // the address that logged in; empty on the socket
 	holder  holder        // whose browser has it
 	page    bool          // a browser has it: it ends when nobody touches that, see lock.go
 	input   time.Time     // monotonic, of the person there

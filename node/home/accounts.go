@@ -181,6 +181,11 @@ func (a *Accounts) SaveRecovery(user identity.UserID, sealed []byte) error {
 	return writeError(Recovery, a.folders.Save(a.folder(user), Recovery, sealed))
 }
 
+// HasRecovery reports whether there is such a copy.
+func (a *Accounts) HasRecovery(user identity.UserID) bool {
+	return keep.Exists(filepath.Join(a.folder(user), Recovery))
+}
+
 // EndRecovery removes that copy.
 func (a *Accounts) EndRecovery(user identity.UserID) error {
 	return writeError(Recovery, a.folders.Erase(a.folder(user), Recovery))

@@ -88,7 +88,7 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 // half written; prefixes are those of what restore and backup leave.
 var (
 	names = []string{
-		"state", "lock", "page-ca", "users", "admin", "atak", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", guardLock, "outrider.toml", "outrider.sock",
+		"state", "lock", "page-ca", "users", "admin", "atak", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", guardLock, "outrider.toml", "outrider.sock",
 	}
 	prefixes = []string{"replaced-", "restore.part-", "backup.part-"}
 )
@@ -124,7 +124,7 @@ const lastExt = ".last" // of a file that is about to be overwritten (keep.Super
 // of these. It is removed, not overwritten.
 func bulk(name string) bool {
 	base := filepath.Base(name)
-	return base == "db" || base == "spool" || base == "pages" || base == "pages.copy" || strings.Contains(base, "+db+") || strings.Contains(base, "+vault+pages")
+	return base == "db" || base == "spool" || base == "uploads" || base == "pages" || base == "pages.copy" || strings.Contains(base, "+db+") || strings.Contains(base, "+vault+pages")
 }
 
 // first are the files that are overwritten before all others, should the power

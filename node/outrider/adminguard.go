@@ -160,18 +160,19 @@ func userSignOutCmd(a *app) *cobra.Command {
 		Use:   "signout WHO",
 		Short: "Log a user out on every node",
 		Long: `Signout is for a lost phone. It sends a signed command over the mesh; each node
-that receives it ends the user's sessions and locks their keys. The user can log
-in again. If the password is compromised too, have them change it, or revoke
-them.
+that receives it ends the user's sessions, tokens, TAK certificates and one-time
+codes, and locks their keys. The user can log in and enrol TAK clients again. If
+the password is compromised too, have them change it first, or revoke them.
 
-Release 1 nodes neither apply nor forward this command.`,
+Release 1 nodes neither apply nor forward this command. Release 2 nodes keep the
+TAK certificates.`,
 		Example:     "  outrider user signout bravo",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var out wire.SignedOut
 			return adminAct(cmd.Context(), a, file, "/v1/admin/signout", wire.AdminAct{Who: args[0]}, &out, func() {
-				a.printf("the sessions of %s end on each node that receives the command\n", clean(cmp.Or(out.Name, out.ID)))
+				a.printf("the sessions of %s end on each node that receives the command, and so do their TAK certificates\n", clean(cmp.Or(out.Name, out.ID)))
 			})
 		},
 	}

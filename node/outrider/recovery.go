@@ -155,7 +155,10 @@ Only a new key (outrider user code) stops them from impersonating you.`,
 				return err
 			}
 			q := wire.NewPassword{Old: string(old), Password: string(p), EndSheet: endSheet}
-			return a.do(cmd.Context(), http.MethodPost, "/v1/password", q, nil, func() { a.printf("the password is changed\n") })
+			return a.do(cmd.Context(), http.MethodPost, "/v1/password", q, nil, func() {
+				a.printf("the password is changed\n")
+				warnOfTAKClients(cmd.Context(), a)
+			})
 		},
 	}
 	c.Flags().BoolVar(&endSheet, "end-sheet", false, "stop the recovery phrase from decrypting messages on this node")

@@ -21,7 +21,7 @@ func (a *app) revokeCmd() *cobra.Command {
 		Use:   "revoke",
 		Short: "Revoke a user or node permanently",
 		Long: `Revoke invalidates a lost or captured user or node. Run it on an admin's running
-node, with the admin password.`,
+node, with the admin password. "outrider node lost" revokes both in one step.`,
 		Example: "  outrider revoke user bravo\n  outrider revoke node bravo",
 	}
 	c.AddCommand(
@@ -35,6 +35,7 @@ reject it from then on. WHO is its id, or the name of the user it was issued
 for.
 
 Users with keys on that node are not revoked; if it is lost, revoke them too.`),
+		revokeDeviceCmd(a),
 		revokeListCmd(a),
 	)
 	return c
@@ -42,6 +43,7 @@ Users with keys on that node are not revoked; if it is lost, revoke them too.`),
 
 func (a *app) revokeOneCmd(kind, short, long string) *cobra.Command {
 	var file string
+	var dryRun bool
 	c := &cobra.Command{
 		Use:   kind + " WHO",
 		Short: short,
@@ -54,14 +56,26 @@ revocation rotates the network secret, and revoked nodes never get the new one.`
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			preview := wire.Loss{Users: args, DryRun: true}
+			if kind == "node" {
+				preview = wire.Loss{Node: args[0], KeepUser: true, DryRun: true}
+			}
+			if dryRun {
+				return revokeLoss(cmd.Context(), a, preview, "", withoutDryRun)
+			}
 			in := wire.AdminCall{Kind: kind, Who: args[0]}
 			if err := a.adminPassword(cmd.Context(), &in, file); err != nil {
 				return err
 			}
+			follows := consequencesOf(cmd.Context(), a, preview)
 			var out wire.Revoked
-			return a.do(cmd.Context(), http.MethodPost, "/v1/network/revocations", in, &out, func() { a.showRevoked(out) })
+			return a.do(cmd.Context(), http.MethodPost, "/v1/network/revocations", in, &out, func() {
+				a.showRevoked(out)
+				showConsequences(a, follows)
+			})
 		},
 	}
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "show the consequences and change nothing")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
 }

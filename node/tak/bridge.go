@@ -25,6 +25,7 @@ import (
 	"outrider/node/chat/users"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/space"
 	"outrider/offline/roster"
 	"outrider/store/keep"
 )
@@ -69,6 +70,8 @@ type Bridge struct {
 	srv   *atak.Server
 	door  *enrol.Door
 	feeds []*feed.Feed
+
+	invited invitations
 }
 
 // New makes the bridge when the settings turn it on. The CA is made at the first
@@ -94,6 +97,7 @@ func New(d Deps) (*Bridge, error) {
 		Stream: stream.String(), HTTPS: https.String(), Version: d.Version, ShareWith: d.Settings.ATAK.ShareWith,
 		Interval: time.Duration(d.Settings.ATAK.IntervalS) * time.Second, TLS12: d.Settings.ATAK.TLS12,
 		Dir: d.Folder, CA: b.ca, Hosts: d.hostsOf(stream.Addr().AsSlice()), Accounts: b, Log: d.Log, Now: d.Now, Listen: d.Listen,
+		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask,
 	})
 	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
 	d.Unlocks.drop = b.Drop

@@ -194,6 +194,8 @@ func (b *Bridge) Withdraw(_ context.Context, id string) error {
 	if gateway, _ := b.gatewayCredential(); gateway.Serial == id {
 		err = keep.Erase(b.gatewayPath(), b.node.Shelf)
 	}
-	b.srv.Withdraw(atak.PersonID(identity.UserID(raw[:16]).String()), id)
+	if b.srv != nil { // see Credentials
+		b.srv.Withdraw(atak.PersonID(identity.UserID(raw[:16]).String()), id)
+	}
 	return err
 }

@@ -93,13 +93,19 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 		if err != nil {
 			return nil, err
 		}
-		return cert, b.keep(g)
+		found, err := b.invited.spend(g.user, g.cred.Serial, func() error { return b.keep(g) })
+		if !found {
+			return nil, enrol.ErrVoid
+		}
+		return cert, err
 	}})
 	if err != nil {
 		return wire.TAKInvitation{}, fmt.Errorf("%w: %v", api.ErrATAKPort, err)
 	}
+	expires := wire.At(b.node.Now().Add(enrol.Life))
+	b.invited.put(g.user, wire.Credential{ID: g.cred.Serial, Kind: wire.CredentialEnrolment, Expires: expires})
 	return wire.TAKInvitation{
-		ID: g.cred.Serial, Name: g.name, Token: password, Host: e.Host, Port: at.(*net.TCPAddr).Port, Expires: wire.At(b.node.Now().Add(enrol.Life)), Trust: trust,
+		ID: g.cred.Serial, Name: g.name, Token: password, Host: e.Host, Port: at.(*net.TCPAddr).Port, Expires: expires, Trust: trust,
 		Link: enrol.Link(e.Host, e.StreamPort, g.name, password), ITAK: enrol.ITAK("Outrider "+e.Node, e.Host, e.StreamPort),
 	}, nil
 }

@@ -69,7 +69,27 @@ func (r *register) SignOuts() map[identity.UserID]uint64 {
 	out := map[identity.UserID]uint64{}
 	for _, o := range r.state.objects {
 		if o.Kind == KindSignOut {
-			out[o.holder] += o.number
+			out[identity.UserID(o.subject)] += o.number
+		}
+	}
+	return out
+}
+
+// A SignOutOrder is one admin's newest order for one user.
+type SignOutOrder struct {
+	User   identity.UserID
+	Admin  identity.KeyID
+	Number uint64 // rises with each order
+}
+
+// SignOutOrders lists the orders that are known. Unlike SignOuts, it tells a new order from
+// the end of an old one.
+func (r *register) SignOutOrders() (out []SignOutOrder) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for _, o := range r.state.objects {
+		if o.Kind == KindSignOut {
+			out = append(out, SignOutOrder{identity.UserID(o.subject), o.signer, o.number})
 		}
 	}
 	return out

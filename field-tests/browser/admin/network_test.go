@@ -62,6 +62,8 @@ func TestAdminsAreAddedAndRemoved(t *testing.T) {
 	other.Lacks("#revoke-list", "")
 	bob.Refused("may not do this", "user", "signout", "alice", "--admin-password-file", file(t, scenario.AdminPassword))
 	d.Shows("#admins", "Only invite")
+	has(t, alice.Run("node", "lost", "bob"), "holds an admin key", "outrider admin remove")
+	alice.Refused("recovery phrase", "node", "lost", "bob", "--yes", "--admin-password-file", file(t, scenario.AdminPassword))
 	d.press("#admins .danger")
 	d.fill("#sheet-words", words)
 	d.press("#keep-node", "#sure")

@@ -49,7 +49,14 @@ func TestNodesAndUpdates(t *testing.T) {
 
 	d.open("nodes", ".tiles")
 	d.Tap(".row", "vehicle 3")
-	d.press("#node-revoke", "#sure")
+	has(t, alice.Run("node", "lost", "vehicle 3"), "would be revoked: user bob", "outrider user add bob --again", "nothing was changed")
+	d.press("#node-lost-submit")
+	d.Shows("#confirm", "bob cannot send or receive")
+	d.Judge("lost")
+	rig.Eval[bool](d.Screen, `document.querySelector('#confirm').closest('dialog').close(), true`)
+	d.press("#node-revoke")
+	d.Shows("#confirm", "bob is not revoked")
+	d.press("#sure")
 	d.finish("confirm")
 	d.Lacks(".tiles", "vehicle 3")
 }

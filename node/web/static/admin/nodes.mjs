@@ -4,6 +4,7 @@ import { h } from '../lib/dom.mjs';
 import { ago, bytes, fullTime, number, span, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get, may, mayAll } from './calls.mjs';
+import { lossForm, preview } from './lost.mjs';
 import { act, actions, button, chip, confirm, done, english, facts, field, form, line, live, mend, named, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {{ state: string, why?: string }} Progress */
@@ -73,7 +74,7 @@ function settings(n, keys) {
 function showNode(first, keys) {
   let n = first;
   const name = label(n.name);
-  const revoke = () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name }))],
+  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name })), await preview({ node: n.id, keep_user: true })],
     () => act('/network/revocations', { kind: 'node', who: n.id }).then(() => t('admin.revoke.done', { name })), true);
   const load = async () => {
     n = (await get('/nodes')).nodes.find((/** @type {ListedNode} */ x) => x.id === first.id) ?? n;
@@ -81,7 +82,8 @@ function showNode(first, keys) {
   };
   sheet(named(n.name)).show(live(load, about).el, form('ask-one', t('admin.node.ask_one'), [], () => act('/nodes/ask', { node: n.id }), ''), actions(
     mayAll() ? [button(t('admin.node.rename'), () => rename(n), { id: 'node-rename' }), button(t('admin.node.settings'), () => settings(n, keys), { id: 'node-settings', sign: 'settings' })] : null,
-    may('revoke') && !n.self ? button(t('admin.revoke'), revoke, { id: 'node-revoke', kind: 'danger', sign: 'blocked' }) : null));
+    may('revoke') && !n.self ? button(t('admin.revoke'), revoke, { id: 'node-revoke', kind: 'danger', sign: 'blocked' }) : null),
+  may('revoke') && !n.self ? lossForm('node-lost', t('admin.node.lost'), { node: n.id }) : null);
 }
 
 export const nodesScreen = () => screen(t('admin.nav.nodes'),

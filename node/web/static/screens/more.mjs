@@ -7,8 +7,9 @@ import { on } from '../model.mjs';
 import { button, announce, onDemand, warned } from '../ui/parts.mjs';
 
 const [tak, cameras] = [onDemand('../tak/tak.mjs'), onDemand('../cameras/cameras.mjs')];
-/** @type {(id: string, module: () => Promise<any>, iconName: string, name: string, words: string) => HTMLElement} */
-const dialogRow = (id, module, iconName, name, words) => h('li', h('a', { class: 'row', id, href: '#/more', 'aria-haspopup': 'dialog', onclick: () => module().then((/** @type {{open: () => void}} */ m) => m.open(), () => announce(t('error.unreachable'))) },
+const credentials = onDemand('../credentials/credentials.mjs');
+/** @type {(id: string, module: () => Promise<any>, iconName: string, name: string, words: string, logout?: () => void) => HTMLElement} */
+const dialogRow = (id, module, iconName, name, words, logout) => h('li', h('a', { class: 'row', id, href: '#/more', 'aria-haspopup': 'dialog', onclick: () => module().then((/** @type {{open: (logout?: () => void) => void}} */ m) => m.open(logout), () => announce(t('error.unreachable'))) },
   h('span', { class: 'file-icon-box' }, icon(iconName)),
   h('span', { class: 'row-main' }, h('span', { class: 'row-name' }, name), h('span', { class: 'row-bottom' }, h('span', { class: 'row-text' }, words))), icon('back', 'onward')));
 
@@ -22,7 +23,8 @@ export function moreView({ onlogout }) {
   paint();
   return {
     el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row),
-      dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')), dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what'))),
+      dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')), dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what')),
+      dialogRow('more-credentials', credentials, 'key', t('more.credentials'), t('more.credentials.what'), onlogout)),
       button(t('settings.logout'), onlogout, /** @type {object} */ ({ kind: 'wide', iconName: 'lock', id: 'lock' }))),
     leave: on('status', paint),
   };

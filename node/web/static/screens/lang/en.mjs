@@ -364,6 +364,8 @@ export default {
   'more.tak': 'Connect your ATAK, WinTAK or iTAK',
   'more.cameras': 'Cameras',
   'more.cameras.what': 'Live video from cameras and drones, not end-to-end encrypted',
+  'more.credentials': 'Sessions and devices',
+  'more.credentials.what': 'See and end what has access to your account',
   'more.status': 'The node, its store and its warnings',
   'more.settings': 'Theme, language, alerts and your account',
 

@@ -1,0 +1,26 @@
+package node
+
+import (
+	"outrider/mesh/identity"
+	"outrider/node/admin"
+	"outrider/node/border"
+	"outrider/node/internal/credentials"
+	"outrider/node/tak"
+)
+
+// credentialSources are the parts that issue credentials, apart from the API's logins.
+func credentialSources(n *member) credentials.Sources {
+	return credentials.Sources{tak.Credentials(n.bridge, n.takDeps()), n.accounts}
+}
+
+// deviceHere returns the device of an unlocked user: its id is encrypted with their keys.
+func (n *member) deviceHere(user identity.UserID) (id identity.DeviceID) {
+	if s, ok := n.chat.Session(user); ok {
+		id = s.Device
+	}
+	return id
+}
+
+func losses(n *member) admin.Losses {
+	return admin.Losses{Office: n.admin, Policies: n.rules.State, Agreements: border.Office{Border: n.border}.Agreements}
+}

@@ -1,0 +1,69 @@
+// Package credentials lists and ends everything that gives access to a user's account on
+// this node, apart from logins, which package api adds. Whatever issues a credential is a
+// Source, so that the list and a sign-out cannot disagree.
+package credentials
+
+import (
+	"errors"
+	"fmt"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+)
+
+// A Source issues credentials.
+type Source interface {
+	Credentials(identity.UserID) ([]Credential, error)
+}
+
+// A Credential is an entry of the list, with the means to end it.
+type Credential struct {
+	wire.Credential
+	End func() error
+}
+
+// Sources are all those of a node.
+type Sources []Source
+
+// Credentials also returns what it could list when a source fails.
+func (s Sources) Credentials(user identity.UserID) (all []Credential, err error) {
+	for _, source := range s {
+		list, e := source.Credentials(user)
+		all, err = append(all, list...), errors.Join(err, e)
+	}
+	return all, err
+}
+
+// End ends one of a user's credentials.
+func End(s Source, user identity.UserID, id string) (wire.Credential, error) {
+	all, err := s.Credentials(user)
+	for _, c := range all {
+		if c.ID == id {
+			return c.Credential, c.End()
+		}
+	}
+	if err == nil {
+		err = &chat.Plain{Text: "the user has no credential with that id on this node", Is: chat.ErrNotFound}
+	}
+	return wire.Credential{}, err
+}
+
+// SignOut ends every credential that a client can hold, and goes on after a failure. Devices
+// and the recovery copy stay: they are encrypted keys on nodes, and without them the user
+// could not log in again or would lose messages.
+func SignOut(s Source, user identity.UserID) (ended []wire.Credential, err error) {
+	ended = []wire.Credential{}
+	all, err := s.Credentials(user)
+	for _, c := range all {
+		if c.Kind == wire.CredentialDevice || c.Kind == wire.CredentialRecovery {
+			continue
+		}
+		if e := c.End(); e != nil {
+			err = errors.Join(err, fmt.Errorf("end %s: %w", c.Kind, e))
+		} else {
+			ended = append(ended, c.Credential)
+		}
+	}
+	return ended, err
+}

@@ -1,0 +1,21 @@
+// @ts-check
+export default {
+  'credentials.kind.session': 'Browser session',
+  'credentials.kind.token': 'Command line or program',
+  'credentials.kind.tak': 'TAK certificate',
+  'credentials.kind.tak_gateway': 'Certificate for TAK feeds',
+  'credentials.kind.tak_enrolment': 'One-time password for TAK',
+  'credentials.kind.setup_code': 'Setup code',
+  'credentials.kind.recovery': 'Recovery phrase',
+  'credentials.kind.device': 'Device',
+  'credentials.current': 'in use here',
+  'credentials.since': 'since {time}',
+  'credentials.until': 'until {time}',
+  'credentials.end': 'End',
+  'credentials.keep': 'Cancel',
+  'credentials.end.what': 'This access ends at once.',
+  'credentials.end.recovery': 'The phrase will no longer decrypt your messages on this node. If you forget your password, they are lost.',
+  'credentials.devices': 'A device is your keys on one node. Ask an admin to revoke one that you no longer use.',
+  'credentials.all': 'Sign out of all',
+  'credentials.all.what': 'All your sessions, TAK certificates and one-time codes on this node end. Your password and recovery phrase stay valid.',
+};
