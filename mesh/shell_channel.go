@@ -282,6 +282,10 @@ func (d *channelDriver) transmit() time.Duration {
 		d.engine.Foreign(d.now(), len(f)-frameauth.Overhead, true)
 	}
 	for {
+		if opening := d.auth.Opening(); d.now() < opening {
+			next = min(next, opening)
+			break
+		}
 		payload, again := d.engine.Poll(d.now())
 		if next = min(next, again); payload == nil {
 			break

@@ -27,6 +27,7 @@ const (
 	maxEarly     = 64               // frames kept until their sender's hello arrives
 	judgePeriod  = 30 * time.Second // certificates expire and are renewed without an event
 	strangerCost = 5 * time.Millisecond
+	maxOpening   = 24 // windows, enough for the hellos of about 50 nodes
 	crowd        = 12 // sessions, above which questions are spaced
 )
 
@@ -77,6 +78,7 @@ type Endpoint struct {
 
 	strangers, forgeries, hellos, whos limit.Bucket
 	helloAt, whoAt                     time.Duration // earliest time of the next
+	opening                            time.Duration // when the first hellos are over
 }
 
 type arrival struct {
@@ -146,8 +148,15 @@ func (e *Endpoint) reload(now time.Duration) error {
 		e.hello = hello
 		e.plan(plan{kind: kindHello, key: keys[0], due: now + e.jitter()/4})
 	}
+	if len(former) == 0 {
+		e.opening = now + e.cfg.Quiet()*3/2
+	}
 	return nil
 }
+
+// Opening is when data frames may begin. Nodes that start together first let all hellos pass:
+// a frame that overtakes its sender's hello makes every hearer ask for another one.
+func (e *Endpoint) Opening() time.Duration { return e.opening }
 
 func (e *Endpoint) judge(now time.Duration, s *session) {
 	if s.hello == nil {
@@ -222,16 +231,15 @@ func (e *Endpoint) carryOut(now time.Duration, p plan) (frames [][]byte) {
 			}
 			return together
 		})
-		if e.whos.Charge(now, e.period()); len(e.sessions) > crowd { // the answers wait behind those to all others
-			e.whoAt = now + max(2*e.cfg.Quiet(), 2*time.Second)
-		}
+		e.whos.Charge(now, e.period())
+		e.awaitAnswers(now)
 		return [][]byte{e.seal(p.key, kindWho, p.body)}
 	case kindNewer: // who needs it may never have been able to read our hello
 		if now >= e.hellos.Ready(32*e.period()) {
 			frames = e.carryOut(now, plan{kind: kindHello, key: p.key})
 		}
 	case kindHello:
-		prefix, p.body, e.helloAt = e.claim, e.hello, now+e.cfg.Window()
+		prefix, p.body, e.helloAt = e.claim, e.hello, now+e.cfg.Window()+e.cfg.Quiet()
 		e.hellos.Charge(now, 4*e.period())
 	}
 	if e.cancel(p); p.repeats > 0 {
@@ -278,8 +286,15 @@ func (e *Endpoint) onWho(now time.Duration, f frame) {
 	}
 }
 
+// awaitAnswers spaces questions, since an answer waits behind those to all others.
+func (e *Endpoint) awaitAnswers(now time.Duration) {
+	if e.whoAt = now + 3*e.cfg.Quiet(); len(e.sessions) > crowd {
+		e.whoAt = now + max(2*e.cfg.Quiet(), 2*time.Second)
+	}
+}
+
 func (e *Endpoint) askWho(now time.Duration, f frame) {
-	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.whoAt, e.whos.Ready(12*e.period())) + e.jitter()})
+	e.plan(plan{kind: kindWho, key: f.key, name: f.session.name(), due: max(now, e.opening, e.whoAt, e.whos.Ready(12*e.period())) + e.jitter()})
 }
 
 // verify checks counter and signature, and bounds the work that false ones can cause.
@@ -325,6 +340,9 @@ func (e *Endpoint) onHello(now time.Duration, f frame) (payloads []Payload, memb
 	if s == nil {
 		e.rejected++
 		return nil, false
+	}
+	if now < e.opening && now < maxOpening*e.cfg.Quiet() {
+		e.opening = now + e.cfg.Quiet()*5/4 + e.jitter()/4
 	}
 	hello := s.message.add(f.body[claimSize:])
 	if hello == nil || bytes.Equal(hello, s.hello) {

@@ -214,3 +214,19 @@ func FuzzOpen(f *testing.F) {
 		flush(t, time.Minute, b, a)
 	})
 }
+
+func TestDataWaitsForTheFirstHellosOnly(t *testing.T) {
+	e, _ := start(t, 0)
+	waited := 0
+	for i := 1; i <= 100; i++ {
+		now := time.Duration(i) * shortWindow()
+		if now < e.Opening() {
+			waited++
+		}
+		other, _ := start(t, i)
+		flush(t, now, other, e)
+	}
+	if waited != maxOpening {
+		t.Errorf("data waited for %d of 100 hellos, want %d", waited, maxOpening)
+	}
+}
