@@ -37,6 +37,8 @@ type Plan struct {
 	Range  int // nodes stand in a line and hear so many to each side; 0 for all
 	Events bool
 	TAK    bool // positions come from TAK clients and go to them
+	// StayOn leaves the nodes running and linked when the wire turns into the radio.
+	StayOn bool
 	Seed   uint64
 	Idle   time.Duration // from power-on to the work
 	Work   time.Duration

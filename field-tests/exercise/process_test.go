@@ -33,7 +33,11 @@ type processes struct {
 
 // A row takes about ten minutes. Linkemu has no collisions, so those rows run without.
 func TestExerciseWithProcesses(t *testing.T) {
-	for _, row := range exercise.Table {
+	// Only processes can show this: in virtual time, links do not cross the channel.
+	fall := exercise.Row{Name: "9k6-fall", Arrive: 100, Airtime: 60, Plan: exercise.Plan{
+		Radio: exercise.Radio{Bps: 9600, Loss: .1}, Nodes: 8, StayOn: true, Seed: 1, Idle: 2 * time.Minute, Work: 6 * time.Minute,
+	}}
+	for _, row := range append([]exercise.Row{fall}, exercise.Table...) {
 		t.Run(row.Name, func(t *testing.T) {
 			t.Parallel()
 			result, err := exercise.Run(t.Context(), row.Plan, newProcesses(t, row.Plan))

@@ -55,7 +55,9 @@ func (r *run) garrison() error {
 	}
 	return each(r.unit(), func(m *member) error {
 		m.read(r.ctx)
-		pause(r.ctx, r.Idle/5)
+		if pause(r.ctx, r.Idle/5); r.StayOn {
+			return nil
+		}
 		return m.stop(false)
 	})
 }
@@ -77,6 +79,9 @@ func (r *run) powerOn() error {
 		r.Narrate("squad", "all switch on together, on the radio alone, with default mesh settings")
 	}
 	defer pause(r.ctx, r.Idle)
+	if r.StayOn {
+		return r.write("first", r.members[0])
+	}
 	return each(r.unit(), func(m *member) error {
 		if err := m.start(r.ctx); err != nil || m.node > 0 {
 			return err

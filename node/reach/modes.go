@@ -46,7 +46,7 @@ func (r *Reach) followModes(ctx context.Context) error {
 	}
 }
 
-// A modeWatch remembers the mode of each interface.
+// A modeWatch remembers the mode of each interface on which all hosts may be dialled.
 type modeWatch map[string]radio.Mode
 
 // opened reports whether an interface has changed to a mode with links since the last call.
@@ -54,8 +54,9 @@ func (w modeWatch) opened(radios *radio.Radios) (opened bool) {
 	before := maps.Clone(w)
 	clear(w)
 	for _, s := range radios.Status() {
-		was, known := before[s.Name]
-		w[s.Name], opened = s.Mode, opened || !s.Mode.Quiet() && (!known || was != s.Mode)
+		if was, known := before[s.Name]; !s.Held {
+			w[s.Name], opened = s.Mode, opened || !known || was != s.Mode
+		}
 	}
 	return opened
 }

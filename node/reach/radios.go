@@ -38,7 +38,7 @@ func Measure(c config.Config, self identity.NodeID, near *Near, interfaces func(
 // Path tells the links what was measured about the way to a host.
 func (n *Near) Path(ip netip.Addr) p2p.Path {
 	p := n.radios.Path(ip)
-	return p2p.Path{Thin: p.Mode.Thin(), RateBps: p.RateBps, LiveOnly: p.Neighbour, Refuse: p.Taken}
+	return p2p.Path{Thin: p.Mode.Thin(), RateBps: p.RateBps, LiveOnly: p.Neighbour, Refuse: p.Taken || p.Congested}
 }
 
 func (n *Near) pathTo(addr string) radio.Path { return n.radios.Path(crowd.Of(addr)) }
@@ -46,7 +46,7 @@ func (n *Near) pathTo(addr string) radio.Path { return n.radios.Path(crowd.Of(ad
 // mayGossip keeps gossip off broadcast channels, except with unicast nodes that this node serves.
 func (n *Near) mayGossip(ip netip.Addr, inbound bool) bool {
 	if inbound {
-		return n.radios.Serve(ip, 0)
+		return !n.radios.Path(ip).Congested && n.radios.Serve(ip, 0)
 	}
 	return n.radios.Path(ip).Open()
 }
@@ -79,7 +79,7 @@ func (n *Near) awaitMeasurement(ctx context.Context) {
 // diallable leaves out the addresses that must not be dialled for mail, and the
 // neighbours who have no other.
 func (n *Near) diallable(all []gossip.Neighbour) (out []gossip.Neighbour) {
-	if !n.anyInterface(func(s radio.Status) bool { return s.Mode.Quiet() }) {
+	if !n.anyInterface(func(s radio.Status) bool { return s.Held }) {
 		return all
 	}
 	for _, nb := range all {

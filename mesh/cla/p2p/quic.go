@@ -120,7 +120,7 @@ type visitorKey struct{}
 
 // knockQUIC finds a place for an inbound connection before its handshake.
 func (l *Layer) knockQUIC(ctx context.Context, from *quic.ClientInfo) (context.Context, error) {
-	if l.pathTo(from.RemoteAddr.String()).Thin { // the dialler falls back to TCP
+	if path := l.pathTo(from.RemoteAddr.String()); path.Thin || path.Refuse { // the dialler falls back to TCP
 		return nil, errBusy
 	}
 	ctx, cancel := context.WithCancel(ctx)

@@ -91,7 +91,8 @@ func (s *station) sendBeacon(key []byte, asks bool, now time.Time) {
 		out.claims, out.topics = s.claims.list(), s.topics.adverts(now)
 	}
 	for _, p := range s.peers {
-		waits := p.owed || b.measured && p.Verdict == unmeasured && now.Sub(p.beacon) < recently
+		waits := p.owed || b.measured && p.Verdict == unmeasured && now.Sub(p.beacon) < recently ||
+			b.measured && s.survey.verdict == thin && p.Verdict == fast && now.Sub(s.survey.changed) < recently
 		if waits && bytes.Equal(p.key, key) && len(out.echoes) < maxEchoes {
 			out.echoes, p.owed = append(out.echoes, p.Session), false
 		}
@@ -137,7 +138,7 @@ func (s *station) hearBeacon(p *peer, h header, body []byte, now time.Time) {
 			other.owed = other.owed && !bytes.Equal(other.key, p.key)
 		}
 	}
-	if h.Flags&flagAsks != 0 {
+	if h.Flags&flagAsks != 0 || h.Flags&flagUnanswered != 0 && s.survey.verdict == thin {
 		p.owed = true
 	}
 	if s.remote(p) {

@@ -22,7 +22,8 @@ func (v verdict) limit() uint64 {
 
 const (
 	trainLength = 4
-	smallProbe  = 128 // bytes; a train of them takes 0.6 s at 9.6 kb/s
+	smallProbe  = 128           // bytes; a train of them takes 0.6 s at 9.6 kb/s
+	pingSize    = emptySize + 9 // a trainPart without padding
 	slowestRate = 1200
 	// A gap shorter than clearGap may be jitter or a busy processor.
 	clearGap = 12 * time.Millisecond
@@ -41,9 +42,10 @@ func rateOf(bytes int, d time.Duration) uint64 {
 // A train is a few datagrams that a neighbour sends back to back. Each two of
 // them are a packet pair: the narrowest link on the way sets their distance.
 type train struct {
-	size  int
-	asked time.Time
-	ends  time.Time // when the rest counts as lost; zero before the first pair
+	size   int
+	asked  time.Time
+	waited time.Duration // for its first datagram
+	ends   time.Time     // when the rest counts as lost; zero before the first pair
 
 	last    trainPart
 	arrived time.Time
@@ -54,7 +56,9 @@ type train struct {
 
 // add takes a datagram. heard counts all bytes received on the interface.
 func (t *train) add(p trainPart, at time.Time, heard int) {
-	if !t.arrived.IsZero() {
+	if t.arrived.IsZero() {
+		t.waited = at.Sub(t.asked)
+	} else {
 		if p.Index <= t.last.Index {
 			return
 		}

@@ -39,6 +39,8 @@ const (
 	flagHeard                  // in a train: the sender has heard a beacon of the receiver
 	flagMeasured               // in a beacon: the sender has just measured
 	flagRoot                   // the sender has the root record
+	flagUnanswered             // the sender's verdict is fast, and its trains are late or missing
+	flagPing                   // in a train request: one datagram without padding will do
 )
 
 // A ShortID is the first eight bytes of a node ID.

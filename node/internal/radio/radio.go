@@ -258,6 +258,8 @@ func (r *Radios) Met(ip netip.Addr) {
 type Path struct {
 	Mode      Mode
 	RateBps   uint64
+	Pinged    bool // dials and gossip wait until a neighbour answers
+	Congested bool // the rate seems to have fallen: unicast has to stop so that it can be measured
 	Shared    bool // the broadcast link has neighbours here
 	Unicast   int  // nodes here that do not take part in it
 	Neighbour bool // the host takes part
@@ -266,13 +268,13 @@ type Path struct {
 }
 
 // Open reports whether gossip and dials for mail may go there.
-func (p Path) Open() bool { return !p.Mode.Quiet() || p.Ours }
+func (p Path) Open() bool { return !p.Mode.Quiet() && !p.Pinged || p.Ours }
 
 // Path returns the path to a host.
 func (r *Radios) Path(ip netip.Addr) (p Path) {
 	ip = ip.Unmap()
 	r.at(ip, func(s *station) {
-		p = Path{Mode: s.mode, RateBps: max(s.survey.rate, s.observed), Shared: len(s.neighbours) > 0}
+		p = Path{Mode: s.mode, RateBps: max(s.survey.rate, s.observed), Pinged: s.pings(ip), Congested: s.congested(time.Now()), Shared: len(s.neighbours) > 0}
 		_, p.Ours = s.claims.own[ip]
 		_, p.Taken = s.claims.others[ip]
 		if peer := s.peers.latest(func(p *peer) bool { return p.addr == ip }); peer != nil && s.neighbours[peer.Node] {
@@ -307,6 +309,7 @@ func (r *Radios) Channels() (out []*Channel) {
 type Status struct {
 	Name    string
 	Mode    Mode
+	Held    bool         // the paths to some hosts are not open
 	RateBps uint64       // 0 if not measured
 	Unicast []netip.Addr // nodes on a broadcast channel that do not take part in it
 }
@@ -319,7 +322,7 @@ func (r *Radios) Status() (out []Status) {
 			unicast = append(unicast, netip.AddrFrom4(a))
 		}
 		slices.SortFunc(unicast, netip.Addr.Compare)
-		out = append(out, Status{s.Name, s.mode, s.survey.rate, unicast})
+		out = append(out, Status{s.Name, s.mode, s.mode.Quiet() || s.pinging, s.survey.rate, unicast})
 	})
 	return out
 }

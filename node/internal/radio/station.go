@@ -45,6 +45,7 @@ type station struct {
 	hold      time.Time // until when unicast waits
 	replies   time.Time // until when the airtime for replies is spent
 	mode      Mode
+	pinging   bool     // in place of dialling
 	overheard bool     // a frame of a broadcast link, before the verdict
 	observed  uint64   // rate, by the broadcast link
 	channel   *Channel // nil unless the broadcast link is to run
@@ -103,6 +104,7 @@ func (s *station) step() time.Time {
 	defer s.mu.Unlock()
 	now := time.Now()
 	s.measure(now)
+	s.watchCongestion(now)
 	s.chooseMode(now)
 	s.tendClaims(now)
 	s.tendTopics(now)
@@ -135,7 +137,7 @@ func (s *station) chooseMode(now time.Time) {
 	case broadcast && (len(s.neighbours) > 0 || now.Sub(s.company) < max(lonelyAfter, 200*s.airtime(rootPartSize))):
 		mode = Broadcast
 	case s.survey.verdict == fast:
-		if s.survey.doubted && now.Before(s.hold) {
+		if !s.survey.doubted.IsZero() && now.Before(s.hold) {
 			mode = Measuring
 		}
 	case now.Before(s.hold) && !broadcast:
@@ -183,12 +185,13 @@ func (s *station) receive(b []byte, from netip.AddrPort, at time.Time) {
 	p.key, p.current = key, bytes.Equal(key, keys[0])
 	if s.remote(p) {
 		s.meet(p, now)
+		s.hearNeighbour(p, now)
 	}
 	switch h.Kind {
 	case kindBeacon:
 		s.hearBeacon(p, h, body, now)
 	case kindTrainRequest:
-		s.sendTrain(p, from, body, now)
+		s.sendTrain(p, h, from, body, now)
 	case kindTrain:
 		s.hearTrain(p, h, body, at)
 	case kindRootRequest:
@@ -208,6 +211,9 @@ func (s *station) send(k kind, flags uint8, key, body []byte, to netip.AddrPort)
 	}
 	if s.shared.root.Load() != nil {
 		flags |= flagRoot
+	}
+	if s.survey.unanswered() {
+		flags |= flagUnanswered
 	}
 	s.seq++
 	b, err := seal(key, s.Addr.Addr(), header{k, flags, s.survey.verdict, s.cfg.Self, s.session, s.seq}, body)

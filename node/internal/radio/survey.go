@@ -11,7 +11,6 @@ const (
 	maxMisses   = 8                      // unanswered requests after which a peer counts as gone
 	startLull   = 180 * time.Millisecond // longer than two beacons at 9.6 kb/s
 	checkPause  = 10 * time.Second       // at least, between two measurements
-	longQueue   = 1500 * time.Millisecond
 	fastCheck   = 15 * time.Minute
 	checkBytes  = 16 << 10 // on all links of an interface together; a check costs about 1 kB
 )
@@ -19,6 +18,7 @@ const (
 // A survey schedules the measurements of an interface.
 type survey struct {
 	meter
+	suspicion
 	trains   map[uint32]*train
 	next     time.Time // of the next request
 	requests int       // in the measurement in progress
@@ -27,7 +27,6 @@ type survey struct {
 	ended    time.Time // the last measurement, ours or a neighbour's
 	tried    time.Time // a host that has a link and was not heard here
 	changed  time.Time // the verdict
-	doubted  bool      // the fast verdict, by the measurement in progress
 	flaps    int       // thin verdicts in a row that did not last
 	carried  uint64    // bytes on links since they last caused a measurement
 }
@@ -100,8 +99,11 @@ func (s *station) compare(p *peer, h header, rate uint64, fresh bool, now time.T
 		}
 		v.verdict, v.rate = h.Verdict, max(rate, slowestRate)
 		s.concluded(unmeasured, now)
+	case h.Verdict == thin && fresh && p.current && s.congested(now): // more trains would prolong the congestion
+		v.verdict, v.rate = thin, max(rate, slowestRate)
+		s.concluded(fast, now)
 	case h.Verdict != v.verdict:
-		if v.requests == 0 && p.current {
+		if v.requests == 0 && p.current && h.Flags&flagUnanswered == 0 {
 			advance(&v.next, later(s.turn(now), v.ended.Add(checkPause/5<<v.flaps)))
 		}
 	case h.Flags&flagMeasured != 0 && v.requests == 0 && p.current && s.saying(thin+fast-v.verdict, now) == 0:
@@ -150,9 +152,6 @@ func (s *station) measure(now time.Time) {
 			s.evaluate(t, now)
 		}
 	}
-	if signs := len(v.streak) + min(v.silent/2, 1); v.verdict == fast && signs+min(s.saying(thin, now), 1) >= 2 {
-		s.doubt(now)
-	}
 	if !due(v.next, now) {
 		return
 	}
@@ -169,18 +168,12 @@ func (s *station) measure(now time.Time) {
 		v.size = max(v.size/2, smallProbe)
 		v.largest = max(v.size, s.frameSize()/4)
 	}
-	v.next = now.Add(jitter((time.Second + time.Duration(min(len(s.peers), 30))*50*time.Millisecond) << min(v.requests/4+v.silent/2, 4)))
-	v.requests++
-	v.silent++
-	s.request(p.addr, p.key, now)
-}
-
-// doubt holds dials and gossip back until the measurement ends. If the rate has
-// fallen, they would jam the channel so that no train gets through.
-func (s *station) doubt(now time.Time) {
-	if !s.survey.doubted {
-		s.survey.doubted, s.hold = true, now.Add(measureHold)
+	v.next = now.Add(s.requestPause(now))
+	s.warn(now)
+	if v.silent++; !s.draining(now) || !s.pinging && s.mode != Measuring { // those are limited by time
+		v.requests++
 	}
+	s.request(p.addr, p.key, now)
 }
 
 // search asks at known addresses, in case the medium drops broadcasts.
@@ -198,19 +191,31 @@ func (s *station) search(now time.Time) {
 		s.request(near[rand.N(len(near))], s.cfg.Keys()[0], now)
 	}
 	v.requests, v.silent, v.ended = 0, 0, now
+	v.suspicion = suspicion{}
 	v.next = now.Add(jitter(min(silenceHold<<min(v.searches, 12), fastCheck)))
 	v.searches++
 }
 
 func (s *station) request(to netip.Addr, key []byte, now time.Time) {
 	id, v := rand.Uint32(), &s.survey
-	v.trains[id] = &train{size: v.size, asked: now}
-	s.send(kindTrainRequest, 0, key, encode(trainRequest{id, uint16(v.size)}), netip.AddrPortFrom(to, Port))
+	t, flags := &train{size: v.size, asked: now}, uint8(0)
+	if s.draining(now) {
+		t.size, flags = pingSize, flagPing
+	}
+	v.trains[id] = t
+	s.send(kindTrainRequest, flags, key, encode(trainRequest{id, uint16(v.size)}), netip.AddrPortFrom(to, Port))
 }
 
-func (s *station) sendTrain(p *peer, to netip.AddrPort, body []byte, now time.Time) {
+func (s *station) sendTrain(p *peer, h header, to netip.AddrPort, body []byte, now time.Time) {
 	var r trainRequest
-	if _, ok := decode(body, &r); !ok || r.Size < smallProbe || r.Size > maxFrame || !s.mayReply(trainLength*int(r.Size), now) {
+	if _, ok := decode(body, &r); !ok || r.Size < smallProbe || r.Size > maxFrame {
+		return
+	}
+	length := trainLength
+	if h.Flags&flagPing != 0 {
+		length, r.Size = 1, pingSize
+	}
+	if !s.mayReply(length*int(r.Size), now) {
 		return
 	}
 	var flags uint8
@@ -218,7 +223,7 @@ func (s *station) sendTrain(p *peer, to netip.AddrPort, body []byte, now time.Ti
 		flags = flagHeard
 	}
 	padded := make([]byte, r.Size-emptySize)
-	for i := range uint8(trainLength) {
+	for i := range uint8(length) {
 		copy(padded, encode(trainPart{r.ID, i, uint32(time.Since(now).Microseconds())}))
 		s.send(kindTrain, flags, p.key, padded, to)
 	}
@@ -233,8 +238,10 @@ func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
 	}
 	s.beacons.twoWay = s.beacons.twoWay || h.Flags&flagHeard != 0 && !p.beacon.IsZero()
 	t.add(part, at, s.heard)
-	if s.survey.verdict == fast && at.Sub(t.asked) > longQueue {
-		s.doubt(at)
+	if s.survey.late = t.waited > longQueue; t.size == pingSize && !s.survey.late {
+		s.survey.silent, s.survey.next = 0, at
+		p.asked = time.Time{} // it is asked for the train
+		return
 	}
 	s.survey.silent, s.survey.next = 0, later(s.survey.next, later(t.ends, at.Add(min(2*at.Sub(t.asked), checkPause))))
 }
@@ -284,7 +291,7 @@ func (s *station) concluded(was verdict, now time.Time) {
 		s.beacons.answer = s.turn(now)
 	}
 	clear(v.trains)
-	v.doubted = false
+	v.suspicion = suspicion{}
 	v.requests, v.silent, v.streak, v.largest = 0, 0, nil, s.frameSize()
 	v.ended, v.next = now, now.Add(s.checkInterval(now))
 }
