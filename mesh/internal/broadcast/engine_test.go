@@ -181,6 +181,23 @@ func TestOldMailIsReconciled(t *testing.T) {
 	}
 }
 
+// Each node has a message that nobody else has, as after an outage of the whole channel.
+func TestScatteredMailDoesNotWaitForBeacons(t *testing.T) {
+	var took []time.Duration
+	for seed := range uint64(12) {
+		w := newWorld(t, radio{nodes: 16, bps: 9600, loss: .1}, seed)
+		w.stock(50, w.all...)
+		var keys []Key
+		for _, s := range w.all {
+			keys = append(keys, w.stock(1, s)...)
+		}
+		took = append(took, w.await(20*time.Minute, keys...))
+	}
+	if slices.Sort(took); took[len(took)/2] > 90*sec {
+		t.Errorf("all had all after %v", took)
+	}
+}
+
 func TestALastingDifferenceCostsLittle(t *testing.T) {
 	w := newWorld(t, radio{nodes: 4, bps: 64000, loss: .1}, 1)
 	refused := w.stock(500, w.all[1:]...)

@@ -17,7 +17,13 @@ func (e *Engine) onDigest(now Time, n *neighbour, class Class, theirs uint32) {
 		return
 	}
 	flux := s.inFlux(now, e.in.keysOf(class))
-	if e.premature(now, class) || !n.confirmed && n.probes >= 2*int(setCount) || !c.worthwhile(now, theirs^s.digest, flux) {
+	if !n.confirmed && n.probes >= 2*int(setCount) || !c.worthwhile(now, theirs^s.digest, flux) {
+		return
+	}
+	if e.premature(now, class) {
+		if class <= Mail { // the difference must come up again, and in a crowd the next digests are minutes away
+			e.beacon = min(e.beacon, now+e.interval(now)/8+e.within(e.interval(now)/4))
+		}
 		return
 	}
 	first := step{to: n.name, span: allKeys, sums: fewSums, opening: true, repeats: 2, ready: max(now, c.quiet)}
