@@ -34,6 +34,8 @@ var refusedTexts = map[string][2]string{
 		"it can be read once a policy that names the archive arrives; ask an admin if none does"},
 	chat.RefusedOldKey: {"held back: it arrived after this node had learnt that its sender's key is no longer valid",
 		"ask the sender to send it again with a valid key, or open it with outrider inbox release"},
+	chat.RefusedUnknownKey: {"held back: this node knows no valid certificate of its sender",
+		"it opens if one arrives; the sender may have been revoked"},
 	chat.RefusedRemoval: {"held back: a key that is no longer valid has removed these members, and they still receive the room's messages",
 		"if the removal was meant, a moderator has to repeat it"},
 	chat.RefusedSecret: {"begun with another secret for you than for the others: the program at the other end is changed or broken",

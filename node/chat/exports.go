@@ -188,6 +188,7 @@ const (
 	MinTTL            = chat.MinTTL
 	RefusedReader     = chat.RefusedReader
 	RefusedRemoval    = chat.RefusedRemoval
+	RefusedUnknownKey = chat.RefusedUnknownKey
 	RefusedOldKey     = chat.RefusedOldKey
 	RefusedSecret     = chat.RefusedSecret
 	RefusedUnarchived = chat.RefusedUnarchived

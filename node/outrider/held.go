@@ -20,6 +20,9 @@ func (c *client) refused(ctx context.Context) ([]wire.Refused, error) {
 func (a *app) heldNotes(ctx context.Context, c *client, matters func(wire.Person) bool) {
 	list, _ := c.refused(ctx) // no reason to fail the command
 	for _, r := range list {
+		if r.Code == chat.RefusedUnknownKey {
+			a.printf("%s held back: no valid certificate of the sender is known here\n", plural(r.Count, "message", "messages"))
+		}
 		for _, p := range r.From {
 			switch {
 			case r.Code == chat.RefusedOldKey && matters(p):

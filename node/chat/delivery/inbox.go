@@ -83,7 +83,8 @@ type inbox struct {
 
 	pending   map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
 	heldBack  map[bundle.ID]heldBack     // those of them that wait because of their sender's key
-	releasing bool                       // the user has asked for the batch that is being opened
+	strangers map[bundle.ID]int64        // those whose sender is unknown, since when in s of Clock.Elapsed
+	releasing identity.UserID            // whose held-back mail the user has asked for
 	// stepWaits: among them is a step that needs another epoch, or this device's share of one.
 	stepWaits, epochCame bool
 }
@@ -173,6 +174,7 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	switch {
 	case errors.Is(err, chat.ErrNotFound):
 		delete(ib.arch.TurnedAway, ev.ID)
+		delete(ib.strangers, ev.ID)
 		return // purged or expired meanwhile
 	case err != nil:
 		o.later = append(o.later, ev)
@@ -183,6 +185,7 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	waiting := len(o.later)
 	defer func() {
 		judge.Bundle, judge.Believed, o.unverified = bundle.ID{}, false, false
+		ib.noteStranger(o, ev)
 		ib.noteUnopened(o, ev, len(o.later) > waiting)
 	}()
 	switch b.Header.Kind {

@@ -30,7 +30,7 @@ func (ib *inbox) holdsBack(o *Opening, m *envelope.Opened) bool {
 		return !st.Opens(archive)
 	}
 	// The old key may be stolen. By itself it adds only what is shown with a warning, and removals.
-	replaced := st == standing.Replaced
+	replaced, asked := st == standing.Replaced, ib.releasing == m.User
 	switch {
 	case t == content.TypeStart:
 		return false
@@ -39,14 +39,14 @@ func (ib *inbox) holdsBack(o *Opening, m *envelope.Opened) bool {
 		if o.preview = p; !p.More && len(p.Removes) == 0 {
 			o.lateOf = identity.UserID{} // nobody misses it
 		}
-		ib.epochs.Standing.Believed = replaced && (ib.releasing || !p.More && len(p.Removes) > 0)
+		ib.epochs.Standing.Believed = replaced && (asked || !p.More && len(p.Removes) > 0)
 		return !ib.epochs.Standing.Believed
 	case !isVisible(t) || m.User == ib.User:
 		return true
-	case replaced && (ib.releasing || onlyAdds(m)), rooms.Witnessed(ib.rooms, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, m.User):
+	case replaced && (asked || onlyAdds(m)), rooms.Witnessed(ib.rooms, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, m.User):
 		return false
 	}
-	o.unverified = ib.releasing && onlyAdds(m) && ib.holds.heldCount() < MaxHeld
+	o.unverified = asked && onlyAdds(m) && ib.holds.heldCount() < MaxHeld
 	return !o.unverified
 }
 
@@ -74,9 +74,9 @@ func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, lef
 	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // one may need another
 		for batch := range slices.Chunk(todo, MaxBatch) {
 			if !ib.hist.Closed() {
-				ib.releasing = true
+				ib.releasing = from
 				ib.openBatch(ctx, batch)
-				ib.releasing = false
+				ib.releasing = identity.UserID{}
 			}
 		}
 	}
@@ -128,6 +128,19 @@ func (ib *inbox) noteHeld(o *Opening, ev chat.Arrived, waits bool) {
 	if in := identity.With(from); from != ib.User && !ib.arch.Archives() && ib.hist.Convs[ib.hist.ConvOf(in)] == nil {
 		_, c := ib.hist.Conv(o.T, in) // where the web app shows the notice
 		c.AtMS, c.At = ib.NowMS(), ib.Cfg.Clock.Elapsed().Milliseconds()
+	}
+}
+
+// strangerAfter is for how many seconds a certificate may trail the mail before the user is told.
+const strangerAfter = 600
+
+// noteStranger notes since when a bundle waits for a device that this node has never known as
+// valid. It may have been revoked before its certificate came.
+func (ib *inbox) noteStranger(o *Opening, ev chat.Arrived) {
+	if _, known := ib.strangers[ev.ID]; !known && o.keyless != (identity.DeviceID{}) && o.lateOf.IsZero() && len(ib.strangers) < chat.MaxPending {
+		ib.strangers[ev.ID] = ib.Elapsed()
+	} else if o.keyless == (identity.DeviceID{}) {
+		delete(ib.strangers, ev.ID)
 	}
 }
 
@@ -194,6 +207,15 @@ func (ib *inbox) HeldBack() (out []chat.Refused) {
 	}
 	for _, u := range slices.SortedFunc(maps.Keys(counts), identity.UserID.Compare) {
 		out = append(out, chat.Refused{Code: chat.RefusedOldKey, Count: counts[u], From: []chat.Person{ib.rules.people.Person(u)}})
+	}
+	unknown := chat.Refused{Code: chat.RefusedUnknownKey}
+	for _, since := range ib.strangers {
+		if ib.Elapsed()-since >= strangerAfter {
+			unknown.Count++
+		}
+	}
+	if unknown.Count > 0 {
+		out = append(out, unknown)
 	}
 	for _, in := range slices.SortedFunc(maps.Keys(removed), identity.Conversation.Compare) {
 		r := chat.Refused{Code: chat.RefusedRemoval, In: in, Title: ib.rooms.Name(in)}

@@ -93,7 +93,7 @@ func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
 		progress: u.Progress,
 	}
 	u.Inbox = &inbox{
-		Owner: own, pending: make(map[bundle.ID]chat.Arrived), heldBack: make(map[bundle.ID]heldBack),
+		Owner: own, pending: make(map[bundle.ID]chat.Arrived), heldBack: make(map[bundle.ID]heldBack), strangers: make(map[bundle.ID]int64),
 		hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board,
 		arch: u.Arch, epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rules: u.Rules,
 		screens: u.Screens, receipts: u.Receipts, files: u.Files, lifetimes: u.Lifetimes, outbox: u.Outbox,

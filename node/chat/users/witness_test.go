@@ -239,3 +239,20 @@ func TestARestoredDeviceGetsItsOwnSavedChangesBack(t *testing.T) {
 		q.wantDrawer("AB", "new=2:A")
 	})
 }
+
+func TestMailOfAnUnknownDeviceIsReported(t *testing.T) {
+	scene(t, func(t *testing.T, p *pair) {
+		p.b.hide(p.alice)
+		p.tell()
+		p.da.text(p.bob, "hello")
+		p.settle()
+		p.db.wantHeldBack("")
+		p.rest(11 * time.Minute)
+		if got := must(p.db.session().Refused(t.Context())); len(got) != 1 || got[0].Code != chat.RefusedUnknownKey {
+			t.Errorf("%+v", got)
+		}
+		p.b.show(p.alice)
+		p.settle()
+		p.db.wantHeldBack("")
+	})
+}

@@ -73,6 +73,9 @@ const RefusedSecret = "wrong_secret"
 // replaced or expired. It is kept until it expires.
 const RefusedOldKey = "old_key"
 
+// RefusedUnknownKey: for ten minutes no valid certificate of its sender has been known. From is empty.
+const RefusedUnknownKey = "unknown_key"
+
 // RefusedRemoval: such a key has removed the users From from the room In. They are members
 // until a moderator repeats it.
 const RefusedRemoval = "old_key_removal"
