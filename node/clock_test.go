@@ -85,6 +85,7 @@ func (c *couple) talk(text string) {
 func TestOneFastClockMovesNoOther(t *testing.T) {
 	t.Parallel()
 	c := newCouple(t)
+	c.admin.confirmClock(0) // downtime counts only from a trusted date
 	var n *Node
 	c.restart(func(of *Node) { n = of; byBattery(twoYears)(of) }, byBattery(0))
 	c.admin.mustPost("/v1/configs", wire.NewConfig{Group: "convoy", Members: []string{aliceName}, Push: true, AdminPassword: adminPassword})
@@ -122,6 +123,8 @@ func TestOneFastClockMovesNoOther(t *testing.T) {
 func TestAWronglyConfirmedDateIsTakenBack(t *testing.T) {
 	t.Parallel()
 	c := newCouple(t)
+	c.admin.confirmClock(0) // downtime counts only from a trusted date
+	c.bob.confirmClock(0)
 	for _, ahead := range []time.Duration{2 * twoYears, 0} {
 		c.restart(byBattery(ahead), byBattery(ahead))
 		for _, r := range []*running{c.admin, c.bob} {

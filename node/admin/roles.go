@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -61,10 +62,11 @@ func (k Keys) standing(a home.Signer) error {
 	return nil
 }
 
-// mayReplaceKeys refuses new keys for a confirmed or revoked user unless the admin has
-// all roles: whoever holds them receives that user's messages.
+// mayReplaceKeys refuses new keys for a user who is confirmed, revoked or has used a full
+// admin's join link, unless the admin has all roles: whoever holds them receives that user's messages.
 func mayReplaceKeys(a home.Signer, r *roster.Roster, id identity.UserID) error {
-	if r == nil || !r.UserConfirmed(id) && !r.Revoked(id) {
+	next := identity.Certificate{Class: identity.ClassUser, Subject: id[:], Generation: math.MaxUint32}
+	if r == nil || !r.UserConfirmed(id) && !r.Revoked(id) && r.MayCertify(a.Cert, next) {
 		return nil
 	}
 	return May(a, identity.RoleAdmin)

@@ -7,7 +7,7 @@ import (
 )
 
 // Whoever holds a user's newest key receives that user's messages. So an admin who may only
-// invite gives no other key to a confirmed user: not directly, by a join link, or by a renewal.
+// invite gives no other key to a member: not directly, by a join link, or by a renewal.
 
 func onlyInvites(admin identity.Certificate) bool {
 	return admin.Generation == identity.Appointed && admin.Roles&identity.RoleAdmin != identity.RoleAdmin
@@ -24,15 +24,15 @@ func (s *state) invited(o *object) bool {
 	return onlyInvites(o.chain[len(o.chain)-1])
 }
 
-// otherKey reports whether the user of c has a final certificate of another key that passes.
-// A revoked one counts: its user must not be brought back.
+// otherKey reports whether the user of c has another key that passes, and is confirmed or was
+// made with a full admin's join link. A revoked one counts: its user must not be brought back.
 func (s *state) otherKey(c identity.Certificate, pass func(*object) bool) bool {
 	return slices.ContainsFunc(s.users[c.UserID()], func(x *object) bool {
-		return x.cert.Key != c.Key && !x.chain.Provisional() && !s.lost(x) && pass(x)
+		return x.cert.Key != c.Key && !(x.chain.Provisional() && s.invited(x)) && !s.lost(x) && pass(x)
 	})
 }
 
-// usurps reports whether o would replace a confirmed key without the role for it. It
+// usurps reports whether o would replace such a key without the role for it. It
 // then counts for nothing, whichever of the two came first.
 func (s *state) usurps(o *object) bool {
 	return s.invited(o) && s.otherKey(o.cert, func(x *object) bool {

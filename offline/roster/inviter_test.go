@@ -51,3 +51,18 @@ func TestNodesRefuseAnInvitersNewKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestAnInviterReplacesOnlyAnInvitersUnconfirmedKeys(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	ina, _ := n.appoint("ina", identity.RoleIssue)
+	for by, want := range map[*network]Code{n: Superseded, ina: Accept} {
+		r := n.roster()
+		first, _ := by.redeem(by.ticket("alice", 1), "alice")
+		second, _ := ina.redeem(ina.ticket("alice", 2), "somebody")
+		n.accept(r, alone(ina.aCert), Certificate(first.chain))
+		if !r.MayCertify(ina.aCert, first.chain[0]) {
+			t.Error("the inviter cannot confirm the first key")
+		}
+		n.refuse(r, Certificate(second.chain), want, nil)
+	}
+}
