@@ -237,7 +237,7 @@ func (r *Radios) Recheck(ip netip.Addr) {
 func (r *Radios) Carried(ip netip.Addr, bytes uint64) {
 	r.at(ip.Unmap(), func(s *station) {
 		if s.survey.carried += bytes; s.survey.carried >= checkBytes && s.mode == Links {
-			s.survey.carried = 0
+			s.survey.carried, s.survey.byTraffic = 0, true
 			s.recheck(time.Now())
 			signal(s.kick)
 		}

@@ -119,6 +119,27 @@ func TestTrafficCausesAMeasurement(t *testing.T) {
 	})
 }
 
+func TestAPingConfirmsACable(t *testing.T) {
+	a := &air{rate: 100e6}
+	a.during(t, func(t *testing.T) {
+		a.start(2)
+		a.await("links", 5*time.Second, isFast)
+		check := func(rate uint64) (datagrams int) {
+			a.set(func() { a.rate, a.tape = rate, nil })
+			a.hosts[1].Carried(addrOf(0), checkBytes)
+			time.Sleep(time.Minute)
+			a.set(func() { datagrams = len(a.tape) })
+			return datagrams
+		}
+		check(100e6) // the node may have adopted its verdict
+		if n := check(100e6); n != 2 {
+			t.Errorf("%d datagrams, want a ping and its answer", n)
+		}
+		check(1e6)
+		a.await("channel", time.Minute, onChannel)
+	})
+}
+
 func TestWithoutBroadcastLinksAreSparse(t *testing.T) {
 	a := radioAt(64_000, 0)
 	a.drops = func(_, to int, dst netip.Addr) bool { return dst != addrOf(to) }

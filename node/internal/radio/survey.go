@@ -19,16 +19,23 @@ const (
 type survey struct {
 	meter
 	suspicion
-	trains   map[uint32]*train
-	next     time.Time // of the next request
-	requests int       // in the measurement in progress
-	silent   int       // requests since the last train
-	searches int       // requests to addresses where nobody was heard
-	ended    time.Time // the last measurement, ours or a neighbour's
-	tried    time.Time // a host that has a link and was not heard here
-	changed  time.Time // the verdict
-	flaps    int       // thin verdicts in a row that did not last
-	carried  uint64    // bytes on links since they last caused a measurement
+	trains    map[uint32]*train
+	next      time.Time // of the next request
+	requests  int       // in the measurement in progress
+	silent    int       // requests since the last train
+	searches  int       // requests to addresses where nobody was heard
+	ended     time.Time // the last measurement, ours or a neighbour's
+	tried     time.Time // a host that has a link and was not heard here
+	changed   time.Time // the verdict
+	quick     bool      // the last answer came sooner than a thin channel could carry it
+	flaps     int       // thin verdicts in a row that did not last
+	byTraffic bool      // the next measurement is caused by carried
+	carried   uint64    // bytes on links since they last caused a measurement
+}
+
+// tryPing reports whether a ping is likely to confirm the verdict, for a fifth of a train's bytes.
+func (v *survey) tryPing() bool {
+	return v.verdict == fast && v.quick && v.requests == 1 && v.byTraffic
 }
 
 func (v *survey) firstEnd() (first time.Time) {
@@ -199,7 +206,7 @@ func (s *station) search(now time.Time) {
 func (s *station) request(to netip.Addr, key []byte, now time.Time) {
 	id, v := rand.Uint32(), &s.survey
 	t, flags := &train{size: v.size, asked: now}, uint8(0)
-	if s.draining(now) {
+	if s.draining(now) || v.tryPing() {
 		t.size, flags = pingSize, flagPing
 	}
 	v.trains[id] = t
@@ -238,6 +245,11 @@ func (s *station) hearTrain(p *peer, h header, body []byte, at time.Time) {
 	}
 	s.beacons.twoWay = s.beacons.twoWay || h.Flags&flagHeard != 0 && !p.beacon.IsZero()
 	t.add(part, at, s.heard)
+	s.survey.quick = t.waited < 2*airtime(pingSize, fast.limit())
+	if t.size == pingSize && s.survey.tryPing() {
+		s.concluded(fast, at)
+		return
+	}
 	if s.survey.late = t.waited > longQueue; t.size == pingSize && !s.survey.late {
 		s.survey.silent, s.survey.next = 0, at
 		p.asked = time.Time{} // it is asked for the train
@@ -291,7 +303,7 @@ func (s *station) concluded(was verdict, now time.Time) {
 		s.beacons.answer = s.turn(now)
 	}
 	clear(v.trains)
-	v.suspicion = suspicion{}
+	v.suspicion, v.byTraffic = suspicion{}, false
 	v.requests, v.silent, v.streak, v.largest = 0, 0, nil, s.frameSize()
 	v.ended, v.next = now, now.Add(s.checkInterval(now))
 }
