@@ -40,7 +40,7 @@ func (m *Machine) blobCopies(d *blob.Descriptor) uint8 {
 
 // fetches reports whether the leaves of a blob are wanted here.
 func (m *Machine) fetches(st *blobState) bool {
-	if st.own || m.cfg.Opsec || m.cfg.Blind || m.cfg.ReadsAll || len(st.hosts) > 0 || m.now < st.channel.relay {
+	if st.own || m.cfg.Opsec || m.cfg.Blind || m.cfg.ReadsAll || m.idx.core != 0 || len(st.hosts) > 0 || m.now < st.channel.relay {
 		return true
 	}
 	if st.desc.Length <= routing.FloodMax {
@@ -102,10 +102,13 @@ func (m *Machine) invite(l *link, list []ref) {
 			continue
 		}
 		sprayed := m.idx.scope(e) == routing.Spray
-		if sprayed && (e.has&l.bit == 0 || m.stuck(e)) {
+		if sprayed && (e.has&l.bit == 0 || m.freeCopy(l, e)) {
 			continue // it is offered the bundle, or needs no replica to pass it on
 		}
-		if m.now < l.carry.invited[at].again {
+		if again := l.carry.invited[at].again; m.now < again {
+			if slices.Contains(m.upstream, l.peer.id) {
+				m.queries.spread = min(m.queries.spread, again)
+			}
 			continue
 		}
 		s := m.standing(l, e)
@@ -190,11 +193,17 @@ func (m *Machine) answeredCarry(l *link, slot uint32, word uint8) {
 	inv.again = m.now.Add(inviteAgain)
 	switch {
 	case word == carryHere:
-		m.handOver(l, at)
+		if m.handOver(l, at); slices.Contains(m.upstream, l.peer.id) {
+			inv.again = m.now.Add(refusedFor)
+		}
 	case word == carryUnknown && !inv.sent: // it gets the bundle first
 		inv.sent, inv.again = true, m.now.Add(m.queryWait())
 		m.want(l, slot)
 		m.queries.await(inv.again)
+	case slices.Contains(m.upstream, l.peer.id): // there is no other way, and it may still be storing the bundle
+		waited := m.now.Sub(fromSecs(m.idx.entries[slot].stored))
+		inv.again = m.now.Add(min(max(waited, m.queryWait()), refusedFor))
+		m.queries.spread = min(m.queries.spread, inv.again)
 	default:
 		inv.again = m.now.Add(refusedFor)
 		m.queries.spreadSoon(m) // to somebody else
@@ -250,7 +259,7 @@ func (m *Machine) carriedBlob(st *blobState) {
 		if m.carries(&m.idx.entries[slot]) {
 			m.queries.soon(m)
 		}
-		if m.stuck(&m.idx.entries[slot]) {
+		if m.stuck(&m.idx.entries[slot]) || len(m.upstream) > 0 {
 			m.queries.spreadSoon(m)
 		}
 	}

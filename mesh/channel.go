@@ -107,7 +107,7 @@ func (t *channelTable) item(idx *index, slot uint32) (broadcast.Item, bool) {
 	e := &idx.entries[slot]
 	it := broadcast.Item{
 		Key: broadcast.Key(idx.short(e.id)), Size: e.size + frameGuess, Class: t.class(slot, e),
-		Rank: 2 * uint8(e.served()), Own: e.is(flagOwn) && e.replicas == 0,
+		Rank: 2 * uint8(e.served()), Own: idx.originates(e) && e.replicas == 0,
 	}
 	if it.Queue = it.Class; e.is(flagDemoted) {
 		it.Queue = max(it.Queue, broadcast.Mail)

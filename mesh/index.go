@@ -95,6 +95,8 @@ func (e *entry) left(now Time) int64 { return int64(e.deadline) - int64(now.secs
 // the second is not taken: chance makes that 3e-10 at 100,000 bundles, and
 // whoever contrives it hits only one of two bundles of their own making.
 type index struct {
+	core uint16 // on a gateway, the ingress of what came from the core; else 0
+
 	salt    reconcile.Salt
 	flood   bool // opsec: nothing is sprayed
 	entries []entry

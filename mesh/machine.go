@@ -68,6 +68,7 @@ type Machine struct {
 	partials []*partial
 	queries  queryTable
 	near     map[uint32]routing.Lead // to the readers of tags, by hash, as worked out in this step
+	upstream []identity.NodeID       // the next hops to gateways
 	direct   directTable
 	blobs    blobTable
 	channels channelTable
@@ -156,6 +157,11 @@ func (m *Machine) take(in Input) {
 		m.blobOpened(in)
 	case BlobsWritten:
 		m.blobsWritten(in)
+	case upstreamSet:
+		m.upstream = in.peers
+		m.queries.spreadSoon(m)
+	case coreSet:
+		m.setCore(in.peer)
 	case Rejudge:
 		for _, a := range m.judging {
 			a.stale = true

@@ -190,7 +190,7 @@ func (m *Machine) askPaths() {
 	var due []flow
 	carried := map[flow][]uint32{}
 	for slot, e := range m.idx.allRouted() {
-		own := e.is(flagOwn)
+		own := m.idx.originates(e)
 		if !m.travels(e) || m.tags.watched(e.tag) && !own { // who writes to a conversation reads it, too
 			continue
 		}

@@ -72,7 +72,7 @@ func (m *Machine) peerOf(id identity.NodeID) *peer {
 		p.index = uint16(len(m.peers))
 		m.peers = append(m.peers, p)
 	} else {
-		i := slices.IndexFunc(m.peers[1:], func(q *peer) bool { return q.ids == 0 && q.links == 0 })
+		i := slices.IndexFunc(m.peers[1:], func(q *peer) bool { return q.ids == 0 && q.links == 0 && q.index != m.idx.core })
 		if i < 0 {
 			return nil
 		}

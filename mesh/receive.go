@@ -173,6 +173,9 @@ func (m *Machine) entryFor(a *arrival, v Judgement) (entry, Code) {
 			e.budget = max(e.budget, m.blobCopies(h.Blob)) // nobody else was invited
 		}
 	}
+	if m.idx.originates(&e) {
+		e.budget = m.firstBudget(h)
+	}
 	return e, CodeDurable
 }
 

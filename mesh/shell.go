@@ -74,6 +74,7 @@ type Shell struct {
 	in       chan Input
 	ready    chan struct{} // closed when the store is restored
 	done     chan struct{} // closed when Run ends
+	retagged chan struct{} // 1 deep: see ServedChanged
 	payloads payloads
 	cache    cache
 	commits  queue[Commit]
@@ -113,7 +114,7 @@ func NewShell(c ShellConfig) *Shell {
 	}
 	s := &Shell{
 		cfg: c, log: c.Log, in: make(chan Input, inputQueue), ready: make(chan struct{}), done: make(chan struct{}),
-		replies: map[uint64]chan error{}, links: map[LinkID]*shellLink{},
+		replies: map[uint64]chan error{}, links: map[LinkID]*shellLink{}, retagged: make(chan struct{}, 1),
 	}
 	s.payloads.init(payloadBytes)
 	s.cache.init(cacheBytes)
@@ -435,7 +436,13 @@ func (s *Shell) Consumed(ctx context.Context, ids []bundle.ID) error {
 
 // Watch changes what is delivered here and told to neighbours. What is held
 // of the added tags and not yet consumed is announced (again).
-func (s *Shell) Watch(add, remove []identity.Tag) { s.post(Watched{Add: add, Remove: remove}) }
+func (s *Shell) Watch(add, remove []identity.Tag) {
+	s.post(Watched{Add: add, Remove: remove})
+	select {
+	case s.retagged <- struct{}{}:
+	default:
+	}
+}
 
 // WatchArchive says that tags are a compliance reader's: what is purged stays
 // there, and what was purged before it came is taken all the same. Call it

@@ -15,7 +15,8 @@ import (
 // A Standing is how a bundle stands here.
 type Standing struct {
 	State State
-	Own   bool // submitted here
+	Own   bool            // submitted here
+	From  identity.NodeID // the neighbour that gave it, else this node
 }
 
 // Settled reports that the bundle need not be offered here again: it is on
@@ -45,7 +46,7 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 		for i, id := range ids {
 			if slot := m.idx.find(id); slot != 0 {
 				e := &m.idx.entries[slot]
-				list[i] = Standing{State: State(e.state), Own: e.is(flagOwn)}
+				list[i] = Standing{State: State(e.state), Own: e.is(flagOwn), From: m.peers[e.ingress].id}
 			}
 		}
 	})
@@ -60,6 +61,21 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 func (s *Shell) Served() (tags []identity.Tag) {
 	s.look(func(m *Machine, _ Time) { tags = slices.Collect(maps.Keys(m.tags.tags)) })
 	return tags
+}
+
+// ServedChanged signals to one receiver that Watch was called.
+func (s *Shell) ServedChanged() <-chan struct{} { return s.retagged }
+
+// Each calls f for the bundles in a state, except those that go directly to their recipients.
+// The agent waits meanwhile, so f must be quick and must not call it.
+func (s *Shell) Each(state State, f func(bundle.ID, identity.Tag)) {
+	s.look(func(m *Machine, _ Time) {
+		for _, e := range m.idx.all() {
+			if State(e.state) == state && !e.is(flagBack) {
+				f(e.id, e.tag)
+			}
+		}
+	})
 }
 
 // LeavesHere tells the agent of leaves that its store has without having been

@@ -129,7 +129,7 @@ func (m *Machine) spreadCopies() {
 // standing is what is known of a neighbour that may get a copy.
 func (m *Machine) standing(l *link, e *entry) routing.Standing {
 	hash := m.tags.hash(m, e.tag)
-	s := routing.Standing{Reads: l.peer.serves(hash), OnPath: m.queries.way(m.now, e) == l.id, Stuck: m.stuck(e)}
+	s := routing.Standing{Reads: l.peer.serves(hash), OnPath: m.queries.way(m.now, e) == l.id, Stuck: m.freeCopy(l, e)}
 	if s.Reads || s.OnPath || e.budget == 0 {
 		return s
 	}
