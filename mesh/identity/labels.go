@@ -191,6 +191,15 @@ const (
 	LabelFleetPurge Label = "fleet-purge"    // from a node key's seed
 )
 
+// What gateways and the nodes that they serve tell each other (node/internal/gateway).
+const (
+	DomainGateway Domain = "gateway-note" // by a node; also HPKE info of a grant
+
+	LabelGatewayTag   Label = "gateway-tag"   // HMAC prefix
+	LabelGatewaySeal  Label = "gateway-seal"  // from a control key
+	LabelGatewayShare Label = "gateway-share" // SHA-256 prefix of a gateway and a tag
+)
+
 // What the archive of a network derives (offline/compliance).
 const (
 	LabelArchiveMessage Label = "archive-message" // SHA-256 prefix of a record's message id
