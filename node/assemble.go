@@ -87,7 +87,7 @@ func (n *member) assemble(m *home.Membership) error {
 	}
 	n.post = mail.New(mail.Deps{
 		Agent: n.agent, Chat: func(e chat.Event) { n.chat.Handle(e) }, Wake: n.reach.News, Control: n.control.Apply, Contact: n.contact,
-		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() },
+		CoreNode: uplink.CoreNode, Core: func() (bool, time.Time) { return n.core.Standing() }, Gateway: func() chat.Gateway { return n.coreAccess().best() },
 		Contacts: n.reach.Contacts, FailingDials: n.reach.FailingDials, Now: n.clock.Now, Log: n.log,
 	})
 	n.border = n.newBorder(book)
@@ -104,6 +104,7 @@ func (n *member) assemble(m *home.Membership) error {
 	}
 	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.pageDoor, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere})
 	n.signOuts = credentials.OpenOrders(n.roster, credentialSources(n), n.home.Place("signouts"), n.home.Shelf(), n.log)
+	n.unit = n.newGateways(trust)
 	n.core = n.newUplink()
 	n.fleet = n.newFleet()
 	n.where = newWhereabouts(n)

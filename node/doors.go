@@ -94,7 +94,7 @@ func (n *member) server(d *doors) *api.Server {
 		Features: []api.Feature{
 			api.ServeHealth(n.figures.Health), api.ServeBundles(n.post), api.ServeCarrier(carrier{n}), api.ServePage(d.page), api.ServeAccounts(n.accounts),
 			api.ServeCalls(n.calls), api.ServeConferences(n.calls.Conferences()), api.ServeArchive(n.recorder().Records, n.seals.Sign), api.ServeLogbook(n.logbook()),
-			api.ServeCore(n.core), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
+			api.ServeCore(n.coreAccess()), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
 			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
 			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Desk{Deps: n.rulesDeps()}.People, Log: n.log}),
 			api.ServeAdmins(admin.Council{Office: n.admin}),

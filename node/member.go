@@ -27,6 +27,7 @@ import (
 	"outrider/node/fleet"
 	"outrider/node/home"
 	"outrider/node/internal/credentials"
+	"outrider/node/internal/gateway"
 	"outrider/node/live"
 	"outrider/node/mail"
 	"outrider/node/nets"
@@ -63,7 +64,8 @@ type member struct {
 	seals   *archive.Notaries // sign archives
 	bridge  *tak.Bridge       // nil: the settings leave it off
 	core    *uplink.Uplink    // nil: the settings name none
-	bus     *cascade.Bus      // live frames between nodes
+	unit    *gateway.Service
+	bus     *cascade.Bus // live frames between nodes
 	typing  *typing.Signs
 	nets    *nets.Nets
 	calls   *calls.Calls     // nil: the settings leave them off
@@ -118,6 +120,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.control.Run(ctx) })
 	g.Go(func() error { return n.bridge.Run(ctx) })
 	g.Go(func() error { return n.core.Run(ctx) })
+	g.Go(func() error { return n.unit.Run(ctx, n.core.Backhaul()) })
 	g.Go(func() error { return n.bus.Run(ctx) })
 	if n.around.Bus != nil {
 		n.around.Bus(n.bus)

@@ -22,7 +22,7 @@ import (
 
 func (n *member) newUplink() *uplink.Uplink {
 	return uplink.New(uplink.Deps{
-		Settings: n.cfg.Core, Folder: n.home.Place(), Self: n.home.ID(), Preset: n.root.Preset(), Started: n.started, Agent: n.agent,
+		Settings: n.cfg.Core, Folder: n.home.Place(), Self: n.home.ID(), Preset: n.root.Preset(), Started: n.started, Agent: n.agent, Unit: n.unit,
 		Secret:  func() identity.NetworkSecret { return n.roster.Secrets()[0] },
 		Now:     n.clock.Now,
 		AtCore:  func(id bundle.ID) { n.chat.Handle(chat.Carried{ID: id, AtCore: true}) },

@@ -263,12 +263,12 @@ func turnedAway(id string, version uint16) func(t *testing.T) {
 
 // inside are the findings whose fault the tests of node/doctor make: the
 // machine's clock and memory are everybody's, and certificates that are wrong
-// come from a server of the test's. field-tests/core makes core-pin as well,
+// come from a server of the test's. field-tests/core makes core-pin and core-gateway as well,
 // field-tests/compliance archive-folder and archive-broken.
 var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-unsynchronised", "memory-low", "page-certificate-expired", "page-certificate-address", "page-silent",
 	"atak-silent", "position-silent", "peers-silent", "swap-open",
 	"channel-full", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "dials-failing", "mtu-black-hole",
-	"core-pin", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
+	"core-pin", "core-gateway", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
 	"archive-unpinned", "archive-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
 

@@ -35,6 +35,9 @@ type CoreStatus struct {
 	Full       bool // the core has no room
 
 	Stored, Present, Resent, Pulled, Squatted, Malformed uint64
+
+	UniqueBytes int64
+	Gateways    []wire.Gateway // other nodes that serve this one
 }
 
 // ErrNoCore means that the settings name no core.
@@ -62,6 +65,7 @@ func coreView(c CoreStatus) wire.Core {
 		Configured: c.Configured, Up: c.Up, Node: c.Node, Reached: wire.AtOrNull(c.Reached), Code: c.Code, Error: c.Error, ErrorSince: wire.At(c.ErrorSince),
 		SkewS: c.SkewS, Mailboxes: c.Mailboxes, Waiting: c.Waiting, Arriving: c.Arriving, InSync: c.InSync, Full: c.Full,
 		Stored: c.Stored, Present: c.Present, Resent: c.Resent, Pulled: c.Pulled, Squatted: c.Squatted, Malformed: c.Malformed,
+		UniqueBytes: c.UniqueBytes, Gateways: c.Gateways,
 	}
 }
 

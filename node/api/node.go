@@ -110,11 +110,11 @@ func (n nodeRoutes) add(m *router) {
 // the login screen on the machine itself.
 func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 	operator, user := r.Kind.Has(httpd.Monitors), r.Kind.Has(httpd.Users)
-	st := n.node.Status(r.Context())
+	st, banner := n.node.Status(r.Context()), n.chat.Banner()
 	out := wire.Status{
 		Node: st.Node.String(), Name: st.Name, Version: st.Version, API: apiVersion, UptimeS: int64(st.Uptime / time.Second),
 		Store:    wire.Store{Bundles: st.Bundles, Bytes: st.Bytes, LimitBytes: st.LimitBytes, Syncs: st.Syncs},
-		Contacts: st.Contacts, Banner: bannerView(n.chat.Banner()), Links: linkViews(n.node.Links(r.Context())), Refused: refusedCounts(st.Refused),
+		Contacts: st.Contacts, Banner: bannerView(banner), Links: linkViews(n.node.Links(r.Context())), Refused: refusedCounts(st.Refused),
 	}
 	if !st.Network.IsZero() {
 		out.Network = &wire.NetworkName{ID: st.Network.String(), Name: st.NetworkName}
@@ -127,10 +127,10 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 			st.Warnings = append(st.Warnings, "page_shared")
 		}
 		out.Warnings = wire.Warned(st.Warnings, st.Missing)
-		out.Channels, out.FailingDials = st.Channels, st.FailingDials
+		out.Channels, out.FailingDials, out.Gateway = st.Channels, st.FailingDials, gatewayView(banner.Gateway)
 	}
 	if user && !r.Kind.Has(httpd.Insiders) {
-		out.Links, out.Channels, out.FailingDials = []wire.Link{}, nil, nil
+		out.Links, out.Channels, out.FailingDials, out.Gateway = []wire.Link{}, nil, nil, nil
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
@@ -147,6 +147,13 @@ func hostedViews(hosted []chat.Hosted) []wire.Hosted {
 
 func bannerView(b chat.Banner) wire.Banner {
 	return wire.Banner{State: string(b.State), Contacts: b.Contacts, CoreLast: wire.AtOrNull(b.CoreLast)}
+}
+
+func gatewayView(g chat.Gateway) *wire.Gateway {
+	if g == (chat.Gateway{}) {
+		return nil
+	}
+	return &wire.Gateway{Node: g.Node.String(), Name: g.Name, Up: g.Up, Silent: g.Silent, Heard: wire.At(g.Heard), Synced: wire.AtOrNull(g.Synced), Waiting: g.Waiting}
 }
 
 func (n nodeRoutes) peers(w http.ResponseWriter, r *httpd.Request) error {

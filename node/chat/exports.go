@@ -27,6 +27,7 @@ type (
 	Arrived         = chat.Arrived
 	Banner          = chat.Banner
 	BannerState     = chat.BannerState
+	Gateway         = chat.Gateway
 	BlobComplete    = chat.BlobComplete
 	BlobProgress    = chat.BlobProgress
 	BlobWriter      = chat.BlobWriter

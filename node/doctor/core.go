@@ -2,9 +2,11 @@ package doctor
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
+	"outrider/node/api/wire"
 	"outrider/node/uplink"
 	"outrider/offline/coresync"
 )
@@ -16,6 +18,9 @@ const coreSkewMax = 5 * time.Minute
 // checkCore looks at the way to the core when the settings name one: whether
 // its credentials can be used, and what the running node tells of it.
 func checkCore(_ context.Context, e Env) (out []Finding) {
+	if g := e.Running.Core.Gateway; g != nil {
+		return checkGateway(*g)
+	}
 	c := e.Config.Core
 	if len(c.Servers) == 0 || len(e.Mistakes) > 0 || e.Folder.State != Good {
 		return nil
@@ -52,6 +57,22 @@ func checkCore(_ context.Context, e Env) (out []Finding) {
 		since = r.Since.UTC().Format("2006-01-02 15:04 UTC")
 	}
 	return append(out, found("core-unreachable", "since", since, "why", plain(r.Error), "servers", strings.Join(c.Servers, ", ")))
+}
+
+// checkGateway names the gateway by its id, because findings go into support reports.
+func checkGateway(g wire.Gateway) []Finding {
+	const layout = "2006-01-02 15:04 UTC"
+	node, synced := g.Node[:min(len(g.Node), 8)], "never"
+	if !g.Synced.IsZero() {
+		synced = g.Synced.UTC().Format(layout)
+	}
+	switch {
+	case g.Silent:
+		return []Finding{found("core-gateway", "node", node, "why", "has not been heard since "+g.Heard.UTC().Format(layout), "synced", synced, "waiting", strconv.Itoa(g.Waiting))}
+	case !g.Up:
+		return []Finding{found("core-gateway", "node", node, "why", "cannot reach the core", "synced", synced, "waiting", strconv.Itoa(g.Waiting))}
+	}
+	return nil
 }
 
 // plain is an error without the package it comes from.

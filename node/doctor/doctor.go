@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"outrider/mesh/cla"
+	"outrider/node/api/wire"
 	"outrider/node/clocks"
 	"outrider/node/config"
 	"outrider/node/position"
@@ -132,6 +133,8 @@ type Core struct {
 	Since time.Time // when it was up last; zero if it never was
 	Skew  time.Duration
 	Full  bool
+
+	Gateway *wire.Gateway // the best one, for a node without a backhaul
 }
 
 // Env is what is examined.

@@ -86,6 +86,7 @@ var Kinds = []Kind{
 	{"core-pin", Fault, "A server at the core's address shows a key that is not pinned: {why}.", "Ask the core's operator over another channel whether its key has changed. If it has, put the new pin into core.pins; if not, the connection is being intercepted. Nothing was sent over it."},
 	{"core-refused", Fault, "The core does not let this node in: {why}.", "Ask whoever runs the core to add this node's key (`outrider core status` shows it)."},
 	{"core-unreachable", Warning, "The core cannot be reached since {since}: {why}.", "Messages use the mesh meanwhile, and are uploaded when the backhaul returns. If it should be up, check it, and whether one of {servers} can be reached."},
+	{"core-gateway", Warning, "The gateway {node} {why} (last sync: {synced}; waiting there: {waiting}).", "Messages for other units wait, and none is lost. Check the contact with the gateway, and run `outrider doctor` on it. `outrider core status` shows its name."},
 	{"core-full", Fault, "The core has no space left for this unit.", "Whoever runs the core must raise its limits. Nothing is lost: it is kept here."},
 	{"core-clock", Warning, "The clock of this node and that of the core are {skew} apart.", "See which of the two is wrong (`date`), and set it."},
 	{"core-opsec", Warning, "A core is configured, but this network's preset is opsec: it is not used.", "Run `outrider config unset core`."},

@@ -37,8 +37,7 @@ func (p *Post) tell(e mesh.Event) {
 		}
 	case mesh.Carried:
 		if e.Peer == p.d.CoreNode {
-			p.d.Chat(chat.Carried{ID: e.ID, AtCore: true})
-			return
+			return // it may be left to another gateway: package uplink tells when the core has it
 		}
 		p.carried(e)
 		p.d.Chat(chat.Carried{ID: e.ID, Peer: e.Peer, AtReader: e.AtReader})

@@ -38,6 +38,8 @@ type Deps struct {
 	// it is in reach, and when it was last.
 	CoreNode identity.NodeID
 	Core     func() (up bool, last time.Time)
+	// Gateway returns the one that serves this node. It may be nil.
+	Gateway func() chat.Gateway
 	// Contacts lists those of the last day, by the clock Now.
 	Contacts func(context.Context) ([]api.Contact, error)
 	Now      func() time.Time
@@ -168,6 +170,12 @@ func (p *Post) Contacts() chat.Contacts {
 		}
 	}
 	c.Core, c.CoreLast = p.d.Core()
+	if p.d.Gateway != nil {
+		c.Gateway = p.d.Gateway()
+	}
+	if c.Gateway.Synced.After(c.CoreLast) {
+		c.CoreLast = c.Gateway.Synced
+	}
 	return c
 }
 

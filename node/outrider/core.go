@@ -34,7 +34,8 @@ func (a *app) coreStatusCmd() *cobra.Command {
 		Use:   "status",
 		Short: "Show the connection to the core",
 		Long: `Status shows whether the core is reachable, or since when and why it is not,
-what is queued, and the traffic since the node started.`,
+what is queued, and the traffic since the node started. It also lists the
+gateways that serve this node, with their last sync and what waits there.`,
 		Example:     "  outrider core status\n  outrider core status --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -46,6 +47,11 @@ what is queued, and the traffic since the node started.`,
 }
 
 func (a *app) showCore(s wire.Core) {
+	defer a.showGateways(s.Gateways)
+	if !s.Configured && len(s.Gateways) > 0 {
+		a.printf("core     through a gateway\n")
+		return
+	}
 	if !s.Configured {
 		a.printf("no core is configured (see outrider core use)\n")
 		return
@@ -56,7 +62,7 @@ func (a *app) showCore(s wire.Core) {
 	case s.Reached.IsZero():
 		a.printf("core     unreachable; never reached\n")
 	default:
-		a.printf("core     unreachable; last reached %s (%s ago)\n", s.Reached.Local().Format("2006-01-02 15:04"), time.Since(s.Reached.Time).Round(time.Second))
+		a.printf("core     unreachable; last reached %s\n", dated(s.Reached.Time))
 	}
 	if s.Error != "" {
 		a.printf("why      %s\n", clean(s.Error))

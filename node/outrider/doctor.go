@@ -245,7 +245,13 @@ func (a *app) coreOf(ctx context.Context) (out doctor.Core) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	var s wire.Core
-	if _, err := c.call(ctx, http.MethodGet, "/v1/core", nil, &s); err != nil || !s.Configured {
+	if _, err := c.call(ctx, http.MethodGet, "/v1/core", nil, &s); err != nil {
+		return out
+	}
+	if !s.Configured {
+		if len(s.Gateways) > 0 {
+			out.Gateway = &s.Gateways[0]
+		}
 		return out
 	}
 	return doctor.Core{Told: true, Up: s.Up, Code: s.Code, Error: s.Error, Since: s.Reached.Time, Skew: time.Duration(s.SkewS) * time.Second, Full: s.Full}

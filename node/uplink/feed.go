@@ -3,8 +3,10 @@ package uplink
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"outrider/mesh/bundle"
+	"outrider/node/internal/gateway"
 	"outrider/offline/coresync"
 )
 
@@ -38,10 +40,10 @@ func (r feedReader) Mailboxes() coresync.Mailboxes {
 	return m
 }
 
-func (r feedReader) Shared() bool { return r.shared() }
-
-// shared reports whether a neighbour may bring the same items from the core.
-func (c *session) shared() bool { return len(c.u.node.Agent.Linked()) > 1 }
+// Shared reports whether another gateway may fetch the same mailboxes.
+func (r feedReader) Shared() bool {
+	return slices.ContainsFunc(r.u.node.Unit.Plan().Gateways, func(g gateway.Gateway) bool { return g.Up && !g.Sharing })
+}
 
 func (r feedReader) Settled() bool { return r.store.spooling() == 0 }
 

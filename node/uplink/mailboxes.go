@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"outrider/mesh/identity"
 	"outrider/offline/coresync"
 )
 
@@ -54,10 +55,13 @@ func (c *session) tell(ctx context.Context, told *coresync.Mailboxes) *coresync.
 	return told
 }
 
-// mailboxes are what this node reads now: the tags of its users and of control
-// objects, and the purge records of what it has put.
+// mailboxes are what this node reads now: its share of the tags of its unit,
+// and the purge records of what it has put.
 func (c *session) mailboxes() coresync.Mailboxes {
-	return coresync.Mailboxes{Tags: c.u.node.Agent.Served(), Purges: c.store.purgeTags(coresync.MaxTags)}
+	plan := c.u.node.Unit.Plan()
+	ours, _ := plan.Mailboxes(c.u.node.Agent.Served())
+	purges := slices.DeleteFunc(c.store.purgeTags(coresync.MaxTags), func(t identity.Tag) bool { return !plan.Handles(t) })
+	return coresync.Mailboxes{Tags: ours, Purges: purges}
 }
 
 // reads is what this node read when it looked last.

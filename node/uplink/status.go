@@ -38,6 +38,7 @@ func (u *Uplink) Core() (out api.CoreStatus) {
 	if st.Up && !st.Clock.IsZero() {
 		out.SkewS = int64(st.Clock.Sub(u.node.Now()) / time.Second)
 	}
+	out.UniqueBytes = u.unique.Load()
 	u.backlog(&out)
 	return out
 }
@@ -65,14 +66,17 @@ func (u *Uplink) backlog(out *api.CoreStatus) {
 	agent, store := u.agent, u.store
 	out.Mailboxes = u.boxes
 	u.mu.Unlock()
+	if !out.Up {
+		out.Waiting = u.unsent(store)
+	}
 	if agent == nil {
 		return
 	}
 	ids, _ := store.waiting()
 	out.Arriving = len(ids)
 	for _, nb := range u.node.Agent.Neighbours() {
-		if nb.Peer == CoreNode {
-			out.Waiting = nb.Queued + nb.Unanswered
+		if nb.Peer == CoreNode && out.Up {
+			out.Waiting = nb.Queued + nb.Unanswered + store.share.waiting()
 			out.InSync = out.Waiting == 0 && nb.InFlight == 0 && out.Arriving == 0 && store.files.idle()
 		}
 	}

@@ -48,6 +48,9 @@ type coreStore struct {
 	putOff rests       // what the node did not take
 	left   atomic.Bool // the core had no room for something, which was given back
 
+	unique    *atomic.Int64            // bytes of the distinct items that have crossed
+	withholds func(coresync.Item) bool // takes over what is not to be put now; may be nil
+
 	mu     sync.Mutex
 	spool  map[parcelKey]*spooled
 	mine   map[bundle.ID]identity.Tag // bundles put from here, until they are purged or die
@@ -70,7 +73,7 @@ var _ mesh.FarStore = (*coreStore)(nil)
 func newCoreStore(ctx context.Context, edge coreEdge, ledger *coresync.Ledger, put func([]bundle.ID), down *downloads) *coreStore {
 	s := &coreStore{
 		ctx: ctx, edge: edge, ledger: ledger, put: put, spool: map[parcelKey]*spooled{}, mine: map[bundle.ID]identity.Tag{}, sentTo: map[identity.Tag]time.Time{}, values: map[string][]byte{}, way: map[bundle.ID]chan struct{}{},
-		work: newPool(corePuts),
+		work: newPool(corePuts), unique: new(atomic.Int64),
 	}
 	_, _ = rand.Read(s.epoch[:])
 	s.files = newCoreFiles(ctx, edge, down)
@@ -142,12 +145,21 @@ func (s *coreStore) forget(p *spooled, known bool) {
 	if !known {
 		return
 	}
+	s.unique.Add(itemSize(p.Bundle, p.Purge))
 	s.putOff.Done(keyOf(p.Parcel))
 	if p.Purge != nil {
 		s.ledger.Add(purgeKey(p.ID))
 	} else {
 		s.ledger.Add(p.ID)
 	}
+}
+
+// itemSize is that of a bundle or purge record, without its hop part.
+func itemSize(b *bundle.Bundle, r *bundle.PurgeRecord) int64 {
+	if r != nil {
+		return int64(len(r.Header.Raw()) + len(r.PayloadHash) + len(r.Key))
+	}
+	return int64(len(b.Header.Raw()) + len(b.Payload))
 }
 
 // drop is forget for what was taken just now.
@@ -217,7 +229,7 @@ func (s *coreStore) CommitLater(ops []mesh.Op, done func(error)) {
 		if id != nil {
 			s.put([]bundle.ID{*id})
 		}
-		if it != nil {
+		if it != nil && (s.withholds == nil || !s.withholds(*it)) {
 			puts, urgent = append(puts, s.putting(*it, key)), max(urgent, it.Precedence())
 		}
 	}
@@ -242,7 +254,10 @@ func (s *coreStore) putting(it coresync.Item, key [16]byte) (put func() error) {
 	before, mine := s.way[id], make(chan struct{})
 	s.way[id] = mine
 	return func() error {
-		_, err := s.edge.Put(s.ctx, it)
+		fate, err := s.edge.Put(s.ctx, it)
+		if err == nil && fate == coresync.Stored {
+			s.unique.Add(itemSize(it.Bundle, it.Purge))
+		}
 		if before != nil {
 			<-before
 		}

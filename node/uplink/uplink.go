@@ -14,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -26,6 +27,7 @@ import (
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/identity"
 	"outrider/node/config"
+	"outrider/node/internal/gateway"
 	"outrider/offline/coresync"
 	"outrider/offline/coresync/way"
 	"outrider/store/keep"
@@ -54,6 +56,7 @@ type Deps struct {
 	Preset   identity.Preset
 	Started  time.Time
 	Agent    *mesh.Shell                   // the node's own
+	Unit     *gateway.Service              // nil: it serves this node alone
 	Secret   func() identity.NetworkSecret // the newest
 	Now      func() time.Time              // by the node's clock
 	AtCore   func(bundle.ID)               // hears of bundles submitted here that are at the core
@@ -70,12 +73,14 @@ type Uplink struct {
 	node Deps
 	edge *coresync.Edge
 
-	broken error // why it cannot run
+	broken  error // why it cannot run
+	waiting recentCount
+	unique  atomic.Int64 // see coreStore
 
 	mu      sync.Mutex
 	reached time.Time // in a run before this one
 	agent   *mesh.Shell
-	store   *coreStore
+	store   *unitStore
 	boxes   int
 }
 
@@ -130,10 +135,17 @@ func (u *Uplink) Run(ctx context.Context) error {
 		u.node.Log.Error("the core is not used", "err", u.broken)
 		return nil
 	}
+	u.node.Agent.SetCore(CoreNode)
+	u.node.Unit.Await(ctx)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return u.edge.Run(ctx) })
 	g.Go(func() error { return u.tell(ctx) })
 	g.Go(func() error {
+		if core, ok := u.lastCore(); ok {
+			if err := u.runAgent(ctx, core); err != nil {
+				return err
+			}
+		}
 		for {
 			_, core, err := u.edge.Up(ctx)
 			if err != nil {
@@ -215,6 +227,7 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 		return fmt.Errorf("uplink: %w", err)
 	}
 	defer func() { err = errors.Join(err, ledger.Close()) }()
+	_ = os.WriteFile(u.node.file(idFile), core[:], 0o600) // see lastCore
 	done, err := openCursor(u.node.file("mailboxes"), core, keep.Replace)
 	if err != nil {
 		return err
@@ -228,18 +241,23 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	c.store.urgent, c.feed = u.node.Urgent, u.edge.NewFeed(core, u.node.file("checkpoint"), feedReader{c})
 	c.store.purgesRead(c.feed.Purges())
 	defer c.store.files.close()
+	c.store.unique = &u.unique
+	unit := newUnitStore(c.store, u.edge, u.node)
 	secret := u.node.Secret()
 	c.generation = secret.Generation
 	c.agent = mesh.NewShell(mesh.ShellConfig{
-		Self: CoreNode, Store: c.store, Salt: secret.ReconcileSalt(), Generation: uint64(secret.Generation), Blind: true, ReadsAll: true,
+		Self: CoreNode, Store: unit, Salt: secret.ReconcileSalt(), Generation: uint64(secret.Generation), Blind: true, ReadsAll: true,
 		Limits: mesh.Limits{Bytes: coreBytes, BlobBytes: coreBytes, Ceiling: u.node.Preset.MaxDelay()}, Log: u.node.Log,
 		TimeOff: func(time.Time) (time.Duration, bool) { return 0, true },
 	})
-	u.set(c.agent, c.store)
+	u.set(c.agent, unit)
 	defer u.set(nil, nil)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return c.agent.Run(ctx) })
+	c.agent.SetUpstream([]identity.NodeID{u.node.Self}) // the node takes everything, whoever it is for
 	g.Go(func() error { return c.settle(ctx) })
+	g.Go(func() error { unit.share.run(ctx); return nil })
+	g.Go(func() error { c.audit().run(ctx); return nil })
 	g.Go(func() error {
 		down.Run(ctx)
 		return nil
@@ -251,7 +269,7 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 	return unlessEnded(ctx, g.Wait())
 }
 
-func (u *Uplink) set(a *mesh.Shell, s *coreStore) {
+func (u *Uplink) set(a *mesh.Shell, s *unitStore) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.agent, u.store = a, s

@@ -20,8 +20,9 @@ const (
 // coreFiles are the files' leaves on their way up: leaves of a group gather until
 // the chunk is whole and can be put.
 type coreFiles struct {
-	ctx  context.Context
-	edge coreEdge
+	ctx     context.Context
+	edge    coreEdge
+	foreign func(blob.Root) bool // whether another gateway is known to upload a file; may be nil
 
 	window  chan struct{} // of uploads
 	looks   chan struct{} // of questions what is there
@@ -60,9 +61,9 @@ func newCoreFiles(ctx context.Context, edge coreEdge, down *downloads) coreFiles
 // close waits until nothing is on its way up any more; ctx has ended.
 func (f *coreFiles) close() { f.uploads.Wait() }
 
-// open asks what is there. Only what this node has put counts: what others claim
-// to have put may be anything. Of a file that the node lacks nothing counts until
-// it is here.
+// open asks what is there. Unless the file is another gateway's, only what this node has put
+// counts: what others claim to have put may be anything. Of a file that the node lacks
+// nothing counts until it is here.
 func (f *coreFiles) open(d blob.Descriptor) (*blob.Bitmap, error) {
 	select {
 	case f.looks <- struct{}{}:
@@ -80,9 +81,10 @@ func (f *coreFiles) open(d blob.Descriptor) (*blob.Bitmap, error) {
 	f.byRoot[d.Root] = file
 	have := blob.NewBitmap(d.Geometry().Leaves())
 	file.wanted = f.down.Wants(d)
+	foreign := f.foreign != nil && f.foreign(d.Root)
 	for _, h := range list {
 		for _, g := range h.Chunks {
-			if !h.Own {
+			if !h.Own && !foreign {
 				continue
 			}
 			file.own[g] = true

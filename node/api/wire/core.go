@@ -22,6 +22,22 @@ type Core struct {
 	Pulled     uint64     `json:"pulled"`
 	Squatted   uint64     `json:"squatted"`
 	Malformed  uint64     `json:"malformed"`
+
+	UniqueBytes int64     `json:"unique_bytes,omitempty"` // of the distinct items that have crossed, without files
+	Gateways    []Gateway `json:"gateways,omitempty"`     // other nodes that serve this one
+}
+
+// A Gateway is a node whose backhaul serves its unit, as of its last report.
+type Gateway struct {
+	Node    string     `json:"node"`
+	Name    string     `json:"name"`
+	Up      bool       `json:"up"`
+	Silent  bool       `json:"silent,omitempty"`  // its report is overdue
+	Limited bool       `json:"limited,omitempty"` // its link is metered, or the core is full
+	Sharing bool       `json:"sharing,omitempty"` // it does part of this gateway's work
+	Heard   Time       `json:"last_heard,omitzero"`
+	Synced  TimeOrNull `json:"last_sync"`
+	Waiting int        `json:"waiting"`
 }
 
 // A CoreSync is the body of POST /v1/core/sync.

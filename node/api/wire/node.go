@@ -4,6 +4,7 @@ package wire
 type Status struct {
 	API      string            `json:"api"` // version of the interface
 	Banner   Banner            `json:"banner"`
+	Gateway  *Gateway          `json:"gateway,omitempty"` // the one that serves this node best, which may be itself
 	Contacts int               `json:"contacts"`
 	Links    []Link            `json:"links"`
 	Name     string            `json:"name"`

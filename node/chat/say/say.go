@@ -156,6 +156,12 @@ var sayEN = map[string]say{
 	"catching_up_next": all("It is sent when they answer, or after a day (FLASH: two minutes). Retry sends it now, to the members known here."),
 	"move_closer":      all("Move closer to another node, or check the links."),
 
+	"gateway_up":     all("The gateway {node} connects this node to the core."),
+	"gateway_down":   all("The gateway {node} cannot reach the core."),
+	"gateway_silent": all("The gateway {node} has not been heard for {age_s}."),
+	"gateway_synced": all("Its last known sync was {age_s} ago. Items waiting there: {n}."),
+	"gateway_never":  all("It has never synced. Items waiting there: {n}."),
+
 	"channel":         all("Radio channel: {kbps} kb/s, load {load} %, frame loss {loss} %."),
 	"channel_airtime": all("Airtime: messages {messages} %, files {files} %, positions {positions} %, keys, receipts and overhead {rest} %."),
 	"channel_backlog": all("Items in the backlog: {n}. The oldest has waited {age_s}."),

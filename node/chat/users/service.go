@@ -354,7 +354,10 @@ func (s *Service) Hosted() []chat.Hosted {
 // Banner tells what the network looks like from here.
 func (s *Service) Banner() chat.Banner {
 	c := s.cfg.Agent.Contacts()
-	b := chat.Banner{State: chat.BannerAlone, Contacts: c.Neighbours, CoreLast: c.CoreLast}
+	b := chat.Banner{State: chat.BannerAlone, Contacts: c.Neighbours, CoreLast: c.CoreLast, Gateway: c.Gateway}
+	if b.Gateway != (chat.Gateway{}) {
+		b.Gateway.Name = s.cfg.Roster.NodeName(b.Gateway.Node)
+	}
 	switch {
 	case c.Core:
 		b.State = chat.BannerCore
@@ -368,7 +371,7 @@ func (s *Service) Banner() chat.Banner {
 func (s *Service) refreshBanner() {
 	b := s.Banner()
 	s.mu.Lock()
-	same := s.banner.State == b.State && s.banner.Contacts == b.Contacts
+	same := s.banner.State == b.State && s.banner.Contacts == b.Contacts && (b.State == chat.BannerCore || b.CoreLast.Sub(s.banner.CoreLast) < time.Second)
 	s.banner = b
 	s.mu.Unlock()
 	if !same {

@@ -35,6 +35,7 @@ func (s *Session) Why(ctx context.Context, id chat.MessageID) (chat.Why, error) 
 	s.views.fileFacts(ctx, &w, r)
 	if underWay(w, r) {
 		channelFacts(&w, s.Cfg.Channel())
+		s.views.gatewayFacts(&w)
 	}
 	return w, nil
 }

@@ -260,6 +260,7 @@ type Banner struct {
 	State    BannerState
 	Contacts int
 	CoreLast time.Time // when the core was last reachable, zero = never
+	Gateway  Gateway
 }
 
 // A Hosted user has their keys on this node.

@@ -61,6 +61,19 @@ type Contacts struct {
 	Neighbours int
 	Core       bool
 	CoreLast   time.Time // zero = never
+	Gateway    Gateway
+}
+
+// A Gateway is the node whose backhaul serves this one, as of its last report. It is zero if
+// there is none.
+type Gateway struct {
+	Node    identity.NodeID
+	Name    string // set in a Banner only
+	Up      bool
+	Silent  bool      // its report is overdue
+	Heard   time.Time // zero for this node itself
+	Synced  time.Time // zero = never
+	Waiting int
 }
 
 // An Event is something the agent tells: one of the types below.

@@ -39,6 +39,7 @@ function content(s) {
       [t('status.contacts'), Number.isFinite(s.contacts) ? number(s.contacts) : null],
       [t('status.failing_dials'), s.failing_dials ? h('bdi', s.failing_dials.map((n) => text.label(n.name, 40)).join(', ')) : null],
       [t('status.core'), core(state.banner)],
+      ...gateway(s.gateway),
     ])),
     card(t('status.page'), facts([
       [t('status.user'), h('bdi', text.label(state.me?.name, 60))],
@@ -59,6 +60,16 @@ function warnings(list) {
 function core(b) {
   if (b?.state === 'core') return t('status.core_now');
   return b?.core_last ? aged(b.core_last, ago) : t('status.core_never');
+}
+
+function gateway(g) {
+  if (!g) return [];
+  const link = g.silent ? t('status.gateway_silent') : g.up ? t('status.gateway_up') : t('status.gateway_down');
+  return [
+    [t('status.gateway'), h('span', { id: 'gateway' }, h('bdi', text.label(g.name, 60)), ' · ', link)],
+    [t('status.gateway_sync'), g.last_sync ? aged(g.last_sync, ago) : t('status.core_never')],
+    [t('status.gateway_waiting'), number(g.waiting)],
+  ];
 }
 
 function clockWords() {
