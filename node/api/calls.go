@@ -84,9 +84,9 @@ func ServeCalls(c Calls) Feature {
 		r := callRoutes{c}
 		m.Handle("GET /v1/calls", httpd.Users, r.list)
 		m.Handle("POST /v1/calls", httpd.Active, r.start, httpd.Audio)
-		m.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.Audio)
-		m.Handle("POST /v1/calls/{id}/key", httpd.Active, r.reveal, httpd.Audio)
-		m.Handle("POST /v1/calls/{id}/media", httpd.Active, r.media, httpd.Audio, httpd.PerItem("video"), httpd.PerItem("tcp-only"))
+		m.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.PerItem("audio"))
+		m.Handle("POST /v1/calls/{id}/key", httpd.Active, r.reveal, httpd.PerItem("audio"))
+		m.Handle("POST /v1/calls/{id}/media", httpd.Active, r.media, httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
 		m.Handle("POST /v1/calls/{id}/end", httpd.Users, r.end)
 	}
 }

@@ -35,7 +35,7 @@ func Routes(d Desk) (t httpd.Table) {
 	t.Handle("GET /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(c.news))
 	t.Handle("PUT /v1/conferences/{id}/seats/{seat}", httpd.Active, c.seated(set), httpd.PerItem("audio"))
 	t.Handle("DELETE /v1/conferences/{id}/seats/{seat}", httpd.Users, c.seated(leave))
-	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.seated(connect), httpd.Audio, httpd.PerItem("video"), httpd.PerItem("tcp-only"))
+	t.Handle("POST /v1/conferences/{id}/seats/{seat}/media", httpd.Active, c.seated(connect), httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
 	t.Handle("POST /v1/conferences/{id}/seats/{seat}/boxes", httpd.Active, c.seated(post), httpd.PerItem("audio"))
 	t.Handle("POST /v1/conferences/{id}/seats/{seat}/orders", httpd.Active, c.seated(order), httpd.PerItem("audio"))
 	t.Handle("POST /v1/conferences/{id}/seats/{seat}/invitations", httpd.Active, c.seated(c.invite), httpd.Audio)
