@@ -31,6 +31,7 @@ type Status struct {
 	Full            bool      // the core has no room
 	Clock           time.Time // what the core's clock says, while it is up
 
+	Route        string            // by which it is up
 	Pending      int               // items that wait at the core for this node's feed, at most
 	Limited      bool              // the link is metered, and some mail is held back
 	Minimum      bundle.Precedence // the lowest that crosses now
@@ -241,7 +242,7 @@ func (e *Edge) Status() Status {
 	if st.Up {
 		st.Reached = time.Now()
 		if e.live != nil {
-			st.Clock = e.live.coreTime()
+			st.Clock, st.Route = e.live.coreTime(), e.live.pulse.way.String()
 		}
 	}
 	return st

@@ -20,6 +20,9 @@ import (
 )
 
 func TestMain(m *testing.M) {
+	if dir := os.Getenv(deskEnv); dir != "" {
+		panic(runDesk(dir))
+	}
 	code := m.Run()
 	theRig.close()
 	os.Exit(wait.NoLeaks(code))
