@@ -309,7 +309,7 @@ func (s side) everything(t *testing.T, ctx context.Context) map[string]string {
 }
 
 // TestOldAndNewThroughTheCore: the same two reach each other through a core only,
-// which is of the released version first and then updated.
+// which is of the released version first, then updated, and at last has new streams, which delete.
 func TestOldAndNewThroughTheCore(t *testing.T) { withEachRelease(t, oldAndNewThroughTheCore) }
 
 func oldAndNewThroughTheCore(t *testing.T, was, is string) {
@@ -318,7 +318,10 @@ func oldAndNewThroughTheCore(t *testing.T, was, is string) {
 	p := newPair(t, ctx, was, is)
 	p.gates(t, ctx, false)
 	dir := filepath.Join(t.TempDir(), "core")
-	for i, bin := range []string{was, is} {
+	for i, bin := range []string{was, is, is} {
+		for server := 1; i == 2 && server <= 3; server++ {
+			must(t, os.RemoveAll(filepath.Join(dir, fmt.Sprint("n", server))))
+		}
 		c, err := core.Start(ctx, bin, dir)
 		must(t, err)
 		t.Cleanup(c.Kill)

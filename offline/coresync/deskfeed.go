@@ -37,7 +37,7 @@ func (d *Desk) feed(ctx context.Context, node string, q question) (answer, error
 		q.Feed = make([]byte, handleBytes)
 		_, _ = rand.Read(q.Feed[copy(q.Feed, d.instance[:]):])
 		d.index.openFeed(node, q.Feed, q.Origin)
-		return answer{Verdict: d.index.follow(node, q), Data: q.Feed}, nil
+		return answer{Verdict: d.index.follow(node, q), Data: q.Feed, Core: d.core[:]}, nil
 	case !bytes.HasPrefix(q.Feed, d.instance[:]):
 		return d.forward(ctx, node, q)
 	case q.Ask == askFollow:

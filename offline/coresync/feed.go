@@ -327,6 +327,9 @@ func (f *Feed) change(ctx context.Context, s *session, tags []identity.Tag, want
 		return errFeedGone
 	case f.handle == nil && len(a.Data) != handleBytes:
 		return fmt.Errorf("coresync: the core service names no feed: %w", ErrMalformed)
+	case f.handle == nil && string(a.Core) != string(f.core[:]): // the streams were recreated under this connection
+		s.cancel(errCut)
+		return errCut
 	case f.handle == nil:
 		f.handle = a.Data
 	}

@@ -78,9 +78,8 @@ func feeding(t testing.TB, e *Edge, file string, r Reader) (f *Feed, stop func()
 	var done sync.WaitGroup
 	done.Go(func() {
 		for ctx.Err() == nil {
-			if f.Run(ctx) != nil {
-				pause(ctx, ctx, retryWait)
-			}
+			_ = f.Run(ctx)
+			pause(ctx, ctx, retryWait)
 		}
 	})
 	stop = func() {
@@ -256,12 +255,16 @@ func TestCoreDeletesAndFailsOver(t *testing.T) {
 	for _, stream := range []string{streamBox, streamFiles} {
 		reconfigure(t, old, stream, func(st *jetstream.StreamInfo) { st.Config.DenyDelete, st.Config.DenyPurge = true, true })
 	}
+	b := running(t, confB)
+	_, stopFeed := feeding(t, b, "", newCollector())
 	stop()
 	desk, stop := c.instance(true)
 	if desk.core == old.core {
 		t.Fatal("recreated streams have the old id, so nodes upload nothing again")
 	}
-	a, b := running(t, confA), running(t, confB)
+	until(t, "a connected node to learn the new id", func() bool { return b.Status().Core == desk.core })
+	stopFeed()
+	a := running(t, confA)
 	t.Run("mail and files", func(t *testing.T) { deletesFinished(t, c, desk, a) })
 	t.Run("full", func(t *testing.T) { receiptsFreeAFullCore(t, desk, a, b) })
 

@@ -84,7 +84,7 @@ func (r *indexRig) drain(lose uint32) (got []itemKey) {
 		r.poll.Turn++
 		r.beginPoll("node", r.poll)
 		d, _ := r.next("node", r.poll)
-		if lose > 0 && r.poll.Turn%lose == 0 {
+		if r.poll.Again = lose > 0 && r.poll.Turn%lose == 0; r.poll.Again {
 			continue
 		}
 		if r.poll.Seen = r.poll.Turn; len(d.items)+len(d.offers) == 0 {

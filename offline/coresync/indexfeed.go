@@ -51,7 +51,7 @@ func (f *feedState) arrived(e *indexed, origin string) {
 		return
 	}
 	queue := &f.toOffer[e.class]
-	if f.unasked && e.class.passes(f.minimum) && len(*queue) == 0 && len(f.offered) == 0 {
+	if f.unasked && e.class.passes(f.minimum) && len(*queue) == 0 && (len(f.offered) == 0 || e.class == classFlash) {
 		queue = &f.toSend[e.class]
 	}
 	if len(*queue) == cap(*queue) { // the queue of an absent node must not collect dead entries
@@ -184,11 +184,19 @@ func (x *index) beginPoll(node string, q question) <-chan struct{} {
 			}
 		}
 	} else {
-		f.offer(append(f.offered, f.sent...))
+		f.offer(f.offered)
+		for c := range classes {
+			lost := slices.DeleteFunc(slices.Clone(f.sent), func(e *indexed) bool { return gone(e) || e.class != c })
+			f.toSend[c] = append(lost, f.toSend[c]...)
+		}
 	}
 	if q.Again { // while the link was down, the node may have got them another way
-		f.offer(slices.Concat(f.toSend[:]...))
-		clear(f.toSend[:])
+		queues := f.toSend[classImmediate:] // FLASH is worth the risk of a duplicate
+		if q.Shared {
+			queues = f.toSend[:]
+		}
+		f.offer(slices.Concat(queues...))
+		clear(queues)
 	}
 	signal(f.wake) // ends an earlier poll
 	f.offered, f.sent, f.wake = nil, nil, make(chan struct{}, 1)
