@@ -34,6 +34,11 @@ type CoreStatus struct {
 	InSync     bool // nothing waits on either side
 	Full       bool // the core has no room
 
+	Route                  string // direct, or the proxy in use
+	Pending                int    // items that wait at the core
+	MinPrecedence          string // below which a metered link holds mail back now; empty: none
+	UsedBytes, BudgetBytes int64  // of the link today; a budget of 0 is none
+
 	Stored, Present, Resent, Pulled, Squatted, Malformed uint64
 
 	UniqueBytes int64
@@ -64,6 +69,7 @@ func coreView(c CoreStatus) wire.Core {
 	return wire.Core{
 		Configured: c.Configured, Up: c.Up, Node: c.Node, Reached: wire.AtOrNull(c.Reached), Code: c.Code, Error: c.Error, ErrorSince: wire.At(c.ErrorSince),
 		SkewS: c.SkewS, Mailboxes: c.Mailboxes, Waiting: c.Waiting, Arriving: c.Arriving, InSync: c.InSync, Full: c.Full,
+		Route: c.Route, Pending: c.Pending, MinPrecedence: c.MinPrecedence, UsedBytes: c.UsedBytes, BudgetBytes: c.BudgetBytes,
 		Stored: c.Stored, Present: c.Present, Resent: c.Resent, Pulled: c.Pulled, Squatted: c.Squatted, Malformed: c.Malformed,
 		UniqueBytes: c.UniqueBytes, Gateways: c.Gateways,
 	}

@@ -71,6 +71,7 @@ func (a *app) showCore(s wire.Core) {
 	a.printf("reads    %s\n", plural(s.Mailboxes, "mailbox", "mailboxes"))
 	a.printf("up       %d stored, %d there already, %d sent again, %d waiting\n", s.Stored, s.Present, s.Resent, s.Waiting)
 	a.printf("down     %d received, %d arriving\n", s.Pulled, s.Arriving)
+	a.showCoreLink(s)
 	if s.Full {
 		a.printf("warning  the core is full; everything is kept here\n")
 	}
@@ -79,6 +80,25 @@ func (a *app) showCore(s wire.Core) {
 	}
 	if s.Malformed > 0 {
 		a.printf("warning  %s mislabelled at the core and dropped\n", plural(int(s.Malformed), "bundle was", "bundles were"))
+	}
+}
+
+func (a *app) showCoreLink(s wire.Core) {
+	if s.Pending > 0 {
+		a.printf("pending  %s at the core\n", plural(s.Pending, "item", "items"))
+	}
+	if s.Route != "" {
+		a.printf("route    %s\n", clean(s.Route))
+	}
+	setting := "core.min_precedence"
+	if s.BudgetBytes > 0 {
+		a.printf("budget   %.1f of %d MB used today (UTC)\n", float64(s.UsedBytes)/1e6, s.BudgetBytes/1e6)
+		if s.UsedBytes >= s.BudgetBytes {
+			setting = "core.daily_mb"
+		}
+	}
+	if s.MinPrecedence != "" {
+		a.printf("warning  messages below %s do not cross this link (see %s)\n", clean(s.MinPrecedence), setting)
 	}
 }
 

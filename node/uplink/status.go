@@ -40,6 +40,12 @@ func (u *Uplink) Core() (out api.CoreStatus) {
 	}
 	out.UniqueBytes = u.unique.Load()
 	u.backlog(&out)
+	out.Route, out.Pending, out.UsedBytes, out.BudgetBytes = st.Route, st.Pending, st.Used, st.Budget
+	if st.Limited {
+		out.MinPrecedence = st.Minimum.String()
+	} else if st.Pending > 0 {
+		out.InSync = false
+	}
 	return out
 }
 

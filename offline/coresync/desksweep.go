@@ -18,7 +18,7 @@ import (
 const (
 	sweepEvery = 2 * time.Second
 	sweepBatch = 1024
-	sweepWork  = 8                // deletions at once
+	sweepWork  = 64               // deletions at once
 	fileGrace  = 10 * time.Minute // for chunks under way, and for another bundle that names the file
 )
 

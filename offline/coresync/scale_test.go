@@ -123,7 +123,7 @@ func gateways(b *testing.B, n int) {
 		}
 		return t
 	}
-	before, sent := totals(), int64(0)
+	before, sent, bytes := totals(), int64(0), 0.0
 	for b.Loop() {
 		began := time.Now()
 		for k := range n * texts {
@@ -132,10 +132,10 @@ func gateways(b *testing.B, n int) {
 			puts.Go(func() { _, _ = edges[k%n].Put(b.Context(), it) })
 			sent++
 		}
-		wait.Within(b, 10*time.Minute, "all receipts and deletions", func() (bool, error) {
-			if got := receipts.Load(); got != sent {
-				return false, fmt.Errorf("%d receipts of %d", got, sent)
-			}
+		wait.Within(b, 10*time.Minute, "all receipts", func() (bool, error) { return receipts.Load() == sent, nil })
+		bytes = totals()[2] - before[2]
+		b.ReportMetric(time.Since(began).Seconds(), "last-receipt-s")
+		wait.Within(b, 10*time.Minute, "all deletions", func() (bool, error) {
 			time.Sleep(sweepEvery) // counting costs the servers a connection
 			left, err := c.Count(b.Context(), "or.b.*.*")
 			return left == 0 && err == nil, err
@@ -146,7 +146,7 @@ func gateways(b *testing.B, n int) {
 	_, serviceMB := cost(b, service)
 	b.ReportMetric(1000*(after[0]-before[0])/float64(sent), "servers-cpu-ms/text")
 	b.ReportMetric(1000*(after[1]-before[1])/float64(sent), "service-cpu-ms/text")
-	b.ReportMetric((after[2]-before[2])/float64(sent), "link-B/text")
+	b.ReportMetric(bytes/float64(sent), "link-B/text")
 	b.ReportMetric(serversMB/devServers, "server-MB")
 	b.ReportMetric(serviceMB, "service-MB")
 }

@@ -23,6 +23,12 @@ type Core struct {
 	Squatted   uint64     `json:"squatted"`
 	Malformed  uint64     `json:"malformed"`
 
+	Route         string `json:"route,omitempty"`          // direct, or the proxy in use
+	Pending       int    `json:"pending,omitempty"`        // items that wait at the core
+	MinPrecedence string `json:"min_precedence,omitempty"` // below which a metered link holds mail back now
+	UsedBytes     int64  `json:"used_bytes,omitempty"`     // of the link today
+	BudgetBytes   int64  `json:"budget_bytes,omitempty"`
+
 	UniqueBytes int64     `json:"unique_bytes,omitempty"` // of the distinct items that have crossed, without files
 	Gateways    []Gateway `json:"gateways,omitempty"`     // other nodes that serve this one
 }
