@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"testing"
 
+	"outrider/field-tests/plainsearch"
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/wait"
 	"outrider/node/api/wire"
@@ -205,6 +206,12 @@ func TestP06P08PolicyBringsPinAndRoutes(t *testing.T) {
 	o.gateway("to refuse the key", func(s wire.Core) bool { return s.Code == "pin" })
 	o.policy("--core-pins", next)
 	o.delivered(o.alice, o.send(o.alice, o.bob, "routine", "under the next key"))
+	search, err := plainsearch.New([]plainsearch.Needle{plainsearch.Text("header", "Or-Urgent: 1")})
+	o.Must(err)
+	o.Await("the core to hold the policy as urgent", func() (bool, error) {
+		hits, err := search.Tree(o.coreFile("n1"))
+		return len(hits) > 0, err
+	})
 
 	o.Must(o.bob.Stop()) // it would use the policy's routes too
 	uses := func(route string) {
