@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -50,14 +51,15 @@ func BenchmarkCoreReturn(b *testing.B) {
 		way.Thin(64_000 / 8)
 		way.Delay(300 * time.Millisecond)
 		var took []time.Duration
-		for range returns {
-			var m scenario.Message
-			r.Must(u.Alpha.API.Do(r.Step(), "POST", "/v1/messages", map[string]string{"to": "bob", "text": lineAlarm, "precedence": "flash"}, &m))
+		for i := range returns {
+			text := fmt.Sprint(lineAlarm, name, i)
+			r.Must(u.Alpha.API.Do(r.Step(), "POST", "/v1/messages", map[string]string{"to": "bob", "text": text, "precedence": "flash"}, nil))
 			began := time.Now()
 			way.Restore()
 			r.Await("FLASH to arrive", func() (bool, error) {
-				_, err := u.Bravo.API.Message(b.Context(), m.ID)
-				return err == nil, err
+				var latest strings.Builder
+				err := u.Bravo.API.Do(b.Context(), "GET", "/v1/conversations", nil, &latest)
+				return strings.Contains(latest.String(), text), err
 			})
 			took = append(took, time.Since(began))
 			cut(box, way)

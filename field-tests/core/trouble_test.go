@@ -156,8 +156,10 @@ func TestUnitOutlastsMeteringFullCoreAndLostLeader(t *testing.T) {
 	o.delivered(o.alice, o.send(o.alice, o.bob, "immediate", "cannot wait"))
 	o.delivered(o.bob, o.send(o.bob, o.alice, "immediate", "cannot wait"))
 	o.gateway("to report what waits", func(s wire.Core) bool { return s.Pending > 0 && s.MinPrecedence == "immediate" && s.UsedBytes > 0 })
-	for id, reader := range map[string]*scenario.Box{up: o.bob, down: o.alice} {
-		if _, err := reader.API.Message(o.Step(), id); err == nil {
+	for _, reader := range []*scenario.Box{o.bob, o.alice} {
+		in, err := reader.API.Inbox(o.Step())
+		o.Must(err)
+		if slices.ContainsFunc(in, func(m scenario.Message) bool { return !m.Outgoing && m.Words() == "can wait" }) {
 			t.Errorf("%s got a message below the minimum", reader.Name)
 		}
 	}
