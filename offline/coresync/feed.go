@@ -130,13 +130,13 @@ func (f *Feed) download(ctx context.Context, s *session) error {
 	}
 	for size, again, backlog := pollFirst, true, false; ; again = false {
 		q := f.nextPoll(size, again)
-		began := time.Now()
+		began, queued := time.Now(), f.edge.up.busy()
 		a, err := f.poll(ctx, s, q)
 		if err != nil {
 			return err
 		}
-		// Only an answer that did not wait for news shows the link's rate.
-		if got := len(a.Data) + len(a.Offers); backlog && got > size/8 {
+		// Only an answer that waited neither for news nor behind uploads shows the link's rate.
+		if got := len(a.Data) + len(a.Offers); backlog && !queued && got > size/8 {
 			busy := max(time.Since(began)-f.edge.fetch.roundTrip(), time.Millisecond)
 			size = int(min(max(int64(got)*int64(pollSpan)/int64(busy), pollLeast), 2*int64(size), maxPoll))
 		}

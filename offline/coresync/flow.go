@@ -132,6 +132,13 @@ func (f *flow) idle(took time.Duration) {
 	f.quick = min(took, flowQuick)
 }
 
+// busy reports whether a request would wait behind what is under way.
+func (f *flow) busy() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.used > f.limit/2
+}
+
 func (f *flow) roundTrip() time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
