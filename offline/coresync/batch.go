@@ -20,7 +20,8 @@ const (
 
 	// How many round trips an item waits for others. A fast link thus adds no delay.
 	lingerMail       = 1
-	lingerBackground = 8 // positions and receipts
+	lingerBackground = 20                     // positions, receipts and purge records
+	lingerFrom       = 200 * time.Millisecond // the round trip from which they wait longer than mail
 )
 
 // errUnbatched: the item has to be published by itself.
@@ -84,17 +85,33 @@ func (it Item) payloadSize() int {
 
 func (it Item) linger(roundTrip time.Duration) time.Duration {
 	switch h, _ := it.head(); {
-	case it.Precedence() >= bundle.Immediate:
+	case it.class() == classFlash:
+		return 0
+	case it.Purge == nil && it.Precedence() >= bundle.Immediate:
 		return min(roundTrip, pollGather)
-	case h.Flags&(bundle.FlagLive|bundle.FlagReceipt) != 0:
+	case roundTrip >= lingerFrom && (it.Purge != nil || h.Flags&(bundle.FlagLive|bundle.FlagReceipt) != 0):
 		return lingerBackground * roundTrip
 	}
 	return lingerMail * roundTrip
 }
 
+// roundTrip is the shortest that was seen, since a busy core or node is no slow link.
+func (s *session) roundTrip() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.quickest
+}
+
+func (s *session) answeredAfter(d time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.quickest = min(s.quickest, d)
+}
+
 // putBatched puts an item as part of a batch, or returns errUnbatched.
 func (e *Edge) putBatched(ctx context.Context, it Item) (fate Fate, err error) {
-	if it.class() == classFlash || it.payloadSize() > batchPayload {
+	// On an idle link FLASH takes the open batch along.
+	if it.urgentControl() || it.class() == classFlash && e.up.busy() || it.payloadSize() > batchPayload {
 		return 0, errUnbatched
 	}
 	sent := false
@@ -106,7 +123,7 @@ func (e *Edge) putBatched(ctx context.Context, it Item) (fate Fate, err error) {
 		if !s.feeds.Load() || !e.TakesMail() {
 			return errUnbatched
 		}
-		b, place := s.batches.add(it, it.linger(e.up.roundTrip()), e.up.room()/4, func(b *batch) ([]byte, error) { return e.sendBatch(s, b) })
+		b, place := s.batches.add(it, it.linger(s.roundTrip()), e.up.room()/4, func(b *batch) ([]byte, error) { return e.sendBatch(s, b) })
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -139,7 +156,7 @@ func (e *Edge) outdated(it Item) bool {
 func (e *Edge) sendBatch(s *session, b *batch) (fates []byte, err error) {
 	p := &passage{waits: true, size: b.size, more: len(b.items) - 1}
 	for _, it := range b.items {
-		p.urgent = max(p.urgent, it.Precedence())
+		p.urgent, p.waits = max(p.urgent, it.Precedence()), p.waits && it.class() != classFlash
 	}
 	if e.up.enter(s.ctx, p) != nil {
 		return nil, errUnsent

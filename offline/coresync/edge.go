@@ -138,7 +138,7 @@ func (e *Edge) Poke() {
 // open connects and learns which core it is.
 func (e *Edge) open(ctx context.Context, by way.Way, ways []way.Way) (*session, error) {
 	sctx, cancel := context.WithCancelCause(ctx)
-	s := &session{ways: ways, node: e.seed.Node, ctx: sctx, cancel: cancel, under: map[uint64]*publish{}}
+	s := &session{ways: ways, quickest: flowQuick, node: e.seed.Node, ctx: sctx, cancel: cancel, under: map[uint64]*publish{}}
 	e.wrong(nil)
 	nc, pulse, err := dial(e.cfg, by, e.seed, e.trust, e.meter, e.pingTime(), s.heard, func() { cancel(errCut) })
 	if err != nil {

@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	feedIdle   = 14 * 24 * time.Hour // without a poll, after which the node must open its feed again
-	offerShare = 128                 // bytes of a poll's size for each name that it may offer
+	feedIdle    = 14 * 24 * time.Hour // without a poll, after which the node must open its feed again
+	besideFlash = 4 << 10             // bytes of other mail in an answer with FLASH or keys
+	offerShare  = 128                 // bytes of a poll's size for each name that it may offer
 )
 
 // An interest is what a feed delivers of a mailbox.
@@ -244,7 +245,7 @@ func (f *feedState) fill(size int) {
 	names := min(max(size/offerShare, 1), maxListed)
 	for c := range classes {
 		if c == classImmediate && len(f.sent)+len(f.offered) > 0 {
-			return // a node can use an answer only when all of it has arrived
+			size, names = min(size, besideFlash), 0 // a node can use an answer only when all of it has arrived
 		}
 		if !c.passes(f.minimum) {
 			continue
@@ -262,7 +263,7 @@ func (f *feedState) fill(size int) {
 				f.offered = append(f.offered, e)
 			}
 		}
-		if len(f.toSend[c]) > 0 {
+		if len(f.toSend[c])+len(f.toOffer[c]) > 0 {
 			return
 		}
 	}

@@ -46,15 +46,16 @@ type session struct {
 
 	batches batcher
 
-	mu      sync.Mutex
-	seq     uint64
-	under   map[uint64]*publish
-	top     uint64    // highest number that was answered
-	last    time.Time // when the last answer came
-	patient int       // quiet times in a row: each is twice as long
-	burst   time.Time // the first answer since keepAlive looked
-	moved   int       // bytes that were answered after it
-	rate    int64     // the most of them in a second
+	mu       sync.Mutex
+	quickest time.Duration // of the mailbox service's answers
+	seq      uint64
+	under    map[uint64]*publish
+	top      uint64    // highest number that was answered
+	last     time.Time // when the last answer came
+	patient  int       // quiet times in a row: each is twice as long
+	burst    time.Time // the first answer since keepAlive looked
+	moved    int       // bytes that were answered after it
+	rate     int64     // the most of them in a second
 }
 
 // A publish is one message that waits for its answer.
@@ -251,6 +252,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		ctx, end = s.expecting(ctx, q.wait())
 	}
 	defer end()
+	began := time.Now()
 	reply, err := s.nc.RequestWithContext(ctx, deskSubject(s.node), raw)
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
@@ -261,6 +263,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	case err != nil:
 		return a, fmt.Errorf("coresync: the core service does not answer: %w", errLost)
 	}
+	s.answeredAfter(time.Since(began))
 	if a, err = parseAnswer(reply.Data); err != nil {
 		return a, err
 	}
