@@ -110,7 +110,9 @@ func (u *Uplink) Sync(ctx context.Context) (api.CoreStatus, error) {
 		if st.Stored+st.Present+st.Pulled+st.Resent != last.Stored+last.Present+last.Pulled+last.Resent || st.Waiting != last.Waiting {
 			moved = time.Now()
 		}
-		last = st
+		if last = st; st.Up && time.Since(moved) >= coreQuiet {
+			u.edge.Poke() // receipts would wait for company
+		}
 		if quiet := time.Since(moved); st.InSync && quiet >= coreQuiet || quiet >= coreStuck {
 			return st, nil
 		}

@@ -68,6 +68,16 @@ func (c *batcher) add(it Item, linger time.Duration, room int, send func(*batch)
 	return b, len(b.items) - 1
 }
 
+// flush sends the open batch now.
+func (c *batcher) flush() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if b := c.open; b != nil && b.timer.Stop() {
+		c.open = nil
+		b.timer.Reset(0)
+	}
+}
+
 func (c *batcher) close(b *batch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

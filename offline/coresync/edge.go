@@ -127,8 +127,13 @@ func (e *Edge) Run(ctx context.Context) error {
 	return nil
 }
 
-// Poke tries now what would be tried in a moment.
+// Poke tries now what would be tried in a moment, and sends what waits for a batch.
 func (e *Edge) Poke() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.live != nil {
+		e.live.batches.flush()
+	}
 	select {
 	case e.poke <- struct{}{}:
 	default:
