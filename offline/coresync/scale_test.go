@@ -171,3 +171,24 @@ func BenchmarkIndex(b *testing.B) {
 		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/float64(len(r.byKey)), "heap-B/message")
 	}
 }
+
+// BenchmarkFirstFlash is the time from the return of a link of 64 kb/s with a round trip of
+// 600 ms until a restarted edge has a FLASH that came after 10,000 other messages.
+func BenchmarkFirstFlash(b *testing.B) {
+	sender, tag := edge(b, "first-a"), newTag()
+	backlog(b, sender, tag, 10_000)
+	flash := withPrecedence(b, tag, bundle.Flash)
+	putIndexed(b, sender, flash)
+	conf, slowest := settings(b, "first-b"), time.Duration(0)
+	for b.Loop() {
+		slow, link := behind(b, conf)
+		link.Thin(64_000 / 8)
+		link.Delay(300 * time.Millisecond)
+		began, in := time.Now(), newCollector(tag)
+		_, stop := feeding(b, running(b, slow), "", in)
+		in.await(b, flash)
+		slowest = max(slowest, time.Since(began))
+		stop()
+	}
+	b.ReportMetric(slowest.Seconds(), "max-s")
+}
