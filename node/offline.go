@@ -92,7 +92,7 @@ func atRest(h *Home, c config.Config, log *slog.Logger) (*roster.Roster, *store.
 		return nil, nil, err
 	}
 	r := newRoster(root, m, h.Clock(time.Now), log)
-	if err := control.Recall(r, st, log); err != nil {
+	if err := control.RecallWithCopy(r, st, h.Place("known"), log); err != nil {
 		st.Close()
 		return nil, nil, err
 	}

@@ -85,11 +85,15 @@ func NewDesk(d DeskDeps) *Desk {
 }
 
 // Serve does with an admin's open key all that is due: it confirms every link
-// that was used once, and renews what ends soon or has ended.
+// that was used once, and renews what ends soon or has ended. A full admin also
+// certifies inherited keys, so that every node accepts them.
 func (d *Desk) Serve(s home.Signer) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.serve(s, func(p roster.Place, now time.Time) bool { return p.Provisional || p.Ends.Before(now.Add(RenewAhead)) })
+	full := May(s, identity.RoleAdmin) == nil
+	return d.serve(s, func(p roster.Place, now time.Time) bool {
+		return p.Provisional || p.Inherited && full || p.Ends.Before(now.Add(RenewAhead))
+	})
 }
 
 // Renew does the same without a password, with the node's own key. It leaves

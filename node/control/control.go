@@ -72,6 +72,8 @@ type Desk struct {
 	told  map[bundle.ID]bool // of these, those that the roster knows before the agent tells; Apply's alone
 	begun bool               // the agent has begun to tell
 
+	inherited []byte // the record of Roster.Inherit; constant after Open
+
 	applying sync.Mutex // Applied is called by one at a time
 
 	mu      sync.Mutex
@@ -84,11 +86,23 @@ type Desk struct {
 // drops at its start what has died meanwhile.
 func Open(d Deps) (*Desk, error) {
 	k := &Desk{d: d, soon: make(chan struct{}, 1), aged: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
-	var err error
+	copied, record, err := splitKnown(keep.Read(d.Copy, CheckCopy, d.Shelf))
+	if err != nil {
+		return nil, err
+	}
+	done := d.Roster.Inherit(record)
 	if k.first, err = recall(d.Roster, d.Store, d.Log, k.told); err != nil {
 		return nil, err
 	}
-	return k, k.remember()
+	k.remember(slices.Clone(copied))
+	k.inherited = done()
+	if record == nil {
+		// A node starts on a full disk too; keepCopy tries again.
+		if err := keep.Write(d.Copy, joinKnown(copied, k.inherited)); err != nil {
+			d.Log.Warn("cannot write the roster's backup copy", "err", err)
+		}
+	}
+	return k, nil
 }
 
 // Use names the agent that carries the objects. It comes before all that follows.
@@ -169,6 +183,17 @@ func tags(r *roster.Roster) []identity.Tag {
 func Recall(known *roster.Roster, s *store.Store, log *slog.Logger) error {
 	_, err := recall(known, s, log, map[bundle.ID]bool{})
 	return err
+}
+
+// RecallWithCopy is Recall with the inherited keys that the file Deps.Copy records.
+func RecallWithCopy(known *roster.Roster, s *store.Store, file string, log *slog.Logger) error {
+	_, record, err := splitKnown(keep.Look(file, CheckCopy))
+	if err != nil {
+		return err
+	}
+	done := known.Inherit(record)
+	defer done()
+	return Recall(known, s, log)
 }
 
 // recall also returns the objects, which are as many as the network has members and

@@ -56,6 +56,29 @@ func parseKnown(raw []byte) (objects [][]byte, err error) {
 	return objects, nil
 }
 
+// inheritedPrefix marks the first entry as the record of Roster.Inherit. Release 2 skips it as
+// an object that it cannot open, and writes the file without it.
+const inheritedPrefix = "\x00\x00\x00\x00inherited\n"
+
+func joinKnown(objects [][]byte, record []byte) []byte {
+	return encodeKnown(append([][]byte{append([]byte(inheritedPrefix), record...)}, objects...))
+}
+
+// splitKnown takes the result of reading the file. The record is nil if there is none.
+func splitKnown(raw []byte, _ keep.Verdict, readErr error) (objects [][]byte, record []byte, err error) {
+	if errors.Is(readErr, fs.ErrNotExist) || errors.Is(readErr, keep.ErrDamaged) {
+		return nil, nil, nil
+	}
+	if readErr != nil {
+		return nil, nil, fmt.Errorf("node: up: %w", readErr)
+	}
+	objects, _ = parseKnown(raw) // none if it is damaged
+	if len(objects) > 0 && bytes.HasPrefix(objects[0], []byte(inheritedPrefix)) {
+		return objects[1:], objects[0][len(inheritedPrefix):], nil
+	}
+	return objects, nil, nil
+}
+
 // CheckCopy says why bytes are no copy of control objects.
 func CheckCopy(raw []byte) error { _, err := parseKnown(raw); return err }
 
@@ -87,7 +110,7 @@ func (k *Desk) keepCopy(ctx context.Context) {
 		changed := k.d.Roster.Changed()
 		pause(ctx, knownSettle)
 		objects, err := k.Stored()
-		if raw := encodeKnown(objects); err == nil && sha256.Sum256(raw) != last {
+		if raw := joinKnown(objects, k.inherited); err == nil && sha256.Sum256(raw) != last {
 			if err = keep.Write(k.d.Copy, raw); err == nil {
 				last = sha256.Sum256(raw)
 			}
@@ -117,18 +140,7 @@ func pause(ctx context.Context, d time.Duration) {
 
 // remember tells the roster what the store has lost of the file, and has it
 // published again.
-func (k *Desk) remember() error {
-	raw, _, err := keep.Read(k.d.Copy, CheckCopy, k.d.Shelf)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, keep.ErrDamaged) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("node: up: %w", err)
-	}
-	objects, err := parseKnown(raw)
-	if err != nil {
-		return nil
-	}
+func (k *Desk) remember(objects [][]byte) {
 	there := map[[sha256.Size]byte]bool{}
 	for _, h := range k.first {
 		there[sha256.Sum256(h.Payload)] = true
@@ -142,7 +154,6 @@ func (k *Desk) remember() error {
 	if len(k.again) > 0 {
 		k.d.Log.Info("restored the roster from its backup copy", "objects", len(k.again))
 	}
-	return nil
 }
 
 // takeKnown has the roster learn an object that is news to it.

@@ -35,7 +35,7 @@ func (s *state) otherKey(c identity.Certificate, pass func(*object) bool) bool {
 // usurps reports whether o would replace such a key without the role for it. It
 // then counts for nothing, whichever of the two came first.
 func (s *state) usurps(o *object) bool {
-	return s.invited(o) && s.otherKey(o.cert, func(x *object) bool {
+	return s.invited(o) && !s.inherits(o) && s.otherKey(o.cert, func(x *object) bool {
 		return x.cert.Generation <= max(o.cert.Generation, 1) && (o.chain.Provisional() || !s.invited(x))
 	})
 }
@@ -43,7 +43,7 @@ func (s *state) usurps(o *object) bool {
 // contests reports whether o is new, and inviters have confirmed another key of its user.
 // They choose generation and date, so only the order of arrival tells the first from the second.
 func (s *state) contests(o *object) bool {
-	if !s.invited(o) {
+	if !s.invited(o) || s.inherits(o) {
 		return false
 	}
 	known := s.userWithKey(o.cert.UserID(), o.cert.Key.ID())

@@ -143,6 +143,7 @@ type Place struct {
 	Conflict    bool                 // the link was used more than once: a person has to decide
 	Guest       bool                 // ends on the day that was set
 	By          identity.KeyID       // who issued it
+	Inherited   bool                 // see Inherit: other nodes may refuse it until a full admin certifies it
 }
 
 // Places lists all places, nodes before users, each by key. The order matters:
@@ -162,7 +163,7 @@ func (r *register) Places() (out []Place) {
 		certs := r.standing(id)
 		for _, o := range certs {
 			p := r.place(o)
-			p.Conflict = len(certs) > 1
+			p.Conflict, p.Inherited = len(certs) > 1, r.state.inherits(o)
 			users = append(users, p)
 		}
 	}

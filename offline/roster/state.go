@@ -29,6 +29,8 @@ type state struct {
 
 	dismissed map[identity.PublicKey]dismissal // removed admins
 	kept      map[mark]bool                    // what they signed and stays good
+
+	inherited inheritance
 }
 
 func newState() state {
@@ -130,6 +132,9 @@ func (s *state) index(o *object) {
 		s.users[uid] = append(s.users[uid], o)
 		s.userKeys[o.cert.Key] = uid
 		s.know(o.cert.Key)
+		if s.inherits(o) {
+			s.inherited.keys[grantOf(o.cert)] = true
+		}
 		s.closeUser(uid)
 	case KindDevice:
 		id, uid := o.cert.DeviceID(), o.cert.UserID()

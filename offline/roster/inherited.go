@@ -1,0 +1,58 @@
+package roster
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"outrider/mesh/identity"
+)
+
+// Release 2 let an admin who may only invite replace a user's key. Such a key is inherited: it
+// keeps counting on a node that had it before its upgrade. The signer chooses a certificate's
+// dates, so only the node's own record tells it from one that arrived afterwards.
+
+// maxInherited bounds that record.
+const maxInherited = 16384
+
+type inheritance struct {
+	keys map[[sha256.Size]byte]bool
+	open bool // what an older release has stored is being applied
+}
+
+// grantOf is the same for a certificate, its confirmation and its renewals.
+func grantOf(c identity.Certificate) [sha256.Size]byte {
+	return sha256.Sum256(binary.BigEndian.AppendUint32(slices.Concat(c.Subject, c.Key[:]), c.Generation))
+}
+
+func (h *inheritance) has(c identity.Certificate) bool {
+	return c.Generation > 1 && (h.open && len(h.keys) < maxInherited || h.keys[grantOf(c)])
+}
+
+func (s *state) inherits(o *object) bool { return s.invited(o) && s.inherited.has(o.cert) }
+
+// Inherit keeps the keys valid with which an admin who may only invite replaced others under
+// an older release. Call it before applying the stored objects, and done afterwards. Store the
+// record that done returns before any new object, and pass it at every later start.
+// A nil record means that an older release has stored all the objects.
+func (r *register) Inherit(record []byte) (done func() []byte) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	h := &r.state.inherited
+	h.keys, h.open = map[[sha256.Size]byte]bool{}, record == nil
+	for ; len(record) >= sha256.Size; record = record[sha256.Size:] {
+		h.keys[[sha256.Size]byte(record)] = true
+	}
+	return func() []byte {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		h.open = false
+		out := []byte{}
+		for _, k := range slices.SortedFunc(maps.Keys(h.keys), func(a, b [sha256.Size]byte) int { return bytes.Compare(a[:], b[:]) }) {
+			out = append(out, k[:]...)
+		}
+		return out
+	}
+}
