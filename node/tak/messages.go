@@ -50,6 +50,9 @@ func messageOf(m chat.Message) atak.Message {
 		out.Kind, out.Position = atak.Place, positionOf(m)
 	case m.Type == chat.TypeLocation && m.Location != nil:
 		out.Kind, out.Position = atak.Mark, positionOf(m)
+		if out.Caveat != "" { // a marker has no other text to carry the warning
+			out.Position.Note = "[" + out.Caveat + "] " + out.Position.Note
+		}
 	}
 	return out
 }

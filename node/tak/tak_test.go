@@ -172,3 +172,10 @@ func TestNewestPosition(t *testing.T) {
 		t.Errorf("earlier in a third: %+v", p.live)
 	}
 }
+
+func TestMarkerOfAnEndedKeyCarriesItsWarning(t *testing.T) {
+	m := chat.Message{Type: chat.TypeLocation, Location: &chat.Location{Note: "meet here"}, Reason: chat.Reason{Code: "unverified", Text: "unverified"}}
+	if got := messageOf(m).Position.Note; got != "[unverified] meet here" {
+		t.Errorf("the remarks are %q", got)
+	}
+}
