@@ -248,7 +248,7 @@ func (s *Service) look(ctx context.Context) <-chan time.Time {
 // inTouch returns the gateways that are known to run and to be reachable now.
 func (s *Service) inTouch(gateways []*record, linked []identity.NodeID, now time.Time) (near []*record) {
 	for _, r := range gateways {
-		alive := now.Sub(r.made) < heartbeatFor || r.recent(now) && slices.Contains(linked, r.signer)
+		alive := now.Sub(r.made) < heartbeatFor && slices.Contains(linked, r.via) || r.recent(now) && slices.Contains(linked, r.signer)
 		if alive && r.arrived.After(s.lost[r.signer]) {
 			near = append(near, r)
 		}

@@ -136,7 +136,9 @@ func TestGatewaysShareAndTakeOver(t *testing.T) {
 			shared(5 * time.Minute)
 		}
 		cut()
-		pass(heartbeatFor + time.Second)
+		pass(time.Second)
+		want(t, "tags of the one that has left", b.fetches(tags), len(tags))
+		pass(heartbeatFor)
 		want(t, "tags after a distant gateway fell silent", a.fetches(tags), len(tags))
 
 		cut = join(a, b)
