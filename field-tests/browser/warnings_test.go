@@ -3,6 +3,7 @@ package browser
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"outrider/field-tests/browser/fakeapi"
 	"outrider/node/api/wire"
@@ -47,6 +48,21 @@ func TestStatusShowsRadioChannels(t *testing.T) {
 	st.must(st.Wait("the channels", `document.querySelector('.status-body')?.textContent.includes('vhf')`))
 	got := eval[string](st, `document.querySelector('.status-body').textContent`)
 	for _, want := range []string{"9.6 kb/s", "reaches no other node", "64 kb/s", "Messages 70%, Files 20%", "Longest wait", "overloaded"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in %q", want, got)
+		}
+	}
+}
+
+func TestStatusShowsTheGateway(t *testing.T) {
+	t.Parallel()
+	st := in(t, PageOptions{}, func(s *fakeapi.Server) {
+		s.SetGateway(wire.Gateway{Name: "truck", Synced: wire.AtOrNull(time.Now().Add(-3 * time.Hour)), Waiting: 417})
+	})
+	st.must(st.Go("#/status"))
+	st.must(st.Wait("the gateway", `!!document.querySelector('#gateway')`))
+	got := eval[string](st, `document.querySelector('#gateway').closest('.card').textContent`)
+	for _, want := range []string{"truck", "backhaul down", "Last known sync", "ago", "417"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in %q", want, got)
 		}

@@ -21,7 +21,6 @@ import (
 const (
 	unitSize = 8
 	rate     = 64_000 // bit/s, of each radio channel and each direction of a backhaul
-	seconds  = 240
 )
 
 type object = map[string]any
@@ -41,31 +40,70 @@ type field struct {
 	nodes []*scenario.Box
 	ways  []*core.Backhaul
 	room  string
+	texts int
 	seen  sync.Map // when a node showed a text
 }
 
 // BenchmarkTwoUnits runs two units of eight real nodes. Each shares a half-duplex channel of
-// 64 kb/s with 10 % loss, and has a backhaul of 64 kb/s with a round trip of 600 ms. For four
-// minutes everybody shares a position with a room of all 16 every 30 s, somebody writes to it
-// every 24 s, and a direct FLASH goes to the other unit every 6 s, between nodes that are no
-// gateways. The first seven start their conversations. Link bytes include TLS, but not TCP and IP.
+// 64 kb/s with 10 % loss, and has a backhaul of 64 kb/s with a round trip of 600 ms.
+// Link bytes include TLS, but not TCP and IP. There are three phases:
+//
+//   - flash: for four minutes everybody shares a position with a room of all 16 every 30 s,
+//     somebody writes to it every 24 s, and a direct FLASH goes to the other unit every 6 s,
+//     between nodes that are no gateways. The first seven start their conversations.
+//   - routine: two minutes of the same, with a FLASH a minute.
+//   - backlog: everybody writes ten texts while the backhauls are cut.
 func BenchmarkTwoUnits(b *testing.B) {
 	f := newField(b)
 	f.part()
-	link, unique := f.bytes()
 	var flashes []time.Duration
 	for b.Loop() {
-		flashes = append(flashes, f.work(len(flashes))...)
+		f.measure("flash", func() { flashes = append(flashes, f.work(240, 6)...) })
+		f.measure("routine", func() { f.work(120, 60) })
+		f.measure("backlog", f.backlog)
 	}
-	linkAfter, uniqueAfter := f.bytes()
 	b.Log(flashes)
 	b.ReportMetric(slices.Max(flashes[:unitSize-1]).Seconds(), "first-flash-max-s")
 	slices.Sort(flashes)
 	b.ReportMetric(flashes[len(flashes)/2].Seconds(), "flash-p50-s")
 	b.ReportMetric(flashes[len(flashes)*95/100].Seconds(), "flash-p95-s")
-	b.ReportMetric(float64(linkAfter-link), "link-B")
-	b.ReportMetric(float64(linkAfter-link)/float64(uniqueAfter-unique), "link/unique")
 	b.ReportMetric(0, "ns/op")
+}
+
+func (f *field) measure(phase string, run func()) {
+	link, unique := f.bytes()
+	run()
+	linkAfter, uniqueAfter := f.bytes()
+	f.b.ReportMetric(float64(linkAfter-link), phase+"-link-B")
+	f.b.ReportMetric(float64(linkAfter-link)/float64(uniqueAfter-unique), phase+"-link/unique")
+}
+
+func (f *field) nextText() string {
+	f.texts++
+	return fmt.Sprintf("report %d: two vehicles at the bridge, moving north", f.texts)
+}
+
+func (f *field) backlog() {
+	for _, way := range f.ways {
+		way.Cut()
+		way.Drop()
+	}
+	var texts [2][]string
+	for i := range 10 * len(f.nodes) {
+		from, text := i%len(f.nodes), f.nextText()
+		f.post(f.nodes[from], "messages", object{"in": f.room, "text": text}, nil)
+		if texts[from/unitSize] = append(texts[from/unitSize], text); from == len(f.nodes)-1 {
+			f.arrival(f.nodes[unitSize], text)
+		}
+	}
+	for _, way := range f.ways {
+		way.Restore()
+	}
+	for i, n := range f.nodes {
+		for _, text := range texts[1-i/unitSize] {
+			f.arrival(n, text)
+		}
+	}
 }
 
 // newField enrols everybody over a wire, and founds the room.
@@ -190,7 +228,7 @@ func (f *field) bytes() (link, unique int64) {
 }
 
 // work returns how long each FLASH took.
-func (f *field) work(round int) (took []time.Duration) {
+func (f *field) work(seconds, flashEvery int) (took []time.Duration) {
 	var checks []func()
 	chance, tick := rand.New(rand.NewPCG(1, 1)), time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -201,13 +239,13 @@ func (f *field) work(round int) (took []time.Duration) {
 				f.post(n, "locations", object{"in": f.room, "lat": 48 + chance.Float64(), "lon": 11.5, "live": true}, nil)
 			}
 		}
-		text := fmt.Sprintf("report %d.%d: two vehicles at the bridge, moving north", round, s)
+		text := f.nextText()
 		if s%24 == 3 {
 			f.post(f.nodes[1+chance.IntN(len(f.nodes)-2)], "messages", object{"in": f.room, "text": text}, nil)
 			checks = append(checks, func() { f.arrival(f.nodes[0], text); f.arrival(f.nodes[len(f.nodes)-1], text) })
 		}
-		if s%6 == 0 {
-			pair, unit := 1+s/6%(unitSize-1), s/6%2
+		if s%flashEvery == 0 {
+			pair, unit := 1+s/flashEvery%(unitSize-1), s/flashEvery%2
 			from, to, sent := f.nodes[unit*unitSize+pair], f.nodes[(1-unit)*unitSize+pair], time.Now()
 			f.post(from, "messages", object{"to": to.Name, "text": text, "precedence": "flash"}, nil)
 			checks = append(checks, func() { took = append(took, f.arrival(to, text).Sub(sent).Round(100*time.Millisecond)) })

@@ -69,6 +69,7 @@ type Server struct {
 	inReach  []string
 	contacts []Contact
 	banner   Banner
+	gateway  *wire.Gateway
 	fix      *wire.Fix // the node's own position; nil: none
 	shares   []Share
 	told     []Place
@@ -447,6 +448,9 @@ func (s *Server) SlowStyles(d time.Duration) { s.mu.Lock(); defer s.mu.Unlock();
 
 // Warn makes the node warn of these and of nothing else.
 func (s *Server) Warn(w ...Warning) { s.mu.Lock(); defer s.mu.Unlock(); s.warnings = w }
+
+// SetGateway sets the gateway in the status.
+func (s *Server) SetGateway(g wire.Gateway) { s.mu.Lock(); defer s.mu.Unlock(); s.gateway = &g }
 
 // SetRadios sets the radio channels in the status.
 func (s *Server) SetRadios(c ...wire.Channel) { s.mu.Lock(); defer s.mu.Unlock(); s.radios = c }

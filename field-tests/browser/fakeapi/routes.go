@@ -195,7 +195,7 @@ func (s *Server) getStatus(w http.ResponseWriter, _ *http.Request) {
 	answer(w, 200, wire.Status{
 		Node: strings.Repeat("nq3k7", 10) + "ab", Name: s.name, Version: s.version, API: "1", UptimeS: 93784,
 		Network: &wire.NetworkName{ID: strings.Repeat("w", 52), Name: "eagle"}, Banner: s.banner, Contacts: s.banner.Contacts, Links: s.links,
-		Channels: s.radios, Warnings: append([]Warning{}, s.warnings...), Store: wire.Store{Bundles: 1284, Bytes: 361_000_000, LimitBytes: 2_000_000_000},
+		Channels: s.radios, Gateway: s.gateway, Warnings: append([]Warning{}, s.warnings...), Store: wire.Store{Bundles: 1284, Bytes: 361_000_000, LimitBytes: 2_000_000_000},
 	})
 }
 
