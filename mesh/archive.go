@@ -3,6 +3,7 @@ package mesh
 import (
 	"slices"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 )
 
@@ -29,6 +30,14 @@ func (m *Machine) lacksKept(e *entry) bool {
 func (m *Machine) keeps(e *entry, before state) bool {
 	here := before == held || before == pending && e.size > 0
 	return e.is(flagArchive) && (e.is(flagOwn) || here && m.archives(e))
+}
+
+// keepsSpare tells whether a recipient's node keeps a purged message for the archive too, in case
+// its origin is lost first. Kept bundles are never evicted, so spares take only space that is plentiful.
+func (m *Machine) keepsSpare(e *entry, h bundle.Header, purgedHere bool) bool {
+	opened := e.state == held && m.tags.watched(e.tag) && (purgedHere || e.is(flagConsumed))
+	return opened && h.Kind == bundle.KindMessage && h.Flags == bundle.FlagArchive &&
+		m.space.total < m.relayLimit()/4 && m.peers[e.ingress].bytes < m.share(m.relayLimit())/4
 }
 
 // watchedArchive notes tags of a compliance reader.

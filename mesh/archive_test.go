@@ -27,7 +27,7 @@ func (x *rigNode) archives() {
 	x.watch(tagOf(9))
 }
 
-// TestK05PurgedBundleReachesTheArchiveLater: the reader has purged it, the
+// TestK05PurgedBundleReachesTheArchiveLater: it is purged unopened, the
 // archive's node has even heard so, and gets it from its origin all the same.
 // The reader's node is offered nothing in vain.
 func TestK05PurgedBundleReachesTheArchiveLater(t *testing.T) {
@@ -40,7 +40,7 @@ func TestK05PurgedBundleReachesTheArchiveLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.connect(a, b, cla.LAN)
-	if err := b.purge(bundle.NewPurgeRecord(x, key)); err != nil {
+	if err := a.purge(bundle.NewPurgeRecord(x, key)); err != nil {
 		t.Fatal(err)
 	}
 	r.connect(b, c, cla.LAN)
@@ -162,4 +162,32 @@ func TestK05NobodyElseGetsWhatIsKept(t *testing.T) {
 	if b.arrivals(x.ID()) != 0 || b.store.Holds(x.ID()) {
 		t.Error("a member got a purged bundle")
 	}
+}
+
+func TestARecipientStandsInForALostOrigin(t *testing.T) {
+	r := newRig(t)
+	a, b, c := r.node(1, nil), r.node(2, nil), r.node(3, nil)
+	key := bundle.PurgeKey{1}
+	x := kept(t, key)
+	b.watch(tagOf(9))
+	if err := a.submit(x, mesh.SubmitOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	r.connect(a, b, cla.LAN)
+	if err := b.purge(bundle.NewPurgeRecord(x, key)); err != nil {
+		t.Fatal(err)
+	}
+	b.start()
+	had := b.arrivals(x.ID())
+	b.watch(tagOf(9))
+	c.archives()
+	r.connect(b, c, cla.LAN)
+	r.advance(2 * time.Minute)
+	if c.arrivals(x.ID()) != 1 || b.arrivals(x.ID()) != had {
+		t.Errorf("the archive got it %d times, and the recipient %d more", c.arrivals(x.ID()), b.arrivals(x.ID())-had)
+	}
+	if r.advance(2 * time.Hour); b.store.Holds(x.ID()) {
+		t.Error("the recipient keeps it past its lifetime")
+	}
+	r.noLeaks()
 }

@@ -125,7 +125,7 @@ func (m *Machine) writeTomb(slot uint32, r bundle.PurgeRecord, from *link, g gra
 	before, seq := e.state, m.arrive()
 	t := Tombstone{ID: e.id, Record: r, Seq: seq, Stored: e.stored, Deadline: e.deadline}
 	t.Record.Hop.Age = e.age(m.now)
-	t.Kept, t.Back = m.keeps(e, before), e.is(flagBack)
+	t.Kept, t.Back = m.keeps(e, before) || m.keepsSpare(e, r.Header, from == nil), e.is(flagBack)
 	if e.ingress != 0 {
 		t.Ingress = m.peers[e.ingress].id
 	}
