@@ -272,3 +272,21 @@ func TestFolderKnowsItsPlace(t *testing.T) {
 		t.Fatalf("a damaged mark: %v %v", at, err)
 	}
 }
+
+func TestSaveWhileTheIndexMergesTables(t *testing.T) {
+	dir, file, to := folder(t), filepath.Join(t.TempDir(), "b"), filepath.Join(t.TempDir(), "new")
+	old, merged := filepath.Join(dir, "db/index/000001.sst"), "db/index/000002.sst"
+	put(t, old, "table")
+	merge := func(int64, int64) {
+		if os.Truncate(old, 0) == nil && os.Remove(old) == nil {
+			put(t, filepath.Join(dir, merged), "merged")
+		}
+	}
+	if _, err := Save(t.Context(), Saving{Dir: dir, File: file, Password: password, Cost: kdf.Floor(), Progress: merge}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := restored(t, file, to, false); err != nil {
+		t.Fatal(err)
+	}
+	wantFile(t, filepath.Join(to, merged), "merged")
+}

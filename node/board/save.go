@@ -37,6 +37,18 @@ var ErrOccupied = errors.New("there is a file of that name which is not a backup
 // Save makes a backup of a folder, whether a node runs on it or not. The file has
 // its name only when it is whole and on the disk.
 func Save(ctx context.Context, s Saving) (info backup.Info, err error) {
+	for range saveTries {
+		// The index truncates a table that it has merged, even while the snapshot holds it open.
+		if info, err = s.save(ctx); !errors.Is(err, io.ErrUnexpectedEOF) {
+			return info, err
+		}
+	}
+	return info, fmt.Errorf("%w (%w)", ErrBusy, err)
+}
+
+const saveTries = 4
+
+func (s Saving) save(ctx context.Context) (info backup.Info, err error) {
 	if err := s.check(); err != nil {
 		return info, err
 	}

@@ -24,7 +24,7 @@ import (
 //
 // Files of the store that only ever grow are opened in that moment and read
 // later, up to the length they had. They keep what they held, also when the
-// store deletes them meanwhile.
+// store deletes them meanwhile. If it truncates one, Save starts again.
 
 // ErrBusy means that the folder never stood still for as long as it takes.
 var ErrBusy = errors.New("the node is writing all the time: try again when less is going on, or stop it first")
