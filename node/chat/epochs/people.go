@@ -2,12 +2,14 @@ package epochs
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"outrider/mesh/envelope"
+	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -248,4 +250,17 @@ func (pp *People) Partner(c identity.Conversation) chat.Person {
 		return chat.Person{Name: g.Name(c)}
 	}
 	return chat.Person{Name: c.String()}
+}
+
+// Incarnation is a number that changes when a person gets another device or one of theirs is
+// restored. They may then have lost whatever they were sent before.
+func (pp *People) Incarnation(u identity.UserID) (sum uint32) {
+	for _, d := range pp.Cfg.Roster.Devices(u) {
+		var restored uint32
+		for _, p := range d.Prekeys {
+			restored = max(restored, prekey.RestoredAt(p.Number))
+		}
+		sum += binary.BigEndian.Uint32(d.ID[:]) + restored
+	}
+	return sum
 }

@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -33,7 +34,7 @@ func (rs *Rooms) deliver(ctx context.Context, r *replica) {
 }
 
 func (rs *Rooms) giveOwed(ctx context.Context, r *replica) error {
-	if !r.Owed && !rs.hostsLack(r) {
+	if !r.Owed && !rs.hostsLack(r) && !rs.standsIn(r) {
 		return nil
 	}
 	e, err := rs.epochs.EpochFor(ctx, r.in(), bundle.Priority)
@@ -77,6 +78,20 @@ func (rs *Rooms) hostsLack(r *replica) bool {
 	return slices.ContainsFunc(r.now.Members, func(s room.Seat) bool {
 		return (s.User == rs.User || mine[s.Since]) && rs.arch.Reader(s.User) == nil && slices.ContainsFunc(rs.Cfg.Roster.Devices(s.User), lacks)
 	})
+}
+
+// standsIn tells whether it is this member's turn to give the room to a device that nobody has
+// served: that of an owner with new keys, or one whose host is away or has lost the room too.
+func (rs *Rooms) standsIn(r *replica) bool {
+	unserved := func(d chat.Device) bool {
+		return d.ID != rs.Device && r.Given[d.ID] == 0 && rs.epochs.PrekeyOf(d) != nil
+	}
+	if !rs.Inside(r.in()) || !slices.ContainsFunc(rs.people.Others(r.in()), func(u identity.UserID) bool { return slices.ContainsFunc(rs.Cfg.Roster.Devices(u), unserved) }) {
+		r.unserved = 0
+		return false
+	}
+	r.unserved = cmp.Or(r.unserved, rs.Elapsed())
+	return rs.Elapsed()-r.unserved >= 60*int64(1+rs.turn(r))
 }
 
 // Precede sends what the readers of an epoch need to judge a message that follows in it.

@@ -161,15 +161,17 @@ type pause struct {
 type paused struct {
 	since int64
 	ops   int
+	to    uint32 // the person's incarnation
 }
 
-// due reports whether there are other operations to send than last time, or an hour has passed.
+// due reports whether there are other operations to send than last time, the person may have lost them, or an hour has passed.
 func (rs *Rooms) due(p pause, ops int) bool {
 	now := rs.Elapsed()
 	maps.DeleteFunc(rs.pauses, func(_ pause, was paused) bool { return now-was.since >= int64(time.Hour/time.Second) })
-	if was, ok := rs.pauses[p]; ok && was.ops == ops {
+	to := rs.people.Incarnation(p.user)
+	if was, ok := rs.pauses[p]; ok && was.ops == ops && was.to == to {
 		return false
 	}
-	rs.pauses[p] = paused{now, ops}
+	rs.pauses[p] = paused{now, ops, to}
 	return true
 }

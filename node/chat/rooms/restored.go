@@ -67,7 +67,7 @@ func (rs *Rooms) StopWaiting(ctx context.Context, c identity.Conversation) error
 // noteAnswer counts a member who has sent all that lies beyond this device's tips.
 func (rs *Rooms) noteAnswer(r *replica, by identity.UserID) {
 	rec := rs.recovery(r)
-	if !rs.CatchingUp(r.in()) || r.now.Role(by) == room.Outside || slices.Contains(rec.Answered, by) || len(rec.Answered) >= maxAsked {
+	if !rs.Restoring() || rec.Done || r.now.Role(by) == room.Outside || slices.Contains(rec.Answered, by) || len(rec.Answered) >= maxAsked {
 		return
 	}
 	if len(rec.Answered) == 0 {
@@ -88,14 +88,15 @@ func (rs *Rooms) askMembers(ctx context.Context, r *replica) {
 	} else {
 		most := min(maxAsked, askedAtOnce*int(1+(rs.Elapsed()-rs.board.Back.Elapsed)/60))
 		for _, u := range slices.Concat(rs.Removers(r.in()), rs.people.Others(r.in())) {
-			if err != nil || len(r.asked) >= most || rs.hist.Closed() {
+			if err != nil || rs.hist.Closed() {
 				break
 			}
-			if u == rs.User || slices.Contains(r.asked, u) {
+			now := rs.people.Incarnation(u)
+			if then, asked := r.asked[u]; u == rs.User || asked && then == now || !asked && len(r.asked) >= most {
 				continue
 			}
 			if err = rs.ask(ctx, want{r.id, u}); err == nil {
-				r.asked = append(r.asked, u)
+				r.asked[u] = now
 			}
 			err = unlessNoKeys(err)
 		}

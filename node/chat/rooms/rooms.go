@@ -75,13 +75,14 @@ type replica struct {
 	offered map[identity.DeviceID]identity.Chain // by the news that is being taken
 	state
 
-	now    *room.Room // nil until the first operation is here
-	facts  room.Facts // that now was judged by
-	stored int        // of ops
-	said   [16]said   // read as needed
-	lost   loss
-	asked  []identity.UserID // after a restore
-	quiet  int64             // since when nothing has changed, s of Clock.Elapsed
+	now      *room.Room // nil until the first operation is here
+	facts    room.Facts // that now was judged by
+	stored   int        // of ops
+	said     [16]said   // read as needed
+	lost     loss
+	asked    map[identity.UserID]uint32 // after a restore, with their incarnation then
+	unserved int64                      // since when a member's device has been sent nothing, s of Clock.Elapsed
+	quiet    int64                      // since when nothing has changed, s of Clock.Elapsed
 }
 
 type heldOp struct {
@@ -94,7 +95,7 @@ type heldOp struct {
 const maxSigners = 1024
 
 func (rs *Rooms) newReplica(id envelope.ConversationID) *replica {
-	r := &replica{id: id, signers: map[identity.DeviceID]identity.Chain{}, quiet: rs.Elapsed(), state: state{}.clone()}
+	r := &replica{id: id, signers: map[identity.DeviceID]identity.Chain{}, asked: map[identity.UserID]uint32{}, quiet: rs.Elapsed(), state: state{}.clone()}
 	r.log = room.NewLog(rs.Cfg.Network, id, func(d identity.DeviceID) (room.Signer, bool) {
 		chain := rs.signer(r, d)
 		if chain == nil {

@@ -51,6 +51,10 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	if news.Knock != [24]byte{} || len(news.Requests) > 0 {
 		return content.RoomNews{Room: news.Room}, DoorsOf(rs).take(ctx, m, news, inRoom)
 	}
+	if news.Ask && rs.kept[news.Room] == nil && len(news.Tips) > 0 {
+		rs.want(news.Room, m) // this device is new, or restored too
+		return news, ErrBehind
+	}
 	if news.Ask {
 		rs.asked(t, m, news)
 		return news, nil
