@@ -1,6 +1,7 @@
 package week
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"io/fs"
@@ -41,14 +42,7 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 	}
 }
 
-func zero(b []byte) bool {
-	for _, c := range b {
-		if c != 0 {
-			return false
-		}
-	}
-	return true
-}
+func zero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
 
 // copyFolder copies a folder without its sockets.
 func copyFolder(from, to string) error {

@@ -14,4 +14,6 @@
 // that it is sent has by then been read, exactly once, or has been told why not;
 // nothing is called delivered that nobody could read; everybody can log in. No
 // line that a node logged has a name, a text, a position or a password.
+//
+// TestModel uses the same nodes for short scripts of key changes, revocations and restores.
 package week

@@ -90,7 +90,7 @@ const networkEnv = "MODEL_NETWORK"
 // playScript uses a child process, for the reasons of apartFrom. The empty script founds the network.
 func playScript(dir, text string) (string, error) {
 	cmd := exec.Command(os.Args[0], "-test.run=^TestModel$", "-test.timeout=10m")
-	cmd.Env = append(os.Environ(), "GOGC=400", "GOMAXPROCS=1", networkEnv+"="+dir, "MODEL_SCRIPT="+text)
+	cmd.Env = append(os.Environ(), "GOGC=100", "GOMAXPROCS=1", networkEnv+"="+dir, "MODEL_SCRIPT="+text)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -134,7 +134,8 @@ func modelChild(t *testing.T, network, text string) {
 			u, err := newUnit(t.Context(), filepath.Join(dir, "unit"), names[:archiver+1])
 			must(err)
 			for _, b := range with(u, (*model).found).boards {
-				must(os.Remove(filepath.Join(b.dir(), "place"))) // or each copy would count as a restore
+				must(os.Remove(filepath.Join(b.dir(), "place")))              // or each copy would count as a restore
+				must(os.Truncate(filepath.Join(b.dir(), "db", "reserve"), 0)) // 32 MiB of zeros
 				must(copyFolder(b.dir(), filepath.Join(network, b.name)))
 			}
 			raw, err := json.Marshal(founded{u.users, u.nodes, time.Now()})

@@ -198,13 +198,18 @@ func (m *model) checkArchive(f *findings) {
 	reader := m.users[archiver]
 	var book wire.Logbook
 	reader.get("/v1/archive/logbook?network=1", &book)
-	events := m.records(book.Network)
+	events, awaited := m.records(book.Network), m.awaitedFiles
 	for _, l := range m.mail {
 		named := slices.ContainsFunc(events, func(r compliance.Record) bool {
 			e := r.X().Event
 			return e != nil && e.Kind == compliance.EventGap && (r.X().From == l.by.uid() || e.Facts["unopened"] != "" && (l.by.revocation != nil || len(l.by.newKeys) > 0))
 		})
-		if len(l.shown) > 0 && !m.archived[l.mark] && !(named && (l.waited || !l.inTime(reader))) {
+		switch {
+		case len(l.shown) == 0 || m.archived[l.mark]:
+		case named && (l.waited || !l.inTime(reader)):
+		case l.last.File != nil && awaited > 0 && l.by.forgot(l.at):
+			awaited--
+		default:
 			f.add("unarchived: %s was read and has no record; a gap is named: %v", l.mark, named)
 		}
 	}

@@ -29,8 +29,9 @@ type model struct {
 	bans     map[string]*fact
 	facts    []*fact
 
-	archived map[string]bool // by mark; nil without an archive
-	done     map[string]int  // operations that took effect
+	archived     map[string]bool // by mark; nil without an archive
+	awaitedFiles int             // records that wait for their file, and are written without it at its expiry
+	done         map[string]int  // operations that took effect
 }
 
 type user struct {
@@ -292,6 +293,7 @@ func (m *model) readArchive(u *user) {
 	var q wire.ArchiveQueue
 	u.get("/v1/archive/queue?limit=100", &q)
 	clear(m.archived)
+	m.awaitedFiles = q.Files
 	for _, e := range q.Entries {
 		for _, r := range m.records(e.Records) {
 			m.archived[r.Said()] = true

@@ -1,0 +1,101 @@
+package mutants
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// pastFaults bring back faults of release 2. Each gives a condition another value, and names the
+// violation by which the model test's random scripts must find that.
+var pastFaults = []struct {
+	name, file, condition, value, violation string
+}{
+	{"an ended key loses unopened mail", "node/chat/internal/standing/judge.go", "j.Table == nil", "true", "lost:"},
+	{"the archive loses mail of an ended key", "node/chat/epochs/epochs.go", "st == standing.None", "st == standing.None || ep.arch.Archives()", "unarchived:"},
+	{"an ended key voids room changes", "node/chat/rooms/rooms.go", "o.timely && f.Revoked[o.Issuer]", "false", "(expelled|undone):"},
+	{"a restored node writes to a removed member", "node/chat/rooms/restored.go", "rs.board.Back.Folder != 0", "false", "disclosed:"},
+	{"an offline removal leaves two truths", "node/chat/rooms/admitting.go", "witnessed(rs, m)", "false", "diverged:"},
+	{"one fast clock moves all", "offline/roster/clock.go", "c.outvoted(wall)", "true", "locked out:"},
+}
+
+// One build has all faults, and the environment switches one on.
+const faultSwitch = `package %s
+
+import "os"
+
+func mutant(name string, faulty, sound bool) bool {
+	if os.Getenv("MUTANT") == name {
+		return faulty
+	}
+	return sound
+}
+`
+
+func TestTheModelFindsPastFaults(t *testing.T) {
+	root, err := filepath.Abs(filepath.Join("..", ".."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	tmp, replace := t.TempDir(), map[string]string{}
+	write := func(name, text string) string {
+		file := filepath.Join(tmp, strings.ReplaceAll(name, "/", "_"))
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return file
+	}
+	for _, f := range pastFaults {
+		source, err := os.ReadFile(filepath.Join(root, f.file))
+		if n := strings.Count(string(source), f.condition); err != nil || n != 1 {
+			t.Fatalf("%s has %q %d times (%v): mend the table", f.file, f.condition, n, err)
+		}
+		dir := filepath.Dir(f.file)
+		replace[filepath.Join(root, f.file)] = write(f.file, strings.Replace(string(source), f.condition, fmt.Sprintf("mutant(%q, %s, %s)", f.name, f.value, f.condition), 1))
+		replace[filepath.Join(root, dir, "mutant.go")] = write(dir+".go", fmt.Sprintf(faultSwitch, filepath.Base(dir)))
+	}
+	if os.Getenv("MUTANTS") != "all" {
+		return
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replace})
+	if err != nil {
+		t.Fatal(err)
+	}
+	model := filepath.Join(tmp, "model")
+	build := exec.CommandContext(t.Context(), "sh", ".ci/test", "-overlay", write("overlay.json", string(overlay)), "-c", "-o", model, "./field-tests/week")
+	build.Dir = root
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, f := range pastFaults {
+		t.Run(f.name, func(t *testing.T) {
+			t.Parallel()
+			play := func(mutant string, first any, seeds int) (string, error) {
+				cmd := exec.CommandContext(t.Context(), model, "-test.run=^TestModel$")
+				cmd.Env = append(os.Environ(), "MUTANT="+mutant, fmt.Sprint("MODEL_FIRST=", first), fmt.Sprint("MODEL_SEEDS=", seeds))
+				out, err := cmd.CombinedOutput()
+				return string(out), err
+			}
+			const batch = 10
+			want := regexp.MustCompile("VIOLATION: " + f.violation + ".*")
+			for first := 1; first <= 2000; first += batch {
+				out, _ := play(f.name, first, batch)
+				for _, failure := range strings.Split(out, "--- FAIL: TestModel/seed=")[1:] {
+					if seed, _, _ := strings.Cut(failure, " "); want.MatchString(failure) {
+						t.Logf("seed %s: %s", seed, want.FindString(failure))
+						if out, err := play("", seed, 1); err != nil {
+							t.Errorf("that seed fails without the fault too:\n%s", out)
+						}
+						return
+					}
+				}
+			}
+			t.Error("no seed finds it")
+		})
+	}
+}
