@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"maps"
 	"slices"
 
 	"outrider/mesh/bundle"
@@ -66,7 +67,23 @@ func (m *Machine) watchedArchive(in Watched) {
 const (
 	keptOffered = 1
 	keptPicked  = 2
+	keptDone    = 3 // picked, and no longer queued
 )
+
+// forgetKept lets kept bundles be offered again, except those whose offer is still in progress.
+// Their pick would be answered with the purge record, the archive would ask again, and two such
+// requests in flight would undo each other for as long as the link lasts.
+func (l *link) forgetKept() {
+	open := map[ref]bool{}
+	for _, refs := range l.offers {
+		for _, r := range refs {
+			if l.kept[r] == keptOffered {
+				open[r] = true
+			}
+		}
+	}
+	maps.DeleteFunc(l.kept, func(r ref, state uint8) bool { return state != keptPicked && !open[r] })
+}
 
 // offersKept tells whether a purged bundle is offered to a neighbour that
 // serves a compliance reader: once on each link.

@@ -221,7 +221,7 @@ func (m *Machine) receivedTags(l *link, f tagsFrame) {
 	}
 	p.setTags(merged)
 	p.archive = f.Archive
-	l.kept = nil // what was offered in vain may be wanted now
+	l.forgetKept() // what was offered in vain may be wanted now
 	if f.All || len(f.Add) > 0 {
 		l.metReader(m)
 	}

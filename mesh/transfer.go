@@ -85,13 +85,16 @@ func (m *Machine) sendLevel(l *link, level routing.Level) bool {
 	}
 	for m.refill(l, level) && l.pledged < maxReserving {
 		at := l.queue[level].pop().at
+		if l.kept[at] == keptPicked {
+			l.kept[at] = keptDone
+		}
 		e := m.idx.at(at)
 		if e == nil || e.has&l.bit != 0 || e.left(m.now) <= 0 {
 			continue
 		}
 		o := &outgoing{at: at, id: e.id, level: level, size: int(e.size)}
 		switch {
-		case e.state == purged && l.kept[at] == keptPicked && e.is(flagKept):
+		case e.state == purged && l.kept[at] == keptDone && e.is(flagKept):
 			m.sendBundle(l, o, e)
 			return true
 		case e.state == purged:
@@ -169,7 +172,7 @@ func (m *Machine) sendBundle(l *link, o *outgoing, e *entry) {
 
 func (m *Machine) sendMore(l *link, o *outgoing) bool {
 	e := m.idx.at(o.at)
-	if e == nil || !e.onDisk() || e.state == purged && l.kept[o.at] != keptPicked {
+	if e == nil || !e.onDisk() || e.state == purged && l.kept[o.at] < keptPicked {
 		l.active[o.level] = nil
 		delete(l.unacked, o.num)
 		m.send(l, abortFrame{o.num})
