@@ -274,7 +274,7 @@ func (rs *Rooms) answer(ctx context.Context, r *replica, m *envelope.Opened, tip
 		rs.remind(r, m)
 		return nil
 	}
-	if !rs.due(pause{r.id, m.User, true}, len(r.ops)) {
+	if !rs.due(pause{r.id, m.User, true}, len(r.ops), m.Epoch) {
 		return nil
 	}
 	if m.User == rs.User { // there is no direct conversation with oneself

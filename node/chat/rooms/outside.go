@@ -70,7 +70,7 @@ func (rs *Rooms) owe(r *replica, u identity.UserID) {
 // remind has the author of a message told, once an hour, who has not heard that one of the
 // two is outside. What they were sent before may never have come.
 func (rs *Rooms) remind(r *replica, m *envelope.Opened) {
-	if n := rs.exitOps(r, m.User); n > 0 && !rs.crossed(m, r.ops[n-1]) && rs.due(pause{r.id, m.User, false}, n) {
+	if n := rs.exitOps(r, m.User); n > 0 && !rs.crossed(m, r.ops[n-1]) && rs.due(pause{r.id, m.User, false}, n, m.Epoch) {
 		for _, d := range rs.Cfg.Roster.Devices(m.User) {
 			delete(r.Given, d.ID)
 		}
@@ -161,17 +161,27 @@ type pause struct {
 type paused struct {
 	since int64
 	ops   int
-	to    uint32 // the person's incarnation
+	to    uint32           // the person's incarnation
+	epoch envelope.EpochID // of the message that was answered
 }
 
 // due reports whether there are other operations to send than last time, the person may have lost them, or an hour has passed.
-func (rs *Rooms) due(p pause, ops int) bool {
+func (rs *Rooms) due(p pause, ops int, e envelope.EpochID) bool {
 	now := rs.Elapsed()
 	maps.DeleteFunc(rs.pauses, func(_ pause, was paused) bool { return now-was.since >= int64(time.Hour/time.Second) })
 	to := rs.people.Incarnation(p.user)
 	if was, ok := rs.pauses[p]; ok && was.ops == ops && was.to == to {
 		return false
 	}
-	rs.pauses[p] = paused{now, ops, to}
+	rs.pauses[p] = paused{now, ops, to, e}
 	return true
+}
+
+// answeredElsewhere tells whether a question falls into a pause that began in another epoch. It then
+// waits and is not dropped: it may have overtaken the prekeys that show its sender's restore.
+func (rs *Rooms) answeredElsewhere(id envelope.ConversationID, m *envelope.Opened) bool {
+	was, ok := rs.pauses[pause{id, m.User, true}]
+	r := rs.kept[id]
+	return ok && r != nil && was.ops == len(r.ops) && was.epoch != m.Epoch && was.to == rs.people.Incarnation(m.User) &&
+		rs.Elapsed()-was.since < int64(time.Hour/time.Second)
 }

@@ -55,6 +55,9 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 		rs.want(news.Room, m) // this device is new, or restored too
 		return news, ErrBehind
 	}
+	if news.Ask && rs.answeredElsewhere(news.Room, m) {
+		return news, ErrBehind
+	}
 	if news.Ask {
 		rs.asked(t, m, news)
 		return news, nil
