@@ -399,6 +399,9 @@ func (ep *Epochs) PrekeyOf(d chat.Device) *identity.PrekeyBundle {
 		}
 	}
 	known := append(slices.Clone(ep.Offered[d.ID]), d.Prekeys...)
+	// A restored device may have lost its earlier prekeys, however well their dates fit.
+	restored := lastRestore(known)
+	known = slices.DeleteFunc(known, func(p identity.PrekeyBundle) bool { return p.Number != 0 && prekey.RestoredAt(p.Number)+1 < restored })
 	p := prekey.Choose(known, ep.Cfg.Clock.Now(), ep.Cfg.MaxDelay, !ep.Cfg.NoLastResort)
 	if p == nil {
 		return nil

@@ -256,11 +256,14 @@ func (pp *People) Partner(c identity.Conversation) chat.Person {
 // restored. They may then have lost whatever they were sent before.
 func (pp *People) Incarnation(u identity.UserID) (sum uint32) {
 	for _, d := range pp.Cfg.Roster.Devices(u) {
-		var restored uint32
-		for _, p := range d.Prekeys {
-			restored = max(restored, prekey.RestoredAt(p.Number))
-		}
-		sum += binary.BigEndian.Uint32(d.ID[:]) + restored
+		sum += binary.BigEndian.Uint32(d.ID[:]) + lastRestore(d.Prekeys)
 	}
 	return sum
+}
+
+func lastRestore(prekeys []identity.PrekeyBundle) (at uint32) {
+	for _, p := range prekeys {
+		at = max(at, prekey.RestoredAt(p.Number))
+	}
+	return at
 }
