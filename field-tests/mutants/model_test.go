@@ -12,16 +12,16 @@ import (
 )
 
 // pastFaults bring back faults of release 2. Each gives a condition another value, and names the
-// violation by which the model test's random scripts must find that.
+// violation by which the model test must find that, in its script of that name and in a random one.
 var pastFaults = []struct {
 	name, file, condition, value, violation string
 }{
-	{"an ended key loses unopened mail", "node/chat/internal/standing/judge.go", "j.Table == nil", "true", "lost:"},
-	{"the archive loses mail of an ended key", "node/chat/epochs/epochs.go", "st == standing.None", "st == standing.None || ep.arch.Archives()", "unarchived:"},
-	{"an ended key voids room changes", "node/chat/rooms/rooms.go", "o.timely && f.Revoked[o.Issuer]", "false", "(expelled|undone):"},
-	{"a restored node writes to a removed member", "node/chat/rooms/restored.go", "rs.board.Back.Folder != 0", "false", "disclosed:"},
-	{"an offline removal leaves two truths", "node/chat/rooms/admitting.go", "witnessed(rs, m)", "false", "diverged:"},
-	{"one fast clock moves all", "offline/roster/clock.go", "c.outvoted(wall)", "true", "locked out:"},
+	{"new key", "node/chat/internal/standing/judge.go", "j.Table == nil", "true", "lost:"},
+	{"archive", "node/chat/epochs/epochs.go", "st == standing.None", "st == standing.None || ep.arch.Archives()", "unarchived:"},
+	{"empty room", "node/chat/rooms/rooms.go", "o.timely && f.Revoked[o.Issuer]", "false", "(expelled|undone):"},
+	{"restore", "node/chat/rooms/restored.go", "rs.board.Back.Folder != 0", "false", "disclosed:"},
+	{"cut off", "node/chat/rooms/admitting.go", "witnessed(rs, m)", "false", "diverged:"},
+	{"fast clock", "offline/roster/clock.go", "c.outvoted(wall)", "true", "locked out:"},
 }
 
 // One build has all faults, and the environment switches one on.
@@ -73,7 +73,16 @@ func TestTheModelFindsPastFaults(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, f := range pastFaults {
-		t.Run(f.name, func(t *testing.T) {
+		want := regexp.MustCompile("VIOLATION: " + f.violation + ".*")
+		t.Run("script/"+f.name, func(t *testing.T) {
+			cmd := exec.CommandContext(t.Context(), model, "-test.run=^TestModel$/^"+f.name+"$")
+			cmd.Env = append(os.Environ(), "MUTANT="+f.name)
+			out, _ := cmd.CombinedOutput()
+			if t.Logf("%s", want.Find(out)); !want.Match(out) {
+				t.Errorf("the script does not find it:\n%s", out)
+			}
+		})
+		t.Run("seeds/"+f.name, func(t *testing.T) {
 			t.Parallel()
 			play := func(mutant string, first any, seeds int) (string, error) {
 				cmd := exec.CommandContext(t.Context(), model, "-test.run=^TestModel$")
@@ -82,7 +91,6 @@ func TestTheModelFindsPastFaults(t *testing.T) {
 				return string(out), err
 			}
 			const batch = 10
-			want := regexp.MustCompile("VIOLATION: " + f.violation + ".*")
 			for first := 1; first <= 2000; first += batch {
 				out, _ := play(f.name, first, batch)
 				for _, failure := range strings.Split(out, "--- FAIL: TestModel/seed=")[1:] {

@@ -89,7 +89,7 @@ const networkEnv = "MODEL_NETWORK"
 
 // playScript uses a child process, for the reasons of apartFrom. The empty script founds the network.
 func playScript(dir, text string) (string, error) {
-	cmd := exec.Command(os.Args[0], "-test.run=^TestModel$", "-test.timeout=2m")
+	cmd := exec.Command(os.Args[0], "-test.run=^TestModel$", "-test.timeout=5m")
 	cmd.Env = append(os.Environ(), "GOGC=100", "GOMAXPROCS=1", networkEnv+"="+dir, "MODEL_SCRIPT="+text)
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -256,11 +256,14 @@ func (m *model) converge() bool {
 
 // pastFaults are scripts that once failed.
 var pastFaults = map[string]string{
-	"new key":    "logout A - 0s; flash B A 20s; newkey B A 20s",
-	"lost node":  "logout A - 0s; flash C A 20s; lose C A 20s",
-	"archive":    "archive A - 0s; logout E - 0s; send C A 20s; revoke C A 20s",
-	"empty room": "room C - 20s; say D - 2s; revoke C A 20s",
-	"restore":    "room C - 20s; backup C - 0s; remove C D 20s; restore C - 20s; say C - 20s",
-	"cut off":    "group A - 2s; save A - 20s; split A - 0s; remove A C 2s; flash C - 0s; unsave C - 20s",
-	"fast clock": "clock B 17520h 2s; ban B atak 20s; clock B 0s 20s",
+	"new key":            "logout A - 0s; flash B A 20s; newkey B A 20s",
+	"lost node":          "logout A - 0s; flash C A 20s; lose C A 20s",
+	"archive":            "archive A - 0s; logout E - 0s; send C A 20s; revoke C A 20s",
+	"empty room":         "room C - 20s; say D - 2s; revoke C A 20s",
+	"restore":            "room C - 20s; backup C - 0s; remove C D 20s; restore C - 20s; say C - 20s",
+	"cut off":            "group A - 2s; save A - 20s; split A - 0s; remove A C 2s; flash C - 0s; unsave C - 20s",
+	"owner's new key":    "room C - 2s; newkey C A 0s",
+	"archive, lost node": "archive A - 0s; split E - 2s; send C D 20s; lose C A 0s",
+	"second restore":     "backup A - 0s; room D C 20s; restore A - 0s; login A - 2s; restore A - 0s; login A - 2s; say B - 0s",
+	"fast clock":         "clock B 17520h 2s; ban B atak 20s; clock B 0s 20s",
 }

@@ -48,7 +48,7 @@ func (m *model) checkDelivery(f *findings, l *mail) {
 		case has:
 			have = append(have, u.name)
 		case l.shown[u] > 0 && u.newKeySince(l.shown[u]-1): // history stays under the old password
-		case l.destroyed(u):
+		case m.destroyed(l, u):
 		case l.by.revocation != nil && slices.Contains(u.view.heldBack, l.by.uid()) && (l.waited || !l.inTime(u)):
 		case m.reported(l, u):
 			lack = append(lack, u.name)
@@ -63,9 +63,9 @@ func (m *model) checkDelivery(f *findings, l *mail) {
 
 // destroyed tells whether no readable copy may be left: the sender cannot send it again, and
 // either it had not left their node or the recipient has lost keys too.
-func (l *mail) destroyed(to *user) bool {
+func (m *model) destroyed(l *mail, to *user) bool {
 	from := l.by
-	if !from.forgot(l.at) && from.revocation == nil {
+	if !from.forgot(l.at) && from.revocation == nil && !(l.inRoom && m.everRemoved(from)) {
 		return false
 	}
 	return len(to.newKeys) > 0 || len(to.restores) > 0 ||

@@ -102,7 +102,9 @@ func drawScript(seed uint64) (sc script) {
 		case "backup":
 			backedUp = s.who
 		case "restore":
-			s.who = backedUp
+			if s.who = backedUp; r.IntN(2) == 0 { // and writes before the node can have caught up
+				sc, s = append(sc, s), step{"say", s.who, "-", contact}
+			}
 		case "split":
 			s.arg = pick("-", "E", other(s.who), other(s.who))
 		case "ban":
