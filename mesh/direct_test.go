@@ -402,7 +402,7 @@ func TestArchivedTextGoesStraight(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.live(time.Minute)
-	if !w.left.store.Holds(id) || w.left.arrivals(id) != 1 || !w.author.store.Holds(id) || w.reader.store.Holds(id) {
+	if !w.left.store.Holds(id) || w.left.arrivals(id) != 1 || !w.author.store.Holds(id) || !w.reader.store.Holds(id) || w.right.store.Holds(id) {
 		t.Errorf("archive %s, author %s, reader %s", w.left.state(id), w.author.state(id), w.reader.state(id))
 	}
 	if sent := w.author.sentFrames("BUNDLE") + w.reader.sentFrames("BUNDLE") + w.left.sentFrames("BUNDLE") + w.right.sentFrames("BUNDLE"); sent != 2 {

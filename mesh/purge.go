@@ -119,6 +119,7 @@ func (m *Machine) purgeUnknown(r bundle.PurgeRecord, id bundle.ID, from *link, d
 // neither offered nor removed.
 func (m *Machine) writeTomb(slot uint32, r bundle.PurgeRecord, from *link, g grant, done func(error)) {
 	e := &m.idx.entries[slot]
+	direct := e.is(flagBack) && !e.is(flagOwn) // its origin is sending it to the archive itself
 	if e.is(flagArchive) {
 		m.unback(slot) // what its origin keeps for the archive is offered by way of the sets
 	}
@@ -151,7 +152,9 @@ func (m *Machine) writeTomb(slot uint32, r bundle.PurgeRecord, from *link, g gra
 			if t.Kept && before == pending {
 				m.deliver(at.slot) // its own answer found it purged
 			}
-			m.tellReaders(at.slot)
+			if !direct {
+				m.tellReaders(at.slot)
+			}
 			m.askKept(&m.idx.entries[at.slot])
 		}
 		done(err)
