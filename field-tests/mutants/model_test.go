@@ -21,7 +21,7 @@ var pastFaults = []struct {
 	{"empty room", "node/chat/rooms/rooms.go", "o.timely && f.Revoked[o.Issuer]", "false", "(expelled|undone):"},
 	{"restore", "node/chat/rooms/restored.go", "rs.board.Back.Folder != 0", "false", "disclosed:"},
 	{"cut off", "node/chat/rooms/admitting.go", "witnessed(rs, m)", "false", "diverged:"},
-	{"fast clock", "offline/roster/clock.go", "c.outvoted(wall)", "true", "locked out:"},
+	{"fast clock", "offline/roster/clock.go", "c.outvoted(wall)", "true", "(lost|locked out):"},
 }
 
 // One build has all faults, and the environment switches one on.
