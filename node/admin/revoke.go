@@ -90,12 +90,17 @@ func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 	if id, err := identity.ParseNodeID(who); err == nil {
 		return id, nil
 	}
-	var found []identity.NodeID
+	var found, former []identity.NodeID
 	for _, k := range o.Roster.Nodes() {
-		_, user := o.issuedFor(k)
-		if who != "" && user == who || o.NameOfNode(k.ID) == who || k.ID.Short() == who || o.NameGiven != nil && who != "" && o.NameGiven(k.ID) == who {
+		if _, user := o.issuedFor(k); who != "" && user == who {
+			former = append(former, k.ID)
+		}
+		if o.NameOfNode(k.ID) == who || k.ID.Short() == who || o.NameGiven != nil && who != "" && o.NameGiven(k.ID) == who {
 			found = append(found, k.ID)
 		}
+	}
+	if len(found) == 0 { // its user may have been revoked
+		found = former
 	}
 	switch {
 	case len(found) == 0:
