@@ -212,7 +212,12 @@ func (d *day) twoNets() {
 	bob.open("Convoy")
 	carol.open("Convoy")
 	d.noted(1) // she has missed alice
+	// A late event about an unheard note would play it in the next step, so she hears it now.
 	carol.Must(carol.Click("#net-key"))
+	carol.says("2 of 2")
+	carol.Reload()
+	carol.Must(carol.Click("#net-state"))
+	carol.until(fmt.Sprint(`[...document.querySelectorAll('.voice')].filter((v) => v.textContent.includes('Heard on the channel')).length === `, d.notes))
 }
 
 func (d *day) whoIsOut() {
@@ -224,7 +229,6 @@ func (d *day) whoIsOut() {
 	alice.who.Run("group", "remove", "Convoy", "carol")
 	carol.says("Only members hear this channel")
 	alice.says("0 of 1")
-	carol.Must(carol.Wait("the end of what carol had missed as a member", netsModule+`.then((m) => [...m.nets.values()].every((n) => !n.player.playing))`))
 	forget(bob, carol)
 	alice.press()()
 	hasNotes(bob.who, "Convoy", d.notes+1) // a voice note is a file, and those he may have
