@@ -15,7 +15,7 @@ type checkpoint struct {
 	boxes map[identity.Tag]interest
 }
 
-const checkpointHead = "outrider core checkpoint 1\n"
+const checkpointHead = "outrider-core-checkpoint 1\n"
 
 func (c checkpoint) encode(core [16]byte) []byte {
 	out := slices.Concat([]byte(checkpointHead), core[:], c.at.pack())
