@@ -39,8 +39,10 @@ func (c coreAccess) Sync(ctx context.Context) (api.CoreStatus, error) {
 }
 
 func (c coreAccess) withGateways(st api.CoreStatus) api.CoreStatus {
+	var gateways wire.Gateways
 	for _, g := range c.unit.Plan().Gateways {
-		st.Gateways = append(st.Gateways, wire.Gateway{
+		st.Gateways = &gateways
+		gateways = append(gateways, wire.Gateway{
 			Node: g.Node.String(), Name: c.nameOf(g.Node), Up: g.Up, Silent: g.Silent, Limited: g.Limited, Sharing: g.Sharing && c.own != nil,
 			Heard: wire.At(g.Heard), Synced: wire.AtOrNull(g.Synced), Waiting: g.Waiting,
 		})

@@ -188,7 +188,7 @@ func (f *force) status(s *station) (c wire.Core) {
 func (f *force) sees(s, gateway *station, what string, is func(wire.Gateway) bool) {
 	f.t.Helper()
 	f.Await(fmt.Sprintf("%s to see %s %s", s.Name, gateway.Name, what), func() (bool, error) {
-		return slices.ContainsFunc(f.status(s).Gateways, func(g wire.Gateway) bool { return g.Node == gateway.id && is(g) }), nil
+		return slices.ContainsFunc(f.status(s).Gateways.List(), func(g wire.Gateway) bool { return g.Node == gateway.id && is(g) }), nil
 	})
 }
 
@@ -252,7 +252,7 @@ func (f *force) policy(mb int) {
 
 func (f *force) cutIsReported() {
 	f.sees(f.bob, f.gateb, "up", func(g wire.Gateway) bool { return g.Up && !g.Synced.IsZero() })
-	if list := f.status(f.bob).Gateways; len(list) != 1 {
+	if list := f.status(f.bob).Gateways.List(); len(list) != 1 {
 		f.t.Errorf("a status has crossed the core: %+v", list)
 	}
 	f.gateb.way.Cut()
@@ -379,7 +379,7 @@ func (f *force) revocation() {
 	f.policy(7)
 	f.rooms = []string{f.room(f.alice, "Afterwards", f.bob)}
 	f.talk("under the new secret")
-	if list := f.status(f.bob).Gateways; slices.ContainsFunc(list, func(g wire.Gateway) bool { return g.Node == f.gateb.id }) {
+	if list := f.status(f.bob).Gateways.List(); slices.ContainsFunc(list, func(g wire.Gateway) bool { return g.Node == f.gateb.id }) {
 		f.t.Errorf("a revoked node counts as a gateway: %+v", list)
 	}
 }

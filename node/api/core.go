@@ -42,7 +42,7 @@ type CoreStatus struct {
 	Stored, Present, Resent, Pulled, Squatted, Malformed uint64
 
 	UniqueBytes int64
-	Gateways    []wire.Gateway // other nodes that serve this one
+	Gateways    *wire.Gateways // other nodes that serve this one
 }
 
 // ErrNoCore means that the settings name no core.

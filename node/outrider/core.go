@@ -47,8 +47,8 @@ gateways that serve this node, with their last sync and what waits there.`,
 }
 
 func (a *app) showCore(s wire.Core) {
-	defer a.showGateways(s.Gateways)
-	if !s.Configured && len(s.Gateways) > 0 {
+	defer a.showGateways(s.Gateways.List())
+	if !s.Configured && len(s.Gateways.List()) > 0 {
 		a.printf("core     through a gateway\n")
 		return
 	}

@@ -249,8 +249,8 @@ func (a *app) coreOf(ctx context.Context) (out doctor.Core) {
 		return out
 	}
 	if !s.Configured {
-		if len(s.Gateways) > 0 {
-			out.Gateway = &s.Gateways[0]
+		if len(s.Gateways.List()) > 0 {
+			out.Gateway = &s.Gateways.List()[0]
 		}
 		return out
 	}

@@ -30,7 +30,18 @@ type Core struct {
 	BudgetBytes   int64  `json:"budget_bytes,omitempty"`
 
 	UniqueBytes int64     `json:"unique_bytes,omitempty"` // of the distinct items that have crossed, without files
-	Gateways    []Gateway `json:"gateways,omitempty"`     // other nodes that serve this one
+	Gateways    *Gateways `json:"gateways,omitempty"`     // other nodes that serve this one
+}
+
+// Gateways is held by pointer, so that Core stays comparable as it was released.
+type Gateways []Gateway
+
+// List returns the gateways. g may be nil.
+func (g *Gateways) List() []Gateway {
+	if g == nil {
+		return nil
+	}
+	return *g
 }
 
 // A Gateway is a node whose backhaul serves its unit, as of its last report.
