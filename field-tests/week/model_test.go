@@ -257,6 +257,7 @@ func (m *model) converge() bool {
 // pastFaults are scripts that once failed.
 var pastFaults = map[string]string{
 	"new key":            "logout A - 0s; flash B A 20s; newkey B A 20s",
+	"unsent":             "room A - 20s; backup A - 0s; split A - 0s; restore A - 0s; say A - 0s; file A - 2s; newkey A A 2s",
 	"lost node":          "logout A - 0s; flash C A 20s; lose C A 20s",
 	"archive":            "archive A - 0s; logout E - 0s; send C A 20s; revoke C A 20s",
 	"empty room":         "room C - 20s; say D - 2s; revoke C A 20s",

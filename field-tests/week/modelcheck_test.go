@@ -2,6 +2,7 @@ package week
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -24,8 +25,12 @@ func (m *model) unsettled() (f findings) {
 	for _, u := range m.users {
 		m.look(u)
 	}
+	unsent := map[int]int{}
+	for _, u := range m.users {
+		maps.Copy(unsent, u.unsent)
+	}
 	for _, l := range m.mail {
-		m.checkDelivery(&f, l)
+		m.checkDelivery(&f, l, unsent)
 		m.checkSecrecy(&f, l)
 	}
 	m.checkRoom(&f)
@@ -39,7 +44,10 @@ func (m *model) everRemoved(u *user) bool {
 }
 
 // checkDelivery: every accepted message is shown to each recipient, or one of the two is told why not.
-func (m *model) checkDelivery(f *findings, l *mail) {
+// A message that was lost with its sender's keys uses up one of those reported as unsent.
+func (m *model) checkDelivery(f *findings, l *mail, unsent map[int]int) {
+	newKey := l.by.nextKey(l.at)
+	left := unsent[newKey]
 	var have, lack []string
 	for _, u := range m.remaining() {
 		_, has := u.view.messages[l.mark]
@@ -50,6 +58,8 @@ func (m *model) checkDelivery(f *findings, l *mail) {
 		case l.shown[u] > 0 && u.newKeySince(l.shown[u]-1): // history stays under the old password
 		case m.destroyed(l, u):
 		case l.by.revocation != nil && slices.Contains(u.view.heldBack, l.by.uid()) && (l.waited || !l.inTime(u)):
+		case l.waited && left > 0:
+			unsent[newKey] = left - 1
 		case m.reported(l, u):
 			lack = append(lack, u.name)
 		default:
@@ -62,14 +72,13 @@ func (m *model) checkDelivery(f *findings, l *mail) {
 }
 
 // destroyed tells whether no readable copy may be left: the sender cannot send it again, and
-// either it had not left their node or the recipient has lost keys too.
+// either it had not left their lost or restored node, or the recipient has lost keys too. That user must have been warned.
 func (m *model) destroyed(l *mail, to *user) bool {
 	from := l.by
 	if !from.forgot(l.at) && from.revocation == nil && !(l.inRoom && m.everRemoved(from)) {
 		return false
 	}
-	return len(to.newKeys) > 0 || len(to.restores) > 0 ||
-		from.forgot(l.at) && l.waited || (from.lost || from.rolledBack(l.at)) && !l.heldBy(to)
+	return to.knowsOfGaps() || (from.lost || from.rolledBack(l.at) && from.knowsOfGaps()) && (l.waited || !l.heldBy(to))
 }
 
 // reported tells whether the sender sees a failure that the script has given cause for.

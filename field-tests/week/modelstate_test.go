@@ -45,10 +45,12 @@ type user struct {
 	restores   []rollback
 	restored   time.Time // last
 	newKeys    []int
-	revocation *fact // the first
-	added      int   // to the room, last
-	lost       bool  // with the node
-	wrongClock bool  // at any time
+	unsent     map[int]int // messages reported lost, by the moment of the new keys
+	warned     int         // last, that messages may be missing
+	revocation *fact       // the first
+	added      int         // to the room, last
+	lost       bool        // with the node
+	wrongClock bool        // at any time
 }
 
 // A rollback is a restore, which undoes on one node what happened between two moments.
@@ -95,7 +97,7 @@ func newModel(w *world) *model {
 			o.Around.Disk = nil // it has no faults here
 			o.Around.Synced = func() bool { return m.ntp && b.clock.Load() == 0 }
 		}
-		m.users = append(m.users, &user{board: b})
+		m.users = append(m.users, &user{board: b, unsent: map[int]int{}})
 	}
 	return m
 }
@@ -124,8 +126,19 @@ func (u *user) get(path string, out any) {
 	}
 }
 
-func (u *user) newKeySince(at int) bool {
-	return slices.ContainsFunc(u.newKeys, func(k int) bool { return k > at })
+func (u *user) newKeySince(at int) bool { return u.nextKey(at) > 0 }
+
+// nextKey is when the keys of a moment were replaced, or 0.
+func (u *user) nextKey(at int) int {
+	if i := slices.IndexFunc(u.newKeys, func(k int) bool { return k > at }); i >= 0 {
+		return u.newKeys[i]
+	}
+	return 0
+}
+
+// knowsOfGaps tells whether the user was warned after their last new keys or restore.
+func (u *user) knowsOfGaps() bool {
+	return u.warned > 0 && !u.newKeySince(u.warned-1) && !slices.ContainsFunc(u.restores, func(r rollback) bool { return r.at >= u.warned })
 }
 
 // rolledBack tells whether a restore has undone a moment.
@@ -224,6 +237,14 @@ func (m *model) look(u *user) {
 	u.get("/v1/conversations", &convs)
 	u.view = view{revoked: session.Revoked != wire.Time{}, messages: map[string]wire.Message{}}
 	for _, r := range notices.Refused {
+		switch {
+		case r.Code == "unsent" && len(u.newKeys) > 0:
+			u.unsent[slices.Max(u.newKeys)] = r.Count
+		case r.Code == "incomplete" && len(u.newKeys)+len(u.restores) > 0:
+			u.warned = m.now
+		case r.Code == "unsent" || r.Code == "incomplete":
+			m.fail("false alarm: %s is told %s", u.name, r.Code)
+		}
 		for _, p := range r.From {
 			u.view.heldBack = append(u.view.heldBack, p.ID)
 		}

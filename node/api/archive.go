@@ -38,6 +38,10 @@ var refusedTexts = map[string][2]string{
 		"it opens if one arrives; the sender may have been revoked"},
 	chat.RefusedRemoval: {"held back: a key that is no longer valid has removed these members, and they still receive the room's messages",
 		"if the removal was meant, a moderator has to repeat it"},
+	chat.RefusedUnsent: {"lost with your old keys before being sent to every recipient",
+		"write again what still matters"},
+	chat.RefusedIncomplete: {"earlier messages may be missing, because you have new keys or this node was restored",
+		"ask your contacts to repeat what matters"},
 	chat.RefusedSecret: {"begun with another secret for you than for the others: the program at the other end is changed or broken",
 		"it opens when another member's node has passed the right secret on; proofs has what the device signed"},
 }

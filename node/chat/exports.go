@@ -190,6 +190,8 @@ const (
 	RefusedReader     = chat.RefusedReader
 	RefusedRemoval    = chat.RefusedRemoval
 	RefusedUnknownKey = chat.RefusedUnknownKey
+	RefusedUnsent     = chat.RefusedUnsent
+	RefusedIncomplete = chat.RefusedIncomplete
 	RefusedOldKey     = chat.RefusedOldKey
 	RefusedSecret     = chat.RefusedSecret
 	RefusedUnarchived = chat.RefusedUnarchived

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
+	"outrider/node/chat"
 	"outrider/offline/compliance"
 )
 
@@ -497,6 +498,9 @@ func (a *app) showArchive(v wire.Archive, q wire.ArchiveQueue) {
 		}
 	}
 	for _, f := range v.Refused {
+		if f.Code == chat.RefusedUnsent || f.Code == chat.RefusedIncomplete {
+			continue // not about the archive: inbox list shows it
+		}
 		a.printf("%d from", f.Count)
 		for _, p := range f.From {
 			a.printf(" %s", clean(p.Name))

@@ -16,11 +16,17 @@ func (c *client) refused(ctx context.Context) ([]wire.Refused, error) {
 	return v.Refused, err
 }
 
-// heldNotes says whose messages are held back because their key has ended, and which removals.
+// heldNotes says whose messages are held back because their key has ended, which removals,
+// and what new keys or a restore have cost.
 func (a *app) heldNotes(ctx context.Context, c *client, matters func(wire.Person) bool) {
 	list, _ := c.refused(ctx) // no reason to fail the command
 	for _, r := range list {
-		if r.Code == chat.RefusedUnknownKey {
+		switch r.Code {
+		case chat.RefusedUnsent:
+			a.printf("%s %s; %s\n", plural(r.Count, "message", "messages"), clean(r.Text), clean(r.Hint))
+		case chat.RefusedIncomplete:
+			a.printf("%s; %s\n", clean(r.Text), clean(r.Hint))
+		case chat.RefusedUnknownKey:
 			a.printf("%s held back: no valid certificate of the sender is known here\n", plural(r.Count, "message", "messages"))
 		}
 		for _, p := range r.From {

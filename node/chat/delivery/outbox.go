@@ -162,7 +162,7 @@ func (ob *outbox) putOutgoing(ctx context.Context, t *history.Tx, r *history.Rec
 	if r.Alone {
 		return ob.hist.Commit(ctx, t)
 	}
-	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: ob.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{1}})
+	t.Add(ob.undelivered.openOp(r, history.OpenUnsent))
 	if err := ob.hist.Commit(ctx, t); err != nil {
 		return err
 	}
@@ -357,6 +357,9 @@ func (ob *outbox) submitPart(ctx context.Context, r *history.Record, b *history.
 	b.Taken = true
 	t := ob.hist.Begin()
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: ob.undelivered.outboxKey(r.Msg, part)})
+	if _, open := ob.undelivered.Ids[r.Msg]; open && !r.Unsent() && !r.Partial() {
+		t.Add(ob.undelivered.openOp(r, history.OpenSent))
+	}
 	ob.hist.Change(t, r)
 	return ob.hist.Commit(ctx, t)
 }

@@ -34,7 +34,7 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 		if fileBlob != nil && fileBlob.Taken {
 			r.Past = append(r.Past, *fileBlob) // to be purged too
 		}
-		t.Add(chat.PutKV{Bucket: history.BucketChat, Key: ob.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{1}})
+		t.Add(ob.undelivered.openOp(r, history.OpenUnsent))
 		ob.hist.Change(t, r)
 	}
 	if err := ob.hist.Commit(ctx, t); err != nil {

@@ -89,7 +89,7 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	}
 	r.State, r.Fail = chat.StateQueued, ""
 	ob.hist.Change(t, r)
-	t.Add(chat.PutKV{Bucket: history.BucketChat, Key: ob.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{1}})
+	t.Add(ob.undelivered.openOp(r, history.OpenUnsent))
 	if err := ob.hist.Commit(ctx, t); err != nil {
 		return err
 	}

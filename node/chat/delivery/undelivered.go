@@ -48,6 +48,10 @@ func (un *undelivered) outboxOp(id chat.MessageID, part byte, b bundle.Bundle) (
 	return un.hist.SealValue(un.outboxKey(id, part), outboxValue{b.Append(nil)})
 }
 
+func (un *undelivered) openOp(r *history.Record, state byte) chat.Op {
+	return chat.PutKV{Bucket: history.BucketChat, Key: un.hist.Key(history.KindOpen, r.Msg[:]), Value: []byte{state}}
+}
+
 func (un *undelivered) openDrops(r *history.Record) []chat.Op {
 	return append(un.outboxDrops(r), chat.DeleteKV{Bucket: history.BucketChat, Key: un.hist.Key(history.KindOpen, r.Msg[:])})
 }

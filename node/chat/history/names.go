@@ -22,7 +22,8 @@ const (
 	kindIndex   = 'i' // keyed name: message id, in the clear, since it is random
 	KindExpiry  = 'x' // minute of Elapsed (4 B), message: empty; in the clear
 	KindOutbox  = 'o' // message, part: a sealed bundle the agent does not have yet
-	KindOpen    = 'w' // message: empty; an outgoing message that is not under way
+	KindOpen    = 'w' // message: OpenUnsent or OpenSent, in the clear; an outgoing message that has not arrived
+	KindUnsent  = 'u' // how many were OpenUnsent when the user's keys were replaced; in the clear
 	KindPurge   = 'd' // keyed bundle id: purge record to release when the bundle is consumed
 	KindReceipt = 'q' // epoch: empty; receipts are owed in it
 	KindEnded   = 'e' // keyed name: day of Elapsed (4 B, in the clear) on which a message that was read ended
@@ -30,6 +31,12 @@ const (
 	KindParcel  = 'p' // number (2 B): a bundle of an epoch's start that the agent may not have yet
 	kindWay     = 'y' // keyed name: an hour of a track that a policy keeps; see ways.go
 	kindAbout   = 'm' // keyed name of a message, another message: the other's id; see About
+)
+
+// Values of KindOpen. They can be counted when the keys are gone. Releases 1 and 2 write only the first, and read neither.
+const (
+	OpenUnsent = 1
+	OpenSent   = 2 // the agent has it for every recipient
 )
 
 // KindArchive + order (8 B): message id; what waits to be archived.

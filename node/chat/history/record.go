@@ -436,8 +436,8 @@ func (r *Record) AnyGot() bool {
 
 // Settled tells whether all readers have all of the message.
 func (r *Record) Settled() bool {
-	if len(r.Talk.Old) > 0 || slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID.IsZero() }) {
-		return false // somebody in the group had no keys yet, or needs an update
+	if r.Partial() {
+		return false
 	}
 	if r.Sole {
 		return len(r.Devices) > 0 && r.Devices[0].Got && (r.File == nil || r.File.Arrived)
@@ -445,6 +445,11 @@ func (r *Record) Settled() bool {
 	return len(r.Devices) > 0 && !slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool {
 		return !d.Got || r.File != nil && !d.File
 	})
+}
+
+// Partial tells whether a message still waits for somebody in the group, who had no keys yet or needs an update.
+func (r *Record) Partial() bool {
+	return len(r.Talk.Old) > 0 || slices.ContainsFunc(r.Devices, func(d DeviceRecord) bool { return d.ID.IsZero() })
 }
 
 // Unread tells whether a message was delivered and, as far as is known here,

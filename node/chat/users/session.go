@@ -91,6 +91,9 @@ func (s *Session) load(ctx context.Context, keys chat.Keys) error {
 	if err := errors.Join(s.parts.Recs.Load(), s.parts.Hist.LoadConvs()); err != nil {
 		return err
 	}
+	if err := s.unlessFull(s.noteNewKeys(keys.Chain)); err != nil {
+		return err
+	}
 	if err := s.parts.Arch.Load(); err != nil {
 		return err
 	}

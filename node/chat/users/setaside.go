@@ -38,6 +38,9 @@ func (s *Service) setAside(ctx context.Context, user identity.UserID) error {
 	if err := s.unwatch(ctx, user); err != nil {
 		return fmt.Errorf("chat: set content aside: %w", err)
 	}
+	if err := s.countUnsent(ctx, user, aside); err != nil {
+		return fmt.Errorf("chat: count unsent messages: %w", err)
+	}
 	return done()
 }
 

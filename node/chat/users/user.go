@@ -410,7 +410,7 @@ func (s *Session) Archived(context.Context) ([]chat.Archived, error) {
 }
 
 // Refused lists what was not let in since the user unlocked, because of the
-// archive or of its sender's key.
+// archive or of its sender's key, and what new keys or a restore have cost.
 func (s *Session) Refused(context.Context) ([]chat.Refused, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
@@ -435,7 +435,8 @@ func (s *Session) Refused(context.Context) ([]chat.Refused, error) {
 		}
 	}
 	slices.SortFunc(out, func(a, b chat.Refused) int { return len(a.Code) - len(b.Code) })
-	return slices.Concat(out, s.parts.OneSecret.Refused(), s.parts.Inbox.HeldBack()), nil
+	losses, err := s.losses()
+	return slices.Concat(out, s.parts.OneSecret.Refused(), s.parts.Inbox.HeldBack(), losses), err
 }
 
 // ArchiveNext returns what waits to be archived and is ready, oldest first: at

@@ -80,6 +80,12 @@ const RefusedUnknownKey = "unknown_key"
 // until a moderator repeats it.
 const RefusedRemoval = "old_key_removal"
 
+// RefusedUnsent: the user's own messages, which had not been sent to every recipient when the user took new keys. From is empty.
+const RefusedUnsent = "unsent"
+
+// RefusedIncomplete: the user has new keys or was restored, so earlier messages may be missing. It has neither Count nor From.
+const RefusedIncomplete = "incomplete"
+
 // A Ref names a message for the archive, the same at every device.
 type Ref struct {
 	Epoch  envelope.EpochID  `cbor:"1,keyasint"`

@@ -365,6 +365,8 @@ export default {
   'archive.unknown_reader': 'A message from this person was rejected: it names an archive that is in no known policy.',
   'archive.old_key': 'Messages from this person are held back: their key was no longer valid when they arrived.',
   'archive.old_key_removal': '{name} still reads this: the removal came with an invalid key. A moderator has to repeat it.',
+  'archive.unsent': 'Unsent messages lost with your old keys: {n}. Write them again.',
+  'archive.incomplete': 'After new keys or a restore, earlier messages may be missing. Ask your contacts.',
   'archive.release': 'Accept unverified',
   'archive.left': 'The rest stays held back.',
   'archive.wrong_secret': 'This person’s device gave you a different key than it gave others: its software is modified or faulty. Its messages may be late.',

@@ -14,8 +14,8 @@ const AHEAD = 800; // px
 /** Builds the list pane. Returns {el, search, leave} where search is its input. */
 export function chatList() {
   const search = h('input', { type: 'search', id: 'search', class: 'search-input', placeholder: t('chats.search_all'), 'aria-label': t('chats.search_all'), autocomplete: 'off', spellcheck: 'false', maxlength: 100 });
-  const view = { search, list: h('ul', { class: 'rows', id: 'chat-list' }), note: h('div', { hidden: true }), shown: STEP, hits: null };
-  const scroller = h('div', { class: 'rows list-body' }, view.list, view.note);
+  const view = { search, list: h('ul', { class: 'rows', id: 'chat-list' }), note: h('div', { hidden: true }), losses: h('p', { class: 'notice', id: 'losses', hidden: true }), shown: STEP, hits: null };
+  const scroller = h('div', { class: 'rows list-body' }, view.losses, view.list, view.note);
   const el = h('section', { class: 'list-pane', 'aria-label': t('chats.title') },
     h('header', { class: 'pane-head' }, h('h1', t('chats.title')), iconButton('star', t('chats.marked'), marked, { id: 'marked' }), iconButton('plus', t('chats.new_group'), newGroup, { id: 'new-group' }),
       h('div', { class: 'search' }, icon('search'), search)), scroller);
@@ -31,7 +31,7 @@ export function chatList() {
     view.shown += STEP;
     paint(view);
   }, { passive: true });
-  const off = on(['conversations', 'users', 'session', 'route', 'drafts', 'waiting'], () => paint(view));
+  const off = on(['conversations', 'users', 'session', 'route', 'drafts', 'waiting', 'archive'], () => paint(view));
   const forget = on('forgotten', () => { search.value = ''; update(); });
   paint(view);
   return { el, search, leave: () => { off(); forget(); view.hits?.leave(); } };
@@ -68,7 +68,9 @@ function searchKey(e, search, list, update) {
 
 const { fold } = text;
 
-function paint({ search, list, note, shown }) {
+function paint({ search, list, note, losses, shown }) {
+  losses.textContent = (state.archive?.refused ?? []).filter((r) => ['unsent', 'incomplete'].includes(r.code)).map((r) => t(`archive.${r.code}`, { n: r.count })).join(' ');
+  losses.hidden = !losses.textContent;
   const wanted = fold(search.value.trim());
   const all = state.conversations ?? [];
   const named = (c) => fold(title(c)).includes(wanted) || fold(c.with?.name).includes(wanted);
