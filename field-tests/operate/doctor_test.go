@@ -270,7 +270,7 @@ var inside = []string{"clock-hidden", "clock-disputed", "clock-unset", "clock-un
 	"channel-full", "channel-loss", "channel-unicast-nodes", "broadcast-blocked", "dials-failing", "mtu-black-hole",
 	"core-pin", "core-gateway", "core-refused", "core-full", "core-clock", "policy-past-date", "policy-conflict", "policy-merged", "policy-behind",
 	"carry-full", "carry-damaged", // made by field-tests/carry as well
-	"archive-unpinned", "archive-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
+	"archive-unpinned", "archive-ignored", "audience-ignored", "archive-keys", "archive-behind", "archive-folder", "archive-full", "archive-broken"}
 
 func TestA20EveryFaultIsNamedWithItsCure(t *testing.T) {
 	for _, k := range doctor.Kinds {

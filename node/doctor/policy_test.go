@@ -14,16 +14,17 @@ func TestP05Policy(t *testing.T) {
 		folder Folder
 		want   []string
 	}{
-		"none":        {Folder{}, nil},
-		"good":        {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 3, Expires: now.Add(time.Hour)}, {Group: "default", Version: 1, Seen: 1}}}, nil},
-		"past date":   {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 3, Expires: now.Add(-36 * time.Hour)}}}, []string{"The policy of group convoy in force here (version 3) is 2 days past its date."}},
-		"behind":      {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 5, Source: "mesh"}}}, []string{"Version 5 of the policy of group convoy was seen here, but version 3, which came by mesh, outranks it."}},
-		"conflict":    {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 3, Conflict: true}}}, []string{"Two versions of the policy of group convoy carry the number 3 and differ: the stricter value of each field is in force."}},
-		"merged":      {Folder{Policies: []Policy{{Group: "convoy", Merged: true}}}, []string{"Admins changed the policy of group convoy concurrently. The changes were merged; removals and stricter values won."}},
-		"no key":      {Folder{Policies: []Policy{{Group: "convoy", ReaderUnpinned: true}}}, []string{"The policy of group convoy does not pin the archive user's key: an admin who may invite could replace that key and read all messages."}},
-		"audience":    {Folder{Policies: []Policy{{Group: "convoy", AudienceIgnored: true}}}, []string{"An admin without all roles let more people read the default rooms of group convoy. This node ignores that."}},
-		"no role":     {Folder{Policies: []Policy{{Group: "convoy", ReaderIgnored: true}}}, []string{"An admin without all roles named an archive user for group convoy. This node ignores that."}},
-		"not to read": {Folder{PolicyDamage: "unexpected EOF"}, []string{"The policies kept in /n/policy cannot be read: unexpected EOF."}},
+		"none":         {Folder{}, nil},
+		"good":         {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 3, Expires: now.Add(time.Hour)}, {Group: "default", Version: 1, Seen: 1}}}, nil},
+		"past date":    {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 3, Expires: now.Add(-36 * time.Hour)}}}, []string{"The policy of group convoy in force here (version 3) is 2 days past its date."}},
+		"behind":       {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 5, Source: "mesh"}}}, []string{"Version 5 of the policy of group convoy was seen here, but version 3, which came by mesh, outranks it."}},
+		"conflict":     {Folder{Policies: []Policy{{Group: "convoy", Version: 3, Seen: 3, Conflict: true}}}, []string{"Two versions of the policy of group convoy carry the number 3 and differ: the stricter value of each field is in force."}},
+		"merged":       {Folder{Policies: []Policy{{Group: "convoy", Merged: true}}}, []string{"Admins changed the policy of group convoy concurrently. The changes were merged; removals and stricter values won."}},
+		"no key":       {Folder{Policies: []Policy{{Group: "convoy", ReaderUnpinned: true}}}, []string{"The policy of group convoy does not pin the archive user's key: an admin who may invite could replace that key and read all messages."}},
+		"audience":     {Folder{Policies: []Policy{{Group: "convoy", AudienceIgnored: true}}}, []string{"An admin without all roles let more people read the default rooms of group convoy. This node ignores that."}},
+		"more readers": {Folder{Policies: []Policy{{Group: "convoy", AudienceIgnored: true}}}, []string{"An admin without all roles let more people read the default rooms of group convoy. This node ignores that."}},
+		"no role":      {Folder{Policies: []Policy{{Group: "convoy", ReaderIgnored: true}}}, []string{"An admin without all roles named an archive user for group convoy. This node ignores that."}},
+		"not to read":  {Folder{PolicyDamage: "unexpected EOF"}, []string{"The policies kept in /n/policy cannot be read: unexpected EOF."}},
 	} {
 		var got []string
 		for _, f := range checkPolicy(t.Context(), Env{Dir: "/n", Folder: c.folder, Now: func() time.Time { return now }}) {
