@@ -106,7 +106,7 @@ func (m *Machine) invite(l *link, list []ref) {
 			continue // it is offered the bundle, or needs no replica to pass it on
 		}
 		if again := l.carry.invited[at].again; m.now < again {
-			if slices.Contains(m.upstream, l.peer.id) {
+			if m.onlyWay(l, e) {
 				m.queries.spread = min(m.queries.spread, again)
 			}
 			continue
@@ -200,7 +200,7 @@ func (m *Machine) answeredCarry(l *link, slot uint32, word uint8) {
 		inv.sent, inv.again = true, m.now.Add(m.queryWait())
 		m.want(l, slot)
 		m.queries.await(inv.again)
-	case slices.Contains(m.upstream, l.peer.id): // there is no other way, and it may still be storing the bundle
+	case m.onlyWay(l, &m.idx.entries[slot]): // it may still be storing the bundle
 		waited := m.now.Sub(fromSecs(m.idx.entries[slot].stored))
 		inv.again = m.now.Add(min(max(waited, m.queryWait()), refusedFor))
 		m.queries.spread = min(m.queries.spread, inv.again)
@@ -274,6 +274,9 @@ func (m *Machine) handOver(l *link, at ref) {
 	}
 	give, keep, ok := routing.Split(e.budget, m.standing(l, e))
 	if !ok || keep == e.budget {
+		if slices.Contains(m.upstream, l.peer.id) { // the way to a reader in the unit may lead through it too
+			m.send(l, carryFrame{e.id, 1})
+		}
 		return
 	}
 	e.budget = keep

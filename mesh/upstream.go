@@ -46,6 +46,12 @@ func (m *Machine) freeCopy(l *link, e *entry) bool {
 	return m.stuck(e) || slices.Contains(m.upstream, l.peer.id)
 }
 
+// onlyWay reports whether a neighbour is invited again soon after it has declined a file:
+// it leads to a gateway, or to a reader behind one.
+func (m *Machine) onlyWay(l *link, e *entry) bool {
+	return slices.Contains(m.upstream, l.peer.id) || (m.idx.core != 0 || len(m.upstream) > 0) && m.queries.way(m.now, e) == l.id
+}
+
 // firstBudget is the replica budget of a bundle that comes from the core.
 func (m *Machine) firstBudget(h transferHead) uint8 {
 	switch {
