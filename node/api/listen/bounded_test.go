@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -202,6 +203,25 @@ func TestUnreadBodiesHaveADeadline(t *testing.T) {
 	cancel()
 	if err := <-served; err != nil {
 		t.Error(err)
+	}
+}
+
+type deadlineCounter struct {
+	http.ResponseWriter
+	set int
+}
+
+func (w *deadlineCounter) SetReadDeadline(time.Time) error { w.set++; return nil }
+
+// The audit log reads a body before the router does. A second deadline would then cancel a slow admin action.
+func TestTheReadDeadlineIsSetOnce(t *testing.T) {
+	w, limits, served := &deadlineCounter{ResponseWriter: httptest.NewRecorder()}, Timeouts{Body: time.Second}, false
+	bounded(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		limits.Bound(w, r)
+		served = true
+	}), limits).ServeHTTP(w, httptest.NewRequest("POST", "/", strings.NewReader("{}")))
+	if !served || w.set != 1 {
+		t.Errorf("served: %t, with %d read deadlines", served, w.set)
 	}
 }
 

@@ -134,10 +134,11 @@ func noteState(c net.Conn, s http.ConnState) {
 }
 
 // Bound sets the first deadlines of a request. One without a body has none for reading:
-// net/http would end its context then, in the middle of a long answer.
+// net/http would end its context then, in the middle of a long answer. For the same reason
+// the listener's read deadline is not set again, since the body may have been read by now.
 func (t Timeouts) Bound(w http.ResponseWriter, r *http.Request) {
 	rc := http.NewResponseController(w)
-	if r.ContentLength != 0 {
+	if r.ContentLength != 0 && r.Context().Value(boundKey{}) == nil {
 		_ = rc.SetReadDeadline(time.Now().Add(t.Body))
 	}
 	_ = rc.SetWriteDeadline(time.Now().Add(t.Body + t.Progress))
@@ -152,9 +153,12 @@ func bounded(h http.Handler, t Timeouts) http.Handler {
 			tooMany(w)
 			return
 		}
-		h.ServeHTTP(w, r)
+		h.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), boundKey{}, true)))
 	})
 }
+
+// boundKey marks the context of a request that has had its read deadline.
+type boundKey struct{}
 
 var tooManyRequests = wire.Failed{Error: &wire.Error{
 	Code: "too_many_requests", Message: "too many requests from this address or account, or from all that are not logged in", Hint: "wait as long as Retry-After says",
