@@ -25,8 +25,8 @@ var _ p2p.Secrets = handover{}
 
 func (h handover) Held() []byte { return h.n.roster.HeldSecrets() }
 
-func (h handover) Give(_ identity.NodeID, held []byte) ([]byte, error) {
-	return h.n.roster.GiveSecrets(held)
+func (h handover) Give(peer identity.NodeID, held []byte) ([]byte, error) {
+	return h.n.roster.GiveSecretsTo(peer, held)
 }
 
 // Take keeps what is new before anything is sealed under it.
@@ -39,6 +39,9 @@ func (h handover) Take(peer identity.NodeID, given []byte) error {
 	}
 	if err := h.n.home.AddGenerations(news, h.n.clock.Now()); err != nil {
 		return fmt.Errorf("node: keep network secret: %w", err)
+	}
+	for i := range news {
+		news[i].From = peer
 	}
 	h.n.learn(news)
 	h.n.log.Info("network secret handed over", "peer", peer.Short(), "generation", news[0].Secret.Generation)

@@ -266,5 +266,6 @@ var pastFaults = map[string]string{
 	"owner's new key":    "room C - 2s; newkey C A 0s",
 	"archive, lost node": "archive A - 0s; split E - 2s; send C D 20s; lose C A 0s",
 	"second restore":     "backup A - 0s; room D C 20s; restore A - 0s; login A - 2s; restore A - 0s; login A - 2s; say B - 0s",
+	"lost revocation":    "backup A - 0s; group A B 20s; revoke D A 0s; restore A - 2s; say C - 20s",
 	"fast clock":         "clock B 17520h 2s; ban B atak 20s; clock B 0s 20s",
 }

@@ -32,9 +32,15 @@ type Generation struct {
 	Secret  identity.NetworkSecret
 	Voucher []byte
 	Admin   []byte // certificate of whoever signed the voucher
+
+	From identity.NodeID // the neighbour that handed it over; not stored
 }
 
 func (g Generation) vouched() bool { return len(g.Voucher) > 0 }
+
+func (g Generation) cameFrom(peer identity.NodeID) bool {
+	return g.From == peer && peer != identity.NodeID{}
+}
 
 // heldWire and givenWire are what stands in the lists of the two messages.
 type heldWire struct {
@@ -64,6 +70,12 @@ func (r *Roster) AddGeneration(g Generation) {
 // that a revocation led to is kept back until that revocation has arrived
 // here: before, the neighbour might be the revoked one.
 func (r *Roster) GiveSecrets(held []byte) ([]byte, error) {
+	return r.GiveSecretsTo(identity.NodeID{}, held)
+}
+
+// GiveSecretsTo is GiveSecrets that withholds nothing which came from this neighbour.
+// A restore may have taken from it both a secret and the only copy of its revocation.
+func (r *Roster) GiveSecretsTo(peer identity.NodeID, held []byte) ([]byte, error) {
 	theirs, err := parseHeld(held)
 	if err != nil {
 		return nil, err
@@ -71,7 +83,7 @@ func (r *Roster) GiveSecrets(held []byte) ([]byte, error) {
 	list := []givenWire{}
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	for _, g := range inWireOrder(r.passable(r.vouched())) {
+	for _, g := range inWireOrder(r.passable(r.vouched(), peer)) {
 		if !theirs[g.Secret.Hash()] {
 			list = append(list, givenWire{Secret: g.Secret.Secret[:], Voucher: g.Voucher, Admin: g.Admin})
 		}
@@ -82,13 +94,18 @@ func (r *Roster) GiveSecrets(held []byte) ([]byte, error) {
 // passable returns those of all generations that may be handed over. What is kept back
 // holds up the later ones too: their makers may have counted on its revocation. The
 // lock is held.
-func (r *Roster) passable(all []Generation) (out []Generation) {
+func (r *Roster) passable(all []Generation, to identity.NodeID) (out []Generation) {
 	for _, g := range all {
 		if v, err := identity.ParseVoucher(g.Voucher); err == nil && r.mayPassOn(v) {
 			out = append(out, g)
 			continue
 		}
-		out = slices.DeleteFunc(out, func(later Generation) bool { return later.Secret.Generation > g.Secret.Generation })
+		out = slices.DeleteFunc(out, func(later Generation) bool {
+			return later.Secret.Generation > g.Secret.Generation && !later.cameFrom(to)
+		})
+		if g.cameFrom(to) {
+			out = append(out, g)
+		}
 	}
 	return out
 }

@@ -83,6 +83,21 @@ func TestHandOverWaitsForTheRevocation(t *testing.T) {
 	}
 }
 
+func TestAWithheldSecretReturnsOnlyToItsGiver(t *testing.T) {
+	n := newNetwork(t, "eagle")
+	holder, g := n.roster(), n.generation(2, 2, 1)
+	g.From = identity.NodeID{1}
+	holder.AddGeneration(g)
+	holder.AddGeneration(n.generation(3, 3, 0))
+	for peer, want := range map[identity.NodeID]int{g.From: 1, {2}: 0, {}: 0} {
+		taker := n.roster()
+		given, err := holder.GiveSecretsTo(peer, taker.HeldSecrets())
+		if news, err := taker.ReadSecrets(ok(t, given, err)); err != nil || len(news) != want {
+			t.Errorf("%v gets %d secrets, want %d: %v", peer, len(news), want, err)
+		}
+	}
+}
+
 // Two secrets of one number: all end with the same one, whatever they meet
 // first.
 func TestTwoSecretsOfOneGeneration(t *testing.T) {

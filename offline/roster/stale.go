@@ -49,7 +49,7 @@ func (r *Roster) SecretStale() bool {
 	newest := all[0].Secret
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if !r.state.severalAdmins() || len(r.passable(all)) < len(all) {
+	if !r.state.severalAdmins() || len(r.passable(all, identity.NodeID{})) < len(all) {
 		return false // its maker may have heard more than this node
 	}
 	if admin, err := identity.ParseCertificate(all[0].Admin); err == nil && r.state.removed(admin) || r.outrun.Load() >= newest.Generation {
