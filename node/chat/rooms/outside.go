@@ -70,13 +70,38 @@ func (rs *Rooms) owe(r *replica, u identity.UserID) {
 // remind has the author of a message told, once an hour, who has not heard that one of the
 // two is outside. What they were sent before may never have come.
 func (rs *Rooms) remind(r *replica, m *envelope.Opened) {
+	rs.repeatReminders(r)
 	if n := rs.exitOps(r, m.User); n > 0 && !rs.crossed(m, r.ops[n-1]) && rs.due(pause{r.id, m.User, false}, n, m.Epoch) {
-		for _, d := range rs.Cfg.Roster.Devices(m.User) {
-			delete(r.Given, d.ID)
-		}
-		rs.owe(r, m.User)
-		rs.changed = true // so that it is sent now
+		rs.oweAll(r, m.User, m.Inner.Type == content.TypeNeedRekey)
 	}
+}
+
+// repeatReminders repeats those that were sent before their reader's restore or new device was known here.
+func (rs *Rooms) repeatReminders(r *replica) {
+	for p, was := range rs.pauses {
+		if p.room != r.id || p.answer {
+			continue
+		}
+		if to := rs.people.Incarnation(p.user); to != was.to {
+			was.to = to
+			rs.pauses[p] = was
+			rs.oweAll(r, p.user, true)
+		}
+	}
+}
+
+// oweAll has a user told of an exit with all that led to it, in a new epoch if they have lost keys.
+func (rs *Rooms) oweAll(r *replica, u identity.UserID, lostKeys bool) {
+	if lostKeys && !rs.hist.Closed() {
+		if err := rs.epochs.Renew(identity.With(u)); err != nil {
+			rs.Cfg.Log.Warn("chat: cannot renew the keys for a room's news", "err", err)
+		}
+	}
+	for _, d := range rs.Cfg.Roster.Devices(u) {
+		delete(r.Given, d.ID)
+	}
+	rs.owe(r, u)
+	rs.changed = true // so that it is sent now
 }
 
 // crossed tells whether, on a thin channel, a message was written while the news of an exit

@@ -81,6 +81,13 @@ func (rs *Rooms) Take(ctx context.Context, t *history.Tx, m *envelope.Opened) (c
 	if whole && inRoom && (r.now.Role(m.User) != room.Outside || r.silenced(m.User) != nil) {
 		rs.noteGiven(r, info, news)
 	}
+	if n := min(r.Exits[m.User].Ops, len(r.ops)); whole && inRoom && n > 0 && len(news.Tips) > 0 && !r.log.Known(news.Tips)(r.ops[n-1].Hash) {
+		t.Finally(func(context.Context) { // a new device may have got the room from somebody who lacks the exit
+			if r.Exits[m.User].Ops > 0 && !rs.hist.Closed() {
+				rs.remindOutsider(r, m)
+			}
+		})
+	}
 	if whole && !inRoom && len(news.Tips) > 0 { // news in the room may be older than the backup
 		rs.noteAnswer(r, m.User)
 	}

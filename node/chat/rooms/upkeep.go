@@ -28,6 +28,7 @@ func (rs *Rooms) Look(ctx context.Context) {
 		if rs.judge(r) {
 			rs.tell(r)
 		}
+		rs.repeatReminders(r)
 		rs.askMembers(ctx, r)
 		rs.deliver(ctx, r)
 		lastWord(ctx, rs, r)
