@@ -269,5 +269,6 @@ var pastFaults = map[string]string{
 	"lost revocation":    "backup A - 0s; group A B 20s; revoke D A 0s; restore A - 2s; say C - 20s",
 	"removed, new key":   "group A - 1s; logout D - 0s; remove B D 20s; remove A B 20s; newkey B B 20s",
 	"removed, restored":  "ntp A - 0s; archive B - 0s; group A B 20s; backup C - 0s; send D C 20s; clock A 72h 2s; title A B 70s; remove A C 20s; restore C - 2s",
+	"all seem expired":   "logout D - 0s; send C D 20s; clock D 17520h 2s; newkey C B 20s",
 	"fast clock":         "clock B 17520h 2s; ban B atak 20s; clock B 0s 20s",
 }

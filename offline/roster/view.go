@@ -319,6 +319,19 @@ func (r *register) Devices(user identity.UserID) []Device {
 	return out
 }
 
+// ExpiredDevices returns the chains of the devices against which only the date speaks.
+func (r *register) ExpiredDevices() (out []identity.Chain) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for id, d := range r.state.devices {
+		chain, certs := r.state.deviceChain(id), r.standing(d.cert.UserID())
+		if len(certs) == 1 && certs[0].cert.Key.ID() == d.cert.Issuer && !r.state.chainRevoked(chain) && r.inTime(chain) != nil {
+			out = append(out, chain)
+		}
+	}
+	return out
+}
+
 // DeviceCertificate returns the newest certificate of a device that is known here,
 // whether it counts or not.
 func (r *register) DeviceCertificate(id identity.DeviceID) (c identity.Certificate, known bool) {

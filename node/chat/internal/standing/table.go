@@ -41,7 +41,8 @@ type former struct {
 }
 
 // A Table has the former devices for all users of a node. A device that was never valid
-// here is not among them: a stolen user key can certify any number of those.
+// here is not among them: a stolen user key can certify any number of those. For the one
+// exception see scan.
 type Table struct {
 	cfg *chat.Config
 
@@ -132,6 +133,15 @@ func (t *Table) scan(now int64) {
 		}
 	}
 	formers := maps.Clone(t.formers)
+	// A clock that is far ahead at the start hides all devices, and one may be replaced before it
+	// is corrected. None of their mail counts as in time, since the clock may be right.
+	if r, ok := roster.(interface{ ExpiredDevices() []identity.Chain }); ok && t.valid == nil && len(valid) == 0 {
+		for _, chain := range r.ExpiredDevices() {
+			if id := chain.Leaf().DeviceID(); formers[id].chain == nil {
+				formers[id], t.unsaved[id] = former{Chain: chain.Marshal(), Ended: now, chain: chain}, true
+			}
+		}
+	}
 	for id, chain := range t.valid {
 		if valid[id] != nil {
 			continue
