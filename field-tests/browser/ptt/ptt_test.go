@@ -217,7 +217,7 @@ func (d *day) twoNets() {
 	carol.says("2 of 2")
 	carol.Reload()
 	carol.Must(carol.Click("#net-state"))
-	carol.until(fmt.Sprint(`[...document.querySelectorAll('.voice')].filter((v) => v.textContent.includes('Heard on the channel')).length === `, d.notes))
+	carol.until(fmt.Sprint(`[...document.querySelectorAll('.voice')].filter((v) => v.innerText.includes('Heard on the channel')).length === `, d.notes))
 }
 
 func (d *day) whoIsOut() {
@@ -229,6 +229,7 @@ func (d *day) whoIsOut() {
 	alice.who.Run("group", "remove", "Convoy", "carol")
 	carol.says("Only members hear this channel")
 	alice.says("0 of 1")
+	carol.Must(carol.Wait("the end of what carol had missed as a member", netsModule+`.then((m) => [...m.nets.values()].every((n) => !n.player.playing))`))
 	forget(bob, carol)
 	alice.press()()
 	hasNotes(bob.who, "Convoy", d.notes+1) // a voice note is a file, and those he may have
