@@ -69,7 +69,7 @@ type Options struct {
 // A Source reads one receiver.
 type Source struct {
 	o    Options
-	tell func(time.Time) // may be nil
+	tell *func(time.Time) // may be nil; a pointer keeps Source comparable
 
 	mu  sync.Mutex
 	up  bool // there is a connection
@@ -86,7 +86,7 @@ func New(o Options) *Source {
 
 // OnTime has tell called with the receiver's time at each fix that has one. It comes
 // before Run.
-func (s *Source) OnTime(tell func(time.Time)) { s.tell = tell }
+func (s *Source) OnTime(tell func(time.Time)) { s.tell = &tell }
 
 // Latest returns the newest fix and its age; ok is false when there was none.
 func (s *Source) Latest() (f Fix, age time.Duration, ok bool) {
@@ -189,7 +189,7 @@ const firstYear = 2026
 // found keeps a fix.
 func (s *Source) found(f Fix) {
 	if s.tell != nil && f.UTC.Year() >= firstYear {
-		s.tell(f.UTC)
+		(*s.tell)(f.UTC)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
