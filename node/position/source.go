@@ -188,7 +188,7 @@ const firstYear = 2026
 
 // found keeps a fix.
 func (s *Source) found(f Fix) {
-	if s.tell != nil && f.UTC.Year() >= firstYear {
+	if s.tell != nil && *s.tell != nil && f.UTC.Year() >= firstYear {
 		(*s.tell)(f.UTC)
 	}
 	s.mu.Lock()
