@@ -55,9 +55,10 @@ func killed(t *testing.T, p rig.Person) {
 	p.Login()
 }
 
-// inHours are hours that begin so many from now, in UTC.
+// inHours returns a window in UTC that opens a quarter of an hour before n hours from now.
+// Estimates are rounded down, so exactly n hours would read as n or n-1 by the second.
 func inHours(n time.Duration) string {
-	from := time.Now().UTC().Add(n * time.Hour)
+	from := time.Now().UTC().Add(n*time.Hour - 15*time.Minute)
 	return fmt.Sprintf("%s-%sZ", from.Format("15:04"), from.Add(2*time.Hour).Format("15:04"))
 }
 
@@ -153,7 +154,7 @@ func TestOnThePage(t *testing.T) {
 
 	a.Shows("#why", "goes only by USB drive")
 	a.Shows("#steer", "Until")
-	rig.Eval[bool](a, `[0, 1].every((i) => document.getElementById('steer-' + i).value = new Date(Date.now() + (6 + i) * 3600000).toTimeString().slice(0, 5))`)
+	rig.Eval[bool](a, `[0, 1].every((i) => document.getElementById('steer-' + i).value = new Date(Date.now() + (5.75 + i) * 3600000).toTimeString().slice(0, 5))`)
 	a.Tap("#steer button", "Keep to these hours")
 	a.Shows("#why", "It goes only in the hours")
 	a.Tap("#steer label", "Not over radio")
