@@ -234,6 +234,6 @@ func (c Council) reissue(kept identity.SignedConfig, a home.Signer) (identity.Si
 	next := base.Config
 	next.Sequence, next.NotBefore = kept.Sequence, kept.NotBefore
 	next.Members = slices.DeleteFunc(slices.Clone(next.Members), func(id identity.UserID) bool { return slices.Contains(base.Disputed, id) })
-	next.Follow(known, a.Key.Public().ID())
+	next.Follow(known, a.Key.Public().ID(), c.Home.Restored())
 	return next.Sign(c.Roster.Root().ID(), a.Key)
 }

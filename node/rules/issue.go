@@ -167,8 +167,10 @@ func (d Desk) sign(c policy.Config, from []policy.Version, q api.NewConfig, a ho
 			return identity.SignedConfig{}, errAudienceRole
 		}
 	}
-	if len(d.Roster.Admins()) > 1 { // a single admin's versions need no history, and stay short
-		c.Follow(from, a.Key.Public().ID())
+	restored := d.Home.Restored()
+	branched := !restored.IsZero() || slices.ContainsFunc(from, func(v policy.Version) bool { return policy.Branch(v.Signed) != 0 })
+	if branched || len(d.Roster.Admins()) > 1 { // a single series of versions needs no history, and stays short
+		c.Follow(from, a.Key.Public().ID(), restored)
 	}
 	return c.Sign(d.Roster.Root().ID(), a.Key)
 }

@@ -252,12 +252,15 @@ func (f file) clone() file {
 }
 
 // add enters a version, unless it is there, and drops what it outdates: of one
-// group, source and issuer the highest sequence stays, with those that claim
+// group, source, issuer and branch the highest sequence stays, with those that claim
 // the same.
 func (f *file) add(k kept) {
 	s, err := identity.ParseConfig(k.Raw)
 	if err != nil {
 		return
+	}
+	sameSeries := func(t identity.SignedConfig) bool {
+		return t.Scope == s.Scope && t.Issuer == s.Issuer && policy.Branch(t) == policy.Branch(s)
 	}
 	ties := 0
 	for _, o := range f.Versions {
@@ -267,7 +270,7 @@ func (f *file) add(k kept) {
 		if string(o.Raw) == string(k.Raw) {
 			return
 		}
-		if t, err := identity.ParseConfig(o.Raw); err == nil && t.Scope == s.Scope && t.Issuer == s.Issuer {
+		if t, err := identity.ParseConfig(o.Raw); err == nil && sameSeries(t) {
 			if t.Sequence > s.Sequence {
 				return
 			}
@@ -281,7 +284,7 @@ func (f *file) add(k kept) {
 	}
 	f.Versions = slices.DeleteFunc(f.Versions, func(o kept) bool {
 		t, err := identity.ParseConfig(o.Raw)
-		return err != nil || o.Source == k.Source && t.Scope == s.Scope && t.Issuer == s.Issuer && t.Sequence < s.Sequence
+		return err != nil || o.Source == k.Source && sameSeries(t) && t.Sequence < s.Sequence
 	})
 	f.Versions = append(f.Versions, k)
 	f.Seen[s.Scope] = max(f.Seen[s.Scope], s.Sequence)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"outrider/mesh/identity"
 )
@@ -20,6 +21,33 @@ type edit struct {
 	Sequence uint64  `cbor:"2,keyasint"`
 	Fields   uint64  `cbor:"3,keyasint,omitempty"` // bit n is the switch of key n, 0 is the time of tracks
 	Removed  []mark  `cbor:"4,keyasint,omitempty"`
+	Branch   uint32  `cbor:"5,keyasint,omitempty"`
+}
+
+// An author numbers versions in one series. An admin whose node was restored may have
+// forgotten some, and so continues as a new author: on another branch.
+type author struct {
+	issuer [8]byte
+	branch uint32
+}
+
+func (e edit) author() author    { return author{e.Issuer, e.Branch} }
+func (v Version) author() author { return author{v.Signed.Issuer, v.branch(v.Signed.Issuer)} }
+
+func (c Config) branch(issuer [8]byte) uint32 {
+	for _, e := range c.history {
+		if e.Issuer == issuer && e.Sequence == c.Sequence {
+			return e.Branch
+		}
+	}
+	return 0
+}
+
+// Branch is 0 unless s was signed on a restored node. A higher number of the same issuer
+// makes a version obsolete only on the same branch.
+func Branch(s identity.SignedConfig) uint32 {
+	c, _ := Read(s) // what is no policy has no branch
+	return c.branch(s.Issuer)
 }
 
 // A mark stands for a member or a default room.
@@ -73,7 +101,7 @@ func (e edit) removes(m mark) bool {
 }
 
 func (e edit) compare(other edit) int {
-	return cmp.Or(cmp.Compare(e.Sequence, other.Sequence), bytes.Compare(e.Issuer[:], other.Issuer[:]))
+	return cmp.Or(cmp.Compare(e.Sequence, other.Sequence), bytes.Compare(e.Issuer[:], other.Issuer[:]), cmp.Compare(e.Branch, other.Branch))
 }
 
 // edits is v's history. Without one, v may have changed anything.
@@ -84,9 +112,9 @@ func (v Version) edits() []edit {
 	return v.history
 }
 
-// saw reports whether v includes an admin's version of a number.
-func (v Version) saw(issuer [8]byte, sequence uint64) bool {
-	return slices.ContainsFunc(v.edits(), func(e edit) bool { return e.Issuer == issuer && e.Sequence >= sequence })
+// saw reports whether v includes an author's version of a number.
+func (v Version) saw(by author, sequence uint64) bool {
+	return slices.ContainsFunc(v.edits(), func(e edit) bool { return e.author() == by && e.Sequence >= sequence })
 }
 
 // changed returns the fields in which two versions differ.
@@ -109,7 +137,7 @@ func changed(a, b Config) (fields uint64) {
 func joined(a, b []edit) (out []edit) {
 	for _, e := range slices.SortedFunc(slices.Values(slices.Concat(a, b)), edit.compare) {
 		if len(out) == 0 || out[len(out)-1].compare(e) != 0 {
-			out = append(out, edit{Issuer: e.Issuer, Sequence: e.Sequence})
+			out = append(out, edit{Issuer: e.Issuer, Branch: e.Branch, Sequence: e.Sequence})
 		}
 		last := &out[len(out)-1]
 		last.Fields |= e.Fields
@@ -131,7 +159,12 @@ func Base(known []Version) Group {
 
 // Follow records in c that issuer made it from the known versions of its group, and what
 // it changes. Nodes then merge c with the versions that the issuer did not know.
-func (c *Config) Follow(known []Version, issuer identity.KeyID) {
+// restored is when the issuer's node was last restored, or zero.
+func (c *Config) Follow(known []Version, issuer identity.KeyID, restored time.Time) {
+	var branch uint32
+	if !restored.IsZero() {
+		branch = 1 + uint32(uint64(restored.UnixNano())%math.MaxUint32)
+	}
 	base := Base(known)
 	var history []edit
 	if base.Sequence > 0 {
@@ -139,32 +172,39 @@ func (c *Config) Follow(known []Version, issuer identity.KeyID) {
 	} else {
 		base.Switches = Allowed
 	}
+	var seen []edit
 	for _, v := range known {
-		history = joined(history, []edit{{Issuer: v.Signed.Issuer, Sequence: v.Sequence}})
+		seen = append(seen, edit{Issuer: v.Signed.Issuer, Branch: v.author().branch, Sequence: v.Sequence})
 	}
+	history = joined(history, seen)
 	present := c.marks()
 	has := func(m mark) bool { _, in := slices.BinarySearchFunc(present, m, mark.compare); return in }
-	own := edit{Issuer: issuer, Sequence: c.Sequence, Fields: changed(base.Config, *c), Removed: slices.DeleteFunc(base.marks(), has)}
+	own := edit{Issuer: issuer, Branch: branch, Sequence: c.Sequence, Fields: changed(base.Config, *c), Removed: slices.DeleteFunc(base.marks(), has)}
 	for i := range history {
 		e := &history[i]
 		e.Fields &^= own.Fields
 		e.Removed = slices.DeleteFunc(e.Removed, has)
 	}
-	if c.history = pruned(joined(history, []edit{own})); len(c.history) > maxEdits {
+	c.history = pruned(joined(history, []edit{own}))
+	if len(c.history) > maxEdits && branch != 0 { // only a history names the branch
+		own.Fields, own.Removed = allFields, nil
+		c.history = pruned(joined(seen, []edit{own}))
+	}
+	if len(c.history) > maxEdits {
 		c.history = nil // a false history must not keep other admins from signing
 	}
 }
 
 // pruned lists only the newest removals, and drops the edits that tell nothing more.
 func pruned(history []edit) (out []edit) {
-	room, newer := maxRemoved, map[[8]byte]uint64{} // by issuer: the fields of later edits
+	room, newer := maxRemoved, map[author]uint64{} // the fields of later edits
 	for _, e := range slices.Backward(history) {
 		if len(e.Removed) > room {
 			e.Fields, e.Removed = e.Fields|fieldUnlisted, nil
 		}
 		room -= len(e.Removed)
-		later, superseded := newer[e.Issuer]
-		newer[e.Issuer] = later | e.Fields
+		later, superseded := newer[e.author()]
+		newer[e.author()] = later | e.Fields
 		if e.Fields &^= later; e.Fields != 0 || len(e.Removed) > 0 || !superseded {
 			out = append(out, e)
 		}

@@ -169,13 +169,14 @@ func inForce(list []Version) (g Group, withdrawn uint64) {
 }
 
 // Replaces reports whether v has a higher number than another version of its group, and
-// its issuer knew of that one. A version without a history is taken to know all.
+// its issuer knew of that one. A version without a history is taken to know all but
+// what its issuer signed after a restore.
 func (v Version) Replaces(other Version) bool {
 	return v.Sequence > other.Sequence && v.covers(other)
 }
 
 func (v Version) covers(other Version) bool {
-	return v.history == nil || v.Signed.Issuer == other.Signed.Issuer || v.saw(other.Signed.Issuer, other.Sequence)
+	return v.history == nil && v.Signed.Issuer != other.Signed.Issuer || v.author() == other.author() || v.saw(other.author(), other.Sequence)
 }
 
 // withdraws is Replaces for a withdrawal. It also ends the links and files that its issuer
@@ -186,12 +187,12 @@ func (v Version) withdraws(other Version) bool {
 
 // doubleTongued reports whether one admin has signed two different ones of the versions.
 func doubleTongued(list []Version) bool {
-	said := map[identity.KeyID][32]byte{}
+	said := map[author][32]byte{}
 	for _, v := range list {
-		if before, ok := said[v.Signed.Issuer]; ok && before != v.Signed.Hash() {
+		if before, ok := said[v.author()]; ok && before != v.Signed.Hash() {
 			return true
 		}
-		said[v.Signed.Issuer] = v.Signed.Hash()
+		said[v.author()] = v.Signed.Hash()
 	}
 	return false
 }

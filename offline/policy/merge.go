@@ -84,10 +84,10 @@ func (m merger) unseen(by, of int) []edit {
 	switch {
 	case by == of:
 		return nil
-	case m[by].Signed.Issuer == m[of].Signed.Issuer: // one number twice: the histories tell nothing
+	case m[by].author() == m[of].author(): // one number twice: the histories tell nothing
 		return []edit{{Fields: allFields}}
 	}
-	return slices.DeleteFunc(slices.Clone(m[of].edits()), func(e edit) bool { return m[by].saw(e.Issuer, e.Sequence) })
+	return slices.DeleteFunc(slices.Clone(m[of].edits()), func(e edit) bool { return m[by].saw(e.author(), e.Sequence) })
 }
 
 // missed reports whether version by lacks a change that version of has of a field.
@@ -138,7 +138,7 @@ func mergeSet[T any](m merger, of func(Config) []T, markOf func(T) mark, compare
 					continue
 				}
 				gone := slices.ContainsFunc(unseen[j], func(e edit) bool { return e.removes(markOf(entry)) })
-				if other.history == nil && !other.Withdrawn || other.Signed.Issuer == v.Signed.Issuer {
+				if other.history == nil && !other.Withdrawn || other.author() == v.author() {
 					doubt = doubt || gone
 				} else {
 					removed = removed || gone

@@ -6,20 +6,22 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"outrider/mesh/identity"
 )
 
 // An editor is an admin's node. Like every node it keeps each admin's newest version.
 type editor struct {
-	t     *testing.T
-	key   identity.PrivateKey
-	known []Version
+	t        *testing.T
+	key      identity.PrivateKey
+	known    []Version
+	restored time.Time
 }
 
 func (e *editor) hear(versions ...Version) {
 	for _, v := range versions {
-		i := slices.IndexFunc(e.known, func(o Version) bool { return o.Signed.Issuer == v.Signed.Issuer })
+		i := slices.IndexFunc(e.known, func(o Version) bool { return o.author() == v.author() })
 		if i < 0 {
 			e.known = append(e.known, v)
 		} else if v.Sequence > e.known[i].Sequence {
@@ -38,7 +40,7 @@ func (e *editor) push(changes ...func(*Config)) {
 		}
 		c.Sequence, c.Members = base.Seen+1, slices.Clone(c.Members)
 		change(&c)
-		c.Follow(e.known, e.key.Public().ID())
+		c.Follow(e.known, e.key.Public().ID(), e.restored)
 		e.hear(version(e.t, FromMesh, e.key, c))
 	}
 }
@@ -213,6 +215,28 @@ func TestHistoryStaysSmall(t *testing.T) {
 	for _, row := range Table {
 		if row.bit() == 0 || row.bit() >= fieldClear {
 			t.Errorf("%s has no bit in an edit", row.Name)
+		}
+	}
+}
+
+func TestARestoredAdminMergesWithWhatItForgot(t *testing.T) {
+	for forgotten := range uint64(3) { // numbered below, like and above the new version
+		backup := version(t, FromMesh, adminA, group(1, Allowed, user(1), user(2)))
+		lost := group(2+forgotten, Allowed, user(1), user(2))
+		option("location", "off")(&lost)
+		restored := editor{t: t, key: adminA, known: []Version{backup}, restored: time.Unix(7, 0)}
+		restored.push(remove(user(2)), option("atak", "off"))
+		restored.hear(version(t, FromMesh, adminA, lost))
+
+		want := lost
+		option("atak", "off")(&want)
+		g := Judge(restored.known).Groups[0]
+		if g.Switches != want.Switches || len(g.Members) != 1 || !g.Merged || len(g.Against) > 0 {
+			t.Errorf("version %d was forgotten: %s", lost.Sequence, summary(g))
+		}
+		restored.push(option("location", "on"), option("atak", "on"))
+		if g := Judge(restored.known).Groups[0]; g.Switches != Allowed || g.Merged {
+			t.Errorf("the bans cannot be lifted: %s", summary(g))
 		}
 	}
 }

@@ -331,7 +331,7 @@ func FuzzRead(f *testing.F) {
 	pinned := convoy()
 	pinned.ReaderKey = adminB.Public()
 	f.Add(sign(f, pinned, adminA).Raw())
-	pinned.Follow([]Version{version(f, FromMesh, adminB, group(2, Allowed, user(3)))}, adminA.Public().ID())
+	pinned.Follow([]Version{version(f, FromMesh, adminB, group(2, Allowed, user(3)))}, adminA.Public().ID(), time.Unix(7, 0))
 	f.Add(sign(f, pinned, adminA).Raw())
 	f.Add(sign(f, Config{Group: Default, Sequence: 1, Pushed: true, NotBefore: epoch, Switches: Allowed}, adminA).Raw())
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -361,7 +361,7 @@ func FuzzRead(f *testing.F) {
 		}
 		known := []Version{{Config: c, Signed: s, Source: FromLink}, version(t, FromLink, adminB, Config{Group: c.Group, Sequence: c.Sequence})}
 		Judge(known).Policy(user(1))
-		if c.Follow(known, adminA.Public().ID()); c.checkHistory() != nil {
+		if c.Follow(known, adminA.Public().ID(), time.Time{}); c.checkHistory() != nil {
 			t.Fatalf("no version can follow %+v", c)
 		}
 	})

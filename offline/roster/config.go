@@ -1,12 +1,15 @@
 package roster
 
 import (
+	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
 
 	"outrider/mesh/identity"
+	"outrider/offline/policy"
 )
 
 const (
@@ -18,6 +21,9 @@ const (
 	// things under one number is then caught by everybody, not only by who
 	// happened to hear both, three times in four.
 	configSlots = 4
+	// maxConfigs is how many versions of one issuer are kept. Each restore of
+	// the issuer's node adds slots.
+	maxConfigs = 2 * maxScopes * configSlots
 )
 
 // Config returns the object that pushes a signed config.
@@ -42,18 +48,22 @@ func (o *object) parseConfig() (err error) {
 func (o *object) placeConfig() {
 	slot := sha256.Sum256(o.config.Raw())[0] % configSlots
 	o.subject = append(append([]byte(o.config.Scope), o.config.Issuer[:]...), slot)
+	if branch := policy.Branch(o.config); branch != 0 {
+		o.subject = binary.BigEndian.AppendUint32(o.subject, branch)
+	}
 	o.number, o.signer = o.config.Sequence, o.config.Issuer
 }
 
 // roomForConfig bounds what one admin's key may make every node keep.
 func (s *state) roomForConfig(o *object) bool {
-	scopes := map[string]bool{o.config.Scope: true}
+	scopes, others := map[string]bool{o.config.Scope: true}, 0
 	for _, old := range s.objects {
-		if old.Kind == KindConfig && old.config.Issuer == o.config.Issuer {
+		if old.Kind == KindConfig && old.config.Issuer == o.config.Issuer && !bytes.Equal(old.subject, o.subject) {
+			others++
 			scopes[old.config.Scope] = true
 		}
 	}
-	return len(scopes) <= maxScopes
+	return len(scopes) <= maxScopes && others < maxConfigs
 }
 
 // A ConfigObject is a pushed config that counts, with who vouches for it.
