@@ -58,11 +58,12 @@ type rollback struct{ backup, at int }
 
 // A view is what a user is shown.
 type view struct {
-	revoked  bool
-	messages map[string]wire.Message // by mark
-	heldBack []string                // senders
-	room     wire.Room
-	saved    []string
+	revoked    bool
+	messages   map[string]wire.Message // by mark
+	heldBack   []string                // senders
+	unknownKey bool                    // mail is held back whose sender cannot be named
+	room       wire.Room
+	saved      []string
 }
 
 // A fact is something that was done on one node. Another node surely has it after a contact.
@@ -242,6 +243,8 @@ func (m *model) look(u *user) {
 			u.unsent[slices.Max(u.newKeys)] = r.Count
 		case r.Code == "incomplete" && len(u.newKeys)+len(u.restores) > 0:
 			u.warned = m.now
+		case r.Code == "unknown_key":
+			u.view.unknownKey = true
 		case r.Code == "unsent" || r.Code == "incomplete":
 			m.fail("false alarm: %s is told %s", u.name, r.Code)
 		}

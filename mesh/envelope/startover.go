@@ -69,6 +69,12 @@ func (t *epochTable) loadBack() error {
 		}
 		t.backAge = int64(binary.BigEndian.Uint64(value))
 	}
+	// The stored age may be an hour behind. From there new epochs would count as spent,
+	// and known ones would outlive the next StartOver.
+	t.age.Now = max(t.age.Now, t.backAge+1)
+	for _, e := range t.byID {
+		t.age.Now = max(t.age.Now, e.learned)
+	}
 	return nil
 }
 
