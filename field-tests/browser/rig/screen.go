@@ -105,3 +105,11 @@ func (s Screen) Judge(name string) {
 		s.TB.Errorf("%s: %s", name, line)
 	}
 }
+
+// Scan returns the text of the QR code that an element shows, decoded from a screenshot.
+func (s Screen) Scan(selector string) string {
+	s.TB.Helper()
+	text, err := s.ScanQR(selector)
+	s.Must(err)
+	return text
+}
