@@ -99,7 +99,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.typing = newTyping(n)
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
 	n.disk = disk.New(disk.Deps{Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log})
-	if n.bridge, err = tak.New(n.takDeps()); err != nil {
+	if n.bridge, err = tak.NewService(n.takDeps(), n.box.Editor); err != nil {
 		return err
 	}
 	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.pageDoor, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere})

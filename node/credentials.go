@@ -5,12 +5,11 @@ import (
 	"outrider/node/admin"
 	"outrider/node/border"
 	"outrider/node/internal/credentials"
-	"outrider/node/tak"
 )
 
 // credentialSources are the parts that issue credentials, apart from the API's logins.
 func credentialSources(n *member) credentials.Sources {
-	return credentials.Sources{tak.Credentials(n.bridge, n.takDeps()), n.accounts}
+	return credentials.Sources{n.bridge, n.accounts}
 }
 
 // deviceHere returns the device of an unlocked user: its id is encrypted with their keys.

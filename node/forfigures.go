@@ -20,9 +20,9 @@ func (n *member) forFigures() figures.Member {
 				h.Clock.Disputed, h.Clock.DisputedBy = date, hex.EncodeToString(signer[:])
 			}
 			h.Channels = n.radioChannels()
-			tak := n.bridge.Stats()
-			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.bridge.Losses()
-			h.TAKFeeds = n.bridge.Feeds()
+			tak := n.bridge.Current().Stats()
+			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.bridge.Current().Losses()
+			h.TAKFeeds = n.bridge.Current().Feeds()
 			h.Calls, h.Archives, h.Carry = n.calls.Health(), archive.Health(n.chat.ArchiveHealth()), n.lastCarry.Load()
 		},
 	}

@@ -62,7 +62,7 @@ type member struct {
 	rules   *rules.Rules
 	border  *border.Border
 	seals   *archive.Notaries // sign archives
-	bridge  *tak.Bridge       // nil: the settings leave it off
+	bridge  *tak.Service      // turns the TAK bridge on and off
 	core    *uplink.Uplink    // nil: the settings name none
 	unit    *gateway.Service
 	bus     *cascade.Bus // live frames between nodes

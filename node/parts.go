@@ -83,7 +83,8 @@ func (n *member) takDeps() tak.Deps {
 	return tak.Deps{
 		Settings: n.cfg, Version: n.version, Node: n.home.ID(), Key: n.home.Key(), Folder: n.home.Place("atak"), Shelf: n.home.Shelf(), Chat: n.chat, Unlocks: n.unlocks,
 		Users: n.home.Accounts, Roster: n.roster, Policies: n.rules, Hosts: n.hosts, Now: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
-		Clear: func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
+		Networks: takNetworks(n),
+		Clear:    func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
 	}
 }
 
@@ -102,16 +103,16 @@ func (n *member) notify(user identity.UserID, u chat.Update) {
 	n.hub.Update(user, u)
 	n.nets.Update(user, u)
 	if u.Message != nil {
-		n.bridge.Update(user, *u.Message)
+		n.bridge.Current().Update(user, *u.Message)
 	}
 	if u.Kind == chat.UpdatePolicy {
-		n.bridge.FollowPolicy(user)
+		n.bridge.Current().FollowPolicy(user)
 	}
 	if u.Item != nil {
-		n.bridge.Item(user, u)
+		n.bridge.Current().Item(user, u)
 	}
 	if u.Kind == chat.UpdateRoom || u.Kind == chat.UpdateContact {
-		n.bridge.Regroup(user)
+		n.bridge.Current().Regroup(user)
 	}
 }
 

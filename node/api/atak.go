@@ -46,6 +46,9 @@ type TAKClient struct {
 	Name    string
 	Since   time.Time
 	Gateway bool // the node itself has it, for feeds
+
+	// Enroll sets these: the address in the package, and the node's others, separated by spaces.
+	Host, OtherHosts string
 }
 
 // Wire writes a client.
@@ -94,7 +97,7 @@ type atakRoutes struct{ ATAK }
 func atakError(err error) error {
 	if errors.Is(err, ErrATAKOff) {
 		return fail(http.StatusConflict, "atak_off", "the TAK bridge of this node is off",
-			"run `outrider config set atak.enabled true` and restart the node")
+			"run `outrider atak on`")
 	}
 	if errors.Is(err, ErrATAKPort) {
 		return fail(http.StatusConflict, "wrong_state", err.Error(), "free the port, move it with atak.listen_enroll, or use a connection package")
@@ -118,6 +121,8 @@ func (a atakRoutes) enroll(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("X-Outrider-Client", made.ID)
+	w.Header().Set("X-Outrider-Host", made.Host)
+	w.Header().Set("X-Outrider-Other-Hosts", made.OtherHosts)
 	w.WriteHeader(http.StatusCreated)
 	_, _ = w.Write(pkg) // who has gone asks again, and withdraws this one
 	return nil

@@ -81,7 +81,8 @@ var Fields = []Field{
 
 	{"atak.enabled", "true or false",
 		"Whether ATAK, WinTAK and iTAK can use this node as their TAK server. Each\n" +
-			"client is enrolled first: in the web app, or by outrider atak enroll."},
+			"client is enrolled first: in the web app, or by outrider atak enroll.\n" +
+			"While this is not set, a member can turn it on in the web app."},
 	{"atak.listen", "address[:port]",
 		"Where TAK clients connect, TLS. Without a port: TAK's own."},
 	{"atak.listen_https", "address[:port]",

@@ -36,6 +36,7 @@ import (
 type Box struct {
 	Examine func(context.Context) []note.Finding
 	File    func() (config.Config, error) // the settings without what was pushed
+	Editor  config.Editor                 // saves settings that the node changes while it runs
 	Restart func()                        // ends the node, for its guard to start it again
 }
 

@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,23 +28,23 @@ func (a *app) atakCmd() *cobra.Command {
 		Use:   "atak",
 		Short: "Connect ATAK, WinTAK and iTAK to this node",
 		Long: `Atak enrols, lists and withdraws the TAK clients of this node's users. First
-turn the TAK bridge on and restart the node:
+turn the TAK bridge on, in the web app or with:
 
-  outrider config set atak.enabled true
+  outrider atak on
 
 A client's positions, chats, groups and data packages are then sent as its
 user's end-to-end encrypted messages, and the client shows what the user
 receives.`,
 		Example: "  outrider atak enroll alice --to alice.zip\n  outrider atak list",
 	}
-	c.AddCommand(a.atakEnrollCmd(), a.atakInviteCmd(), a.atakGatewayCmd(), a.atakListCmd(), a.atakWithdrawCmd(), a.atakServeCmd())
+	c.AddCommand(atakOnCmd(a), atakOffCmd(a), a.atakEnrollCmd(), a.atakInviteCmd(), a.atakGatewayCmd(), a.atakListCmd(), a.atakWithdrawCmd(), a.atakServeCmd())
 	return c
 }
 
 type atakEnrolment struct{ to, address, layout, passwordFile string }
 
 func (e *atakEnrolment) flags(c *cobra.Command) {
-	c.Flags().StringVar(&e.address, "address", "", "IPv4 address or host name at which the client reaches this node (default the node's best one)")
+	c.Flags().StringVar(&e.address, "address", "", "IPv4 address or host name at which the client reaches this node (default its Wi-Fi, or a network without other nodes)")
 	c.Flags().StringVar(&e.layout, "for", "", "atak (also WinTAK; the default), itak, or pem for programs")
 	passwordFlag(c, &e.passwordFile, "password-file", "the user's password")
 }
@@ -90,7 +91,7 @@ func (a *app) atakEnroll(ctx context.Context, name string, e atakEnrolment) erro
 	if err != nil {
 		return &failure{exit: exitUsage, code: "no_file", message: "write package: " + err.Error()}
 	}
-	id, err := a.writeATAKPackage(ctx, c, f, name, e)
+	header, err := a.writeATAKPackage(ctx, c, f, name, e)
 	if err = errors.Join(err, f.Close()); err != nil {
 		if rerr := os.Remove(e.to); rerr != nil {
 			err = errors.Join(err, rerr)
@@ -101,35 +102,46 @@ func (a *app) atakEnroll(ctx context.Context, name string, e atakEnrolment) erro
 		}
 		return err
 	}
+	id, host, others := header.Get("X-Outrider-Client"), header.Get("X-Outrider-Host"), strings.Fields(header.Get("X-Outrider-Other-Hosts"))
 	if a.json {
-		return a.emit(map[string]string{"id": id, "file": e.to})
+		return a.emit(map[string]string{"id": id, "file": e.to, "address": host, "other_addresses": strings.Join(others, " ")})
 	}
 	how := cmp.Or(map[string]string{"itak": "Import it in iTAK as a server package", "pem": "Unpack it for the program"}[e.layout], "Import it in ATAK (Import Manager, Local SD)")
 	a.printf("%s is %s's client %s. %s, then delete it.\n", clean(e.to), clean(name), clean(id[:min(8, len(id))]), how)
+	if host != "" { // a node of an earlier release does not say
+		a.printf("The client connects to %s.\n", clean(host))
+	}
+	printOtherHosts(a, others)
 	return a.werr
 }
 
+func printOtherHosts(a *app, others []string) {
+	if len(others) > 0 {
+		a.printf("This node also has %s; choose one with --address.\n", clean(strings.Join(others, ", ")))
+	}
+}
+
 // writeATAKPackage asks the node for a package and writes it, durable.
-func (a *app) writeATAKPackage(ctx context.Context, c *client, f *os.File, name string, e atakEnrolment) (id string, err error) {
+func (a *app) writeATAKPackage(ctx context.Context, c *client, f *os.File, name string, e atakEnrolment) (http.Header, error) {
 	password, err := a.password(ctx, e.passwordFile, "Password of "+name)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	body, err := json.Marshal(wire.NewTAKClient{Name: name, Password: string(password), Host: e.address, Layout: e.layout})
 	if err != nil {
-		return "", fmt.Errorf("encode request: %w", err)
+		return nil, fmt.Errorf("encode request: %w", err)
 	}
 	resp, err := c.request(ctx, http.MethodPost, "/v1/atak/clients", "application/json", bytes.NewReader(body), int64(len(body)))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	defer resp.Body.Close()
 	pkg, err := io.ReadAll(io.LimitReader(resp.Body, packageBytesMax+1))
 	if err != nil || len(pkg) > packageBytesMax {
-		return "", &failure{exit: exitFailed, code: "bad_answer", message: "the node's response was cut off or is too long"}
+		return nil, &failure{exit: exitFailed, code: "bad_answer", message: "the node's response was cut off or is too long"}
 	}
 	_, err = f.Write(pkg)
-	return resp.Header.Get("X-Outrider-Client"), errors.Join(err, f.Sync())
+	return resp.Header, errors.Join(err, f.Sync())
 }
 
 func (a *app) atakListCmd() *cobra.Command {

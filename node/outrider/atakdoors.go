@@ -71,6 +71,7 @@ func (a *app) atakInvite(ctx context.Context, name string, e atakEnrolment) erro
 			a.printf("%s\n", drawQR(len(code), func(x, y int) bool { return x < len(code[y]) && code[y][x] == '1' }))
 		}
 		a.printf("%s\n\nserver    %s, enrolment on port %d\nname      %s\npassword  %s (once, for 15 minutes)\n", clean(link), clean(inv.Host), inv.Port, clean(inv.Name), clean(inv.Token))
+		printOtherHosts(a, inv.OtherHosts)
 	})
 	if err != nil || e.to == "" {
 		return err

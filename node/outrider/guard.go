@@ -73,7 +73,7 @@ func expectedVersion(dir string) string {
 // newBox is what the node needs of this program to report and to follow orders.
 func newBox(a *app, dir, file string, c config.Config, restart func()) fleet.Box {
 	return fleet.Box{
-		Restart: restart,
+		Restart: restart, Editor: newSettingsEditor(a, dir, file),
 		File: func() (config.Config, error) {
 			c, _, err := loadFile(a, file)
 			return c, err

@@ -19,6 +19,7 @@ import (
 	"outrider/atak"
 	"outrider/atak/enrol"
 	"outrider/atak/feed"
+	"outrider/mesh/here"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -48,6 +49,9 @@ type Deps struct {
 	Now      func() time.Time
 	Log      *slog.Logger
 	Listen   func(addr string) (net.Listener, error) // nil: TCP
+
+	// Networks returns this machine's addresses, and addresses (IP:port) that the mesh uses. It may be nil.
+	Networks func() (local []here.Addr, mesh []string)
 }
 
 // Users are those whose keys lie on this node.
@@ -100,7 +104,7 @@ func New(d Deps) (*Bridge, error) {
 		Room: space.On(d.Folder, d.Settings.FreeFloor()).Ask,
 	})
 	b.door = &enrol.Door{Addr: d.Settings.ATAKEnrollAddr().String(), CA: b.ca.Certificate(), Losses: b.srv.Losses(), Log: d.Log}
-	d.Unlocks.drop = b.Drop
+	d.Unlocks.bridge.Store(b)
 	return b, nil
 }
 

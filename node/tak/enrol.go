@@ -53,7 +53,9 @@ func (b *Bridge) Enroll(ctx context.Context, e api.NewTAKClient) ([]byte, api.TA
 	if err != nil {
 		return nil, api.TAKClient{}, err
 	}
-	return pkg, g.client(), nil
+	made := g.client()
+	made.Host, made.OtherHosts = at.Host, strings.Join(b.node.otherHosts(at.Host), " ")
+	return pkg, made, nil
 }
 
 // A grant is a user's keys, sealed under the secret of a certificate that is yet to count.
@@ -118,15 +120,8 @@ func (b *Bridge) clientHost(asked string) (string, error) {
 		}
 		return asked, nil
 	}
-	stream, _ := b.node.Settings.ATAKAddrs()
-	hosts := []string{stream.Addr().String()}
-	if stream.Addr().IsUnspecified() {
-		hosts = b.node.Hosts()
-	}
-	for _, host := range hosts {
-		if atak.CheckHost(host) == nil {
-			return host, nil
-		}
+	if hosts := b.node.clientHosts(); len(hosts) > 0 {
+		return hosts[0], nil
 	}
 	return "", fmt.Errorf("this machine has no IPv4 address or host name that clients could be told of; name one with --address: %w", chat.ErrInvalid)
 }

@@ -63,7 +63,7 @@ func (b *Bridge) Trust(host, layout string) ([]byte, error) {
 // Package is Enroll for the page.
 func (b *Bridge) Package(ctx context.Context, c wire.NewTAKClient) (wire.TAKPackage, error) {
 	pkg, made, err := b.Enroll(ctx, asked(c))
-	return wire.TAKPackage{ID: made.ID, Package: pkg}, err
+	return wire.TAKPackage{ID: made.ID, Package: pkg, Host: made.Host}, err
 }
 
 // Invite makes a one-time password for a user's client. Until it is used, the
@@ -105,7 +105,7 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 	expires := wire.At(b.node.Now().Add(enrol.Life))
 	b.invited.put(g.user, wire.Credential{ID: g.cred.Serial, Kind: wire.CredentialEnrolment, Expires: expires})
 	return wire.TAKInvitation{
-		ID: g.cred.Serial, Name: g.name, Token: password, Host: e.Host, Port: at.(*net.TCPAddr).Port, Expires: expires, Trust: trust,
+		ID: g.cred.Serial, Name: g.name, Token: password, Host: e.Host, Port: at.(*net.TCPAddr).Port, Expires: expires, Trust: trust, OtherHosts: b.node.otherHosts(e.Host),
 		Link: enrol.Link(e.Host, e.StreamPort, g.name, password), ITAK: enrol.ITAK("Outrider "+e.Node, e.Host, e.StreamPort),
 	}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"outrider/mesh/identity"
 	"outrider/node/api"
@@ -13,8 +14,8 @@ import (
 // Unlocks count who needs a hosted user's keys: the sessions of the API, and the
 // bridge. Keys are dropped when nobody does.
 type Unlocks struct {
-	lock func(identity.UserID)
-	drop func(identity.UserID) // has the bridge's clients come again; nil without a bridge
+	lock   func(identity.UserID)
+	bridge atomic.Pointer[Bridge] // the newest, whose clients have to connect again
 
 	mu     sync.Mutex
 	page   map[identity.UserID]bool
@@ -34,9 +35,7 @@ func (u *Unlocks) Shut(user identity.UserID) {
 	u.barred[user] = true
 	u.lock(user)
 	u.mu.Unlock()
-	if u.drop != nil {
-		u.drop(user)
-	}
+	u.bridge.Load().Drop(user)
 }
 
 var errBarred = errors.New("the user's keys were locked with `outrider lock`: the client is let in again after the user's next login")

@@ -11,23 +11,19 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
-	"image"
-	"image/color"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"path"
-	"regexp"
-	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/makiuchi-d/gozxing"
-	"github.com/makiuchi-d/gozxing/qrcode"
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
 
 	"outrider/field-tests/browser/rig"
 	"outrider/field-tests/scenario"
+	"outrider/field-tests/takclient"
 )
 
 func TestMain(m *testing.M) { rig.Main(m) }
@@ -37,22 +33,6 @@ func must[T any](v T, err error) T {
 		panic(err)
 	}
 	return v
-}
-
-// scan reads the QR code as the page has drawn it.
-func scan(s rig.Screen) string {
-	const scale = 4
-	side := rig.Eval[int](s, `document.querySelector('#tak-qr').viewBox.baseVal.width`)
-	picture := image.NewGray(image.Rect(0, 0, side*scale, side*scale))
-	copy(picture.Pix, bytes.Repeat([]byte{255}, len(picture.Pix)))
-	for _, run := range regexp.MustCompile(`M(\d+) (\d+)h(\d+)`).FindAllStringSubmatch(rig.Eval[string](s, `document.querySelector('#tak-qr path').getAttribute('d')`), -1) {
-		x, y, n := must(strconv.Atoi(run[1])), must(strconv.Atoi(run[2])), must(strconv.Atoi(run[3]))
-		for i := range n * scale * scale {
-			picture.SetGray(x*scale+i/scale, y*scale+i%scale, color.Gray{})
-		}
-	}
-	hints := map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_PURE_BARCODE: true}
-	return must(qrcode.NewQRCodeReader().Decode(must(gozxing.NewBinaryBitmapFromImage(picture)), hints)).GetText()
 }
 
 // trusted returns the CA of the package behind the page's link.
@@ -76,11 +56,9 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 		s.Tap("#more-tak", "ATAK")
 		return s
 	}
-	open().Shows("dialog", "bridge of this node is off")
-
 	ports := must(scenario.FreePorts("127.0.0.1", 2))
 	rig.Must(t, alice.Stop())
-	rig.Must(t, alice.Append(fmt.Sprintf("[atak]\nenabled = true\nlisten = \"127.0.0.1:%d\"\nlisten_https = \"127.0.0.1:0\"\nlisten_enroll = \"127.0.0.1:%d\"\n", ports[0], ports[1])))
+	rig.Must(t, alice.Append(fmt.Sprintf("[atak]\nlisten = \"127.0.0.1:%d\"\nlisten_https = \"127.0.0.1:0\"\nlisten_enroll = \"127.0.0.1:%d\"\n", ports[0], ports[1])))
 	rig.Must(t, alice.Up(alice.Ctx))
 	s := open()
 	s.Shows("#tak-devices", "None is enrolled")
@@ -88,13 +66,35 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 		rig.Eval[string](s, fmt.Sprintf(`document.querySelector('#tak-password').value = %q`, password))
 		s.Tap("dialog button", button)
 	}
+
+	// With the bridge still off, one password and one tap bring a package that connects.
+	s.Shows("#tak-starts", "turns on the TAK bridge")
+	s.Judge("tak-off")
+	rig.Eval[bool](s, `((make) => {
+		URL.createObjectURL = (blob) => { window.offered = blob; return make(blob); };
+		addEventListener('click', (e) => { if (e.target.id === 'tak-package') window.saved = window.offered; });
+		return true;
+	})(URL.createObjectURL)`)
+	press(scenario.UserPassword, "Connect this device")
+	s.Shows("#tak-result", "127.0.0.1")
+	s.Lacks("#tak-starts", "")
+	saved := must(base64.StdEncoding.DecodeString(rig.Eval[string](s, `window.saved.arrayBuffer().then((b) => btoa(String.fromCharCode(...new Uint8Array(b))))`)))
+	device := must(takclient.Dial(alice.Ctx, takclient.Options{Identity: must(takclient.Import(saved)), Stream: fmt.Sprint("127.0.0.1:", ports[0]), UID: "ANDROID-a", Callsign: "alice"}))
+	defer device.Close()
+	rig.Must(t, device.Ping(alice.Ctx))
+	if got := alice.Run("config", "get", "atak.enabled"); strings.TrimSpace(got) != "true" {
+		t.Errorf("after a restart the bridge would be %s", got)
+	}
+	s.Tap("#tak-devices button", "Withdraw")
+	s.Shows("#tak-devices", "None is enrolled")
+
 	press("not hers", "Get a one-time password")
 	s.Shows(".tak-problem", "not your password")
 	press(scenario.UserPassword, "Get a one-time password")
 	s.Shows("#tak-link", "Open in ATAK")
 	s.Judge("tak-invitation")
 
-	link := must(url.Parse(scan(s)))
+	link := must(url.Parse(s.Scan("#tak-qr")))
 	asked := link.Query()
 	if link.Scheme != "tak" || asked.Get("host") != fmt.Sprint("127.0.0.1:", ports[0]) || asked.Get("username") != "alice" {
 		t.Fatalf("the code says %s", link)
@@ -112,7 +112,7 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 	s.Shows("#tak-devices", "None is enrolled")
 
 	s.Tap("dialog label", "iTAK")
-	press(scenario.UserPassword, "Get all in one file")
+	press(scenario.UserPassword, "Connect this device")
 	s.Shows(`#tak-package[download="outrider-itak.zip"]`, "Save")
 	s.Shows("#tak-devices", "since")
 
@@ -132,5 +132,24 @@ func TestAPhoneEnrolsFromThePage(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %s in %.200s", want, got)
 		}
+	}
+
+	// Only the operator turns it off, and then no member turns it on.
+	if got := ask("PUT", "bridge", `{"enabled": false}`); !strings.Contains(got, "operator_only") {
+		t.Errorf("a member turns it off: %s", got)
+	}
+	alice.Run("atak", "off")
+	if got := ask("PUT", "bridge", `{"enabled": true}`); !strings.Contains(got, "atak_off") {
+		t.Errorf("a member overrules the operator: %s", got)
+	}
+	s.Tap(`[data-nav="more"]`, "")
+	s.Tap("#more-tak", "ATAK")
+	s.Shows("dialog", "bridge of this node is off")
+	taken := must(net.Listen("tcp", fmt.Sprint("127.0.0.1:", ports[0])))
+	alice.Refused("cannot start", "atak", "on")
+	taken.Close()
+	alice.Run("atak", "on")
+	if list := alice.Run("atak", "list"); !strings.Contains(list, hers) {
+		t.Errorf("the certificate is gone: %s", list)
 	}
 }

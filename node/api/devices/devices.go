@@ -26,19 +26,48 @@ type Bridge interface {
 	Gateway(ctx context.Context, c wire.NewTAKClient) (wire.TAKClient, error)
 }
 
+// A Switch is a Bridge that can be turned on and off.
+type Switch interface {
+	SetEnabled(ctx context.Context, on, operator bool) error
+}
+
 // An Attempt reads a body with a password, and counts try against the limit on wrong passwords.
 type Attempt func(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (any, error)
 
 // Routes returns the endpoints of this package.
 func Routes(b Bridge, attempt Attempt) (t httpd.Table) {
-	t.Handle("GET /v1/atak/devices", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return b.Devices(r.Context(), r.User) }))
+	t.Handle("GET /v1/atak/devices", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) {
+		own, err := b.Devices(r.Context(), r.User)
+		own.CanEnable = own.CanEnable && r.Require(httpd.Insiders, httpd.ATAK) == nil
+		return own, err
+	}))
 	t.Handle("DELETE /v1/atak/devices/{id}", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return nil, b.Forget(r.Context(), r.User, r.PathValue("id")) }))
 	t.Handle("GET /v1/atak/devices/trust", httpd.Active, serveTrust(b), httpd.ATAK)
 	t.Handle("POST /v1/atak/devices", httpd.Active, withPassword(b, attempt, Bridge.Package), httpd.ATAK)
 	t.Handle("POST /v1/atak/devices/invite", httpd.Active, withPassword(b, attempt, invite), httpd.ATAK)
 	t.Handle("POST /v1/atak/invitations", httpd.Operator, withPassword(b, attempt, invite))
 	t.Handle("PUT /v1/atak/gateway", httpd.Operator, withPassword(b, attempt, Bridge.Gateway))
+	if s, ok := b.(Switch); ok {
+		t.Handle("PUT /v1/atak/bridge", httpd.Insiders, setEnabled(s), httpd.ATAK)
+	}
 	return t
+}
+
+func setEnabled(s Switch) httpd.Handler {
+	return httpd.JSON(func(r *httpd.Request) (any, error) {
+		var in wire.TAKBridge
+		if err := r.Decode(&in); err != nil {
+			return nil, err
+		}
+		if in.Enabled == nil {
+			return nil, &wire.Error{Status: http.StatusBadRequest, Code: "bad_request", Message: "enabled must be true or false"}
+		}
+		notOperator := r.Require(httpd.Operator)
+		if notOperator != nil && !*in.Enabled {
+			return nil, notOperator
+		}
+		return in, s.SetEnabled(r.Context(), *in.Enabled, notOperator == nil)
+	})
 }
 
 func invite(b Bridge, ctx context.Context, c wire.NewTAKClient) (wire.TAKInvitation, error) {
@@ -81,6 +110,9 @@ func reachedAt(r *http.Request) string {
 	host, _, err := net.SplitHostPort(r.Host)
 	if err != nil {
 		host = r.Host
+	}
+	if local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && net.ParseIP(host) == nil {
+		host = local.IP.String() // a TAK app may not resolve the name that the browser used
 	}
 	if ip, err := netip.ParseAddr(host); err != nil || !ip.Is4() || ip.IsLoopback() {
 		return ""

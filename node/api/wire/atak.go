@@ -29,10 +29,16 @@ type HealthLoss struct {
 	Count  uint64 `json:"count"`
 }
 
+// A TAKBridge is the body and the response of PUT /v1/atak/bridge.
+type TAKBridge struct {
+	Enabled *bool `json:"enabled"`
+}
+
 // TAKDevices answers GET /v1/atak/devices.
 type TAKDevices struct {
-	Enabled bool        `json:"enabled"`
-	Clients []TAKClient `json:"clients"`
+	Enabled   bool        `json:"enabled"`
+	CanEnable bool        `json:"can_enable,omitempty"` // it is off, and this user may turn it on
+	Clients   []TAKClient `json:"clients"`
 }
 
 // A TAKInvitation lets one TAK client enrol.
@@ -48,12 +54,15 @@ type TAKInvitation struct {
 	QR      []string `json:"qr"`
 	ITAK    string   `json:"itak"`
 	ITAKQR  []string `json:"itak_qr"`
+
+	OtherHosts []string `json:"other_hosts,omitempty"` // the node's other addresses
 }
 
 // A TAKPackage answers POST /v1/atak/devices.
 type TAKPackage struct {
 	ID      string `json:"id"`
 	Package []byte `json:"package"`
+	Host    string `json:"host"`
 }
 
 // A HealthFeed is one feed of the TAK bridge.

@@ -30,7 +30,7 @@ export async function open() {
   let invited = null;
   let timer = 0;
   const { el, body } = dialog(t('tak.title'), { cls: 'tak', onclose: () => clearTimeout(timer) });
-  const trust = h('p');
+  const starts = h('p', { id: 'tak-starts', class: 'quiet', hidden: true }, t('tak.starts'));
   const result = h('div', { id: 'tak-result', 'aria-live': 'polite' });
   const list = h('div', { id: 'tak-devices' });
   const problem = h('p', { class: 'tak-problem', role: 'alert' });
@@ -47,18 +47,19 @@ export async function open() {
   };
   /** A wrong password ends no session, so the call is quiet. */
   const ask = async (/** @type {string} */ path) => {
+    if (!starts.hidden) await call('PUT', '/atak/bridge', { body: { enabled: true } });
+    starts.hidden = true;
     const answer = await call('POST', DEVICES + path, { body: { password: password.value, layout }, quiet: true });
     password.value = '';
     return answer;
   };
   const paint = () => {
-    replace(trust, linkButton(t('tak.trust.get'), `/v1${DEVICES}/trust?layout=${layout}`, { id: 'tak-trust', download: 'outrider-trust.zip' }));
     if (invited) replace(result, invitation(invited, layout));
   };
   let shown = '';
   const refresh = async () => {
-    /** @type {{enabled: boolean, clients: Client[]}} */
-    const { enabled, clients } = await call('GET', DEVICES, { quiet: true });
+    /** @type {{enabled: boolean, can_enable?: boolean, clients: Client[]}} */
+    const { enabled, can_enable: canEnable, clients } = await call('GET', DEVICES, { quiet: true });
     if (invited && clients.some((c) => c.id === invited?.id)) {
       invited = null;
       replace(result, h('p', { class: 'strong' }, t('tak.enrolled')));
@@ -69,40 +70,39 @@ export async function open() {
     const ids = `:${clients.map((c) => c.id)}`;
     if (ids !== shown) replace(list, devices(clients, (id) => attempt(() => call('DELETE', `${DEVICES}/${id}`).then(refresh))));
     shown = ids;
-    return enabled;
+    starts.hidden = !canEnable;
+    return enabled || canEnable;
   };
   const watch = () => {
     clearTimeout(timer);
     if (invited && el.open) timer = window.setTimeout(() => refresh().catch(() => {}).then(watch), LOOK_MS); // a node that is away is asked again
   };
-  const invite = (/** @type {Event} */ e) => {
-    e.preventDefault();
-    attempt(async () => {
-      invited = await ask('/invite');
-      paint();
-      result.scrollIntoView({ block: 'nearest' });
-      watch();
-    });
-  };
-  const whole = () => password.reportValidity() && attempt(async () => {
+  const invite = () => password.reportValidity() && attempt(async () => {
+    invited = await ask('/invite');
+    paint();
+    result.scrollIntoView({ block: 'nearest' });
+    watch();
+  });
+  const whole = () => attempt(async () => {
     const made = await ask('');
     invited = null;
     const href = URL.createObjectURL(new Blob([Uint8Array.from(atob(made.package), (c) => c.charCodeAt(0))], { type: 'application/zip' }));
     el.addEventListener('close', () => URL.revokeObjectURL(href));
-    replace(result, h('p', t('tak.package.what')), h('p', linkButton(t('tak.package.save'), href, { id: 'tak-package', kind: 'primary', download: `outrider-${layout}.zip` })));
+    const save = linkButton(t('tak.package.save'), href, { id: 'tak-package', download: `outrider-${layout}.zip` });
+    replace(result, h('p', { class: 'strong' }, t('tak.package.what')), facts([[t('tak.host'), made.host]]), h('p', save));
+    result.scrollIntoView({ block: 'nearest' });
+    save.click(); // the link stays for a browser that wants a tap
     await refresh();
   });
 
   replace(body, problem);
   await attempt(async () => {
     if (!await refresh()) return replace(body, h('p', t('tak.off')));
-    paint();
     return replace(body, h('p', t('tak.what')),
       choice(t('tak.app'), 'tak-app', [{ value: 'atak', label: 'ATAK, WinTAK' }, { value: 'itak', label: 'iTAK' }], layout, (/** @type {string} */ v) => { layout = v; paint(); }),
-      h('h3', t('tak.trust')), h('p', t('tak.trust.what')), trust,
-      h('h3', t('tak.enrol')),
-      h('form', { onsubmit: invite }, h('div', { class: 'field' }, h('label', { for: 'tak-password' }, t('tak.password')), password), problem,
-        h('div', { class: 'tak-actions' }, button(t('tak.enrol.get'), null, { type: 'submit', kind: 'primary' }), button(t('tak.package.get'), whole))),
+      h('form', { onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); whole(); } },
+        h('div', { class: 'field' }, h('label', { for: 'tak-password' }, t('tak.password')), password), starts, problem,
+        h('div', { class: 'tak-actions' }, button(t('tak.package.get'), null, { id: 'tak-connect', type: 'submit', kind: 'primary' }), button(t('tak.enrol.get'), invite))),
       result, h('h3', t('tak.devices')), list);
   });
 }
@@ -113,7 +113,9 @@ export async function open() {
  */
 function invitation(inv, layout) {
   const itak = layout === 'itak';
-  return h('div', h('p', t(itak ? 'tak.enrol.itak' : 'tak.enrol.atak', { time: clock(inv.expires) })),
+  return h('div', h('h3', t('tak.trust')), h('p', t('tak.trust.what')),
+    h('p', linkButton(t('tak.trust.get'), `/v1${DEVICES}/trust?layout=${layout}`, { id: 'tak-trust', download: 'outrider-trust.zip' })),
+    h('h3', t('tak.enrol')), h('p', t(itak ? 'tak.enrol.itak' : 'tak.enrol.atak', { time: clock(inv.expires) })),
     itak ? null : h('p', button(t('tak.enrol.open'), () => location.assign(inv.link), { id: 'tak-link', kind: 'primary' })),
     drawn(itak ? inv.itak_qr : inv.qr),
     facts([[t('tak.host'), inv.host], [t('tak.name'), inv.name], [t('tak.token'), h('code', { id: 'tak-token' }, inv.token)]]));

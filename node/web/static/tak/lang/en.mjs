@@ -1,7 +1,8 @@
 // @ts-check
 export default {
   'tak.title': 'Connect ATAK',
-  'tak.off': 'The TAK bridge of this node is off. The operator turns it on in its settings.',
+  'tak.off': 'The TAK bridge of this node is off. An admin or the operator can turn it on in its settings.',
+  'tak.starts': 'This also turns on the TAK bridge of this node.',
   'tak.what': 'Your TAK app can use this node as its server. It then writes and reads as you.',
   'tak.app': 'Your app',
   'tak.trust': '1. Make the app trust this node',
@@ -20,7 +21,7 @@ export default {
   'tak.token': 'One-time password',
   'tak.enrolled': 'Your device is enrolled.',
   'tak.expired': 'The one-time password was not used in time. Get a new one.',
-  'tak.package.get': 'Get all in one file instead',
+  'tak.package.get': 'Connect this device',
   'tak.package.what': 'Import this file in the app, then delete it: whoever has it writes and reads as you.',
   'tak.package.save': 'Save the connection package',
   'tak.devices': 'Your devices',
