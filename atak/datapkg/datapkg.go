@@ -3,38 +3,39 @@
 //
 // A package is made by an untrusted device and unpacked by another one, so
 // what passes Check is harmless to unpack: no entry leaves the folder it is
-// unpacked in, none appears twice, and nothing inflates beyond MaxInflated.
-// Check unpacks nothing to disk.
+// unpacked in, and nothing inflates beyond MaxInflated. In all else Check is as
+// tolerant as ATAK. It unpacks nothing to disk.
 package datapkg
 
 import (
 	"archive/zip"
-	"bytes"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
-
-	"outrider/offline/typed"
 )
 
 // Limits of a package.
 const (
-	MaxEntries  = 2_000
+	MaxEntries  = 100_000 // macOS writes four for each marker
 	MaxInflated = 1 << 30 // bytes of all entries together
 	MaxRatio    = 200     // inflated bytes for each byte of the zip file
-	MaxName     = 255     // bytes of an entry's name
+	MaxName     = 255     // bytes of the name of a file or folder
 
-	maxManifest = 256 << 10
-	freeRatio   = 1 << 20 // bytes below which the ratio does not matter
+	maxManifest = 32 << 20
+	maxElement  = 1 << 20  // bytes of one tag or text of a manifest
+	freeRatio   = 64 << 20 // bytes below which the ratio does not matter: flat elevation data packs 1,000 to 1
 )
 
-// ManifestName is where the manifest lies. Some writers use other cases.
+// ManifestName is where the manifest lies. Some writers use other cases, or zip the
+// folder around it.
 const ManifestName = "MANIFEST/manifest.xml"
 
 // ErrUnsafe means that a package is damaged, no package, or could harm who
@@ -44,7 +45,7 @@ var ErrUnsafe = errors.New("datapkg: refused")
 // Files that are no packages. Both wrap ErrUnsafe.
 var (
 	ErrNoZip      = refused("it is not a zip file")
-	ErrNoManifest = refused("it has no " + ManifestName) // and is harmless to unpack
+	ErrNoManifest = refused("it has no valid " + ManifestName) // and is harmless: ATAK imports all its files
 )
 
 // A Manifest is what a package says about itself.
@@ -81,7 +82,7 @@ type entryXML struct {
 
 // Check reads a package from end to end and returns its manifest. Its work is
 // bounded by size and MaxInflated. The error wraps ErrUnsafe and says what is
-// wrong, unless reading r itself failed.
+// wrong, unless reading r itself failed. With ErrNoManifest, the manifest lists all files.
 func Check(r io.ReaderAt, size int64) (Manifest, error) {
 	z, err := zip.NewReader(r, size)
 	switch {
@@ -91,41 +92,34 @@ func Check(r io.ReaderAt, size int64) (Manifest, error) {
 		return Manifest{}, refused(fmt.Sprintf("it has %d entries, the limit is %d", len(z.File), MaxEntries))
 	}
 	budget := min(MaxInflated, max(freeRatio, size*MaxRatio))
-	names := make(map[string]bool)
-	var manifest []byte
+	var found, plain Manifest
 	for _, f := range z.File {
 		name := entryName(f.Name)
-		fold := strings.ToLower(strings.TrimSuffix(name, "/"))
 		switch {
-		case !safeName(name):
+		case name != "/" && !safeName(name): // some tools list the root
 			return Manifest{}, refused("an entry's name is invalid or leads out of the folder it is unpacked in")
-		case names[fold]:
-			return Manifest{}, refused("two entries have one name")
-		case f.Mode()&fs.ModeType&^fs.ModeDir != 0:
-			return Manifest{}, refused("an entry is not a file")
+		case f.Mode()&(fs.ModeSymlink|fs.ModeDevice) != 0:
+			return Manifest{}, refused("an entry is a link or a device")
 		}
-		names[fold] = true
-		b, err := inflate(f, &budget, strings.EqualFold(name, ManifestName))
-		if err != nil {
+		if err := inflate(f, &budget); err != nil {
 			return Manifest{}, err
 		}
-		if b != nil {
-			manifest = b
+		if at := len(name) - len(ManifestName); at >= 0 && strings.EqualFold(name[at:], ManifestName) {
+			m, err := readManifest(f, name[:at])
+			if err != nil {
+				return Manifest{}, err
+			}
+			if found.UID == "" { // ATAK takes the first
+				found = m
+			}
+		} else if !strings.HasSuffix(name, "/") && !strings.HasPrefix(name, "__MACOSX/") {
+			plain.Entries = append(plain.Entries, Entry{Path: name})
 		}
 	}
-	if manifest == nil {
-		return Manifest{}, ErrNoManifest
+	if found.UID == "" {
+		return plain, ErrNoManifest
 	}
-	m, err := parseManifest(manifest)
-	if err != nil {
-		return Manifest{}, err
-	}
-	for _, e := range m.Entries { // one that is not there harms nobody: clients import the others
-		if !safeName(e.Path) {
-			return Manifest{}, refused("its manifest names a file outside of the package's folder")
-		}
-	}
-	return m, nil
+	return found, nil
 }
 
 // entryName reads a name as its writer meant it: folders packed by Windows have
@@ -139,70 +133,53 @@ func entryName(name string) string {
 	return strings.ReplaceAll(name, `\`, "/")
 }
 
-// safeName tells whether a name can be unpacked below any folder, on any
-// system that TAK clients run on.
+// safeName tells whether a name stays below the folder that it is unpacked in, on any system
+// that TAK clients run on. Colons are common: ATAK names an entry after its marker's uid.
 func safeName(name string) bool {
-	name = strings.TrimSuffix(name, "/")
-	return len(name) <= MaxName && utf8.ValidString(name) && name != "." && fs.ValidPath(name) && !strings.ContainsAny(name, "\\:\x00")
+	if name == "" || name[0] == '/' || hasDrive(name) || climbs(name) {
+		return false
+	}
+	for part := range strings.SplitSeq(name, "/") {
+		if len(part) > MaxName {
+			return false
+		}
+	}
+	return utf8.ValidString(name) && !strings.ContainsAny(name, "\\\x00")
 }
 
-// inflate reads one entry to its end, which checks its length and sum, and
-// returns it when it is the manifest.
-func inflate(f *zip.File, budget *int64, keep bool) ([]byte, error) {
+func hasDrive(name string) bool {
+	name = path.Clean(name)
+	return len(name) > 1 && name[1] == ':' && unicode.IsLetter(rune(name[0]))
+}
+
+// climbs reports whether a path names a parent folder. Windows ignores trailing dots and spaces.
+func climbs(name string) bool {
+	for part := range strings.SplitSeq(name, "/") {
+		if strings.HasPrefix(part, "..") && strings.Trim(part, ". ") == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// inflate reads one entry to its end, which checks its length and sum.
+func inflate(f *zip.File, budget *int64) error {
+	if strings.HasSuffix(f.Name, "/") && f.UncompressedSize64 == 0 {
+		return nil
+	}
 	r, err := f.Open()
 	if err != nil {
-		return nil, refused("an entry uses an unsupported compression method")
+		return refused("an entry uses an unsupported compression method")
 	}
 	defer r.Close()
-	var b bytes.Buffer
-	w, limit := io.Discard, *budget
-	if keep {
-		w, limit = io.Writer(&b), min(limit, maxManifest)
-	}
-	n, err := io.Copy(w, io.LimitReader(r, limit+1))
-	*budget -= n
-	switch {
-	case n > limit && keep:
-		return nil, refused(fmt.Sprintf("its manifest has more than %d bytes", maxManifest))
-	case n > limit:
-		return nil, refused("it inflates to more than the size limit")
+	n, err := io.Copy(io.Discard, io.LimitReader(r, *budget+1))
+	switch *budget -= n; {
+	case *budget < 0:
+		return refused(fmt.Sprintf("it inflates to more than %d MiB, or more than %d times its size", MaxInflated>>20, MaxRatio))
 	case err != nil:
-		return nil, refused("an entry is damaged")
-	case keep:
-		return b.Bytes(), nil
+		return refused("an entry is damaged or needs a password")
 	}
-	return nil, nil
-}
-
-func parseManifest(b []byte) (Manifest, error) {
-	var w manifestXML
-	d := xml.NewDecoder(bytes.NewReader(b))
-	d.CharsetReader = typed.Charset
-	if err := d.Decode(&w); err != nil {
-		return Manifest{}, refused("its manifest is invalid")
-	}
-	var m Manifest
-	for _, p := range w.Config {
-		switch p.Name {
-		case "uid":
-			m.UID = p.Value
-		case "name":
-			m.Name = p.Value
-		}
-	}
-	if m.UID == "" || m.Name == "" {
-		return Manifest{}, refused("its manifest has no uid or no name")
-	}
-	for _, c := range w.Contents {
-		e := Entry{Path: entryName(c.Path), Ignored: c.Ignore == "true"}
-		for _, p := range c.Params {
-			if p.Name == "uid" {
-				e.UID = p.Value
-			}
-		}
-		m.Entries = append(m.Entries, e)
-	}
-	return m, nil
+	return nil
 }
 
 // A File is one file to be packed.
@@ -247,4 +224,10 @@ func Make(w io.Writer, m Manifest, files []File, params ...string) error {
 	return nil
 }
 
-func refused(why string) error { return fmt.Errorf("%w: %s", ErrUnsafe, why) }
+// A refusal is an ErrUnsafe in words that can be shown to a user.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+func (refusal) Unwrap() error   { return ErrUnsafe }
+
+func refused(why string) error { return refusal(why) }

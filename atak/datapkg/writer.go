@@ -91,6 +91,7 @@ func Each(r io.ReaderAt, size int64, m Manifest, do func(e Entry, r io.Reader) e
 		if !ok || e.Ignored || f.FileInfo().IsDir() {
 			continue
 		}
+		delete(listed, e.Path) // of two entries with one name, the first counts
 		body, err := f.Open()
 		if err != nil {
 			return refused("an entry is damaged")

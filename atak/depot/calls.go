@@ -57,9 +57,16 @@ func (h Depot) upload(w http.ResponseWriter, r *http.Request) error {
 	return WriteJSON(w, "text/json", metadataOf(f, h.Self()))
 }
 
-// take keeps the body of a request, raw or in a form. What is or must be a
-// data package is checked.
+// take is keep, and explains a refusal in a chat line.
 func (h Depot) take(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
+	f, err := h.keep(w, r, name, hash, isPackage)
+	h.explain("“"+datapkg.FileName(name)+"” was not uploaded", err)
+	return f, err
+}
+
+// keep stores the body of a request, raw or in a form. What is or must be a
+// data package is checked.
+func (h Depot) keep(w http.ResponseWriter, r *http.Request, name, hash string, isPackage bool) (Entry, error) {
 	name = path.Base(strings.ReplaceAll(name, "\\", "/")) // a name is no path
 	if name == "." || name == "/" || name == ".." || len(name) > maxFileName || !utf8.ValidString(name) {
 		return Entry{}, bad("a file needs a name of 1 to %d bytes", maxFileName)
@@ -85,7 +92,7 @@ func (h Depot) take(w http.ResponseWriter, r *http.Request, name, hash string, i
 		return f, err
 	}
 	if isPackage || isZip(Held{Name: name, Type: kind}) {
-		if _, err := h.checkPackage(f); err != nil && (isPackage || !errors.Is(err, datapkg.ErrNoManifest)) {
+		if _, err := h.checkPackage(f); err != nil && !errors.Is(err, datapkg.ErrNoManifest) {
 			return f, errors.Join(err, h.Spool.remove(f.Hash))
 		}
 	}
@@ -201,7 +208,7 @@ func (p pacedWriter) Write(b []byte) (int, error) {
 func metadataOf(f Entry, self mission.Person) map[string]any {
 	return map[string]any{
 		"UID": f.Hash, "Name": f.Name, "Hash": f.Hash, "PrimaryKey": "0", "SubmissionDateTime": f.At.UTC().Format("2006-01-02T15:04:05.000Z"),
-		"SubmissionUser": self.Name, "CreatorUid": f.Creator, "Keywords": []string{"missionpackage"}, "MIMEType": f.Type,
+		"SubmissionUser": cmp.Or(f.Sender, self.Name), "CreatorUid": f.Creator, "Keywords": []string{"missionpackage"}, "MIMEType": f.Type,
 		"Size": strconv.FormatInt(f.Size, 10), "Tool": f.Tool, "EXPIRATION": "-1",
 	}
 }

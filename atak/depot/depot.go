@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/datapkg"
 	"outrider/atak/geo"
 	"outrider/atak/mission"
 )
@@ -46,6 +47,7 @@ func bad(format string, args ...any) error { return fmt.Errorf(format+": %w", ap
 type Held struct {
 	ID, Name, Type string
 	Size           int64
+	Sender         string // the name of the user, for a file that was received
 }
 
 // A Host is the bridge, for one user.
@@ -121,6 +123,21 @@ func (h Depot) serveMissions(w http.ResponseWriter, r *http.Request) error {
 func (h Depot) refuse(text string) error {
 	h.Tell(text)
 	return &mission.Refusal{Status: http.StatusForbidden, Text: text}
+}
+
+// explain tells the user why a transfer failed, if it did. ATAK drops the text of an HTTP error.
+func (h Depot) explain(what string, err error) {
+	switch {
+	case err == nil:
+	case errors.Is(err, ErrTooLarge):
+		h.Tell(fmt.Sprintf("%s: it has more than %d MiB. Split it, or send it in the web app.", what, MaxPackage>>20))
+	case errors.Is(err, ErrFull):
+		h.Tell(what + ": the node has no space for it. Delete packages from the server, or try again later.")
+	case errors.Is(err, ErrBad), errors.Is(err, datapkg.ErrUnsafe):
+		h.Tell(what + ": " + strings.TrimSuffix(err.Error(), ": "+ErrBad.Error()) + ".")
+	default:
+		h.Tell(what + ": the node failed to store it. Try again, or ask the node's operator.")
+	}
 }
 
 // param finds a query parameter whatever its case: clients differ.

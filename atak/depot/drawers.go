@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"outrider/atak/datapkg"
 	"outrider/atak/mission"
 )
 
@@ -31,7 +32,7 @@ func fileOf(f Entry) mission.File {
 }
 
 func entryOf(e mission.Entry) Entry {
-	return Entry{Hash: e.Hash, Name: e.Name, Type: e.Type, Size: e.Size, Creator: e.Creator, Tool: "public", At: e.Added}
+	return Entry{Hash: e.Hash, Name: e.Name, Type: e.Type, Size: e.Size, Creator: e.Creator, Sender: e.Author.Name, Tool: "public", At: e.Added}
 }
 
 // candidates are the whole files of a room that have the name and size of f.
@@ -140,6 +141,7 @@ func (h Depot) copyOut(ctx context.Context, e mission.Entry) (Entry, error) {
 		return f, err
 	}
 	if _, err := h.checkPackage(f); !harmless(err, Held{Name: f.Name, Type: f.Type}) {
+		h.explain("“"+datapkg.FileName(f.Name)+"” was not given to your device", err)
 		return f, errors.Join(err, h.Spool.remove(f.Hash))
 	}
 	h.Read(ctx, id)

@@ -89,7 +89,7 @@ func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) 
 		return Entry{}, err
 	}
 	defer r.Close()
-	f, err := h.Spool.addCopy(m.ID, Entry{Name: m.Name, Type: PackageType, Creator: from, Tool: "public"}, "", r)
+	f, err := h.Spool.addCopy(m.ID, Entry{Name: m.Name, Type: PackageType, Creator: from, Sender: m.Sender, Tool: "private"}, "", r)
 	if err != nil {
 		return f, err
 	}
@@ -99,13 +99,14 @@ func (h Depot) Receive(ctx context.Context, m Held, from string) (Entry, error) 
 	}
 	defer plain.Close()
 	_, err = datapkg.Check(plain, f.Size) // whatever it is called: a device goes by what it finds
-	if err == nil {
+	sentAsPackage := m.Type == PackageType && typeOf(m.Name) == PackageType
+	if err == nil || sentAsPackage && errors.Is(err, datapkg.ErrNoManifest) {
 		return f, nil
 	}
 	if harmless(err, m) {
 		body := piped(func(w io.Writer) error { return datapkg.Wrap(w, f.Hash[:32], f.Name, plain, f.Size) })
 		defer body.Close()
-		wrapped, err := h.Spool.addCopy(m.ID, Entry{Name: datapkg.FileName(f.Name) + ".zip", Type: PackageType, Creator: f.Creator, Tool: "private"}, "", body)
+		wrapped, err := h.Spool.addCopy(m.ID, Entry{Name: datapkg.FileName(f.Name) + ".zip", Type: PackageType, Creator: from, Sender: m.Sender, Tool: "private"}, "", body)
 		return wrapped, errors.Join(err, h.Spool.remove(f.Hash))
 	}
 	return f, errors.Join(err, h.Spool.remove(f.Hash))
@@ -142,10 +143,12 @@ func (h Depot) things(ctx context.Context) ([]cot.Event, error) {
 func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Event, files []mission.File, err error) {
 	if policy, ok := h.Host.(interface{ Permit(option string) error }); ok { // the route of missions does not need files
 		if err := policy.Permit("files"); err != nil {
+			h.Tell("Your upload was refused: " + err.Error())
 			return nil, nil, err
 		}
 	}
-	f, err := h.take(w, r, "mission.zip", "", true)
+	defer func() { h.explain("Your package was not added to the mission", err) }()
+	f, err := h.keep(w, r, "mission.zip", "", true)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -156,8 +159,11 @@ func (h Depot) Unpack(w http.ResponseWriter, r *http.Request) (events []cot.Even
 	}
 	defer zip.Close()
 	m, err := datapkg.Check(zip, f.Size)
+	if errors.Is(err, datapkg.ErrNoManifest) {
+		err = nil
+	}
 	if err != nil || len(m.Entries) > mission.MaxContents {
-		return nil, nil, cmp.Or(err, bad("a package for a mission has %d entries at most", mission.MaxContents))
+		return nil, nil, cmp.Or(err, bad("a package for a mission has %d entries at most; add a larger one as a file", mission.MaxContents))
 	}
 	left := int64(maxMarksOfPackage)
 	err = datapkg.Each(zip, f.Size, m, func(in datapkg.Entry, r io.Reader) error {

@@ -79,7 +79,8 @@ type Entry struct {
 	Name    string    `json:"name"`
 	Type    string    `json:"type"` // media type
 	Size    int64     `json:"size"`
-	Creator string    `json:"creator"` // uid of the device that uploaded it
+	Creator string    `json:"creator"`          // uid of the device that uploaded it
+	Sender  string    `json:"sender,omitempty"` // name of the user it came from; empty for an own upload
 	Tool    string    `json:"tool"`
 	Room    string    `json:"room,omitempty"` // the group that it was uploaded for; empty: everybody
 	At      time.Time `json:"at"`
@@ -180,7 +181,7 @@ func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entr
 	case used+e.Size > maxSpool:
 		return e, ErrFull
 	case want != "" && !strings.EqualFold(want, e.Hash):
-		return e, fmt.Errorf("atak: keep file: it does not have the SHA-256 that was stated: %w", ErrBad)
+		return e, bad("it does not have the SHA-256 that was stated")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,7 +231,7 @@ func (s *Spool) write(w io.Writer, head, salt []byte, r io.Reader, limit int64) 
 		case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 			return hex.EncodeToString(sum.Sum(nil)), size, nil
 		case err != nil:
-			return "", 0, fmt.Errorf("atak: keep file: read: %w", err)
+			return "", 0, err
 		}
 	}
 }
