@@ -80,7 +80,7 @@ type Track struct {
 }
 
 func heldOf(m Message) depot.Held {
-	return depot.Held{ID: string(m.ID), Name: m.File.Name, Type: m.File.MediaType, Size: m.File.Size}
+	return depot.Held{ID: string(m.ID), Name: m.File.Name, Type: m.File.MediaType, Size: m.File.Size, Sender: m.Peer.Name}
 }
 
 func (h host) Files(ctx context.Context, in string) (out []depot.Held, err error) {
