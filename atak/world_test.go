@@ -171,7 +171,7 @@ func (u *fakeUser) SendFile(_ context.Context, to ConversationID, name, once str
 	if err != nil {
 		return "", err
 	}
-	return u.send(to, once, Message{Kind: Package, File: File{Name: name, Size: int64(len(b)), Complete: true}}, b)
+	return u.send(to, once, Message{Kind: Package, File: File{Name: name, MediaType: "application/x-zip-compressed", Size: int64(len(b)), Complete: true}}, b)
 }
 
 func (u *fakeUser) send(in ConversationID, once string, m Message, body []byte) (id MessageID, err error) {
