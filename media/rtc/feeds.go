@@ -24,7 +24,7 @@ type Session [16]byte
 type Feed struct {
 	Name    string
 	Since   time.Time
-	Video   string // "VP8", "H264", or empty
+	Video   string // the codec, such as "VP8" or "H264", or empty
 	Audio   bool
 	Rate    int // of the video, in bit/s
 	Viewers int
@@ -48,13 +48,18 @@ func (s *Server) Publish(ctx context.Context, name string, o media.Offer) (Sessi
 		}); err != nil {
 			return err
 		}
-		if old := r.publisher(); old != nil && old.offer.video().codec == parsed.video().codec {
-			r.drop(old)
-		} else {
-			r.empty()
-		}
+		r.replacePublisher(parsed)
 		return nil
 	})
+}
+
+// replacePublisher makes room for a new publisher.
+func (r *room) replacePublisher(next *offer) {
+	if old := r.publisher(); old != nil && old.offer.video().codec == next.video().codec {
+		r.drop(old)
+	} else {
+		r.empty()
+	}
 }
 
 // Play answers the offer of a feed's viewer, as WHEP asks.
@@ -154,8 +159,10 @@ func (s *Server) Feeds() (out []Feed) {
 		if p := r.publisher(); p != nil && p.ready {
 			f := Feed{Name: id.feed, Since: p.began, Audio: p.sender.tracks[voice] != nil, Viewers: len(r.all) - 1}
 			if t := cmp.Or(p.sender.tracks[high], p.sender.tracks[low]); t != nil {
-				f.Video, _, _ = strings.Cut(t.codec().String(), "/")
-				f.Rate = t.rate
+				f.Video, f.Rate = t.codec().videoName(), t.rate
+			}
+			if e := p.endpoint; e != nil {
+				f.Video, f.Rate, f.Viewers = e.format.Video, cmp.Or(f.Rate, e.rate), f.Viewers+e.viewers
 			}
 			out = append(out, f)
 		}

@@ -13,7 +13,7 @@ import (
 // A participant is one client's connection in one room.
 type participant struct {
 	room  *room
-	conn  *connection
+	conn  *connection // nil for the publisher of Server.Ingest
 	user  identity.UserID
 	offer *offer
 
@@ -38,6 +38,8 @@ type participant struct {
 	link    link
 	parcels []parcel // of the room's round
 	thin    bool
+
+	endpoint *Endpoint // of a feed's publisher, or nil
 }
 
 func newParticipant(r *room, user identity.UserID, o *offer) *participant {
@@ -77,10 +79,14 @@ func newParticipant(r *room, user identity.UserID, o *offer) *participant {
 	return p
 }
 
-func (p *participant) addTrack(s *section, k kind, rid string) {
+func (p *participant) becomeSender() {
 	if p.sender == nil {
 		p.sender = &sender{room: p.room, user: p.user, rights: p.rights, local: p, number: mrand.Uint32() >> 1}
 	}
+}
+
+func (p *participant) addTrack(s *section, k kind, rid string) {
+	p.becomeSender()
 	t := p.sender.newTrack(k)
 	t.section, t.rid = s, rid
 	for e, id := range s.ext {

@@ -97,7 +97,7 @@ func (p *participant) askAgain(t *track, seqs []uint16) {
 }
 
 func (p *participant) sendRTCP(packets ...rtcp.Packet) {
-	if p.usable() {
+	if p.usable() && p.conn != nil {
 		p.room.gather()
 		_ = p.conn.pc.WriteRTCP(packets) // it is repeated, or of no more use
 	}

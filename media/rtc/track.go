@@ -131,10 +131,14 @@ func (t *track) take(pkt packet, now time.Time) {
 	if t.packets++; !t.allowed() || t.kind == voice && (len(pkt.payload) == 0 || t.packets > maxVoices) {
 		return
 	}
-	used := len(t.takers) > 0 || now.Before(t.wantedUntil)
+	reader := t.reader()
+	used := len(t.takers) > 0 || reader != nil || now.Before(t.wantedUntil)
 	index, fresh := t.note(pkt, used && t.kind != voice, now)
 	if !fresh {
 		return
+	}
+	if reader != nil {
+		reader.pass(t, index, pkt)
 	}
 	if len(pkt.payload) > 0 {
 		t.last = now
