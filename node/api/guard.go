@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 
 	"outrider/node/api/listen"
+	"outrider/node/api/whip"
 )
 
 // answerPolicy is the content policy of answers, which are data: should a
@@ -27,7 +28,12 @@ func secure(h http.Header) {
 func (s *Server) Handler() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer s.survive(w, r)
-		if err := s.gate.Admit(r); err != nil {
+		err := s.gate.Admit(r)
+		if err != nil && !listen.From(r).Operator {
+			r = whip.AllowCrossOrigin(w, r, s.mux.Match(r))
+			err = s.gate.Admit(r)
+		}
+		if err != nil {
 			secure(w.Header())
 			writeError(w, err)
 			return

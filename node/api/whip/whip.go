@@ -35,6 +35,7 @@ func Routes(c *cameras.Cameras) (t httpd.Table) {
 	for _, method := range []string{http.MethodGet, http.MethodPatch, http.MethodDelete} {
 		t.Handle(method+" /v1/cameras/{name}/sessions/{id}", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error { return session(c, w, r) })
 	}
+	t.Handle("OPTIONS /v1/cameras/{name}/sessions/{id}", httpd.Public, func(http.ResponseWriter, *httpd.Request) error { return nil })
 	return t
 }
 
