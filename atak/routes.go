@@ -44,6 +44,13 @@ func Routes() []Route {
 		{"PUT /Marti/api/sync/metadata/{hash}/{what}", files},
 		{"DELETE /Marti/sync/delete", nil},
 
+		// The lists are empty for a user who may not watch.
+		{"GET /Marti/vcm", nil},
+		{"POST /Marti/vcm", nil},
+		{"GET /Marti/api/video", nil},
+		{"POST /Marti/api/video", nil},
+		{"GET /Marti/api/video/{uid}", nil},
+
 		{mission.Prefix, objects},
 		{mission.Prefix + "/", objects},
 		{"GET /Marti/api/cot/xml/{uid}", positions},
@@ -67,6 +74,11 @@ func (s *Server) handlers() map[string]deskHandler {
 	all := map[string]deskHandler{
 		"GET /Marti/api/version":                   s.version,
 		"GET /Marti/api/version/config":            s.versionConfig,
+		"GET /Marti/vcm":                           s.videoListXML,
+		"POST /Marti/vcm":                          refuseVideoAlias,
+		"GET /Marti/api/video":                     s.videoList,
+		"POST /Marti/api/video":                    refuseVideoAlias,
+		"GET /Marti/api/video/{uid}":               s.videoByUID,
 		"GET /Marti/api/clientEndPoints":           s.clientEndPoints,
 		"GET /Marti/api/contacts/all":              s.contacts,
 		"GET /Marti/api/groups/all":                s.listChannels,

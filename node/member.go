@@ -127,6 +127,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	}
 	g.Go(func() error { return n.calls.Run(ctx) })
 	g.Go(func() error { return n.cameras.Run(ctx) })
+	g.Go(func() error { return serveRTSP(ctx, n) })
 	g.Go(func() error { return n.where.Run(ctx) })
 	g.Go(func() error { return n.followSecrets(ctx) })
 	g.Go(func() error { return n.signOuts.Run(ctx) })

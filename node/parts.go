@@ -81,6 +81,7 @@ func (n *member) newNotaries() *archive.Notaries {
 
 func (n *member) takDeps() tak.Deps {
 	return tak.Deps{
+		Cameras:  camerasOf(n),
 		Settings: n.cfg, Version: n.version, Node: n.home.ID(), Key: n.home.Key(), Folder: n.home.Place("atak"), Shelf: n.home.Shelf(), Chat: n.chat, Unlocks: n.unlocks,
 		Users: n.home.Accounts, Roster: n.roster, Policies: n.rules, Hosts: n.hosts, Now: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
 		Networks: takNetworks(n),

@@ -32,7 +32,7 @@ func ServeCameras(c *cameras.Cameras) Feature {
 			}
 			send, watch, err := c.Add(in.Name)
 			at := "/v1/cameras/" + in.Name
-			return answer(w, http.StatusCreated, wire.CameraTokens{Name: in.Name, WHIP: at + "/whip", SendToken: send, WHEP: at + "/whep", WatchToken: watch}, err)
+			return answer(w, http.StatusCreated, wire.CameraTokens{Name: in.Name, WHIP: at + "/whip", SendToken: send, WHEP: at + "/whep", WatchToken: watch, RTSPPort: c.RTSPPort()}, err)
 		})
 		m.Handle("DELETE /v1/cameras/{name}", httpd.Operator, func(w http.ResponseWriter, r *httpd.Request) error {
 			return answer(w, http.StatusNoContent, nil, c.Remove(r.PathValue("name")))

@@ -48,6 +48,7 @@ type Deps struct {
 	Forwarder *rtc.Server
 	Path      string // of FileName
 	Shelf     *keep.Shelf
+	RTSPPort  uint16 // 0 if RTSP is off
 	// May tells whether a user may watch now, and whether by TCP only.
 	May func(identity.UserID) (tcpOnly bool, err error)
 }
@@ -149,6 +150,14 @@ func (c *Cameras) Add(name string) (send, watch string, err error) {
 		known[name] = hashes{hash(send), hash(watch)}
 		return c.save(known)
 	})
+}
+
+// RTSPPort returns the port on which the tokens work as RTSP passwords, or 0.
+func (c *Cameras) RTSPPort() uint16 {
+	if c == nil {
+		return 0
+	}
+	return c.node.RTSPPort
 }
 
 // Remove voids a camera's tokens and ends its connections.

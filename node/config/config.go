@@ -95,6 +95,8 @@ type Calls struct {
 	Listen   string `toml:"listen"`
 	ForceTCP bool   `toml:"force_tcp"`
 	Cameras  bool   `toml:"cameras"`
+	RTSP     string `toml:"rtsp"`
+	RTSPKbps int    `toml:"rtsp_kbps"`
 }
 
 // Position is how the node learns where it is.
@@ -144,7 +146,7 @@ func Default() Config {
 		Store:         Store{LimitMB: 2048, FilesLimitMB: 8192, ReservePercent: 30, FreeFloorMB: 256},
 		ATAK:          ATAK{Listen: "0.0.0.0", ListenHTTPS: "0.0.0.0", ShareWith: []string{"*"}, IntervalS: 30, Feeds: []string{}},
 		Core:          Core{Servers: []string{}, Pins: []string{}, Via: []string{}, MinPrecedence: "routine"},
-		Calls:         Calls{Enabled: true},
+		Calls:         Calls{Enabled: true, RTSPKbps: 20_000},
 		Federation:    Federation{Listen: "0.0.0.0:7413"},
 		Log:           Log{Level: "info", Format: "text"},
 	}

@@ -115,6 +115,12 @@ var Fields = []Field{
 	{"calls.cameras", "true or false",
 		"Take video from cameras and drones by WHIP, for the web app and WHEP. It is\n" +
 			"not end-to-end encrypted: this node can see it. See \"outrider help cameras\"."},
+	{"calls.rtsp", "address[:port], or empty",
+		"Listen address for cameras and players that use RTSP, such as ATAK. It needs\n" +
+			"calls.cameras. RTSP is not encrypted. Without a port: 8554. Empty: off."},
+	{"calls.rtsp_kbps", "100 to 1000000",
+		"Limit for all RTSP streams together, in and out, in kb/s. Keep it below half\n" +
+			"of what the network carries, to leave room for messages."},
 
 	{"position.source", "gpsd://address[:port], a path, or empty",
 		"The node's receiver: gpsd (port 2947), or a serial device that speaks NMEA 0183\n" +

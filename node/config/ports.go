@@ -88,7 +88,7 @@ func (c Config) Ports() []Port {
 		Port{portBroadcast, "udp", radio.Port, anyAddr, "mesh.broadcast", c.Mesh.Broadcast != BroadcastOff && c.meshOutside(), "measures interfaces, carries bundles on shared radio channels"},
 		c.callPort("udp", "calls, end-to-end encrypted; open during a call"),
 		c.callPort("tcp", "voice where udp is blocked; open during a call"))
-	return append(append(t, c.pagePorts()...), c.atakPorts()...)
+	return slices.Concat(t, c.pagePorts(), c.atakPorts(), c.rtspPorts())
 }
 
 // DatagramAddrs returns where other nodes' datagrams are taken: beside each address
@@ -215,7 +215,8 @@ func (c Config) NextPort(n uint16) uint16 {
 	}
 	stream, https := c.ATAKAddrs()
 	metrics, _ := c.MetricsAddr()
-	taken := []uint16{uint16(c.Page.CAPort), c.GossipAddr().Port(), c.CallsAddr().Port(), stream.Port(), https.Port(), c.ATAKEnrollAddr().Port(), metrics.Port()}
+	rtsp, _ := c.RTSPAddr()
+	taken := []uint16{uint16(c.Page.CAPort), rtsp.Port(), c.GossipAddr().Port(), c.CallsAddr().Port(), stream.Port(), https.Port(), c.ATAKEnrollAddr().Port(), metrics.Port()}
 	for _, p := range c.feedPorts() {
 		taken = append(taken, p.Port)
 	}

@@ -74,6 +74,10 @@ func (c Config) Validate() error {
 	if c.Calls.Listen != "" {
 		v.addrs("calls.listen", []string{c.Calls.Listen}, portCalls)
 	}
+	if c.Calls.RTSP != "" {
+		v.addrs("calls.rtsp", []string{c.Calls.RTSP}, portRTSP)
+		v.within("calls.rtsp_kbps", c.Calls.RTSPKbps, 100, 1_000_000)
+	}
 	if c.Federation.Listen != "" {
 		v.addrs("federation.listen", []string{c.Federation.Listen}, portBorder)
 	}

@@ -14,9 +14,9 @@ func cameraCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "camera",
 		Short: "Receive video from cameras and drones",
-		Long: `Cameras send video by WHIP. Users watch it in the web app, and programs by WHEP.
-It is not end-to-end encrypted: the node can see it. See
-"outrider help cameras".`,
+		Long: `Cameras send video by WHIP or RTSP. Users watch it in the web app or in ATAK,
+and programs by WHEP or RTSP. It is not end-to-end encrypted: the node can see
+it. See "outrider help cameras".`,
 		Example: "  outrider camera add gate\n  outrider camera list",
 	}
 	cmd.AddCommand(&cobra.Command{
@@ -31,6 +31,9 @@ It is not end-to-end encrypted: the node can see it. See
 			return a.do(cmd.Context(), http.MethodPost, "/v1/cameras", wire.NewCamera{Name: args[0]}, &made, func() {
 				a.printf("send (WHIP)   %s\n  token       %s\nwatch (WHEP)  %s\n  token       %s\n\n", clean(made.WHIP), clean(made.SendToken), clean(made.WHEP), clean(made.WatchToken))
 				a.printf("Prefix each path with an address from \"outrider web\". The tokens are shown only\nonce. The video is not end-to-end encrypted: this node can see it.\n")
+				if made.RTSPPort != 0 {
+					a.printf("\nRTSP, not encrypted: rtsp://camera:TOKEN@NODE:%d/%s\n", made.RTSPPort, clean(made.Name))
+				}
 			})
 		},
 	}, &cobra.Command{

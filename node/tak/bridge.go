@@ -40,6 +40,7 @@ type Deps struct {
 	Folder   string              // of the bridge
 	Shelf    *keep.Shelf
 	Chat     *users.Service
+	Cameras  func(identity.UserID) ([]string, error)
 	Unlocks  *Unlocks
 	Users    Users
 	Roster   Roster
@@ -76,6 +77,7 @@ type Bridge struct {
 	feeds []*feed.Feed
 
 	invited invitations
+	viewers viewers
 }
 
 // New makes the bridge when the settings turn it on. The CA is made at the first
@@ -228,6 +230,7 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 	case err != nil:
 		return nil, fmt.Errorf("TAK client: the user's keys do not open, enrol the client again: %w", err)
 	}
+	b.viewers.add(user, c)
 	if err := home.Introduce(b.clientPath(c.Serial), c.Secret); err != nil {
 		b.node.Log.Warn("a TAK client has to be enrolled again when its user takes a new password", "err", err)
 	}

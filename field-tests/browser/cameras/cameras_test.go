@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -31,7 +32,7 @@ func gate(t *testing.T) (rig.Person, wire.CameraTokens) {
 	alice.Refused("cameras are off", "camera", "add", "gate")
 
 	box.Kill()
-	rig.Must(t, box.Configure("lan", calls+"cameras = true\n"))
+	rig.Must(t, box.Configure("lan", calls+fmt.Sprintf("cameras = true\nrtsp = \"127.0.0.1:%d\"\n", r.Ports(1)[0])))
 	rig.Must(t, box.Up(ctx))
 	var tokens wire.CameraTokens
 	rig.Must(t, json.Unmarshal([]byte(alice.Run("--json", "camera", "add", "gate")), &tokens))
@@ -116,6 +117,13 @@ func TestCameraIsWatchedOnThePage(t *testing.T) {
 	s.Shows("#camera-status", "Not streaming")
 	start()
 	sees(alice, s, 640)
+
+	// An RTSP camera takes over. It states its parameter sets only in the session description.
+	ffmpeg := exec.CommandContext(alice.Ctx, "ffmpeg", strings.Fields(fmt.Sprintf(`-re -f lavfi -i color=red:160x120:rate=15 -c:v libx264
+		-profile:v baseline -tune zerolatency -g 15 -pix_fmt yuv420p -f rtsp -rtsp_transport tcp rtsp://camera:%s@127.0.0.1:%d/gate`, tokens.SendToken, tokens.RTSPPort))...)
+	rig.Must(t, ffmpeg.Start())
+	t.Cleanup(func() { _ = ffmpeg.Wait() })
+	sees(alice, s, 160)
 
 	visitor := alice
 	visitor.User = "visitor"

@@ -31,4 +31,5 @@ type CameraTokens struct {
 	SendToken  string `json:"send_token"`
 	WHEP       string `json:"whep"`
 	WatchToken string `json:"watch_token"`
+	RTSPPort   uint16 `json:"rtsp_port,omitempty"`
 }
