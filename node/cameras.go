@@ -67,7 +67,7 @@ func serveRTSP(ctx context.Context, n *member) error {
 			if l.Publish {
 				return n.cameras.Admit(l.Camera, l.Password, cameras.Send) == nil
 			}
-			return n.cameras.Admit(l.Camera, l.Password, cameras.Watch) == nil || n.bridge.AdmitsViewer(l.Camera, l.User, l.Password)
+			return n.cameras.Admit(l.Camera, l.Password, cameras.Watch) == nil || n.bridge.Current().AdmitsViewer(l.Camera, l.User, l.Password)
 		},
 		Path: func(to netip.Addr) (bool, int64) {
 			p := n.near.Path(to)
