@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"outrider/mesh/identity"
@@ -379,8 +380,17 @@ func (r *Roster) over(o *object) bool {
 // was revoked, as the others do. The user's join link has fallen with the user, the
 // admin who made it has not, and a revocation names the key: so there are no more of
 // these than were named.
+//
+// The same goes for the first of a later generation. The revocation does not name the
+// key that it replaced, which would otherwise stay valid here.
 func (s *state) introduces(o *object) bool {
-	return o.Kind == KindUser && len(s.users[o.cert.UserID()]) == 0 && s.keyRevoked(o.cert.Key) &&
+	first := !slices.ContainsFunc(s.users[o.cert.UserID()], func(x *object) bool {
+		if o.chain.Provisional() || x.cert.Generation > o.cert.Generation {
+			return true
+		}
+		return !x.chain.Provisional() && (x.cert.Generation == o.cert.Generation || x.cert.Key == o.cert.Key)
+	})
+	return o.Kind == KindUser && first && s.keyRevoked(o.cert.Key) &&
 		(!s.keyRevoked(o.chain[len(o.chain)-1].Key) || s.kept[markOf(o.chain[len(o.chain)-2])])
 }
 

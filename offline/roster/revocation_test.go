@@ -269,3 +269,18 @@ func BenchmarkAdmit(b *testing.B) {
 		}
 	}
 }
+
+func TestRevokingANewKeyEndsTheOldOneInAnyOrder(t *testing.T) {
+	n := newNetwork(t, "a")
+	p, key := n.person("alice"), seeded("alice again").Public()
+	newer := Certificate(identity.Chain{n.issue(n.admin, identity.Certificate{Class: identity.ClassUser, Subject: p.id[:], Key: key, Generation: 2}), n.aCert})
+	revocation := n.revoke(n.roster(), n.admin, key)
+	for i, order := range [][]Object{{newer, revocation}, {revocation, newer}} {
+		r := n.roster()
+		n.accept(r, n.objects(p, "alice")...)
+		n.accept(r, order...)
+		if !r.Revoked(p.id) || len(r.Devices(p.id)) > 0 {
+			t.Errorf("order %d: revoked %v, with %d devices", i, r.Revoked(p.id), len(r.Devices(p.id)))
+		}
+	}
+}
