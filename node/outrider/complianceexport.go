@@ -9,12 +9,14 @@ import (
 	"io"
 	"maps"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
 	"outrider/node/chat"
+	"outrider/node/internal/space"
 	"outrider/offline/compliance"
 	"outrider/offline/compliance/export"
 	"outrider/offline/compliance/inquiry"
@@ -136,6 +138,11 @@ func (a *app) exportTo(ctx context.Context, o complianceExport, rep compliance.R
 	if x.cast, err = inquiry.ReadCast(o.Options, x.each); err != nil {
 		return archiveError(err)
 	}
+	if o.to != "" {
+		if err := x.fits(diskBudget(a, filepath.Dir(filepath.Clean(o.to)))); err != nil {
+			return cannotWrite(o.to, err)
+		}
+	}
 	words := fmt.Sprintf("exported %v as %s to %s", o.question, o.format, cmp.Or(o.to, "standard output"))
 	if err := a.witness(ctx, o.Options, act{kind: compliance.ActExport, words: words}); err != nil {
 		return err
@@ -174,6 +181,34 @@ func (x *exporting) each(each func([]byte, *compliance.Record) error) error {
 		return x.Options.Each(each)
 	}
 	return x.rep.Each(x.Options, each)
+}
+
+// fits asks the disk budget for an estimate of the export's size, before anything is written.
+func (x *exporting) fits(disk space.Budget) error {
+	if disk.Free == nil {
+		return nil
+	}
+	var size int64
+	f := x.cast.Filter(x.Query)
+	err := x.each(func(line []byte, r *compliance.Record) error {
+		if !f.Wants(r) {
+			return nil
+		}
+		size += 2 * int64(len(line))
+		if x.format == "eml" {
+			size += 4096 // a file for each
+		}
+		if !x.folder() || r.File == nil {
+			return nil
+		}
+		if attached, err := x.OpenCopy(r); err == nil { // the export reports a missing one
+			defer attached.Close()
+			n, _ := attached.Seek(0, io.SeekEnd)
+			size += n + n/2 // as base64
+		}
+		return nil
+	})
+	return cmp.Or(err, disk.Ask(size))
 }
 
 func (x *exporting) toStream(out io.Writer) error {
