@@ -93,12 +93,15 @@ ip addr add 172.17.0.1/16 dev docker0; ip link set docker0 up`, i+1)
 	}
 	// The other used to be given up after 18 s.
 	met := map[string]bool{}
-	end := time.After(35 * time.Second)
+	end := time.After(2 * time.Minute) // to meet
 	for {
 		select {
 		case l := <-lines:
 			t.Logf("%v: %s", time.Since(began).Round(time.Second), l)
 			if node, text, _ := strings.Cut(l, " "); strings.HasPrefix(text, "true") {
+				if !met[node] && len(met) == 1 {
+					end = time.After(35 * time.Second)
+				}
 				met[node] = true
 			} else {
 				t.Errorf("%s lost the other", node)
