@@ -11,6 +11,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/makiuchi-d/gozxing"
 	"github.com/makiuchi-d/gozxing/qrcode"
+	"github.com/makiuchi-d/gozxing/qrcode/decoder"
 )
 
 // phonePixels is how many pixels of a phone's screen make one CSS pixel.
@@ -25,7 +26,7 @@ func (p *Page) Photograph(selector string) ([]byte, error) {
 	box, err := Eval[[4]float64](p, `((e) => {
 		e.scrollIntoView({ block: 'center', behavior: 'instant' });
 		const r = e.getBoundingClientRect();
-		return [r.x + scrollX + 1, r.y + scrollY + 1, r.width - 2, r.height - 2];
+		return [r.x + scrollX + 3, r.y + scrollY + 3, r.width - 6, r.height - 6]; // without rounded corners
 	})(`+element+`)`)
 	if err != nil {
 		return nil, err
@@ -51,12 +52,31 @@ func (p *Page) ScanQR(selector string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Random data can look like a finder pattern. The second mode does not search for them.
-	for _, hint := range []gozxing.DecodeHintType{gozxing.DecodeHintType_TRY_HARDER, gozxing.DecodeHintType_PURE_BARCODE} {
-		var code *gozxing.Result
-		if code, err = qrcode.NewQRCodeReader().Decode(bits, map[gozxing.DecodeHintType]any{hint: true}); err == nil {
-			return code.GetText(), nil
+	if code, err := qrcode.NewQRCodeReader().Decode(bits, map[gozxing.DecodeHintType]any{gozxing.DecodeHintType_TRY_HARDER: true}); err == nil {
+		return code.GetText(), nil
+	}
+	if pixels, err := bits.GetBlackMatrix(); err == nil {
+		if text, ok := decodeUpright(pixels); ok {
+			return text, nil
 		}
 	}
-	return "", fmt.Errorf("browser: no QR code in %s: %w", selector, err)
+	return "", fmt.Errorf("browser: no QR code in %s", selector)
+}
+
+// decodeUpright samples a picture of nothing but a code on the grid of each version.
+// The library's search fails when random data looks like a finder pattern.
+func decodeUpright(pixels *gozxing.BitMatrix) (text string, ok bool) {
+	box := pixels.GetEnclosingRectangle() // left, top, width, height
+	for side := 21; side <= 177 && box != nil; side += 4 {
+		modules := make([][]bool, side)
+		for y := range side {
+			for x := range side {
+				modules[y] = append(modules[y], pixels.Get(box[0]+(2*x+1)*box[2]/(2*side), box[1]+(2*y+1)*box[3]/(2*side)))
+			}
+		}
+		if code, err := decoder.NewDecoder().DecodeBoolMapWithoutHint(modules); err == nil {
+			return code.GetText(), true
+		}
+	}
+	return "", false
 }
