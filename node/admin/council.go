@@ -45,6 +45,17 @@ func (c Council) view(a roster.Admin) wire.Admin {
 	return v
 }
 
+// Describe returns an admin's name and id as List has them. The name is empty if the admin is not known here.
+func (o *Office) Describe(key identity.KeyID) (name, id string) {
+	for _, a := range o.Roster.Admins() {
+		if a.Cert.Key.ID() == key {
+			v := Council{o}.view(a)
+			return v.Name, v.ID
+		}
+	}
+	return "", fmt.Sprintf("%x", key[:])
+}
+
 // Sheet is part of api.Admins.
 func (c Council) Sheet(ctx context.Context, q wire.NetworkSheet) (wire.NetworkSheet, error) {
 	words, err := c.keys.Sheet(ctx, []byte(q.AdminPassword))

@@ -37,6 +37,16 @@ func (o *Office) Revoke(ctx context.Context, q api.NewRevocation) (api.Revoked, 
 	return out, Sorted(err)
 }
 
+// RevokeForLink is Revoke with an open key. It also returns the control objects, the revocation last.
+func (o *Office) RevokeForLink(ctx context.Context, q api.NewRevocation, a home.Signer) (out api.Revoked, objects []roster.Object, err error) {
+	out, keys, err := o.toRevoke(q)
+	if err != nil {
+		return out, nil, err
+	}
+	out.Generation, objects, err = o.publishRevocation(ctx, a, keys)
+	return out, objects, Sorted(err)
+}
+
 // toRevoke finds who is meant, and what has to be revoked for it.
 func (o *Office) toRevoke(q api.NewRevocation) (out api.Revoked, k roster.Keys, err error) {
 	out.Kind = q.Kind
@@ -115,33 +125,40 @@ func (o *Office) findNode(who string) (id identity.NodeID, err error) {
 // over to a new network secret. All of that is in the state file at once, so
 // that a crash leaves it undone or to be finished at the next start.
 func (o *Office) revokeKeys(ctx context.Context, a home.Signer, k roster.Keys) (generation uint32, err error) {
+	generation, _, err = o.publishRevocation(ctx, a, k)
+	return generation, err
+}
+
+// publishRevocation also returns what it has published, the revocation last.
+func (o *Office) publishRevocation(ctx context.Context, a home.Signer, k roster.Keys) (generation uint32, objects []roster.Object, err error) {
 	if err := May(a, identity.RoleRevoke); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	if slices.ContainsFunc(k.Own, func(key identity.PublicKey) bool { return o.Roster.Shielded(key, a.Cert) }) {
-		return 0, &chat.Plain{Text: "that is an admin's node; removing it needs the network's recovery phrase: outrider admin remove", Is: chat.ErrRole}
+		return 0, nil, &chat.Plain{Text: "that is an admin's node; removing it needs the network's recovery phrase: outrider admin remove", Is: chat.ErrRole}
 	}
 	o.secrets.Lock()
 	defer o.secrets.Unlock()
 	now := o.Clock.Now()
 	before, gone, err := o.beforeRevocation(a, k)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	revocation, err := o.Roster.Revoke(a.Key, now, gone...)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
-	next, err := o.Home.StartGeneration(a, revocation, append(before, revocation), o.Roster, now)
+	objects = append(before, revocation)
+	next, err := o.Home.StartGeneration(a, revocation, objects, o.Roster, now)
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	o.Published()
 	if err := o.awaitRevoked(ctx, gone); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	o.NewSecret([]roster.Generation{next})
-	return next.Secret.Generation, nil
+	return next.Secret.Generation, objects, nil
 }
 
 // beforeRevocation returns the final certificates of those who stand on the

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"outrider/mesh"
+	"outrider/offline/roster"
 	"outrider/store"
 )
 
@@ -87,6 +88,25 @@ func (k *Desk) publish(ctx context.Context) error {
 		case <-again:
 		}
 	}
+}
+
+// Import stores control objects that a person has brought, and has the roster learn them.
+// Unlike this node's own, one that cannot be verified yet does not wait: the error is mesh.ErrLater.
+func (k *Desk) Import(ctx context.Context, objects []roster.Object) error {
+	for _, o := range objects {
+		payload, err := k.d.Roster.Seal(o)
+		if err != nil {
+			return err
+		}
+		stored, err := k.submit(ctx, payload, o.Kind.Urgent())
+		if stored {
+			err = k.learn(payload)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func noRoom(err error) bool {

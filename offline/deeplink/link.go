@@ -86,7 +86,7 @@ func checked(frame []byte, err error) ([]byte, error) {
 
 // A Code is a QR code's modules.
 type Code struct {
-	Version int // 1 to 20
+	Version int // 1 to 40
 	Size    int // modules on a side, without the quiet zone of four
 	black   func(x, y int) bool
 }
@@ -111,18 +111,23 @@ func (c Code) Rows() (rows []string) {
 // QR makes the smallest QR code of level M, at most version 20, that holds a
 // link in two segments: the part up to the # as bytes, the base32 behind it
 // in the alphanumeric mode. It returns ErrTooLarge for a link that needs
-// more: hand that one out as text or as a file.
+// more: hand that one out as text or as a file. A config link may be larger: it has
+// level L, up to version 40.
 func QR(link string) (Code, error) {
 	at := strings.IndexByte(link, '#') + 1
 	head, payload := coding.String(link[:at]), coding.Alpha(link[at:])
 	if payload.Check() != nil {
 		return Code{}, fmt.Errorf("deeplink: QR code: only base32 links are drawn, not base64url")
 	}
-	for v := coding.Version(coding.MinVersion); v <= qrVersion; v++ {
-		if head.Bits(v)+payload.Bits(v) > v.DataBytes(coding.M)*8 {
+	level, largest := coding.M, coding.Version(qrVersion)
+	if strings.HasPrefix(link[at:], changePrefix) {
+		level, largest = coding.L, coding.MaxVersion
+	}
+	for v := coding.Version(coding.MinVersion); v <= largest; v++ {
+		if head.Bits(v)+payload.Bits(v) > v.DataBytes(level)*8 {
 			continue
 		}
-		plan, err := coding.NewPlan(v, coding.M, 0)
+		plan, err := coding.NewPlan(v, level, 0)
 		if err != nil {
 			return Code{}, fmt.Errorf("deeplink: QR code: %v", err)
 		}

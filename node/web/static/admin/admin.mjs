@@ -7,6 +7,7 @@ import { accessScreen } from './access.mjs';
 import { adminsScreen } from './admins.mjs';
 import { call, get, is, keep, session, signed } from './calls.mjs';
 import { groupsScreen } from './groups.mjs';
+import { linksScreen } from './links.mjs';
 import { networksScreen } from './networks.mjs';
 import { nodesScreen } from './nodes.mjs';
 import { clearPaper } from './paper.mjs';
@@ -25,6 +26,7 @@ const SCREENS = [
   { id: 'groups', sign: 'options', make: groupsScreen },
   { id: 'nodes', sign: 'mesh', make: nodesScreen },
   { id: 'record', sign: 'status', make: recordScreen },
+  { id: 'links', sign: 'qr', make: linksScreen },
   { id: 'updates', sign: 'download', make: updatesScreen },
   { id: 'admins', sign: 'key', make: adminsScreen },
   { id: 'networks', sign: 'contact', make: networksScreen },
@@ -89,7 +91,7 @@ let toasting = 0;
 addEventListener('admin:done', (e) => {
   const toast = document.getElementById('toast');
   if (!toast) return;
-  replace(toast, /** @type {CustomEvent} */ (e).detail);
+  replace(toast, /** @type {CustomEvent} */ (e).detail || null);
   clearTimeout(toasting);
   toasting = setTimeout(() => replace(toast), TOAST_MS);
 });

@@ -4,11 +4,12 @@ import { h } from '../lib/dom.mjs';
 import { currentLanguage, fullTime, has, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
 import { get, may, rehearse } from './calls.mjs';
+import { delivery } from './links.mjs';
 import { act, actions, button, card, check, chip, confirm, english, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {import('./people.mjs').Person} Person */
 /** @typedef {{ name: string, kind: string, help: string, default: string }} Switch */
-/** @typedef {{ group: string, sequence: number, issued?: string, withdrawn?: boolean, conflict?: boolean, members?: { user_id: string, name: string }[], settings?: Record<string, string> }} Config */
+/** @typedef {{ group: string, sequence: number, issued?: string, withdrawn?: boolean, pushed?: boolean, pending?: boolean, conflict?: boolean, members?: { user_id: string, name: string }[], settings?: Record<string, string> }} Config */
 
 const EVERYBODY = 'default';
 const NAME = /^[a-z0-9][a-z0-9-]*$/;
@@ -36,11 +37,12 @@ async function preview(now, table, change) {
   const next = await rehearse('/configs', body);
   const told = points((next.changes ?? []).map(english));
   const born = next.new && now.group !== EVERYBODY;
+  const how = delivery();
   confirm(t(born ? 'admin.group.create' : 'admin.group.apply'), [
     born ? notice(t('admin.group.born', { group: label(now.group) }), next.like ? [' ', t('admin.group.like', { group: label(next.like) })] : null) : null,
     h('div', { id: 'preview' }, currentLanguage() === 'en' ? told : [differences(now, next, table), h('details', h('summary', t('admin.group.told')), told)]),
-    quiet(t('admin.group.spreads')),
-  ], () => act('/configs', body).then(() => t('admin.sent')));
+    quiet(t('admin.group.spreads')), how.el,
+  ], () => how.run({ kind: 'policy', policy: body }, () => act('/configs', body).then(() => t('admin.sent'))));
 }
 
 /** @type {(s: Switch, value: string) => { el: HTMLElement, value: () => string }} */
@@ -75,7 +77,7 @@ function history(now, table, versions) {
   if (versions.length === 0) return null;
   return card(t('admin.group.versions'), h('ul', { class: 'lines' }, versions.map((v) => h('li',
     h('span', { id: `version-${v.sequence}` }, h('span', { class: 'strong' }, t('admin.group.version', { n: v.sequence })), ' ', h('span', { class: 'quiet' }, fullTime(v.issued)),
-      h('span', { class: 'row-bottom wrap' }, v.sequence === now.sequence ? chip(t('admin.group.in_force'), 'good') : null, summary(v))),
+      h('span', { class: 'row-bottom wrap' }, v.sequence === now.sequence && !now.pending ? chip(t('admin.group.in_force'), 'good') : null, summary(v))),
     may('config') && v.sequence !== now.sequence && !v.withdrawn ? form(`back-${v.sequence}`, t('admin.group.back', { n: v.sequence }), [], () => preview(now, table, { back: v.sequence }), '') : null))));
 }
 
@@ -105,9 +107,14 @@ function groupScreen(group) {
     const its = (/** @type {Config[]} */ list) => list.filter((c) => c.group === group);
     // A new group starts with the options of default, except its tag.
     const inherited = Object.entries(policy.configs.find((/** @type {Config} */ c) => c.group === EVERYBODY)?.settings ?? {}).filter(([name]) => name !== 'tag');
-    return { now: its(policy.configs)[0] ?? { group, sequence: 0, settings: Object.fromEntries(inherited) }, versions: its(issued.issued) };
+    /** @type {Config} */
+    const now = its(policy.configs)[0] ?? { group, sequence: 0, settings: Object.fromEntries(inherited) };
+    // The next version builds on one that is out as a link, so the editor shows that one.
+    const versions = its(issued.issued);
+    const pending = versions[0]?.pushed && !versions[0].withdrawn && versions[0].sequence > now.sequence;
+    return { now: pending ? { ...versions[0], pending } : now, versions };
   };
-  return screen(title(group), live(load, ({ now, versions }) => [editor(now, fixed[1].switches, fixed[0].people), history(now, fixed[1].switches, versions)]).el);
+  return screen(title(group), live(load, ({ now, versions }) => [now.pending ? notice(t('admin.links.pending')) : null, editor(now, fixed[1].switches, fixed[0].people), history(now, fixed[1].switches, versions)]).el);
 }
 
 function newGroup() {

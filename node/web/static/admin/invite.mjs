@@ -41,7 +41,7 @@ async function showLink(s, v) {
 
 /** @type {(s: Sheet, code: { name: string, code: string, url: string, local_url: string, expires: string }) => Promise<void>} */
 async function showCode(s, code) {
-  s.show(h('h3', { class: 'lead' }, named(code.name)), code.url ? await qr(code.url) : null, quiet(t('admin.invite.code.how')),
+  s.show(h('h3', { class: 'lead' }, named(code.name)), await qr(code.url || code.local_url), quiet(t('admin.invite.code.how')),
     facts([[t('admin.code'), h('span', { class: 'secret', id: 'door-code' }, code.code)], [t('admin.invite.code.at'), (code.url || code.local_url).split('#')[0]], [t('admin.link.until'), fullTime(code.expires)]]));
 }
 
@@ -80,6 +80,20 @@ export function inviteAgain(p) {
   const link = terms();
   s.show(form('invite', t('admin.person.link'), [h('p', t('admin.person.link.about', { name: label(p.name) })), link.parts],
     async () => showLink(s, await link.issue('/network/users', { name: p.state === 'invited' ? p.name : p.user_id, roles: p.guest ? ['guest'] : [], again: true }))));
+}
+
+/** A setup code for a user of this node, and otherwise an invitation that their node accepts. @param {import('./people.mjs').Person} p */
+export function resetPassword(p) {
+  const s = sheet(t('admin.reset'));
+  const link = terms();
+  s.show(form('reset', t('admin.reset'), [h('p', t('admin.reset.about', { name: label(p.name) })), link.parts[1]], async () => {
+    try {
+      if (!p.guest) return await showCode(s, await act('/codes', { name: p.user_id })); // a code would make a guest a member
+    } catch (cause) {
+      if (!is(cause, 'exists')) throw cause;
+    }
+    return showLink(s, await link.issue('/network/users', { name: p.user_id, roles: p.guest ? ['guest'] : [], again: true }));
+  }));
 }
 
 export function inviteTeam() {

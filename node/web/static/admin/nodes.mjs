@@ -4,8 +4,10 @@ import { h } from '../lib/dom.mjs';
 import { ago, bytes, fullTime, number, span, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get, may, mayAll } from './calls.mjs';
+import { showCard } from './card.mjs';
+import { coreAccess, delivery } from './links.mjs';
 import { lossForm, preview } from './lost.mjs';
-import { act, actions, button, chip, confirm, done, english, facts, field, form, line, live, mend, named, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, chip, confirm, done, english, facts, field, form, line, live, mend, named, points, progress, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {{ state: string, why?: string }} Progress */
 /** @typedef {{ id: string, severity: string, sentence?: string, cure?: string }} Finding */
@@ -15,11 +17,8 @@ import { act, actions, button, chip, confirm, done, english, facts, field, form,
  */
 /** @typedef {{ id: string, name: string, self: boolean, last_seen?: string, ends?: string, ended: boolean, report?: Report, settings?: Progress, update?: Progress }} ListedNode */
 
-/** @type {Record<string, string>} */
-const TONES = { done: 'good', back: 'bad', refused: 'bad' };
 const CLOCK_OFF_S = 120;
 
-export const progress = (/** @type {Progress} */ p) => [chip(word(`admin.progress.${p.state}`, p.state), TONES[p.state] ?? 'wait'), p.why ? [' ', word(`admin.why.${p.why}`, p.why)] : null];
 const percent = (/** @type {number} */ n) => number(n / 100, { style: 'percent' });
 const clockOff = (/** @type {Report} */ r) => (Math.abs(r.clock_ahead_s) > CLOCK_OFF_S ? t('admin.node.clock_off', { span: span(Math.abs(r.clock_ahead_s)) }) : '');
 const power = (/** @type {Report} */ r) => [word(`admin.power.${r.power}`, r.power), r.battery_percent === undefined ? null : ` ${percent(r.battery_percent)}`];
@@ -62,11 +61,13 @@ function settings(n, keys) {
     const fields = its.map((l) => field(english(l.key), l.input));
     return heading ? h('details', { open: its.some((l) => l.was) }, h('summary', english(heading)), fields) : fields;
   });
-  sheet(t('admin.node.settings')).show(form('settings', t('admin.node.push'), [h('p', t('admin.node.settings.about', { name: label(n.name) })), sections], async () => {
+  const how = delivery();
+  sheet(t('admin.node.settings')).show(form('settings', t('admin.node.push'), [h('p', t('admin.node.settings.about', { name: label(n.name) })), sections, how.el], async () => {
     const changed = lines.map((l) => ({ ...l, now: l.input.value.trim() })).filter((l) => l.now !== l.was);
     if (changed.length === 0) throw mend(t('admin.nothing'));
-    await act('/nodes/settings', { node: n.id, set: Object.fromEntries(changed.filter((l) => l.now).map((l) => [l.key, l.now])), reset: changed.filter((l) => !l.now).map((l) => l.key) });
-    done(t('admin.sent'));
+    const body = { node: n.id, set: Object.fromEntries(changed.filter((l) => l.now).map((l) => [l.key, l.now])), reset: changed.filter((l) => !l.now).map((l) => l.key) };
+    const words = await how.run({ kind: 'settings', ...body }, () => act('/nodes/settings', body).then(() => t('admin.sent')));
+    if (words) done(words);
   }));
 }
 
@@ -74,14 +75,16 @@ function settings(n, keys) {
 function showNode(first, keys) {
   let n = first;
   const name = label(n.name);
-  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name })), await preview({ node: n.id, keep_user: true })],
-    () => act('/network/revocations', { kind: 'node', who: n.id }).then(() => t('admin.revoke.done', { name })), true);
+  const how = delivery(true);
+  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.node.revoke.about', { name })), await preview({ node: n.id, keep_user: true }), how.el],
+    () => how.run({ kind: 'revocation', node: n.id }, () => act('/network/revocations', { kind: 'node', who: n.id }).then(() => t('admin.revoke.done', { name }))), true);
   const load = async () => {
     n = (await get('/nodes')).nodes.find((/** @type {ListedNode} */ x) => x.id === first.id) ?? n;
     return n;
   };
-  sheet(named(n.name)).show(live(load, about).el, form('ask-one', t('admin.node.ask_one'), [], () => act('/nodes/ask', { node: n.id }), ''), actions(
-    mayAll() ? [button(t('admin.node.rename'), () => rename(n), { id: 'node-rename' }), button(t('admin.node.settings'), () => settings(n, keys), { id: 'node-settings', sign: 'settings' })] : null,
+  sheet(named(n.name)).show(live(load, about).el, form('ask-one', t('admin.node.ask_one'), [], () => act('/nodes/ask', { node: n.id }), ''), form('node-card', t('admin.card'), [], () => showCard(n), ''), actions(
+    mayAll() ? [button(t('admin.node.rename'), () => rename(n), { id: 'node-rename' }), button(t('admin.node.settings'), () => settings(n, keys), { id: 'node-settings', sign: 'settings' }),
+      button(t('admin.links.kind.core'), () => coreAccess(n), { id: 'node-core' })] : null,
     may('revoke') && !n.self ? button(t('admin.revoke'), revoke, { id: 'node-revoke', kind: 'danger', sign: 'blocked' }) : null),
   may('revoke') && !n.self ? lossForm('node-lost', t('admin.node.lost'), { node: n.id }) : null);
 }

@@ -16,7 +16,7 @@ export const clearPaper = () => replace(paper);
 
 /** A QR code of a text; nothing for one that is too long for any. The node draws its links with larger squares than the library would. */
 export async function qr(/** @type {string} */ text) {
-  const rows = await (text.startsWith('outrider:') ? call('POST', '/admin/qr', { link: text }).then((code) => code.rows) : rowsOf(text)).catch(() => null);
+  const rows = await (/^outrider:|\/c\/#J5JD/.test(text) ? call('POST', '/admin/qr', { link: text }).then((code) => code.rows) : rowsOf(text)).catch(() => null);
   return rows && drawCode(rows, t('admin.qr'), '');
 }
 

@@ -30,6 +30,12 @@ export const points = (/** @type {unknown[]} */ list) => h('ul', { class: 'point
 /** @type {(text: unknown, tone?: string) => HTMLElement} */
 export const chip = (text, tone = '') => h('span', { class: `chip ${tone}`.trim() }, text);
 
+/** @type {Record<string, string>} */
+const TONES = { done: 'good', back: 'bad', refused: 'bad' };
+
+/** How far a node is with a command. */
+export const progress = (/** @type {{ state: string, why?: string }} */ p) => [chip(word(`admin.progress.${p.state}`, p.state), TONES[p.state] ?? 'wait'), p.why ? [' ', word(`admin.why.${p.why}`, p.why)] : null];
+
 /** @type {(title: string, ...parts: unknown[]) => HTMLElement} */
 export const card = (title, ...parts) => h('section', { class: 'card' }, h('h2', title), parts);
 
@@ -173,14 +179,15 @@ export function done(/** @type {string} */ words) {
  * Asks before an act. What cannot be undone needs a tick too.
  * @param {string} title
  * @param {unknown[]} parts
- * @param {() => Promise<string>} action gives the words for when it is done
+ * @param {() => Promise<string>} action gives the words for when it is done, or none if it shows its own result
  * @param {boolean} [final]
  */
 export function confirm(title, parts, action, final = false) {
   const sure = check('sure', t('admin.final'));
   sheet(title).show(form('confirm', title, [parts, final ? sure.el : null], async () => {
     if (final && !sure.input.checked) throw mend(t('admin.final.missing'));
-    done(await action());
+    const words = await action();
+    if (words) done(words);
   }, final ? 'danger' : 'primary'));
 }
 

@@ -3,8 +3,9 @@
 import { h } from '../lib/dom.mjs';
 import { fullTime, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
-import { get, may, rehearse } from './calls.mjs';
-import { inviteAgain, inviteList, inviteOne, inviteTeam, readList } from './invite.mjs';
+import { get, may, mayAll, rehearse } from './calls.mjs';
+import { inviteAgain, inviteList, inviteOne, inviteTeam, readList, resetPassword } from './invite.mjs';
+import { delivery } from './links.mjs';
 import { preview, showDevices } from './lost.mjs';
 import { act, actions, button, card, chip, choice, chooser, confirm, facts, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
@@ -29,11 +30,13 @@ function showPerson(p) {
   const name = label(p.name);
   const signOut = () => confirm(t('admin.signout'), [h('p', t('admin.signout.about', { name }), ' ', t('admin.signout.tak'))],
     () => act('/admin/signout', { who: p.user_id }).then(() => t('admin.sent')));
-  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.revoke.about', { name })), await preview({ users: [p.user_id] })],
-    () => act('/network/revocations', { kind: 'user', who: p.user_id }).then(() => t('admin.revoke.done', { name })), true);
+  const how = delivery(true);
+  const revoke = async () => confirm(t('admin.revoke'), [h('p', t('admin.revoke.about', { name })), await preview({ users: [p.user_id] }), how.el],
+    () => how.run({ kind: 'revocation', user: p.user_id }, () => act('/network/revocations', { kind: 'user', who: p.user_id }).then(() => t('admin.revoke.done', { name }))), true);
   sheet(named(p.name)).show(h('p', { class: 'row-bottom wrap' }, marks(p)), facts([[t('admin.id'), h('code', p.user_id)]]), actions(
     may('revoke') && p.state !== 'invited' ? button(t('admin.signout'), signOut, { id: 'signout', sign: 'logout' }) : null,
     may('revoke') && p.state === 'joined' ? button(t('admin.devices'), () => showDevices(p.user_id), { id: 'devices', sign: 'node' }) : null,
+    mayAll() && p.state === 'joined' ? button(t('admin.reset'), () => resetPassword(p), { id: 'reset-password', sign: 'key' }) : null,
     may('issue') ? button(t('admin.person.link'), () => inviteAgain(p), { id: 'new-link', sign: 'qr' }) : null,
     may('revoke') ? button(t('admin.revoke'), revoke, { id: 'revoke', kind: 'danger', sign: 'blocked' }) : null));
 }

@@ -5,8 +5,7 @@ import { bytes, fullTime, t } from '../lib/i18n.mjs';
 import { touched } from '../lib/idle.mjs';
 import { label } from '../lib/text.mjs';
 import { call, get, mayAll } from './calls.mjs';
-import { progress } from './nodes.mjs';
-import { act, actions, button, card, chip, chooser, confirm, done, facts, field, form, line, live, mend, named, quiet, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, chip, chooser, confirm, done, facts, field, form, line, live, mend, named, progress, quiet, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {{ arch: string, sha256: string, size: number }} Program */
 /** @typedef {{ version: string, signed: string, state: string, programs: Program[] }} Update */

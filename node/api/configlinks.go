@@ -1,0 +1,102 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/listen"
+	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
+)
+
+// ConfigLinks makes, reads and applies config links.
+type ConfigLinks interface {
+	// Make gets q.Policy as policy, already validated.
+	Make(ctx context.Context, q wire.NewConfigLink, policy NewConfig) (wire.ConfigLink, error)
+	List() []wire.ConfigLink
+	// Open verifies a link, and applies it if asked to. A wrong password is chat.ErrPassword.
+	Open(ctx context.Context, q GivenConfig, apply bool) (wire.OpenedLink, error)
+}
+
+// ServeConfigLinks adds the routes for config links. Using one needs no session: the admin's signature authorises it.
+func ServeConfigLinks(links ConfigLinks) Feature {
+	return func(m *router) {
+		c := configLinkRoutes{links, m.logins}
+		m.Handle("GET /v1/admin/links", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) {
+			return wire.ConfigLinks{Links: append([]wire.ConfigLink{}, links.List()...)}, nil
+		}))
+		m.Handle("POST /v1/admin/links", httpd.Admins, c.create)
+		m.Handle("POST /v1/config-links/read", httpd.Public, c.open(false))
+		m.Handle("POST /v1/config-links/apply", httpd.Public, c.open(true))
+	}
+}
+
+type configLinkRoutes struct {
+	links  ConfigLinks
+	logins *logins
+}
+
+func (c configLinkRoutes) create(w http.ResponseWriter, r *httpd.Request) (err error) {
+	var in wire.NewConfigLink
+	if err := r.Decode(&in); err != nil {
+		return err
+	}
+	var policy NewConfig
+	switch {
+	case len(in.AdminPassword) > maxPassword:
+		return badRequest("a password has at most %d bytes", maxPassword)
+	case (in.Kind == wire.LinkPolicy) != (in.Policy != nil):
+		return badRequest("the kind policy needs the field policy, and no other kind takes it")
+	case in.Policy != nil:
+		if policy, err = checkedConfig(*in.Policy); err != nil {
+			return err
+		}
+		if policy.DryRun || policy.Again || len(policy.Password) > 0 {
+			return badRequest("a config link takes no dry_run, again or password")
+		}
+	}
+	out, err := c.links.Make(r.Context(), in, policy)
+	if err == nil {
+		httpd.WriteJSON(w, http.StatusCreated, out)
+	}
+	return err
+}
+
+func (c configLinkRoutes) open(apply bool) httpd.Handler {
+	return httpd.JSON(func(r *httpd.Request) (out any, err error) {
+		var in wire.GivenConfig
+		if err := secretBody(r, &in); err != nil {
+			return nil, err
+		}
+		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > maxPassword {
+			return nil, badRequest("link, of at most %d bytes, is needed", maxConfigLink)
+		}
+		open := func() (err error) {
+			out, err = c.links.Open(r.Context(), GivenConfig{Link: in.Link, Password: []byte(in.Password), File: in.File}, apply)
+			return err
+		}
+		if in.Password == "" {
+			err = open()
+		} else {
+			err = c.logins.attempt(r, "a policy link from "+listen.Source(r.Request), "too many attempts", open)
+		}
+		return out, err
+	})
+}
+
+// ServeNodeCards adds the route for the cards that admins print.
+func ServeNodeCards(self identity.NodeID, card func(context.Context, identity.NodeID) wire.ReportedCard) Feature {
+	return func(m *router) {
+		m.Handle("GET /v1/admin/cards/{node}", httpd.Admins, httpd.JSON(func(r *httpd.Request) (any, error) {
+			if r.PathValue("node") == "self" {
+				return card(r.Context(), self), nil
+			}
+			id, err := identity.ParseNodeID(r.PathValue("node"))
+			if err != nil {
+				return nil, badRequest("the path needs a node's id, or self")
+			}
+			return card(r.Context(), id), nil
+		}))
+	}
+}

@@ -1,0 +1,67 @@
+package fleet
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"slices"
+
+	"outrider/node/fleet/note"
+	"outrider/offline/roster"
+)
+
+const (
+	// maxLinks is how many config links an admin's node lists, and how many of each admin's a node confirms.
+	maxLinks = 16
+	// maxReceipts bounds a report, whatever the number of admins.
+	maxReceipts = 128
+	receiptSize = 5 // characters
+)
+
+// receiptOf identifies a command in a list of receipts.
+func receiptOf(o note.Order) string {
+	return base64.RawURLEncoding.EncodeToString(o.ID())[:receiptSize]
+}
+
+// hasReceipts reports whether all of some receipts are in a list.
+func hasReceipts(list, some string) bool {
+	held := slices.Collect(slices.Chunk([]byte(list), receiptSize))
+	for one := range slices.Chunk([]byte(some), receiptSize) {
+		if !slices.ContainsFunc(held, func(h []byte) bool { return bytes.Equal(h, one) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// Holds reports whether this node has the policy or revocation that a command asks about, or a later one of its admin.
+func (k *Desk) Holds(o note.Order) bool {
+	if o.Kind == note.ConfirmRevocation {
+		return k.d.Roster.RevokedBy(o.Signer.Key) >= o.Sequence
+	}
+	return slices.ContainsFunc(k.d.Roster.Configs(), func(c roster.ConfigObject) bool {
+		return c.Config.Scope == o.Name && c.Config.Issuer == o.Signer.Key.ID() && c.Config.Sequence >= o.Sequence
+	})
+}
+
+// receipts lists the requests for confirmation that this node can answer. It forgets those that are too old.
+func (k *Desk) receipts() (list string) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	var asked []note.Order
+	for _, o := range k.book.orders {
+		if o.Confirms() {
+			asked = append(asked, o)
+		}
+	}
+	slices.SortFunc(asked, func(a, b note.Order) int { return cmp.Or(cmp.Compare(b.Number, a.Number), bytes.Compare(a.Raw, b.Raw)) })
+	byAdmin := map[[32]byte]int{}
+	for _, o := range asked {
+		if byAdmin[o.Signer.Key]++; byAdmin[o.Signer.Key] > maxLinks || k.stale(o) {
+			delete(k.book.orders, slotFor(o))
+		} else if len(list) < maxReceipts*receiptSize && k.Holds(o) {
+			list += receiptOf(o)
+		}
+	}
+	return list
+}

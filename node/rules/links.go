@@ -1,0 +1,129 @@
+package rules
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"outrider/mesh/identity"
+	"outrider/node/api"
+	"outrider/node/api/wire"
+	"outrider/node/home"
+	"outrider/offline/deeplink"
+	"outrider/offline/policy"
+)
+
+// SignForLink signs the next version of a policy for the mesh, and does not send it.
+func (d Desk) SignForLink(q api.NewConfig, a home.Signer) (s identity.SignedConfig, err error) {
+	defer func() { err = configError(err) }()
+	if err := policy.CheckName(q.Group); err != nil {
+		return s, err
+	}
+	q.Push = true
+	c, from, err := d.nextConfig(q)
+	if err == nil {
+		s, err = d.sign(c, from, q, a)
+	}
+	if err != nil {
+		return s, err
+	}
+	return s, d.addIssued(issuedConfig{Raw: s.Raw()})
+}
+
+// Preview verifies the policy of a config link, and compares it with the one in force.
+func (d Desk) Preview(s identity.SignedConfig, admin identity.Certificate) ([]wire.LinkChange, error) {
+	if err := d.authorise(deeplink.Update{Config: s, Admin: admin}); err != nil {
+		return nil, err
+	}
+	return d.preview(kept{Raw: s.Raw(), Admin: admin.Raw(), Source: policy.FromMesh})
+}
+
+// OpenExported previews an exported policy, and applies it if asked to. One that would not come into force is refused.
+func (d Desk) OpenExported(ctx context.Context, q api.GivenConfig, apply bool) (out wire.OpenedLink, signer identity.KeyID, err error) {
+	v, k, err := d.open(ctx, q)
+	if err != nil {
+		return out, signer, err
+	}
+	result, err := d.outcome(v, k)
+	if err == nil && !result.InForce {
+		err = ErrConfigOlder
+	}
+	if err != nil {
+		return out, signer, err
+	}
+	out = wire.OpenedLink{Kind: wire.LinkPolicy, Name: v.Group, Expires: wire.At(v.Expires), Known: !result.Changed, Local: true}
+	if out.Changes, err = d.preview(k); err == nil && apply {
+		err = d.Rules.take(k)
+	}
+	return out, v.Signed.Issuer, err
+}
+
+func (d Desk) preview(k kept) ([]wire.LinkChange, error) {
+	v, err := k.version()
+	if err == nil {
+		err = d.Rules.admits(v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	before, after := d.Rules.with(k)
+	next := inForce(after, v.Group)
+	next.Withdrawn = v.Withdrawn
+	return differences(inForce(before, v.Group), next, d.nameOf), nil
+}
+
+// inForce returns a group's policy. Without one, its members have the options of the default group.
+func inForce(s policy.State, group string) policy.Config {
+	c := policy.Config{Switches: policy.Allowed}
+	for _, g := range s.Groups {
+		switch g.Group {
+		case group:
+			return g.Config
+		case policy.Default:
+			c.Switches, c.KeepTracks = g.Switches, g.KeepTracks
+		}
+	}
+	return c
+}
+
+// differences lists every field that differs between two versions.
+func differences(a, b policy.Config, name func(identity.UserID) string) (list []wire.LinkChange) {
+	add := func(field, from, to string) {
+		if from != to {
+			list = append(list, wire.LinkChange{Field: field, From: from, To: to})
+		}
+	}
+	only := func(these, others []identity.UserID) string {
+		var names []string
+		for _, id := range these {
+			if !id.IsZero() && !slices.Contains(others, id) {
+				names = append(names, name(id))
+			}
+		}
+		return strings.Join(names, ", ")
+	}
+	reader := func(c policy.Config) string {
+		who := only([]identity.UserID{c.Compliance}, nil)
+		if key := c.ReaderKey.ID(); c.ReaderKey != (identity.PublicKey{}) {
+			who += " (" + hex.EncodeToString(key[:]) + ")"
+		}
+		return who
+	}
+	if b.Withdrawn {
+		list = append(list, wire.LinkChange{Field: "withdrawn"})
+	}
+	add("archive", reader(a), reader(b))
+	add("added", "", only(b.Members, a.Members))
+	add("removed", "", only(a.Members, b.Members))
+	for _, s := range policy.Table {
+		add(s.Name, s.Value(a), s.Value(b))
+	}
+	add("group-rooms", strings.Join(a.Rooms, ", "), strings.Join(b.Rooms, ", "))
+	add("network-rooms", strings.Join(a.NetworkRooms, ", "), strings.Join(b.NetworkRooms, ", "))
+	add("clear-rooms", strings.Join(a.Clear, ", "), strings.Join(b.Clear, ", "))
+	if b.Later {
+		list = append(list, wire.LinkChange{Field: "unknown"})
+	}
+	return list
+}
