@@ -102,7 +102,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeCredentials(credentialSources(n), n.accounts.FindUser), api.ServeLosses(losses(n).Revoke),
 			api.ServeTyping(n.typing.Type),
 			api.ServeLinkPreviews(n.previewHosts),
-			api.ServeNodes(n.fleet),
+			api.ServeNodes(n.fleet), api.ServeNodeCards(n.home.ID(), n.fleet.Card), api.ServeConfigLinks(configLinks(n)),
 			api.ServePing(n.reach.Ping),
 			api.ServeClock(n.confirmClock),
 			api.ServeNets(n.nets),

@@ -275,35 +275,11 @@ func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	const year = 366 * 24 * 60
-	switch {
-	case in.Group == "" || len(in.Group) > maxName:
-		return badRequest("group, the name of a security group, is needed")
-	case max(len(in.Members), len(in.Add), len(in.Remove)) > maxGroupMembers:
-		return badRequest("a group has at most %d members", maxGroupMembers)
-	case in.TTLMinutes < 0 || in.TTLMinutes > year || in.MaxAgeMinutes < 0 || in.MaxAgeMinutes > 10*year:
-		return badRequest("ttl_min or max_age_min is out of bounds")
-	case in.KeepTracksH != nil && (*in.KeepTracksH < 0 || *in.KeepTracksH > 30*24):
-		return badRequest("keep_tracks_h is 0 to 720")
-	case len(in.Password) > maxPassword || len(in.AdminPassword) > maxPassword:
-		return badRequest("a password has at most %d bytes", maxPassword)
-	case (in.Withdraw || in.Again) && (in.Back != nil || len(in.Add)+len(in.Remove) > 0):
-		return badRequest("withdraw and again go without add, remove and back")
-	case in.Password != "" && in.Open:
-		return badRequest("open makes a link without a password: give one of the two")
+	q, err := checkedConfig(in)
+	if err != nil {
+		return err
 	}
-	if in.Password != "" {
-		if err := goodPassword(in.Password); err != nil {
-			return err
-		}
-	}
-	out, err := c.configs.IssueConfig(r.Context(), NewConfig{
-		Group: in.Group, Members: in.Members, Files: in.Files, Location: in.Location, Compliance: in.Compliance,
-		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, KeepDays: in.KeepDays, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear, KeepTracksH: in.KeepTracksH,
-		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
-		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
-		Add: in.Add, Remove: in.Remove, Back: in.Back, DryRun: in.DryRun, Settings: in.Settings,
-	})
+	out, err := c.configs.IssueConfig(r.Context(), q)
 	if err != nil {
 		return err
 	}
@@ -313,6 +289,39 @@ func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	httpd.WriteJSON(w, http.StatusCreated, issuedView(out))
 	return nil
+}
+
+// checkedConfig validates a request for the next version of a policy.
+func checkedConfig(in wire.NewConfig) (none NewConfig, _ error) {
+	const year = 366 * 24 * 60
+	switch {
+	case in.Group == "" || len(in.Group) > maxName:
+		return none, badRequest("group, the name of a security group, is needed")
+	case max(len(in.Members), len(in.Add), len(in.Remove)) > maxGroupMembers:
+		return none, badRequest("a group has at most %d members", maxGroupMembers)
+	case in.TTLMinutes < 0 || in.TTLMinutes > year || in.MaxAgeMinutes < 0 || in.MaxAgeMinutes > 10*year:
+		return none, badRequest("ttl_min or max_age_min is out of bounds")
+	case in.KeepTracksH != nil && (*in.KeepTracksH < 0 || *in.KeepTracksH > 30*24):
+		return none, badRequest("keep_tracks_h is 0 to 720")
+	case len(in.Password) > maxPassword || len(in.AdminPassword) > maxPassword:
+		return none, badRequest("a password has at most %d bytes", maxPassword)
+	case (in.Withdraw || in.Again) && (in.Back != nil || len(in.Add)+len(in.Remove) > 0):
+		return none, badRequest("withdraw and again go without add, remove and back")
+	case in.Password != "" && in.Open:
+		return none, badRequest("open makes a link without a password: give one of the two")
+	}
+	if in.Password != "" {
+		if err := goodPassword(in.Password); err != nil {
+			return none, err
+		}
+	}
+	return NewConfig{
+		Group: in.Group, Members: in.Members, Files: in.Files, Location: in.Location, Compliance: in.Compliance,
+		ReadReceipts: in.ReadReceipts, ATAK: in.ATAK, Previews: in.Previews, KeepDays: in.KeepDays, Rooms: in.Rooms, NetworkRooms: in.NetworkRooms, Clear: in.Clear, KeepTracksH: in.KeepTracksH,
+		TTL: time.Duration(in.TTLMinutes) * time.Minute, MaxAge: time.Duration(in.MaxAgeMinutes) * time.Minute,
+		Push: in.Push, Withdraw: in.Withdraw, Open: in.Open, Password: []byte(in.Password), Again: in.Again, AdminPassword: []byte(in.AdminPassword),
+		Add: in.Add, Remove: in.Remove, Back: in.Back, DryRun: in.DryRun, Settings: in.Settings,
+	}, nil
 }
 
 // given makes POST /v1/configs/read and /apply.

@@ -20,17 +20,31 @@ func Pushable() []string {
 	}
 }
 
+// CoreAccess are the settings that a config link for a core replaces, all together.
+func CoreAccess() []string {
+	return []string{"core.servers", "core.seed_file", "core.cert_file", "core.key_file", "core.ca_file", "core.pins"}
+}
+
 // valueMax bounds a pushed value, in bytes.
 const valueMax = 512
 
 // Push returns c with a setting that may be pushed. The value is written as in the
 // file; a text may lack its quotes, a list its brackets. The result is not validated.
 func (c Config) Push(key, value string) (Config, error) {
+	return c.override(Pushable(), key, value)
+}
+
+// Override is Push that also takes the settings of CoreAccess.
+func (c Config) Override(key, value string) (Config, error) {
+	return c.override(append(Pushable(), CoreAccess()...), key, value)
+}
+
+func (c Config) override(allowed []string, key, value string) (Config, error) {
 	to, known := leaf(&c, key)
 	switch {
 	case !known && nearest(key) != "":
 		return c, &Error{Key: key, Message: "no such setting", Hint: "did you mean " + nearest(key) + "?"}
-	case !slices.Contains(Pushable(), key):
+	case !slices.Contains(allowed, key):
 		return c, &Error{Key: key, Message: "this setting cannot be changed remotely", Hint: "these can: " + strings.Join(Pushable(), ", ")}
 	case len(value) > valueMax || strings.ContainsFunc(value, unicode.IsControl):
 		return c, &Error{Key: key, Message: "a value is one line of 512 bytes at most"}
@@ -70,8 +84,12 @@ type Pushed struct {
 // If the whole is not valid, the file counts alone.
 func (c Config) With(list []Pushed) (Config, []Pushed) {
 	out, inForce := c, []Pushed(nil)
+	ofCore := func(p Pushed) bool { return slices.Contains(CoreAccess(), p.Key) }
+	if slices.ContainsFunc(list, func(p Pushed) bool { return ofCore(p) && c.Value(p.Key) != p.Over }) {
+		list = slices.DeleteFunc(slices.Clone(list), ofCore) // one core's address must not get another's credentials
+	}
 	for _, p := range list {
-		if next, err := out.Push(p.Key, p.Value); err == nil && c.Value(p.Key) == p.Over {
+		if next, err := out.Override(p.Key, p.Value); err == nil && c.Value(p.Key) == p.Over {
 			out, inForce = next, append(inForce, p)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/wire"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/store/keep"
@@ -30,6 +31,14 @@ type slot struct {
 
 func slotOf(kind note.Kind, node []byte) slot { return slot{kind, string(node)} }
 
+// slotFor gives each request for a receipt a slot of its own.
+func slotFor(o note.Order) slot {
+	if o.Confirms() {
+		return slotOf(o.Kind, o.ID())
+	}
+	return slotOf(o.Kind, o.Node)
+}
+
 // heard is a node's newest report, and when it was made by our clock.
 type heard struct {
 	note.Report
@@ -40,6 +49,8 @@ type heard struct {
 type book struct {
 	orders  map[slot]note.Order
 	reports map[identity.NodeID]heard
+	cards   map[identity.NodeID]wire.ReportedCard // in memory only
+	links   []Link                                // made here, newest first
 
 	ordersChanged, reportsChanged bool
 	reportsSaved                  time.Time
@@ -79,7 +90,7 @@ func (k *Desk) takeOrder(raw []byte) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	at := slotOf(o.Kind, o.Node)
+	at := slotFor(o)
 	old, known := k.book.orders[at]
 	if known && k.trusted(old) && !o.Outranks(old) || !known && at.node != "" && !k.room(o.Kind) {
 		return nil
@@ -120,6 +131,7 @@ func (k *Desk) takeReport(raw []byte, at time.Time) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.takeCard(r, at)
 	if r.Number > k.book.reports[r.Node].Number {
 		k.book.reports[r.Node], k.book.reportsChanged = heard{r, at}, true
 		k.lookSoon()
@@ -127,12 +139,13 @@ func (k *Desk) takeReport(raw []byte, at time.Time) error {
 	return nil
 }
 
-// The book lies in three files, each sealed under a key of this node: entries, each
+// The book lies in four files, each sealed under a key of this node: entries, each
 // after its length as a varint.
 const (
 	ordersFile  = "orders"
 	reportsFile = "reports" // each after its time; on an admin's board only
 	saidFile    = "said"
+	linksFile   = "links"
 )
 
 func (k *Desk) fileKey() [32]byte {
@@ -177,11 +190,11 @@ func entriesOf(plain []byte) (entries [][]byte) {
 }
 
 func (k *Desk) openBook() {
-	k.book = book{orders: map[slot]note.Order{}, reports: map[identity.NodeID]heard{}}
+	k.book = book{orders: map[slot]note.Order{}, reports: map[identity.NodeID]heard{}, cards: map[identity.NodeID]wire.ReportedCard{}}
 	root := k.d.Roster.Root()
 	for _, raw := range k.readFile(ordersFile) {
 		if o, err := note.ReadOrder(root, raw); err == nil {
-			k.book.orders[slotOf(o.Kind, o.Node)] = o
+			k.book.orders[slotFor(o)] = o
 		}
 	}
 	for _, raw := range k.readFile(reportsFile) {
@@ -189,6 +202,11 @@ func (k *Desk) openBook() {
 			if r, err := note.ReadReport(root.ID(), raw[n:]); err == nil {
 				k.book.reports[r.Node] = heard{r, time.Unix(at, 0)}
 			}
+		}
+	}
+	for _, text := range k.readFile(linksFile) {
+		if l, err := k.OpenLink(string(text)); err == nil {
+			k.book.links = append(k.book.links, l)
 		}
 	}
 	for _, raw := range k.readFile(saidFile) {

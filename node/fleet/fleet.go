@@ -16,6 +16,7 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -58,6 +59,7 @@ type Deps struct {
 	Health func(context.Context) wire.Health
 	Heard  func(context.Context) map[identity.NodeID]time.Time // neighbours and the core, when last
 	NameOf func(identity.NodeID) string                        // of a node that no admin has named
+	Card   func(context.Context) wire.NodeCard                 // may be nil
 	Admin  func(ctx context.Context, password []byte) (home.Signer, error)
 }
 
@@ -81,6 +83,8 @@ type Desk struct {
 
 	giving sync.Mutex     // orders are given one at a time
 	drafts []note.Program // handed in, not signed yet
+
+	imported atomic.Uint64 // number of the last settings for this node that came by a link opened here
 
 	mu    sync.Mutex
 	book  book

@@ -70,10 +70,14 @@ func (k *Desk) give(ctx context.Context, q wire.NodesCall, kind note.Kind, fill 
 	if err := fill(&o); err != nil {
 		return sorted(err)
 	}
-	return sorted(k.sign(ctx, o, admin))
+	raw, err := k.sign(o, admin)
+	if err != nil {
+		return err
+	}
+	return sorted(k.publish(ctx, raw))
 }
 
-func (k *Desk) sign(ctx context.Context, o note.Order, admin home.Signer) error {
+func (k *Desk) sign(o note.Order, admin home.Signer) ([]byte, error) {
 	o.Made = k.d.Clock.Now().Unix()
 	o.Number = uint64(max(1, o.Made))
 	rivals := []slot{slotOf(o.Kind, o.Node)}
@@ -86,18 +90,24 @@ func (k *Desk) sign(ctx context.Context, o note.Order, admin home.Signer) error 
 			o.Number = max(o.Number, old.Number+1)
 		}
 	}
+	for _, l := range k.book.links { // they may have been applied elsewhere
+		if slotFor(l.Order) == rivals[0] || l.Order.Confirms() && o.Confirms() {
+			o.Number = max(o.Number, l.Order.Number+1)
+		}
+	}
 	k.mu.Unlock()
 	raw, err := o.Sign(k.d.Roster.Root().ID(), admin.Key, admin.Cert)
 	if errors.Is(err, note.ErrMalformed) {
-		return invalid("this is too much for one command: split it into several")
+		return nil, invalid("this is too much for one command: split it into several")
 	}
 	if err == nil {
 		_, err = note.ReadOrder(k.d.Roster.Root(), raw) // better here than at every node
 	}
-	if err == nil {
-		err = k.send(ctx, raw, k.orderLife())
-	}
-	if err != nil {
+	return raw, err
+}
+
+func (k *Desk) publish(ctx context.Context, raw []byte) error {
+	if err := k.send(ctx, raw, k.orderLife()); err != nil {
 		return err
 	}
 	return errors.Join(k.takeOrder(raw), k.saveOrders())
@@ -130,7 +140,12 @@ func (k *Desk) find(who string) (id identity.NodeID, err error) {
 
 // Ask has one node report, or all; all then go on reporting while the order lives.
 func (k *Desk) Ask(ctx context.Context, q wire.NodesCall) error {
-	return k.give(ctx, q, note.Ask, func(*note.Order) error { return nil })
+	return k.give(ctx, q, note.Ask, func(o *note.Order) error {
+		if o.Node != nil {
+			o.ReplyTo = k.self[:]
+		}
+		return nil
+	})
 }
 
 // Name names a node.
@@ -160,14 +175,26 @@ func (k *Desk) Push(ctx context.Context, q wire.NodesCall) error {
 	return k.give(ctx, q, note.Settings, func(o *note.Order) error {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		o.Set = map[string]string{}
-		// This order takes the place of the last, which the node may not have got yet.
-		if last, ok := k.order(note.Settings, o.Node); ok && k.book.reports[identity.NodeID(o.Node)].Settings.Order != last.Number {
-			maps.Copy(o.Set, last.Set)
-		}
-		maps.Copy(o.Set, set)
+		o.Set = set
+		k.includeUnconfirmed(o)
 		return nil
 	})
+}
+
+// includeUnconfirmed adds the last order's settings to the order that takes its place,
+// unless the node has reported on them. The lock is held.
+func (k *Desk) includeUnconfirmed(o *note.Order) {
+	last, ok := k.order(note.Settings, o.Node)
+	if !ok || k.book.reports[identity.NodeID(o.Node)].Settings.Order == last.Number {
+		return
+	}
+	if _, reset := o.Set[coreSection]; o.Core == nil && !reset && note.May(o.Signer, note.Package) {
+		o.Core = last.Core
+	}
+	set := map[string]string{}
+	maps.Copy(set, last.Set)
+	maps.Copy(set, o.Set)
+	o.Set = set
 }
 
 // changes checks what can be checked without the node's file.
@@ -175,6 +202,10 @@ func changes(q wire.NodesCall) (map[string]string, error) {
 	set, all := map[string]string{}, config.Default()
 	var err error
 	for _, key := range q.Reset {
+		if key == coreSection {
+			set[key] = ""
+			continue
+		}
 		if _, err = all.Push(key, all.Value(key)); err != nil {
 			return nil, invalid("%s", strings.TrimPrefix(err.Error(), "config: "))
 		}

@@ -67,7 +67,10 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 		return busyLook
 	}
 	k.saveReports(10 * time.Minute)
-	s, _ := boot.Load(k.d.Home.Place()) // the guard has said what is wrong with it
+	s, err := boot.Load(k.d.Home.Place()) // the guard has said what is wrong with it
+	if err == nil && s.Trial == nil {
+		k.removeUnusedCredentials(s.Proven.Settings)
+	}
 	update := s.Update
 	var trial *boot.Trial
 	if s.Trial == nil && k.d.Restart != nil {
@@ -94,7 +97,7 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 	k.mu.Lock()
 	k.shown = update
 	k.mu.Unlock()
-	now := news{AskedAll: o.askAll.Number, AskedMe: o.askMe.Number, Name: o.name.Name, Settings: s.Settings, Update: update}
+	now := news{AskedAll: o.askAll.Number, AskedMe: o.askMe.Number, Name: o.name.Name, Settings: s.Settings, Update: update, Receipts: k.receipts()}
 	if trial != nil {
 		k.leave(ctx, now, s)
 		return idleLook
@@ -145,7 +148,7 @@ func (k *Desk) trial(ctx context.Context, o note.Order, setup boot.Setup) *boot.
 	t := &boot.Trial{Setup: setup, Order: o.Number, Update: o.Kind == note.Word}
 	t.Watch, t.Within = times(o, k.d.Settings.LinkClass())
 	lately := 24 * time.Hour
-	if t.Update {
+	if t.Update || o.Number == k.imported.Load() { // links are brought to nodes that are cut off already
 		lately = byClass[k.d.Settings.LinkClass()].lately
 	}
 	for id, at := range k.d.Heard(ctx) {
@@ -170,8 +173,12 @@ func (k *Desk) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Tr
 	}
 	setup := s.Proven
 	file, err := k.d.File()
+	var set map[string]string
 	if err == nil {
-		setup.Settings, err = merge(file, setup.Settings, o.Set)
+		set, err = k.settingsOf(o)
+	}
+	if err == nil {
+		setup.Settings, err = merge(file, setup.Settings, set)
 	}
 	if err == nil {
 		return k.trial(ctx, o, setup)
@@ -194,7 +201,7 @@ func merge(file config.Config, before []config.Pushed, set map[string]string) (a
 		}
 	}
 	for _, p := range after {
-		if file, err = file.Push(p.Key, p.Value); err != nil {
+		if file, err = file.Override(p.Key, p.Value); err != nil {
 			return nil, err
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 )
@@ -45,6 +46,7 @@ type news struct {
 	Name     string       `cbor:"3,keyasint"`
 	Settings note.Outcome `cbor:"4,keyasint"`
 	Update   note.Outcome `cbor:"5,keyasint"`
+	Receipts string       `cbor:"6,keyasint,omitempty"`
 }
 
 // said is what the last report had.
@@ -74,6 +76,9 @@ func (k *Desk) speak(ctx context.Context, now news, s boot.State) (left bool) {
 	if now.AskedMe == 0 {
 		now.AskedMe = was.AskedMe
 	}
+	if hasReceipts(was.Receipts, now.Receipts) { // nor that a receipt is no longer wanted
+		was.Receipts = now.Receipts
+	}
 	if now == was && !k.unasked(ctx, s) {
 		return false
 	}
@@ -92,6 +97,8 @@ func (k *Desk) speak(ctx context.Context, now news, s boot.State) (left bool) {
 	r := k.report(ctx, now, s, age)
 	if now.AskedMe == was.AskedMe {
 		withoutWords(r.Findings)
+	} else {
+		r.Card = k.encryptedCard(ctx)
 	}
 	if err := k.say(ctx, r, now); err != nil && ctx.Err() == nil {
 		k.d.Log.Warn("this node's report is delayed", "err", err)
@@ -141,13 +148,13 @@ const (
 func (k *Desk) report(ctx context.Context, now news, s boot.State, age time.Duration) note.Report {
 	h := k.d.Health(ctx)
 	r := note.Report{
-		Version: k.d.Version, Arch: runtime.GOARCH, Name: now.Name, Settings: now.Settings, Update: now.Update,
+		Version: k.d.Version, Arch: runtime.GOARCH, Name: now.Name, Settings: now.Settings, Update: now.Update, Receipts: now.Receipts,
 		UptimeS: uint32(h.UptimeS), FreeMB: uint32(min(h.Store.FreeBytes/1e6, math.MaxUint32)), ClockSource: h.Clock.Source,
 		StorePercent: uint8(min(100, 100*h.Store.Bytes/max(1, h.Store.LimitBytes))), Pushed: map[string]string{},
 	}
 	r.Power, r.Battery = power("/sys")
 	for _, p := range s.Setup().Settings {
-		if k.d.Settings.Value(p.Key) == p.Value {
+		if k.d.Settings.Value(p.Key) == p.Value && (p.Key == "core.servers" || slices.Contains(config.Pushable(), p.Key)) {
 			r.Pushed[p.Key] = p.Value
 		}
 	}

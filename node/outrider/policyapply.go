@@ -50,6 +50,9 @@ func (a *app) configGiven(ctx context.Context, arg string, f givenFlags, path st
 	if !deeplink.IsUpdate(frame) {
 		return &failure{exit: exitUsage, code: "is_join", message: deeplink.ErrIsJoin.Error(), next: "outrider join"}
 	}
+	if deeplink.IsChange(frame) {
+		return openConfigLink(ctx, a, frame, strings.TrimPrefix(path, "/v1/configs/"))
+	}
 	c, done, err := a.configClient(ctx)
 	if err != nil {
 		return err

@@ -89,6 +89,12 @@ func parseRevocation(body []byte) (v revocation, err error) {
 	return v, nil
 }
 
+// RevokedKeys lists the keys in the body of a revocation. It does not verify the signature.
+func RevokedKeys(body []byte) ([]identity.KeyID, error) {
+	v, err := parseRevocation(body)
+	return v.keys, err
+}
+
 func compareKeyIDs(a, b identity.KeyID) int { return bytes.Compare(a[:], b[:]) }
 
 // within reports whether every key of v is in set.

@@ -23,6 +23,9 @@ const (
 	Settings Kind = 3
 	Package  Kind = 4 // programs of one version
 	Word     Kind = 5 // to run a package, or to stop with that
+
+	ConfirmPolicy     Kind = 6 // report once version Sequence of the group Name has arrived
+	ConfirmRevocation Kind = 7 // the same for the admin's revocation number Sequence
 )
 
 // Limits of an order.
@@ -51,10 +54,23 @@ type Order struct {
 	Last     []byte            `cbor:"11,keyasint,omitempty"` // the node that goes last
 	WatchS   uint32            `cbor:"12,keyasint,omitempty"`
 	WithinS  uint32            `cbor:"13,keyasint,omitempty"`
+	Sequence uint64            `cbor:"14,keyasint,omitempty"`
+	Core     *Core             `cbor:"15,keyasint,omitempty"` // with Settings
+	ReplyTo  []byte            `cbor:"16,keyasint,omitempty"` // with Ask: the node that may read the card
 
 	Signer identity.Certificate `cbor:"-"`
 	Raw    []byte               `cbor:"-"` // as signed
 }
+
+// Core gives a node access to a core.
+type Core struct {
+	_       struct{} `cbor:",toarray"`
+	Servers []string
+	Secrets []byte // encrypted to the node
+}
+
+// Confirms reports whether an order asks for the receipt of a config link.
+func (o Order) Confirms() bool { return o.Kind == ConfirmPolicy || o.Kind == ConfirmRevocation }
 
 // A Program is the binary for one architecture, and the blob that holds it packed.
 type Program struct {
@@ -89,7 +105,9 @@ func May(c identity.Certificate, k Kind) bool {
 	switch k {
 	case Ask:
 		return true
-	case Name, Settings:
+	case ConfirmRevocation:
+		return c.Roles&identity.RoleRevoke != 0
+	case Name, Settings, ConfirmPolicy:
 		return c.Roles&identity.RoleConfig != 0
 	case Package, Word:
 		return c.Roles&identity.RoleAdmin == identity.RoleAdmin
@@ -119,7 +137,7 @@ func ReadOrder(root *identity.RootRecord, raw []byte) (o Order, err error) {
 	switch {
 	case err != nil:
 		return Order{}, err
-	case !May(c, o.Kind):
+	case !May(c, o.Kind), o.Core != nil && !May(c, Package):
 		return Order{}, identity.ErrRole
 	case !o.sound():
 		return Order{}, fmt.Errorf("beyond a limit: %w", ErrMalformed)
@@ -137,7 +155,9 @@ func (o Order) sound() bool {
 	case Name:
 		return forOne && GoodName(o.Name)
 	case Settings:
-		return forOne && len(o.Set) > 0
+		return forOne && (len(o.Set) > 0 || o.Core != nil)
+	case ConfirmPolicy, ConfirmRevocation:
+		return !forOne && o.Sequence > 0
 	case Package:
 		for _, p := range o.Programs {
 			if p.Size <= 0 || p.Size > MaxProgram || p.Seal().Check() != nil {

@@ -20,6 +20,8 @@ type Report struct {
 	Pushed       map[string]string `cbor:"13,keyasint,omitempty"`
 	Settings     Outcome           `cbor:"14,keyasint,omitzero"`
 	Update       Outcome           `cbor:"15,keyasint,omitzero"`
+	Receipts     string            `cbor:"16,keyasint,omitempty"` // 5 characters of the ID of each order that it confirms
+	Card         []byte            `cbor:"17,keyasint,omitempty"` // encrypted to the node that asked
 
 	Node identity.NodeID `cbor:"-"`
 	Raw  []byte          `cbor:"-"` // as signed

@@ -122,12 +122,14 @@ async function showAccount() {
 function route() {
   const at = decodeURIComponent(location.hash.slice(1));
   if (at === 'restore') askSheet();
+  else if (at === 'config') import('./config.mjs').then((m) => m.askLink(show));
   else if (at === 'account') showAccount();
   else if (at === '' || at === 'code') askCode();
   else {
     history.replaceState(null, '', location.pathname + location.search);
     const code = /^CODE-([0-9A-Z-]{1,64})$/i.exec(at);
     if (code) askCode(code[1].toUpperCase());
+    else if (isConfig(at)) import('./config.mjs').then((m) => m.openLink(show, { link: at }));
     else showLink(at.replace(/\s/g, ''));
   }
 }

@@ -17,7 +17,7 @@ export function screen(title, ...children) {
 }
 
 /** A form whose action is run with the button held down; what it throws is shown. */
-export function form(id, label, fields, action) {
+export function form(id, label, fields, action, busy = say('working')) {
   const error = h('p', { class: 'error', id: `${id}-error`, role: 'alert' });
   const button = h('button', { type: 'submit', class: 'button primary wide', id: `${id}-submit` }, h('span', label));
   const el = h('form', { novalidate: true, id }, ...fields, error, button);
@@ -26,7 +26,7 @@ export function form(id, label, fields, action) {
     if (button.disabled) return;
     replace(error);
     button.disabled = true;
-    replace(button, h('span', say('working')));
+    replace(button, h('span', busy));
     try {
       await action();
     } catch (cause) {
@@ -39,7 +39,7 @@ export function form(id, label, fields, action) {
   return el;
 }
 
-function explain(e) {
+export function explain(e) {
   if (e.words) return e.words;
   const key = `error.${e.code}`;
   if (has(key)) return say(key, { n: e.wait });

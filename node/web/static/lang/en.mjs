@@ -2,6 +2,7 @@
 export default {
   'app.name': 'Outrider',
   'app.skip': 'Skip to content',
+  'door.config': 'Open a config link',
 
   'nav.label': 'Screens',
   'nav.chats': 'Chats',

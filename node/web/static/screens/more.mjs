@@ -25,6 +25,7 @@ export function moreView({ onlogout }) {
     el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row),
       dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')), dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what')),
       dialogRow('more-credentials', credentials, 'key', t('more.credentials'), t('more.credentials.what'), onlogout)),
+      h('p', { class: 'actions' }, h('a', { class: 'button wide', id: 'more-config', href: '/c/#config' }, icon('qr'), h('span', t('door.config')))),
       button(t('settings.logout'), onlogout, /** @type {object} */ ({ kind: 'wide', iconName: 'lock', id: 'lock' }))),
     leave: on('status', paint),
   };

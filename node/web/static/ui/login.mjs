@@ -49,6 +49,7 @@ function build({ again, why, user }) {
         h('label', { class: 'check', for: 'login-show' }, show, h('span', t('login.show'))),
         error, submitButton,
         h('p', { class: 'login-door' }, h('a', { id: 'login-door', class: 'button quiet', href: '/c/' }, t('door.code'))),
+        h('p', { class: 'login-door' }, h('a', { id: 'login-config', class: 'button quiet', href: '/c/#config' }, t('door.config'))),
         h('p', { class: 'quiet' }, t('login.intro')))));
   return { el, name, password, error, submitButton, where };
 }
