@@ -101,5 +101,8 @@ func (ob *outbox) sendRecall(ctx context.Context, r *history.Record, refs []enve
 		return fmt.Errorf("chat: recall: %w", err)
 	}
 	_, err = ob.epochs.SendControl(ctx, epoch, content.TypeRecall, body, max(r.Prec, bundle.Priority), max(left, time.Minute))
-	return err
+	if err != nil {
+		return err
+	}
+	return ob.repeatRecall(ctx, r, epoch, body, max(left, time.Minute))
 }

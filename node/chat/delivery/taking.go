@@ -479,9 +479,16 @@ func (ib *inbox) takeRecall(o *Opening, m *envelope.Opened) error {
 func (ib *inbox) takeRefs(o *Opening, m *envelope.Opened, rec content.Recall) error {
 	for _, ref := range rec.Messages {
 		info, ok := ib.epochs.Ring.Info(ref.Epoch)
-		if !ok || int(ref.Slot) >= len(info.Members) || info.Members[ref.Slot].Device != m.Device {
+		if !ok {
+			if err := ib.recallCopy(o, m, ref); err != nil {
+				return err
+			}
+			continue
+		}
+		if int(ref.Slot) >= len(info.Members) || info.Members[ref.Slot].Device != m.Device {
 			continue // not the sender's own
 		}
+		o.T.Finally(func(ctx context.Context) { ib.forwardRecall(ctx, m.Epoch, ref) })
 		if err := ib.takeRecallOf(o, ref); err != nil {
 			return err
 		}

@@ -81,6 +81,9 @@ func (h *History) order(t *Tx, c *ConvRecord, r *Record) uint64 {
 		c.Order++
 		return c.Order
 	}
+	if r.Copied {
+		return h.copiedOrder(t, c, r)
+	}
 	at := reading{h.NowMS(), h.Cfg.Clock.Elapsed().Milliseconds(), int64(h.Cfg.MaxTTL / time.Millisecond)}
 	if r.Out && !r.Synced && !r.Live() { // a live position soon gives way, and is not worth the bytes
 		r.Moment = c.say(r, at)

@@ -74,6 +74,8 @@ type Record struct {
 
 	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
 
+	Copied bool `cbor:"95,keyasint,omitempty"` // from the history of another device of this user
+
 	Trail  Trail       `cbor:"75,keyasint,omitempty"` // of a live position
 	Item   *ItemRecord `cbor:"70,keyasint,omitempty"`
 	Unit   []byte      `cbor:"71,keyasint,omitempty"` // content.Unit, of a live position

@@ -40,14 +40,18 @@ func (h *History) placeMessage(t *Tx, r *Record) {
 	if r.Order == c.Order {
 		c.Last = r.Msg
 	}
-	c.AtMS, c.At = h.NowMS(), h.Cfg.Clock.Elapsed().Milliseconds()
+	if !r.Copied {
+		r.At = h.Cfg.Clock.Elapsed().Milliseconds()
+		c.AtMS, c.At = h.NowMS(), r.At
+	} else if c.Last == r.Msg {
+		c.AtMS, c.At = r.GotMS, r.At
+	}
 	if !r.Out && !r.Read {
 		c.Unread++
 		if r.Loud = r.Prec >= bundle.Immediate || slices.Contains(r.Talk.Mentions, h.User); r.Loud {
 			c.Loud++
 		}
 	}
-	r.At = c.At
 }
 
 func (h *History) rowOp(key [32]byte, r *Record) (chat.Op, error) {

@@ -74,7 +74,7 @@ func (rc *Receipts) Confirm(t *history.Tx, n Note) {
 // ConfirmRow is Confirm for what happens later: the message was read, or its file is complete.
 // That a message burns is told whatever the policy: its author must not give it again.
 func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Record) {
-	if envelope.IsLive(r.Sealed.Index) || r.Unverified {
+	if envelope.IsLive(r.Sealed.Index) || r.Unverified || rc.predates(r) {
 		return
 	}
 	n := Note{Kind: kind, At: envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}, Prec: r.Prec}
@@ -94,9 +94,18 @@ func (rc *Receipts) ConfirmRow(t *history.Tx, kind envelope.Type, r *history.Rec
 	}
 }
 
+// predates tells whether a row was copied from an epoch in which this device cannot write.
+func (rc *Receipts) predates(r *history.Record) bool {
+	if !r.Copied {
+		return false
+	}
+	_, held := rc.epochs.Ring.Info(r.Sealed.Epoch)
+	return !held
+}
+
 // ConfirmSeen adds to a tx that the user's other devices, and nobody else, are to take a message for read.
 func (rc *Receipts) ConfirmSeen(t *history.Tx, r *history.Record) {
-	if envelope.IsLive(r.Sealed.Index) {
+	if envelope.IsLive(r.Sealed.Index) || rc.predates(r) {
 		return
 	}
 	rc.NoteIndex(t, history.RecSeen, r)

@@ -120,7 +120,7 @@ func (rm *Remarks) Readers(r *history.Record) (out []identity.UserID) {
 	switch {
 	case r.Kind == identity.Direct:
 		return []identity.UserID{r.In}
-	case !r.Synced:
+	case !r.Synced || r.Copied:
 		return r.People()
 	}
 	info, _ := rm.epochs.Ring.Info(r.Sealed.Epoch)

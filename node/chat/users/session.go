@@ -31,6 +31,7 @@ import (
 type Session struct {
 	history.Owner
 	svc     *Service
+	key     identity.PublicKey // of the device
 	mu      sync.Mutex
 	tickets ticks
 
@@ -56,6 +57,7 @@ func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys
 		return nil, fmt.Errorf("open vault: %w", err)
 	}
 	u := s.assemble(history.Owner{Cfg: &s.cfg, User: user, Device: keys.Device.Public().DeviceID()}, vault)
+	u.key = keys.Device.Public()
 	if err := u.load(ctx, keys); err != nil {
 		u.index.Close()
 		return nil, errors.Join(err, vault.Close())

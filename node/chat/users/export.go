@@ -1,0 +1,141 @@
+package users
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/identity"
+	"outrider/node/chat/delivery"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/talk"
+)
+
+// A historyBatch is a part of a user's history on its way to a linked device. The times of
+// its rows count from when it was made, so the two clocks need not agree.
+type historyBatch struct {
+	Marks   [][]byte                   `cbor:"1,keyasint,omitempty"`
+	Trust   map[identity.UserID][]byte `cbor:"2,keyasint,omitempty"`
+	Rows    []*history.Record          `cbor:"3,keyasint,omitempty"`
+	Skipped int                        `cbor:"4,keyasint,omitempty"` // files that stay behind
+	Last    bool                       `cbor:"5,keyasint,omitempty"`
+
+	size int // of Rows
+}
+
+// These keep a batch within what the decoder accepts.
+const (
+	marksPerBatch = 64
+	batchBytes    = 16 << 10 // after which no row is added
+)
+
+// An Export reads a user's history for a newly linked device: flags first, then messages
+// from the newest, then files. Each row is judged when its turn comes.
+type Export struct {
+	s      *Session
+	marks  [][]byte
+	queue  []chat.MessageID
+	listed map[chat.MessageID]bool
+	file   blob.Root // of the last batch
+}
+
+// NewExport begins an export. It is not safe for concurrent use.
+func NewExport(s *Session) *Export { return &Export{s: s} }
+
+// Next returns a batch for [Import.Take]. It has one file at most, and none unless files is set.
+func (e *Export) Next(files bool) ([]byte, error) {
+	if err := e.s.enter(); err != nil {
+		return nil, err
+	}
+	defer e.s.mu.Unlock()
+	var b historyBatch
+	if e.listed == nil {
+		e.listed, e.marks, b.Trust = map[chat.MessageID]bool{}, talk.ExportMarks(e.s.parts.Marks), epochs.ExportTrust(e.s.parts.People)
+	}
+	if n := min(len(e.marks), marksPerBatch); n > 0 {
+		b.Marks, e.marks = e.marks[:n], e.marks[n:]
+		return identity.Marshal(b)
+	}
+	if len(e.queue) == 0 { // again at the end, for what has arrived meanwhile
+		if err := e.list(); err != nil {
+			return nil, err
+		}
+		b.Last = len(e.queue) == 0
+	}
+	for e.file = (blob.Root{}); len(e.queue) > 0 && len(b.Rows) < delivery.MaxBatch && b.size < batchBytes && e.file == (blob.Root{}); e.queue = e.queue[1:] {
+		if err := e.add(&b, e.queue[0], files); err != nil {
+			return nil, err
+		}
+	}
+	return identity.Marshal(b)
+}
+
+func (e *Export) list() error {
+	type entry struct {
+		id       chat.MessageID
+		file, at int64
+	}
+	var found []entry
+	for _, rows := range []func(func(*history.Record, error) bool){e.s.parts.Hist.All(), e.s.parts.Hist.Items(nil)} {
+		for r, err := range rows {
+			if err != nil {
+				return err
+			}
+			if !e.listed[r.Msg] && e.goes(r) {
+				e.listed[r.Msg], found = true, append(found, entry{r.Msg, int64(value(r.File != nil)), r.At})
+			}
+		}
+	}
+	slices.SortFunc(found, func(a, b entry) int { return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(b.at, a.at)) })
+	for _, f := range found {
+		e.queue = append(e.queue, f.id)
+	}
+	return nil
+}
+
+// goes tells whether a row is copied. A failed message is not: its copy would look sent.
+func (e *Export) goes(r *history.Record) bool {
+	p := &e.s.parts
+	return r.Copyable() && r.State != chat.StateFailed && p.Lifetimes.Ending(r) == delivery.EndsLater && (r.Kind != chat.KindRoom || p.Rooms.Inside(r.To()))
+}
+
+func (e *Export) add(b *historyBatch, id chat.MessageID, files bool) error {
+	r, err := e.s.parts.Hist.Get(id)
+	if errors.Is(history.NotFound(err), chat.ErrNotFound) || err == nil && !e.goes(r) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	c, err := r.Copy(-1000 * e.s.Elapsed())
+	if err != nil || e.s.parts.Rules.Withheld(c) != "" {
+		return err
+	}
+	if r.File != nil {
+		if !files || !r.File.Done || r.File.Unbuilt() || !holdsBlob(e.s.Cfg.Blobs, c.File.Root) {
+			b.Skipped++
+			return nil
+		}
+		e.file = c.File.Root
+	}
+	raw, err := identity.Marshal(c)
+	b.Rows, b.size = append(b.Rows, c), b.size+len(raw)
+	return err
+}
+
+// Chunk returns an encrypted chunk of the last batch's file, or nothing if that was erased meanwhile.
+func (e *Export) Chunk(ctx context.Context, n int) ([]byte, error) {
+	chunk, err := e.s.Cfg.Blobs.ReadLeaf(ctx, e.file, n)
+	if errors.Is(err, chat.ErrNotFound) {
+		return nil, nil
+	}
+	return chunk, err
+}
+
+func holdsBlob(blobs chat.Blobs, root blob.Root) bool {
+	have, total, err := blobs.Progress(root)
+	return err == nil && have == total
+}
