@@ -8,6 +8,7 @@ const (
 	CredentialGateway   = "tak_gateway"   // the certificate that the node keeps for feeds
 	CredentialEnrolment = "tak_enrolment" // an unused one-time password
 	CredentialCode      = "setup_code"    // an unused setup code
+	CredentialLink      = "link_code"     // a code that links another node
 	CredentialRecovery  = "recovery"      // the copy of the keys that the recovery phrase decrypts
 	CredentialDevice    = "device"        // the user's keys on one node
 )
@@ -17,6 +18,7 @@ type Credential struct {
 	ID      string `json:"id"`
 	Kind    string `json:"kind"`
 	Current bool   `json:"current,omitempty"` // the caller's own session, or the device on this node
+	Linked  bool   `json:"linked,omitempty"`  // a device that the user can end without an admin
 	From    string `json:"from,omitempty"`    // the address that logged in
 	Since   Time   `json:"since,omitzero"`
 	Used    Time   `json:"used,omitzero"`

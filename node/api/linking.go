@@ -1,0 +1,45 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
+)
+
+// Linking sets up a user's account on further nodes.
+type Linking interface {
+	NewCode(identity.UserID) (wire.LinkCode, error)
+	Status(identity.UserID) wire.LinkStatus
+	// Redeem fetches the account, calls login, and copies the history in the background.
+	// It limits attempts itself: waiting for another node must not delay logins.
+	Redeem(ctx context.Context, code string, password []byte, login func(identity.UserID) error) error
+}
+
+// ServeLinking adds the calls with which members link another node.
+func ServeLinking(l Linking) Feature {
+	return func(m *router) {
+		m.Handle("POST /v1/linking/code", httpd.Member, httpd.JSON(func(r *httpd.Request) (any, error) {
+			if err := private(r); err != nil {
+				return nil, err
+			}
+			return l.NewCode(r.User)
+		}))
+		m.Handle("GET /v1/linking", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return l.Status(r.User), nil }))
+		m.Handle("POST /v1/linking/redeem", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) (err error) {
+			var in wire.LinkRequest
+			if err := secretBody(r, &in); err != nil {
+				return err
+			}
+			if len(in.Code) > maxCode || in.Password == "" || len(in.Password) > maxPassword {
+				return badRequest("code must have at most %d bytes and password 1 to %d", maxCode, maxPassword)
+			}
+			r.WithoutDeadline(func() {
+				err = l.Redeem(r.Context(), in.Code, []byte(in.Password), func(user identity.UserID) error { return m.logins.enter(w, r, user, in.Password) })
+			})
+			return err
+		})
+	}
+}

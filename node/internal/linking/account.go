@@ -1,0 +1,131 @@
+package linking
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/chat/users"
+	"outrider/node/home"
+	"outrider/node/internal/credentials"
+	"outrider/offline/roster"
+)
+
+const (
+	maxDevices    = 16  // that the roster accepts of one user
+	maxRevocation = 200 // bytes
+)
+
+// A grant is what the right password fetches.
+type grant struct {
+	Seed        [32]byte                     `cbor:"1,keyasint"` // of the user key
+	Revocations map[identity.DeviceID][]byte `cbor:"2,keyasint"`
+	TAK         bool                         `cbor:"3,keyasint,omitempty"`
+}
+
+// An account is a logged-in user as the source of an offer.
+type account struct {
+	*users.Export
+	node    Deps
+	session *users.Session
+}
+
+func (a account) allowed() error {
+	if now, _ := a.node.Chat.Session(a.session.User); now != a.session {
+		return chat.ErrLocked
+	}
+	if !a.node.Member(a.session.User) {
+		return errNotMember
+	}
+	return nil
+}
+
+func (a account) grant(ctx context.Context, password []byte) (*grant, error) {
+	keys, err := a.node.Home.Accounts.OpenKeys(ctx, a.session.User, password)
+	if err != nil {
+		return nil, err
+	}
+	issued, _ := a.node.TAK.Credentials(a.session.User) // only decides whether a package is offered
+	g := &grant{Seed: keys.User.Seed(), TAK: slices.ContainsFunc(issued, func(c credentials.Credential) bool { return c.Kind == wire.CredentialTAK })}
+	if g.Revocations, err = (users.Linked{Session: a.session}).Revocations(); err == nil {
+		g.Revocations[a.session.Device], err = a.node.presign(keys)
+	}
+	return g, err
+}
+
+func (a account) register(device identity.DeviceID, revocation []byte) error {
+	return users.Linked{Session: a.session}.AddRevocations(map[identity.DeviceID][]byte{device: revocation})
+}
+
+// presign returns a device's revocation of itself, which nodes of every release accept.
+func (d Deps) presign(keys chat.Keys) ([]byte, error) {
+	o, err := d.Roster.Revoke(keys.Device, d.Now(), keys.Device.Public())
+	return o.Body, err
+}
+
+// host gives the user a device on this node, unless they have a valid one, and returns its revocation.
+func (d Deps) host(ctx context.Context, g *grant, password []byte) (user identity.UserID, revocation []byte, err error) {
+	key := identity.PrivateKeyFromSeed(g.Seed)
+	user, chain, ok := d.Roster.ByKey(key.Public())
+	known, _ := d.Roster.User(user)
+	if !ok || known.Roles&identity.RoleGuest != 0 {
+		return user, nil, errUnknown
+	}
+	defer d.Published()
+	defer d.Home.Act()()
+	u := home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password}
+	if !d.Home.Hosts(user) {
+		err = d.Home.Host(ctx, u)
+	} else if ended, e := d.ended(ctx, u); ended {
+		d.Lock(user)
+		if _, err = credentials.SignOut(d.TAK, user); err == nil { // they ended with the device
+			err = d.Home.ReplaceKeys(ctx, u)
+		}
+	} else {
+		err = e
+	}
+	if err != nil {
+		return user, nil, err
+	}
+	keys, err := d.Home.Accounts.OpenKeys(ctx, user, password)
+	if err == nil {
+		revocation, err = d.presign(keys)
+	}
+	return user, revocation, err
+}
+
+// ended tells whether the user's device on this node was revoked, or is of a former user key.
+func (d Deps) ended(ctx context.Context, u home.NewUser) (bool, error) {
+	if !slices.Contains(d.Home.HostedKeys(), u.Key.Public()) {
+		return true, nil
+	}
+	keys, err := d.Home.Accounts.OpenKeys(ctx, u.ID, u.Password)
+	if errors.Is(err, chat.ErrPassword) {
+		return false, errExists
+	}
+	return err == nil && d.Roster.KeyRevoked(keys.Device.Public()), err
+}
+
+// revoker returns a function that publishes another device's revocation, or nil without one.
+func (d Deps) revoker(device roster.Device) func() error {
+	s, ok := d.Chat.Session(device.User)
+	if !ok || s.Device == device.ID || !d.Member(device.User) {
+		return nil
+	}
+	all, _ := users.Linked{Session: s}.Revocations() // none if the user was just locked
+	if all[device.ID] == nil {
+		return nil
+	}
+	return func() error {
+		id := device.Key.ID()
+		o := roster.Object{Kind: roster.KindRevocation, Subject: id[:], Number: 1, Body: all[device.ID]}
+		if payload, err := d.Roster.Seal(o); err != nil || d.Roster.Judge(payload).Code != roster.Accept {
+			return &chat.Plain{Text: "this device needs an admin: outrider revoke device " + device.ID.String(), Is: chat.ErrState}
+		}
+		defer d.Published()
+		return d.Home.Publish(o)
+	}
+}

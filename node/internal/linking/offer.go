@@ -1,0 +1,191 @@
+package linking
+
+import (
+	"context"
+	"crypto/hpke"
+	"errors"
+	"sync"
+	"time"
+
+	"outrider/media/cascade"
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+)
+
+// A source is the account that an offer gives away.
+type source interface {
+	allowed() error
+	grant(ctx context.Context, password []byte) (*grant, error)
+	register(device identity.DeviceID, revocation []byte) error
+	Next(files bool) ([]byte, error)
+	Chunk(ctx context.Context, n int) ([]byte, error)
+}
+
+// An offer is the old node's side of one code. It alone decides whether the code is still good.
+type offer struct {
+	code   code
+	key    hpke.PrivateKey
+	source source
+	member *cascade.Member
+	frames chan cascade.Frame
+
+	// Only run uses these.
+	verdicts map[[32]byte][]byte // by session key: a retransmission is not another guess
+	session  *[32]byte
+	seq      uint32
+	result   []byte // of call seq
+
+	mu    sync.Mutex
+	state string
+}
+
+func newOffer(bus *cascade.Bus, s source) (o *offer, err error) {
+	o = &offer{source: s, state: wire.LinkWaiting, verdicts: map[[32]byte][]byte{}}
+	if o.key, err = hpke.MLKEM768X25519().GenerateKey(); err != nil {
+		return nil, err
+	}
+	o.code = codeOf(o.key.PublicKey().Bytes())
+	o.member, o.frames, err = join(bus, o.code)
+	return o, err
+}
+
+func join(bus *cascade.Bus, c code) (*cascade.Member, chan cascade.Frame, error) {
+	frames := make(chan cascade.Frame, 16)
+	m, err := bus.Join(c.topic(), cascade.Handler{Frame: func(f cascade.Frame) {
+		select {
+		case frames <- f:
+		default: // the request is repeated
+		}
+	}})
+	if err != nil {
+		return nil, nil, errBusy
+	}
+	return m, frames, nil
+}
+
+func (o *offer) status() string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.state
+}
+
+// advance changes the state, unless that is final.
+func (o *offer) advance(to string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.state == wire.LinkDone || o.state == wire.LinkFailed {
+		return false
+	}
+	o.state = to
+	return true
+}
+
+// run answers until the code expires or the copy has been idle for as long. A spent code
+// is answered too, so that its holder learns why it fails.
+func (o *offer) run(ctx context.Context) {
+	defer o.member.Leave()
+	defer o.advance(wire.LinkFailed)
+	end := time.NewTimer(codeLife)
+	defer end.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-end.C:
+			return
+		case f := <-o.frames:
+			reply := o.answer(ctx, f.Data)
+			if reply == nil {
+				continue
+			}
+			if reply[0] == kindCall+1 && o.status() == wire.LinkCopying {
+				end.Reset(codeLife)
+			}
+			_ = o.member.Send(cascade.Frame{To: f.Origin, Data: reply}) // if it is dropped, the request is repeated
+		}
+	}
+}
+
+func (o *offer) answer(ctx context.Context, frame []byte) []byte {
+	if o.session != nil {
+		if m, ok := open(*o.session, kindCall, frame); ok && m.Seq >= o.seq {
+			return seal(*o.session, kindCall+1, o.call(ctx, m))
+		}
+	}
+	if _, ok := open(o.code.key(), kindHello, frame); ok {
+		return seal(o.code.key(), kindHello+1, message{Key: o.key.PublicKey().Bytes()})
+	}
+	if m, ok := open(o.code.key(), kindRedeem, frame); ok {
+		return o.redeem(ctx, m)
+	}
+	return nil
+}
+
+func (o *offer) redeem(ctx context.Context, m message) []byte {
+	r, err := hpke.NewRecipient(m.Key, o.key, hpke.HKDFSHA256(), hpke.ExportOnly(), label.Prefix())
+	if err != nil {
+		return nil
+	}
+	key, err := sessionKey(r)
+	password, ok := open(key, kindRedeem, m.Data)
+	defer clear(password.Data)
+	if err != nil || !ok || password.Size > uint32(len(password.Data)) {
+		return nil
+	}
+	if verdict := o.verdicts[key]; verdict != nil {
+		return verdict
+	}
+	refuse := func(why uint8) []byte { return seal(key, kindRedeem+1, message{Refused: why}) }
+	if o.status() != wire.LinkWaiting || o.source.allowed() != nil {
+		return refuse(refusedCode)
+	}
+	switch grant, err := o.source.grant(ctx, password.Data[:password.Size]); {
+	case errors.Is(err, chat.ErrPassword):
+		if o.verdicts[key] = refuse(refusedPassword); len(o.verdicts) >= maxGuesses {
+			o.advance(wire.LinkFailed)
+		}
+	case errors.Is(err, chat.ErrBusy):
+		return refuse(refusedBusy)
+	case err != nil || !o.advance(wire.LinkCopying):
+		return refuse(refusedCode)
+	default:
+		o.session, o.verdicts[key] = &key, seal(key, kindRedeem+1, message{Grant: grant})
+	}
+	return o.verdicts[key]
+}
+
+// call runs an operation once, and returns a piece of its result.
+func (o *offer) call(ctx context.Context, m message) message {
+	err := o.source.allowed()
+	if err == nil && m.Seq > o.seq && o.status() == wire.LinkCopying {
+		o.seq = m.Seq
+		o.result, err = o.perform(ctx, m)
+	}
+	if err != nil {
+		o.advance(wire.LinkFailed)
+	}
+	reply := message{Seq: m.Seq, Offset: m.Offset, Size: uint32(len(o.result))}
+	if o.status() == wire.LinkFailed || m.Seq != o.seq || m.Offset > reply.Size {
+		o.result, reply.Refused = nil, refusedCode
+		return reply
+	}
+	reply.Data = o.result[m.Offset:][:min(m.Size, maxPiece, reply.Size-m.Offset)]
+	return reply
+}
+
+func (o *offer) perform(ctx context.Context, m message) ([]byte, error) {
+	switch {
+	case m.Op == opRegister && m.Seq == 1 && len(m.Key) == len(identity.DeviceID{}) && len(m.Data) <= maxRevocation:
+		return nil, o.source.register(identity.DeviceID(m.Key), m.Data)
+	case m.Op == opTexts, m.Op == opTextsAndFiles:
+		batch, err := o.source.Next(m.Op == opTextsAndFiles)
+		return compress(batch), err
+	case m.Op == opChunk:
+		return o.source.Chunk(ctx, int(m.Chunk))
+	case m.Op == opDone:
+		o.advance(wire.LinkDone)
+		return nil, nil
+	}
+	return nil, errMalformed
+}
