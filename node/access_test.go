@@ -133,6 +133,7 @@ func checkDisclosure(t *testing.T, clients map[string]*apiClient) {
 		{"POST /v1/locations", `{"to":"member","here":true}`, outsiders + " no-location"},
 		{"POST /v1/locations/live", `{"to":"member","for_s":600}`, outsiders + " no-location"},
 		{"GET /v1/peers", "", outsiders},
+		{"POST /v1/linking/code", "", outsiders},
 		{"GET /v1/links", "", outsiders},
 		{"GET /v1/contacts", "", outsiders},
 		{"GET /v1/core", "", outsiders},

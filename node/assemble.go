@@ -102,7 +102,8 @@ func (n *member) assemble(m *home.Membership) error {
 	if n.bridge, err = tak.NewService(n.takDeps(), n.box.Editor); err != nil {
 		return err
 	}
-	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.pageDoor, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere})
+	n.linking = newLinking(n)
+	n.accounts = admin.NewAccounts(n.admin, admin.Doors{Links: clocks.Set{Clock: n.clock.Clock}, Page: n.pageDoor, Lock: n.chat.Lock, NewVault: n.bridge.Drop, DeviceHere: n.deviceHere, Unlinker: n.linking.Unlinker})
 	n.signOuts = credentials.OpenOrders(n.roster, credentialSources(n), n.home.Place("signouts"), n.home.Shelf(), n.log)
 	n.unit = n.newGateways(trust)
 	n.core = n.newUplink()

@@ -100,6 +100,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeAdmins(admin.Council{Office: n.admin}),
 			api.ServeFederation(border.Office{Border: n.border}),
 			api.ServeCredentials(credentialSources(n), n.accounts.FindUser), api.ServeLosses(losses(n).Revoke),
+			api.ServeLinking(n.linking),
 			api.ServeTyping(n.typing.Type),
 			api.ServeLinkPreviews(n.previewHosts),
 			api.ServeNodes(n.fleet), api.ServeNodeCards(n.home.ID(), n.fleet.Card), api.ServeConfigLinks(configLinks(n)),

@@ -28,6 +28,7 @@ import (
 	"outrider/node/home"
 	"outrider/node/internal/credentials"
 	"outrider/node/internal/gateway"
+	"outrider/node/internal/linking"
 	"outrider/node/live"
 	"outrider/node/mail"
 	"outrider/node/nets"
@@ -72,6 +73,7 @@ type member struct {
 	cameras *cameras.Cameras // nil: the same
 
 	accounts *admin.Accounts
+	linking  *linking.Service
 	signOuts *credentials.Orders
 	admin    *admin.Office
 	disk     *disk.Watch
@@ -136,6 +138,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.rules.Run(ctx) })
 	g.Go(func() error { return n.border.Run(ctx) })
 	g.Go(func() error { return n.typing.Run(ctx) })
+	g.Go(func() error { return n.linking.Run(ctx) })
 	g.Go(func() error { return n.fleet.Run(ctx, notes) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error {

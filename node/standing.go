@@ -1,6 +1,8 @@
 package node
 
 import (
+	"cmp"
+
 	"outrider/mesh/identity"
 	"outrider/node/api"
 )
@@ -9,10 +11,10 @@ import (
 // not know, or whose join link was used twice, gets no more than a guest.
 func (n *member) standing(id identity.UserID) api.Standing {
 	user, known := n.people.User(id)
-	s := api.Standing{Guest: user.Guest || user.Frozen || !known, Revoked: n.people.Revoked(id), Policy: n.rules.Policy(id)}
+	s := api.Standing{Guest: user.Guest || user.Frozen || !known, Revoked: localRoster{n.roster, n.chat}.Revoked(id), Policy: n.rules.Policy(id)}
 	s.Blocked = user.Guest && (s.Policy.NoGuests != "" || user.Ended)
 	if s.Revoked {
-		s.RevokedAt = n.people.RevokedAt(id)
+		s.RevokedAt = cmp.Or(n.people.RevokedAt(id), n.roster.RevokedAsOf())
 	}
 	return s
 }

@@ -50,6 +50,8 @@ type Doors struct {
 
 	// DeviceHere returns a user's device on this node, or zero if that is not known. It may be nil.
 	DeviceHere func(user identity.UserID) identity.DeviceID
+	// Unlinker returns what ends a device without an admin, or nil. It may be nil.
+	Unlinker func(roster.Device) func() error
 }
 
 // Page is where the node's page is.

@@ -26,6 +26,12 @@ func (a *Accounts) Credentials(user identity.UserID) (out []credentials.Credenti
 		add(wire.Credential{ID: "recovery", Kind: wire.CredentialRecovery}, func() error { return a.EndSheet(context.Background(), user) })
 	}
 	for _, d := range a.office.Roster.Devices(user) {
+		if a.Unlinker != nil {
+			if end := a.Unlinker(d); end != nil {
+				add(wire.Credential{ID: d.ID.String(), Kind: wire.CredentialDevice, Linked: true, Expires: wire.At(d.Chain.Until())}, end)
+				continue
+			}
+		}
 		here := a.DeviceHere != nil && a.DeviceHere(user) == d.ID
 		add(wire.Credential{ID: d.ID.String(), Kind: wire.CredentialDevice, Current: here, Expires: wire.At(d.Chain.Until())}, func() error {
 			return &chat.Plain{Text: "only an admin can end a device: outrider revoke device " + d.ID.String(), Is: chat.ErrRole}

@@ -59,6 +59,11 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 		u, err = l.chat.Login(r.Context(), in.User, []byte(in.Password))
 		return err
 	})
+	if errors.Is(err, chat.ErrPassword) { // the same for every name, so that it reveals none
+		f := classify(err)
+		f.Hint += "; an account on another node must first be linked to this one, in the web app"
+		return f
+	}
 	if err != nil {
 		return err
 	}

@@ -230,6 +230,10 @@ func (b *Bridge) Open(ctx context.Context, c atak.Credential) (atak.User, error)
 	case err != nil:
 		return nil, fmt.Errorf("TAK client: the user's keys do not open, enrol the client again: %w", err)
 	}
+	if !b.inGoodStanding(user) { // only the open keys tell whether their device was ended
+		b.node.Unlocks.give(user)
+		return nil, atak.ErrRefused
+	}
 	b.viewers.add(user, c)
 	if err := home.Introduce(b.clientPath(c.Serial), c.Secret); err != nil {
 		b.node.Log.Warn("a TAK client has to be enrolled again when its user takes a new password", "err", err)
