@@ -5,7 +5,7 @@ import { call } from '../lib/api.mjs';
 import { addWords, fullTime, t } from '../lib/i18n.mjs';
 import { button as anyButton, dialog, errorText, styles } from '../ui/parts.mjs';
 
-/** @typedef {{id: string, kind: string, current?: boolean, from?: string, since?: string, used?: string, expires?: string}} Credential */
+/** @typedef {{id: string, kind: string, current?: boolean, linked?: boolean, from?: string, since?: string, used?: string, expires?: string}} Credential */
 
 /** @type {(label: string, onclick: () => unknown, attributes?: Record<string, string>) => HTMLElement} */
 const button = anyButton;
@@ -34,7 +34,7 @@ export async function open(logout) {
   /** @type {(question: unknown, label: string, step: () => Promise<unknown>) => void} */
   const confirm = (question, label, step) => show(question, h('div', { class: 'actions' },
     button(label, () => attempt(step), { id: 'credentials-confirm', kind: 'danger' }), button(t('credentials.keep'), () => attempt(list))));
-  const end = (/** @type {Credential} */ c) => confirm([describe(c), h('p', t(c.kind === 'recovery' ? 'credentials.end.recovery' : 'credentials.end.what'))],
+  const end = (/** @type {Credential} */ c) => confirm([describe(c), h('p', t(c.kind === 'recovery' || c.kind === 'device' ? `credentials.end.${c.kind}` : 'credentials.end.what'))],
     t('credentials.end'), () => call('DELETE', `${PATH}/${encodeURIComponent(c.id)}`).then(list));
   const endAll = () => confirm(h('p', t('credentials.all.what')), t('credentials.all'), async () => {
     await call('DELETE', PATH);
@@ -45,7 +45,7 @@ export async function open(logout) {
     /** @type {{credentials: Credential[]}} */
     const { credentials } = await call('GET', PATH);
     show(h('ul', credentials.map((c) => h('li', { 'data-kind': c.kind }, describe(c),
-      c.current || c.kind === 'device' ? null : button(t('credentials.end'), () => end(c), { 'aria-describedby': `credential-${c.id}` })))),
+      c.current || (c.kind === 'device' && !c.linked) ? null : button(t('credentials.end'), () => end(c), { 'aria-describedby': `credential-${c.id}` })))),
     h('p', { class: 'quiet' }, t('credentials.devices')), button(t('credentials.all'), endAll, { id: 'credentials-all', kind: 'danger' }));
   }
   show();

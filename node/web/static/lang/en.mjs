@@ -17,6 +17,8 @@ export default {
   'nav.unread': { one: '{n} unread message', other: '{n} unread messages' },
 
   'login.title': 'Log in',
+  'login.link': 'Account on another node?',
+  'login.elsewhere': 'New at this node? Link your account first, below.',
   'login.intro': 'Your password unlocks your keys on this node. It never leaves this node.',
   'login.user': 'Name',
   'login.password': 'Password',

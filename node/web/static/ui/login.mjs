@@ -5,7 +5,9 @@ import * as text from '../lib/text.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as api from '../lib/api.mjs';
 import { state } from '../model.mjs';
-import { errorText } from './parts.mjs';
+import { button, errorText, onDemand } from './parts.mjs';
+
+const linking = onDemand('../linking/linking.mjs');
 
 /** What is said for the node's codes of why a session has ended. */
 const AGAIN = { page_locked: 'login.left', locked: 'login.locked' };
@@ -48,6 +50,7 @@ function build({ again, why, user }) {
         field('login-password', t('login.password'), password),
         h('label', { class: 'check', for: 'login-show' }, show, h('span', t('login.show'))),
         error, submitButton,
+        h('p', { class: 'login-door' }, button(t('login.link'), () => linking().then((m) => m.redeem(), () => replace(error, t('error.unreachable'))), { kind: 'quiet', id: 'login-link' })),
         h('p', { class: 'login-door' }, h('a', { id: 'login-door', class: 'button quiet', href: '/c/' }, t('door.code'))),
         h('p', { class: 'login-door' }, h('a', { id: 'login-config', class: 'button quiet', href: '/c/#config' }, t('door.config'))),
         h('p', { class: 'quiet' }, t('login.intro')))));
@@ -80,7 +83,7 @@ async function submit(form, resolve) {
     resolve(session);
   } catch (e) {
     password.select();
-    replace(error, icon('warn'), h('span', errorText(e)));
+    replace(error, icon('warn'), h('span', errorText(e), e.code === 'bad_password' ? ` ${t('login.elsewhere')}` : ''));
     if (e.retryAfter > 0) await countDown(form, e);
     setBusy(form, null);
     if (e.retryAfter > 0) replace(error);

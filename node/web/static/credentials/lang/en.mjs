@@ -15,7 +15,9 @@ export default {
   'credentials.keep': 'Cancel',
   'credentials.end.what': 'This access ends at once.',
   'credentials.end.recovery': 'The phrase will no longer decrypt your messages on this node. If you forget your password, they are lost.',
-  'credentials.devices': 'A device is your keys on one node. Ask an admin to revoke one that you no longer use.',
+  'credentials.kind.link_code': 'Code that links another node',
+  'credentials.end.device': 'That node stops sending and receiving your messages. Those already there stay, under your password. If the node was lost, also tell an admin.',
+  'credentials.devices': 'A device is your keys on one node. You can end a linked one; for others, ask an admin.',
   'credentials.all': 'Sign out of all',
   'credentials.all.what': 'All your sessions, TAK certificates and one-time codes on this node end. Your password and recovery phrase stay valid.',
 };

@@ -375,6 +375,8 @@ export default {
   'more.tak': 'Connect your ATAK, WinTAK or iTAK',
   'more.cameras': 'Cameras',
   'more.cameras.what': 'Live video from cameras and drones, not end-to-end encrypted',
+  'more.link': 'Link another node',
+  'more.link.what': 'Take your account and messages along',
   'more.credentials': 'Sessions and devices',
   'more.credentials.what': 'See and end what has access to your account',
   'more.status': 'The node, its store and its warnings',
