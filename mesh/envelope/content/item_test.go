@@ -18,6 +18,7 @@ func TestItemAndUnitVectors(t *testing.T) {
 		}
 	}
 	for want, u := range map[string]Unit{
+		"0000000a0a0a412d31": {UID: "A-1"},
 		"":                   {},
 		"015155":             {Track: 1, Battery: 81, Team: "Red", Role: "Medic"},
 		"0000a0612d660a0a58": {Team: "Cyan", Role: "X", Type: "a-f"},

@@ -16,6 +16,9 @@ const MaxText = 32 << 10
 // MaxMentions is how many people a text mentions.
 const MaxMentions = 64
 
+// maxClientID is the longest Text.ClientID that a reader keeps.
+const maxClientID = 32
+
 // Text is the body of TypeText. Readers from before replies see only the text.
 type Text struct {
 	Text     string
@@ -23,6 +26,7 @@ type Text struct {
 	Mentions []identity.UserID `json:",omitempty"`
 	Ask      bool              `json:",omitempty"` // readers are asked to acknowledge it
 	Again    int64             `json:",omitempty"` // Sent of the message of this device that it repeats
+	ClientID string            `json:",omitempty"` // opaque bytes: the id that the author's TAK client gave it
 }
 
 type wireText struct {
@@ -31,6 +35,7 @@ type wireText struct {
 	Mentions []byte `cbor:"3,keyasint,omitempty"`
 	Ask      bool   `cbor:"4,keyasint,omitempty"`
 	Again    uint64 `cbor:"5,keyasint,omitempty"`
+	ClientID []byte `cbor:"6,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -41,7 +46,7 @@ func (t Text) Encode() ([]byte, error) {
 	if len(t.Mentions) > MaxMentions {
 		return nil, fmt.Errorf("envelope: encode text with %d mentions, at most %d: %w", len(t.Mentions), MaxMentions, format.ErrTooLarge)
 	}
-	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again)}
+	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again), ClientID: []byte(t.ClientID)}
 	for _, u := range t.Mentions {
 		w.Mentions = append(w.Mentions, u[:]...)
 	}
@@ -60,6 +65,9 @@ func ParseText(body []byte) (Text, error) {
 		return Text{}, malformed("text")
 	}
 	t := Text{Text: w.Text, Reply: reply, Ask: w.Ask, Again: int64(w.Again)}
+	if len(w.ClientID) <= maxClientID {
+		t.ClientID = string(w.ClientID)
+	}
 	for u := range slices.Chunk(w.Mentions, size) {
 		t.Mentions = append(t.Mentions, identity.UserID(u))
 	}

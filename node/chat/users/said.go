@@ -21,6 +21,7 @@ func (vw *views) view(r *history.Record) chat.Message {
 	if !vw.readable(r) {
 		return m
 	}
+	m.ClientID = string(r.Talk.ClientID)
 	m.Starred, m.Reactions = vw.marks.Starred(r), vw.reactions(r)
 	for _, u := range r.Talk.Mentions {
 		m.Mentions = append(m.Mentions, vw.people.Person(u))

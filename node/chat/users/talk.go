@@ -51,7 +51,7 @@ func (tk talker) alive(r *history.Record) error {
 // fillText makes a new row the text of a draft.
 func (tk talker) fillText(r *history.Record, d chat.Draft) error {
 	r.Type, r.Text, r.Burn = chat.TypeText, d.Text, int64(d.Burn/time.Second)
-	r.Talk = history.Talk{Mentions: tk.s.parts.Remarks.Mentions(d.To, d.Text), Ask: d.Ask}
+	r.Talk = history.Talk{Mentions: tk.s.parts.Remarks.Mentions(d.To, d.Text), Ask: d.Ask, ClientID: append([]byte(nil), d.ClientID...)}
 	if d.ReplyTo.IsZero() {
 		return nil
 	}

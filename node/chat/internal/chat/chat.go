@@ -207,6 +207,7 @@ type Draft struct {
 	Once       string        // names the act of sending: repeated, it makes no second message
 	ReplyTo    MessageID     // of the same conversation; zero: none
 	Ask        bool          // readers are asked to acknowledge it
+	ClientID   string        // at most 32 opaque bytes: the id that a TAK client gave the text
 }
 
 // A FileDraft is a file to be sent; its bytes come from a reader.

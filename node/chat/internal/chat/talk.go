@@ -65,7 +65,8 @@ type Said struct {
 	Again       bool     // it repeats one that was not acknowledged
 	Answers     []Answer // with Ask: of an own message each reader's, else the user's own
 	Starred     bool
-	Muted       bool // it should not call for the user's attention
+	Muted       bool   // it should not call for the user's attention
+	ClientID    string // see Draft
 }
 
 // A Quote is the message that a reply answers, as it is here now.
