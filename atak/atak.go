@@ -17,8 +17,8 @@
 //
 //   - Nothing is acknowledged to a client before it is durable, and what cannot
 //     be carried is refused in words the client shows.
-//   - Messages for a client that is away wait as unread messages of its user
-//     and are given to it when it returns.
+//   - Messages for a client that is away wait in its user's history. Each device has
+//     a cursor on disk, and gets what it lacks when it returns.
 //   - Nobody gets back what they sent themselves; a position is replaced by the
 //     newer one everywhere.
 //   - Every queue, size and connection is bounded, also towards clients that
@@ -47,8 +47,7 @@ const (
 	MaxUserClients = 8                // event streams of one user
 	MaxRecipients  = 64               // people one position or event goes to
 	MaxPackage     = depot.MaxPackage // bytes of one uploaded file
-	maxRemembered  = 1024             // sent messages whose receipts go back to a client
-	maxReplay      = 500              // unread messages given to a client that returns
+	maxRemembered  = 1024             // entries of a table in memory
 	maxMarks       = 100              // marks given to a client that connects
 	maxGroups      = 100              // groups that a client is told of; others come with their first text
 	linger         = 5 * time.Second  // how long a user stays open when nobody is there: receipts of what was read still go out
@@ -182,6 +181,9 @@ type Message struct {
 	// Withheld says what keeps the content from the user, a file or a position;
 	// empty while nothing does.
 	Withheld string
+
+	Urgency  int    // steps of precedence above the usual one
+	ClientID string // of a text: the packed id that its author's client gave it
 }
 
 // A Forbidden error is a rule of a policy or of a room, in words for the user.

@@ -178,7 +178,7 @@ func TestL03DataPackageAcrossACut(t *testing.T) {
 }
 
 // A client that was away gets what came, once it is back, with the original
-// time; what it has read is not given again.
+// time; another device gets it too.
 func TestL03ClientThatWasAway(t *testing.T) {
 	nodes := world(t, "alpha", "bravo")
 	a := nodes[0].device("ANDROID-aa", "alpha")
@@ -197,7 +197,7 @@ func TestL03ClientThatWasAway(t *testing.T) {
 	a.waitType("b-t-f-r")
 	again := nodes[1].device("ANDROID-b2", "bravo")
 	again.waitType("b-f-t-r")
-	again.quiet("what was read", func(e cot.Event) bool { return e.Type == "b-t-f" })
+	again.waitText("first")
 }
 
 // An upload survives a restart before it is offered.

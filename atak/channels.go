@@ -107,7 +107,7 @@ func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, d *desk) e
 	}
 	if r.URL.Query().Get("sendLatestSA") == "true" {
 		for _, c := range d.all() {
-			d.welcome(r.Context(), c)
+			d.refresh(r.Context(), c)
 		}
 	}
 	return s.answer(w, "com.bbn.marti.remote.groups.Group", rows)
@@ -145,7 +145,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, d *desk) er
 		if uid, _, _ := c.identity(); uid != r.URL.Query().Get("clientUid") {
 			c.show(s.regrouped())
 		}
-		d.welcome(r.Context(), c)
+		d.refresh(r.Context(), c)
 	}
 	return nil
 }

@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/cursor"
+	"outrider/atak/object"
 	"outrider/atak/stream"
 	"outrider/atak/tak"
 )
@@ -26,23 +29,30 @@ type client struct {
 	serial string // of its certificate
 	since  time.Time
 
-	refrain stream.Refrain
+	refrain  stream.Refrain
+	greeting greeting
+	presumed string // the device that has last used the certificate
+	cursor   *cursor.Tracker
+	mail     *delivery
+	wantsMap atomic.Bool // it is sent objects whatever its cursor says
 
-	mu       sync.Mutex
-	uid      string // of the device, empty while nobody knows it
-	callsign string
-	proof    proof         // of these
-	colour   string        // of its team, empty while nobody knows it
-	hushed   time.Time     // since when the device is made to say who it is; zero when it is not
-	missed   bool          // something was not shown meanwhile
-	last     sending       // the last that was told of
-	heard    time.Time     // the last message of the client
-	closed   bool          // for taking nothing
-	regroup  chan struct{} // groups may be other than the device was told
+	mu         sync.Mutex
+	uid        string // of the device, empty while nobody knows it
+	callsign   string
+	bound      string        // the device whose cursor it advances
+	unresolved bool          // it was sent a reference to its user before its uid was known
+	proof      proof         // of these
+	colour     string        // of its team, empty while nobody knows it
+	hushed     time.Time     // since when the device is made to say who it is; zero when it is not
+	missed     bool          // something was not shown meanwhile
+	last       sending       // the last that was told of
+	heard      time.Time     // the last message of the client
+	closed     bool          // for taking nothing
+	regroup    chan struct{} // groups may be other than the device was told
 }
 
 func newClient(d *desk, conn net.Conn) *client {
-	c := &client{desk: d, conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), regroup: make(chan struct{}, 1)}
+	c := &client{desk: d, conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), greeting: newGreeting(), regroup: make(chan struct{}, 1)}
 	c.queue = stream.NewQueue(&d.srv.losses, func(text string) { c.tellAs(c.refrain.ID(text), text) })
 	return c
 }
@@ -77,14 +87,18 @@ func (c *client) run(ctx context.Context) {
 		c.conn.Close()
 	}()
 	c.send(c.desk.srv.offerVersion())
-	c.desk.welcome(ctx, c)
-	if list, err := c.desk.user.Unread(ctx, 1); err == nil && len(list) > 0 {
-		c.hush()
+	writer.Go(func() { c.serve(ctx) })
+	if c.presumed == "" {
+		c.greeting.await()
 	}
 	c.read(ctx)
+	stopping := ctx.Err() != nil || c.desk.hasEnded()
 	stop()
 	c.conn.Close()
 	writer.Wait()
+	if stopping {
+		c.desk.registry.check(c.cursor.Stopped())
+	}
 }
 
 // read handles one event after the other. Events that are malformed are told
@@ -111,7 +125,9 @@ func (c *client) read(ctx context.Context) {
 				srv.lose(stream.Connection, stream.Malformed)
 				srv.log.Warn("atak: a client's stream was ended", "err", err)
 				c.lastWord("The connection was ended: your device sent an invalid event, or one of more than 16 MiB.")
-			} else if !errors.Is(err, io.EOF) && ctx.Err() == nil {
+			} else if errors.Is(err, io.EOF) {
+				c.desk.registry.check(c.cursor.Closed())
+			} else if ctx.Err() == nil {
 				srv.log.Debug("atak: a client's stream ended", "err", err)
 			}
 			return
@@ -119,6 +135,7 @@ func (c *client) read(ctx context.Context) {
 		c.mu.Lock()
 		c.heard = time.Now()
 		c.mu.Unlock()
+		c.desk.registry.check(c.cursor.Heard())
 		e, auth, err := stream.Parse(m)
 		switch {
 		case auth: // the certificate has said whose it is
@@ -136,9 +153,6 @@ func (c *client) read(ctx context.Context) {
 				c.repeat(text)
 			}
 		default:
-			if e.Type == "b-t-f-r" {
-				e.UID = srv.gates.Load().ownID(c, e.UID)
-			}
 			c.desk.handle(ctx, c, e)
 		}
 	}
@@ -215,11 +229,25 @@ func (c *client) turnAway(ctx context.Context, why string) {
 	writer.Wait()
 }
 
-// send queues an event, unless the client has it from a feed.
-func (c *client) send(e cot.Event) {
-	if !c.desk.srv.gates.Load().has(c, &e) {
-		c.put(stream.Pack(e))
+func (c *client) send(e cot.Event) { c.sendThen(e, nil) }
+
+// sendThen queues an event, unless the client has it from a feed. written may be nil.
+func (c *client) sendThen(e cot.Event, written func()) {
+	track, wanted := e.UID, !c.desk.srv.gates.Load().has(c, &e)
+	if wanted {
+		e, wanted = c.outbound(e)
 	}
+	if !wanted {
+		if written != nil {
+			written()
+		}
+		return
+	}
+	p := stream.Pack(e)
+	if p.Written = written; written == nil && object.Reserved(track) && stream.IsPosition(&e) {
+		p.Written = c.replaceContact(track, e.UID)
+	}
+	c.put(p)
 }
 
 // put queues an event that other clients may get too. A client that takes nothing is

@@ -33,7 +33,7 @@ func TestClientThatTakesNothingLocksNobodyOut(t *testing.T) {
 	go func() {
 		defer close(filled)
 		for range maxQueue + 1 {
-			c.send(cot.Event{})
+			c.put(stream.Pack(cot.Event{}))
 		}
 	}()
 	if _, err := far.Read(make([]byte, 1)); err == nil {

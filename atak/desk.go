@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -27,7 +26,7 @@ type desk struct {
 	spool    *spool
 	roll     *roll
 	inbox    *mailbox // what the node tells
-	packages *mailbox // packages to be looked at
+	registry *registry
 	changes  *changes // what the node tells of items
 	kick     chan struct{}
 	over     chan struct{} // closed by shut
@@ -49,25 +48,19 @@ type desk struct {
 	marks  *memory[mark] // what was shown, or taken off
 }
 
-// memories are what a desk knows of its talks, without their texts. They outlast
-// the desk: devices come and go, and want to hear what became of their messages.
+// memories outlast the desk, since devices come and go. They hold no texts.
 type memories struct {
-	given *memory[bool]   // incoming messages that went to the clients
-	kept  *memory[bool]   // what the clients were told is withheld
-	sent  *memory[sent]   // outgoing messages whose receipts go to a device
-	early *memory[state]  // states that came before the message was noted
-	hosts *memory[string] // under which the devices reach us, by their addresses
+	states *memory[Message] // how far outgoing messages have come, which may be known before they are noted
+	filed  *memory[bool]    // files that belong to a mission or to the server's list
+	hosts  *memory[string]  // under which the devices reach us, by their addresses
 }
-
-// state is how far a message has come.
-type state struct{ delivered, read bool }
 
 func newDesk(s *Server, u User, sp *spool, made *madeGroups, known *memories) *desk {
 	if known == nil {
-		known = &memories{newMemory[bool](), newMemory[bool](), newMemory[sent](), newMemory[state](), newMemory[string]()}
+		known = &memories{newMemory[Message](), newMemory[bool](), newMemory[string]()}
 	}
 	d := &desk{
-		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), packages: newMailbox(), changes: newChanges(), kick: make(chan struct{}, 1),
+		srv: s, user: u, self: u.Self(), spool: sp, roll: newRoll(u, made), inbox: newMailbox(), changes: newChanges(), kick: make(chan struct{}, 1),
 		over: make(chan struct{}), workers: 1, clients: make(map[*client]bool), tracks: make(map[PersonID]Position),
 		memories: known, marks: newMemory[mark](),
 	}
@@ -149,11 +142,7 @@ func (d *desk) all() []*client {
 func (d *desk) run(ctx context.Context) {
 	ctx, stop := context.WithCancel(ctx)
 	var worker sync.WaitGroup
-	worker.Add(1)
-	go func() {
-		defer worker.Done()
-		d.lookAtPackages(ctx)
-	}()
+	worker.Go(func() { d.pruneSpool(ctx) })
 	defer worker.Wait()
 	defer stop()
 	defer d.end()
@@ -165,6 +154,11 @@ func (d *desk) run(ctx context.Context) {
 		case <-d.inbox.ready:
 			for _, m := range d.inbox.take() {
 				d.update(ctx, m)
+			}
+			if d.inbox.incomplete.Swap(false) {
+				for _, c := range d.all() {
+					c.mail.inbox.incomplete.Store(true)
+				}
 			}
 		case <-d.changes.ready:
 			for _, it := range d.changes.take() {
@@ -183,6 +177,7 @@ func (d *desk) run(ctx context.Context) {
 			d.unmarkExpired()
 			d.unhush(ctx)
 		case <-hour.C:
+			d.showOwn(ctx, "", d.all()...)
 			for _, c := range d.all() {
 				worker.Go(func() { d.people.Introduce(ctx, screen{c}) }) // it may have to wait for the client
 			}
@@ -203,6 +198,12 @@ func (d *desk) forgotten() bool {
 	return d.ended
 }
 
+func (d *desk) hasEnded() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.ended
+}
+
 // end closes the desk for all who work at it.
 func (d *desk) end() {
 	d.mu.Lock()
@@ -218,34 +219,14 @@ func (d *desk) update(ctx context.Context, m Message) {
 	switch {
 	case m.Out:
 		d.progress(m)
-	case m.Withheld != "":
-		if m.Unread && d.kept.add(keptAs(m), true) {
-			d.withheld(m, d.all()...)
-		}
-	case m.Kind == Place:
+	case m.Withheld == "" && m.Kind == Place:
 		d.moved(ctx, m, nil)
-	case m.Kind == Mark:
+	case m.Withheld == "" && m.Kind == Mark:
 		d.marked(m)
-	case m.Kind == Text && (m.Unread || m.editedLately(d.srv.cfg.Now())) && d.given.add(m.wording(), true):
-		d.deliver(ctx, m, d.all()...)
-	case m.Kind == Package && m.Unread && m.File.Complete && d.given.add(m.ID, true):
-		d.packages.put(m)
-	}
-}
-
-// keptAs names what is told once: each file, and of each person that there are
-// positions.
-func keptAs(m Message) MessageID {
-	if m.Kind == Place {
-		return MessageID("positions of " + m.Peer.ID)
-	}
-	return m.ID
-}
-
-// withheld says what is kept from the user.
-func (d *desk) withheld(m Message, to ...*client) {
-	for _, c := range to {
-		c.tellAs("about-"+string(m.ID), m.Peer.Name+": "+m.Withheld+". It opens when a newer policy allows it.")
+	default:
+		for _, c := range d.all() {
+			c.mail.inbox.put(m)
+		}
 	}
 }
 
@@ -256,6 +237,13 @@ func (d *desk) welcome(ctx context.Context, c *client) {
 	if err != nil {
 		d.srv.log.Warn("atak: read positions", "err", err)
 	}
+	later := func(m Message) int { // the device that was a person's contact takes their first track again
+		if m.Position.UID == d.registry.uids.Shown(uidOf(m.Peer.ID)) {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(list, func(a, b Message) int { return later(a) - later(b) })
 	for _, m := range list {
 		if c.pace(ctx); m.Kind == Mark {
 			d.mark(m, c)
@@ -267,44 +255,12 @@ func (d *desk) welcome(ctx context.Context, c *client) {
 	d.board.Furnish(ctx, screen{c})
 }
 
-// replay gives a client that has said who it is what its user has not read.
-func (d *desk) replay(ctx context.Context, c *client) {
-	d.board.Remind(screen{c})
-	list, err := d.user.Unread(ctx, maxReplay+1)
-	if err != nil {
-		d.srv.log.Warn("atak: read what is unread", "err", err)
-		return
-	}
-	if len(list) > maxReplay {
-		list = list[1:]
-		c.tellAs("before-"+string(list[0].ID), fmt.Sprintf("You have more than %d unread messages. Read the oldest in the web app.", maxReplay))
-	}
-	for _, m := range list {
-		switch {
-		case m.Withheld != "":
-			d.kept.add(keptAs(m), true)
-			d.withheld(m, c)
-		case m.Kind == Text:
-			d.given.add(m.wording(), true)
-			c.pace(ctx)
-			d.deliver(ctx, m, c)
-		case m.Kind == Package && m.File.Complete:
-			d.given.add(m.ID, true)
-			d.packages.put(m)
-		}
-	}
-}
-
-// deliver gives a text to clients. One whose device has not said who it is is
-// made to say it.
-func (d *desk) deliver(ctx context.Context, m Message, to ...*client) {
-	for _, c := range to {
-		if _, _, ok := c.identity(); ok {
-			c.send(d.srv.chat(m, d.roll.venueFor(ctx, m, c)))
-		} else {
-			c.hush()
-		}
-	}
+// refresh is welcome for a client that may have cleared its map.
+func (d *desk) refresh(ctx context.Context, c *client) {
+	c.wantsMap.Store(true)
+	defer c.wantsMap.Store(false)
+	d.welcome(ctx, c)
+	d.showOwn(ctx, "", c)
 }
 
 // handle acts on an event of a client.
@@ -319,29 +275,43 @@ func (d *desk) handle(ctx context.Context, c *client, e cot.Event) {
 	if news {
 		d.named(ctx, c)
 	}
+	if !isOwn(&e) && e.Type != "t-x-takp-q" {
+		c.greeting.await() // it also loads the callsigns that the event may address
+	}
+	if d.toOwn(ctx, c, &e) {
+		return
+	}
+	e = c.inbound(e)
 	switch kind := e.Type; {
 	case (host{d}).takes(ctx, c, e):
 	case kind == "t-x-c-t":
 		c.send(d.srv.pong())
 	case kind == "t-x-takp-q":
 		c.negotiate(&e)
+		c.greeting.start()
 	case kind == "b-t-f":
 		d.chatted(ctx, c, e)
+	case kind == "b-t-f-d":
+		c.acknowledged(e.UID)
 	case kind == "b-t-f-r":
+		c.acknowledged(e.UID)
 		d.read(ctx, e.UID)
 	case kind == "b-f-t-r":
 		d.offered(ctx, c, e)
 	case kind == "b-f-t-a":
-		if a := e.Find("ackresponse"); a.Attr("success") == "true" {
+		a := e.Find("ackresponse")
+		if c.mail.offers.answered(MessageID(a.Attr("uid"))); a.Attr("success") == "true" {
+			c.acknowledged(a.Attr("uid"))
 			d.read(ctx, a.Attr("uid"))
 		}
 	case isOwn(&e), c.is(&e):
 		d.located(ctx, c, e)
 	case kind == object.Cancel:
 		d.cancel(ctx, c, e)
+	case kind == deletion && e.Find("link") == nil: // pytak's greeting
 	case kind == deletion, object.Is(kind):
 		d.placed(ctx, c, e)
-	case kind == "b-t-f-d", strings.HasPrefix(kind, "t-x-c-"), strings.HasPrefix(kind, "t-x-takp-"): // between a client and its server
+	case strings.HasPrefix(kind, "t-x-c-"), strings.HasPrefix(kind, "t-x-takp-"): // between a client and its server
 	default:
 		d.declined(c, &e)
 	}

@@ -137,26 +137,33 @@ func (c *client) hush() {
 // show queues something that changes a map; a client that is hushed gets it
 // afterwards.
 func (c *client) show(e cot.Event) {
-	c.mu.Lock()
-	later := !c.hushed.IsZero()
-	c.missed = c.missed || later
-	c.mu.Unlock()
-	if !later {
+	if !c.postpones() {
 		c.send(e)
 	}
+}
+
+// postpones tells whether the client is hushed, and notes that it has missed something then.
+func (c *client) postpones() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.missed = c.missed || !c.hushed.IsZero()
+	return !c.hushed.IsZero()
 }
 
 // named gives a client whose device is known now what has waited for that.
 func (d *desk) named(ctx context.Context, c *client) {
 	c.mu.Lock()
-	missed := c.missed
-	c.hushed, c.missed = time.Time{}, false
+	missed, unresolved := c.missed, c.unresolved
+	c.hushed, c.missed, c.unresolved = time.Time{}, false, false
 	c.mu.Unlock()
-	if missed {
+	if c.bind() || unresolved {
+		c.greeting.await()
+		d.refresh(ctx, c)
+	} else if d.showOwn(ctx, "", c); missed {
 		d.welcome(ctx, c)
 	}
 	signal(c.regroup)
-	d.replay(ctx, c)
+	d.board.Remind(screen{c})
 }
 
 // unhush gives up on devices that do not say who they are: their texts are for

@@ -1,6 +1,7 @@
 package atak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -18,10 +19,6 @@ import (
 // offered sends a file that a device has uploaded to those it offers it to.
 func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 	share, ask := e.Find("fileshare"), e.Find("ackrequest")
-	device := share.Attr("senderUid")
-	if uid, _, ok := c.identity(); ok {
-		device = uid
-	}
 	to, err := d.receivers(ctx, e)
 	if err == nil && to[0].In == "" {
 		to[0].In, err = d.user.Everybody(ctx)
@@ -35,7 +32,7 @@ func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 	}
 	for _, p := range to {
 		if err == nil {
-			err = d.sendFile(ctx, device, p, e, f, ask)
+			err = d.sendFile(ctx, c, p, e, f, ask)
 		}
 	}
 	if err != nil {
@@ -46,20 +43,21 @@ func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
 	}
 }
 
-func (d *desk) sendFile(ctx context.Context, device string, to Person, e cot.Event, f entry, ask *cot.Element) error {
+func (d *desk) sendFile(ctx context.Context, c *client, to Person, e cot.Event, f entry, ask *cot.Element) error {
 	id, err := d.depot().Offer(ctx, string(to.In), f, act("file", e.UID, to))
 	if err != nil {
 		return err
 	}
+	s := sent{To: to, File: true, At: d.srv.cfg.Now(), Size: f.Size, hash: f.Hash, tag: cmp.Or(ask.Attr("tag"), f.Name)}
 	if ask.Attr("ackrequested") == "true" {
-		d.remember(MessageID(id), sent{device: device, to: to, id: ask.Attr("uid"), file: true, tag: ask.Attr("tag"), of: f})
+		s.ID = ask.Attr("uid")
 	}
+	d.remember(c, MessageID(id), s)
 	return nil
 }
 
-// lookAtPackages takes files that came for the user, one at a time, checks
-// that unpacking them can do no harm, and offers them to the clients.
-func (d *desk) lookAtPackages(ctx context.Context) {
+// pruneSpool deletes the files of ended messages, until ctx ends.
+func (d *desk) pruneSpool(ctx context.Context) {
 	prune := time.NewTicker(time.Minute)
 	defer prune.Stop()
 	for {
@@ -68,54 +66,60 @@ func (d *desk) lookAtPackages(ctx context.Context) {
 			if err := d.spool.Prune(); err != nil {
 				d.srv.log.Warn("atak: delete the files of ended messages", "err", err)
 			}
-		case <-d.packages.ready:
-			for _, m := range d.packages.take() {
-				if ctx.Err() == nil {
-					d.lookAt(ctx, m)
-				}
-			}
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (d *desk) lookAt(ctx context.Context, m Message) {
-	if m.File.MediaType != depot.PackageType { // else it was sent, wherever else it lies
-		if kept, err := d.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size); kept && err == nil {
-			return // clients fetch from a drawer what they want
-		}
+// isFiled tells whether a file belongs to a list from which clients fetch what they want.
+// The list's subscribers are told once.
+func (d *desk) isFiled(ctx context.Context, m Message) bool {
+	if m.File.MediaType == depot.PackageType { // it was sent, wherever else it lies
+		return false
+	}
+	if _, known := d.filed.get(m.ID); known {
+		return true
+	}
+	kept, err := d.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size)
+	return kept && err == nil && d.filed.add(m.ID, true)
+}
+
+// offerFile checks that unpacking a file can do no harm, and offers it. Until the device
+// acknowledges the file, its cursor counts the offers.
+func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
+	d, key := c.desk, m.cursorKey()
+	d.registry.preparing.Lock()
+	defer d.registry.preparing.Unlock()
+	state := c.cursor.Get(key)
+	if state == received || d.isFiled(ctx, m) {
+		d.registry.check(c.cursor.Confirm(key, received))
+		return false
+	}
+	tell := func(key, text string) { c.sendOnce(key, received, c.notice("about-"+string(m.ID), text)) }
+	offers, _ := strconv.Atoi(state) // 0 before the first
+	if offers >= maxOffers {
+		tell(key, m.Peer.Name+" sent "+m.File.Name+", which your device has not confirmed: open it in the web app.")
+		return false
 	}
 	f, err := d.depot().Receive(ctx, heldOf(m), uidOf(m.Peer.ID))
 	switch {
 	case errors.Is(err, datapkg.ErrUnsafe):
 		d.srv.lose(stream.File, stream.Malformed)
-		d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+", which was not given to your device: "+err.Error())
+		tell(key, m.Peer.Name+" sent "+m.File.Name+", which was not given to your device: "+err.Error())
 	case errors.Is(err, ErrFull), errors.Is(err, ErrTooLarge):
 		d.srv.lose(stream.File, stream.Full)
-		d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+". There is no space to give it to your device: open it in the web app.")
+		tell("postponed/"+key, m.Peer.Name+" sent "+m.File.Name+". There is no space to give it to your device: open it in the web app.")
 	case err != nil:
 		if ctx.Err() == nil {
 			d.srv.log.Warn("atak: a file could not be given to the clients", "err", err)
 			d.srv.lose(stream.File, stream.Failed)
-			d.tellAll(m, m.Peer.Name+" sent "+m.File.Name+", which could not be given to your device: open it in the web app.")
+			tell("postponed/"+key, m.Peer.Name+" sent "+m.File.Name+", which could not be given to your device: open it in the web app.")
 		}
 	default:
-		for _, c := range d.all() {
-			if _, _, ok := c.identity(); ok {
-				c.send(d.srv.offer(m, f, d.contentURL(c.conn, f.Hash)))
-			} else {
-				c.hush()
-			}
-		}
+		c.sendOnce(key, strconv.Itoa(offers+1), d.srv.offer(m, f, d.contentURL(c.conn, f.Hash)))
 	}
-}
-
-// tellAll says something about a message to all clients, under a name of its own.
-func (d *desk) tellAll(m Message, text string) {
-	for _, c := range d.all() {
-		c.tellAs("about-"+string(m.ID), text)
-	}
+	return err == nil
 }
 
 func sourceOf(addr string) MessageID {
@@ -125,7 +129,9 @@ func sourceOf(addr string) MessageID {
 
 // reachedAt notes under which name and port a device has asked. Behind a forwarded port
 // they are not those of our end.
-func (d *desk) reachedAt(r *http.Request) { d.hosts.set(sourceOf(r.RemoteAddr), r.Host) }
+func (d *desk) reachedAt(r *http.Request) {
+	d.hosts.change(sourceOf(r.RemoteAddr), func(string, bool) (string, bool) { return r.Host, true })
+}
 
 // contentURL is where the client of a stream fetches a file.
 func (d *desk) contentURL(conn net.Conn, hash string) string {

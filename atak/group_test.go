@@ -385,16 +385,3 @@ func TestPositionsReachMoreThanCanBeNamed(t *testing.T) {
 		return true
 	})
 }
-
-func TestWhatIsTooOldToBeGivenIsMentioned(t *testing.T) {
-	n := world(t, "alpha", "bravo")
-	for i := range maxReplay + 1 {
-		if _, err := n[1].user.SendText(t.Context(), n[0].user.self.In, fmt.Sprintf("text %d.", i), ""); err != nil {
-			t.Fatal(err)
-		}
-	}
-	a := n[0].device("ANDROID-aa", "alpha")
-	a.waitText("Read the oldest in the web app")
-	a.waitText("text 1.")
-	a.waitText(fmt.Sprintf("text %d.", maxReplay))
-}

@@ -180,9 +180,9 @@ func (r *roll) named(ctx context.Context, names []string) (out []Person, err err
 // announce tells a device of its user's groups, and again of each that changes, until
 // ctx ends. Clients learn of a group by a chat in it and in no other way.
 func (r *roll) announce(ctx context.Context, c *client) {
-	told := map[ConversationID]MessageID{}
 	var mates []Person
 	channels, _ := r.channels(ctx) // without them the client is made to ask once too often
+	<-c.greeting.done
 	for {
 		select {
 		case <-c.regroup:
@@ -194,7 +194,7 @@ func (r *roll) announce(ctx context.Context, c *client) {
 			channels = now
 			c.show(c.desk.srv.regrouped())
 		}
-		if _, _, ok := c.identity(); !ok {
+		if c.key() == "" {
 			continue
 		}
 		groups, err := r.all(ctx)
@@ -209,13 +209,12 @@ func (r *roll) announce(ctx context.Context, c *client) {
 		for _, g := range groups[:min(len(groups), maxGroups)] {
 			v, text := r.venueOf(groups, g, c), describe(g)
 			id := announcementID(g, v, text)
-			if told[g.In] == id || g.Unlisted || !g.Inside && v.parent == teamsFolder { // the team goes on in another
+			if g.Unlisted || !g.Inside && v.parent == teamsFolder { // the team goes on in another
 				continue
 			}
-			told[g.In] = id
 			v.owner = strconv.FormatBool(v.tree != nil) // only so the list replaces the one that the device has
 			c.pace(ctx)
-			c.send(c.desk.srv.chat(Message{ID: id, Peer: theNode, Text: text}, v))
+			c.sendOnce("group/"+string(g.In), c.installation()+string(id), c.desk.srv.chat(Message{ID: id, Peer: theNode, Text: text}, v))
 		}
 	}
 }

@@ -126,7 +126,7 @@ func (s *Server) clientEndPoints(w http.ResponseWriter, r *http.Request, d *desk
 			status = "Connected"
 		}
 		rows = append(rows, map[string]string{
-			"callsign": p.Name, "uid": uidOf(p.ID), "username": p.Name, "lastEventTime": d.seen(p.ID).UTC().Format("2006-01-02T15:04:05.000Z"), "lastStatus": status,
+			"callsign": p.Name, "uid": d.registry.uids.Shown(uidOf(p.ID)), "username": p.Name, "lastEventTime": d.seen(p.ID).UTC().Format("2006-01-02T15:04:05.000Z"), "lastStatus": status,
 		})
 	}
 	return s.answer(w, "com.bbn.marti.remote.ClientEndpoint", rows)
@@ -149,7 +149,7 @@ func (s *Server) contacts(w http.ResponseWriter, r *http.Request, d *desk) error
 	}
 	rows := []map[string]any{}
 	for _, p := range people {
-		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": append(d.people.Teams(p.ID), defaultTeam)[0], "role": "Team Member", "takv": "Outrider", "uid": uidOf(p.ID)})
+		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": append(d.people.Teams(p.ID), defaultTeam)[0], "role": "Team Member", "takv": "Outrider", "uid": d.registry.uids.Shown(uidOf(p.ID))})
 	}
 	return depot.WriteJSON(w, "application/json", rows)
 }

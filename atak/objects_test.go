@@ -91,7 +91,7 @@ func TestObjectsCrossACutUnharmedAndWaitForLaterClients(t *testing.T) {
 		a.send(sample(t, name))
 		want(tablet, name)
 	}
-	isObject := func(e cot.Event) bool { return object.Is(e.Type) && !object.Reserved(e.UID) }
+	isObject := func(e cot.Event) bool { return object.Is(e.Type) && !object.Reserved(e.UID) && e.UID != tablet.uid }
 	a.quiet("its own object", isObject)
 	b.quiet("an object across the cut", isObject)
 	if got := a.carried(); len(got) != len(names) || !got[4].Urgent || got[0].Urgent {

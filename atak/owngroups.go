@@ -96,7 +96,7 @@ func (d *desk) ownGroup(ctx context.Context, c *client, device string, e cot.Eve
 	if text == kickedText && lost != nil {
 		return to, false, lost
 	}
-	g, err := d.roll.follow(ctx, l, occasion{device: device, owner: chat.Attr("groupOwner") == "true", at: e.Time.UnixMilli(), out: out, kick: text == kickedText})
+	g, err := d.roll.follow(ctx, l, occasion{device: device, owner: chat.Attr("groupOwner") == "true", at: min(e.Time.UnixMilli(), d.srv.cfg.Now().UnixMilli()), out: out, kick: text == kickedText})
 	if err != nil {
 		return to, false, err
 	}

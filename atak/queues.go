@@ -3,13 +3,15 @@ package atak
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // A mailbox holds messages between the node and a desk. It is bounded by
 // number: of one message only the newest state is kept, and behind the limit
-// new ones wait as unread until the client returns.
+// new ones have to be read from the history.
 type mailbox struct {
-	ready chan struct{}
+	ready      chan struct{}
+	incomplete atomic.Bool // a message was left out
 
 	mu    sync.Mutex
 	order []MessageID
@@ -27,6 +29,7 @@ func (m *mailbox) put(msg Message) {
 	defer m.mu.Unlock()
 	if _, ok := m.by[msg.ID]; !ok {
 		if len(m.order) >= maxMailbox {
+			m.incomplete.Store(true)
 			return
 		}
 		m.order = append(m.order, msg.ID)

@@ -3,6 +3,7 @@ package atak
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
@@ -21,6 +22,26 @@ func (s screen) Show(e cot.Event)         { s.c.show(e) }
 func (s screen) Tell(id, text string)     { s.c.tellAs(id, text) }
 func (s screen) Repeat(text string)       { s.c.repeat(text) }
 func (s screen) Pace(ctx context.Context) { s.c.pace(ctx) }
+
+func (s screen) ShowStored(uid, version string, e *cot.Event) {
+	c, key, version := s.c, "map/"+uid, s.c.installation()+version
+	switch {
+	case e == nil:
+		c.cursor.Queue(key, version)()
+	case c.postpones():
+	case c.wantsMap.Load():
+		c.sendThen(*e, c.cursor.Queue(key, version))
+	default:
+		c.sendOnce(key, version, *e)
+	}
+}
+
+func (m mapDesk) NameTrack(of PersonID, track, device string) {
+	if m.d.srv.gates.Load().multicastsPeople() {
+		track = ""
+	}
+	m.d.registry.check(m.d.registry.uids.Claim(uidOf(of), track, device))
+}
 
 func (s screen) Device() string {
 	uid, _, _ := s.c.identity()
@@ -93,14 +114,14 @@ func (d *desk) moved(ctx context.Context, m Message, newcomer board.Screen) {
 		return
 	}
 	d.mu.Lock()
-	if old, known := d.tracks[m.Peer.ID]; !known || !m.Position.Time.Before(old.Time) {
+	if old, known := d.tracks[m.Peer.ID]; !known || !m.Position.Time.Before(old.Time) || old.Time.After(d.srv.cfg.Now()) {
 		d.tracks[m.Peer.ID] = m.Position
 	}
 	d.mu.Unlock()
 	d.people.Moved(ctx, m.Peer.onMap(), d.honest(ctx, m), newcomer)
 }
 
-// honest drops a callsign that is somebody else's name.
+// honest drops a callsign that is somebody else's name, and marks one that a device of the user has.
 func (d *desk) honest(ctx context.Context, m Message) Position {
 	p := m.Position
 	if p.Callsign == "" {
@@ -108,9 +129,11 @@ func (d *desk) honest(ctx context.Context, m Message) Position {
 	}
 	people, err := d.user.People(ctx)
 	if err != nil || typed.SameName(p.Callsign, d.self.Name) || slices.ContainsFunc(people, func(o Person) bool {
-		return o.ID != m.Peer.ID && typed.SameName(o.Name, p.Callsign)
+		return o.ID != m.Peer.ID && (typed.SameName(o.Name, p.Callsign) || endsWithName(p.Callsign, o.Name))
 	}) {
 		p.Callsign = ""
+	} else if strings.Contains(p.Callsign, " (my ") || slices.ContainsFunc(d.registry.contacts(), func(own knownDevice) bool { return typed.SameName(own.Callsign, p.Callsign) }) {
+		p.Callsign += " (" + m.Peer.Name + ")"
 	}
 	return p
 }

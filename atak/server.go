@@ -206,6 +206,7 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 	defer d.leave()
 	c := newClient(d, conn)
 	c.serial = serialOf(conn)
+	c.resume()
 	if !d.enter(c) {
 		s.tooMany()
 		s.log.Warn("atak: a user has too many clients at once")
@@ -277,6 +278,7 @@ func (s *Server) newDesk(user User) (*desk, error) {
 		return nil, err
 	}
 	d, ctx := newDesk(s, user, sp, made, s.known[self]), s.running
+	d.registry = openRegistry(s.cfg, self, sp)
 	s.known[self] = d.memories
 	s.wg.Add(1)
 	go func() {

@@ -138,6 +138,16 @@ func (g *gates) has(c *client, e *cot.Event) bool {
 	return overtaken || g.heardItself(c, e)
 }
 
+// multicastsPeople tells whether a feed may show people on the LAN, which it does under the bridge's uids.
+func (g *gates) multicastsPeople() bool {
+	if g == nil {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return len(g.spares) > 0 && len(g.ears) > 0
+}
+
 func (g *gates) heardItself(c *client, e *cot.Event) bool {
 	g.mu.Lock()
 	spares := slices.Collect(maps.Keys(g.spares))
@@ -329,7 +339,7 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 	p := stream.Pack(gu.srv.dress(Item{}, e))
 	isObject := !stream.IsPosition(&e) && !object.IsAlert(e.Type)
 	for _, d := range gu.desks() {
-		if !g.has(d.self.ID) || !d.roll.hears(ctx, g.In) || !gu.Tracks(d.self.ID) {
+		if !g.has(d.self.ID) || !d.roll.hears(ctx, g.In) || !gu.Tracks(d.self.ID) || d.registry.uids.Claimed(e.UID) {
 			continue
 		}
 		if gu.Withholds != nil && gu.Withholds(own.self.ID, d.self.ID, isObject) {

@@ -1,12 +1,14 @@
 package atak
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"outrider/atak/cot"
+	"outrider/atak/internal/alias"
 	"outrider/atak/stream"
 	"outrider/offline/typed"
 )
@@ -19,7 +21,11 @@ type ownPosition struct {
 	to     []Person // nil: those of the settings
 	dirty  bool
 	sentAt time.Time
+	count  int // of positions sent
 }
+
+// uidEvery is how many positions on a slow radio share one with the device's uid, which costs 64 bytes.
+const uidEvery = 8
 
 // located notes a device's own position. A device that speaks for several is only itself:
 // what another says of where it is goes by that one's own settings, or not at all.
@@ -40,6 +46,8 @@ func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
 	if typed.SameName(p.Callsign, d.self.Name) {
 		p.Callsign = "" // the name says it
 	}
+	d.registry.located(e.UID, cmp.Or(p.Callsign, d.self.Name), p)
+	d.showOwn(ctx, e.UID, d.all()...)
 	var here []string
 	for _, c := range d.all() {
 		uid, _, _ := c.identity()
@@ -54,23 +62,30 @@ func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
 		}
 		d.own[n] = ownPosition{device: e.UID, sentAt: d.own[n].sentAt}
 	}
-	if own := &d.own[n]; !p.Time.Before(own.at.Time) {
-		if !own.at.Time.IsZero() && p.Team != own.at.Team {
-			own.sentAt = time.Time{} // it decides who gets a team's chat
-		}
-		p.Track = n
-		own.at, own.to, own.dirty = p, to, true
+	own := &d.own[n]
+	if now := d.srv.cfg.Now(); p.Time.After(now) || p.Time.Before(own.at.Time) {
+		p.Time = now // the later event is the newer one, whatever the device's clock says
 	}
+	if !own.at.Time.IsZero() && p.Team != own.at.Team {
+		own.sentAt = time.Time{} // it decides who gets a team's chat
+	}
+	if p.Track = n; alias.Valid(e.UID) {
+		p.UID = e.UID
+	}
+	own.at, own.to, own.dirty = p, to, true
 	signal(d.kick)
 }
 
 // interval is the least time between two positions of a device. A User with the method
 // PositionInterval can make it longer than the settings do.
-func (d *desk) interval() time.Duration {
+func (d *desk) interval() time.Duration { return max(d.srv.cfg.Interval, d.radioInterval()) }
+
+// radioInterval is 0 unless the node is on a slow radio channel.
+func (d *desk) radioInterval() time.Duration {
 	if paced, ok := d.user.(interface{ PositionInterval() time.Duration }); ok {
-		return max(d.srv.cfg.Interval, paced.PositionInterval())
+		return paced.PositionInterval()
 	}
-	return d.srv.cfg.Interval
+	return 0
 }
 
 // share sends the newest position of each device whose last one is old enough. What was
@@ -82,12 +97,16 @@ func (d *desk) share(ctx context.Context, interval time.Duration) {
 		if own := &d.own[i]; own.dirty && time.Since(own.sentAt) >= interval {
 			own.dirty, own.sentAt = false, time.Now()
 			due = append(due, *own)
+			own.count++
 		}
 	}
 	d.mu.Unlock()
 	for _, own := range due {
 		if interval > d.srv.cfg.Interval { // or it would be stale before the next one is sent
 			own.at.Span = min(max(own.at.Span, 2*interval), maxSpan)
+		}
+		if own.count%uidEvery != 0 && d.radioInterval() > 0 {
+			own.at.UID = ""
 		}
 		d.sendPosition(ctx, own.at, own.to)
 	}

@@ -121,7 +121,7 @@ func (h host) Tracks(ctx context.Context, uid string, span mission.Span) (out []
 	own := slices.ContainsFunc(h.d.all(), func(c *client) bool { device, _, _ := c.identity(); return device == uid })
 	list, err := u.Tracks(ctx, span.Start, span.End)
 	for _, t := range list {
-		if uid == "" || strings.HasPrefix(uid, uidOf(t.Who.ID)) || own && t.Who.ID == h.d.self.ID {
+		if uid == "" || strings.HasPrefix(h.d.registry.uids.Owner(uid), uidOf(t.Who.ID)) || own && t.Who.ID == h.d.self.ID {
 			out = append(out, geo.Way(uidOf(t.Who.ID), t.Who.Name, t.Points))
 		}
 	}

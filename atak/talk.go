@@ -11,20 +11,6 @@ import (
 	"outrider/offline/typed"
 )
 
-// sent is what a device must be told about a message it has sent.
-type sent struct {
-	device string // uid
-	to     Person
-	state  state // what it was told
-
-	chat conversation // of a chat
-	id   string       // message id of the device, or of its request for an acknowledgement
-
-	file bool // it was a file
-	tag  string
-	of   entry
-}
-
 // A misaddressed is an error about whom an event is for.
 type misaddressed string
 
@@ -32,7 +18,7 @@ func (m misaddressed) Error() string { return string(m) }
 
 const (
 	errNobody      = misaddressed("nobody of that name is known at this node yet")
-	errAmbiguous   = misaddressed("several people have that name; write to the person's own contact")
+	errAmbiguous   = misaddressed("several people have that name; choose the contact that has a user name in brackets, or ask one of them to change it")
 	errGroups      = misaddressed("roles and channels have no chat here; write to a person, a group or your team")
 	errNoChannel   = misaddressed("you are in no group or room of that name")
 	errChannelsOff = misaddressed("all your channels are off; switch one on")
@@ -88,7 +74,7 @@ func (d *desk) byUID(people []Person, uid string) (Person, error) {
 	if in, ok := groupOf(uid); ok {
 		return Person{In: in}, nil
 	}
-	if id, ok := personOf(uid); ok {
+	if id, ok := personOf(d.registry.uids.Owner(uid)); ok {
 		for _, p := range people {
 			if p.ID == id {
 				return p, nil
@@ -102,9 +88,13 @@ func (d *desk) byUID(people []Person, uid string) (Person, error) {
 func (d *desk) byCallsign(people []Person, callsign string) (Person, error) {
 	found := typed.Named(people, func(p Person) string { return p.Name }, callsign)
 	if len(found) == 0 {
+		found = slices.DeleteFunc(slices.Clone(people), func(p Person) bool { return !endsWithName(callsign, p.Name) })
+	}
+	if len(found) == 0 {
+		ids := d.people.Called(callsign)
 		d.mu.Lock()
 		for _, p := range people {
-			if t, ok := d.tracks[p.ID]; ok && typed.SameName(t.Callsign, callsign) {
+			if t, ok := d.tracks[p.ID]; slices.Contains(ids, p.ID) || len(ids) == 0 && ok && typed.SameName(t.Callsign, callsign) {
 				found = append(found, p)
 			}
 		}
@@ -117,6 +107,17 @@ func (d *desk) byCallsign(people []Person, callsign string) (Person, error) {
 		return found[0], nil
 	}
 	return Person{}, errAmbiguous
+}
+
+// endsWithName tells whether a callsign has the form "MEDIC (name)".
+func endsWithName(callsign, name string) bool {
+	rest, ok := strings.CutSuffix(callsign, ")")
+	for ok {
+		if _, rest, ok = strings.Cut(rest, "("); ok && typed.SameName(rest, name) {
+			return true
+		}
+	}
+	return false
 }
 
 // addressee finds whom a chat is for; said is false for one that only changes a group. A
@@ -139,7 +140,7 @@ func (d *desk) addressee(ctx context.Context, c *client, device string, e cot.Ev
 		return to, false, errFixedGroup
 	case ours:
 		return Person{In: in, Name: chat.Attr("chatroom")}, true, nil
-	case id != allChat && chat.Attr("parent") == teamsFolder:
+	case id != allChat && chat.Attr("parent") == teamsFolder, chat.Attr("parent") == "" && slices.Contains(teams, id):
 		to, err = d.team(ctx, id, e)
 		return to, true, err
 	case id == allChat:
@@ -221,7 +222,7 @@ func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
 	}
 	to, said, err := d.addressee(ctx, c, device, e)
 	if err == nil && said {
-		err = d.sendChat(ctx, device, to, e)
+		err = d.sendChat(ctx, c, device, to, e)
 	}
 	switch text := e.Find("remarks").Text; {
 	case err == nil:
@@ -232,7 +233,7 @@ func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
 	}
 }
 
-func (d *desk) sendChat(ctx context.Context, device string, to Person, e cot.Event) error {
+func (d *desk) sendChat(ctx context.Context, c *client, device string, to Person, e cot.Event) error {
 	chat := e.Find("__chat")
 	id := chat.Attr("messageId")
 	if id == "" { // old clients have it in the uid only
@@ -242,84 +243,10 @@ func (d *desk) sendChat(ctx context.Context, device string, to Person, e cot.Eve
 	if to.ID == "" { // some clients give the copy for each member a uid of its own
 		name = device + "." + id
 	}
-	msg, err := d.user.SendText(ctx, to.In, e.Find("remarks").Text, act("chat", name, to))
+	msg, err := d.sendText(ctx, to, e.Find("remarks").Text, act("chat", name, to), id)
 	if err != nil {
 		return err
 	}
-	d.remember(msg, sent{device: device, to: to, id: id, chat: conversation{
-		chatroom: chat.Attr("chatroom"), id: chat.Attr("id"), parent: chat.Attr("parent"), owner: chat.Attr("groupOwner"),
-	}})
+	d.remember(c, msg, sent{To: to, ID: id, Chat: [4]string{chat.Attr("chatroom"), chat.Attr("id"), chat.Attr("parent"), chat.Attr("groupOwner")}})
 	return nil
-}
-
-// remember notes whom to tell what becomes of a message, and tells what has
-// become of it already.
-func (d *desk) remember(id MessageID, s sent) {
-	d.sent.add(id, s)
-	if st, ok := d.early.get(id); ok {
-		d.tellState(id, st)
-	}
-}
-
-// progress tells a device how far its message has come.
-func (d *desk) progress(m Message) {
-	st := state{m.Delivered || m.Read, m.Read}
-	d.early.change(m.ID, func(old state, _ bool) (state, bool) {
-		return state{old.delivered || st.delivered, old.read || st.read}, true
-	})
-	d.tellState(m.ID, st)
-	if m.Failed != "" {
-		d.failed(m)
-	}
-}
-
-func (d *desk) tellState(id MessageID, st state) {
-	var events []cot.Event
-	var device string
-	d.sent.change(id, func(s sent, known bool) (sent, bool) {
-		device = s.device
-		switch {
-		case !known:
-			return s, false
-		case s.file && st.delivered && !s.state.delivered:
-			events = append(events, d.srv.acknowledge(s.to, s.id, s.tag, s.of.Hash, s.of.Size, ""))
-		case !s.file && st.delivered && !s.state.delivered:
-			events = append(events, d.srv.receipt("b-t-f-d", s.to, s.device, s.id, s.chat))
-		}
-		if !s.file && st.read && !s.state.read {
-			events = append(events, d.srv.receipt("b-t-f-r", s.to, s.device, s.id, s.chat))
-		}
-		s.state = state{s.state.delivered || st.delivered, s.state.read || st.read}
-		return s, true
-	})
-	d.toDevice(device, events...)
-}
-
-// failed says once that a message will not arrive.
-func (d *desk) failed(m Message) {
-	s, ok := d.sent.get(m.ID)
-	if !ok || !d.given.add(m.ID, true) {
-		return
-	}
-	if s.file {
-		d.srv.lose(stream.File, stream.Failed)
-		d.toDevice(s.device, d.srv.acknowledge(s.to, s.id, s.tag, s.of.Hash, s.of.Size, m.Failed))
-		return
-	}
-	d.srv.lose(stream.Chat, stream.Failed)
-	for _, c := range d.all() {
-		if uid, _, _ := c.identity(); uid == s.device {
-			c.tell("Your message to " + s.to.Name + " does not arrive: " + m.Failed)
-		}
-	}
-}
-
-func (d *desk) toDevice(device string, events ...cot.Event) {
-	for _, c := range d.all() {
-		if uid, _, _ := c.identity(); uid == device {
-			for _, e := range events {
-				c.send(e)
-			}
-		}
-	}
 }

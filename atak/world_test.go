@@ -35,6 +35,7 @@ const patience = time.Minute
 type mesh struct {
 	mu     sync.Mutex
 	cut    bool
+	uids   bool // positions carry the uids of devices, which those of release 2 do not
 	next   int
 	users  map[PersonID]*fakeUser
 	groups []*fakeGroup
@@ -161,7 +162,9 @@ func (u *fakeUser) SendText(_ context.Context, to ConversationID, text, once str
 }
 
 func (u *fakeUser) SendPosition(_ context.Context, to ConversationID, p Position) error {
-	p.Device = strconv.Itoa(p.Track)
+	if p.Device = strconv.Itoa(p.Track); !u.mesh.uids {
+		p.UID = ""
+	}
 	_, err := u.send(to, "", Message{Kind: Place, Position: p}, nil)
 	return err
 }
@@ -293,6 +296,18 @@ func (u *fakeUser) Read(_ context.Context, id MessageID) error {
 
 func (u *fakeUser) Unread(_ context.Context, n int) (out []Message, err error) {
 	return u.filter(func(m *fakeMessage) bool { return !m.Out && m.Unread && m.Kind != Place && m.Kind != Mark })
+}
+
+func (u *fakeUser) History(_ context.Context, visit func(Message)) error {
+	list, err := u.filter(func(m *fakeMessage) bool { return m.Kind != Place && m.Kind != Mark })
+	for _, m := range slices.Backward(list) {
+		visit(m)
+	}
+	return err
+}
+
+func (u *fakeUser) SendTextAs(_ context.Context, to ConversationID, text, once, clientID string) (MessageID, error) {
+	return u.send(to, once, Message{Kind: Text, Text: text, ClientID: clientID}, nil)
 }
 
 func (u *fakeUser) Positions(_ context.Context, marks int) ([]Message, error) {
@@ -444,7 +459,7 @@ func (n *node) connect(uid, callsign string, cert tls.Certificate) *device {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	d := &device{node: n, uid: uid, callsign: callsign, cert: cert, conn: conn, events: make(chan cot.Event, 1000), frames: make(chan bool, 1000)}
+	d := &device{node: n, uid: uid, callsign: callsign, cert: cert, conn: conn, events: make(chan cot.Event, 1000), frames: make(chan bool, 10_000)}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)

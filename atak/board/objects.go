@@ -163,6 +163,29 @@ func showObject(c Screen, uid string, e cot.Event) {
 	}
 }
 
+// A Screen may remember which version of an object its client has stored.
+type storingScreen interface {
+	// ShowStored is Show, unless the client has that version. Without an event it has made it.
+	ShowStored(uid, version string, e *cot.Event)
+}
+
+// showItem is showObject, but sends only once what clients keep across their restarts.
+func showItem(c Screen, it Item, e cot.Event, isOrigin bool) {
+	s, stores := c.(storingScreen)
+	switch {
+	case c.Device() == it.Key:
+	case stores && (it.Deleted || !it.Personal && e.Find("archive") != nil):
+		version := fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendf(nil, "%d %t %s", it.Version, it.Deleted, it.Body)))
+		if isOrigin {
+			s.ShowStored(it.Key, version, nil)
+		} else {
+			s.ShowStored(it.Key, version, &e)
+		}
+	case !isOrigin:
+		c.Show(e)
+	}
+}
+
 // Changed shows the clients what stands under a uid now.
 func (o *Objects) Changed(ctx context.Context, changed Item) {
 	all, err := o.shelved(ctx, changed.Key)
@@ -193,9 +216,7 @@ func (o *Objects) Changed(ctx context.Context, changed Item) {
 		from.client = nil
 	}
 	for _, c := range o.Desk.Screens() {
-		if c != from.client {
-			showObject(c, it.Key, e)
-		}
+		showItem(c, it, e, c == from.client)
 	}
 }
 
@@ -230,7 +251,7 @@ func (o *Objects) Furnish(ctx context.Context, c Screen) {
 			o.mu.Lock()
 			if ok && !news[it.Key] {
 				o.noteAlert(it)
-				showObject(c, it.Key, e)
+				showItem(c, it, e, false)
 			}
 			o.mu.Unlock()
 		}

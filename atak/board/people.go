@@ -41,6 +41,7 @@ type Position struct {
 	Battery          int    // percent
 	Track            int    // of the user's own: which of their devices at this node
 	Device           string // of another's: tells their devices apart
+	UID              string // that the device gives itself
 }
 
 // People are those whom the clients of a desk are shown. A person's first track is their
@@ -62,8 +63,10 @@ func NewPeople(c Config) *People {
 
 // A track is one device of a person.
 type track struct {
-	at    Position
-	until time.Time // then it is gone
+	at     Position
+	until  time.Time // then it is gone
+	of     Person
+	shared bool // somebody else has had its callsign
 }
 
 func (ps *People) located(id PersonID) bool { return ps.tracks[id] != nil && ps.tracks[id][0] != nil }
@@ -87,21 +90,39 @@ func (ps *People) Teams(id PersonID) (colours []string) {
 
 // note takes a position, unless a newer one of its device is here. It returns the number
 // of its track, which is negative when there is no room.
-func (ps *People) note(id PersonID, at Position, now time.Time) (n int, news bool) {
+func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time) (n int, news bool) {
+	id := p.ID
 	if ps.tracks[id] == nil {
 		ps.tracks[id] = new([maxTracks]*track)
 	}
 	list := ps.tracks[id][:]
-	if n = slices.IndexFunc(list, func(t *track) bool { return t != nil && t.at.Device == at.Device }); n < 0 {
-		n = slices.Index(list, nil)
-	} else if old := list[n].at; at.Time.Before(old.Time) || at == old {
+	if n = slices.IndexFunc(list, func(t *track) bool { return t != nil && at.UID != "" && t.at.UID == at.UID }); n < 0 {
+		n = slices.IndexFunc(list, func(t *track) bool { return t != nil && t.at.Device == at.Device })
+	}
+	var old track
+	if n >= 0 {
+		old = *list[n]
+		at.UID = cmp.Or(at.UID, old.at.UID)
+		if at.Time.Before(old.at.Time) && !old.at.Time.After(now) || at == old.at { // a fix from the future blocks nothing
+			return n, false
+		}
+	} else if n = slices.Index(list, nil); n < 0 {
 		return n, false
 	}
-	if n >= 0 {
-		left := min(at.Time.Sub(now), 0) + cmp.Or(at.Span, DefaultSpan)
-		list[n] = &track{at, now.Add(max(left, 0) + goneTime)}
+	left := min(at.Time.Sub(now), 0) + cmp.Or(at.Span, DefaultSpan)
+	list[n] = &track{at, now.Add(max(left, 0) + goneTime), p, old.shared}
+	if namer, ok := ps.Desk.(trackNamer); ok && at.UID != "" {
+		namer.NameTrack(id, trackUID(id, n), at.UID)
 	}
-	return n, n >= 0
+	if at.Callsign != old.at.Callsign {
+		ps.distinguish(ctx, list[n])
+	}
+	return n, true
+}
+
+// A Desk may want to know which device a track shows, before the track is shown.
+type trackNamer interface {
+	NameTrack(of PersonID, track, device string)
 }
 
 func trackUID(id PersonID, n int) string {
@@ -183,7 +204,7 @@ func (v Voice) contact(p Person, team string) cot.Event {
 func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Screen) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	n, news := ps.note(p.ID, at, ps.Now())
+	n, news := ps.note(ctx, p, at, ps.Now())
 	if n < 0 {
 		ps.Losses.Add(stream.Position, stream.TooMany, 1)
 		for _, c := range ps.Desk.Screens() {
@@ -193,7 +214,7 @@ func (ps *People) Moved(ctx context.Context, p Person, at Position, newcomer Scr
 	}
 	for _, c := range ps.Desk.Screens() {
 		if news || c == newcomer {
-			c.Show(ps.Track(p, n, c.TeamOf(ctx, p.ID), ps.tracks[p.ID][n].at))
+			ps.show(ctx, c, ps.tracks[p.ID][n], n)
 		}
 	}
 }

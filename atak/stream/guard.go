@@ -61,3 +61,6 @@ func (c *guarded) Close() error {
 	c.leave()
 	return c.Conn.Close()
 }
+
+// NetConn returns the socket, as the method of tls.Conn does.
+func (c *guarded) NetConn() net.Conn { return c.Conn }

@@ -223,6 +223,11 @@ func (q *Queue) Write(ctx context.Context, conn net.Conn) error {
 		if err := write(conn, batch, &frames); err != nil {
 			return err
 		}
+		for _, p := range batch {
+			if p.Written != nil {
+				p.Written()
+			}
+		}
 		clear(batch)
 		if rested := time.Now().Add(-burst * gatherTime); next.Before(rested) {
 			next = rested

@@ -31,6 +31,8 @@ import (
 // made once, when the first reader needs it.
 type Packet struct {
 	Event cot.Event // not to be changed
+	// Written, if not nil, is called when a connection has taken the packet. It must not block.
+	Written func()
 
 	size     int
 	position bool

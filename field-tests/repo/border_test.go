@@ -57,6 +57,8 @@ var rows = [][]string{
 	{"atak/object"},
 	{"atak/mission"},
 	{"atak/depot"},
+	{"atak/internal/cursor"},
+	{"atak/internal/alias"},
 	{"atak/stream"},
 	{"atak/relay", "atak/feed", "atak/enrol"},
 	{"atak/board"},

@@ -7,6 +7,7 @@ import (
 
 	"outrider/atak"
 	"outrider/atak/cot"
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
@@ -22,11 +23,15 @@ func messageOf(m chat.Message) atak.Message {
 		ID: atak.MessageID(m.ID.String()), Peer: personOf(peer), Out: m.Out, Text: m.Text, Sent: m.Sent, Edited: m.Edited, Expires: m.Expires, Unread: m.Unread && m.State != chat.StateRecalled,
 		Delivered: m.State == chat.StateDelivered || m.State == chat.StateRead, Read: m.State == chat.StateRead,
 	}
+	out.ClientID, out.Urgency = m.ClientID, max(0, int(m.Precedence)-int(bundle.Routine))
 	if m.In.Kind != identity.Direct {
 		out.Group = atak.Person{In: atak.ConversationID(m.In.String()), Name: m.To.Name}
 	}
 	if m.State == chat.StateFailed || m.State == chat.StateExpired {
 		out.Failed = m.Reason.Text
+	}
+	if m.Out && m.Type == chat.TypeFile && m.State == chat.StateRecalled && m.Delivered == 0 {
+		out.Failed = "it was recalled"
 	}
 	if m.Reason.Code == "late_author" || m.Reason.Code == "old_key" || m.Reason.Code == "unverified" {
 		out.Caveat = m.Reason.Text
@@ -64,7 +69,7 @@ func positionOf(m chat.Message) atak.Position {
 	l := m.Location
 	p := atak.Position{
 		Lat: l.Lat, Lon: l.Lon, HAE: cot.Unknown, CE: cot.Unknown, Course: -1, Speed: -1, Time: m.Sent, Note: l.Note,
-		Team: l.Unit.Team, Role: l.Unit.Role, Type: l.Unit.Type, Battery: int(l.Unit.Battery), Device: l.Device,
+		Team: l.Unit.Team, Role: l.Unit.Role, Type: l.Unit.Type, Battery: int(l.Unit.Battery), Device: l.Device, UID: l.Unit.UID,
 	}
 	if l.AccuracyM > 0 {
 		p.CE = float64(l.AccuracyM)
@@ -92,7 +97,7 @@ func positionOf(m chat.Message) atak.Position {
 // locationOf is a position as it is sent.
 func locationOf(p atak.Position) chat.Location {
 	l := chat.Location{Lat: p.Lat, Lon: p.Lon, Note: p.Note, Live: true}
-	l.Unit = content.Unit{Track: uint8(p.Track), Battery: uint8(p.Battery), Team: p.Team, Role: p.Role, Type: p.Type}
+	l.Unit = content.Unit{Track: uint8(p.Track), Battery: uint8(p.Battery), Team: p.Team, Role: p.Role, Type: p.Type, UID: p.UID}
 	if !cot.IsUnknown(p.CE) {
 		l.AccuracyM = uint32(min(math.Ceil(p.CE), math.MaxUint32))
 	}

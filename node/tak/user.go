@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -87,11 +88,16 @@ func (u *account) address(to atak.ConversationID) (identity.Conversation, error)
 }
 
 func (u *account) SendText(ctx context.Context, to atak.ConversationID, text, once string) (atak.MessageID, error) {
+	return u.SendTextAs(ctx, to, text, once, "")
+}
+
+// SendTextAs is SendText with the id that the client gave the text.
+func (u *account) SendTextAs(ctx context.Context, to atak.ConversationID, text, once, clientID string) (atak.MessageID, error) {
 	id, err := u.address(to)
 	if err != nil {
 		return "", err
 	}
-	m, err := u.session.Send(ctx, chat.Draft{To: id, Text: text, Once: once})
+	m, err := u.session.Send(ctx, chat.Draft{To: id, Text: text, Once: once, ClientID: clientID})
 	return atak.MessageID(m.ID.String()), u.failed(err)
 }
 
@@ -146,7 +152,7 @@ const scanMax = 1000
 func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 	var out []atak.Message
 	since, unread := u.bridge.node.Now().Add(-atak.EditTime), false
-	err := u.each(ctx, func(c chat.Conversation) bool {
+	err := u.each(ctx, scanMax, func(c chat.Conversation) bool {
 		unread = c.Unread > 0
 		return unread || c.Last != nil && c.Last.Sent.After(since)
 	}, func(m chat.Message) bool {
@@ -159,11 +165,21 @@ func (u *account) Unread(ctx context.Context, n int) ([]atak.Message, error) {
 	return out[max(0, len(out)-n):], err
 }
 
+// History visits all messages but positions, each conversation from its newest.
+func (u *account) History(ctx context.Context, visit func(atak.Message)) error {
+	return u.each(ctx, math.MaxInt, func(chat.Conversation) bool { return true }, func(m chat.Message) bool {
+		if m.Type != chat.TypeLocation {
+			visit(messageOf(m))
+		}
+		return true
+	})
+}
+
 // Positions returns the newest live position of each device of others and the newest
 // marks of others.
 func (u *account) Positions(ctx context.Context, most int) ([]atak.Message, error) {
 	var p places
-	err := u.each(ctx, func(chat.Conversation) bool { return true }, func(m chat.Message) bool { return u.bridge.hides(m) || p.add(m) })
+	err := u.each(ctx, scanMax, func(chat.Conversation) bool { return true }, func(m chat.Message) bool { return u.bridge.hides(m) || p.add(m) })
 	slices.SortStableFunc(p.marks, func(a, b atak.Message) int { return a.Sent.Compare(b.Sent) })
 	return append(p.live, p.marks[max(0, len(p.marks)-most):]...), err
 }
@@ -212,7 +228,7 @@ func (p *places) add(m chat.Message) bool {
 
 // each goes through the newest messages of conversations, newest first, until
 // more says that a conversation has given what it has.
-func (u *account) each(ctx context.Context, want func(chat.Conversation) bool, more func(chat.Message) bool) error {
+func (u *account) each(ctx context.Context, limit int, want func(chat.Conversation) bool, more func(chat.Message) bool) error {
 	convs, err := u.session.Conversations(ctx)
 	if err != nil {
 		return u.failed(err)
@@ -221,16 +237,16 @@ func (u *account) each(ctx context.Context, want func(chat.Conversation) bool, m
 		if !want(c) {
 			continue
 		}
-		if err := u.scan(ctx, c.ID, more); err != nil {
+		if err := u.scan(ctx, c.ID, limit, more); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (u *account) scan(ctx context.Context, conv chat.ConversationID, more func(chat.Message) bool) error {
+func (u *account) scan(ctx context.Context, conv chat.ConversationID, limit int, more func(chat.Message) bool) error {
 	var before chat.MessageID
-	for range scanMax / chat.MaxPage {
+	for range limit / chat.MaxPage {
 		page, err := u.session.Messages(ctx, conv, before, chat.MaxPage)
 		if err != nil {
 			return u.failed(err)

@@ -1,0 +1,282 @@
+package atak
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/internal/cursor"
+)
+
+const (
+	maxBacklog = 2048            // messages in memory for one client; the history is read again for more
+	sendWindow = 64              // of them in its queue, where an urgent one cannot overtake them
+	rescanTime = 24 * time.Hour  // between two readings of the history, which also prune the cursor
+	retryTime  = 5 * time.Second // after a reading has failed
+	received   = "y"             // the value of a cursor key that has no versions
+)
+
+// A User may list its whole history. Otherwise devices get what is unread.
+type historian interface {
+	// History visits all messages but positions, each conversation from its newest.
+	History(ctx context.Context, visit func(Message)) error
+}
+
+func visitHistory(ctx context.Context, u User, visit func(Message)) error {
+	if h, ok := u.(historian); ok {
+		return h.History(ctx, visit)
+	}
+	list, err := u.Unread(ctx, math.MaxInt32)
+	for _, m := range slices.Backward(list) {
+		visit(m)
+	}
+	return err
+}
+
+// A recipient is a client as its delivery needs it.
+type recipient interface {
+	// key names the device in the registry; it is empty while the device is unknown.
+	key() string
+	hush()
+	notice(id, text string) cot.Event
+	chatEvent(context.Context, Message) cot.Event
+	receiptEvents(m Message, s sent, has func(key string) bool) []keyedEvent
+	localEvent(cot.Event) cot.Event
+	sendThen(e cot.Event, written func())
+	pace(context.Context)
+}
+
+// A keyedEvent is sent to a device once.
+type keyedEvent struct {
+	key string
+	cot.Event
+}
+
+// A delivery sends one client the texts, files and receipts that its cursor lacks.
+type delivery struct {
+	to       recipient
+	user     User
+	registry *registry
+	cursor   *cursor.Tracker
+	offers   *offers
+	now      func() time.Time
+
+	inbox  *mailbox
+	local  atomic.Bool // another device of the user has sent something
+	window chan struct{}
+
+	// Only run uses these.
+	device   string    // for which the history was read
+	backlog  []Message // in the order of sending
+	more     bool      // the history has messages that did not fit
+	nextScan time.Time
+	waiting  map[MessageID]Message // files just sent, which may have to be reported as waiting
+}
+
+// rank orders a backlog: urgent, then private, then receipts, then groups.
+func (m Message) rank() int {
+	switch {
+	case m.Out:
+		return 2
+	case m.Urgency > 0:
+		return -m.Urgency
+	case m.Group.In == "":
+		return 1
+	}
+	return 3
+}
+
+// cursorKey names an incoming message in a cursor; it is empty if there is nothing to send.
+func (m Message) cursorKey() string {
+	switch {
+	case m.Out:
+	case m.Withheld != "" && m.Kind == Place:
+		return "withheld/" + string(m.Peer.ID)
+	case m.Withheld != "":
+		return "withheld/" + string(m.ID)
+	case m.Kind == Text && m.Text != "":
+		return string(m.wording())
+	case m.Kind == Package && m.File.Complete:
+		return string(m.ID)
+	}
+	return ""
+}
+
+// setBaseline exempts what the user had read before their first device connected.
+func (r *registry) setBaseline(ctx context.Context, u User, now time.Time) error {
+	if r.store.Get(devicesTable, baselineTable) != "" {
+		return nil
+	}
+	read := map[string]string{}
+	err := visitHistory(ctx, u, func(m Message) {
+		if key := m.cursorKey(); key != "" && !m.Unread && !m.editedLately(now) {
+			read[key] = received
+		}
+	})
+	if err == nil && r.store.Get(devicesTable, baselineTable) == "" {
+		r.check(r.store.SetAll(baselineTable, read))
+		r.check(r.store.Set(devicesTable, baselineTable, received))
+	}
+	return err
+}
+
+func (d *delivery) has(key string) bool { return d.cursor.Get(key) == received }
+
+func (d *delivery) owes(m Message) bool {
+	if m.Out {
+		return len(d.receipts(m)) > 0
+	}
+	key := m.cursorKey()
+	return key != "" && !d.has(key) && !d.offers.knows(key) && d.registry.store.Get(baselineTable, key) == ""
+}
+
+func (d *delivery) receipts(m Message) []keyedEvent {
+	delete(d.waiting, m.ID)
+	s, ok := d.registry.sent(d.user, d.to.key(), m)
+	if !ok {
+		return nil
+	}
+	if s.File && !m.Delivered && m.Failed == "" && s.isRecent(d.now()) {
+		d.waiting[m.ID] = m
+	}
+	return d.to.receiptEvents(m, s, d.has)
+}
+
+func (d *delivery) run(ctx context.Context) {
+	var files sync.WaitGroup
+	defer files.Wait()
+	files.Go(func() { d.offers.run(ctx) })
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		if d.step(ctx) {
+			continue
+		}
+		select {
+		case <-d.inbox.ready:
+		case <-tick.C:
+			d.cursor.Poll()
+			for _, m := range d.waiting {
+				d.add(m)
+			}
+		case <-ctx.Done():
+		}
+	}
+}
+
+// step sends the most important message, and reports whether there was one.
+func (d *delivery) step(ctx context.Context) bool {
+	device := d.to.key()
+	if d.inbox.incomplete.Swap(false) || device != d.device || d.more && len(d.backlog) == 0 || !time.Now().Before(d.nextScan) {
+		d.scan(ctx, device)
+	}
+	for _, m := range d.inbox.take() {
+		d.add(m)
+	}
+	if device == "" {
+		if len(d.backlog) > 0 {
+			d.to.hush()
+		}
+		return false
+	}
+	if d.local.Swap(false) {
+		for _, e := range d.registry.localEvents(device, d.now()) {
+			d.send(ctx, e.key, d.to.localEvent(e.Event))
+		}
+	}
+	if len(d.backlog) == 0 {
+		d.backlog = nil
+		return false
+	}
+	m := d.backlog[0]
+	switch d.backlog = d.backlog[1:]; {
+	case m.Out:
+		for _, e := range d.receipts(m) {
+			d.send(ctx, e.key, e.Event)
+		}
+	case m.Withheld != "":
+		d.send(ctx, m.cursorKey(), d.to.notice("about-"+string(m.ID), m.Peer.Name+": "+m.Withheld+". It opens when a newer policy allows it."))
+	case m.Kind == Text:
+		d.send(ctx, m.cursorKey(), d.to.chatEvent(ctx, m))
+	default:
+		d.offers.add(m)
+	}
+	return true
+}
+
+// add takes the newest state of a message, which may be that it was recalled.
+func (d *delivery) add(m Message) {
+	old := slices.IndexFunc(d.backlog, func(o Message) bool { return o.ID == m.ID })
+	switch owed := d.owes(m); {
+	case old >= 0 && owed:
+		d.backlog[old] = m
+	case old >= 0:
+		d.backlog = slices.Delete(d.backlog, old, old+1)
+	case owed:
+		at, _ := slices.BinarySearchFunc(d.backlog, m.rank()+1, func(o Message, rank int) int { return o.rank() - rank })
+		d.backlog = slices.Insert(d.backlog, at, m)
+		d.trim()
+	}
+}
+
+func (d *delivery) trim() {
+	if len(d.backlog) > maxBacklog {
+		d.backlog, d.more = d.backlog[:maxBacklog], true
+	}
+}
+
+// scan fills the backlog from the history.
+func (d *delivery) scan(ctx context.Context, device string) {
+	d.device = device
+	notices := slices.DeleteFunc(d.backlog, func(m Message) bool { return m.Withheld == "" }) // the history has no positions
+	d.backlog, d.more, d.nextScan = nil, false, time.Now().Add(rescanTime)
+	d.local.Store(true)
+	var older []Message
+	merge := func() {
+		slices.Reverse(older)
+		d.backlog, older = append(older, d.backlog...), nil
+		slices.SortStableFunc(d.backlog, func(a, b Message) int { return cmp.Or(a.rank()-b.rank(), a.Sent.Compare(b.Sent)) })
+		d.trim()
+	}
+	err := d.registry.setBaseline(ctx, d.user, d.now())
+	if err == nil {
+		err = visitHistory(ctx, d.user, func(m Message) {
+			if d.owes(m) {
+				if older = append(older, m); len(older) == maxBacklog {
+					merge()
+				}
+			}
+		})
+	}
+	merge()
+	for _, m := range notices {
+		if !slices.ContainsFunc(d.backlog, func(o Message) bool { return o.ID == m.ID }) {
+			d.add(m)
+		}
+	}
+	if err != nil {
+		d.nextScan = time.Now().Add(retryTime)
+		d.registry.log.Debug("atak: read the history", "err", err)
+	} else if device != "" {
+		d.registry.store.Prune(cursorTable+device, sentTable+device, baselineTable)
+		d.registry.ids.Prune()
+	}
+}
+
+func (d *delivery) send(ctx context.Context, key string, e cot.Event) {
+	if d.has(key) {
+		return
+	}
+	d.to.pace(ctx)
+	select {
+	case d.window <- struct{}{}:
+		written := d.cursor.Queue(key, received)
+		d.to.sendThen(e, func() { written(); <-d.window })
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,179 @@
+package cursor
+
+import (
+	"net"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	readTime  = 500 * time.Millisecond // within which a running client reads what its kernel has
+	resetTime = 20 * time.Millisecond  // within which a TCP reset follows the end of TLS
+)
+
+// A Tracker advances a device's cursor for one connection. TAK has no acknowledgement for most
+// events. One counts as received when TCP has acknowledged it, and the client has afterwards
+// sent something or closed the connection without a reset, which means without unread data.
+type Tracker struct {
+	store  *Store
+	socket syscall.RawConn // nil for a pipe, where a write returns when it was read
+
+	mu      sync.Mutex
+	table   string
+	certain bool              // the table is this device's, not a guess
+	queued  map[string]string // not yet confirmed
+	written []write           // of those, in order
+	acked   uint64            // bytes, at the last poll
+}
+
+type write struct {
+	key, value string
+	end        uint64 // offset in the stream
+	at         time.Time
+}
+
+// Track starts with the table of the device that is presumably connected, which it only reads.
+func (s *Store) Track(conn net.Conn, presumed string) *Tracker {
+	s.closing.Lock() // the device's last connection may be about to confirm events
+	defer s.closing.Unlock()
+	t := &Tracker{store: s, table: presumed, queued: map[string]string{}}
+	for {
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		conn = wrapper.NetConn()
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		t.socket, _ = tcp.SyscallConn() // fails only for a nil connection
+	}
+	return t
+}
+
+// Bind names the device's table, and reports whether another one was read before.
+func (t *Tracker) Bind(table string) (wasWrong bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	wasWrong = t.table != "" && t.table != table
+	if wasWrong && t.certain {
+		t.queued, t.written = map[string]string{}, nil
+	}
+	t.table, t.certain = table, true
+	return wasWrong
+}
+
+// Get returns the value under which the device has, or is being sent, a key; "" if none.
+func (t *Tracker) Get(key string) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if v, ok := t.queued[key]; ok {
+		return v
+	}
+	return t.store.Get(t.table, key)
+}
+
+// Queue notes an event that is about to be sent. Call written when the connection has taken it.
+func (t *Tracker) Queue(key, value string) (written func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if max(len(t.queued), len(t.written)) >= maxEntries {
+		return func() {}
+	}
+	t.queued[key] = value
+	return func() {
+		if acked, waiting, ok := t.progress(); ok {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			if _, current := t.queued[key]; current {
+				t.written = append(t.written, write{key, value, acked + waiting, time.Now()})
+			}
+		}
+	}
+}
+
+// Confirm records a key that the device has acknowledged itself.
+func (t *Tracker) Confirm(key, value string) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.certain {
+		return nil
+	}
+	delete(t.queued, key)
+	t.written = slices.DeleteFunc(t.written, func(w write) bool { return w.key == key })
+	return t.store.Set(t.table, key, value)
+}
+
+// progress reads the socket's counters. ok is false after a reset or a close.
+func (t *Tracker) progress() (acked, waiting uint64, ok bool) {
+	if t.socket == nil {
+		return 0, 0, true
+	}
+	err := t.socket.Control(func(fd uintptr) { // in this order, their sum is never too small
+		n, err1 := unix.IoctlGetUint32(int(fd), unix.SIOCOUTQ)
+		info, err2 := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
+		if ok = err1 == nil && err2 == nil && info.State != unix.BPF_TCP_CLOSE; ok {
+			acked, waiting = info.Bytes_acked, uint64(n)
+		}
+	})
+	return acked, waiting, ok && err == nil
+}
+
+// Poll notes how far TCP has come. It reports whether events are unconfirmed on a sound connection.
+func (t *Tracker) Poll() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if len(t.written) == 0 || !t.certain {
+		return false
+	}
+	acked, waiting, ok := t.progress()
+	if ok {
+		if t.acked = acked; waiting == 0 {
+			for i := range t.written {
+				t.written[i].end = 0
+			}
+		}
+	}
+	return ok
+}
+
+// Heard is called for each event that the client sends.
+func (t *Tracker) Heard() error {
+	if !t.Poll() {
+		return nil
+	}
+	return t.commit(readTime)
+}
+
+// Closed is called when the client has ended its stream, while the socket is still open.
+func (t *Tracker) Closed() error {
+	t.store.closing.RLock()
+	defer t.store.closing.RUnlock()
+	if t.socket != nil && t.Poll() {
+		time.Sleep(resetTime)
+	}
+	if !t.Poll() {
+		return nil
+	}
+	return t.commit(0)
+}
+
+// Stopped is called when the node has closed a sound connection. The client can still read
+// what its kernel had acknowledged.
+func (t *Tracker) Stopped() error { return t.commit(0) }
+
+func (t *Tracker) commit(age time.Duration) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	values := map[string]string{}
+	for t.certain && len(t.written) > 0 && t.written[0].end <= t.acked && time.Since(t.written[0].at) >= age {
+		w := t.written[0]
+		if values[w.key], t.written = w.value, t.written[1:]; t.queued[w.key] == w.value {
+			delete(t.queued, w.key)
+		}
+	}
+	return t.store.SetAll(t.table, values)
+}

@@ -1,0 +1,169 @@
+package atak
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"outrider/atak/board"
+	"outrider/atak/cot"
+	"outrider/atak/object"
+	"outrider/atak/stream"
+	"outrider/offline/typed"
+)
+
+// The devices of one user at this node are contacts of each other. What one sends to another
+// never enters the mesh: it waits in the registry.
+
+const (
+	maxLocalBytes = 1 << 20 // waiting for one device
+	localLife     = 30 * 24 * time.Hour
+)
+
+var errLocalFull = fmt.Errorf("%w: connect that device first, it has 1 MiB of events waiting", ErrFull)
+
+type localEvent struct {
+	At  time.Time
+	XML string
+}
+
+func (r *registry) putLocal(device string, e cot.Event, now time.Time) error {
+	r.localEvents(device, now) // frees space
+	xml := e.XML()
+	size := len(xml)
+	for _, text := range r.store.All(localTable + device) {
+		size += len(text)
+	}
+	if size > maxLocalBytes {
+		return errLocalFull
+	}
+	text, err := json.Marshal(localEvent{now, string(xml)})
+	if err != nil {
+		return err
+	}
+	return r.store.Set(localTable+device, fmt.Sprintf("local/%.12x", sha256.Sum256(xml)), string(text))
+}
+
+// localEvents returns what waits for a device, oldest first, and erases the rest.
+func (r *registry) localEvents(device string, now time.Time) (out []keyedEvent) {
+	done, at := map[string]string{}, map[string]time.Time{}
+	for key, text := range r.store.All(localTable + device) {
+		var l localEvent
+		err := json.Unmarshal([]byte(text), &l)
+		e, malformed := cot.ParseXML([]byte(l.XML))
+		if err != nil || malformed != nil || now.Sub(l.At) > localLife || r.store.Get(cursorTable+device, key) != "" {
+			done[key] = ""
+		} else {
+			out, at[key] = append(out, keyedEvent{key, e}), l.At
+		}
+	}
+	if len(done) > 0 {
+		r.check(errors.Join(r.store.SetAll(localTable+device, done), r.store.Compact()))
+	}
+	slices.SortFunc(out, func(a, b keyedEvent) int { return at[a.key].Compare(at[b.key]) })
+	return out
+}
+
+// ownContacts returns the user's devices by the callsigns that they show to each other.
+func (d *desk) ownContacts(ctx context.Context) map[string]knownDevice {
+	list := d.registry.contacts()
+	if len(list) == 0 {
+		return nil
+	}
+	people, err := d.user.People(ctx)
+	out := map[string]knownDevice{}
+	for _, own := range list {
+		name := own.Callsign
+		if err != nil || len(d.people.Called(name)) > 0 ||
+			slices.ContainsFunc(people, func(p Person) bool { return typed.SameName(p.Name, name) }) ||
+			slices.ContainsFunc(list, func(o knownDevice) bool { return o.UID != own.UID && typed.SameName(o.Callsign, name) }) {
+			name = own.longName()
+		}
+		out[name] = own
+	}
+	return out
+}
+
+// showOwn shows clients one other device of their user, or with "" all.
+func (d *desk) showOwn(ctx context.Context, only string, to ...*client) {
+	for name, own := range d.ownContacts(ctx) {
+		if only != "" && only != own.UID {
+			continue
+		}
+		at := own.at
+		if at.Callsign = ""; !own.isLocated(d.srv.cfg.Now()) {
+			at = Position{HAE: cot.Unknown, CE: cot.Unknown, Speed: -1, How: "h-g-i-g-o", Time: d.srv.cfg.Now().Add(-maxSpan), Span: 2 * maxSpan}
+		}
+		e := d.srv.voice().Track(board.Person{Name: name}, 0, defaultTeam, at)
+		e.UID = own.UID
+		for _, c := range to {
+			if uid, _, ok := c.identity(); ok && uid != own.UID {
+				c.put(stream.Pack(e))
+			}
+		}
+	}
+}
+
+// toOwn passes an event to the user's other devices that it addresses, and removes those
+// addresses. It reports whether nothing is left to do.
+func (d *desk) toOwn(ctx context.Context, c *client, e *cot.Event) bool {
+	marti, chat := e.Find("marti"), e.Find("__chat")
+	if marti == nil && chat == nil || !object.Is(e.Type) && e.Type != deletion && !strings.HasPrefix(e.Type, "b-t-f") && !strings.HasPrefix(e.Type, "b-f-t") {
+		return false
+	}
+	found, private := false, chat == nil
+	for name, own := range d.ownContacts(ctx) {
+		addresses := func(dest cot.Element) bool {
+			return dest.Attr("uid") == own.UID || dest.Attr("callsign") == name || dest.Attr("callsign") == own.longName()
+		}
+		partner := chat.Attr("id") == own.UID
+		if own.UID == c.key() || !partner && (marti == nil || !slices.ContainsFunc(marti.Children, addresses)) {
+			continue
+		}
+		if found, private = true, private || partner; partner && marti != nil {
+			marti.Children = nil
+		} else if marti != nil {
+			marti.Children = slices.DeleteFunc(marti.Children, addresses)
+		}
+		if err := d.passLocal(own.UID, *e); err != nil {
+			c.refuse(e, reasonOf(err), "It was not sent to "+name+": "+err.Error())
+		}
+	}
+	return found && private && (marti == nil || len(marti.Children) == 0)
+}
+
+func (d *desk) passLocal(device string, e cot.Event) error {
+	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(el cot.Element) bool { return el.Name == "marti" })
+	if stream.IsPosition(&e) { // the queue may drop a position, but not a marker
+		e.Detail = append(e.Detail, cot.E("archive"))
+	}
+	err := d.registry.putLocal(device, e, d.srv.cfg.Now())
+	for _, c := range d.all() {
+		if c.key() == device {
+			c.mail.local.Store(true)
+			signal(c.mail.inbox.ready)
+		}
+	}
+	return err
+}
+
+// localEvent renews an event that has waited for this device.
+func (c *client) localEvent(e cot.Event) cot.Event {
+	d := c.desk
+	if share := e.Find("fileshare"); share != nil {
+		f, err := d.spool.Find(share.Attr("sha256"))
+		if err != nil {
+			return c.notice("about-"+e.UID, "The node does not have "+share.Attr("filename")+" from your other device: it keeps uploads for a day. Send it again.")
+		}
+		share.Set("senderUrl", d.contentURL(c.conn, f.Hash))
+	}
+	if !object.Is(e.Type) {
+		e.Stale = d.srv.cfg.Now().Add(max(e.Span(), offerTime))
+	}
+	return d.srv.dress(Item{}, e)
+}

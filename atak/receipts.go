@@ -1,0 +1,160 @@
+package atak
+
+import (
+	"cmp"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/sha256"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"outrider/atak/cot"
+	"outrider/atak/stream"
+)
+
+// waitingTime is how long a file may be under way before its sender is told that it waits.
+const waitingTime = 5 * time.Second
+
+// sent is what the receipts for a device's message have to repeat. It is stored as JSON.
+type sent struct {
+	To   Person
+	ID   string    // the device's message id, or that of its request for an acknowledgement
+	Chat [4]string `json:",omitzero"` // the fields of a conversation
+
+	File   bool      `json:",omitempty"`
+	At     time.Time `json:",omitzero"`
+	Size   int64     `json:",omitempty"`
+	Secret []byte    `json:",omitempty"` // hash and tag, which have to end with the message
+
+	hash, tag string
+}
+
+func (s sent) isRecent(now time.Time) bool { return now.Sub(s.At).Abs() < waitingTime }
+
+// receiptCipher derives a key from that of a message. It fails once the message is erased.
+func receiptCipher(u User, id MessageID) (aead cipher.AEAD, err error) {
+	key := u.SpoolKey()
+	if keys, ok := u.(messageKeys); ok {
+		if key, err = keys.MessageKey(string(id)); err != nil {
+			return nil, err
+		}
+	}
+	key = sha256.Sum256(append([]byte("atak receipt "), key[:]...))
+	block, err := aes.NewCipher(key[:])
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCMWithRandomNonce(block)
+}
+
+func (r *registry) noteSent(u User, device string, id MessageID, s sent) {
+	if s.File {
+		if aead, err := receiptCipher(u, id); err == nil {
+			s.Secret = aead.Seal(nil, nil, []byte(s.hash+" "+s.tag), nil)
+		}
+	}
+	text, err := json.Marshal(s)
+	r.check(cmp.Or(err, r.store.Set(sentTable+device, string(id), string(text))))
+}
+
+// sent finds a message that a device has sent.
+func (r *registry) sent(u User, device string, m Message) (s sent, ok bool) {
+	text := r.store.Get(sentTable+device, string(m.ID))
+	if text == "" || json.Unmarshal([]byte(text), &s) != nil {
+		return s, false
+	}
+	if s.File {
+		if aead, err := receiptCipher(u, m.ID); err == nil {
+			plain, _ := aead.Open(nil, nil, s.Secret, nil) // a client matches the answer by its id alone
+			s.hash, s.tag, _ = strings.Cut(string(plain), " ")
+		}
+	}
+	return s, true
+}
+
+// remember notes that a device awaits the receipts of a message. Some may have come already.
+func (d *desk) remember(c *client, id MessageID, s sent) {
+	device := c.key()
+	if device == "" {
+		return
+	}
+	d.registry.noteSent(d.user, device, id, s)
+	d.states.change(id, func(m Message, _ bool) (Message, bool) {
+		m.ID, m.Out = id, true
+		c.mail.inbox.put(m)
+		return m, true
+	})
+}
+
+// progress passes on how far a message of the user has come.
+func (d *desk) progress(m Message) {
+	if m.Kind == Place {
+		return
+	}
+	clients := d.all()
+	d.states.change(m.ID, func(old Message, _ bool) (Message, bool) {
+		now := Message{ID: m.ID, Out: true, Delivered: old.Delivered || m.Delivered || m.Read, Read: old.Read || m.Read, Failed: m.Failed}
+		for _, c := range clients {
+			c.mail.inbox.put(now)
+		}
+		if now.Failed != "" && old.Failed == "" {
+			d.countFailure(m, clients)
+		}
+		return now, true
+	})
+}
+
+func (d *desk) countFailure(m Message, clients []*client) {
+	for _, c := range clients {
+		if s, ok := d.registry.sent(d.user, c.key(), m); ok {
+			kind := stream.Chat
+			if s.File {
+				kind = stream.File
+			}
+			d.srv.lose(kind, stream.Failed)
+			return
+		}
+	}
+}
+
+// receiptEvents returns what the device has not been told yet about a message that it sent.
+func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (out []keyedEvent) {
+	srv := c.desk.srv
+	uid, _, _ := c.identity()
+	key := func(what string) string { return what + "-" + string(m.ID) }
+	add := func(what string, e cot.Event) {
+		if !has(key(what)) {
+			out = append(out, keyedEvent{key(what), e})
+		}
+	}
+	say := func(what, text string) { add(what, c.notice(key(what), text)) }
+	to, file := cmp.Or(s.To.Name, "the group"), "Your file"
+	if s.tag != "" {
+		file += " “" + s.tag + "”"
+	}
+	switch delivered := m.Delivered || m.Read; {
+	case s.File && delivered:
+		if s.ID != "" {
+			add("delivered", srv.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, ""))
+		}
+		if has(key("waits")) {
+			say("arrived", file+" has reached "+to+".")
+		}
+	case s.File && m.Failed != "":
+		if s.ID != "" {
+			add("refused", srv.acknowledge(s.To, s.ID, s.tag, s.hash, s.Size, m.Failed))
+		}
+		say("failed", file+" does not reach "+to+": "+m.Failed)
+	case s.File && !s.isRecent(srv.cfg.Now()):
+		say("waits", file+" is stored on the node and waits for a link to "+to+", or for them to connect. You will be told when it has arrived.")
+	case delivered:
+		at := conversation{s.Chat[0], s.Chat[1], s.Chat[2], s.Chat[3]}
+		if add("delivered", srv.receipt("b-t-f-d", s.To, uid, s.ID, at)); m.Read {
+			add("read", srv.receipt("b-t-f-r", s.To, uid, s.ID, at))
+		}
+	case m.Failed != "":
+		say("failed", "Your message to "+to+" does not arrive: "+m.Failed)
+	}
+	return out
+}

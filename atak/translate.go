@@ -1,0 +1,110 @@
+package atak
+
+import (
+	"cmp"
+	"strings"
+
+	"outrider/atak/cot"
+	"outrider/atak/internal/alias"
+	"outrider/atak/object"
+	"outrider/atak/stream"
+)
+
+// Inside the bridge a person has one uid, made from their user id. Events are translated to
+// and from the uids of devices where they meet a connection.
+
+const (
+	// displacedPrefix renames a map object that has the uid of a device, so that neither hides the other.
+	displacedPrefix = "OUTRIDER.object."
+	sourcePrefix    = "BAO.F.ATAK."
+)
+
+// outbound translates an event for the client; ok is false if it is not to be sent.
+func (c *client) outbound(e cot.Event) (_ cot.Event, ok bool) {
+	uids := c.desk.registry.uids
+	switch {
+	case strings.HasPrefix(e.Type, "t-x-m"): // missions have their own lists of people
+		return e, true
+	case e.Type == deletion:
+		e.Detail, _ = alias.Rewrite(e.Detail, func(a cot.Attr) string {
+			if a.Name == "uid" && uids.Claimed(a.Value) {
+				return displacedPrefix + a.Value
+			}
+			return uids.Shown(a.Value)
+		})
+		return e, true
+	case e.Type == "b-t-f":
+		from := e.Find("link").Attr("uid")
+		e.UID = strings.Replace(e.UID, from, uids.Shown(from), 1)
+	case object.Reserved(e.UID):
+		e.UID = uids.Shown(e.UID)
+	case !uids.Claimed(e.UID):
+	case stream.IsPosition(&e): // a feed has heard the same device
+		return e, false
+	default:
+		e.UID = displacedPrefix + e.UID
+	}
+	e.Detail, _ = alias.Rewrite(e.Detail, func(a cot.Attr) string {
+		uid := strings.TrimPrefix(a.Value, sourcePrefix)
+		if !object.Reserved(uid) {
+			return a.Value
+		}
+		shown := uids.Shown(uid)
+		if id, _ := personOf(uid); id == c.desk.self.ID {
+			shown = cmp.Or(c.ownUID(), uid)
+		}
+		return strings.TrimSuffix(a.Value, uid) + shown
+	})
+	return e, true
+}
+
+// ownUID is what references to the user become. While it is unknown, the map is marked to be sent again.
+func (c *client) ownUID() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	uid := cmp.Or(c.uid, c.presumed)
+	c.unresolved = c.unresolved || uid == ""
+	if !alias.Valid(uid) {
+		return ""
+	}
+	return uid
+}
+
+// replaceContact removes the contact that a device has for a track whose uid has changed.
+// The result, if not nil, is to be called when the new one is written.
+func (c *client) replaceContact(track, uid string) (written func()) {
+	key := "contact/" + track
+	old := c.cursor.Get(key)
+	if old == uid {
+		return nil
+	}
+	if old == "" && c.presumed != "" { // it may have been sent and never confirmed
+		old = track
+	}
+	if own, _, _ := c.identity(); old != "" && old != uid && old != own {
+		c.put(stream.Pack(c.desk.srv.voice().TakeOff(old, usualType)))
+	}
+	return c.cursor.Queue(key, uid)
+}
+
+// inbound translates an event of the client. References in map objects keep the uids of devices.
+func (c *client) inbound(e cot.Event) cot.Event {
+	e.UID = strings.TrimPrefix(e.UID, displacedPrefix)
+	switch r := c.desk.registry; e.Type {
+	case "b-t-f-r", "b-t-f-d":
+		e.UID = r.ids.Message(c.desk.srv.gates.Load().ownID(c, e.UID))
+	case deletion:
+		e.Detail, _ = alias.Rewrite(e.Detail, func(a cot.Attr) string { return strings.TrimPrefix(a.Value, displacedPrefix) })
+	case "b-t-f":
+		own, _, _ := c.identity()
+		chat := e.Find("__chat")
+		e.Detail, _ = alias.Rewrite(e.Detail, func(a cot.Attr) string {
+			isGroup := a.Value == chat.Attr("id") && isOwnGroup(chat) // or whoever claims its uid would get its texts
+			if a.Value == own || isGroup || a.Name != "id" && !strings.HasPrefix(a.Name, "uid") {
+				return a.Value
+			}
+			return r.uids.Owner(a.Value)
+		})
+	}
+	return e
+}
