@@ -214,7 +214,7 @@ func (r *roll) announce(ctx context.Context, c *client) {
 			}
 			v.owner = strconv.FormatBool(v.tree != nil) // only so the list replaces the one that the device has
 			c.pace(ctx)
-			c.sendOnce("group/"+string(g.In), c.installation()+string(id), c.desk.srv.chat(Message{ID: id, Peer: theNode, Text: text}, v))
+			c.sendOnce("group/"+string(g.In), c.groupVersion(id, v.members), c.desk.srv.chat(Message{ID: id, Peer: theNode, Text: text}, v))
 		}
 	}
 }

@@ -2,6 +2,8 @@ package atak
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"fmt"
 	"strings"
 
 	"outrider/atak/cot"
@@ -81,10 +83,22 @@ func (c *client) replaceContact(track, uid string) (written func()) {
 	if old == "" && c.presumed != "" { // it may have been sent and never confirmed
 		old = track
 	}
-	if own, _, _ := c.identity(); old != "" && old != uid && old != own {
+	if own, _, _ := c.identity(); old != "" && old != uid && old != own && !c.desk.registry.uids.InUse(old) {
 		c.put(stream.Pack(c.desk.srv.voice().TakeOff(old, usualType)))
 	}
+	if old != "" && old != uid {
+		signal(c.regroup) // its groups list the old uid
+	}
 	return c.cursor.Queue(key, uid)
+}
+
+// groupVersion changes with a group's announcement, and with the uids of its members.
+func (c *client) groupVersion(announcement MessageID, members []string) string {
+	text := []byte(announcement)
+	for _, uid := range members {
+		text = fmt.Appendln(text, c.desk.registry.uids.Shown(uid))
+	}
+	return fmt.Sprintf("%s%.8x", c.installation(), sha256.Sum256(text))
 }
 
 // inbound translates an event of the client. References in map objects keep the uids of devices.

@@ -121,3 +121,15 @@ func TestAPositionMovesOnAfterItsClockIsPutBack(t *testing.T) {
 		b.wait("the position", func(got cot.Event) bool { return got.Point.Lat == e.Point.Lat })
 	}
 }
+
+func TestAGroupFollowsTheUIDsOfItsMembers(t *testing.T) {
+	n := world(t, "alpha", "bravo")
+	n[0].mesh.uids = true
+	a := n[0].device("ANDROID-aa", "alpha")
+	a.make("Patrol", n[1].user.self.ID)
+	first := a.chatWith("In “Patrol”")
+	n[1].device("ANDROID-bb", "bravo")
+	if next := a.chatWith("In “Patrol”"); listed(next) != "ANDROID-aa=alpha ANDROID-bb=bravo" || next.Attr("messageId") != first.Attr("messageId") {
+		t.Errorf("%+v", next)
+	}
+}

@@ -16,6 +16,7 @@ import (
 
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
+	"outrider/atak/tak"
 	"outrider/field-tests/takclient"
 	"outrider/node"
 	"outrider/node/home"
@@ -282,17 +283,28 @@ func (w *takWeek) act(d *takDevice) {
 
 // reconnectAll measures a connection that brings nothing new.
 func (w *takWeek) reconnectAll() {
-	most := map[bool]int64{}
+	events, total := map[bool]int{}, map[bool]int64{}
 	for _, d := range w.devices {
 		d.disconnect()
 		w.pass(time.Second)
 		d.bytes.Store(0)
 		w.connect(d)
 		w.pass(3 * time.Second)
-		most[d.options.Proto] = max(most[d.options.Proto], d.bytes.Load())
+		size := 0
+		for _, e := range d.All(func(takclient.Received) bool { return true }) {
+			if e.Proto {
+				size += len(tak.AppendFrame(nil, e.Event.Proto()))
+			} else {
+				size += len(tak.AppendDocument(nil, e.XML()))
+			}
+		}
+		proto := d.options.Proto
+		events[proto], total[proto] = max(events[proto], size), max(total[proto], d.bytes.Load())
 	}
-	if w.t.Logf("a reconnection: %d B with protobuf, %d B with XML", most[true], most[false]); most[true] > 10_000 {
-		w.t.Error("that is more than 10 kB")
+	for proto, size := range events {
+		if w.t.Logf("a reconnection, protobuf %t: %d B of events; %d B in both directions with the TLS handshake", proto, size, total[proto]); size > 10_000 {
+			w.t.Error("the events take more than 10 kB")
+		}
 	}
 }
 

@@ -137,6 +137,14 @@ func (u *UIDs) Claimed(uid string) bool {
 	return len(u.claimants[uid]) > 0
 }
 
+// InUse tells whether some track is shown under a device's uid.
+func (u *UIDs) InUse(uid string) bool {
+	u.mu.RLock()
+	defer u.mu.RUnlock()
+	users := u.claimants[uid]
+	return len(users) == 1 && slices.Contains(slices.Collect(maps.Values(u.users[users[0]].Tracks)), uid)
+}
+
 // Rewrite replaces attribute values at any depth. It copies what it changes, since events share elements.
 func Rewrite(list []cot.Element, replace func(cot.Attr) string) (out []cot.Element, changed bool) {
 	out = list
