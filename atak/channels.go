@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"outrider/offline/typed"
@@ -93,6 +95,9 @@ type channelRow struct {
 // listChannels answers GET /Marti/api/groups/all. A client that has cleared its map asks
 // for all again with it.
 func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, d *desk) error {
+	if err := s.presetChannels(r.Context(), d); err != nil {
+		return err
+	}
 	list, err := d.roll.channels(r.Context())
 	if err != nil {
 		return err
@@ -133,7 +138,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, d *desk) er
 		on[row.Name] = on[row.Name] || row.Active
 	}
 	err = d.roll.made.off.edit(func(off map[string]bool) {
-		clear(off)
+		maps.DeleteFunc(off, func(key string, _ bool) bool { return !strings.HasPrefix(key, presetKey) })
 		for _, ch := range list {
 			off[string(ch.in)] = !on[ch.name]
 		}

@@ -32,6 +32,7 @@ func Routes() []Route {
 		{"PUT /Marti/api/groups/active", nil},
 		{"GET /Marti/api/groups/groupCacheEnabled", nil},
 		{"GET /Marti/api/device/profile/connection", nil},
+		{tileRoute, objects},
 		{"GET /files/api/config", nil},
 		{"GET /Marti/files/api/config", nil},
 
@@ -84,7 +85,9 @@ func (s *Server) handlers() map[string]deskHandler {
 		"GET /Marti/api/groups/all":                s.listChannels,
 		"PUT /Marti/api/groups/active":             s.setChannels,
 		"GET /Marti/api/groups/groupCacheEnabled":  s.groupCache,
-		"GET /Marti/api/device/profile/connection": noContent,
+		"GET /Marti/api/device/profile/connection": s.deviceProfile,
+
+		tileRoute: mapTile,
 	}
 	for pattern, call := range depot.Calls() {
 		all[pattern] = func(w http.ResponseWriter, r *http.Request, d *desk) error { return call(d.depot(), w, r) }

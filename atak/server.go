@@ -26,6 +26,8 @@ import (
 type Server struct {
 	refrain stream.Refrain // of those who are refused: they come again every 15 s
 
+	profiles servedProfiles
+
 	cfg     Config
 	log     *slog.Logger
 	listens func() // closes ready

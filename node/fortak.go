@@ -5,7 +5,14 @@ import (
 	"slices"
 
 	"outrider/mesh/here"
+	"outrider/mesh/identity"
+	"outrider/node/rules"
+	"outrider/offline/policy"
 )
+
+func takOptions(r *rules.Rules) func(identity.UserID) policy.Switches {
+	return func(user identity.UserID) policy.Switches { return r.State().Policy(user).Switches }
+}
 
 // takNetworks is tak.Deps.Networks. It takes the addresses of actual contacts: those that
 // peers advertise include their own hotspots, whose subnet is often the same as ours.

@@ -13,6 +13,7 @@ import (
 	"outrider/node/calls"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/maps"
 	"outrider/node/tak"
 	"outrider/node/uplink"
 	"outrider/offline/coresync/way"
@@ -84,8 +85,8 @@ func (n *member) takDeps() tak.Deps {
 		Cameras:  camerasOf(n),
 		Settings: n.cfg, Version: n.version, Node: n.home.ID(), Key: n.home.Key(), Folder: n.home.Place("atak"), Shelf: n.home.Shelf(), Chat: n.chat, Unlocks: n.unlocks,
 		Users: n.home.Accounts, Roster: localRoster{n.roster, n.chat}, Policies: n.rules, Hosts: n.hosts, Now: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
-		Networks: takNetworks(n),
-		Clear:    func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
+		Networks: takNetworks(n), Options: takOptions(n.rules), Maps: maps.In(n.home.Path("maps")),
+		Clear: func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
 	}
 }
 

@@ -19,7 +19,16 @@ import (
 	"outrider/atak/stream"
 )
 
-func (*Door) profile(w http.ResponseWriter, _ *http.Request) {
+// profile gives a client that has just enrolled its settings, and all others nothing.
+func (d *Door) profile(w http.ResponseWriter, r *http.Request) {
+	if build := d.profileOf(passwordOf(r)); build != nil {
+		if pkg, err := build(); err == nil {
+			w.Header().Set("Content-Type", "application/zip")
+			w.Header().Set("Cache-Control", "no-store")
+			_, _ = w.Write(pkg) // a client that is gone gets it when it connects
+			return
+		}
+	}
 	w.WriteHeader(http.StatusNoContent) // iTAK gives up on any error here
 }
 

@@ -49,6 +49,8 @@ type Invitation struct {
 	Server tls.Certificate // what the port shows from now on
 	// Issue makes the certificate and makes it count. It is called until it succeeds.
 	Issue func(crypto.PublicKey) (*x509.Certificate, error)
+	// Profile makes the data package that configures the client afterwards. It may be nil.
+	Profile func() ([]byte, error)
 }
 
 // A Door is the port.
@@ -159,6 +161,15 @@ func (d *Door) knows(password string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.by[keyOf(password)] != nil
+}
+
+func (d *Door) profileOf(password string) func() ([]byte, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if p := d.by[keyOf(password)]; p != nil && p.issued != nil {
+		return p.Profile
+	}
+	return nil
 }
 
 // sign spends a password.

@@ -5,7 +5,7 @@ import "net/http"
 // A Route is an endpoint of the enrolment port.
 type Route struct {
 	Pattern string // as for http.ServeMux
-	Public  bool   // its response is constant; all other routes need a valid one-time password
+	Public  bool   // without a valid one-time password its response is constant; other routes refuse
 
 	password func(*http.Request) string
 	serve    func(*Door, http.ResponseWriter, *http.Request)

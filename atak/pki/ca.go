@@ -19,7 +19,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"sync"
 	"time"
 
 	pkcs12 "software.sslmate.com/src/go-pkcs12"
@@ -28,16 +27,20 @@ import (
 	"outrider/atak/depot"
 )
 
-// Lifetimes. A node may have no right time for years, so certificates begin
+// Lifetimes of the CA and of clients. A node may have no right time for years, so they begin
 // long ago; a client certificate ends by being withdrawn.
 var (
 	validFrom  = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	validUntil = time.Date(2049, 12, 31, 0, 0, 0, 0, time.UTC)
 )
 
-// oidCredential marks the extension with the user and the secret. It lies in
-// the arc of UUIDs, which needs no registration (ITU-T X.667).
-var oidCredential = asn1.ObjectIdentifier{2, 25, 1_947_213_885}
+// oidCredential marks the extension with the user and the secret. It is a UUID in pieces, below
+// the arc that Microsoft sets aside for that: some libraries read no arc of more than 28 bits.
+// Releases 1 and 2 issued oidLegacyCredential.
+var (
+	oidCredential       = asn1.ObjectIdentifier{1, 2, 840, 113556, 1, 8000, 2554, 49064, 42056, 44532, 18544, 34685, 1236768, 16051442}
+	oidLegacyCredential = asn1.ObjectIdentifier{2, 25, 1_947_213_885}
+)
 
 // ErrRefused means that a certificate opens nobody (any more).
 var ErrRefused = errors.New("atak: this certificate is not accepted here; ask the operator for a new one (outrider atak enroll)")
@@ -53,11 +56,9 @@ type Credential struct {
 // A CA issues the certificates of one node's bridge. It is used for nothing
 // else.
 type CA struct {
-	cert *x509.Certificate
-	key  *rsa.PrivateKey
-
-	mu        sync.Mutex
-	serverKey *rsa.PrivateKey // of this start; making one takes seconds on a small board
+	cert   *x509.Certificate
+	key    *rsa.PrivateKey
+	server *serverCerts
 }
 
 // Certificate is what clients trust.
@@ -90,7 +91,7 @@ func OpenCA(dir string) (*CA, error) {
 	if err != nil || !ok {
 		return nil, fmt.Errorf("atak: read CA: %s is not a TAK bridge CA", dir)
 	}
-	return &CA{cert: cert, key: key}, nil
+	return &CA{cert: cert, key: key, server: newServerCerts(dir)}, nil
 }
 
 // makeCA writes the key first: a certificate without a key is never found.
@@ -99,7 +100,7 @@ func makeCA(dir string) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	ca := &CA{cert: &x509.Certificate{
+	ca := &CA{server: newServerCerts(dir), cert: &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "Outrider TAK CA " + hex.EncodeToString(serial.Bytes()[:4])},
 		NotBefore: validFrom, NotAfter: validUntil, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
@@ -144,12 +145,7 @@ func newSerial() (*big.Int, error) {
 
 // issue makes the certificate of a key.
 func (ca *CA) issue(t *x509.Certificate, key crypto.PublicKey) (cert *x509.Certificate, err error) {
-	if t.SerialNumber == nil {
-		if t.SerialNumber, err = newSerial(); err != nil {
-			return nil, err
-		}
-	}
-	t.NotBefore, t.NotAfter, t.BasicConstraintsValid = validFrom, validUntil, true
+	t.BasicConstraintsValid = true
 	der, err := x509.CreateCertificate(rand.Reader, t, ca.cert, key, ca.key)
 	if err == nil {
 		cert, err = x509.ParseCertificate(der)
@@ -158,33 +154,6 @@ func (ca *CA) issue(t *x509.Certificate, key crypto.PublicKey) (cert *x509.Certi
 		return nil, fmt.Errorf("atak: make certificate: %w", err)
 	}
 	return cert, nil
-}
-
-// ServerCertificate makes what a port of the bridge shows. Its key is never on disk.
-func (ca *CA) ServerCertificate(hosts []string) (_ tls.Certificate, err error) {
-	ca.mu.Lock()
-	defer ca.mu.Unlock()
-	if ca.serverKey == nil {
-		if ca.serverKey, err = newServerKey(); err != nil {
-			return tls.Certificate{}, err
-		}
-	}
-	t := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "Outrider TAK bridge"}, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	for _, h := range hosts {
-		if ip := net.ParseIP(h); ip != nil {
-			t.IPAddresses = append(t.IPAddresses, ip)
-		} else {
-			t.DNSNames = append(t.DNSNames, h)
-		}
-	}
-	cert, err := ca.issue(t, ca.serverKey.Public())
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.Certificate{Certificate: [][]byte{cert.Raw, ca.cert.Raw}, PrivateKey: ca.serverKey}, nil
 }
 
 // NewCredential draws serial and secret of a new client certificate.
@@ -227,13 +196,14 @@ func (ca *CA) Sign(c Credential, key crypto.PublicKey) (*x509.Certificate, error
 	return ca.issue(&x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "outrider-" + c.Serial[:8]}, KeyUsage: x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}, ExtraExtensions: []pkix.Extension{{Id: oidCredential, Value: value}},
+		NotBefore: validFrom, NotAfter: validUntil,
 	}, key)
 }
 
 // CredentialOf reads what a verified client certificate says.
 func CredentialOf(cert *x509.Certificate) (Credential, error) {
 	for _, x := range cert.Extensions {
-		if !x.Id.Equal(oidCredential) {
+		if !x.Id.Equal(oidCredential) && !x.Id.Equal(oidLegacyCredential) {
 			continue
 		}
 		var v credentialDER
@@ -248,14 +218,14 @@ func CredentialOf(cert *x509.Certificate) (Credential, error) {
 
 // TLSConfig lets in who has a certificate of this CA.
 func (ca *CA) TLSConfig(hosts []string, tls12 bool) (*tls.Config, error) {
-	cert, err := ca.ServerCertificate(hosts)
-	if err != nil {
+	if _, err := ca.serverCertificate(hosts, tls12); err != nil { // generating keys takes seconds on a small board
 		return nil, err
 	}
+	own, _ := net.InterfaceAddrs() // without them each certificate names all hosts
 	pool := x509.NewCertPool()
 	pool.AddCert(ca.cert)
 	c := &tls.Config{
-		Certificates: []tls.Certificate{cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool, MinVersion: tls.VersionTLS13,
+		GetCertificate: ca.certificateFor(hosts, own, tls12), ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool, MinVersion: tls.VersionTLS13,
 		SessionTicketsDisabled: true, // each connection shows its certificate, so that a withdrawn one is out at once
 		NextProtos:             nil,
 	}

@@ -17,7 +17,7 @@ const keyBits = 2048
 // Such a process generates one key for each role, not one for each certificate.
 var testBuild string
 
-var newCAKey, newServerKey, newClientKey = keySource(), keySource(), keySource()
+var newCAKey, newServerKey, newEphemeralKey, newClientKey = keySource(), keySource(), keySource(), keySource()
 
 func keySource() func() (*rsa.PrivateKey, error) {
 	if testBuild != "" {

@@ -3,6 +3,7 @@ package pki
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"encoding/pem"
 	"encoding/xml"
@@ -23,6 +24,7 @@ type Enrolment struct {
 	Host       string // where clients reach this node
 	StreamPort uint16
 	Layout     Layout
+	Profile    *Profile // further settings, or nil; its maps come when the client connects
 }
 
 // A Layout says which client a package is for.
@@ -190,31 +192,35 @@ type prefEntry struct {
 
 // preferences writes the settings. Without a key store of its own the client enrols.
 func preferences(e Enrolment, trustName, clientName string) ([]byte, error) {
-	text := func(k, v string) prefEntry { return prefEntry{k, "class java.lang.String", v} }
-	yes := func(k string) prefEntry { return prefEntry{k, "class java.lang.Boolean", "true"} }
 	folder := "cert/" // where ATAK puts key stores that it imports
 	if e.Layout == ForITAK {
 		folder = ""
 	}
 	stores := func(index string) []prefEntry {
-		list := []prefEntry{text("caLocation"+index, folder+trustName), text("caPassword"+index, Password)}
+		list := []prefEntry{textEntry("caLocation"+index, folder+trustName), textEntry("caPassword"+index, Password)}
 		if clientName != "" {
-			list = append(list, text("certificateLocation"+index, folder+clientName), text("clientPassword"+index, Password))
+			list = append(list, textEntry("certificateLocation"+index, folder+clientName), textEntry("clientPassword"+index, Password))
 		}
 		return list
 	}
 	streams := append([]prefEntry{
-		{"count", "class java.lang.Integer", "1"}, text("description0", "Outrider "+e.Node), yes("enabled0"),
-		text("connectString0", e.Host+":"+strconv.Itoa(int(e.StreamPort))+":ssl"),
+		{"count", "class java.lang.Integer", "1"}, textEntry("description0", "Outrider "+e.Node), trueEntry("enabled0"),
+		textEntry("connectString0", e.Host+":"+strconv.Itoa(int(e.StreamPort))+":ssl"),
 	}, stores("0")...)
-	app := stores("")
-	if clientName == "" {
-		streams = append(streams, yes("enrollForCertificateWithTrust0"), yes("useAuth0"), text("cacheCreds0", "Cache credentials"))
-	} else {
-		app = append(app, text("locationCallsign", e.Callsign))
+	var profile Profile
+	if e.Profile != nil {
+		profile = *e.Profile
 	}
-	x := prefsXML{Groups: []prefsSet{{"1", "cot_streams", streams}, {"1", "com.atakmap.app_preferences", app}}}
-	b, err := xml.Marshal(x)
+	if clientName == "" {
+		streams = append(streams, trueEntry("enrollForCertificateWithTrust0"), trueEntry("useAuth0"), textEntry("cacheCreds0", "Cache credentials"))
+	} else {
+		profile.Callsign = cmp.Or(profile.Callsign, e.Callsign)
+	}
+	return prefsFile(prefsSet{"1", "cot_streams", streams}, prefsSet{"1", appPreferences, append(stores(""), profile.entries(e.Host)...)})
+}
+
+func prefsFile(groups ...prefsSet) ([]byte, error) {
+	b, err := xml.Marshal(prefsXML{Groups: groups})
 	if err != nil {
 		return nil, fmt.Errorf("atak: write settings: %v", err)
 	}

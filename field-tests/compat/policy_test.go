@@ -28,7 +28,7 @@ func TestOldNodeTakesANewPolicy(t *testing.T) {
 	}
 }
 
-// Both releases take a version that pins the archive user's key and has a history.
+// Both releases take a version that pins the archive user's key and has a history and a TAK profile.
 func TestReleasesTakeAPolicyOfSeveralAdmins(t *testing.T) {
 	t.Parallel()
 	for _, r := range []release{release1, release2} {
@@ -47,7 +47,8 @@ func TestReleasesTakeAPolicyOfSeveralAdmins(t *testing.T) {
 			admin("admin", "sheet", "--out", sheet, "--admin-password-file", "-")
 			admin("admin", "add", "--replace", "--words-file", sheet, "--password-file", "-")
 			admin("policy", "set", "default", "--room", "Rest", "--admin-password-file", "-")
-			admin("policy", "set", "default", "--room", "none", "--files", "off", "--compliance", "alice", "--admin-password-file", "-")
+			admin("policy", "set", "default", "--room", "none", "--files", "off", "--compliance", "alice", "--admin-password-file", "-",
+				"--tak-callsign", "A-{name}", "--tak-team", "Red", "--tak-role", "HQ", "--tak-channel", "public", "--tak-pref", "a=b", "--tak-maps", "off")
 			must(t, scenario.Poll(ctx, "the policy at the old node", func() (bool, error) {
 				var got wire.Policy
 				err := p.bob.API.Do(ctx, "GET", "/v1/policy", nil, &got)

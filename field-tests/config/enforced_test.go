@@ -58,6 +58,12 @@ var proofs = map[string]struct {
 	"core-via":      {list: []proof{{"own", "core", "field-tests/core TestP06P08PolicyBringsPinAndRoutes"}}, oneEnd: "it rules the way from a node to the core"},
 	"core-pins":     {list: []proof{{"own", "core", "field-tests/core TestP06P08PolicyBringsPinAndRoutes"}}, oneEnd: "it rules the way from a node to the core"},
 	"core-by-proxy": {list: []proof{{"own", "core", "field-tests/core TestN03P08TheCoreThroughProxies"}}, oneEnd: "it rules the way from a node to the core"},
+	"tak-callsign":  {list: inProfile, oneEnd: ownClient},
+	"tak-team":      {list: inProfile, oneEnd: ownClient},
+	"tak-role":      {list: inProfile, oneEnd: ownClient},
+	"tak-channel":   {list: inProfile, oneEnd: ownClient},
+	"tak-pref":      {list: inProfile, oneEnd: ownClient},
+	"tak-maps":      {list: inProfile, oneEnd: ownClient},
 	"keep-days":     {list: []proof{{"own", "chat", users + "TestPoliciesBindADrawer"}}, oneEnd: "it rules what the user keeps"},
 	"previews":      {list: []proof{{"own", "page", "field-tests/browser/frame TestM18NotificationsShowWhatIsAllowed"}}, oneEnd: shownOnly},
 	"preview-types": {list: []proof{{"own", "page", onPage}, {"own", "chat", users + "TestM17FileOutsideTheListIsOnlyDownloaded"}}, oneEnd: shownOnly},
@@ -65,6 +71,10 @@ var proofs = map[string]struct {
 	"link-previews": {list: []proof{{"own", "page command api", onPage}}, oneEnd: "it rules what the writer's node fetches"},
 	"quick-answer":  {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
 }
+
+var inProfile = []proof{{"own", "command atak", "field-tests/atak TestAPolicyLinkConfiguresTheDevice"}}
+
+const ownClient = "it configures the user's own TAK client"
 
 const shownOnly = "it rules what the user's screen shows"
 

@@ -32,6 +32,7 @@ var tileKinds = map[byte]string{1: "vector", 2: "raster", 3: "raster", 4: "raste
 // Facts are what a map file says of itself.
 type Facts struct {
 	Kind             string // "vector" or "raster"
+	Format           string // of a raster map's tiles: png, jpg, webp or avif
 	MinZoom, MaxZoom int
 	Bounds           [4]float64 // west, south, east, north
 	Attribution      string     // plain text
@@ -79,7 +80,7 @@ func Read(f io.ReaderAt, size int64) (Facts, error) {
 		}
 		parts[i] = io.NewSectionReader(f, int64(at), int64(n))
 	}
-	facts := Facts{Kind: tileKinds[head[99]], MinZoom: int(head[100]), MaxZoom: int(head[101])}
+	facts := Facts{Kind: tileKinds[head[99]], Format: rasterFormats[head[99]].ext, MinZoom: int(head[100]), MaxZoom: int(head[101])}
 	for i := range facts.Bounds {
 		facts.Bounds[i] = float64(int32(binary.LittleEndian.Uint32(head[102+4*i:]))) / 1e7
 	}

@@ -27,6 +27,8 @@ import (
 	"outrider/node/config"
 	"outrider/node/home"
 	"outrider/node/internal/space"
+	"outrider/node/maps"
+	"outrider/offline/policy"
 	"outrider/offline/roster"
 	"outrider/store/keep"
 )
@@ -53,6 +55,9 @@ type Deps struct {
 
 	// Networks returns this machine's addresses, and addresses (IP:port) that the mesh uses. It may be nil.
 	Networks func() (local []here.Addr, mesh []string)
+	// Options and Maps make up device profiles. Both may be nil.
+	Options func(identity.UserID) policy.Switches
+	Maps    *maps.Folder
 }
 
 // Users are those whose keys lie on this node.
@@ -92,6 +97,7 @@ func New(d Deps) (*Bridge, error) {
 		d.Log.Error("the TAK bridge does not start", "err", err)
 		return nil, nil
 	}
+	b.ca.SetClock(d.Now)
 	if err := os.MkdirAll(b.clientPath(""), 0o700); err != nil {
 		return nil, fmt.Errorf("node: up: TAK clients: %w", err)
 	}

@@ -45,7 +45,8 @@ func (b *Bridge) Enroll(ctx context.Context, e api.NewTAKClient) ([]byte, api.TA
 	if err != nil {
 		return nil, api.TAKClient{}, err
 	}
-	at.Credential, at.Callsign = g.cred, g.name
+	profile, _ := b.profile(g.user) // only its maps can fail, and a package has none
+	at.Credential, at.Callsign, at.Profile = g.cred, g.name, &profile
 	pkg, err := b.ca.ConnectionPackage(at)
 	if err == nil {
 		err = b.keep(g)

@@ -85,7 +85,8 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 	if err != nil {
 		return wire.TAKInvitation{}, err
 	}
-	password, at, err := b.door.Invite(enrol.Invitation{For: g.user.String(), Server: server, Issue: func(key crypto.PublicKey) (*x509.Certificate, error) {
+	profile := func() ([]byte, error) { return b.enrolmentProfile(g, e.Host) }
+	password, at, err := b.door.Invite(enrol.Invitation{For: g.user.String(), Server: server, Profile: profile, Issue: func(key crypto.PublicKey) (*x509.Certificate, error) {
 		if !b.holds(g) {
 			return nil, enrol.ErrVoid
 		}

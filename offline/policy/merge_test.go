@@ -240,3 +240,15 @@ func TestARestoredAdminMergesWithWhatItForgot(t *testing.T) {
 		}
 	}
 }
+
+func TestTAKProfilesMergeByField(t *testing.T) {
+	a, b := &editor{t: t, key: adminA}, &editor{t: t, key: adminB}
+	a.push(option("tak-team", "Blue"), option("tak-role", "HQ"))
+	b.hear(a.known...)
+	a.push(option("tak-team", "Red"), option("tak-callsign", "ann=SIX"))
+	b.push(option("tak-role", None), option("tak-callsign", "bob=DOC"))
+	a.hear(b.known...)
+	if got := Base(a.known).Switches; got.TAKTeam != "Red" || got.TAKRole != "" || got.Callsign("ann") != "SIX" || got.Callsign("bob") != "DOC" {
+		t.Errorf("%+v", got)
+	}
+}

@@ -37,6 +37,13 @@ type Switches struct {
 	QuickAnswers string        // one a line
 	CorePins     string        // further keys that the core's servers may show, see State.Core
 	CoreVia      string        // routes to the core, in order
+
+	// The device profile of the user's TAK clients. Lists have one entry a line.
+	TAKTeam, TAKRole string
+	TAKCallsigns     string // see Callsign
+	TAKChannels      string // titles of default rooms, and Public
+	TAKPreferences   string // see Preferences
+	NoTAKMaps        bool
 }
 
 // Allowed is what holds where no policy says otherwise.
@@ -75,6 +82,18 @@ var Table = []Switch{
 		Help: "how long the members' tracks are kept, 1h to 30d; off: as long as their positions", Says: "tracks are kept for %s"},
 	{Name: "atak", key: 5, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoATAK }),
 		Help: "on or off: TAK clients", Says: "TAK clients are off", may: "use TAK clients"},
+	{Name: "tak-callsign", key: 40, field: keyedLines(readCallsign, func(c *Config) *string { return &c.Switches.TAKCallsigns }),
+		Help: "NAME=CALLSIGN, or a pattern for the others such as A-{name}; repeatable; none", Says: "the TAK callsigns are %s"},
+	{Name: "tak-team", key: 41, field: oneOf(takTeams, func(c *Config) *string { return &c.Switches.TAKTeam }),
+		Help: "the team colour of TAK clients, for example Red; none", Says: "the TAK team is %s"},
+	{Name: "tak-role", key: 42, field: oneOf(takRoles, func(c *Config) *string { return &c.Switches.TAKRole }),
+		Help: "the role of TAK clients, for example Medic; none", Says: "the TAK role is %s"},
+	{Name: "tak-channel", key: 43, field: keyedLines(readChannel, func(c *Config) *string { return &c.Switches.TAKChannels }),
+		Help: "a default room that is an active TAK channel, or public; repeatable; none", Says: "the active TAK channels are %s"},
+	{Name: "tak-pref", key: 44, field: keyedLines(readPreference, func(c *Config) *string { return &c.Switches.TAKPreferences }),
+		Help: "an ATAK preference as KEY=VALUE; repeatable; none", Says: "the ATAK preferences are %s"},
+	{Name: "tak-maps", key: 45, field: forbids(func(c *Config) *bool { return &c.Switches.NoTAKMaps }),
+		Help: "on or off: the node's raster maps in TAK clients", Says: "TAK clients get no maps", may: "use the node's maps in TAK clients"},
 	{Name: "read-receipts", key: 3, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoReadReceipts }),
 		Help: "on or off: telling who has read a message", Says: "read receipts are off", may: "send or see read receipts"},
 	{Name: "typing", key: 24, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoTyping }),

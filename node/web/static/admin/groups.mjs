@@ -85,8 +85,10 @@ function history(now, table, versions) {
 function editor(now, table, people) {
   const who = members(now, people);
   const switches = table.map((s) => ({ s, was: now.settings?.[s.name] ?? s.default })).map((x) => ({ ...x, ...control(x.s, x.was) }));
-  const of = (/** @type {boolean} */ plain) => h('div', { class: 'columns' }, switches.filter((x) => (x.s.kind === 'on_off') === plain).map((x) => x.el));
-  const parts = h('fieldset', { class: 'bare stack', disabled: !may('config') }, who.el, card(t('admin.group.switches'), of(true)), card(t('admin.group.limits'), quiet(t('admin.group.limits.about')), of(false)));
+  const tak = switches.filter((x) => x.s.name.startsWith('tak-'));
+  const of = (/** @type {boolean} */ plain) => h('div', { class: 'columns' }, switches.filter((x) => !tak.includes(x) && (x.s.kind === 'on_off') === plain).map((x) => x.el));
+  const parts = h('fieldset', { class: 'bare stack', disabled: !may('config') }, who.el, card(t('admin.group.switches'), of(true)), card(t('admin.group.limits'), quiet(t('admin.group.limits.about')), of(false)),
+    card(t('admin.group.tak'), h('div', { class: 'columns' }, tak.map((x) => x.el))));
   if (!may('config')) return parts;
   return form('policy', t('admin.group.review'), [parts], () => {
     const settings = Object.fromEntries(switches.filter((x) => x.value() !== x.was).map((x) => [x.s.name, x.value()]));
