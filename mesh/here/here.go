@@ -85,6 +85,9 @@ func reachable(ip netip.Addr) bool {
 	return !ip.IsLoopback() && !ip.IsUnspecified() && !ip.IsMulticast() && !(ip.Is6() && ip.IsLinkLocalUnicast())
 }
 
+// hotspot is the address that every machine has on a hotspot of NetworkManager.
+var hotspot = netip.AddrFrom4([4]byte{10, 42, 0, 1})
+
 func rank(a Addr) (n int) {
 	if a.IP.Is6() {
 		n += 8
@@ -92,7 +95,7 @@ func rank(a Addr) (n int) {
 	if a.IP.IsLinkLocalUnicast() {
 		n += 4
 	}
-	if !a.Carrier {
+	if !a.Carrier || a.IP == hotspot {
 		n += 2
 	}
 	if !a.IP.IsPrivate() {
