@@ -21,7 +21,8 @@ type door struct {
 	what   string // for the log
 	move   string // what to do when another program has the port
 	serve  http.Handler
-	tls    *tls.Config // nil for plain HTTP
+	tls    *tls.Config  // nil for plain HTTP
+	plain  http.Handler // answers plain HTTP where tls is set
 	log    *slog.Logger
 	guests *listen.Guests // who comes, however often it is opened
 	wake   chan struct{}  // 1 deep: opened, shut, or open for longer
@@ -160,7 +161,7 @@ func (d *door) next() ([]net.Listener, time.Duration) {
 // those of the page.
 func (d *door) start(ctx context.Context, all []net.Listener, served *sync.WaitGroup) context.CancelFunc {
 	ctx, stop := context.WithCancel(ctx)
-	l := listen.Listeners{Log: d.log, Guests: d.guests}
+	l := listen.Listeners{Log: d.log, Guests: d.guests, Plain: d.plain}
 	for _, ln := range all {
 		l.Pages = append(l.Pages, listen.Page{Listener: ln, TLS: d.tls})
 	}

@@ -141,7 +141,7 @@ func (p *Page) install(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the certificate cannot be made now", http.StatusInternalServerError)
 		return
 	}
-	h := pageca.Handout{CA: own.CA(), Pages: func() []string { return p.urls(at) }}
+	h := pageca.Handout{CA: own.CA(), Pages: func() []string { return reachedFirst(p.urls(at), r) }}
 	switch {
 	case shared == nil:
 	case kept: // who has it should leave it

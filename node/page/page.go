@@ -67,7 +67,7 @@ func New(d Deps) *Page {
 	p.who = authorities{d: d, names: p.names}
 	p.who.load()
 	p.handout = &door{what: "serving the web app's CA certificate over plain HTTP", move: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
-	p.beside = &door{what: "the web app also listens on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), log: d.Log, wake: make(chan struct{}, 1)}
+	p.beside = &door{what: "the web app also listens on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), plain: http.HandlerFunc(p.ServePlain), log: d.Log, wake: make(chan struct{}, 1)}
 	return p
 }
 
@@ -119,6 +119,10 @@ const InstallPath = "/install/"
 func (p *Page) WithInstall(page http.Handler) http.Handler {
 	install := http.StripPrefix(strings.TrimSuffix(InstallPath, "/"), http.HandlerFunc(p.install))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == probePath {
+			w.WriteHeader(http.StatusNoContent)
+			return
+		}
 		if strings.HasPrefix(r.URL.Path, InstallPath) {
 			install.ServeHTTP(w, r)
 			return

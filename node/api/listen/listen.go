@@ -63,6 +63,7 @@ type Page struct {
 type Listeners struct {
 	Socket   net.Listener // unix socket for the operator, see Socket
 	Pages    []Page
+	Plain    http.Handler // answers plain HTTP on the pages with TLS; may be nil
 	Timeouts Timeouts
 	Guests   *Guests // who comes to the pages; nil for ones of its own
 	Locals   *Guests // who comes to the socket; nil for ones of its own
@@ -118,6 +119,9 @@ func (l Listeners) serve(ctx context.Context, ln net.Listener, tc *tls.Config, o
 		tc = tc.Clone()
 		tc.MinVersion = max(tc.MinVersion, tls.VersionTLS12)
 		tc.NextProtos = []string{"http/1.1"} // deadlines per request are those of the connection
+		if l.Plain != nil {
+			ln = plainListener{ln, l.Plain}
+		}
 		ln = tls.NewListener(ln, tc)
 	}
 	stopped := make(chan struct{})

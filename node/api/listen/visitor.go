@@ -120,6 +120,9 @@ func beneath(c net.Conn) *boundedConn {
 	if t, ok := c.(*tls.Conn); ok {
 		c = t.NetConn()
 	}
+	if p, ok := c.(*plainConn); ok {
+		c = p.Conn
+	}
 	b, _ := c.(*boundedConn)
 	return b
 }
