@@ -36,6 +36,7 @@ type doors struct {
 // openDoors listens on the socket, and for the page where the settings say.
 func openDoors(h *Home, c config.Config, now func() time.Time, listen func(string) (net.Listener, error), log *slog.Logger) (_ *doors, err error) {
 	d := &doors{turnstile: newTurnstile(), page: newPage(h, c, now, log)}
+	d.Plain = http.HandlerFunc(d.page.ServePlain)
 	d.hosts = slices.Clone(c.Page.AllowedHosts)
 	defer func() {
 		if err != nil {
@@ -104,6 +105,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeTyping(n.typing.Type),
 			api.ServeLinkPreviews(n.previewHosts),
 			api.ServeNodes(n.fleet), api.ServeNodeCards(n.home.ID(), n.fleet.Card), api.ServeConfigLinks(configLinks(n)),
+			api.ServeInvitations(n.accounts.AcceptInvitation),
 			api.ServePing(n.reach.Ping),
 			api.ServeClock(n.confirmClock),
 			api.ServeNets(n.nets),

@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/chat"
+	"outrider/node/internal/invitation"
 	"outrider/node/rules"
 )
 
@@ -52,6 +53,10 @@ func (e *enrolling) SetLink(_ context.Context, node identity.NodeID, up bool) er
 
 func (e *enrolling) Login(context.Context, string, []byte) (api.User, error) {
 	return nil, errEnrolling
+}
+
+func (e *enrolling) acceptInvitation(context.Context, invitation.Request) (identity.UserID, error) {
+	return identity.UserID{}, errEnrolling
 }
 
 func (e *enrolling) Lock(identity.UserID)  {}
