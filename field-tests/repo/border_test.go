@@ -192,7 +192,7 @@ var borders = []struct {
 	{"google.golang.org/protobuf", []string{"atak/cot"}, "the wire form of TAK events; cot.Event crosses instead"},
 	{"golang.org/x/crypto/", []string{"mesh/identity", "mesh/identity/kdf", "mesh/envelope", stranger}, "cryptography in reviewed places only"},
 	{"filippo.io/", []string{"mesh/identity"}, "the post-quantum signature of the root record"},
-	{"github.com/pelletier/", []string{"node/config"}, "settings are a struct everywhere else"},
+	{"github.com/pelletier/", []string{"node/config", "node/outrider/internal/setup"}, "settings and setup files are a struct everywhere else"},
 	{"github.com/spf13/", []string{"node/outrider"}, "the command line is the outermost layer"},
 	{"github.com/chromedp/", []string{"field-tests/browser", "field-tests/scenario"}, "a browser belongs to tests"},
 	{"github.com/rogpeppe/", []string{"node/outrider"}, "scripts test the command line"},

@@ -25,7 +25,7 @@ func addCommands(a *app, root *cobra.Command) {
 		adminCmd(a), a.admitCmd(), a.complianceCmd(), cameraCmd(a), a.carryCmd(), clockCmd(a), a.completionCmd(), a.coreCmd(), a.destroyCmd(),
 		a.exitCodesCmd(), federationCmd(a), a.lockCmd(), a.logoutCmd(), a.manCmd(), a.mapCmd(), a.objectCmd(), a.openCmd(),
 		a.photoCmd(), a.reportCmd(), a.restoreCmd(), a.revokeCmd(), a.roomCmd(), a.drawerCmd(), a.simCmd(), a.topCmd(),
-		a.versionCmd(), whoamiCmd(a),
+		hotspotCmd(a), setupCmd(a), a.versionCmd(), whoamiCmd(a),
 	)
 	root.AddCommand(formerCommands(a)...)
 }

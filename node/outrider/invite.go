@@ -233,7 +233,7 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 		if err != nil {
 			return err
 		}
-		if err := sheets.Add(invite.Sheet{Network: network, Name: link.Name, Link: link.Link, Password: link.Password, Expires: link.Expires}); err != nil {
+		if err := sheets.Add(invite.Sheet{Network: network, Name: link.Name, Link: link.Link, PageLink: link.PageLink, Password: link.Password, Expires: link.Expires}); err != nil {
 			return &failure{exit: exitSetup, code: "no_file", message: errors.Join(fmt.Errorf("%s has a join link, but no invitation", p.Name), err).Error(),
 				hint: "outrider user add NAME --again creates another; repeat this command for the rest"}
 		}

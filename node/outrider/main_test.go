@@ -94,7 +94,12 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 		for _, more := range [][]string{nil, {"bash"}, {"--help"}} {
 			var out, errOut strings.Builder
 			args := append(append([]string{"--json", "--dir", filepath.Join(t.TempDir(), "node")}, words...), more...)
-			code := run(t.Context(), args, strings.NewReader(""), &out, &errOut)
+			ctx, stop := context.WithCancel(t.Context())
+			if c.CommandPath() == "outrider setup" { // it would wait for a phone
+				stop()
+			}
+			code := run(ctx, args, strings.NewReader(""), &out, &errOut)
+			stop()
 			if bad := notJSON(out.String() + errOut.String()); len(bad) > 0 {
 				t.Errorf("%v printed %q", args[3:], bad)
 			}

@@ -39,6 +39,7 @@ that move between nodes.`,
 	}
 	c.Flags().StringVar(&caFor, "ca-for", "", "serve the CA certificate for this long, at most 24h; 0 stops")
 	c.Flags().StringVar(&networkCA, "network-ca", "", "on or off: also use the CA that all nodes share")
+	c.AddCommand(redirectCmd(a))
 	return c
 }
 

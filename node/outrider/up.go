@@ -39,6 +39,7 @@ type upInfo struct {
 
 func (a *app) upCmd() *cobra.Command {
 	var file string
+	var withSetup bool
 	c := &cobra.Command{
 		Use:        "up",
 		SuggestFor: []string{"start", "run"},
@@ -58,10 +59,17 @@ a child process. See "outrider help updates".`,
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitConflict, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case withSetup && file != "":
+				return usageError("--setup writes the settings in the data directory, so it cannot be combined with --config")
+			case withSetup:
+				return upAfterSetup(cmd.Context(), a)
+			}
 			return a.up(cmd.Context(), file)
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "the settings file (default: "+config.FileName+" in the data directory)")
+	c.Flags().BoolVar(&withSetup, "setup", false, "if there is no node yet, serve the setup page first")
 	return c
 }
 

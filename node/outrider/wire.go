@@ -14,6 +14,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/outrider/internal/setup"
 	"outrider/node/web"
 	"outrider/offline/deeplink"
 )
@@ -154,6 +155,8 @@ var setupErrors = []struct {
 	{home.ErrNotInitialised, exitMissing, codeNoNode, "outrider init"},
 	{home.ErrStateLost, exitSetup, "state_lost", ""},
 	{home.ErrInitialised, exitConflict, "exists", "outrider up"},
+	{setup.ErrDone, exitConflict, "exists", "outrider status"},
+	{setup.ErrNoPlan, exitMissing, "no_file", "outrider help unattended"},
 	{home.ErrNoNetwork, exitSetup, "no_network", joinFirst},
 	{home.ErrHasNetwork, exitConflict, "has_network", "outrider status"},
 	{home.ErrAtWork, exitConflict, "at_work", ""},

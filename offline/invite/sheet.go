@@ -19,6 +19,7 @@ type Sheet struct {
 	Network, Name  string
 	Link, Password string
 	Expires        time.Time
+	PageLink       string // Link as an https address, which a phone's camera opens; may be empty
 }
 
 // opening begins a file of sheets. It needs no end, so a sheet is whole as soon as it is
@@ -42,8 +43,9 @@ svg { float: right; width: 100mm; height: 100mm; margin-left: 4mm }
 var page = template.Must(template.New("").Parse(`<article><section>{{.Code}}
 <h1>{{.Name}}</h1>
 <p>Your link to the network {{.Network}}. It is valid until {{.Expires.UTC.Format "2006-01-02 15:04 UTC"}}, and for you alone.
-<p>Take a photo of the code. On your node, type:<br><code>outrider join --file photo.jpg</code>
-<p>It asks for the password from the other half of this sheet.
+<p>Connect your phone to your node and open the node's address. Tap <b>I have an invitation</b> and scan this code.
+<p>You need the password from the other half of this sheet.
+<p>In a shell, use a photo of the code:<br><code>outrider join --file photo.jpg</code>
 <p class="link">{{.Link}}</p>
 </section><section>
 <p>Cut here. Deliver the two halves separately: anyone with both can join.
@@ -83,7 +85,10 @@ func OpenSheets(path string) (*Sheets, error) {
 
 // Add writes a sheet. It is on the disk when Add returns.
 func (s *Sheets) Add(sheet Sheet) error {
-	code, err := deeplink.QR(sheet.Link)
+	code, err := deeplink.QR(sheet.PageLink)
+	if sheet.PageLink == "" || err != nil { // a long host name may not fit
+		code, err = deeplink.QR(sheet.Link)
+	}
 	if err != nil {
 		return err
 	}

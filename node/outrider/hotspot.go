@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"io/fs"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/outrider/internal/hotspot"
+)
+
+func hotspotCmd(a *app) *cobra.Command {
+	m := hotspot.Manager{Command: "nmcli"}
+	var want hotspot.Hotspot
+	var passwordFile string
+	c := &cobra.Command{
+		Use:   "hotspot on|off|status",
+		Short: "Turn the Wi-Fi hotspot for phones on or off",
+		Long: `Hotspot has NetworkManager run a WPA2 access point, now and at every boot, and
+prints its name, password and QR code. With status it shows them again.
+Name and password are generated once, and kept while it is off. Run it as root.
+
+It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.`,
+		Example:     "  outrider hotspot on\n  outrider hotspot on --ssid truck-7 --interface wlan1\n  outrider hotspot off",
+		Args:        cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
+		ValidArgs:   []string{"on", "off", "status"},
+		Annotations: exits(exitMissing, exitSetup),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			ctx, on := cmd.Context(), args[0] == "on"
+			if !on && (want != hotspot.Hotspot{} || passwordFile != "") {
+				return usageError("--ssid, --interface and --password-file need the argument on")
+			}
+			if passwordFile != "" {
+				password, err := a.password(ctx, passwordFile, "Wi-Fi password")
+				if err != nil {
+					return err
+				}
+				want.Password = string(password)
+			}
+			var h hotspot.Hotspot
+			switch {
+			case on:
+				h, err = m.On(ctx, want)
+			case args[0] == "off":
+				h, err = m.Off(ctx)
+			default:
+				h, err = m.Status(ctx)
+			}
+			return showHotspot(a, h, err)
+		},
+	}
+	c.Flags().StringVar(&want.SSID, "ssid", "", "the Wi-Fi network's name")
+	c.Flags().StringVar(&want.Interface, "interface", "", "the Wi-Fi interface, even if it is in use")
+	c.Flags().StringVar(&m.Profiles, "profiles", "/etc/NetworkManager/system-connections", "where NetworkManager keeps its profiles")
+	passwordFlag(c, &passwordFile, "password-file", "the Wi-Fi password")
+	return c
+}
+
+func showHotspot(a *app, h hotspot.Hotspot, err error) error {
+	switch {
+	case errors.Is(err, hotspot.ErrInvalid):
+		return usageError("%v", err)
+	case errors.Is(err, fs.ErrPermission):
+		return &failure{exit: exitSetup, code: "setup", message: err.Error(), hint: "run this command as root"}
+	case err != nil:
+		return setupError(err)
+	case a.json:
+		return a.emit(h)
+	case !h.On:
+		a.printf("the hotspot is off\n")
+	default:
+		a.printf("Wi-Fi     %s\npassword  %s\naddress   %s on %s\n", clean(h.SSID), clean(h.Password), hotspot.Address, clean(h.Interface))
+		showTextQR(a, h.QRText())
+	}
+	return a.werr
+}

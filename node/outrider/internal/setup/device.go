@@ -1,0 +1,215 @@
+// Package setup turns an empty data directory into a node, from a web page or a USB drive.
+//
+// All work happens in the subdirectory setup, so the commands init, join and restore
+// still find the data directory empty:
+//
+//	setup/code     the device code
+//	setup/machine  the machine ID at the first start
+//	setup/blank/   the node's key and CA, without a network
+//	setup/work/    a node being built; discarded after an error or a power cut
+//	setup/ready/   the finished node, while its files move up
+//
+// Renaming work to ready is the commit. After a power cut the device is therefore either
+// still fresh, with the same code and CA, or set up completely.
+package setup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"outrider/node"
+	"outrider/node/board"
+	"outrider/node/config"
+	"outrider/node/home"
+	"outrider/node/page"
+	"outrider/store/keep"
+)
+
+// ErrDone means that the data directory holds a node, or what is left of one.
+var ErrDone = errors.New("this node is set up already")
+
+// A Device is a data directory that may be waiting for setup. Several processes may use it at once.
+type Device struct{ Dir string }
+
+func (d Device) path(names ...string) string {
+	return filepath.Join(append([]string{d.Dir, "setup"}, names...)...)
+}
+
+// fresh runs f, excluding other setups, if the device still waits for one. It first
+// completes a commit that was interrupted, and then returns errResumed.
+func (d Device) fresh(f func() error) error {
+	if err := os.MkdirAll(d.Dir, 0o750); err != nil {
+		return err
+	}
+	lock, err := flock(d.Dir, os.O_RDONLY, unix.LOCK_EX)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if _, err := os.Stat(d.path("ready", stateFile)); err == nil {
+		if err := d.install(os.Rename); err != nil {
+			return err
+		}
+		return errResumed
+	}
+	if err := d.vacant(); errors.Is(err, ErrDone) {
+		return errors.Join(err, os.RemoveAll(d.path()))
+	} else if err != nil {
+		return err
+	}
+	if err := d.prepare(); err != nil {
+		return err
+	}
+	return f()
+}
+
+var errResumed = fmt.Errorf("an interrupted setup was completed: %w", ErrDone)
+
+func (d Device) vacant() error {
+	switch err := home.Find(d.Dir); {
+	case errors.Is(err, home.ErrNotInitialised):
+		return nil
+	case err == nil, errors.Is(err, home.ErrStateLost):
+		return ErrDone
+	default:
+		return err
+	}
+}
+
+func flock(path string, mode, how int) (*os.File, error) {
+	f, err := os.OpenFile(path, mode, 0o640)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(f.Fd()), how); err != nil {
+		return nil, errors.Join(fmt.Errorf("setup: lock %s: %w", path, err), f.Close())
+	}
+	return f, nil
+}
+
+// prepare makes the device's keys and code. It makes new ones if they are damaged, or were
+// copied from another machine: the clones of an image must not share them.
+func (d Device) prepare() error {
+	machine, _ := os.ReadFile("/etc/machine-id") // not every system has one
+	if d.intact(machine) {
+		return os.RemoveAll(d.path("work"))
+	}
+	if err := errors.Join(os.RemoveAll(d.path()), os.Mkdir(d.path(), 0o700), keep.SyncDir(d.Dir)); err != nil {
+		return err
+	}
+	h, err := node.Init(d.path("blank"))
+	if err != nil {
+		return err
+	}
+	_, err = board.Restored(d.path("blank"), time.Now()) // records the hardware
+	if err = errors.Join(err, h.Close(), keep.Replace(d.path("machine"), machine)); err != nil {
+		return err
+	}
+	return keep.Replace(d.path("code"), []byte(newCode()))
+}
+
+func (d Device) intact(machine []byte) bool {
+	was, errMachine := os.ReadFile(d.path("machine"))
+	_, errCode := d.code()
+	h, err := node.OpenHome(d.path("blank"))
+	if err != nil {
+		return false
+	}
+	copied, err := board.Restored(d.path("blank"), time.Now())
+	return errors.Join(err, errMachine, errCode, h.Close()) == nil && copied.IsZero() && bytes.Equal(was, machine)
+}
+
+// page returns the web app's addresses and certificates, as the node will have them.
+func (d Device) page(log *slog.Logger) (*page.Page, config.Config, error) {
+	_, c, err := settings(false, d.Dir)
+	if err != nil {
+		return nil, c, err
+	}
+	h, err := node.OpenHome(d.path("blank"))
+	if err != nil {
+		return nil, c, err
+	}
+	p := page.New(page.Deps{Folder: h.Dir(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: time.Now, Log: log})
+	return p, c, h.Close()
+}
+
+// settings returns the first settings file in dirs, or the defaults, opened up for phones.
+func settings(atak bool, dirs ...string) (file []byte, c config.Config, err error) {
+	for _, dir := range dirs {
+		if file, err = os.ReadFile(filepath.Join(dir, config.FileName)); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		file, err = []byte(config.Sample()), nil
+	}
+	if err == nil {
+		c, err = config.Parse(file)
+	}
+	set := func(key string, items ...string) {
+		if err == nil {
+			file, err = config.Set(file, key, items)
+		}
+	}
+	if !slices.ContainsFunc(c.Page.Listeners(), func(l config.PageListener) bool { return l.TLS }) {
+		set("page.listen", append(c.Page.Listen, "0.0.0.0")...)
+	}
+	set("page.ca", "true")
+	if atak {
+		set("atak.enabled", "true")
+	}
+	if err == nil {
+		c, err = config.Parse(file)
+	}
+	return file, c, err
+}
+
+const stateFile = "state" // makes a directory a node's
+
+// commit makes the node in setup/work the device's.
+func (d Device) commit(rename func(from, to string) error) error {
+	lock, err := flock(filepath.Join(d.Dir, "lock"), os.O_CREATE|os.O_RDWR, unix.LOCK_EX|unix.LOCK_NB) // against a command in a shell
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := d.vacant(); err != nil {
+		return err
+	}
+	if err := rename(d.path("work"), d.path("ready")); err != nil {
+		return err
+	}
+	return d.install(rename)
+}
+
+// install moves the committed node up, the state file last. It can be repeated.
+func (d Device) install(rename func(from, to string) error) error {
+	entries, err := os.ReadDir(d.path("ready"))
+	if err = errors.Join(err, keep.SyncDir(d.path())); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if name := e.Name(); name != stateFile && name != "lock" {
+			if err := rename(d.path("ready", name), filepath.Join(d.Dir, name)); err != nil {
+				return err
+			}
+		}
+	}
+	if err := errors.Join(os.RemoveAll(d.path("blank")), os.RemoveAll(d.path("code")), keep.SyncDir(d.Dir)); err != nil {
+		return err
+	}
+	if err := rename(d.path("ready", stateFile), filepath.Join(d.Dir, stateFile)); err != nil {
+		return err
+	}
+	if err := keep.SyncDir(d.Dir); err != nil {
+		return err
+	}
+	return os.RemoveAll(d.path())
+}

@@ -1,0 +1,179 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node"
+	"outrider/node/admin"
+	"outrider/node/api"
+	"outrider/node/api/wire"
+	"outrider/node/board"
+	"outrider/node/chat"
+	"outrider/node/clocks"
+	"outrider/node/config"
+	"outrider/node/home"
+	"outrider/node/internal/invitation"
+	"outrider/node/internal/space"
+	"outrider/node/page"
+	"outrider/offline/backup"
+	"outrider/offline/deeplink"
+	"outrider/offline/typed"
+	"outrider/store/keep"
+)
+
+// A plan says what a device is to become. The page sends it as JSON; a drive holds it as TOML.
+type plan struct {
+	Action         string `json:"action" toml:"action"` // create, join or restore
+	Code           string `json:"code" toml:"code"`
+	ATAK           bool   `json:"atak" toml:"atak"`
+	Name           string `json:"name" toml:"name"`
+	Password       string `json:"password" toml:"password"`
+	Network        string `json:"network" toml:"network"`
+	AdminPassword  string `json:"admin_password" toml:"admin_password"`
+	Link           string `json:"link" toml:"link"`
+	LinkPassword   string `json:"link_password" toml:"link_password"`
+	Backup         string `json:"-" toml:"backup"` // a file beside the plan
+	BackupPassword string `json:"backup_password" toml:"backup_password"`
+}
+
+// A Result describes the node that a device has become.
+type Result struct {
+	Node    string `json:"node"`
+	Network string `json:"network"`
+	User    string `json:"user_id,omitempty"`
+	Words   string `json:"words,omitempty"` // the recovery phrase of a new network
+}
+
+const maxPassword = 1024 // bytes; the login takes no more
+
+// apply builds the node and commits it. The caller is inside fresh.
+func (d Device) apply(ctx context.Context, p plan, archive io.Reader) (Result, error) {
+	defer os.RemoveAll(d.path("work"))
+	r, err := d.build(ctx, p, archive)
+	if err != nil {
+		return Result{}, api.FolderError(err)
+	}
+	return r, d.commit(os.Rename)
+}
+
+func (d Device) build(ctx context.Context, p plan, archive io.Reader) (r Result, err error) {
+	switch {
+	case max(len(p.Password), len(p.AdminPassword), len(p.LinkPassword), len(p.BackupPassword)) > maxPassword:
+		err = fmt.Errorf("setup: a password has at most %d bytes", maxPassword)
+	case p.Action == "create":
+		r, err = d.fromBlank(ctx, p.create)
+	case p.Action == "join":
+		r, err = d.fromBlank(ctx, p.join)
+	case p.Action == "restore" && archive != nil:
+		err = d.restore(ctx, archive, p.BackupPassword)
+	default:
+		err = errors.New("setup: action must be create, join, or restore with a backup")
+	}
+	if err != nil {
+		return r, err
+	}
+	r.Node, r.Network = home.NameOf(d.path("work"))
+	if r.Network == "" {
+		return r, errors.New("setup: the node in this backup belongs to no network")
+	}
+	file, _, err := settings(p.ATAK, d.Dir, d.path("work"))
+	if err != nil {
+		return r, err
+	}
+	name := d.path("work", config.FileName)
+	return r, errors.Join(keep.Replace(name, file), os.Chmod(name, 0o640))
+}
+
+// fromBlank runs f on a copy of the blank node, so that phones keep trusting the same CA.
+func (d Device) fromBlank(ctx context.Context, f func(context.Context, *home.Home) (Result, error)) (Result, error) {
+	if err := os.Mkdir(d.path("work"), 0o700); err != nil {
+		return Result{}, err
+	}
+	for _, name := range []string{stateFile, page.FileName} {
+		raw, err := os.ReadFile(d.path("blank", name))
+		if err == nil {
+			err = keep.Write(d.path("work", name), raw)
+		}
+		if err != nil {
+			return Result{}, err
+		}
+	}
+	h, err := node.OpenHome(d.path("work"))
+	if err != nil {
+		return Result{}, err
+	}
+	defer h.Close()
+	return f(ctx, h)
+}
+
+func (p plan) create(ctx context.Context, h *home.Home) (r Result, err error) {
+	keys, secret, name := admin.Of(h), []byte(p.AdminPassword), typed.Name(p.Name)
+	if err := home.CheckName(name); err != nil {
+		return r, err
+	}
+	if err := deeplink.CheckPassword([]byte(p.Password), name); err != nil {
+		return r, err
+	}
+	if _, err := keys.CreateNetwork(ctx, typed.Name(p.Network), identity.PresetStandard, secret); err != nil {
+		return r, err
+	}
+	user, err := keys.HostUser(ctx, admin.UserRequest{Name: name, AdminPassword: secret}, []byte(p.Password))
+	if err != nil {
+		return r, err
+	}
+	words, err := keys.Sheet(ctx, secret)
+	return Result{User: user.String(), Words: words}, err
+}
+
+func (p plan) join(ctx context.Context, h *home.Home) (Result, error) {
+	clock := clocks.Set{Clock: h.Clock(time.Now)}
+	_, link, err := invitation.Request{Link: p.Link, LinkPassword: p.LinkPassword, Name: p.Name, Password: p.Password}.Open(ctx, clock)
+	if err != nil {
+		return Result{}, err
+	}
+	user, _, err := h.Join(ctx, home.JoinRequest{Link: link, LinkPassword: []byte(p.LinkPassword), Password: []byte(p.Password)}, clock)
+	return Result{User: user.String()}, err
+}
+
+func (d Device) restore(ctx context.Context, archive io.Reader, password string) error {
+	_, c, err := settings(false, d.Dir)
+	if err != nil {
+		return err
+	}
+	in := &budgeted{Reader: archive, budget: space.On(d.Dir, c.FreeFloor())}
+	_, err = board.Restore(ctx, board.Restoring{Dir: d.path("work"), File: in, Password: deeplink.CanonicalPassword([]byte(password)), Now: time.Now()})
+	switch {
+	case in.full != nil:
+		return refusal(http.StatusInsufficientStorage, "backup_space", "the backup does not fit on this node's disk")
+	case errors.Is(err, backup.ErrPassword):
+		return refusal(http.StatusUnprocessableEntity, "backup_password", "the backup's password is wrong")
+	case errors.Is(err, backup.ErrNoBackup), errors.Is(err, backup.ErrCut), errors.Is(err, backup.ErrDamaged):
+		return refusal(http.StatusUnprocessableEntity, "backup_damaged", "this file is not a complete backup: copy it again, or use an earlier one")
+	}
+	return err
+}
+
+// budgeted stops reading when the disk is down to the space that must stay free.
+type budgeted struct {
+	io.Reader
+	budget space.Budget
+	full   error
+}
+
+func (b *budgeted) Read(p []byte) (int, error) {
+	if b.full = b.budget.Ask(int64(len(p))); b.full != nil {
+		return 0, chat.ErrFull
+	}
+	return b.Reader.Read(p)
+}
+
+func refusal(status int, code, message string) *wire.Error {
+	return &wire.Error{Status: status, Code: code, Message: message}
+}
