@@ -34,6 +34,7 @@ var doorScreens = []screen{
 		st.must(st.Wait("the warning", `document.querySelector('#door-newkey') && document.querySelector('#door-words')`))
 	}},
 	doorAt("restore", "restore", `document.querySelector('#door-sheet-words')`),
+	doorAt("invitation", "invitation", `document.querySelector('#invitation-scan')`),
 	doorAt("link", strings.Repeat("J5JDEMZTGQ", 60), `document.querySelector('#door-link')`),
 	doorAt("broken", "something", `document.querySelector('.notice') && !document.querySelector('#door-link')`),
 	doorAt("account", "account", `document.querySelector('#door-sheet-form')`),

@@ -48,7 +48,7 @@ func TestA10A11D04PeopleOnTheAdminPage(t *testing.T) {
 	d.press("#list-submit")
 	d.Shows("#list-done", "2 of 2")
 	sheet := scenario.Invitation{Link: d.text("#paper .paper-link"), Password: d.text("#paper .secret")}
-	d.hasCodeOf(sheet.Link)
+	d.hasCodeOf(strings.Replace(sheet.Link, "outrider:/", "https://127.0.0.1:7443", 1))
 	const onPaper = `[...document.styleSheets].flatMap((s) => [...s.cssRules]).filter((r) => r.media?.mediaText === (on ? 'print' : 'all')).forEach((r) => { r.media.mediaText = on ? 'all' : 'print'; })`
 	rig.Eval[bool](d.Screen, `((on) => `+onPaper+`)(true), true`)
 	d.Shows("#paper article + article:has(.qr)", "Оксана")

@@ -8,7 +8,7 @@ import { rowsOf } from '../qr/library.mjs';
 import { call, session } from './calls.mjs';
 import { button, named } from './parts.mjs';
 
-/** @typedef {{ name: string, link: string, password: string, expires: string }} Invitation */
+/** @typedef {{ name: string, link: string, page_link?: string, password: string, expires: string }} Invitation */
 
 const paper = /** @type {HTMLElement} */ (document.getElementById('paper'));
 
@@ -20,10 +20,13 @@ export async function qr(/** @type {string} */ text) {
   return rows && drawCode(rows, t('admin.qr'), '');
 }
 
+/** The form that a phone's camera opens. Phones reach the node best where this browser does. @param {Invitation} v */
+const cameraLink = (v) => (location.origin.startsWith('https://') ? v.link.replace('outrider:/', location.origin) : v.page_link || v.link);
+
 /** One page, whose halves are handed over apart. @param {Invitation} v */
 export async function invitationPage(v) {
   return h('article',
-    h('section', await qr(v.link), h('h2', named(v.name)), h('p', t('admin.sheet.link', { network: label(session.network), until: fullTime(v.expires) })),
+    h('section', await qr(cameraLink(v)) ?? await qr(v.link), h('h2', named(v.name)), h('p', t('admin.sheet.link', { network: label(session.network), until: fullTime(v.expires) })),
       h('p', t('admin.sheet.how')), h('p', h('code', 'outrider join --file photo.jpg')), h('p', { class: 'paper-link' }, v.link)),
     h('section', h('p', t('admin.sheet.cut')), h('h2', named(v.name)), h('p', t('admin.link.password')), h('p', { class: 'secret' }, v.password), h('p', t('admin.sheet.destroy'))));
 }

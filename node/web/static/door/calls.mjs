@@ -11,12 +11,13 @@ export class DoorError extends Error {
 const TIMEOUT_MS = 60000; // a small board seals keys for seconds, others before us
 
 export async function call(method, path, body) {
+  const upload = body instanceof Blob; // takes as long as it takes
   let response;
   try {
     response = await fetch(`/v1${path}`, {
-      method, credentials: 'same-origin', cache: 'no-store', redirect: 'error', signal: AbortSignal.timeout(TIMEOUT_MS),
+      method, credentials: 'same-origin', cache: 'no-store', redirect: 'error', signal: upload ? null : AbortSignal.timeout(TIMEOUT_MS),
       headers: { Accept: 'application/json', 'X-Outrider': '1', ...(body ? { 'Content-Type': 'application/json' } : {}) },
-      body: body ? JSON.stringify(body) : undefined,
+      body: body && !upload ? JSON.stringify(body) : body,
     });
   } catch (cause) {
     throw new DoorError('unreachable', String(cause));

@@ -6,13 +6,14 @@ import { icon } from '../lib/icons.mjs';
 import { chooseLanguage, say } from './words.mjs';
 import { call } from './calls.mjs';
 import { away, field, form, mend, newPassword, screen } from './forms.mjs';
+import { invitationForm } from './invitation.mjs';
 
 const root = document.getElementById('door');
 
 /** Shows a screen and gives its first field to type in the keyboard. */
 function show(...parts) {
   replace(root, screen(...parts));
-  root.querySelector('input:not([hidden]), textarea:not([readonly])')?.focus();
+  root.querySelector('#invitation-scan, input:not([hidden]), textarea:not([readonly])')?.focus();
 }
 
 const enter = () => location.replace('/');
@@ -63,7 +64,7 @@ function askSheet() {
 /** Whether a frame is a signed config: the first bit of its fourth byte (DEEPLINK.md). */
 const isConfig = (frame) => /^(J5JDD|T1Ix[g-z0-9_-])/.test(frame);
 
-/** A link was opened here. It is for a machine; a phone needs none. */
+/** A link was opened here. An invitation is accepted here, or copied to another machine. */
 function showLink(frame) {
   if (!/^(OR[0-9]|J5JD|T1I)/.test(frame) || frame.length > 110000) {
     show(say('link.title'), h('p', { class: 'notice' }, icon('warn'), h('span', say('link.broken'))), h('div', { class: 'door-more' }, away('door-login', say('login'), '/')));
@@ -77,15 +78,11 @@ function showLink(frame) {
     text.select();
     await navigator.clipboard?.writeText(link).then(() => replace(copied, say('link.copied')), () => {}); // else it is selected, to be copied by hand
   };
-  const config = isConfig(frame);
-  show(say(config ? 'config.title' : 'link.title'),
-    h('p', say(config ? 'config.intro' : 'link.intro')),
-    h('p', { class: 'notice' }, icon('key'), h('span', say(config ? 'config.phone' : 'link.phone'))),
-    config ? null : h('div', { class: 'door-more' }, away('door-have-code', say('link.have_code'), '#code')),
-    h('p', say(config ? 'config.machine' : 'link.machine')), text,
-    h('div', { class: 'door-more' },
-      h('button', { type: 'button', class: 'button', id: 'door-copy', onclick: copy }, copied),
-      h('button', { type: 'button', class: 'button', id: 'door-open', onclick: () => location.assign(link) }, h('span', say('link.open')))));
+  const elsewhere = [text, h('div', { class: 'door-more' },
+    h('button', { type: 'button', class: 'button', id: 'door-copy', onclick: copy }, copied),
+    h('button', { type: 'button', class: 'button', id: 'door-open', onclick: () => location.assign(link) }, h('span', say('link.open'))))];
+  if (isConfig(frame)) show(say('config.title'), h('p', say('config.intro')), h('p', { class: 'notice' }, icon('key'), h('span', say('config.phone'))), h('p', say('config.machine')), elsewhere);
+  else show(say('invitation.title'), invitationForm(link), h('p', { class: 'quiet' }, say('link.machine')), elsewhere);
 }
 
 /** For who is logged in: another password, and a recovery sheet. */
@@ -121,8 +118,12 @@ async function showAccount() {
 /** Chooses the screen by what stands behind the #, and takes secrets out of the address. */
 function route() {
   const at = decodeURIComponent(location.hash.slice(1));
-  if (at === 'restore') askSheet();
   else if (at === 'config') import('./config.mjs').then((m) => m.askLink(show));
+  if (new URLSearchParams(location.search).has('setup')) {
+    history.replaceState(null, '', location.pathname + location.search);
+    import('./setup.mjs').then((m) => m.askDeviceCode(show, at));
+  } else if (at === 'invitation') show(say('invitation.title'), invitationForm(''));
+  else if (at === 'restore') askSheet();
   else if (at === 'account') showAccount();
   else if (at === '' || at === 'code') askCode();
   else {

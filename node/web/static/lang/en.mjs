@@ -33,6 +33,7 @@ export default {
   'login.node': 'Node {name}',
   'login.network': 'Network {name}',
   'login.down': 'The node does not answer. Check that it is switched on and that this device is on its network. Trying again automatically.',
+  'door.invitation': 'I have an invitation',
   'door.code': 'Setup code, or password forgotten?',
 
   'error.one_person': 'Start a conference to call several people.',
