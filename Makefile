@@ -151,7 +151,7 @@ boards: programs
 	$(STAGE) $@ $(TEST) -tags field -timeout 40m -run ThreeBoards ./field-tests/scenario
 
 debian: programs
-	$(STAGE) $@ $(TEST) -timeout 40m -v -run 'InstallUpgrade|FirstMessage' ./field-tests/install
+	$(STAGE) $@ $(TEST) -timeout 40m -v -run 'InstallUpgrade|FirstMessage|BoxedNode' ./field-tests/install
 
 # Parts of processes, and its other name.
 demonstration: programs

@@ -208,11 +208,13 @@ func TestInstallUpgradeRemovePurge(t *testing.T) {
 		t.Errorf("the package does not say what to do next: %s", said)
 	}
 	b.afterInstall(m)
+	b.awaitSetupPage("alpha")
 	b.found(m, "alice")
 	before := b.status(m)
 	if before.Version != "1.0.0" {
 		t.Errorf("version %q runs", before.Version)
 	}
+	b.setupIsGone(m)
 	b.confined(m)
 	b.group(m)
 

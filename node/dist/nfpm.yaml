@@ -19,6 +19,7 @@ recommends:
   - systemd
 suggests:
   - nftables
+  - network-manager
   - ffmpeg
   - ntfs-3g
   - desktop-file-utils
@@ -35,6 +36,21 @@ contents:
   - src: node/dist/outrider-carry@.service
     dst: /usr/lib/systemd/system/outrider-carry@.service
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-setup.service
+    dst: /usr/lib/systemd/system/outrider-setup.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-setup-drive@.service
+    dst: /usr/lib/systemd/system/outrider-setup-drive@.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-http.socket
+    dst: /usr/lib/systemd/system/outrider-http.socket
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-http.service
+    dst: /usr/lib/systemd/system/outrider-http.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/setup-hook
+    dst: /usr/lib/outrider/setup-hook
+    file_info: {mode: 0755, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/90-outrider-carry.rules
     dst: /usr/lib/udev/rules.d/90-outrider-carry.rules
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
