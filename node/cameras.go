@@ -69,10 +69,7 @@ func serveRTSP(ctx context.Context, n *member) error {
 			}
 			return n.cameras.Admit(l.Camera, l.Password, cameras.Watch) == nil || n.bridge.Current().AdmitsViewer(l.Camera, l.User, l.Password)
 		},
-		Path: func(to netip.Addr) (bool, int64) {
-			p := n.near.Path(to)
-			return p.Thin, int64(p.RateBps)
-		},
+		Thin: func(to netip.Addr) bool { return n.near.Path(to).Thin },
 	}
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
 		if err := rtsp.Serve(ctx, cfg); err != nil {

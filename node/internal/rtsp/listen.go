@@ -28,7 +28,7 @@ func listen(network, addr string) (net.Listener, error) {
 		return raw.Control(func(fd uintptr) { // connections inherit these; one may not apply to the address family
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TOS, background)
 			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_IPV6, unix.IPV6_TCLASS, background)
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 32<<10) // little is left to send after a close
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, 32<<10) // writes block soon when the link is full
 		})
 	}}
 	conf.SetMultipathTCP(false)
@@ -55,6 +55,7 @@ type conn struct {
 	timeout   *time.Timer
 	unlimited atomic.Bool
 	read      atomic.Int64
+	writing   stopwatch
 }
 
 func newConn(c net.Conn) *conn {
@@ -75,6 +76,12 @@ func (c *conn) Read(b []byte) (int, error) {
 		return 0, errRefused
 	}
 	return n, err
+}
+
+func (c *conn) Write(b []byte) (int, error) {
+	c.writing.add(1)
+	defer c.writing.add(-1)
+	return c.Conn.Write(b)
 }
 
 func (c *conn) Close() error {

@@ -107,7 +107,7 @@ func (s *server) OnPlay(ctx *gortsplib.ServerHandlerOnPlayCtx) (*base.Response, 
 
 // fits reports whether the budget has room for one more client. The caller holds mu.
 func (s *server) fits(c *client) bool {
-	over := slices.Contains(s.cfg.excess(append(slices.Clip(s.clients), c)), c)
+	over := s.congestion.refuses(c) || slices.Contains(s.cfg.excess(append(slices.Clip(s.clients), c)), c)
 	if over {
 		s.warnOfRate()
 	}

@@ -34,8 +34,7 @@ import (
 type fixture struct {
 	*testing.T
 	Config
-	thin     atomic.Bool
-	capacity atomic.Int64
+	thin atomic.Bool
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -48,7 +47,7 @@ func newFixture(t *testing.T) *fixture {
 		Admit: func(l Login) bool {
 			return l.Camera == "gate" && l.Password == map[bool]string{true: "send", false: "watch"}[l.Publish]
 		},
-		Path: func(netip.Addr) (bool, int64) { return f.thin.Load(), f.capacity.Load() },
+		Thin: func(netip.Addr) bool { return f.thin.Load() },
 	}
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
@@ -223,10 +222,9 @@ func TestVideoYieldsWhenTheInterfaceIsSlow(t *testing.T) {
 	f.must(err)
 	p, err := f.play("x:watch@")
 	f.must(err)
-	f.capacity.Store(1000)
+	f.thin.Store(true)
 	wait.Until(t, "the streams to be closed", func() bool { return send(keyFrame) != nil && p.closed.Load() && len(f.Forwarder.Feeds()) == 0 })
 
-	f.thin.Store(true)
 	_, err = f.publish("x:send@", h264())
 	f.refused(err, "453")
 	f.webRTC(f.Forwarder.Publish, rtctest.MemberOptions{AudioSlots: -1, Layers: 1})
@@ -236,13 +234,8 @@ func TestVideoYieldsWhenTheInterfaceIsSlow(t *testing.T) {
 }
 
 func TestBudgetLeavesRoomForMessages(t *testing.T) {
-	const lan, link, radio = "10.0.0.", "10.0.1.", "10.0.2."
-	cfg := Config{MaxRate: 10e6, Path: func(a netip.Addr) (bool, int64) {
-		if strings.HasPrefix(a.String(), link) {
-			return false, 10e6
-		}
-		return strings.HasPrefix(a.String(), radio), 0
-	}}
+	const lan, radio = "10.0.0.", "10.0.2."
+	cfg := Config{MaxRate: 7e6, Thin: func(a netip.Addr) bool { return strings.HasPrefix(a.String(), radio) }}
 	r := &relay{}
 	for i := range 20 { // 2 Mb/s
 		r.meter.count(250_000 - packetOverhead)
@@ -254,7 +247,6 @@ func TestBudgetLeavesRoomForMessages(t *testing.T) {
 		fits          bool
 	}{
 		{radio, radio, false}, {lan, radio, false}, {radio, "192.0.2.", false},
-		{link, link, true}, {link, link, true}, {link, link, false},
 		{lan, lan, true}, {lan, lan, true}, {lan, lan, true}, {lan, lan, false},
 	} {
 		clients = append(clients, &client{relay: r, local: netip.MustParseAddr(c.local + "1"), remote: netip.MustParseAddr(c.remote + "7")})
@@ -262,6 +254,35 @@ func TestBudgetLeavesRoomForMessages(t *testing.T) {
 			t.Errorf("client %d: want %+v", i, c)
 		}
 	}
+}
+
+func TestViewersThatFillALinkAreShedNewestFirst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var clients []*client
+		for i := range byte(4) {
+			near, far := net.Pipe()
+			c := &client{conn: newConn(near), remote: netip.AddrFrom4([4]byte{10, 0, 0, i})}
+			defer c.conn.Close()
+			clients = append(clients, c)
+			go func() { _, _ = c.conn.Write(keyFrame) }()
+			if i == 3 { // the only one with a free link
+				go func() { _, _ = io.Copy(io.Discard, far) }()
+			}
+		}
+		g := congestion{paused: map[netip.Addr]time.Time{}}
+		for i, want := range [][]*client{nil, nil, clients[1:3], nil} {
+			time.Sleep(reviewPeriod)
+			if got := g.shed(clients, time.Now()); !slices.Equal(got, want) {
+				t.Errorf("review %d sheds %v, want %v", i, got, want)
+			}
+		}
+		if g.refuses(clients[0]) || !g.refuses(clients[1]) {
+			t.Errorf("paused: %v", g.paused)
+		}
+		if g.shed(nil, time.Now().Add(shedPause)); g.refuses(clients[1]) {
+			t.Error("the pause does not end")
+		}
+	})
 }
 
 func TestConnectionWithoutAStreamIsLimited(t *testing.T) {

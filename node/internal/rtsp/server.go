@@ -40,9 +40,8 @@ type Config struct {
 	Admit func(Login) bool
 	// MaxRate limits all streams together, in bit/s.
 	MaxRate int64
-	// Path returns what is known of the interface that leads to an address: whether it is a slow
-	// radio, and its rate in bit/s or 0.
-	Path func(netip.Addr) (thin bool, rate int64)
+	// Thin reports whether an address is in the subnet of a slow radio.
+	Thin func(netip.Addr) bool
 	Log  *slog.Logger
 }
 
@@ -53,9 +52,10 @@ type server struct {
 	jobs    sync.WaitGroup
 	warning rate.Sometimes
 
-	mu      sync.Mutex
-	relays  map[string]*relay
-	clients []*client // oldest first
+	mu         sync.Mutex
+	relays     map[string]*relay
+	clients    []*client // oldest first
+	congestion congestion
 }
 
 // A client is a session that publishes or plays.
@@ -65,11 +65,13 @@ type client struct {
 	session       *gortsplib.ServerSession
 	relay         *relay
 	local, remote netip.Addr
+	stalls        int
 }
 
 // Serve serves until ctx ends or the listener fails.
 func Serve(ctx context.Context, cfg Config) error {
 	s := &server{cfg: cfg, relays: map[string]*relay{}, warning: rate.Sometimes{Interval: time.Minute}}
+	s.congestion.paused = map[netip.Addr]time.Time{}
 	s.lib = &gortsplib.Server{
 		RTSPAddress: cfg.Addr, Handler: s, Listen: listen, WriteQueueSize: maxQueued,
 		AuthMethods: []auth.VerifyMethod{auth.VerifyMethodBasic}, // Digest needs the token, of which the node has only a hash
@@ -124,7 +126,7 @@ func (s *server) checkRates() {
 			s.report(r)
 		}
 	}
-	for _, c := range s.cfg.excess(s.clients) {
+	for _, c := range append(s.cfg.excess(s.clients), s.congestion.shed(s.clients, time.Now())...) {
 		s.warnOfRate()
 		c.session.Close()
 	}
@@ -132,7 +134,7 @@ func (s *server) checkRates() {
 
 func (s *server) warnOfRate() {
 	s.warning.Do(func() {
-		s.cfg.Log.Warn("an RTSP stream was refused or closed to leave room for messages: it is on a slow radio, or exceeds calls.rtsp_kbps or half of the interface's rate")
+		s.cfg.Log.Warn("an RTSP stream was refused or closed to leave room for messages: it is on a slow radio, fills its link, or exceeds calls.rtsp_kbps")
 	})
 }
 
