@@ -119,7 +119,7 @@ func (k *Desk) Knows(o note.Order) (bool, error) {
 	if ok && k.trusted(old) && old.Outranks(o) {
 		return false, ErrSuperseded
 	}
-	return bytes.Equal(old.Raw, o.Raw), nil
+	return bytes.Equal(old.Raw, o.Raw) || k.book.forgotten(o), nil
 }
 
 // Import puts a link's command into the mesh, once.

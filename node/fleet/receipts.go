@@ -44,6 +44,18 @@ func (k *Desk) Holds(o note.Order) bool {
 	})
 }
 
+// forgotten reports whether newer requests for confirmation have displaced this one.
+// Its link would otherwise send it again each time that somebody applies it.
+func (b *book) forgotten(o note.Order) bool {
+	newer := 0
+	for _, other := range b.orders {
+		if o.Confirms() && other.Confirms() && other.Signer.Key == o.Signer.Key && other.Outranks(o) {
+			newer++
+		}
+	}
+	return newer >= maxLinks
+}
+
 // receipts lists the requests for confirmation that this node can answer. It forgets those that are too old.
 func (k *Desk) receipts() (list string) {
 	k.mu.Lock()
@@ -54,7 +66,7 @@ func (k *Desk) receipts() (list string) {
 			asked = append(asked, o)
 		}
 	}
-	slices.SortFunc(asked, func(a, b note.Order) int { return cmp.Or(cmp.Compare(b.Number, a.Number), bytes.Compare(a.Raw, b.Raw)) })
+	slices.SortFunc(asked, func(a, b note.Order) int { return cmp.Or(cmp.Compare(b.Number, a.Number), bytes.Compare(b.Raw, a.Raw)) })
 	byAdmin := map[[32]byte]int{}
 	for _, o := range asked {
 		if byAdmin[o.Signer.Key]++; byAdmin[o.Signer.Key] > maxLinks || k.stale(o) {
