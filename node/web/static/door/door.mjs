@@ -81,8 +81,7 @@ function showLink(frame) {
   const elsewhere = [text, h('div', { class: 'door-more' },
     h('button', { type: 'button', class: 'button', id: 'door-copy', onclick: copy }, copied),
     h('button', { type: 'button', class: 'button', id: 'door-open', onclick: () => location.assign(link) }, h('span', say('link.open'))))];
-  if (isConfig(frame)) show(say('config.title'), h('p', say('config.intro')), h('p', { class: 'notice' }, icon('key'), h('span', say('config.phone'))), h('p', say('config.machine')), elsewhere);
-  else show(say('invitation.title'), invitationForm(link), h('p', { class: 'quiet' }, say('link.machine')), elsewhere);
+  show(say('invitation.title'), invitationForm(link), h('p', { class: 'quiet' }, say('link.machine')), elsewhere);
 }
 
 /** For who is logged in: another password, and a recovery sheet. */
@@ -118,12 +117,12 @@ async function showAccount() {
 /** Chooses the screen by what stands behind the #, and takes secrets out of the address. */
 function route() {
   const at = decodeURIComponent(location.hash.slice(1));
-  else if (at === 'config') import('./config.mjs').then((m) => m.askLink(show));
   if (new URLSearchParams(location.search).has('setup')) {
     history.replaceState(null, '', location.pathname + location.search);
     import('./setup.mjs').then((m) => m.askDeviceCode(show, at));
   } else if (at === 'invitation') show(say('invitation.title'), invitationForm(''));
   else if (at === 'restore') askSheet();
+  else if (at === 'config') import('./config.mjs').then((m) => m.askLink(show));
   else if (at === 'account') showAccount();
   else if (at === '' || at === 'code') askCode();
   else {
