@@ -116,3 +116,24 @@ func TestAFailedLoginRevealsNoNames(t *testing.T) {
 		t.Errorf("%q", answers)
 	}
 }
+
+func TestRoomsOutliveTheDeviceThatMadeThem(t *testing.T) {
+	t.Parallel()
+	s, a, b := linkingNodes(t)
+	a.awaitState(a.send(template.bob.User, "keys").ID, "delivered")
+	a.must(a.ask("POST", "/v1/rooms", map[string]any{"title": "Ops", "members": []string{bobName}}, nil))
+	a.must(a.ask("POST", "/v1/rooms", map[string]any{"title": "Alone"}, nil))
+	b.must(b.link(a.linkCode(), alicePassword))
+	var list struct{ Rooms []wire.Room }
+	wait.Until(t, "both rooms", func() bool { return b.ask("GET", "/v1/rooms", nil, &list) == nil && len(list.Rooms) == 2 })
+	for _, c := range b.awaitCredentials(s.alice, "token device device") {
+		if c.Linked {
+			b.must(b.ask("DELETE", "/v1/credentials/"+c.ID, nil, nil))
+		}
+	}
+	b.awaitCredentials(s.alice, "token device")
+	var m sentMessage
+	ops := list.Rooms[slices.IndexFunc(list.Rooms, func(r wire.Room) bool { return r.Title == "Ops" })]
+	b.must(b.ask("POST", "/v1/messages", map[string]string{"in": ops.In, "text": "still here"}, &m))
+	b.awaitState(m.ID, "delivered")
+}

@@ -12,6 +12,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
 
@@ -23,6 +24,7 @@ type historyBatch struct {
 	Rows    []*history.Record          `cbor:"3,keyasint,omitempty"`
 	Skipped int                        `cbor:"4,keyasint,omitempty"` // files that stay behind
 	Last    bool                       `cbor:"5,keyasint,omitempty"`
+	Room    []byte                     `cbor:"6,keyasint,omitempty"`
 
 	size int // of Rows
 }
@@ -38,6 +40,7 @@ const (
 type Export struct {
 	s      *Session
 	marks  [][]byte
+	rooms  [][]byte
 	queue  []chat.MessageID
 	listed map[chat.MessageID]bool
 	file   blob.Root // of the last batch
@@ -47,7 +50,7 @@ type Export struct {
 func NewExport(s *Session) *Export { return &Export{s: s} }
 
 // Next returns a batch for [Import.Take]. It has one file at most, and none unless files is set.
-func (e *Export) Next(files bool) ([]byte, error) {
+func (e *Export) Next(files bool) (_ []byte, err error) {
 	if err := e.s.enter(); err != nil {
 		return nil, err
 	}
@@ -55,6 +58,13 @@ func (e *Export) Next(files bool) ([]byte, error) {
 	var b historyBatch
 	if e.listed == nil {
 		e.listed, e.marks, b.Trust = map[chat.MessageID]bool{}, talk.ExportMarks(e.s.parts.Marks), epochs.ExportTrust(e.s.parts.People)
+		if e.rooms, err = rooms.ExportLone(e.s.parts.Rooms); err != nil {
+			return nil, err
+		}
+	}
+	if len(e.rooms) > 0 {
+		b.Room, e.rooms = e.rooms[0], e.rooms[1:]
+		return identity.Marshal(b)
 	}
 	if n := min(len(e.marks), marksPerBatch); n > 0 {
 		b.Marks, e.marks = e.marks[:n], e.marks[n:]

@@ -13,6 +13,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
 
@@ -50,6 +51,11 @@ func (im *Import) Take(ctx context.Context) (last bool, err error) {
 		return false, err
 	}
 	defer s.mu.Unlock()
+	if b.Room != nil {
+		if err := rooms.ImportLone(ctx, s.parts.Rooms, b.Room); err != nil {
+			return false, err
+		}
+	}
 	t := s.parts.Hist.Begin()
 	epochs.ImportTrust(s.parts.People, t, b.Trust)
 	if err := errors.Join(s.parts.Hist.CommitRows(ctx, t), talk.ImportMarks(s.parts.Marks, b.Marks)); err != nil {
