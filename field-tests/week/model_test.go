@@ -277,5 +277,6 @@ var pastFaults = map[string]string{
 	"unseen key":                  "split C - 2s; newkey A B 1s; send A C 1s; newkey A A 20s",
 	"revoked new key":             "group B - 20s; split C - 2s; newkey D A 20s; revoke D A 20s",
 	"revoked new key of an admin": "group B - 20s; split C - 2s; newkey A A 2s; revoke A A 20s",
+	"question before prekeys":     "room D - 20s; backup A - 0s; restore A - 2s; restart A - 4s; newkey A B 20s",
 	"fast clock":                  "clock B 17520h 2s; ban B atak 20s; clock B 0s 20s",
 }

@@ -27,7 +27,7 @@ func (rs *Rooms) deliver(ctx context.Context, r *replica) {
 	if rs.mayAct() != nil || r.damaged() {
 		return
 	}
-	err := errors.Join(rs.giveOwed(ctx, r), rs.tellOutside(ctx, r))
+	err := errors.Join(rs.giveOwed(ctx, r), rs.tellOutside(ctx, r), rs.answerWaiting(ctx, r))
 	if err != nil && !history.Quiet(err) {
 		rs.Cfg.Log.Warn("chat: a room change is delayed", "err", err)
 	}
@@ -281,9 +281,30 @@ func (rs *Rooms) answer(ctx context.Context, r *replica, m *envelope.Opened, tip
 		delete(r.Given, m.Device)
 		return rs.giveOwed(ctx, r)
 	}
-	e, err := rs.direct(ctx, m.User)
+	return rs.answerMember(ctx, r, m.User, tips)
+}
+
+// answerWaiting answers the questions that came before their sender's prekeys.
+func (rs *Rooms) answerWaiting(ctx context.Context, r *replica) (err error) {
+	for _, u := range slices.Collect(maps.Keys(r.questions)) {
+		if tips, waits := r.questions[u]; r.now.Role(u) == room.Outside {
+			delete(r.questions, u)
+		} else if waits && !rs.hist.Closed() {
+			err = errors.Join(err, rs.answerMember(ctx, r, u, tips))
+		}
+	}
+	return err
+}
+
+func (rs *Rooms) answerMember(ctx context.Context, r *replica, u identity.UserID, tips []room.Hash) error {
+	delete(r.questions, u)
+	e, err := rs.direct(ctx, u)
 	if err != nil {
-		return err
+		if r.questions == nil {
+			r.questions = map[identity.UserID][]room.Hash{}
+		}
+		r.questions[u] = tips
+		return unlessNoKeys(err)
 	}
 	if err := rs.vouch(ctx, r); err != nil {
 		return err

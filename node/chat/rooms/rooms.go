@@ -75,14 +75,16 @@ type replica struct {
 	offered map[identity.DeviceID]identity.Chain // by the news that is being taken
 	state
 
-	now      *room.Room // nil until the first operation is here
-	facts    room.Facts // that now was judged by
-	stored   int        // of ops
-	said     [16]said   // read as needed
-	lost     loss
-	asked    map[identity.UserID]uint32 // after a restore, with their incarnation then
-	unserved int64                      // since when a member's device has been sent nothing, s of Clock.Elapsed
-	quiet    int64                      // since when nothing has changed, s of Clock.Elapsed
+	now    *room.Room // nil until the first operation is here
+	facts  room.Facts // that now was judged by
+	stored int        // of ops
+	said   [16]said   // read as needed
+	lost   loss
+	asked  map[identity.UserID]uint32 // after a restore, with their incarnation then
+
+	questions map[identity.UserID][]room.Hash // the tips of members who could not be answered yet
+	unserved  int64                           // since when a member's device has been sent nothing, s of Clock.Elapsed
+	quiet     int64                           // since when nothing has changed, s of Clock.Elapsed
 }
 
 type heldOp struct {
