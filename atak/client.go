@@ -36,19 +36,19 @@ type client struct {
 	mail     *delivery
 	wantsMap atomic.Bool // it is sent objects whatever its cursor says
 
-	mu         sync.Mutex
-	uid        string // of the device, empty while nobody knows it
-	callsign   string
-	bound      string        // the device whose cursor it advances
-	unresolved bool          // it was sent a reference to its user before its uid was known
-	proof      proof         // of these
-	colour     string        // of its team, empty while nobody knows it
-	hushed     time.Time     // since when the device is made to say who it is; zero when it is not
-	missed     bool          // something was not shown meanwhile
-	last       sending       // the last that was told of
-	heard      time.Time     // the last message of the client
-	closed     bool          // for taking nothing
-	regroup    chan struct{} // groups may be other than the device was told
+	mu       sync.Mutex
+	uid      string // of the device, empty while nobody knows it
+	callsign string
+	bound    string        // the device whose cursor it advances
+	lacksMap bool          // it needs the whole map again once its uid is known
+	proof    proof         // of these
+	colour   string        // of its team, empty while nobody knows it
+	hushed   time.Time     // since when the device is made to say who it is; zero when it is not
+	missed   bool          // something was not shown meanwhile
+	last     sending       // the last that was told of
+	heard    time.Time     // the last message of the client
+	closed   bool          // for taking nothing
+	regroup  chan struct{} // groups may be other than the device was told
 }
 
 func newClient(d *desk, conn net.Conn) *client {
@@ -90,6 +90,8 @@ func (c *client) run(ctx context.Context) {
 	writer.Go(func() { c.serve(ctx) })
 	if c.presumed == "" {
 		c.greeting.await()
+	} else {
+		writer.Go(func() { c.refreshAnonymous(ctx) })
 	}
 	c.read(ctx)
 	stopping := ctx.Err() != nil || c.desk.hasEnded()

@@ -153,10 +153,10 @@ func (c *client) postpones() bool {
 // named gives a client whose device is known now what has waited for that.
 func (d *desk) named(ctx context.Context, c *client) {
 	c.mu.Lock()
-	missed, unresolved := c.missed, c.unresolved
-	c.hushed, c.missed, c.unresolved = time.Time{}, false, false
+	missed, lacksMap := c.missed, c.lacksMap
+	c.hushed, c.missed, c.lacksMap = time.Time{}, false, false
 	c.mu.Unlock()
-	if c.bind() || unresolved {
+	if c.bind() || lacksMap {
 		c.greeting.await()
 		d.refresh(ctx, c)
 	} else if d.showOwn(ctx, "", c); missed {

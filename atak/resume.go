@@ -13,6 +13,28 @@ import (
 // the bytes of its contacts.
 const greetTime = time.Second
 
+// anonymousTime is how long a returning client passes for the device that has last used its
+// certificate. One that names no device by then is a program, which has probably stored nothing.
+const anonymousTime = 5 * time.Second
+
+// refreshAnonymous gives such a program the whole map.
+func (c *client) refreshAnonymous(ctx context.Context) {
+	select {
+	case <-time.After(anonymousTime):
+		if c.greeting.await(); c.key() != "" {
+			return
+		}
+		c.mu.Lock()
+		hushed := !c.hushed.IsZero()
+		c.lacksMap = c.lacksMap || hushed
+		c.mu.Unlock()
+		if !hushed {
+			c.desk.refresh(ctx, c)
+		}
+	case <-ctx.Done():
+	}
+}
+
 // resume attaches a client to the cursor of the device that has last used its certificate.
 func (c *client) resume() {
 	d, table := c.desk, ""

@@ -65,7 +65,7 @@ func (c *client) ownUID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	uid := cmp.Or(c.uid, c.presumed)
-	c.unresolved = c.unresolved || uid == ""
+	c.lacksMap = c.lacksMap || uid == ""
 	if !alias.Valid(uid) {
 		return ""
 	}
