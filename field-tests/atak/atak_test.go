@@ -358,7 +358,7 @@ func TestL03PositionChatAndPackageAcrossACut(t *testing.T) {
 	}
 	alice.wait("the acknowledgement of the file", event("b-f-t-a", `"true"`))
 	bob.do(map[string]any{"do": "list"})
-	if l := bob.wait("the lists", func(l line) bool { return l.Event == "list" || l.Event == "failed" }); !strings.Contains(string(l.List), hash) || len(l.Contacts) != 1 || l.Contacts[0].UID != seenA.UID {
+	if l := bob.wait("the lists", func(l line) bool { return l.Event == "list" || l.Event == "failed" }); l.Event != "list" || strings.Contains(string(l.List), hash) || len(l.Contacts) != 1 || l.Contacts[0].UID != seenA.UID {
 		t.Errorf("%+v", l)
 	}
 	bob.do(map[string]any{"do": "chat", "from": who("ANDROID-bb", "bob"), "to": who(seenA.UID, "RAVEN"), "text": "copy"})
