@@ -2,8 +2,11 @@ package node
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"outrider/node/api/wire"
+	"outrider/node/home"
 	"outrider/node/internal/configlink"
 	"outrider/node/rules"
 )
@@ -18,6 +21,10 @@ func configLinks(n *member) configlink.Service {
 func nodeCard(n *member) func(context.Context) wire.NodeCard {
 	return func(ctx context.Context) wire.NodeCard {
 		page, _ := n.pageDoor.Page(ctx) // without a certificate the card has no address, and the admin page says so
-		return wire.NodeCard{URLs: page.URLs, Fingerprint: page.CA.Fingerprint}
+		wifi := home.LoadWiFi(n.home.Place())
+		if i := slices.IndexFunc(page.URLs, func(url string) bool { return strings.Contains(url, "//"+wifi.Address+":") }); i > 0 {
+			page.URLs[0], page.URLs[i] = page.URLs[i], page.URLs[0]
+		}
+		return wire.NodeCard{URLs: page.URLs, Fingerprint: page.CA.Fingerprint, WiFi: wifi.SSID, WiFiPassword: wifi.Password}
 	}
 }
