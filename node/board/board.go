@@ -27,7 +27,7 @@ const (
 
 // stays tells whether a file or folder is left where it is when the node moves.
 func stays(name string) bool {
-	return name == lockName || name == placeName || name == markName || name == backupsName || name == "maps" || name == "setup" || name == "outrider.sock" || strings.HasPrefix(name, asideName) ||
+	return name == lockName || name == placeName || name == markName || name == backupsName || name == "maps" || name == "setup" || name == "wifi" || name == "outrider.sock" || strings.HasPrefix(name, asideName) ||
 		strings.HasPrefix(name, spoolPattern) || strings.HasPrefix(name, stagePattern) || strings.HasSuffix(name, ".new")
 }
 

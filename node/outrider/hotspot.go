@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"outrider/node/home"
 	"outrider/node/outrider/internal/hotspot"
 )
 
@@ -46,6 +47,9 @@ It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.
 			default:
 				h, err = m.Status(ctx)
 			}
+			if err == nil && args[0] != "status" {
+				err = recordHotspot(a, h)
+			}
 			return showHotspot(a, h, err)
 		},
 	}
@@ -54,6 +58,22 @@ It uses a Wi-Fi interface that is not connected, so it does not cut a mesh link.
 	c.Flags().StringVar(&m.Profiles, "profiles", "/etc/NetworkManager/system-connections", "where NetworkManager keeps its profiles")
 	passwordFlag(c, &passwordFile, "password-file", "the Wi-Fi password")
 	return c
+}
+
+// recordHotspot lets the node put the hotspot on its printed card.
+func recordHotspot(a *app, h hotspot.Hotspot) error {
+	var wifi home.WiFi
+	if h.On {
+		wifi = home.WiFi{SSID: h.SSID, Password: h.Password, Address: hotspot.Address}
+	}
+	dir, err := a.dir()
+	if err == nil {
+		err = asOwner(dir)
+	}
+	if err != nil {
+		return err
+	}
+	return home.SaveWiFi(dir, wifi)
 }
 
 func showHotspot(a *app, h hotspot.Hotspot, err error) error {
