@@ -34,9 +34,8 @@ async function showLink(l) {
   const s = sheet(title(l));
   const [handout, file] = [h('div'), save(l)];
   const draw = async () => {
-    const typed = address.value.trim();
-    const url = typed.includes('://') ? typed : `https:${typed}`;
-    const link = URL.canParse(url) ? `${new URL(url).origin}/c/${fragment}` : l.link;
+    const url = address.value.trim();
+    const link = url.startsWith('http') && URL.canParse(url) ? `${new URL(url).origin}/c/${fragment}` : l.link;
     const code = await qr(link);
     const how = () => [h('p', t('admin.links.how')), h('p', t('admin.link.until'), ' ', fullTime(l.expires))];
     replace(handout, code ?? notice(t('admin.links.no_qr')), how(),
