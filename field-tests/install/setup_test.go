@@ -87,4 +87,25 @@ func TestBoxedNode(t *testing.T) {
 	if log := b.run(m, "", "journalctl", "--no-pager"); strings.Contains(log, code) || !strings.Contains(log, "waiting for setup") {
 		t.Errorf("the journal should mention the setup, but not the code:\n%s", log)
 	}
+
+	b.run(m, fmt.Sprintf("action = 'create'\nnetwork = 'hawk'\nname = 'bob'\npassword = %q\nadmin_password = %q\n", userPassword, adminPassword), "sh", "-ec", plugIntoNewNode)
+	b.login(m, "bob")
+	b.setupIsGone(m)
+	b.run(m, "", "grep", "Done", "/run/drive/outrider-setup/a.txt")
 }
+
+// plugIntoNewNode empties the node and runs the drive's unit with a setup file from standard
+// input. These machines have no block devices, so a bind mount stands in for the drive.
+const plugIntoNewNode = `mkdir -p /run/drive/outrider-setup /opt/mock
+cat >/run/drive/outrider-setup/a.toml
+systemctl stop outrider
+rm -r /var/lib/outrider/*
+systemctl start outrider-setup
+printf '#!/bin/sh\necho ext4\n' >/opt/mock/blkid
+printf '#!/bin/sh\nexec /bin/mount --bind /run/drive "$6"\n' >/opt/mock/mount
+chmod +x /opt/mock/*
+unit=systemd/system/outrider-setup-drive@.service
+sed 's/dev-%i.device//' /usr/lib/$unit >/etc/$unit
+printf 'Environment=PATH=/opt/mock:/usr/bin:/usr/sbin\nReadWritePaths=/run/drive\n' >>/etc/$unit
+systemctl daemon-reload
+systemctl start outrider-setup-drive@sda || { journalctl -n 20 >&2; exit 1; }`

@@ -25,7 +25,7 @@ The Debian package runs it until there is a node. Elsewhere, use
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitConflict, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return setupError(serveSetup(cmd.Context(), a))
+			return setupError(serveSetup(cmd.Context(), a, false))
 		},
 	}
 	c.AddCommand(setupCodeCmd(a), setupDriveCmd(a))
@@ -40,7 +40,7 @@ func setupDevice(a *app) (setup.Device, error) {
 	return setup.Device{Dir: dir}, err
 }
 
-func serveSetup(ctx context.Context, a *app) error {
+func serveSetup(ctx context.Context, a *app, loopback bool) error {
 	d, err := setupDevice(a)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func serveSetup(ctx context.Context, a *app) error {
 	if a.json {
 		c.Log.Format = "json"
 	}
-	return d.Serve(ctx, logger(a.err, c.Log), func() {
+	return d.Serve(ctx, logger(a.err, c.Log), loopback, func() {
 		switch l, err := d.Label(ctx); {
 		case err != nil: // set up meanwhile
 		case a.json:
@@ -67,7 +67,7 @@ func serveSetup(ctx context.Context, a *app) error {
 
 // upAfterSetup is up --setup.
 func upAfterSetup(ctx context.Context, a *app) error {
-	if err := serveSetup(ctx, a); ctx.Err() != nil || err != nil && !errors.Is(err, setup.ErrDone) {
+	if err := serveSetup(ctx, a, true); ctx.Err() != nil || err != nil && !errors.Is(err, setup.ErrDone) {
 		return setupError(err)
 	}
 	return a.up(ctx, "")

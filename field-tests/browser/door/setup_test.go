@@ -38,7 +38,7 @@ func unbox(t *testing.T, name, address string) boxedNode {
 		cmd.Args = append(cmd.Args, "--setup")
 		return cmd.Start()
 	}
-	settings := fmt.Sprintf("[gossip]\nlisten = %[1]q\n[mesh]\nlisten = [%[1]q]\n[page]\nlisten = [%[1]q]\nmdns = false\n[atak]\nlisten = %[1]q\nlisten_https = %[1]q\n[store]\nfree_floor_mb = 16\n", address)
+	settings := fmt.Sprintf("[gossip]\nlisten = %[1]q\n[mesh]\nlisten = [%[1]q]\n[page]\nlisten = [%[1]q]\nmdns = false\n[atak]\ninterval_s = 1\nlisten = %[1]q\nlisten_https = %[1]q\n[store]\nfree_floor_mb = 16\n", address)
 	must(t, errors.Join(os.Mkdir(n.Dir, 0o750), os.WriteFile(filepath.Join(n.Dir, "outrider.toml"), []byte(settings), 0o640)))
 	redirect := exec.CommandContext(t.Context(), n.Bin, "--dir", n.Dir, "web", "redirect", address+":80")
 	must(t, redirect.Start())

@@ -129,11 +129,18 @@ func (d Device) intact(machine []byte) bool {
 }
 
 // page returns the web app's addresses and certificates, as the node will have them.
-func (d Device) page(log *slog.Logger) (*page.Page, config.Config, error) {
+func (d Device) page(log *slog.Logger, loopback bool) (*page.Page, config.Config, error) {
 	_, c, err := settings(false, d.Dir)
 	if err != nil {
 		return nil, c, err
 	}
+	var listen []string
+	for _, l := range c.Page.Listeners() {
+		if l.TLS || loopback {
+			listen = append(listen, l.Addr.String())
+		}
+	}
+	c.Page.Listen = listen
 	h, err := node.OpenHome(d.path("blank"))
 	if err != nil {
 		return nil, c, err

@@ -21,7 +21,7 @@ type Label struct {
 // Label returns the device's label.
 func (d Device) Label(ctx context.Context) (l Label, err error) {
 	err = d.fresh(func() error {
-		p, _, err := d.page(nil)
+		p, _, err := d.page(nil, false)
 		if err != nil {
 			return err
 		}

@@ -28,10 +28,11 @@ const watchEvery = 100 * time.Millisecond
 
 // Serve serves the setup page, and calls ready once it listens. It returns nil when it has
 // set the device up or ctx has ended, and ErrDone if the node was made in another way.
-func (d Device) Serve(ctx context.Context, log *slog.Logger, ready func()) error {
+// Without loopback it leaves the plain HTTP port to a node that somebody starts in a shell.
+func (d Device) Serve(ctx context.Context, log *slog.Logger, loopback bool, ready func()) error {
 	var p *page.Page
 	var c config.Config
-	err := d.fresh(func() (err error) { p, c, err = d.page(log); return err })
+	err := d.fresh(func() (err error) { p, c, err = d.page(log, loopback); return err })
 	if errors.Is(err, errResumed) {
 		return nil
 	}
