@@ -84,15 +84,16 @@ func TestEveryRouteAsEveryCaller(t *testing.T) {
 	for _, p := range hostedPersonas {
 		t.Run("TAK/"+p.name, func(t *testing.T) { devices[p.name].walk(t, p) })
 	}
+	spec := loadSpec(t, server)
 	for _, p := range slices.Concat(hostedPersonas, otherPersonas) {
-		t.Run("API/"+p.name, func(t *testing.T) { walkAPI(t, server, p) })
+		t.Run("API/"+p.name, func(t *testing.T) { walkAPI(t, server, spec, p) })
 	}
 }
 
 // accessCodes are the errors with which a caller is turned away.
 var accessCodes = []string{"no_session", "operator_only", "not_allowed", "policy", "revoked"}
 
-func walkAPI(t *testing.T, server *api.Server, p persona) {
+func walkAPI(t *testing.T, server *api.Server, spec *apiSpec, p persona) {
 	c := logInAs(t, server, p)
 	for _, route := range server.Routes() {
 		needs := switchNames(route, false)
@@ -107,6 +108,7 @@ func walkAPI(t *testing.T, server *api.Server, p persona) {
 			want = adminSession || !p.kind.Has(httpd.AdminPage|httpd.AdminToken)
 		}
 		w := c.call(route.Pattern, nil)
+		spec.check(t, route.Pattern, w)
 		if got := !slices.Contains(accessCodes, errorCode(w)); got != want || w.Code == http.StatusInternalServerError {
 			t.Errorf("%s: admitted %v, want %v: %d %s", route.Pattern, got, want, w.Code, w.Body)
 		}

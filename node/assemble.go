@@ -21,6 +21,7 @@ import (
 	"outrider/node/control"
 	"outrider/node/disk"
 	"outrider/node/home"
+	"outrider/node/internal/apitoken"
 	"outrider/node/internal/credentials"
 	"outrider/node/mail"
 	"outrider/node/reach"
@@ -98,6 +99,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.chat = users.New(n.chatConfig())
 	n.typing = newTyping(n)
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
+	n.tokens = apitoken.Open(n.home, int64(n.cfg.FreeFloor()))
 	n.disk = disk.New(disk.Deps{Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log})
 	if n.bridge, err = tak.NewService(n.takDeps(), n.box.Editor); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 
 // credentialSources are the parts that issue credentials, apart from the API's logins.
 func credentialSources(n *member) credentials.Sources {
-	return credentials.Sources{n.bridge, n.linking, n.accounts}
+	return credentials.Sources{n.tokens, n.bridge, n.linking, n.accounts}
 }
 
 // deviceHere returns the device of an unlocked user: its id is encrypted with their keys.

@@ -103,6 +103,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeCredentials(credentialSources(n), n.accounts.FindUser), api.ServeLosses(losses(n).Revoke),
 			api.ServeLinking(n.linking),
 			api.ServeTyping(n.typing.Type),
+			api.ServeTokens(n.tokens, unlockByToken(n)), api.ServeArrivals(n.chat.Session), api.ServeOpenAPI(),
 			api.ServeLinkPreviews(n.previewHosts),
 			api.ServeNodes(n.fleet), api.ServeNodeCards(n.home.ID(), n.fleet.Card), api.ServeConfigLinks(configLinks(n)),
 			api.ServeInvitations(n.accounts.AcceptInvitation),

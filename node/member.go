@@ -26,6 +26,7 @@ import (
 	"outrider/node/disk"
 	"outrider/node/fleet"
 	"outrider/node/home"
+	"outrider/node/internal/apitoken"
 	"outrider/node/internal/credentials"
 	"outrider/node/internal/gateway"
 	"outrider/node/internal/linking"
@@ -60,6 +61,7 @@ type member struct {
 	people  people
 	where   *live.Shares
 	unlocks *tak.Unlocks
+	tokens  *apitoken.Store
 	rules   *rules.Rules
 	border  *border.Border
 	seals   *archive.Notaries // sign archives

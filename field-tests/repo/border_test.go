@@ -87,7 +87,7 @@ var rows = [][]string{
 	{"node/chat"},
 	{"node/home"},
 	{"node/warden", "node/warden/wardentest"},
-	{"node/api/console"},
+	{"node/api/console", "node/api/echobot"},
 	{"node/cameras", "node/internal/rtsp"},
 	{"node/api/whip"},
 	{"node/fleet/note"},
@@ -194,6 +194,7 @@ var borders = []struct {
 	{"filippo.io/", []string{"mesh/identity"}, "the post-quantum signature of the root record"},
 	{"github.com/pelletier/", []string{"node/config", "node/outrider/internal/setup"}, "settings and setup files are a struct everywhere else"},
 	{"github.com/spf13/", []string{"node/outrider"}, "the command line is the outermost layer"},
+	{"github.com/getkin/", []string{"node"}, "the validator of the OpenAPI description has no part in making it; for tests only"},
 	{"github.com/chromedp/", []string{"field-tests/browser", "field-tests/scenario"}, "a browser belongs to tests"},
 	{"github.com/rogpeppe/", []string{"node/outrider"}, "scripts test the command line"},
 }

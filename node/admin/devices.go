@@ -161,6 +161,15 @@ func (d *Devices) now(at time.Time) (out []identity.Certificate, opening bool) {
 	return out, opening
 }
 
+// KeepRenewed renews a device for as long as its keys stay open, as after a login. It is
+// for keys that were opened without the password, so it leaves the keystore as it is.
+func (d *Devices) KeepRenewed(user identity.UserID, keys chat.Keys) {
+	if len(keys.Chain) > 0 && !d.Clock.Suspect() {
+		d.open(d.Roster.Root().ID(), user, keys, d.deviceBegin(keys.Chain.Leaf()), d.Clock.Now())
+		d.renewOpen()
+	}
+}
+
 // renewOpen renews the devices of users whose keys are open, if they end soon
 // or have ended. It tells whether to look again soon: somebody is logging in.
 func (d *Devices) renewOpen() (soon bool) {

@@ -27,6 +27,7 @@ type Standing struct {
 type callers struct {
 	sessions *sessions
 	standing func(identity.UserID) Standing // Config.Standing
+	tokens   *apiTokens                     // nil without ServeTokens
 }
 
 // identify looks for a session only where the route has a use for one, because finding it extends its life.
@@ -44,13 +45,11 @@ func (c callers) identify(r *http.Request, route httpd.Route) (httpd.Caller, err
 	if !route.Audience.Has(httpd.Users) || route.Audience.Has(operator) && !route.Personal {
 		return visitor, nil
 	}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		_, byCookie := tokenOf(r)
-		if err := requireIntent(r, byCookie); err != nil {
-			return visitor, err
-		}
+	ses, err := c.session(r, route)
+	if err != nil {
+		return visitor, err
 	}
-	if ses := c.sessions.of(r); ses != nil {
+	if ses != nil {
 		user := c.user(ses)
 		user.Kind |= operator
 		return user, nil
@@ -59,6 +58,20 @@ func (c callers) identify(r *http.Request, route httpd.Route) (httpd.Caller, err
 		return visitor, nil
 	}
 	return visitor, c.sessions.missing(r)
+}
+
+// session returns that of the request's API token or login, or nil.
+func (c callers) session(r *http.Request, route httpd.Route) (*session, error) {
+	if ses, err := c.tokens.session(r, route); ses != nil || err != nil {
+		return ses, err
+	}
+	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+		_, byCookie := tokenOf(r)
+		if err := requireIntent(r, byCookie); err != nil {
+			return nil, err
+		}
+	}
+	return c.sessions.of(r), nil
 }
 
 // user asks for the standing each time, so that a block or revocation applies to open sessions.

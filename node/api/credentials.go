@@ -82,7 +82,7 @@ func (l loginSource) Credentials(user identity.UserID) (out []credentials.Creden
 	l.table.mu.Lock()
 	defer l.table.mu.Unlock()
 	for _, s := range l.table.byID {
-		if s.id != user {
+		if s.id != user || s.byToken {
 			continue
 		}
 		id := sha256.Sum256(s.key[:])

@@ -44,9 +44,7 @@ type stream struct {
 // there is an error. A nil stream without one belongs to a reader who is gone.
 func (s *streams) open(w http.ResponseWriter, user *identity.UserID) (st *stream, close func(), err error) {
 	if !s.enter(user) {
-		f := fail(http.StatusTooManyRequests, "too_many_streams", "too many event streams are open", "close one")
-		f.RetryAfter = 5 * time.Second
-		return nil, nil, f
+		return nil, nil, tooManyStreams()
 	}
 	st = &stream{w: w, rc: http.NewResponseController(w), timeout: s.timeouts.Progress}
 	h := w.Header()
@@ -57,6 +55,12 @@ func (s *streams) open(w http.ResponseWriter, user *identity.UserID) (st *stream
 		st = nil
 	}
 	return st, func() { s.leave(user) }, nil
+}
+
+func tooManyStreams() error {
+	f := fail(http.StatusTooManyRequests, "too_many_streams", "too many event streams are open", "close one")
+	f.RetryAfter = 5 * time.Second
+	return f
 }
 
 // send writes one event. Data is JSON and so has no line breaks.

@@ -21,6 +21,8 @@ type logins struct {
 	sessions *sessions
 	guesses  *listen.Guesses
 	shut     func(identity.UserID) // Config.Shut
+
+	endTokens func(identity.UserID) error // nil without ServeTokens
 }
 
 func newLogins(cfg Config) *logins {
@@ -138,9 +140,14 @@ func (l *logins) start(w http.ResponseWriter, r *httpd.Request, u User) {
 }
 
 // enter begins the session of a user whose password was just set. Sessions
-// from before end.
+// and API tokens from before end.
 func (l *logins) enter(w http.ResponseWriter, r *httpd.Request, user identity.UserID, password string) error {
 	l.sessions.endUser(user, nil)
+	if l.endTokens != nil {
+		if err := l.endTokens(user); err != nil {
+			return err
+		}
+	}
 	u, err := l.chat.Login(r.Context(), user.String(), []byte(password))
 	if err != nil {
 		return err

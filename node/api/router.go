@@ -32,7 +32,7 @@ type router struct {
 }
 
 func newRouter(in *logins, cfg Config) *router {
-	who := callers{in.sessions, cfg.Standing}
+	who := callers{sessions: in.sessions, standing: cfg.Standing}
 	return &router{
 		timeouts: cfg.Timeouts, log: cfg.Log, node: cfg.Node, logins: in, sessions: in.sessions, callers: who,
 		streams: newStreams(cfg.Hub, who, cfg.Timeouts),

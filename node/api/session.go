@@ -37,6 +37,7 @@ type session struct {
 	page    bool          // a browser has it: it ends when nobody touches that, see lock.go
 	input   time.Time     // monotonic, of the person there
 	files   int           // on their way to or from it
+	byToken bool          // an API token started it, and is listed in its place
 }
 
 // sessions is the table of logins. When a user's last session ends, onEmpty

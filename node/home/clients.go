@@ -10,7 +10,7 @@ import (
 	"outrider/mesh/identity"
 )
 
-// clients is the folder with the keys that the certificates of TAK clients open.
+// clients is a folder with the keys that TAK certificates or API tokens open.
 type clients string
 
 // serialLength tells a client's file from what lies beside it.

@@ -174,7 +174,9 @@ func lockHome(dir string) (*Home, error) {
 	}
 	h.shelf = shelfOf(h.place)
 	h.Accounts = newAccounts(h.Place("users"), h.shelf, h)
-	h.Accounts.folders.heirs = clients(h.Place("atak", "clients")).tell
+	h.Accounts.folders.heirs = func(dir string, kek [32]byte) error {
+		return errors.Join(clients(h.Place("atak", "clients")).tell(dir, kek), clients(h.Place("tokens")).tell(dir, kek))
+	}
 	return h, nil
 }
 

@@ -13,7 +13,7 @@ import (
 	"outrider/offline/roster"
 )
 
-// DeviceLease is how long a device lasts without its user's password. It ends a
+// DeviceLease is how long a device lasts without its user's password or API token. It ends a
 // lost one where no revocation gets through.
 const DeviceLease = 90 * 24 * time.Hour
 

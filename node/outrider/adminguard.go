@@ -119,14 +119,19 @@ clears all lockouts.`,
 func adminTokenCmd(a *app) *cobra.Command {
 	var file string
 	var revoke bool
+	var scopes []string
 	c := &cobra.Command{
 		Use:   "token [LABEL]",
-		Short: "Manage read-only API tokens",
+		Short: "Manage API tokens for administration",
 		Long: `Token lists the API tokens or, with a label, creates one and prints it once. A
 program sends it to the web app's address as "Authorization: Bearer TOKEN".
 Until it is revoked, it can read users, nodes, policies, health and the audit
-log. It cannot change anything or unlock a key.`,
-		Example:     "  outrider admin token wallboard\n  outrider admin token wallboard --revoke",
+log. With --scope it can also sign with the admin key, without password or 2FA:
+
+  users      add, admit and renew users, and give them new keys
+  revoke     revoke users and nodes, and sign users out
+  policies   issue policies`,
+		Example:     "  outrider admin token wallboard\n  outrider admin token personnel --scope users,revoke\n  outrider admin token wallboard --revoke",
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -134,21 +139,24 @@ log. It cannot change anything or unlock a key.`,
 			switch {
 			case len(args) == 0 && revoke:
 				return usageError("--revoke needs the token's label")
+			case len(scopes) > 0 && (revoke || len(args) == 0):
+				return usageError("--scope is for a new token, and needs its label")
 			case revoke:
 				return adminAct(cmd.Context(), a, file, "/v1/admin/tokens/revoke", wire.AdminAct{Label: args[0]}, nil, func() { a.printf("the token is revoked\n") })
 			case len(args) == 1:
-				return adminAct(cmd.Context(), a, file, "/v1/admin/tokens", wire.AdminAct{Label: args[0]}, &made, func() { a.printf("%s\n", clean(made.Token)) })
+				return adminAct(cmd.Context(), a, file, "/v1/admin/tokens", wire.AdminAct{Label: args[0], Scope: strings.Join(scopes, " ")}, &made, func() { a.printf("%s\n", clean(made.Token)) })
 			}
 			var all wire.AdminTokens
 			return a.do(cmd.Context(), http.MethodGet, "/v1/admin/tokens", nil, &all, func() {
 				var rows [][]string
 				for _, t := range all.Tokens {
-					rows = append(rows, []string{t.Label, when(t.Made.Time)})
+					rows = append(rows, []string{t.Label, when(t.Made.Time), cmp.Or(t.Scope, "read-only")})
 				}
-				a.tableOr("no token", []string{"LABEL", "MADE"}, rows)
+				a.tableOr("no token", []string{"LABEL", "MADE", "SCOPE"}, rows)
 			})
 		},
 	}
+	c.Flags().StringSliceVar(&scopes, "scope", nil, "what the token can change")
 	c.Flags().BoolVar(&revoke, "revoke", false, "revoke the token with this label")
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c

@@ -66,6 +66,8 @@ func showCredentials(a *app, list []wire.Credential) {
 	for _, c := range list {
 		if c.Current {
 			c.Kind += " (this one)"
+		} else if c.Label != "" {
+			c.Kind += " (" + c.Label + ")"
 		}
 		rows = append(rows, []string{c.ID, c.Kind, at(c.Since), at(c.Used), at(c.Expires), c.From})
 	}
@@ -80,5 +82,8 @@ func warnOfTAKClients(ctx context.Context, a *app) {
 	}
 	if slices.ContainsFunc(out.Credentials, func(c wire.Credential) bool { return c.Kind == wire.CredentialTAK }) {
 		a.printf("your TAK clients keep their access; to end it: outrider user credentials --end-all\n")
+	}
+	if slices.ContainsFunc(out.Credentials, func(c wire.Credential) bool { return c.Kind == wire.CredentialAPIToken }) {
+		a.printf("your API tokens stay valid; to list them: outrider user token\n")
 	}
 }

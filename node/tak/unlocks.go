@@ -8,6 +8,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api"
+	"outrider/node/chat"
 	"outrider/node/chat/users"
 )
 
@@ -52,6 +53,21 @@ func (u *Unlocks) take(user identity.UserID, unlock func() (*users.Session, erro
 		u.tak[user]++
 	}
 	return s, err
+}
+
+// ForAPI unlocks a user for a session of the API that has no password, and so does not lift a Shut.
+func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, error)) (api.User, error) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.barred[user] {
+		return nil, &chat.Plain{Text: errBarred.Error(), Is: chat.ErrLocked}
+	}
+	s, err := unlock()
+	if err != nil {
+		return nil, err
+	}
+	u.page[user] = true
+	return s, nil
 }
 
 // give ends one take.

@@ -146,6 +146,9 @@ func (p *Pass) open(sealed []byte) ([]byte, bool) {
 
 // Unlock is kdf.Unlock for the admin's keys. The caller overwrites what it returns.
 func (w Warden) Unlock(ctx context.Context, password, sealed, aad []byte) (opened []byte, err error) {
+	if stored, ok := ctx.Value(tokenContext{}).(func() ([]byte, error)); ok {
+		return unlockByToken(ctx, stored, password, sealed, aad)
+	}
 	c := CallerOf(ctx)
 	if c.Pass != nil && c.Pass.begun() && Typed(password) != nil {
 		if opened, ok := c.Pass.open(sealed); ok {

@@ -21,7 +21,7 @@ const maxBody = 256 << 10
 var noActs = []string{"/v1/admin/list", "/v1/admin/qr", "/v1/configs/read", "/v1/petitions/read", "/v1/network/join", "/v1/nodes/ask"}
 
 // told are the fields of a request or an answer that the record takes. No secret is among them.
-var told = []string{"name", "group", "label", "who", "node", "names", "groups", "version"}
+var told = []string{"name", "group", "label", "scope", "who", "node", "names", "groups", "version"}
 
 // act serves a call of the operator's, and writes it down if it is an admin's act.
 func (c *Console) act(w http.ResponseWriter, r *http.Request, next http.Handler, e warden.Entry, pass *warden.Pass) {

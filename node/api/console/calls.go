@@ -138,7 +138,7 @@ func (c *Console) tokens(*httpd.Request) (any, error) {
 	list, err := c.warden.Tokens()
 	out := wire.AdminTokens{Tokens: []wire.AdminToken{}}
 	for _, t := range list {
-		out.Tokens = append(out.Tokens, wire.AdminToken{Label: t.Label, Made: wire.At(time.Unix(t.Made, 0))})
+		out.Tokens = append(out.Tokens, wire.AdminToken{Label: t.Label, Scope: t.Scope, Made: wire.At(time.Unix(t.Made, 0))})
 	}
 	return out, err
 }
@@ -147,11 +147,17 @@ func (c *Console) newToken(in wire.AdminAct, by home.Signer) (any, error) {
 	if in.Label == "" || len(in.Label) > maxLabel || strings.ContainsFunc(in.Label, func(r rune) bool { return !unicode.IsGraphic(r) }) {
 		return nil, invalid("label must be a line of 1 to %d bytes", maxLabel)
 	}
-	token, err := c.warden.NewToken(in.Label, by.Cert)
+	var token string
+	var err error
+	if in.Scope == "" {
+		token, err = c.warden.NewToken(in.Label, by.Cert)
+	} else if in.Scope, err = httpd.AdminScopes.Normalize(in.Scope); err == nil {
+		token, err = c.warden.NewScopedToken(in.Label, in.Scope, []byte(in.AdminPassword), by.Cert)
+	}
 	if errors.Is(err, warden.ErrTokenLabel) || errors.Is(err, warden.ErrTokens) {
 		err = refuse(http.StatusConflict, "wrong_state", err.Error(), "")
 	}
-	return wire.AdminToken{Label: in.Label, Token: token}, err
+	return wire.AdminToken{Label: in.Label, Scope: in.Scope, Token: token}, err
 }
 
 func (c *Console) revokeToken(in wire.AdminAct, _ home.Signer) (any, error) {

@@ -156,7 +156,7 @@ func meant(r *http.Request) error {
 // Authenticate checks an admin's session or token, and hands the request to next, which must
 // authorise it by its [Kind]. An error means that nothing was answered.
 func (c *Console) Authenticate(w http.ResponseWriter, r *http.Request, next http.Handler) error {
-	token, isToken := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer "+warden.TokenPrefix)
+	token, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	switch {
 	case r.URL.Path == sessionPath:
 		next.ServeHTTP(w, r)
@@ -168,18 +168,33 @@ func (c *Console) Authenticate(w http.ResponseWriter, r *http.Request, next http
 			return err
 		}
 		c.act(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaPage, From: listen.Source(r)}, s.pass)
-	case isToken:
-		if err := private(r); err != nil {
-			return err
-		}
-		t, ok := c.warden.Token(warden.TokenPrefix + token)
-		if by, err := identity.ParseCertificate(t.By); !ok || err != nil || c.removed(by) {
-			return errNoSession
-		}
-		next.ServeHTTP(w, asOperator(r, httpd.AdminToken))
+	case bearer && (strings.HasPrefix(token, warden.TokenPrefix) || strings.HasPrefix(token, warden.ScopedTokenPrefix)):
+		return c.serveToken(w, r, next, token)
 	default:
 		next.ServeHTTP(w, r)
 	}
+	return nil
+}
+
+// serveToken treats a token as the admin page within its scopes, and as read-only elsewhere.
+func (c *Console) serveToken(w http.ResponseWriter, r *http.Request, next http.Handler, secret string) error {
+	if err := private(r); err != nil {
+		return err
+	}
+	t, ok := c.warden.Token(secret)
+	if by, err := identity.ParseCertificate(t.By); !ok || err != nil || c.removed(by) {
+		return errNoSession
+	}
+	pattern := r.Method + " " + r.URL.EscapedPath()
+	if t.Scope == "" || httpd.AdminScopes.Of(pattern) == "" {
+		next.ServeHTTP(w, asOperator(r, httpd.AdminToken))
+		return nil
+	}
+	if err := httpd.AdminScopes.Require(t.Scope, pattern); err != nil {
+		return err
+	}
+	r = r.WithContext(t.With(r.Context(), secret))
+	c.act(w, asOperator(r, httpd.AdminPage), next, warden.Entry{Via: warden.ViaToken, From: t.Label}, nil)
 	return nil
 }
 

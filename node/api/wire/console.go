@@ -16,6 +16,7 @@ type AdminAct struct {
 	Code          string   `json:"code,omitempty"`
 	Time          Time     `json:"time,omitzero"` // where the app is
 	Label         string   `json:"label,omitempty"`
+	Scope         string   `json:"scope,omitempty"`
 	Kind          string   `json:"kind,omitempty"` // user or node
 	Who           string   `json:"who,omitempty"`
 	Names         []string `json:"names,omitempty"` // or ids
@@ -61,9 +62,10 @@ type AdminLocks struct {
 	Afar  bool        `json:"afar"` // all other machines are locked out
 }
 
-// An AdminToken lets a program read.
+// An AdminToken lets a program read, and write within its scopes.
 type AdminToken struct {
 	Label string `json:"label"`
+	Scope string `json:"scope,omitempty"`
 	Made  Time   `json:"made,omitzero"`
 	Token string `json:"token,omitempty"` // only when it is made
 }

@@ -4,6 +4,7 @@ package wire
 const (
 	CredentialSession   = "session"       // a browser's login
 	CredentialToken     = "token"         // a login of the command line or another program
+	CredentialAPIToken  = "api_token"     // a lasting token with scopes
 	CredentialTAK       = "tak"           // a TAK client's certificate
 	CredentialGateway   = "tak_gateway"   // the certificate that the node keeps for feeds
 	CredentialEnrolment = "tak_enrolment" // an unused one-time password
@@ -17,6 +18,8 @@ const (
 type Credential struct {
 	ID      string `json:"id"`
 	Kind    string `json:"kind"`
+	Label   string `json:"label,omitempty"`   // of an API token
+	Scope   string `json:"scope,omitempty"`   // of an API token: names separated by spaces
 	Current bool   `json:"current,omitempty"` // the caller's own session, or the device on this node
 	Linked  bool   `json:"linked,omitempty"`  // a device that the user can end without an admin
 	From    string `json:"from,omitempty"`    // the address that logged in

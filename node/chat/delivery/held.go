@@ -132,6 +132,12 @@ func (ib *inbox) Free(ctx context.Context) {
 	if ib.hist.Closed() {
 		return
 	}
+	for _, key := range shown { // a cursor may have passed them while they had no content
+		if r, err := ib.hist.At(o.T, key); err == nil && r != nil && r.Arrival != 0 && !r.Gone {
+			ib.recs.NoteArrival(o.T, r)
+			ib.hist.Change(o.T, r)
+		}
+	}
 	if err := ib.hist.CommitRows(ctx, o.T); err != nil {
 		ib.Cfg.Log.Warn("chat: receipts stay held back", "err", err)
 		return

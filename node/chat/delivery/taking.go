@@ -193,6 +193,7 @@ func (ib *inbox) place(o *Opening) error {
 			}
 		}
 		kept = append(kept, r)
+		ib.recs.NoteArrival(o.T, r)
 		ib.hist.Put(o.T, r)
 		o.T.Add(ib.hist.NameOps(r)...)
 		if r.File != nil {

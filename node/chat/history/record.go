@@ -72,6 +72,8 @@ type Record struct {
 	OldKey     bool `cbor:"83,keyasint,omitempty"` // its sender's key had ended when it was opened
 	Unverified bool `cbor:"90,keyasint,omitempty"` // it was held back for that, and the user asked for it
 
+	Arrival uint64 `cbor:"105,keyasint,omitempty"` // see NoteArrival
+
 	Alone bool `cbor:"78,keyasint,omitempty"` // a note to oneself of which nobody gets a copy
 
 	Copied bool `cbor:"95,keyasint,omitempty"` // from the history of another device of this user

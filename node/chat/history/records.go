@@ -108,6 +108,8 @@ type Records struct {
 	hist *History
 
 	Vals map[string][]byte
+
+	arrival uint64 // the last number given, which may not be durable yet
 }
 
 // Set adds a change of a named record to a tx; nil deletes it.

@@ -52,6 +52,8 @@ type Entry struct {
 	// Unkept: it has words that only its row tells. So it is with all beyond the budget.
 	Unkept bool
 
+	Arrival uint64 // rises with each received message; 0 for others
+
 	words []byte // folded
 }
 

@@ -26,7 +26,7 @@ func (ix *index) Stored(r *history.Record) {
 	if r.Arch != nil || r.Remark() {
 		return
 	}
-	e := search.Entry{Place: placeOf(r), Sent: sentOf(ix.stamps, r).UnixMilli(), Ends: r.Ends, Unread: !r.Out && !r.Read}
+	e := search.Entry{Place: placeOf(r), Sent: sentOf(ix.stamps, r).UnixMilli(), Ends: r.Ends, Arrival: r.Arrival, Unread: !r.Out && !r.Read}
 	e.Alert, e.Unkept = e.Unread && r.Prec >= bundle.Immediate, r.Burn > 0 && !r.Gone // what burns has no second copy
 	ix.Put(r.Conv, e, wordsOf(r))
 }

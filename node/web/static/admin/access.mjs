@@ -51,9 +51,9 @@ function newToken() {
   }));
 }
 
-/** @param {{ tokens: { label: string, made: string }[] }} all */
+/** @param {{ tokens: { label: string, made: string, scope?: string }[] }} all */
 const tokens = (all) => card(t('admin.tokens'), quiet(t('admin.tokens.about')),
-  all.tokens.length ? h('ul', { class: 'lines', id: 'tokens' }, all.tokens.map((k, i) => h('li', h('span', { id: `token-${i}` }, h('span', { class: 'strong' }, named(k.label)), ' ', h('span', { class: 'quiet' }, fullTime(k.made))),
+  all.tokens.length ? h('ul', { class: 'lines', id: 'tokens' }, all.tokens.map((k, i) => h('li', h('span', { id: `token-${i}` }, h('span', { class: 'strong' }, named(k.label)), k.scope ? ` (${k.scope}) ` : ' ', h('span', { class: 'quiet' }, fullTime(k.made))),
     button(t('admin.revoke'), () => confirm(t('admin.revoke'), [h('p', named(k.label))], () => act('/admin/tokens/revoke', { label: k.label }).then(() => t('admin.done'))), { id: `token-end-${i}`, kind: 'danger', 'aria-describedby': `token-${i}` })))) : null,
   actions(button(t('admin.token.new'), newToken, { id: 'token-new', sign: 'plus' })));
 

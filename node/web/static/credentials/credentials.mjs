@@ -5,7 +5,7 @@ import { call } from '../lib/api.mjs';
 import { addWords, fullTime, t } from '../lib/i18n.mjs';
 import { button as anyButton, dialog, errorText, styles } from '../ui/parts.mjs';
 
-/** @typedef {{id: string, kind: string, current?: boolean, linked?: boolean, from?: string, since?: string, used?: string, expires?: string}} Credential */
+/** @typedef {{id: string, kind: string, current?: boolean, linked?: boolean, from?: string, label?: string, scope?: string, since?: string, used?: string, expires?: string}} Credential */
 
 /** @type {(label: string, onclick: () => unknown, attributes?: Record<string, string>) => HTMLElement} */
 const button = anyButton;
@@ -54,7 +54,7 @@ export async function open(logout) {
 
 /** @param {Credential} c */
 function describe(c) {
-  const details = [c.kind === 'device' || c.kind === 'tak' ? c.id.slice(0, 8) : c.from,
+  const details = [c.kind === 'device' || c.kind === 'tak' ? c.id.slice(0, 8) : c.from, c.label, c.scope,
     c.since && t('credentials.since', { time: fullTime(c.since) }), c.expires && t('credentials.until', { time: fullTime(c.expires) })];
   return h('div', { id: `credential-${c.id}` }, h('div', { class: 'strong' }, t(`credentials.kind.${c.kind}`), c.current ? ` (${t('credentials.current')})` : null),
     h('div', { class: 'quiet' }, details.filter(Boolean).join(' · ')));

@@ -2,6 +2,7 @@
 export default {
   'credentials.kind.session': 'Browser session',
   'credentials.kind.token': 'Command line or program',
+  'credentials.kind.api_token': 'API token',
   'credentials.kind.tak': 'TAK certificate',
   'credentials.kind.tak_gateway': 'Certificate for TAK feeds',
   'credentials.kind.tak_enrolment': 'One-time password for TAK',

@@ -1,0 +1,214 @@
+// Package apitoken stores the API tokens of users, which work across restarts without a password.
+//
+// A token is a random secret that the node does not keep. Its file holds the user's id and a
+// JSON record with the user's keys, encrypted under the secret and bound to the scope. As for
+// TAK clients, package home passes on the vault's new key after a password change.
+package apitoken
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/home"
+	"outrider/node/internal/credentials"
+	"outrider/node/internal/space"
+	"outrider/store/keep"
+)
+
+// Prefix begins every token, so that scanners find leaked ones.
+const Prefix = "outrider_user_"
+
+const (
+	maxPerUser = 8 // half of a user's sessions
+	maxLabel   = 64
+	idLength   = 32       // package home knows a client's file by it
+	diskBytes  = 32 << 10 // of a token's files, at most
+)
+
+// ErrInvalid means that a token is unknown, revoked or damaged.
+var ErrInvalid = errors.New("apitoken: invalid token")
+
+// A Store is safe for concurrent use.
+type Store struct {
+	dir      string
+	accounts *home.Accounts
+	budget   space.Budget
+
+	mu      sync.Mutex
+	used    map[string]time.Time // since the node started
+	revoked func(id string)
+}
+
+// Open returns the tokens of a data directory. floor is the disk space to leave free.
+func Open(h *home.Home, floor int64) *Store {
+	return &Store{dir: h.Place("tokens"), accounts: h.Accounts, budget: space.On(h.Place(), floor), used: map[string]time.Time{}, revoked: func(string) {}}
+}
+
+// OnRevoke sets the function that ends the open requests of a revoked token.
+func (s *Store) OnRevoke(f func(id string)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.revoked = f
+}
+
+type record struct {
+	Label   string    `json:"label"`
+	Scope   string    `json:"scope"`
+	Created time.Time `json:"created"`
+	Keys    []byte    `json:"keys"`
+}
+
+func parse(raw []byte) (user identity.UserID, r record, ok bool) {
+	n := copy(user[:], raw)
+	ok = json.Unmarshal(raw[n:], &r) == nil
+	return user, r, ok
+}
+
+func (r record) view(id string) wire.Credential {
+	return wire.Credential{ID: id, Kind: wire.CredentialAPIToken, Label: r.Label, Scope: r.Scope, Since: wire.At(r.Created)}
+}
+
+func derive(token, purpose string) [32]byte {
+	return identity.Derive(sha256.Sum256([]byte(token)), identity.LabelKeystoreVault, []byte("api token "+purpose))
+}
+
+func idOf(token string) string {
+	id := derive(token, "id")
+	return hex.EncodeToString(id[:idLength/2])
+}
+
+func keyOf(token, scope string) [32]byte { return derive(token, "key "+scope) }
+
+// Issue checks the user's password and creates a token, durably.
+func (s *Store) Issue(ctx context.Context, user identity.UserID, q wire.NewAPIToken) (out wire.APIToken, err error) {
+	if q.Label == "" || len(q.Label) > maxLabel || strings.ContainsFunc(q.Label, func(r rune) bool { return !unicode.IsGraphic(r) }) {
+		return out, &chat.Plain{Text: "label must be a line of 1 to 64 bytes", Is: chat.ErrInvalid}
+	}
+	keys, err := s.accounts.OpenKeys(ctx, user, []byte(q.Password))
+	if err != nil {
+		return out, err
+	}
+	token := Prefix + strings.ToLower(rand.Text()+rand.Text())
+	id, key, r := idOf(token), keyOf(token, q.Scope), record{Label: q.Label, Scope: q.Scope, Created: time.Now()}
+	if r.Keys, err = chat.WrapKeys(user, key, keys); err != nil {
+		return out, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch existing, err := s.list(user); {
+	case err != nil:
+		return out, err
+	case slices.ContainsFunc(existing, func(c credentials.Credential) bool { return c.Label == q.Label }):
+		return out, &chat.Plain{Text: "a token with that label exists: revoke it, or choose another label", Is: chat.ErrState}
+	case len(existing) >= maxPerUser:
+		return out, &chat.Plain{Text: "a user can have 8 API tokens: revoke one first", Is: chat.ErrState}
+	case s.budget.Ask(diskBytes) != nil:
+		return out, chat.ErrFull
+	}
+	return wire.APIToken{Credential: r.view(id), Token: token}, s.write(id, user, key, r)
+}
+
+func (s *Store) path(id string) string { return filepath.Join(s.dir, id) }
+
+func (s *Store) write(id string, user identity.UserID, key [32]byte, r record) error {
+	raw, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(os.MkdirAll(s.dir, 0o700), keep.SyncDir(filepath.Dir(s.dir))); err != nil {
+		return err
+	}
+	if err := home.Introduce(s.path(id), key); err != nil {
+		return err
+	}
+	return keep.Replace(s.path(id), bytes.Join([][]byte{user[:], raw}, nil))
+}
+
+// A Grant is what a valid token stands for.
+type Grant struct {
+	ID    string
+	User  identity.UserID
+	Scope string
+	Keys  chat.Keys
+}
+
+// Verify reads the token's file each time, so that a revocation applies at once.
+func (s *Store) Verify(token string) (Grant, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id := idOf(token)
+	raw, err := os.ReadFile(s.path(id))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Grant{}, err
+	}
+	user, r, ok := parse(raw)
+	if !ok {
+		return Grant{}, ErrInvalid
+	}
+	key := keyOf(token, r.Scope)
+	keys, err := chat.UnwrapKeys(user, key, r.Keys)
+	if err != nil {
+		return Grant{}, ErrInvalid
+	}
+	later, err := home.Inherit(s.path(id), key)
+	if len(later) > 0 {
+		keys.KEK = later[len(later)-1]
+	}
+	s.used[id] = time.Now()
+	return Grant{id, user, r.Scope, keys}, err
+}
+
+// Credentials implements credentials.Source.
+func (s *Store) Credentials(user identity.UserID) ([]credentials.Credential, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list(user)
+}
+
+func (s *Store) list(user identity.UserID) (out []credentials.Credential, err error) {
+	files, err := os.ReadDir(s.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, f := range files {
+		id := f.Name()
+		if len(id) != idLength || f.IsDir() {
+			continue
+		}
+		raw, failed := os.ReadFile(s.path(id))
+		err = errors.Join(err, failed)
+		if owner, r, _ := parse(raw); owner == user { // a damaged one too, so that it can be removed
+			c := r.view(id)
+			c.Used = wire.At(s.used[id])
+			out = append(out, credentials.Credential{Credential: c, End: func() error { return s.revoke(id) }})
+		}
+	}
+	slices.SortFunc(out, func(a, b credentials.Credential) int { return a.Since.Compare(b.Since.Time) })
+	return out, err
+}
+
+func (s *Store) revoke(id string) error {
+	s.mu.Lock()
+	err := errors.Join(home.Disinherit(s.path(id)), keep.SyncDir(s.dir))
+	delete(s.used, id)
+	revoked := s.revoked
+	s.mu.Unlock()
+	revoked(id)
+	return err
+}

@@ -1,0 +1,146 @@
+// Package openapi describes a route table as OpenAPI 3.0, and as a page for people.
+//
+// Paths, audiences, policy options and scopes come from the table, and schemas from the Go types
+// of the bodies. To describe a new route, add its line to operations.go.
+package openapi
+
+import (
+	"cmp"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
+)
+
+const introduction = "The HTTP API of an Outrider node, on its web addresses and its Unix socket. " +
+	"Ignore response fields that you do not know. API.md, installed with the node, explains the fields and error codes."
+
+// Document returns the description of the routes, to be encoded as JSON.
+func Document(routes httpd.Table, version string) any {
+	paths, components := map[string]object{}, object{}
+	for _, route := range routes {
+		method, path, _ := strings.Cut(route.Pattern, " ")
+		if paths[path] == nil {
+			paths[path] = object{}
+		}
+		paths[path][strings.ToLower(method)] = describe(route, components)
+	}
+	return object{
+		"openapi": "3.0.3",
+		"info":    object{"title": "Outrider", "version": version, "description": introduction},
+		"paths":   paths,
+		"components": object{
+			"schemas":   components,
+			"responses": object{"Error": object{"description": "An error", "content": schemas{components: components}.content(wire.Failed{})}},
+			"securitySchemes": object{
+				"bearer": object{"type": "http", "scheme": "bearer", "description": "An API token, or the token of a login or camera"},
+			},
+		},
+	}
+}
+
+// Mismatches returns the patterns that are only in the table or only in operations.go.
+func Mismatches(routes httpd.Table) (undescribed, unserved []string) {
+	for _, route := range routes {
+		if operations[route.Pattern].summary == "" {
+			undescribed = append(undescribed, route.Pattern)
+		}
+	}
+	for pattern := range operations {
+		if !slices.ContainsFunc(routes, func(r httpd.Route) bool { return r.Pattern == pattern }) {
+			unserved = append(unserved, pattern)
+		}
+	}
+	return undescribed, unserved
+}
+
+var (
+	wildcard = regexp.MustCompile(`\{(\w+)\}`)
+	word     = regexp.MustCompile(`[a-z0-9]+`)
+)
+
+func describe(route httpd.Route, components object) object {
+	op := operations[route.Pattern]
+	words := slices.Delete(word.FindAllString(strings.ToLower(route.Pattern), -1), 1, 2) // without v1
+	security := []object{{"bearer": []string{}}}
+	if route.Audience.Has(httpd.Public) {
+		security = append(security, object{})
+	}
+	out := object{
+		"operationId": strings.Join(words, "_"), "tags": words[1:2], "summary": op.summary, "description": access(route),
+		"security": security, "parameters": parameters(route, op), "responses": op.responses(schemas{components: components}),
+	}
+	if op.in != nil {
+		out["requestBody"] = object{"content": schemas{components, true}.content(op.in)}
+	}
+	return out
+}
+
+func access(route httpd.Route) string {
+	text := "Audience: " + route.Audience.String() + "."
+	if scope := httpd.UserScopes.Of(route.Pattern); scope != "" {
+		text += " Scope of a user's API token: " + scope + "."
+	}
+	if scope := httpd.AdminScopes.Of(route.Pattern); scope != "" {
+		text += " Scope of an admin's API token: " + scope + "."
+	}
+	for _, s := range route.Switches {
+		if !s.PerItem {
+			text += " Needs the policy option " + s.Name + "."
+		}
+	}
+	return text
+}
+
+func parameters(route httpd.Route, op operation) []object {
+	list, text, one := []object{}, object{"type": "string"}, object{"type": "string", "enum": []string{"1"}}
+	header := func(name, description string, schema object) {
+		list = append(list, object{"name": name, "in": "header", "description": description, "schema": schema})
+	}
+	for _, m := range wildcard.FindAllStringSubmatch(route.Pattern, -1) {
+		list = append(list, object{"name": m[1], "in": "path", "required": true, "schema": text})
+	}
+	for name := range strings.FieldsSeq(op.query) {
+		list = append(list, object{"name": name, "in": "query", "schema": text})
+	}
+	if op.once {
+		header("Idempotency-Key", "Makes the request safe to repeat", text)
+	}
+	if !strings.HasPrefix(route.Pattern, "GET ") {
+		header("X-Outrider", "Required, except on the socket or with an API token", one)
+	} else if route.Audience.Has(httpd.Users) {
+		header(wire.RoomsHeader, "Includes groups and rooms in lists", one)
+	}
+	return list
+}
+
+func (op operation) success() int {
+	if op.out == nil {
+		return cmp.Or(op.status, http.StatusNoContent)
+	}
+	return cmp.Or(op.status, http.StatusOK)
+}
+
+func (op operation) responses(s schemas) object {
+	failure := object{"$ref": "#/components/responses/Error"}
+	all := object{"4XX": failure, "5XX": failure}
+	add := func(status int, body any) {
+		response := object{"description": http.StatusText(status)}
+		if body != nil && status != http.StatusNoContent {
+			response["content"] = s.content(body)
+		}
+		all[strconv.Itoa(status)] = response
+	}
+	add(op.success(), op.out)
+	if op.also != 0 {
+		add(op.also, op.out)
+	}
+	if op.partial != nil {
+		add(http.StatusOK, op.partial)
+	}
+	return all
+}
