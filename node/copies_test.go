@@ -62,6 +62,8 @@ func TestBurnRecallAndExpiryRemoveEveryCopy(t *testing.T) {
 			conn, err := r.connected(cert)
 			r.must(err)
 			defer conn.Close()
+			_, err = io.WriteString(conn, `<auth><cot uid="ANDROID-cc"/></auth>`) // files are prepared for a known device
+			r.must(err)
 
 			r.login(alice, alicePassword)
 			rawRequest(t, r.http, r.token, "POST", "http://node/v1/uploads/u?size=4&at=0", "4711")
@@ -73,7 +75,7 @@ func TestBurnRecallAndExpiryRemoveEveryCopy(t *testing.T) {
 			var hash []string
 			wait.NoError(t, "the copy for TAK clients", func() error {
 				_, list := marti("search?tool=private")
-				if hash = regexp.MustCompile(`"Hash":"(\w+)`).FindStringSubmatch(list); hash == nil {
+				if hash = regexp.MustCompile(`"Hash":"(\w+)`).FindStringSubmatch(list); hash == nil || contains(list, `"code.txt"`) { // not yet wrapped in a package
 					return fmt.Errorf("the list is %s", list)
 				}
 				return nil
