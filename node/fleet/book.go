@@ -31,10 +31,13 @@ type slot struct {
 
 func slotOf(kind note.Kind, node []byte) slot { return slot{kind, string(node)} }
 
-// slotFor gives each request for a receipt a slot of its own.
+// slotFor gives each request for a receipt a slot of its own, and each admin's signatures.
 func slotFor(o note.Order) slot {
 	if o.Confirms() {
 		return slotOf(o.Kind, o.ID())
+	}
+	if o.Kind == note.Approve || o.Kind == note.Waive {
+		return slotOf(o.Kind, o.Signer.Key[:])
 	}
 	return slotOf(o.Kind, o.Node)
 }
@@ -58,8 +61,16 @@ type book struct {
 
 // trusted reports whether an order's admin has a say today.
 func (k *Desk) trusted(o note.Order) bool {
-	return !k.d.Roster.KeyRevoked(o.Signer.Key) && !k.d.Roster.Removed(o.Signer) && o.Signer.CheckTime(k.d.Clock) == nil
+	return !k.removed(o) && o.Signer.CheckTime(k.d.Clock) == nil
 }
+
+func (k *Desk) removed(o note.Order) bool {
+	return k.d.Roster.KeyRevoked(o.Signer.Key) || k.d.Roster.Removed(o.Signer)
+}
+
+// holdsSlot reports whether only a higher number replaces an order. A requirement always
+// does, or a replay of an older, waived one would end it.
+func (k *Desk) holdsSlot(o note.Order) bool { return o.Kind == note.Require || k.trusted(o) }
 
 // order returns the order of a slot if it is to be followed. The lock is held.
 func (k *Desk) order(kind note.Kind, node []byte) (note.Order, bool) {
@@ -85,14 +96,14 @@ func (k *Desk) takeOrder(raw []byte) error {
 	if err != nil {
 		return err
 	}
-	if !k.trusted(o) {
+	if lasting := o.Kind == note.Require || o.Kind == note.Waive; k.removed(o) || !lasting && !k.trusted(o) {
 		return errNotValid
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	at := slotFor(o)
 	old, known := k.book.orders[at]
-	if known && k.trusted(old) && !o.Outranks(old) || !known && at.node != "" && !k.room(o.Kind) {
+	if known && k.holdsSlot(old) && !o.Outranks(old) || !known && at.node != "" && !k.room(o.Kind) {
 		return nil
 	}
 	k.book.orders[at], k.book.ordersChanged = o, true

@@ -26,6 +26,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/config"
+	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/node/home"
 	"outrider/offline/roster"
@@ -81,8 +82,11 @@ type Desk struct {
 	wake  chan struct{} // 1 deep
 	found findings
 
-	giving sync.Mutex     // orders are given one at a time
-	drafts []note.Program // handed in, not signed yet
+	opened time.Time
+	cloned atomic.Bool
+
+	giving sync.Mutex // orders are given one at a time
+	drafts []draft    // handed in, not signed yet
 
 	imported atomic.Uint64 // number of the last settings for this node that came by a link opened here
 
@@ -90,6 +94,7 @@ type Desk struct {
 	book  book
 	tags  map[identity.Tag]bool // of notes
 	early []bundle.ID
+	probe probe
 	shown note.Outcome // of the update, as of the last look
 
 	// These are the looking goroutine's alone.
@@ -97,12 +102,16 @@ type Desk struct {
 	stock stock
 	queue queue
 	held  time.Time // since when a trial waits for a stick
+
+	repeated time.Time // when the requirement of two signatures was last sent again
 }
 
 // Open reads what the node has noted.
 func Open(d Deps) *Desk {
 	k := &Desk{d: d, self: d.Home.ID(), wake: make(chan struct{}, 1), tags: map[identity.Tag]bool{}}
 	k.openBook()
+	s, _ := boot.Load(d.Home.Place()) // the supervisor has said what is wrong with it
+	k.opened, k.probe.wanted = time.Now(), s.Trial != nil
 	return k
 }
 
@@ -185,6 +194,8 @@ func (k *Desk) hear(ctx context.Context, events *mesh.Subscription) error {
 			if ours {
 				k.read(ctx, e.ID)
 			}
+		case mesh.Carried:
+			k.carried(e)
 		case mesh.BlobComplete:
 			k.lookSoon()
 		}
@@ -200,9 +211,13 @@ func (k *Desk) read(ctx context.Context, id bundle.ID) {
 	}
 	raw, err := note.Open(k.d.Roster.Secrets(), b.Payload)
 	switch {
-	case err != nil:
+	case err != nil, len(raw) == 0: // an empty note is a probe
 	case note.IsReport(raw):
-		err = k.takeReport(raw, k.d.Clock.Now().Add(-k.d.Agent.Explain(id).Age))
+		x := k.d.Agent.Explain(id)
+		if x.State == mesh.StateHeld && !x.Own {
+			k.noticeClone(raw, x.Age)
+		}
+		err = k.takeReport(raw, k.d.Clock.Now().Add(-x.Age))
 	default:
 		err = k.takeOrder(raw)
 	}
@@ -219,17 +234,25 @@ func (k *Desk) read(ctx context.Context, id bundle.ID) {
 
 // send gives a note to the mesh. Nobody purges it: all are to read it.
 func (k *Desk) send(ctx context.Context, raw []byte, life time.Duration) error {
+	b, err := k.bundleOf(raw, life)
+	if err != nil {
+		return err
+	}
+	return k.submit(ctx, b)
+}
+
+func (k *Desk) submit(ctx context.Context, b bundle.Bundle) error {
+	defer k.d.Wake()
+	return k.d.Agent.Submit(ctx, b, mesh.SubmitOptions{})
+}
+
+func (k *Desk) bundleOf(raw []byte, life time.Duration) (bundle.Bundle, error) {
 	var key bundle.PurgeKey
 	rand.Read(key[:])
 	secret := k.d.Roster.Secrets()[0]
 	tag := note.Tag(secret)
 	h := bundle.Header{Version: bundle.Version, Tag: tag, Lifetime: life, Commitment: key.Commit(tag), Kind: bundle.KindMessage}
-	b, err := bundle.New(h, note.Seal(secret, raw), 0)
-	if err == nil {
-		err = k.d.Agent.Submit(ctx, b, mesh.SubmitOptions{})
-	}
-	k.d.Wake()
-	return err
+	return bundle.New(h, note.Seal(secret, raw), 0)
 }
 
 // orderLife is how long an order travels, and may be begun.

@@ -39,7 +39,10 @@ var needs = map[note.Kind]string{
 	note.Name:     "naming a node needs the admin role policy or full",
 	note.Settings: "changing settings remotely needs the admin role policy or full",
 	note.Package:  "only a full admin may sign a program",
-	note.Word:     "only a full admin may start or stop an update",
+	note.Word:     "only a full admin may start, stop or undo an update",
+	note.Require:  "only a full admin may require a second signature",
+	note.Approve:  "only a full admin may approve a program",
+	note.Waive:    "only a full admin may waive the second signature",
 }
 
 // give signs an order and sends it. fill completes it once the admin is known to have a say.
@@ -48,7 +51,7 @@ func (k *Desk) give(ctx context.Context, q wire.NodesCall, kind note.Kind, fill 
 	if time.Duration(max(q.WatchS, q.WithinS))*time.Second > note.MaxTrial {
 		return invalid("a trial takes 24 hours at most")
 	}
-	if q.Node != "" && kind != note.Package && kind != note.Word || kind == note.Name || kind == note.Settings {
+	if q.Node != "" && kind == note.Ask || kind == note.Name || kind == note.Settings {
 		id, err := k.find(q.Node)
 		if err != nil {
 			return err
@@ -81,12 +84,15 @@ func (k *Desk) sign(o note.Order, admin home.Signer) ([]byte, error) {
 	o.Made = k.d.Clock.Now().Unix()
 	o.Number = uint64(max(1, o.Made))
 	rivals := []slot{slotOf(o.Kind, o.Node)}
+	if o.Kind == note.Approve || o.Kind == note.Waive {
+		rivals[0] = slotFor(o)
+	}
 	if o.Kind == note.Package || o.Kind == note.Word { // reports name either by its number
 		rivals = []slot{{kind: note.Package}, {kind: note.Word}}
 	}
 	k.mu.Lock()
 	for _, at := range rivals {
-		if old, ok := k.book.orders[at]; ok && k.trusted(old) {
+		if old, ok := k.book.orders[at]; ok && k.holdsSlot(old) {
 			o.Number = max(o.Number, old.Number+1)
 		}
 	}
@@ -222,6 +228,9 @@ func changes(q wire.NodesCall) (map[string]string, error) {
 			return nil, invalid("%s", strings.TrimPrefix(e.Error(), "config: "))
 		}
 	}
+	if all.Page.Lock() == 0 {
+		return nil, invalid("page.lock_after: only the node's operator can switch the lock off")
+	}
 	if len(set) == 0 {
 		return nil, invalid("name a setting and its value")
 	}
@@ -239,13 +248,17 @@ func (k *Desk) Offer(ctx context.Context, q wire.NodesCall) error {
 	}
 	var old note.Order
 	err = k.give(ctx, q, note.Package, func(o *note.Order) (err error) {
-		if o.Programs, err = k.drafted(q.Programs); err != nil {
+		if o.Programs, err = k.drafted(q.Programs, q.Version); err != nil {
 			return err
 		}
 		k.mu.Lock()
 		old = k.book.orders[slot{kind: note.Package}]
-		k.mu.Unlock()
 		o.Version = q.Version
+		err = k.checkUseful(*o)
+		k.mu.Unlock()
+		if err != nil {
+			return err
+		}
 		for _, p := range o.Programs {
 			if way != steer.AnyWay {
 				err = errors.Join(err, k.d.Agent.Steer(ctx, p.Root, steer.Change{Way: &way}))
@@ -264,26 +277,42 @@ func (k *Desk) Offer(ctx context.Context, q wire.NodesCall) error {
 
 // Start gives the word to run the newest package, to some nodes or all.
 func (k *Desk) Start(ctx context.Context, q wire.NodesCall) error {
-	if len(q.Nodes) > note.MaxNodes {
-		return invalid("name %d nodes at most, or none for all", note.MaxNodes)
-	}
-	return k.give(ctx, q, note.Word, func(o *note.Order) error {
-		for _, who := range q.Nodes {
-			id, err := k.find(who)
-			if err != nil {
-				return err
-			}
-			o.Nodes = append(o.Nodes, id[:])
+	return k.give(ctx, q, note.Word, func(o *note.Order) (err error) {
+		if o.Nodes, err = k.findAll(q.Nodes); err != nil {
+			return err
 		}
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		pack, ok := k.order(note.Package, nil)
-		if !ok || pack.Version != q.Version {
-			return notFound("the newest package is not of that version; `outrider update` shows it")
+		pack, err := k.packageOf(q.Version)
+		if err == nil && !k.approved(pack) {
+			err = errUnapproved
 		}
 		o.Package, o.Last = pack.ID(), k.self[:]
-		return nil
+		return err
 	})
+}
+
+func (k *Desk) findAll(names []string) (ids [][]byte, err error) {
+	if len(names) > note.MaxNodes {
+		return nil, invalid("name %d nodes at most, or none for all", note.MaxNodes)
+	}
+	for _, who := range names {
+		id, err := k.find(who)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id[:])
+	}
+	return ids, nil
+}
+
+// packageOf returns the newest package if it has a version. The lock is held.
+func (k *Desk) packageOf(version string) (note.Order, error) {
+	pack, ok := k.order(note.Package, nil)
+	if !ok || pack.Version != version {
+		return pack, notFound("the newest package is not of that version; `outrider update` shows it")
+	}
+	return pack, nil
 }
 
 // Stop takes the word back. A trial that has begun goes on.

@@ -61,16 +61,18 @@ func (k *Desk) List(ctx context.Context) wire.Nodes {
 	now := news{Settings: s.Settings, Update: k.shown}
 	k.mu.Unlock()
 	own := heard{k.report(ctx, now, s, findingsAge), k.d.Clock.Now()}
+	own.Node = k.self
 	linked := k.d.Heard(ctx)
 
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	out := wire.Nodes{Pushable: config.Pushable()}
+	out := wire.Nodes{Pushable: config.Pushable(), SecondSignature: k.signaturesRequired() > 1}
 	if o, ok := k.order(note.Ask, nil); ok {
 		out.Asked = wire.At(time.Unix(o.Made, 0))
 	}
 	pack, _ := k.order(note.Package, nil)
 	word, _ := k.order(note.Word, nil)
+	undo, undone := word.Undoes() && word.Number > pack.Number, true
 	for id, ends := range k.members() {
 		n := wire.ListedNode{ID: id.String(), Self: id == k.self, LastSeen: wire.At(linked[id]), Ends: wire.At(ends), Ended: k.d.Clock.Now().After(ends)}
 		n.Name, n.Named = k.nameOf(id)
@@ -91,6 +93,9 @@ func (k *Desk) List(ctx context.Context) wire.Nodes {
 		if pack.Number != 0 {
 			n.Update = progress(h.Report, pack, word)
 		}
+		if p := undoProgress(h.Report, word); undo && p != nil {
+			n.Update, undone = p, undone && p.State == note.Back
+		}
 		out.Nodes = append(out.Nodes, n)
 	}
 	slices.SortFunc(out.Nodes, func(a, b wire.ListedNode) int {
@@ -98,6 +103,14 @@ func (k *Desk) List(ctx context.Context) wire.Nodes {
 	})
 	if pack.Number != 0 {
 		out.Update = updateView(pack, word, out.Nodes)
+		switch undo = undo && word.Version == pack.Version; {
+		case undo && !undone:
+			out.Update.State = "undoing"
+		case undo && len(word.Nodes) == 0:
+			out.Update.State = "undone"
+		case out.Update.State != "done" && !k.approved(pack):
+			out.Update.State = "unapproved"
+		}
 	}
 	return out
 }

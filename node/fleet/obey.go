@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
 
-	"outrider/mesh"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
-	"outrider/node/api/wire"
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
@@ -37,7 +36,7 @@ var byClass = map[cla.Class]struct{ within, lately time.Duration }{
 
 // orders are those that this node is to follow; one that is missing has number 0.
 type orders struct {
-	askAll, askMe, name, settings, pack, word note.Order
+	askAll, askMe, name, settings, pack, word, undo note.Order
 }
 
 func (k *Desk) orders() (o orders, some bool) {
@@ -48,10 +47,14 @@ func (k *Desk) orders() (o orders, some bool) {
 	o.name, _ = k.order(note.Name, k.self[:])
 	o.settings, _ = k.order(note.Settings, k.self[:])
 	o.pack, _ = k.order(note.Package, nil)
-	if word, ok := k.order(note.Word, nil); ok && o.pack.Number != 0 && bytes.Equal(word.Package, o.pack.ID()) && word.Means(k.self) {
+	switch word, ok := k.order(note.Word, nil); {
+	case !ok || !word.Means(k.self):
+	case word.Undoes():
+		o.undo = word
+	case o.pack.Number != 0 && bytes.Equal(word.Package, o.pack.ID()) && k.approved(o.pack):
 		o.word = word
 	}
-	return o, len(k.book.orders) > 0
+	return o, len(k.book.orders) > 0 || k.probe.wanted
 }
 
 // look does what is due, and returns how soon to look again.
@@ -71,10 +74,15 @@ func (k *Desk) look(ctx context.Context) time.Duration {
 	if err == nil && s.Trial == nil {
 		k.removeUnusedCredentials(s.Proven.Settings)
 	}
+	k.sendProbe(ctx, s.Trial)
+	k.repeatRequirement(ctx)
 	update := s.Update
 	var trial *boot.Trial
 	if s.Trial == nil && k.d.Restart != nil {
 		if trial = k.pushed(ctx, o.settings, &s); trial == nil {
+			trial = k.releaseFloor(s)
+		}
+		if trial == nil {
 			update, trial = k.update(ctx, o, s)
 		}
 	} else if s.Trial != nil && !s.Trial.Update {
@@ -161,11 +169,6 @@ func (k *Desk) noStick(neighbour identity.NodeID) bool {
 	return neighbour == k.d.Core || k.d.Roster.HeardOfNode(neighbour)
 }
 
-// Pulse is the node's answer to its guard. It takes a step of the agent.
-func (k *Desk) Pulse() wire.Pulse {
-	return wire.Pulse{Version: k.d.Version, Contact: slices.ContainsFunc(k.d.Agent.Neighbours(), func(n mesh.Neighbour) bool { return k.noStick(n.Peer) })}
-}
-
 // pushed returns the trial for settings that were not tried yet, or refuses them.
 func (k *Desk) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Trial {
 	if o.Number == 0 || o.Number == s.Settings.Order {
@@ -181,7 +184,11 @@ func (k *Desk) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Tr
 		setup.Settings, err = merge(file, setup.Settings, set)
 	}
 	if err == nil {
-		return k.trial(ctx, o, setup)
+		// Without a neighbour, the web app is where a link could undo the change.
+		if t := k.trial(ctx, o, setup); t.Contact || !k.closesWebApp(file, setup.Settings) {
+			return t
+		}
+		err = errors.New("they would close the web app of a node that has no neighbour")
 	}
 	k.d.Log.Warn("remote settings are refused", "err", err)
 	s.Settings = note.Outcome{Order: o.Number, State: note.Refused, Why: note.BadSettings}
@@ -214,7 +221,14 @@ func (k *Desk) update(ctx context.Context, o orders, s boot.State) (note.Outcome
 	newer := note.Newer(o.pack.Version, k.d.Version)
 	here, why := k.fetch(o.pack, newer, s)
 	at := note.Outcome{Order: cmp.Or(o.word.Number, o.pack.Number)}
+	undo := o.undo.Number != 0 && o.undo.Version == k.d.Version && o.undo.Number != s.Update.Order
 	switch {
+	case undo && s.Proven.Package != nil:
+		return s.Update, k.rollBack(ctx, o.undo, s)
+	case undo && o.undo.Number > o.pack.Number:
+		return note.Outcome{Order: o.undo.Number, State: note.Refused, Why: note.Installed}, nil
+	case o.undo.Number > o.pack.Number && o.undo.Number == s.Update.Order:
+		return s.Update, nil
 	case o.pack.Number == 0, at.Order == s.Update.Order, o.word.Number == 0 && s.Update.Order > o.pack.Number && s.Update.State == note.Back:
 		return s.Update, nil
 	case o.pack.Version == k.d.Version:

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"runtime"
 	"slices"
 	"time"
@@ -104,7 +105,32 @@ func archOf(head []byte) string {
 	return map[uint16]string{3: "386", 40: "arm", 62: "amd64", 183: "arm64", 243: "riscv64"}[binary.LittleEndian.Uint16(head[18:])]
 }
 
-// HandIn packs and seals a program. Nothing travels before an admin has signed it; one
+// A draft is a program that was uploaded and is not signed yet.
+type draft struct {
+	note.Program
+	version string
+}
+
+// spool copies an upload to a file within the disk budget.
+func (k *Desk) spool(to *os.File, from io.Reader) (size int64, err error) {
+	const piece = 1 << 20
+	for budget := space.On(k.d.Home.Place(), k.d.Settings.FreeFloor()); ; {
+		if err := budget.Ask(piece); err != nil {
+			return 0, fmt.Errorf("%w: %v", store.ErrFull, err)
+		}
+		n, err := io.CopyN(to, from, piece)
+		switch size += n; {
+		case size > note.MaxProgram:
+			return 0, invalid("a program has %d MiB at most", note.MaxProgram>>20)
+		case errors.Is(err, io.EOF):
+			return size, nil
+		case err != nil:
+			return 0, err
+		}
+	}
+}
+
+// HandIn checks, packs and seals a program. Nothing travels before an admin has signed it; one
 // that nobody signs is gone at the next start.
 func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error) {
 	in := bufio.NewReader(io.LimitReader(from, note.MaxProgram+1))
@@ -113,15 +139,28 @@ func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error)
 	if arch == "" {
 		return wire.Program{}, invalid("this is not a program for Linux: give the binary of a release, not its .deb")
 	}
+	file, err := os.CreateTemp(k.d.Home.Place(), ".upload-")
+	if err != nil {
+		return wire.Program{}, err
+	}
+	defer file.Close()
+	if err := os.Remove(file.Name()); err != nil { // so that a crash leaves nothing
+		return wire.Program{}, err
+	}
+	size, err := k.spool(file, in)
+	if err != nil {
+		return wire.Program{}, sorted(err)
+	}
+	version, err := inspect(file, size)
+	if err != nil {
+		return wire.Program{}, err
+	}
 	w, err := k.d.Blobs.NewWriter()
 	if err != nil {
 		return wire.Program{}, sorted(err)
 	}
 	sum := sha256.New()
-	seal, err := fileseal.EncryptRootless(io.TeeReader(in, sum), leafWriter{w}, envelope.PadBucket)
-	if err == nil && seal.Size > note.MaxProgram {
-		err = invalid("a program has %d MiB at most", note.MaxProgram>>20)
-	}
+	seal, err := fileseal.EncryptRootless(io.TeeReader(io.NewSectionReader(file, 0, size), sum), leafWriter{w}, envelope.PadBucket)
 	if err != nil {
 		return wire.Program{}, sorted(errors.Join(err, w.Abort()))
 	}
@@ -134,7 +173,7 @@ func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error)
 	}
 	k.giving.Lock()
 	defer k.giving.Unlock()
-	if k.drafts = append(k.drafts, p); len(k.drafts) > note.MaxPrograms {
+	if k.drafts = append(k.drafts, draft{p, version}); len(k.drafts) > note.MaxPrograms {
 		err, k.drafts = k.d.Blobs.Delete(k.drafts[0].Root), k.drafts[1:]
 	}
 	return programView(p), err
@@ -145,19 +184,22 @@ func programView(p note.Program) wire.Program {
 }
 
 // drafted returns programs that were handed in, by their hashes.
-func (k *Desk) drafted(hashes []string) (list []note.Program, err error) {
+func (k *Desk) drafted(hashes []string, version string) (list []note.Program, err error) {
 	if len(hashes) == 0 {
 		return nil, invalid("a package needs a program")
 	}
 	for _, hash := range hashes {
-		i := slices.IndexFunc(k.drafts, func(p note.Program) bool { return hex.EncodeToString(p.SHA256[:]) == hash })
+		i := slices.IndexFunc(k.drafts, func(p draft) bool { return hex.EncodeToString(p.SHA256[:]) == hash })
 		if i < 0 {
 			return nil, notFound("no program with that hash was uploaded since the node's start")
 		}
 		if slices.ContainsFunc(list, func(p note.Program) bool { return p.Arch == k.drafts[i].Arch }) {
 			return nil, invalid("two programs are for %s: a package has one for each architecture", k.drafts[i].Arch)
 		}
-		list = append(list, k.drafts[i])
+		if d := k.drafts[i]; d.version != version {
+			return nil, invalid("the binary for %s is version %s, not %s; nothing was signed", d.Arch, d.version, version)
+		}
+		list = append(list, k.drafts[i].Program)
 	}
 	return list, nil
 }
@@ -183,7 +225,7 @@ func (k *Desk) spreadProgram(ctx context.Context, p note.Program) error {
 	if err != nil && !errors.Is(err, mesh.ErrExists) {
 		return fmt.Errorf("fleet: spread a program: %w", err)
 	}
-	k.drafts = slices.DeleteFunc(k.drafts, func(d note.Program) bool { return d == p })
+	k.drafts = slices.DeleteFunc(k.drafts, func(d draft) bool { return d.Program == p })
 	return nil
 }
 

@@ -99,7 +99,7 @@ func nodesSetCmd(a *app) *cobra.Command {
 	c := order(a, "/v1/nodes/settings", "sent; the node tries the settings, and rolls back if they disconnect it", "outrider node list", &cobra.Command{
 		Use: "set NODE KEY=VALUE...", Short: "Change a remote node's settings",
 		Long: `Set sends settings to a node, which restarts and so logs its users out. It rolls
-back if it cannot start, stops responding or finds no neighbour. A later local
+back if it cannot start, stops responding or cannot send a message. A later local
 change takes precedence. These settings can be changed remotely:
 
 ` + tell.Keys(config.Pushable()),
@@ -136,6 +136,9 @@ the mesh and on USB drives. No node installs it until an admin runs
 				for _, line := range tell.Update(all.Update) {
 					a.printf("%s\n", clean(line))
 				}
+				if all.SecondSignature {
+					a.printf("updates need the signatures of two admins\n")
+				}
 				if all.Update != nil {
 					a.table(tell.Progress(all, time.Now()))
 				}
@@ -146,8 +149,8 @@ the mesh and on USB drives. No node installs it until an admin runs
 	add := order(a, "/v1/updates", "signed; the package is being distributed, and is installed once you start the rollout", "outrider update", &cobra.Command{
 		Use: "add VERSION FILE...", Short: "Sign binaries as an update package and distribute it",
 		Long: `Add signs a release's binaries, one per architecture, and distributes them over
-the mesh. Compare the hashes with the release's: your signature lets a binary
-run on every node. VERSION is what the new binary prints for "outrider version".
+the mesh. Each must be a complete Outrider binary of VERSION, and match the file
+SHA256SUMS if one is beside it. Your signature lets it run on every node.
 The package replaces the previous one. This needs a full admin.`,
 		Example: "  outrider update add 0.3.0 outrider-0.3.0-linux-amd64 outrider-0.3.0-linux-arm64", Args: cobra.RangeArgs(2, 9),
 	}, func(ctx context.Context, in *wire.NodesCall, args []string) error {
@@ -157,8 +160,15 @@ The package replaces the previous one. This needs a full admin.`,
 			if err != nil {
 				return err
 			}
+			listed, err := verifyChecksum(file, p.SHA256)
+			if err != nil {
+				return err
+			}
 			if in.Programs = append(in.Programs, p.SHA256); !a.json {
 				a.printf("%s\n", clean(tell.Program(p)))
+				if !listed {
+					a.printf("       no SHA256SUMS beside it: compare this hash with the release's\n")
+				}
 			}
 		}
 		return nil
@@ -169,7 +179,7 @@ The package replaces the previous one. This needs a full admin.`,
 		Use: "start VERSION [NODE...]", Short: "Start the rollout on all or some nodes",
 		Long: `Start installs the package on one node at a time, this one last. Each node
 restarts, which logs its users out. A node rolls back if the new version cannot
-start, crashes, stops responding or finds no neighbour; the rollout then pauses
+start, crashes, stops responding or cannot send a message; the rollout pauses
 until you start it again. Unreachable nodes update when the command reaches
 them.`,
 		Example: "  outrider update start 0.3.0 \"vehicle 3\"\n  outrider update start 0.3.0", Args: cobra.MinimumNArgs(1),
@@ -183,7 +193,7 @@ them.`,
 		Long:    "Stop keeps further nodes from installing the package. Updated nodes keep it.",
 		Example: "  outrider update stop", Args: cobra.NoArgs,
 	}, func(context.Context, *wire.NodesCall, []string) error { return nil })
-	c.AddCommand(defaultAction(c, "status", "Show the progress of the rollout"), add, start, stop)
+	c.AddCommand(defaultAction(c, "status", "Show the progress of the rollout"), add, updateApproveCmd(a), start, stop, updateUndoCmd(a), updateSignaturesCmd(a))
 	return c
 }
 

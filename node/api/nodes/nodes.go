@@ -26,6 +26,13 @@ type Fleet interface {
 	Stop(context.Context, wire.NodesCall) error
 }
 
+// safeguards are methods that the released interface Fleet cannot gain.
+type safeguards interface {
+	Undo(context.Context, wire.NodesCall) error
+	Approve(context.Context, wire.NodesCall) error
+	RequireSignatures(context.Context, wire.NodesCall) error
+}
+
 // Routes returns the endpoints of this package.
 func Routes(f Fleet) (t httpd.Table) {
 	order := func(give func(context.Context, wire.NodesCall) error) httpd.Handler {
@@ -53,6 +60,11 @@ func Routes(f Fleet) (t httpd.Table) {
 	t.Handle("POST /v1/updates/start", httpd.Admins, order(f.Start))
 	t.Handle("POST /v1/updates/stop", httpd.Admins, order(f.Stop))
 	t.Handle("POST /v1/updates/programs", httpd.Admins, upload)
+	if s, ok := f.(safeguards); ok {
+		t.Handle("POST /v1/updates/undo", httpd.Admins, order(s.Undo))
+		t.Handle("POST /v1/updates/approve", httpd.Admins, order(s.Approve))
+		t.Handle("POST /v1/updates/signatures", httpd.Admins, order(s.RequireSignatures))
+	}
 	return t
 }
 

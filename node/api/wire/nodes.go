@@ -6,6 +6,8 @@ type Nodes struct {
 	Asked    Time         `json:"asked,omitzero"`   // when an admin last asked all of them
 	Update   *Update      `json:"update,omitempty"` // the newest package
 	Pushable []string     `json:"pushable"`         // keys of the settings that may be pushed
+
+	SecondSignature bool `json:"second_signature,omitempty"` // packages need one
 }
 
 // A ListedNode is one node of the network.
@@ -57,7 +59,7 @@ type Update struct {
 	Version  string    `json:"version"`
 	Signed   Time      `json:"signed"`
 	Programs []Program `json:"programs"`
-	State    string    `json:"state"` // waiting, running, halted, stopped, done
+	State    string    `json:"state"` // waiting, running, halted, stopped, done, unapproved, undoing, undone
 }
 
 // A Program is the binary for one architecture.
@@ -72,6 +74,8 @@ type Program struct {
 type Pulse struct {
 	Version string `json:"version"`
 	Contact bool   `json:"contact"` // with a node or the core; a stick is neither
+
+	NotStored bool `json:"not_stored,omitempty"` // the test message of a trial
 }
 
 // A NodesCall is the body of the calls below /v1/nodes and /v1/updates; each uses
@@ -85,6 +89,7 @@ type NodesCall struct {
 	Programs      []string          `json:"programs,omitempty"` // by SHA-256
 	Way           string            `json:"way,omitempty"`
 	Nodes         []string          `json:"nodes,omitempty"`
+	Signatures    int               `json:"signatures,omitempty"`
 	WatchS        uint32            `json:"watch_s,omitempty"`
 	WithinS       uint32            `json:"within_s,omitempty"`
 	AdminPassword string            `json:"admin_password,omitempty"`

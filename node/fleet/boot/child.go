@@ -121,7 +121,6 @@ func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (
 		switch {
 		case t == nil && err == nil:
 			return ""
-		case t == nil:
 		case err != nil:
 			if first.IsZero() && time.Since(begun) > firstAnswer.of(t) || !first.IsZero() && time.Since(last) > nextAnswer.of(t) {
 				c.hangs = true
@@ -129,6 +128,10 @@ func (g *Guard) watch(ctx context.Context, c *child, version string, t *Trial) (
 			}
 		case sign.Version != version:
 			return note.WrongVersion
+		case sign.NotStored && !t.Fallback:
+			if time.Since(first) > nextAnswer.of(t) {
+				return note.CannotStore
+			}
 		case t.Contact && !contact:
 			if time.Since(first) > t.Within {
 				return note.NoContact

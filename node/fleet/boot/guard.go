@@ -24,8 +24,8 @@ const (
 	Proven  = "proven"
 )
 
-// maxStarts is how often a trial is begun: a program that takes the whole box down
-// looks like a power cut.
+// maxStarts is how often a trial is begun, or a proven setup may fail in a row. A program
+// that takes the whole box down looks like a power cut.
 const maxStarts = 3
 
 // ErrBusy means that another process runs the node.
@@ -33,8 +33,9 @@ var ErrBusy = errors.New("another process runs this node")
 
 // A Sign is the answer of a node.
 type Sign struct {
-	Version string
-	Contact bool // with a neighbour or the core
+	Version   string
+	Contact   bool // with a neighbour or the core; on trial, one has acknowledged the test message
+	NotStored bool // on trial, the test message is not in the store
 }
 
 // A Guard runs a node with what its folder says.
@@ -89,7 +90,7 @@ func (g *Guard) Run(ctx context.Context) error {
 
 // life starts the node, and again with the proven setup if a trial fails.
 func (g *Guard) life(ctx context.Context, s State) error {
-	if s.Trial == nil && s.Proven.Package == nil {
+	if s.Trial == nil && s.Proven.Package == nil && len(s.Proven.Settings) == 0 {
 		return g.Here(ctx)
 	}
 	if err := g.take(); err != nil {
@@ -100,10 +101,19 @@ func (g *Guard) life(ctx context.Context, s State) error {
 			return err
 		}
 	}
+	if g.failedStarts() >= maxStarts {
+		if over, err := g.fallBack(ctx, &s); over {
+			return err
+		}
+	}
+	return g.counted(ctx, func(ctx context.Context) error { return g.runProven(ctx, s) })
+}
+
+func (g *Guard) runProven(ctx context.Context, s State) error {
 	path, version, why := g.choose(s.Proven)
 	if why != "" {
 		g.Log.Warn("the installed program runs in place of the update", "why", why, "version", g.Version)
-		s.Proven.Package, s.Proven.Root = nil, nil
+		s.Proven.Package, s.Proven.Root, s.Previous.Package, s.Previous.Root = nil, nil, nil, nil
 		if why == note.Damaged {
 			s.Update.State, s.Update.Why = note.Back, why
 		}
@@ -117,7 +127,10 @@ func (g *Guard) life(ctx context.Context, s State) error {
 		g.Log.Error("the installed program runs: the update cannot be started", "err", err)
 		return g.Here(ctx)
 	}
-	g.watch(ctx, c, version, nil)
+	if g.watch(ctx, c, version, nil) == note.Silent {
+		c.stop()
+		return errors.New("the node did not answer after its start")
+	}
 	return c.wait(ctx)
 }
 
@@ -127,7 +140,7 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 	defer g.trying.Store(false)
 	t := s.Trial
 	path, version, why := g.choose(t.Setup)
-	if why != "" && !t.Update { // new settings go with the installed program as well
+	if why != "" && (!t.Update || t.Rollback) { // these work with the installed program as well
 		t.Package, t.Root, why = nil, nil, ""
 	}
 	if why == "" && t.Starts >= maxStarts {
@@ -158,6 +171,9 @@ func (g *Guard) try(ctx context.Context, s *State) (over bool, err error) {
 		if c != nil {
 			c.stop()
 		}
+	}
+	if why == "" {
+		g.saveStarts(starts{})
 	}
 	s.end(why)
 	g.save(*s)

@@ -71,7 +71,7 @@ func Place(dir string, p note.Program, write func(io.Writer) error) error {
 // Tidy removes the programs that the state does not name, but for one that waits.
 func (s State) Tidy(dir string, waits note.Program) error {
 	needed := []string{Path(dir, waits)}
-	for _, setup := range []Setup{s.Proven, s.Setup()} {
+	for _, setup := range []Setup{s.Previous, s.Proven, s.Setup()} {
 		if _, p, err := setup.program(); err == nil {
 			needed = append(needed, Path(dir, p))
 		}

@@ -14,12 +14,14 @@
 package boot
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"outrider/node/config"
@@ -46,11 +48,16 @@ type Trial struct {
 	Within  time.Duration `json:"within_ns"` // how soon it must have a neighbour
 	Contact bool          `json:"contact"`   // it needs one
 	Starts  int           `json:"starts"`    // that ended without a verdict
+
+	Rollback bool   `json:"rollback,omitempty"` // an admin has ordered the previous program
+	Fallback bool   `json:"fallback,omitempty"` // the node itself gives up a proven setup
+	Why      string `json:"why,omitempty"`      // with Fallback
 }
 
 // State is what counts at the next start.
 type State struct {
 	Proven   Setup        `json:"proven"`
+	Previous Setup        `json:"previous,omitzero"` // the program before the last update, the settings before their last change
 	Trial    *Trial       `json:"trial,omitempty"`
 	Update   note.Outcome `json:"update,omitzero"` // of the last order that was tried or refused
 	Settings note.Outcome `json:"settings,omitzero"`
@@ -67,16 +74,40 @@ func (s State) Setup() Setup {
 // Begin puts a setup on trial.
 func (s *State) Begin(t Trial) {
 	s.Trial = &t
-	*s.outcome() = note.Outcome{Order: t.Order, State: note.Trying}
+	if !t.Fallback {
+		*s.outcome() = note.Outcome{Order: t.Order, State: note.Trying}
+	}
 }
 
 // end ends the trial: for good if nothing speaks against it.
 func (s *State) end(why string) {
-	o := s.outcome()
-	if o.State, o.Why = note.Back, why; why == "" {
-		o.State, s.Proven = note.Done, s.Trial.Setup
-	}
+	t, o := s.Trial, s.outcome()
 	s.Trial = nil
+	if why != "" {
+		if !t.Fallback {
+			o.State, o.Why = note.Back, why
+		}
+		return
+	}
+	was := s.Proven
+	s.Proven = t.Setup
+	switch {
+	case t.Fallback:
+		if !bytes.Equal(was.Package, t.Package) {
+			s.Update.State, s.Update.Why, s.Previous.Package, s.Previous.Root = note.Back, t.Why, nil, nil
+		}
+		if !slices.Equal(was.Settings, t.Settings) {
+			s.Settings.State, s.Settings.Why, s.Previous.Settings = note.Back, t.Why, nil
+		}
+		return
+	case t.Rollback:
+		s.Previous.Package, s.Previous.Root = nil, nil
+	case t.Update:
+		s.Previous.Package, s.Previous.Root = was.Package, was.Root
+	default:
+		s.Previous.Settings = was.Settings
+	}
+	o.State, o.Why = note.Done, ""
 }
 
 func (s *State) outcome() *note.Outcome {

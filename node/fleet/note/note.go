@@ -62,6 +62,12 @@ func IsReport(raw []byte) bool {
 	return err == nil && len(s.Signer) == len(identity.NodeID{})
 }
 
+// SignedBy reports whether a note names a node as its signer. It verifies nothing.
+func SignedBy(raw []byte, node identity.NodeID) bool {
+	s, err := split(raw)
+	return err == nil && string(s.Signer) == string(node[:])
+}
+
 // Tag is where the notes of a generation of the network secret arrive.
 func Tag(s identity.NetworkSecret) identity.Tag {
 	sum := identity.MAC(s.TagKey(), identity.LabelFleetTag)

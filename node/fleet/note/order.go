@@ -22,10 +22,14 @@ const (
 	Name     Kind = 2
 	Settings Kind = 3
 	Package  Kind = 4 // programs of one version
-	Word     Kind = 5 // to run a package, or to stop with that
+	Word     Kind = 5 // to run a package, or to stop with that; a stop with a Version rolls that back
 
 	ConfirmPolicy     Kind = 6 // report once version Sequence of the group Name has arrived
 	ConfirmRevocation Kind = 7 // the same for the admin's revocation number Sequence
+
+	Require Kind = 8  // packages need a second admin's signature
+	Approve Kind = 9  // that signature, for the command in Package
+	Waive   Kind = 10 // one of two votes to end the requirement in Package
 )
 
 // Limits of an order.
@@ -72,6 +76,9 @@ type Core struct {
 // Confirms reports whether an order asks for the receipt of a config link.
 func (o Order) Confirms() bool { return o.Kind == ConfirmPolicy || o.Kind == ConfirmRevocation }
 
+// Undoes reports whether an order is a rollback. Release 2 reads it as a stop.
+func (o Order) Undoes() bool { return o.Kind == Word && o.Package == nil && o.Version != "" }
+
 // A Program is the binary for one architecture, and the blob that holds it packed.
 type Program struct {
 	_      struct{} `cbor:",toarray"`
@@ -109,7 +116,7 @@ func May(c identity.Certificate, k Kind) bool {
 		return c.Roles&identity.RoleRevoke != 0
 	case Name, Settings, ConfirmPolicy:
 		return c.Roles&identity.RoleConfig != 0
-	case Package, Word:
+	case Package, Word, Require, Approve, Waive:
 		return c.Roles&identity.RoleAdmin == identity.RoleAdmin
 	}
 	return false
@@ -165,6 +172,8 @@ func (o Order) sound() bool {
 			}
 		}
 		return !forOne && GoodVersion(o.Version) && len(o.Programs) > 0 && len(o.Programs) <= MaxPrograms
+	case Require, Approve, Waive:
+		return !forOne
 	case Word:
 		return !forOne && len(o.Nodes) <= MaxNodes
 	}

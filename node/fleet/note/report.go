@@ -65,6 +65,10 @@ const (
 	NoRoom       = "no_room"
 	NotNewer     = "not_newer"
 	BadSettings  = "bad_settings"
+	CannotStore  = "cannot_store"
+	FailedStarts = "failed_starts"
+	Undone       = "undone"
+	Installed    = "installed"
 )
 
 // Sign returns the bytes that ReadReport reads.

@@ -23,7 +23,11 @@ var reasons = map[string]string{
 	note.CannotStart:  "it could not start",
 	note.Crashed:      "it crashed",
 	note.Silent:       "it did not answer",
-	note.NoContact:    "it found no neighbour",
+	note.NoContact:    "no neighbour answered its test message",
+	note.CannotStore:  "it could not store messages",
+	note.FailedStarts: "it failed to start three times in a row",
+	note.Undone:       "an admin undid the update",
+	note.Installed:    "this version is the installed one",
 	note.WrongVersion: "the program is of another version than the package says",
 	note.Interrupted:  "the machine went down three times during the trial",
 	note.Damaged:      "the program is not the one that was signed",
@@ -34,11 +38,14 @@ var reasons = map[string]string{
 }
 
 var updateStates = map[string]string{
-	"waiting": "rollout not started: outrider update start",
-	"running": "goes node by node",
-	"halted":  "halted, since a node rolled back; outrider update start tries again",
-	"stopped": "stopped by an admin",
-	"done":    "all nodes have it",
+	"waiting":    "rollout not started: outrider update start",
+	"running":    "goes node by node",
+	"halted":     "halted, since a node rolled back; outrider update start tries again",
+	"stopped":    "stopped by an admin",
+	"undoing":    "rollback sent; not all nodes have gone back",
+	"undone":     "rolled back; no node is known to run it",
+	"unapproved": "needs a second signature: outrider update approve",
+	"done":       "all nodes have it",
 }
 
 func progress(p *wire.Progress) string {

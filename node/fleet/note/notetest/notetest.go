@@ -4,6 +4,9 @@ package notetest
 import (
 	"bytes"
 	"crypto/sha256"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 	"testing"
 	"time"
@@ -73,4 +76,18 @@ func (n Network) Package(version string, program []byte) note.Order {
 		Arch: runtime.GOARCH, SHA256: sha256.Sum256(program), Size: int64(len(program)),
 		Root: s.Blob.Root, Length: s.Blob.Length, Key: s.Key, Stream: s.Stream, Packed: s.Packed,
 	}}}
+}
+
+// Binary builds a small program that passes the checks before signing, and exits at once.
+func Binary(tb testing.TB, version string) (path string) {
+	tb.Helper()
+	n, dir := Network{tb: tb}, tb.TempDir()
+	n.must(os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module outrider/node/outrider\n"), 0o600))
+	n.must(os.WriteFile(filepath.Join(dir, "main.go"), []byte(`package main; var version, library = "dev", "9.9.9"; func main() { println(version, library) }`), 0o600))
+	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+version)
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		tb.Fatalf("%v: %s", err, out)
+	}
+	return filepath.Join(dir, "outrider")
 }

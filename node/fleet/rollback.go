@@ -1,0 +1,88 @@
+package fleet
+
+import (
+	"context"
+	"slices"
+
+	"outrider/node/api/wire"
+	"outrider/node/config"
+	"outrider/node/fleet/boot"
+	"outrider/node/fleet/note"
+	"outrider/node/internal/space"
+)
+
+// Undo stops the rollout, and has nodes that run a version return to their previous one.
+func (k *Desk) Undo(ctx context.Context, q wire.NodesCall) error {
+	return k.give(ctx, q, note.Word, func(o *note.Order) (err error) {
+		if o.Nodes, err = k.findAll(q.Nodes); err != nil {
+			return err
+		}
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		known := k.d.Version == q.Version || k.book.orders[slot{kind: note.Package}].Version == q.Version
+		for _, r := range k.book.reports {
+			known = known || r.Version == q.Version
+		}
+		if !known || q.Version == "" {
+			return notFound("no node is known to run that version; `outrider node list` shows the versions")
+		}
+		o.Version = q.Version
+		return nil
+	})
+}
+
+// rollBack follows a command to leave the running version. Nodes do not take turns:
+// the previous version has already passed a trial.
+func (k *Desk) rollBack(ctx context.Context, undo note.Order, s boot.State) *boot.Trial {
+	to := boot.Setup{Settings: s.Proven.Settings}
+	if pack, err := note.ReadOrder(k.d.Roster.Root(), s.Previous.Package); err == nil && !k.removed(pack) {
+		to.Package, to.Root = s.Previous.Package, s.Previous.Root
+	}
+	t := k.trial(ctx, undo, to)
+	t.Rollback = true
+	return t
+}
+
+// undoProgress is how far a node is with a rollback, or nil if that does not concern it.
+// The node reports the outcome of the previous version's trial.
+func undoProgress(r note.Report, undo note.Order) *wire.Progress {
+	switch o := r.Update; {
+	case !undo.Means(r.Node):
+	case o.Order == undo.Number && o.State == note.Done:
+		return &wire.Progress{State: note.Back, Why: note.Undone}
+	case o.Order == undo.Number && o.State == note.Trying:
+		return &wire.Progress{State: note.Trying}
+	case o.Order == undo.Number:
+		return &wire.Progress{State: note.Refused, Why: o.Why}
+	case r.Version == undo.Version, o.State == note.Ready, o.State == note.Trying:
+		return &wire.Progress{State: sent}
+	}
+	return nil
+}
+
+// releaseFloor gives up a remotely raised store.free_floor_mb once the disk has filled
+// to it: the node could not store the command that lowers it.
+func (k *Desk) releaseFloor(s boot.State) *boot.Trial {
+	setup := s.Proven
+	setup.Settings = slices.DeleteFunc(slices.Clone(setup.Settings), func(p config.Pushed) bool { return p.Key == "store.free_floor_mb" })
+	if len(setup.Settings) == len(s.Proven.Settings) {
+		return nil
+	}
+	free, err := space.On(k.d.Home.Place(), 0).Free()
+	if err != nil || free >= k.d.Settings.FreeFloor() {
+		return nil
+	}
+	if file, err := k.d.File(); err != nil || free < file.FreeFloor() {
+		return nil
+	}
+	return &boot.Trial{Setup: setup, Fallback: true, Why: note.CannotStore}
+}
+
+// closesWebApp reports whether settings take the web app off the network.
+func (k *Desk) closesWebApp(file config.Config, settings []config.Pushed) bool {
+	open := func(c config.Config) bool {
+		return slices.ContainsFunc(c.Page.Listeners(), func(l config.PageListener) bool { return l.TLS })
+	}
+	after, _ := file.With(settings)
+	return open(k.d.Settings) && !open(after)
+}
