@@ -13,6 +13,7 @@ import (
 // forFigures is what is asked for how this member is.
 func (n *member) forFigures() figures.Member {
 	return figures.Member{
+		Cloned: func() bool { return n.near.Cloned() || n.fleet.Cloned() },
 		Status: n.status, Neighbours: n.neighbours, Reach: n.reach, Hosted: n.chat.Hosted, Store: n.store, Failing: n.disk.Failing, Endings: n.endingKinds,
 		Rest: func(h *wire.Health) {
 			n.coreHealth(h)

@@ -175,6 +175,7 @@ var faults = map[string]func(t *testing.T){
 			t.Errorf("the open port is named: %s", f.Sentence)
 		}
 	},
+	"node-cloned":   clonedCard,
 	"wrong-network": foreignNetwork,
 	"no-peer-ever":  neverMet,
 	"memory-cgroup": func(t *testing.T) { tightGroup(t, "memory-cgroup") },
@@ -394,6 +395,24 @@ func fill(t *testing.T, dir string) {
 type zeroes struct{}
 
 func (zeroes) Read(p []byte) (int, error) { clear(p); return len(p), nil }
+
+// clonedCard runs two copies of one data directory, with a USB drive between them.
+func clonedCard(t *testing.T) {
+	a, b, drive := founded(t, "original"), founded(t, "copy"), t.TempDir()
+	up(t, b)
+	up(t, a)
+	err := scenario.Poll(soon(t), "the clone to be noticed", func() (bool, error) {
+		_, asked := a.CLI(t.Context(), scenario.AdminPassword+"\n", "node", "ask", "--admin-password-file", "-")
+		_, taken := a.CLI(t.Context(), "", "carry", drive)
+		_, given := b.CLI(t.Context(), "", "carry", drive)
+		_, ok := get(consult(t, b, nil), "node-cloned")
+		return ok, errors.Join(asked, taken, given)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect(t, consult(t, b, nil), "node-cloned")
+}
 
 // foreignNetwork lets a node of another network knock at this one's port.
 func foreignNetwork(t *testing.T) {

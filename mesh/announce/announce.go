@@ -89,6 +89,8 @@ type Config struct {
 	// Found is told of nodes that are on a wire now and not known. It must not
 	// wait.
 	Found func(Found)
+	// Clone, where set, is called when another machine on a wire is this node too.
+	Clone func()
 	Log   *slog.Logger
 }
 
@@ -237,7 +239,10 @@ func (a *Announcer) hear(ctx context.Context, w *wire) {
 		a.mu.Lock()
 		s, ok := a.talk.hear(time.Now(), b[:n])
 		a.mu.Unlock()
-		if ok && !a.c.Known(s.node) {
+		if ok && s.node == a.c.Self && a.c.Clone != nil {
+			a.c.Clone()
+		}
+		if ok && s.node != a.c.Self && !a.c.Known(s.node) {
 			a.c.Found(Found{s.node, netip.AddrPortFrom(from.Addr(), s.mesh), netip.AddrPortFrom(from.Addr(), s.gossip)})
 		}
 	}

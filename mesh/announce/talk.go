@@ -163,11 +163,12 @@ func (t *talker) echoes(now time.Time, key []byte) (out [maxEchoes]number) {
 }
 
 // hear takes a packet in. It reports a sighting only of a node that has heard
-// us lately, which no recording has.
+// us lately, which no recording has. A sighting of this node itself is of a clone.
 func (t *talker) hear(now time.Time, packet []byte) (s sighting, ok bool) {
 	keys := t.keys()
 	said, key, ok := open(keys, packet)
-	if !ok || said.node == t.self || t.again(numberOf(packet)) {
+	own := func(s sent) bool { return s.number == numberOf(packet) }
+	if !ok || slices.ContainsFunc(t.sent, own) || t.again(numberOf(packet)) {
 		return s, false
 	}
 	if _, there := t.heard[said.node]; there || len(t.heard) < maxHeard {

@@ -258,3 +258,22 @@ func FuzzHear(f *testing.F) {
 		}
 	})
 }
+
+func TestACloneIsNoticedAndARecordingIsNot(t *testing.T) {
+	p := &party{now: start()}
+	a := p.add(1, secret(1))
+	for range 3 {
+		p.run(t, 15*time.Minute)
+		for _, packet := range p.tape {
+			p.play(packet, nil)
+		}
+	}
+	if len(a.found) > 0 {
+		t.Fatal("its own packets count as a clone")
+	}
+	b := p.add(1, secret(1))
+	p.run(t, time.Minute)
+	if a.found[a.self].IsZero() || b.found[a.self].IsZero() {
+		t.Error("the clones have not noticed each other")
+	}
+}

@@ -82,6 +82,7 @@ type Running struct {
 	Peers    int       // ever heard of
 	Linked   int       // in contact now
 	Heard    time.Time // when any was heard last
+	Cloned   bool      // another machine has its key
 	Foreign  uint64
 	Last     time.Time // when something foreign came last
 	Core     Core
@@ -244,6 +245,9 @@ func silence(c cla.Class) time.Duration {
 func checkMesh(_ context.Context, e Env) (out []Finding) {
 	if e.Folder.State != Good || !e.Folder.Network {
 		return nil
+	}
+	if e.Running.Cloned {
+		out = append(out, found("node-cloned"))
 	}
 	if e.Running.Answers && e.Running.Foreign > 0 {
 		out = append(out, found("wrong-network", "count", number(e.Running.Foreign), "last", e.Running.Last.Local().Format("15:04:05")))

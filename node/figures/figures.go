@@ -57,6 +57,7 @@ type Member struct {
 	Reach      Reach
 	Hosted     func() []chat.Hosted
 	Store      *store.Store
+	Cloned     func() bool           // may be nil
 	Failing    func() string         // why the disk takes nothing, "" while all is well
 	Endings    func() map[string]int // certificates that end and are not renewed, by kind
 	// Rest fills in what the other parts tell of themselves: core, TAK, calls,
@@ -131,6 +132,7 @@ func (m Member) agent(h *wire.Health) {
 	}
 	h.Counters = counts(st.Counters)
 	h.Crowded, h.Refused = m.Reach.TurnedAway()
+	h.Cloned = m.Cloned != nil && m.Cloned()
 	h.Foreign, h.ForeignLast = m.Reach.Foreign()
 }
 

@@ -155,6 +155,7 @@ func (a *app) runningNode(ctx context.Context, dir string) doctor.Running {
 		return r
 	}
 	r.Answers, r.Version, r.Uptime, r.Enrolled = true, h.Version, time.Duration(h.UptimeS)*time.Second, h.Enrolled
+	r.Cloned = h.Cloned
 	r.Peers, r.Heard, r.Foreign, r.Last = h.PeersKnown, h.LastHeard, h.Foreign, h.ForeignLast
 	for _, l := range h.Links {
 		r.Linked += l.Contacts

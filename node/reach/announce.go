@@ -27,6 +27,11 @@ func Announce(c config.Config, self identity.NodeID, near *Near, log *slog.Logge
 		Self: self, MeshPort: listens[0].Port(), GossipPort: c.GossipAddr().Port(), Pace: pace(c.LinkClass()),
 		On: func(a here.Addr) bool { return listening(listens, a.IP) }, Quiet: near.quietOn,
 		Keys: near.allKeys, Known: near.member, Around: near.around, Found: near.announced, Log: log,
+		Clone: func() {
+			if !near.cloned.Swap(true) {
+				log.Error("another machine uses this node's identity: see `outrider doctor`")
+			}
+		},
 	})
 	if err != nil {
 		log.Warn("LAN discovery is unavailable; neighbours are found by their addresses only", "err", err)
@@ -67,3 +72,6 @@ func listening(listens []netip.AddrPort, ip netip.Addr) bool {
 	}
 	return false
 }
+
+// Cloned reports whether another machine has announced itself as this node since the start.
+func (n *Near) Cloned() bool { return n.cloned.Load() }

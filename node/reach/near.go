@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"outrider/mesh/announce"
@@ -38,6 +39,7 @@ type Near struct {
 	now    func() time.Time
 	news   chan struct{} // 1 deep
 	radios *radio.Radios // set by Measure
+	cloned atomic.Bool
 
 	// The keys are read under the locks of interfaces, which gossip takes while mu may be held.
 	keysMu sync.Mutex

@@ -11,6 +11,7 @@ type Health struct {
 	PeersKnown    int             `json:"peers_known"`
 	LastHeard     time.Time       `json:"last_heard,omitzero"` // any neighbour, zero if none ever was
 	Foreign       uint64          `json:"foreign"`             // gossip that no key of this network opens
+	Cloned        bool            `json:"cloned,omitempty"`    // another machine has this node's key
 	ForeignLast   time.Time       `json:"foreign_last,omitzero"`
 	Crowded       uint64          `json:"strangers_crowded"` // found no place at the door
 	Refused       uint64          `json:"strangers_refused"` // were not admitted
