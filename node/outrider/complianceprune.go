@@ -62,6 +62,9 @@ stopped; new messages wait meanwhile.`,
 			if o.before, err = day(before, time.Time{}); err != nil {
 				return err
 			}
+			if o.before.After(time.Now().AddDate(0, 0, 2)) { // tomorrow, in any time zone, means all records
+				return usageError("--before %s is in the future; nothing was removed", before)
+			}
 			return a.compliancePrune(cmd.Context(), o)
 		},
 	}
