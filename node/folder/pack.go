@@ -199,12 +199,16 @@ func (p *Plan) copy(w io.Writer, e Entry, buf []byte) error {
 		return err
 	}
 	defer f.Close()
+	before, err := f.Stat() // e.Time has whole seconds only
+	if err != nil {
+		return err
+	}
 	n, err := io.CopyBuffer(w, io.LimitReader(f, e.Size), buf)
 	if err != nil {
 		return err
 	}
 	info, err := f.Stat()
-	if err == nil && (n != e.Size || info.Size() != e.Size || !plausible(info.ModTime()).Equal(e.Time)) {
+	if err == nil && (n != e.Size || info.Size() != e.Size || !info.ModTime().Equal(before.ModTime()) || !plausible(info.ModTime()).Equal(e.Time)) {
 		err = fmt.Errorf("%s changed while the folder was read", e.Path)
 	}
 	return err

@@ -64,6 +64,7 @@ func (a *app) root() *cobra.Command {
 	root.SetHelpFunc(a.help(root.HelpFunc()))
 	root.SetUsageTemplate(usageTemplate)
 	addCommands(a, root)
+	addDryRuns(a, root)
 	prepare(root)
 	return root
 }

@@ -21,8 +21,8 @@ import (
 )
 
 type backupFlags struct {
-	passwordFile string
-	words, check bool
+	passwordFile        string
+	words, check, local bool
 }
 
 func (a *app) backupCmd() *cobra.Command {
@@ -42,12 +42,13 @@ its password can run the node; see offline/backup/BACKUP.md.
 Use "outrider restore" to restore it.`,
 		Example:     "  outrider backup /media/usb\n  outrider backup /media/usb --words --check\n  outrider backup node.backup --password-file backup.pw",
 		Args:        cobra.ExactArgs(1),
-		Annotations: exits(exitConflict, exitBusy, exitSetup),
+		Annotations: exits(exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE:        func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args[0], f) },
 	}
 	passwordFlag(c, &f.passwordFile, "password-file", "the backup's password")
 	c.Flags().BoolVar(&f.words, "words", false, "generate a six-word passphrase and print it")
 	c.Flags().BoolVar(&f.check, "check", false, "verify the file after writing it")
+	localFlag(c, &f.local)
 	c.MarkFlagsMutuallyExclusive("password-file", "words")
 	return c
 }
@@ -58,6 +59,7 @@ type saved struct {
 	Password string `json:"password,omitempty"` // of --words
 	backup.Info
 	Checked  bool   `json:"checked,omitempty"`
+	OwnDisk  bool   `json:"own_disk,omitempty"`
 	Dir      string `json:"dir,omitempty"`
 	Replaced string `json:"replaced,omitempty"` // where the folder's earlier content is
 }
@@ -75,6 +77,9 @@ func (a *app) backup(ctx context.Context, to string, f backupFlags) error {
 		return err
 	}
 	password, out := []byte(nil), saved{File: to}
+	if out.OwnDisk, err = checkDrive(filepath.Dir(to), dir, f.local); err != nil {
+		return err
+	}
 	if f.words {
 		if out.Password, err = deeplink.Words(); err != nil {
 			return err
@@ -100,6 +105,9 @@ func (a *app) backup(ctx context.Context, to string, f backupFlags) error {
 	a.printf("%s holds the node as it was at %s: %d files, %s\n", clean(to), when(out.Taken), out.Files, bytesText(out.Bytes))
 	if f.words {
 		a.printf("its password: %s\nIt is shown this once. Keep it apart from the file.\n", out.Password)
+	}
+	if out.OwnDisk {
+		a.printf("The file is on this machine's own disk: copy it elsewhere, or it is lost with the machine.\n")
 	}
 	a.next("outrider restore %s, on the replacement machine", oneWord(clean(filepath.Base(to))))
 	return a.werr

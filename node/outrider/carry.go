@@ -26,7 +26,7 @@ import (
 )
 
 func (a *app) carryCmd() *cobra.Command {
-	var known, watch bool
+	var known, watch, local bool
 	c := &cobra.Command{
 		Use:   "carry FOLDER",
 		Short: "Sync with a USB drive or any directory",
@@ -47,10 +47,11 @@ this network has used before.`,
 			if watch {
 				return carryPlugged(cmd.Context(), a, args[0])
 			}
-			return a.carry(cmd.Context(), args[0], known)
+			return a.carry(cmd.Context(), args[0], known, local)
 		},
 	}
 	c.Flags().BoolVar(&known, "known", false, "skip a drive that this network has not used before")
+	localFlag(c, &local)
 	c.Flags().BoolVar(&watch, "watch", false, "sync each known drive mounted below FOLDER, until interrupted")
 	return c
 }
@@ -68,7 +69,7 @@ func carryPlugged(ctx context.Context, a *app, folder string) error {
 		if !running(ctx, dir) {
 			return false
 		}
-		if err := a.carry(ctx, at, true); err != nil && ctx.Err() == nil {
+		if err := a.carry(ctx, at, true, false); err != nil && ctx.Err() == nil {
 			fmt.Fprintf(a.err, "%s: %s\n", clean(at), clean(err.Error()))
 		}
 		return true
@@ -86,9 +87,10 @@ type carried struct {
 	Damaged  int    `json:"damaged"`        // transactions lost on the stick since last time
 	Lack     string `json:"lack,omitempty"` // what found no room: bytes, count, share or file
 	Free     int64  `json:"free"`           // bytes
+	OwnDisk  bool   `json:"own_disk,omitempty"`
 }
 
-func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
+func (a *app) carry(ctx context.Context, folder string, onlyKnown, local bool) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -109,6 +111,10 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 			return errNoRoot
 		}
 	}
+	ownDisk, err := checkDrive(folder, c.dir, local)
+	if err != nil {
+		return err
+	}
 	m, err := carry.Open(folder, terms.Network)
 	if err != nil {
 		return carryFailure(folder, err)
@@ -119,7 +125,7 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 	result, err := c.carryContact(ctx, diskBudget(a, m.Dir()), m, terms, a.carryProgress())
 	out := carried{
 		Medium: m.ID().String(), Took: result.Took, Gave: result.Gave, Held: result.Held, Bytes: result.Bytes, Complete: result.Complete,
-		Damaged: m.Damage().Frames, Lack: string(result.Lack), Free: result.Room.Free,
+		Damaged: m.Damage().Frames, Lack: string(result.Lack), Free: result.Room.Free, OwnDisk: ownDisk,
 	}
 	if err := errors.Join(err, m.Close()); err != nil {
 		return carryFailure(folder, err)
@@ -143,6 +149,10 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown bool) error {
 	if !out.Complete {
 		return &failure{exit: exitBusy, code: "incomplete", message: "sync incomplete: the connection was interrupted",
 			hint: "what was copied is safe", next: "outrider carry " + oneWord(folder)}
+	}
+	if ownDisk {
+		a.printf("%s is on this machine's own disk, not on a removable drive.\n", clean(folder))
+		return nil
 	}
 	a.printf("The drive can be removed.\n")
 	return nil

@@ -126,6 +126,9 @@ func (c *client) transportError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return &failure{exit: exitFailed, code: "interrupted", message: "interrupted"}
 	}
+	if f, ok := errors.AsType[*failure](err); ok && f.code == "file_changed" {
+		return f
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
 		return notRunning(c.dir, "start it, or choose another directory with --dir")

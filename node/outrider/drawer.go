@@ -138,7 +138,7 @@ overwrites: a second north.pdf appears as north (2).pdf.`,
 			n, _ := f.ReadAt(head, 0) // a short file
 			q.Set("name", name)
 			q.Set("folder", to.Folder)
-			raw, err := c.upload(ctx, "/v1/drawer/files?"+q.Encode(), mediaTypeOf(name, head[:n]), f, size)
+			raw, err := c.upload(ctx, "/v1/drawer/files?"+q.Encode(), mediaTypeOf(name, head[:n]), watchFile(f, size).body(f, size), size)
 			var e wire.Entry
 			if err == nil {
 				err = decodeRaw(raw, &e)

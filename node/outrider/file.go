@@ -170,6 +170,8 @@ type source struct {
 	body  io.ReadCloser
 	size  int64
 	tried bool
+
+	watched watchedFile
 }
 
 func (a *app) source(path, name string) (*source, error) {
@@ -177,7 +179,11 @@ func (a *app) source(path, name string) (*source, error) {
 		return folderSource(path, name)
 	}
 	body, size, err := a.openSource(path)
-	return &source{name: cmp.Or(name, filepath.Base(path)), body: body, size: size}, err
+	s := &source{name: cmp.Or(name, filepath.Base(path)), body: body, size: size}
+	if f, ok := body.(*os.File); ok {
+		s.watched = watchFile(f, size)
+	}
+	return s, err
 }
 
 func (s *source) close() {
@@ -206,11 +212,7 @@ func (s *source) read(once string, send func(kind string, body io.Reader, size i
 		return send(mediaTypeOf(s.name, head), in, s.size)
 	}
 	n, _ := f.ReadAt(head, 0) // a short file
-	body := io.Reader(f)      // as it is, so that the kernel copies it
-	if again {
-		body = io.NewSectionReader(f, 0, s.size)
-	}
-	return send(mediaTypeOf(s.name, head[:n]), body, s.size)
+	return send(mediaTypeOf(s.name, head[:n]), s.watched.body(f, s.size), s.size)
 }
 
 // openSource opens what is to be sent; size is -1 when it cannot be known.

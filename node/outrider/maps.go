@@ -154,7 +154,7 @@ func (c *client) addMap(ctx context.Context, path string) (m wire.Map, err error
 	if _, err := c.call(ctx, http.MethodPost, fmt.Sprintf("%s?fits=%d", call, info.Size()), nil, nil); err != nil {
 		return m, err
 	}
-	resp, err := c.request(ctx, http.MethodPost, call, "application/octet-stream", file, info.Size())
+	resp, err := c.request(ctx, http.MethodPost, call, "application/octet-stream", watchFile(file, info.Size()).body(file, info.Size()), info.Size())
 	if err != nil {
 		return m, err
 	}

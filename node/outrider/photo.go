@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"io"
 	"path/filepath"
 	"strconv"
 
@@ -56,11 +55,12 @@ func (f photoFlags) send(ctx context.Context, a *app, to, path string) error {
 	if err != nil {
 		return usageError("--size: %v", err)
 	}
-	file, _, err := openPlainFile(path)
+	file, length, err := openPlainFile(path)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+	watched := watchFile(file, length)
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -85,7 +85,7 @@ func (f photoFlags) send(ctx context.Context, a *app, to, path string) error {
 	var raw []byte
 	var sent wire.SentPhoto
 	err = c.sendOnce(ctx, f.once, func() (err error) {
-		raw, err = c.upload(ctx, "/v1/photos?"+q.Encode(), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), io.NewSectionReader(made, 0, made.Size()), made.Size())
+		raw, err = c.upload(ctx, "/v1/photos?"+q.Encode(), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), watched.body(made, made.Size()), made.Size())
 		return err
 	})
 	if err == nil {

@@ -22,7 +22,7 @@ func mountsBelow(table, folder string) (out []mount) {
 		if len(f) < 5 {
 			continue
 		}
-		if at := unescaped(f[4]); strings.HasPrefix(at+"/", strings.TrimSuffix(folder, "/")+"/") {
+		if at := unescaped(f[4]); within(at, folder) {
 			out = append(out, mount{f[0] + " " + f[2], at})
 		}
 	}
