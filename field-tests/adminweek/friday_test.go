@@ -7,6 +7,7 @@ import (
 
 	"outrider/field-tests/scenario"
 	"outrider/node/api/wire"
+	"outrider/node/fleet/note/notetest"
 )
 
 func friday(w *week) {
@@ -24,7 +25,7 @@ func friday(w *week) {
 	}
 	w.Must(w.dave.Stop())
 	w.does(w.carol, "nodes", "ask")
-	w.refused(w.carol, "only a full admin", "update", "add", version, "/bin/true")
+	w.refused(w.carol, "only a full admin", "update", "add", version, notetest.Binary(w.T, version))
 	w.does(w.bob, "update", "add", version, program)
 	reaches(w.carol, "waiting")
 	w.refused(w.carol, "only a full admin", "update", "start", version)

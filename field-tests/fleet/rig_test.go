@@ -48,7 +48,7 @@ var built = sync.OnceValue(func() (err error) {
 		return err
 	}
 	raw, err := os.ReadFile(filepath.Join(programs, installed))
-	for _, v := range []string{older, newer, newest} {
+	for _, v := range []string{newer, newest} {
 		if err == nil {
 			err = os.WriteFile(filepath.Join(programs, v), bytes.ReplaceAll(raw, []byte(installed), []byte(v)), 0o700)
 		}

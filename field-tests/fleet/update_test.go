@@ -13,6 +13,7 @@ import (
 	"outrider/field-tests/compat"
 	"outrider/field-tests/scenario"
 	"outrider/node/api/wire"
+	"outrider/node/fleet/note/notetest"
 )
 
 var trialLine = regexp.MustCompile(`time=(\S+) level=INFO msg="trial (begins|passed)"`)
@@ -97,10 +98,10 @@ func TestA24UpdateOnFriday(t *testing.T) {
 	u.runs(dora, installed)
 	u.updated("dora", "back", "damaged")
 
-	// Nobody goes down, not even on an admin's word.
-	u.admin("update", "add", older, u.program(older))
-	u.admin("update", "start", older, "--watch", "1s")
-	for _, b := range u.boxes {
+	// No package takes a node to a lower version.
+	u.admin("update", "add", installed, notetest.Binary(t, installed))
+	u.admin("update", "start", installed, "--watch", "1s")
+	for _, b := range []*scenario.Box{u.alpha, bravo, carol} {
 		u.updated(b.Name, "refused", "not_newer")
 	}
 	u.runs(bravo, newer)
@@ -210,11 +211,12 @@ func TestA24WaysOfAPackage(t *testing.T) {
 	u.join("bravo", u.program(newest))
 	carol := u.join("carol", u.program(installed))
 	u.part(u.alpha, carol)
-	u.admin("update", "add", newer, "/bin/true")
+	small := notetest.Binary(t, newer)
+	u.admin("update", "add", newer, small)
 	u.updated("carol", "waiting", "")
 	u.updated("bravo", "refused", "not_newer")
 
-	u.admin("update", "add", "0.3.1", "/bin/false", "--way", "only-by-stick")
+	u.admin("update", "add", "0.3.1", notetest.Binary(t, "0.3.1"), "--way", "only-by-stick")
 	u.updated("bravo", "refused", "not_newer")
 	u.admin("nodes", "name", "carol", "far")
 	u.admin("nodes", "ask", "far")
@@ -231,7 +233,7 @@ func TestA24WaysOfAPackage(t *testing.T) {
 	}
 	u.updated("far", "waiting", "")
 
-	for _, args := range [][]string{{newer, u.alpha.Log()}, {"new", "/bin/true"}, {newer, "/bin/true", "/bin/false"}, {newer, "/bin/true", "--way", "pigeon"}} {
+	for _, args := range [][]string{{newer, u.alpha.Log()}, {"new", small}, {newer, small, small}, {newer, small, "--way", "pigeon"}} {
 		if _, err := u.try(append([]string{"update", "add"}, args...)...); err == nil || !strings.Contains(err.Error(), "exit status 2") {
 			t.Errorf("%q: %v", args, err)
 		}

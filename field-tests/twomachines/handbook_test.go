@@ -18,6 +18,7 @@ import (
 	"outrider/field-tests/gpsd"
 	"outrider/field-tests/scenario"
 	"outrider/field-tests/twomachines"
+	"outrider/node/fleet/note/notetest"
 	"outrider/node/handbook"
 	"outrider/node/maps/mapstest"
 )
@@ -55,7 +56,7 @@ func TestHandbook(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(r.dir, "valley.pmtiles"), mapstest.Vector(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink("/bin/true", filepath.Join(r.dir, "stick", "outrider-0.3.0-linux-arm64")); err != nil { // never started: the word is taken back
+	if err := os.Symlink(notetest.Binary(t, "0.3.0"), filepath.Join(r.dir, "stick", "outrider-0.3.0-linux-arm64")); err != nil { // never started: the word is taken back
 		t.Fatal(err)
 	}
 	r.found()

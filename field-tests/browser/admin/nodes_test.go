@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"outrider/field-tests/browser/rig"
+	"outrider/node/fleet/note/notetest"
 )
 
 func TestNodesAndUpdates(t *testing.T) {
@@ -36,7 +37,7 @@ func TestNodesAndUpdates(t *testing.T) {
 	d.press("#update-new")
 	d.Must(d.Choose("#update-files", file(t, "no program")))
 	d.Shows("dialog .error", "")
-	d.Must(d.Choose("#update-files", "/bin/true"))
+	d.Must(d.Choose("#update-files", notetest.Binary(t, "99.0.0")))
 	d.fill("#update-version", "99.0.0")
 	d.finish("update")
 	d.Shows("#update-state", "not started")

@@ -29,6 +29,7 @@ type box struct {
 	network notetest.Network
 	admin   notetest.Admin
 	contact bool
+	failing bool // the node is expected to end with an error
 }
 
 func newBox(t *testing.T) *box {
@@ -88,7 +89,9 @@ func (b *box) start(enough func(State) bool) (installed bool, s State) {
 			}()
 		},
 	}
-	b.must(g.Run(ctx))
+	if err := g.Run(ctx); (err != nil) != b.failing {
+		b.Fatalf("the supervisor ended with: %v", err)
+	}
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		b.Fatal("no verdict")
 	}
@@ -206,4 +209,39 @@ func FuzzState(f *testing.F) {
 			t.Error("a package that nobody has signed")
 		}
 	})
+}
+
+func TestRepeatedFailedStartsRollBack(t *testing.T) {
+	defer func(was time.Duration) { fallbackWatch = was }(fallbackWatch)
+	fallbackWatch = 0
+	for previous, want := range map[string]string{answers: "2.0.0", fails + "#": "3.0.0"} {
+		b := newBox(t)
+		var s State
+		s.Proven, _ = b.setup("2.0.0", previous)
+		bad, _ := b.setup("3.0.0", fails)
+		s.Begin(Trial{Setup: bad, Update: true})
+		s.end("")
+		b.must(errors.Join(s.Save(b.dir), s.Tidy(b.dir, note.Program{})))
+		b.failing = true
+		for range maxStarts {
+			if _, s = b.start(proven); s.Proven.Version() != "3.0.0" {
+				t.Fatal("rolled back too early")
+			}
+		}
+		b.failing = previous != answers // if nothing starts, nothing is given up
+		if _, s = b.start(proven); s.Proven.Version() != want || (s.Update.Why == note.FailedStarts) == b.failing {
+			t.Errorf("runs %s, want %s: %+v", s.Proven.Version(), want, s.Update)
+		}
+	}
+}
+
+func TestAPowerCutOfAWorkingNodeIsNoFailedStart(t *testing.T) {
+	b := newBox(t)
+	b.must(MakeFolder(b.dir))
+	g := &Guard{Dir: b.dir}
+	for answeredIn, want := range map[string]int{"": 1, bootID(): 1, "an earlier boot": 0} {
+		if g.saveStarts(starts{1, answeredIn}); g.failedStarts() != want {
+			t.Errorf("answered in %q: want %d", answeredIn, want)
+		}
+	}
 }
