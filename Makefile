@@ -172,6 +172,7 @@ field: go
 	-$(STAGE) field-room-splits env ROOM_SEEDS=1000 $(TEST) -timeout 0 -run RoomsUnderSplits ./node/chat/users
 	-$(STAGE) field-battalion env ROOM_DAY=full $(TEST) -timeout 0 -v -run DayOfABattalion ./node/chat/users
 	-$(STAGE) field-day $(TEST) -tags field -timeout 0 -v -run DayOfA ./field-tests/rooms
+	-$(STAGE) field-undo $(TEST) -tags field -timeout 0 -v -run UndoOnThirty ./field-tests/fleet
 	-$(STAGE) field-spreadsheet $(TEST) -tags field -run Spreadsheet ./offline/compliance/export
 	-$(STAGE) field-damage env OUTRIDER_DAMAGE=all $(TEST) -timeout 0 -run DamageTable ./node
 	-$(STAGE) field-fuzz sh .ci/fuzz $(FIELD_FUZZ_S)s
