@@ -21,6 +21,7 @@ func TestOneCommandUndoesAnUpdate(t *testing.T) { undoOn(t, 2) }
 // undoOn updates a network and rolls it back, while each node holds a message that its user has not opened.
 func undoOn(t *testing.T, nodes int) {
 	u := found(t)
+	u.ctx = t.Context() // each wait has its own deadline
 	for i := 1; i < nodes; i++ {
 		u.join(fmt.Sprint("user", i), u.program(installed))
 	}
@@ -98,6 +99,18 @@ func TestBinariesAreCheckedBeforeSigning(t *testing.T) {
 	u.refuses("another full admin", "update", "approve", newer, small)
 	u.admin("update", "signatures", "1")
 	u.refuses("second signature", "update", "start", newer)
+
+	bravo, sheet := u.join("bravo", u.program(installed)), filepath.Join(u.Dir, "sheet.txt")
+	u.updated("bravo", "waiting", "")
+	u.admin("admin", "sheet", "--out", sheet)
+	_, err = bravo.CLI(u.ctx, scenario.AdminPassword+"\n", "admin", "add", "--words-file", sheet, "--password-file", "-")
+	u.Must(err)
+	u.alpha = bravo
+	u.Await("the requirement", func() (bool, error) { all, err := u.list(bravo); return all.SecondSignature, err })
+	u.refuses("not among yours", "update", "approve", newer, small+".cut")
+	u.admin("update", "approve", newer, small)
+	u.admin("update", "start", newer, u.id(bravo), "--watch", "1s")
+	u.updated("bravo", "back", "cannot_start") // it was tried
 }
 
 func TestSettingsThatStrandANodeGoBack(t *testing.T) {

@@ -159,7 +159,7 @@ func (s *networkSheet) save(ctx context.Context, file string) error {
 
 // newSheetFile never writes over a file: that may be the only sheet of another network.
 func newSheetFile(file string) (*os.File, error) {
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := createSheet(file)
 	if err != nil {
 		return nil, &failure{exit: exitSetup, code: "no_file", message: err.Error() + "; nothing was changed", hint: "choose a new file for the recovery sheet"}
 	}

@@ -1,6 +1,9 @@
 package main
 
 import (
+	"os"
+	"path/filepath"
+
 	"github.com/spf13/cobra"
 
 	"outrider/node/stick"
@@ -14,7 +17,19 @@ func localFlag(c *cobra.Command, local *bool) {
 func checkDrive(target, dataDir string, local bool) (ownDisk bool, err error) {
 	at := stick.Locate(target, dataDir)
 	if at == stick.NoDrive && !local {
-		err = &failure{exit: exitMissing, code: "no_drive", message: "no drive is mounted at " + target, hint: "nothing was written; mount the drive, or add --local to use this machine's disk"}
+		err = noDrive(target, "add --local to use this machine's disk")
 	}
 	return at != stick.OnDrive, err
+}
+
+// createSheet creates the file of a recovery sheet, which must not stay on the machine unnoticed.
+func createSheet(file string) (*os.File, error) {
+	if dir := filepath.Dir(file); stick.Locate(dir, "/") == stick.NoDrive {
+		return nil, noDrive(dir, "choose another directory")
+	}
+	return os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+}
+
+func noDrive(dir, alternative string) error {
+	return &failure{exit: exitMissing, code: "no_drive", message: "no drive is mounted at " + dir, hint: "nothing was written; mount the drive, or " + alternative}
 }

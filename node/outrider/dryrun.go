@@ -94,10 +94,13 @@ func dryMessage(ctx context.Context, a *app, args []string) ([]string, error) {
 		return nil, err
 	}
 	m, err := lookUp[wire.Message](ctx, a, path)
+	what := m.ID
 	if m.File != nil {
-		m.Text = m.File.Name
+		what = m.File.Name
+	} else if m.Text != nil {
+		what = *m.Text
 	}
-	return []string{fmt.Sprintf("the message %q from %s", shorten(m.Text), m.From.Name)}, err
+	return []string{fmt.Sprintf("the message %q from %s", shorten(what), m.From.Name)}, err
 }
 
 func dryRoom(ctx context.Context, a *app, args []string) ([]string, error) {

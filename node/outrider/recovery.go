@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"html/template"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
@@ -220,7 +219,7 @@ func (a *app) sheet(ctx context.Context, password []byte, file string) error {
 
 // writeSheet makes a file that was not there, so that none is overwritten.
 func writeSheet(file string, s wire.Sheet) (err error) {
-	f, err := os.OpenFile(file, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	f, err := createSheet(file)
 	if err != nil {
 		return err
 	}

@@ -26,16 +26,16 @@ func (w watchedFile) changed() bool {
 // body reads the file, or something made from it. If the file has changed it withholds
 // the last bytes, so that the node discards the upload.
 func (w watchedFile) body(from io.ReaderAt, size int64) io.Reader {
-	return &watchedBody{w, io.NewSectionReader(from, 0, size), size}
+	return &unchangedBody{w, io.NewSectionReader(from, 0, size), size}
 }
 
-type watchedBody struct {
+type unchangedBody struct {
 	watchedFile
 	from io.Reader
 	left int64
 }
 
-func (b *watchedBody) Read(p []byte) (int, error) {
+func (b *unchangedBody) Read(p []byte) (int, error) {
 	if b.left == 0 {
 		return 0, io.EOF
 	}
