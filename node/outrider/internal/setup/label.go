@@ -29,7 +29,10 @@ func (d Device) Label(ctx context.Context) (l Label, err error) {
 		if err != nil {
 			return err
 		}
-		l.URLs, l.Fingerprint = info.URLs, info.CA.Fingerprint
+		for _, u := range info.URLs { // plain HTTP leads a new phone to the CA, not to a warning
+			l.URLs = append(l.URLs, strings.Replace(u, "https:", "http:", 1))
+		}
+		l.Fingerprint = info.CA.Fingerprint
 		l.Code, err = d.code()
 		if urls := p.SecureURLs(); len(urls) > 0 { // the last is the name, which outlasts the addresses
 			l.Link = urls[len(urls)-1] + "#DEVICE-" + l.Code
@@ -43,8 +46,8 @@ var labelPage = template.Must(template.New("").Parse(`<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>Outrider setup label</title>
 <style>body { font: 9pt/1.3 sans-serif; width: 80mm; color: #000; background: #fff } svg { width: 45mm } code { display: block; overflow-wrap: anywhere } b { font: bold 16pt monospace }</style>
 {{.QR}}
-<p>To set up this Outrider node, scan the code or open:{{range .URLs}}<code>{{.}}</code>{{end}}
-<p>Device code<br><b>{{.Code}}</b>
+<p>To set up this Outrider node, open this address and install the certificate:{{range .URLs}}<code>{{.}}</code>{{end}}
+<p>Then scan the QR code, or type the device code:<br><b>{{.Code}}</b>
 <p>CA fingerprint (SHA-256)<code>{{.Fingerprint}}</code>
 `))
 
