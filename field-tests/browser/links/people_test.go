@@ -26,6 +26,7 @@ func TestCardOfAnotherNode(t *testing.T) {
 
 	var page wire.Page
 	rig.Must(t, json.Unmarshal([]byte(bob.Run("--json", "web")), &page))
+	address := strings.Replace(page.URLs[0], "https:", "http:", 1)
 	admin.Shows("#print", "")
 	admin.Judge("card")
 	admin.Must(admin.Resize(700, 1000, false)) // A4, with the printer's styles
@@ -34,10 +35,10 @@ func TestCardOfAnotherNode(t *testing.T) {
 	if got := admin.Scan("#paper .card-wifi .qr"); got != `WIFI:T:WPA;S:truck 7;P:pass\;word;;` {
 		t.Errorf("the Wi-Fi code says %s", got)
 	}
-	if got := admin.Scan("#paper .card-address .qr"); got != page.URLs[0] {
+	if got := admin.Scan("#paper .card-address .qr"); got != address {
 		t.Errorf("the address code says %s, the node %v", got, page.URLs)
 	}
-	for _, want := range []string{"truck 7", "pass;word", page.URLs[0], page.CA.SHA256} {
+	for _, want := range []string{"truck 7", "pass;word", address, page.CA.SHA256} {
 		if printed := admin.text("#paper"); want == "" || !strings.Contains(printed, want) {
 			t.Errorf("no %q on the printed card: %s", want, printed)
 		}

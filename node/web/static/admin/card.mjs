@@ -26,7 +26,7 @@ function wifiCode(name, password) {
 
 /** @type {(s: import('./parts.mjs').Sheet, n: ListedNode, card: Card) => unknown} */
 function editor(s, n, card) {
-  const [wifi, password, address] = [line('card-wifi', { value: card.wifi ?? '' }), line('card-password', { value: card.wifi_password ?? '' }), line('card-address', { value: secureAddress(card) })];
+  const [wifi, password, address] = [line('card-wifi', { value: card.wifi ?? '' }), line('card-password', { value: card.wifi_password ?? '' }), line('card-address', { value: secureAddress(card).replace('https', 'http') })]; // leads a new phone to the CA
   const [preview, print] = [h('div', { id: 'card' }), h('div')];
   let turn = 0;
   const draw = async () => {
