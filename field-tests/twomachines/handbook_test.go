@@ -59,6 +59,7 @@ func TestHandbook(t *testing.T) {
 	if err := os.Symlink(notetest.Binary(t, "0.3.0"), filepath.Join(r.dir, "stick", "outrider-0.3.0-linux-arm64")); err != nil { // never started: the word is taken back
 		t.Fatal(err)
 	}
+	r.carryOut("unattended", "third", "outrider setup code --dir boxed --label > label.html")
 	r.found()
 	r.carryOut("archive", "first", "outrider policy set default --compliance keeper") // it counts from the next minute
 	r.archived = time.Now().Truncate(time.Minute).Add(time.Minute + time.Second)
