@@ -44,10 +44,15 @@ const (
 // ErrInvalid means that a token is unknown, revoked or damaged.
 var ErrInvalid = errors.New("apitoken: invalid token")
 
+// Accounts check passwords.
+type Accounts interface {
+	OpenKeys(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error)
+}
+
 // A Store is safe for concurrent use.
 type Store struct {
 	dir      string
-	accounts *home.Accounts
+	accounts Accounts
 	budget   space.Budget
 
 	mu      sync.Mutex
@@ -56,8 +61,8 @@ type Store struct {
 }
 
 // Open returns the tokens of a data directory. floor is the disk space to leave free.
-func Open(h *home.Home, floor int64) *Store {
-	return &Store{dir: h.Place("tokens"), accounts: h.Accounts, budget: space.On(h.Place(), floor), used: map[string]time.Time{}, revoked: func(string) {}}
+func Open(h *home.Home, accounts Accounts, floor int64) *Store {
+	return &Store{dir: h.Place("tokens"), accounts: accounts, budget: space.On(h.Place(), floor), used: map[string]time.Time{}, revoked: func(string) {}}
 }
 
 // OnRevoke sets the function that ends the open requests of a revoked token.
