@@ -245,6 +245,7 @@ export default {
   'admin.locks.wrong': 'failed logins: {n}',
   'admin.locks.locked': 'locked out',
   'admin.locks.end': 'End all locks',
+  'error.out_of_scope': 'The token does not allow this.',
   'admin.tokens': 'API tokens',
   'admin.tokens.about': 'A token gives a program read-only access to people, nodes, policies and the audit log. One with scopes, shown in brackets, can also make changes.',
   'admin.token.new': 'New token',
