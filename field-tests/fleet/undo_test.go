@@ -22,6 +22,7 @@ func TestOneCommandUndoesAnUpdate(t *testing.T) { undoOn(t, 2) }
 func undoOn(t *testing.T, nodes int) {
 	u := found(t)
 	u.ctx = t.Context() // each wait has its own deadline
+	u.Patient(2*time.Minute + time.Duration(nodes)*10*time.Second)
 	for i := 1; i < nodes; i++ {
 		u.join(fmt.Sprint("user", i), u.program(installed))
 	}
@@ -33,6 +34,7 @@ func undoOn(t *testing.T, nodes int) {
 	for _, b := range u.boxes {
 		u.updated(b.Name, "waiting", "")
 	}
+	t.Log("all nodes have the package")
 	u.admin("update", "start", newer, "--watch", "1s")
 	for n := range nodes { // in an order of their own
 		u.Await("the next node's update", func() (bool, error) {
