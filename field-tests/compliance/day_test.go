@@ -196,6 +196,9 @@ func (d *day) inquiry() {
 	d.texts(forThree, "--user", "carol")
 	d.texts(forThree+"|"+forTwo, "--conversation", "convoy")
 	d.texts(forThree, "--find", "FUEL", "--since", "2026-01-03")
+	if len(d.found("--since", "2026-01-02", "--until", "2026-01-02", "--find", "RÉPORT fuel")) == 0 {
+		d.Error("nothing is found on one day, or with other accents")
+	}
 	d.texts("Fuel report 1|Fuel report 3", "--conversation", "mora+lindqvist", "--until", "2026-01-02 10:04")
 	d.says("could see it:\n  alice\n  bob\n  carol\nread by bob, ", "show", d.found("--find", "bridge")[0].MessageID)
 	if out := d.says("could see it:\n  alice\n  bob\n", "show", fmt.Sprint(d.found("--find", "first light")[0].Outrider.N)); strings.Contains(out, "carol") {

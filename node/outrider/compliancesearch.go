@@ -35,6 +35,13 @@ func (q *question) read() (err error) {
 	if q.From, err = dayOrMoment(q.since); err == nil {
 		q.Until, err = dayOrMoment(q.until)
 	}
+	switch {
+	case err != nil || q.Until.IsZero() || q.Until.After(q.From):
+	case q.since == q.until && len(q.until) == len(time.DateOnly): // that one day
+		q.Until = q.Until.AddDate(0, 0, 1)
+	default:
+		return usageError("--until must be later than --since")
+	}
 	return err
 }
 
@@ -116,8 +123,9 @@ func (a *app) complianceSearchCmd() *cobra.Command {
 		Short: "Find records by user, word, time and conversation",
 		Long: `Search lists matching records in archive order. The filters are repeatable: a
 record must match any --user, any --conversation and every --find. Words match
-case-insensitively anywhere in texts, edits, file names and titles. With --json
-the records are printed unchanged.
+anywhere in texts, edits, file names and titles, ignoring case and accents. The
+same date for --since and --until means that day. With --json the records are
+printed unchanged.
 
 It needs no node and verifies no signature; "export" takes the same filters and
 verifies.`,

@@ -32,7 +32,7 @@ type cover struct {
 }
 
 const (
-	indexVersion = 1
+	indexVersion = 2
 	coverSize    = 64
 )
 

@@ -28,7 +28,7 @@ func notes(t *testing.T, j *Journal, from, to int) {
 }
 
 func scanned(o Options) (numbers []uint64, err error) {
-	err = o.Scan(func(g *Glimpse) bool { return g.N%2 == 0 && bytes.Contains(g.Words, []byte("GRÜ")) }, func(_ []byte, r *Record) error {
+	err = o.Scan(func(g *Glimpse) bool { return g.N%2 == 0 && bytes.Contains(g.Words, []byte("grusse")) }, func(_ []byte, r *Record) error {
 		numbers = append(numbers, r.Outrider.N)
 		return nil
 	})

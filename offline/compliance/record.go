@@ -257,7 +257,7 @@ func (r *Record) Said() string {
 	return r.Message
 }
 
-// Words is what a search looks through, in the form of typed.NameKey.
+// Words is what a search looks through, in the form of typed.Fold.
 func (r *Record) Words() string {
 	text := r.Said()
 	for _, l := range r.Links {
@@ -266,7 +266,7 @@ func (r *Record) Words() string {
 	if r.Control != nil && r.Control.Description != nil {
 		text += " " + *r.Control.Description
 	}
-	return typed.NameKey(text)
+	return string(typed.Fold(text))
 }
 
 // About is the message_id of the message that a record changes, answers or tells of.

@@ -107,6 +107,8 @@ func TestSearchByPersonWordTimeAndConversation(t *testing.T) {
 		want string
 	}{
 		{Query{Words: []string{"FUEL"}}, "2 3 11"},
+		{Query{Words: []string{"gruße"}}, "3"},
+		{Query{Words: []string{"brídge ｆｕｅｌ"}}, "2"},
 		{Query{Words: []string{"fuel", "bridge"}}, "2"},
 		{Query{Words: []string{"gru\u0308sse"}}, "3"},
 		{Query{People: []string{"Haas"}}, "1 2 3 5 4"},

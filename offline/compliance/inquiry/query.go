@@ -17,7 +17,7 @@ type Query struct {
 	From, Until   time.Time
 	People        []string // one of them wrote it or could see it; by name or id
 	Conversations []string // in one of them: a vgroupid, a room's title, or two people as "a+b"
-	Words         []string // each stands in it, whatever its capitals
+	Words         []string // each word stands in it, as in a search of chats
 }
 
 // A Filter is a query put to one archive.
@@ -44,7 +44,7 @@ func (c *Cast) Filter(q Query) *Filter {
 		f.places = append(f.places, c.place(name))
 	}
 	for _, w := range q.Words {
-		f.words = append(f.words, []byte(typed.NameKey(w)))
+		f.words = append(f.words, bytes.Fields(typed.Fold(w))...)
 	}
 	return f
 }
