@@ -37,7 +37,7 @@ func packages(t *testing.T) []Package {
 // serve all that lies in its folder.
 var rows = [][]string{
 	{"mesh/identity", "mesh/crowd", "mesh/here", "store/keep", "offline/typed", "offline/coresync/way"},
-	{"mesh/identity/kdf"},
+	{"mesh/identity/kdf", "offline/table"},
 	{"mesh/bundle", "mesh/blob"},
 	{"mesh/envelope/secret"},
 	{"mesh/envelope/prekey"},

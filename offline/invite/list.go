@@ -1,25 +1,26 @@
-// Package invite turns a CSV list of names into printable invitations, one per
+// Package invite turns a spreadsheet's list of names into printable invitations, one per
 // person, with the join link and its password on separate halves.
 package invite
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
-	"io"
+	"regexp"
 	"slices"
 	"strings"
 
 	"outrider/offline/policy"
+	"outrider/offline/table"
 	"outrider/offline/typed"
 )
 
 // Limits of a list.
 const (
-	MaxPeople = policy.MaxMembers
-	MaxBytes  = 4 << 20
+	MaxPeople  = policy.MaxMembers
+	MaxBytes   = 4 << 20
+	maxColumns = 256
+	maxNotes   = 200
 )
 
 // A Person is one row of a list.
@@ -30,209 +31,189 @@ type Person struct {
 	Guest  bool
 }
 
-// A column is what the cells below a heading mean.
-type column int
+// A List is the people in a file, and how the file was read.
+type List struct {
+	People  []Person
+	Columns []Column
+	Notes   []string // skipped rows, and assumptions that the admin should check
 
-const (
-	other column = iota
-	name
-	callsign
-	first
-	last
-	group
-	role
-)
-
-// headings are the words that people put above their columns, in the product's languages.
-var headings = func() map[string]column {
-	all := map[string]column{}
-	for c, words := range map[column]string{
-		name:     "name,names,user,user name,username,person,full name,benutzer,benutzername,nom,nombre,usuario,utilisateur,ім'я,користувач",
-		callsign: "callsign,call sign,rufname,indicatif,indicativo,позивний",
-		first:    "first name,firstname,given name,vorname,prénom",
-		last:     "last name,lastname,surname,family name,nachname,nom de famille,apellido,apellidos,прізвище",
-		group:    "group,groups,security group,gruppe,gruppen,groupe,groupes,grupo,grupos,група,групи",
-		role:     "role,roles,rolle,rôle,rol,роль",
-	} {
-		for w := range strings.SplitSeq(words, ",") {
-			all[typed.NameKey(w)] = c
-		}
-	}
-	return all
-}()
-
-// guests tells of each word for a role whether it means a guest.
-var guests = map[string]bool{
-	"": false, "user": false, "member": false, "benutzer": false, "mitglied": false, "membre": false, "miembro": false, "учасник": false,
-	"guest": true, "gast": true, "invité": true, "invitado": true, "гість": true,
+	spellings map[string]string // of each group, as first seen
+	turned    bool              // a name was "Surname, Name"
 }
 
-// Read reads a list. Columns are known by their headings; without headings they are
+// Read returns the people of Parse.
+func Read(raw []byte, check func(name string) error) ([]Person, error) {
+	l, err := Parse(raw, check)
+	return l.People, err
+}
+
+// Parse reads a list. Columns are known by their headings; without headings they are
 // name, groups and role. check says why a text is no name. The error names every
 // line that is wrong, up to ten.
-func Read(raw []byte, check func(name string) error) ([]Person, error) {
-	rows, err := cells(raw)
+func Parse(raw []byte, check func(name string) error) (List, error) {
+	t, err := table.Read(raw, countHeadings)
 	if err != nil {
-		return nil, err
+		return List{}, err
 	}
-	columns, rows, err := head(rows)
+	if slices.ContainsFunc(t.Rows, func(r table.Row) bool { return len(r.Cells) > maxColumns }) {
+		return List{}, fmt.Errorf("it has more than %d columns", maxColumns)
+	}
+	l := List{Notes: t.Notes, spellings: map[string]string{}}
+	head, rows, err := l.readHeadings(t.Rows)
 	if err != nil {
-		return nil, err
+		return List{}, err
 	}
-	switch {
+	switch rows = l.dropNonPeople(head, rows); {
 	case len(rows) == 0:
-		return nil, errors.New("it has no names")
+		return List{}, errors.New("it has no names")
 	case len(rows) > MaxPeople:
-		return nil, fmt.Errorf("it has %d names, the limit is %d", len(rows), MaxPeople)
+		return List{}, fmt.Errorf("it has %d names, the limit is %d", len(rows), MaxPeople)
 	}
-	var people []Person
 	var faults []error
 	lineOf := map[string]int{}
 	for _, r := range rows {
-		p, err := r.person(columns)
+		p, err := l.person(r)
 		if err == nil {
 			err = check(p.Name)
+		}
+		if head.Cells != nil && len(r.Cells) > len(head.Cells) {
+			l.note("line %d has more cells than there are headings; a cell with a comma needs quotes", r.Line)
 		}
 		key := typed.NameKey(p.Name)
 		if at, twice := lineOf[key]; twice && err == nil {
 			err = fmt.Errorf("%s is also in line %d; names must be unique", p.Name, at)
 		}
-		if lineOf[key] = r.line; err == nil {
-			people = append(people, p)
-		} else if faults = append(faults, fmt.Errorf("line %d: %w", r.line, err)); len(faults) == 10 {
+		if lineOf[key] = r.Line; err == nil {
+			l.People = append(l.People, p)
+		} else if faults = append(faults, fmt.Errorf("line %d: %w", r.Line, err)); len(faults) == 10 {
 			break
 		}
 	}
 	if len(faults) > 0 {
-		return nil, errors.Join(faults...)
+		return List{}, errors.Join(faults...)
 	}
-	return people, nil
+	if len(l.spellings) > policy.MaxGroups {
+		return List{}, fmt.Errorf("it has %d groups, the limit is %d", len(l.spellings), policy.MaxGroups)
+	}
+	return l, nil
 }
 
-type row struct {
-	line  int
-	cells []string
-}
-
-// cells splits a file into its rows that are not empty.
-func cells(raw []byte) (rows []row, err error) {
-	switch {
-	case len(raw) > MaxBytes:
-		return nil, fmt.Errorf("it is larger than %d MiB", MaxBytes>>20)
-	case bytes.HasPrefix(raw, []byte("PK\x03\x04")), bytes.HasPrefix(raw, []byte("\xd0\xcf\x11\xe0")):
-		return nil, errors.New("it is a spreadsheet's own file; save it as CSV in UTF-8")
-	}
-	text, err := typed.Text(raw)
-	if err != nil {
-		return nil, err
-	}
-	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
-	comma := separator(text)
-	if line, rest, _ := strings.Cut(text, "\n"); len(line) == 5 && strings.EqualFold(line[:4], "sep=") && strings.ContainsRune(separators, rune(line[4])) {
-		comma, text = rune(line[4]), "\n"+rest // Excel's note to itself
-	}
-	r := csv.NewReader(strings.NewReader(text))
-	r.Comma, r.FieldsPerRecord, r.LazyQuotes, r.TrimLeadingSpace = comma, -1, true, comma != '\t'
-	for {
-		record, err := r.Read()
-		if errors.Is(err, io.EOF) {
-			return rows, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		for i, cell := range record {
-			record[i] = tidy(cell)
-		}
-		if slices.ContainsFunc(record, func(cell string) bool { return cell != "" }) {
-			line, _ := r.FieldPos(0)
-			rows = append(rows, row{line, record})
-		}
+func (l *List) note(format string, args ...any) {
+	if len(l.Notes) < maxNotes {
+		l.Notes = append(l.Notes, fmt.Sprintf(format, args...))
+	} else if len(l.Notes) == maxNotes {
+		l.Notes = append(l.Notes, "further notes are left out")
 	}
 }
 
-// tidy takes out what nobody sees in a cell, and a word processor's apostrophe.
-func tidy(cell string) string {
-	cell = strings.Map(func(r rune) rune {
+func (l *List) skip(r table.Row, as string) {
+	l.note("line %d (%.40s) is skipped as %s", r.Line, strings.TrimSpace(strings.Join(r.Cells, " ")), as)
+}
+
+func (l *List) dropNonPeople(head table.Row, rows []table.Row) (people []table.Row) {
+	lettered := true // every row so far has a word, so bare numbers are no callsigns
+	for i, r := range rows {
+		text := word(strings.ReplaceAll(strings.Join(r.Cells, " "), "#FORMULA", ""))
 		switch {
-		case typed.Invisible(r):
-			return -1
-		case r == '’':
-			return '\''
-		}
-		return r
-	}, cell)
-	return typed.Name(strings.Join(strings.Fields(cell), " "))
-}
-
-const separators = "\t;,|"
-
-// separator is the first of a file outside quotes: a name has none, but a cell of groups may.
-func separator(text string) rune {
-	quoted := false
-	for _, r := range text {
-		if r == '"' {
-			quoted = !quoted
-		} else if !quoted && strings.ContainsRune(separators, r) {
-			return r
-		}
-	}
-	return ','
-}
-
-// head finds the headings, which may stand below a title, and returns the rows under them.
-func head(rows []row) ([]column, []row, error) {
-	for i, r := range rows[:min(len(rows), 5)] {
-		columns := make([]column, len(r.cells))
-		for j, cell := range r.cells {
-			if _, isRole := guests[strings.ToLower(cell)]; isRole && j == 2 && columns[0] == other && columns[1] == other {
-				continue // no heading, but somebody with the role "user"
-			}
-			columns[j] = headings[typed.NameKey(strings.NewReplacer("_", " ", "-", " ", ":", "").Replace(cell))]
-		}
-		has := func(c column) bool { return slices.Contains(columns, c) }
-		if at := slices.Index(columns, name); at >= 0 && has(first) != has(last) { // "Vorname" and "Name", "Nombre" and "Apellido"
-			columns[at] = map[bool]column{true: last, false: first}[has(first)]
-		}
-		switch {
-		case has(name) || has(callsign) || has(first) || has(last):
-			return columns, rows[i+1:], nil
-		case has(group) || has(role):
-			return nil, nil, fmt.Errorf("line %d has headings, but none says Name or Callsign", r.line)
-		}
-	}
-	return []column{name, group, role}, rows, nil
-}
-
-func (r row) person(columns []column) (p Person, err error) {
-	p.Line = r.line
-	var names [last + 1]string
-	for i, cell := range r.cells[:min(len(r.cells), len(columns))] {
-		switch c := columns[i]; c {
-		case other:
-		case group:
-			for g := range strings.FieldsFuncSeq(cell, func(r rune) bool { return strings.ContainsRune(separators+"/", r) }) {
-				g = strings.Join(strings.Fields(strings.ToLower(g)), "-")
-				if g == "" || g == policy.Default || slices.Contains(p.Groups, g) {
-					continue
-				}
-				if policy.CheckName(g) != nil {
-					return p, fmt.Errorf("%.40q cannot name a group: use up to %d of a to z, digits and hyphens", g, policy.MaxName)
-				}
-				p.Groups = append(p.Groups, g)
-			}
-		case role:
-			guest, known := guests[strings.ToLower(cell)]
-			if !known {
-				return p, fmt.Errorf("the role %.40q is not known: write member or guest, or nothing", cell)
-			}
-			p.Guest = p.Guest || guest
+		case slices.Equal(r.Cells, head.Cells):
+			l.skip(r, "repeated headings")
+		case totals[text], text == "" && lettered && i > 0 && i == len(rows)-1 && slices.Contains([]string{fmt.Sprint(len(people)), "#FORMULA"}, strings.Join(r.Cells, "")),
+			totals[word(r.Cells[0])] && len(r.Cells[0]) > len("Sum"): // which is also a surname
+			l.skip(r, "a total")
+		case strings.HasPrefix(r.Cells[0], "# "):
+			l.skip(r, "a comment")
 		default:
-			names[c] = cell
+			people, lettered = append(people, r), lettered && text != ""
+		}
+	}
+	return people
+}
+
+// converted matches what a spreadsheet makes of a cell such as 1-2, and its error values.
+var converted = regexp.MustCompile(`^(\d{4}-\d\d-\d\d[ T].*|\d\d?[./]\d\d?[./]\d{4}|\d\d?-(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)|#[A-Z][A-Z/0]+[!?]?)$`)
+
+func (l *List) person(r table.Row) (p Person, err error) {
+	p.Line = r.Line
+	names := map[string]string{}
+	said := false // whether guest or member
+	for i, cell := range r.Cells {
+		switch c := l.Columns[i]; {
+		case c.Use == ignored || cell == "":
+		case converted.MatchString(cell):
+			return p, fmt.Errorf("column %s has the date or formula error %.40q; format the column as text and type it again", c.Letter, cell)
+		case c.Use == group:
+			if err := l.addGroups(&p, c, cell); err != nil {
+				return p, err
+			}
+		case c.Use == role || c.Use == guest:
+			is, err := isGuest(c, cell)
+			if err != nil {
+				return p, err
+			}
+			if said && is != p.Guest {
+				return p, errors.New("one column says guest and another member")
+			}
+			p.Guest, said = is, true
+		default:
+			names[c.Use] = cell
 		}
 	}
 	if p.Name = cmp.Or(names[callsign], names[name], strings.TrimSpace(names[first]+" "+names[last])); p.Name == "" {
 		return p, errors.New("the name is missing")
 	}
+	if surname, given, ok := strings.Cut(p.Name, ","); ok && p.Name == names[name] {
+		if strings.Contains(given, ",") || surname == "" || slices.Contains([]string{"jr", "sr"}, word(given)) {
+			return p, fmt.Errorf("%.40q is not clearly \"Surname, Name\"; write the name without commas", p.Name)
+		}
+		if p.Name = strings.TrimSpace(given + " " + surname); !l.turned {
+			l.turned = true
+			l.note("names with a comma are read as \"Surname, Name\": line %d is %.64s", r.Line, p.Name)
+		}
+	}
 	return p, nil
+}
+
+func isGuest(c Column, cell string) (bool, error) {
+	key := string(typed.Fold(cell))
+	if is, known := guestRoles[key]; known {
+		return is, nil
+	}
+	if c.Use == role {
+		return false, fmt.Errorf("the role %.40q is not known: write member or guest, or nothing; if column %s means something else, rename it", cell, c.Letter)
+	}
+	if is, known := answers[key]; known {
+		return is, nil
+	}
+	return false, fmt.Errorf("%.40q in column %s does not say whether this is a guest: write yes or no", cell, c.Letter)
+}
+
+func (l *List) addGroups(p *Person, c Column, cell string) error {
+	if slices.Contains([]string{"-", "–", "—", "n/a"}, strings.ToLower(cell)) {
+		return nil
+	}
+	for text := range strings.FieldsFuncSeq(cell, func(r rune) bool { return strings.ContainsRune(table.Separators+"/、，،", r) }) {
+		if text = strings.TrimSpace(text); text == "" {
+			continue
+		}
+		spelling := hyphenated(text)
+		if len(text) > 200 || len(p.Groups) > policy.MaxGroups || GroupName(text) == "" {
+			return fmt.Errorf("%.40q cannot name a group: use a few words", text)
+		}
+		g := GroupName(text)
+		if headings[word(c.Heading)] == unit && len(word(text)) < 2 { // platoon 1 is not squad 1
+			g = GroupName(word(c.Heading) + " " + text)
+		}
+		switch before, seen := l.spellings[g]; {
+		case g == policy.Default:
+			continue
+		case seen && before != spelling:
+			return fmt.Errorf("%.40q and %.40q would both be the group %s; spell them alike, or more differently", before, spelling, g)
+		case !seen && g != spelling:
+			l.note("%.40q is the group %s", text, g)
+		}
+		if l.spellings[g] = spelling; !slices.Contains(p.Groups, g) {
+			p.Groups = append(p.Groups, g)
+		}
+	}
+	return nil
 }

@@ -3,6 +3,7 @@ package invite
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"html/template"
@@ -84,7 +85,56 @@ func OpenSheets(path string) (*Sheets, error) {
 }
 
 // Add writes a sheet. It is on the disk when Add returns.
-func (s *Sheets) Add(sheet Sheet) error {
+func (s *Sheets) Add(sheet Sheet) error { return s.AddAll([]Sheet{sheet}) }
+
+// pendingSuffix names the file that holds links until their sheets are drawn. Drawing
+// takes a while, and the links exist nowhere else.
+const pendingSuffix = ".pending"
+
+// AddAll is Add for several sheets. If it is interrupted, Resume finishes it.
+func (s *Sheets) AddAll(sheets []Sheet) error {
+	raw, err := json.Marshal(sheets)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(s.f.Name()+pendingSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL|os.O_SYNC, 0o600)
+	if err == nil { // without it the sheets must be written all the more
+		_, _ = f.Write(raw)
+		_ = f.Close()
+	}
+	for _, sheet := range sheets {
+		if err := s.write(sheet); err != nil {
+			return err
+		}
+	}
+	if err := s.f.Sync(); err != nil {
+		return err
+	}
+	if err := os.Remove(s.f.Name() + pendingSuffix); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Resume writes the sheets that an interrupted run left pending, and reports whether
+// there were any. Some may then be in the file twice.
+func Resume(path string) (bool, error) {
+	raw, err := os.ReadFile(path + pendingSuffix)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	var sheets []Sheet
+	if err != nil || json.Unmarshal(raw, &sheets) != nil {
+		return false, fmt.Errorf("%s cannot be read; delete it, and invite again whoever has no sheet", path+pendingSuffix)
+	}
+	s, err := OpenSheets(path)
+	if err != nil {
+		return false, err
+	}
+	return true, errors.Join(s.AddAll(sheets), s.Close())
+}
+
+func (s *Sheets) write(sheet Sheet) error {
 	code, err := deeplink.QR(sheet.PageLink)
 	if sheet.PageLink == "" || err != nil { // a long host name may not fit
 		code, err = deeplink.QR(sheet.Link)
@@ -103,10 +153,7 @@ func (s *Sheets) Add(sheet Sheet) error {
 	if err == nil {
 		_, err = s.f.Write(text.Bytes())
 	}
-	if err != nil {
-		return err
-	}
-	return s.f.Sync()
+	return err
 }
 
 // Close closes the file.

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -59,6 +58,12 @@ func ReadLoad(in io.Reader, t *Trace) ([]Message, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.readDates(place[colTime]); err != nil {
+		return nil, err
+	}
+	if len(r.notes) > 0 {
+		t.Notes = append(t.Notes, r.notes...)
+	}
 	var list []Message
 	for {
 		fields, err := r.next()
@@ -92,7 +97,7 @@ func places(r *rows) (p [columns]int, err error) {
 		return p, nil
 	}
 	for c := range p {
-		p[c] = slices.IndexFunc(r.header, func(name string) bool { return slices.Contains(columnWords[c], strings.ToLower(name)) })
+		p[c] = r.find(columnWords[c])
 		if p[c] < 0 && column(c) != colID && column(c) != colTTL {
 			return p, r.wrong("no column is called %q; the header names id, time_s, from, to, size_bytes and ttl_s", columnWords[c][0])
 		}
@@ -107,10 +112,10 @@ func message(r *rows, fields []string, place [columns]int, t *Trace) (m Message,
 		}
 		return ""
 	}
-	if get(colSize) == "" || len(fields) > int(columns) {
+	if get(colSize) == "" || len(fields) > max(int(columns), len(r.header)) {
 		return m, fmt.Errorf("%d columns; a line has an id, a time, from, to, a size in bytes and a lifetime", len(fields))
 	}
-	if m.At, err = t.Times.parse(get(colTime), r.sep != ','); err != nil {
+	if m.At, err = t.Times.parse(r.date(get(colTime)), r.sep != ','); err != nil {
 		return m, err
 	}
 	for _, end := range []struct {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 
+	"outrider/offline/table"
 	"outrider/offline/typed"
 )
 
@@ -20,7 +21,11 @@ type rows struct {
 	line   int
 	sep    rune // 0 until the first row
 	header []string
-	first  []string // the row that showed that there is no header
+	read   int // lines; line is that of the row in hand
+	ahead  []table.Row
+	end    error // what follows ahead, if known
+	date   func(string) string
+	notes  []string
 }
 
 // newRows begins to read, unpacking what is packed.
@@ -34,20 +39,42 @@ func newRows(in io.Reader) (*rows, error) {
 		}
 		in = z
 	}
-	r := &rows{lines: typed.NewLines(&bounded{in, maxFile})}
-	fields, err := r.row()
-	if err != nil {
-		if err == io.EOF {
-			return r, nil
+	r := new(rows)
+	if head, _ := b.Peek(4); in == b && table.IsWorkbook(head) {
+		var err error
+		if in, r.notes, err = workbookText(b); err != nil {
+			return nil, err
 		}
-		return nil, err
 	}
-	if isHeader(fields) {
-		r.header = fields
-	} else {
-		r.first = fields
-	}
+	r.lines = typed.NewLines(&bounded{in, maxFile})
+	r.findHeader()
 	return r, nil
+}
+
+// maxTitle is how many rows may stand above the header.
+const maxTitle = 5
+
+// findHeader takes a row that names the column of times, or else a first row without numbers.
+func (r *rows) findHeader() {
+	for len(r.ahead) <= maxTitle {
+		sep := r.sep
+		r.sep = 0 // a title has another
+		if r.header, r.end = r.row(); r.end != nil {
+			r.sep = sep
+			break
+		}
+		if isHeader(r.header) && len(r.header) > 3 && max(r.find(contactWords[0]), r.find(columnWords[colTime])) >= 0 {
+			for _, title := range r.ahead {
+				r.notes = append(r.notes, fmt.Sprintf("line %d is skipped as a title", title.Line))
+			}
+			r.ahead = nil
+			return
+		}
+		r.ahead = append(r.ahead, table.Row{Line: r.line, Cells: r.header})
+	}
+	if r.header = nil; len(r.ahead) > 0 && isHeader(r.ahead[0].Cells) {
+		r.header, r.line, r.ahead = r.ahead[0].Cells, r.ahead[0].Line, r.ahead[1:]
+	}
 }
 
 // isHeader tells the names of columns from a row: no field begins with a digit.
@@ -62,9 +89,13 @@ func isHeader(fields []string) bool {
 
 // next returns the next row, and io.EOF after the last.
 func (r *rows) next() ([]string, error) {
-	if f := r.first; f != nil {
-		r.first = nil
-		return f, nil
+	if len(r.ahead) > 0 {
+		row := r.ahead[0]
+		r.line, r.ahead = row.Line, r.ahead[1:]
+		return row.Cells, nil
+	}
+	if r.end != nil {
+		return nil, r.end
 	}
 	return r.row()
 }
@@ -75,7 +106,8 @@ func (r *rows) row() ([]string, error) {
 		if err == io.EOF {
 			return nil, err
 		}
-		r.line++
+		r.read++
+		r.line = r.read
 		if errors.Is(err, typed.ErrLong) {
 			return nil, r.wrong("longer than %d bytes", maxLine)
 		}
@@ -92,7 +124,10 @@ func (r *rows) row() ([]string, error) {
 		if r.sep == 0 {
 			r.sep = separator(text)
 		}
-		return r.split(text)
+		fields, err := r.split(text)
+		if err != nil || !isFiller(fields) {
+			return fields, err
+		}
 	}
 }
 

@@ -26,6 +26,7 @@ type Trace struct {
 	Names    []string  // of the nodes, which are numbers everywhere else
 	Contacts []Contact // in the order of their beginning; those of one pair do not overlap
 	Times    TimeForm
+	Notes    []string // what was assumed in reading it and its workload
 
 	byKey map[string]int
 }
@@ -82,7 +83,14 @@ func Read(in io.Reader) (*Trace, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Trace{byKey: map[string]int{}}
+	places, times := r.contactPlaces(), 0
+	if places != nil {
+		times = places[0]
+	}
+	if err := r.readDates(times); err != nil {
+		return nil, err
+	}
+	t := &Trace{byKey: map[string]int{}, Notes: r.notes}
 	var list []change
 	for {
 		fields, err := r.next()
@@ -92,7 +100,7 @@ func Read(in io.Reader) (*Trace, error) {
 		if err != nil {
 			return nil, err
 		}
-		c, err := t.change(r, fields)
+		c, err := t.change(r, fields, places)
 		if err != nil {
 			return nil, r.wrong("%w", err)
 		}
@@ -110,15 +118,17 @@ func Read(in io.Reader) (*Trace, error) {
 	return t, nil
 }
 
-func (t *Trace) change(r *rows, fields []string) (c change, err error) {
+func (t *Trace) change(r *rows, fields []string, places []int) (c change, err error) {
 	// The ONE simulator writes "time CONN a b up".
 	if len(fields) == 5 && fields[1] == "CONN" {
 		fields = append(fields[:1:1], fields[2:]...)
+	} else if places != nil && len(fields) > slices.Max(places) && len(fields) <= len(r.header) {
+		fields = []string{fields[places[0]], fields[places[1]], fields[places[2]], fields[places[3]]}
 	}
 	if len(fields) != 4 {
 		return c, fmt.Errorf("%d columns; a line has four: a time, two nodes, and up or down", len(fields))
 	}
-	if c.at, err = t.Times.parse(fields[0], r.sep != ','); err != nil {
+	if c.at, err = t.Times.parse(r.date(fields[0]), r.sep != ','); err != nil {
 		return c, err
 	}
 	if c.up, err = parseState(fields[3]); err != nil {
