@@ -4,15 +4,25 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unicode"
 
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/chat"
+	"outrider/offline/invite"
 	"outrider/offline/policy"
 	"outrider/offline/typed"
 )
 
 // How an admin changes a policy, in place of typing it again.
+
+// groupName lets a group be typed in any script, as in a list of people.
+func groupName(text string) string {
+	if strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }) {
+		return invite.GroupName(text)
+	}
+	return text
+}
 
 // inherit lets c say what another version says.
 func inherit(c *policy.Config, from policy.Config) {
@@ -23,11 +33,11 @@ func inherit(c *policy.Config, from policy.Config) {
 	c.Rooms, c.NetworkRooms, c.Clear, c.KeepTracks = from.Rooms, from.NetworkRooms, from.Clear, from.KeepTracks
 }
 
-// earlier finds the version to go back to among those issued here. Number 0 is the
+// earlier finds the version to go back to. Number 0 is the
 // one before the newest, or after a withdrawal the one that was withdrawn.
-func earlier(issued issuedFile, group string, number, newest uint64) (found policy.Config, err error) {
+func earlier(versions []policy.Version, group string, number, newest uint64) (found policy.Config, err error) {
 	var known []string
-	for _, v := range issued.versions() {
+	for _, v := range versions {
 		if v.Group != group || v.Withdrawn {
 			continue
 		}
@@ -41,7 +51,7 @@ func earlier(issued issuedFile, group string, number, newest uint64) (found poli
 	case found.Sequence != 0:
 		return found, nil
 	case len(known) == 0:
-		text = fmt.Sprintf("no version of group %s was issued on this node", group)
+		text = fmt.Sprintf("no version of group %s is known on this node", group)
 	case number == 0:
 		text = fmt.Sprintf("this node has no earlier version of group %s; outrider policy withdraw %[1]s takes its policy back", group)
 	default:

@@ -111,6 +111,7 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	case d.Roster == nil:
 		return out, fmt.Errorf("rules: issue policy: %w", ErrNoRootYet)
 	}
+	q.Group = groupName(q.Group)
 	if err := policy.CheckName(q.Group); err != nil {
 		return out, fmt.Errorf("rules: issue policy: %w", err)
 	}
@@ -237,7 +238,7 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, from []policy.Versio
 		c.Switches.Tag = "" // that of default holds for a group without one
 	}
 	if q.Back != nil {
-		old, err := earlier(issued, q.Group, *q.Back, highest)
+		old, err := earlier(append(d.ofOthers(issued), issued.versions()...), q.Group, *q.Back, highest)
 		if err != nil {
 			return c, from, err
 		}
@@ -381,7 +382,7 @@ func (d Desk) again(group string) (out api.IssuedConfig, err error) {
 	return out, fmt.Errorf("rules: issue policy: no link of group %s was issued here: %w", group, chat.ErrNotFound)
 }
 
-// Issued lists what was issued here, by group, the newest first.
+// Issued lists the versions of all admins that an admin's node knows, by group, the newest first.
 func (d Desk) Issued(context.Context) (out []api.IssuedConfig, err error) {
 	f, err := d.loadIssued()
 	if err != nil {
@@ -393,6 +394,9 @@ func (d Desk) Issued(context.Context) (out []api.IssuedConfig, err error) {
 			return nil, fmt.Errorf("rules: read the list of issued policies: %w", err)
 		}
 		out = append(out, d.issuedView(v.Config, v.Signed, c.Frame))
+	}
+	for _, v := range d.ofOthers(f) {
+		out = append(out, d.issuedView(v.Config, v.Signed, nil))
 	}
 	slices.SortStableFunc(out, func(a, b api.IssuedConfig) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(b.Sequence, a.Sequence))

@@ -17,6 +17,7 @@ import (
 // SignForLink signs the next version of a policy for the mesh, and does not send it.
 func (d Desk) SignForLink(q api.NewConfig, a home.Signer) (s identity.SignedConfig, err error) {
 	defer func() { err = configError(err) }()
+	q.Group = groupName(q.Group)
 	if err := policy.CheckName(q.Group); err != nil {
 		return s, err
 	}

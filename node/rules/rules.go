@@ -169,6 +169,7 @@ func (r *Rules) keep(next file) error {
 // use makes a file the one that counts. The lock is held.
 func (r *Rules) use(next file) {
 	before := r.state
+	r.keepReplaced(next)
 	r.known = next
 	r.judge()
 	r.keepRoll()
