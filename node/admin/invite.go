@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/mesh/identity/kdf"
 	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/config"
@@ -91,9 +92,7 @@ func (k Keys) AddUser(ctx context.Context, c config.Config, u api.NewUser, q Use
 		return api.AddedUser{}, Sorted(err)
 	}
 	out := api.AddedUser{User: l.User, Name: l.Name, Link: deeplink.Link(l.Frame), Password: l.Password, Expires: l.Expires, Addrs: l.Addrs}
-	if host, _, err := net.SplitHostPort(l.Addrs[0]); err == nil {
-		out.PageLink, _ = deeplink.WebLink(net.JoinHostPort(host, fmt.Sprint(c.PagePort())), l.Frame) // missing if the address fits no URL
-	}
+	out.PageLink = pageLink(c, l.Addrs[0], l.Frame)
 	return out, nil
 }
 
@@ -144,7 +143,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 	if err != nil {
 		return UserLink{}, err
 	}
-	frame, words, err := sealTicket(ctx, &join, q.Name, a.Key)
+	frame, words, err := sealTicket(ctx, &join, q.Name, a.Key, home.KeyCost())
 	if err != nil {
 		return UserLink{}, err
 	}
@@ -156,7 +155,7 @@ func (k Keys) InviteUser(ctx context.Context, q UserRequest) (UserLink, error) {
 
 // sealTicket makes the frame of a link and its password. The user's name is in it if
 // there is room.
-func sealTicket(ctx context.Context, join *deeplink.Join, name string, by identity.PrivateKey) (frame []byte, words string, err error) {
+func sealTicket(ctx context.Context, join *deeplink.Join, name string, by identity.PrivateKey, cost kdf.Params) (frame []byte, words string, err error) {
 	if len(name) <= deeplink.MaxUser {
 		join.User = name
 	}
@@ -171,7 +170,7 @@ func sealTicket(ctx context.Context, join *deeplink.Join, name string, by identi
 	if words, err = deeplink.Words(); err != nil {
 		return nil, "", err
 	}
-	frame, err = deeplink.Seal(ctx, content, by, []byte(words), home.KeyCost())
+	frame, err = deeplink.Seal(ctx, content, by, []byte(words), cost)
 	return frame, words, err
 }
 

@@ -62,11 +62,7 @@ func (h *Home) Host(ctx context.Context, u NewUser) error {
 // Invited notes what the network must know of a user whose link was made here. The
 // caller holds Act.
 func (h *Home) Invited(by identity.PrivateKey, user identity.UserID, name string, chain identity.Chain) error {
-	err := h.change(func() error { return errors.Join(h.publishName(by, user, name), h.publish(roster.Certificate(chain))) })
-	if err == nil {
-		h.nameGiven(user, name)
-	}
-	return err
+	return h.InvitedMany(by, []Invitee{{user, name, chain}})
 }
 
 // A device is a user's new device on this node, whose keys lie on the disk.

@@ -98,7 +98,9 @@ func (r *register) Heard(id identity.UserID) (name string, known bool) {
 	name = r.name(id, r.current(id))
 	known = len(r.state.users[id]) > 0 || len(r.state.profiles[id]) > 0
 	for _, chain := range r.state.issuers {
-		known = known || invites(chain.Leaf(), id)
+		if known = known || invites(chain.Leaf(), id); known {
+			break
+		}
 	}
 	return name, known
 }

@@ -3,7 +3,7 @@
 // It promises that no derivation exceeds 64 MiB or 6 passes, whatever a file
 // or a link asks for; that one derivation runs at a time, with four waiting
 // at most, so that a machine of 512 MB survives four logins at once; and that
-// the memory is back with the operating system when Derive returns.
+// the memory is back with the operating system when Derive returns, or a Series ends.
 //
 // In bytes, parameters are
 //
@@ -141,6 +141,9 @@ func Derive(ctx context.Context, password []byte, salt [16]byte, p Params) (key 
 	if err := ctx.Err(); err != nil {
 		return key, fmt.Errorf("kdf: wait for a turn: %w", err)
 	}
+	if p.ID == Argon2id && !p.isTestCost() && ctx.Value(seriesKey{}) == nil {
+		defer debug.FreeOSMemory() // 64 MiB idle until the next collection would be an eighth of a small board
+	}
 	return derive(password, salt, p)
 }
 
@@ -153,8 +156,5 @@ func derive(password []byte, salt [16]byte, p Params) (key [32]byte, err error) 
 		return [32]byte(b), nil
 	}
 	copy(key[:], argon2.IDKey(password, salt[:], p.Passes, p.MemoryKiB, p.Lanes, uint32(len(key))))
-	if !p.isTestCost() {
-		debug.FreeOSMemory() // 64 MiB idle until the next collection would be an eighth of a small board
-	}
 	return key, nil
 }

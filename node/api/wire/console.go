@@ -77,6 +77,8 @@ type AdminTokens struct {
 
 // A NotedAct is an entry of the admin's record.
 type NotedAct struct {
+	Admin   string   `json:"admin,omitempty"` // name of another admin who did it
+	Node    string   `json:"node,omitempty"`  // id of that admin's node
 	At      Time     `json:"at"`
 	Via     string   `json:"via"` // page, command
 	From    string   `json:"from,omitempty"`
@@ -88,9 +90,10 @@ type NotedAct struct {
 
 // AdminRecord answers GET /v1/admin/record.
 type AdminRecord struct {
-	Acts    []NotedAct `json:"acts"`
-	Damaged int        `json:"damaged,omitempty"`
-	Before  int64      `json:"before,omitempty"`
+	Incomplete bool       `json:"incomplete,omitempty"` // entries of other admins may not have arrived
+	Acts       []NotedAct `json:"acts"`
+	Damaged    int        `json:"damaged,omitempty"`
+	Before     int64      `json:"before,omitempty"`
 }
 
 // SignedOut says whose sessions end.
@@ -117,7 +120,9 @@ type ListRow struct {
 
 // A ReadList answers POST /v1/admin/list.
 type ReadList struct {
-	Rows []ListRow `json:"rows"`
+	Rows    []ListRow    `json:"rows"`
+	Columns []ListColumn `json:"columns"`
+	Notes   []string     `json:"notes,omitempty"` // skipped rows and assumptions, in English
 }
 
 // A DrawnLink answers POST /v1/admin/qr.

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/mesh/identity/kdf"
+	"outrider/node/api/wire"
+	"outrider/node/config"
+	"outrider/node/home"
+	"outrider/offline/deeplink"
+)
+
+// InviteMany is Keys.InviteMany on a running node.
+func (o *Office) InviteMany(ctx context.Context, q wire.NewUsers) (wire.AddedUsers, error) {
+	defer o.Published()
+	return o.keys.InviteMany(ctx, o.Settings, q)
+}
+
+// InviteMany issues join links for all of some new users, or for none. It opens the
+// admin key once and writes to the disk once.
+func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers) (out wire.AddedUsers, err error) {
+	defer func() { err = Sorted(err) }()
+	defer k.Home.Act()()
+	m, q := k.Home.Network(), UserRequest{TTL: time.Duration(in.TTLS) * time.Second, Generation: 1}
+	if q.Addrs, err = linkAddrs(c, in.Addrs); err != nil {
+		return out, err
+	}
+	for _, p := range in.People {
+		q.Name, out.Names = p.Name, append(out.Names, p.Name)
+		if q.TTL, err = checkInvite(m, q); err != nil {
+			return out, err
+		}
+	}
+	a, err := k.OpenFor(ctx, []byte(in.AdminPassword), identity.RoleIssue)
+	if err == nil {
+		err = k.Home.FreeNames(out.Names, k.Roster)
+	}
+	if err != nil {
+		return out, err
+	}
+	ctx, done := kdf.Series(ctx)
+	defer done()
+	var invited []home.Invitee
+	for _, p := range in.People {
+		now := time.Now()
+		q.User, q.Guest = newUserID(), p.Guest
+		join, err := newTicket(m, a, q, now, wholeMinute(now.Add(q.TTL)))
+		if err != nil {
+			return out, err
+		}
+		frame, words, err := sealTicket(ctx, &join, p.Name, a.Key, kdf.ForGenerated())
+		if err != nil {
+			return out, err
+		}
+		invited = append(invited, home.Invitee{User: q.User, Name: p.Name, Chain: join.Chain()})
+		out.Users = append(out.Users, wire.AddedUser{
+			UserID: q.User.String(), Name: p.Name, Link: deeplink.Link(frame), PageLink: new(pageLink(c, q.Addrs[0], frame)),
+			Password: &words, Expires: wire.At(join.Expiry), Addrs: q.Addrs,
+		})
+	}
+	return out, k.Home.InvitedMany(a.Key, invited)
+}
+
+// pageLink is a link as a phone's camera opens it, or empty if the address fits no URL.
+func pageLink(c config.Config, addr string, frame []byte) (link string) {
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		link, _ = deeplink.WebLink(net.JoinHostPort(host, fmt.Sprint(c.PagePort())), frame)
+	}
+	return link
+}

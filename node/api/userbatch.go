@@ -1,0 +1,54 @@
+package api
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
+	"outrider/offline/typed"
+)
+
+// ServeUserBatches adds the endpoint that invites several people at once.
+func ServeUserBatches(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, error)) Feature {
+	return func(m *router) {
+		m.Handle("POST /v1/network/users/batch", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
+			var in wire.NewUsers
+			if err := r.Decode(&in); err != nil {
+				return err
+			}
+			if err := checkBatch(in); err != nil {
+				return err
+			}
+			out, err := invite(r.Context(), in)
+			if err == nil {
+				httpd.WriteJSON(w, http.StatusCreated, out)
+			}
+			return err
+		})
+	}
+}
+
+// checkBatch also normalises the names.
+func checkBatch(in wire.NewUsers) error {
+	switch {
+	case len(in.People) == 0 || len(in.People) > wire.MaxNewUsers:
+		return badRequest("people has 1 to %d entries", wire.MaxNewUsers)
+	case in.TTLS != 0 && (in.TTLS < int64(MinLinkTTL/time.Second) || in.TTLS > int64(MaxLinkTTL/time.Second)):
+		return badRequest("ttl_s must be from 1 minute to 30 days")
+	case in.AdminPassword == "" || len(in.AdminPassword) > maxPassword:
+		return badRequest("admin_password is needed, of at most %d bytes", maxPassword)
+	case len(in.Addrs) > maxAddrs:
+		return badRequest("at most %d addresses fit into a link", maxAddrs)
+	}
+	seen := map[string]bool{}
+	for i, p := range in.People {
+		key := typed.NameKey(p.Name)
+		if p.Name == "" || len(p.Name) > maxName || seen[key] {
+			return badRequest("name %d must be unique and have 1 to %d bytes", i+1, maxName)
+		}
+		seen[key], in.People[i].Name = true, typed.Name(p.Name)
+	}
+	return nil
+}
