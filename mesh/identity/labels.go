@@ -184,6 +184,12 @@ const (
 	DomainFleetOrder  Domain = "fleet-order"  // by an admin
 	DomainFleetReport Domain = "fleet-report" // by a node
 
+	DomainAuditSegment Domain = "audit-segment" // by an admin's node
+	DomainAuditMessage Domain = "audit-message" // by an admin's node
+	LabelAuditTag      Label  = "audit-tag"     // HMAC prefix
+	LabelAuditSeal     Label  = "audit-seal"    // from a control key
+	LabelAuditFile     Label  = "audit-file"    // from a node key's seed
+
 	LabelFleetTag   Label = "fleet-tag"      // HMAC prefix
 	LabelFleetSeal  Label = "fleet-seal"     // from a control key
 	LabelFleetOrder Label = "fleet-order-id" // SHA-256 prefix

@@ -1,11 +1,13 @@
 package warden
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"slices"
@@ -153,4 +155,37 @@ func readLines(key [32]byte, raw []byte, whole bool, limit int) (p Page) {
 	}
 	p.Before = int64(len(raw))
 	return p
+}
+
+// Since gives each readable entry behind an offset, oldest first, with the offset of its
+// end. It starts anew if the log has become shorter. each must not write to the log.
+func (w Warden) Since(offset int64, each func(e Entry, end int64)) (damaged int, err error) {
+	recording.Lock()
+	defer recording.Unlock()
+	f, err := os.Open(w.home.Place(recordFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read the audit log: %w", err)
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err == nil && info.Size() < offset {
+		offset = 0
+	}
+	key, in := w.key(identity.LabelAdminRecord), bufio.NewReader(io.NewSectionReader(f, offset, 1<<62))
+	for err == nil {
+		var line []byte
+		line, err = in.ReadBytes('\n')
+		text := bytes.TrimSuffix(line, []byte("\n"))
+		p := readLines(key, text, true, 1)
+		if damaged += p.Damaged; len(p.Entries) > 0 {
+			each(p.Entries[0], offset+int64(len(text)))
+		}
+		offset += int64(len(line))
+	}
+	if errors.Is(err, io.EOF) {
+		return damaged, nil
+	}
+	return damaged, fmt.Errorf("read the audit log: %w", err)
 }
