@@ -110,6 +110,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.unit = n.newGateways(trust)
 	n.core = n.newUplink()
 	n.fleet = n.newFleet()
+	n.audit = newAudit(n)
 	n.where = newWhereabouts(n)
 	return nil
 }

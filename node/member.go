@@ -27,6 +27,7 @@ import (
 	"outrider/node/fleet"
 	"outrider/node/home"
 	"outrider/node/internal/apitoken"
+	"outrider/node/internal/audit"
 	"outrider/node/internal/credentials"
 	"outrider/node/internal/gateway"
 	"outrider/node/internal/linking"
@@ -78,6 +79,7 @@ type member struct {
 	linking  *linking.Service
 	signOuts *credentials.Orders
 	admin    *admin.Office
+	audit    *audit.Service
 	disk     *disk.Watch
 	fleet    *fleet.Desk
 
@@ -137,6 +139,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.signOuts.Run(ctx) })
 	g.Go(func() error { return n.admin.Run(ctx) })
 	g.Go(func() error { return n.watchClock(ctx) })
+	g.Go(func() error { return n.audit.Run(ctx) })
 	g.Go(func() error { return n.rules.Run(ctx) })
 	g.Go(func() error { return n.border.Run(ctx) })
 	g.Go(func() error { return n.typing.Run(ctx) })

@@ -40,6 +40,18 @@ func AddUser(ctx context.Context, h *Home, c config.Config, u api.NewUser) (api.
 	return out, errors.Join(err, st.Close())
 }
 
+// Inviter returns what issues users in batches. close gives back what it opened.
+func Inviter(h *Home, c config.Config) (keys admin.Keys, close func() error, err error) {
+	if err := admin.Of(h).CanInvite(); err != nil {
+		return keys, nil, err
+	}
+	r, st, err := atRest(h, c, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return keys, nil, fmt.Errorf("node: add users: %w", err)
+	}
+	return admin.Keys{Home: h, Roster: r}, st.Close, nil
+}
+
 // Join applies a join link, whether the node runs or not.
 func Join(ctx context.Context, h *Home, j api.NewJoin) (api.Joined, error) {
 	clock := clocks.Set{Clock: h.Clock(time.Now)}

@@ -13,28 +13,30 @@ import (
 // BenchmarkInvite is from the command until all sheets are written and three groups
 // are pushed, on a running node.
 func BenchmarkInvite(b *testing.B) {
-	b.Run("people=30", func(b *testing.B) {
-		ctx := b.Context()
-		for b.Loop() {
-			b.StopTimer()
-			r := scenario.NewRig(b)
-			box, dir, must := r.Blank("alpha", scenario.Binary(b), "127.0.0.1"), r.Dir, r.Must
-			r.Prepare(box, "")
-			must(box.CreateNetwork(ctx, "eagle"))
-			must(box.Up(ctx))
-			names := "Name,Group\n"
-			for i := range 30 {
-				names += fmt.Sprintf("p%02d,section-%d\n", i, i%3)
+	for _, people := range []int{30, 2000} {
+		b.Run(fmt.Sprint("people=", people), func(b *testing.B) {
+			ctx := b.Context()
+			for b.Loop() {
+				b.StopTimer()
+				r := scenario.NewRig(b)
+				box, dir, must := r.Blank("alpha", scenario.Binary(b), "127.0.0.1"), r.Dir, r.Must
+				r.Prepare(box, "")
+				must(box.CreateNetwork(ctx, "eagle"))
+				must(box.Up(ctx))
+				names := "Name,Group\n"
+				for i := range people {
+					names += fmt.Sprintf("p%02d,section-%d\n", i, i%3)
+				}
+				list, sheets := filepath.Join(dir, "names.csv"), filepath.Join(dir, "sheets.html")
+				must(os.WriteFile(list, []byte(names), 0o600))
+				b.StartTimer()
+				_, err := box.CLI(ctx, scenario.AdminPassword+"\n", "user", "invite", list, "--out", sheets, "--address", box.GossipAddr(), "--admin-password-file", "-")
+				must(err)
+				if raw, err := os.ReadFile(sheets); err != nil || strings.Count(string(raw), "<article>") != people {
+					b.Fatalf("not %d sheets: %v", people, err)
+				}
 			}
-			list, sheets := filepath.Join(dir, "names.csv"), filepath.Join(dir, "sheets.html")
-			must(os.WriteFile(list, []byte(names), 0o600))
-			b.StartTimer()
-			_, err := box.CLI(ctx, scenario.AdminPassword+"\n", "user", "invite", list, "--out", sheets, "--address", box.GossipAddr(), "--admin-password-file", "-")
-			must(err)
-			if raw, err := os.ReadFile(sheets); err != nil || strings.Count(string(raw), "<article>") != 30 {
-				b.Fatalf("not 30 sheets: %v", err)
-			}
-		}
-		b.ReportMetric(b.Elapsed().Seconds()/float64(b.N), "s")
-	})
+			b.ReportMetric(b.Elapsed().Seconds()/float64(b.N), "s")
+		})
+	}
 }

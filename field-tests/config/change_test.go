@@ -103,6 +103,13 @@ func TestA11PeopleFromAList(t *testing.T) {
 	if err := invite(names + "a/b;;\r\n"); err == nil || !strings.Contains(err.Error(), "line 4") || len(u.roll()) != 2 {
 		t.Fatalf("a list with a mistake: %v; the network has %v", err, u.roll())
 	}
+	u.Must(os.WriteFile(list, []byte("Name;Zug;Gast;Tel\nHaas, Anna;Sanit\xe4ter;ja;5\nSumme;1\n"), 0o600))
+	preview, err := u.admin("--json", "user", "invite", list, "--dry-run")
+	for _, want := range []string{`"Anna Haas"`, `["sanitater"]`, `"guest":true`, `"heading":"Tel","use":"ignored"`, "skipped as a total"} {
+		if !strings.Contains(preview, want) {
+			t.Errorf("the preview lacks %s: %s, %v", want, preview, err)
+		}
+	}
 	u.Must(invite(names))
 	u.alpha.Kill() // the second run needs no node, and leaves the first one's people alone
 	u.Must(invite(names + "dora;medics;Gast\r\n"))

@@ -20,14 +20,14 @@ func adminRecordCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "audit",
 		Aliases: []string{"record"},
-		Short:   "Show the audit log of this node's admin",
-		Long: `Audit lists this node's admin actions, newest first: from the admin page, from
+		Short:   "Show the audit log of all admins",
+		Long: `Audit lists the actions of all admins, newest first: from the admin page, from
 commands (also while the node was stopped), and failed logins. An action is
 named by its command, or by its endpoint in node/api/API.md. Times are from the
-node's clock.
+clock of each admin's node.
 
-The log is stored encrypted in the data directory. Anyone who can write to that
-directory can delete it.`,
+Admins' nodes exchange their logs over the mesh, and store them encrypted. Other
+nodes cannot read them. The entries of an unreachable admin arrive later.`,
 		Example:     "  outrider admin audit\n  outrider admin audit --last 0 --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning),
@@ -48,9 +48,12 @@ directory can delete it.`,
 				if e.Refused != "" {
 					outcome = "refused: " + e.Refused
 				}
-				rows = append(rows, []string{when(e.At.Time), strings.TrimSpace(e.Via + " " + e.From), e.Act, strings.Join(e.About, ", "), outcome})
+				rows = append(rows, []string{when(e.At.Time), cmp.Or(e.Admin, "this node"), strings.TrimSpace(e.Via + " " + e.From), e.Act, strings.Join(e.About, ", "), outcome})
 			}
-			a.tableOr("nothing yet", []string{"WHEN", "BY", "ACTION", "ABOUT", "OUTCOME"}, rows)
+			a.tableOr("nothing yet", []string{"WHEN", "ADMIN", "BY", "ACTION", "ABOUT", "OUTCOME"}, rows)
+			if all.Incomplete {
+				a.printf("entries of other admins have not all arrived yet\n")
+			}
 			if all.Damaged > 0 {
 				a.printf("%s damaged\n", plural(all.Damaged, "entry is", "entries are"))
 			}
@@ -70,6 +73,7 @@ func readRecord(ctx context.Context, a *app, last int) (all wire.AdminRecord, er
 		if _, err := c.call(ctx, http.MethodGet, path, nil, &p); err != nil {
 			return all, err
 		}
+		all.Incomplete = p.Incomplete
 		all.Acts, all.Damaged, all.Before = append(all.Acts, p.Acts...), all.Damaged+p.Damaged, p.Before
 	}
 	return all, err
@@ -206,7 +210,7 @@ already revoked are skipped.`,
 			if err != nil {
 				return err
 			}
-			list, err := invite.Read(raw, func(string) error { return nil })
+			list, err := invite.Parse(raw, func(string) error { return nil })
 			if err != nil {
 				return &failure{exit: exitUsage, code: "bad_list", message: shorten(filepath.Base(args[0])) + ": " + strings.ReplaceAll(err.Error(), "\n", "; "), hint: "nothing was changed"}
 			}
@@ -214,7 +218,8 @@ already revoked are skipped.`,
 			if nodes {
 				in.Kind = "node"
 			}
-			for _, p := range list {
+			explainList(a, list)
+			for _, p := range list.People {
 				in.Names = append(in.Names, p.Name)
 			}
 			var out wire.RevokedMany

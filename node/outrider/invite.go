@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -29,7 +28,7 @@ type inviter struct {
 	dryRun              bool
 
 	admin  string // the password
-	list   []invite.Person
+	list   invite.List
 	people []wire.Listed // of the same index; without an id who has no link yet
 }
 
@@ -37,8 +36,8 @@ func userInviteCmd(a *app) *cobra.Command {
 	v := inviter{a: a}
 	c := &cobra.Command{
 		Use:   "invite FILE",
-		Short: "Add users from a CSV file, with printable invitations",
-		Long: `Invite reads names from a CSV file (- is standard input) and creates a join link
+		Short: "Add users from a spreadsheet, with printable invitations",
+		Long: `Invite reads an xlsx or CSV file (- is standard input) and creates a join link
 for everyone who has none. It writes one invitation per person, to print from a
 browser: the QR code on one half, its password on the other. Deliver the halves
 separately, then delete the file.
@@ -48,8 +47,10 @@ separately, then delete the file.
     Anna Haas,"convoy, medics",guest
 
 Columns are recognised by their headings: Name or Callsign, or First name and
-Last name; Groups; Role (member or guest). Other columns are ignored. Without
-headings the order is name, groups, role. The limit is 2,048 names.
+Last name; Groups (or Team, Squad, Platoon); Role (member or guest) or Guest
+(yes or no). Without headings the order is name, groups, role. Titles and totals
+are skipped. Invite first says how it read each column; to change that, rename
+the heading. The limit is 2,048 names.
 
 Users are added to their security groups, never removed, and the policies are
 sent over the mesh. A file with a mistake changes nothing. It is safe to repeat
@@ -81,12 +82,19 @@ func (v *inviter) run(ctx context.Context, file string) error {
 	if err := v.read(file); err != nil {
 		return err
 	}
+	explainList(v.a, v.list)
+	resumed := false
+	if !v.dryRun {
+		if resumed, err = invite.Resume(v.out); err != nil {
+			return &failure{exit: exitSetup, code: "no_file", message: err.Error()}
+		}
+	}
 	if err := v.lookUp(ctx); err != nil {
 		return err
 	}
 	fresh := slices.ContainsFunc(v.people, func(p wire.Listed) bool { return p.UserID == "" })
 	if !fresh && len(v.missing()) == 0 {
-		return v.show(false)
+		return v.show(resumed)
 	}
 	if err := v.foresee(ctx); err != nil {
 		return err
@@ -107,7 +115,7 @@ func (v *inviter) run(ctx context.Context, file string) error {
 	if err := v.fillGroups(ctx); err != nil {
 		return err
 	}
-	return v.show(fresh)
+	return v.show(fresh || resumed)
 }
 
 func (v *inviter) read(file string) (err error) {
@@ -120,7 +128,7 @@ func (v *inviter) read(file string) (err error) {
 	if err != nil {
 		return err
 	}
-	v.list, err = invite.Read(raw, func(name string) error {
+	v.list, err = invite.Parse(raw, func(name string) error {
 		if err := home.CheckName(name); err != nil {
 			return fmt.Errorf("%q: %s", shorten(name), strings.TrimPrefix(err.Error(), "home: "))
 		}
@@ -142,11 +150,14 @@ func (v *inviter) lookUp(ctx context.Context) error {
 	for _, p := range all.People {
 		byName[typed.NameKey(p.Name)] = append(byName[typed.NameKey(p.Name)], p)
 	}
-	for _, row := range v.list {
+	for _, row := range v.list.People {
 		switch found := byName[typed.NameKey(row.Name)]; len(found) {
 		case 0:
 			v.people = append(v.people, wire.Listed{Name: row.Name, State: "new", Guest: row.Guest})
 		case 1:
+			if row.Guest && !found[0].Guest {
+				v.tell("note: line %d: %s is a member already, and stays one", row.Line, row.Name)
+			}
 			v.people = append(v.people, found[0])
 		default:
 			return &failure{exit: exitConflict, code: "ambiguous", message: fmt.Sprintf("line %d: %d people of the network are called %s; nothing was changed", row.Line, len(found), row.Name),
@@ -159,7 +170,7 @@ func (v *inviter) lookUp(ctx context.Context) error {
 // missing tells for each group who of the list is not in it yet.
 func (v *inviter) missing() map[string][]int {
 	groups := map[string][]int{}
-	for i, row := range v.list {
+	for i, row := range v.list.People {
 		for _, g := range row.Groups {
 			if !slices.Contains(v.people[i].Groups, g) {
 				groups[g] = append(groups[g], i)
@@ -215,32 +226,58 @@ func (v *inviter) makeLinks(ctx context.Context, ttl time.Duration) (err error) 
 		}
 	}()
 	_, network := home.NameOf(dir)
-	seconds := int64(ttl / time.Second)
+	var fresh []*wire.Listed
 	for i := range v.people {
-		p := &v.people[i]
-		if p.UserID != "" {
-			continue
+		if v.people[i].UserID == "" {
+			fresh = append(fresh, &v.people[i])
 		}
-		if ctx.Err() != nil {
-			return &failure{exit: exitFailed, code: "interrupted", message: "interrupted", hint: "repeat the command to continue"}
-		}
-		u := wire.NewUser{Name: p.Name, Addrs: v.addrs, TTLS: &seconds, AdminPassword: v.admin}
-		if p.Guest {
-			u.Roles = []string{"guest"}
-		}
-		// A link that was begun gets its sheet, whatever is pressed.
-		link, _, err := v.a.issueUser(context.WithoutCancel(ctx), dir, u)
-		if err != nil {
-			return err
-		}
-		if err := sheets.Add(invite.Sheet{Network: network, Name: link.Name, Link: link.Link, PageLink: link.PageLink, Password: link.Password, Expires: link.Expires}); err != nil {
-			return &failure{exit: exitSetup, code: "no_file", message: errors.Join(fmt.Errorf("%s has a join link, but no invitation", p.Name), err).Error(),
-				hint: "outrider user add NAME --again creates another; repeat this command for the rest"}
-		}
-		p.UserID, p.State = link.User, wire.ListedInvited
-		v.tell("%d of %d: %s", i+1, len(v.people), p.Name)
 	}
-	return nil
+	return withBatches(ctx, v.a, dir, func(issue issueBatch) error {
+		made := 0
+		for batch := range slices.Chunk(fresh, wire.MaxNewUsers) {
+			if ctx.Err() != nil {
+				return &failure{exit: exitFailed, code: "interrupted", message: "interrupted", hint: "repeat the command to continue"}
+			}
+			q := wire.NewUsers{Addrs: v.addrs, TTLS: int64(ttl / time.Second), AdminPassword: v.admin}
+			for _, p := range batch {
+				q.People = append(q.People, wire.Invitee{Name: p.Name, Guest: p.Guest})
+			}
+			// Links that were begun get their sheets, whatever is pressed.
+			added, err := issue(context.WithoutCancel(ctx), q)
+			if err != nil {
+				return err
+			}
+			var pages []invite.Sheet
+			for i, u := range added.Users {
+				pages = append(pages, invite.Sheet{Network: network, Name: u.Name, Link: u.Link, PageLink: *u.PageLink, Password: *u.Password, Expires: u.Expires.Time})
+				batch[i].UserID, batch[i].State = u.UserID, wire.ListedInvited
+			}
+			if err := sheets.AddAll(pages); err != nil {
+				return &failure{exit: exitSetup, code: "no_file", message: fmt.Sprintf("%s to %s have join links, but no invitations: %v", batch[0].Name, batch[len(batch)-1].Name, err),
+					hint: "make room and repeat this command; outrider user add NAME --again creates another link"}
+			}
+			made += len(batch)
+			v.tell("%d of %d invitations", made, len(fresh))
+		}
+		return nil
+	})
+}
+
+type issueBatch func(context.Context, wire.NewUsers) (wire.AddedUsers, error)
+
+// withBatches uses the running node, or opens the data directory when none runs.
+func withBatches(ctx context.Context, a *app, dir string, do func(issueBatch) error) error {
+	if !running(ctx, dir) {
+		return localBatches(dir, do)
+	}
+	c, err := a.client()
+	if err != nil {
+		return err
+	}
+	return do(func(ctx context.Context, q wire.NewUsers) (out wire.AddedUsers, err error) {
+		_, err = c.call(ctx, http.MethodPost, "/v1/network/users/batch", q, &out)
+		return out, err
+	})
 }
 
 func (v *inviter) fillGroups(ctx context.Context) error {
@@ -253,9 +290,8 @@ func (v *inviter) fillGroups(ctx context.Context) error {
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
 		q := wire.NewConfig{Group: g, Push: true, AdminPassword: v.admin}
 		for _, i := range groups[g] {
-			p := &v.people[i]
-			q.Add = append(q.Add, p.UserID)
-			p.Groups = append(slices.DeleteFunc(p.Groups, func(g string) bool { return g == "default" }), g)
+			q.Add = append(q.Add, v.people[i].UserID)
+			v.join(i, g)
 		}
 		if _, err := c.call(ctx, http.MethodPost, "/v1/configs", q, new(wire.IssuedConfig)); err != nil {
 			return err
@@ -264,11 +300,27 @@ func (v *inviter) fillGroups(ctx context.Context) error {
 	return nil
 }
 
+func (v *inviter) join(i int, group string) {
+	p := &v.people[i]
+	p.Groups = append(slices.DeleteFunc(p.Groups, func(g string) bool { return g == "default" }), group)
+}
+
 func (v *inviter) show(printed bool) error {
+	groups := v.missing() // of a preview
+	for _, g := range slices.Sorted(maps.Keys(groups)) {
+		for _, i := range groups[g] {
+			v.join(i, g)
+		}
+	}
 	out := struct {
-		People []wire.Listed `json:"people"`
-		Sheets string        `json:"sheets,omitempty"`
-	}{People: v.people}
+		Columns []wire.ListColumn `json:"columns"`
+		Notes   []string          `json:"notes,omitempty"`
+		People  []wire.Listed     `json:"people"`
+		Sheets  string            `json:"sheets,omitempty"`
+	}{People: v.people, Notes: v.list.Notes}
+	for _, c := range v.list.Columns {
+		out.Columns = append(out.Columns, wire.ListColumn(c))
+	}
 	if printed {
 		out.Sheets = v.out
 	}
@@ -276,7 +328,6 @@ func (v *inviter) show(printed bool) error {
 		return v.a.emit(out)
 	}
 	showPeople(v.a, v.people)
-	groups := v.missing()
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
 		v.a.printf("%s would be added to group %s\n", plural(len(groups[g]), "person", "people"), g)
 	}

@@ -352,7 +352,7 @@ func memberNames(list []wire.ConfigUser) string {
 func (a *app) configListCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
-		Short: "List active policies and those issued here",
+		Short: "List active policies and earlier versions",
 		Long: `List shows each security group's active policy on this node: version, source,
 options, members and expiry. On an admin's node it also shows the policies
 issued there that can still be applied. To reprint a link, use
@@ -388,7 +388,7 @@ func (a *app) configList(ctx context.Context) error {
 	}
 	a.showPolicies(p.Configs, p.Readers)
 	if len(i.Issued) > 0 {
-		a.printf("\nIssued here:\n")
+		a.printf("\nIssued here or by other admins:\n")
 		a.showIssuedList(i.Issued)
 	}
 	return a.werr

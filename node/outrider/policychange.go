@@ -20,7 +20,7 @@ func configBackCmd(a *app) *cobra.Command {
 		Long: `Undo sends a new version with the members, options, rooms and archive user of an
 earlier one. The default is the previous version, so it reverts a set or
 withdraw, and a second undo reverts the first. "outrider policy list" shows the
-last 400 versions issued on this node.`,
+last 400 versions, whichever admin issued them.`,
 		Example:     "  outrider policy undo convoy\n  outrider policy undo convoy 3 --dry-run",
 		Args:        cobra.RangeArgs(1, 2),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),

@@ -50,6 +50,11 @@ one form. Lines may be in any order, columns separated by commas, semicolons,
 tabs or spaces, and the file compressed with gzip. Up to 4,000 nodes, 5 million
 contacts and 1 million messages are supported.
 
+Spreadsheets work too: xlsx, serial dates, 4.5.2026 08:30 and 5/4/2026 08:30.
+With the header time,a,b,contact the order of columns is free, and others are
+ignored. Where times are ambiguous, write (d/m/y), (m/d/y), (days) or (seconds)
+behind the heading time.
+
 Each node sends at --rate to one neighbour at a time. The result is compared
 with an oracle, which knows all contacts and has the network for each message
 alone, and with flooding, which gives everybody a copy. Bytes are those of
@@ -127,6 +132,11 @@ func (a *app) sim(ctx context.Context, f simFlags) error {
 
 // simFiles reads the trace and the workload.
 func (a *app) simFiles(f simFlags) (t *trace.Trace, load []trace.Message, err error) {
+	defer func() {
+		if err == nil {
+			showNotes(a, t.Notes)
+		}
+	}()
 	if err = a.readFile(f.trace, func(in io.Reader) error { t, err = trace.Read(in); return err }); err != nil {
 		return nil, nil, err
 	}

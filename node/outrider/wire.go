@@ -96,6 +96,21 @@ func (local) AddUser(ctx context.Context, dir string, u wire.NewUser) (inv invit
 	})
 }
 
+func localBatches(dir string, do func(issueBatch) error) error {
+	return withHome(dir, func(h *home.Home) error {
+		c, err := config.Load(filepath.Join(dir, config.FileName))
+		if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+		keys, done, err := node.Inviter(h, c)
+		if err != nil {
+			return err
+		}
+		err = do(func(ctx context.Context, q wire.NewUsers) (wire.AddedUsers, error) { return keys.InviteMany(ctx, c, q) })
+		return errors.Join(err, done())
+	})
+}
+
 func (local) CanInvite(dir string) error { return looked(dir, admin.Keys.CanInvite) }
 
 func (local) CanCreate(dir string) error { return looked(dir, admin.Keys.CanCreate) }

@@ -43,6 +43,7 @@ func TestA10A11D04PeopleOnTheAdminPage(t *testing.T) {
 	d.Must(d.Choose("#list-file", file(t, "\ufeffName;Groups;Role\r\nJürgen Haas;convoy;\r\nОксана;convoy;guest\r\nbob;convoy;\r\n")))
 	d.Shows("dialog", "New: 2. Known already: 1.")
 	d.Shows("dialog .notice", "no group convoy yet")
+	d.Shows("#list-reading", "Column A (Name): name")
 	d.Judge("list")
 	d.address()
 	d.press("#list-submit")

@@ -108,6 +108,13 @@ func (c *Console) record(r *httpd.Request) (any, error) {
 	if before < 0 || limit < 1 || limit > 500 {
 		return nil, invalid("limit is 1 to 500, and before what the last answer gave")
 	}
+	if c.Audit != nil {
+		if all, err := c.Audit(before, int(limit)); all != nil {
+			return *all, err
+		} else if err != nil {
+			return nil, err
+		}
+	}
 	p, err := c.warden.Record(before, int(limit))
 	out := wire.AdminRecord{Acts: []wire.NotedAct{}, Damaged: p.Damaged, Before: p.Before}
 	for _, e := range p.Entries {
@@ -220,7 +227,7 @@ func (c *Console) readList(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := invite.Read(in.File, func(name string) error {
+	list, err := invite.Parse(in.File, func(name string) error {
 		if err := home.CheckName(name); err != nil {
 			return fmt.Errorf("%.40q: %s", name, strings.TrimPrefix(err.Error(), "home: "))
 		}
@@ -234,8 +241,11 @@ func (c *Console) readList(r *httpd.Request) (any, error) {
 	for _, p := range roll.People {
 		known[typed.NameKey(p.Name)] = append(known[typed.NameKey(p.Name)], p)
 	}
-	var out wire.ReadList
-	for _, p := range list {
+	out := wire.ReadList{Notes: list.Notes}
+	for _, c := range list.Columns {
+		out.Columns = append(out.Columns, wire.ListColumn(c))
+	}
+	for _, p := range list.People {
 		out.Rows = append(out.Rows, wire.ListRow{Line: p.Line, Name: p.Name, Groups: p.Groups, Guest: p.Guest, Known: known[typed.NameKey(p.Name)]})
 	}
 	return out, err

@@ -59,6 +59,9 @@ type Deps struct {
 	People func(context.Context) (wire.Roll, error)
 	Log    *slog.Logger
 	Now    func() time.Time // default time.Now
+
+	// Audit reads the log of all admins. If it or its result is nil, this node's own is shown.
+	Audit func(before int64, limit int) (*wire.AdminRecord, error)
 }
 
 // Door is what a Console needs of the interface that it is part of.

@@ -5,13 +5,16 @@ import { fullTime, span, t } from '../lib/i18n.mjs';
 import { touched } from '../lib/idle.mjs';
 import { label } from '../lib/text.mjs';
 import { Refusal, call, is, may, rehearse } from './calls.mjs';
+import { howRead } from './lists.mjs';
 import { copyKey, invitationPage, printKey, qr } from './paper.mjs';
 import { act, actions, check, chip, choice, chooser, explain, facts, field, form, line, mend, named, notice, points, quiet, sheet } from './parts.mjs';
 
 /** @typedef {import('./parts.mjs').Sheet} Sheet */
 /** @typedef {import('./paper.mjs').Invitation} Invitation */
 /** @typedef {{ name: string, groups?: string[], guest?: boolean, known?: import('./people.mjs').Person[] }} Row */
+/** @typedef {import('./lists.mjs').Reading & Row[]} List */
 
+const BATCH = 50; // links of one call
 const DAY = 86400;
 const MAX_LIST = 190000; // bytes that fit into a call
 
@@ -108,11 +111,12 @@ export function inviteTeam() {
   }));
 }
 
-/** Has the node read a spreadsheet's file. @type {(file: File) => Promise<Row[]>} */
+/** Has the node read a spreadsheet's file. @type {(file: File) => Promise<List>} */
 export async function readList(file) {
   if (file.size > MAX_LIST) throw new Refusal('too_large');
   const bytes = Array.from(new Uint8Array(await file.arrayBuffer()), (b) => String.fromCharCode(b)).join('');
-  return (await call('POST', '/admin/list', { file: btoa(bytes) })).rows;
+  const { rows, ...reading } = await call('POST', '/admin/list', { file: btoa(bytes) });
+  return Object.assign(rows, reading);
 }
 
 export function inviteList() {
@@ -131,7 +135,7 @@ function missing(list) {
   return groups;
 }
 
-/** @type {(s: Sheet, list: Row[]) => Promise<void>} */
+/** @type {(s: Sheet, list: List) => Promise<void>} */
 async function planList(s, list) {
   const twin = list.find((r) => (r.known?.length ?? 0) > 1);
   if (twin) throw mend(t('admin.list.twins', { name: label(twin.name) }));
@@ -144,13 +148,13 @@ async function planList(s, list) {
   }
   const link = terms();
   const fresh = list.filter((r) => !r.known);
-  s.show(form('list', t('admin.list.make'), [h('p', { class: 'strong' }, t('admin.list.count', { fresh: fresh.length, known: list.length - fresh.length })), warnings,
+  s.show(form('list', t('admin.list.make'), [h('p', { class: 'strong' }, t('admin.list.count', { fresh: fresh.length, known: list.length - fresh.length })), howRead(list), warnings,
     points(list.map((r) => [named(r.name), ' ', r.known ? chip(t(`admin.state.${r.known[0].state}`), 'good') : null, r.guest ? chip(t('admin.guest')) : null, (r.groups ?? []).map((g) => chip(named(g)))])),
     link.parts], () => issueList(s, list, link.issue)));
 }
 
 /**
- * Makes the links one by one. Whatever stops it, those that were made can be printed; the same file then goes on.
+ * Makes the links in batches. Whatever stops it, those that were made can be printed; the same file then goes on.
  * @param {Sheet} s
  * @param {Row[]} list
  * @param {(path: string, body: object) => Promise<any>} issue
@@ -163,13 +167,14 @@ async function issueList(s, list, issue) {
   const bar = h('progress', { class: 'bar', max: fresh.length, 'aria-label': t('admin.list') });
   let stopped = null;
   try {
-    for (const r of fresh) {
+    for (let at = 0; at < fresh.length; at += BATCH) {
       if (!s.el.open) return;
       touched();
-      const made = await issue('/network/users', { name: r.name, roles: r.guest ? ['guest'] : [] });
-      ids.set(r, made.user_id);
-      pages.push(await invitationPage(made));
-      if (pages.length === 1) s.show(status, bar);
+      const batch = fresh.slice(at, at + BATCH);
+      const { users } = await issue('/network/users/batch', { people: batch.map((r) => ({ name: r.name, guest: r.guest })) });
+      for (const [i, r] of batch.entries()) ids.set(r, users[i].user_id);
+      for (const made of users) pages.push(await invitationPage(made));
+      if (at === 0) s.show(status, bar);
       bar.value = pages.length;
       replace(status, t('admin.list.made', { n: pages.length, all: fresh.length }));
     }

@@ -5,6 +5,7 @@ import { fullTime, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
 import { get, may, mayAll, rehearse } from './calls.mjs';
 import { inviteAgain, inviteList, inviteOne, inviteTeam, readList, resetPassword } from './invite.mjs';
+import { howRead } from './lists.mjs';
 import { delivery } from './links.mjs';
 import { preview, showDevices } from './lost.mjs';
 import { act, actions, button, card, chip, choice, chooser, confirm, facts, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
@@ -43,10 +44,11 @@ function showPerson(p) {
 
 function revokeList() {
   sheet(t('admin.revoke.list')).show(h('p', t('admin.revoke.list.about')), chooser('revoke-file', t('admin.list.choose'), async ([file]) => {
-    const body = { kind: 'user', names: (await readList(file)).map((r) => r.name) };
+    const list = await readList(file);
+    const body = { kind: 'user', names: list.map((r) => r.name) };
     const { names } = await rehearse('/admin/revocations', body);
     if (names.length === 0) throw mend(t('admin.nothing'));
-    confirm(t('admin.revoke'), [h('p', t('admin.revoke.these', { n: names.length })), points(names.map(named))],
+    confirm(t('admin.revoke'), [h('p', t('admin.revoke.these', { n: names.length })), points(names.map(named)), howRead(list)],
       () => act('/admin/revocations', { ...body, for_ever: true }).then(() => t('admin.sent')), true);
   }));
 }

@@ -1,17 +1,17 @@
 // @ts-check
-// What was done with the admin's key on this node.
+// The audit log of all admins.
 import { h } from '../lib/dom.mjs';
 import { clock, day, has, t } from '../lib/i18n.mjs';
 import { label } from '../lib/text.mjs';
 import { get } from './calls.mjs';
 import { chip, english, form, live, named, notice, points, quiet, screen } from './parts.mjs';
 
-/** @typedef {{ at: string, via: string, from?: string, act: string, about?: string[], changes?: string[], refused?: string }} Act */
-/** @typedef {{ acts: Act[], damaged?: number, before?: number }} Stretch */
+/** @typedef {{ at: string, admin?: string, via: string, from?: string, act: string, about?: string[], changes?: string[], refused?: string }} Act */
+/** @typedef {{ acts: Act[], damaged?: number, before?: number, incomplete?: boolean }} Stretch */
 
 /** An act is named by its call; one that this page has no words for is shown so. */
 function name(/** @type {string} */ act) {
-  const key = `admin.act.${act.replace(/\//g, '_')}`;
+  const key = `admin.act.${act.replace(/\/batch$/, '').replace(/\//g, '_')}`;
   return has(key) ? t(key) : h('code', label(act));
 }
 
@@ -20,10 +20,11 @@ const entry = (a) => h('li', h('time', { class: 'quiet', datetime: a.at }, clock
   h('p', h('span', { class: 'strong' }, name(a.act)), (a.about ?? []).map((text, i) => [i ? ', ' : ': ', named(text)])),
   a.changes ? points(a.changes.map(english)) : null,
   h('p', { class: 'row-bottom wrap' }, a.refused ? chip(t(['bad_password', 'bad_second', 'paper_only'].includes(a.refused) ? 'admin.record.guess' : 'admin.record.refused'), 'bad') : null,
+    a.admin ? chip(named(a.admin)) : null,
     a.via === 'page' ? t('admin.record.page', { from: label(a.from) }) : a.via === 'token' ? t('admin.record.token', { from: label(a.from) }) : t('admin.record.command'))));
 
 /** A stretch by days, and the key that puts the one before it in its place. @type {(stretch: Stretch) => unknown} */
-function paint({ acts, damaged, before }) {
+function paint({ acts, damaged, before, incomplete }) {
   /** @type {[string, Act[]][]} */
   const days = [];
   for (const a of acts) {
@@ -35,7 +36,7 @@ function paint({ acts, damaged, before }) {
     older.replaceWith(next);
     next.focus({ preventScroll: true });
   }, '');
-  return [damaged ? notice(t('admin.record.damaged', { n: damaged })) : null,
+  return [incomplete ? notice(t('admin.record.incomplete')) : null, damaged ? notice(t('admin.record.damaged', { n: damaged })) : null,
     days.map(([when, list]) => h('section', { class: 'card' }, h('h2', when), h('ol', { class: 'record' }, list.map(entry)))), before ? older : null];
 }
 
