@@ -37,7 +37,7 @@ func TestASecondAdminSeesTheWholeLogAndUndoesAnyPolicy(t *testing.T) {
 	second := upWith(t, (&squad{t: t}).join(link.Link, *link.Password), onLoopback(t), quick)
 	var sheet wire.NetworkSheet
 	founder.must(founder.ask("POST", "/v1/network/sheet", wire.NetworkSheet{AdminPassword: adminPassword}, &sheet))
-	wait.NoError(t, "the second node to enrol", func() error { return second.do("GET", "/v1/network/admins", nil, nil) })
+	wait.NoError(t, "the second node to enrol", func() error { return second.do("GET", "/v1/network/admins", nil, new(wire.Admins)) })
 	second.must(second.ask("POST", "/v1/network/admins", wire.NewAdmin{Words: sheet.Words, AdminPassword: adminPassword}, nil))
 
 	awaitLog := func(do func(method, path string, in, out any) error, want string) {

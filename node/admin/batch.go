@@ -42,25 +42,28 @@ func (k Keys) InviteMany(ctx context.Context, c config.Config, in wire.NewUsers)
 	if err != nil {
 		return out, err
 	}
-	ctx, done := kdf.Series(ctx)
-	defer done()
-	var invited []home.Invitee
-	for _, p := range in.People {
-		now := time.Now()
+	invited := make([]home.Invitee, len(in.People))
+	out.Users = make([]wire.AddedUser, len(in.People))
+	err = kdf.Series(ctx, len(in.People), func(ctx context.Context, i int) error {
+		p, q, now := in.People[i], q, time.Now()
 		q.User, q.Guest = newUserID(), p.Guest
 		join, err := newTicket(m, a, q, now, wholeMinute(now.Add(q.TTL)))
 		if err != nil {
-			return out, err
+			return err
 		}
 		frame, words, err := sealTicket(ctx, &join, p.Name, a.Key, kdf.ForGenerated())
 		if err != nil {
-			return out, err
+			return err
 		}
-		invited = append(invited, home.Invitee{User: q.User, Name: p.Name, Chain: join.Chain()})
-		out.Users = append(out.Users, wire.AddedUser{
+		invited[i] = home.Invitee{User: q.User, Name: p.Name, Chain: join.Chain()}
+		out.Users[i] = wire.AddedUser{
 			UserID: q.User.String(), Name: p.Name, Link: deeplink.Link(frame), PageLink: new(pageLink(c, q.Addrs[0], frame)),
 			Password: &words, Expires: wire.At(join.Expiry), Addrs: q.Addrs,
-		})
+		}
+		return nil
+	})
+	if err != nil {
+		return out, err
 	}
 	return out, k.Home.InvitedMany(a.Key, invited)
 }

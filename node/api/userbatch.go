@@ -21,7 +21,11 @@ func ServeUserBatches(invite func(context.Context, wire.NewUsers) (wire.AddedUse
 			if err := checkBatch(in); err != nil {
 				return err
 			}
+			// The response is the only copy of the links, however long a slow board takes.
+			rc := http.NewResponseController(w)
+			_ = rc.SetWriteDeadline(time.Time{})
 			out, err := invite(r.Context(), in)
+			_ = rc.SetWriteDeadline(time.Now().Add(m.timeouts.Progress))
 			if err == nil {
 				httpd.WriteJSON(w, http.StatusCreated, out)
 			}

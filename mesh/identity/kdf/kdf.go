@@ -3,7 +3,8 @@
 // It promises that no derivation exceeds 64 MiB or 6 passes, whatever a file
 // or a link asks for; that one derivation runs at a time, with four waiting
 // at most, so that a machine of 512 MB survives four logins at once; and that
-// the memory is back with the operating system when Derive returns, or a Series ends.
+// the memory is back with the operating system when Derive returns. A Series
+// counts as one derivation.
 //
 // In bytes, parameters are
 //
@@ -126,6 +127,12 @@ func Derive(ctx context.Context, password []byte, salt [16]byte, p Params) (key 
 	if len(password) > MaxPassword {
 		return key, fmt.Errorf("kdf: a password of %d bytes exceeds %d: %w", len(password), MaxPassword, ErrParams)
 	}
+	if ctx.Value(seriesKey{}) != nil {
+		if p != ForGenerated() {
+			return key, fmt.Errorf("kdf: in a series: %w", ErrParams)
+		}
+		return derive(password, salt, p)
+	}
 	select {
 	case queue <- struct{}{}:
 		defer func() { <-queue }()
@@ -141,7 +148,7 @@ func Derive(ctx context.Context, password []byte, salt [16]byte, p Params) (key 
 	if err := ctx.Err(); err != nil {
 		return key, fmt.Errorf("kdf: wait for a turn: %w", err)
 	}
-	if p.ID == Argon2id && !p.isTestCost() && ctx.Value(seriesKey{}) == nil {
+	if p.ID == Argon2id && !p.isTestCost() {
 		defer debug.FreeOSMemory() // 64 MiB idle until the next collection would be an eighth of a small board
 	}
 	return derive(password, salt, p)
