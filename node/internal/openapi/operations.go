@@ -240,6 +240,7 @@ var operations = map[string]operation{
 	"POST /v1/network/sheet/confirm":     {summary: "Confirm the network's recovery phrase", in: wire.NetworkSheet{}, out: wire.NetworkSheet{}},
 	"POST /v1/network/teams":             {summary: "Create a team's join link", in: wire.NewTeam{}, out: wire.TeamLink{}},
 	"POST /v1/network/users":             {summary: "Add a user", in: wire.NewUser{}, out: wire.AddedUser{}, status: 201},
+	"POST /v1/network/users/batch":       {summary: "Invite several users", in: wire.NewUsers{}, out: wire.AddedUsers{}, status: 201},
 
 	"GET /v1/nodes":           {summary: "List all nodes", out: wire.Nodes{}},
 	"POST /v1/nodes/ask":      {summary: "Ask nodes to report", in: wire.NodesCall{}, out: wire.Nodes{}},
