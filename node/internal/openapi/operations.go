@@ -312,10 +312,13 @@ var operations = map[string]operation{
 
 	"POST /v1/typing": {summary: "Send a typing indicator", in: wire.Types{}},
 
-	"POST /v1/updates":          {summary: "Offer an update", in: wire.NodesCall{}, out: wire.Nodes{}},
-	"POST /v1/updates/programs": {summary: "Upload a binary", out: wire.Program{}, in: binary},
-	"POST /v1/updates/start":    {summary: "Start a rollout", in: wire.NodesCall{}, out: wire.Nodes{}},
-	"POST /v1/updates/stop":     {summary: "Stop a rollout", in: wire.NodesCall{}, out: wire.Nodes{}},
+	"POST /v1/updates":            {summary: "Offer an update", in: wire.NodesCall{}, out: wire.Nodes{}},
+	"POST /v1/updates/programs":   {summary: "Upload a binary", out: wire.Program{}, in: binary},
+	"POST /v1/updates/start":      {summary: "Start a rollout", in: wire.NodesCall{}, out: wire.Nodes{}},
+	"POST /v1/updates/stop":       {summary: "Stop a rollout", in: wire.NodesCall{}, out: wire.Nodes{}},
+	"POST /v1/updates/undo":       {summary: "Roll back an update", in: wire.NodesCall{}, out: wire.Nodes{}},
+	"POST /v1/updates/approve":    {summary: "Add a second signature", in: wire.NodesCall{}, out: wire.Nodes{}},
+	"POST /v1/updates/signatures": {summary: "Set how many signatures code needs", in: wire.NodesCall{}, out: wire.Nodes{}},
 
 	"DELETE /v1/uploads/{name}": {summary: "Cancel an upload", query: "size"},
 	"GET /v1/uploads/{name}":    {summary: "Get an upload's progress", query: "size at", out: wire.Upload{}},
