@@ -118,7 +118,8 @@ func walkAPI(t *testing.T, server *api.Server, spec *apiSpec, p persona) {
 		if w.Code >= 400 || strings.HasPrefix(route.Pattern, "OPTIONS ") {
 			continue
 		}
-		if p.kind == httpd.Anonymous {
+		emptyLogin := route.Pattern == "GET /v1/login" && strings.TrimSpace(w.Body.String()) == "{}" // has only what an admin publishes
+		if p.kind == httpd.Anonymous && !emptyLogin {
 			t.Errorf("%s succeeds without any secret", route.Pattern)
 		}
 		if !strings.HasPrefix(route.Pattern, "GET ") { // it may have ended the session

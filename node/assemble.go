@@ -97,6 +97,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.cameras = n.newCameras()
 	n.seals = n.newNotaries()
 	n.chat = users.New(n.chatConfig())
+	n.guard = installGuard(n)
 	n.typing = newTyping(n)
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
 	n.tokens = apitoken.Open(n.home, n.home.Accounts, int64(n.cfg.FreeFloor()))

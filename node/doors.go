@@ -108,6 +108,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeLinkPreviews(n.previewHosts),
 			api.ServeNodes(n.fleet), api.ServeNodeCards(n.home.ID(), n.fleet.Card), api.ServeConfigLinks(configLinks(n)),
 			api.ServeInvitations(n.accounts.AcceptInvitation),
+			api.ServeAccess(n.guard, n.admin.Suspend), serveSSO(n),
 			api.ServePing(n.reach.Ping),
 			api.ServeClock(n.confirmClock),
 			api.ServeNets(n.nets),

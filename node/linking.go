@@ -10,8 +10,11 @@ import (
 func newLinking(n *member) *linking.Service {
 	return linking.New(linking.Deps{
 		Bus: n.bus, Home: n.home, Roster: n.roster, Chat: n.chat, TAK: n.bridge,
-		Member: func(user identity.UserID) bool { s := n.standing(user); return !s.Guest && !s.Revoked },
-		Lock:   n.unlocks.Shut, Published: n.publishSoon, Now: n.clock.Now, Log: n.log,
+		Member: func(user identity.UserID) bool {
+			s := n.standing(user)
+			return !s.Guest && !s.Revoked && n.guard.Admit(user) == nil
+		},
+		Lock: n.unlocks.Shut, Published: n.publishSoon, Now: n.clock.Now, Log: n.log,
 	})
 }
 

@@ -26,6 +26,7 @@ import (
 	"outrider/node/disk"
 	"outrider/node/fleet"
 	"outrider/node/home"
+	"outrider/node/internal/access"
 	"outrider/node/internal/apitoken"
 	"outrider/node/internal/audit"
 	"outrider/node/internal/credentials"
@@ -78,6 +79,7 @@ type member struct {
 	accounts *admin.Accounts
 	linking  *linking.Service
 	signOuts *credentials.Orders
+	guard    *access.Guard
 	admin    *admin.Office
 	audit    *audit.Service
 	disk     *disk.Watch
@@ -137,6 +139,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.where.Run(ctx) })
 	g.Go(func() error { return n.followSecrets(ctx) })
 	g.Go(func() error { return n.signOuts.Run(ctx) })
+	g.Go(func() error { return n.guard.Run(ctx) })
 	g.Go(func() error { return n.admin.Run(ctx) })
 	g.Go(func() error { return n.watchClock(ctx) })
 	g.Go(func() error { return n.audit.Run(ctx) })

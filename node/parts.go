@@ -84,7 +84,7 @@ func (n *member) takDeps() tak.Deps {
 	return tak.Deps{
 		Cameras:  camerasOf(n),
 		Settings: n.cfg, Version: n.version, Node: n.home.ID(), Key: n.home.Key(), Folder: n.home.Place("atak"), Shelf: n.home.Shelf(), Chat: n.chat, Unlocks: n.unlocks,
-		Users: n.home.Accounts, Roster: localRoster{n.roster, n.chat}, Policies: n.rules, Hosts: n.hosts, Now: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
+		Users: n.home.Accounts, Roster: guardedRoster{localRoster{n.roster, n.chat}, n.guard}, Policies: n.rules, Hosts: n.hosts, Now: n.clock.Now, Log: n.log, Listen: n.around.ListenTAK,
 		Networks: takNetworks(n), Options: takOptions(n.rules), Maps: maps.In(n.home.Path("maps")),
 		Clear: func(in identity.Conversation) bool { return n.rules.Clear(n.root.ID(), in.ID) },
 	}

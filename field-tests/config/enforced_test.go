@@ -70,11 +70,24 @@ var proofs = map[string]struct {
 	"links":         {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
 	"link-previews": {list: []proof{{"own", "page command api", onPage}}, oneEnd: "it rules what the writer's node fetches"},
 	"quick-answer":  {list: []proof{{"own", "page", onPage}}, oneEnd: shownOnly},
+
+	"password-length":  {list: []proof{{"own", "api", "node TestA16PasswordRules"}}, oneEnd: ownLogin},
+	"password-classes": {list: []proof{{"own", "api", "node TestA16PasswordRules"}}, oneEnd: ownLogin},
+	"password-change":  {list: []proof{{"own", "api", "node TestA16PasswordRules"}}, oneEnd: ownLogin},
+	"lockout-after":    {list: []proof{{"own", "api", "node TestA16WrongPasswordsLockAndErase"}}, oneEnd: ownLogin},
+	"erase-after":      {list: []proof{{"own", "api", "node TestA16WrongPasswordsLockAndErase"}}, oneEnd: ownLogin},
+	"sso-provider":     {list: []proof{{"own", "api", "node TestA15SingleSignOnWithOfflineGrace"}}, oneEnd: ownLogin},
+	"sso-grace":        {list: []proof{{"own", "api", "node TestA15SingleSignOnWithOfflineGrace"}}, oneEnd: ownLogin},
+	"reauthenticate":   {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},
+	"login-text":       {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},
+	"login-logo":       {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},
 }
 
 var inProfile = []proof{{"own", "command atak", "field-tests/atak TestAPolicyLinkConfiguresTheDevice"}}
 
 const ownClient = "it configures the user's own TAK client"
+
+const ownLogin = "it rules the login at the user's node"
 
 const shownOnly = "it rules what the user's screen shows"
 

@@ -184,6 +184,8 @@ var borders = []struct {
 	{"github.com/coder/", []string{"node/nets", "field-tests/browser/ptt"}, "the socket of push-to-talk; ptt.Event crosses instead"},
 	{"github.com/pion/", []string{"media/rtc", "media/rtc/rtctest", "node/internal/rtsp"}, "calls and cameras; our own offers and answers cross instead"},
 	{"github.com/bluenviron/", []string{"node/internal/rtsp"}, "RTSP; only RTP packets cross"},
+	{"github.com/coreos/go-oidc", []string{"node/internal/sso"}, "single sign-on; only a user id and a name cross"},
+	{"golang.org/x/oauth2", []string{"node/internal/sso"}, "single sign-on; no token crosses"},
 	{"github.com/nats-io/", []string{"offline/coresync"}, "the way to the core; our own records cross instead"},
 	{"github.com/klauspost/reedsolomon", []string{"mesh/internal/broadcast"}, "erasure coding on a shared channel"},
 	{"github.com/klauspost/compress", []string{"mesh/envelope", "mesh/envelope/fileseal", "offline/backup", "offline/carry", "field-tests/plainsearch"},

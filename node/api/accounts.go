@@ -209,6 +209,11 @@ func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) e
 	if in.Old == "" || len(in.Old) > maxPassword {
 		return badRequest("old must have 1 to %d bytes", maxPassword)
 	}
+	if g := a.in.guard; g != nil {
+		if err := g.MayChangePassword(r.User); err != nil {
+			return err
+		}
+	}
 	if err := goodPassword(in.Password, sessionOf(r).name); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func (t *sessions) atPage(s *session) {
 
 // idle reports whether a page was left. The caller holds mu.
 func (t *sessions) idle(s *session, now time.Time) bool {
-	return s.page && t.lock > 0 && s.files == 0 && now.Sub(s.input) >= t.lock
+	return s.page && (s.left || t.lock > 0 && s.files == 0 && now.Sub(s.input) >= t.lock)
 }
 
 // transfer keeps a page open until the returned function is called: a large file

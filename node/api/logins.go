@@ -10,6 +10,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/access"
 	"outrider/node/internal/httpd"
 	"outrider/offline/typed"
 )
@@ -23,6 +24,7 @@ type logins struct {
 	shut     func(identity.UserID) // Config.Shut
 
 	endTokens func(identity.UserID) error // nil without ServeTokens
+	guard     *access.Guard               // nil without ServeAccess
 }
 
 func newLogins(cfg Config) *logins {
@@ -166,6 +168,7 @@ func (l *logins) session(w http.ResponseWriter, r *httpd.Request) error {
 
 func (l *logins) view(ses *session) wire.Session {
 	out := wire.Session{UserID: ses.id.String(), Name: ses.name, Expires: wire.At(ses.expires)}
+	out.Reauthenticate = l.guard != nil && l.guard.Rules(ses.id).Reauthenticate
 	if left, ok := l.sessions.lockIn(ses); ok {
 		s := int64(max(0, left) / time.Second)
 		out.LockInS = &s

@@ -41,7 +41,7 @@ func newRouter(in *logins, cfg Config) *router {
 
 // build returns the handler for the routes that have been added.
 func (m *router) build() *httpd.Router {
-	return httpd.NewRouter(m.Table, httpd.Config{Identify: m.callers.identify, Fail: m.fail, Timeouts: m.timeouts})
+	return httpd.NewRouter(m.Table, httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts})
 }
 
 func (m *router) fail(w http.ResponseWriter, r *httpd.Request, err error) {

@@ -36,6 +36,7 @@ type session struct {
 	holder  holder        // whose browser has it
 	page    bool          // a browser has it: it ends when nobody touches that, see lock.go
 	input   time.Time     // monotonic, of the person there
+	left    bool          // the page has locked itself
 	files   int           // on their way to or from it
 	byToken bool          // an API token started it, and is listed in its place
 }

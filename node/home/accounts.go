@@ -14,7 +14,6 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/chat"
-	"outrider/offline/deeplink"
 	"outrider/store/keep"
 	"outrider/store/vault"
 )
@@ -41,6 +40,7 @@ type Accounts struct {
 	shelf   *keep.Shelf
 	folders *folders
 	state   hosts
+	rule    atomic.Pointer[func(identity.UserID, []byte) error]
 }
 
 // hosts is what the state file says of the users.
@@ -165,7 +165,7 @@ func (a *Accounts) OpenKeys(ctx context.Context, user identity.UserID, password 
 // the earlier one. old is nil where a recovery sheet stands for it. The error wraps
 // ErrLater when the new password counts all the same.
 func (a *Accounts) Lock(ctx context.Context, user identity.UserID, name string, keys chat.Keys, old, password []byte) error {
-	if err := deeplink.CheckPassword(password, name); err != nil {
+	if err := a.checkPassword(user, name, password); err != nil {
 		return fmt.Errorf("home: seal keys: %w", err)
 	}
 	for n := range a.asideOf(user) {

@@ -88,7 +88,7 @@ func Destroy(ctx context.Context, o Order) (d Destruction, err error) {
 // half written; prefixes are those of what restore and backup leave.
 var (
 	names = []string{
-		"state", "lock", "page-ca", "setup", "wifi", "users", "admin", "atak", "tokens", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", guardLock, "outrider.toml", "outrider.sock",
+		"state", "lock", "page-ca", "setup", "wifi", "users", "admin", "atak", "tokens", "core", "db", "known", "cameras", "policy", "policy-groups", "damaged", "place", "restored", "backups", "crash", "log", "log.old", "maps", "uploads", "signouts", "lockouts", guardLock, "outrider.toml", "outrider.sock",
 	}
 	prefixes = []string{"replaced-", "restore.part-", "backup.part-"}
 )

@@ -9,7 +9,6 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
-	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 )
 
@@ -75,7 +74,7 @@ type device struct {
 // newDevice makes a device of the user on this node and seals the keys under
 // the password, which takes seconds on a small board.
 func (a *Accounts) newDevice(ctx context.Context, network identity.NetworkID, u NewUser) (device, error) {
-	if err := deeplink.CheckPassword(u.Password, u.Name); err != nil {
+	if err := a.checkPassword(u.ID, u.Name, u.Password); err != nil {
 		return device{}, fmt.Errorf("home: seal keys: %w", err)
 	}
 	leaf := u.Chain.Leaf()
@@ -114,7 +113,7 @@ func (h *Home) addHosted(d device) error {
 // ReplaceKeys gives a user who lives here new keys of a later generation, and sets
 // aside what the old ones sealed. The caller holds Act.
 func (h *Home) ReplaceKeys(ctx context.Context, u NewUser) error {
-	if err := deeplink.CheckPassword(u.Password, u.Name); err != nil {
+	if err := h.Accounts.checkPassword(u.ID, u.Name, u.Password); err != nil {
 		return fmt.Errorf("home: replace keys: %w", err)
 	}
 	if !h.Hosts(u.ID) {

@@ -383,6 +383,9 @@ func showPeople(a *app, people []wire.Listed) {
 		if p.Guest {
 			state += ", guest"
 		}
+		if p.Suspended {
+			state += ", suspended"
+		}
 		rows = append(rows, []string{p.Name, p.UserID, state, strings.Join(p.Groups, ", ")})
 	}
 	a.tableOr("nobody yet", []string{"NAME", "ID", "STATE", "GROUPS"}, rows)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,8 +32,16 @@ func switchesAsked(c *cobra.Command) (map[string]string, error) {
 		if value == "" {
 			continue
 		}
+		given := value
+		if s.Kind() == policy.Image && value != policy.None {
+			raw, err := readWhole(value, policy.MaxLogo)
+			if err != nil {
+				return nil, err
+			}
+			value = base64.StdEncoding.EncodeToString(raw)
+		}
 		if err := s.Set(new(policy.Config), value); err != nil {
-			return nil, usageError("--%s %q: %v", s.Name, shorten(value), err)
+			return nil, usageError("--%s %q: %v", s.Name, shorten(given), err)
 		}
 		asked[s.Name] = value
 	}

@@ -164,6 +164,9 @@ func (d Desk) sign(c policy.Config, from []policy.Version, q api.NewConfig, a ho
 		if err := d.keepReader(&c, q); err != nil {
 			return identity.SignedConfig{}, err
 		}
+		if err := checkPrivileged(c, from); err != nil {
+			return identity.SignedConfig{}, err
+		}
 		if widens(c, from) {
 			return identity.SignedConfig{}, errAudienceRole
 		}

@@ -28,6 +28,7 @@ func (d Desk) People(context.Context) (out wire.Roll, err error) {
 			p.State = wire.ListedEnded
 		}
 		p.Guest = roles&identity.RoleGuest != 0
+		p.Suspended, _ = d.Roster.Suspended(id)
 		out.People = append(out.People, p)
 	}
 	return out, nil

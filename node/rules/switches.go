@@ -26,6 +26,9 @@ func setSwitches(c *policy.Config, q api.NewConfig) error {
 		if !ok {
 			return &chat.Plain{Text: fmt.Sprintf("there is no policy option %.40q; outrider policy set --help lists them", name), Is: chat.ErrInvalid}
 		}
+		if s.NetworkWide && c.Group != policy.Default && asked[name] != s.Default() {
+			return &chat.Plain{Text: name + " holds for the whole network: set it for the group default", Is: chat.ErrInvalid}
+		}
 		if err := s.Set(c, asked[name]); err != nil {
 			return &chat.Plain{Text: name + ": " + err.Error(), Is: chat.ErrInvalid}
 		}
@@ -61,6 +64,17 @@ func (d Desk) checkBots(c policy.Config) error {
 	for _, id := range c.Members {
 		if name := d.nameOf(id); !strings.HasSuffix(strings.ToLower(name), "bot") {
 			return &chat.Plain{Text: fmt.Sprintf("the name of a bot ends in bot, and %q does not; nothing was changed", name), Is: chat.ErrInvalid}
+		}
+	}
+	return nil
+}
+
+// checkPrivileged refuses a limited admin's change that nodes would ignore.
+func checkPrivileged(c policy.Config, from []policy.Version) error {
+	base := policy.Base(from).Config
+	for _, s := range policy.Table {
+		if s.Privileged && s.Value(c) != s.Value(base) {
+			return &chat.Plain{Text: "only an admin with all roles may change " + s.Name + "; outrider admin list shows who may", Is: chat.ErrRole}
 		}
 	}
 	return nil

@@ -89,7 +89,7 @@ func (b *Bridge) grant(ctx context.Context, e api.NewTAKClient) (grant, error) {
 	if err != nil {
 		return grant{}, err
 	}
-	keys, err := chat.OpenKeys(ctx, who.User, e.Password, sealed)
+	keys, err := b.node.Chat.OpenKeys(ctx, who.User, e.Password)
 	if err != nil {
 		return grant{}, err
 	}

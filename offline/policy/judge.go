@@ -119,6 +119,11 @@ func judgeGroup(list []Version) (g Group, withdrawn uint64) {
 	}
 	g, withdrawn = inForce(list)
 	g.limitAudience(full)
+	for _, row := range Table {
+		if row.Privileged {
+			_ = row.Set(&g.Config, row.Value(full.Config)) // Read has checked that it can be set
+		}
+	}
 	g.ReaderIgnored = g.Limited && !g.Compliance.IsZero() && g.Compliance != full.Compliance
 	g.Compliance, g.ReaderKey = full.Compliance, full.ReaderKey
 	if !g.Compliance.IsZero() && g.NotBefore.Before(full.NotBefore) {

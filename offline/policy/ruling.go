@@ -32,7 +32,7 @@ func (s State) Policy(user identity.UserID) Ruling {
 	}
 	if s.Lost {
 		r.Switches, r.KeepTracks = r.Stricter(whenLost), 0
-		r.KeepDays, r.MaxLifetime = 0, 0 // nothing is shredded by a rule that may have been taken back
+		r.KeepDays, r.MaxLifetime, r.EraseAfter = 0, 0, 0 // nothing is shredded by a rule that may have been taken back
 		for _, by := range []*string{&r.NoFiles, &r.NoLocation, &r.NoReceipts, &r.NoTAK, &r.NoPreview} {
 			*by = cmp.Or(*by, Unknown)
 		}

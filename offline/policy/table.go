@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"time"
@@ -44,6 +45,18 @@ type Switches struct {
 	TAKChannels      string // titles of default rooms, and Public
 	TAKPreferences   string // see Preferences
 	NoTAKMaps        bool
+
+	// Logins. A number that is 0 sets no rule.
+	PasswordLength, PasswordClasses uint16 // the least that a new password has
+	LockoutAfter, EraseAfter        uint16 // consecutive wrong passwords on one node
+	NoPasswordChange                bool
+	Reauthenticate                  bool          // the web app locks whenever it is left
+	SSOGrace                        time.Duration // for how long a confirmation by the identity provider holds
+
+	// Of the whole network, see State.Network.
+	SSOProvider string // issuer and client id, with a space between them
+	LoginText   string // one paragraph a line
+	LoginLogo   string // the bytes of a PNG file
 }
 
 // Allowed is what holds where no policy says otherwise.
@@ -56,6 +69,10 @@ type Switch struct {
 	Help string
 	// Says is what holds while it is set, with %s for a value that is more than on or off.
 	Says string
+	// NetworkWide switches count in the group "default" only.
+	NetworkWide bool
+	// Privileged switches admit people or destroy keys: only admins with all roles set them.
+	Privileged bool
 	// may is what its stricter value takes from a member; empty: Says tells of a change too.
 	may string
 	// key is its place in a body's map of switches; 0: it has a key in the body itself.
@@ -132,6 +149,26 @@ var Table = []Switch{
 		Help: "COLOUR:NAME on every screen and under the members' names, for example red:SECRET; none", Says: "the tag is %s"},
 	{Name: "quick-answer", key: 22, field: answers(func(c *Config) *string { return &c.Switches.QuickAnswers }),
 		Help: "a text that members send with one tap; all of them, 10 at most; none", Says: "the quick answers are %s"},
+	{Name: "password-length", key: 46, field: count(12, 128, larger, func(c *Config) *uint16 { return &c.Switches.PasswordLength }),
+		Help: "the minimum length of a new password, 12 to 128; 0: the built-in 12", Says: "new passwords have at least %s characters"},
+	{Name: "password-classes", key: 47, field: count(2, 4, larger, func(c *Config) *uint16 { return &c.Switches.PasswordClasses }),
+		Help: "how many of lower case, upper case, digits and others a new password has, 2 to 4; 0: any", Says: "new passwords have %s kinds of characters"},
+	{Name: "password-change", key: 48, field: forbids(func(c *Config) *bool { return &c.Switches.NoPasswordChange }),
+		Help: "on or off: members change their own password", Says: "changing passwords is off", may: "change their password"},
+	{Name: "lockout-after", key: 49, field: count(3, 100, lower, func(c *Config) *uint16 { return &c.Switches.LockoutAfter }),
+		Help: "wrong passwords in a row that lock an account until it is resumed, 3 to 100; 0: never", Says: "%s wrong passwords lock an account"},
+	{Name: "erase-after", key: 50, Privileged: true, field: count(3, 100, lower, func(c *Config) *uint16 { return &c.Switches.EraseAfter }),
+		Help: "wrong passwords in a row, typed by anybody, that erase a user's keys on that node, 3 to 100; 0: never", Says: "%s wrong passwords erase the keys"},
+	{Name: "reauthenticate", key: 51, field: demands(func(c *Config) *bool { return &c.Switches.Reauthenticate }),
+		Help: "on or off: the web app asks for the password at each return", Says: "the web app asks for the password at each return", may: "return to the web app without the password"},
+	{Name: "sso-provider", key: 52, NetworkWide: true, Privileged: true, field: provider(func(c *Config) *string { return &c.Switches.SSOProvider }),
+		Help: "the OpenID Connect issuer and client id, with a space between them; none (group default only)", Says: "the identity provider is %s"},
+	{Name: "sso-grace", key: 53, field: grace(func(c *Config) *time.Duration { return &c.Switches.SSOGrace }),
+		Help: "how long users of single sign-on work without the provider, 1m to 30d; off: no limit", Says: "a single sign-on holds for %s"},
+	{Name: "login-text", key: 54, NetworkWide: true, field: paragraphs(func(c *Config) *string { return &c.Switches.LoginText }),
+		Help: "a paragraph on the login screen; repeatable; none (group default only)", Says: "the login screen says %s"},
+	{Name: "login-logo", key: 55, NetworkWide: true, field: logo(func(c *Config) *string { return &c.Switches.LoginLogo }),
+		Help: "a PNG file of up to 8KiB for the login screen; none (group default only)", Says: "the login screen shows the logo %s"},
 }
 
 // Find returns the switch of a name.
@@ -159,6 +196,9 @@ func (s Switch) Set(c *Config, value string) error { return s.parse(c, value) }
 func (s Switch) Sentence(value string) string {
 	if s.kind == OnOff {
 		return s.Says
+	}
+	if s.kind == Image {
+		value = fmt.Sprintf("%.4x", sha256.Sum256([]byte(value)))
 	}
 	if s.kind == Lines {
 		value = fmt.Sprintf("%q", SplitLines(value))

@@ -41,6 +41,15 @@ var examples = map[string][3]string{
 	"keep-days":     {"90", "30", "30"},
 	"tag":           {"green:UNCLASSIFIED", "red:SECRET", "red:SECRET"},
 	"quick-answer":  {"Wilco\nNegative", "Say again\nWilco", "Wilco\nNegative\nSay again"},
+
+	"password-length":  {"14", "20", "20"},
+	"password-classes": {"3", "2", "3"},
+	"lockout-after":    {"5", "0", "5"},
+	"erase-after":      {"20", "10", "10"},
+	"sso-provider":     {"https://b.example c", "https://a.example c", "https://a.example c"},
+	"sso-grace":        {"7d", "12h", "12h"},
+	"login-text":       {"One\nTwo", "none", "One\nTwo"},
+	"login-logo":       {pixel, "none", pixel},
 }
 
 func TestEverySwitchIsSignedReadAndJudged(t *testing.T) {
@@ -97,6 +106,10 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 		"tak-channel":   {"Ops\nOps": "Ops", "a\tb": ""},
 		"tak-pref":      {"a = b=c": "a=b=c", "a": "", "a:int=x": "", "a:float=NaN": "", "caLocation=x": "", "atakUpdateServerUrl=x": "", "a=" + strings.Repeat("ü", 2000): ""},
 		"keep-tracks":   {"90m": "", "31d": ""},
+		"erase-after":   {"1": "", "101": "", "0": "0"},
+		"sso-provider":  {" https://a/b  c": "https://a/b c", "http://a c": "", "https://a": "", "https://u:p@a c": "", "file:///a c": ""},
+		"login-text":    {" a \n\nb": "a\nb", "a\u202eb": "", strings.Repeat("a", 2001): ""},
+		"login-logo":    {"PHN2Zy8+": "", "logo.png": ""},
 		"preview-types": {".MOV, .log": "log,mov", "none": "none", "all": "all", "jpg,all": "", "a/b": "", ",": ""},
 		"tag":           {"red: A:B ": "red:A:B", "SECRET": "", "pink:A": "", "red:": "", "red:a\u202eb": "", "red:" + strings.Repeat("ü", 41): ""},
 		"quick-answer": {" a \n\na\nb": "a\nb", "a\x1b[0m": "", "1\n2\n3\n4\n5\n6\n7\n8\n9\n10\n11": "", strings.Repeat("a", 8001): "",

@@ -22,6 +22,7 @@ const (
 	Number Kind = "number"
 	Text   Kind = "text"  // one line, as the switch's Help says
 	Lines  Kind = "lines" // a list, one entry a line
+	Image  Kind = "image" // a PNG file in base64
 )
 
 // Words that are values.

@@ -129,7 +129,7 @@ func (r *Roster) chainFor(o *object) (identity.Chain, error) {
 			return c, nil
 		}
 		return r.carriedSigner(o, func(c identity.Certificate) bool { return c.DeviceID() == o.prekey.Device }, onDevice(o.prekey.Device))
-	case KindProfile, KindSignOut, KindRevocation, KindConfig:
+	case KindProfile, KindSignOut, KindSuspension, KindSignOn, KindRevocation, KindConfig:
 		if c := r.state.signerChain(o.signer, func(key identity.PublicKey) bool { return o.signedBy(r.root.ID(), key) }); c != nil {
 			return c, nil
 		}
@@ -261,7 +261,9 @@ func (r *Roster) checkBody(o *object, chain identity.Chain) error {
 	case KindProfile:
 		allowed = signer.Class == identity.ClassDevice && signer.UserID() == o.profile.user ||
 			signer.Class == identity.ClassAdmin && signer.Roles&identity.RoleIssue != 0 && !signer.Renews()
-	case KindSignOut:
+	case KindSignOn:
+		allowed = signer.Class == identity.ClassDevice && signer.UserID() == identity.UserID(o.subject)
+	case KindSignOut, KindSuspension:
 		allowed = maySignOut(signer)
 	case KindRevocation:
 		allowed = mayRevoke(signer, o.revoked)
@@ -290,7 +292,7 @@ func (o *object) signedBy(network identity.NetworkID, key identity.PublicKey) bo
 		return o.prekey.Verify(network, key)
 	case KindProfile:
 		return verifyBody(network, identity.DomainProfile, o.profile.signed, o.profile.sig, key)
-	case KindSignOut:
+	case KindSignOut, KindSuspension, KindSignOn:
 		return o.signOutBy(network, key)
 	case KindRevocation:
 		return verifyBody(network, identity.DomainRevocation, o.revoked.signed, o.revoked.sig, key)

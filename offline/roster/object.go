@@ -117,6 +117,7 @@ type object struct {
 	spared  map[identity.PublicKey]bool // keys with an id in revoked that it does not mean
 	config  identity.SignedConfig
 	removal *removal
+	value   int64 // of a statement about an account
 
 	chain      identity.Chain // of the signer, or of cert itself; set once authenticated
 	proof      identity.Chain // of a renewal: who admitted its holder first
@@ -160,6 +161,8 @@ func (o *object) parseBody() (err error) {
 		o.number, o.signer, o.holder = o.profile.number, o.profile.signer, o.profile.user
 	case o.Kind == KindSignOut:
 		err = o.parseSignOut()
+	case o.Kind == KindSuspension || o.Kind == KindSignOn:
+		err = o.parseStatement()
 	case o.Kind == KindRevocation:
 		o.revoked, err = parseRevocation(o.body)
 		o.subject, o.number, o.signer = o.revoked.signer[:], o.revoked.number, o.revoked.signer
@@ -269,7 +272,7 @@ func (o *object) end(maxDelay time.Duration) time.Time {
 // renewed, and what an admin decided.
 func (o *object) outlasts() bool {
 	switch o.Kind {
-	case KindAdmin, KindUser, KindNode, KindCompliance, KindFederation, KindProfile, KindConfig, KindRemoval:
+	case KindAdmin, KindUser, KindNode, KindCompliance, KindFederation, KindProfile, KindConfig, KindRemoval, KindSuspension:
 		return true
 	}
 	return false

@@ -21,6 +21,7 @@ type state struct {
 	prekeys    map[identity.DeviceID]*object
 	lastResort map[identity.DeviceID]*object
 	profiles   map[identity.UserID][]*object
+	statements map[identity.UserID][]*object
 	keys       map[identity.KeyID][]identity.PublicKey // of users, devices and nodes
 
 	revokers map[identity.PublicKey]*revoker
@@ -41,7 +42,7 @@ func newState() state {
 		ofUser: map[identity.UserID]map[identity.DeviceID]bool{}, nodes: map[identity.NodeID][]*object{},
 		closed:  map[[identity.SubjectSize]byte]uint64{},
 		prekeys: map[identity.DeviceID]*object{}, lastResort: map[identity.DeviceID]*object{},
-		profiles: map[identity.UserID][]*object{},
+		profiles: map[identity.UserID][]*object{}, statements: map[identity.UserID][]*object{},
 		revokers: map[identity.PublicKey]*revoker{}, revoked: map[identity.KeyID]bool{},
 		dismissed: map[identity.PublicKey]dismissal{}, kept: map[mark]bool{},
 	}
@@ -161,6 +162,9 @@ func (s *state) index(o *object) {
 		s.lastResort[o.prekey.Device] = o
 	case KindProfile:
 		s.profiles[o.holder] = append(s.profiles[o.holder], o)
+	case KindSuspension, KindSignOn:
+		user := identity.UserID(o.subject)
+		s.statements[user] = append(s.statements[user], o)
 	case KindRemoval:
 		s.putRemoval(o.removal)
 	}
@@ -179,6 +183,9 @@ func (s *state) drop(old *object) {
 		s.nodes[old.cert.NodeID()] = slices.DeleteFunc(s.nodes[old.cert.NodeID()], is)
 	case KindProfile:
 		s.profiles[old.holder] = slices.DeleteFunc(s.profiles[old.holder], is)
+	case KindSuspension, KindSignOn:
+		user := identity.UserID(old.subject)
+		s.statements[user] = slices.DeleteFunc(s.statements[user], is)
 	}
 }
 

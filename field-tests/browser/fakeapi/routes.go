@@ -94,6 +94,7 @@ func (s *Server) routes() *http.ServeMux {
 		})
 	}
 	m.HandleFunc("GET /v1/status", s.getStatus)
+	m.HandleFunc("GET /v1/login", func(w http.ResponseWriter, _ *http.Request) { answer(w, http.StatusOK, wire.LoginScreen{}) })
 	m.HandleFunc("POST /v1/session", s.login)
 	m.HandleFunc("DELETE /v1/session", s.logout)
 	m.HandleFunc("GET /v1/events", s.stream)
@@ -117,7 +118,7 @@ func (s *Server) api(w http.ResponseWriter, r *http.Request) {
 		answerError(w, &planned)
 		return
 	}
-	free := r.URL.Path == "/v1/status" || r.Method == http.MethodPost && r.URL.Path == "/v1/session"
+	free := r.URL.Path == "/v1/login" || r.URL.Path == "/v1/status" || r.Method == http.MethodPost && r.URL.Path == "/v1/session"
 	s.noteInput(r)
 	if !free && !s.loggedIn(r) {
 		answerError(w, s.noSession())

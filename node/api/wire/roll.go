@@ -14,6 +14,8 @@ type Listed struct {
 	State  string   `json:"state"`
 	Guest  bool     `json:"guest,omitempty"`
 	Groups []string `json:"groups,omitempty"`
+
+	Suspended bool `json:"suspended,omitempty"`
 }
 
 // A Roll answers GET /v1/network/people.

@@ -14,6 +14,8 @@ type Session struct {
 	Revoked Time   `json:"revoked,omitzero"` // since when the user is
 	Token   string `json:"token,omitempty"`  // for programs; a browser gets a cookie
 	UserID  string `json:"user_id"`
+
+	Reauthenticate bool `json:"reauthenticate,omitempty"` // the web app must lock whenever it is left
 }
 
 // Locked answers POST /v1/lock and /v1/lock/all.

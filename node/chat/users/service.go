@@ -26,7 +26,8 @@ import (
 
 // A Service serves the users hosted on this node.
 type Service struct {
-	cfg chat.Config
+	cfg   chat.Config
+	guard Guard
 
 	inbox   mailbox
 	naps    *history.Naps
@@ -71,7 +72,7 @@ func New(cfg chat.Config) *Service {
 		cfg.ReceiptDelay = 2 * time.Second
 	}
 	s := &Service{
-		cfg: cfg, inbox: newMailbox(), naps: history.NewNaps(cfg.Store, cfg.Clock), pins: delivery.NewPins(cfg.Store), jobs: new(delivery.Jobs),
+		cfg: cfg, guard: unguarded{}, inbox: newMailbox(), naps: history.NewNaps(cfg.Store, cfg.Clock), pins: delivery.NewPins(cfg.Store), jobs: new(delivery.Jobs),
 		sessions:  make(map[identity.UserID]*Session),
 		waiting:   make(map[identity.UserID]map[bundle.ID]bool),
 		archivers: make(map[identity.UserID]archiver),
@@ -207,13 +208,15 @@ func (s *Service) Login(ctx context.Context, name string, password []byte) (*Ses
 		}
 		return nil, chat.ErrPassword
 	}
-	var found []identity.UserID
+	var found, wrong []identity.UserID
 	failed := chat.ErrPassword
 	for _, id := range ids {
-		switch err := s.check(ctx, id, password); {
+		switch _, err := s.check(ctx, id, password); {
 		case err == nil:
 			found = append(found, id)
-		case !errors.Is(err, chat.ErrPassword):
+		case errors.Is(err, chat.ErrPassword):
+			wrong = append(wrong, id)
+		default:
 			failed = err // another namesake may still be the one
 		}
 	}
@@ -224,21 +227,14 @@ func (s *Service) Login(ctx context.Context, name string, password []byte) (*Ses
 	}
 	switch len(found) {
 	case 0:
+		for _, id := range wrong {
+			s.guard.Failed(id)
+		}
 		return nil, failed
 	case 1:
 		return s.Unlock(ctx, found[0], password)
 	}
 	return nil, &chat.Plain{Text: fmt.Sprintf("%d users have that name here: use the id", len(found)), Is: chat.ErrAmbiguous}
-}
-
-// check tries a hosted user's password.
-func (s *Service) check(ctx context.Context, user identity.UserID, password []byte) error {
-	sealed, err := s.cfg.Accounts.Keystore(user)
-	if err != nil {
-		return fmt.Errorf("chat: unlock: %w", err)
-	}
-	_, err = chat.OpenKeys(ctx, user, password, sealed)
-	return err
 }
 
 // hostedBy returns the hosted users, at most maxNamesakes, that a name stands
@@ -267,11 +263,7 @@ func (s *Service) hostedBy(name string) (found []identity.UserID) {
 // Unlock checks the password and opens the user's keys. A user who is
 // unlocked already gets the open session, after the same check.
 func (s *Service) Unlock(ctx context.Context, user identity.UserID, password []byte) (*Session, error) {
-	sealed, err := s.cfg.Accounts.Keystore(user)
-	if err != nil {
-		return nil, fmt.Errorf("chat: unlock: %w", err)
-	}
-	keys, err := chat.OpenKeys(ctx, user, password, sealed)
+	keys, err := s.OpenKeys(ctx, user, password)
 	if err != nil {
 		return nil, err
 	}
@@ -282,6 +274,9 @@ func (s *Service) Unlock(ctx context.Context, user identity.UserID, password []b
 func (s *Service) adopt(ctx context.Context, user identity.UserID, keys chat.Keys) (*Session, error) {
 	s.unlocking.Lock()
 	defer s.unlocking.Unlock()
+	if err := s.guard.Admit(user); err != nil {
+		return nil, err
+	}
 	if open, ok := s.Session(user); ok {
 		return open, nil // it may have waited for the lock
 	}

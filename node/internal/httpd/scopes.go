@@ -43,7 +43,7 @@ var UserScopes = Scopes{
 // admins, tokens, 2FA or software updates. The patterns have no wildcards.
 var AdminScopes = Scopes{
 	"users":    {"POST /v1/network/users", "POST /v1/network/enrolments/accept", "POST /v1/network/renew"},
-	"revoke":   {"POST /v1/network/revocations", "POST /v1/network/enrolments/refuse", "POST /v1/admin/revocations", "POST /v1/admin/signout"},
+	"revoke":   {"POST /v1/network/revocations", "POST /v1/network/enrolments/refuse", "POST /v1/admin/revocations", "POST /v1/admin/signout", "POST /v1/admin/suspend", "POST /v1/admin/resume"},
 	"policies": {"GET /v1/configs", "GET /v1/configs/switches", "POST /v1/configs"},
 }
 

@@ -47,6 +47,7 @@ var operations = map[string]operation{
 	"POST /v1/admin/lost":           {summary: "Revoke a lost node or device", in: wire.Loss{}, out: wire.LossReport{}},
 	"POST /v1/admin/qr":             {summary: "Draw a link as a QR code", in: wire.AdminAct{}, out: wire.DrawnLink{}},
 	"GET /v1/admin/record":          {summary: "Read the audit log", out: wire.AdminRecord{}, query: "before limit"},
+	"POST /v1/admin/resume":         {summary: "End suspensions and lockouts", in: wire.Suspension{}, out: wire.Suspended{}},
 	"POST /v1/admin/revocations":    {summary: "Revoke several users or nodes", in: wire.AdminAct{}, out: wire.RevokedMany{}},
 	"GET /v1/admin/second":          {summary: "Get the state of 2FA", out: wire.SecondFactor{}},
 	"POST /v1/admin/second/begin":   {summary: "Start setting up 2FA", in: wire.AdminAct{}, out: wire.NewSecond{}},
@@ -56,6 +57,7 @@ var operations = map[string]operation{
 	"GET /v1/admin/session":         {summary: "Get the admin's session", out: wire.AdminSession{}},
 	"POST /v1/admin/session":        {summary: "Log in to the admin page", in: wire.AdminAct{}, out: wire.AdminSession{}},
 	"POST /v1/admin/signout":        {summary: "Sign a user out on every node", in: wire.AdminAct{}, out: wire.SignedOut{}},
+	"POST /v1/admin/suspend":        {summary: "Suspend users", in: wire.Suspension{}, out: wire.Suspended{}},
 	"GET /v1/admin/tokens":          {summary: "List admin tokens", out: wire.AdminTokens{}},
 	"POST /v1/admin/tokens":         {summary: "Create an admin token", in: wire.AdminAct{}, out: wire.AdminToken{}},
 	"POST /v1/admin/tokens/revoke":  {summary: "Revoke an admin token", in: wire.AdminAct{}},
@@ -199,6 +201,8 @@ var operations = map[string]operation{
 	"PUT /v1/locations/live/position": {summary: "Update your live position", in: wire.Moved{}},
 	"POST /v1/lock":                   {summary: "Lock your keys", out: wire.Locked{}},
 	"POST /v1/lock/all":               {summary: "Lock the keys of all users", out: wire.Locked{}},
+	"GET /v1/login":                   {summary: "Get the content of the login screen", out: wire.LoginScreen{}},
+	"GET /v1/login/logo":              {summary: "Get the logo of the login screen", out: media("image/png")},
 
 	"GET /v1/maps":           {summary: "List map files", out: wire.Maps{}},
 	"DELETE /v1/maps/{name}": {summary: "Remove a map file", query: "upload"},
@@ -299,9 +303,14 @@ var operations = map[string]operation{
 
 	"GET /v1/search": {summary: "Search messages", query: "q in to limit before", out: wire.Found{}},
 
-	"DELETE /v1/session": {summary: "Log out"},
-	"GET /v1/session":    {summary: "Get your session", out: wire.Session{}},
-	"POST /v1/session":   {summary: "Log in", in: wire.Login{}, out: wire.Session{}, status: 201},
+	"DELETE /v1/session":    {summary: "Log out"},
+	"GET /v1/session":       {summary: "Get your session", out: wire.Session{}},
+	"POST /v1/session":      {summary: "Log in", in: wire.Login{}, out: wire.Session{}, status: 201},
+	"POST /v1/session/lock": {summary: "Lock a browser's session"},
+
+	"POST /v1/sso/begin":  {summary: "Start a single sign-on", in: fields{}, out: wire.SignOn{}},
+	"POST /v1/sso/check":  {summary: "Ask whom the identity provider has confirmed", in: wire.SignOnStep{}, out: wire.SignedOn{}},
+	"POST /v1/sso/finish": {summary: "Enrol or log in after a single sign-on", in: wire.SignOnStep{}, out: wire.Session{}, status: 201},
 
 	"GET /v1/starred": {summary: "List starred messages", out: wire.Messages{}},
 	"GET /v1/status":  {summary: "Get the node's status", out: wire.Status{}},

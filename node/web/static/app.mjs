@@ -13,7 +13,7 @@ import { shell } from './ui/shell.mjs';
 const FIRST_PAUSE_MS = 500;
 const LAST_PAUSE_MS = 8000;
 const SILENT_MS = 4000; // out of reach, a request fails only when its time is over
-const LOCKED = ['page_locked', 'locked']; // codes of the node
+const LOCKED = ['page_locked', 'locked', 'suspended', 'sso_required', 'keys_erased', 'returned']; // codes of the node, but for the last
 
 const app = document.getElementById('app'); // the screens; stays, hidden, while somebody logs in again
 const gate = document.getElementById('gate'); // the login
@@ -27,7 +27,8 @@ async function start() {
   const session = await currentSession();
   clearTimeout(slow);
   if (await outdated()) return;
-  if (session) await enter(session);
+  if (session?.reauthenticate) await lock.now();
+  if (session && !session.reauthenticate) await enter(session);
   else await ask({ again: false });
 }
 
@@ -63,7 +64,7 @@ async function outdated() {
 }
 
 /** Hides the screens and asks for the password. What was typed is kept. left: nobody has touched the page. */
-async function ask({ again, left = false }) {
+async function ask({ again, left = false, code = '' }) {
   if (asking) return;
   asking = true;
   lock.unwatch();
@@ -74,7 +75,7 @@ async function ask({ again, left = false }) {
   document.title = t('app.name');
   announce(''); // it may name a sender
   const back = again && model.state.me !== null;
-  const why = !back ? '' : left ? 'page_locked' : await api.session().then(() => '', (e) => e.code);
+  const why = !back ? '' : left ? 'page_locked' : code || await api.session().then(() => '', (e) => e.code);
   if (LOCKED.includes(why)) { // nothing that can be read stays behind the login
     keep?.lock();
     model.lock();
@@ -91,6 +92,7 @@ async function enter(session) {
   const other = model.state.me && model.state.me.id !== session.user_id;
   if (other) location.hash = '#/chats';
   lock.watch(session, ({ left }) => ask({ again: true, left }));
+  lock.onLeaving(() => (model.state.policy ? model.state.policy.switches?.settings?.reauthenticate : session.reauthenticate), () => ask({ again: true, code: 'returned' }));
   const begun = model.begin(session);
   openKept();
   frame ??= shell(app, { onlanguage, onlogout });

@@ -10,6 +10,8 @@ const LONGEST_MS = 60000;
 /** @type {ReturnType<typeof setTimeout> | undefined} */
 let timer;
 let look = async () => {};
+let leave = () => {};
+let toAccount = false; // the account screen is another document, and needs the session
 
 /**
  * Watches over a session. onover is called when it is over; left says that the
@@ -41,11 +43,26 @@ export function watch({ lock_in_s: seconds }, onover) {
   timer = setTimeout(look, every);
 }
 
+/** Locks the session at the node. If that is out of reach, the next load of the page does. */
+export const now = () => api.call('POST', '/session/lock', { quiet: true, last: true }).catch(() => {});
+
+/** Locks whenever the page is left or returned to, while a policy wants that. @type {(wanted: () => unknown, onlocked: () => void) => void} */
+export function onLeaving(wanted, onlocked) {
+  leave = () => {
+    if (!wanted() || (toAccount && document.hidden)) return;
+    now();
+    onlocked();
+  };
+}
+
 /** Ends the watch. */
 export function unwatch() {
   clearTimeout(timer);
   look = async () => {};
+  leave = () => {};
 }
 
+document.addEventListener('click', (e) => { toAccount = e.target instanceof Element && e.target.closest('a[href$="#account"]') !== null; });
+document.addEventListener('visibilitychange', () => leave());
 // A device that slept wakes with its timers late.
 document.addEventListener('visibilitychange', () => { if (!document.hidden) look(); });

@@ -5,7 +5,7 @@ import { currentLanguage, fullTime, has, t } from '../lib/i18n.mjs';
 import { fold, label } from '../lib/text.mjs';
 import { get, may, rehearse } from './calls.mjs';
 import { delivery } from './links.mjs';
-import { act, actions, button, card, check, chip, confirm, english, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { act, actions, button, card, check, chip, chooser, confirm, english, field, form, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
 
 /** @typedef {import('./people.mjs').Person} Person */
 /** @typedef {{ name: string, kind: string, help: string, default: string }} Switch */
@@ -13,10 +13,13 @@ import { act, actions, button, card, check, chip, confirm, english, field, form,
 
 const EVERYBODY = 'default';
 const NAME = /^[a-z0-9][a-z0-9-]*$/;
+const MAX_LOGO = 8192; // policy.MaxLogo
+const PNG = /^iVBORw0KGgo.*/; // in base64
+const NETWORK_WIDE = ['sso-provider', 'login-text', 'login-logo'];
 
 const title = (/** @type {string} */ group) => (group === EVERYBODY ? t('admin.group.default') : named(group));
 const switchName = (/** @type {string} */ name) => word(`admin.switch.${name}`, name);
-const valueWord = (/** @type {string} */ value) => (value === 'on' || value === 'off' ? t(`admin.value.${value}`) : label(value, 60));
+const valueWord = (/** @type {string} */ value) => (value === 'on' || value === 'off' ? t(`admin.value.${value}`) : label(value.replace(PNG, 'PNG'), 60));
 const setting = (/** @type {[string, string]} */ [name, value]) => `${switchName(name)}: ${valueWord(value)}`;
 
 /** @param {Config} c */
@@ -45,6 +48,20 @@ async function preview(now, table, change) {
   ], () => how.run({ kind: 'policy', policy: body }, () => act('/configs', body).then(() => t('admin.sent'))));
 }
 
+/** @type {(id: string, s: Switch, value: string) => { el: HTMLElement, value: () => string }} */
+function imageControl(id, s, value) {
+  const keep = check(`${id}-on`, switchName(s.name), value !== s.default);
+  const state = h('p', { class: 'quiet', id: 'logo-state', role: 'status' });
+  let image = value;
+  const choose = chooser(id, t('admin.logo.choose'), async ([file]) => {
+    if (file.size > MAX_LOGO) throw mend(t('admin.logo.choose'));
+    image = btoa(String.fromCharCode(...new Uint8Array(await file.arrayBuffer())));
+    keep.input.checked = true;
+    state.textContent = valueWord(image);
+  }, { accept: 'image/png' });
+  return { el: h('div', keep.el, choose, state), value: () => (keep.input.checked ? image : s.default) };
+}
+
 /** @type {(s: Switch, value: string) => { el: HTMLElement, value: () => string }} */
 function control(s, value) {
   const id = `switch-${s.name}`;
@@ -52,6 +69,7 @@ function control(s, value) {
     const box = check(id, switchName(s.name), value === 'on');
     return { el: box.el, value: () => (box.input.checked ? 'on' : 'off') };
   }
+  if (s.kind === 'image') return imageControl(id, s, value);
   const shown = value === s.default ? '' : value;
   const input = s.kind === 'lines' ? h('textarea', { id, rows: 3, value: shown }) : line(id, { value: shown });
   return { el: field(switchName(s.name), input, has(`admin.hint.${s.name}`) ? t(`admin.hint.${s.name}`) : english(s.help)), value: () => input.value.trim() || s.default };
@@ -84,7 +102,7 @@ function history(now, table, versions) {
 /** @type {(now: Config, table: Switch[], people: Person[]) => unknown} */
 function editor(now, table, people) {
   const who = members(now, people);
-  const switches = table.map((s) => ({ s, was: now.settings?.[s.name] ?? s.default })).map((x) => ({ ...x, ...control(x.s, x.was) }));
+  const switches = table.filter((s) => now.group === EVERYBODY || !NETWORK_WIDE.includes(s.name)).map((s) => ({ s, was: now.settings?.[s.name] ?? s.default })).map((x) => ({ ...x, ...control(x.s, x.was) }));
   const tak = switches.filter((x) => x.s.name.startsWith('tak-'));
   const of = (/** @type {boolean} */ plain) => h('div', { class: 'columns' }, switches.filter((x) => !tak.includes(x) && (x.s.kind === 'on_off') === plain).map((x) => x.el));
   const parts = h('fieldset', { class: 'bare stack', disabled: !may('config') }, who.el, card(t('admin.group.switches'), of(true)), card(t('admin.group.limits'), quiet(t('admin.group.limits.about')), of(false)),

@@ -9,8 +9,9 @@ import { howRead } from './lists.mjs';
 import { delivery } from './links.mjs';
 import { preview, showDevices } from './lost.mjs';
 import { act, actions, button, card, chip, choice, chooser, confirm, facts, line, live, mend, named, notice, points, quiet, row, rows, screen, sheet, word } from './parts.mjs';
+import { suspendButtons, suspendList } from './suspend.mjs';
 
-/** @typedef {{ user_id: string, name: string, state: string, guest?: boolean, groups?: string[] }} Person */
+/** @typedef {{ user_id: string, name: string, state: string, guest?: boolean, suspended?: boolean, groups?: string[] }} Person */
 /** @typedef {{ id: string, name: string, state: string, users: { id: string, here: boolean }[], nodes: { id: string, here: boolean }[] }} Enrolment */
 /** @typedef {{ name: string, id: string, ends: string, why: string }} Ending */
 
@@ -20,7 +21,7 @@ const SHOWN = 200; // the search finds the others
 const TONES = { joined: 'good', invited: 'wait', ended: 'bad' };
 
 /** @param {Person} p */
-const marks = (p) => [chip(word(`admin.state.${p.state}`, p.state), TONES[p.state]), p.guest ? chip(t('admin.guest')) : null,
+const marks = (p) => [chip(word(`admin.state.${p.state}`, p.state), TONES[p.state]), p.guest ? chip(t('admin.guest')) : null, p.suspended ? chip(t('admin.state.suspended'), 'bad') : null,
   (p.groups ?? []).filter((g) => g !== 'default').map((g) => chip(named(g)))];
 
 /** Letters and a colour help to find a row, and prove nothing. @param {Person} p */
@@ -39,6 +40,7 @@ function showPerson(p) {
     may('revoke') && p.state === 'joined' ? button(t('admin.devices'), () => showDevices(p.user_id), { id: 'devices', sign: 'node' }) : null,
     mayAll() && p.state === 'joined' ? button(t('admin.reset'), () => resetPassword(p), { id: 'reset-password', sign: 'key' }) : null,
     may('issue') ? button(t('admin.person.link'), () => inviteAgain(p), { id: 'new-link', sign: 'qr' }) : null,
+    ...(may('revoke') ? suspendButtons(p) : []),
     may('revoke') ? button(t('admin.revoke'), revoke, { id: 'revoke', kind: 'danger', sign: 'blocked' }) : null));
 }
 
@@ -86,10 +88,10 @@ export function peopleScreen() {
   /** @type {Person[]} */
   let all = [];
   const search = line('people-search', { type: 'search', 'aria-label': t('admin.search'), placeholder: t('admin.search') });
-  const which = choice('people-which', t('admin.people.which'), [['', t('admin.people.all')], ['joined', t('admin.state.joined')], ['invited', t('admin.state.invited')]]);
+  const which = choice('people-which', t('admin.people.which'), [['', t('admin.people.all')], ['joined', t('admin.state.joined')], ['invited', t('admin.state.invited')], ['suspended', t('admin.state.suspended')]]);
   const list = live(() => get('/network/people'), (/** @type {{ people: Person[] }} */ { people }) => {
     all = people;
-    const found = people.filter((p) => (!which.value() || p.state === which.value()) && fold([p.name, ...p.groups ?? []].join(' ')).includes(fold(search.value.trim())));
+    const found = people.filter((p) => (!which.value() || (p.suspended ? 'suspended' : p.state) === which.value()) && fold([p.name, ...p.groups ?? []].join(' ')).includes(fold(search.value.trim())));
     return [h('p', { class: 'quiet', id: 'people-count' }, t('admin.people.count', { n: people.filter((p) => p.state === 'joined').length, all: people.length })),
       rows(found.slice(0, SHOWN).map((p) => row(`person-${p.user_id}`, named(p.name), marks(p), () => showPerson(p), avatar(p)))),
       found.length === 0 ? quiet(t('admin.nobody')) : null, found.length > SHOWN ? quiet(t('admin.more_by_search')) : null];
@@ -101,5 +103,5 @@ export function peopleScreen() {
       button(t('admin.list'), inviteList, { id: 'invite-list', sign: 'files' }), button(t('admin.team'), inviteTeam, { id: 'invite-team', sign: 'qr' })) : null,
     live(() => get('/network/enrolments'), (w) => waiting(w.enrolments, w.endings)).el,
     h('div', { class: 'filters' }, search, which.el), list.el,
-    may('revoke') ? actions(button(t('admin.revoke.list'), revokeList, { id: 'revoke-list', kind: 'quiet' })) : null);
+    may('revoke') ? actions(button(t('admin.suspend.list'), suspendList, { id: 'suspend-list', kind: 'quiet' }), button(t('admin.revoke.list'), revokeList, { id: 'revoke-list', kind: 'quiet' })) : null);
 }

@@ -21,7 +21,7 @@ const entry = (a) => h('li', h('time', { class: 'quiet', datetime: a.at }, clock
   a.changes ? points(a.changes.map(english)) : null,
   h('p', { class: 'row-bottom wrap' }, a.refused ? chip(t(['bad_password', 'bad_second', 'paper_only'].includes(a.refused) ? 'admin.record.guess' : 'admin.record.refused'), 'bad') : null,
     a.admin ? chip(named(a.admin)) : null,
-    a.via === 'page' ? t('admin.record.page', { from: label(a.from) }) : a.via === 'token' ? t('admin.record.token', { from: label(a.from) }) : t('admin.record.command'))));
+    a.via === 'page' ? t('admin.record.page', { from: label(a.from) }) : a.via === 'token' ? t('admin.record.token', { from: label(a.from) }) : a.via === 'sso' ? t('login.sso') : t('admin.record.command'))));
 
 /** A stretch by days, and the key that puts the one before it in its place. @type {(stretch: Stretch) => unknown} */
 function paint({ acts, damaged, before, incomplete }) {

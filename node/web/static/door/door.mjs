@@ -122,6 +122,7 @@ function route() {
     import('./setup.mjs').then((m) => m.askDeviceCode(show, at));
   } else if (at === 'invitation') show(say('invitation.title'), invitationForm(''));
   else if (at === 'restore') askSheet();
+  else if (at === 'sso') import('./sso.mjs').then((m) => m.signOn(show));
   else if (at === 'config') import('./config.mjs').then((m) => m.askLink(show));
   else if (at === 'account') showAccount();
   else if (at === '' || at === 'code') askCode();

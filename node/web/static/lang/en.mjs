@@ -3,6 +3,12 @@ export default {
   'app.name': 'Outrider',
   'app.skip': 'Skip to content',
   'door.config': 'Open a config link',
+  'login.sso': 'Single sign-on',
+  'login.returned': 'A policy asks for your password at each return.',
+  'error.suspended': 'An admin has suspended your account.',
+  'error.sso_required': 'Use single sign-on again, or ask an admin.',
+  'error.locked_out': 'Too many wrong passwords. Ask an admin.',
+  'error.keys_erased': 'Too many wrong passwords have erased your keys here. Use your recovery phrase, or ask an admin.',
 
   'nav.label': 'Screens',
   'nav.chats': 'Chats',

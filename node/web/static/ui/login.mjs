@@ -10,7 +10,7 @@ import { button, errorText, onDemand } from './parts.mjs';
 const linking = onDemand('../linking/linking.mjs');
 
 /** What is said for the node's codes of why a session has ended. */
-const AGAIN = { page_locked: 'login.left', locked: 'login.locked' };
+const AGAIN = { page_locked: 'login.left', locked: 'login.locked', returned: 'login.returned', suspended: 'error.suspended', sso_required: 'error.sso_required', keys_erased: 'error.keys_erased' };
 
 /**
  * Shows the login in root and resolves with the session. again says that a
@@ -26,6 +26,7 @@ export function login(root, { again = false, why = '', user = '' } = {}) {
     });
     (user ? form.password : form.name).focus();
     place(form.where);
+    brand(form);
   });
 }
 
@@ -67,6 +68,13 @@ async function place(el) {
   if (s.name) parts.push(t('login.node', { name: text.label(s.name, 40) }));
   if (s.network?.name) parts.push(t('login.network', { name: text.label(s.network.name, 40) }));
   replace(el, parts.join(' · '));
+}
+
+/** Adds the network's logo, text and single sign-on. */
+async function brand({ where, submitButton }) {
+  const { logo, text: lines = [], sso } = await api.call('GET', '/login', { quiet: true }).catch(() => ({}));
+  if (logo || lines.length) where.after(h('div', { id: 'login-notice' }, logo ? h('img', { src: '/v1/login/logo', alt: '' }) : null, lines.map((l) => h('p', { dir: 'auto' }, l))));
+  if (sso) submitButton.after(h('p', { class: 'login-door' }, h('a', { id: 'login-sso', class: 'button wide', href: '/c/#sso' }, t('login.sso'))));
 }
 
 async function submit(form, resolve) {

@@ -1,0 +1,88 @@
+package api
+
+import (
+	"context"
+	"net/http"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/listen"
+	"outrider/node/api/wire"
+	"outrider/node/internal/httpd"
+	"outrider/node/internal/sso"
+)
+
+// An enroller creates the accounts of people whom the identity provider has confirmed.
+type enroller interface {
+	NeedsAccount(context.Context, sso.Person) (bool, error)
+	Enrol(ctx context.Context, p sso.Person, password []byte) error
+}
+
+// ServeSSO adds single sign-on. confirm starts a user's offline grace period.
+func ServeSSO(c *sso.Client, e enroller, confirm func(identity.UserID)) Feature {
+	return func(m *router) {
+		s := ssoRoutes{c, e, confirm, m.logins}
+		m.Handle("POST /v1/sso/begin", httpd.Public, httpd.JSON(s.begin))
+		m.Handle("POST /v1/sso/check", httpd.Public, httpd.JSON(s.check))
+		m.Handle("POST /v1/sso/finish", httpd.Public, s.finish)
+	}
+}
+
+type ssoRoutes struct {
+	client   *sso.Client
+	accounts enroller
+	confirm  func(identity.UserID)
+	logins   *logins
+}
+
+func (s ssoRoutes) begin(r *httpd.Request) (any, error) {
+	if err := secretBody(r, &struct{}{}); err != nil {
+		return nil, err
+	}
+	return s.client.Begin(r.Context(), listen.Source(r.Request))
+}
+
+// person reads a step of a sign-on that the provider has confirmed.
+func (s ssoRoutes) person(r *httpd.Request, in *wire.SignOnStep) (p sso.Person, isNew bool, err error) {
+	if err := secretBody(r, in); err != nil {
+		return p, false, err
+	}
+	if in.ID == "" || len(in.Password) > maxPassword {
+		return p, false, badRequest("id is needed, and password has at most %d bytes", maxPassword)
+	}
+	if p, err = s.client.Person(r.Context(), in.ID); err == nil {
+		isNew, err = s.accounts.NeedsAccount(r.Context(), p)
+	}
+	return p, isNew, err
+}
+
+func (s ssoRoutes) check(r *httpd.Request) (any, error) {
+	p, isNew, err := s.person(r, new(wire.SignOnStep))
+	return wire.SignedOn{Name: p.Name, New: isNew}, err
+}
+
+// finish needs the password too: it encrypts the keys, so the provider alone opens no messages.
+func (s ssoRoutes) finish(w http.ResponseWriter, r *httpd.Request) error {
+	var in wire.SignOnStep
+	p, isNew, err := s.person(r, &in)
+	if err == nil && in.Password == "" {
+		err = badRequest("password is needed")
+	}
+	if err == nil && isNew {
+		err = s.accounts.Enrol(r.Context(), p, []byte(in.Password))
+	}
+	if err != nil {
+		return err
+	}
+	s.confirm(p.User)
+	var u User
+	err = s.logins.attempt(r, p.User.String(), "too many attempts to log in", func() (err error) {
+		u, err = s.logins.chat.Login(r.Context(), p.User.String(), []byte(in.Password))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	s.client.End(in.ID)
+	s.logins.start(w, r, u)
+	return nil
+}
