@@ -68,6 +68,9 @@ func Routes(f Fleet) (t httpd.Table) {
 	return t
 }
 
+// packTime is how long the answer to an upload may take after its last byte.
+const packTime = 30 * time.Minute
+
 // paced gives a body time as long as it moves.
 type paced struct {
 	from  io.Reader
@@ -78,5 +81,10 @@ type paced struct {
 func (p paced) Read(b []byte) (int, error) {
 	_ = p.rc.SetReadDeadline(time.Now().Add(p.pause)) // not supported: no network under it
 	_ = p.rc.SetWriteDeadline(time.Now().Add(2 * p.pause))
-	return p.from.Read(b)
+	n, err := p.from.Read(b)
+	if err == io.EOF { // a slow board takes minutes to pack the binary
+		_ = p.rc.SetReadDeadline(time.Now().Add(packTime))
+		_ = p.rc.SetWriteDeadline(time.Now().Add(packTime))
+	}
+	return n, err
 }
