@@ -1,6 +1,6 @@
 // @ts-check
 // Single sign-on: confirm a code at the identity provider, then give the password of one's keys.
-import { h } from '../lib/dom.mjs';
+import { h, replace } from '../lib/dom.mjs';
 import { call } from './calls.mjs';
 import { away, explain, field, form, newPassword } from './forms.mjs';
 import { say } from './words.mjs';
@@ -14,9 +14,11 @@ export async function signOn(show) {
   show(say('sso.title'), h('p', { role: 'status' }, say('working')), back());
   try {
     const { id, url, code } = await call('POST', '/sso/begin', {});
+    const copied = h('span', say('link.copy')); // the app never navigates to another site
+    const copy = () => navigator.clipboard?.writeText(url).then(() => replace(copied, say('link.copied')), () => {});
     show(say('sso.title'), form('sso-check', say('code.next'), [
       h('p', say('sso.intro')), h('p', { class: 'door-words', id: 'sso-code' }, code),
-      h('button', { type: 'button', class: 'button wide', id: 'sso-open', onclick: () => window.open(url, '_blank', 'noopener,noreferrer') }, h('span', say('sso.open'))),
+      h('button', { type: 'button', class: 'button wide', id: 'sso-copy', onclick: copy }, copied),
       h('p', { class: 'quiet door-number', id: 'sso-url' }, url),
     ], async () => askPassword(show, id, await call('POST', '/sso/check', { id }))), back());
   } catch (cause) {

@@ -8,6 +8,7 @@ export default {
   'error.suspended': 'An admin has suspended your account.',
   'error.sso_required': 'Use single sign-on again, or ask an admin.',
   'error.locked_out': 'Too many wrong passwords. Ask an admin.',
+  'error.password_rule': 'This password does not meet the policy.',
   'error.keys_erased': 'Too many wrong passwords have erased your keys here. Use your recovery phrase, or ask an admin.',
 
   'nav.label': 'Screens',
