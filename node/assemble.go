@@ -96,6 +96,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.calls = n.newCalls()
 	n.cameras = n.newCameras()
 	n.seals = n.newNotaries()
+	n.activity = newObserver(n)
 	n.chat = users.New(n.chatConfig())
 	n.guard = installGuard(n)
 	n.typing = newTyping(n)
@@ -166,6 +167,7 @@ func (n *member) chatConfig() chat.Config {
 		Agent: n.post, Store: rows, Accounts: n.home.Accounts, Restored: n.home.Restored(), Renewer: n.seals.Attend(n.admin.Devices), Outgrown: n.home.Accounts.Outgrown, Aside: n.home.Accounts.Aside, Blobs: files,
 		Roster: namedRoster{everyone{n.people, n.border}, peerName(n)}, Policies: ownPolicies{n.rules, n.border}, Partners: n.border,
 		Archive: archive.Named{Rules: n.rules}, Clock: chatClock{n.clock, n.agent}, Notify: n.notify, Calls: n.calls.Hear, Log: n.log, Groups: n.around.Groups,
+		CallAddress: callAddress(n.cfg),
 	}
 }
 

@@ -110,6 +110,7 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeInvitations(n.accounts.AcceptInvitation),
 			api.ServeAccess(n.guard, n.admin.Suspend), serveSSO(n),
 			api.ServePing(n.reach.Ping),
+			serveActivity(n), serveVerification(n.chat),
 			api.ServeClock(n.confirmClock),
 			api.ServeNets(n.nets),
 			api.ServeMaps(maps.Within(n.home.Path("maps"), n.cfg.FreeFloor())),

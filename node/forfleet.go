@@ -22,6 +22,7 @@ func (n *member) newFleet() *fleet.Desk {
 		Box: n.box, Home: n.home, Roster: n.roster, Agent: n.agent, Blobs: n.store.Blobs(), Clock: n.clock, Settings: n.cfg, Version: n.version, Log: n.log,
 		Core: uplink.CoreNode, Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName,
 		Card:  nodeCard(n),
+		Usage: n.activity.report,
 		Stick: func() bool { return n.sticks.Load() > 0 },
 		Admin: func(ctx context.Context, password []byte) (home.Signer, error) {
 			key, err := n.admin.Key(ctx, password)

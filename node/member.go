@@ -83,6 +83,7 @@ type member struct {
 	admin    *admin.Office
 	audit    *audit.Service
 	disk     *disk.Watch
+	activity observer
 	fleet    *fleet.Desk
 
 	retagging  sync.Mutex    // so that chat gets tag keys in their order
@@ -121,6 +122,7 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.keepFloor(ctx) })
 	g.Go(func() error { return n.disk.Run(ctx) })
+	g.Go(func() error { return n.activity.counters.Run(ctx) })
 	g.Go(func() error { return settleDown(ctx) })
 	g.Go(func() error { return n.agent.Run(ctx) })
 	g.Go(func() error { return n.post.Run(ctx, events) })

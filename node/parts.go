@@ -104,6 +104,7 @@ func (n *member) hosts() (out []string) {
 func (n *member) notify(user identity.UserID, u chat.Update) {
 	n.hub.Update(user, u)
 	n.nets.Update(user, u)
+	n.activity.update(user, u)
 	if u.Message != nil {
 		n.bridge.Current().Update(user, *u.Message)
 	}

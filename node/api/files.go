@@ -48,7 +48,7 @@ func (f fileRoutes) add(m *router) {
 // in the query. With upload, the file has come before.
 func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	defer r.Session.Hold()()
-	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "way", "hours", "upload", "size")
+	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "screenshot", "way", "hours", "upload", "size")
 	if err != nil {
 		return err
 	}
@@ -96,6 +96,9 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	if d.Whole = q["whole"] == "1"; !d.Whole && q["whole"] != "" {
 		return badRequest("whole must be 1")
+	}
+	if d.Screenshot = q["screenshot"] == "1"; !d.Screenshot && q["screenshot"] != "" {
+		return badRequest("screenshot must be 1")
 	}
 	if d.Rule, err = transfers.Rule(q); err != nil {
 		return err

@@ -119,6 +119,7 @@ func (l *logins) start(w http.ResponseWriter, r *httpd.Request, u User) {
 	token, ses := l.sessions.create(u)
 	v := listen.From(r.Request)
 	v.Vouch()
+	r.User = ses.id // for the event log
 	l.hub.open(ses.id)
 	if !v.Operator {
 		l.sessions.noteSource(ses, listen.Source(r.Request))

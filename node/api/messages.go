@@ -267,7 +267,7 @@ func messageView(m chat.Message) wire.Message {
 	}
 	if f := m.File; f != nil {
 		v.File = &wire.File{Name: f.Name, Size: f.Size, MediaType: f.MediaType, Have: f.Have, Total: f.Total, Complete: f.Complete, Changes: f.Changes}
-		v.File.NoInline = f.NoInline
+		v.File.NoInline, v.File.Screenshot = f.NoInline, f.Screenshot
 		v.File.Preview = base64.StdEncoding.EncodeToString([]byte(f.Preview))
 	}
 	if l := m.Location; l != nil {

@@ -17,7 +17,7 @@ import (
 func photoRoutes(m *router) {
 	desk := photos.NewDesk()
 	m.Handle("POST /v1/photos", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
-		q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "size", "preview")
+		q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "size", "preview", "screenshot")
 		if err != nil {
 			return err
 		}
@@ -33,6 +33,9 @@ func photoRoutes(m *router) {
 		d := chat.FileDraft{Name: q["name"], MediaType: mediaType(r), Burn: time.Duration(burn) * time.Second}
 		if d.To, d.Precedence, d.TTL, err = addressed(r, in); err != nil {
 			return err
+		}
+		if d.Screenshot = q["screenshot"] == "1"; !d.Screenshot && q["screenshot"] != "" {
+			return badRequest("screenshot must be 1")
 		}
 		if d.Once, err = r.IdempotencyKey(); err != nil {
 			return err

@@ -7,6 +7,7 @@ import (
 
 	"outrider/node/api/console"
 	"outrider/node/api/listen"
+	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
 )
@@ -28,7 +29,8 @@ type router struct {
 	files    *fileRoutes
 	uploads  *keepRoutes // nil without ServeKeep
 
-	console *console.Console // nil without ServeConsole
+	console *console.Console       // nil without ServeConsole
+	observe func(wire.LoggedEvent) // nil without ServeActivity
 }
 
 func newRouter(in *logins, cfg Config) *router {
@@ -41,7 +43,7 @@ func newRouter(in *logins, cfg Config) *router {
 
 // build returns the handler for the routes that have been added.
 func (m *router) build() *httpd.Router {
-	return httpd.NewRouter(m.Table, httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts})
+	return httpd.NewRouter(observed(m.Table, m.observe), httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts})
 }
 
 func (m *router) fail(w http.ResponseWriter, r *httpd.Request, err error) {

@@ -22,6 +22,7 @@ func (s Recorder) conference(r *compliance.Record, e chat.ArchiveEntry) *complia
 		r.Call.StartMsgID, r.Call.Duration = start, new(int64(e.Call.Duration/time.Second))
 		return r
 	}
+	setAddress(r.Call, e.Call.Address)
 	m := conference.Meeting{Host: e.From.ID, Broadcast: c.Broadcast}
 	copy(m.Secret[:], c.Secret)
 	r.Call.Participants = []string{compliance.ParticipantHash(s.Network, e.From.Name)}

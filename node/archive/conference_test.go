@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -45,5 +46,17 @@ func TestC08RecordsOfAConference(t *testing.T) {
 	}
 	if record(content.CallStarting, content.Conference{Secret: make([]byte, 32)}).MessageID == start.MessageID {
 		t.Error("who has only the id writes the start")
+	}
+}
+
+func TestC08StartHasTheAddress(t *testing.T) {
+	for _, want := range [][2]string{{"192.0.2.1:7412", ""}, {"", "[2001:db8::1]:7412"}, {}} {
+		for _, k := range []*content.Conference{nil, {}, {Invite: true}} {
+			address, _ := netip.ParseAddrPort(want[0] + want[1])
+			c := theRecorder.Records(callOf(func(c *chat.Call) { c.Status, c.Conference, c.Address = content.CallStarting, k, address }))[0].Call
+			if [2]string{c.CallURI, c.CallURIIPv6} != want {
+				t.Errorf("%+v, want %q", c, want)
+			}
+		}
 	}
 }

@@ -4,6 +4,8 @@
 package archive
 
 import (
+	"encoding/hex"
+	"net/netip"
 	"regexp"
 	"time"
 
@@ -148,6 +150,12 @@ func (s Recorder) fill(r *compliance.Record, e chat.ArchiveEntry, at time.Time) 
 	switch e.Type {
 	case chat.TypeText:
 		r.MsgType, r.Message = compliance.TypeText, e.Text
+		if v := e.Talk.Verify; v.Step != 0 { // the text stays, or a step could hide one from the archive
+			r.MsgType, r.KeyVerify = compliance.TypeVerify, &compliance.KeyVerify{MsgType: int(v.Step)}
+			if v.Step == content.VerifyAccept {
+				r.KeyVerify.VerifiedKey = hex.EncodeToString(v.Key[:])
+			}
+		}
 		for _, url := range link.FindAllString(e.Text, maxLinks) {
 			r.Links = append(r.Links, compliance.Link{URL: url})
 		}
@@ -157,6 +165,9 @@ func (s Recorder) fill(r *compliance.Record, e chat.ArchiveEntry, at time.Time) 
 		r.MsgType = compliance.TypeFile
 		r.File = &compliance.File{
 			Filename: e.File.Name, GUID: compliance.GUID(r.MessageID), UploadedByUser: e.From.Name, UploadedTimestamp: compliance.Moment(at),
+		}
+		if e.File.Screenshot {
+			r.File.IsScreenshot = new(true)
 		}
 		if !e.File.Complete {
 			r.Outrider.File = "missing"
@@ -201,6 +212,7 @@ func (s Recorder) call(r *compliance.Record, e chat.ArchiveEntry, at time.Time) 
 		Status: compliance.CallStarting, Version: 2, VersionCheck: true,
 		Participants: []string{compliance.ParticipantHash(s.Network, e.From.Name), compliance.ParticipantHash(s.Network, e.To.Name)},
 	}
+	setAddress(start.Call, e.Call.Address)
 	if e.Call.Status == content.CallStarting {
 		return []*compliance.Record{&start}
 	}
@@ -211,6 +223,14 @@ func (s Recorder) call(r *compliance.Record, e chat.ArchiveEntry, at time.Time) 
 		Status: int(min(e.Call.Status, content.CallCancelled)), Version: 2, VersionCheck: true, StartMsgID: start.MessageID, Duration: &seconds,
 	}
 	return []*compliance.Record{&start, r}
+}
+
+func setAddress(c *compliance.Call, a netip.AddrPort) {
+	if a.Addr().Is4() {
+		c.CallURI = a.String()
+	} else if a.IsValid() {
+		c.CallURIIPv6 = a.String()
+	}
 }
 
 // callBegan is when a call began whose end was told at a moment. Both are by

@@ -122,6 +122,9 @@ type Core struct {
 type Log struct {
 	Level  string `toml:"level"`
 	Format string `toml:"format"`
+
+	Events  string `toml:"events"`
+	UserIDs bool   `toml:"user_ids"`
 }
 
 // Federation is where the border of another network reaches this node.
@@ -132,6 +135,7 @@ type Federation struct {
 // Metrics is where figures for Prometheus are handed out.
 type Metrics struct {
 	Listen string `toml:"listen"`
+	Usage  string `toml:"usage"`
 }
 
 // Default returns the settings of a node whose file is empty. The slices are
@@ -148,7 +152,8 @@ func Default() Config {
 		Core:          Core{Servers: []string{}, Pins: []string{}, Via: []string{}, MinPrecedence: "routine"},
 		Calls:         Calls{Enabled: true, RTSPKbps: 20_000},
 		Federation:    Federation{Listen: "0.0.0.0:7413"},
-		Log:           Log{Level: "info", Format: "text"},
+		Log:           Log{Level: "info", Format: "text", Events: "off"},
+		Metrics:       Metrics{Usage: "local"},
 	}
 }
 

@@ -155,6 +155,12 @@ var Fields = []Field{
 		"The lowest level that is logged."},
 	{"log.format", "text or json",
 		"The format of log lines on standard error."},
+	{"log.events", "off, activity, addresses or messaging",
+		"What the event log holds: logins and administration; also IP addresses;\n" +
+			"also clients and the recipients of messages. Never contents. Lowering\n" +
+			"it removes the details that were logged before."},
+	{"log.user_ids", "true or false",
+		"Whether the event log says which user acted."},
 
 	{"federation.listen", "address[:port], or empty",
 		"Listen address of the federation gateway. The port is open only while\n" +
@@ -163,6 +169,9 @@ var Fields = []Field{
 	{"metrics.listen", "loopback address[:port], or empty",
 		"Listen address for Prometheus metrics, at /metrics; \"127.0.0.1\" uses\n" +
 			"port 7490. Empty: nowhere. Everybody on this machine can read them."},
+	{"metrics.usage", "off, local or report",
+		"Usage statistics: none; counted on this node; also added to its reports\n" +
+			"to admins, which all nodes can read. They never leave the network."},
 }
 
 // leaf finds a field's value in c by its key.

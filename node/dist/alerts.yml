@@ -114,3 +114,24 @@ groups:
         annotations:
           summary: One in ten bundles reaches {{ $labels.instance }} after more than twelve hours.
           cure: Connect the nodes more often, or carry a node or USB drive between the partitions.
+      - alert: OutriderArchiverStopped
+        expr: outrider_archive_users{state="stopped"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: No archiver runs for an archive user of {{ $labels.instance }}.
+          cure: "`outrider archive list` shows the archivers; copies wait meanwhile."
+      - alert: OutriderArchiveBehind
+        expr: outrider_archive_oldest_seconds > 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A copy has waited over an hour to be archived on {{ $labels.instance }}.
+          cure: "`outrider doctor` checks the disk; `outrider archive status` shows files that are awaited."
+      - alert: OutriderArchiveKeysMissing
+        expr: outrider_archive_users{state="no_keys"} > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: The users of {{ $labels.instance }} cannot send without the keys of the archive user.
+          cure: "Log the archive user in, and connect the two nodes."

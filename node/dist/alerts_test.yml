@@ -26,6 +26,9 @@ tests:
       - {series: 'outrider_mesh_dropped_total{job="outrider",instance="a",reason="store_error"}', values: '0x800'}
       - {series: 'outrider_memory_resident_bytes{job="outrider",instance="a"}', values: '100x800'}
       - {series: 'outrider_memory_limit_bytes{job="outrider",instance="a"}', values: '128x800'}
+      - {series: 'outrider_archive_users{job="outrider",instance="a",state="no_keys"}', values: '0x800'}
+      - {series: 'outrider_archive_oldest_seconds{job="outrider",instance="a"}', values: '0x800'}
+      - {series: 'outrider_archive_users{job="outrider",instance="a",state="stopped"}', values: '0x800'}
       - {series: 'outrider_mesh_delivery_delay_seconds_bucket{job="outrider",instance="a",le="60"}', values: '0+10x800'}
       - {series: 'outrider_mesh_delivery_delay_seconds_bucket{job="outrider",instance="a",le="+Inf"}', values: '0+10x800'}
     alert_rule_test:
@@ -45,6 +48,9 @@ tests:
       - {eval_time: 13h, alertname: OutriderStoreErrors}
       - {eval_time: 13h, alertname: OutriderMemoryHigh}
       - {eval_time: 13h, alertname: OutriderSlowDelivery}
+      - {eval_time: 13h, alertname: OutriderArchiveKeysMissing}
+      - {eval_time: 13h, alertname: OutriderArchiveBehind}
+      - {eval_time: 13h, alertname: OutriderArchiverStopped}
   - name: OutriderCertificatesEnd
     interval: 1m
     input_series:
@@ -248,3 +254,39 @@ tests:
             exp_annotations:
               summary: 'One in ten bundles reaches a after more than twelve hours.'
               cure: 'Connect the nodes more often, or carry a node or USB drive between the partitions.'
+  - name: OutriderArchiverStopped
+    interval: 1m
+    input_series:
+      - {series: 'outrider_archive_users{job="outrider",instance="a",state="stopped"}', values: '1x800'}
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: OutriderArchiverStopped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, job: outrider, state: stopped}
+            exp_annotations:
+              summary: 'No archiver runs for an archive user of a.'
+              cure: "`outrider archive list` shows the archivers; copies wait meanwhile."
+  - name: OutriderArchiveBehind
+    interval: 1m
+    input_series:
+      - {series: 'outrider_archive_oldest_seconds{job="outrider",instance="a"}', values: '7200x800'}
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: OutriderArchiveBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a, job: outrider}
+            exp_annotations:
+              summary: 'A copy has waited over an hour to be archived on a.'
+              cure: "`outrider doctor` checks the disk; `outrider archive status` shows files that are awaited."
+  - name: OutriderArchiveKeysMissing
+    interval: 1m
+    input_series:
+      - {series: 'outrider_archive_users{job="outrider",instance="a",state="no_keys"}', values: '1x800'}
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: OutriderArchiveKeysMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a, job: outrider, state: no_keys}
+            exp_annotations:
+              summary: 'The users of a cannot send without the keys of the archive user.'
+              cure: "Log the archive user in, and connect the two nodes."

@@ -33,6 +33,9 @@ contents:
   - src: node/dist/outrider.service
     dst: /usr/lib/systemd/system/outrider.service
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
+  - src: node/dist/outrider-archive.service
+    dst: /usr/lib/systemd/system/outrider-archive.service
+    file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}
   - src: node/dist/outrider-carry@.service
     dst: /usr/lib/systemd/system/outrider-carry@.service
     file_info: {mode: 0644, mtime: 2026-01-01T00:00:00Z}

@@ -27,6 +27,7 @@ func (f *Figures) collect(ctx context.Context) *metrics.Set {
 	collectChannels(s, h.Channels)
 	collectCounts(s, h.Counters)
 	collectStore(s, h.Store)
+	collectArchives(s, h.Archives, time.Now())
 	for _, source := range clockSources {
 		s.Add("outrider_clock_source", metrics.Bool(source == h.Clock.Source), source)
 	}
@@ -138,4 +139,26 @@ func collectStore(s *metrics.Set, st wire.HealthStore) {
 	s.Add("outrider_store_free_bytes", float64(st.FreeBytes))
 	s.Add("outrider_store_free_floor_bytes", float64(st.FloorBytes))
 	s.Add("outrider_store_fsyncs_total", float64(st.Syncs))
+}
+
+// archiverSilence is well above the longest pause of an archiver that runs.
+const archiverSilence = 5 * time.Minute
+
+func collectArchives(s *metrics.Set, archives []wire.HealthArchive, now time.Time) {
+	var running, stopped, noKeys, waiting, oldest float64
+	for _, a := range archives {
+		asked := now.Sub(a.Seen) < archiverSilence
+		running += metrics.Bool(a.Here && asked)
+		stopped += metrics.Bool(a.Here && !asked)
+		noKeys += metrics.Bool(!a.Keys)
+		waiting += float64(a.Waiting)
+		if !a.Oldest.IsZero() {
+			oldest = max(oldest, now.Sub(a.Oldest).Seconds())
+		}
+	}
+	s.Add("outrider_archive_users", running, "running")
+	s.Add("outrider_archive_users", stopped, "stopped")
+	s.Add("outrider_archive_users", noKeys, "no_keys")
+	s.Add("outrider_archive_waiting_bundles", waiting)
+	s.Add("outrider_archive_oldest_seconds", oldest)
 }

@@ -61,6 +61,7 @@ type Deps struct {
 	Heard  func(context.Context) map[identity.NodeID]time.Time // neighbours and the core, when last
 	NameOf func(identity.NodeID) string                        // of a node that no admin has named
 	Card   func(context.Context) wire.NodeCard                 // may be nil
+	Usage  func() []byte                                       // for reports; may be nil
 	Admin  func(ctx context.Context, password []byte) (home.Signer, error)
 }
 

@@ -95,6 +95,9 @@ func (k *Desk) speak(ctx context.Context, now news, s boot.State) (left bool) {
 		age = 0
 	}
 	r := k.report(ctx, now, s, age)
+	if k.d.Usage != nil {
+		r.Usage = k.d.Usage()
+	}
 	if now.AskedMe == was.AskedMe {
 		withoutWords(r.Findings)
 	} else {
@@ -201,7 +204,7 @@ func (k *Desk) say(ctx context.Context, r note.Report, now news) error {
 	raw, err := r.Sign(k.d.Roster.Root().ID(), k.d.Home.Key())
 	for worded := len(r.Findings) - 1; errors.Is(err, note.ErrMalformed) && worded >= -1; worded-- {
 		if worded < 0 {
-			r.Pushed = nil
+			r.Pushed, r.Usage = nil, nil
 		} else {
 			withoutWords(r.Findings[worded:])
 		}

@@ -55,6 +55,10 @@ var Table = []Metric{
 	{"outrider_users", Gauge, []string{"state"}, "Users whose keys lie on this node: locked, unlocked."},
 	{"outrider_waiting_for_users_bundles", Gauge, nil, "Bundles that wait for locked users to log in."},
 
+	{"outrider_archive_users", Gauge, []string{"state"}, "Archive users: running or stopped (of this node, by whether an archiver has asked within 5 minutes), no_keys (nothing can be sent)."},
+	{"outrider_archive_waiting_bundles", Gauge, nil, "Copies that wait at this node for an archiver."},
+	{"outrider_archive_oldest_seconds", Gauge, nil, "How long the oldest copy has waited, in seconds; 0 while the archive user is locked."},
+
 	{"outrider_core_contacts", Gauge, nil, "1 while the core is reachable; 0 too when none is configured."},
 	{"outrider_core_last_reached_timestamp_seconds", Gauge, nil, "When the core was last reachable, in seconds since 1970; 0 if it never was."},
 	{"outrider_core_messages_total", Counter, []string{"outcome"}, "Messages to and from the core: stored there, found present, sent again, pulled from it."},

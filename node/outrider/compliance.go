@@ -39,11 +39,13 @@ run on the archive.`,
 	}
 	c.AddCommand(a.complianceRunCmd(), a.complianceStatusCmd(), a.complianceVerifyCmd(), a.complianceExportCmd(), a.compliancePruneCmd(),
 		a.complianceSearchCmd(), a.complianceShowCmd(), a.complianceLogCmd(), a.complianceLacksCmd(), a.complianceHoldCmd(), a.complianceReleaseCmd())
+	c.AddCommand(archiverCmds(a)...)
 	return c
 }
 
 type complianceRun struct {
 	name, passwordFile, credential string
+	password                       []byte // nil: ask, or read passwordFile
 	once, fresh                    bool
 	keepDays                       uint
 	compliance.Options
@@ -117,15 +119,16 @@ func (a *app) complianceRun(ctx context.Context, o complianceRun) error {
 	if err != nil {
 		return err
 	}
-	password, err := a.password(ctx, o.passwordFile, "Password for "+o.name)
-	if err != nil {
-		return err
+	if o.password == nil {
+		if o.password, err = a.password(ctx, o.passwordFile, "Password for "+o.name); err != nil {
+			return err
+		}
 	}
 	folder, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return err
 	}
-	r := &archiver{a: a, c: c, j: j, name: o.name, password: password, folder: folder, o: o.Options, keepDays: int(o.keepDays)}
+	r := &archiver{a: a, c: c, j: j, name: o.name, password: o.password, folder: folder, o: o.Options, keepDays: int(o.keepDays)}
 	if err := r.begin(ctx, o.fresh); err != nil {
 		return err
 	}

@@ -66,6 +66,7 @@ it requests the whole file.`,
 	ways.add(c)
 	c.Flags().StringVar(&name, "name", "", "the name the recipient sees (default: that of the file)")
 	c.Flags().BoolVar(&f.whole, "whole", false, "send the whole file even if the recipients have an earlier version")
+	c.Flags().BoolVar(&f.screenshot, "screenshot", false, "mark it as a screenshot, for recipients and the archive")
 	return c
 }
 
@@ -104,6 +105,9 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 	}
 	if ttl > 0 {
 		q.Set("ttl_s", strconv.FormatInt(ttl, 10))
+	}
+	if f.screenshot {
+		q.Set("screenshot", "1")
 	}
 	if f.whole {
 		q.Set("whole", "1")

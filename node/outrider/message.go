@@ -114,6 +114,9 @@ func fileText(f wire.File) string {
 	} else if f.MediaType != "" {
 		s += ", " + f.MediaType
 	}
+	if f.Screenshot {
+		s += ", screenshot"
+	}
 	if !f.Complete && f.Total > 0 {
 		s += ", " + strconv.FormatUint(f.Have*100/f.Total, 10) + " % received"
 	}

@@ -90,8 +90,7 @@ func (a *app) userKey(ctx context.Context, who, heard string, accept bool) error
 	}
 	switch {
 	case heard != "" && (p.Fingerprint == "" || onlyDigits(heard) != onlyDigits(p.Fingerprint)):
-		return &failure{exit: exitConflict, code: "other_key", message: fmt.Sprintf("the digits do not match the fingerprint of %s's key: %s", p.Label(), p.Fingerprint),
-			hint: "check each digit again; if they still differ, the key belongs to someone else: send nothing, and tell an admin"}
+		return otherDigits(p)
 	case heard == "" && !accept:
 		if a.json {
 			return a.emit(struct { // the digits also where there are none yet
@@ -155,4 +154,9 @@ func namesakes(found []wire.User, who string) error {
 	}
 	return &failure{exit: exitConflict, code: "ambiguous", message: fmt.Sprintf("%d people are called %q", len(found), shorten(who)),
 		hint: "use the id: " + strings.Join(ids, ", "), next: "outrider user list"}
+}
+
+func otherDigits(p wire.User) error {
+	return &failure{exit: exitConflict, code: "other_key", message: fmt.Sprintf("the digits do not match the fingerprint of %s's key: %s", p.Label(), p.Fingerprint),
+		hint: "check each digit again; if they still differ, the key belongs to someone else: send nothing, and tell an admin"}
 }

@@ -41,6 +41,7 @@ Video previews and smaller video sizes need ffmpeg on this machine.`,
 	f.burn.add(c)
 	c.Flags().StringVar(&f.size, "size", "full", "small, medium, full or original")
 	c.Flags().StringVar(&f.name, "name", "", "the name the recipient sees (default: that of the file)")
+	c.Flags().BoolVar(&f.screenshot, "screenshot", false, "mark it as a screenshot, for recipients and the archive")
 	return c
 }
 
@@ -77,6 +78,9 @@ func (f photoFlags) send(ctx context.Context, a *app, to, path string) error {
 		"name": made.Name, "size": wire.PhotoReady, "preview": base64.RawURLEncoding.EncodeToString(made.Preview), "precedence": precedence, "burn_s": strconv.FormatInt(burn, 10),
 	} {
 		q.Set(name, v)
+	}
+	if f.screenshot {
+		q.Set("screenshot", "1")
 	}
 	if ttl > 0 {
 		q.Set("ttl_s", strconv.FormatInt(ttl, 10))

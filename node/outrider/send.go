@@ -37,6 +37,7 @@ type sendFlags struct {
 	ttl        string
 	once       string
 	whole      bool // of a file: never only its changes
+	screenshot bool
 }
 
 func (f *sendFlags) add(c *cobra.Command) {

@@ -16,7 +16,7 @@ func (a *app) userCmd() *cobra.Command {
 		Long:    "User manages the network's users, their passwords and their keys.",
 		Example: "  outrider user add bravo\n  outrider user list",
 	}
-	c.AddCommand(a.userAddCmd(), userInviteCmd(a), userInvitedCmd(a), userTeamCmd(a), a.userListCmd(), a.userKeyCmd(), a.userCodeCmd(), a.userPasswordCmd(), a.userSheetCmd(), a.userRestoreCmd(), userSignOutCmd(a), userCredentialsCmd(a), userTokenCmd(a))
+	c.AddCommand(a.userAddCmd(), userInviteCmd(a), userInvitedCmd(a), userTeamCmd(a), a.userListCmd(), a.userKeyCmd(), userVerifyCmd(a), a.userCodeCmd(), a.userPasswordCmd(), a.userSheetCmd(), a.userRestoreCmd(), userSignOutCmd(a), userCredentialsCmd(a), userTokenCmd(a))
 	c.AddCommand(userSuspendCmd(a), userResumeCmd(a))
 	return c
 }

@@ -96,7 +96,7 @@ type KeyVerify struct {
 	VerifiedKey string `json:"verifiedkey,omitempty"`
 }
 
-// KeyAccepted is the one step that Outrider has: people compare digits by voice.
+// KeyAccepted is the step that names a verified key.
 const KeyAccepted = 3
 
 // A Control changes a room or a message. Times are seconds.

@@ -2,6 +2,7 @@ package content
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"outrider/mesh/envelope/internal/format"
@@ -118,6 +119,9 @@ type CallRecord struct {
 	Duration uint32 // seconds from the answer to the end
 
 	Conference *Conference `json:",omitempty"` // nil: a call of two
+
+	// Address is where the author's node takes media. It is sent only while an archive is named.
+	Address netip.AddrPort `json:",omitzero"`
 }
 
 type wireCallRecord struct {
@@ -127,6 +131,7 @@ type wireCallRecord struct {
 	Duration uint64 `cbor:"4,keyasint,omitempty"`
 
 	Conference *Conference `cbor:"5,keyasint,omitempty"`
+	Address    string      `cbor:"6,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -134,7 +139,7 @@ func (c CallRecord) Encode() ([]byte, error) {
 	if c.Status > maxCallStatus || c.Began > maxFix || !c.Conference.fits(c.Status) {
 		return nil, fmt.Errorf("envelope: encode call record: %w", format.ErrTooLarge)
 	}
-	return identity.Marshal(wireCallRecord{c.Call[:], uint64(c.Status), c.Began, uint64(c.Duration), c.Conference})
+	return identity.Marshal(wireCallRecord{c.Call[:], uint64(c.Status), c.Began, uint64(c.Duration), c.Conference, string(c.Address.AppendTo(nil))})
 }
 
 // ParseCallRecord reads the body of TypeCallRecord.
@@ -144,5 +149,9 @@ func ParseCallRecord(body []byte) (CallRecord, error) {
 		!w.Conference.fits(CallStatus(w.Status)) {
 		return CallRecord{}, malformed("call record")
 	}
-	return CallRecord{[callIDSize]byte(w.Call), CallStatus(w.Status), w.Began, uint32(w.Duration), w.Conference}, nil
+	address, err := netip.ParseAddrPort(w.Address)
+	if err != nil || address.Addr().Zone() != "" { // a zone is free text; the record counts without an address
+		address = netip.AddrPort{}
+	}
+	return CallRecord{[callIDSize]byte(w.Call), CallStatus(w.Status), w.Began, uint32(w.Duration), w.Conference, address}, nil
 }

@@ -19,6 +19,8 @@ type File struct {
 
 	Changes *Changes `json:",omitempty"` // nil: the leaves are the file
 	Preview string   `json:",omitempty"` // a JPEG of at most MaxPreview bytes, as the sender says
+
+	Screenshot bool `json:",omitempty"` // as the sender says
 }
 
 const (
@@ -51,6 +53,8 @@ type wireFile struct {
 
 	Changes *wireChanges `cbor:"9,keyasint,omitempty"`
 	Preview []byte       `cbor:"20,keyasint,omitempty"`
+
+	Screenshot bool `cbor:"21,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -63,7 +67,7 @@ func (f File) Encode() ([]byte, error) {
 	}
 	w := wireFile{
 		Name: f.Name, Type: f.Type, Size: f.Seal.Size, Root: slices.Clone(f.Seal.Blob.Root[:]), Length: f.Seal.Blob.Length,
-		Key: slices.Clone(f.Seal.Key[:]), Preview: []byte(f.Preview),
+		Key: slices.Clone(f.Seal.Key[:]), Preview: []byte(f.Preview), Screenshot: f.Screenshot,
 	}
 	if f.Seal.Packed {
 		w.Stream, w.Packed = f.Seal.Stream, packZstd
@@ -84,7 +88,7 @@ func ParseFile(body []byte) (File, error) {
 	if w.Packed&^(packZstd|packChanges) != 0 {
 		return File{}, fmt.Errorf("envelope: file packed by method %d: %w", w.Packed, format.ErrUnsupported)
 	}
-	f := File{Name: w.Name, Type: w.Type, Preview: previewOf(w.Preview), Seal: fileseal.Seal{
+	f := File{Name: w.Name, Type: w.Type, Preview: previewOf(w.Preview), Screenshot: w.Screenshot, Seal: fileseal.Seal{
 		Blob: blob.Descriptor{Root: blob.Root(w.Root), Length: w.Length},
 		Key:  fileseal.Key(w.Key), Size: w.Size, Stream: w.Stream, Packed: w.Packed&packZstd != 0,
 	}}

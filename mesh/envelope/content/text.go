@@ -27,6 +27,7 @@ type Text struct {
 	Ask      bool              `json:",omitempty"` // readers are asked to acknowledge it
 	Again    int64             `json:",omitempty"` // Sent of the message of this device that it repeats
 	ClientID string            `json:",omitempty"` // opaque bytes: the id that the author's TAK client gave it
+	Verify   Verification      `json:",omitzero"`
 }
 
 type wireText struct {
@@ -36,6 +37,7 @@ type wireText struct {
 	Ask      bool   `cbor:"4,keyasint,omitempty"`
 	Again    uint64 `cbor:"5,keyasint,omitempty"`
 	ClientID []byte `cbor:"6,keyasint,omitempty"`
+	Verify   []byte `cbor:"7,keyasint,omitempty"`
 }
 
 // Encode makes the body.
@@ -46,7 +48,7 @@ func (t Text) Encode() ([]byte, error) {
 	if len(t.Mentions) > MaxMentions {
 		return nil, fmt.Errorf("envelope: encode text with %d mentions, at most %d: %w", len(t.Mentions), MaxMentions, format.ErrTooLarge)
 	}
-	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again), ClientID: []byte(t.ClientID)}
+	w := wireText{Text: t.Text, Reply: t.Reply.Bytes(), Ask: t.Ask, Again: uint64(t.Again), ClientID: []byte(t.ClientID), Verify: t.Verify.bytes()}
 	for _, u := range t.Mentions {
 		w.Mentions = append(w.Mentions, u[:]...)
 	}
@@ -64,7 +66,7 @@ func ParseText(body []byte) (Text, error) {
 	if !ok || len(w.Mentions)%size != 0 || len(w.Mentions) > MaxMentions*size || w.Again > math.MaxInt64 {
 		return Text{}, malformed("text")
 	}
-	t := Text{Text: w.Text, Reply: reply, Ask: w.Ask, Again: int64(w.Again)}
+	t := Text{Text: w.Text, Reply: reply, Ask: w.Ask, Again: int64(w.Again), Verify: parseVerification(w.Verify)}
 	if len(w.ClientID) <= maxClientID {
 		t.ClientID = string(w.ClientID)
 	}

@@ -80,6 +80,8 @@ type File struct {
 	Preview   string `json:"preview,omitempty"`   // a JPEG in base64
 	NoInline  bool   `json:"no_inline,omitempty"` // a policy has it downloaded, never shown in place
 	Changes   uint64 `json:"changes,omitempty"`   // sealed bytes that travel, if only changes do
+
+	Screenshot bool `json:"screenshot,omitempty"`
 }
 
 // A Location is a position that was shared.

@@ -10,6 +10,7 @@ type Said struct {
 	Reactions   []Reaction `json:"reactions,omitempty"`
 	AskAck      bool       `json:"ask_ack,omitempty"`
 	Again       bool       `json:"again,omitempty"`
+	Verify      string     `json:"verify,omitempty"` // a step of key verification
 	Acks        []Ack      `json:"acks,omitempty"`
 	Starred     bool       `json:"starred,omitempty"`
 	Muted       bool       `json:"muted,omitempty"`

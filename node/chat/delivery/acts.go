@@ -120,5 +120,8 @@ func FileAct(d chat.FileDraft, a Address, content hash.Hash) (Act, error) {
 	if d.Burn > 0 { // without one the act is the same as before there was any
 		what = append(what, history.Uint64Bytes(uint64(d.Burn)))
 	}
+	if d.Screenshot {
+		what = append(what, []byte("screenshot"))
+	}
 	return NewAct(d.Once, chat.TypeFile, a, what...)
 }

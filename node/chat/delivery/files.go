@@ -43,7 +43,7 @@ func (fs *Files) WriteFile(ctx context.Context, d chat.FileDraft, r io.Reader) (
 	if seal.Blob.Root = desc.Root; desc != seal.Blob {
 		err = errors.New("the store has another length")
 	} else {
-		body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal, Preview: d.Preview}.Encode()
+		body, err = content.File{Name: d.Name, Type: d.MediaType, Seal: seal, Preview: d.Preview, Screenshot: d.Screenshot}.Encode()
 	}
 	if err != nil {
 		return nil, root, fmt.Errorf("chat: write file: %w", errors.Join(err, fs.Cfg.Blobs.Drop(ctx, desc.Root)))
@@ -292,6 +292,7 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 		return chat.File{}, f
 	}
 	v := chat.File{Name: f.Name, Preview: f.Preview, Size: f.Seal.Size, MediaType: f.Type, Total: f.Seal.Blob.Length, Complete: r.File.Done}
+	v.Screenshot = f.Screenshot || screenshotName.MatchString(f.Name)
 	if !policy.ShowsInline(fs.Cfg.Policies.Policy(fs.User).PreviewTypes, f.Name) {
 		v.NoInline, v.Preview = true, ""
 	}

@@ -21,6 +21,7 @@ type Talk struct {
 	Mentions []identity.UserID    `cbor:"2,keyasint,omitempty"`
 	Ask      bool                 `cbor:"3,keyasint,omitempty"`
 	ClientID []byte               `cbor:"13,keyasint,omitempty"`
+	Verify   content.Verification `cbor:"14,keyasint,omitzero"`
 
 	Edit      *Said          `cbor:"4,keyasint,omitempty"` // Record.Text stays: by that a second sealing is known
 	EditRow   chat.MessageID `cbor:"5,keyasint,omitzero"`  // of Edit, if this device has made it
@@ -94,14 +95,14 @@ func (r *Record) Narrow() {
 }
 
 func (r *Record) fillText(t content.Text) {
-	r.Type, r.Text, r.Talk = chat.TypeText, t.Text, Talk{Reply: t.Reply, Mentions: t.Mentions, Ask: t.Ask, ClientID: append([]byte(nil), t.ClientID...)}
+	r.Type, r.Text, r.Talk = chat.TypeText, t.Text, Talk{Reply: t.Reply, Mentions: t.Mentions, Ask: t.Ask, ClientID: append([]byte(nil), t.ClientID...), Verify: t.Verify}
 	if t.Ask && t.Again > 0 {
 		r.Talk.About = &content.MessageName{Device: r.From, Sent: t.Again}
 	}
 }
 
 func (r *Record) textBody() ([]byte, error) {
-	t := content.Text{Text: r.Text, Reply: r.Talk.Reply, Mentions: r.Talk.Mentions, Ask: r.Talk.Ask, ClientID: string(r.Talk.ClientID)}
+	t := content.Text{Text: r.Text, Reply: r.Talk.Reply, Mentions: r.Talk.Mentions, Ask: r.Talk.Ask, ClientID: string(r.Talk.ClientID), Verify: r.Talk.Verify}
 	if r.Again() {
 		t.Again = r.Talk.About.Sent
 	}

@@ -58,6 +58,9 @@ func (rm *Remarks) Awaits(r *history.Record) bool {
 // Describe adds to an entry what it says about other messages.
 func (rm *Remarks) Describe(e *chat.ArchiveEntry, r *history.Record) {
 	e.Talk.Ask, e.Talk.On, e.Audience = r.Talk.Ask, r.Talk.On, rm.audience(r)
+	if r.Arch.Kind == identity.Direct {
+		e.Talk.Verify = r.Talk.Verify
+	}
 	for _, u := range r.Talk.Mentions {
 		e.Talk.Mentions = append(e.Talk.Mentions, rm.people.Person(u))
 	}

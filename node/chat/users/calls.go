@@ -65,7 +65,7 @@ func (c Caller) Keep(ctx context.Context, in identity.Conversation, record conte
 		return chat.Message{}, err
 	}
 	return c.s.post(ctx, at, a, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Call = chat.TypeCall, body
+		r.Type, r.Call = chat.TypeCall, withCallAddress(c.s, body)
 		return nil
 	})
 }

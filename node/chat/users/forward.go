@@ -82,6 +82,6 @@ func (f finder) forwardFile(ctx context.Context, id chat.MessageID, a delivery.A
 		return chat.Message{}, err
 	}
 	defer plain.Close()
-	d := chat.FileDraft{To: a.To, Name: file.Name, MediaType: file.MediaType, Preview: file.Preview, Precedence: a.Prec, TTL: a.Ttl}
+	d := chat.FileDraft{To: a.To, Name: file.Name, MediaType: file.MediaType, Preview: file.Preview, Screenshot: file.Screenshot, Precedence: a.Prec, TTL: a.Ttl}
 	return postFile(ctx, f.s, d, a, plain, func() (delivery.Act, error) { return by, nil })
 }

@@ -16,12 +16,16 @@ import (
 // view makes what a user sees of a record.
 func (vw *views) view(r *history.Record) chat.Message {
 	m := vw.bare(r)
+	m.Synced = r.Synced
 	m.Ask, m.Again, m.Answers = r.Talk.Ask, r.Again(), vw.answers(r, m)
 	m.Muted = !r.Out && !r.Loud && r.Prec < bundle.Immediate && vw.marks.Is(content.MarkMute, r.To())
 	if !vw.readable(r) {
 		return m
 	}
 	m.ClientID = string(r.Talk.ClientID)
+	if r.Kind == identity.Direct && r.Talk.Edit == nil {
+		m.Verify = r.Talk.Verify.Step
+	}
 	m.Starred, m.Reactions = vw.marks.Starred(r), vw.reactions(r)
 	for _, u := range r.Talk.Mentions {
 		m.Mentions = append(m.Mentions, vw.people.Person(u))

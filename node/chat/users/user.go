@@ -248,7 +248,7 @@ func (s *Session) SendCallRecord(ctx context.Context, to identity.UserID, c chat
 		return chat.Message{}, err
 	}
 	return s.post(ctx, at, a, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Call = chat.TypeCall, body
+		r.Type, r.Call = chat.TypeCall, withCallAddress(s, body)
 		return nil
 	})
 }
@@ -355,6 +355,11 @@ func (s *Session) StopLive(ctx context.Context, to identity.Conversation) (int, 
 // one now. The fingerprint is the one that was compared: if the key has
 // changed meanwhile the error is ErrOtherKey.
 func (s *Session) Trust(ctx context.Context, id identity.UserID, fingerprint string, verified bool) (chat.Person, error) {
+	return trust(ctx, s, id, fingerprint, verified, verified)
+}
+
+// trust records what the user says of a key. With archive, a mark tells the archive.
+func trust(ctx context.Context, s *Session, id identity.UserID, fingerprint string, verified, archive bool) (chat.Person, error) {
 	if err := s.enter(); err != nil {
 		return chat.Person{}, err
 	}
@@ -377,7 +382,7 @@ func (s *Session) Trust(ctx context.Context, id identity.UserID, fingerprint str
 	if err := s.parts.Hist.CommitRows(context.WithoutCancel(ctx), t); err != nil {
 		return chat.Person{}, err
 	}
-	if verified && len(s.parts.Arch.State.Readers) > 0 && !s.parts.Arch.Archives() {
+	if archive && len(s.parts.Arch.State.Readers) > 0 && !s.parts.Arch.Archives() {
 		if err := s.parts.Marks.Set(context.WithoutCancel(ctx), content.Mark{Kind: content.MarkCompared, In: identity.With(id), Value: 1, Key: u.Key}); err != nil {
 			return chat.Person{}, err
 		}

@@ -17,6 +17,7 @@ type Report struct {
 	Power        string            `cbor:"10,keyasint,omitempty"`
 	Battery      *uint8            `cbor:"11,keyasint,omitempty"` // percent
 	Findings     []Finding         `cbor:"12,keyasint,omitempty"`
+	Usage        []byte            `cbor:"23,keyasint,omitempty"` // statistics, if the settings say so
 	Pushed       map[string]string `cbor:"13,keyasint,omitempty"`
 	Settings     Outcome           `cbor:"14,keyasint,omitzero"`
 	Update       Outcome           `cbor:"15,keyasint,omitzero"`

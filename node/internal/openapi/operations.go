@@ -174,12 +174,15 @@ var operations = map[string]operation{
 	"POST /v1/federation/part":   {summary: "End a federation agreement", in: wire.AgreementTerms{}, out: wire.Agreement{}},
 
 	"GET /v1/files":                {summary: "List messages with files", query: "before limit", out: wire.MessagePage{}},
-	"POST /v1/files":               {summary: "Send a file", query: "to in name precedence ttl_s burn_s whole way hours upload size", in: binary, out: fields{"": wire.Message{}, "folder": folder.Report{}}, status: 201, once: true},
+	"POST /v1/files":               {summary: "Send a file", query: "to in name precedence ttl_s burn_s whole screenshot way hours upload size", in: binary, out: fields{"": wire.Message{}, "folder": folder.Report{}}, status: 201, once: true},
 	"GET /v1/files/{id}":           {summary: "Download a file", query: "as wait", out: anyMedia},
 	"GET /v1/files/{id}/transfer":  {summary: "Get a transfer's schedule", out: wire.Transfer{}},
 	"POST /v1/files/{id}/transfer": {summary: "Change a transfer's schedule", in: wire.Steering{}, out: wire.Transfer{}},
 
 	"GET /v1/health": {summary: "Get the node's health", out: wire.Health{}},
+
+	"GET /v1/event-log": {summary: "Get the event log", out: wire.EventLog{}},
+	"GET /v1/usage":     {summary: "Get usage statistics", out: wire.Usage{}},
 
 	"POST /v1/invitations/accept": {summary: "Accept an invitation", in: invitation.Request{}, out: wire.Session{}, status: 201},
 
@@ -270,7 +273,7 @@ var operations = map[string]operation{
 	"POST /v1/petitions/read": {summary: "Preview a room's request for a moderator", in: wire.GivenPetition{}, out: wire.Petition{}},
 	"POST /v1/petitions/sign": {summary: "Approve a room's request for a moderator", in: wire.GivenPetition{}, out: wire.Petition{}},
 
-	"POST /v1/photos": {summary: "Send a photo or video", query: "to in name precedence ttl_s burn_s size preview", out: wire.SentPhoto{}, status: 201, once: true, in: binary},
+	"POST /v1/photos": {summary: "Send a photo or video", query: "to in name precedence ttl_s burn_s size preview screenshot", out: wire.SentPhoto{}, status: 201, once: true, in: binary},
 
 	"GET /v1/picture": {summary: "Export the shared map", query: "format since until", out: anyMedia},
 
@@ -335,5 +338,6 @@ var operations = map[string]operation{
 
 	"GET /v1/users":               {summary: "List users", out: wire.Users{}},
 	"POST /v1/users/{id}/key":     {summary: "Verify a user's key", in: wire.Trust{}, out: wire.User{}},
+	"POST /v1/users/{id}/verify":  {summary: "Send a step of key verification", in: wire.VerifyStep{}, out: wire.Message{}, status: 201, once: true},
 	"POST /v1/users/{id}/release": {summary: "Release a user's held messages", out: wire.Released{}},
 }

@@ -65,7 +65,7 @@ func Text(r *compliance.Record) string {
 			parts = append(parts, fmt.Sprintf("%d s", *c.Duration))
 		}
 	}
-	if r.KeyVerify != nil {
+	if r.KeyVerify != nil && r.KeyVerify.VerifiedKey != "" {
 		parts = append(parts, "key of "+r.Receiver+": "+r.KeyVerify.VerifiedKey)
 	}
 	return strings.Join(parts, "; ")

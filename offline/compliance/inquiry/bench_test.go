@@ -51,7 +51,7 @@ func (h *heapWatch) look() {
 	h.most = max(h.most, m.HeapAlloc)
 }
 
-func fill(b *testing.B, o compliance.Options, n int, heap *heapWatch) {
+func fill(b testing.TB, o compliance.Options, n int, heap *heapWatch) {
 	j, err := compliance.Open(o)
 	must(b, err)
 	defer j.Close()
@@ -100,7 +100,7 @@ func nth(i, n int, dice *rand.Rand) *compliance.Record {
 	return r
 }
 
-func slowestSearch(b *testing.B, o compliance.Options, n int, heap *heapWatch) (slowest time.Duration) {
+func slowestSearch(b testing.TB, o compliance.Options, n int, heap *heapWatch) (slowest time.Duration) {
 	for _, k := range []struct {
 		q    Query
 		want int

@@ -1,6 +1,7 @@
 package chat
 
 import (
+	"net/netip"
 	"time"
 
 	"outrider/mesh/envelope/content"
@@ -20,6 +21,7 @@ type Call struct {
 	Duration time.Duration // from the answer to the end
 
 	Conference *content.Conference // nil: a call of two
+	Address    netip.AddrPort      // see content.CallRecord; not for sending
 }
 
 func CallView(body []byte) *Call {
@@ -27,5 +29,5 @@ func CallView(body []byte) *Call {
 	if err != nil {
 		return nil // it was read when it came
 	}
-	return &Call{ID: c.Call, Status: c.Status, Began: time.UnixMilli(int64(c.Began)), Duration: time.Duration(c.Duration) * time.Second, Conference: c.Conference}
+	return &Call{ID: c.Call, Status: c.Status, Began: time.UnixMilli(int64(c.Began)), Duration: time.Duration(c.Duration) * time.Second, Conference: c.Conference, Address: c.Address}
 }

@@ -131,6 +131,8 @@ type File struct {
 	Preview   string // a small JPEG, as the sender says; it is here before the file
 	Changes   uint64 // sealed bytes that travel if only changes do, else 0
 	NoInline  bool   // a policy has it downloaded, never shown in place
+
+	Screenshot bool // by the sender's flag, or by its name
 }
 
 // A Location is a shared position.
@@ -160,6 +162,7 @@ type Message struct {
 	In           identity.Conversation
 	From, To     Person // in a group To is the group, of which only the name is set
 	Out          bool   // this user sent it
+	Synced       bool   // from another of their devices
 	Type         Type
 	Text         string
 	File         *File
@@ -221,6 +224,7 @@ type FileDraft struct {
 	Burn       time.Duration // as in Draft
 	Once       string        // as in Draft
 	Whole      bool          // never only its changes
+	Screenshot bool
 	Rule       steer.Rule
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"log/slog"
+	"net/netip"
 	"time"
 
 	"outrider/mesh/blob"
@@ -356,6 +357,8 @@ type Config struct {
 	// Calls takes a step of a call that peer has told user. As Notify it must
 	// not block and must not call back; nil: steps are dropped.
 	Calls func(user, peer identity.UserID, c CallSignal)
+	// CallAddress is where this node takes media, for the archive; may be nil.
+	CallAddress func() netip.AddrPort
 	// Restored is when the node's folder was put back from a copy; zero: never.
 	Restored time.Time
 	Log      *slog.Logger

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 )
 
@@ -67,6 +68,7 @@ type Said struct {
 	Starred     bool
 	Muted       bool   // it should not call for the user's attention
 	ClientID    string // see Draft
+	Verify      content.VerifyStep
 }
 
 // A Quote is the message that a reply answers, as it is here now.
@@ -116,6 +118,7 @@ type ArchiveTalk struct {
 	Mentions []Person
 	Ask      bool
 	On       bool // of a pin or a star
+	Verify   content.Verification
 	// Missing: the archive has no message that About could name, so About is made of
 	// the name that was given.
 	Missing bool

@@ -105,6 +105,7 @@ export const login = async (user, password) => {
 export const logout = () => call('DELETE', '/session', { quiet: true });
 export const users = async () => listed(await call('GET', '/users'), 'users');
 export const trust = (user, fingerprint, verified) => call('POST', `/users/${id(user)}/key`, { body: { fingerprint, verified } });
+export const verify = (user, fingerprint, step) => call('POST', `/users/${id(user)}/verify`, { body: { fingerprint, step } });
 export const release = (user) => call('POST', `/users/${id(user)}/release`);
 export const peers = async () => listed(await call('GET', '/peers'), 'peers');
 export const links = async () => listed(await call('GET', '/links'), 'links');

@@ -9,6 +9,7 @@ import * as api from '../lib/api.mjs';
 import { formatLatLon, toMGRS } from '../lib/position.mjs';
 import { aged, announce, button, bytes, conferenceRows, details, expiryChip, isOwn, name, nameText, percent, percentText, precedenceChip, precedenceOf, progress, reasonText, ruled, standing, stateMark, stateWord, talk } from './parts.mjs';
 import { callText } from './line.mjs';
+import { compareKey } from './person.mjs';
 import { slots } from './slots.mjs';
 import { mapKey, useAsMap, wayTo } from './readplace.mjs';
 
@@ -63,11 +64,12 @@ function lastLine(m) {
 function kept(m) {
   const is = JSON.stringify([m.type, m.text, m.file, m.location, m.call, m.withheld, m.state === 'recalled', m.reason_code === 'expired_unread', extras(m)]);
   const old = document.querySelector(`#messages > [data-id="${CSS.escape(m.id)}"] .content`);
-  return old?.is === is ? old : Object.assign(h('div', { class: 'content' }, content(m)), { is });
+  return old?.is === is ? old : Object.assign(h('div', { class: 'content' }, content(m), m.file?.screenshot ? h('p', { class: 'quiet' }, t('file.screenshot')) : null), { is });
 }
 
 function content(m) {
   if (m.reason_code === 'expired_unread') return h('p', { class: 'quiet' }, h('bdi', reasonText(m)));
+  if (m.verify) return h('div', h('p', { class: 'text' }, t(`key.step.${m.verify}`)), isOwn(m) ? null : button(t('key.compare'), () => compareKey(m.from.id), { iconName: 'key', 'data-focus': 'verify' }));
   if (m.type === 'text' && (m.text || m.state !== 'recalled')) return textContent(m);
   if (m.type === 'file' && m.file) return slots.file && !m.file.no_inline ? slots.file(m, () => fileContent(m)) : fileContent(m);
   if (m.type === 'location' && m.location) return positionContent(m);

@@ -1,5 +1,6 @@
 // Somebody's key: its fingerprint to be compared, and what the user said of it.
 import { h, replace } from '../lib/dom.mjs';
+import { verify } from '../lib/api.mjs';
 import { icon } from '../lib/icons.mjs';
 import * as text from '../lib/text.mjs';
 import { t } from '../lib/i18n.mjs';
@@ -48,7 +49,7 @@ function paint(view, body) {
     h('p', { class: 'quiet' }, t('key.how')),
     view.code, codeKeys(view, u, self, body),
     view.outcome ? h('p', { class: 'notice', id: 'key-outcome', role: 'status' }, view.outcome) : null,
-    s === 'self' ? null : actions(view, u, s, body));
+    s === 'self' ? null : [actions(view, u, s, body), steps(view, u, body)]);
   if (focus) (body.querySelector(`[data-focus="${CSS.escape(focus)}"]`) ?? body.querySelector('button'))?.focus();
 }
 
@@ -102,6 +103,17 @@ function actions(view, u, s, body) {
     s === 'verified' ? button(t('key.untrust'), say(false, t('key.untrusted')), { disabled, 'data-focus': 'trust' })
       : button(t('key.match'), say(true, t('key.matched')), { kind: 'primary', iconName: 'shield', disabled, 'data-focus': 'trust' }),
     s === 'changed' ? button(t('key.noted'), say(false, t('key.noted_done')), { disabled, 'data-focus': 'noted' }) : null);
+}
+
+/** The steps of the handshake, each sent as a message. */
+function steps(view, u, body) {
+  const send = (step) => async () => {
+    view.outcome = await verify(u.id, u.fingerprint, step).then(() => t('key.sent'), errorText);
+    announce(view.outcome);
+    paint(view, body);
+  };
+  return h('div', h('p', { class: 'quiet' }, t('key.tell')), h('div', { class: 'actions' },
+    ['request', 'respond', 'accept', 'reject', 'later'].map((step) => button(t(`key.step.${step}`), send(step), { 'data-focus': step }))));
 }
 
 /** The notice over a conversation whose partner has another key than before. */
