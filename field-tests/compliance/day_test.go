@@ -197,7 +197,7 @@ func (d *day) inquiry() {
 	d.texts(forThree+"|"+forTwo, "--conversation", "convoy")
 	d.texts(forThree, "--find", "FUEL", "--since", "2026-01-03")
 	if len(d.found("--since", "2026-01-02", "--until", "2026-01-02", "--find", "RÉPORT fuel")) == 0 {
-		d.Error("nothing is found on one day, or with other accents")
+		d.t.Error("nothing is found on one day, or with other accents")
 	}
 	d.texts("Fuel report 1|Fuel report 3", "--conversation", "mora+lindqvist", "--until", "2026-01-02 10:04")
 	d.says("could see it:\n  alice\n  bob\n  carol\nread by bob, ", "show", d.found("--find", "bridge")[0].MessageID)
