@@ -5,14 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"outrider/node/api/wire"
-	"outrider/offline/invite"
 )
 
 func adminRecordCmd(a *app) *cobra.Command {
@@ -206,21 +204,13 @@ already revoked are skipped.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			raw, err := readWhole(args[0], invite.MaxBytes)
+			names, err := namesInList(a, args[0])
 			if err != nil {
 				return err
 			}
-			list, err := invite.Parse(raw, func(string) error { return nil })
-			if err != nil {
-				return &failure{exit: exitUsage, code: "bad_list", message: shorten(filepath.Base(args[0])) + ": " + strings.ReplaceAll(err.Error(), "\n", "; "), hint: "nothing was changed"}
-			}
-			in := wire.AdminAct{Kind: "user", ForEver: forEver, DryRun: !forEver}
+			in := wire.AdminAct{Kind: "user", Names: names, ForEver: forEver, DryRun: !forEver}
 			if nodes {
 				in.Kind = "node"
-			}
-			explainList(a, list)
-			for _, p := range list.People {
-				in.Names = append(in.Names, p.Name)
 			}
 			var out wire.RevokedMany
 			show := func() { showRevokedMany(a, out, forEver) }

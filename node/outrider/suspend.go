@@ -37,7 +37,7 @@ func suspensionCmd(a *app, verb, done, short, long string) *cobra.Command {
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			if list != "" {
-				listed, err := namesInList(list)
+				listed, err := namesInList(a, list)
 				if err != nil {
 					return err
 				}
@@ -64,16 +64,17 @@ func suspensionCmd(a *app, verb, done, short, long string) *cobra.Command {
 }
 
 // namesInList reads the names or ids in a list of people.
-func namesInList(path string) (names []string, err error) {
+func namesInList(a *app, path string) (names []string, err error) {
 	raw, err := readWhole(path, invite.MaxBytes)
 	if err != nil {
 		return nil, err
 	}
-	list, err := invite.Read(raw, func(string) error { return nil })
+	list, err := invite.Parse(raw, func(string) error { return nil })
 	if err != nil {
 		return nil, &failure{exit: exitUsage, code: "bad_list", message: shorten(filepath.Base(path)) + ": " + strings.ReplaceAll(err.Error(), "\n", "; "), hint: "nothing was changed"}
 	}
-	for _, p := range list {
+	explainList(a, list)
+	for _, p := range list.People {
 		names = append(names, p.Name)
 	}
 	return names, nil

@@ -41,8 +41,8 @@ export function form(id, label, fields, action, busy = say('working')) {
 
 export function explain(e) {
   if (e.words) return e.words;
-  if (e.code === 'password_rule') return `${t('error.password_rule')} (${e.message})`; // only the node knows the rule
   const key = `error.${e.code}`;
+  if (e.code === 'password_rule') return `${t(key)} (${e.message})`; // only the node knows the rule
   if (has(key)) return say(key, { n: e.wait });
   return ofPage(key) ? t(key, { n: Math.max(1, e.wait) }) : say('error.other', { message: e.message }); // the page has words for the others
 }
