@@ -35,7 +35,7 @@ func newObserver(n *member) observer {
 			return []string{"default"}
 		},
 	}
-	mode := n.cfg.Metrics.Usage
+	mode := n.cfg.Log.Usage
 	o := observer{events: activity.OpenEvents(d, n.cfg.Log.Events, n.cfg.Log.UserIDs), counters: activity.OpenCounters(d, people, mode == "local" || mode == "report")}
 	if mode == "report" {
 		o.report = o.counters.Report

@@ -15,7 +15,7 @@ import (
 func TestA19A21UsageAndEventLog(t *testing.T) {
 	s := newStage(t)
 	s.Must(s.bravo.Stop())
-	s.Must(s.bravo.Append("[log]\nevents = \"messaging\"\nuser_ids = true\n[metrics]\nusage = \"report\"\n"))
+	s.Must(s.bravo.Append("[log]\nevents = \"messaging\"\nuser_ids = true\nusage = \"report\"\n"))
 	bob := s.Start(s.bravo, "bob")
 	alice := s.person(s.Step(), s.bravo, "alice")
 	for from, to := range map[*scenario.Box]string{s.alpha: "bob", s.bravo: "alice", s.charlie: "alice"} {

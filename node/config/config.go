@@ -125,6 +125,7 @@ type Log struct {
 
 	Events  string `toml:"events"`
 	UserIDs bool   `toml:"user_ids"`
+	Usage   string `toml:"usage"`
 }
 
 // Federation is where the border of another network reaches this node.
@@ -135,7 +136,6 @@ type Federation struct {
 // Metrics is where figures for Prometheus are handed out.
 type Metrics struct {
 	Listen string `toml:"listen"`
-	Usage  string `toml:"usage"`
 }
 
 // Default returns the settings of a node whose file is empty. The slices are
@@ -152,8 +152,7 @@ func Default() Config {
 		Core:          Core{Servers: []string{}, Pins: []string{}, Via: []string{}, MinPrecedence: "routine"},
 		Calls:         Calls{Enabled: true, RTSPKbps: 20_000},
 		Federation:    Federation{Listen: "0.0.0.0:7413"},
-		Log:           Log{Level: "info", Format: "text", Events: "off"},
-		Metrics:       Metrics{Usage: "local"},
+		Log:           Log{Level: "info", Format: "text", Events: "off", Usage: "local"},
 	}
 }
 

@@ -161,6 +161,9 @@ var Fields = []Field{
 			"it removes the details that were logged before."},
 	{"log.user_ids", "true or false",
 		"Whether the event log says which user acted."},
+	{"log.usage", "off, local or report",
+		"Usage statistics: none; counted on this node; also added to its reports\n" +
+			"to admins, which all nodes can read. They never leave the network."},
 
 	{"federation.listen", "address[:port], or empty",
 		"Listen address of the federation gateway. The port is open only while\n" +
@@ -169,9 +172,6 @@ var Fields = []Field{
 	{"metrics.listen", "loopback address[:port], or empty",
 		"Listen address for Prometheus metrics, at /metrics; \"127.0.0.1\" uses\n" +
 			"port 7490. Empty: nowhere. Everybody on this machine can read them."},
-	{"metrics.usage", "off, local or report",
-		"Usage statistics: none; counted on this node; also added to its reports\n" +
-			"to admins, which all nodes can read. They never leave the network."},
 }
 
 // leaf finds a field's value in c by its key.

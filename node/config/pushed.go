@@ -17,7 +17,7 @@ func Pushable() []string {
 		"profile", "memory_limit_mb", "gossip.listen", "gossip.seeds", "gossip.announce", "mesh.listen", "mesh.advertise", "mesh.broadcast",
 		"page.listen", "page.mdns", "page.lock_after", "store.limit_mb", "store.files_limit_mb", "store.reserve_percent", "store.free_floor_mb",
 		"atak.enabled", "atak.interval_s", "calls.enabled", "calls.listen", "calls.force_tcp", "log.level", "log.format",
-		"log.events", "log.user_ids", "metrics.usage",
+		"log.events", "log.user_ids", "log.usage",
 	}
 }
 

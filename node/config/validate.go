@@ -88,7 +88,7 @@ func (c Config) Validate() error {
 	v.oneOf("log.format", c.Log.Format, "text", "json")
 	// Empty in a Config that a program built before these settings existed.
 	v.oneOf("log.events", cmp.Or(c.Log.Events, "off"), "off", "activity", "addresses", "messaging")
-	v.oneOf("metrics.usage", cmp.Or(c.Metrics.Usage, "off"), "off", "local", "report")
+	v.oneOf("log.usage", cmp.Or(c.Log.Usage, "off"), "off", "local", "report")
 	v.metrics(c.Metrics.Listen)
 	if len(v.errs) == 0 {
 		v.collisions(c)

@@ -21,7 +21,7 @@ func nodeUsageCmd(a *app) *cobra.Command {
 		Use: "usage", Short: "Show usage statistics",
 		Long: `Usage shows registered and active users, versions, and the messages, files and
 calls of each UTC day. It counts this node, and the nodes that have reported
-with the setting metrics.usage=report. It sends nothing.`,
+with the setting log.usage=report. It sends nothing.`,
 		Example: "  outrider node usage\n  outrider node usage --csv days", Args: cobra.NoArgs, Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if table != "" && (a.json || !slices.Contains(usageTables, table)) {

@@ -76,7 +76,7 @@ func contents(t testing.TB) map[string]struct {
 		}, func(b []byte) (any, error) { return ParseCall(b) }},
 		"call answer": {CallSignal{Call: [callIDSize]byte{1, 2}, Kind: CallAnswer, Key: bytes.Repeat([]byte{4}, callKeySize)}, func(b []byte) (any, error) { return ParseCall(b) }},
 		"call end":    {CallSignal{Call: [callIDSize]byte{1, 2}, Kind: CallEnd, Reason: 255}, func(b []byte) (any, error) { return ParseCall(b) }},
-		"call record": {CallRecord{[callIDSize]byte{1}, CallDeclined, maxFix, 1<<32 - 1, nil}, func(b []byte) (any, error) { return ParseCallRecord(b) }},
+		"call record": {CallRecord{Call: [callIDSize]byte{1}, Status: CallDeclined, Began: maxFix, Duration: 1<<32 - 1}, func(b []byte) (any, error) { return ParseCallRecord(b) }},
 	}
 }
 
