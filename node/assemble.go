@@ -101,7 +101,7 @@ func (n *member) assemble(m *home.Membership) error {
 	n.guard = installGuard(n)
 	n.typing = newTyping(n)
 	n.unlocks = tak.NewUnlocks(n.chat.Lock)
-	n.tokens = apitoken.Open(n.home, n.home.Accounts, int64(n.cfg.FreeFloor()))
+	n.tokens = apitoken.Open(n.home, n.chat, int64(n.cfg.FreeFloor()))
 	n.disk = disk.New(disk.Deps{Present: n.home.Present, Store: n.store, Floor: uint64(n.cfg.FreeFloor()), Shelf: n.home.Shelf(), Log: n.log})
 	if n.bridge, err = tak.NewService(n.takDeps(), n.box.Editor); err != nil {
 		return err
