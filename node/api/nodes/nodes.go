@@ -41,7 +41,9 @@ func Routes(f Fleet) (t httpd.Table) {
 			if err := r.Decode(&in); err != nil {
 				return nil, err
 			}
-			if err := give(r.Context(), in); err != nil {
+			var err error
+			r.WithoutDeadline(func() { err = give(r.Context(), in) }) // storing a package can take minutes
+			if err != nil {
 				return nil, err
 			}
 			return f.List(r.Context()), nil
