@@ -44,7 +44,7 @@ func (a account) allowed() error {
 }
 
 func (a account) grant(ctx context.Context, password []byte) (*grant, error) {
-	keys, err := a.node.Home.Accounts.OpenKeys(ctx, a.session.User, password)
+	keys, err := a.node.Chat.OpenKeys(ctx, a.session.User, password)
 	if err != nil {
 		return nil, err
 	}
