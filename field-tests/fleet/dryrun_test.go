@@ -25,11 +25,13 @@ func TestDryRunsAndHonestReports(t *testing.T) {
 	u.shows("map", "add", file)
 	u.shows("room", "create", "Convoy", "bravo")
 	u.shows("saved", "put", "room:Convoy", file)
+	u.shows("object", "put", "t1", "47.1,11.2", "--to", "bravo", "--label", "Ford")
 	for range 2 { // the second round finds everything still there
 		for command, want := range map[string]string{
 			"destroy --yes": `"eagle"`, "inbox empty bravo --yes": "2 messages", "message delete " + m.ID: "second", "message recall " + m.ID: "second",
 			"room delete Convoy": "2 members", "saved remove room:Convoy valley.pmtiles": "valley", "saved keep room:Convoy 1": "valley.pmtiles on",
 			"map remove valley.pmtiles": "the map valley", "federation end hawk": "nothing", "admit refuse nobody": "nothing",
+			"object delete t1": "Ford", "camera remove gate": "nothing",
 		} {
 			if out := u.shows(append(strings.Fields(command), "--dry-run")...); !strings.HasPrefix(out, "would remove") || !strings.Contains(out, want) {
 				t.Errorf("%s: %s", command, out)

@@ -25,6 +25,7 @@ func addDryRuns(a *app, root *cobra.Command) {
 		"destroy": dryDestroy, "inbox empty": dryEmpty, "message delete": dryMessage, "message recall": dryMessage,
 		"room delete": dryRoom, "group delete": dryRoom, "saved remove": drySavedRemove, "saved keep": drySavedKeep,
 		"map remove": dryMap, "federation end": dryFederation, "admit refuse": dryRefuse,
+		"object delete": dryObject, "camera remove": dryCamera, "atak withdraw": dryWithdraw,
 	} {
 		c, _, _ := root.Find(strings.Fields(path)) // the help texts' test shows a wrong path
 		run, dry := c.RunE, c.Flags().Bool("dry-run", false, "show what would be removed, and change nothing")
@@ -156,6 +157,36 @@ func dryRefuse(ctx context.Context, a *app, args []string) (items []string, err 
 	for _, e := range all.Enrolments {
 		if (e.ID == args[0] || typed.SameName(e.Name, args[0])) && len(e.Users)+len(e.Nodes) > 0 {
 			items = append(items, fmt.Sprintf("the join link of %s, with %s and %s", e.Name, plural(len(e.Users), "user key", "user keys"), plural(len(e.Nodes), "node", "nodes")))
+		}
+	}
+	return items, err
+}
+
+func dryObject(ctx context.Context, a *app, args []string) (items []string, err error) {
+	all, err := lookUp[wire.Objects](ctx, a, "/v1/objects")
+	for _, o := range all.Objects {
+		if o.ID == args[0] {
+			items = append(items, fmt.Sprintf("the %s %q of %s, for everybody", o.Kind, o.Label, o.AuthorName))
+		}
+	}
+	return items, err
+}
+
+func dryCamera(ctx context.Context, a *app, args []string) (items []string, err error) {
+	all, err := lookUp[wire.Cameras](ctx, a, "/v1/cameras")
+	for _, c := range all.Cameras {
+		if c.Name == args[0] {
+			items = append(items, "the camera "+c.Name+", with its tokens")
+		}
+	}
+	return items, err
+}
+
+func dryWithdraw(ctx context.Context, a *app, args []string) (items []string, err error) {
+	all, err := lookUp[wire.TAKClients](ctx, a, "/v1/atak/clients")
+	for _, c := range all.Clients {
+		if strings.EqualFold(c.ID, args[0]) {
+			items = append(items, fmt.Sprintf("the TAK certificate of %s from %s", c.Name, c.Since.Format(time.DateOnly)))
 		}
 	}
 	return items, err
