@@ -210,7 +210,7 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 		if config.NotBefore.After(now) { // a wrong date must not become this admin's claim
 			config.NotBefore = now.Truncate(time.Minute)
 		}
-		if config, err = c.reissue(config, a); errors.Is(err, policy.ErrMalformed) {
+		if config, err = c.reissue(config, a, c.Home.Restored()); errors.Is(err, policy.ErrMalformed) {
 			continue // it is in force nowhere, or cannot be one version
 		} else if err != nil {
 			return nil, err
@@ -223,7 +223,7 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 // reissue signs, under the number of a removed admin's version, the policy that is in
 // force. A plain copy would replace a's own concurrent changes, and would give effect to an
 // archive user whom a limited admin has named.
-func (c Council) reissue(kept identity.SignedConfig, a home.Signer) (identity.SignedConfig, error) {
+func (c Council) reissue(kept identity.SignedConfig, a home.Signer, restored time.Time) (identity.SignedConfig, error) {
 	var known []policy.Version
 	for _, o := range c.Roster.Configs() {
 		if v, err := policy.Read(o.Config); err == nil && v.Group == kept.Scope {
@@ -234,6 +234,6 @@ func (c Council) reissue(kept identity.SignedConfig, a home.Signer) (identity.Si
 	next := base.Config
 	next.Sequence, next.NotBefore = kept.Sequence, kept.NotBefore
 	next.Members = slices.DeleteFunc(slices.Clone(next.Members), func(id identity.UserID) bool { return slices.Contains(base.Disputed, id) })
-	next.Follow(known, a.Key.Public().ID(), c.Home.Restored())
+	next.Follow(known, a.Key.Public().ID(), restored)
 	return next.Sign(c.Roster.Root().ID(), a.Key)
 }

@@ -57,7 +57,7 @@ func (o *office) appoint(roles identity.Role) home.Signer {
 // reissued is what the founder signs in place of a removed admin's version.
 func (o *office) reissued(kept identity.SignedConfig) policy.Config {
 	o.t.Helper()
-	s, err := Council{&Office{Deps: Deps{Roster: o.roster}}}.reissue(kept, o.admin)
+	s, err := Council{&Office{Deps: Deps{Roster: o.roster}}}.reissue(kept, o.admin, time.Time{})
 	c, err := policy.Read(must(o.t, s, err))
 	return must(o.t, c, err)
 }
@@ -80,7 +80,7 @@ func TestReissuedPolicyKeepsAConcurrentBan(t *testing.T) {
 	gone := o.appoint(identity.RoleAdmin)
 	o.push(policy.Config{Sequence: 1, Switches: policy.Switches{Files: true}}, o.admin)
 	theirs := policy.Config{Sequence: 2, Switches: policy.Switches{Location: true}}
-	theirs.Follow(nil, gone.Key.Public().ID())
+	theirs.Follow(nil, gone.Key.Public().ID(), time.Time{})
 	if got := o.reissued(o.push(theirs, gone)); got.Switches != (policy.Switches{}) {
 		t.Errorf("%+v", got.Switches)
 	}
