@@ -193,6 +193,13 @@ func serveArchivers(ctx context.Context, a *app) error {
 	if err != nil {
 		return err
 	}
+	if list, err := archivers.Load(dir); err == nil && len(list) == 0 {
+		if a.json {
+			_ = a.emit(archivers.Event{Event: "idle"})
+		} else {
+			a.printf("waiting for an archiver; add one with outrider archive add\n")
+		}
+	}
 	quiet := *a
 	quiet.out = io.Discard
 	var printing sync.Mutex

@@ -95,7 +95,7 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 			var out, errOut strings.Builder
 			args := append(append([]string{"--json", "--dir", filepath.Join(t.TempDir(), "node")}, words...), more...)
 			ctx, stop := context.WithCancel(t.Context())
-			if c.CommandPath() == "outrider setup" { // it would wait for a phone
+			if p := c.CommandPath(); p == "outrider setup" || p == "outrider archive serve" { // they run until stopped
 				stop()
 			}
 			code := run(ctx, args, strings.NewReader(""), &out, &errOut)
