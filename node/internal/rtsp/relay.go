@@ -1,7 +1,9 @@
 package rtsp
 
 import (
+	"cmp"
 	"encoding/hex"
+	"strings"
 	"time"
 
 	"github.com/bluenviron/gortsplib/v5"
@@ -63,7 +65,7 @@ func mainTracks(desc *description.Session) (video, audio format.Format, describe
 			if opus, ok := f.(*format.Opus); ok && opus.ChannelCount <= 2 && audio == nil {
 				audio, described.Opus = f, true
 			} else if m.Type == description.MediaTypeVideo && video == nil {
-				video, described.Video = f, f.Codec()
+				video, described.Video = f, codecName(f)
 			}
 		}
 	}
@@ -71,6 +73,12 @@ func mainTracks(desc *description.Session) (video, audio format.Format, describe
 		described.Profile = hex.EncodeToString(f.SPS[1:4])
 	}
 	return video, audio, described
+}
+
+// codecName is the encoding's name in SDP, such as H264.
+func codecName(f format.Format) string {
+	name, _, _ := strings.Cut(f.RTPMap(), "/")
+	return cmp.Or(name, "unknown")
 }
 
 // fromWebRTC gives RTSP viewers a feed that is published by WHIP.

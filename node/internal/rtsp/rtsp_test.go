@@ -122,7 +122,9 @@ func (f *fixture) play(login string) (*player, error) {
 		return nil, err
 	}
 	f.must(c.SetupAll(desc.BaseURL, desc.Medias))
-	c.OnPacketRTPAny(func(_ *description.Media, f format.Format, _ *rtp.Packet) { p.codecs.Store(f.Codec(), true) })
+	c.OnPacketRTPAny(func(_ *description.Media, f format.Format, _ *rtp.Packet) {
+		p.codecs.Store(strings.ToUpper(codecName(f)), true)
+	})
 	_, err = c.Play(nil)
 	return p, err
 }
@@ -184,7 +186,7 @@ func TestRTSPCameraReachesBothKindsOfViewer(t *testing.T) {
 	}})
 	wait.Until(t, "all tracks", func() bool {
 		f.must(send(keyFrame))
-		return p.has("H264", "Opus", "KLV") && sets.Load() && sound.Load()
+		return p.has("H264", "OPUS", "SMPTE336M") && sets.Load() && sound.Load()
 	})
 	if feed := f.Forwarder.Feeds()[0]; feed.Viewers != 2 || feed.Video != "H264" || !feed.Audio {
 		t.Errorf("%+v", feed)
@@ -199,7 +201,7 @@ func TestPublishersOfBothKindsReplaceEachOther(t *testing.T) {
 	f.must(err)
 	wait.Until(t, "the WHIP camera's tracks", func() bool {
 		f.must(errors.Join(camera.Show(rtctest.Low, make([]byte, 3000)), camera.Say([]byte("sound"), 30)))
-		return p.has("VP8", "Opus")
+		return p.has("VP8", "OPUS")
 	})
 
 	send, err := f.publish("x:send@", &format.H265{PayloadTyp: 96})
@@ -319,7 +321,7 @@ func FuzzRepack(f *testing.F) {
 			for i, payload := range [][]byte{a, b, a} {
 				for _, out := range repack(&rtp.Packet{Header: rtp.Header{SequenceNumber: uint16(i), Marker: i > 0}, Payload: payload}) {
 					if len(out.Payload) > maxPayload {
-						t.Fatalf("%s: a payload of %d bytes", codec.Codec(), len(out.Payload))
+						t.Fatalf("%s: a payload of %d bytes", codecName(codec), len(out.Payload))
 					}
 				}
 			}
