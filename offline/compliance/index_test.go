@@ -73,7 +73,7 @@ func TestScanFindsTheSameWhateverTheIndexHas(t *testing.T) {
 	must(t, err)
 	must(t, os.WriteFile(files[0], whole[:len(whole)-3], 0o600))
 	evenUpTo(t, o, 2, 40, "with one that is cut")
-	must(t, os.WriteFile(files[0], bytes.ReplaceAll(whole, []byte("GR"), []byte("XX")), 0o600))
+	must(t, os.WriteFile(files[0], bytes.ReplaceAll(whole, []byte("gr"), []byte("XX")), 0o600))
 	if _, err := scanned(o); !errors.Is(err, ErrIndex) {
 		t.Fatalf("with one that is damaged: %v", err)
 	}

@@ -174,14 +174,14 @@ func (l *List) person(r table.Row) (p Person, err error) {
 }
 
 func isGuest(c Column, cell string) (bool, error) {
-	key := string(typed.Fold(cell))
-	if is, known := guestRoles[key]; known {
+	key := typed.Fold(cell)
+	if is, known := guestRoles[string(key)]; known {
 		return is, nil
 	}
 	if c.Use == role {
 		return false, fmt.Errorf("the role %.40q is not known: write member or guest, or nothing; if column %s means something else, rename it", cell, c.Letter)
 	}
-	if is, known := answers[key]; known {
+	if is, known := answers[string(key)]; known {
 		return is, nil
 	}
 	return false, fmt.Errorf("%.40q in column %s does not say whether this is a guest: write yes or no", cell, c.Letter)
