@@ -124,7 +124,7 @@ func TestA10A11D04PeopleOnTheAdminPage(t *testing.T) {
 	d.Shows(".notice", "The session has ended")
 	d.Must(d.Press(scenario.AdminPassword + "\r"))
 	d.open("record", ".record")
-	for _, line := range []string{"Invited: Оксана", "Sessions ended: bob", "Revoked from a list: Jürgen Haas, Оксана", "Policy changed: convoy", "outrider user add: Nadia Okafor"} {
+	for _, line := range []string{"Invited: Jürgen Haas, Оксана", "Sessions ended: bob", "Revoked from a list: Jürgen Haas, Оксана", "Policy changed: convoy", "outrider user add: Nadia Okafor"} {
 		d.Shows(".record li", line)
 	}
 	d.Shows(".record li:has(.bad)", "outrider user add: bob")
