@@ -110,7 +110,7 @@ func (r *reader) found() {
 	r.invitation(r.run(first, "outrider user add bravo"))
 	second.Answers["Link"], second.Answers["Password of the link"] = r.link, r.words
 	r.run(second, "outrider join")
-	r.known["outrider join"] = true
+	r.known["outrider init"], r.known["outrider join"] = true, true
 	r.run(second, "outrider up &")
 	r.until(first, "outrider login alice", "")
 	r.until(second, "outrider login bravo", "")
