@@ -153,7 +153,11 @@ const click = `((e) => {
 	e.scrollIntoViewIfNeeded();
 	const r = e.getClientRects()[0];
 	const hit = r && document.elementFromPoint(r.x + r.width / 2, r.y + r.height / 2);
-	if (!hit || !(e.contains(hit) || hit.closest('label')?.control === e)) return false;
+	if (!hit || !(e.contains(hit) || hit.closest('label')?.control === e)) {
+		// At the edge of a chat it may lie under a floating button. A reader would scroll on.
+		if (e.closest('#messages')) e.scrollIntoView({ block: 'center' });
+		return false;
+	}
 	e.focus({ preventScroll: true });
 	e.click();
 	return true;
