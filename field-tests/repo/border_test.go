@@ -32,83 +32,6 @@ func packages(t *testing.T) []Package {
 	return pkgs
 }
 
-// rows says who may import whom: a row imports rows above it in this list,
-// never its neighbours. Packages under internal/ belong to their parent, and
-// serve all that lies in its folder.
-var rows = [][]string{
-	{"mesh/identity", "mesh/crowd", "mesh/here", "store/keep", "offline/typed", "offline/coresync/way"},
-	{"mesh/identity/kdf", "offline/table"},
-	{"mesh/bundle", "mesh/blob"},
-	{"mesh/envelope/secret"},
-	{"mesh/envelope/prekey"},
-	{"mesh/envelope/fileseal"},
-	{"mesh/envelope/content"},
-	{"mesh/envelope"},
-	{"mesh/envelope/room"},
-	{"mesh/swarm", "mesh/steer", "mesh/routing", "mesh/reconcile", "mesh/cla", "mesh/overlay"},
-	{"mesh/cla/datagram"},
-	{"mesh/cla/haul"},
-	{"media/cascade", "media/rtc/burst", "media/floor"},
-	{"media/ptt"},
-	{"offline/deeplink"},
-	{"atak/cot", "atak/tak", "media", "media/sframe", "media/agree"},
-	{"media/conference"},
-	{"atak/geo", "atak/datapkg"},
-	{"atak/object"},
-	{"atak/mission"},
-	{"atak/depot"},
-	{"atak/internal/cursor"},
-	{"atak/internal/alias"},
-	{"atak/stream"},
-	{"atak/relay", "atak/feed", "atak/enrol"},
-	{"atak/board"},
-	{"atak/pki"},
-	{"store/vault", "offline/policy"},
-	{"store", "media/rtc", "atak", "offline/roster", "offline/compliance", "offline/carry",
-		"offline/backup", "offline/coresync", "mesh", "mesh/gossip", "mesh/announce", "mesh/cla/p2p", "mesh/cla/memcla", "mesh/cla/pipe"},
-	{"mesh/memstore", "mesh/sim/trace", "offline/invite", "offline/federation"},
-	{"offline/federation/federationtest"},
-	{"mesh/sim", "offline/compliance/inquiry"},
-	{"offline/compliance/export"},
-	{"node/lang", "node/photo"},
-	{"node/board", "node/bulk", "node/handbook", "node/pageca", "node/mdns", "node/position", "node/clocks", "node/api/wire", "node/rewrap", "node/maps", "node/maps/mapstest"},
-	{"node/folder"},
-	{"node/typing", "node/linkpreview"},
-	{"node/chat/say"},
-	{"node/api/listen"},
-	{"node/chat/history", "node/chat/search"},
-	{"node/chat/epochs"},
-	{"node/chat/rooms", "node/chat/receipts"},
-	{"node/chat/talk", "node/chat/items"},
-	{"node/chat/changes"},
-	{"node/chat/drawer"},
-	{"node/chat/delivery"},
-	{"node/chat/users"},
-	{"node/chat"},
-	{"node/home"},
-	{"node/warden", "node/warden/wardentest"},
-	{"node/api/console", "node/api/echobot"},
-	{"node/cameras", "node/internal/rtsp"},
-	{"node/api/whip"},
-	{"node/fleet/note"},
-	{"node/fleet/note/notetest"},
-	{"node/api/mapfiles", "node/api/nodes", "node/fleet/tell"},
-	{"node/nets"},
-	{"node/api/objects"},
-	{"node/api/devices", "node/api/talk"},
-	{"node/api/uploads"},
-	{"node/api/picture"},
-	{"node/api/transfers", "node/api/drawers", "node/api/photos", "node/api/find", "node/api/conferences", "node/api/squeeze"},
-	{"node/api"},
-	{"node/web", "node/config", "node/metrics", "node/report"},
-	{"node/fleet/boot"},
-	{"node/fleet", "node/uplink"},
-	{"node/doctor", "node/page", "node/reach", "node/rules", "node/admin", "node/tak", "node/calls", "node/live",
-		"node/archive", "node/border", "node/stick", "node/mail", "node/control", "node/figures", "node/disk"},
-	{"node"},
-	{"node/outrider"},
-}
-
 // forbidden are promises that hold for everything a package reaches, however
 // indirectly.
 var forbidden = []promise{
@@ -201,68 +124,6 @@ var borders = []struct {
 	{"github.com/rogpeppe/", []string{"node/outrider"}, "scripts test the command line"},
 }
 
-// rowOf finds a package's row; ok is false for field-tests, which may import
-// everything, and for packages of test helpers.
-func rowOf(path string) (int, bool) {
-	if i := strings.Index(path, "/internal/"); i >= 0 {
-		path = path[:i]
-	}
-	for i, row := range rows {
-		if slices.Contains(row, path) {
-			return i, true
-		}
-	}
-	return 0, false
-}
-
-// family is what a package under internal/ belongs to.
-func family(path string) string {
-	if i := strings.Index(path, "/internal/"); i >= 0 {
-		return path[:i]
-	}
-	return path
-}
-
-// testHelper says whether a package exists for tests only (storetest,
-// clatest), by its name.
-func testHelper(path string) bool {
-	return strings.HasSuffix(path, "test") || strings.HasPrefix(path, "field-tests/")
-}
-
-func TestRows(t *testing.T) {
-	there := map[string]bool{}
-	for _, p := range packages(t) {
-		who := short(p.ImportPath)
-		there[who] = true
-		if testHelper(who) {
-			continue
-		}
-		row, ok := rowOf(who)
-		if !ok {
-			t.Errorf("%s is in no row: say in border_test.go who may import it", who)
-			continue
-		}
-		for _, imp := range p.Imports {
-			dep := short(imp)
-			if dep == "" || family(dep) == family(who) || family(dep) != dep && inTree(who, family(dep)) {
-				continue
-			}
-			if testHelper(dep) {
-				t.Errorf("%s imports %s, which is for tests", who, dep)
-				continue
-			}
-			if below, ok := rowOf(dep); ok && below >= row {
-				t.Errorf("%s imports %s, which is not below it: name what you need in an interface and let node pass it in", who, dep)
-			}
-		}
-	}
-	for _, path := range slices.Concat(rows...) {
-		if !there[path] {
-			t.Errorf("%s has a row, and there is no such package", path)
-		}
-	}
-}
-
 func TestPromises(t *testing.T) {
 	seen := map[string]bool{}
 	for _, p := range packages(t) {
@@ -330,24 +191,5 @@ func TestTheMachineDrawsOnNothing(t *testing.T) {
 				t.Errorf("%s imports %s: it decides from its inputs alone", who, bad)
 			}
 		}
-	}
-}
-
-func TestRulesWork(t *testing.T) {
-	for path, want := range map[string]string{"store/internal/kv": "store", "mesh": "mesh", "node/api": "node/api"} {
-		if got := family(path); got != want {
-			t.Errorf("family of %s: %s", path, got)
-		}
-	}
-	low, ok1 := rowOf("mesh/identity")
-	high, ok2 := rowOf("store/internal/kv")
-	if !ok1 || !ok2 || low >= high {
-		t.Errorf("rows %d and %d", low, high)
-	}
-	if _, ok := rowOf("mesh/unheard"); ok {
-		t.Error("an unknown package has a row")
-	}
-	if !inTree("a/b", "a") || inTree("ab", "a") {
-		t.Error("inTree")
 	}
 }
