@@ -30,6 +30,8 @@ const Patience = 60 * time.Second
 type Request struct {
 	ID, Method, URL string
 	Bytes           int64 // over the wire, headers and body, when it is known
+
+	ended bool // also by a failure, or from a cache without a byte
 }
 
 // A Page is one window with its own cookies and storage.
@@ -42,6 +44,7 @@ type Page struct {
 	mu       sync.Mutex
 	problems []string
 	requests []Request
+	failed   []string // addresses with the browser's reason
 	frames   [][]byte // screencast
 }
 
@@ -131,7 +134,16 @@ func (p *Page) heard(ev any) {
 	case *network.EventLoadingFinished:
 		for i := range p.requests {
 			if p.requests[i].ID == string(e.RequestID) {
-				p.requests[i].Bytes = int64(e.EncodedDataLength)
+				p.requests[i].Bytes, p.requests[i].ended = int64(e.EncodedDataLength), true
+			}
+		}
+	case *network.EventLoadingFailed:
+		for i, r := range p.requests {
+			if r.ID == string(e.RequestID) {
+				p.requests[i].ended = true
+				if !e.Canceled {
+					p.failed = append(p.failed, r.URL+" "+e.ErrorText)
+				}
 			}
 		}
 	case *page.EventScreencastFrame:
@@ -228,10 +240,10 @@ func (p *Page) Requests() []Request {
 	return slices.Clone(p.requests)
 }
 
-// pending are the addresses that the page asked for and did not get whole.
+// pending are the addresses that the page still waits for.
 func (p *Page) pending() (out []string) {
 	for _, r := range p.Requests() {
-		if r.Bytes == 0 {
+		if !r.ended {
 			out = append(out, r.Method+" "+r.URL)
 		}
 	}
@@ -264,7 +276,10 @@ func (p *Page) wait(what, condition string, how ...chromedp.EvaluateOption) erro
 		return err
 	}
 	shown, _ := Eval[string](p, `document.body?.innerText.slice(0, 2000) ?? ''`)
-	return fmt.Errorf("browser: %w; still loading: %v; the page shows:\n%s", err, p.pending(), shown)
+	p.mu.Lock()
+	failed := p.failed[max(0, len(p.failed)-5):]
+	p.mu.Unlock()
+	return fmt.Errorf("browser: %w; still loading: %v; failed last: %v; the page shows:\n%s", err, p.pending(), failed, shown)
 }
 
 // Screenshot returns what the window shows, as PNG.

@@ -39,6 +39,7 @@ func network() error {
 	}()
 	neighbourNet = <-place
 	return errors.Join(ip("link", "add", "lan0", "type", "veth", "peer", "name", "far0"), ip("link", "set", "far0", "netns", neighbourNet),
+		ip("link", "set", "lan0", "addrgenmode", "none"), // an IPv6 address would appear later and make Chromium drop its requests
 		ip("addr", "add", firstIP+"/24", "dev", "lan0"), ip("link", "set", "lan0", "up"),
 		asNeighbour(func() error {
 			return errors.Join(ip("link", "set", "lo", "up"), ip("addr", "add", neighbourIP+"/24", "dev", "far0"), ip("link", "set", "far0", "up"))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"outrider/field-tests/browser"
 	"outrider/field-tests/scenario"
 )
 
@@ -43,5 +44,35 @@ func TestC04C05PolicyInMidCall(t *testing.T) {
 	heard(t, 20, alice, bob)
 	rule(t, shared.box, "--audio", "off")
 	bob.must(bob.WaitText("A policy allows no call"))
+	shared.idle(t)
+}
+
+// A new policy makes the page fetch the list of calls again. That answer can arrive
+// after the event of a call which it does not list yet.
+func TestC01LateListOfCallsDoesNotEndTheRinging(t *testing.T) {
+	alice, bob := pair(t, options{})
+	model := call("../model.mjs")
+	_, err := browser.Eval[bool](bob.Page, `(async () => {
+		const answered = Promise.withResolvers(), released = Promise.withResolvers(), plain = fetch;
+		window.fetch = async (url, how) => {
+			const answer = await plain(url, how);
+			if (url === '/v1/calls') {
+				answered.resolve(true);
+				await released.promise;
+			}
+			return answer;
+		};
+		const refreshed = `+model+`.refresh();
+		window.release = () => { released.resolve(); return refreshed; };
+		return answered.promise;
+	})()`)
+	bob.must(err)
+	ring(alice, bob)
+	rings, err := browser.Eval[bool](bob.Page, `release().then(async () => `+model+`.state.calls.some((c) => c.state === 'ringing'))`)
+	bob.must(err)
+	if !rings {
+		t.Error("the late list ended the ringing")
+	}
+	alice.must(alice.Click("#call-end"))
 	shared.idle(t)
 }

@@ -162,8 +162,10 @@ function onMarks(data) {
 /** A call changed; one that is over is told once and then gone. */
 function onCall(c) {
   if (!c || typeof c.id !== 'string') return;
-  state.calls = [...(state.calls ?? []).filter((x) => x.id !== c.id && !CALL_OVER.includes(x.state)), c];
-  changed('calls');
+  happen(() => {
+    state.calls = [...(state.calls ?? []).filter((x) => x.id !== c.id && !CALL_OVER.includes(x.state)), c];
+    changed('calls');
+  });
 }
 
 const CALL_OVER = ['ended', 'declined', 'missed', 'cancelled', 'failed'];
