@@ -79,7 +79,7 @@ reachable. Every node enforces the admin's role:
 			if !slices.Contains([]string{"full", "invite", "policy", "read"}, q.Role) {
 				return usageError("--role %q: use full, invite, policy or read", shorten(q.Role))
 			}
-			if _, err := adminsOf(ctx, a); err != nil {
+			if _, err := lookUp[wire.Admins](ctx, a, "/v1/network/admins"); err != nil {
 				return err
 			}
 			if q.Words, err = a.sheetWords(ctx, wordsFile); err != nil {
@@ -189,20 +189,12 @@ func showDecisions(a *app, fate string, list []wire.Decision) {
 	}
 }
 
-func adminsOf(ctx context.Context, a *app) (all wire.Admins, err error) {
-	c, err := a.client()
-	if err == nil {
-		_, err = c.call(ctx, http.MethodGet, "/v1/network/admins", nil, &all)
-	}
-	return all, err
-}
-
 // adminAdvice is what doctor has to say of the network's admins.
 func adminAdvice(ctx context.Context, a *app) []doctor.Finding {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	dir, _ := a.dir()          // examine has found it
-	all, _ := adminsOf(ctx, a) // of a node that does not answer the folder tells
+	dir, _ := a.dir()                                           // examine has found it
+	all, _ := lookUp[wire.Admins](ctx, a, "/v1/network/admins") // of a node that does not answer the folder tells
 	known := doctor.Admins{RootHere: all.RootHere || admin.RootHere(dir), SecretStale: all.SecretStale}
 	for _, x := range all.Admins {
 		known.Here = known.Here || x.Here && !x.Removed

@@ -23,7 +23,7 @@ what they send is rejected. Run "outrider admit list" on the real user's node to
 see which key and node are theirs.`,
 		Example: "  outrider admit list\n  outrider admit accept bravo",
 	}
-	c.AddCommand(a.admitListCmd(), a.admitAcceptCmd(), a.admitRefuseCmd(), a.admitRenewCmd(), a.admitAutoCmd())
+	c.AddCommand(a.admitListCmd(), a.admitAcceptCmd(), a.withDryRun(dryRefuse, a.admitRefuseCmd()), a.admitRenewCmd(), a.admitAutoCmd())
 	return c
 }
 

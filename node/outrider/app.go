@@ -21,6 +21,8 @@ type app struct {
 	in       io.Reader
 	out, err io.Writer
 	env      func(string) string
+	version  string
+	commands func() *cobra.Command // builds the command tree, to recognise commands in hints; may be nil
 
 	json    bool
 	rooms   bool
@@ -64,10 +66,12 @@ func (a *app) root() *cobra.Command {
 	root.SetHelpFunc(a.help(root.HelpFunc()))
 	root.SetUsageTemplate(usageTemplate)
 	addCommands(a, root)
-	addDryRuns(a, root)
 	prepare(root)
 	return root
 }
+
+// commandTree builds the commands for looking them up, not for running them.
+func commandTree() *cobra.Command { return (&app{env: func(string) string { return "" }}).root() }
 
 // prepare gives every command what all of them share.
 func prepare(cmd *cobra.Command) {
@@ -135,7 +139,7 @@ func (a *app) dir() (string, error) {
 	return own, nil
 }
 
-// print writes one line for people.
+// printf writes one line for people.
 func (a *app) printf(format string, args ...any) {
 	if _, err := fmt.Fprintf(a.out, format, args...); err != nil && a.werr == nil {
 		a.werr = fmt.Errorf("write: %w", err)
@@ -150,10 +154,10 @@ func (a *app) next(format string, args ...any) {
 // inDir repeats --dir in commands to be typed next: without it they would be
 // for another node.
 func (a *app) inDir(commands string) string {
-	if a.dirFlag == "" || strings.HasSuffix(commands, "--help") {
+	if a.dirFlag == "" || a.commands == nil || strings.HasSuffix(commands, "--help") {
 		return commands
 	}
-	return withFlag((&app{env: a.env}).root(), commands, "--dir "+oneWord(a.dirFlag))
+	return withFlag(a.commands(), commands, "--dir "+oneWord(a.dirFlag))
 }
 
 // oneWord quotes what a shell would otherwise split or act on.

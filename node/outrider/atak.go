@@ -37,7 +37,7 @@ user's end-to-end encrypted messages, and the client shows what the user
 receives.`,
 		Example: "  outrider atak enroll alice --to alice.zip\n  outrider atak list",
 	}
-	c.AddCommand(atakOnCmd(a), atakOffCmd(a), a.atakEnrollCmd(), a.atakInviteCmd(), a.atakGatewayCmd(), a.atakListCmd(), a.atakWithdrawCmd(), a.atakServeCmd())
+	c.AddCommand(atakOnCmd(a), atakOffCmd(a), a.atakEnrollCmd(), a.atakInviteCmd(), a.atakGatewayCmd(), a.atakListCmd(), a.withDryRun(dryWithdraw, a.atakWithdrawCmd()), a.atakServeCmd())
 	return c
 }
 

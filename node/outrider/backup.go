@@ -91,7 +91,7 @@ func (a *app) backup(ctx context.Context, to string, f backupFlags) error {
 	password = deeplink.CanonicalPassword(password)
 	out.Info, err = board.Save(ctx, board.Saving{
 		Dir: dir, File: to, Password: password, Cost: kdf.Default(), Progress: a.bytesProgress("copied"),
-		Info: backup.Info{Network: network, Node: id, Program: version}, Room: diskBudget(a, filepath.Dir(to)).Ask,
+		Info: backup.Info{Network: network, Node: id, Program: a.version}, Room: diskBudget(a, filepath.Dir(to)).Ask,
 	})
 	if err == nil && f.check {
 		err, out.Checked = a.checkBackup(ctx, to, password), true

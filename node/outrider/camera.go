@@ -47,7 +47,7 @@ it. See "outrider help cameras".`,
 			var out wire.Cameras
 			return a.do(cmd.Context(), http.MethodGet, "/v1/cameras", nil, &out, func() { a.printf("%s", camerasText(out)) })
 		},
-	}, &cobra.Command{
+	}, a.withDryRun(dryCamera, &cobra.Command{
 		Use:         "remove NAME",
 		Short:       "Remove a camera",
 		Long:        "Remove revokes the camera's tokens and closes its connections.",
@@ -57,7 +57,7 @@ it. See "outrider help cameras".`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.do(cmd.Context(), http.MethodDelete, "/v1/cameras/"+url.PathEscape(args[0]), nil, nil, func() { a.printf("removed %s\n", clean(args[0])) })
 		},
-	})
+	}))
 	return cmd
 }
 

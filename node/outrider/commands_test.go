@@ -144,9 +144,8 @@ var samples = strings.NewReplacer("MESSAGE", "k3v7x2ma5qhd6yw2nfzj4tbe4u", "SENT
 // refused returns why the program does not take a command, empty if it does.
 func refused(t *testing.T, m mention) string {
 	t.Helper()
-	fresh := func() *app { return &app{env: func(string) string { return "" }} }
 	text := samples.Replace(m.text)
-	end, c := verbsEnd(fresh().root(), text)
+	end, c := verbsEnd(commandTree(), text)
 	switch {
 	case end == 0 && !strings.HasPrefix(text+" ", "help "):
 		return "there is no such verb"

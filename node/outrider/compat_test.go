@@ -13,7 +13,7 @@ func TestReleasedCommands(t *testing.T) {
 	if err != nil || len(lists) < 2 {
 		t.Fatalf("lists %v: %v", lists, err)
 	}
-	root := (&app{env: func(string) string { return "" }}).root()
+	root := commandTree()
 	for _, list := range lists {
 		text, err := os.ReadFile(list)
 		if err != nil {

@@ -170,7 +170,7 @@ func (a *app) showFindings(from string, found []config.Finding) {
 func (a *app) configShowCmd() *cobra.Command {
 	var defaults bool
 	var path *string
-	var f givenFlags
+	var passwordFile string
 	c := &cobra.Command{
 		Use:   "show [LINK|FILE|-]",
 		Short: "Print all settings with explanations",
@@ -184,7 +184,7 @@ With an argument it does the same as "outrider policy show".`,
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) == 1 {
-				return a.configGiven(cmd.Context(), args[0], f, "/v1/configs/read", a.showOpened)
+				return preview(cmd.Context(), a, args[0], passwordFile)
 			}
 			c := config.Default()
 			if !defaults {
@@ -202,7 +202,7 @@ With an argument it does the same as "outrider policy show".`,
 	}
 	c.Flags().BoolVar(&defaults, "defaults", false, "print the defaults and ignore the file")
 	path = settingsFlag(c)
-	passwordFlag(c, &f.passwordFile, "password-file", "the policy link's password")
+	passwordFlag(c, &passwordFile, "password-file", "the policy link's password")
 	return c
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"log/slog"
 	"os"
@@ -13,19 +12,17 @@ import (
 	"outrider/node/home"
 )
 
-func init() { configDesk = openConfigDesk }
-
-// openConfigDesk opens the folder of a node that does not run.
-func openConfigDesk(_ context.Context, dir string, use func(api.Configs) error) error {
+// withPolicies opens the policies of a stopped node.
+func withPolicies(dir string, use func(api.Configs) error) error {
 	return withHome(dir, func(h *home.Home) error {
 		c, err := config.Load(filepath.Join(dir, config.FileName))
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
-		desk, shut, err := node.OfflineConfigs(h, c, slog.New(slog.DiscardHandler))
+		policies, shut, err := node.OfflineConfigs(h, c, slog.New(slog.DiscardHandler))
 		if err != nil {
 			return err
 		}
-		return errors.Join(use(desk), shut())
+		return errors.Join(use(policies), shut())
 	})
 }

@@ -34,7 +34,7 @@ erase. An admin on another node should then revoke this one.`,
 		RunE:        func(cmd *cobra.Command, _ []string) error { return a.destroy(cmd.Context(), yes) },
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	return c
+	return a.withDryRun(dryDestroy, c)
 }
 
 // destroyed is what the verb says as JSON.

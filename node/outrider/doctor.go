@@ -93,7 +93,7 @@ func (a *app) surroundings(ctx context.Context) (doctor.Env, error) {
 	if err != nil {
 		return doctor.Env{}, err
 	}
-	e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Version: expectedVersion(dir), Folder: folderOf(dir)}
+	e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Version: expectedVersion(dir, a.version), Folder: folderOf(dir)}
 	c, file, err := a.loadConfig("")
 	if err != nil {
 		c = config.Default()

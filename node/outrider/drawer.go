@@ -31,7 +31,7 @@ maps/north.pdf.`,
 		Example: "  outrider saved put group:Convoy north.pdf --folder maps\n  outrider saved list group:Convoy",
 	}
 	v := drawerVerbs{a}
-	c.AddCommand(v.list(), v.search(), v.save(), v.put(), v.get(), v.folder(), v.move(), v.remove(), v.keep())
+	c.AddCommand(v.list(), v.search(), v.save(), v.put(), v.get(), v.folder(), v.move(), v.withDryRun(drySavedRemove, v.remove()), v.withDryRun(drySavedKeep, v.keep()))
 	return c
 }
 

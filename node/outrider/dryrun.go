@@ -19,38 +19,6 @@ import (
 // A dryRun lists what a command would remove. It only reads.
 type dryRun func(ctx context.Context, a *app, args []string) ([]string, error)
 
-// addDryRuns gives --dry-run to the irreversible commands whose endpoints have no preview.
-func addDryRuns(a *app, root *cobra.Command) {
-	for path, list := range map[string]dryRun{
-		"destroy": dryDestroy, "inbox empty": dryEmpty, "message delete": dryMessage, "message recall": dryMessage,
-		"room delete": dryRoom, "group delete": dryRoom, "saved remove": drySavedRemove, "saved keep": drySavedKeep,
-		"map remove": dryMap, "federation end": dryFederation, "admit refuse": dryRefuse,
-		"object delete": dryObject, "camera remove": dryCamera, "atak withdraw": dryWithdraw,
-	} {
-		c, _, _ := root.Find(strings.Fields(path)) // the help texts' test shows a wrong path
-		run, dry := c.RunE, c.Flags().Bool("dry-run", false, "show what would be removed, and change nothing")
-		c.RunE = func(cmd *cobra.Command, args []string) error {
-			if !*dry {
-				return run(cmd, args)
-			}
-			items, err := list(cmd.Context(), a, args)
-			if err != nil {
-				return err
-			}
-			if a.json {
-				return a.emit(map[string]any{"dry_run": true, "would_remove": append([]string{}, items...)})
-			}
-			if len(items) == 0 {
-				items = []string{"nothing"}
-			}
-			for _, item := range items {
-				a.printf("would remove %s\n", clean(item))
-			}
-			return a.werr
-		}
-	}
-}
-
 func lookUp[T any](ctx context.Context, a *app, path string) (out T, err error) {
 	c, err := a.client()
 	if err == nil {
@@ -190,4 +158,29 @@ func dryWithdraw(ctx context.Context, a *app, args []string) (items []string, er
 		}
 	}
 	return items, err
+}
+
+// withDryRun gives --dry-run to an irreversible command whose endpoint has no preview.
+func (a *app) withDryRun(list dryRun, c *cobra.Command) *cobra.Command {
+	run, dry := c.RunE, c.Flags().Bool("dry-run", false, "show what would be removed, and change nothing")
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*dry {
+			return run(cmd, args)
+		}
+		items, err := list(cmd.Context(), a, args)
+		if err != nil {
+			return err
+		}
+		if a.json {
+			return a.emit(map[string]any{"dry_run": true, "would_remove": append([]string{}, items...)})
+		}
+		if len(items) == 0 {
+			items = []string{"nothing"}
+		}
+		for _, item := range items {
+			a.printf("would remove %s\n", clean(item))
+		}
+		return a.werr
+	}
+	return c
 }

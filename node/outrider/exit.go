@@ -89,9 +89,9 @@ func exitFor(status int, code string) exitCode {
 }
 
 // report prints an error for a person, or as JSON, and returns the exit code.
-func (a *app) report(err error) exit {
+func (a *app) report(err error) int {
 	if err == nil {
-		return exit(exitOK)
+		return int(exitOK)
 	}
 	var f *failure
 	if !errors.As(err, &f) {
@@ -101,12 +101,12 @@ func (a *app) report(err error) exit {
 	shown.message, shown.next = api.Plain(f.message), a.inDir(f.next)
 	f = &shown
 	if f.said {
-		return exit(f.exit)
+		return int(f.exit)
 	}
 	f.message = strings.ReplaceAll(f.message, "\n", "; ") // several errors at once
 	if a.json {
 		a.reportJSON(f)
-		return exit(f.exit)
+		return int(f.exit)
 	}
 	fmt.Fprintf(a.err, "outrider: %s\n", clean(f.message))
 	if f.hint != "" {
@@ -117,11 +117,8 @@ func (a *app) report(err error) exit {
 	if f.next != "" {
 		fmt.Fprintf(a.err, "  next: %s\n", clean(f.next))
 	}
-	return exit(f.exit)
+	return int(f.exit)
 }
-
-// exit is what run returns to main.
-type exit = int
 
 func (a *app) reportJSON(f *failure) {
 	type body struct {

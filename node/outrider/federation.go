@@ -28,7 +28,7 @@ be the federation gateway. The chosen users can then message each other as
 NAME@NETWORK and share a room. All other users stay invisible.`,
 		Example: "  outrider federation offer --group recce --for 3d --out offer.txt\n  outrider federation list",
 	}
-	c.AddCommand(federationOfferCmd(a), federationAcceptCmd(a), federationListCmd(a), federationPartCmd(a))
+	c.AddCommand(federationOfferCmd(a), federationAcceptCmd(a), federationListCmd(a), a.withDryRun(dryFederation, federationPartCmd(a)))
 	return c
 }
 

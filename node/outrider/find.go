@@ -18,7 +18,7 @@ import (
 type findVerbs struct{ *app }
 
 func (v findVerbs) all() []*cobra.Command {
-	return []*cobra.Command{v.search(), v.export(), v.empty()}
+	return []*cobra.Command{v.search(), v.export(), v.withDryRun(dryEmpty, v.empty())}
 }
 
 // whomQuery names a person, group:TITLE or room:TITLE in a query.

@@ -20,7 +20,7 @@ import (
 // newGuard makes the guard of the node on dir, without what it is to run here.
 func newGuard(a *app, dir, file string, log *slog.Logger) *boot.Guard {
 	g := &boot.Guard{
-		Dir: dir, Version: version, Args: []string{"up", "--dir", dir}, Env: os.Environ(), Out: a.out, Err: a.err, Log: log,
+		Dir: dir, Version: a.version, Args: []string{"up", "--dir", dir}, Env: os.Environ(), Out: a.out, Err: a.err, Log: log,
 		Busy:    func() bool { return home.Locked(dir) },
 		Network: func() (identity.NetworkID, bool) { return home.NetworkOf(dir) },
 	}
@@ -62,7 +62,7 @@ func (a *app) loadConfig(path string) (config.Config, string, error) {
 }
 
 // expectedVersion is that which the node on dir should have.
-func expectedVersion(dir string) string {
+func expectedVersion(dir, version string) string {
 	s, _ := boot.Load(dir)
 	if updated := s.Setup().Version(); note.Newer(updated, version) {
 		return updated
@@ -79,7 +79,7 @@ func newBox(a *app, dir, file string, c config.Config, restart func()) fleet.Box
 			return c, err
 		},
 		Examine: func(ctx context.Context) (out []note.Finding) {
-			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: version, Folder: folderOf(dir), Running: a.runningNode(ctx, dir)}
+			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: a.version, Folder: folderOf(dir), Running: a.runningNode(ctx, dir)}
 			if _, _, err := loadFile(a, file); err != nil {
 				e.Mistakes = mistakesOf(err)
 			}

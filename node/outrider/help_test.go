@@ -1,13 +1,12 @@
 package main
 
 import (
-	"os"
 	"strings"
 	"testing"
 )
 
 func TestOverviewFitsAScreen(t *testing.T) {
-	lines := strings.Split(strings.TrimSpace(overview((&app{env: os.Getenv}).root())), "\n")
+	lines := strings.Split(strings.TrimSpace(overview(commandTree())), "\n")
 	if len(lines) > 40 {
 		t.Errorf("%d lines", len(lines))
 	}

@@ -32,7 +32,7 @@ func realMain() int {
 // run carries out one command line. It is all of the program but the process:
 // tests call it with streams of their own.
 func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int {
-	a := &app{in: in, out: out, err: errw, env: os.Getenv}
+	a := &app{in: in, out: out, err: errw, env: os.Getenv, version: version, commands: commandTree}
 	root := a.root()
 	root.SetArgs(plainMinus(args))
 	root.SetIn(in)

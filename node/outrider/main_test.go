@@ -89,7 +89,7 @@ func TestEveryVerbSpeaksJSON(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_RUNTIME_DIR", t.TempDir())
 	t.Chdir(t.TempDir()) // report and others write where they are
-	for _, c := range everyCommand((&app{env: func(string) string { return "" }}).root()) {
+	for _, c := range everyCommand(commandTree()) {
 		words := strings.Fields(c.CommandPath())[1:]
 		for _, more := range [][]string{nil, {"bash"}, {"--help"}} {
 			var out, errOut strings.Builder
@@ -331,7 +331,7 @@ func everyCommand(c *cobra.Command) []*cobra.Command {
 }
 
 func TestHelpTexts(t *testing.T) {
-	root := (&app{env: func(string) string { return "" }}).root()
+	root := commandTree()
 	want := map[string]bool{}
 	for _, c := range everyCommand(root) {
 		words := strings.Fields(c.CommandPath())[1:]
@@ -380,7 +380,7 @@ func TestManualIsTheShippedOne(t *testing.T) {
 			t.Errorf("line %d begins like a request: %q", i+1, line)
 		}
 	}
-	for _, c := range everyCommand((&app{env: func(string) string { return "" }}).root()) {
+	for _, c := range everyCommand(commandTree()) {
 		if c.Annotations[annotationExit] != "" && !strings.Contains(out.String(), "\n.SS "+roff(c.UseLine())+"\n") {
 			t.Errorf("the manual leaves out %s", c.UseLine())
 		}
@@ -404,7 +404,7 @@ func golden(t *testing.T, path, got string) {
 }
 
 func TestExamplesParse(t *testing.T) {
-	root := (&app{env: func(string) string { return "" }}).root()
+	root := commandTree()
 	for _, c := range everyCommand(root) {
 		for _, line := range strings.Split(c.Example, "\n") {
 			words := shellWords(line)
@@ -421,7 +421,7 @@ func TestExamplesParse(t *testing.T) {
 				t.Errorf("%s: example %q does not call outrider", c.CommandPath(), line)
 				continue
 			}
-			fresh := (&app{env: func(string) string { return "" }}).root()
+			fresh := commandTree()
 			found, rest, err := fresh.Find(plainMinus(words[1:]))
 			if err == nil {
 				err = found.ParseFlags(rest)

@@ -49,7 +49,7 @@ that the node already has.`,
 			var out wire.Maps
 			return a.do(cmd.Context(), http.MethodGet, "/v1/maps", nil, &out, func() { a.showMaps(out.Maps, "no maps: the web app shows a grid") })
 		},
-	}, &cobra.Command{
+	}, a.withDryRun(dryMap, &cobra.Command{
 		Use:         "remove NAME",
 		Short:       "Remove a map from the node",
 		Long:        "Remove deletes a map, whoever has added it.",
@@ -59,7 +59,7 @@ that the node already has.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.do(cmd.Context(), http.MethodDelete, mapPath(args[0]), nil, nil, func() { a.printf("removed %s\n", clean(args[0])) })
 		},
-	})
+	}))
 	return cmd
 }
 

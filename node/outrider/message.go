@@ -62,7 +62,7 @@ this marks a received message as read; with --json or in a pipe, that needs
 		},
 	}
 	read.add(show)
-	c.AddCommand(show, a.whyCmd(), a.failuresCmd(), a.retryCmd(), a.recallCmd())
+	c.AddCommand(show, a.whyCmd(), a.failuresCmd(), a.retryCmd(), a.withDryRun(dryMessage, a.recallCmd()))
 	c.AddCommand(messageVerbs{a}.all()...)
 	return c
 }

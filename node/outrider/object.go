@@ -21,7 +21,7 @@ TAK clients show the same objects.`,
 		Example: "  outrider object put rv1 48.137,11.575 --label \"Rally point\"\n  outrider object list",
 	}
 	v := objectVerbs{a}
-	c.AddCommand(v.list(), v.put(), v.remove())
+	c.AddCommand(v.list(), v.put(), v.withDryRun(dryObject, v.remove()))
 	return c
 }
 

@@ -23,10 +23,6 @@ import (
 // frame there is, as text.
 const configFileMax = 128 << 10
 
-// configDesk opens what may be done with signed configs on a folder where no
-// node runs. wire.go sets it.
-var configDesk func(ctx context.Context, dir string, use func(api.Configs) error) error
-
 // configFlags are the flags of config new and config push.
 type configFlags struct {
 	members, add, remove    []string
@@ -467,8 +463,8 @@ func (a *app) configClient(ctx context.Context) (c *client, done func(), err err
 	}
 	ready, over, failed := make(chan http.Handler, 1), make(chan struct{}), make(chan error, 1)
 	go func() {
-		failed <- configDesk(ctx, dir, func(desk api.Configs) error {
-			ready <- api.ConfigsHandler(desk)
+		failed <- withPolicies(dir, func(policies api.Configs) error {
+			ready <- api.ConfigsHandler(policies)
 			<-over
 			return nil
 		})

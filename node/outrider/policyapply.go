@@ -132,7 +132,7 @@ func (a *app) showApplied(v wire.OpenedConfig) {
 }
 
 func policyShowCmd(a *app) *cobra.Command {
-	var f givenFlags
+	var passwordFile string
 	c := &cobra.Command{
 		Use:         "show LINK|FILE|-",
 		Short:       "Preview an exported policy",
@@ -141,9 +141,14 @@ func policyShowCmd(a *app) *cobra.Command {
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.configGiven(cmd.Context(), args[0], f, "/v1/configs/read", a.showOpened)
+			return preview(cmd.Context(), a, args[0], passwordFile)
 		},
 	}
-	passwordFlag(c, &f.passwordFile, "password-file", "the policy link's password")
+	passwordFlag(c, &passwordFile, "password-file", "the policy link's password")
 	return c
+}
+
+// preview prints what an exported policy would change.
+func preview(ctx context.Context, a *app, source, passwordFile string) error {
+	return a.configGiven(ctx, source, givenFlags{passwordFile: passwordFile}, "/v1/configs/read", a.showOpened)
 }

@@ -18,8 +18,7 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// provisioner does what changes a node's folder itself. Package node does it;
-// wire.go connects the two. An error that is a *failure is shown as it is.
+// provisioner creates, changes and runs the node in a data directory.
 type provisioner interface {
 	// Init makes a node in dir.
 	Init(ctx context.Context, dir string) (nodeInfo, error)
@@ -43,8 +42,8 @@ type provisioner interface {
 	Up(ctx context.Context, o upOptions, ready func(upInfo)) error
 }
 
-// provision is the provisioner in use.
-var provision provisioner
+// provision is the provisioner in use. Script tests replace it.
+var provision provisioner = local{}
 
 type nodeInfo struct {
 	Node string `json:"node"` // identifier

@@ -90,7 +90,7 @@ func (a *app) reportParts(ctx context.Context, dir string, now time.Time, addres
 		trace = []byte("no crash in the last week\n")
 	}
 	return []report.Part{
-		{Name: "version.txt", Data: fmt.Appendf(nil, "command %s\nmade    %s\n", version, now.UTC().Format(time.RFC3339))},
+		{Name: "version.txt", Data: fmt.Appendf(nil, "command %s\nmade    %s\n", a.version, now.UTC().Format(time.RFC3339))},
 		{Name: "settings.toml", Data: red.Redact(a.reportSettings())},
 		{Name: "status.json", Data: red.Redact(a.reportHealth(ctx))},
 		{Name: "doctor.json", Data: red.Log(indented(doctor.Examine(ctx, e)))},

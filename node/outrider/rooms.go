@@ -19,7 +19,7 @@ import (
 // roomVerbs builds "outrider group" and "outrider room", which differ in what create makes
 // and in what only a room has.
 type roomVerbs struct {
-	*app
+	a    *app
 	word string
 }
 
@@ -50,7 +50,7 @@ func (v roomVerbs) command(short, long string) *cobra.Command {
 		Use: v.word, Short: short, Long: long,
 		Example: v.example("create Convoy bravo charlie") + "\n  outrider send " + v.word + ":Convoy \"we leave at six\"\n  outrider inbox list " + v.word + ":Convoy",
 	}
-	c.AddCommand(v.create(), v.list(), v.show(), v.add(), v.remove(), v.leave(), v.set(), v.delete())
+	c.AddCommand(v.create(), v.list(), v.show(), v.add(), v.remove(), v.leave(), v.set(), v.a.withDryRun(dryRoom, v.delete()))
 	c.AddCommand(v.link(), v.revoke(), v.join(), v.refuse(), v.petition(), v.sign(), v.accept())
 	if !v.group() {
 		c.AddCommand(v.role())
@@ -96,7 +96,7 @@ func securityGroupFlag(c *cobra.Command, groups *[]string) {
 }
 
 func (v roomVerbs) make(ctx context.Context, in wire.NewRoom, once string) error {
-	c, err := v.client()
+	c, err := v.a.client()
 	if err != nil {
 		return err
 	}
@@ -112,9 +112,9 @@ func (v roomVerbs) make(ctx context.Context, in wire.NewRoom, once string) error
 	if err != nil {
 		return err
 	}
-	return v.answer(raw, func() {
-		v.showRoom(r)
-		v.next("outrider send %s TEXT", clean(r.In))
+	return v.a.answer(raw, func() {
+		v.a.showRoom(r)
+		v.a.next("outrider send %s TEXT", clean(r.In))
 	})
 }
 
@@ -128,12 +128,12 @@ func (v roomVerbs) list() *cobra.Command {
 		Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Rooms
-			return v.do(cmd.Context(), http.MethodGet, "/v1/rooms", nil, &out, func() {
+			return v.a.do(cmd.Context(), http.MethodGet, "/v1/rooms", nil, &out, func() {
 				rows := [][]string{}
 				for _, r := range out.Rooms {
 					rows = append(rows, []string{r.Title, roomWord(r), strconv.Itoa(len(r.Members)), standing(r), r.In})
 				}
-				v.tableOr("no groups or rooms yet; outrider "+v.word+" create TITLE USER... makes one", []string{"TITLE", "KIND", "PEOPLE", "YOU", "ID"}, rows)
+				v.a.tableOr("no groups or rooms yet; outrider "+v.word+" create TITLE USER... makes one", []string{"TITLE", "KIND", "PEOPLE", "YOU", "ID"}, rows)
 			})
 		},
 	}
@@ -149,11 +149,11 @@ func (v roomVerbs) show() *cobra.Command {
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var r wire.Room
-			return v.do(cmd.Context(), http.MethodGet, roomPath(args[0], ""), nil, &r, func() {
-				v.showRoom(r)
-				v.printf("\n")
+			return v.a.do(cmd.Context(), http.MethodGet, roomPath(args[0], ""), nil, &r, func() {
+				v.a.showRoom(r)
+				v.a.printf("\n")
 				for _, s := range r.Steps {
-					v.printf("%s  %s\n", when(s.Time.Time), clean(stepText(s)))
+					v.a.printf("%s  %s\n", when(s.Time.Time), clean(stepText(s)))
 				}
 			})
 		},
@@ -170,7 +170,7 @@ func (v roomVerbs) changing(c *cobra.Command, body func(args []string) (any, err
 		}
 		var r wire.Room
 		call := strings.Replace(cmd.Name(), "set", "settings", 1)
-		return v.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/"+call), in, &r, func() { v.showRoom(r) })
+		return v.a.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/"+call), in, &r, func() { v.a.showRoom(r) })
 	}
 	return c
 }

@@ -35,9 +35,9 @@ reach the others only while you are logged in on this node.`,
 				return usageError("--qr-file %q: the name ends in .png or .svg", shorten(qrFile))
 			}
 			var l wire.RoomLink
-			err = v.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/link"), wire.NewRoomLink{TTLS: uint32(life / time.Second)}, &l, func() {
+			err = v.a.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/link"), wire.NewRoomLink{TTLS: uint32(life / time.Second)}, &l, func() {
 				v.showLink("with this link others ask to join: outrider "+v.word+" join LINK", l.Link)
-				v.printf("id    %s\nends  %s\n", clean(l.ID), when(l.Ends.Time))
+				v.a.printf("id    %s\nends  %s\n", clean(l.ID), when(l.Ends.Time))
 			})
 			if err != nil || qrFile == "" {
 				return err
@@ -51,8 +51,8 @@ reach the others only while you are logged in on this node.`,
 }
 
 func (v roomVerbs) showLink(what, link string) {
-	v.printf("%s\n\n%s\n\n", what, clean(link))
-	v.showQR(link)
+	v.a.printf("%s\n\n%s\n\n", what, clean(link))
+	v.a.showQR(link)
 }
 
 func (v roomVerbs) revoke() *cobra.Command {
@@ -84,7 +84,7 @@ func (v roomVerbs) byLink(c *cobra.Command) *cobra.Command {
 			return err
 		}
 		var r wire.Room
-		return v.do(cmd.Context(), http.MethodPost, "/v1/rooms/"+cmd.Name(), wire.GivenRoomLink{Link: link}, &r, func() { v.showRoom(r) })
+		return v.a.do(cmd.Context(), http.MethodPost, "/v1/rooms/"+cmd.Name(), wire.GivenRoomLink{Link: link}, &r, func() { v.a.showRoom(r) })
 	}
 	return c
 }
@@ -97,7 +97,7 @@ func (v roomVerbs) linkText(arg string) (string, error) {
 	case strings.Contains(strings.ToLower(arg), "outrider:"):
 		return arg, nil
 	case arg == "-":
-		raw, err = io.ReadAll(io.LimitReader(v.lines(), deeplink.MaxRoomLink+1))
+		raw, err = io.ReadAll(io.LimitReader(v.a.lines(), deeplink.MaxRoomLink+1))
 	default:
 		raw, _, err = readLinkFile(arg, deeplink.MaxRoomLink)
 	}
@@ -129,7 +129,7 @@ an admin of the network to make the member USER the owner. The admin answers wit
 		Annotations: exits(roomExits...),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var out wire.GivenRoomLink
-			return v.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/petition"), wire.RoomPeople{Members: args[1:]}, &out, func() {
+			return v.a.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/petition"), wire.RoomPeople{Members: args[1:]}, &out, func() {
 				v.showLink("give this to an admin of the network: outrider "+v.word+" sign LINK", out.Link)
 			})
 		},
@@ -153,7 +153,7 @@ past member can write a petition, so confirm that the owner is really lost.`,
 			if err != nil {
 				return err
 			}
-			c, err := v.client()
+			c, err := v.a.client()
 			if err != nil {
 				return err
 			}
@@ -162,17 +162,17 @@ past member can write a petition, so confirm that the owner is really lost.`,
 			if err != nil {
 				return err
 			}
-			if !v.json {
-				v.printf("new owner    %s (%s)\nof           %s\nfirst title  %s\n", clean(p.Owner.Name), clean(p.Owner.UserID), clean(p.In), clean(p.Title))
+			if !v.a.json {
+				v.a.printf("new owner    %s (%s)\nof           %s\nfirst title  %s\n", clean(p.Owner.Name), clean(p.Owner.UserID), clean(p.In), clean(p.Title))
 			}
 			if dry {
-				return v.answer(raw, func() {})
+				return v.a.answer(raw, func() {})
 			}
-			admin, err := v.password(cmd.Context(), adminFile, "Admin password")
+			admin, err := v.a.password(cmd.Context(), adminFile, "Admin password")
 			if err != nil {
 				return err
 			}
-			return v.do(cmd.Context(), http.MethodPost, "/v1/petitions/sign", wire.GivenPetition{Link: link, AdminPassword: string(admin)}, &p, func() {
+			return v.a.do(cmd.Context(), http.MethodPost, "/v1/petitions/sign", wire.GivenPetition{Link: link, AdminPassword: string(admin)}, &p, func() {
 				v.showLink("\nreturn this to the petitioner: outrider "+v.word+" accept LINK", p.Link)
 			})
 		},

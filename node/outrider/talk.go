@@ -18,7 +18,7 @@ type messageVerbs struct{ *app }
 const someMessage = "k3v7x2ma5qhd6yw2nfzj4tbe4u"
 
 func (v messageVerbs) all() []*cobra.Command {
-	return []*cobra.Command{v.reply(), v.forward(), v.edit(), v.react(), v.acknowledge(), v.again(), v.star(), v.starred(), v.remove()}
+	return []*cobra.Command{v.reply(), v.forward(), v.edit(), v.react(), v.acknowledge(), v.again(), v.star(), v.starred(), v.withDryRun(dryMessage, v.remove())}
 }
 
 // verb completes a command whose first argument is a message. Each example is what follows that.

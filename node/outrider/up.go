@@ -138,7 +138,7 @@ func (a *app) serve(ctx context.Context, dir, file string, ready func(status str
 	defer watch.Wait()
 	ctx, done := context.WithCancel(ctx)
 	defer done() // before the wait
-	o := upOptions{Dir: dir, Config: c, Version: version, Log: logger(a.err, c.Log), Box: newBox(a, dir, file, c, done)}
+	o := upOptions{Dir: dir, Config: c, Version: a.version, Log: logger(a.err, c.Log), Box: newBox(a, dir, file, c, done)}
 	log := o.Log
 	watch.Go(func() { keepFromSwap(ctx, log) })
 	return provision.Up(ctx, o, func(info upInfo) {

@@ -19,8 +19,6 @@ import (
 	"outrider/offline/deeplink"
 )
 
-func init() { provision = local{} }
-
 // local does on the node's folder itself what the verbs ask, while no node
 // runs there.
 type local struct{}
