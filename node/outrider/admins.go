@@ -150,7 +150,7 @@ func removeAdmin(ctx context.Context, a *app, q wire.AdminRemoval, wordsFile, pa
 		if _, err := c.call(ctx, http.MethodPost, path, try, nil); err != nil {
 			return err
 		}
-		if err := a.mustAdmin(ctx); err != nil {
+		if err := mustAdmin(ctx, a); err != nil {
 			return err
 		}
 		if q.Words, err = a.sheetWords(ctx, wordsFile); err != nil {

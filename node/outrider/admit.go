@@ -9,7 +9,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-func (a *app) admitCmd() *cobra.Command {
+func admitCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "admit",
 		Short: "Confirm or refuse new users, and renew certificates",
@@ -23,11 +23,11 @@ what they send is rejected. Run "outrider admit list" on the real user's node to
 see which key and node are theirs.`,
 		Example: "  outrider admit list\n  outrider admit accept bravo",
 	}
-	c.AddCommand(a.admitListCmd(), a.admitAcceptCmd(), a.withDryRun(dryRefuse, a.admitRefuseCmd()), a.admitRenewCmd(), a.admitAutoCmd())
+	c.AddCommand(admitListCmd(a), admitAcceptCmd(a), a.withDryRun(dryRefuse, admitRefuseCmd(a)), admitRenewCmd(a), admitAutoCmd(a))
 	return c
 }
 
-func (a *app) admitListCmd() *cobra.Command {
+func admitListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List open join links and expiring certificates",
@@ -46,13 +46,13 @@ renewal.`,
 					rows = append(rows, []string{e.Name, e.ID, e.State, names(e.Users), names(e.Nodes), when(e.Ends.Time)})
 				}
 				a.tableOr("nothing is pending", []string{"NAME", "ID", "STATE", "USER KEYS", "NODES", "EXPIRES"}, rows)
-				a.showEndings(out.Endings)
+				showEndings(a, out.Endings)
 			})
 		},
 	}
 }
 
-func (a *app) showEndings(list []wire.Ending) {
+func showEndings(a *app, list []wire.Ending) {
 	if len(list) == 0 {
 		return
 	}
@@ -76,7 +76,7 @@ func names(list []wire.Enrolled) string {
 	return strings.Join(out, " ")
 }
 
-func (a *app) admitAcceptCmd() *cobra.Command {
+func admitAcceptCmd(a *app) *cobra.Command {
 	var in wire.AdminCall
 	var file string
 	c := &cobra.Command{
@@ -94,7 +94,7 @@ others are rejected from then on.`,
 				return err
 			}
 			var out wire.Admitted
-			return a.do(cmd.Context(), http.MethodPost, "/v1/network/enrolments/accept", in, &out, func() { a.showAdmitted(out) })
+			return a.do(cmd.Context(), http.MethodPost, "/v1/network/enrolments/accept", in, &out, func() { showAdmitted(a, out) })
 		},
 	}
 	c.Flags().StringVar(&in.UserKey, "user-key", "", "the right user key, when there are several")
@@ -103,11 +103,11 @@ others are rejected from then on.`,
 	return c
 }
 
-func (a *app) showAdmitted(out wire.Admitted) {
+func showAdmitted(a *app, out wire.Admitted) {
 	a.printf("confirmed: users %d, nodes %d\n", out.Users, out.Nodes)
 }
 
-func (a *app) admitRefuseCmd() *cobra.Command {
+func admitRefuseCmd(a *app) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:         "refuse WHO",
@@ -122,14 +122,14 @@ func (a *app) admitRefuseCmd() *cobra.Command {
 				return err
 			}
 			var out wire.Revoked
-			return a.do(cmd.Context(), http.MethodPost, "/v1/network/enrolments/refuse", in, &out, func() { a.showRevoked(out) })
+			return a.do(cmd.Context(), http.MethodPost, "/v1/network/enrolments/refuse", in, &out, func() { showRevoked(a, out) })
 		},
 	}
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
 }
 
-func (a *app) admitRenewCmd() *cobra.Command {
+func admitRenewCmd(a *app) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "renew",
@@ -147,14 +147,14 @@ expire on their set date.`,
 				return err
 			}
 			var out wire.Admitted
-			return a.do(cmd.Context(), http.MethodPost, "/v1/network/renew", in, &out, func() { a.showAdmitted(out) })
+			return a.do(cmd.Context(), http.MethodPost, "/v1/network/renew", in, &out, func() { showAdmitted(a, out) })
 		},
 	}
 	passwordFlag(c, &file, "admin-password-file", "the admin password")
 	return c
 }
 
-func (a *app) admitAutoCmd() *cobra.Command {
+func admitAutoCmd(a *app) *cobra.Command {
 	var file string
 	c := &cobra.Command{
 		Use:   "auto on|off",

@@ -32,8 +32,8 @@ type app struct {
 
 func init() { cobra.EnableCommandSorting = false } // ours is the order of first use
 
-// root builds the command tree.
-func (a *app) root() *cobra.Command {
+// newRoot builds the command tree.
+func newRoot(a *app) *cobra.Command {
 	var showVersion bool
 	root := &cobra.Command{
 		Use:           "outrider",
@@ -45,7 +45,7 @@ func (a *app) root() *cobra.Command {
 		SilenceUsage:  true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if showVersion {
-				return a.versionCmd().RunE(cmd, nil)
+				return versionCmd(a).RunE(cmd, nil)
 			}
 			if len(args) == 0 {
 				return cmd.Help()
@@ -62,8 +62,8 @@ func (a *app) root() *cobra.Command {
 	pf.BoolVar(&a.json, "json", false, "print JSON, one value per line")
 	pf.BoolVar(&a.rooms, "rooms", false, "with --json, include groups and rooms in lists and events")
 	root.Flags().BoolVar(&showVersion, "version", false, "print the version")
-	root.SetHelpCommand(a.helpCmd(root))
-	root.SetHelpFunc(a.help(root.HelpFunc()))
+	root.SetHelpCommand(helpCmd(a, root))
+	root.SetHelpFunc(helpFunc(a, root.HelpFunc()))
 	root.SetUsageTemplate(usageTemplate)
 	addCommands(a, root)
 	prepare(root)
@@ -71,7 +71,7 @@ func (a *app) root() *cobra.Command {
 }
 
 // commandTree builds the commands for looking them up, not for running them.
-func commandTree() *cobra.Command { return (&app{env: func(string) string { return "" }}).root() }
+func commandTree() *cobra.Command { return newRoot(&app{env: func(string) string { return "" }}) }
 
 // prepare gives every command what all of them share.
 func prepare(cmd *cobra.Command) {

@@ -210,7 +210,7 @@ func serveArchivers(ctx context.Context, a *app) error {
 				return true, err
 			}
 		}
-		err = own.complianceRun(ctx, o)
+		err = runArchiver(ctx, &own, o)
 		f, ok := errors.AsType[*failure](err)
 		return !ok || f.code != "bad_password", err // more tries could lock the user out
 	}, func(e archivers.Event) {

@@ -23,7 +23,7 @@ import (
 // packageBytesMax bounds a connection package, in bytes; one has about 8 kB.
 const packageBytesMax = 1 << 20
 
-func (a *app) atakCmd() *cobra.Command {
+func atakCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "atak",
 		Short: "Connect ATAK, WinTAK and iTAK to this node",
@@ -37,7 +37,7 @@ user's end-to-end encrypted messages, and the client shows what the user
 receives.`,
 		Example: "  outrider atak enroll alice --to alice.zip\n  outrider atak list",
 	}
-	c.AddCommand(atakOnCmd(a), atakOffCmd(a), a.atakEnrollCmd(), a.atakInviteCmd(), a.atakGatewayCmd(), a.atakListCmd(), a.withDryRun(dryWithdraw, a.atakWithdrawCmd()), a.atakServeCmd())
+	c.AddCommand(atakOnCmd(a), atakOffCmd(a), atakEnrollCmd(a), atakInviteCmd(a), atakGatewayCmd(a), atakListCmd(a), a.withDryRun(dryWithdraw, atakWithdrawCmd(a)), atakServeCmd(a))
 	return c
 }
 
@@ -49,7 +49,7 @@ func (e *atakEnrolment) flags(c *cobra.Command) {
 	passwordFlag(c, &e.passwordFile, "password-file", "the user's password")
 }
 
-func (a *app) atakEnrollCmd() *cobra.Command {
+func atakEnrollCmd(a *app) *cobra.Command {
 	var e atakEnrolment
 	c := &cobra.Command{
 		Use:   "enroll NAME",
@@ -65,7 +65,7 @@ import, and withdraw it if the device is lost.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.atakEnroll(cmd.Context(), args[0], e)
+			return atakEnroll(cmd.Context(), a, args[0], e)
 		},
 	}
 	c.Flags().StringVar(&e.to, "to", "", "write the package to this file (default outrider-NAME.zip here)")
@@ -73,7 +73,7 @@ import, and withdraw it if the device is lost.`,
 	return c
 }
 
-func (a *app) atakEnroll(ctx context.Context, name string, e atakEnrolment) error {
+func atakEnroll(ctx context.Context, a *app, name string, e atakEnrolment) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (a *app) atakEnroll(ctx context.Context, name string, e atakEnrolment) erro
 	if err != nil {
 		return &failure{exit: exitUsage, code: "no_file", message: "write package: " + err.Error()}
 	}
-	header, err := a.writeATAKPackage(ctx, c, f, name, e)
+	header, err := writeATAKPackage(ctx, a, c, f, name, e)
 	if err = errors.Join(err, f.Close()); err != nil {
 		if rerr := os.Remove(e.to); rerr != nil {
 			err = errors.Join(err, rerr)
@@ -122,7 +122,7 @@ func printOtherHosts(a *app, others []string) {
 }
 
 // writeATAKPackage asks the node for a package and writes it, durable.
-func (a *app) writeATAKPackage(ctx context.Context, c *client, f *os.File, name string, e atakEnrolment) (http.Header, error) {
+func writeATAKPackage(ctx context.Context, a *app, c *client, f *os.File, name string, e atakEnrolment) (http.Header, error) {
 	password, err := a.password(ctx, e.passwordFile, "Password of "+name)
 	if err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (a *app) writeATAKPackage(ctx context.Context, c *client, f *os.File, name 
 	return resp.Header, errors.Join(err, f.Sync())
 }
 
-func (a *app) atakListCmd() *cobra.Command {
+func atakListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "list",
 		Short:       "List the certificates of TAK clients",
@@ -172,7 +172,7 @@ func (a *app) atakListCmd() *cobra.Command {
 	}
 }
 
-func (a *app) atakWithdrawCmd() *cobra.Command {
+func atakWithdrawCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "withdraw ID",
 		Short: "Revoke a TAK client's certificate",

@@ -19,7 +19,7 @@ import (
 )
 
 // takPassword asks for a user's password, once it is known that the node runs.
-func (a *app) takPassword(ctx context.Context, name, file string) (string, error) {
+func takPassword(ctx context.Context, a *app, name, file string) (string, error) {
 	c, err := a.client()
 	if err != nil {
 		return "", err
@@ -31,7 +31,7 @@ func (a *app) takPassword(ctx context.Context, name, file string) (string, error
 	return string(password), err
 }
 
-func (a *app) atakInviteCmd() *cobra.Command {
+func atakInviteCmd(a *app) *cobra.Command {
 	var e atakEnrolment
 	c := &cobra.Command{
 		Use:   "invite NAME",
@@ -46,18 +46,18 @@ also do this themselves in the web app, under More.`,
 		Example:     "  outrider atak invite alice --trust trust.zip",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
-		RunE:        func(cmd *cobra.Command, args []string) error { return a.atakInvite(cmd.Context(), args[0], e) },
+		RunE:        func(cmd *cobra.Command, args []string) error { return atakInvite(cmd.Context(), a, args[0], e) },
 	}
 	c.Flags().StringVar(&e.to, "trust", "", "write the trust package to this new file")
 	e.flags(c)
 	return c
 }
 
-func (a *app) atakInvite(ctx context.Context, name string, e atakEnrolment) error {
+func atakInvite(ctx context.Context, a *app, name string, e atakEnrolment) error {
 	if _, err := os.Lstat(e.to); err == nil {
 		return &failure{exit: exitConflict, code: "exists", message: e.to + " already exists and was not touched", hint: "choose another file with --trust"}
 	}
-	password, err := a.takPassword(ctx, name, e.passwordFile)
+	password, err := takPassword(ctx, a, name, e.passwordFile)
 	if err != nil {
 		return err
 	}
@@ -82,7 +82,7 @@ func (a *app) atakInvite(ctx context.Context, name string, e atakEnrolment) erro
 	return nil
 }
 
-func (a *app) atakGatewayCmd() *cobra.Command {
+func atakGatewayCmd(a *app) *cobra.Command {
 	var passwordFile string
 	c := &cobra.Command{
 		Use:   "gateway NAME",
@@ -98,7 +98,7 @@ serves. See "outrider help feeds".`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitRefused, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			password, err := a.takPassword(cmd.Context(), args[0], passwordFile)
+			password, err := takPassword(cmd.Context(), a, args[0], passwordFile)
 			if err != nil {
 				return err
 			}
@@ -112,7 +112,7 @@ serves. See "outrider help feeds".`,
 	return c
 }
 
-func (a *app) atakServeCmd() *cobra.Command {
+func atakServeCmd(a *app) *cobra.Command {
 	var (
 		dev    bool
 		listen string
@@ -134,7 +134,7 @@ dropped.`,
 			if at, err := netip.ParseAddrPort(listen); err != nil || !at.Addr().IsLoopback() {
 				return usageError("%q is not a loopback address with a port; this server is unprotected", shorten(listen))
 			}
-			return a.atakServe(cmd.Context(), listen)
+			return atakServe(cmd.Context(), a, listen)
 		},
 	}
 	c.Flags().BoolVar(&dev, "dev", false, "confirm running without users, encryption or mesh")
@@ -142,7 +142,7 @@ dropped.`,
 	return c
 }
 
-func (a *app) atakServe(ctx context.Context, listen string) error {
+func atakServe(ctx context.Context, a *app, listen string) error {
 	l, err := stream.Listen(listen)
 	if err != nil {
 		return &failure{exit: exitFailed, code: "listen", message: err.Error(), hint: "choose another port with --listen"}

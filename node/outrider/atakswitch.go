@@ -49,7 +49,7 @@ func switchATAK(ctx context.Context, a *app, on bool) error {
 	if running(ctx, dir) {
 		return a.do(ctx, http.MethodPut, "/v1/atak/bridge", state, &state, func() { a.printf("the TAK bridge is %s\n", word) })
 	}
-	if err := a.nodeThere(); err != nil {
+	if err := nodeThere(a); err != nil {
 		return err
 	}
 	if err := newSettingsEditor(a, dir, "").Set("atak.enabled", fmt.Sprint(on)); err != nil {

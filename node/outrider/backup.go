@@ -25,7 +25,7 @@ type backupFlags struct {
 	words, check, local bool
 }
 
-func (a *app) backupCmd() *cobra.Command {
+func backupCmd(a *app) *cobra.Command {
 	var f backupFlags
 	c := &cobra.Command{
 		Use:   "backup FILE|FOLDER",
@@ -43,7 +43,7 @@ Use "outrider restore" to restore it.`,
 		Example:     "  outrider backup /media/usb\n  outrider backup /media/usb --words --check\n  outrider backup node.backup --password-file backup.pw",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitConflict, exitBusy, exitSetup),
-		RunE:        func(cmd *cobra.Command, args []string) error { return a.backup(cmd.Context(), args[0], f) },
+		RunE:        func(cmd *cobra.Command, args []string) error { return writeBackup(cmd.Context(), a, args[0], f) },
 	}
 	passwordFlag(c, &f.passwordFile, "password-file", "the backup's password")
 	c.Flags().BoolVar(&f.words, "words", false, "generate a six-word passphrase and print it")
@@ -64,7 +64,7 @@ type saved struct {
 	Replaced string `json:"replaced,omitempty"` // where the folder's earlier content is
 }
 
-func (a *app) backup(ctx context.Context, to string, f backupFlags) error {
+func writeBackup(ctx context.Context, a *app, to string, f backupFlags) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
@@ -90,11 +90,11 @@ func (a *app) backup(ctx context.Context, to string, f backupFlags) error {
 	}
 	password = deeplink.CanonicalPassword(password)
 	out.Info, err = board.Save(ctx, board.Saving{
-		Dir: dir, File: to, Password: password, Cost: kdf.Default(), Progress: a.bytesProgress("copied"),
+		Dir: dir, File: to, Password: password, Cost: kdf.Default(), Progress: bytesProgress(a, "copied"),
 		Info: backup.Info{Network: network, Node: id, Program: a.version}, Room: diskBudget(a, filepath.Dir(to)).Ask,
 	})
 	if err == nil && f.check {
-		err, out.Checked = a.checkBackup(ctx, to, password), true
+		err, out.Checked = checkBackup(ctx, a, to, password), true
 	}
 	if err != nil {
 		return boardFailure(to, err)
@@ -146,18 +146,18 @@ func fileWord(s string) string {
 	return string(out)
 }
 
-func (a *app) checkBackup(ctx context.Context, file string, password []byte) error {
+func checkBackup(ctx context.Context, a *app, file string, password []byte) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	_, err = board.Check(ctx, board.Restoring{File: f, Password: password, Progress: a.bytesProgress("checked")})
+	_, err = board.Check(ctx, board.Restoring{File: f, Password: password, Progress: bytesProgress(a, "checked")})
 	return err
 }
 
 // bytesProgress shows on a terminal how far a copy is.
-func (a *app) bytesProgress(what string) board.Progress {
+func bytesProgress(a *app, what string) board.Progress {
 	f, ok := a.err.(*os.File)
 	if a.json || !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil

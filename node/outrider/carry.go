@@ -25,7 +25,7 @@ import (
 	"outrider/offline/carry"
 )
 
-func (a *app) carryCmd() *cobra.Command {
+func carryCmd(a *app) *cobra.Command {
 	var known, watch, local bool
 	c := &cobra.Command{
 		Use:   "carry FOLDER",
@@ -47,7 +47,7 @@ this network has used before.`,
 			if watch {
 				return carryPlugged(cmd.Context(), a, args[0])
 			}
-			return a.carry(cmd.Context(), args[0], known, local)
+			return syncDrive(cmd.Context(), a, args[0], known, local)
 		},
 	}
 	c.Flags().BoolVar(&known, "known", false, "skip a drive that this network has not used before")
@@ -69,7 +69,7 @@ func carryPlugged(ctx context.Context, a *app, folder string) error {
 		if !running(ctx, dir) {
 			return false
 		}
-		if err := a.carry(ctx, at, true, false); err != nil && ctx.Err() == nil {
+		if err := syncDrive(ctx, a, at, true, false); err != nil && ctx.Err() == nil {
 			fmt.Fprintf(a.err, "%s: %s\n", clean(at), clean(err.Error()))
 		}
 		return true
@@ -90,12 +90,12 @@ type carried struct {
 	OwnDisk  bool   `json:"own_disk,omitempty"`
 }
 
-func (a *app) carry(ctx context.Context, folder string, onlyKnown, local bool) error {
+func syncDrive(ctx context.Context, a *app, folder string, onlyKnown, local bool) error {
 	c, err := a.client()
 	if err != nil {
 		return err
 	}
-	terms, err := c.carryTerms(ctx)
+	terms, err := carryTerms(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -119,10 +119,10 @@ func (a *app) carry(ctx context.Context, folder string, onlyKnown, local bool) e
 	if err != nil {
 		return carryFailure(folder, err)
 	}
-	if terms, err = c.exchangeRoot(ctx, m, terms); err != nil {
+	if terms, err = exchangeRoot(ctx, c, m, terms); err != nil {
 		return errors.Join(carryFailure(folder, err), m.Close())
 	}
-	result, err := c.carryContact(ctx, diskBudget(a, m.Dir()), m, terms, a.carryProgress())
+	result, err := carryContact(ctx, c, diskBudget(a, m.Dir()), m, terms, carryProgress(a))
 	out := carried{
 		Medium: m.ID().String(), Took: result.Took, Gave: result.Gave, Held: result.Held, Bytes: result.Bytes, Complete: result.Complete,
 		Damaged: m.Damage().Frames, Lack: string(result.Lack), Free: result.Room.Free, OwnDisk: ownDisk,
@@ -186,7 +186,7 @@ func noRoom(folder string, r stick.Result) error {
 	return f
 }
 
-func (a *app) carryProgress() func(stick.Progress) {
+func carryProgress(a *app) func(stick.Progress) {
 	f, ok := a.err.(*os.File)
 	if a.json || !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil
@@ -224,7 +224,7 @@ func carryFailure(folder string, err error) error {
 }
 
 // carryTerms asks the node what a stick must know.
-func (c *client) carryTerms(ctx context.Context) (t api.CarryTerms, err error) {
+func carryTerms(ctx context.Context, c *client) (t api.CarryTerms, err error) {
 	var in wire.CarryTerms
 	if _, err := c.call(ctx, http.MethodGet, "/v1/carry", nil, &in); err != nil {
 		return t, err
@@ -237,7 +237,7 @@ var errNoRoot error = &failure{exit: exitConflict, code: "no_root", message: "th
 
 // exchangeRoot lets the network's root record travel: a node that has joined
 // and met nobody learns it from the stick, and is then asked again.
-func (c *client) exchangeRoot(ctx context.Context, m *carry.Medium, t api.CarryTerms) (api.CarryTerms, error) {
+func exchangeRoot(ctx context.Context, c *client, m *carry.Medium, t api.CarryTerms) (api.CarryTerms, error) {
 	if t.Root != nil {
 		return t, m.SetRoot(t.Root)
 	}
@@ -251,7 +251,7 @@ func (c *client) exchangeRoot(ctx context.Context, m *carry.Medium, t api.CarryT
 	}
 	resp.Body.Close()
 	for tick := time.NewTicker(rootLook); ; {
-		if t, err = c.carryTerms(ctx); err != nil || t.Root != nil {
+		if t, err = carryTerms(ctx, c); err != nil || t.Root != nil {
 			tick.Stop()
 			return t, err
 		}
@@ -269,7 +269,7 @@ const rootLook = 100 * time.Millisecond
 
 // carryContact makes a connection a link of the mesh and serves the stick on
 // it.
-func (c *client) carryContact(ctx context.Context, disk space.Budget, m *carry.Medium, t api.CarryTerms, progress func(stick.Progress)) (r stick.Result, err error) {
+func carryContact(ctx context.Context, c *client, disk space.Budget, m *carry.Medium, t api.CarryTerms, progress func(stick.Progress)) (r stick.Result, err error) {
 	conn, err := dialSocket(ctx, c.dir)
 	if err != nil {
 		return r, c.transportError(ctx, err)

@@ -17,15 +17,15 @@ func addCommands(a *app, root *cobra.Command) {
 		}
 		root.AddCommand(commands...)
 	}
-	group("Set up", a.initCmd(), a.networkCmd(), a.joinCmd(), a.upCmd(), downCmd(a), a.configCmd(), a.pageCmd(), a.atakCmd())
-	group("Communicate", a.loginCmd(), a.sendCmd(), a.inboxCmd(), a.messageCmd(), a.groupCmd(), a.fileCmd(), a.locationCmd())
-	group("Monitor", a.statusCmd(), a.peersCmd(), pingCmd(a), logsCmd(a), a.doctorCmd())
-	group("Administer", a.userCmd(), nodesCmd(a), policyCmd(a), updateCmd(a), a.backupCmd())
+	group("Set up", initCmd(a), networkCmd(a), joinCmd(a), upCmd(a), downCmd(a), configCmd(a), pageCmd(a), atakCmd(a))
+	group("Communicate", loginCmd(a), sendCmd(a), inboxCmd(a), messageCmd(a), groupCmd(a), fileCmd(a), locationCmd(a))
+	group("Monitor", statusCmd(a), peersCmd(a), pingCmd(a), logsCmd(a), doctorCmd(a))
+	group("Administer", userCmd(a), nodesCmd(a), policyCmd(a), updateCmd(a), backupCmd(a))
 	root.AddCommand(
-		adminCmd(a), a.admitCmd(), a.complianceCmd(), cameraCmd(a), a.carryCmd(), clockCmd(a), a.completionCmd(), a.coreCmd(), a.destroyCmd(),
-		a.exitCodesCmd(), federationCmd(a), a.lockCmd(), a.logoutCmd(), a.manCmd(), a.mapCmd(), a.objectCmd(), a.openCmd(),
-		a.photoCmd(), a.reportCmd(), a.restoreCmd(), a.revokeCmd(), a.roomCmd(), a.drawerCmd(), a.simCmd(), a.topCmd(),
-		hotspotCmd(a), setupCmd(a), a.versionCmd(), whoamiCmd(a),
+		adminCmd(a), admitCmd(a), complianceCmd(a), cameraCmd(a), carryCmd(a), clockCmd(a), completionCmd(a), coreCmd(a), destroyCmd(a),
+		exitCodesCmd(a), federationCmd(a), lockCmd(a), logoutCmd(a), manCmd(a), mapCmd(a), objectCmd(a), openCmd(a),
+		photoCmd(a), reportCmd(a), restoreCmd(a), revokeCmd(a), roomCmd(a), drawerCmd(a), simCmd(a), topCmd(a),
+		hotspotCmd(a), setupCmd(a), versionCmd(a), whoamiCmd(a),
 	)
 	root.AddCommand(formerCommands(a)...)
 }
@@ -44,16 +44,16 @@ func formerCommands(a *app) []*cobra.Command {
 	link := &cobra.Command{Use: "link", Hidden: true, Long: `See "outrider node block" and "outrider node unblock".`}
 	link.AddCommand(former("up", nodeUnblockCmd(a)), former("down", nodeBlockCmd(a)))
 	return []*cobra.Command{
-		link, former("links", a.linksCmd()), former("contacts", a.contactsCmd()),
-		former("why", a.whyCmd()), former("retry", a.retryCmd()), former("recall", a.recallCmd()), former("failures", a.failuresCmd()),
+		link, former("links", linksCmd(a)), former("contacts", contactsCmd(a)),
+		former("why", whyCmd(a)), former("retry", retryCmd(a)), former("recall", recallCmd(a)), former("failures", failuresCmd(a)),
 	}
 }
 
 // formerConfigCommands are the released spellings of the policy commands.
 func formerConfigCommands(a *app) []*cobra.Command {
 	return []*cobra.Command{
-		former("new", a.configNewCmd()), former("push", a.configPushCmd()), former("back", configBackCmd(a)), former("expire", a.configExpireCmd()),
-		former("apply", a.configApplyCmd()), former("list", a.configListCmd()), former("guests", configGuestsCmd(a)),
+		former("new", configNewCmd(a)), former("push", configPushCmd(a)), former("back", configBackCmd(a)), former("expire", configExpireCmd(a)),
+		former("apply", configApplyCmd(a)), former("list", configListCmd(a)), former("guests", configGuestsCmd(a)),
 	}
 }
 

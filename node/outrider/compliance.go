@@ -19,7 +19,7 @@ import (
 	"outrider/offline/compliance"
 )
 
-func (a *app) complianceCmd() *cobra.Command {
+func complianceCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "archive",
 		Aliases: []string{"compliance"},
@@ -37,8 +37,8 @@ The archive's audit log records users, policies, read receipts and every command
 run on the archive.`,
 		Example: "  outrider archive run keeper --out /srv/archive\n  outrider archive status\n  outrider archive verify /srv/archive",
 	}
-	c.AddCommand(a.complianceRunCmd(), a.complianceStatusCmd(), a.complianceVerifyCmd(), a.complianceExportCmd(), a.compliancePruneCmd(),
-		a.complianceSearchCmd(), a.complianceShowCmd(), a.complianceLogCmd(), a.complianceLacksCmd(), a.complianceHoldCmd(), a.complianceReleaseCmd())
+	c.AddCommand(complianceRunCmd(a), complianceStatusCmd(a), complianceVerifyCmd(a), complianceExportCmd(a), compliancePruneCmd(a),
+		complianceSearchCmd(a), complianceShowCmd(a), complianceLogCmd(a), complianceLacksCmd(a), complianceHoldCmd(a), complianceReleaseCmd(a))
 	c.AddCommand(archiverCmds(a)...)
 	return c
 }
@@ -51,7 +51,7 @@ type complianceRun struct {
 	compliance.Options
 }
 
-func (a *app) complianceRunCmd() *cobra.Command {
+func complianceRunCmd(a *app) *cobra.Command {
 	var o complianceRun
 	c := &cobra.Command{
 		Use:   "run NAME",
@@ -79,7 +79,7 @@ or a systemd credential (--credential).`,
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict, exitBusy, exitSetup, exitFault),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.name = args[0]
-			return a.complianceRun(cmd.Context(), o)
+			return runArchiver(cmd.Context(), a, o)
 		},
 	}
 	f := c.Flags()
@@ -96,7 +96,7 @@ or a systemd credential (--credential).`,
 	return c
 }
 
-func (a *app) complianceRun(ctx context.Context, o complianceRun) error {
+func runArchiver(ctx context.Context, a *app, o complianceRun) error {
 	if o.Dir == "" {
 		return usageError("--out must name the archive directory")
 	}
@@ -415,7 +415,7 @@ func (r *archiver) said(n, files int) error {
 	return r.a.werr
 }
 
-func (a *app) complianceStatusCmd() *cobra.Command {
+func complianceStatusCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show who archives, and the backlog",
@@ -425,11 +425,11 @@ this node and the archive's last record.`,
 		Example:     "  outrider archive status\n  outrider archive status --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),
-		RunE:        func(cmd *cobra.Command, _ []string) error { return a.complianceStatus(cmd.Context()) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return complianceStatus(cmd.Context(), a) },
 	}
 }
 
-func (a *app) complianceStatus(ctx context.Context) error {
+func complianceStatus(ctx context.Context, a *app) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -453,7 +453,7 @@ func (a *app) complianceStatus(ctx context.Context) error {
 		}
 		return a.emit(out)
 	}
-	a.showArchive(v, q)
+	showArchive(a, v, q)
 	return a.werr
 }
 
@@ -480,7 +480,7 @@ func timeOrNil(t wire.TimeOrNull) *time.Time {
 	return &t.Time
 }
 
-func (a *app) showArchive(v wire.Archive, q wire.ArchiveQueue) {
+func showArchive(a *app, v wire.Archive, q wire.ArchiveQueue) {
 	if len(v.Readers) == 0 {
 		a.printf("nobody archives\n")
 	}
@@ -517,7 +517,7 @@ func (a *app) showArchive(v wire.Archive, q wire.ArchiveQueue) {
 
 // archiveNotice says who archives, before something is sent. It says nothing
 // when the node cannot tell: sending then tells why.
-func (a *app) archiveNotice(ctx context.Context, c *client) {
+func archiveNotice(ctx context.Context, a *app, c *client) {
 	var v wire.Archive
 	if _, err := c.call(ctx, http.MethodGet, "/v1/archive", nil, &v); err != nil {
 		return

@@ -22,7 +22,7 @@ func TestK01StatusOfAReaderToCome(t *testing.T) {
 		var out bytes.Buffer
 		var v wire.Archive
 		v.Readers = []wire.ArchiveReader{{User: wire.Person{Name: "keeper"}, Since: wire.At(since), HasKeys: keys, Self: self}}
-		(&app{out: &out}).showArchive(v, wire.ArchiveQueue{})
+		showArchive(&app{out: &out}, v, wire.ArchiveQueue{})
 		return strings.TrimSpace(out.String())
 	}
 	past, ahead := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)

@@ -97,7 +97,7 @@ func (b *actBook) signed(ctx context.Context, what act) (compliance.Proof, error
 func (b *actBook) sign(ctx context.Context) (compliance.Proof, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	line, err := b.c.sign(ctx, b.j.Unsigned())
+	line, err := signStatement(ctx, b.c, b.j.Unsigned())
 	if err == nil {
 		err = b.j.Seal(line)
 	}
@@ -122,7 +122,7 @@ func noteAct(ctx context.Context, c *client, o compliance.Options, what act) err
 
 // witness notes a look at an archive, before anything is shown. An archive without a logbook
 // and one on a medium that cannot be written stay as they are.
-func (a *app) witness(ctx context.Context, o compliance.Options, what act) error {
+func witness(ctx context.Context, a *app, o compliance.Options, what act) error {
 	if !o.HasLogbook() {
 		return nil
 	}

@@ -29,7 +29,7 @@ type complianceExport struct {
 	all, bom   bool
 }
 
-func (a *app) complianceExportCmd() *cobra.Command {
+func complianceExportCmd(a *app) *cobra.Command {
 	var o complianceExport
 	var key string
 	c := &cobra.Command{
@@ -71,7 +71,7 @@ FILE.participants.json maps them to users.`,
 			case o.bom && o.format != "csv":
 				return usageError("--bom is for --format csv")
 			}
-			return a.complianceExport(cmd.Context(), o)
+			return exportArchive(cmd.Context(), a, o)
 		},
 	}
 	f := c.Flags()
@@ -104,18 +104,18 @@ func participantsFile(to string) string { return to + ".participants.json" }
 // findingsFile says beside an export what is wrong with its archive.
 func findingsFile(to string) string { return to + ".findings.json" }
 
-func (a *app) complianceExport(ctx context.Context, o complianceExport) error {
-	rep, err := a.verifyAll(ctx, o.Options)
+func exportArchive(ctx context.Context, a *app, o complianceExport) error {
+	rep, err := verifyAll(ctx, a, o.Options)
 	if err != nil {
 		return err
 	}
-	if err := a.exportTo(ctx, o, rep); err != nil {
+	if err := exportTo(ctx, a, o, rep); err != nil {
 		return err
 	}
 	if rep.Sound() {
 		return nil
 	}
-	a.showFaults(func(format string, args ...any) { _, _ = fmt.Fprintf(a.err, format, args...) }, rep)
+	showFaults(func(format string, args ...any) { _, _ = fmt.Fprintf(a.err, format, args...) }, rep)
 	left := fmt.Sprintf("; %s left out", plural(rep.Spoilt, "line was", "lines were"))
 	if o.all || rep.Spoilt == 0 {
 		left = ""
@@ -123,7 +123,7 @@ func (a *app) complianceExport(ctx context.Context, o complianceExport) error {
 	return &failure{exit: exitFault, code: "not_sound", message: "the archive failed verification" + left, next: "outrider archive verify " + oneWord(o.Dir)}
 }
 
-func (a *app) exportTo(ctx context.Context, o complianceExport, rep compliance.Report) error {
+func exportTo(ctx context.Context, a *app, o complianceExport, rep compliance.Report) error {
 	taken := []string{participantsFile(o.to)}
 	if !rep.Sound() {
 		taken = append(taken, findingsFile(o.to))
@@ -144,7 +144,7 @@ func (a *app) exportTo(ctx context.Context, o complianceExport, rep compliance.R
 		}
 	}
 	words := fmt.Sprintf("exported %v as %s to %s", o.question, o.format, cmp.Or(o.to, "standard output"))
-	if err := a.witness(ctx, o.Options, act{kind: compliance.ActExport, words: words}); err != nil {
+	if err := witness(ctx, a, o.Options, act{kind: compliance.ActExport, words: words}); err != nil {
 		return err
 	}
 	switch {

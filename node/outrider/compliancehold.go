@@ -17,8 +17,8 @@ type complianceHold struct {
 	of, why string
 }
 
-func (a *app) complianceHoldCmd() *cobra.Command {
-	return a.holdCmd(a.complianceHold, &cobra.Command{
+func complianceHoldCmd(a *app) *cobra.Command {
+	return holdCmd(a, placeHold, &cobra.Command{
 		Use:   "hold DIR [NAME]",
 		Short: "Place a legal hold on a user or conversation",
 		Long: `Hold exempts records from "prune" and --keep-days until "release". NAME is a
@@ -32,8 +32,8 @@ The archive user must be logged in on this node. The archiver can keep running.`
 	})
 }
 
-func (a *app) complianceReleaseCmd() *cobra.Command {
-	return a.holdCmd(a.complianceRelease, &cobra.Command{
+func complianceReleaseCmd(a *app) *cobra.Command {
+	return holdCmd(a, complianceRelease, &cobra.Command{
 		Use:   "release DIR NAME",
 		Short: "Release a legal hold",
 		Long: `Release ends the legal hold on NAME, so that retention applies to its records
@@ -45,7 +45,7 @@ the release and must be logged in on this node.`,
 }
 
 // holdCmd makes a command that changes the holds and then lists them.
-func (a *app) holdCmd(change func(context.Context, *actBook, complianceHold, []inquiry.Hold) (*act, error), c *cobra.Command) *cobra.Command {
+func holdCmd(a *app, change func(context.Context, *actBook, complianceHold, []inquiry.Hold) (*act, error), c *cobra.Command) *cobra.Command {
 	var o complianceHold
 	c.Annotations = exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy, exitSetup, exitFault)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
@@ -57,7 +57,7 @@ func (a *app) holdCmd(change func(context.Context, *actBook, complianceHold, []i
 		if err := isArchive(o.Options); err != nil {
 			return err
 		}
-		holds, err := a.changeHolds(cmd.Context(), o, change)
+		holds, err := changeHolds(cmd.Context(), a, o, change)
 		if err != nil {
 			return archiveError(err)
 		}
@@ -76,7 +76,7 @@ func (a *app) holdCmd(change func(context.Context, *actBook, complianceHold, []i
 	return c
 }
 
-func (a *app) changeHolds(ctx context.Context, o complianceHold, change func(context.Context, *actBook, complianceHold, []inquiry.Hold) (*act, error)) ([]inquiry.Hold, error) {
+func changeHolds(ctx context.Context, a *app, o complianceHold, change func(context.Context, *actBook, complianceHold, []inquiry.Hold) (*act, error)) ([]inquiry.Hold, error) {
 	c, err := a.client()
 	if err != nil {
 		return nil, err
@@ -115,14 +115,14 @@ func (o complianceHold) act(kind, verb string) *act {
 	return &act{kind: kind, subject: o.of, words: words, facts: map[string]string{"why": o.why}}
 }
 
-func (a *app) complianceHold(ctx context.Context, acts *actBook, o complianceHold, holds []inquiry.Hold) (*act, error) {
+func placeHold(ctx context.Context, acts *actBook, o complianceHold, holds []inquiry.Hold) (*act, error) {
 	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }) {
 		return nil, nil
 	}
 	return o.act(compliance.ActHold, "held"), allKnown(ctx, acts.c, o.Options, []string{o.of}, "no hold was placed")
 }
 
-func (a *app) complianceRelease(_ context.Context, _ *actBook, o complianceHold, holds []inquiry.Hold) (*act, error) {
+func complianceRelease(_ context.Context, _ *actBook, o complianceHold, holds []inquiry.Hold) (*act, error) {
 	meant := slices.DeleteFunc(slices.Clone(holds), func(h inquiry.Hold) bool { return !typed.SameName(h.Of, o.of) })
 	if i := slices.IndexFunc(meant, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }); i >= 0 {
 		meant = meant[i : i+1]

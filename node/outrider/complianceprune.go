@@ -27,7 +27,7 @@ type compliancePrune struct {
 	byClock  bool // before follows from this machine's clock
 }
 
-func (a *app) compliancePruneCmd() *cobra.Command {
+func compliancePruneCmd(a *app) *cobra.Command {
 	var o compliancePrune
 	var before string
 	c := &cobra.Command{
@@ -65,7 +65,7 @@ stopped; new messages wait meanwhile.`,
 			if o.before.After(time.Now().AddDate(0, 0, 2)) { // tomorrow, in any time zone, means all records
 				return usageError("--before %s is in the future; nothing was removed", before)
 			}
-			return a.compliancePrune(cmd.Context(), o)
+			return pruneArchive(cmd.Context(), a, o)
 		},
 	}
 	f := c.Flags()
@@ -78,7 +78,7 @@ stopped; new messages wait meanwhile.`,
 	return c
 }
 
-func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
+func pruneArchive(ctx context.Context, a *app, o compliancePrune) error {
 	var err error
 	if o.hold, err = o.holds(); err != nil {
 		return err
@@ -92,7 +92,7 @@ func (a *app) compliancePrune(ctx context.Context, o compliancePrune) error {
 	if err != nil {
 		return err
 	}
-	if err := a.ownArchive(ctx, c, j); err != nil {
+	if err := ownArchive(ctx, c, j); err != nil {
 		return err
 	}
 	if err := allKnown(ctx, c, o.Options, o.hold, "nothing was removed"); err != nil {
@@ -155,7 +155,7 @@ func (o compliancePrune) prune(ctx context.Context, c *client, messages, reads *
 	if err != nil {
 		return done, err
 	}
-	sign := func(s compliance.Statement) ([]byte, error) { return c.sign(ctx, s) }
+	sign := func(s compliance.Statement) ([]byte, error) { return signStatement(ctx, c, s) }
 	if done, err = messages.Prune(p, sign); err != nil || o.try {
 		return done, err
 	}
@@ -202,7 +202,7 @@ func (o compliancePrune) plan(reader compliance.Signer) (p compliance.Pruning, e
 
 // ownArchive checks that the node's user is the reader of this archive: another
 // key could sign too, and who verifies would not know it.
-func (a *app) ownArchive(ctx context.Context, c *client, j *compliance.Journal) error {
+func ownArchive(ctx context.Context, c *client, j *compliance.Journal) error {
 	var q wire.ArchiveQueue
 	if _, err := c.call(ctx, "GET", "/v1/archive/queue", nil, &q); err != nil {
 		return err

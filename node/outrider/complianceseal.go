@@ -70,7 +70,7 @@ func (r *archiver) signAll(ctx context.Context) error {
 		if j == r.j && r.log != nil {
 			s.Logbook = r.o.Ends()
 		}
-		line, err := r.c.sign(ctx, s)
+		line, err := signStatement(ctx, r.c, s)
 		if err == nil {
 			err = j.Seal(line)
 		}
@@ -81,8 +81,8 @@ func (r *archiver) signAll(ctx context.Context) error {
 	return nil
 }
 
-// sign asks the node for the reader's signature.
-func (c *client) sign(ctx context.Context, s compliance.Statement) ([]byte, error) {
+// signStatement asks the node for the reader's signature.
+func signStatement(ctx context.Context, c *client, s compliance.Statement) ([]byte, error) {
 	var out wire.Signature
 	if s.Book != "" {
 		_, err := c.call(ctx, http.MethodPost, logbookPath, wire.LogbookDone{Sign: &s}, &out)

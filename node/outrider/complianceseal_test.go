@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api/wire"
 	"outrider/offline/compliance"
 )
 
@@ -43,7 +42,7 @@ func TestArchiveIsSignedHourlyWhateverTheClocksSay(t *testing.T) {
 		if err := j.Append(&compliance.Record{MessageID: "1", MsgType: compliance.TypeText, Message: "at the ford"}); err != nil {
 			t.Fatal(err)
 		}
-		r := &archiver{a: &app{err: io.Discard}, c: &client{Client: &wire.Client{HTTP: &http.Client{Transport: inProcess{node}}}}, j: j}
+		r := &archiver{a: &app{err: io.Discard}, c: inProcessClient("", node), j: j}
 		for range 3 * 60 {
 			r.seal(t.Context(), false)
 			time.Sleep(time.Minute)

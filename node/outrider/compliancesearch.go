@@ -81,11 +81,11 @@ func isArchive(o compliance.Options) error {
 }
 
 // inquire notes a look, and reads who there was.
-func (a *app) inquire(ctx context.Context, o compliance.Options, words string) (*inquiry.Cast, error) {
+func inquire(ctx context.Context, a *app, o compliance.Options, words string) (*inquiry.Cast, error) {
 	if err := isArchive(o); err != nil {
 		return nil, err
 	}
-	if err := a.witness(ctx, o, act{kind: compliance.ActLook, words: words}); err != nil {
+	if err := witness(ctx, a, o, act{kind: compliance.ActLook, words: words}); err != nil {
 		return nil, err
 	}
 	if o.HasLogbook() { // as in witness
@@ -115,7 +115,7 @@ func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Opt
 	return c
 }
 
-func (a *app) complianceSearchCmd() *cobra.Command {
+func complianceSearchCmd(a *app) *cobra.Command {
 	var q question
 	var limit uint16
 	c := inquiryCmd(&cobra.Command{
@@ -134,7 +134,7 @@ verifies.`,
 		if err := q.read(); err != nil {
 			return err
 		}
-		return a.complianceSearch(ctx, o, q, int(limit))
+		return complianceSearch(ctx, a, o, q, int(limit))
 	})
 	q.flags(c)
 	c.Flags().Uint16Var(&limit, "limit", 100, "maximum number of records; 0 for all")
@@ -171,8 +171,8 @@ func (l *recordList) end() error {
 	return l.a.werr
 }
 
-func (a *app) complianceSearch(ctx context.Context, o compliance.Options, q question, limit int) error {
-	cast, err := a.inquire(ctx, o, "searched for "+q.String())
+func complianceSearch(ctx context.Context, a *app, o compliance.Options, q question, limit int) error {
+	cast, err := inquire(ctx, a, o, "searched for "+q.String())
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (a *app) complianceSearch(ctx context.Context, o compliance.Options, q ques
 	return err
 }
 
-func (a *app) complianceShowCmd() *cobra.Command {
+func complianceShowCmd(a *app) *cobra.Command {
 	return inquiryCmd(&cobra.Command{
 		Use:   "show DIR RECORD",
 		Short: "Show a record with its recipients and history",
@@ -202,7 +202,7 @@ sender.`,
 		Example: "  outrider archive show /srv/archive 812",
 		Args:    cobra.ExactArgs(2),
 	}, func(ctx context.Context, o compliance.Options, args []string) error {
-		cast, err := a.inquire(ctx, o, "looked at record "+args[0])
+		cast, err := inquire(ctx, a, o, "looked at record "+args[0])
 		if err != nil {
 			return err
 		}
@@ -215,12 +215,12 @@ sender.`,
 		case a.json:
 			return a.emit(s)
 		}
-		a.showStory(s)
+		showStory(a, s)
 		return a.werr
 	})
 }
 
-func (a *app) showStory(s inquiry.Story) {
+func showStory(a *app, s inquiry.Story) {
 	r := s.Record
 	a.printf("record %d, %s from %s in %s, %s UTC\n  %s\n", r.X().N, clean(export.Kind(r)), clean(r.Sender), clean(s.Where), utc(inquiry.Time(r)), clean(export.Body(r)))
 	a.printf("could see it:\n")
@@ -242,7 +242,7 @@ func (a *app) showStory(s inquiry.Story) {
 	}
 }
 
-func (a *app) complianceLogCmd() *cobra.Command {
+func complianceLogCmd(a *app) *cobra.Command {
 	var q question
 	c := inquiryCmd(&cobra.Command{
 		Use:   "log DIR [network|reads|acts]",
@@ -267,14 +267,14 @@ It takes the filters of "search". With --json the records are printed unchanged.
 		if err := q.read(); err != nil {
 			return err
 		}
-		return a.complianceLog(ctx, o, q, books)
+		return complianceLog(ctx, a, o, q, books)
 	})
 	q.flags(c)
 	return c
 }
 
-func (a *app) complianceLog(ctx context.Context, o compliance.Options, q question, books []compliance.Book) error {
-	cast, err := a.inquire(ctx, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
+func complianceLog(ctx context.Context, a *app, o compliance.Options, q question, books []compliance.Book) error {
+	cast, err := inquire(ctx, a, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
 	if err != nil {
 		return err
 	}
@@ -297,7 +297,7 @@ func (a *app) complianceLog(ctx context.Context, o compliance.Options, q questio
 	return list.end()
 }
 
-func (a *app) complianceLacksCmd() *cobra.Command {
+func complianceLacksCmd(a *app) *cobra.Command {
 	return inquiryCmd(&cobra.Command{
 		Use:     "gaps DIR",
 		Aliases: []string{"lacks"},
@@ -310,7 +310,7 @@ It also notes when archiving began, when the archiver moved or stopped, and
 missing sequence numbers. To detect changed or deleted records, use "verify".`,
 		Example: "  outrider archive gaps /srv/archive",
 	}, func(ctx context.Context, o compliance.Options, _ []string) error {
-		cast, err := a.inquire(ctx, o, "asked what the archive lacks")
+		cast, err := inquire(ctx, a, o, "asked what the archive lacks")
 		if err != nil {
 			return err
 		}

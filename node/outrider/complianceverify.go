@@ -15,7 +15,7 @@ import (
 	"outrider/offline/typed"
 )
 
-func (a *app) complianceVerifyCmd() *cobra.Command {
+func complianceVerifyCmd(a *app) *cobra.Command {
 	var o compliance.Options
 	var key string
 	c := &cobra.Command{
@@ -45,7 +45,7 @@ off by a power failure and pruned records are reported but do not fail it.`,
 			if o.Trust, err = trusted(key); err != nil {
 				return err
 			}
-			return a.complianceVerify(cmd.Context(), o)
+			return complianceVerify(cmd.Context(), a, o)
 		},
 	}
 	archiveFlags(c, &o)
@@ -89,7 +89,7 @@ func onlyDigits(s string) string {
 }
 
 // knownHead asks the node where the archive ends; nil if it cannot say.
-func (a *app) knownHead(ctx context.Context) *compliance.Head {
+func knownHead(ctx context.Context, a *app) *compliance.Head {
 	c, err := a.client()
 	if err != nil {
 		return nil
@@ -106,8 +106,8 @@ func (a *app) knownHead(ctx context.Context) *compliance.Head {
 }
 
 // verifyAll checks the messages and the logbook.
-func (a *app) verifyAll(ctx context.Context, o compliance.Options) (compliance.Report, error) {
-	rep, err := compliance.Verify(o, a.knownHead(ctx), nil)
+func verifyAll(ctx context.Context, a *app, o compliance.Options) (compliance.Report, error) {
+	rep, err := compliance.Verify(o, knownHead(ctx, a), nil)
 	if err == nil {
 		err = rep.VerifyLogbook(o, compliance.Books...)
 	}
@@ -124,12 +124,12 @@ func verdict(rep compliance.Report) string {
 	return "not what was written"
 }
 
-func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error {
-	rep, err := a.verifyAll(ctx, o)
+func complianceVerify(ctx context.Context, a *app, o compliance.Options) error {
+	rep, err := verifyAll(ctx, a, o)
 	if err != nil {
 		return err
 	}
-	if err := a.witness(ctx, o, act{kind: compliance.ActVerify, words: fmt.Sprintf("verified %d records: %s", rep.Records, verdict(rep))}); err != nil {
+	if err := witness(ctx, a, o, act{kind: compliance.ActVerify, words: fmt.Sprintf("verified %d records: %s", rep.Records, verdict(rep))}); err != nil {
 		_, _ = fmt.Fprintf(a.err, "outrider: this check is not in the audit log: %s\n", clean(err.Error()))
 	}
 	if a.json {
@@ -142,7 +142,7 @@ func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error 
 		}
 		err = a.emit(out)
 	} else {
-		a.showFaults(a.printf, rep)
+		showFaults(a.printf, rep)
 		a.printf("%d records in %d files, %d attachments\n", rep.Records, rep.Files, rep.Attachments)
 		if rep.Events > 0 {
 			a.printf("%d more in the audit log\n", rep.Events)
@@ -150,7 +150,7 @@ func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error 
 		if rep.Removed > 0 {
 			a.printf("%d more were removed by retention, which the archive user has signed\n", rep.Removed)
 		}
-		a.showProof(ctx, rep, o.Trust != nil)
+		showProof(ctx, a, rep, o.Trust != nil)
 		err = a.werr
 	}
 	if err == nil && !rep.Sound() {
@@ -159,7 +159,7 @@ func (a *app) complianceVerify(ctx context.Context, o compliance.Options) error 
 	return err
 }
 
-func (a *app) showFaults(say func(string, ...any), rep compliance.Report) {
+func showFaults(say func(string, ...any), rep compliance.Report) {
 	for _, f := range rep.Findings {
 		say("%s:%d: %s: %s\n", clean(f.File), f.Line, f.Code, clean(f.Text))
 	}
@@ -169,7 +169,7 @@ func (a *app) showFaults(say func(string, ...any), rep compliance.Report) {
 }
 
 // showProof says what vouches for the archive's end.
-func (a *app) showProof(ctx context.Context, rep compliance.Report, named bool) {
+func showProof(ctx context.Context, a *app, rep compliance.Report, named bool) {
 	switch p := rep.Proof; {
 	case rep.Records == 0:
 	case rep.EndKnown:
@@ -182,7 +182,7 @@ func (a *app) showProof(ctx context.Context, rep compliance.Report, named bool) 
 		if more := rep.Head.N - p.N; more > 0 {
 			a.printf("%s since then, which no signature covers yet\n", plural(int(more), "record has come", "records have come"))
 		}
-		if name := a.keyOwner(ctx, p.By); name != "" {
+		if name := keyOwner(ctx, a, p.By); name != "" {
 			a.printf("that is the key of %s\n", clean(name))
 		} else if !named {
 			a.printf("compare the fingerprint with that from `outrider user key NAME` on a node of the network\n")
@@ -201,7 +201,7 @@ func signedAt(p *compliance.Proof) string {
 
 // keyOwner asks the node whose key that is; "" if it does not know, or nobody is
 // logged in.
-func (a *app) keyOwner(ctx context.Context, by compliance.Signer) string {
+func keyOwner(ctx context.Context, a *app, by compliance.Signer) string {
 	c, err := a.client()
 	if err != nil {
 		return ""

@@ -15,7 +15,7 @@ import (
 	"outrider/node/home"
 )
 
-func (a *app) configCmd() *cobra.Command {
+func configCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "config",
 		Short: "Show and change this node's settings",
@@ -24,7 +24,7 @@ in the data directory. The node need not be running. Changes take effect at its
 next start. For rules that apply across the network, see "outrider policy".`,
 		Example: "  outrider config get profile\n  outrider config set profile radio\n  outrider config check",
 	}
-	c.AddCommand(configGetCmd(a), configSetCmd(a), configUnsetCmd(a), a.configShowCmd(), a.configCheckCmd(), a.configPortsCmd())
+	c.AddCommand(configGetCmd(a), configSetCmd(a), configUnsetCmd(a), configShowCmd(a), configCheckCmd(a), configPortsCmd(a))
 	c.AddCommand(formerConfigCommands(a)...)
 	return c
 }
@@ -84,7 +84,7 @@ func mistakeText(m *config.Error) string {
 	return s
 }
 
-func (a *app) configCheckCmd() *cobra.Command {
+func configCheckCmd(a *app) *cobra.Command {
 	var path *string
 	c := &cobra.Command{
 		Use:   "check",
@@ -97,18 +97,18 @@ It exits with 9 if it finds a problem.`,
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			c, from, err := a.loadConfig(*path)
+			c, from, err := loadConfig(a, *path)
 			if err == nil && from == "" {
-				err = a.nodeThere()
+				err = nodeThere(a)
 			}
 			if err != nil {
 				return err
 			}
-			found := a.notOurs(cmd.Context(), c.Check())
+			found := notOurs(cmd.Context(), a, c.Check())
 			if a.json {
 				err = a.emit(map[string]any{"file": from, "findings": append([]config.Finding{}, found...)})
 			} else {
-				a.showFindings(from, found)
+				showFindings(a, from, found)
 			}
 			if err == nil && len(found) > 0 {
 				err = &failure{exit: exitSetup, code: "ports_busy", message: plural(len(found), "port", "ports") + " cannot be used"}
@@ -122,7 +122,7 @@ It exits with 9 if it finds a problem.`,
 
 // nodeThere says that the folder holds no node, whose settings could be
 // checked.
-func (a *app) nodeThere() error {
+func nodeThere(a *app) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (a *app) nodeThere() error {
 }
 
 // notOurs leaves out the ports that are busy because this very node has them.
-func (a *app) notOurs(ctx context.Context, found []config.Finding) []config.Finding {
+func notOurs(ctx context.Context, a *app, found []config.Finding) []config.Finding {
 	dir, err := a.dir()
 	if err != nil {
 		return found
@@ -155,7 +155,7 @@ func besides(found []config.Finding, node int) []config.Finding {
 	})
 }
 
-func (a *app) showFindings(from string, found []config.Finding) {
+func showFindings(a *app, from string, found []config.Finding) {
 	if from == "" {
 		from = "no settings file: defaults"
 	}
@@ -167,7 +167,7 @@ func (a *app) showFindings(from string, found []config.Finding) {
 	}
 }
 
-func (a *app) configShowCmd() *cobra.Command {
+func configShowCmd(a *app) *cobra.Command {
 	var defaults bool
 	var path *string
 	var passwordFile string
@@ -189,7 +189,7 @@ With an argument it does the same as "outrider policy show".`,
 			c := config.Default()
 			if !defaults {
 				var err error
-				if c, _, err = a.loadConfig(*path); err != nil {
+				if c, _, err = loadConfig(a, *path); err != nil {
 					return err
 				}
 			}
@@ -223,7 +223,7 @@ func settingsJSON(c config.Config) map[string][]settingJSON {
 	return map[string][]settingJSON{"settings": out}
 }
 
-func (a *app) configPortsCmd() *cobra.Command {
+func configPortsCmd(a *app) *cobra.Command {
 	var path *string
 	c := &cobra.Command{
 		Use:   "ports",
@@ -234,7 +234,7 @@ commands that let other nodes connect.`,
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
 		RunE: func(*cobra.Command, []string) error {
-			c, _, err := a.loadConfig(*path)
+			c, _, err := loadConfig(a, *path)
 			if err != nil {
 				return err
 			}

@@ -34,7 +34,7 @@ admin has set remotely are included. "outrider config show" explains each settin
 			if err != nil {
 				return settingError(err)
 			}
-			c, _, err := a.loadConfig("")
+			c, _, err := loadConfig(a, "")
 			if err != nil {
 				return err
 			}
@@ -213,7 +213,7 @@ func lockSettings(dir string) (unlock func(), err error) {
 // readSettings prefers the node's copy of a corrupt file, as config.Load does.
 func readSettings(a *app, path string) ([]byte, error) {
 	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		return []byte(config.Sample()), a.nodeThere()
+		return []byte(config.Sample()), nodeThere(a)
 	}
 	if file, _, err := keep.Look(path, nil); err == nil {
 		return file, nil

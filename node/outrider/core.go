@@ -12,7 +12,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-func (a *app) coreCmd() *cobra.Command {
+func coreCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "core",
 		Short: "Connect distant sites through optional relay servers",
@@ -25,11 +25,11 @@ The core's operator creates credentials for each node with
 "outrider core provision". Install them on the node with "outrider core use".`,
 		Example: "  outrider core status\n  outrider core sync\n  outrider core dev --dir /tmp/core\n  outrider core provision core1.example.org --node unit7",
 	}
-	c.AddCommand(a.coreStatusCmd(), a.coreSyncCmd(), a.coreUseCmd(), a.coreDevCmd(), a.coreProvisionCmd(), a.coreDeskCmd())
+	c.AddCommand(coreStatusCmd(a), coreSyncCmd(a), coreUseCmd(a), coreDevCmd(a), coreProvisionCmd(a), coreDeskCmd(a))
 	return c
 }
 
-func (a *app) coreStatusCmd() *cobra.Command {
+func coreStatusCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the connection to the core",
@@ -41,13 +41,13 @@ gateways that serve this node, with their last sync and what waits there.`,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s wire.Core
-			return a.do(cmd.Context(), http.MethodGet, "/v1/core", nil, &s, func() { a.showCore(s) })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/core", nil, &s, func() { showCore(a, s) })
 		},
 	}
 }
 
-func (a *app) showCore(s wire.Core) {
-	defer a.showGateways(s.Gateways.List())
+func showCore(a *app, s wire.Core) {
+	defer showGateways(a, s.Gateways.List())
 	if !s.Configured && len(s.Gateways.List()) > 0 {
 		a.printf("core     through a gateway\n")
 		return
@@ -71,7 +71,7 @@ func (a *app) showCore(s wire.Core) {
 	a.printf("reads    %s\n", plural(s.Mailboxes, "mailbox", "mailboxes"))
 	a.printf("up       %d stored, %d there already, %d sent again, %d waiting\n", s.Stored, s.Present, s.Resent, s.Waiting)
 	a.printf("down     %d received, %d arriving\n", s.Pulled, s.Arriving)
-	a.showCoreLink(s)
+	showCoreLink(a, s)
 	if s.Full {
 		a.printf("warning  the core is full; everything is kept here\n")
 	}
@@ -83,7 +83,7 @@ func (a *app) showCore(s wire.Core) {
 	}
 }
 
-func (a *app) showCoreLink(s wire.Core) {
+func showCoreLink(a *app, s wire.Core) {
 	if s.Pending > 0 {
 		a.printf("pending  %s at the core\n", plural(s.Pending, "item", "items"))
 	}
@@ -102,7 +102,7 @@ func (a *app) showCoreLink(s wire.Core) {
 	}
 }
 
-func (a *app) coreSyncCmd() *cobra.Command {
+func coreSyncCmd(a *app) *cobra.Command {
 	wait := time.Minute
 	c := &cobra.Command{
 		Use:   "sync",
@@ -114,19 +114,19 @@ this command is for scripts and short connection windows.`,
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.coreSync(cmd.Context(), wait)
+			return coreSync(cmd.Context(), a, wait)
 		},
 	}
 	c.Flags().DurationVar(&wait, "wait", wait, "how long to wait at most, 1s to 10m")
 	return c
 }
 
-func (a *app) coreSync(ctx context.Context, wait time.Duration) error {
+func coreSync(ctx context.Context, a *app, wait time.Duration) error {
 	if wait < time.Second || wait > 10*time.Minute {
 		return usageError("--wait must be 1s to 10m")
 	}
 	var s wire.Core
-	if err := a.do(ctx, http.MethodPost, "/v1/core/sync", wire.CoreSync{WaitS: int64(wait / time.Second)}, &s, func() { a.showCore(s) }); err != nil {
+	if err := a.do(ctx, http.MethodPost, "/v1/core/sync", wire.CoreSync{WaitS: int64(wait / time.Second)}, &s, func() { showCore(a, s) }); err != nil {
 		return err
 	}
 	if !s.Up {

@@ -17,7 +17,7 @@ import (
 // devPort is the first of the six ports of a development core.
 const devPort = 7431
 
-func (a *app) coreDevCmd() *cobra.Command {
+func coreDevCmd(a *app) *cobra.Command {
 	var server string
 	port := devPort
 	c := &cobra.Command{
@@ -42,17 +42,17 @@ runs.`,
 		},
 		Annotations: exits(exitMissing, exitConflict, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.coreDev(cmd.Context(), server, port)
+			return coreDev(cmd.Context(), a, server, port)
 		},
 	}
 	c.Flags().StringVar(&server, "nats-server", "", "the server program (default nats-server on the PATH, or beside this program)")
 	c.Flags().IntVar(&port, "port", port, "first of six consecutive ports (three for nodes, three for the cluster); 0 picks free ones; only for a new directory")
-	c.AddCommand(a.coreDevAddCmd())
+	c.AddCommand(coreDevAddCmd(a))
 	return c
 }
 
 // coreDir is the folder of a development core.
-func (a *app) coreDir() (string, error) {
+func coreDir(a *app) (string, error) {
 	if a.dirFlag != "" {
 		return filepath.Abs(a.dirFlag)
 	}
@@ -67,11 +67,11 @@ func (a *app) coreDir() (string, error) {
 	return filepath.Join(base, "outrider-core"), nil
 }
 
-func (a *app) coreDev(ctx context.Context, server string, port int) error {
+func coreDev(ctx context.Context, a *app, server string, port int) error {
 	if port != 0 && (port < 1024 || port > 65530) {
 		return usageError("--port must be 0, or 1024 to 65530")
 	}
-	dir, err := a.coreDir()
+	dir, err := coreDir(a)
 	if err != nil {
 		return err
 	}
@@ -83,14 +83,14 @@ func (a *app) coreDev(ctx context.Context, server string, port int) error {
 		return &failure{exit: exitConflict, code: "no_core", message: trimmed(err), hint: "choose other ports with --port, or another directory with --dir"}
 	}
 	log := slog.New(slog.NewTextHandler(a.err, nil))
-	err = d.Run(ctx, server, log, func() { a.devReady(dir, d) })
+	err = d.Run(ctx, server, log, func() { devReady(a, dir, d) })
 	if err != nil {
 		return &failure{exit: exitSetup, code: "core_failed", message: trimmed(err), hint: "see core-n1.log in " + dir}
 	}
 	return a.werr
 }
 
-func (a *app) devReady(dir string, d *coresync.Dev) {
+func devReady(a *app, dir string, d *coresync.Dev) {
 	if a.json {
 		_ = a.emit(map[string]any{"ready": true, "dir": dir, "servers": d.Servers(), "nodes": d.Nodes()}) // told by werr
 		return
@@ -99,7 +99,7 @@ func (a *app) devReady(dir string, d *coresync.Dev) {
 	a.printf("to create a node's credentials: outrider core dev add NAME --dir %s\n", clean(dir))
 }
 
-func (a *app) coreDevAddCmd() *cobra.Command {
+func coreDevAddCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "add NAME",
 		Short: "Create a node's credentials",
@@ -110,13 +110,13 @@ is any label; the core does not learn the node's own name or network.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitSetup),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return a.coreDevAdd(args[0])
+			return coreDevAdd(a, args[0])
 		},
 	}
 }
 
-func (a *app) coreDevAdd(name string) error {
-	dir, err := a.coreDir()
+func coreDevAdd(a *app, name string) error {
+	dir, err := coreDir(a)
 	if err != nil {
 		return err
 	}
@@ -152,7 +152,7 @@ func quotedList(list []string) string {
 
 func trimmed(err error) string { return strings.TrimPrefix(err.Error(), "coresync: ") }
 
-func (a *app) coreDeskCmd() *cobra.Command {
+func coreDeskCmd(a *app) *cobra.Command {
 	var d coresync.DeskConfig
 	replicas, box, files := 3, 10, 100
 	c := &cobra.Command{
@@ -171,7 +171,7 @@ With --dir it reads its settings from a server directory written by
 		Annotations: exits(exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d.Replicas, d.BoxBytes, d.FilesBytes = replicas, int64(box)*1e9, int64(files)*1e9
-			return a.coreDesk(cmd.Context(), d)
+			return coreDesk(cmd.Context(), a, d)
 		},
 	}
 	f := c.Flags()
@@ -188,7 +188,7 @@ With --dir it reads its settings from a server directory written by
 	return c
 }
 
-func (a *app) coreDesk(ctx context.Context, c coresync.DeskConfig) error {
+func coreDesk(ctx context.Context, a *app, c coresync.DeskConfig) error {
 	if a.dirFlag != "" && len(c.Servers) == 0 {
 		provisioned, err := coresync.ReadDesk(a.dirFlag)
 		if err != nil {

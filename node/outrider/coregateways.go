@@ -8,7 +8,7 @@ import (
 )
 
 // showGateways lists the other nodes whose backhaul serves this one.
-func (a *app) showGateways(list []wire.Gateway) {
+func showGateways(a *app, list []wire.Gateway) {
 	for _, g := range list {
 		state := "backhaul down"
 		switch {

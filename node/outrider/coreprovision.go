@@ -10,7 +10,7 @@ import (
 	"outrider/offline/coresync"
 )
 
-func (a *app) coreProvisionCmd() *cobra.Command {
+func coreProvisionCmd(a *app) *cobra.Command {
 	plan := coresync.Plan{BoxGB: 10, FilesGB: 100}
 	c := &cobra.Command{
 		Use:   "provision SERVER...",
@@ -32,19 +32,19 @@ new or empty. Keep its subdirectory "home", which holds the keys.`,
 		Annotations: exits(exitConflict, exitSetup),
 		RunE: func(_ *cobra.Command, args []string) error {
 			plan.Servers = args
-			return a.coreProvision(plan)
+			return coreProvision(a, plan)
 		},
 	}
 	f := c.Flags()
 	f.StringArrayVar(&plan.Nodes, "node", nil, "a label for a node that may use the core (repeatable)")
 	f.IntVar(&plan.BoxGB, "box-gb", plan.BoxGB, "storage for messages on each server, in GB")
 	f.IntVar(&plan.FilesGB, "files-gb", plan.FilesGB, "storage for files, in GB")
-	c.AddCommand(a.coreProvisionAddCmd())
+	c.AddCommand(coreProvisionAddCmd(a))
 	return c
 }
 
-func (a *app) coreProvision(plan coresync.Plan) error {
-	p, err := coresync.Provision(a.provisionDir(), plan)
+func coreProvision(a *app, plan coresync.Plan) error {
+	p, err := coresync.Provision(provisionDir(a), plan)
 	if err != nil {
 		return provisionFailed(err)
 	}
@@ -59,7 +59,7 @@ func (a *app) coreProvision(plan coresync.Plan) error {
 	return a.werr
 }
 
-func (a *app) provisionDir() string { return cmp.Or(a.dirFlag, "outrider-core") }
+func provisionDir(a *app) string { return cmp.Or(a.dirFlag, "outrider-core") }
 
 func provisionFailed(err error) error {
 	switch {
@@ -73,7 +73,7 @@ func provisionFailed(err error) error {
 	return &failure{exit: exitSetup, code: "not_written", message: trimmed(err)}
 }
 
-func (a *app) coreProvisionAddCmd() *cobra.Command {
+func coreProvisionAddCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "add NAME",
 		Short: "Create credentials for another node",
@@ -83,7 +83,7 @@ adds it to accounts.conf. Copy that file to each server afterwards.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitConflict, exitSetup),
 		RunE: func(_ *cobra.Command, args []string) error {
-			p, err := coresync.AddNode(a.provisionDir(), args[0])
+			p, err := coresync.AddNode(provisionDir(a), args[0])
 			if err != nil {
 				return provisionFailed(err)
 			}

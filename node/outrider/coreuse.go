@@ -22,7 +22,7 @@ const (
 	coreFilesMost = 8
 )
 
-func (a *app) coreUseCmd() *cobra.Command {
+func coreUseCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "use FOLDER",
 		Short: "Let this node use a core",
@@ -34,12 +34,12 @@ standard input.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitMissing, exitConflict, exitSetup),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return a.coreUse(args[0])
+			return coreUse(a, args[0])
 		},
 	}
 }
 
-func (a *app) coreUse(from string) error {
+func coreUse(a *app, from string) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	"outrider/node/home"
 )
 
-func (a *app) destroyCmd() *cobra.Command {
+func destroyCmd(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use:   "destroy",
@@ -31,7 +31,7 @@ erase. An admin on another node should then revoke this one.`,
 		Example:     "  outrider destroy\n  outrider destroy --yes",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitRefused, exitFault),
-		RunE:        func(cmd *cobra.Command, _ []string) error { return a.destroy(cmd.Context(), yes) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return destroy(cmd.Context(), a, yes) },
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return a.withDryRun(dryDestroy, c)
@@ -50,7 +50,7 @@ type destroyed struct {
 	Others  []string `json:"other_files,omitempty"` // in the folder, and not the node's
 }
 
-func (a *app) destroy(ctx context.Context, yes bool) error {
+func destroy(ctx context.Context, a *app, yes bool) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
@@ -77,11 +77,11 @@ func (a *app) destroy(ctx context.Context, yes bool) error {
 			return &failure{exit: exitRefused, code: "not_confirmed", message: "nothing was touched"}
 		}
 	}
-	c, _, err := a.loadConfig("")
+	c, _, err := loadConfig(a, "")
 	if err != nil {
 		c = config.Default()
 	}
-	out.Core, out.Archive = c.Core.Servers, a.archiveFolders(ctx)
+	out.Core, out.Archive = c.Core.Servers, archiveFolders(ctx, a)
 	d, err := home.Destroy(ctx, home.Order{
 		Dir: dir, Files: coreKeys(dir, c.Core), Node: nodeProcess(ctx, dir), Told: func(d home.Destruction) {
 			if !a.json {
@@ -100,7 +100,7 @@ func (a *app) destroy(ctx context.Context, yes bool) error {
 	if a.json {
 		err = a.emit(out)
 	} else {
-		a.showDestroyed(out)
+		showDestroyed(a, out)
 	}
 	if err == nil && len(out.Left) > 0 {
 		err = &failure{exit: exitFault, code: "not_all", message: "not everything could be destroyed: " + strings.Join(out.Left, "; "), hint: "run it again as root, or physically destroy the disk"}
@@ -140,10 +140,10 @@ func coreKeys(dir string, c config.Core) (out []string) {
 // that hangs must not hold up its end.
 const archiveTime = 200 * time.Millisecond
 
-func (a *app) archiveFolders(ctx context.Context) (out []string) {
+func archiveFolders(ctx context.Context, a *app) (out []string) {
 	ctx, cancel := context.WithTimeout(ctx, archiveTime)
 	defer cancel()
-	h, err := a.healthOf(ctx)
+	h, err := healthOf(ctx, a)
 	if err != nil {
 		return nil
 	}
@@ -155,7 +155,7 @@ func (a *app) archiveFolders(ctx context.Context) (out []string) {
 	return out
 }
 
-func (a *app) showDestroyed(d destroyed) {
+func showDestroyed(a *app, d destroyed) {
 	for _, b := range d.Backups {
 		a.printf("destroyed the backup %s\n", clean(b))
 	}

@@ -26,7 +26,7 @@ import (
 // silent.
 const answerTime = 10 * time.Second
 
-func (a *app) doctorCmd() *cobra.Command {
+func doctorCmd(a *app) *cobra.Command {
 	var repair, forget bool
 	cmd := &cobra.Command{
 		Use:   "doctor",
@@ -47,16 +47,16 @@ dropped first). A node does the same at each start.`,
 		Annotations: exits(exitMissing, exitConflict, exitSetup, exitFault),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if repair || forget {
-				return a.repair(forget)
+				return repairNode(a, forget)
 			}
-			found, err := a.examine(cmd.Context())
+			found, err := examine(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
 			if advice := adminAdvice(cmd.Context(), a); a.json {
 				err = a.emit(map[string]any{"findings": found, "advice": advice})
 			} else {
-				a.showDoctor(append(advice, found...))
+				showDoctor(a, append(advice, found...))
 			}
 			if err == nil && len(found) > 0 {
 				err = &failure{exit: exitFault, code: "faults_found", message: plural(len(found), "finding", "findings")}
@@ -69,7 +69,7 @@ dropped first). A node does the same at each start.`,
 	return cmd
 }
 
-func (a *app) showDoctor(found []doctor.Finding) {
+func showDoctor(a *app, found []doctor.Finding) {
 	for _, f := range found {
 		a.printf("%s: %s\n  fix: %s\n  (%s)\n", f.Severity, clean(f.Sentence), clean(f.Cure), f.ID)
 	}
@@ -79,8 +79,8 @@ func (a *app) showDoctor(found []doctor.Finding) {
 }
 
 // examine gathers what the doctor is to look at, and lets it look.
-func (a *app) examine(ctx context.Context) ([]doctor.Finding, error) {
-	e, err := a.surroundings(ctx)
+func examine(ctx context.Context, a *app) ([]doctor.Finding, error) {
+	e, err := surroundings(ctx, a)
 	if err != nil {
 		return nil, err
 	}
@@ -88,13 +88,13 @@ func (a *app) examine(ctx context.Context) ([]doctor.Finding, error) {
 }
 
 // surroundings are what the doctor is to look at.
-func (a *app) surroundings(ctx context.Context) (doctor.Env, error) {
+func surroundings(ctx context.Context, a *app) (doctor.Env, error) {
 	dir, err := a.dir()
 	if err != nil {
 		return doctor.Env{}, err
 	}
 	e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Version: expectedVersion(dir, a.version), Folder: folderOf(dir)}
-	c, file, err := a.loadConfig("")
+	c, file, err := loadConfig(a, "")
 	if err != nil {
 		c = config.Default()
 		if e.Mistakes = mistakesOf(err); file != "" {
@@ -102,7 +102,7 @@ func (a *app) surroundings(ctx context.Context) (doctor.Env, error) {
 		}
 	}
 	e.Config = c
-	e.Running = a.runningNode(ctx, dir)
+	e.Running = runningNode(ctx, a, dir)
 	return e, nil
 }
 
@@ -140,9 +140,9 @@ func folderOf(dir string) doctor.Folder {
 }
 
 // runningNode asks the node that has the folder, if one has.
-func (a *app) runningNode(ctx context.Context, dir string) doctor.Running {
+func runningNode(ctx context.Context, a *app, dir string) doctor.Running {
 	r := doctor.Running{Locked: home.Locked(dir), PID: nodeProcess(ctx, dir)}
-	h, err := a.healthOf(ctx)
+	h, err := healthOf(ctx, a)
 	var f *failure
 	switch {
 	case err == nil:
@@ -160,17 +160,17 @@ func (a *app) runningNode(ctx context.Context, dir string) doctor.Running {
 	for _, l := range h.Links {
 		r.Linked += l.Contacts
 	}
-	r.Core, r.TAKRefused, r.Disk = a.coreOf(ctx), h.TAKRefused, h.Store.Failing
+	r.Core, r.TAKRefused, r.Disk = coreOf(ctx, a), h.TAKRefused, h.Store.Failing
 	r.TAKOldTLS, r.ClockHidden = h.TAKOldTLS, h.Clock.Hidden
 	r.Disputed, r.DisputedBy = h.Clock.Disputed, h.Clock.DisputedBy
-	r.Radio = a.radioOf(ctx, h)
+	r.Radio = radioOf(ctx, a, h)
 	for _, f := range h.TAKFeeds {
 		r.TAKFeeds = append(r.TAKFeeds, doctor.Feed(f))
 	}
 	for _, l := range h.TAKLosses {
 		r.TAKLosses = append(r.TAKLosses, doctor.Loss(l))
 	}
-	r.Position, r.Endings = a.receiverOf(ctx), a.endingsOf(ctx)
+	r.Position, r.Endings = receiverOf(ctx, a), endingsOf(ctx, a)
 	if h.Carry != nil {
 		r.Carry = doctor.Carry{Ended: h.Carry.Ended, Full: h.Carry.Full, Damaged: h.Carry.Damaged}
 	}
@@ -195,7 +195,7 @@ func headOf(h wire.HealthArchive) *compliance.Head {
 }
 
 // receiverOf asks the running node for its position receiver.
-func (a *app) receiverOf(ctx context.Context) doctor.Position {
+func receiverOf(ctx context.Context, a *app) doctor.Position {
 	own := a.whereHere(ctx)
 	p := doctor.Position{State: position.State(own.State), Fixed: -1}
 	if own.Fix != nil {
@@ -206,7 +206,7 @@ func (a *app) receiverOf(ctx context.Context) doctor.Position {
 
 // endingsOf asks the running node whose certificates end. Guests and devices are
 // meant to.
-func (a *app) endingsOf(ctx context.Context) (out []doctor.Ending) {
+func endingsOf(ctx context.Context, a *app) (out []doctor.Ending) {
 	c, err := a.client()
 	if err != nil {
 		return nil
@@ -226,7 +226,7 @@ func (a *app) endingsOf(ctx context.Context) (out []doctor.Ending) {
 }
 
 // healthOf asks the running node for its figures.
-func (a *app) healthOf(ctx context.Context) (h wire.Health, err error) {
+func healthOf(ctx context.Context, a *app) (h wire.Health, err error) {
 	c, err := a.client()
 	if err != nil {
 		return h, err
@@ -238,7 +238,7 @@ func (a *app) healthOf(ctx context.Context) (h wire.Health, err error) {
 }
 
 // coreOf asks the running node for its way to the core.
-func (a *app) coreOf(ctx context.Context) (out doctor.Core) {
+func coreOf(ctx context.Context, a *app) (out doctor.Core) {
 	c, err := a.client()
 	if err != nil {
 		return out

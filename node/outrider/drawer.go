@@ -21,7 +21,7 @@ import (
 	"outrider/node/folder"
 )
 
-func (a *app) drawerCmd() *cobra.Command {
+func drawerCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "saved", Aliases: []string{"drawer"}, Short: "Manage a conversation's saved files",
 		Long: `Each conversation can save files and texts in folders. They outlive their
@@ -30,13 +30,9 @@ change them. WITH is a user, group:TITLE or room:TITLE. ENTRY is a path such as
 maps/north.pdf.`,
 		Example: "  outrider saved put group:Convoy north.pdf --folder maps\n  outrider saved list group:Convoy",
 	}
-	v := drawerVerbs{a}
-	c.AddCommand(v.list(), v.search(), v.save(), v.put(), v.get(), v.folder(), v.move(), v.withDryRun(drySavedRemove, v.remove()), v.withDryRun(drySavedKeep, v.keep()))
+	c.AddCommand(savedListCmd(a), savedSearchCmd(a), savedSaveCmd(a), savedPutCmd(a), savedGetCmd(a), savedFolderCmd(a), savedMoveCmd(a), a.withDryRun(drySavedRemove, savedRemoveCmd(a)), a.withDryRun(drySavedKeep, savedKeepCmd(a)))
 	return c
 }
-
-// drawerVerbs builds the subcommands of "outrider saved".
-type drawerVerbs struct{ *app }
 
 func drawerVerb(use, short, long, example string, args cobra.PositionalArgs, run func(context.Context, []string) error) *cobra.Command {
 	return &cobra.Command{
@@ -58,11 +54,11 @@ func entryRow(e wire.Entry) []string {
 	return []string{entryPath(e), size, e.ByName, when(e.Saved.Time)}
 }
 
-func (v drawerVerbs) list() *cobra.Command {
+func savedListCmd(a *app) *cobra.Command {
 	return drawerVerb("list WITH", "List saved files", "List shows a conversation's saved files and folders, and how long they are kept.",
 		"list group:Convoy", cobra.ExactArgs(1), func(ctx context.Context, args []string) error {
 			var d wire.Drawer
-			return v.do(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(args[0]).Encode(), nil, &d, func() {
+			return a.do(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(args[0]).Encode(), nil, &d, func() {
 				var rows [][]string
 				for _, f := range d.Folders {
 					rows = append(rows, []string{f + "/", "", "", ""})
@@ -71,32 +67,32 @@ func (v drawerVerbs) list() *cobra.Command {
 					rows = append(rows, entryRow(e))
 				}
 				slices.SortFunc(rows, func(a, b []string) int { return strings.Compare(a[0], b[0]) })
-				v.tableOr("no saved files", []string{"ENTRY", "SIZE", "BY", "SAVED"}, rows)
+				a.tableOr("no saved files", []string{"ENTRY", "SIZE", "BY", "SAVED"}, rows)
 				if d.PolicyDays > 0 && (d.KeepDays == 0 || d.PolicyDays < d.KeepDays) {
-					v.printf("By your policy an entry stays here for %d days.\n", d.PolicyDays)
+					a.printf("By your policy an entry stays here for %d days.\n", d.PolicyDays)
 				} else if d.KeepDays > 0 {
-					v.printf("An entry stays for %d days.\n", d.KeepDays)
+					a.printf("An entry stays for %d days.\n", d.KeepDays)
 				}
 			})
 		})
 }
 
-func (v drawerVerbs) search() *cobra.Command {
+func savedSearchCmd(a *app) *cobra.Command {
 	return drawerVerb("search WORD...", "Find saved files in all conversations", "Search lists the entries whose path contains all the words, ignoring case and accents.",
 		"search north pdf", cobra.MinimumNArgs(1), func(ctx context.Context, args []string) error {
 			var found wire.Entries
-			return v.do(ctx, http.MethodGet, "/v1/drawer/search?"+url.Values{"q": {strings.Join(args, " ")}}.Encode(), nil, &found, func() {
+			return a.do(ctx, http.MethodGet, "/v1/drawer/search?"+url.Values{"q": {strings.Join(args, " ")}}.Encode(), nil, &found, func() {
 				var rows [][]string
 				for _, e := range found.Entries {
 					rows = append(rows, append(entryRow(e), e.With))
 				}
-				v.tableOr("no matching entries", []string{"ENTRY", "SIZE", "BY", "SAVED", "WITH"}, rows)
+				a.tableOr("no matching entries", []string{"ENTRY", "SIZE", "BY", "SAVED", "WITH"}, rows)
 			})
 		})
 }
 
-func (v drawerVerbs) tellSaved(e *wire.Entry) func() {
-	return func() { v.printf("%s is saved\n", clean(entryPath(*e))) }
+func showSaved(a *app, e *wire.Entry) func() {
+	return func() { a.printf("%s is saved\n", clean(entryPath(*e))) }
 }
 
 func placeFlags(c *cobra.Command, to *wire.DrawerChange) *cobra.Command {
@@ -105,21 +101,21 @@ func placeFlags(c *cobra.Command, to *wire.DrawerChange) *cobra.Command {
 	return c
 }
 
-func (v drawerVerbs) save() *cobra.Command {
+func savedSaveCmd(a *app) *cobra.Command {
 	var to wire.DrawerChange
 	return placeFlags(drawerVerb("save MESSAGE", "Save a message's text or file", `Save adds a message's text or file to its conversation's saved files. Members
 who have the file do not download it again. Burn-after-reading messages cannot
 be saved.`,
 		"save k3v7x2ma5qhd6yw2nfzj4tbe4u --folder maps", cobra.ExactArgs(1), func(ctx context.Context, args []string) (err error) {
-			if to.Message, err = messageID(ctx, v.app, args[0]); err != nil {
+			if to.Message, err = messageID(ctx, a, args[0]); err != nil {
 				return err
 			}
 			var e wire.Entry
-			return v.do(ctx, http.MethodPost, "/v1/drawer/save", to, &e, v.tellSaved(&e))
+			return a.do(ctx, http.MethodPost, "/v1/drawer/save", to, &e, showSaved(a, &e))
 		}), &to)
 }
 
-func (v drawerVerbs) put() *cobra.Command {
+func savedPutCmd(a *app) *cobra.Command {
 	var to wire.DrawerChange
 	return placeFlags(drawerVerb("put WITH FILE", "Add a file from disk", `Put adds a file to the saved files without posting a message. It never
 overwrites: a second north.pdf appears as north (2).pdf.`,
@@ -129,16 +125,16 @@ overwrites: a second north.pdf appears as north (2).pdf.`,
 				return err
 			}
 			defer f.Close()
-			c, err := v.client()
+			c, err := a.client()
 			if err != nil {
 				return err
 			}
-			v.archiveNotice(ctx, c)
+			archiveNotice(ctx, a, c)
 			name, head, q := cmp.Or(to.Name, filepath.Base(args[1])), make([]byte, 512), whomQuery(args[0])
 			n, _ := f.ReadAt(head, 0) // a short file
 			q.Set("name", name)
 			q.Set("folder", to.Folder)
-			raw, err := c.upload(ctx, "/v1/drawer/files?"+q.Encode(), mediaTypeOf(name, head[:n]), watchFile(f, size).body(f, size), size)
+			raw, err := upload(ctx, c, "/v1/drawer/files?"+q.Encode(), mediaTypeOf(name, head[:n]), watchFile(f, size).body(f, size), size)
 			var e wire.Entry
 			if err == nil {
 				err = decodeRaw(raw, &e)
@@ -146,7 +142,7 @@ overwrites: a second north.pdf appears as north (2).pdf.`,
 			if err != nil {
 				return err
 			}
-			return v.answer(raw, v.tellSaved(&e))
+			return a.answer(raw, showSaved(a, &e))
 		}), &to)
 }
 
@@ -169,8 +165,8 @@ type drawerSpot struct {
 	folders []string
 }
 
-func (v drawerVerbs) find(ctx context.Context, with, what string) (drawerSpot, error) {
-	c, err := v.client()
+func findSaved(ctx context.Context, a *app, with, what string) (drawerSpot, error) {
+	c, err := a.client()
 	var d wire.Drawer
 	if err == nil {
 		_, err = c.call(ctx, http.MethodGet, "/v1/drawer?"+whomQuery(with).Encode(), nil, &d)
@@ -185,13 +181,13 @@ func (v drawerVerbs) find(ctx context.Context, with, what string) (drawerSpot, e
 	return drawerSpot{wire.Entry{In: d.In, Folder: what}, d.Folders}, err
 }
 
-func (v drawerVerbs) get() *cobra.Command {
+func savedGetCmd(a *app) *cobra.Command {
 	var output string
 	var force bool
 	c := drawerVerb("get WITH ENTRY", "Write an entry to disk", `Get writes an entry to the current folder, or to --output: a file, a folder, or - for
 standard output. An existing file is kept unless --force is given.`,
 		"get group:Convoy maps/north.pdf", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
-			e, err := v.find(ctx, args[0], args[1])
+			e, err := findSaved(ctx, a, args[0], args[1])
 			if err != nil {
 				return err
 			}
@@ -205,15 +201,15 @@ standard output. An existing file is kept unless --force is given.`,
 			if st, err := os.Stat(output); output == "" || output != "-" && err == nil && st.IsDir() {
 				output = filepath.Join(output, content.SafeName(e.Name))
 			}
-			return v.fetch(ctx, "/v1/drawer/files/"+e.ID+"?"+whomQuery(args[0]).Encode(), output, packed, force)
+			return fetchSaved(ctx, a, "/v1/drawer/files/"+e.ID+"?"+whomQuery(args[0]).Encode(), output, packed, force)
 		})
 	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
 	c.Flags().BoolVar(&force, "force", false, "replace an existing file")
 	return c
 }
 
-func (v drawerVerbs) fetch(ctx context.Context, from, output string, packed, force bool) error {
-	c, err := v.client()
+func fetchSaved(ctx context.Context, a *app, from, output string, packed, force bool) error {
+	c, err := a.client()
 	if err != nil {
 		return err
 	}
@@ -223,7 +219,7 @@ func (v drawerVerbs) fetch(ctx context.Context, from, output string, packed, for
 	}
 	defer resp.Body.Close()
 	if output == "-" {
-		if _, err := io.Copy(v.out, resp.Body); err != nil {
+		if _, err := io.Copy(a.out, resp.Body); err != nil {
 			return c.transportError(ctx, err)
 		}
 		return nil
@@ -237,31 +233,31 @@ func (v drawerVerbs) fetch(ctx context.Context, from, output string, packed, for
 	if err != nil {
 		return err
 	}
-	if v.json {
-		return v.emit(got)
+	if a.json {
+		return a.emit(got)
 	}
-	v.showWritten(got)
+	showWritten(a, got)
 	return nil
 }
 
-// change makes a call that has no answer.
-func (v drawerVerbs) change(ctx context.Context, call, with string, c wire.DrawerChange, done string) error {
+// changeSaved makes a call that has no answer.
+func changeSaved(ctx context.Context, a *app, call, with string, c wire.DrawerChange, done string) error {
 	c.To, c.In = whom(with)
-	return v.do(ctx, http.MethodPost, "/v1/drawer/"+call, c, nil, func() { v.printf("%s\n", clean(done)) })
+	return a.do(ctx, http.MethodPost, "/v1/drawer/"+call, c, nil, func() { a.printf("%s\n", clean(done)) })
 }
 
-func (v drawerVerbs) folder() *cobra.Command {
+func savedFolderCmd(a *app) *cobra.Command {
 	return drawerVerb("folder WITH PATH", "Create a folder", "Folder creates an empty folder. Folders with the same path are merged.",
 		"folder group:Convoy maps/north", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
-			return v.change(ctx, "folder", args[0], wire.DrawerChange{Folder: args[1]}, args[1]+" is a folder")
+			return changeSaved(ctx, a, "folder", args[0], wire.DrawerChange{Folder: args[1]}, args[1]+" is a folder")
 		})
 }
 
-func (v drawerVerbs) move() *cobra.Command {
+func savedMoveCmd(a *app) *cobra.Command {
 	return drawerVerb("move WITH ENTRY PATH", "Move or rename an entry or a folder", `Move changes the path of an entry or folder. If PATH is a folder or ends with a
 slash, the entry moves into it. No file is transferred again.`,
 		"move group:Convoy north.pdf maps/", cobra.ExactArgs(3), func(ctx context.Context, args []string) error {
-			e, err := v.find(ctx, args[0], args[1])
+			e, err := findSaved(ctx, a, args[0], args[1])
 			if err != nil {
 				return err
 			}
@@ -270,31 +266,31 @@ slash, the entry moves into it. No file is transferred again.`,
 				to = strings.TrimPrefix(to+"/"+path.Base(entryPath(e.Entry)), "/")
 			}
 			if e.ID == "" {
-				return v.change(ctx, "folder", args[0], wire.DrawerChange{Was: e.Folder, Folder: to}, to+" is a folder")
+				return changeSaved(ctx, a, "folder", args[0], wire.DrawerChange{Was: e.Folder, Folder: to}, to+" is a folder")
 			}
 			c := wire.DrawerChange{ID: e.ID}
 			c.To, c.In = whom(args[0])
 			c.Folder, c.Name = path.Split(to)
 			var moved wire.Entry
-			return v.do(ctx, http.MethodPost, "/v1/drawer/move", c, &moved, v.tellSaved(&moved))
+			return a.do(ctx, http.MethodPost, "/v1/drawer/move", c, &moved, showSaved(a, &moved))
 		})
 }
 
-func (v drawerVerbs) remove() *cobra.Command {
+func savedRemoveCmd(a *app) *cobra.Command {
 	return drawerVerb("remove WITH ENTRY", "Remove an entry or an empty folder", "Remove erases an entry for everybody, or removes a folder without entries.",
 		"remove group:Convoy maps/north.pdf", cobra.ExactArgs(2), func(ctx context.Context, args []string) error {
-			e, err := v.find(ctx, args[0], args[1])
+			e, err := findSaved(ctx, a, args[0], args[1])
 			if err != nil {
 				return err
 			}
 			if e.ID == "" {
-				return v.change(ctx, "folder", args[0], wire.DrawerChange{Was: e.Folder}, e.Folder+" is removed")
+				return changeSaved(ctx, a, "folder", args[0], wire.DrawerChange{Was: e.Folder}, e.Folder+" is removed")
 			}
-			return v.change(ctx, "remove", args[0], wire.DrawerChange{ID: e.ID}, entryPath(e.Entry)+" is removed")
+			return changeSaved(ctx, a, "remove", args[0], wire.DrawerChange{ID: e.ID}, entryPath(e.Entry)+" is removed")
 		})
 }
 
-func (v drawerVerbs) keep() *cobra.Command {
+func savedKeepCmd(a *app) *cobra.Command {
 	return drawerVerb("keep WITH DAYS", "Set how long saved files are kept", `Keep erases every entry, including existing ones, this many days after it was
 saved. With 0, entries stay until they are removed. A policy may set a lower
 limit.`,
@@ -307,6 +303,6 @@ limit.`,
 			if days == 0 {
 				done = "an entry stays until it is removed"
 			}
-			return v.change(ctx, "keep", args[0], wire.DrawerChange{Days: &days}, done)
+			return changeSaved(ctx, a, "keep", args[0], wire.DrawerChange{Days: &days}, done)
 		})
 }

@@ -41,7 +41,7 @@ func dryEmpty(ctx context.Context, a *app, args []string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	with, err := c.findConversation(ctx, args[0])
+	with, err := findConversation(ctx, c, args[0])
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func dryRoom(ctx context.Context, a *app, args []string) ([]string, error) {
 }
 
 func drySavedRemove(ctx context.Context, a *app, args []string) ([]string, error) {
-	e, err := drawerVerbs{a}.find(ctx, args[0], args[1])
+	e, err := findSaved(ctx, a, args[0], args[1])
 	return []string{entryPath(e.Entry) + ", for everybody"}, err
 }
 

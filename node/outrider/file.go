@@ -24,7 +24,7 @@ import (
 	"outrider/node/folder"
 )
 
-func (a *app) fileCmd() *cobra.Command {
+func fileCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "file",
 		Short: "Send and receive files and folders",
@@ -32,12 +32,12 @@ func (a *app) fileCmd() *cobra.Command {
 transfer resumes where it stopped.`,
 		Example: "  outrider file send bravo map.pdf\n  outrider file get k3v7x2ma5qhd6yw2nfzj4tbe4u --output map.pdf",
 	}
-	c.AddCommand(a.fileSendCmd(), a.fileListCmd(), a.fileGetCmd())
+	c.AddCommand(fileSendCmd(a), fileListCmd(a), fileGetCmd(a))
 	c.AddCommand(steerCmds(a)...)
 	return c
 }
 
-func (a *app) fileSendCmd() *cobra.Command {
+func fileSendCmd(a *app) *cobra.Command {
 	var f sendFlags
 	var burn burnFlag
 	var ways steerFlags
@@ -58,7 +58,7 @@ it requests the whole file.`,
 		Args:        cobra.ExactArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.sendFile(cmd.Context(), args[0], args[1], name, f, burn, ways)
+			return sendFile(cmd.Context(), a, args[0], args[1], name, f, burn, ways)
 		},
 	}
 	f.add(c)
@@ -70,7 +70,7 @@ it requests the whole file.`,
 	return c
 }
 
-func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, burn burnFlag, ways steerFlags) error {
+func sendFile(ctx context.Context, a *app, to, path, name string, f sendFlags, burn burnFlag, ways steerFlags) error {
 	precedence, ttl, err := f.parse()
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 	if err != nil {
 		return err
 	}
-	src, err := a.source(path, name)
+	src, err := newSource(a, path, name)
 	if err != nil {
 		return err
 	}
@@ -119,11 +119,11 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 	if err != nil {
 		return err
 	}
-	a.archiveNotice(ctx, c)
+	archiveNotice(ctx, a, c)
 	var raw []byte
 	err = c.sendOnce(ctx, f.once, func() error {
 		return src.read(f.once, func(kind string, body io.Reader, size int64) (err error) {
-			raw, err = c.upload(ctx, "/v1/files?"+q.Encode(), kind, body, size)
+			raw, err = upload(ctx, c, "/v1/files?"+q.Encode(), kind, body, size)
 			return err
 		})
 	})
@@ -140,21 +140,21 @@ func (a *app) sendFile(ctx context.Context, to, path, name string, f sendFlags, 
 		return err
 	}
 	return a.answer(raw, func() {
-		a.sent(m)
+		showSent(a, m)
 		if src.plan != nil {
 			a.printf("%s\n", folderText(src.plan.Report))
-			a.showOddEntries(src.plan.Report)
+			showOddEntries(a, src.plan.Report)
 		}
 		if m.File != nil && m.File.Changes > 0 {
 			a.printf("sending only the changes: %s of %s\n", bytesText(int64(m.File.Changes)), bytesText(int64(m.File.Size)))
 		}
-		a.cut(m, f)
+		cutText(a, m, f)
 		a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })
 	})
 }
 
 // upload sends a body and returns the whole answer. The body stays open.
-func (c *client) upload(ctx context.Context, path, kind string, body io.Reader, size int64) ([]byte, error) {
+func upload(ctx context.Context, c *client, path, kind string, body io.Reader, size int64) ([]byte, error) {
 	resp, err := c.request(ctx, http.MethodPost, path, kind, io.NopCloser(body), size)
 	if err != nil {
 		return nil, err
@@ -178,11 +178,11 @@ type source struct {
 	watched watchedFile
 }
 
-func (a *app) source(path, name string) (*source, error) {
+func newSource(a *app, path, name string) (*source, error) {
 	if st, err := os.Stat(path); path != "-" && err == nil && st.IsDir() {
 		return folderSource(path, name)
 	}
-	body, size, err := a.openSource(path)
+	body, size, err := openSource(a, path)
 	s := &source{name: cmp.Or(name, filepath.Base(path)), body: body, size: size}
 	if f, ok := body.(*os.File); ok {
 		s.watched = watchFile(f, size)
@@ -220,7 +220,7 @@ func (s *source) read(once string, send func(kind string, body io.Reader, size i
 }
 
 // openSource opens what is to be sent; size is -1 when it cannot be known.
-func (a *app) openSource(path string) (io.ReadCloser, int64, error) {
+func openSource(a *app, path string) (io.ReadCloser, int64, error) {
 	if path == "-" {
 		return io.NopCloser(a.in), -1, nil
 	}
@@ -244,7 +244,7 @@ func (a *app) openSource(path string) (io.ReadCloser, int64, error) {
 	return f, st.Size(), nil
 }
 
-func (a *app) fileListCmd() *cobra.Command {
+func fileListCmd(a *app) *cobra.Command {
 	var limit int
 	var before string
 	c := &cobra.Command{
@@ -264,7 +264,7 @@ size, sender or recipient, and delivery state.`,
 				q.Set("before", before)
 			}
 			var out wire.Messages
-			return a.do(cmd.Context(), http.MethodGet, "/v1/files?"+q.Encode(), nil, &out, func() { a.showFiles(out.Messages) })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/files?"+q.Encode(), nil, &out, func() { showFiles(a, out.Messages) })
 		},
 	}
 	c.Flags().IntVar(&limit, "limit", 50, "number of files")
@@ -272,7 +272,7 @@ size, sender or recipient, and delivery state.`,
 	return c
 }
 
-func (a *app) showFiles(ms []wire.Message) {
+func showFiles(a *app, ms []wire.Message) {
 	rows := [][]string{}
 	for _, m := range ms {
 		if m.File == nil {
@@ -291,7 +291,7 @@ func (a *app) showFiles(ms []wire.Message) {
 	a.tableOr("no files yet", []string{"NAME", "SIZE", "HERE", "STATE", "WITH", "SENT", "MESSAGE"}, rows)
 }
 
-func (a *app) fileGetCmd() *cobra.Command {
+func fileGetCmd(a *app) *cobra.Command {
 	var output string
 	var force, wait bool
 	c := &cobra.Command{
@@ -310,7 +310,7 @@ archive.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.getFile(cmd.Context(), args[0], output, force, wait)
+			return getFile(cmd.Context(), a, args[0], output, force, wait)
 		},
 	}
 	c.Flags().StringVarP(&output, "output", "o", "", "write here instead, a file or a folder; - is standard output")
@@ -319,7 +319,7 @@ archive.`,
 	return c
 }
 
-func (a *app) getFile(ctx context.Context, id, output string, force, wait bool) error {
+func getFile(ctx context.Context, a *app, id, output string, force, wait bool) error {
 	id, err := messageID(ctx, a, id)
 	if err != nil {
 		return err
@@ -387,7 +387,7 @@ func (a *app) getFile(ctx context.Context, id, output string, force, wait bool) 
 	if a.json {
 		return a.emit(got)
 	}
-	a.showWritten(got)
+	showWritten(a, got)
 	return nil
 }
 
@@ -422,12 +422,12 @@ type written struct {
 	Kept   string         `json:"kept,omitempty"` // where the folder is that it has replaced
 }
 
-func (a *app) showWritten(w written) {
+func showWritten(a *app, w written) {
 	if w.Folder == nil {
 		a.printf("%s, %s\n", clean(w.Path), bytesText(w.Bytes))
 	} else {
 		a.printf("%s: %s\n", clean(w.Path), folderText(*w.Folder))
-		a.showOddEntries(*w.Folder)
+		showOddEntries(a, *w.Folder)
 	}
 	if w.SentAs != "" {
 		a.printf("renamed: it was sent as %s\n", clean(w.SentAs))

@@ -14,11 +14,8 @@ import (
 	"outrider/node/api/wire"
 )
 
-// findVerbs builds the verbs of "outrider inbox" for many messages.
-type findVerbs struct{ *app }
-
-func (v findVerbs) all() []*cobra.Command {
-	return []*cobra.Command{v.search(), v.export(), v.withDryRun(dryEmpty, v.empty())}
+func historyCmds(a *app) []*cobra.Command {
+	return []*cobra.Command{inboxSearchCmd(a), inboxExportCmd(a), a.withDryRun(dryEmpty, inboxEmptyCmd(a))}
 }
 
 // whomQuery names a person, group:TITLE or room:TITLE in a query.
@@ -30,7 +27,7 @@ func whomQuery(word string) url.Values {
 	return url.Values{"to": {to}}
 }
 
-func (v findVerbs) search() *cobra.Command {
+func inboxSearchCmd(a *app) *cobra.Command {
 	var in, before string
 	var limit int
 	c := &cobra.Command{
@@ -43,7 +40,7 @@ nothing as read. With - for WORD it reads the words from standard input.`,
 			if limit < 1 || limit > 200 {
 				return usageError("--limit: 1 to 200 messages")
 			}
-			words, err := v.textOf(args)
+			words, err := textOf(a, args)
 			if err != nil {
 				return err
 			}
@@ -53,10 +50,10 @@ nothing as read. With - for WORD it reads the words from standard input.`,
 			}
 			q["q"], q["limit"], q["before"] = []string{words}, []string{strconv.Itoa(limit)}, []string{before}
 			var out wire.Found
-			return v.do(cmd.Context(), http.MethodGet, "/v1/search?"+q.Encode(), nil, &out, func() {
-				messageVerbs(v).lines(wire.Messages{Messages: out.Messages}, "no matching messages")
+			return a.do(cmd.Context(), http.MethodGet, "/v1/search?"+q.Encode(), nil, &out, func() {
+				showMessageLines(a, wire.Messages{Messages: out.Messages}, "no matching messages")
 				if out.Next != "" {
-					v.printf("there are older ones: add --before %s\n", out.Next)
+					a.printf("there are older ones: add --before %s\n", out.Next)
 				}
 			})
 		},
@@ -67,7 +64,7 @@ nothing as read. With - for WORD it reads the words from standard input.`,
 	return c
 }
 
-func (v findVerbs) export() *cobra.Command {
+func inboxExportCmd(a *app) *cobra.Command {
 	var format, output string
 	var force bool
 	c := &cobra.Command{
@@ -77,19 +74,19 @@ standard output or --output. The export is unencrypted and does not expire.
 Burn-after-reading messages are omitted. Files are listed but not included.`,
 		Example: "  outrider inbox export bravo\n  outrider inbox export group:Convoy --format html --output convoy.html",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if v.json && output == "-" && !cmd.Flags().Changed("format") {
+			if a.json && output == "-" && !cmd.Flags().Changed("format") {
 				format = "json"
 			}
 			switch {
 			case format != "txt" && format != "html" && format != "json":
 				return usageError("--format: txt, html or json")
-			case v.json && output == "-" && format != "json":
+			case a.json && output == "-" && format != "json":
 				return usageError("with --json, --format %s needs --output", format)
 			}
 			q := whomQuery(args[0])
 			_, east := time.Now().Zone()
 			q["format"], q["tz"] = []string{format}, []string{strconv.Itoa(east / 60)}
-			return v.download(cmd.Context(), "/v1/export?"+q.Encode(), output, force)
+			return downloadExport(cmd.Context(), a, "/v1/export?"+q.Encode(), output, force)
 		},
 	}
 	c.Flags().StringVar(&format, "format", "txt", "txt, html or json")
@@ -98,8 +95,8 @@ Burn-after-reading messages are omitted. Files are listed but not included.`,
 	return c
 }
 
-func (v findVerbs) download(ctx context.Context, path, output string, force bool) error {
-	c, err := v.client()
+func downloadExport(ctx context.Context, a *app, path, output string, force bool) error {
+	c, err := a.client()
 	if err != nil {
 		return err
 	}
@@ -109,7 +106,7 @@ func (v findVerbs) download(ctx context.Context, path, output string, force bool
 	}
 	defer resp.Body.Close()
 	if output == "-" {
-		if _, err := io.Copy(v.out, resp.Body); err != nil {
+		if _, err := io.Copy(a.out, resp.Body); err != nil {
 			return c.transportError(ctx, err)
 		}
 		return nil
@@ -118,14 +115,14 @@ func (v findVerbs) download(ctx context.Context, path, output string, force bool
 	if err != nil {
 		return err
 	}
-	if v.json {
-		return v.emit(map[string]any{"path": output, "bytes": n})
+	if a.json {
+		return a.emit(map[string]any{"path": output, "bytes": n})
 	}
-	v.printf("%s, %s, not encrypted\n", clean(output), bytesText(n))
+	a.printf("%s, %s, not encrypted\n", clean(output), bytesText(n))
 	return nil
 }
 
-func (v findVerbs) empty() *cobra.Command {
+func inboxEmptyCmd(a *app) *cobra.Command {
 	var yes bool
 	c := &cobra.Command{
 		Use: "empty WHOM --yes", Short: "Erase a conversation's messages on this node", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
@@ -141,12 +138,12 @@ them.`,
 			var in wire.Whom
 			in.To, in.In = whom(args[0])
 			var out wire.Emptied
-			return v.do(cmd.Context(), http.MethodPost, "/v1/empty", in, &out, func() {
+			return a.do(cmd.Context(), http.MethodPost, "/v1/empty", in, &out, func() {
 				kept := ""
 				if out.Kept > 0 {
 					kept = fmt.Sprintf("; kept %d of yours, still on the way", out.Kept)
 				}
-				v.printf("erased on this node: %d%s\n", out.Removed, kept)
+				a.printf("erased on this node: %d%s\n", out.Removed, kept)
 			})
 		},
 	}
@@ -154,9 +151,9 @@ them.`,
 	return c
 }
 
-func (v messageVerbs) forward() *cobra.Command {
+func messageForwardCmd(a *app) *cobra.Command {
 	var f sendFlags
-	c := v.verb(&cobra.Command{
+	c := messageAction(a, &cobra.Command{
 		Use: "forward MESSAGE TO", Short: "Forward a text, file or position", Args: cobra.ExactArgs(2),
 		Long: `Forward sends a copy to a user, group:TITLE or room:TITLE as your own message,
 without naming the original sender. Burn-after-reading messages cannot be
@@ -167,7 +164,7 @@ forwarded.`,
 		if in.Precedence, _, err = f.parse(); err != nil {
 			return err
 		}
-		return v.post(ctx, path+"/forward", f, in)
+		return post(ctx, a, path+"/forward", f, in)
 	}, "group:Convoy")
 	c.Flags().StringVarP(&f.precedence, "precedence", "p", "", "routine (default), priority, immediate or flash")
 	c.Flags().StringVar(&f.once, "once", "", "idempotency key: repeating the command with it sends nothing twice")

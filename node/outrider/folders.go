@@ -92,7 +92,7 @@ func folderText(r folder.Report) string {
 }
 
 // showOddEntries names every entry that is not as it was.
-func (a *app) showOddEntries(r folder.Report) {
+func showOddEntries(a *app, r folder.Report) {
 	for _, o := range r.LeftOut {
 		a.printf("left out: %s: %s\n", clean(o.Path), o.Why.Text())
 	}

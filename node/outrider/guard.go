@@ -53,7 +53,7 @@ func withPushed(c config.Config, dir string, onTrial bool) config.Config {
 }
 
 // loadConfig reads the settings of a file, or those in force in the node's folder.
-func (a *app) loadConfig(path string) (config.Config, string, error) {
+func loadConfig(a *app, path string) (config.Config, string, error) {
 	c, from, err := loadFile(a, path)
 	if dir, noDir := a.dir(); err == nil && noDir == nil && path == "" {
 		c = withPushed(c, dir, true)
@@ -79,7 +79,7 @@ func newBox(a *app, dir, file string, c config.Config, restart func()) fleet.Box
 			return c, err
 		},
 		Examine: func(ctx context.Context) (out []note.Finding) {
-			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: a.version, Folder: folderOf(dir), Running: a.runningNode(ctx, dir)}
+			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: a.version, Folder: folderOf(dir), Running: runningNode(ctx, a, dir)}
 			if _, _, err := loadFile(a, file); err != nil {
 				e.Mistakes = mistakesOf(err)
 			}

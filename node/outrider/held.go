@@ -10,7 +10,7 @@ import (
 	"outrider/node/chat"
 )
 
-func (c *client) refused(ctx context.Context) ([]wire.Refused, error) {
+func refusedMessages(ctx context.Context, c *client) ([]wire.Refused, error) {
 	var v wire.Archive
 	_, err := c.call(ctx, http.MethodGet, "/v1/archive", nil, &v)
 	return v.Refused, err
@@ -18,8 +18,8 @@ func (c *client) refused(ctx context.Context) ([]wire.Refused, error) {
 
 // heldNotes says whose messages are held back because their key has ended, which removals,
 // and what new keys or a restore have cost.
-func (a *app) heldNotes(ctx context.Context, c *client, matters func(wire.Person) bool) {
-	list, _ := c.refused(ctx) // no reason to fail the command
+func heldNotes(ctx context.Context, a *app, c *client, matters func(wire.Person) bool) {
+	list, _ := refusedMessages(ctx, c) // no reason to fail the command
 	for _, r := range list {
 		switch r.Code {
 		case chat.RefusedUnsent:
@@ -63,7 +63,7 @@ func releaseHeld(ctx context.Context, a *app, who string) error {
 	if err != nil {
 		return err
 	}
-	list, err := c.refused(ctx)
+	list, err := refusedMessages(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ func overview(root *cobra.Command) string {
 	return b.String()
 }
 
-func (a *app) helpCmd(root *cobra.Command) *cobra.Command {
+func helpCmd(a *app, root *cobra.Command) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:         "help [COMMAND or TOPIC]",
@@ -118,8 +118,8 @@ func topicList() string {
 	return strings.TrimRight(b.String(), "\n")
 }
 
-// help prints a command's help as text or JSON.
-func (a *app) help(show func(*cobra.Command, []string)) func(*cobra.Command, []string) {
+// helpFunc prints a command's help as text or JSON.
+func helpFunc(a *app, show func(*cobra.Command, []string)) func(*cobra.Command, []string) {
 	return func(cmd *cobra.Command, args []string) {
 		var text bytes.Buffer
 		if cmd.HasParent() {

@@ -15,20 +15,20 @@ import (
 	"outrider/offline/typed"
 )
 
-func (a *app) inboxCmd() *cobra.Command {
+func inboxCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "inbox",
 		Short:   "Read, search and watch messages",
 		Long:    "Inbox lists conversations and messages, or prints what arrives as it arrives.",
 		Example: "  outrider inbox list\n  outrider inbox list bravo\n  outrider inbox watch",
 	}
-	c.AddCommand(a.inboxListCmd(), a.inboxWatchCmd(), a.inboxDismissCmd(), inboxReleaseCmd(a))
-	c.AddCommand(findVerbs{a}.all()...)
-	c.AddCommand(markVerbs{a}.all()...)
+	c.AddCommand(inboxListCmd(a), inboxWatchCmd(a), inboxDismissCmd(a), inboxReleaseCmd(a))
+	c.AddCommand(historyCmds(a)...)
+	c.AddCommand(markCmds(a)...)
 	return c
 }
 
-func (a *app) inboxListCmd() *cobra.Command {
+func inboxListCmd(a *app) *cobra.Command {
 	var limit int
 	var before string
 	var read reading
@@ -49,9 +49,9 @@ receipts and starts burn timers. With --json or in a pipe, that needs --read.`,
 				return usageError("--limit: 1 to 200 messages")
 			}
 			if len(args) == 0 {
-				return a.listConversations(cmd.Context())
+				return listConversations(cmd.Context(), a)
 			}
-			return a.listMessages(cmd.Context(), args[0], before, limit, read)
+			return listMessages(cmd.Context(), a, args[0], before, limit, read)
 		},
 	}
 	c.Flags().IntVar(&limit, "limit", 50, "number of messages")
@@ -60,7 +60,7 @@ receipts and starts burn timers. With --json or in a pipe, that needs --read.`,
 	return c
 }
 
-func (a *app) listConversations(ctx context.Context) error {
+func listConversations(ctx context.Context, a *app) error {
 	var out wire.Conversations
 	c, err := a.client()
 	if err != nil {
@@ -86,11 +86,11 @@ func (a *app) listConversations(ctx context.Context) error {
 		a.keyNotes(ctx, c, func(p wire.User) bool {
 			return slices.ContainsFunc(out.Conversations, func(c wire.Conversation) bool { return c.With.ID == p.ID })
 		})
-		a.heldNotes(ctx, c, func(wire.Person) bool { return true })
+		heldNotes(ctx, a, c, func(wire.Person) bool { return true })
 	})
 }
 
-func (a *app) listMessages(ctx context.Context, who, before string, limit int, read reading) error {
+func listMessages(ctx context.Context, a *app, who, before string, limit int, read reading) error {
 	seen, err := read.seen(a)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (a *app) listMessages(ctx context.Context, who, before string, limit int, r
 	if err != nil {
 		return err
 	}
-	with, err := c.findConversation(ctx, who)
+	with, err := findConversation(ctx, c, who)
 	if err != nil {
 		return err
 	}
@@ -114,10 +114,10 @@ func (a *app) listMessages(ctx context.Context, who, before string, limit int, r
 	}
 	err = a.answer(raw, func() {
 		for _, m := range out.Messages {
-			a.showLine(m)
+			showLine(a, m)
 		}
 		a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == with.With.ID })
-		a.heldNotes(ctx, c, func(p wire.Person) bool { return p.ID == with.With.ID })
+		heldNotes(ctx, a, c, func(p wire.Person) bool { return p.ID == with.With.ID })
 	})
 	if err != nil || !seen {
 		return err
@@ -126,7 +126,7 @@ func (a *app) listMessages(ctx context.Context, who, before string, limit int, r
 }
 
 // findConversation finds the conversation with a user by name or identifier.
-func (c *client) findConversation(ctx context.Context, who string) (wire.Conversation, error) {
+func findConversation(ctx context.Context, c *client, who string) (wire.Conversation, error) {
 	if _, titled := wire.RoomTitle(who); titled {
 		var r wire.Room
 		_, err := c.call(ctx, http.MethodGet, roomPath(who, ""), nil, &r)
@@ -162,11 +162,11 @@ func labelIn(in string, p wire.Person) string {
 	return p.Label()
 }
 
-func (a *app) showLine(m wire.Message) {
+func showLine(a *app, m wire.Message) {
 	a.printf("%s  %s > %s  %s  [%s %s]\n", when(m.Sent.Time), clean(m.From.Label()), clean(labelIn(m.In, m.To)), clean(gist(m)+saidText(m)), clean(stateText(m)), clean(m.ID))
 }
 
-func (a *app) inboxDismissCmd() *cobra.Command {
+func inboxDismissCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "dismiss MESSAGE",
 		Short: "Remove a message from the list of failures",
@@ -176,12 +176,12 @@ fails for another reason, it is listed again.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.postAction(cmd.Context(), args[0], "dismiss")
+			return postAction(cmd.Context(), a, args[0], "dismiss")
 		},
 	}
 }
 
-func (a *app) inboxWatchCmd() *cobra.Command {
+func inboxWatchCmd(a *app) *cobra.Command {
 	var count int
 	c := &cobra.Command{
 		Use:   "watch",
@@ -196,14 +196,14 @@ progress and contacts. After a lost connection it resumes where it stopped. With
 			if count < 0 {
 				return usageError("--count: 0 or more events")
 			}
-			return a.watch(cmd.Context(), count)
+			return watchInbox(cmd.Context(), a, count)
 		},
 	}
 	c.Flags().IntVar(&count, "count", 0, "exit after this many events (default: never)")
 	return c
 }
 
-func (a *app) watch(ctx context.Context, count int) error {
+func watchInbox(ctx context.Context, a *app, count int) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -228,7 +228,7 @@ func (a *app) watch(ctx context.Context, count int) error {
 		if !a.json && json.Unmarshal(e.Data, &m) == nil && m.Muted {
 			return true, nil
 		}
-		if err := a.showEvent(e); err != nil {
+		if err := showEvent(a, e); err != nil {
 			return false, err
 		}
 		seen++
@@ -236,7 +236,7 @@ func (a *app) watch(ctx context.Context, count int) error {
 	})
 }
 
-func (a *app) showEvent(e wire.Event) error {
+func showEvent(a *app, e wire.Event) error {
 	if a.json {
 		return a.emit(map[string]any{"event": e.Name, "data": json.RawMessage(e.Data)})
 	}
@@ -244,7 +244,7 @@ func (a *app) showEvent(e wire.Event) error {
 	case "message", "state", "file":
 		var m wire.Message
 		if json.Unmarshal(e.Data, &m) == nil && m.ID != "" {
-			a.showLine(m)
+			showLine(a, m)
 			return nil
 		}
 	case "banner":

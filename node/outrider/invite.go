@@ -183,7 +183,7 @@ func (v *inviter) missing() map[string][]int {
 // foresee tells of groups that would be new, before the password is asked for. It
 // also finds that this node has no admin's key.
 func (v *inviter) foresee(ctx context.Context) error {
-	c, done, err := v.a.configClient(ctx)
+	c, done, err := configClient(ctx, v.a)
 	if err != nil {
 		return err
 	}
@@ -281,7 +281,7 @@ func withBatches(ctx context.Context, a *app, dir string, do func(issueBatch) er
 }
 
 func (v *inviter) fillGroups(ctx context.Context) error {
-	c, done, err := v.a.configClient(ctx)
+	c, done, err := configClient(ctx, v.a)
 	if err != nil {
 		return err
 	}
@@ -363,7 +363,7 @@ expired and awaits renewal. It needs neither a login nor a running node.`,
 }
 
 func networkPeople(ctx context.Context, a *app) (all wire.Roll, raw []byte, err error) {
-	c, done, err := a.configClient(ctx)
+	c, done, err := configClient(ctx, a)
 	if err != nil {
 		return all, nil, err
 	}

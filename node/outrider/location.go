@@ -18,7 +18,7 @@ import (
 	"outrider/node/position"
 )
 
-func (a *app) locationCmd() *cobra.Command {
+func locationCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "location",
 		Short: "Share a position",
@@ -27,7 +27,7 @@ is. The node reads its position from the GPS receiver in the setting
 position.source.`,
 		Example: "  outrider location share bravo 48.13743 11.57549\n  outrider location share bravo --live 30m\n  outrider location here",
 	}
-	c.AddCommand(a.locationHereCmd(), a.locationShareCmd(), a.locationLiveCmd(), a.locationStopCmd(), pictureCmd(a))
+	c.AddCommand(locationHereCmd(a), locationShareCmd(a), locationLiveCmd(a), locationStopCmd(a), pictureCmd(a))
 	return c
 }
 
@@ -40,7 +40,7 @@ type shareFlags struct {
 	live, every string
 }
 
-func (a *app) locationShareCmd() *cobra.Command {
+func locationShareCmd(a *app) *cobra.Command {
 	var f shareFlags
 	c := &cobra.Command{
 		Use:   "share TO [PLACE]",
@@ -59,7 +59,7 @@ in. A typed position with --live is sent once and stays current for that time.`,
 		Args:        cobra.RangeArgs(1, 20),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.shareLocation(cmd.Context(), args, f)
+			return shareLocation(cmd.Context(), a, args, f)
 		},
 	}
 	f.send.add(c)
@@ -71,7 +71,7 @@ in. A typed position with --live is sent once and stays current for that time.`,
 	return c
 }
 
-func (a *app) shareLocation(ctx context.Context, args []string, f shareFlags) error {
+func shareLocation(ctx context.Context, a *app, args []string, f shareFlags) error {
 	own := f.here || f.live != "" && len(args) == 1
 	switch {
 	case own && len(args) != 1:
@@ -85,7 +85,7 @@ func (a *app) shareLocation(ctx context.Context, args []string, f shareFlags) er
 	case f.every != "" && f.live == "":
 		return usageError("--every needs --live")
 	case f.live != "":
-		return a.shareLive(ctx, args, f)
+		return shareLive(ctx, a, args, f)
 	}
 	precedence, ttl, err := f.send.parse()
 	if err != nil {
@@ -93,16 +93,16 @@ func (a *app) shareLocation(ctx context.Context, args []string, f shareFlags) er
 	}
 	in := wire.NewLocation{Draft: draftTo(args[0], precedence, ttl), Here: own, Note: f.note}
 	if !own {
-		p, err := a.given(args, f.accuracy)
+		p, err := givenPlace(a, args, f.accuracy)
 		if err != nil {
 			return err
 		}
 		in.Lat, in.Lon, in.AccuracyM = p.Lat, p.Lon, p.AccuracyM
 	}
-	if err := a.post(ctx, "/v1/locations", f.send, in); err != nil || own || a.json {
+	if err := post(ctx, a, "/v1/locations", f.send, in); err != nil || own || a.json {
 		return err
 	}
-	a.readBack(ctx, *in.Lat, *in.Lon)
+	readBack(ctx, a, *in.Lat, *in.Lon)
 	return a.werr
 }
 
@@ -124,11 +124,11 @@ func plainMinus(args []string) []string {
 	return args
 }
 
-// given reads a position given by hand: degrees, or a grid reference, which names
+// givenPlace reads a position given by hand: degrees, or a grid reference, which names
 // a square and so has an accuracy of its own.
-func (a *app) given(args []string, accuracy float64) (out wire.Place, err error) {
+func givenPlace(a *app, args []string, accuracy float64) (out wire.Place, err error) {
 	text := strings.Join(args[1:], " ")
-	p, err := position.Parse(text, a.language() == "de")
+	p, err := position.Parse(text, language(a) == "de")
 	if u, ok := errors.AsType[position.Unclear](err); ok {
 		return out, usageError("%q: %s", shorten(text), strings.TrimPrefix(u.Error(), "position: "))
 	}
@@ -155,7 +155,7 @@ func shareText(l wire.Share) string {
 
 const livePath = "/v1/locations/live"
 
-func (a *app) shareLive(ctx context.Context, args []string, f shareFlags) error {
+func shareLive(ctx context.Context, a *app, args []string, f shareFlags) error {
 	if f.send.precedence != "" || f.send.ttl != "" || f.send.once != "" || f.note != "" {
 		return usageError("--live takes no --precedence, --ttl, --once or --note")
 	}
@@ -166,7 +166,7 @@ func (a *app) shareLive(ctx context.Context, args []string, f shareFlags) error 
 	in := wire.NewShare{ForS: int64(span / time.Second)}
 	in.To, in.In = whom(args[0])
 	if len(args) > 1 {
-		if in.Place, err = a.given(args, f.accuracy); err != nil {
+		if in.Place, err = givenPlace(a, args, f.accuracy); err != nil {
 			return err
 		}
 		in.Source = "entered"
@@ -183,12 +183,12 @@ func (a *app) shareLive(ctx context.Context, args []string, f shareFlags) error 
 	return a.do(ctx, http.MethodPost, livePath, in, &l, func() {
 		a.printf("%s gets %s until %s\n", clean(l.To.Label()), shareText(l), when(l.Until.Time))
 		if in.Lat != nil {
-			a.readBack(ctx, *in.Lat, *in.Lon)
+			readBack(ctx, a, *in.Lat, *in.Lon)
 		}
 	})
 }
 
-func (a *app) locationLiveCmd() *cobra.Command {
+func locationLiveCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "live",
 		Short:       "List who gets your position now",
@@ -209,7 +209,7 @@ func (a *app) locationLiveCmd() *cobra.Command {
 	}
 }
 
-func (a *app) locationStopCmd() *cobra.Command {
+func locationStopCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "stop [TO]",
 		Short: "End live shares",
@@ -243,7 +243,7 @@ var receiverStates = map[string]string{
 	string(position.Fixed):       "the receiver has a position",
 }
 
-func (a *app) locationHereCmd() *cobra.Command {
+func locationHereCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "here",
 		Short:       "Show where this node is",
@@ -253,12 +253,12 @@ func (a *app) locationHereCmd() *cobra.Command {
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var own wire.Position
-			return a.do(cmd.Context(), http.MethodGet, "/v1/position", nil, &own, func() { a.showHere(own) })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/position", nil, &own, func() { showHere(a, own) })
 		},
 	}
 }
 
-func (a *app) showHere(own wire.Position) {
+func showHere(a *app, own wire.Position) {
 	a.printf("%-11s %s\n", "receiver", receiverStates[own.State])
 	f := own.Fix
 	if f == nil {
@@ -302,7 +302,7 @@ func span(d time.Duration) string {
 
 // showPlace prints what there is to say of a received position: the grid
 // reference, its age, and the way there from the node's own place.
-func (a *app) showPlace(l wire.Location, own wire.Position, now time.Time) {
+func showPlace(a *app, l wire.Location, own wire.Position, now time.Time) {
 	if l.MGRS != "" {
 		a.printf("%-11s %s\n", "mgrs", clean(l.MGRS))
 	}
@@ -327,10 +327,10 @@ func (a *app) showPlace(l wire.Location, own wire.Position, now time.Time) {
 }
 
 // readBack prints a typed place as it was read.
-func (a *app) readBack(ctx context.Context, lat, lon float64) {
+func readBack(ctx context.Context, a *app, lat, lon float64) {
 	a.printf("%-11s %s\n", "place", position.Place{Lat: lat, Lon: lon})
 	mgrs, _ := position.MGRS(lat, lon) // a place on Earth
-	a.showPlace(wire.Location{Lat: lat, Lon: lon, MGRS: mgrs}, a.whereHere(ctx), time.Now())
+	showPlace(a, wire.Location{Lat: lat, Lon: lon, MGRS: mgrs}, a.whereHere(ctx), time.Now())
 }
 
 // distance writes metres as people say them.

@@ -10,7 +10,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-func (a *app) lockCmd() *cobra.Command {
+func lockCmd(a *app) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:   "lock",
@@ -25,13 +25,13 @@ the node's socket.`,
 		Example:     "  outrider lock\n  outrider lock --all",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitLogin),
-		RunE:        func(cmd *cobra.Command, _ []string) error { return a.lock(cmd.Context(), all) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return lockKeys(cmd.Context(), a, all) },
 	}
 	c.Flags().BoolVar(&all, "all", false, "lock all users of this node")
 	return c
 }
 
-func (a *app) lock(ctx context.Context, all bool) error {
+func lockKeys(ctx context.Context, a *app, all bool) error {
 	path := "/v1/lock"
 	if all {
 		path += "/all"

@@ -33,7 +33,7 @@ func realMain() int {
 // tests call it with streams of their own.
 func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int {
 	a := &app{in: in, out: out, err: errw, env: os.Getenv, version: version, commands: commandTree}
-	root := a.root()
+	root := newRoot(a)
 	root.SetArgs(plainMinus(args))
 	root.SetIn(in)
 	root.SetOut(out)

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-func (a *app) manCmd() *cobra.Command {
+func manCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "man",
 		Short:       "Print the manual page",

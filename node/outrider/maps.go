@@ -19,7 +19,7 @@ import (
 	"outrider/node/maps"
 )
 
-func (a *app) mapCmd() *cobra.Command {
+func mapCmd(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "map",
 		Short: "Manage the web app's offline maps",
@@ -37,7 +37,7 @@ that the node already has.`,
 		Example:     "  outrider map add valley.pmtiles\n  outrider map add /media/usb",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitMissing, exitConflict, exitBusy),
-		RunE:        func(cmd *cobra.Command, args []string) error { return a.addMaps(cmd.Context(), args[0]) },
+		RunE:        func(cmd *cobra.Command, args []string) error { return addMaps(cmd.Context(), a, args[0]) },
 	}, &cobra.Command{
 		Use:         "list",
 		Short:       "List the maps of the node",
@@ -47,7 +47,7 @@ that the node already has.`,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Maps
-			return a.do(cmd.Context(), http.MethodGet, "/v1/maps", nil, &out, func() { a.showMaps(out.Maps, "no maps: the web app shows a grid") })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/maps", nil, &out, func() { showMaps(a, out.Maps, "no maps: the web app shows a grid") })
 		},
 	}, a.withDryRun(dryMap, &cobra.Command{
 		Use:         "remove NAME",
@@ -65,7 +65,7 @@ that the node already has.`,
 
 func mapPath(name string) string { return "/v1/maps/" + url.PathEscape(name) }
 
-func (a *app) showMaps(list []wire.Map, none string) {
+func showMaps(a *app, list []wire.Map, none string) {
 	if len(list) == 0 {
 		a.printf("%s\n", none)
 		return
@@ -104,7 +104,7 @@ func mapFiles(from string) (files []string, folder bool, err error) {
 	return files, true, err
 }
 
-func (a *app) addMaps(ctx context.Context, from string) error {
+func addMaps(ctx context.Context, a *app, from string) error {
 	files, folder, err := mapFiles(from)
 	if err != nil {
 		return err
@@ -116,7 +116,7 @@ func (a *app) addMaps(ctx context.Context, from string) error {
 	var first error // one bad file on a stick does not keep the others away
 	added := wire.Maps{Maps: []wire.Map{}}
 	for _, file := range files {
-		m, err := c.addMap(ctx, file)
+		m, err := addMap(ctx, c, file)
 		f, refused := errors.AsType[*failure](err)
 		switch {
 		case err == nil:
@@ -132,12 +132,12 @@ func (a *app) addMaps(ctx context.Context, from string) error {
 		return a.emit(added)
 	}
 	if !a.json && (first == nil || len(added.Maps) > 0) {
-		a.showMaps(added.Maps, "the node has these maps already")
+		showMaps(a, added.Maps, "the node has these maps already")
 	}
 	return first
 }
 
-func (c *client) addMap(ctx context.Context, path string) (m wire.Map, err error) {
+func addMap(ctx context.Context, c *client, path string) (m wire.Map, err error) {
 	file, err := os.Open(path)
 	if err != nil {
 		return m, err

@@ -9,25 +9,22 @@ import (
 	"outrider/node/api/wire"
 )
 
-// markVerbs builds the verbs of "outrider inbox" that mark a conversation.
-type markVerbs struct{ *app }
-
-func (v markVerbs) all() []*cobra.Command {
+func markCmds(a *app) []*cobra.Command {
 	return []*cobra.Command{
-		v.verb("mute WHOM", "bravo", "Mute a conversation", `Mute hides a user, group:TITLE or room:TITLE from "outrider inbox watch" and the
+		markCmd(a, "mute WHOM", "bravo", "Mute a conversation", `Mute hides a user, group:TITLE or room:TITLE from "outrider inbox watch" and the
 web app's unread count. FLASH, IMMEDIATE and mentions are never muted.`, func(c *wire.MarkChange, on *bool) { c.Muted = on }),
-		v.verb("pin WHOM", "group:Convoy", "Keep a conversation at the top of the list", "Pin puts a person, group:TITLE or room:TITLE before the others, on all your devices.",
+		markCmd(a, "pin WHOM", "group:Convoy", "Keep a conversation at the top of the list", "Pin puts a person, group:TITLE or room:TITLE before the others, on all your devices.",
 			func(c *wire.MarkChange, on *bool) { c.Pinned = on }),
-		v.verb("block USER", "bravo", "Block a user's direct messages, calls and new groups", `Block hides your conversation with a user, including FLASH, and declines groups
+		markCmd(a, "block USER", "bravo", "Block a user's direct messages, calls and new groups", `Block hides your conversation with a user, including FLASH, and declines groups
 that they add you to. They are not notified. Their messages in your groups stay
 visible. --undo restores all messages that have not expired.`, func(c *wire.MarkChange, on *bool) { c.Blocked = on }),
-		v.verb("decline GROUP", "group:Convoy", "Leave a group or room and hide it", `Decline leaves group:TITLE or room:TITLE and hides it until someone adds you
+		markCmd(a, "decline GROUP", "group:Convoy", "Leave a group or room and hide it", `Decline leaves group:TITLE or room:TITLE and hides it until someone adds you
 again. With --undo and its id it is listed again, but you do not rejoin.`, func(c *wire.MarkChange, on *bool) { c.Declined = on }),
-		v.list(),
+		markListCmd(a),
 	}
 }
 
-func (v markVerbs) verb(use, example, short, long string, set func(*wire.MarkChange, *bool)) *cobra.Command {
+func markCmd(a *app, use, example, short, long string, set func(*wire.MarkChange, *bool)) *cobra.Command {
 	var undo bool
 	c := &cobra.Command{Use: use, Short: short, Long: long, Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy)}
 	c.Example = "  outrider inbox " + c.Name() + " " + example
@@ -36,11 +33,11 @@ func (v markVerbs) verb(use, example, short, long string, set func(*wire.MarkCha
 		in.To, in.In = whom(args[0])
 		set(&in, new(!undo))
 		var m wire.Marked
-		return v.do(cmd.Context(), http.MethodPost, "/v1/marks", in, &m, func() {
+		return a.do(cmd.Context(), http.MethodPost, "/v1/marks", in, &m, func() {
 			if marks := marksText(m.Marks); marks != "" {
-				v.printf("%s: %s\n", clean(labelIn(m.In, m.With)), marks)
+				a.printf("%s: %s\n", clean(labelIn(m.In, m.With)), marks)
 			} else {
-				v.printf("%s has no flags\n", clean(labelIn(m.In, m.With)))
+				a.printf("%s has no flags\n", clean(labelIn(m.In, m.With)))
 			}
 		})
 	}
@@ -48,18 +45,18 @@ func (v markVerbs) verb(use, example, short, long string, set func(*wire.MarkCha
 	return c
 }
 
-func (v markVerbs) list() *cobra.Command {
+func markListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "marks", Short: "List muted, pinned, blocked and declined conversations", Long: "Marks lists the conversations that you have muted, pinned, blocked or declined.",
 		Example: "  outrider inbox marks", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.AllMarked
-			return v.do(cmd.Context(), http.MethodGet, "/v1/marks", nil, &out, func() {
+			return a.do(cmd.Context(), http.MethodGet, "/v1/marks", nil, &out, func() {
 				var rows [][]string
 				for _, m := range out.Marks {
 					rows = append(rows, []string{labelIn(m.In, m.With), marksText(m.Marks), m.In})
 				}
-				v.tableOr("nothing is muted, pinned, blocked or declined", []string{"WITH", "FLAGS", "ID"}, rows)
+				a.tableOr("nothing is muted, pinned, blocked or declined", []string{"WITH", "FLAGS", "ID"}, rows)
 			})
 		},
 	}

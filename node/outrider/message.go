@@ -14,7 +14,7 @@ import (
 	"outrider/node/chat"
 )
 
-func (a *app) messageCmd() *cobra.Command {
+func messageCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "message",
 		Short:   "Show, reply to, edit, trace or recall a message",
@@ -50,9 +50,9 @@ this marks a received message as read; with --json or in a pipe, that needs
 				return err
 			}
 			err = a.answer(raw, func() {
-				a.showMessage(m)
+				showMessage(a, m)
 				if m.Location != nil {
-					a.showPlace(*m.Location, a.whereHere(cmd.Context()), time.Now())
+					showPlace(a, *m.Location, a.whereHere(cmd.Context()), time.Now())
 				}
 			})
 			if err != nil || !seen {
@@ -62,12 +62,12 @@ this marks a received message as read; with --json or in a pipe, that needs
 		},
 	}
 	read.add(show)
-	c.AddCommand(show, a.whyCmd(), a.failuresCmd(), a.retryCmd(), a.withDryRun(dryMessage, a.recallCmd()))
-	c.AddCommand(messageVerbs{a}.all()...)
+	c.AddCommand(show, whyCmd(a), failuresCmd(a), retryCmd(a), a.withDryRun(dryMessage, recallCmd(a)))
+	c.AddCommand(messageActionCmds(a)...)
 	return c
 }
 
-func (a *app) showMessage(m wire.Message) {
+func showMessage(a *app, m wire.Message) {
 	row := func(name, value string) {
 		if value != "" {
 			a.printf("%-11s %s\n", name, clean(value))
@@ -164,7 +164,7 @@ func gist(m wire.Message) string {
 	return shorten(m.Words())
 }
 
-func (a *app) whyCmd() *cobra.Command {
+func whyCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "why MESSAGE",
 		Short: "Explain where a message is and what it waits for",
@@ -180,24 +180,24 @@ otherwise English.`,
 				return err
 			}
 			var w wire.Why
-			return a.do(cmd.Context(), http.MethodGet, path, nil, &w, func() { a.showWhy(w) })
+			return a.do(cmd.Context(), http.MethodGet, path, nil, &w, func() { showWhy(a, w) })
 		},
 	}
 }
 
-func (a *app) retryCmd() *cobra.Command {
-	return a.actOnMessage("retry", "Resend a queued or failed message",
+func retryCmd(a *app) *cobra.Command {
+	return actOnMessage(a, "retry", "Resend a queued or failed message",
 		`Retry sends a queued or failed message again with the same id, so recipients
 never see it twice.`)
 }
 
-func (a *app) recallCmd() *cobra.Command {
-	return a.actOnMessage("recall", "Delete a sent message for everyone",
+func recallCmd(a *app) *cobra.Command {
+	return actOnMessage(a, "recall", "Delete a sent message for everyone",
 		`Recall deletes a message for everyone: relays drop it and the recipients'
 devices erase it. Recipients may already have read it.`)
 }
 
-func (a *app) actOnMessage(verb, shortText, long string) *cobra.Command {
+func actOnMessage(a *app, verb, shortText, long string) *cobra.Command {
 	return &cobra.Command{
 		Use:         verb + " MESSAGE",
 		Short:       shortText,
@@ -206,22 +206,22 @@ func (a *app) actOnMessage(verb, shortText, long string) *cobra.Command {
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.postAction(cmd.Context(), args[0], verb)
+			return postAction(cmd.Context(), a, args[0], verb)
 		},
 	}
 }
 
 // postAction does something to one message and prints what became of it.
-func (a *app) postAction(ctx context.Context, word, verb string) error {
+func postAction(ctx context.Context, a *app, word, verb string) error {
 	path, err := messagePath(ctx, a, word, verb)
 	if err != nil {
 		return err
 	}
 	var m wire.Message
-	return a.do(ctx, http.MethodPost, path, nil, &m, func() { a.sent(m) })
+	return a.do(ctx, http.MethodPost, path, nil, &m, func() { showSent(a, m) })
 }
 
-func (a *app) failuresCmd() *cobra.Command {
+func failuresCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "failures",
 		Short:       "List failed messages and the reasons",

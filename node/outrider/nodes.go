@@ -64,7 +64,7 @@ nodes. A node that is asked individually also sends doctor's full findings.`,
 		return nil
 	})
 	c.AddCommand(defaultAction(c, "list", "List all nodes with their last report"), show, ask, name, nodesSetCmd(a),
-		a.linksCmd(), a.contactsCmd(), nodeUsageCmd(a), nodeActivityCmd(a), nodeBlockCmd(a), nodeUnblockCmd(a), nodeLostCmd(a))
+		linksCmd(a), contactsCmd(a), nodeUsageCmd(a), nodeActivityCmd(a), nodeBlockCmd(a), nodeUnblockCmd(a), nodeLostCmd(a))
 	return c
 }
 

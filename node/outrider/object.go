@@ -13,41 +13,37 @@ import (
 	"outrider/node/api/wire"
 )
 
-func (a *app) objectCmd() *cobra.Command {
+func objectCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use: "object", Short: "Manage markers, drawings and alerts on the map",
 		Long: `Object lists, creates, changes and deletes shared map objects. The web app and
 TAK clients show the same objects.`,
 		Example: "  outrider object put rv1 48.137,11.575 --label \"Rally point\"\n  outrider object list",
 	}
-	v := objectVerbs{a}
-	c.AddCommand(v.list(), v.put(), v.withDryRun(dryObject, v.remove()))
+	c.AddCommand(objectListCmd(a), objectPutCmd(a), a.withDryRun(dryObject, objectRemoveCmd(a)))
 	return c
 }
 
-// objectVerbs builds the verbs of "outrider object".
-type objectVerbs struct{ *app }
-
 func objectPath(id string) string { return "/v1/objects/" + url.PathEscape(id) }
 
-func (v objectVerbs) list() *cobra.Command {
+func objectListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List map objects", Long: "List shows the objects of all your conversations, the newest last.",
 		Example: "  outrider object list --json", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Objects
-			return v.do(cmd.Context(), http.MethodGet, "/v1/objects", nil, &out, func() {
+			return a.do(cmd.Context(), http.MethodGet, "/v1/objects", nil, &out, func() {
 				var rows [][]string
 				for _, o := range out.Objects {
 					rows = append(rows, []string{o.ID, o.Kind, o.Label, fmt.Sprintf("%.5f,%.5f", o.Points[0][0], o.Points[0][1]), o.AuthorName})
 				}
-				v.tableOr("no map objects", []string{"ID", "KIND", "LABEL", "AT", "BY"}, rows)
+				a.tableOr("no map objects", []string{"ID", "KIND", "LABEL", "AT", "BY"}, rows)
 			})
 		},
 	}
 }
 
-func (v objectVerbs) put() *cobra.Command {
+func objectPutCmd(a *app) *cobra.Command {
 	var said wire.Object
 	c := &cobra.Command{
 		Use: "put ID [LAT,LON]...", Short: "Create or change a map object",
@@ -73,7 +69,7 @@ most.`,
 		if err != nil {
 			return err
 		}
-		o, err := v.find(cmd, args[0])
+		o, err := findObject(a, cmd, args[0])
 		if err != nil {
 			return err
 		}
@@ -94,14 +90,14 @@ most.`,
 		o.To, o.In = whom(said.To)
 		o.Stale = wire.Time{}
 		var out wire.Object
-		return v.do(cmd.Context(), http.MethodPut, objectPath(args[0]), o, &out, func() { v.printf("%s %s is on the map\n", clean(out.Kind), clean(out.ID)) })
+		return a.do(cmd.Context(), http.MethodPut, objectPath(args[0]), o, &out, func() { a.printf("%s %s is on the map\n", clean(out.Kind), clean(out.ID)) })
 	}
 	return c
 }
 
-// find returns the object of an id, or a new marker.
-func (v objectVerbs) find(cmd *cobra.Command, id string) (wire.Object, error) {
-	c, err := v.client()
+// findObject returns the object of an id, or a new marker.
+func findObject(a *app, cmd *cobra.Command, id string) (wire.Object, error) {
+	c, err := a.client()
 	var all wire.Objects
 	if err == nil {
 		_, err = c.call(cmd.Context(), http.MethodGet, "/v1/objects", nil, &all)
@@ -125,12 +121,12 @@ func pointsOf(args []string) (points [][]float64, err error) {
 	return points, nil
 }
 
-func (v objectVerbs) remove() *cobra.Command {
+func objectRemoveCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "delete ID", Short: "Delete a map object for everyone", Long: "Delete removes an object from all recipients' maps, or cancels your emergency.",
 		Example: "  outrider object delete t1", Args: cobra.ExactArgs(1), Annotations: exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return v.do(cmd.Context(), http.MethodDelete, objectPath(args[0]), nil, nil, func() { v.printf("%s is deleted\n", clean(args[0])) })
+			return a.do(cmd.Context(), http.MethodDelete, objectPath(args[0]), nil, nil, func() { a.printf("%s is deleted\n", clean(args[0])) })
 		},
 	}
 }

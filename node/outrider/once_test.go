@@ -93,13 +93,13 @@ func TestLostAnswersAreAskedAgain(t *testing.T) {
 	}
 	sends := map[string]func(a *app) error{
 		"text": func(a *app) error {
-			return a.send(context.Background(), "bravo", []string{"hello"}, textFlags{})
+			return sendText(context.Background(), a, "bravo", []string{"hello"}, textFlags{})
 		},
 		"file": func(a *app) error {
-			return a.sendFile(context.Background(), "bravo", file, "", sendFlags{}, burnFlag{}, steerFlags{})
+			return sendFile(context.Background(), a, "bravo", file, "", sendFlags{}, burnFlag{}, steerFlags{})
 		},
 		"location": func(a *app) error {
-			return a.shareLocation(context.Background(), []string{"bravo", "1", "2"}, shareFlags{})
+			return shareLocation(context.Background(), a, []string{"bravo", "1", "2"}, shareFlags{})
 		},
 	}
 	for name, send := range sends {
@@ -141,13 +141,13 @@ func only(keys map[string]bool) string {
 func TestNodeThatBeganAnew(t *testing.T) {
 	l := &losing{lose: 1, after: "no_session"}
 	a, _ := l.serve(t, nil)
-	err := a.send(context.Background(), "bravo", []string{"x"}, textFlags{sendFlags: sendFlags{once: "mine"}})
+	err := sendText(context.Background(), a, "bravo", []string{"x"}, textFlags{sendFlags: sendFlags{once: "mine"}})
 	if _, keys, _ := l.seen(); !coded(err, "unsure") || !keys["mine"] || len(keys) != 1 {
 		t.Errorf("%v, acts %v", err, keys)
 	}
 	l = &losing{after: "no_session"} // the first answer is an answer
 	a, _ = l.serve(t, nil)
-	if err := a.send(context.Background(), "bravo", []string{"x"}, textFlags{}); !coded(err, "no_session") {
+	if err := sendText(context.Background(), a, "bravo", []string{"x"}, textFlags{}); !coded(err, "no_session") {
 		t.Errorf("%v", err)
 	}
 }
@@ -157,7 +157,7 @@ func TestLostAnswerToAPipe(t *testing.T) {
 	l := &losing{lose: 1}
 	a, _ := l.serve(t, strings.NewReader("content"))
 	a.in = io.MultiReader(a.in)
-	err := a.sendFile(context.Background(), "bravo", "-", "n", sendFlags{once: "mine"}, burnFlag{}, steerFlags{})
+	err := sendFile(context.Background(), a, "bravo", "-", "n", sendFlags{once: "mine"}, burnFlag{}, steerFlags{})
 	if calls, _, _ := l.seen(); !coded(err, "unsure") || calls != 1 {
 		t.Errorf("%v after %d calls", err, calls)
 	}

@@ -13,7 +13,7 @@ import (
 	"outrider/offline/deeplink"
 )
 
-func (a *app) openCmd() *cobra.Command {
+func openCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "open LINK",
 		Short: "Explain what to do with an outrider:// link",
@@ -24,12 +24,12 @@ run and changes nothing. Only "outrider join" uses a join link, and only
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			err := a.openLink(args[0])
+			err := openLink(a, args[0])
 			if err != nil && !a.json { // said before the window closes
 				err = &failure{exit: exitCode(a.report(err)), said: true}
 			}
 			if !a.json {
-				a.holdWindow(cmd.Context())
+				holdWindow(cmd.Context(), a)
 			}
 			return err
 		},
@@ -37,7 +37,7 @@ run and changes nothing. Only "outrider join" uses a join link, and only
 }
 
 // openLink explains a link without opening it.
-func (a *app) openLink(link string) error {
+func openLink(a *app, link string) error {
 	frame, err := deeplink.DecodeLink(link)
 	if err != nil {
 		f := &failure{exit: exitUsage, code: "link_damaged", message: "this is not a complete Outrider link", hint: "ask for it again, as a file or as a QR code"}
@@ -52,7 +52,7 @@ func (a *app) openLink(link string) error {
 		return err
 	}
 	if deeplink.IsUpdate(frame) {
-		return a.openUpdate(link, dir)
+		return openUpdate(a, link, dir)
 	}
 	here := !errors.Is(home.Find(dir), home.ErrNotInitialised)
 	if a.json {
@@ -69,7 +69,7 @@ func (a *app) openLink(link string) error {
 }
 
 // openUpdate explains a signed config.
-func (a *app) openUpdate(link, dir string) error {
+func openUpdate(a *app, link, dir string) error {
 	if a.json {
 		return a.emit(map[string]any{"link": link, "dir": dir, "next": "outrider policy apply"})
 	}
@@ -81,7 +81,7 @@ func (a *app) openUpdate(link, dir string) error {
 
 // holdWindow waits for Enter, or Ctrl-C, where a desktop opened a terminal only
 // for us.
-func (a *app) holdWindow(ctx context.Context) {
+func holdWindow(ctx context.Context, a *app) {
 	in, ok := a.in.(*os.File)
 	out, ok2 := a.out.(*os.File)
 	if !ok || !ok2 || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {

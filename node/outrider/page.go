@@ -11,7 +11,7 @@ import (
 	"outrider/node/api/wire"
 )
 
-func (a *app) pageCmd() *cobra.Command {
+func pageCmd(a *app) *cobra.Command {
 	var caFor, networkCA string
 	c := &cobra.Command{
 		Use:     "web",
@@ -34,7 +34,7 @@ that move between nodes.`,
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitNotRunning, exitConflict),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.page(cmd.Context(), caFor, networkCA)
+			return describeWebApp(cmd.Context(), a, caFor, networkCA)
 		},
 	}
 	c.Flags().StringVar(&caFor, "ca-for", "", "serve the CA certificate for this long, at most 24h; 0 stops")
@@ -43,9 +43,9 @@ that move between nodes.`,
 	return c
 }
 
-func (a *app) page(ctx context.Context, caFor, networkCA string) error {
+func describeWebApp(ctx context.Context, a *app, caFor, networkCA string) error {
 	var info wire.Page
-	show := func() { a.showPage(info) }
+	show := func() { showPage(a, info) }
 	if caFor != "" && networkCA != "" {
 		return usageError("--ca-for and --network-ca cannot be combined; run two commands")
 	}
@@ -71,11 +71,11 @@ func (a *app) page(ctx context.Context, caFor, networkCA string) error {
 	return a.do(ctx, http.MethodPost, "/v1/page/ca", wire.OpenCA{ForS: &seconds}, &info, show)
 }
 
-func (a *app) showPage(p wire.Page) {
+func showPage(a *app, p wire.Page) {
 	for _, u := range p.URLs {
 		a.printf("web app      %s\n", clean(u))
 	}
-	a.showAuthority("CA", p.CA)
+	showAuthority(a, "CA", p.CA)
 	to := ""
 	for _, u := range p.URLs {
 		if strings.HasPrefix(u, "https:") {
@@ -97,7 +97,7 @@ func (a *app) showPage(p wire.Page) {
 		for _, u := range n.URLs {
 			a.printf("web app      %s\n", clean(u))
 		}
-		a.showAuthority("network's CA", n.Authority)
+		showAuthority(a, "network's CA", n.Authority)
 		a.printf("             All nodes of the network share it, and each can impersonate this web app.\n")
 		if n.Ends {
 			a.printf("             It is for devices that have no other yet, and expires when none has connected for\n             30 days, or now: outrider web --network-ca off\n")
@@ -117,7 +117,7 @@ func (a *app) showPage(p wire.Page) {
 }
 
 // showAuthority prints a CA with its fingerprints in the forms that devices show.
-func (a *app) showAuthority(what string, ca wire.Authority) {
+func showAuthority(a *app, what string, ca wire.Authority) {
 	a.printf("%-12s %s\n", what, clean(ca.Name))
 	pairs := strings.Split(ca.SHA256, ":")
 	for len(pairs) > 8 {

@@ -17,7 +17,7 @@ func TestPageForThisMachineOnly(t *testing.T) {
 	} {
 		var out strings.Builder
 		a := &app{out: &out}
-		a.showPage(wire.Page{URLs: urls})
+		showPage(a, wire.Page{URLs: urls})
 		text := out.String()
 		_, values, ok := strings.Cut(text, "next: outrider config set page.listen ")
 		if !strings.Contains(text, says) || !ok {

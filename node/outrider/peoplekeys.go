@@ -50,7 +50,7 @@ func nameFor(p wire.User) string {
 	return p.Name
 }
 
-func (a *app) userKeyCmd() *cobra.Command {
+func userKeyCmd(a *app) *cobra.Command {
 	var accept bool
 	c := &cobra.Command{
 		Use:   "key USER [DIGITS]",
@@ -68,14 +68,14 @@ If they differ, the key belongs to someone else.
 			if accept && len(args) > 1 {
 				return usageError("give the digits that you heard, or --accept, not both")
 			}
-			return a.userKey(cmd.Context(), args[0], strings.Join(args[1:], ""), accept)
+			return userKey(cmd.Context(), a, args[0], strings.Join(args[1:], ""), accept)
 		},
 	}
 	c.Flags().BoolVar(&accept, "accept", false, "accept a changed key without verifying it")
 	return c
 }
 
-func (a *app) userKey(ctx context.Context, who, heard string, accept bool) error {
+func userKey(ctx context.Context, a *app, who, heard string, accept bool) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -98,7 +98,7 @@ func (a *app) userKey(ctx context.Context, who, heard string, accept bool) error
 				Fingerprint string `json:"fingerprint"`
 			}{p, p.Fingerprint})
 		}
-		a.showKey(p)
+		showKey(a, p)
 		return a.werr
 	}
 	verified := heard != ""
@@ -115,7 +115,7 @@ func (a *app) userKey(ctx context.Context, who, heard string, accept bool) error
 	})
 }
 
-func (a *app) showKey(p wire.User) {
+func showKey(a *app, p wire.User) {
 	state := "not verified"
 	switch {
 	case p.Self:

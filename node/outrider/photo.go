@@ -20,7 +20,7 @@ type photoFlags struct {
 	size, name string
 }
 
-func (a *app) photoCmd() *cobra.Command {
+func photoCmd(a *app) *cobra.Command {
 	var f photoFlags
 	c := &cobra.Command{
 		Use: "photo TO FILE", Short: "Send a photo or video without location metadata",
@@ -85,11 +85,11 @@ func (f photoFlags) send(ctx context.Context, a *app, to, path string) error {
 	if ttl > 0 {
 		q.Set("ttl_s", strconv.FormatInt(ttl, 10))
 	}
-	a.archiveNotice(ctx, c)
+	archiveNotice(ctx, a, c)
 	var raw []byte
 	var sent wire.SentPhoto
 	err = c.sendOnce(ctx, f.once, func() (err error) {
-		raw, err = c.upload(ctx, "/v1/photos?"+q.Encode(), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), watched.body(made, made.Size()), made.Size())
+		raw, err = upload(ctx, c, "/v1/photos?"+q.Encode(), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), watched.body(made, made.Size()), made.Size())
 		return err
 	})
 	if err == nil {
@@ -101,8 +101,8 @@ func (f photoFlags) send(ctx context.Context, a *app, to, path string) error {
 	if sent.Notes = append(sent.Notes, made.Notes...); a.json {
 		return a.emit(sent)
 	}
-	a.sent(sent.Message)
-	a.cut(sent.Message, f.sendFlags)
+	showSent(a, sent.Message)
+	cutText(a, sent.Message, f.sendFlags)
 	a.printf("%s, %s\n", clean(made.Name), bytesText(made.Size()))
 	for _, note := range sent.Notes {
 		a.printf("%s\n", note)

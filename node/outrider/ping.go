@@ -42,7 +42,7 @@ func ping(ctx context.Context, a *app, word string, timeout time.Duration) error
 	if err != nil {
 		return err
 	}
-	id, err := c.findNode(ctx, word)
+	id, err := findNode(ctx, c, word)
 	if err != nil {
 		return err
 	}

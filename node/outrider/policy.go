@@ -44,11 +44,11 @@ other nodes over the mesh (set) or as a link, QR code or file (export).
 The node need not be running.`,
 		Example: "  outrider policy set convoy --member bravo --files off\n  outrider policy list\n  outrider policy undo convoy",
 	}
-	c.AddCommand(a.configListCmd(), a.configPushCmd(), configBackCmd(a), a.configExpireCmd(), a.configNewCmd(), policyShowCmd(a), a.configApplyCmd(), configGuestsCmd(a))
+	c.AddCommand(configListCmd(a), configPushCmd(a), configBackCmd(a), configExpireCmd(a), configNewCmd(a), policyShowCmd(a), configApplyCmd(a), configGuestsCmd(a))
 	return c
 }
 
-func (a *app) configNewCmd() *cobra.Command {
+func configNewCmd(a *app) *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
 		Use:   "export GROUP",
@@ -81,7 +81,7 @@ one day if it names an archive user. --again reprints the newest link.`,
 			"  outrider policy export default --location off --no-password\n  outrider policy export convoy --again",
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
-		RunE:        func(cmd *cobra.Command, args []string) error { return a.configNew(cmd, args[0], f) },
+		RunE:        func(cmd *cobra.Command, args []string) error { return configNew(a, cmd, args[0], f) },
 	}
 	fl := c.Flags()
 	issueFlags(c, &f)
@@ -94,7 +94,7 @@ one day if it names an archive user. --again reprints the newest link.`,
 	return c
 }
 
-func (a *app) configPushCmd() *cobra.Command {
+func configPushCmd(a *app) *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
 		Use:   "set GROUP",
@@ -115,14 +115,14 @@ It shows what will change, and for whom, before asking for the password.`,
 				return err
 			}
 			q.Push = true
-			return a.configIssue(cmd.Context(), q, f)
+			return configIssue(cmd.Context(), a, q, f)
 		},
 	}
 	issueFlags(c, &f)
 	return c
 }
 
-func (a *app) configExpireCmd() *cobra.Command {
+func configExpireCmd(a *app) *cobra.Command {
 	var f configFlags
 	c := &cobra.Command{
 		Use:   "withdraw GROUP",
@@ -134,7 +134,7 @@ then follow their other groups, or "default". You can issue a new version later.
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.configIssue(cmd.Context(), wire.NewConfig{Group: args[0], Withdraw: true}, f)
+			return configIssue(cmd.Context(), a, wire.NewConfig{Group: args[0], Withdraw: true}, f)
 		},
 	}
 	signFlags(c, &f)
@@ -194,7 +194,7 @@ func orNone(titles []string) []string {
 	return titles
 }
 
-func (a *app) configNew(cmd *cobra.Command, group string, f configFlags) error {
+func configNew(a *app, cmd *cobra.Command, group string, f configFlags) error {
 	q, err := f.request(cmd, group)
 	switch {
 	case err != nil:
@@ -206,12 +206,12 @@ func (a *app) configNew(cmd *cobra.Command, group string, f configFlags) error {
 	case f.qrFile != "" && qrWriter(f.qrFile) == nil:
 		return usageError("--qr-file %q: the name ends in .png or .svg", shorten(f.qrFile))
 	}
-	return a.configIssue(cmd.Context(), q, f)
+	return configIssue(cmd.Context(), a, q, f)
 }
 
 // configIssue asks for the passwords, issues, and shows what came of it.
-func (a *app) configIssue(ctx context.Context, q wire.NewConfig, f configFlags) error {
-	c, done, err := a.configClient(ctx)
+func configIssue(ctx context.Context, a *app, q wire.NewConfig, f configFlags) error {
+	c, done, err := configClient(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -241,7 +241,7 @@ func (a *app) configIssue(ctx context.Context, q wire.NewConfig, f configFlags) 
 	if err := writeCarriers(v, f); err != nil {
 		return err
 	}
-	return a.answer(raw, func() { a.showIssued(v, f) })
+	return a.answer(raw, func() { showIssued(a, v, f) })
 }
 
 // writeCarriers writes the file and the code that were asked for.
@@ -267,7 +267,7 @@ func writeCarriers(v wire.IssuedConfig, f configFlags) error {
 	return nil
 }
 
-func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
+func showIssued(a *app, v wire.IssuedConfig, f configFlags) {
 	switch {
 	case v.Withdrawn:
 		a.printf("the policy of group %s is withdrawn: versions up to %d are invalid\n", clean(v.Group), v.Sequence)
@@ -275,7 +275,7 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 		return
 	case v.Pushed:
 		a.printf("version %d of group %s is sent to every node over the mesh\n", v.Sequence, clean(v.Group))
-		a.showSwitches(v.Config)
+		showSwitches(a, v.Config)
 		return
 	}
 	a.printf("version %d of group %s, to be used on a node of this network with: outrider policy apply\n\n%s\n\n", v.Sequence, clean(v.Group), clean(v.Link))
@@ -289,7 +289,7 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 		a.printf("password   none: only nodes of this network can open it\n")
 	}
 	a.printf("expires    %s\n", when(v.Expires.Time))
-	a.showSwitches(v.Config)
+	showSwitches(a, v.Config)
 	if f.out != "" {
 		a.printf("file       %s\n", clean(f.out))
 	}
@@ -299,7 +299,7 @@ func (a *app) showIssued(v wire.IssuedConfig, f configFlags) {
 	a.printf("It has no effect until it is applied. To send it to all nodes: outrider policy set %s\n", clean(v.Group))
 }
 
-func (a *app) showSwitches(v wire.Config) {
+func showSwitches(a *app, v wire.Config) {
 	word := map[bool]string{true: "on", false: "off"}
 	a.printf("files      %s\nlocation   %s\n", word[v.Files], word[v.Location])
 	for _, says := range switchesSet(v) {
@@ -345,7 +345,7 @@ func memberNames(list []wire.ConfigUser) string {
 	return strings.Join(out, ", ")
 }
 
-func (a *app) configListCmd() *cobra.Command {
+func configListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List active policies and earlier versions",
@@ -356,12 +356,12 @@ issued there that can still be applied. To reprint a link, use
 		Example:     "  outrider policy list\n  outrider policy list --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
-		RunE:        func(cmd *cobra.Command, _ []string) error { return a.configList(cmd.Context()) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return configList(cmd.Context(), a) },
 	}
 }
 
-func (a *app) configList(ctx context.Context) error {
-	c, done, err := a.configClient(ctx)
+func configList(ctx context.Context, a *app) error {
+	c, done, err := configClient(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -382,17 +382,17 @@ func (a *app) configList(ctx context.Context) error {
 	if a.json {
 		return a.emit(all)
 	}
-	a.showPolicies(p.Configs, p.Readers)
+	showPolicies(a, p.Configs, p.Readers)
 	if len(i.Issued) > 0 {
 		a.printf("\nIssued here or by other admins:\n")
-		a.showIssuedList(i.Issued)
+		showIssuedList(a, i.Issued)
 	}
 	return a.werr
 }
 
 var onWord = map[bool]string{true: "on", false: "off"}
 
-func (a *app) showPolicies(list []wire.Config, readers []wire.ConfigUser) {
+func showPolicies(a *app, list []wire.Config, readers []wire.ConfigUser) {
 	rows := [][]string{}
 	for _, c := range list {
 		who := "everybody else"
@@ -433,7 +433,7 @@ func dateText(c wire.Config) string {
 	return "until " + when(c.Expires.Time)
 }
 
-func (a *app) showIssuedList(list []wire.IssuedConfig) {
+func showIssuedList(a *app, list []wire.IssuedConfig) {
 	rows := [][]string{}
 	for _, c := range list {
 		how, state := "link", "can be applied"
@@ -452,7 +452,7 @@ func (a *app) showIssuedList(list []wire.IssuedConfig) {
 
 // configClient talks to the running node, or to the folder itself when none
 // runs there; done gives the folder back.
-func (a *app) configClient(ctx context.Context) (c *client, done func(), err error) {
+func configClient(ctx context.Context, a *app) (c *client, done func(), err error) {
 	dir, err := a.dir()
 	if err != nil {
 		return nil, nil, err
@@ -473,9 +473,13 @@ func (a *app) configClient(ctx context.Context) (c *client, done func(), err err
 	case err := <-failed:
 		return nil, nil, err
 	case h := <-ready:
-		c = &client{dir: dir, Client: &wire.Client{HTTP: &http.Client{Transport: inProcess{h}}}}
-		return c, func() { close(over); <-failed }, nil
+		return inProcessClient(dir, h), func() { close(over); <-failed }, nil
 	}
+}
+
+// inProcessClient returns a client whose requests h answers, without a socket.
+func inProcessClient(dir string, h http.Handler) *client {
+	return &client{dir: dir, Client: &wire.Client{HTTP: &http.Client{Transport: inProcess{h}}}}
 }
 
 // inProcess answers requests by a handler in this process.

@@ -16,7 +16,7 @@ import (
 // givenFlags are the flags of policy show and policy apply.
 type givenFlags struct{ passwordFile string }
 
-func (a *app) configApplyCmd() *cobra.Command {
+func configApplyCmd(a *app) *cobra.Command {
 	var f givenFlags
 	c := &cobra.Command{
 		Use:   "apply LINK|FILE|-",
@@ -33,7 +33,7 @@ those of one kind, the highest version applies.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.configGiven(cmd.Context(), args[0], f, "/v1/configs/apply", a.showApplied)
+			return configGiven(cmd.Context(), a, args[0], f, "/v1/configs/apply", func(v wire.OpenedConfig) { showApplied(a, v) })
 		},
 	}
 	passwordFlag(c, &f.passwordFile, "password-file", "the policy link's password")
@@ -41,8 +41,8 @@ those of one kind, the highest version applies.`,
 }
 
 // configGiven hands a link to the node, running or not.
-func (a *app) configGiven(ctx context.Context, arg string, f givenFlags, path string, show func(wire.OpenedConfig)) error {
-	given, file, err := a.readConfig(arg, f.passwordFile == "")
+func configGiven(ctx context.Context, a *app, arg string, f givenFlags, path string, show func(wire.OpenedConfig)) error {
+	given, file, err := readConfig(a, arg, f.passwordFile == "")
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (a *app) configGiven(ctx context.Context, arg string, f givenFlags, path st
 	if deeplink.IsChange(frame) {
 		return openConfigLink(ctx, a, frame, strings.TrimPrefix(path, "/v1/configs/"))
 	}
-	c, done, err := a.configClient(ctx)
+	c, done, err := configClient(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (a *app) configGiven(ctx context.Context, arg string, f givenFlags, path st
 
 // readConfig takes a config from an argument: a link, - for standard input, or
 // the name of a file or picture.
-func (a *app) readConfig(arg string, alone bool) (found deeplink.Found, file bool, err error) {
+func readConfig(a *app, arg string, alone bool) (found deeplink.Found, file bool, err error) {
 	switch {
 	case arg == "-":
 		found, err = a.linkFromInput(configFileMax, alone)
@@ -94,19 +94,19 @@ func (a *app) readConfig(arg string, alone bool) (found deeplink.Found, file boo
 	return found, file, err
 }
 
-func (a *app) showOpened(v wire.OpenedConfig) {
+func showOpened(a *app, v wire.OpenedConfig) {
 	a.printf("group %s, version %d, of network %s\n", clean(v.Group), v.Sequence, clean(v.NetworkName))
 	a.printf("signed by an admin of this network (%s)\n", clean(v.Issuer))
 	a.printf("issued     %s\n", when(v.Issued.Time))
 	if !v.Expires.IsZero() {
 		a.printf("expires    %s\n", when(v.Expires.Time))
 	}
-	a.showSwitches(v.Config)
+	showSwitches(a, v.Config)
 	a.printf("\nApplied here:\n")
-	a.showChanges(v)
+	showChanges(a, v)
 }
 
-func (a *app) showChanges(v wire.OpenedConfig) {
+func showChanges(a *app, v wire.OpenedConfig) {
 	for _, line := range v.Changes {
 		a.printf("  %s\n", clean(line))
 	}
@@ -126,9 +126,9 @@ func (a *app) showChanges(v wire.OpenedConfig) {
 	}
 }
 
-func (a *app) showApplied(v wire.OpenedConfig) {
+func showApplied(a *app, v wire.OpenedConfig) {
 	a.printf("version %d of group %s is on this node\n", v.Sequence, clean(v.Group))
-	a.showChanges(v)
+	showChanges(a, v)
 }
 
 func policyShowCmd(a *app) *cobra.Command {
@@ -150,5 +150,5 @@ func policyShowCmd(a *app) *cobra.Command {
 
 // preview prints what an exported policy would change.
 func preview(ctx context.Context, a *app, source, passwordFile string) error {
-	return a.configGiven(ctx, source, givenFlags{passwordFile: passwordFile}, "/v1/configs/read", a.showOpened)
+	return configGiven(ctx, a, source, givenFlags{passwordFile: passwordFile}, "/v1/configs/read", func(v wire.OpenedConfig) { showOpened(a, v) })
 }

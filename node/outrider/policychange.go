@@ -32,7 +32,7 @@ last 400 versions, whichever admin issued them.`,
 				}
 			}
 			f.isNew = true // only a group that has had versions can go back
-			return a.configIssue(cmd.Context(), wire.NewConfig{Group: args[0], Back: &version, Push: true}, f)
+			return configIssue(cmd.Context(), a, wire.NewConfig{Group: args[0], Back: &version, Push: true}, f)
 		},
 	}
 	signFlags(c, &f)

@@ -74,7 +74,7 @@ func guestVerb(a *app, name, short, long string, change func(q *wire.NewConfig, 
 			}
 			q := wire.NewConfig{Group: blockedGuests, Push: true}
 			change(&q, found[0].UserID)
-			return a.configIssue(cmd.Context(), q, f)
+			return configIssue(cmd.Context(), a, q, f)
 		},
 	}
 	signFlags(c, &f)

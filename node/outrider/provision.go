@@ -75,7 +75,7 @@ type joined struct {
 	Hint    string           `json:"hint,omitempty"`
 }
 
-func (a *app) initCmd() *cobra.Command {
+func initCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "init",
 		Short: "Create a node",
@@ -110,18 +110,18 @@ All commands use the first of these as the data directory:
 	}
 }
 
-func (a *app) networkCmd() *cobra.Command {
+func networkCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "network",
 		Short:   "Create a network",
 		Long:    "Network creates a new network with this node as its first member.",
 		Example: "  outrider network create eagle",
 	}
-	c.AddCommand(a.networkCreateCmd())
+	c.AddCommand(networkCreateCmd(a))
 	return c
 }
 
-func (a *app) networkCreateCmd() *cobra.Command {
+func networkCreateCmd(a *app) *cobra.Command {
 	var preset, passwordFile, sheetFile string
 	c := &cobra.Command{
 		Use:   "create NAME",
@@ -192,7 +192,7 @@ type userAddFlags struct {
 	adminFile, passwordFile  string
 }
 
-func (a *app) userAddCmd() *cobra.Command {
+func userAddCmd(a *app) *cobra.Command {
 	var f userAddFlags
 	c := &cobra.Command{
 		Use:   "add NAME",
@@ -214,7 +214,7 @@ node, run "outrider user code NAME --link FILE".`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.addUser(cmd.Context(), args[0], f)
+			return addUser(cmd.Context(), a, args[0], f)
 		},
 	}
 	fl := c.Flags()
@@ -229,7 +229,7 @@ node, run "outrider user code NAME --link FILE".`,
 	return c
 }
 
-func (a *app) addUser(ctx context.Context, name string, f userAddFlags) error {
+func addUser(ctx context.Context, a *app, name string, f userAddFlags) error {
 	u := wire.NewUser{Name: name, Here: f.here, Again: f.again, Addrs: f.addrs}
 	if f.guest {
 		u.Roles = []string{"guest"}
@@ -252,7 +252,7 @@ func (a *app) addUser(ctx context.Context, name string, f userAddFlags) error {
 	if !running(ctx, dir) {
 		err = provision.CanInvite(dir)
 	} else {
-		err = a.mustAdmin(ctx)
+		err = mustAdmin(ctx, a)
 	}
 	if err != nil {
 		return err
@@ -272,20 +272,20 @@ func (a *app) addUser(ctx context.Context, name string, f userAddFlags) error {
 		seconds := int64(ttl / time.Second)
 		u.TTLS = &seconds
 	}
-	inv, next, err := a.issueUser(ctx, dir, u)
+	inv, next, err := issueUser(ctx, a, dir, u)
 	if err != nil {
 		return err
 	}
 	if a.json {
 		return a.emit(inv)
 	}
-	a.showInvitation(inv, next, !f.noQR)
+	showInvitation(a, inv, next, !f.noQR)
 	return a.werr
 }
 
 // mustAdmin says that the running node holds no admin key, before anybody is
 // asked for a password.
-func (a *app) mustAdmin(ctx context.Context) error {
+func mustAdmin(ctx context.Context, a *app) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -316,7 +316,7 @@ func upFirst(dir string) string { return startCommand(dir) + ", then " }
 
 // issueUser asks the running node, or opens the folder when none runs; next is
 // what then has to be typed first.
-func (a *app) issueUser(ctx context.Context, dir string, u wire.NewUser) (inv invitation, next string, err error) {
+func issueUser(ctx context.Context, a *app, dir string, u wire.NewUser) (inv invitation, next string, err error) {
 	if !running(ctx, dir) {
 		inv, err = provision.AddUser(ctx, dir, u)
 		return inv, upFirst(dir), err
@@ -336,7 +336,7 @@ func (a *app) issueUser(ctx context.Context, dir string, u wire.NewUser) (inv in
 	return inv, "", nil
 }
 
-func (a *app) showInvitation(inv invitation, next string, qr bool) {
+func showInvitation(a *app, inv invitation, next string, qr bool) {
 	if inv.Link == "" {
 		a.printf("user %s was added on this node\n", clean(inv.Name))
 		a.next("%soutrider login %s", next, oneWord(clean(inv.Name)))
@@ -373,7 +373,7 @@ func onlyLoopback(addrs []string) bool {
 // joinFlags are the flags of join.
 type joinFlags struct{ file, as, passwordFile, userPasswordFile string }
 
-func (a *app) joinCmd() *cobra.Command {
+func joinCmd(a *app) *cobra.Command {
 	var f joinFlags
 	c := &cobra.Command{
 		Use:   "join [LINK]",
@@ -393,7 +393,7 @@ reports what may prevent a connection.`,
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitRefused, exitMissing, exitConflict, exitBusy, exitSetup),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.join(cmd.Context(), args, f)
+			return join(cmd.Context(), a, args, f)
 		},
 	}
 	fl := c.Flags()
@@ -404,7 +404,7 @@ reports what may prevent a connection.`,
 	return c
 }
 
-func (a *app) join(ctx context.Context, args []string, f joinFlags) error {
+func join(ctx context.Context, a *app, args []string, f joinFlags) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
@@ -425,7 +425,7 @@ func (a *app) join(ctx context.Context, args []string, f joinFlags) error {
 	if err != nil {
 		return err
 	}
-	done, next, err := a.applyLink(ctx, dir, wire.Join{Link: deeplink.Link(link.Frame), Password: string(linkPassword), UserPassword: string(userPassword)})
+	done, next, err := applyLink(ctx, a, dir, wire.Join{Link: deeplink.Link(link.Frame), Password: string(linkPassword), UserPassword: string(userPassword)})
 	if err != nil {
 		return err
 	}
@@ -448,7 +448,7 @@ func (a *app) join(ctx context.Context, args []string, f joinFlags) error {
 
 // applyLink asks the running node, or opens the folder when none runs; next is
 // what then has to be typed first.
-func (a *app) applyLink(ctx context.Context, dir string, j wire.Join) (done joined, next string, err error) {
+func applyLink(ctx context.Context, a *app, dir string, j wire.Join) (done joined, next string, err error) {
 	if !running(ctx, dir) {
 		done, err = provision.Join(ctx, dir, j)
 		var f *failure

@@ -55,7 +55,7 @@ func radioLines(c wire.Channel) []string {
 }
 
 // radioOf gathers what doctor needs. Health names no node, so names come from status.
-func (a *app) radioOf(ctx context.Context, h wire.Health) doctor.Radio {
+func radioOf(ctx context.Context, a *app, h wire.Health) doctor.Radio {
 	r := doctor.Radio{Channels: h.Channels, Stalls: h.Counters.Stalls, InCall: h.Calls.Running > 0}
 	for _, l := range h.Links {
 		if l.Class != "lan" {

@@ -21,7 +21,7 @@ type codeFlags struct {
 	adminFile, link, linkPasswordFile, ttl string
 }
 
-func (a *app) userCodeCmd() *cobra.Command {
+func userCodeCmd(a *app) *cobra.Command {
 	var f codeFlags
 	c := &cobra.Command{
 		Use:   "code NAME",
@@ -40,7 +40,7 @@ It needs an admin key on this node, or a join link from an admin.`,
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.userCode(cmd.Context(), args, f)
+			return userCode(cmd.Context(), a, args, f)
 		},
 	}
 	fl := c.Flags()
@@ -51,7 +51,7 @@ It needs an admin key on this node, or a join link from an admin.`,
 	return c
 }
 
-func (a *app) userCode(ctx context.Context, args []string, f codeFlags) error {
+func userCode(ctx context.Context, a *app, args []string, f codeFlags) error {
 	d, err := parseSpan(f.ttl, time.Minute, 24*time.Hour)
 	switch {
 	case err != nil:
@@ -62,11 +62,11 @@ func (a *app) userCode(ctx context.Context, args []string, f codeFlags) error {
 	ttl := int64(d / time.Second)
 	q := wire.NewCode{TTLS: &ttl}
 	if f.link != "" {
-		if err := a.codeLink(ctx, f, &q, args); err != nil {
+		if err := codeLink(ctx, a, f, &q, args); err != nil {
 			return err
 		}
 	} else {
-		if err := a.mustAdmin(ctx); err != nil {
+		if err := mustAdmin(ctx, a); err != nil {
 			return withHint(err, "not_admin", "or use a join link from an admin: outrider user code --link FILE")
 		}
 		admin, err := a.password(ctx, f.adminFile, "Admin password")
@@ -76,10 +76,10 @@ func (a *app) userCode(ctx context.Context, args []string, f codeFlags) error {
 		q.Name, q.AdminPassword = args[0], string(admin)
 	}
 	var out wire.Code
-	return a.do(ctx, http.MethodPost, "/v1/codes", q, &out, func() { a.showCode(out) })
+	return a.do(ctx, http.MethodPost, "/v1/codes", q, &out, func() { showCode(a, out) })
 }
 
-func (a *app) codeLink(ctx context.Context, f codeFlags, q *wire.NewCode, name []string) error {
+func codeLink(ctx context.Context, a *app, f codeFlags, q *wire.NewCode, name []string) error {
 	var args []string
 	file := f.link
 	if file == "-" {
@@ -110,7 +110,7 @@ func (a *app) codeLink(ctx context.Context, f codeFlags, q *wire.NewCode, name [
 	return nil
 }
 
-func (a *app) showCode(c wire.Code) {
+func showCode(a *app, c wire.Code) {
 	if c.NewKey {
 		a.printf("%s is already on this node. The code makes a NEW key: others see that it has changed,\nand earlier messages stay unreadable.\n", clean(c.Name))
 	}
@@ -128,7 +128,7 @@ func (a *app) showCode(c wire.Code) {
 	}
 }
 
-func (a *app) userPasswordCmd() *cobra.Command {
+func userPasswordCmd(a *app) *cobra.Command {
 	var oldFile, newFile string
 	var endSheet bool
 	c := &cobra.Command{
@@ -166,7 +166,7 @@ Only a new key (outrider user code) stops them from impersonating you.`,
 	return c
 }
 
-func (a *app) userSheetCmd() *cobra.Command {
+func userSheetCmd(a *app) *cobra.Command {
 	var passwordFile, file string
 	c := &cobra.Command{
 		Use:   "sheet",
@@ -186,7 +186,7 @@ phrase goes to standard output. Make a new sheet after a key change.`,
 			if err != nil {
 				return err
 			}
-			return a.sheet(cmd.Context(), password, file)
+			return issueSheet(cmd.Context(), a, password, file)
 		},
 	}
 	c.Flags().StringVar(&file, "file", "", "write the recovery sheet to this new file, readable only by its owner")
@@ -194,7 +194,7 @@ phrase goes to standard output. Make a new sheet after a key change.`,
 	return c
 }
 
-func (a *app) sheet(ctx context.Context, password []byte, file string) error {
+func issueSheet(ctx context.Context, a *app, password []byte, file string) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -262,7 +262,7 @@ Each word can be cut to its first four letters.</p>
 </body></html>
 `))
 
-func (a *app) userRestoreCmd() *cobra.Command {
+func userRestoreCmd(a *app) *cobra.Command {
 	var wordsFile, passwordFile string
 	c := &cobra.Command{
 		Use:   "restore",
@@ -283,7 +283,7 @@ with the same key.`,
 			if err != nil {
 				return err
 			}
-			return a.restore(cmd.Context(), words, p)
+			return restoreUser(cmd.Context(), a, words, p)
 		},
 	}
 	c.Flags().StringVar(&wordsFile, "words-file", "", "read the recovery phrase or sheet from this file; - is standard input")
@@ -291,8 +291,8 @@ with the same key.`,
 	return c
 }
 
-// restore also logs in: the node's answer is a session.
-func (a *app) restore(ctx context.Context, words string, password []byte) error {
+// restoreUser also logs in: the node's answer is a session.
+func restoreUser(ctx context.Context, a *app, words string, password []byte) error {
 	c, err := a.client()
 	if err != nil {
 		return err

@@ -39,7 +39,7 @@ func serveRedirect(ctx context.Context, a *app, address string) error {
 	if err != nil {
 		return err
 	}
-	c, _, err := a.loadConfig("")
+	c, _, err := loadConfig(a, "")
 	if err != nil {
 		return err
 	}

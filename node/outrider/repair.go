@@ -10,16 +10,16 @@ import (
 	"outrider/node/home"
 )
 
-// repair is `outrider doctor --repair`.
-func (a *app) repair(forget bool) error {
+// repairNode is `outrider doctor --repair`.
+func repairNode(a *app, forget bool) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
 	}
 	if forget {
-		return a.forgetRepairs(dir)
+		return forgetRepairs(a, dir)
 	}
-	c, _, err := a.loadConfig("")
+	c, _, err := loadConfig(a, "")
 	if err != nil {
 		c = config.Default() // what the doctor says of it is another matter
 	}
@@ -35,7 +35,7 @@ func (a *app) repair(forget bool) error {
 		if a.json {
 			return errors.Join(err, a.emit(map[string]any{"repaired": orEmpty(found), "earlier": orEmpty(before), "kept_in": h.Kept()}))
 		}
-		a.showRepairs(before, found, h.Kept())
+		showRepairs(a, before, found, h.Kept())
 		return errors.Join(err, a.werr)
 	})
 }
@@ -47,12 +47,12 @@ func orEmpty(list []home.Repair) []home.Repair {
 	return list
 }
 
-func (a *app) showRepairs(before, found []home.Repair, kept string) {
+func showRepairs(a *app, before, found []home.Repair, kept string) {
 	for _, r := range before {
-		a.showRepair("earlier ", r)
+		showRepair(a, "earlier ", r)
 	}
 	for _, r := range found {
-		a.showRepair("repaired", r)
+		showRepair(a, "repaired", r)
 	}
 	if len(found) == 0 {
 		a.printf("nothing is damaged\n")
@@ -66,7 +66,7 @@ func (a *app) showRepairs(before, found []home.Repair, kept string) {
 	}
 }
 
-func (a *app) showRepair(word string, r home.Repair) {
+func showRepair(a *app, word string, r home.Repair) {
 	a.printf("%s  %s  %s %s\n", word, r.Time.Local().Format("2006-01-02 15:04"), clean(r.File), clean(r.Done))
 	if r.Kept != "" {
 		a.printf("          copy: %s\n", clean(r.Kept))
@@ -74,7 +74,7 @@ func (a *app) showRepair(word string, r home.Repair) {
 }
 
 // forgetRepairs removes the copies, whether a node runs or not.
-func (a *app) forgetRepairs(dir string) error {
+func forgetRepairs(a *app, dir string) error {
 	n, err := home.ClearRepairs(dir)
 	if err != nil {
 		return setupError(err)

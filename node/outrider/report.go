@@ -17,7 +17,7 @@ import (
 	"outrider/node/report"
 )
 
-func (a *app) reportCmd() *cobra.Command {
+func reportCmd(a *app) *cobra.Command {
 	var to string
 	var addresses bool
 	c := &cobra.Command{
@@ -32,7 +32,7 @@ node need not be running. Review the file before sharing it.`,
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing, exitSetup),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			path, err := a.writeReport(cmd.Context(), to, addresses)
+			path, err := writeReport(cmd.Context(), a, to, addresses)
 			if err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ node need not be running. Review the file before sharing it.`,
 }
 
 // writeReport makes the file in a folder and returns its path.
-func (a *app) writeReport(ctx context.Context, to string, addresses bool) (string, error) {
+func writeReport(ctx context.Context, a *app, to string, addresses bool) (string, error) {
 	dir, err := a.dir()
 	if err != nil {
 		return "", err
@@ -58,7 +58,7 @@ func (a *app) writeReport(ctx context.Context, to string, addresses bool) (strin
 		return "", &failure{exit: exitMissing, code: "no_folder", message: "there is no folder " + to, hint: "is the drive mounted?"}
 	}
 	now := time.Now()
-	parts, err := a.reportParts(ctx, dir, now, addresses)
+	parts, err := reportParts(ctx, a, dir, now, addresses)
 	if err != nil {
 		return "", err
 	}
@@ -75,12 +75,12 @@ func (a *app) writeReport(ctx context.Context, to string, addresses bool) (strin
 }
 
 // reportParts gathers the report. What cannot be had is told in its place.
-func (a *app) reportParts(ctx context.Context, dir string, now time.Time, addresses bool) ([]report.Part, error) {
-	e, err := a.surroundings(ctx)
+func reportParts(ctx context.Context, a *app, dir string, now time.Time, addresses bool) ([]report.Part, error) {
+	e, err := surroundings(ctx, a)
 	if err != nil {
 		return nil, err
 	}
-	red := a.redactor(ctx, e, addresses)
+	red := redactor(ctx, a, e, addresses)
 	lines, err := report.Lines(dir)
 	if err != nil {
 		lines = append(lines, err.Error()...)
@@ -91,8 +91,8 @@ func (a *app) reportParts(ctx context.Context, dir string, now time.Time, addres
 	}
 	return []report.Part{
 		{Name: "version.txt", Data: fmt.Appendf(nil, "command %s\nmade    %s\n", a.version, now.UTC().Format(time.RFC3339))},
-		{Name: "settings.toml", Data: red.Redact(a.reportSettings())},
-		{Name: "status.json", Data: red.Redact(a.reportHealth(ctx))},
+		{Name: "settings.toml", Data: red.Redact(reportSettings(a))},
+		{Name: "status.json", Data: red.Redact(reportHealth(ctx, a))},
 		{Name: "doctor.json", Data: red.Log(indented(doctor.Examine(ctx, e)))},
 		{Name: "log.txt", Data: red.Log(lines)},
 		{Name: "crash.txt", Data: red.Log(trace)},
@@ -102,16 +102,16 @@ func (a *app) reportParts(ctx context.Context, dir string, now time.Time, addres
 
 // reportSettings writes the settings anew: comments in the file are the
 // operator's own business.
-func (a *app) reportSettings() []byte {
-	c, _, err := a.loadConfig("")
+func reportSettings(a *app) []byte {
+	c, _, err := loadConfig(a, "")
 	if err != nil {
 		return fmt.Appendf(nil, "# %v\n", err)
 	}
 	return []byte(c.Text(false))
 }
 
-func (a *app) reportHealth(ctx context.Context) []byte {
-	h, err := a.healthOf(ctx)
+func reportHealth(ctx context.Context, a *app) []byte {
+	h, err := healthOf(ctx, a)
 	if err != nil {
 		return indented(map[string]string{"no_answer": err.Error()})
 	}

@@ -17,7 +17,7 @@ import (
 
 // redactor knows the names that may stand in a report: those of the settings, of
 // the machine, and of the people whom the node tells of without a password.
-func (a *app) redactor(ctx context.Context, e doctor.Env, addresses bool) *report.Redactor {
+func redactor(ctx context.Context, a *app, e doctor.Env, addresses bool) *report.Redactor {
 	r := &report.Redactor{Addresses: addresses}
 	r.Hide("folder", e.Dir)
 	r.Hide("node", e.Running.Radio.FailingDials...)
@@ -40,7 +40,7 @@ func (a *app) redactor(ctx context.Context, e doctor.Env, addresses bool) *repor
 	if u, err := user.Current(); err == nil && u.Uid != "0" {
 		r.Hide("user", u.Username, u.Name)
 	}
-	a.hidePeople(ctx, r)
+	hidePeople(ctx, a, r)
 	if !addresses {
 		hideHosts(r, e)
 	}
@@ -48,7 +48,7 @@ func (a *app) redactor(ctx context.Context, e doctor.Env, addresses bool) *repor
 }
 
 // hidePeople asks the running node for names.
-func (a *app) hidePeople(ctx context.Context, r *report.Redactor) {
+func hidePeople(ctx context.Context, a *app, r *report.Redactor) {
 	c, err := a.client()
 	if err != nil {
 		return

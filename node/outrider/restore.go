@@ -17,7 +17,7 @@ type restoreFlags struct {
 	check, replace, here bool
 }
 
-func (a *app) restoreCmd() *cobra.Command {
+func restoreCmd(a *app) *cobra.Command {
 	var f restoreFlags
 	c := &cobra.Command{
 		Use:   "restore FILE",
@@ -38,11 +38,11 @@ restored copy then retires.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
 			case f.here && len(args) == 0 && !f.check && !f.replace:
-				return a.goOn()
+				return goOn(a)
 			case f.here || len(args) == 0:
 				return usageError("name the backup, or give --here alone")
 			}
-			return a.restoreNode(cmd.Context(), args[0], f)
+			return restoreNode(cmd.Context(), a, args[0], f)
 		},
 	}
 	passwordFlag(c, &f.passwordFile, "password-file", "the backup's password")
@@ -52,7 +52,7 @@ restored copy then retires.`,
 	return c
 }
 
-func (a *app) restoreNode(ctx context.Context, file string, f restoreFlags) error {
+func restoreNode(ctx context.Context, a *app, file string, f restoreFlags) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
@@ -66,7 +66,7 @@ func (a *app) restoreNode(ctx context.Context, file string, f restoreFlags) erro
 	if err != nil {
 		return err
 	}
-	r := board.Restoring{Dir: dir, File: in, Password: deeplink.CanonicalPassword(password), Replace: f.replace, Now: time.Now(), Progress: a.bytesProgress("checked")}
+	r := board.Restoring{Dir: dir, File: in, Password: deeplink.CanonicalPassword(password), Replace: f.replace, Now: time.Now(), Progress: bytesProgress(a, "checked")}
 	out := saved{File: file}
 	if f.check {
 		if out.Info, err = board.Check(ctx, r); err != nil {
@@ -103,7 +103,7 @@ func (a *app) restoreNode(ctx context.Context, file string, f restoreFlags) erro
 }
 
 // goOn lets this folder go on as the node.
-func (a *app) goOn() error {
+func goOn(a *app) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ func revokedText(r wire.Revoked) string {
 	return r.Name
 }
 
-func (a *app) revokeCmd() *cobra.Command {
+func revokeCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "revoke",
 		Short: "Revoke a user or node permanently",
@@ -25,12 +25,12 @@ node, with the admin password. "outrider node lost" revokes both in one step.`,
 		Example: "  outrider revoke user bravo\n  outrider revoke node bravo",
 	}
 	c.AddCommand(
-		a.revokeOneCmd("user", "Revoke a user", `Revoke a user and all their devices. Nodes that know of the revocation reject
+		revokeOneCmd(a, "user", "Revoke a user", `Revoke a user and all their devices. Nodes that know of the revocation reject
 the user's messages and no longer encrypt to them. This also revokes an unused
 join link.
 
 The user's node keeps relaying; if it is lost, revoke it too.`),
-		a.revokeOneCmd("node", "Revoke a node", `Revoke a node. Nodes that learn of the revocation disconnect it at once and
+		revokeOneCmd(a, "node", "Revoke a node", `Revoke a node. Nodes that learn of the revocation disconnect it at once and
 reject it from then on. WHO is its id, or the name of the user it was issued
 for.
 
@@ -41,7 +41,7 @@ Users with keys on that node are not revoked; if it is lost, revoke them too.`),
 	return c
 }
 
-func (a *app) revokeOneCmd(kind, short, long string) *cobra.Command {
+func revokeOneCmd(a *app, kind, short, long string) *cobra.Command {
 	var file string
 	var dryRun bool
 	c := &cobra.Command{
@@ -70,7 +70,7 @@ revocation rotates the network secret, and revoked nodes never get the new one.`
 			follows := consequencesOf(cmd.Context(), a, preview)
 			var out wire.Revoked
 			return a.do(cmd.Context(), http.MethodPost, "/v1/network/revocations", in, &out, func() {
-				a.showRevoked(out)
+				showRevoked(a, out)
 				showConsequences(a, follows)
 			})
 		},
@@ -98,7 +98,7 @@ func (a *app) adminPassword(ctx context.Context, in *wire.AdminCall, file string
 	return err
 }
 
-func (a *app) showRevoked(r wire.Revoked) {
+func showRevoked(a *app, r wire.Revoked) {
 	a.printf("%s %s is revoked; the network secret was rotated\n", clean(r.Kind), clean(revokedText(r)))
 	a.printf("unreachable nodes learn of it at their next contact\n")
 }

@@ -30,7 +30,7 @@ func (v roomVerbs) example(lines ...string) string {
 	return "  outrider " + v.word + " " + strings.Join(lines, "\n  outrider "+v.word+" ")
 }
 
-func (a *app) groupCmd() *cobra.Command {
+func groupCmd(a *app) *cobra.Command {
 	return roomVerbs{a, "group"}.command("Create and manage group chats", `A group is a conversation of up to `+strconv.Itoa(chat.MaxInRoom)+` users.
 Any member can add and remove members or rename it, even during a partition. For
 a moderated conversation, see "outrider room".
@@ -38,7 +38,7 @@ a moderated conversation, see "outrider room".
 Use group:TITLE wherever a command takes a recipient.`)
 }
 
-func (a *app) roomCmd() *cobra.Command {
+func roomCmd(a *app) *cobra.Command {
 	return roomVerbs{a, "room"}.command("Create and manage moderated rooms", `A room is a group in which only moderators change members and settings. It can
 set timers for all messages and be read-only for members.
 
@@ -113,7 +113,7 @@ func (v roomVerbs) make(ctx context.Context, in wire.NewRoom, once string) error
 		return err
 	}
 	return v.a.answer(raw, func() {
-		v.a.showRoom(r)
+		showRoom(v.a, r)
 		v.a.next("outrider send %s TEXT", clean(r.In))
 	})
 }
@@ -150,7 +150,7 @@ func (v roomVerbs) show() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var r wire.Room
 			return v.a.do(cmd.Context(), http.MethodGet, roomPath(args[0], ""), nil, &r, func() {
-				v.a.showRoom(r)
+				showRoom(v.a, r)
 				v.a.printf("\n")
 				for _, s := range r.Steps {
 					v.a.printf("%s  %s\n", when(s.Time.Time), clean(stepText(s)))
@@ -170,7 +170,7 @@ func (v roomVerbs) changing(c *cobra.Command, body func(args []string) (any, err
 		}
 		var r wire.Room
 		call := strings.Replace(cmd.Name(), "set", "settings", 1)
-		return v.a.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/"+call), in, &r, func() { v.a.showRoom(r) })
+		return v.a.do(cmd.Context(), http.MethodPost, roomPath(args[0], "/"+call), in, &r, func() { showRoom(v.a, r) })
 	}
 	return c
 }
@@ -365,7 +365,7 @@ func timerText(s uint32) string {
 	return spanText(time.Duration(s) * time.Second)
 }
 
-func (a *app) showRoom(r wire.Room) {
+func showRoom(a *app, r wire.Room) {
 	row := func(name, value string) { a.printf("%-11s %s\n", name, clean(value)) }
 	row(roomWord(r), r.Title)
 	row("id", r.In)

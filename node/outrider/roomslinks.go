@@ -84,7 +84,7 @@ func (v roomVerbs) byLink(c *cobra.Command) *cobra.Command {
 			return err
 		}
 		var r wire.Room
-		return v.a.do(cmd.Context(), http.MethodPost, "/v1/rooms/"+cmd.Name(), wire.GivenRoomLink{Link: link}, &r, func() { v.a.showRoom(r) })
+		return v.a.do(cmd.Context(), http.MethodPost, "/v1/rooms/"+cmd.Name(), wire.GivenRoomLink{Link: link}, &r, func() { showRoom(v.a, r) })
 	}
 	return c
 }

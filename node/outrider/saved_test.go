@@ -58,7 +58,7 @@ func TestMediaTypes(t *testing.T) {
 
 func TestATextInAnOldCodePageIsNamed(t *testing.T) {
 	a := &app{in: strings.NewReader("meet at the\nGr\xfcne Br\xfccke\n")}
-	err := a.send(t.Context(), "bravo", []string{"-"}, textFlags{})
+	err := sendText(t.Context(), a, "bravo", []string{"-"}, textFlags{})
 	if err == nil || !strings.Contains(err.Error(), "line 2 has the byte 0xfc") || !strings.Contains(err.Error(), "UTF-8") {
 		t.Error(err)
 	}

@@ -135,7 +135,7 @@ func (f *textFlags) add(c *cobra.Command) {
 	c.Flags().BoolVar(&f.preview, "preview", false, "add the title of the first URL in the text, if a policy allows it")
 }
 
-func (a *app) sendCmd() *cobra.Command {
+func sendCmd(a *app) *cobra.Command {
 	var f textFlags
 	c := &cobra.Command{
 		Use:   "send TO TEXT...",
@@ -151,14 +151,14 @@ yet, the message waits for them.`,
 		Args:        cobra.MinimumNArgs(2),
 		Annotations: exits(exitNotRunning, exitLogin, exitMissing, exitConflict, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.send(cmd.Context(), args[0], args[1:], f)
+			return sendText(cmd.Context(), a, args[0], args[1:], f)
 		},
 	}
 	f.add(c)
 	return c
 }
 
-func (a *app) send(ctx context.Context, to string, words []string, f textFlags) error {
+func sendText(ctx context.Context, a *app, to string, words []string, f textFlags) error {
 	precedence, ttl, err := f.parse()
 	if err != nil {
 		return err
@@ -167,18 +167,18 @@ func (a *app) send(ctx context.Context, to string, words []string, f textFlags) 
 	if err != nil {
 		return err
 	}
-	text, err := a.textOf(words)
+	text, err := textOf(a, words)
 	if err != nil {
 		return err
 	}
 	if f.preview {
-		text = a.withPreview(ctx, text)
+		text = withPreview(ctx, a, text)
 	}
-	return a.post(ctx, "/v1/messages", f.sendFlags, wire.NewText{Draft: draftTo(to, precedence, ttl), Text: text, BurnS: burnS, ReplyTo: f.replyTo, AskAck: f.askAck})
+	return post(ctx, a, "/v1/messages", f.sendFlags, wire.NewText{Draft: draftTo(to, precedence, ttl), Text: text, BurnS: burnS, ReplyTo: f.replyTo, AskAck: f.askAck})
 }
 
 // withPreview adds a preview to a text. For want of one no message stays unsent.
-func (a *app) withPreview(ctx context.Context, text string) string {
+func withPreview(ctx context.Context, a *app, text string) string {
 	var p wire.LinkPreview
 	c, err := a.client()
 	if err == nil {
@@ -195,7 +195,7 @@ func (a *app) withPreview(ctx context.Context, text string) string {
 }
 
 // textOf joins words, or reads standard input for a dash.
-func (a *app) textOf(words []string) (string, error) {
+func textOf(a *app, words []string) (string, error) {
 	text := strings.Join(words, " ")
 	if text == "-" {
 		const most = 2*textMax + 4 // UTF-16 needs up to twice the bytes
@@ -245,13 +245,13 @@ func draftTo(to, precedence string, ttlS int64) wire.Draft {
 
 // post sends something and prints what became of it; f names the act and the
 // time that was asked for.
-func (a *app) post(ctx context.Context, path string, f sendFlags, in any) error {
+func post(ctx context.Context, a *app, path string, f sendFlags, in any) error {
 	var m wire.Message
 	c, err := a.client()
 	if err != nil {
 		return err
 	}
-	a.archiveNotice(ctx, c)
+	archiveNotice(ctx, a, c)
 	var raw json.RawMessage
 	err = c.sendOnce(ctx, f.once, func() (err error) {
 		raw, err = c.call(ctx, http.MethodPost, path, in, &m)
@@ -261,14 +261,14 @@ func (a *app) post(ctx context.Context, path string, f sendFlags, in any) error 
 		return err
 	}
 	return a.answer(raw, func() {
-		a.sent(m)
-		a.cut(m, f)
+		showSent(a, m)
+		cutText(a, m, f)
 		a.keyNotes(ctx, c, func(p wire.User) bool { return p.ID == m.To.ID })
 	})
 }
 
-// cut says that the network keeps a message for less long than was asked for.
-func (a *app) cut(m wire.Message, f sendFlags) {
+// cutText says that the network keeps a message for less long than was asked for.
+func cutText(a *app, m wire.Message, f sendFlags) {
 	asked, err := parseSpan(f.ttl, time.Minute, spanMax)
 	if err != nil || m.Sent.IsZero() || m.Expires.IsZero() {
 		return
@@ -282,7 +282,7 @@ func (a *app) cut(m wire.Message, f sendFlags) {
 	}
 }
 
-func (a *app) sent(m wire.Message) {
+func showSent(a *app, m wire.Message) {
 	a.printf("%s %s\n", clean(m.ID), clean(stateText(m)))
 	switch m.ReasonCode {
 	case "underway": // the usual case, whose hint is "nothing to do"

@@ -20,7 +20,7 @@ import (
 // tokenMax bounds a token file; the node's tokens have 43 characters.
 const tokenMax = 512
 
-func (a *app) loginCmd() *cobra.Command {
+func loginCmd(a *app) *cobra.Command {
 	var passwordFile string
 	c := &cobra.Command{
 		Use:   "login NAME",
@@ -34,14 +34,14 @@ The password comes from a prompt or --password-file, never from an argument.
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitBusy),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.login(cmd.Context(), args[0], passwordFile)
+			return login(cmd.Context(), a, args[0], passwordFile)
 		},
 	}
 	passwordFlag(c, &passwordFile, "password-file", "the password")
 	return c
 }
 
-func (a *app) login(ctx context.Context, name, passwordFile string) error {
+func login(ctx context.Context, a *app, name, passwordFile string) error {
 	c, err := a.client()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (a *app) login(ctx context.Context, name, passwordFile string) error {
 	})
 }
 
-func (a *app) logoutCmd() *cobra.Command {
+func logoutCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "logout",
 		Short: "End the session and lock the keys",

@@ -70,7 +70,7 @@ func upAfterSetup(ctx context.Context, a *app) error {
 	if err := serveSetup(ctx, a, true); ctx.Err() != nil || err != nil && !errors.Is(err, setup.ErrDone) {
 		return setupError(err)
 	}
-	return a.up(ctx, "")
+	return runNode(ctx, a, "")
 }
 
 func showLabel(a *app, l setup.Label) {

@@ -69,7 +69,7 @@ type simFlags struct {
 	every, rooms           int
 }
 
-func (a *app) simCmd() *cobra.Command {
+func simCmd(a *app) *cobra.Command {
 	var f simFlags
 	c := &cobra.Command{
 		Use:   "sim --trace FILE",
@@ -79,7 +79,7 @@ func (a *app) simCmd() *cobra.Command {
 			"  outrider sim --trace day.csv.gz --from 08:00 --until 12:00 --seed 7 --json",
 		Args:        cobra.NoArgs,
 		Annotations: exits(exitMissing),
-		RunE:        func(cmd *cobra.Command, _ []string) error { return a.sim(cmd.Context(), f) },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return runSimulation(cmd.Context(), a, f) },
 	}
 	c.Flags().StringVar(&f.trace, "trace", "", "contact trace file; - is standard input")
 	c.Flags().StringVar(&f.load, "load", "", "workload file (default: generated from the seed)")
@@ -93,7 +93,7 @@ func (a *app) simCmd() *cobra.Command {
 	return c
 }
 
-func (a *app) sim(ctx context.Context, f simFlags) error {
+func runSimulation(ctx context.Context, a *app, f simFlags) error {
 	if f.trace == "" {
 		return &failure{exit: exitUsage, code: "usage", message: "--trace is required", next: "outrider sim --help"}
 	}
@@ -111,14 +111,14 @@ func (a *app) sim(ctx context.Context, f simFlags) error {
 	if f.rooms != 0 && (f.rooms < 2 || f.rooms > 500) {
 		return usageError("--rooms: 2 to 500")
 	}
-	t, load, err := a.simFiles(f)
+	t, load, err := simFiles(a, f)
 	if err != nil {
 		return err
 	}
 	if o.From, o.Until, err = window(t, f.from, f.until); err != nil {
 		return err
 	}
-	o.Progress = a.simProgress(o.From, o.Until)
+	o.Progress = simProgress(a, o.From, o.Until)
 	r := sim.Play(ctx, t, load, o)
 	if o.Progress != nil {
 		fmt.Fprint(a.err, "\r\x1b[K")
@@ -126,29 +126,29 @@ func (a *app) sim(ctx context.Context, f simFlags) error {
 	if a.json {
 		return a.emit(r)
 	}
-	a.showSim(r)
+	showSim(a, r)
 	return a.werr
 }
 
 // simFiles reads the trace and the workload.
-func (a *app) simFiles(f simFlags) (t *trace.Trace, load []trace.Message, err error) {
+func simFiles(a *app, f simFlags) (t *trace.Trace, load []trace.Message, err error) {
 	defer func() {
 		if err == nil {
 			showNotes(a, t.Notes)
 		}
 	}()
-	if err = a.readFile(f.trace, func(in io.Reader) error { t, err = trace.Read(in); return err }); err != nil {
+	if err = readFile(a, f.trace, func(in io.Reader) error { t, err = trace.Read(in); return err }); err != nil {
 		return nil, nil, err
 	}
 	if f.load == "" {
 		return t, t.Draw(f.seed), nil
 	}
-	err = a.readFile(f.load, func(in io.Reader) error { load, err = trace.ReadLoad(in, t); return err })
+	err = readFile(a, f.load, func(in io.Reader) error { load, err = trace.ReadLoad(in, t); return err })
 	return t, load, err
 }
 
 // readFile reads a file or standard input; what is wrong in it gets its name.
-func (a *app) readFile(path string, read func(io.Reader) error) error {
+func readFile(a *app, path string, read func(io.Reader) error) error {
 	in := io.NopCloser(a.in)
 	if path != "-" {
 		f, err := os.Open(path)
@@ -193,7 +193,7 @@ func window(t *trace.Trace, from, until string) (first, last time.Duration, err 
 }
 
 // simProgress shows on a terminal how far a run is.
-func (a *app) simProgress(from, until time.Duration) func(time.Duration) {
+func simProgress(a *app, from, until time.Duration) func(time.Duration) {
 	f, ok := a.err.(*os.File)
 	if a.json || !ok || !term.IsTerminal(int(f.Fd())) {
 		return nil
@@ -213,7 +213,7 @@ func clockText(d time.Duration) string {
 	return fmt.Sprintf("%d:%02d h", d/time.Hour, d%time.Hour/time.Minute)
 }
 
-func (a *app) showSim(r *sim.Report) {
+func showSim(a *app, r *sim.Report) {
 	a.printf("%s, %s in %s, %s/s each\n", plural(r.Nodes, "node", "nodes"), plural(r.Contacts, "contact", "contacts"),
 		clockText(seconds(r.UntilS-r.FromS)), bytesText(r.Rate))
 	if r.Stopped {

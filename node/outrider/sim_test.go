@@ -10,6 +10,11 @@ import (
 	"outrider/mesh/sim"
 )
 
+func simHelp() string {
+	c, _, _ := commandTree().Find([]string{"sim"})
+	return c.Long
+}
+
 // helpTables returns the indented blocks of a help text as files.
 func helpTables(t *testing.T, text string) (files []string) {
 	t.Helper()
@@ -38,7 +43,7 @@ func simulate(t *testing.T, args ...string) (code int, out, errOut string) {
 
 // The exercise in the help plays as it stands there.
 func TestSimHelpPlays(t *testing.T) {
-	files := helpTables(t, simLong)
+	files := helpTables(t, simHelp())
 	if len(files) != 2 {
 		t.Fatalf("%d tables in the help, want a trace and a workload", len(files))
 	}
@@ -68,7 +73,7 @@ func TestSimRefuses(t *testing.T) {
 	if err := os.WriteFile(bad, []byte("08:00,hq,convoy,up\n08:10,hq,convoy,gone\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	good := helpTables(t, simLong)[0]
+	good := helpTables(t, simHelp())[0]
 	for _, c := range []struct {
 		args []string
 		code exitCode

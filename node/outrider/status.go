@@ -19,7 +19,7 @@ import (
 	"outrider/offline/typed"
 )
 
-func (a *app) statusCmd() *cobra.Command {
+func statusCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the node's status",
@@ -31,12 +31,12 @@ the rejected addresses.`,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var s wire.Status
-			return a.do(cmd.Context(), http.MethodGet, "/v1/status", nil, &s, func() { a.showStatus(s) })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/status", nil, &s, func() { showStatus(a, s) })
 		},
 	}
 }
 
-func (a *app) showStatus(s wire.Status) {
+func showStatus(a *app, s wire.Status) {
 	network := "none (outrider network create NAME, or outrider join)"
 	if s.Network != nil {
 		network = s.Network.Name + " " + short(s.Network.ID)
@@ -104,7 +104,7 @@ func bannerText(b wire.Banner) string {
 	return b.State
 }
 
-func (a *app) peersCmd() *cobra.Command {
+func peersCmd(a *app) *cobra.Command {
 	var addresses bool
 	c := &cobra.Command{
 		Use:   "peers",
@@ -142,7 +142,7 @@ rate limit or failing authentication.`,
 					head = append(head, "ADDRESSES")
 				}
 				a.tableOr("no peers yet", head, rows)
-				a.showOffenders(out.Refused)
+				showOffenders(a, out.Refused)
 			})
 		},
 	}
@@ -151,7 +151,7 @@ rate limit or failing authentication.`,
 }
 
 // showOffenders lists who was turned away, if anybody was.
-func (a *app) showOffenders(os []wire.Offender) {
+func showOffenders(a *app, os []wire.Offender) {
 	if len(os) == 0 {
 		return
 	}
@@ -163,7 +163,7 @@ func (a *app) showOffenders(os []wire.Offender) {
 	a.tableOr("", []string{"REJECTED AT", "ADDRESS", "TIMES", "LAST"}, rows)
 }
 
-func (a *app) contactsCmd() *cobra.Command {
+func contactsCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "history",
 		Short: "List this node's contacts of the last 24 hours",
@@ -175,12 +175,12 @@ not end a contact. The list covers 24 hours and survives restarts.`,
 		Annotations: exits(exitNotRunning),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Contacts
-			return a.do(cmd.Context(), http.MethodGet, "/v1/contacts", nil, &out, func() { a.showContacts(out.Contacts) })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/contacts", nil, &out, func() { showContacts(a, out.Contacts) })
 		},
 	}
 }
 
-func (a *app) showContacts(cs []wire.Contact) {
+func showContacts(a *app, cs []wire.Contact) {
 	rows := [][]string{}
 	for _, c := range cs {
 		end, long := "now", time.Since(c.Start.Time)
@@ -192,7 +192,7 @@ func (a *app) showContacts(cs []wire.Contact) {
 	a.tableOr("no contact in the last 24 hours", []string{"NODE", "NAME", "FROM", "TO", "LASTED", "CLASS", "SENT", "RECEIVED"}, rows)
 }
 
-func (a *app) linksCmd() *cobra.Command {
+func linksCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "links",
 		Short: "List this node's links and their traffic",
@@ -262,17 +262,17 @@ give the full id.`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: exits(exitNotRunning, exitRefused, exitMissing, exitConflict),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return a.setLink(cmd.Context(), args[0], state)
+			return setLink(cmd.Context(), a, args[0], state)
 		},
 	}
 }
 
-func (a *app) setLink(ctx context.Context, word, up string) error {
+func setLink(ctx context.Context, a *app, word, up string) error {
 	c, err := a.client()
 	if err != nil {
 		return err
 	}
-	id, raw, err := a.changeLink(ctx, c, word, up)
+	id, raw, err := changeLink(ctx, c, word, up)
 	if err != nil {
 		return err
 	}
@@ -283,7 +283,7 @@ func (a *app) setLink(ctx context.Context, word, up string) error {
 
 // changeLink asks the running node, or opens the folder when none runs: then
 // there is nobody to ask for names.
-func (a *app) changeLink(ctx context.Context, c *client, word, up string) (id string, raw json.RawMessage, err error) {
+func changeLink(ctx context.Context, c *client, word, up string) (id string, raw json.RawMessage, err error) {
 	if word != "" && !running(ctx, c.dir) {
 		node, perr := identity.ParseNodeID(word)
 		if perr != nil {
@@ -291,7 +291,7 @@ func (a *app) changeLink(ctx context.Context, c *client, word, up string) (id st
 		}
 		return node.String(), nil, provision.SetLink(ctx, c.dir, node.String(), up == "up")
 	}
-	if id, err = c.findNode(ctx, word); err != nil {
+	if id, err = findNode(ctx, c, word); err != nil {
 		return "", nil, err
 	}
 	raw, err = c.call(ctx, http.MethodPost, "/v1/links/"+url.PathEscape(id)+"/"+up, nil, nil)
@@ -299,7 +299,7 @@ func (a *app) changeLink(ctx context.Context, c *client, word, up string) (id st
 }
 
 // findNode turns an identifier, its beginning or a name into an identifier.
-func (c *client) findNode(ctx context.Context, word string) (string, error) {
+func findNode(ctx context.Context, c *client, word string) (string, error) {
 	if id, err := identity.ParseNodeID(word); err == nil {
 		return id.String(), nil
 	}

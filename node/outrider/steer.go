@@ -111,7 +111,7 @@ func steerFile(ctx context.Context, a *app, word string, s wire.Steering) error 
 	return a.do(ctx, method, "/v1/files/"+id+"/transfer", body, &t, func() {
 		a.printf("%s  %s\n", id, clean(t.State))
 		for _, said := range t.Said {
-			a.printf("  - %s\n", clean(chat.Sentence(said).In(lang.Of(a.language()).Code)))
+			a.printf("  - %s\n", clean(chat.Sentence(said).In(lang.Of(language(a)).Code)))
 		}
 	})
 }

@@ -12,23 +12,20 @@ import (
 	"outrider/node/api/wire"
 )
 
-// messageVerbs builds the verbs of "outrider message" that do something with one.
-type messageVerbs struct{ *app }
-
 const someMessage = "k3v7x2ma5qhd6yw2nfzj4tbe4u"
 
-func (v messageVerbs) all() []*cobra.Command {
-	return []*cobra.Command{v.reply(), v.forward(), v.edit(), v.react(), v.acknowledge(), v.again(), v.star(), v.starred(), v.withDryRun(dryMessage, v.remove())}
+func messageActionCmds(a *app) []*cobra.Command {
+	return []*cobra.Command{messageReplyCmd(a), messageForwardCmd(a), messageEditCmd(a), messageReactCmd(a), messageAcknowledgeCmd(a), messageAgainCmd(a), messageStarCmd(a), messageStarredCmd(a), a.withDryRun(dryMessage, messageRemoveCmd(a))}
 }
 
-// verb completes a command whose first argument is a message. Each example is what follows that.
-func (v messageVerbs) verb(c *cobra.Command, run func(ctx context.Context, path string, args []string) error, examples ...string) *cobra.Command {
+// messageAction completes a command whose first argument is a message. Each example is what follows that.
+func messageAction(a *app, c *cobra.Command, run func(ctx context.Context, path string, args []string) error, examples ...string) *cobra.Command {
 	for i, e := range examples {
 		examples[i] = strings.TrimRight("  outrider message "+c.Name()+" "+someMessage+" "+e, " ")
 	}
 	c.Example, c.Annotations = strings.Join(examples, "\n"), exits(exitNotRunning, exitLogin, exitRefused, exitMissing, exitConflict, exitBusy)
 	c.RunE = func(cmd *cobra.Command, args []string) error {
-		path, err := messagePath(cmd.Context(), v.app, args[0], "")
+		path, err := messagePath(cmd.Context(), a, args[0], "")
 		if err != nil {
 			return err
 		}
@@ -37,20 +34,20 @@ func (v messageVerbs) verb(c *cobra.Command, run func(ctx context.Context, path 
 	return c
 }
 
-// change calls the node and prints the message as it is then.
-func (v messageVerbs) change(ctx context.Context, path string, body any) error {
+// changeMessage calls the node and prints the message as it is then.
+func changeMessage(ctx context.Context, a *app, path string, body any) error {
 	var m wire.Message
-	return v.do(ctx, http.MethodPost, path, body, &m, func() { v.showLine(m) })
+	return a.do(ctx, http.MethodPost, path, body, &m, func() { showLine(a, m) })
 }
 
-func (v messageVerbs) reply() *cobra.Command {
+func messageReplyCmd(a *app) *cobra.Command {
 	var f textFlags
-	c := v.verb(&cobra.Command{
+	c := messageAction(a, &cobra.Command{
 		Use: "reply MESSAGE TEXT...", Short: "Reply to a message", Args: cobra.MinimumNArgs(2),
 		Long: `Reply sends a text that quotes a message. Recipients see the start of the
 original for as long as they have it. @NAME in any text mentions a member.`,
 	}, func(ctx context.Context, path string, words []string) error {
-		c, err := v.client()
+		c, err := a.client()
 		if err != nil {
 			return err
 		}
@@ -59,54 +56,54 @@ original for as long as they have it. @NAME in any text mentions a member.`,
 			return err
 		}
 		f.replyTo = m.ID
-		return v.send(ctx, m.In, words, f)
+		return sendText(ctx, a, m.In, words, f)
 	}, `"@bravo takes the north road"`)
 	f.add(c)
 	return c
 }
 
-func (v messageVerbs) edit() *cobra.Command {
-	return v.verb(&cobra.Command{
+func messageEditCmd(a *app) *cobra.Command {
+	return messageAction(a, &cobra.Command{
 		Use: "edit MESSAGE TEXT...", Short: "Edit a text that you sent", Args: cobra.MinimumNArgs(2),
 		Long: `Edit changes a text for all recipients and marks it as edited. Its expiry is
 unchanged. An archive keeps every version. With - for TEXT it reads standard
 input.`,
 	}, func(ctx context.Context, path string, words []string) error {
-		text, err := v.textOf(words)
+		text, err := textOf(a, words)
 		if err != nil {
 			return err
 		}
-		return v.change(ctx, path+"/edit", wire.NewWords{Text: text})
+		return changeMessage(ctx, a, path+"/edit", wire.NewWords{Text: text})
 	}, `"we leave at seven"`)
 }
 
-func (v messageVerbs) react() *cobra.Command {
+func messageReactCmd(a *app) *cobra.Command {
 	var undo bool
-	c := v.verb(&cobra.Command{
+	c := messageAction(a, &cobra.Command{
 		Use: "react MESSAGE [SIGN]", Short: "React with an emoji or a short word", Args: cobra.RangeArgs(1, 2),
 		Long: "React sets your reaction to a message, in place of your earlier one.",
 	}, func(ctx context.Context, path string, args []string) error {
 		if undo == (len(args) > 0) {
 			return usageError("give a reaction, or --undo")
 		}
-		return v.change(ctx, path+"/react", wire.NewReaction{Reaction: new(strings.Join(args, ""))})
+		return changeMessage(ctx, a, path+"/react", wire.NewReaction{Reaction: new(strings.Join(args, ""))})
 	}, "+1", "--undo")
 	c.Flags().BoolVar(&undo, "undo", false, "remove your reaction")
 	return c
 }
 
-func (v messageVerbs) acknowledge() *cobra.Command {
-	return v.verb(&cobra.Command{
+func messageAcknowledgeCmd(a *app) *cobra.Command {
+	return messageAction(a, &cobra.Command{
 		Use: "acknowledge MESSAGE", Short: "Acknowledge a message", Args: cobra.ExactArgs(1), Aliases: []string{"ack"},
 		Long: "Acknowledge answers a message that was sent with --ask-ack. Only its sender is told.\nIt cannot be undone.",
 	}, func(ctx context.Context, path string, _ []string) error {
-		return v.change(ctx, path+"/acknowledge", nil)
+		return changeMessage(ctx, a, path+"/acknowledge", nil)
 	}, "")
 }
 
-func (v messageVerbs) again() *cobra.Command {
+func messageAgainCmd(a *app) *cobra.Command {
 	var f sendFlags
-	c := v.verb(&cobra.Command{
+	c := messageAction(a, &cobra.Command{
 		Use: "again MESSAGE", Short: "Resend to recipients who have not acknowledged", Args: cobra.ExactArgs(1),
 		Long: `Again resends a message, as a direct message, to each recipient who has not
 acknowledged it. Acknowledging either copy counts. "outrider message show" lists
@@ -116,7 +113,7 @@ those recipients.`,
 		if err != nil {
 			return err
 		}
-		c, err := v.client()
+		c, err := a.client()
 		if err != nil {
 			return err
 		}
@@ -129,52 +126,52 @@ those recipients.`,
 		if err != nil {
 			return err
 		}
-		return v.answer(raw, func() { v.lines(out, "nobody is left to ask") })
+		return a.answer(raw, func() { showMessageLines(a, out, "nobody is left to ask") })
 	}, "", "--precedence flash")
 	c.Flags().StringVarP(&f.precedence, "precedence", "p", "", "priority, immediate or flash, if that is higher than the message's")
 	c.Flags().StringVar(&f.once, "once", "", "idempotency key: repeating the command with it sends nothing twice")
 	return c
 }
 
-func (v messageVerbs) lines(list wire.Messages, none string) {
+func showMessageLines(a *app, list wire.Messages, none string) {
 	if len(list.Messages) == 0 {
-		v.printf("%s\n", none)
+		a.printf("%s\n", none)
 	}
 	for _, m := range list.Messages {
-		v.showLine(m)
+		showLine(a, m)
 	}
 }
 
-func (v messageVerbs) star() *cobra.Command {
+func messageStarCmd(a *app) *cobra.Command {
 	var undo bool
-	c := v.verb(&cobra.Command{
+	c := messageAction(a, &cobra.Command{
 		Use: "star MESSAGE", Short: "Star a message", Args: cobra.ExactArgs(1),
 		Long: "Star marks a message on all your devices. Its expiry is unchanged.",
 	}, func(ctx context.Context, path string, _ []string) error {
-		return v.change(ctx, path+"/star", wire.NewStar{Starred: new(!undo)})
+		return changeMessage(ctx, a, path+"/star", wire.NewStar{Starred: new(!undo)})
 	}, "", "--undo")
 	c.Flags().BoolVar(&undo, "undo", false, "remove the star")
 	return c
 }
 
-func (v messageVerbs) starred() *cobra.Command {
+func messageStarredCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "starred", Short: "List starred messages", Long: "Starred lists your newest 200 starred messages.",
 		Example: "  outrider message starred", Args: cobra.NoArgs, Annotations: exits(exitNotRunning, exitLogin),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var out wire.Messages
-			return v.do(cmd.Context(), http.MethodGet, "/v1/starred", nil, &out, func() { v.lines(out, "no starred messages") })
+			return a.do(cmd.Context(), http.MethodGet, "/v1/starred", nil, &out, func() { showMessageLines(a, out, "no starred messages") })
 		},
 	}
 }
 
-func (v messageVerbs) remove() *cobra.Command {
-	return v.verb(&cobra.Command{
+func messageRemoveCmd(a *app) *cobra.Command {
+	return messageAction(a, &cobra.Command{
 		Use: "delete MESSAGE", Short: "Erase a message on your own devices", Args: cobra.ExactArgs(1),
 		Long: `Delete erases a message on all your devices. Other users keep it; to delete your
 own message for everyone, use "outrider message recall".`,
 	}, func(ctx context.Context, path string, _ []string) error {
-		return v.do(ctx, http.MethodDelete, path, nil, nil, func() { v.printf("deleted on your devices\n") })
+		return a.do(ctx, http.MethodDelete, path, nil, nil, func() { a.printf("deleted on your devices\n") })
 	}, "")
 }
 

@@ -31,7 +31,7 @@ type topSample struct {
 	links  []wire.Link
 }
 
-func (a *app) topCmd() *cobra.Command {
+func topCmd(a *app) *cobra.Command {
 	var once bool
 	interval := 2
 	c := &cobra.Command{
@@ -50,9 +50,9 @@ quit. --once prints one snapshot, with rates measured over one interval.`,
 			}
 			pause := time.Duration(interval) * time.Second
 			if once || a.json {
-				return a.topPlain(cmd.Context(), pause, once)
+				return topPlain(cmd.Context(), a, pause, once)
 			}
-			return a.topScreen(cmd.Context(), pause)
+			return topScreen(cmd.Context(), a, pause)
 		},
 	}
 	c.Flags().BoolVar(&once, "once", false, "print one snapshot and exit")
@@ -61,8 +61,8 @@ quit. --once prints one snapshot, with rates measured over one interval.`,
 }
 
 // look asks the node.
-func (a *app) lookTop(ctx context.Context) (s topSample, err error) {
-	if s.health, err = a.healthOf(ctx); err != nil {
+func lookTop(ctx context.Context, a *app) (s topSample, err error) {
+	if s.health, err = healthOf(ctx, a); err != nil {
 		return s, err
 	}
 	c, err := a.client()
@@ -78,8 +78,8 @@ func (a *app) lookTop(ctx context.Context) (s topSample, err error) {
 }
 
 // topPlain writes pictures one after the other, for files and programs.
-func (a *app) topPlain(ctx context.Context, pause time.Duration, once bool) error {
-	before, err := a.lookTop(ctx)
+func topPlain(ctx context.Context, a *app, pause time.Duration, once bool) error {
+	before, err := lookTop(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (a *app) topPlain(ctx context.Context, pause time.Duration, once bool) erro
 			return nil
 		case <-time.After(pause):
 		}
-		now, err := a.lookTop(ctx)
+		now, err := lookTop(ctx, a)
 		if err != nil {
 			return err
 		}
@@ -109,13 +109,13 @@ func (a *app) topPlain(ctx context.Context, pause time.Duration, once bool) erro
 }
 
 // topScreen keeps a terminal up to date until q or an end of the node.
-func (a *app) topScreen(ctx context.Context, pause time.Duration) error {
+func topScreen(ctx context.Context, a *app, pause time.Duration) error {
 	in, ok1 := a.in.(*os.File)
 	out, ok2 := a.out.(*os.File)
 	if !ok1 || !ok2 || !isTerminal(in) || !isTerminal(out) {
 		return &failure{exit: exitUsage, code: "no_terminal", message: "top needs a terminal", next: "outrider top --once"}
 	}
-	before, err := a.lookTop(ctx)
+	before, err := lookTop(ctx, a)
 	if err != nil {
 		return err
 	}
@@ -135,7 +135,7 @@ func (a *app) topScreen(ctx context.Context, pause time.Duration) error {
 			return a.werr
 		}
 		before = now
-		if now, err = a.lookTop(ctx); err != nil {
+		if now, err = lookTop(ctx, a); err != nil {
 			if ctx.Err() != nil {
 				return nil
 			}

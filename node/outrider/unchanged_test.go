@@ -34,12 +34,12 @@ func TestAFileThatChangesIsNotSent(t *testing.T) {
 			received <- err
 		})}
 		go node.Serve(l)
-		src, err := new(app).source(f.Name(), "")
+		src, err := newSource(new(app), f.Name(), "")
 		if err != nil {
 			t.Fatal(err)
 		}
 		err = src.read("", func(kind string, body io.Reader, size int64) error {
-			_, err := newClient(dir).upload(t.Context(), "/v1/files", kind, body, size)
+			_, err := upload(t.Context(), newClient(dir), "/v1/files", kind, body, size)
 			return err
 		})
 		if whole := <-received == nil; whole != (name == "untouched") || coded(err, "file_changed") == whole {

@@ -37,7 +37,7 @@ type upInfo struct {
 	Pages   []string `json:"pages"` // URLs
 }
 
-func (a *app) upCmd() *cobra.Command {
+func upCmd(a *app) *cobra.Command {
 	var file string
 	var withSetup bool
 	c := &cobra.Command{
@@ -65,7 +65,7 @@ a child process. See "outrider help updates".`,
 			case withSetup:
 				return upAfterSetup(cmd.Context(), a)
 			}
-			return a.up(cmd.Context(), file)
+			return runNode(cmd.Context(), a, file)
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "the settings file (default: "+config.FileName+" in the data directory)")
@@ -73,14 +73,14 @@ a child process. See "outrider help updates".`,
 	return c
 }
 
-// up runs the node as its folder says, and keeps systemd told, if it listens.
-func (a *app) up(ctx context.Context, file string) error {
+// runNode runs the node as its folder says, and keeps systemd told, if it listens.
+func runNode(ctx context.Context, a *app, file string) error {
 	dir, err := a.dir()
 	if err != nil {
 		return err
 	}
 	if a.env(boot.Guarded) != "" { // the guard speaks to systemd
-		return a.serve(ctx, dir, file, func(string) {})
+		return serve(ctx, a, dir, file, func(string) {})
 	}
 	c, _, err := loadFile(a, file)
 	if err != nil { // said by the node that reads it, which may be of a later version
@@ -92,12 +92,12 @@ func (a *app) up(ctx context.Context, file string) error {
 	var watch sync.WaitGroup
 	defer watch.Wait()
 	defer done() // before the wait
-	stop := context.AfterFunc(ctx, func() { a.notify(log, n, "STOPPING=1") })
+	stop := context.AfterFunc(ctx, func() { notify(log, n, "STOPPING=1") })
 	defer stop()
 	answers := alive(dir)
 	var once sync.Once
 	ready := func(status string) {
-		a.notify(log, n, "READY=1", "STATUS="+status)
+		notify(log, n, "READY=1", "STATUS="+status)
 		once.Do(func() {
 			watch.Go(func() {
 				n.watch(watched, os.Getpid(), func(ctx context.Context) error {
@@ -112,7 +112,7 @@ func (a *app) up(ctx context.Context, file string) error {
 	g.Up = func() { ready("up, with an admin's update or settings") }
 	g.Here = func(ctx context.Context) error {
 		defer debug.FreeOSMemory() // a guard needs little
-		return a.serve(ctx, dir, file, ready)
+		return serve(ctx, a, dir, file, ready)
 	}
 	g.Become = func() error { return asOwner(dir) }
 	if err = g.Run(ctx); errors.Is(err, boot.ErrBusy) {
@@ -125,7 +125,7 @@ func (a *app) up(ctx context.Context, file string) error {
 }
 
 // serve runs the node in this process, until ctx ends or it has to start anew.
-func (a *app) serve(ctx context.Context, dir, file string, ready func(status string)) error {
+func serve(ctx context.Context, a *app, dir, file string, ready func(status string)) error {
 	c, _, err := loadFile(a, file)
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (a *app) serve(ctx context.Context, dir, file string, ready func(status str
 	})
 }
 
-func (a *app) notify(log *slog.Logger, n notifier, state ...string) {
+func notify(log *slog.Logger, n notifier, state ...string) {
 	if err := n.tell(state...); err != nil {
 		log.Warn("cannot notify systemd", "err", err)
 	}

@@ -9,19 +9,19 @@ import (
 	"outrider/node/api/wire"
 )
 
-func (a *app) userCmd() *cobra.Command {
+func userCmd(a *app) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "user",
 		Short:   "Add, invite and list users",
 		Long:    "User manages the network's users, their passwords and their keys.",
 		Example: "  outrider user add bravo\n  outrider user list",
 	}
-	c.AddCommand(a.userAddCmd(), userInviteCmd(a), userInvitedCmd(a), userTeamCmd(a), a.userListCmd(), a.userKeyCmd(), userVerifyCmd(a), a.userCodeCmd(), a.userPasswordCmd(), a.userSheetCmd(), a.userRestoreCmd(), userSignOutCmd(a), userCredentialsCmd(a), userTokenCmd(a))
+	c.AddCommand(userAddCmd(a), userInviteCmd(a), userInvitedCmd(a), userTeamCmd(a), userListCmd(a), userKeyCmd(a), userVerifyCmd(a), userCodeCmd(a), userPasswordCmd(a), userSheetCmd(a), userRestoreCmd(a), userSignOutCmd(a), userCredentialsCmd(a), userTokenCmd(a))
 	c.AddCommand(userSuspendCmd(a), userResumeCmd(a))
 	return c
 }
 
-func (a *app) userListCmd() *cobra.Command {
+func userListCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List known users",

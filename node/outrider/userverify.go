@@ -45,7 +45,7 @@ a key as verified.`,
 				return otherDigits(p)
 			}
 			var sent wire.Message
-			return a.do(cmd.Context(), http.MethodPost, "/v1/users/"+p.ID+"/verify", wire.VerifyStep{Step: args[1], Fingerprint: p.Fingerprint}, &sent, func() { a.sent(sent) })
+			return a.do(cmd.Context(), http.MethodPost, "/v1/users/"+p.ID+"/verify", wire.VerifyStep{Step: args[1], Fingerprint: p.Fingerprint}, &sent, func() { showSent(a, sent) })
 		},
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func (a *app) versionCmd() *cobra.Command {
+func versionCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "version",
 		Short:       "Print the version",
@@ -26,7 +26,7 @@ func (a *app) versionCmd() *cobra.Command {
 	}
 }
 
-func (a *app) exitCodesCmd() *cobra.Command {
+func exitCodesCmd(a *app) *cobra.Command {
 	long := "Every command exits with one of these codes. Their meanings are stable.\n"
 	for _, e := range exitCodes {
 		long += fmt.Sprintf("\n  %d  %s", e.code, e.text)
@@ -51,7 +51,7 @@ func (a *app) exitCodesCmd() *cobra.Command {
 	}
 }
 
-func (a *app) completionCmd() *cobra.Command {
+func completionCmd(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:         "completion SHELL",
 		Short:       "Print shell completions",

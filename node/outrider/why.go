@@ -8,8 +8,8 @@ import (
 	"outrider/node/lang"
 )
 
-func (a *app) showWhy(w wire.Why) {
-	l := lang.Of(a.language())
+func showWhy(a *app, w wire.Why) {
+	l := lang.Of(language(a))
 	say := func(s *wire.Sentence) string {
 		if s == nil {
 			return ""
@@ -30,7 +30,7 @@ func (a *app) showWhy(w wire.Why) {
 
 // language is that of the user's locale if sentences can be said in it, else
 // English (POSIX.1-2024, 8.2: the first of these that is set counts).
-func (a *app) language() string {
+func language(a *app) string {
 	for _, name := range []string{"LC_ALL", "LC_MESSAGES", "LANG"} {
 		if v := a.env(name); v != "" {
 			if code, _, _ := strings.Cut(strings.ToLower(v), "_"); lang.Has(code) {
