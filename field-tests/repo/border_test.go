@@ -118,7 +118,7 @@ var borders = []struct {
 	{"golang.org/x/crypto/", []string{"mesh/identity", "mesh/identity/kdf", "mesh/envelope", stranger}, "cryptography in reviewed places only"},
 	{"filippo.io/", []string{"mesh/identity"}, "the post-quantum signature of the root record"},
 	{"github.com/pelletier/", []string{"node/config", "node/outrider/internal/setup"}, "settings and setup files are a struct everywhere else"},
-	{"github.com/spf13/", []string{"node/outrider"}, "the command line is the outermost layer"},
+	{"github.com/spf13/", []string{"node/outrider/..."}, "the command line is the outermost layer"},
 	{"github.com/getkin/", []string{"node"}, "the validator of the OpenAPI description has no part in making it; for tests only"},
 	{"github.com/chromedp/", []string{"field-tests/browser", "field-tests/scenario"}, "a browser belongs to tests"},
 	{"github.com/rogpeppe/", []string{"node/outrider"}, "scripts test the command line"},
@@ -163,7 +163,7 @@ func TestLibrariesStayBehindTheirBorders(t *testing.T) {
 		who := short(p.ImportPath)
 		all := slices.Concat(p.Imports, p.TestImports, p.XTestImports)
 		for _, b := range borders {
-			if slices.Contains(b.known, who) {
+			if owner, _, _ := strings.Cut(who, "/internal/"); slices.Contains(b.known, who) || slices.Contains(b.known, owner+"/...") {
 				continue
 			}
 			for _, imp := range all {

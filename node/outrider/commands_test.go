@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"outrider/node/outrider/internal/cli"
 )
 
 // A mention is a command that a document or a message names.
@@ -111,7 +113,7 @@ var ends = regexp.MustCompile("[`\\n|;&()<>]|  +#| +#|, |: |\\. |\\.$|\\\\n|\\*\
 
 func named(where, text string) (out []mention) {
 	for {
-		m := ourName.FindStringIndex(text)
+		m := cli.ProgramName.FindStringIndex(text)
 		if m == nil {
 			return out
 		}
@@ -145,7 +147,7 @@ var samples = strings.NewReplacer("MESSAGE", "k3v7x2ma5qhd6yw2nfzj4tbe4u", "SENT
 func refused(t *testing.T, m mention) string {
 	t.Helper()
 	text := samples.Replace(m.text)
-	end, c := verbsEnd(commandTree(), text)
+	end, c := cli.VerbsEnd(commandTree(), text)
 	switch {
 	case end == 0 && !strings.HasPrefix(text+" ", "help "):
 		return "there is no such verb"

@@ -16,6 +16,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/chat"
+	"outrider/node/outrider/internal/cli"
 )
 
 // lines hands on what a program prints, line by line.
@@ -30,7 +31,7 @@ func (l lines) Write(p []byte) (int, error) {
 
 func serveFake(t *testing.T, n *fakeNode) (stop func()) {
 	t.Helper()
-	ln, err := listen.Socket(filepath.Join(os.Getenv("OUTRIDER_DIR"), socketName))
+	ln, err := listen.Socket(filepath.Join(os.Getenv("OUTRIDER_DIR"), cli.SocketName))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,7 +117,7 @@ func brokenNode(t *testing.T, h http.HandlerFunc) {
 	dir := t.TempDir()
 	t.Setenv("OUTRIDER_DIR", dir)
 	t.Setenv("XDG_RUNTIME_DIR", filepath.Join(dir, "run"))
-	ln, err := listen.Socket(filepath.Join(dir, socketName))
+	ln, err := listen.Socket(filepath.Join(dir, cli.SocketName))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +136,7 @@ func TestBrokenAnswers(t *testing.T) {
 		"no JSON":    {func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>") }, 1, "not the expected JSON"},
 		"wrong type": {func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, `{"uptime_s":"long"}`) }, 1, "expected JSON"},
 		"endless": {func(w http.ResponseWriter, _ *http.Request) {
-			for range answerMax/(1<<20) + 1 {
+			for range cli.AnswerMax/(1<<20) + 1 {
 				w.Write(make([]byte, 1<<20))
 			}
 		}, 1, "too long"},
@@ -200,7 +201,7 @@ func TestALongFolderIsReached(t *testing.T) {
 	}
 	t.Setenv("OUTRIDER_DIR", dir)
 	t.Chdir(dir) // the node itself may listen on a relative path
-	ln, err := listen.Socket(socketName)
+	ln, err := listen.Socket(cli.SocketName)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -214,18 +215,18 @@ func TestALongFolderIsReached(t *testing.T) {
 }
 
 func TestExitCodes(t *testing.T) {
-	for i, e := range exitCodes {
-		if int(e.code) != i || e.text == "" {
-			t.Errorf("row %d is %d %q", i, e.code, e.text)
+	for i, e := range cli.ExitCodes {
+		if int(e.Code) != i || e.Text == "" {
+			t.Errorf("row %d is %d %q", i, e.Code, e.Text)
 		}
 	}
 	for _, c := range []struct {
 		status int
 		code   string
-		want   exitCode
-	}{{401, "bad_password", exitRefused}, {401, "no_session", exitLogin}, {401, "locked", exitLogin}, {403, "", exitRefused}, {404, "", exitMissing}, {410, "", exitMissing},
-		{409, "not_complete", exitConflict}, {429, "", exitBusy}, {503, "", exitBusy}, {507, "", exitBusy}, {400, "", exitUsage}, {500, "", exitFailed}} {
-		if got := exitFor(c.status, c.code); got != c.want {
+		want   cli.ExitCode
+	}{{401, "bad_password", cli.ExitRefused}, {401, "no_session", cli.ExitLogin}, {401, "locked", cli.ExitLogin}, {403, "", cli.ExitRefused}, {404, "", cli.ExitMissing}, {410, "", cli.ExitMissing},
+		{409, "not_complete", cli.ExitConflict}, {429, "", cli.ExitBusy}, {503, "", cli.ExitBusy}, {507, "", cli.ExitBusy}, {400, "", cli.ExitUsage}, {500, "", cli.ExitFailed}} {
+		if got := cli.ExitFor(c.status, c.code); got != c.want {
 			t.Errorf("%d %s: %d, want %d", c.status, c.code, got, c.want)
 		}
 	}
@@ -233,7 +234,7 @@ func TestExitCodes(t *testing.T) {
 
 // A full disk behind standard output must not look like success.
 func TestAFailedWriteIsAFailure(t *testing.T) {
-	w := writerFunc(func([]byte) (int, error) { return 0, errors.New("no space left on device") })
+	w := cli.WriterFunc(func([]byte) (int, error) { return 0, errors.New("no space left on device") })
 	var errs strings.Builder
 	if code := run(t.Context(), []string{"version"}, nil, w, &errs); code != 1 || !strings.Contains(errs.String(), "no space left") {
 		t.Errorf("%d %s", code, errs.String())

@@ -19,6 +19,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/chat"
+	"outrider/node/outrider/internal/cli"
 	"outrider/offline/typed"
 )
 
@@ -39,7 +40,7 @@ const hostile = "Ev\x1b[31mil\u202ename\n"
 
 // startNode serves the API on the folder of the script: node [full].
 func startNode(ts *testscript.TestScript, neg bool, args []string) {
-	ln, err := listen.Socket(filepath.Join(ts.Getenv("OUTRIDER_DIR"), socketName))
+	ln, err := listen.Socket(filepath.Join(ts.Getenv("OUTRIDER_DIR"), cli.SocketName))
 	ts.Check(err)
 	n := &fakeNode{messages: map[chat.MessageID]*chat.Message{}, bodies: map[chat.MessageID][]byte{}, blocked: map[identity.NodeID]bool{}}
 	n.hub = api.NewHub()

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"outrider/node/handbook"
+	"outrider/node/outrider/internal/cli"
 )
 
 const rootLong = "Outrider: end-to-end encrypted chat, files and ATAK over a delay-tolerant mesh."
@@ -69,33 +70,33 @@ func overview(root *cobra.Command) string {
 	return b.String()
 }
 
-func helpCmd(a *app, root *cobra.Command) *cobra.Command {
+func helpCmd(a *cli.App, root *cobra.Command) *cobra.Command {
 	var all bool
 	c := &cobra.Command{
 		Use:         "help [COMMAND or TOPIC]",
 		Short:       "Show help for a command, or a handbook page",
 		Long:        "Help prints the help of a command, or one of these handbook pages:\n\n" + topicList(),
 		Example:     "  outrider help user add\n  outrider help phones",
-		Annotations: exits(),
+		Annotations: cli.Exits(),
 		RunE: func(_ *cobra.Command, args []string) error {
 			name := strings.Join(args, " ")
 			page, isTopic := handbook.Find(name)
 			cmd, rest, _ := root.Find(args) // what is no command is left in rest
 			switch {
 			case name == "" && all:
-				return a.text(root.UsageString())
+				return a.Text(root.UsageString())
 			case name == "topics":
-				return a.text("Read a handbook page with \"outrider help TOPIC\":\n\n" + topicList() + "\n")
+				return a.Text("Read a handbook page with \"outrider help TOPIC\":\n\n" + topicList() + "\n")
 			case isTopic && cmd != root:
-				return a.text(cmd.Long + "\n\n" + cmd.UsageString() + "\n\n" + page.Text())
+				return a.Text(cmd.Long + "\n\n" + cmd.UsageString() + "\n\n" + page.Text())
 			case isTopic:
-				return a.text(page.Text())
+				return a.Text(page.Text())
 			case len(rest) == 0:
 				return cmd.Help()
 			case cmd == root:
-				return unknownVerb(cmd, rest[0], topicNames()...)
+				return cli.UnknownVerb(cmd, rest[0], topicNames()...)
 			}
-			return unknownVerb(cmd, rest[0])
+			return cli.UnknownVerb(cmd, rest[0])
 		},
 	}
 	c.Flags().BoolVar(&all, "all", false, "describe all top-level commands")
@@ -119,7 +120,7 @@ func topicList() string {
 }
 
 // helpFunc prints a command's help as text or JSON.
-func helpFunc(a *app, show func(*cobra.Command, []string)) func(*cobra.Command, []string) {
+func helpFunc(a *cli.App, show func(*cobra.Command, []string)) func(*cobra.Command, []string) {
 	return func(cmd *cobra.Command, args []string) {
 		var text bytes.Buffer
 		if cmd.HasParent() {
@@ -129,8 +130,8 @@ func helpFunc(a *app, show func(*cobra.Command, []string)) func(*cobra.Command, 
 		} else {
 			text.WriteString(overview(cmd))
 		}
-		if err := a.text(text.String()); err != nil && a.werr == nil {
-			a.werr = err
+		if err := a.Text(text.String()); err != nil && a.WriteErr == nil {
+			a.WriteErr = err
 		}
 	}
 }

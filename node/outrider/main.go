@@ -2,8 +2,9 @@
 // networks and users, and talks to the running node through the Unix socket in
 // its data directory. There is no second path into a running node's store.
 //
-// One file per command; `outrider help --all` lists them, `outrider exit-codes` the
-// numbers a script can rely on.
+// This package builds the command tree and the help. The commands are in one package
+// per subject under internal, on top of internal/cli. The scripts in testdata test
+// all of them with one test program.
 package main
 
 import (
@@ -12,6 +13,9 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"outrider/node/outrider/internal/chatcmd"
+	"outrider/node/outrider/internal/cli"
 )
 
 // version is stamped by the build: -X main.version=...
@@ -32,15 +36,15 @@ func realMain() int {
 // run carries out one command line. It is all of the program but the process:
 // tests call it with streams of their own.
 func run(ctx context.Context, args []string, in io.Reader, out, errw io.Writer) int {
-	a := &app{in: in, out: out, err: errw, env: os.Getenv, version: version, commands: commandTree}
+	a := &cli.App{In: in, Out: out, Err: errw, Env: os.Getenv, Version: version, Commands: commandTree}
 	root := newRoot(a)
-	root.SetArgs(plainMinus(args))
+	root.SetArgs(chatcmd.PlainMinus(args))
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errw)
-	err := execute(ctx, a, root, plainMinus(args))
+	err := execute(ctx, a, root, chatcmd.PlainMinus(args))
 	if err == nil {
-		err = a.werr
+		err = a.WriteErr
 	}
-	return a.report(err)
+	return a.Report(err)
 }

@@ -27,6 +27,9 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/api/wire"
+	"outrider/node/outrider/internal/chatcmd"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/provision"
 	"outrider/offline/deeplink"
 )
 
@@ -36,7 +39,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(leakChecked{m}, map[string]func(){
 		"outrider": func() {
 			if os.Getenv("REAL_NODE") == "" {
-				provision = &fakeProvisioner{}
+				provision.Node = &fakeProvisioner{}
 			}
 			version = "1.2.3"
 			os.Exit(checkedMain())
@@ -259,31 +262,31 @@ func loosen(ts *testscript.TestScript, _ bool, args []string) {
 // fakeProvisioner keeps its node in one file of the folder.
 type fakeProvisioner struct{}
 
-func (*fakeProvisioner) Init(_ context.Context, dir string) (nodeInfo, error) {
+func (*fakeProvisioner) Init(_ context.Context, dir string) (provision.NodeInfo, error) {
 	path := filepath.Join(dir, "state")
 	if _, err := os.Stat(path); err == nil {
-		return nodeInfo{}, &failure{exit: exitSetup, code: "initialised", message: "this folder already holds a node", next: "outrider up"}
+		return provision.NodeInfo{}, &cli.Failure{Exit: cli.ExitSetup, Code: "initialised", Message: "this folder already holds a node", Next: "outrider up"}
 	}
-	return nodeInfo{Node: nodeA.String(), Dir: dir}, os.WriteFile(path, nil, 0o600)
+	return provision.NodeInfo{Node: nodeA.String(), Dir: dir}, os.WriteFile(path, nil, 0o600)
 }
 
-func (*fakeProvisioner) CreateNetwork(_ context.Context, dir, name, preset string, pw []byte) (networkInfo, error) {
-	return networkInfo{Network: strings.Repeat("n", 52), Name: name, Preset: preset, Fingerprint: "one two three four five six"},
+func (*fakeProvisioner) CreateNetwork(_ context.Context, dir, name, preset string, pw []byte) (provision.NetworkInfo, error) {
+	return provision.NetworkInfo{Network: strings.Repeat("n", 52), Name: name, Preset: preset, Fingerprint: "one two three four five six"},
 		os.WriteFile(filepath.Join(dir, "admin"), pw, 0o600)
 }
 
-func (*fakeProvisioner) AddUser(_ context.Context, dir string, u wire.NewUser) (invitation, error) {
+func (*fakeProvisioner) AddUser(_ context.Context, dir string, u wire.NewUser) (provision.Invitation, error) {
 	want, err := os.ReadFile(filepath.Join(dir, "admin"))
 	if err != nil {
-		return invitation{}, &failure{exit: exitSetup, code: "no_network", message: "this node belongs to no network", next: "outrider network create NAME"}
+		return provision.Invitation{}, &cli.Failure{Exit: cli.ExitSetup, Code: "no_network", Message: "this node belongs to no network", Next: "outrider network create NAME"}
 	}
 	if u.AdminPassword != string(want) {
-		return invitation{}, &failure{exit: exitRefused, code: "bad_password", message: "the admin password is wrong"}
+		return provision.Invitation{}, &cli.Failure{Exit: cli.ExitRefused, Code: "bad_password", Message: "the admin password is wrong"}
 	}
 	if u.Here {
-		return invitation{Name: u.Name, User: "u1"}, os.WriteFile(filepath.Join(dir, "user"), []byte(u.Password), 0o600)
+		return provision.Invitation{Name: u.Name, User: "u1"}, os.WriteFile(filepath.Join(dir, "user"), []byte(u.Password), 0o600)
 	}
-	return invitation{Name: u.Name, Link: "outrider://c/#or1abc", Password: "six words of a made password",
+	return provision.Invitation{Name: u.Name, Link: "outrider://c/#or1abc", Password: "six words of a made password",
 		Expires: aTime.Add(time.Duration(*u.TTLS) * time.Second), Addrs: u.Addrs}, nil
 }
 
@@ -291,16 +294,16 @@ func (f *fakeProvisioner) CanCreate(dir string) error { return f.CanInvite(dir) 
 
 func (*fakeProvisioner) CanInvite(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, "state")); err != nil {
-		return &failure{exit: exitMissing, code: codeNoNode, message: "no node in this folder", next: "outrider init"}
+		return &cli.Failure{Exit: cli.ExitMissing, Code: cli.CodeNoNode, Message: "no node in this folder", Next: "outrider init"}
 	}
 	return nil
 }
 
-func (*fakeProvisioner) Join(_ context.Context, dir string, j wire.Join) (joined, error) {
+func (*fakeProvisioner) Join(_ context.Context, dir string, j wire.Join) (provision.Joined, error) {
 	if j.Password != "link password" && j.Password != "abbey-acorn-badge-candy-dance-eagle" {
-		return joined{}, &failure{exit: exitRefused, code: "bad_password", message: "the password does not open this link"}
+		return provision.Joined{}, &cli.Failure{Exit: cli.ExitRefused, Code: "bad_password", Message: "the password does not open this link"}
 	}
-	done := joined{User: "u2", Name: "bravo", Hint: "nobody answered yet at 192.168.7.1:7411"}
+	done := provision.Joined{User: "u2", Name: "bravo", Hint: "nobody answered yet at 192.168.7.1:7411"}
 	done.Network.ID, done.Network.Name = strings.Repeat("n", 52), "eagle"
 	return done, os.WriteFile(filepath.Join(dir, "joined"), []byte(j.Link+"\n"+j.UserPassword+"\n"), 0o600)
 }
@@ -309,12 +312,12 @@ func (*fakeProvisioner) SetLink(_ context.Context, dir, node string, up bool) er
 	return os.WriteFile(filepath.Join(dir, "gate"), fmt.Appendf(nil, "%s %v\n", node, up), 0o600)
 }
 
-func (*fakeProvisioner) Up(ctx context.Context, o upOptions, ready func(upInfo)) error {
+func (*fakeProvisioner) Up(ctx context.Context, o provision.UpOptions, ready func(provision.UpInfo)) error {
 	if _, err := os.Stat(filepath.Join(o.Dir, "state")); err != nil {
-		return &failure{exit: exitSetup, code: "not_initialised", message: "no node in this folder", next: "outrider init"}
+		return &cli.Failure{Exit: cli.ExitSetup, Code: "not_initialised", Message: "no node in this folder", Next: "outrider init"}
 	}
 	o.Log.Info("up", "profile", o.Config.Profile)
-	ready(upInfo{Node: nodeA.String(), Socket: filepath.Join(o.Dir, socketName), Pages: []string{"http://127.0.0.1:7480"}})
+	ready(provision.UpInfo{Node: nodeA.String(), Socket: filepath.Join(o.Dir, cli.SocketName), Pages: []string{"http://127.0.0.1:7480"}})
 	<-ctx.Done()
 	return nil
 }
@@ -381,7 +384,7 @@ func TestManualIsTheShippedOne(t *testing.T) {
 		}
 	}
 	for _, c := range everyCommand(commandTree()) {
-		if c.Annotations[annotationExit] != "" && !strings.Contains(out.String(), "\n.SS "+roff(c.UseLine())+"\n") {
+		if c.Annotations[cli.AnnotationExit] != "" && !strings.Contains(out.String(), "\n.SS "+roff(c.UseLine())+"\n") {
 			t.Errorf("the manual leaves out %s", c.UseLine())
 		}
 	}
@@ -422,7 +425,7 @@ func TestExamplesParse(t *testing.T) {
 				continue
 			}
 			fresh := commandTree()
-			found, rest, err := fresh.Find(plainMinus(words[1:]))
+			found, rest, err := fresh.Find(chatcmd.PlainMinus(words[1:]))
 			if err == nil {
 				err = found.ParseFlags(rest)
 			}

@@ -6,18 +6,20 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"outrider/node/outrider/internal/cli"
 )
 
-func manCmd(a *app) *cobra.Command {
+func manCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:         "man",
 		Short:       "Print the manual page",
 		Long:        "Man prints the manual page outrider(1), made from the same texts as the help.",
 		Example:     "  outrider man > outrider.1\n  outrider man | man -l -",
 		Args:        cobra.NoArgs,
-		Annotations: exits(),
+		Annotations: cli.Exits(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.text(manual(cmd.Root()))
+			return a.Text(manual(cmd.Root()))
 		},
 	}
 }
@@ -35,13 +37,13 @@ func manual(root *cobra.Command) string {
 	b.WriteString(".SH COMMANDS\n")
 	verbs(&b, root)
 	b.WriteString(".SH EXIT STATUS\n")
-	for _, e := range exitCodes {
-		fmt.Fprintf(&b, ".TP\n.B %d\n%s\n", e.code, roff(e.text))
+	for _, e := range cli.ExitCodes {
+		fmt.Fprintf(&b, ".TP\n.B %d\n%s\n", e.Code, roff(e.Text))
 	}
 	b.WriteString(".SH ENVIRONMENT\n")
 	for _, e := range [][2]string{
 		{"OUTRIDER_DIR", "The data directory, as --dir."},
-		{codeVariable, "The admin's 2FA code, instead of the prompt."},
+		{cli.CodeVariable, "The admin's 2FA code, instead of the prompt."},
 		{"OUTRIDER_TOKEN", "A session token, instead of the one saved by login."},
 		{"GOMEMLIMIT", "Overrides memory_limit_mb of the settings."},
 	} {
@@ -55,7 +57,7 @@ func verbs(b *strings.Builder, cmd *cobra.Command) {
 		if c.Name() == "help" || c.Hidden || c.IsAdditionalHelpTopicCommand() {
 			continue
 		}
-		if !c.HasSubCommands() || c.Annotations[annotationExit] != "" { // else it does nothing by itself
+		if !c.HasSubCommands() || c.Annotations[cli.AnnotationExit] != "" { // else it does nothing by itself
 			fmt.Fprintf(b, ".SS %s\n", roff(c.UseLine()))
 			paragraphs(b, c.Long)
 			flags(b, c.NonInheritedFlags())

@@ -10,10 +10,11 @@ import (
 	"golang.org/x/term"
 
 	"outrider/node/home"
+	"outrider/node/outrider/internal/cli"
 	"outrider/offline/deeplink"
 )
 
-func openCmd(a *app) *cobra.Command {
+func openCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "open LINK",
 		Short: "Explain what to do with an outrider:// link",
@@ -22,13 +23,13 @@ run and changes nothing. Only "outrider join" uses a join link, and only
 "outrider policy apply" applies a policy link.`,
 		Example:     "  outrider open 'outrider://c/#...'",
 		Args:        cobra.ExactArgs(1),
-		Annotations: exits(),
+		Annotations: cli.Exits(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			err := openLink(a, args[0])
-			if err != nil && !a.json { // said before the window closes
-				err = &failure{exit: exitCode(a.report(err)), said: true}
+			if err != nil && !a.JSON { // said before the window closes
+				err = &cli.Failure{Exit: cli.ExitCode(a.Report(err)), Shown: true}
 			}
-			if !a.json {
+			if !a.JSON {
 				holdWindow(cmd.Context(), a)
 			}
 			return err
@@ -37,17 +38,17 @@ run and changes nothing. Only "outrider join" uses a join link, and only
 }
 
 // openLink explains a link without opening it.
-func openLink(a *app, link string) error {
+func openLink(a *cli.App, link string) error {
 	frame, err := deeplink.DecodeLink(link)
 	if err != nil {
-		f := &failure{exit: exitUsage, code: "link_damaged", message: "this is not a complete Outrider link", hint: "ask for it again, as a file or as a QR code"}
+		f := &cli.Failure{Exit: cli.ExitUsage, Code: "link_damaged", Message: "this is not a complete Outrider link", Hint: "ask for it again, as a file or as a QR code"}
 		if errors.Is(err, deeplink.ErrVersion) {
-			f.code, f.hint = "link_version", "it needs a newer version of Outrider"
+			f.Code, f.Hint = "link_version", "it needs a newer version of Outrider"
 		}
 		return f
 	}
 	link = deeplink.Link(frame) // nothing in it can end a quoted word
-	dir, err := a.dir()
+	dir, err := a.Dir()
 	if err != nil {
 		return err
 	}
@@ -55,39 +56,39 @@ func openLink(a *app, link string) error {
 		return openUpdate(a, link, dir)
 	}
 	here := !errors.Is(home.Find(dir), home.ErrNotInitialised)
-	if a.json {
-		return a.emit(map[string]any{"link": link, "dir": dir, "node_here": here, "next": "outrider join"})
+	if a.JSON {
+		return a.Emit(map[string]any{"link": link, "dir": dir, "node_here": here, "next": "outrider join"})
 	}
-	a.printf("This join link adds a machine and one user to an Outrider network. It works\nonce, and only with its password.\n\n")
+	a.Printf("This join link adds a machine and one user to an Outrider network. It works\nonce, and only with its password.\n\n")
 	if here {
-		a.printf("The user would be added to the node in %s.", clean(dir))
+		a.Printf("The user would be added to the node in %s.", cli.Clean(dir))
 	} else {
-		a.printf("There is no node in %s yet; join creates one.", clean(dir))
+		a.Printf("There is no node in %s yet; join creates one.", cli.Clean(dir))
 	}
-	a.printf(" To do that, type:\n\n  %s '%s'\n\n", a.inDir("outrider join"), clean(link))
-	return a.werr
+	a.Printf(" To do that, type:\n\n  %s '%s'\n\n", a.InDir("outrider join"), cli.Clean(link))
+	return a.WriteErr
 }
 
 // openUpdate explains a signed config.
-func openUpdate(a *app, link, dir string) error {
-	if a.json {
-		return a.emit(map[string]any{"link": link, "dir": dir, "next": "outrider policy apply"})
+func openUpdate(a *cli.App, link, dir string) error {
+	if a.JSON {
+		return a.Emit(map[string]any{"link": link, "dir": dir, "next": "outrider policy apply"})
 	}
-	a.printf("This is a policy link: it holds an admin's rules for the users of a network,\nand works only on nodes that are already in that network.\n\n")
-	a.printf("To see what it would change on the node in %s, and then to apply it, type:\n\n", clean(dir))
-	a.printf("  %s '%s'\n  %s '%s'\n\n", a.inDir("outrider policy show"), clean(link), a.inDir("outrider policy apply"), clean(link))
-	return a.werr
+	a.Printf("This is a policy link: it holds an admin's rules for the users of a network,\nand works only on nodes that are already in that network.\n\n")
+	a.Printf("To see what it would change on the node in %s, and then to apply it, type:\n\n", cli.Clean(dir))
+	a.Printf("  %s '%s'\n  %s '%s'\n\n", a.InDir("outrider policy show"), cli.Clean(link), a.InDir("outrider policy apply"), cli.Clean(link))
+	return a.WriteErr
 }
 
 // holdWindow waits for Enter, or Ctrl-C, where a desktop opened a terminal only
 // for us.
-func holdWindow(ctx context.Context, a *app) {
-	in, ok := a.in.(*os.File)
-	out, ok2 := a.out.(*os.File)
+func holdWindow(ctx context.Context, a *cli.App) {
+	in, ok := a.In.(*os.File)
+	out, ok2 := a.Out.(*os.File)
 	if !ok || !ok2 || !term.IsTerminal(int(in.Fd())) || !term.IsTerminal(int(out.Fd())) {
 		return
 	}
-	a.printf("Press Enter to close this.\n")
+	a.Printf("Press Enter to close this.\n")
 	entered := make(chan struct{})
 	go func() { // ends with the process at the latest
 		_, _ = bufio.NewReader(in).ReadString('\n') // whatever ends it ends us

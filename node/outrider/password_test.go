@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/field-tests/wait"
+	"outrider/node/outrider/internal/cli"
 )
 
 // openTerminal makes a pseudo-terminal (pts(4)): what a person types goes into
@@ -122,7 +123,7 @@ func TestInterruptAtThePromptRestoresTheTerminal(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen(t, master, &screen, "interrupted")
-	if err := cmd.Wait(); err == nil || cmd.ProcessState.ExitCode() != int(exitFailed) {
+	if err := cmd.Wait(); err == nil || cmd.ProcessState.ExitCode() != int(cli.ExitFailed) {
 		t.Errorf("%v, exit code %d", err, cmd.ProcessState.ExitCode())
 	}
 	if !echoes(t, slave) {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"outrider/mesh/sim"
+	"outrider/node/outrider/internal/cli"
 )
 
 func simHelp() string {
@@ -76,20 +77,20 @@ func TestSimRefuses(t *testing.T) {
 	good := helpTables(t, simHelp())[0]
 	for _, c := range []struct {
 		args []string
-		code exitCode
+		code cli.ExitCode
 		want string
 	}{
-		{nil, exitUsage, "--trace"},
-		{[]string{"--trace", "nowhere.csv"}, exitMissing, "nowhere.csv"},
-		{[]string{"--trace", t.TempDir()}, exitUsage, "is a directory"},
-		{[]string{"--trace", bad}, exitUsage, `bad.csv: line 2: "gone" is neither up nor down`},
-		{[]string{"--trace", good, "--load", good}, exitUsage, "line 1: no column"},
-		{[]string{"--trace", good, "--rate", "64"}, exitUsage, "64kbit or 8kB/s"},
-		{[]string{"--trace", good, "--ttl", "5s"}, exitUsage, "--ttl"},
-		{[]string{"--trace", good, "--from", "9"}, exitUsage, "clock times"},
-		{[]string{"--trace", good, "--from", "10:00"}, exitUsage, "nothing lies between them"},
-		{[]string{"--trace", good, "--every", "0"}, exitUsage, "--every"},
-		{[]string{"--trace", good, "--rooms", "1"}, exitUsage, "--rooms: 2 to 500"},
+		{nil, cli.ExitUsage, "--trace"},
+		{[]string{"--trace", "nowhere.csv"}, cli.ExitMissing, "nowhere.csv"},
+		{[]string{"--trace", t.TempDir()}, cli.ExitUsage, "is a directory"},
+		{[]string{"--trace", bad}, cli.ExitUsage, `bad.csv: line 2: "gone" is neither up nor down`},
+		{[]string{"--trace", good, "--load", good}, cli.ExitUsage, "line 1: no column"},
+		{[]string{"--trace", good, "--rate", "64"}, cli.ExitUsage, "64kbit or 8kB/s"},
+		{[]string{"--trace", good, "--ttl", "5s"}, cli.ExitUsage, "--ttl"},
+		{[]string{"--trace", good, "--from", "9"}, cli.ExitUsage, "clock times"},
+		{[]string{"--trace", good, "--from", "10:00"}, cli.ExitUsage, "nothing lies between them"},
+		{[]string{"--trace", good, "--every", "0"}, cli.ExitUsage, "--every"},
+		{[]string{"--trace", good, "--rooms", "1"}, cli.ExitUsage, "--rooms: 2 to 500"},
 	} {
 		if code, out, errOut := simulate(t, c.args...); code != int(c.code) || out != "" || !strings.Contains(errOut, c.want) {
 			t.Errorf("%v: exit code %d, %s%s", c.args, code, out, errOut)

@@ -6,52 +6,54 @@ import (
 	"runtime"
 
 	"github.com/spf13/cobra"
+
+	"outrider/node/outrider/internal/cli"
 )
 
-func versionCmd(a *app) *cobra.Command {
+func versionCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:         "version",
 		Short:       "Print the version",
 		Long:        "Version prints this program's version, its Go version and its platform.",
 		Example:     "  outrider version",
 		Args:        cobra.NoArgs,
-		Annotations: exits(),
+		Annotations: cli.Exits(),
 		RunE: func(*cobra.Command, []string) error {
-			if a.json {
-				return a.emit(map[string]string{"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH})
+			if a.JSON {
+				return a.Emit(map[string]string{"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH})
 			}
-			a.printf("outrider %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
-			return a.werr
+			a.Printf("outrider %s (%s, %s/%s)\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			return a.WriteErr
 		},
 	}
 }
 
-func exitCodesCmd(a *app) *cobra.Command {
+func exitCodesCmd(a *cli.App) *cobra.Command {
 	long := "Every command exits with one of these codes. Their meanings are stable.\n"
-	for _, e := range exitCodes {
-		long += fmt.Sprintf("\n  %d  %s", e.code, e.text)
+	for _, e := range cli.ExitCodes {
+		long += fmt.Sprintf("\n  %d  %s", e.Code, e.Text)
 	}
 	return &cobra.Command{
 		Use:     "exit-codes",
 		Short:   "List the exit codes",
 		Long:    long,
 		Example: "  outrider exit-codes\n  outrider exit-codes --json",
-		Args:    cobra.NoArgs, Annotations: exits(),
+		Args:    cobra.NoArgs, Annotations: cli.Exits(),
 		RunE: func(*cobra.Command, []string) error {
-			if !a.json {
-				a.printf("%s\n", long)
-				return a.werr
+			if !a.JSON {
+				a.Printf("%s\n", long)
+				return a.WriteErr
 			}
 			table := map[string]string{}
-			for _, e := range exitCodes {
-				table[fmt.Sprint(int(e.code))] = e.text
+			for _, e := range cli.ExitCodes {
+				table[fmt.Sprint(int(e.Code))] = e.Text
 			}
-			return a.emit(table)
+			return a.Emit(table)
 		},
 	}
 }
 
-func completionCmd(a *app) *cobra.Command {
+func completionCmd(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:         "completion SHELL",
 		Short:       "Print shell completions",
@@ -59,7 +61,7 @@ func completionCmd(a *app) *cobra.Command {
 		Example:     "  outrider completion bash > ~/.local/share/bash-completion/completions/outrider",
 		Args:        cobra.ExactArgs(1),
 		ValidArgs:   []string{"bash", "zsh", "fish"},
-		Annotations: exits(),
+		Annotations: cli.Exits(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var script bytes.Buffer
 			var err error
@@ -71,12 +73,12 @@ func completionCmd(a *app) *cobra.Command {
 			case "fish":
 				err = cmd.Root().GenFishCompletion(&script, true)
 			default:
-				return usageError("no completions for %q: use bash, zsh or fish", shorten(args[0]))
+				return cli.UsageError("no completions for %q: use bash, zsh or fish", cli.Shorten(args[0]))
 			}
 			if err != nil {
 				return err
 			}
-			return a.text(script.String())
+			return a.Text(script.String())
 		},
 	}
 }

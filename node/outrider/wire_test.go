@@ -16,6 +16,8 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/provision"
 	"outrider/offline/deeplink"
 )
 
@@ -24,25 +26,25 @@ import (
 func TestErrorsHaveOneExitCodeBothWays(t *testing.T) {
 	for _, c := range []struct {
 		err  error
-		want exitCode
+		want cli.ExitCode
 		code string
 		text string
 	}{
-		{fmt.Errorf("node: open admin keys: %w", api.ErrNotAdmin), exitRefused, "not_admin", "this node holds no admin key; run this on an admin's node"},
-		{fmt.Errorf("node: open admin keys: %w", api.ErrAdminPassword), exitRefused, "bad_password", "the admin password is wrong; nothing was changed"},
-		{fmt.Errorf("%w: node: add user: %w", api.ErrNoNetwork, home.ErrNoNetwork), exitSetup, "no_network", ""},
-		{fmt.Errorf("chat: 2 people have that name: use the id: %w", chat.ErrAmbiguous), exitConflict, "ambiguous", ""},
-		{fmt.Errorf("node: x: %w", api.ErrConflict), exitConflict, "exists", "x"},
-		{fmt.Errorf("node: keystore: %w", chat.ErrNotFound), exitMissing, "not_found", "keystore: not found"},
-		{fmt.Errorf("node: add user: role is not known: %w", chat.ErrInvalid), exitUsage, "bad_request", "add user: role is not known"},
-		{fmt.Errorf("%w: node: read config: identity: verify chain: admin: %w", api.ErrConfig, identity.ErrForeign), exitRefused, "bad_config", "it is signed by an admin of another network"},
-		{fmt.Errorf("%w: deeplink: read link: check bytes differ: %w", api.ErrLink, deeplink.ErrDamaged), exitUsage, "link_damaged", ""},
-		{fmt.Errorf("%w: deeplink: %w", api.ErrLink, deeplink.ErrVersion), exitUsage, "link_version", ""},
-		{fmt.Errorf("%w: node: add user: %w", api.ErrLoopback, admin.ErrLoopback), exitSetup, "loopback", ""},
-		{fmt.Errorf("node: keys: %w", deeplink.ErrWeakPassword), exitUsage, codeWeak, ""},
+		{fmt.Errorf("node: open admin keys: %w", api.ErrNotAdmin), cli.ExitRefused, "not_admin", "this node holds no admin key; run this on an admin's node"},
+		{fmt.Errorf("node: open admin keys: %w", api.ErrAdminPassword), cli.ExitRefused, "bad_password", "the admin password is wrong; nothing was changed"},
+		{fmt.Errorf("%w: node: add user: %w", api.ErrNoNetwork, home.ErrNoNetwork), cli.ExitSetup, "no_network", ""},
+		{fmt.Errorf("chat: 2 people have that name: use the id: %w", chat.ErrAmbiguous), cli.ExitConflict, "ambiguous", ""},
+		{fmt.Errorf("node: x: %w", api.ErrConflict), cli.ExitConflict, "exists", "x"},
+		{fmt.Errorf("node: keystore: %w", chat.ErrNotFound), cli.ExitMissing, "not_found", "keystore: not found"},
+		{fmt.Errorf("node: add user: role is not known: %w", chat.ErrInvalid), cli.ExitUsage, "bad_request", "add user: role is not known"},
+		{fmt.Errorf("%w: node: read config: identity: verify chain: admin: %w", api.ErrConfig, identity.ErrForeign), cli.ExitRefused, "bad_config", "it is signed by an admin of another network"},
+		{fmt.Errorf("%w: deeplink: read link: check bytes differ: %w", api.ErrLink, deeplink.ErrDamaged), cli.ExitUsage, "link_damaged", ""},
+		{fmt.Errorf("%w: deeplink: %w", api.ErrLink, deeplink.ErrVersion), cli.ExitUsage, "link_version", ""},
+		{fmt.Errorf("%w: node: add user: %w", api.ErrLoopback, admin.ErrLoopback), cli.ExitSetup, "loopback", ""},
+		{fmt.Errorf("node: keys: %w", deeplink.ErrWeakPassword), cli.ExitUsage, cli.CodeWeak, ""},
 	} {
-		offline, ok := errors.AsType[*failure](setupError(c.err))
-		if !ok || offline.exit != c.want || offline.code != c.code {
+		offline, ok := errors.AsType[*cli.Failure](provision.Explain(c.err))
+		if !ok || offline.Exit != c.want || offline.Code != c.code {
 			t.Errorf("%v: stopped: %+v", c.err, offline)
 			continue
 		}
@@ -54,12 +56,12 @@ func TestErrorsHaveOneExitCodeBothWays(t *testing.T) {
 		w := httptest.NewRecorder()
 		w.WriteHeader(status)
 		w.Body.Write(body)
-		online, ok := errors.AsType[*failure](refusal(wire.ReadError(w.Result())))
-		if !ok || online.exit != c.want || online.code != c.code || online.message != offline.message {
+		online, ok := errors.AsType[*cli.Failure](cli.Refusal(wire.ReadError(w.Result())))
+		if !ok || online.Exit != c.want || online.Code != c.code || online.Message != offline.Message {
 			t.Errorf("%v: stopped %+v, running %+v", c.err, offline, online)
 		}
-		if c.text != "" && online.message != c.text {
-			t.Errorf("%v: %q, want %q", c.err, online.message, c.text)
+		if c.text != "" && online.Message != c.text {
+			t.Errorf("%v: %q, want %q", c.err, online.Message, c.text)
 		}
 	}
 }
@@ -72,18 +74,6 @@ func TestErrorsNameNoPackage(t *testing.T) {
 	}
 	_, err := listen.Socket(path)
 	if got := api.Sentence(fmt.Errorf("node: up: %w", err)); got != "up: listen on socket: something that is not a socket has that name" {
-		t.Error(got)
-	}
-}
-
-func TestGistOfWhatIsNotShown(t *testing.T) {
-	for typ, want := range map[string]string{"file": "file", "location": "position", "text": "message"} {
-		m := wire.Message{Type: typ, Withheld: "convoy"}
-		if got := gist(m); got != "["+want+" withheld by the policy of group convoy]" {
-			t.Errorf("%s: %s", typ, got)
-		}
-	}
-	if got := gist(wire.Message{Type: "text", Text: new(string), ReasonCode: "burned"}); got != "[burned]" {
 		t.Error(got)
 	}
 }

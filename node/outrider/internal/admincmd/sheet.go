@@ -1,0 +1,198 @@
+package admincmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/admin"
+	"outrider/node/api/wire"
+	"outrider/node/home"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/provision"
+)
+
+func adminSheetCmd(a *cli.App) *cobra.Command {
+	var out, wordsFile, passwordFile string
+	var confirm bool
+	c := &cobra.Command{
+		Use:   "sheet",
+		Short: "Move the root key to a recovery sheet",
+		Long: `Sheet shows the network's root key as a recovery phrase of 24 words. Once you
+type it back, now or later with --confirm, the key is erased from the node, so
+capturing the node no longer gives control of the network. Daily work does not
+need the phrase.
+
+With --out the sheet is written to a new file, and the key is erased after the
+file has been read back. Print the file, then delete it. Earlier backups still
+contain the key.`,
+		Example:     "  outrider admin sheet\n  outrider admin sheet --confirm\n  outrider admin sheet --out /media/usb/sheet.txt",
+		Args:        cobra.NoArgs,
+		Annotations: cli.Exits(cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if confirm = confirm || wordsFile != ""; confirm && out != "" {
+				return cli.UsageError("--out cannot be combined with --confirm or --words-file")
+			}
+			ctx := cmd.Context()
+			dir, err := a.Dir()
+			if err != nil {
+				return err
+			}
+			password, err := a.Password(ctx, passwordFile, "Admin password")
+			if err != nil {
+				return err
+			}
+			s := networkSheet{a: a, dir: dir, password: password}
+			switch {
+			case out != "":
+				err = s.save(ctx, out)
+			case confirm:
+				err = s.ask(ctx, wordsFile)
+			default:
+				err = s.show(ctx, passwordFile == "" && cli.OnScreen(a))
+			}
+			if err == nil && a.JSON {
+				return a.Emit(s)
+			}
+			return errors.Join(err, a.WriteErr)
+		},
+	}
+	c.Flags().StringVar(&out, "out", "", "write the recovery sheet to this new file, and erase the root key")
+	c.Flags().BoolVar(&confirm, "confirm", false, "ask for the recovery phrase, and erase the root key if it is correct")
+	wordsFlag(c, &wordsFile)
+	cli.PasswordFlag(c, &passwordFile, "admin-password-file", "the admin password")
+	return c
+}
+
+// A networkSheet is one way of the root key from a node to paper.
+type networkSheet struct {
+	a        *cli.App
+	dir      string
+	password []byte
+
+	Words  string `json:"words,omitempty"`
+	File   string `json:"file,omitempty"`
+	Erased bool   `json:"erased"`
+}
+
+// do asks the running node, or opens the folder when none runs.
+func (s *networkSheet) do(ctx context.Context, path, words string, atRest func(admin.Keys) (string, error)) (string, error) {
+	var out wire.NetworkSheet
+	if !cli.Running(ctx, s.dir) {
+		err := provision.WithHome(s.dir, func(h *home.Home) (err error) {
+			out.Words, err = atRest(admin.Of(h))
+			return err
+		})
+		return out.Words, err
+	}
+	c, err := s.a.Client()
+	if err == nil {
+		_, err = c.Call(ctx, http.MethodPost, path, wire.NetworkSheet{Words: words, AdminPassword: string(s.password)}, &out)
+	}
+	return out.Words, err
+}
+
+// text fetches the words and sets them as a page.
+func (s *networkSheet) text(ctx context.Context) (words, page string, err error) {
+	words, err = s.do(ctx, "/v1/network/sheet", "", func(k admin.Keys) (string, error) { return k.Sheet(ctx, s.password) })
+	_, network := home.NameOf(s.dir)
+	page = "Recovery sheet of the Outrider network " + cli.Clean(network) + "\n\n"
+	for i, w := range strings.Fields(words) {
+		if page += fmt.Sprintf("%4d %-9s", i+1, cli.Clean(w)); i%4 == 3 {
+			page = strings.TrimRight(page, " ") + "\n"
+		}
+	}
+	return words, page + "\nAnyone with these words owns the network. Keep them on paper, away from every node.\n", err
+}
+
+func (s *networkSheet) say(format string, args ...any) {
+	if !s.a.JSON {
+		s.a.Printf(format, args...)
+	}
+}
+
+func (s *networkSheet) show(ctx context.Context, ask bool) error {
+	words, page, err := s.text(ctx)
+	if err != nil {
+		return err
+	}
+	s.Words = words
+	s.say("\n%s\n", page)
+	if !ask {
+		s.say("The root key is erased from this node once you type the words back: %s\n", s.a.InDir("outrider admin sheet --confirm"))
+		return nil
+	}
+	s.say("Write them down, then type them from your paper. Ctrl-C leaves the root key here.\n")
+	return s.ask(ctx, "")
+}
+
+func (s *networkSheet) ask(ctx context.Context, file string) error {
+	words, err := s.a.SheetWords(ctx, file)
+	if err != nil {
+		return err
+	}
+	_, err = s.do(ctx, "/v1/network/sheet/confirm", words, func(k admin.Keys) (string, error) { return "", k.ConfirmSheet(ctx, s.password, words) })
+	if s.Erased = err == nil; s.Erased {
+		s.say("the recovery phrase is correct, and the root key is no longer on this node\n")
+	}
+	return err
+}
+
+func (s *networkSheet) save(ctx context.Context, file string) error {
+	f, err := newSheetFile(file)
+	if err != nil {
+		return err
+	}
+	return s.saveTo(ctx, f)
+}
+
+// newSheetFile never writes over a file: that may be the only sheet of another network.
+func newSheetFile(file string) (*os.File, error) {
+	f, err := cli.CreateSheet(file)
+	if err != nil {
+		return nil, &cli.Failure{Exit: cli.ExitSetup, Code: "no_file", Message: err.Error() + "; nothing was changed", Hint: "choose a new file for the recovery sheet"}
+	}
+	return f, nil
+}
+
+func (s *networkSheet) saveTo(ctx context.Context, f *os.File) error {
+	_, page, err := s.text(ctx)
+	if err == nil {
+		_, err = f.WriteString(page)
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	if dir, e := os.Open(filepath.Dir(f.Name())); e == nil {
+		_, _ = dir.Sync(), dir.Close() // not every file system of a stick can
+	}
+	if cerr := f.Close(); err == nil {
+		err = cerr
+	}
+	if err != nil {
+		_ = os.Remove(f.Name()) // the key is still on the node
+		return err
+	}
+	s.File = f.Name()
+	s.say("the network's recovery sheet is in %s: print it, then delete the file\n", cli.Clean(s.File))
+	return s.ask(ctx, filepath.Clean(s.File))
+}
+
+// sheetOfNew ends network create. It asks nothing, and shows the words to a person only.
+func sheetOfNew(ctx context.Context, a *cli.App, dir string, password []byte, file *os.File) error {
+	s := networkSheet{a: a, dir: dir, password: password}
+	if file != nil {
+		return s.saveTo(ctx, file)
+	}
+	if cli.OnScreen(a) && s.show(ctx, false) == nil { // else the network is founded all the same
+		return nil
+	}
+	s.say("the root key stays on this node until you make its recovery sheet: %s\n", a.InDir("outrider admin sheet"))
+	return nil
+}

@@ -1,0 +1,527 @@
+// Package archivecmd implements "outrider archive", including the archiver.
+package archivecmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/datadir"
+	"outrider/offline/compliance"
+)
+
+func ArchiveCmd(a *cli.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:     "archive",
+		Aliases: []string{"compliance"},
+		Short:   "Run, search and verify the compliance archive",
+		Long: `Archive keeps a compliance copy of a network's messages. A policy names the
+archive user (outrider policy set GROUP --compliance NAME). That user receives a
+copy of every message from the next full minute on, or at once from nodes that
+have the policy, and cannot send. Every conversation shows "archived by NAME".
+
+On the archive user's node, "run" starts the archiver, which writes the copies
+to a directory. While it is stopped or the user is locked, copies wait at the
+node. The archive is signed every hour, and "verify" checks it on any machine.
+
+The archive's audit log records users, policies, read receipts and every command
+run on the archive.`,
+		Example: "  outrider archive run keeper --out /srv/archive\n  outrider archive status\n  outrider archive verify /srv/archive",
+	}
+	c.AddCommand(archiveRunCmd(a), archiveStatusCmd(a), archiveVerifyCmd(a), archiveExportCmd(a), archivePruneCmd(a),
+		archiveSearchCmd(a), archiveShowCmd(a), archiveLogCmd(a), archiveLacksCmd(a), archiveHoldCmd(a), archiveReleaseCmd(a))
+	c.AddCommand(archiverCmds(a)...)
+	return c
+}
+
+type archiveRun struct {
+	name, passwordFile, credential string
+	password                       []byte // nil: ask, or read passwordFile
+	once, fresh                    bool
+	keepDays                       uint
+	compliance.Options
+}
+
+func archiveRunCmd(a *cli.App) *cobra.Command {
+	var o archiveRun
+	c := &cobra.Command{
+		Use:   "run NAME",
+		Short: "Run the archiver for the archive user NAME",
+		Long: `Run unlocks the archive user and writes incoming messages to the directory --out
+until it is stopped (SIGTERM): one JSON record per line in receivedMessages.log,
+with attachments beside it. A record is on disk before the node releases its
+copy, so a crash neither loses nor duplicates records.
+
+Every hour and on exit, the archive user's key signs the end of the archive in
+receivedMessages.seals. Keep that file and the directory "logbook" (the audit
+log) with the rest.
+
+With --keep-days it prunes daily, provided that the node's clock is trusted. To
+pause, stop it. To move it, restore the archive user on the new node
+("outrider user restore"), run it here once more, then continue there with the
+same directory.
+
+The directory is never created, since its disk might just be unmounted. The
+password comes from a prompt, --password-file (/dev/fd/N for a file descriptor)
+or a systemd credential (--credential).`,
+		Example: "  outrider archive run keeper --out /srv/archive\n  outrider archive run keeper --out /srv/archive --credential keeper\n" +
+			"  outrider archive run keeper --out /srv/archive --password-file /dev/fd/3 --once",
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup, cli.ExitFault),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o.name = args[0]
+			return runArchiver(cmd.Context(), a, o)
+		},
+	}
+	f := c.Flags()
+	f.StringVar(&o.Dir, "out", "", "the archive directory (required)")
+	archiveFlags(c, &o.Options)
+	f.Int64Var(&o.MaxBytes, "rotate-bytes", compliance.DefaultMaxBytes, "size at which to start a new journal file")
+	f.BoolVar(&o.LegacyID, "legacy-id", false, "write id as well as message_id, for older parsers")
+	f.BoolVar(&o.LegacyQUID, "legacy-quid", false, "write quid instead of guid in saved items, for older parsers")
+	f.BoolVar(&o.once, "once", false, "exit when nothing is waiting")
+	f.BoolVar(&o.fresh, "fresh", false, "start a new archive even if the node knows of another")
+	f.UintVar(&o.keepDays, "keep-days", 0, "remove records older than this many days unless on legal hold (default: keep all)")
+	cli.PasswordFlag(c, &o.passwordFile, "password-file", "the archive user's password")
+	f.StringVar(&o.credential, "credential", "", "read the archive user's password from this systemd credential (systemd.exec(5), LoadCredential=)")
+	return c
+}
+
+func runArchiver(ctx context.Context, a *cli.App, o archiveRun) error {
+	if o.Dir == "" {
+		return cli.UsageError("--out must name the archive directory")
+	}
+	if o.keepDays > maxKeepDays {
+		return cli.UsageError("--keep-days is at most %d; without it nothing is removed", maxKeepDays)
+	}
+	if o.credential != "" {
+		dir := a.Env("CREDENTIALS_DIRECTORY")
+		if dir == "" || o.passwordFile != "" || filepath.Base(o.credential) != o.credential {
+			return cli.UsageError("--credential needs a service with LoadCredential=, a plain name, and no --password-file")
+		}
+		o.passwordFile = filepath.Join(dir, o.credential)
+	}
+	j, err := compliance.Open(o.Options)
+	if err != nil {
+		return archiveError(err)
+	}
+	defer func() { _ = j.Close() }() // everything in it is on disk
+	c, err := a.Client()
+	if err != nil {
+		return err
+	}
+	if o.password == nil {
+		if o.password, err = a.Password(ctx, o.passwordFile, "Password for "+o.name); err != nil {
+			return err
+		}
+	}
+	folder, err := filepath.Abs(o.Dir)
+	if err != nil {
+		return err
+	}
+	r := &archiver{a: a, c: c, j: j, name: o.name, password: o.password, folder: folder, o: o.Options, keepDays: int(o.keepDays)}
+	if err := r.begin(ctx, o.fresh); err != nil {
+		return err
+	}
+	defer r.logout(ctx)
+	if err := r.openLogbook(ctx); err != nil {
+		return err
+	}
+	defer r.end(ctx)
+	return r.run(ctx, o.once)
+}
+
+// archiveError gives a fault of the folder its exit code and its cure.
+func archiveError(err error) error {
+	var f *cli.Failure
+	if errors.As(err, &f) { // a call to the node has named its cure
+		return f
+	}
+	f = &cli.Failure{Exit: cli.ExitSetup, Code: "archive", Message: err.Error()}
+	switch {
+	case errors.Is(err, compliance.ErrNoFolder):
+		f.Exit, f.Code = cli.ExitMissing, "no_folder"
+	case errors.Is(err, compliance.ErrBusy):
+		f.Exit, f.Code, f.Hint = cli.ExitConflict, "busy", "stop the other `outrider archive run` first"
+	case errors.Is(err, compliance.ErrDamaged):
+		f.Exit, f.Code, f.Hint = cli.ExitFault, "damaged", "move the directory aside unchanged, and continue in a new one with --fresh"
+	case errors.Is(err, compliance.ErrFull):
+		f.Exit, f.Code, f.Hint = cli.ExitBusy, "full", "free some disk space; the node keeps waiting messages meanwhile"
+	}
+	return f
+}
+
+// An archiver brings what waits at the node into a journal.
+type archiver struct {
+	a        *cli.App
+	c        *cli.Client
+	j        *compliance.Journal
+	o        compliance.Options
+	log      *archiveLog // nil: the node has no logbook for this user
+	keepDays int
+	pruned   time.Time // when retention was tried last
+	indexed  uint64    // records and reads when the index was written last
+	name     string
+	password []byte
+	folder   string
+	signed   time.Time // when it was signed last, by this program's clock: the node's may be another
+	unsigned time.Time // since when nothing can be signed
+	again    time.Time // not before that it is tried again
+}
+
+// recordsOf reads an entry's records, one or more. A file is of the last.
+func recordsOf(e wire.ArchiveEntry) (out []*compliance.Record, err error) {
+	bad := func(why string) error { return &cli.Failure{Exit: cli.ExitFailed, Code: "bad_answer", Message: why} }
+	if out, err = parseRecords(e.Records); err != nil {
+		return nil, err
+	}
+	switch {
+	case len(out) == 0:
+		return nil, bad("the node's response has an entry without a record")
+	case e.File != nil && (out[len(out)-1].File == nil || out[len(out)-1].Outrider == nil):
+		return nil, bad("the node's response has a file without its record")
+	}
+	return out, nil
+}
+
+func parseRecords(lines []json.RawMessage) (out []*compliance.Record, err error) {
+	for _, raw := range lines {
+		r, err := compliance.Parse(raw)
+		if err != nil {
+			return nil, &cli.Failure{Exit: cli.ExitFailed, Code: "bad_answer", Message: err.Error()}
+		}
+		out = append(out, r)
+	}
+	return out, nil
+}
+
+func endOf(q wire.ArchiveQueue) (compliance.Head, error) {
+	h := compliance.Head{N: q.Head.N, Hash: compliance.Genesis}
+	if q.Head.N == 0 {
+		return h, nil
+	}
+	b, err := hex.DecodeString(q.Head.Hash)
+	if err != nil || len(b) != len(h.Hash) {
+		return h, &cli.Failure{Exit: cli.ExitFailed, Code: "bad_answer", Message: "the node's response is invalid"}
+	}
+	h.Hash = [32]byte(b)
+	return h, nil
+}
+
+func (r *archiver) login(ctx context.Context) error {
+	var out wire.Session
+	r.c.Token = ""
+	_, err := r.c.Call(ctx, http.MethodPost, "/v1/session", wire.Login{User: r.name, Password: string(r.password)}, &out)
+	r.c.Token = out.Token
+	return err
+}
+
+// logout gives the session back, also when the command was told to stop.
+func (r *archiver) logout(ctx context.Context) {
+	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer end()
+	_, _ = r.c.Call(ctx, http.MethodDelete, "/v1/session", nil, nil) // it ends by itself else
+}
+
+func (r *archiver) queue(ctx context.Context, n int) (q wire.ArchiveQueue, err error) {
+	_, err = r.c.Call(ctx, http.MethodGet, fmt.Sprintf("/v1/archive/queue?limit=%d&folder=%s", n, url.QueryEscape(r.folder)), nil, &q)
+	return q, err
+}
+
+// begin checks that the folder is the archive that the node knows of.
+func (r *archiver) begin(ctx context.Context, fresh bool) error {
+	if err := r.login(ctx); err != nil {
+		return err
+	}
+	q, err := r.queue(ctx, 0)
+	if err != nil {
+		return err
+	}
+	if !q.Reader && q.Waiting == 0 {
+		return &cli.Failure{Exit: cli.ExitConflict, Code: "no_reader", Message: r.name + " is not named as archive user by any policy on this node",
+			Hint: "an admin names it with: outrider policy set GROUP --compliance NAME"}
+	}
+	known, err := endOf(q)
+	if err != nil || fresh {
+		return err
+	}
+	have := r.j.Head()
+	switch {
+	case have.N < known.N && have.N == 0:
+		return &cli.Failure{Exit: cli.ExitFault, Code: "empty_folder", Message: fmt.Sprintf("the directory is empty, and the node knows of %d records", known.N),
+			Hint: "is its disk mounted? --fresh begins a new archive"}
+	case have.N < known.N, have.N == known.N && have.Hash != known.Hash:
+		return &cli.Failure{Exit: cli.ExitFault, Code: "other_archive", Message: fmt.Sprintf("the directory ends with record %d and is not the archive of %d records that the node knows of", have.N, known.N),
+			Hint: "`outrider archive verify` says what is missing; --fresh begins a new archive"}
+	}
+	if n := r.j.Healed(); n > 0 && !r.a.JSON {
+		r.a.Printf("the last line was cut (%d bytes); it was never acknowledged and is written again\n", n)
+	}
+	return r.a.WriteErr
+}
+
+const (
+	archiveBatch   = 100 // entries asked for at once
+	archivePause   = time.Second
+	archiveBackoff = 30 * time.Second
+)
+
+// run drains the queue until ctx ends. A node that is restarted, and a disk
+// that is full, are waited for.
+func (r *archiver) run(ctx context.Context, once bool) error {
+	pause := archivePause
+	for ctx.Err() == nil {
+		n, err := r.batch(ctx)
+		if err == nil {
+			r.seal(ctx, false)
+		}
+		if err == nil && n == 0 {
+			r.tidy(ctx)
+		}
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil && (once || !r.passes(ctx, err)):
+			return err
+		case err != nil:
+			pause = min(2*pause, archiveBackoff)
+		case n > 0:
+			pause = archivePause
+			continue
+		case once:
+			return r.a.WriteErr
+		default:
+			pause = archivePause
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+	return nil
+}
+
+// passes tells whether a fault may pass by itself.
+func (r *archiver) passes(ctx context.Context, err error) bool {
+	var f *cli.Failure
+	if !errors.As(err, &f) {
+		return false
+	}
+	_, _ = fmt.Fprintf(r.a.Err, "outrider: %s; trying again\n", cli.Clean(f.Message))
+	switch f.Exit {
+	case cli.ExitLogin:
+		lerr := r.login(ctx)
+		return lerr == nil || !errors.As(lerr, &f) || f.Code != "bad_password"
+	case cli.ExitNotRunning, cli.ExitBusy, cli.ExitFailed, cli.ExitMissing:
+		return true
+	}
+	return false
+}
+
+// batch writes some of what waits, and tells how many entries that were.
+func (r *archiver) batch(ctx context.Context) (int, error) {
+	messages, err := r.messages(ctx)
+	if err != nil || r.log == nil {
+		return messages, err
+	}
+	reads, err := r.log.batch(ctx, r.c)
+	return messages + reads, err
+}
+
+// messages writes what is ready: files first, then the records, then the node is
+// told that they are on disk.
+func (r *archiver) messages(ctx context.Context) (int, error) {
+	q, err := r.queue(ctx, archiveBatch)
+	if err != nil || len(q.Entries) == 0 {
+		return 0, err
+	}
+	if err := archiveRoom(r.a, r.o.Dir, 0); err != nil {
+		return 0, err
+	}
+	ids, files := []string{}, 0
+	var records []*compliance.Record
+	for _, e := range q.Entries {
+		recs, err := recordsOf(e)
+		if err != nil {
+			return 0, err
+		}
+		if r.log != nil && len(e.Events) > 0 {
+			if err := appendRaw(r.log.network, e.Events); err != nil {
+				return 0, err
+			}
+		}
+		if rec := recs[len(recs)-1]; e.File != nil && !r.j.Has(rec.MessageID) {
+			if err := r.attach(ctx, e, rec); err != nil {
+				return 0, err
+			}
+			files++
+		}
+		ids, records = append(ids, e.ID), append(records, recs...)
+	}
+	if err := r.j.Append(records...); err != nil {
+		return 0, archiveError(err)
+	}
+	if err := r.done(ctx, ids); err != nil {
+		return 0, err
+	}
+	return len(ids), r.said(len(ids), files)
+}
+
+// attach writes the copy of a file.
+func (r *archiver) attach(ctx context.Context, e wire.ArchiveEntry, rec *compliance.Record) error {
+	if err := archiveRoom(r.a, cmp.Or(r.o.Attachments, r.o.Dir), int64(e.File.Size)); err != nil {
+		return err
+	}
+	resp, err := r.c.Request(ctx, http.MethodGet, "/v1/files/"+e.ID, "", nil, 0)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	// What breaks off in the middle is an error of the reader, not the end.
+	at, err := r.j.Attach(e.At.Time, e.File.Name, resp.Body)
+	if err != nil {
+		return archiveError(err)
+	}
+	if uint64(at.Size) != e.File.Size {
+		return &cli.Failure{Exit: cli.ExitFailed, Code: "bad_answer", Message: "the node's response was cut off"}
+	}
+	rec.File.LocalFilename, rec.Outrider.SHA256 = at.Path, hex.EncodeToString(at.SHA256[:])
+	return nil
+}
+
+func (r *archiver) done(ctx context.Context, ids []string) error {
+	head := r.j.Head()
+	ctx, end := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer end()
+	_, err := r.c.Call(ctx, http.MethodPost, "/v1/archive/done",
+		wire.ArchiveDone{IDs: ids, Head: wire.ArchiveEnd{N: head.N, Hash: hex.EncodeToString(head.Hash[:])}}, nil)
+	return err
+}
+
+func (r *archiver) said(n, files int) error {
+	if r.a.JSON {
+		return r.a.Emit(map[string]any{"archived": n, "files": files, "records": r.j.Head().N})
+	}
+	r.a.Printf("archived %d more, %d of them with files; %d records\n", n, files, r.j.Head().N)
+	return r.a.WriteErr
+}
+
+func archiveStatusCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show who archives, and the backlog",
+		Long: `Status shows who archives the logged-in user's messages, since when, and what
+was rejected because of it. For the archive user it also shows the backlog at
+this node and the archive's last record.`,
+		Example:     "  outrider archive status\n  outrider archive status --json",
+		Args:        cobra.NoArgs,
+		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return archiveStatus(cmd.Context(), a) },
+	}
+}
+
+func archiveStatus(ctx context.Context, a *cli.App) error {
+	c, err := a.Client()
+	if err != nil {
+		return err
+	}
+	var v wire.Archive
+	var q wire.ArchiveQueue
+	raw, err := c.Call(ctx, http.MethodGet, "/v1/archive", nil, &v)
+	if err != nil {
+		return err
+	}
+	if _, err := c.Call(ctx, http.MethodGet, "/v1/archive/queue", nil, &q); err != nil {
+		return err
+	}
+	if a.JSON {
+		out := map[string]any{}
+		if err := json.Unmarshal(raw, &out); err != nil {
+			return fmt.Errorf("decode answer: %w", err)
+		}
+		if q.Reader || q.Waiting > 0 || q.Head.N > 0 {
+			out["queue"] = statusQueue{Waiting: q.Waiting, Files: q.Files, Oldest: timeOrNil(q.Oldest), Head: statusHead{N: q.Head.N, Hash: q.Head.Hash, At: timeOrNil(q.Head.At)}}
+		}
+		return a.Emit(out)
+	}
+	showArchive(a, v, q)
+	return a.WriteErr
+}
+
+// A statusQueue is what compliance status --json prints of a reader's queue. Programs
+// read it in this form, which is not the interface's: every field is there, and times
+// have no more digits than they need.
+type statusQueue struct {
+	Head    statusHead `json:"head"`
+	Oldest  *time.Time `json:"oldest"`
+	Waiting int        `json:"waiting"`
+	Files   int        `json:"waiting_files"`
+}
+
+type statusHead struct {
+	N    uint64     `json:"n"`
+	Hash string     `json:"hash"`
+	At   *time.Time `json:"at"`
+}
+
+func timeOrNil(t wire.TimeOrNull) *time.Time {
+	if t.IsZero() {
+		return nil
+	}
+	return &t.Time
+}
+
+func showArchive(a *cli.App, v wire.Archive, q wire.ArchiveQueue) {
+	if len(v.Readers) == 0 {
+		a.Printf("nobody archives\n")
+	}
+	for _, r := range v.Readers {
+		since := "since " + cli.When(r.Since.Time)
+		if r.Since.After(time.Now()) {
+			since = "for everybody from " + cli.When(r.Since.Time) + " on"
+		}
+		switch {
+		case r.Self:
+			a.Printf("this user archives, %s\n", since)
+		case r.Network != "":
+			a.Printf("messages with users of %s are archived by %s, %s\n", cli.Clean(r.Network), cli.Clean(r.User.Name), since)
+		case r.HasKeys:
+			a.Printf("archived by %s, %s\n", cli.Clean(r.User.Name), since)
+		default:
+			a.Printf("archived by %s, %s; its keys have not arrived here: nothing is sent until they have\n", cli.Clean(r.User.Name), since)
+		}
+	}
+	for _, f := range v.Refused {
+		if f.Code == chat.RefusedUnsent || f.Code == chat.RefusedIncomplete {
+			continue // not about the archive: inbox list shows it
+		}
+		a.Printf("%d from", f.Count)
+		for _, p := range f.From {
+			a.Printf(" %s", cli.Clean(p.Name))
+		}
+		a.Printf(": %s\n  %s\n", cli.Clean(f.Text), cli.Clean(f.Hint))
+	}
+	if q.Reader || q.Waiting > 0 || q.Head.N > 0 {
+		a.Printf("%d wait to be archived, %d of them for their file; the archive has %d records\n", q.Waiting, q.Files, q.Head.N)
+	}
+}
+
+// archiveRoom makes the archiver wait rather than fill the disk on which its messages arrive.
+func archiveRoom(a *cli.App, dir string, n int64) error {
+	if err := datadir.DiskBudget(a, dir).Ask(n); err != nil {
+		return archiveError(fmt.Errorf("%w: %w", compliance.ErrFull, err))
+	}
+	return nil
+}

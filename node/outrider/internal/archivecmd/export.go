@@ -1,0 +1,294 @@
+package archivecmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/sys/unix"
+
+	"outrider/node/chat"
+	"outrider/node/internal/space"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/datadir"
+	"outrider/offline/compliance"
+	"outrider/offline/compliance/export"
+	"outrider/offline/compliance/inquiry"
+)
+
+type archiveExport struct {
+	compliance.Options
+	question
+	to, format string
+	all, bom   bool
+}
+
+func archiveExportCmd(a *cli.App) *cobra.Command {
+	var o archiveExport
+	var key string
+	c := &cobra.Command{
+		Use:   "export DIR",
+		Short: "Verify an archive and export its records",
+		Long: `Export verifies an archive and copies all records, or those that match the
+filters of "search".
+
+  jsonl   the records unchanged, one per line
+  csv     one record per row; text that a spreadsheet could read as a formula,
+          number or date is prefixed with an apostrophe
+  eml     a directory with one email per record, files attached
+  html    a directory of web pages: open index.html
+
+If verification fails, only intact records are copied (all with --all). The
+problems are listed on standard error and, with --to, in FILE.findings.json. The
+exit code is then 10.
+
+Call records identify participants by hashes. With --to FILE,
+FILE.participants.json maps them to users.`,
+		Example: "  outrider archive export /srv/archive --since 2026-01-02 --until 2026-01-03 --to january.jsonl\n" +
+			"  outrider archive export /srv/archive --user mora --find fuel --format csv --to mora.csv\n" +
+			"  outrider archive export /srv/archive --conversation Convoy --format html --to convoy",
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Exits(cli.ExitMissing, cli.ExitConflict, cli.ExitFault),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			o.Dir = args[0]
+			if err := o.read(); err != nil {
+				return err
+			}
+			if o.Trust, err = trusted(key); err != nil {
+				return err
+			}
+			switch {
+			case !o.folder() && o.format != "jsonl" && o.format != "csv":
+				return cli.UsageError("--format is eml, html, jsonl or csv, not %q", o.format)
+			case o.folder() && o.to == "":
+				return cli.UsageError("--format %s writes a directory: name it with --to", o.format)
+			case o.bom && o.format != "csv":
+				return cli.UsageError("--bom is for --format csv")
+			}
+			return exportArchive(cmd.Context(), a, o)
+		},
+	}
+	f := c.Flags()
+	o.flags(c)
+	f.StringVar(&o.to, "to", "", "file or directory to write, which must not exist (default standard output)")
+	f.StringVar(&o.format, "format", "jsonl", "jsonl, csv, eml or html")
+	f.BoolVar(&o.bom, "bom", false, "start CSV with a UTF-8 byte order mark, for Excel")
+	f.BoolVar(&o.all, "all", false, "include records that fail verification")
+	keyFlag(c, &key)
+	archiveFlags(c, &o.Options)
+	return c
+}
+
+func (o archiveExport) folder() bool { return o.format == "eml" || o.format == "html" }
+
+func day(s string, none time.Time) (time.Time, error) {
+	if s == "" {
+		return none, nil
+	}
+	t, err := time.Parse(time.DateOnly, s)
+	if err != nil {
+		return t, cli.UsageError("%q is not a date; write it as 2026-01-02", s)
+	}
+	return t, nil
+}
+
+// participantsFile is where the map of participants stands beside an export.
+func participantsFile(to string) string { return to + ".participants.json" }
+
+// findingsFile says beside an export what is wrong with its archive.
+func findingsFile(to string) string { return to + ".findings.json" }
+
+func exportArchive(ctx context.Context, a *cli.App, o archiveExport) error {
+	rep, err := verifyAll(ctx, a, o.Options)
+	if err != nil {
+		return err
+	}
+	if err := exportTo(ctx, a, o, rep); err != nil {
+		return err
+	}
+	if rep.Sound() {
+		return nil
+	}
+	showFaults(func(format string, args ...any) { _, _ = fmt.Fprintf(a.Err, format, args...) }, rep)
+	left := fmt.Sprintf("; %s left out", cli.Plural(rep.Spoilt, "line was", "lines were"))
+	if o.all || rep.Spoilt == 0 {
+		left = ""
+	}
+	return &cli.Failure{Exit: cli.ExitFault, Code: "not_sound", Message: "the archive failed verification" + left, Next: "outrider archive verify " + cli.OneWord(o.Dir)}
+}
+
+func exportTo(ctx context.Context, a *cli.App, o archiveExport, rep compliance.Report) error {
+	taken := []string{participantsFile(o.to)}
+	if !rep.Sound() {
+		taken = append(taken, findingsFile(o.to))
+	}
+	for _, path := range append(taken, o.to) {
+		if _, err := os.Lstat(path); o.to != "" && !errors.Is(err, os.ErrNotExist) {
+			return cli.ExistsFailure(path)
+		}
+	}
+	x := &exporting{archiveExport: o, rep: rep, names: map[string]string{}}
+	var err error
+	if x.cast, err = inquiry.ReadCast(o.Options, x.each); err != nil {
+		return archiveError(err)
+	}
+	if o.to != "" {
+		if err := x.fits(datadir.DiskBudget(a, filepath.Dir(filepath.Clean(o.to)))); err != nil {
+			return cli.CannotWrite(o.to, err)
+		}
+	}
+	words := fmt.Sprintf("exported %v as %s to %s", o.question, o.format, cmp.Or(o.to, "standard output"))
+	if err := witness(ctx, a, o.Options, act{kind: compliance.ActExport, words: words}); err != nil {
+		return err
+	}
+	switch {
+	case o.to == "":
+		return x.toStream(a.Out)
+	case o.folder():
+		err = x.toFolder()
+	default:
+		err = cli.NewFile(o.to, x.toStream)
+	}
+	if err == nil && len(x.names) > 0 && !o.folder() {
+		err = newJSON(participantsFile(o.to), x.names)
+	}
+	if err == nil && !rep.Sound() {
+		err = newJSON(findingsFile(o.to), rep)
+	}
+	if err == nil && o.folder() && !a.JSON {
+		a.Printf("%s in %s\n", cli.Plural(x.count, "record", "records"), cli.Clean(o.to))
+	}
+	return err
+}
+
+// exporting is an export of an archive that was checked.
+type exporting struct {
+	archiveExport
+	rep   compliance.Report
+	cast  *inquiry.Cast
+	names map[string]string // behind the hashes of participants
+	count int
+}
+
+func (x *exporting) each(each func([]byte, *compliance.Record) error) error {
+	if x.all {
+		return x.Options.Each(each)
+	}
+	return x.rep.Each(x.Options, each)
+}
+
+// fits asks the disk budget for an estimate of the export's size, before anything is written.
+func (x *exporting) fits(disk space.Budget) error {
+	if disk.Free == nil {
+		return nil
+	}
+	var size int64
+	f := x.cast.Filter(x.Query)
+	err := x.each(func(line []byte, r *compliance.Record) error {
+		if !f.Wants(r) {
+			return nil
+		}
+		size += 2 * int64(len(line))
+		if x.format == "eml" {
+			size += 4096 // a file for each
+		}
+		if !x.folder() || r.File == nil {
+			return nil
+		}
+		if attached, err := x.OpenCopy(r); err == nil { // the export reports a missing one
+			defer attached.Close()
+			n, _ := attached.Seek(0, io.SeekEnd)
+			size += n + n/2 // as base64
+		}
+		return nil
+	})
+	return cmp.Or(err, disk.Ask(size))
+}
+
+func (x *exporting) toStream(out io.Writer) error {
+	if x.format == "jsonl" {
+		return x.write(export.Lines(out))
+	}
+	if x.bom {
+		if _, err := io.WriteString(out, "\uFEFF"); err != nil {
+			return err
+		}
+	}
+	w, err := export.Table(out, x.cast)
+	if err != nil {
+		return err
+	}
+	return x.write(w)
+}
+
+// toFolder leaves no half of an export: it could be taken for the whole.
+func (x *exporting) toFolder() (err error) {
+	if err := os.Mkdir(x.to, 0o700); err != nil {
+		return cli.UsageError("%v", err)
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(x.to))
+		}
+	}()
+	dir, err := os.OpenRoot(x.to)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	w := export.Mails(dir, x.Options, x.cast)
+	if x.format == "html" {
+		if w, err = export.Pages(dir, x.Options, x.cast, x.note()); err != nil {
+			return err
+		}
+	}
+	if err := x.write(w); err != nil {
+		return err
+	}
+	f, err := dir.Open(".")
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close()) // a stick may be pulled now
+}
+
+// note says on the first page what these are.
+func (x *exporting) note() []string {
+	note := []string{fmt.Sprintf("Exported on %s UTC: %v.", time.Now().UTC().Format(time.DateTime), x.question),
+		fmt.Sprintf("The archive has %d records and is %s.", x.rep.Records, verdict(x.rep))}
+	if p := x.rep.Proof; p != nil {
+		return append(note, fmt.Sprintf("The key %s signed it up to record %d on %s.", chat.Fingerprint(p.By.User, p.By.Key), p.N, signedAt(p)))
+	}
+	return append(note, "It has no valid signature.")
+}
+
+func (x *exporting) write(w export.Writer) error {
+	f := x.cast.Filter(x.Query)
+	err := x.each(func(line []byte, r *compliance.Record) error {
+		if !f.Wants(r) {
+			return nil
+		}
+		x.count++
+		maps.Copy(x.names, r.Participants())
+		return w.Add(line, r)
+	})
+	return errors.Join(err, w.Close())
+}
+
+// newJSON writes a value into a file that must not exist.
+func newJSON(path string, v any) error {
+	return cli.NewFile(path, func(w io.Writer) error {
+		e := json.NewEncoder(w)
+		e.SetIndent("", "  ")
+		e.SetEscapeHTML(false)
+		return e.Encode(v)
+	})
+}

@@ -1,0 +1,142 @@
+package archivecmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/outrider/internal/cli"
+	"outrider/offline/compliance"
+	"outrider/offline/compliance/inquiry"
+	"outrider/offline/typed"
+)
+
+type archiveHold struct {
+	compliance.Options
+	of, why string
+}
+
+func archiveHoldCmd(a *cli.App) *cobra.Command {
+	return holdCmd(a, placeHold, &cobra.Command{
+		Use:   "hold DIR [NAME]",
+		Short: "Place a legal hold on a user or conversation",
+		Long: `Hold exempts records from "prune" and --keep-days until "release". NAME is a
+user (everything they sent or could see), a room title, two users as
+"mora+haas", or a conversation id. Future records are held too. One NAME can be
+held for several matters. Without NAME it lists the current holds.
+
+The archive user must be logged in on this node. The archiver can keep running.`,
+		Example: "  outrider archive hold /srv/archive mora --why \"inquiry 12\"\n  outrider archive hold /srv/archive",
+		Args:    cobra.RangeArgs(1, 2),
+	})
+}
+
+func archiveReleaseCmd(a *cli.App) *cobra.Command {
+	return holdCmd(a, archiveRelease, &cobra.Command{
+		Use:   "release DIR NAME",
+		Short: "Release a legal hold",
+		Long: `Release ends the legal hold on NAME, so that retention applies to its records
+again. If there are several holds, select one with --why. The archive user signs
+the release and must be logged in on this node.`,
+		Example: "  outrider archive release /srv/archive mora\n  outrider archive release /srv/archive mora --why \"inquiry 12\"",
+		Args:    cobra.ExactArgs(2),
+	})
+}
+
+// holdCmd makes a command that changes the holds and then lists them.
+func holdCmd(a *cli.App, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*act, error), c *cobra.Command) *cobra.Command {
+	var o archiveHold
+	c.Annotations = cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy, cli.ExitSetup, cli.ExitFault)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if o.Dir = args[0]; len(args) == 2 {
+			if o.of = strings.TrimSpace(args[1]); typed.NameKey(o.of) == "" {
+				return cli.UsageError("NAME is empty")
+			}
+		}
+		if err := isArchive(o.Options); err != nil {
+			return err
+		}
+		holds, err := changeHolds(cmd.Context(), a, o, change)
+		if err != nil {
+			return archiveError(err)
+		}
+		if a.JSON {
+			return a.Emit(map[string]any{"holds": holds})
+		}
+		var rows [][]string
+		for _, h := range holds {
+			rows = append(rows, []string{h.Of, h.Why, utc(h.Since), h.By})
+		}
+		a.TableOr("no legal holds", []string{"HELD", "WHY", "SINCE (UTC)", "BY"}, rows)
+		return a.WriteErr
+	}
+	c.Flags().StringVar(&o.why, "why", "", "the matter that the hold is for")
+	archiveFlags(c, &o.Options)
+	return c
+}
+
+func changeHolds(ctx context.Context, a *cli.App, o archiveHold, change func(context.Context, *auditLog, archiveHold, []inquiry.Hold) (*act, error)) ([]inquiry.Hold, error) {
+	c, err := a.Client()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := readerAt(ctx, c); err != nil { // before a logbook is begun
+		return nil, err
+	}
+	acts, err := openActs(ctx, c, o.Options)
+	if err != nil {
+		return nil, err
+	}
+	defer acts.close()
+	proof, err := acts.signed(ctx, act{kind: compliance.ActLook, words: "looked at the holds"})
+	if err != nil {
+		return nil, err
+	}
+	holds, err := inquiry.Holds(o.Options, proof.By)
+	if err != nil || o.of == "" {
+		return holds, err
+	}
+	what, err := change(ctx, acts, o, holds)
+	if err != nil || what == nil {
+		return holds, err
+	}
+	if _, err := acts.signed(ctx, *what); err != nil {
+		return nil, err
+	}
+	return inquiry.Holds(o.Options, proof.By)
+}
+
+func (o archiveHold) act(kind, verb string) *act {
+	words := verb + " " + o.of
+	if o.why != "" {
+		words += ": " + o.why
+	}
+	return &act{kind: kind, subject: o.of, words: words, facts: map[string]string{"why": o.why}}
+}
+
+func placeHold(ctx context.Context, acts *auditLog, o archiveHold, holds []inquiry.Hold) (*act, error) {
+	if slices.ContainsFunc(holds, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }) {
+		return nil, nil
+	}
+	return o.act(compliance.ActHold, "held"), allKnown(ctx, acts.c, o.Options, []string{o.of}, "no hold was placed")
+}
+
+func archiveRelease(_ context.Context, _ *auditLog, o archiveHold, holds []inquiry.Hold) (*act, error) {
+	meant := slices.DeleteFunc(slices.Clone(holds), func(h inquiry.Hold) bool { return !typed.SameName(h.Of, o.of) })
+	if i := slices.IndexFunc(meant, func(h inquiry.Hold) bool { return h.EndsBy(o.of, o.why) }); i >= 0 {
+		meant = meant[i : i+1]
+	} else if o.why != "" {
+		meant = nil
+	}
+	list := "outrider archive hold " + cli.OneWord(o.Dir)
+	switch len(meant) {
+	case 0:
+		return nil, &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "there is no such hold of " + cli.Shorten(o.of), Next: list}
+	case 1:
+		o.why = meant[0].Why
+		return o.act(compliance.ActRelease, "released"), nil
+	}
+	return nil, &cli.Failure{Exit: cli.ExitConflict, Code: "ambiguous", Message: cli.Shorten(o.of) + " is held for several matters; name one with --why", Next: list}
+}

@@ -1,0 +1,341 @@
+package archivecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/outrider/internal/cli"
+	"outrider/offline/compliance"
+	"outrider/offline/compliance/export"
+	"outrider/offline/compliance/inquiry"
+)
+
+// A question is a query as flags give it.
+type question struct {
+	inquiry.Query
+	since, until string
+}
+
+func (q *question) flags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&q.since, "since", "", "first date or time (UTC), as 2026-01-02 or \"2026-01-02 14:30\"")
+	f.StringVar(&q.until, "until", "", "the day after the last, as 2026-01-03, or the end time")
+	f.StringArrayVar(&q.People, "user", nil, "only what this user (name or id) sent or could see")
+	f.StringArrayVar(&q.Conversations, "conversation", nil, "only this room (title or id) or direct chat (as mora+haas)")
+	f.StringArrayVar(&q.Words, "find", nil, "only records with this word")
+}
+
+func (q *question) read() (err error) {
+	if q.From, err = dayOrMoment(q.since); err == nil {
+		q.Until, err = dayOrMoment(q.until)
+	}
+	switch {
+	case err != nil || q.Until.IsZero() || q.Until.After(q.From):
+	case q.since == q.until && len(q.until) == len(time.DateOnly): // that one day
+		q.Until = q.Until.AddDate(0, 0, 1)
+	default:
+		return cli.UsageError("--until must be later than --since")
+	}
+	return err
+}
+
+func dayOrMoment(s string) (time.Time, error) {
+	for _, layout := range []string{"2006-01-02 15:04", time.DateTime, time.RFC3339} {
+		if t, err := time.Parse(layout, s); err == nil {
+			return t, nil
+		}
+	}
+	return day(s, time.Time{})
+}
+
+// String says in words what is asked for.
+func (q question) String() string {
+	words := "records"
+	for _, part := range [][2]string{
+		{"of", strings.Join(q.People, " or ")}, {"in", strings.Join(q.Conversations, " or ")}, {"with", strings.Join(q.Words, " and ")}, {"since", q.since}, {"until", q.until},
+	} {
+		if part[1] != "" {
+			words += " " + part[0] + " " + part[1]
+		}
+	}
+	if words == "records" {
+		return "all records"
+	}
+	return words
+}
+
+func utc(t time.Time) string { return t.UTC().Format(time.DateTime) }
+
+// isArchive refuses a folder without a journal: that nothing is found there would mean nothing.
+func isArchive(o compliance.Options) error {
+	if !o.Exists() {
+		return &cli.Failure{Exit: cli.ExitMissing, Code: "no_folder", Message: "there is no archive in " + o.Dir, Hint: "is its disk mounted? --prefix names journal files of another name"}
+	}
+	return nil
+}
+
+// inquire notes a look, and reads who there was.
+func inquire(ctx context.Context, a *cli.App, o compliance.Options, words string) (*inquiry.Cast, error) {
+	if err := isArchive(o); err != nil {
+		return nil, err
+	}
+	if err := witness(ctx, a, o, act{kind: compliance.ActLook, words: words}); err != nil {
+		return nil, err
+	}
+	if o.HasLogbook() { // as in witness
+		if err := errors.Join(o.Index(), o.Book(compliance.Reads).Index()); err != nil {
+			_, _ = fmt.Fprintf(a.Err, "outrider: this may take long: %s\n", cli.Clean(err.Error()))
+		}
+	}
+	cast, err := inquiry.QuickCast(o)
+	if err != nil {
+		return nil, archiveError(err)
+	}
+	return cast, nil
+}
+
+// inquiryCmd makes a command that asks the archive DIR.
+func inquiryCmd(c *cobra.Command, run func(ctx context.Context, o compliance.Options, args []string) error) *cobra.Command {
+	var o compliance.Options
+	if c.Args == nil {
+		c.Args = cobra.ExactArgs(1)
+	}
+	c.Annotations = cli.Exits(cli.ExitMissing, cli.ExitConflict, cli.ExitSetup, cli.ExitFault)
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		o.Dir = args[0]
+		return run(cmd.Context(), o, args[1:])
+	}
+	archiveFlags(c, &o)
+	return c
+}
+
+func archiveSearchCmd(a *cli.App) *cobra.Command {
+	var q question
+	var limit uint16
+	c := inquiryCmd(&cobra.Command{
+		Use:   "search DIR",
+		Short: "Find records by user, word, time and conversation",
+		Long: `Search lists matching records in archive order. The filters are repeatable: a
+record must match any --user, any --conversation and every --find. Words match
+anywhere in texts, edits, file names and titles, ignoring case and accents. The
+same date for --since and --until means that day. With --json the records are
+printed unchanged.
+
+It needs no node and verifies no signature; "export" takes the same filters and
+verifies.`,
+		Example: "  outrider archive search /srv/archive --find fuel --since 2026-01-02\n  outrider archive search /srv/archive --conversation mora+haas",
+	}, func(ctx context.Context, o compliance.Options, _ []string) error {
+		if err := q.read(); err != nil {
+			return err
+		}
+		return archiveSearch(ctx, a, o, q, int(limit))
+	})
+	q.flags(c)
+	c.Flags().Uint16Var(&limit, "limit", 100, "maximum number of records; 0 for all")
+	return c
+}
+
+// tableMost is how many rows are aligned with each other: more are not kept in memory.
+const tableMost = 1000
+
+// A recordList prints records as they stand, or rows.
+type recordList struct {
+	a    *cli.App
+	head []string
+	rows [][]string
+}
+
+func (l *recordList) add(line []byte, row ...string) error {
+	if l.a.JSON {
+		l.a.Printf("%s\n", cli.CleanJSON(line))
+		return l.a.WriteErr
+	}
+	if len(l.rows) == tableMost {
+		l.a.Table(l.head, l.rows)
+		l.rows = nil
+	}
+	l.rows = append(l.rows, row)
+	return l.a.WriteErr
+}
+
+func (l *recordList) end() error {
+	if !l.a.JSON {
+		l.a.TableOr("nothing found", l.head, l.rows)
+	}
+	return l.a.WriteErr
+}
+
+func archiveSearch(ctx context.Context, a *cli.App, o compliance.Options, q question, limit int) error {
+	cast, err := inquire(ctx, a, o, "searched for "+q.String())
+	if err != nil {
+		return err
+	}
+	list := recordList{a: a, head: []string{"RECORD", "TIME (UTC)", "IN", "FROM", "TYPE", "TEXT"}}
+	more, err := cast.Search(o, q.Query, limit, func(line []byte, r *compliance.Record) error {
+		return list.add(line, fmt.Sprint(r.X().N), utc(inquiry.Time(r)), cli.Shorten(cast.Where(r)), r.Sender, export.Kind(r), cli.Shorten(export.Body(r)))
+	})
+	if err != nil {
+		return archiveError(err)
+	}
+	if err = list.end(); more {
+		_, _ = fmt.Fprintf(a.Err, "these are the first %d; narrow the search, or raise --limit\n", limit)
+	}
+	return err
+}
+
+func archiveShowCmd(a *cli.App) *cobra.Command {
+	return inquiryCmd(&cobra.Command{
+		Use:   "show DIR RECORD",
+		Short: "Show a record with its recipients and history",
+		Long: `Show prints one record, given its number or message_id: who could see it at the
+time, who read it and when, and any edits, replies or recall. It needs no node.
+
+For a room it lists both the members at the time and the users for whom the
+message was encrypted. They differ if a membership change had not reached the
+sender.`,
+		Example: "  outrider archive show /srv/archive 812",
+		Args:    cobra.ExactArgs(2),
+	}, func(ctx context.Context, o compliance.Options, args []string) error {
+		cast, err := inquire(ctx, a, o, "looked at record "+args[0])
+		if err != nil {
+			return err
+		}
+		s, err := cast.Story(o, args[0])
+		switch {
+		case errors.Is(err, inquiry.ErrNoRecord):
+			return &cli.Failure{Exit: cli.ExitMissing, Code: "not_found", Message: "the archive has no record " + cli.Shorten(args[0]), Next: "outrider archive search " + cli.OneWord(o.Dir)}
+		case err != nil:
+			return archiveError(err)
+		case a.JSON:
+			return a.Emit(s)
+		}
+		showStory(a, s)
+		return a.WriteErr
+	})
+}
+
+func showStory(a *cli.App, s inquiry.Story) {
+	r := s.Record
+	a.Printf("record %d, %s from %s in %s, %s UTC\n  %s\n", r.X().N, cli.Clean(export.Kind(r)), cli.Clean(r.Sender), cli.Clean(s.Where), utc(inquiry.Time(r)), cli.Clean(export.Body(r)))
+	a.Printf("could see it:\n")
+	for _, w := range s.Witnesses {
+		switch name := cli.Clean(w.Name); {
+		case r.X().Audience != "" && !w.Member:
+			a.Printf("  %s: not a member then, but it was encrypted for them\n", name)
+		case r.X().Audience != "" && !w.Sealed:
+			a.Printf("  %s: a member, though this copy was not encrypted for them\n", name)
+		default:
+			a.Printf("  %s\n", name)
+		}
+	}
+	for _, read := range s.Reads {
+		a.Printf("read by %s, reported %s UTC\n", cli.Clean(read.Sender), utc(inquiry.Time(read)))
+	}
+	for _, l := range s.Later {
+		a.Printf("record %d, %s from %s, %s UTC  %s\n", l.X().N, cli.Clean(export.Kind(l)), cli.Clean(l.Sender), utc(inquiry.Time(l)), cli.Clean(cli.Shorten(export.Body(l))))
+	}
+}
+
+func archiveLogCmd(a *cli.App) *cobra.Command {
+	var q question
+	c := inquiryCmd(&cobra.Command{
+		Use:   "log DIR [network|reads|acts]",
+		Short: "Show the archive's audit log",
+		Long: `Log lists one part of the archive's audit log; by default, network and acts:
+
+  network   changes of users, keys, devices and policies; recipients of room
+            messages; missing sequence numbers
+  reads     who read which message
+  acts      every start, stop, search, export, verification, hold and removal
+
+It takes the filters of "search". With --json the records are printed unchanged.`,
+		Example: "  outrider archive log /srv/archive acts\n  outrider archive log /srv/archive network --user mora",
+		Args:    cobra.RangeArgs(1, 2),
+	}, func(ctx context.Context, o compliance.Options, args []string) error {
+		books := []compliance.Book{compliance.Network, compliance.Acts}
+		if len(args) > 0 {
+			if books = []compliance.Book{compliance.Book(args[0])}; !slices.Contains(compliance.Books, books[0]) {
+				return cli.UsageError("choose network, reads or acts, not %q", args[0])
+			}
+		}
+		if err := q.read(); err != nil {
+			return err
+		}
+		return showAuditLog(ctx, a, o, q, books)
+	})
+	q.flags(c)
+	return c
+}
+
+func showAuditLog(ctx context.Context, a *cli.App, o compliance.Options, q question, books []compliance.Book) error {
+	cast, err := inquire(ctx, a, o, fmt.Sprintf("looked in the logbook %v for %v", books, q))
+	if err != nil {
+		return err
+	}
+	list, f := recordList{a: a, head: []string{"TIME (UTC)", "TYPE", "WHO", "WHAT"}}, cast.Filter(q.Query)
+	for _, b := range books {
+		err := o.Book(b).Each(func(line []byte, r *compliance.Record) error {
+			if !f.Wants(r) {
+				return nil
+			}
+			e, who := r.Event(), r.Sender
+			if b == compliance.Acts {
+				who = fmt.Sprintf("%s (%s@%s)", cmp.Or(who, "no login"), e.Facts["account"], e.Facts["host"])
+			}
+			return list.add(line, utc(inquiry.Time(r)), e.Kind, who, r.Message)
+		})
+		if err != nil {
+			return archiveError(err)
+		}
+	}
+	return list.end()
+}
+
+func archiveLacksCmd(a *cli.App) *cobra.Command {
+	return inquiryCmd(&cobra.Command{
+		Use:     "gaps DIR",
+		Aliases: []string{"lacks"},
+		Short:   "List what is known to be missing from an archive",
+		Long: `Gaps lists messages that were read but never archived, files without content,
+replies without their original, and missing policy versions. It exits with 10 if
+there are any.
+
+It also notes when archiving began, when the archiver moved or stopped, and
+missing sequence numbers. To detect changed or deleted records, use "verify".`,
+		Example: "  outrider archive gaps /srv/archive",
+	}, func(ctx context.Context, o compliance.Options, _ []string) error {
+		cast, err := inquire(ctx, a, o, "asked what the archive lacks")
+		if err != nil {
+			return err
+		}
+		lacks, err := cast.Lacks(o)
+		if err != nil {
+			return archiveError(err)
+		}
+		missing := 0
+		var rows [][]string
+		for _, l := range lacks {
+			word := "note"
+			if !l.Note {
+				word, missing = "missing", missing+1
+			}
+			rows = append(rows, []string{utc(l.At), word, l.Text})
+		}
+		if a.JSON {
+			err = a.Emit(map[string]any{"missing": missing, "lacks": lacks})
+		} else if a.TableOr("no notes", []string{"TIME (UTC)", "KIND", "WHAT"}, rows); missing == 0 {
+			a.Printf("nothing is known to be missing\n")
+		}
+		if err = errors.Join(err, a.WriteErr); err == nil && missing > 0 {
+			return &cli.Failure{Exit: cli.ExitFault, Code: "lacks", Message: cli.Plural(missing, "thing is", "things are") + " known to be missing", Shown: a.JSON}
+		}
+		return err
+	})
+}

@@ -1,0 +1,113 @@
+package chatcmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"path/filepath"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/photo"
+)
+
+type photoFlags struct {
+	sendFlags
+	burn       burnFlag
+	size, name string
+}
+
+func PhotoCmd(a *cli.App) *cobra.Command {
+	var f photoFlags
+	c := &cobra.Command{
+		Use: "photo TO FILE", Short: "Send a photo or video without location metadata",
+		Long: `Photo sends a JPEG, PNG, MP4 or MOV without its location, time and camera
+metadata. A small preview arrives before the file.
+
+  --size small     at most 640 pixels on the longer side
+  --size medium    at most 1,280
+  --size full      full resolution
+  --size original  the unchanged file, including location metadata
+
+Video previews and smaller video sizes need ffmpeg on this machine.`,
+		Example: "  outrider photo bravo bridge.jpg --size small\n  outrider photo group:Convoy ford.mov",
+		Args:    cobra.ExactArgs(2), Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
+		RunE: func(cmd *cobra.Command, args []string) error { return f.send(cmd.Context(), a, args[0], args[1]) },
+	}
+	f.add(c)
+	f.burn.add(c)
+	c.Flags().StringVar(&f.size, "size", "full", "small, medium, full or original")
+	c.Flags().StringVar(&f.name, "name", "", "the name the recipient sees (default: that of the file)")
+	c.Flags().BoolVar(&f.screenshot, "screenshot", false, "mark it as a screenshot, for recipients and the archive")
+	return c
+}
+
+// send makes the file fit here, where it lies: the node could hold a long video only in memory.
+func (f photoFlags) send(ctx context.Context, a *cli.App, to, path string) error {
+	precedence, ttl, err := f.parse()
+	burn, burnErr := f.burn.seconds()
+	if err := cmp.Or(err, burnErr); err != nil {
+		return err
+	}
+	size, err := photo.ParseSize(f.size)
+	if err != nil {
+		return cli.UsageError("--size: %v", err)
+	}
+	file, length, err := cli.OpenPlainFile(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	watched := cli.WatchFile(file, length)
+	c, err := a.Client()
+	if err != nil {
+		return err
+	}
+	made, err := photo.Make(ctx, file, cmp.Or(f.name, filepath.Base(path)), size)
+	if refusal, is := errors.AsType[photo.Refusal](err); is {
+		return &cli.Failure{Exit: cli.ExitUsage, Code: "not_that_size", Message: cli.Clean(path) + ": " + string(refusal), Hint: "nothing was sent; try another --size"}
+	} else if err != nil {
+		return err
+	}
+	defer made.Close()
+	q := whomQuery(to)
+	for name, v := range map[string]string{
+		"name": made.Name, "size": wire.PhotoReady, "preview": base64.RawURLEncoding.EncodeToString(made.Preview), "precedence": precedence, "burn_s": strconv.FormatInt(burn, 10),
+	} {
+		q.Set(name, v)
+	}
+	if f.screenshot {
+		q.Set("screenshot", "1")
+	}
+	if ttl > 0 {
+		q.Set("ttl_s", strconv.FormatInt(ttl, 10))
+	}
+	archiveNotice(ctx, a, c)
+	var raw []byte
+	var sent wire.SentPhoto
+	err = c.SendOnce(ctx, f.once, func() (err error) {
+		raw, err = upload(ctx, c, "/v1/photos?"+q.Encode(), cmp.Or(made.MediaType, mediaTypeOf(made.Name, nil)), watched.Body(made, made.Size()), made.Size())
+		return err
+	})
+	if err == nil {
+		err = cli.DecodeRaw(raw, &sent)
+	}
+	if err != nil {
+		return err
+	}
+	if sent.Notes = append(sent.Notes, made.Notes...); a.JSON {
+		return a.Emit(sent)
+	}
+	ShowSent(a, sent.Message)
+	cutText(a, sent.Message, f.sendFlags)
+	a.Printf("%s, %s\n", cli.Clean(made.Name), cli.BytesText(made.Size()))
+	for _, note := range sent.Notes {
+		a.Printf("%s\n", note)
+	}
+	a.KeyNotes(ctx, c, func(p wire.User) bool { return p.ID == sent.Message.To.ID })
+	return a.WriteErr
+}

@@ -1,0 +1,44 @@
+package chatcmd
+
+import (
+	"strings"
+
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/lang"
+	"outrider/node/outrider/internal/cli"
+)
+
+func showWhy(a *cli.App, w wire.Why) {
+	l := lang.Of(language(a))
+	say := func(s *wire.Sentence) string {
+		if s == nil {
+			return ""
+		}
+		return cli.Clean(chat.Sentence(*s).In(l.Code))
+	}
+	a.Printf("%s\n", say(&w.SummarySaid))
+	for _, f := range w.FactsSaid {
+		a.Printf("  - %s\n", say(&f))
+	}
+	if s := say(w.NextSaid); s != "" {
+		a.Printf("%s: %s\n", l.Node.Plain("next"), s)
+	}
+	if s := say(w.TodoSaid); s != "" {
+		a.Printf("%s: %s\n", l.Node.Plain("todo"), s)
+	}
+}
+
+// language is that of the user's locale if sentences can be said in it, else
+// English (POSIX.1-2024, 8.2: the first of these that is set counts).
+func language(a *cli.App) string {
+	for _, name := range []string{"LC_ALL", "LC_MESSAGES", "LANG"} {
+		if v := a.Env(name); v != "" {
+			if code, _, _ := strings.Cut(strings.ToLower(v), "_"); lang.Has(code) {
+				return code
+			}
+			return "en"
+		}
+	}
+	return "en"
+}

@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// ProgramName finds the program's name where a command begins, not in a path or a
+// file's name.
+var ProgramName = regexp.MustCompile(`(^|[\s('"` + "`" + `])outrider `)
+
+// VerbsEnd is how much of a text that follows the program's name are its verbs,
+// in bytes, and the command that they name.
+func VerbsEnd(root *cobra.Command, text string) (int, *cobra.Command) {
+	c, end := root, 0
+	for at := 0; at < len(text); {
+		word := text[at:]
+		if n := strings.IndexFunc(word, func(r rune) bool { return r != '-' && (r < 'a' || r > 'z') && (r < '0' || r > '9') }); n >= 0 {
+			word = word[:n]
+		}
+		var sub *cobra.Command
+		for _, s := range c.Commands() {
+			if s.Name() == word || s.HasAlias(word) {
+				sub = s
+			}
+		}
+		// A longer word that begins like a verb is none: admin1, unit-000.
+		rest := text[at+len(word):]
+		if sub == nil || rest != "" && !strings.ContainsRune(" \n,.;:)'\"`", rune(rest[0])) {
+			break
+		}
+		c, end = sub, at+len(word)
+		if !strings.HasPrefix(rest, " ") {
+			break
+		}
+		at = end + 1
+	}
+	return end, c
+}
+
+// withFlag puts a flag behind the verbs of each command in a text.
+func withFlag(root *cobra.Command, text, flag string) string {
+	var b strings.Builder
+	for {
+		m := ProgramName.FindStringIndex(text)
+		if m == nil {
+			return b.String() + text
+		}
+		end, _ := VerbsEnd(root, text[m[1]:])
+		b.WriteString(text[:m[1]+end])
+		if end > 0 {
+			b.WriteString(" " + flag)
+		}
+		text = text[m[1]+end:]
+	}
+}

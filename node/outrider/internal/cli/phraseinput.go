@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"outrider/offline/deeplink"
+	"outrider/offline/typed"
+)
+
+// sheetMax bounds the file of a recovery sheet, in bytes.
+const sheetMax = 1 << 20
+
+// SheetWords takes the words of a recovery sheet from a file, standard input or
+// the terminal, on as many lines as they have there, and returns them in one.
+func (a *App) SheetWords(ctx context.Context, file string) (string, error) {
+	next := func() (string, error) {
+		line, err := a.Lines().Next(sheetMax)
+		return line.Loose(), err
+	}
+	switch file {
+	case "-":
+	case "":
+		next = func() (string, error) {
+			raw, err := a.Prompt(ctx, "Recovery phrase (24 words)", false)
+			return typed.OneLine(raw).Loose(), err
+		}
+	default:
+		raw, err := ReadWhole(file, sheetMax)
+		if err != nil {
+			return "", err
+		}
+		words, err := oneLine(typed.Loose(raw))
+		return words, badSheet(err)
+	}
+	var text strings.Builder
+	for {
+		line, err := next()
+		if errors.Is(err, io.EOF) || err == nil && file == "" && strings.TrimSpace(line) == "" {
+			words, err := oneLine(text.String())
+			return words, badSheet(err)
+		}
+		if err != nil {
+			return "", err
+		}
+		text.WriteString(line + "\n")
+		words, err := oneLine(text.String())
+		if e, ok := errors.AsType[*deeplink.SheetError](err); !ok || e.Count >= deeplink.SheetWords {
+			return words, badSheet(err)
+		}
+	}
+}
+
+func ReadWhole(file string, most int64) ([]byte, error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, &Failure{Exit: ExitMissing, Code: "no_file", Message: err.Error()}
+	}
+	defer f.Close()
+	raw, err := io.ReadAll(io.LimitReader(f, most+1))
+	if err == nil && int64(len(raw)) > most {
+		err = UsageError("%s is larger than %d KiB", Shorten(file), most>>10)
+	}
+	return raw, err
+}
+
+func oneLine(text string) (string, error) {
+	secret, err := deeplink.ReadSheet(text)
+	if err != nil {
+		return "", err
+	}
+	return deeplink.SheetFrom(secret), nil
+}
+
+// badSheet names a wrong word to whoever typed it.
+func badSheet(err error) error {
+	if err == nil {
+		return nil
+	}
+	f := &Failure{Exit: ExitRefused, Code: "bad_words", Message: err.Error(), Hint: "check each word against the recovery sheet; the first four letters are enough"}
+	if e, ok := errors.AsType[*deeplink.SheetError](err); ok && e.Place > 0 {
+		f.Message = fmt.Sprintf("word %d, %q, is not in the recovery word list", e.Place, Shorten(e.Word))
+	}
+	return f
+}

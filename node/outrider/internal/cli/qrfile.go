@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"image"
+	"image/color"
+	"image/png"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"outrider/offline/deeplink"
+	"outrider/offline/invite"
+)
+
+// qrPixels is the side of a module in a picture, in pixels: at 300 dpi a code
+// of version 20 is then 71 mm wide.
+const qrPixels = 8
+
+// QrWriter returns what writes a picture for a file's name, nil if its ending
+// is not known.
+func QrWriter(path string) func(io.Writer, deeplink.Code) error {
+	switch strings.ToLower(filepath.Ext(path)) {
+	case ".png":
+		return qrPNG
+	case ".svg":
+		return invite.SVG
+	}
+	return nil
+}
+
+// WriteQR writes a link's QR code as a picture.
+func WriteQR(path, link string) error {
+	code, err := deeplink.QR(link)
+	if err != nil {
+		return &Failure{Exit: ExitUsage, Code: "too_large", Message: "no QR code: " + err.Error(), Hint: "share it as a link or as a file (--out)"}
+	}
+	var b bytes.Buffer
+	if err := QrWriter(path)(&b, code); err != nil {
+		return fmt.Errorf("QR code: %w", err)
+	}
+	if err := os.WriteFile(path, b.Bytes(), 0o600); err != nil {
+		return &Failure{Exit: ExitSetup, Code: "no_file", Message: "the policy is issued, but its QR code was not written: " + err.Error()}
+	}
+	return nil
+}
+
+func qrPNG(w io.Writer, code deeplink.Code) error {
+	side := (code.Size + 2*quietZone) * qrPixels
+	img := image.NewPaletted(image.Rect(0, 0, side, side), color.Palette{color.White, color.Black})
+	for y := range side {
+		for x := range side {
+			mx, my := x/qrPixels-quietZone, y/qrPixels-quietZone
+			if mx >= 0 && my >= 0 && mx < code.Size && my < code.Size && code.Black(mx, my) {
+				img.SetColorIndex(x, y, 1)
+			}
+		}
+	}
+	return png.Encode(w, img)
+}

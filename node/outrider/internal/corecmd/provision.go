@@ -1,0 +1,104 @@
+package corecmd
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/outrider/internal/cli"
+	"outrider/offline/coresync"
+)
+
+func coreProvisionCmd(a *cli.App) *cobra.Command {
+	plan := coresync.Plan{BoxGB: 10, FilesGB: 100}
+	c := &cobra.Command{
+		Use:   "provision SERVER...",
+		Short: "Generate the files for a production core",
+		Long: `Provision generates everything for a core of one or three servers: commented
+settings, certificates, accounts, and credentials for each node. SERVER is the
+name or address at which nodes reach it; the default port is 4222.
+
+Three servers tolerate the loss of one. --dir (default ./outrider-core) must be
+new or empty. Keep its subdirectory "home", which holds the keys.`,
+		Example: "  outrider core provision core1.example.org core2.example.org core3.example.org --node unit7 --node unit8\n" +
+			"  outrider core provision 10.0.0.5 --node unit7 --dir /media/usb/core",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) != 1 && len(args) != 3 {
+				return cli.UsageError("name one server or three: outrider core provision core1.example.org")
+			}
+			return nil
+		},
+		Annotations: cli.Exits(cli.ExitConflict, cli.ExitSetup),
+		RunE: func(_ *cobra.Command, args []string) error {
+			plan.Servers = args
+			return coreProvision(a, plan)
+		},
+	}
+	f := c.Flags()
+	f.StringArrayVar(&plan.Nodes, "node", nil, "a label for a node that may use the core (repeatable)")
+	f.IntVar(&plan.BoxGB, "box-gb", plan.BoxGB, "storage for messages on each server, in GB")
+	f.IntVar(&plan.FilesGB, "files-gb", plan.FilesGB, "storage for files, in GB")
+	c.AddCommand(coreProvisionAddCmd(a))
+	return c
+}
+
+func coreProvision(a *cli.App, plan coresync.Plan) error {
+	p, err := coresync.Provision(provisionDir(a), plan)
+	if err != nil {
+		return provisionFailed(err)
+	}
+	if a.JSON {
+		return a.Emit(map[string]any{"dir": p.Dir(), "servers": p.Servers(), "nodes": p.Nodes(), "next": p.Next()})
+	}
+	a.Printf("a core for %s: %s\n\n", strings.Join(p.Servers(), ", "), cli.Clean(p.Dir()))
+	for i, step := range p.Next() {
+		a.Printf("%d. %s\n", i+1, cli.Clean(step))
+	}
+	a.Printf("\nthe same is in README.txt; another node: outrider core provision add NAME --dir %s\n", cli.Clean(p.Dir()))
+	return a.WriteErr
+}
+
+func provisionDir(a *cli.App) string { return cmp.Or(a.DirFlag, "outrider-core") }
+
+func provisionFailed(err error) error {
+	switch {
+	case errors.Is(err, coresync.ErrInTheWay):
+		return &cli.Failure{Exit: cli.ExitConflict, Code: "exists", Message: trimmed(err), Hint: "choose another directory with --dir"}
+	case errors.Is(err, coresync.ErrNoCore):
+		return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: trimmed(err), Next: "outrider core provision --help"}
+	case errors.Is(err, coresync.ErrPlan), errors.Is(err, coresync.ErrNodeName):
+		return cli.UsageError("%s", trimmed(err))
+	}
+	return &cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: trimmed(err)}
+}
+
+func coreProvisionAddCmd(a *cli.App) *cobra.Command {
+	return &cobra.Command{
+		Use:   "add NAME",
+		Short: "Create credentials for another node",
+		Long: `Add creates credentials for another node in a provisioned core's directory and
+adds it to accounts.conf. Copy that file to each server afterwards.`,
+		Example:     "  outrider core provision add unit9 --dir /media/usb/core\n  outrider core provision add unit9 --json",
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Exits(cli.ExitConflict, cli.ExitSetup),
+		RunE: func(_ *cobra.Command, args []string) error {
+			p, err := coresync.AddNode(provisionDir(a), args[0])
+			if err != nil {
+				return provisionFailed(err)
+			}
+			next := []string{
+				"On each server: copy its new accounts.conf into /var/lib/outrider-core, then: systemctl reload outrider-core",
+				"On the node: outrider core use nodes/" + args[0] + ", then restart it",
+			}
+			if a.JSON {
+				return a.Emit(map[string]any{"dir": p.Dir(), "node": args[0], "next": next})
+			}
+			for i, step := range next {
+				a.Printf("%d. %s\n", i+1, cli.Clean(step))
+			}
+			return a.WriteErr
+		},
+	}
+}

@@ -1,0 +1,195 @@
+package nodecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/config"
+	"outrider/node/home"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/datadir"
+)
+
+func DestroyCmd(a *cli.App) *cobra.Command {
+	var yes bool
+	c := &cobra.Command{
+		Use:   "destroy",
+		Short: "Erase this node's keys and data permanently",
+		Long: `Destroy is for a machine that is about to be captured. It stops the node and
+overwrites every key in the data directory within about a second. It then
+removes the data: identity, network, users, admin keys, messages, and the copies
+that repair, restore and backup left on this machine. It needs no password and
+works whether the node is running, hung or stopped. It cannot be undone.
+
+It asks for confirmation unless --yes is given, and lists what it could not
+erase. An admin on another node should then revoke this one.`,
+		Example:     "  outrider destroy\n  outrider destroy --yes",
+		Args:        cobra.NoArgs,
+		Annotations: cli.Exits(cli.ExitMissing, cli.ExitRefused, cli.ExitFault),
+		RunE:        func(cmd *cobra.Command, _ []string) error { return destroy(cmd.Context(), a, yes) },
+	}
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
+	return a.WithDryRun(dryDestroy, c)
+}
+
+// destroyed is what the verb says as JSON.
+type destroyed struct {
+	Dir     string   `json:"dir"`
+	Node    string   `json:"node,omitempty"`
+	KeysMS  int64    `json:"keys_ms"` // until no key was left
+	Backups []string `json:"backups_destroyed,omitempty"`
+	Away    []string `json:"backups_out_of_reach,omitempty"`
+	Archive []string `json:"archive_folders,omitempty"`
+	Core    []string `json:"core,omitempty"`
+	Left    []string `json:"not_destroyed,omitempty"`
+	Others  []string `json:"other_files,omitempty"` // in the folder, and not the node's
+}
+
+func destroy(ctx context.Context, a *cli.App, yes bool) error {
+	dir, err := a.Dir()
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(dir); err != nil {
+		return &cli.Failure{Exit: cli.ExitMissing, Code: cli.CodeNoNode, Message: "there is no node in " + dir, Hint: "set the data directory with --dir"}
+	}
+	if !holdsNode(dir) { // a mistyped --dir must not cost somebody's files
+		return &cli.Failure{Exit: cli.ExitMissing, Code: cli.CodeNoNode, Message: dir + " holds no node: nothing was touched", Hint: "set the data directory with --dir"}
+	}
+	out := destroyed{Dir: dir}
+	id, network := home.NameOf(dir)
+	out.Node = id
+	if !yes {
+		what := "Destroy the node in " + dir
+		if network != "" {
+			what += ", network " + network
+		}
+		answer, err := a.AskLine(ctx, what+", with all keys and messages, permanently? Type yes")
+		if err != nil {
+			return cli.WithHint(err, "no_terminal", "use --yes")
+		}
+		if !strings.EqualFold(strings.TrimSpace(string(answer)), "yes") {
+			return &cli.Failure{Exit: cli.ExitRefused, Code: "not_confirmed", Message: "nothing was touched"}
+		}
+	}
+	c, _, err := datadir.LoadSettings(a, "")
+	if err != nil {
+		c = config.Default()
+	}
+	out.Core, out.Archive = c.Core.Servers, archiveFolders(ctx, a)
+	d, err := home.Destroy(ctx, home.Order{
+		Dir: dir, Files: coreKeys(dir, c.Core), Node: cli.NodeProcess(ctx, dir), Told: func(d home.Destruction) {
+			if !a.JSON {
+				a.Printf("no key of this node is left (%.1f s); removing the encrypted data\n", d.Keys.Seconds())
+			}
+		},
+	})
+	if err != nil {
+		return &cli.Failure{Exit: cli.ExitRefused, Code: "no_permission", Message: err.Error(), Hint: "run this as root, or as the account that runs the node"}
+	}
+	out.KeysMS, out.Backups, out.Away, out.Left = d.Keys.Milliseconds(), d.Backups, d.Away, d.Left
+	out.Others = d.Others
+	if d.Remained != "" {
+		out.Left = append(out.Left, d.Remained)
+	}
+	if a.JSON {
+		err = a.Emit(out)
+	} else {
+		showDestroyed(a, out)
+	}
+	if err == nil && len(out.Left) > 0 {
+		err = &cli.Failure{Exit: cli.ExitFault, Code: "not_all", Message: "not everything could be destroyed: " + strings.Join(out.Left, "; "), Hint: "run it again as root, or physically destroy the disk"}
+	}
+	return err
+}
+
+// holdsNode reports whether a folder looks like a node's, also one that has lost
+// files.
+func holdsNode(dir string) bool {
+	if !errors.Is(home.Find(dir), home.ErrNotInitialised) {
+		return true
+	}
+	_, err := os.Lstat(filepath.Join(dir, "lock"))
+	return err == nil
+}
+
+// coreKeys are the node's keys at the core, which may lie outside its folder.
+func coreKeys(dir string, c config.Core) (out []string) {
+	names := []string{c.SeedFile, c.KeyFile}
+	for _, w := range c.Ways() {
+		names = append(names, w.LoginFile)
+	}
+	for _, name := range names {
+		if name == "" {
+			continue
+		}
+		if !filepath.IsAbs(name) {
+			name = filepath.Join(dir, name)
+		}
+		out = append(out, name)
+	}
+	return out
+}
+
+// archiveTime is how long the node may take to say where archives are: a node
+// that hangs must not hold up its end.
+const archiveTime = 200 * time.Millisecond
+
+func archiveFolders(ctx context.Context, a *cli.App) (out []string) {
+	ctx, cancel := context.WithTimeout(ctx, archiveTime)
+	defer cancel()
+	h, err := healthOf(ctx, a)
+	if err != nil {
+		return nil
+	}
+	for _, r := range h.Archives {
+		if r.Folder != "" {
+			out = append(out, r.Folder)
+		}
+	}
+	return out
+}
+
+func showDestroyed(a *cli.App, d destroyed) {
+	for _, b := range d.Backups {
+		a.Printf("destroyed the backup %s\n", cli.Clean(b))
+	}
+	a.Printf("the node in %s is gone\n\nThis command could not erase:\n", cli.Clean(d.Dir))
+	for _, b := range d.Away {
+		a.Printf("  the backup %s, on a drive that is not connected\n", cli.Clean(b))
+	}
+	if len(d.Away) == 0 {
+		a.Printf("  copies of the data directory and backups that were moved or copied elsewhere\n")
+	}
+	for _, f := range d.Archive {
+		a.Printf("  the archive in %s, which is unencrypted\n", cli.Clean(f))
+	}
+	if len(d.Archive) == 0 {
+		a.Printf("  the directory of an archive, if one was written on this machine: it is unencrypted\n")
+	}
+	if len(d.Core) > 0 {
+		a.Printf("  encrypted messages in the core (%s), until they expire there\n", cli.Clean(strings.Join(d.Core, ", ")))
+	}
+	a.Printf("  encrypted messages that other nodes carry, until they expire\n")
+	if len(d.Others) > 0 {
+		a.Printf("  files in the data directory that are not the node's: %s\n", cli.Clean(strings.Join(d.Others, ", ")))
+	}
+	a.Printf("On a node with the admin key: outrider revoke node %s\n", cli.Clean(cmp.Or(d.Node, "NODE")))
+}
+
+func dryDestroy(_ context.Context, a *cli.App, _ []string) ([]string, error) {
+	dir, err := a.Dir()
+	if err != nil || !holdsNode(dir) {
+		return nil, err
+	}
+	id, network := home.NameOf(dir)
+	return []string{fmt.Sprintf("the node %s of network %q in %s, with all keys and messages, and its backups on this machine", cli.ShortID(id), network, dir)}, nil
+}

@@ -1,0 +1,77 @@
+package nodecmd
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"outrider/node/api/wire"
+	"outrider/node/doctor"
+	"outrider/node/outrider/internal/cli"
+)
+
+// contactLine is the banner, with the nodes that are heard and cannot be dialled.
+func contactLine(s wire.Status) string {
+	text := cli.BannerText(s.Banner)
+	if len(s.FailingDials) == 0 {
+		return text
+	}
+	if s.Banner.State == "alone" {
+		text = "none"
+	}
+	return text + "; heard, but no link comes up: " + strings.Join(failingDials(s), ", ") + " (see outrider doctor)"
+}
+
+func failingDials(s wire.Status) (names []string) {
+	for _, n := range s.FailingDials {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// radioLines describes a channel for status.
+func radioLines(c wire.Channel) []string {
+	head := cli.Clean(c.Interface) + ": " + c.RateText()
+	if c.Mode == "sparse" {
+		return []string{head + ", broadcast reaches nobody; using links"}
+	}
+	backlog := "none"
+	if c.Backlog > 0 {
+		backlog = fmt.Sprintf("%s, %s, oldest %v", cli.Plural(c.Backlog, "item", "items"), cli.BytesText(c.BacklogBytes), time.Duration(c.BacklogAgeS)*time.Second)
+	}
+	if c.Overloaded {
+		backlog += "; overloaded (see outrider doctor)"
+	}
+	lines := []string{
+		fmt.Sprintf("%s, broadcast to %s, load %d %%, loss %d %%", head, cli.Plural(c.Neighbours, "node", "nodes"), c.LoadPercent, c.LossPercent),
+		"airtime: " + cli.Clean(c.LoadText()),
+		"backlog: " + backlog,
+	}
+	if len(c.Unicast) > 0 {
+		lines = append(lines, "unicast: "+cli.Clean(strings.Join(c.Unicast, ", ")))
+	}
+	return lines
+}
+
+// radioOf gathers what doctor needs. Health names no node, so names come from status.
+func radioOf(ctx context.Context, a *cli.App, h wire.Health) doctor.Radio {
+	r := doctor.Radio{Channels: h.Channels, Stalls: h.Counters.Stalls, InCall: h.Calls.Running > 0}
+	for _, l := range h.Links {
+		if l.Class != "lan" {
+			r.Contacts += l.Contacts
+		}
+	}
+	c, err := a.Client()
+	if err != nil {
+		return r
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.AnswerTime)
+	defer cancel()
+	var s wire.Status
+	if _, err := c.Call(ctx, http.MethodGet, "/v1/status", nil, &s); err == nil {
+		r.FailingDials = failingDials(s)
+	}
+	return r
+}

@@ -1,0 +1,32 @@
+package nodecmd
+
+import (
+	"slices"
+	"testing"
+
+	"outrider/node/api/wire"
+)
+
+func TestStatusDescribesAChannel(t *testing.T) {
+	got := radioLines(wire.Channel{
+		Interface: "eth1", Mode: "broadcast", RateBps: 63_800, Neighbours: 7, LoadPercent: 82, LossPercent: 9,
+		LoadByKind: map[string]int{"files": 61, "overhead": 15, "positions": 4, "messages": 2, "keys": 0},
+		Backlog:    12, BacklogBytes: 148_000, BacklogAgeS: 21, Unicast: []string{"192.0.2.7"},
+	})
+	want := []string{
+		"eth1: 64 kb/s, broadcast to 7 nodes, load 82 %, loss 9 %",
+		"airtime: files 61 %, overhead 15 %, positions 4 %, messages 2 %",
+		"backlog: 12 items, 148 kB, oldest 21s",
+		"unicast: 192.0.2.7",
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestStatusNamesNodesThatAreHeardWithoutALink(t *testing.T) {
+	got := contactLine(wire.Status{Banner: wire.Banner{State: "alone"}, FailingDials: []wire.NamedNode{{Name: "bravo"}}})
+	if got != "none; heard, but no link comes up: bravo (see outrider doctor)" {
+		t.Error(got)
+	}
+}

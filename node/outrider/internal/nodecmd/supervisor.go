@@ -1,0 +1,74 @@
+package nodecmd
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/config"
+	"outrider/node/doctor"
+	"outrider/node/fleet"
+	"outrider/node/fleet/boot"
+	"outrider/node/fleet/note"
+	"outrider/node/home"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/datadir"
+	"outrider/node/outrider/internal/provision"
+)
+
+// newSupervisor makes the guard of the node on dir, without what it is to run here.
+func newSupervisor(a *cli.App, dir, file string, log *slog.Logger) *boot.Guard {
+	g := &boot.Guard{
+		Dir: dir, Version: a.Version, Args: []string{"up", "--dir", dir}, Env: os.Environ(), Out: a.Out, Err: a.Err, Log: log,
+		Busy:    func() bool { return home.Locked(dir) },
+		Network: func() (identity.NetworkID, bool) { return home.NetworkOf(dir) },
+	}
+	g.Program, _ = os.Executable() // without it a trial cannot start, and says so
+	if file != "" {
+		g.Args = append(g.Args, "--config", file)
+	}
+	if a.JSON {
+		g.Args = append(g.Args, "--json")
+	}
+	c := cli.NewClient(dir)
+	g.Ask = func(ctx context.Context) (boot.Sign, error) {
+		var p wire.Pulse
+		_, err := c.Call(ctx, http.MethodGet, "/v1/nodes/pulse", nil, &p)
+		return boot.Sign(p), err
+	}
+	return g
+}
+
+// expectedVersion is that which the node on dir should have.
+func expectedVersion(dir, version string) string {
+	s, _ := boot.Load(dir)
+	if updated := s.Setup().Version(); note.Newer(updated, version) {
+		return updated
+	}
+	return version
+}
+
+// newBox is what the node needs of this program to report and to follow orders.
+func newBox(a *cli.App, dir, file string, c config.Config, restart func()) fleet.Box {
+	return fleet.Box{
+		Restart: restart, Editor: provision.NewSettingsEditor(a, dir, file),
+		File: func() (config.Config, error) {
+			c, _, err := datadir.LoadSettingsFile(a, file)
+			return c, err
+		},
+		Examine: func(ctx context.Context) (out []note.Finding) {
+			e := doctor.Env{Dir: dir, File: filepath.Join(dir, config.FileName), Config: c, Version: a.Version, Folder: folderOf(dir), Running: runningNode(ctx, a, dir)}
+			if _, _, err := datadir.LoadSettingsFile(a, file); err != nil {
+				e.Mistakes = mistakesOf(err)
+			}
+			for _, f := range doctor.Examine(ctx, e) {
+				out = append(out, note.Finding{ID: f.ID, Fault: f.Severity == doctor.Fault, Sentence: f.Sentence, Cure: f.Cure})
+			}
+			return out
+		},
+	}
+}

@@ -1,0 +1,158 @@
+// Package nodecmd has the commands that create, configure, run, inspect and destroy the local
+// node.
+package nodecmd
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"runtime/debug"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/config"
+	"outrider/node/fleet/boot"
+	"outrider/node/home"
+	"outrider/node/outrider/internal/cli"
+	"outrider/node/outrider/internal/datadir"
+	"outrider/node/outrider/internal/provision"
+	"outrider/node/report"
+)
+
+func UpCmd(a *cli.App) *cobra.Command {
+	var file string
+	var withSetup bool
+	c := &cobra.Command{
+		Use:        "up",
+		SuggestFor: []string{"start", "run"},
+		Short:      "Run the node",
+		Long: `Up runs the node in the foreground until Ctrl-C, SIGTERM or "outrider down",
+then shuts down cleanly and exits with 0. Everything that it acknowledged
+survives a crash or power cut. Users' keys start locked; the node relays
+regardless.
+
+It prints one line when ready and logs to standard error. Under systemd it
+reports readiness and notifies the watchdog. Started as root, it runs as the
+owner of the data directory.
+
+After an update or a remote settings change, this process supervises the node as
+a child process. See "outrider help updates".`,
+		Example:     "  outrider up\n  outrider up --dir /srv/outrider --config lab.toml",
+		Args:        cobra.NoArgs,
+		Annotations: cli.Exits(cli.ExitMissing, cli.ExitConflict, cli.ExitSetup),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case withSetup && file != "":
+				return cli.UsageError("--setup writes the settings in the data directory, so it cannot be combined with --config")
+			case withSetup:
+				return upAfterSetup(cmd.Context(), a)
+			}
+			return runNode(cmd.Context(), a, file)
+		},
+	}
+	c.Flags().StringVar(&file, "config", "", "the settings file (default: "+config.FileName+" in the data directory)")
+	c.Flags().BoolVar(&withSetup, "setup", false, "if there is no node yet, serve the setup page first")
+	return c
+}
+
+// runNode runs the node as its folder says, and keeps systemd told, if it listens.
+func runNode(ctx context.Context, a *cli.App, file string) error {
+	dir, err := a.Dir()
+	if err != nil {
+		return err
+	}
+	if a.Env(boot.Guarded) != "" { // the guard speaks to systemd
+		return serve(ctx, a, dir, file, func(string) {})
+	}
+	c, _, err := datadir.LoadSettingsFile(a, file)
+	if err != nil { // said by the node that reads it, which may be of a later version
+		c = config.Default()
+	}
+	log, n := logger(a.Err, c.Log), newNotifier(a.Env)
+	g := newSupervisor(a, dir, file, log)
+	watched, done := context.WithCancel(ctx)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer done() // before the wait
+	stop := context.AfterFunc(ctx, func() { notify(log, n, "STOPPING=1") })
+	defer stop()
+	answers := alive(dir)
+	var once sync.Once
+	ready := func(status string) {
+		notify(log, n, "READY=1", "STATUS="+status)
+		once.Do(func() {
+			watch.Go(func() {
+				n.watch(watched, os.Getpid(), func(ctx context.Context) error {
+					if g.Trying() {
+						return nil
+					}
+					return answers(ctx)
+				}, log)
+			})
+		})
+	}
+	g.Up = func() { ready("up, with an admin's update or settings") }
+	g.Here = func(ctx context.Context) error {
+		defer debug.FreeOSMemory() // a guard needs little
+		return serve(ctx, a, dir, file, ready)
+	}
+	g.Become = func() error { return datadir.AsOwner(dir) }
+	if err = g.Run(ctx); errors.Is(err, boot.ErrBusy) {
+		return provision.Explain(home.ErrRunning)
+	}
+	if child, ok := errors.AsType[*exec.ExitError](err); ok && child.ExitCode() > 2 { // 2 is also a panic's
+		return &cli.Failure{Exit: cli.ExitCode(child.ExitCode()), Shown: true}
+	}
+	return err
+}
+
+// serve runs the node in this process, until ctx ends or it has to start anew.
+func serve(ctx context.Context, a *cli.App, dir, file string, ready func(status string)) error {
+	c, _, err := datadir.LoadSettingsFile(a, file)
+	if err != nil {
+		return err
+	}
+	c = datadir.WithPushed(c, dir, a.Env(boot.Guarded) == boot.OnTrial)
+	if os.Getenv("GOMEMLIMIT") == "" && c.MemoryLimit() > 0 {
+		debug.SetMemoryLimit(c.MemoryLimit())
+	}
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	ctx, done := context.WithCancel(ctx)
+	defer done() // before the wait
+	o := provision.UpOptions{Dir: dir, Config: c, Version: a.Version, Log: logger(a.Err, c.Log), Box: newBox(a, dir, file, c, done)}
+	log := o.Log
+	watch.Go(func() { keepFromSwap(ctx, log) })
+	return provision.Node.Up(ctx, o, func(info provision.UpInfo) {
+		ready("up, network " + cli.Clean(info.Network))
+		if a.JSON {
+			_ = a.Emit(info) // a lost line is kept in a.WriteErr
+			return
+		}
+		a.Printf("node %s is up, web app %s\n", cli.Clean(cli.ShortID(info.Node)), cli.Clean(strings.Join(info.Pages, " ")))
+	})
+}
+
+func notify(log *slog.Logger, n notifier, state ...string) {
+	if err := n.tell(state...); err != nil {
+		log.Warn("cannot notify systemd", "err", err)
+	}
+}
+
+// logger writes as the settings say.
+func logger(w io.Writer, l config.Log) *slog.Logger {
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(l.Level)); err != nil {
+		level = slog.LevelInfo // Validate knows the same four words
+	}
+	o := &slog.HandlerOptions{Level: level, ReplaceAttr: report.Quiet}
+	if l.Format == "json" {
+		return slog.New(slog.NewJSONHandler(w, o))
+	}
+	return slog.New(slog.NewTextHandler(w, o))
+}

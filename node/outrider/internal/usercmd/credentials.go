@@ -1,0 +1,117 @@
+package usercmd
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"outrider/node/api/wire"
+	"outrider/node/outrider/internal/cli"
+)
+
+func userCredentialsCmd(a *cli.App) *cobra.Command {
+	var end string
+	var all bool
+	c := &cobra.Command{
+		Use:   "credentials [WHO]",
+		Short: "List or end sessions, tokens, TAK certificates and devices",
+		Long: `Credentials lists everything that gives access to your account on this node, and
+your devices on all nodes. With WHO it lists that user's, and needs no login.
+
+--end-all signs out on this node: only the password and the recovery phrase
+still work. An admin does that on every node with "outrider user signout", and
+ends a device with "outrider revoke device".`,
+		Example:     "  outrider user credentials\n  outrider user credentials bravo --end ID\n  outrider user credentials --end-all",
+		Args:        cobra.MaximumNArgs(1),
+		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitLogin, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			path, one := "/v1/credentials", cmd.Flags().Changed("end")
+			if len(args) == 1 {
+				path = "/v1/accounts/" + url.PathEscape(args[0]) + "/credentials"
+			}
+			var out wire.Credentials
+			switch {
+			case one && (all || end == "" || end[0] == '.'):
+				return cli.UsageError("use either --end with an id from the list, or --end-all")
+			case one:
+				path += "/" + url.PathEscape(end)
+			case !all:
+				return a.Do(cmd.Context(), http.MethodGet, path, nil, &out, func() { showCredentials(a, out.Credentials) })
+			}
+			return a.Do(cmd.Context(), http.MethodDelete, path, nil, &out, func() {
+				for _, c := range out.Credentials {
+					a.Printf("ended: %s %s\n", cli.Clean(c.Kind), cli.Clean(c.ID))
+				}
+				if len(out.Credentials) == 0 {
+					a.Printf("there was nothing to end on this node\n")
+				}
+			})
+		},
+	}
+	c.Flags().StringVar(&end, "end", "", "end the credential with this id")
+	c.Flags().BoolVar(&all, "end-all", false, "sign out of everything on this node")
+	return c
+}
+
+func showCredentials(a *cli.App, list []wire.Credential) {
+	at := func(t wire.Time) string {
+		if t.IsZero() {
+			return "-"
+		}
+		return cli.When(t.Time)
+	}
+	var rows [][]string
+	for _, c := range list {
+		if c.Current {
+			c.Kind += " (this one)"
+		} else if c.Label != "" {
+			c.Kind += " (" + c.Label + ")"
+		}
+		rows = append(rows, []string{c.ID, c.Kind, at(c.Since), at(c.Used), at(c.Expires), c.From})
+	}
+	a.TableOr("no credentials", []string{"ID", "KIND", "SINCE", "LAST USED", "EXPIRES", "FROM"}, rows)
+}
+
+// warnOfTAKClients follows a password change, which does not end their certificates.
+func warnOfTAKClients(ctx context.Context, a *cli.App) {
+	var out wire.Credentials
+	if c, err := a.Client(); err == nil {
+		_, _ = c.Call(ctx, http.MethodGet, "/v1/credentials", nil, &out) // the change has succeeded either way
+	}
+	if slices.ContainsFunc(out.Credentials, func(c wire.Credential) bool { return c.Kind == wire.CredentialTAK }) {
+		a.Printf("your TAK clients keep their access; to end it: outrider user credentials --end-all\n")
+	}
+	if slices.ContainsFunc(out.Credentials, func(c wire.Credential) bool { return c.Kind == wire.CredentialAPIToken }) {
+		a.Printf("your API tokens stay valid; to list them: outrider user token\n")
+	}
+}
+
+func userSignOutCmd(a *cli.App) *cobra.Command {
+	var file string
+	c := &cobra.Command{
+		Use:   "signout WHO",
+		Short: "Log a user out on every node",
+		Long: `Signout is for a lost phone. It sends a signed command over the mesh; each node
+that receives it ends the user's sessions, tokens, TAK certificates and one-time
+codes, and locks their keys. The user can log in and enrol TAK clients again. If
+the password is compromised too, have them change it first, or revoke them.
+
+Release 1 nodes neither apply nor forward this command. Release 2 nodes keep the
+TAK certificates.`,
+		Example:     "  outrider user signout bravo",
+		Args:        cobra.ExactArgs(1),
+		Annotations: cli.Exits(cli.ExitNotRunning, cli.ExitRefused, cli.ExitMissing, cli.ExitConflict, cli.ExitBusy),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var out wire.SignedOut
+			return cli.AdminAct(cmd.Context(), a, file, "/v1/admin/signout", wire.AdminAct{Who: args[0]}, &out, func() {
+				a.Printf("the sessions of %s end on each node that receives the command, and so do their TAK certificates\n", cli.Clean(cmp.Or(out.Name, out.ID)))
+			})
+		},
+	}
+	cli.PasswordFlag(c, &file, "admin-password-file", "the admin password")
+	return c
+}
