@@ -19,6 +19,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"outrider/store/keep"
 )
 
 // A Spool keeps one user's uploads until they were sent, and packages that
@@ -166,13 +168,13 @@ func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entr
 	if err != nil {
 		return e, err
 	}
-	f, err := os.CreateTemp(s.dir, "new-*")
+	f, err := keep.CreateTemp(s.dir, "new-*")
 	if err != nil {
 		return e, fmt.Errorf("atak: keep file: %w", err)
 	}
-	defer os.Remove(f.Name()) // gone already when all went well
+	defer f.Discard()
 	e.Hash, e.Size, err = s.write(f, head, salt, r, min(MaxPackage, max(0, maxSpool-used)))
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err = errors.Join(err, f.Close()); err != nil {
 		return e, err
 	}
 	switch {
@@ -202,7 +204,7 @@ func (s *Spool) addCopy(message string, e Entry, want string, r io.Reader) (Entr
 			return e, fmt.Errorf("atak: keep file: %w", err)
 		}
 	}
-	if err := os.Rename(f.Name(), s.path(e.Hash, ".data")); err != nil {
+	if err := f.Commit(s.path(e.Hash, ".data")); err != nil {
 		return e, fmt.Errorf("atak: keep file: %w", err)
 	}
 	return e, s.writeMeta(next)
@@ -425,25 +427,7 @@ func (f *spoolFile) load(i int64) error {
 
 // WriteFile replaces a small file, all or nothing, and syncs it.
 func WriteFile(path string, data []byte) error {
-	err := func() error {
-		f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
-		if err != nil {
-			return err
-		}
-		_, err = f.Write(data)
-		if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-			return errors.Join(err, os.Remove(path+".new"))
-		}
-		if err := os.Rename(path+".new", path); err != nil {
-			return err
-		}
-		d, err := os.Open(filepath.Dir(path))
-		if err != nil {
-			return err
-		}
-		return errors.Join(d.Sync(), d.Close())
-	}()
-	if err != nil {
+	if err := keep.Replace(path, data); err != nil {
 		return fmt.Errorf("atak: write %s: %w", filepath.Base(path), err)
 	}
 	return nil

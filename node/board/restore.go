@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"outrider/offline/backup"
+	"outrider/store/keep"
 )
 
 // ErrNotEmpty means that a folder holds something that a restore would replace.
@@ -141,7 +142,7 @@ func (r Restoring) unpack(ctx context.Context, stage string) (backup.Info, error
 	}
 	for _, dir := range dirs {
 		if err == nil {
-			err = syncDir(dir)
+			err = keep.SyncDir(dir)
 		}
 	}
 	return in.Info(), err
@@ -191,7 +192,7 @@ func (r Restoring) aside(old []string) (string, error) {
 			return to, fmt.Errorf("board: %w", err)
 		}
 	}
-	return to, errors.Join(syncDir(to), syncDir(r.Dir))
+	return to, errors.Join(keep.SyncDir(to), keep.SyncDir(r.Dir))
 }
 
 func order(name string) string {
@@ -227,7 +228,7 @@ func (r Restoring) move(stage string, info backup.Info) (settings bool, err erro
 			return settings, fmt.Errorf("board: %w", err)
 		}
 	}
-	return settings, syncDir(r.Dir)
+	return settings, keep.SyncDir(r.Dir)
 }
 
 // GoOn says that a folder is to go on as the node although another board was

@@ -12,6 +12,7 @@ import (
 
 	"outrider/mesh/identity/kdf"
 	"outrider/offline/backup"
+	"outrider/store/keep"
 )
 
 // A Progress hears how many bytes of how many are done.
@@ -71,24 +72,15 @@ func (s Saving) save(ctx context.Context) (info backup.Info, err error) {
 	if err := noteBackup(s.Dir, s.File); err != nil {
 		return info, err
 	}
-	part := s.File + ".part"
-	f, err := os.OpenFile(part, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := keep.Create(s.File+".part", 0o600)
 	if err != nil {
 		return info, fmt.Errorf("board: %w", err)
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(part))
-		}
-	}()
-	err = errors.Join(s.write(ctx, f, l), f.Sync(), f.Close())
-	if err == nil {
-		err = os.Rename(part, s.File)
-	}
-	if err != nil {
+	defer f.Discard()
+	if err := s.write(ctx, f, l); err != nil {
 		return info, err
 	}
-	return s.Info, syncDir(filepath.Dir(s.File))
+	return s.Info, f.Commit(s.File)
 }
 
 func (s Saving) check() error {

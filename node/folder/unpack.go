@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/store/keep"
 )
 
 // Unpack writes the folder of an archive as dir, all of it or nothing: it grows beside
@@ -151,24 +153,5 @@ func ofName(err error) error {
 // Rename gives a file or folder a name that nothing has, for good; else the error is
 // fs.ErrExist. It needs no hard links, which FAT lacks.
 func Rename(from, to string) error {
-	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, unix.RENAME_NOREPLACE)
-	if isAny(err, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP) { // the filesystem cannot do it in one step
-		if _, err = os.Lstat(to); err == nil {
-			err = fs.ErrExist
-		} else {
-			err = syscall.Rename(from, to)
-		}
-	}
-	if err != nil {
-		return &fs.PathError{Op: "name", Path: to, Err: err}
-	}
-	dir, err := os.Open(filepath.Dir(to))
-	if err != nil {
-		return nil // a folder that may be written and not read
-	}
-	defer dir.Close()
-	if err := dir.Sync(); !isAny(err, syscall.EINVAL, syscall.ENOSYS, syscall.EOPNOTSUPP) {
-		return err
-	}
-	return nil
+	return keep.RenameNew(from, to)
 }

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/node/internal/space"
+	"outrider/store/keep"
 )
 
 // Limits of a folder.
@@ -284,15 +285,7 @@ func (f *Folder) publish(from, name, by string) error {
 	if err := os.WriteFile(f.byPath(name), []byte(by), 0o600); err != nil {
 		return err
 	}
-	if err := os.Rename(f.path(from), f.path(name)); err != nil {
-		return err
-	}
-	dir, err := os.Open(f.dir)
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return dir.Sync()
+	return keep.Rename(f.path(from), f.path(name))
 }
 
 // Remove deletes a map, for the one who added it or for the operator ("").

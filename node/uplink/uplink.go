@@ -196,7 +196,7 @@ func (u *Uplink) writeReached() {
 	raw, err := u.node.Now().UTC().Truncate(time.Second).MarshalText()
 	if err == nil {
 		if err = os.MkdirAll(u.node.file(""), 0o700); err == nil {
-			err = os.WriteFile(u.node.file(reachedFile), raw, 0o600)
+			err = os.WriteFile(u.node.file(reachedFile), raw, 0o600) // only a hint, not worth two syncs a minute
 		}
 	}
 	if err != nil {
@@ -227,7 +227,7 @@ func (u *Uplink) runAgent(ctx context.Context, core [16]byte) (err error) {
 		return fmt.Errorf("uplink: %w", err)
 	}
 	defer func() { err = errors.Join(err, ledger.Close()) }()
-	_ = os.WriteFile(u.node.file(idFile), core[:], 0o600) // see lastCore
+	_ = keep.Replace(u.node.file(idFile), core[:]) // see lastCore
 	done, err := openCursor(u.node.file("mailboxes"), core, keep.Replace)
 	if err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/store/keep"
 )
 
 // Folder is what a medium's root directory shows.
@@ -206,12 +207,7 @@ func writeSynced(name string, data []byte) error {
 }
 
 func (m *Medium) syncDir() error {
-	d, err := os.Open(m.dir)
-	if err != nil {
-		return fmt.Errorf("carry: sync folder: %w", err)
-	}
-	defer d.Close()
-	if err := d.Sync(); err != nil && !errors.Is(err, unix.EINVAL) {
+	if err := keep.SyncDir(m.dir); err != nil {
 		return fmt.Errorf("carry: sync folder: %w", err)
 	}
 	return nil

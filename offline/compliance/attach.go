@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"outrider/mesh/envelope/content"
+	"outrider/store/keep"
 )
 
 // An Attachment is a decrypted copy at the archive.
@@ -36,59 +37,34 @@ func (j *Journal) Attach(at time.Time, name string, content io.Reader) (Attachme
 }
 
 func (j *Journal) attach(at time.Time, name string, content io.Reader) (a Attachment, err error) {
-	part, err := os.CreateTemp(j.o.Attachments, attachTemp+"*")
+	part, err := keep.CreateTemp(j.o.Attachments, attachTemp+"*")
 	if err != nil {
 		return a, err
 	}
-	defer func() {
-		cerr := errors.Join(part.Close(), os.Remove(part.Name()))
-		if !errors.Is(cerr, fs.ErrNotExist) {
-			err = errors.Join(err, cerr)
-		}
-	}()
+	defer part.Discard()
 	sum := sha256.New()
 	if a.Size, err = io.Copy(io.MultiWriter(part, sum), content); err != nil {
 		return a, err
 	}
 	a.SHA256 = [32]byte(sum.Sum(nil))
-	if err := part.Sync(); err != nil {
-		return a, err
-	}
-	return j.place(a, part.Name(), at.UTC(), name)
+	return j.place(a, part, at.UTC(), name)
 }
 
 // maxStamps is how many files of one name may begin in one second.
 const maxStamps = 1000
 
 // place gives the file its name, without ever replacing another.
-func (j *Journal) place(a Attachment, part string, at time.Time, name string) (Attachment, error) {
+func (j *Journal) place(a Attachment, part *keep.Pending, at time.Time, name string) (Attachment, error) {
 	for i := range maxStamps {
 		a.Path = filepath.Join(j.o.Attachments, AttachmentName(at.Add(time.Duration(i)*time.Millisecond), name))
-		err := os.Link(part, a.Path)
-		if errors.Is(err, fs.ErrExist) {
-			if same(a) {
-				return a, syncDir(j.o.Attachments)
-			}
-			continue
+		if err := part.CommitNew(a.Path); !errors.Is(err, fs.ErrExist) {
+			return a, err
 		}
-		if err != nil { // a file system without links
-			err = renameNew(part, a.Path)
+		if same(a) {
+			return a, keep.SyncDir(j.o.Attachments)
 		}
-		if errors.Is(err, fs.ErrExist) {
-			continue
-		}
-		return a, errors.Join(err, syncDir(j.o.Attachments))
 	}
 	return a, fmt.Errorf("%d files of this name in one second", maxStamps)
-}
-
-// renameNew renames without replacing, as far as one program can tell: the
-// journal's lock keeps others away.
-func renameNew(from, to string) error {
-	if _, err := os.Lstat(to); err == nil {
-		return fs.ErrExist
-	}
-	return os.Rename(from, to)
 }
 
 // same tells whether the file at a's path is a.

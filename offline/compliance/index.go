@@ -13,6 +13,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/store/keep"
 )
 
 // Each file of a journal has an index: a cover, then a glimpse of every record. It is named
@@ -116,7 +118,7 @@ func (o *Options) dropIndex() (unlock func(), err error) {
 	if unlock, err = o.lockIndex(unix.LOCK_EX); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(os.RemoveAll(filepath.Join(o.Dir, indexFolder)), syncDir(o.Dir)); err != nil {
+	if err := errors.Join(os.RemoveAll(filepath.Join(o.Dir, indexFolder)), keep.SyncDir(o.Dir)); err != nil {
 		unlock()
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/mesh/identity"
+	"outrider/store/keep"
 )
 
 // Genesis is what the first record of an archive stands on.
@@ -193,7 +194,7 @@ func (j *Journal) begin() error {
 	if err := j.recall(); err != nil {
 		return err
 	}
-	return errors.Join(j.file.Sync(), syncDir(j.o.Dir))
+	return errors.Join(j.file.Sync(), keep.SyncDir(j.o.Dir))
 }
 
 // sweep removes files that a power cut left half written: what they hold would
@@ -409,7 +410,7 @@ func (j *Journal) replace(name string) (*os.File, error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		return nil, errors.Join(ErrBusy, f.Close())
 	}
-	if err := syncDir(j.o.Dir); err != nil {
+	if err := keep.SyncDir(j.o.Dir); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
@@ -465,14 +466,6 @@ func rotatedAt(path, prefix string) time.Time {
 
 // Close gives the archive free.
 func (j *Journal) Close() error { return j.file.Close() }
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
 
 // full names the commonest fault.
 func full(err error) error {

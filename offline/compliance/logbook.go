@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"outrider/store/keep"
 )
 
 // A Book is a part of the logbook, which has what the published format has no record for.
@@ -60,7 +62,7 @@ const actsPatience = 10 * time.Second
 // OpenBook opens a book to write on, and begins the logbook if there is none.
 func OpenBook(o Options, b Book) (*Journal, error) {
 	if err := os.Mkdir(filepath.Join(o.Dir, logbook), 0o700); err == nil {
-		if err := syncDir(o.Dir); err != nil {
+		if err := keep.SyncDir(o.Dir); err != nil {
 			return nil, fmt.Errorf("compliance: begin the audit log: %w", err)
 		}
 	} else if !errors.Is(err, fs.ErrExist) {

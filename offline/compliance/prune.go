@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/store/keep"
 )
 
 // A Pruning says what is removed from an archive for its age.
@@ -198,7 +200,7 @@ func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statem
 		}
 		p.out.Attachments++
 	}
-	if err := syncDir(j.o.Attachments); err != nil {
+	if err := keep.SyncDir(j.o.Attachments); err != nil {
 		return err
 	}
 	current := path == j.o.current()
@@ -206,7 +208,7 @@ func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statem
 		if err := os.Remove(path); err != nil {
 			return err
 		}
-		return syncDir(j.o.Dir)
+		return keep.SyncDir(j.o.Dir)
 	}
 	if current { // whoever opens it finds it locked, as before
 		if err := unix.Flock(int(next.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
@@ -221,7 +223,7 @@ func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statem
 	if current {
 		done, j.file, j.size = j.file, done, size
 	}
-	return errors.Join(done.Close(), syncDir(j.o.Dir))
+	return errors.Join(done.Close(), keep.SyncDir(j.o.Dir))
 }
 
 // without writes a copy of a file beside it, without some lines.

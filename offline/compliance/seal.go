@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/store/keep"
 )
 
 // The chain alone proves nothing: who changes a record can make every hash
@@ -269,7 +270,7 @@ func (o *Options) appendSeal(line []byte) (err error) {
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	return syncDir(o.Dir)
+	return keep.SyncDir(o.Dir)
 }
 
 // lastSeal reads what was signed last; nil if that cannot be told.

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nkeys"
+
+	"outrider/store/keep"
 )
 
 // certYears is how long certificates of a core are valid.
@@ -28,11 +30,19 @@ func (d keyDir) path(name string) string { return filepath.Join(d.dir, name) }
 
 // write puts a file into place whole.
 func (d keyDir) write(name string, data []byte, mode fs.FileMode) error {
-	tmp := d.path(name) + ".new"
-	if err := os.WriteFile(tmp, data, mode); err != nil {
+	if err := keep.ReplaceMode(d.path(name), data, mode); err != nil {
 		return fmt.Errorf("coresync: %w", err)
 	}
-	if err := os.Rename(tmp, d.path(name)); err != nil {
+	return nil
+}
+
+// mkdir durably makes a folder below d, with its parents.
+func (d keyDir) mkdir(name string) error {
+	err := os.MkdirAll(d.path(name), 0o700)
+	for ; err == nil && name != filepath.Dir(name); name = filepath.Dir(name) {
+		err = keep.SyncDir(d.path(filepath.Dir(name)))
+	}
+	if err != nil {
 		return fmt.Errorf("coresync: %w", err)
 	}
 	return nil

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"outrider/store/keep"
 )
 
 // A provisioned core lies in one folder until its parts are carried away:
@@ -81,15 +83,15 @@ func Provision(dir string, plan Plan) (*Provisioned, error) {
 	if err := p.fill(plan.Nodes); err != nil {
 		return nil, err
 	}
-	if err := os.Rename(p.dir, dir); err != nil {
+	if err := keep.Rename(p.dir, dir); err != nil {
 		return nil, fmt.Errorf("coresync: %w", err)
 	}
 	return &Provisioned{keyDir{dir}, p.state}, nil
 }
 
 func (p *Provisioned) fill(nodes []string) error {
-	if err := os.Mkdir(p.path("home"), 0o700); err != nil {
-		return fmt.Errorf("coresync: %w", err)
+	if err := p.mkdir("home"); err != nil {
+		return err
 	}
 	if err := errors.Join(p.makeCA("home/ca", "a core"), p.makeCA("home/cluster-ca", "servers of a core")); err != nil {
 		return err
@@ -170,8 +172,8 @@ func splitServer(s string) (host string, port int, err error) {
 // makeServer makes the keys and the configuration of one server.
 func (p *Provisioned) makeServer(i int) error {
 	s := p.state.Servers[i]
-	if err := os.MkdirAll(p.path(s.Name), 0o700); err != nil {
-		return fmt.Errorf("coresync: %w", err)
+	if err := p.mkdir(s.Name); err != nil {
+		return err
 	}
 	if err := p.certify("home/ca", s.Name+"/server", s.Name, s.Host); err != nil {
 		return err
@@ -250,8 +252,8 @@ func ReadDesk(dir string) (c DeskConfig, err error) {
 // makeNode makes a node's credentials and the lines for its settings.
 func (p *Provisioned) makeNode(name string) error {
 	to := filepath.Join("nodes", name, "core")
-	if err := os.MkdirAll(p.path(to), 0o700); err != nil {
-		return fmt.Errorf("coresync: %w", err)
+	if err := p.mkdir(to); err != nil {
+		return err
 	}
 	nkey, err := p.writeSeed(filepath.Join(to, "node.seed"))
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package keep stores small, essential files redundantly and repairs them.
+// Package keep writes files atomically (Replace, Pending) and locks them (Lock). It also
+// stores small, essential files redundantly and repairs them.
 //
 // Write keeps a file twice: as it is, and in a copy beside it that knows its own hash. Read
 // finds out which of the two is right, repairs the other, and reports it. A file that was
@@ -36,14 +37,15 @@ var ErrDamaged = errors.New("damaged")
 // Write replaces a file and its copy. Until it returns nil the file may be the
 // old one.
 func Write(path string, data []byte) error {
-	tmp, err := writeBeside(path, data)
+	p, err := writeBeside(path, data, 0o600)
 	if err != nil {
 		return err
 	}
-	if err := writeTwin(path, tmp, data); err != nil {
-		return errors.Join(err, os.Remove(tmp))
+	defer p.Discard()
+	if err := writeTwin(path, p.Name(), data); err != nil {
+		return err
 	}
-	return place(tmp, path)
+	return p.Commit(path)
 }
 
 // writeTwin replaces the copy of path by one of the file at tmp, which is about
@@ -53,19 +55,17 @@ func writeTwin(path, tmp string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	twin, err := writeBeside(path+Ext, seal(info.ModTime(), data))
+	twin, err := writeBeside(path+Ext, seal(info.ModTime(), data), 0o600)
 	if err != nil {
 		return err
 	}
+	defer twin.Discard()
 	if info, err := os.Lstat(path + Ext); err == nil && info.IsDir() { // what a disk made of it
 		if err := os.RemoveAll(path + Ext); err != nil {
 			return err
 		}
 	}
-	if err := os.Rename(twin, path+Ext); err != nil {
-		return errors.Join(err, os.Remove(twin))
-	}
-	return nil
+	return twin.move(path+Ext, os.Rename)
 }
 
 // Witness keeps a copy of a file that is somebody else's to write, as it is now.

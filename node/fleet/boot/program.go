@@ -53,19 +53,15 @@ func Place(dir string, p note.Program, write func(io.Writer) error) error {
 	if err := MakeFolder(dir); err != nil {
 		return err
 	}
-	part := Path(dir, p) + ".part"
-	f, err := os.OpenFile(part, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o700)
+	f, err := keep.Create(Path(dir, p)+".part", 0o700)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(part)
-	if err := errors.Join(checked(f, write, p), f.Sync(), f.Close()); err != nil {
+	defer f.Discard()
+	if err := checked(f.File, write, p); err != nil {
 		return err
 	}
-	if err := os.Rename(part, Path(dir, p)); err != nil {
-		return err
-	}
-	return keep.SyncDir(filepath.Dir(part))
+	return f.Commit(Path(dir, p))
 }
 
 // Tidy removes the programs that the state does not name, but for one that waits.

@@ -425,12 +425,8 @@ func (d *DB) syncDir() error {
 	if d.o.NoSync {
 		return nil
 	}
-	f, err := os.Open(d.dir)
-	if err != nil {
-		return fmt.Errorf("kv: sync %s: %v", d.dir, err)
-	}
 	d.syncs.Add(1)
-	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+	if err := keep.SyncDir(d.dir); err != nil {
 		return fmt.Errorf("kv: sync %s: %v", d.dir, err)
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"outrider/node/home"
 	"outrider/node/outrider/internal/cli"
 	"outrider/node/outrider/internal/provision"
+	"outrider/store/keep"
 )
 
 func adminSheetCmd(a *cli.App) *cobra.Command {
@@ -169,9 +170,7 @@ func (s *networkSheet) saveTo(ctx context.Context, f *os.File) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if dir, e := os.Open(filepath.Dir(f.Name())); e == nil {
-		_, _ = dir.Sync(), dir.Close() // not every file system of a stick can
-	}
+	_ = keep.SyncDir(filepath.Dir(f.Name())) // the folder may not be readable
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}

@@ -14,6 +14,7 @@ import (
 
 	"outrider/node/bulk"
 	"outrider/node/folder"
+	"outrider/store/keep"
 )
 
 func ExistsFailure(path string) error {
@@ -67,26 +68,22 @@ func WriteWhole(path string, resp *http.Response, force bool) (n int64, err erro
 	if _, err := os.Lstat(path); err == nil && !force {
 		return 0, existsAlready(path)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".outrider-*")
+	f, err := keep.CreateTemp(filepath.Dir(path), ".outrider-*")
 	if err != nil {
 		return 0, CannotWrite(path, err)
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, os.Remove(f.Name()))
-		}
-	}()
-	n, err = bulk.Save(f, resp.Body)
+	defer f.Discard()
+	n, err = bulk.Save(f.File, resp.Body)
 	if err == nil && resp.ContentLength >= 0 && n != resp.ContentLength {
 		err = io.ErrUnexpectedEOF
 	}
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err = errors.Join(err, f.Close()); err != nil {
 		return n, CannotWrite(path, err)
 	}
 	if force {
-		return n, os.Rename(f.Name(), path)
+		return n, f.Commit(path)
 	}
-	if err = folder.Rename(f.Name(), path); err != nil { // something may have come to be there in the meantime
+	if err = f.CommitNew(path); err != nil { // something may have come to be there in the meantime
 		return n, CannotWrite(path, err)
 	}
 	return n, nil

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"outrider/store/keep"
 )
 
 // TokenMax bounds a token file; the node's tokens have 43 characters.
@@ -63,16 +65,16 @@ func (a *App) SaveToken(dir, token string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("cannot save the session: %w", err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".token-*") // 0600
+	f, err := keep.CreateTemp(filepath.Dir(path), ".token-*") // 0600
 	if err != nil {
 		return fmt.Errorf("cannot save the session: %w", err)
 	}
-	_, err = f.WriteString(token + "\n")
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+	defer f.Discard()
+	if _, err = f.WriteString(token + "\n"); err == nil {
+		err = f.Commit(path)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot save the session: %w", errors.Join(err, os.Remove(f.Name())))
+		return fmt.Errorf("cannot save the session: %w", err)
 	}
 	return nil
 }
