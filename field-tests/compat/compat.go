@@ -13,10 +13,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"outrider/field-tests/scenario"
+	"outrider/store/keep"
 )
 
 // Released is the commit of release 1.
@@ -60,14 +60,11 @@ func (r release) cached() (string, error) {
 		return "", err
 	}
 	// Several test programs ask at once.
-	lock, err := os.Create(bin + ".lock")
+	lock, err := keep.CreateLocked(bin+".lock", 0o666, keep.Wait)
 	if err != nil {
 		return "", err
 	}
 	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return "", err
-	}
 	if _, err := os.Stat(bin); err == nil {
 		return bin, nil
 	}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"sync"
 
-	"golang.org/x/sys/unix"
+	"outrider/store/keep"
 )
 
 // Ports are chosen long before a node listens on them, and while a node is down
@@ -65,7 +65,7 @@ func ownRange() error {
 		if err != nil {
 			return fmt.Errorf("freeports: find a range: %w", err)
 		}
-		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+		if keep.Lock(f, keep.Try) == nil {
 			own.lock, own.first = f, firstPort+i*rangePorts
 			return nil
 		}

@@ -5,8 +5,9 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"testing"
+
+	"outrider/store/keep"
 )
 
 // A binary is a program that all tests of this process use.
@@ -57,14 +58,11 @@ func (b *binary) build() error {
 	if err := os.MkdirAll(top, 0o755); err != nil {
 		return err
 	}
-	lock, err := os.Open(top)
+	lock, err := keep.OpenLocked(top, keep.Wait)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return err
-	}
 	shared := filepath.Join(top, "outrider")
 	if b.testBuild() {
 		shared += "-test"

@@ -122,16 +122,12 @@ var ErrInUse = errors.New("a node is running on this data directory")
 
 // lock takes the folder's lock, as a node does.
 func lock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockName), os.O_CREATE|os.O_RDWR, 0o640)
+	f, err := keep.CreateLocked(filepath.Join(dir, lockName), 0o640, keep.Try)
+	if errors.Is(err, keep.ErrLocked) {
+		return nil, fmt.Errorf("board: %s: %w", dir, ErrInUse)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("board: %w", err)
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			err = ErrInUse
-		}
-		return nil, fmt.Errorf("board: %s: %w", dir, err)
 	}
 	return f, nil
 }

@@ -288,7 +288,7 @@ func end(ctx context.Context, name string, mode, node int) (lock *os.File, kille
 	if err != nil {
 		return nil, nil, err
 	}
-	free := func() bool { return unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil }
+	free := func() bool { return keep.Lock(lock, keep.Try) == nil }
 	if free() {
 		return lock, nil, nil
 	}

@@ -26,8 +26,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/mesh/identity"
 	"outrider/store/keep"
 )
@@ -153,19 +151,15 @@ func Open(dir string) (*Home, error) {
 }
 
 func lockHome(dir string) (*Home, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o640)
-	if err != nil {
-		return nil, fmt.Errorf("home: open %s: %v", dir, err)
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			err = ErrAtWork
-			if answers(dir) {
-				err = ErrRunning
-			}
+	f, err := keep.CreateLocked(filepath.Join(dir, "lock"), 0o640, keep.Try)
+	if errors.Is(err, keep.ErrLocked) {
+		if err = ErrAtWork; answers(dir) {
+			err = ErrRunning
 		}
 		return nil, fmt.Errorf("home: open %s: %w", dir, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("home: open %s: %v", dir, err)
 	}
 	h := &Home{dir: dir, lock: f}
 	if h.open, h.place, err = hold(dir); err != nil {

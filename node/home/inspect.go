@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/mesh/identity"
 	"outrider/store/keep"
 )
@@ -84,10 +82,9 @@ func Spoilt(path string, check func([]byte) error) string {
 
 // Locked reports whether a process has the folder open as a node.
 func Locked(dir string) bool {
-	f, err := os.Open(filepath.Join(dir, "lock"))
-	if err != nil {
-		return false
+	f, err := keep.OpenLocked(filepath.Join(dir, "lock"), keep.TryShared)
+	if err == nil {
+		f.Close()
 	}
-	defer f.Close()
-	return errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK)
+	return errors.Is(err, keep.ErrLocked)
 }

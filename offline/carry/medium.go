@@ -161,10 +161,10 @@ func (m *Medium) acquire() (err error) {
 	if m.lock, err = os.OpenFile(filepath.Join(m.dir, lockName), os.O_CREATE|os.O_RDWR, 0o644); err != nil {
 		return fmt.Errorf("carry: open: %w", err)
 	}
-	switch err := unix.Flock(int(m.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); {
-	case errors.Is(err, unix.EWOULDBLOCK):
+	switch err := keep.Lock(m.lock, keep.Try); {
+	case errors.Is(err, keep.ErrLocked):
 		return ErrBusy
-	case errors.Is(err, unix.ENOTSUP), errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EINVAL):
+	case errors.Is(err, errors.ErrUnsupported):
 		return nil // some file systems have no locks
 	case err != nil:
 		return fmt.Errorf("carry: lock: %w", err)

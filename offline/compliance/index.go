@@ -102,20 +102,17 @@ func eachFrom(f *os.File, at int64, do func(at int64, line []byte, r *Record) er
 }
 
 // lockIndex keeps other programs from writing the index.
-func (o *Options) lockIndex(how int) (unlock func(), err error) {
-	dir, err := os.Open(o.Dir)
+func (o *Options) lockIndex(mode keep.LockMode) (unlock func(), err error) {
+	dir, err := keep.OpenLocked(o.Dir, mode)
 	if err != nil {
 		return nil, err
-	}
-	if err := unix.Flock(int(dir.Fd()), how); err != nil {
-		return nil, errors.Join(err, dir.Close())
 	}
 	return func() { dir.Close() }, nil
 }
 
 // dropIndex removes the index, and none is made until unlock.
 func (o *Options) dropIndex() (unlock func(), err error) {
-	if unlock, err = o.lockIndex(unix.LOCK_EX); err != nil {
+	if unlock, err = o.lockIndex(keep.Wait); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(os.RemoveAll(filepath.Join(o.Dir, indexFolder)), keep.SyncDir(o.Dir)); err != nil {
@@ -133,8 +130,8 @@ func (o Options) Index() error {
 	if o.defaults(); o.unbegun() || os.Geteuid() == 0 && unix.Stat(o.Dir, &st) == nil && st.Uid != 0 {
 		return nil
 	}
-	unlock, err := o.lockIndex(unix.LOCK_EX | unix.LOCK_NB)
-	if errors.Is(err, unix.EWOULDBLOCK) {
+	unlock, err := o.lockIndex(keep.Try)
+	if errors.Is(err, keep.ErrLocked) {
 		return nil
 	}
 	if err == nil {

@@ -175,7 +175,7 @@ func sameDevice(a, b string) (bool, error) {
 
 // begin takes the lock and finds out where the archive ends.
 func (j *Journal) begin() error {
-	if err := unix.Flock(int(j.file.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := keep.Lock(j.file, keep.Try); err != nil {
 		return ErrBusy
 	}
 	if err := j.healTail(); err != nil {
@@ -407,7 +407,7 @@ func (j *Journal) replace(name string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+	if err := keep.Lock(f, keep.Try); err != nil {
 		return nil, errors.Join(ErrBusy, f.Close())
 	}
 	if err := keep.SyncDir(j.o.Dir); err != nil {

@@ -11,8 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/store/keep"
 )
 
@@ -211,7 +209,7 @@ func (j *Journal) shorten(p *planner, name string, f *fileplan, sign func(Statem
 		return keep.SyncDir(j.o.Dir)
 	}
 	if current { // whoever opens it finds it locked, as before
-		if err := unix.Flock(int(next.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		if err := keep.Lock(next, keep.Try); err != nil {
 			return err
 		}
 	}

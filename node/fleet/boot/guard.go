@@ -10,10 +10,9 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/mesh/identity"
 	"outrider/node/fleet/note"
+	"outrider/store/keep"
 )
 
 // Guarded is set in the environment of a node that a guard has started, to one of
@@ -236,7 +235,7 @@ func (g *Guard) take() error {
 			return fmt.Errorf("boot: %w", err)
 		}
 		g.lock = f
-		if errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB), unix.EWOULDBLOCK) {
+		if errors.Is(keep.Lock(f, keep.Try), keep.ErrLocked) {
 			return ErrBusy
 		}
 	}

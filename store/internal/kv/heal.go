@@ -104,16 +104,12 @@ func (h healer) heal() error {
 
 // lockDir holds badger's lock until the file is closed.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.Open(dir)
+	f, err := keep.OpenLocked(dir, keep.Try)
+	if errors.Is(err, keep.ErrLocked) {
+		return nil, fmt.Errorf("kv: open %s: %w", dir, ErrInUse)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("kv: open %s: %v", dir, err)
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("kv: open %s: %w", dir, ErrInUse)
-		}
-		return nil, fmt.Errorf("kv: lock %s: %v", dir, err)
 	}
 	return f, nil
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"outrider/store/keep"
 )
 
 // OS is the file system of the machine.
@@ -130,16 +132,12 @@ func (OS) Free(dir string) (uint64, error) {
 
 // Lock implements FS with flock, which ends with the process.
 func (OS) Lock(name string) (io.Closer, error) {
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err := keep.CreateLocked(name, 0o600, keep.Try)
+	if errors.Is(err, keep.ErrLocked) {
+		return nil, fmt.Errorf("lock %s: %w", name, ErrInUse)
+	}
 	if err != nil {
 		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
-		f.Close()
-		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("lock %s: %w", name, ErrInUse)
-		}
-		return nil, fmt.Errorf("lock %s: %w", name, err)
 	}
 	return f, nil
 }

@@ -11,8 +11,6 @@ import (
 	"path/filepath"
 	"regexp"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/store/keep"
 )
 
@@ -84,14 +82,11 @@ func Edit(dataDir string, change func([]Archiver) ([]Archiver, error)) error {
 	if err := os.Mkdir(dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	lock, err := os.Open(dir)
+	lock, err := keep.OpenLocked(dir, keep.Wait)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
-	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
-		return err
-	}
 	list, err := Load(dataDir)
 	if err != nil {
 		return err

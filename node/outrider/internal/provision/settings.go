@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/outrider/internal/cli"
@@ -64,12 +62,9 @@ func LockSettings(dir string) (unlock func(), err error) {
 	if err := datadir.AsOwner(dir); err != nil {
 		return nil, err
 	}
-	d, err := os.Open(dir)
+	d, err := keep.OpenLocked(dir, keep.Wait)
 	if err != nil {
 		return nil, err
-	}
-	if err := unix.Flock(int(d.Fd()), unix.LOCK_EX); err != nil {
-		return nil, errors.Join(err, d.Close())
 	}
 	return func() { _ = d.Close() }, nil
 }

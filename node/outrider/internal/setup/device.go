@@ -24,8 +24,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"outrider/node"
 	"outrider/node/board"
 	"outrider/node/config"
@@ -50,7 +48,7 @@ func (d Device) fresh(f func() error) error {
 	if err := os.MkdirAll(d.Dir, 0o750); err != nil {
 		return err
 	}
-	lock, err := flock(d.Dir, os.O_RDONLY, unix.LOCK_EX)
+	lock, err := keep.OpenLocked(d.Dir, keep.Wait)
 	if err != nil {
 		return err
 	}
@@ -83,17 +81,6 @@ func (d Device) vacant() error {
 	default:
 		return err
 	}
-}
-
-func flock(path string, mode, how int) (*os.File, error) {
-	f, err := os.OpenFile(path, mode, 0o640)
-	if err != nil {
-		return nil, err
-	}
-	if err := unix.Flock(int(f.Fd()), how); err != nil {
-		return nil, errors.Join(fmt.Errorf("setup: lock %s: %w", path, err), f.Close())
-	}
-	return f, nil
 }
 
 // prepare makes the device's keys and code. It makes new ones if they are damaged, or were
@@ -182,7 +169,7 @@ const stateFile = "state" // makes a directory a node's
 
 // commit makes the node in setup/work the device's.
 func (d Device) commit(rename func(from, to string) error) error {
-	lock, err := flock(filepath.Join(d.Dir, "lock"), os.O_CREATE|os.O_RDWR, unix.LOCK_EX|unix.LOCK_NB) // against a command in a shell
+	lock, err := keep.CreateLocked(filepath.Join(d.Dir, "lock"), 0o640, keep.Try) // against a command in a shell
 	if err != nil {
 		return err
 	}
