@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/atak/cot"
 )
 
@@ -99,9 +101,10 @@ func (l *lane) round() time.Duration {
 
 // run calls do for one job after the other until ctx ends.
 func (l *lane) run(ctx context.Context, do func(job)) {
-	var next time.Time
+	limiter := rate.NewLimiter(rate.Every(l.every), l.burst)
 	for ctx.Err() == nil {
-		if wait := time.Until(next); wait > 0 {
+		// Wait without taking a token: the job is chosen afterwards, and may need none.
+		if wait := time.Duration((1 - limiter.Tokens()) * float64(l.every)); wait > 0 {
 			select {
 			case <-time.After(wait):
 			case <-ctx.Done():
@@ -119,10 +122,7 @@ func (l *lane) run(ctx context.Context, do func(job)) {
 		if l.ended != nil && l.ended(j) {
 			continue
 		}
-		if rested := time.Now().Add(-time.Duration(l.burst-1) * l.every); next.Before(rested) {
-			next = rested
-		}
-		next = next.Add(l.every)
+		limiter.Reserve()
 		do(j)
 	}
 }

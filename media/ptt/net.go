@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/media/cascade"
 	"outrider/media/floor"
 	"outrider/mesh/identity"
@@ -37,7 +39,7 @@ type net struct {
 	spurts  []*spurt // the oldest first
 	own     *spurt   // has the floor of this node
 	tag     uint8    // of the last own one
-	air     allowance
+	air     *rate.Limiter
 }
 
 // A node is another node of the net.
@@ -71,6 +73,7 @@ func (s *Station) open(in identity.Conversation) (*net, error) {
 		return nil, err
 	}
 	n := &net{Station: s, cover: c, pages: make(map[ID]*Page), nodes: make(map[identity.NodeID]*node), tag: uint8(rand.N(maxTag))}
+	n.air = rate.NewLimiter(airRate, airBurst)
 	n.topic, err = s.Bus.Join(cascade.TopicOf("ptt", in.ID[:]), cascade.Handler{
 		Frame: func(f cascade.Frame) { n.step(func() { n.hear(f) }) },
 		Reach: func(ways []cascade.Way) { n.step(func() { n.reach(ways) }) },
@@ -150,7 +153,7 @@ func (n *net) send(f cascade.Frame) {
 		return
 	}
 	if n.isThin(f.To) {
-		n.air.spend(time.Now(), len(f.Data))
+		n.charge(time.Now(), len(f.Data))
 	}
 	if f.To != everybody || !n.partial {
 		_ = n.topic.Send(f)

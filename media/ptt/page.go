@@ -4,6 +4,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/mesh/identity"
 )
 
@@ -22,8 +24,8 @@ type Page struct {
 	people  *Event                   // the last of that type
 	holder  ID                       // the spurt that it takes for the floor's
 	given   map[*spurt]int           // how many packets it has; one more once it has the end
-	boxes   time.Time                // when its allowance of boxes is whole again
-	pressed time.Time                // the same for presses
+	boxes   *rate.Limiter
+	presses *rate.Limiter
 }
 
 // Events are for the browser, in their order. They end when the page is out.
@@ -60,7 +62,7 @@ func (p *Page) Hand(boxes []Box) {
 			p.fail(ErrInvalid)
 			return
 		}
-		if !within(&p.boxes, time.Duration(len(boxes))*10*time.Millisecond, time.Minute) {
+		if !p.boxes.AllowN(time.Now(), len(boxes)) {
 			return // whoever lacks one asks
 		}
 		rest := p.net.handOut(p.Listener, boxes)
@@ -71,17 +73,6 @@ func (p *Page) Hand(boxes []Box) {
 			}
 		}
 	})
-}
-
-// within books a cost on an allowance that is whole again at *whole, unless that would
-// be further off than most.
-func within(whole *time.Time, cost, most time.Duration) bool {
-	debt := max(0, time.Until(*whole)) + cost
-	if debt > most {
-		return false
-	}
-	*whole = time.Now().Add(debt)
-	return true
 }
 
 func (p *Page) do(change func()) {

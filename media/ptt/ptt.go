@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/media/cascade"
 	"outrider/mesh/identity"
 )
@@ -133,6 +135,7 @@ func (s *Station) Join(e Entry) (*Page, error) {
 	p := &Page{
 		station: s, Listener: Listener{pageID(e.User, e.Key), e.User, e.Key}, voucher: voucher{e.Key, proof}, notary: e.Notary,
 		events: make(chan *Event, maxEvents), given: make(map[*spurt]int),
+		boxes: rate.NewLimiter(100, 6000), presses: rate.NewLimiter(4, 20),
 	}
 	if !p.see(e.Members) {
 		return nil, ErrOutside

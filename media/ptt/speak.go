@@ -25,7 +25,7 @@ func (p *Page) Press(id ID, precedence uint8) {
 			return
 		}
 		claim := floor.Claim{ID: floor.ID(id), Precedence: precedence}
-		if !p.speaks[p.User] || !within(&p.pressed, 250*time.Millisecond, 5*time.Second) || !n.floor.Ask(now, claim) {
+		if !p.speaks[p.User] || !p.presses.AllowN(now, 1) || !n.floor.Ask(now, claim) {
 			p.tell(&Event{Type: "busy", Spurt: id})
 			return
 		}
@@ -143,7 +143,7 @@ func (n *net) repair(now time.Time) {
 	for _, s := range n.spurts {
 		s.waiting = slices.DeleteFunc(s.waiting, func(seq int) bool {
 			to := s.repeats[seq].to
-			if n.isThin(to) && !n.air.allows(now) {
+			if n.isThin(to) && n.air.TokensAt(now) <= 0 {
 				return false
 			}
 			s.repeats[seq] = repeat{to, now}
@@ -156,18 +156,19 @@ func (n *net) repair(now time.Time) {
 	}
 }
 
-// An allowance counts what a net sends on thin ways against the Budget.
-type allowance struct{ paid time.Time }
+// The limit on slow links, in bits. The burst covers the control messages that begin a
+// spurt, and a few losses in a row.
+const (
+	airRate  = Budget * 97 / 100
+	airBurst = airRate * 9 / 10
+)
 
-// overdraft is how much air time may be owed when a repeat is sent. It covers the words
-// that begin a spurt, and a few losses in a row.
-const overdraft = 900 * time.Millisecond
-
-func (a *allowance) spend(now time.Time, size int) {
-	a.paid = now.Add(max(0, a.paid.Sub(now)) + time.Duration(size+linkBytes)*8*time.Second/(Budget*97/100))
+// charge counts a frame against the Budget. Only repeats wait for it; other frames run up a debt.
+func (n *net) charge(now time.Time, size int) {
+	for bits := (size + linkBytes) * 8; bits > 0; bits -= airBurst { // a limiter ignores more than its burst
+		n.air.ReserveN(now, min(bits, airBurst))
+	}
 }
-
-func (a *allowance) allows(now time.Time) bool { return a.paid.Sub(now) < overdraft }
 
 func (s *spurt) claim() word {
 	return word{Kind: kindClaim, Spurt: s.id, Page: s.page, Tag: s.tag, Precedence: s.precedence, Count: uint16(len(s.packets))}

@@ -10,7 +10,7 @@
 // since all of them have the same address.
 //
 // Rejected sources are counted, and logged at most once a minute. Memory is bounded: 4,096
-// unknown and 1,024 known sources, some 100 bytes each.
+// unknown and 1,024 known sources, some 200 bytes each.
 package crowd
 
 import (
@@ -21,6 +21,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 // What we chose.
@@ -41,22 +43,7 @@ type Rate struct {
 	Every time.Duration
 }
 
-// take counts against a meter and reports whether it was within the rate. A
-// meter is the time at which the allowance would be whole again.
-func (r Rate) take(meter *time.Time, now time.Time) bool {
-	if !r.has(*meter, now) {
-		return false
-	}
-	if meter.Before(now) {
-		*meter = now
-	}
-	*meter = meter.Add(r.Every)
-	return true
-}
-
-func (r Rate) has(meter, now time.Time) bool {
-	return meter.Sub(now) <= time.Duration(r.Burst-1)*r.Every
-}
+func (r Rate) limiter() *rate.Limiter { return rate.NewLimiter(rate.Every(r.Every), r.Burst) }
 
 // Limits say what a listener can afford.
 type Limits struct {
@@ -93,7 +80,7 @@ type Crowd struct {
 	now    func() time.Time
 
 	mu       sync.Mutex
-	all      time.Time // meter of all strangers
+	all      *rate.Limiter // shared by all unknown sources
 	young    map[source]*guest
 	old      map[source]*guest // the generation before
 	known    map[source]*guest
@@ -107,7 +94,7 @@ type Crowd struct {
 
 // A guest is a household or an account.
 type guest struct {
-	meter   time.Time
+	limiter *rate.Limiter
 	vouched time.Time // zero for a stranger
 	refused uint64
 	last    time.Time // when it was refused last
@@ -116,7 +103,7 @@ type guest struct {
 // New returns a crowd for the listener called name in log and reports.
 func New(name string, l Limits, log *slog.Logger) *Crowd {
 	return &Crowd{
-		name: name, limits: l, log: log, now: time.Now,
+		name: name, limits: l, log: log, now: time.Now, all: l.All.limiter(),
 		young: map[source]*guest{}, old: map[source]*guest{}, known: map[source]*guest{},
 		untoldBy: map[source]uint64{},
 	}
@@ -154,17 +141,12 @@ func (c *Crowd) admit(from source) bool {
 	c.mu.Lock()
 	now := c.now()
 	g := c.guest(from, now)
-	ok := false
-	switch {
-	case from.local:
-		ok = c.limits.Account.take(&g.meter, now)
-	case !g.vouched.IsZero():
-		ok = c.limits.Known.take(&g.meter, now)
-	case c.limits.Stranger.has(g.meter, now) && c.limits.All.take(&c.all, now):
-		ok = c.limits.Stranger.take(&g.meter, now)
-	}
+	own := g.limiter.ReserveN(now, 1)
+	exempt := from.local || !g.vouched.IsZero()
+	ok := own.DelayFrom(now) == 0 && (exempt || c.all.AllowN(now, 1))
 	var tell func()
 	if !ok {
+		own.CancelAt(now) // a refusal costs the source nothing
 		tell = c.refuse(g, from, now)
 	}
 	c.mu.Unlock()
@@ -200,7 +182,7 @@ func (c *Crowd) Vouch(from netip.Addr) {
 		if len(c.known) >= maxKnown {
 			c.forgetKnown()
 		}
-		g.meter = time.Time{}
+		g.limiter = c.limits.Known.limiter()
 		delete(c.young, at)
 		c.known[at] = g
 	}
@@ -233,7 +215,7 @@ func (c *Crowd) guest(at source, now time.Time) *guest {
 			return g
 		}
 		delete(c.known, at)
-		g.vouched = time.Time{}
+		g.vouched, g.limiter = time.Time{}, c.limits.Stranger.limiter()
 		c.remember(at, g)
 		return g
 	}
@@ -242,7 +224,11 @@ func (c *Crowd) guest(at source, now time.Time) *guest {
 	}
 	g := c.old[at]
 	if g == nil {
-		g = &guest{}
+		limit := c.limits.Stranger
+		if at.local {
+			limit = c.limits.Account
+		}
+		g = &guest{limiter: limit.limiter()}
 	}
 	delete(c.old, at)
 	c.remember(at, g)

@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"slices"
 	"time"
+
+	"golang.org/x/time/rate"
 )
 
 const (
@@ -47,26 +49,19 @@ func (l Link) status(now time.Time) (s status) {
 	return s
 }
 
-// A bucket is a token bucket, kept as the time at which it is full again.
-type bucket struct{ full time.Time }
-
-func (b *bucket) take(now time.Time, every time.Duration, burst int) bool {
-	if b.full.Before(now) {
-		b.full = now
-	}
-	if b.full.Sub(now) > every*time.Duration(burst-1) {
-		return false
-	}
-	b.full = b.full.Add(every)
-	return true
-}
-
 // An announcer decides when a gateway sends its status.
 type announcer struct {
 	last               status
 	sent, counted      time.Time
 	unheard            bool // another gateway does not know that this one is near
-	changes, takeovers bucket
+	changes, takeovers *rate.Limiter
+}
+
+func newAnnouncer() announcer {
+	return announcer{
+		changes:   rate.NewLimiter(rate.Every(changeEvery), changeBurst),
+		takeovers: rate.NewLimiter(rate.Every(takeoverEvery), changeBurst),
+	}
 }
 
 func (a *announcer) due(now time.Time, s status, heartbeats bool, waiting func() int) bool {
@@ -75,9 +70,9 @@ func (a *announcer) due(now time.Time, s status, heartbeats bool, waiting func()
 	case silent >= statusEvery, heartbeats && silent >= heartbeat:
 		return true
 	case a.unheard, !slices.Equal(s.Hears, a.last.Hears), changed && len(s.Hears) > 0:
-		return a.takeovers.take(now, takeoverEvery, changeBurst)
+		return a.takeovers.AllowN(now, 1)
 	case changed:
-		return a.changes.take(now, changeEvery, changeBurst)
+		return a.changes.AllowN(now, 1)
 	case now.Sub(a.counted) < countEvery:
 		return false
 	}
@@ -86,7 +81,8 @@ func (a *announcer) due(now time.Time, s status, heartbeats bool, waiting func()
 	if s.State == stateUp && n < inPassing && a.last.Waiting == 0 {
 		return false
 	}
-	return bits.Len32(n) != bits.Len32(a.last.Waiting) && a.changes.take(now, changeEvery, changeBurst-2)
+	// A new count leaves two tokens for changes of state.
+	return bits.Len32(n) != bits.Len32(a.last.Waiting) && a.changes.TokensAt(now) >= 3 && a.changes.AllowN(now, 1)
 }
 
 // statusLife is short for most statuses, so that they do not pile up. A few live long enough

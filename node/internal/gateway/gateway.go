@@ -14,6 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -74,7 +76,9 @@ type Service struct {
 func New(d Deps) *Service {
 	s := &Service{d: d, self: identity.NodeID(d.Key.Public()), ready: make(chan struct{}), lost: map[identity.NodeID]time.Time{}}
 	s.post = post{d: d, table: newTable(), watched: map[identity.Tag]address{}, news: make(chan struct{}, 1)}
-	s.handover = handover{self: s.self, trust: d.Trust, grants: map[identity.NodeID]bucket{}}
+	s.post.sent = rate.NewLimiter(rate.Every(noteEvery), noteBurst)
+	s.handover = handover{self: s.self, trust: d.Trust, grants: map[identity.NodeID]*rate.Limiter{}}
+	s.announcer = newAnnouncer()
 	s.plan.Store(&Plan{})
 	return s
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -33,7 +35,7 @@ type post struct {
 	d      Deps
 	news   chan struct{} // 1 deep: there are events
 	paused time.Time
-	sent   bucket
+	sent   *rate.Limiter
 
 	// Only the service's goroutine changes table and watched, so it reads them without mu.
 	mu      sync.Mutex
@@ -183,7 +185,7 @@ func (p *post) open() bool {
 // send reports whether all notes are on disk.
 func (p *post) send(ctx context.Context, notes ...outgoing) bool {
 	for _, o := range notes {
-		if !p.open() || !p.sent.take(time.Now(), noteEvery, noteBurst) {
+		if !p.open() || !p.sent.Allow() {
 			return false
 		}
 		if err := p.submit(ctx, o); err != nil {

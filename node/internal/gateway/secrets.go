@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 )
@@ -41,7 +43,7 @@ type handover struct {
 
 	key    hpke.PrivateKey // of our open requests
 	asked  map[identity.Tag]retry
-	grants map[identity.NodeID]bucket
+	grants map[identity.NodeID]*rate.Limiter
 }
 
 // A retry is when an offered secret is requested next.
@@ -119,12 +121,13 @@ func (h *handover) grant(r *record, now time.Time) ([]outgoing, error) {
 	if _, err := h.trust.Admit(r.signer, r.Request.Hello); err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(h.grants, func(_ identity.NodeID, b bucket) bool { return b.full.Before(now) })
-	b := h.grants[r.signer]
-	if !b.take(now, grantEvery, grantBurst) {
+	maps.DeleteFunc(h.grants, func(_ identity.NodeID, l *rate.Limiter) bool { return l.TokensAt(now) >= grantBurst })
+	if h.grants[r.signer] == nil {
+		h.grants[r.signer] = rate.NewLimiter(rate.Every(grantEvery), grantBurst)
+	}
+	if !h.grants[r.signer].AllowN(now, 1) {
 		return nil, nil
 	}
-	h.grants[r.signer] = b
 	public, err := hpke.MLKEM768X25519().NewPublicKey(r.Request.Key)
 	if err != nil {
 		return nil, err

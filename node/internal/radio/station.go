@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/mesh/crowd"
 )
 
@@ -41,9 +43,9 @@ type station struct {
 	peers     peers
 	heard     int // bytes
 	started   time.Time
-	met       time.Time // when another host was first heard
-	hold      time.Time // until when unicast waits
-	replies   time.Time // until when the airtime for replies is spent
+	met       time.Time     // when another host was first heard
+	hold      time.Time     // until when unicast waits
+	replies   *rate.Limiter // in microseconds of airtime
 	mode      Mode
 	pinging   bool     // in place of dialling
 	overheard bool     // a frame of a broadcast link, before the verdict
@@ -65,7 +67,8 @@ func newStation(i Interface, socket Socket, c Config, sh *shared) *station {
 	now := time.Now()
 	s := &station{
 		Interface: i, cfg: c, socket: socket, shared: sh, session: rand.Uint32(), crowd: crowd.New("probes", probeLimits, c.Log),
-		kick: make(chan struct{}, 1), peers: peers{}, started: now, hold: now.Add(silenceHold), mode: Measuring,
+		replies: rate.NewLimiter(replyRate, replyBurst),
+		kick:    make(chan struct{}, 1), peers: peers{}, started: now, hold: now.Add(silenceHold), mode: Measuring,
 		neighbours: map[ShortID]bool{}, claims: newClaims(), topics: topics{}, withdrawn: map[ShortID]time.Time{},
 	}
 	s.survey = survey{meter: meter{size: smallProbe, largest: i.frameSize()}, trains: map[uint32]*train{}, next: now.Add(silenceHold / 2)}
@@ -233,12 +236,16 @@ func (s *station) airtime(size int) time.Duration {
 	return airtime(size, min(s.survey.rate, 4_000_000))
 }
 
+const replyRate, replyBurst = 100_000, 9_000_000
+
 // mayReply keeps replies to requests within a tenth of the channel, after a burst.
 func (s *station) mayReply(size int, now time.Time) bool {
-	if s.replies.Sub(now) > 90*time.Second {
+	if s.replies.TokensAt(now) < 0 {
 		return false
 	}
-	s.replies = later(s.replies, now).Add(10 * s.airtime(size))
+	for cost := s.airtime(size).Microseconds(); cost > 0; cost -= replyBurst { // a limiter ignores more than its burst
+		s.replies.ReserveN(now, int(min(cost, replyBurst)))
+	}
 	return true
 }
 

@@ -11,6 +11,8 @@ import (
 	"math"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/datagram"
 )
@@ -76,7 +78,7 @@ type Hop struct {
 	number  uint64 // of the last packet sent
 	highest uint64 // of those heard
 	replay  datagram.Window
-	reading allowance
+	reading *rate.Limiter // of packets
 	owed    [2]owed
 	linked  Time // when a packet last crossed the link itself
 	holding bool
@@ -92,7 +94,8 @@ type Hop struct {
 
 // New makes our end of a link. It is silent until there is something to say.
 func New(now Time, side cla.Side, above Above) *Hop {
-	h := &Hop{side: side, above: above, linked: now}
+	h := &Hop{side: side, above: above, linked: now, reading: rate.NewLimiter(packetRate, packetRate)}
+	h.in.work = rate.NewLimiter(messageRate, messageRate)
 	h.budget.init(side.Info())
 	return h
 }
@@ -207,7 +210,7 @@ func (h *Hop) read(now Time, by path, number uint64, items []byte) {
 	o.number, o.at = number, now
 	h.budget.heard += uint64(len(items) + overhead[by])
 	// What is over the rate is skipped, but for a HELLO, which comes only once.
-	if !h.reading.take(now, 1, packetRate) && h.greeted {
+	if !h.reading.AllowN(instant(now), 1) && h.greeted {
 		return
 	}
 	for r := (datagram.Reader{Rest: items}); r.More(); {
@@ -281,13 +284,5 @@ func (h *Hop) greet(now Time, port, index uint16, key []byte) {
 	h.probe.begin(now, h.side.Info().Class)
 }
 
-// An allowance lets so much through in a second, and a second's worth at once.
-type allowance struct{ until Time }
-
-func (a *allowance) take(now Time, n, rate int) bool {
-	if a.until > now+time.Second {
-		return false
-	}
-	a.until = max(a.until, now) + Time(n)*time.Second/Time(rate)
-	return true
-}
+// instant converts a Time for package rate, which uses only differences.
+func instant(now Time) time.Time { return time.Unix(0, int64(now)) }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"outrider/mesh/cla/datagram"
 )
 
@@ -120,12 +122,12 @@ type inbox struct {
 	next    uint16
 	early   [window][]byte // by number
 	partial []byte
-	work    allowance
+	work    *rate.Limiter // of bytes, plus messageCost for each message
 	broken  bool
 }
 
 func (in *inbox) take(now Time, seq uint16, data []byte, above Above) {
-	if seq-in.next >= window || len(data) == 0 || in.broken || !in.work.take(now, len(data), messageRate) {
+	if seq-in.next >= window || len(data) == 0 || in.broken || !in.work.AllowN(instant(now), len(data)) {
 		return
 	}
 	in.early[seq%window] = data
@@ -145,7 +147,7 @@ func (in *inbox) take(now Time, seq uint16, data []byte, above Above) {
 			return
 		}
 		in.partial = r.Rest
-		in.work.until += messageCost * time.Second / messageRate
+		in.work.ReserveN(instant(now), messageCost)
 		above.Message(now, slices.Clone(m))
 	}
 	in.partial = nil
