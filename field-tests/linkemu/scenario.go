@@ -2,7 +2,7 @@ package linkemu
 
 import (
 	"bytes"
-	"encoding/csv"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -13,9 +13,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"outrider/offline/table"
 )
 
-// scenarioMax bounds a scenario file and a CSV schedule, in bytes.
+// scenarioMax bounds a scenario file, in bytes. A CSV schedule has the lower limits of package table.
 const scenarioMax = 64 << 20
 
 // A Scenario is a whole experiment: nodes, the nets that join them, the links'
@@ -274,33 +276,32 @@ func LoadCSV(path string) ([]Change, error) {
 }
 
 func parseCSV(b []byte) ([]Change, error) {
-	r := csv.NewReader(bytes.NewReader(b))
-	r.Comment = '#'
-	r.TrimLeadingSpace = true
-	head, err := r.Read()
+	t, err := table.Read(b, func(cells []string) int {
+		if slices.Contains(cells, "at") {
+			return 1
+		}
+		return 0
+	})
 	if err != nil {
 		return nil, fmt.Errorf("linkemu: schedule: %w", err)
 	}
+	rows := slices.DeleteFunc(t.Rows, func(r table.Row) bool { return strings.HasPrefix(r.Cell(0), "#") })
+	if len(rows) == 0 {
+		return nil, errors.New("linkemu: schedule: it has no header")
+	}
 	var out []Change
-	for {
-		row, err := r.Read()
-		if errors.Is(err, io.EOF) {
-			return out, nil
-		}
-		if err != nil {
-			return nil, fmt.Errorf("linkemu: schedule: %w", err)
-		}
-		line, _ := r.FieldPos(0)
+	for _, row := range rows[1:] {
 		var c Change
-		for i, column := range head {
-			if v := strings.TrimSpace(row[i]); v != "" {
+		for i, v := range row.Cells {
+			if column := cmp.Or(rows[0].Cell(i), table.Letter(i)); v != "" {
 				if err := c.set(column, v); err != nil {
-					return nil, fmt.Errorf("linkemu: schedule: line %d, column %s: %w", line, column, err)
+					return nil, fmt.Errorf("linkemu: schedule: line %d, column %s: %w", row.Line, column, err)
 				}
 			}
 		}
 		out = append(out, c)
 	}
+	return out, nil
 }
 
 // set reads one cell of a schedule.
