@@ -115,7 +115,7 @@ func message(r *rows, fields []string, place [columns]int, t *Trace) (m Message,
 	if get(colSize) == "" || len(fields) > max(int(columns), len(r.header)) {
 		return m, fmt.Errorf("%d columns; a line has an id, a time, from, to, a size in bytes and a lifetime", len(fields))
 	}
-	if m.At, err = t.Times.parse(r.date(get(colTime)), r.sep != ','); err != nil {
+	if m.At, err = t.Times.parse(r.date(get(colTime)), r.scan.Separator != ','); err != nil {
 		return m, err
 	}
 	for _, end := range []struct {

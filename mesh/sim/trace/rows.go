@@ -4,24 +4,19 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
-	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"outrider/offline/table"
-	"outrider/offline/typed"
 )
 
 // rows reads lines of fields, however they are separated: by commas,
 // semicolons, tabs, bars or spaces. Empty lines and those that begin with # are
 // no rows, nor is a first line that names the columns.
 type rows struct {
-	lines  *typed.Lines
+	scan   *Scanner
 	line   int
-	sep    rune // 0 until the first row
 	header []string
-	read   int // lines; line is that of the row in hand
 	ahead  []table.Row
 	end    error // what follows ahead, if known
 	date   func(string) string
@@ -46,7 +41,7 @@ func newRows(in io.Reader) (*rows, error) {
 			return nil, err
 		}
 	}
-	r.lines = typed.NewLines(&bounded{in, maxFile})
+	r.scan = NewScanner(&bounded{in, maxFile}, maxLine)
 	r.findHeader()
 	return r, nil
 }
@@ -57,10 +52,10 @@ const maxTitle = 5
 // findHeader takes a row that names the column of times, or else a first row without numbers.
 func (r *rows) findHeader() {
 	for len(r.ahead) <= maxTitle {
-		sep := r.sep
-		r.sep = 0 // a title has another
+		sep := r.scan.Separator
+		r.scan.Separator = 0 // a title has another
 		if r.header, r.end = r.row(); r.end != nil {
-			r.sep = sep
+			r.scan.Separator = sep
 			break
 		}
 		if isHeader(r.header) && len(r.header) > 3 && max(r.find(contactWords[0]), r.find(columnWords[colTime])) >= 0 {
@@ -102,64 +97,11 @@ func (r *rows) next() ([]string, error) {
 
 func (r *rows) row() ([]string, error) {
 	for {
-		line, err := r.lines.Next(maxLine)
-		if err == io.EOF {
-			return nil, err
-		}
-		r.read++
-		r.line = r.read
-		if errors.Is(err, typed.ErrLong) {
-			return nil, r.wrong("longer than %d bytes", maxLine)
-		}
-		if err != nil {
-			return nil, r.wrong("the file ends or is damaged here: %w", err)
-		}
-		text, err := line.Text()
-		if err != nil {
-			return nil, err // names its line
-		}
-		if text = strings.TrimSpace(text); text == "" || text[0] == '#' || strings.HasPrefix(text, "sep=") {
-			continue
-		}
-		if r.sep == 0 {
-			r.sep = separator(text)
-		}
-		fields, err := r.split(text)
-		if err != nil || !isFiller(fields) {
-			return fields, err
+		row, err := r.scan.Next()
+		if r.line = row.Line; err != nil || !isFiller(row.Cells) {
+			return row.Cells, err
 		}
 	}
-}
-
-// separator is the first of these that a row has.
-func separator(text string) rune {
-	for _, sep := range "\t;|," {
-		if strings.ContainsRune(text, sep) {
-			return sep
-		}
-	}
-	return ' '
-}
-
-func (r *rows) split(text string) ([]string, error) {
-	if r.sep == ' ' {
-		return strings.Fields(text), nil
-	}
-	fields := strings.Split(text, string(r.sep))
-	for i, f := range fields {
-		f = strings.TrimSpace(f)
-		if n := len(f); n >= 2 && f[0] == '"' && f[n-1] == '"' {
-			f = strings.TrimSpace(f[1 : n-1])
-		}
-		if strings.Contains(f, `"`) {
-			return nil, r.wrong("a name with a quotation mark or the separator in it: write it without")
-		}
-		fields[i] = f
-	}
-	for len(fields) > 1 && fields[len(fields)-1] == "" { // spreadsheets add empty columns
-		fields = fields[:len(fields)-1]
-	}
-	return fields, nil
 }
 
 func (r *rows) wrong(format string, args ...any) error {

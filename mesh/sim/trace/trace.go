@@ -128,7 +128,7 @@ func (t *Trace) change(r *rows, fields []string, places []int) (c change, err er
 	if len(fields) != 4 {
 		return c, fmt.Errorf("%d columns; a line has four: a time, two nodes, and up or down", len(fields))
 	}
-	if c.at, err = t.Times.parse(r.date(fields[0]), r.sep != ','); err != nil {
+	if c.at, err = t.Times.parse(r.date(fields[0]), r.scan.Separator != ','); err != nil {
 		return c, err
 	}
 	if c.up, err = parseState(fields[3]); err != nil {
