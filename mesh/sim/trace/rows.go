@@ -14,7 +14,7 @@ import (
 // semicolons, tabs, bars or spaces. Empty lines and those that begin with # are
 // no rows, nor is a first line that names the columns.
 type rows struct {
-	scan   *Scanner
+	scan   *table.Scanner
 	line   int
 	header []string
 	ahead  []table.Row
@@ -41,7 +41,7 @@ func newRows(in io.Reader) (*rows, error) {
 			return nil, err
 		}
 	}
-	r.scan = NewScanner(&bounded{in, maxFile}, maxLine)
+	r.scan = table.NewScanner(&bounded{in, maxFile}, maxLine)
 	r.findHeader()
 	return r, nil
 }

@@ -1,4 +1,4 @@
-package trace
+package table
 
 import (
 	"errors"
@@ -6,7 +6,6 @@ import (
 	"io"
 	"strings"
 
-	"outrider/offline/table"
 	"outrider/offline/typed"
 )
 
@@ -26,16 +25,16 @@ func NewScanner(in io.Reader, maxLine int) *Scanner {
 }
 
 // Next returns the next row, and io.EOF after the last.
-func (s *Scanner) Next() (table.Row, error) {
+func (s *Scanner) Next() (Row, error) {
 	text, err := s.text()
 	if err != nil {
-		return table.Row{Line: s.line}, err
+		return Row{Line: s.line}, err
 	}
 	if s.Separator == 0 {
 		s.Separator = firstSeparator(text)
 	}
 	cells, err := s.split(text)
-	return table.Row{Line: s.line, Cells: cells}, err
+	return Row{Line: s.line, Cells: cells}, err
 }
 
 func (s *Scanner) text() (string, error) {
