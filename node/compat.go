@@ -10,6 +10,7 @@ import (
 	"outrider/node/admin"
 	"outrider/node/api"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/release1"
 	"outrider/node/rules"
 	"outrider/node/stick"
@@ -40,8 +41,8 @@ var (
 
 // Deprecated: use package api.
 var (
-	ErrAdminPassword = api.ErrAdminPassword
-	ErrNotAdmin      = api.ErrNotAdmin
+	ErrAdminPassword = apierr.ErrAdminPassword
+	ErrNotAdmin      = apierr.ErrNotAdmin
 )
 
 // Deprecated: use package rules.

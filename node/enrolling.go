@@ -8,12 +8,14 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/chat"
+	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpd"
 	"outrider/node/internal/invitation"
 	"outrider/node/rules"
 )
 
 // errEnrolling is what users are told while the root record is missing.
-var errEnrolling = fmt.Errorf("node: still looking for a first neighbour, which this needs: %w", api.ErrNotMet)
+var errEnrolling = fmt.Errorf("node: still looking for a first neighbour, which this needs: %w", apierr.ErrNotMet)
 
 // enrolling answers the API while the node looks for its first neighbour. It
 // tells what the folder knows; nobody can log in or be admitted yet.
@@ -24,7 +26,7 @@ type enrolling struct {
 
 var (
 	_ api.Node      = (*enrolling)(nil)
-	_ api.Chat      = (*enrolling)(nil)
+	_ httpd.Chat    = (*enrolling)(nil)
 	_ api.Provision = (*enrolling)(nil)
 	_ api.Configs   = (*enrolling)(nil)
 )
@@ -51,7 +53,7 @@ func (e *enrolling) SetLink(_ context.Context, node identity.NodeID, up bool) er
 
 // Its users.
 
-func (e *enrolling) Login(context.Context, string, []byte) (api.User, error) {
+func (e *enrolling) Login(context.Context, string, []byte) (httpd.User, error) {
 	return nil, errEnrolling
 }
 
@@ -96,7 +98,7 @@ func (e *enrolling) Renew(context.Context, []byte) (api.Admitted, error) {
 
 // UnlockAdmin has no key to open: whoever founded a network has its root record.
 func (e *enrolling) UnlockAdmin(context.Context, []byte) error {
-	return fmt.Errorf("node: open admin keys: %w", api.ErrNotAdmin)
+	return fmt.Errorf("node: open admin keys: %w", apierr.ErrNotAdmin)
 }
 
 func (e *enrolling) LockAdmin(context.Context) error { return nil }
@@ -114,9 +116,9 @@ func (e *enrolling) IssueConfig(context.Context, api.NewConfig) (api.IssuedConfi
 }
 
 func (e *enrolling) ReadConfig(context.Context, api.GivenConfig) (api.OpenedConfig, error) {
-	return api.OpenedConfig{}, fmt.Errorf("%w: %w", api.ErrConfig, rules.ErrNoRootYet)
+	return api.OpenedConfig{}, fmt.Errorf("%w: %w", apierr.ErrConfig, rules.ErrNoRootYet)
 }
 
 func (e *enrolling) ApplyConfig(context.Context, api.GivenConfig) (api.OpenedConfig, error) {
-	return api.OpenedConfig{}, fmt.Errorf("%w: %w", api.ErrConfig, rules.ErrNoRootYet)
+	return api.OpenedConfig{}, fmt.Errorf("%w: %w", apierr.ErrConfig, rules.ErrNoRootYet)
 }

@@ -10,6 +10,7 @@ import (
 	"outrider/node/admin"
 	"outrider/node/api"
 	"outrider/node/config"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 )
 
@@ -26,8 +27,8 @@ func TestNameIsGivenOnce(t *testing.T) {
 			_, err := AddUser(t.Context(), h, config.Default(), api.NewUser{
 				Name: c.name, Here: here, AdminPassword: []byte(adminPassword), Password: []byte(carolPassword), Addrs: []string{"192.0.2.1:7410"},
 			})
-			wantError(t, err, api.ErrConflict)
-			if hint, ok := errors.AsType[api.Hinted](err); !ok || !strings.Contains(hint.Hint(), c.hint) {
+			wantError(t, err, apierr.ErrConflict)
+			if hint, ok := errors.AsType[apierr.Hinted](err); !ok || !strings.Contains(hint.Hint(), c.hint) {
 				t.Errorf("%s, here %v: no way out in %v", c.name, here, err)
 			}
 		}
@@ -56,7 +57,7 @@ func TestNameIsGivenOnce(t *testing.T) {
 	r.must(r.down())
 
 	_, err = AddUser(t.Context(), h, config.Default(), api.NewUser{Name: carolName, Here: true, AdminPassword: []byte(adminPassword), Password: []byte(carolPassword)})
-	wantError(t, err, api.ErrConflict)
+	wantError(t, err, apierr.ErrConflict)
 }
 
 // TestLinkAgainBeforeTheFirstIsUsed: a link that went astray is made again

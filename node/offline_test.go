@@ -14,6 +14,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/clocks"
 	"outrider/node/config"
+	"outrider/node/internal/apierr"
 	"outrider/node/rules"
 	"outrider/offline/deeplink"
 	"outrider/offline/policy"
@@ -35,7 +36,7 @@ func TestIssue(t *testing.T) {
 	d, shut := open()
 	no, pw := false, []byte(adminPassword)
 	_, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", AdminPassword: []byte("not the admin's password")})
-	wantError(t, err, api.ErrAdminPassword)
+	wantError(t, err, apierr.ErrAdminPassword)
 	_, err = d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Members: []string{"nobody"}, AdminPassword: pw})
 	wantError(t, err, chat.ErrNotFound, "nobody")
 	_, err = d.IssueConfig(t.Context(), api.NewConfig{Group: "../x", AdminPassword: pw})

@@ -7,6 +7,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/admin"
 	"outrider/node/api"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 )
 
@@ -24,7 +25,7 @@ func (p provision) Network(context.Context) (api.Network, error) { return aboutN
 func aboutNetwork(h *Home) (api.Network, error) {
 	m := h.Network()
 	if m == nil {
-		return api.Network{}, api.ErrNoNetwork
+		return api.Network{}, apierr.ErrNoNetwork
 	}
 	out := api.Network{ID: m.ID, Name: m.Name, Fingerprint: deeplink.Fingerprint(m.ID), Admin: h.IsAdmin()}
 	if root, err := identity.ParseRoot(m.Root); err == nil {

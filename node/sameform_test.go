@@ -5,6 +5,7 @@ import (
 
 	"outrider/node/api"
 	"outrider/node/config"
+	"outrider/node/internal/apierr"
 )
 
 // Two keyboards write one name in two forms of Unicode: that is one person.
@@ -18,6 +19,6 @@ func TestOneNameInTwoFormsIsGivenOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"Jos\u00e9", "JOSE\u0301", "jos\u00e9"} {
-		wantError(t, add(name), api.ErrConflict)
+		wantError(t, add(name), apierr.ErrConflict)
 	}
 }

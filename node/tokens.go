@@ -4,15 +4,15 @@ import (
 	"context"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/internal/apitoken"
+	"outrider/node/internal/httpd"
 )
 
 // unlockByToken opens an account with the keys that an API token has decrypted.
-func unlockByToken(n *member) func(context.Context, identity.UserID, chat.Keys) (api.User, error) {
-	return func(ctx context.Context, user identity.UserID, keys chat.Keys) (api.User, error) {
+func unlockByToken(n *member) func(context.Context, identity.UserID, chat.Keys) (httpd.User, error) {
+	return func(ctx context.Context, user identity.UserID, keys chat.Keys) (httpd.User, error) {
 		u, err := n.unlocks.ForAPI(user, func() (*users.Session, error) {
 			s, err := n.chat.UnlockKeys(ctx, user, keys)
 			if err == nil && s.Device != keys.Device.Public().DeviceID() { // the user is logged in with newer keys

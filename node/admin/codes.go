@@ -17,6 +17,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 	"outrider/offline/typed"
@@ -158,7 +159,7 @@ func (a *Accounts) find(text string) (*code, error) {
 			return c, nil
 		}
 	}
-	return nil, api.ErrCode
+	return nil, apierr.ErrCode
 }
 
 // take removes a code, so that nobody else spends it meanwhile.
@@ -194,10 +195,10 @@ func (a *Accounts) Redeem(ctx context.Context, text string, password []byte, new
 		return identity.UserID{}, err
 	}
 	if c.newKey && !newKey {
-		return identity.UserID{}, api.ErrNewKey
+		return identity.UserID{}, apierr.ErrNewKey
 	}
 	if !a.take(c) {
-		return identity.UserID{}, api.ErrCode
+		return identity.UserID{}, apierr.ErrCode
 	}
 	if err := c.redeem(ctx, password); err != nil {
 		a.mu.Lock()
@@ -245,9 +246,9 @@ func (a *Accounts) nextByLink(j deeplink.Join, user identity.UserID) (*code, err
 	case j.Network != a.office.Home.Network().ID:
 		return nil, fmt.Errorf("admin: new code: the link is for another network: %w", chat.ErrInvalid)
 	case !ok:
-		return nil, fmt.Errorf("admin: new code: an admin has to decide about this user first: %w", api.ErrConflict)
+		return nil, fmt.Errorf("admin: new code: an admin has to decide about this user first: %w", apierr.ErrConflict)
 	case j.Delegate.Generation <= known.Generation:
-		return nil, fmt.Errorf("admin: new code: the link was used already; new keys after a forgotten password need a new one (outrider user add NAME --again): %w", api.ErrConflict)
+		return nil, fmt.Errorf("admin: new code: the link was used already; new keys after a forgotten password need a new one (outrider user add NAME --again): %w", apierr.ErrConflict)
 	}
 	key, err := identity.NewPrivateKey()
 	if err != nil {
@@ -281,7 +282,7 @@ func under(u home.NewUser, password []byte) home.NewUser {
 func (a *Accounts) byAdmin(ctx context.Context, q api.NewCode) (*code, error) {
 	o := a.office
 	if !o.Home.IsAdmin() {
-		return nil, api.ErrNotAdmin
+		return nil, apierr.ErrNotAdmin
 	}
 	old, here, err := a.whoIs(q.Name)
 	if err == nil && !here {
@@ -343,7 +344,7 @@ func (a *Accounts) whoIs(name string) (u roster.User, here bool, err error) {
 	case len(found) > 1:
 		return u, false, fmt.Errorf("admin: new code: %d users have that name: give the id of the one who is meant (outrider status): %w", len(found), chat.ErrAmbiguous)
 	case !o.Home.Hosts(found[0].ID):
-		return u, false, fmt.Errorf("admin: new code: a user of that name lives on another node, where their code has to be made: %w", api.ErrConflict)
+		return u, false, fmt.Errorf("admin: new code: a user of that name lives on another node, where their code has to be made: %w", apierr.ErrConflict)
 	}
 	return found[0], true, nil
 }

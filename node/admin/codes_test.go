@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"outrider/node/api"
 	"outrider/node/chat"
+	"outrider/node/internal/apierr"
 )
 
 func TestCodesEndAndAreFew(t *testing.T) {
@@ -19,7 +19,7 @@ func TestCodesEndAndAreFew(t *testing.T) {
 	}
 	if text, err := add(0, -time.Second); err != nil {
 		t.Fatal(err)
-	} else if _, err := a.find(text); !errors.Is(err, api.ErrCode) {
+	} else if _, err := a.find(text); !errors.Is(err, apierr.ErrCode) {
 		t.Errorf("an expired code: %v", err)
 	}
 	for i := range maxCodes {

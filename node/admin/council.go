@@ -11,6 +11,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
@@ -84,7 +85,7 @@ func (c Council) add(ctx context.Context, q wire.NewAdmin) (a home.Signer, err e
 	case !known:
 		return a, &chat.Plain{Text: "the role must be full, invite, policy or read", Is: chat.ErrInvalid}
 	case c.Home.IsAdmin() && !c.Roster.Removed(board) && !q.Replace:
-		return a, &chat.Plain{Text: "this node has an admin already; after a forgotten password, or for another role, give --replace and then remove the former one", Is: api.ErrConflict}
+		return a, &chat.Plain{Text: "this node has an admin already; after a forgotten password, or for another role, give --replace and then remove the former one", Is: apierr.ErrConflict}
 	case board.Turn() == identity.MaxTurns:
 		return a, &chat.Plain{Text: fmt.Sprintf("a node can get an admin key at most %d times; use another node", identity.MaxTurns), Is: chat.ErrState}
 	}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/invitation"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
@@ -28,7 +28,7 @@ func (a *Accounts) AcceptInvitation(ctx context.Context, q invitation.Request) (
 	case !h.Hosts(user):
 		_, _, err = h.Join(ctx, home.JoinRequest{Link: link, LinkPassword: []byte(q.LinkPassword), Password: []byte(q.Password)}, a.Links)
 	case !q.NewKey:
-		return user, api.ErrNewKey
+		return user, apierr.ErrNewKey
 	default:
 		var next *code
 		if next, err = a.nextByLink(j, user); err == nil {

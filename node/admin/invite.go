@@ -18,6 +18,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 	"outrider/offline/typed"
@@ -63,7 +64,7 @@ func (k Keys) CanInvite() error {
 	case k.Home.Network() == nil:
 		return Sorted(fmt.Errorf("admin: add user: %w", home.ErrNoNetwork))
 	case !k.Home.IsAdmin():
-		return fmt.Errorf("admin: add user: %w", api.ErrNotAdmin)
+		return fmt.Errorf("admin: add user: %w", apierr.ErrNotAdmin)
 	}
 	return nil
 }

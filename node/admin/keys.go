@@ -11,8 +11,8 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
-	"outrider/node/api"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
@@ -178,7 +178,7 @@ func (k Keys) unseal(ctx context.Context, password []byte) (s secrets, err error
 	sealed, _, err := keep.Read(path, kdf.Check, k.Home.Shelf())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return s, api.ErrNotAdmin
+		return s, apierr.ErrNotAdmin
 	case errors.Is(err, keep.ErrDamaged):
 		return s, fmt.Errorf("%w: restore %s from a backup", err, k.Home.Path(keysFile))
 	case err != nil:
@@ -186,7 +186,7 @@ func (k Keys) unseal(ctx context.Context, password []byte) (s secrets, err error
 	}
 	plain, err := warden.Of(k.Home).Unlock(ctx, password, sealed, keysAAD)
 	if errors.Is(err, kdf.ErrPassword) {
-		return s, api.ErrAdminPassword
+		return s, apierr.ErrAdminPassword
 	}
 	if err != nil {
 		return s, err

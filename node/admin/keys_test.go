@@ -14,6 +14,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 )
@@ -86,7 +87,7 @@ func TestInviteUserLimits(t *testing.T) {
 		{"four addresses", with(func(q *UserRequest) { q.Addrs = []string{"192.0.2.1:1", "192.0.2.2:1", "192.0.2.3:1", "192.0.2.4:1"} }), deeplink.ErrTooLarge, []string{"at most 3"}},
 		{"no address at all", with(func(q *UserRequest) { q.Addrs = []string{"nonsense"} }), nil, []string{"host:port"}},
 		{"name too long", with(func(q *UserRequest) { q.Name = strings.Repeat("b", roster.MaxName+1) }), nil, []string{"at most 64"}},
-		{"wrong admin password", with(func(q *UserRequest) { q.AdminPassword = []byte("wrong") }), api.ErrAdminPassword, nil},
+		{"wrong admin password", with(func(q *UserRequest) { q.AdminPassword = []byte("wrong") }), apierr.ErrAdminPassword, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Of(h).InviteUser(t.Context(), c.q)
@@ -137,7 +138,7 @@ func TestHostUser(t *testing.T) {
 	before := readState(t, h.Dir())
 	q := UserRequest{Name: bobName, AdminPassword: []byte("wrong")}
 	_, err := Of(h).HostUser(t.Context(), q, []byte(bobPassword))
-	wantError(t, err, api.ErrAdminPassword)
+	wantError(t, err, apierr.ErrAdminPassword)
 	q.AdminPassword = []byte(adminPassword)
 	_, err = Of(h).HostUser(t.Context(), q, nil)
 	wantError(t, err, deeplink.ErrWeakPassword)
@@ -152,7 +153,7 @@ func TestHostUser(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Of(guest).HostUser(t.Context(), q, []byte(bobPassword))
-	wantError(t, err, api.ErrNotAdmin, "on an admin's node")
+	wantError(t, err, apierr.ErrNotAdmin, "on an admin's node")
 
 	id, err := Of(h).HostUser(t.Context(), q, []byte(bobPassword))
 	if err != nil {
@@ -324,10 +325,10 @@ func TestJoinForeign(t *testing.T) {
 	}
 	before := readState(t, other.Dir())
 	_, _, err := other.Join(t.Context(), home.JoinRequest{Link: joinRequest(link).Link, LinkPassword: []byte("wrong")}, today())
-	wantError(t, Sorted(err), api.ErrLink)
+	wantError(t, Sorted(err), apierr.ErrLink)
 	_, _, err = other.Join(t.Context(), joinRequest(link), today())
 	wantError(t, err, home.ErrHasNetwork, "hawk", networkName, "--dir")
-	wantError(t, Sorted(err), api.ErrConflict)
+	wantError(t, Sorted(err), apierr.ErrConflict)
 	if !bytes.Equal(before, readState(t, other.Dir())) {
 		t.Error("a foreign link changed the node")
 	}

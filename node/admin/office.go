@@ -13,6 +13,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/roster"
 )
 
@@ -282,9 +283,9 @@ func (o *Office) refreshSecret(a home.Signer) {
 func Sorted(err error) error {
 	switch {
 	case errors.Is(err, ErrLoopback):
-		return fmt.Errorf("%w: %w", api.ErrLoopback, err)
+		return fmt.Errorf("%w: %w", apierr.ErrLoopback, err)
 	case errors.Is(err, ErrTicketTwice), errors.Is(err, ErrClockWrong):
 		return fmt.Errorf("%w: %w", chat.ErrState, err)
 	}
-	return api.FolderError(err)
+	return apierr.FolderError(err)
 }

@@ -9,6 +9,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 )
 
@@ -70,7 +71,7 @@ func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, pass
 func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (api.Restored, error) {
 	seed, err := deeplink.ReadSheet(words)
 	if err != nil {
-		return api.Restored{}, fmt.Errorf("%w: %v", api.ErrWords, err)
+		return api.Restored{}, fmt.Errorf("%w: %v", apierr.ErrWords, err)
 	}
 	h, r := a.office.Home, a.office.Roster
 	if user, keys, ok := h.Accounts.Recover(seed); ok {
@@ -80,7 +81,7 @@ func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (
 	key := identity.PrivateKeyFromSeed(seed)
 	user, chain, ok := r.ByKey(key.Public())
 	if !ok {
-		return api.Restored{}, api.ErrWords
+		return api.Restored{}, apierr.ErrWords
 	}
 	if h.Hosts(user) {
 		return api.Restored{}, spentSheet{}
@@ -107,4 +108,4 @@ func (spentSheet) Hint() string {
 }
 
 // Is sorts it into its class.
-func (spentSheet) Is(err error) bool { return err == api.ErrConflict }
+func (spentSheet) Is(err error) bool { return err == apierr.ErrConflict }

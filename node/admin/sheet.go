@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/node/warden"
 	"outrider/offline/deeplink"
 	"outrider/store/keep"
@@ -81,14 +81,14 @@ func (k Keys) root(words string) (key identity.RootKey, err error) {
 	}
 	record, err := identity.ParseRoot(m.Root)
 	if err != nil {
-		return key, api.ErrNotMet
+		return key, apierr.ErrNotMet
 	}
 	seed, err := deeplink.ReadSheet(words)
 	if err != nil {
-		return key, &chat.Plain{Text: err.Error(), Is: api.ErrWords}
+		return key, &chat.Plain{Text: err.Error(), Is: apierr.ErrWords}
 	}
 	if key, err = identity.RootKeyFromSeed(seed); err == nil && key.Public() != record.Key() {
-		err = &chat.Plain{Text: "this recovery phrase is not that of this network: it may be a user's, or another network's; nothing was changed", Is: api.ErrWords}
+		err = &chat.Plain{Text: "this recovery phrase is not that of this network: it may be a user's, or another network's; nothing was changed", Is: apierr.ErrWords}
 	}
 	return key, err
 }

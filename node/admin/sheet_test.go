@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"outrider/node/api"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 )
 
@@ -17,8 +17,8 @@ func TestRootKeyLeavesWithTheSheet(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantError(t, keys.ConfirmSheet(t.Context(), password, deeplink.SheetFrom([32]byte{1})), api.ErrWords, "not that of this network")
-	wantError(t, keys.ConfirmSheet(t.Context(), []byte("another password"), words), api.ErrAdminPassword)
+	wantError(t, keys.ConfirmSheet(t.Context(), password, deeplink.SheetFrom([32]byte{1})), apierr.ErrWords, "not that of this network")
+	wantError(t, keys.ConfirmSheet(t.Context(), []byte("another password"), words), apierr.ErrAdminPassword)
 	if !RootHere(h.Dir()) {
 		t.Fatal("the root key went without its sheet")
 	}

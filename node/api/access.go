@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/internal/access"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 	"outrider/offline/invite"
 	"outrider/offline/policy"
@@ -41,7 +42,7 @@ func (a accessRoutes) screen(*httpd.Request) (any, error) {
 func (a accessRoutes) logo(w http.ResponseWriter, _ *httpd.Request) error {
 	logo := a.guard.Network().LoginLogo
 	if logo == "" {
-		return fail(http.StatusNotFound, "not_found", "this network has no logo", "an admin sets the policy option --login-logo")
+		return httpd.Fail(http.StatusNotFound, "not_found", "this network has no logo", "an admin sets the policy option --login-logo")
 	}
 	w.Header().Set("Content-Type", "image/png")
 	_, _ = io.WriteString(w, logo) // a client that is gone needs no answer
@@ -63,8 +64,8 @@ func (a accessRoutes) order(suspended bool) httpd.Handler {
 		if err := r.Decode(&in); err != nil {
 			return nil, err
 		}
-		if len(in.Names) == 0 || len(in.Names) > invite.MaxPeople || len(in.AdminPassword) > maxPassword {
-			return nil, badRequest("names has 1 to %d names or ids, and admin_password at most %d bytes", invite.MaxPeople, maxPassword)
+		if len(in.Names) == 0 || len(in.Names) > invite.MaxPeople || len(in.AdminPassword) > httpd.MaxPassword {
+			return nil, httpd.BadRequest("names has 1 to %d names or ids, and admin_password at most %d bytes", invite.MaxPeople, httpd.MaxPassword)
 		}
 		return a.suspend(r.Context(), in, suspended)
 	})
@@ -83,7 +84,7 @@ func (m *router) identify(r *http.Request, route httpd.Route) (httpd.Caller, err
 
 // sessionEnded gives a refusal the status that sends clients back to the login.
 func sessionEnded(why error) error {
-	f := *classify(why)
+	f := *apierr.Classify(why)
 	f.Status = http.StatusUnauthorized
 	return &f
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -10,7 +9,6 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
-	"outrider/offline/deeplink"
 )
 
 // Accounts is what brings users to their keys on this node when they have no
@@ -80,32 +78,13 @@ type Restored struct {
 	Content bool // the messages that are here can be read again
 }
 
-var (
-	// ErrCode means that a code is wrong, spent or has expired; it does not
-	// say which.
-	ErrCode = errors.New("api: this setup code is invalid or has expired")
-	// ErrNewKey means that the person must agree to a new key first.
-	ErrNewKey = errors.New("api: this code makes a new key")
-	// ErrWords means that the words of a recovery sheet are wrong.
-	ErrWords = errors.New("api: these words are not a recovery phrase of this network")
-)
-
 // Limits of codes and passwords.
 const (
 	MinCodeTTL = time.Minute
 	MaxCodeTTL = 24 * time.Hour
 	codeTTL    = 15 * time.Minute
-	maxCode    = 64   // bytes
 	maxWords   = 1024 // bytes
 )
-
-// goodPassword refuses a new password that is too easy to guess, or too long.
-func goodPassword(p string, names ...string) error {
-	if len(p) > maxPassword {
-		return badRequest("a password must have at most %d bytes", maxPassword)
-	}
-	return deeplink.CheckPassword([]byte(p), names...)
-}
 
 // ServeAccounts adds the calls that bring users to their keys.
 func ServeAccounts(a Accounts) Feature {
@@ -143,13 +122,13 @@ func (a accountRoutes) newCode(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	switch {
 	case q.TTL < MinCodeTTL || q.TTL > MaxCodeTTL:
-		return badRequest("ttl_s must be %d to %d", int64(MinCodeTTL/time.Second), int64(MaxCodeTTL/time.Second))
-	case len(in.Name) > maxName || len(in.Link) > 16<<10 || len(in.AdminPassword) > maxPassword || len(in.LinkPassword) > maxPassword:
-		return badRequest("name, link or password is too long")
+		return httpd.BadRequest("ttl_s must be %d to %d", int64(MinCodeTTL/time.Second), int64(MaxCodeTTL/time.Second))
+	case len(in.Name) > httpd.MaxName || len(in.Link) > 16<<10 || len(in.AdminPassword) > httpd.MaxPassword || len(in.LinkPassword) > httpd.MaxPassword:
+		return httpd.BadRequest("name, link or password is too long")
 	case in.Link == "" && (in.Name == "" || in.AdminPassword == ""):
-		return badRequest("name and admin_password are needed, or link and link_password")
+		return httpd.BadRequest("name and admin_password are needed, or link and link_password")
 	case in.Link != "" && in.LinkPassword == "":
-		return badRequest("link_password is needed")
+		return httpd.BadRequest("link_password is needed")
 	}
 	c, err := a.NewCode(r.Context(), q)
 	if err != nil {
@@ -162,11 +141,11 @@ func (a accountRoutes) newCode(w http.ResponseWriter, r *httpd.Request) error {
 // checkCode is POST /v1/codes/check.
 func (a accountRoutes) checkCode(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.GivenCode
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
-	if in.Code == "" || len(in.Code) > maxCode {
-		return badRequest("code must have 1 to %d bytes", maxCode)
+	if in.Code == "" || len(in.Code) > httpd.MaxCode {
+		return httpd.BadRequest("code must have 1 to %d bytes", httpd.MaxCode)
 	}
 	var c CodeInfo
 	err := a.guess(r, "a code", func() (err error) { c, err = a.CheckCode(r.Context(), in.Code); return err })
@@ -180,13 +159,13 @@ func (a accountRoutes) checkCode(w http.ResponseWriter, r *httpd.Request) error 
 // redeem is POST /v1/codes/redeem.
 func (a accountRoutes) redeem(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.RedeemedCode
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
-	if in.Code == "" || len(in.Code) > maxCode {
-		return badRequest("code must have 1 to %d bytes", maxCode)
+	if in.Code == "" || len(in.Code) > httpd.MaxCode {
+		return httpd.BadRequest("code must have 1 to %d bytes", httpd.MaxCode)
 	}
-	if err := goodPassword(in.Password); err != nil {
+	if err := httpd.CheckNewPassword(in.Password); err != nil {
 		return err
 	}
 	var user identity.UserID
@@ -203,18 +182,18 @@ func (a accountRoutes) redeem(w http.ResponseWriter, r *httpd.Request) error {
 // changePassword is POST /v1/password.
 func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.NewPassword
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
-	if in.Old == "" || len(in.Old) > maxPassword {
-		return badRequest("old must have 1 to %d bytes", maxPassword)
+	if in.Old == "" || len(in.Old) > httpd.MaxPassword {
+		return httpd.BadRequest("old must have 1 to %d bytes", httpd.MaxPassword)
 	}
 	if g := a.in.guard; g != nil {
 		if err := g.MayChangePassword(r.User); err != nil {
 			return err
 		}
 	}
-	if err := goodPassword(in.Password, sessionOf(r).name); err != nil {
+	if err := httpd.CheckNewPassword(in.Password, sessionOf(r).name); err != nil {
 		return err
 	}
 	err := a.guess(r, r.User.String(), func() error {
@@ -234,11 +213,11 @@ func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) e
 // sheet is POST /v1/recovery.
 func (a accountRoutes) sheet(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Password
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
-	if in.Password == "" || len(in.Password) > maxPassword {
-		return badRequest("password must have 1 to %d bytes", maxPassword)
+	if in.Password == "" || len(in.Password) > httpd.MaxPassword {
+		return httpd.BadRequest("password must have 1 to %d bytes", httpd.MaxPassword)
 	}
 	var sheet Sheet
 	err := a.guess(r, r.User.String(), func() (err error) {
@@ -255,13 +234,13 @@ func (a accountRoutes) sheet(w http.ResponseWriter, r *httpd.Request) error {
 // restore is POST /v1/recovery/restore.
 func (a accountRoutes) restore(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Restore
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
 	if in.Words == "" || len(in.Words) > maxWords {
-		return badRequest("words must have 1 to %d bytes", maxWords)
+		return httpd.BadRequest("words must have 1 to %d bytes", maxWords)
 	}
-	if err := goodPassword(in.Password); err != nil {
+	if err := httpd.CheckNewPassword(in.Password); err != nil {
 		return err
 	}
 	var done Restored

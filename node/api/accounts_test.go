@@ -11,6 +11,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 // fakeAccounts has one good code, "AAAAA", for Bob, and Alice's password.
@@ -205,13 +206,13 @@ func TestP04GuessesAreLimited(t *testing.T) {
 func TestP04Limits(t *testing.T) {
 	b, f := accountBench(t)
 	token := b.login("Alice")
-	long := strings.Repeat("x", maxPassword+1)
+	long := strings.Repeat("x", httpd.MaxPassword+1)
 	for _, c := range []struct{ path, body, code string }{
 		{"/v1/codes/redeem", `{"code":"AAAAA","password":"eleven char"}`, "weak_password"},
 		{"/v1/codes/redeem", `{"code":"AAAAA","password":"` + long + `"}`, "bad_request"},
-		{"/v1/codes/redeem", `{"code":"` + strings.Repeat("A", maxCode+1) + `","password":"open sesame!"}`, "bad_request"},
+		{"/v1/codes/redeem", `{"code":"` + strings.Repeat("A", httpd.MaxCode+1) + `","password":"open sesame!"}`, "bad_request"},
 		{"/v1/codes/check", `{"code":""}`, "bad_request"},
-		{"/v1/codes/check", `{"code":"` + strings.Repeat("A", maxCode+1) + `"}`, "bad_request"},
+		{"/v1/codes/check", `{"code":"` + strings.Repeat("A", httpd.MaxCode+1) + `"}`, "bad_request"},
 		{"/v1/password", `{"old":"open sesame","password":"eleven char"}`, "weak_password"},
 		{"/v1/password", `{"old":"` + long + `","password":"open sesame!"}`, "bad_request"},
 		{"/v1/recovery", `{"password":"` + long + `"}`, "bad_request"},

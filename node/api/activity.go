@@ -10,6 +10,7 @@ import (
 
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 )
 
@@ -53,7 +54,7 @@ func observed(table httpd.Table, observe func(wire.LoggedEvent)) httpd.Table {
 			err := route.Handler(w, r)
 			e := wire.LoggedEvent{Action: route.Pattern, Messaging: messaging, Address: listen.Source(r.Request), Platform: platform(r.Request)}
 			if err != nil {
-				e.Error = classify(err).Code
+				e.Error = apierr.Classify(err).Code
 			}
 			if !r.User.IsZero() {
 				e.User = r.User.String()

@@ -118,10 +118,10 @@ func readAdmin(r *httpd.Request, needWho bool) (in wire.AdminCall, err error) {
 		return in, err
 	}
 	switch {
-	case len(in.AdminPassword) > maxPassword:
-		return in, badRequest("a password must have at most %d bytes", maxPassword)
+	case len(in.AdminPassword) > httpd.MaxPassword:
+		return in, httpd.BadRequest("a password must have at most %d bytes", httpd.MaxPassword)
 	case needWho && (in.Who == "" || len(in.Who) > maxWho), len(in.UserKey) > maxWho, len(in.Node) > maxWho:
-		return in, badRequest("who must be a name or an id of 1 to %d bytes", maxWho)
+		return in, httpd.BadRequest("who must be a name or an id of 1 to %d bytes", maxWho)
 	}
 	return in, nil
 }
@@ -132,7 +132,7 @@ func (a adminRoutes) revoke(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if in.Kind != RevokeUser && in.Kind != RevokeNode {
-		return badRequest("kind must be user or node")
+		return httpd.BadRequest("kind must be user or node")
 	}
 	out, err := a.admin.Revoke(r.Context(), NewRevocation{Kind: in.Kind, Who: in.Who, AdminPassword: []byte(in.AdminPassword)})
 	if err != nil {
@@ -171,7 +171,7 @@ func (a adminRoutes) accept(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	if in.Node != "" {
 		if _, err := identity.ParseNodeID(in.Node); err != nil {
-			return badRequest("node must be a node's id")
+			return httpd.BadRequest("node must be a node's id")
 		}
 	}
 	out, err := a.admin.Accept(r.Context(), Acceptance{Who: in.Who, UserKey: in.UserKey, Node: in.Node, AdminPassword: []byte(in.AdminPassword)})

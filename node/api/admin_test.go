@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 func (n *fakeNode) Revoke(_ context.Context, r NewRevocation) (Revoked, error) {
@@ -63,7 +64,7 @@ func TestAdminCalls(t *testing.T) {
 		"a long name":    {"revocations", `{"kind":"user","who":"` + strings.Repeat("x", maxWho+1) + `","admin_password":"p"}`, 400, "bad_request"},
 		"wrong password": {"revocations", `{"kind":"user","who":"x","admin_password":"q"}`, 401, "bad_password"},
 		"unknown":        {"revocations", `{"kind":"user","who":"nobody","admin_password":"p"}`, 404, "not_found"},
-		"long password":  {"renew", `{"admin_password":"` + strings.Repeat("x", maxPassword+1) + `"}`, 400, "bad_request"},
+		"long password":  {"renew", `{"admin_password":"` + strings.Repeat("x", httpd.MaxPassword+1) + `"}`, 400, "bad_request"},
 		"no node id":     {"enrolments/accept", `{"who":"x","node":"y"}`, 400, "bad_request"},
 		"conflict":       {"enrolments/accept", `{"who":"conflict"}`, 409, "wrong_state"},
 		"not JSON":       {"admin/lock", `x`, 400, "bad_request"},

@@ -5,6 +5,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/console"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 )
 
@@ -13,11 +14,11 @@ func ServeConsole(d console.Deps) Feature {
 	return func(m *router) {
 		m.console = console.New(d, console.Door{
 			Guesses: m.logins.guesses, Body: httpd.DecodeJSON,
-			Code: func(err error) string { return classify(err).Code },
+			Code: func(err error) string { return apierr.Classify(err).Code },
 			Lock: func(user identity.UserID) { m.logins.lockFor(errSignedOut, user) },
 		})
 		m.Include(m.console.Routes())
 	}
 }
 
-var errSignedOut = fail(http.StatusUnauthorized, "locked", "an admin has ended your sessions", "log in again")
+var errSignedOut = httpd.Fail(http.StatusUnauthorized, "locked", "an admin has ended your sessions", "log in again")

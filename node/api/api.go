@@ -104,27 +104,6 @@ type Config struct {
 	Records   RecordsFunc                  // Deprecated: use [ServeArchive].
 }
 
-// Chat is what the API needs of the users hosted here. ChatService adapts
-// *users.Service.
-type Chat interface {
-	// Login unlocks a hosted user by name or id.
-	Login(ctx context.Context, name string, password []byte) (User, error)
-	// Lock drops a user's keys.
-	Lock(user identity.UserID)
-	Banner() chat.Banner
-	Hosted() []chat.Hosted
-}
-
-// User is one unlocked user, with what each feature needs: *users.Session.
-type User interface {
-	People
-	Mail
-	Files
-	Places
-	Rooms
-	Archiver
-}
-
 // ChatService adapts a *users.Service.
 func ChatService(s *users.Service) Chat { return chatService{s} }
 

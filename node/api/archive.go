@@ -14,18 +14,6 @@ import (
 	"outrider/offline/compliance"
 )
 
-// An Archiver knows who archives what the user says, and, of a compliance reader,
-// what waits to be archived.
-type Archiver interface {
-	Archived(ctx context.Context) ([]chat.Archived, error)
-	Refused(ctx context.Context) ([]chat.Refused, error)
-	ArchiveNext(ctx context.Context, n int) ([]chat.ArchiveEntry, error)
-	ArchiveDone(ctx context.Context, ids []chat.MessageID, head chat.ArchiveHead) error
-	ArchiveState(ctx context.Context) (chat.ArchiveState, error)
-	// Archiving notes where a program writes the user's archive.
-	Archiving(folder string)
-}
-
 // refusedTexts say what was not let in, and what becomes of it.
 var refusedTexts = map[string][2]string{
 	chat.RefusedUnarchived: {"rejected: not encrypted for the archive that this network's policy names",
@@ -111,7 +99,7 @@ func (a queueRoutes) queue(w http.ResponseWriter, r *httpd.Request) error {
 	limit := 0
 	if l := q["limit"]; l != "" {
 		if limit, err = strconv.Atoi(l); err != nil || limit < 0 || limit > chat.MaxArchiveBatch {
-			return badRequest("limit must be 0 to %d", chat.MaxArchiveBatch)
+			return httpd.BadRequest("limit must be 0 to %d", chat.MaxArchiveBatch)
 		}
 	}
 	st, err := userOf(r).ArchiveState(r.Context())
@@ -174,10 +162,10 @@ func (a queueRoutes) done(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	hash, err := hex.DecodeString(in.Head.Hash)
 	if err != nil || len(hash) != 32 || in.Head.N == 0 {
-		return badRequest("head must say where the archive ends: n, and hash in 64 hexadecimal digits")
+		return httpd.BadRequest("head must say where the archive ends: n, and hash in 64 hexadecimal digits")
 	}
 	if in.Sign != nil && (in.Sign.N != in.Head.N || in.Sign.Hash != in.Head.Hash) {
-		return badRequest("sign must be about the same end as head")
+		return httpd.BadRequest("sign must be about the same end as head")
 	}
 	var ids []chat.MessageID
 	for _, s := range in.IDs {
@@ -196,7 +184,7 @@ func (a queueRoutes) done(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	line, err := a.sign(r.User, *in.Sign)
 	if errors.Is(err, compliance.ErrMalformed) {
-		return badRequest("sign is not a valid archive statement")
+		return httpd.BadRequest("sign is not a valid archive statement")
 	}
 	if err != nil {
 		return err

@@ -43,7 +43,7 @@ func parseCursor(text string) (cursor, error) {
 	device, number, _ := strings.Cut(text, "-")
 	arrival, err := strconv.ParseUint(number, 36, 64)
 	if err != nil || device == "" {
-		return cursor{}, badRequest("after must be the cursor of an earlier response, or now")
+		return cursor{}, httpd.BadRequest("after must be the cursor of an earlier response, or now")
 	}
 	return cursor{device, arrival}, nil
 }
@@ -71,11 +71,11 @@ func (a arrivalRoutes) list(r *httpd.Request) (any, error) {
 	}
 	limit, err := strconv.Atoi(cmp.Or(q["limit"], strconv.Itoa(defaultPage)))
 	if err != nil {
-		return nil, badRequest("limit must be 1 to %d", chat.MaxPage)
+		return nil, httpd.BadRequest("limit must be 1 to %d", chat.MaxPage)
 	}
 	wait, err := strconv.Atoi(cmp.Or(q["wait_s"], "0"))
 	if err != nil || wait < 0 || wait > maxWaitSeconds {
-		return nil, badRequest("wait_s must be 0 to %d", maxWaitSeconds)
+		return nil, httpd.BadRequest("wait_s must be 0 to %d", maxWaitSeconds)
 	}
 	s, ok := a.unlocked(r.User)
 	events := a.streams.hub.ringOf(&r.User)

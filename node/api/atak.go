@@ -72,7 +72,7 @@ func ServeATAK(a ATAK) Feature {
 // attemptTAK is a devices.Attempt. Users name nobody but themselves.
 func (l *logins) attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (out any, err error) {
 	var in wire.NewTAKClient
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return nil, err
 	}
 	if !r.User.IsZero() {
@@ -86,8 +86,8 @@ func (l *logins) attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, 
 }
 
 func checkTAKClient(in wire.NewTAKClient) error {
-	if in.Name == "" || len(in.Name) > maxName || len(in.Password) > maxPassword || len(in.Host) > 253 {
-		return badRequest("name, password and host must have at most %d, %d and 253 bytes; a name is needed", maxName, maxPassword)
+	if in.Name == "" || len(in.Name) > httpd.MaxName || len(in.Password) > httpd.MaxPassword || len(in.Host) > 253 {
+		return httpd.BadRequest("name, password and host must have at most %d, %d and 253 bytes; a name is needed", httpd.MaxName, httpd.MaxPassword)
 	}
 	return nil
 }
@@ -96,11 +96,11 @@ type atakRoutes struct{ ATAK }
 
 func atakError(err error) error {
 	if errors.Is(err, ErrATAKOff) {
-		return fail(http.StatusConflict, "atak_off", "the TAK bridge of this node is off",
+		return httpd.Fail(http.StatusConflict, "atak_off", "the TAK bridge of this node is off",
 			"run `outrider atak on`")
 	}
 	if errors.Is(err, ErrATAKPort) {
-		return fail(http.StatusConflict, "wrong_state", err.Error(), "free the port, move it with atak.listen_enroll, or use a connection package")
+		return httpd.Fail(http.StatusConflict, "wrong_state", err.Error(), "free the port, move it with atak.listen_enroll, or use a connection package")
 	}
 	return err
 }
@@ -146,7 +146,7 @@ func (a atakRoutes) clients(w http.ResponseWriter, r *httpd.Request) error {
 func (a atakRoutes) withdraw(w http.ResponseWriter, r *httpd.Request) error {
 	id := r.PathValue("id")
 	if b, err := hex.DecodeString(id); err != nil || len(b) != 16 || hex.EncodeToString(b) != id {
-		return badRequest("the path must name a client by its id, 32 hexadecimal digits")
+		return httpd.BadRequest("the path must name a client by its id, 32 hexadecimal digits")
 	}
 	if err := a.Withdraw(r.Context(), id); err != nil {
 		return atakError(err)

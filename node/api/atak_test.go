@@ -8,6 +8,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 type fakeATAK struct {
@@ -50,8 +51,8 @@ func TestL03ATAKCalls(t *testing.T) {
 		t.Errorf("%+v %q", f.asked, w.Body)
 	}
 	b.socket("POST", "/v1/atak/clients", `{"name":"nobody","password":"p"}`).want(404, "not_found")
-	for _, bad := range []string{`{"password":"p"}`, `{"name":"` + strings.Repeat("n", maxName+1) + `"}`, `{"name":"a","host":"` + strings.Repeat("h", 254) + `"}`,
-		`{"name":"a","password":"` + strings.Repeat("p", maxPassword+1) + `"}`, `{"name":"a","other":1}`} {
+	for _, bad := range []string{`{"password":"p"}`, `{"name":"` + strings.Repeat("n", httpd.MaxName+1) + `"}`, `{"name":"a","host":"` + strings.Repeat("h", 254) + `"}`,
+		`{"name":"a","password":"` + strings.Repeat("p", httpd.MaxPassword+1) + `"}`, `{"name":"a","other":1}`} {
 		b.socket("POST", "/v1/atak/clients", bad).want(400, "bad_request")
 	}
 	if w := b.socket("GET", "/v1/atak/clients", "").want(200, ""); !strings.Contains(w.Body.String(), `"name":"Alice"`) {

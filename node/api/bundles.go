@@ -65,17 +65,17 @@ func (b bundleRoutes) submit(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	raw := RawBundle{Lifetime: 24 * time.Hour}
 	if raw.Tag, err = identity.ParseTag(q["tag"]); err != nil {
-		return badRequest("tag must be the text form of a tag, 13 base32 characters")
+		return httpd.BadRequest("tag must be the text form of a tag, 13 base32 characters")
 	}
 	if p := q["precedence"]; p != "" {
 		if raw.Precedence, err = bundle.ParsePrecedence(p); err != nil {
-			return badRequest("precedence must be routine, priority, immediate or flash")
+			return httpd.BadRequest("precedence must be routine, priority, immediate or flash")
 		}
 	}
 	if l := q["lifetime_min"]; l != "" {
 		n, err := strconv.ParseInt(l, 10, 64)
 		if err != nil || n < 1 || n > int64(bundle.MaxLifetime/time.Minute) {
-			return badRequest("lifetime_min must be 1 to %d", int64(bundle.MaxLifetime/time.Minute))
+			return httpd.BadRequest("lifetime_min must be 1 to %d", int64(bundle.MaxLifetime/time.Minute))
 		}
 		raw.Lifetime = time.Duration(n) * time.Minute
 	}
@@ -83,7 +83,7 @@ func (b bundleRoutes) submit(w http.ResponseWriter, r *httpd.Request) error {
 		return httpd.BodyError(err)
 	}
 	if len(raw.Payload) == 0 {
-		return badRequest("the body is the payload and must not be empty")
+		return httpd.BadRequest("the body is the payload and must not be empty")
 	}
 	leave, err := listen.From(r.Request).Submit(r.Context())
 	if err != nil {
@@ -106,7 +106,7 @@ func (b bundleRoutes) arrived(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	tag, err := identity.ParseTag(q["tag"])
 	if err != nil {
-		return badRequest("tag must be the text form of a tag, 13 base32 characters")
+		return httpd.BadRequest("tag must be the text form of a tag, 13 base32 characters")
 	}
 	st, close, err := b.streams.open(w, nil)
 	if err != nil {

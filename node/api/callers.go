@@ -67,7 +67,7 @@ func (c callers) session(r *http.Request, route httpd.Route) (*session, error) {
 	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
 		_, byCookie := tokenOf(r)
-		if err := requireIntent(r, byCookie); err != nil {
+		if err := httpd.RequireIntent(r, byCookie); err != nil {
 			return nil, err
 		}
 	}

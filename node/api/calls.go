@@ -72,7 +72,7 @@ var callClasses = []struct {
 func callError(err error) error {
 	for _, c := range callClasses {
 		if errors.Is(err, c.is) {
-			return fail(c.status, c.code, err.Error(), c.hint)
+			return httpd.Fail(c.status, c.code, err.Error(), c.hint)
 		}
 	}
 	return err
@@ -168,7 +168,7 @@ func (c callRoutes) start(w http.ResponseWriter, r *httpd.Request) error {
 	commit, err := keyText.DecodeString(in.Commit)
 	random, err2 := keyText.DecodeString(in.Random)
 	if err != nil || err2 != nil {
-		return badRequest("commit and random must be base64url without padding")
+		return httpd.BadRequest("commit and random must be base64url without padding")
 	}
 	call, err := c.calls.Start(r.Context(), r.User, to, id, commit, random)
 	return answerCall(w, http.StatusCreated, call, err)
@@ -201,7 +201,7 @@ func (c callRoutes) answer(w http.ResponseWriter, r *httpd.Request) error {
 	key, err := keyText.DecodeString(in.Key)
 	random, err2 := keyText.DecodeString(in.Random)
 	if err != nil || err2 != nil {
-		return badRequest("key and random must be base64url without padding")
+		return httpd.BadRequest("key and random must be base64url without padding")
 	}
 	call, err := c.calls.Answer(r.Context(), r.User, id, key, random)
 	return answerCall(w, http.StatusOK, call, err)
@@ -216,7 +216,7 @@ func (c callRoutes) reveal(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	key, err := keyText.DecodeString(in.Key)
 	if err != nil {
-		return badRequest("key must be base64url without padding")
+		return httpd.BadRequest("key must be base64url without padding")
 	}
 	call, err := c.calls.Reveal(r.Context(), r.User, id, key)
 	return answerCall(w, http.StatusOK, call, err)
@@ -239,7 +239,7 @@ func (c callRoutes) media(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if in.Transport != "" && in.Transport != "tcp" {
-		return badRequest(`transport must be left out, or "tcp"`)
+		return httpd.BadRequest(`transport must be left out, or "tcp"`)
 	}
 	offer := media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: r.Local}
 	if err := offer.Check(); err != nil {
@@ -265,7 +265,7 @@ func (c callRoutes) end(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	reason, ok := endReasons[in.Reason]
 	if !ok {
-		return badRequest(`reason must be left out, "lost" or "keys"`)
+		return httpd.BadRequest(`reason must be left out, "lost" or "keys"`)
 	}
 	call, err := c.calls.End(r.Context(), r.User, id, reason)
 	return answerCall(w, http.StatusOK, call, err)

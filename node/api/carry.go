@@ -94,7 +94,7 @@ func (c carryRoutes) takeRoot(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if len(raw) > maxRootRecord {
-		return fail(http.StatusRequestEntityTooLarge, "too_large", "a root record has at most 8 KiB", "")
+		return httpd.Fail(http.StatusRequestEntityTooLarge, "too_large", "a root record has at most 8 KiB", "")
 	}
 	if err := c.TakeRoot(r.Context(), raw); err != nil {
 		return err
@@ -117,11 +117,11 @@ func (c carryRoutes) result(w http.ResponseWriter, r *httpd.Request) error {
 func (c carryRoutes) carry(w http.ResponseWriter, r *httpd.Request) error {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), wire.CarryProtocol) {
 		w.Header().Set("Upgrade", wire.CarryProtocol)
-		return fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a connection upgrade", "use outrider carry, or ask for Upgrade: "+wire.CarryProtocol)
+		return httpd.Fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a connection upgrade", "use outrider carry, or ask for Upgrade: "+wire.CarryProtocol)
 	}
 	medium, err := identity.ParseNodeID(r.Header.Get("Outrider-Medium"))
 	if err != nil {
-		return fail(http.StatusBadRequest, "bad_medium", "Outrider-Medium is not a valid USB drive id", "")
+		return httpd.Fail(http.StatusBadRequest, "bad_medium", "Outrider-Medium is not a valid USB drive id", "")
 	}
 	rc := http.NewResponseController(w)
 	conn, buf, err := rc.Hijack()

@@ -44,16 +44,16 @@ func (c configLinkRoutes) create(w http.ResponseWriter, r *httpd.Request) (err e
 	}
 	var policy NewConfig
 	switch {
-	case len(in.AdminPassword) > maxPassword:
-		return badRequest("a password has at most %d bytes", maxPassword)
+	case len(in.AdminPassword) > httpd.MaxPassword:
+		return httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
 	case (in.Kind == wire.LinkPolicy) != (in.Policy != nil):
-		return badRequest("the kind policy needs the field policy, and no other kind takes it")
+		return httpd.BadRequest("the kind policy needs the field policy, and no other kind takes it")
 	case in.Policy != nil:
 		if policy, err = checkedConfig(*in.Policy); err != nil {
 			return err
 		}
 		if policy.DryRun || policy.Again || len(policy.Password) > 0 {
-			return badRequest("a config link takes no dry_run, again or password")
+			return httpd.BadRequest("a config link takes no dry_run, again or password")
 		}
 	}
 	out, err := c.links.Make(r.Context(), in, policy)
@@ -66,11 +66,11 @@ func (c configLinkRoutes) create(w http.ResponseWriter, r *httpd.Request) (err e
 func (c configLinkRoutes) open(apply bool) httpd.Handler {
 	return httpd.JSON(func(r *httpd.Request) (out any, err error) {
 		var in wire.GivenConfig
-		if err := secretBody(r, &in); err != nil {
+		if err := httpd.SecretBody(r, &in); err != nil {
 			return nil, err
 		}
-		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > maxPassword {
-			return nil, badRequest("link, of at most %d bytes, is needed", maxConfigLink)
+		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > httpd.MaxPassword {
+			return nil, httpd.BadRequest("link, of at most %d bytes, is needed", maxConfigLink)
 		}
 		open := func() (err error) {
 			out, err = c.links.Open(r.Context(), GivenConfig{Link: in.Link, Password: []byte(in.Password), File: in.File}, apply)
@@ -94,7 +94,7 @@ func ServeNodeCards(self identity.NodeID, card func(context.Context, identity.No
 			}
 			id, err := identity.ParseNodeID(r.PathValue("node"))
 			if err != nil {
-				return nil, badRequest("the path needs a node's id, or self")
+				return nil, httpd.BadRequest("the path needs a node's id, or self")
 			}
 			return card(r.Context(), id), nil
 		}))

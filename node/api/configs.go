@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net/http"
 	"time"
@@ -38,11 +37,6 @@ const (
 	maxGroupMembers = 2048
 	maxConfigLink   = 128 << 10 // bytes of text; a frame of 64 KiB in base32 has 105 KB
 )
-
-// ErrConfig means that a config is not applied: ended, not yet valid, older
-// than what is known, of another network, or by somebody who may not. The text
-// says which.
-var ErrConfig = errors.New("api: policy refused")
 
 // A Policy is what holds now.
 type Policy struct {
@@ -196,7 +190,7 @@ func issuedView(c IssuedConfig) wire.IssuedConfig {
 func openedView(c OpenedConfig) wire.OpenedConfig {
 	return wire.OpenedConfig{
 		Config: configView(c.ConfigState), Network: c.Network.String(), NetworkName: c.NetworkName, Issuer: c.Issuer,
-		InForce: c.InForce, Changed: c.Changed, Changes: orEmpty(c.Changes),
+		InForce: c.InForce, Changed: c.Changed, Changes: httpd.OrEmpty(c.Changes),
 	}
 }
 
@@ -235,7 +229,7 @@ func (c configRoutes) policy(w http.ResponseWriter, r *httpd.Request) error {
 		out.Configs[i] = configView(one)
 	}
 	if !r.User.IsZero() {
-		out.Groups, out.Switches = orEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews, NoATAK: p.NoATAK, Typing: p.Typing}
+		out.Groups, out.Switches = httpd.OrEmpty(p.Groups), &wire.Switches{Files: wire.Switch(p.Files), Location: wire.Switch(p.Location), NoReadReceipts: p.NoReadReceipts, NoPreviews: p.NoPreviews, NoATAK: p.NoATAK, Typing: p.Typing}
 		out.Switches.Settings = map[string]wire.Setting{}
 		for name, s := range p.Settings {
 			out.Switches.Settings[name] = wire.Setting(s)
@@ -295,23 +289,23 @@ func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 func checkedConfig(in wire.NewConfig) (none NewConfig, _ error) {
 	const year = 366 * 24 * 60
 	switch {
-	case in.Group == "" || len(in.Group) > maxName:
-		return none, badRequest("group, the name of a security group, is needed")
+	case in.Group == "" || len(in.Group) > httpd.MaxName:
+		return none, httpd.BadRequest("group, the name of a security group, is needed")
 	case max(len(in.Members), len(in.Add), len(in.Remove)) > maxGroupMembers:
-		return none, badRequest("a group has at most %d members", maxGroupMembers)
+		return none, httpd.BadRequest("a group has at most %d members", maxGroupMembers)
 	case in.TTLMinutes < 0 || in.TTLMinutes > year || in.MaxAgeMinutes < 0 || in.MaxAgeMinutes > 10*year:
-		return none, badRequest("ttl_min or max_age_min is out of bounds")
+		return none, httpd.BadRequest("ttl_min or max_age_min is out of bounds")
 	case in.KeepTracksH != nil && (*in.KeepTracksH < 0 || *in.KeepTracksH > 30*24):
-		return none, badRequest("keep_tracks_h is 0 to 720")
-	case len(in.Password) > maxPassword || len(in.AdminPassword) > maxPassword:
-		return none, badRequest("a password has at most %d bytes", maxPassword)
+		return none, httpd.BadRequest("keep_tracks_h is 0 to 720")
+	case len(in.Password) > httpd.MaxPassword || len(in.AdminPassword) > httpd.MaxPassword:
+		return none, httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
 	case (in.Withdraw || in.Again) && (in.Back != nil || len(in.Add)+len(in.Remove) > 0):
-		return none, badRequest("withdraw and again go without add, remove and back")
+		return none, httpd.BadRequest("withdraw and again go without add, remove and back")
 	case in.Password != "" && in.Open:
-		return none, badRequest("open makes a link without a password: give one of the two")
+		return none, httpd.BadRequest("open makes a link without a password: give one of the two")
 	}
 	if in.Password != "" {
-		if err := goodPassword(in.Password); err != nil {
+		if err := httpd.CheckNewPassword(in.Password); err != nil {
 			return none, err
 		}
 	}
@@ -331,8 +325,8 @@ func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, e
 		if err := r.Decode(&in); err != nil {
 			return err
 		}
-		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > maxPassword {
-			return badRequest("link, of at most %d bytes, is needed", maxConfigLink)
+		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > httpd.MaxPassword {
+			return httpd.BadRequest("link, of at most %d bytes, is needed", maxConfigLink)
 		}
 		out, err := do(r.Context(), GivenConfig{Link: in.Link, Password: []byte(in.Password), File: in.File})
 		if err != nil {

@@ -9,6 +9,8 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpd"
 )
 
 type fakeConfigs struct {
@@ -77,8 +79,8 @@ func TestP02ConfigCalls(t *testing.T) {
 		t.Errorf("asked for %+v, answered %s", a, w.Body)
 	}
 	for _, bad := range []string{
-		`{}`, `{"group":"` + strings.Repeat("g", maxName+1) + `"}`, `{"group":"g","ttl_min":-1}`, `{"group":"g","max_age_min":99999999}`, `{"group":"g","open":true,"password":"long enough, surely"}`,
-		`{"group":"g","admin_password":"` + strings.Repeat("p", maxPassword+1) + `"}`, `{"group":"g","members":[` + strings.Repeat(`"a",`, maxGroupMembers) + `"a"]}`, `{"group":"g","other":1}`,
+		`{}`, `{"group":"` + strings.Repeat("g", httpd.MaxName+1) + `"}`, `{"group":"g","ttl_min":-1}`, `{"group":"g","max_age_min":99999999}`, `{"group":"g","open":true,"password":"long enough, surely"}`,
+		`{"group":"g","admin_password":"` + strings.Repeat("p", httpd.MaxPassword+1) + `"}`, `{"group":"g","members":[` + strings.Repeat(`"a",`, maxGroupMembers) + `"a"]}`, `{"group":"g","other":1}`,
 	} {
 		b.socket("POST", "/v1/configs", bad).want(400, "bad_request")
 	}
@@ -91,14 +93,14 @@ func TestP02ConfigCalls(t *testing.T) {
 		t.Errorf("%s %+v", w.Body, f.given)
 	}
 	b.socket("POST", "/v1/configs/apply", `{"link":"old"}`).want(422, "bad_config")
-	for _, bad := range []string{`{}`, `{"link":"` + strings.Repeat("x", maxConfigLink+1) + `"}`, `{"link":"x","password":"` + strings.Repeat("p", maxPassword+1) + `"}`} {
+	for _, bad := range []string{`{}`, `{"link":"` + strings.Repeat("x", maxConfigLink+1) + `"}`, `{"link":"x","password":"` + strings.Repeat("p", httpd.MaxPassword+1) + `"}`} {
 		b.socket("POST", "/v1/configs/apply", bad).want(400, "bad_request")
 	}
 }
 
 // What a policy forbids has a code of its own, and names group and type.
 func TestF03PolicyError(t *testing.T) {
-	f := classify(fmt.Errorf("chat: %w", &chat.PolicyError{Group: "convoy", Type: chat.TypeFile}))
+	f := apierr.Classify(fmt.Errorf("chat: %w", &chat.PolicyError{Group: "convoy", Type: chat.TypeFile}))
 	if f.Status != 403 || f.Code != "policy" || f.Group != "convoy" || f.Type != string(chat.TypeFile) || !strings.Contains(f.Message, "group convoy forbids files") || !strings.Contains(f.Hint, "policy set convoy") {
 		t.Errorf("%+v", f)
 	}

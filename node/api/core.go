@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 
@@ -45,9 +44,6 @@ type CoreStatus struct {
 	Gateways    *wire.Gateways // other nodes that serve this one
 }
 
-// ErrNoCore means that the settings name no core.
-var ErrNoCore = errors.New("api: this node has no core")
-
 // maxSync bounds a call to sync.
 const maxSync = 10 * time.Minute
 
@@ -89,7 +85,7 @@ func (c coreRoutes) sync(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	wait := time.Duration(in.WaitS) * time.Second
 	if in.WaitS < 1 || in.WaitS > int64(maxSync/time.Second) {
-		return badRequest("wait_s must be 1 to %d", int64(maxSync/time.Second))
+		return httpd.BadRequest("wait_s must be 1 to %d", int64(maxSync/time.Second))
 	}
 	if !c.core.Core().Configured {
 		return ErrNoCore

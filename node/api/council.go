@@ -28,24 +28,10 @@ func ServeAdmins(a Admins) Feature {
 			}
 			return err
 		})
-		m.Handle("POST /v1/network/admins", httpd.Admins, posted(a.Add))
-		m.Handle("POST /v1/network/admins/remove", httpd.Admins, posted(a.Remove))
-		m.Handle("POST /v1/network/sheet", httpd.Admins, posted(a.Sheet))
-		m.Handle("POST /v1/network/sheet/confirm", httpd.Admins, posted(a.ConfirmSheet))
-		m.Handle("POST /v1/network/teams", httpd.Admins, posted(a.InviteTeam))
-	}
-}
-
-func posted[In, Out any](call func(context.Context, In) (Out, error)) httpd.Handler {
-	return func(w http.ResponseWriter, r *httpd.Request) error {
-		var in In
-		if err := r.Decode(&in); err != nil {
-			return err
-		}
-		out, err := call(r.Context(), in)
-		if err == nil {
-			httpd.WriteJSON(w, http.StatusOK, out)
-		}
-		return err
+		m.Handle("POST /v1/network/admins", httpd.Admins, httpd.Posted(a.Add))
+		m.Handle("POST /v1/network/admins/remove", httpd.Admins, httpd.Posted(a.Remove))
+		m.Handle("POST /v1/network/sheet", httpd.Admins, httpd.Posted(a.Sheet))
+		m.Handle("POST /v1/network/sheet/confirm", httpd.Admins, httpd.Posted(a.ConfirmSheet))
+		m.Handle("POST /v1/network/teams", httpd.Admins, httpd.Posted(a.InviteTeam))
 	}
 }

@@ -41,9 +41,12 @@ func TestDocumentIsComplete(t *testing.T) {
 			t.Errorf("%s %s is missing", method, path)
 		}
 	}
-	code := textOf(t, "*.go") + textOf(t, "listen/*.go") + textOf(t, "../internal/httpd/*.go")
+	var code string
+	for _, files := range []string{"*.go", "listen/*.go", "../internal/httpd/*.go", "../internal/apierr/*.go"} {
+		code += textOf(t, files)
+	}
 	words := map[string][]string{
-		"error code": submatches(code, `(?s)fail\(http\.\w+,\s*"(\w+)"`, `http\.Status\w+, "(\w+)", `, `Code: "(\w+)"`),
+		"error code": submatches(code, `(?s)[fF]ail\(http\.\w+,\s*"(\w+)"`, `http\.Status\w+, "(\w+)", `, `Code: "(\w+)"`),
 		"reason":     submatches(textOf(t, "../chat/*/*.go"), `Reason\{Code: "(\w+)"`, `Fail\w+\s+= "(\w+)"`),
 		"state":      submatches(textOf(t, "../chat/internal/chat/chat.go"), `State = "([\w-]+)"`),
 		"event":      append(submatches(textOf(t, "../chat/internal/chat/chat.go"), `UpdateKind = "(\w+)"`), "hello", "reset", "link", "bundle"),

@@ -58,7 +58,7 @@ func (s *streams) open(w http.ResponseWriter, user *identity.UserID) (st *stream
 }
 
 func tooManyStreams() error {
-	f := fail(http.StatusTooManyRequests, "too_many_streams", "too many event streams are open", "close one")
+	f := httpd.Fail(http.StatusTooManyRequests, "too_many_streams", "too many event streams are open", "close one")
 	f.RetryAfter = 5 * time.Second
 	return f
 }

@@ -36,8 +36,8 @@ func onTerms[T any](do func(context.Context, wire.AgreementTerms) (T, error)) ht
 		if err := r.Decode(&in); err != nil {
 			return err
 		}
-		if len(in.AdminPassword) > maxPassword {
-			return badRequest("a password has at most %d bytes", maxPassword)
+		if len(in.AdminPassword) > httpd.MaxPassword {
+			return httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
 		}
 		out, err := do(r.Context(), in)
 		if err == nil {

@@ -17,16 +17,9 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/folder"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 )
-
-// Files are what a user sends and gets.
-type Files interface {
-	SendFile(ctx context.Context, d chat.FileDraft, r io.Reader) (chat.Message, error)
-	OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error)
-	FollowFile(ctx context.Context, id chat.MessageID) (chat.File, io.ReadCloser, error)
-	Files(ctx context.Context, before chat.MessageID, limit int) ([]chat.Message, error)
-}
 
 // fileRoutes move files, which may take hours: the session at a page then stays.
 type fileRoutes struct {
@@ -56,17 +49,17 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	if t := q["ttl_s"]; t != "" {
 		n, err := strconv.ParseInt(t, 10, 64)
 		if err != nil {
-			return badRequest("ttl_s must be a number of seconds")
+			return httpd.BadRequest("ttl_s must be a number of seconds")
 		}
 		in.TTLS = &n
 	}
 	burn := int64(0)
 	if b := q["burn_s"]; b != "" {
-		if burn, err = strconv.ParseInt(b, 10, 64); err != nil || burn < 0 || burn > maxTTLSeconds {
-			return badRequest("burn_s must be 0 to %d", int64(maxTTLSeconds))
+		if burn, err = strconv.ParseInt(b, 10, 64); err != nil || burn < 0 || burn > httpd.MaxTTLSeconds {
+			return httpd.BadRequest("burn_s must be 0 to %d", int64(httpd.MaxTTLSeconds))
 		}
 	}
-	to, prec, ttl, err := addressed(r, in)
+	to, prec, ttl, err := httpd.Addressed(r, in)
 	if err != nil {
 		return err
 	}
@@ -95,10 +88,10 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		Once: once, To: to, Name: q["name"], MediaType: mediaType(r), Precedence: prec, TTL: ttl, Burn: time.Duration(burn) * time.Second,
 	}
 	if d.Whole = q["whole"] == "1"; !d.Whole && q["whole"] != "" {
-		return badRequest("whole must be 1")
+		return httpd.BadRequest("whole must be 1")
 	}
 	if d.Screenshot = q["screenshot"] == "1"; !d.Screenshot && q["screenshot"] != "" {
-		return badRequest("screenshot must be 1")
+		return httpd.BadRequest("screenshot must be 1")
 	}
 	if d.Rule, err = transfers.Rule(q); err != nil {
 		return err
@@ -134,7 +127,7 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 // folderFault makes an answer of an archive that is refused.
 func folderFault(err error, status int) error {
 	if why, ok := errors.AsType[folder.Refusal](err); ok {
-		return fail(status, "bad_folder", why.Error(), "")
+		return httpd.Fail(status, "bad_folder", why.Error(), "")
 	}
 	return err
 }
@@ -162,7 +155,7 @@ func (f fileRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func (f fileRoutes) tooLarge() error {
-	return fail(http.StatusRequestEntityTooLarge, "too_large", "the file is larger than "+strconv.FormatInt(f.most, 10)+" bytes", "send it in parts")
+	return httpd.Fail(http.StatusRequestEntityTooLarge, "too_large", "the file is larger than "+strconv.FormatInt(f.most, 10)+" bytes", "send it in parts")
 }
 
 // mediaType takes the request's Content-Type as the file's, if it is one.
@@ -261,7 +254,7 @@ func (f fileRoutes) get(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	as := r.URL.Query().Get("as")
 	if as != "" && as != "zip" && as != "list" {
-		return badRequest("as must be zip or list")
+		return httpd.BadRequest("as must be zip or list")
 	}
 	var file chat.File
 	var body io.ReadCloser
@@ -273,10 +266,10 @@ func (f fileRoutes) get(w http.ResponseWriter, r *httpd.Request) error {
 	case "1":
 		file, body, err = f.follow(w, r, id)
 	default:
-		return badRequest("wait must be 1")
+		return httpd.BadRequest("wait must be 1")
 	}
 	if errors.Is(err, chat.ErrNotComplete) {
-		nc := classify(err)
+		nc := apierr.Classify(err)
 		nc.Have, nc.Total = &file.Have, &file.Total
 		return nc
 	}
@@ -285,7 +278,7 @@ func (f fileRoutes) get(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	defer body.Close()
 	if as != "" && file.MediaType != folder.MediaType {
-		return fail(http.StatusConflict, "not_a_folder", "the file of that message is not a folder", "ask for it without as")
+		return httpd.Fail(http.StatusConflict, "not_a_folder", "the file of that message is not a folder", "ask for it without as")
 	}
 	out := &progressWriter{w: w, rc: http.NewResponseController(w), timeout: f.progress, waits: wait != ""}
 	if as == "list" {

@@ -6,6 +6,8 @@ import (
 
 	"outrider/node/api/listen"
 	"outrider/node/api/whip"
+	"outrider/node/internal/apierr"
+	"outrider/node/internal/httpd"
 )
 
 // answerPolicy is the content policy of answers, which are data: should a
@@ -35,7 +37,7 @@ func (s *Server) Handler() http.Handler {
 		}
 		if err != nil {
 			secure(w.Header())
-			writeError(w, err)
+			apierr.Write(w, err)
 			return
 		}
 		if !listen.IsCall(r.URL.Path) {
@@ -46,7 +48,7 @@ func (s *Server) Handler() http.Handler {
 		w.Header().Set("Cache-Control", "no-store")
 		s.logins.sessions.noteInput(r)
 		if s.mux.Match(r) == "" {
-			writeError(w, s.mux.NoRoute(w, r))
+			apierr.Write(w, s.mux.NoRoute(w, r))
 			return
 		}
 		if s.cfg.CatchUp != nil {
@@ -55,7 +57,7 @@ func (s *Server) Handler() http.Handler {
 		if s.router.console == nil {
 			s.mux.ServeHTTP(w, r)
 		} else if err := s.router.console.Authenticate(w, r, s.mux); err != nil {
-			writeError(w, err)
+			apierr.Write(w, err)
 		}
 	})
 }
@@ -63,7 +65,7 @@ func (s *Server) Handler() http.Handler {
 func (s *Server) serveWeb(w http.ResponseWriter, r *http.Request) {
 	if s.cfg.Web == nil || listen.From(r).Operator {
 		secure(w.Header())
-		writeError(w, fail(http.StatusNotFound, "not_found", "there is no such path", "the endpoints are under /v1, see API.md"))
+		apierr.Write(w, httpd.Fail(http.StatusNotFound, "not_found", "there is no such path", "the endpoints are under /v1, see API.md"))
 		return
 	}
 	s.cfg.Web.ServeHTTP(w, r)
@@ -81,23 +83,5 @@ func (s *Server) survive(w http.ResponseWriter, r *http.Request) {
 	}
 	s.cfg.Log.Error("api: handler panicked", "err", v, "stack", string(debug.Stack()))
 	secure(w.Header())
-	writeError(w, fail(http.StatusInternalServerError, "internal", "the node could not do this", "see the node's log: outrider logs"))
-}
-
-// requireIntent guards calls that change something. A browser sends cookies
-// by itself, so a request that lives on its cookie must prove that our own
-// page made it: Origin is then there and ours (listen.Gate compared it), and
-// X-Outrider cannot be set by a foreign page without our consent. A program
-// that sends its token in Authorization shows its intent by that.
-func requireIntent(r *http.Request, byCookie bool) error {
-	if listen.From(r).Operator {
-		return nil
-	}
-	if r.Header.Get("X-Outrider") != "1" {
-		return fail(http.StatusForbidden, "missing_header", "the request lacks the header X-Outrider: 1", "programs and pages that change something must send it")
-	}
-	if byCookie && r.Header.Get("Origin") == "" {
-		return fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
-	}
-	return nil
+	apierr.Write(w, httpd.Fail(http.StatusInternalServerError, "internal", "the node could not do this", "see the node's log: outrider logs"))
 }

@@ -16,13 +16,13 @@ func ServeInvitations(accept func(context.Context, invitation.Request) (identity
 		in := m.logins
 		m.Handle("POST /v1/invitations/accept", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error {
 			var q invitation.Request
-			if err := secretBody(r, &q); err != nil {
+			if err := httpd.SecretBody(r, &q); err != nil {
 				return err
 			}
-			if q.Link == "" || len(q.LinkPassword) > maxPassword || len(q.Name) > maxName {
-				return badRequest("link is needed; link_password has at most %d bytes and name %d", maxPassword, maxName)
+			if q.Link == "" || len(q.LinkPassword) > httpd.MaxPassword || len(q.Name) > httpd.MaxName {
+				return httpd.BadRequest("link is needed; link_password has at most %d bytes and name %d", httpd.MaxPassword, httpd.MaxName)
 			}
-			if err := goodPassword(q.Password); err != nil {
+			if err := httpd.CheckNewPassword(q.Password); err != nil {
 				return err
 			}
 			var user identity.UserID

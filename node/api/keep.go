@@ -96,7 +96,7 @@ func (k *keepRoutes) upload(w http.ResponseWriter, r *httpd.Request) error {
 // toSend returns the upload that a request without a body names.
 func (k *keepRoutes) toSend(r *httpd.Request, name, size string) (*uploads.Upload, error) {
 	if k == nil || r.ContentLength != 0 {
-		return nil, badRequest("upload names a file that came by POST /v1/uploads, and takes no body")
+		return nil, httpd.BadRequest("upload names a file that came by POST /v1/uploads, and takes no body")
 	}
 	return k.named(r, name, size)
 }

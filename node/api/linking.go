@@ -22,7 +22,7 @@ type Linking interface {
 func ServeLinking(l Linking) Feature {
 	return func(m *router) {
 		m.Handle("POST /v1/linking/code", httpd.Member, httpd.JSON(func(r *httpd.Request) (any, error) {
-			if err := private(r); err != nil {
+			if err := httpd.RequirePrivate(r); err != nil {
 				return nil, err
 			}
 			return l.NewCode(r.User)
@@ -30,11 +30,11 @@ func ServeLinking(l Linking) Feature {
 		m.Handle("GET /v1/linking", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) { return l.Status(r.User), nil }))
 		m.Handle("POST /v1/linking/redeem", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) (err error) {
 			var in wire.LinkRequest
-			if err := secretBody(r, &in); err != nil {
+			if err := httpd.SecretBody(r, &in); err != nil {
 				return err
 			}
-			if len(in.Code) > maxCode || in.Password == "" || len(in.Password) > maxPassword {
-				return badRequest("code must have at most %d bytes and password 1 to %d", maxCode, maxPassword)
+			if len(in.Code) > httpd.MaxCode || in.Password == "" || len(in.Password) > httpd.MaxPassword {
+				return httpd.BadRequest("code must have at most %d bytes and password 1 to %d", httpd.MaxCode, httpd.MaxPassword)
 			}
 			r.WithoutDeadline(func() {
 				err = l.Redeem(r.Context(), in.Code, []byte(in.Password), func(user identity.UserID) error { return m.logins.enter(w, r, user, in.Password) })

@@ -24,11 +24,11 @@ func ServeLinkPreviews(hosts func(identity.UserID) string) Feature {
 			p, err := maker.Make(r.Context(), body.Text, hosts(r.User))
 			switch {
 			case errors.Is(err, linkpreview.ErrHost):
-				return fail(http.StatusForbidden, "preview_off", err.Error(), hint)
+				return httpd.Fail(http.StatusForbidden, "preview_off", err.Error(), hint)
 			case errors.Is(err, linkpreview.ErrNoAddress):
-				return badRequest("%v", err)
+				return httpd.BadRequest("%v", err)
 			case err != nil:
-				return fail(http.StatusConflict, "no_preview", err.Error(), "the text can go without one")
+				return httpd.Fail(http.StatusConflict, "no_preview", err.Error(), "the text can go without one")
 			}
 			httpd.WriteJSON(w, http.StatusOK, wire.LinkPreview{Text: p.Lines()})
 			return nil

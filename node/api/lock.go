@@ -20,8 +20,8 @@ const idleHeader = "Outrider-Idle"
 
 // errPageLocked and errLocked say why a session is gone that there was.
 var (
-	errPageLocked = fail(http.StatusUnauthorized, "page_locked", "the web app was locked after a period without input", "log in again; the node's setting page.lock_after sets that period")
-	errLocked     = fail(http.StatusUnauthorized, "locked", "somebody has locked the keys with `outrider lock`", "log in again")
+	errPageLocked = httpd.Fail(http.StatusUnauthorized, "page_locked", "the web app was locked after a period without input", "log in again; the node's setting page.lock_after sets that period")
+	errLocked     = httpd.Fail(http.StatusUnauthorized, "locked", "somebody has locked the keys with `outrider lock`", "log in again")
 )
 
 // atPage makes a session one of a browser, in which somebody has just logged in.

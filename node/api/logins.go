@@ -11,6 +11,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/access"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 	"outrider/offline/typed"
 )
@@ -52,11 +53,11 @@ func (l *logins) add(m *router) {
 // login is POST /v1/session.
 func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.Login
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
-	if in.User == "" || len(in.User) > maxName || in.Password == "" || len(in.Password) > maxPassword {
-		return badRequest("user must have 1 to %d bytes and password 1 to %d", maxName, maxPassword)
+	if in.User == "" || len(in.User) > httpd.MaxName || in.Password == "" || len(in.Password) > httpd.MaxPassword {
+		return httpd.BadRequest("user must have 1 to %d bytes and password 1 to %d", httpd.MaxName, httpd.MaxPassword)
 	}
 	var u User
 	err := l.attempt(r, typed.NameKey(in.User), "too many attempts to log in", func() (err error) {
@@ -64,7 +65,7 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	})
 	if errors.Is(err, chat.ErrPassword) { // the same for every name, so that it reveals none
-		f := classify(err)
+		f := apierr.Classify(err)
 		f.Hint += "; an account on another node must first be linked to this one, in the web app"
 		return f
 	}
@@ -72,25 +73,6 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	l.start(w, r, u)
-	return nil
-}
-
-// secretBody reads a body that holds a secret, from a page that may send one.
-func secretBody(r *httpd.Request, in any) error {
-	if err := requireIntent(r.Request, false); err != nil {
-		return err
-	}
-	if err := private(r); err != nil {
-		return err
-	}
-	return r.Decode(in)
-}
-
-// private refuses secrets that crossed a wire in the clear.
-func private(r *httpd.Request) error {
-	if !listen.From(r.Request).Operator && r.TLS == nil && !listen.Loopback(r.Request) {
-		return fail(http.StatusForbidden, "tls_required", "passwords are taken over https only", "use the https address that `outrider web` prints")
-	}
 	return nil
 }
 
@@ -107,7 +89,7 @@ func (l *logins) attempt(r *httpd.Request, what, tooMany string, guess func() er
 		return listen.Unjudged
 	})
 	if wait > 0 {
-		f := fail(http.StatusTooManyRequests, "too_many_attempts", tooMany, "wait as long as Retry-After says")
+		f := httpd.Fail(http.StatusTooManyRequests, "too_many_attempts", tooMany, "wait as long as Retry-After says")
 		f.RetryAfter = wait
 		return f
 	}

@@ -21,9 +21,9 @@ func ServeLosses(revoke func(context.Context, wire.Loss) (wire.LossReport, error
 			}
 			switch n := len(in.Users) + len(in.Devices); {
 			case in.Node == "" && n == 0, n > maxLost:
-				return badRequest("name a node, or 1 to %d users and devices", maxLost)
-			case !in.DryRun && in.AdminPassword == "", len(in.AdminPassword) > maxPassword:
-				return badRequest("admin_password must have 1 to %d bytes", maxPassword)
+				return httpd.BadRequest("name a node, or 1 to %d users and devices", maxLost)
+			case !in.DryRun && in.AdminPassword == "", len(in.AdminPassword) > httpd.MaxPassword:
+				return httpd.BadRequest("admin_password must have 1 to %d bytes", httpd.MaxPassword)
 			}
 			out, err := revoke(r.Context(), in)
 			if err == nil {

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"time"
 
-	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/api/drawers"
 	"outrider/node/api/find"
@@ -22,21 +21,6 @@ import (
 )
 
 const defaultPage = 50
-
-// Mail is what a user does with messages.
-type Mail interface {
-	Conversations(ctx context.Context) ([]chat.Conversation, error)
-	Messages(ctx context.Context, conv chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error)
-	Message(ctx context.Context, id chat.MessageID) (chat.Message, error)
-	Why(ctx context.Context, id chat.MessageID) (chat.Why, error)
-	Send(ctx context.Context, d chat.Draft) (chat.Message, error)
-	Retry(ctx context.Context, id chat.MessageID) (chat.Message, error)
-	Recall(ctx context.Context, id chat.MessageID) (chat.Message, error)
-	Read(ctx context.Context, id chat.MessageID) (chat.Message, error)
-	Failures(ctx context.Context) ([]chat.Message, error)
-	Dismiss(ctx context.Context, id chat.MessageID) (chat.Message, error)
-	Talk() chat.Talk
-}
 
 type messageRoutes struct{}
 
@@ -119,7 +103,7 @@ func pageOf(r *httpd.Request) (before chat.MessageID, limit int, err error) {
 	limit = defaultPage
 	if l := q["limit"]; l != "" {
 		if limit, err = strconv.Atoi(l); err != nil || limit < 1 || limit > chat.MaxPage {
-			return before, 0, badRequest("limit must be 1 to %d", chat.MaxPage)
+			return before, 0, httpd.BadRequest("limit must be 1 to %d", chat.MaxPage)
 		}
 	}
 	return before, limit, nil
@@ -131,12 +115,12 @@ func (messageRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	to, prec, ttl, err := addressed(r, in.Draft)
+	to, prec, ttl, err := httpd.Addressed(r, in.Draft)
 	if err != nil {
 		return err
 	}
-	if in.BurnS < 0 || in.BurnS > maxTTLSeconds {
-		return badRequest("burn_s must be 0 to %d", int64(maxTTLSeconds))
+	if in.BurnS < 0 || in.BurnS > httpd.MaxTTLSeconds {
+		return httpd.BadRequest("burn_s must be 0 to %d", int64(httpd.MaxTTLSeconds))
 	}
 	once, err := r.IdempotencyKey()
 	if err != nil {
@@ -144,7 +128,7 @@ func (messageRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	d := chat.Draft{Once: once, To: to, Text: in.Text, Precedence: prec, TTL: ttl, Burn: time.Duration(in.BurnS) * time.Second, Ask: in.AskAck}
 	if in.ReplyTo != "" && d.ReplyTo.UnmarshalText([]byte(in.ReplyTo)) != nil {
-		return badRequest("reply_to must be the id of a message")
+		return httpd.BadRequest("reply_to must be the id of a message")
 	}
 	m, err := userOf(r).Send(r.Context(), d)
 	return created(w, m, err)
@@ -159,38 +143,17 @@ func created(w http.ResponseWriter, m chat.Message, err error) error {
 	return nil
 }
 
-// maxTTLSeconds only keeps the arithmetic sane: chat lowers a TTL to the
-// network's ceiling.
-const maxTTLSeconds = 366 * 24 * 3600
-
-// addressed reads the conversation, precedence and TTL.
-func addressed(r *httpd.Request, in wire.Draft) (to identity.Conversation, p bundle.Precedence, ttl time.Duration, err error) {
-	if in.Precedence != "" {
-		if p, err = bundle.ParsePrecedence(in.Precedence); err != nil {
-			return to, p, 0, badRequest("precedence must be routine, priority, immediate or flash")
-		}
-	}
-	if in.TTLS != nil {
-		if *in.TTLS < int64(chat.MinTTL/time.Second) || *in.TTLS > maxTTLSeconds {
-			return to, p, 0, badRequest("ttl_s must be %d to %d", int64(chat.MinTTL/time.Second), int64(maxTTLSeconds))
-		}
-		ttl = time.Duration(*in.TTLS) * time.Second
-	}
-	to, err = r.Conversation(in.To, in.In)
-	return to, p, ttl, err
-}
-
 // conversationOf is what a request writes to: a person, or a conversation of any
 // kind. It never takes one for the other, because versions that know only people
 // take every id in to for one.
 func conversationOf(ctx context.Context, u User, to, in string) (identity.Conversation, error) {
 	switch {
 	case in != "" && to != "":
-		return identity.Conversation{}, badRequest("to names a person and in a conversation: leave one of them out")
+		return identity.Conversation{}, httpd.BadRequest("to names a person and in a conversation: leave one of them out")
 	case in != "":
 		return namedConversation(ctx, u, in)
-	case to == "" || len(to) > maxName:
-		return identity.Conversation{}, badRequest("to must be a user id or a unique name")
+	case to == "" || len(to) > httpd.MaxName:
+		return identity.Conversation{}, httpd.BadRequest("to must be a user id or a unique name")
 	}
 	user, err := u.Resolve(ctx, to)
 	return identity.With(user), err

@@ -15,15 +15,15 @@ func ServeNets(n *nets.Nets) Feature {
 		m.Handle("GET /v1/rooms/{in}/net", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 			in, err := identity.ParseConversation(r.PathValue("in"))
 			if err != nil {
-				return badRequest("the path must name a group or room, as its field in does")
+				return httpd.BadRequest("the path must name a group or room, as its field in does")
 			}
 			if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 				w.Header().Set("Upgrade", "websocket")
-				return fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a WebSocket upgrade", "")
+				return httpd.Fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a WebSocket upgrade", "")
 			}
 			// No page can set X-Outrider on a socket. Each names its origin, which the gate has compared.
 			if _, byCookie := tokenOf(r.Request); byCookie && r.Header.Get("Origin") == "" {
-				return fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
+				return httpd.Fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
 			}
 			ses := sessionOf(r)
 			n.Serve(w, r.Request, nets.Caller{User: r.User, In: in, Ended: ses.ended, Alive: func() bool { return m.sessions.alive(ses) }})

@@ -115,25 +115,25 @@ func (n networkRoutes) addUser(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	if in.TTLS != nil {
 		if *in.TTLS < int64(MinLinkTTL/time.Second) || *in.TTLS > int64(MaxLinkTTL/time.Second) {
-			return badRequest("ttl_s must be %d to %d: a link can be valid from 1 minute to 30 days", int64(MinLinkTTL/time.Second), int64(MaxLinkTTL/time.Second))
+			return httpd.BadRequest("ttl_s must be %d to %d: a link can be valid from 1 minute to 30 days", int64(MinLinkTTL/time.Second), int64(MaxLinkTTL/time.Second))
 		}
 		u.TTL = time.Duration(*in.TTLS) * time.Second
 	}
 	switch {
-	case in.Name == "" || len(in.Name) > maxName:
-		return badRequest("name must have 1 to %d bytes", maxName)
+	case in.Name == "" || len(in.Name) > httpd.MaxName:
+		return httpd.BadRequest("name must have 1 to %d bytes", httpd.MaxName)
 	case len(in.Roles) > maxRoles:
-		return badRequest("at most %d roles", maxRoles)
-	case len(in.Password) > maxPassword || len(in.AdminPassword) > maxPassword:
-		return badRequest("a password must have at most %d bytes", maxPassword)
+		return httpd.BadRequest("at most %d roles", maxRoles)
+	case len(in.Password) > httpd.MaxPassword || len(in.AdminPassword) > httpd.MaxPassword:
+		return httpd.BadRequest("a password must have at most %d bytes", httpd.MaxPassword)
 	case in.AdminPassword == "":
-		return badRequest("admin_password is needed")
+		return httpd.BadRequest("admin_password is needed")
 	case len(in.Addrs) > maxAddrs:
-		return badRequest("at most %d addresses fit into a link", maxAddrs)
+		return httpd.BadRequest("at most %d addresses fit into a link", maxAddrs)
 	case in.Here && in.Password == "":
-		return badRequest("a user whose keys are made here needs a password")
+		return httpd.BadRequest("a user whose keys are made here needs a password")
 	case in.Here:
-		if err := goodPassword(in.Password); err != nil {
+		if err := httpd.CheckNewPassword(in.Password); err != nil {
 			return err
 		}
 	}
@@ -151,7 +151,7 @@ func addedView(a AddedUser) wire.AddedUser {
 		out.UserID = a.User.String()
 	}
 	if a.Link != "" {
-		out.Link, out.PageLink, out.Password, out.Expires, out.Addrs = a.Link, &a.PageLink, &a.Password, wire.At(a.Expires), orEmpty(a.Addrs)
+		out.Link, out.PageLink, out.Password, out.Expires, out.Addrs = a.Link, &a.PageLink, &a.Password, wire.At(a.Expires), httpd.OrEmpty(a.Addrs)
 	}
 	return out
 }
@@ -163,12 +163,12 @@ func (n networkRoutes) join(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	switch {
-	case in.Link == "" || len(in.Link) > 16<<10 || in.Password == "" || len(in.Password) > maxPassword:
-		return badRequest("link and its password are needed")
-	case in.UserPassword == "" || len(in.UserPassword) > maxPassword:
-		return badRequest("user_password, the user's new password on this node, is needed")
+	case in.Link == "" || len(in.Link) > 16<<10 || in.Password == "" || len(in.Password) > httpd.MaxPassword:
+		return httpd.BadRequest("link and its password are needed")
+	case in.UserPassword == "" || len(in.UserPassword) > httpd.MaxPassword:
+		return httpd.BadRequest("user_password, the user's new password on this node, is needed")
 	}
-	if err := goodPassword(in.UserPassword); err != nil {
+	if err := httpd.CheckNewPassword(in.UserPassword); err != nil {
 		return err
 	}
 	j, err := n.Join(r.Context(), NewJoin{

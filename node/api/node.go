@@ -160,18 +160,11 @@ func (n nodeRoutes) peers(w http.ResponseWriter, r *httpd.Request) error {
 	out := wire.Peers{Peers: []wire.Peer{}, Refused: offenders(n.node.Status(r.Context()).Refused)}
 	for _, p := range n.node.Peers(r.Context()) {
 		out.Peers = append(out.Peers, wire.Peer{
-			ID: p.ID.String(), Name: p.Name, Addrs: orEmpty(p.Addrs), Up: p.Up, InReach: p.InReach, Blocked: p.Blocked, LastHeard: wire.AtOrNull(p.LastHeard),
+			ID: p.ID.String(), Name: p.Name, Addrs: httpd.OrEmpty(p.Addrs), Up: p.Up, InReach: p.InReach, Blocked: p.Blocked, LastHeard: wire.AtOrNull(p.LastHeard),
 		})
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
-}
-
-func orEmpty(l []string) []string {
-	if l == nil {
-		return []string{}
-	}
-	return l
 }
 
 func (n nodeRoutes) links(w http.ResponseWriter, r *httpd.Request) error {
@@ -235,7 +228,7 @@ func (n nodeRoutes) setLink(up bool) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		id, err := identity.ParseNodeID(r.PathValue("node"))
 		if err != nil {
-			return badRequest("the path must name a node by its id")
+			return httpd.BadRequest("the path must name a node by its id")
 		}
 		if err := r.Decode(nil); err != nil {
 			return err

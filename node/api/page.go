@@ -74,7 +74,7 @@ func (p pageRoutes) page(w http.ResponseWriter, r *httpd.Request) error {
 	if info.CA == (Authority{}) {
 		info.CA = Authority{Name: info.CAName, Fingerprint: info.Fingerprint}
 	}
-	out := wire.Page{URLs: orEmpty(info.URLs), Name: info.Name, CA: authorityView(info.CA, info.CAURLs), Uncovered: info.Uncovered}
+	out := wire.Page{URLs: httpd.OrEmpty(info.URLs), Name: info.Name, CA: authorityView(info.CA, info.CAURLs), Uncovered: info.Uncovered}
 	if len(info.CAURLs) > 0 {
 		out.CA.Until = wire.At(info.CAUntil)
 	}
@@ -86,7 +86,7 @@ func (p pageRoutes) page(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 func authorityView(a Authority, urls []string) wire.Authority {
-	return wire.Authority{Name: a.Name, SHA256: a.Fingerprint, SHA1: a.Thumbprint, URLs: orEmpty(urls)}
+	return wire.Authority{Name: a.Name, SHA256: a.Fingerprint, SHA1: a.Thumbprint, URLs: httpd.OrEmpty(urls)}
 }
 
 // openCA is POST /v1/page/ca.
@@ -96,7 +96,7 @@ func (p pageRoutes) openCA(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if in.ForS == nil || *in.ForS < 0 || *in.ForS > int64(MaxCAFor/time.Second) {
-		return badRequest("for_s must be 0 to %d", int64(MaxCAFor/time.Second))
+		return httpd.BadRequest("for_s must be 0 to %d", int64(MaxCAFor/time.Second))
 	}
 	if err := p.door.OpenCA(r.Context(), time.Duration(*in.ForS)*time.Second); err != nil {
 		return err
@@ -111,7 +111,7 @@ func (p pageRoutes) useNetworkCA(w http.ResponseWriter, r *httpd.Request) error 
 		return err
 	}
 	if in.On == nil {
-		return badRequest("on must be true or false")
+		return httpd.BadRequest("on must be true or false")
 	}
 	if err := p.door.UseNetworkCA(r.Context(), *in.On); err != nil {
 		return err

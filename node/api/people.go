@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"net/http"
 
 	"outrider/mesh/identity"
@@ -10,15 +9,6 @@ import (
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
 )
-
-// People is whom a user knows.
-type People interface {
-	Self() chat.Person
-	People(ctx context.Context) ([]chat.Person, error)
-	// Resolve finds a person by id or unique name.
-	Resolve(ctx context.Context, nameOrID string) (identity.UserID, error)
-	Trust(ctx context.Context, user identity.UserID, fingerprint string, verified bool) (chat.Person, error)
-}
 
 type peopleRoutes struct{}
 
@@ -44,14 +34,14 @@ func (peopleRoutes) users(w http.ResponseWriter, r *httpd.Request) error {
 func (peopleRoutes) trustKey(w http.ResponseWriter, r *httpd.Request) error {
 	id, err := identity.ParseUserID(r.PathValue("id"))
 	if err != nil {
-		return badRequest("the path must name a user by the id")
+		return httpd.BadRequest("the path must name a user by the id")
 	}
 	var in wire.Trust
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
 	if in.Fingerprint == "" || in.Verified == nil {
-		return badRequest("fingerprint and verified are needed")
+		return httpd.BadRequest("fingerprint and verified are needed")
 	}
 	p, err := userOf(r).Trust(r.Context(), id, in.Fingerprint, *in.Verified)
 	if err != nil {

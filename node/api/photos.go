@@ -24,18 +24,18 @@ func photoRoutes(m *router) {
 		ttl, ttlErr := strconv.ParseInt(cmp.Or(q["ttl_s"], "0"), 10, 64)
 		burn, burnErr := strconv.ParseUint(cmp.Or(q["burn_s"], "0"), 10, 32)
 		if ttlErr != nil || burnErr != nil || q["name"] == "" {
-			return badRequest("name is needed, and ttl_s and burn_s are numbers of seconds")
+			return httpd.BadRequest("name is needed, and ttl_s and burn_s are numbers of seconds")
 		}
 		in := wire.Draft{To: q["to"], In: q["in"], Precedence: q["precedence"]}
 		if q["ttl_s"] != "" {
 			in.TTLS = &ttl
 		}
 		d := chat.FileDraft{Name: q["name"], MediaType: mediaType(r), Burn: time.Duration(burn) * time.Second}
-		if d.To, d.Precedence, d.TTL, err = addressed(r, in); err != nil {
+		if d.To, d.Precedence, d.TTL, err = httpd.Addressed(r, in); err != nil {
 			return err
 		}
 		if d.Screenshot = q["screenshot"] == "1"; !d.Screenshot && q["screenshot"] != "" {
-			return badRequest("screenshot must be 1")
+			return httpd.BadRequest("screenshot must be 1")
 		}
 		if d.Once, err = r.IdempotencyKey(); err != nil {
 			return err

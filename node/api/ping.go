@@ -15,7 +15,7 @@ func ServePing(ping func(context.Context, identity.NodeID) wire.Ping) Feature {
 		m.Handle("POST /v1/peers/{node}/ping", httpd.Operator, func(w http.ResponseWriter, r *httpd.Request) error {
 			node, err := identity.ParseNodeID(r.PathValue("node"))
 			if err != nil {
-				return badRequest("node must be a full node id")
+				return httpd.BadRequest("node must be a full node id")
 			}
 			result := ping(r.Context(), node)
 			m.timeouts.Bound(w, r.Request) // a slow link may have used up the time for the response

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"math"
 	"net/http"
 	"time"
@@ -34,21 +33,6 @@ type OwnPosition struct {
 	Fix   *position.Fix // nil: there was none yet
 	Age   time.Duration
 	At    time.Time // by the node's clock
-}
-
-// The errors of this file's calls.
-var (
-	// ErrNoFix means that the receiver has no fresh position.
-	ErrNoFix = errors.New("api: this node does not know where it is now")
-	// ErrNoReceiver means that the settings name no receiver.
-	ErrNoReceiver = errors.New("api: this node has no position receiver")
-)
-
-// Places are positions that a user sends and gets.
-type Places interface {
-	SendLocation(ctx context.Context, d chat.LocationDraft) (chat.Message, error)
-	// Places returns positions of others that a map shows.
-	Places(ctx context.Context) ([]chat.Message, error)
 }
 
 // placeRoutes send positions; those of the node and live ones only where own is
@@ -128,7 +112,7 @@ func (p placeRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	to, prec, ttl, err := addressed(r, in.Draft)
+	to, prec, ttl, err := httpd.Addressed(r, in.Draft)
 	if err != nil {
 		return err
 	}
@@ -146,7 +130,7 @@ func (p placeRoutes) placeOf(in wire.NewLocation) (l chat.Location, err error) {
 	if !in.Here {
 		given := wire.Place{Lat: in.Lat, Lon: in.Lon, AccuracyM: in.AccuracyM}
 		if in.Lat == nil || in.Lon == nil {
-			return l, badRequest("lat and lon are needed, or here")
+			return l, httpd.BadRequest("lat and lon are needed, or here")
 		}
 		if err := checkPlace(given); err != nil {
 			return l, err
@@ -154,7 +138,7 @@ func (p placeRoutes) placeOf(in wire.NewLocation) (l chat.Location, err error) {
 		return chat.Location{Lat: *in.Lat, Lon: *in.Lon, AccuracyM: uint32(math.Ceil(in.AccuracyM))}, nil
 	}
 	if in.Lat != nil || in.Lon != nil || in.AccuracyM != 0 {
-		return l, badRequest("here is the node's own position: leave out lat, lon and accuracy_m")
+		return l, httpd.BadRequest("here is the node's own position: leave out lat, lon and accuracy_m")
 	}
 	if p.own != nil {
 		if l, ok := p.own.Here(); ok {
@@ -215,9 +199,9 @@ func liveView(l chat.LiveShare) wire.Share {
 func checkPlace(p wire.Place) error {
 	switch {
 	case p.Lat == nil || p.Lon == nil:
-		return badRequest("lat and lon are needed")
+		return httpd.BadRequest("lat and lon are needed")
 	case !(math.Abs(*p.Lat) <= 90 && math.Abs(*p.Lon) <= 180) || !(p.AccuracyM >= 0 && p.AccuracyM <= 1e7):
-		return badRequest("lat must be -90 to 90, lon -180 to 180, accuracy_m 0 to 10000000")
+		return httpd.BadRequest("lat must be -90 to 90, lon -180 to 180, accuracy_m 0 to 10000000")
 	}
 	return nil
 }
@@ -262,7 +246,7 @@ func (p placeRoutes) share(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Require(httpd.Insiders); d.Source == chat.LiveReceiver && err != nil {
 		return err
 	}
-	if d.To, _, _, err = addressed(r, wire.Draft{To: in.To, In: in.In}); err != nil {
+	if d.To, _, _, err = httpd.Addressed(r, wire.Draft{To: in.To, In: in.In}); err != nil {
 		return err
 	}
 	l, err := p.own.ShareLive(r.Context(), r.User, d)
@@ -283,16 +267,16 @@ func shareOf(in wire.NewShare) (d chat.LiveDraft, err error) {
 	low, high := int64(chat.MinLive/time.Second), int64(chat.MaxLive/time.Second)
 	lowE, highE := int64(chat.MinLiveEvery/time.Second), int64(chat.MaxLiveEvery/time.Second)
 	if in.ForS < low || in.ForS > high || every < lowE || every > highE {
-		return d, badRequest("for_s must be %d to %d, every_s %d to %d", low, high, lowE, highE)
+		return d, httpd.BadRequest("for_s must be %d to %d, every_s %d to %d", low, high, lowE, highE)
 	}
 	source, ok := liveSources[in.Source]
 	if !ok && in.Source != "" {
-		return d, badRequest("source must be receiver, device or entered")
+		return d, httpd.BadRequest("source must be receiver, device or entered")
 	}
 	d = chat.LiveDraft{Span: time.Duration(in.ForS) * time.Second, Every: time.Duration(every) * time.Second, Source: source}
 	switch given := in.Lat != nil || in.Lon != nil || in.AccuracyM != 0; {
 	case given && source != chat.LiveEntered:
-		return d, badRequest("lat, lon and accuracy_m go with the source entered")
+		return d, httpd.BadRequest("lat, lon and accuracy_m go with the source entered")
 	case source == chat.LiveEntered:
 		if err := checkPlace(in.Place); err != nil {
 			return d, err

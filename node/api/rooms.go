@@ -16,15 +16,6 @@ import (
 	"outrider/offline/typed"
 )
 
-// Rooms is what a user does with groups and rooms.
-type Rooms interface {
-	Rooms(ctx context.Context) ([]chat.Room, error)
-	Room(ctx context.Context, c identity.Conversation) (chat.Room, error)
-	CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error)
-	ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error)
-	RoomDesk() chat.RoomDesk
-}
-
 type roomRoutes struct{}
 
 func (c roomRoutes) add(m *router) {
@@ -136,7 +127,7 @@ func changeOf(r *httpd.Request, kind envelope.OpKind) (c room.Change, err error)
 			return c, err
 		}
 		if in == (wire.RoomSettings{}) {
-			return c, badRequest("name at least one of title, description, ttl_s, burn_s and moderators_only")
+			return c, httpd.BadRequest("name at least one of title, description, ttl_s, burn_s and moderators_only")
 		}
 		c.Edit, err = editOf(in)
 		return c, err
@@ -147,9 +138,9 @@ func changeOf(r *httpd.Request, kind envelope.OpKind) (c room.Change, err error)
 	}
 	switch {
 	case len(in.SecurityGroups) > 0 && kind != envelope.OpAdd:
-		return c, badRequest("security groups are added; to remove people or give roles, name them")
+		return c, httpd.BadRequest("security groups are added; to remove people or give roles, name them")
 	case len(in.Members)+len(in.SecurityGroups) == 0:
-		return c, badRequest("members must name at least one person")
+		return c, httpd.BadRequest("members must name at least one person")
 	}
 	if c.Role, err = roleOf(kind, in); err != nil {
 		return c, err
@@ -165,22 +156,22 @@ func roleOf(kind envelope.OpKind, in wire.RoomPeople) (room.Role, error) {
 	role := room.Role(max(0, slices.Index(roles, in.Role)))
 	switch {
 	case kind == envelope.OpRemove && in.Role != "":
-		return 0, badRequest("a member who is being removed cannot be given a role")
+		return 0, httpd.BadRequest("a member who is being removed cannot be given a role")
 	case kind == envelope.OpAdd && in.Role == "":
 		return room.Member, nil
 	case kind == envelope.OpAdd && role != room.Member && role != room.Moderator:
-		return 0, badRequest("role must be member or moderator")
+		return 0, httpd.BadRequest("role must be member or moderator")
 	case kind == envelope.OpSetRole && role == room.Outside:
-		return 0, badRequest("role must be member, moderator or owner")
+		return 0, httpd.BadRequest("role must be member, moderator or owner")
 	case role == room.Owner && len(in.Members) > 1:
-		return 0, badRequest("a room has one owner")
+		return 0, httpd.BadRequest("a room has one owner")
 	}
 	return role, nil
 }
 
 func editOf(s wire.RoomSettings) (room.Edit, error) {
-	if s.TTLS != nil && *s.TTLS > maxTTLSeconds || s.BurnS != nil && *s.BurnS > maxTTLSeconds {
-		return room.Edit{}, badRequest("ttl_s and burn_s must be 0 to %d", int64(maxTTLSeconds))
+	if s.TTLS != nil && *s.TTLS > httpd.MaxTTLSeconds || s.BurnS != nil && *s.BurnS > httpd.MaxTTLSeconds {
+		return room.Edit{}, httpd.BadRequest("ttl_s and burn_s must be 0 to %d", int64(httpd.MaxTTLSeconds))
 	}
 	return room.Edit{Title: s.Title, Description: s.Description, Lifetime: s.TTLS, Burn: s.BurnS, ModeratorsOnly: s.ModeratorsOnly}, nil
 }
@@ -188,11 +179,11 @@ func editOf(s wire.RoomSettings) (room.Edit, error) {
 func membersOf(r *httpd.Request, names, groups []string) (ids []identity.UserID, err error) {
 	ctx, u := r.Context(), userOf(r)
 	if len(names) > chat.MaxInRoom {
-		return nil, badRequest("members names %d people; a group or room has at most %d", len(names), chat.MaxInRoom)
+		return nil, httpd.BadRequest("members names %d people; a group or room has at most %d", len(names), chat.MaxInRoom)
 	}
 	for i, name := range names {
-		if name == "" || len(name) > maxName {
-			return nil, badRequest("members must be user ids or unique names")
+		if name == "" || len(name) > httpd.MaxName {
+			return nil, httpd.BadRequest("members must be user ids or unique names")
 		}
 		id, err := u.Resolve(ctx, name)
 		if err != nil {
@@ -213,10 +204,10 @@ func membersOf(r *httpd.Request, names, groups []string) (ids []identity.UserID,
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(groups))) {
 		i := slices.IndexFunc(known, func(g chat.SecurityGroup) bool { return strings.EqualFold(g.Name, name) })
 		if i < 0 {
-			return nil, fail(http.StatusNotFound, "not_found", "no security group of that name has a policy at this node", "outrider policy list shows those that have")
+			return nil, httpd.Fail(http.StatusNotFound, "not_found", "no security group of that name has a policy at this node", "outrider policy list shows those that have")
 		}
 		if len(known[i].Members) == 0 {
-			return nil, badRequest("the security group %s has nobody who can be in a room", known[i].Name)
+			return nil, httpd.BadRequest("the security group %s has nobody who can be in a room", known[i].Name)
 		}
 		ids = append(ids, known[i].Members...)
 		slices.SortFunc(ids, identity.UserID.Compare)
@@ -246,7 +237,7 @@ func namedConversation(ctx context.Context, u Rooms, in string) (identity.Conver
 	}
 	title, ok := wire.RoomTitle(in)
 	if !ok {
-		return c, badRequest("in must be what GET /v1/conversations gives as in, KIND:ID, or room:TITLE")
+		return c, httpd.BadRequest("in must be what GET /v1/conversations gives as in, KIND:ID, or room:TITLE")
 	}
 	all, err := u.Rooms(ctx)
 	if err != nil {
@@ -258,7 +249,7 @@ func namedConversation(ctx context.Context, u Rooms, in string) (identity.Conver
 	}
 	switch len(found) {
 	case 0:
-		return c, fail(http.StatusNotFound, "not_found", "you are in no group or room of that title", "outrider group list shows them")
+		return c, httpd.Fail(http.StatusNotFound, "not_found", "you are in no group or room of that title", "outrider group list shows them")
 	case 1:
 		return found[0].In, nil
 	}
@@ -266,7 +257,7 @@ func namedConversation(ctx context.Context, u Rooms, in string) (identity.Conver
 	for _, r := range found[:min(3, len(found))] {
 		ids = append(ids, r.In.String())
 	}
-	return c, fail(http.StatusConflict, "ambiguous", fmt.Sprintf("%d groups and rooms have that title: use the id, %s", len(found), strings.Join(ids, ", ")),
+	return c, httpd.Fail(http.StatusConflict, "ambiguous", fmt.Sprintf("%d groups and rooms have that title: use the id, %s", len(found), strings.Join(ids, ", ")),
 		"outrider group show ID tells who is in each")
 }
 

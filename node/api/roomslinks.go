@@ -68,7 +68,7 @@ func petition(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if len(named.Users) > 1 {
-		return badRequest("a room has one owner")
+		return httpd.BadRequest("a room has one owner")
 	}
 	link, err := userOf(r).RoomDesk().Petition(r.Context(), c, named.Users[0])
 	if err != nil {
@@ -109,8 +109,8 @@ func ServePetitions(p Petitions) Feature {
 			if err := r.Decode(&in); err != nil {
 				return err
 			}
-			if len(in.AdminPassword) > maxPassword {
-				return badRequest("a password has at most %d bytes", maxPassword)
+			if len(in.AdminPassword) > httpd.MaxPassword {
+				return httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
 			}
 			out, err := do(r.Context(), in)
 			if err == nil {

@@ -9,6 +9,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 )
 
@@ -50,8 +51,8 @@ func (m *router) fail(w http.ResponseWriter, r *httpd.Request, err error) {
 	if ses := sessionOf(r); ses != nil && errors.Is(err, chat.ErrLocked) {
 		m.sessions.end(ses)
 	}
-	if classify(err).Status == http.StatusInternalServerError && r.Context().Err() == nil {
+	if apierr.Classify(err).Status == http.StatusInternalServerError && r.Context().Err() == nil {
 		m.log.Error("api: a request failed", "call", r.Pattern, "err", err)
 	}
-	writeError(w, err)
+	apierr.Write(w, err)
 }

@@ -13,6 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 func field(t *testing.T, w *httptest.ResponseRecorder, path ...string) string {
@@ -268,7 +269,7 @@ func TestStatusForm(t *testing.T) {
 }
 
 func TestBadRequests(t *testing.T) {
-	long := strings.Repeat("x", maxName+1)
+	long := strings.Repeat("x", httpd.MaxName+1)
 	for name, c := range map[string]struct {
 		method, path, body string
 		status             int

@@ -16,8 +16,6 @@ import (
 
 const (
 	tokenBytes      = 32
-	maxPassword     = 1024 // bytes; longer ones are not even looked at
-	maxName         = 256  // bytes of a login name
 	defaultIdle     = 12 * time.Hour
 	defaultAbsolute = 7 * 24 * time.Hour
 )

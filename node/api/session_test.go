@@ -11,6 +11,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/internal/httpd"
 )
 
 const goodLogin = `{"user":"Alice","password":"open sesame"}`
@@ -73,8 +74,8 @@ func TestNoPasswordOverPlainHTTP(t *testing.T) {
 func TestBadLogins(t *testing.T) {
 	for _, body := range []string{
 		`{"user":"","password":"x"}`, `{"user":"Alice","password":""}`, `{"user":"Alice"}`, `{}`,
-		`{"user":"` + strings.Repeat("x", maxName+1) + `","password":"x"}`,
-		`{"user":"Alice","password":"` + strings.Repeat("x", maxPassword+1) + `"}`,
+		`{"user":"` + strings.Repeat("x", httpd.MaxName+1) + `","password":"x"}`,
+		`{"user":"Alice","password":"` + strings.Repeat("x", httpd.MaxPassword+1) + `"}`,
 		`{"user":"Alice","password":"open sesame","admin":true}`,
 	} {
 		b := newBench(t)

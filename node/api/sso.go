@@ -35,7 +35,7 @@ type ssoRoutes struct {
 }
 
 func (s ssoRoutes) begin(r *httpd.Request) (any, error) {
-	if err := secretBody(r, &struct{}{}); err != nil {
+	if err := httpd.SecretBody(r, &struct{}{}); err != nil {
 		return nil, err
 	}
 	return s.client.Begin(r.Context(), listen.Source(r.Request))
@@ -43,11 +43,11 @@ func (s ssoRoutes) begin(r *httpd.Request) (any, error) {
 
 // person reads a step of a sign-on that the provider has confirmed.
 func (s ssoRoutes) person(r *httpd.Request, in *wire.SignOnStep) (p sso.Person, isNew bool, err error) {
-	if err := secretBody(r, in); err != nil {
+	if err := httpd.SecretBody(r, in); err != nil {
 		return p, false, err
 	}
-	if in.ID == "" || len(in.Password) > maxPassword {
-		return p, false, badRequest("id is needed, and password has at most %d bytes", maxPassword)
+	if in.ID == "" || len(in.Password) > httpd.MaxPassword {
+		return p, false, httpd.BadRequest("id is needed, and password has at most %d bytes", httpd.MaxPassword)
 	}
 	if p, err = s.client.Person(r.Context(), in.ID); err == nil {
 		isNew, err = s.accounts.NeedsAccount(r.Context(), p)
@@ -65,7 +65,7 @@ func (s ssoRoutes) finish(w http.ResponseWriter, r *httpd.Request) error {
 	var in wire.SignOnStep
 	p, isNew, err := s.person(r, &in)
 	if err == nil && in.Password == "" {
-		err = badRequest("password is needed")
+		err = httpd.BadRequest("password is needed")
 	}
 	if err == nil && isNew {
 		err = s.accounts.Enrol(r.Context(), p, []byte(in.Password))

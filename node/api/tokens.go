@@ -40,15 +40,15 @@ type apiTokens struct {
 	open map[string]*session // by token id
 }
 
-var errBadAPIToken = fail(http.StatusUnauthorized, "bad_token", "the API token is unknown or was revoked", "create another with: outrider user token LABEL")
+var errBadAPIToken = httpd.Fail(http.StatusUnauthorized, "bad_token", "the API token is unknown or was revoked", "create another with: outrider user token LABEL")
 
 func (t *apiTokens) create(w http.ResponseWriter, r *httpd.Request) (err error) {
 	var in wire.NewAPIToken
-	if err := secretBody(r, &in); err != nil {
+	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
-	if in.Password == "" || len(in.Password) > maxPassword {
-		return badRequest("password must have 1 to %d bytes", maxPassword)
+	if in.Password == "" || len(in.Password) > httpd.MaxPassword {
+		return httpd.BadRequest("password must have 1 to %d bytes", httpd.MaxPassword)
 	}
 	if in.Scope, err = httpd.UserScopes.Normalize(in.Scope); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (t *apiTokens) session(r *http.Request, route httpd.Route) (*session, error
 	if t == nil || byCookie || !strings.HasPrefix(token, apitoken.Prefix) {
 		return nil, nil
 	}
-	if err := private(&httpd.Request{Request: r}); err != nil {
+	if err := httpd.RequirePrivate(&httpd.Request{Request: r}); err != nil {
 		return nil, err
 	}
 	t.mu.Lock()

@@ -38,19 +38,19 @@ func ServeUserBatches(invite func(context.Context, wire.NewUsers) (wire.AddedUse
 func checkBatch(in wire.NewUsers) error {
 	switch {
 	case len(in.People) == 0 || len(in.People) > wire.MaxNewUsers:
-		return badRequest("people has 1 to %d entries", wire.MaxNewUsers)
+		return httpd.BadRequest("people has 1 to %d entries", wire.MaxNewUsers)
 	case in.TTLS != 0 && (in.TTLS < int64(MinLinkTTL/time.Second) || in.TTLS > int64(MaxLinkTTL/time.Second)):
-		return badRequest("ttl_s must be from 1 minute to 30 days")
-	case in.AdminPassword == "" || len(in.AdminPassword) > maxPassword:
-		return badRequest("admin_password is needed, of at most %d bytes", maxPassword)
+		return httpd.BadRequest("ttl_s must be from 1 minute to 30 days")
+	case in.AdminPassword == "" || len(in.AdminPassword) > httpd.MaxPassword:
+		return httpd.BadRequest("admin_password is needed, of at most %d bytes", httpd.MaxPassword)
 	case len(in.Addrs) > maxAddrs:
-		return badRequest("at most %d addresses fit into a link", maxAddrs)
+		return httpd.BadRequest("at most %d addresses fit into a link", maxAddrs)
 	}
 	seen := map[string]bool{}
 	for i, p := range in.People {
 		key := typed.NameKey(p.Name)
-		if p.Name == "" || len(p.Name) > maxName || seen[key] {
-			return badRequest("name %d must be unique and have 1 to %d bytes", i+1, maxName)
+		if p.Name == "" || len(p.Name) > httpd.MaxName || seen[key] {
+			return httpd.BadRequest("name %d must be unique and have 1 to %d bytes", i+1, httpd.MaxName)
 		}
 		seen[key], in.People[i].Name = true, typed.Name(p.Name)
 	}

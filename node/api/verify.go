@@ -20,7 +20,7 @@ func ServeVerification(send VerifyFunc) Feature {
 		m.Handle("POST /v1/users/{id}/verify", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 			to, err := identity.ParseUserID(r.PathValue("id"))
 			if err != nil {
-				return badRequest("the path must name a user by the id")
+				return httpd.BadRequest("the path must name a user by the id")
 			}
 			var in wire.VerifyStep
 			if err := r.Decode(&in); err != nil {

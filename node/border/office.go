@@ -14,6 +14,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/apierr"
 	"outrider/offline/federation"
 	"outrider/offline/policy"
 )
@@ -291,5 +292,5 @@ func (o Office) publish(ctx context.Context, words ...federation.Word) (err erro
 		err = errors.Join(err, o.Publish(w.Object()))
 	}
 	o.Published(ctx)
-	return api.FolderError(err)
+	return apierr.FolderError(err)
 }

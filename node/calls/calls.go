@@ -22,6 +22,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/config"
+	"outrider/node/internal/httpd"
 )
 
 // Deps are what calls need of the node.
@@ -334,10 +335,10 @@ func (c *Calls) Health() wire.HealthCalls {
 
 // Chat is the API's chat that ends a user's calls before the keys that seal their
 // signals are locked.
-func (c *Calls) Chat(chat api.Chat) api.Chat { return callingChat{chat, c} }
+func (c *Calls) Chat(chat httpd.Chat) httpd.Chat { return callingChat{chat, c} }
 
 type callingChat struct {
-	api.Chat
+	httpd.Chat
 	calls *Calls
 }
 

@@ -18,6 +18,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/config"
+	"outrider/node/internal/apierr"
 	"outrider/node/position"
 )
 
@@ -222,7 +223,7 @@ func (w *Shares) ShareLive(ctx context.Context, user identity.UserID, d chat.Liv
 		return chat.LiveShare{}, err
 	}
 	if d.Source == chat.LiveReceiver && w.receiver.State() == position.Off {
-		return chat.LiveShare{}, api.ErrNoReceiver
+		return chat.LiveShare{}, apierr.ErrNoReceiver
 	}
 	l, err := s.ShareLive(ctx, d)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/chat"
+	"outrider/node/internal/apierr"
 )
 
 // Tags let programs on the node send and receive payloads of their own:
@@ -126,7 +127,7 @@ func (r *Tags) watch(tag identity.Tag) (*watcher, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.watchers[tag] != nil {
-		return nil, fmt.Errorf("node: watch tag: another program watches it: %w", api.ErrConflict)
+		return nil, fmt.Errorf("node: watch tag: another program watches it: %w", apierr.ErrConflict)
 	}
 	w := &watcher{wake: make(chan struct{}, 1)}
 	r.watchers[tag] = w

@@ -26,6 +26,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/config"
+	"outrider/node/internal/apierr"
 	"outrider/node/mdns"
 	"outrider/store/keep"
 )
@@ -135,7 +136,7 @@ func (p *Page) WithInstall(page http.Handler) http.Handler {
 func (p *Page) Page(context.Context) (api.PageInfo, error) {
 	own, shared, at, kept, err := p.who.state()
 	if err != nil {
-		return api.PageInfo{}, fmt.Errorf("%w: %w", api.ErrNoNetwork, err)
+		return api.PageInfo{}, fmt.Errorf("%w: %w", apierr.ErrNoNetwork, err)
 	}
 	info := api.PageInfo{URLs: slices.Concat(p.urls(at), p.LocalURLs()), CA: authorityOf(own), CAUntil: p.handout.until()}
 	info.CAName, info.Fingerprint = info.CA.Name, info.CA.Fingerprint
@@ -263,6 +264,6 @@ func (e *refusal) Error() string { return e.text }
 func (e *refusal) Hint() string { return e.hint }
 
 // Is sorts it into its class.
-func (e *refusal) Is(err error) bool { return err == api.ErrConflict }
+func (e *refusal) Is(err error) bool { return err == apierr.ErrConflict }
 
 func hostPort(host string, port uint16) string { return net.JoinHostPort(host, fmt.Sprint(port)) }

@@ -17,8 +17,8 @@ import (
 
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/config"
+	"outrider/node/internal/apierr"
 	"outrider/node/pageca"
 	"outrider/store/keep"
 )
@@ -286,8 +286,8 @@ func FuzzRecord(f *testing.F) {
 func TestN04HandoutTells(t *testing.T) {
 	p := newNode(t).page("127.0.0.1:0")
 	err := p.OpenCA(t.Context(), time.Minute)
-	var hint api.Hinted
-	if !errors.Is(err, api.ErrConflict) || !errors.As(err, &hint) || !strings.Contains(hint.Hint(), "page.listen") {
+	var hint apierr.Hinted
+	if !errors.Is(err, apierr.ErrConflict) || !errors.As(err, &hint) || !strings.Contains(hint.Hint(), "page.listen") {
 		t.Errorf("alone: %v", err)
 	}
 	l, lerr := net.Listen("tcp", "127.0.0.1:0")
@@ -297,7 +297,7 @@ func TestN04HandoutTells(t *testing.T) {
 	defer l.Close()
 	free, taken := netip.MustParseAddrPort("127.0.0.1:0"), netip.MustParseAddrPort(l.Addr().String())
 	err = p.handout.openAt([]netip.AddrPort{free, taken}, time.Now().Add(time.Minute))
-	if !errors.Is(err, api.ErrConflict) || !errors.As(err, &hint) || !strings.Contains(hint.Hint(), "page.ca_port") || p.handout.open() {
+	if !errors.Is(err, apierr.ErrConflict) || !errors.As(err, &hint) || !strings.Contains(hint.Hint(), "page.ca_port") || p.handout.open() {
 		t.Errorf("busy: %v", err)
 	}
 }

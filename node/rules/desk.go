@@ -15,6 +15,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -289,13 +290,13 @@ func configError(err error) error {
 	case errors.Is(err, ErrConfigOlder), errors.Is(err, ErrConfigWithdrawn), errors.Is(err, ErrNoRootYet), errors.Is(err, errIssuerRevoked),
 		errors.Is(err, identity.ErrForeign), errors.Is(err, identity.ErrSignature), errors.Is(err, identity.ErrRole), errors.Is(err, identity.ErrExpired),
 		errors.Is(err, identity.ErrNotYetValid):
-		return fmt.Errorf("%w: %w", api.ErrConfig, err)
+		return fmt.Errorf("%w: %w", apierr.ErrConfig, err)
 	case errors.Is(err, deeplink.ErrIsJoin), errors.Is(err, deeplink.ErrSecret):
-		return fmt.Errorf("%w: %w", api.ErrLink, err)
+		return fmt.Errorf("%w: %w", apierr.ErrLink, err)
 	case errors.Is(err, policy.ErrWindow), errors.Is(err, policy.ErrMalformed):
 		return fmt.Errorf("%w: %w", err, chat.ErrInvalid)
 	case errors.Is(err, chat.ErrInvalid), errors.Is(err, chat.ErrNotFound), errors.Is(err, chat.ErrState), errors.Is(err, errReaderRole):
 		return err
 	}
-	return api.FolderError(err)
+	return apierr.FolderError(err)
 }

@@ -19,6 +19,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -350,7 +351,7 @@ func TestRefused(t *testing.T) {
 			continue
 		case !errors.Is(err, c.is) || !strings.Contains(err.Error(), c.says):
 			t.Errorf("%s: %v, want %v", c.name, err, c.is)
-		case !errors.Is(err, api.ErrConfig) && !errors.Is(err, api.ErrLink):
+		case !errors.Is(err, apierr.ErrConfig) && !errors.Is(err, apierr.ErrLink):
 			t.Errorf("%s: the API has no class for it: %v", c.name, err)
 		}
 		if _, err := m.desk.ReadConfig(t.Context(), api.GivenConfig{Link: c.link, Password: []byte(c.password)}); err == nil {

@@ -14,6 +14,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -107,7 +108,7 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	case m == nil:
 		return out, fmt.Errorf("rules: issue policy: %w", home.ErrNoNetwork)
 	case !d.Home.IsAdmin():
-		return out, fmt.Errorf("rules: issue policy: %w", api.ErrNotAdmin)
+		return out, fmt.Errorf("rules: issue policy: %w", apierr.ErrNotAdmin)
 	case d.Roster == nil:
 		return out, fmt.Errorf("rules: issue policy: %w", ErrNoRootYet)
 	}

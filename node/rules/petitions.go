@@ -12,6 +12,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 )
 
@@ -50,7 +51,7 @@ func (d Desk) petition(text string) (out wire.Petition, op envelope.Op, err erro
 	case m == nil:
 		return out, op, fmt.Errorf("rules: name an owner: %w", home.ErrNoNetwork)
 	case !d.Home.IsAdmin():
-		return out, op, fmt.Errorf("rules: name an owner: %w", api.ErrNotAdmin)
+		return out, op, fmt.Errorf("rules: name an owner: %w", apierr.ErrNotAdmin)
 	}
 	link, err := deeplink.FindRoomLink[deeplink.Petition](text)
 	if err != nil {

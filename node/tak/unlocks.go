@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/httpd"
 )
 
 // Unlocks count who needs a hosted user's keys: the sessions of the API, and the
@@ -56,7 +56,7 @@ func (u *Unlocks) take(user identity.UserID, unlock func() (*users.Session, erro
 }
 
 // ForAPI unlocks a user for a session of the API that has no password, and so does not lift a Shut.
-func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, error)) (api.User, error) {
+func (u *Unlocks) ForAPI(user identity.UserID, unlock func() (*users.Session, error)) (httpd.User, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if u.barred[user] {
@@ -85,14 +85,14 @@ func (u *Unlocks) give(user identity.UserID) {
 }
 
 // Chat is the API's chat, whose logins count.
-func (u *Unlocks) Chat(c api.Chat) api.Chat { return countedChat{c, u} }
+func (u *Unlocks) Chat(c httpd.Chat) httpd.Chat { return countedChat{c, u} }
 
 type countedChat struct {
-	api.Chat
+	httpd.Chat
 	unlocks *Unlocks
 }
 
-func (c countedChat) Login(ctx context.Context, name string, password []byte) (api.User, error) {
+func (c countedChat) Login(ctx context.Context, name string, password []byte) (httpd.User, error) {
 	c.unlocks.mu.Lock()
 	drops := c.unlocks.drops
 	c.unlocks.mu.Unlock()

@@ -5,21 +5,21 @@ import (
 	"testing"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
+	"outrider/node/internal/httpd"
 )
 
 // hookedChat calls opened where a login has opened the keys.
 type hookedChat struct {
-	api.Chat
-	api.User
+	httpd.Chat
+	httpd.User
 	opened func()
 }
 
 func (c hookedChat) Self() chat.Person { return guest }
 
-func (c hookedChat) Login(context.Context, string, []byte) (api.User, error) {
+func (c hookedChat) Login(context.Context, string, []byte) (httpd.User, error) {
 	c.opened()
 	return c, nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"outrider/node/api"
+	"outrider/node/internal/apierr"
 	"outrider/offline/coresync"
 )
 
@@ -25,7 +26,7 @@ func (u *Uplink) Core() (out api.CoreStatus) {
 	}
 	out.Configured, out.Reached = true, u.reached
 	if u.broken != nil {
-		out.Code, out.Error, out.ErrorSince = coreCode(u.broken), api.Sentence(u.broken), u.node.Started
+		out.Code, out.Error, out.ErrorSince = coreCode(u.broken), apierr.Sentence(u.broken), u.node.Started
 		return out
 	}
 	st := u.edge.Status()
@@ -33,7 +34,7 @@ func (u *Uplink) Core() (out api.CoreStatus) {
 	out.Node, out.Full = u.edge.Node(), st.Full
 	out.Stored, out.Present, out.Resent, out.Pulled, out.Squatted, out.Malformed = st.Stored, st.Present, st.Resent, st.Pulled, st.Squatted, st.Malformed
 	if !st.Up && st.Error != nil {
-		out.Code, out.Error, out.ErrorSince = coreCode(st.Error), api.Sentence(st.Error), u.node.Now().Add(-time.Since(st.Since))
+		out.Code, out.Error, out.ErrorSince = coreCode(st.Error), apierr.Sentence(st.Error), u.node.Now().Add(-time.Since(st.Since))
 	}
 	if st.Up && !st.Clock.IsZero() {
 		out.SkewS = int64(st.Clock.Sub(u.node.Now()) / time.Second)

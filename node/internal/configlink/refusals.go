@@ -7,11 +7,11 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/fleet"
 	"outrider/node/fleet/note"
+	"outrider/node/internal/apierr"
 	"outrider/node/rules"
 	"outrider/offline/deeplink"
 	"outrider/store"
@@ -52,5 +52,5 @@ func refusal(err error) error {
 			return r.answer
 		}
 	}
-	return api.FolderError(err)
+	return apierr.FolderError(err)
 }

@@ -66,13 +66,13 @@ type Caller struct {
 }
 
 var (
-	errOperatorOnly = fail(http.StatusForbidden, "operator_only", "this endpoint is for the node's operator", "use the outrider command on the node itself")
-	errNotForAdmins = fail(http.StatusForbidden, "operator_only", "an admin's session or token is not valid for this endpoint", "use the outrider command on the node itself")
-	errMembersOnly  = fail(http.StatusForbidden, "not_allowed", "this is for members of the network, not for guests", "ask an admin for a member's account")
-	errGuestExpired = fail(http.StatusForbidden, "not_allowed", "your access as a guest has expired", "ask an admin for a new join link")
+	errOperatorOnly = Fail(http.StatusForbidden, "operator_only", "this endpoint is for the node's operator", "use the outrider command on the node itself")
+	errNotForAdmins = Fail(http.StatusForbidden, "operator_only", "an admin's session or token is not valid for this endpoint", "use the outrider command on the node itself")
+	errMembersOnly  = Fail(http.StatusForbidden, "not_allowed", "this is for members of the network, not for guests", "ask an admin for a member's account")
+	errGuestExpired = Fail(http.StatusForbidden, "not_allowed", "your access as a guest has expired", "ask an admin for a new join link")
 
 	// ErrNoSession refuses a caller who has to log in first.
-	ErrNoSession = fail(http.StatusUnauthorized, "no_session", "you are not logged in", "log in with POST /v1/session")
+	ErrNoSession = Fail(http.StatusUnauthorized, "no_session", "you are not logged in", "log in with POST /v1/session")
 )
 
 // Require returns an error unless the caller is in the audience and has the switches on.

@@ -52,17 +52,17 @@ func (in input) Decode(into any) error {
 func (in input) Query(known ...string) (map[string]string, error) {
 	values, err := url.ParseQuery(in.r.URL.RawQuery)
 	if err != nil {
-		return nil, badRequest("the query is malformed")
+		return nil, BadRequest("the query is malformed")
 	}
 	out := make(map[string]string, len(known))
 	for k, v := range values {
 		switch {
 		case !slices.Contains(known, k):
-			return nil, badRequest("the query has an unknown field; it takes %v", known)
+			return nil, BadRequest("the query has an unknown field; it takes %v", known)
 		case len(v) != 1:
-			return nil, badRequest("query field %s appears twice", k)
+			return nil, BadRequest("query field %s appears twice", k)
 		case !utf8.ValidString(v[0]):
-			return nil, badRequest("the query is malformed")
+			return nil, BadRequest("the query is malformed")
 		}
 		out[k] = v[0]
 	}
@@ -79,7 +79,7 @@ func (in input) IdempotencyKey() (string, error) {
 		ok = vs[0][i] > ' ' && vs[0][i] < 0x7f
 	}
 	if !ok {
-		return "", badRequest("Idempotency-Key must have 1 to %d printable ASCII characters", chat.MaxOnce)
+		return "", BadRequest("Idempotency-Key must have 1 to %d printable ASCII characters", chat.MaxOnce)
 	}
 	return vs[0], nil
 }
@@ -99,7 +99,7 @@ func (in input) WithoutDeadline(work func()) {
 // unknown or doubled fields, nothing after it.
 func DecodeJSON(r *http.Request, v any) error {
 	if mt, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || mt != "application/json" {
-		return fail(http.StatusUnsupportedMediaType, "bad_content_type", "the body must be JSON", "send Content-Type: application/json")
+		return Fail(http.StatusUnsupportedMediaType, "bad_content_type", "the body must be JSON", "send Content-Type: application/json")
 	}
 	b, err := io.ReadAll(http.MaxBytesReader(nil, r.Body, MaxJSON))
 	if err != nil {
@@ -114,9 +114,9 @@ func BodyError(err error) error {
 		return err
 	}
 	if isTimeout(err) {
-		return fail(http.StatusRequestTimeout, "too_slow", "the body came too slowly", "send it again on a better connection")
+		return Fail(http.StatusRequestTimeout, "too_slow", "the body came too slowly", "send it again on a better connection")
 	}
-	return badRequest("the body ended early")
+	return BadRequest("the body ended early")
 }
 
 func isTimeout(err error) bool {

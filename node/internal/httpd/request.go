@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -49,4 +50,25 @@ func (r *Request) MessageList(messages []chat.Message) wire.Messages {
 		}
 	}
 	return out
+}
+
+// MaxTTLSeconds only keeps the arithmetic sane: chat lowers a TTL to the
+// network's ceiling.
+const MaxTTLSeconds = 366 * 24 * 3600
+
+// Addressed reads the conversation, precedence and TTL.
+func Addressed(r *Request, in wire.Draft) (to identity.Conversation, p bundle.Precedence, ttl time.Duration, err error) {
+	if in.Precedence != "" {
+		if p, err = bundle.ParsePrecedence(in.Precedence); err != nil {
+			return to, p, 0, BadRequest("precedence must be routine, priority, immediate or flash")
+		}
+	}
+	if in.TTLS != nil {
+		if *in.TTLS < int64(chat.MinTTL/time.Second) || *in.TTLS > MaxTTLSeconds {
+			return to, p, 0, BadRequest("ttl_s must be %d to %d", int64(chat.MinTTL/time.Second), int64(MaxTTLSeconds))
+		}
+		ttl = time.Duration(*in.TTLS) * time.Second
+	}
+	to, err = r.Conversation(in.To, in.In)
+	return to, p, ttl, err
 }

@@ -1,6 +1,7 @@
 package httpd
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -92,10 +93,35 @@ func writeBody(w http.ResponseWriter, status int, b []byte) {
 	_, _ = w.Write(b) // a client that is gone needs no answer
 }
 
-func fail(status int, code, message, hint string) *wire.Error {
+// Fail returns an error response. API.md lists the codes.
+func Fail(status int, code, message, hint string) *wire.Error {
 	return &wire.Error{Status: status, Code: code, Message: message, Hint: hint}
 }
 
-func badRequest(format string, args ...any) *wire.Error {
-	return fail(http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...), "")
+// BadRequest returns the response for invalid input.
+func BadRequest(format string, args ...any) *wire.Error {
+	return Fail(http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...), "")
+}
+
+// Posted makes a handler of a function from a JSON body to a JSON response.
+func Posted[In, Out any](call func(context.Context, In) (Out, error)) Handler {
+	return func(w http.ResponseWriter, r *Request) error {
+		var in In
+		if err := r.Decode(&in); err != nil {
+			return err
+		}
+		out, err := call(r.Context(), in)
+		if err == nil {
+			WriteJSON(w, http.StatusOK, out)
+		}
+		return err
+	}
+}
+
+// OrEmpty makes a nil list encode as [].
+func OrEmpty(l []string) []string {
+	if l == nil {
+		return []string{}
+	}
+	return l
 }

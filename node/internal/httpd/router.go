@@ -76,8 +76,8 @@ func (rt *Router) NoRoute(w http.ResponseWriter, r *http.Request) error {
 		}
 	}
 	if len(allow) == 0 {
-		return fail(http.StatusNotFound, "not_found", "there is no such endpoint", "see API.md for the list")
+		return Fail(http.StatusNotFound, "not_found", "there is no such endpoint", "see API.md for the list")
 	}
 	w.Header().Set("Allow", strings.Join(allow, ", "))
-	return fail(http.StatusMethodNotAllowed, "method_not_allowed", "this path takes "+strings.Join(allow, ", "), "")
+	return Fail(http.StatusMethodNotAllowed, "method_not_allowed", "this path takes "+strings.Join(allow, ", "), "")
 }

@@ -64,7 +64,7 @@ func (s Scopes) Of(pattern string) string {
 func (s Scopes) Normalize(list string) (string, error) {
 	names := strings.Fields(list)
 	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return s[name] == nil }) {
-		return "", badRequest("scope must name one or more of: %s", strings.Join(slices.Sorted(maps.Keys(s)), " "))
+		return "", BadRequest("scope must name one or more of: %s", strings.Join(slices.Sorted(maps.Keys(s)), " "))
 	}
 	slices.Sort(names)
 	return strings.Join(slices.Compact(names), " "), nil
@@ -76,8 +76,8 @@ func (s Scopes) Require(granted, pattern string) error {
 	case slices.Contains(Unscoped, pattern), slices.Contains(strings.Fields(granted), need):
 		return nil
 	case need == "":
-		return fail(http.StatusForbidden, "out_of_scope", "API tokens are not valid for this endpoint", "log in with the password")
+		return Fail(http.StatusForbidden, "out_of_scope", "API tokens are not valid for this endpoint", "log in with the password")
 	default:
-		return fail(http.StatusForbidden, "out_of_scope", "the token lacks the scope "+need, "create a token with that scope")
+		return Fail(http.StatusForbidden, "out_of_scope", "the token lacks the scope "+need, "create a token with that scope")
 	}
 }

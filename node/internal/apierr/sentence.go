@@ -1,4 +1,4 @@
-package api
+package apierr
 
 import (
 	"errors"
@@ -55,10 +55,3 @@ func Sentence(err error) string {
 
 // Plain leaves the names of packages out of an error's text.
 func Plain(text string) string { return packages.ReplaceAllString(text, "$1") }
-
-// Classified tells how the API answers with an error; ok is false for one that
-// is the node's own fault.
-func Classified(err error) (status int, code, hint string, ok bool) {
-	f := classify(err)
-	return f.Status, f.Code, f.Hint, f.Code != "internal"
-}

@@ -1,8 +1,7 @@
-package api
+package apierr
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
@@ -15,45 +14,15 @@ import (
 	"outrider/offline/deeplink"
 )
 
-// Errors that whoever implements what the features need may wrap.
-var (
-	// ErrNoNetwork means that the node belongs to no network yet.
-	ErrNoNetwork = errors.New("api: this node belongs to no network yet")
-	// ErrNotMet means that the node has joined a network and met nobody of it.
-	ErrNotMet = errors.New("api: this node has not met its network yet")
-	// ErrConflict means that the thing exists already.
-	ErrConflict = errors.New("api: exists already")
-	// ErrNotAdmin means that no admin key lies on this node.
-	ErrNotAdmin = errors.New("api: this node holds no admin key; run this on an admin's node")
-	// ErrAdminPassword means that the admin password is wrong.
-	ErrAdminPassword = errors.New("api: wrong admin password")
-	// ErrLoopback means that a link would name only addresses that nobody else
-	// can reach.
-	ErrLoopback = errors.New("api: no address that others reach")
-	// ErrLink means that a link, to join or with a config, is expired, foreign or
-	// its password is wrong; the text says which. A damaged one is an error of
-	// package deeplink.
-	ErrLink = errors.New("api: link refused")
-)
-
 // A Hinted error carries what a person can do about it.
 type Hinted interface {
 	error
 	Hint() string
 }
 
-// fail is an answer that is not the one asked for.
-func fail(status int, code, message, hint string) *wire.Error {
-	return &wire.Error{Status: status, Code: code, Message: message, Hint: hint}
-}
-
-func badRequest(format string, args ...any) *wire.Error {
-	return fail(http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...), "")
-}
-
-// writeError answers with err in the form every error has.
-func writeError(w http.ResponseWriter, err error) {
-	f := classify(err)
+// Write answers with err in the form every error has.
+func Write(w http.ResponseWriter, err error) {
+	f := Classify(err)
 	if f.RetryAfter > 0 {
 		secs := int64((f.RetryAfter + time.Second - 1) / time.Second)
 		w.Header().Set("Retry-After", strconv.FormatInt(secs, 10))
@@ -111,26 +80,27 @@ var classes = []struct {
 	{chat.ErrInvalid, http.StatusBadRequest, "bad_request", ""},
 }
 
-func classify(err error) *wire.Error {
+// Classify returns the response for an error. An unknown one is 500 and does not show its text.
+func Classify(err error) *wire.Error {
 	if f, ok := errors.AsType[*wire.Error](err); ok {
 		return f
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return fail(http.StatusRequestEntityTooLarge, "too_large", "the body is larger than allowed", "GET /v1/status is not affected; see the limits in API.md")
+		return httpd.Fail(http.StatusRequestEntityTooLarge, "too_large", "the body is larger than allowed", "GET /v1/status is not affected; see the limits in API.md")
 	}
-	f := fail(http.StatusInternalServerError, "internal", "the node could not do this", "see the node's log: outrider logs")
+	f := httpd.Fail(http.StatusInternalServerError, "internal", "the node could not do this", "see the node's log: outrider logs")
 	for _, c := range classes {
 		if errors.Is(err, c.is) {
-			f = fail(c.status, c.code, Sentence(err), c.hint)
+			f = httpd.Fail(c.status, c.code, Sentence(err), c.hint)
 			break
 		}
 	}
 	if r, ok := errors.AsType[*chat.RevokedError](err); ok {
-		f = fail(http.StatusForbidden, "revoked", Sentence(err), "ask an admin for new certificates")
+		f = httpd.Fail(http.StatusForbidden, "revoked", Sentence(err), "ask an admin for new certificates")
 		f.Since = wire.At(r.Since)
 	}
 	if r, ok := errors.AsType[*chat.ReplacedError](err); ok {
-		f = fail(http.StatusConflict, "board_replaced", Sentence(err), "")
+		f = httpd.Fail(http.StatusConflict, "board_replaced", Sentence(err), "")
 		f.Since = wire.At(r.Since)
 	}
 	if p, ok := errors.AsType[*chat.PolicyError](err); ok {
