@@ -70,7 +70,7 @@ func (o observer) update(user identity.UserID, u chat.Update) {
 }
 
 func serveActivity(n *member) api.Feature {
-	return api.ServeActivity(n.activity.request, n.activity.events.Read, func(context.Context) wire.Usage {
+	return api.Mount(api.ActivityTable(n.activity.events.Read, func(context.Context) wire.Usage {
 		var others []activity.Node
 		for _, r := range fleet.Reports(n.fleet) {
 			others = append(others, activity.Node{Version: r.Version, Report: r.Usage})
@@ -82,5 +82,5 @@ func serveActivity(n *member) api.Feature {
 			out.Devices += len(n.roster.Devices(u.ID))
 		}
 		return out
-	})
+	}))
 }

@@ -30,7 +30,7 @@ func (n *Node) enrol(ctx context.Context, m *home.Membership, d *doors, ready fu
 		Chat: answers, Node: answers,
 		Features: []api.Feature{
 			api.ServeHealth(n.figures.Health), api.ServeCarrier(byStick), api.ServePage(d.page), api.ServeConfigs(answers), api.ServeProvision(answers),
-			api.ServeInvitations(answers.acceptInvitation),
+			api.Mount(api.InvitationsTable(answers.acceptInvitation)),
 		},
 	})
 	ctx, done := context.WithCancel(ctx)

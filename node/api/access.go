@@ -14,24 +14,28 @@ import (
 	"outrider/offline/policy"
 )
 
-// ServeAccess applies a guard to every user's request, and adds suspension and the login screen's content.
-func ServeAccess(g *access.Guard, suspend func(ctx context.Context, q wire.Suspension, suspended bool) (wire.Suspended, error)) Feature {
+// ServeGuard applies a guard to every user's request, and lets a page lock itself.
+func ServeGuard(g *access.Guard) Feature {
 	return func(m *router) {
 		m.logins.guard = g
 		g.OnRefusal(m.sessions.refuse)
-		a := accessRoutes{g, suspend, m.sessions}
-		m.Handle("GET /v1/login", httpd.Public, httpd.JSON(a.screen))
-		m.Handle("GET /v1/login/logo", httpd.Public, a.logo)
-		m.Handle("POST /v1/session/lock", httpd.Users, a.lockPage)
-		m.Handle("POST /v1/admin/suspend", httpd.Admins, a.order(true))
-		m.Handle("POST /v1/admin/resume", httpd.Admins, a.order(false))
+		m.Handle("POST /v1/session/lock", httpd.Users, m.sessions.lockPage)
 	}
 }
 
+// AccessTable returns the routes for suspension and the login screen's content.
+func AccessTable(g *access.Guard, suspend func(ctx context.Context, q wire.Suspension, suspended bool) (wire.Suspended, error)) (t httpd.Table) {
+	a := accessRoutes{g, suspend}
+	t.Handle("GET /v1/login", httpd.Public, httpd.JSON(a.screen))
+	t.Handle("GET /v1/login/logo", httpd.Public, a.logo)
+	t.Handle("POST /v1/admin/suspend", httpd.Admins, a.order(true))
+	t.Handle("POST /v1/admin/resume", httpd.Admins, a.order(false))
+	return t
+}
+
 type accessRoutes struct {
-	guard    *access.Guard
-	suspend  func(context.Context, wire.Suspension, bool) (wire.Suspended, error)
-	sessions *sessions
+	guard   *access.Guard
+	suspend func(context.Context, wire.Suspension, bool) (wire.Suspended, error)
 }
 
 func (a accessRoutes) screen(*httpd.Request) (any, error) {
@@ -50,10 +54,10 @@ func (a accessRoutes) logo(w http.ResponseWriter, _ *httpd.Request) error {
 }
 
 // lockPage locks a browser's session as inactivity does: unlike a logout, it lets a live position go on.
-func (a accessRoutes) lockPage(w http.ResponseWriter, r *httpd.Request) error {
-	a.sessions.mu.Lock()
+func (t *sessions) lockPage(w http.ResponseWriter, r *httpd.Request) error {
+	t.mu.Lock()
 	sessionOf(r).left = true
-	a.sessions.mu.Unlock()
+	t.mu.Unlock()
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }

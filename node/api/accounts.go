@@ -86,28 +86,24 @@ const (
 	maxWords   = 1024 // bytes
 )
 
-// ServeAccounts adds the calls that bring users to their keys.
-func ServeAccounts(a Accounts) Feature {
-	return func(m *router) {
-		r := accountRoutes{a, m.logins}
-		m.Handle("POST /v1/codes", httpd.Admins, r.newCode)
-		m.Handle("POST /v1/codes/check", httpd.Public, r.checkCode)
-		m.Handle("POST /v1/codes/redeem", httpd.Public, r.redeem)
-		m.Handle("POST /v1/password", httpd.Users, r.changePassword)
-		m.Handle("POST /v1/recovery", httpd.Users, r.sheet)
-		m.Handle("POST /v1/recovery/restore", httpd.Public, r.restore)
-	}
+// AccountsTable returns the routes for setup codes, passwords and recovery.
+func AccountsTable(a Accounts) (t httpd.Table) {
+	r := accountRoutes{a}
+	t.Handle("POST /v1/codes", httpd.Admins, r.newCode)
+	t.Handle("POST /v1/codes/check", httpd.Public, r.checkCode)
+	t.Handle("POST /v1/codes/redeem", httpd.Public, r.redeem)
+	t.Handle("POST /v1/password", httpd.Users, r.changePassword)
+	t.Handle("POST /v1/recovery", httpd.Users, r.sheet)
+	t.Handle("POST /v1/recovery/restore", httpd.Public, r.restore)
+	return t
 }
 
-type accountRoutes struct {
-	Accounts
-	in *logins
-}
+type accountRoutes struct{ Accounts }
 
 // guess is an attempt at what has no name of its own: a stranger who guesses
 // delays nobody else.
 func (a accountRoutes) guess(r *httpd.Request, what string, guess func() error) error {
-	return a.in.attempt(r, what+" from "+listen.Source(r.Request), "too many attempts", guess)
+	return r.Logins.Attempt(r, what+" from "+listen.Source(r.Request), "too many attempts", guess)
 }
 
 // newCode is POST /v1/codes.
@@ -176,7 +172,7 @@ func (a accountRoutes) redeem(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	return a.in.enter(w, r, user, in.Password)
+	return r.Logins.Enter(w, r, user, in.Password)
 }
 
 // changePassword is POST /v1/password.
@@ -188,12 +184,10 @@ func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) e
 	if in.Old == "" || len(in.Old) > httpd.MaxPassword {
 		return httpd.BadRequest("old must have 1 to %d bytes", httpd.MaxPassword)
 	}
-	if g := a.in.guard; g != nil {
-		if err := g.MayChangePassword(r.User); err != nil {
-			return err
-		}
+	if err := r.Logins.MayChangePassword(r.User); err != nil {
+		return err
 	}
-	if err := httpd.CheckNewPassword(in.Password, sessionOf(r).name); err != nil {
+	if err := httpd.CheckNewPassword(in.Password, r.Session.Name()); err != nil {
 		return err
 	}
 	err := a.guess(r, r.User.String(), func() error {
@@ -205,7 +199,7 @@ func (a accountRoutes) changePassword(w http.ResponseWriter, r *httpd.Request) e
 	if err != nil {
 		return err
 	}
-	a.in.sessions.endUser(r.User, sessionOf(r))
+	r.Session.EndOthers()
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -251,5 +245,5 @@ func (a accountRoutes) restore(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	return a.in.enter(w, r, done.User, in.Password)
+	return r.Logins.Enter(w, r, done.User, in.Password)
 }

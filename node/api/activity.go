@@ -14,23 +14,16 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// ServeActivity adds the event log and the usage statistics. observe is told, in full
-// detail, of each admitted request that can change something.
-func ServeActivity(observe func(wire.LoggedEvent), events func() (wire.EventLog, error), usage func(context.Context) wire.Usage) Feature {
-	return func(m *router) {
-		m.observe = observe
-		m.Handle("GET /v1/event-log", httpd.Operator, func(w http.ResponseWriter, _ *httpd.Request) error {
-			out, err := events()
-			if err == nil {
-				httpd.WriteJSON(w, http.StatusOK, out)
-			}
-			return err
-		})
-		m.Handle("GET /v1/usage", httpd.Operator, func(w http.ResponseWriter, r *httpd.Request) error {
-			httpd.WriteJSON(w, http.StatusOK, usage(r.Context()))
-			return nil
-		})
-	}
+// Observe reports, in full detail, each admitted request that can change something.
+func Observe(observe func(wire.LoggedEvent)) Feature {
+	return func(m *router) { m.observe = observe }
+}
+
+// ActivityTable returns the routes for the event log and the usage statistics.
+func ActivityTable(events func() (wire.EventLog, error), usage func(context.Context) wire.Usage) (t httpd.Table) {
+	t.Handle("GET /v1/event-log", httpd.Operator, httpd.JSON(func(*httpd.Request) (any, error) { return events() }))
+	t.Handle("GET /v1/usage", httpd.Operator, httpd.JSON(func(r *httpd.Request) (any, error) { return usage(r.Context()), nil }))
+	return t
 }
 
 var (

@@ -99,14 +99,14 @@ type Acceptance struct {
 
 type adminRoutes struct{ admin Admin }
 
-func (a adminRoutes) add(m *router) {
-	m.Handle("POST /v1/network/revocations", httpd.Admins, a.revoke)
-	m.Handle("GET /v1/network/enrolments", httpd.Monitors, a.enrolments)
-	m.Handle("POST /v1/network/enrolments/accept", httpd.Admins, a.accept)
-	m.Handle("POST /v1/network/enrolments/refuse", httpd.Admins, a.refuse)
-	m.Handle("POST /v1/network/renew", httpd.Admins, a.renew)
-	m.Handle("POST /v1/network/admin/unlock", httpd.Operator, a.unlock)
-	m.Handle("POST /v1/network/admin/lock", httpd.Operator, a.lock)
+func (a adminRoutes) add(t *httpd.Table) {
+	t.Handle("POST /v1/network/revocations", httpd.Admins, a.revoke)
+	t.Handle("GET /v1/network/enrolments", httpd.Monitors, a.enrolments)
+	t.Handle("POST /v1/network/enrolments/accept", httpd.Admins, a.accept)
+	t.Handle("POST /v1/network/enrolments/refuse", httpd.Admins, a.refuse)
+	t.Handle("POST /v1/network/renew", httpd.Admins, a.renew)
+	t.Handle("POST /v1/network/admin/unlock", httpd.Operator, a.unlock)
+	t.Handle("POST /v1/network/admin/lock", httpd.Operator, a.lock)
 }
 
 // maxWho bounds a name or an id.

@@ -144,8 +144,9 @@ func New(cfg Config) *Server {
 	in := newLogins(cfg)
 	s := &Server{cfg: cfg, gate: listen.NewGate(cfg.Hosts, cfg.HostAllowed), logins: in, router: newRouter(in, cfg)}
 	always := []Feature{
-		nodeRoutes{node: cfg.Node, chat: cfg.Chat, old: cfg.OldDevice}.add, in.add, peopleRoutes{}.add, messageRoutes{}.add, roomRoutes{}.add,
-		fileRoutes{most: cfg.MaxFile, progress: cfg.Timeouts.Progress, log: cfg.Log}.add, placeRoutes{own: cfg.Position}.add, archiveRoutes{}.add, s.router.streams.add,
+		in.add, peopleRoutes{}.add, messageRoutes{}.add, roomRoutes{}.add,
+		fileRoutes{most: cfg.MaxFile, progress: cfg.Timeouts.Progress, log: cfg.Log}.add, s.router.streams.add,
+		Mount(NodeTable(cfg.Node, cfg.Chat, cfg.OldDevice), PositionTable(cfg.Position), NoticeRoutes()),
 	}
 	always = append(always, cfg.deprecatedFeatures()...)
 	for _, f := range append(always, cfg.Features...) {

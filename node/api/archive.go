@@ -34,20 +34,19 @@ var refusedTexts = map[string][2]string{
 		"it opens when another member's node has passed the right secret on; proofs has what the device signed"},
 }
 
-type archiveRoutes struct{}
-
-func (a archiveRoutes) add(m *router) {
-	m.Handle("GET /v1/archive", httpd.Users, a.archive)
-	m.Handle("POST /v1/users/{id}/release", httpd.Active, release)
+// NoticeRoutes returns the route that tells users who archives their messages.
+func NoticeRoutes() (t httpd.Table) {
+	t.Handle("GET /v1/archive", httpd.Users, notice)
+	return t
 }
 
-// archive is GET /v1/archive: who archives what the user says and is told.
-func (archiveRoutes) archive(w http.ResponseWriter, r *httpd.Request) error {
-	readers, err := userOf(r).Archived(r.Context())
+// notice is GET /v1/archive: who archives what the user says and is told.
+func notice(w http.ResponseWriter, r *httpd.Request) error {
+	readers, err := r.Session.Archived(r.Context())
 	if err != nil {
 		return err
 	}
-	refused, err := userOf(r).Refused(r.Context())
+	refused, err := r.Session.Refused(r.Context())
 	if err != nil {
 		return err
 	}
@@ -69,13 +68,12 @@ func (archiveRoutes) archive(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// ServeArchive adds the calls with which a compliance reader writes the archive.
-func ServeArchive(records RecordsFunc, sign SignFunc) Feature {
-	return func(m *router) {
-		a := queueRoutes{records, sign}
-		m.Handle("GET /v1/archive/queue", httpd.Users, a.queue)
-		m.Handle("POST /v1/archive/done", httpd.Users, a.done)
-	}
+// ArchiveTable returns the routes for writing the archive.
+func ArchiveTable(records RecordsFunc, sign SignFunc) (t httpd.Table) {
+	a := queueRoutes{records, sign}
+	t.Handle("GET /v1/archive/queue", httpd.Users, a.queue)
+	t.Handle("POST /v1/archive/done", httpd.Users, a.done)
+	return t
 }
 
 type queueRoutes struct {
@@ -94,7 +92,7 @@ func (a queueRoutes) queue(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if f := q["folder"]; f != "" && len(f) <= maxFolder {
-		userOf(r).Archiving(f)
+		r.Session.Archiving(f)
 	}
 	limit := 0
 	if l := q["limit"]; l != "" {
@@ -102,13 +100,13 @@ func (a queueRoutes) queue(w http.ResponseWriter, r *httpd.Request) error {
 			return httpd.BadRequest("limit must be 0 to %d", chat.MaxArchiveBatch)
 		}
 	}
-	st, err := userOf(r).ArchiveState(r.Context())
+	st, err := r.Session.ArchiveState(r.Context())
 	if err != nil {
 		return err
 	}
 	entries := []wire.ArchiveEntry{}
 	if limit > 0 {
-		if entries, err = a.entries(r.Context(), userOf(r), limit); err != nil {
+		if entries, err = a.entries(r.Context(), r.Session, limit); err != nil {
 			return err
 		}
 	}
@@ -175,7 +173,7 @@ func (a queueRoutes) done(w http.ResponseWriter, r *httpd.Request) error {
 		}
 		ids = append(ids, id)
 	}
-	if err := userOf(r).ArchiveDone(r.Context(), ids, chat.ArchiveHead{N: in.Head.N, Hash: [32]byte(hash)}); err != nil {
+	if err := r.Session.ArchiveDone(r.Context(), ids, chat.ArchiveHead{N: in.Head.N, Hash: [32]byte(hash)}); err != nil {
 		return err
 	}
 	if in.Sign == nil {
@@ -199,32 +197,31 @@ type Logbook interface {
 	Done(ctx context.Context, reader identity.UserID, done wire.LogbookDone) (wire.Signature, error)
 }
 
-// ServeLogbook adds the calls with which a compliance reader writes the archive's logbook.
-func ServeLogbook(l Logbook) Feature {
-	return func(m *router) {
-		m.Handle("GET /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
-			q, err := r.Query("network")
-			if err != nil {
-				return err
-			}
-			out, err := l.Next(r.Context(), r.User, q["network"] == "1" && r.Kind.Has(httpd.Active)) // it lists all users
-			if err == nil {
-				httpd.WriteJSON(w, http.StatusOK, out)
-			}
+// LogbookTable returns the routes for writing the archive's audit log.
+func LogbookTable(l Logbook) (t httpd.Table) {
+	t.Handle("GET /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
+		q, err := r.Query("network")
+		if err != nil {
 			return err
-		})
-		m.Handle("POST /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
-			var in wire.LogbookDone
-			if err := r.Decode(&in); err != nil {
-				return err
-			}
-			out, err := l.Done(r.Context(), r.User, in)
-			if err == nil {
-				httpd.WriteJSON(w, http.StatusOK, out)
-			}
+		}
+		out, err := l.Next(r.Context(), r.User, q["network"] == "1" && r.Kind.Has(httpd.Active)) // it lists all users
+		if err == nil {
+			httpd.WriteJSON(w, http.StatusOK, out)
+		}
+		return err
+	})
+	t.Handle("POST /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
+		var in wire.LogbookDone
+		if err := r.Decode(&in); err != nil {
 			return err
-		})
-	}
+		}
+		out, err := l.Done(r.Context(), r.User, in)
+		if err == nil {
+			httpd.WriteJSON(w, http.StatusOK, out)
+		}
+		return err
+	})
+	return t
 }
 
 // SignFunc returns a reader's signature of a statement about an archive, as it is

@@ -56,21 +56,20 @@ func (c TAKClient) Wire() wire.TAKClient {
 	return wire.TAKClient{ID: c.ID, User: c.User.String(), Name: c.Name, Since: wire.At(c.Since), Gateway: c.Gateway}
 }
 
-// ServeATAK adds the calls about TAK clients.
-func ServeATAK(a ATAK) Feature {
-	return func(m *router) {
-		r := atakRoutes{a}
-		m.Handle("GET /v1/atak/clients", httpd.Operator, r.clients)
-		m.Handle("POST /v1/atak/clients", httpd.Operator, r.enroll)
-		m.Handle("DELETE /v1/atak/clients/{id}", httpd.Operator, r.withdraw)
-		if b, ok := a.(devices.Bridge); ok {
-			m.Include(devices.Routes(b, m.logins.attemptTAK).MapErrors(atakError))
-		}
+// ATAKTable returns the routes for TAK clients.
+func ATAKTable(a ATAK) (t httpd.Table) {
+	r := atakRoutes{a}
+	t.Handle("GET /v1/atak/clients", httpd.Operator, r.clients)
+	t.Handle("POST /v1/atak/clients", httpd.Operator, r.enroll)
+	t.Handle("DELETE /v1/atak/clients/{id}", httpd.Operator, r.withdraw)
+	if b, ok := a.(devices.Bridge); ok {
+		t.Include(devices.Routes(b, attemptTAK).MapErrors(atakError))
 	}
+	return t
 }
 
 // attemptTAK is a devices.Attempt. Users name nobody but themselves.
-func (l *logins) attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (out any, err error) {
+func attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, error)) (out any, err error) {
 	var in wire.NewTAKClient
 	if err := httpd.SecretBody(r, &in); err != nil {
 		return nil, err
@@ -81,7 +80,7 @@ func (l *logins) attemptTAK(r *httpd.Request, try func(wire.NewTAKClient) (any, 
 	if err := checkTAKClient(in); err != nil {
 		return nil, err
 	}
-	err = l.attempt(r, typed.NameKey(in.Name), "too many wrong passwords", func() (err error) { out, err = try(in); return err })
+	err = r.Logins.Attempt(r, typed.NameKey(in.Name), "too many wrong passwords", func() (err error) { out, err = try(in); return err })
 	return out, err
 }
 

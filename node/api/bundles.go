@@ -42,19 +42,17 @@ type RawArrived struct {
 	Size   int
 }
 
-// ServeBundles adds the calls for programs that send payloads of their own.
-func ServeBundles(b Bundles) Feature {
-	return func(m *router) {
-		r := bundleRoutes{b, m.streams, m.log}
-		m.Handle("POST /v1/bundles", httpd.Operator, r.submit)
-		m.Handle("GET /v1/bundles/arrived", httpd.Operator, r.arrived)
-	}
+// BundlesTable returns the routes for programs that send their own payloads.
+func BundlesTable(b Bundles, log *slog.Logger) (t httpd.Table) {
+	r := bundleRoutes{b, log}
+	t.Handle("POST /v1/bundles", httpd.Operator, r.submit)
+	t.Handle("GET /v1/bundles/arrived", httpd.Operator, r.arrived)
+	return t
 }
 
 type bundleRoutes struct {
 	Bundles
-	streams *streams
-	log     *slog.Logger
+	log *slog.Logger
 }
 
 // submit is POST /v1/bundles.
@@ -108,19 +106,12 @@ func (b bundleRoutes) arrived(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return httpd.BadRequest("tag must be the text form of a tag, 13 base32 characters")
 	}
-	st, close, err := b.streams.open(w, nil)
-	if err != nil {
-		return err
-	}
-	defer close()
-	if st == nil {
-		return nil
-	}
-	err = b.Arrived(r.Context(), tag, func(a RawArrived) error {
-		return st.send(a.ID.String(), "bundle", httpd.Encode(wire.ArrivedBundle{ID: a.ID.String(), SHA256: hex.EncodeToString(a.SHA256[:]), Size: a.Size}))
+	return r.Streams.Stream(w, func(send httpd.SendEvent) {
+		err := b.Arrived(r.Context(), tag, func(a RawArrived) error {
+			return send(a.ID.String(), "bundle", httpd.Encode(wire.ArrivedBundle{ID: a.ID.String(), SHA256: hex.EncodeToString(a.SHA256[:]), Size: a.Size}))
+		})
+		if err != nil {
+			b.log.Debug("api: arrived stream ended", "err", err)
+		}
 	})
-	if err != nil {
-		b.log.Debug("api: arrived stream ended", "err", err)
-	}
-	return nil
 }

@@ -104,7 +104,12 @@ func (s userSession) Conversation(ctx context.Context, to, in string) (identity.
 	return conversationOf(ctx, s.User, to, in)
 }
 
-func (s userSession) Hold() func() { return s.table.transfer(s.session) }
+func (s userSession) Hold() func()             { return s.table.transfer(s.session) }
+func (s userSession) Name() string             { return s.session.name }
+func (s userSession) KeepKeys(d time.Duration) { s.table.shareFor(s.session.id, d) }
+func (s userSession) Alive() bool              { return s.table.alive(s.session) }
+func (s userSession) Ended() <-chan struct{}   { return s.session.ended }
+func (s userSession) EndOthers()               { s.table.endUser(s.session.id, s.session) }
 
 func (userSession) MessageView(m chat.Message) wire.Message { return messageView(m) }
 
@@ -117,6 +122,3 @@ func sessionOf(r *httpd.Request) *session {
 	s, _ := r.Session.(userSession)
 	return s.session
 }
-
-// userOf is for routes that admit users only.
-func userOf(r *httpd.Request) User { return sessionOf(r).user }

@@ -78,17 +78,16 @@ func callError(err error) error {
 	return err
 }
 
-// ServeCalls adds the calls with which users call each other.
-func ServeCalls(c Calls) Feature {
-	return func(m *router) {
-		r := callRoutes{c}
-		m.Handle("GET /v1/calls", httpd.Users, r.list)
-		m.Handle("POST /v1/calls", httpd.Active, r.start, httpd.Audio)
-		m.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.PerItem("audio"))
-		m.Handle("POST /v1/calls/{id}/key", httpd.Active, r.reveal, httpd.PerItem("audio"))
-		m.Handle("POST /v1/calls/{id}/media", httpd.Active, r.media, httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
-		m.Handle("POST /v1/calls/{id}/end", httpd.Users, r.end)
-	}
+// CallsTable returns the routes for calls between two users.
+func CallsTable(c Calls) (t httpd.Table) {
+	r := callRoutes{c}
+	t.Handle("GET /v1/calls", httpd.Users, r.list)
+	t.Handle("POST /v1/calls", httpd.Active, r.start, httpd.Audio)
+	t.Handle("POST /v1/calls/{id}/answer", httpd.Active, r.answer, httpd.PerItem("audio"))
+	t.Handle("POST /v1/calls/{id}/key", httpd.Active, r.reveal, httpd.PerItem("audio"))
+	t.Handle("POST /v1/calls/{id}/media", httpd.Active, r.media, httpd.PerItem("audio"), httpd.PerItem("video"), httpd.PerItem("tcp-only"))
+	t.Handle("POST /v1/calls/{id}/end", httpd.Users, r.end)
+	return t
 }
 
 // ServeConferences adds the routes of package conferences.
@@ -157,7 +156,7 @@ func (c callRoutes) start(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	to, err := callee(r, userOf(r), in)
+	to, err := callee(r, r.Session, in)
 	if err != nil {
 		return err
 	}

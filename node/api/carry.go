@@ -59,27 +59,26 @@ func ReadCarryTerms(t wire.CarryTerms) (out CarryTerms, err error) {
 	return out, nil
 }
 
-// ServeCarrier adds the calls of outrider carry.
-func ServeCarrier(c Carrier) Feature {
-	return func(m *router) {
-		r := carryRoutes{c, m.node, m.log}
-		m.Handle("GET /v1/carry", httpd.Operator, r.terms)
-		m.Handle("POST /v1/carry", httpd.Operator, r.carry)
-		m.Handle("POST /v1/carry/root", httpd.Operator, r.takeRoot)
-		m.Handle("POST /v1/carry/result", httpd.Operator, r.result)
-	}
+// CarrierTable returns the routes for syncing with a USB drive.
+func CarrierTable(c Carrier, self func(context.Context) identity.NodeID, log *slog.Logger) (t httpd.Table) {
+	r := carryRoutes{c, self, log}
+	t.Handle("GET /v1/carry", httpd.Operator, r.terms)
+	t.Handle("POST /v1/carry", httpd.Operator, r.carry)
+	t.Handle("POST /v1/carry/root", httpd.Operator, r.takeRoot)
+	t.Handle("POST /v1/carry/result", httpd.Operator, r.result)
+	return t
 }
 
 type carryRoutes struct {
 	Carrier
-	node Node
+	self func(context.Context) identity.NodeID
 	log  *slog.Logger
 }
 
 func (c carryRoutes) terms(w http.ResponseWriter, r *httpd.Request) error {
 	t := c.CarryTerms()
 	httpd.WriteJSON(w, http.StatusOK, wire.CarryTerms{
-		Node: c.node.Status(r.Context()).Node.String(), Network: t.Network.String(), Root: t.Root, Salt: hex.EncodeToString(t.Salt[:]), Generation: t.Generation,
+		Node: c.self(r.Context()).String(), Network: t.Network.String(), Root: t.Root, Salt: hex.EncodeToString(t.Salt[:]), Generation: t.Generation,
 		Opsec: t.Opsec, CeilingS: int64(t.Ceiling / time.Second), ClockTrusted: t.ClockTrusted,
 	})
 	return nil

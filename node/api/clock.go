@@ -9,19 +9,18 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// ServeClock adds the endpoint with which the operator confirms the node's clock.
-func ServeClock(confirm func(ctx context.Context, now time.Time) error) Feature {
-	return func(m *router) {
-		m.Handle("POST /v1/clock/confirm", httpd.Operator, func(w http.ResponseWriter, r *httpd.Request) error {
-			var in wire.ClockConfirmation
-			if err := r.Decode(&in); err != nil {
-				return err
-			}
-			if err := confirm(r.Context(), in.Now); err != nil {
-				return err
-			}
-			httpd.WriteJSON(w, http.StatusOK, in)
-			return nil
-		})
-	}
+// ClockTable returns the routes for confirming the node's clock.
+func ClockTable(confirm func(ctx context.Context, now time.Time) error) (t httpd.Table) {
+	t.Handle("POST /v1/clock/confirm", httpd.Operator, func(w http.ResponseWriter, r *httpd.Request) error {
+		var in wire.ClockConfirmation
+		if err := r.Decode(&in); err != nil {
+			return err
+		}
+		if err := confirm(r.Context(), in.Now); err != nil {
+			return err
+		}
+		httpd.WriteJSON(w, http.StatusOK, in)
+		return nil
+	})
+	return t
 }

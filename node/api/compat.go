@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
@@ -73,24 +74,26 @@ type ArchiveUser interface {
 }
 
 // deprecatedFeatures are those that the fields of release 1 ask for.
-func (c Config) deprecatedFeatures() (features []Feature) {
-	add := func(set bool, f Feature) {
-		if set {
-			features = append(features, f)
-		}
+func (c Config) deprecatedFeatures() []Feature {
+	features := slices.Concat(
+		ifSet(c.ATAK, ServeATAK), ifSet(c.Accounts, ServeAccounts), ifSet(c.Bundles, ServeBundles), ifSet(c.Calls, ServeCalls),
+		ifSet(c.Carrier, ServeCarrier), ifSet(c.Configs, ServeConfigs), ifSet(c.Core, ServeCore), ifSet(c.Door, ServePage),
+		ifSet(c.Provision, ServeProvision),
+	)
+	if c.Health != nil {
+		features = append(features, ServeHealth(c.Health))
 	}
-	add(c.ATAK != nil, ServeATAK(c.ATAK))
-	add(c.Accounts != nil, ServeAccounts(c.Accounts))
-	add(c.Bundles != nil, ServeBundles(c.Bundles))
-	add(c.Calls != nil, ServeCalls(c.Calls))
-	add(c.Carrier != nil, ServeCarrier(c.Carrier))
-	add(c.Configs != nil, ServeConfigs(c.Configs))
-	add(c.Core != nil, ServeCore(c.Core))
-	add(c.Door != nil, ServePage(c.Door))
-	add(c.Health != nil, ServeHealth(c.Health))
-	add(c.Provision != nil, ServeProvision(c.Provision))
-	add(c.Records != nil, ServeArchive(c.Records, cannotSign))
+	if c.Records != nil {
+		features = append(features, ServeArchive(c.Records, cannotSign))
+	}
 	return features
+}
+
+func ifSet[Interface any](service Interface, serve func(Interface) Feature) []Feature {
+	if any(service) == nil {
+		return nil
+	}
+	return []Feature{serve(service)}
 }
 
 // cannotSign refuses to sign an archive: Config.Records comes without a key.

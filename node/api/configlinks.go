@@ -19,22 +19,20 @@ type ConfigLinks interface {
 	Open(ctx context.Context, q GivenConfig, apply bool) (wire.OpenedLink, error)
 }
 
-// ServeConfigLinks adds the routes for config links. Using one needs no session: the admin's signature authorises it.
-func ServeConfigLinks(links ConfigLinks) Feature {
-	return func(m *router) {
-		c := configLinkRoutes{links, m.logins}
-		m.Handle("GET /v1/admin/links", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) {
-			return wire.ConfigLinks{Links: append([]wire.ConfigLink{}, links.List()...)}, nil
-		}))
-		m.Handle("POST /v1/admin/links", httpd.Admins, c.create)
-		m.Handle("POST /v1/config-links/read", httpd.Public, c.open(false))
-		m.Handle("POST /v1/config-links/apply", httpd.Public, c.open(true))
-	}
+// ConfigLinksTable returns the routes for config links. Using one needs no session: the admin's signature authorises it.
+func ConfigLinksTable(links ConfigLinks) (t httpd.Table) {
+	c := configLinkRoutes{links}
+	t.Handle("GET /v1/admin/links", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) {
+		return wire.ConfigLinks{Links: append([]wire.ConfigLink{}, links.List()...)}, nil
+	}))
+	t.Handle("POST /v1/admin/links", httpd.Admins, c.create)
+	t.Handle("POST /v1/config-links/read", httpd.Public, c.open(false))
+	t.Handle("POST /v1/config-links/apply", httpd.Public, c.open(true))
+	return t
 }
 
 type configLinkRoutes struct {
-	links  ConfigLinks
-	logins *logins
+	links ConfigLinks
 }
 
 func (c configLinkRoutes) create(w http.ResponseWriter, r *httpd.Request) (err error) {
@@ -79,24 +77,23 @@ func (c configLinkRoutes) open(apply bool) httpd.Handler {
 		if in.Password == "" {
 			err = open()
 		} else {
-			err = c.logins.attempt(r, "a policy link from "+listen.Source(r.Request), "too many attempts", open)
+			err = r.Logins.Attempt(r, "a policy link from "+listen.Source(r.Request), "too many attempts", open)
 		}
 		return out, err
 	})
 }
 
-// ServeNodeCards adds the route for the cards that admins print.
-func ServeNodeCards(self identity.NodeID, card func(context.Context, identity.NodeID) wire.ReportedCard) Feature {
-	return func(m *router) {
-		m.Handle("GET /v1/admin/cards/{node}", httpd.Admins, httpd.JSON(func(r *httpd.Request) (any, error) {
-			if r.PathValue("node") == "self" {
-				return card(r.Context(), self), nil
-			}
-			id, err := identity.ParseNodeID(r.PathValue("node"))
-			if err != nil {
-				return nil, httpd.BadRequest("the path needs a node's id, or self")
-			}
-			return card(r.Context(), id), nil
-		}))
-	}
+// NodeCardsTable returns the routes for the cards that admins print.
+func NodeCardsTable(self identity.NodeID, card func(context.Context, identity.NodeID) wire.ReportedCard) (t httpd.Table) {
+	t.Handle("GET /v1/admin/cards/{node}", httpd.Admins, httpd.JSON(func(r *httpd.Request) (any, error) {
+		if r.PathValue("node") == "self" {
+			return card(r.Context(), self), nil
+		}
+		id, err := identity.ParseNodeID(r.PathValue("node"))
+		if err != nil {
+			return nil, httpd.BadRequest("the path needs a node's id, or self")
+		}
+		return card(r.Context(), id), nil
+	}))
+	return t
 }

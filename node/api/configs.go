@@ -194,26 +194,25 @@ func openedView(c OpenedConfig) wire.OpenedConfig {
 	}
 }
 
-// ServeConfigs adds the calls about signed configs.
-func ServeConfigs(c Configs) Feature {
-	return func(m *router) {
-		r := configRoutes{c}
-		m.HandlePersonal("GET /v1/policy", httpd.Monitors|httpd.Users, r.policy)
-		m.Handle("GET /v1/configs", httpd.Admins, r.issued)
-		m.Handle("POST /v1/configs", httpd.Admins, r.issue)
-		m.Handle("GET /v1/configs/switches", httpd.Admins, switchTable)
-		m.Handle("POST /v1/configs/read", httpd.Admins, r.given(c.ReadConfig))
-		m.Handle("POST /v1/configs/apply", httpd.Operator, r.given(c.ApplyConfig))
-		if p, ok := c.(Peopled); ok {
-			m.Handle("GET /v1/network/people", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
-				out, err := p.People(r.Context())
-				if err == nil {
-					httpd.WriteJSON(w, http.StatusOK, out)
-				}
-				return err
-			})
-		}
+// ConfigsTable returns the routes for policies.
+func ConfigsTable(c Configs) (t httpd.Table) {
+	r := configRoutes{c}
+	t.HandlePersonal("GET /v1/policy", httpd.Monitors|httpd.Users, r.policy)
+	t.Handle("GET /v1/configs", httpd.Admins, r.issued)
+	t.Handle("POST /v1/configs", httpd.Admins, r.issue)
+	t.Handle("GET /v1/configs/switches", httpd.Admins, switchTable)
+	t.Handle("POST /v1/configs/read", httpd.Admins, r.given(c.ReadConfig))
+	t.Handle("POST /v1/configs/apply", httpd.Operator, r.given(c.ApplyConfig))
+	if p, ok := c.(Peopled); ok {
+		t.Handle("GET /v1/network/people", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
+			out, err := p.People(r.Context())
+			if err == nil {
+				httpd.WriteJSON(w, http.StatusOK, out)
+			}
+			return err
+		})
 	}
+	return t
 }
 
 type configRoutes struct{ configs Configs }

@@ -47,19 +47,15 @@ type CoreStatus struct {
 // maxSync bounds a call to sync.
 const maxSync = 10 * time.Minute
 
-// ServeCore adds the calls about the way to the core.
-func ServeCore(c Core) Feature {
-	return func(m *router) {
-		r := coreRoutes{c, m.timeouts.Progress}
-		m.Handle("GET /v1/core", httpd.Insiders, r.status)
-		m.Handle("POST /v1/core/sync", httpd.Operator, r.sync)
-	}
+// CoreTable returns the routes for syncing with the core.
+func CoreTable(c Core) (t httpd.Table) {
+	r := coreRoutes{c}
+	t.Handle("GET /v1/core", httpd.Insiders, r.status)
+	t.Handle("POST /v1/core/sync", httpd.Operator, r.sync)
+	return t
 }
 
-type coreRoutes struct {
-	core     Core
-	progress time.Duration
-}
+type coreRoutes struct{ core Core }
 
 func coreView(c CoreStatus) wire.Core {
 	return wire.Core{
@@ -90,7 +86,7 @@ func (c coreRoutes) sync(w http.ResponseWriter, r *httpd.Request) error {
 	if !c.core.Core().Configured {
 		return ErrNoCore
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + c.progress))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + r.Pause))
 	ctx, cancel := context.WithTimeout(r.Context(), wait)
 	defer cancel()
 	st, err := c.core.Sync(ctx)

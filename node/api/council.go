@@ -18,20 +18,19 @@ type Admins interface {
 	InviteTeam(ctx context.Context, q wire.NewTeam) (wire.TeamLink, error)
 }
 
-// ServeAdmins adds the calls for admins.
-func ServeAdmins(a Admins) Feature {
-	return func(m *router) {
-		m.Handle("GET /v1/network/admins", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
-			out, err := a.List(r.Context())
-			if err == nil {
-				httpd.WriteJSON(w, http.StatusOK, out)
-			}
-			return err
-		})
-		m.Handle("POST /v1/network/admins", httpd.Admins, httpd.Posted(a.Add))
-		m.Handle("POST /v1/network/admins/remove", httpd.Admins, httpd.Posted(a.Remove))
-		m.Handle("POST /v1/network/sheet", httpd.Admins, httpd.Posted(a.Sheet))
-		m.Handle("POST /v1/network/sheet/confirm", httpd.Admins, httpd.Posted(a.ConfirmSheet))
-		m.Handle("POST /v1/network/teams", httpd.Admins, httpd.Posted(a.InviteTeam))
-	}
+// AdminsTable returns the routes for managing admins.
+func AdminsTable(a Admins) (t httpd.Table) {
+	t.Handle("GET /v1/network/admins", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
+		out, err := a.List(r.Context())
+		if err == nil {
+			httpd.WriteJSON(w, http.StatusOK, out)
+		}
+		return err
+	})
+	t.Handle("POST /v1/network/admins", httpd.Admins, httpd.Posted(a.Add))
+	t.Handle("POST /v1/network/admins/remove", httpd.Admins, httpd.Posted(a.Remove))
+	t.Handle("POST /v1/network/sheet", httpd.Admins, httpd.Posted(a.Sheet))
+	t.Handle("POST /v1/network/sheet/confirm", httpd.Admins, httpd.Posted(a.ConfirmSheet))
+	t.Handle("POST /v1/network/teams", httpd.Admins, httpd.Posted(a.InviteTeam))
+	return t
 }

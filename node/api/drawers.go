@@ -42,14 +42,14 @@ func drawerRoutes(m *router) {
 func (f fileRoutes) taking(w http.ResponseWriter, r *httpd.Request, call func(io.Reader) (any, error)) error {
 	defer r.Session.Hold()()
 	if r.ContentLength > f.most {
-		return f.tooLarge()
+		return fileTooLarge(f.most)
 	}
 	body := &progressReader{r: &limitedBody{r: r.Body, left: f.most}, rc: http.NewResponseController(w), timeout: f.progress}
 	out, err := call(body)
 	_ = body.rc.SetWriteDeadline(time.Now().Add(f.progress))
 	switch {
 	case errors.Is(err, errFileTooLarge):
-		return f.tooLarge()
+		return fileTooLarge(f.most)
 	case err != nil && body.err != nil:
 		return httpd.BodyError(body.err)
 	case err == nil:

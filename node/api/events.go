@@ -57,6 +57,19 @@ func (s *streams) open(w http.ResponseWriter, user *identity.UserID) (st *stream
 	return st, func() { s.leave(user) }, nil
 }
 
+// Stream implements httpd.Streams.
+func (s *streams) Stream(w http.ResponseWriter, run func(httpd.SendEvent)) error {
+	st, close, err := s.open(w, nil)
+	if err != nil {
+		return err
+	}
+	defer close()
+	if st != nil {
+		run(st.send)
+	}
+	return nil
+}
+
 func tooManyStreams() error {
 	f := httpd.Fail(http.StatusTooManyRequests, "too_many_streams", "too many event streams are open", "close one")
 	f.RetryAfter = 5 * time.Second

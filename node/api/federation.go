@@ -17,17 +17,16 @@ type Federation interface {
 	Part(context.Context, wire.AgreementTerms) (wire.Agreement, error)
 }
 
-// ServeFederation adds the calls of outrider federation.
-func ServeFederation(f Federation) Feature {
-	return func(m *router) {
-		m.Handle("GET /v1/federation", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
-			httpd.WriteJSON(w, http.StatusOK, f.Agreements(r.Context()))
-			return nil
-		})
-		m.Handle("POST /v1/federation/offer", httpd.Admins, onTerms(f.Offer))
-		m.Handle("POST /v1/federation/accept", httpd.Admins, onTerms(f.Accept))
-		m.Handle("POST /v1/federation/part", httpd.Admins, onTerms(f.Part))
-	}
+// FederationTable returns the routes for agreements with other networks.
+func FederationTable(f Federation) (t httpd.Table) {
+	t.Handle("GET /v1/federation", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
+		httpd.WriteJSON(w, http.StatusOK, f.Agreements(r.Context()))
+		return nil
+	})
+	t.Handle("POST /v1/federation/offer", httpd.Admins, onTerms(f.Offer))
+	t.Handle("POST /v1/federation/accept", httpd.Admins, onTerms(f.Accept))
+	t.Handle("POST /v1/federation/part", httpd.Admins, onTerms(f.Part))
+	return t
 }
 
 func onTerms[T any](do func(context.Context, wire.AgreementTerms) (T, error)) httpd.Handler {

@@ -27,11 +27,11 @@ type fileRoutes struct {
 	progress time.Duration // longest pause
 	log      *slog.Logger
 	sessions *sessions
-	routes   *router
+	uploads  *keepRoutes // nil without ServeKeep
 }
 
 func (f fileRoutes) add(m *router) {
-	f.sessions, f.routes, m.files = m.sessions, m, &f
+	f.sessions, m.files = m.sessions, &f
 	m.Handle("GET /v1/files", httpd.Users, f.list, httpd.PerItem("files"), httpd.PerItem("max-file"))
 	m.Handle("POST /v1/files", httpd.Active, f.send, httpd.Files, httpd.PerItem("max-file"))
 	m.Handle("GET /v1/files/{id}", httpd.Users, f.get, httpd.PerItem("files"), httpd.PerItem("max-file"))
@@ -39,7 +39,7 @@ func (f fileRoutes) add(m *router) {
 
 // send is POST /v1/files: the body is the file, streamed; the rest stands
 // in the query. With upload, the file has come before.
-func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
+func (f *fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	defer r.Session.Hold()()
 	q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "whole", "screenshot", "way", "hours", "upload", "size")
 	if err != nil {
@@ -64,7 +64,7 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if r.ContentLength > f.most {
-		return f.tooLarge()
+		return fileTooLarge(f.most)
 	}
 	once, err := r.IdempotencyKey()
 	if err != nil {
@@ -74,7 +74,7 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	var file io.Reader = body
 	var upload *uploads.Upload
 	if q["upload"] != "" || q["size"] != "" {
-		if upload, err = f.routes.uploads.toSend(r, q["upload"], q["size"]); err != nil {
+		if upload, err = f.uploads.toSend(r, q["upload"], q["size"]); err != nil {
 			return err
 		}
 		whole, err := upload.Open()
@@ -103,18 +103,18 @@ func (f fileRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		defer cleaned.Close()
 		file = &limitedBody{r: cleaned, left: f.most}
 	}
-	m, err := userOf(r).SendFile(r.Context(), d, file)
+	m, err := r.Session.SendFile(r.Context(), d, file)
 	if err == nil && upload != nil {
-		upload.Sent(fileLives(userOf(r), m.ID))
+		upload.Sent(fileLives(r.Session, m.ID))
 	}
 	_ = body.rc.SetWriteDeadline(time.Now().Add(f.progress)) // the answer's time begins now, however long the file took
 	switch {
 	case errors.Is(err, errFileTooLarge):
-		return f.tooLarge()
+		return fileTooLarge(f.most)
 	case err != nil && body.err != nil:
 		return httpd.BodyError(body.err)
 	case err != nil || report == nil:
-		return created(w, m, folderFault(err, http.StatusBadRequest))
+		return httpd.Created(w, r, m, folderFault(err, http.StatusBadRequest))
 	}
 	w.Header().Set("Location", "/v1/messages/"+m.ID.String())
 	httpd.WriteJSON(w, http.StatusCreated, struct {
@@ -141,7 +141,7 @@ func (f fileRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 	var ms []chat.Message
 	for more := true; more && len(ms) < limit; { // what is hidden makes no page shorter
 		n := limit - len(ms)
-		page, err := userOf(r).Files(r.Context(), before, n)
+		page, err := r.Session.Files(r.Context(), before, n)
 		if err != nil {
 			return err
 		}
@@ -154,8 +154,8 @@ func (f fileRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-func (f fileRoutes) tooLarge() error {
-	return httpd.Fail(http.StatusRequestEntityTooLarge, "too_large", "the file is larger than "+strconv.FormatInt(f.most, 10)+" bytes", "send it in parts")
+func fileTooLarge(most int64) error {
+	return httpd.Fail(http.StatusRequestEntityTooLarge, "too_large", "the file is larger than "+strconv.FormatInt(most, 10)+" bytes", "send it in parts")
 }
 
 // mediaType takes the request's Content-Type as the file's, if it is one.
@@ -234,7 +234,7 @@ func (f fileRoutes) follow(w http.ResponseWriter, r *httpd.Request, id chat.Mess
 		}
 		cancel()
 	}()
-	file, body, err := userOf(r).FollowFile(ctx, id)
+	file, body, err := r.Session.FollowFile(ctx, id)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(f.progress))
 	if err != nil && ctx.Err() != nil {
 		err = f.sessions.missing(r.Request)
@@ -262,7 +262,7 @@ func (f fileRoutes) get(w http.ResponseWriter, r *httpd.Request) error {
 	switch wait {
 	case "":
 		defer r.Session.Hold()()
-		file, body, err = userOf(r).OpenFile(r.Context(), id)
+		file, body, err = r.Session.OpenFile(r.Context(), id)
 	case "1":
 		file, body, err = f.follow(w, r, id)
 	default:

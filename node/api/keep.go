@@ -20,15 +20,15 @@ const betweenParts = 5 * time.Second
 type keepRoutes struct {
 	key    func(identity.UserID) ([32]byte, error)
 	folder *uploads.Folder
-	m      *router
+	most   int64 // bytes of a file
 }
 
 // ServeKeep adds these calls. key gives the key of an unlocked user; uploads lie in dir,
 // and stay clear of the last floor bytes of its disk.
 func ServeKeep(key func(identity.UserID) ([32]byte, error), dir string, floor int64) Feature {
 	return func(m *router) {
-		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), m: m}
-		m.uploads, m.sessions.tidy = k, func() { k.folder.Sweep(time.Now()) }
+		k := &keepRoutes{key: key, folder: uploads.In(dir, floor), most: m.files.most}
+		m.files.uploads, m.sessions.tidy = k, func() { k.folder.Sweep(time.Now()) }
 		m.Handle("GET /v1/keep", httpd.Users, k.secret)
 		m.Handle("GET /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
 		m.Handle("POST /v1/uploads/{name}", httpd.Active, k.upload, httpd.Files, httpd.PerItem("max-file"))
@@ -53,8 +53,8 @@ func (k *keepRoutes) named(r *httpd.Request, name, size string) (*uploads.Upload
 		return nil, err
 	}
 	u, err := k.folder.Upload(key, name, size)
-	if err == nil && u.Size > k.m.files.most {
-		err = k.m.files.tooLarge()
+	if err == nil && u.Size > k.most {
+		err = fileTooLarge(k.most)
 	}
 	return u, err
 }
@@ -80,7 +80,7 @@ func (k *keepRoutes) upload(w http.ResponseWriter, r *httpd.Request) error {
 	case http.MethodPost:
 		done := r.Session.Hold()
 		defer time.AfterFunc(betweenParts, done)
-		body := &progressReader{r: r.Body, rc: http.NewResponseController(w), timeout: k.m.timeouts.Progress}
+		body := &progressReader{r: r.Body, rc: http.NewResponseController(w), timeout: r.Pause}
 		err = u.Append(q["at"], body)
 		_ = body.rc.SetWriteDeadline(time.Now().Add(body.timeout))
 		if body.err != nil {

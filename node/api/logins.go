@@ -16,7 +16,7 @@ import (
 	"outrider/offline/typed"
 )
 
-// logins let people in and out. Every guess at a secret goes through attempt.
+// logins let people in and out. Every guess at a secret goes through Attempt.
 type logins struct {
 	chat     Chat
 	hub      *Hub
@@ -25,7 +25,7 @@ type logins struct {
 	shut     func(identity.UserID) // Config.Shut
 
 	endTokens func(identity.UserID) error // nil without ServeTokens
-	guard     *access.Guard               // nil without ServeAccess
+	guard     *access.Guard               // nil without ServeGuard
 }
 
 func newLogins(cfg Config) *logins {
@@ -60,7 +60,7 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 		return httpd.BadRequest("user must have 1 to %d bytes and password 1 to %d", httpd.MaxName, httpd.MaxPassword)
 	}
 	var u User
-	err := l.attempt(r, typed.NameKey(in.User), "too many attempts to log in", func() (err error) {
+	err := l.Attempt(r, typed.NameKey(in.User), "too many attempts to log in", func() (err error) {
 		u, err = l.chat.Login(r.Context(), in.User, []byte(in.Password))
 		return err
 	})
@@ -72,12 +72,12 @@ func (l *logins) login(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	l.start(w, r, u)
+	l.Start(w, r, u)
 	return nil
 }
 
-// attempt runs one guess at the secret called what.
-func (l *logins) attempt(r *httpd.Request, what, tooMany string, guess func() error) (err error) {
+// Attempt runs one guess at the secret called what.
+func (l *logins) Attempt(r *httpd.Request, what, tooMany string, guess func() error) (err error) {
 	wait := l.guesses.Try(r.Request, what, func() listen.Outcome {
 		err = guess()
 		switch {
@@ -96,8 +96,8 @@ func (l *logins) attempt(r *httpd.Request, what, tooMany string, guess func() er
 	return err
 }
 
-// start begins a session and answers with it.
-func (l *logins) start(w http.ResponseWriter, r *httpd.Request, u User) {
+// Start begins a session and answers with it.
+func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 	token, ses := l.sessions.create(u)
 	v := listen.From(r.Request)
 	v.Vouch()
@@ -124,9 +124,9 @@ func (l *logins) start(w http.ResponseWriter, r *httpd.Request, u User) {
 	httpd.WriteJSON(w, http.StatusCreated, out)
 }
 
-// enter begins the session of a user whose password was just set. Sessions
+// Enter begins the session of a user whose password was just set. Sessions
 // and API tokens from before end.
-func (l *logins) enter(w http.ResponseWriter, r *httpd.Request, user identity.UserID, password string) error {
+func (l *logins) Enter(w http.ResponseWriter, r *httpd.Request, user identity.UserID, password string) error {
 	l.sessions.endUser(user, nil)
 	if l.endTokens != nil {
 		if err := l.endTokens(user); err != nil {
@@ -137,14 +137,14 @@ func (l *logins) enter(w http.ResponseWriter, r *httpd.Request, user identity.Us
 	if err != nil {
 		return err
 	}
-	l.start(w, r, u)
+	l.Start(w, r, u)
 	return nil
 }
 
 // session is GET /v1/session.
 func (l *logins) session(w http.ResponseWriter, r *httpd.Request) error {
 	out := l.view(sessionOf(r))
-	out.Name = userOf(r).Self().Name
+	out.Name = r.Session.Self().Name
 	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
 }
@@ -217,4 +217,24 @@ func (l *logins) lockOwn(w http.ResponseWriter, r *httpd.Request) error {
 func (l *logins) lockAll(w http.ResponseWriter, _ *httpd.Request) error {
 	httpd.WriteJSON(w, http.StatusOK, wire.Locked{Locked: l.lock()})
 	return nil
+}
+
+func (l *logins) Unlock(r *httpd.Request, user identity.UserID, password string) (u User, err error) {
+	err = l.Attempt(r, user.String(), "too many attempts to log in", func() (err error) {
+		u, err = l.chat.Login(r.Context(), user.String(), []byte(password))
+		return err
+	})
+	return u, err
+}
+
+func (l *logins) MayChangePassword(user identity.UserID) error {
+	if l.guard == nil {
+		return nil
+	}
+	return l.guard.MayChangePassword(user)
+}
+
+func (*logins) ByCookie(r *httpd.Request) bool {
+	_, byCookie := tokenOf(r.Request)
+	return byCookie
 }

@@ -45,7 +45,7 @@ func (c messageRoutes) add(m *router) {
 }
 
 func (messageRoutes) conversations(w http.ResponseWriter, r *httpd.Request) error {
-	cs, err := userOf(r).Conversations(r.Context())
+	cs, err := r.Session.Conversations(r.Context())
 	if err != nil {
 		return err
 	}
@@ -73,10 +73,10 @@ func (messageRoutes) conversation(w http.ResponseWriter, r *httpd.Request) error
 	}
 	var part chat.Window
 	if at == (chat.Where{Limit: at.Limit, Before: at.Before}) {
-		part.Messages, err = userOf(r).Messages(r.Context(), conv, at.Before, at.Limit)
+		part.Messages, err = r.Session.Messages(r.Context(), conv, at.Before, at.Limit)
 		part.Older, part.Newer = len(part.Messages) == at.Limit, !at.Before.IsZero()
 	} else {
-		part, err = userOf(r).Talk().Find().Window(r.Context(), conv, at)
+		part, err = r.Session.Talk().Find().Window(r.Context(), conv, at)
 	}
 	if err != nil {
 		return err
@@ -130,17 +130,8 @@ func (messageRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 	if in.ReplyTo != "" && d.ReplyTo.UnmarshalText([]byte(in.ReplyTo)) != nil {
 		return httpd.BadRequest("reply_to must be the id of a message")
 	}
-	m, err := userOf(r).Send(r.Context(), d)
-	return created(w, m, err)
-}
-
-func created(w http.ResponseWriter, m chat.Message, err error) error {
-	if err != nil {
-		return err
-	}
-	w.Header().Set("Location", "/v1/messages/"+m.ID.String())
-	httpd.WriteJSON(w, http.StatusCreated, messageView(m))
-	return nil
+	m, err := r.Session.Send(r.Context(), d)
+	return httpd.Created(w, r, m, err)
 }
 
 // conversationOf is what a request writes to: a person, or a conversation of any
@@ -168,7 +159,7 @@ func (messageRoutes) message(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	m, err := userOf(r).Message(r.Context(), id)
+	m, err := r.Session.Message(r.Context(), id)
 	if err != nil {
 		return err
 	}
@@ -181,7 +172,7 @@ func (messageRoutes) why(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	y, err := userOf(r).Why(r.Context(), id)
+	y, err := r.Session.Why(r.Context(), id)
 	if err != nil {
 		return err
 	}
@@ -199,7 +190,7 @@ func action(do func(Mail, context.Context, chat.MessageID) (chat.Message, error)
 		if err := r.Decode(nil); err != nil {
 			return err
 		}
-		m, err := do(userOf(r), r.Context(), id)
+		m, err := do(r.Session, r.Context(), id)
 		if err != nil {
 			return err
 		}
@@ -209,7 +200,7 @@ func action(do func(Mail, context.Context, chat.MessageID) (chat.Message, error)
 }
 
 func (messageRoutes) failures(w http.ResponseWriter, r *httpd.Request) error {
-	ms, err := userOf(r).Failures(r.Context())
+	ms, err := r.Session.Failures(r.Context())
 	if err != nil {
 		return err
 	}

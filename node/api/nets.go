@@ -9,25 +9,23 @@ import (
 	"outrider/node/nets"
 )
 
-// ServeNets adds the socket over which a page hears and speaks on a group's net.
-func ServeNets(n *nets.Nets) Feature {
-	return func(m *router) {
-		m.Handle("GET /v1/rooms/{in}/net", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
-			in, err := identity.ParseConversation(r.PathValue("in"))
-			if err != nil {
-				return httpd.BadRequest("the path must name a group or room, as its field in does")
-			}
-			if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
-				w.Header().Set("Upgrade", "websocket")
-				return httpd.Fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a WebSocket upgrade", "")
-			}
-			// No page can set X-Outrider on a socket. Each names its origin, which the gate has compared.
-			if _, byCookie := tokenOf(r.Request); byCookie && r.Header.Get("Origin") == "" {
-				return httpd.Fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
-			}
-			ses := sessionOf(r)
-			n.Serve(w, r.Request, nets.Caller{User: r.User, In: in, Ended: ses.ended, Alive: func() bool { return m.sessions.alive(ses) }})
-			return nil
-		}, httpd.PerItem("audio"), httpd.PerItem("guests"))
-	}
+// NetsTable returns the routes for push-to-talk.
+func NetsTable(n *nets.Nets) (t httpd.Table) {
+	t.Handle("GET /v1/rooms/{in}/net", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
+		in, err := identity.ParseConversation(r.PathValue("in"))
+		if err != nil {
+			return httpd.BadRequest("the path must name a group or room, as its field in does")
+		}
+		if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
+			w.Header().Set("Upgrade", "websocket")
+			return httpd.Fail(http.StatusUpgradeRequired, "upgrade", "this endpoint needs a WebSocket upgrade", "")
+		}
+		// No page can set X-Outrider on a socket. Each names its origin, which the gate has compared.
+		if r.Logins.ByCookie(r) && r.Header.Get("Origin") == "" {
+			return httpd.Fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
+		}
+		n.Serve(w, r.Request, nets.Caller{User: r.User, In: in, Ended: r.Session.Ended(), Alive: r.Session.Alive})
+		return nil
+	}, httpd.PerItem("audio"), httpd.PerItem("guests"))
+	return t
 }

@@ -72,15 +72,14 @@ type Joined struct {
 	Hint        string // what to look at when none has
 }
 
-// ServeProvision adds the calls about the network and its users, for its admins too.
-func ServeProvision(p Provision) Feature {
-	return func(m *router) {
-		r := networkRoutes{p}
-		m.Handle("GET /v1/network", httpd.Monitors, r.network)
-		m.Handle("POST /v1/network/users", httpd.Admins, r.addUser)
-		m.Handle("POST /v1/network/join", httpd.Operator, r.join)
-		adminRoutes{p}.add(m)
-	}
+// ProvisionTable returns the routes for the network and its users.
+func ProvisionTable(p Provision) (t httpd.Table) {
+	r := networkRoutes{p}
+	t.Handle("GET /v1/network", httpd.Monitors, r.network)
+	t.Handle("POST /v1/network/users", httpd.Admins, r.addUser)
+	t.Handle("POST /v1/network/join", httpd.Operator, r.join)
+	adminRoutes{p}.add(&t)
+	return t
 }
 
 type networkRoutes struct{ Provision }

@@ -94,16 +94,19 @@ const apiVersion = "1"
 type nodeRoutes struct {
 	node Node
 	chat Chat
-	old  func(*http.Request) bool // Config.OldDevice
+	old  func(*http.Request) bool
 }
 
-func (n nodeRoutes) add(m *router) {
-	m.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status)
-	m.Handle("GET /v1/peers", httpd.Monitors|httpd.Member, n.peers)
-	m.Handle("GET /v1/links", httpd.Insiders, n.links)
-	m.Handle("GET /v1/contacts", httpd.Insiders, n.contacts)
-	m.Handle("POST /v1/links/{node}/up", httpd.Operator, n.setLink(true))
-	m.Handle("POST /v1/links/{node}/down", httpd.Operator, n.setLink(false))
+// NodeTable returns the routes for the node and its neighbours. old is api.Config.OldDevice.
+func NodeTable(node Node, chat Chat, old func(*http.Request) bool) (t httpd.Table) {
+	n := nodeRoutes{node, chat, old}
+	t.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status)
+	t.Handle("GET /v1/peers", httpd.Monitors|httpd.Member, n.peers)
+	t.Handle("GET /v1/links", httpd.Insiders, n.links)
+	t.Handle("GET /v1/contacts", httpd.Insiders, n.contacts)
+	t.Handle("POST /v1/links/{node}/up", httpd.Operator, n.setLink(true))
+	t.Handle("POST /v1/links/{node}/down", httpd.Operator, n.setLink(false))
+	return t
 }
 
 // status is GET /v1/status, for the operator, for logged-in users, and for
@@ -241,12 +244,11 @@ func (n nodeRoutes) setLink(up bool) httpd.Handler {
 	}
 }
 
-// ServeHealth adds the call for the operator's programs that tells how the node is.
-func ServeHealth(health func(context.Context) wire.Health) Feature {
-	return func(m *router) {
-		m.Handle("GET /v1/health", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
-			httpd.WriteJSON(w, http.StatusOK, health(r.Context()))
-			return nil
-		})
-	}
+// HealthTable returns the routes for the node's health data.
+func HealthTable(health func(context.Context) wire.Health) (t httpd.Table) {
+	t.Handle("GET /v1/health", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
+		httpd.WriteJSON(w, http.StatusOK, health(r.Context()))
+		return nil
+	})
+	return t
 }

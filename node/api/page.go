@@ -53,14 +53,13 @@ type PageInfo struct {
 // MaxCAFor is the longest the CA is handed out at one asking.
 const MaxCAFor = 24 * time.Hour
 
-// ServePage adds the operator's calls about the web page.
-func ServePage(d Door) Feature {
-	return func(m *router) {
-		r := pageRoutes{d}
-		m.Handle("GET /v1/page", httpd.Operator, r.page)
-		m.Handle("POST /v1/page/ca", httpd.Operator, r.openCA)
-		m.Handle("POST /v1/page/network-ca", httpd.Operator, r.useNetworkCA)
-	}
+// PageTable returns the routes for the web app's addresses and certificates.
+func PageTable(d Door) (t httpd.Table) {
+	r := pageRoutes{d}
+	t.Handle("GET /v1/page", httpd.Operator, r.page)
+	t.Handle("POST /v1/page/ca", httpd.Operator, r.openCA)
+	t.Handle("POST /v1/page/network-ca", httpd.Operator, r.useNetworkCA)
+	return t
 }
 
 type pageRoutes struct{ door Door }

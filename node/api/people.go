@@ -15,10 +15,11 @@ type peopleRoutes struct{}
 func (p peopleRoutes) add(m *router) {
 	m.Handle("GET /v1/users", httpd.Users, p.users, httpd.PerItem("guests"))
 	m.Handle("POST /v1/users/{id}/key", httpd.Active, p.trustKey)
+	m.Handle("POST /v1/users/{id}/release", httpd.Active, release)
 }
 
 func (peopleRoutes) users(w http.ResponseWriter, r *httpd.Request) error {
-	people, err := userOf(r).People(r.Context())
+	people, err := r.Session.People(r.Context())
 	if err != nil {
 		return err
 	}
@@ -43,7 +44,7 @@ func (peopleRoutes) trustKey(w http.ResponseWriter, r *httpd.Request) error {
 	if in.Fingerprint == "" || in.Verified == nil {
 		return httpd.BadRequest("fingerprint and verified are needed")
 	}
-	p, err := userOf(r).Trust(r.Context(), id, in.Fingerprint, *in.Verified)
+	p, err := r.Session.Trust(r.Context(), id, in.Fingerprint, *in.Verified)
 	if err != nil {
 		return err
 	}

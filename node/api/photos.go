@@ -42,7 +42,7 @@ func photoRoutes(m *router) {
 		}
 		return m.files.taking(w, r, func(body io.Reader) (any, error) {
 			sent, notes, err := desk.Send(r.Context(), photos.Call{
-				Draft: d, Size: q["size"], Preview: q["preview"], Body: body, Length: r.ContentLength, Send: userOf(r).SendFile,
+				Draft: d, Size: q["size"], Preview: q["preview"], Body: body, Length: r.ContentLength, Send: r.Session.SendFile,
 				Patiently: r.WithoutDeadline,
 			})
 			return wire.SentPhoto{Message: messageView(sent), Notes: append([]string{}, notes...)}, err

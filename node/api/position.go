@@ -37,24 +37,23 @@ type OwnPosition struct {
 
 // placeRoutes send positions; those of the node and live ones only where own is
 // not nil.
-type placeRoutes struct {
-	own      Position
-	sessions *sessions
-}
+type placeRoutes struct{ own Position }
 
-func (p placeRoutes) add(m *router) {
-	p.sessions = m.sessions
-	m.Handle("POST /v1/locations", httpd.Active, p.send, httpd.Location)
-	m.Handle("GET /v1/locations", httpd.Users, p.places, httpd.PerItem("location"))
-	m.Include(picture.Routes())
+// PositionTable returns the routes for positions. own may be nil.
+func PositionTable(own Position) (t httpd.Table) {
+	p := placeRoutes{own}
+	t.Handle("POST /v1/locations", httpd.Active, p.send, httpd.Location)
+	t.Handle("GET /v1/locations", httpd.Users, p.places, httpd.PerItem("location"))
+	t.Include(picture.Routes())
 	if p.own == nil {
-		return
+		return t
 	}
-	m.Handle("GET /v1/position", httpd.Insiders, p.position, httpd.Location)
-	m.Handle("GET /v1/locations/live", httpd.Users, p.shares)
-	m.Handle("POST /v1/locations/live", httpd.Active, p.share, httpd.Location)
-	m.Handle("DELETE /v1/locations/live", httpd.Users, p.stop)
-	m.Handle("PUT /v1/locations/live/position", httpd.Active, p.moved, httpd.Location)
+	t.Handle("GET /v1/position", httpd.Insiders, p.position, httpd.Location)
+	t.Handle("GET /v1/locations/live", httpd.Users, p.shares)
+	t.Handle("POST /v1/locations/live", httpd.Active, p.share, httpd.Location)
+	t.Handle("DELETE /v1/locations/live", httpd.Users, p.stop)
+	t.Handle("PUT /v1/locations/live/position", httpd.Active, p.moved, httpd.Location)
+	return t
 }
 
 // known is nil for NaN, which JSON cannot say; tenths are enough.
@@ -91,11 +90,11 @@ func (p placeRoutes) position(w http.ResponseWriter, _ *httpd.Request) error {
 
 // places is GET /v1/locations.
 func (placeRoutes) places(w http.ResponseWriter, r *httpd.Request) error {
-	ms, err := userOf(r).Places(r.Context())
+	ms, err := r.Session.Places(r.Context())
 	if err != nil {
 		return err
 	}
-	httpd.WriteJSON(w, http.StatusOK, wire.Messages{Messages: messageViews(shown(r, ms))})
+	httpd.WriteJSON(w, http.StatusOK, r.MessageList(ms))
 	return nil
 }
 
@@ -121,8 +120,8 @@ func (p placeRoutes) send(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	l.Note, l.Live = in.Note, in.Live
-	m, err := userOf(r).SendLocation(r.Context(), chat.LocationDraft{Once: once, To: to, Precedence: prec, TTL: ttl, Location: l, Here: in.Here})
-	return created(w, m, err)
+	m, err := r.Session.SendLocation(r.Context(), chat.LocationDraft{Once: once, To: to, Precedence: prec, TTL: ttl, Location: l, Here: in.Here})
+	return httpd.Created(w, r, m, err)
 }
 
 // placeOf is the position that is to be sent: the one given, or the node's own.
@@ -253,7 +252,7 @@ func (p placeRoutes) share(w http.ResponseWriter, r *httpd.Request) error {
 	if err != nil {
 		return err
 	}
-	p.sessions.shareFor(r.User, d.Span)
+	r.Session.KeepKeys(d.Span)
 	httpd.WriteJSON(w, http.StatusCreated, liveView(l))
 	return nil
 }
@@ -316,7 +315,7 @@ func (p placeRoutes) stop(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	if left, err := p.own.LiveShares(r.Context(), r.User); err == nil && len(left) == 0 {
-		p.sessions.shareFor(r.User, 0)
+		r.Session.KeepKeys(0)
 	}
 	httpd.WriteJSON(w, http.StatusOK, wire.Stopped{Stopped: n})
 	return nil

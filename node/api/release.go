@@ -17,7 +17,7 @@ type releaser interface {
 
 // release is POST /v1/users/{id}/release.
 func release(w http.ResponseWriter, r *httpd.Request) error {
-	user, ok := userOf(r).(releaser)
+	user, ok := sessionOf(r).user.(releaser)
 	from, err := identity.ParseUserID(r.PathValue("id"))
 	if err != nil || !ok {
 		return chat.ErrNotFound

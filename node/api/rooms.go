@@ -42,7 +42,7 @@ func shown(r *httpd.Request, ms []chat.Message) []chat.Message {
 }
 
 func (roomRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
-	all, err := userOf(r).Rooms(r.Context())
+	all, err := r.Session.Rooms(r.Context())
 	if err != nil {
 		return err
 	}
@@ -57,11 +57,11 @@ func (roomRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 // inRoom makes the handler of a call that names a room, and answers with it.
 func inRoom(do func(*httpd.Request, User, identity.Conversation) (chat.Room, error)) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
-		c, err := namedConversation(r.Context(), userOf(r), r.PathValue("in"))
+		c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
 		if err != nil {
 			return err
 		}
-		v, err := do(r, userOf(r), c)
+		v, err := do(r, r.Session, c)
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (roomRoutes) create(w http.ResponseWriter, r *httpd.Request) (err error) {
 	if d.Once, err = r.IdempotencyKey(); err != nil {
 		return err
 	}
-	v, err := userOf(r).CreateRoom(r.Context(), d)
+	v, err := r.Session.CreateRoom(r.Context(), d)
 	if err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func editOf(s wire.RoomSettings) (room.Edit, error) {
 }
 
 func membersOf(r *httpd.Request, names, groups []string) (ids []identity.UserID, err error) {
-	ctx, u := r.Context(), userOf(r)
+	ctx, u := r.Context(), r.Session
 	if len(names) > chat.MaxInRoom {
 		return nil, httpd.BadRequest("members names %d people; a group or room has at most %d", len(names), chat.MaxInRoom)
 	}
@@ -217,7 +217,7 @@ func membersOf(r *httpd.Request, names, groups []string) (ids []identity.UserID,
 }
 
 func (roomRoutes) securityGroups(w http.ResponseWriter, r *httpd.Request) error {
-	all, err := userOf(r).RoomDesk().SecurityGroups(r.Context())
+	all, err := r.Session.RoomDesk().SecurityGroups(r.Context())
 	if err != nil {
 		return err
 	}

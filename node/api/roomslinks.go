@@ -22,7 +22,7 @@ func roomLinkView(l chat.RoomLink) wire.RoomLink {
 }
 
 func makeLink(w http.ResponseWriter, r *httpd.Request) error {
-	c, err := namedConversation(r.Context(), userOf(r), r.PathValue("in"))
+	c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
 	if err != nil {
 		return err
 	}
@@ -30,7 +30,7 @@ func makeLink(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	l, err := userOf(r).RoomDesk().MakeLink(r.Context(), c, cmp.Or(time.Duration(in.TTLS)*time.Second, linkLife))
+	l, err := r.Session.RoomDesk().MakeLink(r.Context(), c, cmp.Or(time.Duration(in.TTLS)*time.Second, linkLife))
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func refuse(r *httpd.Request, u User, c identity.Conversation) (chat.Room, error
 }
 
 func petition(w http.ResponseWriter, r *httpd.Request) error {
-	c, err := namedConversation(r.Context(), userOf(r), r.PathValue("in"))
+	c, err := namedConversation(r.Context(), r.Session, r.PathValue("in"))
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func petition(w http.ResponseWriter, r *httpd.Request) error {
 	if len(named.Users) > 1 {
 		return httpd.BadRequest("a room has one owner")
 	}
-	link, err := userOf(r).RoomDesk().Petition(r.Context(), c, named.Users[0])
+	link, err := r.Session.RoomDesk().Petition(r.Context(), c, named.Users[0])
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func byLink(do func(chat.RoomDesk, context.Context, string) (chat.Room, error)) 
 		if err := r.Decode(&in); err != nil {
 			return err
 		}
-		v, err := do(userOf(r).RoomDesk(), r.Context(), in.Link)
+		v, err := do(r.Session.RoomDesk(), r.Context(), in.Link)
 		if err != nil {
 			return err
 		}
@@ -101,8 +101,8 @@ type Petitions interface {
 	SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error)
 }
 
-// ServePetitions adds those calls.
-func ServePetitions(p Petitions) Feature {
+// PetitionsTable returns the routes for requests to name a room's owner.
+func PetitionsTable(p Petitions) (t httpd.Table) {
 	answer := func(do func(context.Context, wire.GivenPetition) (wire.Petition, error)) httpd.Handler {
 		return func(w http.ResponseWriter, r *httpd.Request) error {
 			var in wire.GivenPetition
@@ -119,8 +119,7 @@ func ServePetitions(p Petitions) Feature {
 			return err
 		}
 	}
-	return func(m *router) {
-		m.Handle("POST /v1/petitions/read", httpd.Admins, answer(p.ReadPetition))
-		m.Handle("POST /v1/petitions/sign", httpd.Admins, answer(p.SignPetition))
-	}
+	t.Handle("POST /v1/petitions/read", httpd.Admins, answer(p.ReadPetition))
+	t.Handle("POST /v1/petitions/sign", httpd.Admins, answer(p.SignPetition))
+	return t
 }

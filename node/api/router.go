@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
+	"slices"
 
 	"outrider/node/api/console"
 	"outrider/node/api/listen"
@@ -15,6 +16,11 @@ import (
 
 // A Feature adds the routes of one thing that a node can do.
 type Feature func(*router)
+
+// Mount adds the route tables of features.
+func Mount(tables ...httpd.Table) Feature {
+	return func(m *router) { m.Include(slices.Concat(tables...)) }
+}
 
 // router collects the route table, and holds what several features share.
 type router struct {
@@ -28,10 +34,9 @@ type router struct {
 	callers  callers
 	streams  *streams
 	files    *fileRoutes
-	uploads  *keepRoutes // nil without ServeKeep
 
 	console *console.Console       // nil without ServeConsole
-	observe func(wire.LoggedEvent) // nil without ServeActivity
+	observe func(wire.LoggedEvent) // nil without Observe
 }
 
 func newRouter(in *logins, cfg Config) *router {
@@ -44,7 +49,7 @@ func newRouter(in *logins, cfg Config) *router {
 
 // build returns the handler for the routes that have been added.
 func (m *router) build() *httpd.Router {
-	return httpd.NewRouter(observed(m.Table, m.observe), httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts})
+	return httpd.NewRouter(observed(m.Table, m.observe), httpd.Config{Identify: m.identify, Fail: m.fail, Timeouts: m.timeouts, Logins: m.logins, Streams: m.streams})
 }
 
 func (m *router) fail(w http.ResponseWriter, r *httpd.Request, err error) {

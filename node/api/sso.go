@@ -17,21 +17,19 @@ type enroller interface {
 	Enrol(ctx context.Context, p sso.Person, password []byte) error
 }
 
-// ServeSSO adds single sign-on. confirm starts a user's offline grace period.
-func ServeSSO(c *sso.Client, e enroller, confirm func(identity.UserID)) Feature {
-	return func(m *router) {
-		s := ssoRoutes{c, e, confirm, m.logins}
-		m.Handle("POST /v1/sso/begin", httpd.Public, httpd.JSON(s.begin))
-		m.Handle("POST /v1/sso/check", httpd.Public, httpd.JSON(s.check))
-		m.Handle("POST /v1/sso/finish", httpd.Public, s.finish)
-	}
+// SSOTable returns the routes for single sign-on. confirm starts a user's offline grace period.
+func SSOTable(c *sso.Client, e enroller, confirm func(identity.UserID)) (t httpd.Table) {
+	s := ssoRoutes{c, e, confirm}
+	t.Handle("POST /v1/sso/begin", httpd.Public, httpd.JSON(s.begin))
+	t.Handle("POST /v1/sso/check", httpd.Public, httpd.JSON(s.check))
+	t.Handle("POST /v1/sso/finish", httpd.Public, s.finish)
+	return t
 }
 
 type ssoRoutes struct {
 	client   *sso.Client
 	accounts enroller
 	confirm  func(identity.UserID)
-	logins   *logins
 }
 
 func (s ssoRoutes) begin(r *httpd.Request) (any, error) {
@@ -74,15 +72,11 @@ func (s ssoRoutes) finish(w http.ResponseWriter, r *httpd.Request) error {
 		return err
 	}
 	s.confirm(p.User)
-	var u User
-	err = s.logins.attempt(r, p.User.String(), "too many attempts to log in", func() (err error) {
-		u, err = s.logins.chat.Login(r.Context(), p.User.String(), []byte(in.Password))
-		return err
-	})
+	u, err := r.Logins.Unlock(r, p.User, in.Password)
 	if err != nil {
 		return err
 	}
 	s.client.End(in.ID)
-	s.logins.start(w, r, u)
+	r.Logins.Start(w, r, u)
 	return nil
 }

@@ -54,7 +54,7 @@ func (t *apiTokens) create(w http.ResponseWriter, r *httpd.Request) (err error) 
 		return err
 	}
 	var out wire.APIToken
-	err = t.logins.attempt(r, r.User.String(), "too many wrong passwords", func() (err error) {
+	err = t.logins.Attempt(r, r.User.String(), "too many wrong passwords", func() (err error) {
 		out, err = t.store.Issue(r.Context(), r.User, in)
 		return err
 	})

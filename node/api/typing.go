@@ -8,24 +8,23 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// ServeTyping adds the call by which a user says that they are typing.
-func ServeTyping(types func(user identity.UserID, in identity.Conversation) error) Feature {
-	return func(m *router) {
-		m.Handle("POST /v1/typing", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
-			var body wire.Types
-			if err := r.Decode(&body); err != nil {
-				return err
-			}
-			in, err := r.Conversation("", body.In)
-			if err == nil {
-				err = types(r.User, in)
-			}
-			if err == nil {
-				w.WriteHeader(http.StatusNoContent)
-			}
+// TypingTable returns the routes for typing indicators.
+func TypingTable(types func(user identity.UserID, in identity.Conversation) error) (t httpd.Table) {
+	t.Handle("POST /v1/typing", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
+		var body wire.Types
+		if err := r.Decode(&body); err != nil {
 			return err
-		}, httpd.Typing)
-	}
+		}
+		in, err := r.Conversation("", body.In)
+		if err == nil {
+			err = types(r.User, in)
+		}
+		if err == nil {
+			w.WriteHeader(http.StatusNoContent)
+		}
+		return err
+	}, httpd.Typing)
+	return t
 }
 
 // Typing tells a user's screens that somebody types.

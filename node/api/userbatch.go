@@ -10,28 +10,27 @@ import (
 	"outrider/offline/typed"
 )
 
-// ServeUserBatches adds the endpoint that invites several people at once.
-func ServeUserBatches(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, error)) Feature {
-	return func(m *router) {
-		m.Handle("POST /v1/network/users/batch", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
-			var in wire.NewUsers
-			if err := r.Decode(&in); err != nil {
-				return err
-			}
-			if err := checkBatch(in); err != nil {
-				return err
-			}
-			// The response is the only copy of the links, however long a slow board takes.
-			rc := http.NewResponseController(w)
-			_ = rc.SetWriteDeadline(time.Time{})
-			out, err := invite(r.Context(), in)
-			_ = rc.SetWriteDeadline(time.Now().Add(m.timeouts.Progress))
-			if err == nil {
-				httpd.WriteJSON(w, http.StatusCreated, out)
-			}
+// UserBatchesTable returns the routes for inviting several people at once.
+func UserBatchesTable(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, error)) (t httpd.Table) {
+	t.Handle("POST /v1/network/users/batch", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
+		var in wire.NewUsers
+		if err := r.Decode(&in); err != nil {
 			return err
-		})
-	}
+		}
+		if err := checkBatch(in); err != nil {
+			return err
+		}
+		// The response is the only copy of the links, however long a slow board takes.
+		rc := http.NewResponseController(w)
+		_ = rc.SetWriteDeadline(time.Time{})
+		out, err := invite(r.Context(), in)
+		_ = rc.SetWriteDeadline(time.Now().Add(r.Pause))
+		if err == nil {
+			httpd.WriteJSON(w, http.StatusCreated, out)
+		}
+		return err
+	})
+	return t
 }
 
 // checkBatch also normalises the names.

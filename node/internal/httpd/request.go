@@ -2,12 +2,12 @@ package httpd
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 )
@@ -17,24 +17,60 @@ type Request struct {
 	*http.Request
 	Input
 	Caller
+	Logins   Logins
+	Streams  Streams
 	Local    bool // from the node's own machine
 	Received time.Time
 	Pause    time.Duration // the longest allowed between two pieces of a streamed body
+
+	timeouts listen.Timeouts
 }
 
-// A Session gives a handler the data of a logged-in user.
+// A Session is a user's login, and gives a handler their data.
 type Session interface {
-	Talk() chat.Talk
-	Message(context.Context, chat.MessageID) (chat.Message, error)
-	OpenFile(context.Context, chat.MessageID) (chat.File, io.ReadCloser, error)
-	Places(context.Context) ([]chat.Message, error)
+	User
+
 	// Conversation resolves the parameters to (a person) and in (any conversation).
 	Conversation(ctx context.Context, to, in string) (identity.Conversation, error)
 	MessageView(chat.Message) wire.Message
 	ConversationView(chat.Conversation) wire.Conversation
+
+	// Name is the user's name at the time of the login.
+	Name() string
 	// Hold keeps an idle browser session from locking during a transfer.
 	Hold() (release func())
+	// KeepKeys keeps the user's keys open for d even if the page locks; 0 ends that.
+	KeepKeys(d time.Duration)
+	// Alive reports whether the session is still valid, and counts as its use.
+	Alive() bool
+	Ended() <-chan struct{}
+	// EndOthers ends the user's other sessions.
+	EndOthers()
 }
+
+// Logins lets a handler check secrets and start sessions.
+type Logins interface {
+	// Attempt runs one guess at the secret called what, under the rate limit for wrong guesses.
+	Attempt(r *Request, what, tooMany string, guess func() error) error
+	// Unlock checks a user's password as one attempt, and opens their keys.
+	Unlock(r *Request, user identity.UserID, password string) (User, error)
+	// Start begins a session and writes the response.
+	Start(http.ResponseWriter, *Request, User)
+	// Enter is Start for a user whose password was just set. Earlier sessions and API tokens end.
+	Enter(w http.ResponseWriter, r *Request, user identity.UserID, password string) error
+	MayChangePassword(identity.UserID) error
+	// ByCookie reports whether a request has its session token in a cookie.
+	ByCookie(*Request) bool
+}
+
+// Streams opens streams of server-sent events for the operator, within the server's limit.
+type Streams interface {
+	// Stream writes the response's header and calls run, unless the client is gone.
+	Stream(w http.ResponseWriter, run func(SendEvent)) error
+}
+
+// SendEvent writes one server-sent event, whose data is JSON.
+type SendEvent func(id, kind string, data []byte) error
 
 // Conversation is [Session.Conversation] in the request's context.
 func (r *Request) Conversation(to, in string) (identity.Conversation, error) {
@@ -72,3 +108,6 @@ func Addressed(r *Request, in wire.Draft) (to identity.Conversation, p bundle.Pr
 	to, err = r.Conversation(in.To, in.In)
 	return to, p, ttl, err
 }
+
+// RenewDeadlines starts the time limits of the request again.
+func (r *Request) RenewDeadlines(w http.ResponseWriter) { r.timeouts.Bound(w, r.Request) }

@@ -10,6 +10,7 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/squeeze"
 	"outrider/node/api/wire"
+	"outrider/node/chat"
 )
 
 // JSON makes a handler of a function that returns the response. A nil response is 204.
@@ -124,4 +125,14 @@ func OrEmpty(l []string) []string {
 		return []string{}
 	}
 	return l
+}
+
+// Created responds with a message that was just sent, unless there is an error.
+func Created(w http.ResponseWriter, r *Request, m chat.Message, err error) error {
+	if err != nil {
+		return err
+	}
+	w.Header().Set("Location", "/v1/messages/"+m.ID.String())
+	WriteJSON(w, http.StatusCreated, r.Session.MessageView(m))
+	return nil
 }

@@ -23,6 +23,9 @@ type Config struct {
 	// Fail writes the response for an error of Identify, the access check or a handler.
 	Fail     func(http.ResponseWriter, *Request, error)
 	Timeouts listen.Timeouts
+	// Handlers find these in their Request.
+	Logins  Logins
+	Streams Streams
 }
 
 // A Router serves the routes of a table.
@@ -46,7 +49,7 @@ func (rt *Router) serve(w http.ResponseWriter, raw *http.Request, route Route) {
 	rt.cfg.Timeouts.Bound(w, raw) // handlers that stream extend these deadlines
 	pause := rt.cfg.Timeouts.Progress
 	caller, err := rt.cfg.Identify(raw, route)
-	r := &Request{Request: raw, Input: input{w, raw, pause}, Caller: caller, Received: time.Now(), Pause: pause}
+	r := &Request{Request: raw, Input: input{w, raw, pause}, Caller: caller, Logins: rt.cfg.Logins, Streams: rt.cfg.Streams, Received: time.Now(), Pause: pause, timeouts: rt.cfg.Timeouts}
 	r.Local = listen.From(raw).Operator || listen.Loopback(raw)
 	if err == nil {
 		err = caller.Require(route.Audience, route.Switches...)
