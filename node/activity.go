@@ -70,7 +70,7 @@ func (o observer) update(user identity.UserID, u chat.Update) {
 }
 
 func serveActivity(n *member) api.Feature {
-	return api.Mount(api.ActivityTable(n.activity.events.Read, func(context.Context) wire.Usage {
+	return api.Mount(activity.Routes(n.activity.events.Read, func(context.Context) wire.Usage {
 		var others []activity.Node
 		for _, r := range fleet.Reports(n.fleet) {
 			others = append(others, activity.Node{Version: r.Version, Report: r.Usage})

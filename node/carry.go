@@ -8,22 +8,22 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/clocks"
+	"outrider/node/stick"
 )
 
 // carrier is the node's side of a contact with a stick (package stick), whose agent
 // is a neighbour that the operator vouches for.
 type carrier struct{ n *member }
 
-var _ api.Carrier = carrier{}
+var _ stick.Carrier = carrier{}
 
 // CarryTerms tells a stick's agent what it must know of the network.
-func (c carrier) CarryTerms() api.CarryTerms {
+func (c carrier) CarryTerms() stick.CarryTerms {
 	secret := c.n.roster.Secrets()[0]
-	return api.CarryTerms{
+	return stick.CarryTerms{
 		Network: c.n.root.ID(), Root: c.n.root.Raw(), Salt: secret.ReconcileSalt(), Generation: uint64(secret.Generation),
 		Opsec: c.n.root.Preset() == identity.PresetOpsec, Ceiling: c.n.root.Preset().MaxDelay(), ClockTrusted: c.n.clock.Trusted() || clocks.KernelSynced(),
 	}
@@ -59,9 +59,9 @@ type rootSeeker struct {
 	found   chan *identity.RootRecord
 }
 
-var _ api.Carrier = rootSeeker{}
+var _ stick.Carrier = rootSeeker{}
 
-func (s rootSeeker) CarryTerms() api.CarryTerms { return api.CarryTerms{Network: s.network} }
+func (s rootSeeker) CarryTerms() stick.CarryTerms { return stick.CarryTerms{Network: s.network} }
 
 func (s rootSeeker) TakeRoot(ctx context.Context, raw []byte) error {
 	root, err := identity.ParseRoot(raw)

@@ -8,7 +8,6 @@ import (
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
-	"outrider/node/api"
 	"outrider/node/home"
 	"outrider/node/internal/apierr"
 	"outrider/node/internal/release1"
@@ -85,7 +84,7 @@ type CarryResult struct {
 }
 
 // Deprecated: use [stick.Contact].
-func CarryContact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(CarryProgress)) (CarryResult, error) {
+func CarryContact(ctx context.Context, m *carry.Medium, t stick.CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(CarryProgress)) (CarryResult, error) {
 	r, err := stick.Contact(ctx, m, t, conn, in, log, progress)
 	return CarryResult{CarryProgress: r.Progress, Held: r.Held, Bytes: r.Bytes, Complete: r.Complete, Full: r.Full}, err
 }

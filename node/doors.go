@@ -17,10 +17,16 @@ import (
 	"outrider/node/api/console"
 	"outrider/node/api/listen"
 	"outrider/node/border"
+	"outrider/node/clocks"
 	"outrider/node/config"
 	"outrider/node/home"
+	"outrider/node/internal/access"
+	"outrider/node/internal/configlink"
+	"outrider/node/internal/invitation"
+	"outrider/node/internal/linking"
 	"outrider/node/maps"
 	"outrider/node/page"
+	"outrider/node/reach"
 	"outrider/node/rules"
 )
 
@@ -96,22 +102,22 @@ func (n *member) server(d *doors) *api.Server {
 			api.ServeHealth(n.figures.Health), api.ServeBundles(n.post), api.ServeCarrier(carrier{n}), api.ServePage(d.page), api.ServeAccounts(n.accounts),
 			api.ServeCalls(n.calls), api.ServeConferences(n.calls.Conferences()), api.ServeArchive(n.recorder().Records, n.seals.Sign), api.ServeLogbook(n.logbook()),
 			api.ServeCore(n.coreAccess()), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
-			api.Mount(api.UserBatchesTable(n.admin.InviteMany)),
+			api.Mount(admin.BatchRoutes(n.admin.InviteMany)),
 			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
 			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Desk{Deps: n.rulesDeps()}.People, Audit: n.audit.Page, Log: n.log}),
 			api.ServeAdmins(admin.Council{Office: n.admin}),
 			api.ServeFederation(border.Office{Border: n.border}),
-			api.ServeCredentials(credentialSources(n), n.accounts.FindUser), api.Mount(api.LossesTable(losses(n).Revoke)),
-			api.Mount(api.LinkingTable(n.linking)),
+			api.ServeCredentials(credentialSources(n), n.accounts.FindUser), api.Mount(admin.LossRoutes(losses(n).Revoke)),
+			api.Mount(linking.Routes(n.linking)),
 			api.ServeTyping(n.typing.Type),
 			api.ServeTokens(n.tokens, unlockByToken(n)), api.ServeArrivals(n.chat.Session), api.ServeOpenAPI(),
 			api.ServeLinkPreviews(n.previewHosts),
-			api.ServeNodes(n.fleet), api.Mount(api.NodeCardsTable(n.home.ID(), n.fleet.Card)), api.Mount(api.ConfigLinksTable(configLinks(n))),
-			api.Mount(api.InvitationsTable(n.accounts.AcceptInvitation)),
-			api.ServeGuard(n.guard), api.Mount(api.AccessTable(n.guard, n.admin.Suspend)), serveSSO(n),
-			api.Mount(api.PingTable(n.reach.Ping)),
+			api.ServeNodes(n.fleet), api.Mount(configlink.CardRoutes(n.home.ID(), n.fleet.Card)), api.Mount(configlink.Routes(configLinks(n))),
+			api.Mount(invitation.Routes(n.accounts.AcceptInvitation)),
+			api.ServeGuard(n.guard), api.Mount(access.Routes(n.guard, n.admin.Suspend)), serveSSO(n),
+			api.Mount(reach.Routes(n.reach.Ping)),
 			api.Observe(n.activity.request), serveActivity(n), serveVerification(n.chat),
-			api.Mount(api.ClockTable(n.confirmClock)),
+			api.Mount(clocks.Routes(n.confirmClock)),
 			api.ServeNets(n.nets),
 			api.ServeMaps(maps.Within(n.home.Path("maps"), n.cfg.FreeFloor())),
 			api.ServeCameras(n.cameras),

@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api"
 	"outrider/node/home"
+	"outrider/node/internal/invitation"
 	"outrider/node/reach"
 )
 
@@ -30,7 +31,7 @@ func (n *Node) enrol(ctx context.Context, m *home.Membership, d *doors, ready fu
 		Chat: answers, Node: answers,
 		Features: []api.Feature{
 			api.ServeHealth(n.figures.Health), api.ServeCarrier(byStick), api.ServePage(d.page), api.ServeConfigs(answers), api.ServeProvision(answers),
-			api.Mount(api.InvitationsTable(answers.acceptInvitation)),
+			api.Mount(invitation.Routes(answers.acceptInvitation)),
 		},
 	})
 	ctx, done := context.WithCancel(ctx)

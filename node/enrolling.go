@@ -6,11 +6,12 @@ import (
 
 	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
-	"outrider/node/api"
+	"outrider/node/admin"
 	"outrider/node/chat"
 	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 	"outrider/node/internal/invitation"
+	"outrider/node/internal/status"
 	"outrider/node/rules"
 )
 
@@ -25,23 +26,23 @@ type enrolling struct {
 }
 
 var (
-	_ api.Node      = (*enrolling)(nil)
-	_ httpd.Chat    = (*enrolling)(nil)
-	_ api.Provision = (*enrolling)(nil)
-	_ api.Configs   = (*enrolling)(nil)
+	_ status.Node     = (*enrolling)(nil)
+	_ httpd.Chat      = (*enrolling)(nil)
+	_ admin.Provision = (*enrolling)(nil)
+	_ rules.Configs   = (*enrolling)(nil)
 )
 
 // The node itself.
 
-func (e *enrolling) Status(context.Context) api.Status {
+func (e *enrolling) Status(context.Context) status.Status {
 	s := e.n.about()
 	s.Refused = e.turnedAway.get(e.n.guests.refused)
 	return s
 }
 
-func (e *enrolling) Peers(context.Context) []api.Peer                { return nil }
-func (e *enrolling) Links(context.Context) []api.Link                { return nil }
-func (e *enrolling) Contacts(context.Context) ([]api.Contact, error) { return nil, nil }
+func (e *enrolling) Peers(context.Context) []status.Peer                { return nil }
+func (e *enrolling) Links(context.Context) []status.Link                { return nil }
+func (e *enrolling) Contacts(context.Context) ([]status.Contact, error) { return nil, nil }
 
 func (e *enrolling) SetLink(_ context.Context, node identity.NodeID, up bool) error {
 	if err := e.n.gate.Set(node, up); err != nil {
@@ -67,33 +68,33 @@ func (e *enrolling) Hosted() []chat.Hosted { return nil }
 
 // Its network.
 
-func (e *enrolling) Network(context.Context) (api.Network, error) { return aboutNetwork(e.n.home) }
+func (e *enrolling) Network(context.Context) (admin.Network, error) { return aboutNetwork(e.n.home) }
 
-func (e *enrolling) Join(ctx context.Context, j api.NewJoin) (api.Joined, error) {
+func (e *enrolling) Join(ctx context.Context, j admin.NewJoin) (admin.Joined, error) {
 	return Join(ctx, e.n.home, j)
 }
 
-func (e *enrolling) AddUser(context.Context, api.NewUser) (api.AddedUser, error) {
-	return api.AddedUser{}, errEnrolling
+func (e *enrolling) AddUser(context.Context, admin.NewUser) (admin.AddedUser, error) {
+	return admin.AddedUser{}, errEnrolling
 }
 
-func (e *enrolling) Revoke(context.Context, api.NewRevocation) (api.Revoked, error) {
-	return api.Revoked{}, errEnrolling
+func (e *enrolling) Revoke(context.Context, admin.NewRevocation) (admin.Revoked, error) {
+	return admin.Revoked{}, errEnrolling
 }
 
-func (e *enrolling) Enrolments(context.Context) ([]api.Enrolment, error) { return nil, errEnrolling }
-func (e *enrolling) Endings(context.Context) ([]api.Ending, error)       { return nil, errEnrolling }
+func (e *enrolling) Enrolments(context.Context) ([]admin.Enrolment, error) { return nil, errEnrolling }
+func (e *enrolling) Endings(context.Context) ([]admin.Expiry, error)       { return nil, errEnrolling }
 
-func (e *enrolling) Accept(context.Context, api.Acceptance) (api.Admitted, error) {
-	return api.Admitted{}, errEnrolling
+func (e *enrolling) Accept(context.Context, admin.Acceptance) (admin.Admitted, error) {
+	return admin.Admitted{}, errEnrolling
 }
 
-func (e *enrolling) Refuse(context.Context, string, []byte) (api.Revoked, error) {
-	return api.Revoked{}, errEnrolling
+func (e *enrolling) Refuse(context.Context, string, []byte) (admin.Revoked, error) {
+	return admin.Revoked{}, errEnrolling
 }
 
-func (e *enrolling) Renew(context.Context, []byte) (api.Admitted, error) {
-	return api.Admitted{}, errEnrolling
+func (e *enrolling) Renew(context.Context, []byte) (admin.Admitted, error) {
+	return admin.Admitted{}, errEnrolling
 }
 
 // UnlockAdmin has no key to open: whoever founded a network has its root record.
@@ -105,20 +106,20 @@ func (e *enrolling) LockAdmin(context.Context) error { return nil }
 
 // Its policies.
 
-func (e *enrolling) Policy(context.Context, identity.UserID) (api.Policy, error) {
-	return api.Policy{}, errEnrolling
+func (e *enrolling) Policy(context.Context, identity.UserID) (rules.Policy, error) {
+	return rules.Policy{}, errEnrolling
 }
 
-func (e *enrolling) Issued(context.Context) ([]api.IssuedConfig, error) { return nil, errEnrolling }
+func (e *enrolling) Issued(context.Context) ([]rules.IssuedConfig, error) { return nil, errEnrolling }
 
-func (e *enrolling) IssueConfig(context.Context, api.NewConfig) (api.IssuedConfig, error) {
-	return api.IssuedConfig{}, errEnrolling
+func (e *enrolling) IssueConfig(context.Context, rules.NewConfig) (rules.IssuedConfig, error) {
+	return rules.IssuedConfig{}, errEnrolling
 }
 
-func (e *enrolling) ReadConfig(context.Context, api.GivenConfig) (api.OpenedConfig, error) {
-	return api.OpenedConfig{}, fmt.Errorf("%w: %w", apierr.ErrConfig, rules.ErrNoRootYet)
+func (e *enrolling) ReadConfig(context.Context, rules.GivenConfig) (rules.OpenedConfig, error) {
+	return rules.OpenedConfig{}, fmt.Errorf("%w: %w", apierr.ErrConfig, rules.ErrNoRootYet)
 }
 
-func (e *enrolling) ApplyConfig(context.Context, api.GivenConfig) (api.OpenedConfig, error) {
-	return api.OpenedConfig{}, fmt.Errorf("%w: %w", apierr.ErrConfig, rules.ErrNoRootYet)
+func (e *enrolling) ApplyConfig(context.Context, rules.GivenConfig) (rules.OpenedConfig, error) {
+	return rules.OpenedConfig{}, fmt.Errorf("%w: %w", apierr.ErrConfig, rules.ErrNoRootYet)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/gateway"
@@ -31,14 +30,14 @@ type coreAccess struct {
 
 func (n *member) coreAccess() coreAccess { return coreAccess{n.core, n.unit, n.home.ID(), peerName(n)} }
 
-func (c coreAccess) Core() api.CoreStatus { return c.withGateways(c.own.Core()) }
+func (c coreAccess) Core() uplink.CoreStatus { return c.withGateways(c.own.Core()) }
 
-func (c coreAccess) Sync(ctx context.Context) (api.CoreStatus, error) {
+func (c coreAccess) Sync(ctx context.Context) (uplink.CoreStatus, error) {
 	st, err := c.own.Sync(ctx)
 	return c.withGateways(st), err
 }
 
-func (c coreAccess) withGateways(st api.CoreStatus) api.CoreStatus {
+func (c coreAccess) withGateways(st uplink.CoreStatus) uplink.CoreStatus {
 	var gateways wire.Gateways
 	for _, g := range c.unit.Plan().Gateways {
 		st.Gateways = &gateways

@@ -25,7 +25,7 @@ func installGuard(n *member) *access.Guard {
 
 func serveSSO(n *member) api.Feature {
 	provider := func() string { return n.guard.Network().SSOProvider }
-	return api.Mount(api.SSOTable(sso.New(n.root.ID(), provider, n.clock.Now), n.admin, n.guard.Confirm))
+	return api.Mount(sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now), n.admin, n.guard.Confirm))
 }
 
 // guardedRoster has the TAK bridge treat a user as revoked for as long as the guard refuses them.

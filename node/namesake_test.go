@@ -8,7 +8,6 @@ import (
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
-	"outrider/node/api"
 	"outrider/node/config"
 	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
@@ -24,7 +23,7 @@ func TestNameIsGivenOnce(t *testing.T) {
 		{aliceName, "outrider user code NAME"}, {strings.ToUpper(aliceName), "outrider user code NAME"}, {strings.ToLower(bobName), "--again"},
 	} {
 		for _, here := range []bool{true, false} {
-			_, err := AddUser(t.Context(), h, config.Default(), api.NewUser{
+			_, err := AddUser(t.Context(), h, config.Default(), admin.NewUser{
 				Name: c.name, Here: here, AdminPassword: []byte(adminPassword), Password: []byte(carolPassword), Addrs: []string{"192.0.2.1:7410"},
 			})
 			wantError(t, err, apierr.ErrConflict)
@@ -56,7 +55,7 @@ func TestNameIsGivenOnce(t *testing.T) {
 	})
 	r.must(r.down())
 
-	_, err = AddUser(t.Context(), h, config.Default(), api.NewUser{Name: carolName, Here: true, AdminPassword: []byte(adminPassword), Password: []byte(carolPassword)})
+	_, err = AddUser(t.Context(), h, config.Default(), admin.NewUser{Name: carolName, Here: true, AdminPassword: []byte(adminPassword), Password: []byte(carolPassword)})
 	wantError(t, err, apierr.ErrConflict)
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/admin"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/clocks"
 	"outrider/node/config"
@@ -24,17 +23,17 @@ import (
 // What can be done on the folder of a node that does not run.
 
 // AddUser issues a user.
-func AddUser(ctx context.Context, h *Home, c config.Config, u api.NewUser) (api.AddedUser, error) {
+func AddUser(ctx context.Context, h *Home, c config.Config, u admin.NewUser) (admin.AddedUser, error) {
 	if u.Again {
-		return api.AddedUser{}, fmt.Errorf("node: add user: a link for an existing user needs the running node; outrider up: %w", chat.ErrInvalid)
+		return admin.AddedUser{}, fmt.Errorf("node: add user: a link for an existing user needs the running node; outrider up: %w", chat.ErrInvalid)
 	}
 	keys := admin.Keys{Home: h}
 	if err := keys.CanInvite(); err != nil {
-		return api.AddedUser{}, err
+		return admin.AddedUser{}, err
 	}
 	r, st, err := atRest(h, c, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return api.AddedUser{}, fmt.Errorf("node: add user: %w", err)
+		return admin.AddedUser{}, fmt.Errorf("node: add user: %w", err)
 	}
 	out, err := keys.AddUser(ctx, c, u, admin.UserRequest{Roster: r})
 	return out, errors.Join(err, st.Close())
@@ -53,21 +52,21 @@ func Inviter(h *Home, c config.Config) (keys admin.Keys, close func() error, err
 }
 
 // Join applies a join link, whether the node runs or not.
-func Join(ctx context.Context, h *Home, j api.NewJoin) (api.Joined, error) {
+func Join(ctx context.Context, h *Home, j admin.NewJoin) (admin.Joined, error) {
 	clock := clocks.Set{Clock: h.Clock(time.Now)}
 	id, name, err := h.Join(ctx, home.JoinRequest{Link: j.Link, LinkPassword: j.Password, Password: j.UserPassword}, clock)
 	if errors.Is(err, deeplink.ErrExpired) {
 		err = fmt.Errorf("%w; this node's clock says %s: set it if that is wrong, else ask for a new link", err, clock.Now().Format(time.RFC3339))
 	}
 	if err != nil {
-		return api.Joined{}, admin.Sorted(err)
+		return admin.Joined{}, admin.Sorted(err)
 	}
 	m := h.Network()
-	return api.Joined{Network: m.ID, NetworkName: m.Name, User: id, Name: name, Hint: joinHint(m.Seeds)}, nil
+	return admin.Joined{Network: m.ID, NetworkName: m.Name, User: id, Name: name, Hint: joinHint(m.Seeds)}, nil
 }
 
 // OfflineConfigs opens the desk for signed configs. close gives back what it opened.
-func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (desk api.Configs, close func() error, err error) {
+func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (desk rules.Configs, close func() error, err error) {
 	m := h.Network()
 	if m == nil {
 		return nil, nil, fmt.Errorf("node: policies: %w", home.ErrNoNetwork)

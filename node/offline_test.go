@@ -10,7 +10,6 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/admin"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/clocks"
 	"outrider/node/config"
@@ -25,7 +24,7 @@ import (
 // run: numbers never repeat, links come again, a withdrawal ends them.
 func TestIssue(t *testing.T) {
 	h, alice, _ := founded(t)
-	open := func() (api.Configs, func() error) {
+	open := func() (rules.Configs, func() error) {
 		t.Helper()
 		d, shut, err := OfflineConfigs(h, config.Default(), slog.New(slog.DiscardHandler))
 		if err != nil {
@@ -35,24 +34,24 @@ func TestIssue(t *testing.T) {
 	}
 	d, shut := open()
 	no, pw := false, []byte(adminPassword)
-	_, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", AdminPassword: []byte("not the admin's password")})
+	_, err := d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", AdminPassword: []byte("not the admin's password")})
 	wantError(t, err, apierr.ErrAdminPassword)
-	_, err = d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Members: []string{"nobody"}, AdminPassword: pw})
+	_, err = d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", Members: []string{"nobody"}, AdminPassword: pw})
 	wantError(t, err, chat.ErrNotFound, "nobody")
-	_, err = d.IssueConfig(t.Context(), api.NewConfig{Group: "../x", AdminPassword: pw})
+	_, err = d.IssueConfig(t.Context(), rules.NewConfig{Group: "../x", AdminPassword: pw})
 	wantError(t, err, chat.ErrInvalid, "lowercase letters")
-	first, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Members: []string{aliceName}, Files: &no, AdminPassword: pw})
+	first, err := d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", Members: []string{aliceName}, Files: &no, AdminPassword: pw})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if first.Sequence != 1 || first.Password == "" || !first.NeedsPassword || first.Files || !first.Location || len(first.Members) != 1 || first.Members[0].User != alice {
 		t.Fatalf("issued %+v", first)
 	}
-	again, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Again: true})
+	again, err := d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", Again: true})
 	if err != nil || again.Link != first.Link || again.Password != "" {
 		t.Errorf("again: %+v, %v", again, err)
 	}
-	out, err := d.ApplyConfig(t.Context(), api.GivenConfig{Link: first.Link, Password: []byte(first.Password)})
+	out, err := d.ApplyConfig(t.Context(), rules.GivenConfig{Link: first.Link, Password: []byte(first.Password)})
 	if err != nil || !out.InForce {
 		t.Fatalf("%+v, %v", out, err)
 	}
@@ -63,13 +62,13 @@ func TestIssue(t *testing.T) {
 	d, shut = open()
 	defer shut()
 	reader := alice.String()
-	_, err = d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Open: true, Compliance: &reader, TTL: 25 * time.Hour, AdminPassword: pw})
+	_, err = d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", Open: true, Compliance: &reader, TTL: 25 * time.Hour, AdminPassword: pw})
 	wantError(t, err, policy.ErrWindow, "24h")
-	second, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Open: true, Compliance: &reader, AdminPassword: pw})
+	second, err := d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", Open: true, Compliance: &reader, AdminPassword: pw})
 	if err != nil || second.Sequence != 2 || second.NeedsPassword || second.Files || second.Expires.Sub(second.Issued) != 24*time.Hour || second.Compliance != alice || second.ComplianceName != aliceName {
 		t.Fatalf("with a reader: %+v, %v", second, err)
 	}
-	gone, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Withdraw: true, AdminPassword: pw})
+	gone, err := d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", Withdraw: true, AdminPassword: pw})
 	if err != nil || gone.Sequence != 3 || !gone.Pushed || !gone.Withdrawn {
 		t.Fatalf("withdrawn: %+v, %v", gone, err)
 	}
@@ -78,17 +77,17 @@ func TestIssue(t *testing.T) {
 	}
 	d, shut = open()
 	defer shut()
-	_, err = d.ApplyConfig(t.Context(), api.GivenConfig{Link: second.Link})
+	_, err = d.ApplyConfig(t.Context(), rules.GivenConfig{Link: second.Link})
 	wantError(t, err, rules.ErrConfigWithdrawn)
 	p, err := d.Policy(t.Context(), identity.UserID{})
 	if err != nil || len(p.Configs) != 0 {
 		t.Errorf("in force: %+v, %v", p.Configs, err)
 	}
 	list, err := d.Issued(t.Context())
-	if err != nil || len(list) != 3 || slices.ContainsFunc(list, func(c api.IssuedConfig) bool { return c.Live }) {
+	if err != nil || len(list) != 3 || slices.ContainsFunc(list, func(c rules.IssuedConfig) bool { return c.Live }) {
 		t.Errorf("issued: %+v, %v", list, err)
 	}
-	fourth, err := d.IssueConfig(t.Context(), api.NewConfig{Group: "convoy", Open: true, AdminPassword: pw})
+	fourth, err := d.IssueConfig(t.Context(), rules.NewConfig{Group: "convoy", Open: true, AdminPassword: pw})
 	if err != nil || fourth.Sequence != 4 || !fourth.Files {
 		t.Errorf("after the withdrawal: %+v, %v", fourth, err)
 	}

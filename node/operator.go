@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"outrider/node/api"
 	"outrider/node/api/wire"
+	"outrider/node/internal/status"
 	"outrider/node/reach"
 )
 
@@ -15,9 +15,9 @@ type operator struct {
 	n            *member
 }
 
-var _ api.Node = operator{}
+var _ status.Node = operator{}
 
-func (o operator) Status(context.Context) api.Status {
+func (o operator) Status(context.Context) status.Status {
 	n := o.n
 	s := n.about()
 	s.Refused = n.turnedAway.get(n.refused)
@@ -36,8 +36,8 @@ func (o operator) Status(context.Context) api.Status {
 }
 
 // about is what a node says of itself from its first moment on.
-func (n *Node) about() api.Status {
-	s := api.Status{Node: n.home.ID(), Version: n.version, Uptime: time.Since(n.started), Locked: true}
+func (n *Node) about() status.Status {
+	s := status.Status{Node: n.home.ID(), Version: n.version, Uptime: time.Since(n.started), Locked: true}
 	if m := n.home.Network(); m != nil {
 		s.Network, s.NetworkName = m.ID, m.Name
 	}

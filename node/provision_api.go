@@ -6,7 +6,6 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/admin"
-	"outrider/node/api"
 	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 )
@@ -17,25 +16,25 @@ type provision struct {
 	n *member
 }
 
-var _ api.Provision = provision{}
+var _ admin.Provision = provision{}
 
-// Network is part of api.Provision.
-func (p provision) Network(context.Context) (api.Network, error) { return aboutNetwork(p.n.home) }
+// Network is part of admin.Provision.
+func (p provision) Network(context.Context) (admin.Network, error) { return aboutNetwork(p.n.home) }
 
-func aboutNetwork(h *Home) (api.Network, error) {
+func aboutNetwork(h *Home) (admin.Network, error) {
 	m := h.Network()
 	if m == nil {
-		return api.Network{}, apierr.ErrNoNetwork
+		return admin.Network{}, apierr.ErrNoNetwork
 	}
-	out := api.Network{ID: m.ID, Name: m.Name, Fingerprint: deeplink.Fingerprint(m.ID), Admin: h.IsAdmin()}
+	out := admin.Network{ID: m.ID, Name: m.Name, Fingerprint: deeplink.Fingerprint(m.ID), Admin: h.IsAdmin()}
 	if root, err := identity.ParseRoot(m.Root); err == nil {
 		out.Preset = root.Preset().String()
 	}
 	return out, nil
 }
 
-// Join is part of api.Provision.
-func (p provision) Join(ctx context.Context, j api.NewJoin) (api.Joined, error) {
+// Join is part of admin.Provision.
+func (p provision) Join(ctx context.Context, j admin.NewJoin) (admin.Joined, error) {
 	out, err := Join(ctx, p.n.home, j)
 	if err != nil {
 		return out, err

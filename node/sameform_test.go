@@ -3,7 +3,7 @@ package node
 import (
 	"testing"
 
-	"outrider/node/api"
+	"outrider/node/admin"
 	"outrider/node/config"
 	"outrider/node/internal/apierr"
 )
@@ -12,7 +12,7 @@ import (
 func TestOneNameInTwoFormsIsGivenOnce(t *testing.T) {
 	h, _, _ := founded(t)
 	add := func(name string) error {
-		_, err := AddUser(t.Context(), h, config.Default(), api.NewUser{Name: name, Here: true, AdminPassword: []byte(adminPassword), Password: []byte(carolPassword)})
+		_, err := AddUser(t.Context(), h, config.Default(), admin.NewUser{Name: name, Here: true, AdminPassword: []byte(adminPassword), Password: []byte(carolPassword)})
 		return err
 	}
 	if err := add("Jose\u0301"); err != nil {

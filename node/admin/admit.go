@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/offline/roster"
@@ -35,22 +34,22 @@ func (o *Office) finals(a home.Signer, e roster.Enrolment, users, nodes []identi
 // Enrolments lists the join links that are open or wait for a decision. Every
 // node can tell: the one where a link was used marks what is its own, for the
 // admin to compare by voice.
-func (o *Office) Enrolments(context.Context) ([]api.Enrolment, error) {
+func (o *Office) Enrolments(context.Context) ([]Enrolment, error) {
 	keys := o.Home.HostedKeys()
-	var out []api.Enrolment
+	var out []Enrolment
 	for _, e := range o.Roster.Enrolments() {
-		x := api.Enrolment{Subject: identity.UserID(e.Subject).String(), Name: e.Name, State: api.EnrolmentWaiting, Ends: e.Delegate.NotAfter}
+		x := Enrolment{Subject: identity.UserID(e.Subject).String(), Name: e.Name, State: EnrolmentWaiting, Ends: e.Delegate.NotAfter}
 		for _, c := range e.Users {
-			x.Users = append(x.Users, api.Enrolled{ID: keyName(c.Key), Here: slices.Contains(keys, c.Key)})
+			x.Users = append(x.Users, Enrolled{ID: keyName(c.Key), Here: slices.Contains(keys, c.Key)})
 		}
 		for _, c := range e.Nodes {
-			x.Nodes = append(x.Nodes, api.Enrolled{ID: c.NodeID().String(), Here: c.NodeID() == o.Home.ID()})
+			x.Nodes = append(x.Nodes, Enrolled{ID: c.NodeID().String(), Here: c.NodeID() == o.Home.ID()})
 		}
 		switch {
 		case len(e.Users) > 1 || len(e.Nodes) > 1:
-			x.State = api.EnrolmentConflict
+			x.State = EnrolmentConflict
 		case len(e.Users)+len(e.Nodes) == 0:
-			x.State = api.EnrolmentUnused
+			x.State = EnrolmentUnused
 		}
 		out = append(out, x)
 	}
@@ -65,18 +64,18 @@ func keyName(k identity.PublicKey) string {
 
 // Accept confirms an enrolment with the final certificates. They close its
 // link: who uses it later is refused, and freezes nobody.
-func (o *Office) Accept(ctx context.Context, q api.Acceptance) (api.Admitted, error) {
+func (o *Office) Accept(ctx context.Context, q Acceptance) (Admitted, error) {
 	e, err := o.enrolment(q.Who)
 	if err != nil {
-		return api.Admitted{}, err
+		return Admitted{}, err
 	}
 	users, nodes, err := choose(e, q)
 	if err != nil {
-		return api.Admitted{}, err
+		return Admitted{}, err
 	}
 	a, err := o.KeyFor(ctx, q.AdminPassword, identity.RoleIssue)
 	if err != nil {
-		return api.Admitted{}, Sorted(err)
+		return Admitted{}, Sorted(err)
 	}
 	return o.confirm(a, e, users, nodes)
 }
@@ -137,7 +136,7 @@ func (o *Office) undecided() (out []roster.Enrolment) {
 
 // choose picks whom a decision confirms. Where there is one of a kind it is
 // that one; where there are more the admin must say which.
-func choose(e roster.Enrolment, q api.Acceptance) (users, nodes []identity.Certificate, err error) {
+func choose(e roster.Enrolment, q Acceptance) (users, nodes []identity.Certificate, err error) {
 	for _, c := range e.Users {
 		if q.UserKey == "" || keyName(c.Key) == q.UserKey {
 			users = append(users, c)
@@ -158,37 +157,37 @@ func choose(e roster.Enrolment, q api.Acceptance) (users, nodes []identity.Certi
 }
 
 // confirm publishes final certificates.
-func (o *Office) confirm(a home.Signer, e roster.Enrolment, users, nodes []identity.Certificate) (api.Admitted, error) {
+func (o *Office) confirm(a home.Signer, e roster.Enrolment, users, nodes []identity.Certificate) (Admitted, error) {
 	if o.Clock.Suspect() {
-		return api.Admitted{}, Sorted(ErrClockWrong)
+		return Admitted{}, Sorted(ErrClockWrong)
 	}
 	objects, err := o.finals(a, e, users, nodes)
 	if err == nil {
 		err = o.publish(objects...)
 	}
 	if err != nil {
-		return api.Admitted{}, Sorted(err)
+		return Admitted{}, Sorted(err)
 	}
-	return api.Admitted{Users: len(users), Nodes: len(nodes)}, nil
+	return Admitted{Users: len(users), Nodes: len(nodes)}, nil
 }
 
 // Refuse revokes a link and everything that was made with it.
-func (o *Office) Refuse(ctx context.Context, who string, password []byte) (api.Revoked, error) {
+func (o *Office) Refuse(ctx context.Context, who string, password []byte) (Revoked, error) {
 	e, err := o.enrolment(who)
 	if err != nil {
-		return api.Revoked{}, err
+		return Revoked{}, err
 	}
 	a, err := o.KeyFor(ctx, password, identity.RoleRevoke)
 	if err != nil {
-		return api.Revoked{}, Sorted(err)
+		return Revoked{}, Sorted(err)
 	}
 	k := roster.Keys{Own: []identity.PublicKey{e.Delegate.Key}}
 	for _, c := range append(slices.Clone(e.Users), e.Nodes...) {
 		if c.NodeID() == o.Home.ID() && c.Class == identity.ClassNode {
-			return api.Revoked{}, fmt.Errorf("admin: refuse: %w: %w", ErrRevokeSelf, chat.ErrInvalid)
+			return Revoked{}, fmt.Errorf("admin: refuse: %w: %w", ErrRevokeSelf, chat.ErrInvalid)
 		}
 		k.Own = append(k.Own, c.Key)
 	}
 	generation, err := o.revokeKeys(ctx, a, k)
-	return api.Revoked{Kind: api.RevokeUser, ID: identity.UserID(e.Subject).String(), Name: e.Name, Generation: generation}, Sorted(err)
+	return Revoked{Kind: RevokeUser, ID: identity.UserID(e.Subject).String(), Name: e.Name, Generation: generation}, Sorted(err)
 }

@@ -5,12 +5,11 @@ import (
 	"fmt"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 )
 
-// AddUser is part of api.Provision.
-func (o *Office) AddUser(ctx context.Context, u api.NewUser) (out api.AddedUser, err error) {
+// AddUser is part of Provision.
+func (o *Office) AddUser(ctx context.Context, u NewUser) (out AddedUser, err error) {
 	q := UserRequest{Roster: o.Roster}
 	if u.Again {
 		if q, err = o.again(&u); err != nil {
@@ -26,7 +25,7 @@ func (o *Office) AddUser(ctx context.Context, u api.NewUser) (out api.AddedUser,
 
 // again prepares a link for a user there is. Only the roster knows whose name it is,
 // and of which generation the next keys must be.
-func (o *Office) again(u *api.NewUser) (UserRequest, error) {
+func (o *Office) again(u *NewUser) (UserRequest, error) {
 	found := o.holders(u.Name)
 	switch {
 	case len(found) == 0:

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/node/internal/apierr"
@@ -31,7 +30,7 @@ const (
 	maxCodes   = 16 // at once
 )
 
-// Accounts brings users to their keys on this node (api.Accounts). Codes are
+// Accounts brings users to their keys on this node (AccountService). Codes are
 // kept in memory only: they end with the node, or with their time, or when
 // they are spent, and nothing of them is ever written.
 type Accounts struct {
@@ -61,7 +60,7 @@ type Page interface {
 	LocalURLs() []string  // for browsers on this one
 }
 
-var _ api.Accounts = (*Accounts)(nil)
+var _ AccountService = (*Accounts)(nil)
 
 // NewAccounts returns Accounts.
 func NewAccounts(o *Office, d Doors) *Accounts { return &Accounts{Doors: d, office: o} }
@@ -78,7 +77,7 @@ type code struct {
 
 // NewCode certifies a user with the admin's keys, or opens a join link, and
 // keeps the rest for whoever brings the code.
-func (a *Accounts) NewCode(ctx context.Context, q api.NewCode) (api.Code, error) {
+func (a *Accounts) NewCode(ctx context.Context, q NewCode) (Code, error) {
 	var c *code
 	var err error
 	if q.Link != "" {
@@ -87,14 +86,14 @@ func (a *Accounts) NewCode(ctx context.Context, q api.NewCode) (api.Code, error)
 		c, err = a.byAdmin(ctx, q)
 	}
 	if err != nil {
-		return api.Code{}, Sorted(err)
+		return Code{}, Sorted(err)
 	}
 	text := newCodeText()
 	c.digest, c.expires = digestOf(text), time.Now().Add(q.TTL)
 	if err := a.keep(c); err != nil {
-		return api.Code{}, err
+		return Code{}, err
 	}
-	out := api.Code{Code: text, Name: c.name, NewKey: c.newKey, Expires: c.expires}
+	out := Code{Code: text, Name: c.name, NewKey: c.newKey, Expires: c.expires}
 	if urls := a.Page.SecureURLs(); len(urls) > 0 {
 		out.URL = urls[0] + "c/#CODE-" + text
 	}
@@ -174,20 +173,20 @@ func (a *Accounts) take(c *code) bool {
 	return true
 }
 
-// CheckCode is part of api.Accounts.
-func (a *Accounts) CheckCode(_ context.Context, text string) (api.CodeInfo, error) {
+// CheckCode is part of AccountService.
+func (a *Accounts) CheckCode(_ context.Context, text string) (CodeInfo, error) {
 	c, err := a.find(text)
 	if err != nil {
-		return api.CodeInfo{}, err
+		return CodeInfo{}, err
 	}
 	words, err := deeplink.Words()
 	if err != nil {
-		return api.CodeInfo{}, err
+		return CodeInfo{}, err
 	}
-	return api.CodeInfo{Name: c.name, NetworkName: a.office.Home.Network().Name, NewKey: c.newKey, Expires: c.expires, Words: words}, nil
+	return CodeInfo{Name: c.name, NetworkName: a.office.Home.Network().Name, NewKey: c.newKey, Expires: c.expires, Words: words}, nil
 }
 
-// Redeem is part of api.Accounts. A code whose redeeming failed is good again:
+// Redeem is part of AccountService. A code whose redeeming failed is good again:
 // nothing was changed.
 func (a *Accounts) Redeem(ctx context.Context, text string, password []byte, newKey bool) (identity.UserID, error) {
 	c, err := a.find(text)
@@ -212,7 +211,7 @@ func (a *Accounts) Redeem(ctx context.Context, text string, password []byte, new
 
 // byLink prepares what a join link is for: a user of this network whom the
 // admin certified elsewhere.
-func (a *Accounts) byLink(ctx context.Context, q api.NewCode) (*code, error) {
+func (a *Accounts) byLink(ctx context.Context, q NewCode) (*code, error) {
 	h := a.office.Home
 	j, _, err := deeplink.OpenJoin(ctx, q.Link, q.LinkPassword, a.Links)
 	if err != nil {
@@ -279,7 +278,7 @@ func under(u home.NewUser, password []byte) home.NewUser {
 
 // byAdmin certifies a key made here: the first of a new user, or the next of
 // one who lives on this node.
-func (a *Accounts) byAdmin(ctx context.Context, q api.NewCode) (*code, error) {
+func (a *Accounts) byAdmin(ctx context.Context, q NewCode) (*code, error) {
 	o := a.office
 	if !o.Home.IsAdmin() {
 		return nil, apierr.ErrNotAdmin

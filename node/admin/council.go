@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
@@ -21,12 +20,12 @@ import (
 // for the time of one call.
 type Council struct{ *Office }
 
-var _ api.Admins = Council{}
+var _ Admins = Council{}
 
 // founder is what the first admin is called.
 const founder = "founder"
 
-// List is part of api.Admins.
+// List is part of Admins.
 func (c Council) List(context.Context) (wire.Admins, error) {
 	out := wire.Admins{Admins: []wire.Admin{}, RootHere: RootHere(c.Home.Place()), SecretStale: c.Roster.SecretStale()}
 	for _, a := range c.Roster.Admins() {
@@ -57,13 +56,13 @@ func (o *Office) Describe(key identity.KeyID) (name, id string) {
 	return "", fmt.Sprintf("%x", key[:])
 }
 
-// Sheet is part of api.Admins.
+// Sheet is part of Admins.
 func (c Council) Sheet(ctx context.Context, q wire.NetworkSheet) (wire.NetworkSheet, error) {
 	words, err := c.keys.Sheet(ctx, []byte(q.AdminPassword))
 	return wire.NetworkSheet{Words: words}, Sorted(err)
 }
 
-// ConfirmSheet is part of api.Admins.
+// ConfirmSheet is part of Admins.
 func (c Council) ConfirmSheet(ctx context.Context, q wire.NetworkSheet) (wire.NetworkSheet, error) {
 	return wire.NetworkSheet{}, Sorted(c.keys.ConfirmSheet(ctx, []byte(q.AdminPassword), q.Words))
 }

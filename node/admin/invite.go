@@ -14,7 +14,6 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -71,28 +70,28 @@ func (k Keys) CanInvite() error {
 
 // AddUser does what the API asks for: it makes a user on this node, or a link for
 // another one. It completes q, whose User is set for one there is already.
-func (k Keys) AddUser(ctx context.Context, c config.Config, u api.NewUser, q UserRequest) (api.AddedUser, error) {
+func (k Keys) AddUser(ctx context.Context, c config.Config, u NewUser, q UserRequest) (AddedUser, error) {
 	k.Roster, u.Name = cmp.Or(k.Roster, q.Roster), typed.Name(u.Name)
 	q.Name, q.AdminPassword, q.TTL, q.Addrs = u.Name, u.AdminPassword, u.TTL, u.Addrs
 	for _, r := range u.Roles {
 		if r != "guest" {
-			return api.AddedUser{}, fmt.Errorf("admin: add user: role %q is not known; known is guest: %w", r, chat.ErrInvalid)
+			return AddedUser{}, fmt.Errorf("admin: add user: role %q is not known; known is guest: %w", r, chat.ErrInvalid)
 		}
 		q.Guest = true
 	}
 	if u.Here {
 		id, err := k.HostUser(ctx, q, u.Password)
-		return api.AddedUser{User: id, Name: u.Name}, Sorted(err)
+		return AddedUser{User: id, Name: u.Name}, Sorted(err)
 	}
 	var err error
 	if q.Addrs, err = linkAddrs(c, q.Addrs); err != nil {
-		return api.AddedUser{}, err
+		return AddedUser{}, err
 	}
 	l, err := k.InviteUser(ctx, q)
 	if err != nil {
-		return api.AddedUser{}, Sorted(err)
+		return AddedUser{}, Sorted(err)
 	}
-	out := api.AddedUser{User: l.User, Name: l.Name, Link: deeplink.Link(l.Frame), Password: l.Password, Expires: l.Expires, Addrs: l.Addrs}
+	out := AddedUser{User: l.User, Name: l.Name, Link: deeplink.Link(l.Frame), Password: l.Password, Expires: l.Expires, Addrs: l.Addrs}
 	out.PageLink = pageLink(c, l.Addrs[0], l.Frame)
 	return out, nil
 }
@@ -186,8 +185,8 @@ func checkInvite(m *home.Membership, q UserRequest) (time.Duration, error) {
 		return 0, fmt.Errorf("admin: add user: %w", ErrLoopback)
 	}
 	ttl := cmp.Or(q.TTL, linkTTL)
-	if ttl < api.MinLinkTTL || ttl > api.MaxLinkTTL {
-		return 0, fmt.Errorf("admin: add user: a link can be valid from 1 minute to %d days, not %v", int(api.MaxLinkTTL.Hours())/24, ttl)
+	if ttl < MinLinkTTL || ttl > MaxLinkTTL {
+		return 0, fmt.Errorf("admin: add user: a link can be valid from 1 minute to %d days, not %v", int(MaxLinkTTL.Hours())/24, ttl)
 	}
 	return ttl, nil
 }

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -82,7 +81,7 @@ func TestInviteUserLimits(t *testing.T) {
 	}{
 		{"shorter than a minute", with(func(q *UserRequest) { q.TTL = time.Minute - 1 }), nil, []string{"1 minute", "30 days"}},
 		{"negative", with(func(q *UserRequest) { q.TTL = -time.Hour }), nil, []string{"1 minute"}},
-		{"longer than a month", with(func(q *UserRequest) { q.TTL = api.MaxLinkTTL + 1 }), nil, []string{"30 days"}},
+		{"longer than a month", with(func(q *UserRequest) { q.TTL = MaxLinkTTL + 1 }), nil, []string{"30 days"}},
 		{"no address", with(func(q *UserRequest) { q.Addrs = nil }), ErrLoopback, []string{"--address", "gossip.listen"}},
 		{"four addresses", with(func(q *UserRequest) { q.Addrs = []string{"192.0.2.1:1", "192.0.2.2:1", "192.0.2.3:1", "192.0.2.4:1"} }), deeplink.ErrTooLarge, []string{"at most 3"}},
 		{"no address at all", with(func(q *UserRequest) { q.Addrs = []string{"nonsense"} }), nil, []string{"host:port"}},
@@ -97,7 +96,7 @@ func TestInviteUserLimits(t *testing.T) {
 			}
 		})
 	}
-	for _, ttl := range []time.Duration{api.MinLinkTTL, 90 * time.Second, 90 * time.Minute, api.MaxLinkTTL} {
+	for _, ttl := range []time.Duration{MinLinkTTL, 90 * time.Second, 90 * time.Minute, MaxLinkTTL} {
 		before := time.Now()
 		l, err := Of(h).InviteUser(t.Context(), with(func(q *UserRequest) { q.TTL = ttl }))
 		if err != nil {
@@ -183,7 +182,7 @@ func TestHostUserDiskFull(t *testing.T) {
 	if err := os.Symlink("/dev/full", h.Path("state.new")); err != nil {
 		t.Fatal(err)
 	}
-	add := api.NewUser{Name: carolName, Here: true, AdminPassword: []byte(adminPassword), Password: []byte(bobPassword)}
+	add := NewUser{Name: carolName, Here: true, AdminPassword: []byte(adminPassword), Password: []byte(bobPassword)}
 	_, err := Of(h).AddUser(t.Context(), config.Default(), add, UserRequest{})
 	wantError(t, err, chat.ErrFull)
 	wantError(t, err, unix.ENOSPC)
@@ -203,7 +202,7 @@ func TestHostUserDiskFull(t *testing.T) {
 func TestHostUserWeakPassword(t *testing.T) {
 	h, _, _ := founded(t)
 	before := readState(t, h.Dir())
-	_, err := Of(h).AddUser(t.Context(), config.Default(), api.NewUser{Name: carolName, Here: true, AdminPassword: []byte(adminPassword), Password: []byte("eleven char")}, UserRequest{})
+	_, err := Of(h).AddUser(t.Context(), config.Default(), NewUser{Name: carolName, Here: true, AdminPassword: []byte(adminPassword), Password: []byte("eleven char")}, UserRequest{})
 	wantError(t, err, deeplink.ErrWeakPassword, "12 characters")
 	if !bytes.Equal(before, readState(t, h.Dir())) {
 		t.Error("a refused user changed the node")
@@ -214,7 +213,7 @@ func TestAddUserAddresses(t *testing.T) {
 	h, _, _ := founded(t)
 	c := config.Default()
 	c.Gossip.Listen = "127.0.0.1:7410"
-	add := api.NewUser{Name: carolName, AdminPassword: []byte(adminPassword)}
+	add := NewUser{Name: carolName, AdminPassword: []byte(adminPassword)}
 	_, err := Of(h).AddUser(t.Context(), c, add, UserRequest{})
 	wantError(t, err, ErrLoopback, "--address")
 	c.Gossip.Listen = "192.0.2.7:7999"
@@ -352,7 +351,7 @@ func TestAddUserRefusesUselessAddresses(t *testing.T) {
 	h, _, _ := founded(t)
 	before := readState(t, h.Dir())
 	c := config.Default()
-	add := api.NewUser{Name: carolName, AdminPassword: []byte(adminPassword)}
+	add := NewUser{Name: carolName, AdminPassword: []byte(adminPassword)}
 	for _, a := range []string{"0.0.0.0", "0.0.0.0:7410", "::", "[::]", "[::]:7410", "224.0.0.1", "[ff02::1]:7410", "::ffff:0.0.0.0"} {
 		add.Addrs = []string{"192.0.2.1", a}
 		_, err := Of(h).AddUser(t.Context(), c, add, UserRequest{})

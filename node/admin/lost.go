@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/offline/policy"
@@ -82,7 +81,7 @@ func (o *Office) planLoss(q wire.Loss) (*loss, error) {
 }
 
 func (o *Office) loseNode(l *loss, who string, keepUser bool) error {
-	found, keys, err := o.toRevoke(api.NewRevocation{Kind: api.RevokeNode, Who: who})
+	found, keys, err := o.toRevoke(NewRevocation{Kind: RevokeNode, Who: who})
 	if err != nil {
 		return err
 	}

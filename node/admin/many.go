@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/offline/roster"
@@ -21,7 +20,7 @@ func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.Revo
 	out.Names = []string{}
 	seen := map[string]bool{}
 	for _, who := range q.Names {
-		one, keys, err := o.toRevoke(api.NewRevocation{Kind: q.Kind, Who: who})
+		one, keys, err := o.toRevoke(NewRevocation{Kind: q.Kind, Who: who})
 		name := cmp.Or(one.Name, who)
 		if id, bad := identity.ParseUserID(one.ID); bad == nil && one.Name == "" { // invited, or revoked before
 			heard, _ := o.Roster.Heard(id)
@@ -47,8 +46,8 @@ func (o *Office) RevokeMany(ctx context.Context, q wire.AdminAct) (out wire.Revo
 	return out, Sorted(err)
 }
 
-func (o *Office) isRevoked(r api.Revoked) bool {
-	if r.Kind == api.RevokeNode {
+func (o *Office) isRevoked(r Revoked) bool {
+	if r.Kind == RevokeNode {
 		id, err := identity.ParseNodeID(r.ID)
 		return err == nil && o.Roster.KeyRevoked(id.PublicKey())
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -71,7 +70,7 @@ type Office struct {
 	unlocked *home.Signer // while the operator keeps the key open
 }
 
-var _ api.Admin = (*Office)(nil)
+var _ Admin = (*Office)(nil)
 
 // New returns an Office.
 func New(d Deps) *Office {
@@ -135,16 +134,16 @@ func (o *Office) LockAdmin(context.Context) error {
 
 // Renew does once what an unlocked node does by itself: it confirms every enrolment
 // without conflict and renews what ends soon or has ended.
-func (o *Office) Renew(ctx context.Context, password []byte) (api.Admitted, error) {
+func (o *Office) Renew(ctx context.Context, password []byte) (Admitted, error) {
 	a, err := o.KeyFor(ctx, password, identity.RoleIssue)
 	if err == nil && o.Clock.Suspect() {
 		err = ErrClockWrong
 	}
 	if err != nil {
-		return api.Admitted{}, Sorted(err)
+		return Admitted{}, Sorted(err)
 	}
 	done, err := o.desk.Serve(a)
-	return api.Admitted{Users: done.Users, Nodes: done.Nodes}, Sorted(err)
+	return Admitted{Users: done.Users, Nodes: done.Nodes}, Sorted(err)
 }
 
 // Run confirms enrolments and renews certificates until ctx ends, when the roster
@@ -205,9 +204,9 @@ func (o *Office) decide(ctx context.Context) (Done, error) {
 }
 
 // Endings tells whose certificates end and do not renew themselves.
-func (o *Office) Endings(context.Context) (out []api.Ending, err error) {
+func (o *Office) Endings(context.Context) (out []Expiry, err error) {
 	for _, e := range Endings(o.Roster, o.Clock.Now()) {
-		out = append(out, api.Ending{Kind: e.Kind, ID: e.ID, Name: e.Name, Ends: e.Ends, Why: string(e.Why)})
+		out = append(out, Expiry{Kind: e.Kind, ID: e.ID, Name: e.Name, Ends: e.Ends, Why: string(e.Why)})
 	}
 	return out, nil
 }

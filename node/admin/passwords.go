@@ -6,14 +6,13 @@ import (
 	"fmt"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/node/internal/apierr"
 	"outrider/offline/deeplink"
 )
 
-// ChangePassword is part of api.Accounts.
+// ChangePassword is part of AccountService.
 func (a *Accounts) ChangePassword(ctx context.Context, user identity.UserID, old, password []byte) error {
 	defer a.office.Home.Act()()
 	keys, err := a.office.Home.Accounts.OpenKeys(ctx, user, old)
@@ -38,61 +37,61 @@ func (a *Accounts) lockKeys(ctx context.Context, user identity.UserID, keys chat
 	return err
 }
 
-// EndSheet is part of api.Accounts. The sheet still brings back the user's key,
+// EndSheet is part of AccountService. The sheet still brings back the user's key,
 // on other nodes.
 func (a *Accounts) EndSheet(_ context.Context, user identity.UserID) error {
 	defer a.office.Home.Act()()
 	return a.office.Home.Accounts.EndRecovery(user)
 }
 
-// RecoverySheet is part of api.Accounts. Beside the words, which hold the
+// RecoverySheet is part of AccountService. Beside the words, which hold the
 // user's key, it leaves a copy of the keystore here that the words open.
-func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, password []byte) (api.Sheet, error) {
+func (a *Accounts) RecoverySheet(ctx context.Context, user identity.UserID, password []byte) (Sheet, error) {
 	h := a.office.Home
 	defer h.Act()()
 	keys, err := h.Accounts.OpenKeys(ctx, user, password)
 	if err != nil {
-		return api.Sheet{}, err
+		return Sheet{}, err
 	}
 	sealed, err := chat.SealRecovery(user, keys)
 	if err != nil {
-		return api.Sheet{}, err
+		return Sheet{}, err
 	}
 	if err := h.Accounts.SaveRecovery(user, sealed); err != nil {
-		return api.Sheet{}, err
+		return Sheet{}, err
 	}
 	known, _ := a.office.Roster.User(user)
-	return api.Sheet{User: user, Name: known.Name, NetworkName: h.Network().Name, Words: deeplink.SheetFrom(keys.User.Seed())}, nil
+	return Sheet{User: user, Name: known.Name, NetworkName: h.Network().Name, Words: deeplink.SheetFrom(keys.User.Seed())}, nil
 }
 
-// Restore is part of api.Accounts: on the node the sheet was made on it brings
+// Restore is part of AccountService: on the node the sheet was made on it brings
 // everything back; on another one the user's identity, without the messages
 // that are elsewhere.
-func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (api.Restored, error) {
+func (a *Accounts) Restore(ctx context.Context, words string, password []byte) (Restored, error) {
 	seed, err := deeplink.ReadSheet(words)
 	if err != nil {
-		return api.Restored{}, fmt.Errorf("%w: %v", apierr.ErrWords, err)
+		return Restored{}, fmt.Errorf("%w: %v", apierr.ErrWords, err)
 	}
 	h, r := a.office.Home, a.office.Roster
 	if user, keys, ok := h.Accounts.Recover(seed); ok {
 		defer h.Act()()
-		return api.Restored{User: user, Content: true}, a.lockKeys(ctx, user, keys, nil, password)
+		return Restored{User: user, Content: true}, a.lockKeys(ctx, user, keys, nil, password)
 	}
 	key := identity.PrivateKeyFromSeed(seed)
 	user, chain, ok := r.ByKey(key.Public())
 	if !ok {
-		return api.Restored{}, apierr.ErrWords
+		return Restored{}, apierr.ErrWords
 	}
 	if h.Hosts(user) {
-		return api.Restored{}, spentSheet{}
+		return Restored{}, spentSheet{}
 	}
 	known, _ := r.User(user)
 	defer h.Act()()
 	if err := h.Host(ctx, home.NewUser{ID: user, Key: key, Chain: chain, Name: known.Name, Password: password}); err != nil {
-		return api.Restored{}, Sorted(err)
+		return Restored{}, Sorted(err)
 	}
 	a.office.Published()
-	return api.Restored{User: user}, nil
+	return Restored{User: user}, nil
 }
 
 // spentSheet is the error for a sheet whose copy of the keys was destroyed.

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/offline/roster"
@@ -24,7 +23,7 @@ var ErrTicketTwice = errors.New("its join link was used more than once; decide w
 // Revoke takes back a user or a node for ever: the revocation goes to the
 // whole network before everything else, and a new network secret is made that
 // the revoked will never be handed. It returns once this node acts on it.
-func (o *Office) Revoke(ctx context.Context, q api.NewRevocation) (api.Revoked, error) {
+func (o *Office) Revoke(ctx context.Context, q NewRevocation) (Revoked, error) {
 	out, keys, err := o.toRevoke(q)
 	if err != nil {
 		return out, err
@@ -38,7 +37,7 @@ func (o *Office) Revoke(ctx context.Context, q api.NewRevocation) (api.Revoked, 
 }
 
 // RevokeForLink is Revoke with an open key. It also returns the control objects, the revocation last.
-func (o *Office) RevokeForLink(ctx context.Context, q api.NewRevocation, a home.Signer) (out api.Revoked, objects []roster.Object, err error) {
+func (o *Office) RevokeForLink(ctx context.Context, q NewRevocation, a home.Signer) (out Revoked, objects []roster.Object, err error) {
 	out, keys, err := o.toRevoke(q)
 	if err != nil {
 		return out, nil, err
@@ -48,10 +47,10 @@ func (o *Office) RevokeForLink(ctx context.Context, q api.NewRevocation, a home.
 }
 
 // toRevoke finds who is meant, and what has to be revoked for it.
-func (o *Office) toRevoke(q api.NewRevocation) (out api.Revoked, k roster.Keys, err error) {
+func (o *Office) toRevoke(q NewRevocation) (out Revoked, k roster.Keys, err error) {
 	out.Kind = q.Kind
 	switch q.Kind {
-	case api.RevokeUser:
+	case RevokeUser:
 		id, err := o.findUser(q.Who)
 		if err != nil {
 			return out, k, err
@@ -62,7 +61,7 @@ func (o *Office) toRevoke(q api.NewRevocation) (out api.Revoked, k roster.Keys, 
 		if len(k.Own) == 0 && len(k.Tickets) == 0 && o.Roster.Revoked(id) {
 			return out, k, fmt.Errorf("admin: revoke: this user is revoked already: %w", chat.ErrState)
 		}
-	case api.RevokeNode:
+	case RevokeNode:
 		id, err := o.findNode(q.Who)
 		if err != nil {
 			return out, k, err

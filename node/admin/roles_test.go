@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/offline/policy"
@@ -33,7 +32,7 @@ func TestInviterReplacesNoConfirmedKeys(t *testing.T) {
 	if err := again(bob.User); err != nil {
 		t.Errorf("another link for a user who has not joined: %v", err)
 	}
-	_, err = NewAccounts(at(t, h, rightClock{time.Now()}), Doors{}).byAdmin(t.Context(), api.NewCode{Name: aliceName, AdminPassword: []byte(adminPassword)})
+	_, err = NewAccounts(at(t, h, rightClock{time.Now()}), Doors{}).byAdmin(t.Context(), NewCode{Name: aliceName, AdminPassword: []byte(adminPassword)})
 	wantError(t, err, chat.ErrRole)
 }
 

@@ -216,7 +216,7 @@ func TestP04Limits(t *testing.T) {
 		{"/v1/password", `{"old":"open sesame","password":"eleven char"}`, "weak_password"},
 		{"/v1/password", `{"old":"` + long + `","password":"open sesame!"}`, "bad_request"},
 		{"/v1/recovery", `{"password":"` + long + `"}`, "bad_request"},
-		{"/v1/recovery/restore", `{"words":"` + strings.Repeat("w", maxWords+1) + `","password":"open sesame!"}`, "bad_request"},
+		{"/v1/recovery/restore", `{"words":"` + strings.Repeat("w", 1024+1) + `","password":"open sesame!"}`, "bad_request"},
 		{"/v1/recovery/restore", `{"words":"w w w","password":"eleven char"}`, "weak_password"},
 		{"/v1/codes", `{"name":"Bob","admin_password":"a","ttl_s":59}`, "bad_request"},
 		{"/v1/codes", `{"name":"Bob","admin_password":"a","ttl_s":86401}`, "bad_request"},

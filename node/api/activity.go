@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"net/http"
@@ -17,13 +16,6 @@ import (
 // Observe reports, in full detail, each admitted request that can change something.
 func Observe(observe func(wire.LoggedEvent)) Feature {
 	return func(m *router) { m.observe = observe }
-}
-
-// ActivityTable returns the routes for the event log and the usage statistics.
-func ActivityTable(events func() (wire.EventLog, error), usage func(context.Context) wire.Usage) (t httpd.Table) {
-	t.Handle("GET /v1/event-log", httpd.Operator, httpd.JSON(func(*httpd.Request) (any, error) { return events() }))
-	t.Handle("GET /v1/usage", httpd.Operator, httpd.JSON(func(r *httpd.Request) (any, error) { return usage(r.Context()), nil }))
-	return t
 }
 
 var (

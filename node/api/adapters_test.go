@@ -18,7 +18,7 @@ func TestRelease2CallsMatchTheRouter(t *testing.T) {
 		maps.Copy(released, more)
 	}
 	untested := maps.Clone(released)
-	for _, c := range calls {
+	for _, c := range endpoints {
 		b, old := newBench(t), newBench(t)
 		pattern := b.srv.mux.Match(b.socket(c.method, c.path, "").Request)
 		if released[pattern] == nil {

@@ -61,7 +61,7 @@ func TestAdminCalls(t *testing.T) {
 	}{
 		"kind":           {"revocations", `{"kind":"room","who":"x","admin_password":"p"}`, 400, "bad_request"},
 		"nobody named":   {"revocations", `{"kind":"user","who":"","admin_password":"p"}`, 400, "bad_request"},
-		"a long name":    {"revocations", `{"kind":"user","who":"` + strings.Repeat("x", maxWho+1) + `","admin_password":"p"}`, 400, "bad_request"},
+		"a long name":    {"revocations", `{"kind":"user","who":"` + strings.Repeat("x", 256+1) + `","admin_password":"p"}`, 400, "bad_request"},
 		"wrong password": {"revocations", `{"kind":"user","who":"x","admin_password":"q"}`, 401, "bad_password"},
 		"unknown":        {"revocations", `{"kind":"user","who":"nobody","admin_password":"p"}`, 404, "not_found"},
 		"long password":  {"renew", `{"admin_password":"` + strings.Repeat("x", httpd.MaxPassword+1) + `"}`, 400, "bad_request"},

@@ -1,15 +1,59 @@
 package api
 
 import (
+	"outrider/node/admin"
+	"outrider/node/api/wire"
+	"outrider/node/archive"
+	"outrider/node/border"
+	"outrider/node/calls"
 	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
+	"outrider/node/internal/status"
+	"outrider/node/live"
+	"outrider/node/mail"
+	"outrider/node/page"
+	"outrider/node/rules"
+	"outrider/node/stick"
+	"outrider/node/tak"
+	"outrider/node/uplink"
 )
 
 // Released names of this package whose declarations lie with their features.
 
 // Types of the features.
 type (
+	Acceptance    = admin.Acceptance
+	Accounts      = admin.AccountService
+	AddedUser     = admin.AddedUser
+	Admin         = admin.Admin
+	Admins        = admin.Admins
+	Admitted      = admin.Admitted
+	Code          = admin.Code
+	CodeInfo      = admin.CodeInfo
+	Enrolled      = admin.Enrolled
+	Enrolment     = admin.Enrolment
+	Ending        = admin.Expiry
+	Joined        = admin.Joined
+	Network       = admin.Network
+	NewCode       = admin.NewCode
+	NewJoin       = admin.NewJoin
+	NewRevocation = admin.NewRevocation
+	NewUser       = admin.NewUser
+	Provision     = admin.Provision
+	Restored      = admin.Restored
+	Revoked       = admin.Revoked
+	Sheet         = admin.Sheet
+
 	Hinted = apierr.Hinted
+
+	Logbook     = archive.LogbookService
+	RecordsFunc = archive.RecordsFunc
+	SignFunc    = archive.SignFunc
+
+	Federation = border.Federation
+
+	Call  = calls.Call
+	Calls = calls.Service
 
 	Archiver = httpd.Archiver
 	Chat     = httpd.Chat
@@ -19,6 +63,64 @@ type (
 	Places   = httpd.Places
 	Rooms    = httpd.Rooms
 	User     = httpd.User
+
+	OwnPosition = live.OwnPosition
+	Position    = live.Position
+
+	Bundles    = mail.Bundles
+	RawArrived = mail.RawArrived
+	RawBundle  = mail.RawBundle
+
+	Authority = page.Authority
+	NetworkCA = page.NetworkCA
+	PageInfo  = page.PageInfo
+	Door      = page.Service
+
+	ConfigState  = rules.ConfigState
+	Configs      = rules.Configs
+	Foreseen     = rules.Foreseen
+	GivenConfig  = rules.GivenConfig
+	IssuedConfig = rules.IssuedConfig
+	NewConfig    = rules.NewConfig
+	OpenedConfig = rules.OpenedConfig
+	Peopled      = rules.Peopled
+	Petitions    = rules.Petitions
+	Policy       = rules.Policy
+	Reader       = rules.Reader
+	Switch       = rules.Switch
+
+	Contact = status.Contact
+	Link    = status.Link
+	Node    = status.Node
+	Peer    = status.Peer
+	Status  = status.Status
+
+	Carrier    = stick.Carrier
+	CarryTerms = stick.CarryTerms
+
+	ATAK         = tak.ATAK
+	NewTAKClient = tak.NewTAKClient
+	TAKClient    = tak.TAKClient
+
+	Core       = uplink.Core
+	CoreStatus = uplink.CoreStatus
+)
+
+// Constants of the features.
+const (
+	EnrolmentConflict = admin.EnrolmentConflict
+	EnrolmentUnused   = admin.EnrolmentUnused
+	EnrolmentWaiting  = admin.EnrolmentWaiting
+	MaxCodeTTL        = admin.MaxCodeTTL
+	MaxLinkTTL        = admin.MaxLinkTTL
+	MinCodeTTL        = admin.MinCodeTTL
+	MinLinkTTL        = admin.MinLinkTTL
+	RevokeNode        = admin.RevokeNode
+	RevokeUser        = admin.RevokeUser
+
+	MaxCAFor = page.MaxCAFor
+
+	ContactsKept = status.ContactsKept
 )
 
 // Errors of the features.
@@ -37,6 +139,12 @@ var (
 	ErrNotAdmin      = apierr.ErrNotAdmin
 	ErrNotMet        = apierr.ErrNotMet
 	ErrWords         = apierr.ErrWords
+
+	ErrCallsOff  = calls.ErrCallsOff
+	ErrElsewhere = calls.ErrElsewhere
+
+	ErrATAKOff  = tak.ErrATAKOff
+	ErrATAKPort = tak.ErrATAKPort
 )
 
 // Sentence is an error as people read it, without the names of packages.
@@ -53,3 +161,6 @@ func Classified(err error) (status int, code, hint string, ok bool) {
 
 // FolderError gives an error of the data directory one of the classes that the API tells apart.
 func FolderError(err error) error { return apierr.FolderError(err) }
+
+// ReadCarryTerms is [stick.ReadCarryTerms].
+func ReadCarryTerms(t wire.CarryTerms) (CarryTerms, error) { return stick.ReadCarryTerms(t) }

@@ -31,9 +31,12 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
+	"outrider/node/archive"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/internal/httpd"
+	"outrider/node/internal/status"
+	"outrider/node/live"
 )
 
 // Limits of the interface. API.md lists them.
@@ -146,7 +149,7 @@ func New(cfg Config) *Server {
 	always := []Feature{
 		in.add, peopleRoutes{}.add, messageRoutes{}.add, roomRoutes{}.add,
 		fileRoutes{most: cfg.MaxFile, progress: cfg.Timeouts.Progress, log: cfg.Log}.add, s.router.streams.add,
-		Mount(NodeTable(cfg.Node, cfg.Chat, cfg.OldDevice), PositionTable(cfg.Position), NoticeRoutes()),
+		Mount(status.Routes(cfg.Node, cfg.Chat, cfg.OldDevice), live.Routes(cfg.Position), archive.NoticeRoutes()),
 	}
 	always = append(always, cfg.deprecatedFeatures()...)
 	for _, f := range append(always, cfg.Features...) {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"outrider/media"
+	"outrider/media/conference"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
@@ -146,7 +147,25 @@ func TestC01CallsRefused(t *testing.T) {
 	if w := b.post(at+"/media", `{"sdp":"v=0`+strings.Repeat("x", 1<<20)+`"}`); w.Code != http.StatusRequestEntityTooLarge {
 		t.Errorf("1 MB: %d", w.Code)
 	}
-	for _, c := range callClasses {
+	for _, c := range []struct {
+		is     error
+		status int
+		code   string
+	}{
+		{ErrCallsOff, http.StatusConflict, "calls_off"},
+		{ErrElsewhere, http.StatusConflict, "elsewhere"},
+		{media.ErrNotFound, http.StatusNotFound, "not_found"},
+		{media.ErrState, http.StatusConflict, "wrong_state"},
+		{media.ErrBusy, http.StatusConflict, "in_call"},
+		{media.ErrFull, http.StatusServiceUnavailable, "too_many_calls"},
+		{media.ErrPort, http.StatusServiceUnavailable, "calls_port"},
+		{media.ErrOnePerson, http.StatusConflict, "one_person"},
+		{media.ErrNoLink, http.StatusConflict, "no_link"},
+		{conference.ErrFull, http.StatusConflict, "conference_full"},
+		{conference.ErrModerator, http.StatusForbidden, "not_moderator"},
+		{conference.ErrOutside, http.StatusForbidden, "not_invited"},
+		{media.ErrInvalid, http.StatusBadRequest, "bad_request"},
+	} {
 		b.calls.err = c.is
 		if w := b.post(at+"/answer", `{"key":"AQI"}`); w.Code != c.status || !strings.Contains(w.Body.String(), `"`+c.code+`"`) {
 			t.Errorf("%v: %d %s", c.is, w.Code, w.Body)

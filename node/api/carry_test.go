@@ -61,7 +61,7 @@ func TestM01CarryRefusals(t *testing.T) {
 	b.socket("POST", "/v1/carry", "").with("Upgrade", wire.CarryProtocol).with("Outrider-Medium", "../../etc").want(400, "bad_medium")
 	b.socket("POST", "/v1/carry/root", "root").want(204, "")
 	b.socket("POST", "/v1/carry/root", "boot").want(400, "bad_request")
-	b.socket("POST", "/v1/carry/root", strings.Repeat("x", maxRootRecord+1)).want(413, "too_large")
+	b.socket("POST", "/v1/carry/root", strings.Repeat("x", 8192+1)).want(413, "too_large")
 	b.page("POST", "/v1/carry/result", `{"full":true}`).want(403, "operator_only")
 	b.socket("POST", "/v1/carry/result", `{"full":1}`).want(400, "bad_request")
 	b.socket("POST", "/v1/carry/result", `{"full":true,"damaged":true}`).want(204, "")

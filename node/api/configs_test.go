@@ -11,6 +11,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
+	"outrider/node/rules"
 )
 
 type fakeConfigs struct {
@@ -80,7 +81,7 @@ func TestP02ConfigCalls(t *testing.T) {
 	}
 	for _, bad := range []string{
 		`{}`, `{"group":"` + strings.Repeat("g", httpd.MaxName+1) + `"}`, `{"group":"g","ttl_min":-1}`, `{"group":"g","max_age_min":99999999}`, `{"group":"g","open":true,"password":"long enough, surely"}`,
-		`{"group":"g","admin_password":"` + strings.Repeat("p", httpd.MaxPassword+1) + `"}`, `{"group":"g","members":[` + strings.Repeat(`"a",`, maxGroupMembers) + `"a"]}`, `{"group":"g","other":1}`,
+		`{"group":"g","admin_password":"` + strings.Repeat("p", httpd.MaxPassword+1) + `"}`, `{"group":"g","members":[` + strings.Repeat(`"a",`, 2048) + `"a"]}`, `{"group":"g","other":1}`,
 	} {
 		b.socket("POST", "/v1/configs", bad).want(400, "bad_request")
 	}
@@ -93,7 +94,7 @@ func TestP02ConfigCalls(t *testing.T) {
 		t.Errorf("%s %+v", w.Body, f.given)
 	}
 	b.socket("POST", "/v1/configs/apply", `{"link":"old"}`).want(422, "bad_config")
-	for _, bad := range []string{`{}`, `{"link":"` + strings.Repeat("x", maxConfigLink+1) + `"}`, `{"link":"x","password":"` + strings.Repeat("p", httpd.MaxPassword+1) + `"}`} {
+	for _, bad := range []string{`{}`, `{"link":"` + strings.Repeat("x", rules.MaxLink+1) + `"}`, `{"link":"x","password":"` + strings.Repeat("p", httpd.MaxPassword+1) + `"}`} {
 		b.socket("POST", "/v1/configs/apply", bad).want(400, "bad_request")
 	}
 }

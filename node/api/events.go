@@ -193,7 +193,7 @@ func (s *streams) startPosition(r *httpd.Request, rg *ring, st *stream) (uint64,
 	if id == "" {
 		// The first event names the place, so that a stream that is cut
 		// before anything happened can resume too.
-		return last, st.send(s.hub.idText(last), "hello", []byte(fmt.Sprintf(`{"version":%q}`, apiVersion))) == nil
+		return last, st.send(s.hub.idText(last), "hello", []byte(fmt.Sprintf(`{"version":%q}`, httpd.Version))) == nil
 	}
 	return last, st.send(s.hub.idText(last), "reset", []byte("{}")) == nil
 }

@@ -21,15 +21,15 @@ import (
 
 var tlsState = tls.ConnectionState{HandshakeComplete: true}
 
-// A live server on a socket and a page, with a client for each.
-type live struct {
+// A liveServer listens on a socket and a page, with a client for each.
+type liveServer struct {
 	*bench
 	addr   string // of the page
 	client *http.Client
 	unix   *http.Client
 }
 
-func newLive(t *testing.T, change ...func(*Config)) *live {
+func newLive(t *testing.T, change ...func(*Config)) *liveServer {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "o.sock")
 	sock, err := listen.Socket(path)
@@ -39,7 +39,7 @@ func newLive(t *testing.T, change ...func(*Config)) *live {
 	ln := port(t)
 	b := newBench(t, append([]func(*Config){func(c *Config) { c.Socket, c.Pages = sock, []listen.Page{{Listener: ln}} }}, change...)...)
 	stop := serveOn(t, b.srv)
-	l := &live{bench: b, addr: ln.Addr().String(), client: &http.Client{Transport: &http.Transport{}}}
+	l := &liveServer{bench: b, addr: ln.Addr().String(), client: &http.Client{Transport: &http.Transport{}}}
 	l.unix = &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", path)
 	}}}
@@ -51,7 +51,7 @@ func newLive(t *testing.T, change ...func(*Config)) *live {
 	return l
 }
 
-func (l *live) get(t *testing.T, c *http.Client, url, token, last string) *http.Response {
+func (l *liveServer) get(t *testing.T, c *http.Client, url, token, last string) *http.Response {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), "GET", url, nil)
 	if err != nil {
@@ -79,7 +79,7 @@ type sseReader struct {
 
 type sseEvent struct{ id, kind, data string }
 
-func (l *live) events(t *testing.T, token, last string) *sseReader {
+func (l *liveServer) events(t *testing.T, token, last string) *sseReader {
 	t.Helper()
 	resp := l.get(t, l.client, "http://"+l.addr+"/v1/events", token, last)
 	if resp.StatusCode != 200 || !strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {

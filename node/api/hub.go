@@ -7,13 +7,17 @@ import (
 	"strings"
 	"sync"
 
+	"outrider/media"
 	"outrider/mesh/identity"
+	"outrider/node/api/conferences"
 	"outrider/node/api/drawers"
 	"outrider/node/api/objects"
 	"outrider/node/api/talk"
 	"outrider/node/api/wire"
+	"outrider/node/calls"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
+	"outrider/node/internal/status"
 )
 
 // A Hub keeps the newest events of every unlocked user, and of the node, in
@@ -47,7 +51,7 @@ func (h *Hub) Update(user identity.UserID, u chat.Update) {
 	switch u.Kind {
 	case chat.UpdateBanner:
 		if u.Banner != nil {
-			h.all("banner", bannerView(*u.Banner))
+			h.all("banner", status.BannerView(*u.Banner))
 		}
 	case chat.UpdateContact:
 		h.one(user, "contact", struct{}{})
@@ -80,7 +84,7 @@ func rowOf(u chat.Update) (c wire.Changed) {
 }
 
 // Link publishes a change of a link.
-func (h *Hub) Link(l Link) { h.all("link", linkView(l)) }
+func (h *Hub) Link(l Link) { h.all("link", status.LinkView(l)) }
 
 func (h *Hub) one(user identity.UserID, kind string, data any) {
 	h.about(user, identity.Conversation{}, kind, data)
@@ -212,4 +216,17 @@ func (r *ring) after(seq uint64) (evs []event, last uint64, reset bool, more <-c
 	}
 	evs = append(evs, r.events[seq+1-oldest:]...)
 	return evs, r.last, false, r.more, r.ended
+}
+
+// Call publishes a change of a user's call.
+func (h *Hub) Call(c Call) { h.one(c.User, "call", calls.View(c)) }
+
+// Seated publishes that a user has taken a seat in a conference, or has none any more.
+func (h *Hub) Seated(user identity.UserID, id media.CallID, in bool) {
+	h.one(user, "conference", conferences.Seated{ID: id.String(), Seated: in})
+}
+
+// Typing tells a user's screens that somebody types.
+func (h *Hub) Typing(user identity.UserID, in identity.Conversation, who identity.UserID) {
+	h.about(user, in, "typing", wire.Typing{In: in.String(), UserID: who.String()})
 }

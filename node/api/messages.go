@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"outrider/media"
 	"outrider/mesh/identity"
 	"outrider/node/api/drawers"
 	"outrider/node/api/find"
@@ -18,6 +19,7 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
+	"outrider/node/live"
 )
 
 const defaultPage = 50
@@ -225,7 +227,7 @@ func messageView(m chat.Message) wire.Message {
 		v.File.Preview = base64.StdEncoding.EncodeToString([]byte(f.Preview))
 	}
 	if l := m.Location; l != nil {
-		v.Location = locationView(l, m.Sent)
+		v.Location = live.LocationView(l, m.Sent)
 	}
 	v.Call = callLogView(m.Call)
 	if m.Out {
@@ -276,4 +278,17 @@ func sentenceOrNil(s chat.Sentence) *wire.Sentence {
 		return nil
 	}
 	return (*wire.Sentence)(&s)
+}
+
+var callStatusNames = []string{"starting", "completed", "missed", "cancelled", "declined"}
+
+func callLogView(c *chat.Call) *wire.CallLog {
+	if c == nil || int(c.Status) >= len(callStatusNames) {
+		return nil
+	}
+	v := &wire.CallLog{ID: media.CallID(c.ID).String(), Status: callStatusNames[c.Status], Began: wire.At(c.Began), DurationS: int64(c.Duration / time.Second)}
+	if k := c.Conference; k != nil {
+		v.Conference, v.Broadcast, v.Video = true, k.Broadcast, k.Video
+	}
+	return v
 }

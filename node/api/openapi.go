@@ -20,7 +20,7 @@ func ServeOpenAPI() Feature {
 	}
 	return func(m *router) {
 		const readers = httpd.Monitors | httpd.Users | httpd.Loopback
-		m.Handle("GET /v1/openapi.json", readers, serve("application/json", func() []byte { return httpd.Encode(openapi.Document(m.Table, apiVersion)) }))
+		m.Handle("GET /v1/openapi.json", readers, serve("application/json", func() []byte { return httpd.Encode(openapi.Document(m.Table, httpd.Version)) }))
 		m.Handle("GET /v1/docs", readers, serve("text/html", func() []byte { return openapi.Page(m.Table) }))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"outrider/node/chat"
 )
 
-func (l *live) fileAt(id byte) string {
+func (l *liveServer) fileAt(id byte) string {
 	return "http://" + l.addr + "/v1/files/" + chat.MessageID{id}.String()
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/live"
 	"outrider/node/position"
 )
 
@@ -138,15 +139,15 @@ func TestL01LiveSources(t *testing.T) {
 // L01: what a reader is told of a position.
 func TestLocationView(t *testing.T) {
 	l := &chat.Location{Lat: 48.137154, Lon: 11.576124, Live: true, Fix: &chat.Fix{At: aTime.Add(-time.Second), Holds: time.Minute, Until: aTime.Add(time.Hour), Source: chat.SourceGPS}}
-	v := locationView(l, aTime)
+	v := live.LocationView(l, aTime)
 	if v.Time.String() != "2026-03-04T05:06:06.008Z" || v.StaleAt.String() != "2026-03-04T05:07:06.008Z" || v.LiveUntil.String() != "2026-03-04T06:06:07.008Z" || v.Source != "gps" || !strings.HasPrefix(v.MGRS, "32U PU ") {
 		t.Errorf("%+v", v)
 	}
 	l.Fix.At = aTime.Add(time.Hour) // a clock that is ahead
-	if v = locationView(l, aTime); v.Time.String() != "2026-03-04T05:06:07.008Z" {
+	if v = live.LocationView(l, aTime); v.Time.String() != "2026-03-04T05:06:07.008Z" {
 		t.Error(v.Time)
 	}
-	if v = locationView(&chat.Location{Lat: 89}, aTime); v.MGRS != "Z AF 00000 88973" || !v.Time.IsZero() || !v.StaleAt.IsZero() {
+	if v = live.LocationView(&chat.Location{Lat: 89}, aTime); v.MGRS != "Z AF 00000 88973" || !v.Time.IsZero() || !v.StaleAt.IsZero() {
 		t.Errorf("%+v", v)
 	}
 }

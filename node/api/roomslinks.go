@@ -93,33 +93,3 @@ func byLink(do func(chat.RoomDesk, context.Context, string) (chat.Room, error)) 
 		return nil
 	}
 }
-
-// Petitions is what an admin does with a member's request to name a room's owner.
-type Petitions interface {
-	// ReadPetition says what a link asks for, and signs nothing.
-	ReadPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error)
-	SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error)
-}
-
-// PetitionsTable returns the routes for requests to name a room's owner.
-func PetitionsTable(p Petitions) (t httpd.Table) {
-	answer := func(do func(context.Context, wire.GivenPetition) (wire.Petition, error)) httpd.Handler {
-		return func(w http.ResponseWriter, r *httpd.Request) error {
-			var in wire.GivenPetition
-			if err := r.Decode(&in); err != nil {
-				return err
-			}
-			if len(in.AdminPassword) > httpd.MaxPassword {
-				return httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
-			}
-			out, err := do(r.Context(), in)
-			if err == nil {
-				httpd.WriteJSON(w, http.StatusOK, out)
-			}
-			return err
-		}
-	}
-	t.Handle("POST /v1/petitions/read", httpd.Admins, answer(p.ReadPetition))
-	t.Handle("POST /v1/petitions/sign", httpd.Admins, answer(p.SignPetition))
-	return t
-}

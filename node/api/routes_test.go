@@ -41,7 +41,7 @@ var (
 )
 
 // every call there is, with what makes it work.
-var calls = []struct {
+var endpoints = []struct {
 	method, path, body string
 	status             int
 	who                string // any, user, operator, both
@@ -136,7 +136,7 @@ var calls = []struct {
 }
 
 func TestEveryCall(t *testing.T) {
-	for _, c := range calls {
+	for _, c := range endpoints {
 		t.Run(c.method+" "+c.path, func(t *testing.T) {
 			b := newBench(t)
 			token := b.login("Alice")
@@ -179,7 +179,7 @@ func (b *bench) patterns() (all []string) {
 func TestEveryRouteIsInTheTable(t *testing.T) {
 	b := newBench(t)
 	seen := make(map[string]bool)
-	for _, c := range calls {
+	for _, c := range endpoints {
 		pattern := b.srv.mux.Match(b.socket(c.method, c.path, "").Request)
 		if pattern == "" {
 			t.Errorf("%s %s reaches no route", c.method, c.path)

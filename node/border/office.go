@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/apierr"
@@ -22,13 +21,13 @@ import (
 // An Office is where an admin makes and ends agreements.
 type Office struct{ *Border }
 
-var _ api.Federation = Office{}
+var _ Federation = Office{}
 
 func refuse(is error, format string, args ...any) error {
 	return &chat.Plain{Text: fmt.Sprintf(format, args...), Is: is}
 }
 
-// Agreements implements api.Federation.
+// Agreements implements Federation.
 func (o Office) Agreements(context.Context) wire.Agreements {
 	out := wire.Agreements{Agreements: []wire.Agreement{}}
 	for _, l := range o.view().links {
@@ -67,7 +66,7 @@ func side(h federation.Half) wire.AgreementSide {
 	return s
 }
 
-// Offer implements api.Federation.
+// Offer implements Federation.
 func (o Office) Offer(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
 	if q.ForS <= 0 {
 		return out, refuse(chat.ErrInvalid, "specify how long the agreement is valid")
@@ -156,7 +155,7 @@ func (o Office) addresses(typed []string) (list []netip.AddrPort, err error) {
 	return list, nil
 }
 
-// Accept implements api.Federation.
+// Accept implements Federation.
 func (o Office) Accept(ctx context.Context, q wire.AgreementTerms) (out wire.AgreementPaper, err error) {
 	a, theirs, err := o.read(q)
 	if err != nil {
@@ -262,7 +261,7 @@ func (o Office) label(typed string, other *identity.RootRecord) (string, error) 
 	return label, nil
 }
 
-// Part implements api.Federation.
+// Part implements Federation.
 func (o Office) Part(ctx context.Context, q wire.AgreementTerms) (out wire.Agreement, err error) {
 	v, name := o.view(), federation.LabelOf(strings.TrimPrefix(strings.TrimSpace(q.Name), "@"))
 	i := slices.IndexFunc(v.links, func(l *link) bool { return l.Partner.Label == name || l.network().String() == name })

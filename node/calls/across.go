@@ -13,7 +13,6 @@ import (
 	"outrider/media/rtc"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 )
 
@@ -49,7 +48,7 @@ func (c *Calls) mayCall(ctx context.Context, user, to identity.UserID) error {
 	case !c.reaches(ctx, c.node.Roster.NodesOf(to)):
 		return media.ErrNoLink
 	case !c.understands(to):
-		return api.ErrElsewhere
+		return ErrElsewhere
 	}
 	return nil
 }

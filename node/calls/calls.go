@@ -17,7 +17,6 @@ import (
 	"outrider/media/rtc"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
@@ -33,7 +32,7 @@ type Deps struct {
 	Name     func(identity.UserID) (name string, ok bool)                 // ok: the network knows the user
 	Session  func(identity.UserID) (*users.Session, bool)                 // of a user who is unlocked
 	Now      func() time.Time                                             // by the node's clock
-	Changed  func(api.Call)                                               // tells screens
+	Changed  func(Call)                                                   // tells screens
 	Seated   func(user identity.UserID, conference media.CallID, in bool) // too
 	Bus      *cascade.Bus
 	Roster   chat.Roster
@@ -185,8 +184,8 @@ func (c *Calls) keep(ctx context.Context, e media.Effect) error {
 	return err
 }
 
-func (c *Calls) view(m media.Call) api.Call {
-	return api.Call{Call: m, With: chat.Person{ID: m.In.User(), Name: c.name(m.In.User())}}
+func (c *Calls) view(m media.Call) Call {
+	return Call{Call: m, With: chat.Person{ID: m.In.User(), Name: c.name(m.In.User())}}
 }
 
 func (c *Calls) name(id identity.UserID) string {
@@ -222,34 +221,34 @@ func (c *Calls) leave(user identity.UserID) {
 }
 
 // act is a step that a user asked for.
-func (c *Calls) act(ctx context.Context, do func(now time.Time) (media.Effect, error)) (api.Call, error) {
+func (c *Calls) act(ctx context.Context, do func(now time.Time) (media.Effect, error)) (Call, error) {
 	if c == nil {
-		return api.Call{}, api.ErrCallsOff
+		return Call{}, ErrCallsOff
 	}
 	ctx = context.WithoutCancel(ctx) // a step is not done by half
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e, err := do(time.Now())
 	if err != nil {
-		return api.Call{}, err
+		return Call{}, err
 	}
 	c.carryOut(ctx, e)
 	return c.view(e.Call), nil
 }
 
-var _ api.Calls = (*Calls)(nil)
+var _ Service = (*Calls)(nil)
 
 // Start calls a user. That the invitation cannot be sent is the
 // caller's to know at once.
-func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Conversation, id media.CallID, commit, random []byte) (api.Call, error) {
+func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Conversation, id media.CallID, commit, random []byte) (Call, error) {
 	if c == nil {
-		return api.Call{}, api.ErrCallsOff
+		return Call{}, ErrCallsOff
 	}
 	if in.Kind != identity.Direct {
-		return api.Call{}, media.ErrOnePerson
+		return Call{}, media.ErrOnePerson
 	}
 	if err := c.mayCall(ctx, user, in.User()); err != nil {
-		return api.Call{}, err
+		return Call{}, err
 	}
 	ctx = context.WithoutCancel(ctx)
 	c.mu.Lock()
@@ -257,33 +256,33 @@ func (c *Calls) Start(ctx context.Context, user identity.UserID, in identity.Con
 	now := time.Now()
 	e, err := c.machine.Start(now, user, in, id, commit, random)
 	if err != nil {
-		return api.Call{}, err
+		return Call{}, err
 	}
 	if err := c.tell(ctx, e); err != nil {
 		_, _ = c.machine.End(now, user, e.Call.ID, media.ReasonLost) // it never rang, so there is no record
-		return api.Call{}, err
+		return Call{}, err
 	}
 	e.Send = nil
 	c.carryOut(ctx, e)
 	return c.view(e.Call), nil
 }
 
-func (c *Calls) Answer(ctx context.Context, user identity.UserID, id media.CallID, key, random []byte) (api.Call, error) {
+func (c *Calls) Answer(ctx context.Context, user identity.UserID, id media.CallID, key, random []byte) (Call, error) {
 	return c.act(ctx, func(now time.Time) (media.Effect, error) { return c.machine.Answer(now, user, id, key, random) })
 }
 
-func (c *Calls) Reveal(ctx context.Context, user identity.UserID, id media.CallID, key []byte) (api.Call, error) {
+func (c *Calls) Reveal(ctx context.Context, user identity.UserID, id media.CallID, key []byte) (Call, error) {
 	return c.act(ctx, func(time.Time) (media.Effect, error) { return c.machine.Reveal(user, id, key) })
 }
 
-func (c *Calls) End(ctx context.Context, user identity.UserID, id media.CallID, reason media.Reason) (api.Call, error) {
+func (c *Calls) End(ctx context.Context, user identity.UserID, id media.CallID, reason media.Reason) (Call, error) {
 	return c.act(ctx, func(now time.Time) (media.Effect, error) { return c.machine.End(now, user, id, reason) })
 }
 
 // Media connects a participant of an accepted call.
 func (c *Calls) Media(ctx context.Context, user identity.UserID, id media.CallID, o media.Offer) (media.Answer, error) {
 	if c == nil {
-		return media.Answer{}, api.ErrCallsOff
+		return media.Answer{}, ErrCallsOff
 	}
 	accepted := func() error {
 		c.mu.Lock()
@@ -308,13 +307,13 @@ func (c *Calls) Media(ctx context.Context, user identity.UserID, id media.CallID
 }
 
 // Of lists a user's calls.
-func (c *Calls) Of(user identity.UserID) ([]api.Call, error) {
+func (c *Calls) Of(user identity.UserID) ([]Call, error) {
 	if c == nil {
-		return nil, api.ErrCallsOff
+		return nil, ErrCallsOff
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var out []api.Call
+	var out []Call
 	for _, m := range c.machine.Of(user) {
 		out = append(out, c.view(m))
 	}

@@ -11,7 +11,6 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/conferences"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
@@ -26,7 +25,7 @@ func (m many) Name(id identity.UserID) string { return m.calls.name(id) }
 
 func (m many) Seats() (*conference.Desk, error) {
 	if m.calls == nil {
-		return nil, api.ErrCallsOff
+		return nil, ErrCallsOff
 	}
 	return m.calls.desk, nil
 }
@@ -41,7 +40,7 @@ func (m many) free(id identity.UserID) (user, error) {
 	switch {
 	case !ok:
 		return user{}, chat.ErrLocked
-	case slices.ContainsFunc(calls, func(c api.Call) bool { return c.Outgoing || c.State == media.StateAccepted }):
+	case slices.ContainsFunc(calls, func(c Call) bool { return c.Outgoing || c.State == media.StateAccepted }):
 		return user{}, media.ErrBusy
 	}
 	return user{users.CallerOf(s), s}, m.calls.mayTalk(id, id)

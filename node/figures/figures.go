@@ -21,11 +21,11 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
-	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/config"
+	"outrider/node/internal/status"
 	"outrider/node/metrics"
 	"outrider/store"
 )
@@ -67,7 +67,7 @@ type Member struct {
 
 // Reach is what links and gossip tell.
 type Reach interface {
-	Peers(context.Context) []api.Peer
+	Peers(context.Context) []status.Peer
 	Carried(cla.Class) (tx, rx uint64)
 	TurnedAway() (crowded, refused uint64)
 	Foreign() (n uint64, last time.Time)

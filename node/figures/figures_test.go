@@ -9,10 +9,10 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/cla"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/config"
+	"outrider/node/internal/status"
 	"outrider/store"
 )
 
@@ -24,7 +24,7 @@ func (rightClock) Trusted() bool { return true }
 // nearby is one neighbour, linked over the LAN.
 type nearby struct{ heard time.Time }
 
-func (n nearby) Peers(context.Context) []api.Peer      { return []api.Peer{{LastHeard: n.heard}} }
+func (n nearby) Peers(context.Context) []status.Peer   { return []status.Peer{{LastHeard: n.heard}} }
 func (n nearby) TurnedAway() (crowded, refused uint64) { return 3, 4 }
 func (n nearby) Foreign() (uint64, time.Time)          { return 5, n.heard }
 func (n nearby) Carried(c cla.Class) (tx, rx uint64) {

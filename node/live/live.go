@@ -14,7 +14,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
 	"outrider/node/config"
@@ -56,7 +55,7 @@ type Shares struct {
 // Browsers wake a page in the background once a minute.
 const deviceFresh = 2 * time.Minute
 
-var _ api.Position = (*Shares)(nil)
+var _ Position = (*Shares)(nil)
 
 // New makes the Shares of a node. Nothing is opened before Run.
 func New(d Deps) *Shares {
@@ -197,15 +196,15 @@ func (w *Shares) locationOf(f position.Fix, age time.Duration) chat.Location {
 }
 
 // Own tells the API where the node is.
-func (w *Shares) Own() api.OwnPosition {
-	out := api.OwnPosition{State: w.receiver.State()}
+func (w *Shares) Own() OwnPosition {
+	out := OwnPosition{State: w.receiver.State()}
 	if f, age, ok := w.receiver.Latest(); ok {
 		out.Fix, out.Age, out.At = &f, age, w.d.Now().Add(-age)
 	}
 	return out
 }
 
-// Here is part of api.Position.
+// Here is part of Position.
 func (w *Shares) Here() (chat.Location, bool) { return w.here() }
 
 func (w *Shares) session(user identity.UserID) (*users.Session, error) {
@@ -216,7 +215,7 @@ func (w *Shares) session(user identity.UserID) (*users.Session, error) {
 	return s, nil
 }
 
-// ShareLive is part of api.Position.
+// ShareLive is part of Position.
 func (w *Shares) ShareLive(ctx context.Context, user identity.UserID, d chat.LiveDraft) (chat.LiveShare, error) {
 	s, err := w.session(user)
 	if err != nil {
@@ -241,7 +240,7 @@ func (w *Shares) look() {
 	}
 }
 
-// Moved is part of api.Position.
+// Moved is part of Position.
 func (w *Shares) Moved(user identity.UserID, f position.Fix) error {
 	if _, err := w.session(user); err != nil {
 		return err
@@ -254,7 +253,7 @@ func (w *Shares) Moved(user identity.UserID, f position.Fix) error {
 	return nil
 }
 
-// LiveShares is part of api.Position.
+// LiveShares is part of Position.
 func (w *Shares) LiveShares(ctx context.Context, user identity.UserID) ([]chat.LiveShare, error) {
 	s, err := w.session(user)
 	if err != nil {
@@ -263,7 +262,7 @@ func (w *Shares) LiveShares(ctx context.Context, user identity.UserID) ([]chat.L
 	return s.LiveShares(ctx)
 }
 
-// StopLive is part of api.Position.
+// StopLive is part of Position.
 func (w *Shares) StopLive(ctx context.Context, user identity.UserID, to identity.Conversation) (int, error) {
 	s, err := w.session(user)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
+	"outrider/node/internal/status"
 )
 
 // maxCarriers is how many carriers of one bundle are named, and maxTraced of
@@ -41,7 +41,7 @@ type Deps struct {
 	// Gateway returns the one that serves this node. It may be nil.
 	Gateway func() chat.Gateway
 	// Contacts lists those of the last day, by the clock Now.
-	Contacts func(context.Context) ([]api.Contact, error)
+	Contacts func(context.Context) ([]status.Contact, error)
 	Now      func() time.Time
 	Log      *slog.Logger
 	// FailingDials lists the nodes that are heard and cannot be dialled. It may be nil.

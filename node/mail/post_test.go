@@ -8,7 +8,7 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
-	"outrider/node/api"
+	"outrider/node/internal/status"
 )
 
 func TestTracesAreBounded(t *testing.T) {
@@ -48,7 +48,7 @@ func TestForecastUsesTheMeasuredRate(t *testing.T) {
 	now, peers := time.Now(), []identity.NodeID{{1}}
 	o := outlook{
 		now:      now,
-		contacts: map[identity.NodeID][]api.Contact{peers[0]: {{Peer: peers[0], Class: cla.Radio.String(), Start: now.Add(-time.Hour)}}},
+		contacts: map[identity.NodeID][]status.Contact{peers[0]: {{Peer: peers[0], Class: cla.Radio.String(), Start: now.Add(-time.Hour)}}},
 		channels: []mesh.ChannelStatus{{RateBps: 9600, LoadPercent: 50, Neighbours: peers}},
 	}
 	// Half of 9.6 kb/s needs 200 s for the bytes alone.

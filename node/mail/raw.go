@@ -11,7 +11,6 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/internal/apierr"
 )
@@ -41,14 +40,14 @@ type watcher struct {
 	wake  chan struct{}
 }
 
-var _ api.Bundles = (*Tags)(nil)
+var _ Bundles = (*Tags)(nil)
 
 func newTags(agent rawAgent, wake func()) *Tags {
 	return &Tags{agent: agent, wake: wake, watchers: map[identity.Tag]*watcher{}}
 }
 
 // SubmitRaw stores a bundle; it is durable when it returns nil.
-func (r *Tags) SubmitRaw(ctx context.Context, b api.RawBundle) (bundle.ID, error) {
+func (r *Tags) SubmitRaw(ctx context.Context, b RawBundle) (bundle.ID, error) {
 	var key bundle.PurgeKey
 	rand.Read(key[:])
 	h := bundle.Header{
@@ -76,7 +75,7 @@ func (r *Tags) SubmitRaw(ctx context.Context, b api.RawBundle) (bundle.ID, error
 const consumeEvery = 256
 
 // Arrived calls each for every bundle of tag, until ctx ends.
-func (r *Tags) Arrived(ctx context.Context, tag identity.Tag, each func(api.RawArrived) error) error {
+func (r *Tags) Arrived(ctx context.Context, tag identity.Tag, each func(RawArrived) error) error {
 	w, err := r.watch(tag)
 	if err != nil {
 		return err
@@ -102,7 +101,7 @@ func (r *Tags) Arrived(ctx context.Context, tag identity.Tag, each func(api.RawA
 	}
 }
 
-func (r *Tags) hand(ctx context.Context, ids []bundle.ID, each func(api.RawArrived) error) error {
+func (r *Tags) hand(ctx context.Context, ids []bundle.ID, each func(RawArrived) error) error {
 	var handed []bundle.ID // one that was evicted comes again
 	for _, id := range ids {
 		b, err := r.agent.Load(ctx, id)
@@ -112,7 +111,7 @@ func (r *Tags) hand(ctx context.Context, ids []bundle.ID, each func(api.RawArriv
 		if err != nil {
 			return err
 		}
-		if err := each(api.RawArrived{ID: id, SHA256: sha256.Sum256(b.Payload), Size: len(b.Payload)}); err != nil {
+		if err := each(RawArrived{ID: id, SHA256: sha256.Sum256(b.Payload), Size: len(b.Payload)}); err != nil {
 			return err
 		}
 		handed = append(handed, id)

@@ -7,7 +7,6 @@ import (
 
 	"outrider/mesh"
 	"outrider/mesh/bundle"
-	"outrider/node/api"
 )
 
 // evicting has lost one bundle since it announced it.
@@ -32,7 +31,7 @@ func (e *evicting) Consumed(_ context.Context, ids []bundle.ID) error {
 func TestOnlyWhatWasHandedOverIsConsumed(t *testing.T) {
 	agent := &evicting{lost: bundle.ID{2}}
 	var handed []bundle.ID
-	err := newTags(agent, nil).hand(t.Context(), []bundle.ID{{1}, {2}, {3}}, func(a api.RawArrived) error {
+	err := newTags(agent, nil).hand(t.Context(), []bundle.ID{{1}, {2}, {3}}, func(a RawArrived) error {
 		handed = append(handed, a.ID)
 		return nil
 	})

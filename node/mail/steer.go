@@ -12,8 +12,8 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
-	"outrider/node/api"
 	"outrider/node/chat"
+	"outrider/node/internal/status"
 )
 
 var _ chat.Helm = (*Post)(nil)
@@ -69,7 +69,7 @@ func (p *Post) Going(ctx context.Context, d blob.Descriptor, to [][]identity.Nod
 type outlook struct {
 	now      time.Time
 	rule     steer.Rule
-	contacts map[identity.NodeID][]api.Contact
+	contacts map[identity.NodeID][]status.Contact
 	channels []mesh.ChannelStatus
 }
 
@@ -78,7 +78,7 @@ type outlook struct {
 var usualRates = map[string]uint64{cla.Radio.String(): 7_000, cla.WiFi.String(): 28_000, cla.LAN.String(): 10_000_000}
 
 func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
-	o := outlook{now: p.d.Now(), rule: t.Rule, contacts: map[identity.NodeID][]api.Contact{}, channels: p.d.Agent.Channels()}
+	o := outlook{now: p.d.Now(), rule: t.Rule, contacts: map[identity.NodeID][]status.Contact{}, channels: p.d.Agent.Channels()}
 	list, _ := p.d.Contacts(ctx) // without them there is no forecast
 	for _, k := range list {
 		medium := steer.Radio
@@ -94,7 +94,7 @@ func (p *Post) outlook(ctx context.Context, t mesh.Transfer) outlook {
 
 // rate estimates the bytes of files per second in a contact. On a channel that is the
 // airtime which other traffic leaves, less losses and a quarter for frames and pauses.
-func (o outlook) rate(k api.Contact) uint64 {
+func (o outlook) rate(k status.Contact) uint64 {
 	for _, c := range o.channels {
 		if k.Class == cla.Radio.String() && slices.Contains(c.Neighbours, k.Peer) {
 			spare := min(100-c.LoadPercent+c.LoadByKind["files"]+c.LoadByKind["overhead"], 100)

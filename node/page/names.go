@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/config"
 	"outrider/node/pageca"
 )
@@ -152,6 +151,6 @@ func (p *Page) install(w http.ResponseWriter, r *http.Request) {
 	h.ServeHTTP(w, r)
 }
 
-func authorityOf(k *pageca.Keeper) api.Authority {
-	return api.Authority{Name: k.CA().Name(), Fingerprint: k.CA().Fingerprint(), Thumbprint: k.CA().Thumbprint()}
+func authorityOf(k *pageca.Keeper) Authority {
+	return Authority{Name: k.CA().Name(), Fingerprint: k.CA().Fingerprint(), Thumbprint: k.CA().Thumbprint()}
 }

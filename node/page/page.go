@@ -23,7 +23,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/listen"
 	"outrider/node/config"
 	"outrider/node/internal/apierr"
@@ -133,12 +132,12 @@ func (p *Page) WithInstall(page http.Handler) http.Handler {
 }
 
 // Page describes the page for the operator.
-func (p *Page) Page(context.Context) (api.PageInfo, error) {
+func (p *Page) Page(context.Context) (PageInfo, error) {
 	own, shared, at, kept, err := p.who.state()
 	if err != nil {
-		return api.PageInfo{}, fmt.Errorf("%w: %w", apierr.ErrNoNetwork, err)
+		return PageInfo{}, fmt.Errorf("%w: %w", apierr.ErrNoNetwork, err)
 	}
-	info := api.PageInfo{URLs: slices.Concat(p.urls(at), p.LocalURLs()), CA: authorityOf(own), CAUntil: p.handout.until()}
+	info := PageInfo{URLs: slices.Concat(p.urls(at), p.LocalURLs()), CA: authorityOf(own), CAUntil: p.handout.until()}
 	info.CAName, info.Fingerprint = info.CA.Name, info.CA.Fingerprint
 	if p.cfg.MDNS() {
 		info.Name = p.localName()
@@ -154,7 +153,7 @@ func (p *Page) Page(context.Context) (api.PageInfo, error) {
 		}
 	}
 	if shared != nil {
-		info.NetworkCA = &api.NetworkCA{Authority: authorityOf(shared), URLs: p.urls(second - at), Ends: kept}
+		info.NetworkCA = &NetworkCA{Authority: authorityOf(shared), URLs: p.urls(second - at), Ends: kept}
 	}
 	return info, nil
 }

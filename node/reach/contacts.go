@@ -13,7 +13,7 @@ import (
 
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
-	"outrider/node/api"
+	"outrider/node/internal/status"
 	"outrider/store"
 )
 
@@ -23,11 +23,11 @@ import (
 const bucketContacts = "contacts"
 
 const (
-	maxContacts    = 1000             // kept; beyond, the oldest go first
-	contactPause   = time.Minute      // a shorter interruption is the same contact
-	contactSave    = 2 * time.Second  // changes are gathered so long before they are written
-	contactRefresh = time.Minute      // open contacts are written anew, so that a crash costs no more of them
-	contactsKept   = api.ContactsKept // after their end
+	maxContacts    = 1000                // kept; beyond, the oldest go first
+	contactPause   = time.Minute         // a shorter interruption is the same contact
+	contactSave    = 2 * time.Second     // changes are gathered so long before they are written
+	contactRefresh = time.Minute         // open contacts are written anew, so that a crash costs no more of them
+	contactsKept   = status.ContactsKept // after their end
 )
 
 // contacts remembers the links of this run, what they carried, and, over
@@ -47,7 +47,7 @@ type contacts struct {
 
 // contact is the link with one peer.
 type contact struct {
-	link  api.Link
+	link  status.Link
 	count func() (tx, rx uint64) // of the open link, nil when there is none
 	tx    uint64                 // of those that ended
 	rx    uint64
@@ -128,7 +128,7 @@ func (c *contacts) load() {
 
 func (c *contacts) of(peer identity.NodeID) *contact {
 	if c.byID[peer] == nil {
-		c.byID[peer] = &contact{link: api.Link{Peer: peer}}
+		c.byID[peer] = &contact{link: status.Link{Peer: peer}}
 	}
 	return c.byID[peer]
 }
@@ -339,47 +339,47 @@ func (c *contacts) pending() (ops []store.Op, written []*nearness, err error) {
 }
 
 // history lists the contacts of the last day, the newest first.
-func (c *contacts) history() []api.Contact {
+func (c *contacts) history() []status.Contact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.prune()
-	out := make([]api.Contact, 0, len(c.past))
+	out := make([]status.Contact, 0, len(c.past))
 	for _, n := range c.past {
-		k := api.Contact{Peer: n.peer, Class: n.rec.Class, Start: n.start, Times: n.rec.Times}
+		k := status.Contact{Peer: n.peer, Class: n.rec.Class, Start: n.start, Times: n.rec.Times}
 		k.TxBytes, k.RxBytes = n.carried()
 		if n.rec.End > 0 {
 			k.End = time.UnixMilli(n.rec.End)
 		}
 		out = append(out, k)
 	}
-	slices.SortStableFunc(out, func(a, b api.Contact) int { return cmp.Or(b.Start.Compare(a.Start), a.Peer.Compare(b.Peer)) })
+	slices.SortStableFunc(out, func(a, b status.Contact) int { return cmp.Or(b.Start.Compare(a.Start), a.Peer.Compare(b.Peer)) })
 	return out
 }
 
 // list is the links of this run.
-func (c *contacts) list() []api.Link {
+func (c *contacts) list() []status.Link {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	out := make([]api.Link, 0, len(c.byID))
+	out := make([]status.Link, 0, len(c.byID))
 	for _, k := range c.byID {
 		out = append(out, k.now())
 	}
-	slices.SortFunc(out, func(a, b api.Link) int { return a.Peer.Compare(b.Peer) })
+	slices.SortFunc(out, func(a, b status.Link) int { return a.Peer.Compare(b.Peer) })
 	return out
 }
 
 // one is the link with a peer, if there was one in this run.
-func (c *contacts) one(peer identity.NodeID) (api.Link, bool) {
+func (c *contacts) one(peer identity.NodeID) (status.Link, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if k := c.byID[peer]; k != nil {
 		return k.now(), true
 	}
-	return api.Link{Peer: peer}, false
+	return status.Link{Peer: peer}, false
 }
 
 // now is the link with what it has carried so far.
-func (k *contact) now() api.Link {
+func (k *contact) now() status.Link {
 	l := k.link
 	l.TxBytes, l.RxBytes = k.tx, k.rx
 	if k.channel != "" {

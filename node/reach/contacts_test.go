@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"outrider/node/api"
+	"outrider/node/internal/status"
 	"outrider/store"
 )
 
@@ -118,7 +118,7 @@ func TestContactsAreForgotten(t *testing.T) {
 		if len(got) != maxContacts || got[len(got)-1].Peer != lasting || got[len(got)-2].Peer != madeUpNode(2) {
 			t.Errorf("%d contacts, the first are %v and %v", len(got), got[len(got)-1].Peer.Short(), got[len(got)-2].Peer.Short())
 		}
-		time.Sleep(api.ContactsKept)
+		time.Sleep(status.ContactsKept)
 		if got := c.history(); len(got) != 1 || got[0].Peer != lasting || !got[0].End.IsZero() {
 			t.Errorf("after a day: %+v", got)
 		}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
+	"outrider/node/internal/status"
 )
 
 // Ping times a new authenticated connection to a neighbour and one request over it.
@@ -15,7 +15,7 @@ import (
 func (r *Reach) Ping(ctx context.Context, node identity.NodeID) wire.Ping {
 	result := wire.Ping{Node: node.String(), Name: r.m.NameOf(node), Blocked: !r.d.Gate.Allowed(node)}
 	peers := r.Peers(ctx)
-	i := slices.IndexFunc(peers, func(p api.Peer) bool { return p.ID == node })
+	i := slices.IndexFunc(peers, func(p status.Peer) bool { return p.ID == node })
 	if i < 0 || result.Blocked {
 		return result
 	}

@@ -38,9 +38,9 @@ import (
 	"outrider/mesh/crowd"
 	"outrider/mesh/gossip"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/config"
 	"outrider/node/internal/radio"
+	"outrider/node/internal/status"
 	"outrider/store"
 )
 
@@ -116,7 +116,7 @@ type Member struct {
 	Serve  func(context.Context, cla.Link) // until the link ends
 	Linked func() []identity.NodeID
 	NameOf func(identity.NodeID) string
-	Tell   func(api.Link) // screens, how a link stands
+	Tell   func(status.Link) // screens, how a link stands
 	// Vouched reports whether a certificate of a node is known, valid or not.
 	// Neighbours without one are not relied on. Nil: they all are.
 	Vouched func(identity.NodeID) bool
@@ -313,12 +313,12 @@ func (r *Reach) Carried(c cla.Class) (tx, rx uint64) { return r.traffic.of(c) }
 
 // Peers lists every node that was ever heard of, the gate's included. The book gets
 // new ones some seconds late.
-func (r *Reach) Peers(context.Context) (out []api.Peer) {
+func (r *Reach) Peers(context.Context) (out []status.Peer) {
 	self := r.d.Key.Public().NodeID()
-	all := map[identity.NodeID]*api.Peer{}
-	of := func(id identity.NodeID) *api.Peer {
+	all := map[identity.NodeID]*status.Peer{}
+	of := func(id identity.NodeID) *status.Peer {
 		if all[id] == nil {
-			all[id] = &api.Peer{ID: id, Name: r.m.NameOf(id), Blocked: !r.d.Gate.Allowed(id)}
+			all[id] = &status.Peer{ID: id, Name: r.m.NameOf(id), Blocked: !r.d.Gate.Allowed(id)}
 		}
 		return all[id]
 	}
@@ -352,7 +352,7 @@ func (r *Reach) Peers(context.Context) (out []api.Peer) {
 	for _, p := range all {
 		out = append(out, *p)
 	}
-	slices.SortFunc(out, func(a, b api.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
+	slices.SortFunc(out, func(a, b status.Peer) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
 	return out
 }
 
@@ -364,21 +364,21 @@ func later(a, b time.Time) time.Time {
 }
 
 // Links lists the contacts of this run, with what they carried so far.
-func (r *Reach) Links(context.Context) []api.Link {
+func (r *Reach) Links(context.Context) []status.Link {
 	out := r.contacts.list()
 	for i := range out {
 		out[i].Name, out[i].Blocked = r.m.NameOf(out[i].Peer), !r.d.Gate.Allowed(out[i].Peer)
 	}
 	for _, id := range r.d.Gate.Blocked() {
-		if !slices.ContainsFunc(out, func(l api.Link) bool { return l.Peer == id }) {
-			out = append(out, api.Link{Peer: id, Name: r.m.NameOf(id), Blocked: true})
+		if !slices.ContainsFunc(out, func(l status.Link) bool { return l.Peer == id }) {
+			out = append(out, status.Link{Peer: id, Name: r.m.NameOf(id), Blocked: true})
 		}
 	}
 	return out
 }
 
 // Contacts lists who was near in the last day.
-func (r *Reach) Contacts(context.Context) ([]api.Contact, error) {
+func (r *Reach) Contacts(context.Context) ([]status.Contact, error) {
 	out := r.contacts.history()
 	for i := range out {
 		out[i].Name = r.m.NameOf(out[i].Peer)

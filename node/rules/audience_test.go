@@ -7,7 +7,6 @@ import (
 
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -30,23 +29,23 @@ func TestOnlyAFullAdminAddsReadersToDefaultRooms(t *testing.T) {
 			t.Errorf("%s: reads %q; unencrypted: %v", when, reads, clear)
 		}
 	}
-	m.mustIssue(full, api.NewConfig{Group: policy.Default, Rooms: []string{"Troop"}})
-	m.mustIssue(full, api.NewConfig{Group: "staff", Members: []string{m.member.String()}, Rooms: staff})
-	m.mustIssue(full, api.NewConfig{Group: "hired", Members: names})
-	for _, q := range []api.NewConfig{{Group: "staff", Add: names}, {Group: "staff", Clear: staff}} {
+	m.mustIssue(full, NewConfig{Group: policy.Default, Rooms: []string{"Troop"}})
+	m.mustIssue(full, NewConfig{Group: "staff", Members: []string{m.member.String()}, Rooms: staff})
+	m.mustIssue(full, NewConfig{Group: "hired", Members: names})
+	for _, q := range []NewConfig{{Group: "staff", Add: names}, {Group: "staff", Clear: staff}} {
 		if err := m.issue(lesser, q); !errors.Is(err, chat.ErrRole) {
 			t.Errorf("%+v: %v", q, err)
 		}
 	}
-	m.mustIssue(lesser, api.NewConfig{Group: "staff", Files: &off})
-	m.mustIssue(lesser, api.NewConfig{Group: "hired", Members: []string{m.member.String()}})
+	m.mustIssue(lesser, NewConfig{Group: "staff", Files: &off})
+	m.mustIssue(lesser, NewConfig{Group: "hired", Members: []string{m.member.String()}})
 	want("after leaving a group")
-	m.mustIssue(lesser, api.NewConfig{Group: "hired", Withdraw: true})
+	m.mustIssue(lesser, NewConfig{Group: "hired", Withdraw: true})
 	want("after withdrawing it")
 	m.push(policy.Config{Group: "staff", Sequence: 3, Pushed: true, NotBefore: m.now, Members: []identity.UserID{m.member, spy}, Rooms: staff, Clear: staff}, lesser)
 	want("after a version by an older program")
-	m.mustIssue(full, api.NewConfig{Group: "staff", Location: &off})
+	m.mustIssue(full, NewConfig{Group: "staff", Location: &off})
 	want("after a full admin's unrelated change")
-	m.mustIssue(full, api.NewConfig{Group: "staff", Add: names})
+	m.mustIssue(full, NewConfig{Group: "staff", Add: names})
 	want("added by a full admin", "Staff")
 }

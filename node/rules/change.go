@@ -7,7 +7,6 @@ import (
 	"unicode"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/invite"
 	"outrider/offline/policy"
@@ -95,7 +94,7 @@ func (d Desk) amend(c *policy.Config, add, remove []string) error {
 }
 
 // foresee says what c changes where it comes into force, for everybody of the network.
-func (d Desk) foresee(c policy.Config) (out api.Foreseen, err error) {
+func (d Desk) foresee(c policy.Config) (out Foreseen, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
 		return out, err

@@ -7,7 +7,6 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 )
@@ -25,7 +24,7 @@ func (r *Rules) Clear(network identity.NetworkID, id envelope.ConversationID) bo
 }
 
 // fillClear enters the rooms that may leave in the clear. One that is frozen leaves the list.
-func fillClear(c *policy.Config, q api.NewConfig) (err error) {
+func fillClear(c *policy.Config, q NewConfig) (err error) {
 	kept := slices.DeleteFunc(slices.Clone(c.Clear), func(title string) bool { return !c.Names(title) })
 	if c.Clear, err = titles(kept, q.Clear); err != nil {
 		return err

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"outrider/mesh/envelope/room"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 )
@@ -14,10 +13,10 @@ import (
 func TestOnlyTheNamedRoomLeavesInTheClear(t *testing.T) {
 	m := newMinistry(t)
 	c := policy.Config{Group: "medics", Sequence: 1, Pushed: true, NotBefore: m.now.UTC(), Switches: policy.Allowed}
-	if err := fillRooms(&c, api.NewConfig{Rooms: []string{"Aid"}, Clear: []string{"Camp"}}); !errors.Is(err, chat.ErrInvalid) {
+	if err := fillRooms(&c, NewConfig{Rooms: []string{"Aid"}, Clear: []string{"Camp"}}); !errors.Is(err, chat.ErrInvalid) {
 		t.Errorf("a room that the policy does not make: %v", err)
 	}
-	if err := fillRooms(&c, api.NewConfig{Rooms: []string{"Aid", "Camp"}, Clear: []string{"Camp"}}); err != nil {
+	if err := fillRooms(&c, NewConfig{Rooms: []string{"Aid", "Camp"}, Clear: []string{"Camp"}}); err != nil {
 		t.Fatal(err)
 	}
 	network, rules := m.root.ID(), m.desk.Rules
@@ -35,7 +34,7 @@ func TestOnlyTheNamedRoomLeavesInTheClear(t *testing.T) {
 	if rules.state.Lost = true; clear("medics", "Camp") {
 		t.Error("it leaves while a policy is lost")
 	}
-	if err := fillRooms(&c, api.NewConfig{Rooms: []string{"Aid"}}); err != nil || len(c.Clear) > 0 {
+	if err := fillRooms(&c, NewConfig{Rooms: []string{"Aid"}}); err != nil || len(c.Clear) > 0 {
 		t.Errorf("of a room that is frozen: %v, %v", c.Clear, err)
 	}
 }

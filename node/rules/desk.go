@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -49,23 +48,23 @@ type Deps struct {
 // works alike whether the node runs or not.
 type Desk struct{ Deps }
 
-var _ api.Configs = Desk{}
+var _ Configs = Desk{}
 
 // ReadConfig says what a link would do.
-func (d Desk) ReadConfig(ctx context.Context, q api.GivenConfig) (api.OpenedConfig, error) {
+func (d Desk) ReadConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
-		return api.OpenedConfig{}, configError(err)
+		return OpenedConfig{}, configError(err)
 	}
 	out, err := d.outcome(v, k)
 	return out, configError(err)
 }
 
 // ApplyConfig makes a link's config one this node knows.
-func (d Desk) ApplyConfig(ctx context.Context, q api.GivenConfig) (api.OpenedConfig, error) {
+func (d Desk) ApplyConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
-		return api.OpenedConfig{}, configError(err)
+		return OpenedConfig{}, configError(err)
 	}
 	out, err := d.outcome(v, k)
 	if err == nil {
@@ -76,7 +75,7 @@ func (d Desk) ApplyConfig(ctx context.Context, q api.GivenConfig) (api.OpenedCon
 
 // open opens a link and checks everything about it but what is known here of
 // its group: parse, authenticate, authorise.
-func (d Desk) open(ctx context.Context, q api.GivenConfig) (v policy.Version, k kept, err error) {
+func (d Desk) open(ctx context.Context, q GivenConfig) (v policy.Version, k kept, err error) {
 	m := d.Home.Network()
 	if m == nil {
 		return v, k, fmt.Errorf("rules: read policy: %w", home.ErrNoNetwork)
@@ -140,9 +139,9 @@ func (d Desk) authorise(u deeplink.Update) error {
 }
 
 // outcome works out what follows from a version that is genuine.
-func (d Desk) outcome(v policy.Version, k kept) (out api.OpenedConfig, err error) {
+func (d Desk) outcome(v policy.Version, k kept) (out OpenedConfig, err error) {
 	m := d.Home.Network()
-	out = api.OpenedConfig{ConfigState: d.stateView(policy.Group{Version: v, Seen: v.Sequence}), Network: m.ID, NetworkName: m.Name, Issuer: fmt.Sprintf("%x", v.Signed.Issuer[:])}
+	out = OpenedConfig{ConfigState: d.stateView(policy.Group{Version: v, Seen: v.Sequence}), Network: m.ID, NetworkName: m.Name, Issuer: fmt.Sprintf("%x", v.Signed.Issuer[:])}
 	if err := d.Rules.admits(v); err != nil {
 		return out, fmt.Errorf("rules: apply policy: %w", err)
 	}
@@ -212,13 +211,13 @@ func (d Desk) knownName(id identity.UserID) string {
 	return name
 }
 
-func (d Desk) reader(id identity.UserID) api.Reader {
-	return api.Reader{User: id, Name: d.nameOf(id)}
+func (d Desk) reader(id identity.UserID) Reader {
+	return Reader{User: id, Name: d.nameOf(id)}
 }
 
 // stateView describes a version, or what is in force of a group.
-func (d Desk) stateView(g policy.Group) api.ConfigState {
-	c := api.ConfigState{
+func (d Desk) stateView(g policy.Group) ConfigState {
+	c := ConfigState{
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
 		Compliance: g.Compliance, ComplianceName: d.knownName(g.Compliance), NoReadReceipts: g.Switches.NoReadReceipts, NoATAK: g.Switches.NoATAK,
@@ -244,14 +243,14 @@ func pastDays(end, now time.Time) int {
 }
 
 // Policy tells what is in force.
-func (d Desk) Policy(_ context.Context, user identity.UserID) (out api.Policy, err error) {
+func (d Desk) Policy(_ context.Context, user identity.UserID) (out Policy, err error) {
 	st := d.Rules.State()
 	for _, id := range st.ComplianceReaders() {
 		out.Readers = append(out.Readers, d.reader(id))
 	}
 	r := st.Policy(user)
 	if !user.IsZero() {
-		out.Files, out.Location = api.Switch{Allowed: r.Files, Group: r.NoFiles}, api.Switch{Allowed: r.Location, Group: r.NoLocation}
+		out.Files, out.Location = Switch{Allowed: r.Files, Group: r.NoFiles}, Switch{Allowed: r.Location, Group: r.NoLocation}
 		out.NoReadReceipts, out.NoPreviews, out.NoATAK, out.Groups = r.NoReceipts, r.NoPreview, r.NoTAK, r.Groups
 		out.Settings, out.Typing = st.Settings(user), !r.NoTyping
 	}

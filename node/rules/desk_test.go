@@ -15,7 +15,6 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/mesh/identity/kdf"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/home"
@@ -175,11 +174,11 @@ func (m *ministry) linkOf(u deeplink.Update, by home.Signer) string {
 	return deeplink.Link(frame)
 }
 
-func (m *ministry) apply(link string) (api.OpenedConfig, error) {
-	return m.desk.ApplyConfig(m.t.Context(), api.GivenConfig{Link: link})
+func (m *ministry) apply(link string) (OpenedConfig, error) {
+	return m.desk.ApplyConfig(m.t.Context(), GivenConfig{Link: link})
 }
 
-func (m *ministry) mustApply(link string) api.OpenedConfig {
+func (m *ministry) mustApply(link string) OpenedConfig {
 	m.t.Helper()
 	out, err := m.apply(link)
 	if err != nil {
@@ -210,7 +209,7 @@ func (m *ministry) want(what string, sequence uint64, files bool) {
 func TestLinkApplies(t *testing.T) {
 	m := newMinistry(t)
 	link := m.link(m.convoy(1), m.admins[0])
-	shown, err := m.desk.ReadConfig(t.Context(), api.GivenConfig{Link: link})
+	shown, err := m.desk.ReadConfig(t.Context(), GivenConfig{Link: link})
 	if err != nil || !shown.Changed || !shown.InForce || len(shown.Changes) == 0 || !strings.Contains(shown.Changes[0], "may no longer send or open files (group convoy)") {
 		t.Fatalf("shown as %+v, %v", shown, err)
 	}
@@ -236,7 +235,7 @@ func TestSourcesAndVersions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := api.GivenConfig{Link: deeplink.Link(frame), Password: []byte("a good long password"), File: true}
+	file := GivenConfig{Link: deeplink.Link(frame), Password: []byte("a good long password"), File: true}
 	if out, err := m.desk.ApplyConfig(t.Context(), file); err != nil || out.Source != "file" || !out.InForce || out.Seen != 6 {
 		t.Fatalf("file: %+v, %v", out, err)
 	}
@@ -260,7 +259,7 @@ func TestSourcesAndVersions(t *testing.T) {
 	m.want("after a restart whose store is lost", 8, true)
 
 	// A link without a password counts as a link when it lies in a file.
-	if out, err := m.desk.ReadConfig(t.Context(), api.GivenConfig{Link: m.link(m.convoy(9), m.admins[0]), File: true}); err != nil || out.Source != "link" {
+	if out, err := m.desk.ReadConfig(t.Context(), GivenConfig{Link: m.link(m.convoy(9), m.admins[0]), File: true}); err != nil || out.Source != "link" {
 		t.Errorf("a file without a password: %+v, %v", out.Source, err)
 	}
 }
@@ -344,7 +343,7 @@ func TestRefused(t *testing.T) {
 	}
 	before := m.snapshot()
 	for _, c := range cases {
-		_, err := m.desk.ApplyConfig(t.Context(), api.GivenConfig{Link: c.link, Password: []byte(c.password)})
+		_, err := m.desk.ApplyConfig(t.Context(), GivenConfig{Link: c.link, Password: []byte(c.password)})
 		switch {
 		case err == nil:
 			t.Errorf("%s: applied", c.name)
@@ -354,7 +353,7 @@ func TestRefused(t *testing.T) {
 		case !errors.Is(err, apierr.ErrConfig) && !errors.Is(err, apierr.ErrLink):
 			t.Errorf("%s: the API has no class for it: %v", c.name, err)
 		}
-		if _, err := m.desk.ReadConfig(t.Context(), api.GivenConfig{Link: c.link, Password: []byte(c.password)}); err == nil {
+		if _, err := m.desk.ReadConfig(t.Context(), GivenConfig{Link: c.link, Password: []byte(c.password)}); err == nil {
 			t.Errorf("%s: shown as if it were good", c.name)
 		}
 		if got := m.snapshot(); got != before {
@@ -612,11 +611,11 @@ func TestGroupLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, _, err := m.desk.nextConfig(api.NewConfig{Group: "one-more"})
+	_, _, err := m.desk.nextConfig(NewConfig{Group: "one-more"})
 	if !errors.Is(err, chat.ErrInvalid) || !strings.Contains(err.Error(), "at most 100") {
 		t.Errorf("one group too many: %v", err)
 	}
-	if _, _, err := m.desk.nextConfig(api.NewConfig{Group: "g7"}); err != nil {
+	if _, _, err := m.desk.nextConfig(NewConfig{Group: "g7"}); err != nil {
 		t.Errorf("another version of a group there is: %v", err)
 	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 )
@@ -50,7 +49,7 @@ func widens(c policy.Config, from []policy.Version) bool {
 }
 
 // fillRooms enters the default rooms that are asked for.
-func fillRooms(c *policy.Config, q api.NewConfig) (err error) {
+func fillRooms(c *policy.Config, q NewConfig) (err error) {
 	if c.Rooms, err = titles(c.Rooms, q.Rooms); err != nil {
 		return err
 	}

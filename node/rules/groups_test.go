@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 )
@@ -61,7 +60,7 @@ func TestRoomsThatNoPolicyNames(t *testing.T) {
 		"a room's title has":       {1, []string{"\u202e"}},
 		"this one has 600":         {600, []string{"Convoy"}},
 	} {
-		err := fillRooms(&policy.Config{Members: make([]identity.UserID, c.members)}, api.NewConfig{Rooms: c.rooms})
+		err := fillRooms(&policy.Config{Members: make([]identity.UserID, c.members)}, NewConfig{Rooms: c.rooms})
 		if !errors.Is(err, chat.ErrInvalid) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}

@@ -5,7 +5,6 @@ import (
 	"os"
 	"testing"
 
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 	"outrider/offline/roster"
@@ -31,7 +30,7 @@ func TestUndoReachesALostAdminsVersions(t *testing.T) {
 		m.desk.Rules.Refresh()
 	}
 	undo := func(to uint64) (policy.Config, error) {
-		next, _, err := m.desk.nextConfig(api.NewConfig{Group: "ops", Push: true, Back: &to})
+		next, _, err := m.desk.nextConfig(NewConfig{Group: "ops", Push: true, Back: &to})
 		return next, err
 	}
 	must(errors.Join(os.MkdirAll(m.home.Place("admin"), 0o700), m.home.Keep("admin/keys", []byte("keys"))))

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/node/internal/apierr"
@@ -97,12 +96,12 @@ func (f issuedFile) newest(c issuedConfig) bool {
 
 // IssueConfig makes the next version of a group's policy. It needs no network
 // and nobody in reach.
-func (d Desk) IssueConfig(ctx context.Context, q api.NewConfig) (api.IssuedConfig, error) {
+func (d Desk) IssueConfig(ctx context.Context, q NewConfig) (IssuedConfig, error) {
 	out, err := d.issue(ctx, q)
 	return out, configError(err)
 }
 
-func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig, err error) {
+func (d Desk) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err error) {
 	m := d.Home.Network()
 	switch {
 	case m == nil:
@@ -130,7 +129,7 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 	defer func() { out.Foreseen = seen }()
 	if q.DryRun {
 		state := d.stateView(policy.Group{Version: policy.Version{Config: c}, Seen: c.Sequence - 1})
-		return api.IssuedConfig{ConfigState: state, Pushed: c.Pushed, Withdrawn: c.Withdrawn}, nil
+		return IssuedConfig{ConfigState: state, Pushed: c.Pushed, Withdrawn: c.Withdrawn}, nil
 	}
 	a, err := d.Admin(ctx, q.AdminPassword)
 	if err != nil {
@@ -160,7 +159,7 @@ func (d Desk) issue(ctx context.Context, q api.NewConfig) (out api.IssuedConfig,
 
 // sign completes c with what depends on its issuer. from are the versions that c was made
 // from; it must not claim to know one that has arrived since.
-func (d Desk) sign(c policy.Config, from []policy.Version, q api.NewConfig, a home.Signer) (identity.SignedConfig, error) {
+func (d Desk) sign(c policy.Config, from []policy.Version, q NewConfig, a home.Signer) (identity.SignedConfig, error) {
 	if limited(a.Cert) {
 		if err := d.keepReader(&c, q); err != nil {
 			return identity.SignedConfig{}, err
@@ -193,7 +192,7 @@ func (d Desk) push(s identity.SignedConfig) error {
 }
 
 // seal makes the frame to hand out, and the password that was made for it.
-func (d Desk) seal(ctx context.Context, q api.NewConfig, a home.Signer, m *home.Membership, s identity.SignedConfig) (frame []byte, password string, err error) {
+func (d Desk) seal(ctx context.Context, q NewConfig, a home.Signer, m *home.Membership, s identity.SignedConfig) (frame []byte, password string, err error) {
 	u := deeplink.Update{Config: s, Admin: a.Cert}
 	if q.Open {
 		frame, err = deeplink.SealUpdateTo(u, a.Key, m.Newest())
@@ -211,7 +210,7 @@ func (d Desk) seal(ctx context.Context, q api.NewConfig, a home.Signer, m *home.
 }
 
 // nextConfig is what the next version of a group says, and the versions that it is made from.
-func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, from []policy.Version, err error) {
+func (d Desk) nextConfig(q NewConfig) (c policy.Config, from []policy.Version, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
 		return c, from, err
@@ -275,7 +274,7 @@ func (d Desk) nextConfig(q api.NewConfig) (c policy.Config, from []policy.Versio
 }
 
 // fill enters what is asked for.
-func (d Desk) fill(c *policy.Config, q api.NewConfig) error {
+func (d Desk) fill(c *policy.Config, q NewConfig) error {
 	if err := setSwitches(c, q); err != nil {
 		return err
 	}
@@ -370,7 +369,7 @@ func (d Desk) groups(issued issuedFile) (names []string) {
 }
 
 // again is the newest link of a group once more.
-func (d Desk) again(group string) (out api.IssuedConfig, err error) {
+func (d Desk) again(group string) (out IssuedConfig, err error) {
 	list, err := d.Issued(context.Background())
 	if err != nil {
 		return out, err
@@ -387,7 +386,7 @@ func (d Desk) again(group string) (out api.IssuedConfig, err error) {
 }
 
 // Issued lists the versions of all admins that an admin's node knows, by group, the newest first.
-func (d Desk) Issued(context.Context) (out []api.IssuedConfig, err error) {
+func (d Desk) Issued(context.Context) (out []IssuedConfig, err error) {
 	f, err := d.loadIssued()
 	if err != nil {
 		return nil, configError(err)
@@ -402,14 +401,14 @@ func (d Desk) Issued(context.Context) (out []api.IssuedConfig, err error) {
 	for _, v := range d.ofOthers(f) {
 		out = append(out, d.issuedView(v.Config, v.Signed, nil))
 	}
-	slices.SortStableFunc(out, func(a, b api.IssuedConfig) int {
+	slices.SortStableFunc(out, func(a, b IssuedConfig) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(b.Sequence, a.Sequence))
 	})
 	return out, nil
 }
 
-func (d Desk) issuedView(c policy.Config, s identity.SignedConfig, frame []byte) api.IssuedConfig {
-	out := api.IssuedConfig{
+func (d Desk) issuedView(c policy.Config, s identity.SignedConfig, frame []byte) IssuedConfig {
+	out := IssuedConfig{
 		ConfigState: d.stateView(policy.Group{Version: policy.Version{Config: c, Signed: s}, Seen: c.Sequence}), Pushed: c.Pushed, Withdrawn: c.Withdrawn,
 	}
 	_, err := s.CheckTime(d.Links)

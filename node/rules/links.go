@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/home"
 	"outrider/offline/deeplink"
@@ -15,7 +14,7 @@ import (
 )
 
 // SignForLink signs the next version of a policy for the mesh, and does not send it.
-func (d Desk) SignForLink(q api.NewConfig, a home.Signer) (s identity.SignedConfig, err error) {
+func (d Desk) SignForLink(q NewConfig, a home.Signer) (s identity.SignedConfig, err error) {
 	defer func() { err = configError(err) }()
 	q.Group = groupName(q.Group)
 	if err := policy.CheckName(q.Group); err != nil {
@@ -41,7 +40,7 @@ func (d Desk) Preview(s identity.SignedConfig, admin identity.Certificate) ([]wi
 }
 
 // OpenExported previews an exported policy, and applies it if asked to. One that would not come into force is refused.
-func (d Desk) OpenExported(ctx context.Context, q api.GivenConfig, apply bool) (out wire.OpenedLink, signer identity.KeyID, err error) {
+func (d Desk) OpenExported(ctx context.Context, q GivenConfig, apply bool) (out wire.OpenedLink, signer identity.KeyID, err error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
 		return out, signer, err

@@ -5,14 +5,13 @@ import (
 	"testing"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/offline/roster"
 )
 
 func TestAdminsApartLoseNoBan(t *testing.T) {
 	m := newMinistry(t)
 	carol, off := identity.UserID{7}, false
-	m.mustIssue(m.admins[0], api.NewConfig{Group: "ops", Members: []string{m.member.String(), carol.String()}, Rooms: []string{"Ops"}})
+	m.mustIssue(m.admins[0], NewConfig{Group: "ops", Members: []string{m.member.String(), carol.String()}, Rooms: []string{"Ops"}})
 
 	apart := *m
 	apart.home = newHome(t)
@@ -26,10 +25,10 @@ func TestAdminsApartLoseNoBan(t *testing.T) {
 		to.desk.Rules.Refresh()
 	}
 	hear(&apart, m)
-	apart.mustIssue(m.admins[1], api.NewConfig{Group: "ops", Settings: map[string]string{"quick-answer": "Wilco"}})
-	apart.mustIssue(m.admins[1], api.NewConfig{Group: "ops", Settings: map[string]string{"tag": "green:EXERCISE"}})
+	apart.mustIssue(m.admins[1], NewConfig{Group: "ops", Settings: map[string]string{"quick-answer": "Wilco"}})
+	apart.mustIssue(m.admins[1], NewConfig{Group: "ops", Settings: map[string]string{"tag": "green:EXERCISE"}})
 	changed := apart.desk.Rules.Changed()
-	m.mustIssue(m.admins[0], api.NewConfig{Group: "ops", Location: &off, Remove: []string{carol.String()}})
+	m.mustIssue(m.admins[0], NewConfig{Group: "ops", Location: &off, Remove: []string{carol.String()}})
 	hear(&apart, m)
 	hear(m, &apart)
 	select {
@@ -50,6 +49,6 @@ func TestAdminsApartLoseNoBan(t *testing.T) {
 	check(&apart, true)
 	m.open(true)
 	check(m, true)
-	m.mustIssue(m.admins[0], api.NewConfig{Group: "ops"})
+	m.mustIssue(m.admins[0], NewConfig{Group: "ops"})
 	check(m, false)
 }

@@ -8,7 +8,6 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/home"
@@ -16,7 +15,7 @@ import (
 	"outrider/offline/deeplink"
 )
 
-var _ api.Petitions = Desk{}
+var _ Petitions = Desk{}
 
 // ReadPetition says whom a link asks to make the owner of which room.
 func (d Desk) ReadPetition(_ context.Context, q wire.GivenPetition) (wire.Petition, error) {

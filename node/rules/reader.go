@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 )
@@ -34,7 +33,7 @@ func (d Desk) fillReader(c *policy.Config, who *string) (err error) {
 
 // keepReader refuses a limited admin's change of the archive user, which nodes would
 // ignore. Otherwise c repeats the one in force, for nodes of releases 1 and 2.
-func (d Desk) keepReader(c *policy.Config, q api.NewConfig) error {
+func (d Desk) keepReader(c *policy.Config, q NewConfig) error {
 	var now policy.Group
 	groups := d.Rules.State().Groups
 	if i := slices.IndexFunc(groups, func(g policy.Group) bool { return g.Group == c.Group }); i >= 0 {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/offline/policy"
@@ -13,7 +12,7 @@ import (
 )
 
 // issue makes the next version as an admin, and pushes it.
-func (m *ministry) issue(by home.Signer, q api.NewConfig) error {
+func (m *ministry) issue(by home.Signer, q NewConfig) error {
 	m.t.Helper()
 	d := m.desk
 	q.Push = true
@@ -29,7 +28,7 @@ func (m *ministry) issue(by home.Signer, q api.NewConfig) error {
 	return err
 }
 
-func (m *ministry) mustIssue(by home.Signer, q api.NewConfig) {
+func (m *ministry) mustIssue(by home.Signer, q NewConfig) {
 	m.t.Helper()
 	if err := m.issue(by, q); err != nil {
 		m.t.Fatal(err)
@@ -60,22 +59,22 @@ func TestOnlyAFullAdminNamesTheArchiveUser(t *testing.T) {
 	}
 	name, other, none, off := keeper.String(), m.member.String(), "", false
 	first := m.certify(keeper, 1)
-	m.mustIssue(full, api.NewConfig{Group: policy.Default, Compliance: &name})
+	m.mustIssue(full, NewConfig{Group: policy.Default, Compliance: &name})
 	second := m.certify(keeper, 2)
-	for what, q := range map[string]api.NewConfig{"another user": {Compliance: &other}, "none": {Compliance: &none}, "the new key": {Compliance: &name}, "a withdrawal": {Withdraw: true}} {
+	for what, q := range map[string]NewConfig{"another user": {Compliance: &other}, "none": {Compliance: &none}, "the new key": {Compliance: &name}, "a withdrawal": {Withdraw: true}} {
 		if q.Group = policy.Default; !errors.Is(m.issue(lesser, q), chat.ErrRole) {
 			t.Errorf("%s is not refused", what)
 		}
 	}
-	m.mustIssue(lesser, api.NewConfig{Group: policy.Default, Files: &off})
+	m.mustIssue(lesser, NewConfig{Group: policy.Default, Files: &off})
 	wantKey("after a change by the role policy", first)
 	m.push(policy.Config{Group: policy.Default, Sequence: 3, Pushed: true, NotBefore: m.now, Compliance: m.member}, lesser)
 	wantKey("after a version by an older program", first)
 	m.open(true)
 	wantKey("after a restart", first)
 	m.certify(keeper, 2)
-	m.mustIssue(full, api.NewConfig{Group: policy.Default, Location: &off})
+	m.mustIssue(full, NewConfig{Group: policy.Default, Location: &off})
 	wantKey("after an unrelated change", first)
-	m.mustIssue(full, api.NewConfig{Group: policy.Default, Compliance: &name})
+	m.mustIssue(full, NewConfig{Group: policy.Default, Compliance: &name})
 	wantKey("named again", second)
 }

@@ -7,13 +7,12 @@ import (
 	"strings"
 	"time"
 
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/offline/policy"
 )
 
 // setSwitches enters the values that are asked for.
-func setSwitches(c *policy.Config, q api.NewConfig) error {
+func setSwitches(c *policy.Config, q NewConfig) error {
 	asked := ownFields(q)
 	for name, value := range q.Settings {
 		if _, twice := asked[name]; twice {
@@ -37,7 +36,7 @@ func setSwitches(c *policy.Config, q api.NewConfig) error {
 }
 
 // ownFields are the values of the switches that a request also has a field for.
-func ownFields(q api.NewConfig) map[string]string {
+func ownFields(q NewConfig) map[string]string {
 	out := map[string]string{}
 	for name, on := range map[string]*bool{"files": q.Files, "location": q.Location, "atak": q.ATAK, "read-receipts": q.ReadReceipts, "previews": q.Previews} {
 		if on != nil {

@@ -16,7 +16,6 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/cla/pipe"
 	"outrider/mesh/reconcile"
-	"outrider/node/api"
 	"outrider/node/internal/space"
 	"outrider/offline/carry"
 )
@@ -52,12 +51,12 @@ const (
 // Contact runs the agent of a stick on conn, whose other end is the node's,
 // until both have what the other could give. in holds what was already read of
 // conn; progress may be nil.
-func Contact(ctx context.Context, m *carry.Medium, t api.CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
+func Contact(ctx context.Context, m *carry.Medium, t CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
 	return ContactWithin(ctx, space.Budget{}, m, t, conn, in, log, progress)
 }
 
 // ContactWithin is Contact for a directory that may be on the node's own disk.
-func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t api.CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
+func ContactWithin(ctx context.Context, disk space.Budget, m *carry.Medium, t CarryTerms, conn pipe.Conn, in io.Reader, log *slog.Logger, progress func(Progress)) (r Result, err error) {
 	m.KeepSpare()
 	room, err := roomOf(m, disk)
 	if err != nil {

@@ -12,16 +12,15 @@ import (
 
 	"outrider/atak"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/chat"
 	"outrider/node/home"
 	"outrider/offline/typed"
 	"outrider/store/keep"
 )
 
-var _ api.ATAK = (*Bridge)(nil)
+var _ ATAK = (*Bridge)(nil)
 
-var errOff = fmt.Errorf("the TAK bridge is off: %w", api.ErrATAKOff)
+var errOff = fmt.Errorf("the TAK bridge is off: %w", ErrATAKOff)
 
 // A refusal says what to do. It is of a class that the API knows.
 type refusal struct {
@@ -36,14 +35,14 @@ func (e *refusal) Unwrap() error { return e.class }
 // Enroll issues a certificate for a hosted user and returns the connection
 // package. The user's password opens the keys once, to seal them under the
 // certificate's secret.
-func (b *Bridge) Enroll(ctx context.Context, e api.NewTAKClient) ([]byte, api.TAKClient, error) {
+func (b *Bridge) Enroll(ctx context.Context, e NewTAKClient) ([]byte, TAKClient, error) {
 	at, err := b.enrolment(e.Host, e.Layout)
 	if err != nil {
-		return nil, api.TAKClient{}, err
+		return nil, TAKClient{}, err
 	}
 	g, err := b.grant(ctx, e)
 	if err != nil {
-		return nil, api.TAKClient{}, err
+		return nil, TAKClient{}, err
 	}
 	profile, _ := b.profile(g.user) // only its maps can fail, and a package has none
 	at.Credential, at.Callsign, at.Profile = g.cred, g.name, &profile
@@ -52,7 +51,7 @@ func (b *Bridge) Enroll(ctx context.Context, e api.NewTAKClient) ([]byte, api.TA
 		err = b.keep(g)
 	}
 	if err != nil {
-		return nil, api.TAKClient{}, err
+		return nil, TAKClient{}, err
 	}
 	made := g.client()
 	made.Host, made.OtherHosts = at.Host, strings.Join(b.node.otherHosts(at.Host), " ")
@@ -68,11 +67,11 @@ type grant struct {
 	keystore []byte // that the password has opened
 }
 
-func (g grant) client() api.TAKClient {
-	return api.TAKClient{ID: g.cred.Serial, User: g.user, Name: g.name, Since: time.Now()}
+func (g grant) client() TAKClient {
+	return TAKClient{ID: g.cred.Serial, User: g.user, Name: g.name, Since: time.Now()}
 }
 
-func (b *Bridge) grant(ctx context.Context, e api.NewTAKClient) (grant, error) {
+func (b *Bridge) grant(ctx context.Context, e NewTAKClient) (grant, error) {
 	hosted := b.node.Chat.Hosted()
 	found := typed.Named(hosted, func(h chat.Hosted) string { return h.Name }, e.Name)
 	if at := slices.IndexFunc(hosted, func(h chat.Hosted) bool { return h.User.String() == e.Name }); at >= 0 {
@@ -144,7 +143,7 @@ func (b *Bridge) enrolment(host, layout string) (atak.Enrolment, error) {
 const serialLength = 32
 
 // Clients lists the certificates that are good.
-func (b *Bridge) Clients(context.Context) ([]api.TAKClient, error) {
+func (b *Bridge) Clients(context.Context) ([]TAKClient, error) {
 	if b == nil {
 		return nil, errOff
 	}
@@ -152,7 +151,7 @@ func (b *Bridge) Clients(context.Context) ([]api.TAKClient, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list TAK clients: %w", err)
 	}
-	var out []api.TAKClient
+	var out []TAKClient
 	gateway, _ := b.gatewayCredential()
 	for _, d := range list {
 		info, err := d.Info()
@@ -161,7 +160,7 @@ func (b *Bridge) Clients(context.Context) ([]api.TAKClient, error) {
 			continue // gone meanwhile, or half written
 		}
 		id := identity.UserID(raw[:16])
-		c := api.TAKClient{ID: d.Name(), User: id, Since: info.ModTime(), Gateway: d.Name() == gateway.Serial}
+		c := TAKClient{ID: d.Name(), User: id, Since: info.ModTime(), Gateway: d.Name() == gateway.Serial}
 		if u, ok := b.node.Roster.User(id); ok {
 			c.Name = u.Name
 		}

@@ -11,7 +11,6 @@ import (
 
 	"outrider/atak/enrol"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/devices"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
@@ -19,8 +18,8 @@ import (
 
 var _ devices.Bridge = (*Bridge)(nil)
 
-func asked(c wire.NewTAKClient) api.NewTAKClient {
-	return api.NewTAKClient{Name: c.Name, Password: []byte(c.Password), Host: c.Host, Layout: c.Layout}
+func asked(c wire.NewTAKClient) NewTAKClient {
+	return NewTAKClient{Name: c.Name, Password: []byte(c.Password), Host: c.Host, Layout: c.Layout}
 }
 
 // Devices lists a user's certificates.
@@ -30,7 +29,7 @@ func (b *Bridge) Devices(ctx context.Context, user identity.UserID) (wire.TAKDev
 		return out, nil
 	}
 	all, err := b.Clients(ctx)
-	slices.SortFunc(all, func(a, b api.TAKClient) int { return a.Since.Compare(b.Since) })
+	slices.SortFunc(all, func(a, b TAKClient) int { return a.Since.Compare(b.Since) })
 	for _, c := range all {
 		if c.User == user {
 			out.Clients = append(out.Clients, c.Wire())
@@ -101,7 +100,7 @@ func (b *Bridge) Invite(ctx context.Context, c wire.NewTAKClient) (wire.TAKInvit
 		return cert, err
 	}})
 	if err != nil {
-		return wire.TAKInvitation{}, fmt.Errorf("%w: %v", api.ErrATAKPort, err)
+		return wire.TAKInvitation{}, fmt.Errorf("%w: %v", ErrATAKPort, err)
 	}
 	expires := wire.At(b.node.Now().Add(enrol.Life))
 	b.invited.put(g.user, wire.Credential{ID: g.cred.Serial, Kind: wire.CredentialEnrolment, Expires: expires})

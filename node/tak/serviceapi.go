@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/devices"
 	"outrider/node/api/wire"
 	"outrider/node/internal/credentials"
@@ -12,7 +11,7 @@ import (
 
 // Callers that outlive a bridge reach the current one through the Service.
 var _ interface {
-	api.ATAK
+	ATAK
 	devices.Bridge
 	devices.Switch
 	credentials.Source
@@ -34,12 +33,12 @@ func (s *Service) Credentials(user identity.UserID) ([]credentials.Credential, e
 func (s *Service) Drop(user identity.UserID) { s.Current().Drop(user) }
 
 // Enroll is [Bridge.Enroll].
-func (s *Service) Enroll(ctx context.Context, c api.NewTAKClient) ([]byte, api.TAKClient, error) {
+func (s *Service) Enroll(ctx context.Context, c NewTAKClient) ([]byte, TAKClient, error) {
 	return s.Current().Enroll(ctx, c)
 }
 
 // Clients is [Bridge.Clients].
-func (s *Service) Clients(ctx context.Context) ([]api.TAKClient, error) {
+func (s *Service) Clients(ctx context.Context) ([]TAKClient, error) {
 	return s.Current().Clients(ctx)
 }
 

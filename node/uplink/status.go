@@ -5,12 +5,11 @@ import (
 	"errors"
 	"time"
 
-	"outrider/node/api"
 	"outrider/node/internal/apierr"
 	"outrider/offline/coresync"
 )
 
-var _ api.Core = (*Uplink)(nil)
+var _ Core = (*Uplink)(nil)
 
 // What outrider core sync waits for.
 const (
@@ -20,7 +19,7 @@ const (
 )
 
 // Core tells how the way to the core stands.
-func (u *Uplink) Core() (out api.CoreStatus) {
+func (u *Uplink) Core() (out CoreStatus) {
 	if u == nil {
 		return out
 	}
@@ -68,7 +67,7 @@ func coreCode(err error) string {
 }
 
 // backlog tells what is on its way.
-func (u *Uplink) backlog(out *api.CoreStatus) {
+func (u *Uplink) backlog(out *CoreStatus) {
 	u.mu.Lock()
 	agent, store := u.agent, u.store
 	out.Mailboxes = u.boxes
@@ -90,7 +89,7 @@ func (u *Uplink) backlog(out *api.CoreStatus) {
 }
 
 // Sync tries the core now and waits until everything is there.
-func (u *Uplink) Sync(ctx context.Context) (api.CoreStatus, error) {
+func (u *Uplink) Sync(ctx context.Context) (CoreStatus, error) {
 	if u == nil || u.broken != nil {
 		return u.Core(), nil
 	}
@@ -100,7 +99,7 @@ func (u *Uplink) Sync(ctx context.Context) (api.CoreStatus, error) {
 	}
 	tick := time.NewTicker(coreWatch)
 	defer tick.Stop()
-	moved, last := time.Now(), api.CoreStatus{}
+	moved, last := time.Now(), CoreStatus{}
 	for {
 		select {
 		case <-ctx.Done():

@@ -14,7 +14,6 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/admin"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/config"
@@ -41,8 +40,6 @@ type Service struct {
 	Control  *control.Desk
 }
 
-var _ api.ConfigLinks = Service{}
-
 var roleFor = map[string]identity.Role{
 	wire.LinkPolicy: identity.RoleConfig, wire.LinkSettings: identity.RoleConfig, wire.LinkCore: identity.RoleConfig, wire.LinkRevocation: identity.RoleRevoke,
 }
@@ -53,7 +50,7 @@ func invalid(format string, args ...any) error {
 
 // Make signs a link. Nothing changes until it is applied, except that a revocation takes
 // effect here at once: only an admin's node can replace the network secret.
-func (s Service) Make(ctx context.Context, q wire.NewConfigLink, policy api.NewConfig) (out wire.ConfigLink, err error) {
+func (s Service) Make(ctx context.Context, q wire.NewConfigLink, policy rules.NewConfig) (out wire.ConfigLink, err error) {
 	longest := s.Roster.Root().Preset().MaxDelay() // nodes ignore older commands
 	ttl := cmp.Or(time.Duration(q.TTLS)*time.Second, min(defaultTTL, longest))
 	role, known := roleFor[q.Kind]
@@ -92,7 +89,7 @@ func (s Service) Make(ctx context.Context, q wire.NewConfigLink, policy api.NewC
 	return out, err
 }
 
-func (s Service) draft(ctx context.Context, q wire.NewConfigLink, policy api.NewConfig, signer home.Signer) (o note.Order, c deeplink.Change, err error) {
+func (s Service) draft(ctx context.Context, q wire.NewConfigLink, policy rules.NewConfig, signer home.Signer) (o note.Order, c deeplink.Change, err error) {
 	switch q.Kind {
 	case wire.LinkPolicy:
 		signed, err := s.Policies.SignForLink(policy, signer)
@@ -102,9 +99,9 @@ func (s Service) draft(ctx context.Context, q wire.NewConfigLink, policy api.New
 		o = note.Order{Kind: note.ConfirmPolicy, Name: signed.Scope, Sequence: signed.Sequence}
 		return o, deeplink.Change{Name: signed.Scope, Objects: pack(roster.Config(signed))}, nil
 	case wire.LinkRevocation:
-		who := api.NewRevocation{Kind: api.RevokeUser, Who: q.User}
+		who := admin.NewRevocation{Kind: admin.RevokeUser, Who: q.User}
 		if q.Node != "" {
-			who = api.NewRevocation{Kind: api.RevokeNode, Who: q.Node}
+			who = admin.NewRevocation{Kind: admin.RevokeNode, Who: q.Node}
 		}
 		revoked, objects, err := s.Admin.RevokeForLink(ctx, who, signer)
 		if err != nil {

@@ -11,16 +11,16 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/fleet"
 	"outrider/node/fleet/note"
+	"outrider/node/rules"
 	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 )
 
 // Open verifies a config link or an exported policy, says what it changes, and applies it if asked to.
-func (s Service) Open(ctx context.Context, q api.GivenConfig, apply bool) (out wire.OpenedLink, err error) {
+func (s Service) Open(ctx context.Context, q rules.GivenConfig, apply bool) (out wire.OpenedLink, err error) {
 	link, err := s.Fleet.OpenLink(q.Link)
 	signer := link.Order.Signer.Key.ID()
 	switch {

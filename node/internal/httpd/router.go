@@ -84,3 +84,6 @@ func (rt *Router) NoRoute(w http.ResponseWriter, r *http.Request) error {
 	w.Header().Set("Allow", strings.Join(allow, ", "))
 	return Fail(http.StatusMethodNotAllowed, "method_not_allowed", "this path takes "+strings.Join(allow, ", "), "")
 }
+
+// Version is the version of the API; see API.md, Versions.
+const Version = "1"

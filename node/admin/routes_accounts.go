@@ -1,4 +1,4 @@
-package api
+package admin
 
 import (
 	"context"
@@ -11,9 +11,9 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Accounts is what brings users to their keys on this node when they have no
+// AccountService is what brings users to their keys on this node when they have no
 // password yet, or not any more. Errors wrap chat's, ErrCode or ErrNewKey.
-type Accounts interface {
+type AccountService interface {
 	// NewCode makes a one-time code for a user of this node.
 	NewCode(ctx context.Context, q NewCode) (Code, error)
 	// CheckCode tells whom a code is for. It spends nothing.
@@ -86,8 +86,8 @@ const (
 	maxWords   = 1024 // bytes
 )
 
-// AccountsTable returns the routes for setup codes, passwords and recovery.
-func AccountsTable(a Accounts) (t httpd.Table) {
+// AccountRoutes returns the routes for setup codes, passwords and recovery.
+func AccountRoutes(a AccountService) (t httpd.Table) {
 	r := accountRoutes{a}
 	t.Handle("POST /v1/codes", httpd.Admins, r.newCode)
 	t.Handle("POST /v1/codes/check", httpd.Public, r.checkCode)
@@ -98,7 +98,7 @@ func AccountsTable(a Accounts) (t httpd.Table) {
 	return t
 }
 
-type accountRoutes struct{ Accounts }
+type accountRoutes struct{ AccountService }
 
 // guess is an attempt at what has no name of its own: a stranger who guesses
 // delays nobody else.

@@ -1,4 +1,4 @@
-package api
+package calls
 
 import (
 	"context"
@@ -10,15 +10,15 @@ import (
 	"outrider/media"
 	"outrider/media/conference"
 	"outrider/mesh/identity"
-	"outrider/node/api/conferences"
+	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
 )
 
-// Calls is what users do with calls. While the settings have them off every
+// Service is what users do with calls. While the settings have them off every
 // method wraps ErrCallsOff.
-type Calls interface {
+type Service interface {
 	// Start rings one person. commit is the
 	// commitment to the caller's key, random the caller's part of what both mix into
 	// the keys; empty from clients of before.
@@ -47,7 +47,7 @@ var (
 	ErrElsewhere = errors.New("api: that person's node takes no calls from other nodes, and no conferences")
 )
 
-// callClasses are the answers to errors of calls; errors.go has the others.
+// callClasses are the answers to errors of calls; package apierr has the others.
 var callClasses = []struct {
 	is     error
 	status int
@@ -69,7 +69,8 @@ var callClasses = []struct {
 	{media.ErrInvalid, http.StatusBadRequest, "bad_request", ""},
 }
 
-func callError(err error) error {
+// HTTPError returns the response for an error of calls, conferences or cameras. Others pass unchanged.
+func HTTPError(err error) error {
 	for _, c := range callClasses {
 		if errors.Is(err, c.is) {
 			return httpd.Fail(c.status, c.code, err.Error(), c.hint)
@@ -78,8 +79,8 @@ func callError(err error) error {
 	return err
 }
 
-// CallsTable returns the routes for calls between two users.
-func CallsTable(c Calls) (t httpd.Table) {
+// Routes returns the routes for calls between two users.
+func Routes(c Service) (t httpd.Table) {
 	r := callRoutes{c}
 	t.Handle("GET /v1/calls", httpd.Users, r.list)
 	t.Handle("POST /v1/calls", httpd.Active, r.start, httpd.Audio)
@@ -90,23 +91,14 @@ func CallsTable(c Calls) (t httpd.Table) {
 	return t
 }
 
-// ServeConferences adds the routes of package conferences.
-func ServeConferences(d conferences.Desk) Feature {
-	return func(m *router) { m.Include(conferences.Routes(d).MapErrors(callError)) }
-}
-
-// Seated publishes that a user has taken a seat in a conference, or has none any more.
-func (h *Hub) Seated(user identity.UserID, id media.CallID, in bool) {
-	h.one(user, "conference", conferences.Seated{ID: id.String(), Seated: in})
-}
-
-type callRoutes struct{ calls Calls }
+type callRoutes struct{ calls Service }
 
 var keyText = base64.RawURLEncoding
 
-func callView(c Call) wire.Call {
+// View returns a call as the API shows it.
+func View(c Call) wire.Call {
 	v := wire.Call{
-		ID: c.ID.String(), With: personView(c.With), Outgoing: c.Outgoing, State: string(c.State), Reason: c.Reason.String(),
+		ID: c.ID.String(), With: talk.Person(c.With), Outgoing: c.Outgoing, State: string(c.State), Reason: c.Reason.String(),
 		Began: wire.At(c.Began), Accepted: wire.At(c.Accepted), Flowing: c.Flowing, Away: c.Away, PeerKey: keyText.EncodeToString(c.PeerKey),
 		PeerRandom: keyText.EncodeToString(c.PeerRandom),
 	}
@@ -120,31 +112,15 @@ func callView(c Call) wire.Call {
 	return v
 }
 
-// Call publishes a change of a user's call.
-func (h *Hub) Call(c Call) { h.one(c.User, "call", callView(c)) }
-
-var callStatusNames = []string{"starting", "completed", "missed", "cancelled", "declined"}
-
-func callLogView(c *chat.Call) *wire.CallLog {
-	if c == nil || int(c.Status) >= len(callStatusNames) {
-		return nil
-	}
-	v := &wire.CallLog{ID: media.CallID(c.ID).String(), Status: callStatusNames[c.Status], Began: wire.At(c.Began), DurationS: int64(c.Duration / time.Second)}
-	if k := c.Conference; k != nil {
-		v.Conference, v.Broadcast, v.Video = true, k.Broadcast, k.Video
-	}
-	return v
-}
-
 // list is GET /v1/calls.
 func (c callRoutes) list(w http.ResponseWriter, r *httpd.Request) error {
 	list, err := c.calls.Of(r.User)
 	if err != nil {
-		return callError(err)
+		return HTTPError(err)
 	}
 	out := wire.Calls{Calls: make([]wire.Call, len(list))}
 	for i, c := range list {
-		out.Calls[i] = callView(c)
+		out.Calls[i] = View(c)
 	}
 	httpd.WriteJSON(w, http.StatusOK, out)
 	return nil
@@ -162,7 +138,7 @@ func (c callRoutes) start(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	id, err := media.ParseCallID(in.ID)
 	if err != nil {
-		return callError(err)
+		return HTTPError(err)
 	}
 	commit, err := keyText.DecodeString(in.Commit)
 	random, err2 := keyText.DecodeString(in.Random)
@@ -174,7 +150,7 @@ func (c callRoutes) start(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 // callee is who is called. Whatever names nobody is not found, as in all versions.
-func callee(r *httpd.Request, u User, in wire.NewCall) (identity.Conversation, error) {
+func callee(r *httpd.Request, u httpd.User, in wire.NewCall) (identity.Conversation, error) {
 	if in.In != "" {
 		return r.Conversation(in.To, in.In)
 	}
@@ -184,9 +160,9 @@ func callee(r *httpd.Request, u User, in wire.NewCall) (identity.Conversation, e
 
 func answerCall(w http.ResponseWriter, status int, c Call, err error) error {
 	if err != nil {
-		return callError(err)
+		return HTTPError(err)
 	}
-	httpd.WriteJSON(w, status, callView(c))
+	httpd.WriteJSON(w, status, View(c))
 	return nil
 }
 
@@ -227,7 +203,7 @@ func callIn(r *httpd.Request, body any) (media.CallID, error) {
 		return media.CallID{}, err
 	}
 	id, err := media.ParseCallID(r.PathValue("id"))
-	return id, callError(err)
+	return id, HTTPError(err)
 }
 
 // media is POST /v1/calls/{id}/media.
@@ -242,11 +218,11 @@ func (c callRoutes) media(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	offer := media.Offer{SDP: in.SDP, TCPOnly: in.Transport == "tcp", Loopback: r.Local}
 	if err := offer.Check(); err != nil {
-		return callError(err)
+		return HTTPError(err)
 	}
 	answer, err := c.calls.Media(r.Context(), r.User, id, offer)
 	if err != nil {
-		return callError(err)
+		return HTTPError(err)
 	}
 	httpd.WriteJSON(w, http.StatusOK, wire.MediaAnswer{SDP: answer.SDP})
 	return nil

@@ -1,4 +1,4 @@
-package api
+package page
 
 import (
 	"context"
@@ -9,9 +9,9 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Door is what the operator may ask about the web page, and do to let phones
+// A Service is what the operator may ask about the web page, and do to let phones
 // and laptops in.
-type Door interface {
+type Service interface {
 	Page(ctx context.Context) (PageInfo, error)
 	// OpenCA hands out the page's CA in plain HTTP for d; 0 ends it. The error
 	// wraps ErrConflict when it cannot be done as things stand.
@@ -53,8 +53,8 @@ type PageInfo struct {
 // MaxCAFor is the longest the CA is handed out at one asking.
 const MaxCAFor = 24 * time.Hour
 
-// PageTable returns the routes for the web app's addresses and certificates.
-func PageTable(d Door) (t httpd.Table) {
+// Routes returns the routes for the web app's addresses and certificates.
+func Routes(d Service) (t httpd.Table) {
 	r := pageRoutes{d}
 	t.Handle("GET /v1/page", httpd.Operator, r.page)
 	t.Handle("POST /v1/page/ca", httpd.Operator, r.openCA)
@@ -62,11 +62,11 @@ func PageTable(d Door) (t httpd.Table) {
 	return t
 }
 
-type pageRoutes struct{ door Door }
+type pageRoutes struct{ service Service }
 
 // page is GET /v1/page.
 func (p pageRoutes) page(w http.ResponseWriter, r *httpd.Request) error {
-	info, err := p.door.Page(r.Context())
+	info, err := p.service.Page(r.Context())
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func (p pageRoutes) openCA(w http.ResponseWriter, r *httpd.Request) error {
 	if in.ForS == nil || *in.ForS < 0 || *in.ForS > int64(MaxCAFor/time.Second) {
 		return httpd.BadRequest("for_s must be 0 to %d", int64(MaxCAFor/time.Second))
 	}
-	if err := p.door.OpenCA(r.Context(), time.Duration(*in.ForS)*time.Second); err != nil {
+	if err := p.service.OpenCA(r.Context(), time.Duration(*in.ForS)*time.Second); err != nil {
 		return err
 	}
 	return p.page(w, r)
@@ -112,7 +112,7 @@ func (p pageRoutes) useNetworkCA(w http.ResponseWriter, r *httpd.Request) error 
 	if in.On == nil {
 		return httpd.BadRequest("on must be true or false")
 	}
-	if err := p.door.UseNetworkCA(r.Context(), *in.On); err != nil {
+	if err := p.service.UseNetworkCA(r.Context(), *in.On); err != nil {
 		return err
 	}
 	return p.page(w, r)

@@ -1,4 +1,4 @@
-package api
+package reach
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// PingTable returns the routes for testing the path to a neighbour.
-func PingTable(ping func(context.Context, identity.NodeID) wire.Ping) (t httpd.Table) {
+// Routes returns the routes for testing the path to a neighbour.
+func Routes(ping func(context.Context, identity.NodeID) wire.Ping) (t httpd.Table) {
 	t.Handle("POST /v1/peers/{node}/ping", httpd.Operator, func(w http.ResponseWriter, r *httpd.Request) error {
 		node, err := identity.ParseNodeID(r.PathValue("node"))
 		if err != nil {

@@ -1,4 +1,4 @@
-package api
+package mail
 
 import (
 	"context"
@@ -42,8 +42,8 @@ type RawArrived struct {
 	Size   int
 }
 
-// BundlesTable returns the routes for programs that send their own payloads.
-func BundlesTable(b Bundles, log *slog.Logger) (t httpd.Table) {
+// Routes returns the routes for programs that send their own payloads.
+func Routes(b Bundles, log *slog.Logger) (t httpd.Table) {
 	r := bundleRoutes{b, log}
 	t.Handle("POST /v1/bundles", httpd.Operator, r.submit)
 	t.Handle("GET /v1/bundles/arrived", httpd.Operator, r.arrived)

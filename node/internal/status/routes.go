@@ -1,4 +1,4 @@
-package api
+package status
 
 import (
 	"context"
@@ -12,93 +12,15 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Node is what the API needs of the node itself.
-type Node interface {
-	Status(ctx context.Context) Status
-	Peers(ctx context.Context) []Peer
-	Links(ctx context.Context) []Link
-	// Contacts returns who was near in the last 24 h, the newest first.
-	Contacts(ctx context.Context) ([]Contact, error)
-	// SetLink opens or shuts this node's own gate towards another node. The
-	// change is durable and closes an open link at once.
-	SetLink(ctx context.Context, node identity.NodeID, up bool) error
-}
-
-// Status is what a node says about itself.
-type Status struct {
-	Node        identity.NodeID
-	Name        string // the node's short name for people, may be empty
-	Network     identity.NetworkID
-	NetworkName string // empty before a network was created or joined
-	Version     string
-	Uptime      time.Duration
-	Bundles     int
-	Bytes       int64
-	LimitBytes  int64
-	Syncs       uint64 // of the disk by the store, since the start
-	Contacts    int
-	Locked      bool     // no user of this node is unlocked
-	Warnings    []string // codes of warnings.go: what the operator must know
-	Missing     uint64   // bytes that must be freed on the disk before new mail is taken
-	// Refused is who was turned away at the listeners, each kind apart.
-	Refused []crowd.Report
-
-	Channels     []wire.Channel
-	FailingDials []wire.NamedNode // heard, but no link comes up
-}
-
-// A Peer is a node this one knows of.
-type Peer struct {
-	ID        identity.NodeID
-	Name      string
-	Addrs     []string
-	Up        bool
-	InReach   bool // found lately, linked or not
-	Blocked   bool // by the operator's gate
-	LastHeard time.Time
-}
-
-// A Link is one contact, open or the last one with that peer.
-type Link struct {
-	Peer      identity.NodeID
-	Name      string
-	Addr      string
-	Class     string // radio, wifi, lan
-	Up        bool
-	Since     time.Time
-	TxBytes   uint64
-	RxBytes   uint64
-	LastHeard time.Time
-	Blocked   bool
-}
-
-// ContactsKept is how far back the list of contacts goes.
-const ContactsKept = 24 * time.Hour
-
-// A Contact is a time when another node was near.
-type Contact struct {
-	Peer    identity.NodeID
-	Name    string
-	Class   string // radio, wifi, lan
-	Start   time.Time
-	End     time.Time // zero while it lasts
-	TxBytes uint64
-	RxBytes uint64
-	Times   int // short interruptions are one contact: how often it began
-}
-
-// apiVersion is the version of this interface; see API.md, Versions.
-const apiVersion = "1"
-
 // nodeRoutes are the calls about the node and its neighbours.
 type nodeRoutes struct {
 	node Node
-	chat Chat
+	chat httpd.Chat
 	old  func(*http.Request) bool
 }
 
-// NodeTable returns the routes for the node and its neighbours. old is api.Config.OldDevice.
-func NodeTable(node Node, chat Chat, old func(*http.Request) bool) (t httpd.Table) {
+// Routes returns the routes for the node and its neighbours. old is api.Config.OldDevice.
+func Routes(node Node, chat httpd.Chat, old func(*http.Request) bool) (t httpd.Table) {
 	n := nodeRoutes{node, chat, old}
 	t.Handle("GET /v1/status", httpd.Monitors|httpd.Users|httpd.Loopback, n.status)
 	t.Handle("GET /v1/peers", httpd.Monitors|httpd.Member, n.peers)
@@ -115,9 +37,9 @@ func (n nodeRoutes) status(w http.ResponseWriter, r *httpd.Request) error {
 	operator, user := r.Kind.Has(httpd.Monitors), r.Kind.Has(httpd.Users)
 	st, banner := n.node.Status(r.Context()), n.chat.Banner()
 	out := wire.Status{
-		Node: st.Node.String(), Name: st.Name, Version: st.Version, API: apiVersion, UptimeS: int64(st.Uptime / time.Second),
+		Node: st.Node.String(), Name: st.Name, Version: st.Version, API: httpd.Version, UptimeS: int64(st.Uptime / time.Second),
 		Store:    wire.Store{Bundles: st.Bundles, Bytes: st.Bytes, LimitBytes: st.LimitBytes, Syncs: st.Syncs},
-		Contacts: st.Contacts, Banner: bannerView(banner), Links: linkViews(n.node.Links(r.Context())), Refused: refusedCounts(st.Refused),
+		Contacts: st.Contacts, Banner: BannerView(banner), Links: linkViews(n.node.Links(r.Context())), Refused: refusedCounts(st.Refused),
 	}
 	if !st.Network.IsZero() {
 		out.Network = &wire.NetworkName{ID: st.Network.String(), Name: st.NetworkName}
@@ -148,7 +70,8 @@ func hostedViews(hosted []chat.Hosted) []wire.Hosted {
 	return out
 }
 
-func bannerView(b chat.Banner) wire.Banner {
+// BannerView returns a banner as the API shows it.
+func BannerView(b chat.Banner) wire.Banner {
 	return wire.Banner{State: string(b.State), Contacts: b.Contacts, CoreLast: wire.AtOrNull(b.CoreLast)}
 }
 
@@ -178,12 +101,13 @@ func (n nodeRoutes) links(w http.ResponseWriter, r *httpd.Request) error {
 func linkViews(ls []Link) []wire.Link {
 	out := make([]wire.Link, len(ls))
 	for i, l := range ls {
-		out[i] = linkView(l)
+		out[i] = LinkView(l)
 	}
 	return out
 }
 
-func linkView(l Link) wire.Link {
+// LinkView returns a link as the API shows it.
+func LinkView(l Link) wire.Link {
 	return wire.Link{
 		Node: l.Peer.String(), Name: l.Name, Addr: l.Addr, Class: l.Class, Up: l.Up, Since: wire.AtOrNull(l.Since),
 		TxBytes: l.TxBytes, RxBytes: l.RxBytes, LastHeard: wire.AtOrNull(l.LastHeard), Blocked: l.Blocked,
@@ -244,8 +168,8 @@ func (n nodeRoutes) setLink(up bool) httpd.Handler {
 	}
 }
 
-// HealthTable returns the routes for the node's health data.
-func HealthTable(health func(context.Context) wire.Health) (t httpd.Table) {
+// HealthRoutes returns the routes for the node's health data.
+func HealthRoutes(health func(context.Context) wire.Health) (t httpd.Table) {
 	t.Handle("GET /v1/health", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
 		httpd.WriteJSON(w, http.StatusOK, health(r.Context()))
 		return nil

@@ -1,4 +1,4 @@
-package api
+package stick
 
 import (
 	"context"
@@ -59,8 +59,8 @@ func ReadCarryTerms(t wire.CarryTerms) (out CarryTerms, err error) {
 	return out, nil
 }
 
-// CarrierTable returns the routes for syncing with a USB drive.
-func CarrierTable(c Carrier, self func(context.Context) identity.NodeID, log *slog.Logger) (t httpd.Table) {
+// Routes returns the routes for syncing with a USB drive.
+func Routes(c Carrier, self func(context.Context) identity.NodeID, log *slog.Logger) (t httpd.Table) {
 	r := carryRoutes{c, self, log}
 	t.Handle("GET /v1/carry", httpd.Operator, r.terms)
 	t.Handle("POST /v1/carry", httpd.Operator, r.carry)

@@ -1,4 +1,4 @@
-package api
+package uplink
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"outrider/node/api/wire"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 )
 
@@ -47,8 +48,8 @@ type CoreStatus struct {
 // maxSync bounds a call to sync.
 const maxSync = 10 * time.Minute
 
-// CoreTable returns the routes for syncing with the core.
-func CoreTable(c Core) (t httpd.Table) {
+// Routes returns the routes for syncing with the core.
+func Routes(c Core) (t httpd.Table) {
 	r := coreRoutes{c}
 	t.Handle("GET /v1/core", httpd.Insiders, r.status)
 	t.Handle("POST /v1/core/sync", httpd.Operator, r.sync)
@@ -84,7 +85,7 @@ func (c coreRoutes) sync(w http.ResponseWriter, r *httpd.Request) error {
 		return httpd.BadRequest("wait_s must be 1 to %d", int64(maxSync/time.Second))
 	}
 	if !c.core.Core().Configured {
-		return ErrNoCore
+		return apierr.ErrNoCore
 	}
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + r.Pause))
 	ctx, cancel := context.WithTimeout(r.Context(), wait)

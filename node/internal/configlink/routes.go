@@ -1,4 +1,4 @@
-package api
+package configlink
 
 import (
 	"context"
@@ -8,19 +8,11 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
+	"outrider/node/rules"
 )
 
-// ConfigLinks makes, reads and applies config links.
-type ConfigLinks interface {
-	// Make gets q.Policy as policy, already validated.
-	Make(ctx context.Context, q wire.NewConfigLink, policy NewConfig) (wire.ConfigLink, error)
-	List() []wire.ConfigLink
-	// Open verifies a link, and applies it if asked to. A wrong password is chat.ErrPassword.
-	Open(ctx context.Context, q GivenConfig, apply bool) (wire.OpenedLink, error)
-}
-
-// ConfigLinksTable returns the routes for config links. Using one needs no session: the admin's signature authorises it.
-func ConfigLinksTable(links ConfigLinks) (t httpd.Table) {
+// Routes returns the routes for config links. Using one needs no session: the admin's signature authorises it.
+func Routes(links Service) (t httpd.Table) {
 	c := configLinkRoutes{links}
 	t.Handle("GET /v1/admin/links", httpd.Admins, httpd.JSON(func(*httpd.Request) (any, error) {
 		return wire.ConfigLinks{Links: append([]wire.ConfigLink{}, links.List()...)}, nil
@@ -32,7 +24,7 @@ func ConfigLinksTable(links ConfigLinks) (t httpd.Table) {
 }
 
 type configLinkRoutes struct {
-	links ConfigLinks
+	links Service
 }
 
 func (c configLinkRoutes) create(w http.ResponseWriter, r *httpd.Request) (err error) {
@@ -40,14 +32,14 @@ func (c configLinkRoutes) create(w http.ResponseWriter, r *httpd.Request) (err e
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	var policy NewConfig
+	var policy rules.NewConfig
 	switch {
 	case len(in.AdminPassword) > httpd.MaxPassword:
 		return httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
 	case (in.Kind == wire.LinkPolicy) != (in.Policy != nil):
 		return httpd.BadRequest("the kind policy needs the field policy, and no other kind takes it")
 	case in.Policy != nil:
-		if policy, err = checkedConfig(*in.Policy); err != nil {
+		if policy, err = rules.ParseNewConfig(*in.Policy); err != nil {
 			return err
 		}
 		if policy.DryRun || policy.Again || len(policy.Password) > 0 {
@@ -67,11 +59,11 @@ func (c configLinkRoutes) open(apply bool) httpd.Handler {
 		if err := httpd.SecretBody(r, &in); err != nil {
 			return nil, err
 		}
-		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > httpd.MaxPassword {
-			return nil, httpd.BadRequest("link, of at most %d bytes, is needed", maxConfigLink)
+		if in.Link == "" || len(in.Link) > rules.MaxLink || len(in.Password) > httpd.MaxPassword {
+			return nil, httpd.BadRequest("link, of at most %d bytes, is needed", rules.MaxLink)
 		}
 		open := func() (err error) {
-			out, err = c.links.Open(r.Context(), GivenConfig{Link: in.Link, Password: []byte(in.Password), File: in.File}, apply)
+			out, err = c.links.Open(r.Context(), rules.GivenConfig{Link: in.Link, Password: []byte(in.Password), File: in.File}, apply)
 			return err
 		}
 		if in.Password == "" {
@@ -83,8 +75,8 @@ func (c configLinkRoutes) open(apply bool) httpd.Handler {
 	})
 }
 
-// NodeCardsTable returns the routes for the cards that admins print.
-func NodeCardsTable(self identity.NodeID, card func(context.Context, identity.NodeID) wire.ReportedCard) (t httpd.Table) {
+// CardRoutes returns the routes for the cards that admins print.
+func CardRoutes(self identity.NodeID, card func(context.Context, identity.NodeID) wire.ReportedCard) (t httpd.Table) {
 	t.Handle("GET /v1/admin/cards/{node}", httpd.Admins, httpd.JSON(func(r *httpd.Request) (any, error) {
 		if r.PathValue("node") == "self" {
 			return card(r.Context(), self), nil

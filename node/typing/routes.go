@@ -1,4 +1,4 @@
-package api
+package typing
 
 import (
 	"net/http"
@@ -8,8 +8,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// TypingTable returns the routes for typing indicators.
-func TypingTable(types func(user identity.UserID, in identity.Conversation) error) (t httpd.Table) {
+// Routes returns the routes for typing indicators.
+func Routes(types func(user identity.UserID, in identity.Conversation) error) (t httpd.Table) {
 	t.Handle("POST /v1/typing", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 		var body wire.Types
 		if err := r.Decode(&body); err != nil {
@@ -25,9 +25,4 @@ func TypingTable(types func(user identity.UserID, in identity.Conversation) erro
 		return err
 	}, httpd.Typing)
 	return t
-}
-
-// Typing tells a user's screens that somebody types.
-func (h *Hub) Typing(user identity.UserID, in identity.Conversation, who identity.UserID) {
-	h.about(user, in, "typing", wire.Typing{In: in.String(), UserID: who.String()})
 }

@@ -1,4 +1,4 @@
-package api
+package sso
 
 import (
 	"context"
@@ -8,17 +8,16 @@ import (
 	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
-	"outrider/node/internal/sso"
 )
 
 // An enroller creates the accounts of people whom the identity provider has confirmed.
 type enroller interface {
-	NeedsAccount(context.Context, sso.Person) (bool, error)
-	Enrol(ctx context.Context, p sso.Person, password []byte) error
+	NeedsAccount(context.Context, Person) (bool, error)
+	Enrol(ctx context.Context, p Person, password []byte) error
 }
 
-// SSOTable returns the routes for single sign-on. confirm starts a user's offline grace period.
-func SSOTable(c *sso.Client, e enroller, confirm func(identity.UserID)) (t httpd.Table) {
+// Routes returns the routes for single sign-on. confirm starts a user's offline grace period.
+func Routes(c *Client, e enroller, confirm func(identity.UserID)) (t httpd.Table) {
 	s := ssoRoutes{c, e, confirm}
 	t.Handle("POST /v1/sso/begin", httpd.Public, httpd.JSON(s.begin))
 	t.Handle("POST /v1/sso/check", httpd.Public, httpd.JSON(s.check))
@@ -27,7 +26,7 @@ func SSOTable(c *sso.Client, e enroller, confirm func(identity.UserID)) (t httpd
 }
 
 type ssoRoutes struct {
-	client   *sso.Client
+	client   *Client
 	accounts enroller
 	confirm  func(identity.UserID)
 }
@@ -40,7 +39,7 @@ func (s ssoRoutes) begin(r *httpd.Request) (any, error) {
 }
 
 // person reads a step of a sign-on that the provider has confirmed.
-func (s ssoRoutes) person(r *httpd.Request, in *wire.SignOnStep) (p sso.Person, isNew bool, err error) {
+func (s ssoRoutes) person(r *httpd.Request, in *wire.SignOnStep) (p Person, isNew bool, err error) {
 	if err := httpd.SecretBody(r, in); err != nil {
 		return p, false, err
 	}

@@ -1,4 +1,4 @@
-package api
+package live
 
 import (
 	"context"
@@ -8,8 +8,10 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/picture"
+	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/internal/apierr"
 	"outrider/node/internal/httpd"
 	"outrider/node/position"
 )
@@ -39,8 +41,8 @@ type OwnPosition struct {
 // not nil.
 type placeRoutes struct{ own Position }
 
-// PositionTable returns the routes for positions. own may be nil.
-func PositionTable(own Position) (t httpd.Table) {
+// Routes returns the routes for positions. own may be nil.
+func Routes(own Position) (t httpd.Table) {
 	p := placeRoutes{own}
 	t.Handle("POST /v1/locations", httpd.Active, p.send, httpd.Location)
 	t.Handle("GET /v1/locations", httpd.Users, p.places, httpd.PerItem("location"))
@@ -144,15 +146,15 @@ func (p placeRoutes) placeOf(in wire.NewLocation) (l chat.Location, err error) {
 			return l, nil
 		}
 		if p.own.Own().State != position.Off {
-			return l, ErrNoFix
+			return l, apierr.ErrNoFix
 		}
 	}
-	return l, ErrNoReceiver
+	return l, apierr.ErrNoReceiver
 }
 
-// locationView is a message's position. Its time is when the sender was there,
+// LocationView is a message's position. Its time is when the sender was there,
 // which by the sender's clock may not lie after the sending.
-func locationView(l *chat.Location, sent time.Time) *wire.Location {
+func LocationView(l *chat.Location, sent time.Time) *wire.Location {
 	v := &wire.Location{Lat: l.Lat, Lon: l.Lon, AccuracyM: l.AccuracyM, Note: l.Note, Live: l.Live, MGRS: gridOf(l.Lat, l.Lon)}
 	if l.Fix == nil {
 		return v
@@ -183,14 +185,14 @@ var fixSources = map[chat.Source]string{chat.SourceGPS: "gps", chat.SourceEntere
 var liveSources = map[string]chat.LiveSource{"receiver": chat.LiveReceiver, "device": chat.LiveDevice, "entered": chat.LiveEntered}
 
 func liveView(l chat.LiveShare) wire.Share {
-	v := wire.Share{In: l.In.String(), To: personView(l.To), Until: wire.At(l.Until), EveryS: int64(l.Every / time.Second)}
+	v := wire.Share{In: l.In.String(), To: talk.Person(l.To), Until: wire.At(l.Until), EveryS: int64(l.Every / time.Second)}
 	for name, s := range liveSources {
 		if s == l.Source {
 			v.Source = name
 		}
 	}
 	if l.Place != nil {
-		v.Place = locationView(l.Place, l.Until)
+		v.Place = LocationView(l.Place, l.Until)
 	}
 	return v
 }

@@ -1,4 +1,4 @@
-package api
+package invitation
 
 import (
 	"context"
@@ -7,13 +7,12 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
 	"outrider/node/internal/httpd"
-	"outrider/node/internal/invitation"
 )
 
-// InvitationsTable returns the routes for accepting an invitation, which creates an account and logs in.
-func InvitationsTable(accept func(context.Context, invitation.Request) (identity.UserID, error)) (t httpd.Table) {
+// Routes returns the routes for accepting an invitation, which creates an account and logs in.
+func Routes(accept func(context.Context, Request) (identity.UserID, error)) (t httpd.Table) {
 	t.Handle("POST /v1/invitations/accept", httpd.Public, func(w http.ResponseWriter, r *httpd.Request) error {
-		var q invitation.Request
+		var q Request
 		if err := httpd.SecretBody(r, &q); err != nil {
 			return err
 		}

@@ -1,4 +1,4 @@
-package api
+package clocks
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// ClockTable returns the routes for confirming the node's clock.
-func ClockTable(confirm func(ctx context.Context, now time.Time) error) (t httpd.Table) {
+// Routes returns the routes for confirming the node's clock.
+func Routes(confirm func(ctx context.Context, now time.Time) error) (t httpd.Table) {
 	t.Handle("POST /v1/clock/confirm", httpd.Operator, func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.ClockConfirmation
 		if err := r.Decode(&in); err != nil {

@@ -1,4 +1,4 @@
-package api
+package linkpreview
 
 import (
 	"errors"
@@ -7,14 +7,13 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
-	"outrider/node/linkpreview"
 )
 
-// LinkPreviewsTable returns the routes for link previews. hosts returns a user's value of the
+// Routes returns the routes for link previews. hosts returns a user's value of the
 // policy option link-previews, which is empty where they are off.
-func LinkPreviewsTable(hosts func(identity.UserID) string) (t httpd.Table) {
+func Routes(hosts func(identity.UserID) string) (t httpd.Table) {
 	const hint = "an admin can allow them: outrider policy set GROUP --links on --link-previews HOST"
-	maker := linkpreview.New()
+	maker := New()
 	t.Handle("POST /v1/link-preview", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 		var body wire.LinkPreview
 		if err := r.Decode(&body); err != nil {
@@ -22,9 +21,9 @@ func LinkPreviewsTable(hosts func(identity.UserID) string) (t httpd.Table) {
 		}
 		p, err := maker.Make(r.Context(), body.Text, hosts(r.User))
 		switch {
-		case errors.Is(err, linkpreview.ErrHost):
+		case errors.Is(err, ErrHost):
 			return httpd.Fail(http.StatusForbidden, "preview_off", err.Error(), hint)
-		case errors.Is(err, linkpreview.ErrNoAddress):
+		case errors.Is(err, ErrNoAddress):
 			return httpd.BadRequest("%v", err)
 		case err != nil:
 			return httpd.Fail(http.StatusConflict, "no_preview", err.Error(), "the text can go without one")

@@ -1,13 +1,11 @@
-package api
+package rules
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api/listen"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
 	"outrider/offline/policy"
@@ -35,7 +33,7 @@ type Peopled interface {
 // Limits of these calls.
 const (
 	maxGroupMembers = 2048
-	maxConfigLink   = 128 << 10 // bytes of text; a frame of 64 KiB in base32 has 105 KB
+	MaxLink         = 128 << 10 // bytes of text; a frame of 64 KiB in base32 has 105 KB
 )
 
 // A Policy is what holds now.
@@ -194,8 +192,8 @@ func openedView(c OpenedConfig) wire.OpenedConfig {
 	}
 }
 
-// ConfigsTable returns the routes for policies.
-func ConfigsTable(c Configs) (t httpd.Table) {
+// Routes returns the routes for policies.
+func Routes(c Configs) (t httpd.Table) {
 	r := configRoutes{c}
 	t.HandlePersonal("GET /v1/policy", httpd.Monitors|httpd.Users, r.policy)
 	t.Handle("GET /v1/configs", httpd.Admins, r.issued)
@@ -268,7 +266,7 @@ func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 	if err := r.Decode(&in); err != nil {
 		return err
 	}
-	q, err := checkedConfig(in)
+	q, err := ParseNewConfig(in)
 	if err != nil {
 		return err
 	}
@@ -284,8 +282,8 @@ func (c configRoutes) issue(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// checkedConfig validates a request for the next version of a policy.
-func checkedConfig(in wire.NewConfig) (none NewConfig, _ error) {
+// ParseNewConfig validates a request for the next version of a policy.
+func ParseNewConfig(in wire.NewConfig) (none NewConfig, _ error) {
 	const year = 366 * 24 * 60
 	switch {
 	case in.Group == "" || len(in.Group) > httpd.MaxName:
@@ -324,8 +322,8 @@ func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, e
 		if err := r.Decode(&in); err != nil {
 			return err
 		}
-		if in.Link == "" || len(in.Link) > maxConfigLink || len(in.Password) > httpd.MaxPassword {
-			return httpd.BadRequest("link, of at most %d bytes, is needed", maxConfigLink)
+		if in.Link == "" || len(in.Link) > MaxLink || len(in.Password) > httpd.MaxPassword {
+			return httpd.BadRequest("link, of at most %d bytes, is needed", MaxLink)
 		}
 		out, err := do(r.Context(), GivenConfig{Link: in.Link, Password: []byte(in.Password), File: in.File})
 		if err != nil {
@@ -336,14 +334,32 @@ func (configRoutes) given(do func(context.Context, GivenConfig) (OpenedConfig, e
 	}
 }
 
-// ConfigsHandler serves the calls of this file alone, to whoever has the
-// node's folder while no node runs on it.
-func ConfigsHandler(c Configs) http.Handler {
-	cfg := Config{Log: slog.New(slog.DiscardHandler), Now: time.Now, Hub: NewHub(), Timeouts: listen.Timeouts{}.WithDefaults()}
-	m := newRouter(newLogins(cfg), cfg)
-	ServeConfigs(c)(m)
-	mux := m.build()
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		mux.ServeHTTP(w, r.WithContext(listen.Visitor{Operator: true}.With(r.Context())))
-	})
+// Petitions is what an admin does with a member's request to name a room's owner.
+type Petitions interface {
+	// ReadPetition says what a link asks for, and signs nothing.
+	ReadPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error)
+	SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error)
+}
+
+// PetitionRoutes returns the routes for requests to name a room's owner.
+func PetitionRoutes(p Petitions) (t httpd.Table) {
+	answer := func(do func(context.Context, wire.GivenPetition) (wire.Petition, error)) httpd.Handler {
+		return func(w http.ResponseWriter, r *httpd.Request) error {
+			var in wire.GivenPetition
+			if err := r.Decode(&in); err != nil {
+				return err
+			}
+			if len(in.AdminPassword) > httpd.MaxPassword {
+				return httpd.BadRequest("a password has at most %d bytes", httpd.MaxPassword)
+			}
+			out, err := do(r.Context(), in)
+			if err == nil {
+				httpd.WriteJSON(w, http.StatusOK, out)
+			}
+			return err
+		}
+	}
+	t.Handle("POST /v1/petitions/read", httpd.Admins, answer(p.ReadPetition))
+	t.Handle("POST /v1/petitions/sign", httpd.Admins, answer(p.SignPetition))
+	return t
 }

@@ -1,4 +1,4 @@
-package api
+package admin
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/internal/httpd"
+	"outrider/offline/typed"
 )
 
 // Provision is what the operator may do to the network and its users.
@@ -72,8 +73,8 @@ type Joined struct {
 	Hint        string // what to look at when none has
 }
 
-// ProvisionTable returns the routes for the network and its users.
-func ProvisionTable(p Provision) (t httpd.Table) {
+// NetworkRoutes returns the routes for the network and its users.
+func NetworkRoutes(p Provision) (t httpd.Table) {
 	r := networkRoutes{p}
 	t.Handle("GET /v1/network", httpd.Monitors, r.network)
 	t.Handle("POST /v1/network/users", httpd.Admins, r.addUser)
@@ -179,5 +180,51 @@ func (n networkRoutes) join(w http.ResponseWriter, r *httpd.Request) error {
 	httpd.WriteJSON(w, http.StatusCreated, wire.Joined{
 		Network: wire.NetworkName{ID: j.Network.String(), Name: j.NetworkName}, UserID: j.User.String(), Name: j.Name, Reached: j.Reached, Hint: j.Hint,
 	})
+	return nil
+}
+
+// BatchRoutes returns the routes for inviting several people at once.
+func BatchRoutes(invite func(context.Context, wire.NewUsers) (wire.AddedUsers, error)) (t httpd.Table) {
+	t.Handle("POST /v1/network/users/batch", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
+		var in wire.NewUsers
+		if err := r.Decode(&in); err != nil {
+			return err
+		}
+		if err := checkBatch(in); err != nil {
+			return err
+		}
+		// The response is the only copy of the links, however long a slow board takes.
+		rc := http.NewResponseController(w)
+		_ = rc.SetWriteDeadline(time.Time{})
+		out, err := invite(r.Context(), in)
+		_ = rc.SetWriteDeadline(time.Now().Add(r.Pause))
+		if err == nil {
+			httpd.WriteJSON(w, http.StatusCreated, out)
+		}
+		return err
+	})
+	return t
+}
+
+// checkBatch also normalises the names.
+func checkBatch(in wire.NewUsers) error {
+	switch {
+	case len(in.People) == 0 || len(in.People) > wire.MaxNewUsers:
+		return httpd.BadRequest("people has 1 to %d entries", wire.MaxNewUsers)
+	case in.TTLS != 0 && (in.TTLS < int64(MinLinkTTL/time.Second) || in.TTLS > int64(MaxLinkTTL/time.Second)):
+		return httpd.BadRequest("ttl_s must be from 1 minute to 30 days")
+	case in.AdminPassword == "" || len(in.AdminPassword) > httpd.MaxPassword:
+		return httpd.BadRequest("admin_password is needed, of at most %d bytes", httpd.MaxPassword)
+	case len(in.Addrs) > maxAddrs:
+		return httpd.BadRequest("at most %d addresses fit into a link", maxAddrs)
+	}
+	seen := map[string]bool{}
+	for i, p := range in.People {
+		key := typed.NameKey(p.Name)
+		if p.Name == "" || len(p.Name) > httpd.MaxName || seen[key] {
+			return httpd.BadRequest("name %d must be unique and have 1 to %d bytes", i+1, httpd.MaxName)
+		}
+		seen[key], in.People[i].Name = true, typed.Name(p.Name)
+	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package api
+package tak
 
 import (
 	"context"
@@ -56,8 +56,8 @@ func (c TAKClient) Wire() wire.TAKClient {
 	return wire.TAKClient{ID: c.ID, User: c.User.String(), Name: c.Name, Since: wire.At(c.Since), Gateway: c.Gateway}
 }
 
-// ATAKTable returns the routes for TAK clients.
-func ATAKTable(a ATAK) (t httpd.Table) {
+// Routes returns the routes for TAK clients.
+func Routes(a ATAK) (t httpd.Table) {
 	r := atakRoutes{a}
 	t.Handle("GET /v1/atak/clients", httpd.Operator, r.clients)
 	t.Handle("POST /v1/atak/clients", httpd.Operator, r.enroll)

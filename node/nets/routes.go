@@ -1,4 +1,4 @@
-package api
+package nets
 
 import (
 	"net/http"
@@ -6,11 +6,10 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/internal/httpd"
-	"outrider/node/nets"
 )
 
-// NetsTable returns the routes for push-to-talk.
-func NetsTable(n *nets.Nets) (t httpd.Table) {
+// Routes returns the routes for push-to-talk.
+func Routes(n *Nets) (t httpd.Table) {
 	t.Handle("GET /v1/rooms/{in}/net", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 		in, err := identity.ParseConversation(r.PathValue("in"))
 		if err != nil {
@@ -24,7 +23,7 @@ func NetsTable(n *nets.Nets) (t httpd.Table) {
 		if r.Logins.ByCookie(r) && r.Header.Get("Origin") == "" {
 			return httpd.Fail(http.StatusForbidden, "missing_origin", "a request with a cookie must carry Origin", "programs send their token as Authorization: Bearer")
 		}
-		n.Serve(w, r.Request, nets.Caller{User: r.User, In: in, Ended: r.Session.Ended(), Alive: r.Session.Alive})
+		n.Serve(w, r.Request, Caller{User: r.User, In: in, Ended: r.Session.Ended(), Alive: r.Session.Alive})
 		return nil
 	}, httpd.PerItem("audio"), httpd.PerItem("guests"))
 	return t

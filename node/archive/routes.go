@@ -1,4 +1,4 @@
-package api
+package archive
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"outrider/mesh/identity"
+	"outrider/node/api/talk"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/httpd"
@@ -52,7 +53,7 @@ func notice(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	out := wire.Archive{Readers: []wire.ArchiveReader{}, Refused: []wire.Refused{}}
 	for _, a := range readers {
-		out.Readers = append(out.Readers, wire.ArchiveReader{User: personView(a.By), Since: wire.At(a.Since), HasKeys: a.Keys, Self: a.Self, Network: a.Partner})
+		out.Readers = append(out.Readers, wire.ArchiveReader{User: talk.Person(a.By), Since: wire.At(a.Since), HasKeys: a.Keys, Self: a.Self, Network: a.Partner})
 	}
 	for _, f := range refused {
 		v := wire.Refused{Code: f.Code, Count: f.Count, From: []wire.Person{}, Text: refusedTexts[f.Code][0], Hint: refusedTexts[f.Code][1], Proofs: f.Proofs}
@@ -60,7 +61,7 @@ func notice(w http.ResponseWriter, r *httpd.Request) error {
 			v.In, v.Title = f.In.String(), f.Title
 		}
 		for _, p := range f.From {
-			v.From = append(v.From, personView(p))
+			v.From = append(v.From, talk.Person(p))
 		}
 		out.Refused = append(out.Refused, v)
 	}
@@ -68,8 +69,8 @@ func notice(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// ArchiveTable returns the routes for writing the archive.
-func ArchiveTable(records RecordsFunc, sign SignFunc) (t httpd.Table) {
+// QueueRoutes returns the routes for writing the archive.
+func QueueRoutes(records RecordsFunc, sign SignFunc) (t httpd.Table) {
 	a := queueRoutes{records, sign}
 	t.Handle("GET /v1/archive/queue", httpd.Users, a.queue)
 	t.Handle("POST /v1/archive/done", httpd.Users, a.done)
@@ -118,7 +119,7 @@ func (a queueRoutes) queue(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-func (a queueRoutes) entries(ctx context.Context, u Archiver, n int) ([]wire.ArchiveEntry, error) {
+func (a queueRoutes) entries(ctx context.Context, u httpd.Archiver, n int) ([]wire.ArchiveEntry, error) {
 	list, err := u.ArchiveNext(ctx, n)
 	if err != nil {
 		return nil, err
@@ -191,14 +192,14 @@ func (a queueRoutes) done(w http.ResponseWriter, r *httpd.Request) error {
 	return nil
 }
 
-// A Logbook has what a reader's node knows beside the messages.
-type Logbook interface {
+// A LogbookService has what a reader's node knows beside the messages.
+type LogbookService interface {
 	Next(ctx context.Context, reader identity.UserID, network bool) (wire.Logbook, error)
 	Done(ctx context.Context, reader identity.UserID, done wire.LogbookDone) (wire.Signature, error)
 }
 
-// LogbookTable returns the routes for writing the archive's audit log.
-func LogbookTable(l Logbook) (t httpd.Table) {
+// LogbookRoutes returns the routes for writing the archive's audit log.
+func LogbookRoutes(l LogbookService) (t httpd.Table) {
 	t.Handle("GET /v1/archive/logbook", httpd.Users, func(w http.ResponseWriter, r *httpd.Request) error {
 		q, err := r.Query("network")
 		if err != nil {

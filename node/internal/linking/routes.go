@@ -1,7 +1,6 @@
-package api
+package linking
 
 import (
-	"context"
 	"net/http"
 
 	"outrider/mesh/identity"
@@ -9,17 +8,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Linking sets up a user's account on further nodes.
-type Linking interface {
-	NewCode(identity.UserID) (wire.LinkCode, error)
-	Status(identity.UserID) wire.LinkStatus
-	// Redeem fetches the account, calls login, and copies the history in the background.
-	// It limits attempts itself: waiting for another node must not delay logins.
-	Redeem(ctx context.Context, code string, password []byte, login func(identity.UserID) error) error
-}
-
-// LinkingTable returns the routes for linking an account to another node.
-func LinkingTable(l Linking) (t httpd.Table) {
+// Routes returns the routes for linking an account to another node.
+func Routes(l *Service) (t httpd.Table) {
 	t.Handle("POST /v1/linking/code", httpd.Member, httpd.JSON(func(r *httpd.Request) (any, error) {
 		if err := httpd.RequirePrivate(r); err != nil {
 			return nil, err

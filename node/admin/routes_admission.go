@@ -1,4 +1,4 @@
-package api
+package admin
 
 import (
 	"context"
@@ -19,7 +19,7 @@ type Admin interface {
 	Enrolments(ctx context.Context) ([]Enrolment, error)
 	// Endings lists whose certificate ends soon or has ended and does not renew
 	// itself, the first to end first.
-	Endings(ctx context.Context) ([]Ending, error)
+	Endings(ctx context.Context) ([]Expiry, error)
 	// Accept confirms an enrolment; its link is of no use afterwards.
 	Accept(ctx context.Context, a Acceptance) (Admitted, error)
 	// Refuse revokes a link and everything that was made with it.
@@ -70,9 +70,9 @@ const (
 	EnrolmentConflict = "conflict" // used more than once: the users neither send nor receive
 )
 
-// An Ending is a certificate that ends soon, or has ended, and why it does not
+// An Expiry is a certificate that ends soon, or has ended, and why it does not
 // renew itself.
-type Ending struct {
+type Expiry struct {
 	Kind string // user, node, compliance, device
 	ID   string // the user's, or the node's
 	Name string
@@ -229,4 +229,29 @@ func (a adminRoutes) lock(w http.ResponseWriter, r *httpd.Request) error {
 	}
 	httpd.WriteJSON(w, http.StatusOK, wire.AdminKey{})
 	return nil
+}
+
+// maxLost is how many users and devices one request names.
+const maxLost = 256
+
+// LossRoutes returns the routes for revoking a lost node, users and devices.
+func LossRoutes(revoke func(context.Context, wire.Loss) (wire.LossReport, error)) (t httpd.Table) {
+	t.Handle("POST /v1/admin/lost", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
+		var in wire.Loss
+		if err := r.Decode(&in); err != nil {
+			return err
+		}
+		switch n := len(in.Users) + len(in.Devices); {
+		case in.Node == "" && n == 0, n > maxLost:
+			return httpd.BadRequest("name a node, or 1 to %d users and devices", maxLost)
+		case !in.DryRun && in.AdminPassword == "", len(in.AdminPassword) > httpd.MaxPassword:
+			return httpd.BadRequest("admin_password must have 1 to %d bytes", httpd.MaxPassword)
+		}
+		out, err := revoke(r.Context(), in)
+		if err == nil {
+			httpd.WriteJSON(w, http.StatusOK, out)
+		}
+		return err
+	})
+	return t
 }

@@ -1,4 +1,4 @@
-package api
+package admin
 
 import (
 	"context"
@@ -18,8 +18,8 @@ type Admins interface {
 	InviteTeam(ctx context.Context, q wire.NewTeam) (wire.TeamLink, error)
 }
 
-// AdminsTable returns the routes for managing admins.
-func AdminsTable(a Admins) (t httpd.Table) {
+// AdminRoutes returns the routes for managing admins.
+func AdminRoutes(a Admins) (t httpd.Table) {
 	t.Handle("GET /v1/network/admins", httpd.Monitors, func(w http.ResponseWriter, r *httpd.Request) error {
 		out, err := a.List(r.Context())
 		if err == nil {

@@ -1,4 +1,4 @@
-package api
+package border
 
 import (
 	"context"
@@ -17,8 +17,8 @@ type Federation interface {
 	Part(context.Context, wire.AgreementTerms) (wire.Agreement, error)
 }
 
-// FederationTable returns the routes for agreements with other networks.
-func FederationTable(f Federation) (t httpd.Table) {
+// Routes returns the routes for agreements with other networks.
+func Routes(f Federation) (t httpd.Table) {
 	t.Handle("GET /v1/federation", httpd.Admins, func(w http.ResponseWriter, r *httpd.Request) error {
 		httpd.WriteJSON(w, http.StatusOK, f.Agreements(r.Context()))
 		return nil

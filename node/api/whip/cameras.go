@@ -1,22 +1,21 @@
-package api
+package whip
 
 import (
 	"net/http"
 
 	"outrider/media"
-	"outrider/node/api/whip"
 	"outrider/node/api/wire"
 	"outrider/node/cameras"
 	"outrider/node/internal/httpd"
 )
 
-// CamerasTable returns the routes for managing and watching cameras.
-func CamerasTable(c *cameras.Cameras) (t httpd.Table) {
+// CameraRoutes returns the routes for managing and watching cameras.
+func CameraRoutes(c *cameras.Cameras) (t httpd.Table) {
 	answer := func(w http.ResponseWriter, status int, body any, err error) error {
 		if err == nil {
 			httpd.WriteJSON(w, status, body)
 		}
-		return whip.Refusal(err)
+		return Refusal(err)
 	}
 	t.Handle("GET /v1/cameras", httpd.Insiders, func(w http.ResponseWriter, _ *httpd.Request) error {
 		list, err := c.List()
