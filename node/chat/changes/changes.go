@@ -31,6 +31,8 @@ type Around struct {
 	Reseal func(ctx context.Context, r *history.Record) error
 	// Run does work beside the session; false if it cannot now.
 	Run func(do func(ctx context.Context)) bool
+	// Locked is how such work returns: see Changes.Locked.
+	Locked func(do func())
 }
 
 // Changes are one user's. All methods but Prepare need the session's lock.
@@ -48,7 +50,7 @@ type Changes struct {
 
 // New makes the changes of a session.
 func New(own history.Owner, below epochs.Parts, around Around) *Changes {
-	return &Changes{Owner: own, hist: below.Hist, recs: below.Recs, epochs: below.Epochs, around: around, building: map[chat.MessageID]bool{}}
+	return &Changes{Owner: own, hist: below.Hist, recs: below.Recs, epochs: below.Epochs, around: around, Locked: around.Locked, building: map[chat.MessageID]bool{}}
 }
 
 // earlier returns the version that changes of r refer to, if they may: a file that the same

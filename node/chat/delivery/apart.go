@@ -66,7 +66,7 @@ func (ib *inbox) leaves(m *envelope.Opened) bool {
 		return false // it is dropped as malformed
 	}
 	left := ib.rules.keptFrom(&r, m.User, ib.User) != nil
-	ib.rules.left = ib.rules.left || left
+	ib.policyWaits = ib.policyWaits || left
 	return left
 }
 

@@ -53,7 +53,8 @@ func (c *copies) startOver(at time.Time, folder int64) error {
 		return fmt.Errorf("chat: start over: %w", err)
 	}
 	c.Cfg.Log.Warn("chat: this device was restored from a backup; requesting missing data from the others")
-	c.epochs.Unshown, c.progress.Regrouped = true, true // the new prekeys go out, and questions to everybody
+	c.epochs.Unshown = true // the new prekeys go out, and questions to everybody
+	c.progress.lookAgain()
 	return c.board.Save(func(b *epochs.BackRecord) {
 		*b = epochs.BackRecord{Folder: cmp.Or(folder, b.Folder), At: prekey.RestoredAt(c.epochs.Ring.NextPrekey()), Redo: true, Began: c.NowMS(), Elapsed: c.Elapsed()}
 	})
@@ -90,7 +91,7 @@ func another(at, before uint32) bool { return at > before+1 }
 // somebody may have come or gone. What fails is tried again within a minute.
 func (c *copies) Look(ctx context.Context) {
 	if err := c.run(ctx); err != nil && !c.hist.Closed() {
-		c.progress.Regrouped = true
+		c.progress.lookAgain()
 		if !history.Quiet(err) {
 			c.Cfg.Log.Warn("chat: recovery of a restored device is delayed", "err", err)
 		}
@@ -507,7 +508,7 @@ func (c *copies) handOver(ctx context.Context, with identity.Conversation, since
 		}
 	}
 	for before, more := uint64(math.MaxUint64), true; more; {
-		rows, err := c.lifetimes.Page(c.hist.ConvOf(with), before, chat.MaxPage)
+		rows, err := c.visibility.Page(c.hist.ConvOf(with), before, chat.MaxPage)
 		if err != nil {
 			return err
 		}
@@ -538,10 +539,10 @@ type copies struct {
 	board       *epochs.Board
 	arch        *epochs.Archive
 	epochs      *epochs.Epochs
+	receipts    *receipts.Receipts
+	visibility  *visibility
 	screens     *screens
 	undelivered *undelivered
-	receipts    *receipts.Receipts
-	lifetimes   *Lifetimes
 	outbox      *outbox
 	progress    *progress
 	lostRows    *lostRows

@@ -260,11 +260,11 @@ func (fs *Files) OpenFile(ctx context.Context, id chat.MessageID) (chat.File, io
 // readable says whether a file may be read now. With ErrNotComplete the seal is that of the
 // leaves that come, or zero if only changes do.
 func (fs *Files) readable(id chat.MessageID) (view chat.File, seal fileseal.Seal, err error) {
-	r, err := fs.lifetimes.Shown(id)
+	r, err := fs.visibility.Shown(id)
 	if err != nil {
 		return view, seal, history.NotFound(err)
 	}
-	if r.Gone || fs.lifetimes.Ending(r) != EndsLater {
+	if r.Gone || fs.visibility.Ending(r) != EndsLater {
 		return view, seal, chat.ErrGone
 	}
 	if r.File == nil {
@@ -316,17 +316,17 @@ func (fs *Files) FileView(r *history.Record) (chat.File, content.File) {
 // Files has the content of messages with files: pinned, checked, opened.
 type Files struct {
 	history.Owner
-	jobs      *Jobs
-	pins      *Pins
-	watched   *epochs.Watched
-	hist      *history.History
-	epochs    *epochs.Epochs
-	rules     *Rules
-	screens   *screens
-	receipts  *receipts.Receipts
-	lifetimes *Lifetimes
-	changes   *changes.Changes
-	followers followers
+	jobs       *Jobs
+	pins       *Pins
+	watched    *epochs.Watched
+	hist       *history.History
+	epochs     *epochs.Epochs
+	changes    *changes.Changes
+	receipts   *receipts.Receipts
+	rules      *Rules
+	visibility *visibility
+	screens    *screens
+	followers  followers
 
 	blobs    map[[32]byte]bundle.ID                                    // blob bundles that arrived, by root
 	checking map[chat.MessageID]bool                                   // files that are being checked

@@ -104,8 +104,8 @@ func (hs *heldReceipts) withoutHeld(e envelope.EpochID, chains []envelope.ChainR
 // Free tells the authors of what is not withheld any more that it has arrived,
 // and this user's screens too.
 func (ib *inbox) Free(ctx context.Context) {
-	if ib.rules.left {
-		ib.rules.left = false
+	if ib.policyWaits {
+		ib.policyWaits = false
 		if ib.retry(ctx); ib.hist.Closed() {
 			return
 		}

@@ -10,10 +10,10 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
+	"outrider/node/chat/changes"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/chat/items"
 	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
@@ -55,36 +55,36 @@ type release struct {
 // An inbox opens what arrives.
 type inbox struct {
 	history.Owner
-	naps      *history.Naps
-	watched   *epochs.Watched
-	hist      *history.History
-	recs      *history.Records
-	stamps    *history.Stamps
-	board     *epochs.Board
-	arch      *epochs.Archive
-	epochs    *epochs.Epochs
-	replyKeys *epochs.ReplyKeys
-	oneSecret *epochs.OneSecret
-	rules     *Rules
-	screens   *screens
-	receipts  *receipts.Receipts
-	holds     *heldReceipts
-	files     *Files
-	lifetimes *Lifetimes
-	outbox    *outbox
-	progress  *progress
-	queue     *queue
-	copies    *copies
-	shares    *shares
-	rooms     *rooms.Rooms
-	remarks   *talk.Remarks
-	marks     *talk.Marks
-	items     *items.Shelf
+	watched       *epochs.Watched
+	hist          *history.History
+	recs          *history.Records
+	stamps        *history.Stamps
+	board         *epochs.Board
+	arch          *epochs.Archive
+	epochs        *epochs.Epochs
+	replyKeys     *epochs.ReplyKeys
+	oneSecret     *epochs.OneSecret
+	rooms         *rooms.Rooms
+	marks         *talk.Marks
+	changes       *changes.Changes
+	receipts      *receipts.Receipts
+	rules         *Rules
+	screens       *screens
+	holds         *heldReceipts
+	files         *Files
+	lifetimes     *Lifetimes
+	outbox        *outbox
+	progress      *progress
+	shares        *shares
+	queue         *queue
+	copies        *copies
+	oldKeys       *oldKeys
+	recalls       *recalls
+	confirmations *confirmations
+	incoming      *incoming
 
-	pending   map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
-	heldBack  map[bundle.ID]heldBack     // those of them that wait because of their sender's key
-	strangers map[bundle.ID]int64        // those whose sender is unknown, since when in s of Clock.Elapsed
-	releasing identity.UserID            // whose held-back mail the user has asked for
+	pending     map[bundle.ID]chat.Arrived // arrived, cannot be opened yet
+	policyWaits bool                       // one of them waits for a policy to change
 	// stepWaits: among them is a step that needs another epoch, or this device's share of one.
 	stepWaits, epochCame bool
 }
@@ -123,7 +123,7 @@ func (ib *inbox) openBatch(ctx context.Context, batch []chat.Arrived) {
 			opened[ev.ID] = true
 			waiting := len(o.later)
 			ib.openOne(ctx, o, ev)
-			ib.noteHeld(o, ev, len(o.later) > waiting)
+			ib.oldKeys.noteHeld(o, ev, len(o.later) > waiting)
 		}
 	}
 	for _, ev := range o.later {
@@ -174,7 +174,7 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	switch {
 	case errors.Is(err, chat.ErrNotFound):
 		delete(ib.arch.TurnedAway, ev.ID)
-		delete(ib.strangers, ev.ID)
+		ib.oldKeys.forgetStranger(ev.ID)
 		return // purged or expired meanwhile
 	case err != nil:
 		o.later = append(o.later, ev)
@@ -185,8 +185,8 @@ func (ib *inbox) openOne(ctx context.Context, o *Opening, ev chat.Arrived) {
 	waiting := len(o.later)
 	defer func() {
 		judge.Bundle, judge.Believed, o.unverified = bundle.ID{}, false, false
-		ib.noteStranger(o, ev)
-		ib.noteUnopened(o, ev, len(o.later) > waiting)
+		ib.oldKeys.noteStranger(o, ev)
+		ib.oldKeys.noteUnopened(o, ev, len(o.later) > waiting)
 	}()
 	switch b.Header.Kind {
 	case bundle.KindMessage:
@@ -208,7 +208,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 		m.Inner = content.Lengthen(m.Inner)
 	}
 	switch {
-	case err == nil && ib.holdsBack(o, m):
+	case err == nil && ib.oldKeys.holdsBack(o, m):
 		ib.epochs.Ring.Refuse(m)
 		o.later = append(o.later, ev)
 	case err == nil && m.Inner.Type == content.TypeStart:
@@ -236,7 +236,7 @@ func (ib *inbox) openMessage(ctx context.Context, o *Opening, ev chat.Arrived, b
 		ib.Cfg.Log.Debug("chat: dropped a bundle that cannot be decrypted", "bundle", ev.ID, "err", err)
 		o.done = append(o.done, ev)
 	default: // unknown sender or epoch, a later version, too many at once, a fault of ours
-		ib.noteUnknown(o, err)
+		ib.oldKeys.noteUnknown(o, err)
 		o.later = append(o.later, ev)
 	}
 }
@@ -339,7 +339,7 @@ func (ib *inbox) watch(ctx context.Context) {
 
 // startWaits keeps the start of an epoch for later.
 func (ib *inbox) startWaits(o *Opening, ev chat.Arrived, why error) {
-	ib.noteUnknown(o, why)
+	ib.oldKeys.noteUnknown(o, why)
 	switch o.later = append(o.later, ev); {
 	case errors.Is(why, envelope.ErrUnknownEpoch):
 		ib.stepWaits = true
@@ -360,7 +360,7 @@ func (ib *inbox) owePurge(o *Opening, ev chat.Arrived, b bundle.Bundle, key bund
 
 // Settle makes a batch durable and then tells the network.
 func (ib *inbox) Settle(ctx context.Context, o *Opening) error {
-	if err := ib.place(o); err != nil {
+	if err := ib.incoming.place(o); err != nil {
 		clear(ib.hist.Fresh)
 		return err
 	}

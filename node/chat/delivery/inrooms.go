@@ -71,7 +71,7 @@ func (pr *progress) excuse(ctx context.Context, r *history.Record) error {
 	if r.Kind != chat.KindRoom || !r.Out || r.Synced || r.Gone || r.Sealed == nil {
 		return nil
 	}
-	if r.State != chat.StateRecalled && r.State != chat.StateExpired && !r.Unreceipted() && !r.AllGot() && pr.outbox.rooms.Silenced(r.To(), pr.User, r.SentMS-r.Ahead) {
+	if r.State != chat.StateRecalled && r.State != chat.StateExpired && !r.Unreceipted() && !r.AllGot() && pr.rooms.Silenced(r.To(), pr.User, r.SentMS-r.Ahead) {
 		return pr.outbox.setState(ctx, r, chat.StateFailed, history.FailRemoved)
 	}
 	still, states := map[identity.UserID]bool{}, r.States()
@@ -114,7 +114,7 @@ func (ob *outbox) recallEpoch(ctx context.Context, r *history.Record) (envelope.
 // unasked when somebody adds the user again.
 func (sh *shares) endOutside(ctx context.Context) {
 	for to := range sh.LiveShares() {
-		if sh.hist.Closed() || to.Kind != chat.KindRoom || sh.outbox.rooms.Inside(to) {
+		if sh.hist.Closed() || to.Kind != chat.KindRoom || sh.rooms.Inside(to) {
 			continue
 		}
 		if _, err := sh.Stop(ctx, to); err != nil && !history.Quiet(err) {

@@ -7,15 +7,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/chat/items"
 )
-
-// newShelf makes the items of a user, once the parts are there that send and end rows.
-func newShelf(own history.Owner, u *Parts) *items.Shelf {
-	sh := items.New(own, u.Parts, u.Rooms, items.Rows{Withheld: u.Rules.Withheld, Hidden: u.Marks.Hides, Drop: u.Outbox.dropItems, Give: u.Outbox.giveItem})
-	u.Screens.items, u.Progress.items, u.Inbox.items = sh, sh, sh
-	return sh
-}
 
 func (ob *outbox) dropItems(ctx context.Context, rows []*history.Record) error {
 	t := ob.hist.Begin()
@@ -56,9 +48,9 @@ func (lt *Lifetimes) endItem(t *history.Tx, r *history.Record) {
 	lt.empty(t, r, chat.StateExpired)
 	t.Add(lt.hist.ExpiryOp(r))
 	t.Then(func() {
-		delete(lt.undelivered.Ids, r.Msg)
+		lt.undelivered.forget(r.Msg)
 		if len(was.Item.Body) > 0 {
-			lt.screens.items.Show(chat.UpdateItem, &was)
+			lt.items.Show(chat.UpdateItem, &was)
 		}
 	})
 }

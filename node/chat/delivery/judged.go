@@ -37,7 +37,7 @@ func (pr *progress) JudgeOutgoing(ctx context.Context) {
 			pr.Cfg.Log.Warn("chat: cannot apply a revocation to a message", "err", err)
 		}
 		if !pr.hist.Closed() {
-			pr.undelivered.Ids[id] = r.Unsent()
+			pr.undelivered.track(id, r.Unsent())
 		}
 	}
 }
@@ -74,7 +74,7 @@ func (pr *progress) FreeStranded(ctx context.Context) {
 // stranded tells whether a message was sealed only for devices that are gone,
 // and could be sealed for others.
 func (pr *progress) stranded(r *history.Record) bool {
-	if pr.outbox.remarks.Updated(r) {
+	if pr.remarks.Updated(r) {
 		return true
 	}
 	if !r.Out || r.Synced || r.Gone || r.Sealed == nil || r.Settled() || r.AllGot() || pr.Elapsed() >= r.Ends ||

@@ -40,7 +40,7 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 		return
 	}
 	waits, err := ib.receipts.TakeJoint(o.T, ev.ID, j, func(m *envelope.Opened) bool {
-		if ib.holdsBack(o, m) {
+		if ib.oldKeys.holdsBack(o, m) {
 			return false
 		}
 		if ib.epochs.IsArchive(j.Epoch) {
@@ -54,7 +54,7 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 			return true // an archive reader says nothing
 		}
 		_, err := ib.rooms.Admit(m, false)
-		return err == nil && ib.takeTally(o, m) == nil
+		return err == nil && ib.confirmations.takeTally(o, m) == nil
 	})
 	if err != nil {
 		ib.Cfg.Log.Debug("chat: dropped a bundle that cannot be decrypted", "bundle", ev.ID, "err", err)
@@ -67,26 +67,26 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 }
 
 // takeTally acts on a tally as on the receipts that it stands for.
-func (ib *inbox) takeTally(o *Opening, m *envelope.Opened) error {
+func (cf *confirmations) takeTally(o *Opening, m *envelope.Opened) error {
 	tally, err := content.ParseTally(m.Inner.Body)
 	if err != nil {
 		return err
 	}
-	if ib.epochs.OfEpoch(m.Epoch).Kind != chat.KindRoom {
+	if cf.epochs.OfEpoch(m.Epoch).Kind != chat.KindRoom {
 		return rooms.ErrElsewhere
 	}
-	o.T.Then(func() { ib.progress.heardIn(m) })
-	ib.rooms.TakeRemoval(o.T, m, tally.Removal)
+	o.T.Then(func() { cf.progress.heardIn(m) })
+	cf.rooms.TakeRemoval(o.T, m, tally.Removal)
 	chains := make([]envelope.ChainRanges, len(tally.Ticks))
 	for i, c := range tally.Ticks {
 		chains[i] = c.ChainRanges
 	}
-	rooms.NoteWitness(ib.rooms, o.T, m, chains)
-	o.tallies = append(o.tallies, func() error { return ib.takeTicks(o, m, tally.Ticks) })
+	rooms.NoteWitness(cf.rooms, o.T, m, chains)
+	o.tallies = append(o.tallies, func() error { return cf.takeTicks(o, m, tally.Ticks) })
 	return nil
 }
 
-func (ib *inbox) takeTallies(o *Opening) error {
+func (cf *confirmations) takeTallies(o *Opening) error {
 	rows := map[chat.MessageID]bool{}
 	o.tallied = rows
 	for _, do := range o.tallies {
@@ -96,21 +96,21 @@ func (ib *inbox) takeTallies(o *Opening) error {
 	}
 	o.tallied = nil
 	for id := range rows {
-		ib.confirmed(o, o.T.Rows[id])
+		cf.confirmed(o, o.T.Rows[id])
 	}
 	return nil
 }
 
-func (ib *inbox) takeTicks(o *Opening, m *envelope.Opened, ticks []content.Tick) error {
+func (cf *confirmations) takeTicks(o *Opening, m *envelope.Opened, ticks []content.Tick) error {
 	var info envelope.EpochInfo
 	var member bool
 	left := content.MaxTallied * 4
 	for _, c := range ticks {
 		if c.Epoch != info.ID {
-			info, _ = ib.epochs.Ring.Info(c.Epoch)
+			info, _ = cf.epochs.Ring.Info(c.Epoch)
 			member = epochs.IsMember(info, m.Device)
 		}
-		if !member || int(c.Slot) >= len(info.Members) || info.Members[c.Slot].User != ib.User && m.User != ib.User {
+		if !member || int(c.Slot) >= len(info.Members) || info.Members[c.Slot].User != cf.User && m.User != cf.User {
 			continue
 		}
 		receipt := *m
@@ -119,7 +119,7 @@ func (ib *inbox) takeTicks(o *Opening, m *envelope.Opened, ticks []content.Tick)
 			if left--; left < 0 {
 				return nil
 			}
-			if err := ib.takeReceived(o, &receipt, ib.hist.PlaceKey(c.Epoch, c.Slot, n)); err != nil {
+			if err := cf.takeReceived(o, &receipt, cf.hist.PlaceKey(c.Epoch, c.Slot, n)); err != nil {
 				return err
 			}
 		}

@@ -10,22 +10,31 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/items"
 	"outrider/node/chat/talk"
 )
 
 // Lifetimes ends messages: when their time is over, and what is left of them.
 type Lifetimes struct {
 	history.Owner
+	*visibility
 	hist        *history.History
 	stamps      *history.Stamps
 	epochs      *epochs.Epochs
-	rules       *Rules
+	remarks     *talk.Remarks
+	items       *items.Shelf
 	screens     *screens
 	undelivered *undelivered
 	files       *Files
-	remarks     *talk.Remarks
-	marks       *talk.Marks
 	forgot      int64 // the day, from 1, on which ForgetEnded was done
+}
+
+// visibility tells what is left of a row at this moment. It only reads.
+type visibility struct {
+	history.Owner
+	hist  *history.History
+	marks *talk.Marks
+	rules *Rules
 }
 
 // An ending is what becomes of a row whose time is over. The sweep does it
@@ -42,8 +51,8 @@ const (
 	endsWhole              // all of it
 )
 
-func (lt *Lifetimes) Ending(r *history.Record) ending {
-	now := lt.Elapsed()
+func (vi *visibility) Ending(r *history.Record) ending {
+	now := vi.Elapsed()
 	switch {
 	case r.Out && r.Gone && r.State == chat.StateExpired && r.AllRead():
 		return endsWhole // a note that was wrong: it was read, and the word came late
@@ -57,7 +66,7 @@ func (lt *Lifetimes) Ending(r *history.Record) ending {
 		return endsBurned
 	case r.Out && !r.Synced && !r.Gone && !r.AllGot() && !r.Unreceipted():
 		return endsUndelivered
-	case r.Unread() && lt.rules.Withheld(r) == "" && !lt.rules.readUntold(r):
+	case r.Unread() && vi.rules.Withheld(r) == "" && !vi.rules.readUntold(r):
 		return endsUnread
 	}
 	return endsWhole
@@ -65,31 +74,31 @@ func (lt *Lifetimes) Ending(r *history.Record) ending {
 
 // Lapsed tells whether the time of a message was over before it was read. What
 // is left of it may be a note.
-func (lt *Lifetimes) Lapsed(r *history.Record) bool {
+func (vi *visibility) Lapsed(r *history.Record) bool {
 	if r.Gone {
 		return r.State == chat.StateExpired && (!r.Out || r.AllGot() && !r.AllRead())
 	}
-	return lt.Ending(r) == endsUnread
+	return vi.Ending(r) == endsUnread
 }
 
 // Over tells whether not even a note is left of a message.
-func (lt *Lifetimes) Over(r *history.Record) bool { return lt.Ending(r) == endsWhole }
+func (vi *visibility) Over(r *history.Record) bool { return vi.Ending(r) == endsWhole }
 
 // Shown is get for a user's eyes: a row that is over or hidden is not there.
-func (lt *Lifetimes) Shown(id chat.MessageID) (*history.Record, error) {
-	r, err := lt.hist.Get(id)
-	if err == nil && (lt.Over(r) || r.Remark() && r.File == nil || !r.Out && lt.marks.Hides(r.To())) {
+func (vi *visibility) Shown(id chat.MessageID) (*history.Record, error) {
+	r, err := vi.hist.Get(id)
+	if err == nil && (vi.Over(r) || r.Remark() && r.File == nil || !r.Out && vi.marks.Hides(r.To())) {
 		return nil, chat.ErrNotFound
 	}
 	return r, err
 }
 
 // StateOf is the state of a message now.
-func (lt *Lifetimes) StateOf(r *history.Record) chat.State {
+func (vi *visibility) StateOf(r *history.Record) chat.State {
 	switch {
 	case r.State == chat.StateRecalled:
 		return chat.StateRecalled
-	case !r.Out && lt.Lapsed(r):
+	case !r.Out && vi.Lapsed(r):
 		return chat.StateExpired
 	case !r.Out && r.Read:
 		return chat.StateRead
@@ -101,24 +110,24 @@ func (lt *Lifetimes) StateOf(r *history.Record) chat.State {
 		return chat.StateRead
 	case r.AllGot():
 		return chat.StateDelivered
-	case r.State == chat.StateExpired || lt.Elapsed() >= r.Ends:
+	case r.State == chat.StateExpired || vi.Elapsed() >= r.Ends:
 		return chat.StateExpired
 	}
 	return r.State
 }
 
 // Page reads rows that can be read, newest first.
-func (lt *Lifetimes) Page(conv chat.ConversationID, before uint64, n int) (out []*history.Record, err error) {
+func (vi *visibility) Page(conv chat.ConversationID, before uint64, n int) (out []*history.Record, err error) {
 	for len(out) < n {
-		rows, err := lt.Cfg.Store.Rows(lt.User, conv, before, n-len(out))
+		rows, err := vi.Cfg.Store.Rows(vi.User, conv, before, n-len(out))
 		if err != nil || len(rows) == 0 {
 			return out, err
 		}
 		for _, row := range rows {
 			before = row.Order
-			r, err := lt.hist.Read(row)
+			r, err := vi.hist.Read(row)
 			switch {
-			case err == nil && lt.Ending(r) == endsWhole:
+			case err == nil && vi.Ending(r) == endsWhole:
 			case err == nil:
 				out = append(out, r)
 			case !errors.Is(err, chat.ErrNotFound) && !errors.Is(err, history.ErrUnreadable):
@@ -129,8 +138,8 @@ func (lt *Lifetimes) Page(conv chat.ConversationID, before uint64, n int) (out [
 	return out, nil
 }
 
-// markRead notes that a message was shown and starts its burn time.
-func (lt *Lifetimes) markRead(t *history.Tx, r *history.Record) {
+// MarkRead notes that a message was shown and starts its burn time. The caller sends the receipts.
+func (lt *Lifetimes) MarkRead(t *history.Tx, r *history.Record) {
 	lt.hist.CountRead(t, r)
 	r.Read = true
 	if r.Burn > 0 {
@@ -156,11 +165,10 @@ func (lt *Lifetimes) expire(t *history.Tx, r *history.Record) {
 	case endsUndelivered:
 		t.Add(lt.undelivered.outboxDrops(r)...) // it stays among the outgoing, for the list of failures
 		lt.noteExpired(t, r)
-		t.Then(func() { lt.undelivered.Ids[r.Msg] = false })
+		t.Then(func() { lt.undelivered.track(r.Msg, false) })
 	case endsUnread:
 		if r.Out {
-			t.Add(lt.undelivered.openDrops(r)...)
-			t.Then(func() { delete(lt.undelivered.Ids, r.Msg) })
+			lt.undelivered.finish(t, r)
 		}
 		lt.noteExpired(t, r)
 	case endsItem:
@@ -198,7 +206,7 @@ func (lt *Lifetimes) erase(t *history.Tx, r *history.Record) {
 	}
 	delete(t.Rows, r.Msg)
 	t.Then(func() {
-		delete(lt.undelivered.Ids, r.Msg)
+		lt.undelivered.forget(r.Msg)
 		lt.forgetKeys(r)
 		lt.hist.Watch.Erased(r)
 	})

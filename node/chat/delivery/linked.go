@@ -19,42 +19,41 @@ import (
 // them, and brings recalls to them: from the sender, and from the device that was copied.
 
 // Lacks tells whether a copied row is new here, and has not expired, been deleted or been recalled.
-func (ib *inbox) Lacks(r *history.Record) (bool, error) {
+func (ic *incoming) Lacks(r *history.Record) (bool, error) {
 	ref := envelope.Ref{Epoch: r.Sealed.Epoch, Slot: r.Sealed.Slot, Index: r.Sealed.Index}
-	recalled := slices.ContainsFunc([]string{recalledName(ref), recalledBy(ref, r.From), recalledBy(ref, ib.Device)}, ib.recs.Has)
-	if recalled || ib.lifetimes.Ending(r) != EndsLater || ib.marks.Deleted(r.To(), r.Name()) {
+	if ic.recalls.copyRecalled(ref, r.From) || ic.lifetimes.Ending(r) != EndsLater || ic.marks.Deleted(r.To(), r.Name()) {
 		return false, nil
 	}
-	if old, err := ib.hist.Known(r.From, uint64(r.SentMS)); old != nil || err != nil {
+	if old, err := ic.hist.Known(r.From, uint64(r.SentMS)); old != nil || err != nil {
 		return false, err
 	}
-	ended, err := ib.lifetimes.hasEnded(r)
+	ended, err := ic.lifetimes.hasEnded(r)
 	return !ended, err
 }
 
 // TakeCopies stores the rows that this device lacks, and counts them. They raise no events:
 // screens, bots and TAK clients would take them for new messages.
-func (ib *inbox) TakeCopies(ctx context.Context, rows []*history.Record) (int, error) {
-	o := &Opening{T: ib.hist.Begin()}
+func (ic *incoming) TakeCopies(ctx context.Context, rows []*history.Record) (int, error) {
+	o := &Opening{T: ic.hist.Begin()}
 	for _, r := range rows {
-		if lacks, err := ib.Lacks(r); err != nil {
+		if lacks, err := ic.Lacks(r); err != nil {
 			return 0, err
 		} else if lacks {
 			r.Msg = history.NewID()
-			ib.rules.shorten(r, ib.User)
+			ic.rules.shorten(r, ic.User)
 			o.visible = append(o.visible, r)
 		}
 	}
 	n := len(o.visible)
-	if err := ib.place(o); err != nil {
-		clear(ib.hist.Fresh)
+	if err := ic.place(o); err != nil {
+		clear(ic.hist.Fresh)
 		return 0, err
 	}
-	if err := ib.hist.Commit(ctx, o.T); err != nil {
+	if err := ic.hist.Commit(ctx, o.T); err != nil {
 		return 0, err
 	}
 	for _, do := range o.T.Last {
-		if ib.hist.Closed() {
+		if ic.hist.Closed() {
 			return n, chat.ErrLocked
 		}
 		do(ctx)
@@ -67,20 +66,25 @@ func recalledBy(ref envelope.Ref, by identity.DeviceID) string {
 	return recalledName(ref) + "/" + by.String()
 }
 
+// copyRecalled tells whether a message was recalled before it was copied here.
+func (rs *recalls) copyRecalled(ref envelope.Ref, from identity.DeviceID) bool {
+	return slices.ContainsFunc([]string{recalledName(ref), recalledBy(ref, from), recalledBy(ref, rs.Device)}, rs.recs.Has)
+}
+
 // recallCopy takes a recall of a message in an epoch that this device does not have.
-func (ib *inbox) recallCopy(o *Opening, m *envelope.Opened, ref envelope.Ref) error {
-	r, err := ib.hist.At(o.T, ib.hist.PlaceKey(ref.Epoch, ref.Slot, ref.Index))
+func (rs *recalls) recallCopy(o *Opening, m *envelope.Opened, ref envelope.Ref) error {
+	r, err := rs.hist.At(o.T, rs.hist.PlaceKey(ref.Epoch, ref.Slot, ref.Index))
 	by := m.Device
-	if m.User == ib.User {
-		by = ib.Device
+	if m.User == rs.User {
+		by = rs.Device
 	}
 	switch {
 	case err != nil:
 		return err
-	case r == nil && len(ib.Cfg.Roster.Devices(ib.User)) > 1:
-		ib.recs.Set(o.T, recalledBy(ref, by), ib.Elapsed()+int64(ib.Cfg.MaxTTL/time.Second))
-	case r != nil && r.Copied && (by == r.From || by == ib.Device):
-		return ib.takeRecallOf(o, ref)
+	case r == nil && len(rs.Cfg.Roster.Devices(rs.User)) > 1:
+		rs.recs.Set(o.T, recalledBy(ref, by), rs.Elapsed()+int64(rs.Cfg.MaxTTL/time.Second))
+	case r != nil && r.Copied && (by == r.From || by == rs.Device):
+		return rs.takeRecallOf(o, ref)
 	}
 	return nil
 }
@@ -92,19 +96,19 @@ func linkedSince(roster chat.Roster, info envelope.EpochInfo, user identity.User
 }
 
 // forwardRecall passes a recall on to devices of this user that its sender did not reach.
-func (ib *inbox) forwardRecall(ctx context.Context, in envelope.EpochID, ref envelope.Ref) {
-	if info, _ := ib.epochs.Ring.Info(in); !linkedSince(ib.Cfg.Roster, info, ib.User) {
+func (rs *recalls) forwardRecall(ctx context.Context, in envelope.EpochID, ref envelope.Ref) {
+	if info, _ := rs.epochs.Ring.Info(in); !linkedSince(rs.Cfg.Roster, info, rs.User) {
 		return
 	}
 	body, err := content.Recall{Messages: []envelope.Ref{ref}}.Encode()
 	if err == nil {
-		in, err = ib.marks.OwnEpoch(ctx)
+		in, err = rs.marks.OwnEpoch(ctx)
 	}
 	if err == nil {
-		_, err = ib.epochs.SendControl(ctx, in, content.TypeRecall, body, bundle.Priority, ib.Cfg.MaxTTL)
+		_, err = rs.epochs.SendControl(ctx, in, content.TypeRecall, body, bundle.Priority, rs.Cfg.MaxTTL)
 	}
 	if err != nil && !history.Quiet(err) {
-		ib.Cfg.Log.Warn("chat: a recall was not passed on to the user's other devices", "err", err)
+		rs.Cfg.Log.Warn("chat: a recall was not passed on to the user's other devices", "err", err)
 	}
 }
 

@@ -38,7 +38,8 @@ func (l *lostRows) Open() error {
 		return errors.Join(l.hist.Vault.Put([16]byte(storeSeen[:16]), now[:]), l.hist.Vault.Commit())
 	}
 	if err == nil && !bytes.Equal(seen, now[:]) {
-		l.now, l.progress.Regrouped = now[:], true
+		l.now = now[:]
+		l.progress.lookAgain()
 	}
 	return err
 }

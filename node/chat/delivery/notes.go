@@ -42,7 +42,6 @@ func (ob *outbox) settleNote(ctx context.Context, r *history.Record) error {
 		return nil
 	}
 	t := ob.hist.Begin()
-	t.Add(ob.undelivered.openDrops(r)...)
-	t.Then(func() { delete(ob.undelivered.Ids, r.Msg) })
+	ob.undelivered.finish(t, r)
 	return ob.hist.Commit(ctx, t)
 }

@@ -6,19 +6,39 @@ import (
 	"maps"
 	"slices"
 
+	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/internal/standing"
 	"outrider/node/chat/rooms"
 )
 
+// oldKeys decides about bundles whose sender's key has ended or is unknown, and tracks those that wait.
+type oldKeys struct {
+	history.Owner
+	hist    *history.History
+	recs    *history.Records
+	people  *epochs.People
+	arch    *epochs.Archive
+	epochs  *epochs.Epochs
+	rooms   *rooms.Rooms
+	rules   *Rules
+	screens *screens
+	holds   *heldReceipts
+
+	heldBack  map[bundle.ID]heldBack // waiting because of their sender's key
+	strangers map[bundle.ID]int64    // from an unknown sender: since when, in s of Clock.Elapsed
+	releasing identity.UserID        // whose held-back messages the user has asked for
+}
+
 // holdsBack tells whether a message has to wait because its sender's key has ended. It
 // waits and is not dropped: a certificate can be renewed, and a revocation undone.
-func (ib *inbox) holdsBack(o *Opening, m *envelope.Opened) bool {
-	st, _ := ib.epochs.Standing.Of(m.Device)
+func (ks *oldKeys) holdsBack(o *Opening, m *envelope.Opened) bool {
+	st, _ := ks.epochs.Standing.Of(m.Device)
 	t := m.Inner.Type
 	if st > standing.InTime && (isVisible(t) || t == content.TypeRoom || t == content.TypeStart) {
 		o.lateOf = m.User
@@ -26,27 +46,27 @@ func (ib *inbox) holdsBack(o *Opening, m *envelope.Opened) bool {
 	if st == standing.Stale && !o.lateOf.IsZero() {
 		o.keyless = m.Device
 	}
-	if archive := st != standing.None && ib.epochs.IsArchive(m.Epoch); archive || st != standing.Replaced && st != standing.Late {
+	if archive := st != standing.None && ks.epochs.IsArchive(m.Epoch); archive || st != standing.Replaced && st != standing.Late {
 		return !st.Opens(archive)
 	}
 	// The old key may be stolen. By itself it adds only what is shown with a warning, and removals.
-	replaced, asked := st == standing.Replaced, ib.releasing == m.User
+	replaced, asked := st == standing.Replaced, ks.releasing == m.User
 	switch {
 	case t == content.TypeStart:
 		return false
 	case t == content.TypeRoom:
-		p := rooms.PreviewOf(ib.rooms, m)
+		p := rooms.PreviewOf(ks.rooms, m)
 		if o.preview = p; !p.More && len(p.Removes) == 0 {
 			o.lateOf = identity.UserID{} // nobody misses it
 		}
-		ib.epochs.Standing.Believed = replaced && (asked || !p.More && len(p.Removes) > 0)
-		return !ib.epochs.Standing.Believed
-	case !isVisible(t) || m.User == ib.User:
+		ks.epochs.Standing.Believed = replaced && (asked || !p.More && len(p.Removes) > 0)
+		return !ks.epochs.Standing.Believed
+	case !isVisible(t) || m.User == ks.User:
 		return true
-	case replaced && (asked || onlyAdds(m)), rooms.Witnessed(ib.rooms, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, m.User):
+	case replaced && (asked || onlyAdds(m)), rooms.Witnessed(ks.rooms, envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, m.User):
 		return false
 	}
-	o.unverified = asked && onlyAdds(m) && ib.holds.heldCount() < MaxHeld
+	o.unverified = asked && onlyAdds(m) && ks.holds.heldCount() < MaxHeld
 	return !o.unverified
 }
 
@@ -63,8 +83,8 @@ func onlyAdds(m *envelope.Opened) bool {
 // Release opens what is held back of a sender, as far as the standing of the key allows.
 func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, left int) {
 	held := func() (all []chat.Arrived) {
-		for id, h := range ib.heldBack {
-			if ev, waits := ib.pending[id]; waits && h.from == from {
+		for _, id := range ib.oldKeys.heldFrom(from) {
+			if ev, waits := ib.pending[id]; waits {
 				all = append(all, ev)
 			}
 		}
@@ -74,9 +94,7 @@ func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, lef
 	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // one may need another
 		for batch := range slices.Chunk(todo, MaxBatch) {
 			if !ib.hist.Closed() {
-				ib.releasing = from
-				ib.openBatch(ctx, batch)
-				ib.releasing = identity.UserID{}
+				ib.oldKeys.whileReleasing(from, func() { ib.openBatch(ctx, batch) })
 			}
 		}
 	}
@@ -85,6 +103,26 @@ func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, lef
 	return max(0, len(before)-left), left
 }
 
+// heldFrom lists the bundles of a sender that are held back.
+func (ks *oldKeys) heldFrom(from identity.UserID) (ids []bundle.ID) {
+	for id, h := range ks.heldBack {
+		if h.from == from {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// whileReleasing runs open with the user's consent to see a sender's held-back messages.
+func (ks *oldKeys) whileReleasing(from identity.UserID, open func()) {
+	ks.releasing = from
+	open()
+	ks.releasing = identity.UserID{}
+}
+
+// forgetStranger is called for a bundle that was purged or has expired.
+func (ks *oldKeys) forgetStranger(id bundle.ID) { delete(ks.strangers, id) }
+
 // heldBack describes a bundle that waits because its sender's key has ended.
 type heldBack struct {
 	from identity.UserID
@@ -92,42 +130,42 @@ type heldBack struct {
 }
 
 // oldKey tells whether the key of a message's sender has ended.
-func (ib *inbox) oldKey(m *envelope.Opened) bool {
-	st, _ := ib.epochs.Standing.Of(m.Device)
+func (ks *oldKeys) oldKey(m *envelope.Opened) bool {
+	st, _ := ks.epochs.Standing.Of(m.Device)
 	return st != standing.None
 }
 
 // noteUnknown looks whether a bundle waits for want of its sender's key, and whether that has ended.
-func (ib *inbox) noteUnknown(o *Opening, err error) {
+func (ks *oldKeys) noteUnknown(o *Opening, err error) {
 	if unknown, ok := errors.AsType[*envelope.UnknownDevice](err); ok {
 		o.keyless = unknown.Device
-		if st, chain := ib.epochs.Standing.Of(unknown.Device); st != standing.None {
+		if st, chain := ks.epochs.Standing.Of(unknown.Device); st != standing.None {
 			o.lateOf = chain.Leaf().UserID()
 		}
 	}
 }
 
 // noteHeld keeps count of what is held back, after each attempt to open a bundle.
-func (ib *inbox) noteHeld(o *Opening, ev chat.Arrived, waits bool) {
+func (ks *oldKeys) noteHeld(o *Opening, ev chat.Arrived, waits bool) {
 	from, preview := o.lateOf, o.preview
 	o.lateOf, o.preview = identity.UserID{}, rooms.Preview{}
-	old, was := ib.heldBack[ev.ID]
-	is := waits && !from.IsZero() && ib.rules.apart(from) == "" && (was || len(ib.heldBack) < chat.MaxPending)
+	old, was := ks.heldBack[ev.ID]
+	is := waits && !from.IsZero() && ks.rules.apart(from) == "" && (was || len(ks.heldBack) < chat.MaxPending)
 	if is == was && (!is || slices.Equal(old.Removes, preview.Removes)) {
 		return
 	}
 	if !o.heldChanged {
 		o.heldChanged = true
-		o.T.Finally(func(context.Context) { ib.screens.Tell(chat.Update{Kind: chat.UpdateArchive}) })
+		o.T.Finally(func(context.Context) { ks.screens.Tell(chat.Update{Kind: chat.UpdateArchive}) })
 	}
 	if !is {
-		delete(ib.heldBack, ev.ID)
+		delete(ks.heldBack, ev.ID)
 		return
 	}
-	ib.heldBack[ev.ID] = heldBack{from, preview}
-	if in := identity.With(from); from != ib.User && !ib.arch.Archives() && ib.hist.Convs[ib.hist.ConvOf(in)] == nil {
-		_, c := ib.hist.Conv(o.T, in) // where the web app shows the notice
-		c.AtMS, c.At = ib.NowMS(), ib.Cfg.Clock.Elapsed().Milliseconds()
+	ks.heldBack[ev.ID] = heldBack{from, preview}
+	if in := identity.With(from); from != ks.User && !ks.arch.Archives() && ks.hist.Convs[ks.hist.ConvOf(in)] == nil {
+		_, c := ks.hist.Conv(o.T, in) // where the web app shows the notice
+		c.AtMS, c.At = ks.NowMS(), ks.Cfg.Clock.Elapsed().Milliseconds()
 	}
 }
 
@@ -136,11 +174,11 @@ const strangerAfter = 600
 
 // noteStranger notes since when a bundle waits for a device that this node has never known as
 // valid. It may have been revoked before its certificate came.
-func (ib *inbox) noteStranger(o *Opening, ev chat.Arrived) {
-	if _, known := ib.strangers[ev.ID]; !known && o.keyless != (identity.DeviceID{}) && o.lateOf.IsZero() && len(ib.strangers) < chat.MaxPending {
-		ib.strangers[ev.ID] = ib.Elapsed()
+func (ks *oldKeys) noteStranger(o *Opening, ev chat.Arrived) {
+	if _, known := ks.strangers[ev.ID]; !known && o.keyless != (identity.DeviceID{}) && o.lateOf.IsZero() && len(ks.strangers) < chat.MaxPending {
+		ks.strangers[ev.ID] = ks.Elapsed()
 	} else if o.keyless == (identity.DeviceID{}) {
-		delete(ib.strangers, ev.ID)
+		delete(ks.strangers, ev.ID)
 	}
 }
 
@@ -160,33 +198,33 @@ const (
 )
 
 // noteUnopened keeps an archive user's list up to date, after an attempt to open a bundle.
-func (ib *inbox) noteUnopened(o *Opening, ev chat.Arrived, waits bool) {
+func (ks *oldKeys) noteUnopened(o *Opening, ev chat.Arrived, waits bool) {
 	device := o.keyless
-	if o.keyless = (identity.DeviceID{}); !ib.arch.Archives() {
+	if o.keyless = (identity.DeviceID{}); !ks.arch.Archives() {
 		return
 	}
 	switch name := recUnopened + ev.ID.String(); {
-	case ib.recs.Has(name) && !waits:
-		ib.recs.Set(o.T, name, nil)
-	case !ib.recs.Has(name) && waits && device != identity.DeviceID{}:
+	case ks.recs.Has(name) && !waits:
+		ks.recs.Set(o.T, name, nil)
+	case !ks.recs.Has(name) && waits && device != identity.DeviceID{}:
 		if o.unopened == 0 { // counted once for the batch
-			for range ib.recs.Records(recUnopened) {
+			for range ks.recs.Records(recUnopened) {
 				o.unopened++
 			}
 		}
 		if o.unopened < maxUnopened {
 			o.unopened++
-			ib.recs.Set(o.T, name, unopened{device, ib.Elapsed()})
+			ks.recs.Set(o.T, name, unopened{device, ks.Elapsed()})
 		}
 	}
 }
 
 // Unopened lists them by device.
-func (ib *inbox) Unopened() (out []chat.ArchiveGap) {
+func (ks *oldKeys) Unopened() (out []chat.ArchiveGap) {
 	counts := map[identity.DeviceID]int{}
-	for name := range ib.recs.Records(recUnopened) {
+	for name := range ks.recs.Records(recUnopened) {
 		var u unopened
-		if ib.recs.Read(name, &u) && ib.Elapsed()-u.Since >= unopenedAfter {
+		if ks.recs.Read(name, &u) && ks.Elapsed()-u.Since >= unopenedAfter {
 			counts[u.Device]++
 		}
 	}
@@ -197,20 +235,20 @@ func (ib *inbox) Unopened() (out []chat.ArchiveGap) {
 }
 
 // HeldBack lists by sender what waits because their key has ended, and by room the removals among it.
-func (ib *inbox) HeldBack() (out []chat.Refused) {
+func (ks *oldKeys) HeldBack() (out []chat.Refused) {
 	counts := map[identity.UserID]int{}
 	removed := map[identity.Conversation][]identity.UserID{}
-	for _, h := range ib.heldBack {
+	for _, h := range ks.heldBack {
 		if counts[h.from]++; len(h.Removes) > 0 {
 			removed[h.In] = append(removed[h.In], h.Removes...)
 		}
 	}
 	for _, u := range slices.SortedFunc(maps.Keys(counts), identity.UserID.Compare) {
-		out = append(out, chat.Refused{Code: chat.RefusedOldKey, Count: counts[u], From: []chat.Person{ib.rules.people.Person(u)}})
+		out = append(out, chat.Refused{Code: chat.RefusedOldKey, Count: counts[u], From: []chat.Person{ks.people.Person(u)}})
 	}
 	unknown := chat.Refused{Code: chat.RefusedUnknownKey}
-	for _, since := range ib.strangers {
-		if ib.Elapsed()-since >= strangerAfter {
+	for _, since := range ks.strangers {
+		if ks.Elapsed()-since >= strangerAfter {
 			unknown.Count++
 		}
 	}
@@ -218,9 +256,9 @@ func (ib *inbox) HeldBack() (out []chat.Refused) {
 		out = append(out, unknown)
 	}
 	for _, in := range slices.SortedFunc(maps.Keys(removed), identity.Conversation.Compare) {
-		r := chat.Refused{Code: chat.RefusedRemoval, In: in, Title: ib.rooms.Name(in)}
+		r := chat.Refused{Code: chat.RefusedRemoval, In: in, Title: ks.rooms.Name(in)}
 		for _, u := range slices.Compact(slices.SortedFunc(slices.Values(removed[in]), identity.UserID.Compare)) {
-			r.Count, r.From = r.Count+1, append(r.From, ib.rules.people.Person(u))
+			r.Count, r.From = r.Count+1, append(r.From, ks.people.Person(u))
 		}
 		out = append(out, r)
 	}

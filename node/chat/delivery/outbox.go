@@ -70,14 +70,14 @@ type outbox struct {
 	board       *epochs.Board
 	arch        *epochs.Archive
 	epochs      *epochs.Epochs
-	rules       *Rules
-	screens     *screens
-	undelivered *undelivered
-	lifetimes   *Lifetimes
 	rooms       *rooms.Rooms
 	remarks     *talk.Remarks
 	marks       *talk.Marks
 	changes     *changes.Changes
+	rules       *Rules
+	screens     *screens
+	undelivered *undelivered
+	lifetimes   *Lifetimes
 }
 
 // Send is the way of every new message: row first, durable as queued; then
@@ -166,7 +166,7 @@ func (ob *outbox) putOutgoing(ctx context.Context, t *history.Tx, r *history.Rec
 	if err := ob.hist.Commit(ctx, t); err != nil {
 		return err
 	}
-	ob.undelivered.Ids[r.Msg] = true
+	ob.undelivered.track(r.Msg, true)
 	return nil
 }
 
@@ -185,7 +185,7 @@ func (ob *outbox) withdraw(ctx context.Context, r *history.Record, cause error) 
 func (ob *outbox) advance(ctx context.Context, r *history.Record) error {
 	defer func() {
 		if _, ok := ob.undelivered.Ids[r.Msg]; ok {
-			ob.undelivered.Ids[r.Msg] = r.Unsent()
+			ob.undelivered.track(r.Msg, r.Unsent())
 		}
 		if old := r.Replaces; old != nil { // the agent makes no purge record if r has replaced it
 			r.Replaces = nil

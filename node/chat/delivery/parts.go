@@ -3,8 +3,11 @@
 package delivery
 
 import (
+	"context"
+	"io"
 	"time"
 
+	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
@@ -19,96 +22,174 @@ import (
 	"outrider/node/chat/talk"
 )
 
-// Parts send, receive and end messages.
+// Parts send, receive and end the messages of one user. The session's lock guards them.
 type Parts struct {
 	epochs.Parts
 
-	Rooms       *rooms.Rooms
-	Remarks     *talk.Remarks
-	Marks       *talk.Marks
-	Items       *items.Shelf
-	Drawers     *drawer.Drawers
-	Rules       *Rules
-	Screens     *screens
-	Undelivered *undelivered
-	Receipts    *receipts.Receipts
-	Files       *Files
-	Changes     *changes.Changes
-	Lifetimes   *Lifetimes
-	Outbox      *outbox
-	Progress    *progress
-	Shares      *shares
-	Queue       *queue
-	Copies      *copies
-	LostRows    *lostRows
-	Inbox       *inbox
+	Rooms         *rooms.Rooms
+	Remarks       *talk.Remarks
+	Marks         *talk.Marks
+	Items         *items.Shelf
+	Drawers       *drawer.Drawers
+	Rules         *Rules
+	Screens       *screens
+	Undelivered   *undelivered
+	Receipts      *receipts.Receipts
+	Files         *Files
+	Changes       *changes.Changes
+	Lifetimes     *Lifetimes
+	Outbox        *outbox
+	Progress      *progress
+	Shares        *shares
+	Queue         *queue
+	Copies        *copies
+	LostRows      *lostRows
+	OldKeys       *oldKeys
+	Recalls       *recalls
+	Confirmations *confirmations
+	Incoming      *incoming
+	Inbox         *inbox
+
+	visibility *visibility
+	holds      *heldReceipts
 }
 
-func New(own history.Owner, below epochs.Parts, pins *Pins, jobs *Jobs) Parts {
-	var u Parts
-	u.Parts = below
-	u.Rooms = rooms.New(own, below)
-	var rows talk.Rows
-	u.Remarks, u.Marks = talk.New(own, below, u.Rooms, &rows)
+// Deps is what the parts need from their session and from the node.
+type Deps struct {
+	Pins *Pins
+	Jobs *Jobs
+	// View and Row render a message and its conversation for an event.
+	View func(*history.Record) chat.Message
+	Row  func(chat.Update) *chat.Conversation
+	// Locked runs do under the session's lock, unless the user has been locked. Background jobs return through it.
+	Locked func(do func())
+}
+
+// Build makes the parts in dependency order: each gets only parts that exist already.
+func Build(own history.Owner, below epochs.Parts, d Deps) Parts {
+	u := &Parts{Parts: below}
+	u.buildLower(own, d)
+	u.buildRows(own, d)
+	u.buildSending(own)
+	u.buildReceiving(own)
+	return *u
+}
+
+// buildLower makes the parts from other packages. They call back to have rows shown, sent
+// and erased, which is real recursion: recalling a message recalls its edits.
+func (u *Parts) buildLower(own history.Owner, d Deps) {
+	tell := func(up chat.Update) { u.Screens.Tell(up) }
 	u.Rules = &Rules{Owner: own, people: u.People}
-	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks}
-	u.Rooms.Tell = u.Screens.Tell
-	u.Undelivered = &undelivered{Owner: own, Ids: make(map[chat.MessageID]bool), hist: u.Hist}
-	held := &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
-	u.Receipts = receipts.New(own, below)
+	u.Rooms = rooms.New(own, u.Parts)
+	u.Rooms.Tell = tell
+	u.Remarks, u.Marks = talk.New(own, u.Parts, u.Rooms, &talk.Rows{
+		Tell:   tell,
+		Show:   func(r *history.Record) { u.Screens.Changed(r) },
+		Erase:  func(t *history.Tx, r *history.Record) { u.Lifetimes.erase(t, r) },
+		Recall: func(ctx context.Context, r *history.Record) error { return u.Outbox.Recall(ctx, r) },
+	})
+	u.Items = items.New(own, u.Parts, u.Rooms, items.Rows{
+		Withheld: u.Rules.Withheld, Hidden: u.Marks.Hides,
+		Drop: func(ctx context.Context, rows []*history.Record) error { return u.Outbox.dropItems(ctx, rows) },
+		Give: func(ctx context.Context, r *history.Record, to []identity.UserID) error {
+			return u.Outbox.giveItem(ctx, r, to)
+		},
+	})
+	u.Changes = changes.New(own, u.Parts, changes.Around{
+		Withheld: u.Rules.Withheld, Run: d.Jobs.run, Locked: d.Locked,
+		Write: func(ctx context.Context, f chat.FileDraft, r io.Reader) ([]byte, blob.Root, error) {
+			return u.Files.WriteFile(ctx, f, r)
+		},
+		Pin:     func(t *history.Tx, r *history.Record) { u.Files.PinOp(t, r) },
+		Unpin:   func(t *history.Tx, r *history.Record) { u.Files.dropFile(t, r) },
+		Check:   func(id chat.MessageID) { u.Files.CheckFile(id) },
+		Checked: func(ctx context.Context, id chat.MessageID, fault error) { u.Files.NoteChecked(ctx, id, fault) },
+		Reseal:  func(ctx context.Context, r *history.Record) error { return u.Outbox.reseal(ctx, r) },
+	})
+	u.holds = &heldReceipts{Owner: own, recs: u.Recs, rules: u.Rules}
+	u.Receipts = receipts.New(own, u.Parts)
+	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch = u.holds.withoutHeld, u.Marks.OwnEpoch
+}
+
+// buildRows makes the parts that show and erase rows and their files.
+func (u *Parts) buildRows(own history.Owner, d Deps) {
+	checked := func(ctx context.Context, id chat.MessageID, fault error) {
+		d.Locked(func() {
+			u.Files.NoteChecked(ctx, id, fault)
+			u.Drawers.FileArrived()
+		})
+	}
+	u.visibility = &visibility{Owner: own, hist: u.Hist, marks: u.Marks, rules: u.Rules}
+	u.Screens = &screens{Owner: own, hist: u.Hist, remarks: u.Remarks, items: u.Items, View: d.View, Row: d.Row}
+	u.Undelivered = &undelivered{Owner: own, hist: u.Hist, Ids: map[chat.MessageID]bool{}}
 	u.Files = &Files{
-		Owner: own, blobs: make(map[[32]byte]bundle.ID), checking: make(map[chat.MessageID]bool), hist: u.Hist,
-		epochs: u.Epochs, rules: u.Rules, screens: u.Screens, receipts: u.Receipts, jobs: jobs, pins: pins,
-		watched: u.Epochs.Watched,
+		Owner: own, jobs: d.Jobs, pins: d.Pins, watched: u.Epochs.Watched, hist: u.Hist, epochs: u.Epochs,
+		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, visibility: u.visibility, screens: u.Screens,
+		blobs: map[[32]byte]bundle.ID{}, checking: map[chat.MessageID]bool{}, Checked: checked,
 	}
 	u.Lifetimes = &Lifetimes{
-		Owner: own, hist: u.Hist, stamps: u.Stamps, epochs: u.Epochs, rules: u.Rules, screens: u.Screens,
-		undelivered: u.Undelivered, files: u.Files, remarks: u.Remarks, marks: u.Marks,
+		Owner: own, hist: u.Hist, stamps: u.Stamps, epochs: u.Epochs, remarks: u.Remarks, items: u.Items,
+		screens: u.Screens, undelivered: u.Undelivered, files: u.Files, visibility: u.visibility,
 	}
+}
+
+func (u *Parts) buildSending(own history.Owner) {
 	u.Outbox = &outbox{
 		Owner: own, hist: u.Hist, stamps: u.Stamps, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
-		rules: u.Rules, screens: u.Screens, undelivered: u.Undelivered, lifetimes: u.Lifetimes, rooms: u.Rooms,
-		remarks: u.Remarks, marks: u.Marks,
+		rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks, changes: u.Changes, rules: u.Rules, screens: u.Screens,
+		undelivered: u.Undelivered, lifetimes: u.Lifetimes,
 	}
 	u.Progress = &progress{
-		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, screens: u.Screens,
-		undelivered: u.Undelivered, outbox: u.Outbox,
+		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, rooms: u.Rooms,
+		remarks: u.Remarks, items: u.Items, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox,
 	}
 	u.Shares = &shares{
-		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, rules: u.Rules, screens: u.Screens,
-		outbox: u.Outbox,
-	}
-	u.Queue = &queue{
-		Owner: own, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, arch: u.Arch, epochs: u.Epochs,
-		files: u.Files, lifetimes: u.Lifetimes, naps: u.Hist.Naps, rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks,
-		queued: make(map[identity.Conversation]*chat.RoomState),
-	}
-	u.Copies = &copies{
-		Owner: own, told: make(map[envelope.EpochID]time.Duration), hist: u.Hist, recs: u.Recs, people: u.People,
-		board: u.Board, arch: u.Arch, epochs: u.Epochs, screens: u.Screens, undelivered: u.Undelivered,
-		receipts: u.Receipts, lifetimes: u.Lifetimes, outbox: u.Outbox, progress: u.Progress,
+		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, rooms: u.Rooms, rules: u.Rules,
+		screens: u.Screens, outbox: u.Outbox,
 	}
 	u.LostRows = &lostRows{
 		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, outbox: u.Outbox,
 		progress: u.Progress,
 	}
-	u.Inbox = &inbox{
-		Owner: own, pending: make(map[bundle.ID]chat.Arrived), heldBack: make(map[bundle.ID]heldBack), strangers: make(map[bundle.ID]int64),
-		hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board,
-		arch: u.Arch, epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rules: u.Rules,
-		screens: u.Screens, receipts: u.Receipts, files: u.Files, lifetimes: u.Lifetimes, outbox: u.Outbox,
-		progress: u.Progress, queue: u.Queue, copies: u.Copies, naps: u.Hist.Naps, watched: u.Epochs.Watched, rooms: u.Rooms,
-		shares: u.Shares, remarks: u.Remarks, marks: u.Marks,
+	u.Copies = &copies{
+		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, board: u.Board, arch: u.Arch, epochs: u.Epochs,
+		receipts: u.Receipts, visibility: u.visibility, screens: u.Screens, undelivered: u.Undelivered, outbox: u.Outbox,
+		progress: u.Progress, lostRows: u.LostRows, told: map[envelope.EpochID]time.Duration{},
 	}
-	rows = talk.Rows{Show: u.Screens.Changed, Tell: u.Screens.Tell, Erase: u.Lifetimes.erase, Recall: u.Outbox.Recall}
-	u.Receipts.WithoutHeld, u.Receipts.OwnEpoch, u.Inbox.holds = held.withoutHeld, u.Marks.OwnEpoch, held
-	u.Changes = changes.New(own, below, changes.Around{
-		Write: u.Files.WriteFile, Pin: u.Files.PinOp, Unpin: u.Files.dropFile, Check: u.Files.CheckFile, Checked: u.Files.NoteChecked,
-		Withheld: u.Rules.Withheld, Reseal: u.Outbox.reseal, Run: jobs.run,
-	})
-	u.Files.lifetimes, u.Files.changes, u.Outbox.changes = u.Lifetimes, u.Changes, u.Changes
-	u.Copies.lostRows = u.LostRows
-	u.Items = newShelf(own, &u)
-	u.Drawers = newDrawers(own, &u)
-	return u
+	u.Drawers = newDrawers(own, u)
+}
+
+func (u *Parts) buildReceiving(own history.Owner) {
+	u.Queue = &queue{
+		Owner: own, naps: u.Hist.Naps, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, people: u.People, arch: u.Arch,
+		epochs: u.Epochs, rooms: u.Rooms, remarks: u.Remarks, marks: u.Marks, files: u.Files, lifetimes: u.Lifetimes,
+		queued: map[identity.Conversation]*chat.RoomState{},
+	}
+	u.OldKeys = &oldKeys{
+		Owner: own, hist: u.Hist, recs: u.Recs, people: u.People, arch: u.Arch, epochs: u.Epochs, rooms: u.Rooms,
+		rules: u.Rules, screens: u.Screens, holds: u.holds, heldBack: map[bundle.ID]heldBack{},
+		strangers: map[bundle.ID]int64{},
+	}
+	u.Recalls = &recalls{
+		Owner: own, hist: u.Hist, recs: u.Recs, epochs: u.Epochs, remarks: u.Remarks, marks: u.Marks, screens: u.Screens,
+		lifetimes: u.Lifetimes,
+	}
+	u.Confirmations = &confirmations{
+		Owner: own, hist: u.Hist, recs: u.Recs, board: u.Board, epochs: u.Epochs, replyKeys: u.ReplyKeys, rooms: u.Rooms,
+		remarks: u.Remarks, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, lifetimes: u.Lifetimes,
+		progress: u.Progress, copies: u.Copies,
+	}
+	u.Incoming = &incoming{
+		Owner: own, naps: u.Hist.Naps, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, epochs: u.Epochs, remarks: u.Remarks,
+		marks: u.Marks, items: u.Items, changes: u.Changes, rules: u.Rules, screens: u.Screens, files: u.Files,
+		lifetimes: u.Lifetimes, queue: u.Queue, oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations,
+	}
+	u.Inbox = &inbox{
+		Owner: own, watched: u.Epochs.Watched, hist: u.Hist, recs: u.Recs, stamps: u.Stamps, board: u.Board, arch: u.Arch,
+		epochs: u.Epochs, replyKeys: u.ReplyKeys, oneSecret: u.OneSecret, rooms: u.Rooms, marks: u.Marks,
+		changes: u.Changes, receipts: u.Receipts, rules: u.Rules, screens: u.Screens, holds: u.holds, files: u.Files,
+		lifetimes: u.Lifetimes, outbox: u.Outbox, progress: u.Progress, shares: u.Shares, queue: u.Queue, copies: u.Copies,
+		oldKeys: u.OldKeys, recalls: u.Recalls, confirmations: u.Confirmations, incoming: u.Incoming,
+		pending: map[bundle.ID]chat.Arrived{},
+	}
 }

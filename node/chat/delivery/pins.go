@@ -33,6 +33,13 @@ func (p *Pins) Pinned(root blob.Root) bool {
 	return len(p.By[root]) > 0
 }
 
+// holders lists the messages that need a blob.
+func (p *Pins) holders(root blob.Root) []chat.MessageID {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.By[root])
+}
+
 func (p *Pins) pin(root blob.Root, msg chat.MessageID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,6 +11,8 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/items"
+	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
 // progress follows what was sent, until all its readers have it.
@@ -21,15 +23,20 @@ type progress struct {
 	people      *epochs.People
 	arch        *epochs.Archive
 	epochs      *epochs.Epochs
+	rooms       *rooms.Rooms
+	remarks     *talk.Remarks
+	items       *items.Shelf
 	screens     *screens
 	undelivered *undelivered
 	outbox      *outbox
-	items       *items.Shelf
 
 	heard map[speaker]uint64 // the date of the newest epoch in which each has sent a tally
 
 	Regrouped bool // devices may have come or gone since the last look for stranded messages
 }
+
+// lookAgain schedules a search for stranded messages and restored devices.
+func (pr *progress) lookAgain() { pr.Regrouped = true }
 
 func (pr *progress) Carried(ctx context.Context, ev chat.Carried) error {
 	if _, ok := pr.epochs.Wraps[ev.ID]; ok {
@@ -170,7 +177,7 @@ func (pr *progress) catchUp(ctx context.Context, r *history.Record) error {
 func (pr *progress) ResumeOne(ctx context.Context, id chat.MessageID) {
 	r, err := pr.hist.Get(id)
 	if errors.Is(err, chat.ErrNotFound) {
-		delete(pr.undelivered.Ids, id)
+		pr.undelivered.forget(id)
 		return
 	}
 	if err == nil {
@@ -213,8 +220,7 @@ func (pr *progress) afterReceipt(ctx context.Context, r *history.Record) {
 func (pr *progress) delivered(t *history.Tx, r *history.Record) {
 	pr.hist.Change(t, r)
 	if r.Settled() && !r.Synced {
-		t.Add(pr.undelivered.openDrops(r)...)
-		t.Then(func() { delete(pr.undelivered.Ids, r.Msg) })
+		pr.undelivered.finish(t, r)
 	}
 }
 

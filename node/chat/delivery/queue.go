@@ -31,11 +31,11 @@ type queue struct {
 	people    *epochs.People
 	arch      *epochs.Archive
 	epochs    *epochs.Epochs
-	files     *Files
-	lifetimes *Lifetimes
 	rooms     *rooms.Rooms
 	remarks   *talk.Remarks
 	marks     *talk.Marks
+	files     *Files
+	lifetimes *Lifetimes
 
 	queued map[identity.Conversation]*chat.RoomState // as the newest entry of this session has it
 	batch  roomBatch

@@ -40,9 +40,9 @@ func (ob *outbox) Recall(ctx context.Context, r *history.Record) error {
 	if err := ob.hist.Commit(ctx, t); err != nil {
 		return err
 	}
-	delete(ob.undelivered.Ids, r.Msg)
+	ob.undelivered.forget(r.Msg)
 	if told {
-		ob.undelivered.Ids[r.Msg] = true
+		ob.undelivered.track(r.Msg, true)
 	}
 	ob.screens.Changed(r)
 	if err := ob.tellRecall(ctx, r); err != nil && !history.Quiet(err) {
@@ -80,7 +80,7 @@ func (ob *outbox) tellRecall(ctx context.Context, r *history.Record) error {
 	if err := ob.hist.Commit(ctx, t); err != nil {
 		return err
 	}
-	delete(ob.undelivered.Ids, r.Msg)
+	ob.undelivered.forget(r.Msg)
 	return nil
 }
 

@@ -23,9 +23,9 @@ func (ob *outbox) rekeyAll(ctx context.Context, c identity.Conversation, device 
 }
 
 // recalled withdraws what this device has added to a message that another has taken back.
-func (ib *inbox) recalled(ctx context.Context, r *history.Record) {
-	ib.screens.Changed(r)
-	if err := ib.remarks.Withdraw(ctx, r); err != nil && !history.Quiet(err) {
-		ib.Cfg.Log.Warn("chat: edits of a recalled message stay under way", "err", err) // nobody shows them
+func (rs *recalls) recalled(ctx context.Context, r *history.Record) {
+	rs.screens.Changed(r)
+	if err := rs.remarks.Withdraw(ctx, r); err != nil && !history.Quiet(err) {
+		rs.Cfg.Log.Warn("chat: edits of a recalled message stay under way", "err", err) // nobody shows them
 	}
 }

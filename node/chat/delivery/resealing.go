@@ -93,7 +93,7 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 	if err := ob.hist.Commit(ctx, t); err != nil {
 		return err
 	}
-	ob.undelivered.Ids[r.Msg] = true
+	ob.undelivered.track(r.Msg, true)
 	if err := ob.advance(ctx, r); err != nil && !errors.Is(err, chat.ErrFull) {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 type Rules struct {
 	history.Owner
 	people *epochs.People
-	left   bool // a message was left unopened for a policy
 }
 
 // rule is the group that forbids a user a parcel, or "".

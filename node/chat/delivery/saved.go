@@ -2,7 +2,6 @@ package delivery
 
 import (
 	"context"
-	"slices"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
@@ -16,15 +15,15 @@ import (
 
 // newDrawers makes the drawers of a user, above the items.
 func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
-	shelf, outbox, files := u.Items, u.Outbox, u.Files
+	shelf, outbox, files, rules, remarks := u.Items, u.Outbox, u.Files, u.Rules, u.Remarks
 	return drawer.New(own, u.Parts, u.Rooms, shelf, drawer.Rows{
 		Hidden: u.Marks.Hides,
 		File:   func(r *history.Record) chat.File { f, _ := files.FileView(r); return f },
 		May: func(in identity.Conversation) error {
-			if err := outbox.rules.MayShare(chat.TypeSaved); err != nil {
+			if err := rules.MayShare(chat.TypeSaved); err != nil {
 				return err
 			}
-			if outbox.remarks.OldArchive(content.TypeSaved) {
+			if remarks.OldArchive(content.TypeSaved) {
 				return &chat.Plain{Text: "the archive's node needs an update before it can record that; nothing was saved", Is: chat.ErrState}
 			}
 			return outbox.CheckAddress(&Address{To: in, Stays: true})
@@ -49,17 +48,13 @@ func newDrawers(own history.Owner, u *Parts) *drawer.Drawers {
 func (lt *Lifetimes) rest(t *history.Tx, r *history.Record) {
 	t.Add(chat.DeleteKV{Bucket: history.BucketChat, Key: lt.hist.ExpiryKey(r)})
 	if r.Out {
-		t.Add(lt.undelivered.openDrops(r)...)
-		t.Then(func() { delete(lt.undelivered.Ids, r.Msg) })
+		lt.undelivered.finish(t, r)
 	}
 }
 
 // rowsOf returns the user's rows that have a blob: a message, and the entry that saves it.
 func (fs *Files) rowsOf(root blob.Root) (out []*history.Record) {
-	fs.pins.mu.Lock()
-	ids := slices.Clone(fs.pins.By[root])
-	fs.pins.mu.Unlock()
-	for _, id := range ids {
+	for _, id := range fs.pins.holders(root) {
 		if r, err := fs.hist.Get(id); err == nil && r.File != nil && r.File.Root == root { // else it is another user's
 			out = append(out, r)
 		}

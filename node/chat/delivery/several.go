@@ -2,9 +2,6 @@ package delivery
 
 import "outrider/node/chat/history"
 
-// MarkRead adds to a tx that a received message is read. Receipts are the caller's.
-func (lt *Lifetimes) MarkRead(t *history.Tx, r *history.Record) { lt.markRead(t, r) }
-
 // Discard adds to a tx that a message is gone, and is not shown if it comes again.
 func (lt *Lifetimes) Discard(t *history.Tx, r *history.Record) {
 	lt.erase(t, r)

@@ -14,6 +14,7 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/rooms"
 )
 
 // RecLive + conversation: a live share of this user's position.
@@ -40,6 +41,7 @@ type shares struct {
 	recs    *history.Records
 	people  *epochs.People
 	arch    *epochs.Archive
+	rooms   *rooms.Rooms
 	rules   *Rules
 	screens *screens
 	outbox  *outbox

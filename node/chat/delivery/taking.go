@@ -14,11 +14,14 @@ import (
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
+	"outrider/node/chat/changes"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/items"
 	"outrider/node/chat/receipts"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
 // maxUnknown is how many messages of unknown types wait unopened for a later
@@ -96,19 +99,19 @@ func (ib *inbox) takeContent(ctx context.Context, o *Opening, ev chat.Arrived, b
 	}
 	switch t := m.Inner.Type; {
 	case isVisible(t):
-		return ib.takeVisible(o, ev, b, m, late)
+		return ib.incoming.takeVisible(o, ev, b, m, late)
 	case t == content.TypeReceipt, t == content.TypeRead, t == content.TypeComplete:
-		return ib.takeReceipt(o, m)
+		return ib.confirmations.takeReceipt(o, m)
 	case t == content.TypeTally:
-		return ib.takeTally(o, m)
+		return ib.confirmations.takeTally(o, m)
 	case t == content.TypeRecall:
-		return ib.takeRecall(o, m)
-	case (t == content.TypeNeedRekey || t == content.TypeWhole || t == content.TypeCall) && ib.oldKey(m):
+		return ib.recalls.takeRecall(o, m)
+	case (t == content.TypeNeedRekey || t == content.TypeWhole || t == content.TypeCall) && ib.oldKeys.oldKey(m):
 		return nil // nothing can be sent to that device any more
 	case t == content.TypeNeedRekey:
 		return ib.takeNeedRekey(o, m)
 	case t == content.TypeWhole:
-		return ib.files.changes.TakeAsk(o.T, m)
+		return ib.changes.TakeAsk(o.T, m)
 	case t == content.TypeCall:
 		return ib.takeCall(o, b, m)
 	case t == content.TypeRoom:
@@ -160,49 +163,71 @@ func (ib *inbox) turnAway(o *Opening, ev chat.Arrived, m *envelope.Opened, why e
 	o.later = append(o.later, ev)
 }
 
+// incoming turns decrypted or copied messages into rows, without duplicates.
+type incoming struct {
+	history.Owner
+	naps          *history.Naps
+	hist          *history.History
+	recs          *history.Records
+	stamps        *history.Stamps
+	epochs        *epochs.Epochs
+	remarks       *talk.Remarks
+	marks         *talk.Marks
+	items         *items.Shelf
+	changes       *changes.Changes
+	rules         *Rules
+	screens       *screens
+	files         *Files
+	lifetimes     *Lifetimes
+	queue         *queue
+	oldKeys       *oldKeys
+	recalls       *recalls
+	confirmations *confirmations
+}
+
 // place puts the rows of a batch in order of sending, and then does what
 // depends on them.
-func (ib *inbox) place(o *Opening) error {
+func (ic *incoming) place(o *Opening) error {
 	slices.SortStableFunc(o.visible, func(a, b *history.Record) int { return cmp.Compare(a.SentMS, b.SentMS) })
 	all := o.visible
 	kept := make([]*history.Record, 0, len(all))
 	for _, r := range all {
 		if r.Arch != nil {
-			ib.queue.placeArchive(o, r)
+			ic.queue.placeArchive(o, r)
 			continue
 		}
 		if r.Item != nil {
-			if ib.items.Take(o.T, r); r.File != nil {
-				ib.files.PinOp(o.T, r)
-				o.T.Finally(func(context.Context) { ib.files.CheckFile(r.Msg) })
+			if ic.items.Take(o.T, r); r.File != nil {
+				ic.files.PinOp(o.T, r)
+				o.T.Finally(func(context.Context) { ic.files.CheckFile(r.Msg) })
 			}
 			continue
 		}
 		if r.Remark() { // before recalls, which may name it
-			o.deferred = slices.Insert(o.deferred, 0, func() error { return ib.remarks.Take(o.T, r) })
+			o.deferred = slices.Insert(o.deferred, 0, func() error { return ic.remarks.Take(o.T, r) })
 			continue
 		}
-		if err := ib.remarks.Adopt(o.T, r); err != nil {
+		if err := ic.remarks.Adopt(o.T, r); err != nil {
 			return err
 		}
 		if r.Live() {
-			if newer, err := ib.replaceLive(o, r); err != nil {
+			if newer, err := ic.replaceLive(o, r); err != nil {
 				return err
 			} else if newer {
 				continue
 			}
 		}
 		kept = append(kept, r)
-		ib.recs.NoteArrival(o.T, r)
-		ib.hist.Put(o.T, r)
-		o.T.Add(ib.hist.NameOps(r)...)
+		ic.recs.NoteArrival(o.T, r)
+		ic.hist.Put(o.T, r)
+		o.T.Add(ic.hist.NameOps(r)...)
 		if r.File != nil {
-			ib.files.PinOp(o.T, r)
-			o.T.Finally(func(context.Context) { ib.files.CheckFile(r.Msg) })
+			ic.files.PinOp(o.T, r)
+			o.T.Finally(func(context.Context) { ic.files.CheckFile(r.Msg) })
 		}
 	}
 	if slices.ContainsFunc(all, func(r *history.Record) bool { return r.Arch != nil }) {
-		o.T.Finally(func(context.Context) { ib.screens.Tell(chat.Update{Kind: chat.UpdateArchive}) })
+		o.T.Finally(func(context.Context) { ic.screens.Tell(chat.Update{Kind: chat.UpdateArchive}) })
 	}
 	o.visible = kept
 	for _, do := range o.deferred {
@@ -210,24 +235,24 @@ func (ib *inbox) place(o *Opening) error {
 			return err
 		}
 	}
-	return ib.takeTallies(o)
+	return ic.confirmations.takeTallies(o)
 }
 
 // takeVisible makes the record of a text, file or location, unless it is here.
-func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened, late bool) error {
-	r, err := ib.newIncoming(ev, b, m)
+func (ic *incoming) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *envelope.Opened, late bool) error {
+	r, err := ic.newIncoming(ev, b, m)
 	if err != nil {
 		return err
 	}
-	if err := ib.files.changes.Admit(r, m.Epoch); err != nil {
+	if err := ic.changes.Admit(r, m.Epoch); err != nil {
 		return err
 	}
-	r.Late, r.OldKey, r.Unverified = late && !r.Out, ib.oldKey(m), o.unverified
-	ib.rules.shorten(r, m.User)
-	if ib.recalledBefore(m) || ib.marks.Deleted(r.To(), r.Name()) {
+	r.Late, r.OldKey, r.Unverified = late && !r.Out, ic.oldKeys.oldKey(m), o.unverified
+	ic.rules.shorten(r, m.User)
+	if ic.recalls.recalledBefore(m) || ic.marks.Deleted(r.To(), r.Name()) {
 		return nil
 	}
-	old, err := ib.hist.Known(m.Device, m.Inner.Sent)
+	old, err := ic.hist.Known(m.Device, m.Inner.Sent)
 	if err != nil {
 		return err
 	}
@@ -236,13 +261,13 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 		old = o.visible[i]
 	}
 	if old != nil && r.Repeats(old) {
-		ib.files.changes.Again(o.T, old, r, i < 0)
+		ic.changes.Again(o.T, old, r, i < 0)
 		return nil // sealed again for somebody else, or delivered twice
 	}
-	if ended, err := ib.lifetimes.hasEnded(r); ended || err != nil {
+	if ended, err := ic.lifetimes.hasEnded(r); ended || err != nil {
 		return err
 	}
-	if r.Item != nil && !ib.items.Admit(r) {
+	if r.Item != nil && !ic.items.Admit(r) {
 		return errNoRoom
 	}
 	o.visible = append(o.visible, r)
@@ -250,29 +275,29 @@ func (ib *inbox) takeVisible(o *Opening, ev chat.Arrived, b bundle.Bundle, m *en
 }
 
 // newIncoming makes the record of a received message.
-func (ib *inbox) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) (*history.Record, error) {
-	left := ib.stamps.Remaining(m.Inner, b.Hop)
+func (ic *incoming) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Opened) (*history.Record, error) {
+	left := ic.stamps.Remaining(m.Inner, b.Hop)
 	if left <= 0 {
 		return nil, errLate
 	}
 	r := &history.Record{
-		Msg: history.NewID(), From: m.Device, Prec: b.Header.Precedence, SentMS: int64(min(m.Inner.Sent, math.MaxInt64)), GotMS: ib.NowMS(),
-		TTL: int64(m.Inner.TTL / time.Second), Ends: ib.Elapsed() + int64(left/time.Second), Burn: int64(m.Inner.Burn / time.Second),
+		Msg: history.NewID(), From: m.Device, Prec: b.Header.Precedence, SentMS: int64(min(m.Inner.Sent, math.MaxInt64)), GotMS: ic.NowMS(),
+		TTL: int64(m.Inner.TTL / time.Second), Ends: ic.Elapsed() + int64(left/time.Second), Burn: int64(m.Inner.Burn / time.Second),
 		Hops: history.HopsOf(b, m.Inner), Sole: m.ReaderPurges, Clone: m.Clone, State: chat.StateDelivered,
-		Sealed: &history.SealedRecord{ID: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Barred: ib.rules.barred(m),
+		Sealed: &history.SealedRecord{ID: ev.ID, Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}, Barred: ic.rules.barred(m),
 	}
-	if ib.stamps.Passed(m.Inner) == 0 && ib.Cfg.Agent.Unaged(ev.ID) {
-		r.Run = ib.naps.Began() - 1 // its time began before this run
+	if ic.stamps.Passed(m.Inner) == 0 && ic.Cfg.Agent.Unaged(ev.ID) {
+		r.Run = ic.naps.Began() - 1 // its time began before this run
 	}
-	c := ib.epochs.OfEpoch(m.Epoch)
-	if c.IsZero() && m.User == ib.User {
-		c = identity.With(ib.User) // a note
+	c := ic.epochs.OfEpoch(m.Epoch)
+	if c.IsZero() && m.User == ic.User {
+		c = identity.With(ic.User) // a note
 	} else if c.IsZero() {
 		return nil, fmt.Errorf("chat: conversation without another member: %w", envelope.ErrMalformed)
 	}
 	r.SetTo(c)
 	switch {
-	case m.User == ib.User: // from another device of this user
+	case m.User == ic.User: // from another device of this user
 		r.Out, r.Synced, r.State = true, true, chat.StateCarried
 	case c.Kind != identity.Direct:
 		r.Author = m.User
@@ -282,25 +307,25 @@ func (ib *inbox) newIncoming(ev chat.Arrived, b bundle.Bundle, m *envelope.Opene
 
 // replaceLive makes room for a live position: the sender's earlier one goes.
 // newer is true when a later one is here already, or comes in the same batch.
-func (ib *inbox) replaceLive(o *Opening, r *history.Record) (newer bool, err error) {
+func (ic *incoming) replaceLive(o *Opening, r *history.Record) (newer bool, err error) {
 	for _, other := range o.visible {
 		if other.Live() && other.From == r.From && other.To() == r.To() && bytes.Equal(other.Track(), r.Track()) && other.SentMS > r.SentMS {
 			return true, nil
 		}
 	}
-	conv := ib.hist.ConvOf(r.To())
-	old, err := ib.hist.FindOrNil(history.NameLive, liveKey(r, conv)...)
+	conv := ic.hist.ConvOf(r.To())
+	old, err := ic.hist.FindOrNil(history.NameLive, liveKey(r, conv)...)
 	switch {
 	case err != nil:
 		return false, err
 	case old != nil && old.SentMS > r.SentMS:
 		return true, nil
 	case old != nil:
-		r.Follow(old, r.SentMS-r.Ahead, ib.Elapsed())
-		ib.lifetimes.erase(o.T, old)
+		r.Follow(old, r.SentMS-r.Ahead, ic.Elapsed())
+		ic.lifetimes.erase(o.T, old)
 	}
-	ib.hist.KeepWay(o.T, r)
-	o.T.Add(ib.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
+	ic.hist.KeepWay(o.T, r)
+	o.T.Add(ic.hist.NameOp(r.Msg, history.NameLive, liveKey(r, conv)...))
 	return false, nil
 }
 
@@ -358,53 +383,72 @@ func (ib *inbox) takeNeedRekey(o *Opening, m *envelope.Opened) error {
 	return nil
 }
 
+// confirmations applies receipts and tallies to rows. It owns the history.RecAcked records,
+// which keep a cumulative receipt from being applied twice.
+type confirmations struct {
+	history.Owner
+	hist      *history.History
+	recs      *history.Records
+	board     *epochs.Board
+	epochs    *epochs.Epochs
+	replyKeys *epochs.ReplyKeys
+	rooms     *rooms.Rooms
+	remarks   *talk.Remarks
+	receipts  *receipts.Receipts
+	rules     *Rules
+	screens   *screens
+	lifetimes *Lifetimes
+	progress  *progress
+	copies    *copies
+}
+
 // takeReceipt acts on a receipt of another device: for messages of ours, on
 // their state; for what another device of our own user has read, on ours.
-func (ib *inbox) takeReceipt(o *Opening, m *envelope.Opened) error {
+func (cf *confirmations) takeReceipt(o *Opening, m *envelope.Opened) error {
 	rec, err := content.ParseReceipt(m.Inner.Body)
 	if err != nil {
 		return err
 	}
-	if err := ib.replyKeys.Take(o.T, m); err != nil {
+	if err := cf.replyKeys.Take(o.T, m); err != nil {
 		return err
 	}
-	if m.User != ib.User && ib.epochs.Ring.Ahead(rec.Chains) {
-		o.T.Finally(func(ctx context.Context) { ib.copies.wentBack(ctx, false) })
+	if m.User != cf.User && cf.epochs.Ring.Ahead(rec.Chains) {
+		o.T.Finally(func(ctx context.Context) { cf.copies.wentBack(ctx, false) })
 	}
-	rooms.NoteWitness(ib.rooms, o.T, m, rec.Chains)
-	o.deferred = append(o.deferred, func() error { return ib.takeChains(o, m, rec) })
+	rooms.NoteWitness(cf.rooms, o.T, m, rec.Chains)
+	o.deferred = append(o.deferred, func() error { return cf.takeChains(o, m, rec) })
 	return nil
 }
 
-func (ib *inbox) takeChains(o *Opening, m *envelope.Opened, rec content.Receipt) error {
+func (cf *confirmations) takeChains(o *Opening, m *envelope.Opened, rec content.Receipt) error {
 	for _, c := range rec.Chains {
-		info, ok := ib.epochs.Ring.Info(c.Epoch)
+		info, ok := cf.epochs.Ring.Info(c.Epoch)
 		if !ok || int(c.Slot) >= len(info.Members) || !epochs.IsMember(info, m.Device) {
 			continue
 		}
-		if author := info.Members[c.Slot]; author.User != ib.User && m.User != ib.User {
+		if author := info.Members[c.Slot]; author.User != cf.User && m.User != cf.User {
 			continue
 		}
-		if err := ib.takeRanges(o, m, c); err != nil {
+		if err := cf.takeRanges(o, m, c); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (ib *inbox) takeRanges(o *Opening, m *envelope.Opened, c envelope.ChainRanges) error {
+func (cf *confirmations) takeRanges(o *Opening, m *envelope.Opened, c envelope.ChainRanges) error {
 	name := fmt.Sprintf("%s%v/%d/%d/%v", history.RecAcked, c.Epoch, m.Inner.Type, c.Slot, m.Device)
 	var body []byte
 	var seen []envelope.Range
-	if ib.recs.Read(name, &body) {
+	if cf.recs.Read(name, &body) {
 		if r, err := content.ParseReceipt(body); err == nil && len(r.Chains) == 1 {
 			seen = r.Chains[0].Ranges
 		}
 	}
 	acted := slices.Clone(seen)
 	for n := range epochs.News(c.Ranges, seen) {
-		key := ib.hist.PlaceKey(c.Epoch, c.Slot, n)
-		if err := ib.takeReceived(o, m, key); err != nil {
+		key := cf.hist.PlaceKey(c.Epoch, c.Slot, n)
+		if err := cf.takeReceived(o, m, key); err != nil {
 			return err
 		}
 		acted = epochs.AddIndex(acted, n)
@@ -416,47 +460,59 @@ func (ib *inbox) takeRanges(o *Opening, m *envelope.Opened, c envelope.ChainRang
 	if err != nil {
 		return err
 	}
-	ib.recs.Set(o.T, name, body)
+	cf.recs.Set(o.T, name, body)
 	return nil
 }
 
 // takeReceived acts on a receipt for one message.
-func (ib *inbox) takeReceived(o *Opening, m *envelope.Opened, key string) error {
-	r, err := ib.hist.At(o.T, key)
+func (cf *confirmations) takeReceived(o *Opening, m *envelope.Opened, key string) error {
+	r, err := cf.hist.At(o.T, key)
 	if err != nil || r == nil {
 		return err // a receipt for a receipt, or for what has expired
 	}
 	if !r.Out {
-		if m.User == ib.User && m.Inner.Type == content.TypeRead {
-			ib.readElsewhere(o, r)
+		if m.User == cf.User && m.Inner.Type == content.TypeRead {
+			cf.readElsewhere(o, r)
 		}
 		return nil
 	}
-	if r.State == chat.StateRecalled || ib.remarks.Outdated(r, key) {
+	if r.State == chat.StateRecalled || cf.remarks.Outdated(r, key) {
 		return nil
 	}
-	d := r.Reader(m, ib.User)
+	d := r.Reader(m, cf.User)
 	// Any member can repeat a tally from before the device lost the message.
-	d.Got = d.Got || !d.Lost || o.tallied == nil || r.Sealed != nil && key == ib.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index)
+	d.Got = d.Got || !d.Lost || o.tallied == nil || r.Sealed != nil && key == cf.hist.PlaceKey(r.Sealed.Epoch, r.Sealed.Slot, r.Sealed.Index)
 	switch m.Inner.Type {
 	case content.TypeRead:
-		d.Read = d.Read || r.Burn > 0 || ib.Cfg.Policies.Policy(ib.User).NoReadReceipts == ""
+		d.Read = d.Read || r.Burn > 0 || cf.Cfg.Policies.Policy(cf.User).NoReadReceipts == ""
 	case content.TypeComplete:
 		d.File = true
 	}
-	ib.confirmed(o, r)
+	cf.confirmed(o, r)
 	return nil
 }
 
 // confirmed writes what a reader has said of a message. Of tallies it is written once for
 // the batch: their rows are long.
-func (ib *inbox) confirmed(o *Opening, r *history.Record) {
+func (cf *confirmations) confirmed(o *Opening, r *history.Record) {
 	if o.tallied != nil {
 		o.T.Rows[r.Msg], o.tallied[r.Msg] = r, true
 		return
 	}
-	ib.progress.delivered(o.T, r)
-	o.T.Finally(func(ctx context.Context) { ib.progress.afterReceipt(ctx, r) })
+	cf.progress.delivered(o.T, r)
+	o.T.Finally(func(ctx context.Context) { cf.progress.afterReceipt(ctx, r) })
+}
+
+// recalls applies the recalls that arrive. It owns the recRecalled records.
+type recalls struct {
+	history.Owner
+	hist      *history.History
+	recs      *history.Records
+	epochs    *epochs.Epochs
+	remarks   *talk.Remarks
+	marks     *talk.Marks
+	screens   *screens
+	lifetimes *Lifetimes
 }
 
 // recRecalled + epoch/slot/index: recalled before it came; the value is until
@@ -468,20 +524,20 @@ func recalledName(ref envelope.Ref) string {
 }
 
 // takeRecall shreds what a sender has taken back.
-func (ib *inbox) takeRecall(o *Opening, m *envelope.Opened) error {
+func (rs *recalls) takeRecall(o *Opening, m *envelope.Opened) error {
 	rec, err := content.ParseRecall(m.Inner.Body)
 	if err != nil {
 		return err
 	}
-	o.deferred = append(o.deferred, func() error { return ib.takeRefs(o, m, rec) })
+	o.deferred = append(o.deferred, func() error { return rs.takeRefs(o, m, rec) })
 	return nil
 }
 
-func (ib *inbox) takeRefs(o *Opening, m *envelope.Opened, rec content.Recall) error {
+func (rs *recalls) takeRefs(o *Opening, m *envelope.Opened, rec content.Recall) error {
 	for _, ref := range rec.Messages {
-		info, ok := ib.epochs.Ring.Info(ref.Epoch)
+		info, ok := rs.epochs.Ring.Info(ref.Epoch)
 		if !ok {
-			if err := ib.recallCopy(o, m, ref); err != nil {
+			if err := rs.recallCopy(o, m, ref); err != nil {
 				return err
 			}
 			continue
@@ -489,45 +545,45 @@ func (ib *inbox) takeRefs(o *Opening, m *envelope.Opened, rec content.Recall) er
 		if int(ref.Slot) >= len(info.Members) || info.Members[ref.Slot].Device != m.Device {
 			continue // not the sender's own
 		}
-		o.T.Finally(func(ctx context.Context) { ib.forwardRecall(ctx, m.Epoch, ref) })
-		if err := ib.takeRecallOf(o, ref); err != nil {
+		o.T.Finally(func(ctx context.Context) { rs.forwardRecall(ctx, m.Epoch, ref) })
+		if err := rs.takeRecallOf(o, ref); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (ib *inbox) takeRecallOf(o *Opening, ref envelope.Ref) error {
-	r, err := ib.hist.At(o.T, ib.hist.PlaceKey(ref.Epoch, ref.Slot, ref.Index))
+func (rs *recalls) takeRecallOf(o *Opening, ref envelope.Ref) error {
+	r, err := rs.hist.At(o.T, rs.hist.PlaceKey(ref.Epoch, ref.Slot, ref.Index))
 	if err != nil {
 		return err
 	}
 	if r == nil { // it is still under way
-		ib.recs.Set(o.T, recalledName(ref), ib.Elapsed()+int64(ib.Cfg.MaxTTL/time.Second))
+		rs.recs.Set(o.T, recalledName(ref), rs.Elapsed()+int64(rs.Cfg.MaxTTL/time.Second))
 		return nil
 	}
 	if r.Gone && r.State != chat.StateExpired { // recalled already, or it burned: what its note says stays true
 		return nil
 	}
-	ib.lifetimes.empty(o.T, r, chat.StateRecalled)
-	o.T.Finally(func(ctx context.Context) { ib.recalled(ctx, r) })
+	rs.lifetimes.empty(o.T, r, chat.StateRecalled)
+	o.T.Finally(func(ctx context.Context) { rs.recalled(ctx, r) })
 	return nil
 }
 
 // recalledBefore tells whether a message was taken back before it came.
-func (ib *inbox) recalledBefore(m *envelope.Opened) bool {
-	return ib.recs.Has(recalledName(envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}))
+func (rs *recalls) recalledBefore(m *envelope.Opened) bool {
+	return rs.recs.Has(recalledName(envelope.Ref{Epoch: m.Epoch, Slot: m.Slot, Index: m.Index}))
 }
 
 // ForgetRecalls drops notes of recalls whose messages cannot come any more.
-func (ib *inbox) ForgetRecalls() error {
-	now := ib.Elapsed()
-	for name := range ib.recs.Records(recRecalled) {
+func (rs *recalls) ForgetRecalls() error {
+	now := rs.Elapsed()
+	for name := range rs.recs.Records(recRecalled) {
 		var until int64
-		if ib.recs.Read(name, &until) && until > now {
+		if rs.recs.Read(name, &until) && until > now {
 			continue
 		}
-		if err := ib.recs.PutRecord(name, nil); err != nil {
+		if err := rs.recs.PutRecord(name, nil); err != nil {
 			return err
 		}
 	}
@@ -535,24 +591,24 @@ func (ib *inbox) ForgetRecalls() error {
 }
 
 // readElsewhere notes that another device of this user has shown a message.
-func (ib *inbox) readElsewhere(o *Opening, r *history.Record) {
+func (cf *confirmations) readElsewhere(o *Opening, r *history.Record) {
 	if r.Read || r.Gone {
 		return
 	}
-	ib.lifetimes.markRead(o.T, r)
-	o.T.Finally(func(context.Context) { ib.screens.Changed(r) })
+	cf.lifetimes.MarkRead(o.T, r)
+	o.T.Finally(func(context.Context) { cf.screens.Changed(r) })
 }
 
-func (ib *inbox) NoteRead(ctx context.Context, r *history.Record) error {
-	if r.Out || r.Read || r.Gone || ib.rules.Withheld(r) != "" || ib.board.Doubts(r) {
+func (cf *confirmations) NoteRead(ctx context.Context, r *history.Record) error {
+	if r.Out || r.Read || r.Gone || cf.rules.Withheld(r) != "" || cf.board.Doubts(r) {
 		return nil // nobody has read what is withheld
 	}
-	t := ib.hist.Begin()
-	ib.lifetimes.markRead(t, r)
-	ib.receipts.ConfirmRow(t, content.TypeRead, r)
-	if err := ib.hist.Commit(ctx, t); err != nil {
+	t := cf.hist.Begin()
+	cf.lifetimes.MarkRead(t, r)
+	cf.receipts.ConfirmRow(t, content.TypeRead, r)
+	if err := cf.hist.Commit(ctx, t); err != nil {
 		return err
 	}
-	ib.screens.Changed(r)
+	cf.screens.Changed(r)
 	return nil
 }

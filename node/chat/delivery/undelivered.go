@@ -30,6 +30,17 @@ func (un *undelivered) Load() error {
 	return nil
 }
 
+// track lists a message. unsent says that the agent does not have all of it yet.
+func (un *undelivered) track(id chat.MessageID, unsent bool) { un.Ids[id] = unsent }
+
+func (un *undelivered) forget(id chat.MessageID) { delete(un.Ids, id) }
+
+// finish adds to a tx that a message is no longer tracked.
+func (un *undelivered) finish(t *history.Tx, r *history.Record) {
+	t.Add(un.openDrops(r)...)
+	t.Then(func() { un.forget(r.Msg) })
+}
+
 // The outbox: sealed bundles between the sealing and the agent's custody.
 const (
 	partMessage = 0

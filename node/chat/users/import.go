@@ -61,7 +61,7 @@ func (im *Import) Take(ctx context.Context) (last bool, err error) {
 	if err := errors.Join(s.parts.Hist.CommitRows(ctx, t), talk.ImportMarks(s.parts.Marks, b.Marks)); err != nil {
 		return false, err
 	}
-	n, err := s.parts.Inbox.TakeCopies(ctx, b.Rows)
+	n, err := s.parts.Incoming.TakeCopies(ctx, b.Rows)
 	if err == nil && (b.Last || im.Copied == 0 && n > 0) {
 		s.parts.Screens.Tell(chat.Update{Kind: chat.UpdatePolicy}) // makes screens load everything again
 	}
@@ -91,7 +91,7 @@ func (im *Import) fetchFile(ctx context.Context, r *history.Record) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	lacks, err := s.parts.Inbox.Lacks(r)
+	lacks, err := s.parts.Incoming.Lacks(r)
 	s.mu.Unlock()
 	if err != nil || !lacks || holdsBlob(s.Cfg.Blobs, r.File.Root) {
 		return err

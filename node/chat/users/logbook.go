@@ -35,7 +35,7 @@ func (l logbook) Gaps() ([]chat.ArchiveGap, []envelope.EpochID, error) {
 	}
 	defer l.s.mu.Unlock()
 	gaps, epochs := l.s.parts.Remarks.Gaps()
-	return append(gaps, l.s.parts.Inbox.Unopened()...), epochs, nil
+	return append(gaps, l.s.parts.OldKeys.Unopened()...), epochs, nil
 }
 
 func (l logbook) Reader(context.Context) (now, ever bool, err error) {

@@ -68,22 +68,29 @@ func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys
 // assemble puts the parts of a session together.
 func (s *Service) assemble(own history.Owner, vault chat.Vault) *Session {
 	u := &Session{Owner: own, svc: s}
-	u.parts = delivery.New(own, epochs.New(own, history.New(own, vault, s.naps), s.watched), s.pins, s.jobs)
-	u.parts.Epochs.Standing.Table = s.formers
+	stored := history.New(own, vault, s.naps)
+	u.index = &index{Index: search.New(&s.words), stamps: stored.Stamps}
+	stored.Hist.Watch = u.index
+	keys := epochs.New(own, stored, s.watched)
+	keys.Epochs.Standing.Table = s.formers
+	u.parts = delivery.Build(own, keys, delivery.Deps{
+		Pins: s.pins, Jobs: s.jobs, Locked: u.ifUnlocked,
+		View: func(r *history.Record) chat.Message { return u.views.view(r) },
+		Row:  func(up chat.Update) *chat.Conversation { return u.views.rowAfter(up) },
+	})
 	u.views = &views{
 		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
-		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms,
+		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms, index: u.index,
 	}
-	u.parts.Screens.View, u.parts.Files.Checked = u.views.view, u.fileChecked
-	u.parts.Changes.Locked = func(do func()) {
-		if u.enter() == nil {
-			defer u.mu.Unlock()
-			do()
-		}
-	}
-	u.index = &index{Index: search.New(&s.words), stamps: u.parts.Stamps}
-	u.views.index, u.parts.Hist.Watch, u.parts.Screens.Row = u.index, u.index, u.views.rowAfter
 	return u
+}
+
+// ifUnlocked runs do under the lock, unless the user has been locked.
+func (s *Session) ifUnlocked(do func()) {
+	if s.enter() == nil {
+		defer s.mu.Unlock()
+		do()
+	}
 }
 
 func (s *Session) load(ctx context.Context, keys chat.Keys) error {
@@ -225,7 +232,7 @@ func (s *Session) minute(ctx context.Context) {
 		s.parts.Hist.Broken(err)
 		return
 	}
-	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Inbox.ForgetRecalls(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
+	if err := errors.Join(s.parts.Epochs.Watch(ctx), s.parts.Epochs.ForgetEpochs(), s.parts.Recalls.ForgetRecalls(), s.parts.Lifetimes.ForgetEnded(ctx)); err != nil && !history.Quiet(err) {
 		s.Cfg.Log.Warn("chat: tidy up", "err", err)
 	}
 	s.each(ctx, s.parts.Epochs.ResumeStart, s.parts.Rooms.Minute, s.parts.Inbox.RetryPending, s.parts.Rooms.Ask, s.parts.Progress.ResumeUnsent, s.parts.Shares.TellEnds, s.parts.Marks.TellOwed, s.parts.Changes.Ask)
@@ -351,14 +358,4 @@ func (s *Session) setTagKeys(ctx context.Context, keys [][32]byte) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Epochs.Retag(ctx, keys)
-}
-
-// fileChecked comes back from a check.
-func (s *Session) fileChecked(ctx context.Context, id chat.MessageID, fault error) {
-	if s.enter() != nil {
-		return
-	}
-	defer s.mu.Unlock()
-	s.parts.Files.NoteChecked(ctx, id, fault)
-	s.parts.Drawers.FileArrived()
 }

@@ -212,7 +212,7 @@ func (tk talker) Acknowledge(ctx context.Context, id chat.MessageID) (chat.Messa
 		if acks, err := p.Remarks.Acks(r); err != nil || len(acks) > 0 {
 			return err
 		}
-		if err := p.Inbox.NoteRead(ctx, r); err != nil {
+		if err := p.Confirmations.NoteRead(ctx, r); err != nil {
 			return err
 		}
 		first, err := p.Hist.Named(nil, talk.Asked(r))

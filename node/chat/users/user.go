@@ -263,7 +263,7 @@ func (s *Session) Recall(ctx context.Context, id chat.MessageID) (chat.Message, 
 // Read notes that the user has looked at a received message, and tells its
 // author.
 func (s *Session) Read(ctx context.Context, id chat.MessageID) (chat.Message, error) {
-	return s.act(ctx, id, s.parts.Inbox.NoteRead)
+	return s.act(ctx, id, s.parts.Confirmations.NoteRead)
 }
 
 // Retry hands the same sealed bundle to the mesh again.
@@ -441,7 +441,7 @@ func (s *Session) Refused(context.Context) ([]chat.Refused, error) {
 	}
 	slices.SortFunc(out, func(a, b chat.Refused) int { return len(a.Code) - len(b.Code) })
 	losses, err := s.losses()
-	return slices.Concat(out, s.parts.OneSecret.Refused(), s.parts.Inbox.HeldBack(), losses), err
+	return slices.Concat(out, s.parts.OneSecret.Refused(), s.parts.OldKeys.HeldBack(), losses), err
 }
 
 // ArchiveNext returns what waits to be archived and is ready, oldest first: at
