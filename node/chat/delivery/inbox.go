@@ -440,3 +440,26 @@ func (ib *inbox) SweepPurges(ctx context.Context) {
 // MaxBatch is how many arrivals one commit serves: it bounds the memory for
 // their payloads to 2 MiB.
 const MaxBatch = 32
+
+// Release opens what is held back of a sender, as far as the standing of the key allows.
+func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, left int) {
+	held := func() (all []chat.Arrived) {
+		for _, id := range ib.oldKeys.heldFrom(from) {
+			if ev, waits := ib.pending[id]; waits {
+				all = append(all, ev)
+			}
+		}
+		return all
+	}
+	before := held()
+	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // one may need another
+		for batch := range slices.Chunk(todo, MaxBatch) {
+			if !ib.hist.Closed() {
+				ib.oldKeys.whileReleasing(from, func() { ib.openBatch(ctx, batch) })
+			}
+		}
+	}
+	ib.FollowRooms(ctx)
+	left = len(held())
+	return max(0, len(before)-left), left
+}

@@ -7,10 +7,8 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
-	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/chat/rooms"
 )
 
 // takeStart takes a message that starts an epoch of a large room.
@@ -64,67 +62,6 @@ func (ib *inbox) takeJoint(ctx context.Context, o *Opening, ev chat.Arrived, b b
 	} else {
 		o.done = append(o.done, ev)
 	}
-}
-
-// takeTally acts on a tally as on the receipts that it stands for.
-func (cf *confirmations) takeTally(o *Opening, m *envelope.Opened) error {
-	tally, err := content.ParseTally(m.Inner.Body)
-	if err != nil {
-		return err
-	}
-	if cf.epochs.OfEpoch(m.Epoch).Kind != chat.KindRoom {
-		return rooms.ErrElsewhere
-	}
-	o.T.Then(func() { cf.progress.heardIn(m) })
-	cf.rooms.TakeRemoval(o.T, m, tally.Removal)
-	chains := make([]envelope.ChainRanges, len(tally.Ticks))
-	for i, c := range tally.Ticks {
-		chains[i] = c.ChainRanges
-	}
-	rooms.NoteWitness(cf.rooms, o.T, m, chains)
-	o.tallies = append(o.tallies, func() error { return cf.takeTicks(o, m, tally.Ticks) })
-	return nil
-}
-
-func (cf *confirmations) takeTallies(o *Opening) error {
-	rows := map[chat.MessageID]bool{}
-	o.tallied = rows
-	for _, do := range o.tallies {
-		if err := do(); err != nil {
-			return err
-		}
-	}
-	o.tallied = nil
-	for id := range rows {
-		cf.confirmed(o, o.T.Rows[id])
-	}
-	return nil
-}
-
-func (cf *confirmations) takeTicks(o *Opening, m *envelope.Opened, ticks []content.Tick) error {
-	var info envelope.EpochInfo
-	var member bool
-	left := content.MaxTallied * 4
-	for _, c := range ticks {
-		if c.Epoch != info.ID {
-			info, _ = cf.epochs.Ring.Info(c.Epoch)
-			member = epochs.IsMember(info, m.Device)
-		}
-		if !member || int(c.Slot) >= len(info.Members) || info.Members[c.Slot].User != cf.User && m.User != cf.User {
-			continue
-		}
-		receipt := *m
-		receipt.Inner.Type = c.Kind
-		for n := range epochs.News(c.Ranges, nil) {
-			if left--; left < 0 {
-				return nil
-			}
-			if err := cf.takeReceived(o, &receipt, cf.hist.PlaceKey(c.Epoch, c.Slot, n)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // announce has the members of rooms told of which removals this device has learnt.

@@ -80,29 +80,6 @@ func onlyAdds(m *envelope.Opened) bool {
 	return false
 }
 
-// Release opens what is held back of a sender, as far as the standing of the key allows.
-func (ib *inbox) Release(ctx context.Context, from identity.UserID) (opened, left int) {
-	held := func() (all []chat.Arrived) {
-		for _, id := range ib.oldKeys.heldFrom(from) {
-			if ev, waits := ib.pending[id]; waits {
-				all = append(all, ev)
-			}
-		}
-		return all
-	}
-	before := held()
-	for todo, last := before, -1; len(todo) != last; todo, last = held(), len(todo) { // one may need another
-		for batch := range slices.Chunk(todo, MaxBatch) {
-			if !ib.hist.Closed() {
-				ib.oldKeys.whileReleasing(from, func() { ib.openBatch(ctx, batch) })
-			}
-		}
-	}
-	ib.FollowRooms(ctx)
-	left = len(held())
-	return max(0, len(before)-left), left
-}
-
 // heldFrom lists the bundles of a sender that are held back.
 func (ks *oldKeys) heldFrom(from identity.UserID) (ids []bundle.ID) {
 	for id, h := range ks.heldBack {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
@@ -105,4 +107,27 @@ func (ob *outbox) sendRecall(ctx context.Context, r *history.Record, refs []enve
 		return err
 	}
 	return ob.repeatRecall(ctx, r, epoch, body, max(left, time.Minute))
+}
+
+// linkedSince tells whether a user has a device in an epoch, and another that is not.
+func linkedSince(roster chat.Roster, info envelope.EpochInfo, user identity.UserID) bool {
+	return slices.ContainsFunc(info.Members, func(m envelope.Member) bool { return m.User == user }) &&
+		slices.ContainsFunc(roster.Devices(user), func(d chat.Device) bool { return !epochs.IsMember(info, d.ID) })
+}
+
+// repeatRecall also sends a room's recall in the current epoch, if a reader has linked a device since.
+func (ob *outbox) repeatRecall(ctx context.Context, r *history.Record, sent envelope.EpochID, body []byte, ttl time.Duration) error {
+	info, _ := ob.epochs.Ring.Info(sent)
+	linked := func(m envelope.Member) bool { return linkedSince(ob.Cfg.Roster, info, m.User) }
+	if r.Kind != chat.KindRoom || !ob.rooms.Inside(r.To()) || !slices.ContainsFunc(info.Members, linked) {
+		return nil
+	}
+	epoch, err := ob.epochAmong(ctx, r, ob.people.Others(r.To()))
+	if errors.Is(err, epochs.ErrNoKeys) || epoch == sent {
+		return nil
+	}
+	if err == nil {
+		_, err = ob.epochs.SendControl(ctx, epoch, content.TypeRecall, body, max(r.Prec, bundle.Priority), ttl)
+	}
+	return err
 }

@@ -111,3 +111,17 @@ func (ob *outbox) reseal(ctx context.Context, r *history.Record) error {
 func (ob *outbox) canGive(r *history.Record) bool {
 	return r.Out && !r.Synced && !r.Gone && r.Sealed != nil && ob.Elapsed() < r.Ends
 }
+
+// rekeyAll is rekey for messages and remarks.
+func (ob *outbox) rekeyAll(ctx context.Context, c identity.Conversation, device identity.DeviceID, n content.NeedRekey) error {
+	if err := ob.rekey(ctx, c, device, n); err != nil {
+		return err
+	}
+	again, err := ob.remarks.Lacking(c, device, n)
+	for _, r := range again {
+		if err := ob.reseal(ctx, r); err != nil {
+			return err
+		}
+	}
+	return err
+}
