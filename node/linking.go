@@ -27,5 +27,5 @@ type localRoster struct {
 
 func (r localRoster) Revoked(user identity.UserID) bool {
 	s, unlocked := r.chat.Session(user)
-	return r.Roster.Revoked(user) || unlocked && r.KeyRevoked(users.Linked{Session: s}.Key())
+	return r.Roster.Revoked(user) || unlocked && r.KeyRevoked(s.DeviceKey())
 }

@@ -33,8 +33,8 @@ func (c roomRoutes) add(m *router) {
 	m.Handle("POST /v1/rooms/{in}/revoke", httpd.Users, inRoom(revokeLink))
 	m.Handle("POST /v1/rooms/{in}/refuse", httpd.Active, inRoom(refuse))
 	m.Handle("POST /v1/rooms/{in}/petition", httpd.Active, petition)
-	m.Handle("POST /v1/rooms/join", httpd.Active, byLink(chat.RoomDesk.Join))
-	m.Handle("POST /v1/rooms/accept", httpd.Active, byLink(chat.RoomDesk.Accept))
+	m.Handle("POST /v1/rooms/join", httpd.Active, byLink(chat.RoomAccess.Join))
+	m.Handle("POST /v1/rooms/accept", httpd.Active, byLink(chat.RoomAccess.Accept))
 }
 
 func shown(r *httpd.Request, ms []chat.Message) []chat.Message {

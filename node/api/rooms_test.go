@@ -50,7 +50,7 @@ func (f *fakeRooms) ChangeRoom(_ context.Context, c identity.Conversation, chang
 	return chat.Room{In: c}, nil
 }
 
-func (f *fakeRooms) RoomDesk() chat.RoomDesk { return fakeDesk{} }
+func (f *fakeRooms) RoomDesk() chat.RoomAccess { return fakeDesk{} }
 
 type fakeDesk struct{}
 

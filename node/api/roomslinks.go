@@ -79,7 +79,7 @@ func petition(w http.ResponseWriter, r *httpd.Request) error {
 }
 
 // byLink makes the handler of a call whose link says which room is meant.
-func byLink(do func(chat.RoomDesk, context.Context, string) (chat.Room, error)) httpd.Handler {
+func byLink(do func(chat.RoomAccess, context.Context, string) (chat.Room, error)) httpd.Handler {
 	return func(w http.ResponseWriter, r *httpd.Request) error {
 		var in wire.GivenRoomLink
 		if err := r.Decode(&in); err != nil {

@@ -5,7 +5,7 @@ import (
 	"outrider/node/chat/users"
 )
 
-// Names of release 1: see node/COMPATIBILITY.md.
+// Names of earlier releases: see node/COMPATIBILITY.md.
 
 // Deprecated: use package users.
 type (
@@ -23,3 +23,6 @@ var Languages = say.Languages
 //
 // Deprecated: nothing depends on it.
 const MaxDevices = 16
+
+// Deprecated: use [RoomAccess].
+type RoomDesk = RoomAccess

@@ -109,8 +109,8 @@ type (
 	RequestState    = chat.RequestState
 	RevokedError    = chat.RevokedError
 	Room            = chat.Room
+	RoomAccess      = chat.RoomAccess
 	RoomAsker       = chat.RoomAsker
-	RoomDesk        = chat.RoomDesk
 	RoomDraft       = chat.RoomDraft
 	RoomEntry       = chat.RoomEntry
 	RoomLink        = chat.RoomLink

@@ -33,4 +33,4 @@ func (u *fakeUser) ChangeRoom(ctx context.Context, c identity.Conversation, _ ro
 	return u.Room(ctx, c)
 }
 
-func (u *fakeUser) RoomDesk() chat.RoomDesk { return nil }
+func (u *fakeUser) RoomDesk() chat.RoomAccess { return nil }

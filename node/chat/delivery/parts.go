@@ -54,6 +54,19 @@ type Parts struct {
 	holds      *heldReceipts
 }
 
+// The parts that package users holds.
+type (
+	Screens       = screens
+	Undelivered   = undelivered
+	Outbox        = outbox
+	Shares        = shares
+	Queue         = queue
+	OldKeys       = oldKeys
+	Confirmations = confirmations
+	Incoming      = incoming
+	Inbox         = inbox
+)
+
 // Deps is what the parts need from their session and from the node.
 type Deps struct {
 	Pins *Pins

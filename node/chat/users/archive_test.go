@@ -189,7 +189,7 @@ func TestK05QueueIsWrittenOnce(t *testing.T) {
 		}
 		dk.node.restart()
 		p.settle()
-		if h := dk.session().svc.ArchiveHealth(); len(h) != 1 || h[0].Head.N != 1 || h[0].Records != 1 {
+		if h := dk.node.svc.ArchiveHealth(); len(h) != 1 || h[0].Head.N != 1 || h[0].Records != 1 {
 			t.Errorf("%+v", h)
 		}
 		st, err := dk.session().ArchiveState(t.Context())
@@ -224,7 +224,7 @@ func TestNothingHidesBehindWhatIsArchived(t *testing.T) {
 			r := must(s.parts.Hist.Get(m.ID))
 			r.Text = text
 			b := must(s.parts.Epochs.Seal(r.Sealed.Epoch, r.Prec, time.Hour, must(r.Inner()), false))
-			err := s.svc.cfg.Agent.Submit(t.Context(), b.Bundle, nil)
+			err := s.Cfg.Agent.Submit(t.Context(), b.Bundle, nil)
 			s.mu.Unlock()
 			if err != nil {
 				t.Fatal(err)
@@ -465,7 +465,7 @@ func TestK01Permit(t *testing.T) {
 				t.Errorf("%s: %v, want %v", c.name, err, c.want)
 			}
 		}
-		s.parts.Arch.State.Readers[0].At = s.Elapsed() - int64(s.svc.cfg.MaxDelay/time.Second) - 1
+		s.parts.Arch.State.Readers[0].At = s.Elapsed() - int64(s.Cfg.MaxDelay/time.Second) - 1
 		if err := s.parts.Arch.Permit(members(), earlier); !errors.Is(err, epochs.ErrUnarchived) {
 			t.Errorf("backdated, when no honest mail can be on its way: %v", err)
 		}

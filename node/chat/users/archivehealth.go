@@ -3,8 +3,10 @@ package users
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
+	"outrider/mesh/identity"
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/internal/chat"
 )
@@ -15,12 +17,28 @@ type archiver struct {
 	seen   time.Time
 }
 
+// archivers records who drains the queue of each archive user.
+type archivers struct {
+	mu sync.Mutex
+	by map[identity.UserID]archiver
+}
+
+func (a *archivers) set(user identity.UserID, to archiver) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.by[user] = to
+}
+
+func (a *archivers) of(user identity.UserID) archiver {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.by[user]
+}
+
 // Archiving notes that a program drains this user's queue into a folder, for
 // whoever asks the node how the archive stands.
-func (s *Session) Archiving(folder string) {
-	s.svc.mu.Lock()
-	defer s.svc.mu.Unlock()
-	s.svc.archivers[s.User] = archiver{folder, s.Cfg.Clock.Now()}
+func (aq *archiveQueue) Archiving(folder string) {
+	aq.archivers.set(aq.User, archiver{folder, aq.Cfg.Clock.Now()})
 }
 
 // ArchiveHealth lists the readers that the configuration names.
@@ -37,8 +55,9 @@ func (s *Service) ArchiveHealth() (out []chat.ArchiveHealth) {
 		h.Keys = h.Here || slices.ContainsFunc(s.cfg.Roster.Devices(r.User), func(d chat.Device) bool { return len(d.Prekeys) > 0 })
 		s.mu.Lock()
 		h.Waiting = len(s.waiting[r.User])
-		h.Folder, h.Seen = s.archivers[r.User].folder, s.archivers[r.User].seen
 		s.mu.Unlock()
+		a := s.archivers.of(r.User)
+		h.Folder, h.Seen = a.folder, a.seen
 		if u, ok := s.Session(r.User); ok {
 			if st, err := u.ArchiveState(context.Background()); err == nil {
 				h.Waiting, h.Oldest, h.Head, h.Records = st.Waiting, st.Oldest, st.Head, st.Head.N

@@ -12,23 +12,22 @@ import (
 // Arrivals returns up to limit received messages with arrival numbers above after, in order
 // of arrival, and the number to continue from. That is below after only if this history
 // has never reached it.
-func (s *Session) Arrivals(ctx context.Context, after uint64, limit int) (out []chat.Message, next uint64, err error) {
+func (tl *timeline) Arrivals(ctx context.Context, after uint64, limit int) (out []chat.Message, next uint64, err error) {
 	if err := checkLimit(limit); err != nil {
 		return nil, 0, err
 	}
-	f := finder{s}
-	err = f.locked(ctx, func() error {
-		if next = s.parts.Recs.LastArrival(); next <= after {
+	err = tl.finder.step(ctx, func() error {
+		if next = tl.recs.LastArrival(); next <= after {
 			return nil
 		}
-		for _, e := range f.arrivedAfter(after) {
-			r, err := f.shown(e.ID)
+		for _, e := range tl.finder.arrivedAfter(after) {
+			r, err := tl.finder.shown(e.ID)
 			if err != nil {
 				return err
 			} else if r == nil {
 				continue
 			}
-			if out = append(out, s.views.view(r)); len(out) == limit {
+			if out = append(out, tl.views.view(r)); len(out) == limit {
 				next = e.Arrival
 				break
 			}
@@ -38,9 +37,9 @@ func (s *Session) Arrivals(ctx context.Context, after uint64, limit int) (out []
 	return out, next, err
 }
 
-func (f finder) arrivedAfter(after uint64) (entries []*search.Entry) {
-	for conv := range f.s.parts.Hist.Convs {
-		for _, e := range f.s.index.Of(conv) {
+func (f *finder) arrivedAfter(after uint64) (entries []*search.Entry) {
+	for conv := range f.hist.Convs {
+		for _, e := range f.index.Of(conv) {
 			if e.Arrival > after {
 				entries = append(entries, e)
 			}

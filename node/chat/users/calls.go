@@ -8,6 +8,7 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -16,20 +17,24 @@ import (
 const ProofSize = len(identity.DeviceID{}) + 64
 
 // A Caller is what calls and nets ask of a user who is unlocked.
-type Caller struct{ s *Session }
+type Caller struct {
+	base
+	epochs *epochs.Epochs
+	sender *sender
+}
 
 // CallerOf returns a session's part in calls.
-func CallerOf(s *Session) Caller { return Caller{s} }
+func CallerOf(s *Session) Caller { return s.caller }
 
 // Vouch signs a statement with the user's device. A statement begins with words
 // that no other kind of statement begins with.
 func (c Caller) Vouch(statement []byte) (proof []byte, err error) {
-	if err := c.s.enter(); err != nil {
+	if err := c.enter(); err != nil {
 		return nil, err
 	}
-	defer c.s.mu.Unlock()
-	sig := c.s.parts.Epochs.Ring.SignLive(statement)
-	return slices.Concat(c.s.Device[:], sig[:]), nil
+	defer c.mu.Unlock()
+	sig := c.epochs.Ring.SignLive(statement)
+	return slices.Concat(c.Device[:], sig[:]), nil
 }
 
 // Voucher tells whose device has vouched for a statement. ok is false unless
@@ -38,8 +43,8 @@ func (c Caller) Voucher(statement, proof []byte) (user identity.UserID, ok bool)
 	if user, ok = c.Owner(proof); !ok {
 		return user, false
 	}
-	d, ok := c.s.parts.Epochs.LookupDevice(identity.DeviceID(proof))
-	return user, ok && d.Key.Verify(identity.DomainLive, slices.Concat(c.s.Cfg.Network[:], statement), proof[len(identity.DeviceID{}):])
+	d, ok := c.epochs.LookupDevice(identity.DeviceID(proof))
+	return user, ok && d.Key.Verify(identity.DomainLive, slices.Concat(c.Cfg.Network[:], statement), proof[len(identity.DeviceID{}):])
 }
 
 // Owner is Voucher without the signature: for a proof that was checked before.
@@ -47,7 +52,7 @@ func (c Caller) Owner(proof []byte) (user identity.UserID, ok bool) {
 	if len(proof) != ProofSize {
 		return user, false
 	}
-	d, ok := c.s.parts.Epochs.LookupDevice(identity.DeviceID(proof))
+	d, ok := c.epochs.LookupDevice(identity.DeviceID(proof))
 	return d.User, ok
 }
 
@@ -64,8 +69,8 @@ func (c Caller) Keep(ctx context.Context, in identity.Conversation, record conte
 	if err != nil {
 		return chat.Message{}, err
 	}
-	return c.s.post(ctx, at, a, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Call = chat.TypeCall, withCallAddress(c.s, body)
+	return c.sender.post(ctx, at, a, func(r *history.Record, _ *history.Tx) error {
+		r.Type, r.Call = chat.TypeCall, c.sender.withCallAddress(body)
 		return nil
 	})
 }

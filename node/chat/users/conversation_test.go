@@ -224,7 +224,7 @@ func TestNoConversationHidesAnother(t *testing.T) {
 		r := must(s.parts.Hist.Get(m.ID))
 		again := must(r.Inner())
 		b := must(s.parts.Epochs.Seal(must(s.parts.Epochs.EpochFor(t.Context(), with(p.bob.id), r.Prec)), r.Prec, time.Hour, again, false))
-		err := s.svc.cfg.Agent.Submit(t.Context(), b.Bundle, nil)
+		err := s.Cfg.Agent.Submit(t.Context(), b.Bundle, nil)
 		s.mu.Unlock()
 		if err != nil {
 			t.Fatal(err)

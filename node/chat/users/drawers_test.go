@@ -54,7 +54,7 @@ func (q *squad) later(d time.Duration) {
 func (q *squad) wantBlobs(at string, n int) {
 	q.t.Helper()
 	for _, d := range q.who(at) {
-		if got := len(d.session().svc.pins.By); got != n {
+		if got := len(d.session().pins.By); got != n {
 			q.t.Errorf("%s keeps %d blobs, want %d", d.user.name, got, n)
 		}
 	}

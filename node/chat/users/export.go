@@ -38,46 +38,55 @@ const (
 // An Export reads a user's history for a newly linked device: flags first, then messages
 // from the newest, then files. Each row is judged when its turn comes.
 type Export struct {
-	s      *Session
-	marks  [][]byte
-	rooms  [][]byte
-	queue  []chat.MessageID
+	base
+	people    *epochs.People
+	rooms     *rooms.Rooms
+	marks     *talk.Marks
+	rules     *delivery.Rules
+	lifetimes *delivery.Lifetimes
+
+	flags  [][]byte
+	lone   [][]byte // rooms without other members
+	todo   []chat.MessageID
 	listed map[chat.MessageID]bool
 	file   blob.Root // of the last batch
 }
 
 // NewExport begins an export. It is not safe for concurrent use.
-func NewExport(s *Session) *Export { return &Export{s: s} }
+func NewExport(s *Session) *Export {
+	p := &s.parts
+	return &Export{base: s.base, people: p.People, rooms: p.Rooms, marks: p.Marks, rules: p.Rules, lifetimes: p.Lifetimes}
+}
 
 // Next returns a batch for [Import.Take]. It has one file at most, and none unless files is set.
 func (e *Export) Next(files bool) (_ []byte, err error) {
-	if err := e.s.enter(); err != nil {
+	if err := e.enter(); err != nil {
 		return nil, err
 	}
-	defer e.s.mu.Unlock()
+	defer e.mu.Unlock()
 	var b historyBatch
 	if e.listed == nil {
-		e.listed, e.marks, b.Trust = map[chat.MessageID]bool{}, talk.ExportMarks(e.s.parts.Marks), epochs.ExportTrust(e.s.parts.People)
-		if e.rooms, err = rooms.ExportLone(e.s.parts.Rooms); err != nil {
+		e.listed, e.flags, b.Trust = map[chat.MessageID]bool{}, talk.ExportMarks(e.marks), epochs.ExportTrust(e.people)
+		if e.lone, err = rooms.ExportLone(e.rooms); err != nil {
 			return nil, err
 		}
 	}
-	if len(e.rooms) > 0 {
-		b.Room, e.rooms = e.rooms[0], e.rooms[1:]
+	if len(e.lone) > 0 {
+		b.Room, e.lone = e.lone[0], e.lone[1:]
 		return identity.Marshal(b)
 	}
-	if n := min(len(e.marks), marksPerBatch); n > 0 {
-		b.Marks, e.marks = e.marks[:n], e.marks[n:]
+	if n := min(len(e.flags), marksPerBatch); n > 0 {
+		b.Marks, e.flags = e.flags[:n], e.flags[n:]
 		return identity.Marshal(b)
 	}
-	if len(e.queue) == 0 { // again at the end, for what has arrived meanwhile
+	if len(e.todo) == 0 { // again at the end, for what has arrived meanwhile
 		if err := e.list(); err != nil {
 			return nil, err
 		}
-		b.Last = len(e.queue) == 0
+		b.Last = len(e.todo) == 0
 	}
-	for e.file = (blob.Root{}); len(e.queue) > 0 && len(b.Rows) < delivery.MaxBatch && b.size < batchBytes && e.file == (blob.Root{}); e.queue = e.queue[1:] {
-		if err := e.add(&b, e.queue[0], files); err != nil {
+	for e.file = (blob.Root{}); len(e.todo) > 0 && len(b.Rows) < delivery.MaxBatch && b.size < batchBytes && e.file == (blob.Root{}); e.todo = e.todo[1:] {
+		if err := e.add(&b, e.todo[0], files); err != nil {
 			return nil, err
 		}
 	}
@@ -90,7 +99,7 @@ func (e *Export) list() error {
 		file, at int64
 	}
 	var found []entry
-	for _, rows := range []func(func(*history.Record, error) bool){e.s.parts.Hist.All(), e.s.parts.Hist.Items(nil)} {
+	for _, rows := range []func(func(*history.Record, error) bool){e.hist.All(), e.hist.Items(nil)} {
 		for r, err := range rows {
 			if err != nil {
 				return err
@@ -102,30 +111,29 @@ func (e *Export) list() error {
 	}
 	slices.SortFunc(found, func(a, b entry) int { return cmp.Or(cmp.Compare(a.file, b.file), cmp.Compare(b.at, a.at)) })
 	for _, f := range found {
-		e.queue = append(e.queue, f.id)
+		e.todo = append(e.todo, f.id)
 	}
 	return nil
 }
 
 // goes tells whether a row is copied. A failed message is not: its copy would look sent.
 func (e *Export) goes(r *history.Record) bool {
-	p := &e.s.parts
-	return r.Copyable() && r.State != chat.StateFailed && p.Lifetimes.Ending(r) == delivery.EndsLater && (r.Kind != chat.KindRoom || p.Rooms.Inside(r.To()))
+	return r.Copyable() && r.State != chat.StateFailed && e.lifetimes.Ending(r) == delivery.EndsLater && (r.Kind != chat.KindRoom || e.rooms.Inside(r.To()))
 }
 
 func (e *Export) add(b *historyBatch, id chat.MessageID, files bool) error {
-	r, err := e.s.parts.Hist.Get(id)
+	r, err := e.hist.Get(id)
 	if errors.Is(history.NotFound(err), chat.ErrNotFound) || err == nil && !e.goes(r) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	c, err := r.Copy(-1000 * e.s.Elapsed())
-	if err != nil || e.s.parts.Rules.Withheld(c) != "" {
+	c, err := r.Copy(-1000 * e.Elapsed())
+	if err != nil || e.rules.Withheld(c) != "" {
 		return err
 	}
 	if r.File != nil {
-		if !files || !r.File.Done || r.File.Unbuilt() || !holdsBlob(e.s.Cfg.Blobs, c.File.Root) {
+		if !files || !r.File.Done || r.File.Unbuilt() || !holdsBlob(e.Cfg.Blobs, c.File.Root) {
 			b.Skipped++
 			return nil
 		}
@@ -138,7 +146,7 @@ func (e *Export) add(b *historyBatch, id chat.MessageID, files bool) error {
 
 // Chunk returns an encrypted chunk of the last batch's file, or nothing if that was erased meanwhile.
 func (e *Export) Chunk(ctx context.Context, n int) ([]byte, error) {
-	chunk, err := e.s.Cfg.Blobs.ReadLeaf(ctx, e.file, n)
+	chunk, err := e.Cfg.Blobs.ReadLeaf(ctx, e.file, n)
 	if errors.Is(err, chat.ErrNotFound) {
 		return nil, nil
 	}

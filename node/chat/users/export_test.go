@@ -146,7 +146,7 @@ func TestRecallsReachCopiedHistory(t *testing.T) {
 		q.settle()
 		wantShredded(t, "kept", second)
 
-		b.session().svc.Lock(b.user.id)
+		b.node.svc.Lock(b.user.id)
 		recall(a, direct)
 		recall(a, inRoom)
 		wantShredded(t, "x ", second)

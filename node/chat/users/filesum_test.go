@@ -47,7 +47,7 @@ func TestALargeFileIsRepeatedWhicheverVersionSentIt(t *testing.T) {
 			d := chat.FileDraft{To: with(p.bob.id), Name: once, Once: once}
 			a := delivery.Address{To: d.To}
 			sum.Write(file)
-			first, err := postFile(t.Context(), s, d, a, bytes.NewReader(file), func() (delivery.Act, error) { return delivery.FileAct(d, a, sum) })
+			first, err := s.postFile(t.Context(), d, a, bytes.NewReader(file), func() (delivery.Act, error) { return delivery.FileAct(d, a, sum) })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,9 +12,12 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/receipts"
 	"outrider/node/chat/search"
+	"outrider/node/chat/talk"
 )
 
 // How much is done at a time under the user's lock: some milliseconds of a small board.
@@ -23,53 +26,61 @@ const (
 	rowsAtOnce    = 64
 )
 
-func (tk talker) Find() chat.Finder { return finder(tk) }
+// A finder implements chat.Finder on the search index.
+type finder struct {
+	base
+	stamps    *history.Stamps
+	marks     *talk.Marks
+	receipts  *receipts.Receipts
+	rules     *delivery.Rules
+	screens   *delivery.Screens
+	lifetimes *delivery.Lifetimes
+	outbox    *delivery.Outbox
+	views     *views
+	index     *index
+	messages  *messages
+	sender    *sender
+}
 
-type finder struct{ s *Session }
-
-// locked does something under the user's lock.
-func (f finder) locked(ctx context.Context, do func() error) error {
+// step runs one step of a long job under the lock, unless the job was cancelled.
+func (f *finder) step(ctx context.Context, do func() error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := f.s.enter(); err != nil {
-		return err
-	}
-	defer f.s.mu.Unlock()
-	return do()
+	return f.locked(do)
 }
 
 // listed refuses a conversation that the user does not see.
-func (f finder) listed(conv chat.ConversationID) error {
-	if c := f.s.parts.Hist.Convs[conv]; c == nil || f.s.views.unlisted(c) {
+func (f *finder) listed(conv chat.ConversationID) error {
+	if c := f.hist.Convs[conv]; c == nil || f.views.unlisted(c) {
 		return chat.ErrNotFound
 	}
 	return nil
 }
 
-func (f finder) convOf(ctx context.Context, c identity.Conversation) (conv chat.ConversationID, err error) {
-	err = f.locked(ctx, func() error {
-		conv = f.s.parts.Hist.ConvOf(c)
+func (f *finder) convOf(ctx context.Context, c identity.Conversation) (conv chat.ConversationID, err error) {
+	err = f.step(ctx, func() error {
+		conv = f.hist.ConvOf(c)
 		return f.listed(conv)
 	})
 	return conv, err
 }
 
 // shown reads a message for the user's eyes; nil if it is not there for them.
-func (f finder) shown(id chat.MessageID) (*history.Record, error) {
-	r, err := f.s.parts.Lifetimes.Shown(id)
-	if errors.Is(history.NotFound(err), chat.ErrNotFound) || err == nil && f.s.parts.Marks.Hides(r.To()) {
+func (f *finder) shown(id chat.MessageID) (*history.Record, error) {
+	r, err := f.lifetimes.Shown(id)
+	if errors.Is(history.NotFound(err), chat.ErrNotFound) || err == nil && f.marks.Hides(r.To()) {
 		return nil, nil
 	}
 	return r, err
 }
 
 // eachEntry goes through a conversation in its order, and lets others have the lock in between.
-func (f finder) eachEntry(ctx context.Context, conv chat.ConversationID, do func(*search.Entry)) (err error) {
+func (f *finder) eachEntry(ctx context.Context, conv chat.ConversationID, do func(*search.Entry)) (err error) {
 	var at search.Place
 	for more := true; more && err == nil; {
-		err = f.locked(ctx, func() error {
-			l := f.s.index.Of(conv).After(at)
+		err = f.step(ctx, func() error {
+			l := f.index.Of(conv).After(at)
 			more = len(l) > entriesAtOnce
 			for _, e := range l[:min(len(l), entriesAtOnce)] {
 				at = e.Place
@@ -82,7 +93,7 @@ func (f finder) eachEntry(ctx context.Context, conv chat.ConversationID, do func
 }
 
 // idsOf lists the messages of a conversation that keep wants.
-func (f finder) idsOf(ctx context.Context, conv chat.ConversationID, keep func(*search.Entry) bool) (ids []chat.MessageID, err error) {
+func (f *finder) idsOf(ctx context.Context, conv chat.ConversationID, keep func(*search.Entry) bool) (ids []chat.MessageID, err error) {
 	err = f.eachEntry(ctx, conv, func(e *search.Entry) {
 		if keep(e) {
 			ids = append(ids, e.ID)
@@ -94,9 +105,9 @@ func (f finder) idsOf(ctx context.Context, conv chat.ConversationID, keep func(*
 func every(*search.Entry) bool { return true }
 
 // eachRow reads those of some messages that are there, a few under each lock.
-func (f finder) eachRow(ctx context.Context, ids []chat.MessageID, do func([]*history.Record) error) error {
+func (f *finder) eachRow(ctx context.Context, ids []chat.MessageID, do func([]*history.Record) error) error {
 	for some := range slices.Chunk(ids, rowsAtOnce) {
-		err := f.locked(ctx, func() error {
+		err := f.step(ctx, func() error {
 			var rows []*history.Record
 			for _, id := range some {
 				if r, err := f.shown(id); err != nil {
@@ -115,10 +126,10 @@ func (f finder) eachRow(ctx context.Context, ids []chat.MessageID, do func([]*hi
 }
 
 // redate gives the entries of a conversation their times anew if the clock was set since.
-func (f finder) redate(ctx context.Context, conv chat.ConversationID) error {
-	ix, base, set := f.s.index, clockBase(f.s.Cfg.Clock), false
-	err := f.locked(ctx, func() error {
-		f.s.parts.Stamps.Look()
+func (f *finder) redate(ctx context.Context, conv chat.ConversationID) error {
+	ix, base, set := f.index, clockBase(f.Cfg.Clock), false
+	err := f.step(ctx, func() error {
+		f.stamps.Look()
 		set = base.Sub(cmp.Or(ix.dated[conv], ix.loaded)).Abs() > time.Minute
 		return nil
 	})
@@ -138,7 +149,7 @@ func (f finder) redate(ctx context.Context, conv chat.ConversationID) error {
 	if err != nil {
 		return err
 	}
-	return f.locked(ctx, func() error { ix.dated[conv] = base; return nil })
+	return f.step(ctx, func() error { ix.dated[conv] = base; return nil })
 }
 
 func checkLimit(limit int) error {
@@ -148,19 +159,19 @@ func checkLimit(limit int) error {
 	return nil
 }
 
-func (f finder) Conversation(ctx context.Context, c identity.Conversation) (row chat.Conversation, err error) {
-	err = f.locked(ctx, func() error {
-		conv := f.s.parts.Hist.ConvOf(c)
+func (f *finder) Conversation(ctx context.Context, c identity.Conversation) (row chat.Conversation, err error) {
+	err = f.step(ctx, func() error {
+		conv := f.hist.ConvOf(c)
 		if err := f.listed(conv); err != nil {
 			return err
 		}
-		row, err = f.s.views.row(conv, nil)
+		row, err = f.views.row(conv, nil)
 		return err
 	})
 	return row, err
 }
 
-func (f finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
+func (f *finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
 	if err := checkLimit(w.Limit); err != nil {
 		return out, err
 	}
@@ -169,7 +180,7 @@ func (f finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Whe
 			return out, err
 		}
 	}
-	err = f.locked(ctx, func() error {
+	err = f.step(ctx, func() error {
 		if err := f.listed(conv); err != nil {
 			return err
 		}
@@ -179,8 +190,8 @@ func (f finder) Window(ctx context.Context, conv chat.ConversationID, w chat.Whe
 	return out, err
 }
 
-func (f finder) window(conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
-	l := f.s.index.Of(conv)
+func (f *finder) window(conv chat.ConversationID, w chat.Where) (out chat.Window, err error) {
+	l := f.index.Of(conv)
 	cut, err := f.cut(conv, l, w)
 	if err != nil {
 		return out, err
@@ -211,11 +222,11 @@ func (f finder) window(conv chat.ConversationID, w chat.Where) (out chat.Window,
 }
 
 // cut is where in a conversation a window's later half begins.
-func (f finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int, error) {
+func (f *finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int, error) {
 	i := -1
 	switch id := cmp.Or(w.Before, w.After, w.Around); {
 	case !id.IsZero():
-		row, err := f.s.Cfg.Store.Row(f.s.User, id)
+		row, err := f.Cfg.Store.Row(f.User, id)
 		if err != nil || row.Conv != conv {
 			return 0, cmp.Or(history.NotFound(err), chat.ErrNotFound)
 		}
@@ -226,7 +237,7 @@ func (f finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int,
 	case w.Start:
 		i = 0
 	case w.Unread:
-		for j, left := len(l)-1, f.s.parts.Hist.Convs[conv].Unread; j >= 0 && left > 0; j-- {
+		for j, left := len(l)-1, f.hist.Convs[conv].Unread; j >= 0 && left > 0; j-- {
 			if l[j].Unread {
 				i, left = j, left-1
 			}
@@ -242,26 +253,26 @@ func (f finder) cut(conv chat.ConversationID, l search.List, w chat.Where) (int,
 }
 
 // walk reads up to n messages from i on in one direction, and returns where it would go on.
-func (f finder) walk(l search.List, i, step, n int) (out []chat.Message, next int, err error) {
+func (f *finder) walk(l search.List, i, step, n int) (out []chat.Message, next int, err error) {
 	for ; i >= 0 && i < len(l) && len(out) < n; i += step {
 		if r, err := f.shown(l[i].ID); err != nil {
 			return nil, 0, err
 		} else if r != nil {
-			out = append(out, f.s.views.view(r))
+			out = append(out, f.views.view(r))
 		}
 	}
 	return out, i, nil
 }
 
-func (f finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
+func (f *finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
 	var ids []chat.MessageID
-	if err := f.locked(ctx, func() error { ids = f.s.index.Alerts(); return nil }); err != nil {
+	if err := f.step(ctx, func() error { ids = f.index.Alerts(); return nil }); err != nil {
 		return nil, err
 	}
 	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
 		for _, r := range rows {
 			if !r.Read && f.open(r) {
-				out = append(out, f.s.views.view(r))
+				out = append(out, f.views.view(r))
 			}
 		}
 		slices.SortFunc(out, func(a, b chat.Message) int {
@@ -274,11 +285,11 @@ func (f finder) Alerts(ctx context.Context) (out []chat.Message, err error) {
 }
 
 // open tells whether the user may see the content of a message now.
-func (f finder) open(r *history.Record) bool {
-	return f.s.views.readable(r) && f.s.parts.Rules.Withheld(r) == ""
+func (f *finder) open(r *history.Record) bool {
+	return f.views.readable(r) && f.rules.Withheld(r) == ""
 }
 
-func (f finder) Days(ctx context.Context, c identity.Conversation, zone *time.Location) ([]chat.Day, error) {
+func (f *finder) Days(ctx context.Context, c identity.Conversation, zone *time.Location) ([]chat.Day, error) {
 	conv, err := f.convOf(ctx, c)
 	if err == nil {
 		err = f.redate(ctx, conv)
@@ -287,7 +298,7 @@ func (f finder) Days(ctx context.Context, c identity.Conversation, zone *time.Lo
 		return nil, err
 	}
 	const day = 24 * 60 * 60
-	days, now := map[int64]*chat.Day{}, f.s.Elapsed()
+	days, now := map[int64]*chat.Day{}, f.Elapsed()
 	err = f.eachEntry(ctx, conv, func(e *search.Entry) {
 		if e.Ends <= now && !e.Unread { // the sweep has not come by yet
 			return
@@ -337,7 +348,7 @@ func parseHit(s string) (h hit, err error) {
 
 var errEnough = errors.New("enough")
 
-func (f finder) Search(ctx context.Context, s chat.Search) (found []chat.Message, next string, err error) {
+func (f *finder) Search(ctx context.Context, s chat.Search) (found []chat.Message, next string, err error) {
 	q, err := search.Parse(s.Query)
 	if err = cmp.Or(err, checkLimit(s.Limit)); err != nil {
 		return nil, "", err
@@ -359,7 +370,7 @@ func (f finder) Search(ctx context.Context, s chat.Search) (found []chat.Message
 				next = hits[slices.Index(ids, found[len(found)-1].ID)].String()
 				return errEnough
 			default:
-				found = append(found, f.s.views.view(r))
+				found = append(found, f.views.view(r))
 			}
 		}
 		return nil
@@ -371,7 +382,7 @@ func (f finder) Search(ctx context.Context, s chat.Search) (found []chat.Message
 }
 
 // hits are the messages that may match, the newest first.
-func (f finder) hits(ctx context.Context, s chat.Search, q search.Query) (hits []hit, err error) {
+func (f *finder) hits(ctx context.Context, s chat.Search, q search.Query) (hits []hit, err error) {
 	var before hit
 	if s.Before != "" {
 		if before, err = parseHit(s.Before); err != nil {
@@ -379,8 +390,8 @@ func (f finder) hits(ctx context.Context, s chat.Search, q search.Query) (hits [
 		}
 	}
 	var convs []chat.ConversationID
-	err = f.locked(ctx, func() error {
-		for id, c := range f.s.parts.Hist.Convs {
+	err = f.step(ctx, func() error {
+		for id, c := range f.hist.Convs {
 			if (s.In == c.To() || s.In.IsZero() && (s.Except == nil || !s.Except(c.To()))) && f.listed(id) == nil {
 				convs = append(convs, id)
 			}

@@ -11,32 +11,32 @@ import (
 	"outrider/node/chat/internal/chat"
 )
 
-func (f finder) Forward(ctx context.Context, id chat.MessageID, to identity.Conversation, p bundle.Precedence, once string) (chat.Message, error) {
+func (f *finder) Forward(ctx context.Context, id chat.MessageID, to identity.Conversation, p bundle.Precedence, once string) (chat.Message, error) {
 	a := delivery.Address{To: to, Prec: p}
 	by, err := delivery.NewAct(once, "forward", a, id[:])
 	if err != nil {
 		return chat.Message{}, err
 	}
 	var of *history.Record
-	err = f.locked(ctx, func() error {
-		if known, err := f.s.parts.Outbox.KnownAct(once); known || err != nil {
+	err = f.step(ctx, func() error {
+		if known, err := f.outbox.KnownAct(once); known || err != nil {
 			return err
 		}
 		if of, err = f.forwardable(id); err != nil {
 			return err
 		}
 		a.Ttl = max(time.Duration(of.TTL)*time.Second, chat.MinTTL)
-		return f.s.parts.Outbox.CheckAddress(&a)
+		return f.outbox.CheckAddress(&a)
 	})
 	switch {
 	case err != nil:
 		return chat.Message{}, err
 	case of == nil: // a repetition, which needs the original no more
-		return f.s.post(ctx, a, by, func(*history.Record, *history.Tx) error { return errEnded })
+		return f.sender.post(ctx, a, by, func(*history.Record, *history.Tx) error { return errEnded })
 	case of.File != nil:
 		return f.forwardFile(ctx, id, a, by)
 	}
-	return f.s.post(ctx, a, by, func(r *history.Record, _ *history.Tx) error {
+	return f.sender.post(ctx, a, by, func(r *history.Record, _ *history.Tx) error {
 		of, err := f.forwardable(id) // the lock was free meanwhile
 		if err != nil {
 			return err
@@ -47,13 +47,13 @@ func (f finder) Forward(ctx context.Context, id chat.MessageID, to identity.Conv
 		}
 		// A bare place: with its fix it would say that the user was there.
 		l := chat.LocationView(of.Loc)
-		r.Loc, err = chat.EncodeLocation(chat.Location{Lat: l.Lat, Lon: l.Lon, AccuracyM: l.AccuracyM, Note: l.Note}, f.s.Cfg.Clock.Now())
+		r.Loc, err = chat.EncodeLocation(chat.Location{Lat: l.Lat, Lon: l.Lon, AccuracyM: l.AccuracyM, Note: l.Note}, f.Cfg.Clock.Now())
 		return err
 	})
 }
 
 // forwardable reads a message that may be passed on.
-func (f finder) forwardable(id chat.MessageID) (*history.Record, error) {
+func (f *finder) forwardable(id chat.MessageID) (*history.Record, error) {
 	r, err := f.shown(id)
 	switch {
 	case err != nil:
@@ -62,26 +62,26 @@ func (f finder) forwardable(id chat.MessageID) (*history.Record, error) {
 		return nil, chat.ErrNotFound
 	case r.Arch != nil:
 		return nil, chat.ErrReceiveOnly
-	case !f.s.views.readable(r):
+	case !f.views.readable(r):
 		return nil, errEnded
 	case r.Burn > 0:
 		return nil, notNow("that message burns after reading, and is not forwarded")
 	case r.Type == chat.TypeCall:
 		return nil, notNow("only texts, files and positions are forwarded")
 	}
-	if g := f.s.parts.Rules.Withheld(r); g != "" {
+	if g := f.rules.Withheld(r); g != "" {
 		return nil, &chat.PolicyError{Group: g, Type: r.Type}
 	}
-	return r, f.s.parts.Rules.MayShare(r.Type)
+	return r, f.rules.MayShare(r.Type)
 }
 
 // forwardFile seals a file anew: under its old key, whoever had it could follow the copy and purge it.
-func (f finder) forwardFile(ctx context.Context, id chat.MessageID, a delivery.Address, by delivery.Act) (chat.Message, error) {
-	file, plain, err := f.s.OpenFile(ctx, id)
+func (f *finder) forwardFile(ctx context.Context, id chat.MessageID, a delivery.Address, by delivery.Act) (chat.Message, error) {
+	file, plain, err := f.messages.OpenFile(ctx, id)
 	if err != nil {
 		return chat.Message{}, err
 	}
 	defer plain.Close()
 	d := chat.FileDraft{To: a.To, Name: file.Name, MediaType: file.MediaType, Preview: file.Preview, Screenshot: file.Screenshot, Precedence: a.Prec, TTL: a.Ttl}
-	return postFile(ctx, f.s, d, a, plain, func() (delivery.Act, error) { return by, nil })
+	return f.sender.postFile(ctx, d, a, plain, func() (delivery.Act, error) { return by, nil })
 }

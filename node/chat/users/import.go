@@ -29,8 +29,8 @@ type Import struct {
 
 // Take fetches and stores one batch.
 func (im *Import) Take(ctx context.Context) (last bool, err error) {
-	s := im.Session
-	asked := s.Elapsed() // so that the time in transit extends no lifetime
+	st := im.Session.importer
+	asked := st.Elapsed() // so that the time in transit extends no lifetime
 	raw, err := im.Next()
 	if err != nil {
 		return false, err
@@ -41,31 +41,46 @@ func (im *Import) Take(ctx context.Context) (last bool, err error) {
 	}
 	im.Skipped += b.Skipped
 	if i := slices.IndexFunc(b.Rows, func(r *history.Record) bool { return r.File != nil }); i >= 0 {
-		if err := im.fetchFile(ctx, b.Rows[i]); errors.Is(err, chat.ErrFull) || errors.Is(err, chat.ErrGone) {
+		if err := st.fetchFile(ctx, b.Rows[i], im.Chunk); errors.Is(err, chat.ErrFull) || errors.Is(err, chat.ErrGone) {
 			b.Rows, im.Skipped = slices.Delete(b.Rows, i, i+1), im.Skipped+1
 		} else if err != nil {
 			return false, err
 		}
 	}
-	if err := s.enter(); err != nil {
+	return st.store(ctx, b, &im.Copied)
+}
+
+// An importer stores the batches of an [Import].
+type importer struct {
+	base
+	people   *epochs.People
+	rooms    *rooms.Rooms
+	marks    *talk.Marks
+	screens  *delivery.Screens
+	incoming *delivery.Incoming
+}
+
+// store writes a batch, and adds its new rows to copied.
+func (ip *importer) store(ctx context.Context, b historyBatch, copied *int) (last bool, err error) {
+	if err := ip.enter(); err != nil {
 		return false, err
 	}
-	defer s.mu.Unlock()
+	defer ip.mu.Unlock()
 	if b.Room != nil {
-		if err := rooms.ImportLone(ctx, s.parts.Rooms, b.Room); err != nil {
+		if err := rooms.ImportLone(ctx, ip.rooms, b.Room); err != nil {
 			return false, err
 		}
 	}
-	t := s.parts.Hist.Begin()
-	epochs.ImportTrust(s.parts.People, t, b.Trust)
-	if err := errors.Join(s.parts.Hist.CommitRows(ctx, t), talk.ImportMarks(s.parts.Marks, b.Marks)); err != nil {
+	t := ip.hist.Begin()
+	epochs.ImportTrust(ip.people, t, b.Trust)
+	if err := errors.Join(ip.hist.CommitRows(ctx, t), talk.ImportMarks(ip.marks, b.Marks)); err != nil {
 		return false, err
 	}
-	n, err := s.parts.Incoming.TakeCopies(ctx, b.Rows)
-	if err == nil && (b.Last || im.Copied == 0 && n > 0) {
-		s.parts.Screens.Tell(chat.Update{Kind: chat.UpdatePolicy}) // makes screens load everything again
+	n, err := ip.incoming.TakeCopies(ctx, b.Rows)
+	if err == nil && (b.Last || *copied == 0 && n > 0) {
+		ip.screens.Tell(chat.Update{Kind: chat.UpdatePolicy}) // makes screens load everything again
 	}
-	im.Copied += n
+	*copied += n
 	return b.Last, err
 }
 
@@ -86,26 +101,25 @@ func parseBatch(raw []byte, elapsed int64) (b historyBatch, err error) {
 	return b, nil
 }
 
-func (im *Import) fetchFile(ctx context.Context, r *history.Record) error {
-	s := im.Session
-	if err := s.enter(); err != nil {
+func (ip *importer) fetchFile(ctx context.Context, r *history.Record, fetch func(n int) ([]byte, error)) error {
+	if err := ip.enter(); err != nil {
 		return err
 	}
-	lacks, err := s.parts.Incoming.Lacks(r)
-	s.mu.Unlock()
-	if err != nil || !lacks || holdsBlob(s.Cfg.Blobs, r.File.Root) {
+	lacks, err := ip.incoming.Lacks(r)
+	ip.mu.Unlock()
+	if err != nil || !lacks || holdsBlob(ip.Cfg.Blobs, r.File.Root) {
 		return err
 	}
-	if _, _, err := s.Cfg.Blobs.Progress(r.File.Root); err == nil {
+	if _, _, err := ip.Cfg.Blobs.Progress(r.File.Root); err == nil {
 		return chat.ErrGone // this node is relaying it, and cannot store it twice
 	}
 	f, _ := content.ParseFile(r.File.Body) // parseBatch has checked it
-	w, err := s.Cfg.Blobs.NewWriter(ctx)
+	w, err := ip.Cfg.Blobs.NewWriter(ctx)
 	if err != nil {
 		return err
 	}
 	for n := 0; uint64(n)*blob.LeafSize < f.Seal.Blob.Length; n++ {
-		chunk, err := im.Chunk(n)
+		chunk, err := fetch(n)
 		if err == nil && len(chunk) == 0 {
 			err = chat.ErrGone
 		} else if err == nil {

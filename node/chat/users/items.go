@@ -9,13 +9,20 @@ import (
 	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/items"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
-func (tk talker) Items() chat.Items { return keeper(tk) }
-
-// A keeper is a session as chat.Items.
-type keeper struct{ s *Session }
+// sharedItems implements chat.Items.
+type sharedItems struct {
+	base
+	rooms   *rooms.Rooms
+	remarks *talk.Remarks
+	items   *items.Shelf
+	rules   *delivery.Rules
+	outbox  *delivery.Outbox
+}
 
 func checkItem(d chat.ItemDraft) error {
 	switch {
@@ -27,56 +34,55 @@ func checkItem(d chat.ItemDraft) error {
 	return nil
 }
 
-func (k keeper) Put(ctx context.Context, d chat.ItemDraft) (chat.Item, error) {
+func (si *sharedItems) Put(ctx context.Context, d chat.ItemDraft) (chat.Item, error) {
 	if err := checkItem(d); err != nil {
 		return chat.Item{}, err
 	}
-	if err := k.s.enter(); err != nil {
+	if err := si.enter(); err != nil {
 		return chat.Item{}, err
 	}
-	defer k.s.mu.Unlock()
-	p := k.s.parts
+	defer si.mu.Unlock()
 	if d.To.IsZero() {
-		d.To = rooms.Everybody(p.Rooms)
+		d.To = rooms.Everybody(si.rooms)
 	}
-	if err := p.Rules.MayShare(chat.TypeItem); err != nil {
+	if err := si.rules.MayShare(chat.TypeItem); err != nil {
 		return chat.Item{}, err
 	}
-	if p.Remarks.OldArchive(content.TypeItem) {
+	if si.remarks.OldArchive(content.TypeItem) {
 		return chat.Item{}, notNow("the archive's node needs an update before it can record that; nothing was sent")
 	}
-	plan, err := p.Items.Plan(d)
+	plan, err := si.items.Plan(d)
 	if err != nil {
 		return chat.Item{}, err
 	}
 	if plan.Same != nil && plan.Same.State != chat.StateFailed {
-		return p.Items.View(plan.Same), nil
+		return si.items.View(plan.Same), nil
 	}
 	to := delivery.Address{To: d.To, Prec: d.Precedence, Ttl: max(plan.TTL, chat.MinTTL), Stays: true}
-	r, _, err := p.Outbox.Send(ctx, to, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
-		p.Items.Fill(r, plan)
+	r, _, err := si.outbox.Send(ctx, to, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
+		si.items.Fill(r, plan)
 		return nil
 	})
 	if err != nil {
 		return chat.Item{}, err
 	}
-	v := p.Items.View(r)
-	p.Items.Settle(context.WithoutCancel(ctx), r)
+	v := si.items.View(r)
+	si.items.Settle(context.WithoutCancel(ctx), r)
 	return v, nil
 }
 
-func (k keeper) List(_ context.Context, space, key string) ([]chat.Item, error) {
-	if err := k.s.enter(); err != nil {
+func (si *sharedItems) List(_ context.Context, space, key string) ([]chat.Item, error) {
+	if err := si.enter(); err != nil {
 		return nil, err
 	}
-	defer k.s.mu.Unlock()
-	return k.s.parts.Items.List(space, key)
+	defer si.mu.Unlock()
+	return si.items.List(space, key)
 }
 
-func (k keeper) Everybody(context.Context) (identity.Conversation, error) {
-	if err := k.s.enter(); err != nil {
+func (si *sharedItems) Everybody(context.Context) (identity.Conversation, error) {
+	if err := si.enter(); err != nil {
 		return identity.Conversation{}, err
 	}
-	defer k.s.mu.Unlock()
-	return rooms.Everybody(k.s.parts.Rooms), nil
+	defer si.mu.Unlock()
+	return rooms.Everybody(si.rooms), nil
 }

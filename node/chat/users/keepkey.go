@@ -21,10 +21,10 @@ func (s *Service) KeepKey(user identity.UserID) ([32]byte, error) {
 
 // CopyKey returns the key for a copy of a message's file that is kept outside chat. Once the
 // message has ended, the error wraps ErrGone or ErrNotFound and the key cannot be derived again.
-func (s *Session) CopyKey(id chat.MessageID) ([32]byte, error) {
-	if err := s.enter(); err != nil {
+func (ms *messages) CopyKey(id chat.MessageID) ([32]byte, error) {
+	if err := ms.enter(); err != nil {
 		return [32]byte{}, err
 	}
-	defer s.mu.Unlock()
-	return s.parts.Files.CopyKey(id)
+	defer ms.mu.Unlock()
+	return ms.files.CopyKey(id)
 }

@@ -17,7 +17,7 @@ func (d *device) rewrite(id chat.MessageID, change func(s *Session, row *chat.Ro
 	s := d.session()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	row, err := s.svc.cfg.Store.Row(d.user.id, id)
+	row, err := s.Cfg.Store.Row(d.user.id, id)
 	if err != nil {
 		d.node.w.t.Fatal(err)
 	}
@@ -68,7 +68,7 @@ func TestRowsOfALaterVersionStay(t *testing.T) {
 		p.db.wantTexts(p.alice, "one", "two", "three")
 		p.db.rewrite(ms[0].ID, func(_ *Session, row *chat.Row) { row.Data[0] = 'q' })
 		p.world.rest(3 * time.Hour)
-		if row, err := p.db.session().svc.cfg.Store.Row(p.bob.id, ms[0].ID); err == nil {
+		if row, err := p.db.session().Cfg.Store.Row(p.bob.id, ms[0].ID); err == nil {
 			t.Errorf("a row stays for ever, kind %q", row.Data[0])
 		}
 	})

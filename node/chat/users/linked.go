@@ -4,19 +4,25 @@ import (
 	"maps"
 
 	"outrider/mesh/identity"
+	"outrider/node/chat/history"
 )
 
-// recRevocations is the record of Linked.Revocations.
+// recRevocations is the record of the revocations that linked devices have signed.
 const recRevocations = "device-revocations"
 
-// Linked is what a session knows for linking and ending the user's devices.
-type Linked struct{ *Session }
+// linkedDevices has what linking and revoking the user's devices needs. It owns the recRevocations record.
+type linkedDevices struct {
+	base
+	recs *history.Records
 
-// Key is the public key of this device.
-func (l Linked) Key() identity.PublicKey { return l.key }
+	key identity.PublicKey // of this device
+}
+
+// DeviceKey is the public key of this device.
+func (l *linkedDevices) DeviceKey() identity.PublicKey { return l.key }
 
 // Revocations returns the revocations that linked devices have signed in advance.
-func (l Linked) Revocations() (map[identity.DeviceID][]byte, error) {
+func (l *linkedDevices) Revocations() (map[identity.DeviceID][]byte, error) {
 	if err := l.enter(); err != nil {
 		return nil, err
 	}
@@ -24,14 +30,14 @@ func (l Linked) Revocations() (map[identity.DeviceID][]byte, error) {
 	return l.revocations(), nil
 }
 
-func (l Linked) revocations() map[identity.DeviceID][]byte {
+func (l *linkedDevices) revocations() map[identity.DeviceID][]byte {
 	all := map[identity.DeviceID][]byte{}
-	l.parts.Recs.Read(recRevocations, &all)
+	l.recs.Read(recRevocations, &all)
 	return all
 }
 
 // AddRevocations stores more of them. Once there are many, those of devices that have ended go.
-func (l Linked) AddRevocations(more map[identity.DeviceID][]byte) error {
+func (l *linkedDevices) AddRevocations(more map[identity.DeviceID][]byte) error {
 	const many = 16
 	if err := l.enter(); err != nil {
 		return err
@@ -50,5 +56,5 @@ func (l Linked) AddRevocations(more map[identity.DeviceID][]byte) error {
 	if err != nil {
 		return err
 	}
-	return l.parts.Recs.PutRecord(recRevocations, raw)
+	return l.recs.PutRecord(recRevocations, raw)
 }

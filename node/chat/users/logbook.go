@@ -5,44 +5,53 @@ import (
 	"slices"
 
 	"outrider/mesh/envelope"
+	"outrider/node/chat/delivery"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/talk"
 )
 
 // Logbook returns what a reader's session knows beside the messages.
-func Logbook(s *Session) chat.Logbook { return logbook{s} }
+func Logbook(s *Session) chat.Logbook { return s.logbook }
 
-type logbook struct{ s *Session }
+// logbook implements chat.Logbook.
+type logbook struct {
+	base
+	arch    *epochs.Archive
+	remarks *talk.Remarks
+	oldKeys *delivery.OldKeys
+}
 
-func (l logbook) Reads(context.Context) ([]chat.ArchiveEntry, error) {
-	if err := l.s.enter(); err != nil {
+func (l *logbook) Reads(context.Context) ([]chat.ArchiveEntry, error) {
+	if err := l.enter(); err != nil {
 		return nil, err
 	}
-	defer l.s.mu.Unlock()
-	return l.s.parts.Remarks.Reads()
+	defer l.mu.Unlock()
+	return l.remarks.Reads()
 }
 
-func (l logbook) Done(ctx context.Context, ids []chat.MessageID) error {
-	if err := l.s.enter(); err != nil {
+func (l *logbook) Done(ctx context.Context, ids []chat.MessageID) error {
+	if err := l.enter(); err != nil {
 		return err
 	}
-	defer l.s.mu.Unlock()
-	return l.s.parts.Remarks.ReadsDone(context.WithoutCancel(ctx), ids)
+	defer l.mu.Unlock()
+	return l.remarks.ReadsDone(context.WithoutCancel(ctx), ids)
 }
 
-func (l logbook) Gaps() ([]chat.ArchiveGap, []envelope.EpochID, error) {
-	if err := l.s.enter(); err != nil {
+func (l *logbook) Gaps() ([]chat.ArchiveGap, []envelope.EpochID, error) {
+	if err := l.enter(); err != nil {
 		return nil, nil, err
 	}
-	defer l.s.mu.Unlock()
-	gaps, epochs := l.s.parts.Remarks.Gaps()
-	return append(gaps, l.s.parts.OldKeys.Unopened()...), epochs, nil
+	defer l.mu.Unlock()
+	gaps, epochs := l.remarks.Gaps()
+	return append(gaps, l.oldKeys.Unopened()...), epochs, nil
 }
 
-func (l logbook) Reader(context.Context) (now, ever bool, err error) {
-	if err := l.s.enter(); err != nil {
+func (l *logbook) Reader(context.Context) (now, ever bool, err error) {
+	if err := l.enter(); err != nil {
 		return false, false, err
 	}
-	defer l.s.mu.Unlock()
-	now = l.s.parts.Arch.Archives()
-	return now, now || slices.Contains(l.s.parts.Arch.State.Past, l.s.User), nil
+	defer l.mu.Unlock()
+	now = l.arch.Archives()
+	return now, now || slices.Contains(l.arch.State.Past, l.User), nil
 }

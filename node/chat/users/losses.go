@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
+	"outrider/node/chat/delivery"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
@@ -47,24 +49,37 @@ func (s *Service) countUnsent(ctx context.Context, user, aside identity.UserID) 
 	return s.cfg.Store.Commit(ctx, chat.PutKV{Bucket: history.BucketChat, Key: kindKey(user, history.KindUnsent), Value: b})
 }
 
+// notices reports who archives, and what was held back or lost. It owns the recNewKeys record.
+type notices struct {
+	base
+	recs      *history.Records
+	people    *epochs.People
+	board     *epochs.Board
+	arch      *epochs.Archive
+	epochs    *epochs.Epochs
+	oneSecret *epochs.OneSecret
+	oldKeys   *delivery.OldKeys
+	inbox     *delivery.Inbox
+}
+
 // noteNewKeys knows a first login by the absence of records, so it runs before any is written.
-func (s *Session) noteNewKeys(chain identity.Chain) error {
+func (nt *notices) noteNewKeys(chain identity.Chain) error {
 	replaces := func(c identity.Certificate) bool { return c.Class == identity.ClassUser && c.Generation > 1 }
-	if len(s.parts.Recs.Vals) > 0 || !slices.ContainsFunc(chain, replaces) {
+	if len(nt.recs.Vals) > 0 || !slices.ContainsFunc(chain, replaces) {
 		return nil
 	}
-	b, err := identity.Marshal(s.Elapsed())
+	b, err := identity.Marshal(nt.Elapsed())
 	if err != nil {
 		return err
 	}
-	return s.parts.Recs.PutRecord(recNewKeys, b)
+	return nt.recs.PutRecord(recNewKeys, b)
 }
 
 // losses lists the notices that follow new keys or a restore.
-func (s *Session) losses() (out []chat.Refused, err error) {
-	recent := func(at int64) bool { return s.Elapsed()-at < int64(lossNotice/time.Second) }
+func (nt *notices) losses() (out []chat.Refused, err error) {
+	recent := func(at int64) bool { return nt.Elapsed()-at < int64(lossNotice/time.Second) }
 	var unsent unsentCount
-	b, err := s.Cfg.Store.Get(history.BucketChat, kindKey(s.User, history.KindUnsent))
+	b, err := nt.Cfg.Store.Get(history.BucketChat, kindKey(nt.User, history.KindUnsent))
 	if err == nil {
 		err = identity.UnmarshalOpen(b, &unsent)
 	}
@@ -75,7 +90,7 @@ func (s *Session) losses() (out []chat.Refused, err error) {
 		out = append(out, chat.Refused{Code: chat.RefusedUnsent, Count: unsent.Count})
 	}
 	var at int64
-	if back := s.parts.Board.Back; back.Began != 0 && recent(back.Elapsed) || s.parts.Recs.Read(recNewKeys, &at) && recent(at) {
+	if back := nt.board.Back; back.Began != 0 && recent(back.Elapsed) || nt.recs.Read(recNewKeys, &at) && recent(at) {
 		out = append(out, chat.Refused{Code: chat.RefusedIncomplete})
 	}
 	return out, nil

@@ -63,6 +63,6 @@ func (s *Service) lastReceipts(u *Session) {
 
 // PositionInterval is the least time that the radio channel allows between two live positions
 // of one track; 0 without a thin channel. Whoever sends them periodically keeps to it.
-func (s *Session) PositionInterval() time.Duration {
-	return s.svc.positions.Interval(s.Cfg.Channel())
+func (sn *sender) PositionInterval() time.Duration {
+	return sn.positions.Interval(sn.Cfg.Channel())
 }

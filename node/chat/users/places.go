@@ -22,16 +22,16 @@ const (
 // Places returns the positions of others that can be shown on a map, the newest
 // first: those of the last day, of live ones the newest. The first call looks
 // through the messages of a day, later ones read positions alone.
-func (s *Session) Places(ctx context.Context) ([]chat.Message, error) {
-	if err := s.enter(); err != nil {
+func (tl *timeline) Places(ctx context.Context) ([]chat.Message, error) {
+	if err := tl.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
-	hist, since := s.parts.Hist, s.Cfg.Clock.Now().Add(-placesAge)
+	defer tl.mu.Unlock()
+	hist, since := tl.hist, tl.Cfg.Clock.Now().Add(-placesAge)
 	if hist.Positions == nil {
 		found := make(map[chat.MessageID]bool)
 		for id := range hist.Convs {
-			if err := s.views.positions(ctx, id, since, found); err != nil {
+			if err := tl.views.positions(ctx, id, since, found); err != nil {
 				return nil, err
 			}
 		}
@@ -43,11 +43,11 @@ func (s *Session) Places(ctx context.Context) ([]chat.Message, error) {
 		switch {
 		case err != nil && !errors.Is(history.NotFound(err), chat.ErrNotFound):
 			return nil, err
-		case err != nil || r.Gone || !s.views.stamps.Wrote(r).After(since):
+		case err != nil || r.Gone || !tl.views.stamps.Wrote(r).After(since):
 			delete(hist.Positions, id)
-		case r.To() == identity.With(s.User) || s.parts.Marks.Hides(r.To()) || s.parts.Rules.Withheld(r) != "" || s.parts.Lifetimes.Ending(r) != delivery.EndsLater:
+		case r.To() == identity.With(tl.User) || tl.marks.Hides(r.To()) || tl.rules.Withheld(r) != "" || tl.lifetimes.Ending(r) != delivery.EndsLater:
 		default:
-			if m := s.views.view(r); m.Location != nil {
+			if m := tl.views.view(r); m.Location != nil {
 				out = append(out, m)
 			}
 		}

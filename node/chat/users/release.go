@@ -10,12 +10,12 @@ import (
 // Release opens what is held back because the key of its sender had ended. Of a key that was
 // only replaced, all takes effect. Of any other, texts, files and single positions are shown as
 // unverified, on this device alone, and the rest is left.
-func (s *Session) Release(ctx context.Context, from identity.UserID) (opened, left int, err error) {
-	if err := s.enter(); err != nil {
+func (nt *notices) Release(ctx context.Context, from identity.UserID) (opened, left int, err error) {
+	if err := nt.enter(); err != nil {
 		return 0, 0, err
 	}
-	defer s.mu.Unlock()
-	if opened, left = s.parts.Inbox.Release(context.WithoutCancel(ctx), from); s.parts.Hist.Closed() {
+	defer nt.mu.Unlock()
+	if opened, left = nt.inbox.Release(context.WithoutCancel(ctx), from); nt.hist.Closed() {
 		return 0, 0, chat.ErrLocked
 	}
 	return opened, left, nil

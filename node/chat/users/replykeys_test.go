@@ -64,8 +64,8 @@ func (r recording) openedBy(t *testing.T, d *device) (out []string) {
 	thief, err := envelope.NewKeyring(s.parts.Hist.Vault, kept, envelope.Self{
 		Kinds:   content.Understood,
 		Network: d.node.w.network, TagKeys: [][32]byte{{1}}, User: d.user.id, Device: d.id, Key: d.keys.Device,
-		NotAfter: d.keys.Chain.Leaf().NotAfter, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupDevice), Elapsed: s.svc.cfg.Clock.Elapsed,
-	}, s.svc.cfg.Clock.Now)
+		NotAfter: d.keys.Chain.Leaf().NotAfter, Lookup: envelope.LookupFunc(s.parts.Epochs.LookupDevice), Elapsed: s.Cfg.Clock.Elapsed,
+	}, s.Cfg.Clock.Now)
 	if err != nil {
 		t.Fatal(err)
 	}

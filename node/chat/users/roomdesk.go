@@ -9,71 +9,76 @@ import (
 	"outrider/node/chat/rooms"
 )
 
-// RoomDesk returns what the user does about rooms beside making and changing them.
-func (s *Session) RoomDesk() chat.RoomDesk { return roomDesk{s} }
+// RoomDesk returns the user's [chat.RoomAccess]. The released interface api.Rooms fixes its name.
+func (s *Session) RoomDesk() chat.RoomAccess { return s.roomAccess }
 
-type roomDesk struct{ s *Session }
+// roomAccess implements chat.RoomAccess.
+type roomAccess struct {
+	base
+	rooms       *rooms.Rooms
+	memberships *memberships
+}
 
-func (d roomDesk) SecurityGroups(context.Context) ([]chat.SecurityGroup, error) {
-	if err := d.s.enter(); err != nil {
+func (ra *roomAccess) SecurityGroups(context.Context) ([]chat.SecurityGroup, error) {
+	if err := ra.enter(); err != nil {
 		return nil, err
 	}
-	defer d.s.mu.Unlock()
-	return rooms.SecurityGroups(d.s.parts.Rooms), nil
+	defer ra.mu.Unlock()
+	return rooms.SecurityGroups(ra.rooms), nil
 }
 
-func (d roomDesk) MakeLink(_ context.Context, c identity.Conversation, life time.Duration) (chat.RoomLink, error) {
-	if err := d.s.enter(); err != nil {
+func (ra *roomAccess) MakeLink(_ context.Context, c identity.Conversation, life time.Duration) (chat.RoomLink, error) {
+	if err := ra.enter(); err != nil {
 		return chat.RoomLink{}, err
 	}
-	defer d.s.mu.Unlock()
-	return rooms.DoorsOf(d.s.parts.Rooms).MakeLink(c, life)
+	defer ra.mu.Unlock()
+	return rooms.DoorsOf(ra.rooms).MakeLink(c, life)
 }
 
-func (d roomDesk) RevokeLink(ctx context.Context, c identity.Conversation, id string) (chat.Room, error) {
-	return d.change(ctx, func(_ context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
+func (ra *roomAccess) RevokeLink(ctx context.Context, c identity.Conversation, id string) (chat.Room, error) {
+	return ra.change(ctx, func(_ context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
 		return c, rooms.DoorsOf(rs).RevokeLink(c, id)
 	})
 }
 
-func (d roomDesk) Join(ctx context.Context, text string) (chat.Room, error) {
-	return d.change(ctx, func(ctx context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
+func (ra *roomAccess) Join(ctx context.Context, text string) (chat.Room, error) {
+	return ra.change(ctx, func(ctx context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
 		return rooms.DoorsOf(rs).Join(ctx, text)
 	})
 }
 
-func (d roomDesk) Refuse(ctx context.Context, c identity.Conversation, users []identity.UserID) (chat.Room, error) {
-	return d.change(ctx, func(_ context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
+func (ra *roomAccess) Refuse(ctx context.Context, c identity.Conversation, users []identity.UserID) (chat.Room, error) {
+	return ra.change(ctx, func(_ context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
 		return c, rooms.DoorsOf(rs).Refuse(c, users)
 	})
 }
 
-func (d roomDesk) Petition(_ context.Context, c identity.Conversation, owner identity.UserID) (string, error) {
-	if err := d.s.enter(); err != nil {
+func (ra *roomAccess) Petition(_ context.Context, c identity.Conversation, owner identity.UserID) (string, error) {
+	if err := ra.enter(); err != nil {
 		return "", err
 	}
-	defer d.s.mu.Unlock()
-	return rooms.Petition(d.s.parts.Rooms, c, owner)
+	defer ra.mu.Unlock()
+	return rooms.Petition(ra.rooms, c, owner)
 }
 
-func (d roomDesk) Accept(ctx context.Context, text string) (chat.Room, error) {
-	return d.change(ctx, func(ctx context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
+func (ra *roomAccess) Accept(ctx context.Context, text string) (chat.Room, error) {
+	return ra.change(ctx, func(ctx context.Context, rs *rooms.Rooms) (identity.Conversation, error) {
 		return rooms.Accept(ctx, rs, text)
 	})
 }
 
 // change does something to a room, sends what follows from it, and returns the room.
-func (d roomDesk) change(ctx context.Context, do func(context.Context, *rooms.Rooms) (identity.Conversation, error)) (chat.Room, error) {
-	if err := d.s.enter(); err != nil {
+func (ra *roomAccess) change(ctx context.Context, do func(context.Context, *rooms.Rooms) (identity.Conversation, error)) (chat.Room, error) {
+	if err := ra.enter(); err != nil {
 		return chat.Room{}, err
 	}
-	defer d.s.mu.Unlock()
+	defer ra.mu.Unlock()
 	ctx = context.WithoutCancel(ctx)
-	c, err := do(ctx, d.s.parts.Rooms)
+	c, err := do(ctx, ra.rooms)
 	if err != nil {
 		return chat.Room{}, err
 	}
-	return d.s.roomChanged(ctx, c, nil)
+	return ra.memberships.roomChanged(ctx, c, nil)
 }
 
 func (everything) Groups() []chat.SecurityGroup { return nil }

@@ -11,16 +11,16 @@ import (
 	"outrider/offline/deeplink"
 )
 
-func (q *squad) desk(of string) chat.RoomDesk { return q.one(of).session().RoomDesk() }
+func (q *squad) access(of string) chat.RoomAccess { return q.one(of).session().RoomDesk() }
 
 func (q *squad) link(by string, life time.Duration) chat.RoomLink {
-	return must(q.desk(by).MakeLink(q.t.Context(), q.in, life))
+	return must(q.access(by).MakeLink(q.t.Context(), q.in, life))
 }
 
 func (q *squad) asks(who string, l chat.RoomLink) {
 	q.t.Helper()
 	for _, letter := range who {
-		if r, err := q.desk(string(letter)).Join(q.t.Context(), "look: "+l.Link); err != nil || r.Request != chat.RequestWaits || r.Title != "Convoy" {
+		if r, err := q.access(string(letter)).Join(q.t.Context(), "look: "+l.Link); err != nil || r.Request != chat.RequestWaits || r.Title != "Convoy" {
 			q.t.Fatalf("%c asks: %+v, %v", letter, r, err)
 		}
 	}
@@ -74,9 +74,9 @@ func TestJoiningByLink(t *testing.T) {
 		q.wantMembers("A", "Convoy:ABC")
 		_, err := q.write("D", "x")
 		q.wantRefusal(err, chat.ErrRole, "you have asked to join")
-		_, err = q.desk("C").Refuse(t.Context(), q.in, q.ids("E"))
+		_, err = q.access("C").Refuse(t.Context(), q.in, q.ids("E"))
 		q.wantRefusal(err, chat.ErrRole, "only moderators")
-		_, err = q.desk("A").Refuse(t.Context(), q.in, q.ids("EF"))
+		_, err = q.access("A").Refuse(t.Context(), q.in, q.ids("EF"))
 		q.wantRefusal(err, chat.ErrNotFound, "does not ask")
 
 		// Neither a member's refusal nor an outsider's request counts.
@@ -87,7 +87,7 @@ func TestJoiningByLink(t *testing.T) {
 		q.wantAsking("AB", "DE")
 
 		q.do("A", q.add("D"))
-		must(q.desk("B").Refuse(t.Context(), q.in, q.ids("E")))
+		must(q.access("B").Refuse(t.Context(), q.in, q.ids("E")))
 		q.settle()
 		q.says("A", "after")
 		q.settle()
@@ -127,7 +127,7 @@ func TestLinksEnd(t *testing.T) {
 		q.asks("D", short)
 		q.asks("E", left)
 		q.asks("F", chat.RoomLink{Link: must(deeplink.RoomLink(guessed))})
-		if r := must(q.desk("A").RevokeLink(t.Context(), q.in, revoked.ID)); len(r.Links) != 2 {
+		if r := must(q.access("A").RevokeLink(t.Context(), q.in, revoked.ID)); len(r.Links) != 2 {
 			t.Errorf("links: %+v", r.Links)
 		}
 		q.do("B", leave)
@@ -144,17 +144,17 @@ func TestLinksEnd(t *testing.T) {
 			short.Link: "has expired", "hello": "not an invite link of a group", left.Link[:60]: "damaged",
 			must(deeplink.RoomLink(foreign)): "another network", must(deeplink.RoomLink(hostile)): "damaged",
 		} {
-			_, err := q.desk("C").Join(t.Context(), text)
+			_, err := q.access("C").Join(t.Context(), text)
 			q.wantRefusal(err, chat.ErrInvalid, want)
 		}
 
 		for range 5 { // those that are over make room
-			must(q.desk("A").RevokeLink(t.Context(), q.in, ""))
+			must(q.access("A").RevokeLink(t.Context(), q.in, ""))
 			for range chat.MaxRoomLinks {
 				q.link("A", time.Hour)
 			}
 		}
-		_, err := q.desk("A").MakeLink(t.Context(), q.in, time.Hour)
+		_, err := q.access("A").MakeLink(t.Context(), q.in, time.Hour)
 		q.wantRefusal(err, chat.ErrRoomState, "revoke one")
 	})
 }

@@ -92,9 +92,9 @@ func TestAdminNamesAnOwner(t *testing.T) {
 		q.create(false, "BC")
 		q.meetFor(5 * time.Minute)
 		q.revoke(q.one("A").user)
-		_, err := q.desk("C").Petition(t.Context(), q.in, q.ids("D")[0])
+		_, err := q.access("C").Petition(t.Context(), q.in, q.ids("D")[0])
 		q.wantRefusal(err, chat.ErrNotFound, "not a member")
-		petition := must(q.desk("C").Petition(t.Context(), q.in, q.ids("B")[0]))
+		petition := must(q.access("C").Petition(t.Context(), q.in, q.ids("B")[0]))
 		c, other := q.one("C").keys, newWorld(t)
 		for answer, want := range map[string]string{
 			petition:                             "for an admin to sign",
@@ -102,12 +102,12 @@ func TestAdminNamesAnOwner(t *testing.T) {
 			q.signs(petition, other.admin, identity.Chain{other.cert}): "an admin of this network",
 			q.signs(petition, c.Device, identity.Chain{q.cert}):        "not signed by the issuer",
 		} {
-			_, err := q.desk("C").Accept(t.Context(), answer)
+			_, err := q.access("C").Accept(t.Context(), answer)
 			q.wantRefusal(err, chat.ErrInvalid, want)
 		}
 		answer := q.signs(petition, q.admin, identity.Chain{q.cert})
-		must(q.desk("C").Accept(t.Context(), answer))
-		if steps := must(q.desk("C").Accept(t.Context(), answer)).Steps; len(steps) != 3 || !steps[2].Admin {
+		must(q.access("C").Accept(t.Context(), answer))
+		if steps := must(q.access("C").Accept(t.Context(), answer)).Steps; len(steps) != 3 || !steps[2].Admin {
 			t.Errorf("steps: %+v", steps)
 		}
 		q.settle()
@@ -117,11 +117,11 @@ func TestAdminNamesAnOwner(t *testing.T) {
 		q.wantMembers("BCD", "Convoy:BCD")
 
 		// What the admin did in time outlasts the key; what comes later does not count.
-		late := q.signs(must(q.desk("C").Petition(t.Context(), q.in, q.ids("C")[0])), q.admin, identity.Chain{q.cert})
+		late := q.signs(must(q.access("C").Petition(t.Context(), q.in, q.ids("C")[0])), q.admin, identity.Chain{q.cert})
 		for _, n := range q.nodes {
 			n.change(func() { n.store.adminRevoked = true })
 		}
-		_, err = q.desk("C").Accept(t.Context(), late)
+		_, err = q.access("C").Accept(t.Context(), late)
 		q.wantRefusal(err, chat.ErrInvalid, "an admin of this network")
 		q.meetFor(time.Minute)
 		for _, who := range []string{"B", "C", "D"} {

@@ -11,68 +11,78 @@ import (
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
+	"outrider/node/chat/talk"
 )
 
+// memberships lists, creates and changes the user's groups and rooms.
+type memberships struct {
+	base
+	rooms    *rooms.Rooms
+	marks    *talk.Marks
+	inbox    *delivery.Inbox
+	fallback *fallback
+}
+
 // Rooms lists the user's groups and rooms, those too that the user has left.
-func (s *Session) Rooms(context.Context) ([]chat.Room, error) {
-	if err := s.enter(); err != nil {
+func (mb *memberships) Rooms(context.Context) ([]chat.Room, error) {
+	if err := mb.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
-	return slices.DeleteFunc(s.parts.Rooms.List(), func(r chat.Room) bool { return s.parts.Marks.Hides(r.In) }), nil
+	defer mb.mu.Unlock()
+	return slices.DeleteFunc(mb.rooms.List(), func(r chat.Room) bool { return mb.marks.Hides(r.In) }), nil
 }
 
 // Room returns a group or room with all its changes.
-func (s *Session) Room(_ context.Context, c identity.Conversation) (chat.Room, error) {
-	if err := s.enter(); err != nil {
+func (mb *memberships) Room(_ context.Context, c identity.Conversation) (chat.Room, error) {
+	if err := mb.enter(); err != nil {
 		return chat.Room{}, err
 	}
-	defer s.mu.Unlock()
-	return s.parts.Rooms.Room(c)
+	defer mb.mu.Unlock()
+	return mb.rooms.Room(c)
 }
 
 // CreateRoom makes a group or room. When it returns, that is durable.
-func (s *Session) CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error) {
-	if err := s.enter(); err != nil {
+func (mb *memberships) CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error) {
+	if err := mb.enter(); err != nil {
 		return chat.Room{}, err
 	}
-	defer s.mu.Unlock()
+	defer mb.mu.Unlock()
 	ctx = context.WithoutCancel(ctx)
-	c, fresh, err := s.parts.Rooms.Create(ctx, d)
+	c, fresh, err := mb.rooms.Create(ctx, d)
 	if err != nil {
 		return chat.Room{}, err
 	}
 	if !fresh {
-		return s.parts.Rooms.Room(c)
+		return mb.rooms.Room(c)
 	}
-	return s.roomChanged(ctx, c, d.Members)
+	return mb.roomChanged(ctx, c, d.Members)
 }
 
 // ChangeRoom changes members, roles or settings. When it returns, that is durable.
-func (s *Session) ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error) {
-	if err := s.enter(); err != nil {
+func (mb *memberships) ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error) {
+	if err := mb.enter(); err != nil {
 		return chat.Room{}, err
 	}
-	defer s.mu.Unlock()
+	defer mb.mu.Unlock()
 	ctx = context.WithoutCancel(ctx)
-	added, err := s.parts.Rooms.Change(ctx, c, change)
+	added, err := mb.rooms.Change(ctx, c, change)
 	if err != nil {
 		return chat.Room{}, err
 	}
-	return s.roomChanged(ctx, c, added)
+	return mb.roomChanged(ctx, c, added)
 }
 
-func (s *Session) roomChanged(ctx context.Context, c identity.Conversation, added []identity.UserID) (chat.Room, error) {
+func (mb *memberships) roomChanged(ctx context.Context, c identity.Conversation, added []identity.UserID) (chat.Room, error) {
 	for _, u := range added {
-		if !s.parts.Hist.Closed() && s.parts.Rooms.Old(u) {
-			s.tellOld(ctx, c, u, "I have added you to “%s”.")
+		if !mb.hist.Closed() && mb.rooms.Old(u) {
+			mb.fallback.tellOldOfRoom(ctx, c, u, "I have added you to “%s”.")
 		}
 	}
-	s.parts.Inbox.FollowRooms(ctx)
-	if s.parts.Hist.Closed() {
+	mb.inbox.FollowRooms(ctx)
+	if mb.hist.Closed() {
 		return chat.Room{}, chat.ErrLocked
 	}
-	return s.parts.Rooms.Room(c)
+	return mb.rooms.Room(c)
 }
 
 // recToldOld + user: they were told of a default room.
@@ -80,29 +90,29 @@ const recToldOld = "room/told-old/"
 
 // tellOldOfDefault is for a message in a default room, to which nobody adds anybody. Each
 // writer tells each member with an old node once.
-func tellOldOfDefault(ctx context.Context, s *Session, r *history.Record) {
-	if r.Kind != chat.KindRoom || r.Live() || !rooms.IsDefault(s.parts.Rooms, r.In) {
+func (fb *fallback) tellOldOfDefault(ctx context.Context, r *history.Record) {
+	if r.Kind != chat.KindRoom || r.Live() || !rooms.IsDefault(fb.rooms, r.In) {
 		return
 	}
-	for _, u := range s.parts.People.Others(r.To()) {
-		if name := recToldOld + u.String(); !s.parts.Hist.Closed() && s.parts.Rooms.Old(u) && !s.parts.Recs.Has(name) && s.tellOld(ctx, r.To(), u, "I have written in “%s”.") {
-			_ = s.parts.Recs.PutRecord(name, []byte{1}) // else they are told again
+	for _, u := range fb.people.Others(r.To()) {
+		if name := recToldOld + u.String(); !fb.hist.Closed() && fb.rooms.Old(u) && !fb.recs.Has(name) && fb.tellOldOfRoom(ctx, r.To(), u, "I have written in “%s”.") {
+			_ = fb.recs.PutRecord(name, []byte{1}) // else they are told again
 		}
 	}
 }
 
-// tellOld writes a plain text to a member whose device shows no rooms. news has a place for the room's name.
-func (s *Session) tellOld(ctx context.Context, c identity.Conversation, u identity.UserID, news string) bool {
-	r, _, err := s.parts.Outbox.Send(ctx, delivery.Address{To: identity.With(u)}, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
+// tellOldOfRoom writes a plain text to a member whose device shows no rooms. news has a place for the room's name.
+func (fb *fallback) tellOldOfRoom(ctx context.Context, c identity.Conversation, u identity.UserID, news string) bool {
+	r, _, err := fb.outbox.Send(ctx, delivery.Address{To: identity.With(u)}, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
 		r.Type = chat.TypeText
-		r.Text = fmt.Sprintf(news, s.parts.Rooms.Name(c)) + " Your node needs an update to show groups and rooms; what is written there waits for it."
+		r.Text = fmt.Sprintf(news, fb.rooms.Name(c)) + " Your node needs an update to show groups and rooms; what is written there waits for it."
 		return nil
 	})
 	if err != nil {
-		s.Cfg.Log.Warn("chat: a member with an old node is not told of a room", "err", err) // the list of members shows it
+		fb.Cfg.Log.Warn("chat: a member with an old node is not told of a room", "err", err) // the list of members shows it
 		return false
 	}
-	m := s.views.view(r)
-	s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
+	m := fb.views.view(r)
+	fb.screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
 	return true
 }

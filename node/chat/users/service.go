@@ -39,15 +39,15 @@ type Service struct {
 
 	receipts  airtime.Receipts // Run's alone
 	positions airtime.Positions
+	archivers archivers
+	banner    *banner
 
 	unlocking sync.Mutex // one change of who is unlocked at a time
 
-	mu        sync.Mutex
-	sessions  map[identity.UserID]*Session
-	waiting   map[identity.UserID]map[bundle.ID]bool
-	archivers map[identity.UserID]archiver // who drains the queues of readers
-	banner    chat.Banner
-	running   bool // Run runs
+	mu       sync.Mutex
+	sessions map[identity.UserID]*Session
+	waiting  map[identity.UserID]map[bundle.ID]bool
+	running  bool // Run runs
 }
 
 // New returns a service. Users whose mail it watches for are read when Run
@@ -75,8 +75,9 @@ func New(cfg chat.Config) *Service {
 		cfg: cfg, guard: unguarded{}, inbox: newMailbox(), naps: history.NewNaps(cfg.Store, cfg.Clock), pins: delivery.NewPins(cfg.Store), jobs: new(delivery.Jobs),
 		sessions:  make(map[identity.UserID]*Session),
 		waiting:   make(map[identity.UserID]map[bundle.ID]bool),
-		archivers: make(map[identity.UserID]archiver),
+		archivers: archivers{by: map[identity.UserID]archiver{}},
 	}
+	s.banner = &banner{cfg: &s.cfg}
 	s.watched, s.formers = epochs.NewWatched(&s.cfg), standing.NewTable(&s.cfg)
 	return s
 }
@@ -150,7 +151,7 @@ func (s *Service) Run(ctx context.Context) error {
 			}
 			s.paceReceipts(ctx)
 			s.positions.Measure(s.cfg.Clock.Elapsed(), s.cfg.Channel())
-			s.refreshBanner()
+			s.banner.refresh()
 			s.flush(ctx)
 		case <-ctx.Done():
 			s.flush(context.WithoutCancel(ctx))
@@ -347,11 +348,20 @@ func (s *Service) Hosted() []chat.Hosted {
 }
 
 // Banner tells what the network looks like from here.
-func (s *Service) Banner() chat.Banner {
-	c := s.cfg.Agent.Contacts()
+func (s *Service) Banner() chat.Banner { return s.banner.now() }
+
+// A banner tracks the connection status that all screens show.
+type banner struct {
+	cfg   *chat.Config
+	mu    sync.Mutex
+	shown chat.Banner
+}
+
+func (bn *banner) now() chat.Banner {
+	c := bn.cfg.Agent.Contacts()
 	b := chat.Banner{State: chat.BannerAlone, Contacts: c.Neighbours, CoreLast: c.CoreLast, Gateway: c.Gateway}
 	if b.Gateway != (chat.Gateway{}) {
-		b.Gateway.Name = s.cfg.Roster.NodeName(b.Gateway.Node)
+		b.Gateway.Name = bn.cfg.Roster.NodeName(b.Gateway.Node)
 	}
 	switch {
 	case c.Core:
@@ -362,15 +372,15 @@ func (s *Service) Banner() chat.Banner {
 	return b
 }
 
-// refreshBanner tells everybody when the banner has changed.
-func (s *Service) refreshBanner() {
-	b := s.Banner()
-	s.mu.Lock()
-	same := s.banner.State == b.State && s.banner.Contacts == b.Contacts && (b.State == chat.BannerCore || b.CoreLast.Sub(s.banner.CoreLast) < time.Second)
-	s.banner = b
-	s.mu.Unlock()
+// refresh tells everybody when the banner has changed.
+func (bn *banner) refresh() {
+	b := bn.now()
+	bn.mu.Lock()
+	same := bn.shown.State == b.State && bn.shown.Contacts == b.Contacts && (b.State == chat.BannerCore || b.CoreLast.Sub(bn.shown.CoreLast) < time.Second)
+	bn.shown = b
+	bn.mu.Unlock()
 	if !same {
-		s.cfg.Notify(identity.UserID{}, chat.Update{Kind: chat.UpdateBanner, Banner: &b})
+		bn.cfg.Notify(identity.UserID{}, chat.Update{Kind: chat.UpdateBanner, Banner: &b})
 	}
 }
 
@@ -387,7 +397,7 @@ func (s *Service) dispatch(ctx context.Context, evs []any) {
 				s.sort(ev, arrived)
 			}
 		case chat.ContactsChanged:
-			s.refreshBanner()
+			s.banner.refresh()
 		case resumeSession:
 			ev.resume(ctx)
 		default:

@@ -12,7 +12,7 @@ import (
 	"outrider/node/chat/search"
 )
 
-func (f finder) Read(ctx context.Context, c identity.Conversation, ids []chat.MessageID) error {
+func (f *finder) Read(ctx context.Context, c identity.Conversation, ids []chat.MessageID) error {
 	if len(ids) > chat.MaxPage {
 		return &chat.Plain{Text: fmt.Sprintf("name at most %d messages at a time", chat.MaxPage), Is: chat.ErrInvalid}
 	}
@@ -21,26 +21,25 @@ func (f finder) Read(ctx context.Context, c identity.Conversation, ids []chat.Me
 	}
 	ids = slices.Clone(ids)
 	slices.SortFunc(ids, func(a, b chat.MessageID) int { return slices.Compare(a[:], b[:]) })
-	p := f.s.parts
 	return f.eachRow(ctx, slices.Compact(ids), func(rows []*history.Record) error {
 		rows = slices.DeleteFunc(rows, func(r *history.Record) bool { return r.To() != c || !f.unread(r) })
 		return f.change(ctx, rows, func(t *history.Tx, r *history.Record) {
-			p.Lifetimes.MarkRead(t, r)
-			p.Receipts.ConfirmRow(t, content.TypeRead, r)
-			t.Then(func() { p.Screens.Changed(r) })
+			f.lifetimes.MarkRead(t, r)
+			f.receipts.ConfirmRow(t, content.TypeRead, r)
+			t.Then(func() { f.screens.Changed(r) })
 		})
 	})
 }
 
 // unread tells whether a message can be read, and was not.
-func (f finder) unread(r *history.Record) bool { return !r.Out && !r.Read && f.open(r) }
+func (f *finder) unread(r *history.Record) bool { return !r.Out && !r.Read && f.open(r) }
 
-func (f finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.MessageID) error {
+func (f *finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.MessageID) error {
 	conv, err := f.convOf(ctx, c)
 	if err != nil {
 		return err
 	}
-	row, err := f.s.Cfg.Store.Row(f.s.User, upTo)
+	row, err := f.Cfg.Store.Row(f.User, upTo)
 	if err != nil {
 		return history.NotFound(err)
 	} else if row.Conv != conv {
@@ -51,13 +50,12 @@ func (f finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.Mes
 	if err != nil {
 		return err
 	}
-	p := f.s.parts
 	ctx = context.WithoutCancel(ctx) // screens hear of it only at the end
 	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
 		rows = slices.DeleteFunc(rows, func(r *history.Record) bool { return r.Burn > 0 || !f.unread(r) })
 		return f.change(ctx, rows, func(t *history.Tx, r *history.Record) {
-			p.Lifetimes.MarkRead(t, r)
-			p.Receipts.ConfirmSeen(t, r)
+			f.lifetimes.MarkRead(t, r)
+			f.receipts.ConfirmSeen(t, r)
 		})
 	})
 	return f.finish(ctx, chat.Update{Kind: chat.UpdateRead, Room: c, UpTo: upTo}, err)
@@ -65,19 +63,19 @@ func (f finder) Skip(ctx context.Context, c identity.Conversation, upTo chat.Mes
 
 // finish ends a change of a whole conversation: the user has dealt with it, and screens are told once.
 // After an error they are only told to look again.
-func (f finder) finish(ctx context.Context, u chat.Update, failed error) error {
-	return f.locked(ctx, func() error {
+func (f *finder) finish(ctx context.Context, u chat.Update, failed error) error {
+	return f.step(ctx, func() error {
 		if failed != nil {
 			u = chat.Update{Kind: chat.UpdateMarks, Room: u.Room}
 		} else {
-			failed = f.s.parts.Marks.SetUnread(u.Room, false)
+			failed = f.marks.SetUnread(u.Room, false)
 		}
-		f.s.parts.Screens.Tell(u)
+		f.screens.Tell(u)
 		return failed
 	})
 }
 
-func (f finder) Empty(ctx context.Context, c identity.Conversation) (removed, kept int, err error) {
+func (f *finder) Empty(ctx context.Context, c identity.Conversation) (removed, kept int, err error) {
 	conv, err := f.convOf(ctx, c)
 	if err != nil {
 		return 0, 0, err
@@ -87,15 +85,14 @@ func (f finder) Empty(ctx context.Context, c identity.Conversation) (removed, ke
 		return 0, 0, err
 	}
 	slices.Reverse(ids) // the index gives up its end at no cost
-	p := f.s.parts
 	ctx = context.WithoutCancel(ctx)
 	err = f.eachRow(ctx, ids, func(rows []*history.Record) error {
 		all := len(rows)
-		rows = slices.DeleteFunc(rows, talker(f).underway)
+		rows = slices.DeleteFunc(rows, f.messages.underway)
 		kept += all - len(rows)
 		return f.change(ctx, rows, func(t *history.Tx, r *history.Record) {
-			p.Marks.EraseEdits(t, r.To(), r.Name())
-			p.Lifetimes.Discard(t, r)
+			f.marks.EraseEdits(t, r.To(), r.Name())
+			f.lifetimes.Discard(t, r)
 			t.Then(func() { removed++ })
 		})
 	})
@@ -104,8 +101,8 @@ func (f finder) Empty(ctx context.Context, c identity.Conversation) (removed, ke
 
 // change does something to each of some rows, in few commits. Each is one commit of the store too,
 // so that rows and the count of unread ones stay in step whenever the power goes.
-func (f finder) change(ctx context.Context, rows []*history.Record, do func(*history.Tx, *history.Record)) error {
-	h := f.s.parts.Hist
+func (f *finder) change(ctx context.Context, rows []*history.Record, do func(*history.Tx, *history.Record)) error {
+	h := f.hist
 	for len(rows) > 0 {
 		t := h.Begin()
 		for len(rows) > 0 && halfEmpty(t) {

@@ -100,7 +100,7 @@ func TestMalformedContentIsNotAcknowledged(t *testing.T) {
 		tx := s.parts.Hist.Begin()
 		s.parts.Hist.Change(tx, r)
 		tx.Add(s.parts.Hist.NameOps(r)...)
-		err := errors.Join(s.parts.Hist.Commit(t.Context(), tx), s.svc.cfg.Agent.Submit(t.Context(), b.Bundle, nil))
+		err := errors.Join(s.parts.Hist.Commit(t.Context(), tx), s.Cfg.Agent.Submit(t.Context(), b.Bundle, nil))
 		s.mu.Unlock()
 		if err != nil {
 			t.Fatal(err)

@@ -14,15 +14,31 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
 
 // Talk returns what the user does with messages and conversations that exist.
-func (s *Session) Talk() chat.Talk { return talker{s} }
+func (s *Session) Talk() chat.Talk { return s.talk }
 
-type talker struct{ s *Session }
+// talkParts combines the parts that chat.Talk names.
+type talkParts struct {
+	*responder
+	*flags
+	*tracker
+	finder    chat.Finder
+	items     chat.Items
+	saved     chat.Drawers
+	transfers chat.Transfers
+}
+
+func (t *talkParts) Find() chat.Finder         { return t.finder }
+func (t *talkParts) Items() chat.Items         { return t.items }
+func (t *talkParts) Drawers() chat.Drawers     { return t.saved }
+func (t *talkParts) Transfers() chat.Transfers { return t.transfers }
 
 func notNow(text string) error { return &chat.Plain{Text: text, Is: chat.ErrState} }
 
@@ -36,9 +52,9 @@ func checkText(text string) error {
 }
 
 // alive refuses a message of which the user sees no content.
-func (tk talker) alive(r *history.Record) error {
-	switch p := tk.s.parts; {
-	case r.Gone || p.Lifetimes.Ending(r) != delivery.EndsLater:
+func (ms *messages) alive(r *history.Record) error {
+	switch {
+	case r.Gone || ms.lifetimes.Ending(r) != delivery.EndsLater:
 		return errEnded
 	case r.Arch != nil:
 		return chat.ErrReceiveOnly
@@ -49,13 +65,13 @@ func (tk talker) alive(r *history.Record) error {
 }
 
 // fillText makes a new row the text of a draft.
-func (tk talker) fillText(r *history.Record, d chat.Draft) error {
+func (sn *sender) fillText(r *history.Record, d chat.Draft) error {
 	r.Type, r.Text, r.Burn = chat.TypeText, d.Text, int64(d.Burn/time.Second)
-	r.Talk = history.Talk{Mentions: tk.s.parts.Remarks.Mentions(d.To, d.Text), Ask: d.Ask, ClientID: append([]byte(nil), d.ClientID...)}
+	r.Talk = history.Talk{Mentions: sn.remarks.Mentions(d.To, d.Text), Ask: d.Ask, ClientID: append([]byte(nil), d.ClientID...)}
 	if d.ReplyTo.IsZero() {
 		return nil
 	}
-	of, err := tk.s.parts.Lifetimes.Shown(d.ReplyTo)
+	of, err := sn.lifetimes.Shown(d.ReplyTo)
 	switch {
 	case errors.Is(history.NotFound(err), chat.ErrNotFound):
 		return &chat.Plain{Text: "the message to reply to is not here; nothing was sent", Is: chat.ErrNotFound}
@@ -69,37 +85,49 @@ func (tk talker) fillText(r *history.Record, d chat.Draft) error {
 }
 
 // beside is the address of what is sent about a message, and ends with it.
-func (tk talker) beside(of *history.Record, to identity.Conversation, p bundle.Precedence) delivery.Address {
-	return delivery.Address{To: to, Prec: p, Ttl: max(of.Left(tk.s.Elapsed()), chat.MinTTL)}
+func (b base) beside(of *history.Record, to identity.Conversation, p bundle.Precedence) delivery.Address {
+	return delivery.Address{To: to, Prec: p, Ttl: max(of.Left(b.Elapsed()), chat.MinTTL)}
+}
+
+// A responder sends edits, reactions and acknowledgements.
+type responder struct {
+	base
+	remarks       *talk.Remarks
+	marks         *talk.Marks
+	screens       *delivery.Screens
+	lifetimes     *delivery.Lifetimes
+	outbox        *delivery.Outbox
+	confirmations *delivery.Confirmations
+	fallback      *fallback
+	messages      *messages
 }
 
 // remark sends the type, text and timers of say. The message changes only when that
 // is durable; after a crash in between the next login catches up.
-func (tk talker) remark(ctx context.Context, a delivery.Address, of *history.Record, say history.Record) error {
-	p := tk.s.parts
-	if say.Type != chat.TypeAck && p.Remarks.OldArchive(history.RemarkKinds[say.Type]) {
+func (rp *responder) remark(ctx context.Context, a delivery.Address, of *history.Record, say history.Record) error {
+	if say.Type != chat.TypeAck && rp.remarks.OldArchive(history.RemarkKinds[say.Type]) {
 		return notNow("the archive's node needs an update before it can record that; nothing was sent")
 	}
-	r, _, err := p.Outbox.Send(ctx, a, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
+	r, _, err := rp.outbox.Send(ctx, a, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
 		r.Type, r.Text, r.Talk, r.Burn, r.Ends = say.Type, say.Text, say.Talk, say.Burn, min(r.Ends, of.Ends)
 		return nil
 	})
-	if err != nil || !p.Remarks.Fold(of, r) {
+	if err != nil || !rp.remarks.Fold(of, r) {
 		return err
 	}
-	if err := p.Hist.Save(ctx, of); err != nil {
+	if err := rp.hist.Save(ctx, of); err != nil {
 		return err
 	}
-	p.Screens.Changed(of)
+	rp.screens.Changed(of)
 	return nil
 }
 
-func (tk talker) Edit(ctx context.Context, id chat.MessageID, text string) (chat.Message, error) {
+func (rp *responder) Edit(ctx context.Context, id chat.MessageID, text string) (chat.Message, error) {
 	if err := checkText(text); err != nil {
 		return chat.Message{}, err
 	}
-	return tk.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
-		switch err := tk.alive(r); {
+	return rp.messages.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+		switch err := rp.messages.alive(r); {
 		case err != nil:
 			return err
 		case !r.Out || r.Type != chat.TypeText:
@@ -109,133 +137,143 @@ func (tk talker) Edit(ctx context.Context, id chat.MessageID, text string) (chat
 		case r.Words() == text:
 			return nil
 		}
-		readers := tk.s.parts.Remarks.Readers(r)
+		readers := rp.remarks.Readers(r)
 		say := history.Record{Type: chat.TypeEdit, Text: text, Burn: r.Burn, Talk: history.Talk{About: new(r.Name()), Turn: 1, For: readers}}
 		if r.Talk.Edit != nil {
 			say.Talk.Turn = talk.NextTurn(r.Talk.Edit.Turn)
 		}
-		if err := tk.remark(ctx, tk.beside(r, r.To(), r.Prec), r, say); err != nil {
+		if err := rp.remark(ctx, rp.beside(r, r.To(), r.Prec), r, say); err != nil {
 			return err
 		}
-		line := "Correction of " + tk.which(r) + ": " + text
+		line := "Correction of " + rp.fallback.which(r) + ": " + text
 		if len(line) > chat.MaxText {
 			line = text
 		}
-		tk.tellOld(ctx, r, content.TypeEdit, line)
+		rp.fallback.tellOld(ctx, r, content.TypeEdit, line)
 		return nil
 	})
 }
 
+// fallback sends plain direct texts to readers whose release cannot show a feature. Its callers hold the lock.
+type fallback struct {
+	base
+	recs    *history.Records
+	stamps  *history.Stamps
+	people  *epochs.People
+	rooms   *rooms.Rooms
+	remarks *talk.Remarks
+	screens *delivery.Screens
+	outbox  *delivery.Outbox
+	views   *views
+}
+
 // which names an own message for somebody whose device knows no names of messages.
-func (tk talker) which(r *history.Record) string {
-	s := "my message of " + tk.s.parts.Stamps.Wrote(r).UTC().Format("2 Jan 15:04 UTC")
+func (fb *fallback) which(r *history.Record) string {
+	s := "my message of " + fb.stamps.Wrote(r).UTC().Format("2 Jan 15:04 UTC")
 	if r.Kind != identity.Direct {
-		s += " in “" + tk.s.parts.People.Partner(r.To()).Name + "”"
+		s += " in “" + fb.people.Partner(r.To()).Name + "”"
 	}
 	return s
 }
 
 // tellOld writes a plain line to each reader of an own message who sees it, and does not
 // understand a kind of content. The line ends and is recalled with the message.
-func (tk talker) tellOld(ctx context.Context, of *history.Record, kind envelope.Type, line string) {
-	p := tk.s.parts
-	for _, u := range tk.reading(of) {
-		if p.Hist.Closed() || !p.Remarks.Old(u, kind) || kind == content.TypeEdit && of.Kind == chat.KindRoom && p.Rooms.Old(u) {
+func (fb *fallback) tellOld(ctx context.Context, of *history.Record, kind envelope.Type, line string) {
+	for _, u := range fb.reading(of) {
+		if fb.hist.Closed() || !fb.remarks.Old(u, kind) || kind == content.TypeEdit && of.Kind == chat.KindRoom && fb.rooms.Old(u) {
 			continue
 		}
-		if _, err := tk.direct(ctx, of, u, of.Prec, delivery.Act{}, line, false); err != nil && !history.Quiet(err) {
-			tk.s.Cfg.Log.Warn("chat: cannot send fallback text to a recipient on an earlier release", "err", err)
+		if _, err := fb.direct(ctx, of, u, of.Prec, delivery.Act{}, line, false); err != nil && !history.Quiet(err) {
+			fb.Cfg.Log.Warn("chat: cannot send fallback text to a recipient on an earlier release", "err", err)
 		}
 	}
 }
 
 // askOld tells readers who cannot acknowledge a message what it asks.
-func (tk talker) askOld(ctx context.Context, r *history.Record) {
+func (fb *fallback) askOld(ctx context.Context, r *history.Record) {
 	if r.Talk.Ask {
-		tk.tellOld(ctx, r, content.TypeAck, "Please answer that you have read "+tk.which(r)+". Your node needs an update to acknowledge it.")
+		fb.tellOld(ctx, r, content.TypeAck, "Please answer that you have read "+fb.which(r)+". Your node needs an update to acknowledge it.")
 	}
 }
 
 // reading are the readers of an own message who are in its conversation still.
-func (tk talker) reading(r *history.Record) []identity.UserID {
-	members := tk.s.parts.People.Others(r.To())
-	return slices.DeleteFunc(tk.s.parts.Remarks.Readers(r), func(u identity.UserID) bool { return !slices.Contains(members, u) })
+func (fb *fallback) reading(r *history.Record) []identity.UserID {
+	members := fb.people.Others(r.To())
+	return slices.DeleteFunc(fb.remarks.Readers(r), func(u identity.UserID) bool { return !slices.Contains(members, u) })
 }
 
 // direct sends one person a text about an own message.
-func (tk talker) direct(ctx context.Context, of *history.Record, to identity.UserID, p bundle.Precedence, by delivery.Act, text string, ask bool) (chat.Message, error) {
-	r, fresh, err := tk.s.parts.Outbox.Send(ctx, tk.beside(of, identity.With(to), p), by, func(r *history.Record, _ *history.Tx) error {
+func (fb *fallback) direct(ctx context.Context, of *history.Record, to identity.UserID, p bundle.Precedence, by delivery.Act, text string, ask bool) (chat.Message, error) {
+	r, fresh, err := fb.outbox.Send(ctx, fb.beside(of, identity.With(to), p), by, func(r *history.Record, _ *history.Tx) error {
 		r.Type, r.Text, r.Burn, r.Talk = chat.TypeText, text, of.Burn, history.Talk{About: new(talk.Asked(of)), Ask: ask}
 		return nil
 	})
 	if err != nil {
 		return chat.Message{}, err
 	}
-	m := tk.s.views.view(r)
+	m := fb.views.view(r)
 	if fresh {
-		tk.s.parts.Screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
-		tk.askOld(ctx, r)
+		fb.screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
+		fb.askOld(ctx, r)
 	}
 	return m, nil
 }
 
-func (tk talker) React(ctx context.Context, id chat.MessageID, sign string) (chat.Message, error) {
+func (rp *responder) React(ctx context.Context, id chat.MessageID, sign string) (chat.Message, error) {
 	if !content.IsReaction(sign) {
 		return chat.Message{}, &chat.Plain{Text: fmt.Sprintf("a reaction is an emoji or a word of at most %d bytes, without spaces", content.MaxReaction), Is: chat.ErrInvalid}
 	}
-	return tk.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+	return rp.messages.act(ctx, id, func(ctx context.Context, r *history.Record) error {
 		var old history.Said
-		if i, found := history.SaidBy(r.Talk.Reactions, tk.s.User); found {
+		if i, found := history.SaidBy(r.Talk.Reactions, rp.User); found {
 			old = r.Talk.Reactions[i]
 		}
-		if err := tk.alive(r); err != nil || old.Text == sign {
+		if err := rp.messages.alive(r); err != nil || old.Text == sign {
 			return err
 		}
 		say := history.Record{Type: chat.TypeReaction, Text: sign, Talk: history.Talk{About: new(r.Name()), Turn: talk.NextTurn(old.Turn)}}
-		return tk.remark(ctx, tk.beside(r, r.To(), bundle.Routine), r, say)
+		return rp.remark(ctx, rp.beside(r, r.To(), bundle.Routine), r, say)
 	})
 }
 
-func (tk talker) Acknowledge(ctx context.Context, id chat.MessageID) (chat.Message, error) {
-	p := tk.s.parts
-	return tk.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
-		switch st := p.Lifetimes.StateOf(r); {
+func (rp *responder) Acknowledge(ctx context.Context, id chat.MessageID) (chat.Message, error) {
+	return rp.messages.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+		switch st := rp.lifetimes.StateOf(r); {
 		case r.Out || !r.Talk.Ask || r.Arch != nil:
 			return notNow("that message does not ask you for an acknowledgement")
 		case st == chat.StateRecalled || st == chat.StateExpired: // one that has burnt was read
 			return errEnded
 		}
-		if failed := p.Remarks.FailedAck(r); failed != nil {
-			defer p.Screens.Changed(r)
-			return p.Outbox.Retry(ctx, failed)
+		if failed := rp.remarks.FailedAck(r); failed != nil {
+			defer rp.screens.Changed(r)
+			return rp.outbox.Retry(ctx, failed)
 		}
-		if acks, err := p.Remarks.Acks(r); err != nil || len(acks) > 0 {
+		if acks, err := rp.remarks.Acks(r); err != nil || len(acks) > 0 {
 			return err
 		}
-		if err := p.Confirmations.NoteRead(ctx, r); err != nil {
+		if err := rp.confirmations.NoteRead(ctx, r); err != nil {
 			return err
 		}
-		first, err := p.Hist.Named(nil, talk.Asked(r))
+		first, err := rp.hist.Named(nil, talk.Asked(r))
 		if err != nil {
 			return err
 		}
 		if first == nil || !first.Talk.Ask || !r.Again() {
 			first = r
 		}
-		a := tk.beside(r, identity.With(r.By()), r.Prec)
+		a := rp.beside(r, identity.With(r.By()), r.Prec)
 		a.Ack = true
-		if err := tk.remark(ctx, a, first, history.Record{Type: chat.TypeAck, Talk: history.Talk{About: new(talk.Asked(r))}}); err != nil {
+		if err := rp.remark(ctx, a, first, history.Record{Type: chat.TypeAck, Talk: history.Talk{About: new(talk.Asked(r))}}); err != nil {
 			return err
 		}
-		p.Remarks.ShowRepetitions(first)
+		rp.remarks.ShowRepetitions(first)
 		return nil
 	})
 }
 
-func (tk talker) AskAgain(ctx context.Context, id chat.MessageID, prec bundle.Precedence, once string) (sent []chat.Message, err error) {
-	p := tk.s.parts
-	_, err = tk.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
-		switch err := tk.alive(r); {
+func (rp *responder) AskAgain(ctx context.Context, id chat.MessageID, prec bundle.Precedence, once string) (sent []chat.Message, err error) {
+	_, err = rp.messages.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+		switch err := rp.messages.alive(r); {
 		case err != nil:
 			return err
 		case !r.Out || !r.Talk.Ask:
@@ -243,19 +281,19 @@ func (tk talker) AskAgain(ctx context.Context, id chat.MessageID, prec bundle.Pr
 		case r.Synced:
 			return notNow("it can be resent from the device that sent it")
 		}
-		acks, err := p.Remarks.Acks(r)
+		acks, err := rp.remarks.Acks(r)
 		if err != nil {
 			return err
 		}
-		for _, u := range tk.reading(r) {
-			if _, answered := history.SaidBy(acks, u); answered || p.Marks.MayWriteTo(identity.With(u)) != nil {
+		for _, u := range rp.fallback.reading(r) {
+			if _, answered := history.SaidBy(acks, u); answered || rp.marks.MayWriteTo(identity.With(u)) != nil {
 				continue
 			}
 			by, err := againAct(once, id, u, prec)
 			if err != nil {
 				return err
 			}
-			m, err := tk.direct(ctx, r, u, max(prec, r.Prec), by, r.Text, true)
+			m, err := rp.fallback.direct(ctx, r, u, max(prec, r.Prec), by, r.Text, true)
 			if err != nil {
 				return err
 			}

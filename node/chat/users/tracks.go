@@ -12,22 +12,29 @@ import (
 	"outrider/mesh/identity"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/talk"
 )
+
+// A tracker reads the tracks of live positions.
+type tracker struct {
+	base
+	marks *talk.Marks
+	views *views
+}
 
 // Tracks implements chat.Tracker. Of a device that shares in several conversations
 // the track that has the newest position counts, and of those the longest.
-func (tk talker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Track, error) {
-	s := tk.s
-	if err := s.enter(); err != nil {
+func (tr *tracker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Track, error) {
+	if err := tr.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
-	kept, err := s.parts.Hist.Ways(ctx, since, until)
+	defer tr.mu.Unlock()
+	kept, err := tr.hist.Ways(ctx, since, until)
 	if err != nil {
 		return nil, err
 	}
 	maps.DeleteFunc(kept, func(w history.Way, _ []chat.TrackPoint) bool {
-		return s.parts.Marks.Hides(w.To()) || s.Cfg.Policies.Policy(s.User).NoLocation != ""
+		return tr.marks.Hides(w.To()) || tr.Cfg.Policies.Policy(tr.User).NoLocation != ""
 	})
 	best := map[string]chat.Track{}
 	offer := func(t chat.Track) {
@@ -36,19 +43,19 @@ func (tk talker) Tracks(ctx context.Context, since, until time.Time) ([]chat.Tra
 		}
 	}
 	for w, points := range kept {
-		offer(chat.Track{Who: s.views.people.Person(w.Who), Device: w.Device, Number: w.Track, In: w.To(), Points: points})
+		offer(chat.Track{Who: tr.views.people.Person(w.Who), Device: w.Device, Number: w.Track, In: w.To(), Points: points})
 	}
-	for id, c := range s.parts.Hist.Convs {
-		if c.To() == identity.With(s.User) || s.parts.Marks.Hides(c.To()) {
+	for id, c := range tr.hist.Convs {
+		if c.To() == identity.With(tr.User) || tr.marks.Hides(c.To()) {
 			continue // the first is the archive's queue
 		}
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		err := s.views.eachLive(id, func(r *history.Record) {
-			t := s.views.track(r)
+		err := tr.views.eachLive(id, func(r *history.Record) {
+			t := tr.views.track(r)
 			t.Points = slices.DeleteFunc(t.Points, func(p chat.TrackPoint) bool { return p.Time.Before(since) || !until.IsZero() && p.Time.After(until) })
-			t.Points = around(kept[s.parts.Hist.WayOf(r)], t.Points)
+			t.Points = around(kept[tr.hist.WayOf(r)], t.Points)
 			offer(t)
 		})
 		if err != nil {

@@ -11,13 +11,19 @@ import (
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
+	"outrider/node/chat/delivery"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 )
 
-func (tk talker) Transfers() chat.Transfers { return transfers(tk) }
-
-type transfers struct{ s *Session }
+// transfers implements chat.Transfers.
+type transfers struct {
+	base
+	screens  *delivery.Screens
+	outbox   *delivery.Outbox
+	views    *views
+	messages *messages
+}
 
 var errNoHelm = errors.New("chat: the agent does not support transfer schedules")
 
@@ -42,18 +48,18 @@ func steerBoth(ctx context.Context, helm chat.Helm, f *history.FileRecord, c ste
 	return err
 }
 
-func (tr transfers) Transfer(ctx context.Context, id chat.MessageID) (chat.Transfer, error) {
+func (tr *transfers) Transfer(ctx context.Context, id chat.MessageID) (chat.Transfer, error) {
 	return tr.with(ctx, id, func(context.Context, chat.Helm, *history.Record) error { return nil })
 }
 
 // with does something with a message that has a file, and tells how that stands then.
-func (tr transfers) with(ctx context.Context, id chat.MessageID, do func(context.Context, chat.Helm, *history.Record) error) (t chat.Transfer, err error) {
-	helm, ok := tr.s.Cfg.Agent.(chat.Helm)
+func (tr *transfers) with(ctx context.Context, id chat.MessageID, do func(context.Context, chat.Helm, *history.Record) error) (t chat.Transfer, err error) {
+	helm, ok := tr.Cfg.Agent.(chat.Helm)
 	if !ok {
 		return t, errNoHelm
 	}
-	_, err = tr.s.act(ctx, id, func(ctx context.Context, r *history.Record) error {
-		if err := talker(tr).alive(r); err != nil {
+	_, err = tr.messages.act(ctx, id, func(ctx context.Context, r *history.Record) error {
+		if err := tr.messages.alive(r); err != nil {
 			return err
 		}
 		if r.File == nil {
@@ -62,33 +68,33 @@ func (tr transfers) with(ctx context.Context, id chat.MessageID, do func(context
 		if err := do(ctx, helm, r); err != nil {
 			return err
 		}
-		t = tr.s.views.transfer(ctx, helm, r)
+		t = tr.views.transfer(ctx, helm, r)
 		return nil
 	})
 	return t, err
 }
 
-func (tr transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change) (chat.Transfer, error) {
+func (tr *transfers) Steer(ctx context.Context, id chat.MessageID, c steer.Change) (chat.Transfer, error) {
 	return tr.with(ctx, id, func(ctx context.Context, helm chat.Helm, r *history.Record) error {
-		s, cancel := tr.s, c.State != nil && *c.State == steer.Cancelled
-		if s.views.transfer(ctx, helm, r).Done {
+		cancel := c.State != nil && *c.State == steer.Cancelled
+		if tr.views.transfer(ctx, helm, r).Done {
 			return notNow("the file has arrived; there is nothing left to schedule")
 		}
 		if cancel && sentHere(r) {
-			return s.parts.Outbox.Recall(ctx, r)
+			return tr.outbox.Recall(ctx, r)
 		}
 		root := r.File.Root
 		if err := steerBoth(ctx, helm, r.File, c); err != nil {
 			return err
 		}
-		defer s.parts.Screens.Changed(r)
+		defer tr.screens.Changed(r)
 		switch {
 		case !cancel:
 			return nil
-		case s.views.whole(root): // just now, and perhaps for another user too
+		case tr.views.whole(root): // just now, and perhaps for another user too
 			return helm.Steer(ctx, root, steer.Change{State: new(steer.Going)})
 		}
-		return s.Cfg.Blobs.Drop(ctx, root)
+		return tr.Cfg.Blobs.Drop(ctx, root)
 	})
 }
 

@@ -5,7 +5,9 @@ import (
 
 	"outrider/mesh/envelope"
 	"outrider/mesh/identity"
+	"outrider/node/chat/epochs"
 	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/talk"
 )
 
 // Typists tells and hears who is typing. Nothing of it is stored.
@@ -18,18 +20,30 @@ func (ty Typists) Sign(user identity.UserID, in identity.Conversation) ([]byte, 
 	if !ok {
 		return nil, chat.ErrLocked
 	}
-	if err := s.enter(); err != nil {
+	return s.typing.sign(in)
+}
+
+// typing makes and checks one user's typing indicators.
+type typing struct {
+	base
+	people *epochs.People
+	epochs *epochs.Epochs
+	marks  *talk.Marks
+}
+
+func (tp *typing) sign(in identity.Conversation) ([]byte, error) {
+	if err := tp.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
-	if g := s.Cfg.Policies.Policy(user).NoTyping; g != "" {
+	defer tp.mu.Unlock()
+	if g := tp.Cfg.Policies.Policy(tp.User).NoTyping; g != "" {
 		return nil, &chat.PolicyError{Group: g, Switch: "typing"}
 	}
-	ring, others := s.parts.Epochs.Ring, s.parts.People.Others(in)
-	id, ok := ring.Newest(s.parts.Epochs.SealedAs(in))
+	ring, others := tp.epochs.Ring, tp.people.Others(in)
+	id, ok := ring.Newest(tp.epochs.SealedAs(in))
 	info, _ := ring.Info(id)
 	outsider := func(m envelope.Member) bool {
-		return m.User != user && m.Flags&envelope.MemberCompliance == 0 && !typesWith(s, in, others, m.User)
+		return m.User != tp.User && m.Flags&envelope.MemberCompliance == 0 && !tp.typesWith(in, others, m.User)
 	}
 	if !ok || slices.ContainsFunc(info.Members, outsider) {
 		return nil, nil
@@ -41,28 +55,28 @@ func (ty Typists) Sign(user identity.UserID, in identity.Conversation) ([]byte, 
 // Hear tells each unlocked user whom a sign is for who types, and where.
 func (ty Typists) Hear(sign []byte, tell func(user identity.UserID, in identity.Conversation, who identity.UserID)) {
 	for _, s := range ty.unlocked() {
-		if in, who, ok := whoTypes(s, sign); ok {
+		if in, who, ok := s.typing.whoTypes(sign); ok {
 			tell(s.User, in, who)
 		}
 	}
 }
 
-func whoTypes(s *Session, sign []byte) (in identity.Conversation, who identity.UserID, ok bool) {
-	if s.enter() != nil {
+func (tp *typing) whoTypes(sign []byte) (in identity.Conversation, who identity.UserID, ok bool) {
+	if tp.enter() != nil {
 		return in, who, false
 	}
-	defer s.mu.Unlock()
-	id, m, ok := s.parts.Epochs.Ring.WhoTypes(sign)
-	if !ok || m.User == s.User || s.parts.Epochs.IsArchive(id) {
+	defer tp.mu.Unlock()
+	id, m, ok := tp.epochs.Ring.WhoTypes(sign)
+	if !ok || m.User == tp.User || tp.epochs.IsArchive(id) {
 		return in, who, false
 	}
-	in, rules := s.parts.Epochs.OfEpoch(id), s.Cfg.Policies
-	allowed := rules.Policy(s.User).NoTyping == "" && rules.Policy(m.User).NoTyping == ""
-	return in, m.User, allowed && typesWith(s, in, s.parts.People.Others(in), m.User)
+	in, rules := tp.epochs.OfEpoch(id), tp.Cfg.Policies
+	allowed := rules.Policy(tp.User).NoTyping == "" && rules.Policy(m.User).NoTyping == ""
+	return in, m.User, allowed && tp.typesWith(in, tp.people.Others(in), m.User)
 }
 
 // typesWith tells whether the user and another may still write with each other in a conversation.
-func typesWith(s *Session, in identity.Conversation, others []identity.UserID, other identity.UserID) bool {
-	return slices.Contains(others, other) && !s.parts.Marks.Hides(in) && !s.Cfg.Roster.Revoked(other) &&
-		chat.Apart(s.Cfg.Policies, s.Cfg.Roster, s.User, other) == ""
+func (tp *typing) typesWith(in identity.Conversation, others []identity.UserID, other identity.UserID) bool {
+	return slices.Contains(others, other) && !tp.marks.Hides(in) && !tp.Cfg.Roster.Revoked(other) &&
+		chat.Apart(tp.Cfg.Policies, tp.Cfg.Roster, tp.User, other) == ""
 }

@@ -23,11 +23,15 @@ var verifyTexts = map[content.VerifyStep]string{
 // fingerprint as verified, and rejecting clears the mark, even if the step cannot be sent.
 // A step that arrives never changes what its reader trusts.
 func Verify(ctx context.Context, s *Session, id identity.UserID, step content.VerifyStep, fingerprint, once string) (chat.Message, error) {
-	u, known := s.Cfg.Roster.User(id)
+	return s.verify(ctx, id, step, fingerprint, once)
+}
+
+func (ct *contacts) verify(ctx context.Context, id identity.UserID, step content.VerifyStep, fingerprint, once string) (chat.Message, error) {
+	u, known := ct.Cfg.Roster.User(id)
 	switch {
 	case verifyTexts[step] == "":
 		return chat.Message{}, &chat.Plain{Text: "the step must be request, respond, accept, reject or later", Is: chat.ErrInvalid}
-	case id == s.User:
+	case id == ct.User:
 		return chat.Message{}, &chat.Plain{Text: "you do not need to verify your own key", Is: chat.ErrInvalid}
 	case !known:
 		return chat.Message{}, chat.ErrNotFound
@@ -37,24 +41,24 @@ func Verify(ctx context.Context, s *Session, id identity.UserID, step content.Ve
 	to, v := delivery.Address{To: identity.With(id)}, content.Verification{Step: step}
 	act, err := delivery.NewAct(once, chat.TypeText, to, []byte{byte(step)}, u.Key[:])
 	if err == nil {
-		err = s.enter()
+		err = ct.enter()
 	}
 	if err != nil {
 		return chat.Message{}, err
 	}
-	verified := s.parts.People.WithKey(chat.Person{ID: id}).Verified
-	s.mu.Unlock()
+	verified := ct.people.WithKey(chat.Person{ID: id}).Verified
+	ct.mu.Unlock()
 	switch {
 	case step == content.VerifyAccept:
 		v.Key = u.Key
-		_, err = trust(ctx, s, id, fingerprint, true, false)
+		_, err = ct.trust(ctx, id, fingerprint, true, false)
 	case step == content.VerifyReject && verified: // a changed key keeps its warning
-		_, err = trust(ctx, s, id, fingerprint, false, false)
+		_, err = ct.trust(ctx, id, fingerprint, false, false)
 	}
 	if err != nil {
 		return chat.Message{}, err
 	}
-	return s.post(ctx, to, act, func(r *history.Record, _ *history.Tx) error {
+	return ct.sender.post(ctx, to, act, func(r *history.Record, _ *history.Tx) error {
 		r.Type, r.Text, r.Talk.Verify = chat.TypeText, verifyTexts[step], v
 		return nil
 	})

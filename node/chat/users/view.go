@@ -187,29 +187,40 @@ func failReason(code, name string) chat.Reason {
 	return chat.Reason{Code: code, Text: "it cannot go on", Hint: "retry, or recall it"}
 }
 
+// contacts lists people, and records which of their keys the user trusts.
+type contacts struct {
+	base
+	people  *epochs.People
+	arch    *epochs.Archive
+	marks   *talk.Marks
+	screens *delivery.Screens
+	views   *views
+	sender  *sender
+}
+
 // Self is the session's user.
-func (s *Session) Self() chat.Person {
-	p := s.parts.People.Person(s.User)
-	if ms := s.parts.People.RevokedMS.Load(); ms != 0 {
+func (ct *contacts) Self() chat.Person {
+	p := ct.people.Person(ct.User)
+	if ms := ct.people.RevokedMS.Load(); ms != 0 {
 		p.Revoked = time.UnixMilli(ms)
 	}
-	p.Here, p.HasKeys, p.Devices = true, true, len(s.Cfg.Roster.Devices(s.User))
+	p.Here, p.HasKeys, p.Devices = true, true, len(ct.Cfg.Roster.Devices(ct.User))
 	return p
 }
 
 // People lists those in the roster whom the user may know of.
-func (s *Session) People(context.Context) ([]chat.Person, error) {
-	if err := s.enter(); err != nil {
+func (ct *contacts) People(context.Context) ([]chat.Person, error) {
+	if err := ct.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
-	hosted, err := s.Cfg.Accounts.Users()
+	defer ct.mu.Unlock()
+	hosted, err := ct.Cfg.Accounts.Users()
 	if err != nil {
 		return nil, fmt.Errorf("chat: list hosted users: %w", err)
 	}
 	var out []chat.Person
-	for _, u := range s.views.listed() {
-		out = append(out, s.views.describe(u.ID, hosted))
+	for _, u := range ct.views.listed() {
+		out = append(out, ct.views.describe(u.ID, hosted))
 	}
 	slices.SortFunc(out, func(a, b chat.Person) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
 	return out, nil
@@ -225,14 +236,14 @@ func (vw *views) describe(id identity.UserID, hosted []identity.UserID) chat.Per
 
 // Resolve finds the person that an id or a unique name stands for. An id need
 // not be known: the message then waits for keys.
-func (s *Session) Resolve(_ context.Context, nameOrID string) (identity.UserID, error) {
+func (ct *contacts) Resolve(_ context.Context, nameOrID string) (identity.UserID, error) {
 	if id, err := identity.ParseUserID(nameOrID); err == nil {
 		return id, nil
 	}
 	name := func(u chat.User) string { return u.Name }
-	found := typed.Named(epochs.Directory(s.Cfg, s.User), name, nameOrID)
+	found := typed.Named(epochs.Directory(ct.Cfg, ct.User), name, nameOrID)
 	if len(found) == 0 {
-		found = typed.Named(s.Cfg.Roster.Invited(), name, nameOrID)
+		found = typed.Named(ct.Cfg.Roster.Invited(), name, nameOrID)
 	}
 	switch len(found) {
 	case 0:
@@ -252,25 +263,38 @@ func which(found []chat.User) string {
 	return strings.Join(out, ", ")
 }
 
+// A timeline lists conversations and messages.
+type timeline struct {
+	base
+	recs        *history.Records
+	marks       *talk.Marks
+	rules       *delivery.Rules
+	undelivered *delivery.Undelivered
+	lifetimes   *delivery.Lifetimes
+	pins        *delivery.Pins
+	views       *views
+	finder      *finder
+}
+
 // Conversations lists all conversations: the pinned ones, then the others, each the newest first.
-func (s *Session) Conversations(context.Context) ([]chat.Conversation, error) {
-	if err := s.enter(); err != nil {
+func (tl *timeline) Conversations(context.Context) ([]chat.Conversation, error) {
+	if err := tl.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
+	defer tl.mu.Unlock()
 	var out []chat.Conversation
-	for id, c := range s.parts.Hist.Convs {
-		if s.views.unlisted(c) {
+	for id, c := range tl.hist.Convs {
+		if tl.views.unlisted(c) {
 			continue
 		}
-		conv, err := s.views.row(id, nil)
+		conv, err := tl.views.row(id, nil)
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, conv)
 	}
 	slices.SortFunc(out, func(a, b chat.Conversation) int {
-		ca, cb := s.parts.Hist.Convs[a.ID], s.parts.Hist.Convs[b.ID] // by lived time: a clock that stood ahead holds none on top
+		ca, cb := tl.hist.Convs[a.ID], tl.hist.Convs[b.ID] // by lived time: a clock that stood ahead holds none on top
 		return cmp.Or(cmp.Compare(value(b.Pinned), value(a.Pinned)), cmp.Compare(cb.At, ca.At), cmp.Compare(cb.AtMS, ca.AtMS), a.To.Compare(b.To))
 	})
 	return out, nil
@@ -335,35 +359,35 @@ func (vw *views) newest(id chat.ConversationID, c *history.ConvRecord) (*history
 
 // Messages returns the newest limit messages of a conversation, or those
 // before a message; the newest is last.
-func (s *Session) Messages(ctx context.Context, conv chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error) {
-	w, err := finder{s}.Window(context.WithoutCancel(ctx), conv, chat.Where{Before: before, Limit: limit})
+func (tl *timeline) Messages(ctx context.Context, conv chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error) {
+	w, err := tl.finder.Window(context.WithoutCancel(ctx), conv, chat.Where{Before: before, Limit: limit})
 	return w.Messages, err
 }
 
 // Message returns one message.
-func (s *Session) Message(ctx context.Context, id chat.MessageID) (chat.Message, error) {
-	return s.act(ctx, id, func(context.Context, *history.Record) error { return nil })
+func (ms *messages) Message(ctx context.Context, id chat.MessageID) (chat.Message, error) {
+	return ms.act(ctx, id, func(context.Context, *history.Record) error { return nil })
 }
 
 // Failures lists what cannot go on without something happening: messages that
 // have failed, have expired undelivered, or wait for keys; oldest first. What
 // the user dismissed stays out while it is in the same state.
-func (s *Session) Failures(context.Context) ([]chat.Message, error) {
-	if err := s.enter(); err != nil {
+func (tl *timeline) Failures(context.Context) ([]chat.Message, error) {
+	if err := tl.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
+	defer tl.mu.Unlock()
 	var out []chat.Message
-	for id := range s.parts.Undelivered.Ids {
-		r, err := s.parts.Hist.Get(id)
+	for id := range tl.undelivered.Ids {
+		r, err := tl.hist.Get(id)
 		if errors.Is(err, chat.ErrNotFound) || errors.Is(err, history.ErrUnreadable) {
 			continue
 		}
 		if err != nil {
 			return nil, fmt.Errorf("chat: list failures: %w", err)
 		}
-		if st := s.parts.Lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() && !(st == chat.StateExpired && r.Unreceipted()) {
-			out = append(out, s.views.view(r))
+		if st := tl.lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() && !(st == chat.StateExpired && r.Unreceipted()) {
+			out = append(out, tl.views.view(r))
 		}
 	}
 	slices.SortFunc(out, func(a, b chat.Message) int { return a.Sent.Compare(b.Sent) })
@@ -378,40 +402,40 @@ func stuck(st chat.State) bool {
 // Files lists the messages with files of all conversations, the newest first:
 // at most limit of those older than before. A file whose content was shredded
 // is not among them.
-func (s *Session) Files(_ context.Context, before chat.MessageID, limit int) ([]chat.Message, error) {
+func (tl *timeline) Files(_ context.Context, before chat.MessageID, limit int) ([]chat.Message, error) {
 	if err := checkLimit(limit); err != nil {
 		return nil, err
 	}
-	if err := s.enter(); err != nil {
+	if err := tl.enter(); err != nil {
 		return nil, err
 	}
-	defer s.mu.Unlock()
+	defer tl.mu.Unlock()
 	var end *history.Record
 	if !before.IsZero() {
-		r, err := s.parts.Hist.Get(before)
+		r, err := tl.hist.Get(before)
 		if err != nil {
 			return nil, history.NotFound(err)
 		}
 		end = r
 	}
 	var found []*history.Record
-	for _, id := range s.svc.pins.All() {
-		r, err := s.parts.Hist.Get(id)
+	for _, id := range tl.pins.All() {
+		r, err := tl.hist.Get(id)
 		switch {
 		case errors.Is(err, chat.ErrNotFound), errors.Is(err, history.ErrUnreadable): // another user's
 			continue
 		case err != nil:
 			return nil, fmt.Errorf("chat: list files: %w", err)
 		}
-		if r.File == nil || r.Arch != nil || r.Saved() || s.parts.Marks.Hides(r.To()) || s.parts.Rules.Withheld(r) != "" || s.parts.Lifetimes.Ending(r) != delivery.EndsLater || end != nil && s.views.newer(r, end) >= 0 {
+		if r.File == nil || r.Arch != nil || r.Saved() || tl.marks.Hides(r.To()) || tl.rules.Withheld(r) != "" || tl.lifetimes.Ending(r) != delivery.EndsLater || end != nil && tl.views.newer(r, end) >= 0 {
 			continue
 		}
 		found = append(found, r)
 	}
-	slices.SortFunc(found, func(a, b *history.Record) int { return s.views.newer(b, a) })
+	slices.SortFunc(found, func(a, b *history.Record) int { return tl.views.newer(b, a) })
 	out := make([]chat.Message, 0, min(limit, len(found)))
 	for _, r := range found[:min(limit, len(found))] {
-		out = append(out, s.views.view(r))
+		out = append(out, tl.views.view(r))
 	}
 	return out, nil
 }

@@ -17,25 +17,25 @@ import (
 )
 
 // Why tells where a message is and what it waits for.
-func (s *Session) Why(ctx context.Context, id chat.MessageID) (chat.Why, error) {
-	if err := s.enter(); err != nil {
+func (tl *timeline) Why(ctx context.Context, id chat.MessageID) (chat.Why, error) {
+	if err := tl.enter(); err != nil {
 		return chat.Why{}, err
 	}
-	defer s.mu.Unlock()
-	r, err := s.parts.Lifetimes.Shown(id)
+	defer tl.mu.Unlock()
+	r, err := tl.lifetimes.Shown(id)
 	if err != nil {
 		return chat.Why{}, history.NotFound(err)
 	}
-	w := chat.Why{Message: s.views.view(r)}
+	w := chat.Why{Message: tl.views.view(r)}
 	if !r.Out || r.Synced {
-		s.views.whyReceived(ctx, &w, r)
+		tl.views.whyReceived(ctx, &w, r)
 	} else {
-		s.views.whySent(ctx, &w, r)
+		tl.views.whySent(ctx, &w, r)
 	}
-	s.views.fileFacts(ctx, &w, r)
+	tl.views.fileFacts(ctx, &w, r)
 	if underWay(w, r) {
-		channelFacts(&w, s.Cfg.Channel())
-		s.views.gatewayFacts(&w)
+		channelFacts(&w, tl.Cfg.Channel())
+		tl.views.gatewayFacts(&w)
 	}
 	return w, nil
 }

@@ -75,7 +75,7 @@ type Rooms interface {
 	Room(ctx context.Context, c identity.Conversation) (chat.Room, error)
 	CreateRoom(ctx context.Context, d chat.RoomDraft) (chat.Room, error)
 	ChangeRoom(ctx context.Context, c identity.Conversation, change room.Change) (chat.Room, error)
-	RoomDesk() chat.RoomDesk
+	RoomDesk() chat.RoomAccess
 }
 
 // An Archiver knows who archives what the user says, and, of a compliance reader,

@@ -50,14 +50,14 @@ func (a account) grant(ctx context.Context, password []byte) (*grant, error) {
 	}
 	issued, _ := a.node.TAK.Credentials(a.session.User) // only decides whether a package is offered
 	g := &grant{Seed: keys.User.Seed(), TAK: slices.ContainsFunc(issued, func(c credentials.Credential) bool { return c.Kind == wire.CredentialTAK })}
-	if g.Revocations, err = (users.Linked{Session: a.session}).Revocations(); err == nil {
+	if g.Revocations, err = a.session.Revocations(); err == nil {
 		g.Revocations[a.session.Device], err = a.node.presign(keys)
 	}
 	return g, err
 }
 
 func (a account) register(device identity.DeviceID, revocation []byte) error {
-	return users.Linked{Session: a.session}.AddRevocations(map[identity.DeviceID][]byte{device: revocation})
+	return a.session.AddRevocations(map[identity.DeviceID][]byte{device: revocation})
 }
 
 // presign returns a device's revocation of itself, which nodes of every release accept.
@@ -115,7 +115,7 @@ func (d Deps) revoker(device roster.Device) func() error {
 	if !ok || s.Device == device.ID || !d.Member(device.User) {
 		return nil
 	}
-	all, _ := users.Linked{Session: s}.Revocations() // none if the user was just locked
+	all, _ := s.Revocations() // none if the user was just locked
 	if all[device.ID] == nil {
 		return nil
 	}

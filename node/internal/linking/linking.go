@@ -216,7 +216,7 @@ func (s *Service) copyHistory(ctx context.Context, c *client, user identity.User
 	if !ok {
 		return chat.ErrLocked
 	}
-	err := users.Linked{Session: session}.AddRevocations(g.Revocations)
+	err := session.AddRevocations(g.Revocations)
 	if err == nil {
 		_, err = c.call(ctx, message{Op: opRegister, Key: session.Device[:], Data: revocation})
 	}

@@ -117,8 +117,8 @@ type RoomDraft struct {
 	Once    string // as in Draft
 }
 
-// A RoomDesk is what a user does about rooms beside making and changing them.
-type RoomDesk interface {
+// RoomAccess is how people get into rooms: invite links, join requests and appointments by an admin.
+type RoomAccess interface {
 	// SecurityGroups returns each with the Members who can be in a room.
 	SecurityGroups(ctx context.Context) ([]SecurityGroup, error)
 	// MakeLink makes a link that holds for a time. RevokeLink ends one by its ID, or all for "".
