@@ -35,12 +35,6 @@ func (a *archivers) of(user identity.UserID) archiver {
 	return a.by[user]
 }
 
-// Archiving notes that a program drains this user's queue into a folder, for
-// whoever asks the node how the archive stands.
-func (aq *archiveQueue) Archiving(folder string) {
-	aq.archivers.set(aq.User, archiver{folder, aq.Cfg.Clock.Now()})
-}
-
 // ArchiveHealth lists the readers that the configuration names.
 func (s *Service) ArchiveHealth() (out []chat.ArchiveHealth) {
 	if s.cfg.Archive == nil {

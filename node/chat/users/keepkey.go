@@ -18,13 +18,3 @@ func (s *Service) KeepKey(user identity.UserID) ([32]byte, error) {
 	defer u.mu.Unlock()
 	return identity.Derive(u.parts.Hist.Master, identity.LabelKeystoreVault, []byte("unsent")), nil
 }
-
-// CopyKey returns the key for a copy of a message's file that is kept outside chat. Once the
-// message has ended, the error wraps ErrGone or ErrNotFound and the key cannot be derived again.
-func (ms *messages) CopyKey(id chat.MessageID) ([32]byte, error) {
-	if err := ms.enter(); err != nil {
-		return [32]byte{}, err
-	}
-	defer ms.mu.Unlock()
-	return ms.files.CopyKey(id)
-}

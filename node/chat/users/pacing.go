@@ -60,9 +60,3 @@ func (s *Service) lastReceipts(u *Session) {
 		sendReceipts(ctx, []*Session{u})
 	}
 }
-
-// PositionInterval is the least time that the radio channel allows between two live positions
-// of one track; 0 without a thin channel. Whoever sends them periodically keeps to it.
-func (sn *sender) PositionInterval() time.Duration {
-	return sn.positions.Interval(sn.Cfg.Channel())
-}

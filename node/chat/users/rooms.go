@@ -2,13 +2,11 @@ package users
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"outrider/mesh/envelope/room"
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
-	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
@@ -83,36 +81,4 @@ func (mb *memberships) roomChanged(ctx context.Context, c identity.Conversation,
 		return chat.Room{}, chat.ErrLocked
 	}
 	return mb.rooms.Room(c)
-}
-
-// recToldOld + user: they were told of a default room.
-const recToldOld = "room/told-old/"
-
-// tellOldOfDefault is for a message in a default room, to which nobody adds anybody. Each
-// writer tells each member with an old node once.
-func (fb *fallback) tellOldOfDefault(ctx context.Context, r *history.Record) {
-	if r.Kind != chat.KindRoom || r.Live() || !rooms.IsDefault(fb.rooms, r.In) {
-		return
-	}
-	for _, u := range fb.people.Others(r.To()) {
-		if name := recToldOld + u.String(); !fb.hist.Closed() && fb.rooms.Old(u) && !fb.recs.Has(name) && fb.tellOldOfRoom(ctx, r.To(), u, "I have written in “%s”.") {
-			_ = fb.recs.PutRecord(name, []byte{1}) // else they are told again
-		}
-	}
-}
-
-// tellOldOfRoom writes a plain text to a member whose device shows no rooms. news has a place for the room's name.
-func (fb *fallback) tellOldOfRoom(ctx context.Context, c identity.Conversation, u identity.UserID, news string) bool {
-	r, _, err := fb.outbox.Send(ctx, delivery.Address{To: identity.With(u)}, delivery.Act{}, func(r *history.Record, _ *history.Tx) error {
-		r.Type = chat.TypeText
-		r.Text = fmt.Sprintf(news, fb.rooms.Name(c)) + " Your node needs an update to show groups and rooms; what is written there waits for it."
-		return nil
-	})
-	if err != nil {
-		fb.Cfg.Log.Warn("chat: a member with an old node is not told of a room", "err", err) // the list of members shows it
-		return false
-	}
-	m := fb.views.view(r)
-	fb.screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
-	return true
 }

@@ -350,40 +350,6 @@ func (s *Service) Hosted() []chat.Hosted {
 // Banner tells what the network looks like from here.
 func (s *Service) Banner() chat.Banner { return s.banner.now() }
 
-// A banner tracks the connection status that all screens show.
-type banner struct {
-	cfg   *chat.Config
-	mu    sync.Mutex
-	shown chat.Banner
-}
-
-func (bn *banner) now() chat.Banner {
-	c := bn.cfg.Agent.Contacts()
-	b := chat.Banner{State: chat.BannerAlone, Contacts: c.Neighbours, CoreLast: c.CoreLast, Gateway: c.Gateway}
-	if b.Gateway != (chat.Gateway{}) {
-		b.Gateway.Name = bn.cfg.Roster.NodeName(b.Gateway.Node)
-	}
-	switch {
-	case c.Core:
-		b.State = chat.BannerCore
-	case c.Neighbours > 0:
-		b.State = chat.BannerContact
-	}
-	return b
-}
-
-// refresh tells everybody when the banner has changed.
-func (bn *banner) refresh() {
-	b := bn.now()
-	bn.mu.Lock()
-	same := bn.shown.State == b.State && bn.shown.Contacts == b.Contacts && (b.State == chat.BannerCore || b.CoreLast.Sub(bn.shown.CoreLast) < time.Second)
-	bn.shown = b
-	bn.mu.Unlock()
-	if !same {
-		bn.cfg.Notify(identity.UserID{}, chat.Update{Kind: chat.UpdateBanner, Banner: &b})
-	}
-}
-
 // dispatch hands events to the sessions they concern. Arrivals of one user go
 // together, so that one commit serves many.
 func (s *Service) dispatch(ctx context.Context, evs []any) {

@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"outrider/mesh/envelope"
@@ -16,7 +15,6 @@ import (
 	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/chat/search"
 )
 
 // A Session is one unlocked user. Its own methods load the user's state and run the
@@ -52,21 +50,6 @@ type Session struct {
 	tickets ticks
 }
 
-// base is what the parts of a session share: the user, the history, and one lock. There is
-// only one because a transaction spans many parts.
-//
-// mu is held during every request and event. Only this package takes it; slow work, such as
-// reading a file, runs without it. The lock order is:
-//
-//  1. Service.unlocking
-//  2. mu, of one session at a time
-//  3. one of the tables that users share (watched, pins, jobs, banner), for a single access
-type base struct {
-	history.Owner
-	mu   *sync.Mutex
-	hist *history.History
-}
-
 // ticks is when periodic work was done last, by Elapsed.
 type ticks struct {
 	minute, hour time.Duration
@@ -89,103 +72,6 @@ func (s *Service) open(ctx context.Context, user identity.UserID, keys chat.Keys
 		return nil, errors.Join(err, vault.Close())
 	}
 	return u, nil
-}
-
-// assemble puts the parts of a session together.
-func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault chat.Vault) *Session {
-	own := history.Owner{Cfg: &s.cfg, User: user, Device: key.DeviceID()}
-	stored := history.New(own, vault, s.naps)
-	u := &Session{Owner: own, base: base{own, new(sync.Mutex), stored.Hist}, pins: s.pins, banner: s.banner}
-	u.index = &index{Index: search.New(&s.words), stamps: stored.Stamps}
-	stored.Hist.Watch = u.index
-	keys := epochs.New(own, stored, s.watched)
-	keys.Epochs.Standing.Table = s.formers
-	u.parts = delivery.Build(own, keys, delivery.Deps{
-		Pins: s.pins, Jobs: s.jobs, Locked: u.ifUnlocked,
-		View: func(r *history.Record) chat.Message { return u.views.view(r) },
-		Row:  func(up chat.Update) *chat.Conversation { return u.views.rowAfter(up) },
-	})
-	u.views = &views{
-		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
-		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms, index: u.index,
-	}
-	s.assembleRequests(u, key)
-	u.talk = s.assembleTalk(u)
-	return u
-}
-
-// assembleRequests makes the parts that serve requests, in dependency order.
-func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
-	p := &u.parts
-	u.fallback = &fallback{
-		base: u.base, recs: p.Recs, stamps: p.Stamps, people: p.People, rooms: p.Rooms, remarks: p.Remarks,
-		screens: p.Screens, outbox: p.Outbox, views: u.views,
-	}
-	u.messages = &messages{
-		base: u.base, screens: p.Screens, undelivered: p.Undelivered, files: p.Files, lifetimes: p.Lifetimes,
-		outbox: p.Outbox, confirmations: p.Confirmations, views: u.views,
-	}
-	u.sender = &sender{
-		base: u.base, arch: p.Arch, remarks: p.Remarks, changes: p.Changes, rules: p.Rules, screens: p.Screens,
-		files: p.Files, lifetimes: p.Lifetimes, outbox: p.Outbox, pins: s.pins, positions: &s.positions, views: u.views,
-		fallback: u.fallback,
-	}
-	u.liveShares = &liveShares{base: u.base, marks: p.Marks, rules: p.Rules, outbox: p.Outbox, shares: p.Shares, sender: u.sender}
-	u.finder = &finder{
-		base: u.base, stamps: p.Stamps, marks: p.Marks, receipts: p.Receipts, rules: p.Rules, screens: p.Screens,
-		lifetimes: p.Lifetimes, outbox: p.Outbox, views: u.views, index: u.index, messages: u.messages, sender: u.sender,
-	}
-	u.timeline = &timeline{
-		base: u.base, recs: p.Recs, marks: p.Marks, rules: p.Rules, undelivered: p.Undelivered, lifetimes: p.Lifetimes,
-		pins: s.pins, views: u.views, finder: u.finder,
-	}
-	u.contacts = &contacts{
-		base: u.base, people: p.People, arch: p.Arch, marks: p.Marks, screens: p.Screens, views: u.views, sender: u.sender,
-	}
-	u.memberships = &memberships{base: u.base, rooms: p.Rooms, marks: p.Marks, inbox: p.Inbox, fallback: u.fallback}
-	u.roomAccess = &roomAccess{base: u.base, rooms: p.Rooms, memberships: u.memberships}
-	u.notices = &notices{
-		base: u.base, recs: p.Recs, people: p.People, board: p.Board, arch: p.Arch, epochs: p.Epochs,
-		oneSecret: p.OneSecret, oldKeys: p.OldKeys, inbox: p.Inbox,
-	}
-	u.archiveQueue = &archiveQueue{base: u.base, queue: p.Queue, archivers: &s.archivers, messages: u.messages}
-	u.logbook = &logbook{base: u.base, arch: p.Arch, remarks: p.Remarks, oldKeys: p.OldKeys}
-	u.linkedDevices = &linkedDevices{base: u.base, recs: p.Recs, key: key}
-	u.importer = &importer{
-		base: u.base, people: p.People, rooms: p.Rooms, marks: p.Marks, screens: p.Screens, incoming: p.Incoming,
-	}
-	u.typing = &typing{base: u.base, people: p.People, epochs: p.Epochs, marks: p.Marks}
-	u.caller = Caller{base: u.base, epochs: p.Epochs, sender: u.sender}
-}
-
-func (s *Service) assembleTalk(u *Session) *talkParts {
-	p := &u.parts
-	return &talkParts{
-		finder: u.finder,
-		responder: &responder{
-			base: u.base, remarks: p.Remarks, marks: p.Marks, screens: p.Screens, lifetimes: p.Lifetimes, outbox: p.Outbox,
-			confirmations: p.Confirmations, fallback: u.fallback, messages: u.messages,
-		},
-		flags: &flags{
-			base: u.base, people: p.People, marks: p.Marks, screens: p.Screens, shares: p.Shares, inbox: p.Inbox,
-			views: u.views, messages: u.messages,
-		},
-		tracker: &tracker{base: u.base, marks: p.Marks, views: u.views},
-		items:   &sharedItems{base: u.base, rooms: p.Rooms, remarks: p.Remarks, items: p.Items, rules: p.Rules, outbox: p.Outbox},
-		saved: &savedFiles{
-			base: u.base, drawers: p.Drawers, rules: p.Rules, files: p.Files, lifetimes: p.Lifetimes, pins: s.pins,
-			messages: u.messages,
-		},
-		transfers: &transfers{base: u.base, screens: p.Screens, outbox: p.Outbox, views: u.views, messages: u.messages},
-	}
-}
-
-// ifUnlocked runs do under the lock, unless the user has been locked.
-func (b base) ifUnlocked(do func()) {
-	if b.enter() == nil {
-		defer b.mu.Unlock()
-		do()
-	}
 }
 
 func (s *Session) load(ctx context.Context, keys chat.Keys, tagKeys func() [][32]byte) error {
@@ -242,16 +128,6 @@ func (s *Session) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.parts.Hist.Shut()
-}
-
-// enter locks the session for one call.
-func (b base) enter() error {
-	b.mu.Lock()
-	if b.hist.Closed() {
-		b.mu.Unlock()
-		return chat.ErrLocked
-	}
-	return nil
 }
 
 // resume goes on with what was begun before the last lock or crash: sends what
@@ -453,13 +329,4 @@ func (s *Session) setTagKeys(ctx context.Context, keys [][32]byte) {
 	}
 	defer s.mu.Unlock()
 	s.parts.Epochs.Retag(ctx, keys)
-}
-
-// locked runs do under the lock.
-func (b base) locked(do func() error) error {
-	if err := b.enter(); err != nil {
-		return err
-	}
-	defer b.mu.Unlock()
-	return do()
 }

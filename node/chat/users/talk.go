@@ -3,21 +3,15 @@ package users
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"slices"
-	"time"
 	"unicode/utf8"
 
 	"outrider/mesh/bundle"
-	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
 	"outrider/node/chat/delivery"
-	"outrider/node/chat/epochs"
 	"outrider/node/chat/history"
 	"outrider/node/chat/internal/chat"
-	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
 )
 
@@ -48,39 +42,6 @@ func checkText(text string) error {
 	if text == "" || len(text) > chat.MaxText || !utf8.ValidString(text) {
 		return fmt.Errorf("chat: a text has 1 to %d bytes of UTF-8, this one has %d: %w", chat.MaxText, len(text), chat.ErrInvalid)
 	}
-	return nil
-}
-
-// alive refuses a message of which the user sees no content.
-func (ms *messages) alive(r *history.Record) error {
-	switch {
-	case r.Gone || ms.lifetimes.Ending(r) != delivery.EndsLater:
-		return errEnded
-	case r.Arch != nil:
-		return chat.ErrReceiveOnly
-	case r.Live():
-		return notNow("a live position is replaced by the next, so nothing can refer to it")
-	}
-	return nil
-}
-
-// fillText makes a new row the text of a draft.
-func (sn *sender) fillText(r *history.Record, d chat.Draft) error {
-	r.Type, r.Text, r.Burn = chat.TypeText, d.Text, int64(d.Burn/time.Second)
-	r.Talk = history.Talk{Mentions: sn.remarks.Mentions(d.To, d.Text), Ask: d.Ask, ClientID: append([]byte(nil), d.ClientID...)}
-	if d.ReplyTo.IsZero() {
-		return nil
-	}
-	of, err := sn.lifetimes.Shown(d.ReplyTo)
-	switch {
-	case errors.Is(history.NotFound(err), chat.ErrNotFound):
-		return &chat.Plain{Text: "the message to reply to is not here; nothing was sent", Is: chat.ErrNotFound}
-	case err != nil:
-		return err
-	case of.To() != d.To:
-		return &chat.Plain{Text: "a reply goes to the conversation of its message; nothing was sent", Is: chat.ErrInvalid}
-	}
-	r.Talk.Reply = new(of.Name())
 	return nil
 }
 
@@ -152,71 +113,6 @@ func (rp *responder) Edit(ctx context.Context, id chat.MessageID, text string) (
 		rp.fallback.tellOld(ctx, r, content.TypeEdit, line)
 		return nil
 	})
-}
-
-// fallback sends plain direct texts to readers whose release cannot show a feature. Its callers hold the lock.
-type fallback struct {
-	base
-	recs    *history.Records
-	stamps  *history.Stamps
-	people  *epochs.People
-	rooms   *rooms.Rooms
-	remarks *talk.Remarks
-	screens *delivery.Screens
-	outbox  *delivery.Outbox
-	views   *views
-}
-
-// which names an own message for somebody whose device knows no names of messages.
-func (fb *fallback) which(r *history.Record) string {
-	s := "my message of " + fb.stamps.Wrote(r).UTC().Format("2 Jan 15:04 UTC")
-	if r.Kind != identity.Direct {
-		s += " in “" + fb.people.Partner(r.To()).Name + "”"
-	}
-	return s
-}
-
-// tellOld writes a plain line to each reader of an own message who sees it, and does not
-// understand a kind of content. The line ends and is recalled with the message.
-func (fb *fallback) tellOld(ctx context.Context, of *history.Record, kind envelope.Type, line string) {
-	for _, u := range fb.reading(of) {
-		if fb.hist.Closed() || !fb.remarks.Old(u, kind) || kind == content.TypeEdit && of.Kind == chat.KindRoom && fb.rooms.Old(u) {
-			continue
-		}
-		if _, err := fb.direct(ctx, of, u, of.Prec, delivery.Act{}, line, false); err != nil && !history.Quiet(err) {
-			fb.Cfg.Log.Warn("chat: cannot send fallback text to a recipient on an earlier release", "err", err)
-		}
-	}
-}
-
-// askOld tells readers who cannot acknowledge a message what it asks.
-func (fb *fallback) askOld(ctx context.Context, r *history.Record) {
-	if r.Talk.Ask {
-		fb.tellOld(ctx, r, content.TypeAck, "Please answer that you have read "+fb.which(r)+". Your node needs an update to acknowledge it.")
-	}
-}
-
-// reading are the readers of an own message who are in its conversation still.
-func (fb *fallback) reading(r *history.Record) []identity.UserID {
-	members := fb.people.Others(r.To())
-	return slices.DeleteFunc(fb.remarks.Readers(r), func(u identity.UserID) bool { return !slices.Contains(members, u) })
-}
-
-// direct sends one person a text about an own message.
-func (fb *fallback) direct(ctx context.Context, of *history.Record, to identity.UserID, p bundle.Precedence, by delivery.Act, text string, ask bool) (chat.Message, error) {
-	r, fresh, err := fb.outbox.Send(ctx, fb.beside(of, identity.With(to), p), by, func(r *history.Record, _ *history.Tx) error {
-		r.Type, r.Text, r.Burn, r.Talk = chat.TypeText, text, of.Burn, history.Talk{About: new(talk.Asked(of)), Ask: ask}
-		return nil
-	})
-	if err != nil {
-		return chat.Message{}, err
-	}
-	m := fb.views.view(r)
-	if fresh {
-		fb.screens.Tell(chat.Update{Kind: chat.UpdateMessage, Message: &m})
-		fb.askOld(ctx, r)
-	}
-	return m, nil
 }
 
 func (rp *responder) React(ctx context.Context, id chat.MessageID, sign string) (chat.Message, error) {

@@ -2,12 +2,8 @@ package users
 
 import (
 	"cmp"
-	"context"
-	"errors"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"outrider/mesh/identity"
@@ -17,7 +13,6 @@ import (
 	"outrider/node/chat/internal/chat"
 	"outrider/node/chat/rooms"
 	"outrider/node/chat/talk"
-	"outrider/offline/typed"
 )
 
 // bare is a message without what was said about it.
@@ -187,119 +182,6 @@ func failReason(code, name string) chat.Reason {
 	return chat.Reason{Code: code, Text: "it cannot go on", Hint: "retry, or recall it"}
 }
 
-// contacts lists people, and records which of their keys the user trusts.
-type contacts struct {
-	base
-	people  *epochs.People
-	arch    *epochs.Archive
-	marks   *talk.Marks
-	screens *delivery.Screens
-	views   *views
-	sender  *sender
-}
-
-// Self is the session's user.
-func (ct *contacts) Self() chat.Person {
-	p := ct.people.Person(ct.User)
-	if ms := ct.people.RevokedMS.Load(); ms != 0 {
-		p.Revoked = time.UnixMilli(ms)
-	}
-	p.Here, p.HasKeys, p.Devices = true, true, len(ct.Cfg.Roster.Devices(ct.User))
-	return p
-}
-
-// People lists those in the roster whom the user may know of.
-func (ct *contacts) People(context.Context) ([]chat.Person, error) {
-	if err := ct.enter(); err != nil {
-		return nil, err
-	}
-	defer ct.mu.Unlock()
-	hosted, err := ct.Cfg.Accounts.Users()
-	if err != nil {
-		return nil, fmt.Errorf("chat: list hosted users: %w", err)
-	}
-	var out []chat.Person
-	for _, u := range ct.views.listed() {
-		out = append(out, ct.views.describe(u.ID, hosted))
-	}
-	slices.SortFunc(out, func(a, b chat.Person) int { return cmp.Or(cmp.Compare(a.Name, b.Name), a.ID.Compare(b.ID)) })
-	return out, nil
-}
-
-// describe is all that is known of a person.
-func (vw *views) describe(id identity.UserID, hosted []identity.UserID) chat.Person {
-	p := vw.people.Person(id)
-	p.Here, p.Devices = slices.Contains(hosted, id), len(vw.Cfg.Roster.Devices(id))
-	p.HasKeys, p.Archive = p.Self || vw.epochs.Reachable(identity.With(id)), vw.arch.Reader(id) != nil
-	return vw.people.WithKey(p)
-}
-
-// Resolve finds the person that an id or a unique name stands for. An id need
-// not be known: the message then waits for keys.
-func (ct *contacts) Resolve(_ context.Context, nameOrID string) (identity.UserID, error) {
-	if id, err := identity.ParseUserID(nameOrID); err == nil {
-		return id, nil
-	}
-	name := func(u chat.User) string { return u.Name }
-	found := typed.Named(epochs.Directory(ct.Cfg, ct.User), name, nameOrID)
-	if len(found) == 0 {
-		found = typed.Named(ct.Cfg.Roster.Invited(), name, nameOrID)
-	}
-	switch len(found) {
-	case 0:
-		return identity.UserID{}, &chat.Plain{Text: "nobody known here has that name", Is: chat.ErrNotFound}
-	case 1:
-		return found[0].ID, nil
-	}
-	return identity.UserID{}, &chat.Plain{Text: fmt.Sprintf("%d people have that name: use the id, %s", len(found), which(found)), Is: chat.ErrAmbiguous}
-}
-
-// which names people with their ids, at most three.
-func which(found []chat.User) string {
-	var out []string
-	for _, u := range found[:min(3, len(found))] {
-		out = append(out, fmt.Sprintf("%s for %s", u.ID, u.Name))
-	}
-	return strings.Join(out, ", ")
-}
-
-// A timeline lists conversations and messages.
-type timeline struct {
-	base
-	recs        *history.Records
-	marks       *talk.Marks
-	rules       *delivery.Rules
-	undelivered *delivery.Undelivered
-	lifetimes   *delivery.Lifetimes
-	pins        *delivery.Pins
-	views       *views
-	finder      *finder
-}
-
-// Conversations lists all conversations: the pinned ones, then the others, each the newest first.
-func (tl *timeline) Conversations(context.Context) ([]chat.Conversation, error) {
-	if err := tl.enter(); err != nil {
-		return nil, err
-	}
-	defer tl.mu.Unlock()
-	var out []chat.Conversation
-	for id, c := range tl.hist.Convs {
-		if tl.views.unlisted(c) {
-			continue
-		}
-		conv, err := tl.views.row(id, nil)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, conv)
-	}
-	slices.SortFunc(out, func(a, b chat.Conversation) int {
-		ca, cb := tl.hist.Convs[a.ID], tl.hist.Convs[b.ID] // by lived time: a clock that stood ahead holds none on top
-		return cmp.Or(cmp.Compare(value(b.Pinned), value(a.Pinned)), cmp.Compare(cb.At, ca.At), cmp.Compare(cb.AtMS, ca.AtMS), a.To.Compare(b.To))
-	})
-	return out, nil
-}
-
 // unlisted tells whether a conversation is hidden, or is one with oneself without a note, as the archive's queue is.
 func (vw *views) unlisted(c *history.ConvRecord) bool {
 	return c.To() == identity.With(vw.User) && len(vw.index.Of(vw.hist.ConvOf(c.To()))) == 0 || vw.marks.Hides(c.To())
@@ -357,87 +239,9 @@ func (vw *views) newest(id chat.ConversationID, c *history.ConvRecord) (*history
 	return rows[0], nil
 }
 
-// Messages returns the newest limit messages of a conversation, or those
-// before a message; the newest is last.
-func (tl *timeline) Messages(ctx context.Context, conv chat.ConversationID, before chat.MessageID, limit int) ([]chat.Message, error) {
-	w, err := tl.finder.Window(context.WithoutCancel(ctx), conv, chat.Where{Before: before, Limit: limit})
-	return w.Messages, err
-}
-
-// Message returns one message.
-func (ms *messages) Message(ctx context.Context, id chat.MessageID) (chat.Message, error) {
-	return ms.act(ctx, id, func(context.Context, *history.Record) error { return nil })
-}
-
-// Failures lists what cannot go on without something happening: messages that
-// have failed, have expired undelivered, or wait for keys; oldest first. What
-// the user dismissed stays out while it is in the same state.
-func (tl *timeline) Failures(context.Context) ([]chat.Message, error) {
-	if err := tl.enter(); err != nil {
-		return nil, err
-	}
-	defer tl.mu.Unlock()
-	var out []chat.Message
-	for id := range tl.undelivered.Ids {
-		r, err := tl.hist.Get(id)
-		if errors.Is(err, chat.ErrNotFound) || errors.Is(err, history.ErrUnreadable) {
-			continue
-		}
-		if err != nil {
-			return nil, fmt.Errorf("chat: list failures: %w", err)
-		}
-		if st := tl.lifetimes.StateOf(r); stuck(st) && r.Aside != st && !r.Remark() && !(st == chat.StateExpired && r.Unreceipted()) {
-			out = append(out, tl.views.view(r))
-		}
-	}
-	slices.SortFunc(out, func(a, b chat.Message) int { return a.Sent.Compare(b.Sent) })
-	return out, nil
-}
-
 // stuck tells whether a message in that state is one of the failures.
 func stuck(st chat.State) bool {
 	return st == chat.StateFailed || st == chat.StateExpired || st == chat.StateWaiting
-}
-
-// Files lists the messages with files of all conversations, the newest first:
-// at most limit of those older than before. A file whose content was shredded
-// is not among them.
-func (tl *timeline) Files(_ context.Context, before chat.MessageID, limit int) ([]chat.Message, error) {
-	if err := checkLimit(limit); err != nil {
-		return nil, err
-	}
-	if err := tl.enter(); err != nil {
-		return nil, err
-	}
-	defer tl.mu.Unlock()
-	var end *history.Record
-	if !before.IsZero() {
-		r, err := tl.hist.Get(before)
-		if err != nil {
-			return nil, history.NotFound(err)
-		}
-		end = r
-	}
-	var found []*history.Record
-	for _, id := range tl.pins.All() {
-		r, err := tl.hist.Get(id)
-		switch {
-		case errors.Is(err, chat.ErrNotFound), errors.Is(err, history.ErrUnreadable): // another user's
-			continue
-		case err != nil:
-			return nil, fmt.Errorf("chat: list files: %w", err)
-		}
-		if r.File == nil || r.Arch != nil || r.Saved() || tl.marks.Hides(r.To()) || tl.rules.Withheld(r) != "" || tl.lifetimes.Ending(r) != delivery.EndsLater || end != nil && tl.views.newer(r, end) >= 0 {
-			continue
-		}
-		found = append(found, r)
-	}
-	slices.SortFunc(found, func(a, b *history.Record) int { return tl.views.newer(b, a) })
-	out := make([]chat.Message, 0, min(limit, len(found)))
-	for _, r := range found[:min(limit, len(found))] {
-		out = append(out, tl.views.view(r))
-	}
-	return out, nil
 }
 
 // newer orders messages by when they came to be here.

@@ -95,3 +95,70 @@ func (nt *notices) losses() (out []chat.Refused, err error) {
 	}
 	return out, nil
 }
+
+// Release opens what is held back because the key of its sender had ended. Of a key that was
+// only replaced, all takes effect. Of any other, texts, files and single positions are shown as
+// unverified, on this device alone, and the rest is left.
+func (nt *notices) Release(ctx context.Context, from identity.UserID) (opened, left int, err error) {
+	if err := nt.enter(); err != nil {
+		return 0, 0, err
+	}
+	defer nt.mu.Unlock()
+	if opened, left = nt.inbox.Release(context.WithoutCancel(ctx), from); nt.hist.Closed() {
+		return 0, 0, chat.ErrLocked
+	}
+	return opened, left, nil
+}
+
+// Archived lists who archives what this user says and is told, to be shown
+// before the next message.
+func (nt *notices) Archived(context.Context) ([]chat.Archived, error) {
+	if err := nt.enter(); err != nil {
+		return nil, err
+	}
+	defer nt.mu.Unlock()
+	var out []chat.Archived
+	for _, r := range nt.arch.State.Readers {
+		a := chat.Archived{By: nt.people.Person(r.User), Since: time.UnixMilli(r.Since), Self: r.User == nt.User}
+		a.Keys = a.Self || slices.ContainsFunc(nt.Cfg.Roster.Devices(r.User), func(d chat.Device) bool { return nt.epochs.PrekeyOf(d) != nil })
+		out = append(out, a)
+	}
+	for _, p := range nt.Cfg.Partners.All() {
+		for _, r := range p.Readers {
+			if p.Lets(nt.User) {
+				out = append(out, chat.Archived{By: nt.people.Person(r), Since: p.Signed, Keys: true, Partner: p.Label})
+			}
+		}
+	}
+	return out, nil
+}
+
+// Refused lists what was not let in since the user unlocked, because of the
+// archive or of its sender's key, and what new keys or a restore have cost.
+func (nt *notices) Refused(context.Context) ([]chat.Refused, error) {
+	if err := nt.enter(); err != nil {
+		return nil, err
+	}
+	defer nt.mu.Unlock()
+	var out []chat.Refused
+	for err, code := range map[error]string{epochs.ErrUnarchived: chat.RefusedUnarchived, epochs.ErrUnknownReader: chat.RefusedReader} {
+		r := chat.Refused{Code: code}
+		var from []identity.UserID
+		for _, t := range nt.arch.TurnedAway {
+			if errors.Is(t.Why, err) {
+				r.Count++
+				from = append(from, t.From...)
+			}
+		}
+		slices.SortFunc(from, identity.UserID.Compare)
+		for _, u := range slices.Compact(from) {
+			r.From = append(r.From, nt.people.Person(u))
+		}
+		if r.Count > 0 {
+			out = append(out, r)
+		}
+	}
+	slices.SortFunc(out, func(a, b chat.Refused) int { return len(a.Code) - len(b.Code) })
+	losses, err := nt.losses()
+	return slices.Concat(out, nt.oneSecret.Refused(), nt.oldKeys.HeldBack(), losses), err
+}

@@ -73,12 +73,6 @@ func (fl *flags) Delete(ctx context.Context, id chat.MessageID) error {
 	return err
 }
 
-// underway tells whether a reader would lose a message, or its edit, if it were shredded here.
-func (ms *messages) underway(r *history.Record) bool {
-	_, open := ms.undelivered.Ids[r.Msg]
-	return open && !r.Gone && !r.Unreceipted() || r.Unsent() || ms.views.editPending(r)
-}
-
 // mayMark refuses a change as a whole.
 func (fl *flags) mayMark(c identity.Conversation, ch chat.MarkChange) error {
 	invalid := func(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInvalid} }

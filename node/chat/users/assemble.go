@@ -1,0 +1,101 @@
+package users
+
+import (
+	"sync"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat/delivery"
+	"outrider/node/chat/epochs"
+	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
+	"outrider/node/chat/search"
+)
+
+// assemble puts the parts of a session together.
+func (s *Service) assemble(user identity.UserID, key identity.PublicKey, vault chat.Vault) *Session {
+	own := history.Owner{Cfg: &s.cfg, User: user, Device: key.DeviceID()}
+	stored := history.New(own, vault, s.naps)
+	u := &Session{Owner: own, base: base{own, new(sync.Mutex), stored.Hist}, pins: s.pins, banner: s.banner}
+	u.index = &index{Index: search.New(&s.words), stamps: stored.Stamps}
+	stored.Hist.Watch = u.index
+	keys := epochs.New(own, stored, s.watched)
+	keys.Epochs.Standing.Table = s.formers
+	u.parts = delivery.Build(own, keys, delivery.Deps{
+		Pins: s.pins, Jobs: s.jobs, Locked: u.ifUnlocked,
+		View: func(r *history.Record) chat.Message { return u.views.view(r) },
+		Row:  func(up chat.Update) *chat.Conversation { return u.views.rowAfter(up) },
+	})
+	u.views = &views{
+		Owner: own, stamps: u.parts.Stamps, people: u.parts.People, board: u.parts.Board, arch: u.parts.Arch, epochs: u.parts.Epochs, rules: u.parts.Rules,
+		files: u.parts.Files, lifetimes: u.parts.Lifetimes, hist: u.parts.Hist, remarks: u.parts.Remarks, marks: u.parts.Marks, rooms: u.parts.Rooms, index: u.index,
+	}
+	s.assembleRequests(u, key)
+	u.talk = s.assembleTalk(u)
+	return u
+}
+
+// assembleRequests makes the parts that serve requests, in dependency order.
+func (s *Service) assembleRequests(u *Session, key identity.PublicKey) {
+	p := &u.parts
+	u.fallback = &fallback{
+		base: u.base, recs: p.Recs, stamps: p.Stamps, people: p.People, rooms: p.Rooms, remarks: p.Remarks,
+		screens: p.Screens, outbox: p.Outbox, views: u.views,
+	}
+	u.messages = &messages{
+		base: u.base, screens: p.Screens, undelivered: p.Undelivered, files: p.Files, lifetimes: p.Lifetimes,
+		outbox: p.Outbox, confirmations: p.Confirmations, views: u.views,
+	}
+	u.sender = &sender{
+		base: u.base, arch: p.Arch, remarks: p.Remarks, changes: p.Changes, rules: p.Rules, screens: p.Screens,
+		files: p.Files, lifetimes: p.Lifetimes, outbox: p.Outbox, pins: s.pins, positions: &s.positions, views: u.views,
+		fallback: u.fallback,
+	}
+	u.liveShares = &liveShares{base: u.base, marks: p.Marks, rules: p.Rules, outbox: p.Outbox, shares: p.Shares, sender: u.sender}
+	u.finder = &finder{
+		base: u.base, stamps: p.Stamps, marks: p.Marks, receipts: p.Receipts, rules: p.Rules, screens: p.Screens,
+		lifetimes: p.Lifetimes, outbox: p.Outbox, views: u.views, index: u.index, messages: u.messages, sender: u.sender,
+	}
+	u.timeline = &timeline{
+		base: u.base, recs: p.Recs, marks: p.Marks, rules: p.Rules, undelivered: p.Undelivered, lifetimes: p.Lifetimes,
+		pins: s.pins, views: u.views, finder: u.finder,
+	}
+	u.contacts = &contacts{
+		base: u.base, people: p.People, arch: p.Arch, marks: p.Marks, screens: p.Screens, views: u.views, sender: u.sender,
+	}
+	u.memberships = &memberships{base: u.base, rooms: p.Rooms, marks: p.Marks, inbox: p.Inbox, fallback: u.fallback}
+	u.roomAccess = &roomAccess{base: u.base, rooms: p.Rooms, memberships: u.memberships}
+	u.notices = &notices{
+		base: u.base, recs: p.Recs, people: p.People, board: p.Board, arch: p.Arch, epochs: p.Epochs,
+		oneSecret: p.OneSecret, oldKeys: p.OldKeys, inbox: p.Inbox,
+	}
+	u.archiveQueue = &archiveQueue{base: u.base, queue: p.Queue, archivers: &s.archivers, messages: u.messages}
+	u.logbook = &logbook{base: u.base, arch: p.Arch, remarks: p.Remarks, oldKeys: p.OldKeys}
+	u.linkedDevices = &linkedDevices{base: u.base, recs: p.Recs, key: key}
+	u.importer = &importer{
+		base: u.base, people: p.People, rooms: p.Rooms, marks: p.Marks, screens: p.Screens, incoming: p.Incoming,
+	}
+	u.typing = &typing{base: u.base, people: p.People, epochs: p.Epochs, marks: p.Marks}
+	u.caller = Caller{base: u.base, epochs: p.Epochs, sender: u.sender}
+}
+
+func (s *Service) assembleTalk(u *Session) *talkParts {
+	p := &u.parts
+	return &talkParts{
+		finder: u.finder,
+		responder: &responder{
+			base: u.base, remarks: p.Remarks, marks: p.Marks, screens: p.Screens, lifetimes: p.Lifetimes, outbox: p.Outbox,
+			confirmations: p.Confirmations, fallback: u.fallback, messages: u.messages,
+		},
+		flags: &flags{
+			base: u.base, people: p.People, marks: p.Marks, screens: p.Screens, shares: p.Shares, inbox: p.Inbox,
+			views: u.views, messages: u.messages,
+		},
+		tracker: &tracker{base: u.base, marks: p.Marks, views: u.views},
+		items:   &sharedItems{base: u.base, rooms: p.Rooms, remarks: p.Remarks, items: p.Items, rules: p.Rules, outbox: p.Outbox},
+		saved: &savedFiles{
+			base: u.base, drawers: p.Drawers, rules: p.Rules, files: p.Files, lifetimes: p.Lifetimes, pins: s.pins,
+			messages: u.messages,
+		},
+		transfers: &transfers{base: u.base, screens: p.Screens, outbox: p.Outbox, views: u.views, messages: u.messages},
+	}
+}

@@ -1,0 +1,50 @@
+package users
+
+import (
+	"sync"
+
+	"outrider/node/chat/history"
+	"outrider/node/chat/internal/chat"
+)
+
+// base is what the parts of a session share: the user, the history, and one lock. There is
+// only one because a transaction spans many parts.
+//
+// mu is held during every request and event. Only this package takes it; slow work, such as
+// reading a file, runs without it. The lock order is:
+//
+//  1. Service.unlocking
+//  2. mu, of one session at a time
+//  3. one of the tables that users share (watched, pins, jobs, banner), for a single access
+type base struct {
+	history.Owner
+	mu   *sync.Mutex
+	hist *history.History
+}
+
+// ifUnlocked runs do under the lock, unless the user has been locked.
+func (b base) ifUnlocked(do func()) {
+	if b.enter() == nil {
+		defer b.mu.Unlock()
+		do()
+	}
+}
+
+// enter locks the session for one call.
+func (b base) enter() error {
+	b.mu.Lock()
+	if b.hist.Closed() {
+		b.mu.Unlock()
+		return chat.ErrLocked
+	}
+	return nil
+}
+
+// locked runs do under the lock.
+func (b base) locked(do func() error) error {
+	if err := b.enter(); err != nil {
+		return err
+	}
+	defer b.mu.Unlock()
+	return do()
+}
