@@ -526,9 +526,9 @@ func TestL03TooManyAndTooSlow(t *testing.T) {
 	a.quiet("an end", func(cot.Event) bool { return false })
 
 	nodes[0].srv.mu.Lock()
-	desk := nodes[0].srv.desks[nodes[0].user.self.ID]
+	session := nodes[0].srv.sessions[nodes[0].user.self.ID]
 	nodes[0].srv.mu.Unlock()
-	c := newClient(desk, extra.conn)
+	c := newClient(session, extra.conn)
 	for range maxQueue {
 		c.send(nodes[0].srv.pong())
 	}
@@ -541,7 +541,7 @@ func TestL03TooManyAndTooSlow(t *testing.T) {
 	}
 }
 
-// The desk gives its user back when nobody has worked at it for a while, and
+// The session gives its user back when it has been unused for a while, and
 // at once when the certificate is withdrawn.
 func TestL03UserIsGivenBack(t *testing.T) {
 	nodes := world(t, "alpha", "bravo")
@@ -559,13 +559,13 @@ func TestL03UserIsGivenBack(t *testing.T) {
 	if open != 0 {
 		t.Errorf("the user is held %d times", open)
 	}
-	d := newDesk(nodes[0].srv, nodes[0].user, nil, nil, nil)
-	d.leave()
-	if d.forgotten() {
+	d := newSession(nodes[0].srv, nodes[0].user, nil, nil, nil, newSessionCache())
+	d.clients.release()
+	if d.clients.endIfIdle() {
 		t.Error("forgotten at once")
 	}
-	d.idle = time.Now().Add(-linger)
-	if !d.forgotten() || d.join() {
+	d.clients.idle = time.Now().Add(-linger)
+	if !d.clients.endIfIdle() || d.clients.hold() {
 		t.Error("not forgotten after a while")
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"outrider/atak/object"
 )
 
-// changes hold items between the node and a desk, of each the newest word. They are no
+// changes hold items between the node and a session, of each the newest word. They are no
 // more than the items that the node keeps.
 type changes struct {
 	ready chan struct{}
@@ -57,18 +57,18 @@ func (c *changes) take() []Item {
 func (s *Server) ItemChanged(user PersonID, it Item) {
 	s.overhearItem(user, it)
 	s.mu.Lock()
-	d := s.desks[user]
+	us := s.sessions[user]
 	s.mu.Unlock()
-	if d != nil {
-		d.changes.put(it)
+	if us != nil {
+		us.changes.put(it)
 	}
 }
 
-// itemChanged hands an item to whoever has its space. It runs on the desk's goroutine.
-func (d *desk) itemChanged(ctx context.Context, it Item) {
+// itemChanged hands an item to whoever has its space. It runs on the session's goroutine.
+func (us *userSession) itemChanged(ctx context.Context, it Item) {
 	if it.Space == object.Space {
-		d.board.Changed(ctx, it.onMap())
+		us.board.Changed(ctx, it.onMap())
 	} else {
-		host{d}.changed(ctx, it)
+		us.files.changed(ctx, it)
 	}
 }

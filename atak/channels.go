@@ -94,25 +94,25 @@ type channelRow struct {
 
 // listChannels answers GET /Marti/api/groups/all. A client that has cleared its map asks
 // for all again with it.
-func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, d *desk) error {
-	if err := s.presetChannels(r.Context(), d); err != nil {
+func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, us *userSession) error {
+	if err := s.presetChannels(r.Context(), us); err != nil {
 		return err
 	}
-	list, err := d.roll.channels(r.Context())
+	list, err := us.roll.channels(r.Context())
 	if err != nil {
 		return err
 	}
 	var rows []channelRow
-	public := d.roll.hears(r.Context(), "")
+	public := us.roll.hears(r.Context(), "")
 	for i, ch := range list {
-		off, chosen := d.roll.made.off.get(string(ch.in))
+		off, chosen := us.roll.made.off.get(string(ch.in))
 		for _, direction := range []string{"IN", "OUT"} {
 			rows = append(rows, channelRow{ch.name, direction, s.cfg.Now().UTC().Format(time.DateOnly), "SYSTEM", i + 2, !off && (chosen || public)})
 		}
 	}
 	if r.URL.Query().Get("sendLatestSA") == "true" {
-		for _, c := range d.all() {
-			d.refresh(r.Context(), c)
+		for _, c := range us.clients.all() {
+			us.refresh(r.Context(), c)
 		}
 	}
 	return s.answer(w, "com.bbn.marti.remote.groups.Group", rows)
@@ -120,7 +120,7 @@ func (s *Server) listChannels(w http.ResponseWriter, r *http.Request, d *desk) e
 
 // setChannels answers PUT /Marti/api/groups/active. The choice holds for all devices of the
 // user at this node, and is durable with the answer.
-func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, d *desk) error {
+func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, us *userSession) error {
 	var rows []struct {
 		Name   string
 		Active bool
@@ -129,7 +129,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, d *desk) er
 		http.Error(w, "the body is not a list of groups, or has more than 1 MiB", http.StatusBadRequest)
 		return nil
 	}
-	list, err := d.roll.channels(r.Context())
+	list, err := us.roll.channels(r.Context())
 	if err != nil {
 		return err
 	}
@@ -137,7 +137,7 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, d *desk) er
 	for _, row := range rows {
 		on[row.Name] = on[row.Name] || row.Active
 	}
-	err = d.roll.made.off.edit(func(off map[string]bool) {
+	err = us.roll.made.off.edit(func(off map[string]bool) {
 		maps.DeleteFunc(off, func(key string, _ bool) bool { return !strings.HasPrefix(key, presetKey) })
 		for _, ch := range list {
 			off[string(ch.in)] = !on[ch.name]
@@ -146,11 +146,11 @@ func (s *Server) setChannels(w http.ResponseWriter, r *http.Request, d *desk) er
 	if err != nil {
 		return err
 	}
-	for _, c := range d.all() {
+	for _, c := range us.clients.all() {
 		if uid, _, _ := c.identity(); uid != r.URL.Query().Get("clientUid") {
 			c.show(s.regrouped())
 		}
-		d.refresh(r.Context(), c)
+		us.refresh(r.Context(), c)
 	}
 	return nil
 }

@@ -20,14 +20,14 @@ import (
 	"outrider/atak/tak"
 )
 
-// A client is one event stream. One goroutine reads, one writes; the desk
+// A client is one event stream. One goroutine reads, one writes; the session
 // puts events into the queue.
 type client struct {
-	desk   *desk
-	conn   net.Conn
-	queue  *stream.Queue
-	serial string // of its certificate
-	since  time.Time
+	session *userSession
+	conn    net.Conn
+	queue   *stream.Queue
+	serial  string // of its certificate
+	since   time.Time
 
 	refrain  stream.Refrain
 	greeting greeting
@@ -51,9 +51,9 @@ type client struct {
 	regroup  chan struct{} // groups may be other than the device was told
 }
 
-func newClient(d *desk, conn net.Conn) *client {
-	c := &client{desk: d, conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), greeting: newGreeting(), regroup: make(chan struct{}, 1)}
-	c.queue = stream.NewQueue(&d.srv.losses, func(text string) { c.tellAs(c.refrain.ID(text), text) })
+func newClient(us *userSession, conn net.Conn) *client {
+	c := &client{session: us, conn: conn, since: time.Now(), heard: time.Now(), refrain: stream.NewRefrain(), greeting: newGreeting(), regroup: make(chan struct{}, 1)}
+	c.queue = stream.NewQueue(&us.srv.losses, func(text string) { c.tellAs(c.refrain.ID(text), text) })
 	return c
 }
 
@@ -81,12 +81,12 @@ func (c *client) run(ctx context.Context) {
 			c.conn.Close()
 		}
 	})
-	writer.Go(func() { c.desk.roll.announce(ctx, c) })
+	writer.Go(func() { c.session.roll.announce(ctx, c) })
 	go func() { // closing the connection ends the reader
 		<-ctx.Done()
 		c.conn.Close()
 	}()
-	c.send(c.desk.srv.offerVersion())
+	c.send(c.session.srv.offerVersion())
 	writer.Go(func() { c.serve(ctx) })
 	if c.presumed == "" {
 		c.greeting.await()
@@ -94,12 +94,12 @@ func (c *client) run(ctx context.Context) {
 		writer.Go(func() { c.refreshAnonymous(ctx) })
 	}
 	c.read(ctx)
-	stopping := ctx.Err() != nil || c.desk.hasEnded()
+	stopping := ctx.Err() != nil || c.session.clients.hasEnded()
 	stop()
 	c.conn.Close()
 	writer.Wait()
 	if stopping {
-		c.desk.registry.check(c.cursor.Stopped())
+		c.session.registry.check(c.cursor.Stopped())
 	}
 }
 
@@ -107,7 +107,7 @@ func (c *client) run(ctx context.Context) {
 // about and passed over; what breaks the stream ends it.
 func (c *client) read(ctx context.Context) {
 	r := stream.Patient(c.conn, idleTime)
-	srv := c.desk.srv
+	srv := c.session.srv
 	defer func() { srv.note(func(st *Stats) { st.Junk += r.Junk() }) }()
 	for known := ""; ctx.Err() == nil; {
 		if uid, _, _ := c.identity(); uid != known {
@@ -128,7 +128,7 @@ func (c *client) read(ctx context.Context) {
 				srv.log.Warn("atak: a client's stream was ended", "err", err)
 				c.lastWord("The connection was ended: your device sent an invalid event, or one of more than 16 MiB.")
 			} else if errors.Is(err, io.EOF) {
-				c.desk.registry.check(c.cursor.Closed())
+				c.session.registry.check(c.cursor.Closed())
 			} else if ctx.Err() == nil {
 				srv.log.Debug("atak: a client's stream ended", "err", err)
 			}
@@ -137,12 +137,12 @@ func (c *client) read(ctx context.Context) {
 		c.mu.Lock()
 		c.heard = time.Now()
 		c.mu.Unlock()
-		c.desk.registry.check(c.cursor.Heard())
+		c.session.registry.check(c.cursor.Heard())
 		e, auth, err := stream.Parse(m)
 		switch {
 		case auth: // the certificate has said whose it is
 			if c.identify(e.UID, "", byPing) {
-				c.desk.named(ctx, c)
+				c.session.named(ctx, c)
 			}
 		case err != nil:
 			srv.note(func(st *Stats) { st.Broken++ })
@@ -155,7 +155,7 @@ func (c *client) read(ctx context.Context) {
 				c.repeat(text)
 			}
 		default:
-			c.desk.handle(ctx, c, e)
+			c.session.handle(ctx, c, e)
 		}
 	}
 }
@@ -163,9 +163,9 @@ func (c *client) read(ctx context.Context) {
 // negotiate answers a request for a version.
 func (c *client) negotiate(e *cot.Event) {
 	if e.Find("TakControl").Child("TakRequest").Attr("version") == "1" {
-		c.put(stream.Switch(c.desk.srv.answerVersion(true)))
+		c.put(stream.Switch(c.session.srv.answerVersion(true)))
 	} else {
-		c.send(c.desk.srv.answerVersion(false))
+		c.send(c.session.srv.answerVersion(false))
 	}
 }
 
@@ -179,7 +179,7 @@ func kindIn(data []byte) stream.Kind {
 // another way, and would not notice them. The last one from the same address stays, for
 // a program may open the next before it has read that one to its end.
 func (c *client) replaceOlder(uid string) {
-	older := slices.DeleteFunc(c.desk.all(), func(o *client) bool {
+	older := slices.DeleteFunc(c.session.clients.all(), func(o *client) bool {
 		other, _, _ := o.identity()
 		return other != uid || uid == everyone || o.serial != c.serial || !o.since.Before(c.since)
 	})
@@ -188,8 +188,8 @@ func (c *client) replaceOlder(uid string) {
 		older = older[1:]
 	}
 	for _, o := range older {
-		c.desk.srv.lose(stream.Connection, stream.Replaced)
-		c.desk.exit(o)
+		c.session.srv.lose(stream.Connection, stream.Replaced)
+		c.session.clients.remove(o)
 		o.hangUp()
 	}
 }
@@ -235,7 +235,7 @@ func (c *client) send(e cot.Event) { c.sendThen(e, nil) }
 
 // sendThen queues an event, unless the client has it from a feed. written may be nil.
 func (c *client) sendThen(e cot.Event, written func()) {
-	track, wanted := e.UID, !c.desk.srv.gates.Load().has(c, &e)
+	track, wanted := e.UID, !c.session.srv.gates.Load().has(c, &e)
 	if wanted {
 		e, wanted = c.outbound(e)
 	}
@@ -262,8 +262,8 @@ func (c *client) put(p *stream.Packet) {
 	c.closed = true
 	c.mu.Unlock()
 	c.hangUp() // not under mu: who counts the clients may wait for it, and has the server's lock
-	c.desk.srv.note(func(st *Stats) { st.Overflow++ })
-	c.desk.srv.log.Warn("atak: disconnected a client that stopped reading")
+	c.session.srv.note(func(st *Stats) { st.Overflow++ })
+	c.session.srv.log.Warn("atak: disconnected a client that stopped reading")
 }
 
 // pace waits until the queue is half empty. Who has much to say at once calls it
@@ -277,7 +277,7 @@ func (c *client) repeat(text string) {
 
 // refuse counts an event that is not carried, and says so.
 func (c *client) refuse(e *cot.Event, reason stream.Reason, text string) {
-	c.desk.srv.lose(stream.KindOf(e.Type), reason)
+	c.session.srv.lose(stream.KindOf(e.Type), reason)
 	c.tellAct(e, text)
 }
 
@@ -313,5 +313,5 @@ func (c *client) notice(id, text string) cot.Event {
 	if !ok {
 		uid, callsign = everyone, everyone
 	}
-	return c.desk.srv.notice(uid, callsign, id, text)
+	return c.session.srv.notice(uid, callsign, id, text)
 }

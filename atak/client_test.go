@@ -27,7 +27,7 @@ var listen, parseMessage = stream.Listen, stream.Parse
 func TestClientThatTakesNothingLocksNobodyOut(t *testing.T) {
 	near, far := net.Pipe()
 	srv := &Server{log: slog.New(slog.DiscardHandler)}
-	c := newClient(&desk{srv: srv}, near)
+	c := newClient(&userSession{srv: srv, clients: new(clientSet)}, near)
 	srv.mu.Lock()
 	filled := make(chan struct{})
 	go func() {
@@ -143,7 +143,7 @@ func TestStalledClientGetsEveryChat(t *testing.T) {
 	cert, _ := n.enrol()
 	_, r := n.dialFrom(2, cert)
 	n.srv.mu.Lock()
-	c := n.srv.desks[n.user.self.ID].all()[0]
+	c := n.srv.sessions[n.user.self.ID].clients.all()[0]
 	n.srv.mu.Unlock()
 	chats := 0
 	for ; n.srv.Losses().Of(stream.Position, stream.Slow) == 0 || chats < 20; chats++ {

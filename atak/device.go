@@ -88,7 +88,7 @@ func (c *client) identity() (uid, callsign string, ok bool) {
 	defer c.mu.Unlock()
 	callsign = c.callsign
 	if callsign == "" {
-		callsign = c.desk.self.Name
+		callsign = c.session.self.Name
 	}
 	return c.uid, callsign, c.uid != ""
 }
@@ -151,25 +151,25 @@ func (c *client) postpones() bool {
 }
 
 // named gives a client whose device is known now what has waited for that.
-func (d *desk) named(ctx context.Context, c *client) {
+func (us *userSession) named(ctx context.Context, c *client) {
 	c.mu.Lock()
 	missed, lacksMap := c.missed, c.lacksMap
 	c.hushed, c.missed, c.lacksMap = time.Time{}, false, false
 	c.mu.Unlock()
 	if c.bind() || lacksMap {
 		c.greeting.await()
-		d.refresh(ctx, c)
-	} else if d.showOwn(ctx, "", c); missed {
-		d.welcome(ctx, c)
+		us.refresh(ctx, c)
+	} else if us.showOwn(ctx, "", c); missed {
+		us.welcome(ctx, c)
 	}
 	signal(c.regroup)
-	d.board.Remind(screen{c})
+	us.board.Remind(screen{c})
 }
 
 // unhush gives up on devices that do not say who they are: their texts are for
 // everyone at the client.
-func (d *desk) unhush(ctx context.Context) {
-	for _, c := range d.all() {
+func (us *userSession) unhush(ctx context.Context) {
+	for _, c := range us.clients.all() {
 		c.mu.Lock()
 		over := c.uid == "" && !c.hushed.IsZero() && time.Since(c.hushed) >= hushTime
 		if over {
@@ -177,7 +177,7 @@ func (d *desk) unhush(ctx context.Context) {
 		}
 		c.mu.Unlock()
 		if over {
-			d.named(ctx, c)
+			us.named(ctx, c)
 		}
 	}
 }

@@ -95,9 +95,9 @@ func (s *Server) eventOf(m Message) (cot.Event, bool) {
 	case m.Kind == Place:
 		return s.voice().Track(m.Peer.onMap(), 0, defaultTeam, m.Position), true
 	case m.Kind == Mark && m.Gone:
-		return s.unmark(m.ID), true
+		return unmarkEvent(s.voice(), m.ID), true
 	case m.Kind == Mark:
-		return s.mark(m), true
+		return markEvent(s.voice(), m), true
 	}
 	return cot.Event{}, false
 }

@@ -17,54 +17,54 @@ import (
 )
 
 // offered sends a file that a device has uploaded to those it offers it to.
-func (d *desk) offered(ctx context.Context, c *client, e cot.Event) {
+func (us *userSession) offered(ctx context.Context, c *client, e cot.Event) {
 	share, ask := e.Find("fileshare"), e.Find("ackrequest")
-	to, err := d.receivers(ctx, e)
+	to, err := us.directory.receivers(ctx, e)
 	if err == nil && to[0].In == "" {
-		to[0].In, err = d.user.Everybody(ctx)
+		to[0].In, err = us.user.Everybody(ctx)
 	}
 	var f entry
 	if err == nil {
-		f, err = d.spool.Find(share.Attr("sha256"))
+		f, err = us.spool.Find(share.Attr("sha256"))
 		if errors.Is(err, ErrNotFound) {
 			err = errors.New("the file was not uploaded to this node; send it again")
 		}
 	}
 	for _, p := range to {
 		if err == nil {
-			err = d.sendFile(ctx, c, p, e, f, ask)
+			err = us.sendFile(ctx, c, p, e, f, ask)
 		}
 	}
 	if err != nil {
 		size, _ := strconv.ParseInt(share.Attr("sizeInBytes"), 10, 64)
-		c.send(d.srv.acknowledge(Person{}, ask.Attr("uid"), ask.Attr("tag"), share.Attr("sha256"), size, err.Error()))
-		d.srv.lose(stream.File, whyRefused(err))
+		c.send(us.srv.acknowledge(Person{}, ask.Attr("uid"), ask.Attr("tag"), share.Attr("sha256"), size, err.Error()))
+		us.srv.lose(stream.File, whyRefused(err))
 		c.tell("Your file was not sent: " + err.Error())
 	}
 }
 
-func (d *desk) sendFile(ctx context.Context, c *client, to Person, e cot.Event, f entry, ask *cot.Element) error {
-	id, err := d.depot().Offer(ctx, string(to.In), f, act("file", e.UID, to))
+func (us *userSession) sendFile(ctx context.Context, c *client, to Person, e cot.Event, f entry, ask *cot.Element) error {
+	id, err := us.files.depot().Offer(ctx, string(to.In), f, act("file", e.UID, to))
 	if err != nil {
 		return err
 	}
-	s := sent{To: to, File: true, At: d.srv.cfg.Now(), Size: f.Size, hash: f.Hash, tag: cmp.Or(ask.Attr("tag"), f.Name)}
+	s := sent{To: to, File: true, At: us.srv.cfg.Now(), Size: f.Size, hash: f.Hash, tag: cmp.Or(ask.Attr("tag"), f.Name)}
 	if ask.Attr("ackrequested") == "true" {
 		s.ID = ask.Attr("uid")
 	}
-	d.remember(c, MessageID(id), s)
+	us.receipts.remember(c, MessageID(id), s)
 	return nil
 }
 
 // pruneSpool deletes the files of ended messages, until ctx ends.
-func (d *desk) pruneSpool(ctx context.Context) {
+func (h *fileHost) pruneSpool(ctx context.Context) {
 	prune := time.NewTicker(time.Minute)
 	defer prune.Stop()
 	for {
 		select {
 		case <-prune.C:
-			if err := d.spool.Prune(); err != nil {
-				d.srv.log.Warn("atak: delete the files of ended messages", "err", err)
+			if err := h.spool.Prune(); err != nil {
+				h.cfg.Log.Warn("atak: delete the files of ended messages", "err", err)
 			}
 		case <-ctx.Done():
 			return
@@ -74,26 +74,26 @@ func (d *desk) pruneSpool(ctx context.Context) {
 
 // isFiled tells whether a file belongs to a list from which clients fetch what they want.
 // The list's subscribers are told once.
-func (d *desk) isFiled(ctx context.Context, m Message) bool {
+func (h *fileHost) isFiled(ctx context.Context, m Message) bool {
 	if m.File.MediaType == depot.PackageType { // it was sent, wherever else it lies
 		return false
 	}
-	if _, known := d.filed.get(m.ID); known {
+	if _, known := h.filed.get(m.ID); known {
 		return true
 	}
-	kept, err := d.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size)
-	return kept && err == nil && d.filed.add(m.ID, true)
+	kept, err := h.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size)
+	return kept && err == nil && h.filed.add(m.ID, true)
 }
 
 // offerFile checks that unpacking a file can do no harm, and offers it. Until the device
 // acknowledges the file, its cursor counts the offers.
 func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
-	d, key := c.desk, m.cursorKey()
-	d.registry.preparing.Lock()
-	defer d.registry.preparing.Unlock()
+	us, key := c.session, m.cursorKey()
+	us.registry.preparing.Lock()
+	defer us.registry.preparing.Unlock()
 	state := c.cursor.Get(key)
-	if state == received || d.isFiled(ctx, m) {
-		d.registry.check(c.cursor.Confirm(key, received))
+	if state == received || us.files.isFiled(ctx, m) {
+		us.registry.check(c.cursor.Confirm(key, received))
 		return false
 	}
 	tell := func(key, text string) { c.sendOnce(key, received, c.notice("about-"+string(m.ID), text)) }
@@ -102,22 +102,22 @@ func (c *client) offerFile(ctx context.Context, m Message) (offered bool) {
 		tell(key, m.Peer.Name+" sent "+m.File.Name+", which your device has not confirmed: open it in the web app.")
 		return false
 	}
-	f, err := d.depot().Receive(ctx, heldOf(m), uidOf(m.Peer.ID))
+	f, err := us.files.depot().Receive(ctx, heldOf(m), uidOf(m.Peer.ID))
 	switch {
 	case errors.Is(err, datapkg.ErrUnsafe):
-		d.srv.lose(stream.File, stream.Malformed)
+		us.srv.lose(stream.File, stream.Malformed)
 		tell(key, m.Peer.Name+" sent "+m.File.Name+", which was not given to your device: "+err.Error())
 	case errors.Is(err, ErrFull), errors.Is(err, ErrTooLarge):
-		d.srv.lose(stream.File, stream.Full)
+		us.srv.lose(stream.File, stream.Full)
 		tell("postponed/"+key, m.Peer.Name+" sent "+m.File.Name+". There is no space to give it to your device: open it in the web app.")
 	case err != nil:
 		if ctx.Err() == nil {
-			d.srv.log.Warn("atak: a file could not be given to the clients", "err", err)
-			d.srv.lose(stream.File, stream.Failed)
+			us.srv.log.Warn("atak: a file could not be given to the clients", "err", err)
+			us.srv.lose(stream.File, stream.Failed)
 			tell("postponed/"+key, m.Peer.Name+" sent "+m.File.Name+", which could not be given to your device: open it in the web app.")
 		}
 	default:
-		c.sendOnce(key, strconv.Itoa(offers+1), d.srv.offer(m, f, d.contentURL(c.conn, f.Hash)))
+		c.sendOnce(key, strconv.Itoa(offers+1), us.srv.offer(m, f, us.contentURL(c.conn, f.Hash)))
 	}
 	return err == nil
 }
@@ -129,15 +129,15 @@ func sourceOf(addr string) MessageID {
 
 // reachedAt notes under which name and port a device has asked. Behind a forwarded port
 // they are not those of our end.
-func (d *desk) reachedAt(r *http.Request) {
-	d.hosts.change(sourceOf(r.RemoteAddr), func(string, bool) (string, bool) { return r.Host, true })
+func (us *userSession) reachedAt(r *http.Request) {
+	us.hosts.change(sourceOf(r.RemoteAddr), func(string, bool) (string, bool) { return r.Host, true })
 }
 
 // contentURL is where the client of a stream fetches a file.
-func (d *desk) contentURL(conn net.Conn, hash string) string {
-	at, _ := d.hosts.get(sourceOf(conn.RemoteAddr().String()))
+func (us *userSession) contentURL(conn net.Conn, hash string) string {
+	at, _ := us.hosts.get(sourceOf(conn.RemoteAddr().String()))
 	if at == "" {
-		_, files := d.srv.Addrs()
+		_, files := us.srv.Addrs()
 		_, port, _ := net.SplitHostPort(files.String())
 		at = net.JoinHostPort(string(sourceOf(conn.LocalAddr().String())), port)
 	}

@@ -1,59 +1,70 @@
 package atak
 
 import (
+	"sync"
 	"time"
 
+	"outrider/atak/board"
 	"outrider/atak/cot"
 )
 
-// A mark is what the desk remembers of a place on the map: until when it stands,
+// A mark is what the session remembers of a place on the map: until when it stands,
 // or that it was taken back.
 type mark struct {
 	until time.Time
 	gone  bool
 }
 
-// mark shows a place somebody has sent, or takes it off the map. A client that
+// A markTracker keeps the places that others have sent on the clients' maps.
+type markTracker struct {
+	voice   board.Voice
+	clients *clientSet
+
+	mu    sync.Mutex    // keeps a mark's changes in order for each client; taken before the clientSet's
+	shown *memory[mark] // what was shown, or taken off
+}
+
+// show shows a place somebody has sent, or takes it off the map. A client that
 // comes meanwhile gets either: what was taken back is never shown after.
-func (d *desk) mark(m Message, to ...*client) {
-	d.markMu.Lock()
-	defer d.markMu.Unlock()
-	old, known := d.marks.get(m.ID)
+func (mt *markTracker) show(m Message, to ...*client) {
+	mt.mu.Lock()
+	defer mt.mu.Unlock()
+	old, known := mt.shown.get(m.ID)
 	switch {
 	case known && old.gone:
 		m.Gone = true
-	case !m.Gone && !m.Expires.After(d.srv.cfg.Now()):
+	case !m.Gone && !m.Expires.After(mt.voice.Now()):
 		return // whoever has it sees it stale
 	}
-	d.marks.change(m.ID, func(mark, bool) (mark, bool) { return mark{m.Expires, m.Gone}, true })
-	e := d.srv.unmark(m.ID)
+	mt.shown.change(m.ID, func(mark, bool) (mark, bool) { return mark{m.Expires, m.Gone}, true })
+	e := unmarkEvent(mt.voice, m.ID)
 	if !m.Gone {
-		e = d.srv.mark(m)
+		e = markEvent(mt.voice, m)
 	}
 	for _, c := range to {
 		c.show(e)
 	}
 }
 
-// marked handles what the node tells about a mark: new ones and those taken back
+// update handles what the node tells about a mark: new ones and those taken back
 // go to all clients, all else changes nothing on a map.
-func (d *desk) marked(m Message) {
-	d.markMu.Lock()
-	old, known := d.marks.get(m.ID)
-	d.markMu.Unlock()
+func (mt *markTracker) update(m Message) {
+	mt.mu.Lock()
+	old, known := mt.shown.get(m.ID)
+	mt.mu.Unlock()
 	if !known || m.Gone && !old.gone {
-		d.mark(m, d.all()...)
+		mt.show(m, mt.clients.all()...)
 	}
 }
 
-// unmarkExpired takes marks off the maps whose time is over.
-func (d *desk) unmarkExpired() {
-	now := d.srv.cfg.Now()
-	d.markMu.Lock()
-	defer d.markMu.Unlock()
-	for _, id := range d.marks.drop(func(o mark) bool { return !o.gone && !o.until.After(now) }) {
-		for _, c := range d.all() {
-			c.show(d.srv.unmark(id))
+// removeExpired takes marks off the maps whose time is over.
+func (mt *markTracker) removeExpired() {
+	now := mt.voice.Now()
+	mt.mu.Lock()
+	defer mt.mu.Unlock()
+	for _, id := range mt.shown.drop(func(o mark) bool { return !o.gone && !o.until.After(now) }) {
+		for _, c := range mt.clients.all() {
+			c.show(unmarkEvent(mt.voice, id))
 		}
 	}
 }
@@ -66,16 +77,16 @@ func markUID(id MessageID) string { return "OUTRIDER.mark." + string(id) }
 // the people's tracks.
 const spotColour = "-16711681"
 
-// mark is a place as a spot marker of ATAK, without <archive/>: a device that was
+// markEvent is a place as a spot marker of ATAK, without <archive/>: a device that was
 // lost does not keep it, and gets it again while it stands. Its label is the sender's own name: what
 // they wrote is a remark, which passes for nobody's name.
-func (s *Server) mark(m Message) cot.Event {
+func markEvent(v board.Voice, m Message) cot.Event {
 	at := m.Position
 	remarks := cot.E("remarks")
 	if remarks.Text = m.Peer.Name; at.Note != "" {
 		remarks.Text += ": " + at.Note
 	}
-	e := s.event(markUID(m.ID), "b-m-p-s-m", "h-e", 0, cot.E("contact", "callsign", m.Peer.Name),
+	e := v.Event(markUID(m.ID), "b-m-p-s-m", "h-e", 0, cot.E("contact", "callsign", m.Peer.Name),
 		cot.E("link", "uid", uidOf(m.Peer.ID), "type", "a-f-G-U-C", "relation", "p-p", "parent_callsign", m.Peer.Name),
 		cot.E("usericon", "iconsetpath", "COT_MAPPING_SPOTMAP/b-m-p-s-m/"+spotColour), cot.E("color", "argb", spotColour), remarks)
 	if at.How != "" {
@@ -89,5 +100,5 @@ func (s *Server) mark(m Message) cot.Event {
 	return e
 }
 
-// unmark removes a marker.
-func (s *Server) unmark(id MessageID) cot.Event { return s.voice().TakeOff(markUID(id), "b-m-p-s-m") }
+// unmarkEvent removes a marker.
+func unmarkEvent(v board.Voice, id MessageID) cot.Event { return v.TakeOff(markUID(id), "b-m-p-s-m") }

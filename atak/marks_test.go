@@ -96,7 +96,7 @@ func TestL03MarkExpires(t *testing.T) {
 	b.quiet("another removal", func(e cot.Event) bool { return e.Type == "t-x-d-d" })
 }
 
-// A desk forgets the oldest marks behind a limit.
+// A session forgets the oldest marks behind a limit.
 func TestMarksAreBounded(t *testing.T) {
 	m := newMemory[mark]()
 	for i := range maxRemembered + 1 {

@@ -19,12 +19,12 @@ import (
 // quick bounds a request that carries no file.
 const quick = 15 * time.Second
 
-// A deskHandler serves one user's request.
-type deskHandler func(w http.ResponseWriter, r *http.Request, d *desk) error
+// A sessionHandler serves one user's request.
+type sessionHandler func(w http.ResponseWriter, r *http.Request, d *userSession) error
 
 // served finds the user of a request's certificate, bounds the request's time,
 // and turns errors into answers.
-func (s *Server) served(h deskHandler) http.HandlerFunc {
+func (s *Server) served(h sessionHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Connection", "close") // libraries open one for each call and leave it, until they have too many
 		rc := http.NewResponseController(w)
@@ -33,11 +33,11 @@ func (s *Server) served(h deskHandler) http.HandlerFunc {
 			http.Error(w, "not served", http.StatusInternalServerError)
 			return
 		}
-		d, err := s.desk(r.Context(), *r.TLS)
+		us, err := s.session(r.Context(), *r.TLS)
 		if err == nil {
-			defer d.leave()
-			d.reachedAt(r)
-			err = h(w, r, d)
+			defer us.clients.release()
+			us.reachedAt(r)
+			err = h(w, r, us)
 		} else {
 			s.refused()
 		}
@@ -100,22 +100,22 @@ func (s *Server) answer(w http.ResponseWriter, kind string, data any) error {
 	return depot.WriteJSON(w, "application/json", map[string]any{"version": "3", "type": kind, "data": data, "nodeId": s.tag})
 }
 
-func noContent(w http.ResponseWriter, _ *http.Request, _ *desk) error {
+func noContent(w http.ResponseWriter, _ *http.Request, _ *userSession) error {
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-func (s *Server) version(w http.ResponseWriter, _ *http.Request, _ *desk) error {
+func (s *Server) version(w http.ResponseWriter, _ *http.Request, _ *userSession) error {
 	return depot.WriteText(w, "text/plain", "Outrider "+s.cfg.Version)
 }
 
-func (s *Server) versionConfig(w http.ResponseWriter, r *http.Request, _ *desk) error {
+func (s *Server) versionConfig(w http.ResponseWriter, r *http.Request, _ *userSession) error {
 	return s.answer(w, "ServerConfig", map[string]string{"version": s.cfg.Version, "api": "3", "hostname": r.Host})
 }
 
 // clientEndPoints lists everybody the user can write to.
-func (s *Server) clientEndPoints(w http.ResponseWriter, r *http.Request, d *desk) error {
-	people, err := d.contacts(r.Context())
+func (s *Server) clientEndPoints(w http.ResponseWriter, r *http.Request, us *userSession) error {
+	people, err := contactsOf(r.Context(), us.user, us.self)
 	if err != nil {
 		return err
 	}
@@ -126,34 +126,34 @@ func (s *Server) clientEndPoints(w http.ResponseWriter, r *http.Request, d *desk
 			status = "Connected"
 		}
 		rows = append(rows, map[string]string{
-			"callsign": p.Name, "uid": d.registry.uids.Shown(uidOf(p.ID)), "username": p.Name, "lastEventTime": d.seen(p.ID).UTC().Format("2006-01-02T15:04:05.000Z"), "lastStatus": status,
+			"callsign": p.Name, "uid": us.registry.uids.Shown(uidOf(p.ID)), "username": p.Name, "lastEventTime": us.directory.seen(p.ID).UTC().Format("2006-01-02T15:04:05.000Z"), "lastStatus": status,
 		})
 	}
 	return s.answer(w, "com.bbn.marti.remote.ClientEndpoint", rows)
 }
 
 // seen is when somebody's newest position was taken; without one, now.
-func (d *desk) seen(p PersonID) time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if t, ok := d.tracks[p]; ok && !t.Time.IsZero() {
+func (dir *directory) seen(p PersonID) time.Time {
+	dir.mu.Lock()
+	defer dir.mu.Unlock()
+	if t, ok := dir.tracks[p]; ok && !t.Time.IsZero() {
 		return t.Time
 	}
-	return d.srv.cfg.Now()
+	return dir.cfg.Now()
 }
 
-func (s *Server) contacts(w http.ResponseWriter, r *http.Request, d *desk) error {
-	people, err := d.contacts(r.Context())
+func (s *Server) contacts(w http.ResponseWriter, r *http.Request, us *userSession) error {
+	people, err := contactsOf(r.Context(), us.user, us.self)
 	if err != nil {
 		return err
 	}
 	rows := []map[string]any{}
 	for _, p := range people {
-		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": append(d.people.Teams(p.ID), defaultTeam)[0], "role": "Team Member", "takv": "Outrider", "uid": d.registry.uids.Shown(uidOf(p.ID))})
+		rows = append(rows, map[string]any{"filterGroups": nil, "notes": "", "callsign": p.Name, "team": append(us.people.Teams(p.ID), defaultTeam)[0], "role": "Team Member", "takv": "Outrider", "uid": us.registry.uids.Shown(uidOf(p.ID))})
 	}
 	return depot.WriteJSON(w, "application/json", rows)
 }
 
-func (s *Server) groupCache(w http.ResponseWriter, _ *http.Request, _ *desk) error {
+func (s *Server) groupCache(w http.ResponseWriter, _ *http.Request, _ *userSession) error {
 	return s.answer(w, "java.lang.Boolean", false)
 }

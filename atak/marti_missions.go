@@ -6,32 +6,46 @@ import (
 	"strings"
 	"time"
 
+	"outrider/atak/board"
 	"outrider/atak/cot"
 	"outrider/atak/depot"
 	"outrider/atak/mission"
 	"outrider/atak/stream"
 )
 
-// A host is a desk as its depot and its missions need it.
-type host struct{ d *desk }
-
-func (d *desk) depot() depot.Depot {
-	return depot.Depot{Host: host{d}, Spool: d.spool, Node: d.srv.tag}
+// A fileHost connects the file server and the missions to one user.
+type fileHost struct {
+	cfg       *Config
+	voice     board.Voice
+	losses    *stream.Losses
+	user      User
+	self      Person
+	roll      *roll
+	registry  *registry
+	clients   *clientSet
+	directory *directory
+	board     *board.Objects
+	spool     *spool
+	filed     *memory[bool]
 }
 
-func (d *desk) missions() mission.Service { return d.depot().Missions() }
+func (h *fileHost) depot() depot.Depot {
+	return depot.Depot{Host: h, Spool: h.spool, Node: h.voice.Tag}
+}
+
+func (h *fileHost) missions() mission.Service { return h.depot().Missions() }
 
 func personFor(p Person) mission.Person { return mission.Person{UID: uidOf(p.ID), Name: p.Name} }
 
-func (h host) Self() mission.Person { return personFor(h.d.self) }
-func (h host) Now() time.Time       { return h.d.srv.cfg.Now() }
+func (h *fileHost) Self() mission.Person { return personFor(h.self) }
+func (h *fileHost) Now() time.Time       { return h.cfg.Now() }
 
-func (h host) Rooms(ctx context.Context) (out []mission.Room, err error) {
-	all, err := h.d.user.Everybody(ctx)
+func (h *fileHost) Rooms(ctx context.Context) (out []mission.Room, err error) {
+	all, err := h.user.Everybody(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := h.d.roll.channels(ctx)
+	list, err := h.roll.channels(ctx)
 	for _, ch := range list {
 		out = append(out, mission.Room{In: string(cmp.Or(ch.in, all)), Name: ch.name})
 	}
@@ -39,7 +53,7 @@ func (h host) Rooms(ctx context.Context) (out []mission.Room, err error) {
 }
 
 // itemFor leaves out what is not of a room that the user is in.
-func (h host) itemFor(groups []Group, it Item) (mission.Item, bool) {
+func (h *fileHost) itemFor(groups []Group, it Item) (mission.Item, bool) {
 	out := mission.Item{In: string(it.In), Space: it.Space, Key: it.Key, Author: personFor(it.Author), Changed: it.Changed, Came: it.Came, Expires: it.Expires}
 	if !it.Deleted {
 		out.Body = it.Body
@@ -48,12 +62,12 @@ func (h host) itemFor(groups []Group, it Item) (mission.Item, bool) {
 	return out, !it.Personal && (it.Everybody || g.Inside)
 }
 
-func (h host) Items(ctx context.Context, space string) (out []mission.Item, err error) {
-	groups, err := h.d.roll.all(ctx)
+func (h *fileHost) Items(ctx context.Context, space string) (out []mission.Item, err error) {
+	groups, err := h.roll.all(ctx)
 	if err != nil {
 		return nil, err
 	}
-	items, err := h.d.user.Items(ctx, space, "")
+	items, err := h.user.Items(ctx, space, "")
 	for _, it := range items {
 		if m, ok := h.itemFor(groups, it); ok && it.Space == space {
 			out = append(out, m)
@@ -62,80 +76,80 @@ func (h host) Items(ctx context.Context, space string) (out []mission.Item, err 
 	return out, err
 }
 
-func (h host) Put(ctx context.Context, it mission.Item) error {
-	put := h.d.user.PutItem
+func (h *fileHost) Put(ctx context.Context, it mission.Item) error {
+	put := h.user.PutItem
 	if len(it.Body) == 0 {
-		put = h.d.user.DeleteItem
+		put = h.user.DeleteItem
 	}
 	_, err := put(ctx, ItemDraft{To: ConversationID(it.In), Space: it.Space, Key: it.Key, Body: it.Body})
 	return err
 }
 
 // changed tells the subscribers of a mission.
-func (h host) changed(ctx context.Context, it Item) {
-	groups, err := h.d.roll.all(ctx)
+func (h *fileHost) changed(ctx context.Context, it Item) {
+	groups, err := h.roll.all(ctx)
 	if m, ok := h.itemFor(groups, it); ok && err == nil {
-		err = h.d.missions().Changed(ctx, m)
+		err = h.missions().Changed(ctx, m)
 	}
 	if err != nil && ctx.Err() == nil {
-		h.d.srv.log.Warn("atak: tell of a change of a mission", "err", err)
+		h.cfg.Log.Warn("atak: tell of a change of a mission", "err", err)
 	}
 }
 
 // takes is true of an event that is for a mission, but for a chat.
-func (h host) takes(ctx context.Context, c *client, e cot.Event) bool {
+func (h *fileHost) takes(ctx context.Context, c *client, e cot.Event) bool {
 	if len(mission.Dests(&e)) == 0 || strings.HasPrefix(e.Type, "b-t-") {
 		return false
 	}
 	device, _, _ := c.identity()
-	if err := h.d.missions().Take(ctx, device, e); err != nil {
-		h.d.srv.lose(stream.Mission, whyRefused(err))
+	if err := h.missions().Take(ctx, device, e); err != nil {
+		h.losses.Add(stream.Mission, whyRefused(err), 1)
 		c.tellAct(&e, "It is not in the mission: "+err.Error())
 	}
 	return true
 }
 
 // chatRoom is addressee for a chat that goes to no person.
-func (h host) chatRoom(ctx context.Context, e cot.Event) (to Person, said bool, err error) {
+func (h *fileHost) chatRoom(ctx context.Context, e cot.Event) (to Person, said bool, err error) {
 	if len(mission.Dests(&e)) == 0 {
 		return to, false, errGroups
 	}
-	in, err := h.d.missions().ChatRoom(ctx, e)
+	in, err := h.missions().ChatRoom(ctx, e)
 	return Person{In: ConversationID(in), Name: e.Find("__chat").Attr("chatroom")}, true, err
 }
 
 // Send waits a little for a full queue: after a split, all of a mission comes at once.
-func (h host) Send(to func(uid string) bool, events ...cot.Event) {
+func (h *fileHost) Send(to func(uid string) bool, events ...cot.Event) {
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	for _, c := range h.d.all() {
+	for _, c := range h.clients.all() {
 		if uid, _, _ := c.identity(); to(uid) {
 			c.pace(ctx)
 			for _, e := range events {
 				if e.UID != uid { // no mark moves the device itself
-					c.send(h.d.srv.dress(Item{}, e))
+					c.send(h.voice.Dress(board.Item{}, e))
 				}
 			}
 		}
 	}
 }
 
-func (h host) Person(ctx context.Context, word string) (mission.Person, error) {
-	people, err := h.d.user.People(ctx)
+func (h *fileHost) Person(ctx context.Context, word string) (mission.Person, error) {
+	people, err := h.user.People(ctx)
 	if err != nil {
 		return mission.Person{}, err
 	}
-	p, err := h.d.byUID(people, word)
+	p, err := h.directory.byUID(people, word)
 	if err != nil || p.ID == "" {
-		p, err = h.d.byCallsign(people, word)
+		p, err = h.directory.byCallsign(people, word)
 	}
 	return personFor(p), err
 }
 
-func (h host) Objects(ctx context.Context) ([]cot.Event, error) { return h.d.objects(ctx) }
+func (h *fileHost) Objects(ctx context.Context) ([]cot.Event, error) { return h.board.Events(ctx) }
 
-func (h host) Tell(text string) {
-	for _, c := range h.d.all() {
+func (h *fileHost) Tell(text string) {
+	for _, c := range h.clients.all() {
 		c.tell(text)
 	}
 }

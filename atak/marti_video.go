@@ -79,7 +79,7 @@ func (s *Server) videoFeeds(r *http.Request) (feeds []videoFeed, err error) {
 	return feeds, err
 }
 
-func (s *Server) videoListXML(w http.ResponseWriter, r *http.Request, _ *desk) error {
+func (s *Server) videoListXML(w http.ResponseWriter, r *http.Request, _ *userSession) error {
 	feeds, err := s.videoFeeds(r)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (s *Server) videoListXML(w http.ResponseWriter, r *http.Request, _ *desk) e
 	return depot.WriteText(w, "application/xml", xml.Header+string(b))
 }
 
-func (s *Server) videoList(w http.ResponseWriter, r *http.Request, _ *desk) error {
+func (s *Server) videoList(w http.ResponseWriter, r *http.Request, _ *userSession) error {
 	feeds, err := s.videoFeeds(r)
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func (s *Server) videoList(w http.ResponseWriter, r *http.Request, _ *desk) erro
 	return depot.WriteJSON(w, "application/json", map[string]any{"videoConnections": rows})
 }
 
-func (s *Server) videoByUID(w http.ResponseWriter, r *http.Request, _ *desk) error {
+func (s *Server) videoByUID(w http.ResponseWriter, r *http.Request, _ *userSession) error {
 	feeds, err := s.videoFeeds(r)
 	if err != nil {
 		return err
@@ -119,8 +119,8 @@ func (s *Server) videoByUID(w http.ResponseWriter, r *http.Request, _ *desk) err
 	return ErrNotFound
 }
 
-func refuseVideoAlias(_ http.ResponseWriter, _ *http.Request, d *desk) error {
+func refuseVideoAlias(_ http.ResponseWriter, _ *http.Request, us *userSession) error {
 	const text = "Your video alias was not stored: the server lists only this node's cameras. Send the alias to a contact, or ask the node's operator to add a camera."
-	host{d: d}.Tell(text)
+	us.files.Tell(text)
 	return &mission.Refusal{Status: http.StatusForbidden, Text: text}
 }

@@ -11,14 +11,6 @@ import (
 	"outrider/atak/stream"
 )
 
-// objects returns what stands on the user's map.
-func (d *desk) objects(ctx context.Context) ([]cot.Event, error) { return d.board.Events(ctx) }
-
-// relay carries an event that no client of the user has made; see board.Objects.Relay.
-func (d *desk) relay(ctx context.Context, to ConversationID, e cot.Event) error {
-	return d.board.Relay(ctx, to, e)
-}
-
 // dress marks an object as having been here.
 func (s *Server) dress(it Item, e cot.Event) cot.Event { return s.voice().Dress(it.onMap(), e) }
 
@@ -29,23 +21,23 @@ func (s *Server) objectEvent(it Item) (cot.Event, bool) {
 }
 
 // placed carries an object of a client, or its deletion.
-func (d *desk) placed(ctx context.Context, c *client, e cot.Event) {
-	to, err := d.receivers(ctx, e)
+func (us *userSession) placed(ctx context.Context, c *client, e cot.Event) {
+	to, err := us.directory.receivers(ctx, e)
 	if err == nil && e.Type == deletion {
 		var in []ConversationID
 		for _, p := range to {
 			in = append(in, p.In)
 		}
-		err = d.board.Erase(ctx, screen{c}, e.Find("link").Attr("uid"), in)
+		err = us.board.Erase(ctx, screen{c}, e.Find("link").Attr("uid"), in)
 	} else if err == nil {
-		err = d.putAll(ctx, c, e, to)
+		err = us.putAll(ctx, c, e, to)
 	}
 	switch {
 	case err == nil:
 	case object.IsCall(e.Type):
 		c.refuse(&e, reasonOf(err), "NOBODY WAS ALERTED"+toWhom(err)+": "+err.Error()+". Write to somebody, or use your voice.")
 	case object.Moves(&e):
-		mapDesk{d}.Lost(screen{c}, &e, err)
+		us.maps.Lost(screen{c}, &e, err)
 	case e.Type == deletion:
 		c.refuse(&e, reasonOf(err), "It is deleted on your device only: "+err.Error())
 	default:
@@ -55,17 +47,17 @@ func (d *desk) placed(ctx context.Context, c *client, e cot.Event) {
 
 // receivers are whom an object goes to; one without a conversation is everybody. An alert
 // is for everybody whatever channels are on.
-func (d *desk) receivers(ctx context.Context, e cot.Event) ([]Person, error) {
-	to, err := d.dests(ctx, e)
+func (dir *directory) receivers(ctx context.Context, e cot.Event) ([]Person, error) {
+	to, err := dir.dests(ctx, e)
 	switch {
 	case err != nil || to != nil:
 		return to, err
 	case e.Type == deletion:
 		return nil, nil
-	case object.IsAlert(e.Type) || d.roll.hears(ctx, ""):
+	case object.IsAlert(e.Type) || dir.roll.hears(ctx, ""):
 		return []Person{{}}, nil
 	}
-	if to, err = d.roll.tuned(ctx); err == nil && len(to) == 0 {
+	if to, err = dir.roll.tuned(ctx); err == nil && len(to) == 0 {
 		err = errChannelsOff
 	}
 	return to, err
@@ -86,10 +78,10 @@ func toWhom(err error) string {
 	return ""
 }
 
-func (d *desk) putAll(ctx context.Context, c *client, e cot.Event, to []Person) error {
+func (us *userSession) putAll(ctx context.Context, c *client, e cot.Event, to []Person) error {
 	var failed partly
 	for _, p := range to {
-		if err := d.board.Put(ctx, screen{c}, p.In, e, object.Moves(&e)); err != nil {
+		if err := us.board.Put(ctx, screen{c}, p.In, e, object.Moves(&e)); err != nil {
 			failed = partly{err, append(failed.missed, p)}
 		}
 	}
@@ -100,8 +92,8 @@ func (d *desk) putAll(ctx context.Context, c *client, e cot.Event, to []Person) 
 }
 
 // cancel ends an alert of the user.
-func (d *desk) cancel(ctx context.Context, c *client, e cot.Event) {
-	if done, err := d.board.Cancel(ctx, e.UID); err != nil {
+func (us *userSession) cancel(ctx context.Context, c *client, e cot.Event) {
+	if done, err := us.board.Cancel(ctx, e.UID); err != nil {
 		c.refuse(&e, reasonOf(err), "THE ALERT IS NOT CANCELLED: "+err.Error()+".")
 	} else if done {
 		c.tell("Your alert is cancelled. That reaches the others as the alert did.")

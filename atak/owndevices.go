@@ -70,16 +70,16 @@ func (r *registry) localEvents(device string, now time.Time) (out []keyedEvent) 
 }
 
 // ownContacts returns the user's devices by the callsigns that they show to each other.
-func (d *desk) ownContacts(ctx context.Context) map[string]knownDevice {
-	list := d.registry.contacts()
+func (dir *directory) ownContacts(ctx context.Context) map[string]knownDevice {
+	list := dir.registry.contacts()
 	if len(list) == 0 {
 		return nil
 	}
-	people, err := d.user.People(ctx)
+	people, err := dir.user.People(ctx)
 	out := map[string]knownDevice{}
 	for _, own := range list {
 		name := own.Callsign
-		if err != nil || len(d.people.Called(name)) > 0 ||
+		if err != nil || len(dir.people.Called(name)) > 0 ||
 			slices.ContainsFunc(people, func(p Person) bool { return typed.SameName(p.Name, name) }) ||
 			slices.ContainsFunc(list, func(o knownDevice) bool { return o.UID != own.UID && typed.SameName(o.Callsign, name) }) {
 			name = own.longName()
@@ -90,16 +90,16 @@ func (d *desk) ownContacts(ctx context.Context) map[string]knownDevice {
 }
 
 // showOwn shows clients one other device of their user, or with "" all.
-func (d *desk) showOwn(ctx context.Context, only string, to ...*client) {
-	for name, own := range d.ownContacts(ctx) {
+func (us *userSession) showOwn(ctx context.Context, only string, to ...*client) {
+	for name, own := range us.directory.ownContacts(ctx) {
 		if only != "" && only != own.UID {
 			continue
 		}
 		at := own.at
-		if at.Callsign = ""; !own.isLocated(d.srv.cfg.Now()) {
-			at = Position{HAE: cot.Unknown, CE: cot.Unknown, Speed: -1, How: "h-g-i-g-o", Time: d.srv.cfg.Now().Add(-maxSpan), Span: 2 * maxSpan}
+		if at.Callsign = ""; !own.isLocated(us.srv.cfg.Now()) {
+			at = Position{HAE: cot.Unknown, CE: cot.Unknown, Speed: -1, How: "h-g-i-g-o", Time: us.srv.cfg.Now().Add(-maxSpan), Span: 2 * maxSpan}
 		}
-		e := d.srv.voice().Track(board.Person{Name: name}, 0, defaultTeam, at)
+		e := us.srv.voice().Track(board.Person{Name: name}, 0, defaultTeam, at)
 		e.UID = own.UID
 		for _, c := range to {
 			if uid, _, ok := c.identity(); ok && uid != own.UID {
@@ -111,13 +111,13 @@ func (d *desk) showOwn(ctx context.Context, only string, to ...*client) {
 
 // toOwn passes an event to the user's other devices that it addresses, and removes those
 // addresses. It reports whether nothing is left to do.
-func (d *desk) toOwn(ctx context.Context, c *client, e *cot.Event) bool {
+func (us *userSession) toOwn(ctx context.Context, c *client, e *cot.Event) bool {
 	marti, chat := e.Find("marti"), e.Find("__chat")
 	if marti == nil && chat == nil || !object.Is(e.Type) && e.Type != deletion && !strings.HasPrefix(e.Type, "b-t-f") && !strings.HasPrefix(e.Type, "b-f-t") {
 		return false
 	}
 	found, private := false, chat == nil
-	for name, own := range d.ownContacts(ctx) {
+	for name, own := range us.directory.ownContacts(ctx) {
 		addresses := func(dest cot.Element) bool {
 			return dest.Attr("uid") == own.UID || dest.Attr("callsign") == name || dest.Attr("callsign") == own.longName()
 		}
@@ -130,20 +130,20 @@ func (d *desk) toOwn(ctx context.Context, c *client, e *cot.Event) bool {
 		} else if marti != nil {
 			marti.Children = slices.DeleteFunc(marti.Children, addresses)
 		}
-		if err := d.passLocal(own.UID, *e); err != nil {
+		if err := us.passLocal(own.UID, *e); err != nil {
 			c.refuse(e, reasonOf(err), "It was not sent to "+name+": "+err.Error())
 		}
 	}
 	return found && private && (marti == nil || len(marti.Children) == 0)
 }
 
-func (d *desk) passLocal(device string, e cot.Event) error {
+func (us *userSession) passLocal(device string, e cot.Event) error {
 	e.Detail = slices.DeleteFunc(slices.Clone(e.Detail), func(el cot.Element) bool { return el.Name == "marti" })
 	if stream.IsPosition(&e) { // the queue may drop a position, but not a marker
 		e.Detail = append(e.Detail, cot.E("archive"))
 	}
-	err := d.registry.putLocal(device, e, d.srv.cfg.Now())
-	for _, c := range d.all() {
+	err := us.registry.putLocal(device, e, us.srv.cfg.Now())
+	for _, c := range us.clients.all() {
 		if c.key() == device {
 			c.mail.local.Store(true)
 			signal(c.mail.inbox.ready)
@@ -154,16 +154,16 @@ func (d *desk) passLocal(device string, e cot.Event) error {
 
 // localEvent renews an event that has waited for this device.
 func (c *client) localEvent(e cot.Event) cot.Event {
-	d := c.desk
+	us := c.session
 	if share := e.Find("fileshare"); share != nil {
-		f, err := d.spool.Find(share.Attr("sha256"))
+		f, err := us.spool.Find(share.Attr("sha256"))
 		if err != nil {
 			return c.notice("about-"+e.UID, "The node does not have "+share.Attr("filename")+" from your other device: it keeps uploads for a day. Send it again.")
 		}
-		share.Set("senderUrl", d.contentURL(c.conn, f.Hash))
+		share.Set("senderUrl", us.contentURL(c.conn, f.Hash))
 	}
 	if !object.Is(e.Type) {
-		e.Stale = d.srv.cfg.Now().Add(max(e.Span(), offerTime))
+		e.Stale = us.srv.cfg.Now().Add(max(e.Span(), offerTime))
 	}
-	return d.srv.dress(Item{}, e)
+	return us.srv.dress(Item{}, e)
 }

@@ -83,20 +83,20 @@ func isOwnGroup(chat *cot.Element) bool {
 // A device never takes changes to a group that it has made, and leaves out of its list
 // whom it has lost sight of. So its list is no truth. Who is new in it is added. Who is
 // written to and not in it is being told of their removal, and is removed.
-func (d *desk) ownGroup(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
+func (dir *directory) ownGroup(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
 	chat, text := e.Find("__chat"), e.Find("remarks").Text
-	l := listingOf(chat, device, d.self.ID)
-	addressed, lost := d.dests(ctx, e)
+	l := listingOf(chat, device, dir.self.ID)
+	addressed, lost := dir.dests(ctx, e)
 	var out []PersonID
 	for _, p := range addressed {
-		if p.ID != "" && p.ID != d.self.ID && !slices.Contains(l.people, p.ID) {
+		if p.ID != "" && p.ID != dir.self.ID && !slices.Contains(l.people, p.ID) {
 			out = append(out, p.ID)
 		}
 	}
 	if text == kickedText && lost != nil {
 		return to, false, lost
 	}
-	g, err := d.roll.follow(ctx, l, occasion{device: device, owner: chat.Attr("groupOwner") == "true", at: min(e.Time.UnixMilli(), d.srv.cfg.Now().UnixMilli()), out: out, kick: text == kickedText})
+	g, err := dir.roll.follow(ctx, l, occasion{device: device, owner: chat.Attr("groupOwner") == "true", at: min(e.Time.UnixMilli(), dir.cfg.Now().UnixMilli()), out: out, kick: text == kickedText})
 	if err != nil {
 		return to, false, err
 	}
@@ -104,7 +104,7 @@ func (d *desk) ownGroup(ctx context.Context, c *client, device string, e cot.Eve
 		c.tellAct(&e, "In “"+g.Title+"” are contacts that are not of this network. The node carries nothing to them.")
 	}
 	said = len(out) == 0 && text != updatedText && text != kickedText
-	unlisted := slices.DeleteFunc(slices.Clone(g.Members), func(p Person) bool { return p.ID == d.self.ID || slices.Contains(l.people, p.ID) })
+	unlisted := slices.DeleteFunc(slices.Clone(g.Members), func(p Person) bool { return p.ID == dir.self.ID || slices.Contains(l.people, p.ID) })
 	if names := namesOf(unlisted); said && names != "" {
 		c.repeat("What you write in “" + g.Title + "” also goes to " + names + ", whom your device does not list. You can remove people in the web app.")
 	}
@@ -203,10 +203,10 @@ func (r *roll) current(ctx context.Context, in ConversationID) (Group, error) {
 	return Group{}, errors.New("you have left that group; delete it on your device")
 }
 
-// deleted takes the user out of a group that their device has deleted. The network's
+// leaveGroup takes the user out of a group that their device has deleted. The network's
 // groups belong to all their members, who keep it.
-func (d *desk) deleted(ctx context.Context, c *client, uid string) {
-	r := d.roll
+func (dir *directory) leaveGroup(ctx context.Context, c *client, uid string) {
+	r := dir.roll
 	r.made.changing.Lock()
 	defer r.made.changing.Unlock()
 	own, known := r.made.get(uid)

@@ -23,10 +23,10 @@ func (u *pacedUser) SendPosition(_ context.Context, _ ConversationID, p Position
 func TestPositionsSlowDownOnAFullChannel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		u := new(pacedUser)
-		d := &desk{srv: &Server{cfg: Config{Interval: 30 * time.Second}}, user: u, own: []ownPosition{{at: Position{Span: time.Minute}, to: []Person{{In: "bravo"}}}}}
+		d := &positionSender{cfg: &Config{Interval: 30 * time.Second}, user: u, own: []ownPosition{{at: Position{Span: time.Minute}, to: []Person{{In: "bravo"}}}}}
 		for range 12 {
 			d.own[0].dirty = true
-			d.share(t.Context(), d.interval())
+			d.sendDue(t.Context(), d.interval())
 			time.Sleep(30 * time.Second)
 		}
 		if len(u.sent) != 3 || u.sent[0].Span != 4*time.Minute {

@@ -29,16 +29,16 @@ type Managed interface {
 const tileRoute = "GET " + pki.TilePath + "{map}/{z}/{x}/{y}"
 
 // deviceProfile answers the request that ATAK makes after each connect.
-func (s *Server) deviceProfile(w http.ResponseWriter, r *http.Request, d *desk) error {
-	user, ok := d.user.(Managed)
+func (s *Server) deviceProfile(w http.ResponseWriter, r *http.Request, us *userSession) error {
+	user, ok := us.user.(Managed)
 	if !ok {
-		return noContent(w, r, d)
+		return noContent(w, r, us)
 	}
 	profile, err := user.Profile()
 	if err != nil {
 		return err
 	}
-	if err := s.presetChannels(r.Context(), d); err != nil {
+	if err := s.presetChannels(r.Context(), us); err != nil {
 		return err
 	}
 	at := url.URL{Host: r.Host}
@@ -52,7 +52,7 @@ func (s *Server) deviceProfile(w http.ResponseWriter, r *http.Request, d *desk) 
 	}
 	query := r.URL.Query()
 	if s.profiles.has(r.TLS.PeerCertificates[0].SerialNumber.String()+" "+query.Get("clientUid"), pkg, query.Get("syncSecago")) {
-		return noContent(w, r, d)
+		return noContent(w, r, us)
 	}
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("Content-Disposition", `attachment; filename="profile.zip"`)
@@ -90,8 +90,8 @@ func (p *servedProfiles) has(device string, profile []byte, secondsAgo string) b
 	return false
 }
 
-func mapTile(w http.ResponseWriter, r *http.Request, d *desk) error {
-	user, ok := d.user.(Managed)
+func mapTile(w http.ResponseWriter, r *http.Request, us *userSession) error {
+	user, ok := us.user.(Managed)
 	z, errZ := strconv.Atoi(r.PathValue("z"))
 	x, errX := strconv.Atoi(r.PathValue("x"))
 	y, errY := strconv.Atoi(r.PathValue("y"))
@@ -116,12 +116,12 @@ const presetKey = "preset "
 
 // presetChannels applies the policy's selection once after each change of it; in between, the
 // user chooses. Only default rooms count, since anybody can give another room the same title.
-func (s *Server) presetChannels(ctx context.Context, d *desk) error {
-	user, ok := d.user.(Managed)
+func (s *Server) presetChannels(ctx context.Context, us *userSession) error {
+	user, ok := us.user.(Managed)
 	if !ok {
 		return nil
 	}
-	groups, err := d.roll.all(ctx)
+	groups, err := us.roll.all(ctx)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (s *Server) presetChannels(ctx context.Context, d *desk) error {
 		}
 	}
 	slices.Sort(on)
-	selection, choices := presetKey+fmt.Sprintf("%q", on), &d.roll.made.off
+	selection, choices := presetKey+fmt.Sprintf("%q", on), &us.roll.made.off
 	applied, _ := choices.get(selection)
 	if had, _ := choices.get(presetKey); applied || !had && on == nil {
 		return nil
@@ -153,7 +153,7 @@ func (s *Server) presetChannels(ctx context.Context, d *desk) error {
 	if err != nil {
 		return err
 	}
-	for _, c := range d.all() {
+	for _, c := range us.clients.all() {
 		c.show(s.regrouped())
 	}
 	return nil

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// A mailbox holds messages between the node and a desk. It is bounded by
+// A mailbox holds messages between the node and a session. It is bounded by
 // number: of one message only the newest state is kept, and behind the limit
 // new ones have to be read from the history.
 type mailbox struct {

@@ -73,14 +73,23 @@ func (r *registry) sent(u User, device string, m Message) (s sent, ok bool) {
 	return s, true
 }
 
+// A receiptTracker passes the delivery state of the user's messages to their clients.
+type receiptTracker struct {
+	losses   *stream.Losses
+	user     User
+	registry *registry
+	clients  *clientSet
+	states   *memory[Message]
+}
+
 // remember notes that a device awaits the receipts of a message. Some may have come already.
-func (d *desk) remember(c *client, id MessageID, s sent) {
+func (rt *receiptTracker) remember(c *client, id MessageID, s sent) {
 	device := c.key()
 	if device == "" {
 		return
 	}
-	d.registry.noteSent(d.user, device, id, s)
-	d.states.change(id, func(m Message, _ bool) (Message, bool) {
+	rt.registry.noteSent(rt.user, device, id, s)
+	rt.states.change(id, func(m Message, _ bool) (Message, bool) {
 		m.ID, m.Out = id, true
 		c.mail.inbox.put(m)
 		return m, true
@@ -88,31 +97,31 @@ func (d *desk) remember(c *client, id MessageID, s sent) {
 }
 
 // progress passes on how far a message of the user has come.
-func (d *desk) progress(m Message) {
+func (rt *receiptTracker) progress(m Message) {
 	if m.Kind == Place {
 		return
 	}
-	clients := d.all()
-	d.states.change(m.ID, func(old Message, _ bool) (Message, bool) {
+	clients := rt.clients.all()
+	rt.states.change(m.ID, func(old Message, _ bool) (Message, bool) {
 		now := Message{ID: m.ID, Out: true, Delivered: old.Delivered || m.Delivered || m.Read, Read: old.Read || m.Read, Failed: m.Failed}
 		for _, c := range clients {
 			c.mail.inbox.put(now)
 		}
 		if now.Failed != "" && old.Failed == "" {
-			d.countFailure(m, clients)
+			rt.countFailure(m, clients)
 		}
 		return now, true
 	})
 }
 
-func (d *desk) countFailure(m Message, clients []*client) {
+func (rt *receiptTracker) countFailure(m Message, clients []*client) {
 	for _, c := range clients {
-		if s, ok := d.registry.sent(d.user, c.key(), m); ok {
+		if s, ok := rt.registry.sent(rt.user, c.key(), m); ok {
 			kind := stream.Chat
 			if s.File {
 				kind = stream.File
 			}
-			d.srv.lose(kind, stream.Failed)
+			rt.losses.Add(kind, stream.Failed, 1)
 			return
 		}
 	}
@@ -120,7 +129,7 @@ func (d *desk) countFailure(m Message, clients []*client) {
 
 // receiptEvents returns what the device has not been told yet about a message that it sent.
 func (c *client) receiptEvents(m Message, s sent, has func(key string) bool) (out []keyedEvent) {
-	srv := c.desk.srv
+	srv := c.session.srv
 	uid, _, _ := c.identity()
 	key := func(what string) string { return what + "-" + string(m.ID) }
 	add := func(what string, e cot.Event) {

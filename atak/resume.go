@@ -29,7 +29,7 @@ func (c *client) refreshAnonymous(ctx context.Context) {
 		c.lacksMap = c.lacksMap || hushed
 		c.mu.Unlock()
 		if !hushed {
-			c.desk.refresh(ctx, c)
+			c.session.refresh(ctx, c)
 		}
 	case <-ctx.Done():
 	}
@@ -37,13 +37,13 @@ func (c *client) refreshAnonymous(ctx context.Context) {
 
 // resume attaches a client to the cursor of the device that has last used its certificate.
 func (c *client) resume() {
-	d, table := c.desk, ""
-	if c.presumed = d.registry.lastWith(c.serial); c.presumed != "" {
+	us, table := c.session, ""
+	if c.presumed = us.registry.lastWith(c.serial); c.presumed != "" {
 		table = cursorTable + c.presumed
 	}
-	c.cursor = d.registry.store.Track(c.conn, table)
+	c.cursor = us.registry.store.Track(c.conn, table)
 	c.mail = &delivery{
-		to: c, user: d.user, registry: d.registry, cursor: c.cursor, now: d.srv.cfg.Now, offers: newOffers(c.offerFile),
+		to: c, user: us.user, registry: us.registry, cursor: c.cursor, now: us.srv.cfg.Now, offers: newOffers(c.offerFile),
 		inbox: newMailbox(), window: make(chan struct{}, sendWindow), waiting: map[MessageID]Message{},
 	}
 }
@@ -73,7 +73,7 @@ func (c *client) serve(ctx context.Context) {
 	case <-ctx.Done():
 	}
 	if ctx.Err() == nil {
-		c.desk.welcome(ctx, c)
+		c.session.welcome(ctx, c)
 	}
 	close(c.greeting.done)
 	c.mail.run(ctx)
@@ -89,9 +89,9 @@ func (c *client) key() string {
 // whether another device was presumed.
 func (c *client) bind() (wasWrong bool) {
 	uid, _, _ := c.identity()
-	r, key := c.desk.registry, deviceKey(uid, c.serial)
+	r, key := c.session.registry, deviceKey(uid, c.serial)
 	r.connected(key, c.serial)
-	r.check(r.uids.Claim(uidOf(c.desk.self.ID), "", uid))
+	r.check(r.uids.Claim(uidOf(c.session.self.ID), "", uid))
 	wasWrong = c.cursor.Bind(cursorTable + key)
 	c.mu.Lock()
 	c.bound = key
@@ -114,17 +114,17 @@ func (c *client) installation() string { return c.serial[max(0, len(c.serial)-8)
 // chatEvent is a text as this device gets it.
 func (c *client) chatEvent(ctx context.Context, m Message) cot.Event {
 	if m.Edited.IsZero() {
-		id, err := c.desk.registry.ids.Claim(string(m.ID), m.ClientID)
-		c.desk.registry.check(err)
+		id, err := c.session.registry.ids.Claim(string(m.ID), m.ClientID)
+		c.session.registry.check(err)
 		m.ID = MessageID(id)
 	}
-	return c.desk.srv.chat(m, c.desk.roll.venueFor(ctx, m, c))
+	return c.session.srv.chat(m, c.session.roll.venueFor(ctx, m, c))
 }
 
 // acknowledged advances the cursor over a text or file that the device has answered.
 func (c *client) acknowledged(id string) {
 	if c.cursor.Get(id) != "" {
-		c.desk.registry.check(c.cursor.Confirm(id, received))
+		c.session.registry.check(c.cursor.Confirm(id, received))
 	}
 }
 
@@ -135,16 +135,16 @@ type idCarrier interface {
 
 // sendText keeps the client's id for a group, whose members may also hear the text on their
 // LAN. A private text takes one way only.
-func (d *desk) sendText(ctx context.Context, to Person, text, once, clientID string) (MessageID, error) {
-	u, ok := d.user.(idCarrier)
+func (us *userSession) sendText(ctx context.Context, to Person, text, once, clientID string) (MessageID, error) {
+	u, ok := us.user.(idCarrier)
 	if !ok || to.ID != "" {
-		return d.user.SendText(ctx, to.In, text, once)
+		return us.user.SendText(ctx, to.In, text, once)
 	}
 	packed := alias.PackID(clientID)
 	id, err := u.SendTextAs(ctx, to.In, text, once, packed)
 	if err == nil {
-		_, unsaved := d.registry.ids.Claim(string(id), packed)
-		d.registry.check(unsaved)
+		_, unsaved := us.registry.ids.Claim(string(id), packed)
+		us.registry.check(unsaved)
 	}
 	return id, err
 }

@@ -71,8 +71,8 @@ func (s *Server) routes() *http.ServeMux {
 	return mux
 }
 
-func (s *Server) handlers() map[string]deskHandler {
-	all := map[string]deskHandler{
+func (s *Server) handlers() map[string]sessionHandler {
+	all := map[string]sessionHandler{
 		"GET /Marti/api/version":                   s.version,
 		"GET /Marti/api/version/config":            s.versionConfig,
 		"GET /Marti/vcm":                           s.videoListXML,
@@ -90,15 +90,17 @@ func (s *Server) handlers() map[string]deskHandler {
 		tileRoute: mapTile,
 	}
 	for pattern, call := range depot.Calls() {
-		all[pattern] = func(w http.ResponseWriter, r *http.Request, d *desk) error { return call(d.depot(), w, r) }
+		all[pattern] = func(w http.ResponseWriter, r *http.Request, us *userSession) error {
+			return call(us.files.depot(), w, r)
+		}
 	}
 	return all
 }
 
 // guard checks the policy before the first byte of a body is read.
-func (route Route) guard(next deskHandler) deskHandler {
-	return func(w http.ResponseWriter, r *http.Request, d *desk) error {
-		user := host{d: d}
+func (route Route) guard(next sessionHandler) sessionHandler {
+	return func(w http.ResponseWriter, r *http.Request, us *userSession) error {
+		user := us.files
 		for _, option := range route.Needs {
 			if err := user.Permit(option); err != nil {
 				if r.Method == http.MethodPost { // clients do not show why an upload failed
@@ -107,12 +109,12 @@ func (route Route) guard(next deskHandler) deskHandler {
 				return err
 			}
 		}
-		return next(w, r, d)
+		return next(w, r, us)
 	}
 }
 
-func (h host) Permit(option string) error {
-	if user, ok := h.d.user.(Restricted); ok {
+func (h *fileHost) Permit(option string) error {
+	if user, ok := h.user.(Restricted); ok {
 		return user.Permit(option)
 	}
 	return nil

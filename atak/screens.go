@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
@@ -12,11 +13,19 @@ import (
 	"outrider/offline/typed"
 )
 
-// A screen is a client, and a mapDesk a desk, as package board needs them.
-type (
-	screen  struct{ c *client }
-	mapDesk struct{ d *desk }
-)
+// A screen adapts a client to package board.
+type screen struct{ c *client }
+
+// A mapHost gives package board the user's items, contacts and clients.
+type mapHost struct {
+	gates    *atomic.Pointer[gates]
+	losses   *stream.Losses
+	user     User
+	self     Person
+	roll     *roll
+	registry *registry
+	clients  *clientSet
+}
 
 func (s screen) Show(e cot.Event)         { s.c.show(e) }
 func (s screen) Tell(id, text string)     { s.c.tellAs(id, text) }
@@ -36,11 +45,11 @@ func (s screen) ShowStored(uid, version string, e *cot.Event) {
 	}
 }
 
-func (m mapDesk) NameTrack(of PersonID, track, device string) {
-	if m.d.srv.gates.Load().multicastsPeople() {
+func (m *mapHost) NameTrack(of PersonID, track, device string) {
+	if m.gates.Load().multicastsPeople() {
 		track = ""
 	}
-	m.d.registry.check(m.d.registry.uids.Claim(uidOf(of), track, device))
+	m.registry.check(m.registry.uids.Claim(uidOf(of), track, device))
 }
 
 func (s screen) Device() string {
@@ -49,26 +58,26 @@ func (s screen) Device() string {
 }
 
 func (s screen) TeamOf(ctx context.Context, p PersonID) string {
-	return s.c.desk.roll.teamOf(ctx, p, s.c)
+	return s.c.session.roll.teamOf(ctx, p, s.c)
 }
 
-func (m mapDesk) Screens() (out []board.Screen) {
-	for _, c := range m.d.all() {
+func (m *mapHost) Screens() (out []board.Screen) {
+	for _, c := range m.clients.all() {
 		out = append(out, screen{c})
 	}
 	return out
 }
 
-func (m mapDesk) Contacts(ctx context.Context) (out []board.Person, err error) {
-	list, err := m.d.contacts(ctx)
+func (m *mapHost) Contacts(ctx context.Context) (out []board.Person, err error) {
+	list, err := contactsOf(ctx, m.user, m.self)
 	for _, p := range list {
 		out = append(out, p.onMap())
 	}
 	return out, err
 }
 
-func (m mapDesk) Items(ctx context.Context, uid string) (out []board.Item, err error) {
-	list, err := m.d.user.Items(ctx, object.Space, uid)
+func (m *mapHost) Items(ctx context.Context, uid string) (out []board.Item, err error) {
+	list, err := m.user.Items(ctx, object.Space, uid)
 	for _, it := range list {
 		if it.Space == object.Space {
 			out = append(out, it.onMap())
@@ -77,19 +86,19 @@ func (m mapDesk) Items(ctx context.Context, uid string) (out []board.Item, err e
 	return out, err
 }
 
-func (m mapDesk) Put(ctx context.Context, d board.Draft) error {
-	put := m.d.user.PutItem
+func (m *mapHost) Put(ctx context.Context, d board.Draft) error {
+	put := m.user.PutItem
 	if d.Body == nil {
-		put = m.d.user.DeleteItem
+		put = m.user.DeleteItem
 	}
 	_, err := put(ctx, ItemDraft{To: d.To, Space: object.Space, Key: d.UID, Body: d.Body, Personal: d.Alert, Flash: d.Alert, Urgent: d.Urgent, TTL: d.TTL})
 	return err
 }
 
-func (m mapDesk) Hears(ctx context.Context, in ConversationID) bool { return m.d.roll.hears(ctx, in) }
+func (m *mapHost) Hears(ctx context.Context, in ConversationID) bool { return m.roll.hears(ctx, in) }
 
-func (m mapDesk) Lost(from board.Screen, e *cot.Event, why error) {
-	m.d.srv.lose(stream.KindOf(e.Type), reasonOf(why))
+func (m *mapHost) Lost(from board.Screen, e *cot.Event, why error) {
+	m.losses.Add(stream.KindOf(e.Type), reasonOf(why), 1)
 	if s, is := from.(screen); is {
 		s.c.repeat("Tracks of your device are not sent: " + why.Error())
 	}
@@ -109,30 +118,30 @@ func (it Item) onMap() board.Item {
 }
 
 // moved shows a newer position to the clients, or the newest to one that has come.
-func (d *desk) moved(ctx context.Context, m Message, newcomer board.Screen) {
-	if !d.roll.hears(ctx, m.Group.In) {
+func (dir *directory) moved(ctx context.Context, m Message, newcomer board.Screen) {
+	if !dir.roll.hears(ctx, m.Group.In) {
 		return
 	}
-	d.mu.Lock()
-	if old, known := d.tracks[m.Peer.ID]; !known || !m.Position.Time.Before(old.Time) || old.Time.After(d.srv.cfg.Now()) {
-		d.tracks[m.Peer.ID] = m.Position
+	dir.mu.Lock()
+	if old, known := dir.tracks[m.Peer.ID]; !known || !m.Position.Time.Before(old.Time) || old.Time.After(dir.cfg.Now()) {
+		dir.tracks[m.Peer.ID] = m.Position
 	}
-	d.mu.Unlock()
-	d.people.Moved(ctx, m.Peer.onMap(), d.honest(ctx, m), newcomer)
+	dir.mu.Unlock()
+	dir.people.Moved(ctx, m.Peer.onMap(), dir.checkCallsign(ctx, m), newcomer)
 }
 
-// honest drops a callsign that is somebody else's name, and marks one that a device of the user has.
-func (d *desk) honest(ctx context.Context, m Message) Position {
+// checkCallsign drops a callsign that is somebody else's name, and marks one that a device of the user has.
+func (dir *directory) checkCallsign(ctx context.Context, m Message) Position {
 	p := m.Position
 	if p.Callsign == "" {
 		return p
 	}
-	people, err := d.user.People(ctx)
-	if err != nil || typed.SameName(p.Callsign, d.self.Name) || slices.ContainsFunc(people, func(o Person) bool {
+	people, err := dir.user.People(ctx)
+	if err != nil || typed.SameName(p.Callsign, dir.self.Name) || slices.ContainsFunc(people, func(o Person) bool {
 		return o.ID != m.Peer.ID && (typed.SameName(o.Name, p.Callsign) || endsWithName(p.Callsign, o.Name))
 	}) {
 		p.Callsign = ""
-	} else if strings.Contains(p.Callsign, " (my ") || slices.ContainsFunc(d.registry.contacts(), func(own knownDevice) bool { return typed.SameName(own.Callsign, p.Callsign) }) {
+	} else if strings.Contains(p.Callsign, " (my ") || slices.ContainsFunc(dir.registry.contacts(), func(own knownDevice) bool { return typed.SameName(own.Callsign, p.Callsign) }) {
 		p.Callsign += " (" + m.Peer.Name + ")"
 	}
 	return p

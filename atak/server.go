@@ -38,13 +38,13 @@ type Server struct {
 
 	mu       sync.Mutex
 	addrs    [2]net.Addr // stream, https
-	desks    map[PersonID]*desk
-	known    map[PersonID]*memories // of the users' last desks
-	running  context.Context        // nil while Run does not run
+	sessions map[PersonID]*userSession
+	known    map[PersonID]*sessionCache // of the users' last sessions
+	running  context.Context            // nil while Run does not run
 	stats    Stats
 	drops    uint64               // how often Drop was called
 	fetching map[*tls.Conn]string // connections for files, and their certificates
-	wg       sync.WaitGroup       // desks and connections
+	wg       sync.WaitGroup       // sessions and connections
 }
 
 // Stats counts what an operator asks for. The counts are since the start.
@@ -73,7 +73,7 @@ func New(cfg Config) *Server {
 	if cfg.Interval <= 0 {
 		cfg.Interval = 30 * time.Second
 	}
-	s := &Server{cfg: cfg, log: cfg.Log, refrain: stream.NewRefrain(), tag: "Outrider-" + cfg.CA.ID(), ready: make(chan struct{}), desks: make(map[PersonID]*desk), known: make(map[PersonID]*memories)}
+	s := &Server{cfg: cfg, log: cfg.Log, refrain: stream.NewRefrain(), tag: "Outrider-" + cfg.CA.ID(), ready: make(chan struct{}), sessions: make(map[PersonID]*userSession), known: make(map[PersonID]*sessionCache)}
 	s.fetching = make(map[*tls.Conn]string)
 	s.listens = sync.OnceFunc(func() { close(s.ready) })
 	return s
@@ -94,9 +94,9 @@ func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.stats
-	st.Users = len(s.desks)
-	for _, d := range s.desks {
-		st.Clients += d.count()
+	st.Users = len(s.sessions)
+	for _, us := range s.sessions {
+		st.Clients += us.clients.count()
 	}
 	return st
 }
@@ -195,7 +195,7 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 		s.log.Debug("atak: a connection was refused: no certificate of this bridge", "err", err)
 		return
 	}
-	d, err := s.desk(ctx, conn.ConnectionState())
+	us, err := s.session(ctx, conn.ConnectionState())
 	if err != nil {
 		s.refused()
 		s.log.Warn("atak: a client was refused", "err", err)
@@ -205,23 +205,23 @@ func (s *Server) serveStream(ctx context.Context, raw net.Conn, conf *tls.Config
 		stream.LastWord(conn, s.refrain.Notice("This node does not serve you: "+err.Error()+"."))
 		return
 	}
-	defer d.leave()
-	c := newClient(d, conn)
+	defer us.clients.release()
+	c := newClient(us, conn)
 	c.serial = serialOf(conn)
 	c.resume()
-	if !d.enter(c) {
+	if !us.clients.add(c) {
 		s.tooMany()
 		s.log.Warn("atak: a user has too many clients at once")
 		c.turnAway(ctx, fmt.Sprintf("You have %d clients at this node already. Close one of them.", MaxUserClients))
 		return
 	}
-	defer d.exit(c)
+	defer us.clients.remove(c)
 	c.run(ctx)
 }
 
-// desk returns the desk of the user a certificate was issued for, and counts
-// the caller as working at it until it leaves.
-func (s *Server) desk(ctx context.Context, state tls.ConnectionState) (*desk, error) {
+// session returns the session of the user a certificate was issued for, and counts
+// the caller as a holder until it calls release.
+func (s *Server) session(ctx context.Context, state tls.ConnectionState) (*userSession, error) {
 	if len(state.PeerCertificates) == 0 {
 		return nil, ErrRefused
 	}
@@ -229,10 +229,10 @@ func (s *Server) desk(ctx context.Context, state tls.ConnectionState) (*desk, er
 	if err != nil {
 		return nil, err
 	}
-	return s.deskOf(ctx, cred)
+	return s.sessionOf(ctx, cred)
 }
 
-func (s *Server) deskOf(ctx context.Context, cred Credential) (*desk, error) {
+func (s *Server) sessionOf(ctx context.Context, cred Credential) (*userSession, error) {
 	s.mu.Lock()
 	drops := s.drops
 	s.mu.Unlock()
@@ -241,35 +241,35 @@ func (s *Server) deskOf(ctx context.Context, cred Credential) (*desk, error) {
 		return nil, err
 	}
 	s.mu.Lock()
-	if drops != s.drops { // withdrawn just now, maybe, when there was no desk to close
+	if drops != s.drops { // withdrawn just now, maybe, when there was no session to close
 		s.mu.Unlock()
 		defer user.Close()
-		return s.deskOf(ctx, cred)
+		return s.sessionOf(ctx, cred)
 	}
-	d := s.desks[cred.User]
-	if d == nil || !d.join() {
+	us := s.sessions[cred.User]
+	if us == nil || !us.clients.hold() {
 		if s.running == nil {
 			s.mu.Unlock()
 			user.Close()
 			return nil, ErrRefused
 		}
-		d, err = s.newDesk(user)
+		us, err = s.openSession(user)
 		if err != nil {
 			s.mu.Unlock()
 			user.Close()
 			return nil, err
 		}
-		s.desks[cred.User] = d
+		s.sessions[cred.User] = us
 		s.mu.Unlock()
-		return d, nil
+		return us, nil
 	}
 	s.mu.Unlock()
-	user.Close() // the desk has its own
-	return d, nil
+	user.Close() // the session has its own
+	return us, nil
 }
 
-// newDesk opens a desk with one worker; the caller holds mu.
-func (s *Server) newDesk(user User) (*desk, error) {
+// openSession opens a session with one holder; the caller holds mu.
+func (s *Server) openSession(user User) (*userSession, error) {
 	sp, err := s.openSpool(user)
 	if err != nil {
 		return nil, err
@@ -279,21 +279,22 @@ func (s *Server) newDesk(user User) (*desk, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, ctx := newDesk(s, user, sp, made, s.known[self]), s.running
-	d.registry = openRegistry(s.cfg, self, sp)
-	s.known[self] = d.memories
+	if s.known[self] == nil {
+		s.known[self] = newSessionCache()
+	}
+	us, ctx := newSession(s, user, sp, made, openRegistry(s.cfg, self, sp), s.known[self]), s.running
 	s.wg.Add(1)
 	go func() {
 		defer s.wg.Done()
 		defer user.Close()
-		d.run(ctx)
+		us.run(ctx)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.desks[user.Self().ID] == d {
-			delete(s.desks, user.Self().ID)
+		if s.sessions[user.Self().ID] == us {
+			delete(s.sessions, user.Self().ID)
 		}
 	}()
-	return d, nil
+	return us, nil
 }
 
 // Update tells that a message of a user is new or has changed. It never
@@ -301,10 +302,10 @@ func (s *Server) newDesk(user User) (*desk, error) {
 func (s *Server) Update(user PersonID, m Message) {
 	s.overhear(user, m)
 	s.mu.Lock()
-	d := s.desks[user]
+	us := s.sessions[user]
 	s.mu.Unlock()
-	if d != nil {
-		d.inbox.put(m)
+	if us != nil {
+		us.inbox.put(m)
 	}
 }
 
@@ -312,25 +313,25 @@ func (s *Server) Update(user PersonID, m Message) {
 // never blocks.
 func (s *Server) Regroup(user PersonID) {
 	s.mu.Lock()
-	d := s.desks[user]
+	us := s.sessions[user]
 	s.mu.Unlock()
-	if d != nil {
-		d.roll.stale.Store(true)
-		for _, c := range d.all() {
+	if us != nil {
+		us.roll.stale.Store(true)
+		for _, c := range us.clients.all() {
 			signal(c.regroup)
 		}
 	}
 }
 
-// Drop closes the connections of a user and the desk behind them. Clients
+// Drop closes the connections of a user and the session behind them. Clients
 // whose certificate is good connect again.
 func (s *Server) Drop(user PersonID) {
 	s.mu.Lock()
 	s.drops++
-	d := s.desks[user]
+	us := s.sessions[user]
 	s.mu.Unlock()
-	if d != nil {
-		d.shut()
+	if us != nil {
+		us.shut()
 	}
 }
 
@@ -351,7 +352,7 @@ func (s *Server) Withdraw(user PersonID, serial string) {
 func (s *Server) Open() []PersonID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.Collect(maps.Keys(s.desks))
+	return slices.Collect(maps.Keys(s.sessions))
 }
 
 // serialOf names the certificate of a connection whose handshake is done.

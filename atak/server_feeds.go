@@ -96,18 +96,18 @@ func (g *gates) Holder(state tls.ConnectionState, title string) feed.Group {
 	return &guest{gates: g, title: title, credential: func() (Credential, error) { return pki.CredentialOf(state.PeerCertificates[0]) }}
 }
 
-func (g *gates) desks() []*desk {
+func (g *gates) sessions() []*userSession {
 	g.srv.mu.Lock()
 	defer g.srv.mu.Unlock()
-	return slices.Collect(maps.Values(g.srv.desks))
+	return slices.Collect(maps.Values(g.srv.sessions))
 }
 
 func (g *gates) Devices() map[string]string {
 	users := map[string]string{}
-	for _, d := range g.desks() {
-		for _, c := range d.all() {
+	for _, us := range g.sessions() {
+		for _, c := range us.clients.all() {
 			if uid, _, ok := c.identity(); ok {
-				users[uid] = uidOf(d.self.ID)
+				users[uid] = uidOf(us.self.ID)
 			}
 		}
 	}
@@ -134,7 +134,7 @@ func (g *gates) has(c *client, e *cot.Event) bool {
 	g.mu.Lock()
 	newest := g.live[e.UID]
 	g.mu.Unlock()
-	overtaken := !e.Time.After(newest.time) && newest.at.After(c.since) && time.Since(newest.at) < liveTime && newest.to.has(c.desk.self.ID)
+	overtaken := !e.Time.After(newest.time) && newest.at.After(c.since) && time.Since(newest.at) < liveTime && newest.to.has(c.session.self.ID)
 	return overtaken || g.heardItself(c, e)
 }
 
@@ -169,7 +169,7 @@ func (g *gates) rename(c *client, e *cot.Event, id string) {
 	e.Detail = slices.Clone(e.Detail)
 	chat := e.Find("__chat")
 	own := chat.Attr("messageId")
-	g.ids.change(MessageID(string(c.desk.self.ID)+" "+id), func(MessageID, bool) (MessageID, bool) { return MessageID(own), true })
+	g.ids.change(MessageID(string(c.session.self.ID)+" "+id), func(MessageID, bool) (MessageID, bool) { return MessageID(own), true })
 	chat.Attrs = slices.Clone(chat.Attrs)
 	chat.Set("messageId", id)
 	e.UID = strings.TrimSuffix(e.UID, own) + id
@@ -180,7 +180,7 @@ func (g *gates) ownID(c *client, id string) string {
 	if g == nil {
 		return id
 	}
-	own, _ := g.ids.get(MessageID(string(c.desk.self.ID) + " " + id))
+	own, _ := g.ids.get(MessageID(string(c.session.self.ID) + " " + id))
 	return cmp.Or(string(own), id)
 }
 
@@ -238,7 +238,7 @@ func (s *Server) overhearItem(user PersonID, it Item) {
 	}
 }
 
-// A guest is a feed at its user's desk.
+// A guest is a feed in its user's session.
 type guest struct {
 	*gates
 	title      string
@@ -248,7 +248,7 @@ type guest struct {
 	place      atomic.Pointer[place]
 
 	opening sync.Mutex
-	desk    *desk
+	session *userSession
 	tried   time.Time
 	failed  error
 	closed  bool
@@ -259,22 +259,22 @@ type place struct {
 	in   ConversationID
 }
 
-// open returns the user's desk. After a withdrawal it has to be opened anew, which is
+// open returns the user's session. After a withdrawal it has to be opened anew, which is
 // tried once a second however many events ask.
-func (gu *guest) open(ctx context.Context) (*desk, error) {
+func (gu *guest) open(ctx context.Context) (*userSession, error) {
 	gu.opening.Lock()
 	defer gu.opening.Unlock()
-	if gu.desk != nil {
+	if gu.session != nil {
 		select {
-		case <-gu.desk.over:
+		case <-gu.session.over:
 		default:
-			if gu.desk.join() {
-				gu.desk.leave()
-				return gu.desk, nil
+			if gu.session.clients.hold() {
+				gu.session.clients.release()
+				return gu.session, nil
 			}
 		}
-		gu.desk.leave()
-		gu.desk = nil
+		gu.session.clients.release()
+		gu.session = nil
 	}
 	switch {
 	case gu.closed:
@@ -284,10 +284,10 @@ func (gu *guest) open(ctx context.Context) (*desk, error) {
 	}
 	cred, err := gu.credential()
 	if err == nil {
-		gu.desk, err = gu.srv.deskOf(ctx, cred)
+		gu.session, err = gu.srv.sessionOf(ctx, cred)
 	}
 	gu.tried, gu.failed = time.Now(), err
-	return gu.desk, err
+	return gu.session, err
 }
 
 func (gu *guest) Close() {
@@ -296,19 +296,19 @@ func (gu *guest) Close() {
 	gu.mu.Unlock()
 	gu.opening.Lock()
 	defer gu.opening.Unlock()
-	if gu.desk != nil {
-		gu.desk.leave()
+	if gu.session != nil {
+		gu.session.clients.release()
 	}
-	gu.desk, gu.closed = nil, true
+	gu.session, gu.closed = nil, true
 }
 
-// find returns the desk and the feed's group.
-func (gu *guest) find(ctx context.Context) (*desk, Group, error) {
-	d, err := gu.open(ctx)
+// find returns the session and the feed's group.
+func (gu *guest) find(ctx context.Context) (*userSession, Group, error) {
+	us, err := gu.open(ctx)
 	if err != nil {
 		return nil, Group{}, err
 	}
-	groups, err := d.roll.all(ctx)
+	groups, err := us.roll.all(ctx)
 	if err != nil {
 		return nil, Group{}, err
 	}
@@ -316,8 +316,8 @@ func (gu *guest) find(ctx context.Context) (*desk, Group, error) {
 	if err != nil || !g.MayWrite {
 		return nil, Group{}, errNoGroup // the title stays out of the log
 	}
-	gu.place.Store(&place{d.self, g.In})
-	return d, g, nil
+	gu.place.Store(&place{us.self, g.In})
+	return us, g, nil
 }
 
 func (gu *guest) Look(ctx context.Context) (string, bool, error) {
@@ -338,14 +338,14 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 	}
 	p := stream.Pack(gu.srv.dress(Item{}, e))
 	isObject := !stream.IsPosition(&e) && !object.IsAlert(e.Type)
-	for _, d := range gu.desks() {
-		if !g.has(d.self.ID) || !d.roll.hears(ctx, g.In) || !gu.Tracks(d.self.ID) || d.registry.uids.Claimed(e.UID) {
+	for _, us := range gu.sessions() {
+		if !g.has(us.self.ID) || !us.roll.hears(ctx, g.In) || !gu.Tracks(us.self.ID) || us.registry.uids.Claimed(e.UID) {
 			continue
 		}
-		if gu.Withholds != nil && gu.Withholds(own.self.ID, d.self.ID, isObject) {
+		if gu.Withholds != nil && gu.Withholds(own.self.ID, us.self.ID, isObject) {
 			continue
 		}
-		for _, c := range d.all() {
+		for _, c := range us.clients.all() {
 			c.mu.Lock()
 			wants := c.hushed.IsZero() && c.uid != e.UID
 			c.mu.Unlock()
@@ -358,17 +358,17 @@ func (gu *guest) Show(ctx context.Context, e cot.Event) error {
 }
 
 func (gu *guest) Share(ctx context.Context, e cot.Event) error {
-	d, g, err := gu.find(ctx)
+	us, g, err := gu.find(ctx)
 	if err != nil {
 		return err
 	}
-	return d.relay(ctx, g.In, e)
+	return us.board.Relay(ctx, g.In, e)
 }
 
 func (gu *guest) Say(ctx context.Context, text, once string) error {
-	d, g, err := gu.find(ctx)
+	us, g, err := gu.find(ctx)
 	if err == nil {
-		_, err = d.user.SendText(ctx, g.In, text, once)
+		_, err = us.user.SendText(ctx, g.In, text, once)
 	}
 	return err
 }

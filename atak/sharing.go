@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"outrider/atak/cot"
@@ -12,6 +13,20 @@ import (
 	"outrider/atak/stream"
 	"outrider/offline/typed"
 )
+
+// A positionSender sends the positions of the user's devices, at a limited rate.
+type positionSender struct {
+	cfg     *Config
+	losses  *stream.Losses
+	user    User
+	self    Person
+	roll    *roll
+	clients *clientSet
+	ready   chan struct{} // signalled by put
+
+	mu  sync.Mutex
+	own []ownPosition
+}
 
 // An ownPosition is the newest position of one of the user's devices. Its place among
 // them is the number of its track.
@@ -29,136 +44,141 @@ const uidEvery = 8
 
 // located notes a device's own position. A device that speaks for several is only itself:
 // what another says of where it is goes by that one's own settings, or not at all.
-func (d *desk) located(ctx context.Context, c *client, e cot.Event) {
+func (us *userSession) located(ctx context.Context, c *client, e cot.Event) {
 	if uid, _, _ := c.identity(); uid != e.UID {
-		d.srv.note(func(st *Stats) { st.Ignored++ })
-		d.srv.lose(stream.Position, stream.NotCarried)
+		us.srv.note(func(st *Stats) { st.Ignored++ })
+		us.srv.lose(stream.Position, stream.NotCarried)
 		c.repeat("Your device speaks for several; only its own position is carried.")
 		return
 	}
-	to, err := d.dests(ctx, e)
+	to, err := us.directory.dests(ctx, e)
 	if err != nil {
-		d.srv.lose(stream.Position, reasonOf(err))
+		us.srv.lose(stream.Position, reasonOf(err))
 		c.repeat("Your position was not sent: " + err.Error())
 		return
 	}
 	p := positionOf(e)
-	if typed.SameName(p.Callsign, d.self.Name) {
+	if typed.SameName(p.Callsign, us.self.Name) {
 		p.Callsign = "" // the name says it
 	}
-	d.registry.located(e.UID, cmp.Or(p.Callsign, d.self.Name), p)
-	d.showOwn(ctx, e.UID, d.all()...)
+	us.registry.located(e.UID, cmp.Or(p.Callsign, us.self.Name), p)
+	us.showOwn(ctx, e.UID, us.clients.all()...)
+	us.positions.put(e.UID, p, to)
+}
+
+// put replaces the position that waits to be sent for a device.
+func (ps *positionSender) put(device string, p Position, to []Person) {
 	var here []string
-	for _, c := range d.all() {
+	for _, c := range ps.clients.all() {
 		uid, _, _ := c.identity()
 		here = append(here, uid)
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	n := slices.IndexFunc(d.own, func(o ownPosition) bool { return o.device == e.UID })
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	n := slices.IndexFunc(ps.own, func(o ownPosition) bool { return o.device == device })
 	if n < 0 { // a device that has gone hands its track on, so they are as few as the clients
-		if n = slices.IndexFunc(d.own, func(o ownPosition) bool { return !slices.Contains(here, o.device) }); n < 0 {
-			n, d.own = len(d.own), append(d.own, ownPosition{})
+		if n = slices.IndexFunc(ps.own, func(o ownPosition) bool { return !slices.Contains(here, o.device) }); n < 0 {
+			n, ps.own = len(ps.own), append(ps.own, ownPosition{})
 		}
-		d.own[n] = ownPosition{device: e.UID, sentAt: d.own[n].sentAt}
+		ps.own[n] = ownPosition{device: device, sentAt: ps.own[n].sentAt}
 	}
-	own := &d.own[n]
-	if now := d.srv.cfg.Now(); p.Time.After(now) || p.Time.Before(own.at.Time) {
+	own := &ps.own[n]
+	if now := ps.cfg.Now(); p.Time.After(now) || p.Time.Before(own.at.Time) {
 		p.Time = now // the later event is the newer one, whatever the device's clock says
 	}
 	if !own.at.Time.IsZero() && p.Team != own.at.Team {
 		own.sentAt = time.Time{} // it decides who gets a team's chat
 	}
-	if p.Track = n; alias.Valid(e.UID) {
-		p.UID = e.UID
+	if p.Track = n; alias.Valid(device) {
+		p.UID = device
 	}
 	own.at, own.to, own.dirty = p, to, true
-	signal(d.kick)
+	signal(ps.ready)
 }
 
 // interval is the least time between two positions of a device. A User with the method
 // PositionInterval can make it longer than the settings do.
-func (d *desk) interval() time.Duration { return max(d.srv.cfg.Interval, d.radioInterval()) }
+func (ps *positionSender) interval() time.Duration { return max(ps.cfg.Interval, ps.radioInterval()) }
 
 // radioInterval is 0 unless the node is on a slow radio channel.
-func (d *desk) radioInterval() time.Duration {
-	if paced, ok := d.user.(interface{ PositionInterval() time.Duration }); ok {
+func (ps *positionSender) radioInterval() time.Duration {
+	if paced, ok := ps.user.(interface{ PositionInterval() time.Duration }); ok {
 		return paced.PositionInterval()
 	}
 	return 0
 }
 
-// share sends the newest position of each device whose last one is old enough. What was
+// sendDue sends the newest position of each device whose last one is old enough. What was
 // overtaken meanwhile is never sent.
-func (d *desk) share(ctx context.Context, interval time.Duration) {
+func (ps *positionSender) sendDue(ctx context.Context, interval time.Duration) {
 	var due []ownPosition
-	d.mu.Lock()
-	for i := range d.own {
-		if own := &d.own[i]; own.dirty && time.Since(own.sentAt) >= interval {
+	ps.mu.Lock()
+	for i := range ps.own {
+		if own := &ps.own[i]; own.dirty && time.Since(own.sentAt) >= interval {
 			own.dirty, own.sentAt = false, time.Now()
 			due = append(due, *own)
 			own.count++
 		}
 	}
-	d.mu.Unlock()
+	ps.mu.Unlock()
 	for _, own := range due {
-		if interval > d.srv.cfg.Interval { // or it would be stale before the next one is sent
+		if interval > ps.cfg.Interval { // or it would be stale before the next one is sent
 			own.at.Span = min(max(own.at.Span, 2*interval), maxSpan)
 		}
-		if own.count%uidEvery != 0 && d.radioInterval() > 0 {
+		if own.count%uidEvery != 0 && ps.radioInterval() > 0 {
 			own.at.UID = ""
 		}
-		d.sendPosition(ctx, own.at, own.to)
+		ps.sendPosition(ctx, own.at, own.to)
 	}
 }
 
-func (d *desk) sendPosition(ctx context.Context, at Position, to []Person) {
+func (ps *positionSender) sendPosition(ctx context.Context, at Position, to []Person) {
 	if to == nil {
 		var err error
-		if to, err = d.audience(ctx); err != nil {
-			d.srv.log.Warn("atak: find who gets positions", "err", err)
+		if to, err = ps.audience(ctx); err != nil {
+			ps.cfg.Log.Warn("atak: find who gets positions", "err", err)
 			return
 		}
 	}
 	failed := 0
 	for _, p := range to {
-		err := d.user.SendPosition(ctx, p.In, at)
+		err := ps.user.SendPosition(ctx, p.In, at)
 		if err == nil {
 			continue
 		}
-		d.srv.lose(stream.Position, reasonOf(err))
+		ps.losses.Add(stream.Position, reasonOf(err), 1)
 		text := "Your position does not reach everybody: " + err.Error()
 		if rule, is := errors.AsType[*Forbidden](err); is {
 			text = "Your position is not sent: " + rule.Rule + "."
 		} else {
 			failed++
-			d.srv.log.Debug("atak: send a position", "err", err)
+			ps.cfg.Log.Debug("atak: send a position", "err", err)
 		}
-		for _, c := range d.all() {
+		for _, c := range ps.clients.all() {
 			c.repeat(text)
 		}
 	}
 	if failed > 0 {
-		d.srv.log.Warn("atak: a position could not be sent to everybody", "failed", failed)
+		ps.cfg.Log.Warn("atak: a position could not be sent to everybody", "failed", failed)
 	}
 }
 
 // audience is who gets positions by the settings and the user's channels: groups, and
 // people a message can be sealed to now, for a position that waits for keys is of no use.
-func (d *desk) audience(ctx context.Context) ([]Person, error) {
-	people, err := d.contacts(ctx)
+func (ps *positionSender) audience(ctx context.Context) ([]Person, error) {
+	people, err := contactsOf(ctx, ps.user, ps.self)
 	if err != nil {
 		return nil, err
 	}
-	with := d.srv.cfg.ShareWith
-	out, err := d.roll.named(ctx, with)
+	with := ps.cfg.ShareWith
+	out, err := ps.roll.named(ctx, with)
 	if err != nil {
 		return nil, err
 	}
-	out = slices.DeleteFunc(out, func(g Person) bool { return !d.roll.hears(ctx, g.In) })
-	if !d.roll.hears(ctx, "") {
+	out = slices.DeleteFunc(out, func(g Person) bool { return !ps.roll.hears(ctx, g.In) })
+	if !ps.roll.hears(ctx, "") {
 		if slices.Contains(with, "*") {
-			return d.roll.tuned(ctx)
+			return ps.roll.tuned(ctx)
 		}
 		return out, nil
 	}
@@ -166,7 +186,7 @@ func (d *desk) audience(ctx context.Context) ([]Person, error) {
 		return !p.Keys || !slices.ContainsFunc(with, func(s string) bool { return s == "*" || typed.SameName(s, p.Name) || s == string(p.ID) })
 	})
 	if len(people) > MaxRecipients && slices.Contains(with, "*") { // one message then serves all
-		all, err := d.user.Everybody(ctx)
+		all, err := ps.user.Everybody(ctx)
 		return []Person{{In: all}}, err
 	}
 	return append(out, people...), nil

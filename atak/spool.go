@@ -83,8 +83,8 @@ func heldOf(m Message) depot.Held {
 	return depot.Held{ID: string(m.ID), Name: m.File.Name, Type: m.File.MediaType, Size: m.File.Size, Sender: m.Peer.Name}
 }
 
-func (h host) Files(ctx context.Context, in string) (out []depot.Held, err error) {
-	u, ok := h.d.user.(Filer)
+func (h *fileHost) Files(ctx context.Context, in string) (out []depot.Held, err error) {
+	u, ok := h.user.(Filer)
 	if !ok {
 		return nil, nil
 	}
@@ -97,31 +97,29 @@ func (h host) Files(ctx context.Context, in string) (out []depot.Held, err error
 	return out, err
 }
 
-func (h host) SendFile(ctx context.Context, to string, f depot.Held, once string, r io.Reader) (string, error) {
-	if u, ok := h.d.user.(Filer); ok && f.Type != depot.PackageType {
+func (h *fileHost) SendFile(ctx context.Context, to string, f depot.Held, once string, r io.Reader) (string, error) {
+	if u, ok := h.user.(Filer); ok && f.Type != depot.PackageType {
 		id, err := u.SendTyped(ctx, ConversationID(to), File{Name: f.Name, MediaType: f.Type}, once, r)
 		return string(id), err
 	}
-	id, err := h.d.user.SendFile(ctx, ConversationID(to), f.Name, once, r)
+	id, err := h.user.SendFile(ctx, ConversationID(to), f.Name, once, r)
 	return string(id), err
 }
 
-func (h host) OpenFile(ctx context.Context, id string) (io.ReadCloser, error) {
-	return h.d.user.OpenFile(ctx, MessageID(id))
+func (h *fileHost) OpenFile(ctx context.Context, id string) (io.ReadCloser, error) {
+	return h.user.OpenFile(ctx, MessageID(id))
 }
 
-func (h host) Read(ctx context.Context, id string) { h.d.read(ctx, id) }
-
 // Tracks finds those of a person by any of their uids, the user's also by that of a device.
-func (h host) Tracks(ctx context.Context, uid string, span mission.Span) (out []geo.Feature, err error) {
-	u, ok := h.d.user.(Tracker)
+func (h *fileHost) Tracks(ctx context.Context, uid string, span mission.Span) (out []geo.Feature, err error) {
+	u, ok := h.user.(Tracker)
 	if !ok {
 		return nil, nil
 	}
-	own := slices.ContainsFunc(h.d.all(), func(c *client) bool { device, _, _ := c.identity(); return device == uid })
+	own := slices.ContainsFunc(h.clients.all(), func(c *client) bool { device, _, _ := c.identity(); return device == uid })
 	list, err := u.Tracks(ctx, span.Start, span.End)
 	for _, t := range list {
-		if uid == "" || strings.HasPrefix(h.d.registry.uids.Owner(uid), uidOf(t.Who.ID)) || own && t.Who.ID == h.d.self.ID {
+		if uid == "" || strings.HasPrefix(h.registry.uids.Owner(uid), uidOf(t.Who.ID)) || own && t.Who.ID == h.self.ID {
 			out = append(out, geo.Way(uidOf(t.Who.ID), t.Who.Name, t.Points))
 		}
 	}

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
+	"outrider/atak/board"
 	"outrider/atak/cot"
 	"outrider/atak/stream"
 	"outrider/offline/typed"
@@ -27,8 +29,22 @@ const (
 
 var errMany = misaddressed(fmt.Sprintf("at most %d people at once", MaxRecipients))
 
+// A directory resolves the uids, callsigns, teams and groups that a client addresses.
+// It learns callsigns from positions.
+type directory struct {
+	cfg      *Config
+	user     User
+	self     Person
+	roll     *roll
+	registry *registry
+	people   *board.People
+
+	mu     sync.Mutex
+	tracks map[PersonID]Position // the newest of each person
+}
+
 // dests returns whom an event is addressed to; nil means everybody.
-func (d *desk) dests(ctx context.Context, e cot.Event) ([]Person, error) {
+func (dir *directory) dests(ctx context.Context, e cot.Event) ([]Person, error) {
 	callsigns, uids, other := e.Dests()
 	channels := e.Channels()
 	switch n := len(callsigns) + len(uids) + len(channels); {
@@ -39,27 +55,27 @@ func (d *desk) dests(ctx context.Context, e cot.Event) ([]Person, error) {
 	case n == 0, slices.Equal(channels, []string{publicChannel}) && n == 1:
 		return nil, nil
 	}
-	people, err := d.user.People(ctx)
+	people, err := dir.user.People(ctx)
 	if err != nil {
 		return nil, err
 	}
 	out := []Person{}
 	for _, name := range channels {
-		g, err := d.roll.channel(ctx, name)
+		g, err := dir.roll.channel(ctx, name)
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, g)
 	}
 	for _, uid := range uids {
-		p, err := d.byUID(people, uid)
+		p, err := dir.byUID(people, uid)
 		if err != nil {
 			return nil, err
 		}
 		out = append(out, p)
 	}
 	for _, c := range callsigns {
-		p, err := d.byCallsign(people, c)
+		p, err := dir.byCallsign(people, c)
 		if err != nil {
 			return nil, err
 		}
@@ -70,11 +86,11 @@ func (d *desk) dests(ctx context.Context, e cot.Event) ([]Person, error) {
 }
 
 // byUID finds a person, or a group. The node says whether the user is in the group.
-func (d *desk) byUID(people []Person, uid string) (Person, error) {
+func (dir *directory) byUID(people []Person, uid string) (Person, error) {
 	if in, ok := groupOf(uid); ok {
 		return Person{In: in}, nil
 	}
-	if id, ok := personOf(d.registry.uids.Owner(uid)); ok {
+	if id, ok := personOf(dir.registry.uids.Owner(uid)); ok {
 		for _, p := range people {
 			if p.ID == id {
 				return p, nil
@@ -85,20 +101,20 @@ func (d *desk) byUID(people []Person, uid string) (Person, error) {
 }
 
 // byCallsign finds a person by name, or by what their device calls itself.
-func (d *desk) byCallsign(people []Person, callsign string) (Person, error) {
+func (dir *directory) byCallsign(people []Person, callsign string) (Person, error) {
 	found := typed.Named(people, func(p Person) string { return p.Name }, callsign)
 	if len(found) == 0 {
 		found = slices.DeleteFunc(slices.Clone(people), func(p Person) bool { return !endsWithName(callsign, p.Name) })
 	}
 	if len(found) == 0 {
-		ids := d.people.Called(callsign)
-		d.mu.Lock()
+		ids := dir.people.Called(callsign)
+		dir.mu.Lock()
 		for _, p := range people {
-			if t, ok := d.tracks[p.ID]; slices.Contains(ids, p.ID) || len(ids) == 0 && ok && typed.SameName(t.Callsign, callsign) {
+			if t, ok := dir.tracks[p.ID]; slices.Contains(ids, p.ID) || len(ids) == 0 && ok && typed.SameName(t.Callsign, callsign) {
 				found = append(found, p)
 			}
 		}
-		d.mu.Unlock()
+		dir.mu.Unlock()
 	}
 	switch len(found) {
 	case 0:
@@ -123,7 +139,7 @@ func endsWithName(callsign, name string) bool {
 // addressee finds whom a chat is for; said is false for one that only changes a group. A
 // client says a group's chat once for each member, each time to that one alone: what
 // tells it apart is the conversation, which is with none of them.
-func (d *desk) addressee(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
+func (us *userSession) addressee(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
 	chat := e.Find("__chat")
 	id, text := chat.Attr("id"), e.Find("remarks").Text
 	in, ours := groupOf(id)
@@ -134,38 +150,38 @@ func (d *desk) addressee(ctx context.Context, c *client, device string, e cot.Ev
 	_, _, mission := e.Dests()
 	switch {
 	case mission:
-		return host{d}.chatRoom(ctx, e)
+		return us.files.chatRoom(ctx, e)
 	case person:
 	case ours && (text == updatedText || text == kickedText):
 		return to, false, errFixedGroup
 	case ours:
 		return Person{In: in, Name: chat.Attr("chatroom")}, true, nil
 	case id != allChat && chat.Attr("parent") == teamsFolder, chat.Attr("parent") == "" && slices.Contains(teams, id):
-		to, err = d.team(ctx, id, e)
+		to, err = us.directory.team(ctx, id, e)
 		return to, true, err
 	case id == allChat:
-		groups, err := d.roll.all(ctx)
+		groups, err := us.roll.all(ctx)
 		if err != nil {
 			return to, false, err
 		}
 		g, err := standing(groups, id)
 		return g.address(), true, err
 	case isOwnGroup(chat):
-		return d.ownGroup(ctx, c, device, e)
+		return us.directory.ownGroup(ctx, c, device, e)
 	}
-	to, err = d.partner(ctx, e)
+	to, err = us.directory.partner(ctx, e)
 	return to, true, err
 }
 
 // partner finds the one person that a chat is with.
-func (d *desk) partner(ctx context.Context, e cot.Event) (Person, error) {
-	people, err := d.user.People(ctx)
+func (dir *directory) partner(ctx context.Context, e cot.Event) (Person, error) {
+	people, err := dir.user.People(ctx)
 	if err != nil {
 		return Person{}, err
 	}
 	chat := e.Find("__chat")
 	members := chat.Child("chatgrp")
-	to, toErr := d.dests(ctx, e)
+	to, toErr := dir.dests(ctx, e)
 	if members.Attr("uid2") != "" || len(to) > 1 {
 		return Person{}, errGroups
 	}
@@ -176,7 +192,7 @@ func (d *desk) partner(ctx context.Context, e cot.Event) (Person, error) {
 		}
 		with = members.Attr("uid1")
 	}
-	p, err := d.byUID(people, with)
+	p, err := dir.byUID(people, with)
 	_, ours := personOf(with)
 	switch {
 	case err == nil && len(to) == 1 && to[0].ID != p.ID:
@@ -202,7 +218,7 @@ func isPrivate(chat *cot.Element, e cot.Event) bool {
 }
 
 // chatted sends a chat of a device as a text.
-func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
+func (us *userSession) chatted(ctx context.Context, c *client, e cot.Event) {
 	chat := e.Find("__chat")
 	device := e.Find("link").Attr("uid")
 	if uid, _, ok := c.identity(); ok {
@@ -217,12 +233,12 @@ func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
 		return
 	}
 	if gone := chat.Attr("deleteChild"); gone != "" {
-		d.deleted(ctx, c, gone)
+		us.directory.leaveGroup(ctx, c, gone)
 		return
 	}
-	to, said, err := d.addressee(ctx, c, device, e)
+	to, said, err := us.addressee(ctx, c, device, e)
 	if err == nil && said {
-		err = d.sendChat(ctx, c, device, to, e)
+		err = us.sendChat(ctx, c, device, to, e)
 	}
 	switch text := e.Find("remarks").Text; {
 	case err == nil:
@@ -233,7 +249,7 @@ func (d *desk) chatted(ctx context.Context, c *client, e cot.Event) {
 	}
 }
 
-func (d *desk) sendChat(ctx context.Context, c *client, device string, to Person, e cot.Event) error {
+func (us *userSession) sendChat(ctx context.Context, c *client, device string, to Person, e cot.Event) error {
 	chat := e.Find("__chat")
 	id := chat.Attr("messageId")
 	if id == "" { // old clients have it in the uid only
@@ -243,10 +259,10 @@ func (d *desk) sendChat(ctx context.Context, c *client, device string, to Person
 	if to.ID == "" { // some clients give the copy for each member a uid of its own
 		name = device + "." + id
 	}
-	msg, err := d.sendText(ctx, to, e.Find("remarks").Text, act("chat", name, to), id)
+	msg, err := us.sendText(ctx, to, e.Find("remarks").Text, act("chat", name, to), id)
 	if err != nil {
 		return err
 	}
-	d.remember(c, msg, sent{To: to, ID: id, Chat: [4]string{chat.Attr("chatroom"), chat.Attr("id"), chat.Attr("parent"), chat.Attr("groupOwner")}})
+	us.receipts.remember(c, msg, sent{To: to, ID: id, Chat: [4]string{chat.Attr("chatroom"), chat.Attr("id"), chat.Attr("parent"), chat.Attr("groupOwner")}})
 	return nil
 }

@@ -65,8 +65,8 @@ func (r *roll) teamOf(ctx context.Context, p PersonID, c *client) string {
 }
 
 // team returns where a chat to a team goes.
-func (d *desk) team(ctx context.Context, colour string, e cot.Event) (Person, error) {
-	r := d.roll
+func (dir *directory) team(ctx context.Context, colour string, e cot.Event) (Person, error) {
+	r := dir.roll
 	r.made.changing.Lock()
 	defer r.made.changing.Unlock()
 	groups, err := r.all(ctx)
@@ -77,14 +77,14 @@ func (d *desk) team(ctx context.Context, colour string, e cot.Event) (Person, er
 		g, err := standing(groups, colour)
 		return g.address(), err
 	}
-	people, err := d.contacts(ctx)
+	people, err := contactsOf(ctx, dir.user, dir.self)
 	if err != nil {
 		return Person{}, err
 	}
-	g, listed := teamGroup(groups, colour), listingOf(e.Find("__chat"), "", d.self.ID).people
+	g, listed := teamGroup(groups, colour), listingOf(e.Find("__chat"), "", dir.self.ID).people
 	var mates, others []PersonID
 	for _, p := range people {
-		named := d.people.Teams(p.ID)
+		named := dir.people.Teams(p.ID)
 		if slices.Contains(named, colour) || len(named) == 0 && (g.has(p.ID) || p.Keys && (colour == defaultTeam || slices.Contains(listed, p.ID))) {
 			mates = append(mates, p.ID)
 		} else {

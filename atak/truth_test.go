@@ -142,10 +142,10 @@ func TestL03DeviceWithoutPositionGetsItsChat(t *testing.T) {
 	mute.waitType("t-x-takp-v")
 	nodes[1].eventually("all to be there", func(st Stats) bool { return st.Clients == 4 })
 	nodes[1].srv.mu.Lock()
-	desk := nodes[1].srv.desks[bravo]
+	session := nodes[1].srv.sessions[bravo]
 	nodes[1].srv.mu.Unlock()
 	waits := func(back time.Duration) (it *client) {
-		for _, c := range desk.all() {
+		for _, c := range session.clients.all() {
 			c.mu.Lock()
 			if c.uid == "" && !c.hushed.IsZero() {
 				it, c.hushed = c, c.hushed.Add(-back)
@@ -216,9 +216,9 @@ func TestL03DevicesComeAndGo(t *testing.T) {
 		nodes[0].eventually("it to be there", func(st Stats) bool { return st.Clients == i+1 })
 	}
 	nodes[0].srv.mu.Lock()
-	desk := nodes[0].srv.desks[nodes[0].user.self.ID]
+	session := nodes[0].srv.sessions[nodes[0].user.self.ID]
 	nodes[0].srv.mu.Unlock()
-	for _, c := range desk.all() {
+	for _, c := range session.clients.all() {
 		c.mu.Lock()
 		c.heard = c.heard.Add(-silentTime)
 		c.mu.Unlock()
@@ -228,7 +228,7 @@ func TestL03DevicesComeAndGo(t *testing.T) {
 	a.mesh.setCut(true)
 	a.send(a.chat(nodes[1].user.self.ID, "7d3c", "under way"))
 	a.quiet("a receipt", func(e cot.Event) bool { return e.Type == "b-t-f-d" })
-	for _, c := range desk.all() {
+	for _, c := range session.clients.all() {
 		c.conn.Close()
 	}
 	nodes[0].eventually("the user to be given back", func(st Stats) bool { return st.Users == 0 })
