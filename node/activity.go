@@ -8,7 +8,6 @@ import (
 	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
-	"outrider/node/fleet"
 	"outrider/node/internal/activity"
 	"outrider/node/internal/space"
 )
@@ -72,7 +71,7 @@ func (o observer) update(user identity.UserID, u chat.Update) {
 func serveActivity(n *member) api.Feature {
 	return api.Mount(activity.Routes(n.activity.events.Read, func(context.Context) wire.Usage {
 		var others []activity.Node
-		for _, r := range fleet.Reports(n.fleet) {
+		for _, r := range n.fleet.Reports() {
 			others = append(others, activity.Node{Version: r.Version, Report: r.Usage})
 		}
 		out := activity.Merge(n.clock.Now(), n.activity.counters, n.version, others)

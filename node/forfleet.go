@@ -17,7 +17,7 @@ func peerName(n *member) func(identity.NodeID) string {
 	return func(id identity.NodeID) string { return cmp.Or(n.fleet.GivenName(id), n.people.NodeName(id)) }
 }
 
-func (n *member) newFleet() *fleet.Desk {
+func (n *member) newFleet() *fleet.Manager {
 	return fleet.Open(fleet.Deps{
 		Box: n.box, Home: n.home, Roster: n.roster, Agent: n.agent, Blobs: n.store.Blobs(), Clock: n.clock, Settings: n.cfg, Version: n.version, Log: n.log,
 		Core: uplink.CoreNode, Wake: n.reach.News, Health: n.figures.Health, NameOf: n.people.NodeName,

@@ -84,7 +84,7 @@ type member struct {
 	audit    *audit.Service
 	disk     *disk.Watch
 	activity observer
-	fleet    *fleet.Desk
+	fleet    *fleet.Manager
 
 	retagging  sync.Mutex    // so that chat gets tag keys in their order
 	taking     sync.Mutex    // of network secrets

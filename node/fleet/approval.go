@@ -24,10 +24,10 @@ func signerOf(o note.Order) (key identity.PublicKey) {
 }
 
 // signers returns the admins whose command of a kind refers to another. The lock is held.
-func (k *Desk) signers(kind note.Kind, of note.Order) map[identity.PublicKey]bool {
+func (lg *ledger) signers(kind note.Kind, of note.Order) map[identity.PublicKey]bool {
 	found, id := map[identity.PublicKey]bool{}, of.ID()
-	for _, o := range k.book.orders {
-		if o.Kind == kind && bytes.Equal(o.Package, id) && !k.removed(o) {
+	for _, o := range lg.orders {
+		if o.Kind == kind && bytes.Equal(o.Package, id) && !lg.env.removed(o) {
 			found[signerOf(o)] = true
 		}
 	}
@@ -36,30 +36,28 @@ func (k *Desk) signers(kind note.Kind, of note.Order) map[identity.PublicKey]boo
 
 // signaturesRequired is how many admins must sign a package. The requirement outlasts
 // the admin who made it. The lock is held.
-func (k *Desk) signaturesRequired() int {
-	if rule, ok := k.book.orders[slot{kind: note.Require}]; ok && len(k.signers(note.Waive, rule)) < 2 {
+func (lg *ledger) signaturesRequired() int {
+	if rule, ok := lg.orders[slot{kind: note.Require}]; ok && len(lg.signers(note.Waive, rule)) < 2 {
 		return 2
 	}
 	return 1
 }
 
 // approved reports whether a package has enough signatures. The lock is held.
-func (k *Desk) approved(pack note.Order) bool {
-	all := k.signers(note.Approve, pack)
+func (lg *ledger) approved(pack note.Order) bool {
+	all := lg.signers(note.Approve, pack)
 	all[signerOf(pack)] = true
-	return len(all) >= k.signaturesRequired()
+	return len(all) >= lg.signaturesRequired()
 }
 
 // RequireSignatures sets how many admins must sign a package. Lowering it takes two admins.
-func (k *Desk) RequireSignatures(ctx context.Context, q wire.NodesCall) error {
+func (is *issuer) RequireSignatures(ctx context.Context, q wire.NodesCall) error {
 	switch q.Signatures {
 	case 2:
-		return k.give(ctx, q, note.Require, func(*note.Order) error { return nil })
+		return is.issue(ctx, q, note.Require, func(*note.Order) error { return nil })
 	case 1:
-		return k.give(ctx, q, note.Waive, func(o *note.Order) error {
-			k.mu.Lock()
-			defer k.mu.Unlock()
-			o.Package = k.book.orders[slot{kind: note.Require}].ID()
+		return is.issue(ctx, q, note.Waive, func(o *note.Order) error {
+			o.Package = is.ledger.latest(note.Require).ID()
 			return nil
 		})
 	}
@@ -67,11 +65,9 @@ func (k *Desk) RequireSignatures(ctx context.Context, q wire.NodesCall) error {
 }
 
 // Approve adds a signature to the newest package, if all its programs are among the given hashes.
-func (k *Desk) Approve(ctx context.Context, q wire.NodesCall) error {
-	return k.give(ctx, q, note.Approve, func(o *note.Order) error {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		pack, err := k.packageOf(q.Version)
+func (is *issuer) Approve(ctx context.Context, q wire.NodesCall) error {
+	return is.issue(ctx, q, note.Approve, func(o *note.Order) error {
+		pack, _, err := is.ledger.packageOf(q.Version)
 		if err != nil {
 			return err
 		}
@@ -89,22 +85,26 @@ func (k *Desk) Approve(ctx context.Context, q wire.NodesCall) error {
 }
 
 // repeatRequirement keeps the requirement and its waivers in the mesh, for nodes that join later.
-func (k *Desk) repeatRequirement(ctx context.Context) {
-	if time.Since(k.repeated) < k.orderLife()/2 || !k.d.Home.IsAdmin() {
+func (u *updater) repeatRequirement(ctx context.Context) {
+	if time.Since(u.repeated) < u.env.orderLife()/2 || !u.env.Home.IsAdmin() {
 		return
 	}
-	var due [][]byte
-	k.mu.Lock()
-	for _, o := range k.book.orders {
-		if (o.Kind == note.Require || o.Kind == note.Waive) && k.d.Clock.Now().Sub(time.Unix(o.Made, 0)) > k.orderLife()/4 {
+	for _, raw := range u.ledger.agedRequirements() {
+		if u.env.send(ctx, raw, u.env.orderLife()) != nil {
+			return // the next step tries again
+		}
+	}
+	u.repeated = time.Now()
+}
+
+// agedRequirements returns the requirement and waivers that are old enough to be sent again.
+func (lg *ledger) agedRequirements() (due [][]byte) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	for _, o := range lg.orders {
+		if (o.Kind == note.Require || o.Kind == note.Waive) && lg.env.Clock.Now().Sub(time.Unix(o.Made, 0)) > lg.env.orderLife()/4 {
 			due = append(due, o.Raw)
 		}
 	}
-	k.mu.Unlock()
-	for _, raw := range due {
-		if k.send(ctx, raw, k.orderLife()) != nil {
-			return // the next look tries again
-		}
-	}
-	k.repeated = time.Now()
+	return due
 }

@@ -32,7 +32,7 @@ func TestSecondSignature(t *testing.T) {
 	}
 	installs := func(want bool, when string) {
 		t.Helper()
-		if o, _ := Open(d).orders(); (o.word.Number != 0) != want {
+		if o, _ := Open(d).ownOrders(); (o.word.Number != 0) != want {
 			t.Errorf("%s: installs %v", when, !want)
 		}
 	}
@@ -57,7 +57,7 @@ func TestSecondSignature(t *testing.T) {
 
 func TestSettingsThatCloseTheWebApp(t *testing.T) {
 	file := must(config.Default().Push("page.listen", "0.0.0.0"))
-	k := &Desk{d: Deps{Settings: file}}
+	k := &updater{env: &env{Deps: Deps{Settings: file}}}
 	for listen, want := range map[string]bool{"[]": true, "127.0.0.1": true, "0.0.0.0:9443": false} {
 		if k.closesWebApp(file, must(merge(file, nil, map[string]string{"page.listen": listen}))) != want {
 			t.Errorf("%s: want %v", listen, want)

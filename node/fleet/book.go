@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io/fs"
+	"sync"
 	"time"
 
 	"outrider/mesh/identity"
@@ -48,8 +49,13 @@ type heard struct {
 	at time.Time
 }
 
-// A book has the newest order of each slot and the newest report of each node.
-type book struct {
+// A ledger holds the newest order of each slot and the newest report of each node. It
+// calls no other component. Methods that say "the lock is held" are for its own use.
+type ledger struct {
+	env     *env
+	changed func() // must not block
+
+	mu      sync.Mutex
 	orders  map[slot]note.Order
 	reports map[identity.NodeID]heard
 	cards   map[identity.NodeID]wire.ReportedCard // in memory only
@@ -60,26 +66,26 @@ type book struct {
 }
 
 // trusted reports whether an order's admin has a say today.
-func (k *Desk) trusted(o note.Order) bool {
-	return !k.removed(o) && o.Signer.CheckTime(k.d.Clock) == nil
+func (e *env) trusted(o note.Order) bool {
+	return !e.removed(o) && o.Signer.CheckTime(e.Clock) == nil
 }
 
-func (k *Desk) removed(o note.Order) bool {
-	return k.d.Roster.KeyRevoked(o.Signer.Key) || k.d.Roster.Removed(o.Signer)
+func (e *env) removed(o note.Order) bool {
+	return e.Roster.KeyRevoked(o.Signer.Key) || e.Roster.Removed(o.Signer)
 }
 
 // holdsSlot reports whether only a higher number replaces an order. A requirement always
 // does, or a replay of an older, waived one would end it.
-func (k *Desk) holdsSlot(o note.Order) bool { return o.Kind == note.Require || k.trusted(o) }
+func (e *env) holdsSlot(o note.Order) bool { return o.Kind == note.Require || e.trusted(o) }
 
 // order returns the order of a slot if it is to be followed. The lock is held.
-func (k *Desk) order(kind note.Kind, node []byte) (note.Order, bool) {
-	o, ok := k.book.orders[slotOf(kind, node)]
+func (lg *ledger) order(kind note.Kind, node []byte) (note.Order, bool) {
+	o, ok := lg.orders[slotOf(kind, node)]
 	switch {
 	case !ok:
 	case kind == note.Name: // a name stays when its giver goes
 		return o, true
-	case k.trusted(o) && !k.stale(o):
+	case lg.env.trusted(o) && !lg.env.stale(o):
 		return o, true
 	}
 	return note.Order{}, false
@@ -87,35 +93,35 @@ func (k *Desk) order(kind note.Kind, node []byte) (note.Order, bool) {
 
 // stale reports whether it is too late to begin with an order. A package has no end:
 // it does nothing without a word.
-func (k *Desk) stale(o note.Order) bool {
-	return o.Kind != note.Package && k.d.Clock.Trusted() && k.d.Clock.Now().After(time.Unix(o.Made, 0).Add(k.orderLife()))
+func (e *env) stale(o note.Order) bool {
+	return o.Kind != note.Package && e.Clock.Trusted() && e.Clock.Now().After(time.Unix(o.Made, 0).Add(e.orderLife()))
 }
 
-func (k *Desk) takeOrder(raw []byte) error {
-	o, err := note.ReadOrder(k.d.Roster.Root(), raw)
+func (lg *ledger) takeOrder(raw []byte) error {
+	o, err := note.ReadOrder(lg.env.Roster.Root(), raw)
 	if err != nil {
 		return err
 	}
-	if lasting := o.Kind == note.Require || o.Kind == note.Waive; k.removed(o) || !lasting && !k.trusted(o) {
+	if lasting := o.Kind == note.Require || o.Kind == note.Waive; lg.env.removed(o) || !lasting && !lg.env.trusted(o) {
 		return errNotValid
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
 	at := slotFor(o)
-	old, known := k.book.orders[at]
-	if known && k.holdsSlot(old) && !o.Outranks(old) || !known && at.node != "" && !k.room(o.Kind) {
+	old, known := lg.orders[at]
+	if known && lg.env.holdsSlot(old) && !o.Outranks(old) || !known && at.node != "" && !lg.makeRoom(o.Kind) {
 		return nil
 	}
-	k.book.orders[at], k.book.ordersChanged = o, true
-	k.lookSoon()
+	lg.orders[at], lg.ordersChanged = o, true
+	lg.changed()
 	return nil
 }
 
-// room reports whether there is room for an order of a kind, after those of removed
+// makeRoom reports whether there is room for an order of a kind, after those of removed
 // admins have gone. The lock is held.
-func (k *Desk) room(kind note.Kind) bool {
+func (lg *ledger) makeRoom(kind note.Kind) bool {
 	var held []slot
-	for at := range k.book.orders {
+	for at := range lg.orders {
 		if at.kind == kind {
 			held = append(held, at)
 		}
@@ -124,66 +130,66 @@ func (k *Desk) room(kind note.Kind) bool {
 		return true
 	}
 	for _, at := range held {
-		if o := k.book.orders[at]; !k.trusted(o) || kind != note.Name && k.stale(o) {
-			delete(k.book.orders, at)
+		if o := lg.orders[at]; !lg.env.trusted(o) || kind != note.Name && lg.env.stale(o) {
+			delete(lg.orders, at)
 			return true
 		}
 	}
 	return false
 }
 
-func (k *Desk) takeReport(raw []byte, at time.Time) error {
-	r, err := note.ReadReport(k.d.Roster.Root().ID(), raw)
+func (lg *ledger) takeReport(raw []byte, at time.Time) error {
+	r, err := note.ReadReport(lg.env.Roster.Root().ID(), raw)
 	if err != nil {
 		return err
 	}
-	if r.Node != k.self && !k.d.Roster.HeardOfNode(r.Node) {
+	if r.Node != lg.env.self && !lg.env.Roster.HeardOfNode(r.Node) {
 		return errEarly
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.takeCard(r, at)
-	if r.Number > k.book.reports[r.Node].Number {
-		k.book.reports[r.Node], k.book.reportsChanged = heard{r, at}, true
-		k.lookSoon()
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	lg.takeCard(r, at)
+	if r.Number > lg.reports[r.Node].Number {
+		lg.reports[r.Node], lg.reportsChanged = heard{r, at}, true
+		lg.changed()
 	}
 	return nil
 }
 
-// The book lies in four files, each sealed under a key of this node: entries, each
+// The state is saved in four files, each encrypted with a key of this node: entries, each
 // after its length as a varint.
 const (
 	ordersFile  = "orders"
-	reportsFile = "reports" // each after its time; on an admin's board only
+	reportsFile = "reports" // each after its time; on an admin's node only
 	saidFile    = "said"
 	linksFile   = "links"
 )
 
-func (k *Desk) fileKey() [32]byte {
-	return identity.Derive(k.d.Home.Key().Seed(), identity.LabelFleetBook)
+func (e *env) fileKey() [32]byte {
+	return identity.Derive(e.Home.Key().Seed(), identity.LabelFleetBook)
 }
 
-func (k *Desk) writeFile(name string, entries ...[]byte) error {
+func (e *env) writeFile(name string, entries ...[]byte) error {
 	var plain []byte
-	for _, e := range entries {
-		plain = append(binary.AppendUvarint(plain, uint64(len(e))), e...)
+	for _, entry := range entries {
+		plain = append(binary.AppendUvarint(plain, uint64(len(entry))), entry...)
 	}
-	if err := boot.MakeFolder(k.d.Home.Place()); err != nil {
+	if err := boot.MakeFolder(e.Home.Place()); err != nil {
 		return err
 	}
-	return keep.Write(k.d.Home.Place(boot.Folder, name), identity.Seal(k.fileKey(), plain, []byte(name)))
+	return keep.Write(e.Home.Place(boot.Folder, name), identity.Seal(e.fileKey(), plain, []byte(name)))
 }
 
 // readFile returns nothing of a file that is lost: the mesh has what is recent.
-func (k *Desk) readFile(name string) [][]byte {
-	open := func(raw []byte) ([]byte, error) { return identity.Open(k.fileKey(), raw, []byte(name)) }
-	raw, _, err := keep.Read(k.d.Home.Place(boot.Folder, name), func(raw []byte) error { _, err := open(raw); return err }, k.d.Home.Shelf())
+func (e *env) readFile(name string) [][]byte {
+	open := func(raw []byte) ([]byte, error) { return identity.Open(e.fileKey(), raw, []byte(name)) }
+	raw, _, err := keep.Read(e.Home.Place(boot.Folder, name), func(raw []byte) error { _, err := open(raw); return err }, e.Home.Shelf())
 	if err == nil {
 		raw, err = open(raw)
 	}
 	if err != nil {
 		if !errors.Is(err, fs.ErrNotExist) {
-			k.d.Log.Warn("cannot read the saved node reports", "file", name, "err", err)
+			e.Log.Warn("cannot read the saved node reports", "file", name, "err", err)
 		}
 		return nil
 	}
@@ -200,60 +206,79 @@ func entriesOf(plain []byte) (entries [][]byte) {
 	}
 }
 
-func (k *Desk) openBook() {
-	k.book = book{orders: map[slot]note.Order{}, reports: map[identity.NodeID]heard{}, cards: map[identity.NodeID]wire.ReportedCard{}}
-	root := k.d.Roster.Root()
-	for _, raw := range k.readFile(ordersFile) {
+func openLedger(e *env, changed func()) *ledger {
+	lg := &ledger{env: e, changed: changed, orders: map[slot]note.Order{}, reports: map[identity.NodeID]heard{}, cards: map[identity.NodeID]wire.ReportedCard{}}
+	root := lg.env.Roster.Root()
+	for _, raw := range lg.env.readFile(ordersFile) {
 		if o, err := note.ReadOrder(root, raw); err == nil {
-			k.book.orders[slotFor(o)] = o
+			lg.orders[slotFor(o)] = o
 		}
 	}
-	for _, raw := range k.readFile(reportsFile) {
+	for _, raw := range lg.env.readFile(reportsFile) {
 		if at, n := binary.Varint(raw); n > 0 {
 			if r, err := note.ReadReport(root.ID(), raw[n:]); err == nil {
-				k.book.reports[r.Node] = heard{r, time.Unix(at, 0)}
+				lg.reports[r.Node] = heard{r, time.Unix(at, 0)}
 			}
 		}
 	}
-	for _, text := range k.readFile(linksFile) {
-		if l, err := k.OpenLink(string(text)); err == nil {
-			k.book.links = append(k.book.links, l)
+	for _, text := range lg.env.readFile(linksFile) {
+		if l, err := lg.OpenLink(string(text)); err == nil {
+			lg.links = append(lg.links, l)
 		}
 	}
-	for _, raw := range k.readFile(saidFile) {
-		_ = identity.UnmarshalOpen(raw, &k.voice.said) // without it the node says something twice
-	}
+	return lg
 }
 
-func (k *Desk) saveOrders() error {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.book.ordersChanged {
+func (lg *ledger) saveOrders() error {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	if !lg.ordersChanged {
 		return nil
 	}
 	var all [][]byte
-	for _, o := range k.book.orders {
+	for _, o := range lg.orders {
 		all = append(all, o.Raw)
 	}
-	err := k.writeFile(ordersFile, all...)
-	k.book.ordersChanged = err != nil
+	err := lg.env.writeFile(ordersFile, all...)
+	lg.ordersChanged = err != nil
 	return err
 }
 
-// saveReports writes them unless that was done lately. Other boards spare their flash,
+// saveReports writes them unless that was done lately. Other nodes spare their flash,
 // and know the reports that are still in the mesh.
-func (k *Desk) saveReports(lately time.Duration) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if !k.book.reportsChanged || time.Since(k.book.reportsSaved) < lately || !k.d.Home.IsAdmin() {
+func (lg *ledger) saveReports(lately time.Duration) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	if !lg.reportsChanged || time.Since(lg.reportsSaved) < lately || !lg.env.Home.IsAdmin() {
 		return
 	}
 	var all [][]byte
-	for _, h := range k.book.reports {
+	for _, h := range lg.reports {
 		all = append(all, append(binary.AppendVarint(nil, h.at.Unix()), h.Raw...))
 	}
-	k.book.reportsChanged, k.book.reportsSaved = false, time.Now()
-	if err := k.writeFile(reportsFile, all...); err != nil {
-		k.d.Log.Warn("cannot save node reports", "err", err)
+	lg.reportsChanged, lg.reportsSaved = false, time.Now()
+	if err := lg.env.writeFile(reportsFile, all...); err != nil {
+		lg.env.Log.Warn("cannot save node reports", "err", err)
 	}
+}
+
+// latest returns the newest network-wide order of a kind, even if it is no longer valid.
+func (lg *ledger) latest(kind note.Kind) note.Order {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	return lg.orders[slot{kind: kind}]
+}
+
+// reportsWanted reports whether an admin's request to all nodes is in force.
+func (lg *ledger) reportsWanted() bool {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	_, ok := lg.order(note.Ask, nil)
+	return ok
+}
+
+func (lg *ledger) ownReportNumber() uint64 {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	return lg.reports[lg.env.self].Number
 }

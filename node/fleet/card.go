@@ -13,44 +13,48 @@ import (
 const maxCardURLs = 3
 
 // Card returns what a node reported when this node last asked it alone.
-func (k *Desk) Card(ctx context.Context, node identity.NodeID) wire.ReportedCard {
-	if node == k.self && k.d.Card != nil {
-		return wire.ReportedCard{Card: new(k.ownCard(ctx))}
+func (m *Manager) Card(ctx context.Context, node identity.NodeID) wire.ReportedCard {
+	if node == m.env.self && m.env.Card != nil {
+		return wire.ReportedCard{Card: new(m.reporter.ownCard(ctx))}
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.book.cards[node]
+	return m.ledger.card(node)
 }
 
-func (k *Desk) ownCard(ctx context.Context) wire.NodeCard {
-	card := k.d.Card(ctx)
+func (rp *reporter) ownCard(ctx context.Context) wire.NodeCard {
+	card := rp.env.Card(ctx)
 	card.URLs = card.URLs[:min(len(card.URLs), maxCardURLs)]
 	return card
 }
 
 // encryptedCard is for the admin's node that has asked: the card holds the Wi-Fi password.
-func (k *Desk) encryptedCard(ctx context.Context) []byte {
-	o, _ := k.orders()
-	if k.d.Card == nil || len(o.askMe.ReplyTo) != len(k.self) {
+func (rp *reporter) encryptedCard(ctx context.Context) []byte {
+	o, _ := rp.ledger.ownOrders()
+	if rp.env.Card == nil || len(o.askMe.ReplyTo) != len(rp.env.self) {
 		return nil
 	}
-	raw, err := identity.Marshal(k.ownCard(ctx))
+	raw, err := identity.Marshal(rp.ownCard(ctx))
 	if err == nil {
 		raw, err = encryptTo(identity.NodeID(o.askMe.ReplyTo), forCard, raw)
 	}
 	if err != nil {
-		k.d.Log.Warn("cannot add the node's card to its report", "err", err)
+		rp.env.Log.Warn("cannot add the node's card to its report", "err", err)
 	}
 	return raw
 }
 
 // takeCard keeps a report's card if it is for this node. The lock is held.
-func (k *Desk) takeCard(r note.Report, at time.Time) {
-	if r.Card == nil || at.Before(k.book.cards[r.Node].At.Time) {
+func (lg *ledger) takeCard(r note.Report, at time.Time) {
+	if r.Card == nil || at.Before(lg.cards[r.Node].At.Time) {
 		return
 	}
 	var card wire.NodeCard
-	if raw, err := decrypt(k.d.Home.Key(), forCard, r.Card); err == nil && identity.UnmarshalOpen(raw, &card) == nil {
-		k.book.cards[r.Node] = wire.ReportedCard{Card: &card, At: wire.At(at)}
+	if raw, err := decrypt(lg.env.Home.Key(), forCard, r.Card); err == nil && identity.UnmarshalOpen(raw, &card) == nil {
+		lg.cards[r.Node] = wire.ReportedCard{Card: &card, At: wire.At(at)}
 	}
+}
+
+func (lg *ledger) card(node identity.NodeID) wire.ReportedCard {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	return lg.cards[node]
 }

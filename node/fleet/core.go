@@ -110,7 +110,7 @@ func unpackCore(node identity.PrivateKey, o note.Order) (c config.Core, files ma
 }
 
 // settingsOf returns all settings that a command changes, and writes the files that they name.
-func (k *Desk) settingsOf(o note.Order) (map[string]string, error) {
+func (u *updater) settingsOf(o note.Order) (map[string]string, error) {
 	set := map[string]string{}
 	maps.Copy(set, o.Set)
 	_, reset := set[coreSection]
@@ -126,13 +126,13 @@ func (k *Desk) settingsOf(o note.Order) (map[string]string, error) {
 	if o.Core == nil {
 		return set, nil
 	}
-	core, files, err := unpackCore(k.d.Home.Key(), o)
+	core, files, err := unpackCore(u.env.Home.Key(), o)
 	if err == nil {
-		err = os.MkdirAll(k.d.Home.Place(path.Dir(corePrefix)), 0o700)
+		err = os.MkdirAll(u.env.Home.Place(path.Dir(corePrefix)), 0o700)
 	}
 	for name, data := range files {
 		if err == nil {
-			err = keep.Replace(k.d.Home.Place(name), data)
+			err = keep.Replace(u.env.Home.Place(name), data)
 		}
 	}
 	for _, key := range config.CoreAccess() {
@@ -142,16 +142,16 @@ func (k *Desk) settingsOf(o note.Order) (map[string]string, error) {
 }
 
 // removeUnusedCredentials deletes those that were replaced, removed or rolled back.
-func (k *Desk) removeUnusedCredentials(proven []config.Pushed) {
-	found, _ := filepath.Glob(k.d.Home.Place(corePrefix + "*"))
-	c := k.d.Settings.Core
+func (u *updater) removeUnusedCredentials(proven []config.Pushed) {
+	found, _ := filepath.Glob(u.env.Home.Place(corePrefix + "*"))
+	c := u.env.Settings.Core
 	used := []string{c.SeedFile, c.CertFile, c.KeyFile, c.CAFile}
 	for _, p := range proven {
 		used = append(used, p.Value)
 	}
 	for _, file := range found {
 		if !slices.ContainsFunc(used, func(value string) bool { return strings.Contains(value, filepath.Base(file)) }) {
-			_ = os.Remove(file) // the next look tries again
+			_ = os.Remove(file) // the next step tries again
 		}
 	}
 }

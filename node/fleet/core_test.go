@@ -33,7 +33,7 @@ func TestOnlyItsNodeReadsCoreCredentials(t *testing.T) {
 }
 
 func TestCoreAccessIsAllOrNothing(t *testing.T) {
-	if _, err := new(Desk).settingsOf(note.Order{Set: map[string]string{"core.seed_file": `"state"`}}); err == nil {
+	if _, err := new(updater).settingsOf(note.Order{Set: map[string]string{"core.seed_file": `"state"`}}); err == nil {
 		t.Error("plain settings can name a file")
 	}
 	given, set := must(config.Parse([]byte(coreFiles["core.toml"]))), map[string]string{}
@@ -45,7 +45,7 @@ func TestCoreAccessIsAllOrNothing(t *testing.T) {
 	if c, _ := file.With(pushed); c.Core.SeedFile != given.Core.SeedFile {
 		t.Errorf("in force: %+v", c.Core)
 	}
-	if left := must(merge(file, pushed, must(new(Desk).settingsOf(note.Order{Set: map[string]string{coreSection: ""}})))); len(left) > 0 {
+	if left := must(merge(file, pushed, must(new(updater).settingsOf(note.Order{Set: map[string]string{coreSection: ""}})))); len(left) > 0 {
 		t.Errorf("after a reset: %v", left)
 	}
 	file.Core.Servers = []string{"127.0.0.1:4333"}

@@ -1,6 +1,11 @@
 // Package fleet lets admins manage a network's nodes remotely: the node list, names,
 // settings and update rollouts. FLEET.md has the formats and the reasons.
 //
+// A [Manager] connects the components. The issuer signs an admin's orders. The receiver
+// passes orders and reports from the mesh to the ledger, which keeps the newest. The
+// updater carries out this node's orders, the probe tests the node during a trial, and the
+// reporter sends the outcome.
+//
 // Invariants:
 //
 //   - Fleet management causes no traffic until an admin issues a command.
@@ -39,10 +44,10 @@ type Box struct {
 	Examine func(context.Context) []note.Finding
 	File    func() (config.Config, error) // the settings without what was pushed
 	Editor  config.Editor                 // saves settings that the node changes while it runs
-	Restart func()                        // ends the node, for its guard to start it again
+	Restart func()                        // ends the node, for its supervisor to start it again
 }
 
-// Deps are what a Desk needs of its node.
+// Deps are what a Manager needs of its node.
 type Deps struct {
 	Box
 	Home     *home.Home
@@ -66,72 +71,87 @@ type Deps struct {
 }
 
 const (
-	// idleLook is the longest pause between two looks, busyLook that while
+	// idleStep is the longest pause between two steps, busyStep that while
 	// something is under way.
-	idleLook = time.Minute
-	busyLook = 250 * time.Millisecond
+	idleStep = time.Minute
+	busyStep = 250 * time.Millisecond
 	// reportLife is the shortest ceiling of any network.
 	reportLife = 3 * 24 * time.Hour
 	// maxEarly bounds the reports that wait for their node's certificate.
 	maxEarly = 4096
 )
 
-// A Desk is where a node gives and takes orders and reports.
-type Desk struct {
-	d     Deps
-	self  identity.NodeID
-	wake  chan struct{} // 1 deep
-	found findings
+// A Manager is a node's part in fleet management. It connects the components, each of
+// which guards its own state.
+type Manager struct {
+	*ledger
+	*issuer
+	env      *env
+	receiver *receiver
+	reporter *reporter
+	updater  *updater
+	probe    *probe
+	wake     chan struct{} // 1 deep
+}
+
+// Open reads the saved orders and reports.
+func Open(d Deps) *Manager {
+	e, wake := &env{d, d.Home.ID()}, make(chan struct{}, 1)
+	stepSoon := func() {
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	}
+	lg := openLedger(e, stepSoon)
+	is, rp := &issuer{env: e, ledger: lg}, openReporter(e, lg)
+	s, _ := boot.Load(d.Home.Place()) // the supervisor has said what is wrong with it
+	pr := &probe{env: e, wanted: s.Trial != nil}
+	return &Manager{
+		env: e, ledger: lg, issuer: is, reporter: rp, probe: pr, wake: wake,
+		receiver: &receiver{env: e, ledger: lg, probe: pr, wake: stepSoon, opened: time.Now(), tags: map[identity.Tag]bool{}},
+		updater:  &updater{env: e, ledger: lg, reporter: rp, probe: pr, imported: is.imported.Load},
+	}
+}
+
+// env is the node as the components see it. It has no state of its own.
+type env struct {
+	Deps
+	self identity.NodeID
+}
+
+// A receiver passes notes from the mesh to the ledger.
+type receiver struct {
+	env    *env
+	ledger *ledger
+	probe  *probe
+	wake   func() // called when a program may have arrived
 
 	opened time.Time
 	cloned atomic.Bool
-
-	giving sync.Mutex // orders are given one at a time
-	drafts []draft    // handed in, not signed yet
-
-	imported atomic.Uint64 // number of the last settings for this node that came by a link opened here
+	roster <-chan struct{} // the roster's change signal, as watchTags last saw it
 
 	mu    sync.Mutex
-	book  book
 	tags  map[identity.Tag]bool // of notes
-	early []bundle.ID
-	probe probe
-	shown note.Outcome // of the update, as of the last look
-
-	// These are the looking goroutine's alone.
-	voice voice
-	stock stock
-	queue queue
-	held  time.Time // since when a trial waits for a stick
-
-	repeated time.Time // when the requirement of two signatures was last sent again
-}
-
-// Open reads what the node has noted.
-func Open(d Deps) *Desk {
-	k := &Desk{d: d, self: d.Home.ID(), wake: make(chan struct{}, 1), tags: map[identity.Tag]bool{}}
-	k.openBook()
-	s, _ := boot.Load(d.Home.Place()) // the supervisor has said what is wrong with it
-	k.opened, k.probe.wanted = time.Now(), s.Trial != nil
-	return k
+	early []bundle.ID           // reports that wait for their node's certificate
 }
 
 // Run serves until ctx ends. The subscription is older than the agent's start.
-func (k *Desk) Run(ctx context.Context, events *mesh.Subscription) error {
+func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return k.hear(ctx, events) })
+	g.Go(func() error { return m.receiver.run(ctx, events) })
 	g.Go(func() error {
-		defer k.saveReports(0)
+		defer m.ledger.saveReports(0)
 		for ctx.Err() == nil {
-			changed := k.d.Roster.Changed()
-			k.listen(ctx)
-			pause := k.look(ctx)
-			sleep(ctx, busyLook) // a thousand notes come at once
+			changed := m.env.Roster.Changed()
+			m.receiver.watchTags(ctx)
+			pause := m.updater.step(ctx)
+			sleep(ctx, busyStep) // a thousand notes come at once
 			select {
 			case <-ctx.Done():
 			case <-changed:
-			case <-k.wake:
-			case <-time.After(pause - busyLook):
+			case <-m.wake:
+			case <-time.After(pause - busyStep):
 			}
 		}
 		return nil
@@ -146,41 +166,34 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-func (k *Desk) lookSoon() {
-	select {
-	case k.wake <- struct{}{}:
-	default:
-	}
-}
-
-// listen watches the tags of all generations, and reads again what came too early.
-func (k *Desk) listen(ctx context.Context) {
+// watchTags watches the tags of all generations, and reads again what came too early.
+func (rc *receiver) watchTags(ctx context.Context) {
 	var news []identity.Tag
-	k.mu.Lock()
-	for _, s := range k.d.Roster.Secrets() {
-		if t := note.Tag(s); !k.tags[t] {
-			k.tags[t], news = true, append(news, t)
+	rc.mu.Lock()
+	for _, s := range rc.env.Roster.Secrets() {
+		if t := note.Tag(s); !rc.tags[t] {
+			rc.tags[t], news = true, append(news, t)
 		}
 	}
-	k.mu.Unlock()
+	rc.mu.Unlock()
 	if len(news) > 0 {
-		k.d.Agent.WatchQuiet(news, nil)
+		rc.env.Agent.WatchQuiet(news, nil)
 	}
-	changed := k.d.Roster.Changed()
-	if changed == k.voice.roster {
+	changed := rc.env.Roster.Changed()
+	if changed == rc.roster {
 		return
 	}
-	k.voice.roster = changed
-	k.mu.Lock()
-	early := k.early
-	k.early = nil
-	k.mu.Unlock()
+	rc.roster = changed
+	rc.mu.Lock()
+	early := rc.early
+	rc.early = nil
+	rc.mu.Unlock()
 	for _, id := range early {
-		k.read(ctx, id)
+		rc.read(ctx, id)
 	}
 }
 
-func (k *Desk) hear(ctx context.Context, events *mesh.Subscription) error {
+func (rc *receiver) run(ctx context.Context, events *mesh.Subscription) error {
 	defer events.Close()
 	for {
 		e, err := events.Next(ctx)
@@ -189,72 +202,72 @@ func (k *Desk) hear(ctx context.Context, events *mesh.Subscription) error {
 		}
 		switch e := e.(type) {
 		case mesh.Arrived:
-			k.mu.Lock()
-			ours := k.tags[e.Tag]
-			k.mu.Unlock()
+			rc.mu.Lock()
+			ours := rc.tags[e.Tag]
+			rc.mu.Unlock()
 			if ours {
-				k.read(ctx, e.ID)
+				rc.read(ctx, e.ID)
 			}
 		case mesh.Carried:
-			k.carried(e)
+			rc.probe.carried(e)
 		case mesh.BlobComplete:
-			k.lookSoon()
+			rc.wake()
 		}
 	}
 }
 
 // read takes in the note of a bundle. Any member can send anything under the tag, so
 // what is wrong is no cause for alarm.
-func (k *Desk) read(ctx context.Context, id bundle.ID) {
-	b, err := k.d.Agent.Load(ctx, id)
+func (rc *receiver) read(ctx context.Context, id bundle.ID) {
+	b, err := rc.env.Agent.Load(ctx, id)
 	if err != nil {
 		return // it has ended meanwhile
 	}
-	raw, err := note.Open(k.d.Roster.Secrets(), b.Payload)
+	raw, err := note.Open(rc.env.Roster.Secrets(), b.Payload)
 	switch {
 	case err != nil, len(raw) == 0: // an empty note is a probe
 	case note.IsReport(raw):
-		x := k.d.Agent.Explain(id)
+		x := rc.env.Agent.Explain(id)
 		if x.State == mesh.StateHeld && !x.Own {
-			k.noticeClone(raw, x.Age)
+			rc.noticeClone(raw, x.Age)
 		}
-		err = k.takeReport(raw, k.d.Clock.Now().Add(-x.Age))
+		err = rc.ledger.takeReport(raw, rc.env.Clock.Now().Add(-x.Age))
 	default:
-		err = k.takeOrder(raw)
+		err = rc.ledger.takeOrder(raw)
 	}
 	if errors.Is(err, errEarly) {
-		k.mu.Lock()
-		if len(k.early) < maxEarly {
-			k.early = append(k.early, id)
+		rc.mu.Lock()
+		if len(rc.early) < maxEarly {
+			rc.early = append(rc.early, id)
 		}
-		k.mu.Unlock()
+		rc.mu.Unlock()
 	} else if err != nil {
-		k.d.Log.Debug("rejected a node report or admin command", "bundle", id, "err", err)
+		rc.env.Log.Debug("rejected a node report or admin command", "bundle", id, "err", err)
 	}
 }
 
 // send gives a note to the mesh. Nobody purges it: all are to read it.
-func (k *Desk) send(ctx context.Context, raw []byte, life time.Duration) error {
-	b, err := k.bundleOf(raw, life)
+func (e *env) send(ctx context.Context, raw []byte, life time.Duration) error {
+	b, err := e.bundleOf(raw, life)
 	if err != nil {
 		return err
 	}
-	return k.submit(ctx, b)
+	return e.submit(ctx, b)
 }
 
-func (k *Desk) submit(ctx context.Context, b bundle.Bundle) error {
-	defer k.d.Wake()
-	return k.d.Agent.Submit(ctx, b, mesh.SubmitOptions{})
+func (e *env) submit(ctx context.Context, b bundle.Bundle) error {
+	defer e.Wake()
+	return e.Agent.Submit(ctx, b, mesh.SubmitOptions{})
 }
 
-func (k *Desk) bundleOf(raw []byte, life time.Duration) (bundle.Bundle, error) {
+func (e *env) bundleOf(raw []byte, life time.Duration) (bundle.Bundle, error) {
 	var key bundle.PurgeKey
 	rand.Read(key[:])
-	secret := k.d.Roster.Secrets()[0]
+	secret := e.Roster.Secrets()[0]
 	tag := note.Tag(secret)
 	h := bundle.Header{Version: bundle.Version, Tag: tag, Lifetime: life, Commitment: key.Commit(tag), Kind: bundle.KindMessage}
 	return bundle.New(h, note.Seal(secret, raw), 0)
 }
 
 // orderLife is how long an order travels, and may be begun.
-func (k *Desk) orderLife() time.Duration { return k.d.Roster.Root().Preset().MaxDelay() }
+func (e *env) orderLife() time.Duration { return e.Roster.Root().Preset().MaxDelay() }

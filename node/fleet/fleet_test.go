@@ -24,7 +24,7 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-// reportBytes is the size of a report's bundle, for a board with a name and two findings.
+// reportBytes is the size of a report's bundle, for a machine with a name and two findings.
 func reportBytes(tb testing.TB) int {
 	now := time.Now().Unix()
 	r := note.Report{
@@ -162,21 +162,21 @@ func deps(t *testing.T, n notetest.Network, c *clock) Deps {
 func TestRemovedAdminOrdersNothing(t *testing.T) {
 	n := notetest.New(t)
 	k := Open(deps(t, n, &clock{time.Now()}))
-	r := k.d.Roster
+	r := k.env.Roster
 	lost, other := n.Admin(identity.RoleAdmin, identity.Appointed), n.Admin(identity.RoleAdmin, identity.Appointed)
 	evil := n.Package("9.0.0", []byte("evil"))
 	evil.Number = 1 << 53
 	must(0, k.takeOrder(lost.Sign(evil)))
-	must(0, k.takeOrder(lost.Sign(note.Order{Kind: note.Name, Number: 1, Node: k.self[:], Name: "vehicle 3"})))
+	must(0, k.takeOrder(lost.Sign(note.Order{Kind: note.Name, Number: 1, Node: k.env.self[:], Name: "vehicle 3"})))
 	must(0, r.Apply(must(r.Seal(roster.Certificate(identity.Chain{lost.Cert})))))
 	for _, o := range must(r.Remove(n.Key, r.Estate(lost.Cert), time.Now())) {
 		must(0, r.Apply(must(r.Seal(o))))
 	}
-	if o, _ := k.orders(); o.pack.Number != 0 || o.name.Name != "vehicle 3" || k.takeOrder(lost.Sign(evil)) == nil {
+	if o, _ := k.ownOrders(); o.pack.Number != 0 || o.name.Name != "vehicle 3" || k.takeOrder(lost.Sign(evil)) == nil {
 		t.Error("the package counts, or the name is gone")
 	}
 	must(0, k.takeOrder(other.Sign(n.Package("2.0.0", []byte("good")))))
-	if o, _ := k.orders(); o.pack.Version != "2.0.0" {
+	if o, _ := k.ownOrders(); o.pack.Version != "2.0.0" {
 		t.Error("a removed admin's number keeps others out")
 	}
 }
@@ -201,7 +201,7 @@ func TestOldOrdersChangeNothing(t *testing.T) {
 		if err := k.saveOrders(); err != nil {
 			t.Fatal(err)
 		}
-		o, _ := k.orders()
+		o, _ := k.ownOrders()
 		return o
 	}
 	if o := after(start, pack, push(2)); o.word.Number != 2 || o.settings.Number != 2 {

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"outrider/mesh"
@@ -45,88 +47,80 @@ var needs = map[note.Kind]string{
 	note.Waive:    "only a full admin may waive the second signature",
 }
 
-// give signs an order and sends it. fill completes it once the admin is known to have a say.
-func (k *Desk) give(ctx context.Context, q wire.NodesCall, kind note.Kind, fill func(*note.Order) error) error {
+// An issuer signs and publishes an admin's orders.
+type issuer struct {
+	env    *env
+	ledger *ledger
+
+	imported atomic.Uint64 // number of the last settings for this node that came by a link opened here
+
+	mu     sync.Mutex // serialises orders; taken before the ledger's lock
+	drafts []draft    // uploaded, not signed yet
+}
+
+// issue signs an order and sends it. fill completes it once the admin is known to have a say.
+func (is *issuer) issue(ctx context.Context, q wire.NodesCall, kind note.Kind, fill func(*note.Order) error) error {
 	o := note.Order{Kind: kind, WatchS: q.WatchS, WithinS: q.WithinS}
 	if time.Duration(max(q.WatchS, q.WithinS))*time.Second > note.MaxTrial {
 		return invalid("a trial takes 24 hours at most")
 	}
 	if q.Node != "" && kind == note.Ask || kind == note.Name || kind == note.Settings {
-		id, err := k.find(q.Node)
+		id, err := is.ledger.find(q.Node)
 		if err != nil {
 			return err
 		}
 		o.Node = id[:]
 	}
-	admin, err := k.d.Admin(ctx, []byte(q.AdminPassword))
+	admin, err := is.env.Admin(ctx, []byte(q.AdminPassword))
 	if err != nil {
 		return err
 	}
 	if o.Signer = admin.Cert; !note.May(admin.Cert, kind) {
 		return &chat.Plain{Text: needs[kind], Is: chat.ErrRole}
 	}
-	if !k.trusted(o) {
+	if !is.env.trusted(o) {
 		return &chat.Plain{Text: "the admin key of this node was removed, or its certificate has expired", Is: chat.ErrRole}
 	}
-	k.giving.Lock()
-	defer k.giving.Unlock()
+	is.mu.Lock()
+	defer is.mu.Unlock()
 	if err := fill(&o); err != nil {
 		return sorted(err)
 	}
-	raw, err := k.sign(o, admin)
+	raw, err := is.sign(o, admin)
 	if err != nil {
 		return err
 	}
-	return sorted(k.publish(ctx, raw))
+	return sorted(is.publish(ctx, raw))
 }
 
-func (k *Desk) sign(o note.Order, admin home.Signer) ([]byte, error) {
-	o.Made = k.d.Clock.Now().Unix()
-	o.Number = uint64(max(1, o.Made))
-	rivals := []slot{slotOf(o.Kind, o.Node)}
-	if o.Kind == note.Approve || o.Kind == note.Waive {
-		rivals[0] = slotFor(o)
-	}
-	if o.Kind == note.Package || o.Kind == note.Word { // reports name either by its number
-		rivals = []slot{{kind: note.Package}, {kind: note.Word}}
-	}
-	k.mu.Lock()
-	for _, at := range rivals {
-		if old, ok := k.book.orders[at]; ok && k.holdsSlot(old) {
-			o.Number = max(o.Number, old.Number+1)
-		}
-	}
-	for _, l := range k.book.links { // they may have been applied elsewhere
-		if slotFor(l.Order) == rivals[0] || l.Order.Confirms() && o.Confirms() {
-			o.Number = max(o.Number, l.Order.Number+1)
-		}
-	}
-	k.mu.Unlock()
-	raw, err := o.Sign(k.d.Roster.Root().ID(), admin.Key, admin.Cert)
+func (is *issuer) sign(o note.Order, admin home.Signer) ([]byte, error) {
+	o.Made = is.env.Clock.Now().Unix()
+	o.Number = is.ledger.nextNumber(o)
+	raw, err := o.Sign(is.env.Roster.Root().ID(), admin.Key, admin.Cert)
 	if errors.Is(err, note.ErrMalformed) {
 		return nil, invalid("this is too much for one command: split it into several")
 	}
 	if err == nil {
-		_, err = note.ReadOrder(k.d.Roster.Root(), raw) // better here than at every node
+		_, err = note.ReadOrder(is.env.Roster.Root(), raw) // better here than at every node
 	}
 	return raw, err
 }
 
-func (k *Desk) publish(ctx context.Context, raw []byte) error {
-	if err := k.send(ctx, raw, k.orderLife()); err != nil {
+func (is *issuer) publish(ctx context.Context, raw []byte) error {
+	if err := is.env.send(ctx, raw, is.env.orderLife()); err != nil {
 		return err
 	}
-	return errors.Join(k.takeOrder(raw), k.saveOrders())
+	return errors.Join(is.ledger.takeOrder(raw), is.ledger.saveOrders())
 }
 
 // find returns the node that has a name, or whose id begins so.
-func (k *Desk) find(who string) (id identity.NodeID, err error) {
+func (lg *ledger) find(who string) (id identity.NodeID, err error) {
 	var given, others []identity.NodeID
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for id := range k.members() {
-		switch name, _ := k.nameOf(id); {
-		case who != "" && strings.EqualFold(k.givenName(id), who): // before what a node calls itself
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	for id := range lg.env.members() {
+		switch name, _ := lg.nameOf(id); {
+		case who != "" && strings.EqualFold(lg.givenName(id), who): // before what a node calls itself
 			given = append(given, id)
 		case strings.EqualFold(name, who), len(who) >= 8 && strings.HasPrefix(id.String(), who):
 			others = append(others, id)
@@ -145,27 +139,23 @@ func (k *Desk) find(who string) (id identity.NodeID, err error) {
 }
 
 // Ask has one node report, or all; all then go on reporting while the order lives.
-func (k *Desk) Ask(ctx context.Context, q wire.NodesCall) error {
-	return k.give(ctx, q, note.Ask, func(o *note.Order) error {
+func (is *issuer) Ask(ctx context.Context, q wire.NodesCall) error {
+	return is.issue(ctx, q, note.Ask, func(o *note.Order) error {
 		if o.Node != nil {
-			o.ReplyTo = k.self[:]
+			o.ReplyTo = is.env.self[:]
 		}
 		return nil
 	})
 }
 
 // Name names a node.
-func (k *Desk) Name(ctx context.Context, q wire.NodesCall) error {
+func (is *issuer) Name(ctx context.Context, q wire.NodesCall) error {
 	if !note.GoodName(q.Name) {
 		return invalid("a node's name is one line of %d bytes at most, with no space at its ends", note.MaxName)
 	}
-	return k.give(ctx, q, note.Name, func(o *note.Order) error {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		for id := range k.members() {
-			if q.Name != "" && strings.EqualFold(k.givenName(id), q.Name) && id != identity.NodeID(o.Node) {
-				return &chat.Plain{Text: "another node has that name", Is: api.ErrConflict}
-			}
+	return is.issue(ctx, q, note.Name, func(o *note.Order) error {
+		if q.Name != "" && is.ledger.nameTaken(q.Name, identity.NodeID(o.Node)) {
+			return &chat.Plain{Text: "another node has that name", Is: api.ErrConflict}
 		}
 		o.Name = q.Name
 		return nil
@@ -173,25 +163,25 @@ func (k *Desk) Name(ctx context.Context, q wire.NodesCall) error {
 }
 
 // Push changes settings of a node.
-func (k *Desk) Push(ctx context.Context, q wire.NodesCall) error {
+func (is *issuer) Push(ctx context.Context, q wire.NodesCall) error {
 	set, err := changes(q)
 	if err != nil {
 		return err
 	}
-	return k.give(ctx, q, note.Settings, func(o *note.Order) error {
-		k.mu.Lock()
-		defer k.mu.Unlock()
+	return is.issue(ctx, q, note.Settings, func(o *note.Order) error {
 		o.Set = set
-		k.includeUnconfirmed(o)
+		is.ledger.includeUnconfirmed(o)
 		return nil
 	})
 }
 
 // includeUnconfirmed adds the last order's settings to the order that takes its place,
-// unless the node has reported on them. The lock is held.
-func (k *Desk) includeUnconfirmed(o *note.Order) {
-	last, ok := k.order(note.Settings, o.Node)
-	if !ok || k.book.reports[identity.NodeID(o.Node)].Settings.Order == last.Number {
+// unless the node has reported on them.
+func (lg *ledger) includeUnconfirmed(o *note.Order) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	last, ok := lg.order(note.Settings, o.Node)
+	if !ok || lg.reports[identity.NodeID(o.Node)].Settings.Order == last.Number {
 		return
 	}
 	if _, reset := o.Set[coreSection]; o.Core == nil && !reset && note.May(o.Signer, note.Package) {
@@ -238,7 +228,7 @@ func changes(q wire.NodesCall) (map[string]string, error) {
 }
 
 // Offer signs programs that were handed in as a package, and has them spread.
-func (k *Desk) Offer(ctx context.Context, q wire.NodesCall) error {
+func (is *issuer) Offer(ctx context.Context, q wire.NodesCall) error {
 	way, err := steer.ParseWay(q.Way)
 	if err != nil {
 		return invalid("%v", err)
@@ -247,57 +237,51 @@ func (k *Desk) Offer(ctx context.Context, q wire.NodesCall) error {
 		return invalid("the version is written as `outrider version` of the new program prints it, such as 1.2.3")
 	}
 	var old note.Order
-	err = k.give(ctx, q, note.Package, func(o *note.Order) (err error) {
-		if o.Programs, err = k.drafted(q.Programs, q.Version); err != nil {
+	err = is.issue(ctx, q, note.Package, func(o *note.Order) (err error) {
+		if o.Programs, err = is.drafted(q.Programs, q.Version); err != nil {
 			return err
 		}
-		k.mu.Lock()
-		old = k.book.orders[slot{kind: note.Package}]
-		o.Version = q.Version
-		err = k.checkUseful(*o)
-		k.mu.Unlock()
-		if err != nil {
+		old, o.Version = is.ledger.latest(note.Package), q.Version
+		if err := is.ledger.checkUseful(*o); err != nil {
 			return err
 		}
 		for _, p := range o.Programs {
 			if way != steer.AnyWay {
-				err = errors.Join(err, k.d.Agent.Steer(ctx, p.Root, steer.Change{Way: &way}))
+				err = errors.Join(err, is.env.Agent.Steer(ctx, p.Root, steer.Change{Way: &way}))
 			}
 			if err == nil {
-				err = k.spreadProgram(ctx, p)
+				err = is.spreadProgram(ctx, p)
 			}
 		}
 		return err
 	})
 	if err == nil {
-		k.withdraw(ctx, old)
+		is.withdraw(ctx, old)
 	}
 	return err
 }
 
 // Start gives the word to run the newest package, to some nodes or all.
-func (k *Desk) Start(ctx context.Context, q wire.NodesCall) error {
-	return k.give(ctx, q, note.Word, func(o *note.Order) (err error) {
-		if o.Nodes, err = k.findAll(q.Nodes); err != nil {
+func (is *issuer) Start(ctx context.Context, q wire.NodesCall) error {
+	return is.issue(ctx, q, note.Word, func(o *note.Order) (err error) {
+		if o.Nodes, err = is.ledger.findAll(q.Nodes); err != nil {
 			return err
 		}
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		pack, err := k.packageOf(q.Version)
-		if err == nil && !k.approved(pack) {
+		pack, approved, err := is.ledger.packageOf(q.Version)
+		if err == nil && !approved {
 			err = errUnapproved
 		}
-		o.Package, o.Last = pack.ID(), k.self[:]
+		o.Package, o.Last = pack.ID(), is.env.self[:]
 		return err
 	})
 }
 
-func (k *Desk) findAll(names []string) (ids [][]byte, err error) {
+func (lg *ledger) findAll(names []string) (ids [][]byte, err error) {
 	if len(names) > note.MaxNodes {
 		return nil, invalid("name %d nodes at most, or none for all", note.MaxNodes)
 	}
 	for _, who := range names {
-		id, err := k.find(who)
+		id, err := lg.find(who)
 		if err != nil {
 			return nil, err
 		}
@@ -306,16 +290,43 @@ func (k *Desk) findAll(names []string) (ids [][]byte, err error) {
 	return ids, nil
 }
 
-// packageOf returns the newest package if it has a version. The lock is held.
-func (k *Desk) packageOf(version string) (note.Order, error) {
-	pack, ok := k.order(note.Package, nil)
+// packageOf returns the newest package if it has a version.
+func (lg *ledger) packageOf(version string) (pack note.Order, approved bool, err error) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	pack, ok := lg.order(note.Package, nil)
 	if !ok || pack.Version != version {
-		return pack, notFound("the newest package is not of that version; `outrider update` shows it")
+		return pack, false, notFound("the newest package is not of that version; `outrider update` shows it")
 	}
-	return pack, nil
+	return pack, lg.approved(pack), nil
 }
 
 // Stop takes the word back. A trial that has begun goes on.
-func (k *Desk) Stop(ctx context.Context, q wire.NodesCall) error {
-	return k.give(ctx, q, note.Word, func(*note.Order) error { return nil })
+func (is *issuer) Stop(ctx context.Context, q wire.NodesCall) error {
+	return is.issue(ctx, q, note.Word, func(*note.Order) error { return nil })
+}
+
+// nextNumber returns a number with which an order outranks those that it replaces.
+func (lg *ledger) nextNumber(o note.Order) uint64 {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	o.Number = uint64(max(1, o.Made))
+	rivals := []slot{slotOf(o.Kind, o.Node)}
+	if o.Kind == note.Approve || o.Kind == note.Waive {
+		rivals[0] = slotFor(o)
+	}
+	if o.Kind == note.Package || o.Kind == note.Word { // reports name either by its number
+		rivals = []slot{{kind: note.Package}, {kind: note.Word}}
+	}
+	for _, at := range rivals {
+		if old, ok := lg.orders[at]; ok && lg.env.holdsSlot(old) {
+			o.Number = max(o.Number, old.Number+1)
+		}
+	}
+	for _, l := range lg.links { // they may have been applied elsewhere
+		if slotFor(l.Order) == rivals[0] || l.Order.Confirms() && o.Confirms() {
+			o.Number = max(o.Number, l.Order.Number+1)
+		}
+	}
+	return o.Number
 }

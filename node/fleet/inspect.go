@@ -65,13 +65,15 @@ func stampedVersions(f *elf.File) (found []string) {
 	return found
 }
 
-// checkUseful refuses a package that no node would install. The lock is held.
-func (k *Desk) checkUseful(pack note.Order) error {
+// checkUseful refuses a package that no node would install.
+func (lg *ledger) checkUseful(pack note.Order) error {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
 	var fits, recent bool
-	for id := range k.members() {
-		r, reported := k.book.reports[id]
-		if id == k.self {
-			r.Arch, r.Version, reported = runtime.GOARCH, k.d.Version, true
+	for id := range lg.env.members() {
+		r, reported := lg.reports[id]
+		if id == lg.env.self {
+			r.Arch, r.Version, reported = runtime.GOARCH, lg.env.Version, true
 		}
 		_, has := pack.Program(r.Arch)
 		fits = fits || has || !reported

@@ -49,8 +49,8 @@ func (l Link) Kind() string {
 }
 
 // OpenLink verifies a link's signatures. It does not check dates or revocations.
-func (k *Desk) OpenLink(text string) (l Link, err error) {
-	root := k.d.Roster.Root()
+func (lg *ledger) OpenLink(text string) (l Link, err error) {
+	root := lg.env.Roster.Root()
 	l.text = text
 	l.Change, err = deeplink.OpenChange(text, root.ID(), func(command []byte) (_ identity.PublicKey, err error) {
 		l.Order, err = note.ReadOrder(root, command)
@@ -63,8 +63,8 @@ func (k *Desk) OpenLink(text string) (l Link, err error) {
 }
 
 // DraftSettings returns the unsigned command for a link with settings or core access, and its node's name.
-func (k *Desk) DraftSettings(q wire.NewConfigLink, admin identity.Certificate) (o note.Order, name string, err error) {
-	id, err := k.find(q.Node)
+func (is *issuer) DraftSettings(q wire.NewConfigLink, admin identity.Certificate) (o note.Order, name string, err error) {
+	id, err := is.ledger.find(q.Node)
 	if err != nil {
 		return o, "", err
 	}
@@ -77,83 +77,85 @@ func (k *Desk) DraftSettings(q wire.NewConfigLink, admin identity.Certificate) (
 	default:
 		err = &chat.Plain{Text: "only a full admin may give a node access to a core", Is: chat.ErrRole}
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.includeUnconfirmed(&o)
-	name, _ = k.nameOf(id)
-	return o, name, err
+	is.ledger.includeUnconfirmed(&o)
+	return o, is.ledger.displayName(id), err
 }
 
 // MakeLink signs a command into a link, and adds that to the list. It sends nothing.
-func (k *Desk) MakeLink(o note.Order, c deeplink.Change, admin home.Signer) (l Link, err error) {
-	k.giving.Lock()
-	defer k.giving.Unlock()
-	if c.Command, err = k.sign(o, admin); err != nil {
+func (is *issuer) MakeLink(o note.Order, c deeplink.Change, admin home.Signer) (l Link, err error) {
+	is.mu.Lock()
+	defer is.mu.Unlock()
+	if c.Command, err = is.sign(o, admin); err != nil {
 		return l, err
 	}
-	frame, err := deeplink.SealChange(c, admin.Key, k.d.Roster.Root().ID())
+	frame, err := deeplink.SealChange(c, admin.Key, is.env.Roster.Root().ID())
 	if err != nil {
 		return l, invalid("this change is too large for a link: send it over the mesh or by USB drive")
 	}
-	if l, err = k.OpenLink(deeplink.Link(frame)); err != nil {
+	if l, err = is.ledger.OpenLink(deeplink.Link(frame)); err != nil {
 		return l, err
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	links := append([]Link{l}, k.book.links[:min(len(k.book.links), maxLinks-1)]...)
+	return l, is.ledger.addLink(l)
+}
+
+// addLink lists a link once it is saved.
+func (lg *ledger) addLink(l Link) (err error) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	links := append([]Link{l}, lg.links[:min(len(lg.links), maxLinks-1)]...)
 	var texts [][]byte
 	for _, l := range links {
 		texts = append(texts, []byte(l.text))
 	}
-	if err = k.writeFile(linksFile, texts...); err == nil {
-		k.book.links = links
+	if err = lg.env.writeFile(linksFile, texts...); err == nil {
+		lg.links = links
 	}
-	return l, err
+	return err
 }
 
 // Knows reports whether this node has a link's command. The error is ErrSuperseded or nil.
-func (k *Desk) Knows(o note.Order) (bool, error) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	old, ok := k.book.orders[slotFor(o)]
-	if ok && k.trusted(old) && old.Outranks(o) {
+func (lg *ledger) Knows(o note.Order) (bool, error) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	old, ok := lg.orders[slotFor(o)]
+	if ok && lg.env.trusted(old) && old.Outranks(o) {
 		return false, ErrSuperseded
 	}
-	return bytes.Equal(old.Raw, o.Raw) || k.book.forgotten(o), nil
+	return bytes.Equal(old.Raw, o.Raw) || lg.forgotten(o), nil
 }
 
 // Import puts a link's command into the mesh, once.
-func (k *Desk) Import(ctx context.Context, o note.Order) error {
-	k.giving.Lock()
-	defer k.giving.Unlock()
-	if known, err := k.Knows(o); known || err != nil {
+func (is *issuer) Import(ctx context.Context, o note.Order) error {
+	is.mu.Lock()
+	defer is.mu.Unlock()
+	if known, err := is.ledger.Knows(o); known || err != nil {
 		return err
 	}
-	if bytes.Equal(o.Node, k.self[:]) {
-		k.imported.Store(o.Number)
+	if bytes.Equal(o.Node, is.env.self[:]) {
+		is.imported.Store(o.Number)
 	}
-	return sorted(k.publish(ctx, o.Raw))
+	return sorted(is.publish(ctx, o.Raw))
 }
 
 // Links lists the links that were made here and that nodes still report on, newest first.
-func (k *Desk) Links() []Link {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(k.book.links), func(l Link) bool { return k.stale(l.Order) })
+func (lg *ledger) Links() []Link {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(lg.links), func(l Link) bool { return lg.env.stale(l.Order) })
 }
 
 // Track tells which nodes have a link's change.
-func (k *Desk) Track(l Link) wire.ConfigLink {
+func (lg *ledger) Track(l Link) wire.ConfigLink {
 	o := l.Order
 	out := wire.ConfigLink{
 		ID: hex.EncodeToString(o.ID()[:8]), Kind: l.Kind(), Name: l.Name, Link: l.text, Nodes: []wire.LinkTarget{},
-		Made: wire.At(time.Unix(o.Made, 0)), Expires: wire.At(time.Unix(l.Expires, 0)), Expired: k.d.Clock.Now().Unix() >= l.Expires,
+		Made: wire.At(time.Unix(o.Made, 0)), Expires: wire.At(time.Unix(l.Expires, 0)), Expired: lg.env.Clock.Now().Unix() >= l.Expires,
 	}
 	receipt := receiptOf(o)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	for id := range k.members() {
-		n, r := wire.LinkTarget{ID: id.String(), Progress: wire.Progress{State: unconfirmed}}, k.book.reports[id]
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	for id := range lg.env.members() {
+		n, r := wire.LinkTarget{ID: id.String(), Progress: wire.Progress{State: unconfirmed}}, lg.reports[id]
 		switch {
 		case o.Confirms():
 			if hasReceipts(r.Receipts, receipt) {
@@ -166,7 +168,7 @@ func (k *Desk) Track(l Link) wire.ConfigLink {
 		case r.Settings.Order > o.Number:
 			n.State = superseded
 		}
-		n.Name, _ = k.nameOf(id)
+		n.Name, _ = lg.nameOf(id)
 		out.Nodes = append(out.Nodes, n)
 	}
 	slices.SortFunc(out.Nodes, func(a, b wire.LinkTarget) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.ID, b.ID)) })

@@ -20,10 +20,10 @@ import (
 const sent = "sent"
 
 // members are the nodes that nobody has revoked, with the ends of their certificates.
-func (k *Desk) members() map[identity.NodeID]time.Time {
+func (e *env) members() map[identity.NodeID]time.Time {
 	all := map[identity.NodeID]time.Time{}
-	all[k.self], _ = k.d.Roster.OwnUntil()
-	for _, p := range k.d.Roster.Places() {
+	all[e.self], _ = e.Roster.OwnUntil()
+	for _, p := range e.Roster.Places() {
 		if p.Cert.Class == identity.ClassNode {
 			all[p.Cert.NodeID()] = p.Ends
 		}
@@ -32,51 +32,52 @@ func (k *Desk) members() map[identity.NodeID]time.Time {
 }
 
 // GivenName is the name under which an admin has signed a node, or empty.
-func (k *Desk) GivenName(id identity.NodeID) string {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.givenName(id)
+func (lg *ledger) GivenName(id identity.NodeID) string {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	return lg.givenName(id)
 }
 
-func (k *Desk) givenName(id identity.NodeID) string {
-	return k.book.orders[slotOf(note.Name, id[:])].Name
+func (lg *ledger) givenName(id identity.NodeID) string {
+	return lg.orders[slotOf(note.Name, id[:])].Name
 }
 
 // nameOf prefers an admin's word to the node's memory of it. The lock is held.
-func (k *Desk) nameOf(id identity.NodeID) (name string, named bool) {
-	name = k.book.reports[id].Name
-	if o, ok := k.order(note.Name, id[:]); ok {
+func (lg *ledger) nameOf(id identity.NodeID) (name string, named bool) {
+	name = lg.reports[id].Name
+	if o, ok := lg.order(note.Name, id[:]); ok {
 		name = o.Name
 	}
 	if name == "" {
-		return k.d.NameOf(id), false
+		return lg.env.NameOf(id), false
 	}
 	return name, true
 }
 
 // List tells what is known of all nodes. It sends nothing.
-func (k *Desk) List(ctx context.Context) wire.Nodes {
-	s, _ := boot.Load(k.d.Home.Place())
-	k.mu.Lock()
-	now := news{Settings: s.Settings, Update: k.shown}
-	k.mu.Unlock()
-	own := heard{k.report(ctx, now, s, findingsAge), k.d.Clock.Now()}
-	own.Node = k.self
-	linked := k.d.Heard(ctx)
+func (m *Manager) List(ctx context.Context) wire.Nodes {
+	s, _ := boot.Load(m.env.Home.Place())
+	now := news{Settings: s.Settings, Update: m.updater.outcome()}
+	own := heard{m.reporter.build(ctx, now, s, findingsAge), m.env.Clock.Now()}
+	own.Node = m.env.self
+	return m.ledger.list(own, m.env.Heard(ctx))
+}
 
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	out := wire.Nodes{Pushable: config.Pushable(), SecondSignature: k.signaturesRequired() > 1}
-	if o, ok := k.order(note.Ask, nil); ok {
+// list takes this node's current report, and when each neighbour last had a link.
+func (lg *ledger) list(own heard, linked map[identity.NodeID]time.Time) wire.Nodes {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	out := wire.Nodes{Pushable: config.Pushable(), SecondSignature: lg.signaturesRequired() > 1}
+	if o, ok := lg.order(note.Ask, nil); ok {
 		out.Asked = wire.At(time.Unix(o.Made, 0))
 	}
-	pack, _ := k.order(note.Package, nil)
-	word, _ := k.order(note.Word, nil)
+	pack, _ := lg.order(note.Package, nil)
+	word, _ := lg.order(note.Word, nil)
 	undo, undone := word.Undoes() && word.Number > pack.Number, true
-	for id, ends := range k.members() {
-		n := wire.ListedNode{ID: id.String(), Self: id == k.self, LastSeen: wire.At(linked[id]), Ends: wire.At(ends), Ended: k.d.Clock.Now().After(ends)}
-		n.Name, n.Named = k.nameOf(id)
-		h, reported := k.book.reports[id]
+	for id, ends := range lg.env.members() {
+		n := wire.ListedNode{ID: id.String(), Self: id == lg.env.self, LastSeen: wire.At(linked[id]), Ends: wire.At(ends), Ended: lg.env.Clock.Now().After(ends)}
+		n.Name, n.Named = lg.nameOf(id)
+		h, reported := lg.reports[id]
 		if n.Self {
 			h, reported = own, true
 		}
@@ -85,7 +86,7 @@ func (k *Desk) List(ctx context.Context) wire.Nodes {
 				n.LastSeen = wire.At(h.at)
 			}
 		}
-		if o, ok := k.book.orders[slotOf(note.Settings, id[:])]; ok && h.Settings.Order != o.Number {
+		if o, ok := lg.orders[slotOf(note.Settings, id[:])]; ok && h.Settings.Order != o.Number {
 			n.Settings = &wire.Progress{State: sent}
 		} else if h.Settings.Order != 0 {
 			n.Settings = &wire.Progress{State: h.Settings.State, Why: h.Settings.Why}
@@ -108,7 +109,7 @@ func (k *Desk) List(ctx context.Context) wire.Nodes {
 			out.Update.State = "undoing"
 		case undo && len(word.Nodes) == 0:
 			out.Update.State = "undone"
-		case out.Update.State != "done" && !k.approved(pack):
+		case out.Update.State != "done" && !lg.approved(pack):
 			out.Update.State = "unapproved"
 		}
 	}
@@ -173,4 +174,23 @@ func reportView(h heard) *wire.NodeReport {
 		r.Findings = append(r.Findings, wire.NodeFinding{ID: f.ID, Severity: severity, Sentence: f.Sentence, Cure: f.Cure})
 	}
 	return r
+}
+
+// nameTaken reports whether an admin has given the name to another node.
+func (lg *ledger) nameTaken(name string, except identity.NodeID) bool {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	for id := range lg.env.members() {
+		if strings.EqualFold(lg.givenName(id), name) && id != except {
+			return true
+		}
+	}
+	return false
+}
+
+func (lg *ledger) displayName(id identity.NodeID) string {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	name, _ := lg.nameOf(id)
+	return name
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"outrider/mesh/cla"
@@ -20,13 +21,13 @@ const (
 	defaultWatch = 2 * time.Minute
 	// farewell is for the report of a trial to leave before the node does.
 	farewell = 500 * time.Millisecond
-	// stickPatience is how long a trial waits for a stick: a command that hangs must not
+	// stickPatience is how long a trial waits for a USB sync: a command that hangs must not
 	// keep a node from its orders.
 	stickPatience = 15 * time.Minute
 )
 
 // byClass has how long a node may look for a neighbour after a change, and how lately
-// it must have had one for an update to need one: a board that drives off must not halt
+// it must have had one for an update to need one: a machine that drives off must not halt
 // all others. Settings are likelier to cut it off, and need one after a day still.
 var byClass = map[cla.Class]struct{ within, lately time.Duration }{
 	cla.LAN:   {5 * time.Minute, 15 * time.Second},
@@ -34,116 +35,133 @@ var byClass = map[cla.Class]struct{ within, lately time.Duration }{
 	cla.Radio: {45 * time.Minute, 20 * time.Minute},
 }
 
+// An updater applies settings, updates and rollbacks to this node. One goroutine steps it.
+type updater struct {
+	env      *env
+	ledger   *ledger
+	reporter *reporter
+	probe    *probe
+	imported func() uint64 // see issuer
+
+	stock    stock
+	queue    queue
+	held     time.Time // since when a trial waits for a USB sync
+	repeated time.Time // when the requirement of two signatures was last sent again
+
+	mu    sync.Mutex
+	shown note.Outcome // of the update, as of the last step
+}
+
 // orders are those that this node is to follow; one that is missing has number 0.
 type orders struct {
 	askAll, askMe, name, settings, pack, word, undo note.Order
 }
 
-func (k *Desk) orders() (o orders, some bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	o.askAll, _ = k.order(note.Ask, nil)
-	o.askMe, _ = k.order(note.Ask, k.self[:])
-	o.name, _ = k.order(note.Name, k.self[:])
-	o.settings, _ = k.order(note.Settings, k.self[:])
-	o.pack, _ = k.order(note.Package, nil)
-	switch word, ok := k.order(note.Word, nil); {
-	case !ok || !word.Means(k.self):
+func (lg *ledger) ownOrders() (o orders, some bool) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	o.askAll, _ = lg.order(note.Ask, nil)
+	o.askMe, _ = lg.order(note.Ask, lg.env.self[:])
+	o.name, _ = lg.order(note.Name, lg.env.self[:])
+	o.settings, _ = lg.order(note.Settings, lg.env.self[:])
+	o.pack, _ = lg.order(note.Package, nil)
+	switch word, ok := lg.order(note.Word, nil); {
+	case !ok || !word.Means(lg.env.self):
 	case word.Undoes():
 		o.undo = word
-	case o.pack.Number != 0 && bytes.Equal(word.Package, o.pack.ID()) && k.approved(o.pack):
+	case o.pack.Number != 0 && bytes.Equal(word.Package, o.pack.ID()) && lg.approved(o.pack):
 		o.word = word
 	}
-	return o, len(k.book.orders) > 0 || k.probe.wanted
+	return o, len(lg.orders) > 0
 }
 
-// look does what is due, and returns how soon to look again.
-func (k *Desk) look(ctx context.Context) time.Duration {
-	o, some := k.orders()
-	if !some {
-		return idleLook
+// step does what is due, and returns how soon to step again.
+func (u *updater) step(ctx context.Context) time.Duration {
+	o, some := u.ledger.ownOrders()
+	if !some && !u.probe.isWanted() {
+		return idleStep
 	}
 	// First of all: what is carried out must outrank its forerunners after a restart.
-	if err := k.saveOrders(); err != nil {
-		k.d.Log.Warn("admin commands are delayed: cannot save them", "err", err)
-		sleep(ctx, idleLook)
-		return busyLook
+	if err := u.ledger.saveOrders(); err != nil {
+		u.env.Log.Warn("admin commands are delayed: cannot save them", "err", err)
+		sleep(ctx, idleStep)
+		return busyStep
 	}
-	k.saveReports(10 * time.Minute)
-	s, err := boot.Load(k.d.Home.Place()) // the guard has said what is wrong with it
+	u.ledger.saveReports(10 * time.Minute)
+	s, err := boot.Load(u.env.Home.Place()) // the supervisor has said what is wrong with it
 	if err == nil && s.Trial == nil {
-		k.removeUnusedCredentials(s.Proven.Settings)
+		u.removeUnusedCredentials(s.Proven.Settings)
 	}
-	k.sendProbe(ctx, s.Trial)
-	k.repeatRequirement(ctx)
+	u.probe.send(ctx, s.Trial)
+	u.repeatRequirement(ctx)
 	update := s.Update
 	var trial *boot.Trial
-	if s.Trial == nil && k.d.Restart != nil {
-		if trial = k.pushed(ctx, o.settings, &s); trial == nil {
-			trial = k.releaseFloor(s)
+	if s.Trial == nil && u.env.Restart != nil {
+		if trial = u.pushed(ctx, o.settings, &s); trial == nil {
+			trial = u.releaseFloor(s)
 		}
 		if trial == nil {
-			update, trial = k.update(ctx, o, s)
+			update, trial = u.update(ctx, o, s)
 		}
 	} else if s.Trial != nil && !s.Trial.Update {
-		update = k.voice.said.News.Update
+		update = u.reporter.lastNews().Update
 	}
-	if k.waitsForStick(trial != nil) {
-		return busyLook
+	if u.waitsForDrive(trial != nil) {
+		return busyStep
 	}
 	if trial != nil {
 		s.Begin(*trial)
-		if err := s.Save(k.d.Home.Place()); err != nil {
-			k.d.Log.Warn("the trial period is delayed: cannot save the boot state", "err", err)
-			sleep(ctx, idleLook)
-			return busyLook
+		if err := s.Save(u.env.Home.Place()); err != nil {
+			u.env.Log.Warn("the trial period is delayed: cannot save the boot state", "err", err)
+			sleep(ctx, idleStep)
+			return busyStep
 		}
-		if update = k.voice.said.News.Update; trial.Update {
+		if update = u.reporter.lastNews().Update; trial.Update {
 			update = s.Update
 		}
 	}
-	k.mu.Lock()
-	k.shown = update
-	k.mu.Unlock()
-	now := news{AskedAll: o.askAll.Number, AskedMe: o.askMe.Number, Name: o.name.Name, Settings: s.Settings, Update: update, Receipts: k.receipts()}
+	u.mu.Lock()
+	u.shown = update
+	u.mu.Unlock()
+	now := news{AskedAll: o.askAll.Number, AskedMe: o.askMe.Number, Name: o.name.Name, Settings: s.Settings, Update: update, Receipts: u.ledger.receipts()}
 	if trial != nil {
-		k.leave(ctx, now, s)
-		return idleLook
+		u.restart(ctx, now, s)
+		return idleStep
 	}
-	if left := k.speak(ctx, now, s); left || s.Trial != nil {
-		return busyLook
+	if left := u.reporter.sendIfDue(ctx, now, s); left || s.Trial != nil {
+		return busyStep
 	}
 	if update.State == note.Ready { // reports wake it; this is for the times of the queue
-		watch, _ := times(o.word, k.d.Settings.LinkClass())
-		return min(watch/10, idleLook)
+		watch, _ := times(o.word, u.env.Settings.LinkClass())
+		return min(watch/10, idleStep)
 	}
-	return idleLook
+	return idleStep
 }
 
-// waitsForStick reports whether a trial that is due is put off. The new start would cut
-// the contact, and the stick would leave without the mail that it came for.
-func (k *Desk) waitsForStick(due bool) bool {
-	if !due || !k.d.Stick() {
-		k.held = time.Time{}
+// waitsForDrive reports whether a trial that is due is put off. The new start would cut
+// the contact, and the drive would leave without the mail that it came for.
+func (u *updater) waitsForDrive(due bool) bool {
+	if !due || !u.env.Stick() {
+		u.held = time.Time{}
 		return false
 	}
-	if k.held.IsZero() {
-		k.held = time.Now()
-		k.d.Log.Info("the trial period is delayed until the USB sync ends")
+	if u.held.IsZero() {
+		u.held = time.Now()
+		u.env.Log.Info("the trial period is delayed until the USB sync ends")
 	}
-	return time.Since(k.held) < stickPatience
+	return time.Since(u.held) < stickPatience
 }
 
-// leave says that a trial begins, and ends the node.
-func (k *Desk) leave(ctx context.Context, now news, s boot.State) {
-	k.d.Log.Info("restarting the node for a trial period", "update", s.Trial.Update)
-	now.AskedMe = k.voice.said.News.AskedMe // answered after the start, with words
-	r := k.report(ctx, now, s, findingsAge)
+// restart says that a trial begins, and ends the node.
+func (u *updater) restart(ctx context.Context, now news, s boot.State) {
+	u.env.Log.Info("restarting the node for a trial period", "update", s.Trial.Update)
+	now.AskedMe = u.reporter.lastNews().AskedMe // answered after the start, with words
+	r := u.reporter.build(ctx, now, s, findingsAge)
 	withoutWords(r.Findings)
-	if k.say(ctx, r, now) == nil {
+	if u.reporter.send(ctx, r, now) == nil {
 		sleep(ctx, farewell)
 	}
-	k.d.Restart()
+	u.env.Restart()
 	<-ctx.Done()
 }
 
@@ -152,48 +170,48 @@ func times(o note.Order, class cla.Class) (watch, within time.Duration) {
 	return cmp.Or(time.Duration(o.WatchS)*time.Second, defaultWatch), cmp.Or(time.Duration(o.WithinS)*time.Second, byClass[class].within)
 }
 
-func (k *Desk) trial(ctx context.Context, o note.Order, setup boot.Setup) *boot.Trial {
+func (u *updater) trial(ctx context.Context, o note.Order, setup boot.Setup) *boot.Trial {
 	t := &boot.Trial{Setup: setup, Order: o.Number, Update: o.Kind == note.Word}
-	t.Watch, t.Within = times(o, k.d.Settings.LinkClass())
+	t.Watch, t.Within = times(o, u.env.Settings.LinkClass())
 	lately := 24 * time.Hour
-	if t.Update || o.Number == k.imported.Load() { // links are brought to nodes that are cut off already
-		lately = byClass[k.d.Settings.LinkClass()].lately
+	if t.Update || o.Number == u.imported() { // links are brought to nodes that are cut off already
+		lately = byClass[u.env.Settings.LinkClass()].lately
 	}
-	for id, at := range k.d.Heard(ctx) {
-		t.Contact = t.Contact || k.noStick(id) && k.d.Clock.Now().Sub(at) < lately
+	for id, at := range u.env.Heard(ctx) {
+		t.Contact = t.Contact || u.env.isNodeOrCore(id) && u.env.Clock.Now().Sub(at) < lately
 	}
 	return t
 }
 
-func (k *Desk) noStick(neighbour identity.NodeID) bool {
-	return neighbour == k.d.Core || k.d.Roster.HeardOfNode(neighbour)
+func (e *env) isNodeOrCore(neighbour identity.NodeID) bool {
+	return neighbour == e.Core || e.Roster.HeardOfNode(neighbour)
 }
 
 // pushed returns the trial for settings that were not tried yet, or refuses them.
-func (k *Desk) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Trial {
+func (u *updater) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Trial {
 	if o.Number == 0 || o.Number == s.Settings.Order {
 		return nil
 	}
 	setup := s.Proven
-	file, err := k.d.File()
+	file, err := u.env.File()
 	var set map[string]string
 	if err == nil {
-		set, err = k.settingsOf(o)
+		set, err = u.settingsOf(o)
 	}
 	if err == nil {
 		setup.Settings, err = merge(file, setup.Settings, set)
 	}
 	if err == nil {
 		// Without a neighbour, the web app is where a link could undo the change.
-		if t := k.trial(ctx, o, setup); t.Contact || !k.closesWebApp(file, setup.Settings) {
+		if t := u.trial(ctx, o, setup); t.Contact || !u.closesWebApp(file, setup.Settings) {
 			return t
 		}
 		err = errors.New("they would close the web app of a node that has no neighbour")
 	}
-	k.d.Log.Warn("remote settings are refused", "err", err)
+	u.env.Log.Warn("remote settings are refused", "err", err)
 	s.Settings = note.Outcome{Order: o.Number, State: note.Refused, Why: note.BadSettings}
-	if err := s.Save(k.d.Home.Place()); err != nil {
-		k.d.Log.Warn("cannot save the refusal", "err", err)
+	if err := s.Save(u.env.Home.Place()); err != nil {
+		u.env.Log.Warn("cannot save the refusal", "err", err)
 	}
 	return nil
 }
@@ -217,48 +235,61 @@ func merge(file config.Config, before []config.Pushed, set map[string]string) (a
 
 // update says how far this node is with the newest package, and returns its trial
 // when it is this node's turn.
-func (k *Desk) update(ctx context.Context, o orders, s boot.State) (note.Outcome, *boot.Trial) {
-	newer := note.Newer(o.pack.Version, k.d.Version)
-	here, why := k.fetch(o.pack, newer, s)
+func (u *updater) update(ctx context.Context, o orders, s boot.State) (note.Outcome, *boot.Trial) {
+	newer := note.Newer(o.pack.Version, u.env.Version)
+	here, why := u.fetch(o.pack, newer, s)
 	at := note.Outcome{Order: cmp.Or(o.word.Number, o.pack.Number)}
-	undo := o.undo.Number != 0 && o.undo.Version == k.d.Version && o.undo.Number != s.Update.Order
+	undo := o.undo.Number != 0 && o.undo.Version == u.env.Version && o.undo.Number != s.Update.Order
 	switch {
 	case undo && s.Proven.Package != nil:
-		return s.Update, k.rollBack(ctx, o.undo, s)
+		return s.Update, u.rollBack(ctx, o.undo, s)
 	case undo && o.undo.Number > o.pack.Number:
 		return note.Outcome{Order: o.undo.Number, State: note.Refused, Why: note.Installed}, nil
 	case o.undo.Number > o.pack.Number && o.undo.Number == s.Update.Order:
 		return s.Update, nil
 	case o.pack.Number == 0, at.Order == s.Update.Order, o.word.Number == 0 && s.Update.Order > o.pack.Number && s.Update.State == note.Back:
 		return s.Update, nil
-	case o.pack.Version == k.d.Version:
+	case o.pack.Version == u.env.Version:
 		at.State = note.Done
 	case !newer:
 		at.State, at.Why = note.Refused, note.NotNewer
 	case why != "":
 		at.State, at.Why = note.Refused, why
 	case !here:
-		return k.voice.said.News.Update, nil // nothing new to say
+		return u.reporter.lastNews().Update, nil // nothing new to say
 	case o.word.Number == 0:
 		at.State = note.Waiting
 	default:
 		at.State = note.Ready
-		if k.voice.said.News.Update == at && k.myTurn(o.word) {
-			return at, k.trial(ctx, o.word, boot.Setup{Package: o.pack.Raw, Root: k.d.Roster.Root().Raw(), Settings: s.Proven.Settings})
+		if u.reporter.lastNews().Update == at && u.myTurn(o.word) {
+			return at, u.trial(ctx, o.word, boot.Setup{Package: o.pack.Raw, Root: u.env.Roster.Root().Raw(), Settings: s.Proven.Settings})
 		}
 	}
 	return at, nil
 }
 
-func (k *Desk) myTurn(word note.Order) bool {
+func (u *updater) myTurn(word note.Order) bool {
+	others := u.ledger.updateOutcomes()
+	watch, within := times(word, u.env.Settings.LinkClass())
+	return u.queue.turn(time.Now(), u.env.self, word, others, watch, within)
+}
+
+// outcome is how far this node is with the update. Any goroutine may call it.
+func (u *updater) outcome() note.Outcome {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.shown
+}
+
+// updateOutcomes returns how far the other nodes are with the update.
+func (lg *ledger) updateOutcomes() map[identity.NodeID]note.Outcome {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
 	others := map[identity.NodeID]note.Outcome{}
-	k.mu.Lock()
-	for id, h := range k.book.reports {
-		if id != k.self && !k.d.Roster.KeyRevoked(id.PublicKey()) {
+	for id, h := range lg.reports {
+		if id != lg.env.self && !lg.env.Roster.KeyRevoked(id.PublicKey()) {
 			others[id] = h.Update
 		}
 	}
-	k.mu.Unlock()
-	watch, within := times(word, k.d.Settings.LinkClass())
-	return k.queue.turn(time.Now(), k.self, word, others, watch, within)
+	return others
 }

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"outrider/mesh"
@@ -14,50 +15,61 @@ import (
 // A probe is the test message of a trial: an empty note. Its answer is a neighbour's
 // custody acknowledgement, which nodes of every release and the core give.
 type probe struct {
+	env *env
+
+	mu               sync.Mutex
 	wanted           bool // a trial is on
 	id               bundle.ID
 	stored, answered bool
 }
 
-// sendProbe stores the test message and reads it back, unless that is done.
-func (k *Desk) sendProbe(ctx context.Context, t *boot.Trial) {
-	k.mu.Lock()
-	k.probe.wanted = t != nil
-	due := k.probe.wanted && !k.probe.stored
-	k.mu.Unlock()
+// send stores the test message and reads it back, unless that is done.
+func (pr *probe) send(ctx context.Context, t *boot.Trial) {
+	pr.mu.Lock()
+	pr.wanted = t != nil
+	due := pr.wanted && !pr.stored
+	pr.mu.Unlock()
 	if !due {
 		return
 	}
-	b, err := k.bundleOf(nil, t.Within.Truncate(time.Hour)+2*time.Hour)
+	b, err := pr.env.bundleOf(nil, t.Within.Truncate(time.Hour)+2*time.Hour)
 	if err != nil {
 		return
 	}
-	k.mu.Lock()
-	k.probe.id = b.ID()
-	k.mu.Unlock()
-	if err = k.submit(ctx, b); err == nil {
-		_, err = k.d.Agent.Load(ctx, b.ID())
+	pr.mu.Lock()
+	pr.id = b.ID()
+	pr.mu.Unlock()
+	if err = pr.env.submit(ctx, b); err == nil {
+		_, err = pr.env.Agent.Load(ctx, b.ID())
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.probe.stored = err == nil // the supervisor reports a failure
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	pr.stored = err == nil // the supervisor reports a failure
 }
 
-func (k *Desk) carried(e mesh.Carried) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if e.ID == k.probe.id && k.noStick(e.Peer) {
-		k.probe.answered = true
+func (pr *probe) carried(e mesh.Carried) {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	if e.ID == pr.id && pr.env.isNodeOrCore(e.Peer) {
+		pr.answered = true
 	}
 }
 
 // Pulse is the node's answer to its supervisor. It takes a step of the agent.
-func (k *Desk) Pulse() wire.Pulse {
-	p := wire.Pulse{Version: k.d.Version, Contact: slices.ContainsFunc(k.d.Agent.Neighbours(), func(n mesh.Neighbour) bool { return k.noStick(n.Peer) })}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if k.probe.wanted {
-		p.Contact, p.NotStored = k.probe.answered, !k.probe.stored
+func (m *Manager) Pulse() wire.Pulse { return m.probe.pulse() }
+
+func (pr *probe) pulse() wire.Pulse {
+	p := wire.Pulse{Version: pr.env.Version, Contact: slices.ContainsFunc(pr.env.Agent.Neighbours(), func(n mesh.Neighbour) bool { return pr.env.isNodeOrCore(n.Peer) })}
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	if pr.wanted {
+		p.Contact, p.NotStored = pr.answered, !pr.stored
 	}
 	return p
+}
+
+func (pr *probe) isWanted() bool {
+	pr.mu.Lock()
+	defer pr.mu.Unlock()
+	return pr.wanted
 }

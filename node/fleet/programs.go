@@ -40,21 +40,21 @@ type stock struct {
 
 // fetch has the mesh bring the program for this machine, and unpacks it into the folder.
 // Other architectures are only carried, as files for others are.
-func (k *Desk) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why string) {
-	dir, st := k.d.Home.Place(), &k.stock
+func (u *updater) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why string) {
+	dir, st := u.env.Home.Place(), &u.stock
 	p, has := pack.Program(runtime.GOARCH)
 	if !wanted {
 		p = note.Program{}
 	}
 	if p != st.program || !st.tidy {
 		if st.program.Size > 0 {
-			k.d.Agent.Watch(nil, []identity.Tag{st.program.Tag()})
+			u.env.Agent.Watch(nil, []identity.Tag{st.program.Tag()})
 		}
 		if err := s.Tidy(dir, p); err != nil {
-			k.d.Log.Warn("cannot delete old programs", "err", err)
+			u.env.Log.Warn("cannot delete old programs", "err", err)
 		}
 		if *st = (stock{program: p, tidy: true}); p.Size > 0 {
-			k.d.Agent.Watch([]identity.Tag{p.Tag()}, nil)
+			u.env.Agent.Watch([]identity.Tag{p.Tag()}, nil)
 			st.here = boot.Check(dir, p) == nil
 		}
 	}
@@ -64,26 +64,26 @@ func (k *Desk) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why
 	if p.Size == 0 || st.here || st.why != "" && time.Since(st.failed) < 10*time.Minute {
 		return st.here, st.why
 	}
-	if have, err := k.d.Blobs.Have(p.Root); err != nil || !have.Full() {
+	if have, err := u.env.Blobs.Have(p.Root); err != nil || !have.Full() {
 		return false, ""
 	}
-	err := k.unpack(p)
+	err := u.unpack(p)
 	switch st.here, st.why, st.failed = err == nil, "", time.Now(); {
 	case errors.Is(err, unix.ENOSPC):
 		st.why = note.NoRoom
 	case err != nil:
-		k.d.Log.Warn("the program of an update cannot be unpacked", "err", err)
+		u.env.Log.Warn("the program of an update cannot be unpacked", "err", err)
 		st.why = note.Damaged
 	}
 	return st.here, st.why
 }
 
 // unpack leaves the room that mail needs.
-func (k *Desk) unpack(p note.Program) error {
-	if err := space.On(k.d.Home.Place(), k.d.Settings.FreeFloor()).Ask(p.Size); errors.Is(err, unix.ENOSPC) {
+func (u *updater) unpack(p note.Program) error {
+	if err := space.On(u.env.Home.Place(), u.env.Settings.FreeFloor()).Ask(p.Size); errors.Is(err, unix.ENOSPC) {
 		return err
 	}
-	return boot.Place(k.d.Home.Place(), p, func(w io.Writer) error { return fileseal.Decrypt(p.Seal(), leaves{k.d.Blobs, p.Root}, w) })
+	return boot.Place(u.env.Home.Place(), p, func(w io.Writer) error { return fileseal.Decrypt(p.Seal(), leaves{u.env.Blobs, p.Root}, w) })
 }
 
 type leaves struct {
@@ -112,9 +112,9 @@ type draft struct {
 }
 
 // spool copies an upload to a file within the disk budget.
-func (k *Desk) spool(to *os.File, from io.Reader) (size int64, err error) {
+func (is *issuer) spool(to *os.File, from io.Reader) (size int64, err error) {
 	const piece = 1 << 20
-	for budget := space.On(k.d.Home.Place(), k.d.Settings.FreeFloor()); ; {
+	for budget := space.On(is.env.Home.Place(), is.env.Settings.FreeFloor()); ; {
 		if err := budget.Ask(piece); err != nil {
 			return 0, fmt.Errorf("%w: %v", store.ErrFull, err)
 		}
@@ -132,14 +132,14 @@ func (k *Desk) spool(to *os.File, from io.Reader) (size int64, err error) {
 
 // HandIn checks, packs and seals a program. Nothing travels before an admin has signed it; one
 // that nobody signs is gone at the next start.
-func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error) {
+func (is *issuer) HandIn(ctx context.Context, from io.Reader) (wire.Program, error) {
 	in := bufio.NewReader(io.LimitReader(from, note.MaxProgram+1))
 	head, _ := in.Peek(20) // a short one has no architecture
 	arch := archOf(head)
 	if arch == "" {
 		return wire.Program{}, invalid("this is not a program for Linux: give the binary of a release, not its .deb")
 	}
-	file, err := os.CreateTemp(k.d.Home.Place(), ".upload-")
+	file, err := os.CreateTemp(is.env.Home.Place(), ".upload-")
 	if err != nil {
 		return wire.Program{}, err
 	}
@@ -147,7 +147,7 @@ func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error)
 	if err := os.Remove(file.Name()); err != nil { // so that a crash leaves nothing
 		return wire.Program{}, err
 	}
-	size, err := k.spool(file, in)
+	size, err := is.spool(file, in)
 	if err != nil {
 		return wire.Program{}, sorted(err)
 	}
@@ -155,7 +155,7 @@ func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error)
 	if err != nil {
 		return wire.Program{}, err
 	}
-	w, err := k.d.Blobs.NewWriter()
+	w, err := is.env.Blobs.NewWriter()
 	if err != nil {
 		return wire.Program{}, sorted(err)
 	}
@@ -171,10 +171,10 @@ func (k *Desk) HandIn(ctx context.Context, from io.Reader) (wire.Program, error)
 		Arch: arch, SHA256: [32]byte(sum.Sum(nil)), Size: int64(seal.Size),
 		Root: seal.Blob.Root, Length: seal.Blob.Length, Key: seal.Key, Stream: seal.Stream, Packed: seal.Packed,
 	}
-	k.giving.Lock()
-	defer k.giving.Unlock()
-	if k.drafts = append(k.drafts, draft{p, version}); len(k.drafts) > note.MaxPrograms {
-		err, k.drafts = k.d.Blobs.Delete(k.drafts[0].Root), k.drafts[1:]
+	is.mu.Lock()
+	defer is.mu.Unlock()
+	if is.drafts = append(is.drafts, draft{p, version}); len(is.drafts) > note.MaxPrograms {
+		err, is.drafts = is.env.Blobs.Delete(is.drafts[0].Root), is.drafts[1:]
 	}
 	return programView(p), err
 }
@@ -184,60 +184,60 @@ func programView(p note.Program) wire.Program {
 }
 
 // drafted returns programs that were handed in, by their hashes.
-func (k *Desk) drafted(hashes []string, version string) (list []note.Program, err error) {
+func (is *issuer) drafted(hashes []string, version string) (list []note.Program, err error) {
 	if len(hashes) == 0 {
 		return nil, invalid("a package needs a program")
 	}
 	for _, hash := range hashes {
-		i := slices.IndexFunc(k.drafts, func(p draft) bool { return hex.EncodeToString(p.SHA256[:]) == hash })
+		i := slices.IndexFunc(is.drafts, func(p draft) bool { return hex.EncodeToString(p.SHA256[:]) == hash })
 		if i < 0 {
 			return nil, notFound("no program with that hash was uploaded since the node's start")
 		}
-		if slices.ContainsFunc(list, func(p note.Program) bool { return p.Arch == k.drafts[i].Arch }) {
-			return nil, invalid("two programs are for %s: a package has one for each architecture", k.drafts[i].Arch)
+		if slices.ContainsFunc(list, func(p note.Program) bool { return p.Arch == is.drafts[i].Arch }) {
+			return nil, invalid("two programs are for %s: a package has one for each architecture", is.drafts[i].Arch)
 		}
-		if d := k.drafts[i]; d.version != version {
+		if d := is.drafts[i]; d.version != version {
 			return nil, invalid("the binary for %s is version %s, not %s; nothing was signed", d.Arch, d.version, version)
 		}
-		list = append(list, k.drafts[i].Program)
+		list = append(list, is.drafts[i].Program)
 	}
 	return list, nil
 }
 
 // blobBundle is the bundle that has a program carried. Only this node can make the key
 // that purges it.
-func (k *Desk) blobBundle(p note.Program) (bundle.Bundle, bundle.PurgeKey, error) {
-	secret := identity.Derive(k.d.Home.Key().Seed(), identity.LabelFleetPurge, p.Root[:])
+func (is *issuer) blobBundle(p note.Program) (bundle.Bundle, bundle.PurgeKey, error) {
+	secret := identity.Derive(is.env.Home.Key().Seed(), identity.LabelFleetPurge, p.Root[:])
 	key := bundle.PurgeKey(secret[:16])
 	payload, err := p.Seal().Blob.MarshalBinary()
 	if err != nil {
 		return bundle.Bundle{}, key, err
 	}
-	b, err := bundle.New(bundle.Header{Version: bundle.Version, Tag: p.Tag(), Lifetime: k.orderLife(), Commitment: key.Commit(p.Tag()), Kind: bundle.KindBlob}, payload, 0)
+	b, err := bundle.New(bundle.Header{Version: bundle.Version, Tag: p.Tag(), Lifetime: is.env.orderLife(), Commitment: key.Commit(p.Tag()), Kind: bundle.KindBlob}, payload, 0)
 	return b, key, err
 }
 
-func (k *Desk) spreadProgram(ctx context.Context, p note.Program) error {
-	b, _, err := k.blobBundle(p)
+func (is *issuer) spreadProgram(ctx context.Context, p note.Program) error {
+	b, _, err := is.blobBundle(p)
 	if err == nil {
-		err = k.d.Agent.Submit(ctx, b, mesh.SubmitOptions{})
+		err = is.env.Agent.Submit(ctx, b, mesh.SubmitOptions{})
 	}
 	if err != nil && !errors.Is(err, mesh.ErrExists) {
 		return fmt.Errorf("fleet: spread a program: %w", err)
 	}
-	k.drafts = slices.DeleteFunc(k.drafts, func(d draft) bool { return d.Program == p })
+	is.drafts = slices.DeleteFunc(is.drafts, func(d draft) bool { return d.Program == p })
 	return nil
 }
 
 // withdraw frees the mesh of the programs of a package, if they came from here.
-func (k *Desk) withdraw(ctx context.Context, pack note.Order) {
+func (is *issuer) withdraw(ctx context.Context, pack note.Order) {
 	for _, p := range pack.Programs {
-		b, key, err := k.blobBundle(p)
-		if err == nil && k.d.Agent.Explain(b.ID()).State == mesh.StateHeld {
-			err = k.d.Agent.Purge(ctx, bundle.NewPurgeRecord(b, key))
+		b, key, err := is.blobBundle(p)
+		if err == nil && is.env.Agent.Explain(b.ID()).State == mesh.StateHeld {
+			err = is.env.Agent.Purge(ctx, bundle.NewPurgeRecord(b, key))
 		}
 		if err != nil {
-			k.d.Log.Warn("an old program stays in the mesh until its lifetime ends", "err", err)
+			is.env.Log.Warn("an old program stays in the mesh until its lifetime ends", "err", err)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // A queue finds a node's turn from the reports of the others. Nobody conducts, so an
-// update goes on without the admin's board, and in each part of a split network.
+// update goes on without the admin's node, and in each part of a split network.
 type queue struct {
 	word   uint64
 	joined time.Time // when this node had said that it is ready

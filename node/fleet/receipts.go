@@ -35,20 +35,20 @@ func hasReceipts(list, some string) bool {
 }
 
 // Holds reports whether this node has the policy or revocation that a command asks about, or a later one of its admin.
-func (k *Desk) Holds(o note.Order) bool {
+func (lg *ledger) Holds(o note.Order) bool {
 	if o.Kind == note.ConfirmRevocation {
-		return k.d.Roster.RevokedBy(o.Signer.Key) >= o.Sequence
+		return lg.env.Roster.RevokedBy(o.Signer.Key) >= o.Sequence
 	}
-	return slices.ContainsFunc(k.d.Roster.Configs(), func(c roster.ConfigObject) bool {
+	return slices.ContainsFunc(lg.env.Roster.Configs(), func(c roster.ConfigObject) bool {
 		return c.Config.Scope == o.Name && c.Config.Issuer == o.Signer.Key.ID() && c.Config.Sequence >= o.Sequence
 	})
 }
 
 // forgotten reports whether newer requests for confirmation have displaced this one.
 // Its link would otherwise send it again each time that somebody applies it.
-func (b *book) forgotten(o note.Order) bool {
+func (lg *ledger) forgotten(o note.Order) bool {
 	newer := 0
-	for _, other := range b.orders {
+	for _, other := range lg.orders {
 		if o.Confirms() && other.Confirms() && other.Signer.Key == o.Signer.Key && other.Outranks(o) {
 			newer++
 		}
@@ -57,11 +57,11 @@ func (b *book) forgotten(o note.Order) bool {
 }
 
 // receipts lists the requests for confirmation that this node can answer. It forgets those that are too old.
-func (k *Desk) receipts() (list string) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (lg *ledger) receipts() (list string) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
 	var asked []note.Order
-	for _, o := range k.book.orders {
+	for _, o := range lg.orders {
 		if o.Confirms() {
 			asked = append(asked, o)
 		}
@@ -69,9 +69,9 @@ func (k *Desk) receipts() (list string) {
 	slices.SortFunc(asked, func(a, b note.Order) int { return cmp.Or(cmp.Compare(b.Number, a.Number), bytes.Compare(b.Raw, a.Raw)) })
 	byAdmin := map[[32]byte]int{}
 	for _, o := range asked {
-		if byAdmin[o.Signer.Key]++; byAdmin[o.Signer.Key] > maxLinks || k.stale(o) {
-			delete(k.book.orders, slotFor(o))
-		} else if len(list) < maxReceipts*receiptSize && k.Holds(o) {
+		if byAdmin[o.Signer.Key]++; byAdmin[o.Signer.Key] > maxLinks || lg.env.stale(o) {
+			delete(lg.orders, slotFor(o))
+		} else if len(list) < maxReceipts*receiptSize && lg.Holds(o) {
 			list += receiptOf(o)
 		}
 	}

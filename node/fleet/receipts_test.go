@@ -7,7 +7,7 @@ import (
 )
 
 func TestADisplacedLinkIsNotSentAgain(t *testing.T) {
-	k := &Desk{book: book{orders: map[slot]note.Order{}}}
+	k := &ledger{orders: map[slot]note.Order{}}
 	request := func(n byte) note.Order {
 		return note.Order{Kind: note.ConfirmPolicy, Number: uint64(n), Raw: []byte{n}}
 	}
@@ -15,6 +15,6 @@ func TestADisplacedLinkIsNotSentAgain(t *testing.T) {
 		if known := must(k.Knows(request(1))); known != (newer == maxLinks) {
 			t.Errorf("with %d newer links: known is %v", newer, known)
 		}
-		k.book.orders[slotFor(request(newer+2))] = request(newer + 2)
+		k.orders[slotFor(request(newer+2))] = request(newer + 2)
 	}
 }

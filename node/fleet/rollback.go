@@ -12,18 +12,12 @@ import (
 )
 
 // Undo stops the rollout, and has nodes that run a version return to their previous one.
-func (k *Desk) Undo(ctx context.Context, q wire.NodesCall) error {
-	return k.give(ctx, q, note.Word, func(o *note.Order) (err error) {
-		if o.Nodes, err = k.findAll(q.Nodes); err != nil {
+func (is *issuer) Undo(ctx context.Context, q wire.NodesCall) error {
+	return is.issue(ctx, q, note.Word, func(o *note.Order) (err error) {
+		if o.Nodes, err = is.ledger.findAll(q.Nodes); err != nil {
 			return err
 		}
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		known := k.d.Version == q.Version || k.book.orders[slot{kind: note.Package}].Version == q.Version
-		for _, r := range k.book.reports {
-			known = known || r.Version == q.Version
-		}
-		if !known || q.Version == "" {
+		if !is.ledger.knowsVersion(q.Version) || q.Version == "" {
 			return notFound("no node is known to run that version; `outrider node list` shows the versions")
 		}
 		o.Version = q.Version
@@ -33,12 +27,12 @@ func (k *Desk) Undo(ctx context.Context, q wire.NodesCall) error {
 
 // rollBack follows a command to leave the running version. Nodes do not take turns:
 // the previous version has already passed a trial.
-func (k *Desk) rollBack(ctx context.Context, undo note.Order, s boot.State) *boot.Trial {
+func (u *updater) rollBack(ctx context.Context, undo note.Order, s boot.State) *boot.Trial {
 	to := boot.Setup{Settings: s.Proven.Settings}
-	if pack, err := note.ReadOrder(k.d.Roster.Root(), s.Previous.Package); err == nil && !k.removed(pack) {
+	if pack, err := note.ReadOrder(u.env.Roster.Root(), s.Previous.Package); err == nil && !u.env.removed(pack) {
 		to.Package, to.Root = s.Previous.Package, s.Previous.Root
 	}
-	t := k.trial(ctx, undo, to)
+	t := u.trial(ctx, undo, to)
 	t.Rollback = true
 	return t
 }
@@ -62,27 +56,38 @@ func undoProgress(r note.Report, undo note.Order) *wire.Progress {
 
 // releaseFloor gives up a remotely raised store.free_floor_mb once the disk has filled
 // to it: the node could not store the command that lowers it.
-func (k *Desk) releaseFloor(s boot.State) *boot.Trial {
+func (u *updater) releaseFloor(s boot.State) *boot.Trial {
 	setup := s.Proven
 	setup.Settings = slices.DeleteFunc(slices.Clone(setup.Settings), func(p config.Pushed) bool { return p.Key == "store.free_floor_mb" })
 	if len(setup.Settings) == len(s.Proven.Settings) {
 		return nil
 	}
-	free, err := space.On(k.d.Home.Place(), 0).Free()
-	if err != nil || free >= k.d.Settings.FreeFloor() {
+	free, err := space.On(u.env.Home.Place(), 0).Free()
+	if err != nil || free >= u.env.Settings.FreeFloor() {
 		return nil
 	}
-	if file, err := k.d.File(); err != nil || free < file.FreeFloor() {
+	if file, err := u.env.File(); err != nil || free < file.FreeFloor() {
 		return nil
 	}
 	return &boot.Trial{Setup: setup, Fallback: true, Why: note.CannotStore}
 }
 
 // closesWebApp reports whether settings take the web app off the network.
-func (k *Desk) closesWebApp(file config.Config, settings []config.Pushed) bool {
+func (u *updater) closesWebApp(file config.Config, settings []config.Pushed) bool {
 	open := func(c config.Config) bool {
 		return slices.ContainsFunc(c.Page.Listeners(), func(l config.PageListener) bool { return l.TLS })
 	}
 	after, _ := file.With(settings)
-	return open(k.d.Settings) && !open(after)
+	return open(u.env.Settings) && !open(after)
+}
+
+// knowsVersion reports whether a node or the newest package has a version.
+func (lg *ledger) knowsVersion(version string) bool {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	known := lg.env.Version == version || lg.orders[slot{kind: note.Package}].Version == version
+	for _, r := range lg.reports {
+		known = known || r.Version == version
+	}
+	return known
 }

@@ -57,19 +57,32 @@ type said struct {
 	Condition string `cbor:"4,keyasint"`
 }
 
-// A voice decides when the node reports.
-type voice struct {
+// A reporter builds this node's reports and decides when to send them. Any goroutine may
+// build one; only the updater's sends.
+type reporter struct {
+	env    *env
+	ledger *ledger
+	found  findings
+
 	said    said
-	due     time.Time // of an answer that waits for its moment
-	weighed time.Time // whether to speak unasked
-	spoke   time.Time // in this run
-	roster  <-chan struct{}
+	due     time.Time // of a reply that is delayed to spread the load
+	weighed time.Time // when an unrequested report was last considered
+	spoke   time.Time // when a report was last sent in this run
 }
 
-// speak reports if it is time, and tells whether something is left to say.
-func (k *Desk) speak(ctx context.Context, now news, s boot.State) (left bool) {
-	v := &k.voice
-	was := v.said.News
+func openReporter(e *env, lg *ledger) *reporter {
+	rp := &reporter{env: e, ledger: lg}
+	for _, raw := range e.readFile(saidFile) {
+		_ = identity.UnmarshalOpen(raw, &rp.said) // without it the node repeats a report
+	}
+	return rp
+}
+
+func (rp *reporter) lastNews() news { return rp.said.News }
+
+// sendIfDue reports if it is time, and tells whether something is left to say.
+func (rp *reporter) sendIfDue(ctx context.Context, now news, s boot.State) (left bool) {
+	was := rp.said.News
 	if now.AskedAll == 0 { // that a question has ended is no news
 		now.AskedAll = was.AskedAll
 	}
@@ -79,52 +92,48 @@ func (k *Desk) speak(ctx context.Context, now news, s boot.State) (left bool) {
 	if hasReceipts(was.Receipts, now.Receipts) { // nor that a receipt is no longer wanted
 		was.Receipts = now.Receipts
 	}
-	if now == was && !k.unasked(ctx, s) {
+	if now == was && !rp.unasked(ctx, s) {
 		return false
 	}
-	if now != was && v.due.IsZero() {
-		v.due = time.Now().Add(rand.N(spread(len(k.d.Roster.Nodes())) + 1))
+	if now != was && rp.due.IsZero() {
+		rp.due = time.Now().Add(rand.N(spread(len(rp.env.Roster.Nodes())) + 1))
 	}
 	alone := now.AskedMe != was.AskedMe || now.Name != was.Name || now.Settings != was.Settings ||
 		now.Update != was.Update && now.Update.Order == s.Update.Order // others wait for its turn to end
-	if !alone && time.Now().Before(v.due) {
+	if !alone && time.Now().Before(rp.due) {
 		return true
 	}
 	age := findingsAge
 	if now.AskedMe != was.AskedMe || now.AskedAll != was.AskedAll {
 		age = 0
 	}
-	r := k.report(ctx, now, s, age)
-	if k.d.Usage != nil {
-		r.Usage = k.d.Usage()
+	r := rp.build(ctx, now, s, age)
+	if rp.env.Usage != nil {
+		r.Usage = rp.env.Usage()
 	}
 	if now.AskedMe == was.AskedMe {
 		withoutWords(r.Findings)
 	} else {
-		r.Card = k.encryptedCard(ctx)
+		r.Card = rp.encryptedCard(ctx)
 	}
-	if err := k.say(ctx, r, now); err != nil && ctx.Err() == nil {
-		k.d.Log.Warn("this node's report is delayed", "err", err)
-		sleep(ctx, idleLook)
+	if err := rp.send(ctx, r, now); err != nil && ctx.Err() == nil {
+		rp.env.Log.Warn("this node's report is delayed", "err", err)
+		sleep(ctx, idleStep)
 	}
 	return false
 }
 
 // unasked reports whether a question stands, and the node has cause to answer it again.
-func (k *Desk) unasked(ctx context.Context, s boot.State) bool {
-	v := &k.voice
-	k.mu.Lock()
-	_, stands := k.order(note.Ask, nil)
-	k.mu.Unlock()
-	if !stands || !v.weighed.IsZero() && time.Since(v.weighed) < leastPace/4 {
+func (rp *reporter) unasked(ctx context.Context, s boot.State) bool {
+	if !rp.ledger.reportsWanted() || !rp.weighed.IsZero() && time.Since(rp.weighed) < leastPace/4 {
 		return false
 	}
-	v.weighed = time.Now()
-	silent := k.d.Clock.Now().Sub(time.Unix(v.said.At, 0)).Abs()
-	if !v.spoke.IsZero() {
-		silent = time.Since(v.spoke) // whatever the clock has done
+	rp.weighed = time.Now()
+	silent := rp.env.Clock.Now().Sub(time.Unix(rp.said.At, 0)).Abs()
+	if !rp.spoke.IsZero() {
+		silent = time.Since(rp.spoke) // whatever the clock has done
 	}
-	return unaskedDue(len(k.d.Roster.Nodes()), silent, func() bool { return condition(k.report(ctx, v.said.News, s, findingsAge)) != v.said.Condition })
+	return unaskedDue(len(rp.env.Roster.Nodes()), silent, func() bool { return condition(rp.build(ctx, rp.said.News, s, findingsAge)) != rp.said.Condition })
 }
 
 // condition is what is worth a report when it changes.
@@ -147,25 +156,25 @@ const (
 	findingsAge = time.Minute // unless an admin asks
 )
 
-// report looks at the node. Its findings may be as old as age.
-func (k *Desk) report(ctx context.Context, now news, s boot.State, age time.Duration) note.Report {
-	h := k.d.Health(ctx)
+// build looks at the node. Its findings may be as old as age.
+func (rp *reporter) build(ctx context.Context, now news, s boot.State, age time.Duration) note.Report {
+	h := rp.env.Health(ctx)
 	r := note.Report{
-		Version: k.d.Version, Arch: runtime.GOARCH, Name: now.Name, Settings: now.Settings, Update: now.Update, Receipts: now.Receipts,
+		Version: rp.env.Version, Arch: runtime.GOARCH, Name: now.Name, Settings: now.Settings, Update: now.Update, Receipts: now.Receipts,
 		UptimeS: uint32(h.UptimeS), FreeMB: uint32(min(h.Store.FreeBytes/1e6, math.MaxUint32)), ClockSource: h.Clock.Source,
 		StorePercent: uint8(min(100, 100*h.Store.Bytes/max(1, h.Store.LimitBytes))), Pushed: map[string]string{},
 	}
 	r.Power, r.Battery = power("/sys")
 	for _, p := range s.Setup().Settings {
-		if k.d.Settings.Value(p.Key) == p.Value && (p.Key == "core.servers" || slices.Contains(config.Pushable(), p.Key)) {
+		if rp.env.Settings.Value(p.Key) == p.Value && (p.Key == "core.servers" || slices.Contains(config.Pushable(), p.Key)) {
 			r.Pushed[p.Key] = p.Value
 		}
 	}
-	r.Findings, r.Clock = k.found.get(ctx, k.d.Examine, age), k.d.Clock.Now().Unix()
+	r.Findings, r.Clock = rp.found.get(ctx, rp.env.Examine, age), rp.env.Clock.Now().Unix()
 	return r
 }
 
-// findings are doctor's last ones: its look takes a board some time.
+// findings are doctor's last ones: its look takes a machine some time.
 type findings struct {
 	mu   sync.Mutex
 	list []note.Finding
@@ -195,31 +204,28 @@ func (f *findings) get(ctx context.Context, examine func(context.Context) []note
 	return slices.Clone(f.list)
 }
 
-// say sends a report, with as many words of its findings as fit.
-func (k *Desk) say(ctx context.Context, r note.Report, now news) error {
-	v := &k.voice
-	k.mu.Lock()
-	r.Number = max(v.said.Number+1, k.book.reports[k.self].Number+1, uint64(max(0, r.Clock)))
-	k.mu.Unlock()
-	raw, err := r.Sign(k.d.Roster.Root().ID(), k.d.Home.Key())
+// send sends a report, with as many words of its findings as fit.
+func (rp *reporter) send(ctx context.Context, r note.Report, now news) error {
+	r.Number = max(rp.said.Number+1, rp.ledger.ownReportNumber()+1, uint64(max(0, r.Clock)))
+	raw, err := r.Sign(rp.env.Roster.Root().ID(), rp.env.Home.Key())
 	for worded := len(r.Findings) - 1; errors.Is(err, note.ErrMalformed) && worded >= -1; worded-- {
 		if worded < 0 {
 			r.Pushed, r.Usage = nil, nil
 		} else {
 			withoutWords(r.Findings[worded:])
 		}
-		raw, err = r.Sign(k.d.Roster.Root().ID(), k.d.Home.Key())
+		raw, err = r.Sign(rp.env.Roster.Root().ID(), rp.env.Home.Key())
 	}
 	if err == nil {
-		err = k.send(ctx, raw, reportLife)
+		err = rp.env.send(ctx, raw, reportLife)
 	}
 	if err != nil {
 		return err
 	}
-	v.said, v.spoke, v.due = said{News: now, Number: r.Number, At: r.Clock, Condition: condition(r)}, time.Now(), time.Time{}
-	kept, err := identity.Marshal(v.said)
+	rp.said, rp.spoke, rp.due = said{News: now, Number: r.Number, At: r.Clock, Condition: condition(r)}, time.Now(), time.Time{}
+	kept, err := identity.Marshal(rp.said)
 	if err != nil {
 		return err
 	}
-	return errors.Join(k.takeReport(raw, k.d.Clock.Now()), k.writeFile(saidFile, kept))
+	return errors.Join(rp.ledger.takeReport(raw, rp.env.Clock.Now()), rp.env.writeFile(saidFile, kept))
 }

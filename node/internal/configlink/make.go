@@ -36,7 +36,7 @@ type Service struct {
 	Roster   *roster.Roster
 	Admin    *admin.Office
 	Policies rules.Desk
-	Fleet    *fleet.Desk
+	Fleet    *fleet.Manager
 	Control  *control.Desk
 }
 
