@@ -17,17 +17,12 @@ package fleet
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"log/slog"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh"
-	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
 	"outrider/node/config"
@@ -114,28 +109,6 @@ func Open(d Deps) *Manager {
 	}
 }
 
-// env is the node as the components see it. It has no state of its own.
-type env struct {
-	Deps
-	self identity.NodeID
-}
-
-// A receiver passes notes from the mesh to the ledger.
-type receiver struct {
-	env    *env
-	ledger *ledger
-	probe  *probe
-	wake   func() // called when a program may have arrived
-
-	opened time.Time
-	cloned atomic.Bool
-	roster <-chan struct{} // the roster's change signal, as watchTags last saw it
-
-	mu    sync.Mutex
-	tags  map[identity.Tag]bool // of notes
-	early []bundle.ID           // reports that wait for their node's certificate
-}
-
 // Run serves until ctx ends. The subscription is older than the agent's start.
 func (m *Manager) Run(ctx context.Context, events *mesh.Subscription) error {
 	g, ctx := errgroup.WithContext(ctx)
@@ -166,108 +139,5 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-// watchTags watches the tags of all generations, and reads again what came too early.
-func (rc *receiver) watchTags(ctx context.Context) {
-	var news []identity.Tag
-	rc.mu.Lock()
-	for _, s := range rc.env.Roster.Secrets() {
-		if t := note.Tag(s); !rc.tags[t] {
-			rc.tags[t], news = true, append(news, t)
-		}
-	}
-	rc.mu.Unlock()
-	if len(news) > 0 {
-		rc.env.Agent.WatchQuiet(news, nil)
-	}
-	changed := rc.env.Roster.Changed()
-	if changed == rc.roster {
-		return
-	}
-	rc.roster = changed
-	rc.mu.Lock()
-	early := rc.early
-	rc.early = nil
-	rc.mu.Unlock()
-	for _, id := range early {
-		rc.read(ctx, id)
-	}
-}
-
-func (rc *receiver) run(ctx context.Context, events *mesh.Subscription) error {
-	defer events.Close()
-	for {
-		e, err := events.Next(ctx)
-		if err != nil || ctx.Err() != nil {
-			return nil // ctx or the agent has ended, which says itself why
-		}
-		switch e := e.(type) {
-		case mesh.Arrived:
-			rc.mu.Lock()
-			ours := rc.tags[e.Tag]
-			rc.mu.Unlock()
-			if ours {
-				rc.read(ctx, e.ID)
-			}
-		case mesh.Carried:
-			rc.probe.carried(e)
-		case mesh.BlobComplete:
-			rc.wake()
-		}
-	}
-}
-
-// read takes in the note of a bundle. Any member can send anything under the tag, so
-// what is wrong is no cause for alarm.
-func (rc *receiver) read(ctx context.Context, id bundle.ID) {
-	b, err := rc.env.Agent.Load(ctx, id)
-	if err != nil {
-		return // it has ended meanwhile
-	}
-	raw, err := note.Open(rc.env.Roster.Secrets(), b.Payload)
-	switch {
-	case err != nil, len(raw) == 0: // an empty note is a probe
-	case note.IsReport(raw):
-		x := rc.env.Agent.Explain(id)
-		if x.State == mesh.StateHeld && !x.Own {
-			rc.noticeClone(raw, x.Age)
-		}
-		err = rc.ledger.takeReport(raw, rc.env.Clock.Now().Add(-x.Age))
-	default:
-		err = rc.ledger.takeOrder(raw)
-	}
-	if errors.Is(err, errEarly) {
-		rc.mu.Lock()
-		if len(rc.early) < maxEarly {
-			rc.early = append(rc.early, id)
-		}
-		rc.mu.Unlock()
-	} else if err != nil {
-		rc.env.Log.Debug("rejected a node report or admin command", "bundle", id, "err", err)
-	}
-}
-
-// send gives a note to the mesh. Nobody purges it: all are to read it.
-func (e *env) send(ctx context.Context, raw []byte, life time.Duration) error {
-	b, err := e.bundleOf(raw, life)
-	if err != nil {
-		return err
-	}
-	return e.submit(ctx, b)
-}
-
-func (e *env) submit(ctx context.Context, b bundle.Bundle) error {
-	defer e.Wake()
-	return e.Agent.Submit(ctx, b, mesh.SubmitOptions{})
-}
-
-func (e *env) bundleOf(raw []byte, life time.Duration) (bundle.Bundle, error) {
-	var key bundle.PurgeKey
-	rand.Read(key[:])
-	secret := e.Roster.Secrets()[0]
-	tag := note.Tag(secret)
-	h := bundle.Header{Version: bundle.Version, Tag: tag, Lifetime: life, Commitment: key.Commit(tag), Kind: bundle.KindMessage}
-	return bundle.New(h, note.Seal(secret, raw), 0)
-}
-
-// orderLife is how long an order travels, and may be begun.
-func (e *env) orderLife() time.Duration { return e.Roster.Root().Preset().MaxDelay() }
+// Cloned reports whether another machine has reported as this node since the start.
+func (m *Manager) Cloned() bool { return m.receiver.cloned.Load() }

@@ -19,18 +19,6 @@ import (
 // sent is the state of a node that has not answered an order.
 const sent = "sent"
 
-// members are the nodes that nobody has revoked, with the ends of their certificates.
-func (e *env) members() map[identity.NodeID]time.Time {
-	all := map[identity.NodeID]time.Time{}
-	all[e.self], _ = e.Roster.OwnUntil()
-	for _, p := range e.Roster.Places() {
-		if p.Cert.Class == identity.ClassNode {
-			all[p.Cert.NodeID()] = p.Ends
-		}
-	}
-	return all
-}
-
 // GivenName is the name under which an admin has signed a node, or empty.
 func (lg *ledger) GivenName(id identity.NodeID) string {
 	lg.mu.Lock()
@@ -193,4 +181,55 @@ func (lg *ledger) displayName(id identity.NodeID) string {
 	defer lg.mu.Unlock()
 	name, _ := lg.nameOf(id)
 	return name
+}
+
+// find returns the node that has a name, or whose id begins so.
+func (lg *ledger) find(who string) (id identity.NodeID, err error) {
+	var given, others []identity.NodeID
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	for id := range lg.env.members() {
+		switch name, _ := lg.nameOf(id); {
+		case who != "" && strings.EqualFold(lg.givenName(id), who): // before what a node calls itself
+			given = append(given, id)
+		case strings.EqualFold(name, who), len(who) >= 8 && strings.HasPrefix(id.String(), who):
+			others = append(others, id)
+		}
+	}
+	if len(given) == 0 {
+		given = others
+	}
+	switch len(given) {
+	case 0:
+		return id, notFound("no node has that name or id; `outrider node list` lists them")
+	case 1:
+		return given[0], nil
+	}
+	return id, invalid("%d nodes have that name: name one by its id, which `outrider node list` shows", len(given))
+}
+
+func (lg *ledger) findAll(names []string) (ids [][]byte, err error) {
+	if len(names) > note.MaxNodes {
+		return nil, invalid("name %d nodes at most, or none for all", note.MaxNodes)
+	}
+	for _, who := range names {
+		id, err := lg.find(who)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id[:])
+	}
+	return ids, nil
+}
+
+// Reports returns the last report of each other node, a zero one if it has sent none.
+func (lg *ledger) Reports() (out []note.Report) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	for id := range lg.env.members() {
+		if id != lg.env.self {
+			out = append(out, lg.reports[id].Report)
+		}
+	}
+	return out
 }

@@ -10,88 +10,18 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"runtime"
 	"slices"
-	"time"
-
-	"golang.org/x/sys/unix"
 
 	"outrider/mesh"
-	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/envelope"
 	"outrider/mesh/envelope/fileseal"
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
 	"outrider/node/internal/space"
 	"outrider/store"
 )
-
-// A stock is how far the program of the newest package has come.
-type stock struct {
-	program note.Program // zero: none is wanted
-	tidy    bool
-	here    bool
-	why     string
-	failed  time.Time
-}
-
-// fetch has the mesh bring the program for this machine, and unpacks it into the folder.
-// Other architectures are only carried, as files for others are.
-func (u *updater) fetch(pack note.Order, wanted bool, s boot.State) (here bool, why string) {
-	dir, st := u.env.Home.Place(), &u.stock
-	p, has := pack.Program(runtime.GOARCH)
-	if !wanted {
-		p = note.Program{}
-	}
-	if p != st.program || !st.tidy {
-		if st.program.Size > 0 {
-			u.env.Agent.Watch(nil, []identity.Tag{st.program.Tag()})
-		}
-		if err := s.Tidy(dir, p); err != nil {
-			u.env.Log.Warn("cannot delete old programs", "err", err)
-		}
-		if *st = (stock{program: p, tidy: true}); p.Size > 0 {
-			u.env.Agent.Watch([]identity.Tag{p.Tag()}, nil)
-			st.here = boot.Check(dir, p) == nil
-		}
-	}
-	if !has {
-		return false, note.NoProgram
-	}
-	if p.Size == 0 || st.here || st.why != "" && time.Since(st.failed) < 10*time.Minute {
-		return st.here, st.why
-	}
-	if have, err := u.env.Blobs.Have(p.Root); err != nil || !have.Full() {
-		return false, ""
-	}
-	err := u.unpack(p)
-	switch st.here, st.why, st.failed = err == nil, "", time.Now(); {
-	case errors.Is(err, unix.ENOSPC):
-		st.why = note.NoRoom
-	case err != nil:
-		u.env.Log.Warn("the program of an update cannot be unpacked", "err", err)
-		st.why = note.Damaged
-	}
-	return st.here, st.why
-}
-
-// unpack leaves the room that mail needs.
-func (u *updater) unpack(p note.Program) error {
-	if err := space.On(u.env.Home.Place(), u.env.Settings.FreeFloor()).Ask(p.Size); errors.Is(err, unix.ENOSPC) {
-		return err
-	}
-	return boot.Place(u.env.Home.Place(), p, func(w io.Writer) error { return fileseal.Decrypt(p.Seal(), leaves{u.env.Blobs, p.Root}, w) })
-}
-
-type leaves struct {
-	blobs *store.Blobs
-	root  blob.Root
-}
-
-func (l leaves) ReadLeaf(i int) ([]byte, error) { return l.blobs.ReadLeaf(l.root, i) }
 
 type leafWriter struct{ *store.BlobWriter }
 

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"outrider/mesh/cla"
-	"outrider/mesh/identity"
 	"outrider/node/config"
 	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
@@ -50,29 +48,6 @@ type updater struct {
 
 	mu    sync.Mutex
 	shown note.Outcome // of the update, as of the last step
-}
-
-// orders are those that this node is to follow; one that is missing has number 0.
-type orders struct {
-	askAll, askMe, name, settings, pack, word, undo note.Order
-}
-
-func (lg *ledger) ownOrders() (o orders, some bool) {
-	lg.mu.Lock()
-	defer lg.mu.Unlock()
-	o.askAll, _ = lg.order(note.Ask, nil)
-	o.askMe, _ = lg.order(note.Ask, lg.env.self[:])
-	o.name, _ = lg.order(note.Name, lg.env.self[:])
-	o.settings, _ = lg.order(note.Settings, lg.env.self[:])
-	o.pack, _ = lg.order(note.Package, nil)
-	switch word, ok := lg.order(note.Word, nil); {
-	case !ok || !word.Means(lg.env.self):
-	case word.Undoes():
-		o.undo = word
-	case o.pack.Number != 0 && bytes.Equal(word.Package, o.pack.ID()) && lg.approved(o.pack):
-		o.word = word
-	}
-	return o, len(lg.orders) > 0
 }
 
 // step does what is due, and returns how soon to step again.
@@ -183,10 +158,6 @@ func (u *updater) trial(ctx context.Context, o note.Order, setup boot.Setup) *bo
 	return t
 }
 
-func (e *env) isNodeOrCore(neighbour identity.NodeID) bool {
-	return neighbour == e.Core || e.Roster.HeardOfNode(neighbour)
-}
-
 // pushed returns the trial for settings that were not tried yet, or refuses them.
 func (u *updater) pushed(ctx context.Context, o note.Order, s *boot.State) *boot.Trial {
 	if o.Number == 0 || o.Number == s.Settings.Order {
@@ -279,17 +250,4 @@ func (u *updater) outcome() note.Outcome {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return u.shown
-}
-
-// updateOutcomes returns how far the other nodes are with the update.
-func (lg *ledger) updateOutcomes() map[identity.NodeID]note.Outcome {
-	lg.mu.Lock()
-	defer lg.mu.Unlock()
-	others := map[identity.NodeID]note.Outcome{}
-	for id, h := range lg.reports {
-		if id != lg.env.self && !lg.env.Roster.KeyRevoked(id.PublicKey()) {
-			others[id] = h.Update
-		}
-	}
-	return others
 }

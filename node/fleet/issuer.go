@@ -113,31 +113,6 @@ func (is *issuer) publish(ctx context.Context, raw []byte) error {
 	return errors.Join(is.ledger.takeOrder(raw), is.ledger.saveOrders())
 }
 
-// find returns the node that has a name, or whose id begins so.
-func (lg *ledger) find(who string) (id identity.NodeID, err error) {
-	var given, others []identity.NodeID
-	lg.mu.Lock()
-	defer lg.mu.Unlock()
-	for id := range lg.env.members() {
-		switch name, _ := lg.nameOf(id); {
-		case who != "" && strings.EqualFold(lg.givenName(id), who): // before what a node calls itself
-			given = append(given, id)
-		case strings.EqualFold(name, who), len(who) >= 8 && strings.HasPrefix(id.String(), who):
-			others = append(others, id)
-		}
-	}
-	if len(given) == 0 {
-		given = others
-	}
-	switch len(given) {
-	case 0:
-		return id, notFound("no node has that name or id; `outrider node list` lists them")
-	case 1:
-		return given[0], nil
-	}
-	return id, invalid("%d nodes have that name: name one by its id, which `outrider node list` shows", len(given))
-}
-
 // Ask has one node report, or all; all then go on reporting while the order lives.
 func (is *issuer) Ask(ctx context.Context, q wire.NodesCall) error {
 	return is.issue(ctx, q, note.Ask, func(o *note.Order) error {
@@ -173,24 +148,6 @@ func (is *issuer) Push(ctx context.Context, q wire.NodesCall) error {
 		is.ledger.includeUnconfirmed(o)
 		return nil
 	})
-}
-
-// includeUnconfirmed adds the last order's settings to the order that takes its place,
-// unless the node has reported on them.
-func (lg *ledger) includeUnconfirmed(o *note.Order) {
-	lg.mu.Lock()
-	defer lg.mu.Unlock()
-	last, ok := lg.order(note.Settings, o.Node)
-	if !ok || lg.reports[identity.NodeID(o.Node)].Settings.Order == last.Number {
-		return
-	}
-	if _, reset := o.Set[coreSection]; o.Core == nil && !reset && note.May(o.Signer, note.Package) {
-		o.Core = last.Core
-	}
-	set := map[string]string{}
-	maps.Copy(set, last.Set)
-	maps.Copy(set, o.Set)
-	o.Set = set
 }
 
 // changes checks what can be checked without the node's file.
@@ -276,57 +233,7 @@ func (is *issuer) Start(ctx context.Context, q wire.NodesCall) error {
 	})
 }
 
-func (lg *ledger) findAll(names []string) (ids [][]byte, err error) {
-	if len(names) > note.MaxNodes {
-		return nil, invalid("name %d nodes at most, or none for all", note.MaxNodes)
-	}
-	for _, who := range names {
-		id, err := lg.find(who)
-		if err != nil {
-			return nil, err
-		}
-		ids = append(ids, id[:])
-	}
-	return ids, nil
-}
-
-// packageOf returns the newest package if it has a version.
-func (lg *ledger) packageOf(version string) (pack note.Order, approved bool, err error) {
-	lg.mu.Lock()
-	defer lg.mu.Unlock()
-	pack, ok := lg.order(note.Package, nil)
-	if !ok || pack.Version != version {
-		return pack, false, notFound("the newest package is not of that version; `outrider update` shows it")
-	}
-	return pack, lg.approved(pack), nil
-}
-
 // Stop takes the word back. A trial that has begun goes on.
 func (is *issuer) Stop(ctx context.Context, q wire.NodesCall) error {
 	return is.issue(ctx, q, note.Word, func(*note.Order) error { return nil })
-}
-
-// nextNumber returns a number with which an order outranks those that it replaces.
-func (lg *ledger) nextNumber(o note.Order) uint64 {
-	lg.mu.Lock()
-	defer lg.mu.Unlock()
-	o.Number = uint64(max(1, o.Made))
-	rivals := []slot{slotOf(o.Kind, o.Node)}
-	if o.Kind == note.Approve || o.Kind == note.Waive {
-		rivals[0] = slotFor(o)
-	}
-	if o.Kind == note.Package || o.Kind == note.Word { // reports name either by its number
-		rivals = []slot{{kind: note.Package}, {kind: note.Word}}
-	}
-	for _, at := range rivals {
-		if old, ok := lg.orders[at]; ok && lg.env.holdsSlot(old) {
-			o.Number = max(o.Number, old.Number+1)
-		}
-	}
-	for _, l := range lg.links { // they may have been applied elsewhere
-		if slotFor(l.Order) == rivals[0] || l.Order.Confirms() && o.Confirms() {
-			o.Number = max(o.Number, l.Order.Number+1)
-		}
-	}
-	return o.Number
 }

@@ -4,15 +4,13 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"io/fs"
+	"maps"
 	"sync"
 	"time"
 
 	"outrider/mesh/identity"
 	"outrider/node/api/wire"
-	"outrider/node/fleet/boot"
 	"outrider/node/fleet/note"
-	"outrider/store/keep"
 )
 
 // maxOrders bounds those of one kind for single nodes: who may only ask keeps no other
@@ -65,19 +63,6 @@ type ledger struct {
 	reportsSaved                  time.Time
 }
 
-// trusted reports whether an order's admin has a say today.
-func (e *env) trusted(o note.Order) bool {
-	return !e.removed(o) && o.Signer.CheckTime(e.Clock) == nil
-}
-
-func (e *env) removed(o note.Order) bool {
-	return e.Roster.KeyRevoked(o.Signer.Key) || e.Roster.Removed(o.Signer)
-}
-
-// holdsSlot reports whether only a higher number replaces an order. A requirement always
-// does, or a replay of an older, waived one would end it.
-func (e *env) holdsSlot(o note.Order) bool { return o.Kind == note.Require || e.trusted(o) }
-
 // order returns the order of a slot if it is to be followed. The lock is held.
 func (lg *ledger) order(kind note.Kind, node []byte) (note.Order, bool) {
 	o, ok := lg.orders[slotOf(kind, node)]
@@ -89,12 +74,6 @@ func (lg *ledger) order(kind note.Kind, node []byte) (note.Order, bool) {
 		return o, true
 	}
 	return note.Order{}, false
-}
-
-// stale reports whether it is too late to begin with an order. A package has no end:
-// it does nothing without a word.
-func (e *env) stale(o note.Order) bool {
-	return o.Kind != note.Package && e.Clock.Trusted() && e.Clock.Now().After(time.Unix(o.Made, 0).Add(e.orderLife()))
 }
 
 func (lg *ledger) takeOrder(raw []byte) error {
@@ -154,56 +133,6 @@ func (lg *ledger) takeReport(raw []byte, at time.Time) error {
 		lg.changed()
 	}
 	return nil
-}
-
-// The state is saved in four files, each encrypted with a key of this node: entries, each
-// after its length as a varint.
-const (
-	ordersFile  = "orders"
-	reportsFile = "reports" // each after its time; on an admin's node only
-	saidFile    = "said"
-	linksFile   = "links"
-)
-
-func (e *env) fileKey() [32]byte {
-	return identity.Derive(e.Home.Key().Seed(), identity.LabelFleetBook)
-}
-
-func (e *env) writeFile(name string, entries ...[]byte) error {
-	var plain []byte
-	for _, entry := range entries {
-		plain = append(binary.AppendUvarint(plain, uint64(len(entry))), entry...)
-	}
-	if err := boot.MakeFolder(e.Home.Place()); err != nil {
-		return err
-	}
-	return keep.Write(e.Home.Place(boot.Folder, name), identity.Seal(e.fileKey(), plain, []byte(name)))
-}
-
-// readFile returns nothing of a file that is lost: the mesh has what is recent.
-func (e *env) readFile(name string) [][]byte {
-	open := func(raw []byte) ([]byte, error) { return identity.Open(e.fileKey(), raw, []byte(name)) }
-	raw, _, err := keep.Read(e.Home.Place(boot.Folder, name), func(raw []byte) error { _, err := open(raw); return err }, e.Home.Shelf())
-	if err == nil {
-		raw, err = open(raw)
-	}
-	if err != nil {
-		if !errors.Is(err, fs.ErrNotExist) {
-			e.Log.Warn("cannot read the saved node reports", "file", name, "err", err)
-		}
-		return nil
-	}
-	return entriesOf(raw)
-}
-
-func entriesOf(plain []byte) (entries [][]byte) {
-	for {
-		n, size := binary.Uvarint(plain)
-		if size <= 0 || n > uint64(len(plain)-size) {
-			return entries
-		}
-		entries, plain = append(entries, bytes.Clone(plain[size:size+int(n)])), plain[size+int(n):]
-	}
 }
 
 func openLedger(e *env, changed func()) *ledger {
@@ -281,4 +210,94 @@ func (lg *ledger) ownReportNumber() uint64 {
 	lg.mu.Lock()
 	defer lg.mu.Unlock()
 	return lg.reports[lg.env.self].Number
+}
+
+// orders are those that this node is to follow; one that is missing has number 0.
+type orders struct {
+	askAll, askMe, name, settings, pack, word, undo note.Order
+}
+
+// includeUnconfirmed adds the last order's settings to the order that takes its place,
+// unless the node has reported on them.
+func (lg *ledger) includeUnconfirmed(o *note.Order) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	last, ok := lg.order(note.Settings, o.Node)
+	if !ok || lg.reports[identity.NodeID(o.Node)].Settings.Order == last.Number {
+		return
+	}
+	if _, reset := o.Set[coreSection]; o.Core == nil && !reset && note.May(o.Signer, note.Package) {
+		o.Core = last.Core
+	}
+	set := map[string]string{}
+	maps.Copy(set, last.Set)
+	maps.Copy(set, o.Set)
+	o.Set = set
+}
+
+// packageOf returns the newest package if it has a version.
+func (lg *ledger) packageOf(version string) (pack note.Order, approved bool, err error) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	pack, ok := lg.order(note.Package, nil)
+	if !ok || pack.Version != version {
+		return pack, false, notFound("the newest package is not of that version; `outrider update` shows it")
+	}
+	return pack, lg.approved(pack), nil
+}
+
+// nextNumber returns a number with which an order outranks those that it replaces.
+func (lg *ledger) nextNumber(o note.Order) uint64 {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	o.Number = uint64(max(1, o.Made))
+	rivals := []slot{slotOf(o.Kind, o.Node)}
+	if o.Kind == note.Approve || o.Kind == note.Waive {
+		rivals[0] = slotFor(o)
+	}
+	if o.Kind == note.Package || o.Kind == note.Word { // reports name either by its number
+		rivals = []slot{{kind: note.Package}, {kind: note.Word}}
+	}
+	for _, at := range rivals {
+		if old, ok := lg.orders[at]; ok && lg.env.holdsSlot(old) {
+			o.Number = max(o.Number, old.Number+1)
+		}
+	}
+	for _, l := range lg.links { // they may have been applied elsewhere
+		if slotFor(l.Order) == rivals[0] || l.Order.Confirms() && o.Confirms() {
+			o.Number = max(o.Number, l.Order.Number+1)
+		}
+	}
+	return o.Number
+}
+
+func (lg *ledger) ownOrders() (o orders, some bool) {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	o.askAll, _ = lg.order(note.Ask, nil)
+	o.askMe, _ = lg.order(note.Ask, lg.env.self[:])
+	o.name, _ = lg.order(note.Name, lg.env.self[:])
+	o.settings, _ = lg.order(note.Settings, lg.env.self[:])
+	o.pack, _ = lg.order(note.Package, nil)
+	switch word, ok := lg.order(note.Word, nil); {
+	case !ok || !word.Means(lg.env.self):
+	case word.Undoes():
+		o.undo = word
+	case o.pack.Number != 0 && bytes.Equal(word.Package, o.pack.ID()) && lg.approved(o.pack):
+		o.word = word
+	}
+	return o, len(lg.orders) > 0
+}
+
+// updateOutcomes returns how far the other nodes are with the update.
+func (lg *ledger) updateOutcomes() map[identity.NodeID]note.Outcome {
+	lg.mu.Lock()
+	defer lg.mu.Unlock()
+	others := map[identity.NodeID]note.Outcome{}
+	for id, h := range lg.reports {
+		if id != lg.env.self && !lg.env.Roster.KeyRevoked(id.PublicKey()) {
+			others[id] = h.Update
+		}
+	}
+	return others
 }
