@@ -8,11 +8,9 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"time"
 
 	"outrider/atak/cot"
 	"outrider/atak/datapkg"
-	"outrider/atak/depot"
 	"outrider/atak/stream"
 )
 
@@ -54,35 +52,6 @@ func (us *userSession) sendFile(ctx context.Context, c *client, to Person, e cot
 	}
 	us.receipts.remember(c, MessageID(id), s)
 	return nil
-}
-
-// pruneSpool deletes the files of ended messages, until ctx ends.
-func (h *fileHost) pruneSpool(ctx context.Context) {
-	prune := time.NewTicker(time.Minute)
-	defer prune.Stop()
-	for {
-		select {
-		case <-prune.C:
-			if err := h.spool.Prune(); err != nil {
-				h.cfg.Log.Warn("atak: delete the files of ended messages", "err", err)
-			}
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// isFiled tells whether a file belongs to a list from which clients fetch what they want.
-// The list's subscribers are told once.
-func (h *fileHost) isFiled(ctx context.Context, m Message) bool {
-	if m.File.MediaType == depot.PackageType { // it was sent, wherever else it lies
-		return false
-	}
-	if _, known := h.filed.get(m.ID); known {
-		return true
-	}
-	kept, err := h.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size)
-	return kept && err == nil && h.filed.add(m.ID, true)
 }
 
 // offerFile checks that unpacking a file can do no harm, and offers it. Until the device

@@ -132,16 +132,6 @@ func (s *Server) clientEndPoints(w http.ResponseWriter, r *http.Request, us *use
 	return s.answer(w, "com.bbn.marti.remote.ClientEndpoint", rows)
 }
 
-// seen is when somebody's newest position was taken; without one, now.
-func (dir *directory) seen(p PersonID) time.Time {
-	dir.mu.Lock()
-	defer dir.mu.Unlock()
-	if t, ok := dir.tracks[p]; ok && !t.Time.IsZero() {
-		return t.Time
-	}
-	return dir.cfg.Now()
-}
-
 func (s *Server) contacts(w http.ResponseWriter, r *http.Request, us *userSession) error {
 	people, err := contactsOf(r.Context(), us.user, us.self)
 	if err != nil {

@@ -45,24 +45,6 @@ func (us *userSession) placed(ctx context.Context, c *client, e cot.Event) {
 	}
 }
 
-// receivers are whom an object goes to; one without a conversation is everybody. An alert
-// is for everybody whatever channels are on.
-func (dir *directory) receivers(ctx context.Context, e cot.Event) ([]Person, error) {
-	to, err := dir.dests(ctx, e)
-	switch {
-	case err != nil || to != nil:
-		return to, err
-	case e.Type == deletion:
-		return nil, nil
-	case object.IsAlert(e.Type) || dir.roll.hears(ctx, ""):
-		return []Person{{}}, nil
-	}
-	if to, err = dir.roll.tuned(ctx); err == nil && len(to) == 0 {
-		err = errChannelsOff
-	}
-	return to, err
-}
-
 // A partly is an error for some of several receivers.
 type partly struct {
 	error

@@ -2,15 +2,12 @@ package atak
 
 import (
 	"context"
-	"slices"
-	"strings"
 	"sync/atomic"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
 	"outrider/atak/object"
 	"outrider/atak/stream"
-	"outrider/offline/typed"
 )
 
 // A screen adapts a client to package board.
@@ -115,34 +112,4 @@ func (it Item) onMap() board.Item {
 		out.Reached = append(out.Reached, p.Name)
 	}
 	return out
-}
-
-// moved shows a newer position to the clients, or the newest to one that has come.
-func (dir *directory) moved(ctx context.Context, m Message, newcomer board.Screen) {
-	if !dir.roll.hears(ctx, m.Group.In) {
-		return
-	}
-	dir.mu.Lock()
-	if old, known := dir.tracks[m.Peer.ID]; !known || !m.Position.Time.Before(old.Time) || old.Time.After(dir.cfg.Now()) {
-		dir.tracks[m.Peer.ID] = m.Position
-	}
-	dir.mu.Unlock()
-	dir.people.Moved(ctx, m.Peer.onMap(), dir.checkCallsign(ctx, m), newcomer)
-}
-
-// checkCallsign drops a callsign that is somebody else's name, and marks one that a device of the user has.
-func (dir *directory) checkCallsign(ctx context.Context, m Message) Position {
-	p := m.Position
-	if p.Callsign == "" {
-		return p
-	}
-	people, err := dir.user.People(ctx)
-	if err != nil || typed.SameName(p.Callsign, dir.self.Name) || slices.ContainsFunc(people, func(o Person) bool {
-		return o.ID != m.Peer.ID && (typed.SameName(o.Name, p.Callsign) || endsWithName(p.Callsign, o.Name))
-	}) {
-		p.Callsign = ""
-	} else if strings.Contains(p.Callsign, " (my ") || slices.ContainsFunc(dir.registry.contacts(), func(own knownDevice) bool { return typed.SameName(own.Callsign, p.Callsign) }) {
-		p.Callsign += " (" + m.Peer.Name + ")"
-	}
-	return p
 }

@@ -6,28 +6,16 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"outrider/atak/board"
 	"outrider/atak/cot"
-	"outrider/atak/stream"
+	"outrider/atak/object"
 	"outrider/offline/typed"
 )
 
 // A misaddressed is an error about whom an event is for.
 type misaddressed string
-
-func (m misaddressed) Error() string { return string(m) }
-
-const (
-	errNobody      = misaddressed("nobody of that name is known at this node yet")
-	errAmbiguous   = misaddressed("several people have that name; choose the contact that has a user name in brackets, or ask one of them to change it")
-	errGroups      = misaddressed("roles and channels have no chat here; write to a person, a group or your team")
-	errNoChannel   = misaddressed("you are in no group or room of that name")
-	errChannelsOff = misaddressed("all your channels are off; switch one on")
-	errTwo         = misaddressed("it names two different people; write to the person's own contact")
-)
-
-var errMany = misaddressed(fmt.Sprintf("at most %d people at once", MaxRecipients))
 
 // A directory resolves the uids, callsigns, teams and groups that a client addresses.
 // It learns callsigns from positions.
@@ -42,6 +30,19 @@ type directory struct {
 	mu     sync.Mutex
 	tracks map[PersonID]Position // the newest of each person
 }
+
+func (m misaddressed) Error() string { return string(m) }
+
+const (
+	errNobody      = misaddressed("nobody of that name is known at this node yet")
+	errAmbiguous   = misaddressed("several people have that name; choose the contact that has a user name in brackets, or ask one of them to change it")
+	errGroups      = misaddressed("roles and channels have no chat here; write to a person, a group or your team")
+	errNoChannel   = misaddressed("you are in no group or room of that name")
+	errChannelsOff = misaddressed("all your channels are off; switch one on")
+	errTwo         = misaddressed("it names two different people; write to the person's own contact")
+)
+
+var errMany = misaddressed(fmt.Sprintf("at most %d people at once", MaxRecipients))
 
 // dests returns whom an event is addressed to; nil means everybody.
 func (dir *directory) dests(ctx context.Context, e cot.Event) ([]Person, error) {
@@ -136,43 +137,6 @@ func endsWithName(callsign, name string) bool {
 	return false
 }
 
-// addressee finds whom a chat is for; said is false for one that only changes a group. A
-// client says a group's chat once for each member, each time to that one alone: what
-// tells it apart is the conversation, which is with none of them.
-func (us *userSession) addressee(ctx context.Context, c *client, device string, e cot.Event) (to Person, said bool, err error) {
-	chat := e.Find("__chat")
-	id, text := chat.Attr("id"), e.Find("remarks").Text
-	in, ours := groupOf(id)
-	if id == oldAllChat {
-		id = allChat
-	}
-	_, person := personOf(id)
-	_, _, mission := e.Dests()
-	switch {
-	case mission:
-		return us.files.chatRoom(ctx, e)
-	case person:
-	case ours && (text == updatedText || text == kickedText):
-		return to, false, errFixedGroup
-	case ours:
-		return Person{In: in, Name: chat.Attr("chatroom")}, true, nil
-	case id != allChat && chat.Attr("parent") == teamsFolder, chat.Attr("parent") == "" && slices.Contains(teams, id):
-		to, err = us.directory.team(ctx, id, e)
-		return to, true, err
-	case id == allChat:
-		groups, err := us.roll.all(ctx)
-		if err != nil {
-			return to, false, err
-		}
-		g, err := standing(groups, id)
-		return g.address(), true, err
-	case isOwnGroup(chat):
-		return us.directory.ownGroup(ctx, c, device, e)
-	}
-	to, err = us.directory.partner(ctx, e)
-	return to, true, err
-}
-
 // partner finds the one person that a chat is with.
 func (dir *directory) partner(ctx context.Context, e cot.Event) (Person, error) {
 	people, err := dir.user.People(ctx)
@@ -217,52 +181,66 @@ func isPrivate(chat *cot.Element, e cot.Event) bool {
 	})
 }
 
-// chatted sends a chat of a device as a text.
-func (us *userSession) chatted(ctx context.Context, c *client, e cot.Event) {
-	chat := e.Find("__chat")
-	device := e.Find("link").Attr("uid")
-	if uid, _, ok := c.identity(); ok {
-		device = uid
+// seen is when somebody's newest position was taken; without one, now.
+func (dir *directory) seen(p PersonID) time.Time {
+	dir.mu.Lock()
+	defer dir.mu.Unlock()
+	if t, ok := dir.tracks[p]; ok && !t.Time.IsZero() {
+		return t.Time
 	}
-	if chat == nil || e.Find("remarks") == nil || e.Find("remarks").Text == "" {
-		c.refuse(&e, stream.Malformed, "A chat of your device had no text or no conversation and was not sent.")
-		return
-	}
-	if chat.Attr("id") == nodeUID {
-		c.refuse(&e, stream.NoReceiver, "Nobody reads what is written to the node itself.")
-		return
-	}
-	if gone := chat.Attr("deleteChild"); gone != "" {
-		us.directory.leaveGroup(ctx, c, gone)
-		return
-	}
-	to, said, err := us.addressee(ctx, c, device, e)
-	if err == nil && said {
-		err = us.sendChat(ctx, c, device, to, e)
-	}
-	switch text := e.Find("remarks").Text; {
-	case err == nil:
-	case text == updatedText || text == kickedText:
-		c.refuse(&e, reasonOf(err), "“"+chat.Attr("chatroom")+"” has changed on your device only: "+err.Error())
-	default:
-		c.refuse(&e, reasonOf(err), "Your message was not sent: "+err.Error())
-	}
+	return dir.cfg.Now()
 }
 
-func (us *userSession) sendChat(ctx context.Context, c *client, device string, to Person, e cot.Event) error {
-	chat := e.Find("__chat")
-	id := chat.Attr("messageId")
-	if id == "" { // old clients have it in the uid only
-		id = e.UID[strings.LastIndexByte(e.UID, '.')+1:]
+// receivers are whom an object goes to; one without a conversation is everybody. An alert
+// is for everybody whatever channels are on.
+func (dir *directory) receivers(ctx context.Context, e cot.Event) ([]Person, error) {
+	to, err := dir.dests(ctx, e)
+	switch {
+	case err != nil || to != nil:
+		return to, err
+	case e.Type == deletion:
+		return nil, nil
+	case object.IsAlert(e.Type) || dir.roll.hears(ctx, ""):
+		return []Person{{}}, nil
 	}
-	name := e.UID
-	if to.ID == "" { // some clients give the copy for each member a uid of its own
-		name = device + "." + id
+	if to, err = dir.roll.tuned(ctx); err == nil && len(to) == 0 {
+		err = errChannelsOff
 	}
-	msg, err := us.sendText(ctx, to, e.Find("remarks").Text, act("chat", name, to), id)
-	if err != nil {
-		return err
+	return to, err
+}
+
+// moved shows a newer position to the clients, or the newest to one that has come.
+func (dir *directory) moved(ctx context.Context, m Message, newcomer board.Screen) {
+	if !dir.roll.hears(ctx, m.Group.In) {
+		return
 	}
-	us.receipts.remember(c, msg, sent{To: to, ID: id, Chat: [4]string{chat.Attr("chatroom"), chat.Attr("id"), chat.Attr("parent"), chat.Attr("groupOwner")}})
-	return nil
+	dir.mu.Lock()
+	if old, known := dir.tracks[m.Peer.ID]; !known || !m.Position.Time.Before(old.Time) || old.Time.After(dir.cfg.Now()) {
+		dir.tracks[m.Peer.ID] = m.Position
+	}
+	dir.mu.Unlock()
+	dir.people.Moved(ctx, m.Peer.onMap(), dir.checkCallsign(ctx, m), newcomer)
+}
+
+// checkCallsign drops a callsign that is somebody else's name, and marks one that a device of the user has.
+func (dir *directory) checkCallsign(ctx context.Context, m Message) Position {
+	p := m.Position
+	if p.Callsign == "" {
+		return p
+	}
+	people, err := dir.user.People(ctx)
+	if err != nil || typed.SameName(p.Callsign, dir.self.Name) || slices.ContainsFunc(people, func(o Person) bool {
+		return o.ID != m.Peer.ID && (typed.SameName(o.Name, p.Callsign) || endsWithName(p.Callsign, o.Name))
+	}) {
+		p.Callsign = ""
+	} else if strings.Contains(p.Callsign, " (my ") || slices.ContainsFunc(dir.registry.contacts(), func(own knownDevice) bool { return typed.SameName(own.Callsign, p.Callsign) }) {
+		p.Callsign += " (" + m.Peer.Name + ")"
+	}
+	return p
+}
+
+// contactsOf lists those whom the user can write to.
+func contactsOf(ctx context.Context, u User, self Person) ([]Person, error) {
+	people, err := u.People(ctx)
+	return slices.DeleteFunc(people, func(p Person) bool { return p.ID == self.ID || p.Archive }), err
 }

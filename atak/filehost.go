@@ -153,3 +153,41 @@ func (h *fileHost) Tell(text string) {
 		c.tell(text)
 	}
 }
+
+// pruneSpool deletes the files of ended messages, until ctx ends.
+func (h *fileHost) pruneSpool(ctx context.Context) {
+	prune := time.NewTicker(time.Minute)
+	defer prune.Stop()
+	for {
+		select {
+		case <-prune.C:
+			if err := h.spool.Prune(); err != nil {
+				h.cfg.Log.Warn("atak: delete the files of ended messages", "err", err)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// isFiled tells whether a file belongs to a list from which clients fetch what they want.
+// The list's subscribers are told once.
+func (h *fileHost) isFiled(ctx context.Context, m Message) bool {
+	if m.File.MediaType == depot.PackageType { // it was sent, wherever else it lies
+		return false
+	}
+	if _, known := h.filed.get(m.ID); known {
+		return true
+	}
+	kept, err := h.missions().Arrived(ctx, string(m.Group.In), m.File.Name, m.File.Size)
+	return kept && err == nil && h.filed.add(m.ID, true)
+}
+
+// Read marks a message as read. Events carry ids of devices too, so an id
+// that is none of ours is no fault.
+func (h *fileHost) Read(ctx context.Context, id string) {
+	id, _, _ = strings.Cut(id, editMark)
+	if err := h.user.Read(ctx, MessageID(id)); err != nil {
+		h.cfg.Log.Debug("atak: mark as read", "err", err)
+	}
+}
