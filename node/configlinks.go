@@ -13,7 +13,7 @@ import (
 
 func configLinks(n *member) configlink.Service {
 	return configlink.Service{
-		Self: n.home.ID(), Settings: n.cfg, Clock: n.clock, Roster: n.roster, Admin: n.admin, Policies: rules.Desk{Deps: n.rulesDeps()}, Fleet: n.fleet, Control: n.control,
+		Self: n.home.ID(), Settings: n.cfg, Clock: n.clock, Roster: n.roster, Admin: n.admin, Policies: rules.Service{Deps: n.rulesDeps()}, Fleet: n.fleet, Control: n.control,
 	}
 }
 

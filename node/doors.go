@@ -101,10 +101,10 @@ func (n *member) server(d *doors) *api.Server {
 		Features: []api.Feature{
 			api.ServeHealth(n.figures.Health), api.ServeBundles(n.post), api.ServeCarrier(carrier{n}), api.ServePage(d.page), api.ServeAccounts(n.accounts),
 			api.ServeCalls(n.calls), api.ServeConferences(n.calls.Conferences()), api.ServeArchive(n.recorder().Records, n.seals.Sign), api.ServeLogbook(n.logbook()),
-			api.ServeCore(n.coreAccess()), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Desk{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
+			api.ServeCore(n.coreAccess()), api.ServeATAK(n.bridge), api.ServeConfigs(rules.Service{Deps: n.rulesDeps()}), api.ServeProvision(provision{n.admin, n}),
 			api.Mount(admin.BatchRoutes(n.admin.InviteMany)),
-			api.ServePetitions(rules.Desk{Deps: n.rulesDeps()}),
-			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Desk{Deps: n.rulesDeps()}.People, Audit: n.audit.Page, Log: n.log}),
+			api.ServePetitions(rules.Service{Deps: n.rulesDeps()}),
+			api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: rules.Service{Deps: n.rulesDeps()}.People, Audit: n.audit.Page, Log: n.log}),
 			api.ServeAdmins(admin.Council{Office: n.admin}),
 			api.ServeFederation(border.Office{Border: n.border}),
 			api.ServeCredentials(credentialSources(n), n.accounts.FindUser), api.Mount(admin.LossRoutes(losses(n).Revoke)),

@@ -59,7 +59,7 @@ type member struct {
 	reach   *reach.Reach
 	chat    *users.Service
 	post    *mail.Post
-	control *control.Desk
+	control *control.Replicator
 	people  people
 	where   *live.Shares
 	unlocks *tak.Unlocks

@@ -87,7 +87,7 @@ func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (desk rules.Conf
 	if d.Rules, err = rules.Load(h, d.Roster, log); err != nil {
 		return nil, nil, errors.Join(err, close())
 	}
-	return rules.Desk{Deps: d}, close, nil
+	return rules.Service{Deps: d}, close, nil
 }
 
 // atRest brings the roster of a node that does not run to where it will be when

@@ -1,6 +1,6 @@
 // Package board keeps the map state of one user's TAK clients up to date: contacts,
 // device positions, objects and alerts. It reaches connections and chat only through
-// the Desk interface.
+// the Session interface.
 package board
 
 import (
@@ -45,8 +45,8 @@ type Screen interface {
 	TeamOf(context.Context, PersonID) string
 }
 
-// A Desk is one user's place at the bridge.
-type Desk interface {
+// A Session gives access to one user's items, contacts and clients.
+type Session interface {
 	Screens() []Screen
 	Contacts(context.Context) ([]Person, error)
 	// Items returns the items of the map, or those of a uid: deleted ones too, by rising Version.
@@ -69,7 +69,7 @@ type Voice struct {
 // Config is what Objects and People are made of.
 type Config struct {
 	Voice
-	Desk     Desk
+	Desk     Session
 	Interval time.Duration // between two versions of what moves
 	Losses   *stream.Losses
 	Log      *slog.Logger

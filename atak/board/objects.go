@@ -41,7 +41,7 @@ type Draft struct {
 	TTL           time.Duration
 }
 
-// Objects carries objects between the screens of a desk and its items. Events are queued
+// Objects carries objects between the screens of a session and its items. Events are queued
 // under mu, so that none overtakes a newer one.
 type Objects struct {
 	Config
@@ -54,7 +54,7 @@ type Objects struct {
 	waiting  map[placing]waiter // the newest of what moves faster than the mesh is told
 }
 
-// NewObjects makes those of a desk.
+// NewObjects makes those of a session.
 func NewObjects(c Config) *Objects {
 	return &Objects{Config: c, origins: map[string]origin{}, news: map[Screen]map[string]bool{}, alerts: map[string]*alert{}, waiting: map[placing]waiter{}}
 }

@@ -44,7 +44,7 @@ type Position struct {
 	UID              string // that the device gives itself
 }
 
-// People are those whom the clients of a desk are shown. A person's first track is their
+// People are those whom the clients of a session are shown. A person's first track is their
 // contact; without one the contact is nowhere. Events are queued under mu, so that none
 // overtakes a newer one.
 type People struct {
@@ -56,7 +56,7 @@ type People struct {
 	teams  map[PersonID]string // that a first track had when it went
 }
 
-// NewPeople makes those of a desk.
+// NewPeople makes those of a session.
 func NewPeople(c Config) *People {
 	return &People{Config: c, tracks: map[PersonID]*[maxTracks]*track{}, teams: map[PersonID]string{}}
 }
@@ -120,7 +120,7 @@ func (ps *People) note(ctx context.Context, p Person, at Position, now time.Time
 	return n, true
 }
 
-// A Desk may want to know which device a track shows, before the track is shown.
+// A Session may want to know which device a track shows, before the track is shown.
 type trackNamer interface {
 	NameTrack(of PersonID, track, device string)
 }

@@ -52,7 +52,7 @@ type Held struct {
 
 // A Host is the bridge, for one user.
 type Host interface {
-	mission.Desk
+	mission.Session
 
 	// Files lists those of a conversation that have come whole.
 	Files(ctx context.Context, in string) ([]Held, error)

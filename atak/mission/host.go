@@ -48,8 +48,8 @@ type Files interface {
 	Open(ctx context.Context, in string, f File) (io.ReadCloser, error)
 }
 
-// A Desk is one user's place at the bridge.
-type Desk interface {
+// A Session gives access to one user's items, rooms and clients.
+type Session interface {
 	Store
 	Self() Person
 	// Rooms lists the user's rooms; the first is that of everybody.
@@ -64,7 +64,7 @@ type Desk interface {
 
 // A Host is all that missions need.
 type Host interface {
-	Desk
+	Session
 	Files
 	// Event finds what the user has on the map.
 	Event(ctx context.Context, uid string) (cot.Event, error)

@@ -71,7 +71,7 @@ func (o *outpost) startCore() {
 		o.t.Cleanup(func() { _ = cmd.Wait() }) // it is killed
 		o.servers[i] = cmd
 	}
-	desk, err := coresync.NewDesk(coresync.DeskConfig{Replicas: 3, BoxBytes: outpostBytes, FilesBytes: 1 << 30, Config: coresync.Config{
+	desk, err := coresync.NewMailboxService(coresync.MailboxConfig{Replicas: 3, BoxBytes: outpostBytes, FilesBytes: 1 << 30, Config: coresync.Config{
 		Servers: o.dev.Servers(), SeedFile: o.coreFile("desk.seed"), CertFile: o.coreFile("desk.crt"), KeyFile: o.coreFile("desk.key"), CAFile: o.coreFile("ca.crt"),
 	}}, slog.New(slog.DiscardHandler))
 	o.Must(err)

@@ -30,28 +30,28 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// A desk is a node at which alice has a long chat with bob.
-type desk struct {
+// A fixture is a node at which alice has a long chat with bob.
+type fixture struct {
 	testing.TB
 	*scenario.Box
 	login time.Duration
 	list  string // the path of the chat's messages
 }
 
-func (d desk) must(err error) {
+func (d fixture) must(err error) {
 	d.Helper()
 	if err != nil {
 		d.Fatal(err)
 	}
 }
 
-func (d desk) get(path string, out any) {
+func (d fixture) get(path string, out any) {
 	d.Helper()
 	d.must(d.API.Do(d.Context(), http.MethodGet, path, nil, out))
 }
 
-func newDesk(tb testing.TB, n, unread int) desk {
-	d, ctx := desk{TB: tb}, tb.Context()
+func newFixture(tb testing.TB, n, unread int) fixture {
+	d, ctx := fixture{TB: tb}, tb.Context()
 	r := scenario.NewRig(tb)
 	d.Box = r.Blank("alpha", scenario.Binary(tb), "127.0.0.1")
 	r.Prepare(d.Box, "")
@@ -80,7 +80,7 @@ func newDesk(tb testing.TB, n, unread int) desk {
 }
 
 // says runs the command, and wants some words in what it prints.
-func (d desk) says(want string, args ...string) string {
+func (d fixture) says(want string, args ...string) string {
 	d.Helper()
 	out, err := d.CLI(d.Context(), scenario.UserPassword+"\n", args...)
 	if err != nil {
@@ -93,7 +93,7 @@ func (d desk) says(want string, args ...string) string {
 }
 
 func TestALongChatByCallsAndCommands(t *testing.T) {
-	d, ctx := newDesk(t, 1500, 900), t.Context()
+	d, ctx := newFixture(t, 1500, 900), t.Context()
 	var part wire.Window
 	if d.get(d.list+"?around=unread&limit=3", &part); part.Messages[1].Words() != Text(601) || part.At != part.Messages[1].ID || !part.More || !part.Newer {
 		t.Errorf("around the first unread: %+v", part)
@@ -149,7 +149,7 @@ func TestALongChatByCallsAndCommands(t *testing.T) {
 
 // BenchmarkSearch asks a real node with a chat of 100,000 messages, over its socket.
 func BenchmarkSearch(b *testing.B) {
-	d := newDesk(b, *many, 1000)
+	d := newFixture(b, *many, 1000)
 	var middle wire.Window
 	at := url.QueryEscape(time.Now().Add(-Span / 2).Format(time.RFC3339))
 	d.get(d.list+"?at="+at, &middle)

@@ -62,7 +62,7 @@ type board struct {
 type run struct {
 	roster *roster.Roster
 	shell  *mesh.Shell
-	desk   *admin.Desk
+	desk   *admin.Certifier
 	stop   func()
 }
 
@@ -215,7 +215,7 @@ func (b *board) start() {
 		t.Fatal(err)
 	}
 	began := time.Now()
-	b.desk = admin.NewDesk(admin.DeskDeps{
+	b.desk = admin.NewCertifier(admin.CertifierDeps{
 		Roster: r, Network: w.root.ID(), Now: time.Now, Elapsed: func() time.Duration { return time.Since(began) },
 		Certain: func() bool { return true }, Publish: b.publish,
 	})

@@ -17,7 +17,7 @@ import (
 
 const tick = 500 * time.Millisecond
 
-// Config is what a desk is made of. Its functions must not wait, nor call the desk.
+// Config is what a manager is made of. Its functions must not wait, nor call the manager.
 type Config struct {
 	Bus       *cascade.Bus
 	Forwarder Forwarder
@@ -27,15 +27,15 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// A Desk has the conferences of one node.
-type Desk struct {
+// A Manager has the conferences of one node.
+type Manager struct {
 	cfg Config
 
 	mu       sync.Mutex
 	meetings map[media.CallID]*meeting
 	places   map[identity.UserID]place // the newest seat of each user, also when it is over
 	chores   []chore
-	opened   chan struct{} // a desk without meetings sleeps until then
+	opened   chan struct{} // a manager without meetings sleeps until then
 }
 
 type place struct {
@@ -43,13 +43,13 @@ type place struct {
 	*claim
 }
 
-// New returns a desk. It does nothing by itself without Run.
-func New(cfg Config) *Desk {
-	return &Desk{cfg: cfg, meetings: map[media.CallID]*meeting{}, places: map[identity.UserID]place{}, opened: make(chan struct{}, 1)}
+// New returns a manager. It does nothing by itself without Run.
+func New(cfg Config) *Manager {
+	return &Manager{cfg: cfg, meetings: map[media.CallID]*meeting{}, places: map[identity.UserID]place{}, opened: make(chan struct{}, 1)}
 }
 
 // do runs one step, and then writes the records that come of it.
-func (d *Desk) do(step func(now time.Time) error) error {
+func (d *Manager) do(step func(now time.Time) error) error {
 	d.mu.Lock()
 	err := step(time.Now())
 	chores := d.chores
@@ -64,7 +64,7 @@ func (d *Desk) do(step func(now time.Time) error) error {
 }
 
 // Run looks after the conferences until ctx ends.
-func (d *Desk) Run(ctx context.Context) error {
+func (d *Manager) Run(ctx context.Context) error {
 	var next <-chan time.Time
 	for {
 		select {
@@ -99,7 +99,7 @@ func (d *Desk) Run(ctx context.Context) error {
 }
 
 // open returns the meeting that a record names, and enters it if this node is not in it.
-func (d *Desk) open(now time.Time, u User, r Record) (*meeting, error) {
+func (d *Manager) open(now time.Time, u User, r Record) (*meeting, error) {
 	id := r.Meeting.ID()
 	if m := d.meetings[id]; m != nil {
 		if len(m.pages) == 0 {
@@ -113,7 +113,7 @@ func (d *Desk) open(now time.Time, u User, r Record) (*meeting, error) {
 	var boot [4]byte
 	rand.Read(boot[:])
 	m := &meeting{
-		Meeting: r.Meeting, desk: d, id: id, key: r.Meeting.derive("nodes"), began: r.Began, video: r.Video, witness: u, boot: binary.BigEndian.Uint32(boot[:]),
+		Meeting: r.Meeting, manager: d, id: id, key: r.Meeting.derive("nodes"), began: r.Began, video: r.Video, witness: u, boot: binary.BigEndian.Uint32(boot[:]),
 		pages: map[identity.UserID]*claim{}, orders: map[identity.UserID]order{}, nodes: map[identity.NodeID]*far{}, met: map[identity.UserID]bool{},
 		log: log{entries: map[logKey]entry{}}, until: now.Add(linger),
 	}
@@ -142,7 +142,7 @@ func (d *Desk) open(now time.Time, u User, r Record) (*meeting, error) {
 }
 
 // Start begins a conference in a room, or by inviting one person, and returns the message that lets its readers join.
-func (d *Desk) Start(ctx context.Context, u User, in identity.Conversation, broadcast, video bool) (message [16]byte, err error) {
+func (d *Manager) Start(ctx context.Context, u User, in identity.Conversation, broadcast, video bool) (message [16]byte, err error) {
 	r := Record{Record: media.Record{Began: d.cfg.Now()}, Meeting: Meeting{Host: u.ID(), Broadcast: broadcast}, Video: video}
 	rand.Read(r.Meeting.Secret[:])
 	if in.Kind != identity.Direct {
@@ -173,7 +173,7 @@ func (d *Desk) Start(ctx context.Context, u User, in identity.Conversation, broa
 	return message, err
 }
 
-func (d *Desk) invite(ctx context.Context, u User, m *meeting, in identity.Conversation, r Record) (message [16]byte, err error) {
+func (d *Manager) invite(ctx context.Context, u User, m *meeting, in identity.Conversation, r Record) (message [16]byte, err error) {
 	if in == identity.With(u.ID()) {
 		return message, fmt.Errorf("conference: a call is with somebody else: %w", media.ErrInvalid)
 	}
@@ -194,7 +194,7 @@ func (d *Desk) invite(ctx context.Context, u User, m *meeting, in identity.Conve
 }
 
 // Invite lets one more person join a conference that has no room. Only its host does.
-func (d *Desk) Invite(ctx context.Context, at Seat, guest identity.UserID) error {
+func (d *Manager) Invite(ctx context.Context, at Seat, guest identity.UserID) error {
 	var p place
 	err := d.at(at, func(_ time.Time, here place) error {
 		switch p = here; {
@@ -224,7 +224,7 @@ type Joined struct {
 }
 
 // Join gives the page with a public key a seat, in place of any other of its user in that conference.
-func (d *Desk) Join(u User, r Record, key []byte, flags Flags) (j Joined, err error) {
+func (d *Manager) Join(u User, r Record, key []byte, flags Flags) (j Joined, err error) {
 	if len(key) != media.KeySize {
 		return j, fmt.Errorf("conference: a key has %d bytes: %w", media.KeySize, media.ErrInvalid)
 	}
@@ -282,27 +282,27 @@ func (d *Desk) Join(u User, r Record, key []byte, flags Flags) (j Joined, err er
 	return j, err
 }
 
-func (d *Desk) in(user identity.UserID) bool {
+func (d *Manager) in(user identity.UserID) bool {
 	p, ok := d.places[user]
 	return ok && p.page.over == ""
 }
 
 // In tells whether a user has a seat on this node.
-func (d *Desk) In(user identity.UserID) bool {
+func (d *Manager) In(user identity.UserID) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.in(user)
 }
 
 // Running is how many conferences this node is in.
-func (d *Desk) Running() int {
+func (d *Manager) Running() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.meetings)
 }
 
 // Quit ends the seat of a user whose keys are about to be locked.
-func (d *Desk) Quit(user identity.UserID) {
+func (d *Manager) Quit(user identity.UserID) {
 	_ = d.do(func(now time.Time) error {
 		if p := d.places[user]; d.in(user) {
 			p.unseat(now, p.claim, OverLeft)

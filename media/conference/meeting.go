@@ -12,14 +12,14 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A meeting is one conference as this node sees it. The desk's lock guards it.
+// A meeting is one conference as this node sees it. The manager's lock guards it.
 type meeting struct {
 	Meeting
-	desk  *Desk
-	id    media.CallID
-	key   [32]byte
-	began time.Time // by the host's clock
-	video bool
+	manager *Manager
+	id      media.CallID
+	key     [32]byte
+	began   time.Time // by the host's clock
+	video   bool
 
 	witness User                     // of this node: what they know of devices and of the room counts
 	room    map[identity.UserID]bool // members; true for moderators
@@ -92,7 +92,7 @@ func (m *meeting) judge(c *claim) bool {
 	}
 	_, known := m.witness.Owner(c.Proof)
 	c.valid = c.signed && known && m.member(c.user) && (!c.Speaks || !m.Broadcast || m.moderates(c.user))
-	c.policy = m.desk.cfg.Policy(c.user)
+	c.policy = m.manager.cfg.Policy(c.user)
 	return c.valid
 }
 
@@ -205,13 +205,13 @@ func (m *meeting) restrict() {
 	}
 	for user, r := range want {
 		if old, ok := m.rights[user]; !ok || old != r {
-			m.desk.cfg.Forwarder.Restrict(m.id, user, r)
+			m.manager.cfg.Forwarder.Restrict(m.id, user, r)
 		}
 	}
 	m.rights = want
 	if span := slices.SortedFunc(maps.Keys(nodes), identity.NodeID.Compare); !slices.Equal(span, m.span) {
 		m.span = span
-		m.desk.cfg.Forwarder.Span(m.id, span)
+		m.manager.cfg.Forwarder.Span(m.id, span)
 	}
 }
 
@@ -223,7 +223,7 @@ func (m *meeting) unseat(now time.Time, c *claim, why string) {
 	}
 	c.page.over = why
 	c.page.wake()
-	m.desk.cfg.Forwarder.Leave(m.id, c.user)
+	m.manager.cfg.Forwarder.Leave(m.id, c.user)
 	m.log.put(c.user, entry{Last: m.account(now, c, why)})
 	m.until = now.Add(linger)
 	if m.witness.ID() == c.user {
@@ -232,7 +232,7 @@ func (m *meeting) unseat(now time.Time, c *claim, why string) {
 			break
 		}
 	}
-	m.desk.cfg.Seated(c.user, m.id, false)
+	m.manager.cfg.Seated(c.user, m.id, false)
 }
 
 // look does what time asks for. It returns false when the meeting is over here.
@@ -258,7 +258,7 @@ func (m *meeting) look(now time.Time) bool {
 	for _, c := range m.pages {
 		if now.Sub(c.page.asked) >= media.LostTime {
 			m.unseat(now, c, OverLost)
-		} else if m.desk.cfg.Forwarder.Thin(m.id, c.user) != c.page.thin {
+		} else if m.manager.cfg.Forwarder.Thin(m.id, c.user) != c.page.thin {
 			c.page.wake()
 		}
 	}

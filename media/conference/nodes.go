@@ -26,7 +26,7 @@ func (m *meeting) say(to identity.NodeID, w word) bool {
 	if err != nil {
 		return false
 	}
-	self := m.desk.cfg.Bus.Self()
+	self := m.manager.cfg.Bus.Self()
 	return m.bus.Send(cascade.Frame{Class: cascade.Control, To: to, Data: identity.Seal(m.key, plain, self[:])}) == nil
 }
 
@@ -66,7 +66,7 @@ func (m *meeting) reached(now time.Time, ways []cascade.Way) {
 // heard takes a frame of another node. Who does not know the secret is not heard.
 func (m *meeting) heard(now time.Time, f cascade.Frame) {
 	plain, err := identity.Open(m.key, f.Data, f.Origin[:])
-	if err != nil || f.Origin == m.desk.cfg.Bus.Self() {
+	if err != nil || f.Origin == m.manager.cfg.Bus.Self() {
 		return
 	}
 	w, err := parseWord(plain)

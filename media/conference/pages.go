@@ -40,7 +40,7 @@ func (p *page) wake() {
 }
 
 // at runs a step for a seat that stands.
-func (d *Desk) at(s Seat, step func(time.Time, place) error) error {
+func (d *Manager) at(s Seat, step func(time.Time, place) error) error {
 	return d.do(func(now time.Time) error {
 		p := d.places[s.User]
 		if !d.in(s.User) || p.id != s.Call || p.number != s.Number {
@@ -52,7 +52,7 @@ func (d *Desk) at(s Seat, step func(time.Time, place) error) error {
 
 // News waits until something has changed since the news numbered after, PollTime at most.
 // Any other number than the last gets the whole at once. Boxes are handed out once.
-func (d *Desk) News(ctx context.Context, s Seat, after uint64) (News, error) {
+func (d *Manager) News(ctx context.Context, s Seat, after uint64) (News, error) {
 	limit := time.NewTimer(PollTime)
 	defer limit.Stop()
 	for first, patient := true, true; ; first = false {
@@ -93,7 +93,7 @@ func (d *Desk) News(ctx context.Context, s Seat, after uint64) (News, error) {
 // news makes a page's next news; false if there are none and it may wait.
 func (p place) news(after uint64, patient bool) (News, bool) {
 	g := p.page
-	n := News{Whole: after == 0 || after != g.n, Boxes: g.boxes, Listeners: p.listeners, Policy: p.policy, Thin: p.desk.cfg.Forwarder.Thin(p.id, p.user)}
+	n := News{Whole: after == 0 || after != g.n, Boxes: g.boxes, Listeners: p.listeners, Policy: p.policy, Thin: p.manager.cfg.Forwarder.Thin(p.id, p.user)}
 	for number, person := range p.people {
 		if (p.Speaks || person.Speaks || number == p.number) && (n.Whole || g.shown[number] != person) {
 			n.People = append(n.People, person)
@@ -113,7 +113,7 @@ func (p place) news(after uint64, patient bool) (News, bool) {
 }
 
 // Post carries a page's boxes to other pages. Those for seats that are gone are dropped.
-func (d *Desk) Post(s Seat, boxes []Box) error {
+func (d *Manager) Post(s Seat, boxes []Box) error {
 	if len(boxes) > maxSeats || slices.ContainsFunc(boxes, func(b Box) bool { return !boxFits(b.Data) }) {
 		return fmt.Errorf("conference: at most %d encrypted keys of 1 to %d bytes at a time: %w", maxSeats, MaxBox, media.ErrInvalid)
 	}
@@ -124,7 +124,7 @@ func (d *Desk) Post(s Seat, boxes []Box) error {
 }
 
 // Set says what a page does now, and whether nobody looks at its pictures.
-func (d *Desk) Set(s Seat, flags Flags, hidden bool) error {
+func (d *Manager) Set(s Seat, flags Flags, hidden bool) error {
 	return d.at(s, func(now time.Time, p place) error {
 		d.cfg.Forwarder.Hide(p.id, p.user, hidden)
 		if p.Flags != flags {
@@ -137,7 +137,7 @@ func (d *Desk) Set(s Seat, flags Flags, hidden bool) error {
 }
 
 // Order is a moderator's word about somebody, or with End about nobody.
-func (d *Desk) Order(s Seat, verb Verb, about identity.UserID) error {
+func (d *Manager) Order(s Seat, verb Verb, about identity.UserID) error {
 	return d.at(s, func(now time.Time, p place) (err error) {
 		switch {
 		case verb < Hush || verb > End || (verb == End) != about.IsZero() || verb != End && !p.met[about]:
@@ -163,7 +163,7 @@ func (d *Desk) Order(s Seat, verb Verb, about identity.UserID) error {
 }
 
 // Leave gives a seat up.
-func (d *Desk) Leave(s Seat) error {
+func (d *Manager) Leave(s Seat) error {
 	return d.at(s, func(now time.Time, p place) error {
 		p.unseat(now, p.claim, OverLeft)
 		p.review(now)
@@ -172,7 +172,7 @@ func (d *Desk) Leave(s Seat) error {
 }
 
 // Media connects a seat's page with the forwarder, in place of its earlier connection.
-func (d *Desk) Media(ctx context.Context, s Seat, o media.Offer) (media.Answer, error) {
+func (d *Manager) Media(ctx context.Context, s Seat, o media.Offer) (media.Answer, error) {
 	var rights Rights
 	if err := d.at(s, func(_ time.Time, p place) error {
 		rights = p.rightsOf(p.claim)

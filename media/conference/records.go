@@ -15,7 +15,7 @@ type debt struct {
 	rivals []identity.NodeID
 }
 
-// A chore is a record to be written once the desk's lock is free.
+// A chore is a record to be written once the manager's lock is free.
 type chore struct {
 	user   User
 	in     identity.Conversation
@@ -83,18 +83,18 @@ func (m *meeting) conclude(u User, which func(identity.Conversation) bool) {
 
 func (m *meeting) end(u User, in identity.Conversation, came bool) {
 	r := Record{Record: media.Record{Call: m.id, Status: media.StatusMissed, Began: m.began}, Meeting: Meeting{Broadcast: m.Broadcast}, Video: m.video}
-	switch took := max(0, m.desk.cfg.Now().Sub(m.began)); {
+	switch took := max(0, m.manager.cfg.Now().Sub(m.began)); {
 	case came:
 		r.Status, r.Duration = media.StatusCompleted, took
 	case took < media.RingTime && len(m.met) <= 1:
 		r.Status = media.StatusCancelled
 	}
-	m.desk.chores = append(m.desk.chores, chore{u, in, r})
+	m.manager.chores = append(m.manager.chores, chore{u, in, r})
 }
 
 // settle pays the debt when the meeting is closed here: of nodes that left together the one with the lowest id does.
 func (m *meeting) settle() {
-	self := m.desk.cfg.Bus.Self()
+	self := m.manager.cfg.Bus.Self()
 	if m.orders[identity.UserID{}].Verb == End {
 		return // who has ordered it has written it
 	}

@@ -81,7 +81,7 @@ func (w *world) wrote(want ...string) {
 }
 
 type node struct {
-	*Desk
+	*Manager
 	bus *cascade.Bus
 
 	mu     sync.Mutex
@@ -93,7 +93,7 @@ type node struct {
 func (w *world) chain(n int, shape cascadetest.Shape) (nodes []*node) {
 	for i := range n {
 		nd := &node{bus: w.net.Node(fmt.Sprint(i)), rights: map[identity.UserID]Rights{}}
-		nd.Desk = New(Config{Bus: nd.bus, Forwarder: forwarder{nd}, Seated: func(identity.UserID, media.CallID, bool) {}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
+		nd.Manager = New(Config{Bus: nd.bus, Forwarder: forwarder{nd}, Seated: func(identity.UserID, media.CallID, bool) {}, Now: time.Now, Log: slog.New(slog.DiscardHandler),
 			Policy: func(u identity.UserID) (p Policy) {
 				w.change(func() { p = w.policies[u] })
 				return p

@@ -11,20 +11,20 @@ import (
 	"outrider/offline/roster"
 )
 
-// An office is a desk with a network of its own, by a clock that the test sets.
+// An office is a certifier with a network of its own, by a clock that the test sets.
 type office struct {
-	t       *testing.T
-	now     time.Time
-	up      time.Duration
-	sure    bool
-	root    *identity.RootRecord
-	rootKey identity.RootKey
-	admin   home.Signer
-	board   identity.PrivateKey
-	ahead   Ahead
-	roster  *roster.Roster
-	desk    *Desk
-	here    []identity.UserID
+	t         *testing.T
+	now       time.Time
+	up        time.Duration
+	sure      bool
+	root      *identity.RootRecord
+	rootKey   identity.RootKey
+	admin     home.Signer
+	board     identity.PrivateKey
+	ahead     Ahead
+	roster    *roster.Roster
+	certifier *Certifier
+	here      []identity.UserID
 }
 
 func (o *office) Now() time.Time { return o.now }
@@ -54,7 +54,7 @@ func newOffice(t *testing.T) *office {
 	if err := o.roster.SetOwn(identity.Chain{o.issue(o.admin.Key, identity.Certificate{Class: identity.ClassNode, Key: o.board.Public()}, roster.NodeLease), o.admin.Cert}); err != nil {
 		t.Fatal(err)
 	}
-	o.desk = NewDesk(DeskDeps{
+	o.certifier = NewCertifier(CertifierDeps{
 		Roster: o.roster, Network: root.ID(), Now: o.Now, Elapsed: func() time.Duration { return o.up }, Certain: o.Trusted,
 		Publish: o.tell, Here: func() []identity.UserID { return o.here },
 	})
@@ -93,7 +93,7 @@ func (o *office) redeem(name, who string, roles identity.Role, lease time.Durati
 
 func (o *office) renew(want Done) {
 	o.t.Helper()
-	if got, err := o.desk.Renew(o.board, o.ahead); err != nil || got != want {
+	if got, err := o.certifier.Renew(o.board, o.ahead); err != nil || got != want {
 		o.t.Fatalf("at %v: renewed %+v, %v, want %+v", o.now, got, err, want)
 	}
 }

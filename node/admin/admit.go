@@ -22,7 +22,7 @@ func (o *Office) finals(a home.Signer, e roster.Enrolment, users, nodes []identi
 		if !o.Roster.MayCertify(a.Cert, c) {
 			return nil, May(a, identity.RoleAdmin)
 		}
-		x, err := o.desk.Certify(a, roster.Place{Cert: c, Provisional: true, Guest: e.Delegate.Guest()}, now)
+		x, err := o.certifier.Certify(a, roster.Place{Cert: c, Provisional: true, Guest: e.Delegate.Guest()}, now)
 		if err != nil {
 			return nil, err
 		}

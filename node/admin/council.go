@@ -125,7 +125,7 @@ func (c Council) introduction(ahead Ahead) ([]roster.Object, error) {
 	if err != nil || !ahead.Renewer[0].Renews() {
 		return objects, err
 	}
-	own, err := c.desk.Certify(home.Signer{Key: c.Home.Key(), Cert: ahead.Renewer[0]}, roster.Place{Cert: hello.Leaf()}, c.Clock.Now())
+	own, err := c.certifier.Certify(home.Signer{Key: c.Home.Key(), Cert: ahead.Renewer[0]}, roster.Place{Cert: hello.Leaf()}, c.Clock.Now())
 	return append(objects, own), err
 }
 

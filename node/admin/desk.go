@@ -52,8 +52,8 @@ const (
 	settled = 72 * time.Hour
 )
 
-// DeskDeps is what a Desk needs.
-type DeskDeps struct {
+// CertifierDeps is what a Certifier needs.
+type CertifierDeps struct {
 	Roster  *roster.Roster
 	Network identity.NetworkID
 	Now     func() time.Time
@@ -66,9 +66,9 @@ type DeskDeps struct {
 // Done counts who was certified.
 type Done struct{ Users, Nodes int }
 
-// A Desk confirms and renews. It is safe for concurrent use.
-type Desk struct {
-	deps DeskDeps
+// A Certifier confirms and renews certificates. It is safe for concurrent use.
+type Certifier struct {
+	deps CertifierDeps
 
 	mu     sync.Mutex
 	issued map[string]bool          // replaced in this run; the roster hears of it a moment later
@@ -79,15 +79,15 @@ type Desk struct {
 	steady      time.Duration // Elapsed when the date jumped last
 }
 
-// NewDesk returns a Desk.
-func NewDesk(d DeskDeps) *Desk {
-	return &Desk{deps: d, issued: map[string]bool{}, seen: map[string]time.Duration{}}
+// NewCertifier returns a Certifier.
+func NewCertifier(d CertifierDeps) *Certifier {
+	return &Certifier{deps: d, issued: map[string]bool{}, seen: map[string]time.Duration{}}
 }
 
 // Serve does with an admin's open key all that is due: it confirms every link
 // that was used once, and renews what ends soon or has ended. A full admin also
 // certifies inherited keys, so that every node accepts them.
-func (d *Desk) Serve(s home.Signer) (Done, error) {
+func (d *Certifier) Serve(s home.Signer) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	full := May(s, identity.RoleAdmin) == nil
@@ -98,7 +98,7 @@ func (d *Desk) Serve(s home.Signer) (Done, error) {
 
 // Renew does the same without a password, with the node's own key. It leaves
 // time for a decision by a person, and waits while the date may be wrong.
-func (d *Desk) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
+func (d *Certifier) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	now := d.deps.Now()
@@ -116,7 +116,7 @@ func (d *Desk) Renew(node identity.PrivateKey, a Ahead) (Done, error) {
 }
 
 // publishAhead tells the network of certificates whose time has come.
-func (d *Desk) publishAhead(list ...identity.Certificate) error {
+func (d *Certifier) publishAhead(list ...identity.Certificate) error {
 	var objects []roster.Object
 	for _, c := range list {
 		known, _ := d.deps.Roster.Admin(c.Key)
@@ -132,7 +132,7 @@ func (d *Desk) publishAhead(list ...identity.Certificate) error {
 	return d.deps.Publish(objects)
 }
 
-func (d *Desk) dueByItself(p roster.Place, now time.Time) bool {
+func (d *Certifier) dueByItself(p roster.Place, now time.Time) bool {
 	if !p.Provisional {
 		return p.Ends.Before(now.Add(RenewAhead))
 	}
@@ -147,7 +147,7 @@ func (d *Desk) dueByItself(p roster.Place, now time.Time) bool {
 
 // plausible reports whether the date can be issued by. What was dated by this very
 // clock says nothing for it.
-func (d *Desk) plausible(now time.Time, self identity.KeyID) bool {
+func (d *Certifier) plausible(now time.Time, self identity.KeyID) bool {
 	up := d.deps.Elapsed()
 	if gone := now.Sub(d.lastDate) - (up - d.lastElapsed); gone.Abs() > jump {
 		d.steady = up
@@ -165,7 +165,7 @@ func (d *Desk) plausible(now time.Time, self identity.KeyID) bool {
 
 // serve certifies whose turn it is. Conflicts are for a person, and guests end
 // on the day that was set.
-func (d *Desk) serve(s home.Signer, due func(roster.Place, time.Time) bool) (done Done, err error) {
+func (d *Certifier) serve(s home.Signer, due func(roster.Place, time.Time) bool) (done Done, err error) {
 	now := d.deps.Now()
 	var objects []roster.Object
 	var replaced []string
@@ -205,7 +205,7 @@ func (d *Desk) serve(s home.Signer, due func(roster.Place, time.Time) bool) (don
 
 // Certify issues the next certificate of a place. It grants what the last one
 // did.
-func (d *Desk) Certify(s home.Signer, p roster.Place, now time.Time) (roster.Object, error) {
+func (d *Certifier) Certify(s home.Signer, p roster.Place, now time.Time) (roster.Object, error) {
 	old := p.Cert
 	begin := now.Add(-Backdate)
 	if s.Cert.Renews() && !d.deps.Certain() {

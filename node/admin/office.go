@@ -59,10 +59,10 @@ func (d Deps) publish(objects ...roster.Object) error {
 // itself. It is safe for concurrent use.
 type Office struct {
 	Deps
-	Devices *Devices
-	keys    Keys
-	desk    *Desk
-	wake    chan struct{} // 1 deep: look for work now
+	Devices   *Devices
+	keys      Keys
+	certifier *Certifier
+	wake      chan struct{} // 1 deep: look for work now
 
 	secrets sync.Mutex // held while a network secret is made
 
@@ -79,7 +79,7 @@ func New(d Deps) *Office {
 	}
 	o := &Office{Deps: d, Devices: &Devices{Deps: d}, wake: make(chan struct{}, 1)}
 	o.keys = Keys{Home: d.Home, Roster: d.Roster, Opened: o.refreshSecret}
-	o.desk = NewDesk(DeskDeps{
+	o.certifier = NewCertifier(CertifierDeps{
 		Roster: d.Roster, Network: d.Roster.Root().ID(), Now: d.Clock.Now, Elapsed: d.Elapsed, Certain: d.Clock.Trusted,
 		Publish: func(objects []roster.Object) error { return d.publish(objects...) },
 		Here: func() []identity.UserID {
@@ -142,7 +142,7 @@ func (o *Office) Renew(ctx context.Context, password []byte) (Admitted, error) {
 	if err != nil {
 		return Admitted{}, Sorted(err)
 	}
-	done, err := o.desk.Serve(a)
+	done, err := o.certifier.Serve(a)
 	return Admitted{Users: done.Users, Nodes: done.Nodes}, Sorted(err)
 }
 
@@ -194,13 +194,13 @@ func (o *Office) decide(ctx context.Context) (Done, error) {
 		if o.Roster.SecretStale() {
 			o.refreshSecret(a)
 		}
-		return o.desk.Serve(a)
+		return o.certifier.Serve(a)
 	}
 	ahead, err := o.keys.Ahead()
 	if err != nil {
 		return Done{}, err
 	}
-	return o.desk.Renew(o.Home.Key(), ahead)
+	return o.certifier.Renew(o.Home.Key(), ahead)
 }
 
 // Endings tells whose certificates end and do not renew themselves.

@@ -182,7 +182,7 @@ func (c Council) signedAnew(a home.Signer, gone roster.Admin, e roster.Estate) (
 		if !byBoard && p.Origin[len(p.Origin)-1].Issuer != gone.Cert.Key.ID() || p.Conflict || p.Guest && !p.Cert.NotAfter.After(now) {
 			continue
 		}
-		o, err := c.desk.Certify(a, p, now)
+		o, err := c.certifier.Certify(a, p, now)
 		if err != nil {
 			return nil, err
 		}

@@ -205,7 +205,7 @@ func (o *Office) reissued(a home.Signer, gone map[identity.PublicKey]bool) (obje
 			if p.By != key.ID() || gone[p.Cert.Key] {
 				continue
 			}
-			x, err := o.desk.Certify(a, p, now)
+			x, err := o.certifier.Certify(a, p, now)
 			if err != nil {
 				return nil, err
 			}

@@ -45,7 +45,7 @@ type Deps struct {
 type Calls struct {
 	node  Deps
 	rtc   *rtc.Server
-	desk  *conference.Desk
+	desk  *conference.Manager
 	heard chan heardSignal
 
 	mu      sync.Mutex // one step at a time, with all that comes of it

@@ -23,7 +23,7 @@ type many struct{ calls *Calls }
 
 func (m many) Name(id identity.UserID) string { return m.calls.name(id) }
 
-func (m many) Seats() (*conference.Desk, error) {
+func (m many) Seats() (*conference.Manager, error) {
 	if m.calls == nil {
 		return nil, ErrCallsOff
 	}

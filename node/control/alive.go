@@ -11,7 +11,7 @@ import (
 )
 
 // lasting reads the control objects on disk that last.
-func (k *Desk) lasting() (out []rewrap.Held, err error) {
+func (k *Replicator) lasting() (out []rewrap.Held, err error) {
 	for _, tag := range tags(k.d.Roster) {
 		for r, err := range k.d.Store.Bundles(store.Query{Index: store.ByTag, Tag: tag}) {
 			if err != nil {
@@ -33,7 +33,7 @@ func (k *Desk) lasting() (out []rewrap.Held, err error) {
 // keepAlive sees to it that control objects outlive their bundles. The list is
 // read before each pause: once the time switched off becomes known, the agent
 // drops at a stroke whatever has died meanwhile.
-func (k *Desk) keepAlive(ctx context.Context, list []rewrap.Held) {
+func (k *Replicator) keepAlive(ctx context.Context, list []rewrap.Held) {
 	keeper := rewrap.New(rewrap.Deps{Self: k.d.Self, Roster: k.d.Roster, Agent: k.agent, Tag: k.tagOf})
 	for start := true; ctx.Err() == nil; start = false {
 		wait := 10 * time.Minute
@@ -58,7 +58,7 @@ func (k *Desk) keepAlive(ctx context.Context, list []rewrap.Held) {
 }
 
 // RewrapSoon is told that the agent has counted the time switched off.
-func (k *Desk) RewrapSoon() {
+func (k *Replicator) RewrapSoon() {
 	select {
 	case k.aged <- struct{}{}:
 	default:

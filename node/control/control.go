@@ -36,7 +36,7 @@ import (
 	"outrider/store/keep"
 )
 
-// Deps are what a Desk needs of its node.
+// Deps are what a Replicator needs of its node.
 type Deps struct {
 	Self   identity.NodeID
 	Roster *roster.Roster
@@ -60,8 +60,8 @@ type Object struct {
 	Urgent  bool
 }
 
-// A Desk is where a node's control objects are kept.
-type Desk struct {
+// A Replicator exchanges control objects between the roster and the mesh.
+type Replicator struct {
 	d     Deps
 	agent *mesh.Shell
 	soon  chan struct{} // 1 deep: there is something to publish
@@ -84,8 +84,8 @@ type Desk struct {
 
 // Open has the roster learn what is on the disk. It comes before the agent, which
 // drops at its start what has died meanwhile.
-func Open(d Deps) (*Desk, error) {
-	k := &Desk{d: d, soon: make(chan struct{}, 1), aged: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
+func Open(d Deps) (*Replicator, error) {
+	k := &Replicator{d: d, soon: make(chan struct{}, 1), aged: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
 	copied, record, err := splitKnown(keep.Read(d.Copy, CheckCopy, d.Shelf))
 	if err != nil {
 		return nil, err
@@ -106,10 +106,10 @@ func Open(d Deps) (*Desk, error) {
 }
 
 // Use names the agent that carries the objects. It comes before all that follows.
-func (k *Desk) Use(agent *mesh.Shell) { k.agent = agent }
+func (k *Replicator) Use(agent *mesh.Shell) { k.agent = agent }
 
 // Run publishes and keeps until ctx ends or a part fails.
-func (k *Desk) Run(ctx context.Context) error {
+func (k *Replicator) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return k.publish(ctx) })
 	g.Go(func() error { k.keepCopy(ctx); return nil })
@@ -119,7 +119,7 @@ func (k *Desk) Run(ctx context.Context) error {
 
 // Listen takes the objects of all generations of the network secret. The agent tells
 // of all that it holds of a tag each time it is named, so each is named once.
-func (k *Desk) Listen() {
+func (k *Replicator) Listen() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	news := slices.DeleteFunc(tags(k.d.Roster), func(t identity.Tag) bool { return k.listens[t] })
@@ -133,13 +133,13 @@ func (k *Desk) Listen() {
 
 // Submit gives a sealed control object to the agent. That the mesh
 // already has it, or something newer, is no error.
-func (k *Desk) Submit(ctx context.Context, payload []byte, urgent bool) error {
+func (k *Replicator) Submit(ctx context.Context, payload []byte, urgent bool) error {
 	_, err := k.submit(ctx, payload, urgent)
 	return err
 }
 
 // submit also tells whether the agent has stored the object.
-func (k *Desk) submit(ctx context.Context, payload []byte, urgent bool) (stored bool, err error) {
+func (k *Replicator) submit(ctx context.Context, payload []byte, urgent bool) (stored bool, err error) {
 	// A control object is replaced, never purged: the key is thrown away.
 	var key bundle.PurgeKey
 	rand.Read(key[:])
@@ -156,7 +156,7 @@ func (k *Desk) submit(ctx context.Context, payload []byte, urgent bool) (stored 
 
 // tagOf is the tag of a sealed control object: that of the generation
 // it was sealed under, which stands in front.
-func (k *Desk) tagOf(payload []byte) identity.Tag {
+func (k *Replicator) tagOf(payload []byte) identity.Tag {
 	if len(payload) >= 4 {
 		g := binary.BigEndian.Uint32(payload)
 		for _, s := range k.d.Roster.Secrets() {
@@ -235,7 +235,7 @@ func recall(known *roster.Roster, s *store.Store, log *slog.Logger, told map[bun
 // Apply tells the roster of a control object that is stored now. It is
 // never marked as consumed: after a restart the agent tells of all again, of which
 // the roster has learnt most in Open.
-func (k *Desk) Apply(ctx context.Context, id bundle.ID) {
+func (k *Replicator) Apply(ctx context.Context, id bundle.ID) {
 	if k.told[id] {
 		delete(k.told, id)
 		if !k.begun { // the roster has learnt all of them at once
@@ -258,7 +258,7 @@ func (k *Desk) Apply(ctx context.Context, id bundle.ID) {
 }
 
 // learn tells the roster of an object that is stored. To hear of one twice does no harm.
-func (k *Desk) learn(payload []byte) error {
+func (k *Replicator) learn(payload []byte) error {
 	if err := k.d.Roster.Apply(payload); err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func (k *Desk) learn(payload []byte) error {
 	return nil
 }
 
-func (k *Desk) applied() {
+func (k *Replicator) applied() {
 	k.applying.Lock()
 	defer k.applying.Unlock()
 	k.d.Applied()

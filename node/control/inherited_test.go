@@ -103,7 +103,7 @@ func TestKeysReplacedBeforeTheUpgrade(t *testing.T) {
 	start(&joined)
 	expect("on a node that joined later", joined.Roster, alice, 1)
 
-	desk := admin.NewDesk(admin.DeskDeps{Network: root.ID(), Roster: upgraded.Roster, Now: clock.Now, Publish: func(objects []roster.Object) error {
+	desk := admin.NewCertifier(admin.CertifierDeps{Network: root.ID(), Roster: upgraded.Roster, Now: clock.Now, Publish: func(objects []roster.Object) error {
 		for _, o := range objects {
 			payload := must(upgraded.Roster.Seal(o))
 			receive(upgraded, payload)

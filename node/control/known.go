@@ -83,7 +83,7 @@ func splitKnown(raw []byte, _ keep.Verdict, readErr error) (objects [][]byte, re
 func CheckCopy(raw []byte) error { _, err := parseKnown(raw); return err }
 
 // Stored returns all control objects that can be read.
-func (k *Desk) Stored() (objects [][]byte, err error) {
+func (k *Replicator) Stored() (objects [][]byte, err error) {
 	for _, tag := range tags(k.d.Roster) {
 		for r, err := range k.d.Store.Bundles(store.Query{Index: store.ByTag, Tag: tag}) {
 			if err != nil {
@@ -103,7 +103,7 @@ func (k *Desk) Stored() (objects [][]byte, err error) {
 }
 
 // keepCopy writes the file when something has changed.
-func (k *Desk) keepCopy(ctx context.Context) {
+func (k *Replicator) keepCopy(ctx context.Context) {
 	k.publishKnown(ctx)
 	var last [sha256.Size]byte
 	for ctx.Err() == nil {
@@ -140,7 +140,7 @@ func pause(ctx context.Context, d time.Duration) {
 
 // remember tells the roster what the store has lost of the file, and has it
 // published again.
-func (k *Desk) remember(objects [][]byte) {
+func (k *Replicator) remember(objects [][]byte) {
 	there := map[[sha256.Size]byte]bool{}
 	for _, h := range k.first {
 		there[sha256.Sum256(h.Payload)] = true
@@ -157,7 +157,7 @@ func (k *Desk) remember(objects [][]byte) {
 }
 
 // takeKnown has the roster learn an object that is news to it.
-func (k *Desk) takeKnown(o []byte) bool {
+func (k *Replicator) takeKnown(o []byte) bool {
 	if k.d.Roster.Judge(o).Code != roster.Accept || k.d.Roster.Apply(o) != nil {
 		return false
 	}
@@ -167,7 +167,7 @@ func (k *Desk) takeKnown(o []byte) bool {
 
 // publishKnown brings what remember found into the store. What has been
 // replaced meanwhile is refused there.
-func (k *Desk) publishKnown(ctx context.Context) {
+func (k *Replicator) publishKnown(ctx context.Context) {
 	for _, o := range k.again {
 		if err := k.Submit(ctx, o, false); err != nil && ctx.Err() == nil {
 			k.d.Log.Debug("a control object from the copy is not stored", "err", err)

@@ -20,7 +20,7 @@ const (
 )
 
 // PublishSoon has the folder looked at.
-func (k *Desk) PublishSoon() {
+func (k *Replicator) PublishSoon() {
 	select {
 	case k.soon <- struct{}{}:
 	default:
@@ -29,7 +29,7 @@ func (k *Desk) PublishSoon() {
 
 // Await returns when this node itself goes by all that it has to tell the network.
 // It does not wait for what is stuck.
-func (k *Desk) Await(ctx context.Context) {
+func (k *Replicator) Await(ctx context.Context) {
 	if len(k.d.Waiting()) == 0 {
 		return
 	}
@@ -52,7 +52,7 @@ func (k *Desk) Await(ctx context.Context) {
 }
 
 // tell wakes those who are in Await.
-func (k *Desk) tell(stuck bool) {
+func (k *Replicator) tell(stuck bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.stuck = stuck
@@ -62,7 +62,7 @@ func (k *Desk) tell(stuck bool) {
 
 // publish brings control objects of this node's folder into the mesh: those
 // that were waiting at the start, and new ones when PublishSoon says so.
-func (k *Desk) publish(ctx context.Context) error {
+func (k *Replicator) publish(ctx context.Context) error {
 	k.Listen()
 	for {
 		waiting := k.d.Waiting()
@@ -92,7 +92,7 @@ func (k *Desk) publish(ctx context.Context) error {
 
 // Import stores control objects that a person has brought, and has the roster learn them.
 // Unlike this node's own, one that cannot be verified yet does not wait: the error is mesh.ErrLater.
-func (k *Desk) Import(ctx context.Context, objects []roster.Object) error {
+func (k *Replicator) Import(ctx context.Context, objects []roster.Object) error {
 	for _, o := range objects {
 		payload, err := k.d.Roster.Seal(o)
 		if err != nil {
@@ -113,7 +113,7 @@ func noRoom(err error) bool {
 	return errors.Is(err, mesh.ErrFull) || errors.Is(err, mesh.ErrStoreFull) || errors.Is(err, store.ErrFull) || errors.Is(err, syscall.ENOSPC)
 }
 
-func (k *Desk) publishAll(ctx context.Context, list []Object) error {
+func (k *Replicator) publishAll(ctx context.Context, list []Object) error {
 	for _, p := range list {
 		if err := k.publishOne(ctx, p); err != nil {
 			return err
@@ -125,7 +125,7 @@ func (k *Desk) publishAll(ctx context.Context, list []Object) error {
 // publishOne stores an object and has the roster learn it at once: the agent tells of
 // it only after all events that came before. An object whose issuer is not known yet
 // waits for the next change of the roster.
-func (k *Desk) publishOne(ctx context.Context, p Object) error {
+func (k *Replicator) publishOne(ctx context.Context, p Object) error {
 	for {
 		changed := k.d.Roster.Changed()
 		stored, err := k.submit(ctx, p.Payload, p.Urgent)

@@ -15,17 +15,17 @@ import (
 func TestOnlyAFullAdminAddsReadersToDefaultRooms(t *testing.T) {
 	m := newMinistry(t)
 	full, lesser, spy := m.admins[0], m.newAdmin(identity.RoleConfig), identity.UserID{9}
-	m.tell(m.desk.Roster, roster.Certificate(identity.Chain{lesser.Cert}))
+	m.tell(m.service.Roster, roster.Certificate(identity.Chain{lesser.Cert}))
 	names, staff, off := []string{spy.String()}, []string{"Staff"}, false
 	want := func(when string, want ...string) {
 		t.Helper()
 		var reads []string
-		for _, g := range m.desk.Rules.Groups() {
+		for _, g := range m.service.Rules.Groups() {
 			if slices.Contains(g.Members, spy) || g.Rest && !slices.Contains(g.Except, spy) {
 				reads = append(reads, g.Rooms...)
 			}
 		}
-		if clear := m.desk.Rules.Clear(m.root.ID(), room.Default(m.root.ID(), "staff", "Staff")); !slices.Equal(reads, want) || clear {
+		if clear := m.service.Rules.Clear(m.root.ID(), room.Default(m.root.ID(), "staff", "Staff")); !slices.Equal(reads, want) || clear {
 			t.Errorf("%s: reads %q; unencrypted: %v", when, reads, clear)
 		}
 	}

@@ -60,7 +60,7 @@ func earlier(versions []policy.Version, group string, number, newest uint64) (fo
 }
 
 // amend adds and removes members, and leaves the others.
-func (d Desk) amend(c *policy.Config, add, remove []string) error {
+func (d Service) amend(c *policy.Config, add, remove []string) error {
 	if len(add)+len(remove) > 0 && c.Group == policy.Default {
 		return &chat.Plain{Text: "group default has all who are in no other: add them to another group, or remove them from theirs", Is: chat.ErrInvalid}
 	}
@@ -94,7 +94,7 @@ func (d Desk) amend(c *policy.Config, add, remove []string) error {
 }
 
 // foresee says what c changes where it comes into force, for everybody of the network.
-func (d Desk) foresee(c policy.Config) (out Foreseen, err error) {
+func (d Service) foresee(c policy.Config) (out Foreseen, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
 		return out, err

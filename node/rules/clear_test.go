@@ -19,7 +19,7 @@ func TestOnlyTheNamedRoomLeavesInTheClear(t *testing.T) {
 	if err := fillRooms(&c, NewConfig{Rooms: []string{"Aid", "Camp"}, Clear: []string{"Camp"}}); err != nil {
 		t.Fatal(err)
 	}
-	network, rules := m.root.ID(), m.desk.Rules
+	network, rules := m.root.ID(), m.service.Rules
 	s, err := c.Sign(network, m.admins[0].Key)
 	if err == nil {
 		err = rules.take(kept{Raw: s.Raw(), Source: policy.FromMesh})

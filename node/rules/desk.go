@@ -32,7 +32,7 @@ var ErrNoRootYet = errors.New("this node has not met its network yet, so it cann
 // errIssuerRevoked means that an admin's certificate was taken back.
 var errIssuerRevoked = errors.New("the admin who issued it has been revoked")
 
-// Deps is what a Desk needs.
+// Deps is what a Service needs.
 type Deps struct {
 	Home      *home.Home
 	Rules     *Rules
@@ -44,14 +44,14 @@ type Deps struct {
 	Published func() // the folder has something for the mesh
 }
 
-// A Desk issues, reads and applies signed configs on a node's folder. It
+// A Service issues, reads and applies signed configs on a node's folder. It
 // works alike whether the node runs or not.
-type Desk struct{ Deps }
+type Service struct{ Deps }
 
-var _ Configs = Desk{}
+var _ Configs = Service{}
 
 // ReadConfig says what a link would do.
-func (d Desk) ReadConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
+func (d Service) ReadConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
 		return OpenedConfig{}, configError(err)
@@ -61,7 +61,7 @@ func (d Desk) ReadConfig(ctx context.Context, q GivenConfig) (OpenedConfig, erro
 }
 
 // ApplyConfig makes a link's config one this node knows.
-func (d Desk) ApplyConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
+func (d Service) ApplyConfig(ctx context.Context, q GivenConfig) (OpenedConfig, error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
 		return OpenedConfig{}, configError(err)
@@ -75,7 +75,7 @@ func (d Desk) ApplyConfig(ctx context.Context, q GivenConfig) (OpenedConfig, err
 
 // open opens a link and checks everything about it but what is known here of
 // its group: parse, authenticate, authorise.
-func (d Desk) open(ctx context.Context, q GivenConfig) (v policy.Version, k kept, err error) {
+func (d Service) open(ctx context.Context, q GivenConfig) (v policy.Version, k kept, err error) {
 	m := d.Home.Network()
 	if m == nil {
 		return v, k, fmt.Errorf("rules: read policy: %w", home.ErrNoNetwork)
@@ -121,7 +121,7 @@ func wayOf(c identity.SignedConfig, file bool) policy.Source {
 
 // authorise checks that an admin of this network, whom nobody has revoked, may
 // have said it.
-func (d Desk) authorise(u deeplink.Update) error {
+func (d Service) authorise(u deeplink.Update) error {
 	if d.Roster == nil {
 		return ErrNoRootYet
 	}
@@ -139,7 +139,7 @@ func (d Desk) authorise(u deeplink.Update) error {
 }
 
 // outcome works out what follows from a version that is genuine.
-func (d Desk) outcome(v policy.Version, k kept) (out OpenedConfig, err error) {
+func (d Service) outcome(v policy.Version, k kept) (out OpenedConfig, err error) {
 	m := d.Home.Network()
 	out = OpenedConfig{ConfigState: d.stateView(policy.Group{Version: v, Seen: v.Sequence}), Network: m.ID, NetworkName: m.Name, Issuer: fmt.Sprintf("%x", v.Signed.Issuer[:])}
 	if err := d.Rules.admits(v); err != nil {
@@ -160,7 +160,7 @@ func (d Desk) outcome(v policy.Version, k kept) (out OpenedConfig, err error) {
 
 // changes says in plain words what a config changes for the users here, and
 // for the group.
-func (d Desk) changes(v policy.Version, before, after policy.State) (lines []string) {
+func (d Service) changes(v policy.Version, before, after policy.State) (lines []string) {
 	hosted, _ := d.Home.Accounts.Users() // never fails for a folder that is open
 	for _, id := range hosted {
 		a, b := before.Policy(id), after.Policy(id)
@@ -180,7 +180,7 @@ func (d Desk) changes(v policy.Version, before, after policy.State) (lines []str
 }
 
 // commonChanges are those that hit everybody: who reads along, and default rooms.
-func (d Desk) commonChanges(before, after policy.State) (lines []string) {
+func (d Service) commonChanges(before, after policy.State) (lines []string) {
 	was, is := before.ComplianceReaders(), after.ComplianceReaders()
 	for _, id := range is {
 		if !slices.Contains(was, id) {
@@ -195,12 +195,12 @@ func (d Desk) commonChanges(before, after policy.State) (lines []string) {
 	return slices.Concat(lines, d.keyChanges(before, after), roomChanges(before, after))
 }
 
-func (d Desk) nameOf(id identity.UserID) string {
+func (d Service) nameOf(id identity.UserID) string {
 	return cmp.Or(d.knownName(id), "user "+id.String()[:8])
 }
 
 // knownName is empty while a user's name has not arrived. Who has only a link has one.
-func (d Desk) knownName(id identity.UserID) string {
+func (d Service) knownName(id identity.UserID) string {
 	if d.Roster == nil {
 		return ""
 	}
@@ -211,12 +211,12 @@ func (d Desk) knownName(id identity.UserID) string {
 	return name
 }
 
-func (d Desk) reader(id identity.UserID) Reader {
+func (d Service) reader(id identity.UserID) Reader {
 	return Reader{User: id, Name: d.nameOf(id)}
 }
 
 // stateView describes a version, or what is in force of a group.
-func (d Desk) stateView(g policy.Group) ConfigState {
+func (d Service) stateView(g policy.Group) ConfigState {
 	c := ConfigState{
 		Group: g.Group, Sequence: g.Sequence, Issued: g.NotBefore, Expires: g.Expires,
 		Files: g.Switches.Files, Location: g.Switches.Location, Seen: g.Seen, Conflict: len(g.Against) > 0, Unverified: g.Unverified, Later: g.Later,
@@ -243,7 +243,7 @@ func pastDays(end, now time.Time) int {
 }
 
 // Policy tells what is in force.
-func (d Desk) Policy(_ context.Context, user identity.UserID) (out Policy, err error) {
+func (d Service) Policy(_ context.Context, user identity.UserID) (out Policy, err error) {
 	st := d.Rules.State()
 	for _, id := range st.ComplianceReaders() {
 		out.Readers = append(out.Readers, d.reader(id))
@@ -268,7 +268,7 @@ func (d Desk) Policy(_ context.Context, user identity.UserID) (out Policy, err e
 }
 
 // pageLink is the form of a link for a phone near this node.
-func (d Desk) pageLink(frame []byte) string {
+func (d Service) pageLink(frame []byte) string {
 	addrs := d.Settings.Reachable()
 	if len(addrs) == 0 {
 		return ""

@@ -56,7 +56,7 @@ type ministry struct {
 	secret  identity.NetworkSecret
 	now     time.Time
 	home    *home.Home
-	desk    Desk
+	service Service
 	member  identity.UserID
 }
 
@@ -133,7 +133,7 @@ func (m *ministry) open(trusted bool) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	m.desk = Desk{Deps{Home: m.home, Settings: config.Default(), Rules: rules, Roster: r, Clock: clock, Links: setClock{clock}, Published: func() {}}}
+	m.service = Service{Deps{Home: m.home, Settings: config.Default(), Rules: rules, Roster: r, Clock: clock, Links: setClock{clock}, Published: func() {}}}
 }
 
 func (m *ministry) tell(r *roster.Roster, o roster.Object) {
@@ -175,7 +175,7 @@ func (m *ministry) linkOf(u deeplink.Update, by home.Signer) string {
 }
 
 func (m *ministry) apply(link string) (OpenedConfig, error) {
-	return m.desk.ApplyConfig(m.t.Context(), GivenConfig{Link: link})
+	return m.service.ApplyConfig(m.t.Context(), GivenConfig{Link: link})
 }
 
 func (m *ministry) mustApply(link string) OpenedConfig {
@@ -190,7 +190,7 @@ func (m *ministry) mustApply(link string) OpenedConfig {
 // files is the version of convoy in force, 0 for none, and whether the member
 // may send files.
 func (m *ministry) inForce() (sequence uint64, files bool) {
-	st := m.desk.Rules.State()
+	st := m.service.Rules.State()
 	for _, g := range st.Groups {
 		if g.Group == "convoy" {
 			sequence = g.Sequence
@@ -209,7 +209,7 @@ func (m *ministry) want(what string, sequence uint64, files bool) {
 func TestLinkApplies(t *testing.T) {
 	m := newMinistry(t)
 	link := m.link(m.convoy(1), m.admins[0])
-	shown, err := m.desk.ReadConfig(t.Context(), GivenConfig{Link: link})
+	shown, err := m.service.ReadConfig(t.Context(), GivenConfig{Link: link})
 	if err != nil || !shown.Changed || !shown.InForce || len(shown.Changes) == 0 || !strings.Contains(shown.Changes[0], "may no longer send or open files (group convoy)") {
 		t.Fatalf("shown as %+v, %v", shown, err)
 	}
@@ -236,7 +236,7 @@ func TestSourcesAndVersions(t *testing.T) {
 		t.Fatal(err)
 	}
 	file := GivenConfig{Link: deeplink.Link(frame), Password: []byte("a good long password"), File: true}
-	if out, err := m.desk.ApplyConfig(t.Context(), file); err != nil || out.Source != "file" || !out.InForce || out.Seen != 6 {
+	if out, err := m.service.ApplyConfig(t.Context(), file); err != nil || out.Source != "file" || !out.InForce || out.Seen != 6 {
 		t.Fatalf("file: %+v, %v", out, err)
 	}
 	m.want("a file over a link", 4, true)
@@ -249,7 +249,7 @@ func TestSourcesAndVersions(t *testing.T) {
 	push.Pushed, push.Expires = true, time.Time{}
 	m.push(push, m.admins[0])
 	m.want("pushed", 3, false)
-	if st := m.desk.Rules.State().Groups[0]; st.Seen != 7 || st.Source != policy.FromMesh {
+	if st := m.service.Rules.State().Groups[0]; st.Seen != 7 || st.Source != policy.FromMesh {
 		t.Errorf("seen %d, from the %v", st.Seen, st.Source)
 	}
 	push.Sequence, push.Switches = 8, policy.Allowed
@@ -259,7 +259,7 @@ func TestSourcesAndVersions(t *testing.T) {
 	m.want("after a restart whose store is lost", 8, true)
 
 	// A link without a password counts as a link when it lies in a file.
-	if out, err := m.desk.ReadConfig(t.Context(), GivenConfig{Link: m.link(m.convoy(9), m.admins[0]), File: true}); err != nil || out.Source != "link" {
+	if out, err := m.service.ReadConfig(t.Context(), GivenConfig{Link: m.link(m.convoy(9), m.admins[0]), File: true}); err != nil || out.Source != "link" {
 		t.Errorf("a file without a password: %+v, %v", out.Source, err)
 	}
 }
@@ -279,8 +279,8 @@ func (m *ministry) push(c policy.Config, by home.Signer) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	m.tell(m.desk.Roster, roster.Config(s))
-	if err := m.desk.Rules.refresh(); err != nil {
+	m.tell(m.service.Roster, roster.Config(s))
+	if err := m.service.Rules.refresh(); err != nil {
 		m.t.Fatal(err)
 	}
 }
@@ -301,12 +301,12 @@ func TestRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	revoked := m.newAdmin(identity.RoleAdmin)
-	m.tell(m.desk.Roster, roster.Certificate(identity.Chain{revoked.Cert}))
-	o, err := m.desk.Roster.Revoke(m.admins[0].Key, m.now, revoked.Key.Public())
+	m.tell(m.service.Roster, roster.Certificate(identity.Chain{revoked.Cert}))
+	o, err := m.service.Roster.Revoke(m.admins[0].Key, m.now, revoked.Key.Public())
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.tell(m.desk.Roster, o)
+	m.tell(m.service.Roster, o)
 	liar := m.newAdmin(identity.RoleAdmin)
 	forged := m.update(m.convoy(9), m.admins[0])
 	forged.Admin = liar.Cert
@@ -343,7 +343,7 @@ func TestRefused(t *testing.T) {
 	}
 	before := m.snapshot()
 	for _, c := range cases {
-		_, err := m.desk.ApplyConfig(t.Context(), GivenConfig{Link: c.link, Password: []byte(c.password)})
+		_, err := m.service.ApplyConfig(t.Context(), GivenConfig{Link: c.link, Password: []byte(c.password)})
 		switch {
 		case err == nil:
 			t.Errorf("%s: applied", c.name)
@@ -353,7 +353,7 @@ func TestRefused(t *testing.T) {
 		case !errors.Is(err, apierr.ErrConfig) && !errors.Is(err, apierr.ErrLink):
 			t.Errorf("%s: the API has no class for it: %v", c.name, err)
 		}
-		if _, err := m.desk.ReadConfig(t.Context(), GivenConfig{Link: c.link, Password: []byte(c.password)}); err == nil {
+		if _, err := m.service.ReadConfig(t.Context(), GivenConfig{Link: c.link, Password: []byte(c.password)}); err == nil {
 			t.Errorf("%s: shown as if it were good", c.name)
 		}
 		if got := m.snapshot(); got != before {
@@ -369,7 +369,7 @@ func (m *ministry) snapshot() string {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		m.t.Fatal(err)
 	}
-	return fmt.Sprintf("%x %+v", raw, m.desk.Rules.State())
+	return fmt.Sprintf("%x %+v", raw, m.service.Rules.State())
 }
 
 // TestAltered: one changed byte anywhere, with the check mended, and every
@@ -418,11 +418,11 @@ func TestEquivocation(t *testing.T) {
 	if !out.Conflict {
 		t.Error("no alarm")
 	}
-	if r := m.desk.Rules.State().Policy(m.member); r.Files || r.Location {
+	if r := m.service.Rules.State().Policy(m.member); r.Files || r.Location {
 		t.Errorf("not the stricter value: %+v", r)
 	}
 	m.open(true)
-	if g := m.desk.Rules.State().Groups[0]; len(g.Against) != 1 {
+	if g := m.service.Rules.State().Groups[0]; len(g.Against) != 1 {
 		t.Error("forgotten over a restart")
 	}
 	next := m.convoy(3)
@@ -440,7 +440,7 @@ func TestNeverStops(t *testing.T) {
 	m.now = m.now.Add(24*time.Hour + 12*24*time.Hour)
 	m.open(true)
 	m.want("twelve days past date", 1, false)
-	p, err := m.desk.Policy(t.Context(), m.member)
+	p, err := m.service.Policy(t.Context(), m.member)
 	if err != nil || len(p.Configs) != 1 || p.Configs[0].PastDays != 13 {
 		t.Errorf("%+v, %v", p.Configs, err)
 	}
@@ -454,7 +454,7 @@ func TestUnsetClock(t *testing.T) {
 		m.open(false)
 		link := m.link(m.convoy(1), m.admins[0])
 		out := m.mustApply(link)
-		if !out.Unverified || !m.desk.Rules.marked() {
+		if !out.Unverified || !m.service.Rules.marked() {
 			t.Fatalf("%s: not marked", name)
 		}
 		m.open(false)
@@ -464,7 +464,7 @@ func TestUnsetClock(t *testing.T) {
 			now = m.now.AddDate(0, 1, 0)
 		}
 		// The clock was set by a month, as far as anybody can tell, or not.
-		if err := m.desk.Rules.Confirm(now, time.Second, late); err != nil {
+		if err := m.service.Rules.Confirm(now, time.Second, late); err != nil {
 			t.Fatal(err)
 		}
 		if late {
@@ -472,7 +472,7 @@ func TestUnsetClock(t *testing.T) {
 		} else {
 			m.want(name, 1, false)
 		}
-		if m.desk.Rules.marked() {
+		if m.service.Rules.marked() {
 			t.Errorf("%s: still marked", name)
 		}
 	}
@@ -486,12 +486,12 @@ func TestIssuerRevokedLater(t *testing.T) {
 	m.mustApply(m.link(m.convoy(1), m.admins[0]))
 	m.mustApply(m.link(open, m.admins[1]))
 	m.want("before", 2, true)
-	o, err := m.desk.Roster.Revoke(m.admins[0].Key, m.now, m.admins[1].Key.Public())
+	o, err := m.service.Roster.Revoke(m.admins[0].Key, m.now, m.admins[1].Key.Public())
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.tell(m.desk.Roster, o)
-	if err := m.desk.Rules.refresh(); err != nil {
+	m.tell(m.service.Roster, o)
+	if err := m.service.Rules.refresh(); err != nil {
 		t.Fatal(err)
 	}
 	m.want("after", 1, false)
@@ -541,17 +541,17 @@ func TestDamagedFile(t *testing.T) {
 	}
 	for range 2 { // a start changes nothing
 		m.open(true)
-		st := m.desk.Rules.State()
+		st := m.service.Rules.State()
 		if r := st.Policy(m.member); !st.Lost || r.Files || r.Location || r.NoFiles != chat.UnknownGroup || r.NoLocation != chat.UnknownGroup {
 			t.Errorf("both are damaged: %+v, %+v", st, r)
 		}
-		if codes := m.desk.Rules.Warnings(m.now); !slices.Contains(codes, "policy_lost") {
+		if codes := m.service.Rules.Warnings(m.now); !slices.Contains(codes, "policy_lost") {
 			t.Errorf("warned of %v", codes)
 		}
 	}
 	m.mustApply(m.link(m.convoy(2), m.admins[0]))
 	for range 2 {
-		if st := m.desk.Rules.State(); st.Lost || !st.Policy(m.member).Location {
+		if st := m.service.Rules.State(); st.Lost || !st.Policy(m.member).Location {
 			t.Errorf("it came again: %+v", st)
 		}
 		m.open(true)
@@ -578,7 +578,7 @@ func TestPushedPolicyHidesNoLoss(t *testing.T) {
 			for range 2 {
 				m.open(true)
 				m.push(other, m.admins[0])
-				if st := m.desk.Rules.State(); !st.Lost || st.Policy(m.member).Files || len(st.Groups) != 1 {
+				if st := m.service.Rules.State(); !st.Lost || st.Policy(m.member).Files || len(st.Groups) != 1 {
 					t.Errorf("the pushed one is back: %+v", st)
 				}
 				if _, damage := Look(m.home.Dir()); !strings.HasSuffix(damage, ": convoy") {
@@ -587,7 +587,7 @@ func TestPushedPolicyHidesNoLoss(t *testing.T) {
 			}
 			m.mustApply(link)
 			m.open(true)
-			if st := m.desk.Rules.State(); st.Lost || !st.Policy(m.member).Location || st.Policy(m.member).Files {
+			if st := m.service.Rules.State(); st.Lost || !st.Policy(m.member).Location || st.Policy(m.member).Files {
 				t.Errorf("both are back: %+v", st)
 			}
 		})
@@ -607,15 +607,15 @@ func TestGroupLimit(t *testing.T) {
 		if err := os.MkdirAll(m.home.Path("admin"), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if err := m.desk.addIssued(issuedConfig{Raw: s.Raw()}); err != nil {
+		if err := m.service.addIssued(issuedConfig{Raw: s.Raw()}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	_, _, err := m.desk.nextConfig(NewConfig{Group: "one-more"})
+	_, _, err := m.service.nextConfig(NewConfig{Group: "one-more"})
 	if !errors.Is(err, chat.ErrInvalid) || !strings.Contains(err.Error(), "at most 100") {
 		t.Errorf("one group too many: %v", err)
 	}
-	if _, _, err := m.desk.nextConfig(NewConfig{Group: "g7"}); err != nil {
+	if _, _, err := m.service.nextConfig(NewConfig{Group: "g7"}); err != nil {
 		t.Errorf("another version of a group there is: %v", err)
 	}
 }

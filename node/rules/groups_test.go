@@ -20,7 +20,7 @@ func TestGroupsForRooms(t *testing.T) {
 		c.Sequence, c.Pushed = 1, true
 		s, err := c.Sign(m.root.ID(), m.admins[admin].Key)
 		if err == nil {
-			err = m.desk.Rules.take(kept{Raw: s.Raw(), Source: policy.FromMesh})
+			err = m.service.Rules.take(kept{Raw: s.Raw(), Source: policy.FromMesh})
 		}
 		if err != nil {
 			t.Fatal(err)
@@ -35,17 +35,17 @@ func TestGroupsForRooms(t *testing.T) {
 		{Name: "convoy", Members: []identity.UserID{b}, Issued: now, Rooms: []string{"Aid", "Convoy"}},
 		{Name: policy.Default, Rest: true, Except: []identity.UserID{a, b, c}, Issued: now, NetworkRooms: []string{"All"}},
 	}
-	if got := m.desk.Rules.Groups(); !reflect.DeepEqual(got, want) {
+	if got := m.service.Rules.Groups(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v\nwant %+v", got, want)
 	}
-	if in, out := m.desk.Rules.Policy(a), m.desk.Rules.Policy(m.member); in.NoReadReceipts != "convoy" || out.NoReadReceipts != "" {
+	if in, out := m.service.Rules.Policy(a), m.service.Rules.Policy(m.member); in.NoReadReceipts != "convoy" || out.NoReadReceipts != "" {
 		t.Errorf("read receipts: %+v, %+v", in, out)
 	}
-	if p, _ := m.desk.Policy(context.Background(), a); p.NoReadReceipts != "convoy" || !p.Configs[0].NoReadReceipts {
+	if p, _ := m.service.Policy(context.Background(), a); p.NoReadReceipts != "convoy" || !p.Configs[0].NoReadReceipts {
 		t.Errorf("shown: %+v", p)
 	}
-	m.desk.Rules.state.Lost = true
-	if got := m.desk.Rules.Groups(); got != nil {
+	m.service.Rules.state.Lost = true
+	if got := m.service.Rules.Groups(); got != nil {
 		t.Errorf("while policies are lost: %+v", got)
 	}
 }

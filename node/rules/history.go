@@ -83,7 +83,7 @@ func (r *Rules) everKnown() [][]byte {
 
 // ofOthers returns the genuine versions that were not issued here. One of a removed admin
 // counts only if a version that stands descends from it: a thief's is nothing to go back to.
-func (d Desk) ofOthers(issued issuedFile) (out []policy.Version) {
+func (d Service) ofOthers(issued issuedFile) (out []policy.Version) {
 	if d.Roster == nil || !d.Home.IsAdmin() {
 		return nil
 	}
@@ -112,7 +112,7 @@ func (d Desk) ofOthers(issued issuedFile) (out []policy.Version) {
 }
 
 // Signed returns the policies issued here, for other admins' histories.
-func (d Desk) Signed() (out [][]byte, err error) {
+func (d Service) Signed() (out [][]byte, err error) {
 	f, err := d.loadIssued()
 	for _, c := range f.Configs {
 		out = append(out, c.Raw)

@@ -13,7 +13,7 @@ import (
 // Another admin's versions come over the mesh only. That admin is removed, and a thief signs one more.
 func TestUndoReachesALostAdminsVersions(t *testing.T) {
 	m := newMinistry(t)
-	r := m.desk.Roster
+	r := m.service.Roster
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -27,10 +27,10 @@ func TestUndoReachesALostAdminsVersions(t *testing.T) {
 		must(err)
 		c.Supersedes = signed.Hash()
 		m.tell(r, roster.Config(signed))
-		m.desk.Rules.Refresh()
+		m.service.Rules.Refresh()
 	}
 	undo := func(to uint64) (policy.Config, error) {
-		next, _, err := m.desk.nextConfig(NewConfig{Group: "ops", Push: true, Back: &to})
+		next, _, err := m.service.nextConfig(NewConfig{Group: "ops", Push: true, Back: &to})
 		return next, err
 	}
 	must(errors.Join(os.MkdirAll(m.home.Place("admin"), 0o700), m.home.Keep("admin/keys", []byte("keys"))))
@@ -44,7 +44,7 @@ func TestUndoReachesALostAdminsVersions(t *testing.T) {
 	removal, err := r.Remove(m.rootKey, roster.Estate{Admin: m.admins[1].Cert}, m.now)
 	must(err)
 	m.tell(r, removal[0])
-	m.desk.Rules.Refresh()
+	m.service.Rules.Refresh()
 	if got, err := undo(1); err != nil || got.Switches.Files {
 		t.Errorf("after the removal: %+v, %v", got, err)
 	}

@@ -15,7 +15,7 @@ func TestNewGroupInheritsFromDefault(t *testing.T) {
 	m.mustIssue(m.admins[0], NewConfig{Group: "medics", Members: []string{member}, Settings: map[string]string{"location": "on"}})
 	m.mustIssue(m.admins[0], NewConfig{Group: policy.Default, Settings: map[string]string{"video": "off"}})
 	m.mustIssue(m.admins[0], NewConfig{Group: "medics"})
-	g := m.desk.Rules.State().Groups[1]
+	g := m.service.Rules.State().Groups[1]
 	if want := map[string]string{"files": "off", "keep-tracks": "2d"}; !maps.Equal(g.Values(), want) || len(g.Rooms) > 0 || !g.Compliance.IsZero() {
 		t.Errorf("%v, rooms %v, archive user %v; want only %v", g.Values(), g.Rooms, g.Compliance, want)
 	}

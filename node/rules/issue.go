@@ -49,7 +49,7 @@ type issuedConfig struct {
 	Frame []byte `cbor:"2,keyasint,omitempty"` // absent if pushed
 }
 
-func (d Desk) loadIssued() (f issuedFile, err error) {
+func (d Service) loadIssued() (f issuedFile, err error) {
 	raw, _, err := keep.Read(d.Home.Place(issuedName), checkIssued, d.Home.Shelf())
 	if errors.Is(err, fs.ErrNotExist) {
 		return f, nil
@@ -65,7 +65,7 @@ func (d Desk) loadIssued() (f issuedFile, err error) {
 
 // addIssued writes a version down before anybody gets to see it, so that its
 // number is never given again.
-func (d Desk) addIssued(c issuedConfig) error {
+func (d Service) addIssued(c issuedConfig) error {
 	f, err := d.loadIssued()
 	if err != nil {
 		return err
@@ -96,12 +96,12 @@ func (f issuedFile) newest(c issuedConfig) bool {
 
 // IssueConfig makes the next version of a group's policy. It needs no network
 // and nobody in reach.
-func (d Desk) IssueConfig(ctx context.Context, q NewConfig) (IssuedConfig, error) {
+func (d Service) IssueConfig(ctx context.Context, q NewConfig) (IssuedConfig, error) {
 	out, err := d.issue(ctx, q)
 	return out, configError(err)
 }
 
-func (d Desk) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err error) {
+func (d Service) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err error) {
 	m := d.Home.Network()
 	switch {
 	case m == nil:
@@ -159,7 +159,7 @@ func (d Desk) issue(ctx context.Context, q NewConfig) (out IssuedConfig, err err
 
 // sign completes c with what depends on its issuer. from are the versions that c was made
 // from; it must not claim to know one that has arrived since.
-func (d Desk) sign(c policy.Config, from []policy.Version, q NewConfig, a home.Signer) (identity.SignedConfig, error) {
+func (d Service) sign(c policy.Config, from []policy.Version, q NewConfig, a home.Signer) (identity.SignedConfig, error) {
 	if limited(a.Cert) {
 		if err := d.keepReader(&c, q); err != nil {
 			return identity.SignedConfig{}, err
@@ -180,7 +180,7 @@ func (d Desk) sign(c policy.Config, from []policy.Version, q NewConfig, a home.S
 }
 
 // push writes a version down and has it brought into the mesh.
-func (d Desk) push(s identity.SignedConfig) error {
+func (d Service) push(s identity.SignedConfig) error {
 	if err := d.addIssued(issuedConfig{Raw: s.Raw()}); err != nil {
 		return err
 	}
@@ -192,7 +192,7 @@ func (d Desk) push(s identity.SignedConfig) error {
 }
 
 // seal makes the frame to hand out, and the password that was made for it.
-func (d Desk) seal(ctx context.Context, q NewConfig, a home.Signer, m *home.Membership, s identity.SignedConfig) (frame []byte, password string, err error) {
+func (d Service) seal(ctx context.Context, q NewConfig, a home.Signer, m *home.Membership, s identity.SignedConfig) (frame []byte, password string, err error) {
 	u := deeplink.Update{Config: s, Admin: a.Cert}
 	if q.Open {
 		frame, err = deeplink.SealUpdateTo(u, a.Key, m.Newest())
@@ -210,7 +210,7 @@ func (d Desk) seal(ctx context.Context, q NewConfig, a home.Signer, m *home.Memb
 }
 
 // nextConfig is what the next version of a group says, and the versions that it is made from.
-func (d Desk) nextConfig(q NewConfig) (c policy.Config, from []policy.Version, err error) {
+func (d Service) nextConfig(q NewConfig) (c policy.Config, from []policy.Version, err error) {
 	issued, err := d.loadIssued()
 	if err != nil {
 		return c, from, err
@@ -274,7 +274,7 @@ func (d Desk) nextConfig(q NewConfig) (c policy.Config, from []policy.Version, e
 }
 
 // fill enters what is asked for.
-func (d Desk) fill(c *policy.Config, q NewConfig) error {
+func (d Service) fill(c *policy.Config, q NewConfig) error {
 	if err := setSwitches(c, q); err != nil {
 		return err
 	}
@@ -295,7 +295,7 @@ func (d Desk) fill(c *policy.Config, q NewConfig) error {
 	return nil
 }
 
-func (d Desk) findUser(who string) (id identity.UserID, err error) {
+func (d Service) findUser(who string) (id identity.UserID, err error) {
 	list, err := d.Roster.FindUser(who)
 	if len(list) > 1 { // a link that ended unused leaves its name behind
 		if holders := d.Roster.Holders(who); len(holders) == 1 {
@@ -314,7 +314,7 @@ func (d Desk) findUser(who string) (id identity.UserID, err error) {
 }
 
 // highest is the highest sequence of a group that was ever seen or issued here.
-func (d Desk) highest(issued issuedFile, group string) uint64 {
+func (d Service) highest(issued issuedFile, group string) uint64 {
 	highest := d.Rules.seen(group)
 	for _, v := range issued.versions() {
 		if v.Group == group {
@@ -325,7 +325,7 @@ func (d Desk) highest(issued issuedFile, group string) uint64 {
 }
 
 // versions are those of a group that count, issued here or not.
-func (d Desk) versions(issued issuedFile, group string) []policy.Version {
+func (d Service) versions(issued issuedFile, group string) []policy.Version {
 	list := d.Rules.versions(group)
 	for _, v := range issued.versions() {
 		if v.Group == group && !d.Rules.revoked(v.Signed) {
@@ -347,7 +347,7 @@ func (f issuedFile) versions() (out []policy.Version) {
 }
 
 // groups names the groups that have a policy, in order.
-func (d Desk) groups(issued issuedFile) (names []string) {
+func (d Service) groups(issued issuedFile) (names []string) {
 	newest := map[string]policy.Version{}
 	for _, v := range issued.versions() {
 		if v.Sequence > newest[v.Group].Sequence {
@@ -369,7 +369,7 @@ func (d Desk) groups(issued issuedFile) (names []string) {
 }
 
 // again is the newest link of a group once more.
-func (d Desk) again(group string) (out IssuedConfig, err error) {
+func (d Service) again(group string) (out IssuedConfig, err error) {
 	list, err := d.Issued(context.Background())
 	if err != nil {
 		return out, err
@@ -386,7 +386,7 @@ func (d Desk) again(group string) (out IssuedConfig, err error) {
 }
 
 // Issued lists the versions of all admins that an admin's node knows, by group, the newest first.
-func (d Desk) Issued(context.Context) (out []IssuedConfig, err error) {
+func (d Service) Issued(context.Context) (out []IssuedConfig, err error) {
 	f, err := d.loadIssued()
 	if err != nil {
 		return nil, configError(err)
@@ -407,7 +407,7 @@ func (d Desk) Issued(context.Context) (out []IssuedConfig, err error) {
 	return out, nil
 }
 
-func (d Desk) issuedView(c policy.Config, s identity.SignedConfig, frame []byte) IssuedConfig {
+func (d Service) issuedView(c policy.Config, s identity.SignedConfig, frame []byte) IssuedConfig {
 	out := IssuedConfig{
 		ConfigState: d.stateView(policy.Group{Version: policy.Version{Config: c, Signed: s}, Seen: c.Sequence}), Pushed: c.Pushed, Withdrawn: c.Withdrawn,
 	}

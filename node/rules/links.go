@@ -14,7 +14,7 @@ import (
 )
 
 // SignForLink signs the next version of a policy for the mesh, and does not send it.
-func (d Desk) SignForLink(q NewConfig, a home.Signer) (s identity.SignedConfig, err error) {
+func (d Service) SignForLink(q NewConfig, a home.Signer) (s identity.SignedConfig, err error) {
 	defer func() { err = configError(err) }()
 	q.Group = groupName(q.Group)
 	if err := policy.CheckName(q.Group); err != nil {
@@ -32,7 +32,7 @@ func (d Desk) SignForLink(q NewConfig, a home.Signer) (s identity.SignedConfig, 
 }
 
 // Preview verifies the policy of a config link, and compares it with the one in force.
-func (d Desk) Preview(s identity.SignedConfig, admin identity.Certificate) ([]wire.LinkChange, error) {
+func (d Service) Preview(s identity.SignedConfig, admin identity.Certificate) ([]wire.LinkChange, error) {
 	if err := d.authorise(deeplink.Update{Config: s, Admin: admin}); err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (d Desk) Preview(s identity.SignedConfig, admin identity.Certificate) ([]wi
 }
 
 // OpenExported previews an exported policy, and applies it if asked to. One that would not come into force is refused.
-func (d Desk) OpenExported(ctx context.Context, q GivenConfig, apply bool) (out wire.OpenedLink, signer identity.KeyID, err error) {
+func (d Service) OpenExported(ctx context.Context, q GivenConfig, apply bool) (out wire.OpenedLink, signer identity.KeyID, err error) {
 	v, k, err := d.open(ctx, q)
 	if err != nil {
 		return out, signer, err
@@ -59,7 +59,7 @@ func (d Desk) OpenExported(ctx context.Context, q GivenConfig, apply bool) (out 
 	return out, v.Signed.Issuer, err
 }
 
-func (d Desk) preview(k kept) ([]wire.LinkChange, error) {
+func (d Service) preview(k kept) ([]wire.LinkChange, error) {
 	v, err := k.version()
 	if err == nil {
 		err = d.Rules.admits(v)

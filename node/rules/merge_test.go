@@ -17,17 +17,17 @@ func TestAdminsApartLoseNoBan(t *testing.T) {
 	apart.home = newHome(t)
 	apart.open(true)
 	hear := func(to, from *ministry) {
-		for _, o := range from.desk.Roster.Configs() {
-			if !slices.ContainsFunc(to.desk.Roster.Configs(), func(x roster.ConfigObject) bool { return x.Config.Hash() == o.Config.Hash() }) {
-				to.tell(to.desk.Roster, roster.Config(o.Config))
+		for _, o := range from.service.Roster.Configs() {
+			if !slices.ContainsFunc(to.service.Roster.Configs(), func(x roster.ConfigObject) bool { return x.Config.Hash() == o.Config.Hash() }) {
+				to.tell(to.service.Roster, roster.Config(o.Config))
 			}
 		}
-		to.desk.Rules.Refresh()
+		to.service.Rules.Refresh()
 	}
 	hear(&apart, m)
 	apart.mustIssue(m.admins[1], NewConfig{Group: "ops", Settings: map[string]string{"quick-answer": "Wilco"}})
 	apart.mustIssue(m.admins[1], NewConfig{Group: "ops", Settings: map[string]string{"tag": "green:EXERCISE"}})
-	changed := apart.desk.Rules.Changed()
+	changed := apart.service.Rules.Changed()
 	m.mustIssue(m.admins[0], NewConfig{Group: "ops", Location: &off, Remove: []string{carol.String()}})
 	hear(&apart, m)
 	hear(m, &apart)
@@ -38,11 +38,11 @@ func TestAdminsApartLoseNoBan(t *testing.T) {
 	}
 	check := func(n *ministry, merged bool) {
 		t.Helper()
-		p := n.desk.Rules.Policy(m.member)
-		if p.NoLocation != "ops" || p.Tag != "green:EXERCISE" || !slices.Equal(n.desk.Rules.Groups()[0].Members, []identity.UserID{m.member}) {
-			t.Errorf("%+v, %+v", p, n.desk.Rules.Groups())
+		p := n.service.Rules.Policy(m.member)
+		if p.NoLocation != "ops" || p.Tag != "green:EXERCISE" || !slices.Equal(n.service.Rules.Groups()[0].Members, []identity.UserID{m.member}) {
+			t.Errorf("%+v, %+v", p, n.service.Rules.Groups())
 		}
-		if shown, _ := n.desk.Policy(t.Context(), identity.UserID{}); shown.Configs[0].Merged != merged {
+		if shown, _ := n.service.Policy(t.Context(), identity.UserID{}); shown.Configs[0].Merged != merged {
 			t.Errorf("shown as merged: %v", !merged)
 		}
 	}

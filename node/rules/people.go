@@ -11,7 +11,7 @@ import (
 )
 
 // People lists who is in the network and who has a link to it, with their groups.
-func (d Desk) People(context.Context) (out wire.Roll, err error) {
+func (d Service) People(context.Context) (out wire.Roll, err error) {
 	if d.Roster == nil {
 		return out, configError(ErrNoRootYet)
 	}
@@ -35,7 +35,7 @@ func (d Desk) People(context.Context) (out wire.Roll, err error) {
 }
 
 // invited are the tickets of people, by the person.
-func (d Desk) invited() map[identity.UserID]identity.Certificate {
+func (d Service) invited() map[identity.UserID]identity.Certificate {
 	links := map[identity.UserID]identity.Certificate{}
 	for _, e := range d.Roster.Enrolments() {
 		if e.Delegate.Roles&identity.RoleUser != 0 {
@@ -46,7 +46,7 @@ func (d Desk) invited() map[identity.UserID]identity.Certificate {
 }
 
 // everybody is all users, all who have a link and those given, by name.
-func (d Desk) everybody(more ...[]identity.UserID) []identity.UserID {
+func (d Service) everybody(more ...[]identity.UserID) []identity.UserID {
 	all := slices.Concat(more...)
 	for _, u := range d.Roster.Users() {
 		all = append(all, u.ID)

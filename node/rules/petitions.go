@@ -15,16 +15,16 @@ import (
 	"outrider/offline/deeplink"
 )
 
-var _ Petitions = Desk{}
+var _ Petitions = Service{}
 
 // ReadPetition says whom a link asks to make the owner of which room.
-func (d Desk) ReadPetition(_ context.Context, q wire.GivenPetition) (wire.Petition, error) {
+func (d Service) ReadPetition(_ context.Context, q wire.GivenPetition) (wire.Petition, error) {
 	out, _, err := d.petition(q.Link)
 	return out, configError(err)
 }
 
 // SignPetition answers it. The admin learns neither who is in the room nor what is said there.
-func (d Desk) SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error) {
+func (d Service) SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Petition, error) {
 	out, op, err := d.petition(q.Link)
 	if err != nil {
 		return out, configError(err)
@@ -43,7 +43,7 @@ func (d Desk) SignPetition(ctx context.Context, q wire.GivenPetition) (wire.Peti
 	return out, err
 }
 
-func (d Desk) petition(text string) (out wire.Petition, op envelope.Op, err error) {
+func (d Service) petition(text string) (out wire.Petition, op envelope.Op, err error) {
 	invalid := func(why string) error { return &chat.Plain{Text: why, Is: chat.ErrInvalid} }
 	m := d.Home.Network()
 	switch {

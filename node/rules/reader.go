@@ -13,7 +13,7 @@ var errReaderRole = &chat.Plain{Text: "only an admin with all roles may name, ch
 
 // fillReader enters the archive user who is asked for, and pins the key that the user has
 // now. A pinned key changes only when the user is named again.
-func (d Desk) fillReader(c *policy.Config, who *string) (err error) {
+func (d Service) fillReader(c *policy.Config, who *string) (err error) {
 	if who != nil {
 		id := identity.UserID{}
 		if *who != "" {
@@ -33,7 +33,7 @@ func (d Desk) fillReader(c *policy.Config, who *string) (err error) {
 
 // keepReader refuses a limited admin's change of the archive user, which nodes would
 // ignore. Otherwise c repeats the one in force, for nodes of releases 1 and 2.
-func (d Desk) keepReader(c *policy.Config, q NewConfig) error {
+func (d Service) keepReader(c *policy.Config, q NewConfig) error {
 	var now policy.Group
 	groups := d.Rules.State().Groups
 	if i := slices.IndexFunc(groups, func(g policy.Group) bool { return g.Group == c.Group }); i >= 0 {
@@ -47,7 +47,7 @@ func (d Desk) keepReader(c *policy.Config, q NewConfig) error {
 }
 
 // keyChanges says which archive users' keys are pinned anew, or cannot be pinned.
-func (d Desk) keyChanges(before, after policy.State) (lines []string) {
+func (d Service) keyChanges(before, after policy.State) (lines []string) {
 	for _, g := range after.Groups {
 		i := slices.IndexFunc(before.Groups, func(o policy.Group) bool { return o.Group == g.Group && o.Compliance == g.Compliance })
 		switch {

@@ -14,7 +14,7 @@ import (
 // issue makes the next version as an admin, and pushes it.
 func (m *ministry) issue(by home.Signer, q NewConfig) error {
 	m.t.Helper()
-	d := m.desk
+	d := m.service
 	q.Push = true
 	c, from, err := d.nextConfig(q)
 	if err != nil {
@@ -43,17 +43,17 @@ func (m *ministry) certify(id identity.UserID, generation uint32) identity.Publi
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	m.tell(m.desk.Roster, roster.Certificate(identity.Chain{cert, m.admins[0].Cert}))
+	m.tell(m.service.Roster, roster.Certificate(identity.Chain{cert, m.admins[0].Cert}))
 	return key
 }
 
 func TestOnlyAFullAdminNamesTheArchiveUser(t *testing.T) {
 	m := newMinistry(t)
 	full, lesser, keeper := m.admins[0], m.newAdmin(identity.RoleConfig), identity.UserID{9}
-	m.tell(m.desk.Roster, roster.Certificate(identity.Chain{lesser.Cert}))
+	m.tell(m.service.Roster, roster.Certificate(identity.Chain{lesser.Cert}))
 	wantKey := func(when string, key identity.PublicKey) {
 		t.Helper()
-		if g := m.desk.Rules.State().Groups[0]; g.Compliance != keeper || g.ReaderKey != key {
+		if g := m.service.Rules.State().Groups[0]; g.Compliance != keeper || g.ReaderKey != key {
 			t.Fatalf("%s: %v with the key %v", when, g.Compliance, g.ReaderKey)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // A thief pushes the last number there is. After the removal the others go on counting.
 func TestRemovedAdminUsesUpNoNumbers(t *testing.T) {
 	m := newMinistry(t)
-	r := m.desk.Roster
+	r := m.service.Roster
 	push := func(admin int, sequence uint64) {
 		c := m.convoy(sequence)
 		c.Pushed = true
@@ -19,7 +19,7 @@ func TestRemovedAdminUsesUpNoNumbers(t *testing.T) {
 			t.Fatal(err)
 		}
 		m.tell(r, roster.Config(signed))
-		m.desk.Rules.Refresh()
+		m.service.Rules.Refresh()
 	}
 	push(0, 3)
 	push(1, math.MaxUint64)
@@ -29,9 +29,9 @@ func TestRemovedAdminUsesUpNoNumbers(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.tell(r, removal[0])
-	m.desk.Rules.Refresh()
+	m.service.Rules.Refresh()
 	m.want("after it", 3, false)
-	if got := m.desk.Rules.seen("convoy"); got != 3 {
+	if got := m.service.Rules.seen("convoy"); got != 3 {
 		t.Errorf("the next version would follow %d", got)
 	}
 }

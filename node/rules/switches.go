@@ -53,7 +53,7 @@ func ownFields(q NewConfig) map[string]string {
 }
 
 // checkBots holds bots to names that tell what they are. A name alone makes nobody one: Talbot is a person.
-func (d Desk) checkBots(c policy.Config) error {
+func (d Service) checkBots(c policy.Config) error {
 	if !c.Switches.Bot {
 		return nil
 	}

@@ -172,7 +172,7 @@ func (e *Edge) sendBatch(s *session, b *batch) (fates []byte, err error) {
 		return nil, errUnsent
 	}
 	var a answer
-	defer func() { e.up.leave(p, a.Verdict == deskOK) }()
+	defer func() { e.up.leave(p, a.Verdict == verdictOK) }()
 	if s.ctx.Err() != nil {
 		return nil, errUnsent
 	}

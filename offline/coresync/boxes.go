@@ -34,14 +34,14 @@ func (e *Edge) Watch(ctx context.Context, m Mailboxes) (since time.Time, err err
 	e.mu.Lock()
 	told := e.told
 	e.mu.Unlock()
-	a := answer{Verdict: deskAbsent}
+	a := answer{Verdict: verdictAbsent}
 	// The core may have m already: from a run before this one, or its answer was lost.
 	for _, was := range []*Mailboxes{told, &m} {
-		if was != nil && err == nil && a.Verdict == deskAbsent {
+		if was != nil && err == nil && a.Verdict == verdictAbsent {
 			a, err = s.ask(ctx, change(*was, m))
 		}
 	}
-	if errors.Is(err, errOldDesk) || err == nil && a.Verdict == deskAbsent {
+	if errors.Is(err, errOldService) || err == nil && a.Verdict == verdictAbsent {
 		a, err = s.ask(ctx, question{Ask: askBoxes, Tags: packTags(slices.Clone(m.Tags)), Purges: packTags(slices.Clone(m.Purges)), Again: m.Again})
 	}
 	if err != nil {
@@ -117,13 +117,13 @@ func digest(filters []string) []byte {
 // boxes changes what a node's consumer delivers. It delivers what comes from now
 // on; what lies there already the node finds in a list. The answer tells when the
 // consumer was made.
-func (d *Desk) boxes(ctx context.Context, node string, q question) (a answer, err error) {
+func (d *MailboxService) boxes(ctx context.Context, node string, q question) (a answer, err error) {
 	tags, purges := unpackTags(q.Tags), unpackTags(q.Purges)
 	var c jetstream.Consumer
 	if q.Ask == askChange {
 		c, err = d.js.Consumer(ctx, streamBox, consumerOf(node))
 		if errors.Is(err, jetstream.ErrConsumerNotFound) {
-			return answer{Verdict: deskAbsent}, nil
+			return answer{Verdict: verdictAbsent}, nil
 		}
 		if err != nil {
 			return a, err
@@ -134,7 +134,7 @@ func (d *Desk) boxes(ctx context.Context, node string, q question) (a answer, er
 		}
 		slices.Sort(now.FilterSubjects)
 		if string(digest(now.FilterSubjects)) != string(q.Was) {
-			return answer{Verdict: deskAbsent}, nil
+			return answer{Verdict: verdictAbsent}, nil
 		}
 		t, p := readFilters(now.FilterSubjects)
 		tags, purges = append(without(t, unpackTags(q.Left)), tags...), append(without(p, unpackTags(q.LeftP)), purges...)
@@ -143,7 +143,7 @@ func (d *Desk) boxes(ctx context.Context, node string, q question) (a answer, er
 		}
 	}
 	if len(tags) > MaxTags || len(purges) > MaxTags {
-		return answer{Verdict: deskBad}, nil
+		return answer{Verdict: verdictBad}, nil
 	}
 	if c == nil {
 		if c, err = d.js.CreateOrUpdateConsumer(ctx, streamBox, jetstream.ConsumerConfig{

@@ -17,7 +17,7 @@ import (
 )
 
 // thinServer speaks NATS, and takes 1,200 bytes a second: 9.6 kbit/s. Whatever is
-// published it answers as a desk does that is content.
+// published it answers as a mailbox service does that is content.
 type thinServer struct{ t *testing.T }
 
 func (s thinServer) InProcessConn() (net.Conn, error) {
@@ -40,7 +40,7 @@ func (s thinServer) InProcessConn() (net.Conn, error) {
 					return
 				}
 				time.Sleep(time.Duration(size) * time.Second / 1200)
-				ok, err := identity.Marshal(answer{Verdict: deskOK})
+				ok, err := identity.Marshal(answer{Verdict: verdictOK})
 				if err != nil {
 					s.t.Error(err)
 				}
@@ -71,7 +71,7 @@ func TestCoreFlashForTheDeskOnAThinLine(t *testing.T) {
 		})
 		began := time.Now()
 		a, err := s.ask(ctx, question{Ask: askUrgent, Data: make([]byte, 60_000)})
-		if err != nil || a.Verdict != deskOK {
+		if err != nil || a.Verdict != verdictOK {
 			t.Errorf("after %v: verdict %d, %v", time.Since(began), a.Verdict, err)
 		}
 		if len(s.under) != 0 {

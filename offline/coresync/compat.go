@@ -1,10 +1,11 @@
 package coresync
 
 import (
+	"log/slog"
 	"time"
 )
 
-// Names of release 1: see node/COMPATIBILITY.md.
+// Released names: see node/COMPATIBILITY.md.
 
 // Later asks the core to deliver a parcel again after a while.
 //
@@ -14,3 +15,25 @@ func (e *Edge) Later(p Parcel, after time.Duration) {
 		_ = p.msg.NakWithDelay(after) // if this is lost, the parcel comes again after ackWait
 	}
 }
+
+// Desk is the former name of MailboxService.
+//
+// Deprecated: use [MailboxService].
+type Desk = MailboxService
+
+// DeskConfig is the former name of MailboxConfig.
+//
+// Deprecated: use [MailboxConfig].
+type DeskConfig = MailboxConfig
+
+// NewDesk is the former name of NewMailboxService.
+//
+// Deprecated: use [NewMailboxService].
+func NewDesk(c MailboxConfig, log *slog.Logger) (*MailboxService, error) {
+	return NewMailboxService(c, log)
+}
+
+// ReadDesk is the former name of ReadMailboxConfig.
+//
+// Deprecated: use [ReadMailboxConfig].
+func ReadDesk(dir string) (MailboxConfig, error) { return ReadMailboxConfig(dir) }

@@ -84,16 +84,16 @@ func TestCoreGapIsListed(t *testing.T) {
 	}
 
 	d := cluster(t)
-	desk, err := d.desk(slog.New(slog.DiscardHandler))
+	service, err := d.service(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	nc, err := desk.connect()
+	nc, err := service.connect()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	if err := desk.js.DeleteConsumer(patiently(t), streamBox, consumerOf(b.Node())); err != nil {
+	if err := service.js.DeleteConsumer(patiently(t), streamBox, consumerOf(b.Node())); err != nil {
 		t.Fatal(err)
 	}
 	if anew := watch(t, b, Mailboxes{Tags: []identity.Tag{tag}}); !anew.After(since) {

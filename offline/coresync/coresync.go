@@ -13,7 +13,7 @@
 //   - The core sees tags and ciphertext. It can lose and delay, not read.
 //   - A server that does not show a pinned key gets nothing, ever.
 //
-// An Edge is the node's client. A Desk is the mailbox service that runs beside the core's
+// An Edge is the node's client. A MailboxService runs beside the core's
 // servers. It lets each node read only the mailboxes that it names, in order of precedence
 // (see Feed), and deletes what is purged or has expired.
 package coresync
@@ -39,7 +39,7 @@ const (
 	maxChunk    = 2 + blob.MaxProof + chunkLeaves*blob.LeafSize
 	maxParcel   = bundle.MaxPayload + bundle.MaxHeader + bundle.MaxHop + 16
 
-	// MaxTags is how many tags of a kind a desk takes from a node.
+	// MaxTags is how many tags of a kind a mailbox service takes from a node.
 	MaxTags  = 4096
 	tagBytes = 8
 )
@@ -59,7 +59,7 @@ const (
 	retryWait     = 500 * time.Millisecond
 	retryJitter   = 500 * time.Millisecond
 	dialTimeout   = 10 * time.Second // TCP, TLS and the server's greeting
-	askTimeout    = 20 * time.Second // for an answer of the desk, and again while bytes come in...
+	askTimeout    = 20 * time.Second // for an answer of the mailbox service, and again while bytes come in...
 	askLeast      = 4 << 10          // ...at least so many...
 	askMost       = 16 * maxChunk    // ...and together no more
 	stallMost     = 30 * time.Second // for 16 KiB to leave, and so for a node to stop

@@ -21,24 +21,24 @@ import (
 	"outrider/mesh/identity"
 )
 
-// What the desk chose for its streams.
+// What the mailbox service chose for its streams.
 const (
-	boxAge      = 30 * 24 * time.Hour // the longest lifetime of a bundle
-	forgetNode  = 60 * 24 * time.Hour // without a word of a node, after which its consumer goes: one that returns begins with lists
-	deskQueue   = "desk"
-	deskWork    = 32 // questions answered at once
-	ackWait     = time.Minute
-	metaCore    = "outrider-core"
-	deskTimeout = 15 * time.Second // for the servers; less than askTimeout, so that who asks hears of it
-	streamWait  = 30 * time.Second // for the servers to choose a leader
-	deskNearly  = 80               // percent of the room, from which on the operator is told...
-	deskLook    = 10 * time.Minute // ...so often
-	serverMajor = 2                // nats-server 2.14 can reset a consumer
-	serverMinor = 14
+	boxAge         = 30 * 24 * time.Hour // the longest lifetime of a bundle
+	forgetNode     = 60 * 24 * time.Hour // without a word of a node, after which its consumer goes: one that returns begins with lists
+	serviceQueue   = "desk"
+	serviceWork    = 32 // questions answered at once
+	ackWait        = time.Minute
+	metaCore       = "outrider-core"
+	serviceTimeout = 15 * time.Second // for the servers; less than askTimeout, so that who asks hears of it
+	streamWait     = 30 * time.Second // for the servers to choose a leader
+	serviceNearly  = 80               // percent of the room, from which on the operator is told...
+	serviceLook    = 10 * time.Minute // ...so often
+	serverMajor    = 2                // nats-server 2.14 can reset a consumer
+	serverMinor    = 14
 )
 
-// DeskConfig is how the desk reaches its servers, and how much they keep.
-type DeskConfig struct {
+// MailboxConfig is how the mailbox service reaches its servers, and how much they keep.
+type MailboxConfig struct {
 	Config
 	Replicas   int
 	BoxBytes   int64
@@ -47,15 +47,15 @@ type DeskConfig struct {
 	Recreate bool
 }
 
-// A Desk is the core's own service. It makes the streams, gives each node the
+// A MailboxService is the core's own service. It makes the streams, gives each node the
 // mailboxes it names, and tells what is there of a file. It stores nothing outside
 // the streams: several may run, and each question is answered by one of them.
 //
 // It stands between the nodes and JetStream's own interface because that
 // knows wildcards: a node that may set the filter of its consumer, or ask for
 // a message by subject, can ask for everybody's.
-type Desk struct {
-	cfg   DeskConfig
+type MailboxService struct {
+	cfg   MailboxConfig
 	seed  Seed
 	trust *trust
 	log   *slog.Logger
@@ -73,15 +73,15 @@ type Desk struct {
 	fileGrace time.Duration
 }
 
-// errDeskCut ends a desk whose connection will not come back by itself.
-var errDeskCut = errors.New("coresync: core service: the connection to the servers is closed; restart outrider core desk")
+// errServiceCut ends a mailbox service whose connection will not come back by itself.
+var errServiceCut = errors.New("coresync: core service: the connection to the servers is closed; restart outrider core desk")
 
-// errOldServer: the desk needs what older servers do not have.
+// errOldServer: the mailbox service needs what older servers do not have.
 var errOldServer = fmt.Errorf("coresync: core service: the nats-server is too old; a core needs %d.%d or later (`make bin/nats-server` builds one)", serverMajor, serverMinor)
 
-// NewDesk makes a desk; Run starts it.
-func NewDesk(c DeskConfig, log *slog.Logger) (*Desk, error) {
-	d := &Desk{cfg: c, log: log, index: newIndex(), polling: nodeCounts{n: map[string]int{}}, fileGrace: fileGrace}
+// NewMailboxService makes a mailbox service; Run starts it.
+func NewMailboxService(c MailboxConfig, log *slog.Logger) (*MailboxService, error) {
+	d := &MailboxService{cfg: c, log: log, index: newIndex(), polling: nodeCounts{n: map[string]int{}}, fileGrace: fileGrace}
 	_, _ = rand.Read(d.instance[:])
 	var err error
 	if d.seed, err = ReadSeed(c.SeedFile); err != nil {
@@ -93,9 +93,9 @@ func NewDesk(c DeskConfig, log *slog.Logger) (*Desk, error) {
 
 // Run serves until ctx ends, the streams cannot be made, or the connection is
 // given up. It calls ready, unless nil, when questions are answered.
-func (d *Desk) Run(ctx context.Context, ready func()) error {
+func (d *MailboxService) Run(ctx context.Context, ready func()) error {
 	nc, err := d.connect()
-	for end := time.Now().Add(deskPatience); errors.Is(err, errNotListening) && time.Now().Before(end) && pause(ctx, ctx, retryWait/4); {
+	for end := time.Now().Add(servicePatience); errors.Is(err, errNotListening) && time.Now().Before(end) && pause(ctx, ctx, retryWait/4); {
 		nc, err = d.connect()
 	}
 	if err != nil {
@@ -115,7 +115,7 @@ func (d *Desk) Run(ctx context.Context, ready func()) error {
 }
 
 // serve takes requests once the index is built. Until then other instances get them.
-func (d *Desk) serve(ctx context.Context, nc *nats.Conn, ready func()) error {
+func (d *MailboxService) serve(ctx context.Context, nc *nats.Conn, ready func()) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -127,19 +127,19 @@ func (d *Desk) serve(ctx context.Context, nc *nats.Conn, ready func()) error {
 		case err := <-failed:
 			return err
 		case err := <-d.ended:
-			return errors.Join(errDeskCut, err)
+			return errors.Join(errServiceCut, err)
 		case <-built:
 		}
 		questions := make(chan *nats.Msg, 4096) // the library drops what is more; it is asked again
 		_, forwarded := nc.ChanSubscribe(d.instanceSubject(d.instance[:], "*"), questions)
-		_, direct := nc.ChanQueueSubscribe(deskSubject("*"), deskQueue, questions)
+		_, direct := nc.ChanQueueSubscribe(serviceSubject("*"), serviceQueue, questions)
 		if err := errors.Join(forwarded, direct, nc.FlushTimeout(askTimeout)); err != nil {
 			return fmt.Errorf("coresync: core service: %v", err)
 		}
 		if ready != nil {
 			ready()
 		}
-		for range deskWork {
+		for range serviceWork {
 			workers.Go(func() { d.work(ctx, questions, &workers) })
 		}
 		workers.Go(func() { d.watchRoom(ctx) })
@@ -156,12 +156,12 @@ func newEnough(version string) bool {
 	return err == nil && (major > serverMajor || major == serverMajor && minor >= serverMinor)
 }
 
-// deskPatience is how long a desk waits for a server that starts together with it.
-const deskPatience = 15 * time.Second
+// servicePatience is how long a mailbox service waits for a server that starts together with it.
+const servicePatience = 15 * time.Second
 
 var errNotListening = errors.New("coresync: core service: no server listens")
 
-func (d *Desk) connect() (*nats.Conn, error) {
+func (d *MailboxService) connect() (*nats.Conn, error) {
 	ended := make(chan error, 1)
 	d.ended = ended
 	nc, err := nats.Connect(strings.Join(serverURLs(d.cfg.Servers), ","), nats.Nkey(d.seed.Node, d.seed.pair.Sign), nats.Secure(d.trust.tls),
@@ -186,7 +186,7 @@ func (d *Desk) connect() (*nats.Conn, error) {
 	return nc, nil
 }
 
-func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync.WaitGroup) {
+func (d *MailboxService) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync.WaitGroup) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -199,7 +199,7 @@ func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync
 			}
 			switch q, err := parseQuestion(m.Data); {
 			case err != nil:
-				d.respond(m, answer{Verdict: deskBad})
+				d.respond(m, answer{Verdict: verdictBad})
 			case q.Ask != askPoll && q.Ask != askFollow:
 				d.respond(m, d.reply(ctx, node, q))
 			case d.polling.add(node, 1): // waiting for news or another instance must not occupy a worker
@@ -208,7 +208,7 @@ func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync
 					d.respond(m, d.reply(ctx, node, q))
 				})
 			default:
-				d.respond(m, answer{Verdict: deskFailed})
+				d.respond(m, answer{Verdict: verdictFailed})
 			}
 		}
 	}
@@ -216,8 +216,8 @@ func (d *Desk) work(ctx context.Context, questions <-chan *nats.Msg, polls *sync
 
 // sender returns the node of a request. The service may write where nodes may not, so
 // the answer must go to that node, or to the instance that forwarded the request.
-func (d *Desk) sender(m *nats.Msg) (node string, ok bool) {
-	node, direct := strings.CutPrefix(m.Subject, deskSubject(""))
+func (d *MailboxService) sender(m *nats.Msg) (node string, ok bool) {
+	node, direct := strings.CutPrefix(m.Subject, serviceSubject(""))
 	asker := node
 	if !direct {
 		node, asker = strings.TrimPrefix(m.Subject, d.instanceSubject(d.instance[:], "")), d.seed.Node
@@ -225,7 +225,7 @@ func (d *Desk) sender(m *nats.Msg) (node string, ok bool) {
 	return node, validNode(node) && strings.HasPrefix(m.Reply, inboxPrefix(asker)+".")
 }
 
-func (d *Desk) respond(m *nats.Msg, a answer) {
+func (d *MailboxService) respond(m *nats.Msg, a answer) {
 	raw, err := identity.Marshal(a)
 	if err == nil {
 		err = m.Respond(raw)
@@ -235,21 +235,21 @@ func (d *Desk) respond(m *nats.Msg, a answer) {
 	}
 }
 
-func (d *Desk) reply(ctx context.Context, node string, q question) answer {
-	ctx, cancel := context.WithTimeout(ctx, deskTimeout+q.wait())
+func (d *MailboxService) reply(ctx context.Context, node string, q question) answer {
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout+q.wait())
 	defer cancel()
 	a, err := d.answer(ctx, node, q)
 	if err != nil {
 		d.log.Warn("the core service could not answer", "question", q.Ask, "err", err)
-		return answer{Verdict: deskFailed}
+		return answer{Verdict: verdictFailed}
 	}
 	if a.Verdict == 0 {
-		a.Verdict = deskOK
+		a.Verdict = verdictOK
 	}
 	return a
 }
 
-func (d *Desk) answer(ctx context.Context, node string, q question) (answer, error) {
+func (d *MailboxService) answer(ctx context.Context, node string, q question) (answer, error) {
 	switch q.Ask {
 	case askHello:
 		now, err := d.coreTime(ctx)
@@ -282,7 +282,7 @@ func (d *Desk) answer(ctx context.Context, node string, q question) (answer, err
 }
 
 // list names what lies in mailboxes, in a fixed order, from a name on.
-func (d *Desk) list(ctx context.Context, q question) (a answer, err error) {
+func (d *MailboxService) list(ctx context.Context, q question) (a answer, err error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
 		return a, err
@@ -311,27 +311,27 @@ func (d *Desk) list(ctx context.Context, q question) (a answer, err error) {
 }
 
 // box is one thing of a list.
-func (d *Desk) box(ctx context.Context, name []byte) (answer, error) {
+func (d *MailboxService) box(ctx context.Context, name []byte) (answer, error) {
 	subject, _, _, err := unpackName(name)
 	if err != nil {
-		return answer{Verdict: deskBad}, nil
+		return answer{Verdict: verdictBad}, nil
 	}
 	m, err := d.last(ctx, streamBox, subject)
 	if err != nil || m == nil {
-		return answer{Verdict: deskAbsent}, err
+		return answer{Verdict: verdictAbsent}, err
 	}
 	return answer{Data: m.Data, Stored: m.Time.UnixNano()}, nil
 }
 
 // check says whether what lies under a bundle's name is that bundle.
-func (d *Desk) check(ctx context.Context, tag identity.Tag, id bundle.ID) (answer, error) {
+func (d *MailboxService) check(ctx context.Context, tag identity.Tag, id bundle.ID) (answer, error) {
 	subject := boxSubject(tag, id)
 	m, err := d.last(ctx, streamBox, subject)
 	if err != nil || m == nil {
-		return answer{Verdict: deskAbsent}, err
+		return answer{Verdict: verdictAbsent}, err
 	}
 	if _, err := openParcel(subject, m.Data); err != nil {
-		return answer{Verdict: deskForged}, nil
+		return answer{Verdict: verdictForged}, nil
 	}
 	return answer{}, nil
 }

@@ -12,15 +12,15 @@ import (
 	"testing"
 )
 
-// A desk whose connection will not come back ends with an error, so that its unit
+// A mailbox service whose connection will not come back ends with an error, so that its unit
 // starts it again.
 func TestCoreDeskEnds(t *testing.T) {
-	desk, err := cluster(t).desk(slog.New(slog.DiscardHandler))
+	service, err := cluster(t).service(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = desk.Run(patiently(t), func() { desk.js.Conn().Close() })
-	wantErr(t, err, errDeskCut)
+	err = service.Run(patiently(t), func() { service.js.Conn().Close() })
+	wantErr(t, err, errServiceCut)
 }
 
 // A server that is too old is named, with what to do.
@@ -28,11 +28,11 @@ func TestCoreOldServerIsNamed(t *testing.T) {
 	for version, want := range map[string]string{"2.10.27": "needs 2.14 or later", "2.14.0": "max_payload"} {
 		c := settings(t, "old")
 		c.Servers = []string{greeter(t, version)}
-		desk, err := NewDesk(DeskConfig{Config: c, Replicas: 1}, slog.New(slog.DiscardHandler))
+		service, err := NewMailboxService(MailboxConfig{Config: c, Replicas: 1}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = desk.Run(patiently(t), nil)
+		err = service.Run(patiently(t), nil)
 		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, errOldServer) != (version == "2.10.27") {
 			t.Errorf("%s: %v", version, err)
 		}

@@ -27,11 +27,11 @@ const (
 
 // instanceSubject reaches the instance that holds a feed. The servers give a node's
 // request to any instance, and the accounts of existing cores allow no other subject.
-func (d *Desk) instanceSubject(handle []byte, node string) string {
+func (d *MailboxService) instanceSubject(handle []byte, node string) string {
 	return inboxPrefix(d.seed.Node) + ".feed." + hex.EncodeToString(handle[:len(d.instance)]) + "." + node
 }
 
-func (d *Desk) feed(ctx context.Context, node string, q question) (answer, error) {
+func (d *MailboxService) feed(ctx context.Context, node string, q question) (answer, error) {
 	switch {
 	case len(q.Feed) == 0:
 		q.Feed = make([]byte, handleBytes)
@@ -46,14 +46,14 @@ func (d *Desk) feed(ctx context.Context, node string, q question) (answer, error
 	return d.poll(ctx, node, q)
 }
 
-func (d *Desk) forward(ctx context.Context, node string, q question) (answer, error) {
+func (d *MailboxService) forward(ctx context.Context, node string, q question) (answer, error) {
 	raw, err := identity.Marshal(q)
 	if err != nil {
 		return answer{}, err
 	}
 	reply, err := d.js.Conn().RequestWithContext(ctx, d.instanceSubject(q.Feed, node), raw)
 	if errors.Is(err, nats.ErrNoResponders) {
-		return answer{Verdict: deskAbsent}, nil
+		return answer{Verdict: verdictAbsent}, nil
 	}
 	if err != nil {
 		return answer{}, err
@@ -62,20 +62,20 @@ func (d *Desk) forward(ctx context.Context, node string, q question) (answer, er
 }
 
 // poll answers as soon as the feed has something, or when the node's wait is over.
-func (d *Desk) poll(ctx context.Context, node string, q question) (answer, error) {
+func (d *MailboxService) poll(ctx context.Context, node string, q question) (answer, error) {
 	wake := d.index.beginPoll(node, q)
 	if wake == nil {
-		return answer{Verdict: deskAbsent}, nil
+		return answer{Verdict: verdictAbsent}, nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, q.wait())
 	defer cancel()
 	for {
 		next, ok := d.index.next(node, q)
 		if !ok {
-			return answer{Verdict: deskAbsent}, nil
+			return answer{Verdict: verdictAbsent}, nil
 		}
 		if ctx.Err() != nil {
-			return answer{Verdict: deskFailed}, nil // the node waits a moment, and finds another instance
+			return answer{Verdict: verdictFailed}, nil // the node waits a moment, and finds another instance
 		}
 		if len(next.items)+len(next.offers) > 0 || waiting.Err() != nil {
 			data, err := d.loadAll(ctx, next)
@@ -90,7 +90,7 @@ func (d *Desk) poll(ctx context.Context, node string, q question) (answer, error
 }
 
 // loadAll makes an item list. What another instance has deleted meanwhile is left out.
-func (d *Desk) loadAll(ctx context.Context, next delivery) ([]byte, error) {
+func (d *MailboxService) loadAll(ctx context.Context, next delivery) ([]byte, error) {
 	parts := make([][]byte, len(next.items))
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(loadWork)
@@ -114,10 +114,10 @@ func (d *Desk) loadAll(ctx context.Context, next delivery) ([]byte, error) {
 
 // store publishes a batch in order, and answers with a Fate for each item. For 0, the node finds
 // out what is wrong by publishing that item itself.
-func (d *Desk) store(ctx context.Context, q question) (answer, error) {
+func (d *MailboxService) store(ctx context.Context, q question) (answer, error) {
 	parcels, err := readItems(q.Data)
 	if err != nil || len(parcels) > batchItems {
-		return answer{Verdict: deskBad}, nil
+		return answer{Verdict: verdictBad}, nil
 	}
 	nc, acks := d.js.Conn(), make(chan *nats.Msg, len(parcels))
 	inbox := nc.NewInbox() + "."
@@ -160,7 +160,7 @@ func boxHeader(origin []byte, urgent bool) nats.Header {
 }
 
 // publish stores a message in BOX; present says that its subject was taken.
-func (d *Desk) publish(ctx context.Context, subject string, data []byte, h nats.Header) (present bool, err error) {
+func (d *MailboxService) publish(ctx context.Context, subject string, data []byte, h nats.Header) (present bool, err error) {
 	reply, err := d.js.Conn().RequestMsgWithContext(ctx, &nats.Msg{Subject: subject, Data: data, Header: h})
 	if err != nil {
 		return false, err
@@ -168,10 +168,10 @@ func (d *Desk) publish(ctx context.Context, subject string, data []byte, h nats.
 	return readPubAck(reply.Data)
 }
 
-func (d *Desk) present(q question) (a answer) {
+func (d *MailboxService) present(q question) (a answer) {
 	names, err := readShortNames(q.Data)
 	if err != nil {
-		return answer{Verdict: deskBad}
+		return answer{Verdict: verdictBad}
 	}
 	for i, n := range names {
 		if d.index.present(n) {

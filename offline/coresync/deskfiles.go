@@ -12,11 +12,11 @@ import (
 	"outrider/mesh/blob"
 )
 
-// What the desk tells of files.
+// What the mailbox service tells of files.
 
 // have says who has put which chunks of a file. However many have, it names
 // the node that asks: what that has put counts for what it still sends.
-func (d *Desk) have(ctx context.Context, asks string, root blob.Root) (answer, error) {
+func (d *MailboxService) have(ctx context.Context, asks string, root blob.Root) (answer, error) {
 	st, err := d.stream(ctx, streamFiles)
 	if err != nil {
 		return answer{}, err
@@ -49,18 +49,18 @@ func holders(chunks map[string][]byte, asks string) (list []holder) {
 }
 
 // chunk gives a chunk or a part of it, whichever way it was put.
-func (d *Desk) chunk(ctx context.Context, q question) (a answer, err error) {
+func (d *MailboxService) chunk(ctx context.Context, q question) (a answer, err error) {
 	subject := chunkSubject(q.Node, blob.Root(q.Root), int(q.Index))
 	data := d.read.get(subject)
 	if data == nil {
 		m, err := d.last(ctx, streamFiles, subject)
 		if err != nil || m == nil {
-			return answer{Verdict: deskAbsent}, err
+			return answer{Verdict: verdictAbsent}, err
 		}
 		data = m.Data
 		if length, ok := readTable(data); ok {
 			if data, err = d.join(ctx, q, length); err != nil || data == nil {
-				return answer{Verdict: deskAbsent}, err
+				return answer{Verdict: verdictAbsent}, err
 			}
 		}
 		d.read.add(subject, data)
@@ -73,7 +73,7 @@ func (d *Desk) chunk(ctx context.Context, q question) (a answer, err error) {
 }
 
 // join puts a chunk together from its pieces; nil if one is missing.
-func (d *Desk) join(ctx context.Context, q question, length int) ([]byte, error) {
+func (d *MailboxService) join(ctx context.Context, q question, length int) ([]byte, error) {
 	data := make([]byte, 0, length)
 	for i := range pieces(length) {
 		m, err := d.last(ctx, streamFiles, pieceSubject(q.Node, blob.Root(q.Root), int(q.Index), i))
@@ -86,7 +86,7 @@ func (d *Desk) join(ctx context.Context, q question, length int) ([]byte, error)
 }
 
 // pieces says which pieces of a chunk the asking node has put, as a bitmap.
-func (d *Desk) pieces(ctx context.Context, node string, root blob.Root, index int) (a answer, err error) {
+func (d *MailboxService) pieces(ctx context.Context, node string, root blob.Root, index int) (a answer, err error) {
 	st, err := d.stream(ctx, streamFiles)
 	if err != nil {
 		return a, err
@@ -116,7 +116,7 @@ type recentChunk struct {
 	data    []byte
 }
 
-const deskChunks = 32
+const serviceChunks = 32
 
 func (r *recentChunks) get(subject string) []byte {
 	r.mu.Lock()
@@ -133,7 +133,7 @@ func (r *recentChunks) get(subject string) []byte {
 func (r *recentChunks) add(subject string, data []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.list) >= deskChunks {
+	if len(r.list) >= serviceChunks {
 		r.list = slices.Delete(r.list, 0, 1)
 	}
 	r.list = append(r.list, recentChunk{subject, data})

@@ -22,7 +22,7 @@ const (
 	fileGrace  = 10 * time.Minute // for chunks under way, and for another bundle that names the file
 )
 
-func (d *Desk) sweep(ctx context.Context) {
+func (d *MailboxService) sweep(ctx context.Context) {
 	for wait := sweepEvery; pause(ctx, context.Background(), wait); {
 		wait = sweepEvery
 		st, err := d.stream(ctx, streamBox)
@@ -51,12 +51,12 @@ func (d *Desk) sweep(ctx context.Context) {
 }
 
 // delete removes a message, after checking that its number still means that message.
-func (d *Desk) delete(ctx context.Context, st jetstream.Stream, e *indexed) error {
+func (d *MailboxService) delete(ctx context.Context, st jetstream.Stream, e *indexed) error {
 	denied, replaced := st.CachedInfo().Config.DenyDelete, d.index.replacedBy(e)
 	if denied && replaced == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, deskTimeout)
+	ctx, cancel := context.WithTimeout(ctx, serviceTimeout)
 	defer cancel()
 	p, found, err := d.load(ctx, e)
 	if !found {
@@ -80,7 +80,7 @@ func (d *Desk) delete(ctx context.Context, st jetstream.Stream, e *indexed) erro
 
 // load reads an indexed message from the stream's leader. It makes the request itself,
 // because the library fails on a message with malformed headers.
-func (d *Desk) load(ctx context.Context, e *indexed) (p Parcel, found bool, err error) {
+func (d *MailboxService) load(ctx context.Context, e *indexed) (p Parcel, found bool, err error) {
 	type stored struct {
 		Subject string
 		Data    []byte
@@ -108,7 +108,7 @@ func (d *Desk) load(ctx context.Context, e *indexed) (p Parcel, found bool, err 
 
 // sweepFiles deletes the chunks of files that no live bundle names. The bundle goes last,
 // so that a restart in between finds the file again.
-func (d *Desk) sweepFiles(ctx context.Context) {
+func (d *MailboxService) sweepFiles(ctx context.Context) {
 	var e *indexed
 	for pause(ctx, context.Background(), sweepEvery) {
 		for d.current.Load() {
@@ -129,7 +129,7 @@ func (d *Desk) sweepFiles(ctx context.Context) {
 }
 
 // deleteFile deletes chunks before pieces: a chunk's subject says that its pieces are there.
-func (d *Desk) deleteFile(ctx context.Context, file blob.Descriptor) error {
+func (d *MailboxService) deleteFile(ctx context.Context, file blob.Descriptor) error {
 	st, err := d.stream(ctx, streamFiles)
 	if err != nil || st.CachedInfo().Config.DenyPurge {
 		return err

@@ -27,7 +27,7 @@ var errStreamReplaced = errors.New("coresync: core service: the stream BOX was r
 
 // tail feeds the index until ctx ends or the stream is replaced. It calls current
 // whenever the index has reached the stream's end.
-func (d *Desk) tail(ctx context.Context, current func()) error {
+func (d *MailboxService) tail(ctx context.Context, current func()) error {
 	for patience := askAgain; ; patience = min(patience+time.Second, streamWait) {
 		err := d.tailOnce(ctx, patience, func() {
 			patience = askAgain
@@ -46,7 +46,7 @@ func (d *Desk) tail(ctx context.Context, current func()) error {
 
 // tailOnce reads until the consumer fails. It takes sequence and time from the reply
 // subject, because a node can put any header into a message.
-func (d *Desk) tailOnce(ctx context.Context, patience time.Duration, current func()) error {
+func (d *MailboxService) tailOnce(ctx context.Context, patience time.Duration, current func()) error {
 	c, err := d.tailConsumer(ctx, patience)
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func (d *Desk) tailOnce(ctx context.Context, patience time.Duration, current fun
 }
 
 // tailConsumer makes a consumer that starts after the last indexed message.
-func (d *Desk) tailConsumer(ctx context.Context, patience time.Duration) (*jetstream.ConsumerInfo, error) {
+func (d *MailboxService) tailConsumer(ctx context.Context, patience time.Duration) (*jetstream.ConsumerInfo, error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
 		return nil, err

@@ -43,7 +43,7 @@ func resized(c jetstream.StreamConfig, most, room int64) jetstream.StreamConfig 
 
 // urgent stores a FLASH message, an urgent control object, or a purge record in place of its
 // bundle: otherwise a full core could never delete. It is absent when there is no room for it either.
-func (d *Desk) urgent(ctx context.Context, q question) (answer, error) {
+func (d *MailboxService) urgent(ctx context.Context, q question) (answer, error) {
 	subject, _, _, err := unpackName(q.Name)
 	if err != nil {
 		return answer{}, err
@@ -52,7 +52,7 @@ func (d *Desk) urgent(ctx context.Context, q question) (answer, error) {
 	it := Item{Bundle: p.Bundle, Purge: p.Purge, Urgent: true}
 	flash := it.Precedence() == bundle.Flash
 	if err != nil || !flash && p.Purge == nil {
-		return answer{Verdict: deskForged}, nil
+		return answer{Verdict: verdictForged}, nil
 	}
 	if !flash {
 		if err := d.makeRoom(ctx, p.ID); err != nil {
@@ -69,7 +69,7 @@ func (d *Desk) urgent(ctx context.Context, q question) (answer, error) {
 			}
 			if m != nil {
 				if _, err := openParcel(subject, m.Data); err != nil {
-					return answer{Verdict: deskForged}, nil
+					return answer{Verdict: verdictForged}, nil
 				}
 				return answer{}, nil
 			}
@@ -78,19 +78,19 @@ func (d *Desk) urgent(ctx context.Context, q question) (answer, error) {
 		case !errors.Is(err, ErrFull):
 			return answer{}, err
 		case !flash:
-			return answer{Verdict: deskAbsent}, nil
+			return answer{Verdict: verdictAbsent}, nil
 		default:
 			if more, err := d.moreRoom(ctx, len(q.Data)); !more {
-				return answer{Verdict: deskAbsent}, err
+				return answer{Verdict: verdictAbsent}, err
 			}
 		}
 		pause(ctx, context.Background(), urgentPause)
 	}
-	return answer{Verdict: deskAbsent}, nil
+	return answer{Verdict: verdictAbsent}, nil
 }
 
 // makeRoom deletes a bundle whose purge record is about to be stored.
-func (d *Desk) makeRoom(ctx context.Context, id bundle.ID) error {
+func (d *MailboxService) makeRoom(ctx context.Context, id bundle.ID) error {
 	e := d.index.find(itemKey{id: id})
 	if e == nil || !e.purgeable || e.file != nil {
 		return nil
@@ -103,7 +103,7 @@ func (d *Desk) makeRoom(ctx context.Context, id bundle.ID) error {
 }
 
 // moreRoom lets the stream of mail grow by one message.
-func (d *Desk) moreRoom(ctx context.Context, size int) (more bool, err error) {
+func (d *MailboxService) moreRoom(ctx context.Context, size int) (more bool, err error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
 		return false, err
@@ -119,7 +119,7 @@ func (d *Desk) moreRoom(ctx context.Context, size int) (more bool, err error) {
 }
 
 // shrink takes back what FLASH has needed, once older mail has gone.
-func (d *Desk) shrink(ctx context.Context, st *jetstream.StreamInfo) error {
+func (d *MailboxService) shrink(ctx context.Context, st *jetstream.StreamInfo) error {
 	room := roomOf(st.Config)
 	if st.Config.MaxBytes <= room || st.State.Bytes > uint64(room) {
 		return nil

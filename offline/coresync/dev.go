@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// What a development core's desk lets its streams take.
+// What a development core's mailbox service lets its streams take.
 const (
 	devBoxBytes   = 10 << 30
 	devFilesBytes = 100 << 30
@@ -61,7 +61,7 @@ func FindServer(named string) (string, error) {
 	return "", ErrNoServer
 }
 
-// Run starts three servers and the desk, calls ready when nodes are served,
+// Run starts three servers and the mailbox service, calls ready when nodes are served,
 // and ends them all with ctx. A server that dies is started again.
 func (d *Dev) Run(ctx context.Context, server string, log *slog.Logger, ready func()) error {
 	if err := d.alone(); err != nil {
@@ -77,19 +77,19 @@ func (d *Dev) Run(ctx context.Context, server string, log *slog.Logger, ready fu
 	if err := d.await(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
-	desk, err := d.desk(log)
+	service, err := d.service(log)
 	if err != nil {
 		return err
 	}
-	return desk.Run(ctx, ready)
+	return service.Run(ctx, ready)
 }
 
-func (d *Dev) desk(log *slog.Logger) (*Desk, error) {
+func (d *Dev) service(log *slog.Logger) (*MailboxService, error) {
 	c, err := d.nodeConfig("desk")
 	if err != nil {
 		return nil, err
 	}
-	return NewDesk(DeskConfig{Config: c, Replicas: devServers, BoxBytes: devBoxBytes, FilesBytes: devFilesBytes}, log)
+	return NewMailboxService(MailboxConfig{Config: c, Replicas: devServers, BoxBytes: devBoxBytes, FilesBytes: devFilesBytes}, log)
 }
 
 // alone fails while this folder's servers run already.
@@ -188,9 +188,9 @@ func (d *Dev) Count(ctx context.Context, subjects string) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	desk, err := NewDesk(DeskConfig{Config: c}, slog.New(slog.DiscardHandler))
+	service, err := NewMailboxService(MailboxConfig{Config: c}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return 0, err
 	}
-	return desk.count(ctx, subjects)
+	return service.count(ctx, subjects)
 }

@@ -54,12 +54,12 @@ func (d *Dev) pidFile(i int) string { return d.path(fmt.Sprintf("core-n%d.pid", 
 
 func (d *Dev) confFile(i int) string { return d.path(fmt.Sprintf("core-n%d.conf", i+1)) }
 
-// accountsConf says who may do what: one desk, and nodes by their nkeys. The head
+// accountsConf says who may do what: one mailbox service, and nodes by their nkeys. The head
 // says who has written it.
-func accountsConf(head, desk string, nodes map[string]string) string {
+func accountsConf(head, service string, nodes map[string]string) string {
 	var users []string
-	if desk != "" {
-		users = append(users, userConf("the desk", desk, []string{">"}, []string{deskSubject("*"), inboxPrefix(desk) + ".>"}))
+	if service != "" {
+		users = append(users, userConf("the desk", service, []string{">"}, []string{serviceSubject("*"), inboxPrefix(service) + ".>"}))
 	}
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
 		node := nodes[name]
@@ -75,7 +75,7 @@ func accountsConf(head, desk string, nodes map[string]string) string {
 func publishAllowed(node string) []string {
 	c := consumerOf(node)
 	return []string{
-		"or.b.*.*", "or.b.*.*.r.*", "or.b.*.*.p.*", "or.f." + node + ".*.*", deskSubject(node),
+		"or.b.*.*", "or.b.*.*.r.*", "or.b.*.*.p.*", "or.f." + node + ".*.*", serviceSubject(node),
 		"$JS.API.CONSUMER.MSG.NEXT." + streamBox + "." + c, "$JS.API.CONSUMER.INFO." + streamBox + "." + c, "$JS.ACK." + streamBox + "." + c + ".>",
 	}
 }

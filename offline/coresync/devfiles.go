@@ -19,7 +19,7 @@ import (
 //	server.crt server.key  shared by the three servers; backup.pin is the pin of backup.key
 //	core-n1.conf ...       the servers' settings; accounts.conf is included
 //	n1/ ...                what each server keeps
-//	desk.*                 credentials of the desk
+//	desk.*                 credentials of the mailbox service
 //	nodes/NAME.*           credentials of nodes
 const (
 	devServers = 3
@@ -135,7 +135,7 @@ func (d *Dev) choosePorts(port int) error {
 }
 
 // makeKeys makes the CA, the servers' certificate, a backup key with its pin,
-// and the desk's credentials.
+// and the mailbox service's credentials.
 func (d *Dev) makeKeys() (err error) {
 	if err := d.makeCA("ca", "outrider development core"); err != nil {
 		return err

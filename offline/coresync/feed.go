@@ -178,7 +178,7 @@ func (f *Feed) poll(ctx context.Context, s *session, q question) (a answer, err 
 			if errors.Is(asking.Err(), context.DeadlineExceeded) {
 				f.patience = min(2*f.patience, quietMax)
 			}
-			if r.err == nil && r.Verdict == deskAbsent {
+			if r.err == nil && r.Verdict == verdictAbsent {
 				return a, errFeedGone
 			}
 			return r.answer, r.err
@@ -323,7 +323,7 @@ func (f *Feed) change(ctx context.Context, s *session, tags []identity.Tag, want
 	switch a, err := s.ask(ctx, q); {
 	case err != nil:
 		return err
-	case a.Verdict == deskAbsent:
+	case a.Verdict == verdictAbsent:
 		return errFeedGone
 	case f.handle == nil && len(a.Data) != handleBytes:
 		return fmt.Errorf("coresync: the core service names no feed: %w", ErrMalformed)

@@ -190,21 +190,21 @@ func TestCoreMeteredLink(t *testing.T) {
 }
 
 // instance runs a mailbox service that deletes files at once.
-func (c *ownCore) instance(recreate bool) (desk *Desk, stop func()) {
+func (c *ownCore) instance(recreate bool) (service *MailboxService, stop func()) {
 	c.t.Helper()
 	if err := c.await(patiently(c.t)); err != nil {
 		c.t.Fatal(err)
 	}
-	desk, err := c.desk(slog.New(slog.DiscardHandler))
+	service, err := c.service(slog.New(slog.DiscardHandler))
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	desk.fileGrace, desk.cfg.Recreate = 0, recreate
+	service.fileGrace, service.cfg.Recreate = 0, recreate
 	ctx, cancel := context.WithCancel(context.Background())
 	ready, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
-		err = desk.Run(ctx, func() { close(ready) })
+		err = service.Run(ctx, func() { close(ready) })
 	}()
 	stop = func() {
 		cancel()
@@ -216,23 +216,23 @@ func (c *ownCore) instance(recreate bool) (desk *Desk, stop func()) {
 	case <-ended:
 		c.t.Fatal(err)
 	}
-	return desk, stop
+	return service, stop
 }
 
-func (c *ownCore) holds(t testing.TB, desk *Desk, stream string, want int) {
+func (c *ownCore) holds(t testing.TB, service *MailboxService, stream string, want int) {
 	t.Helper()
 	until(t, fmt.Sprintf("%s to hold %d messages", stream, want), func() bool {
-		st, err := desk.stream(patiently(t), stream)
+		st, err := service.stream(patiently(t), stream)
 		return err == nil && st.CachedInfo().State.Msgs == uint64(want)
 	})
 }
 
-func reconfigure(t *testing.T, desk *Desk, stream string, change func(*jetstream.StreamInfo)) {
+func reconfigure(t *testing.T, service *MailboxService, stream string, change func(*jetstream.StreamInfo)) {
 	t.Helper()
-	st, err := desk.stream(patiently(t), stream)
+	st, err := service.stream(patiently(t), stream)
 	if err == nil {
 		change(st.CachedInfo())
-		_, err = desk.js.UpdateStream(patiently(t), st.CachedInfo().Config)
+		_, err = service.js.UpdateStream(patiently(t), st.CachedInfo().Config)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -258,15 +258,15 @@ func TestCoreDeletesAndFailsOver(t *testing.T) {
 	b := running(t, confB)
 	_, stopFeed := feeding(t, b, "", newCollector())
 	stop()
-	desk, stop := c.instance(true)
-	if desk.core == old.core {
+	service, stop := c.instance(true)
+	if service.core == old.core {
 		t.Fatal("recreated streams have the old id, so nodes upload nothing again")
 	}
-	until(t, "a connected node to learn the new id", func() bool { return b.Status().Core == desk.core })
+	until(t, "a connected node to learn the new id", func() bool { return b.Status().Core == service.core })
 	stopFeed()
 	a := running(t, confA)
-	t.Run("mail and files", func(t *testing.T) { deletesFinished(t, c, desk, a) })
-	t.Run("full", func(t *testing.T) { receiptsFreeAFullCore(t, desk, a, b) })
+	t.Run("mail and files", func(t *testing.T) { deletesFinished(t, c, service, a) })
+	t.Run("full", func(t *testing.T) { receiptsFreeAFullCore(t, service, a, b) })
 
 	tag := newTag()
 	in, sent := newCollector(tag), 0
@@ -280,7 +280,7 @@ func TestCoreDeletesAndFailsOver(t *testing.T) {
 	}
 	crosses("one instance", 1)
 	second, _ := c.instance(true)
-	if second.core != desk.core {
+	if second.core != service.core {
 		t.Fatal("streams that allow deletion were recreated")
 	}
 	crosses("two instances", 8)
@@ -290,7 +290,7 @@ func TestCoreDeletesAndFailsOver(t *testing.T) {
 	crosses("the leader was killed", 2)
 }
 
-func deletesFinished(t *testing.T, c *ownCore, desk *Desk, e *Edge) {
+func deletesFinished(t *testing.T, c *ownCore, service *MailboxService, e *Edge) {
 	tag := newTag()
 	d, chunks := file(t, 600<<10)
 	raw, err := d.MarshalBinary()
@@ -312,15 +312,15 @@ func deletesFinished(t *testing.T, c *ownCore, desk *Desk, e *Edge) {
 		t.Errorf("a file that another bundle names: %v", err)
 	}
 	put(t, e, purgeOf(Item{Bundle: &forwarded}))
-	c.holds(t, desk, streamFiles, 0)
-	c.holds(t, desk, streamBox, len(want)+1)
+	c.holds(t, service, streamFiles, 0)
+	c.holds(t, service, streamBox, len(want)+1)
 }
 
-func receiptsFreeAFullCore(t *testing.T, desk *Desk, a, b *Edge) {
+func receiptsFreeAFullCore(t *testing.T, service *MailboxService, a, b *Edge) {
 	tag := newTag()
 	large := mail(t, tag, 30_000)
 	putIndexed(t, a, Item{Bundle: &large})
-	reconfigure(t, desk, streamBox, func(st *jetstream.StreamInfo) {
+	reconfigure(t, service, streamBox, func(st *jetstream.StreamInfo) {
 		st.Config = resized(st.Config, int64(st.State.Bytes), int64(st.State.Bytes))
 	})
 	waited, next := make(chan error, 1), withPrecedence(t, tag, bundle.Routine)
@@ -330,7 +330,7 @@ func receiptsFreeAFullCore(t *testing.T, desk *Desk, a, b *Edge) {
 	}()
 	until(t, "the core to be full", func() bool { return a.Status().Full })
 	put(t, b, purgeOf(Item{Bundle: &large}))
-	if err := errors.Join(<-waited, desk.makeStreams(patiently(t))); err != nil {
+	if err := errors.Join(<-waited, service.makeStreams(patiently(t))); err != nil {
 		t.Fatal(err)
 	}
 }

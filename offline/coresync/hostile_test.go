@@ -33,7 +33,7 @@ func TestCoreNodeCannotTouchAnothers(t *testing.T) {
 	d, _ := file(t, 100)
 	m := mail(t, tag, 10)
 	for _, subject := range []string{
-		chunkSubject(b.Node(), d.Root, 0), deskSubject(b.Node()),
+		chunkSubject(b.Node(), d.Root, 0), serviceSubject(b.Node()),
 		"$JS.API.CONSUMER.MSG.NEXT.BOX." + b.Node(),
 		"$JS.API.CONSUMER.CREATE.BOX." + a.Node(), "$JS.API.CONSUMER.CREATE.BOX." + a.Node() + ".or.b.>", "$JS.API.CONSUMER.DELETE.BOX." + b.Node(),
 		"$JS.API.STREAM.INFO.BOX", "$JS.API.STREAM.INFO.FILES", "$JS.API.STREAM.PURGE.BOX", "$JS.API.STREAM.MSG.GET.BOX", "$JS.API.STREAM.DELETE.BOX",
@@ -53,12 +53,12 @@ func TestCoreNodeCannotTouchAnothers(t *testing.T) {
 			return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), `"`+subject+`"`)
 		})
 	}
-	// The desk does not answer a third one either.
+	// The mailbox service does not answer a third one either.
 	raw, err := identity.Marshal(question{Ask: askHello})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.nc.PublishRequest(deskSubject(a.Node()), boxSubject(tag, m.ID()), raw); err != nil {
+	if err := s.nc.PublishRequest(serviceSubject(a.Node()), boxSubject(tag, m.ID()), raw); err != nil {
 		t.Fatal(err)
 	}
 	if f := put(t, a, Item{Bundle: &m}); f != Stored {
@@ -95,7 +95,7 @@ func TestCoreSquattedSubject(t *testing.T) {
 	}
 }
 
-// FLASH for a full core goes by way of the desk, which takes nothing else that lies
+// FLASH for a full core goes by way of the mailbox service, which takes nothing else that lies
 // under its name for it.
 func TestCoreSquattedFlash(t *testing.T) {
 	a, evil := edge(t, "squat-flash"), edge(t, "squat-other")

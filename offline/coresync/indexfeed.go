@@ -140,7 +140,7 @@ func (x *index) follow(node string, q question) (verdict uint8) {
 	defer x.mu.Unlock()
 	f := x.feed(node, q)
 	if f == nil || q.Turn <= f.followTurn { // a cut connection may deliver its requests late
-		return deskAbsent
+		return verdictAbsent
 	}
 	f.followTurn = q.Turn
 	f.forget(change)
@@ -162,11 +162,11 @@ func (x *index) follow(node string, q question) (verdict uint8) {
 	}
 	if len(f.boxes) > maxFollowed {
 		x.closeFeed(node)
-		return deskBad
+		return verdictBad
 	}
 	f.offer(backlog)
 	signal(f.wake)
-	return deskOK
+	return verdictOK
 }
 
 // beginPoll settles the previous answer. It returns the channel that announces new items,

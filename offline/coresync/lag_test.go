@@ -68,10 +68,10 @@ func (c *ownCore) kill(i int) {
 }
 
 // leaders makes one server lead all streams, and returns which.
-func (c *ownCore) leaders(desk *Desk) (leader int) {
+func (c *ownCore) leaders(service *MailboxService) (leader int) {
 	c.t.Helper()
 	leads := func(stream string) string {
-		st, err := desk.stream(patiently(c.t), stream)
+		st, err := service.stream(patiently(c.t), stream)
 		if err != nil {
 			return ""
 		}
@@ -82,13 +82,13 @@ func (c *ownCore) leaders(desk *Desk) (leader int) {
 		if name = leads(streamBox); name != "" && leads(streamFiles) == name {
 			return true
 		}
-		_, _ = desk.js.Conn().Request("$JS.API.STREAM.LEADER.STEPDOWN."+streamFiles, fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, name), time.Second)
+		_, _ = service.js.Conn().Request("$JS.API.STREAM.LEADER.STEPDOWN."+streamFiles, fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, name), time.Second)
 		return false
 	})
 	return int(name[len("core-n")] - '1')
 }
 
-// TestCoreInTrouble: servers that lose the desk's key, then their room, then
+// TestCoreInTrouble: servers that lose the mailbox service's key, then their room, then
 // their leader.
 func TestCoreInTrouble(t *testing.T) {
 	t.Parallel()
@@ -100,10 +100,10 @@ func TestCoreInTrouble(t *testing.T) {
 	for i := range devServers {
 		c.start(i)
 	}
-	desk, _ := c.instance(false)
-	t.Run("without the desk's key", func(t *testing.T) { deskKeyMissing(t, c, desk, conf) })
-	t.Run("full", func(t *testing.T) { fullCore(t, c, desk, conf) })
-	t.Run("proposed", func(t *testing.T) { presentIsStored(t, c, desk, conf) })
+	service, _ := c.instance(false)
+	t.Run("without the desk's key", func(t *testing.T) { verdictKeyMissing(t, c, service, conf) })
+	t.Run("full", func(t *testing.T) { fullCore(t, c, service, conf) })
+	t.Run("proposed", func(t *testing.T) { presentIsStored(t, c, service, conf) })
 }
 
 // accounts changes what the servers know of who may do what, and returns how
@@ -124,9 +124,9 @@ func (c *ownCore) accounts(old, new string) (before []byte) {
 	return before
 }
 
-// An operator edits the accounts, and for a while the desk's key is not among
+// An operator edits the accounts, and for a while the mailbox service's key is not among
 // them. When it is again, nodes reach the core.
-func deskKeyMissing(t *testing.T, c *ownCore, desk *Desk, conf Config) {
+func verdictKeyMissing(t *testing.T, c *ownCore, service *MailboxService, conf Config) {
 	other, err := c.writeSeed("other.seed")
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +134,7 @@ func deskKeyMissing(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 	before := c.accounts(c.state.Desk, other)
 	until(t, "the desk to be refused by each server again and again", func() bool {
 		log, err := os.ReadFile(c.path("log"))
-		return err != nil || strings.Count(string(log), "authentication error") > 3*devServers || desk.js.Conn().IsClosed()
+		return err != nil || strings.Count(string(log), "authentication error") > 3*devServers || service.js.Conn().IsClosed()
 	})
 	if err := errors.Join(c.write("accounts.conf", before, 0o600), c.reload()); err != nil {
 		t.Fatal(err)
@@ -149,14 +149,14 @@ func deskKeyMissing(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 // A full core refuses what it has already, which counts as there all the same.
 // FLASH is stored, and its receipt. When the operator gives the core more room, the
 // rest goes.
-func fullCore(t *testing.T, c *ownCore, desk *Desk, conf Config) {
+func fullCore(t *testing.T, c *ownCore, service *MailboxService, conf Config) {
 	ctx := patiently(t)
-	st, err := desk.stream(ctx, streamBox)
+	st, err := service.stream(ctx, streamBox)
 	if err != nil {
 		t.Fatal(err)
 	}
 	room := int64(st.CachedInfo().State.Bytes) + 100_000
-	if _, err := desk.js.UpdateStream(ctx, resized(st.CachedInfo().Config, room, room)); err != nil {
+	if _, err := service.js.UpdateStream(ctx, resized(st.CachedInfo().Config, room, room)); err != nil {
 		t.Fatal(err)
 	}
 	e := running(t, conf)
@@ -198,7 +198,7 @@ func fullCore(t *testing.T, c *ownCore, desk *Desk, conf Config) {
 	}
 	revocation := letter(t, newTag(), bundle.KindControl, make([]byte, 20_000))
 	put(t, e, Item{Bundle: &revocation, Urgent: true})
-	if err := desk.makeStreams(ctx); err != nil { // as at the start of a desk with more room
+	if err := service.makeStreams(ctx); err != nil { // as at the start of a mailbox service with more room
 		t.Fatal(err)
 	}
 	release()
@@ -235,8 +235,8 @@ func urgent(t *testing.T, b bundle.Bundle) bundle.Bundle {
 // What a leader has only proposed it refuses as present. When the proposal dies
 // with it, the bundle, the purge record and the chunk that a node was told are
 // present go up again, and are there when Put returns.
-func presentIsStored(t *testing.T, c *ownCore, desk *Desk, conf Config) {
-	leader := c.leaders(desk)
+func presentIsStored(t *testing.T, c *ownCore, service *MailboxService, conf Config) {
+	leader := c.leaders(service)
 	alone := conf
 	alone.Servers = []string{c.Servers()[leader]}
 	first, second := running(t, alone), running(t, alone)
@@ -316,7 +316,7 @@ func (behindStream) GetLastMsgForSubject(context.Context, string) (*jetstream.Ra
 	return nil, jetstream.ErrMsgNotFound
 }
 
-// What a server that lags behind does not have the desk gets from the leader. The
+// What a server that lags behind does not have the mailbox service gets from the leader. The
 // time it tells is that of the servers.
 func TestCoreLaggingServer(t *testing.T) {
 	a, ctx := edge(t, "lag-a"), patiently(t)
@@ -326,17 +326,17 @@ func TestCoreLaggingServer(t *testing.T) {
 	for _, it := range []Item{{Bundle: &m}, {Purge: &r}, {Chunk: &chunks[0]}} {
 		put(t, a, it)
 	}
-	desk, err := cluster(t).desk(slog.New(slog.DiscardHandler))
+	service, err := cluster(t).service(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	nc, err := desk.connect()
+	nc, err := service.connect()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	desk.js = behindServer{desk.js}
-	hello, err := desk.answer(ctx, a.Node(), question{Ask: askHello})
+	service.js = behindServer{service.js}
+	hello, err := service.answer(ctx, a.Node(), question{Ask: askHello})
 	if ahead := time.Until(time.Unix(0, hello.Now)); err != nil || ahead < 23*time.Hour {
 		t.Errorf("the core's clock is not that which stamps its messages: %v ahead, %v", ahead, err)
 	}
@@ -355,10 +355,10 @@ func TestCoreLaggingServer(t *testing.T) {
 		{"a listed bundle", question{Ask: askBox, Name: boxName{tag: m.Header.Tag, id: id}.pack()}, 0},
 		{"a purge record", question{Ask: askBox, Name: purge.pack()}, 0},
 		{"a chunk", question{Ask: askChunk, Root: d.Root[:], Node: a.Node()}, 0},
-		{"a bundle that is nowhere", question{Ask: askCheck, Tag: other.Header.Tag[:], ID: no[:]}, deskAbsent},
-		{"a chunk that is nowhere", question{Ask: askChunk, Root: d.Root[:], Node: a.Node(), Index: 1}, deskAbsent},
+		{"a bundle that is nowhere", question{Ask: askCheck, Tag: other.Header.Tag[:], ID: no[:]}, verdictAbsent},
+		{"a chunk that is nowhere", question{Ask: askChunk, Root: d.Root[:], Node: a.Node(), Index: 1}, verdictAbsent},
 	} {
-		if got, err := desk.answer(ctx, a.Node(), c.q); err != nil || got.Verdict != c.want || (c.want == 0 && c.q.Ask != askCheck) != (len(got.Data) > 0) {
+		if got, err := service.answer(ctx, a.Node(), c.q); err != nil || got.Verdict != c.want || (c.want == 0 && c.q.Ask != askCheck) != (len(got.Data) > 0) {
 			t.Errorf("%s: verdict %d, %d bytes, %v", c.what, got.Verdict, len(got.Data), err)
 		}
 	}
@@ -380,19 +380,19 @@ func (e *electingServer) Stream(ctx context.Context, name string) (jetstream.Str
 
 func TestDeskAsksAgainAfterAnElection(t *testing.T) {
 	t.Parallel()
-	desk, err := cluster(t).desk(slog.New(slog.DiscardHandler))
+	service, err := cluster(t).service(slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
-	nc, err := desk.connect()
+	nc, err := service.connect()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer nc.Close()
-	desk.js = &electingServer{JetStream: desk.js}
-	ctx, cancel := context.WithTimeout(t.Context(), deskTimeout)
+	service.js = &electingServer{JetStream: service.js}
+	ctx, cancel := context.WithTimeout(t.Context(), serviceTimeout)
 	defer cancel()
-	if hello, err := desk.answer(ctx, edge(t, "election").Node(), question{Ask: askHello}); err != nil || hello.Now == 0 {
+	if hello, err := service.answer(ctx, edge(t, "election").Node(), question{Ask: askHello}); err != nil || hello.Now == 0 {
 		t.Errorf("a question that the servers dropped is not answered: %v", err)
 	}
 }

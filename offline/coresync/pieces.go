@@ -12,7 +12,7 @@ import (
 
 // On a thin line a chunk of a file goes in pieces: a cut costs those that were
 // under way, not the chunk. What stands under the chunk's own name then says how
-// long it is, and the desk puts it together for whoever asks for it.
+// long it is, and the mailbox service puts it together for whoever asks for it.
 
 const (
 	pieceSize   = 8 << 10 // of all pieces of a chunk but the last
@@ -84,7 +84,7 @@ func (e *Edge) getPieces(ctx context.Context, d blob.Descriptor, node string, gr
 	defer cancel(nil)
 	first, err := e.part(ctx, question{Ask: askPart, Root: d.Root[:], Node: node, Index: uint32(group), Size: uint32(e.partSize())})
 	length := int(first.Size)
-	if err != nil || first.Verdict == deskAbsent || length > maxChunk || len(first.Data) > length || len(first.Data) == 0 {
+	if err != nil || first.Verdict == verdictAbsent || length > maxChunk || len(first.Data) > length || len(first.Data) == 0 {
 		return nil, err
 	}
 	whole := make([]byte, length)

@@ -18,7 +18,7 @@ import (
 // A provisioned core lies in one folder until its parts are carried away:
 //
 //	home/         core.json, both CAs with their keys, a backup key: stays
-//	server1/ ...  all that a server and its desk need
+//	server1/ ...  all that a server and its mailbox service need
 //	nodes/NAME/   core.toml, and core/ with the node's credentials
 
 const (
@@ -106,7 +106,7 @@ func (p *Provisioned) fill(nodes []string) error {
 		return err
 	}
 	p.state.Pins = append(p.state.Pins, backup)
-	if err := p.makeDesk(); err != nil {
+	if err := p.makeService(); err != nil {
 		return err
 	}
 	for _, name := range nodes {
@@ -199,16 +199,16 @@ func (p *Provisioned) copy(from, to string) error {
 	return p.write(to, raw, 0o600)
 }
 
-// makeDesk makes one desk's credentials, which all servers get: they share the
+// makeService makes one mailbox service's credentials, which all servers get: they share the
 // work, and any of them may be away.
-func (p *Provisioned) makeDesk() (err error) {
+func (p *Provisioned) makeService() (err error) {
 	if p.state.Desk, err = p.writeSeed("home/desk.seed"); err != nil {
 		return err
 	}
 	if err := p.certify("home/ca", "home/desk", "desk"); err != nil {
 		return err
 	}
-	raw, err := json.MarshalIndent(deskFile{Servers: p.addrs(), Pins: p.state.Pins, Replicas: len(p.state.Servers), BoxGB: p.state.BoxGB, FilesGB: p.state.FilesGB}, "", "  ")
+	raw, err := json.MarshalIndent(serviceFile{Servers: p.addrs(), Pins: p.state.Pins, Replicas: len(p.state.Servers), BoxGB: p.state.BoxGB, FilesGB: p.state.FilesGB}, "", "  ")
 	if err != nil {
 		return fmt.Errorf("coresync: %w", err)
 	}
@@ -221,8 +221,8 @@ func (p *Provisioned) makeDesk() (err error) {
 	return err
 }
 
-// deskFile is desk.json: how a desk beside a provisioned server is started.
-type deskFile struct {
+// serviceFile is desk.json: how a mailbox service beside a provisioned server is started.
+type serviceFile struct {
 	Servers  []string `json:"servers"`
 	Pins     []string `json:"pins"`
 	Replicas int      `json:"replicas"`
@@ -230,18 +230,18 @@ type deskFile struct {
 	FilesGB  int      `json:"files_gb"`
 }
 
-// ReadDesk reads the settings of a desk from the folder of a provisioned server.
-func ReadDesk(dir string) (c DeskConfig, err error) {
+// ReadMailboxConfig reads the settings of a mailbox service from the folder of a provisioned server.
+func ReadMailboxConfig(dir string) (c MailboxConfig, err error) {
 	d := keyDir{dir}
 	raw, err := os.ReadFile(d.path("desk.json"))
 	if err != nil {
 		return c, fmt.Errorf("coresync: core service: %w", err)
 	}
-	var f deskFile
+	var f serviceFile
 	if err := json.Unmarshal(raw, &f); err != nil || f.Replicas < 1 || f.BoxGB < 1 || f.FilesGB < 1 {
 		return c, fmt.Errorf("coresync: %s is damaged: %v", d.path("desk.json"), err)
 	}
-	return DeskConfig{
+	return MailboxConfig{
 		Config: Config{
 			Servers: f.Servers, Pins: f.Pins, SeedFile: d.path("desk.seed"), CertFile: d.path("desk.crt"), KeyFile: d.path("desk.key"), CAFile: d.path("ca.crt"),
 		},

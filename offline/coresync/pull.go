@@ -65,7 +65,7 @@ func (e *Edge) Pull(ctx context.Context, take func(Parcel) error) error {
 			case msg.Subject != standing:
 			case status == "100":
 				again.Reset(2 * pullBeat)
-			default: // its time is over, the consumer has a new leader, or the desk is making it
+			default: // its time is over, the consumer has a new leader, or the mailbox service is making it
 				standing = ""
 				again.Reset(retryWait)
 			}
@@ -179,7 +179,7 @@ func (e *Edge) Fetch(ctx context.Context, n Name) (p Parcel, err error) {
 		if err != nil {
 			return err
 		}
-		if a.Verdict == deskAbsent {
+		if a.Verdict == verdictAbsent {
 			return ErrAbsent
 		}
 		if p, err = openParcel(subject, a.Data); err != nil {

@@ -81,8 +81,8 @@ func (c *pulsing) SetWriteDeadline(t time.Time) error {
 	return c.Conn.SetWriteDeadline(t)
 }
 
-// expecting is for an answer of the desk. It ends when too little comes in for
-// too long, or so much that the answer must have been lost. The desk may hold it for wait.
+// expecting is for an answer of the mailbox service. It ends when too little comes in for
+// too long, or so much that the answer must have been lost. The mailbox service may hold it for wait.
 func (s *session) expecting(ctx context.Context, wait time.Duration) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	began := s.pulse.in.Load()

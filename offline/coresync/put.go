@@ -50,10 +50,10 @@ func (e *Edge) putBundle(ctx context.Context, b bundle.Bundle, m message) (Fate,
 	id := b.ID()
 	m.there = func(s *session) (bool, error) {
 		a, err := s.ask(ctx, question{Ask: askCheck, Tag: b.Header.Tag[:], ID: id[:]})
-		if err == nil && a.Verdict == deskForged {
+		if err == nil && a.Verdict == verdictForged {
 			err = errForged
 		}
-		return a.Verdict == deskOK, err
+		return a.Verdict == verdictOK, err
 	}
 	fate, err := e.putSure(ctx, m)
 	if !errors.Is(err, errForged) {
@@ -74,7 +74,7 @@ func boxed(ctx context.Context, subject string) func(*session) (bool, error) {
 			return false, err
 		}
 		a, err := s.ask(ctx, question{Ask: askBox, Name: n.pack()})
-		return a.Verdict == deskOK, err
+		return a.Verdict == verdictOK, err
 	}
 }
 
@@ -95,7 +95,7 @@ func (e *Edge) putChunk(ctx context.Context, c Chunk) (Fate, error) {
 	}
 	defer release(e.inPieces)
 	fate, err := e.putPieces(ctx, c, data)
-	if errors.Is(err, errOldDesk) {
+	if errors.Is(err, errOldService) {
 		return whole()
 	}
 	return e.stored(fate, err)
@@ -121,12 +121,12 @@ type message struct {
 	waits           bool                         // is no FLASH itself, though as urgent if it starts an epoch
 	size            int                          // about
 	data            func() []byte                // its bytes now
-	there           func(*session) (bool, error) // asks the desk whether it is stored
+	there           func(*session) (bool, error) // asks the mailbox service whether it is stored
 }
 
 // putSure puts a message until it is stored. The servers refuse as present what
 // is only proposed, too, and a proposal can die with their leader: so what they
-// call present has to be there, by the desk's word. And when they are full they
+// call present has to be there, by the mailbox service's word. And when they are full they
 // say so of what they have already.
 func (e *Edge) putSure(ctx context.Context, m message) (fate Fate, err error) {
 	sent, refused := false, false // refused as present: a question costs less than the message
@@ -224,7 +224,7 @@ func (e *Edge) enterUp(ctx context.Context, m message, p *passage) error {
 	return err
 }
 
-// pushUrgent has the desk store a FLASH message in a full core, in the room that
+// pushUrgent has the mailbox service store a FLASH message in a full core, in the room that
 // is kept for that. It may have none left, or be of an earlier version.
 func (e *Edge) pushUrgent(ctx context.Context, s *session, m message) (stored bool, err error) {
 	n, err := parseBox(m.subject)
@@ -240,16 +240,16 @@ func (e *Edge) pushUrgent(ctx context.Context, s *session, m message) (stored bo
 		q.Origin = e.origin[:]
 	}
 	a, err := s.ask(ctx, q)
-	e.up.leave(p, false) // how long the desk takes says nothing of the line
+	e.up.leave(p, false) // how long the mailbox service takes says nothing of the line
 	switch {
 	case errors.Is(err, ErrNoFeed):
 		return false, errLost
-	case errors.Is(err, errOldDesk):
+	case errors.Is(err, errOldService):
 		return false, nil
-	case err == nil && a.Verdict == deskForged:
+	case err == nil && a.Verdict == verdictForged:
 		return false, errForged
 	}
-	return a.Verdict == deskOK, err
+	return a.Verdict == verdictOK, err
 }
 
 // PutManifest says what a file is whose chunks are all there: its size and
@@ -321,7 +321,7 @@ func (e *Edge) Get(ctx context.Context, d blob.Descriptor, group int, from []Hol
 			continue
 		}
 		data, err := e.getPieces(ctx, d, h.Node, group)
-		if errors.Is(err, errOldDesk) {
+		if errors.Is(err, errOldService) {
 			err = e.again(ctx, func(s *session) error {
 				a, err := s.ask(ctx, question{Ask: askChunk, Root: d.Root[:], Node: h.Node, Index: uint32(group)})
 				data = a.Data

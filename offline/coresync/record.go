@@ -73,7 +73,7 @@ func openChunk(d blob.Descriptor, index int, data []byte) (c Chunk, err error) {
 	return c, nil
 }
 
-// What is asked of the desk.
+// What is asked of the mailbox service.
 const (
 	askHello = 1
 	askBoxes = 2 // read these mailboxes from now on
@@ -107,7 +107,7 @@ const (
 	maxPollWait = 2 * time.Minute
 )
 
-// A question to the desk. Lists of tags are one byte string, so that they
+// A question to the mailbox service. Lists of tags are one byte string, so that they
 // cost 8 B each.
 type question struct {
 	Ask    uint8  `cbor:"1,keyasint"`
@@ -146,13 +146,13 @@ func (q question) needsFeeds() bool {
 
 func (q question) wait() time.Duration { return min(time.Duration(q.Wait)*time.Second, maxPollWait) }
 
-// The desk's verdicts.
+// The mailbox service's verdicts.
 const (
-	deskOK     = 1
-	deskAbsent = 2
-	deskForged = 3 // something else lies there
-	deskBad    = 4 // the question is malformed or beyond a limit
-	deskFailed = 5 // try again
+	verdictOK     = 1
+	verdictAbsent = 2
+	verdictForged = 3 // something else lies there
+	verdictBad    = 4 // the question is malformed or beyond a limit
+	verdictFailed = 5 // try again
 )
 
 type answer struct {

@@ -20,15 +20,15 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if dir := os.Getenv(deskEnv); dir != "" {
-		panic(runDesk(dir))
+	if dir := os.Getenv(serviceEnv); dir != "" {
+		panic(runService(dir))
 	}
 	code := m.Run()
 	theRig.close()
 	os.Exit(wait.NoLeaks(code))
 }
 
-// rig is a real cluster of three servers and its desk, one for all tests of
+// rig is a real cluster of three servers and its mailbox service, one for all tests of
 // this package: each uses nodes and tags of its own.
 type rig struct {
 	once sync.Once

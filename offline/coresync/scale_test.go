@@ -20,19 +20,19 @@ import (
 	"outrider/mesh/identity"
 )
 
-// deskEnv names the core for which the test program is a mailbox service, so that its cost can be told from the gateways'.
-const deskEnv = "OUTRIDER_TEST_DESK"
+// serviceEnv names the core for which the test program is a mailbox service, so that its cost can be told from the gateways'.
+const serviceEnv = "OUTRIDER_TEST_DESK"
 
-func runDesk(dir string) error {
+func runService(dir string) error {
 	d, err := OpenDev(dir)
 	if err != nil {
 		return err
 	}
-	desk, err := d.desk(slog.New(slog.DiscardHandler))
+	service, err := d.service(slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}
-	return desk.Run(context.Background(), nil)
+	return service.Run(context.Background(), nil)
 }
 
 // cost sums the processor time and the peak memory of processes.
@@ -81,7 +81,7 @@ func manyEdges(b *testing.B, n int) (c *ownCore, service *exec.Cmd, edges []Conf
 		c.start(i)
 	}
 	service = exec.CommandContext(b.Context(), os.Args[0])
-	service.Env, service.Stderr = append(os.Environ(), deskEnv+"="+c.dir), os.Stderr
+	service.Env, service.Stderr = append(os.Environ(), serviceEnv+"="+c.dir), os.Stderr
 	service.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := service.Start(); err != nil {
 		b.Fatal(err)

@@ -24,8 +24,8 @@ var (
 	errCut  = errors.New("coresync: the connection was cut")
 	// errUnsent: it was cut before a message went.
 	errUnsent = fmt.Errorf("%w before", errCut)
-	// errOldDesk: a desk of the first version does not know the question.
-	errOldDesk = fmt.Errorf("%w: the core service is older than this program", ErrRefused)
+	// errOldService: a mailbox service of the first version does not know the question.
+	errOldService = fmt.Errorf("%w: the core service is older than this program", ErrRefused)
 )
 
 // A session is one connection, from its greeting to its cut.
@@ -41,7 +41,7 @@ type session struct {
 	ctx    context.Context // ends with the connection
 	cancel context.CancelCauseFunc
 	acked  atomic.Uint64 // publishes answered
-	old    atomic.Bool   // the desk does not know the questions beyond askBox
+	old    atomic.Bool   // the mailbox service does not know the questions beyond askBox
 	feeds  atomic.Bool   // it speaks protocol version 2
 
 	batches batcher
@@ -229,13 +229,13 @@ func later(a, b time.Time) time.Time {
 	return a
 }
 
-// ask asks the desk.
+// ask asks the mailbox service.
 func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	if q.needsFeeds() && !s.feeds.Load() {
 		return a, ErrNoFeed
 	}
 	if q.Ask > askBox && s.old.Load() {
-		return a, errOldDesk
+		return a, errOldService
 	}
 	raw, err := identity.Marshal(q)
 	if err != nil {
@@ -253,7 +253,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 	}
 	defer end()
 	began := time.Now()
-	reply, err := s.nc.RequestWithContext(ctx, deskSubject(s.node), raw)
+	reply, err := s.nc.RequestWithContext(ctx, serviceSubject(s.node), raw)
 	switch {
 	case errors.Is(err, nats.ErrNoResponders):
 		return a, errors.New("coresync: the core service is not running; start outrider core desk there")
@@ -268,17 +268,17 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 		return a, err
 	}
 	switch a.Verdict {
-	case deskBad:
+	case verdictBad:
 		if q.needsFeeds() { // instances of two releases run side by side
 			s.feeds.Store(false)
 			return a, ErrNoFeed
 		}
 		if q.Ask > askBox {
 			s.old.Store(true)
-			return a, errOldDesk
+			return a, errOldService
 		}
 		return a, fmt.Errorf("%w: the core service does not support request %d", ErrRefused, q.Ask)
-	case deskFailed:
+	case verdictFailed:
 		return a, fmt.Errorf("coresync: the core service cannot answer now: %w", errLost)
 	}
 	return a, nil
@@ -289,7 +289,7 @@ func (s *session) ask(ctx context.Context, q question) (a answer, err error) {
 // connection would end first, each time.
 func (s *session) carrying(ctx context.Context, size int) (context.Context, func()) {
 	ctx, fail := context.WithCancelCause(ctx)
-	num := s.enter(deskSubject(s.node), size, fail)
+	num := s.enter(serviceSubject(s.node), size, fail)
 	return ctx, func() {
 		s.leave(num, ctx.Err() == nil)
 		fail(nil)

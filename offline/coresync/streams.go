@@ -14,7 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// The desk's streams: made, kept large enough, and read.
+// The mailbox service's streams: made, kept large enough, and read.
 
 // askAgain is how long an answer of the servers is waited for at first.
 const askAgain = 2 * time.Second
@@ -46,12 +46,12 @@ func leaderless(err error) bool {
 }
 
 // stream looks a stream up.
-func (d *Desk) stream(ctx context.Context, name string) (jetstream.Stream, error) {
+func (d *MailboxService) stream(ctx context.Context, name string) (jetstream.Stream, error) {
 	return answered(ctx, func(ctx context.Context) (jetstream.Stream, error) { return d.js.Stream(ctx, name) })
 }
 
 // makeStreams makes what is missing and learns which core this is.
-func (d *Desk) makeStreams(ctx context.Context) error {
+func (d *MailboxService) makeStreams(ctx context.Context) error {
 	var id [16]byte
 	_, _ = rand.Read(id[:])
 	box := jetstream.StreamConfig{
@@ -87,7 +87,7 @@ func (d *Desk) makeStreams(ctx context.Context) error {
 
 // makeStream makes a stream unless it is there, and gives one that is there more
 // room if the operator says so now. The servers may still be choosing a leader.
-func (d *Desk) makeStream(ctx context.Context, c jetstream.StreamConfig) error {
+func (d *MailboxService) makeStream(ctx context.Context, c jetstream.StreamConfig) error {
 	ctx, cancel := context.WithTimeout(ctx, streamWait)
 	defer cancel()
 	for {
@@ -114,7 +114,7 @@ func (d *Desk) makeStream(ctx context.Context, c jetstream.StreamConfig) error {
 }
 
 // watchRoom tells the operator before the core is full.
-func (d *Desk) watchRoom(ctx context.Context) {
+func (d *MailboxService) watchRoom(ctx context.Context) {
 	for ctx.Err() == nil {
 		for _, name := range []string{streamBox, streamFiles} {
 			st, err := d.js.Stream(ctx, name)
@@ -126,17 +126,17 @@ func (d *Desk) watchRoom(ctx context.Context) {
 					d.log.Warn("cannot reclaim the space reserved for FLASH", "err", err)
 				}
 			}
-			if used, all := st.CachedInfo().State.Bytes, st.CachedInfo().Config.MaxBytes; all > 0 && used > uint64(all)/100*deskNearly {
+			if used, all := st.CachedInfo().State.Bytes, st.CachedInfo().Config.MaxBytes; all > 0 && used > uint64(all)/100*serviceNearly {
 				d.log.Warn("the core is nearly full: restart the core service with higher storage limits", "stream", name, "percent", used/(uint64(all)/100), "limit_gb", all/1e9)
 			}
 		}
-		pause(ctx, context.Background(), deskLook)
+		pause(ctx, context.Background(), serviceLook)
 	}
 }
 
 // coreTime is the clock by which messages are stamped: that of the leader's
-// machine, not of the desk's.
-func (d *Desk) coreTime(ctx context.Context) (time.Time, error) {
+// machine, not of the mailbox service's.
+func (d *MailboxService) coreTime(ctx context.Context) (time.Time, error) {
 	st, err := d.stream(ctx, streamBox)
 	if err != nil {
 		return time.Time{}, err
@@ -147,7 +147,7 @@ func (d *Desk) coreTime(ctx context.Context) (time.Time, error) {
 // last is the one message of a subject, nil if there is none. Any server may
 // give it, which spares the leader; one that lags behind does not have it yet, so
 // that there is none is the leader's to say.
-func (d *Desk) last(ctx context.Context, stream, subject string) (*jetstream.RawStreamMsg, error) {
+func (d *MailboxService) last(ctx context.Context, stream, subject string) (*jetstream.RawStreamMsg, error) {
 	st, err := d.stream(ctx, stream)
 	if err != nil {
 		return nil, err
@@ -168,7 +168,7 @@ func (d *Desk) last(ctx context.Context, stream, subject string) (*jetstream.Raw
 
 // count tells how many messages lie on subjects; pieces of chunks count with their
 // chunk.
-func (d *Desk) count(ctx context.Context, subjects string) (n int, err error) {
+func (d *MailboxService) count(ctx context.Context, subjects string) (n int, err error) {
 	nc, err := d.connect()
 	if err != nil {
 		return 0, err

@@ -45,7 +45,7 @@ func manifestSubject(node string, root blob.Root) string {
 	return "or.f." + node + "." + root.String() + ".m"
 }
 
-func deskSubject(node string) string { return "or.desk." + node }
+func serviceSubject(node string) string { return "or.desk." + node }
 
 func inboxPrefix(node string) string { return "_INBOX_" + node }
 

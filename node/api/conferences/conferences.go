@@ -23,7 +23,7 @@ type Desk interface {
 	Join(ctx context.Context, user identity.UserID, id media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error)
 	Invite(ctx context.Context, at conference.Seat, guest identity.UserID) error
 	// Seats returns who serves the pages that have joined; it fails while calls are off.
-	Seats() (*conference.Desk, error)
+	Seats() (*conference.Manager, error)
 	Name(identity.UserID) string
 }
 
@@ -46,7 +46,7 @@ type calls struct{ desk Desk }
 
 // A participant is a client that has joined.
 type participant struct {
-	seats *conference.Desk
+	seats *conference.Manager
 	seat  conference.Seat
 }
 

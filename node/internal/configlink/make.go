@@ -35,9 +35,9 @@ type Service struct {
 	Clock    admin.Clock
 	Roster   *roster.Roster
 	Admin    *admin.Office
-	Policies rules.Desk
+	Policies rules.Service
 	Fleet    *fleet.Manager
-	Control  *control.Desk
+	Control  *control.Replicator
 }
 
 var roleFor = map[string]identity.Role{

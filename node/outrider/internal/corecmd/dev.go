@@ -154,7 +154,7 @@ func quotedList(list []string) string {
 func trimmed(err error) string { return strings.TrimPrefix(err.Error(), "coresync: ") }
 
 func mailboxServiceCmd(a *cli.App) *cobra.Command {
-	var d coresync.DeskConfig
+	var d coresync.MailboxConfig
 	replicas, box, files := 3, 10, 100
 	c := &cobra.Command{
 		Use:   "desk",
@@ -189,9 +189,9 @@ With --dir it reads its settings from a server directory written by
 	return c
 }
 
-func runMailboxService(ctx context.Context, a *cli.App, c coresync.DeskConfig) error {
+func runMailboxService(ctx context.Context, a *cli.App, c coresync.MailboxConfig) error {
 	if a.DirFlag != "" && len(c.Servers) == 0 {
-		provisioned, err := coresync.ReadDesk(a.DirFlag)
+		provisioned, err := coresync.ReadMailboxConfig(a.DirFlag)
 		if err != nil {
 			return &cli.Failure{Exit: cli.ExitSetup, Code: "no_core", Message: trimmed(err), Hint: "--dir must be the directory of a server that outrider core provision has written"}
 		}
@@ -201,7 +201,7 @@ func runMailboxService(ctx context.Context, a *cli.App, c coresync.DeskConfig) e
 	if len(c.Servers) == 0 || c.SeedFile == "" || c.Replicas < 1 || c.Replicas > 5 || c.BoxBytes < 1 || c.FilesBytes < 1 {
 		return cli.UsageError("name the servers with --server and the seed with --seed; --replicas is 1 to 5, --box-gb and --files-gb at least 1")
 	}
-	d, err := coresync.NewDesk(c, slog.New(slog.NewTextHandler(a.Err, nil)))
+	d, err := coresync.NewMailboxService(c, slog.New(slog.NewTextHandler(a.Err, nil)))
 	if err == nil {
 		err = d.Run(ctx, func() { a.Printf("the mailbox service is running\n") })
 	}
