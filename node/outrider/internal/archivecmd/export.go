@@ -257,7 +257,7 @@ func (x *exporting) toFolder() (err error) {
 	if err != nil {
 		return err
 	}
-	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close()) // a stick may be pulled now
+	return errors.Join(unix.Syncfs(int(f.Fd())), f.Close()) // a drive may be pulled now
 }
 
 // note says on the first page what these are.

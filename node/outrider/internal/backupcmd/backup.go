@@ -138,7 +138,7 @@ func backupFile(to, network, id string, now time.Time) (string, error) {
 	return filepath.Join(to, fmt.Sprintf("outrider-%s-%s-%s.backup", fileWord(network), cli.ShortID(id), now.UTC().Format("20060102-150405"))), nil
 }
 
-// fileWord makes a name fit for every file system a stick may have.
+// fileWord makes a name fit for every file system a drive may have.
 func fileWord(s string) string {
 	out := []rune{}
 	for _, r := range s {

@@ -59,7 +59,7 @@ this network has used before.`,
 	return c
 }
 
-// carryPlugged carries once with each stick. One that fails is told, and the watch goes on.
+// carryPlugged carries once with each drive. One that fails is told, and the watch goes on.
 func carryPlugged(ctx context.Context, a *cli.App, folder string) error {
 	dir, err := a.Dir()
 	if err != nil {
@@ -82,12 +82,12 @@ func carryPlugged(ctx context.Context, a *cli.App, folder string) error {
 // carried is what the verb prints as JSON.
 type carried struct {
 	Medium   string `json:"medium"`
-	Took     uint64 `json:"took"` // onto the stick
+	Took     uint64 `json:"took"` // onto the drive
 	Gave     uint64 `json:"gave"` // from it
 	Held     int    `json:"held"`
 	Bytes    int64  `json:"bytes"`
 	Complete bool   `json:"complete"`
-	Damaged  int    `json:"damaged"`        // transactions lost on the stick since last time
+	Damaged  int    `json:"damaged"`        // transactions lost on the drive since last time
 	Lack     string `json:"lack,omitempty"` // what found no room: bytes, count, share or file
 	Free     int64  `json:"free"`           // bytes
 	OwnDisk  bool   `json:"own_disk,omitempty"`
@@ -102,7 +102,7 @@ func syncDrive(ctx context.Context, a *cli.App, folder string, onlyKnown, local 
 	if err != nil {
 		return err
 	}
-	if terms.Root == nil || onlyKnown { // a stick that knows nothing either is left as it is
+	if terms.Root == nil || onlyKnown { // a drive that knows nothing either is left as it is
 		made, err := carry.Made(folder, terms.Network)
 		if err != nil {
 			return carryFailure(folder, err)
@@ -216,7 +216,7 @@ var carryFailures = []struct {
 	{carry.ErrBroken, cli.ExitSetup, "medium_failed", "unplug it, plug it in and try again; nothing that was acknowledged is lost"},
 }
 
-// carryFailure says what to do about an error of the stick.
+// carryFailure says what to do about an error of the drive.
 func carryFailure(folder string, err error) error {
 	for _, f := range carryFailures {
 		if errors.Is(err, f.is) {
@@ -226,7 +226,7 @@ func carryFailure(folder string, err error) error {
 	return err
 }
 
-// carryTerms asks the node what a stick must know.
+// carryTerms asks the node what a drive must know.
 func carryTerms(ctx context.Context, c *cli.Client) (t api.CarryTerms, err error) {
 	var in wire.CarryTerms
 	if _, err := c.Call(ctx, http.MethodGet, "/v1/carry", nil, &in); err != nil {
@@ -239,7 +239,7 @@ var errNoRoot error = &cli.Failure{Exit: cli.ExitConflict, Code: "no_root", Mess
 	Hint: "use a drive that was synced at another node of the network, or connect to such a node"}
 
 // exchangeRoot lets the network's root record travel: a node that has joined
-// and met nobody learns it from the stick, and is then asked again.
+// and met nobody learns it from the drive, and is then asked again.
 func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.CarryTerms) (api.CarryTerms, error) {
 	if t.Root != nil {
 		return t, m.SetRoot(t.Root)
@@ -270,7 +270,7 @@ func exchangeRoot(ctx context.Context, c *cli.Client, m *carry.Medium, t api.Car
 // whether it has started with it.
 const rootLook = 100 * time.Millisecond
 
-// carryContact makes a connection a link of the mesh and serves the stick on
+// carryContact makes a connection a link of the mesh and serves the drive on
 // it.
 func carryContact(ctx context.Context, c *cli.Client, disk space.Budget, m *carry.Medium, t api.CarryTerms, progress func(stick.Progress)) (r stick.Result, err error) {
 	conn, err := cli.DialSocket(ctx, c.Dir)

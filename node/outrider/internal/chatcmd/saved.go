@@ -148,7 +148,7 @@ overwrites: a second north.pdf appears as north (2).pdf.`,
 		}), &to)
 }
 
-// A savedSpot is what a path or an id names in a drawer: an entry, or with no ID a folder.
+// A savedSpot is what a path or an id names among the saved files: an entry, or with no ID a folder.
 type savedSpot struct {
 	wire.Entry
 	folders []string

@@ -37,7 +37,7 @@ const (
 type Client struct {
 	*wire.Client
 	Dir  string
-	once string // name of the act that is being sent, see sendOnce
+	once string // name of the act that is being sent, see SendOnce
 }
 
 // Client opens nothing yet; a node that is not running shows at the first call.

@@ -39,7 +39,7 @@ func ParseSpan(s string, least, most time.Duration) (time.Duration, error) {
 	return d, nil
 }
 
-// SpanText writes a time as parseSpan reads it.
+// SpanText writes a time as ParseSpan reads it.
 func SpanText(d time.Duration) string {
 	for _, u := range []struct {
 		unit, least time.Duration

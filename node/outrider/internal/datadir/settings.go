@@ -64,7 +64,7 @@ func MistakeText(m *config.Error) string {
 }
 
 // WithPushed adds what an admin has pushed to the settings of a file. A node follows a
-// trial only under the guard that can end it; other commands show what runs.
+// trial only under the supervisor that can end it; other commands show what runs.
 func WithPushed(c config.Config, dir string, onTrial bool) config.Config {
 	s, _ := boot.Load(dir) // the node says so when it starts
 	setup := s.Proven

@@ -115,7 +115,7 @@ func addMaps(ctx context.Context, a *cli.App, from string) error {
 	if err != nil {
 		return err
 	}
-	var first error // one bad file on a stick does not keep the others away
+	var first error // one bad file on a drive does not keep the others away
 	added := wire.Maps{Maps: []wire.Map{}}
 	for _, file := range files {
 		m, err := addMap(ctx, c, file)

@@ -68,7 +68,7 @@ func writeReport(ctx context.Context, a *cli.App, to string, addresses bool) (st
 	if err != nil {
 		return "", &cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: "report: " + err.Error()}
 	}
-	err = errors.Join(report.Write(f, now, parts), f.Sync(), f.Close()) // a stick is pulled out soon
+	err = errors.Join(report.Write(f, now, parts), f.Sync(), f.Close()) // a drive is pulled out soon
 	if err != nil {
 		err = errors.Join(&cli.Failure{Exit: cli.ExitSetup, Code: "not_written", Message: "report: " + err.Error(), Hint: "check the free space"}, os.Remove(path))
 	}

@@ -20,7 +20,7 @@ import (
 	"outrider/node/outrider/internal/provision"
 )
 
-// newSupervisor makes the guard of the node on dir, without what it is to run here.
+// newSupervisor makes the supervisor of the node on dir, without what it is to run here.
 func newSupervisor(a *cli.App, dir, file string, log *slog.Logger) *boot.Guard {
 	g := &boot.Guard{
 		Dir: dir, Version: a.Version, Args: []string{"up", "--dir", dir}, Env: os.Environ(), Out: a.Out, Err: a.Err, Log: log,

@@ -66,7 +66,7 @@ func runNode(ctx context.Context, a *cli.App, file string) error {
 	if err != nil {
 		return err
 	}
-	if a.Env(boot.Guarded) != "" { // the guard speaks to systemd
+	if a.Env(boot.Guarded) != "" { // the supervisor speaks to systemd
 		return serve(ctx, a, dir, file, func(string) {})
 	}
 	c, _, err := datadir.LoadSettingsFile(a, file)
@@ -98,7 +98,7 @@ func runNode(ctx context.Context, a *cli.App, file string) error {
 	}
 	g.Up = func() { ready("up, with an admin's update or settings") }
 	g.Here = func(ctx context.Context) error {
-		defer debug.FreeOSMemory() // a guard needs little
+		defer debug.FreeOSMemory() // a supervisor needs little
 		return serve(ctx, a, dir, file, ready)
 	}
 	g.Become = func() error { return datadir.AsOwner(dir) }
