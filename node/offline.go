@@ -65,8 +65,8 @@ func Join(ctx context.Context, h *Home, j admin.NewJoin) (admin.Joined, error) {
 	return admin.Joined{Network: m.ID, NetworkName: m.Name, User: id, Name: name, Hint: joinHint(m.Seeds)}, nil
 }
 
-// OfflineConfigs opens the desk for signed configs. close gives back what it opened.
-func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (desk rules.Configs, close func() error, err error) {
+// OfflineConfigs opens the policy service. close gives back what it opened.
+func OfflineConfigs(h *Home, c config.Config, log *slog.Logger) (service rules.Configs, close func() error, err error) {
 	m := h.Network()
 	if m == nil {
 		return nil, nil, fmt.Errorf("node: policies: %w", home.ErrNoNetwork)

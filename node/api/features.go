@@ -109,7 +109,7 @@ func ServeTyping(types func(user identity.UserID, in identity.Conversation) erro
 }
 
 // ServeConferences adds the routes of package conferences.
-func ServeConferences(d conferences.Desk) Feature {
+func ServeConferences(d conferences.Service) Feature {
 	return func(m *router) { m.Include(conferences.Routes(d).MapErrors(calls.HTTPError)) }
 }
 

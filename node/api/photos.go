@@ -15,7 +15,7 @@ import (
 
 // photoRoutes binds the call of package photos.
 func photoRoutes(m *router) {
-	desk := photos.NewDesk()
+	converter := photos.NewConverter()
 	m.Handle("POST /v1/photos", httpd.Active, func(w http.ResponseWriter, r *httpd.Request) error {
 		q, err := r.Query("to", "in", "name", "precedence", "ttl_s", "burn_s", "size", "preview", "screenshot")
 		if err != nil {
@@ -41,7 +41,7 @@ func photoRoutes(m *router) {
 			return err
 		}
 		return m.files.taking(w, r, func(body io.Reader) (any, error) {
-			sent, notes, err := desk.Send(r.Context(), photos.Call{
+			sent, notes, err := converter.Send(r.Context(), photos.Call{
 				Draft: d, Size: q["size"], Preview: q["preview"], Body: body, Length: r.ContentLength, Send: r.Session.SendFile,
 				Patiently: r.WithoutDeadline,
 			})

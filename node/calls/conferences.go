@@ -17,7 +17,7 @@ import (
 )
 
 // Conferences returns the calls of many, as the API asks for them.
-func (c *Calls) Conferences() conferences.Desk { return many{c} }
+func (c *Calls) Conferences() conferences.Service { return many{c} }
 
 type many struct{ calls *Calls }
 

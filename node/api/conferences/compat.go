@@ -26,7 +26,7 @@ type Call func(Request) (any, error)
 // Calls returns the handlers by pattern.
 //
 // Deprecated: the node serves these endpoints through its route table; use package api.
-func Calls(d Desk) map[string]Call {
+func Calls(d Service) map[string]Call {
 	return release2.Calls(Routes(d), func(h httpd.Handler) Call {
 		return func(r Request) (any, error) {
 			req := release2.Fields(r.Request).Adapt()
@@ -35,3 +35,6 @@ func Calls(d Desk) map[string]Call {
 		}
 	})
 }
+
+// Deprecated: use [Service].
+type Desk = Service

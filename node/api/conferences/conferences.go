@@ -16,8 +16,8 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Desk is what users do with conferences.
-type Desk interface {
+// A Service is what users do with conferences.
+type Service interface {
 	Start(ctx context.Context, user identity.UserID, in identity.Conversation, broadcast, video bool) (chat.Message, error)
 	// Join seats a page in the conference that a message lets the user join.
 	Join(ctx context.Context, user identity.UserID, id media.CallID, message chat.MessageID, key []byte, flags conference.Flags) (conference.Joined, error)
@@ -28,7 +28,7 @@ type Desk interface {
 }
 
 // Routes returns the endpoints of this package.
-func Routes(d Desk) (t httpd.Table) {
+func Routes(d Service) (t httpd.Table) {
 	c := calls{d}
 	t.Handle("POST /v1/conferences", httpd.Active, httpd.Compressed(c.start), httpd.Audio)
 	t.Handle("POST /v1/conferences/{id}/seats", httpd.Active, httpd.Compressed(c.join), httpd.Audio)
@@ -42,7 +42,7 @@ func Routes(d Desk) (t httpd.Table) {
 	return t
 }
 
-type calls struct{ desk Desk }
+type calls struct{ service Service }
 
 // A participant is a client that has joined.
 type participant struct {
@@ -64,7 +64,7 @@ func (c calls) seated(call func(*httpd.Request, participant) (any, error)) httpd
 		if err != nil {
 			return nil, invalid("a seat is a number")
 		}
-		seats, err := c.desk.Seats()
+		seats, err := c.service.Seats()
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +86,7 @@ func (c calls) start(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := c.desk.Start(r.Context(), r.User, where, in.Broadcast, in.Video)
+	m, err := c.service.Start(r.Context(), r.User, where, in.Broadcast, in.Video)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (c calls) join(r *httpd.Request) (any, error) {
 	if err != nil {
 		return nil, invalid("key must be base64url without padding")
 	}
-	j, err := c.desk.Join(r.Context(), r.User, id, message, key, in.flags())
+	j, err := c.service.Join(r.Context(), r.User, id, message, key, in.flags())
 	return Joined{Seat: uint32(j.Seat), Context: text.EncodeToString(j.Context[:]), Speaks: j.Speaks, Rules: rulesOf(j.Policy)}, err
 }
 
@@ -129,7 +129,7 @@ func (c calls) news(r *httpd.Request, p participant) (any, error) {
 	}
 	var n conference.News
 	r.WithoutDeadline(func() { n, err = p.seats.News(r.Context(), p.seat, after) })
-	return newsOf(n, c.desk.Name), err
+	return newsOf(n, c.service.Name), err
 }
 
 func set(r *httpd.Request, p participant) (any, error) {
@@ -206,5 +206,5 @@ func (c calls) invite(r *httpd.Request, p participant) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return nil, c.desk.Invite(r.Context(), p.seat, guest.User())
+	return nil, c.service.Invite(r.Context(), p.seat, guest.User())
 }

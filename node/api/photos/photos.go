@@ -23,11 +23,11 @@ const MaxBytes = 128 << 20
 // makeTime is for how long one call keeps the others from the decoder.
 const makeTime = 15 * time.Minute
 
-// A Desk makes one photo at a time: a board has memory for no more.
-type Desk chan struct{}
+// A Converter makes one photo at a time: a board has memory for no more.
+type Converter chan struct{}
 
-// NewDesk returns a free desk.
-func NewDesk() Desk { return make(Desk, 1) }
+// NewConverter returns a free converter.
+func NewConverter() Converter { return make(Converter, 1) }
 
 // A Call is one photo with what its request says.
 type Call struct {
@@ -45,7 +45,7 @@ func invalid(text string) error { return &chat.Plain{Text: text, Is: chat.ErrInv
 var errTooLarge = invalid(fmt.Sprintf("the node removes location metadata from files of %d MiB at most: send a larger video with outrider photo", MaxBytes>>20))
 
 // Send sends it, and returns what the sender should know.
-func (d Desk) Send(ctx context.Context, c Call) (m chat.Message, notes []string, err error) {
+func (d Converter) Send(ctx context.Context, c Call) (m chat.Message, notes []string, err error) {
 	if c.Size == wire.PhotoReady {
 		preview, err := base64.RawURLEncoding.DecodeString(c.Preview)
 		if err != nil || len(preview) > 0 && !photo.IsPreview(preview) {
