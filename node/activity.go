@@ -2,55 +2,61 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
+	"outrider/node/config"
 	"outrider/node/internal/activity"
-	"outrider/node/internal/space"
+	"outrider/offline/policy"
+	"outrider/offline/roster"
 )
 
-// An observer feeds the event log and the usage statistics.
-type observer struct {
+// An activityObserver feeds the event log and the usage statistics.
+type activityObserver struct {
 	events   *activity.Events
 	counters *activity.Counters
-	report   func() []byte // nil unless the statistics go to admins
+	roster   *roster.Roster
+
+	// Report encodes the statistics.
+	Report func() []byte // nil unless the statistics go to admins
 }
 
-func newObserver(n *member) observer {
-	d := activity.Deps{Dir: n.home.Place("activity"), Budget: space.On(n.home.Place(), n.cfg.FreeFloor()), Now: n.clock.Now, Log: n.log}
+// activityNewObserver opens the log and the counters as the settings say.
+func activityNewObserver(d activity.Deps, settings config.Log, known *roster.Roster, policies func() policy.State) activityObserver {
 	people := activity.People{
-		Registered: func() int { return len(n.roster.Users()) },
+		Registered: func() int { return len(known.Users()) },
 		Groups: func(user string) []string {
 			id, err := identity.ParseUserID(user)
-			if err != nil || n.roster.Revoked(id) {
+			if err != nil || known.Revoked(id) {
 				return []string{"(revoked)"}
 			}
-			if groups := n.rules.State().Policy(id).Groups; len(groups) > 0 {
+			if groups := policies().Policy(id).Groups; len(groups) > 0 {
 				return groups
 			}
 			return []string{"default"}
 		},
 	}
-	mode := n.cfg.Log.Usage
-	o := observer{events: activity.OpenEvents(d, n.cfg.Log.Events, n.cfg.Log.UserIDs), counters: activity.OpenCounters(d, people, mode == "local" || mode == "report")}
+	mode := settings.Usage
+	o := activityObserver{roster: known, events: activity.OpenEvents(d, settings.Events, settings.UserIDs), counters: activity.OpenCounters(d, people, mode == "local" || mode == "report")}
 	if mode == "report" {
-		o.report = o.counters.Report
+		o.Report = o.counters.Report
 	}
 	return o
 }
 
-func (o observer) request(e wire.LoggedEvent) {
+// Request records a request to the API.
+func (o activityObserver) Request(e wire.LoggedEvent) {
 	o.events.Add(e)
 	if e.User != "" && e.Error == "" {
 		o.counters.Add(e.User, e.Platform, "")
 	}
 }
 
-// update records what a user sends from this node, with any client.
-func (o observer) update(user identity.UserID, u chat.Update) {
+// Update records what a user sends from this node, with any client.
+func (o activityObserver) Update(user identity.UserID, u chat.Update) {
 	m := u.Message
 	if u.Kind != chat.UpdateMessage || m == nil || !m.Out || m.Synced || m.Location != nil && m.Location.Live {
 		return
@@ -68,18 +74,19 @@ func (o observer) update(user identity.UserID, u chat.Update) {
 	}
 }
 
-func serveActivity(n *member) api.Feature {
-	return api.Mount(activity.Routes(n.activity.events.Read, func(context.Context) wire.Usage {
-		var others []activity.Node
-		for _, r := range n.fleet.Reports() {
-			others = append(others, activity.Node{Version: r.Version, Report: r.Usage})
-		}
-		out := activity.Merge(n.clock.Now(), n.activity.counters, n.version, others)
-		out.Pending = len(n.roster.Invited())
-		for _, u := range n.roster.Users() {
-			out.Registered++
-			out.Devices += len(n.roster.Devices(u.ID))
-		}
-		return out
-	}))
+// Run saves the counters until ctx ends.
+func (o activityObserver) Run(ctx context.Context) error { return o.counters.Run(ctx) }
+
+// Events returns the event log.
+func (o activityObserver) Events() (wire.EventLog, error) { return o.events.Read() }
+
+// Usage merges this node's statistics with the reports of others.
+func (o activityObserver) Usage(now time.Time, version string, others []activity.Node) wire.Usage {
+	out := activity.Merge(now, o.counters, version, others)
+	out.Pending = len(o.roster.Invited())
+	for _, u := range o.roster.Users() {
+		out.Registered++
+		out.Devices += len(o.roster.Devices(u.ID))
+	}
+	return out
 }

@@ -6,6 +6,7 @@ import (
 
 	"outrider/mesh"
 	"outrider/node/api/wire"
+	"outrider/node/chat"
 	"outrider/node/internal/radio"
 	"outrider/node/reach"
 )
@@ -19,10 +20,6 @@ const fullLoad = 60
 func overloaded(c mesh.ChannelStatus) bool {
 	return c.LoadPercent >= fullLoad && c.MessageAge >= 30*time.Second ||
 		c.LoadPercent-c.LoadByKind["files"] >= fullLoad && c.BacklogAge >= 2*time.Minute
-}
-
-func (n *member) radioChannels() []wire.Channel {
-	return channelViews(n.reach.Interfaces(), n.agent.Channels())
 }
 
 // channelViews joins the probes' verdicts with the broadcast link's measurements.
@@ -49,6 +46,20 @@ func channelViews(interfaces []reach.Interface, served []mesh.ChannelStatus) (ou
 			v.Unicast = append(v.Unicast, addr.String())
 		}
 		out = append(out, v)
+	}
+	return out
+}
+
+// monitorThinnest is the channel that leaves the least to each node. One on which nobody is heard
+// does not count: its rate is a guess.
+func monitorThinnest(channels []mesh.ChannelStatus) (out chat.Channel) {
+	for _, c := range channels {
+		nodes := len(c.Neighbours) + 1
+		if nodes > 1 && (out.Nodes == 0 || c.RateBps/uint64(nodes) < out.RateBps/uint64(out.Nodes)) {
+			out = chat.Channel{RateBps: c.RateBps, Nodes: nodes, Mail: c.Airtime["urgent"] + c.Airtime["messages"], BacklogAge: c.BacklogAge}
+			out.Backlog, out.Overloaded, out.Load, out.Loss = c.Backlog, overloaded(c), c.LoadPercent, c.LossPercent
+			out.MessageLoad, out.FileLoad, out.PositionLoad = c.LoadByKind["urgent"]+c.LoadByKind["messages"], c.LoadByKind["files"], c.LoadByKind["positions"]
+		}
 	}
 	return out
 }

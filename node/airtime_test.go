@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"outrider/mesh"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
 	"outrider/node/reach"
 )
 
@@ -42,5 +44,16 @@ func TestOnlyThinInterfacesAreChannels(t *testing.T) {
 	}
 	if c := got[1]; c.RateText() != "9.6 kb/s" || c.LoadText() != "idle" {
 		t.Errorf("sparse: %+v", c)
+	}
+}
+
+func TestChatGoesByTheThinnestChannelInUse(t *testing.T) {
+	got := monitorThinnest([]mesh.ChannelStatus{
+		{RateBps: 1200},
+		{RateBps: 9600, Neighbours: make([]identity.NodeID, 1)},
+		{RateBps: 64_000, Neighbours: make([]identity.NodeID, 29), Airtime: map[string]time.Duration{"urgent": 1, "messages": 2, "files": 4}},
+	})
+	if want := (chat.Channel{RateBps: 64_000, Nodes: 30, Mail: 3}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

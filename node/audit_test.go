@@ -14,7 +14,7 @@ import (
 func TestASecondAdminSeesTheWholeLogAndUndoesAnyPolicy(t *testing.T) {
 	t.Parallel()
 	h, _, _ := founded(t)
-	quick, c := func(n *Node) { n.deskLook = 20 * time.Millisecond }, onLoopback(t)
+	quick, c := func(n *Node) { n.adminInterval = 20 * time.Millisecond }, onLoopback(t)
 	founder := upWith(t, h, c, quick)
 	for _, q := range []wire.NewConfig{{Files: new(false)}, {Files: new(true), Push: true}, {Location: new(false), Push: true}} {
 		q.Group, q.AdminPassword = "розвідка", adminPassword

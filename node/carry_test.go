@@ -17,7 +17,7 @@ func TestARootThatEndsItsOwnCallIsTaken(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	end()
 	for by, room := range map[string]int{"the stick": 1, "a neighbour": 0} {
-		s := rootSeeker{root.ID(), make(chan *identity.RootRecord, room)}
+		s := joiningRootSeeker{root.ID(), make(chan *identity.RootRecord, room)}
 		if err := s.TakeRoot(ctx, root.Raw()); err != nil {
 			t.Errorf("ended by %s: %v", by, err)
 		}

@@ -3,140 +3,157 @@ package node
 import (
 	"context"
 	"errors"
+	"log/slog"
+	"sync"
 	"time"
 
 	"outrider/mesh"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
+	"outrider/node/chat/users"
 	"outrider/node/clocks"
+	"outrider/node/control"
 	"outrider/node/home"
+	"outrider/node/rules"
 	"outrider/offline/roster"
 	"outrider/store"
 )
 
-// chatClock is what chat knows of time: the date as certificates are judged by, and
-// the node's own time as ages are counted in.
-type chatClock struct {
-	*clocks.Clock
-	agent *mesh.Shell
-}
-
-var _ chat.Clock = chatClock{}
-
-// Elapsed returns the time this node has lived through.
-func (c chatClock) Elapsed() time.Duration { return c.agent.Elapsed() }
-
-// Source tells who vouches for the clock.
-func (c chatClock) Source() chat.ClockSource {
-	switch c.VouchedBy() {
-	case roster.VouchedTime:
-		return chat.ClockTime
-	case roster.VouchedAdmin:
-		return chat.ClockPeer
+// A timekeeperKeeper saves the clock's state, and tells the components when the clock becomes trusted.
+type timekeeperKeeper struct {
+	Clock   *clocks.Clock
+	Home    *home.Home
+	Store   *store.Store
+	Roster  *roster.Roster
+	Rules   *rules.Rules
+	Agent   *mesh.Shell
+	Control *control.Replicator
+	Reach   interface {
+		Recheck()
+		WakeUp()
 	}
-	return chat.ClockUnsynced
+	Chat *users.Service
+	Log  *slog.Logger
+
+	saving sync.Mutex // held from reading the clock's floor to writing it
 }
 
-// strictClock is trusted only when it is corroborated. The agent expires control objects by it.
-type strictClock struct{ *clocks.Clock }
-
-func (c strictClock) Trusted() bool { return c.Corroborated() }
-
-// watchClock does what has waited for a trusted clock, as soon as there is one: the
+// Watch does what has waited for a trusted clock, as soon as there is one: the
 // time switched off is counted, and what the clock let in is judged again.
-func (n *member) watchClock(ctx context.Context) error {
-	behind := n.clock.Suspect()
-	if !n.clock.Await(ctx, n.roster.Changed) {
+func (k *timekeeperKeeper) Watch(ctx context.Context) error {
+	behind := k.Clock.Suspect()
+	if !k.Clock.Await(ctx, k.Roster.Changed) {
 		return nil
 	}
 	if behind {
-		n.clockSettled()
+		k.settled()
 	}
-	ran, stepped := n.clock.Ran()
-	if err := n.rules.Confirm(n.clock.Now(), ran, stepped); err != nil {
+	ran, stepped := k.Clock.Ran()
+	if err := k.Rules.Confirm(k.Clock.Now(), ran, stepped); err != nil {
 		return err
 	}
-	if err := n.judgeJoin(ran, stepped); err != nil || !n.clock.AwaitCorroborated(ctx, n.roster.Changed) {
+	if err := k.judgeJoin(ran, stepped); err != nil || !k.Clock.AwaitCorroborated(ctx, k.Roster.Changed) {
 		return err
 	}
-	if off, some := n.clock.Uncounted(); some {
-		n.countOff(ctx, off)
+	if off, some := k.Clock.Uncounted(); some {
+		k.CountOff(ctx, off)
 	}
 	return nil
 }
 
-// countOff makes what was here before this run older by the time switched off.
+// CountOff makes what was here before this run older by the time switched off.
 // The agent knows whether that was counted before. Where the disk does not take
 // it, old messages live longer.
-func (n *member) countOff(ctx context.Context, off time.Duration) {
-	counted, err := n.agent.CountOff(ctx, off)
+func (k *timekeeperKeeper) CountOff(ctx context.Context, off time.Duration) {
+	counted, err := k.Agent.CountOff(ctx, off)
 	if counted {
-		n.log.Info("the clock is now trusted; downtime counts towards message lifetimes", "dur", off)
-		n.control.RewrapSoon()
-		err = n.chat.CountOff(ctx, off)
+		k.Log.Info("the clock is now trusted; downtime counts towards message lifetimes", "dur", off)
+		k.Control.RewrapSoon()
+		err = k.Chat.CountOff(ctx, off)
 	}
 	if err != nil && ctx.Err() == nil {
-		n.log.Warn("cannot apply downtime everywhere; old messages expire later", "err", err)
+		k.Log.Warn("cannot apply downtime everywhere; old messages expire later", "err", err)
 	}
 }
 
-// confirmClock takes the operator's word for the time.
-func (n *member) confirmClock(ctx context.Context, now time.Time) error {
-	if !n.clock.Overrule(now) {
+// Confirm trusts the clock if it agrees with the operator's time.
+func (k *timekeeperKeeper) Confirm(ctx context.Context, now time.Time) error {
+	if !k.Clock.Overrule(now) {
 		return &chat.Plain{Text: "the node's clock is more than an hour from that time; set the clock, then try again", Is: chat.ErrState}
 	}
-	n.log.Info("the operator confirmed the clock")
-	n.clockSettled()
-	return n.saveClock(ctx)
+	k.Log.Info("the operator confirmed the clock")
+	k.settled()
+	return k.save(ctx)
 }
 
-// clockSettled wakes what was refused or put off by the date.
-func (n *member) clockSettled() {
-	n.agent.Reconsider() // what seemed expired
-	n.agent.Rejudge()
-	n.roster.Announce()
-	n.reach.WakeUp()
+// settled retries what was refused or deferred because of the date.
+func (k *timekeeperKeeper) settled() {
+	k.Agent.Reconsider() // what seemed expired
+	k.Agent.Rejudge()
+	k.Roster.Announce()
+	k.Reach.WakeUp()
 }
 
 // The clock's evidence is in the store: earlier releases refuse a state file with a
 // field that they do not know.
 const bucketClock, keyEvidence = "clock", "evidence"
 
-// restoreClock gives the clock the evidence of the last run. Without it the floor
-// still holds.
-func (n *member) restoreClock() {
-	var e roster.ClockEvidence
-	if raw, err := n.store.Get(bucketClock, keyEvidence); err != nil || identity.UnmarshalOpen(raw, &e) != nil {
-		e = roster.ClockEvidence{}
-	}
-	n.clock.Restore(e, n.home.IsAdmin)
-}
-
-// saveClock writes the floor and its evidence for the next start.
-func (n *member) saveClock(ctx context.Context) error {
-	n.keepingClock.Lock()
-	defer n.keepingClock.Unlock()
-	raw, err := identity.Marshal(n.clock.Evidence())
+// save writes the floor and its evidence for the next start.
+func (k *timekeeperKeeper) save(ctx context.Context) error {
+	k.saving.Lock()
+	defer k.saving.Unlock()
+	raw, err := identity.Marshal(k.Clock.Evidence())
 	if err == nil {
-		err = n.store.Commit(context.WithoutCancel(ctx), store.PutKV{Bucket: bucketClock, Key: keyEvidence, Value: raw})
+		err = k.Store.Commit(context.WithoutCancel(ctx), store.PutKV{Bucket: bucketClock, Key: keyEvidence, Value: raw})
 	}
-	return errors.Join(err, n.home.KeepFloor(n.clock.Floor()))
+	return errors.Join(err, k.Home.KeepFloor(k.Clock.Floor()))
 }
 
-// keepFloor saves the clock now and then and at the end. A disk that takes nothing
+// KeepFloor saves the clock now and then and at the end. A disk that takes nothing
 // keeps the older floor, which is no reason to stop.
-func (n *member) keepFloor(ctx context.Context) error {
+func (k *timekeeperKeeper) KeepFloor(ctx context.Context) error {
 	tick := time.NewTicker(home.FloorStep)
 	defer tick.Stop()
 	for ctx.Err() == nil {
 		select {
 		case <-tick.C:
-			n.clock.VouchedBy() // asks the kernel: NTP may have come after an admin's date
+			k.Clock.VouchedBy() // asks the kernel: NTP may have come after an admin's date
 		case <-ctx.Done():
 		}
-		if err := n.saveClock(ctx); err != nil {
-			n.log.Warn("cannot save the clock's lower bound", "err", err)
+		if err := k.save(ctx); err != nil {
+			k.Log.Warn("cannot save the clock's lower bound", "err", err)
 		}
 	}
 	return nil
+}
+
+// judgeJoin decides about a join that was accepted unverified; ran is how long
+// this node has been up, stepped whether its clock was set since. An admin's final
+// certificate settles it whatever the clock said. Void means that the node says
+// hello to nobody and admits nobody until it has a new link; what it holds it keeps.
+func (k *timekeeperKeeper) judgeJoin(ran time.Duration, stepped bool) error {
+	m := k.Home.Network()
+	if m.Unverified == nil {
+		return nil
+	}
+	now := k.Clock.Now()
+	void := m.Unverified.Late(now, ran, stepped) && !k.Roster.Confirmed()
+	if err := k.Home.SettleJoin(void); err != nil {
+		return err
+	}
+	if void {
+		k.Log.Error("this node's join is invalid: the join link had expired", "err", home.ErrJoinVoid)
+		k.Reach.Recheck()
+	}
+	return nil
+}
+
+// timekeeperRestore gives the clock the evidence of the last run. Without it the floor
+// still holds.
+func timekeeperRestore(clock *clocks.Clock, s *store.Store, isAdmin func() bool) {
+	var e roster.ClockEvidence
+	if raw, err := s.Get(bucketClock, keyEvidence); err != nil || identity.UnmarshalOpen(raw, &e) != nil {
+		e = roster.ClockEvidence{}
+	}
+	clock.Restore(e, isAdmin)
 }

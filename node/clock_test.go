@@ -21,7 +21,7 @@ const twoYears = 2 * 365 * 24 * time.Hour
 func byBattery(d time.Duration) func(*Node) {
 	return func(n *Node) {
 		n.clock = clocks.New(n.home.Clock(func() time.Time { return time.Now().Add(d) }), func() bool { return false }, 20*time.Millisecond)
-		n.deskLook = 20 * time.Millisecond
+		n.adminInterval = 20 * time.Millisecond
 	}
 }
 

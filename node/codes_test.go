@@ -12,6 +12,7 @@ import (
 
 	"outrider/field-tests/wait"
 	"outrider/mesh/identity"
+	"outrider/node/page"
 	"outrider/offline/deeplink"
 )
 
@@ -403,7 +404,7 @@ func TestCodeNamesThePageThatIs(t *testing.T) {
 	}
 	r.must(r.down())
 	c.Page.Listen = []string{}
-	if p := newPage(h, c, time.Now, nil); len(p.LocalURLs())+len(p.SecureURLs()) != 0 {
+	if p := page.New(page.Deps{Folder: h.Place(), Shelf: h.Shelf(), Key: h.Key(), Network: h.PageSecret, Settings: c, Now: time.Now}); len(p.LocalURLs())+len(p.SecureURLs()) != 0 {
 		t.Errorf("the page is off: %v %v", p.LocalURLs(), p.SecureURLs())
 	}
 }

@@ -66,7 +66,7 @@ func TestRelease1CarryContact(t *testing.T) {
 	h, _, _ := founded(t)
 	var n *Node
 	upWith(t, h, onLoopback(t), in(0, &n))
-	terms := carrier{n.member}.CarryTerms()
+	terms := n.member.drives.CarryTerms()
 	terms.Node = h.ID()
 	m, err := carry.Open(t.TempDir(), terms.Network)
 	if err != nil {
@@ -75,7 +75,7 @@ func TestRelease1CarryContact(t *testing.T) {
 	wait.Until(t, "the node to publish its certificates", func() bool { return len(h.Unpublished()) == 0 })
 	ours, theirs := socketPair(t)
 	served := make(chan error, 1)
-	go func() { served <- carrier{n.member}.Carry(t.Context(), ours, m.ID()) }()
+	go func() { served <- n.member.drives.Carry(t.Context(), ours, m.ID()) }()
 	r, err := CarryContact(t.Context(), m, terms, theirs, nil, slog.New(slog.DiscardHandler), nil)
 	theirs.Close()
 	if err := errors.Join(err, <-served, m.Close()); err != nil || r.Took == 0 || r.Held == 0 || r.Bytes == 0 || r.Full {

@@ -8,7 +8,7 @@ import (
 )
 
 // credentialSources are the parts that issue credentials, apart from the API's logins.
-func credentialSources(n *member) credentials.Sources {
+func (n *member) credentialSources() credentials.Sources {
 	return credentials.Sources{n.tokens, n.bridge, n.linking, n.accounts}
 }
 
@@ -20,6 +20,6 @@ func (n *member) deviceHere(user identity.UserID) (id identity.DeviceID) {
 	return id
 }
 
-func losses(n *member) admin.Losses {
+func (n *member) losses() admin.Losses {
 	return admin.Losses{Office: n.admin, Policies: n.rules.State, Agreements: border.Office{Border: n.border}.Agreements}
 }

@@ -35,7 +35,7 @@ func TestDiskGoesAway(t *testing.T) {
 	if why := n.member.disk.Failing(); !strings.Contains(why, "data directory is gone") {
 		t.Errorf("the disk is said to fail by %q", why)
 	}
-	if codes := (operator{Reach: n.member.reach, n: n.member}).Status(t.Context()).Warnings; !slices.Contains(codes, "disk_failing") {
+	if codes := n.member.monitor.Status(t.Context()).Warnings; !slices.Contains(codes, "disk_failing") {
 		t.Errorf("the status warns of %v", codes)
 	}
 	r.stop()

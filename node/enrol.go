@@ -6,44 +6,43 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"outrider/mesh/identity"
+	"outrider/node/admin"
 	"outrider/node/api"
 	"outrider/node/home"
 	"outrider/node/internal/invitation"
 	"outrider/node/reach"
+	"outrider/node/rules"
 )
 
 // enrol looks for neighbours until one hands over the root record whose hash
 // the join link carried. Nobody can be judged before, so nobody is admitted
 // and nothing but the record is taken.
-func (n *Node) enrol(ctx context.Context, m *home.Membership, d *doors, ready func(Ready)) error {
+func (n *Node) enrol(ctx context.Context, m *home.Membership, ready func(Ready)) error {
 	n.log.Info("looking for a first neighbour", "seeds", len(m.Seeds))
-	way, err := n.way(m, reach.Stranger{Chain: m.Chain}, nil)
+	links, err := n.transports(m, reach.Stranger{Chain: m.Chain}, nil)
 	if err != nil {
 		return err
 	}
-	seeker, err := reach.Seek(way)
+	seeker, err := reach.Seek(links)
 	if err != nil {
 		return err
 	}
-	answers, byStick := &enrolling{n: n}, rootSeeker{m.ID, make(chan *identity.RootRecord)}
-	server := api.New(api.Config{
-		Hosts: d.hosts, HostAllowed: d.page.HostAllowed, OldDevice: d.page.OldDevice, Hub: n.hub, Web: d.page.WithInstall(n.page()), Log: n.log,
-		Chat: answers, Node: answers,
-		Features: []api.Feature{
-			api.ServeHealth(n.figures.Health), api.ServeCarrier(byStick), api.ServePage(d.page), api.ServeConfigs(answers), api.ServeProvision(answers),
-			api.Mount(invitation.Routes(answers.acceptInvitation)),
-		},
-	})
+	answers := &joiningPending{Home: n.home, Gate: n.gate, About: n.process.Status, Log: n.log}
+	byDrive := joiningRootSeeker{Network: m.ID, Found: make(chan *identity.RootRecord)}
+	c := n.apiConfig()
+	c.Chat, c.Node = answers, answers
+	c.Features = append(c.Features, api.ServeCarrier(byDrive), api.Mount(rules.Routes(answers), admin.NetworkRoutes(answers), invitation.Routes(answers.AcceptInvitation)))
+	server := api.New(c)
 	ctx, done := context.WithCancel(ctx)
 	defer done()
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return seeker.Run(ctx) })
 	group.Go(func() error {
-		return d.serve(ctx, server, func() { ready(n.ready(m, d)) }, seeker.Ready()...)
+		return n.listeners.Serve(ctx, server, func() { ready(n.ready(m)) }, seeker.Ready()...)
 	})
 	group.Go(func() error {
 		defer done()
-		root, err := seeker.Root(ctx, byStick.found)
+		root, err := seeker.Root(ctx, byDrive.Found)
 		if err != nil {
 			return ignoreEnd(ctx, err)
 		}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"net/netip"
 
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/identity"
@@ -10,7 +9,6 @@ import (
 	"outrider/node/archive"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
-	"outrider/node/config"
 )
 
 func (n *member) recorder() archive.Recorder {
@@ -25,19 +23,6 @@ func (n *member) logbook() archive.Logbook {
 		}
 		return users.Logbook(s), nil
 	}}
-}
-
-// callAddress returns where the node takes media. For a wildcard that is its best address.
-func callAddress(c config.Config) func() netip.AddrPort {
-	return func() netip.AddrPort {
-		at := c.CallsAddr()
-		for _, s := range c.Reachable() {
-			if a, err := netip.ParseAddrPort(s); err == nil && at.Addr().IsUnspecified() {
-				at = netip.AddrPortFrom(a.Addr(), at.Port())
-			}
-		}
-		return at
-	}
 }
 
 func serveVerification(service *users.Service) api.Feature {

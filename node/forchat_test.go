@@ -4,26 +4,13 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"time"
 
 	"outrider/field-tests/wait"
-	"outrider/mesh"
 	"outrider/mesh/envelope/content"
 	"outrider/mesh/envelope/prekey"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 )
-
-func TestChatGoesByTheThinnestChannelInUse(t *testing.T) {
-	got := thinnest([]mesh.ChannelStatus{
-		{RateBps: 1200},
-		{RateBps: 9600, Neighbours: make([]identity.NodeID, 1)},
-		{RateBps: 64_000, Neighbours: make([]identity.NodeID, 29), Airtime: map[string]time.Duration{"urgent": 1, "messages": 2, "files": 4}},
-	})
-	if want := (chat.Channel{RateBps: 64_000, Nodes: 30, Mail: 3}); got != want {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-}
 
 func TestARestartPublishesNothingAgain(t *testing.T) {
 	t.Parallel()
@@ -58,7 +45,7 @@ func TestARestartPublishesNothingAgain(t *testing.T) {
 	keys, err := chat.OpenKeys(t.Context(), alice, []byte(alicePassword), sealed)
 	check(err)
 	device, submitted := m.people.Devices(alice)[0], 0
-	p := people{Roster: m.roster, submit: func(context.Context, []byte, bool) error { submitted++; return nil }}
+	p := directoryPeople{Roster: m.roster, Submit: func(context.Context, []byte, bool) error { submitted++; return nil }}
 	for i, kinds := range []identity.Kinds{content.Understood, identity.FirstKinds} { // unchanged, then changed
 		for _, k := range device.Prekeys {
 			list, err := identity.SignKinds(m.root.ID(), keys.Device, k, kinds)

@@ -2,26 +2,32 @@ package node
 
 import (
 	"context"
+	"net"
 	"slices"
 
 	"outrider/mesh/here"
-	"outrider/mesh/identity"
-	"outrider/node/rules"
-	"outrider/offline/policy"
+	"outrider/node/config"
+	"outrider/node/internal/status"
 )
-
-func takOptions(r *rules.Rules) func(identity.UserID) policy.Switches {
-	return func(user identity.UserID) policy.Switches { return r.State().Policy(user).Switches }
-}
 
 // takNetworks is tak.Deps.Networks. It takes the addresses of actual contacts: those that
 // peers advertise include their own hotspots, whose subnet is often the same as ours.
-func takNetworks(n *member) func() ([]here.Addr, []string) {
+func takNetworks(c config.Config, links func(context.Context) []status.Link) func() ([]here.Addr, []string) {
 	return func() ([]here.Addr, []string) {
-		mesh := slices.Concat(n.cfg.MeshListen(), n.cfg.MeshAdvertise(), n.cfg.Seeds())
-		for _, l := range n.reach.Links(context.Background()) {
+		mesh := slices.Concat(c.MeshListen(), c.MeshAdvertise(), c.Seeds())
+		for _, l := range links(context.Background()) {
 			mesh = append(mesh, l.Addr)
 		}
 		return here.Addrs(), mesh
 	}
+}
+
+// takHosts are the names under which others may reach this machine, best first.
+func takHosts(c config.Config) (out []string) {
+	for _, a := range c.Reachable() {
+		if host, _, err := net.SplitHostPort(a); err == nil {
+			out = append(out, host)
+		}
+	}
+	return out
 }

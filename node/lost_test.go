@@ -115,7 +115,7 @@ func TestThePreviewNamesTheAgreementsOfALostGateway(t *testing.T) {
 	h, _, _ := founded(t)
 	var n *Node
 	upWith(t, h, onLoopback(t), func(of *Node) { n = of })
-	l, lost := losses(n.member), newHome(t).ID().String()
+	l, lost := n.member.losses(), newHome(t).ID().String()
 	l.Agreements = func(context.Context) wire.Agreements {
 		return wire.Agreements{Agreements: []wire.Agreement{
 			{Name: "hawk", Ours: wire.AgreementSide{Border: lost}}, {Name: "kite", Ours: wire.AgreementSide{Border: h.ID().String()}},

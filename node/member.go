@@ -5,18 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"outrider/media/cascade"
 	"outrider/mesh"
-	"outrider/mesh/crowd"
 	"outrider/mesh/identity"
 	"outrider/node/admin"
-	"outrider/node/api/wire"
 	"outrider/node/archive"
 	"outrider/node/border"
 	"outrider/node/calls"
@@ -44,13 +40,10 @@ import (
 	"outrider/store"
 )
 
-// A member is a node that knows its network's root record, and so can tell
-// friend from stranger. It is made whole: what may be nil is what the settings
-// leave off.
+// A member is a node that knows its network's root record, and so can authenticate
+// peers. It holds the components and no state of its own.
 type member struct {
 	*Node
-
-	keepingClock sync.Mutex // held from reading the clock's floor to writing it
 
 	root    *identity.RootRecord
 	store   *store.Store
@@ -60,7 +53,7 @@ type member struct {
 	chat    *users.Service
 	post    *mail.Post
 	control *control.Replicator
-	people  people
+	people  directoryPeople
 	where   *live.Shares
 	unlocks *tak.Unlocks
 	tokens  *apitoken.Store
@@ -83,21 +76,16 @@ type member struct {
 	admin    *admin.Office
 	audit    *audit.Service
 	disk     *disk.Watch
-	activity observer
+	activity activityObserver
 	fleet    *fleet.Manager
 
-	retagging  sync.Mutex    // so that chat gets tag keys in their order
-	taking     sync.Mutex    // of network secrets
-	newSecrets chan struct{} // 1 deep: the network secrets have changed
-	sealed     []byte        // key that gossip is sealed under, or soon will be; followSecrets' alone
-	heads      string        // digest of revocations told last; applied's alone
-	barred     uint64        // of the roster, when neighbours were judged last; applied's alone
-
-	agentStatus recent[mesh.Status]
-	turnedAway  recent[[]crowd.Report]
-	ofNetwork   recent[[]string] // warnings
-	lastCarry   atomic.Pointer[wire.HealthCarry]
-	sticks      atomic.Int32 // in contact now
+	hosted      directoryGuarded
+	secrets     *trustSecrets
+	rotation    *trustRotation
+	revocations *trustRevocations
+	time        *timekeeperKeeper
+	drives      *stickHost
+	monitor     *monitorMember
 }
 
 // newMember opens the store and makes all parts. Nothing runs yet.
@@ -106,7 +94,7 @@ func (n *Node) newMember(m *home.Membership) (*member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("node: up: %w", err)
 	}
-	whole := &member{Node: n, root: root, newSecrets: make(chan struct{}, 1)}
+	whole := &member{Node: n, root: root}
 	if whole.store, err = store.Open(n.home.Place("db"), n.storeOptions()); err != nil {
 		return nil, fmt.Errorf("node: up: %w", err)
 	}
@@ -117,12 +105,12 @@ func (n *Node) newMember(m *home.Membership) (*member, error) {
 }
 
 // run serves until ctx ends or a part fails.
-func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, ready func(Ready)) error {
+func (n *member) run(ctx context.Context, m *home.Membership, ready func(Ready)) error {
 	events, notes := n.agent.Events(), n.agent.Events() // before anything can happen
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.keepFloor(ctx) })
+	g.Go(func() error { return n.time.KeepFloor(ctx) })
 	g.Go(func() error { return n.disk.Run(ctx) })
-	g.Go(func() error { return n.activity.counters.Run(ctx) })
+	g.Go(func() error { return n.activity.Run(ctx) })
 	g.Go(func() error { return settleDown(ctx) })
 	g.Go(func() error { return n.agent.Run(ctx) })
 	g.Go(func() error { return n.post.Run(ctx, events) })
@@ -137,13 +125,13 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	}
 	g.Go(func() error { return n.calls.Run(ctx) })
 	g.Go(func() error { return n.cameras.Run(ctx) })
-	g.Go(func() error { return serveRTSP(ctx, n) })
+	g.Go(func() error { return n.serveRTSP(ctx) })
 	g.Go(func() error { return n.where.Run(ctx) })
-	g.Go(func() error { return n.followSecrets(ctx) })
+	g.Go(func() error { return n.rotation.Run(ctx) })
 	g.Go(func() error { return n.signOuts.Run(ctx) })
 	g.Go(func() error { return n.guard.Run(ctx) })
 	g.Go(func() error { return n.admin.Run(ctx) })
-	g.Go(func() error { return n.watchClock(ctx) })
+	g.Go(func() error { return n.time.Watch(ctx) })
 	g.Go(func() error { return n.audit.Run(ctx) })
 	g.Go(func() error { return n.rules.Run(ctx) })
 	g.Go(func() error { return n.border.Run(ctx) })
@@ -152,11 +140,11 @@ func (n *member) run(ctx context.Context, m *home.Membership, doors *doors, read
 	g.Go(func() error { return n.fleet.Run(ctx, notes) })
 	g.Go(func() error { return n.reach.Run(ctx) })
 	g.Go(func() error {
-		server := n.server(doors)
+		server := n.server()
 		if n.onServe != nil {
 			n.onServe(server)
 		}
-		return doors.serve(ctx, server, func() { ready(n.ready(m, doors)) }, n.reach.Ready()...)
+		return n.listeners.Serve(ctx, server, func() { ready(n.ready(m)) }, n.reach.Ready()...)
 	})
 	return g.Wait()
 }
@@ -183,6 +171,6 @@ func sleep(ctx context.Context, d time.Duration) {
 	}
 }
 
-func newWhereabouts(n *member) *live.Shares {
+func (n *member) newLiveShares() *live.Shares {
 	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Now, Log: n.log, Time: n.clock.Receive})
 }

@@ -1,7 +1,7 @@
 // Package node is the composition root: it makes one node out of the agent,
 // its links, the store, the roster, chat and the API, and runs it. Only this
-// package knows everybody; what two parts need of each other is translated
-// here, in one file for each pair.
+// package knows all components, and it only connects them: assemble.go has the
+// order, routes.go the API, and the files named after a subject its constructors.
 //
 // A Home is the data directory: identity, network, users. A Node is a Home that runs. A
 // node that has joined but met nobody yet first looks for a neighbour to hand it the
@@ -29,7 +29,6 @@ import (
 	"outrider/node/figures"
 	"outrider/node/fleet"
 	"outrider/node/home"
-	"outrider/node/page"
 	"outrider/node/reach"
 	"outrider/store"
 )
@@ -54,7 +53,7 @@ type Ready struct {
 }
 
 // A Node runs on a Home. It has what a node needs from its first moment on:
-// folder, settings and doors.
+// data directory, settings and listeners.
 type Node struct {
 	home    *Home
 	cfg     config.Config
@@ -66,15 +65,16 @@ type Node struct {
 	box     fleet.Box
 	started time.Time
 
-	clock    *clocks.Clock
-	gate     *reach.Gate
-	near     *reach.Near
-	hub      *api.Hub
-	guests   guests
-	pageDoor *page.Page
-	deskLook time.Duration // how often the admin's desk looks for work by itself
+	clock         *clocks.Clock
+	gate          *reach.Gate
+	near          *reach.Near
+	hub           *api.Hub
+	adminInterval time.Duration // how often the admin service looks for work
 
-	figures *figures.Figures
+	// Run makes these.
+	listeners *listenersSet
+	process   *monitorProcess
+	figures   *figures.Figures
 
 	asked  sync.RWMutex // held for reading while the member is asked for figures
 	member *member      // nil before the node has met its network, and after its end
@@ -90,7 +90,7 @@ func New(o Options) *Node {
 	return &Node{
 		home: o.Home, cfg: o.Config, version: o.Version, web: o.Web, log: o.Log, around: o.Around, box: o.Box, started: time.Now(),
 		clock: clocks.New(o.Home.Clock(o.Around.Now), o.Around.Synced, clocks.Look), gate: reach.NewGate(o.Home.Blocked(), block), near: reach.NewNear(),
-		hub: api.NewHub(), deskLook: 5 * time.Second,
+		hub: api.NewHub(), adminInterval: 5 * time.Second,
 	}
 }
 
@@ -104,45 +104,41 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	}
 	disk.TellRepairs(n.home.Shelf(), n.log)
 	keepSettings(n.home)
-	doors, err := openDoors(n.home, n.cfg, n.clock.Now, n.around.Listen, n.log)
+	open, err := listenersOpen(n.home, n.cfg, n.clock.Now, n.around.Listen, n.log)
 	if err != nil {
 		return config.PortHint(err)
 	}
-	doors.Log = n.log
-	n.guests = newGuests(n.log)
-	doors.Guests, doors.Locals = n.guests.page, n.guests.socket
-	doors.page.Serve(doors, n.guests.page, n.guests.handout)
-	n.pageDoor = doors.page
+	n.listeners = open
+	n.process = &monitorProcess{Home: n.home, Version: n.version, Started: n.started, Refused: open.Refused}
 	n.figures = figures.New(figures.Deps{
-		Version: n.version, Started: n.started, Settings: n.cfg, Clock: n.clock, Synced: clocks.KernelSynced, Guests: n.guests.metrics, Log: n.log, Ask: n.askMember,
+		Version: n.version, Started: n.started, Settings: n.cfg, Clock: n.clock, Synced: clocks.KernelSynced, Guests: open.Metrics, Log: n.log, Ask: n.askMember,
 	})
 	var once sync.Once // enrolling may end before it could say so
 	first := func(r Ready) { once.Do(func() { ready(r) }) }
 	metrics, err := figures.Listen(n.cfg)
 	if err != nil {
-		return config.PortHint(errors.Join(err, doors.close()))
+		return config.PortHint(errors.Join(err, open.Close()))
 	}
-	n.near.SetKeys(gossipKeys(m, n.clock.Now()).All)
+	n.near.SetKeys(trustGossipKeys(m, n.clock.Now()).All)
 	measure := reach.Measure(n.cfg, n.home.ID(), n.near, n.around.Interfaces, n.log)
 	announce := reach.Announce(n.cfg, n.home.ID(), n.near, n.log)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return measure(ctx) })
 	g.Go(func() error { return announce(ctx) })
-	g.Go(func() error { return doors.Serve(ctx, doors) })
-	g.Go(func() error { return doors.page.Run(ctx) })
+	g.Go(func() error { return open.Run(ctx) })
+	g.Go(func() error { return open.Page.Run(ctx) })
 	g.Go(func() error { return n.figures.Serve(ctx, metrics) })
-	g.Go(func() error { return n.live(ctx, m, doors, first) })
+	g.Go(func() error { return n.live(ctx, m, first) })
 	if err = g.Wait(); err == nil { // what was written last is not where the node's folder should be
 		err = n.home.Present()
 	}
 	return config.PortHint(n.home.Named(err))
 }
 
-// live is the node's life behind its doors: enrolling if it must, then as a
-// member.
-func (n *Node) live(ctx context.Context, m *home.Membership, doors *doors, ready func(Ready)) (err error) {
+// live enrols the node if necessary, and then runs it as a member.
+func (n *Node) live(ctx context.Context, m *home.Membership, ready func(Ready)) (err error) {
 	if m.Root == nil {
-		if err := n.enrol(ctx, m, doors, ready); err != nil || ctx.Err() != nil {
+		if err := n.enrol(ctx, m, ready); err != nil || ctx.Err() != nil {
 			return err
 		}
 		m = n.home.Network()
@@ -154,14 +150,14 @@ func (n *Node) live(ctx context.Context, m *home.Membership, doors *doors, ready
 	defer func() { err = errors.Join(err, whole.store.Close()) }() // opened first, closed last
 	n.ask(whole)
 	defer n.ask(nil)
-	return whole.run(ctx, m, doors, ready)
+	return whole.run(ctx, m, ready)
 }
 
 func (n *Node) askMember(f func(figures.Member)) {
 	n.asked.RLock()
 	defer n.asked.RUnlock()
 	if n.member != nil {
-		f(n.member.forFigures())
+		f(n.member.monitor.Figures())
 	}
 }
 
@@ -179,6 +175,9 @@ func (n *Node) storeOptions() store.Options {
 	return o
 }
 
-func (n *Node) ready(m *home.Membership, d *doors) Ready {
-	return Ready{Node: n.home.ID(), Network: m.Name, Socket: n.home.Path(home.Socket), Pages: page.URLs(d.Pages)}
+func (n *Node) ready(m *home.Membership) Ready {
+	return Ready{Node: n.home.ID(), Network: m.Name, Socket: n.home.Path(home.Socket), Pages: n.listeners.URLs()}
 }
+
+// ErrJoinVoid means that the link this node joined with had expired.
+var ErrJoinVoid = home.ErrJoinVoid

@@ -15,7 +15,6 @@ import (
 	"outrider/node/control"
 	"outrider/node/home"
 	"outrider/node/rules"
-	"outrider/offline/deeplink"
 	"outrider/offline/roster"
 	"outrider/store"
 )
@@ -49,20 +48,6 @@ func Inviter(h *Home, c config.Config) (keys admin.Keys, close func() error, err
 		return keys, nil, fmt.Errorf("node: add users: %w", err)
 	}
 	return admin.Keys{Home: h, Roster: r}, st.Close, nil
-}
-
-// Join applies a join link, whether the node runs or not.
-func Join(ctx context.Context, h *Home, j admin.NewJoin) (admin.Joined, error) {
-	clock := clocks.Set{Clock: h.Clock(time.Now)}
-	id, name, err := h.Join(ctx, home.JoinRequest{Link: j.Link, LinkPassword: j.Password, Password: j.UserPassword}, clock)
-	if errors.Is(err, deeplink.ErrExpired) {
-		err = fmt.Errorf("%w; this node's clock says %s: set it if that is wrong, else ask for a new link", err, clock.Now().Format(time.RFC3339))
-	}
-	if err != nil {
-		return admin.Joined{}, admin.Sorted(err)
-	}
-	m := h.Network()
-	return admin.Joined{Network: m.ID, NetworkName: m.Name, User: id, Name: name, Hint: joinHint(m.Seeds)}, nil
 }
 
 // OfflineConfigs opens the policy service. close gives back what it opened.
@@ -113,4 +98,9 @@ func atRest(h *Home, c config.Config, log *slog.Logger) (*roster.Roster, *store.
 		}
 	}
 	return r, st, nil
+}
+
+// Join applies a join link, whether the node runs or not.
+func Join(ctx context.Context, h *Home, j admin.NewJoin) (admin.Joined, error) {
+	return joiningJoin(ctx, h, j)
 }

@@ -13,16 +13,16 @@ import (
 	"outrider/offline/roster"
 )
 
-// people gives chat the roster in chat's own words.
-type people struct {
+// directoryPeople implements chat.Roster for one network.
+type directoryPeople struct {
 	*roster.Roster
-	submit func(ctx context.Context, payload []byte, urgent bool) error
-	rules  *rules.Rules // nil for another network's roster
+	Submit func(ctx context.Context, payload []byte, urgent bool) error
+	Rules  *rules.Rules // nil for another network's roster
 }
 
-var _ chat.Roster = people{}
+var _ chat.Roster = directoryPeople{}
 
-func (p people) Users() []chat.User {
+func (p directoryPeople) Users() []chat.User {
 	var out []chat.User
 	for _, u := range p.Roster.Users() {
 		out = append(out, chatUser(u))
@@ -30,12 +30,12 @@ func (p people) Users() []chat.User {
 	return out
 }
 
-func (p people) User(id identity.UserID) (chat.User, bool) {
+func (p directoryPeople) User(id identity.UserID) (chat.User, bool) {
 	u, ok := p.Roster.User(id)
 	return chatUser(u), ok
 }
 
-func (p people) Invited() []chat.User {
+func (p directoryPeople) Invited() []chat.User {
 	var out []chat.User
 	for _, u := range p.Roster.Invited() {
 		out = append(out, chatUser(u))
@@ -49,7 +49,7 @@ func chatUser(u roster.User) chat.User {
 
 // Devices are those to encrypt for. A frozen user has none: nobody knows yet which of
 // those who used the join link is meant.
-func (p people) Devices(id identity.UserID) []chat.Device {
+func (p directoryPeople) Devices(id identity.UserID) []chat.Device {
 	if len(p.Conflicts(id)) > 0 {
 		return nil
 	}
@@ -64,11 +64,11 @@ func (p people) Devices(id identity.UserID) []chat.Device {
 
 // unpinned tells a device of an archive user under another key than the policy pins.
 // Chat is not told of it, so nothing is encrypted for it.
-func (p people) unpinned(d roster.Device) bool {
-	return p.rules != nil && p.rules.State().PinsOtherKey(d.User, d.Chain.Parents().Leaf().Key)
+func (p directoryPeople) unpinned(d roster.Device) bool {
+	return p.Rules != nil && p.Rules.State().PinsOtherKey(d.User, d.Chain.Parents().Leaf().Key)
 }
 
-func (p people) Device(id identity.DeviceID) (chat.Device, bool) {
+func (p directoryPeople) Device(id identity.DeviceID) (chat.Device, bool) {
 	d, ok := p.Roster.Device(id)
 	return chatDevice(d), ok
 }
@@ -86,10 +86,10 @@ func chatDevice(d roster.Device) chat.Device {
 	return out
 }
 
-func (p people) Authentic(c identity.Chain) bool { return c.Authenticate(p.Root()) == nil }
+func (p directoryPeople) Authentic(c identity.Chain) bool { return c.Authenticate(p.Root()) == nil }
 
 // NodeName names a node by the user it was issued for, if that is known.
-func (p people) NodeName(id identity.NodeID) string {
+func (p directoryPeople) NodeName(id identity.NodeID) string {
 	if n, ok := p.Roster.Node(id); ok && len(n.Subject) == len(identity.UserID{}) {
 		if u, ok := p.User(identity.UserID(n.Subject)); ok && u.Name != "" {
 			return u.Name
@@ -100,36 +100,18 @@ func (p people) NodeName(id identity.NodeID) string {
 
 // PublishPrekeys brings those of a device's prekey bundles into the mesh that it lacks. The
 // newest goes first, so that the agent refuses one that it supersedes before that takes airtime.
-func (p people) PublishPrekeys(ctx context.Context, device identity.DeviceID, prekeys []prekey.Publication) error {
+func (p directoryPeople) PublishPrekeys(ctx context.Context, device identity.DeviceID, prekeys []prekey.Publication) error {
 	if _, ok := p.Roster.Device(device); !ok { // refused now, they would never be asked for again
 		return fmt.Errorf("node: publish prekeys: the device waits for its certificate: %w", mesh.ErrLater)
 	}
 	for _, k := range slices.Backward(prekeys) {
 		payload, err := p.Seal(roster.Prekey(k.Prekey, k.Kinds))
 		if err == nil && !p.Has(payload) {
-			err = p.submit(ctx, payload, false)
+			err = p.Submit(ctx, payload, false)
 		}
 		if err != nil {
 			return fmt.Errorf("node: publish prekeys: %w", err)
 		}
 	}
 	return nil
-}
-
-// judge gives the agent the roster's verdicts in the agent's words.
-type judge struct{ *roster.Roster }
-
-var _ mesh.Judge = judge{}
-
-var verdicts = map[roster.Code]mesh.VerdictCode{
-	roster.Accept: mesh.VerdictAccept, roster.Superseded: mesh.VerdictSuperseded,
-	roster.Forged: mesh.VerdictForged, roster.Later: mesh.VerdictLater,
-}
-
-func (j judge) Judge(payload []byte) mesh.Verdict {
-	v := j.Roster.Judge(payload)
-	return mesh.Verdict{
-		Code: verdicts[v.Code], Key: v.Key, Number: v.Number, NotAfter: v.End,
-		Urgent: v.Kind.Urgent(),
-	}
 }

@@ -2,26 +2,51 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"time"
 
 	"outrider/mesh/identity"
 	"outrider/node/admin"
+	"outrider/node/clocks"
+	"outrider/node/home"
 	"outrider/node/internal/apierr"
+	"outrider/node/reach"
 	"outrider/offline/deeplink"
 )
 
-// provision gives the API what the operator may do to network and users.
-type provision struct {
-	*admin.Office
-	n *member
+// joiningJoin applies a join link, whether the node runs or not.
+func joiningJoin(ctx context.Context, h *home.Home, j admin.NewJoin) (admin.Joined, error) {
+	clock := clocks.Set{Clock: h.Clock(time.Now)}
+	id, name, err := h.Join(ctx, home.JoinRequest{Link: j.Link, LinkPassword: j.Password, Password: j.UserPassword}, clock)
+	if errors.Is(err, deeplink.ErrExpired) {
+		err = fmt.Errorf("%w; this node's clock says %s: set it if that is wrong, else ask for a new link", err, clock.Now().Format(time.RFC3339))
+	}
+	if err != nil {
+		return admin.Joined{}, admin.Sorted(err)
+	}
+	m := h.Network()
+	return admin.Joined{Network: m.ID, NetworkName: m.Name, User: id, Name: name, Hint: joinHint(m.Seeds)}, nil
 }
 
-var _ admin.Provision = provision{}
+// joiningProvision adds joining to the admin service of a running member.
+type joiningProvision struct {
+	*admin.Office
+	Home      *home.Home
+	Secrets   *trustSecrets
+	Reach     *reach.Reach
+	Published func() // Home has something for the mesh
+	Linked    func() []identity.NodeID
+}
+
+var _ admin.Provision = joiningProvision{}
 
 // Network is part of admin.Provision.
-func (p provision) Network(context.Context) (admin.Network, error) { return aboutNetwork(p.n.home) }
+func (p joiningProvision) Network(context.Context) (admin.Network, error) {
+	return aboutNetwork(p.Home)
+}
 
-func aboutNetwork(h *Home) (admin.Network, error) {
+func aboutNetwork(h *home.Home) (admin.Network, error) {
 	m := h.Network()
 	if m == nil {
 		return admin.Network{}, apierr.ErrNoNetwork
@@ -34,31 +59,16 @@ func aboutNetwork(h *Home) (admin.Network, error) {
 }
 
 // Join is part of admin.Provision.
-func (p provision) Join(ctx context.Context, j admin.NewJoin) (admin.Joined, error) {
-	out, err := Join(ctx, p.n.home, j)
+func (p joiningProvision) Join(ctx context.Context, j admin.NewJoin) (admin.Joined, error) {
+	out, err := joiningJoin(ctx, p.Home, j)
 	if err != nil {
 		return out, err
 	}
-	if err := p.n.rejoined(); err != nil {
+	if err := p.Secrets.Rejoined(); err != nil {
 		return out, admin.Sorted(err)
 	}
-	p.n.publishSoon()
-	out.Reached = len(p.n.linked()) > 0
+	p.Reach.Recheck()
+	p.Published()
+	out.Reached = len(p.Linked()) > 0
 	return out, nil
-}
-
-// rejoined takes up what a join has changed while the node runs: after a void
-// one, this node has a new certificate and maybe a new network secret.
-func (n *member) rejoined() error {
-	m := n.home.Network()
-	chain, err := identity.ParseChain(m.Chain)
-	if err == nil {
-		err = n.roster.SetOwn(chain)
-	}
-	if err != nil {
-		return fmt.Errorf("node: join: own certificate: %w", err)
-	}
-	n.learn(m.Generations())
-	n.reach.Recheck()
-	return nil
 }

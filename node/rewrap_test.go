@@ -47,6 +47,6 @@ func TestControlObjectsGetNewBundlesOnceTimeOffIsCounted(t *testing.T) {
 	if rewrapped() {
 		t.Fatal("the time off was counted by a clock that nothing vouches for")
 	}
-	m.countOff(t.Context(), off)
+	m.time.CountOff(t.Context(), off)
 	wait.Until(t, "new bundles", rewrapped)
 }

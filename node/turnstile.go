@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// A turnstile holds requests while their handler is replaced, so that none fails:
+// A handlerSwitch holds requests while their handler is replaced, so that none fails:
 // first the node answers as one that is enrolling, then as a member.
-type turnstile struct {
+type handlerSwitch struct {
 	mu   sync.Mutex
 	turn *turn
 	next chan struct{} // closed when the next turn begins
@@ -20,11 +20,11 @@ type turn struct {
 	inside  sync.WaitGroup
 }
 
-func newTurnstile() *turnstile { return &turnstile{next: make(chan struct{})} }
+func newHandlerSwitch() *handlerSwitch { return &handlerSwitch{next: make(chan struct{})} }
 
 // serve gives h the turn until ctx ends, and returns when the last request is
 // out. The contexts of requests end with ctx.
-func (t *turnstile) serve(ctx context.Context, h http.Handler) {
+func (t *handlerSwitch) serve(ctx context.Context, h http.Handler) {
 	now := &turn{handler: h, over: ctx}
 	t.mu.Lock()
 	t.turn = now
@@ -39,7 +39,7 @@ func (t *turnstile) serve(ctx context.Context, h http.Handler) {
 }
 
 // enter returns the turn, once there is one.
-func (t *turnstile) enter(ctx context.Context) (*turn, error) {
+func (t *handlerSwitch) enter(ctx context.Context) (*turn, error) {
 	for {
 		t.mu.Lock()
 		now, next := t.turn, t.next
@@ -58,7 +58,7 @@ func (t *turnstile) enter(ctx context.Context) (*turn, error) {
 	}
 }
 
-func (t *turnstile) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (t *handlerSwitch) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	now, err := t.enter(r.Context())
 	if err != nil {
 		return // the caller is gone

@@ -13,8 +13,8 @@ import (
 
 // Whoever calls while one handler follows another is answered by the one or
 // the other.
-func TestTurnstileChanges(t *testing.T) {
-	gate := newTurnstile()
+func TestHandlerSwitchChanges(t *testing.T) {
+	gate := newHandlerSwitch()
 	server := httptest.NewServer(gate)
 	defer server.Close()
 
@@ -68,9 +68,9 @@ func TestTurnstileChanges(t *testing.T) {
 
 // A turn ends when its requests have; one that lasts hears of the end. Who
 // waits between turns and goes away is forgotten.
-func TestTurnstileEnds(t *testing.T) {
+func TestHandlerSwitchEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		gate := newTurnstile()
+		gate := newHandlerSwitch()
 		ctx, end := context.WithCancel(t.Context())
 		served := make(chan struct{})
 		stream := make(chan error, 1)

@@ -6,7 +6,7 @@ import (
 	"outrider/node/typing"
 )
 
-func newTyping(n *member) *typing.Signs {
+func (n *member) newTyping() *typing.Signs {
 	bus := n.bus
 	if n.root.Preset() == identity.PresetOpsec {
 		bus = nil // a sign would tell every node where somebody sits and types

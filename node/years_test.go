@@ -24,7 +24,7 @@ import (
 func in(d time.Duration, which **Node) func(*Node) {
 	return func(n *Node) {
 		later(d)(n)
-		n.deskLook = 20 * time.Millisecond
+		n.adminInterval = 20 * time.Millisecond
 		*which = n
 	}
 }
@@ -71,7 +71,7 @@ func TestNobodyTypesAnything(t *testing.T) {
 // they have.
 func meetStick(t *testing.T, n *Node, dir string) {
 	t.Helper()
-	terms := carrier{n.member}.CarryTerms()
+	terms := n.member.drives.CarryTerms()
 	terms.Node = n.home.ID()
 	m, err := carry.Open(dir, terms.Network)
 	if err != nil {
@@ -79,7 +79,7 @@ func meetStick(t *testing.T, n *Node, dir string) {
 	}
 	ours, theirs := socketPair(t)
 	served := make(chan error, 1)
-	go func() { served <- carrier{n.member}.Carry(t.Context(), ours, m.ID()) }()
+	go func() { served <- n.member.drives.Carry(t.Context(), ours, m.ID()) }()
 	_, err = stick.Contact(t.Context(), m, terms, theirs, nil, slog.New(slog.DiscardHandler), nil)
 	theirs.Close() // if the contact has not done it
 	if err := errors.Join(err, <-served, m.Close()); err != nil {

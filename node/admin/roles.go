@@ -71,3 +71,12 @@ func mayReplaceKeys(a home.Signer, r *roster.Roster, id identity.UserID) error {
 	}
 	return May(a, identity.RoleAdmin)
 }
+
+// Dated passes on the result of Key or KeyFor, unless the clock is known to be wrong: other
+// nodes would take what the key signs for outdated.
+func (o *Office) Dated(key home.Signer, err error) (home.Signer, error) {
+	if err == nil && o.Clock.Suspect() {
+		err = ErrClockWrong
+	}
+	return key, Sorted(err)
+}

@@ -1,8 +1,15 @@
 package control
 
+import "outrider/mesh"
+
 // Released names: see node/COMPATIBILITY.md.
 
 // Desk is the former name of Replicator.
 //
 // Deprecated: use [Replicator].
 type Desk = Replicator
+
+// Use names the agent that carries the objects.
+//
+// Deprecated: set [Deps.Agent].
+func (k *Replicator) Use(agent *mesh.Shell) { k.agent = agent }

@@ -24,6 +24,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -41,6 +42,7 @@ type Deps struct {
 	Self   identity.NodeID
 	Roster *roster.Roster
 	Store  *store.Store
+	Agent  *mesh.Shell // not running yet
 	Copy   string      // file
 	Shelf  *keep.Shelf // where copies of damaged files go
 	Log    *slog.Logger
@@ -82,10 +84,10 @@ type Replicator struct {
 	moved   chan struct{}         // closed when the folder was worked off, or got stuck
 }
 
-// Open has the roster learn what is on the disk. It comes before the agent, which
+// Open has the roster learn what is on the disk. It comes before the agent runs, which
 // drops at its start what has died meanwhile.
 func Open(d Deps) (*Replicator, error) {
-	k := &Replicator{d: d, soon: make(chan struct{}, 1), aged: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
+	k := &Replicator{d: d, agent: d.Agent, soon: make(chan struct{}, 1), aged: make(chan struct{}, 1), told: map[bundle.ID]bool{}, listens: map[identity.Tag]bool{}, moved: make(chan struct{})}
 	copied, record, err := splitKnown(keep.Read(d.Copy, CheckCopy, d.Shelf))
 	if err != nil {
 		return nil, err
@@ -104,9 +106,6 @@ func Open(d Deps) (*Replicator, error) {
 	}
 	return k, nil
 }
-
-// Use names the agent that carries the objects. It comes before all that follows.
-func (k *Replicator) Use(agent *mesh.Shell) { k.agent = agent }
 
 // Run publishes and keeps until ctx ends or a part fails.
 func (k *Replicator) Run(ctx context.Context) error {
@@ -271,4 +270,14 @@ func (k *Replicator) applied() {
 	k.applying.Lock()
 	defer k.applying.Unlock()
 	k.d.Applied()
+}
+
+// PassOn tells the mesh of a neighbour whose certificate has ended: whoever renews
+// may be elsewhere.
+func (k *Replicator) PassOn(certificate []byte) {
+	ctx, done := context.WithTimeout(context.Background(), time.Second)
+	defer done()
+	if err := k.Submit(ctx, certificate, false); err != nil {
+		k.d.Log.Debug("a neighbour whose certificate has ended is not passed on", "err", err)
+	}
 }

@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"outrider/mesh/identity"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/fleet/note"
+	"outrider/node/internal/apierr"
 )
 
-var errUnapproved = &chat.Plain{Text: "this network requires a second signature: another full admin must run `outrider update approve`", Is: api.ErrConflict}
+var errUnapproved = &chat.Plain{Text: "this network requires a second signature: another full admin must run `outrider update approve`", Is: apierr.ErrConflict}
 
 // signerOf identifies the person who signed. All of the founder's keys count as one.
 func signerOf(o note.Order) (key identity.PublicKey) {
@@ -72,7 +72,7 @@ func (is *issuer) Approve(ctx context.Context, q wire.NodesCall) error {
 			return err
 		}
 		if signerOf(pack) == signerOf(*o) {
-			return &chat.Plain{Text: "you signed this package: another full admin must approve it", Is: api.ErrConflict}
+			return &chat.Plain{Text: "you signed this package: another full admin must approve it", Is: apierr.ErrConflict}
 		}
 		for _, p := range pack.Programs {
 			if !slices.Contains(q.Programs, programView(p).SHA256) {

@@ -14,12 +14,12 @@ import (
 	"outrider/mesh"
 	"outrider/mesh/identity"
 	"outrider/mesh/steer"
-	"outrider/node/api"
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/config"
 	"outrider/node/fleet/note"
 	"outrider/node/home"
+	"outrider/node/internal/apierr"
 	"outrider/store"
 )
 
@@ -130,7 +130,7 @@ func (is *issuer) Name(ctx context.Context, q wire.NodesCall) error {
 	}
 	return is.issue(ctx, q, note.Name, func(o *note.Order) error {
 		if q.Name != "" && is.ledger.nameTaken(q.Name, identity.NodeID(o.Node)) {
-			return &chat.Plain{Text: "another node has that name", Is: api.ErrConflict}
+			return &chat.Plain{Text: "another node has that name", Is: apierr.ErrConflict}
 		}
 		o.Name = q.Name
 		return nil

@@ -101,3 +101,6 @@ func (h *Home) enter(j deeplink.Join, mark *Unverified) error {
 	}
 	return h.publish(roster.Certificate(identity.Chain{j.Admin}), roster.Certificate(j.Chain()), roster.Certificate(chain))
 }
+
+// ErrJoinVoid means that the link this node joined with had ended.
+var ErrJoinVoid = errors.New("the join link of this node had expired when it was used, according to the corrected clock; ask the admin for a new link and run outrider join")

@@ -41,6 +41,11 @@ type Deps struct {
 	Settings config.Config
 	Now      func() time.Time
 	Log      *slog.Logger // nil for none
+
+	// Handler answers on the second port. Guests limits the clients there, and CAGuests
+	// those that fetch the CA certificate.
+	Handler          http.Handler
+	Guests, CAGuests *listen.Guests
 }
 
 // ID is the node's identifier.
@@ -68,6 +73,9 @@ func New(d Deps) *Page {
 	p.who.load()
 	p.handout = &door{what: "serving the web app's CA certificate over plain HTTP", move: "page.ca_port", serve: http.HandlerFunc(p.install), log: d.Log, wake: make(chan struct{}, 1)}
 	p.beside = &door{what: "the web app also listens on a second port", move: "the port in page.listen, which is one less", tls: p.TLS(second), plain: http.HandlerFunc(p.ServePlain), log: d.Log, wake: make(chan struct{}, 1)}
+	if d.Handler != nil {
+		p.Serve(d.Handler, d.Guests, d.CAGuests)
+	}
 	return p
 }
 

@@ -47,3 +47,11 @@ func ruling(st policy.State, user identity.UserID) chat.Policy {
 		MaxFile: p.MaxFile, MaxFileBy: by("max-file"), MaxLifetime: p.MaxLifetime, PreviewTypes: p.PreviewTypes, Tag: p.Tag,
 	}
 }
+
+// PreviewHosts are those whose pages may be fetched for a user.
+func (r *Rules) PreviewHosts(user identity.UserID) string {
+	if p := r.State().Policy(user); !p.NoLinks {
+		return p.LinkPreviews
+	}
+	return ""
+}

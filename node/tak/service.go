@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"outrider/atak/stream"
+	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/config"
 )
@@ -148,4 +149,20 @@ func (s *Service) newBridge() (*Bridge, error) {
 		err = errors.New("its CA cannot be opened")
 	}
 	return b, err
+}
+
+// Notify passes a change in chat on to the TAK clients of a user.
+func (s *Service) Notify(user identity.UserID, u chat.Update) {
+	if u.Message != nil {
+		s.Current().Update(user, *u.Message)
+	}
+	if u.Kind == chat.UpdatePolicy {
+		s.Current().FollowPolicy(user)
+	}
+	if u.Item != nil {
+		s.Current().Item(user, u)
+	}
+	if u.Kind == chat.UpdateRoom || u.Kind == chat.UpdateContact {
+		s.Current().Regroup(user)
+	}
 }

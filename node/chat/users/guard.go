@@ -26,9 +26,6 @@ func (unguarded) MayTry(identity.UserID) error         { return nil }
 func (unguarded) Failed(identity.UserID)               {}
 func (unguarded) Succeeded(identity.UserID, chat.Keys) {}
 
-// SetGuard must be called before the service is used.
-func (s *Service) SetGuard(g Guard) { s.guard = g }
-
 // OpenKeys checks a password as a login does, and opens no session.
 func (s *Service) OpenKeys(ctx context.Context, user identity.UserID, password []byte) (chat.Keys, error) {
 	keys, err := s.check(ctx, user, password)

@@ -52,7 +52,10 @@ type Service struct {
 
 // New returns a service. Users whose mail it watches for are read when Run
 // begins.
-func New(cfg chat.Config) *Service {
+func New(cfg chat.Config) *Service { return NewGuarded(cfg, unguarded{}) }
+
+// NewGuarded is New with a guard before every login.
+func NewGuarded(cfg chat.Config, guard Guard) *Service {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
@@ -72,7 +75,7 @@ func New(cfg chat.Config) *Service {
 		cfg.ReceiptDelay = 2 * time.Second
 	}
 	s := &Service{
-		cfg: cfg, guard: unguarded{}, inbox: newMailbox(), naps: history.NewNaps(cfg.Store, cfg.Clock), pins: delivery.NewPins(cfg.Store), jobs: new(delivery.Jobs),
+		cfg: cfg, guard: guard, inbox: newMailbox(), naps: history.NewNaps(cfg.Store, cfg.Clock), pins: delivery.NewPins(cfg.Store), jobs: new(delivery.Jobs),
 		sessions:  make(map[identity.UserID]*Session),
 		waiting:   make(map[identity.UserID]map[bundle.ID]bool),
 		archivers: archivers{by: map[identity.UserID]archiver{}},

@@ -1,0 +1,100 @@
+package node
+
+import (
+	"slices"
+
+	"outrider/node/admin"
+	"outrider/node/api"
+	"outrider/node/api/console"
+	"outrider/node/api/mapfiles"
+	"outrider/node/api/nodes"
+	"outrider/node/archive"
+	"outrider/node/border"
+	"outrider/node/calls"
+	"outrider/node/clocks"
+	"outrider/node/internal/access"
+	"outrider/node/internal/activity"
+	"outrider/node/internal/configlink"
+	"outrider/node/internal/httpd"
+	"outrider/node/internal/invitation"
+	"outrider/node/internal/linking"
+	"outrider/node/internal/sso"
+	"outrider/node/internal/status"
+	"outrider/node/linkpreview"
+	"outrider/node/mail"
+	"outrider/node/maps"
+	"outrider/node/nets"
+	"outrider/node/page"
+	"outrider/node/reach"
+	"outrider/node/rules"
+	"outrider/node/tak"
+	"outrider/node/typing"
+	"outrider/node/uplink"
+)
+
+// apiConfig is what the API needs both while the node enrols and afterwards.
+func (n *Node) apiConfig() api.Config {
+	site := n.listeners.Page
+	return api.Config{
+		Hosts: n.listeners.Hosts, HostAllowed: site.HostAllowed, OldDevice: site.OldDevice, Hub: n.hub, Web: site.WithInstall(n.page()), Log: n.log,
+		Features: []api.Feature{api.Mount(status.HealthRoutes(n.figures.Health), page.Routes(site))},
+	}
+}
+
+// server returns the API of a member.
+func (n *member) server() *api.Server {
+	c := n.apiConfig()
+	c.Chat, c.Node, c.Position = n.calls.Chat(n.unlocks.Chat(api.ChatService(n.chat))), n.monitor, n.where
+	c.PageLock, c.Shut, c.CatchUp, c.Standing = n.cfg.Page.Lock(), n.unlocks.Shut, n.control.Await, n.hosted.Standing
+	c.Features = append(c.Features,
+		api.Mount(n.routes()),
+		api.Observe(n.activity.Request),
+		api.ServeArrivals(n.chat.Session),
+		api.ServeCameras(n.cameras),
+		api.ServeCarrier(n.drives),
+		api.ServeConferences(n.calls.Conferences()),
+		api.ServeConsole(console.Deps{Home: n.home, Office: n.admin, Roster: n.roster, People: n.policies().People, Audit: n.audit.Page, Log: n.log}),
+		api.ServeCredentials(n.credentialSources(), n.accounts.FindUser),
+		api.ServeGuard(n.guard),
+		api.ServeKeep(n.chat.KeepKey, n.home.Place("uploads"), int64(n.cfg.FreeFloor())),
+		api.ServeOpenAPI(),
+		api.ServeTokens(n.tokens, n.unlockByToken),
+		serveVerification(n.chat),
+	)
+	return api.New(c)
+}
+
+// routes collects the tables of the features. A new feature adds its line here.
+func (n *member) routes() httpd.Table {
+	provider := func() string { return n.guard.Network().SSOProvider }
+	return slices.Concat(
+		access.Routes(n.guard, n.admin.Suspend),
+		activity.Routes(n.activity.Events, n.usage),
+		admin.AccountRoutes(n.accounts),
+		admin.AdminRoutes(admin.Council{Office: n.admin}),
+		admin.BatchRoutes(n.admin.InviteMany),
+		admin.LossRoutes(n.losses().Revoke),
+		admin.NetworkRoutes(joiningProvision{Office: n.admin, Home: n.home, Secrets: n.secrets, Reach: n.reach, Published: n.control.PublishSoon, Linked: n.linked}),
+		archive.LogbookRoutes(n.logbook()),
+		archive.QueueRoutes(n.recorder().Records, n.seals.Sign),
+		border.Routes(border.Office{Border: n.border}),
+		calls.Routes(n.calls),
+		configlink.CardRoutes(n.home.ID(), n.fleet.Card),
+		configlink.Routes(n.configLinks()),
+		invitation.Routes(n.accounts.AcceptInvitation),
+		linking.Routes(n.linking),
+		linkpreview.Routes(n.rules.PreviewHosts),
+		mail.Routes(n.post, n.log),
+		mapfiles.Routes(maps.Within(n.home.Path("maps"), n.cfg.FreeFloor())),
+		nets.Routes(n.nets),
+		nodes.Routes(n.fleet),
+		reach.Routes(n.reach.Ping),
+		rules.PetitionRoutes(n.policies()),
+		rules.Routes(n.policies()),
+		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now), n.admin, n.guard.Confirm),
+		tak.Routes(n.bridge),
+		clocks.Routes(n.time.Confirm),
+		typing.Routes(n.typing.Type),
+		uplink.Routes(n.coreAccess()),
+	)
+}

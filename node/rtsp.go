@@ -1,0 +1,23 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"outrider/node/config"
+	"outrider/node/internal/rtsp"
+)
+
+// rtspRun serves until ctx ends. A failure of video must not stop the node, so it is retried.
+func rtspRun(ctx context.Context, cfg rtsp.Config) error {
+	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
+		if err := rtsp.Serve(ctx, cfg); err != nil {
+			cfg.Log.Error("the RTSP server has failed; retrying", "err", config.PortHint(err))
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
