@@ -10,6 +10,7 @@ import (
 	"outrider/node/api"
 	"outrider/node/home"
 	"outrider/node/internal/invitation"
+	"outrider/node/internal/joining"
 	"outrider/node/reach"
 	"outrider/node/rules"
 )
@@ -27,8 +28,8 @@ func (n *Node) enrol(ctx context.Context, m *home.Membership, ready func(Ready))
 	if err != nil {
 		return err
 	}
-	answers := &joiningPending{Home: n.home, Gate: n.gate, About: n.process.Status, Log: n.log}
-	byDrive := joiningRootSeeker{Network: m.ID, Found: make(chan *identity.RootRecord)}
+	answers := &joining.Pending{Home: n.home, Gate: n.gate, About: n.process.Status, Log: n.log}
+	byDrive := joining.RootSeeker{Network: m.ID, Found: make(chan *identity.RootRecord)}
 	c := n.apiConfig()
 	c.Chat, c.Node = answers, answers
 	c.Features = append(c.Features, api.ServeCarrier(byDrive), api.Mount(rules.Routes(answers), admin.NetworkRoutes(answers), invitation.Routes(answers.AcceptInvitation)))

@@ -23,16 +23,22 @@ import (
 	"outrider/node/fleet"
 	"outrider/node/home"
 	"outrider/node/internal/access"
+	"outrider/node/internal/activity"
 	"outrider/node/internal/apitoken"
 	"outrider/node/internal/audit"
 	"outrider/node/internal/credentials"
+	"outrider/node/internal/directory"
 	"outrider/node/internal/gateway"
 	"outrider/node/internal/linking"
+	"outrider/node/internal/monitor"
+	"outrider/node/internal/timekeeper"
+	"outrider/node/internal/trust"
 	"outrider/node/live"
 	"outrider/node/mail"
 	"outrider/node/nets"
 	"outrider/node/reach"
 	"outrider/node/rules"
+	"outrider/node/stick"
 	"outrider/node/tak"
 	"outrider/node/typing"
 	"outrider/node/uplink"
@@ -53,7 +59,7 @@ type member struct {
 	chat    *users.Service
 	post    *mail.Post
 	control *control.Replicator
-	people  directoryPeople
+	people  directory.People
 	where   *live.Shares
 	unlocks *tak.Unlocks
 	tokens  *apitoken.Store
@@ -76,16 +82,16 @@ type member struct {
 	admin    *admin.Office
 	audit    *audit.Service
 	disk     *disk.Watch
-	activity activityObserver
+	activity activity.Observer
 	fleet    *fleet.Manager
 
-	hosted      directoryGuarded
-	secrets     *trustSecrets
-	rotation    *trustRotation
-	revocations *trustRevocations
-	time        *timekeeperKeeper
-	drives      *stickHost
-	monitor     *monitorMember
+	hosted      directory.Guarded
+	secrets     *trust.Secrets
+	rotation    *trust.Rotation
+	revocations *trust.Revocations
+	time        *timekeeper.Keeper
+	drives      *stick.Host
+	monitor     *monitor.Member
 }
 
 // newMember opens the store and makes all parts. Nothing runs yet.
@@ -169,8 +175,4 @@ func sleep(ctx context.Context, d time.Duration) {
 	case <-ctx.Done():
 	case <-t.C:
 	}
-}
-
-func (n *member) newLiveShares() *live.Shares {
-	return live.New(live.Deps{Settings: n.cfg, Chat: n.chat, Now: n.clock.Now, Log: n.log, Time: n.clock.Receive})
 }

@@ -29,6 +29,9 @@ import (
 	"outrider/node/figures"
 	"outrider/node/fleet"
 	"outrider/node/home"
+	"outrider/node/internal/listeners"
+	"outrider/node/internal/monitor"
+	"outrider/node/internal/trust"
 	"outrider/node/reach"
 	"outrider/store"
 )
@@ -72,8 +75,8 @@ type Node struct {
 	adminInterval time.Duration // how often the admin service looks for work
 
 	// Run makes these.
-	listeners *listenersSet
-	process   *monitorProcess
+	listeners *listeners.Set
+	process   *monitor.Process
 	figures   *figures.Figures
 
 	asked  sync.RWMutex // held for reading while the member is asked for figures
@@ -104,12 +107,12 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	}
 	disk.TellRepairs(n.home.Shelf(), n.log)
 	keepSettings(n.home)
-	open, err := listenersOpen(n.home, n.cfg, n.clock.Now, n.around.Listen, n.log)
+	open, err := listeners.Open(n.home, n.cfg, n.clock.Now, n.around.Listen, n.log)
 	if err != nil {
 		return config.PortHint(err)
 	}
 	n.listeners = open
-	n.process = &monitorProcess{Home: n.home, Version: n.version, Started: n.started, Refused: open.Refused}
+	n.process = &monitor.Process{Home: n.home, Version: n.version, Started: n.started, Refused: open.Refused}
 	n.figures = figures.New(figures.Deps{
 		Version: n.version, Started: n.started, Settings: n.cfg, Clock: n.clock, Synced: clocks.KernelSynced, Guests: open.Metrics, Log: n.log, Ask: n.askMember,
 	})
@@ -119,7 +122,7 @@ func (n *Node) Run(ctx context.Context, ready func(Ready)) error {
 	if err != nil {
 		return config.PortHint(errors.Join(err, open.Close()))
 	}
-	n.near.SetKeys(trustGossipKeys(m, n.clock.Now()).All)
+	n.near.SetKeys(trust.GossipKeys(m, n.clock.Now()).All)
 	measure := reach.Measure(n.cfg, n.home.ID(), n.near, n.around.Interfaces, n.log)
 	announce := reach.Announce(n.cfg, n.home.ID(), n.near, n.log)
 	g, ctx := errgroup.WithContext(ctx)

@@ -14,6 +14,7 @@ import (
 	"outrider/node/config"
 	"outrider/node/control"
 	"outrider/node/home"
+	"outrider/node/internal/joining"
 	"outrider/node/rules"
 	"outrider/offline/roster"
 	"outrider/store"
@@ -102,5 +103,5 @@ func atRest(h *Home, c config.Config, log *slog.Logger) (*roster.Roster, *store.
 
 // Join applies a join link, whether the node runs or not.
 func Join(ctx context.Context, h *Home, j admin.NewJoin) (admin.Joined, error) {
-	return joiningJoin(ctx, h, j)
+	return joining.Join(ctx, h, j)
 }

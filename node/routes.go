@@ -1,8 +1,12 @@
 package node
 
 import (
+	"context"
+	"net/http"
 	"slices"
 
+	"outrider/mesh/envelope/content"
+	"outrider/mesh/identity"
 	"outrider/node/admin"
 	"outrider/node/api"
 	"outrider/node/api/console"
@@ -11,15 +15,18 @@ import (
 	"outrider/node/archive"
 	"outrider/node/border"
 	"outrider/node/calls"
-	"outrider/node/clocks"
+	"outrider/node/chat"
+	"outrider/node/chat/users"
 	"outrider/node/internal/access"
 	"outrider/node/internal/activity"
 	"outrider/node/internal/configlink"
 	"outrider/node/internal/httpd"
 	"outrider/node/internal/invitation"
+	"outrider/node/internal/joining"
 	"outrider/node/internal/linking"
 	"outrider/node/internal/sso"
 	"outrider/node/internal/status"
+	"outrider/node/internal/timekeeper"
 	"outrider/node/linkpreview"
 	"outrider/node/mail"
 	"outrider/node/maps"
@@ -74,7 +81,7 @@ func (n *member) routes() httpd.Table {
 		admin.AdminRoutes(admin.Council{Office: n.admin}),
 		admin.BatchRoutes(n.admin.InviteMany),
 		admin.LossRoutes(n.losses().Revoke),
-		admin.NetworkRoutes(joiningProvision{Office: n.admin, Home: n.home, Secrets: n.secrets, Reach: n.reach, Published: n.control.PublishSoon, Linked: n.linked}),
+		admin.NetworkRoutes(joining.Provision{Office: n.admin, Home: n.home, Secrets: n.secrets, Reach: n.reach, Published: n.control.PublishSoon, Linked: n.linked}),
 		archive.LogbookRoutes(n.logbook()),
 		archive.QueueRoutes(n.recorder().Records, n.seals.Sign),
 		border.Routes(border.Office{Border: n.border}),
@@ -93,8 +100,25 @@ func (n *member) routes() httpd.Table {
 		rules.Routes(n.policies()),
 		sso.Routes(sso.New(n.root.ID(), provider, n.clock.Now), n.admin, n.guard.Confirm),
 		tak.Routes(n.bridge),
-		clocks.Routes(n.time.Confirm),
+		timekeeper.Routes(n.time.Confirm),
 		typing.Routes(n.typing.Type),
 		uplink.Routes(n.coreAccess()),
 	)
+}
+
+func (n *Node) page() http.Handler {
+	if n.web == nil {
+		return http.NotFoundHandler()
+	}
+	return n.web
+}
+
+func serveVerification(service *users.Service) api.Feature {
+	return api.ServeVerification(func(ctx context.Context, from, to identity.UserID, step content.VerifyStep, fingerprint, once string) (chat.Message, error) {
+		s, ok := service.Session(from)
+		if !ok {
+			return chat.Message{}, chat.ErrLocked
+		}
+		return users.Verify(ctx, s, to, step, fingerprint, once)
+	})
 }

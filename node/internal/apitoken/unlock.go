@@ -1,0 +1,18 @@
+package apitoken
+
+import (
+	"context"
+
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/users"
+)
+
+// Unlock opens an account with the keys that a token has decrypted.
+func Unlock(ctx context.Context, service *users.Service, user identity.UserID, keys chat.Keys) (*users.Session, error) {
+	s, err := service.UnlockKeys(ctx, user, keys)
+	if err == nil && s.Device != keys.Device.Public().DeviceID() { // the user is logged in with newer keys
+		return nil, ErrInvalid
+	}
+	return s, err
+}

@@ -1,0 +1,65 @@
+package monitor
+
+import (
+	"slices"
+	"time"
+
+	"outrider/mesh"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/internal/radio"
+	"outrider/node/reach"
+)
+
+// fullLoad is the load of a full channel, in per cent. Lost frames and the pauses
+// between senders take the rest, and are not counted.
+const fullLoad = 60
+
+// overloaded reports whether more is offered than a channel carries. Files take
+// whatever airtime is spare, so their load and their backlog alone mean nothing.
+func overloaded(c mesh.ChannelStatus) bool {
+	return c.LoadPercent >= fullLoad && c.MessageAge >= 30*time.Second ||
+		c.LoadPercent-c.LoadByKind["files"] >= fullLoad && c.BacklogAge >= 2*time.Minute
+}
+
+// channelViews joins the probes' verdicts with the broadcast link's measurements.
+func channelViews(interfaces []reach.Interface, served []mesh.ChannelStatus) (out []wire.Channel) {
+	for _, in := range interfaces {
+		if in.Mode != radio.Broadcast.String() && in.Mode != radio.Sparse.String() {
+			continue
+		}
+		c := mesh.ChannelStatus{RateBps: in.RateBps}
+		if i := slices.IndexFunc(served, func(c mesh.ChannelStatus) bool { return c.Name == in.Name }); i >= 0 {
+			c = served[i]
+		}
+		v := wire.Channel{
+			Interface: in.Name, Mode: in.Mode, RateBps: c.RateBps, Neighbours: len(c.Neighbours),
+			LoadPercent: c.LoadPercent, LossPercent: c.LossPercent, QueueDelayMS: c.QueueDelay.Milliseconds(),
+			LoadByKind: map[string]int{}, AirtimeS: map[string]float64{},
+			Backlog: c.Backlog, BacklogBytes: c.BacklogBytes, BacklogAgeS: int64(c.BacklogAge / time.Second),
+			MessageAgeS: int64(c.MessageAge / time.Second), Overloaded: overloaded(c), Rejected: c.Rejected,
+		}
+		for kind, d := range c.Airtime {
+			v.LoadByKind[kind], v.AirtimeS[kind] = c.LoadByKind[kind], float64(d.Milliseconds())/1000
+		}
+		for _, addr := range in.Unicast {
+			v.Unicast = append(v.Unicast, addr.String())
+		}
+		out = append(out, v)
+	}
+	return out
+}
+
+// Thinnest is the channel that leaves the least to each node. One on which nobody is heard
+// does not count: its rate is a guess.
+func Thinnest(channels []mesh.ChannelStatus) (out chat.Channel) {
+	for _, c := range channels {
+		nodes := len(c.Neighbours) + 1
+		if nodes > 1 && (out.Nodes == 0 || c.RateBps/uint64(nodes) < out.RateBps/uint64(out.Nodes)) {
+			out = chat.Channel{RateBps: c.RateBps, Nodes: nodes, Mail: c.Airtime["urgent"] + c.Airtime["messages"], BacklogAge: c.BacklogAge}
+			out.Backlog, out.Overloaded, out.Load, out.Loss = c.Backlog, overloaded(c), c.LoadPercent, c.LossPercent
+			out.MessageLoad, out.FileLoad, out.PositionLoad = c.LoadByKind["urgent"]+c.LoadByKind["messages"], c.LoadByKind["files"], c.LoadByKind["positions"]
+		}
+	}
+	return out
+}

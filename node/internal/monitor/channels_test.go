@@ -1,0 +1,59 @@
+package monitor
+
+import (
+	"net/netip"
+	"testing"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/reach"
+)
+
+func TestAFileInSpareAirtimeIsNoOverload(t *testing.T) {
+	for name, c := range map[string]struct {
+		load, files      int
+		backlog, message time.Duration
+		want             bool
+	}{
+		"a large file":           {95, 75, time.Hour, time.Second, false},
+		"messages behind a file": {95, 75, time.Hour, time.Minute, true},
+		"a burst":                {95, 0, 10 * time.Second, 10 * time.Second, false},
+		"positions fill it":      {85, 5, 5 * time.Minute, 0, true},
+		"stalled, but idle":      {5, 0, time.Hour, time.Hour, false},
+	} {
+		s := mesh.ChannelStatus{LoadPercent: c.load, LoadByKind: map[string]int{"files": c.files}, BacklogAge: c.backlog, MessageAge: c.message}
+		if got := overloaded(s); got != c.want {
+			t.Errorf("%s: overloaded is %v", name, got)
+		}
+	}
+}
+
+func TestOnlyThinInterfacesAreChannels(t *testing.T) {
+	got := channelViews([]reach.Interface{
+		{Name: "eth0", Mode: "links", RateBps: 1e9},
+		{Name: "vhf", Mode: "broadcast", RateBps: 50_000, Unicast: []netip.Addr{netip.MustParseAddr("192.0.2.7")}},
+		{Name: "hf", Mode: "sparse", RateBps: 9580},
+	}, []mesh.ChannelStatus{{Name: "vhf", RateBps: 63_800, Airtime: map[string]time.Duration{"files": time.Minute}, LoadByKind: map[string]int{"files": 40}}})
+	if len(got) != 2 {
+		t.Fatalf("%+v", got)
+	}
+	if c := got[0]; c.RateText() != "64 kb/s" || c.LoadText() != "files 40 %" || c.AirtimeS["files"] != 60 || len(c.Unicast) != 1 {
+		t.Errorf("broadcast: %+v", c)
+	}
+	if c := got[1]; c.RateText() != "9.6 kb/s" || c.LoadText() != "idle" {
+		t.Errorf("sparse: %+v", c)
+	}
+}
+
+func TestChatGoesByTheThinnestChannelInUse(t *testing.T) {
+	got := Thinnest([]mesh.ChannelStatus{
+		{RateBps: 1200},
+		{RateBps: 9600, Neighbours: make([]identity.NodeID, 1)},
+		{RateBps: 64_000, Neighbours: make([]identity.NodeID, 29), Airtime: map[string]time.Duration{"urgent": 1, "messages": 2, "files": 4}},
+	})
+	if want := (chat.Channel{RateBps: 64_000, Nodes: 30, Mail: 3}); got != want {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}

@@ -1,0 +1,205 @@
+// Package monitor collects a node's status, warnings and health data from its components.
+// It caches the answers that are expensive to compute.
+package monitor
+
+import (
+	"context"
+	"encoding/hex"
+	"slices"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/crowd"
+	"outrider/mesh/identity"
+	"outrider/node/admin"
+	"outrider/node/api/wire"
+	"outrider/node/archive"
+	"outrider/node/calls"
+	"outrider/node/chat/users"
+	"outrider/node/clocks"
+	"outrider/node/config"
+	"outrider/node/disk"
+	"outrider/node/figures"
+	"outrider/node/home"
+	"outrider/node/internal/status"
+	"outrider/node/reach"
+	"outrider/node/rules"
+	"outrider/node/stick"
+	"outrider/node/tak"
+	"outrider/node/uplink"
+	"outrider/offline/roster"
+	"outrider/store"
+)
+
+// A Process reports what is known of a node before it is a member.
+type Process struct {
+	Home    *home.Home
+	Version string
+	Started time.Time
+	Refused func() []crowd.Report // at the API's listeners
+
+	turnedAway recent[[]crowd.Report]
+}
+
+// Status describes the node.
+func (p *Process) Status() status.Status {
+	s := p.about()
+	s.Refused = p.turnedAway.get(p.Refused)
+	return s
+}
+
+func (p *Process) about() status.Status {
+	s := status.Status{Node: p.Home.ID(), Version: p.Version, Uptime: time.Since(p.Started), Locked: true}
+	if m := p.Home.Network(); m != nil {
+		s.Network, s.NetworkName = m.ID, m.Name
+	}
+	return s
+}
+
+// A Member reads the components of a member. It implements status.Node.
+type Member struct {
+	*reach.Reach // peers, links and contacts
+
+	Process  *Process
+	Settings config.Config
+	Clock    *clocks.Clock
+	Store    *store.Store
+	Disk     *disk.Watch
+	Roster   *roster.Roster
+	Rules    *rules.Rules
+	Admin    *admin.Office
+	Agent    *mesh.Shell
+	Core     *uplink.Uplink
+	Drives   *stick.Host
+	Chat     *users.Service
+	Calls    *calls.Calls
+	Bridge   *tak.Service
+	NameOf   func(identity.NodeID) string
+	Cloned   func() bool // another machine uses this node's key
+
+	agentStatus recent[mesh.Status]
+	turnedAway  recent[[]crowd.Report]
+	ofNetwork   recent[[]string] // warnings
+}
+
+// Status describes the node.
+func (n *Member) Status(context.Context) status.Status {
+	s := n.Process.about()
+	s.Refused = n.turnedAway.get(n.refused)
+	st := n.status()
+	s.Bundles, s.Bytes, s.LimitBytes, s.Contacts = st.Held, st.Bytes, st.MaxByte, len(Linked(n.Agent))
+	s.Syncs = n.Store.Syncs()
+	s.Channels = n.radioChannels()
+	for _, id := range n.FailingDials() {
+		s.FailingDials = append(s.FailingDials, wire.NamedNode{Node: id.String(), Name: n.NameOf(id)})
+	}
+	s.Warnings, s.Missing = append(n.warnings(), n.Disk.Warnings()...), n.Disk.Missing()
+	for _, h := range n.Chat.Hosted() {
+		s.Locked = s.Locked && !h.Unlocked
+	}
+	return s
+}
+
+// warnings returns the codes of what the operator must know.
+func (n *Member) warnings() (codes []string) {
+	m := n.Process.Home.Network()
+	switch {
+	case n.Clock.Suspect():
+		codes = append(codes, "clock_behind")
+	case !n.Clock.Trusted():
+		codes = append(codes, "clock_unconfirmed")
+	}
+	if _, date := n.Clock.Disputed(); !date.IsZero() {
+		codes = append(codes, "clock_disputed")
+	}
+	st := n.status()
+	if st.AgeUncertain {
+		codes = append(codes, "age_uncertain")
+	}
+	if figures.Full(st, n.Store, n.Settings) {
+		codes = append(codes, "store_full")
+	}
+	if m.Unverified != nil {
+		codes = append(codes, "join_unverified")
+	}
+	if m.Void {
+		codes = append(codes, "join_void")
+	}
+	codes = append(codes, n.ofNetwork.get(n.Admin.NetworkWarnings)...)
+	codes = append(codes, n.Chat.CopyWarnings()...)
+	codes = append(codes, n.Admin.Warnings()...)
+	codes = append(codes, n.Rules.Warnings(n.Clock.Now())...)
+	slices.Sort(codes)
+	return slices.Compact(codes)
+}
+
+func (n *Member) radioChannels() []wire.Channel {
+	return channelViews(n.Reach.Interfaces(), n.Agent.Channels())
+}
+
+// Figures returns the sources of health data and metrics.
+func (n *Member) Figures() figures.Member {
+	return figures.Member{
+		Cloned: n.Cloned,
+		Status: n.status, Neighbours: n.neighbours, Reach: n.Reach, Hosted: n.Chat.Hosted, Store: n.Store, Failing: n.Disk.Failing, Endings: n.endingKinds,
+		Rest: func(h *wire.Health) {
+			n.coreHealth(h)
+			if signer, date := n.Clock.Disputed(); !date.IsZero() {
+				h.Clock.Disputed, h.Clock.DisputedBy = date, hex.EncodeToString(signer[:])
+			}
+			h.Channels = n.radioChannels()
+			tak := n.Bridge.Current().Stats()
+			h.TAKRefused, h.TAKOldTLS, h.TAKLosses = tak.Refused, tak.OldTLS, n.Bridge.Current().Losses()
+			h.TAKFeeds = n.Bridge.Current().Feeds()
+			h.Calls, h.Archives, h.Carry = n.Calls.Health(), archive.Health(n.Chat.ArchiveHealth()), n.Drives.Last()
+		},
+	}
+}
+
+// status is the agent's, cached.
+func (n *Member) status() mesh.Status { return n.agentStatus.get(n.Agent.Status) }
+
+// endingKinds counts the certificates that end soon or have ended and were not
+// renewed.
+func (n *Member) endingKinds() map[string]int {
+	count := map[string]int{}
+	for _, e := range admin.Troubles(n.Roster, n.Clock.Now()) {
+		count[e.Kind]++
+	}
+	return count
+}
+
+// neighbours tells how the nodes in contact stand, which the agent has to find
+// out.
+func (n *Member) neighbours() []mesh.Neighbour {
+	return slices.DeleteFunc(n.Agent.Neighbours(), func(nb mesh.Neighbour) bool { return nb.Peer == uplink.CoreNode })
+}
+
+// coreHealth fills in the state of the uplink.
+func (n *Member) coreHealth(h *wire.Health) {
+	c := n.Core.Core()
+	h.Core = wire.HealthCore{Up: c.Up, Reached: c.Reached, Stored: c.Stored, Present: c.Present, Resent: c.Resent, Pulled: c.Pulled}
+}
+
+func (n *Member) refused() []crowd.Report {
+	return append(n.Process.Refused(), n.Reach.Refused()...)
+}
+
+// Heard returns when each peer, and the core, was last heard.
+func (n *Member) Heard(ctx context.Context) map[identity.NodeID]time.Time {
+	heard := map[identity.NodeID]time.Time{}
+	for _, p := range n.Reach.Peers(ctx) {
+		if heard[p.ID] = p.LastHeard; p.Up {
+			heard[p.ID] = n.Clock.Now()
+		}
+	}
+	if up, _ := n.Core.Standing(); up {
+		heard[uplink.CoreNode] = n.Clock.Now()
+	}
+	return heard
+}
+
+// Linked returns the nodes in contact; the core is none.
+func Linked(agent *mesh.Shell) []identity.NodeID {
+	return slices.DeleteFunc(agent.Linked(), func(id identity.NodeID) bool { return id == uplink.CoreNode })
+}

@@ -1,0 +1,161 @@
+// Package timekeeper acts on the verdicts of package clocks. Once the clock is trusted, it counts
+// the node's downtime and checks again what was accepted before. It saves the clock's lower bound.
+package timekeeper
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"outrider/mesh"
+	"outrider/mesh/identity"
+	"outrider/node/chat"
+	"outrider/node/chat/users"
+	"outrider/node/clocks"
+	"outrider/node/control"
+	"outrider/node/home"
+	"outrider/node/rules"
+	"outrider/offline/roster"
+	"outrider/store"
+)
+
+// A Keeper saves the clock's state, and tells the components when the clock becomes trusted.
+type Keeper struct {
+	Clock   *clocks.Clock
+	Home    *home.Home
+	Store   *store.Store
+	Roster  *roster.Roster
+	Rules   *rules.Rules
+	Agent   *mesh.Shell
+	Control *control.Replicator
+	Reach   interface {
+		Recheck()
+		WakeUp()
+	}
+	Chat *users.Service
+	Log  *slog.Logger
+
+	saving sync.Mutex // held from reading the clock's floor to writing it
+}
+
+// Watch does what has waited for a trusted clock, as soon as there is one: the
+// time switched off is counted, and what the clock let in is judged again.
+func (k *Keeper) Watch(ctx context.Context) error {
+	behind := k.Clock.Suspect()
+	if !k.Clock.Await(ctx, k.Roster.Changed) {
+		return nil
+	}
+	if behind {
+		k.settled()
+	}
+	ran, stepped := k.Clock.Ran()
+	if err := k.Rules.Confirm(k.Clock.Now(), ran, stepped); err != nil {
+		return err
+	}
+	if err := k.judgeJoin(ran, stepped); err != nil || !k.Clock.AwaitCorroborated(ctx, k.Roster.Changed) {
+		return err
+	}
+	if off, some := k.Clock.Uncounted(); some {
+		k.CountOff(ctx, off)
+	}
+	return nil
+}
+
+// CountOff makes what was here before this run older by the time switched off.
+// The agent knows whether that was counted before. Where the disk does not take
+// it, old messages live longer.
+func (k *Keeper) CountOff(ctx context.Context, off time.Duration) {
+	counted, err := k.Agent.CountOff(ctx, off)
+	if counted {
+		k.Log.Info("the clock is now trusted; downtime counts towards message lifetimes", "dur", off)
+		k.Control.RewrapSoon()
+		err = k.Chat.CountOff(ctx, off)
+	}
+	if err != nil && ctx.Err() == nil {
+		k.Log.Warn("cannot apply downtime everywhere; old messages expire later", "err", err)
+	}
+}
+
+// Confirm trusts the clock if it agrees with the operator's time.
+func (k *Keeper) Confirm(ctx context.Context, now time.Time) error {
+	if !k.Clock.Overrule(now) {
+		return &chat.Plain{Text: "the node's clock is more than an hour from that time; set the clock, then try again", Is: chat.ErrState}
+	}
+	k.Log.Info("the operator confirmed the clock")
+	k.settled()
+	return k.save(ctx)
+}
+
+// settled retries what was refused or deferred because of the date.
+func (k *Keeper) settled() {
+	k.Agent.Reconsider() // what seemed expired
+	k.Agent.Rejudge()
+	k.Roster.Announce()
+	k.Reach.WakeUp()
+}
+
+// The clock's evidence is in the store: earlier releases refuse a state file with a
+// field that they do not know.
+const bucketClock, keyEvidence = "clock", "evidence"
+
+// save writes the floor and its evidence for the next start.
+func (k *Keeper) save(ctx context.Context) error {
+	k.saving.Lock()
+	defer k.saving.Unlock()
+	raw, err := identity.Marshal(k.Clock.Evidence())
+	if err == nil {
+		err = k.Store.Commit(context.WithoutCancel(ctx), store.PutKV{Bucket: bucketClock, Key: keyEvidence, Value: raw})
+	}
+	return errors.Join(err, k.Home.KeepFloor(k.Clock.Floor()))
+}
+
+// KeepFloor saves the clock now and then and at the end. A disk that takes nothing
+// keeps the older floor, which is no reason to stop.
+func (k *Keeper) KeepFloor(ctx context.Context) error {
+	tick := time.NewTicker(home.FloorStep)
+	defer tick.Stop()
+	for ctx.Err() == nil {
+		select {
+		case <-tick.C:
+			k.Clock.VouchedBy() // asks the kernel: NTP may have come after an admin's date
+		case <-ctx.Done():
+		}
+		if err := k.save(ctx); err != nil {
+			k.Log.Warn("cannot save the clock's lower bound", "err", err)
+		}
+	}
+	return nil
+}
+
+// judgeJoin decides about a join that was accepted unverified; ran is how long
+// this node has been up, stepped whether its clock was set since. An admin's final
+// certificate settles it whatever the clock said. Void means that the node says
+// hello to nobody and admits nobody until it has a new link; what it holds it keeps.
+func (k *Keeper) judgeJoin(ran time.Duration, stepped bool) error {
+	m := k.Home.Network()
+	if m.Unverified == nil {
+		return nil
+	}
+	now := k.Clock.Now()
+	void := m.Unverified.Late(now, ran, stepped) && !k.Roster.Confirmed()
+	if err := k.Home.SettleJoin(void); err != nil {
+		return err
+	}
+	if void {
+		k.Log.Error("this node's join is invalid: the join link had expired", "err", home.ErrJoinVoid)
+		k.Reach.Recheck()
+	}
+	return nil
+}
+
+// Restore gives the clock the evidence of the last run. Without it the floor
+// still holds.
+func Restore(clock *clocks.Clock, s *store.Store, isAdmin func() bool) {
+	var e roster.ClockEvidence
+	if raw, err := s.Get(bucketClock, keyEvidence); err != nil || identity.UnmarshalOpen(raw, &e) != nil {
+		e = roster.ClockEvidence{}
+	}
+	clock.Restore(e, isAdmin)
+}

@@ -1,0 +1,64 @@
+package stick
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync/atomic"
+
+	"outrider/mesh/cla"
+	"outrider/mesh/cla/pipe"
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/clocks"
+	"outrider/offline/roster"
+)
+
+// A Host is the node's side of a sync with a USB drive, whose agent is a neighbour that the
+// operator vouches for. It implements [Carrier].
+type Host struct {
+	Roster *roster.Roster
+	Clock  *clocks.Clock
+	Serve  func(context.Context, cla.Link) // until the link ends
+
+	active atomic.Int32
+	last   atomic.Pointer[wire.HealthCarry]
+}
+
+// Syncing reports whether a drive is connected now.
+func (h *Host) Syncing() bool { return h.active.Load() > 0 }
+
+// Last returns the result of the last sync, or nil.
+func (h *Host) Last() *wire.HealthCarry { return h.last.Load() }
+
+// CarryTerms tells a drive's agent what it must know of the network.
+func (h *Host) CarryTerms() CarryTerms {
+	secret := h.Roster.Secrets()[0]
+	return CarryTerms{
+		Network: h.Roster.Root().ID(), Root: h.Roster.Root().Raw(), Salt: secret.ReconcileSalt(), Generation: uint64(secret.Generation),
+		Opsec: h.Roster.Root().Preset() == identity.PresetOpsec, Ceiling: h.Roster.Root().Preset().MaxDelay(), ClockTrusted: h.Clock.Trusted() || clocks.KernelSynced(),
+	}
+}
+
+// Carry is a contact with the drive behind conn. It returns when the contact
+// ends.
+func (h *Host) Carry(ctx context.Context, conn net.Conn, medium identity.NodeID) error {
+	stream, ok := conn.(pipe.Conn)
+	if !ok {
+		return fmt.Errorf("node: carry: a stream of type %T cannot be a link", conn)
+	}
+	link := pipe.New(stream, nil, medium, cla.Info{Class: cla.LAN, Addr: "carry", Version: 1})
+	h.active.Add(1)
+	defer h.active.Add(-1)
+	h.Serve(ctx, link)
+	return nil
+}
+
+// Carried remembers how the drive was found, for the operator, until the next
+// contact or the end of the node.
+func (h *Host) Carried(r wire.CarryResult) {
+	h.last.Store(&wire.HealthCarry{Ended: h.Clock.Now(), CarryResult: r})
+}
+
+// TakeRoot has nothing to take: the record is known.
+func (h *Host) TakeRoot(context.Context, []byte) error { return nil }
