@@ -46,7 +46,7 @@ type NewRevocation struct {
 	AdminPassword []byte
 }
 
-// What the interface says as it is.
+// Results that the API returns unchanged.
 type (
 	Revoked  = wire.Revoked
 	Enrolled = wire.Enrolled

@@ -2,6 +2,9 @@
 // socket for the operator's programs and over page listeners for browsers.
 // API.md is its reference and is kept equal to the code.
 //
+// It has the sessions, the event streams and the routes of chat. Every other feature
+// lists its routes beside its service, and [Mount] adds them.
+//
 // Guarantees:
 //
 //   - Nothing a browser on another site, a rebound DNS name, or a machine
@@ -69,7 +72,7 @@ type Config struct {
 	Standing func(identity.UserID) Standing
 	// Position is where the node is; nil while it is enrolling.
 	Position Position
-	// Features are the calls that not every node has, see the Serve functions.
+	// Features add the routes that not every node has: see [Mount] and the Serve functions.
 	Features []Feature
 	// OldDevice notes a request of somebody who is logged in, and reports whether
 	// their device should get this node's own certificate; nil: none should.

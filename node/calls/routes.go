@@ -39,7 +39,7 @@ type Call struct {
 	With chat.Person
 }
 
-// The errors of this file's calls.
+// Errors of a Service.
 var (
 	// ErrCallsOff means that the settings leave calls off.
 	ErrCallsOff = errors.New("api: calls are off on this node")

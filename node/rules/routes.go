@@ -30,7 +30,7 @@ type Peopled interface {
 	People(ctx context.Context) (wire.Roll, error)
 }
 
-// Limits of these calls.
+// Limits of requests.
 const (
 	maxGroupMembers = 2048
 	MaxLink         = 128 << 10 // bytes of text; a frame of 64 KiB in base32 has 105 KB

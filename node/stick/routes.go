@@ -17,20 +17,20 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// A Carrier meets sticks: media whose agent runs in the operator's command
+// A Carrier syncs with USB drives, whose agent runs in the operator's command
 // and speaks the mesh's protocol over the socket.
 type Carrier interface {
 	CarryTerms() CarryTerms
-	// TakeRoot takes the root record of the network from a stick, while the
+	// TakeRoot takes the root record of the network from a drive, while the
 	// node has none (CarryTerms.Root is nil): it has joined and met nobody.
 	TakeRoot(ctx context.Context, raw []byte) error
-	// Carry is a contact; conn is the stick's. It returns when it has ended.
+	// Carry is a contact; conn is the drive's. It returns when it has ended.
 	Carry(ctx context.Context, conn net.Conn, medium identity.NodeID) error
-	// Carried is told of a contact that ended well by whoever has the stick.
+	// Carried is told of a contact that ended well by whoever has the drive.
 	Carried(wire.CarryResult)
 }
 
-// CarryTerms is what a stick's agent must know to take part.
+// CarryTerms is what a drive's agent must know to take part.
 type CarryTerms struct {
 	Node         identity.NodeID
 	Network      identity.NetworkID
@@ -42,7 +42,7 @@ type CarryTerms struct {
 	ClockTrusted bool          // time on the shelf can be counted
 }
 
-// ReadCarryTerms is for whoever has the stick.
+// ReadCarryTerms decodes the terms for the command that has the drive.
 func ReadCarryTerms(t wire.CarryTerms) (out CarryTerms, err error) {
 	salt, err := hex.DecodeString(t.Salt)
 	if err != nil || len(salt) != len(out.Salt) {

@@ -10,7 +10,7 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// Core is the far server, if this node has one.
+// Core is the node's connection to the core server, if it has one.
 type Core interface {
 	Core() CoreStatus
 	// Sync tries the core now and returns when nothing moves any more, or
@@ -18,7 +18,7 @@ type Core interface {
 	Sync(ctx context.Context) (CoreStatus, error)
 }
 
-// CoreStatus is how the way to the core stands.
+// CoreStatus is the state of that connection.
 type CoreStatus struct {
 	Configured bool
 	Up         bool

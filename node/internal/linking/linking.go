@@ -157,7 +157,8 @@ func (s *Service) NewCode(user identity.UserID) (wire.LinkCode, error) {
 	return wire.LinkCode{Code: o.code.text(), Expires: wire.At(out.made.Add(codeLife))}, nil
 }
 
-// Redeem is part of api.Linking.
+// Redeem fetches the account, calls login, and copies the history in the background.
+// It limits attempts itself: waiting for another node must not delay logins.
 func (s *Service) Redeem(ctx context.Context, text string, password []byte, login func(identity.UserID) error) (err error) {
 	code, ok := parseCode(text)
 	if !ok {
@@ -237,7 +238,7 @@ func (s *Service) copyHistory(ctx context.Context, c *client, user identity.User
 	return err
 }
 
-// Status is part of api.Linking.
+// Status reports the progress of a user's linking.
 func (s *Service) Status(user identity.UserID) (status wire.LinkStatus) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"outrider/node/internal/httpd"
 )
 
-// nodeRoutes are the calls about the node and its neighbours.
+// nodeRoutes has the handlers for the node and its neighbours.
 type nodeRoutes struct {
 	node Node
 	chat httpd.Chat
