@@ -20,7 +20,65 @@ import (
 
 // Released names of this package whose declarations lie with their features.
 
-// Types of the features.
+// Errors that the API tells apart.
+type Hinted = apierr.Hinted
+
+// Errors that the API tells apart.
+var (
+	ErrAdminPassword = apierr.ErrAdminPassword
+	ErrCode          = apierr.ErrCode
+	ErrConfig        = apierr.ErrConfig
+	ErrConflict      = apierr.ErrConflict
+	ErrLink          = apierr.ErrLink
+	ErrLoopback      = apierr.ErrLoopback
+	ErrNewKey        = apierr.ErrNewKey
+	ErrNoCore        = apierr.ErrNoCore
+	ErrNoFix         = apierr.ErrNoFix
+	ErrNoNetwork     = apierr.ErrNoNetwork
+	ErrNoReceiver    = apierr.ErrNoReceiver
+	ErrNotAdmin      = apierr.ErrNotAdmin
+	ErrNotMet        = apierr.ErrNotMet
+	ErrWords         = apierr.ErrWords
+)
+
+// What the API needs of chat.
+type (
+	Archiver = httpd.Archiver
+	Chat     = httpd.Chat
+	Files    = httpd.FileStore
+	Mail     = httpd.Mail
+	People   = httpd.People
+	Places   = httpd.Places
+	Rooms    = httpd.Rooms
+	User     = httpd.User
+)
+
+// What the API needs of the node.
+const ContactsKept = status.ContactsKept
+
+// What the API needs of the node.
+type (
+	Contact = status.Contact
+	Link    = status.Link
+	Node    = status.Node
+	Peer    = status.Peer
+	Status  = status.Status
+)
+
+// Deprecated: use package admin.
+const (
+	EnrolmentConflict = admin.EnrolmentConflict
+	EnrolmentUnused   = admin.EnrolmentUnused
+	EnrolmentWaiting  = admin.EnrolmentWaiting
+	MaxCodeTTL        = admin.MaxCodeTTL
+	MaxLinkTTL        = admin.MaxLinkTTL
+	MinCodeTTL        = admin.MinCodeTTL
+	MinLinkTTL        = admin.MinLinkTTL
+	RevokeNode        = admin.RevokeNode
+	RevokeUser        = admin.RevokeUser
+)
+
+// Deprecated: use package admin.
 type (
 	Acceptance    = admin.Acceptance
 	Accounts      = admin.AccountService
@@ -43,39 +101,56 @@ type (
 	Restored      = admin.Restored
 	Revoked       = admin.Revoked
 	Sheet         = admin.Sheet
+)
 
-	Hinted = apierr.Hinted
-
+// Deprecated: use package archive.
+type (
 	Logbook     = archive.LogbookService
 	RecordsFunc = archive.RecordsFunc
 	SignFunc    = archive.SignFunc
+)
 
-	Federation = border.Federation
+// Deprecated: use package border.
+type Federation = border.Federation
 
+// Deprecated: use package calls.
+type (
 	Call  = calls.Call
 	Calls = calls.Service
+)
 
-	Archiver = httpd.Archiver
-	Chat     = httpd.Chat
-	Files    = httpd.FileStore
-	Mail     = httpd.Mail
-	People   = httpd.People
-	Places   = httpd.Places
-	Rooms    = httpd.Rooms
-	User     = httpd.User
+// Deprecated: use package calls.
+var (
+	ErrCallsOff  = calls.ErrCallsOff
+	ErrElsewhere = calls.ErrElsewhere
+)
 
+// Deprecated: use package live.
+type (
 	OwnPosition = live.OwnPosition
 	Position    = live.Position
+)
 
+// Deprecated: use package mail.
+type (
 	Bundles    = mail.Bundles
 	RawArrived = mail.RawArrived
 	RawBundle  = mail.RawBundle
+)
 
+// Deprecated: use package page.
+const MaxCAFor = page.MaxCAFor
+
+// Deprecated: use package page.
+type (
 	Authority = page.Authority
 	NetworkCA = page.NetworkCA
 	PageInfo  = page.PageInfo
 	Door      = page.Service
+)
 
+// Deprecated: use package rules.
+type (
 	ConfigState  = rules.ConfigState
 	Configs      = rules.Configs
 	Foreseen     = rules.Foreseen
@@ -88,63 +163,31 @@ type (
 	Policy       = rules.Policy
 	Reader       = rules.Reader
 	Switch       = rules.Switch
+)
 
-	Contact = status.Contact
-	Link    = status.Link
-	Node    = status.Node
-	Peer    = status.Peer
-	Status  = status.Status
-
+// Deprecated: use package stick.
+type (
 	Carrier    = stick.Carrier
 	CarryTerms = stick.CarryTerms
+)
 
+// Deprecated: use package tak.
+type (
 	ATAK         = tak.ATAK
 	NewTAKClient = tak.NewTAKClient
 	TAKClient    = tak.TAKClient
-
-	Core       = uplink.Core
-	CoreStatus = uplink.CoreStatus
 )
 
-// Constants of the features.
-const (
-	EnrolmentConflict = admin.EnrolmentConflict
-	EnrolmentUnused   = admin.EnrolmentUnused
-	EnrolmentWaiting  = admin.EnrolmentWaiting
-	MaxCodeTTL        = admin.MaxCodeTTL
-	MaxLinkTTL        = admin.MaxLinkTTL
-	MinCodeTTL        = admin.MinCodeTTL
-	MinLinkTTL        = admin.MinLinkTTL
-	RevokeNode        = admin.RevokeNode
-	RevokeUser        = admin.RevokeUser
-
-	MaxCAFor = page.MaxCAFor
-
-	ContactsKept = status.ContactsKept
-)
-
-// Errors of the features.
+// Deprecated: use package tak.
 var (
-	ErrAdminPassword = apierr.ErrAdminPassword
-	ErrCode          = apierr.ErrCode
-	ErrConfig        = apierr.ErrConfig
-	ErrConflict      = apierr.ErrConflict
-	ErrLink          = apierr.ErrLink
-	ErrLoopback      = apierr.ErrLoopback
-	ErrNewKey        = apierr.ErrNewKey
-	ErrNoCore        = apierr.ErrNoCore
-	ErrNoFix         = apierr.ErrNoFix
-	ErrNoNetwork     = apierr.ErrNoNetwork
-	ErrNoReceiver    = apierr.ErrNoReceiver
-	ErrNotAdmin      = apierr.ErrNotAdmin
-	ErrNotMet        = apierr.ErrNotMet
-	ErrWords         = apierr.ErrWords
-
-	ErrCallsOff  = calls.ErrCallsOff
-	ErrElsewhere = calls.ErrElsewhere
-
 	ErrATAKOff  = tak.ErrATAKOff
 	ErrATAKPort = tak.ErrATAKPort
+)
+
+// Deprecated: use package uplink.
+type (
+	Core       = uplink.Core
+	CoreStatus = uplink.CoreStatus
 )
 
 // Sentence is an error as people read it, without the names of packages.
@@ -162,5 +205,5 @@ func Classified(err error) (status int, code, hint string, ok bool) {
 // FolderError gives an error of the data directory one of the classes that the API tells apart.
 func FolderError(err error) error { return apierr.FolderError(err) }
 
-// ReadCarryTerms is [stick.ReadCarryTerms].
+// Deprecated: use [stick.ReadCarryTerms].
 func ReadCarryTerms(t wire.CarryTerms) (CarryTerms, error) { return stick.ReadCarryTerms(t) }
