@@ -137,7 +137,8 @@ func (c *Client) Begin(ctx context.Context, source string) (out wire.SignOn, err
 	}
 	f.config = oauth2.Config{ClientID: clientID, Endpoint: f.provider.Endpoint(), Scopes: []string{oidc.ScopeOpenID, "profile"}}
 	f.config.Endpoint.AuthStyle = oauth2.AuthStyleInParams
-	auth, err := f.config.DeviceAuth(ctx)
+	// DeviceAuth leaves the body open, so a client with a Timeout would leave a goroutine behind.
+	auth, err := f.config.DeviceAuth(oidc.ClientContext(ctx, &http.Client{Transport: transport{}}))
 	if err != nil {
 		return out, unreachable("device authorization")
 	}
