@@ -1,6 +1,7 @@
 package mesh
 
 import (
+	"maps"
 	"slices"
 
 	"outrider/mesh/cla"
@@ -17,34 +18,34 @@ type asking struct {
 }
 
 // ask notes that a neighbour is asked for an id, unless another is already.
-func (m *Machine) ask(l *link, short uint64) bool {
-	a, ok := m.asked[short]
+func (rc *reconciler) ask(l *link, short uint64) bool {
+	a, ok := rc.asked[short]
 	if ok {
-		other := m.links[a.link]
-		if other != nil && (other == l || m.now.Sub(a.at) < patience(other.info.Class)) {
+		other := rc.links.get(a.link)
+		if other != nil && (other == l || rc.env.now.Sub(a.at) < patience(other.info.Class)) {
 			if other != l {
 				a.others |= l.bit
-				m.asked[short] = a
-				m.expect(other)
+				rc.asked[short] = a
+				rc.links.expect(other)
 			}
 			return false
 		}
 		if other != nil {
-			other.asked--
+			rc.on(other).asked--
 		}
-	} else if len(m.asked) >= maxAsked {
+	} else if len(rc.asked) >= maxAsked {
 		return false
 	}
-	m.asked[short] = asking{l.id, m.now, a.others &^ l.bit}
-	l.asked++
+	rc.asked[short] = asking{l.id, rc.env.now, a.others &^ l.bit}
+	rc.on(l).asked++
 	return true
 }
 
-func (m *Machine) unasked(short uint64) {
-	if a, ok := m.asked[short]; ok {
-		delete(m.asked, short)
-		if l := m.links[a.link]; l != nil {
-			l.asked--
+func (rc *reconciler) unasked(short uint64) {
+	if a, ok := rc.asked[short]; ok {
+		delete(rc.asked, short)
+		if l := rc.links.get(a.link); l != nil {
+			rc.on(l).asked--
 			l.dirty = true
 		}
 	}
@@ -52,73 +53,52 @@ func (m *Machine) unasked(short uint64) {
 
 // unaskLate gives up what did not come in ample time: its neighbour may have dropped
 // it since.
-func (m *Machine) unaskLate() {
-	if m.now < m.askedAt {
+func (rc *reconciler) unaskLate() {
+	if rc.env.now < rc.askedAt {
 		return
 	}
-	m.askedAt = m.now.Add(patience(cla.LAN) / 4)
-	for _, short := range sortedKeys(m.asked) {
-		a := m.asked[short]
-		switch l := m.links[a.link]; {
+	rc.askedAt = rc.env.now.Add(patience(cla.LAN) / 4)
+	for _, short := range slices.Sorted(maps.Keys(rc.asked)) {
+		a := rc.asked[short]
+		switch l := rc.links.get(a.link); {
 		case l == nil:
-		case m.now.Sub(a.at) >= patience(l.info.Class):
-			m.askNext(short)
-			l.sprayUpto = 0 // not all was dealt with: it is offered again in the next contact
+		case rc.env.now.Sub(a.at) >= patience(l.info.Class):
+			rc.askNext(short)
+			rc.on(l).sprayUpto = 0 // not all was dealt with: it is offered again in the next contact
 		case a.others != 0:
-			m.expect(l)
+			rc.links.expect(l)
 		}
 	}
 }
 
 // askNext gives up on who was asked for an id, and turns to another who has offered it.
-func (m *Machine) askNext(short uint64) {
-	others := m.asked[short].others
-	m.unasked(short)
-	for _, l := range m.slots {
-		if l != nil && l.ready && others&l.bit != 0 && m.agrees(l) && !m.avoided(l.peer, short) {
-			m.asked[short] = asking{l.id, m.now, others &^ l.bit}
-			l.asked++
-			m.send(l, wantFrame{Shorts: []uint64{short}})
-			m.expect(l)
+func (rc *reconciler) askNext(short uint64) {
+	others := rc.asked[short].others
+	rc.unasked(short)
+	for l := range rc.links.ready() {
+		if others&l.bit != 0 && l.agrees() && !rc.links.avoided(l.peer, short) {
+			rc.asked[short] = asking{l.id, rc.env.now, others &^ l.bit}
+			rc.on(l).asked++
+			l.send(wantFrame{Shorts: []uint64{short}})
+			rc.links.expect(l)
 			return
 		}
 	}
 }
 
 // expect has somebody look later whether a neighbour has delivered.
-func (m *Machine) expect(l *link) { m.overdue = min(m.overdue, m.now.Add(patience(l.info.Class)/4)) }
-
-// endOverdue gives up all that did not come in ample time.
-func (m *Machine) endOverdue() {
-	m.overdue, m.askedAt = never, m.now
-	m.unaskLate()
-	m.pullAnew()
-	for _, l := range m.slots {
-		if l == nil || len(l.blob.pulls) == 0 {
-			continue
-		}
-		m.expect(l)
-		if m.now.Sub(l.blob.moved) < patience(l.info.Class) {
-			continue
-		}
-		l.blob.moved = m.now
-		l.blob.stalls++
-		for _, p := range slices.Clone(l.blob.pulls) {
-			if m.betterSource(l, m.blobs.byRoot[p.root]) {
-				m.endPull(l, p)
-			}
-		}
-	}
+func (t *linkTable) expect(l *link) {
+	t.overdue = min(t.overdue, t.env.now.Add(patience(l.info.Class)/4))
 }
 
 // betterSource reports whether leaves that are missing can be had from a neighbour that
 // has kept this node waiting less often than l.
-func (m *Machine) betterSource(l *link, st *blobState) bool {
-	return l.blob.stalls > 0 && slices.ContainsFunc(m.slots[:], func(other *link) bool {
-		if other == nil || !other.ready || other.blob.stalls >= l.blob.stalls {
+func (fs *blobTable) betterSource(l *link, st *blobState) bool {
+	return fs.on(l).stalls > 0 && fs.links.any(func(other *link) bool {
+		if !other.ready || fs.on(other).stalls >= fs.on(l).stalls {
 			return false
 		}
-		there := other.blob.have[st.desc.Root]
+		there := fs.on(other).have[st.desc.Root]
 		for i := st.have.NextMissing(0); there != nil && i < st.have.Len(); i = st.have.NextMissing(i + 1) {
 			if there.Has(i) {
 				return true
@@ -129,27 +109,27 @@ func (m *Machine) betterSource(l *link, st *blobState) bool {
 }
 
 // pullAnew lets all links look for leaves that nobody is asked for.
-func (m *Machine) pullAnew() {
-	for _, l := range m.slots {
-		if l != nil && len(l.blob.have) > 0 {
+func (fs *blobTable) pullAnew() {
+	for l := range fs.links.all() {
+		if len(fs.on(l).have) > 0 {
 			l.dirty = true
 		}
 	}
 }
 
 // answered notes that a bundle or its purge record came.
-func (m *Machine) answered(id [16]byte) {
-	m.unasked(m.idx.salt.Short(id, false))
-	m.unasked(m.idx.salt.Short(id, true))
-	m.answeredBefore(id)
+func (rc *reconciler) answered(id [16]byte) {
+	rc.unasked(rc.env.cfg.Salt.Short(id, false))
+	rc.unasked(rc.env.cfg.Salt.Short(id, true))
+	rc.answeredBefore(id)
 }
 
 // receivedGone notes what a neighbour cannot deliver after all.
-func (m *Machine) receivedGone(l *link, f goneFrame) {
+func (rc *reconciler) receivedGone(l *link, f goneFrame) {
 	for _, short := range f.Shorts {
-		if a, ok := m.asked[short]; ok && a.link == l.id {
-			m.avoid(l.peer, short)
-			m.askNext(short)
+		if a, ok := rc.asked[short]; ok && a.link == l.id {
+			rc.links.avoid(l.peer, short)
+			rc.askNext(short)
 		}
 	}
 }

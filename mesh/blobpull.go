@@ -1,7 +1,6 @@
 package mesh
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -51,13 +50,6 @@ type serve struct {
 	proof  bool
 }
 
-func newBlobLink() blobLink {
-	return blobLink{
-		have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, stale: map[blob.Root]bool{},
-		knows: map[blob.Root]bool{}, told: map[blob.Root]said{}, said: map[blob.Root]said{},
-	}
-}
-
 func (b *blobLink) forget(root blob.Root) {
 	delete(b.have, root)
 	delete(b.stale, root)
@@ -77,58 +69,49 @@ func (b *blobLink) pull(id uint64) *pull {
 	return nil
 }
 
-func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
-	keys := make([]K, 0, len(m))
-	for k := range m {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
-}
-
 // blobUp asks a new neighbour what it has of the blobs that are not complete.
-func (m *Machine) blobUp(l *link) {
+func (fs *blobTable) blobUp(l *link) {
 	var f blobAskFrame
-	for _, st := range m.blobs.order {
-		if st.have == nil || st.have.Full() || !m.fetches(st) {
+	for _, st := range fs.order {
+		if st.have == nil || st.have.Full() || !fs.fetches(st) {
 			continue
 		}
 		if f.Roots = append(f.Roots, st.desc.Root); len(f.Roots) == maxRoots {
-			m.send(l, f)
+			l.send(f)
 			f.Roots = nil
 		}
 	}
 	if len(f.Roots) > 0 {
-		m.send(l, f)
+		l.send(f)
 	}
 }
 
-func (m *Machine) askBlob(l *link, st *blobState) {
+func (fs *blobTable) askBlob(l *link, st *blobState) {
 	if !st.have.Full() {
-		m.send(l, blobAskFrame{[]blob.Root{st.desc.Root}})
+		l.send(blobAskFrame{[]blob.Root{st.desc.Root}})
 	}
 }
 
-func (m *Machine) receivedBlobs(l *link, in Received) bool {
-	switch f := in.Frame.(type) {
+func (fs *blobTable) receivedBlobs(l *link, f Frame, t Token, obs fileObserver) bool {
+	switch f := f.(type) {
 	case blobAskFrame:
-		m.receivedBlobAsk(l, f)
+		fs.receivedBlobAsk(l, f)
 	case blobHaveFrame:
-		m.receivedBlobHave(l, f)
+		fs.receivedBlobHave(l, f)
 	case blobWantFrame:
-		m.receivedBlobWant(l, f)
+		fs.receivedBlobWant(l, f)
 	case blobEndFrame:
-		m.receivedBlobEnd(l, f)
+		fs.receivedBlobEnd(l, f)
 	case blobElseFrame:
-		sharing{m}.receivedElse(l, f)
+		fs.receivedElse(l, f)
 	case blobStopFrame:
-		sharing{m}.receivedStop(l, f)
+		fs.receivedStop(l, f)
 	case blobRuleFrame:
-		steering{m}.receivedRule(l, f)
+		fs.receivedRule(l, f, obs)
 	case proofFrame:
-		m.receivedProof(l, f, in.Token)
+		fs.receivedProof(l, f, t)
 	case leafFrame:
-		m.receivedLeaf(l, f, in.Token)
+		fs.receivedLeaf(l, f, t, obs)
 	default:
 		return false
 	}
@@ -136,83 +119,86 @@ func (m *Machine) receivedBlobs(l *link, in Received) bool {
 }
 
 // receivedBlobAsk answers now if the blob is here, and later when it comes.
-func (m *Machine) receivedBlobAsk(l *link, f blobAskFrame) {
+func (fs *blobTable) receivedBlobAsk(l *link, f blobAskFrame) {
+	ls := fs.on(l)
 	for _, root := range f.Roots {
-		if len(l.blob.subs) >= maxSubs { // what is not carried here makes room
-			maps.DeleteFunc(l.blob.subs, func(r blob.Root, _ bool) bool { return m.blobs.byRoot[r] == nil })
+		if len(ls.subs) >= maxSubs { // what is not carried here makes room
+			maps.DeleteFunc(ls.subs, func(r blob.Root, _ bool) bool { return fs.byRoot[r] == nil })
 		}
-		if len(l.blob.subs) < maxSubs {
-			l.blob.subs[root] = true
+		if len(ls.subs) < maxSubs {
+			ls.subs[root] = true
 		}
-		if st := m.blobs.byRoot[root]; st != nil && st.have != nil && st.have.Count() > 0 {
-			delete(l.blob.told, root) // who asks has forgotten
-			m.tellBlob(l, st)
+		if st := fs.byRoot[root]; st != nil && st.have != nil && st.have.Count() > 0 {
+			delete(ls.told, root) // who asks has forgotten
+			fs.tellBlob(l, st)
 		}
 	}
 }
 
-func (m *Machine) receivedBlobHave(l *link, f blobHaveFrame) {
-	st := m.blobs.byRoot[f.Root]
+func (fs *blobTable) receivedBlobHave(l *link, f blobHaveFrame) {
+	ls := fs.on(l)
+	st := fs.byRoot[f.Root]
 	if st == nil {
 		return // not carried here, or no longer
 	}
 	if st.desc.Length != f.Length {
-		m.contradicted(st, f.Length)
+		fs.contradicted(st, f.Length)
 		return
 	}
-	b := l.blob.have[f.Root]
+	b := ls.have[f.Root]
 	if b == nil {
 		b = blob.NewBitmap(st.desc.Geometry().Leaves())
-		l.blob.have[f.Root] = b
+		ls.have[f.Root] = b
 	}
 	before := b.Count()
 	if _, _, err := b.Merge(f.Stretch); err != nil {
-		m.blame(l, DropMalformed)
+		l.blame(DropMalformed)
 		return
 	}
 	if b.Count() > before {
-		l.blob.news, l.blob.idle = m.now, false
+		ls.news, ls.idle = fs.env.now, false
 	}
-	if !(steering{m}).takes(l, st) {
-		steering{m}.tell(l, st)
+	if !fs.takes(l, st) {
+		fs.tell(l, st)
 	}
 	l.dirty = true
 }
 
 // pullBlobs asks for leaves as long as runs may be begun on the link.
-func (m *Machine) pullBlobs(l *link) {
-	for m.pullNext(l) {
+func (fs *blobTable) pullBlobs(l *link) {
+	for fs.pullNext(l) {
 	}
 }
 
 // pullNext asks for one run: of the most urgent blob, the first leaves that
 // are missing here, are there, and come from nowhere else. Runs of a blob that goes
 // later are in nobody's way: the neighbour serves by rank.
-func (m *Machine) pullNext(l *link) bool {
-	share, most := sharing{m}, oldServes
-	if share.swarms(l) {
+func (fs *blobTable) pullNext(l *link) bool {
+	ls := fs.on(l)
+	most := oldServes
+	if l.supports(featureSwarm) {
 		most = maxServes
 	}
-	if len(l.blob.pulls) >= most || len(l.blob.have) == 0 {
+	if len(ls.pulls) >= most || len(ls.have) == 0 {
 		return false
 	}
-	if m.leavesWriting() >= maxWriting {
+	if fs.leavesWriting() >= maxWriting {
 		return false // the store's next answer goes on; asked first, for the search passes all of them
 	}
-	for _, st := range m.blobs.order {
-		there := l.blob.have[st.desc.Root]
+	for _, st := range fs.order {
+		there := ls.have[st.desc.Root]
 		if there == nil || st.have == nil || st.have.Full() {
 			continue
 		}
-		if runs, leaves := m.pullsBefore(l, st); l.info.Class == cla.LAN && runs >= most/2 || l.info.Class != cla.LAN && leaves > l.lead() {
+		if runs, leaves := fs.pullsBefore(l, st); l.info.Class == cla.LAN && runs >= most/2 || l.info.Class != cla.LAN && leaves > l.lead() {
 			return false
 		}
-		if st.paused > m.now || !m.fetches(st) || !share.takes(l, st) || m.betterSource(l, st) {
+		if st.paused > fs.env.now || !fs.fetches(st) || !fs.usable(l, st) || fs.betterSource(l, st) {
 			continue
 		}
 		first, end := swarm.Run(st.have, there, func(group int) bool {
 			_, busy := st.busy[group]
-			return busy || there.Full() && share.leftToFellow(l, st, group)
+			return busy || there.Full() && fs.leftToFellow(l, st, group)
 		}, func(leaf int) bool {
 			_, coming := st.writing[leaf]
 			return coming
@@ -220,22 +206,22 @@ func (m *Machine) pullNext(l *link) bool {
 		if first == end {
 			continue
 		}
-		if !st.own && m.blobs.used+m.leavesComing()+int64(end-first)*blob.LeafSize > m.lim.BlobBytes {
-			m.drop(DropBlobSpace)
-			st.paused = m.now.Add(blobPause)
-			m.blobs.next = min(m.blobs.next, st.paused)
+		if !st.own && fs.used+fs.leavesComing()+int64(end-first)*blob.LeafSize > fs.env.lim.BlobBytes {
+			fs.env.drop(DropBlobSpace)
+			st.paused = fs.env.now.Add(blobPause)
+			fs.next = min(fs.next, st.paused)
 			continue
 		}
-		m.beginPull(l, st, &pull{root: st.desc.Root, group: first / blob.GroupLeaves, next: first, end: end})
+		fs.beginPull(l, st, &pull{root: st.desc.Root, group: first / blob.GroupLeaves, next: first, end: end})
 		return true
 	}
 	return false
 }
 
 // pullsBefore counts what a link was asked for that does not go after a blob.
-func (m *Machine) pullsBefore(l *link, st *blobState) (runs, leaves int) {
-	for _, p := range l.blob.pulls {
-		if p.root == st.desc.Root || m.blobs.byRoot[p.root].rank().Compare(st.rank()) <= 0 {
+func (fs *blobTable) pullsBefore(l *link, st *blobState) (runs, leaves int) {
+	for _, p := range fs.on(l).pulls {
+		if p.root == st.desc.Root || fs.byRoot[p.root].rank().Compare(st.rank()) <= 0 {
 			runs, leaves = runs+1, leaves+p.end-p.next
 		}
 	}
@@ -244,74 +230,73 @@ func (m *Machine) pullsBefore(l *link, st *blobState) (runs, leaves int) {
 
 // leavesComing is the space of leaves that were asked for or are being
 // written.
-func (m *Machine) leavesComing() (n int64) {
-	for _, l := range m.slots {
-		if l == nil {
-			continue
-		}
-		for _, p := range l.blob.pulls {
+func (fs *blobTable) leavesComing() (n int64) {
+	for l := range fs.links.all() {
+		for _, p := range fs.on(l).pulls {
 			n += int64(p.end - p.next)
 		}
 	}
-	return (n + m.leavesWriting()) * blob.LeafSize
+	return (n + fs.leavesWriting()) * blob.LeafSize
 }
 
 // leavesWriting is how many leaves are on their way to disk.
-func (m *Machine) leavesWriting() (n int64) {
-	for _, st := range m.blobs.order {
+func (fs *blobTable) leavesWriting() (n int64) {
+	for _, st := range fs.order {
 		n += int64(len(st.writing))
 	}
 	return n
 }
 
-func (m *Machine) beginPull(l *link, st *blobState, p *pull) {
-	if len(l.blob.pulls) == 0 {
-		l.blob.moved = m.now
+func (fs *blobTable) beginPull(l *link, st *blobState, p *pull) {
+	ls := fs.on(l)
+	if len(ls.pulls) == 0 {
+		ls.moved = fs.env.now
 	}
-	m.expect(l)
-	l.blob.nextID++
-	p.id = l.blob.nextID
+	fs.links.expect(l)
+	ls.nextID++
+	p.id = ls.nextID
 	st.busy[p.group] = l.id
-	l.blob.pulls = append(l.blob.pulls, p)
-	p.refers = sharing{m}.mayBeReferred(l, st, p)
+	ls.pulls = append(ls.pulls, p)
+	p.refers = fs.mayBeReferred(l, st, p)
 	f := blobWantFrame{Else: p.refers, Pull: p.id, Root: p.root, First: p.next, Count: p.end - p.next, Proof: !st.proven[p.group]}
 	if part := st.parts[p.next]; part != nil {
 		f.Offset = part.have
 		part.mixed = part.mixed || part.from != l.id
-		m.count.Resumed++
+		fs.env.count.Resumed++
 	}
-	m.send(l, f)
+	l.send(f)
 }
 
-func (m *Machine) endPull(l *link, p *pull) {
-	l.blob.pulls = slices.DeleteFunc(l.blob.pulls, func(q *pull) bool { return q == p })
-	if st := m.blobs.byRoot[p.root]; st != nil && st.busy[p.group] == l.id {
+func (fs *blobTable) endPull(l *link, p *pull) {
+	fs.on(l).pulls = slices.DeleteFunc(fs.on(l).pulls, func(q *pull) bool { return q == p })
+	if st := fs.byRoot[p.root]; st != nil && st.busy[p.group] == l.id {
 		delete(st.busy, p.group)
 	}
 	l.dirty = true
 }
 
-func (m *Machine) receivedProof(l *link, f proofFrame, t Token) {
-	p := l.blob.pull(f.Pull)
+func (fs *blobTable) receivedProof(l *link, f proofFrame, t Token) {
+	p := fs.on(l).pull(f.Pull)
 	if p == nil || f.Group != p.group {
-		m.free(t)
-		m.drop(DropUnexpected)
+		fs.env.free(t)
+		fs.env.drop(DropUnexpected)
 		return
 	}
-	st := m.blobs.byRoot[p.root]
+	st := fs.byRoot[p.root]
 	st.proven[p.group], st.proving[p.group] = true, l.peer
-	m.emit(WriteProof{Root: p.root, Group: p.group, Token: t})
+	fs.env.emit(WriteProof{Root: p.root, Group: p.group, Token: t})
 }
 
 // receivedLeaf takes a piece of a leaf. Pieces come in order.
-func (m *Machine) receivedLeaf(l *link, f leafFrame, t Token) {
-	p := l.blob.pull(f.Pull)
+func (fs *blobTable) receivedLeaf(l *link, f leafFrame, t Token, obs fileObserver) {
+	ls := fs.on(l)
+	p := ls.pull(f.Pull)
 	if p == nil {
-		m.free(t) // the pull was given up meanwhile
-		m.drop(DropUnexpected)
+		fs.env.free(t) // the pull was given up meanwhile
+		fs.env.drop(DropUnexpected)
 		return
 	}
-	st := m.blobs.byRoot[p.root]
+	st := fs.byRoot[p.root]
 	part := st.parts[f.Leaf]
 	have := 0
 	if part != nil {
@@ -319,130 +304,132 @@ func (m *Machine) receivedLeaf(l *link, f leafFrame, t Token) {
 	}
 	size := st.desc.Geometry().LeafLen(f.Leaf)
 	if f.Leaf != p.next || f.Offset != have || f.Offset+len(f.Body) > size || !st.proven[p.group] {
-		m.free(t)
-		m.blame(l, DropUnexpected)
-		m.endPull(l, p)
+		fs.env.free(t)
+		l.blame(DropUnexpected)
+		fs.endPull(l, p)
 		return
 	}
 	if len(f.Body) > 0 {
-		l.blob.moved, l.blob.stalls = m.now, 0
-		l.blob.news, l.blob.idle = m.now, false
+		ls.moved, ls.stalls = fs.env.now, 0
+		ls.news, ls.idle = fs.env.now, false
 	}
 	if part == nil {
 		part = &leafPart{token: t, from: l.id}
 		st.parts[f.Leaf] = part
-		m.blobs.parts++
+		fs.parts++
 	} else {
-		m.emit(Join{Into: part.token, From: t})
+		fs.env.emit(Join{Into: part.token, From: t})
 		part.from = l.id
 	}
 	if part.have += len(f.Body); part.have == size {
-		m.leafComplete(l, st, p, part)
+		fs.leafComplete(l, st, p, part, obs)
 	}
 }
 
-func (m *Machine) leafComplete(l *link, st *blobState, p *pull, part *leafPart) {
+func (fs *blobTable) leafComplete(l *link, st *blobState, p *pull, part *leafPart, obs fileObserver) {
 	leaf := p.next
 	delete(st.parts, leaf)
-	m.blobs.parts--
+	fs.parts--
 	if !st.known() && len(st.writing) == 0 {
-		steering{m}.inherit(l, st)
+		fs.inherit(l, st, obs)
 	}
 	st.writing[leaf] = l.peer
 	if part.mixed {
 		st.writing[leaf] = nil // nobody to blame
 	}
-	m.emit(WriteLeaf{Root: p.root, Leaf: leaf, Token: part.token})
+	fs.env.emit(WriteLeaf{Root: p.root, Leaf: leaf, Token: part.token})
 	if p.next++; p.next == p.end {
-		m.endPull(l, p)
+		fs.endPull(l, p)
 	}
 }
 
 // receivedBlobEnd gives up a run that the neighbour cannot go on with.
-func (m *Machine) receivedBlobEnd(l *link, f blobEndFrame) {
-	p := l.blob.pull(f.Pull)
+func (fs *blobTable) receivedBlobEnd(l *link, f blobEndFrame) {
+	p := fs.on(l).pull(f.Pull)
 	if p == nil {
 		return
 	}
-	if b := l.blob.have[p.root]; b != nil && !p.stopped {
+	if b := fs.on(l).have[p.root]; b != nil && !p.stopped {
 		b.Clear(p.next)
 	}
-	m.endPull(l, p)
-	m.pullAnew()
+	fs.endPull(l, p)
+	fs.pullAnew()
 }
 
 // blobDown keeps the leaves that were begun, as far as there is room.
-func (m *Machine) blobDown(l *link) {
-	for _, p := range l.blob.pulls {
-		if st := m.blobs.byRoot[p.root]; st != nil && st.busy[p.group] == l.id {
+func (fs *blobTable) blobDown(l *link) {
+	for _, p := range fs.on(l).pulls {
+		if st := fs.byRoot[p.root]; st != nil && st.busy[p.group] == l.id {
 			delete(st.busy, p.group)
 			st.meter.Stop()
 		}
 	}
-	for _, st := range m.blobs.order {
+	for _, st := range fs.order {
 		if t := st.takerOf(l.peer.id); t != nil {
 			t.meter.Stop()
 		}
 	}
-	l.blob.pulls = nil
-	m.pullAnew()
-	m.carryDown(l)
-	for _, st := range m.blobs.order {
-		for _, leaf := range sortedKeys(st.parts) {
-			if m.blobs.parts <= maxLeafParts {
+	fs.perLink[l.slot] = nil
+	fs.pullAnew()
+	fs.carryDown(l)
+	for _, st := range fs.order {
+		for _, leaf := range slices.Sorted(maps.Keys(st.parts)) {
+			if fs.parts <= maxLeafParts {
 				return
 			}
-			if m.links[st.parts[leaf].from] != nil {
+			if fs.links.get(st.parts[leaf].from) != nil {
 				continue
 			}
-			m.free(st.parts[leaf].token)
+			fs.env.free(st.parts[leaf].token)
 			delete(st.parts, leaf)
-			m.blobs.parts--
+			fs.parts--
 		}
 	}
 }
 
-func (m *Machine) receivedBlobWant(l *link, f blobWantFrame) {
-	st := m.blobs.byRoot[f.Root]
-	if st == nil || st.have == nil || f.Count == 0 || f.First+f.Count > st.have.Len() || len(l.blob.serves) >= maxServes ||
+func (fs *blobTable) receivedBlobWant(l *link, f blobWantFrame) {
+	ls := fs.on(l)
+	st := fs.byRoot[f.Root]
+	if st == nil || st.have == nil || f.Count == 0 || f.First+f.Count > st.have.Len() || len(ls.serves) >= maxServes ||
 		st.desc.Geometry().GroupOf(f.First) != st.desc.Geometry().GroupOf(f.First+f.Count-1) {
-		m.send(l, blobEndFrame{f.Pull})
+		l.send(blobEndFrame{f.Pull})
 		return
 	}
-	if was := l.blob.said[f.Root]; was.Held {
-		l.blob.said[f.Root] = said{Way: was.Way}
+	if was := ls.said[f.Root]; was.Held {
+		ls.said[f.Root] = said{Way: was.Way}
 	}
-	if !(steering{m}).gives(l, st) {
-		steering{m}.tell(l, st)
-		m.send(l, blobEndFrame{f.Pull})
+	if !fs.gives(l, st) {
+		fs.tell(l, st)
+		l.send(blobEndFrame{f.Pull})
 		return
 	}
-	if (sharing{m}).refer(l, st, f) {
+	if fs.refer(l, st, f) {
 		return
 	}
-	at := len(l.blob.serves)
-	for at > 0 && st.rank().Compare(m.blobs.byRoot[l.blob.serves[at-1].root].rank()) < 0 {
+	at := len(ls.serves)
+	for at > 0 && st.rank().Compare(fs.byRoot[ls.serves[at-1].root].rank()) < 0 {
 		at--
 	}
-	l.blob.serves = slices.Insert(l.blob.serves, at, &serve{
+	ls.serves = slices.Insert(ls.serves, at, &serve{
 		id: f.Pull, root: f.Root, leaf: f.First, end: f.First + f.Count, offset: f.Offset, proof: f.Proof,
 	})
 	l.dirty = true
 }
 
 // sendLeaf sends the next piece of a run; leaves go when nothing else waits.
-func (m *Machine) sendLeaf(l *link) bool {
-	piece, room := l.leafRoom(m.now)
-	for room && len(l.blob.serves) > 0 {
-		s := l.blob.serves[0]
-		st := m.blobs.byRoot[s.root]
+func (fs *blobTable) sendLeaf(l *link) bool {
+	ls := fs.on(l)
+	piece, room := l.leafRoom(fs.env.now)
+	for room && len(ls.serves) > 0 {
+		s := ls.serves[0]
+		st := fs.byRoot[s.root]
 		if st != nil && s.proof {
 			s.proof = false
 			geo := st.desc.Geometry()
 			group := geo.GroupOf(s.leaf)
 			first, end := geo.GroupRange(group)
 			head := appendFrame(nil, proofFrame{Pull: s.id, Group: group})
-			m.sendCounted(l, head, LoadProof{Root: s.root, Group: group}, (end-first+16)*blob.HashSize, loadOf{true, s.id})
+			l.sendCounted(head, LoadProof{Root: s.root, Group: group}, (end-first+16)*blob.HashSize, loadOf{true, s.id})
 			return true
 		}
 		size := 0
@@ -450,18 +437,18 @@ func (m *Machine) sendLeaf(l *link) bool {
 			size = st.desc.Geometry().LeafLen(s.leaf)
 		}
 		if s.offset >= size {
-			m.leafUnsent(l, s.id)
+			fs.leafUnsent(l, s.id)
 			continue
 		}
 		end := min(s.offset+piece, size)
 		head := appendFrame(nil, leafFrame{Pull: s.id, Leaf: s.leaf, Offset: s.offset})
-		m.sendCounted(l, head, LoadLeaf{Root: s.root, Leaf: s.leaf, Offset: s.offset, End: end}, end-s.offset, loadOf{true, s.id})
-		st.taker(l.peer.id).meter.Note(time.Duration(m.now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
+		l.sendCounted(head, LoadLeaf{Root: s.root, Leaf: s.leaf, Offset: s.offset, End: end}, end-s.offset, loadOf{true, s.id})
+		st.taker(l.peer.id).meter.Note(time.Duration(fs.env.now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
 		if s.offset = end; end == size {
 			s.leaf, s.offset = s.leaf+1, 0
 		}
 		if s.leaf == s.end {
-			l.blob.serves = l.blob.serves[1:]
+			ls.serves = ls.serves[1:]
 		}
 		return true
 	}
@@ -469,7 +456,7 @@ func (m *Machine) sendLeaf(l *link) bool {
 }
 
 // leafUnsent gives up a run of which a leaf or the proof is not here.
-func (m *Machine) leafUnsent(l *link, id uint64) {
-	l.blob.serves = slices.DeleteFunc(l.blob.serves, func(s *serve) bool { return s.id == id })
-	m.send(l, blobEndFrame{id})
+func (fs *blobTable) leafUnsent(l *link, id uint64) {
+	fs.on(l).serves = slices.DeleteFunc(fs.on(l).serves, func(s *serve) bool { return s.id == id })
+	l.send(blobEndFrame{id})
 }

@@ -3,12 +3,15 @@ package mesh
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/broadcast"
 	"outrider/mesh/steer"
 	"outrider/mesh/swarm"
 )
@@ -27,16 +30,22 @@ const (
 	doubtMax     = 5 * time.Minute // at most
 )
 
-// blobTable is what is known of blobs: roots, lengths, which leaves are here.
+// A blobTable tracks the files that stored bundles name, and exchanges their leaves with neighbours.
 type blobTable struct {
-	byRoot map[blob.Root]*blobState
-	order  []*blobState // by rank, then arrival
-	bySlot map[uint32]blob.Root
-	used   int64 // bytes of leaves that came from neighbours
-	parts  int
-	next   Time
-	rules  steer.Book
-	minute int // of the day, in UTC
+	env   *env
+	links *linkTable
+	idx   *index
+	tags  *served
+
+	byRoot  map[blob.Root]*blobState
+	order   []*blobState // by rank, then arrival
+	bySlot  map[uint32]blob.Root
+	used    int64 // bytes of leaves that came from neighbours
+	parts   int   // partly received leaves
+	next    Time
+	rules   steer.Book
+	minute  int // of the day, in UTC
+	perLink [maxLinks]*blobLink
 }
 
 // A blobState is a blob that a live blob bundle names.
@@ -91,42 +100,46 @@ type leafPart struct {
 	mixed bool // from more than one source
 }
 
-func newBlobTable() blobTable {
-	return blobTable{byRoot: map[blob.Root]*blobState{}, bySlot: map[uint32]blob.Root{}, next: never, rules: steer.Book{}}
+// newBlobTable returns a table without files.
+func newBlobTable(e *env, links *linkTable, idx *index, tags *served) *blobTable {
+	return &blobTable{
+		env: e, links: links, idx: idx, tags: tags,
+		byRoot: map[blob.Root]*blobState{}, bySlot: map[uint32]blob.Root{}, next: never, rules: steer.Book{},
+	}
 }
 
 // blobRef notes that a held bundle names a blob.
-func (m *Machine) blobRef(slot uint32, d blob.Descriptor) {
-	e := &m.idx.entries[slot]
-	st := m.blobs.byRoot[d.Root]
+func (fs *blobTable) blobRef(slot uint32, d blob.Descriptor) {
+	e := fs.idx.entry(slot)
+	st := fs.byRoot[d.Root]
 	if st != nil && st.desc.Length != d.Length {
-		m.blobs.bySlot[slot] = d.Root
+		fs.bySlot[slot] = d.Root
 		st.rivals = append(st.rivals, rival{slot, d.Length})
 		switch {
 		case e.is(flagOwn) && !st.own:
-			m.believe(st, d.Length)
+			fs.believe(st, d.Length)
 		case !st.known():
-			m.askAll(st)
+			fs.askAll(st)
 		}
 		return
 	}
 	if st == nil {
 		room := maxBlobs
-		if e.is(flagOwn) || m.tags.watched(e.tag) {
+		if e.is(flagOwn) || fs.tags.watched(e.tag) {
 			room *= 2 // others' files do not keep it out
 		}
-		if len(m.blobs.byRoot) >= room {
-			m.drop(DropBlobSpace)
+		if len(fs.byRoot) >= room {
+			fs.env.drop(DropBlobSpace)
 			return
 		}
 		st = newBlobState(d)
-		m.blobs.byRoot[d.Root] = st
-		m.emit(OpenBlob{d})
+		fs.byRoot[d.Root] = st
+		fs.env.emit(OpenBlob{d})
 	}
-	m.blobs.bySlot[slot] = d.Root
+	fs.bySlot[slot] = d.Root
 	st.refs = append(st.refs, slot)
-	m.weigh(st)
-	m.orderBlobs()
+	fs.weigh(st)
+	fs.orderBlobs()
 }
 
 func newBlobState(d blob.Descriptor) *blobState {
@@ -150,9 +163,9 @@ func (st *blobState) claimed(slot uint32) uint64 {
 func (st *blobState) known() bool { return st.have != nil && st.have.Count() > 0 }
 
 // weigh takes precedence and ownership from the bundles that claim a blob.
-func (m *Machine) weigh(st *blobState) {
+func (fs *blobTable) weigh(st *blobState) {
 	for _, slot := range st.refs {
-		e := &m.idx.entries[slot]
+		e := fs.idx.entry(slot)
 		st.own = st.own || e.is(flagOwn)
 		st.prec = max(st.prec, e.served())
 	}
@@ -160,8 +173,8 @@ func (m *Machine) weigh(st *blobState) {
 
 // believe takes another claim for true, and begins anew. Leaves on disk stay: if
 // there are any, the store knows better.
-func (m *Machine) believe(st *blobState, length uint64) {
-	m.clearBlob(st)
+func (fs *blobTable) believe(st *blobState, length uint64) {
+	fs.clearBlob(st)
 	next := newBlobState(blob.Descriptor{Root: st.desc.Root, Length: length})
 	for _, slot := range st.refs {
 		next.rivals = append(next.rivals, rival{slot, st.desc.Length})
@@ -174,297 +187,520 @@ func (m *Machine) believe(st *blobState, length uint64) {
 		}
 	}
 	next.hosts = st.hosts
-	next.changed, next.doubt = m.now, min(max(2*st.doubt, doubtMin), doubtMax)
+	next.changed, next.doubt = fs.env.now, min(max(2*st.doubt, doubtMin), doubtMax)
 	*st = *next
-	m.weigh(st)
-	m.emit(OpenBlob{st.desc})
-	m.orderBlobs()
+	fs.weigh(st)
+	fs.env.emit(OpenBlob{st.desc})
+	fs.orderBlobs()
 }
 
 // contradicted is called when a neighbour that has leaves states another
 // length than the one we believe.
-func (m *Machine) contradicted(st *blobState, length uint64) {
+func (fs *blobTable) contradicted(st *blobState, length uint64) {
 	if st.known() || st.have == nil || !slices.ContainsFunc(st.rivals, func(r rival) bool { return r.length == length }) {
 		return
 	}
-	if due := st.changed.Add(st.doubt); m.now < due {
+	if due := st.changed.Add(st.doubt); fs.env.now < due {
 		st.asking = true
-		m.blobs.next = min(m.blobs.next, due)
+		fs.next = min(fs.next, due)
 		return
 	}
-	m.believe(st, length)
+	fs.believe(st, length)
 }
 
 // disproved is called when the disk has leaves that verified with another
 // length.
-func (m *Machine) disproved(st *blobState) {
+func (fs *blobTable) disproved(st *blobState) {
 	for _, slot := range st.refs {
-		delete(m.blobs.bySlot, slot)
+		delete(fs.bySlot, slot)
 	}
 	st.refs = nil
 	if len(st.rivals) == 0 {
-		m.dropBlob(st)
+		fs.dropBlob(st)
 		return
 	}
-	m.believe(st, st.rivals[0].length)
+	fs.believe(st, st.rivals[0].length)
 }
 
-func (m *Machine) orderBlobs() {
-	m.blobs.order = m.blobs.order[:0]
-	for _, st := range m.blobs.byRoot { // sorted below
-		m.blobs.order = append(m.blobs.order, st)
+func (fs *blobTable) orderBlobs() {
+	fs.order = fs.order[:0]
+	for _, st := range fs.byRoot { // sorted below
+		fs.order = append(fs.order, st)
 	}
-	slices.SortFunc(m.blobs.order, func(a, b *blobState) int {
+	slices.SortFunc(fs.order, func(a, b *blobState) int {
 		return cmp.Or(a.rank().Compare(b.rank()), cmp.Compare(a.refs[0], b.refs[0]))
 	})
 }
 
 // unblob ends a bundle's claim on its blob. Without a claim the leaves go.
-func (m *Machine) unblob(slot uint32) {
-	root, ok := m.blobs.bySlot[slot]
+func (fs *blobTable) unblob(slot uint32) {
+	root, ok := fs.bySlot[slot]
 	if !ok {
 		return
 	}
-	delete(m.blobs.bySlot, slot)
-	st := m.blobs.byRoot[root]
+	delete(fs.bySlot, slot)
+	st := fs.byRoot[root]
 	st.refs = slices.DeleteFunc(st.refs, func(s uint32) bool { return s == slot })
 	st.rivals = slices.DeleteFunc(st.rivals, func(r rival) bool { return r.slot == slot })
 	switch {
 	case len(st.refs) > 0:
 	case len(st.rivals) > 0:
-		m.believe(st, st.rivals[0].length)
+		fs.believe(st, st.rivals[0].length)
 	default:
-		m.dropBlob(st)
+		fs.dropBlob(st)
 	}
 }
 
-func (m *Machine) dropBlob(st *blobState) {
-	m.clearBlob(st)
-	delete(m.blobs.byRoot, st.desc.Root)
-	m.emit(DropBlob{st.desc.Root})
-	m.orderBlobs()
+func (fs *blobTable) dropBlob(st *blobState) {
+	fs.clearBlob(st)
+	delete(fs.byRoot, st.desc.Root)
+	fs.env.emit(DropBlob{st.desc.Root})
+	fs.orderBlobs()
 }
 
 // clearBlob ends what is under way for a blob.
-func (m *Machine) clearBlob(st *blobState) {
-	for _, leaf := range sortedKeys(st.parts) {
-		m.free(st.parts[leaf].token)
-		m.blobs.parts--
+func (fs *blobTable) clearBlob(st *blobState) {
+	for _, leaf := range slices.Sorted(maps.Keys(st.parts)) {
+		fs.env.free(st.parts[leaf].token)
+		fs.parts--
 	}
-	m.blobs.used -= st.bytes
-	for _, l := range m.slots {
-		if l != nil {
-			l.blob.forget(st.desc.Root)
-		}
+	fs.used -= st.bytes
+	for l := range fs.links.all() {
+		fs.on(l).forget(st.desc.Root)
 	}
 }
 
 // askAll asks every neighbour what it has of a blob, if that is of use here.
-func (m *Machine) askAll(st *blobState) {
-	if !m.fetches(st) {
+func (fs *blobTable) askAll(st *blobState) {
+	if !fs.fetches(st) {
 		return
 	}
-	for _, l := range m.slots {
-		if l != nil && l.ready && st.have != nil {
-			m.askBlob(l, st)
+	for l := range fs.links.ready() {
+		if st.have != nil {
+			fs.askBlob(l, st)
 		}
 	}
 }
 
 // blobOpened learns which leaves are here.
-func (m *Machine) blobOpened(in BlobOpened) {
-	st := m.blobs.byRoot[in.Blob.Root]
-	if st == nil || st.desc != in.Blob || st.have != nil {
+func (fs *blobTable) blobOpened(d blob.Descriptor, have *blob.Bitmap, err error, obs fileObserver) {
+	st := fs.byRoot[d.Root]
+	if st == nil || st.desc != d || st.have != nil {
 		return // perhaps the answer to what was believed before
 	}
-	if st.dropped = (steering{m}).cancelled(st); st.dropped {
+	if st.dropped = fs.cancelled(st); st.dropped {
 		return
 	}
-	if errors.Is(in.Err, ErrVerify) {
-		m.disproved(st)
+	if errors.Is(err, ErrVerify) {
+		fs.disproved(st)
 		return
 	}
-	if in.Err != nil || in.Have == nil || in.Have.Len() != st.desc.Geometry().Leaves() {
-		m.drop(DropStore)
-		st.paused = m.now.Add(blobPause)
-		m.blobs.next = min(m.blobs.next, st.paused)
+	if err != nil || have == nil || have.Len() != st.desc.Geometry().Leaves() {
+		fs.env.drop(DropStore)
+		st.paused = fs.env.now.Add(blobPause)
+		fs.next = min(fs.next, st.paused)
 		return
 	}
-	st.have = in.Have
+	st.have = have
 	for i := st.have.Next(0); i < st.have.Len(); i = st.have.Next(i + 1) {
-		m.had(st, i)
+		fs.had(st, i)
 	}
 	st.news = true
-	m.finishBlob(st)
-	m.askAll(st)
-	for _, l := range m.slots {
-		if l != nil && l.ready && l.blob.subs[st.desc.Root] {
-			m.tellBlob(l, st)
+	fs.finishBlob(st, obs)
+	fs.askAll(st)
+	for l := range fs.links.ready() {
+		if fs.on(l).subs[st.desc.Root] {
+			fs.tellBlob(l, st)
 		}
 	}
 }
 
 // had charges a leaf that is on disk.
-func (m *Machine) had(st *blobState, leaf int) {
+func (fs *blobTable) had(st *blobState, leaf int) {
 	if !st.own {
 		n := int64(st.desc.Geometry().LeafLen(leaf))
 		st.bytes += n
-		m.blobs.used += n
+		fs.used += n
 	}
 }
 
-func (m *Machine) finishBlob(st *blobState) {
-	if st.have.Full() && !st.done {
-		st.done = true
-		m.event(BlobComplete{st.desc.Root})
-		m.carriedBlob(st)
+// finishBlob reports a file once, when its last leaf is on disk.
+func (fs *blobTable) finishBlob(st *blobState, obs fileObserver) {
+	if !st.have.Full() || st.done {
+		return
+	}
+	st.done = true
+	fs.env.event(BlobComplete{st.desc.Root})
+	for _, h := range st.hosts {
+		if l := fs.links.get(h.link); l != nil && l.ready && slices.Contains(st.refs, h.slot) {
+			obs.FileFetched(l, h.slot)
+		}
+	}
+	st.hosts = nil
+	for _, slot := range st.refs {
+		obs.FileComplete(slot)
 	}
 }
 
 // blobsWritten takes the store's answers for proofs and leaves.
-func (m *Machine) blobsWritten(in BlobsWritten) {
-	for _, r := range in.Results {
-		st := m.blobs.byRoot[r.Root]
+func (fs *blobTable) blobsWritten(results []BlobResult, obs fileObserver) {
+	for _, r := range results {
+		st := fs.byRoot[r.Root]
 		if st == nil || st.have == nil {
 			continue
 		}
 		if r.Leaf < 0 {
 			if r.Err != nil {
-				m.proofFailed(st, r)
+				fs.proofFailed(st, r)
 			}
 			delete(st.proving, r.Group)
 			continue
 		}
-		m.leafWritten(st, r)
+		fs.leafWritten(st, r, obs)
 	}
-	for _, l := range m.slots {
-		if l != nil && l.ready {
-			l.dirty = true
-		}
+	for l := range fs.links.ready() {
+		l.dirty = true
 	}
 }
 
-func (m *Machine) proofFailed(st *blobState, r BlobResult) {
+func (fs *blobTable) proofFailed(st *blobState, r BlobResult) {
 	st.proven[r.Group] = false
 	first, end := st.desc.Geometry().GroupRange(r.Group)
 	for leaf := first; leaf < end; leaf++ {
 		delete(st.writing, leaf) // they fail for want of the proof, whoever gave them
 	}
-	if l := m.links[st.busy[r.Group]]; l != nil {
-		for _, p := range slices.Clone(l.blob.pulls) {
+	if l := fs.links.get(st.busy[r.Group]); l != nil {
+		for _, p := range slices.Clone(fs.on(l).pulls) {
 			if p.root == r.Root && p.group == r.Group {
-				sharing{m}.stop(l, p)
-				m.endPull(l, p)
+				fs.stop(l, p)
+				fs.endPull(l, p)
 			}
 		}
 	}
-	sharing{m}.failed(st, st.proving[r.Group], r.Err)
+	fs.failed(st, st.proving[r.Group], r.Err)
 }
 
-func (m *Machine) pauseFor(st *blobState, err error) {
+func (fs *blobTable) pauseFor(st *blobState, err error) {
 	if errors.Is(err, ErrVerify) {
 		return
 	}
-	m.drop(DropStore)
-	st.paused = m.now.Add(blobPause)
-	m.blobs.next = min(m.blobs.next, st.paused)
+	fs.env.drop(DropStore)
+	st.paused = fs.env.now.Add(blobPause)
+	fs.next = min(fs.next, st.paused)
 }
 
-func (m *Machine) leafWritten(st *blobState, r BlobResult) {
+func (fs *blobTable) leafWritten(st *blobState, r BlobResult, obs fileObserver) {
 	from, ok := st.writing[r.Leaf]
 	delete(st.writing, r.Leaf)
 	if r.Err == nil {
 		if st.have.Set(r.Leaf) {
-			m.had(st, r.Leaf)
-			st.meter.Note(time.Duration(m.now), st.here())
+			fs.had(st, r.Leaf)
+			st.meter.Note(time.Duration(fs.env.now), st.here())
 			st.news = true
-			m.blobs.next = min(m.blobs.next, m.now.Add(tellLAN))
-			m.finishBlob(st)
+			fs.next = min(fs.next, fs.env.now.Add(tellLAN))
+			fs.finishBlob(st, obs)
 		}
 		return
 	}
 	if ok {
-		sharing{m}.failed(st, from, r.Err)
+		fs.failed(st, from, r.Err)
 	}
 }
 
 // tellBlobs tells subscribers and listeners which leaves came.
-func (m *Machine) tellBlobs() {
-	m.blobs.next = never
-	for _, st := range m.blobs.order {
+func (fs *blobTable) tellBlobs() {
+	if fs.env.now < fs.next {
+		return
+	}
+	fs.next = never
+	for _, st := range fs.order {
 		if st.have == nil {
-			if st.paused > 0 && m.now >= st.paused {
+			if st.paused > 0 && fs.env.now >= st.paused {
 				st.paused = 0
-				m.emit(OpenBlob{st.desc})
+				fs.env.emit(OpenBlob{st.desc})
 			} else if st.paused > 0 {
-				m.blobs.next = min(m.blobs.next, st.paused)
+				fs.next = min(fs.next, st.paused)
 			}
 			continue
 		}
-		sharing{m}.review(st)
+		fs.review(st)
 		for _, x := range st.liars {
-			if due := x.at.Add(shunFor); due > m.now {
-				m.blobs.next = min(m.blobs.next, due)
+			if due := x.at.Add(shunFor); due > fs.env.now {
+				fs.next = min(fs.next, due)
 			}
 		}
-		if st.paused > m.now {
-			m.blobs.next = min(m.blobs.next, st.paused)
+		if st.paused > fs.env.now {
+			fs.next = min(fs.next, st.paused)
 		}
-		if due := st.changed.Add(st.doubt); st.asking && m.now >= due {
+		if due := st.changed.Add(st.doubt); st.asking && fs.env.now >= due {
 			st.asking = false
-			m.askAll(st)
+			fs.askAll(st)
 		} else if st.asking {
-			m.blobs.next = min(m.blobs.next, due)
+			fs.next = min(fs.next, due)
 		}
 		if st.news {
 			st.news = false
-			m.event(BlobProgress{Root: st.desc.Root, Have: st.have.Count(), Total: st.have.Len()})
-			for _, l := range m.slots {
-				if l != nil && l.ready && l.blob.subs[st.desc.Root] {
-					l.blob.stale[st.desc.Root] = true
+			fs.env.event(BlobProgress{Root: st.desc.Root, Have: st.have.Count(), Total: st.have.Len()})
+			for l := range fs.links.ready() {
+				if fs.on(l).subs[st.desc.Root] {
+					fs.on(l).stale[st.desc.Root] = true
 				}
 			}
 		}
-		for _, l := range m.slots {
-			if l != nil && l.ready && l.blob.stale[st.desc.Root] {
-				m.tellStale(l, st)
+		for l := range fs.links.ready() {
+			if fs.on(l).stale[st.desc.Root] {
+				fs.tellStale(l, st)
 			}
 		}
 	}
-	for _, l := range m.slots {
-		if l != nil && l.ready {
-			l.dirty = true // a pause may be over
-		}
+	for l := range fs.links.ready() {
+		l.dirty = true // a pause may be over
 	}
 }
 
-func (m *Machine) tellStale(l *link, st *blobState) {
+func (fs *blobTable) tellStale(l *link, st *blobState) {
+	ls := fs.on(l)
 	gap := tellThin
 	if l.info.Class == cla.LAN || st.have.Full() {
 		gap = tellLAN
 	}
-	if due := l.blob.toldAt.Add(gap); m.now < due && l.blob.toldAt > 0 && !st.have.Full() {
-		m.blobs.next = min(m.blobs.next, due)
+	if due := ls.toldAt.Add(gap); fs.env.now < due && ls.toldAt > 0 && !st.have.Full() {
+		fs.next = min(fs.next, due)
 		return
 	}
-	delete(l.blob.stale, st.desc.Root)
-	l.blob.toldAt = m.now
-	m.tellBlob(l, st)
+	delete(ls.stale, st.desc.Root)
+	ls.toldAt = fs.env.now
+	fs.tellBlob(l, st)
 }
 
 // tellBlob states which leaves are here, in as many frames as it takes. After all of
 // them there is nothing more to tell.
-func (m *Machine) tellBlob(l *link, st *blobState) {
-	l.blob.knows[st.desc.Root] = true
+func (fs *blobTable) tellBlob(l *link, st *blobState) {
+	ls := fs.on(l)
+	ls.knows[st.desc.Root] = true
 	if st.have.Full() {
-		delete(l.blob.subs, st.desc.Root)
+		delete(ls.subs, st.desc.Root)
 	}
-	if (steering{m}).tell(l, st); l.blob.told[st.desc.Root].Held {
+	if fs.tell(l, st); ls.told[st.desc.Root].Held {
 		return // it is told when the rule allows
 	}
 	for next := 0; next < st.have.Len(); {
 		var stretch []byte
 		stretch, next = st.have.AppendStretch(nil, next, maxStretch)
-		m.send(l, blobHaveFrame{Root: st.desc.Root, Length: st.desc.Length, Stretch: stretch})
+		l.send(blobHaveFrame{Root: st.desc.Root, Length: st.desc.Length, Stretch: stretch})
 	}
+}
+
+// A fileObserver is told of the changes to files that affect routing. It is an argument of the
+// calls that can cause them, and is never stored.
+type fileObserver interface {
+	// FileFetched reports that a file which the neighbour invited this node to carry is complete.
+	FileFetched(l *link, slot uint32)
+	// FileComplete reports that all leaves of the bundle in a slot are on disk.
+	FileComplete(slot uint32)
+	// FileRescheduled reports that another transfer schedule applies to the bundle in a slot.
+	FileRescheduled(slot uint32, restricted bool)
+	// ScheduleApplied reports that transfers were stopped or resumed accordingly.
+	ScheduleApplied()
+}
+
+func (fs *blobTable) on(l *link) *blobLink { return fs.perLink[l.slot] }
+
+// linkUp creates the state of a new link.
+func (fs *blobTable) linkUp(l *link) {
+	fs.perLink[l.slot] = &blobLink{
+		have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, stale: map[blob.Root]bool{},
+		knows: map[blob.Root]bool{}, told: map[blob.Root]said{}, said: map[blob.Root]said{},
+	}
+}
+
+// nextAlarm returns when the table's timer is due.
+func (fs *blobTable) nextAlarm() Time { return fs.next }
+
+// fetchAll looks for sources of all wanted files.
+func (fs *blobTable) fetchAll() {
+	for _, st := range fs.order {
+		fs.askAll(st)
+	}
+}
+
+// carry downloads the file in a slot at a neighbour's invitation. It returns false if the
+// file is not open or does not fit the quota.
+func (fs *blobTable) carry(l *link, slot uint32) bool {
+	st := fs.byRoot[fs.bySlot[slot]]
+	if st == nil || st.have == nil {
+		return false
+	}
+	if fs.used-st.bytes+int64(min(st.claimed(slot), 1<<40)) > fs.env.lim.BlobBytes {
+		fs.env.drop(DropBlobSpace)
+		return false
+	}
+	fetched := fs.fetches(st)
+	if h := (host{l.id, slot}); !slices.Contains(st.hosts, h) {
+		st.hosts = append(st.hosts, h)
+	}
+	if !fetched {
+		fs.askAll(st)
+	}
+	return true
+}
+
+// expireRequests cancels stalled downloads for which there is a better source.
+func (fs *blobTable) expireRequests() {
+	fs.pullAnew()
+	for l := range fs.links.all() {
+		if len(fs.on(l).pulls) == 0 {
+			continue
+		}
+		fs.links.expect(l)
+		if fs.env.now.Sub(fs.on(l).moved) < patience(l.info.Class) {
+			continue
+		}
+		fs.on(l).moved = fs.env.now
+		fs.on(l).stalls++
+		for _, p := range slices.Clone(fs.on(l).pulls) {
+			if fs.betterSource(l, fs.byRoot[p.root]) {
+				fs.endPull(l, p)
+			}
+		}
+	}
+}
+
+// reschedule changes the transfer schedule of a file, which need not be known yet. The reply
+// to req follows when the change is on disk.
+func (fs *blobTable) reschedule(req uint64, root blob.Root, change steer.Change, obs fileObserver) {
+	e := fs.rules[root]
+	e.Rule = change.On(e.Rule)
+	fs.put(root, e, obs, func(err error) { fs.env.emit(Reply{req, err}) })
+}
+
+// restoreSchedules loads the stored schedules, before any link is up.
+func (fs *blobTable) restoreSchedules(book steer.Book) { fs.rules = book }
+
+// setDaytime sets the minute of the day in UTC, and applies the schedules that open or close.
+func (fs *blobTable) setDaytime(minute int, obs fileObserver) {
+	before := fs.minute
+	fs.minute = minute
+	for _, st := range fs.order {
+		if h := fs.rules[st.desc.Root].Rule.Hours; h.Open(before) != h.Open(minute) {
+			fs.apply(st, obs)
+		}
+	}
+}
+
+// descriptor returns the file that the bundle in a slot names, or nil.
+func (fs *blobTable) descriptor(slot uint32) *blob.Descriptor {
+	if st := fs.byRoot[fs.bySlot[slot]]; st != nil {
+		return &st.desc
+	}
+	return nil
+}
+
+// downloaded returns how many leaves of the file in a slot came from neighbours, and whether
+// the store has opened that file.
+func (fs *blobTable) downloaded(slot uint32) (leaves int, open bool) {
+	root, ok := fs.bySlot[slot]
+	st := fs.byRoot[root]
+	switch {
+	case !ok || st.have == nil:
+		return 0, false
+	case st.own:
+		return 0, true
+	}
+	return st.have.Count(), true
+}
+
+// uploading reports whether a neighbour waits for leaves of the file in a slot.
+func (fs *blobTable) uploading(l *link, slot uint32) bool {
+	return slices.ContainsFunc(fs.on(l).serves, func(s *serve) bool { return s.root == fs.bySlot[slot] })
+}
+
+// downloading reports whether this node waits for leaves from a neighbour.
+func (fs *blobTable) downloading(l *link) bool { return len(fs.on(l).pulls) > 0 }
+
+// busy reports whether any link has an open request in either direction.
+func (fs *blobTable) busy() bool {
+	return fs.links.any(func(l *link) bool { return len(fs.on(l).pulls)+len(fs.on(l).serves) > 0 })
+}
+
+// usage returns the number of files, the bytes charged to the quota, and the number of
+// partly received leaves.
+func (fs *blobTable) usage() (count int, bytes int64, parts int) {
+	return len(fs.order), fs.used, fs.parts
+}
+
+// missingGroups returns the groups of a file that lack leaves, in order, and whether the
+// store has opened that file.
+func (fs *blobTable) missingGroups(root blob.Root) (groups []int, open bool) {
+	st := fs.byRoot[root]
+	if st == nil || st.have == nil {
+		return nil, false
+	}
+	geo := st.desc.Geometry()
+	for i := st.have.NextMissing(0); i < st.have.Len(); {
+		group := geo.GroupOf(i)
+		groups = append(groups, group)
+		_, end := geo.GroupRange(group)
+		i = st.have.NextMissing(end)
+	}
+	return groups, true
+}
+
+// relay downloads a file for a while, because a neighbour on a channel requested a piece of it.
+func (fs *blobTable) relay(key broadcast.Key) {
+	_, st := fs.piece(key)
+	if st == nil {
+		return
+	}
+	fetched := fs.fetches(st)
+	if st.channel.relay = fs.env.now.Add(relayFor); !fetched {
+		fs.askAll(st)
+	}
+}
+
+// relaying reports whether the file in a slot is being downloaded for a neighbour on a channel.
+func (fs *blobTable) relaying(slot uint32) bool {
+	root, ok := fs.bySlot[slot]
+	return ok && fs.env.now < fs.byRoot[root].channel.relay && !fs.whole(slot)
+}
+
+// wantsPiece reports whether a piece that is on the air should be received.
+func (fs *blobTable) wantsPiece(key broadcast.Key, now Time) bool {
+	p, st := fs.piece(key)
+	return fs.fetchesByChannel(st, now) && st.lacks(p)
+}
+
+// pieceRequested records a node's request, and describes the piece if it is on disk.
+func (fs *blobTable) pieceRequested(key broadcast.Key, by identity.NodeID) (broadcast.Item, bool) {
+	p, st := fs.piece(key)
+	if st == nil || !st.has(p) {
+		return broadcast.Item{}, false
+	}
+	st.taker(by)
+	// Within a precedence the shorter file goes first, as on links.
+	rank := 64*uint8(st.prec) + 63 - uint8(min(slices.Index(fs.order, st), 63))
+	return broadcast.Item{Key: key, Size: blob.LeafSize, Class: broadcast.File, Queue: broadcast.File, Rank: rank}, true
+}
+
+// sendPiece resolves a piece that is about to be broadcast, and reports whether it is on disk.
+// It counts as progress for every downloader on the channel.
+func (fs *blobTable) sendPiece(key broadcast.Key, now Time) (p piece, ok bool) {
+	p, st := fs.piece(key)
+	if ok = st != nil && st.has(p); !ok || p.proof {
+		return p, ok
+	}
+	for _, t := range st.takers {
+		if sent := min(uint64(p.index+1)*blob.LeafSize, st.desc.Length); fs.links.onChannel(t.id) && sent > t.meter.Bytes() {
+			t.meter.Note(time.Duration(now), sent)
+		}
+	}
+	return p, true
+}
+
+// screenPiece resolves a received piece. It is not ok if the file is unknown or the sender
+// is banned, and early if it is a leaf whose proof is missing.
+func (fs *blobTable) screenPiece(key broadcast.Key, from identity.NodeID, now Time) (p piece, early, ok bool) {
+	p, st := fs.piece(key)
+	ok = st != nil && !st.shuns(from, now)
+	return p, ok && !p.proof && st.lacks(p.proofOf()), ok
 }

@@ -11,9 +11,6 @@ import (
 	"outrider/mesh/swarm"
 )
 
-// steering holds blobs to the rules that people have set, and tells how they stand.
-type steering struct{ *Machine }
-
 // SteeringKey is the store's value with the rules.
 const SteeringKey = "mesh/steering"
 
@@ -41,41 +38,22 @@ func (Steered) input()       {}
 func (RestoredRules) input() {}
 func (Daytime) input()       {}
 
-func (s steering) take(in Input) {
-	switch in := in.(type) {
-	case Steered:
-		e := s.blobs.rules[in.Root]
-		e.Rule = in.Change.On(e.Rule)
-		s.put(in.Root, e, func(err error) { s.emit(Reply{in.Req, err}) })
-	case RestoredRules:
-		s.blobs.rules = in.Book
-	case Daytime:
-		before := s.blobs.minute
-		s.blobs.minute = in.Minute
-		for _, st := range s.blobs.order {
-			if h := s.blobs.rules[st.desc.Root].Rule.Hours; h.Open(before) != h.Open(in.Minute) {
-				s.apply(st)
-			}
-		}
-	}
-}
-
 // put makes an entry hold at once, and tells when it is on disk.
-func (s steering) put(root blob.Root, e steer.Entry, done func(error)) {
-	e.Until = s.now.Add(s.lim.Ceiling).secs()
-	if err := s.blobs.rules.Put(root, e, s.now.secs(), func(r blob.Root) bool { return s.blobs.byRoot[r] != nil }); err != nil {
+func (fs *blobTable) put(root blob.Root, e steer.Entry, obs fileObserver, done func(error)) {
+	e.Until = fs.env.now.Add(fs.env.lim.Ceiling).secs()
+	if err := fs.rules.Put(root, e, fs.env.now.secs(), func(r blob.Root) bool { return fs.byRoot[r] != nil }); err != nil {
 		done(err)
 		return
 	}
-	s.commit(done, PutValue{SteeringKey, s.blobs.rules.Bytes()})
-	if st := s.blobs.byRoot[root]; st != nil {
-		s.apply(st)
+	fs.idx.commit(done, PutValue{SteeringKey, fs.rules.Bytes()})
+	if st := fs.byRoot[root]; st != nil {
+		fs.apply(st, obs)
 	}
 }
 
-func (s steering) medium(l *link) steer.Medium {
+func (fs *blobTable) medium(l *link) steer.Medium {
 	switch {
-	case l.info.Addr == StickAddr || s.cfg.Blind && !s.cfg.ReadsAll:
+	case l.info.Addr == StickAddr || fs.env.cfg.Blind && !fs.env.cfg.ReadsAll:
 		return steer.Stick
 	case l.info.Class == cla.LAN:
 		return steer.Cable
@@ -84,110 +62,105 @@ func (s steering) medium(l *link) steer.Medium {
 }
 
 // takes and gives report whether the rule lets leaves come and go over a link.
-func (s steering) takes(l *link, st *blobState) bool {
-	return s.blobs.rules[st.desc.Root].Rule.Allows(s.medium(l), s.blobs.minute)
+func (fs *blobTable) takes(l *link, st *blobState) bool {
+	return fs.rules[st.desc.Root].Rule.Allows(fs.medium(l), fs.minute)
 }
 
-func (s steering) gives(l *link, st *blobState) bool {
-	return s.takes(l, st) && s.blobs.rules[st.desc.Root].Passed.Takes(s.medium(l))
+func (fs *blobTable) gives(l *link, st *blobState) bool {
+	return fs.takes(l, st) && fs.rules[st.desc.Root].Passed.Takes(fs.medium(l))
 }
 
 // ruled reports whether a blob has a rule. Its bundle is then not held back for its
 // readers: a stick must find it.
-func (s steering) ruled(d *blob.Descriptor) bool {
-	return d != nil && s.blobs.rules[d.Root].Rule != steer.Rule{}
+func (fs *blobTable) ruled(d *blob.Descriptor) bool {
+	return d != nil && fs.rules[d.Root].Rule != steer.Rule{}
 }
 
-func (s steering) cancelled(st *blobState) bool {
-	return s.blobs.rules[st.desc.Root].Rule.State == steer.Cancelled && !st.own
+func (fs *blobTable) cancelled(st *blobState) bool {
+	return fs.rules[st.desc.Root].Rule.State == steer.Cancelled && !st.own
 }
 
 // apply stops what a rule forbids now, and begins what it allows again.
-func (s steering) apply(st *blobState) {
+func (fs *blobTable) apply(st *blobState, obs fileObserver) {
 	root := st.desc.Root
 	st.meter.Stop()
 	for _, slot := range st.refs {
-		if s.ruled(&st.desc) && s.direct.bySlot[slot] != nil {
-			s.release(slot)
-		}
+		obs.FileRescheduled(slot, fs.ruled(&st.desc))
 	}
-	for _, l := range s.slots {
-		if l == nil || !l.ready {
-			continue
-		}
+	for l := range fs.links.ready() {
 		l.dirty = true
-		held := l.blob.told[root].Held
-		if held || l.blob.have[root] != nil || l.blob.subs[root] || l.blob.knows[root] {
-			s.tell(l, st)
+		held := fs.on(l).told[root].Held
+		if held || fs.on(l).have[root] != nil || fs.on(l).subs[root] || fs.on(l).knows[root] {
+			fs.tell(l, st)
 		}
-		for _, p := range l.blob.pulls {
-			if p.root == root && !s.takes(l, st) {
-				sharing(s).stop(l, p)
+		for _, p := range fs.on(l).pulls {
+			if p.root == root && !fs.takes(l, st) {
+				fs.stop(l, p)
 			}
 		}
-		for _, x := range slices.Clone(l.blob.serves) {
-			if x.root == root && !s.gives(l, st) {
-				s.leafUnsent(l, x.id)
+		for _, x := range slices.Clone(fs.on(l).serves) {
+			if x.root == root && !fs.gives(l, st) {
+				fs.leafUnsent(l, x.id)
 				st.taker(l.peer.id).meter.Stop()
 			}
 		}
-		if held && s.gives(l, st) && st.known() {
-			s.tellBlob(l, st)
+		if held && fs.gives(l, st) && st.known() {
+			fs.tellBlob(l, st)
 		}
 	}
 	switch {
-	case s.cancelled(st) && !st.dropped:
-		s.clearBlob(st)
+	case fs.cancelled(st) && !st.dropped:
+		fs.clearBlob(st)
 		next := newBlobState(st.desc)
 		next.refs, next.rivals, next.prec, next.liars, next.dropped = st.refs, st.rivals, st.prec, st.liars, true
 		*st = *next
-		s.emit(DropBlob{root})
-	case !s.cancelled(st) && st.dropped:
+		fs.env.emit(DropBlob{root})
+	case !fs.cancelled(st) && st.dropped:
 		st.dropped = false
-		s.emit(OpenBlob{st.desc})
+		fs.env.emit(OpenBlob{st.desc})
 	}
-	s.queries.soon(s.Machine) // carriers may be invited again
+	obs.ScheduleApplied()
 }
 
 // tell says how a blob is steered, if the neighbour has heard otherwise.
-func (s steering) tell(l *link, st *blobState) {
+func (fs *blobTable) tell(l *link, st *blobState) {
 	root := st.desc.Root
-	e := s.blobs.rules[root]
-	now := said{Way: e.Passed, Held: !s.gives(l, st)}
+	e := fs.rules[root]
+	now := said{Way: e.Passed, Held: !fs.gives(l, st)}
 	if st.own { // a reader's way is the reader's own matter
 		now.Way = e.Rule.Way
 	}
-	if now == l.blob.told[root] {
+	if now == fs.on(l).told[root] {
 		return
 	}
-	l.blob.told[root] = now
-	if sharing(s).swarms(l) {
-		s.send(l, blobRuleFrame{root, now})
+	fs.on(l).told[root] = now
+	if l.supports(featureSwarm) {
+		l.send(blobRuleFrame{root, now})
 	}
 }
 
-func (s steering) receivedRule(l *link, f blobRuleFrame) {
-	st := s.blobs.byRoot[f.Root]
+func (fs *blobTable) receivedRule(l *link, f blobRuleFrame, obs fileObserver) {
+	st := fs.byRoot[f.Root]
 	if st == nil {
 		return
 	}
-	if l.blob.said[f.Root] = f.said; f.Held {
-		delete(l.blob.have, f.Root)
-		s.blobs.next = min(s.blobs.next, s.now.Add(tellLAN))
+	if fs.on(l).said[f.Root] = f.said; f.Held {
+		delete(fs.on(l).have, f.Root)
+		fs.next = min(fs.next, fs.env.now.Add(tellLAN))
 	}
-	if e := s.blobs.rules[f.Root]; e.Passed > f.Way && e.By == nameOf(l) {
+	if e := fs.rules[f.Root]; e.Passed > f.Way && e.By == nameOf(l) {
 		e.Passed = f.Way
-		s.put(f.Root, e, func(error) {})
+		fs.put(f.Root, e, obs, func(error) {})
 	}
 }
 
 // inherit takes over the way of the neighbour that gives the first leaf. Later
 // sources have no say: any of them could shut a file in.
-func (s steering) inherit(l *link, st *blobState) {
-	e := s.blobs.rules[st.desc.Root]
-	if way := l.blob.said[st.desc.Root].Way; way > e.Passed && !st.own {
+func (fs *blobTable) inherit(l *link, st *blobState, obs fileObserver) {
+	e := fs.rules[st.desc.Root]
+	if way := fs.on(l).said[st.desc.Root].Way; way > e.Passed && !st.own {
 		e.Passed, e.By = way, nameOf(l)
-		s.put(st.desc.Root, e, func(error) {})
+		fs.put(st.desc.Root, e, obs, func(error) {})
 	}
 }
 
@@ -240,19 +213,19 @@ type Flow struct {
 	Moving bool
 }
 
-// TransferOf tells how a blob stands in a machine.
-func TransferOf(m *Machine, now Time, root blob.Root) Transfer {
-	t := Transfer{Rule: m.blobs.rules[root].Rule}
-	st := m.blobs.byRoot[root]
+// progress tells how a blob stands in a machine.
+func (fs *blobTable) progress(now Time, root blob.Root) Transfer {
+	t := Transfer{Rule: fs.rules[root].Rule}
+	st := fs.byRoot[root]
 	if st == nil {
 		return t
 	}
-	s, at := steering{m}, time.Duration(max(m.now, now))
-	before := m.blobs.order[:slices.Index(m.blobs.order, st)]
-	t.Sources = s.sources(st)
-	t.Coming = Flow{Peer: m.cfg.Self, Bytes: st.here(), Rate: st.meter.Rate(), Moving: len(t.Sources) > 0 && st.meter.Moving(at)}
+	at := time.Duration(max(fs.env.now, now))
+	before := fs.order[:slices.Index(fs.order, st)]
+	t.Sources = fs.sources(st)
+	t.Coming = Flow{Peer: fs.env.cfg.Self, Bytes: st.here(), Rate: st.meter.Rate(), Moving: len(t.Sources) > 0 && st.meter.Moving(at)}
 	for _, other := range before {
-		if len(s.sources(other)) > 0 {
+		if len(fs.sources(other)) > 0 {
 			t.Coming.behind(other.desc.Length-other.here(), &other.meter, at)
 		}
 	}
@@ -265,8 +238,8 @@ func TransferOf(m *Machine, now Time, root blob.Root) Transfer {
 		}
 		t.Going = append(t.Going, f)
 	}
-	for _, l := range m.slots {
-		if l != nil && l.ready && l.blob.said[root].Held {
+	for l := range fs.links.ready() {
+		if fs.on(l).said[root].Held {
 			t.Holding = append(t.Holding, l.peer.id)
 		}
 	}
@@ -282,19 +255,19 @@ func (f *Flow) behind(bytes uint64, m *swarm.Meter, at time.Duration) {
 	}
 }
 
-func (s steering) sources(st *blobState) (list []identity.NodeID) {
+func (fs *blobTable) sources(st *blobState) (list []identity.NodeID) {
 	if st.have == nil || st.have.Full() {
 		return nil
 	}
-	for _, l := range s.slots {
-		if l == nil || !l.ready || !sharing(s).takes(l, st) {
+	for l := range fs.links.ready() {
+		if !fs.usable(l, st) {
 			continue
 		}
-		if there := l.blob.have[st.desc.Root]; there != nil && st.have.NextOnlyIn(there, 0) < there.Len() {
+		if there := fs.on(l).have[st.desc.Root]; there != nil && st.have.NextOnlyIn(there, 0) < there.Len() {
 			list = append(list, l.peer.id)
 		}
 	}
-	if id := st.channel.source; s.channels.heard[id] > 0 && s.blobs.onRadio(st) && !slices.Contains(list, id) {
+	if id := st.channel.source; fs.links.onChannel(id) && fs.onRadio(st) && !slices.Contains(list, id) {
 		list = append(list, id)
 	}
 	return list

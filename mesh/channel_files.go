@@ -58,10 +58,10 @@ type onChannel struct {
 
 // piece finds what a key names. The state is nil if that is unknown, or a rule keeps the
 // file off radios.
-func (t *blobTable) piece(salt reconcile.Salt, key broadcast.Key) (piece, *blobState) {
+func (fs *blobTable) piece(key broadcast.Key) (piece, *blobState) {
 	p := piece{index: int(key & (proofBit - 1)), proof: key&proofBit != 0}
-	for _, st := range t.order {
-		if p.root = st.desc.Root; p.key(salt) == key && t.onRadio(st) && p.leaf() < st.have.Len() {
+	for _, st := range fs.order {
+		if p.root = st.desc.Root; p.key(fs.env.cfg.Salt) == key && fs.onRadio(st) && p.leaf() < st.have.Len() {
 			return p, st
 		}
 	}
@@ -76,9 +76,9 @@ func (p piece) leaf() int {
 	return p.index
 }
 
-func (t *blobTable) onRadio(st *blobState) bool {
-	e := t.rules[st.desc.Root]
-	return st.have != nil && e.Rule.Allows(steer.Radio, t.minute) && e.Passed.Takes(steer.Radio)
+func (fs *blobTable) onRadio(st *blobState) bool {
+	e := fs.rules[st.desc.Root]
+	return st.have != nil && e.Rule.Allows(steer.Radio, fs.minute) && e.Passed.Takes(steer.Radio)
 }
 
 // has reports whether a piece is on disk. A leaf is there only with its proof.
@@ -102,33 +102,33 @@ func (p piece) proofOf() piece { return piece{p.root, p.index / blob.GroupLeaves
 
 // fetchesByChannel reports whether a file is wanted here or by a neighbour, there is room
 // for it, and no link brings it.
-func (m *Machine) fetchesByChannel(st *blobState, now Time) bool {
-	if st == nil || !m.blobs.onRadio(st) || st.have.Full() || st.paused > now || len(st.busy) > 0 {
+func (fs *blobTable) fetchesByChannel(st *blobState, now Time) bool {
+	if st == nil || !fs.onRadio(st) || st.have.Full() || st.paused > now || len(st.busy) > 0 {
 		return false
 	}
-	asked := func(l *link) bool { return l != nil && l.blob.subs[st.desc.Root] }
-	wanted := m.fetches(st) || slices.ContainsFunc(m.slots[:], asked)
-	return wanted && (st.own || m.blobs.used+m.leavesComing()+blob.LeafSize <= m.lim.BlobBytes)
+	asked := func(l *link) bool { return fs.on(l).subs[st.desc.Root] }
+	wanted := fs.fetches(st) || fs.links.any(asked)
+	return wanted && (st.own || fs.used+fs.leavesComing()+blob.LeafSize <= fs.env.lim.BlobBytes)
 }
 
 // missingPieces lists what to ask a channel for. Of a file that does not move, one piece
 // is enough to find a source.
-func (m *Machine) missingPieces(now Time) (keys []broadcast.Key) {
-	for _, st := range m.blobs.order {
+func (fs *blobTable) missingPieces(now Time) (keys []broadcast.Key) {
+	for _, st := range fs.order {
 		if len(keys) >= 12*pieceWindow {
 			break
 		}
-		if !m.fetchesByChannel(st, now) {
+		if !fs.fetchesByChannel(st, now) {
 			continue
 		}
 		most := len(keys) + 1
-		if len(keys) == 0 || m.channels.heard[st.channel.source] > 0 {
+		if len(keys) == 0 || fs.links.onChannel(st.channel.source) {
 			most += pieceWindow
 		}
 		for i := st.have.NextMissing(0); i < st.have.Len() && len(keys) < most; i = st.have.NextMissing(i + 1) {
 			leaf := piece{root: st.desc.Root, index: i}
 			for _, p := range []piece{leaf.proofOf(), leaf} {
-				if key := p.key(m.cfg.Salt); st.lacks(p) && !slices.Contains(keys, key) {
+				if key := p.key(fs.env.cfg.Salt); st.lacks(p) && !slices.Contains(keys, key) {
 					keys = append(keys, key)
 				}
 			}
@@ -139,58 +139,46 @@ func (m *Machine) missingPieces(now Time) (keys []broadcast.Key) {
 
 // missingKept lists purged bundles that the compliance archive of this node lacks.
 func (m *Machine) missingKept() (keys []broadcast.Key) {
-	if !m.tags.archive {
+	if !m.tags.hasArchive() {
 		return nil
 	}
 	for _, e := range m.idx.allRouted() {
-		if m.lacksKept(e) {
+		if m.tags.lacksKept(e) {
 			keys = append(keys, broadcast.Key(m.idx.short(e.id)))
 		}
 	}
 	return keys
 }
 
-// demanded fetches a file for a neighbour, if this node has sources that it has not.
-func (m *Machine) demanded(in channelDemand) {
-	_, st := m.blobs.piece(m.cfg.Salt, in.key)
-	if st == nil || !in.beyond && m.channels.open == 1 && m.readyLinks() == 0 {
-		return
-	}
-	fetched := m.fetches(st)
-	if st.channel.relay = m.now.Add(relayFor); !fetched {
-		m.askAll(st)
-	}
-}
-
 // seeksForChannel reports whether to answer a query from a link in place of the nodes on a
 // channel, whose tags are not known: for a file that one of them asked for, and for a large
 // bundle once its recipient was not found on the links.
-func (m *Machine) seeksForChannel(f queryFrame) bool {
-	if len(m.channels.heard) == 0 {
+func (rt *router) seeksForChannel(f queryFrame) bool {
+	if !rt.links.anyOnChannel() {
 		return false
 	}
-	slot := m.slotOf(f.errand())
-	if root, file := m.blobs.bySlot[slot]; file {
-		return m.now < m.blobs.byRoot[root].channel.relay && !m.whole(slot)
+	slot := rt.slotOf(queryErrand(f))
+	if rt.files.relaying(slot) {
+		return true
 	}
 	return slot == 0 && f.Query&wideQuery != 0
 }
 
-func (m *Machine) heardPiece(in channelPiece) {
-	st := m.blobs.byRoot[in.root]
-	if st == nil || st.have == nil || in.leaf() >= st.have.Len() || !st.lacks(in.piece) || !in.proof && st.lacks(in.proofOf()) {
-		m.free(in.token)
+func (fs *blobTable) heardPiece(p piece, sender identity.NodeID, sole bool, t Token) {
+	st := fs.byRoot[p.root]
+	if st == nil || st.have == nil || p.leaf() >= st.have.Len() || !st.lacks(p) || !p.proof && st.lacks(p.proofOf()) {
+		fs.env.free(t)
 		return
 	}
 	var from *peer
-	if st.channel.source = in.from; in.sole {
-		from = m.peerOf(in.from)
+	if st.channel.source = sender; sole {
+		from = fs.links.peerOf(sender)
 	}
-	if in.proof {
-		st.proven[in.index], st.proving[in.index] = true, from
-		m.emit(WriteProof{Root: in.root, Group: in.index, Token: in.token})
+	if p.proof {
+		st.proven[p.index], st.proving[p.index] = true, from
+		fs.env.emit(WriteProof{Root: p.root, Group: p.index, Token: t})
 		return
 	}
-	st.writing[in.index] = from
-	m.emit(WriteLeaf{Root: in.root, Leaf: in.index, Token: in.token})
+	st.writing[p.index] = from
+	fs.env.emit(WriteLeaf{Root: p.root, Leaf: p.index, Token: t})
 }

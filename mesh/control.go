@@ -29,57 +29,57 @@ type controlHead struct {
 }
 
 // judged takes the verdict on a control object.
-func (m *Machine) judged(in Judged) {
-	a := m.judging[in.Token]
+func (cu *custodian) judged(t Token, v Judgement) {
+	a := cu.judging[t]
 	if a == nil {
 		return
 	}
-	if a.stale && in.Verdict.Code == VerdictLater { // what it lacked may have come since
+	if a.stale && v.Code == VerdictLater { // what it lacked may have come since
 		a.stale = false
-		m.emit(JudgeControl{a.token})
+		cu.env.emit(JudgeControl{a.token})
 		return
 	}
 	a.stale = false
-	delete(m.judging, in.Token)
-	switch in.Verdict.Code {
+	delete(cu.judging, t)
+	switch v.Code {
 	case VerdictAccept:
-		m.accept(a, in.Verdict)
+		cu.accept(a, v)
 	case VerdictSuperseded:
-		m.outdated(a)
+		cu.outdated(a)
 	case VerdictLater:
-		m.putOff(a)
+		cu.putOff(a)
 	default:
-		m.forged(a)
+		cu.forged(a)
 	}
 }
 
 // accept stores a control object if it is the newest of its key.
-func (m *Machine) accept(a *arrival, v Judgement) {
-	head, known := m.control[v.Key]
-	if known && !m.newer(a, v, head) {
-		m.outdated(a)
+func (cu *custodian) accept(a *arrival, v Judgement) {
+	head, known := cu.control[v.Key]
+	if known && !cu.newer(a, v, head) {
+		cu.outdated(a)
 		return
 	}
-	if !a.own() && !v.Urgent && known && !dayOver(m.now, head) {
+	if !a.own() && !v.Urgent && known && !dayOver(cu.env.now, head) {
 		spent := head.today
 		if v.Number == head.number {
 			spent = head.swaps // apart, so that re-wrapping does not stop a real update
 		}
 		if spent >= dailyNew {
-			m.putOff(a)
+			cu.putOff(a)
 			return
 		}
 	}
-	m.admit(a, v)
+	cu.admit(a, v)
 }
 
 // newer orders the objects of a key alike at all nodes: by number, then by
 // lifetime, then by id. Any member can put a header of its own around an
 // object's payload; the order, and that control objects are never purged,
 // see to it that nobody can make one die early.
-func (m *Machine) newer(a *arrival, v Judgement, head controlHead) bool {
-	cur := &m.idx.entries[head.slot]
-	life := m.life(a.head.Header)
+func (cu *custodian) newer(a *arrival, v Judgement, head controlHead) bool {
+	cur := cu.idx.entry(head.slot)
+	life := cu.env.life(a.head.Header)
 	switch {
 	case v.Number != head.number:
 		return v.Number > head.number
@@ -94,112 +94,102 @@ func dayOver(now Time, h controlHead) bool { return now.Sub(h.day) >= 24*time.Ho
 
 // outdated remembers an object that lost, outside the set: sets hold the
 // newest only and so become equal everywhere.
-func (m *Machine) outdated(a *arrival) {
-	m.drop(DropSuperseded)
-	if !a.own() && m.idx.find(a.head.ID) == 0 && m.idx.len() < m.lim.Known && !m.idx.collides(a.head.ID) {
-		e := m.newEntry(a.head.ID, a.head.Header, a.head.Size, a.head.Hop.Age)
+func (cu *custodian) outdated(a *arrival) {
+	cu.env.drop(DropSuperseded)
+	if !a.own() && cu.idx.find(a.head.ID) == 0 && cu.idx.len() < cu.env.lim.Known && !cu.idx.collides(a.head.ID) {
+		e := cu.idx.newEntry(a.head.ID, a.head.Header, a.head.Size, a.head.Hop.Age)
 		e.ingress, e.state = a.peer.index, superseded
-		m.addEntry(e)
+		cu.addEntry(e)
 	}
-	m.refuse(a, CodeSuperseded, ErrRefused)
+	cu.refuse(a, CodeSuperseded, ErrRefused)
 }
 
-func (m *Machine) forged(a *arrival) {
-	if l := m.links[a.link]; l != nil {
-		m.blame(l, DropForged)
-		m.avoid(l.peer, m.idx.short(a.head.ID))
+func (cu *custodian) forged(a *arrival) {
+	if l := cu.links.get(a.link); l != nil {
+		l.blame(DropForged)
+		cu.links.avoid(l.peer, cu.idx.short(a.head.ID))
 	} else {
-		m.drop(DropForged)
+		cu.env.drop(DropForged)
 	}
-	m.refuse(a, CodeBad, ErrRefused)
+	cu.refuse(a, CodeBad, ErrRefused)
 }
 
 // putOff keeps an object in memory until what it depends on may have come.
-func (m *Machine) putOff(a *arrival) {
+func (cu *custodian) putOff(a *arrival) {
 	if a.own() {
-		m.refuse(a, CodeLater, ErrLater)
+		cu.refuse(a, CodeLater, ErrLater)
 		return
 	}
 	if a.begun == 0 {
-		a.begun = m.now
-		m.ack(a.link, a.head.Num, CodeLater)
+		a.begun = cu.env.now
+		cu.links.ack(a.link, a.head.Num, CodeLater)
 		a.link = noLink // it is answered
 	}
 	size := a.head.Size
-	for _, other := range m.later {
+	for _, other := range cu.later {
 		size += other.head.Size
 	}
-	if len(m.later) >= maxLater || size > laterBytes || m.now.Sub(a.begun) > laterMax {
-		m.drop(DropLater)
-		m.free(a.token)
+	if len(cu.later) >= maxLater || size > laterBytes || cu.env.now.Sub(a.begun) > laterMax {
+		cu.env.drop(DropLater)
+		cu.env.free(a.token)
 		return
 	}
-	m.later = append(m.later, a)
-	m.judgeAt = min(m.judgeAt, m.now.Add(laterPeriod))
+	cu.later = append(cu.later, a)
+	cu.judgeAt = min(cu.judgeAt, cu.env.now.Add(laterPeriod))
 }
 
 // noLink marks an arrival that has been answered: no link has this number.
 const noLink = LinkID(1<<64 - 1)
 
 // rejudge asks again about everything that was put off.
-func (m *Machine) rejudge() {
-	m.judgeAt = never
-	again := m.later
-	m.later = nil
+func (cu *custodian) rejudge() {
+	cu.judgeAt = never
+	again := cu.later
+	cu.later = nil
 	for _, a := range again {
-		if len(m.judging) >= maxJudging {
-			m.later = append(m.later, a)
-			m.judgeAt = m.now.Add(laterPeriod)
+		if len(cu.judging) >= maxJudging {
+			cu.later = append(cu.later, a)
+			cu.judgeAt = cu.env.now.Add(laterPeriod)
 			continue
 		}
-		m.judging[a.token] = a
-		m.emit(JudgeControl{a.token})
+		cu.judging[a.token] = a
+		cu.env.emit(JudgeControl{a.token})
 	}
 }
 
 // reconsider forgets which control objects have lost or expired, but for those that a failed
 // write would bring back, and asks the neighbours for them. Comparisons that brought
 // nothing have backed off by then, at both ends.
-func reconsider(m *Machine) {
+func (cu *custodian) reconsider() (lacking []uint64) {
 	var gone []uint32
-	for slot, e := range m.idx.all() {
+	for slot, e := range cu.idx.all() {
 		if (e.state == superseded || e.state == expired && e.kind == uint8(bundle.KindControl)) && !e.is(flagKept) {
 			gone = append(gone, slot)
 		}
 	}
-	for _, head := range m.control {
+	for _, head := range cu.control {
 		if head.undo != nil {
 			gone = slices.DeleteFunc(gone, func(slot uint32) bool { return slot == head.undo.slot })
 		}
 	}
-	var lacking []uint64
 	for _, slot := range gone {
-		if e := &m.idx.entries[slot]; e.seq == 0 || e.state == expired { // else a newer one has replaced it
-			lacking = append(lacking, m.idx.short(e.id))
+		if e := cu.idx.entry(slot); e.seq == 0 || e.state == expired { // else a newer one has replaced it
+			lacking = append(lacking, cu.idx.short(e.id))
 		}
-		m.removeEntry(slot)
+		cu.removeEntry(slot)
 	}
-	for _, l := range m.slots {
-		if l == nil || !l.ready || !m.agrees(l) || m.level(l) {
-			continue
-		}
-		clear(l.peer.shun)
-		want := slices.DeleteFunc(slices.Clone(lacking), func(short uint64) bool { return !m.ask(l, short) })
-		for part := range slices.Chunk(want, maxShorts) {
-			m.send(l, wantFrame{Shorts: part})
-		}
-	}
+	return lacking
 }
 
 // supersede makes an entry the newest of its key and returns what deletes the
 // one before it, in the same transaction.
-func (m *Machine) supersede(slot uint32, v Judgement) (ops []Op) {
+func (cu *custodian) supersede(slot uint32, v Judgement) (ops []Op) {
 	if v.Code != VerdictAccept {
 		return nil
 	}
-	head := controlHead{slot: slot, number: v.Number, day: m.now, today: 1, at: m.idx.ref(slot)}
-	if old, ok := m.control[v.Key]; ok {
-		if !dayOver(m.now, old) {
+	head := controlHead{slot: slot, number: v.Number, day: cu.env.now, today: 1, at: cu.idx.ref(slot)}
+	if old, ok := cu.control[v.Key]; ok {
+		if !dayOver(cu.env.now, old) {
 			head.day, head.today, head.swaps = old.day, old.today, old.swaps
 			if v.Number == old.number {
 				head.swaps++
@@ -208,54 +198,54 @@ func (m *Machine) supersede(slot uint32, v Judgement) (ops []Op) {
 			}
 		}
 		head.undo = &old
-		delete(m.byEntry, old.slot)
-		m.drop(DropSuperseded)
-		m.leave(old.slot)
-		ops = append(ops, DeleteBundle{m.idx.entries[old.slot].id})
-		m.to(old.slot, superseded)
+		delete(cu.byEntry, old.slot)
+		cu.env.drop(DropSuperseded)
+		cu.idx.leave(old.slot)
+		ops = append(ops, DeleteBundle{cu.idx.entry(old.slot).id})
+		cu.idx.to(old.slot, superseded)
 	}
-	m.control[v.Key] = head
-	m.byEntry[slot] = v.Key
+	cu.control[v.Key] = head
+	cu.byEntry[slot] = v.Key
 	return ops
 }
 
 // restoreSuperseded undoes supersede after a failed write.
-func (m *Machine) restoreSuperseded(slot uint32) {
-	key, ok := m.byEntry[slot]
-	if !ok || m.control[key].slot != slot {
+func (cu *custodian) restoreSuperseded(slot uint32) {
+	key, ok := cu.byEntry[slot]
+	if !ok || cu.control[key].slot != slot {
 		return
 	}
-	undo := m.control[key].undo
-	delete(m.byEntry, slot)
-	delete(m.control, key)
+	undo := cu.control[key].undo
+	delete(cu.byEntry, slot)
+	delete(cu.control, key)
 	if undo == nil {
 		return
 	}
-	if old := m.idx.at(undo.at); old != nil && old.state == superseded {
-		m.control[key] = *undo
-		m.byEntry[undo.slot] = key
-		m.to(undo.slot, held)
-		m.join(undo.slot)
+	if old := cu.idx.at(undo.at); old != nil && old.state == superseded {
+		cu.control[key] = *undo
+		cu.byEntry[undo.slot] = key
+		cu.idx.to(undo.slot, held)
+		cu.idx.join(undo.slot)
 	}
 }
 
 // superseding is over: the newest is stored.
-func (m *Machine) superseding(slot uint32) {
-	if key, ok := m.byEntry[slot]; ok {
-		head := m.control[key]
+func (cu *custodian) superseding(slot uint32) {
+	if key, ok := cu.byEntry[slot]; ok {
+		head := cu.control[key]
 		head.undo = nil
-		m.control[key] = head
+		cu.control[key] = head
 	}
 }
 
 // waiting reports whether a bundle is with the judge or put off.
-func (m *Machine) waiting(id bundle.ID) bool {
-	for _, a := range m.later {
+func (cu *custodian) waiting(id bundle.ID) bool {
+	for _, a := range cu.later {
 		if a.head.ID == id {
 			return true
 		}
 	}
-	for _, a := range m.judging {
+	for _, a := range cu.judging {
 		if a.head.ID == id {
 			return true
 		}
@@ -268,15 +258,15 @@ func (m *Machine) waiting(id bundle.ID) bool {
 // lifetime otherwise, and its sets would never equal those of nodes that know
 // better. Only the agent of a stick is blind; what a lying neighbour makes it
 // forget is still at the nodes that gave it.
-func (m *Machine) giveUpControl(slot uint32) {
-	e := &m.idx.entries[slot]
-	key, ok := m.byEntry[slot]
-	if !m.cfg.Blind || !ok || e.state != held {
+func (cu *custodian) giveUpControl(slot uint32) {
+	e := cu.idx.entry(slot)
+	key, ok := cu.byEntry[slot]
+	if !cu.env.cfg.Blind || !ok || e.state != held {
 		return
 	}
-	delete(m.byEntry, slot)
-	delete(m.control, key)
-	m.leave(slot)
-	m.to(slot, superseded)
-	m.commit(func(error) {}, DeleteBundle{e.id})
+	delete(cu.byEntry, slot)
+	delete(cu.control, key)
+	cu.idx.leave(slot)
+	cu.idx.to(slot, superseded)
+	cu.idx.commit(func(error) {}, DeleteBundle{e.id})
 }

@@ -44,4 +44,4 @@ type Counters struct {
 	Delay                                Delays           // of mail for readers here
 }
 
-func (m *Machine) drop(r Reason) { m.count.Dropped[r]++ }
+func (env *env) drop(r Reason) { env.count.Dropped[r]++ }

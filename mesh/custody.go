@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"outrider/mesh/bundle"
+	"outrider/mesh/identity"
 )
 
 // RecordCost is what a bundle is charged besides its payload, and a tombstone,
@@ -24,12 +25,6 @@ const (
 	minuteTokens = 60 * 1000 // a bucket's unit: thousandths of a second of its rate
 )
 
-// space is what bundles take, by who is charged.
-type space struct {
-	total, own int64
-	victims    []ref // found by the last scan, next victim last
-}
-
 // cost is what an entry is charged in its present state.
 func (e *entry) cost() int64 {
 	switch e.state {
@@ -45,75 +40,66 @@ func (e *entry) cost() int64 {
 }
 
 // to changes the state of an entry and what it is charged.
-func (m *Machine) to(slot uint32, s state) {
-	e := &m.idx.entries[slot]
+func (x *index) to(slot uint32, s state) {
+	e := x.entry(slot)
 	before := e.cost()
 	e.state = s
-	m.channels.touch(e)
-	m.idx.mark(slot)
-	m.charge(e, e.cost()-before)
+	x.touch(e)
+	x.mark(slot)
+	x.charge(e, e.cost()-before)
 }
 
 // keep notes whether a purged or purging bundle's payload is on disk.
-func (m *Machine) keep(slot uint32, on bool) {
-	e := &m.idx.entries[slot]
+func (x *index) keep(slot uint32, on bool) {
+	e := x.entry(slot)
 	before := e.cost()
 	e.set(flagKept, on)
-	m.charge(e, e.cost()-before)
+	x.charge(e, e.cost()-before)
 }
 
-func (m *Machine) charge(e *entry, n int64) {
-	m.space.total += n
+func (x *index) charge(e *entry, n int64) {
+	x.total += n
 	if e.is(flagOwn) {
-		m.space.own += n
+		x.own += n
 		return
 	}
-	m.peers[e.ingress].bytes += n
+	x.links.peer(e.ingress).bytes += n
 }
 
-// addEntry makes a bundle known and charges it.
-func (m *Machine) addEntry(e entry) uint32 {
-	slot := m.idx.add(e)
-	p := &m.idx.entries[slot]
-	m.charge(p, p.cost())
-	m.peers[p.ingress].ids++
-	m.expiry = min(m.expiry, fromSecs(p.deadline))
-	return slot
+// addEntry adds an entry to the index and schedules its expiry.
+func (cu *custodian) addEntry(e entry) uint32 {
+	cu.expiry = min(cu.expiry, fromSecs(e.deadline))
+	return cu.idx.add(e)
 }
 
 // removeEntry forgets a bundle altogether.
-func (m *Machine) removeEntry(slot uint32) {
-	m.leave(slot)
-	m.unawait(slot)
-	m.series.remove(slot)
-	e := &m.idx.entries[slot]
-	m.channels.touch(e)
-	m.charge(e, -e.cost())
-	m.peers[e.ingress].ids--
-	if key, ok := m.byEntry[slot]; ok {
-		delete(m.byEntry, slot)
-		if m.control[key].slot == slot {
-			delete(m.control, key)
+func (cu *custodian) removeEntry(slot uint32) {
+	cu.router.unawait(slot)
+	cu.series.remove(slot)
+	if key, ok := cu.byEntry[slot]; ok {
+		delete(cu.byEntry, slot)
+		if cu.control[key].slot == slot {
+			delete(cu.control, key)
 		}
 	}
-	m.idx.remove(slot)
+	cu.idx.remove(slot)
 }
 
 // forgetPending takes back an entry whose write failed.
-func (m *Machine) forgetPending(slot uint32) {
-	m.landed(m.idx.entries[slot].seq)
-	m.removeEntry(slot)
+func (cu *custodian) forgetPending(slot uint32) {
+	cu.idx.landed(cu.idx.entry(slot).seq)
+	cu.removeEntry(slot)
 }
 
 // ownSpace is what neighbours' bundles never take.
-func (m *Machine) ownSpace() int64 { return m.lim.Bytes * int64(m.lim.Reserve) / 100 }
+func (x *index) ownSpace() int64 { return x.env.lim.Bytes * int64(x.env.lim.Reserve) / 100 }
 
-func (m *Machine) relayLimit() int64 { return m.lim.Bytes - m.ownSpace() }
+func (x *index) relayLimit() int64 { return x.env.lim.Bytes - x.ownSpace() }
 
 // share is what one neighbour may take of a limit.
-func (m *Machine) share(limit int64) int64 {
+func (cu *custodian) share(limit int64) int64 {
 	n := int64(0)
-	for _, p := range m.peers[1:] {
+	for _, p := range cu.links.others() {
 		if p.ids > 0 || p.links > 0 {
 			n++
 		}
@@ -122,11 +108,11 @@ func (m *Machine) share(limit int64) int64 {
 }
 
 // admitTomb finds room for the purge record of a bundle that takes none yet.
-func (m *Machine) admitTomb() grant {
-	if m.space.total+RecordCost <= m.lim.Bytes {
+func (cu *custodian) admitTomb() grant {
+	if cu.idx.bytes()+RecordCost <= cu.env.lim.Bytes {
 		return grant{}
 	}
-	return m.evict(RecordCost, bundle.Flash+1)
+	return cu.evict(RecordCost, bundle.Flash+1)
 }
 
 // A grant is what admit decided: the bundles that must go in the same
@@ -138,63 +124,63 @@ type grant struct {
 
 // admitOwn finds room for a bundle submitted here. Others' bundles go only
 // while the reserve is not used up.
-func (m *Machine) admitOwn(need int64, served bundle.Precedence) grant {
-	if m.idx.len() >= m.lim.Known && !m.forget() {
+func (cu *custodian) admitOwn(need int64, served bundle.Precedence) grant {
+	if cu.idx.len() >= cu.env.lim.Known && !cu.forget() {
 		return grant{refusal: DropNoSpace}
 	}
-	if m.space.total+need <= m.lim.Bytes {
+	if cu.idx.bytes()+need <= cu.env.lim.Bytes {
 		return grant{}
 	}
-	if m.space.own+need <= m.ownSpace() {
-		return m.evict(need, bundle.Flash+1)
+	if cu.idx.ownBytes()+need <= cu.idx.ownSpace() {
+		return cu.evict(need, bundle.Flash+1)
 	}
-	return m.evict(need, served)
+	return cu.evict(need, served)
 }
 
 // admitFrom finds room for a bundle from a neighbour. What the neighbour may
 // take is bounded by its share; what has been acknowledged gives way only to
 // higher precedence. What is read here (mine) may use the reserve.
-func (m *Machine) admitFrom(p *peer, need int64, served bundle.Precedence, mine bool) grant {
-	if m.idx.len() >= m.lim.Known && !m.forget() {
+func (cu *custodian) admitFrom(p *peer, need int64, served bundle.Precedence, mine bool) grant {
+	if cu.idx.len() >= cu.env.lim.Known && !cu.forget() {
 		return grant{refusal: DropNoSpace}
 	}
-	if int64(p.ids)+1 > m.share(int64(m.lim.Known)) {
+	if int64(p.ids)+1 > cu.share(int64(cu.env.lim.Known)) {
 		return grant{refusal: DropShare}
 	}
-	if p.bytes+need > m.share(m.relayLimit()) {
-		return m.evictOf(p, need, served)
+	if p.bytes+need > cu.share(cu.idx.relayLimit()) {
+		return cu.evictOf(p, need, served)
 	}
-	relayed := m.space.total - m.space.own
-	if (mine || relayed+need <= m.relayLimit()) && m.space.total+need <= m.lim.Bytes {
+	relayed := cu.idx.bytes() - cu.idx.ownBytes()
+	if (mine || relayed+need <= cu.idx.relayLimit()) && cu.idx.bytes()+need <= cu.env.lim.Bytes {
 		return grant{}
 	}
-	return m.evict(need, served)
+	return cu.evict(need, served)
 }
 
 // evict names victims of lower precedence that free as much as is needed.
-func (m *Machine) evict(need int64, served bundle.Precedence) grant {
+func (cu *custodian) evict(need int64, served bundle.Precedence) grant {
 	var g grant
 	rescanned := false
 	for need > 0 {
-		if len(m.space.victims) == 0 {
+		if len(cu.victims) == 0 {
 			if rescanned {
 				return grant{refusal: DropNoSpace}
 			}
 			rescanned = true
-			m.findVictims()
+			cu.findVictims()
 			continue
 		}
-		last := len(m.space.victims) - 1
-		r := m.space.victims[last]
-		e := m.idx.at(r)
+		last := len(cu.victims) - 1
+		r := cu.victims[last]
+		e := cu.idx.at(r)
 		if e == nil || !evictable(e) || rescanned && slices.Contains(g.victims, r.slot) { // the scan finds those named already, too
-			m.space.victims = m.space.victims[:last]
+			cu.victims = cu.victims[:last]
 			continue
 		}
 		if e.served() >= served {
 			return grant{refusal: DropNoSpace}
 		}
-		m.space.victims = m.space.victims[:last]
+		cu.victims = cu.victims[:last]
 		g.victims = append(g.victims, r.slot)
 		need -= e.cost()
 	}
@@ -203,23 +189,23 @@ func (m *Machine) evict(need int64, served bundle.Precedence) grant {
 
 // evictOf is evict for a neighbour whose share is used up: only its own
 // bundles of lower precedence make room for it.
-func (m *Machine) evictOf(p *peer, need int64, served bundle.Precedence) (g grant) {
+func (cu *custodian) evictOf(p *peer, need int64, served bundle.Precedence) (g grant) {
 	if served == bundle.Routine {
 		return grant{refusal: DropShare}
 	}
 	var all []uint32
-	for slot, e := range m.idx.all() {
+	for slot, e := range cu.idx.all() {
 		if evictable(e) && e.ingress == p.index && e.served() < served {
 			all = append(all, slot)
 		}
 	}
-	slices.SortFunc(all, func(a, b uint32) int { return m.evictOrder(&m.idx.entries[a], &m.idx.entries[b]) })
+	slices.SortFunc(all, func(a, b uint32) int { return cu.evictOrder(cu.idx.entry(a), cu.idx.entry(b)) })
 	for _, slot := range all {
 		if need <= 0 {
 			break
 		}
 		g.victims = append(g.victims, slot)
-		need -= m.idx.entries[slot].cost()
+		need -= cu.idx.entry(slot).cost()
 	}
 	if need > 0 {
 		return grant{refusal: DropShare}
@@ -233,26 +219,26 @@ func evictable(e *entry) bool { return e.state == held && !e.is(flagOwn) }
 // decisions 17: lowest precedence; copies that may not be the last of their
 // kind before those that may; the neighbour with the largest share; most
 // replicas; oldest.
-func (m *Machine) findVictims() {
+func (cu *custodian) findVictims() {
 	type candidate struct {
 		ref
 		e *entry
 	}
 	var all []candidate
-	for slot, e := range m.idx.all() {
+	for slot, e := range cu.idx.all() {
 		if evictable(e) {
-			all = append(all, candidate{m.idx.ref(slot), e})
+			all = append(all, candidate{cu.idx.ref(slot), e})
 		}
 	}
-	slices.SortFunc(all, func(a, b candidate) int { return m.evictOrder(a.e, b.e) })
+	slices.SortFunc(all, func(a, b candidate) int { return cu.evictOrder(a.e, b.e) })
 	all = all[:min(len(all), maxVictims)]
-	m.space.victims = m.space.victims[:0]
+	cu.victims = cu.victims[:0]
 	for _, c := range slices.Backward(all) {
-		m.space.victims = append(m.space.victims, c.ref)
+		cu.victims = append(cu.victims, c.ref)
 	}
 }
 
-func (m *Machine) evictOrder(a, b *entry) int {
+func (cu *custodian) evictOrder(a, b *entry) int {
 	last := func(e *entry) int64 {
 		if e.budget == 1 {
 			return 1
@@ -269,7 +255,7 @@ func (m *Machine) evictOrder(a, b *entry) int {
 		int64(a.served()) - int64(b.served()),
 		last(a) - last(b),
 		done(a) - done(b),
-		m.peers[b.ingress].bytes - m.peers[a.ingress].bytes,
+		cu.links.peer(b.ingress).bytes - cu.links.peer(a.ingress).bytes,
 		int64(b.replicas) - int64(a.replicas),
 		int64(a.seq) - int64(b.seq),
 	} {
@@ -283,21 +269,21 @@ func (m *Machine) evictOrder(a, b *entry) int {
 // evicted turns victims into wanted ids: they stay in the set, so that they
 // are not offered in vain, and are asked for again when there is room. What
 // was handed over here is not wanted again (see wanted).
-func (m *Machine) evicted(victims []uint32) {
+func (cu *custodian) evicted(victims []uint32) {
 	for _, slot := range victims {
-		m.drop(DropEvicted)
-		m.unblob(slot)
-		m.unback(slot)
-		m.idx.entries[slot].has = 0
-		m.to(slot, refused)
+		cu.env.drop(DropEvicted)
+		cu.files.unblob(slot)
+		cu.router.unback(slot)
+		cu.idx.entry(slot).has = 0
+		cu.idx.to(slot, refused)
 	}
 }
 
 // unevict takes an eviction back that was not written.
-func (m *Machine) unevict(victims []uint32) {
+func (cu *custodian) unevict(victims []uint32) {
 	for _, slot := range victims {
-		if e := &m.idx.entries[slot]; e.state == refused {
-			m.to(slot, held)
+		if e := cu.idx.entry(slot); e.state == refused {
+			cu.idx.to(slot, held)
 		}
 	}
 }
@@ -306,9 +292,9 @@ func (m *Machine) unevict(victims []uint32) {
 // and is still of use.
 func (e *entry) wanted() bool { return e.state == refused && !e.is(flagConsumed) }
 
-func deletions(m *Machine, victims []uint32) (ops []Op) {
+func (cu *custodian) deletions(victims []uint32) (ops []Op) {
 	for _, slot := range victims {
-		ops = append(ops, DeleteBundle{m.idx.entries[slot].id})
+		ops = append(ops, DeleteBundle{cu.idx.entry(slot).id})
 	}
 	return ops
 }
@@ -317,9 +303,9 @@ func deletions(m *Machine, victims []uint32) (ops []Op) {
 // all: what is remembered only so as not to be asked for goes first, then what
 // was handed over here and has ended, the longest ago first. A node that is
 // told of more in an hour than it can remember takes mail all the same.
-func (m *Machine) forget() bool {
+func (cu *custodian) forget() bool {
 	var gone, handed []uint32
-	for slot, e := range m.idx.all() {
+	for slot, e := range cu.idx.all() {
 		switch {
 		case e.state == superseded || e.state == expired && !e.is(flagConsumed):
 			gone = append(gone, slot)
@@ -331,25 +317,25 @@ func (m *Machine) forget() bool {
 		}
 	}
 	if len(gone) == 0 {
-		slices.SortStableFunc(handed, func(a, b uint32) int { return cmp.Compare(m.idx.entries[a].deadline, m.idx.entries[b].deadline) })
+		slices.SortStableFunc(handed, func(a, b uint32) int { return cmp.Compare(cu.idx.entry(a).deadline, cu.idx.entry(b).deadline) })
 		gone = handed[:min(len(handed), forgetMost)]
 	}
 	var ops []Op
 	for _, slot := range gone {
-		if e := m.idx.entries[slot]; e.is(flagKept) {
+		if e := cu.idx.entry(slot); e.is(flagKept) {
 			ops = append(ops, DeleteBundle{e.id})
 		}
-		m.removeEntry(slot)
+		cu.removeEntry(slot)
 	}
-	m.remove(ops)
+	cu.remove(ops)
 	return len(gone) > 0
 }
 
 // remove commits deletions that nobody waits for, in transactions that a store
 // takes. One that fails is found again at the next start.
-func (m *Machine) remove(ops []Op) {
+func (cu *custodian) remove(ops []Op) {
 	for some := range slices.Chunk(ops, MaxCommitOps) {
-		m.commit(func(error) {}, some...)
+		cu.idx.commit(func(error) {}, some...)
 	}
 }
 
@@ -381,21 +367,148 @@ func (b *bucket) take(now Time, r Rate, size int64) bool {
 
 // demote decides whether a bundle of that precedence is beyond its
 // neighbour's rate and is served as ROUTINE.
-func (m *Machine) demote(p *peer, prec bundle.Precedence, size int) bool {
+func (cu *custodian) demote(p *peer, prec bundle.Precedence, size int) bool {
 	var r Rate
 	switch prec {
 	case bundle.Flash:
-		r = m.lim.Flash
+		r = cu.env.lim.Flash
 	case bundle.Immediate:
-		r = m.lim.Immediate
+		r = cu.env.lim.Immediate
 	case bundle.Priority:
-		r = m.lim.Priority
+		r = cu.env.lim.Priority
 	default:
 		return false
 	}
-	if p.buckets[prec].take(m.now, r, int64(size)) {
+	if p.buckets[prec].take(cu.env.now, r, int64(size)) {
 		return false
 	}
-	m.count.Demoted++
+	cu.env.count.Demoted++
 	return true
+}
+
+// A custodian decides what this node stores, and for how long. It alone adds and removes
+// index entries and changes their state.
+type custodian struct {
+	env    *env
+	links  *linkTable
+	idx    *index
+	tags   *served
+	outbox *outbox
+	files  *blobTable
+	router *router
+
+	victims  []ref // candidates for eviction, the next one last
+	expiry   Time  // no lifetime ends earlier
+	wantNext Time  // when to request refused bundles again
+	series   seriesTable
+
+	control map[[16]byte]controlHead
+	byEntry map[uint32][16]byte // control keys by slot
+	judging map[Token]*arrival  // control objects that await a verdict
+	later   []*arrival          // control objects that await their dependencies
+	judgeAt Time                // when to try those again
+
+	// What was stored before this run. Both are 0 once the downtime has been applied.
+	began  uint32 // node time at start, in seconds
+	before uint64 // the last arrival number at start
+}
+
+// newCustodian returns a custodian without bundles.
+func newCustodian(e *env, links *linkTable, idx *index, tags *served, out *outbox, files *blobTable, router *router) *custodian {
+	return &custodian{
+		env: e, links: links, idx: idx, tags: tags, outbox: out, files: files, router: router,
+		expiry: never, wantNext: never, judgeAt: never,
+		series:  seriesTable{byID: map[seriesID]*series{}, bySlot: map[uint32]*position{}},
+		control: map[[16]byte]controlHead{}, byEntry: map[uint32][16]byte{}, judging: map[Token]*arrival{},
+	}
+}
+
+// nextAlarm returns when the custodian's earliest timer is due.
+func (cu *custodian) nextAlarm() Time { return min(cu.expiry, cu.judgeAt, cu.wantNext) }
+
+// wake expires bundles and retries deferred control objects, if that is due.
+func (cu *custodian) wake() {
+	if cu.env.now >= cu.expiry {
+		cu.expire()
+	}
+	if cu.env.now >= cu.judgeAt {
+		cu.rejudge()
+	}
+}
+
+// meta returns the stored form of an entry, with the key of a control object.
+func (cu *custodian) meta(slot uint32) Meta {
+	meta := cu.idx.meta(slot)
+	if key, ok := cu.byEntry[slot]; ok {
+		meta.Key, meta.Number = key, cu.control[key].number
+	}
+	return meta
+}
+
+// deliverTags delivers the stored bundles of newly watched tags and fetches their files.
+// With control set, it delivers the stored control objects too.
+func (cu *custodian) deliverTags(tags []identity.Tag, control bool) {
+	if len(tags) == 0 {
+		return
+	}
+	added := make(map[identity.Tag]bool, len(tags))
+	for _, t := range tags {
+		added[t] = true
+	}
+	for slot, e := range cu.idx.all() {
+		if added[e.tag] || control && e.kind == uint8(bundle.KindControl) {
+			cu.deliver(slot)
+			cu.files.fetch(slot)
+		}
+	}
+}
+
+// deliverKept delivers the purged bundles that were kept for an archive user on this node.
+func (cu *custodian) deliverKept() {
+	for slot, e := range cu.idx.all() {
+		if e.state == purged && e.is(flagKept) && cu.tags.archives(e) {
+			cu.deliver(slot)
+		}
+	}
+}
+
+// dueRetries returns the refused bundles, highest precedence first, if it is time to request
+// them again.
+func (cu *custodian) dueRetries() (list []*entry) {
+	if cu.env.now < cu.wantNext {
+		return nil
+	}
+	cu.wantNext = never
+	for _, e := range cu.idx.all() {
+		if e.wanted() && e.left(cu.env.now) > 0 {
+			list = append(list, e)
+		}
+	}
+	if len(list) > 0 {
+		cu.wantNext = cu.env.now.Add(wantPeriod)
+	}
+	slices.SortStableFunc(list, func(a, b *entry) int { return int(b.served()) - int(a.served()) })
+	return list
+}
+
+// seqAtStart returns the last arrival number of earlier runs, or 0 once the downtime is applied.
+func (cu *custodian) seqAtStart() uint64 { return cu.before }
+
+// dependenciesChanged retries the deferred objects, and those whose pending verdict turns out
+// to be "later".
+func (cu *custodian) dependenciesChanged() {
+	for _, a := range cu.judging {
+		a.stale = true
+	}
+	cu.rejudge()
+}
+
+// unverified returns how many control objects are deferred, and how many await a verdict.
+func (cu *custodian) unverified() (deferred, judging int) { return len(cu.later), len(cu.judging) }
+
+// lost forgets a bundle that the store no longer has.
+func (cu *custodian) lost(slot uint32) {
+	cu.env.drop(DropStore)
+	cu.files.unblob(slot)
+	cu.removeEntry(slot)
 }

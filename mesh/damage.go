@@ -9,33 +9,29 @@ import "outrider/mesh/bundle"
 //
 // A copy of our own stays on disk until another is here: it may be the last,
 // and a disk that could not read it once may read it later.
-func (m *Machine) damaged(id bundle.ID) {
-	slot := m.idx.find(id)
-	if slot == 0 || m.idx.entries[slot].state != held {
-		return
+func (cu *custodian) damaged(id bundle.ID) (wanted bool) {
+	slot := cu.idx.find(id)
+	if slot == 0 || cu.idx.entry(slot).state != held {
+		return false
 	}
-	e := &m.idx.entries[slot]
-	m.drop(DropDamaged)
-	m.unblob(slot)
-	m.unback(slot)
+	e := cu.idx.entry(slot)
+	cu.env.drop(DropDamaged)
+	cu.files.unblob(slot)
+	cu.router.unback(slot)
 	if !e.is(flagOwn) {
-		m.commit(func(error) {}, DeleteBundle{id}) // one that fails is found damaged again
+		cu.idx.commit(func(error) {}, DeleteBundle{id}) // one that fails is found damaged again
 	}
 	switch {
 	case e.kind == uint8(bundle.KindControl):
-		m.removeEntry(slot)
+		cu.removeEntry(slot)
 	case e.is(flagConsumed):
-		m.to(slot, refused)
-		return
+		cu.idx.to(slot, refused)
+		return false
 	default:
-		m.leave(slot)
+		cu.idx.leave(slot)
 		e.has = 0
-		m.to(slot, refused)
+		cu.idx.to(slot, refused)
 	}
-	m.freed()
-	for _, l := range m.slots {
-		if l != nil && l.ready {
-			m.checkIn(l, l.pace.settle)
-		}
-	}
+	cu.freed()
+	return true
 }

@@ -12,9 +12,12 @@ type Description struct {
 	Durable []uint64 // of an ACK: transfers whose custody it accepts
 }
 
+// maxDescribed bounds Description.Durable. No link has more unacknowledged transfers.
+const maxDescribed = 4096
+
 // Describe sums up a frame.
 func Describe(f Frame) Description {
-	d := Description{Type: FrameName(f.kind()), Counted: f.kind() >= countedFrames}
+	d := Description{Type: FrameName(typeOf(f)), Counted: typeOf(f) >= countedFrames}
 	switch f := f.(type) {
 	case bundleFrame:
 		d.Num, d.ID, d.Kind = f.Num, f.ID, f.Header.Kind
@@ -24,7 +27,7 @@ func Describe(f Frame) Description {
 		d.Num, d.ID, d.Kind = f.Num, f.ID, f.Record.Header.Kind
 	case ackFrame:
 		for _, r := range f.Runs {
-			for n := r.First; r.Code == CodeDurable && n < r.First+r.Count && len(d.Durable) < maxUnacked; n++ {
+			for n := r.First; r.Code == CodeDurable && n < r.First+r.Count && len(d.Durable) < maxDescribed; n++ {
 				d.Durable = append(d.Durable, n)
 			}
 		}

@@ -32,9 +32,6 @@ const (
 	giverFirst = 2 * time.Second
 )
 
-// featureDirect is the feature bit of a node that holds back what comes straight.
-const featureDirect = 1
-
 // flagBack marks what is held back.
 const flagBack = 1 << 7
 
@@ -79,82 +76,40 @@ func (d *direct) answered() bool {
 }
 
 // unawait ends the waiting for answers about an entry.
-func (m *Machine) unawait(slot uint32) {
-	if d := m.direct.bySlot[slot]; d != nil {
-		m.landed(d.seq)
-		delete(m.direct.bySlot, slot)
+func (rt *router) unawait(slot uint32) {
+	if d := rt.direct.bySlot[slot]; d != nil {
+		rt.idx.landed(d.seq)
+		delete(rt.direct.bySlot, slot)
 	}
 }
 
-func (m *Machine) await(d *direct, wait time.Duration) {
-	d.until = m.now.Add(wait)
-	m.direct.next = min(m.direct.next, d.until)
+func (rt *router) await(d *direct, wait time.Duration) {
+	d.until = rt.env.now.Add(wait)
+	rt.direct.next = min(rt.direct.next, d.until)
 }
 
 // takesDirect tells whether the node behind a link holds back what it is sent so. On
 // radio everybody hears everything anyway, and waiting costs more than sending.
-func (l *link) takesDirect() bool {
-	return l.ready && l.remote.Features&featureDirect != 0 && l.info.Class != cla.Radio
+func takesDirect(l *link) bool {
+	return l.ready && l.peerSupports(featureDirect) && l.info.Class != cla.Radio
 }
 
 // linkTo returns a link to a node, nil if there is none that is ready.
-func (m *Machine) linkTo(id identity.NodeID) *link {
-	for _, l := range m.slots {
-		if l != nil && l.ready && l.peer.id == id {
+func (t *linkTable) linkTo(id identity.NodeID) *link {
+	for l := range t.ready() {
+		if l.peer.id == id {
 			return l
 		}
 	}
 	return nil
 }
 
-// holdBack decides about a bundle on its way into the store whether it goes, or came,
-// straight to its readers.
-func (m *Machine) holdBack(slot uint32, a *arrival) {
-	e := &m.idx.entries[slot]
-	if m.cfg.Opsec || e.kind == uint8(bundle.KindControl) || len(m.direct.bySlot) >= maxDirect {
-		return
-	}
-	d, wait := &direct{at: m.idx.ref(slot)}, lanWait
-	if a.own() {
-		if len(a.opts.Near) == 0 || (steering{m}).ruled(a.head.Blob) {
-			return
-		}
-		for _, id := range a.opts.Near {
-			if id == m.cfg.Self {
-				continue
-			}
-			l := m.linkTo(id)
-			if l == nil && !a.dialled || l != nil && !l.takesDirect() {
-				return
-			}
-			if l == nil || l.info.Class != cla.LAN {
-				wait = farWait
-			}
-			d.ends = append(d.ends, directEnd{node: id})
-		}
-		if e.is(flagArchive) && !m.archivedBy(e, d) {
-			return
-		}
-	} else {
-		l := m.links[a.link]
-		if l == nil || !m.marked(l, a.head) {
-			return
-		}
-		d.ends = []directEnd{{node: l.peer.id, sent: true, has: true}}
-		wait = farWait + giverFirst
-	}
-	m.count.Direct++
-	e.set(flagBack, true)
-	m.direct.bySlot[slot] = d
-	m.await(d, wait)
-}
-
 // archivedBy tells whether a compliance reader of a bundle is here or linked. It purges
 // nothing, so nobody else would notice that it was sent to the wrong node.
-func (m *Machine) archivedBy(e *entry, d *direct) bool {
-	hash := m.tags.hash(m, e.tag)
-	return m.archives(e) || slices.ContainsFunc(d.ends, func(end directEnd) bool {
-		l := m.linkTo(end.node)
+func (rt *router) archivedBy(e *entry, d *direct) bool {
+	hash := rt.tags.hash(e.tag)
+	return rt.tags.archives(e) || slices.ContainsFunc(d.ends, func(end directEnd) bool {
+		l := rt.links.linkTo(end.node)
 		return l != nil && l.peer.archive && l.peer.serves(hash)
 	})
 }
@@ -162,98 +117,98 @@ func (m *Machine) archivedBy(e *entry, d *direct) bool {
 // marked tells whether a neighbour holds back from others what it sends: the replica
 // budget says so, which is 1 for what floods and 0 for what is sprayed, the other way
 // round than with all others.
-func (m *Machine) marked(l *link, h transferHead) bool {
-	if !l.takesDirect() || h.Header.Kind == bundle.KindControl {
+func (rt *router) marked(l *link, h transferHead) bool {
+	if !takesDirect(l) || h.Header.Kind == bundle.KindControl {
 		return false
 	}
-	sprayed := routing.ScopeOf(h.Header, h.Size, m.idx.flood) == routing.Spray
+	sprayed := routing.ScopeOf(h.Header, h.Size, rt.env.cfg.Opsec) == routing.Spray
 	return sprayed == (h.Hop.Budget == 0)
 }
 
 // mark is the budget that says it.
-func (m *Machine) mark(e *entry) uint8 {
-	if m.idx.scope(e) == routing.Spray {
+func (rt *router) mark(e *entry) uint8 {
+	if rt.idx.scope(e) == routing.Spray {
 		return 0
 	}
 	return 1
 }
 
 // tellDirect sends what is held back to those who are to have it and are linked.
-func (m *Machine) tellDirect(slot uint32) {
-	d := m.direct.bySlot[slot]
+func (rt *router) tellDirect(slot uint32) {
+	d := rt.direct.bySlot[slot]
 	if d == nil {
 		return
 	}
 	for i := range d.ends {
 		end := &d.ends[i]
-		l := m.linkTo(end.node)
+		l := rt.links.linkTo(end.node)
 		switch {
 		case end.sent || l == nil:
-		case !l.takesDirect():
-			m.release(slot)
+		case !takesDirect(l):
+			rt.release(slot)
 			return
 		default:
 			end.sent = true
-			m.queueFor(l, slot)
+			rt.outbox.queueFor(l, slot)
 		}
 	}
 }
 
 // directUp serves a node that was dialled for what is held back.
-func (m *Machine) directUp(p *peer) {
-	for _, slot := range m.direct.slots() {
-		if d := m.direct.bySlot[slot]; d != nil && d.end(p.id) != nil && m.idx.entries[slot].state != pending {
-			m.tellDirect(slot)
+func (rt *router) directUp(p *peer) {
+	for _, slot := range rt.direct.slots() {
+		if d := rt.direct.bySlot[slot]; d != nil && d.end(p.id) != nil && rt.idx.entry(slot).state != pending {
+			rt.tellDirect(slot)
 		}
 	}
 }
 
 // directDown ends the holding back of what a node has or was sent: others carry it
 // from now on.
-func (m *Machine) directDown(p *peer) {
-	for _, slot := range m.direct.slots() {
-		if d := m.direct.bySlot[slot]; d != nil {
+func (rt *router) directDown(p *peer) {
+	for _, slot := range rt.direct.slots() {
+		if d := rt.direct.bySlot[slot]; d != nil {
 			if end := d.end(p.id); end != nil && end.sent {
-				m.release(slot)
+				rt.release(slot)
 			}
 		}
 	}
 }
 
 // directAnswered takes a node's answer to what it was sent.
-func (m *Machine) directAnswered(l *link, o *outgoing, code Code) {
-	d := m.direct.bySlot[o.at.slot]
-	if d == nil || d.at != o.at {
+func (rt *router) directAnswered(l *link, at ref, isPurge bool, code Code) {
+	d := rt.direct.bySlot[at.slot]
+	if d == nil || d.at != at {
 		return
 	}
-	end, gone := d.end(l.peer.id), m.idx.entries[o.at.slot].state == purged
-	if end == nil || gone && !o.purged {
+	end, gone := d.end(l.peer.id), rt.idx.entry(at.slot).state == purged
+	if end == nil || gone && !isPurge {
 		return // of the bundle, whose purge record is on its way
 	}
 	switch code {
 	case CodeDurable, CodeDuplicate, CodePurged:
 		if end.has = true; !gone && d.answered() {
-			m.await(d, farWait) // for the readers' purge record
+			rt.await(d, farWait) // for the readers' purge record
 		}
-		m.closeDirect(o.at.slot, d)
+		rt.closeDirect(at.slot, d)
 	case CodeRestart: // goes again
 	default:
-		m.release(o.at.slot)
+		rt.release(at.slot)
 	}
 }
 
 // closeDirect ends the waiting for a purge record that all have who had the bundle. It
 // stays held back for good.
-func (m *Machine) closeDirect(slot uint32, d *direct) {
-	if m.idx.entries[slot].state == purged && d.answered() {
-		m.unawait(slot)
+func (rt *router) closeDirect(slot uint32, d *direct) {
+	if rt.idx.entry(slot).state == purged && d.answered() {
+		rt.unawait(slot)
 	}
 }
 
 // purgedBack goes over from a bundle that is held back to its purge record: whoever had
 // the bundle is to have that, but for who told it.
-func (m *Machine) purgedBack(slot uint32, teller *peer) {
-	d := m.direct.bySlot[slot]
+func (rt *router) purgedBack(slot uint32, teller *peer) {
+	d := rt.direct.bySlot[slot]
 	if d == nil {
 		return
 	}
@@ -261,36 +216,39 @@ func (m *Machine) purgedBack(slot uint32, teller *peer) {
 	for i := range d.ends {
 		d.ends[i].sent, d.ends[i].has = false, false
 	}
-	m.landed(d.seq)
-	m.await(d, farWait)
-	m.closeDirect(slot, d)
+	rt.idx.landed(d.seq)
+	rt.await(d, farWait)
+	rt.closeDirect(slot, d)
 }
 
 // directDue looks after what was not answered for in time.
-func (m *Machine) directDue() {
-	m.direct.next = never
-	for _, slot := range m.direct.slots() {
-		d := m.direct.bySlot[slot]
+func (rt *router) directDue() {
+	if rt.env.now < rt.direct.next {
+		return
+	}
+	rt.direct.next = never
+	for _, slot := range rt.direct.slots() {
+		d := rt.direct.bySlot[slot]
 		if d == nil {
 			continue
 		}
-		e := &m.idx.entries[slot]
+		e := rt.idx.entry(slot)
 		switch {
-		case d.until > m.now:
-			m.direct.next = min(m.direct.next, d.until)
+		case d.until > rt.env.now:
+			rt.direct.next = min(rt.direct.next, d.until)
 		case e.state == pending || e.state == purging: // the disk is slow
-			m.await(d, time.Second)
-		case e.state == held && !d.arrived && m.atReaders(e, d):
+			rt.await(d, time.Second)
+		case e.state == held && !d.arrived && rt.atReaders(e, d):
 			d.arrived = true
 			wait := readerWait
 			if !e.is(flagOwn) {
 				wait += giverFirst
 			}
-			m.await(d, wait)
-		case e.state == held && m.fetching(slot, d):
-			m.await(d, readerWait)
+			rt.await(d, wait)
+		case e.state == held && rt.fetching(slot, d):
+			rt.await(d, readerWait)
 		default:
-			m.release(slot)
+			rt.release(slot)
 		}
 	}
 }
@@ -298,119 +256,116 @@ func (m *Machine) directDue() {
 // atReaders tells whether all nodes that are to have a bundle have it and serve its
 // tag. One that does not, or not yet, may be the wrong one, or its reader's keys are
 // locked: others carry a copy then.
-func (m *Machine) atReaders(e *entry, d *direct) bool {
+func (rt *router) atReaders(e *entry, d *direct) bool {
 	if !e.is(flagOwn) {
-		return m.tags.watched(e.tag)
+		return rt.tags.watched(e.tag)
 	}
-	hash := m.tags.hash(m, e.tag)
+	hash := rt.tags.hash(e.tag)
 	for _, end := range d.ends {
-		if l := m.linkTo(end.node); !end.has || l == nil || !l.peer.serves(hash) {
+		if l := rt.links.linkTo(end.node); !end.has || l == nil || !l.peer.serves(hash) {
 			return false
 		}
 	}
 	return true
 }
 
-// fetching tells whether the leaves of a file go from its author's node to its reader's.
-func (m *Machine) fetching(slot uint32, d *direct) bool {
-	root, names := m.blobs.bySlot[slot]
-	st := m.blobs.byRoot[root]
-	if !names || st.have == nil {
+// fetching reports whether the file of a direct delivery is making progress.
+func (rt *router) fetching(slot uint32, d *direct) bool {
+	leaves, open := rt.files.downloaded(slot)
+	if !open {
 		return false
 	}
-	asked := func(s *serve) bool { return s.root == root }
-	under := func(w inflight) bool { return w.load.leaves }
 	for _, end := range d.ends {
-		if l := m.linkTo(end.node); l != nil && (slices.ContainsFunc(l.blob.serves, asked) || slices.ContainsFunc(l.window, under)) {
+		if l := rt.links.linkTo(end.node); l != nil && (rt.files.uploading(l, slot) || l.leavesInFlight()) {
 			return true
 		}
 	}
 	before := d.leaves
-	d.leaves = st.have.Count()
-	return d.leaves > before && !st.own
+	d.leaves = leaves
+	return leaves > before
 }
 
 // heardOf ends the holding back of something that a neighbour knows otherwise than
 // straight from here.
-func (m *Machine) heardOf(slot uint32) {
-	if m.idx.entries[slot].is(flagBack) {
-		m.release(slot)
+func (rt *router) heardOf(slot uint32) {
+	if rt.idx.entry(slot).is(flagBack) {
+		rt.release(slot)
 	}
 }
 
 // differs takes note of a neighbour's short id for something that is held back here, and so
 // in no set: what it has as live may be purged.
-func (m *Machine) differs(l *link, slot uint32, short uint64) {
-	e := &m.idx.entries[slot]
+func (rt *router) differs(l *link, slot uint32, short uint64) {
+	e := rt.idx.entry(slot)
 	if !e.is(flagBack) {
 		return
 	}
-	m.release(slot)
-	if e.state == purged && short == m.idx.short(e.id) {
-		m.want(l, slot)
+	rt.release(slot)
+	if e.state == purged && short == rt.idx.short(e.id) {
+		rt.outbox.want(l, slot)
 	}
 }
 
 // purgeCame takes note of a purge record for what is held back here. One from a node that
 // has the bundle goes no further than the bundle did.
-func (m *Machine) purgeCame(slot uint32, from *peer) {
-	e := &m.idx.entries[slot]
+func (rt *router) purgeCame(slot uint32, from *peer) {
+	e := rt.idx.entry(slot)
 	if !e.is(flagBack) {
 		return
 	}
 	var end *directEnd
-	d := m.direct.bySlot[slot]
+	d := rt.direct.bySlot[slot]
 	if d != nil {
 		end = d.end(from.id)
 	}
 	switch {
 	case end == nil && e.state == purged:
-		m.release(slot)
+		rt.release(slot)
 	case end == nil:
-		m.unback(slot)
+		rt.unback(slot)
 	case e.state == purged: // both tell each other
 		end.has = true
-		m.closeDirect(slot, d)
+		rt.closeDirect(slot, d)
 	}
 }
 
 // unback lets an entry be as any other, without telling anybody.
-func (m *Machine) unback(slot uint32) {
-	e := &m.idx.entries[slot]
+func (rt *router) unback(slot uint32) {
+	e := rt.idx.entry(slot)
 	if !e.is(flagBack) {
 		return
 	}
 	e.set(flagBack, false)
-	m.channels.touch(e)
-	m.unawait(slot)
+	rt.idx.touch(e)
+	rt.unawait(slot)
 	switch e.state {
 	case purged:
-		m.commit(func(error) {}, SetTombstone{ID: e.id, Stored: e.stored, Deadline: e.deadline, Spread: true})
-		m.join(slot)
+		rt.idx.commit(func(error) {}, SetTombstone{ID: e.id, Stored: e.stored, Deadline: e.deadline, Spread: true})
+		rt.idx.join(slot)
 	case held:
-		m.join(slot)
+		rt.idx.join(slot)
 	}
 }
 
 // release spreads what was held back. Those who have it are offered it: they hold it
 // back too, and are to hear that it is over.
-func (m *Machine) release(slot uint32) {
-	e := &m.idx.entries[slot]
-	d := m.direct.bySlot[slot]
-	m.unback(slot)
+func (rt *router) release(slot uint32) {
+	e := rt.idx.entry(slot)
+	d := rt.direct.bySlot[slot]
+	rt.unback(slot)
 	if e.state != held && e.state != purged {
 		return // who writes it spreads it
 	}
-	m.count.Released++
-	m.spread(slot)
+	rt.env.count.Released++
+	rt.spread(slot)
 	if d == nil {
 		return
 	}
 	for _, end := range d.ends {
-		if l := m.linkTo(end.node); l != nil && end.has {
+		if l := rt.links.linkTo(end.node); l != nil && end.has {
 			e.has &^= l.bit
-			m.offerLive(l, slot)
+			rt.outbox.offerLive(l, slot)
 		}
 	}
-	m.inviteReaders(slot, d.ends)
+	rt.inviteReaders(slot, d.ends)
 }

@@ -8,11 +8,11 @@ import (
 
 // expire ends lifetimes. It scans the whole index, which takes milliseconds
 // at its limit, at most once a second and only when something is due.
-func (m *Machine) expire() {
-	now := m.now.secs()
+func (cu *custodian) expire() {
+	now := cu.env.now.secs()
 	next := uint32(1<<32 - 1)
 	var ops []Op
-	for slot, e := range m.idx.all() {
+	for slot, e := range cu.idx.all() {
 		if e.deadline > now {
 			next = min(next, e.deadline)
 			continue
@@ -25,37 +25,37 @@ func (m *Machine) expire() {
 			if e.is(flagKept) {
 				ops = append(ops, DeleteBundle{e.id})
 			}
-			m.removeEntry(slot)
+			cu.removeEntry(slot)
 			continue
 		}
-		ops = append(ops, m.expireOne(slot)...)
+		ops = append(ops, cu.expireOne(slot)...)
 		if e.state == expired {
 			next = min(next, e.deadline+graceSecs)
 		} else {
 			next = min(next, now+sweepSecs)
 		}
 	}
-	m.expiry = never
+	cu.expiry = never
 	if next != 1<<32-1 {
-		m.expiry = max(fromSecs(next), m.now.Add(sweepSecs*time.Second))
+		cu.expiry = max(fromSecs(next), cu.env.now.Add(sweepSecs*time.Second))
 	}
 	if len(ops) > 0 {
-		m.remove(ops)
-		m.freed()
+		cu.remove(ops)
+		cu.freed()
 	}
 }
 
 // expireOne ends one lifetime. What was handed over here stays on disk for
 // the grace as well, so that not even a restart forgets that it was.
-func (m *Machine) expireOne(slot uint32) (ops []Op) {
-	e := &m.idx.entries[slot]
-	m.unblob(slot)
+func (cu *custodian) expireOne(slot uint32) (ops []Op) {
+	e := cu.idx.entry(slot)
+	cu.files.unblob(slot)
 	switch e.state {
 	case pending, purging:
 		return nil // the answer of the store is on its way; next sweep
 	case held:
-		m.drop(DropExpired)
-		m.event(Expired{ID: e.id, Own: e.is(flagOwn)})
+		cu.env.drop(DropExpired)
+		cu.env.event(Expired{ID: e.id, Own: e.is(flagOwn)})
 		if !e.is(flagConsumed) {
 			ops = append(ops, DeleteBundle{e.id})
 		}
@@ -65,20 +65,20 @@ func (m *Machine) expireOne(slot uint32) (ops []Op) {
 			ops = append(ops, DeleteBundle{e.id})
 		}
 	}
-	m.leave(slot)
-	m.unawait(slot)
+	cu.idx.leave(slot)
+	cu.router.unawait(slot)
 	e.set(flagBack, false)
 	wasHeld := e.state == held
-	m.to(slot, expired)
+	cu.idx.to(slot, expired)
 	e.set(flagKept, wasHeld && e.is(flagConsumed))
 	return ops
 }
 
 // younger takes the smallest age any neighbour states, but never more than
 // one lifetime from when the bundle came, and never for our own.
-func (m *Machine) younger(slot uint32, hop bundle.Hop) {
-	if e := &m.idx.entries[slot]; e.takeAge(m.now, hop.Age) {
-		m.commit(func(error) {}, SetMeta{e.id, m.meta(slot)})
+func (cu *custodian) younger(slot uint32, hop bundle.Hop) {
+	if e := cu.idx.entry(slot); e.takeAge(cu.env.now, hop.Age) {
+		cu.idx.commit(func(error) {}, SetMeta{e.id, cu.meta(slot)})
 	}
 }
 
@@ -97,4 +97,4 @@ func (e *entry) takeAge(now Time, age uint32) bool {
 
 // freed is called when space was given back: what was refused for want of it
 // can be asked for.
-func (m *Machine) freed() { m.wantNext = min(m.wantNext, m.now.Add(wantDelay)) }
+func (cu *custodian) freed() { cu.wantNext = min(cu.wantNext, cu.env.now.Add(wantDelay)) }

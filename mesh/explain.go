@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
@@ -74,17 +75,17 @@ func (w Wait) String() string {
 
 // Explain tells how a bundle stands.
 func (m *Machine) Explain(now Time, id bundle.ID) Explanation {
-	m.now = max(m.now, now)
+	m.env.advance(now)
 	x := Explanation{ID: id, Why: stateSentences[StateUnknown]}
 	slot := m.idx.find(id)
 	if slot == 0 {
 		return x
 	}
-	e := &m.idx.entries[slot]
+	e := m.idx.entry(slot)
 	x.State, x.Own, x.Consumed = State(e.state), e.is(flagOwn), e.is(flagConsumed)
 	x.Precedence, x.Served, x.Size = e.header, e.served(), int(e.size)
-	x.Age = time.Duration(e.age(m.now)) * time.Second
-	x.Left = time.Duration(max(0, e.left(m.now))) * time.Second
+	x.Age = time.Duration(e.age(m.env.now)) * time.Second
+	x.Left = time.Duration(max(0, e.left(m.env.now))) * time.Second
 	x.Replicas, x.Budget, x.Back = int(e.replicas), int(e.budget), e.is(flagBack)
 	switch e.state {
 	case pending:
@@ -104,10 +105,7 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 		return
 	}
 	links, have := 0, 0
-	for _, l := range m.slots {
-		if l == nil || !l.ready {
-			continue
-		}
+	for l := range m.links.ready() {
 		links++
 		waits, sent, has := m.explainLink(l, slot)
 		if waits != WaitNothing {
@@ -118,8 +116,8 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 			have++
 		}
 	}
-	e := &m.idx.entries[slot]
-	switch onChannel := len(m.channels.heard) > 0; {
+	e := m.idx.entry(slot)
+	switch onChannel := m.links.anyOnChannel(); {
 	case onChannel && e.is(flagOwn) && e.replicas == 0:
 		x.Waits = WaitTurn
 	case links == 0 && !onChannel:
@@ -133,20 +131,18 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 	}
 }
 
-// explainDirect says which reader's node does not have a bundle yet.
+// explainDirect names the recipient's node that a direct delivery waits for.
 func (m *Machine) explainDirect(x *Explanation, slot uint32) {
-	x.Waits = WaitOpened
-	for _, end := range m.direct.bySlot[slot].ends {
-		if end.has {
-			continue
-		}
-		x.Waits, x.Peer = WaitPeer, end.node
-		if l := m.linkTo(end.node); l != nil {
-			if waits, sent, _ := m.explainLink(l, slot); waits == WaitSending {
-				x.Waits, x.Sent = waits, sent
-			}
-		}
+	node, ok := m.router.awaitedNode(slot)
+	if !ok {
+		x.Waits = WaitOpened
 		return
+	}
+	x.Waits, x.Peer = WaitPeer, node
+	if l := m.links.linkTo(node); l != nil {
+		if waits, sent, _ := m.explainLink(l, slot); waits == WaitSending {
+			x.Waits, x.Sent = waits, sent
+		}
 	}
 }
 
@@ -154,31 +150,20 @@ func (m *Machine) explainDirect(x *Explanation, slot uint32) {
 // whether the neighbour has it.
 func (m *Machine) explainLink(l *link, slot uint32) (waits Wait, sent int, has bool) {
 	at := m.idx.ref(slot)
-	for _, o := range l.unacked { // at most one is of this bundle
-		if o.at == at && o.next < o.size {
-			return WaitSending, o.next, false
-		}
-		if o.at == at {
-			return WaitPeer, o.next, false
-		}
+	sent, left, sending := m.transfer.sending(l, at)
+	switch {
+	case left > 0:
+		return WaitSending, sent, false
+	case sending || m.outbox.contains(l, at) || m.recon.offered(l, at):
+		return WaitPeer, sent, false
 	}
-	for _, q := range l.queue {
-		if slices.ContainsFunc(q, func(r ranked) bool { return r.at == at }) {
-			return WaitPeer, 0, false
-		}
-	}
-	for _, refs := range l.offers {
-		if slices.Contains(refs, at) {
-			return WaitPeer, 0, false
-		}
-	}
-	e := &m.idx.entries[slot]
-	return WaitNothing, 0, e.has&l.bit != 0 || e.is(flagInSet) && m.alike(l)
+	e := m.idx.entry(slot)
+	return WaitNothing, 0, e.has&l.bit != 0 || e.is(flagInSet) && m.recon.alike(l)
 }
 
 // alike reports whether the neighbour's sets are equal to ours, as far as told.
-func (m *Machine) alike(l *link) bool {
-	return m.level(l) || m.gathers(l) && l.told == m.currentRoot()
+func (rc *reconciler) alike(l *link) bool {
+	return rc.level(l) || l.supports(featureGather) && rc.on(l).told == rc.idx.currentRoot()
 }
 
 // A Status sums up the agent.
@@ -202,21 +187,22 @@ type Status struct {
 
 // Status sums up; it scans the index.
 func (m *Machine) Status(now Time) Status {
-	m.now = max(m.now, now)
+	m.env.advance(now)
 	s := Status{
-		Time: m.now, Known: m.idx.len(), Bytes: m.space.total, OwnBytes: m.space.own, MaxByte: m.lim.Bytes, MaxRelayed: m.relayLimit(),
-		Blobs: len(m.blobs.order), BlobBytes: m.blobs.used, MaxBlobBytes: m.lim.BlobBytes,
-		Links: len(m.Linked()), Put: len(m.later), Judging: len(m.judging), Partials: len(m.partials), LeafParts: m.blobs.parts, Root: m.currentRoot(), Counters: m.count,
+		Time: m.env.now, Known: m.idx.len(), Bytes: m.idx.bytes(), OwnBytes: m.idx.ownBytes(), MaxByte: m.env.lim.Bytes, MaxRelayed: m.idx.relayLimit(),
+		MaxBlobBytes: m.env.lim.BlobBytes, Links: len(m.Linked()), Partials: m.transfer.numPartials(), Root: m.idx.currentRoot(), Counters: m.env.count,
 	}
-	s.Counters.Dropped = make(map[Reason]uint64, len(m.count.Dropped))
-	for r, n := range m.count.Dropped {
+	s.Blobs, s.BlobBytes, s.LeafParts = m.files.usage()
+	s.Put, s.Judging = m.custody.unverified()
+	s.Counters.Dropped = make(map[Reason]uint64, len(m.env.count.Dropped))
+	for r, n := range m.env.count.Dropped {
 		s.Counters.Dropped[r] = n
 	}
 	for _, e := range m.idx.all() {
 		switch e.state {
 		case held, purging:
 			s.Held++
-			s.Queue[min(int(e.header), Precedences-1)].add(e, m.now)
+			s.Queue[min(int(e.header), Precedences-1)].add(e, m.env.now)
 		case purged:
 			s.Tombstones++
 		case refused:
@@ -244,21 +230,16 @@ type Neighbour struct {
 
 // Neighbours lists the nodes in contact.
 func (m *Machine) Neighbours() (list []Neighbour) {
-	for _, l := range m.slots {
-		if l == nil || !l.ready {
-			continue
-		}
+	for l := range m.links.ready() {
 		n := Neighbour{
-			Peer: l.peer.id, Class: l.info.Class, Addr: l.info.Addr, Dialled: l.info.Dialled, Rate: l.rate,
-			InFlight: l.inflight, Unanswered: len(l.unacked), InSync: m.alike(l), Sent: int(l.num), Faults: l.faults, Link: l.id,
+			Peer: l.peer.id, Class: l.info.Class, Addr: l.info.Addr, Dialled: l.info.Dialled, Rate: l.bytesPerSecond(),
+			InFlight: l.bytesInFlight(), Queued: m.outbox.len(l), InSync: m.recon.alike(l), Faults: l.faultCount(), Link: l.id,
 		}
-		for _, q := range l.queue {
-			n.Queued += len(q)
-		}
+		n.Sent, n.Unanswered = m.transfer.counts(l)
 		list = append(list, n)
 	}
-	for _, id := range m.channels.neighbours() {
-		if m.linkTo(id) == nil {
+	for _, id := range m.links.channelNeighbours() {
+		if m.links.linkTo(id) == nil {
 			list = append(list, Neighbour{Peer: id, Class: cla.Radio})
 		}
 	}
@@ -268,15 +249,16 @@ func (m *Machine) Neighbours() (list []Neighbour) {
 // Linked returns the peers of the links that are ready: Neighbours without
 // what it takes to say how they stand.
 func (m *Machine) Linked() (peers []identity.NodeID) {
-	for _, l := range m.slots {
-		if l != nil && l.ready {
-			peers = append(peers, l.peer.id)
-		}
+	for l := range m.links.ready() {
+		peers = append(peers, l.peer.id)
 	}
-	for _, id := range m.channels.neighbours() {
+	for _, id := range m.links.channelNeighbours() {
 		if !slices.Contains(peers, id) {
 			peers = append(peers, id)
 		}
 	}
 	return peers
 }
+
+// TransferOf describes the progress of a file in a machine.
+func TransferOf(m *Machine, now Time, root blob.Root) Transfer { return m.files.progress(now, root) }

@@ -28,6 +28,7 @@ const (
 
 // The features that STATE tells. Bits that are not known here are ignored.
 const (
+	featureDirect     = 1 << 0 // withholds directly delivered bundles from other neighbours
 	featureGather     = 1 << 1 // compares by sums, spreads along useful links, takes several frames in one
 	featureGeneration = 1 << 2 // goes over to another generation of the network secret with its links up
 	featureRoute      = 1 << 3 // carries the leaves of a blob only when it reads them or was invited
@@ -302,4 +303,14 @@ var frameNames = map[byte]string{
 	typeBlobEnd: "BLOBEND", typeLeads: "LEADS", typeCarry: "CARRY", typeLevel: "LEVEL", typeSums: "SUMS", typeSeveral: "SEVERAL", typeSymbols: "SYMBOLS", typeOffer: "OFFER", typeBundle: "BUNDLE", typeBegin: "BEGIN",
 	typeData: "DATA", typePurge: "PURGE", typeProof: "PROOF", typeLeaf: "LEAF",
 	typeGeneration: "GENERATION", typeBlobElse: "BLOBELSE", typeBlobStop: "BLOBSTOP", typeBlobRule: "BLOBRULE",
+}
+
+// typeOf returns a frame's type byte.
+func typeOf(f Frame) byte { return f.kind() }
+
+// leadingNum returns the transfer or request number that follows the type byte of an
+// encoded frame, or 0 if there is none.
+func leadingNum(head []byte) uint64 {
+	r := reader{data: head[1:]}
+	return r.num(1 << 62)
 }

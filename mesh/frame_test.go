@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -346,9 +347,21 @@ func FuzzBlobFrames(f *testing.F) {
 // The machine must not panic, must answer in bounded measure, and must give
 // every payload back.
 func FuzzMachine(f *testing.F) {
+	published, err := os.ReadFile("testdata/vectors/frames.json")
+	if err != nil {
+		f.Fatal(err)
+	}
+	var vectors struct{ Good []struct{ Wire string } }
+	if err := json.Unmarshal(published, &vectors); err != nil {
+		f.Fatal(err)
+	}
 	var seed []byte
-	for _, s := range samples() {
-		seed = append(appendNum(seed, uint64(len(s.wire()))), s.wire()...)
+	for _, v := range vectors.Good {
+		wire, err := hex.DecodeString(v.Wire)
+		if err != nil {
+			f.Fatal(err)
+		}
+		seed = append(appendNum(seed, uint64(len(wire))), wire...)
 	}
 	f.Add(seed)
 	f.Add(seed[:len(seed)/2])
@@ -361,7 +374,11 @@ func FuzzMachine(f *testing.F) {
 		now := Time(0)
 		do = func(in Input) {
 			now += Time(time.Millisecond)
-			for _, out := range slices.Clone(m.Step(now, in)) {
+			outputs := slices.Clone(m.Step(now, in))
+			if len(outputs) > 4096 {
+				t.Fatal("unbounded")
+			}
+			for _, out := range outputs {
 				switch o := out.(type) {
 				case Free:
 					if !held[o.Token] {
@@ -398,28 +415,29 @@ func FuzzMachine(f *testing.F) {
 		do(Received{Link: 1, Frame: stateFrame{
 			Min: 1, Max: 1, Generation: 1, Epoch: [8]byte{1}, Root: [16]byte{1}, Features: 1<<64 - 1, Mark: termsOf(1, reconcile.Salt{}).mark,
 		}})
-		r := reader{data: script}
 		for range 200 {
-			raw := r.part(2048)
-			if r.bad || len(raw) == 0 {
+			size, n := binary.Uvarint(script)
+			if n <= 0 || size == 0 || size > uint64(min(2048, len(script)-n)) {
 				break
 			}
+			raw := script[n:][:size:size]
+			script = script[n:][size:]
 			if raw[0] == 0xff { // no frame has that type: here the secret changes
 				do(GenerationChanged{Salt: reconcile.Salt{byte(len(raw))}, Generation: uint64(len(raw))})
 			}
-			frame, err := ParseFrame(raw)
+			parsed, err := ParseFrame(raw)
 			if err != nil {
 				do(Malformed{Link: 1, Type: raw[0]})
 				continue
 			}
-			in := Received{Link: 1, Frame: frame}
-			if len(Body(frame)) > 0 {
+			in := Received{Link: 1, Frame: parsed}
+			if len(Body(parsed)) > 0 {
 				next++
 				held[next] = true
 				in.Token = next
 			}
 			do(in)
-			if len(m.idx.entries) > 1000 || len(m.asked) > maxAsked || len(m.out) > 4096 {
+			if m.idx.slots() > 1000 {
 				t.Fatal("unbounded")
 			}
 		}

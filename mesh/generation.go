@@ -55,7 +55,6 @@ const maxFormer = 4
 
 // A turn is how the two ends of a link stand.
 type turn struct {
-	theirs   terms
 	said     terms    // ours, as the neighbour knows
 	coming   []uint64 // what the neighbour has on its way here, by their short ids
 	compared bool     // the sets were compared on this link, or told in full
@@ -63,95 +62,85 @@ type turn struct {
 }
 
 // features is what STATE tells of this node.
-func (m *Machine) features() uint64 {
+func (env *env) features() uint64 {
 	switch {
-	case m.cfg.Blind && m.cfg.ReadsAll:
+	case env.cfg.Blind && env.cfg.ReadsAll:
 		return featureRoute // it gets no network secrets
-	case m.cfg.Blind:
-		return featureSwarm // a stick: see routes
+	case env.cfg.Blind:
+		return featureSwarm // a USB drive takes what fits and is soon gone, so it is not invited
 	}
 	const all = featureDirect | featureGather | featureGeneration | featureRoute | featureRecall | featureSwarm | featureSeries
-	if m.cfg.Live {
+	if env.cfg.Live {
 		return all | featureLive
 	}
 	return all
 }
 
-// turns reports whether a link outlasts a change of generation.
-func (m *Machine) turns(l *link) bool { return l.remote.Features&m.features()&featureGeneration != 0 }
-
 // agrees reports whether both ends are at one generation, so that short ids and
 // roots of one mean the same to the other.
-func (m *Machine) agrees(l *link) bool { return l.turn.theirs == m.terms }
+func (l *link) agrees() bool { return l.theirs == l.env.terms }
 
 // changeGeneration goes over to another generation of the network secret. Links to
 // neighbours that cannot do that in place are closed, to be made anew.
-func (m *Machine) changeGeneration(in GenerationChanged) {
-	next := termsOf(in.Generation, in.Salt)
-	if next == m.terms {
+func (rc *reconciler) changeGeneration(number uint64, salt reconcile.Salt) {
+	if termsOf(number, salt) == rc.env.terms {
 		return
 	}
-	before := former{terms: m.terms, salt: m.cfg.Salt, byShort: m.idx.byShort, until: m.now.Add(patience(cla.LAN))}
-	for _, l := range m.slots {
-		if l != nil {
-			m.stopComparing(l)
-			l.carry.asked, l.carry.leads = map[uint32]Time{}, map[uint32]routing.Lead{}
-			before.until = max(before.until, m.now.Add(patience(l.info.Class)))
+	before := former{terms: rc.env.terms, salt: rc.env.cfg.Salt, until: rc.env.now.Add(patience(cla.LAN))}
+	for l := range rc.links.all() {
+		rc.stopComparing(l)
+		rc.router.forgetLeads(l)
+		before.until = max(before.until, rc.env.now.Add(patience(l.info.Class)))
+	}
+	rc.env.setGeneration(number, salt)
+	before.byShort = rc.idx.resalt()
+	rc.formers = append([]former{before}, rc.formers[:min(len(rc.formers), maxFormer-1)]...)
+	rc.tags.rehash(before.salt)
+	for l := range rc.links.ready() { // the others are handled when their STATE arrives
+		if l.supports(featureGeneration) {
+			rc.tellGeneration(l)
+		} else {
+			l.hangup("new generation of the network secret")
 		}
 	}
-	m.formers = append([]former{before}, m.formers[:min(len(m.formers), maxFormer-1)]...)
-	m.cfg.Salt, m.cfg.Generation, m.terms = in.Salt, in.Generation, next
-	m.idx.resalt(in.Salt)
-	m.resetSets()
-	m.rehash(before.salt)
-	for _, l := range m.slots {
-		switch {
-		case l == nil || !l.ready: // receivedState sees to it
-		case m.turns(l):
-			m.tellGeneration(l)
-		default:
-			m.hangup(l, "new generation of the network secret")
-		}
-	}
-	if m.tags.begun && !m.cfg.Opsec {
-		m.retell()
-	}
-	for _, l := range m.slots {
-		if l != nil && l.ready && m.agrees(l) {
-			m.inStep(l)
+	rc.tags.readvertise()
+	for l := range rc.links.ready() {
+		if l.agrees() {
+			rc.inStep(l)
 		}
 	}
 }
 
 // tellGeneration says that this node has gone over.
-func (m *Machine) tellGeneration(l *link) {
-	l.told, l.turn.said = m.currentRoot(), m.terms
-	m.send(l, generationFrame{
-		Generation: m.terms.generation, Mark: m.terms.mark, Seq: m.settledSeq(), Root: l.told, FreeKiB: m.freeKiB(), Coming: m.coming(l),
+func (rc *reconciler) tellGeneration(l *link) {
+	ls := rc.on(l)
+	ls.told, ls.turn.said = rc.idx.currentRoot(), rc.env.terms
+	l.send(generationFrame{
+		Generation: rc.env.terms.generation, Mark: rc.env.terms.mark, Seq: rc.idx.settledSeq(), Root: ls.told, FreeKiB: rc.idx.freeKiB(), Coming: rc.transfer.coming(l),
 	})
-	if !m.agrees(l) {
-		l.turn.by = m.now.Add(l.pace.stall)
+	if !l.agrees() {
+		ls.turn.by = rc.env.now.Add(l.pace.stall)
 	}
 }
 
 // coming lists what waits for a neighbour, so that it asks nobody else for that. A
 // thin link has room for the first only.
-func (m *Machine) coming(l *link) (shorts []uint64) {
+func (tr *transfers) coming(l *link) (shorts []uint64) {
 	add := func(at ref) {
-		if e := m.idx.at(at); e != nil && len(shorts) < l.perFrame(8) {
-			shorts = append(shorts, m.idx.setShort(e))
+		if e := tr.idx.at(at); e != nil && len(shorts) < l.perFrame(8) {
+			shorts = append(shorts, tr.idx.setShort(e))
 		}
 	}
-	for level := range l.queue {
-		if o := l.active[level]; o != nil {
+	for level := range routing.Levels {
+		if o := tr.on(l).active[level]; o != nil {
 			add(o.at)
 		}
-		for _, o := range l.reserved[level] {
+		for _, o := range tr.on(l).reserved[level] {
 			add(o.at)
 		}
-		for _, q := range l.queue[level] {
-			if e := m.idx.at(q.at); e != nil && e.has&l.bit == 0 {
-				add(q.at)
+		for at := range tr.outbox.queued(l, level) {
+			if e := tr.idx.at(at); e != nil && e.has&l.bit == 0 {
+				add(at)
 			}
 		}
 	}
@@ -160,87 +149,89 @@ func (m *Machine) coming(l *link) (shorts []uint64) {
 
 // receivedTerms takes the generation that a neighbour's STATE tells, and reports
 // whether the link goes on: ours may have changed since our own STATE.
-func (m *Machine) receivedTerms(l *link) bool {
-	l.turn.theirs = terms{l.remote.Generation, l.remote.Mark}
-	if m.turns(l) {
-		if l.turn.said != m.terms {
-			m.tellGeneration(l)
-			m.tellTags(l)
+func (rc *reconciler) receivedTerms(l *link) bool {
+	if l.supports(featureGeneration) {
+		if rc.on(l).turn.said != rc.env.terms {
+			rc.tellGeneration(l)
+			rc.tags.tellTags(l)
 		}
 		return true
 	}
-	if l.turn.theirs.generation == m.terms.generation {
-		l.turn.theirs = m.terms
+	if l.theirs.generation == rc.env.terms.generation {
+		l.theirs = rc.env.terms
 	}
-	if l.turn.said != m.terms {
-		m.hangup(l, "new generation of the network secret")
+	if rc.on(l).turn.said != rc.env.terms {
+		l.hangup("new generation of the network secret")
 		return false
 	}
 	return true
 }
 
 // receivedGeneration notes that a neighbour has gone over.
-func (m *Machine) receivedGeneration(l *link, f generationFrame) {
+func (rc *reconciler) receivedGeneration(l *link, f generationFrame) {
 	next := terms{f.Generation, f.Mark}
-	if !m.turns(l) || next == l.turn.theirs || next.generation < l.turn.theirs.generation {
-		m.blame(l, DropUnexpected)
+	if !l.supports(featureGeneration) || next == l.theirs || next.generation < l.theirs.generation {
+		l.blame(DropUnexpected)
 		return
 	}
-	m.stopComparing(l) // as the neighbour has
-	l.turn.theirs, l.turn.coming = next, f.Coming
+	rc.stopComparing(l) // as the neighbour has
+	l.theirs, rc.on(l).turn.coming = next, f.Coming
 	l.remote.Seq, l.remote.Root, l.remote.FreeKiB = f.Seq, f.Root, f.FreeKiB
-	if m.agrees(l) {
-		m.inStep(l)
+	if l.agrees() {
+		rc.inStep(l)
 		return
 	}
-	l.turn.by = m.now.Add(l.pace.stall)
+	rc.on(l).turn.by = rc.env.now.Add(l.pace.stall)
 }
 
 // stopComparing ends what tells sets by their short ids.
-func (m *Machine) stopComparing(l *link) {
-	m.dropSession(l)
-	l.ctl, l.gather.sums = nil, nil
+func (rc *reconciler) stopComparing(l *link) {
+	rc.dropSession(l)
+	rc.on(l).ctl, rc.on(l).gather.sums = nil, nil
 }
 
 // inStep goes on when both ends are at one generation.
-func (m *Machine) inStep(l *link) {
-	for _, short := range l.turn.coming {
-		if m.idx.byShort[short] == 0 {
-			m.ask(l, short)
+func (rc *reconciler) inStep(l *link) {
+	ls := rc.on(l)
+	for _, short := range ls.turn.coming {
+		if rc.idx.lookup(short) == 0 {
+			rc.ask(l, short)
 		}
 	}
-	l.turn.by, l.turn.coming = never, nil
-	l.backoff, l.notBefore, l.dirty = l.pace.settle, m.now, true
-	m.tellRoot(l)
-	m.judgeRoots(l)
-	m.offerReaders(l) // what came while its tags could not be read
-	if !l.turn.compared {
-		l.turn.compared = true
-		m.checkIn(l, 0)
+	ls.turn.by, ls.turn.coming = never, nil
+	l.resetBackoff()
+	l.endBackoffIn(0)
+	l.dirty = true
+	rc.tellRoot(l)
+	rc.judgeRoots(l)
+	rc.outbox.offerReaders(l) // what came while its tags could not be read
+	if !ls.turn.compared {
+		ls.turn.compared = true
+		rc.checkIn(l, 0)
 	}
-	apart := func(l *link) bool { return l != nil && l.ready && !m.agrees(l) }
-	if !slices.ContainsFunc(m.slots[:], apart) {
-		for i := range m.formers {
-			m.formers[i].byShort = nil
+	apart := func(l *link) bool { return l.ready && !l.agrees() }
+	if !rc.links.any(apart) {
+		for i := range rc.formers {
+			rc.formers[i].byShort = nil
 		}
 	}
 }
 
 // tellAll offers everything by its full id to a neighbour that stays at another
 // generation, once on each link.
-func (m *Machine) tellAll(l *link) {
-	if l.turn.compared {
+func (rc *reconciler) tellAll(l *link) {
+	if rc.on(l).turn.compared {
 		return
 	}
-	l.turn.compared, l.dirty = true, true
+	rc.on(l).turn.compared, l.dirty = true, true
 	for s := range routing.Scopes {
-		l.addWalk(&walk{kind: walkList, scope: s})
+		rc.outbox.addWalk(l, &walk{kind: walkList, scope: s})
 	}
 }
 
 // fromBefore makes a frame of a neighbour that has not gone over yet, or that we do
 // not follow yet, one that can be read here; nil if there is nothing in it.
-func (m *Machine) fromBefore(l *link, f Frame) Frame {
+func (rc *reconciler) fromBefore(l *link, f Frame) Frame {
 	switch f := f.(type) {
 	case scopesFrame, differFrame, askFrame, symbolsFrame, listFrame, levelFrame, sumsFrame:
 		return nil // of a comparison that has ended
@@ -248,10 +239,10 @@ func (m *Machine) fromBefore(l *link, f Frame) Frame {
 		l.remote.FreeKiB = f.FreeKiB
 		return nil
 	case offerFrame:
-		f.Shorts = m.renamed(l, f.Shorts)
+		f.Shorts = rc.renamed(l, f.Shorts)
 		return f
 	case wantFrame:
-		f.Shorts = m.renamed(l, f.Shorts)
+		f.Shorts = rc.renamed(l, f.Shorts)
 		return f
 	}
 	return f
@@ -259,22 +250,22 @@ func (m *Machine) fromBefore(l *link, f Frame) Frame {
 
 // renamed puts the short ids of now in the place of former ones. What is not known
 // here keeps its own.
-func (m *Machine) renamed(l *link, shorts []uint64) []uint64 {
-	i := slices.IndexFunc(m.formers, func(f former) bool { return f.terms == l.turn.theirs })
+func (rc *reconciler) renamed(l *link, shorts []uint64) []uint64 {
+	i := slices.IndexFunc(rc.formers, func(f former) bool { return f.terms == l.theirs })
 	if i < 0 || len(shorts) == 0 {
 		return shorts
 	}
-	f, out := &m.formers[i], slices.Clone(shorts)
+	f, out := &rc.formers[i], slices.Clone(shorts)
 	for k, short := range shorts {
 		slot := f.byShort[short]
 		if slot == 0 {
 			continue
 		}
-		switch id := m.idx.entries[slot].id; short { // the slot may be another's by now
+		switch id := rc.idx.entry(slot).id; short { // the slot may be another's by now
 		case f.salt.Short(id, false):
-			out[k] = m.idx.short(id)
+			out[k] = rc.idx.short(id)
 		case f.salt.Short(id, true):
-			out[k] = m.idx.salt.Short(id, true)
+			out[k] = rc.env.cfg.Salt.Short(id, true)
 		}
 	}
 	return out
@@ -282,26 +273,28 @@ func (m *Machine) renamed(l *link, shorts []uint64) []uint64 {
 
 // answeredBefore notes that something came which was asked for under a former
 // generation.
-func (m *Machine) answeredBefore(id bundle.ID) {
-	for i := range m.formers {
-		m.unasked(m.formers[i].salt.Short(id, false))
-		m.unasked(m.formers[i].salt.Short(id, true))
+func (rc *reconciler) answeredBefore(id bundle.ID) {
+	for i := range rc.formers {
+		rc.unasked(rc.formers[i].salt.Short(id, false))
+		rc.unasked(rc.formers[i].salt.Short(id, true))
 	}
 }
 
 // forgetFormer ends the memory of former generations in time. What was asked for
 // then and has not come is asked for anew.
-func (m *Machine) forgetFormer() {
-	m.formers = slices.DeleteFunc(m.formers, func(f former) bool { return m.now >= f.until })
-	m.askedAt = m.now
-	m.unaskLate()
+func (rc *reconciler) forgetFormer() {
+	if rc.env.now < rc.formerEnds() {
+		return
+	}
+	rc.formers = slices.DeleteFunc(rc.formers, func(f former) bool { return rc.env.now >= f.until })
+	rc.expireRequests()
 }
 
 // formerEnds is when forgetFormer has something to do.
-func (m *Machine) formerEnds() Time {
+func (rc *reconciler) formerEnds() Time {
 	at := never
-	for i := range m.formers {
-		at = min(at, m.formers[i].until)
+	for i := range rc.formers {
+		at = min(at, rc.formers[i].until)
 	}
 	return at
 }
@@ -309,12 +302,12 @@ func (m *Machine) formerEnds() Time {
 // rehash makes what neighbours told of their tags readable under the new salt, as
 // far as bundles here have such tags. Those that have gone over before did so
 // themselves; those that follow will tell anew.
-func (m *Machine) rehash(before reconcile.Salt) {
+func (w *served) rehash(before reconcile.Salt) {
 	readers := map[uint32][]*peer{} // by the former hash
-	for _, p := range m.peers {
+	for _, p := range w.links.others() {
 		old := p.tags
-		p.shun = nil
-		if m.atNew(p) {
+		p.clearAvoided()
+		if w.atNew(p) {
 			continue
 		}
 		p.tags = nil
@@ -322,47 +315,42 @@ func (m *Machine) rehash(before reconcile.Salt) {
 			readers[hash] = append(readers[hash], p)
 		}
 	}
-	for _, e := range m.idx.all() {
+	for _, e := range w.idx.all() {
 		if len(readers) == 0 {
 			break
 		}
 		was := uint32(before.Hash(e.tag[:]) >> 32)
 		for _, p := range readers[was] {
-			p.tags = append(p.tags, m.tags.hash(m, e.tag))
+			p.tags = append(p.tags, w.hash(e.tag))
 		}
 		delete(readers, was)
 	}
-	for _, p := range m.peers {
+	for _, p := range w.links.others() {
 		slices.Sort(p.tags)
 		p.setTags(p.tags)
 	}
 }
 
 // atNew reports whether a neighbour was at the new generation before this node.
-func (m *Machine) atNew(p *peer) bool {
-	return slices.ContainsFunc(m.slots[:], func(l *link) bool { return l != nil && l.peer == p && l.ready && m.agrees(l) })
+func (w *served) atNew(p *peer) bool {
+	return w.links.any(func(l *link) bool { return l.peer == p && l.ready && l.agrees() })
 }
 
-// resalt works out all short ids anew. Two bundles that get the same one, by a
-// chance of 3e-10 at 100,000 bundles, stay: only one of them can be compared.
-func (x *index) resalt(salt reconcile.Salt) {
-	x.salt = salt
-	x.byShort = make(map[uint64]uint32, len(x.byShort))
+// resalt recomputes all short ids and sets after a change of generation, and returns the
+// slots by their previous short ids. If two bundles now collide, both stay, but only one
+// can be reconciled.
+func (x *index) resalt() (previous map[uint64]uint32) {
+	previous = x.byShort
+	x.byShort = make(map[uint64]uint32, len(previous))
+	x.sets, x.rootStale = newSets(), true
 	for slot, e := range x.all() {
 		x.byShort[x.short(e.id)] = slot
 		if e.state == purged {
 			x.alias(slot)
 		}
-	}
-}
-
-// resetSets builds the sets of all scopes anew from the index.
-func (m *Machine) resetSets() {
-	m.sets = newSets()
-	for _, e := range m.idx.all() {
 		if e.is(flagInSet) {
-			m.sets.change(m.idx.scope(e), m.idx.setShort(e), 1)
+			x.sets.change(x.scope(e), x.setShort(e), 1)
 		}
 	}
-	m.rootStale = true
+	return previous
 }

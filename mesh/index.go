@@ -3,6 +3,7 @@ package mesh
 import (
 	"iter"
 	"math/bits"
+	"slices"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -88,27 +89,46 @@ func (e *entry) age(now Time) uint32 {
 
 func (e *entry) left(now Time) int64 { return int64(e.deadline) - int64(now.secs()) }
 
-// An index finds entries by short id. The live short id of every known bundle
-// is in it; of purged ones, the short id with the purged bit as well.
+// An index finds entries by short id. It holds the live short id of every known bundle,
+// and for a purged one also the short id with the purged bit.
 //
-// Two bundles with the same short id cannot be told apart by neighbours, so
-// the second is not taken: chance makes that 3e-10 at 100,000 bundles, and
-// whoever contrives it hits only one of two bundles of their own making.
+// Neighbours cannot distinguish two bundles with the same short id, so the second is
+// rejected. The probability is 3e-10 at 100,000 bundles, and an attacker can only make
+// two of their own bundles collide.
 type index struct {
-	core uint16 // on a gateway, the ingress of what came from the core; else 0
+	env   *env
+	links *linkTable
 
-	salt    reconcile.Salt
-	flood   bool // opsec: nothing is sprayed
-	entries []entry
+	entries []entry // by slot; slot 0 stays empty and means "unknown"
 	unused  []uint32
 	byShort map[uint64]uint32
-	// routed has a bit for each slot whose entry may go to chosen neighbours only. They
-	// are few, and looked at for each neighbour whenever one tells something new.
+	flags   []uint8 // header flags by slot, for which an entry has no room
+	// routed has a bit for each slot that may go to selected neighbours only. Such entries
+	// are few and are scanned often.
 	routed []uint64
+
+	sets      sets
+	root      [16]byte
+	rootStale bool
+
+	total, own int64    // bytes charged for all bundles, and for this node's own
+	seq        uint64   // the last arrival number
+	young      []uint64 // arrival numbers that cannot be offered yet, ascending
+
+	commits map[uint64]func(error)
+	commitN uint64
+	writing int64 // payload bytes in unfinished commits
+
+	tracking bool
+	changed  []bundle.ID
 }
 
-func newIndex(salt reconcile.Salt, flood bool) index {
-	return index{salt: salt, flood: flood, entries: make([]entry, 1), byShort: map[uint64]uint32{}}
+// newIndex returns an empty index.
+func newIndex(e *env, links *linkTable) *index {
+	return &index{
+		env: e, links: links, entries: make([]entry, 1), byShort: map[uint64]uint32{},
+		sets: newSets(), rootStale: true, commits: map[uint64]func(error){},
+	}
 }
 
 // A ref names an entry as long as it is the same one: slots are used again.
@@ -135,7 +155,7 @@ func (x *index) at(r ref) *entry {
 
 func (x *index) len() int { return len(x.entries) - 1 - len(x.unused) }
 
-func (x *index) short(id bundle.ID) uint64 { return x.salt.Short(id, false) }
+func (x *index) short(id bundle.ID) uint64 { return x.env.cfg.Salt.Short(id, false) }
 
 // find returns the slot of a bundle, 0 if it is unknown.
 func (x *index) find(id bundle.ID) uint32 {
@@ -162,6 +182,8 @@ func (x *index) add(e entry) uint32 {
 	}
 	x.byShort[x.short(e.id)] = slot
 	x.mark(slot)
+	x.charge(&e, e.cost())
+	x.links.peer(e.ingress).ids++
 	return slot
 }
 
@@ -197,13 +219,17 @@ func (x *index) allRouted() iter.Seq2[uint32, *entry] {
 
 // alias makes the purged short id of an entry known.
 func (x *index) alias(slot uint32) {
-	x.byShort[x.salt.Short(x.entries[slot].id, true)] = slot
+	x.byShort[x.env.cfg.Salt.Short(x.entries[slot].id, true)] = slot
 }
 
 func (x *index) remove(slot uint32) {
 	e := &x.entries[slot]
+	x.leave(slot)
+	x.touch(e)
+	x.charge(e, -e.cost())
+	x.links.peer(e.ingress).ids--
 	delete(x.byShort, x.short(e.id))
-	if p := x.salt.Short(e.id, true); x.byShort[p] == slot {
+	if p := x.env.cfg.Salt.Short(e.id, true); x.byShort[p] == slot {
 		delete(x.byShort, p)
 	}
 	*e = entry{}
@@ -224,7 +250,7 @@ func (x *index) all() iter.Seq2[uint32, *entry] {
 
 // setShort is the short id by which an entry is in its set.
 func (x *index) setShort(e *entry) uint64 {
-	return x.salt.Short(e.id, e.state == purged)
+	return x.env.cfg.Salt.Short(e.id, e.state == purged)
 }
 
 // scope is that of the bundle's header, whatever happened to it since. Purge
@@ -234,7 +260,7 @@ func (x *index) scope(e *entry) routing.Scope {
 	if e.state == purged {
 		size = 0
 	}
-	return routing.ScopeOf(bundle.Header{Kind: bundle.Kind(e.kind), Precedence: e.header}, size, x.flood)
+	return routing.ScopeOf(bundle.Header{Kind: bundle.Kind(e.kind), Precedence: e.header}, size, x.env.cfg.Opsec)
 }
 
 // members yields the short ids of a scope's set.
@@ -245,5 +271,106 @@ func (x *index) members(s routing.Scope) iter.Seq[uint64] {
 				return
 			}
 		}
+	}
+}
+
+// entry returns the entry in a slot. The pointer is valid until an entry is added.
+func (x *index) entry(slot uint32) *entry { return &x.entries[slot] }
+
+// lookup returns the slot of a live or purged short id, or 0 if it is unknown.
+func (x *index) lookup(short uint64) uint32 { return x.byShort[short] }
+
+// slots returns the number of slots, used or not.
+func (x *index) slots() int { return len(x.entries) }
+
+// linkUp clears what was known about the previous user of the link's slot.
+func (x *index) linkUp(l *link) {
+	for _, e := range x.all() {
+		e.has &^= l.bit
+	}
+}
+
+// setFlags records the header flags of the bundle in a slot.
+func (x *index) setFlags(slot uint32, f bundle.Flags) {
+	x.flags = append(x.flags, make([]uint8, max(0, int(slot)+1-len(x.flags)))...)
+	x.flags[slot] = uint8(f)
+}
+
+// flagged reports whether the bundle in a slot has a header flag.
+func (x *index) flagged(slot uint32, f bundle.Flags) bool {
+	return int(slot) < len(x.flags) && bundle.Flags(x.flags[slot])&f != 0
+}
+
+// trackChanges turns the list of changed bundles on or off.
+func (x *index) trackChanges(on bool) { x.tracking = on }
+
+// touch adds an entry to the list of changed bundles.
+func (x *index) touch(e *entry) {
+	if x.tracking {
+		x.changed = append(x.changed, e.id)
+	}
+}
+
+// changes empties the list of changed bundles. The result is valid until the next change.
+func (x *index) changes() []bundle.ID {
+	ids := x.changed
+	x.changed = ids[:0]
+	return ids
+}
+
+// bytes returns the space that all entries are charged.
+func (x *index) bytes() int64 { return x.total }
+
+// ownBytes returns the space that this node's own bundles are charged.
+func (x *index) ownBytes() int64 { return x.own }
+
+// beginWrite counts payload bytes that wait for the disk.
+func (x *index) beginWrite(size int) { x.writing += int64(size) }
+
+// endWrite uncounts them, and lifts the backpressure once the store has caught up.
+func (x *index) endWrite(size int) {
+	if x.writing -= int64(size); !x.backlogged() {
+		x.links.resumeCredit()
+	}
+}
+
+// backlogged reports whether so much waits for the disk that neighbours must pause.
+func (x *index) backlogged() bool { return x.writing >= maxPending }
+
+// lastSeq returns the latest arrival number.
+func (x *index) lastSeq() uint64 { return x.seq }
+
+// restoreSeq makes later arrival numbers exceed one that was found in the store.
+func (x *index) restoreSeq(seq uint64) { x.seq = max(x.seq, seq) }
+
+// prints returns the fingerprint of each scope's set.
+func (x *index) prints() (p [routing.Scopes]reconcile.Fingerprint) {
+	for i := range p {
+		p[i] = x.sets.sketch[i].Fingerprint()
+	}
+	return p
+}
+
+// rootChanged reports whether a set has changed since the root was last computed.
+func (x *index) rootChanged() bool { return x.rootStale }
+
+// invalidateRoot has the root computed and compared again.
+func (x *index) invalidateRoot() { x.rootStale = true }
+
+// snapshot freezes a view of a scope's set. The caller must release it.
+func (x *index) snapshot(scope routing.Scope) *snapshot {
+	n := &snapshot{scope: scope, count: x.sets.sketch[scope].Fingerprint().Count}
+	x.sets.open[scope] = append(x.sets.open[scope], n)
+	return n
+}
+
+// release ends a snapshot, which may be nil. After the last one the sketch shrinks again.
+func (x *index) release(n *snapshot) {
+	if n == nil {
+		return
+	}
+	open := slices.DeleteFunc(x.sets.open[n.scope], func(other *snapshot) bool { return other == n })
+	if x.sets.open[n.scope] = open; len(open) == 0 {
+		x.sets.sketch[n.scope].Shrink()
 	}
 }

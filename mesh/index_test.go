@@ -12,7 +12,10 @@ import (
 
 // Whatever may go to chosen neighbours is found without a look at the rest.
 func TestRoutedEntries(t *testing.T) {
-	m := NewMachine(Config{Salt: reconcile.Salt{1}})
+	shared := newEnv(Config{Salt: reconcile.Salt{1}})
+	links := newLinkTable(shared)
+	idx := newIndex(shared, links)
+	rt := newRouter(shared, links, idx, nil, nil, nil)
 	r := rand.New(rand.NewPCG(1, 2))
 	var slots []uint32
 	for i := range 2000 {
@@ -23,22 +26,22 @@ func TestRoutedEntries(t *testing.T) {
 				e.kind = uint8(bundle.KindBlob)
 			}
 			e.set(flagArchive, r.IntN(10) == 0)
-			slots = append(slots, m.addEntry(e))
+			slots = append(slots, idx.add(e))
 		case r.IntN(3) == 0:
-			m.removeEntry(slots[at])
+			idx.remove(slots[at])
 			slots = slices.Delete(slots, at, at+1)
 		default:
-			m.to(slots[at], []state{held, purged}[r.IntN(2)])
+			idx.to(slots[at], []state{held, purged}[r.IntN(2)])
 		}
 		var routed []uint32
-		for slot, e := range m.idx.allRouted() {
+		for slot, e := range idx.allRouted() {
 			if routed = append(routed, slot); e.state == free {
 				t.Fatalf("step %d: a free slot is marked", i)
 			}
 		}
-		for slot, e := range m.idx.all() {
+		for slot, e := range idx.all() {
 			_, marked := slices.BinarySearch(routed, slot)
-			if want := m.travels(e) || e.state == purged && e.is(flagArchive); e.state != pending && marked != want {
+			if want := rt.travels(e) || e.state == purged && e.is(flagArchive); e.state != pending && marked != want {
 				t.Fatalf("step %d: %+v is marked: %v", i, *e, marked)
 			}
 		}

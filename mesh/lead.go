@@ -8,12 +8,14 @@ import (
 	"outrider/mesh/routing"
 )
 
-// carryLink is what a link knows of carrying for others.
+// carryLink is the routing state of one link.
 type carryLink struct {
-	asked   map[uint32]Time         // tags, by hash, whose lead the neighbour was asked for
-	leads   map[uint32]routing.Lead // what it told
-	here    map[ref]bool            // invitations it made that were accepted, until it gives its replicas
-	invited map[ref]invitation      // what it was invited to carry
+	asked       map[uint32]Time         // when the neighbour was asked for its lead, by tag hash
+	leads       map[uint32]routing.Lead // its answers
+	here        map[ref]bool            // its invitations that were accepted and await their replicas
+	invited     map[ref]invitation      // invitations sent to it
+	spare       Time                    // until when another path to the neighbour is assumed
+	queryTokens bucket
 }
 
 // An invitation to carry something is open until it is answered.
@@ -23,45 +25,25 @@ type invitation struct {
 	sent  bool // the bundle was sent again, as the neighbour did not know it
 }
 
-func newCarryLink() carryLink {
-	return carryLink{asked: map[uint32]Time{}, leads: map[uint32]routing.Lead{}, invited: map[ref]invitation{}, here: map[ref]bool{}}
-}
-
-// shared notes that replicas have just gone over the link and that the neighbour has some:
-// to an invitation it would say no.
-func (c *carryLink) shared(now Time, at ref) {
-	if inv := c.invited[at]; inv.again != never {
-		inv.again = now.Add(refusedFor)
-		c.invited[at] = inv
-	}
-}
-
-// routes reports whether the neighbour understands LEADS and CARRY.
-func (l *link) routes() bool { return l.remote.Features&featureRoute != 0 }
-
-// routes reports whether both ends do. A stick does not: it takes what it has room
-// for, and is gone when nothing moves.
-func (m *Machine) routes(l *link) bool { return l.routes() && m.features()&featureRoute != 0 }
-
 // leadTo says how near this node is to the nodes that read a tag: by how much of
 // the recent time it was linked to one of them. Who takes everything may be a
 // gateway with no reader behind it.
-func (m *Machine) leadTo(hash uint32) routing.Lead {
-	lead, ok := m.near[hash]
+func (rt *router) leadTo(hash uint32) routing.Lead {
+	lead, ok := rt.near[hash]
 	if !ok {
-		lead = m.findLead(hash)
-		m.near[hash] = lead
+		lead = rt.findLead(hash)
+		rt.near[hash] = lead
 	}
 	return lead
 }
 
-func (m *Machine) findLead(hash uint32) (best routing.Lead) {
-	for _, p := range m.peers[1:] {
+func (rt *router) findLead(hash uint32) (best routing.Lead) {
+	for _, p := range rt.links.others() {
 		if p.links > 0 {
 			continue // it answers a query, unless it is an author that has not asked yet
 		}
-		if !p.allTags && p.serves(hash) && !m.writes(p, hash) {
-			best = max(best, p.together.Lead(m.now.secs()))
+		if !p.allTags && p.serves(hash) && !rt.writes(p, hash) {
+			best = max(best, p.together.Lead(rt.env.now.secs()))
 		}
 	}
 	return best
@@ -77,42 +59,42 @@ type author struct {
 	at   Time
 }
 
-func (m *Machine) noteAuthor(p *peer, t identity.Tag) {
-	if hash := m.tags.hash(m, t); p.serves(hash) && len(m.queries.authors) < maxPaths {
-		m.queries.authors[hash] = author{p, m.now}
+func (rt *router) noteAuthor(p *peer, t identity.Tag) {
+	if hash := rt.tags.hash(t); p.serves(hash) && len(rt.queries.authors) < maxPaths {
+		rt.queries.authors[hash] = author{p, rt.env.now}
 	}
 }
 
-func (m *Machine) forgetAuthor(e *entry) {
-	if len(m.queries.authors) > 0 {
-		delete(m.queries.authors, m.tags.hash(m, e.tag))
+func (rt *router) forgetAuthor(e *entry) {
+	if len(rt.queries.authors) > 0 {
+		delete(rt.queries.authors, rt.tags.hash(e.tag))
 	}
 }
 
-func (m *Machine) writes(p *peer, hash uint32) bool { return m.queries.authors[hash].peer == p }
+func (rt *router) writes(p *peer, hash uint32) bool { return rt.queries.authors[hash].peer == p }
 
 // askLeads asks neighbours how near they are to the readers of what is carried
 // here, for some at a time. Nobody is told of a tag that no copy here waits for.
-func (m *Machine) askLeads(tags []identity.Tag) {
-	for _, l := range m.slots {
-		if l == nil || !l.ready || !m.routes(l) || !m.agrees(l) {
+func (rt *router) askLeads(tags []identity.Tag) {
+	for l := range rt.links.ready() {
+		if !l.supports(featureRoute) || !l.agrees() {
 			continue
 		}
-		l.carry.forget(m.now, leadLife(l.info.Class))
+		rt.on(l).forget(rt.env.now, leadLife(l.info.Class))
 		f := leadsFrame{Ask: true}
 		for _, t := range tags {
-			hash := m.tags.hash(m, t)
-			if _, ok := l.carry.asked[hash]; ok {
+			hash := rt.tags.hash(t)
+			if _, ok := rt.on(l).asked[hash]; ok {
 				continue
 			}
 			if len(f.Items) == maxQueries {
 				break
 			}
-			l.carry.asked[hash] = m.now
-			f.Items = append(f.Items, leadItem{hash, m.leadTo(hash)})
+			rt.on(l).asked[hash] = rt.env.now
+			f.Items = append(f.Items, leadItem{hash, rt.leadTo(hash)})
 		}
 		if len(f.Items) > 0 {
-			m.send(l, f)
+			l.send(f)
 		}
 	}
 }
@@ -138,33 +120,34 @@ func (c *carryLink) forget(now Time, life time.Duration) {
 }
 
 // receivedLeads answers where this node is nearer, or takes such an answer.
-func (m *Machine) receivedLeads(l *link, f leadsFrame) {
-	if m.cfg.Opsec || !m.agrees(l) {
+func (rt *router) receivedLeads(l *link, f leadsFrame) {
+	ls := rt.on(l)
+	if rt.env.cfg.Opsec || !l.agrees() {
 		return
 	}
 	if !f.Ask {
 		for _, x := range f.Items {
-			_, asked := l.carry.asked[x.Tag]
-			if _, told := l.carry.leads[x.Tag]; !asked || told {
-				m.drop(DropUnexpected)
+			_, asked := ls.asked[x.Tag]
+			if _, told := ls.leads[x.Tag]; !asked || told {
+				rt.env.drop(DropUnexpected)
 				continue
 			}
-			l.carry.leads[x.Tag] = x.Lead
-			m.queries.spreadSoon(m)
+			ls.leads[x.Tag] = x.Lead
+			rt.spreadSoon()
 		}
 		return
 	}
-	if !l.queryTokens.take(m.now, Rate{Bundles: queryMinute, Bytes: 1}, 0) {
-		m.drop(DropQuery)
+	if !ls.queryTokens.take(rt.env.now, Rate{Bundles: queryMinute, Bytes: 1}, 0) {
+		rt.env.drop(DropQuery)
 		return
 	}
 	var answer leadsFrame
 	for _, x := range f.Items {
-		if lead := m.leadTo(x.Tag); lead.Better(x.Lead) {
+		if lead := rt.leadTo(x.Tag); lead.Better(x.Lead) {
 			answer.Items = append(answer.Items, leadItem{x.Tag, lead})
 		}
 	}
 	if len(answer.Items) > 0 {
-		m.send(l, answer)
+		l.send(answer)
 	}
 }

@@ -1,12 +1,15 @@
 package mesh
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"time"
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
+	"outrider/mesh/identity"
 	"outrider/mesh/reconcile"
 	"outrider/mesh/routing"
 	"outrider/mesh/swarm"
@@ -29,85 +32,56 @@ const (
 	frameGuess   = 64  // bytes of a frame besides its payload, for the window
 )
 
-// A link is one contact.
+// A link is a connection to a neighbour. It implements flow control and acknowledgements.
+// Each component keeps its own state for the link, indexed by the link's slot.
 type link struct {
 	id     LinkID
-	slot   int
-	bit    uint64
+	slot   int    // position in the table; reused after the link ends
+	bit    uint64 // 1 << Slot
 	peer   *peer
 	info   cla.Info
 	pace   pace
-	dirty  bool
-	ready  bool // STATE has come
-	closed bool // hung up; LinkDown is on its way
+	remote stateFrame    // the neighbour's STATE, updated by later frames
+	theirs terms         // the neighbour's generation
+	worth  routing.Worth // whether recent pushes over the link were new to the receiver
+	ready  bool          // STATE has arrived, and the link is not closed
+	closed bool          // hung up; PeerDown will follow
+	dirty  bool          // there may be something to send at the end of this step
+
+	env    *env
 	faults int
-	remote stateFrame
 
-	// what goes out
-	num       uint64 // last transfer number
+	// The send window.
 	sent      uint64 // counted frames
-	credited  uint64 // of these, received by the peer
+	credited  uint64 // of these, how many the neighbour has received
 	window    []inflight
-	inflight  int
-	wideBytes int  // of these, leaves that have a window of their own
-	wide      bool // the link is fast enough for that
-	hauled    bool
-	alert     Time // until when it is not used
-	measured  int
+	inflight  int  // bytes
+	wideBytes int  // of these, leaves in the larger window for files
+	wide      bool // the link is fast enough for that window
+	hauled    bool // the transport retransmits by itself
+	alert     Time // FLASH was seen: no larger window until then
+	progress  Time // of the last credit, or when the window was last empty
+	yield     yielding
+
+	// The estimate of rate and round trip.
+	rate      uint64        // bytes per second
+	rtt       time.Duration // of a small frame on an idle link
+	measured  int           // samples so far
+	span      time.Duration // time under load since the last sample
+	spanBytes uint64        // bytes credited in that time
+	credits   Time          // of the last credit
 	fast      swarm.Fast
-	span      time.Duration // under load since the rate was measured last
-	spanBytes uint64        // received in it
 
-	progress Time          // of the peer's credit, or when the window was last empty
-	rate     uint64        // bytes per second
-	rtt      time.Duration // of a small frame on an idle link
-	credits  Time          // when the last came
-	queue    [routing.Levels]rankHeap
-	backlog  [routing.Levels]backlog
-	active   [routing.Levels]*outgoing
-	reserved [routing.Levels][]*outgoing
-	pledged  int
-	unacked  map[uint64]*outgoing
-	respray  bool // sprayed bundles were left out: offer all again
-	hints    map[bundle.ID]int
-	ctl      []Frame // counted control frames that wait for the window
-
-	// what came in
-	got, gotTold uint64
-	heard        Time // when the last counted frame came
+	// Acknowledgements that this node owes.
+	got, gotTold uint64 // counted frames received, and credited
+	heard        Time   // arrival of the last counted frame
 	creditAt     Time
 	acks         []answer
+	ackNow       bool // do not delay the next ACK
 
-	// reconciliation
-	syncAt      Time // when to tell our root
-	told        [16]byte
-	sentCursor  cursor // as in our STATE
-	sentSeq     uint64
-	listing     [routing.Scopes]bool
-	checkAt     Time // when to look for a difference again
-	notBefore   Time
-	backoff     time.Duration
-	sessionEnd  Time
-	decoding    [routing.Scopes]*decoding
-	streaming   [routing.Scopes]*snapshot
-	asked       int
-	wanted      int // ids of the want list asked in this contact
-	walks       []*walk
-	offers      map[uint64][]ref
-	offerNum    uint64
-	kept        map[ref]uint8 // purged bundles of compliance readers: how far their offer is
-	mayKeep     bool          // it has offered something that an archive here may turn out to lack
-	live        []ref
-	sprayUpto   uint64
-	tagsTold    []uint32
-	tagsVersion uint64
-	queryTokens bucket
-
-	blob   blobLink
-	turn   turn
-	gather gatherLink
-	carry  carryLink
-	yield  yielding
+	// The back-off between reconciliations. Any successful transfer resets it.
+	backoff   time.Duration
+	notBefore Time
 }
 
 type inflight struct {
@@ -132,8 +106,7 @@ type outgoing struct {
 	id     bundle.ID
 	level  routing.Level
 	size   int
-	next   int  // first payload byte not yet sent
-	begun  bool // BEGIN was sent
+	next   int // first payload byte not yet sent
 	give   uint8
 	spray  bool
 	purged bool
@@ -153,23 +126,6 @@ var paces = map[cla.Class]pace{
 	cla.LAN:   {settle: time.Second, stall: 30 * time.Second, credit: 50 * time.Millisecond, rate: 12_500_000, ackEvery: 8},
 	cla.WiFi:  {settle: 5 * time.Second, stall: time.Minute, credit: 100 * time.Millisecond, spare: time.Second, rate: 25_000, ackEvery: 1},
 	cla.Radio: {settle: time.Minute, stall: 5 * time.Minute, credit: 500 * time.Millisecond, spare: 10 * time.Second, rate: 2_400, ackEvery: 1},
-}
-
-func (m *Machine) newLink(in PeerUp, p *peer, slot int) *link {
-	pc, ok := paces[in.Info.Class]
-	if !ok {
-		pc = paces[cla.WiFi]
-	}
-	l := &link{
-		id: in.Link, slot: slot, bit: 1 << slot, peer: p, info: in.Info, pace: pc, rate: pc.rate,
-		unacked: map[uint64]*outgoing{}, hints: map[bundle.ID]int{}, offers: map[uint64][]ref{},
-		creditAt: never, syncAt: never, checkAt: never, sessionEnd: never,
-		progress: m.now, backoff: pc.settle, blob: newBlobLink(), turn: turn{said: m.terms, by: never}, gather: gatherLink{offerAt: never}, carry: newCarryLink(),
-	}
-	if in.Info.RateBps > 0 && in.Info.Class != cla.LAN {
-		l.rate = in.Info.RateBps / 8
-	}
-	return l
 }
 
 // chunk is the most payload a frame takes: what crosses in 0.15 s
@@ -223,36 +179,36 @@ func (l *link) lead() int { return 2 + int(l.rate/8/blob.LeafSize) }
 func (l *link) flashRoom() bool { return l.inflight-l.wideBytes < l.windowBytes()+l.chunk() }
 
 // send puts an uncounted frame on a link at once.
-func (m *Machine) send(l *link, f Frame) {
-	m.emit(Send{Link: l.id, Head: appendFrame(nil, f)})
+func (l *link) send(f Frame) {
+	l.env.emit(Send{Link: l.id, Head: appendFrame(nil, f)})
 }
 
 // sendCounted puts a frame on a link that uses up window.
-func (m *Machine) sendCounted(l *link, head []byte, load Load, payload int, of loadOf) {
+func (l *link) sendCounted(head []byte, load Load, payload int, of loadOf) {
 	n := len(head) + payload
 	if load != nil {
 		n += frameGuess
 	}
 	if l.inflight == 0 {
-		l.progress = m.now
+		l.progress = l.env.now
 	}
 	l.sent++
 	l.inflight += n
 	if of.leaves {
-		l.yield.sent(m.now, n)
+		l.yield.sent(l.env.now, n)
 	}
-	wide := of.leaves && l.widens(m.now)
+	wide := of.leaves && l.widens(l.env.now)
 	if wide {
 		l.wideBytes += n
 	}
-	l.window = append(l.window, inflight{n, m.now, len(l.window) == 0, wide, of})
-	m.emit(Send{Link: l.id, Head: head, Load: load})
+	l.window = append(l.window, inflight{n, l.env.now, len(l.window) == 0, wide, of})
+	l.env.emit(Send{Link: l.id, Head: head, Load: load})
 }
 
 // uncount takes a frame back that never went out: the peer will not count it.
 // Without this its bytes would stay in flight until the link is closed as
 // stalled.
-func (m *Machine) uncount(l *link, of loadOf) {
+func (l *link) uncount(of loadOf) {
 	at := slices.IndexFunc(l.window, func(w inflight) bool { return w.load == of })
 	if at < 0 {
 		at = len(l.window) - 1 // a later frame was credited in its place
@@ -263,7 +219,7 @@ func (m *Machine) uncount(l *link, of loadOf) {
 	l.landed(l.window[at])
 	l.window = slices.Delete(l.window, at, at+1)
 	l.sent--
-	l.progress, l.dirty = m.now, true
+	l.progress, l.dirty = l.env.now, true
 }
 
 func (l *link) landed(w inflight) {
@@ -273,9 +229,9 @@ func (l *link) landed(w inflight) {
 }
 
 // credit gives back window for frames the peer has received.
-func (m *Machine) credit(l *link, got uint64) {
+func (l *link) credit(got uint64) {
 	if got > l.sent {
-		m.blame(l, DropUnexpected)
+		l.blame(DropUnexpected)
 		got = l.sent
 	}
 	if got <= l.credited {
@@ -286,22 +242,22 @@ func (m *Machine) credit(l *link, got uint64) {
 	for _, w := range list {
 		bytes += w.bytes
 	}
-	m.measure(l, list, bytes)
+	l.measure(list, bytes)
 	l.window, l.credited = l.window[len(list):], got
 	for _, w := range list {
 		l.landed(w)
 	}
-	l.credits, l.progress, l.dirty = m.now, m.now, true
+	l.credits, l.progress, l.dirty = l.env.now, l.env.now, true
 }
 
 // measure learns the round trip from small frames on an idle link, and the
 // rate from the others: what was received since the last acknowledgement.
-func (m *Machine) measure(l *link, list []inflight, bytes int) {
+func (l *link) measure(list []inflight, bytes int) {
 	if l.info.Class == cla.LAN {
-		l.fast.Acknowledged(bytes, l.inflight, m.now.Sub(list[len(list)-1].at))
+		l.fast.Acknowledged(bytes, l.inflight, l.env.now.Sub(list[len(list)-1].at))
 		return
 	}
-	took := m.now.Sub(max(list[0].at, l.credits))
+	took := l.env.now.Sub(max(list[0].at, l.credits))
 	if list[0].first && len(list) == 1 && bytes <= smallFrame {
 		if l.rtt == 0 || took < l.rtt {
 			l.rtt = took
@@ -327,54 +283,22 @@ func (m *Machine) measure(l *link, list []inflight, bytes int) {
 // rateSpan is the least time under load that a rate is measured over.
 const rateSpan = 100 * time.Millisecond
 
+// nextAlarm returns when the link's earliest timer is due.
 func (l *link) nextAlarm() Time {
-	if l.closed {
-		return never
-	}
-	at := min(l.creditAt, l.syncAt, l.checkAt, l.sessionEnd, l.turn.by, l.gather.offerAt, l.yield.alarm())
+	at := min(l.creditAt, l.yield.alarm())
 	if l.inflight > 0 || !l.ready {
 		at = min(at, l.progress.Add(l.pace.stall))
 	}
 	return at
 }
 
-func (m *Machine) wakeLink(l *link) {
-	if l.closed {
-		return
-	}
-	if m.now >= l.creditAt {
-		l.creditAt, l.dirty = m.now, true
-	}
-	l.dirty = l.yield.wake(m.now) || l.dirty
-	if m.now >= l.gather.offerAt {
-		m.offerGathered(l)
-	}
-	if m.now >= l.sessionEnd {
-		m.endSession(l)
-	}
-	if m.now >= l.syncAt {
-		m.tellRoot(l)
-	}
-	if m.now >= l.checkAt {
-		l.checkAt = never
-		m.compare(l)
-	}
-	if m.now >= l.turn.by {
-		m.hangup(l, "neighbour stays at another generation of the network secret") // the next contact hands it over
-	}
-	if (l.inflight > 0 || !l.ready) && m.now >= l.progress.Add(l.pace.stall) {
-		m.count.Stalls++
-		m.hangup(l, "stalled")
-	}
-}
-
 // hangup closes a link; what it was used for ends with PeerDown.
-func (m *Machine) hangup(l *link, why string) {
+func (l *link) hangup(why string) {
 	if l.closed {
 		return
 	}
 	l.closed, l.ready = true, false
-	m.emit(Hangup{l.id, why})
+	l.env.emit(Hangup{l.id, why})
 }
 
 // A decoding is the reconciliation of one scope at the decoding side.
@@ -383,3 +307,281 @@ type decoding struct {
 	dec  *reconcile.Decoder
 	max  int // symbols, known once the streamer's count is
 }
+
+// newLink returns a link that waits for the neighbour's STATE.
+func newLink(e *env, id LinkID, slot int, p *peer, info cla.Info) *link {
+	pc, ok := paces[info.Class]
+	if !ok {
+		pc = paces[cla.WiFi]
+	}
+	l := &link{
+		env: e, id: id, slot: slot, bit: 1 << slot, peer: p, info: info, pace: pc,
+		rate: pc.rate, creditAt: never, progress: e.now, backoff: pc.settle,
+	}
+	if info.RateBps > 0 && info.Class != cla.LAN {
+		l.rate = info.RateBps / 8
+	}
+	return l
+}
+
+// open makes the link ready when the neighbour's STATE arrives. It hangs up and returns
+// false if the two nodes share no protocol version.
+func (l *link) open(f stateFrame) bool {
+	if f.Min > protocolMax || f.Max < protocolMin || f.Max == 0 {
+		l.hangup("no common protocol version")
+		return false
+	}
+	f.Heads = slices.Clone(f.Heads)
+	l.remote, l.theirs = f, terms{f.Generation, f.Mark}
+	l.ready, l.dirty, l.progress = true, true, l.env.now
+	l.env.event(LinkUp{Peer: l.peer.id, Class: l.info.Class})
+	if len(f.Heads) > 0 {
+		l.env.event(PeerHeads{Peer: l.peer.id, Heads: f.Heads})
+	}
+	return true
+}
+
+// supports reports whether both ends announced a feature.
+func (l *link) supports(feature uint64) bool { return l.remote.Features&l.env.features()&feature != 0 }
+
+// peerSupports reports whether the neighbour announced a feature, whatever this node did.
+func (l *link) peerSupports(feature uint64) bool { return l.remote.Features&feature != 0 }
+
+// wake marks the link dirty if a delayed ACK or a paced leaf is due.
+func (l *link) wake() {
+	if l.env.now >= l.creditAt {
+		l.creditAt, l.dirty = l.env.now, true
+	}
+	l.dirty = l.yield.wake(l.env.now) || l.dirty
+}
+
+// closeIfStalled hangs up if STATE or credit is overdue.
+func (l *link) closeIfStalled() {
+	if (l.inflight > 0 || !l.ready) && l.env.now >= l.progress.Add(l.pace.stall) {
+		l.env.count.Stalls++
+		l.hangup("stalled")
+	}
+}
+
+// faultCount returns the number of protocol violations on the link.
+func (l *link) faultCount() int { return l.faults }
+
+// traffic returns the payload counters of the link's class.
+func (l *link) traffic() *Traffic { return &l.env.count.Payload[min(int(l.info.Class), classes-1)] }
+
+// backOff postpones the next reconciliation, twice as long each time.
+func (l *link) backOff() {
+	l.notBefore = l.env.now.Add(l.backoff)
+	l.backoff = min(2*l.backoff, maxBackoff)
+}
+
+// resetBackoff makes the next back-off the shortest.
+func (l *link) resetBackoff() { l.backoff = l.pace.settle }
+
+// endBackoffIn shortens the current back-off to at most d.
+func (l *link) endBackoffIn(d time.Duration) { l.notBefore = min(l.notBefore, l.env.now.Add(d)) }
+
+// backoffEnd returns the earliest time of the next reconciliation.
+func (l *link) backoffEnd() Time { return l.notBefore }
+
+// noteFlash suspends the larger window for files, because FLASH has crossed the link.
+func (l *link) noteFlash() { l.alert = l.env.now.Add(alertFor) }
+
+// setARQ records whether the transport retransmits lost packets by itself.
+func (l *link) setARQ(on bool) { l.hauled, l.dirty = on, true }
+
+// bytesPerSecond returns the estimated rate.
+func (l *link) bytesPerSecond() uint64 { return l.rate }
+
+// bytesInFlight returns how much of the send window is in use.
+func (l *link) bytesInFlight() int { return l.inflight }
+
+// framesSent returns the number of counted frames sent.
+func (l *link) framesSent() uint64 { return l.sent }
+
+// leavesInFlight reports whether the window holds a part of a file.
+func (l *link) leavesInFlight() bool {
+	return slices.ContainsFunc(l.window, func(w inflight) bool { return w.load.leaves })
+}
+
+// countReceived counts a frame that occupies the neighbour's send window. A malformed one does
+// too, but is no sign of progress.
+func (l *link) countReceived(kind byte, valid bool) {
+	if kind < countedFrames {
+		return
+	}
+	l.got++
+	l.dirty = true
+	if valid {
+		l.heard = l.env.now
+	}
+}
+
+// lastHeard returns when the last counted frame arrived.
+func (l *link) lastHeard() Time { return l.heard }
+
+// receivedFlash makes the acknowledgement of a FLASH bundle go out without delay.
+func (l *link) receivedFlash() {
+	l.ackNow = true
+	l.noteFlash()
+}
+
+// piggybackAcks sends waiting acknowledgements in this step, since other frames go out anyway.
+func (l *link) piggybackAcks() { l.ackNow = l.ackNow || len(l.acks) > 0 }
+
+// resumeCredit sends the credit that was withheld while the store was backlogged.
+func (t *linkTable) resumeCredit() {
+	for l := range t.all() {
+		if l.got != l.gotTold {
+			l.dirty = true
+		}
+	}
+}
+
+// limitFiles caps files at a rate in bits per second for the next few seconds.
+func (l *link) limitFiles(rateBps uint64) {
+	l.yield.until, l.yield.rate = l.env.now.Add(yieldFor), rateBps/8
+	if l.yield.rate < minRate {
+		l.yield.next = l.yield.until
+	} else {
+		l.yield.next = min(l.yield.next, l.env.now.Add(time.Second))
+	}
+	l.dirty = true
+}
+
+// A linkTable holds the current links, and the neighbours that this node remembers.
+type linkTable struct {
+	env     *env
+	byID    map[LinkID]*link
+	slots   []*link // nil where a link has ended
+	peers   []*peer // 0 is this node
+	byPeer  map[identity.NodeID]*peer
+	core    uint16                  // on a gateway, the peer that stands for the core; otherwise 0
+	heard   map[identity.NodeID]int // on how many shared channels a node is in contact
+	overdue Time                    // when to check for requests that timed out
+}
+
+// newLinkTable returns a table without links.
+func newLinkTable(e *env) *linkTable {
+	return &linkTable{
+		env: e, byID: map[LinkID]*link{}, peers: []*peer{{id: e.cfg.Self}}, byPeer: map[identity.NodeID]*peer{},
+		heard: map[identity.NodeID]int{}, overdue: never,
+	}
+}
+
+// add registers a new link. If the table is full it hangs up and returns nil.
+func (t *linkTable) add(id LinkID, node identity.NodeID, info cla.Info) *link {
+	slot := slices.Index(t.slots, nil)
+	if slot < 0 && len(t.slots) < maxLinks {
+		slot, t.slots = len(t.slots), append(t.slots, nil)
+	}
+	p := t.peerOf(node)
+	if slot < 0 || p == nil || t.byID[id] != nil {
+		t.env.emit(Hangup{id, "too many links"})
+		return nil
+	}
+	l := newLink(t.env, id, slot, p, info)
+	t.byID[id], t.slots[slot] = l, l
+	if p.links++; p.links == 1 {
+		p.together.Turn(t.env.now.secs(), true)
+	}
+	return l
+}
+
+// remove frees the slot of a link that has ended.
+func (t *linkTable) remove(l *link) {
+	l.closed, l.ready = true, false
+	delete(t.byID, l.id)
+	t.slots[l.slot] = nil
+	if l.peer.links--; l.peer.links == 0 {
+		l.peer.together.Turn(t.env.now.secs(), false)
+	}
+}
+
+// get returns a link, or nil if it has ended.
+func (t *linkTable) get(id LinkID) *link { return t.byID[id] }
+
+// all yields every link in slot order.
+func (t *linkTable) all() iter.Seq[*link] {
+	return func(yield func(*link) bool) {
+		for _, l := range t.slots {
+			if l != nil && !yield(l) {
+				return
+			}
+		}
+	}
+}
+
+// ready yields the links that are ready, in slot order.
+func (t *linkTable) ready() iter.Seq[*link] {
+	return func(yield func(*link) bool) {
+		for _, l := range t.slots {
+			if l != nil && l.ready && !yield(l) {
+				return
+			}
+		}
+	}
+}
+
+// any reports whether some link satisfies f.
+func (t *linkTable) any(f func(*link) bool) bool {
+	return slices.ContainsFunc(t.slots, func(l *link) bool { return l != nil && f(l) })
+}
+
+// nextAlarm returns the time of the next timeout check.
+func (t *linkTable) nextAlarm() Time { return t.overdue }
+
+// timeoutsDue reports whether the timeout check is due, and if so clears the timer.
+func (t *linkTable) timeoutsDue() bool {
+	if t.env.now < t.overdue {
+		return false
+	}
+	t.overdue = never
+	return true
+}
+
+// channelContact records that a node appeared on a shared channel, or left it.
+func (t *linkTable) channelContact(id identity.NodeID, up bool) {
+	if up {
+		t.heard[id]++
+		t.env.event(LinkUp{Peer: id, Class: cla.Radio})
+		return
+	}
+	if t.heard[id]--; t.heard[id] == 0 {
+		delete(t.heard, id)
+	}
+	t.env.event(LinkDown{Peer: id, Class: cla.Radio})
+}
+
+// onChannel reports whether a node is in contact on a shared channel.
+func (t *linkTable) onChannel(id identity.NodeID) bool { return t.heard[id] > 0 }
+
+// anyOnChannel reports whether any node is in contact on a shared channel.
+func (t *linkTable) anyOnChannel() bool { return len(t.heard) > 0 }
+
+// channelNeighbours returns the nodes on shared channels, sorted.
+func (t *linkTable) channelNeighbours() []identity.NodeID {
+	return slices.SortedFunc(maps.Keys(t.heard), identity.NodeID.Compare)
+}
+
+// peer returns the peer with an index. Index 0 is this node.
+func (t *linkTable) peer(index uint16) *peer { return t.peers[index] }
+
+// others returns all remembered neighbours.
+func (t *linkTable) others() []*peer { return t.peers[1:] }
+
+// setCore makes this node a gateway, with the given neighbour standing for the core.
+func (t *linkTable) setCore(id identity.NodeID) {
+	if p := t.peerOf(id); p != nil {
+		t.core = p.index
+	}
+}
+
+// isGateway reports whether a neighbour stands for the core.
+func (t *linkTable) isGateway() bool { return t.core != 0 }
+
+// isCore reports whether the peer with an index stands for the core.
+func (t *linkTable) isCore(index uint16) bool { return t.core != 0 && index == t.core }
+
+// clearAvoided allows every id to be requested from the neighbour again.
+func (p *peer) clearAvoided() { p.shun = nil }

@@ -8,7 +8,6 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/reconcile"
-	"outrider/mesh/routing"
 )
 
 // Config is what a machine is told once.
@@ -25,321 +24,229 @@ type Config struct {
 	Rand       rand.Source // all chance there is
 }
 
-// A Machine is the agent. Its methods are not safe for concurrent use.
+// A Machine is the agent's deterministic state machine. It passes each input to the components
+// that it concerns, in a fixed order. Its methods are not safe for concurrent use.
 type Machine struct {
-	cfg   Config
-	lim   Limits
-	now   Time
-	out   []Output
-	alarm Time
-	rand  rand.Source
+	// Each of these uses only the ones listed before it.
+	env      *env
+	links    *linkTable
+	idx      *index
+	tags     *served
+	outbox   *outbox
+	files    *blobTable
+	router   *router
+	custody  *custodian
+	transfer *transfers
+	recon    *reconciler
 
-	terms   terms    // of the generation that this node is at
-	formers []former // those before, the latest first
-
-	idx   index
-	sets  sets
-	root  [16]byte
-	seq   uint64   // last arrival number given out
-	young []uint64 // of these, the ones whose commit is not done, ascending
-
-	began  uint32 // node time at start, in seconds; 0 after countOff
-	before uint64 // the last arrival number of earlier runs; 0 after countOff
-
-	rootStale bool
-
-	peers  []*peer // 0 is this node
-	byPeer map[identity.NodeID]*peer
-	links  map[LinkID]*link
-	slots  [maxLinks]*link
-
-	commits  map[uint64]func(error)
-	commitN  uint64
-	writing  int64 // payload bytes in commits that are not done
-	tags     served
-	control  map[[16]byte]controlHead
-	byEntry  map[uint32][16]byte // control key of an entry
-	judging  map[Token]*arrival
-	later    []*arrival
-	judgeAt  Time
-	asked    map[uint64]asking
-	overdue  Time // when to look whether neighbours have delivered
-	askedAt  Time // when to look for what was asked for in vain, at the earliest
-	partials []*partial
-	queries  queryTable
-	near     map[uint32]routing.Lead // to the readers of tags, by hash, as worked out in this step
-	upstream []identity.NodeID       // the next hops to gateways
-	direct   directTable
-	blobs    blobTable
-	channels channelTable
-	series   seriesTable
-	space    space
-	expiry   Time // when the next lifetime ends, at the earliest
-	wantNext Time
-	heads    []byte
-	count    Counters
+	alarm    Time   // as last requested from the driver
+	heads    []byte // revocation heads for STATE
+	channels int    // open shared channels
 }
 
 // NewMachine returns a machine without bundles. Give it what the store holds
 // (RestoredBundle, RestoredTombstone) and then Started before anything else.
 func NewMachine(c Config) *Machine {
-	m := &Machine{
-		cfg: c, lim: c.Limits.withDefaults(), rand: c.Rand, alarm: never, expiry: never, judgeAt: never, wantNext: never,
-		terms: termsOf(c.Generation, c.Salt), idx: newIndex(c.Salt, c.Opsec), sets: newSets(), rootStale: true,
-		byPeer: map[identity.NodeID]*peer{}, links: map[LinkID]*link{},
-		commits: map[uint64]func(error){}, control: map[[16]byte]controlHead{}, byEntry: map[uint32][16]byte{},
-		judging: map[Token]*arrival{}, overdue: never, asked: map[uint64]asking{}, near: map[uint32]routing.Lead{},
+	e := newEnv(c)
+	links := newLinkTable(e)
+	idx := newIndex(e, links)
+	tags := newServed(e, links, idx)
+	out := newOutbox(e, links, idx, tags)
+	fs := newBlobTable(e, links, idx, tags)
+	rt := newRouter(e, links, idx, tags, out, fs)
+	cu := newCustodian(e, links, idx, tags, out, fs, rt)
+	tr := newTransfers(e, links, idx, tags, out, rt, cu)
+	rc := newReconciler(e, links, idx, tags, out, rt, cu, tr)
+	return &Machine{
+		env: e, links: links, idx: idx, tags: tags, outbox: out,
+		files: fs, router: rt, custody: cu, transfer: tr, recon: rc, alarm: never,
 	}
-	m.tags, m.queries, m.blobs, m.direct = newServed(), newQueryTable(), newBlobTable(), newDirectTable()
-	if c.ReadsAll {
-		m.tags.all, m.tags.version = true, 1
-	}
-	m.channels.heard = map[identity.NodeID]int{}
-	m.series = seriesTable{byID: map[seriesID]*series{}, bySlot: map[uint32]*position{}}
-	m.count.Dropped = map[Reason]uint64{}
-	m.peers = []*peer{{id: c.Self}}
-	return m
 }
 
 // Step takes one input at a time and returns what is to be done. Now must not
 // run backwards. The slice is valid until the next Step.
 func (m *Machine) Step(now Time, in Input) []Output {
-	m.now = max(m.now, now)
-	m.out = m.out[:0]
-	clear(m.near)
-	salt := m.cfg.Salt
+	m.env.advance(now)
+	m.router.beginStep()
+	salt := m.env.cfg.Salt
 	m.take(in)
 	m.settle()
-	if m.channels.open > 0 {
-		if news, ok := m.channels.news(&m.idx, in, salt != m.cfg.Salt); ok {
-			m.emit(news)
+	if m.channels > 0 {
+		if update, ok := channelUpdate(m.idx, in, salt != m.env.cfg.Salt); ok {
+			m.env.emit(update)
 		}
 	}
-	return m.out
+	return m.env.outputs()
 }
 
+// take passes an input to its component. It handles the inputs from links and timers itself.
 func (m *Machine) take(in Input) {
 	switch in := in.(type) {
 	case Received:
 		m.received(in)
-	case Committed:
-		for _, r := range in.Results {
-			m.committed(r)
-		}
 	case Wake:
-		m.alarm = never
 		m.wake()
-	case Submitted:
-		m.submitted(in)
-	case Judged:
-		m.judged(in)
 	case PeerUp:
 		m.peerUp(in)
-	case Hauled:
-		m.hauled(in)
-	case Yield:
-		m.yield(in)
 	case PeerDown:
 		m.peerDown(in)
-	case PurgeAsked:
-		m.purgeAsked(in)
-	case Watched:
-		m.watched(in)
-	case ConsumedAsked:
-		m.consumedAsked(in)
 	case Malformed:
 		m.malformed(in)
 	case Unsent:
-		m.unsent(in)
-	case Damaged:
-		m.damaged(in.ID)
-	case BlobOpened:
-		m.blobOpened(in)
-	case BlobsWritten:
-		m.blobsWritten(in)
-	case upstreamSet:
-		m.upstream = in.peers
-		m.queries.spreadSoon(m)
-	case coreSet:
-		m.setCore(in.peer)
-	case Rejudge:
-		for _, a := range m.judging {
-			a.stale = true
+		m.notSent(in)
+	case Hauled:
+		if l := m.links.get(in.Link); l != nil {
+			l.setARQ(in.On)
 		}
-		m.rejudge()
-	case Reconsider:
-		reconsider(m)
-	case HeadsChanged:
-		m.heads = slices.Clone(in.Heads[:min(len(in.Heads), maxHeads)])
-	case GenerationChanged:
-		m.changeGeneration(in)
-	case RestoredBundle:
-		m.restoreBundle(in.Record)
-	case RestoredTombstone:
-		m.restoreTombstone(in.Tombstone)
-	case Started:
-		m.started()
-	case SwitchedOff:
-		m.countOff(in)
-	case Steered, RestoredRules, Daytime:
-		steering{m}.take(in)
+	case Yield:
+		if l := m.links.get(in.Link); l != nil {
+			l.limitFiles(in.RateBps)
+		}
 	case channelsChanged, channelContact, channelBundle, channelPiece, channelDemand, channelCustody:
 		m.fromChannel(in)
+	case Committed, BlobOpened, BlobsWritten, Damaged, RestoredBundle, RestoredTombstone, RestoredRules, Started:
+		m.fromStore(in)
+	default:
+		m.fromNode(in)
 	}
 }
 
-// settle does what follows from any input: frames that may go now, answers
-// that have gathered, and the next alarm.
+// settle ends every step: it sends what the links have room for, and sets the next alarm.
 func (m *Machine) settle() {
-	moved := m.rootStale
-	for _, l := range m.slots {
-		if l != nil && l.ready && moved && l.syncAt == never && m.currentRoot() != l.told {
-			l.syncAt = max(m.now.Add(l.pace.settle), l.gather.rests).Add(m.yields(l))
-		}
-	}
-	for _, l := range m.slots {
-		if l == nil || !l.dirty {
+	m.recon.scheduleRoots()
+	for l := range m.links.all() {
+		if !l.dirty {
 			continue
 		}
 		l.dirty = false
 		if l.ready {
-			m.pullBlobs(l)
+			m.files.pullBlobs(l)
+			m.pump(l)
 		}
-		m.pump(l)
-		m.flushAcks(l)
+		l.flushAcks(m.idx.backlogged())
 	}
 	if at := m.nextAlarm(); at < m.alarm {
 		m.alarm = at
-		m.emit(Alarm{At: at})
+		m.env.emit(Alarm{At: at})
 	}
 }
 
 func (m *Machine) nextAlarm() Time {
-	at := min(m.overdue, m.expiry, m.judgeAt, m.wantNext, m.queries.next, m.queries.spread, m.blobs.next, m.formerEnds(), m.direct.next)
-	for _, l := range m.slots {
-		if l != nil {
-			at = min(at, l.nextAlarm())
+	at := min(m.links.nextAlarm(), m.files.nextAlarm(), m.router.nextAlarm(), m.custody.nextAlarm(), m.recon.formerEnds())
+	for l := range m.links.all() {
+		if !l.closed {
+			at = min(at, l.nextAlarm(), m.outbox.linkAlarm(l), m.recon.linkAlarm(l))
 		}
 	}
 	return at
 }
 
+// wake lets each component run the timers that are due.
 func (m *Machine) wake() {
-	if m.now >= m.expiry {
-		m.expire()
+	m.alarm = never
+	m.custody.wake()
+	if m.links.timeoutsDue() {
+		m.recon.expireRequests()
+		m.files.expireRequests()
 	}
-	if m.now >= m.judgeAt {
-		m.rejudge()
+	if refused := m.custody.dueRetries(); len(refused) > 0 {
+		m.recon.askWanted(refused)
 	}
-	if m.now >= m.overdue {
-		m.endOverdue()
-	}
-	if m.now >= m.wantNext {
-		m.askWanted()
-	}
-	if m.now >= m.formerEnds() {
-		m.forgetFormer()
-	}
-	if m.now >= m.queries.next {
-		m.askPaths()
-	}
-	if m.now >= m.queries.spread {
-		m.spreadCopies()
-	}
-	if m.now >= m.blobs.next {
-		m.tellBlobs()
-	}
-	if m.now >= m.direct.next {
-		m.directDue()
-	}
-	for _, l := range m.slots {
-		if l != nil {
-			m.wakeLink(l)
+	m.recon.forgetFormer()
+	m.router.wake()
+	m.files.tellBlobs()
+	m.router.directDue()
+	for l := range m.links.all() {
+		if !l.closed {
+			l.wake()
+			m.outbox.wakeLink(l)
+			m.recon.wakeLink(l)
+			l.closeIfStalled()
 		}
 	}
 }
 
-func (m *Machine) emit(o Output) { m.out = append(m.out, o) }
+func (env *env) emit(o Output) { env.out = append(env.out, o) }
 
-func (m *Machine) event(e Event) { m.emit(Emit{e}) }
+func (env *env) event(e Event) { env.emit(Emit{e}) }
 
-func (m *Machine) free(t Token) {
+func (env *env) free(t Token) {
 	if t != 0 {
-		m.emit(Free{t})
+		env.emit(Free{t})
 	}
 }
 
 // commit asks for a transaction and says what to do when it is done.
-func (m *Machine) commit(done func(error), ops ...Op) {
+func (x *index) commit(done func(error), ops ...Op) {
 	if loses(ops) {
-		m.answerAll()
+		x.links.answerAll()
 	}
-	m.commitN++
-	m.commits[m.commitN] = done
-	m.emit(Commit{Commit: m.commitN, Ops: ops})
+	x.commitN++
+	x.commits[x.commitN] = done
+	x.env.emit(Commit{Commit: x.commitN, Ops: ops})
 }
 
-func (m *Machine) committed(r CommitResult) {
-	done, ok := m.commits[r.Commit]
+// committed passes the result of a transaction to its callback.
+func (x *index) committed(commit uint64, err error) {
+	done, ok := x.commits[commit]
 	if !ok {
 		return
 	}
-	delete(m.commits, r.Commit)
-	if r.Err != nil {
-		m.count.CommitErrors++
+	delete(x.commits, commit)
+	if err != nil {
+		x.env.count.CommitErrors++
 	}
-	done(r.Err)
+	done(err)
 }
 
 // arrive gives out the next arrival number; landed must follow when the
 // entry can be offered, or has failed.
-func (m *Machine) arrive() uint64 {
-	m.seq++
-	m.young = append(m.young, m.seq)
-	return m.seq
+func (x *index) arrive() uint64 {
+	x.seq++
+	x.young = append(x.young, x.seq)
+	return x.seq
 }
 
-func (m *Machine) landed(seq uint64) {
-	i, ok := slices.BinarySearch(m.young, seq)
+func (x *index) landed(seq uint64) {
+	i, ok := slices.BinarySearch(x.young, seq)
 	switch {
 	case !ok:
 	case i == 0: // the usual case, in constant time
-		m.young = m.young[1:]
+		x.young = x.young[1:]
 	default:
-		m.young = slices.Delete(m.young, i, i+1)
+		x.young = slices.Delete(x.young, i, i+1)
 	}
 }
 
 // settledSeq is the highest number up to which everything that arrived can be
 // offered: what a neighbour may take as its cursor.
-func (m *Machine) settledSeq() uint64 {
-	if len(m.young) > 0 {
-		return m.young[0] - 1
+func (x *index) settledSeq() uint64 {
+	if len(x.young) > 0 {
+		return x.young[0] - 1
 	}
-	return m.seq
+	return x.seq
 }
 
-func (m *Machine) currentRoot() [16]byte {
-	if m.rootStale {
-		m.root, m.rootStale = m.sets.root(), false
+// currentRoot returns the hash of all sets. Two nodes with equal roots are in sync.
+func (x *index) currentRoot() [16]byte {
+	if x.rootStale {
+		p := x.prints()
+		x.root, x.rootStale = reconcile.Root(p[:]...), false
 	}
-	return m.root
+	return x.root
 }
 
 // meta is an entry as the store keeps it.
-func (m *Machine) meta(slot uint32) Meta {
-	e := &m.idx.entries[slot]
+func (x *index) meta(slot uint32) Meta {
+	e := x.entry(slot)
 	meta := Meta{
 		Own: e.is(flagOwn), Consumed: e.is(flagConsumed), Urgent: e.is(flagUrgent), Served: e.served(),
 		Budget: e.budget, Replicas: e.replicas, Seq: e.seq, Stored: e.stored, Deadline: e.deadline,
 	}
 	if e.ingress != 0 {
-		meta.Ingress = m.peers[e.ingress].id
+		meta.Ingress = x.links.peer(e.ingress).id
 	}
-	if key, ok := m.byEntry[slot]; ok {
-		meta.Key, meta.Number = key, m.control[key].number
-	}
-	if e.kind == uint8(bundle.KindBlob) && !m.cfg.Opsec {
+	if e.kind == uint8(bundle.KindBlob) && !x.env.cfg.Opsec {
 		meta.Number = replicasCounted
 	}
 	return meta
@@ -347,10 +254,10 @@ func (m *Machine) meta(slot uint32) Meta {
 
 // life is how long a bundle counts here: its lifetime, within the network's
 // ceiling unless it is a control object.
-func (m *Machine) life(h bundle.Header) uint32 {
+func (env *env) life(h bundle.Header) uint32 {
 	d := h.Lifetime
 	if h.Kind != bundle.KindControl {
-		d = min(d, m.lim.Ceiling)
+		d = min(d, env.lim.Ceiling)
 	}
 	return uint32(d / time.Second)
 }
@@ -358,12 +265,107 @@ func (m *Machine) life(h bundle.Header) uint32 {
 func kindByte(k bundle.Kind) uint8 { return uint8(min(k, 255)) }
 
 // newEntry is what is common to everything that becomes known.
-func (m *Machine) newEntry(id bundle.ID, h bundle.Header, size int, age uint32) entry {
-	life, now := m.life(h), m.now.secs()
+func (x *index) newEntry(id bundle.ID, h bundle.Header, size int, age uint32) entry {
+	life, now := x.env.life(h), x.env.now.secs()
 	e := entry{
 		id: id, tag: h.Tag, header: h.Precedence, kind: kindByte(h.Kind), size: uint32(size),
 		life: life, stored: now, deadline: now + life - min(age, life),
 	}
 	e.set(flagArchive, h.Flags&bundle.FlagArchive != 0)
 	return e
+}
+
+// An env is what all components share during a step: the configuration, the time, and
+// the outputs and counters that the step produces. It refers to no component.
+type env struct {
+	cfg   Config
+	lim   Limits // those of the configuration, with defaults filled in
+	terms terms
+	now   Time
+	count Counters
+	out   []Output
+}
+
+// newEnv returns an environment at time zero.
+func newEnv(c Config) *env {
+	return &env{cfg: c, lim: c.Limits.withDefaults(), terms: termsOf(c.Generation, c.Salt), count: Counters{Dropped: map[Reason]uint64{}}}
+}
+
+// advance moves the time forward. It ignores an earlier time.
+func (env *env) advance(now Time) { env.now = max(env.now, now) }
+
+// outputs returns what was emitted since the last call. The next step reuses the slice.
+func (env *env) outputs() []Output {
+	out := env.out
+	env.out = out[:0]
+	return out
+}
+
+// setGeneration switches to another generation of the network secret.
+func (env *env) setGeneration(number uint64, salt reconcile.Salt) {
+	env.cfg.Salt, env.cfg.Generation, env.terms = salt, number, termsOf(number, salt)
+}
+
+// fromStore handles the store's results, and its contents at start.
+func (m *Machine) fromStore(in Input) {
+	switch in := in.(type) {
+	case Committed:
+		for _, r := range in.Results {
+			m.idx.committed(r.Commit, r.Err)
+		}
+	case BlobOpened:
+		m.files.blobOpened(in.Blob, in.Have, in.Err, m.router)
+	case BlobsWritten:
+		m.files.blobsWritten(in.Results, m.router)
+	case Damaged:
+		if m.custody.damaged(in.ID) {
+			m.recon.recheckAll()
+		}
+	case RestoredBundle:
+		m.custody.restoreBundle(in.Record)
+	case RestoredTombstone:
+		m.custody.restoreTombstone(in.Tombstone)
+	case RestoredRules:
+		m.files.restoreSchedules(in.Book)
+	case Started:
+		m.custody.started()
+	}
+}
+
+// fromNode handles requests and notices from the rest of the node.
+func (m *Machine) fromNode(in Input) {
+	switch in := in.(type) {
+	case Submitted:
+		m.custody.submitted(&arrival{
+			head:  transferHead{ID: in.ID, Hop: in.Hop, Header: in.Header, PayloadHash: in.PayloadHash, Size: in.Size, Blob: in.Blob},
+			token: in.Token, req: in.Req, opts: in.Options, dialled: in.Dialled,
+		})
+	case PurgeAsked:
+		m.custody.purgeAsked(in.Req, in.Record)
+	case ConsumedAsked:
+		m.custody.consumedAsked(in.Req, in.IDs)
+	case Watched:
+		m.watched(in)
+	case Judged:
+		m.custody.judged(in.Token, in.Verdict)
+	case Rejudge:
+		m.custody.dependenciesChanged()
+	case Reconsider:
+		m.recon.requestAgain(m.custody.reconsider())
+	case SwitchedOff:
+		m.custody.countOff(in.Req, in.Off, in.Saved)
+	case HeadsChanged:
+		m.heads = slices.Clone(in.Heads[:min(len(in.Heads), maxHeads)])
+	case GenerationChanged:
+		m.recon.changeGeneration(in.Generation, in.Salt)
+	case Steered:
+		m.files.reschedule(in.Req, in.Root, in.Change, m.router)
+	case Daytime:
+		m.files.setDaytime(in.Minute, m.router)
+	case upstreamSet:
+		m.router.setUpstream(in.peers)
+	case coreSet:
+		m.links.setCore(in.peer)
+		m.files.fetchAll()
+	}
 }

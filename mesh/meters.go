@@ -51,16 +51,14 @@ func (q *QueueLevel) add(e *entry, now Time) {
 }
 
 // accepted counts a bundle that a neighbour gave us and that is on disk now.
-func (m *Machine) accepted(a *arrival, e *entry) {
-	if l := m.links[a.link]; l != nil {
-		m.count.Payload[classOf(l)].ReceivedBytes += uint64(e.size)
+func (cu *custodian) accepted(a *arrival, e *entry) {
+	if l := cu.links.get(a.link); l != nil {
+		l.traffic().ReceivedBytes += uint64(e.size)
 	}
-	if e.kind != uint8(bundle.KindControl) && m.tags.watched(e.tag) {
-		m.count.Delay.count(e.age(m.now))
+	if e.kind != uint8(bundle.KindControl) && cu.tags.watched(e.tag) {
+		cu.env.count.Delay.count(e.age(cu.env.now))
 	}
 }
-
-func classOf(l *link) int { return min(int(l.info.Class), classes-1) }
 
 // Reasons is every reason, for lists that must be complete.
 var Reasons = []Reason{

@@ -32,100 +32,99 @@ func (p *partial) age(now Time) uint32 {
 }
 
 // receivedBegin starts or continues a bundle that takes several frames.
-func (m *Machine) receivedBegin(l *link, f beginFrame, t Token) {
-	m.answered(f.ID)
-	code, known := m.screen(l, f.transferHead)
+func (tr *transfers) receivedBegin(l *link, f beginFrame, t Token) {
+	code, known := tr.custody.screen(l, f.transferHead)
 	if !known {
-		code, known = m.begin(l, f, t)
+		code, known = tr.begin(l, f, t)
 		if !known {
 			return
 		}
 	}
-	m.free(t)
-	m.ack(l.id, f.Num, code)
+	tr.env.free(t)
+	tr.links.ack(l.id, f.Num, code)
 }
 
 // begin reports a code if the transfer is refused; the token is used if not.
-func (m *Machine) begin(l *link, f beginFrame, t Token) (Code, bool) {
-	p := m.partial(f.ID)
+func (tr *transfers) begin(l *link, f beginFrame, t Token) (Code, bool) {
+	p := tr.partial(f.ID)
 	if p != nil {
 		delete(p.told, l.id) // what it was told is used up
 	}
 	switch {
 	case p != nil && p.link != 0 && p.link != l.id:
 		return CodeBusy, true
-	case m.incoming(l) >= maxIncoming:
+	case tr.incoming(l) >= maxIncoming:
 		return CodeBusy, true
 	case p != nil && f.Offset == p.have && f.Offset > 0:
-		m.count.Resumed++
+		tr.env.count.Resumed++
 		p.mixed = true
 		p.head.Hop, p.head.Num = f.Hop, f.Num
-		m.emit(Join{Into: p.token, From: t})
+		tr.env.emit(Join{Into: p.token, From: t})
 	case f.Offset > 0:
 		return CodeRestart, true
 	default:
 		if p != nil {
-			m.forgetPartial(p)
+			tr.forgetPartial(p)
 		}
-		if !m.partialRoom(f.Size) {
+		if !tr.partialRoom(f.Size) {
 			return CodeBusy, true
 		}
 		p = &partial{head: f.transferHead, token: t}
-		m.partials = append(m.partials, p)
+		tr.partials = append(tr.partials, p)
 	}
-	p.link, p.num, p.begun = l.id, f.Num, m.now
-	m.grow(l, p, len(f.Body))
+	p.link, p.num, p.begun = l.id, f.Num, tr.env.now
+	tr.grow(l, p, len(f.Body))
 	return 0, false
 }
 
 // receivedData continues a transfer that BEGIN began on this link.
-func (m *Machine) receivedData(l *link, f dataFrame, t Token) {
-	i := slices.IndexFunc(m.partials, func(p *partial) bool { return p.link == l.id && p.num == f.Num })
+func (tr *transfers) receivedData(l *link, f dataFrame, t Token) {
+	i := slices.IndexFunc(tr.partials, func(p *partial) bool { return p.link == l.id && p.num == f.Num })
 	if i < 0 {
-		m.free(t) // answered already, the sender has not heard yet
-		m.drop(DropUnexpected)
+		tr.env.free(t) // answered already, the sender has not heard yet
+		tr.env.drop(DropUnexpected)
 		return
 	}
-	p := m.partials[i]
+	p := tr.partials[i]
 	if f.Offset != p.have {
-		m.free(t)
+		tr.env.free(t)
 		p.link = 0
-		m.blame(l, DropUnexpected)
-		m.ack(l.id, f.Num, CodeRestart)
+		l.blame(DropUnexpected)
+		tr.links.ack(l.id, f.Num, CodeRestart)
 		return
 	}
-	m.emit(Join{Into: p.token, From: t})
-	m.grow(l, p, len(f.Body))
+	tr.env.emit(Join{Into: p.token, From: t})
+	tr.grow(l, p, len(f.Body))
 }
 
-func (m *Machine) grow(l *link, p *partial, n int) {
+func (tr *transfers) grow(l *link, p *partial, n int) {
 	p.have += n
-	p.at, p.told = m.now, nil
+	p.at, p.told = tr.env.now, nil
 	switch {
 	case p.have > p.head.Size:
-		m.blame(l, DropHash)
-		m.ack(l.id, p.num, CodeBad)
-		m.forgetPartial(p)
+		l.blame(DropHash)
+		tr.links.ack(l.id, p.num, CodeBad)
+		tr.forgetPartial(p)
 	case p.have == p.head.Size:
-		m.complete(l, p)
+		tr.complete(l, p)
 	}
 }
 
-func (m *Machine) complete(l *link, p *partial) {
-	m.count.Received++
-	m.partials = slices.DeleteFunc(m.partials, func(q *partial) bool { return q == p })
+func (tr *transfers) complete(l *link, p *partial) {
+	tr.env.count.Received++
+	tr.partials = slices.DeleteFunc(tr.partials, func(q *partial) bool { return q == p })
 	a := &arrival{head: p.head, token: p.token, link: l.id, peer: l.peer, pieces: true, mixed: p.mixed}
-	a.head.Num, a.head.Hop.Age = p.num, p.age(m.now)
-	if code, known := m.screen(l, a.head); known { // it came another way meanwhile, or has ended
-		m.free(a.token)
-		m.ack(l.id, p.num, code)
+	a.head.Num, a.head.Hop.Age = p.num, p.age(tr.env.now)
+	if code, known := tr.custody.screen(l, a.head); known { // it came another way meanwhile, or has ended
+		tr.env.free(a.token)
+		tr.links.ack(l.id, p.num, code)
 		return
 	}
-	m.proceed(a)
+	tr.custody.proceed(a)
 }
 
-func (m *Machine) partial(id bundle.ID) *partial {
-	for _, p := range m.partials {
+func (tr *transfers) partial(id bundle.ID) *partial {
+	for _, p := range tr.partials {
 		if p.head.ID == id {
 			return p
 		}
@@ -133,8 +132,8 @@ func (m *Machine) partial(id bundle.ID) *partial {
 	return nil
 }
 
-func (m *Machine) incoming(l *link) (n int) {
-	for _, p := range m.partials {
+func (tr *transfers) incoming(l *link) (n int) {
+	for _, p := range tr.partials {
 		if p.link == l.id {
 			n++
 		}
@@ -143,17 +142,17 @@ func (m *Machine) incoming(l *link) (n int) {
 }
 
 // partialRoom makes room by forgetting what nobody sends, oldest first.
-func (m *Machine) partialRoom(size int) bool {
+func (tr *transfers) partialRoom(size int) bool {
 	for {
 		total := size
-		for _, p := range m.partials {
+		for _, p := range tr.partials {
 			total += p.head.Size
 		}
-		if len(m.partials) < maxPartials && total <= maxPartialBytes {
+		if len(tr.partials) < maxPartials && total <= maxPartialBytes {
 			return true
 		}
 		var oldest *partial
-		for _, p := range m.partials {
+		for _, p := range tr.partials {
 			if p.link == 0 && (oldest == nil || p.at < oldest.at) {
 				oldest = p
 			}
@@ -161,19 +160,19 @@ func (m *Machine) partialRoom(size int) bool {
 		if oldest == nil {
 			return false
 		}
-		m.drop(DropPartial)
-		m.forgetPartial(oldest)
+		tr.env.drop(DropPartial)
+		tr.forgetPartial(oldest)
 	}
 }
 
-func (m *Machine) forgetPartial(p *partial) {
-	m.free(p.token)
-	m.partials = slices.DeleteFunc(m.partials, func(q *partial) bool { return q == p })
+func (tr *transfers) forgetPartial(p *partial) {
+	tr.env.free(p.token)
+	tr.partials = slices.DeleteFunc(tr.partials, func(q *partial) bool { return q == p })
 }
 
 // idlePartials keeps what a lost link had begun.
-func (m *Machine) idlePartials(id LinkID) {
-	for _, p := range m.partials {
+func (tr *transfers) idlePartials(id LinkID) {
+	for _, p := range tr.partials {
 		delete(p.told, id)
 		if p.link == id {
 			p.link = 0
@@ -182,8 +181,8 @@ func (m *Machine) idlePartials(id LinkID) {
 }
 
 // receivedAbort stops a transfer; what has come is kept.
-func (m *Machine) receivedAbort(l *link, f abortFrame) {
-	for _, p := range m.partials {
+func (tr *transfers) receivedAbort(l *link, f abortFrame) {
+	for _, p := range tr.partials {
 		if p.link == l.id && p.num == f.Num {
 			p.link = 0
 		}
@@ -191,10 +190,10 @@ func (m *Machine) receivedAbort(l *link, f abortFrame) {
 }
 
 // tellPartials tells a neighbour where to go on, of each transfer once.
-func (m *Machine) tellPartials(l *link) {
-	m.endPartials()
+func (tr *transfers) tellPartials(l *link) {
+	tr.endPartials()
 	var f partialFrame
-	for _, p := range m.partials {
+	for _, p := range tr.partials {
 		if p.have == 0 || p.link != 0 || p.told[l.id] {
 			continue
 		}
@@ -205,18 +204,18 @@ func (m *Machine) tellPartials(l *link) {
 		f.Items = append(f.Items, partialItem{p.head.ID, p.have})
 	}
 	if len(f.Items) > 0 {
-		m.send(l, f)
+		l.send(f)
 	}
 }
 
 // endPartials forgets what nobody sends and is of no use: it came another way, was
 // purged, or is too old by now.
-func (m *Machine) endPartials() {
-	for _, p := range slices.Clone(m.partials) {
-		slot := m.idx.find(p.head.ID)
-		known := slot != 0 && !m.idx.entries[slot].wanted() && !m.lacksKept(&m.idx.entries[slot])
-		if p.link == 0 && (known || p.age(m.now) >= m.life(p.head.Header)) {
-			m.forgetPartial(p)
+func (tr *transfers) endPartials() {
+	for _, p := range slices.Clone(tr.partials) {
+		slot := tr.idx.find(p.head.ID)
+		known := slot != 0 && !tr.idx.entry(slot).wanted() && !tr.tags.lacksKept(tr.idx.entry(slot))
+		if p.link == 0 && (known || p.age(tr.env.now) >= tr.env.life(p.head.Header)) {
+			tr.forgetPartial(p)
 		}
 	}
 }

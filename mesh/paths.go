@@ -49,8 +49,8 @@ type errand struct {
 	mark uint32 // the beginning of the bundle's id
 }
 
-func (e *entry) errand() errand     { return errand{e.tag, binary.BigEndian.Uint32(e.id[:])} }
-func (f queryFrame) errand() errand { return errand{f.Tag, uint32(f.Query >> 32)} }
+func errandOf(e *entry) errand        { return errand{e.tag, binary.BigEndian.Uint32(e.id[:])} }
+func queryErrand(f queryFrame) errand { return errand{f.Tag, uint32(f.Query >> 32)} }
 
 // A flow is what has one tag and came from one neighbour, or from this node. It goes
 // one way, so one query does for all of it.
@@ -59,7 +59,7 @@ type flow struct {
 	ingress uint16
 }
 
-func (e *entry) flow() flow { return flow{e.tag, e.ingress} }
+func flowOf(e *entry) flow { return flow{e.tag, e.ingress} }
 
 // queryTable finds the way to readers inside the connected component: a query floods,
 // the answer comes back the same way and leaves a path.
@@ -119,10 +119,10 @@ func newQueryTable() queryTable {
 
 // way is the link that leads to a bundle's reader, 0 if none is known.
 func (q *queryTable) way(now Time, e *entry) LinkID {
-	if p := q.paths[e.errand()]; p.holds(now) {
+	if p := q.paths[errandOf(e)]; p.holds(now) {
 		return p.link
 	}
-	if p := q.flows[e.flow()]; p.holds(now) {
+	if p := q.flows[flowOf(e)]; p.holds(now) {
 		return p.link
 	}
 	return 0
@@ -152,9 +152,9 @@ func (q *queryTable) linkDown(id LinkID) {
 	}
 }
 
-func (q *queryTable) soon(m *Machine) {
-	if !m.cfg.Opsec {
-		q.next = min(q.next, m.now.Add(queryDelay))
+func (rt *router) querySoon() {
+	if !rt.env.cfg.Opsec {
+		rt.queries.next = min(rt.queries.next, rt.env.now.Add(queryDelay))
 	}
 }
 
@@ -169,7 +169,7 @@ func (q *queryTable) forget(now Time) {
 	maps.DeleteFunc(q.paths, func(_ errand, p path) bool { return !p.fresh(now) })
 	maps.DeleteFunc(q.flows, func(_ flow, p path) bool { return !p.fresh(now) })
 	if len(q.seen) >= maxSeen {
-		ids := sortedKeys(q.seen)
+		ids := slices.Sorted(maps.Keys(q.seen))
 		slices.SortStableFunc(ids, func(a, b uint64) int { return cmp.Compare(q.seen[a].at, q.seen[b].at) })
 		for _, id := range ids[:len(ids)/2] {
 			delete(q.seen, id)
@@ -179,30 +179,30 @@ func (q *queryTable) forget(now Time) {
 
 // askPaths sends queries for what is carried here. Those asked for longest ago go
 // first, so that all have their turn.
-func (m *Machine) askPaths() {
-	q := &m.queries
-	q.forget(m.now)
+func (rt *router) askPaths() {
+	q := &rt.queries
+	q.forget(rt.env.now)
 	q.next = never
-	if m.readyLinks() == 0 {
+	if rt.links.readyLinks() == 0 {
 		return
 	}
 	var tags []identity.Tag
 	var due []flow
 	carried := map[flow][]uint32{}
-	for slot, e := range m.idx.allRouted() {
-		own := m.idx.originates(e)
-		if !m.travels(e) || m.tags.watched(e.tag) && !own { // who writes to a conversation reads it, too
+	for slot, e := range rt.idx.allRouted() {
+		own := rt.idx.originates(e)
+		if !rt.travels(e) || rt.tags.watched(e.tag) && !own { // who writes to a conversation reads it, too
 			continue
 		}
-		if m.readByPeer(e) { // it may have declined what somebody else then did not give
-			q.next = m.now.Add(queryEvery)
+		if rt.readByPeer(e) { // it may have declined what somebody else then did not give
+			q.next = rt.env.now.Add(queryEvery)
 			q.spread = min(q.spread, q.next)
 		}
 		if e.budget == 0 && !own { // an author looks after what it has given away
 			continue
 		}
-		f := e.flow()
-		if carried[f] == nil && !q.askedLately(m.now, f) {
+		f := flowOf(e)
+		if carried[f] == nil && !q.askedLately(rt.env.now, f) {
 			due = append(due, f)
 		}
 		carried[f] = append(carried[f], slot)
@@ -212,27 +212,27 @@ func (m *Machine) askPaths() {
 	}
 	slices.SortStableFunc(due, func(a, b flow) int { return cmp.Compare(q.asked[a].at, q.asked[b].at) })
 	for _, f := range due[:min(len(due), maxQueries)] {
-		m.askPath(f, carried[f])
+		rt.askPath(f, carried[f])
 	}
-	m.askLeads(tags)
+	rt.askLeads(tags)
 	if len(carried) > 0 {
-		q.next = m.now.Add(queryEvery)
-		q.await(m.now.Add(m.queryWait()))
+		q.next = rt.env.now.Add(queryEvery)
+		q.await(rt.env.now.Add(rt.queryWait()))
 	}
 	if len(due) > maxQueries {
-		q.next = m.now.Add(time.Minute)
+		q.next = rt.env.now.Add(time.Minute)
 	}
 }
 
 // askPath asks for one of a flow's bundles: the one that a reader lacked at the last
 // turn, else the newest or any.
-func (m *Machine) askPath(f flow, slots []uint32) {
-	q := &m.queries
+func (rt *router) askPath(f flow, slots []uint32) {
+	q := &rt.queries
 	last := q.asked[f]
-	q.asked[f] = flowAsked{m.now, last.sent + 1, m.now}
-	newest := slices.MaxFunc(slots, func(a, b uint32) int { return cmp.Compare(m.idx.entries[a].seq, m.idx.entries[b].seq) })
+	q.asked[f] = flowAsked{rt.env.now, last.sent + 1, rt.env.now}
+	newest := slices.MaxFunc(slots, func(a, b uint32) int { return cmp.Compare(rt.idx.entry(a).seq, rt.idx.entry(b).seq) })
 	i := slices.IndexFunc(slots, func(slot uint32) bool {
-		p, ok := q.paths[m.idx.entries[slot].errand()]
+		p, ok := q.paths[errandOf(rt.idx.entry(slot))]
 		return ok && p.found >= last.at
 	})
 	lacked := i >= 0
@@ -241,33 +241,33 @@ func (m *Machine) askPath(f flow, slots []uint32) {
 	case last.sent < 2 || last.sent%3 == 2: // old ones may have arrived, and wait there for a login
 		i = slices.Index(slots, newest)
 	default:
-		i = int(m.rand.Uint64() % uint64(len(slots)))
+		i = int(rt.env.cfg.Rand.Uint64() % uint64(len(slots)))
 	}
-	e := &m.idx.entries[slots[i]]
+	e := rt.idx.entry(slots[i])
 	pause := time.Duration(routing.QueryTurns(len(q.heard))) * queryEvery
-	if m.queryWait() == queryWaits[cla.Radio] { // there a file needs all the time that a path lasts
+	if rt.queryWait() == queryWaits[cla.Radio] { // there a file needs all the time that a path lasts
 		pause = 2 * queryEvery
 	}
 	switch {
-	case last.sent == 0 && (m.readByPeer(e) || q.way(m.now, e) != 0):
+	case last.sent == 0 && (rt.readByPeer(e) || q.way(rt.env.now, e) != 0):
 	case lacked:
-		m.query(e, wideQuery)
-	case !e.is(flagOwn) && q.heardIn(e.errand(), m.now, pause):
-		q.asked[f] = flowAsked{at: m.now, sent: max(last.sent, 2)} // it goes on when they stop
-	case last.sent > 1 && last.since != 0 && m.now < last.since.Add(pause) && m.idx.entries[newest].stored <= last.since.secs():
-		q.asked[f] = flowAsked{m.now, last.sent, last.since} // who was not there twice will be away for some time
+		rt.query(e, wideQuery)
+	case !e.is(flagOwn) && q.heardIn(errandOf(e), rt.env.now, pause):
+		q.asked[f] = flowAsked{at: rt.env.now, sent: max(last.sent, 2)} // it goes on when they stop
+	case last.sent > 1 && last.since != 0 && rt.env.now < last.since.Add(pause) && rt.idx.entry(newest).stored <= last.since.secs():
+		q.asked[f] = flowAsked{rt.env.now, last.sent, last.since} // who was not there twice will be away for some time
 	case last.sent%wideEvery == 1:
-		m.query(e, wideQuery)
+		rt.query(e, wideQuery)
 	default:
-		m.query(e, 0)
+		rt.query(e, 0)
 	}
 }
 
-func (m *Machine) query(e *entry, bits uint64) {
-	x := e.errand()
-	f := queryFrame{Query: uint64(x.mark)<<32 | m.rand.Uint64()>>34<<2 | bits, Tag: x.tag, Hops: maxQueryHops}
-	m.queries.seen[f.Query] = &seenQuery{errand: x, flow: e.flow(), at: m.now}
-	m.floodQuery(f, nil)
+func (rt *router) query(e *entry, bits uint64) {
+	x := errandOf(e)
+	f := queryFrame{Query: uint64(x.mark)<<32 | rt.env.cfg.Rand.Uint64()>>34<<2 | bits, Tag: x.tag, Hops: maxQueryHops}
+	rt.queries.seen[f.Query] = &seenQuery{errand: x, flow: flowOf(e), at: rt.env.now}
+	rt.floodQuery(f, nil)
 }
 
 func (q *queryTable) askedLately(now Time, f flow) bool {
@@ -276,29 +276,27 @@ func (q *queryTable) askedLately(now Time, f flow) bool {
 }
 
 // queryWait is as long as the slowest link takes.
-func (m *Machine) queryWait() (d time.Duration) {
-	for _, l := range m.slots {
-		if l != nil && l.ready {
-			d = max(d, queryWaits[l.info.Class])
-		}
+func (rt *router) queryWait() (d time.Duration) {
+	for l := range rt.links.ready() {
+		d = max(d, queryWaits[l.info.Class])
 	}
 	return d
 }
 
 // floodQuery goes along the tree of links that bundles go along (routing.Spread), or
 // further. Its first hop is over all.
-func (m *Machine) floodQuery(f queryFrame, except *link) {
-	for _, l := range m.slots {
-		if l != nil && l.ready && l != except && (except == nil || m.carriesQuery(l, f)) {
-			m.send(l, f)
+func (rt *router) floodQuery(f queryFrame, except *link) {
+	for l := range rt.links.ready() {
+		if l != except && (except == nil || rt.carriesQuery(l, f)) {
+			l.send(f)
 		}
 	}
 }
 
 // slotOf finds the bundle of an errand, 0 if it is not known here.
-func (m *Machine) slotOf(x errand) uint32 {
-	for slot, e := range m.idx.all() {
-		if e.errand() == x {
+func (rt *router) slotOf(x errand) uint32 {
+	for slot, e := range rt.idx.all() {
+		if errandOf(e) == x {
 			return slot
 		}
 	}
@@ -306,49 +304,49 @@ func (m *Machine) slotOf(x errand) uint32 {
 }
 
 // lacks reports whether this node is who a query looks for.
-func (m *Machine) lacks(x errand) bool {
-	if m.tags.tags[x.tag]&watchLoud == 0 {
+func (rt *router) lacks(x errand) bool {
+	if !rt.tags.public(x.tag) {
 		return false
 	}
-	slot := m.slotOf(x)
-	return slot == 0 || m.idx.entries[slot].state == held && !m.whole(slot)
+	slot := rt.slotOf(x)
+	return slot == 0 || rt.idx.entry(slot).state == held && !rt.files.whole(slot)
 }
 
-func (m *Machine) receivedQuery(l *link, f queryFrame) {
-	q, x := &m.queries, f.errand()
+func (rt *router) receivedQuery(l *link, f queryFrame) {
+	q, x := &rt.queries, queryErrand(f)
 	if f.Hops == maxQueryHops {
-		m.noteAuthor(l.peer, f.Tag)
+		rt.noteAuthor(l.peer, f.Tag)
 	}
-	if m.cfg.Opsec || q.seen[f.Query] != nil {
+	if rt.env.cfg.Opsec || q.seen[f.Query] != nil {
 		return
 	}
-	if !l.queryTokens.take(m.now, Rate{Bundles: queryMinute, Bytes: 1}, 0) {
-		m.drop(DropQuery)
+	if !rt.on(l).queryTokens.take(rt.env.now, Rate{Bundles: queryMinute, Bytes: 1}, 0) {
+		rt.env.drop(DropQuery)
 		return
 	}
 	if len(q.seen) >= maxSeen {
-		q.forget(m.now)
+		q.forget(rt.env.now)
 	}
-	q.seen[f.Query] = &seenQuery{from: l.id, errand: x, flow: flow{f.Tag, l.peer.index}, at: m.now}
+	q.seen[f.Query] = &seenQuery{from: l.id, errand: x, flow: flow{f.Tag, l.peer.index}, at: rt.env.now}
 	switch p := q.paths[x]; {
-	case m.lacks(x) || m.seeksForChannel(f):
-		m.send(l, pathFrame{Query: f.Query, Tag: f.Tag})
+	case rt.lacks(x) || rt.seeksForChannel(f):
+		l.send(pathFrame{Query: f.Query, Tag: f.Tag})
 		return
-	case f.Query&stuckQuery != 0 && m.noteStuck(x): // news for everybody
-	case p.link != 0 && p.link != l.id && m.now < p.found.Add(queryAgain): // an older one might lead in a circle
-		m.send(l, pathFrame{Query: f.Query, Tag: f.Tag, Hops: min(p.hops+1, maxQueryHops)})
+	case f.Query&stuckQuery != 0 && rt.noteStuck(x): // news for everybody
+	case p.link != 0 && p.link != l.id && rt.env.now < p.found.Add(queryAgain): // an older one might lead in a circle
+		l.send(pathFrame{Query: f.Query, Tag: f.Tag, Hops: min(p.hops+1, maxQueryHops)})
 		return
-	case q.heardIn(x, m.now, queryAgain):
+	case q.heardIn(x, rt.env.now, queryAgain):
 		return // whoever asked just now will know the way
 	}
 	if f.Hops <= 1 || f.Hops > maxQueryHops {
 		return
 	}
 	if len(q.heard) < maxSeen {
-		q.heard[x] = heardQuery{f.Query, m.tags.hash(m, f.Tag), m.now}
+		q.heard[x] = heardQuery{f.Query, rt.tags.hash(f.Tag), rt.env.now}
 	}
 	f.Hops--
-	m.floodQuery(f, l)
+	rt.floodQuery(f, l)
 }
 
 // openFor lists the queries without an answer that a neighbour may be able to give. They
@@ -369,61 +367,61 @@ func (q *queryTable) openFor(now Time, p *peer) (list []queryFrame) {
 }
 
 // receivedPath notes the first answer to a query and passes it back.
-func (m *Machine) receivedPath(l *link, f pathFrame) {
-	q := &m.queries
+func (rt *router) receivedPath(l *link, f pathFrame) {
+	q := &rt.queries
 	s := q.seen[f.Query]
 	if s == nil || s.answered || f.Hops > maxQueryHops || max(len(q.paths), len(q.flows)) >= maxPaths {
-		m.drop(DropUnexpected)
+		rt.env.drop(DropUnexpected)
 		return
 	}
 	s.answered = true
-	p := path{link: l.id, since: m.now, found: m.now, hops: f.Hops}
-	if before, ok := q.paths[s.errand]; ok && before.fresh(m.now) {
+	p := path{link: l.id, since: rt.env.now, found: rt.env.now, hops: f.Hops}
+	if before, ok := q.paths[s.errand]; ok && before.fresh(rt.env.now) {
 		p.since = before.since
 	}
 	q.paths[s.errand], q.flows[s.flow] = p, p
 	f.Hops++
-	switch back := m.links[s.from]; {
+	switch back := rt.links.get(s.from); {
 	case s.from == 0:
-		m.judgePath(l, s.errand, p)
+		rt.judgePath(l, s.errand, p)
 	case back != nil && back.ready:
-		m.send(back, f)
+		back.send(f)
 	default: // another neighbour that heard the query may still know the way back
-		for _, other := range m.slots {
-			if other != nil && other.ready && other != l {
-				m.send(other, f)
+		for other := range rt.links.ready() {
+			if other != l {
+				other.send(f)
 			}
 		}
 	}
-	m.offerReaders(l)
-	m.invite(l, m.carriedHere())
+	rt.outbox.offerReaders(l)
+	rt.invite(l, rt.carriedHere())
 }
 
 // judgePath tells everybody of a bundle whose reader has been in reach for long and
 // still lacks it: somebody on the path has promised and dropped.
-func (m *Machine) judgePath(l *link, x errand, p path) {
-	slot := m.slotOf(x)
-	if slot == 0 || !m.travels(&m.idx.entries[slot]) || !m.routes(l) { // the first release answers for what it has, too
+func (rt *router) judgePath(l *link, x errand, p path) {
+	slot := rt.slotOf(x)
+	if slot == 0 || !rt.travels(rt.idx.entry(slot)) || !l.supports(featureRoute) { // the first release answers for what it has, too
 		return
 	}
-	e := &m.idx.entries[slot]
+	e := rt.idx.entry(slot)
 	size := uint64(e.size)
-	if st := m.blobs.byRoot[m.blobs.bySlot[slot]]; st != nil {
-		size = min(st.desc.Length, 1<<40)
+	if d := rt.files.descriptor(slot); d != nil {
+		size = min(d.Length, 1<<40)
 	}
-	if m.now >= p.since.Add(stuckAfter[l.info.Class]+time.Duration(size)*time.Millisecond) && m.noteStuck(x) {
-		m.event(Stuck{ID: e.id})
-		m.query(e, wideQuery|stuckQuery)
+	if rt.env.now >= p.since.Add(stuckAfter[l.info.Class]+time.Duration(size)*time.Millisecond) && rt.noteStuck(x) {
+		rt.env.event(Stuck{ID: e.id})
+		rt.query(e, wideQuery|stuckQuery)
 	}
 }
 
 // noteStuck lets a bundle go to everybody for a while, and reports whether that is new.
-func (m *Machine) noteStuck(x errand) bool {
-	q := &m.queries
-	if lately(q.stuck, x, m.now, pathLife) || len(q.stuck) >= maxSeen {
+func (rt *router) noteStuck(x errand) bool {
+	q := &rt.queries
+	if lately(q.stuck, x, rt.env.now, pathLife) || len(q.stuck) >= maxSeen {
 		return false
 	}
-	q.stuck[x] = m.now
-	q.spreadSoon(m)
+	q.stuck[x] = rt.env.now
+	rt.spreadSoon()
 	return true
 }

@@ -16,26 +16,30 @@ const (
 	maxBlame = 64   // faults after which a link is closed
 )
 
-// A peer is a neighbour, past or present.
+// A peer is what this node remembers of a neighbour between contacts.
 type peer struct {
-	id      identity.NodeID
-	index   uint16
-	bytes   int64 // charged to it
-	ids     int
-	links   int
-	faults  int
-	shun    map[uint64]Time // until when
-	buckets [4]bucket
-	known   cursor // what it is known to have offered us
-	saved   cursor // as on disk
-	tags    []uint32
-	sieve   sieve // of tags
-	allTags bool
-	archive bool // some of its tags are a compliance reader's
+	id       identity.NodeID
+	index    uint16           // position in the table
+	links    int              // that are up
+	together routing.Together // recent time in contact
 
-	toldTags uint64 // version of ours that it had when its last link ended, if it remembers them
+	// Its quotas.
+	bytes   int64     // stored bytes charged to it
+	ids     int       // index entries charged to it
+	buckets [4]bucket // rate limits by precedence
 
-	together routing.Together
+	// How far its bundles have been offered to this node.
+	known cursor
+	saved cursor // as on disk
+
+	// The tags that it serves.
+	tags     []uint32 // hashes, ascending
+	allTags  bool     // it takes everything
+	archive  bool     // some are an archive user's
+	toldTags uint64   // version of our tags that it remembers from its last link
+
+	sieve sieve
+	shun  map[uint64]Time // short ids not to request from it, and until when
 }
 
 // A cursor says how far a peer's bundles are known, in its own numbers.
@@ -63,31 +67,31 @@ func CursorKey(id identity.NodeID) string { return "mesh/cursor/" + id.String() 
 
 // peerOf returns the record of a neighbour, nil if there are too many. One
 // that is charged nothing and is not linked gives way to a new one.
-func (m *Machine) peerOf(id identity.NodeID) *peer {
-	if p := m.byPeer[id]; p != nil {
+func (t *linkTable) peerOf(id identity.NodeID) *peer {
+	if p := t.byPeer[id]; p != nil {
 		return p
 	}
 	p := &peer{id: id}
-	if len(m.peers) < maxPeers {
-		p.index = uint16(len(m.peers))
-		m.peers = append(m.peers, p)
+	if len(t.peers) < maxPeers {
+		p.index = uint16(len(t.peers))
+		t.peers = append(t.peers, p)
 	} else {
-		i := slices.IndexFunc(m.peers[1:], func(q *peer) bool { return q.ids == 0 && q.links == 0 && q.index != m.idx.core })
+		i := slices.IndexFunc(t.peers[1:], func(q *peer) bool { return q.ids == 0 && q.links == 0 && q.index != t.core })
 		if i < 0 {
 			return nil
 		}
-		delete(m.byPeer, m.peers[i+1].id)
+		delete(t.byPeer, t.peers[i+1].id)
 		p.index = uint16(i + 1)
-		m.peers[i+1] = p
+		t.peers[i+1] = p
 	}
-	m.byPeer[id] = p
+	t.byPeer[id] = p
 	return p
 }
 
 // bitsOf returns the bits of all links to a neighbour.
-func (m *Machine) bitsOf(p *peer) (bits uint64) {
-	for _, l := range m.slots {
-		if l != nil && l.peer == p {
+func (t *linkTable) bitsOf(p *peer) (bits uint64) {
+	for l := range t.all() {
+		if l.peer == p {
 			bits |= l.bit
 		}
 	}
@@ -96,14 +100,14 @@ func (m *Machine) bitsOf(p *peer) (bits uint64) {
 
 // avoid makes sure a neighbour is not asked for an id for a while: it could
 // not or must not deliver it.
-func (m *Machine) avoid(p *peer, short uint64) {
+func (t *linkTable) avoid(p *peer, short uint64) {
 	if p.shun == nil || len(p.shun) >= maxShun {
 		p.shun = map[uint64]Time{} // a wrong guess costs one request
 	}
-	p.shun[short] = m.now.Add(shunSecs * time.Second)
+	p.shun[short] = t.env.now.Add(shunSecs * time.Second)
 }
 
-func (m *Machine) avoided(p *peer, short uint64) bool { return m.now < p.shun[short] }
+func (t *linkTable) avoided(p *peer, short uint64) bool { return t.env.now < p.shun[short] }
 
 // serves reports whether the neighbour has told that it serves the tag.
 func (p *peer) serves(hash uint32) bool {
@@ -132,20 +136,19 @@ type sieve [4]uint64
 func (s *sieve) passes(hash uint32) bool { return s[hash%256/64]&(1<<(hash%64)) != 0 }
 
 // saveCursor writes a peer's cursor if it moved.
-func (m *Machine) saveCursor(p *peer) {
+func (rc *reconciler) saveCursor(p *peer) {
 	if p.known == p.saved {
 		return
 	}
 	p.saved = p.known
-	m.commit(func(error) {}, PutValue{CursorKey(p.id), p.known.marshal()})
+	rc.idx.commit(func(error) {}, PutValue{CursorKey(p.id), p.known.marshal()})
 }
 
 // blame counts a fault of the neighbour behind a link.
-func (m *Machine) blame(l *link, r Reason) {
-	m.drop(r)
-	l.peer.faults++
+func (l *link) blame(r Reason) {
+	l.env.drop(r)
 	l.faults++
 	if l.faults == maxBlame {
-		m.hangup(l, "too many faults: "+string(r))
+		l.hangup("too many faults: " + string(r))
 	}
 }

@@ -7,149 +7,159 @@ import (
 	"outrider/mesh/routing"
 )
 
-// An arrival is a bundle on its way into the store, from a neighbour or from
-// a caller.
+// An arrival is a bundle on its way into the store.
 type arrival struct {
-	head    transferHead
-	token   Token
-	link    LinkID // 0 for a caller's
+	head  transferHead
+	token Token
+
+	// Of a bundle from a neighbour.
+	link    LinkID // 0 if it was submitted here
 	peer    *peer
+	replica bool // heard on a shared channel, and carried on as one replica
+	pieces  bool // reassembled, so its hash must still be checked
+	mixed   bool // reassembled from more than one source
+
+	// Of a submitted bundle.
 	req     uint64
 	opts    SubmitOptions
-	dialled bool // who of opts.Near is not linked will be soon
-	replica bool // heard on a channel, and carried on as one replica
-	pieces  bool // put together here, so that its hash is still to be checked
-	mixed   bool // and from more than one source
-	stale   bool // Rejudge came while it was with the judge
-	begun   Time // when it was first put off
+	dialled bool // the nodes of Options.Near without a link are being dialled
+
+	stale bool // its dependencies changed while it awaited a verdict
+	begun Time // when it was first deferred
 }
 
 func (a *arrival) own() bool { return a.link == 0 }
 
 // receivedBundle takes a whole bundle from a neighbour.
-func (m *Machine) receivedBundle(l *link, f bundleFrame, t Token) {
-	m.count.Received++
+func (tr *transfers) receivedBundle(l *link, f bundleFrame, t Token) {
+	if f.Header.Precedence == bundle.Flash {
+		l.receivedFlash()
+	}
+	tr.env.count.Received++
 	a := &arrival{head: f.transferHead, token: t, link: l.id, peer: l.peer}
-	m.answered(a.head.ID)
-	if code, known := m.screen(l, a.head); known {
-		m.free(t)
-		m.ack(l.id, f.Num, code)
+	if code, known := tr.custody.screen(l, a.head); known {
+		tr.env.free(t)
+		tr.links.ack(l.id, f.Num, code)
 		return
 	}
-	m.proceed(a)
+	tr.custody.proceed(a)
 }
 
 // screen refuses cheaply what is known or too old already.
-func (m *Machine) screen(l *link, h transferHead) (Code, bool) {
-	slot := m.idx.find(h.ID)
+func (cu *custodian) screen(l *link, h transferHead) (Code, bool) {
+	slot := cu.idx.find(h.ID)
 	if slot == 0 {
 		switch {
-		case m.idx.collides(h.ID):
-			m.drop(DropCollision)
+		case cu.idx.collides(h.ID):
+			cu.env.drop(DropCollision)
 			return CodeBad, true
-		case h.Hop.Age >= m.life(h.Header):
-			m.drop(DropOld)
-			m.avoid(l.peer, m.idx.short(h.ID))
+		case h.Hop.Age >= cu.env.life(h.Header):
+			cu.env.drop(DropOld)
+			cu.links.avoid(l.peer, cu.idx.short(h.ID))
 			return CodeExpired, true
-		case h.Header.Kind == bundle.KindControl && m.waiting(h.ID):
-			m.drop(DropDuplicate)
+		case h.Header.Kind == bundle.KindControl && cu.waiting(h.ID):
+			cu.env.drop(DropDuplicate)
 			return CodeLater, true
 		}
 		return 0, false
 	}
-	e := &m.idx.entries[slot]
+	e := cu.idx.entry(slot)
 	e.has |= l.bit
-	if !m.marked(l, h) {
-		m.heardOf(slot)
+	if !cu.router.marked(l, h) {
+		cu.router.heardOf(slot)
 	}
-	m.stillHeld(l, slot)
+	cu.stillHeld(l, slot)
 	switch e.state {
 	case refused:
 		if e.wanted() {
 			return 0, false // perhaps there is room now
 		}
 	case purged, purging:
-		if m.lacksKept(e) {
+		if cu.tags.lacksKept(e) {
 			return 0, false
 		}
 		e.has &^= l.bit // it does not know
-		m.queueFor(l, slot)
-		m.drop(DropPurged)
+		cu.outbox.queueFor(l, slot)
+		cu.env.drop(DropPurged)
 		return CodePurged, true
 	case superseded:
-		m.drop(DropSuperseded)
+		cu.env.drop(DropSuperseded)
 		return CodeSuperseded, true
 	case expired:
-		m.drop(DropOld)
-		m.avoid(l.peer, m.idx.short(h.ID))
+		cu.env.drop(DropOld)
+		cu.links.avoid(l.peer, cu.idx.short(h.ID))
 		return CodeExpired, true
 	}
-	m.drop(DropDuplicate)
-	m.younger(slot, h.Hop)
+	cu.env.drop(DropDuplicate)
+	cu.younger(slot, h.Hop)
 	return CodeDuplicate, true
 }
 
 // proceed passes a new bundle to the judge or to the store.
-func (m *Machine) proceed(a *arrival) {
+func (cu *custodian) proceed(a *arrival) {
 	if a.head.Header.Kind != bundle.KindControl {
-		m.admit(a, Judgement{})
+		cu.admit(a, Judgement{})
 		return
 	}
-	if m.judging[a.token] != nil || len(m.judging) >= maxJudging || a.token == 0 {
-		m.refuse(a, CodeLater, ErrRefused)
+	if cu.judging[a.token] != nil || len(cu.judging) >= maxJudging || a.token == 0 {
+		cu.refuse(a, CodeLater, ErrRefused)
 		return
 	}
-	m.judging[a.token] = a
-	m.emit(JudgeControl{a.token})
+	cu.judging[a.token] = a
+	cu.env.emit(JudgeControl{a.token})
 }
 
 // admit finds room for a bundle and writes it.
-func (m *Machine) admit(a *arrival, v Judgement) {
-	e, code := m.entryFor(a, v)
+func (cu *custodian) admit(a *arrival, v Judgement) {
+	e, code := cu.entryFor(a, v)
 	if code != CodeDurable {
-		m.refuse(a, code, ErrExists)
+		cu.refuse(a, code, ErrExists)
 		return
 	}
-	g := m.grantFor(a, &e)
+	g := cu.grantFor(a, &e)
 	if g.refusal != "" {
-		m.refuseForSpace(a, e, g.refusal)
+		cu.refuseForSpace(a, e, g.refusal)
 		return
 	}
-	if old := m.idx.find(e.id); old != 0 { // wanted, and here it is
-		e.set(flagOwn, e.is(flagOwn) || m.idx.entries[old].is(flagOwn)) // our own, damaged, comes home
-		m.removeEntry(old)
+	if old := cu.idx.find(e.id); old != 0 { // wanted, and here it is
+		e.set(flagOwn, e.is(flagOwn) || cu.idx.entry(old).is(flagOwn)) // our own, damaged, comes home
+		cu.removeEntry(old)
 	}
-	e.state, e.seq = pending, m.arrive()
-	ops := deletions(m, g.victims)
-	m.evicted(g.victims)
-	slot := m.addEntry(e)
-	m.channels.setFlags(slot, a.head.Header.Flags)
-	ops = append(ops, m.supersede(slot, v)...)
+	e.state, e.seq = pending, cu.idx.arrive()
+	ops := cu.deletions(g.victims)
+	cu.evicted(g.victims)
+	slot := cu.addEntry(e)
+	cu.idx.setFlags(slot, a.head.Header.Flags)
+	ops = append(ops, cu.supersede(slot, v)...)
 	rec := Record{
 		ID: e.id, Hop: a.head.Hop, Header: a.head.Header, PayloadHash: a.head.PayloadHash,
-		Size: a.head.Size, Blob: a.head.Blob, Meta: m.meta(slot),
+		Size: a.head.Size, Blob: a.head.Blob, Meta: cu.meta(slot),
 	}
-	m.writing += int64(a.head.Size)
-	at := m.idx.ref(slot)
-	m.holdBack(slot, a)
+	cu.idx.beginWrite(a.head.Size)
+	at := cu.idx.ref(slot)
+	if a.own() {
+		cu.router.sendDirect(slot, a.head.Blob, a.opts.Near, a.dialled)
+	} else if l := cu.links.get(a.link); l != nil {
+		cu.router.receiveDirect(slot, l, a.head)
+	}
 	ops = append(ops, PutBundle{Record: rec, Token: a.token, Check: a.pieces})
-	m.commit(func(err error) { m.stored(a, at, g.victims, err) }, ops...)
+	cu.idx.commit(func(err error) { cu.stored(a, at, g.victims, err) }, ops...)
 }
 
 // entryFor makes the entry of an arrival. The bundle may have become known
 // since it was screened.
-func (m *Machine) entryFor(a *arrival, v Judgement) (entry, Code) {
+func (cu *custodian) entryFor(a *arrival, v Judgement) (entry, Code) {
 	h := a.head
-	if slot := m.idx.find(h.ID); slot != 0 && !m.idx.entries[slot].wanted() && !m.lacksKept(&m.idx.entries[slot]) {
+	if slot := cu.idx.find(h.ID); slot != 0 && !cu.idx.entry(slot).wanted() && !cu.tags.lacksKept(cu.idx.entry(slot)) {
 		return entry{}, CodeDuplicate
 	}
-	if m.idx.collides(h.ID) {
-		m.drop(DropCollision)
+	if cu.idx.collides(h.ID) {
+		cu.env.drop(DropCollision)
 		return entry{}, CodeBad
 	}
-	e := m.newEntry(h.ID, h.Header, h.Size, h.Hop.Age)
+	e := cu.idx.newEntry(h.ID, h.Header, h.Size, h.Hop.Age)
 	if v.Left > 0 {
-		e.deadline = min(e.deadline, m.now.Add(v.Left).secs())
+		e.deadline = min(e.deadline, cu.env.now.Add(v.Left).secs())
 	}
 	e.set(flagUrgent, v.Urgent || a.own() && a.opts.Urgent)
 	e.set(flagOwn, a.own())
@@ -164,204 +174,187 @@ func (m *Machine) entryFor(a *arrival, v Judgement) (entry, Code) {
 		e.budget = 1
 	}
 	e.ingress = a.peer.index
-	if l := m.links[a.link]; l != nil {
+	if l := cu.links.get(a.link); l != nil {
 		e.has = l.bit
-		if m.marked(l, h) {
+		if cu.router.marked(l, h) {
 			e.budget = 1 - min(h.Hop.Budget, 1) // the sign is no budget; a reader's copy is one replica
 		}
-		if !l.routes() {
-			e.budget = max(e.budget, m.blobCopies(h.Blob)) // nobody else was invited
+		if !l.peerSupports(featureRoute) {
+			e.budget = max(e.budget, cu.router.blobCopies(h.Blob)) // nobody else was invited
 		}
 	}
-	if m.idx.originates(&e) {
-		e.budget = m.firstBudget(h)
+	if cu.idx.originates(&e) {
+		e.budget = cu.router.firstBudget(h)
 	}
 	return e, CodeDurable
 }
 
-func (m *Machine) grantFor(a *arrival, e *entry) grant {
+func (cu *custodian) grantFor(a *arrival, e *entry) grant {
 	need := int64(e.size) + RecordCost
 	if a.own() {
-		return m.admitOwn(need, e.served())
+		return cu.admitOwn(need, e.served())
 	}
-	e.set(flagDemoted, m.demote(a.peer, e.header, int(e.size)))
-	return m.admitFrom(a.peer, need, e.served(), m.tags.watched(e.tag))
+	e.set(flagDemoted, cu.demote(a.peer, e.header, int(e.size)))
+	return cu.admitFrom(a.peer, need, e.served(), cu.tags.watched(e.tag))
 }
 
 // refuseForSpace remembers what could not be taken, to ask for it when there
 // is room.
-func (m *Machine) refuseForSpace(a *arrival, e entry, why Reason) {
-	m.drop(why)
-	if !a.own() && m.idx.find(e.id) == 0 && m.idx.len() < m.lim.Known {
+func (cu *custodian) refuseForSpace(a *arrival, e entry, why Reason) {
+	cu.env.drop(why)
+	if !a.own() && cu.idx.find(e.id) == 0 && cu.idx.len() < cu.env.lim.Known {
 		e.state = refused
-		slot := m.addEntry(e)
-		m.join(slot)
-		m.joinSeries(slot, a.head.unkeyed())
-		m.wantNext = min(m.wantNext, m.now.Add(wantPeriod))
+		slot := cu.addEntry(e)
+		cu.idx.join(slot)
+		cu.joinSeries(slot, a.head.unkeyed())
+		cu.wantNext = min(cu.wantNext, cu.env.now.Add(wantPeriod))
 	}
-	m.refuse(a, CodeNoSpace, ErrFull)
+	cu.refuse(a, CodeNoSpace, ErrFull)
 }
 
 // refuse ends an arrival that is not stored.
-func (m *Machine) refuse(a *arrival, code Code, err error) {
-	m.free(a.token)
+func (cu *custodian) refuse(a *arrival, code Code, err error) {
+	cu.env.free(a.token)
 	if a.own() {
-		m.emit(Reply{a.req, err})
+		cu.env.emit(Reply{a.req, err})
 		return
 	}
-	m.ack(a.link, a.head.Num, code)
+	cu.links.ack(a.link, a.head.Num, code)
 }
 
 // stored is the store's answer. Only now is custody accepted, and only now is
 // the bundle offered to anybody.
-func (m *Machine) stored(a *arrival, at ref, victims []uint32, err error) {
-	m.writing -= int64(a.head.Size)
-	m.spreadWindow()
-	e := m.idx.at(at)
+func (cu *custodian) stored(a *arrival, at ref, victims []uint32, err error) {
+	cu.idx.endWrite(a.head.Size)
+	e := cu.idx.at(at)
 	if e == nil {
 		panic("mesh: a pending entry is gone") // nothing removes one before its answer
 	}
 	if err != nil {
-		m.notStored(a, at, victims, err)
+		cu.notStored(a, at, victims, err)
 		return
 	}
-	if d := m.direct.bySlot[at.slot]; d != nil && e.state == pending {
-		d.seq = e.seq
-	} else {
-		m.landed(e.seq)
-	}
-	e.has |= m.bitsOf(a.peer) // the link it came over may have been replaced since
+	cu.router.stored(at.slot)
+	e.has |= cu.links.bitsOf(a.peer) // the link it came over may have been replaced since
 	if len(victims) > 0 {
-		m.freed()
+		cu.freed()
 	}
 	if a.own() {
-		m.count.Submitted++
-		m.emit(Reply{a.req, nil})
+		cu.env.count.Submitted++
+		cu.env.emit(Reply{a.req, nil})
 	} else {
-		m.ack(a.link, a.head.Num, CodeDurable)
-		m.accepted(a, e)
-		if l := m.links[a.link]; l != nil {
-			l.backoff = l.pace.settle                            // comparing was of use
-			if e.budget > 1 && m.idx.scope(e) == routing.Spray { // the giver keeps as many
-				l.carry.shared(m.now, at)
+		cu.links.ack(a.link, a.head.Num, CodeDurable)
+		cu.accepted(a, e)
+		if l := cu.links.get(a.link); l != nil {
+			l.resetBackoff()                                      // comparing was of use
+			if e.budget > 1 && cu.idx.scope(e) == routing.Spray { // the giver keeps as many
+				cu.router.replicasShared(l, at)
 			}
 		}
 	}
 	if e.state != pending {
-		m.keep(at.slot, e.state == purging) // a purge record came in between and is being written
+		cu.idx.keep(at.slot, e.state == purging) // a purge record came in between and is being written
 		return
 	}
-	m.superseding(at.slot)
-	m.to(at.slot, held)
-	m.join(at.slot)
-	if m.joinSeries(at.slot, a.head.unkeyed()); e.state != held {
+	cu.superseding(at.slot)
+	cu.idx.to(at.slot, held)
+	cu.idx.join(at.slot)
+	if cu.joinSeries(at.slot, a.head.unkeyed()); e.state != held {
 		return // a later position is here
 	}
 	if a.head.Blob != nil {
-		m.blobRef(at.slot, *a.head.Blob)
+		cu.files.blobRef(at.slot, *a.head.Blob)
 	}
-	m.deliver(at.slot)
-	m.spread(at.slot)
+	cu.deliver(at.slot)
+	cu.router.spread(at.slot)
 }
 
-func (m *Machine) notStored(a *arrival, at ref, victims []uint32, err error) {
-	m.unevict(victims)
-	m.restoreSuperseded(at.slot)
-	if m.idx.entries[at.slot].state == pending {
-		m.forgetPending(at.slot)
+func (cu *custodian) notStored(a *arrival, at ref, victims []uint32, err error) {
+	cu.unevict(victims)
+	cu.restoreSuperseded(at.slot)
+	if cu.idx.entry(at.slot).state == pending {
+		cu.forgetPending(at.slot)
 	} else {
-		m.landed(m.idx.entries[at.slot].seq) // its purge record is being written
+		cu.idx.landed(cu.idx.entry(at.slot).seq) // its purge record is being written
 	}
 	code, reply := CodeFailed, err
 	switch {
 	case errors.Is(err, ErrStoreFull):
 		code, reply = CodeNoSpace, ErrFull
-		m.drop(DropNoSpace)
+		cu.env.drop(DropNoSpace)
 	case errors.Is(err, ErrVerify):
-		code = m.hashFailed(a)
+		code = cu.hashFailed(a)
 	default:
-		m.drop(DropStore)
+		cu.env.drop(DropStore)
 	}
 	if a.own() {
-		m.emit(Reply{a.req, reply})
+		cu.env.emit(Reply{a.req, reply})
 		return
 	}
-	m.ack(a.link, a.head.Num, code)
+	cu.links.ack(a.link, a.head.Num, code)
 }
 
 // hashFailed decides who is to blame for bytes that are not those announced:
 // nobody, if they came from several neighbours; then they are fetched whole.
-func (m *Machine) hashFailed(a *arrival) Code {
-	m.drop(DropHash)
+func (cu *custodian) hashFailed(a *arrival) Code {
+	cu.env.drop(DropHash)
 	if a.mixed {
 		return CodeRestart
 	}
-	if l := m.links[a.link]; l != nil {
-		m.blame(l, DropHash)
-		m.avoid(l.peer, m.idx.short(a.head.ID))
+	if l := cu.links.get(a.link); l != nil {
+		l.blame(DropHash)
+		cu.links.avoid(l.peer, cu.idx.short(a.head.ID))
 	}
 	return CodeBad
 }
 
 // deliver announces a bundle whose tag is watched here, and every control
 // object.
-func (m *Machine) deliver(slot uint32) {
-	e := &m.idx.entries[slot]
-	here := e.state == held || e.state == purged && e.is(flagKept) && m.archives(e)
-	if !here || e.is(flagConsumed) || e.deadline <= m.now.secs() {
+func (cu *custodian) deliver(slot uint32) {
+	e := cu.idx.entry(slot)
+	here := e.state == held || e.state == purged && e.is(flagKept) && cu.tags.archives(e)
+	if !here || e.is(flagConsumed) || e.deadline <= cu.env.now.secs() {
 		return
 	}
-	if !m.tags.watched(e.tag) && e.kind != uint8(bundle.KindControl) {
+	if !cu.tags.watched(e.tag) && e.kind != uint8(bundle.KindControl) {
 		return
 	}
-	m.count.Delivered++
+	cu.env.count.Delivered++
 	arrived := Arrived{ID: e.id, Tag: e.tag, Kind: bundle.Kind(e.kind)}
 	if e.is(flagBack) && !e.is(flagOwn) {
-		arrived.From = m.peers[e.ingress].id
+		arrived.From = cu.links.peer(e.ingress).id
 	}
-	m.event(arrived)
+	cu.env.event(arrived)
 }
 
 // spread offers or pushes a bundle or tombstone to every neighbour that does
 // not have it, or only to those it is for.
-func (m *Machine) spread(slot uint32) {
-	e := &m.idx.entries[slot]
+func (rt *router) spread(slot uint32) {
+	e := rt.idx.entry(slot)
 	if e.is(flagBack) {
-		m.tellDirect(slot)
+		rt.tellDirect(slot)
 		return
 	}
-	if m.idx.scope(e) == routing.Spray && e.state != purged {
-		m.spreadSpray(slot)
+	if rt.idx.scope(e) == routing.Spray && e.state != purged {
+		rt.spreadSpray(slot)
 		return
 	}
-	if m.carries(e) {
-		m.queries.soon(m)
+	if rt.carries(e) {
+		rt.querySoon()
 	}
-	ready := m.readyLinks()
-	for _, l := range m.slots {
-		if l == nil || !l.ready || e.has&l.bit != 0 {
+	ready := rt.links.readyLinks()
+	for l := range rt.links.ready() {
+		if e.has&l.bit != 0 {
 			continue
 		}
-		m.spreadOver(l, slot, ready)
+		rt.spreadOver(l, slot, ready)
 	}
 }
 
-func (m *Machine) readyLinks() (n int) {
-	for _, l := range m.slots {
-		if l != nil && l.ready {
-			n++
-		}
+// readyLinks returns the number of links that are ready.
+func (t *linkTable) readyLinks() (n int) {
+	for range t.ready() {
+		n++
 	}
 	return n
-}
-
-// spreadWindow lets acknowledgements flow again after writes have caught up.
-func (m *Machine) spreadWindow() {
-	if m.writing < maxPending {
-		for _, l := range m.slots {
-			if l != nil && l.got != l.gotTold {
-				l.dirty = true
-			}
-		}
-	}
 }

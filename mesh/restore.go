@@ -4,12 +4,12 @@ import "outrider/mesh/bundle"
 
 // restoreBundle takes a bundle from the store at start. Times are node time,
 // which goes on after a restart; what has expired goes in started.
-func (m *Machine) restoreBundle(r Record) {
-	if m.idx.find(r.ID) != 0 || m.idx.collides(r.ID) || m.idx.len() >= m.lim.Known {
-		m.drop(DropNoSpace) // stays on disk and is found again when there is room
+func (cu *custodian) restoreBundle(r Record) {
+	if cu.idx.find(r.ID) != 0 || cu.idx.collides(r.ID) || cu.idx.len() >= cu.env.lim.Known {
+		cu.env.drop(DropNoSpace) // stays on disk and is found again when there is room
 		return
 	}
-	e := m.newEntry(r.ID, r.Header, r.Size, 0)
+	e := cu.idx.newEntry(r.ID, r.Header, r.Size, 0)
 	meta := r.Meta
 	e.stored, e.deadline, e.seq = meta.Stored, meta.Deadline, meta.Seq
 	e.budget, e.replicas = meta.Budget, meta.Replicas
@@ -18,24 +18,24 @@ func (m *Machine) restoreBundle(r Record) {
 	e.set(flagUrgent, meta.Urgent)
 	e.set(flagDemoted, meta.Served < r.Header.Precedence)
 	if !meta.Own {
-		e.ingress = m.restorePeer(meta.Ingress)
+		e.ingress = cu.restorePeer(meta.Ingress)
 	}
-	m.seq = max(m.seq, meta.Seq)
-	if r.Header.Kind == bundle.KindControl && !m.restoreControl(&e, meta) {
+	cu.idx.restoreSeq(meta.Seq)
+	if r.Header.Kind == bundle.KindControl && !cu.restoreControl(&e, meta) {
 		return
 	}
 	e.state = held
-	slot := m.addEntry(e)
-	m.channels.setFlags(slot, r.Header.Flags)
+	slot := cu.addEntry(e)
+	cu.idx.setFlags(slot, r.Header.Flags)
 	if r.Header.Kind == bundle.KindControl && meta.Key != ([16]byte{}) {
-		m.control[meta.Key] = controlHead{slot: slot, number: meta.Number, day: m.now, at: m.idx.ref(slot)}
-		m.byEntry[slot] = meta.Key
+		cu.control[meta.Key] = controlHead{slot: slot, number: meta.Number, day: cu.env.now, at: cu.idx.ref(slot)}
+		cu.byEntry[slot] = meta.Key
 	}
-	m.join(slot)
-	m.joinSeries(slot, bundle.PurgeRecord{Hop: r.Hop, Header: r.Header, PayloadHash: r.PayloadHash})
+	cu.idx.join(slot)
+	cu.joinSeries(slot, bundle.PurgeRecord{Hop: r.Hop, Header: r.Header, PayloadHash: r.PayloadHash})
 	if r.Blob != nil {
-		m.blobRef(slot, *r.Blob)
-		m.restoreReplicas(slot, r)
+		cu.files.blobRef(slot, *r.Blob)
+		cu.restoreReplicas(slot, r)
 	}
 }
 
@@ -44,67 +44,67 @@ func (m *Machine) restoreBundle(r Record) {
 const replicasCounted = 1
 
 // restoreReplicas lets a blob that came before they were counted go on like a new one.
-func (m *Machine) restoreReplicas(slot uint32, r Record) {
-	e := &m.idx.entries[slot]
-	if r.Meta.Number == replicasCounted || m.cfg.Opsec || m.cfg.Blind {
+func (cu *custodian) restoreReplicas(slot uint32, r Record) {
+	e := cu.idx.entry(slot)
+	if r.Meta.Number == replicasCounted || cu.env.cfg.Opsec || cu.env.cfg.Blind {
 		return
 	}
-	e.budget = max(e.budget, m.blobCopies(r.Blob))
-	m.commit(func(error) {}, SetMeta{e.id, m.meta(slot)})
+	e.budget = max(e.budget, cu.router.blobCopies(r.Blob))
+	cu.idx.commit(func(error) {}, SetMeta{e.id, cu.meta(slot)})
 }
 
 // restoreControl reports whether an object is still the newest of its key. A
 // crash leaves one at most, but a copied store may hold more.
-func (m *Machine) restoreControl(e *entry, meta Meta) bool {
-	head, ok := m.control[meta.Key]
+func (cu *custodian) restoreControl(e *entry, meta Meta) bool {
+	head, ok := cu.control[meta.Key]
 	if !ok || meta.Key == ([16]byte{}) {
 		return true
 	}
-	old := &m.idx.entries[head.slot]
+	old := cu.idx.entry(head.slot)
 	if head.number > meta.Number || head.number == meta.Number && old.life >= e.life {
-		m.commit(func(error) {}, DeleteBundle{e.id})
+		cu.idx.commit(func(error) {}, DeleteBundle{e.id})
 		return false
 	}
-	m.commit(func(error) {}, DeleteBundle{old.id})
-	m.removeEntry(head.slot)
+	cu.idx.commit(func(error) {}, DeleteBundle{old.id})
+	cu.removeEntry(head.slot)
 	return true
 }
 
-func (m *Machine) restoreTombstone(t Tombstone) {
-	m.seq = max(m.seq, t.Seq)
-	slot := m.idx.find(t.ID)
+func (cu *custodian) restoreTombstone(t Tombstone) {
+	cu.idx.restoreSeq(t.Seq)
+	slot := cu.idx.find(t.ID)
 	if slot != 0 { // an archived bundle of ours, restored before
-		m.leave(slot)
-		e := &m.idx.entries[slot]
+		cu.idx.leave(slot)
+		e := cu.idx.entry(slot)
 		e.set(flagKept, true)
 		e.set(flagBack, t.Back)
 		e.seq = t.Seq
-		m.to(slot, purged)
-		m.idx.alias(slot)
-		m.join(slot)
+		cu.idx.to(slot, purged)
+		cu.idx.alias(slot)
+		cu.idx.join(slot)
 		return
 	}
-	if m.idx.collides(t.ID) || m.idx.len() >= m.lim.Known {
-		m.drop(DropNoSpace)
+	if cu.idx.collides(t.ID) || cu.idx.len() >= cu.env.lim.Known {
+		cu.env.drop(DropNoSpace)
 		return
 	}
-	e := m.newEntry(t.ID, t.Record.Header, 0, 0)
+	e := cu.idx.newEntry(t.ID, t.Record.Header, 0, 0)
 	e.stored, e.deadline, e.seq, e.state = t.Stored, t.Deadline, t.Seq, purged
-	e.ingress = m.restorePeer(t.Ingress)
+	e.ingress = cu.restorePeer(t.Ingress)
 	e.set(flagBack, t.Back)
-	slot = m.addEntry(e)
-	m.idx.alias(slot)
-	m.join(slot)
-	m.joinSeries(slot, t.Record)
+	slot = cu.addEntry(e)
+	cu.idx.alias(slot)
+	cu.idx.join(slot)
+	cu.joinSeries(slot, t.Record)
 }
 
 // restorePeer returns the index of the neighbour to charge; 0, this node, if
 // there are too many.
-func (m *Machine) restorePeer(id [32]byte) uint16 {
+func (cu *custodian) restorePeer(id [32]byte) uint16 {
 	if id == ([32]byte{}) {
 		return 0
 	}
-	if p := m.peerOf(id); p != nil {
+	if p := cu.links.peerOf(id); p != nil {
 		return p.index
 	}
 	return 0
@@ -112,8 +112,9 @@ func (m *Machine) restorePeer(id [32]byte) uint16 {
 
 // started ends the restoring. Only now is the time known, and with it what
 // died while the node was off.
-func (m *Machine) started() {
-	m.began, m.before = m.now.secs(), m.seq
-	m.rootStale, m.series.restored = true, true
-	m.expire()
+func (cu *custodian) started() {
+	cu.began, cu.before = cu.env.now.secs(), cu.idx.lastSeq()
+	cu.series.restored = true
+	cu.idx.invalidateRoot()
+	cu.expire()
 }

@@ -85,7 +85,7 @@ func (t *seriesTable) remove(slot uint32) {
 // successor returns the slot of the newest position of a series, 0 if that is not held.
 func (s *series) successor(idx *index) uint32 {
 	for _, slot := range s.slots {
-		if idx.entries[slot].state == held {
+		if idx.entry(slot).state == held {
 			return slot
 		}
 	}
@@ -94,7 +94,7 @@ func (s *series) successor(idx *index) uint32 {
 
 // replacedAt returns the position in a slot if it was replaced without a purge record.
 func (t *seriesTable) replacedAt(idx *index, slot uint32) *position {
-	if idx.entries[slot].state != superseded {
+	if idx.entry(slot).state != superseded {
 		return nil
 	}
 	return t.bySlot[slot]
@@ -102,82 +102,82 @@ func (t *seriesTable) replacedAt(idx *index, slot uint32) *position {
 
 // releasedKey returns the purge key of a replaced position for a neighbour on a channel
 // that still holds it, unless the channel offers the successor.
-func (t *seriesTable) releasedKey(idx *index, slot uint32) (bundle.PurgeKey, bool) {
-	p := t.replacedAt(idx, slot)
-	if p == nil || idx.entries[p.successor(idx)].is(flagInSet) {
+func (cu *custodian) releasedKey(slot uint32) (bundle.PurgeKey, bool) {
+	p := cu.series.replacedAt(cu.idx, slot)
+	if p == nil || cu.idx.entry(p.successor(cu.idx)).is(flagInSet) {
 		return bundle.PurgeKey{}, false
 	}
 	return p.record.Key, true
 }
 
-func (l *link) needsPurges() bool { return l != nil && l.ready && l.remote.Features&featureSeries == 0 }
+func needsPurges(l *link) bool { return l.ready && !l.peerSupports(featureSeries) }
 
 // joinSeries lets a bundle or tombstone replace the earlier positions of its series. A blind
 // agent replaces nothing: any release may read its USB drive or core.
-func (m *Machine) joinSeries(slot uint32, r bundle.PurgeRecord) {
+func (cu *custodian) joinSeries(slot uint32, r bundle.PurgeRecord) {
 	h := r.Header
 	live := h.Kind == bundle.KindMessage && h.Flags&(bundle.FlagLive|bundle.FlagArchive) == bundle.FlagLive
-	if !live || h.Serial.Number == 0 || m.idx.entries[slot].size > routing.FloodMax || m.cfg.Blind || m.series.bySlot[slot] != nil {
+	if !live || h.Serial.Number == 0 || cu.idx.entry(slot).size > routing.FloodMax || cu.env.cfg.Blind || cu.series.bySlot[slot] != nil {
 		return
 	}
-	for _, old := range m.series.add(slot, r) {
-		m.replace(old)
+	for _, old := range cu.series.add(slot, r) {
+		cu.replace(old)
 	}
-	for len(m.series.replaced) > maxReplaced {
-		oldest := m.series.replaced[0]
-		m.series.replaced = m.series.replaced[1:]
-		if e := m.idx.at(oldest); e != nil && e.state == superseded {
-			m.removeEntry(oldest.slot)
+	for len(cu.series.replaced) > maxReplaced {
+		oldest := cu.series.replaced[0]
+		cu.series.replaced = cu.series.replaced[1:]
+		if e := cu.idx.at(oldest); e != nil && e.state == superseded {
+			cu.removeEntry(oldest.slot)
 		}
 	}
 }
 
 // replace removes an outdated position if the released key fits it, as a purge record would.
-func (m *Machine) replace(slot uint32) {
-	e, p := &m.idx.entries[slot], m.series.bySlot[slot]
+func (cu *custodian) replace(slot uint32) {
+	e, p := cu.idx.entry(slot), cu.series.bySlot[slot]
 	p.record.Key = p.newest.Back(p.record.Header.Serial.Number + 1).Key
 	if e.state != held && e.state != refused || !p.record.Valid() {
-		m.series.remove(slot)
+		cu.series.remove(slot)
 		return
 	}
-	next := p.successor(&m.idx)
-	if m.series.restored && (next == 0 || slices.ContainsFunc(m.slots[:], (*link).needsPurges)) {
-		m.purgeReplaced(slot)
+	next := p.successor(cu.idx)
+	if cu.series.restored && (next == 0 || cu.links.any(needsPurges)) {
+		cu.purgeReplaced(slot)
 		return
 	}
 	if next != 0 && e.is(flagInSet) {
-		m.unback(next) // it has to get to all who have this one
+		cu.router.unback(next) // it has to get to all who have this one
 	}
 	if e.state == held || e.is(flagOwn) {
-		m.remove([]Op{DeleteBundle{e.id}})
+		cu.remove([]Op{DeleteBundle{e.id}})
 	}
-	m.leave(slot)
-	m.unawait(slot)
+	cu.idx.leave(slot)
+	cu.router.unawait(slot)
 	e.set(flagBack, false)
-	m.to(slot, superseded)
-	m.drop(DropSuperseded)
-	m.series.replaced = append(m.series.replaced, m.idx.ref(slot))
-	m.freed()
+	cu.idx.to(slot, superseded)
+	cu.env.drop(DropSuperseded)
+	cu.series.replaced = append(cu.series.replaced, cu.idx.ref(slot))
+	cu.freed()
 }
 
-func (m *Machine) purgeReplaced(slot uint32) {
-	p := m.series.bySlot[slot]
-	if m.purge(p.record, m.idx.entries[slot].id, nil, func(error) {}) == CodeDurable {
-		m.series.remove(slot)
+func (cu *custodian) purgeReplaced(slot uint32) {
+	p := cu.series.bySlot[slot]
+	if cu.purge(p.record, cu.idx.entry(slot).id, nil, func(error) {}) == CodeDurable {
+		cu.series.remove(slot)
 	}
 }
 
 // stillHeld takes note that a neighbour has an entry, which may be a replaced position.
-func (m *Machine) stillHeld(l *link, slot uint32) {
-	p := m.series.replacedAt(&m.idx, slot)
+func (cu *custodian) stillHeld(l *link, slot uint32) {
+	p := cu.series.replacedAt(cu.idx, slot)
 	if p == nil {
 		return
 	}
-	if next := p.successor(&m.idx); next != 0 && !l.needsPurges() {
-		m.heardOf(next)
+	if next := p.successor(cu.idx); next != 0 && !needsPurges(l) {
+		cu.router.heardOf(next)
 		return
 	}
-	m.purgeReplaced(slot)
+	cu.purgeReplaced(slot)
 }
 
 func (h transferHead) unkeyed() bundle.PurgeRecord {

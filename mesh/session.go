@@ -2,6 +2,7 @@ package mesh
 
 import (
 	"errors"
+	"slices"
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
@@ -22,205 +23,211 @@ import (
 // Instead of WANT the decoder may send LIST; the streamer then offers all of
 // the scope.
 
-func (l *link) inSession() bool { return l.sessionEnd != never }
+func (rc *reconciler) inSession(l *link) bool { return rc.on(l).sessionEnd != never }
 
-func (m *Machine) startSession(l *link) {
-	m.dropSession(l)
-	m.count.Sessions++
-	l.sessionEnd = m.now.Add(l.pace.stall)
-	f := scopesFrame{Prints: m.sets.prints()}
+func (rc *reconciler) startSession(l *link) {
+	ls := rc.on(l)
+	rc.dropSession(l)
+	rc.env.count.Sessions++
+	ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+	f := scopesFrame{Prints: rc.idx.prints()}
 	var snaps [routing.Scopes]*snapshot
-	for s := range l.decoding {
-		snaps[s] = m.sets.snap(routing.Scope(s))
-		l.decoding[s] = &decoding{snap: snaps[s], dec: reconcile.NewDecoder(reconcile.MaxSymbols)}
+	for s := range ls.decoding {
+		snaps[s] = rc.idx.snapshot(routing.Scope(s))
+		ls.decoding[s] = &decoding{snap: snaps[s], dec: reconcile.NewDecoder(reconcile.MaxSymbols)}
 	}
-	m.addPending(&snaps)
-	m.send(l, f)
+	rc.idx.addPending(&snaps)
+	l.send(f)
 }
 
 // endSession closes a reconciliation and says when the next may begin: later
 // each time, as long as none changes anything.
-func (m *Machine) endSession(l *link) {
-	m.dropSession(l)
-	m.backOff(l)
-	if !m.level(l) {
-		m.checkIn(l, l.pace.settle)
+func (rc *reconciler) endSession(l *link) {
+	rc.dropSession(l)
+	rc.backOff(l)
+	if !rc.level(l) {
+		rc.recheck(l)
 	}
 }
 
 // backOff lets the next comparison wait: longer each time.
-func (m *Machine) backOff(l *link) {
-	l.notBefore, l.gather.compared = m.now.Add(l.backoff), m.roots(l)
-	l.backoff = min(2*l.backoff, maxBackoff)
+func (rc *reconciler) backOff(l *link) {
+	rc.on(l).gather.compared = rc.roots(l)
+	l.backOff()
 }
 
-func (m *Machine) dropSession(l *link) {
-	for s := range l.decoding {
-		if d := l.decoding[s]; d != nil {
-			m.sets.drop(d.snap)
-			l.decoding[s] = nil
+func (rc *reconciler) dropSession(l *link) {
+	ls := rc.on(l)
+	for s := range ls.decoding {
+		if d := ls.decoding[s]; d != nil {
+			rc.idx.release(d.snap)
+			ls.decoding[s] = nil
 		}
-		m.sets.drop(l.streaming[s])
-		l.streaming[s] = nil
+		rc.idx.release(ls.streaming[s])
+		ls.streaming[s] = nil
 	}
-	l.sessionEnd = never
+	ls.sessionEnd = never
 }
 
-func (m *Machine) closeScope(l *link, s routing.Scope) {
-	if d := l.decoding[s]; d != nil {
-		m.sets.drop(d.snap)
-		l.decoding[s] = nil
+func (rc *reconciler) closeScope(l *link, s routing.Scope) {
+	ls := rc.on(l)
+	if d := ls.decoding[s]; d != nil {
+		rc.idx.release(d.snap)
+		ls.decoding[s] = nil
 	}
-	for _, d := range l.decoding {
+	for _, d := range ls.decoding {
 		if d != nil {
 			return
 		}
 	}
-	m.endSession(l)
+	rc.endSession(l)
 }
 
 // perFrame is how many things of n bytes go into one counted frame.
 func (l *link) perFrame(n int) int { return min(max(l.chunk()/n, 16), maxBatch) }
 
 // receivedScopes begins to stream.
-func (m *Machine) receivedScopes(l *link, f scopesFrame) {
-	if m.decodes(l) {
-		m.blame(l, DropUnexpected)
+func (rc *reconciler) receivedScopes(l *link, f scopesFrame) {
+	ls := rc.on(l)
+	if l.decodes() {
+		l.blame(DropUnexpected)
 		return
 	}
-	m.dropSession(l)
+	rc.dropSession(l)
 	var d differFrame
-	mine := m.sets.prints()
+	mine := rc.idx.prints()
 	for s := range routing.Scopes {
 		if mine[s] == f.Prints[s] {
 			continue
 		}
 		d.Mask |= 1 << s
 		if routing.SymbolCap(mine[s].Count, f.Prints[s].Count, reconcile.MaxSymbols) == 0 {
-			m.list(l, s)
+			rc.list(l, s)
 			continue
 		}
-		l.streaming[s] = m.sets.snap(s)
+		ls.streaming[s] = rc.idx.snapshot(s)
 	}
-	m.addPending(&l.streaming)
-	for s, snap := range l.streaming {
+	rc.idx.addPending(&ls.streaming)
+	for s, snap := range ls.streaming {
 		if snap != nil {
-			m.stream(l, routing.Scope(s), 0, routing.FirstBatch(mine[s].Count, f.Prints[s].Count, l.perFrame(13)))
+			rc.stream(l, routing.Scope(s), 0, routing.FirstBatch(mine[s].Count, f.Prints[s].Count, l.perFrame(13)))
 		}
 	}
-	l.sessionEnd = m.now.Add(l.pace.stall)
+	ls.sessionEnd = rc.env.now.Add(l.pace.stall)
 	l.dirty = true
-	m.send(l, d)
+	l.send(d)
 }
 
 // stream sends count symbols from start on.
-func (m *Machine) stream(l *link, s routing.Scope, start, count int) {
-	snap := l.streaming[s]
+func (rc *reconciler) stream(l *link, s routing.Scope, start, count int) {
+	ls := rc.on(l)
+	snap := ls.streaming[s]
 	end := min(start+min(count, l.perFrame(13)), reconcile.MaxSymbols)
 	if snap.broken || end <= start {
-		m.list(l, s)
+		rc.list(l, s)
 		return
 	}
-	l.ctl = append(l.ctl, symbolsFrame{Scope: s, Start: start, Total: snap.count, Symbols: m.symbols(snap, start, end)})
+	ls.ctl = append(ls.ctl, symbolsFrame{Scope: s, Start: start, Total: snap.count, Symbols: rc.idx.symbols(snap, start, end)})
 	l.dirty = true
 }
 
-func (m *Machine) receivedAsk(l *link, f askFrame) {
-	if l.streaming[f.Scope] == nil || len(l.ctl) > 2*int(routing.Scopes) {
-		m.drop(DropUnexpected)
+func (rc *reconciler) receivedAsk(l *link, f askFrame) {
+	ls := rc.on(l)
+	if ls.streaming[f.Scope] == nil || len(ls.ctl) > 2*int(routing.Scopes) {
+		rc.env.drop(DropUnexpected)
 		return
 	}
-	l.sessionEnd = m.now.Add(l.pace.stall)
-	m.stream(l, f.Scope, f.Start, f.Count)
+	ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+	rc.stream(l, f.Scope, f.Start, f.Count)
 }
 
-func (m *Machine) receivedList(l *link, f listFrame) {
-	if m.decodes(l) {
-		m.blame(l, DropUnexpected)
+func (rc *reconciler) receivedList(l *link, f listFrame) {
+	if l.decodes() {
+		l.blame(DropUnexpected)
 		return
 	}
-	m.list(l, f.Scope)
+	rc.list(l, f.Scope)
 	l.dirty = true
 }
 
 // list offers all of a scope instead of streaming it.
-func (m *Machine) list(l *link, s routing.Scope) {
-	m.sets.drop(l.streaming[s])
-	l.streaming[s] = nil
-	m.count.Lists++
-	l.addWalk(&walk{kind: walkList, scope: s})
+func (rc *reconciler) list(l *link, s routing.Scope) {
+	rc.idx.release(rc.on(l).streaming[s])
+	rc.on(l).streaming[s] = nil
+	rc.env.count.Lists++
+	rc.outbox.addWalk(l, &walk{kind: walkList, scope: s})
 }
 
 // receivedDiffer closes the scopes that the streamer found equal.
-func (m *Machine) receivedDiffer(l *link, f differFrame) {
-	if !m.decodes(l) || !l.inSession() {
-		m.drop(DropUnexpected)
+func (rc *reconciler) receivedDiffer(l *link, f differFrame) {
+	if !l.decodes() || !rc.inSession(l) {
+		rc.env.drop(DropUnexpected)
 		return
 	}
 	for s := range routing.Scopes {
-		if f.Mask&(1<<s) == 0 && l.inSession() {
-			m.closeScope(l, s)
+		if f.Mask&(1<<s) == 0 && rc.inSession(l) {
+			rc.closeScope(l, s)
 		}
 	}
 }
 
-func (m *Machine) receivedSymbols(l *link, f symbolsFrame) {
-	d := l.decoding[f.Scope]
+func (rc *reconciler) receivedSymbols(l *link, f symbolsFrame) {
+	d := rc.on(l).decoding[f.Scope]
 	if d == nil || f.Start != d.dec.Len() {
-		m.drop(DropUnexpected)
+		rc.env.drop(DropUnexpected)
 		return
 	}
-	l.sessionEnd = m.now.Add(l.pace.stall)
+	rc.on(l).sessionEnd = rc.env.now.Add(l.pace.stall)
 	if d.max == 0 {
 		d.max = max(1, routing.SymbolCap(f.Total, d.snap.count, reconcile.MaxSymbols))
 	}
 	if d.snap.broken {
-		m.giveUp(l, f.Scope)
+		rc.giveUp(l, f.Scope)
 		return
 	}
 	end := f.Start + len(f.Symbols)
-	switch err := d.dec.Add(f.Symbols, m.symbols(d.snap, f.Start, end)); {
+	switch err := d.dec.Add(f.Symbols, rc.idx.symbols(d.snap, f.Start, end)); {
 	case errors.Is(err, reconcile.ErrInconsistent):
-		m.blame(l, DropUnexpected)
-		m.giveUp(l, f.Scope)
+		l.blame(DropUnexpected)
+		rc.giveUp(l, f.Scope)
 	case err != nil || !d.dec.Done() && end >= d.max:
-		m.giveUp(l, f.Scope)
+		rc.giveUp(l, f.Scope)
 	case d.dec.Done():
-		m.decoded(l, f.Scope, d.dec)
+		rc.decoded(l, f.Scope, d.dec)
 	default:
-		m.send(l, askFrame{Scope: f.Scope, Start: end, Count: routing.NextBatch(end, min(l.perFrame(13), d.max-end))})
+		l.send(askFrame{Scope: f.Scope, Start: end, Count: routing.NextBatch(end, min(l.perFrame(13), d.max-end))})
 	}
 }
 
 // giveUp asks for the plain list. The scope closes with its last offer.
-func (m *Machine) giveUp(l *link, s routing.Scope) { m.send(l, listFrame{s}) }
+func (rc *reconciler) giveUp(l *link, s routing.Scope) { l.send(listFrame{s}) }
 
 // decoded asks for what is only there and queues what is only here.
-func (m *Machine) decoded(l *link, s routing.Scope, dec *reconcile.Decoder) {
-	m.sendWants(l, s, m.resolve(l, dec.Remote(), dec.Local()))
-	m.closeScope(l, s)
+func (rc *reconciler) decoded(l *link, s routing.Scope, dec *reconcile.Decoder) {
+	rc.sendWants(l, s, rc.resolve(l, dec.Remote(), dec.Local()))
+	rc.closeScope(l, s)
 }
 
 // resolve queues what is only here and returns what to ask for.
-func (m *Machine) resolve(l *link, remote, local []uint64) (want []uint64) {
+func (rc *reconciler) resolve(l *link, remote, local []uint64) (want []uint64) {
 	there := make(map[uint64]bool, len(remote))
 	for _, short := range remote {
 		there[short] = true
-		if slot := m.idx.byShort[short]; slot != 0 {
-			m.differs(l, slot, short)
-			m.stillHeld(l, slot)
-		} else if !m.avoided(l.peer, short) && m.ask(l, short) {
+		if slot := rc.idx.lookup(short); slot != 0 {
+			rc.router.differs(l, slot, short)
+			rc.custody.stillHeld(l, slot)
+		} else if !rc.links.avoided(l.peer, short) && rc.ask(l, short) {
 			want = append(want, short)
 		}
 	}
 	for _, short := range local {
-		slot := m.idx.byShort[short]
-		if slot == 0 || m.underway(l, slot) {
+		slot := rc.idx.lookup(short)
+		if slot == 0 || rc.underway(l, slot) {
 			continue // gone since, or there before long
 		}
-		e := &m.idx.entries[slot]
-		if e.state == purged || e.state == held && !there[m.idx.salt.Short(e.id, true)] {
-			m.supply(l, slot)
+		e := rc.idx.entry(slot)
+		if e.state == purged || e.state == held && !there[rc.env.cfg.Salt.Short(e.id, true)] {
+			rc.supply(l, slot)
 		}
 	}
 	return want
@@ -229,76 +236,252 @@ func (m *Machine) resolve(l *link, remote, local []uint64) (want []uint64) {
 // supply gives a neighbour what a comparison found lacking there. Who joins a group on
 // the air compares with all of it at once, and would get a copy from each: there it
 // is offered, unless it is in a hurry.
-func (m *Machine) supply(l *link, slot uint32) {
-	e := &m.idx.entries[slot]
-	hurry := e.served() >= bundle.Immediate || e.is(flagUrgent) || l.peer.serves(m.tags.hash(m, e.tag))
-	if hurry || l.info.Class == cla.LAN || !m.gathers(l) || m.readyLinks() <= 2 || len(l.live) >= maxQueued {
-		m.want(l, slot)
+func (rc *reconciler) supply(l *link, slot uint32) {
+	e := rc.idx.entry(slot)
+	hurry := e.served() >= bundle.Immediate || e.is(flagUrgent) || l.peer.serves(rc.tags.hash(e.tag))
+	if hurry || l.info.Class == cla.LAN || !l.supports(featureGather) || rc.links.readyLinks() <= 2 || rc.outbox.offersFull(l) {
+		rc.outbox.want(l, slot)
 		return
 	}
 	e.has &^= l.bit
-	m.offerLive(l, slot)
+	rc.outbox.offerLive(l, slot)
 }
 
 // underway reports whether a neighbour has been sent something and has not
 // answered yet.
-func (m *Machine) underway(l *link, slot uint32) bool {
-	if m.idx.entries[slot].has&l.bit == 0 {
+func (rc *reconciler) underway(l *link, slot uint32) bool {
+	if rc.idx.entry(slot).has&l.bit == 0 {
 		return false
 	}
-	at := m.idx.ref(slot)
-	for _, o := range l.unacked { // at most one is of this bundle
-		if o.at == at {
+	_, _, sending := rc.transfer.sending(l, rc.idx.ref(slot))
+	return sending
+}
+
+func (rc *reconciler) sendWants(l *link, s routing.Scope, want []uint64) {
+	for first := true; first || len(want) > 0; first = false {
+		n := min(len(want), maxShorts)
+		l.send(wantFrame{Scope: s, Last: n == len(want), Shorts: want[:n]})
+		want = want[n:]
+	}
+}
+
+// receivedWant queues what is asked for and says what is not here.
+func (rc *reconciler) receivedWant(l *link, f wantFrame) {
+	ls := rc.on(l)
+	var gone goneFrame
+	for _, short := range f.Shorts {
+		slot := rc.idx.lookup(short)
+		if slot == 0 {
+			gone.Shorts = append(gone.Shorts, short)
+			continue
+		}
+		switch rc.idx.entry(slot).state {
+		case held, purged, purging:
+			rc.outbox.want(l, slot)
+		default:
+			gone.Shorts = append(gone.Shorts, short)
+		}
+	}
+	if len(gone.Shorts) > 0 {
+		l.send(gone)
+	}
+	if f.Last && ls.streaming[f.Scope] != nil {
+		rc.idx.release(ls.streaming[f.Scope])
+		ls.streaming[f.Scope] = nil
+		ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+	}
+	rc.streamDone(l)
+}
+
+// streamDone ends the streamer's part when no scope is open.
+func (rc *reconciler) streamDone(l *link) {
+	if l.decodes() || !rc.inSession(l) {
+		return
+	}
+	for _, s := range rc.on(l).streaming {
+		if s != nil {
+			return
+		}
+	}
+	rc.on(l).sessionEnd = never
+}
+
+// A reconciler finds out which bundles this node and each neighbour lack. It requests the
+// former and queues the latter in the outbox.
+type reconciler struct {
+	env      *env
+	links    *linkTable
+	idx      *index
+	tags     *served
+	outbox   *outbox
+	router   *router
+	custody  *custodian
+	transfer *transfers
+
+	asked   map[uint64]asking // open requests by short id
+	askedAt Time              // earliest time of the next scan for timeouts
+	formers []former          // the latest first
+	perLink [maxLinks]*syncLink
+}
+
+// syncLink is the reconciliation with one neighbour.
+type syncLink struct {
+	told       [16]byte // our root as the neighbour knows it
+	syncAt     Time     // when to send our root
+	checkAt    Time     // when to compare the roots again
+	sentCursor cursor   // as in our STATE
+	sentSeq    uint64
+
+	sessionEnd Time // when the session times out; Never without one
+	decoding   [routing.Scopes]*decoding
+	streaming  [routing.Scopes]*snapshot
+	listing    [routing.Scopes]bool // the neighbour is offering the whole scope
+	ctl        []Frame              // SYMBOLS that wait for the send window
+
+	offers    map[uint64][]ref // that await their PICK
+	offerNum  uint64
+	asked     int    // open requests
+	wanted    int    // refused bundles requested in this contact
+	sprayUpto uint64 // the spray cursor to adopt once no request is open
+
+	gather gatherLink
+	turn   turn
+}
+
+// newReconciler returns a reconciler without links.
+func newReconciler(e *env, links *linkTable, idx *index, tags *served, out *outbox, r *router, c *custodian, t *transfers) *reconciler {
+	return &reconciler{env: e, links: links, idx: idx, tags: tags, outbox: out, router: r, custody: c, transfer: t, asked: map[uint64]asking{}}
+}
+
+func (rc *reconciler) on(l *link) *syncLink { return rc.perLink[l.slot] }
+
+// linkUp sends STATE on a new link. stored is the neighbour's cursor from the store, and heads
+// are this node's revocation heads.
+func (rc *reconciler) linkUp(l *link, stored, heads []byte) {
+	p := l.peer
+	if p.known == (cursor{}) {
+		p.known = parseCursor(stored)
+		p.saved = p.known
+	}
+	ls := &syncLink{
+		told: rc.idx.currentRoot(), sentCursor: p.known, sentSeq: rc.idx.settledSeq(),
+		syncAt: never, checkAt: never, sessionEnd: never, offers: map[uint64][]ref{},
+		gather: gatherLink{toldFull: rc.idx.freeKiB() == 0}, turn: turn{said: rc.env.terms, by: never},
+	}
+	rc.perLink[l.slot] = ls
+	l.send(stateFrame{
+		Min: protocolMin, Max: protocolMax, Heads: heads, Features: rc.env.features(),
+		Generation: rc.env.cfg.Generation, Mark: rc.env.terms.mark,
+		Epoch: rc.env.cfg.Epoch, Seq: ls.sentSeq, Root: ls.told, FreeKiB: rc.idx.freeKiB(), AckEvery: l.pace.ackEvery,
+		KnownEpoch: p.known.epoch, KnownSeq: p.known.seq, KnownSpray: p.known.spray,
+		KnownTags: tagsDigest(rc.env.cfg.Salt, p.tags, p.allTags, p.archive),
+	})
+}
+
+// linkReady starts reconciling after the neighbour's STATE. It returns false if it had to hang up.
+func (rc *reconciler) linkReady(l *link) bool {
+	if p := l.peer; p.known.epoch != l.remote.Epoch { // its store is a new one
+		p.known = cursor{epoch: l.remote.Epoch}
+		p.clearAvoided()
+	}
+	if !rc.receivedTerms(l) {
+		return false
+	}
+	rc.beginContact(l)
+	rc.walkSpray(l)
+	return true
+}
+
+// linkDown ends a link's session, and moves its open requests to other neighbours.
+func (rc *reconciler) linkDown(l *link) {
+	rc.unask(l)
+	rc.dropSession(l)
+	rc.perLink[l.slot] = nil
+}
+
+// linkAlarm returns when the earliest timer of a link is due.
+func (rc *reconciler) linkAlarm(l *link) Time {
+	ls := rc.on(l)
+	return min(ls.syncAt, ls.checkAt, ls.sessionEnd, ls.turn.by)
+}
+
+// wakeLink runs the timers of a link that are due.
+func (rc *reconciler) wakeLink(l *link) {
+	ls := rc.on(l)
+	if rc.env.now >= ls.sessionEnd {
+		rc.endSession(l)
+	}
+	if rc.env.now >= ls.syncAt {
+		rc.tellRoot(l)
+	}
+	if rc.env.now >= ls.checkAt {
+		ls.checkAt = never
+		rc.compare(l)
+	}
+	if rc.env.now >= ls.turn.by {
+		l.hangup("neighbour stays at another generation of the network secret") // the next contact hands it over
+	}
+}
+
+// quiet reports whether nothing is in transit in either direction, as far as this end knows.
+// Open requests stop counting when the neighbour falls silent, since it may have dropped them.
+func (rc *reconciler) quiet(l *link) bool {
+	ls := rc.on(l)
+	if ls.asked > 0 && rc.env.now < l.lastHeard().Add(4*l.pace.settle) {
+		return false
+	}
+	return len(ls.ctl) == 0 && len(ls.offers) == 0 && rc.outbox.empty(l) && rc.transfer.idle(l)
+}
+
+// scheduleRoots plans to send this node's root to all neighbours if the sets have changed.
+func (rc *reconciler) scheduleRoots() {
+	if !rc.idx.rootChanged() {
+		return
+	}
+	for l := range rc.links.ready() {
+		if rc.on(l).syncAt == never && rc.idx.currentRoot() != rc.on(l).told {
+			rc.on(l).syncAt = max(rc.env.now.Add(l.pace.settle), rc.on(l).gather.rests).Add(rc.yields(l))
+		}
+	}
+}
+
+// recheck schedules a comparison with one neighbour.
+func (rc *reconciler) recheck(l *link) { rc.checkIn(l, l.pace.settle) }
+
+// recheckAll schedules a comparison with every neighbour.
+func (rc *reconciler) recheckAll() {
+	for l := range rc.links.ready() {
+		rc.recheck(l)
+	}
+}
+
+// offered reports whether an entry is in an OFFER that awaits its PICK.
+func (rc *reconciler) offered(l *link, at ref) bool {
+	for _, refs := range rc.on(l).offers {
+		if slices.Contains(refs, at) {
 			return true
 		}
 	}
 	return false
 }
 
-func (m *Machine) sendWants(l *link, s routing.Scope, want []uint64) {
-	for first := true; first || len(want) > 0; first = false {
-		n := min(len(want), maxShorts)
-		m.send(l, wantFrame{Scope: s, Last: n == len(want), Shorts: want[:n]})
-		want = want[n:]
-	}
+// expireRequests checks all requests for timeouts now.
+func (rc *reconciler) expireRequests() {
+	rc.askedAt = rc.env.now
+	rc.unaskLate()
 }
 
-// receivedWant queues what is asked for and says what is not here.
-func (m *Machine) receivedWant(l *link, f wantFrame) {
-	var gone goneFrame
-	for _, short := range f.Shorts {
-		slot := m.idx.byShort[short]
-		if slot == 0 {
-			gone.Shorts = append(gone.Shorts, short)
+// requestAgain requests ids from the neighbours whose sets differ. It does not wait for a
+// comparison, because fruitless ones have made both ends back off.
+func (rc *reconciler) requestAgain(shorts []uint64) {
+	for l := range rc.links.ready() {
+		if !l.agrees() || rc.level(l) {
 			continue
 		}
-		switch m.idx.entries[slot].state {
-		case held, purged, purging:
-			m.want(l, slot)
-		default:
-			gone.Shorts = append(gone.Shorts, short)
+		l.peer.clearAvoided()
+		want := slices.DeleteFunc(slices.Clone(shorts), func(short uint64) bool { return !rc.ask(l, short) })
+		for part := range slices.Chunk(want, maxShorts) {
+			l.send(wantFrame{Shorts: part})
 		}
 	}
-	if len(gone.Shorts) > 0 {
-		m.send(l, gone)
-	}
-	if f.Last && l.streaming[f.Scope] != nil {
-		m.sets.drop(l.streaming[f.Scope])
-		l.streaming[f.Scope] = nil
-		l.sessionEnd = m.now.Add(l.pace.stall)
-	}
-	m.streamDone(l)
-}
-
-// streamDone ends the streamer's part when no scope is open.
-func (m *Machine) streamDone(l *link) {
-	if m.decodes(l) || !l.inSession() {
-		return
-	}
-	for _, s := range l.streaming {
-		if s != nil {
-			return
-		}
-	}
-	l.sessionEnd = never
 }

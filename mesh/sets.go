@@ -49,89 +49,53 @@ func (s *sets) change(scope routing.Scope, short uint64, delta int8) {
 	}
 }
 
-func (s *sets) prints() (p [routing.Scopes]reconcile.Fingerprint) {
-	for i := range p {
-		p[i] = s.sketch[i].Fingerprint()
-	}
-	return p
-}
-
-func (s *sets) root() [16]byte {
-	p := s.prints()
-	return reconcile.Root(p[:]...)
-}
-
-func (s *sets) snap(scope routing.Scope) *snapshot {
-	n := &snapshot{scope: scope, count: s.sketch[scope].Fingerprint().Count}
-	s.open[scope] = append(s.open[scope], n)
-	return n
-}
-
 // addPending makes snapshots count what is just being written as held: it is
 // here and need not come again. Should the write fail, a later comparison
 // finds it.
-func (m *Machine) addPending(snaps *[routing.Scopes]*snapshot) {
-	if m.writing == 0 {
+func (x *index) addPending(snaps *[routing.Scopes]*snapshot) {
+	if x.writing == 0 {
 		return
 	}
-	for _, e := range m.idx.all() {
+	for _, e := range x.all() {
 		if e.state != pending || e.is(flagBack) {
 			continue
 		}
-		if scope := m.idx.scope(e); scope < routing.Scopes && snaps[scope] != nil {
+		if scope := x.scope(e); scope < routing.Scopes && snaps[scope] != nil {
 			n := snaps[scope]
 			n.count++
-			n.since = append(n.since, reconcile.Change{Short: m.idx.setShort(e), Delta: -1})
+			n.since = append(n.since, reconcile.Change{Short: x.setShort(e), Delta: -1})
 		}
-	}
-}
-
-// drop ends a snapshot; the last one gives back what the sketch grew by.
-func (s *sets) drop(n *snapshot) {
-	if n == nil {
-		return
-	}
-	list := s.open[n.scope]
-	for i := range list {
-		if list[i] == n {
-			list = append(list[:i], list[i+1:]...)
-			break
-		}
-	}
-	s.open[n.scope] = list
-	if len(list) == 0 {
-		s.sketch[n.scope].Shrink()
 	}
 }
 
 // symbols returns [from, to) of a snapshot, growing the sketch as needed.
-func (m *Machine) symbols(n *snapshot, from, to int) []reconcile.Symbol {
-	sk := m.sets.sketch[n.scope]
+func (x *index) symbols(n *snapshot, from, to int) []reconcile.Symbol {
+	sk := x.sets.sketch[n.scope]
 	if to > sk.Len() {
-		sk.Grow(min(max(to, 2*sk.Len()), reconcile.MaxSymbols), m.idx.members(n.scope))
+		sk.Grow(min(max(to, 2*sk.Len()), reconcile.MaxSymbols), x.members(n.scope))
 	}
 	return sk.Range(from, to, n.since)
 }
 
 // join puts an entry into its scope's set, leave takes it out. They must be
 // called around every change of what the set says of it.
-func (m *Machine) join(slot uint32) {
-	e := &m.idx.entries[slot]
-	scope := m.idx.scope(e)
+func (x *index) join(slot uint32) {
+	e := x.entry(slot)
+	scope := x.scope(e)
 	if scope >= routing.Scopes || e.is(flagInSet|flagBack) {
 		return
 	}
 	e.set(flagInSet, true)
-	m.sets.change(scope, m.idx.setShort(e), 1)
-	m.rootStale = true
+	x.sets.change(scope, x.setShort(e), 1)
+	x.rootStale = true
 }
 
-func (m *Machine) leave(slot uint32) {
-	e := &m.idx.entries[slot]
+func (x *index) leave(slot uint32) {
+	e := x.entry(slot)
 	if !e.is(flagInSet) {
 		return
 	}
 	e.set(flagInSet, false)
-	m.sets.change(m.idx.scope(e), m.idx.setShort(e), -1)
-	m.rootStale = true
+	x.sets.change(x.scope(e), x.setShort(e), -1)
+	x.rootStale = true
 }

@@ -337,7 +337,7 @@ func (s *Shell) Explain(id bundle.ID) (x Explanation) {
 func (s *Shell) Arrival(id bundle.ID) (n uint64) {
 	s.look(func(m *Machine, _ Time) {
 		if slot := m.idx.find(id); slot != 0 {
-			n = m.idx.entries[slot].seq
+			n = m.idx.entry(slot).seq
 		}
 	})
 	return n
@@ -346,7 +346,7 @@ func (s *Shell) Arrival(id bundle.ID) (n uint64) {
 // Arrivals returns the highest such number when the agent started, and now. Numbers above
 // the first may have been used in an earlier run. ok is false once the agent has ended.
 func (s *Shell) Arrivals() (atStart, now uint64, ok bool) {
-	ok = s.look(func(m *Machine, _ Time) { atStart, now = m.before, m.seq })
+	ok = s.look(func(m *Machine, _ Time) { atStart, now = m.custody.seqAtStart(), m.idx.lastSeq() })
 	return atStart, now, ok
 }
 

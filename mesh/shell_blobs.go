@@ -172,8 +172,8 @@ type LeafWork struct {
 // LeafWork tells a pause from the end, for whoever would close a link then.
 func (s *Shell) LeafWork() (w LeafWork) {
 	s.look(func(m *Machine, _ Time) {
-		w.Writing = m.leavesWriting() > 0
-		w.Asked = slices.ContainsFunc(m.slots[:], func(l *link) bool { return l != nil && len(l.blob.pulls)+len(l.blob.serves) > 0 })
+		w.Writing = m.files.leavesWriting() > 0
+		w.Asked = m.files.busy()
 	})
 	return w
 }

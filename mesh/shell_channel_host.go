@@ -6,9 +6,7 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
-	"time"
 
-	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
@@ -78,8 +76,8 @@ func (h *channelHost) Wants(key broadcast.Key, class broadcast.Class) (wanted bo
 	h.shell.look(func(m *Machine, now Time) {
 		if class != broadcast.File {
 			wanted = m.wantsBundle(key, class)
-		} else if p, st := m.blobs.piece(m.cfg.Salt, key); m.fetchesByChannel(st, now) {
-			wanted = st.lacks(p)
+		} else {
+			wanted = m.files.wantsPiece(key, now)
 		}
 	})
 	return wanted && !h.isEarly(key)
@@ -93,22 +91,13 @@ func (h *channelHost) missing() (pieces, kept []broadcast.Key, archive bool) {
 		h.deliverPiece(l)
 	}
 	h.shell.look(func(m *Machine, now Time) {
-		pieces, kept, archive = m.missingPieces(now), m.missingKept(), m.tags.archive
+		pieces, kept, archive = m.files.missingPieces(now), m.missingKept(), m.tags.hasArchive()
 	})
 	return slices.DeleteFunc(pieces, h.isEarly), kept, archive
 }
 
 func (h *channelHost) Piece(key broadcast.Key, by broadcast.Name) (it broadcast.Item, ok bool) {
-	h.shell.look(func(m *Machine, now Time) {
-		p, st := m.blobs.piece(m.cfg.Salt, key)
-		if ok = st != nil && st.has(p); !ok {
-			return
-		}
-		// Within a precedence the shorter file goes first, as on links.
-		rank := 64*uint8(st.prec) + 63 - uint8(min(slices.Index(m.blobs.order, st), 63))
-		it = broadcast.Item{Key: key, Size: blob.LeafSize, Class: broadcast.File, Queue: broadcast.File, Rank: rank}
-		st.taker(h.node(by))
-	})
+	h.shell.look(func(m *Machine, _ Time) { it, ok = m.files.pieceRequested(key, h.node(by)) })
 	return it, ok
 }
 
@@ -117,7 +106,7 @@ func (h *channelHost) Relay(key broadcast.Key, beyond bool) { h.shell.post(chann
 // entry returns a copy of what the index has under a key.
 func (h *channelHost) entry(key broadcast.Key) (e entry) {
 	h.shell.look(func(m *Machine, _ Time) {
-		if found := m.idx.byKey(key); found != nil {
+		if found := byKey(m.idx, key); found != nil {
 			e = *found
 		}
 	})
@@ -153,18 +142,7 @@ func (h *channelHost) bundle(key broadcast.Key) (bundle.Bundle, bool) {
 
 func (h *channelHost) loadPiece(key broadcast.Key) (c broadcast.Content, ok bool) {
 	var p piece
-	h.shell.look(func(m *Machine, now Time) {
-		var st *blobState
-		p, st = m.blobs.piece(m.cfg.Salt, key)
-		if ok = st != nil && st.has(p); !ok || p.proof {
-			return
-		}
-		for _, t := range st.takers { // all of them hear it
-			if sent := min(uint64(p.index+1)*blob.LeafSize, st.desc.Length); m.channels.heard[t.id] > 0 && sent > t.meter.Bytes() {
-				t.meter.Note(time.Duration(now), sent)
-			}
-		}
-	})
+	h.shell.look(func(m *Machine, now Time) { p, ok = m.files.sendPiece(key, now) })
 	if !ok {
 		return c, false
 	}
@@ -209,12 +187,7 @@ func (h *channelHost) intake(data []byte) (Token, error) {
 // file have failed there before.
 func (h *channelHost) deliverPiece(l earlyLeaf) (ok bool) {
 	var early bool
-	h.shell.look(func(m *Machine, now Time) {
-		var st *blobState
-		l.piece, st = m.blobs.piece(m.cfg.Salt, l.key)
-		ok = st != nil && !st.shuns(l.from, now)
-		early = ok && !l.proof && st.lacks(l.proofOf())
-	})
+	h.shell.look(func(m *Machine, now Time) { l.piece, early, ok = m.files.screenPiece(l.key, l.from, now) })
 	var err error
 	if early {
 		h.unproven = append(h.unproven[max(0, len(h.unproven)+1-2*pieceWindow):], l)
@@ -238,7 +211,7 @@ func (h *channelHost) PurgeKey(key broadcast.Key) (broadcast.Secret, bool) {
 	if e.state != purged {
 		var released bundle.PurgeKey
 		var ok bool
-		h.shell.look(func(m *Machine, _ Time) { released, ok = m.series.releasedKey(&m.idx, m.idx.byShort[uint64(key)]) })
+		h.shell.look(func(m *Machine, _ Time) { released, ok = m.custody.releasedKey(m.idx.lookup(uint64(key))) })
 		return released, ok
 	}
 	t, err := h.shell.cfg.Store.Tombstone(h.ctx, e.id)

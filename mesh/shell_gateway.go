@@ -1,9 +1,6 @@
 package mesh
 
 import (
-	"maps"
-	"slices"
-
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
@@ -45,8 +42,8 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 	ok := s.look(func(m *Machine, _ Time) {
 		for i, id := range ids {
 			if slot := m.idx.find(id); slot != 0 {
-				e := &m.idx.entries[slot]
-				list[i] = Standing{State: State(e.state), Own: e.is(flagOwn), From: m.peers[e.ingress].id}
+				e := m.idx.entry(slot)
+				list[i] = Standing{State: State(e.state), Own: e.is(flagOwn), From: m.links.peer(e.ingress).id}
 			}
 		}
 	})
@@ -59,7 +56,7 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 // Served lists the tags that are delivered here, those too that neighbours are
 // not told of.
 func (s *Shell) Served() (tags []identity.Tag) {
-	s.look(func(m *Machine, _ Time) { tags = slices.Collect(maps.Keys(m.tags.tags)) })
+	s.look(func(m *Machine, _ Time) { tags = m.tags.list() })
 	return tags
 }
 
@@ -92,19 +89,6 @@ func (s *Shell) LeavesHere(root blob.Root, leaves []int) {
 // not known for a blob that no bundle here names, or whose leaves are being looked
 // for.
 func (s *Shell) Lacks(root blob.Root) (groups []int, known bool) {
-	s.look(func(m *Machine, _ Time) {
-		st := m.blobs.byRoot[root]
-		if st == nil || st.have == nil {
-			return
-		}
-		known = true
-		geo := st.desc.Geometry()
-		for i := st.have.NextMissing(0); i < st.have.Len(); {
-			group := geo.GroupOf(i)
-			groups = append(groups, group)
-			_, end := geo.GroupRange(group)
-			i = st.have.NextMissing(end)
-		}
-	})
+	s.look(func(m *Machine, _ Time) { groups, known = m.files.missingGroups(root) })
 	return groups, known
 }

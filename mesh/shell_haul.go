@@ -11,12 +11,6 @@ type Hauled struct {
 
 func (Hauled) input() {}
 
-func (m *Machine) hauled(in Hauled) {
-	if l := m.links[in.Link]; l != nil {
-		l.hauled, l.dirty = in.On, true
-	}
-}
-
 // hauledPieces may be in flight on such a link: one that lacks a packet holds up
 // the answers to those after it.
 const hauledPieces = 7

@@ -78,8 +78,8 @@ func (s *Shell) ServeLink(ctx context.Context, link cla.Link) (unfinished bool, 
 	writer.Wait()
 	s.unregister(l)
 	s.look(func(m *Machine, _ Time) {
-		k := m.links[l.id]
-		unfinished = k != nil && (k.inflight > 0 || len(k.blob.pulls) > 0)
+		k := m.links.get(l.id)
+		unfinished = k != nil && (k.bytesInFlight() > 0 || m.files.downloading(k))
 	})
 	s.post(PeerDown{Link: l.id})
 	l.mu.Lock()
@@ -254,7 +254,7 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 		return l.cla.Send(ctx, appendFrame(nil, severalFrame{frames})) == nil
 	}
 	for _, o := range list {
-		frame, err := s.frame(ctx, l, o)
+		raw, err := s.frame(ctx, l, o)
 		if err != nil {
 			if !errors.Is(err, ErrNotStored) {
 				s.log.Error("cannot read what is to be sent", "peer", l.cla.Peer().Short(), "err", err)
@@ -264,25 +264,25 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 			}
 			continue
 		}
-		if hauler != nil && servesLeaves(frame[0]) {
-			if !flush() || hauler.Later(ctx, frame) != nil {
+		if hauler != nil && servesLeaves(raw[0]) {
+			if !flush() || hauler.Later(ctx, raw) != nil {
 				return false
 			}
 			continue
 		}
-		if _, leaf := o.Load.(LoadLeaf); leaf && batcher != nil && len(frame) > severalMax {
-			if held = true; !flush() || batcher.Hold(ctx, frame) != nil {
+		if _, leaf := o.Load.(LoadLeaf); leaf && batcher != nil && len(raw) > severalMax {
+			if held = true; !flush() || batcher.Hold(ctx, raw) != nil {
 				return false
 			}
 			continue
 		} else if leaf {
-			frame = slices.Clone(frame) // it waits in pack while the next is read
+			raw = slices.Clone(raw) // it waits in pack while the next is read
 		}
-		alone := !l.gathers.Load() || frame[0] == typeState
-		if (alone || size+len(frame) > severalMax || len(pack.Frames) == maxSeveral) && !flush() {
+		alone := !l.gathers.Load() || raw[0] == typeState
+		if (alone || size+len(raw) > severalMax || len(pack.Frames) == maxSeveral) && !flush() {
 			return false
 		}
-		pack.Frames, size = append(pack.Frames, frame), size+len(frame)
+		pack.Frames, size = append(pack.Frames, raw), size+len(raw)
 		if alone && !flush() {
 			return false
 		}

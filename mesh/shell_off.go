@@ -41,7 +41,7 @@ func (s *Shell) Unaged(id bundle.ID) (lacks bool) {
 	if s.uncertain.Load() {
 		s.look(func(m *Machine, _ Time) {
 			slot := m.idx.find(id)
-			lacks = slot != 0 && m.unaged(&m.idx.entries[slot])
+			lacks = slot != 0 && m.custody.unaged(m.idx.entry(slot))
 		})
 	}
 	return lacks

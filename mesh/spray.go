@@ -3,7 +3,10 @@ package mesh
 import (
 	"time"
 
+	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
+	"outrider/mesh/cla"
+	"outrider/mesh/identity"
 	"outrider/mesh/routing"
 )
 
@@ -13,12 +16,12 @@ const (
 )
 
 // copies is the replica budget of so many bytes that are written here now.
-func (m *Machine) copies(size uint64) uint8 {
+func (rt *router) copies(size uint64) uint8 {
 	around := 0
-	for _, p := range m.peers[1:] {
-		around += int(p.together.Lead(m.now.secs()))
+	for _, p := range rt.links.others() {
+		around += int(p.together.Lead(rt.env.now.secs()))
 	}
-	if routing.Lonely(m.readyLinks(), around) {
+	if routing.Lonely(rt.links.readyLinks(), around) {
 		return routing.LonelyCopies(int(min(size, 1<<30)))
 	}
 	return routing.Copies(int(min(size, 1<<30)))
@@ -29,21 +32,21 @@ func (e *entry) addReplicas(n uint8) { e.budget += min(n, ^e.budget) }
 
 // spreadSpray offers a large bundle to every neighbour that may get a
 // replica, and looks for its reader if none of them is it.
-func (m *Machine) spreadSpray(slot uint32) {
-	e := &m.idx.entries[slot]
-	m.queries.soon(m) // first: copies wait for it
-	for _, l := range m.slots {
-		if l == nil || !l.ready || e.has&l.bit != 0 {
+func (rt *router) spreadSpray(slot uint32) {
+	e := rt.idx.entry(slot)
+	rt.querySoon() // first: copies wait for it
+	for l := range rt.links.ready() {
+		if e.has&l.bit != 0 {
 			continue
 		}
-		st := m.standing(l, e)
+		st := rt.standing(l, e)
 		if _, _, ok := routing.Split(e.budget, st); !ok {
 			continue
 		}
 		if st.Reads && e.served() >= bundle.Immediate {
-			m.queueFor(l, slot)
+			rt.outbox.queueFor(l, slot)
 		} else {
-			m.offerLive(l, slot)
+			rt.outbox.offerLive(l, slot)
 		}
 	}
 }
@@ -51,45 +54,50 @@ func (m *Machine) spreadSpray(slot uint32) {
 // reserve takes a replica out of the budget, on disk, before it is sent:
 // after a crash there may be a replica too few or a bundle
 // twice, but never a replica too many and never none.
-func (m *Machine) reserve(l *link, o *outgoing, e *entry) {
-	give, keep, ok := routing.Split(e.budget, m.standing(l, e))
+func (tr *transfers) reserve(l *link, o *outgoing, e *entry) {
+	ls := tr.on(l)
+	give, keep, ok := routing.Split(e.budget, tr.router.standing(l, e))
 	if !ok {
 		return
 	}
 	o.give = give
 	e.has |= l.bit // it may be picked once more before it goes
 	if keep == e.budget {
-		l.reserved[o.level] = append(l.reserved[o.level], o) // it costs no replica
+		ls.reserved[o.level] = append(ls.reserved[o.level], o) // it costs no replica
 		return
 	}
 	e.budget = keep
 	o.spray = true
-	l.pledged++
-	m.commit(func(err error) { m.pledged(l, o, err) }, SetMeta{e.id, m.meta(o.at.slot)})
+	ls.pledged++
+	tr.idx.commit(func(err error) { tr.pledged(l, o, err) }, SetMeta{e.id, tr.idx.meta(o.at.slot)})
 }
 
-func (m *Machine) pledged(l *link, o *outgoing, err error) {
-	l.pledged--
-	l.dirty = true
-	if err != nil || m.links[l.id] != l {
-		if e := m.idx.at(o.at); e != nil && m.links[l.id] == l {
-			e.has &^= l.bit
-		}
-		m.refund(o)
+func (tr *transfers) pledged(l *link, o *outgoing, err error) {
+	if tr.links.get(l.id) != l { // the link has ended, and its slot may be in use again
+		tr.refund(o)
 		return
 	}
-	l.reserved[o.level] = append(l.reserved[o.level], o)
+	tr.on(l).pledged--
+	l.dirty = true
+	if err != nil {
+		if e := tr.idx.at(o.at); e != nil {
+			e.has &^= l.bit
+		}
+		tr.refund(o)
+		return
+	}
+	tr.on(l).reserved[o.level] = append(tr.on(l).reserved[o.level], o)
 }
 
 // refund puts back a replica that did not reach the neighbour.
-func (m *Machine) refund(o *outgoing) {
-	e := m.idx.at(o.at)
+func (tr *transfers) refund(o *outgoing) {
+	e := tr.idx.at(o.at)
 	if !o.spray || e == nil || e.state != held {
 		return
 	}
 	o.spray = false
 	e.addReplicas(o.give)
-	m.commit(func(error) {}, SetMeta{e.id, m.meta(o.at.slot)})
+	tr.idx.commit(func(error) {}, SetMeta{e.id, tr.idx.meta(o.at.slot)})
 }
 
 // await lets copies go at a time, whatever else lets some go before.
@@ -99,93 +107,302 @@ func (q *queryTable) await(at Time) {
 }
 
 // carries reports whether there are replicas of a bundle here to give away.
-func (m *Machine) carries(e *entry) bool { return e.budget > 0 && m.travels(e) }
+func (rt *router) carries(e *entry) bool { return e.budget > 0 && rt.travels(e) }
 
 // travels reports whether a bundle, or the leaves it names, goes to a few only.
-func (m *Machine) travels(e *entry) bool {
-	return e.state == held && !e.is(flagBack) && !m.cfg.Opsec && (m.idx.scope(e) == routing.Spray || e.kind == uint8(bundle.KindBlob))
+func (rt *router) travels(e *entry) bool {
+	return e.state == held && !e.is(flagBack) && !rt.env.cfg.Opsec && (rt.idx.scope(e) == routing.Spray || e.kind == uint8(bundle.KindBlob))
 }
 
 // spreadSoon lets copies go that waited for an answer.
-func (q *queryTable) spreadSoon(m *Machine) {
-	q.spread = min(q.spread, max(m.now, q.spreadAt.Add(spreadGap)))
+func (rt *router) spreadSoon() {
+	q := &rt.queries
+	q.spread = min(q.spread, max(rt.env.now, q.spreadAt.Add(spreadGap)))
 }
 
 // spreadCopies offers every neighbour what it may have now.
-func (m *Machine) spreadCopies() {
-	q := &m.queries
-	q.spread, q.spreadAt = never, m.now
-	if m.now < q.waits {
+func (rt *router) spreadCopies() {
+	q := &rt.queries
+	q.spread, q.spreadAt = never, rt.env.now
+	if rt.env.now < q.waits {
 		q.spread = q.waits
 	}
-	for _, l := range m.slots {
-		if l != nil {
-			m.offerReaders(l)
-		}
+	for l := range rt.links.all() {
+		rt.outbox.offerReaders(l)
 	}
-	m.inviteAll()
+	rt.inviteAll()
 }
 
 // standing is what is known of a neighbour that may get a copy.
-func (m *Machine) standing(l *link, e *entry) routing.Standing {
-	hash := m.tags.hash(m, e.tag)
-	s := routing.Standing{Reads: l.peer.serves(hash), OnPath: m.queries.way(m.now, e) == l.id, Stuck: m.freeCopy(l, e)}
+func (rt *router) standing(l *link, e *entry) routing.Standing {
+	hash := rt.tags.hash(e.tag)
+	s := routing.Standing{Reads: l.peer.serves(hash), OnPath: rt.queries.way(rt.env.now, e) == l.id, Stuck: rt.freeCopy(l, e)}
 	if s.Reads || s.OnPath || e.budget == 0 {
 		return s
 	}
-	if !m.routes(l) {
+	if !l.supports(featureRoute) {
 		return s // as between nodes of the first release: to whoever is met
 	}
-	s.Alone = m.alone(e)
-	s.With = l.peer.together.Lead(m.now.secs())
+	s.Alone = rt.alone(e)
+	s.With = l.peer.together.Lead(rt.env.now.secs())
 	// What is dear to find out is left out where it would change nothing.
-	if s.Peer = l.carry.leads[hash]; s.Peer > 0 {
-		s.Own = m.leadTo(hash)
+	if s.Peer = rt.on(l).leads[hash]; s.Peer > 0 {
+		s.Own = rt.leadTo(hash)
 	}
 	if _, _, ok := routing.Split(e.budget, s); ok {
-		s.Wait = m.awaits(e)
+		s.Wait = rt.awaits(e)
 	}
 	return s
 }
 
 // alone reports whether a bundle was written here and no other node has a copy. Of a
 // file, who has taken the bundle has no leaves yet.
-func (m *Machine) alone(e *entry) bool {
+func (rt *router) alone(e *entry) bool {
 	if !e.is(flagOwn) || e.kind != uint8(bundle.KindBlob) {
 		return e.is(flagOwn) && e.replicas == 0
 	}
-	st := m.blobs.byRoot[m.blobs.bySlot[m.idx.find(e.id)]]
-	return st != nil && e.budget >= m.blobCopies(&st.desc)
+	d := rt.files.descriptor(rt.idx.find(e.id))
+	return d != nil && e.budget >= rt.blobCopies(d)
 }
 
 // awaits reports whether a copy should wait: for the answer to a query that was sent or
 // goes in a moment, or since a neighbour reads it or knows the way. Who only says so
 // cannot hold it up for long.
-func (m *Machine) awaits(e *entry) bool {
-	q := &m.queries
-	known := q.way(m.now, e) != 0
+func (rt *router) awaits(e *entry) bool {
+	q := &rt.queries
+	known := q.way(rt.env.now, e) != 0
 	switch {
-	case q.askedLately(m.now, e.flow()):
-		if m.now < q.asked[e.flow()].at.Add(m.queryWait()) {
+	case q.askedLately(rt.env.now, flowOf(e)):
+		if rt.env.now < q.asked[flowOf(e)].at.Add(rt.queryWait()) {
 			return true
 		}
-	case !known && q.next <= m.now.Add(queryDelay):
+	case !known && q.next <= rt.env.now.Add(queryDelay):
 		return true
 	}
-	return m.now.secs()-e.stored < uint32(pathTrust/time.Second) && (known || m.readByPeer(e))
+	return rt.env.now.secs()-e.stored < uint32(pathTrust/time.Second) && (known || rt.readByPeer(e))
 }
 
 // stuck reports whether a bundle does not get to a reader who is in reach.
-func (m *Machine) stuck(e *entry) bool { return lately(m.queries.stuck, e.errand(), m.now, stuckLife) }
+func (rt *router) stuck(e *entry) bool {
+	return lately(rt.queries.stuck, errandOf(e), rt.env.now, stuckLife)
+}
 
-func (m *Machine) readByPeer(e *entry) bool {
-	hash := m.tags.hash(m, e.tag)
-	for _, l := range m.slots {
-		// Who takes everything may be a gateway with no reader behind it, and whom it
-		// came from reads it as its author.
-		if l != nil && l.ready && !l.peer.allTags && (e.ingress == 0 || l.peer.index != e.ingress) && l.peer.serves(hash) && !m.writes(l.peer, hash) {
+func (rt *router) readByPeer(e *entry) bool {
+	hash := rt.tags.hash(e.tag)
+	for l := range rt.links.ready() {
+		// A node that takes everything may be a gateway without a recipient, and the bundle's
+		// source serves the tag as its author.
+		if !l.peer.allTags && (e.ingress == 0 || l.peer.index != e.ingress) && l.peer.serves(hash) && !rt.writes(l.peer, hash) {
 			return true
 		}
 	}
 	return false
+}
+
+// A router decides which neighbours get a bundle, and queues it for them in the outbox.
+type router struct {
+	env    *env
+	links  *linkTable
+	idx    *index
+	tags   *served
+	outbox *outbox
+	files  *blobTable
+
+	queries  queryTable
+	direct   directTable
+	near     map[uint32]routing.Lead // this node's leads by tag hash, cached for one step
+	upstream []identity.NodeID       // the next hops to gateways
+	perLink  [maxLinks]*carryLink
+}
+
+// newRouter returns a router that knows no paths.
+func newRouter(e *env, links *linkTable, idx *index, tags *served, out *outbox, files *blobTable) *router {
+	return &router{
+		env: e, links: links, idx: idx, tags: tags, outbox: out, files: files,
+		queries: newQueryTable(), direct: newDirectTable(), near: map[uint32]routing.Lead{},
+	}
+}
+
+func (rt *router) on(l *link) *carryLink { return rt.perLink[l.slot] }
+
+// beginStep discards what was cached during the previous step.
+func (rt *router) beginStep() { clear(rt.near) }
+
+// linkUp creates the state of a new link.
+func (rt *router) linkUp(l *link) {
+	rt.perLink[l.slot] = &carryLink{asked: map[uint32]Time{}, leads: map[uint32]routing.Lead{}, invited: map[ref]invitation{}, here: map[ref]bool{}}
+}
+
+// linkReady sends what waited for the neighbour, and schedules path queries.
+func (rt *router) linkReady(l *link) {
+	rt.directUp(l.peer)
+	rt.querySoon()
+}
+
+// linkDown ends the paths and direct deliveries that used a link.
+func (rt *router) linkDown(l *link) {
+	rt.queries.linkDown(l.id)
+	rt.directDown(l.peer)
+	rt.perLink[l.slot] = nil
+}
+
+// tagsAdded offers a neighbour the bundles for its tags, and forwards the open queries that
+// it may be able to answer.
+func (rt *router) tagsAdded(l *link) {
+	rt.outbox.offerReaders(l)
+	for _, f := range rt.queries.openFor(rt.env.now, l.peer) {
+		l.send(f)
+	}
+}
+
+// handle processes a routing frame, and reports whether it was one.
+func (rt *router) handle(l *link, f Frame) bool {
+	switch f := f.(type) {
+	case queryFrame:
+		rt.receivedQuery(l, f)
+	case pathFrame:
+		rt.receivedPath(l, f)
+	case leadsFrame:
+		rt.receivedLeads(l, f)
+	case carryFrame:
+		rt.receivedCarry(l, f)
+	default:
+		return false
+	}
+	return true
+}
+
+// nextAlarm returns when the router's earliest timer is due.
+func (rt *router) nextAlarm() Time { return min(rt.queries.next, rt.queries.spread, rt.direct.next) }
+
+// wake sends the path queries and replicas that are due.
+func (rt *router) wake() {
+	if rt.env.now >= rt.queries.next {
+		rt.askPaths()
+	}
+	if rt.env.now >= rt.queries.spread {
+		rt.spreadCopies()
+	}
+}
+
+// purged updates the routing state of a bundle whose tombstone is now on disk. from is the
+// neighbour that sent the purge record, or nil.
+func (rt *router) purged(slot uint32, from *peer) {
+	e := rt.idx.entry(slot)
+	rt.purgedBack(slot, from)
+	rt.forgetAuthor(e)
+	delete(rt.queries.heard, errandOf(e))
+}
+
+// forgetLeads discards a link's leads, whose tag hashes a new generation invalidates.
+func (rt *router) forgetLeads(l *link) {
+	clear(rt.on(l).asked)
+	clear(rt.on(l).leads)
+}
+
+// replicasShared records that both ends of a link now hold replicas of a bundle, so that
+// an invitation would be declined.
+func (rt *router) replicasShared(l *link, at ref) {
+	if inv := rt.on(l).invited[at]; inv.again != never {
+		inv.again = rt.env.now.Add(refusedFor)
+		rt.on(l).invited[at] = inv
+	}
+}
+
+// FileFetched accepts the invitation for which a file was downloaded.
+func (rt *router) FileFetched(l *link, slot uint32) {
+	rt.on(l).here[rt.idx.ref(slot)] = true
+	l.send(carryFrame{rt.idx.entry(slot).id, carryHere})
+}
+
+// FileComplete starts routing a file that can now be passed on.
+func (rt *router) FileComplete(slot uint32) {
+	e := rt.idx.entry(slot)
+	if rt.carries(e) {
+		rt.querySoon()
+	}
+	if rt.stuck(e) || len(rt.upstream) > 0 {
+		rt.spreadSoon()
+	}
+}
+
+// FileRescheduled ends the direct delivery of a file that a schedule now restricts.
+func (rt *router) FileRescheduled(slot uint32, restricted bool) {
+	if restricted && rt.direct.bySlot[slot] != nil {
+		rt.release(slot)
+	}
+}
+
+// ScheduleApplied looks for carriers again, which the new schedule may allow.
+func (rt *router) ScheduleApplied() { rt.querySoon() }
+
+// setUpstream names the neighbours that are gateways or lead to one.
+func (rt *router) setUpstream(peers []identity.NodeID) {
+	rt.upstream = peers
+	rt.spreadSoon()
+}
+
+// sendDirect starts the direct delivery of a submitted bundle, if all of its recipients' nodes
+// are linked or being dialled.
+func (rt *router) sendDirect(slot uint32, file *blob.Descriptor, nodes []identity.NodeID, dialled bool) {
+	e := rt.idx.entry(slot)
+	if !rt.mayGoDirect(e) || len(nodes) == 0 || rt.files.ruled(file) {
+		return
+	}
+	d, wait := &direct{at: rt.idx.ref(slot)}, lanWait
+	for _, id := range nodes {
+		if id == rt.env.cfg.Self {
+			continue
+		}
+		l := rt.links.linkTo(id)
+		if l == nil && !dialled || l != nil && !takesDirect(l) {
+			return
+		}
+		if l == nil || l.info.Class != cla.LAN {
+			wait = farWait
+		}
+		d.ends = append(d.ends, directEnd{node: id})
+	}
+	if !e.is(flagArchive) || rt.archivedBy(e, d) {
+		rt.beginDirect(d, wait)
+	}
+}
+
+// receiveDirect withholds a received bundle from other neighbours if its sender does.
+func (rt *router) receiveDirect(slot uint32, l *link, h transferHead) {
+	if rt.mayGoDirect(rt.idx.entry(slot)) && rt.marked(l, h) {
+		rt.beginDirect(&direct{at: rt.idx.ref(slot), ends: []directEnd{{node: l.peer.id, sent: true, has: true}}}, farWait+giverFirst)
+	}
+}
+
+func (rt *router) mayGoDirect(e *entry) bool {
+	return !rt.env.cfg.Opsec && e.kind != uint8(bundle.KindControl) && len(rt.direct.bySlot) < maxDirect
+}
+
+func (rt *router) beginDirect(d *direct, wait time.Duration) {
+	rt.env.count.Direct++
+	rt.idx.entry(d.at.slot).set(flagBack, true)
+	rt.direct.bySlot[d.at.slot] = d
+	rt.await(d, wait)
+}
+
+// stored settles the arrival number of a bundle that was just written. In a direct delivery
+// that is deferred, so that no neighbour's cursor passes a bundle that it was not offered.
+func (rt *router) stored(slot uint32) {
+	e := rt.idx.entry(slot)
+	if d := rt.direct.bySlot[slot]; d != nil && e.state == pending {
+		d.seq = e.seq
+	} else {
+		rt.idx.landed(e.seq)
+	}
+}
+
+// awaitedNode returns the first node that has not acknowledged a bundle in direct delivery.
+func (rt *router) awaitedNode(slot uint32) (identity.NodeID, bool) {
+	for _, end := range rt.direct.bySlot[slot].ends {
+		if !end.has {
+			return end.node, true
+		}
+	}
+	return identity.NodeID{}, false
 }

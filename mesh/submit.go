@@ -10,185 +10,170 @@ import (
 )
 
 // submitted takes a bundle made on this node.
-func (m *Machine) submitted(in Submitted) {
-	a := &arrival{
-		head: transferHead{
-			ID: in.ID, Hop: in.Hop, Header: in.Header, PayloadHash: in.PayloadHash, Size: in.Size, Blob: in.Blob,
-		},
-		token: in.Token, req: in.Req, opts: in.Options, dialled: in.Dialled, peer: m.peers[0],
-	}
-	if err := m.acceptable(a); err != nil {
-		m.free(in.Token)
-		m.emit(Reply{in.Req, err})
+func (cu *custodian) submitted(a *arrival) {
+	a.peer = cu.links.peer(0)
+	if err := cu.acceptable(a); err != nil {
+		cu.env.free(a.token)
+		cu.env.emit(Reply{a.req, err})
 		return
 	}
-	if m.idx.scope(&entry{header: in.Header.Precedence, kind: kindByte(in.Header.Kind), size: uint32(in.Size)}) == routing.Spray {
-		a.head.Hop.Budget = min(in.Options.Budget, bundle.MaxBudget)
+	if cu.idx.scope(&entry{header: a.head.Header.Precedence, kind: kindByte(a.head.Header.Kind), size: uint32(a.head.Size)}) == routing.Spray {
+		a.head.Hop.Budget = min(a.opts.Budget, bundle.MaxBudget)
 		if a.head.Hop.Budget == 0 {
-			a.head.Hop.Budget = m.copies(uint64(in.Size))
+			a.head.Hop.Budget = cu.router.copies(uint64(a.head.Size))
 		}
 	}
-	if in.Blob != nil {
-		if a.head.Hop.Budget = 0; !m.cfg.Opsec {
-			a.head.Hop.Budget = m.copies(in.Blob.Length)
+	if a.head.Blob != nil {
+		if a.head.Hop.Budget = 0; !cu.env.cfg.Opsec {
+			a.head.Hop.Budget = cu.router.copies(a.head.Blob.Length)
 		}
 	}
-	m.proceed(a)
+	cu.proceed(a)
 }
 
-func (m *Machine) acceptable(a *arrival) error {
+func (cu *custodian) acceptable(a *arrival) error {
 	h := a.head
 	switch {
-	case h.Header.Kind != bundle.KindControl && h.Header.Lifetime > m.lim.Ceiling:
+	case h.Header.Kind != bundle.KindControl && h.Header.Lifetime > cu.env.lim.Ceiling:
 		return ErrLifetime
-	case h.Hop.Age >= m.life(h.Header):
+	case h.Hop.Age >= cu.env.life(h.Header):
 		return ErrLifetime
-	case m.idx.collides(h.ID):
-		m.drop(DropCollision)
+	case cu.idx.collides(h.ID):
+		cu.env.drop(DropCollision)
 		return ErrExists
 	}
-	if slot := m.idx.find(h.ID); slot != 0 && !m.idx.entries[slot].wanted() {
+	if slot := cu.idx.find(h.ID); slot != 0 && !cu.idx.entry(slot).wanted() {
 		return ErrExists
 	}
 	return nil
 }
 
 // consumedAsked marks bundles as handed over: they are not announced again.
-func (m *Machine) consumedAsked(in ConsumedAsked) {
+func (cu *custodian) consumedAsked(req uint64, ids []bundle.ID) {
 	var ops []Op
 	var marked []ref
 	control := false
-	for _, id := range in.IDs {
-		slot := m.idx.find(id)
+	for _, id := range ids {
+		slot := cu.idx.find(id)
 		if slot == 0 {
 			continue // purged or expired meanwhile: there is nothing to announce
 		}
-		e := &m.idx.entries[slot]
+		e := cu.idx.entry(slot)
 		control = control || e.kind == uint8(bundle.KindControl)
 		// What was evicted stays wanted: the caller may have come too late to read it.
 		if e.is(flagConsumed) || e.state != held && !(e.state == purged && e.is(flagKept)) {
 			continue
 		}
 		e.set(flagConsumed, true)
-		marked = append(marked, m.idx.ref(slot))
-		ops = append(ops, SetMeta{id, m.meta(slot)})
+		marked = append(marked, cu.idx.ref(slot))
+		ops = append(ops, SetMeta{id, cu.meta(slot)})
 	}
 	if control {
-		m.rejudge() // what waited for this object may be judged now
+		cu.rejudge() // what waited for this object may be judged now
 	}
 	if len(ops) == 0 {
-		m.emit(Reply{in.Req, nil})
+		cu.env.emit(Reply{req, nil})
 		return
 	}
-	m.commit(func(err error) {
+	cu.idx.commit(func(err error) {
 		for _, r := range marked {
-			if e := m.idx.at(r); err != nil && e != nil {
+			if e := cu.idx.at(r); err != nil && e != nil {
 				e.set(flagConsumed, false)
 			}
 		}
-		m.emit(Reply{in.Req, err})
+		cu.env.emit(Reply{req, err})
 	}, ops...)
 }
 
 const (
-	watchLoud  = 1 // told to neighbours
-	watchQuiet = 2 // watched only here
+	watchLoud    = 1 // told to neighbours
+	watchQuiet   = 2 // watched only here
+	watchArchive = 4 // of a compliance reader: kept although purged
 )
 
-// served is what this node delivers.
+// A served holds the tags that this node delivers, and what each neighbour knows of them.
 type served struct {
-	tags map[identity.Tag]uint8
-	told []uint32 // their hashes, sorted
-	all  bool     // too many to tell: neighbours are to send everything
+	env   *env
+	links *linkTable
+	idx   *index
 
-	archive bool   // some are a compliance reader's
-	version uint64 // of told; 0 if nothing was ever told
-	begun   bool   // something was watched: control objects were announced
+	modes   map[identity.Tag]uint8
+	told    []uint32 // the advertised hashes, ascending
+	all     bool     // neighbours are asked for everything
+	archive bool     // some tags are an archive user's
+	version uint64   // of the advertisement; 0 if there never was one
+	begun   bool     // a tag has been watched
+	perLink [maxLinks]*tagsLink
 }
 
-func newServed() served { return served{tags: map[identity.Tag]uint8{}} }
-
-func (s *served) watched(t identity.Tag) bool { return s.tags[t] != 0 }
-
-// hash is how a tag is told to neighbours: the upper half of SipHash-2-4
-// under the network's salt.
-func (s *served) hash(m *Machine, t identity.Tag) uint32 {
-	return uint32(m.cfg.Salt.Hash(t[:]) >> 32)
+// newServed returns a list without tags.
+func newServed(e *env, links *linkTable, idx *index) *served {
+	w := &served{env: e, links: links, idx: idx, modes: map[identity.Tag]uint8{}}
+	if e.cfg.ReadsAll {
+		w.all, w.version = true, 1
+	}
+	return w
 }
 
-// watched changes what is delivered here and announces what waited for it.
+// watched reports whether bundles with a tag are delivered here.
+func (w *served) watched(t identity.Tag) bool { return w.modes[t] != 0 }
+
+// hash returns a tag as it is advertised: the upper half of its SipHash-2-4 under the
+// network's salt.
+func (w *served) hash(t identity.Tag) uint32 { return uint32(w.env.cfg.Salt.Hash(t[:]) >> 32) }
+
+// watched changes the tags that are delivered here, and delivers what waited for them.
 func (m *Machine) watched(in Watched) {
 	if in.Archive {
-		m.watchedArchive(in)
+		m.tags.watchedArchive(in.Add)
+		m.custody.deliverKept()
 		return
 	}
-	kind := uint8(watchLoud)
-	if in.Quiet {
-		kind = watchQuiet
-	}
-	for _, t := range in.Remove {
-		if m.tags.tags[t] &^= kind | watchArchive; m.tags.tags[t] == 0 {
-			delete(m.tags.tags, t)
-		}
-	}
-	added := make(map[identity.Tag]bool, len(in.Add))
-	for _, t := range in.Add {
-		m.tags.tags[t] |= kind
-		added[t] = true
-	}
-	if len(added) > 0 {
-		for slot, e := range m.idx.all() {
-			if added[e.tag] || !m.tags.begun && e.kind == uint8(bundle.KindControl) {
-				m.deliver(slot)
-				m.fetch(slot)
-			}
-		}
-		m.tags.begun = true
-	}
-	if !in.Quiet && !m.cfg.Opsec {
-		m.retell()
+	first := m.tags.update(in.Add, in.Remove, in.Quiet)
+	m.custody.deliverTags(in.Add, first)
+	if !in.Quiet && !m.env.cfg.Opsec {
+		m.tags.retell()
 	}
 }
 
 // retell works out what neighbours are to know of the served tags. A set too
 // large to tell is told as "everything", which costs bytes and loses nothing.
-func (m *Machine) retell() {
+func (w *served) retell() {
 	var hashes []uint32
-	for t, kind := range m.tags.tags { // order does not matter: sorted below
+	for t, kind := range w.modes { // order does not matter: sorted below
 		if kind&watchLoud != 0 {
-			hashes = append(hashes, m.tags.hash(m, t))
+			hashes = append(hashes, w.hash(t))
 		}
 	}
 	slices.Sort(hashes)
 	hashes = slices.Compact(hashes)
-	all := m.cfg.ReadsAll || len(hashes) > reconcile.MaxRice
+	all := w.env.cfg.ReadsAll || len(hashes) > reconcile.MaxRice
 	if all {
 		hashes = nil
 	}
-	if all == m.tags.all && slices.Equal(hashes, m.tags.told) {
+	if all == w.all && slices.Equal(hashes, w.told) {
 		return
 	}
-	m.tags.told, m.tags.all = hashes, all
-	m.tags.version++
-	for _, l := range m.slots {
-		if l != nil && l.ready {
-			m.tellTags(l)
-		}
+	w.told, w.all = hashes, all
+	w.version++
+	for l := range w.links.ready() {
+		w.tellTags(l)
 	}
 }
 
 // tellTags sends what a neighbour does not know of the served tags.
-func (m *Machine) tellTags(l *link) {
-	if l.tagsVersion == m.tags.version {
+func (w *served) tellTags(l *link) {
+	ls := w.on(l)
+	if ls.tagsVersion == w.version {
 		return
 	}
-	add, remove := difference(l.tagsTold, m.tags.told)
-	f := tagsFrame{All: m.tags.all, Archive: m.tags.archive, Add: add, Remove: remove}
-	if l.tagsVersion == 0 || len(add)+len(remove) > len(m.tags.told) {
-		f.Replace, f.Add, f.Remove = true, m.tags.told, nil
+	add, remove := difference(ls.tagsTold, w.told)
+	f := tagsFrame{All: w.all, Archive: w.archive, Add: add, Remove: remove}
+	if ls.tagsVersion == 0 || len(add)+len(remove) > len(w.told) {
+		f.Replace, f.Add, f.Remove = true, w.told, nil
 	}
-	l.tagsTold, l.tagsVersion = m.tags.told, m.tags.version
-	m.send(l, f)
+	ls.tagsTold, ls.tagsVersion = w.told, w.version
+	l.send(f)
 }
 
 // difference returns what is only in new and what is only in old, both of
@@ -208,7 +193,7 @@ func difference(old, new []uint32) (add, remove []uint32) {
 }
 
 // receivedTags takes what a neighbour serves, and offers it what it reads.
-func (m *Machine) receivedTags(l *link, f tagsFrame) {
+func (w *served) receivedTags(l *link, f tagsFrame) {
 	p := l.peer
 	if f.Replace {
 		p.tags = nil
@@ -221,10 +206,6 @@ func (m *Machine) receivedTags(l *link, f tagsFrame) {
 	}
 	p.setTags(merged)
 	p.archive = f.Archive
-	l.forgetKept() // what was offered in vain may be wanted now
-	if f.All || len(f.Add) > 0 {
-		l.metReader(m)
-	}
 }
 
 func only(set, without []uint32) []uint32 {

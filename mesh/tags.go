@@ -2,7 +2,10 @@ package mesh
 
 import (
 	"encoding/binary"
+	"maps"
+	"slices"
 
+	"outrider/mesh/identity"
 	"outrider/mesh/reconcile"
 )
 
@@ -19,37 +22,81 @@ func tagsDigest(salt reconcile.Salt, hashes []uint32, all, archive bool) uint32 
 	return uint32(salt.Hash(b))
 }
 
-// recalls reports whether both ends of a link remember each other's tags.
-func (l *link) recalls(m *Machine) bool { return l.remote.Features&m.features()&featureRecall != 0 }
+// tagsLink is what was advertised on one link.
+type tagsLink struct {
+	tagsTold    []uint32
+	tagsVersion uint64
+	mayKeep     bool // the neighbour offered something that the archive here may turn out to lack
+}
 
-// greetTags tells a new neighbour what is served here. One that was told the same on
-// its last link has the word first.
-func (l *link) greetTags(m *Machine) {
-	if !m.cfg.Opsec && l.peer.toldTags != m.tags.version {
-		m.tellTags(l)
+func (w *served) on(l *link) *tagsLink { return w.perLink[l.slot] }
+
+// update adds and removes tags, and reports whether the first tag ever was added.
+// Neighbours learn of the change at the next Advertise.
+func (w *served) update(add, remove []identity.Tag, quiet bool) (first bool) {
+	mode := uint8(watchLoud)
+	if quiet {
+		mode = watchQuiet
+	}
+	for _, t := range remove {
+		if w.modes[t] &^= mode | watchArchive; w.modes[t] == 0 {
+			delete(w.modes, t)
+		}
+	}
+	for _, t := range add {
+		w.modes[t] |= mode
+	}
+	first = !w.begun && len(add) > 0
+	w.begun = w.begun || first
+	return first
+}
+
+// public reports whether neighbours may know that a tag is delivered here.
+func (w *served) public(t identity.Tag) bool { return w.modes[t]&watchLoud != 0 }
+
+// list returns all watched tags, in no order.
+func (w *served) list() []identity.Tag { return slices.Collect(maps.Keys(w.modes)) }
+
+// linkUp advertises the tags on a new link, unless the neighbour may remember them.
+func (w *served) linkUp(l *link) {
+	w.perLink[l.slot] = &tagsLink{}
+	if !w.env.cfg.Opsec && l.peer.toldTags != w.version {
+		w.tellTags(l)
 	}
 }
 
-// recallTags goes by what both ends remember, when the neighbour's STATE has come.
-func (l *link) recallTags(m *Machine) {
-	p := l.peer
-	if l.recalls(m) && m.agrees(l) {
-		if l.tagsVersion == 0 && l.remote.KnownTags == tagsDigest(m.cfg.Salt, m.tags.told, m.tags.all, m.tags.archive) {
-			l.tagsTold, l.tagsVersion = m.tags.told, m.tags.version
-		}
-		if p.allTags || len(p.tags) > 0 {
-			l.metReader(m)
-		}
+// recall takes the tags as advertised if the neighbour's STATE shows that it remembers them.
+// It reports whether this node remembers tags of the neighbour.
+func (w *served) recall(l *link) bool {
+	ls := w.on(l)
+	if !l.supports(featureRecall) || !l.agrees() {
+		return false
 	}
-	if !m.cfg.Opsec {
-		m.tellTags(l)
+	if ls.tagsVersion == 0 && l.remote.KnownTags == tagsDigest(w.env.cfg.Salt, w.told, w.all, w.archive) {
+		ls.tagsTold, ls.tagsVersion = w.told, w.version
+	}
+	return l.peer.allTags || len(l.peer.tags) > 0
+}
+
+// linkDown records which version of the tags the neighbour will remember.
+func (w *served) linkDown(l *link) {
+	if l.supports(featureRecall) {
+		l.peer.toldTags = w.on(l).tagsVersion
+	}
+	w.perLink[l.slot] = nil
+}
+
+// readvertise sends the tags under a new generation's salt.
+func (w *served) readvertise() {
+	if w.begun && !w.env.cfg.Opsec {
+		w.retell()
 	}
 }
 
-// metReader follows when a neighbour is known to serve some tags.
-func (l *link) metReader(m *Machine) {
-	m.offerReaders(l)
-	for _, f := range m.queries.openFor(m.now, l.peer) {
-		m.send(l, f)
-	}
+// hasArchive reports whether this node serves an archive user.
+func (w *served) hasArchive() bool { return w.archive }
+
+// noteOffer remembers a neighbour whose offer the archive may need repeated.
+func (w *served) noteOffer(l *link, short uint64) {
+	w.on(l).mayKeep = w.on(l).mayKeep || w.mayLack(short)
 }

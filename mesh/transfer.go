@@ -12,106 +12,105 @@ import (
 
 // queueFor lets a bundle or tombstone wait for a link. A full queue forgets
 // it: the next reconciliation finds it again.
-func (m *Machine) queueFor(l *link, slot uint32) {
-	e := &m.idx.entries[slot]
+func (ob *outbox) queueFor(l *link, slot uint32) {
+	ls := ob.on(l)
+	e := ob.idx.entry(slot)
 	level := routing.LevelOf(e.served(), e.is(flagUrgent))
-	if len(l.queue[level]) >= maxQueued {
-		l.respray = l.respray || m.idx.scope(e) == routing.Spray
+	if len(ls.queue[level]) >= maxQueued {
+		ls.respray = ls.respray || ob.idx.scope(e) == routing.Spray
 		return
 	}
-	reads := l.peer.serves(m.tags.hash(m, e.tag))
-	left := time.Duration(e.left(m.now)) * time.Second
+	reads := l.peer.serves(ob.tags.hash(e.tag))
+	left := time.Duration(e.left(ob.env.now)) * time.Second
 	size := int(e.size)
-	if e.state != purged && m.channels.flagged(slot, bundle.FlagReceipt) {
+	if e.state != purged && ob.idx.flagged(slot, bundle.FlagReceipt) {
 		reads, size = false, 2*routing.FloodMax // behind every text
 	}
-	l.queue[level].push(ranked{routing.Rank(reads, e.state == purged, size, left, e.seq), m.idx.ref(slot)})
+	ls.queue[level].push(ranked{routing.Rank(reads, e.state == purged, size, left, e.seq), ob.idx.ref(slot)})
 	l.dirty = true
 }
 
 // pump sends as long as the window is open: FLASH, then what reconciles, then
 // by precedence, then leaves.
 func (m *Machine) pump(l *link) {
-	if !l.ready {
-		return
-	}
-	before := l.sent
+	before := l.framesSent()
 	for l.flashRoom() {
-		if m.sendLevel(l, routing.LevelFlash) {
-			l.alert = m.now.Add(alertFor)
+		if m.transfer.sendLevel(l, routing.LevelFlash) {
+			l.noteFlash()
 			continue
 		}
 		if !l.room() || !m.sendNext(l) {
 			break
 		}
 	}
-	l.gather.answer = l.gather.answer || l.sent != before && len(l.acks) > 0
-	m.noteQuiet(l)
+	if l.framesSent() != before {
+		l.piggybackAcks()
+	}
+	m.recon.noteQuiet(l)
 }
 
 func (m *Machine) sendNext(l *link) bool {
-	if m.sendControl(l) {
+	if m.recon.sendControl(l) {
 		return true
 	}
 	for level := routing.LevelUrgent; level < routing.Levels; level++ {
-		if m.sendLevel(l, level) {
+		if m.transfer.sendLevel(l, level) {
 			return true
 		}
 	}
-	return m.sendLeaf(l)
+	return m.files.sendLeaf(l)
 }
 
 // sendControl sends one frame of a reconciliation.
-func (m *Machine) sendControl(l *link) bool {
-	if len(l.ctl) > 0 {
-		m.sendCounted(l, appendFrame(nil, l.ctl[0]), nil, 0, loadOf{})
-		l.ctl = l.ctl[1:]
+func (rc *reconciler) sendControl(l *link) bool {
+	ls := rc.on(l)
+	if len(ls.ctl) > 0 {
+		l.sendCounted(appendFrame(nil, ls.ctl[0]), nil, 0, loadOf{})
+		ls.ctl = ls.ctl[1:]
 		return true
 	}
-	return m.sendOffer(l)
+	return rc.sendOffer(l)
 }
 
 // sendLevel sends one frame of a level: the rest of what is begun, or the
 // next that waits.
-func (m *Machine) sendLevel(l *link, level routing.Level) bool {
-	if o := l.active[level]; o != nil {
-		return m.sendMore(l, o)
+func (tr *transfers) sendLevel(l *link, level routing.Level) bool {
+	ls := tr.on(l)
+	if o := ls.active[level]; o != nil {
+		return tr.sendMore(l, o)
 	}
-	if len(l.unacked) >= maxUnacked {
+	if len(ls.unacked) >= maxUnacked {
 		return false
 	}
-	if m.sendReserved(l, level) {
+	if tr.sendReserved(l, level) {
 		return true
 	}
-	for m.refill(l, level) && l.pledged < maxReserving {
-		at := l.queue[level].pop().at
-		if l.kept[at] == keptPicked {
-			l.kept[at] = keptDone
-		}
-		e := m.idx.at(at)
-		if e == nil || e.has&l.bit != 0 || e.left(m.now) <= 0 {
+	for tr.outbox.refill(l, level) && ls.pledged < maxReserving {
+		at := tr.outbox.pop(l, level)
+		e := tr.idx.at(at)
+		if e == nil || e.has&l.bit != 0 || e.left(tr.env.now) <= 0 {
 			continue
 		}
 		o := &outgoing{at: at, id: e.id, level: level, size: int(e.size)}
 		switch {
-		case e.state == purged && l.kept[at] == keptDone && e.is(flagKept):
-			m.sendBundle(l, o, e)
+		case e.state == purged && tr.outbox.keptPicked(l, at) && e.is(flagKept):
+			tr.sendBundle(l, o, e)
 			return true
 		case e.state == purged:
-			m.sendPurge(l, o, e)
+			tr.sendPurge(l, o, e)
 			return true
 		case e.state != held:
 		case e.is(flagBack):
-			o.give = m.mark(e)
-			m.sendBundle(l, o, e)
+			o.give = tr.router.mark(e)
+			tr.sendBundle(l, o, e)
 			return true
-		case m.idx.scope(e) == routing.Spray:
-			if m.reserve(l, o, e); m.sendReserved(l, level) {
+		case tr.idx.scope(e) == routing.Spray:
+			if tr.reserve(l, o, e); tr.sendReserved(l, level) {
 				return true
 			}
 		default:
 			o.give = 0
-			m.sendBundle(l, o, e)
+			tr.sendBundle(l, o, e)
 			return true
 		}
 	}
@@ -119,109 +118,101 @@ func (m *Machine) sendLevel(l *link, level routing.Level) bool {
 }
 
 // sendReserved begins the next replica that may go.
-func (m *Machine) sendReserved(l *link, level routing.Level) bool {
-	for len(l.reserved[level]) > 0 {
-		o := l.reserved[level][0]
-		l.reserved[level] = l.reserved[level][1:]
-		if e := m.idx.at(o.at); e != nil && e.state == held {
-			m.sendBundle(l, o, e)
+func (tr *transfers) sendReserved(l *link, level routing.Level) bool {
+	ls := tr.on(l)
+	for len(ls.reserved[level]) > 0 {
+		o := ls.reserved[level][0]
+		ls.reserved[level] = ls.reserved[level][1:]
+		if e := tr.idx.at(o.at); e != nil && e.state == held {
+			tr.sendBundle(l, o, e)
 			return true
 		}
 	}
 	return false
 }
 
-func (m *Machine) number(l *link, o *outgoing, e *entry) {
-	l.num++
-	o.num = l.num
-	l.unacked[o.num] = o
+func (tr *transfers) number(l *link, o *outgoing, e *entry) {
+	ls := tr.on(l)
+	ls.num++
+	o.num = ls.num
+	ls.unacked[o.num] = o
 	e.has |= l.bit
-	m.count.Sent++
+	tr.env.count.Sent++
 }
 
-func (m *Machine) sendPurge(l *link, o *outgoing, e *entry) {
+func (tr *transfers) sendPurge(l *link, o *outgoing, e *entry) {
 	o.purged = true
-	m.number(l, o, e)
+	tr.number(l, o, e)
 	head := appendNum([]byte{typePurge}, o.num)
-	m.sendCounted(l, head, LoadTombstone{ID: e.id, Age: e.age(m.now)}, 0, loadOf{num: o.num})
+	l.sendCounted(head, LoadTombstone{ID: e.id, Age: e.age(tr.env.now)}, 0, loadOf{num: o.num})
 }
 
 // sendBundle begins a transfer: in one frame if it fits, at the offset the
 // neighbour told if it has a part.
-func (m *Machine) sendBundle(l *link, o *outgoing, e *entry) {
-	m.number(l, o, e)
+func (tr *transfers) sendBundle(l *link, o *outgoing, e *entry) {
+	ls := tr.on(l)
+	tr.number(l, o, e)
 	chunk := l.chunk()
-	o.next = min(l.hints[o.id], o.size)
-	delete(l.hints, o.id)
+	o.next = min(ls.hints[o.id], o.size)
+	delete(ls.hints, o.id)
 	if o.next == o.size {
 		o.next = 0
 	}
-	load := LoadBundle{ID: o.id, Num: o.num, Age: e.age(m.now), Budget: o.give, Offset: o.next}
+	load := LoadBundle{ID: o.id, Num: o.num, Age: e.age(tr.env.now), Budget: o.give, Offset: o.next}
 	if o.size <= chunk && o.next == 0 {
 		o.next, load.End = o.size, o.size
-		m.sendCounted(l, nil, load, o.size, loadOf{num: o.num})
+		l.sendCounted(nil, load, o.size, loadOf{num: o.num})
 		return
 	}
 	load.Begin, load.End = true, min(o.next+chunk, o.size)
-	m.sendCounted(l, nil, load, load.End-load.Offset, loadOf{num: o.num})
-	o.begun, o.next = true, load.End
+	l.sendCounted(nil, load, load.End-load.Offset, loadOf{num: o.num})
+	o.next = load.End
 	if o.next < o.size {
-		l.active[o.level] = o
+		ls.active[o.level] = o
 	}
 }
 
-func (m *Machine) sendMore(l *link, o *outgoing) bool {
-	e := m.idx.at(o.at)
-	if e == nil || !e.onDisk() || e.state == purged && l.kept[o.at] < keptPicked {
-		l.active[o.level] = nil
-		delete(l.unacked, o.num)
-		m.send(l, abortFrame{o.num})
+func (tr *transfers) sendMore(l *link, o *outgoing) bool {
+	ls := tr.on(l)
+	e := tr.idx.at(o.at)
+	if e == nil || !e.onDisk() || e.state == purged && !tr.outbox.keptPicked(l, o.at) {
+		ls.active[o.level] = nil
+		delete(ls.unacked, o.num)
+		l.send(abortFrame{o.num})
 		return true
 	}
 	end := min(o.next+l.chunk(), o.size)
 	head := appendFrame(nil, dataFrame{Num: o.num, Offset: o.next})
-	m.sendCounted(l, head, LoadPayload{ID: o.id, Offset: o.next, End: end}, end-o.next, loadOf{num: o.num})
+	l.sendCounted(head, LoadPayload{ID: o.id, Offset: o.next, End: end}, end-o.next, loadOf{num: o.num})
 	if o.next = end; end == o.size {
-		l.active[o.level] = nil
+		ls.active[o.level] = nil
 	}
 	return true
 }
 
 // unsent handles a frame that could not be filled: what it names was deleted
 // between the decision and the read, or the store lost it.
-func (m *Machine) unsent(in Unsent) {
-	l := m.links[in.Link]
-	if l == nil || len(in.Head) == 0 {
-		return
-	}
-	r := &reader{data: in.Head[1:]}
-	num := r.num(1 << 62)
-	leaves := in.Head[0] == typeLeaf || in.Head[0] == typeProof
-	m.uncount(l, loadOf{leaves, num})
-	if leaves {
-		m.leafUnsent(l, num)
-		return
-	}
-	o := l.unacked[num]
+func (tr *transfers) unsent(l *link, num uint64, gone bool) (retry bool) {
+	ls := tr.on(l)
+	o := ls.unacked[num]
 	if o == nil {
-		return
+		return false
 	}
-	delete(l.unacked, num)
-	if l.active[o.level] == o {
-		l.active[o.level] = nil
+	delete(ls.unacked, num)
+	if ls.active[o.level] == o {
+		ls.active[o.level] = nil
 	}
-	m.send(l, abortFrame{num})
-	e := m.idx.at(o.at)
+	l.send(abortFrame{num})
+	e := tr.idx.at(o.at)
 	switch {
 	case e == nil:
-	case in.Gone && e.state == held && !o.purged:
-		m.drop(DropStore)
-		m.unblob(o.at.slot)
-		m.removeEntry(o.at.slot)
+	case gone && e.state == held && !o.purged:
+		tr.custody.lost(o.at.slot)
 	default:
 		e.has &^= l.bit
-		m.checkIn(l, l.pace.settle)
+		return true
 	}
+	return false
 }
 
 // An answer waits to be sent in an ACK.
@@ -231,8 +222,8 @@ type answer struct {
 }
 
 // ack answers a transfer if its link is still there.
-func (m *Machine) ack(id LinkID, num uint64, code Code) {
-	if l := m.links[id]; l != nil && !l.closed {
+func (t *linkTable) ack(id LinkID, num uint64, code Code) {
+	if l := t.get(id); l != nil && !l.closed {
 		l.prove(code)
 		l.acks = append(l.acks, answer{num, code})
 		l.dirty = true
@@ -242,32 +233,32 @@ func (m *Machine) ack(id LinkID, num uint64, code Code) {
 // flushAcks tells what has gathered: received frames every so many or after a
 // short while, codes with them or, to a neighbour that does not gather, at
 // once. While the store lags behind, no more window is given.
-func (m *Machine) flushAcks(l *link) {
+func (l *link) flushAcks(backlogged bool) {
 	if l.closed {
 		return
 	}
-	due := l.got-l.gotTold >= max(l.remote.AckEvery, 1) || m.now >= l.creditAt
-	if m.writing >= maxPending {
+	due := l.got-l.gotTold >= max(l.remote.AckEvery, 1) || l.env.now >= l.creditAt
+	if backlogged {
 		due = false
 	}
-	waits := len(l.acks) == 0 || m.gathers(l) && !l.gather.answer && len(l.acks) < maxRuns && m.writing < maxPending
+	waits := len(l.acks) == 0 || l.supports(featureGather) && !l.ackNow && len(l.acks) < maxRuns && !backlogged
 	if !due && waits {
 		if (l.got != l.gotTold || len(l.acks) > 0) && l.creditAt == never {
-			l.creditAt = m.now.Add(l.pace.credit)
+			l.creditAt = l.env.now.Add(l.pace.credit)
 		}
 		return
 	}
-	if m.writing < maxPending {
+	if !backlogged {
 		l.gotTold, l.creditAt = l.got, never
-	} else if l.creditAt <= m.now {
-		l.creditAt = never // spreadWindow sends it when the store has caught up
+	} else if l.creditAt <= l.env.now {
+		l.creditAt = never // resumeCredit sends it when the store has caught up
 	}
-	l.gather.answer = l.gather.answer && len(l.acks) == 0
+	l.ackNow = l.ackNow && len(l.acks) == 0
 	runs := ackRuns(l.acks)
 	l.acks = l.acks[:0]
 	for first := true; first || len(runs) > 0; first = false {
 		n := min(len(runs), maxRuns)
-		m.send(l, ackFrame{Got: l.gotTold, Runs: runs[:n]})
+		l.send(ackFrame{Got: l.gotTold, Runs: runs[:n]})
 		runs = runs[n:]
 	}
 }
@@ -292,10 +283,10 @@ func loses(ops []Op) bool {
 
 // answerAll lets no answer wait any longer: what one accepts custody of may be
 // about to go.
-func (m *Machine) answerAll() {
-	for _, l := range m.slots {
-		if l != nil && len(l.acks) > 0 {
-			l.gather.answer, l.dirty = true, true
+func (t *linkTable) answerAll() {
+	for l := range t.all() {
+		if len(l.acks) > 0 {
+			l.ackNow, l.dirty = true, true
 		}
 	}
 }
@@ -320,86 +311,198 @@ func ackRuns(list []answer) (runs []ackRun) {
 }
 
 // receivedAck takes credit and answers.
-func (m *Machine) receivedAck(l *link, f ackFrame) {
-	m.credit(l, f.Got)
+func (tr *transfers) receivedAck(l *link, f ackFrame) (retry bool) {
+	ls := tr.on(l)
+	l.credit(f.Got)
 	l.dirty = true
 	for _, run := range f.Runs {
-		if run.First+run.Count > l.num+1 {
-			m.blame(l, DropUnexpected)
-			return
+		if run.First+run.Count > ls.num+1 {
+			l.blame(DropUnexpected)
+			return retry
 		}
 		for num := run.First; num < run.First+run.Count; num++ {
-			if o := l.unacked[num]; o != nil {
-				delete(l.unacked, num)
-				m.answeredTransfer(l, o, run.Code)
+			if o := ls.unacked[num]; o != nil {
+				delete(ls.unacked, num)
+				retry = tr.answeredTransfer(l, o, run.Code) || retry
 			}
 		}
 	}
+	return retry
 }
 
-func (m *Machine) answeredTransfer(l *link, o *outgoing, code Code) {
-	if l.active[o.level] == o {
-		l.active[o.level] = nil
+func (tr *transfers) answeredTransfer(l *link, o *outgoing, code Code) (retry bool) {
+	if tr.on(l).active[o.level] == o {
+		tr.on(l).active[o.level] = nil
 	}
-	e := m.idx.at(o.at)
+	e := tr.idx.at(o.at)
 	if e == nil {
-		return
+		return false
 	}
 	if code >= codes {
 		code = CodeFailed // of a later version
 	}
-	if m.idx.scope(e) != routing.Spray && !e.is(flagBack) {
+	if tr.idx.scope(e) != routing.Spray && !e.is(flagBack) {
 		l.prove(code)
 	}
-	m.directAnswered(l, o, code)
+	tr.router.directAnswered(l, o.at, o.purged, code)
 	switch code {
 	case CodeDurable:
 		if !o.purged {
-			m.carried(l, e)
+			tr.carried(l, e)
 		}
 		if o.spray {
-			l.carry.shared(m.now, o.at)
+			tr.router.replicasShared(l, o.at)
 		}
-		return
+		return false
 	case CodeRestart:
-		m.refund(o)
-		m.want(l, o.at.slot)
-		return
+		tr.refund(o)
+		tr.outbox.want(l, o.at.slot)
+		return false
 	case CodeSuperseded, CodeBad:
-		m.giveUpControl(o.at.slot)
+		tr.custody.giveUpControl(o.at.slot)
 	case CodeLater, CodeBusy, CodeFailed:
 		e.has &^= l.bit // a later comparison tries again
-		l.respray = l.respray || o.spray
-		m.checkIn(l, l.pace.settle)
+		if o.spray {
+			tr.outbox.skipSprayed(l)
+		}
+		retry = true
 	}
-	m.refund(o)
+	tr.refund(o)
+	return retry
 }
 
 // carried counts a neighbour that accepted custody.
-func (m *Machine) carried(l *link, e *entry) {
-	l.backoff = l.pace.settle
-	m.count.Payload[classOf(l)].SentBytes += uint64(e.size)
+func (tr *transfers) carried(l *link, e *entry) {
+	l.resetBackoff()
+	l.traffic().SentBytes += uint64(e.size)
 	if e.replicas < 255 {
 		e.replicas++
 	}
 	if e.is(flagOwn) {
-		m.event(Carried{ID: e.id, Peer: l.peer.id, Replicas: int(e.replicas), AtReader: l.peer.serves(m.tags.hash(m, e.tag))})
+		tr.env.event(Carried{ID: e.id, Peer: l.peer.id, Replicas: int(e.replicas), AtReader: l.peer.serves(tr.tags.hash(e.tag))})
 	}
 }
 
 // receivedPartial takes a neighbour's offsets. Those of bundles that are not held here
 // make room.
-func (m *Machine) receivedPartial(l *link, f partialFrame) {
-	if len(l.hints)+len(f.Items) > maxHints {
-		maps.DeleteFunc(l.hints, func(id bundle.ID, _ int) bool {
-			slot := m.idx.find(id)
-			return slot == 0 || !m.idx.entries[slot].onDisk()
+func (tr *transfers) receivedPartial(l *link, f partialFrame) {
+	ls := tr.on(l)
+	if len(ls.hints)+len(f.Items) > maxHints {
+		maps.DeleteFunc(ls.hints, func(id bundle.ID, _ int) bool {
+			slot := tr.idx.find(id)
+			return slot == 0 || !tr.idx.entry(slot).onDisk()
 		})
 	}
 	for _, p := range f.Items {
-		if len(l.hints) >= maxHints {
+		if len(ls.hints) >= maxHints {
 			return
 		}
-		l.hints[bundle.ID(p.ID)] = p.Have
+		ls.hints[bundle.ID(p.ID)] = p.Have
 	}
 }
+
+// A transfers moves bundles and purge records over links.
+type transfers struct {
+	env     *env
+	links   *linkTable
+	idx     *index
+	tags    *served
+	outbox  *outbox
+	router  *router
+	custody *custodian
+
+	partials []*partial
+	perLink  [maxLinks]*transferLink
+}
+
+// transferLink holds the outgoing transfers of one link.
+type transferLink struct {
+	num      uint64                      // the last transfer number
+	active   [routing.Levels]*outgoing   // partly sent
+	reserved [routing.Levels][]*outgoing // replicas that are ready to send
+	pledged  int                         // replicas whose budget is being written
+	unacked  map[uint64]*outgoing
+	hints    map[bundle.ID]int // offsets at which the neighbour can resume
+}
+
+// newTransfers returns a manager without transfers.
+func newTransfers(e *env, links *linkTable, idx *index, tags *served, out *outbox, router *router, c *custodian) *transfers {
+	return &transfers{env: e, links: links, idx: idx, tags: tags, outbox: out, router: router, custody: c}
+}
+
+func (tr *transfers) on(l *link) *transferLink { return tr.perLink[l.slot] }
+
+// linkUp creates the state of a new link, and tells the neighbour where it can resume.
+func (tr *transfers) linkUp(l *link) {
+	tr.perLink[l.slot] = &transferLink{unacked: map[uint64]*outgoing{}, hints: map[bundle.ID]int{}}
+	tr.tellPartials(l)
+}
+
+// linkDown keeps what was partly received, and refunds the replicas that cannot have arrived
+// because their last byte was not sent.
+func (tr *transfers) linkDown(l *link) {
+	ls := tr.on(l)
+	tr.idlePartials(l.id)
+	for _, list := range ls.reserved {
+		for _, o := range list {
+			tr.refund(o)
+		}
+	}
+	for _, num := range slices.Sorted(maps.Keys(ls.unacked)) {
+		if o := ls.unacked[num]; o.next < o.size {
+			tr.refund(o)
+		}
+	}
+	tr.perLink[l.slot] = nil
+}
+
+// handle processes a frame of a bundle transfer, and reports whether it was one.
+func (tr *transfers) handle(l *link, f Frame, t Token) bool {
+	switch f := f.(type) {
+	case bundleFrame:
+		tr.receivedBundle(l, f, t)
+	case beginFrame:
+		tr.receivedBegin(l, f, t)
+	case dataFrame:
+		tr.receivedData(l, f, t)
+	case abortFrame:
+		tr.receivedAbort(l, f)
+	case partialFrame:
+		tr.receivedPartial(l, f)
+	case purgeFrame:
+		tr.custody.receivedPurge(l, f)
+	default:
+		return false
+	}
+	return true
+}
+
+// idle reports whether a link has no outgoing transfer.
+func (tr *transfers) idle(l *link) bool {
+	ls := tr.on(l)
+	for _, list := range ls.reserved {
+		if len(list) > 0 {
+			return false
+		}
+	}
+	return len(ls.unacked) == 0 && ls.pledged == 0
+}
+
+// sending reports whether an entry has an unacknowledged transfer on a link, and how many of
+// its bytes are sent and left.
+func (tr *transfers) sending(l *link, at ref) (sent, left int, ok bool) {
+	for _, o := range tr.on(l).unacked { // at most one is of this bundle
+		if o.at == at {
+			return o.next, o.size - o.next, true
+		}
+	}
+	return 0, 0, false
+}
+
+// counts returns how many transfers a link has begun, and how many are unacknowledged.
+func (tr *transfers) counts(l *link) (begun, unacked int) {
+	return int(tr.on(l).num), len(tr.on(l).unacked)
+}
+
+// numPartials returns the number of partly received bundles.
+func (tr *transfers) numPartials() int { return len(tr.partials) }

@@ -14,9 +14,9 @@ import (
 func (l *link) prove(code Code) {
 	switch code {
 	case CodeDurable:
-		l.gather.worth = routing.Useful
+		l.worth = routing.Useful
 	case CodeDuplicate:
-		l.gather.worth = routing.Useless
+		l.worth = routing.Useless
 	}
 }
 
@@ -24,51 +24,51 @@ func (l *link) prove(code Code) {
 // was picked.
 func (l *link) proveOffer(f pickFrame) {
 	if !slices.ContainsFunc(f.Bits, func(b byte) bool { return b != 0 }) {
-		l.gather.worth = routing.Useless
+		l.worth = routing.Useless
 	}
 }
 
 // floods reports whether an entry goes to everybody. That a neighbour has one that
 // does not says nothing of the tree.
-func (m *Machine) floods(e *entry) bool { return e != nil && m.idx.scope(e) != routing.Spray }
+func (rc *reconciler) floods(e *entry) bool { return e != nil && rc.idx.scope(e) != routing.Spray }
 
 // spreadOver lets a bundle or tombstone that has just arrived go to a
 // neighbour that does not have it.
-func (m *Machine) spreadOver(l *link, slot uint32, neighbours int) {
-	e := &m.idx.entries[slot]
+func (rt *router) spreadOver(l *link, slot uint32, neighbours int) {
+	e := rt.idx.entry(slot)
 	way := routing.WayOffer
-	reads := l.peer.serves(m.tags.hash(m, e.tag))
+	reads := l.peer.serves(rt.tags.hash(e.tag))
 	full := l.remote.FreeKiB == 0
 	switch {
-	case m.gathers(l):
-		if reads && l.info.Class == cla.LAN && l.gather.worth == routing.Useless && e.served() < bundle.Immediate {
-			reads = !m.manyRead(e)
+	case l.supports(featureGather):
+		if reads && l.info.Class == cla.LAN && l.worth == routing.Useless && e.served() < bundle.Immediate {
+			reads = !rt.manyRead(e)
 		}
 		way = routing.Spread(routing.Hop{
 			Served: e.served(), Urgent: e.is(flagUrgent), Purge: e.state == purged, Reads: reads, Size: int(e.size),
-			Neighbours: neighbours, Full: full, Worth: l.gather.worth, Compared: m.comparesSoon(l), Fat: l.info.Class == cla.LAN,
-			Spared: l.info.Class != cla.LAN && !routing.OffersOffTree(neighbours, m.rand.Uint64),
+			Neighbours: neighbours, Full: full, Worth: l.worth, Compared: rt.comparesSoon(l), Fat: l.info.Class == cla.LAN,
+			Spared: l.info.Class != cla.LAN && !routing.OffersOffTree(neighbours, rt.env.cfg.Rand.Uint64),
 		})
 	case routing.Push(e.served(), e.state == purged, reads, int(e.size), neighbours, full):
 		way = routing.WayPush
 	}
 	switch way {
 	case routing.WayPush:
-		m.queueFor(l, slot)
+		rt.outbox.queueFor(l, slot)
 	case routing.WayOffer:
-		m.offerLater(l, slot)
+		rt.outbox.offerLater(l, slot)
 	}
 	if way != routing.WayPush {
-		l.gather.spare = m.now.Add(spareLife)
+		rt.on(l).spare = rt.env.now.Add(spareLife)
 	}
 }
 
 // manyRead reports whether an entry is of a room: more neighbours read it than two people
 // account for. It goes by the tree then, or each node would get a copy from every neighbour.
-func (m *Machine) manyRead(e *entry) bool {
-	hash, readers := m.tags.hash(m, e.tag), 0
-	for _, l := range m.slots {
-		if l != nil && l.ready && l.peer.serves(hash) {
+func (rt *router) manyRead(e *entry) bool {
+	hash, readers := rt.tags.hash(e.tag), 0
+	for l := range rt.links.ready() {
+		if l.peer.serves(hash) {
 			readers++
 		}
 	}
@@ -85,46 +85,41 @@ const (
 )
 
 // carriesQuery reports whether a query of another node's is passed on over a link.
-func (m *Machine) carriesQuery(l *link, f queryFrame) bool {
+func (rt *router) carriesQuery(l *link, f queryFrame) bool {
 	switch {
-	case l.gather.worth != routing.Useless:
+	case l.worth != routing.Useless:
 		return true
 	case f.Query&wideQuery == 0:
 		return false
-	case f.Query&stuckQuery != 0 || l.info.Class == cla.LAN || m.now >= l.gather.spare:
+	case f.Query&stuckQuery != 0 || l.info.Class == cla.LAN || rt.env.now >= rt.on(l).spare:
 		return true
 	}
-	return m.rand.Uint64()%spareOneIn == 0
+	return rt.env.cfg.Rand.Uint64()%spareOneIn == 0
 }
 
 // comparesSoon reports whether the sets are compared within a settling time or two. Where
 // there is a difference that stays, comparisons come ever more seldom.
-func (m *Machine) comparesSoon(l *link) bool {
-	return m.agrees(l) && l.notBefore <= m.now.Add(2*l.pace.settle)
+func (rt *router) comparesSoon(l *link) bool {
+	return l.agrees() && l.backoffEnd() <= rt.env.now.Add(2*l.pace.settle)
 }
 
 // offerLater offers a bundle that has just arrived, with what else arrives
 // within a short while. What is urgent does not wait.
-func (m *Machine) offerLater(l *link, slot uint32) {
-	e := &m.idx.entries[slot]
-	if !m.gathers(l) || e.served() == bundle.Flash || e.is(flagUrgent) || len(l.gather.offers) >= maxQueued {
-		m.offerLive(l, slot)
+func (ob *outbox) offerLater(l *link, slot uint32) {
+	ls := ob.on(l)
+	e := ob.idx.entry(slot)
+	if !l.supports(featureGather) || e.served() == bundle.Flash || e.is(flagUrgent) || len(ls.delayed) >= maxQueued {
+		ob.offerLive(l, slot)
 		return
 	}
 	wait := l.pace.credit
-	if l.gather.worth == routing.Useless && e.served() < bundle.Immediate && l.pace.spare > 0 {
+	if l.worth == routing.Useless && e.served() < bundle.Immediate && l.pace.spare > 0 {
 		// An offer is smaller than a bundle and would overtake the tree. One end goes
 		// first, which spares the other its offer.
-		if wait = l.pace.spare; m.decodes(l) {
+		if wait = l.pace.spare; l.decodes() {
 			wait += wait / 2
 		}
 	}
-	l.gather.offerAt = min(l.gather.offerAt, m.now.Add(wait))
-	l.gather.offers = append(l.gather.offers, m.idx.ref(slot))
-}
-
-// offerGathered offers what has waited for long enough.
-func (m *Machine) offerGathered(l *link) {
-	l.live = append(l.live, l.gather.offers...)
-	l.gather.offers, l.gather.offerAt, l.dirty = nil, never, true
+	ls.offerAt = min(ls.offerAt, ob.env.now.Add(wait))
+	ls.delayed = append(ls.delayed, ob.idx.ref(slot))
 }

@@ -27,38 +27,29 @@ func (s *Shell) SetUpstream(peers []identity.NodeID) { s.post(upstreamSet{slices
 // what comes from peer.
 func (s *Shell) SetCore(peer identity.NodeID) { s.post(coreSet{peer}) }
 
-func (m *Machine) setCore(id identity.NodeID) {
-	if p := m.peerOf(id); p != nil {
-		m.idx.core = p.index
-	}
-	for _, st := range m.blobs.order {
-		m.askAll(st)
-	}
-}
-
 // originates reports whether a bundle entered this mesh here.
 func (x *index) originates(e *entry) bool {
-	return e.is(flagOwn) || x.core != 0 && e.ingress == x.core
+	return e.is(flagOwn) || x.links.isCore(e.ingress)
 }
 
 // freeCopy reports whether a neighbour gets a copy whatever the budget.
-func (m *Machine) freeCopy(l *link, e *entry) bool {
-	return m.stuck(e) || slices.Contains(m.upstream, l.peer.id)
+func (rt *router) freeCopy(l *link, e *entry) bool {
+	return rt.stuck(e) || slices.Contains(rt.upstream, l.peer.id)
 }
 
 // onlyWay reports whether a neighbour is invited again soon after it has declined a file:
 // it leads to a gateway, or to a reader behind one.
-func (m *Machine) onlyWay(l *link, e *entry) bool {
-	return slices.Contains(m.upstream, l.peer.id) || (m.idx.core != 0 || len(m.upstream) > 0) && m.queries.way(m.now, e) == l.id
+func (rt *router) onlyWay(l *link, e *entry) bool {
+	return slices.Contains(rt.upstream, l.peer.id) || (rt.links.isGateway() || len(rt.upstream) > 0) && rt.queries.way(rt.env.now, e) == l.id
 }
 
 // firstBudget is the replica budget of a bundle that comes from the core.
-func (m *Machine) firstBudget(h transferHead) uint8 {
+func (rt *router) firstBudget(h transferHead) uint8 {
 	switch {
 	case h.Blob != nil:
-		return m.copies(h.Blob.Length)
-	case routing.ScopeOf(h.Header, h.Size, m.cfg.Opsec) == routing.Spray:
-		return m.copies(uint64(h.Size))
+		return rt.copies(h.Blob.Length)
+	case routing.ScopeOf(h.Header, h.Size, rt.env.cfg.Opsec) == routing.Spray:
+		return rt.copies(uint64(h.Size))
 	}
 	return 0
 }

@@ -23,20 +23,6 @@ type yielding struct {
 	rate  uint64 // bytes per second
 }
 
-func (m *Machine) yield(in Yield) {
-	l := m.links[in.Link]
-	if l == nil {
-		return
-	}
-	l.yield.until, l.yield.rate = m.now.Add(yieldFor), in.RateBps/8
-	if l.yield.rate < minRate {
-		l.yield.next = l.yield.until
-	} else {
-		l.yield.next = min(l.yield.next, m.now.Add(time.Second))
-	}
-	l.dirty = true
-}
-
 // room narrows what leafRoom allows.
 func (y *yielding) room(now Time, piece int, room bool) (int, bool) {
 	if now >= y.until {
