@@ -33,7 +33,7 @@ var (
 	ErrClosed = errors.New("mesh: agent is not running")
 )
 
-// SubmitOptions are choices of the submitter that do not travel.
+// SubmitOptions are local choices for a submitted bundle. They are not transmitted.
 type SubmitOptions struct {
 	Budget uint8 // replica budget of a sprayed bundle, 0 for the default of its size
 	Urgent bool  // a revocation or configuration: goes right behind FLASH
@@ -157,7 +157,7 @@ type Limits struct {
 	Priority  Rate          // the same of PRIORITY
 }
 
-// A Rate is a token bucket: what a minute brings, and what it holds.
+// A Rate is a token bucket's refill per minute, which is also its capacity.
 type Rate struct{ Bundles, Bytes int64 }
 
 func (l Limits) withDefaults() Limits {

@@ -8,24 +8,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// A bundle with the header flag archive is for a compliance reader too, whose
-// node may meet nobody before the others' purge is everywhere. Its origin
-// keeps it until its lifetime ends, and hands it to a neighbour that says it
-// serves such a reader; there it is kept as well, so that nothing is lost while
-// the reader is locked.
+// A bundle with the archive flag is also for the archive user, whose node may be unreachable
+// until after the purge. Its origin therefore keeps it until it expires, and offers it to a
+// neighbour that serves an archive user. That node keeps it too, so nothing is lost while the
+// user is locked.
 
-// archives tells whether a compliance reader of this node reads a bundle.
+// archives reports whether a bundle is for an archive user on this node.
 func (w *served) archives(e *entry) bool {
 	return e.is(flagArchive) && w.modes[e.tag]&watchArchive != 0
 }
 
-// lacksKept tells whether a purged bundle is wanted here all the same.
-func (w *served) lacksKept(e *entry) bool {
+// archiveLacks reports whether the archive here still needs a purged bundle.
+func (w *served) archiveLacks(e *entry) bool {
 	return e.state == purged && !e.is(flagKept) && !e.is(flagConsumed) && w.archives(e)
 }
 
-// keeps tells whether a bundle's payload stays when it is purged. What is only
-// known by its purge record has none.
+// keeps reports whether a payload stays on disk for the archive after its purge.
 func (cu *custodian) keeps(e *entry, before state) bool {
 	here := before == held || before == pending && e.size > 0
 	return e.is(flagArchive) && (e.is(flagOwn) || here && cu.tags.archives(e))
@@ -39,8 +37,8 @@ func (cu *custodian) keepsSpare(e *entry, h bundle.Header, purgedHere bool) bool
 		cu.idx.bytes() < cu.idx.relayLimit()/4 && cu.links.peer(e.ingress).bytes < cu.share(cu.idx.relayLimit())/4
 }
 
-// watchedArchive notes tags of a compliance reader.
-func (w *served) watchedArchive(tags []identity.Tag) {
+// addArchive marks tags as an archive user's.
+func (w *served) addArchive(tags []identity.Tag) {
 	var shared []identity.Tag // with a member who lives here: neighbours would hear of no change
 	for _, t := range tags {
 		if w.modes[t]&(watchLoud|watchArchive) == watchLoud {
@@ -51,12 +49,12 @@ func (w *served) watchedArchive(tags []identity.Tag) {
 	}
 	for l := range w.links.all() {
 		if len(shared) > 0 {
-			w.tellAgain(l, shared...)
+			w.repeat(l, shared...)
 		}
 	}
 }
 
-// How far the offer of a kept bundle to one neighbour is.
+// The progress of a purged bundle that is kept for an archive, on one link.
 const (
 	keptOffered = 1
 	keptPicked  = 2
@@ -78,9 +76,9 @@ func (ob *outbox) forgetKept(l *link, unanswered map[uint64][]ref) {
 	maps.DeleteFunc(ob.on(l).kept, func(r ref, state uint8) bool { return state != keptPicked && !open[r] })
 }
 
-// offersKept tells whether a purged bundle is offered to a neighbour that
-// serves a compliance reader: once on each link.
-func (ob *outbox) offersKept(l *link, e *entry, at ref) bool {
+// offerKept reports whether to offer a purged bundle to a neighbour that serves an archive
+// user, and records the offer. It is made once per link.
+func (ob *outbox) offerKept(l *link, e *entry, at ref) bool {
 	ls := ob.on(l)
 	if e.state != purged || !e.is(flagKept) || !e.is(flagArchive) || !l.peer.archive || !l.peer.serves(ob.tags.hash(e.tag)) || ls.kept[at] != 0 {
 		return false
@@ -92,9 +90,9 @@ func (ob *outbox) offersKept(l *link, e *entry, at ref) bool {
 	return true
 }
 
-// tellReaders offers a bundle that was just purged to compliance readers in
-// contact, who may not have it yet.
-func (ob *outbox) tellReaders(slot uint32) {
+// offerToArchives offers a bundle that was just purged to the neighbours whose archive may
+// lack it.
+func (ob *outbox) offerToArchives(slot uint32) {
 	e := ob.idx.entry(slot)
 	if !e.is(flagKept) {
 		return
@@ -102,44 +100,44 @@ func (ob *outbox) tellReaders(slot uint32) {
 	hash := ob.tags.hash(e.tag)
 	for l := range ob.links.ready() {
 		if l.peer.archive && l.peer.serves(hash) {
-			ob.offerReaders(l)
+			ob.offerRouted(l)
 		}
 	}
 }
 
-// mayLack tells whether an offer that cannot be taken now may be missed later: the bundle
-// is being purged here, or was asked for and its purge record may come in its place.
+// mayLack reports whether an offer that is declined now may be missed later: the bundle is
+// being purged, or its purge record may arrive in its place.
 func (w *served) mayLack(short uint64) bool {
 	if slot := w.idx.lookup(short); slot != 0 {
 		e := w.idx.entry(slot)
-		return w.lacksKept(e) || e.state == purging && w.archives(e)
+		return w.archiveLacks(e) || e.state == purging && w.archives(e)
 	}
 	return w.archive
 }
 
-// askKept has a lacking bundle offered again by who may have offered it at the wrong moment.
-func (w *served) askKept(e *entry) {
-	if !w.lacksKept(e) {
+// requestKept makes neighbours repeat their offer of a purged bundle that the archive lacks.
+func (w *served) requestKept(e *entry) {
+	if !w.archiveLacks(e) {
 		return
 	}
 	for l := range w.links.all() {
 		if w.on(l).mayKeep {
-			w.on(l).mayKeep = !w.tellAgain(l, e.tag)
+			w.on(l).mayKeep = !w.repeat(l, e.tag)
 		}
 	}
 }
 
-// tellAgain adds tags that a neighbour has been told already. It offers a kept bundle once
-// on a link, and anew when a tag is added.
-func (w *served) tellAgain(l *link, tags ...identity.Tag) (sent bool) {
+// repeat advertises tags again. A neighbour offers a kept bundle only once per link, unless a
+// tag is added.
+func (w *served) repeat(l *link, tags ...identity.Tag) (sent bool) {
 	ls := w.on(l)
-	if !l.ready || !l.agrees() || ls.tagsVersion != w.version {
+	if !l.ready || !l.sameGeneration() || ls.version != w.version {
 		return false
 	}
 	f := tagsFrame{All: w.all, Archive: true}
 	for _, t := range tags {
-		if i, told := slices.BinarySearch(ls.tagsTold, w.hash(t)); told {
-			f.Add = append(f.Add, ls.tagsTold[i])
+		if i, told := slices.BinarySearch(ls.hashes, w.hash(t)); told {
+			f.Add = append(f.Add, ls.hashes[i])
 		}
 	}
 	slices.Sort(f.Add)

@@ -7,92 +7,93 @@ import (
 	"outrider/mesh/cla"
 )
 
-// One neighbour at a time is asked for a bundle, or for a run of leaves. When it
-// does not deliver, the next has its turn.
+// A bundle is requested from one neighbour at a time. If it does not deliver, the request
+// moves to another that has offered the bundle.
 
-// An asking is an id that a neighbour was asked for.
+// A asking records which neighbour was asked for an id.
 type asking struct {
 	link   LinkID
 	at     Time
 	others uint64 // bits of the links whose offer was declined meanwhile: they do not offer again
 }
 
-// ask notes that a neighbour is asked for an id, unless another is already.
-func (rc *reconciler) ask(l *link, short uint64) bool {
-	a, ok := rc.asked[short]
+// claim assigns the request for an id to a link, and reports whether to send it. It does not
+// while an earlier request is open.
+func (rc *reconciler) claim(l *link, short uint64) bool {
+	a, ok := rc.requests[short]
 	if ok {
 		other := rc.links.get(a.link)
 		if other != nil && (other == l || rc.env.now.Sub(a.at) < patience(other.info.Class)) {
 			if other != l {
 				a.others |= l.bit
-				rc.asked[short] = a
-				rc.links.expect(other)
+				rc.requests[short] = a
+				rc.links.expectReply(other)
 			}
 			return false
 		}
 		if other != nil {
-			rc.on(other).asked--
+			rc.on(other).requests--
 		}
-	} else if len(rc.asked) >= maxAsked {
+	} else if len(rc.requests) >= maxAsked {
 		return false
 	}
-	rc.asked[short] = asking{l.id, rc.env.now, a.others &^ l.bit}
-	rc.on(l).asked++
+	rc.requests[short] = asking{l.id, rc.env.now, a.others &^ l.bit}
+	rc.on(l).requests++
 	return true
 }
 
-func (rc *reconciler) unasked(short uint64) {
-	if a, ok := rc.asked[short]; ok {
-		delete(rc.asked, short)
+func (rc *reconciler) closeRequest(short uint64) {
+	if a, ok := rc.requests[short]; ok {
+		delete(rc.requests, short)
 		if l := rc.links.get(a.link); l != nil {
-			rc.on(l).asked--
+			rc.on(l).requests--
 			l.dirty = true
 		}
 	}
 }
 
-// unaskLate gives up what did not come in ample time: its neighbour may have dropped
-// it since.
-func (rc *reconciler) unaskLate() {
-	if rc.env.now < rc.askedAt {
+// reassignLate moves requests that have timed out, since the neighbour may have dropped the
+// bundle.
+func (rc *reconciler) reassignLate() {
+	if rc.env.now < rc.scanAt {
 		return
 	}
-	rc.askedAt = rc.env.now.Add(patience(cla.LAN) / 4)
-	for _, short := range slices.Sorted(maps.Keys(rc.asked)) {
-		a := rc.asked[short]
+	rc.scanAt = rc.env.now.Add(patience(cla.LAN) / 4)
+	for _, short := range slices.Sorted(maps.Keys(rc.requests)) {
+		a := rc.requests[short]
 		switch l := rc.links.get(a.link); {
 		case l == nil:
 		case rc.env.now.Sub(a.at) >= patience(l.info.Class):
-			rc.askNext(short)
+			rc.reassign(short)
 			rc.on(l).sprayUpto = 0 // not all was dealt with: it is offered again in the next contact
 		case a.others != 0:
-			rc.links.expect(l)
+			rc.links.expectReply(l)
 		}
 	}
 }
 
-// askNext gives up on who was asked for an id, and turns to another who has offered it.
-func (rc *reconciler) askNext(short uint64) {
-	others := rc.asked[short].others
-	rc.unasked(short)
+// reassign moves a request to the next neighbour that has offered the id.
+func (rc *reconciler) reassign(short uint64) {
+	others := rc.requests[short].others
+	rc.closeRequest(short)
 	for l := range rc.links.ready() {
-		if others&l.bit != 0 && l.agrees() && !rc.links.avoided(l.peer, short) {
-			rc.asked[short] = asking{l.id, rc.env.now, others &^ l.bit}
-			rc.on(l).asked++
+		if others&l.bit != 0 && l.sameGeneration() && !rc.links.avoided(l.peer, short) {
+			rc.requests[short] = asking{l.id, rc.env.now, others &^ l.bit}
+			rc.on(l).requests++
 			l.send(wantFrame{Shorts: []uint64{short}})
-			rc.links.expect(l)
+			rc.links.expectReply(l)
 			return
 		}
 	}
 }
 
-// expect has somebody look later whether a neighbour has delivered.
-func (t *linkTable) expect(l *link) {
+// expectReply schedules a timeout check for a request sent on l. Bundles and files share the
+// timer.
+func (t *linkTable) expectReply(l *link) {
 	t.overdue = min(t.overdue, t.env.now.Add(patience(l.info.Class)/4))
 }
 
-// betterSource reports whether leaves that are missing can be had from a neighbour that
-// has kept this node waiting less often than l.
+// betterSource reports whether a neighbour with fewer timeouts than l has missing leaves.
 func (fs *blobTable) betterSource(l *link, st *blobState) bool {
 	return fs.on(l).stalls > 0 && fs.links.any(func(other *link) bool {
 		if !other.ready || fs.on(other).stalls >= fs.on(l).stalls {
@@ -108,8 +109,8 @@ func (fs *blobTable) betterSource(l *link, st *blobState) bool {
 	})
 }
 
-// pullAnew lets all links look for leaves that nobody is asked for.
-func (fs *blobTable) pullAnew() {
+// retryAll makes every link look for leaves to request at the end of this step.
+func (fs *blobTable) retryAll() {
 	for l := range fs.links.all() {
 		if len(fs.on(l).have) > 0 {
 			l.dirty = true
@@ -117,19 +118,19 @@ func (fs *blobTable) pullAnew() {
 	}
 }
 
-// answered notes that a bundle or its purge record came.
-func (rc *reconciler) answered(id [16]byte) {
-	rc.unasked(rc.env.cfg.Salt.Short(id, false))
-	rc.unasked(rc.env.cfg.Salt.Short(id, true))
-	rc.answeredBefore(id)
+// arrived closes the requests for a bundle and its purge record.
+func (rc *reconciler) arrived(id [16]byte) {
+	rc.closeRequest(rc.env.config.Salt.Short(id, false))
+	rc.closeRequest(rc.env.config.Salt.Short(id, true))
+	rc.closeFormerRequests(id)
 }
 
 // receivedGone notes what a neighbour cannot deliver after all.
 func (rc *reconciler) receivedGone(l *link, f goneFrame) {
 	for _, short := range f.Shorts {
-		if a, ok := rc.asked[short]; ok && a.link == l.id {
+		if a, ok := rc.requests[short]; ok && a.link == l.id {
 			rc.links.avoid(l.peer, short)
-			rc.askNext(short)
+			rc.reassign(short)
 		}
 	}
 }

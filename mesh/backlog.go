@@ -8,8 +8,8 @@ import (
 	"outrider/mesh/routing"
 )
 
-// A backlog is what a neighbour lacks and a full queue had no place for: a bit for each
-// slot of the index. The neighbour waits for it, and would not ask again for minutes.
+// A backlog is the overflow of a queue, with one bit per index slot. The neighbour is waiting
+// for these entries and would not ask again for minutes.
 type backlog []uint64
 
 func (b *backlog) add(slot uint32) {
@@ -19,19 +19,19 @@ func (b *backlog) add(slot uint32) {
 	(*b)[slot/64] |= 1 << (slot % 64)
 }
 
-// want queues what a neighbour lacks or has asked for, whatever we believed it had.
-func (ob *outbox) want(l *link, slot uint32) {
+// pushMissing queues an entry that the neighbour is known to lack. Unlike Push it never drops
+// it.
+func (ob *outbox) pushMissing(l *link, slot uint32) {
 	e := ob.idx.entry(slot)
 	e.has &^= l.bit
 	if level := routing.LevelOf(e.served(), e.is(flagUrgent)); len(ob.on(l).queue[level]) >= maxQueued {
 		ob.on(l).backlog[level].add(slot)
 		return
 	}
-	ob.queueFor(l, slot)
+	ob.push(l, slot)
 }
 
-// refill fills an empty queue from the backlog, and reports whether anything waits
-// in it.
+// refill moves the backlog into an empty queue, and reports whether the queue has anything.
 func (ob *outbox) refill(l *link, level routing.Level) bool {
 	ls := ob.on(l)
 	if b := ls.backlog[level]; len(ls.queue[level]) == 0 && b != nil {
@@ -41,7 +41,7 @@ func (ob *outbox) refill(l *link, level routing.Level) bool {
 				slot := uint32(64*i + bits.TrailingZeros64(word))
 				// The slot may be another bundle's by now, which does no harm unless that is held back.
 				if e := ob.idx.entry(slot); (e.state == held || e.state == purged) && e.has&l.bit == 0 && !e.is(flagBack) {
-					ob.want(l, slot)
+					ob.pushMissing(l, slot)
 				}
 			}
 		}
@@ -62,10 +62,10 @@ type outbox struct {
 type outboxLink struct {
 	queue   [routing.Levels]rankHeap
 	backlog [routing.Levels]backlog
-	live    []ref // to offer as soon as possible
+	offers  []ref // to offer as soon as possible
 	delayed []ref // to offer together at offerAt
 	offerAt Time
-	walks   []*walk
+	scans   []*walk
 	respray bool          // sprayed bundles were skipped, so all must be offered again
 	kept    map[ref]uint8 // progress of purged bundles that are offered to an archive
 }
@@ -91,7 +91,7 @@ func (ob *outbox) empty(l *link) bool {
 			return false
 		}
 	}
-	return len(ls.walks) == 0 && len(ls.live) == 0 && len(ls.delayed) == 0
+	return len(ls.scans) == 0 && len(ls.offers) == 0 && len(ls.delayed) == 0
 }
 
 // pop removes the first entry of a queue, which must not be empty.
@@ -134,7 +134,7 @@ func (ob *outbox) len(l *link) (n int) {
 }
 
 // offersFull reports whether a further offer would be dropped.
-func (ob *outbox) offersFull(l *link) bool { return len(ob.on(l).live) >= maxQueued }
+func (ob *outbox) offersFull(l *link) bool { return len(ob.on(l).offers) >= maxQueued }
 
 // linkAlarm returns when the delayed offers of a link are due.
 func (ob *outbox) linkAlarm(l *link) Time { return ob.on(l).offerAt }
@@ -143,21 +143,21 @@ func (ob *outbox) linkAlarm(l *link) Time { return ob.on(l).offerAt }
 func (ob *outbox) wakeLink(l *link) {
 	ls := ob.on(l)
 	if ob.env.now >= ls.offerAt {
-		ls.live = append(ls.live, ls.delayed...)
+		ls.offers = append(ls.offers, ls.delayed...)
 		ls.delayed, ls.offerAt, l.dirty = nil, never, true
 	}
 }
 
 // currentScan returns the first scan of a link, or nil.
 func (ob *outbox) currentScan(l *link) *walk {
-	if len(ob.on(l).walks) == 0 {
+	if len(ob.on(l).scans) == 0 {
 		return nil
 	}
-	return ob.on(l).walks[0]
+	return ob.on(l).scans[0]
 }
 
 // finishScan removes the first scan.
-func (ob *outbox) finishScan(l *link) { ob.on(l).walks = ob.on(l).walks[1:] }
+func (ob *outbox) finishScan(l *link) { ob.on(l).scans = ob.on(l).scans[1:] }
 
 // skipSprayed records that a sprayed bundle did not get through. It is in no set, so
 // reconciliation would not notice.
@@ -170,7 +170,7 @@ func (ob *outbox) hasSkipped(l *link) bool { return ob.on(l).respray }
 func (ob *outbox) offerSkipped(l *link) {
 	if ob.on(l).respray {
 		ob.on(l).respray, l.dirty = false, true
-		ob.addWalk(l, &walk{kind: walkSpray})
+		ob.addScan(l, &walk{kind: walkSpray})
 	}
 }
 

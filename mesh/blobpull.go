@@ -10,25 +10,25 @@ import (
 	"outrider/mesh/swarm"
 )
 
-// A blobLink is what a link is used for besides bundles.
+// blobLink is the file exchange with one neighbour.
 type blobLink struct {
-	have   map[blob.Root]*blob.Bitmap // leaves the neighbour told to have
-	subs   map[blob.Root]bool         // roots it wants to hear about
-	stale  map[blob.Root]bool         // of these, with news
-	knows  map[blob.Root]bool         // roots it was told about
-	told   map[blob.Root]said         // how they are steered here, as it has heard
-	said   map[blob.Root]said         // and there
-	news   Time                       // when it last got or gave leaves
-	idle   bool                       // it was waited for in vain since
-	toldAt Time
-	pulls  []*pull
-	moved  Time // when the pulls last brought something, or began
-	stalls int  // how often they have brought nothing for long, since they last did
-	serves []*serve
-	nextID uint64
+	have          map[blob.Root]*blob.Bitmap // leaves that the neighbour has announced
+	subs          map[blob.Root]bool         // roots that it has subscribed to
+	stale         map[blob.Root]bool         // of these, the ones with unannounced leaves
+	knows         map[blob.Root]bool         // roots that were announced to it
+	ourSchedule   map[blob.Root]said         // as last sent
+	theirSchedule map[blob.Root]said         // as last received
+	activeAt      Time                       // when it last gained or sent leaves
+	idle          bool                       // a redirect to it has timed out since
+	announcedAt   Time
+	pulls         []*pull
+	moved         Time // when the pulls began or last made progress
+	stalls        int  // timeouts since then
+	uploads       []*serve
+	nextID        uint64
 }
 
-// A pull is a run of leaves of one group that a neighbour was asked for.
+// A pull is a request to a neighbour for a run of leaves within one group.
 type pull struct {
 	id    uint64
 	root  blob.Root
@@ -40,7 +40,7 @@ type pull struct {
 	stopped bool
 }
 
-// A serve is a run that a neighbour asked for.
+// An serve is a run of leaves that a neighbour has requested.
 type serve struct {
 	id     uint64
 	root   blob.Root
@@ -54,10 +54,10 @@ func (b *blobLink) forget(root blob.Root) {
 	delete(b.have, root)
 	delete(b.stale, root)
 	delete(b.knows, root)
-	delete(b.told, root)
-	delete(b.said, root)
+	delete(b.ourSchedule, root)
+	delete(b.theirSchedule, root)
 	b.pulls = slices.DeleteFunc(b.pulls, func(p *pull) bool { return p.root == root })
-	b.serves = slices.DeleteFunc(b.serves, func(s *serve) bool { return s.root == root })
+	b.uploads = slices.DeleteFunc(b.uploads, func(s *serve) bool { return s.root == root })
 }
 
 func (b *blobLink) pull(id uint64) *pull {
@@ -69,11 +69,11 @@ func (b *blobLink) pull(id uint64) *pull {
 	return nil
 }
 
-// blobUp asks a new neighbour what it has of the blobs that are not complete.
-func (fs *blobTable) blobUp(l *link) {
+// linkReady asks a new neighbour which leaves it has of the incomplete files.
+func (fs *blobTable) linkReady(l *link) {
 	var f blobAskFrame
 	for _, st := range fs.order {
-		if st.have == nil || st.have.Full() || !fs.fetches(st) {
+		if st.have == nil || st.have.Full() || !fs.wanted(st) {
 			continue
 		}
 		if f.Roots = append(f.Roots, st.desc.Root); len(f.Roots) == maxRoots {
@@ -86,13 +86,14 @@ func (fs *blobTable) blobUp(l *link) {
 	}
 }
 
-func (fs *blobTable) askBlob(l *link, st *blobState) {
+func (fs *blobTable) subscribe(l *link, st *blobState) {
 	if !st.have.Full() {
 		l.send(blobAskFrame{[]blob.Root{st.desc.Root}})
 	}
 }
 
-func (fs *blobTable) receivedBlobs(l *link, f Frame, t Token, obs fileObserver) bool {
+// handle processes a frame of the file exchange, and reports whether it was one.
+func (fs *blobTable) handle(l *link, f Frame, t Token, obs fileObserver) bool {
 	switch f := f.(type) {
 	case blobAskFrame:
 		fs.receivedBlobAsk(l, f)
@@ -118,7 +119,8 @@ func (fs *blobTable) receivedBlobs(l *link, f Frame, t Token, obs fileObserver) 
 	return true
 }
 
-// receivedBlobAsk answers now if the blob is here, and later when it comes.
+// receivedBlobAsk subscribes a neighbour to files, and answers for those that have leaves
+// here.
 func (fs *blobTable) receivedBlobAsk(l *link, f blobAskFrame) {
 	ls := fs.on(l)
 	for _, root := range f.Roots {
@@ -129,8 +131,8 @@ func (fs *blobTable) receivedBlobAsk(l *link, f blobAskFrame) {
 			ls.subs[root] = true
 		}
 		if st := fs.byRoot[root]; st != nil && st.have != nil && st.have.Count() > 0 {
-			delete(ls.told, root) // who asks has forgotten
-			fs.tellBlob(l, st)
+			delete(ls.ourSchedule, root) // who asks has forgotten
+			fs.announce(l, st)
 		}
 	}
 }
@@ -152,27 +154,27 @@ func (fs *blobTable) receivedBlobHave(l *link, f blobHaveFrame) {
 	}
 	before := b.Count()
 	if _, _, err := b.Merge(f.Stretch); err != nil {
-		l.blame(DropMalformed)
+		l.penalize(DropMalformed)
 		return
 	}
 	if b.Count() > before {
-		ls.news, ls.idle = fs.env.now, false
+		ls.activeAt, ls.idle = fs.env.now, false
 	}
-	if !fs.takes(l, st) {
-		fs.tell(l, st)
+	if !fs.allowsDownload(l, st) {
+		fs.sendSchedule(l, st)
 	}
 	l.dirty = true
 }
 
-// pullBlobs asks for leaves as long as runs may be begun on the link.
-func (fs *blobTable) pullBlobs(l *link) {
+// request requests leaves from a neighbour until the link's limit is reached.
+func (fs *blobTable) request(l *link) {
 	for fs.pullNext(l) {
 	}
 }
 
-// pullNext asks for one run: of the most urgent blob, the first leaves that
-// are missing here, are there, and come from nowhere else. Runs of a blob that goes
-// later are in nobody's way: the neighbour serves by rank.
+// pullNext requests one run: the first leaves of the most urgent file that are missing here,
+// present there, and not requested elsewhere. Runs of less urgent files do not count against
+// the limit, because the neighbour serves by rank.
 func (fs *blobTable) pullNext(l *link) bool {
 	ls := fs.on(l)
 	most := oldServes
@@ -190,15 +192,15 @@ func (fs *blobTable) pullNext(l *link) bool {
 		if there == nil || st.have == nil || st.have.Full() {
 			continue
 		}
-		if runs, leaves := fs.pullsBefore(l, st); l.info.Class == cla.LAN && runs >= most/2 || l.info.Class != cla.LAN && leaves > l.lead() {
+		if runs, leaves := fs.pullsBefore(l, st); l.info.Class == cla.LAN && runs >= most/2 || l.info.Class != cla.LAN && leaves > l.prefetch() {
 			return false
 		}
-		if st.paused > fs.env.now || !fs.fetches(st) || !fs.usable(l, st) || fs.betterSource(l, st) {
+		if st.paused > fs.env.now || !fs.wanted(st) || !fs.mayDownload(l, st) || fs.betterSource(l, st) {
 			continue
 		}
 		first, end := swarm.Run(st.have, there, func(group int) bool {
 			_, busy := st.busy[group]
-			return busy || there.Full() && fs.leftToFellow(l, st, group)
+			return busy || there.Full() && fs.redirectedFrom(l, st, group)
 		}, func(leaf int) bool {
 			_, coming := st.writing[leaf]
 			return coming
@@ -206,7 +208,7 @@ func (fs *blobTable) pullNext(l *link) bool {
 		if first == end {
 			continue
 		}
-		if !st.own && fs.used+fs.leavesComing()+int64(end-first)*blob.LeafSize > fs.env.lim.BlobBytes {
+		if !st.own && fs.used+fs.pendingBytes()+int64(end-first)*blob.LeafSize > fs.env.limits.BlobBytes {
 			fs.env.drop(DropBlobSpace)
 			st.paused = fs.env.now.Add(blobPause)
 			fs.next = min(fs.next, st.paused)
@@ -218,7 +220,7 @@ func (fs *blobTable) pullNext(l *link) bool {
 	return false
 }
 
-// pullsBefore counts what a link was asked for that does not go after a blob.
+// pullsBefore counts the outstanding requests that the neighbour serves no later than st.
 func (fs *blobTable) pullsBefore(l *link, st *blobState) (runs, leaves int) {
 	for _, p := range fs.on(l).pulls {
 		if p.root == st.desc.Root || fs.byRoot[p.root].rank().Compare(st.rank()) <= 0 {
@@ -228,9 +230,8 @@ func (fs *blobTable) pullsBefore(l *link, st *blobState) (runs, leaves int) {
 	return runs, leaves
 }
 
-// leavesComing is the space of leaves that were asked for or are being
-// written.
-func (fs *blobTable) leavesComing() (n int64) {
+// pendingBytes returns the size of the leaves that are requested or being written.
+func (fs *blobTable) pendingBytes() (n int64) {
 	for l := range fs.links.all() {
 		for _, p := range fs.on(l).pulls {
 			n += int64(p.end - p.next)
@@ -239,7 +240,7 @@ func (fs *blobTable) leavesComing() (n int64) {
 	return (n + fs.leavesWriting()) * blob.LeafSize
 }
 
-// leavesWriting is how many leaves are on their way to disk.
+// leavesWriting returns the number of leaves that wait for the disk.
 func (fs *blobTable) leavesWriting() (n int64) {
 	for _, st := range fs.order {
 		n += int64(len(st.writing))
@@ -252,12 +253,12 @@ func (fs *blobTable) beginPull(l *link, st *blobState, p *pull) {
 	if len(ls.pulls) == 0 {
 		ls.moved = fs.env.now
 	}
-	fs.links.expect(l)
+	fs.links.expectReply(l)
 	ls.nextID++
 	p.id = ls.nextID
 	st.busy[p.group] = l.id
 	ls.pulls = append(ls.pulls, p)
-	p.refers = fs.mayBeReferred(l, st, p)
+	p.refers = fs.acceptsRedirect(l, st, p)
 	f := blobWantFrame{Else: p.refers, Pull: p.id, Root: p.root, First: p.next, Count: p.end - p.next, Proof: !st.proven[p.group]}
 	if part := st.parts[p.next]; part != nil {
 		f.Offset = part.have
@@ -305,13 +306,13 @@ func (fs *blobTable) receivedLeaf(l *link, f leafFrame, t Token, obs fileObserve
 	size := st.desc.Geometry().LeafLen(f.Leaf)
 	if f.Leaf != p.next || f.Offset != have || f.Offset+len(f.Body) > size || !st.proven[p.group] {
 		fs.env.free(t)
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		fs.endPull(l, p)
 		return
 	}
 	if len(f.Body) > 0 {
 		ls.moved, ls.stalls = fs.env.now, 0
-		ls.news, ls.idle = fs.env.now, false
+		ls.activeAt, ls.idle = fs.env.now, false
 	}
 	if part == nil {
 		part = &leafPart{token: t, from: l.id}
@@ -330,8 +331,8 @@ func (fs *blobTable) leafComplete(l *link, st *blobState, p *pull, part *leafPar
 	leaf := p.next
 	delete(st.parts, leaf)
 	fs.parts--
-	if !st.known() && len(st.writing) == 0 {
-		fs.inherit(l, st, obs)
+	if !st.verified() && len(st.writing) == 0 {
+		fs.inheritSchedule(l, st, obs)
 	}
 	st.writing[leaf] = l.peer
 	if part.mixed {
@@ -343,7 +344,7 @@ func (fs *blobTable) leafComplete(l *link, st *blobState, p *pull, part *leafPar
 	}
 }
 
-// receivedBlobEnd gives up a run that the neighbour cannot go on with.
+// receivedBlobEnd ends a run that the neighbour cannot continue.
 func (fs *blobTable) receivedBlobEnd(l *link, f blobEndFrame) {
 	p := fs.on(l).pull(f.Pull)
 	if p == nil {
@@ -353,11 +354,11 @@ func (fs *blobTable) receivedBlobEnd(l *link, f blobEndFrame) {
 		b.Clear(p.next)
 	}
 	fs.endPull(l, p)
-	fs.pullAnew()
+	fs.retryAll()
 }
 
-// blobDown keeps the leaves that were begun, as far as there is room.
-func (fs *blobTable) blobDown(l *link) {
+// linkDown ends a link's downloads. Partly received leaves are kept, up to maxLeafParts.
+func (fs *blobTable) linkDown(l *link) {
 	for _, p := range fs.on(l).pulls {
 		if st := fs.byRoot[p.root]; st != nil && st.busy[p.group] == l.id {
 			delete(st.busy, p.group)
@@ -365,13 +366,13 @@ func (fs *blobTable) blobDown(l *link) {
 		}
 	}
 	for _, st := range fs.order {
-		if t := st.takerOf(l.peer.id); t != nil {
+		if t := st.findDownloader(l.peer.id); t != nil {
 			t.meter.Stop()
 		}
 	}
 	fs.perLink[l.slot] = nil
-	fs.pullAnew()
-	fs.carryDown(l)
+	fs.retryAll()
+	fs.forgetInviter(l)
 	for _, st := range fs.order {
 		for _, leaf := range slices.Sorted(maps.Keys(st.parts)) {
 			if fs.parts <= maxLeafParts {
@@ -390,38 +391,38 @@ func (fs *blobTable) blobDown(l *link) {
 func (fs *blobTable) receivedBlobWant(l *link, f blobWantFrame) {
 	ls := fs.on(l)
 	st := fs.byRoot[f.Root]
-	if st == nil || st.have == nil || f.Count == 0 || f.First+f.Count > st.have.Len() || len(ls.serves) >= maxServes ||
+	if st == nil || st.have == nil || f.Count == 0 || f.First+f.Count > st.have.Len() || len(ls.uploads) >= maxServes ||
 		st.desc.Geometry().GroupOf(f.First) != st.desc.Geometry().GroupOf(f.First+f.Count-1) {
 		l.send(blobEndFrame{f.Pull})
 		return
 	}
-	if was := ls.said[f.Root]; was.Held {
-		ls.said[f.Root] = said{Way: was.Way}
+	if was := ls.theirSchedule[f.Root]; was.Held {
+		ls.theirSchedule[f.Root] = said{Way: was.Way}
 	}
-	if !fs.gives(l, st) {
-		fs.tell(l, st)
+	if !fs.allowsUpload(l, st) {
+		fs.sendSchedule(l, st)
 		l.send(blobEndFrame{f.Pull})
 		return
 	}
-	if fs.refer(l, st, f) {
+	if fs.sendRedirect(l, st, f) {
 		return
 	}
-	at := len(ls.serves)
-	for at > 0 && st.rank().Compare(fs.byRoot[ls.serves[at-1].root].rank()) < 0 {
+	at := len(ls.uploads)
+	for at > 0 && st.rank().Compare(fs.byRoot[ls.uploads[at-1].root].rank()) < 0 {
 		at--
 	}
-	ls.serves = slices.Insert(ls.serves, at, &serve{
+	ls.uploads = slices.Insert(ls.uploads, at, &serve{
 		id: f.Pull, root: f.Root, leaf: f.First, end: f.First + f.Count, offset: f.Offset, proof: f.Proof,
 	})
 	l.dirty = true
 }
 
-// sendLeaf sends the next piece of a run; leaves go when nothing else waits.
+// sendLeaf sends the next proof or piece of a leaf, and reports whether there was one.
 func (fs *blobTable) sendLeaf(l *link) bool {
 	ls := fs.on(l)
 	piece, room := l.leafRoom(fs.env.now)
-	for room && len(ls.serves) > 0 {
-		s := ls.serves[0]
+	for room && len(ls.uploads) > 0 {
+		s := ls.uploads[0]
 		st := fs.byRoot[s.root]
 		if st != nil && s.proof {
 			s.proof = false
@@ -437,26 +438,26 @@ func (fs *blobTable) sendLeaf(l *link) bool {
 			size = st.desc.Geometry().LeafLen(s.leaf)
 		}
 		if s.offset >= size {
-			fs.leafUnsent(l, s.id)
+			fs.abortUpload(l, s.id)
 			continue
 		}
 		end := min(s.offset+piece, size)
 		head := appendFrame(nil, leafFrame{Pull: s.id, Leaf: s.leaf, Offset: s.offset})
 		l.sendCounted(head, LoadLeaf{Root: s.root, Leaf: s.leaf, Offset: s.offset, End: end}, end-s.offset, loadOf{true, s.id})
-		st.taker(l.peer.id).meter.Note(time.Duration(fs.env.now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
+		st.downloader(l.peer.id).meter.Note(time.Duration(fs.env.now), uint64(st.desc.Geometry().Offset(s.leaf))+uint64(end))
 		if s.offset = end; end == size {
 			s.leaf, s.offset = s.leaf+1, 0
 		}
 		if s.leaf == s.end {
-			ls.serves = ls.serves[1:]
+			ls.uploads = ls.uploads[1:]
 		}
 		return true
 	}
 	return false
 }
 
-// leafUnsent gives up a run of which a leaf or the proof is not here.
-func (fs *blobTable) leafUnsent(l *link, id uint64) {
-	fs.on(l).serves = slices.DeleteFunc(fs.on(l).serves, func(s *serve) bool { return s.id == id })
+// abortUpload ends a run and tells the neighbour.
+func (fs *blobTable) abortUpload(l *link, id uint64) {
+	fs.on(l).uploads = slices.DeleteFunc(fs.on(l).uploads, func(s *serve) bool { return s.id == id })
 	l.send(blobEndFrame{id})
 }

@@ -18,15 +18,15 @@ import (
 
 const (
 	maxBlobs     = 4096 // roots known at once; twice as many with those written or read here
-	maxSubs      = 256  // roots one neighbour is kept informed about
-	maxServes    = 32   // runs one neighbour may have asked for
-	oldServes    = 8    // that one without featureSwarm bears with
+	maxSubs      = 256  // roots that one neighbour may subscribe to
+	maxServes    = 32   // runs that one neighbour may have requested
+	oldServes    = 8    // the limit of a neighbour without FeatureSwarm
 	maxLeafParts = 64   // unfinished leaves, all blobs together: 1 MiB
 	maxWriting   = 1024 // leaves on their way to disk at which no more are asked for: 16 MiB
 	blobPause    = 30 * time.Second
-	tellLAN      = 250 * time.Millisecond // between two tellings of which leaves are here
+	tellLAN      = 250 * time.Millisecond // between two announcements of new leaves
 	tellThin     = 5 * time.Second
-	doubtMin     = time.Second     // between two changes of mind about how long a blob is, twice as long each time
+	doubtMin     = time.Second     // between two switches to another claimed length; doubles each time
 	doubtMax     = 5 * time.Minute // at most
 )
 
@@ -48,51 +48,50 @@ type blobTable struct {
 	perLink [maxLinks]*blobLink
 }
 
-// A blobState is a blob that a live blob bundle names.
+// A blobState is the state of a blob that a stored bundle names.
 type blobState struct {
-	desc    blob.Descriptor
-	refs    []uint32 // bundles that claim so
-	rivals  []rival  // bundles that claim another length
-	changed Time     // when we last came to believe another length
-	doubt   time.Duration
-	asking  bool // a neighbour contradicted too soon: all are asked again
-	prec    bundle.Precedence
-	own     bool // made here: no quota
-	have    *blob.Bitmap
-	busy    map[int]LinkID // groups being pulled, by whom
-	proven  map[int]bool   // groups whose proof is here or on its way to disk
-	proving map[int]*peer  // who gave the proofs that are on their way to disk
-	writing map[int]*peer  // and the leaves; nil if nobody answers for one
-	parts   map[int]*leafPart
-	done    bool
-	news    bool // leaves came since neighbours and subscribers were told
-	paused  Time // not pulled before: no space
-	bytes   int64
-	hosts   []host // neighbours that invited this node to carry it
+	desc     blob.Descriptor
+	refs     []uint32 // slots of the bundles that claim this length
+	rivals   []rival  // bundles that claim another length
+	changed  Time     // when this length was adopted
+	doubt    time.Duration
+	asking   bool // a neighbour stated another length too soon: ask all again later
+	prec     bundle.Precedence
+	own      bool // made here: no quota
+	have     *blob.Bitmap
+	busy     map[int]LinkID // groups being pulled, by whom
+	proven   map[int]bool   // groups whose proof is here or on its way to disk
+	proving  map[int]*peer  // senders of the proofs that are being written
+	writing  map[int]*peer  // senders of the leaves that are being written; nil if there were several
+	parts    map[int]*leafPart
+	done     bool
+	news     bool // leaves arrived since the last announcement
+	paused   Time // not pulled before: no space
+	bytes    int64
+	inviters []host // neighbours that invited this node to carry it
 
-	given    swarm.Given
-	referred map[int]referral // groups that a neighbour has named other takers of
-	liars    []liar
-	takers   []*taker
-	meter    swarm.Meter
-	channel  onChannel
-	dropped  bool // cancelled: nothing of it is kept
+	given       swarm.Given
+	referred    map[int]referral // groups for which a neighbour redirected this node
+	badSources  []liar
+	downloaders []*taker
+	meter       swarm.Meter
+	channel     onChannel
+	dropped     bool // cancelled: nothing of it is kept
 }
 
 func (st *blobState) rank() swarm.Rank {
 	return swarm.Rank{Precedence: uint8(st.prec), Length: st.desc.Length}
 }
 
-// A rival is a bundle that names the same root as others, with another length.
-// A root commits to its length, so all but one lie; which, a leaf that verifies
-// shows. Until then we believe the first, or what a neighbour says who has
-// leaves: relays that lie can delay a file, not keep it out.
+// A rival is a bundle that names a known root with another length. A root commits to its
+// length, so the first verified leaf decides. Until then the first claim holds, or that of a
+// neighbour with leaves. A lying relay can thus delay a file but not block it.
 type rival struct {
 	slot   uint32
 	length uint64
 }
 
-// A leafPart is a leaf that has come in part.
+// A leafPart is a partly received leaf.
 type leafPart struct {
 	token Token
 	have  int
@@ -108,8 +107,8 @@ func newBlobTable(e *env, links *linkTable, idx *index, tags *served) *blobTable
 	}
 }
 
-// blobRef notes that a held bundle names a blob.
-func (fs *blobTable) blobRef(slot uint32, d blob.Descriptor) {
+// retain records that the bundle in a slot names a file.
+func (fs *blobTable) retain(slot uint32, d blob.Descriptor) {
 	e := fs.idx.entry(slot)
 	st := fs.byRoot[d.Root]
 	if st != nil && st.desc.Length != d.Length {
@@ -117,9 +116,9 @@ func (fs *blobTable) blobRef(slot uint32, d blob.Descriptor) {
 		st.rivals = append(st.rivals, rival{slot, d.Length})
 		switch {
 		case e.is(flagOwn) && !st.own:
-			fs.believe(st, d.Length)
-		case !st.known():
-			fs.askAll(st)
+			fs.adoptLength(st, d.Length)
+		case !st.verified():
+			fs.findSources(st)
 		}
 		return
 	}
@@ -138,8 +137,8 @@ func (fs *blobTable) blobRef(slot uint32, d blob.Descriptor) {
 	}
 	fs.bySlot[slot] = d.Root
 	st.refs = append(st.refs, slot)
-	fs.weigh(st)
-	fs.orderBlobs()
+	fs.updateRank(st)
+	fs.sort()
 }
 
 func newBlobState(d blob.Descriptor) *blobState {
@@ -149,7 +148,7 @@ func newBlobState(d blob.Descriptor) *blobState {
 	}
 }
 
-// claimed is the length that a bundle says.
+// claimed returns the length that the bundle in a slot states.
 func (st *blobState) claimed(slot uint32) uint64 {
 	for _, r := range st.rivals {
 		if r.slot == slot {
@@ -159,11 +158,11 @@ func (st *blobState) claimed(slot uint32) uint64 {
 	return st.desc.Length
 }
 
-// known tells whether a leaf has verified, and the length with it.
-func (st *blobState) known() bool { return st.have != nil && st.have.Count() > 0 }
+// verified reports whether a leaf, and with it the length, has been verified.
+func (st *blobState) verified() bool { return st.have != nil && st.have.Count() > 0 }
 
-// weigh takes precedence and ownership from the bundles that claim a blob.
-func (fs *blobTable) weigh(st *blobState) {
+// updateRank takes precedence and ownership from the bundles that claim a blob.
+func (fs *blobTable) updateRank(st *blobState) {
 	for _, slot := range st.refs {
 		e := fs.idx.entry(slot)
 		st.own = st.own || e.is(flagOwn)
@@ -171,10 +170,10 @@ func (fs *blobTable) weigh(st *blobState) {
 	}
 }
 
-// believe takes another claim for true, and begins anew. Leaves on disk stay: if
-// there are any, the store knows better.
-func (fs *blobTable) believe(st *blobState, length uint64) {
-	fs.clearBlob(st)
+// adoptLength restarts a file with another claimed length. Leaves on disk stay, and the store
+// rejects a length that contradicts them.
+func (fs *blobTable) adoptLength(st *blobState, length uint64) {
+	fs.abort(st)
 	next := newBlobState(blob.Descriptor{Root: st.desc.Root, Length: length})
 	for _, slot := range st.refs {
 		next.rivals = append(next.rivals, rival{slot, st.desc.Length})
@@ -186,18 +185,17 @@ func (fs *blobTable) believe(st *blobState, length uint64) {
 			next.rivals = append(next.rivals, r)
 		}
 	}
-	next.hosts = st.hosts
+	next.inviters = st.inviters
 	next.changed, next.doubt = fs.env.now, min(max(2*st.doubt, doubtMin), doubtMax)
 	*st = *next
-	fs.weigh(st)
+	fs.updateRank(st)
 	fs.env.emit(OpenBlob{st.desc})
-	fs.orderBlobs()
+	fs.sort()
 }
 
-// contradicted is called when a neighbour that has leaves states another
-// length than the one we believe.
+// contradicted handles a neighbour that has leaves and states another length.
 func (fs *blobTable) contradicted(st *blobState, length uint64) {
-	if st.known() || st.have == nil || !slices.ContainsFunc(st.rivals, func(r rival) bool { return r.length == length }) {
+	if st.verified() || st.have == nil || !slices.ContainsFunc(st.rivals, func(r rival) bool { return r.length == length }) {
 		return
 	}
 	if due := st.changed.Add(st.doubt); fs.env.now < due {
@@ -205,24 +203,23 @@ func (fs *blobTable) contradicted(st *blobState, length uint64) {
 		fs.next = min(fs.next, due)
 		return
 	}
-	fs.believe(st, length)
+	fs.adoptLength(st, length)
 }
 
-// disproved is called when the disk has leaves that verified with another
-// length.
+// disproved drops the current length, because leaves on disk were verified with another.
 func (fs *blobTable) disproved(st *blobState) {
 	for _, slot := range st.refs {
 		delete(fs.bySlot, slot)
 	}
 	st.refs = nil
 	if len(st.rivals) == 0 {
-		fs.dropBlob(st)
+		fs.remove(st)
 		return
 	}
-	fs.believe(st, st.rivals[0].length)
+	fs.adoptLength(st, st.rivals[0].length)
 }
 
-func (fs *blobTable) orderBlobs() {
+func (fs *blobTable) sort() {
 	fs.order = fs.order[:0]
 	for _, st := range fs.byRoot { // sorted below
 		fs.order = append(fs.order, st)
@@ -232,8 +229,9 @@ func (fs *blobTable) orderBlobs() {
 	})
 }
 
-// unblob ends a bundle's claim on its blob. Without a claim the leaves go.
-func (fs *blobTable) unblob(slot uint32) {
+// release ends a bundle's reference to its file. The leaves are deleted with the last
+// reference.
+func (fs *blobTable) release(slot uint32) {
 	root, ok := fs.bySlot[slot]
 	if !ok {
 		return
@@ -245,21 +243,21 @@ func (fs *blobTable) unblob(slot uint32) {
 	switch {
 	case len(st.refs) > 0:
 	case len(st.rivals) > 0:
-		fs.believe(st, st.rivals[0].length)
+		fs.adoptLength(st, st.rivals[0].length)
 	default:
-		fs.dropBlob(st)
+		fs.remove(st)
 	}
 }
 
-func (fs *blobTable) dropBlob(st *blobState) {
-	fs.clearBlob(st)
+func (fs *blobTable) remove(st *blobState) {
+	fs.abort(st)
 	delete(fs.byRoot, st.desc.Root)
 	fs.env.emit(DropBlob{st.desc.Root})
-	fs.orderBlobs()
+	fs.sort()
 }
 
-// clearBlob ends what is under way for a blob.
-func (fs *blobTable) clearBlob(st *blobState) {
+// abort ends all transfers of a file and releases its quota.
+func (fs *blobTable) abort(st *blobState) {
 	for _, leaf := range slices.Sorted(maps.Keys(st.parts)) {
 		fs.env.free(st.parts[leaf].token)
 		fs.parts--
@@ -270,20 +268,20 @@ func (fs *blobTable) clearBlob(st *blobState) {
 	}
 }
 
-// askAll asks every neighbour what it has of a blob, if that is of use here.
-func (fs *blobTable) askAll(st *blobState) {
-	if !fs.fetches(st) {
+// findSources asks every neighbour which leaves it has of a wanted file.
+func (fs *blobTable) findSources(st *blobState) {
+	if !fs.wanted(st) {
 		return
 	}
 	for l := range fs.links.ready() {
 		if st.have != nil {
-			fs.askBlob(l, st)
+			fs.subscribe(l, st)
 		}
 	}
 }
 
-// blobOpened learns which leaves are here.
-func (fs *blobTable) blobOpened(d blob.Descriptor, have *blob.Bitmap, err error, obs fileObserver) {
+// opened handles the store's answer to OpenBlob: which leaves are on disk.
+func (fs *blobTable) opened(d blob.Descriptor, have *blob.Bitmap, err error, obs fileObserver) {
 	st := fs.byRoot[d.Root]
 	if st == nil || st.desc != d || st.have != nil {
 		return // perhaps the answer to what was believed before
@@ -303,20 +301,20 @@ func (fs *blobTable) blobOpened(d blob.Descriptor, have *blob.Bitmap, err error,
 	}
 	st.have = have
 	for i := st.have.Next(0); i < st.have.Len(); i = st.have.Next(i + 1) {
-		fs.had(st, i)
+		fs.charge(st, i)
 	}
 	st.news = true
-	fs.finishBlob(st, obs)
-	fs.askAll(st)
+	fs.finish(st, obs)
+	fs.findSources(st)
 	for l := range fs.links.ready() {
 		if fs.on(l).subs[st.desc.Root] {
-			fs.tellBlob(l, st)
+			fs.announce(l, st)
 		}
 	}
 }
 
-// had charges a leaf that is on disk.
-func (fs *blobTable) had(st *blobState, leaf int) {
+// charge counts a stored leaf against the quota.
+func (fs *blobTable) charge(st *blobState, leaf int) {
 	if !st.own {
 		n := int64(st.desc.Geometry().LeafLen(leaf))
 		st.bytes += n
@@ -324,26 +322,26 @@ func (fs *blobTable) had(st *blobState, leaf int) {
 	}
 }
 
-// finishBlob reports a file once, when its last leaf is on disk.
-func (fs *blobTable) finishBlob(st *blobState, obs fileObserver) {
+// finish reports a file once, when its last leaf is on disk.
+func (fs *blobTable) finish(st *blobState, obs fileObserver) {
 	if !st.have.Full() || st.done {
 		return
 	}
 	st.done = true
 	fs.env.event(BlobComplete{st.desc.Root})
-	for _, h := range st.hosts {
+	for _, h := range st.inviters {
 		if l := fs.links.get(h.link); l != nil && l.ready && slices.Contains(st.refs, h.slot) {
 			obs.FileFetched(l, h.slot)
 		}
 	}
-	st.hosts = nil
+	st.inviters = nil
 	for _, slot := range st.refs {
 		obs.FileComplete(slot)
 	}
 }
 
-// blobsWritten takes the store's answers for proofs and leaves.
-func (fs *blobTable) blobsWritten(results []BlobResult, obs fileObserver) {
+// written handles the store's results for proofs and leaves.
+func (fs *blobTable) written(results []BlobResult, obs fileObserver) {
 	for _, r := range results {
 		st := fs.byRoot[r.Root]
 		if st == nil || st.have == nil {
@@ -377,7 +375,7 @@ func (fs *blobTable) proofFailed(st *blobState, r BlobResult) {
 			}
 		}
 	}
-	fs.failed(st, st.proving[r.Group], r.Err)
+	fs.writeFailed(st, st.proving[r.Group], r.Err)
 }
 
 func (fs *blobTable) pauseFor(st *blobState, err error) {
@@ -394,21 +392,21 @@ func (fs *blobTable) leafWritten(st *blobState, r BlobResult, obs fileObserver) 
 	delete(st.writing, r.Leaf)
 	if r.Err == nil {
 		if st.have.Set(r.Leaf) {
-			fs.had(st, r.Leaf)
-			st.meter.Note(time.Duration(fs.env.now), st.here())
+			fs.charge(st, r.Leaf)
+			st.meter.Note(time.Duration(fs.env.now), st.storedBytes())
 			st.news = true
 			fs.next = min(fs.next, fs.env.now.Add(tellLAN))
-			fs.finishBlob(st, obs)
+			fs.finish(st, obs)
 		}
 		return
 	}
 	if ok {
-		fs.failed(st, from, r.Err)
+		fs.writeFailed(st, from, r.Err)
 	}
 }
 
-// tellBlobs tells subscribers and listeners which leaves came.
-func (fs *blobTable) tellBlobs() {
+// wake announces new leaves and ends pauses and redirects, if the timer is due.
+func (fs *blobTable) wake() {
 	if fs.env.now < fs.next {
 		return
 	}
@@ -423,8 +421,8 @@ func (fs *blobTable) tellBlobs() {
 			}
 			continue
 		}
-		fs.review(st)
-		for _, x := range st.liars {
+		fs.expireRedirects(st)
+		for _, x := range st.badSources {
 			if due := x.at.Add(shunFor); due > fs.env.now {
 				fs.next = min(fs.next, due)
 			}
@@ -434,7 +432,7 @@ func (fs *blobTable) tellBlobs() {
 		}
 		if due := st.changed.Add(st.doubt); st.asking && fs.env.now >= due {
 			st.asking = false
-			fs.askAll(st)
+			fs.findSources(st)
 		} else if st.asking {
 			fs.next = min(fs.next, due)
 		}
@@ -449,7 +447,7 @@ func (fs *blobTable) tellBlobs() {
 		}
 		for l := range fs.links.ready() {
 			if fs.on(l).stale[st.desc.Root] {
-				fs.tellStale(l, st)
+				fs.announceIfDue(l, st)
 			}
 		}
 	}
@@ -458,30 +456,29 @@ func (fs *blobTable) tellBlobs() {
 	}
 }
 
-func (fs *blobTable) tellStale(l *link, st *blobState) {
+func (fs *blobTable) announceIfDue(l *link, st *blobState) {
 	ls := fs.on(l)
 	gap := tellThin
 	if l.info.Class == cla.LAN || st.have.Full() {
 		gap = tellLAN
 	}
-	if due := ls.toldAt.Add(gap); fs.env.now < due && ls.toldAt > 0 && !st.have.Full() {
+	if due := ls.announcedAt.Add(gap); fs.env.now < due && ls.announcedAt > 0 && !st.have.Full() {
 		fs.next = min(fs.next, due)
 		return
 	}
 	delete(ls.stale, st.desc.Root)
-	ls.toldAt = fs.env.now
-	fs.tellBlob(l, st)
+	ls.announcedAt = fs.env.now
+	fs.announce(l, st)
 }
 
-// tellBlob states which leaves are here, in as many frames as it takes. After all of
-// them there is nothing more to tell.
-func (fs *blobTable) tellBlob(l *link, st *blobState) {
+// announce sends the bitmap of stored leaves. A complete file ends the subscription.
+func (fs *blobTable) announce(l *link, st *blobState) {
 	ls := fs.on(l)
 	ls.knows[st.desc.Root] = true
 	if st.have.Full() {
 		delete(ls.subs, st.desc.Root)
 	}
-	if fs.tell(l, st); ls.told[st.desc.Root].Held {
+	if fs.sendSchedule(l, st); ls.ourSchedule[st.desc.Root].Held {
 		return // it is told when the rule allows
 	}
 	for next := 0; next < st.have.Len(); {
@@ -510,7 +507,7 @@ func (fs *blobTable) on(l *link) *blobLink { return fs.perLink[l.slot] }
 func (fs *blobTable) linkUp(l *link) {
 	fs.perLink[l.slot] = &blobLink{
 		have: map[blob.Root]*blob.Bitmap{}, subs: map[blob.Root]bool{}, stale: map[blob.Root]bool{},
-		knows: map[blob.Root]bool{}, told: map[blob.Root]said{}, said: map[blob.Root]said{},
+		knows: map[blob.Root]bool{}, ourSchedule: map[blob.Root]said{}, theirSchedule: map[blob.Root]said{},
 	}
 }
 
@@ -520,7 +517,7 @@ func (fs *blobTable) nextAlarm() Time { return fs.next }
 // fetchAll looks for sources of all wanted files.
 func (fs *blobTable) fetchAll() {
 	for _, st := range fs.order {
-		fs.askAll(st)
+		fs.findSources(st)
 	}
 }
 
@@ -531,28 +528,28 @@ func (fs *blobTable) carry(l *link, slot uint32) bool {
 	if st == nil || st.have == nil {
 		return false
 	}
-	if fs.used-st.bytes+int64(min(st.claimed(slot), 1<<40)) > fs.env.lim.BlobBytes {
+	if fs.used-st.bytes+int64(min(st.claimed(slot), 1<<40)) > fs.env.limits.BlobBytes {
 		fs.env.drop(DropBlobSpace)
 		return false
 	}
-	fetched := fs.fetches(st)
-	if h := (host{l.id, slot}); !slices.Contains(st.hosts, h) {
-		st.hosts = append(st.hosts, h)
+	fetched := fs.wanted(st)
+	if h := (host{l.id, slot}); !slices.Contains(st.inviters, h) {
+		st.inviters = append(st.inviters, h)
 	}
 	if !fetched {
-		fs.askAll(st)
+		fs.findSources(st)
 	}
 	return true
 }
 
 // expireRequests cancels stalled downloads for which there is a better source.
 func (fs *blobTable) expireRequests() {
-	fs.pullAnew()
+	fs.retryAll()
 	for l := range fs.links.all() {
 		if len(fs.on(l).pulls) == 0 {
 			continue
 		}
-		fs.links.expect(l)
+		fs.links.expectReply(l)
 		if fs.env.now.Sub(fs.on(l).moved) < patience(l.info.Class) {
 			continue
 		}
@@ -571,7 +568,7 @@ func (fs *blobTable) expireRequests() {
 func (fs *blobTable) reschedule(req uint64, root blob.Root, change steer.Change, obs fileObserver) {
 	e := fs.rules[root]
 	e.Rule = change.On(e.Rule)
-	fs.put(root, e, obs, func(err error) { fs.env.emit(Reply{req, err}) })
+	fs.saveSchedule(root, e, obs, func(err error) { fs.env.emit(Reply{req, err}) })
 }
 
 // restoreSchedules loads the stored schedules, before any link is up.
@@ -583,7 +580,7 @@ func (fs *blobTable) setDaytime(minute int, obs fileObserver) {
 	fs.minute = minute
 	for _, st := range fs.order {
 		if h := fs.rules[st.desc.Root].Rule.Hours; h.Open(before) != h.Open(minute) {
-			fs.apply(st, obs)
+			fs.applySchedule(st, obs)
 		}
 	}
 }
@@ -612,7 +609,7 @@ func (fs *blobTable) downloaded(slot uint32) (leaves int, open bool) {
 
 // uploading reports whether a neighbour waits for leaves of the file in a slot.
 func (fs *blobTable) uploading(l *link, slot uint32) bool {
-	return slices.ContainsFunc(fs.on(l).serves, func(s *serve) bool { return s.root == fs.bySlot[slot] })
+	return slices.ContainsFunc(fs.on(l).uploads, func(s *serve) bool { return s.root == fs.bySlot[slot] })
 }
 
 // downloading reports whether this node waits for leaves from a neighbour.
@@ -620,7 +617,7 @@ func (fs *blobTable) downloading(l *link) bool { return len(fs.on(l).pulls) > 0 
 
 // busy reports whether any link has an open request in either direction.
 func (fs *blobTable) busy() bool {
-	return fs.links.any(func(l *link) bool { return len(fs.on(l).pulls)+len(fs.on(l).serves) > 0 })
+	return fs.links.any(func(l *link) bool { return len(fs.on(l).pulls)+len(fs.on(l).uploads) > 0 })
 }
 
 // usage returns the number of files, the bytes charged to the quota, and the number of
@@ -652,16 +649,16 @@ func (fs *blobTable) relay(key broadcast.Key) {
 	if st == nil {
 		return
 	}
-	fetched := fs.fetches(st)
+	fetched := fs.wanted(st)
 	if st.channel.relay = fs.env.now.Add(relayFor); !fetched {
-		fs.askAll(st)
+		fs.findSources(st)
 	}
 }
 
 // relaying reports whether the file in a slot is being downloaded for a neighbour on a channel.
 func (fs *blobTable) relaying(slot uint32) bool {
 	root, ok := fs.bySlot[slot]
-	return ok && fs.env.now < fs.byRoot[root].channel.relay && !fs.whole(slot)
+	return ok && fs.env.now < fs.byRoot[root].channel.relay && !fs.complete(slot)
 }
 
 // wantsPiece reports whether a piece that is on the air should be received.
@@ -676,7 +673,7 @@ func (fs *blobTable) pieceRequested(key broadcast.Key, by identity.NodeID) (broa
 	if st == nil || !st.has(p) {
 		return broadcast.Item{}, false
 	}
-	st.taker(by)
+	st.downloader(by)
 	// Within a precedence the shorter file goes first, as on links.
 	rank := 64*uint8(st.prec) + 63 - uint8(min(slices.Index(fs.order, st), 63))
 	return broadcast.Item{Key: key, Size: blob.LeafSize, Class: broadcast.File, Queue: broadcast.File, Rank: rank}, true
@@ -689,7 +686,7 @@ func (fs *blobTable) sendPiece(key broadcast.Key, now Time) (p piece, ok bool) {
 	if ok = st != nil && st.has(p); !ok || p.proof {
 		return p, ok
 	}
-	for _, t := range st.takers {
+	for _, t := range st.downloaders {
 		if sent := min(uint64(p.index+1)*blob.LeafSize, st.desc.Length); fs.links.onChannel(t.id) && sent > t.meter.Bytes() {
 			t.meter.Note(time.Duration(now), sent)
 		}
@@ -701,6 +698,6 @@ func (fs *blobTable) sendPiece(key broadcast.Key, now Time) (p piece, ok bool) {
 // is banned, and early if it is a leaf whose proof is missing.
 func (fs *blobTable) screenPiece(key broadcast.Key, from identity.NodeID, now Time) (p piece, early, ok bool) {
 	p, st := fs.piece(key)
-	ok = st != nil && !st.shuns(from, now)
+	ok = st != nil && !st.bans(from, now)
 	return p, ok && !p.proof && st.lacks(p.proofOf()), ok
 }

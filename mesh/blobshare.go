@@ -12,30 +12,24 @@ import (
 	"outrider/mesh/swarm"
 )
 
-// Who has a whole blob gives each group once, as far as the takers can share it.
-//
-//	taker                              holder
-//	BLOBWANT (or name others)    ->
-//	                             <-    BLOBELSE (who was given the group)
-//	asks for another group, and for this one the neighbour who was named
-//
-// A taker that is not linked to any of those asks again, and is served unless there is
-// a new name.
+// A node with a whole file sends each group only once if the downloaders can share it. It
+// answers a BLOBWANT with BLOBELSE, which names those who have fetched the group. A downloader
+// that has no link to any of them asks again, and is served unless there is a new name.
 
-// shunFor is how long a neighbour that gave a false part is not asked for that blob.
+// shunFor is how long a neighbour that sent corrupt data is not asked for that file.
 const shunFor = time.Hour
 
-// fellowWait is how long a neighbour that was named may show no progress.
+// fellowWait is how long the target of a redirect may make no progress.
 var fellowWait = map[cla.Class]time.Duration{cla.LAN: 5 * time.Second, cla.WiFi: 30 * time.Second, cla.Radio: 2 * time.Minute}
 
-// A referral says where a group is to come from; from anybody if to is 0.
+// A referral names the link to download a group from, or any link if to is 0.
 type referral struct {
 	to    LinkID
 	at    Time
-	times int // that others were named; at swarm.MaxNamed no more are wanted
+	times int // redirects so far; at swarm.MaxNamed no more are accepted
 }
 
-// A liar is a neighbour that gave a false part.
+// A liar is a neighbour that sent a corrupt leaf or proof.
 type liar struct {
 	id identity.NodeID
 	at Time
@@ -43,31 +37,31 @@ type liar struct {
 
 func nameOf(l *link) swarm.Name { return swarm.Name(l.peer.id[:]) }
 
-// mayBeReferred reports whether a run is worth asking of l with leave to name others.
-func (fs *blobTable) mayBeReferred(l *link, st *blobState, p *pull) bool {
+// acceptsRedirect reports whether a request to l should allow BLOBELSE as its answer.
+func (fs *blobTable) acceptsRedirect(l *link, st *blobState, p *pull) bool {
 	r := st.referred[p.group]
 	return r.to == 0 && r.times < swarm.MaxNamed && st.have.Len() > 1 && st.parts[p.next] == nil && l.supports(featureSwarm) && fs.on(l).have[p.root].Full() &&
-		fs.links.any(func(other *link) bool { return fs.fellow(other, l, st) })
+		fs.links.any(func(other *link) bool { return fs.isAlternative(other, l, st) })
 }
 
-// fellow reports whether other is as good a way to leaves as l.
-func (fs *blobTable) fellow(other, l *link, st *blobState) bool {
+// isAlternative reports whether other is at least as good a source as l.
+func (fs *blobTable) isAlternative(other, l *link, st *blobState) bool {
 	return other != l && other.ready && other.info.Class >= l.info.Class && !fs.on(other).idle && fs.on(other).stalls == 0 &&
-		!fs.on(other).said[st.desc.Root].Held && fs.usable(other, st)
+		!fs.on(other).theirSchedule[st.desc.Root].Held && fs.mayDownload(other, st)
 }
 
-// usable reports whether leaves of a blob may come over a link.
-func (fs *blobTable) usable(l *link, st *blobState) bool {
-	return fs.takes(l, st) && !st.shuns(l.peer.id, fs.env.now)
+// mayDownload reports whether the schedule allows the link and its neighbour is not banned.
+func (fs *blobTable) mayDownload(l *link, st *blobState) bool {
+	return fs.allowsDownload(l, st) && !st.bans(l.peer.id, fs.env.now)
 }
 
-// shuns reports whether a node has lately given a false part of the blob.
-func (st *blobState) shuns(id identity.NodeID, now Time) bool {
-	return slices.ContainsFunc(st.liars, func(x liar) bool { return x.id == id && now < x.at.Add(shunFor) })
+// bans reports whether a node has recently sent corrupt data for the file.
+func (st *blobState) bans(id identity.NodeID, now Time) bool {
+	return slices.ContainsFunc(st.badSources, func(x liar) bool { return x.id == id && now < x.at.Add(shunFor) })
 }
 
-// refer answers a BLOBWANT with other takers, if it allows that and there are some.
-func (fs *blobTable) refer(l *link, st *blobState, f blobWantFrame) bool {
+// sendRedirect answers a BLOBWANT with other downloaders, if it allows that and there are any.
+func (fs *blobTable) sendRedirect(l *link, st *blobState, f blobWantFrame) bool {
 	if !st.have.Full() {
 		return false
 	}
@@ -89,15 +83,15 @@ func (fs *blobTable) receivedElse(l *link, f blobElseFrame) {
 	}
 	st := fs.byRoot[p.root]
 	fs.endPull(l, p)
-	fs.pullAnew()
+	fs.retryAll()
 	if !p.refers { // it would be asked again and again
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		delete(fs.on(l).have, p.root)
 		return
 	}
 	r := referral{at: fs.env.now, times: st.referred[p.group].times + 1}
 	for other := range fs.links.all() {
-		if !fs.fellow(other, l, st) {
+		if !fs.isAlternative(other, l, st) {
 			continue
 		}
 		if there := fs.on(other).have[p.root]; there != nil && there.Has(p.next) {
@@ -112,14 +106,14 @@ func (fs *blobTable) receivedElse(l *link, f blobElseFrame) {
 	fs.next = min(fs.next, fs.env.now.Add(fellowWait[cla.LAN]))
 }
 
-// leftToFellow reports whether a group is not to be asked of l, which has the whole blob.
-func (fs *blobTable) leftToFellow(l *link, st *blobState, group int) bool {
+// redirectedFrom reports whether a group is to come from another link than l.
+func (fs *blobTable) redirectedFrom(l *link, st *blobState, group int) bool {
 	to := st.referred[group].to
 	return to != l.id && fs.links.get(to) != nil
 }
 
-// review ends the referrals that have served, and those that were waited for in vain.
-func (fs *blobTable) review(st *blobState) {
+// expireRedirects ends the redirects that have succeeded or timed out.
+func (fs *blobTable) expireRedirects(st *blobState) {
 	for _, group := range slices.Sorted(maps.Keys(st.referred)) {
 		r := st.referred[group]
 		first, end := st.desc.Geometry().GroupRange(group)
@@ -127,8 +121,8 @@ func (fs *blobTable) review(st *blobState) {
 		if st.have.NextMissing(first) >= end {
 			delete(st.referred, group)
 		} else if l != nil {
-			due := max(r.at, fs.on(l).news).Add(fellowWait[l.info.Class])
-			if fs.on(l).idle = fs.on(l).idle || fs.env.now >= due; fs.on(l).idle || fs.on(l).said[st.desc.Root].Held || !fs.usable(l, st) {
+			due := max(r.at, fs.on(l).activeAt).Add(fellowWait[l.info.Class])
+			if fs.on(l).idle = fs.on(l).idle || fs.env.now >= due; fs.on(l).idle || fs.on(l).theirSchedule[st.desc.Root].Held || !fs.mayDownload(l, st) {
 				st.referred[group] = referral{times: swarm.MaxNamed}
 			} else {
 				fs.next = min(fs.next, due)
@@ -137,30 +131,30 @@ func (fs *blobTable) review(st *blobState) {
 	}
 }
 
-// failed takes a part that the store has refused. A false one is held against the
-// neighbour it came from, if that is known.
-func (fs *blobTable) failed(st *blobState, from *peer, err error) {
+// writeFailed handles a leaf or proof that the store rejected. If it was corrupt, its sender
+// is banned.
+func (fs *blobTable) writeFailed(st *blobState, from *peer, err error) {
 	fs.pauseFor(st, err)
 	if from == nil || !errors.Is(err, ErrVerify) {
 		return
 	}
-	i := slices.IndexFunc(st.liars, func(x liar) bool { return x.id == from.id })
+	i := slices.IndexFunc(st.badSources, func(x liar) bool { return x.id == from.id })
 	switch {
-	case i >= 0 && fs.env.now < st.liars[i].at.Add(shunFor):
+	case i >= 0 && fs.env.now < st.badSources[i].at.Add(shunFor):
 		return // it was on its way with the first
 	case i >= 0:
-		st.liars[i].at = fs.env.now
+		st.badSources[i].at = fs.env.now
 	default:
-		st.liars = append(st.liars[max(0, len(st.liars)+1-maxLinks):], liar{from.id, fs.env.now})
+		st.badSources = append(st.badSources[max(0, len(st.badSources)+1-maxLinks):], liar{from.id, fs.env.now})
 	}
 	fs.next = min(fs.next, fs.env.now.Add(tellLAN))
 	fs.env.event(FalsePart{Root: st.desc.Root, Peer: from.id})
-	l := fs.links.linkTo(from.id)
+	l := fs.links.to(from.id)
 	if l == nil {
 		fs.env.drop(DropLeaf)
 		return
 	}
-	l.blame(DropLeaf)
+	l.penalize(DropLeaf)
 	for _, p := range slices.Clone(fs.on(l).pulls) {
 		if p.root == st.desc.Root {
 			fs.stop(l, p)
@@ -176,7 +170,7 @@ func (fs *blobTable) failed(st *blobState, from *peer, err error) {
 	}
 }
 
-// stop asks a neighbour to send no more of a run. What is on its way still comes.
+// stop cancels a run. Pieces in flight still arrive.
 func (fs *blobTable) stop(l *link, p *pull) {
 	if !p.stopped && l.supports(featureSwarm) {
 		l.send(blobStopFrame{p.id})
@@ -185,12 +179,12 @@ func (fs *blobTable) stop(l *link, p *pull) {
 }
 
 func (fs *blobTable) receivedStop(l *link, f blobStopFrame) {
-	if slices.ContainsFunc(fs.on(l).serves, func(x *serve) bool { return x.id == f.Pull }) {
-		fs.leafUnsent(l, f.Pull)
+	if slices.ContainsFunc(fs.on(l).uploads, func(x *serve) bool { return x.id == f.Pull }) {
+		fs.abortUpload(l, f.Pull)
 	}
 }
 
-// A FalsePart is an Event: a neighbour gave a leaf or a proof that does not fit its blob.
+// A FalsePart reports that a neighbour sent a leaf or proof that failed verification.
 type FalsePart struct {
 	Root blob.Root
 	Peer identity.NodeID

@@ -24,23 +24,23 @@ import (
 //
 // A neighbour of before this pulls every blob, and needs no invitation.
 
-// How long a neighbour that has answered is left alone.
+// How long a neighbour that has answered is not invited again.
 const (
 	inviteAgain = 10 * time.Minute
 	refusedFor  = time.Hour // it has no room, or carries the same already
 )
 
-// blobCopies is the usual budget of a blob.
-func (rt *router) blobCopies(d *blob.Descriptor) uint8 {
-	if d == nil || rt.env.cfg.Opsec {
+// fileBudget returns the default replica budget of a file, and 0 for nil.
+func (rt *router) fileBudget(d *blob.Descriptor) uint8 {
+	if d == nil || rt.env.config.Opsec {
 		return 0
 	}
 	return routing.Copies(int(min(d.Length, 1<<30)))
 }
 
-// fetches reports whether the leaves of a blob are wanted here.
-func (fs *blobTable) fetches(st *blobState) bool {
-	if st.own || fs.env.cfg.Opsec || fs.env.cfg.Blind || fs.env.cfg.ReadsAll || fs.links.isGateway() || len(st.hosts) > 0 || fs.env.now < st.channel.relay {
+// wanted reports whether this node should download a file.
+func (fs *blobTable) wanted(st *blobState) bool {
+	if st.own || fs.env.config.Opsec || fs.env.config.Blind || fs.env.config.ReadsAll || fs.links.isGateway() || len(st.inviters) > 0 || fs.env.now < st.channel.relay {
 		return true
 	}
 	if st.desc.Length <= routing.FloodMax {
@@ -52,35 +52,35 @@ func (fs *blobTable) fetches(st *blobState) bool {
 	})
 }
 
-// fetch asks for the leaves of a blob whose bundle begins to be of interest here.
+// fetch looks for sources of the file in a slot, which may have become wanted.
 func (fs *blobTable) fetch(slot uint32) {
 	if st := fs.byRoot[fs.bySlot[slot]]; st != nil && st.have != nil && !st.have.Full() {
-		fs.askAll(st)
+		fs.findSources(st)
 	}
 }
 
-// inviteAll asks all neighbours to carry what they may have a replica of.
+// inviteAll invites every neighbour to carry the bundles of which it may get a replica.
 func (rt *router) inviteAll() {
 	list := rt.carriedHere()
 	for l := range rt.links.all() {
 		maps.DeleteFunc(rt.on(l).invited, func(at ref, _ invitation) bool { return rt.idx.at(at) == nil })
-		maps.DeleteFunc(rt.on(l).here, func(at ref, _ bool) bool { return rt.idx.at(at) == nil })
+		maps.DeleteFunc(rt.on(l).accepted, func(at ref, _ bool) bool { return rt.idx.at(at) == nil })
 		rt.invite(l, list)
 	}
 }
 
-// carriedHere lists what others may be invited to.
+// carriedHere lists the routed bundles that are complete on this node.
 func (rt *router) carriedHere() (list []ref) {
 	for slot, e := range rt.idx.allRouted() {
-		if rt.travels(e) && rt.files.whole(slot) {
+		if rt.isRouted(e) && rt.files.complete(slot) {
 			list = append(list, rt.idx.ref(slot))
 		}
 	}
 	return list
 }
 
-// whole reports whether all of a bundle is here, its leaves too.
-func (fs *blobTable) whole(slot uint32) bool {
+// complete reports whether a bundle names no file, or one whose leaves are all on disk.
+func (fs *blobTable) complete(slot uint32) bool {
 	if fs.idx.entry(slot).kind != uint8(bundle.KindBlob) {
 		return true
 	}
@@ -88,8 +88,8 @@ func (fs *blobTable) whole(slot uint32) bool {
 	return st != nil && st.have != nil && st.have.Full() && slices.Contains(st.refs, slot)
 }
 
-// invite asks a neighbour to carry what it knows: a blob, or a sprayed bundle that
-// it has from before.
+// invite asks a neighbour to carry bundles that it already knows: files, and sprayed bundles
+// that it received earlier.
 func (rt *router) invite(l *link, list []ref) {
 	if !l.ready || !l.supports(featureRoute) {
 		return
@@ -113,7 +113,7 @@ func (rt *router) invite(l *link, list []ref) {
 		if _, _, ok := routing.Split(e.budget, s); !ok || s.Reads && !sprayed { // a reader helps itself to leaves
 			continue
 		}
-		if s.Stuck || rt.invited(at) < max(bits.Len8(e.budget)-1, 1) {
+		if s.Stuck || rt.openInvitations(at) < max(bits.Len8(e.budget)-1, 1) {
 			rt.sendInvitation(l, at)
 		}
 	}
@@ -128,29 +128,29 @@ func (rt *router) sendInvitation(l *link, at ref) {
 	inv := rt.on(l).invited[at]
 	// Four times what the leaves take: others may send over the link, too.
 	takes := min(4*leaves/max(l.bytesPerSecond(), minRate), uint64(e.life))
-	inv.until, inv.again = rt.env.now.Add(l.pace.stall+time.Duration(takes)*time.Second), never
+	inv.until, inv.again = rt.env.now.Add(l.timing.stall+time.Duration(takes)*time.Second), never
 	rt.on(l).invited[at] = inv
 	l.send(carryFrame{e.id, carryInvite})
 }
 
-// inviteReaders asks the nodes where a file's readers live to carry it, when it did not
-// get to them straight: whoever logs in there later finds it.
-func (rt *router) inviteReaders(slot uint32, ends []directEnd) {
+// inviteRecipients asks the recipients' nodes to carry a file after direct delivery failed, so
+// that a user who logs in later finds it.
+func (rt *router) inviteRecipients(slot uint32, ends []directEnd) {
 	e, at := rt.idx.entry(slot), rt.idx.ref(slot)
-	if !e.is(flagOwn) || e.kind != uint8(bundle.KindBlob) || !rt.carries(e) || !rt.files.whole(slot) {
+	if !e.is(flagOwn) || e.kind != uint8(bundle.KindBlob) || !rt.hasReplicas(e) || !rt.files.complete(slot) {
 		return
 	}
 	hash := rt.tags.hash(e.tag)
 	for _, end := range ends {
-		l := rt.links.linkTo(end.node)
+		l := rt.links.to(end.node)
 		if l != nil && end.has && l.supports(featureRoute) && !l.peer.serves(hash) && rt.env.now >= rt.on(l).invited[at].again {
 			rt.sendInvitation(l, at)
 		}
 	}
 }
 
-// invited counts the neighbours that may still answer.
-func (rt *router) invited(at ref) (n int) {
+// openInvitations counts the neighbours that may still answer.
+func (rt *router) openInvitations(at ref) (n int) {
 	for l := range rt.links.all() {
 		if inv := rt.on(l).invited[at]; inv.again == never && rt.env.now < inv.until {
 			n++
@@ -161,7 +161,7 @@ func (rt *router) invited(at ref) (n int) {
 
 func (rt *router) receivedCarry(l *link, f carryFrame) {
 	slot := rt.idx.find(f.ID)
-	if slot == 0 || rt.env.cfg.Opsec {
+	if slot == 0 || rt.env.config.Opsec {
 		if f.Word == carryInvite {
 			l.send(carryFrame{f.ID, carryUnknown})
 		}
@@ -169,16 +169,16 @@ func (rt *router) receivedCarry(l *link, f carryFrame) {
 	}
 	switch f.Word {
 	case carryInvite:
-		rt.takeInvitation(l, slot)
+		rt.answerInvitation(l, slot)
 	case carryHere, carryNo, carryUnknown:
-		rt.answeredCarry(l, slot, f.Word)
+		rt.invitationAnswered(l, slot, f.Word)
 	default:
 		rt.takeReplicas(l, slot, f.Word)
 	}
 }
 
-// answeredCarry takes the answer to an invitation.
-func (rt *router) answeredCarry(l *link, slot uint32, word uint8) {
+// invitationAnswered takes the answer to an invitation.
+func (rt *router) invitationAnswered(l *link, slot uint32, word uint8) {
 	at := rt.idx.ref(slot)
 	inv := rt.on(l).invited[at]
 	if inv.again != never {
@@ -188,12 +188,12 @@ func (rt *router) answeredCarry(l *link, slot uint32, word uint8) {
 	inv.again = rt.env.now.Add(inviteAgain)
 	switch {
 	case word == carryHere:
-		if rt.handOver(l, at); slices.Contains(rt.upstream, l.peer.id) {
+		if rt.giveReplicas(l, at); slices.Contains(rt.upstream, l.peer.id) {
 			inv.again = rt.env.now.Add(refusedFor)
 		}
 	case word == carryUnknown && !inv.sent: // it gets the bundle first
 		inv.sent, inv.again = true, rt.env.now.Add(rt.queryWait())
-		rt.outbox.want(l, slot)
+		rt.outbox.pushMissing(l, slot)
 		rt.queries.await(inv.again)
 	case rt.onlyWay(l, rt.idx.entry(slot)): // it may still be storing the bundle
 		waited := rt.env.now.Sub(fromSecs(rt.idx.entry(slot).stored))
@@ -201,40 +201,40 @@ func (rt *router) answeredCarry(l *link, slot uint32, word uint8) {
 		rt.queries.spread = min(rt.queries.spread, inv.again)
 	default:
 		inv.again = rt.env.now.Add(refusedFor)
-		rt.spreadSoon() // to somebody else
+		rt.spraySoon() // to somebody else
 	}
 	rt.on(l).invited[at] = inv
 }
 
-// takeInvitation says that a bundle is here, fetches its leaves, or says no: it is
-// gone, it is carried here already, or there is no room.
-func (rt *router) takeInvitation(l *link, slot uint32) {
+// answerInvitation accepts at once if the bundle is complete, or downloads its file first. It
+// declines if the bundle is gone, already has replicas here, or does not fit.
+func (rt *router) answerInvitation(l *link, slot uint32) {
 	e := rt.idx.entry(slot)
 	answer := uint8(carryNo)
 	switch {
 	case e.state == purged:
-		rt.outbox.want(l, slot) // it has not heard
+		rt.outbox.pushMissing(l, slot) // it has not heard
 	case e.state != held || e.budget > 0:
-	case rt.files.whole(slot):
+	case rt.files.complete(slot):
 		answer = carryHere
-		rt.on(l).here[rt.idx.ref(slot)] = true
+		rt.on(l).accepted[rt.idx.ref(slot)] = true
 	case rt.files.carry(l, slot):
 		return // FileFetched answers
 	}
 	l.send(carryFrame{e.id, answer})
 }
 
-// A host is a neighbour that invited this node to carry a blob, and the bundle.
+// An host is a neighbour that invited this node to carry the file of a bundle.
 type host struct {
 	link LinkID
 	slot uint32
 }
 
-// handOver gives replicas to a neighbour that has the leaves. The budget is lowered
-// on disk first: should the link end meanwhile, there is a replica too few.
-func (rt *router) handOver(l *link, at ref) {
+// giveReplicas passes replicas to a neighbour that has the leaves. The budget is lowered on
+// disk first, so a failure can lose a replica but never add one.
+func (rt *router) giveReplicas(l *link, at ref) {
 	e := rt.idx.at(at)
-	if e == nil || !rt.carries(e) {
+	if e == nil || !rt.hasReplicas(e) {
 		return
 	}
 	give, keep, ok := routing.Split(e.budget, rt.standing(l, e))
@@ -256,26 +256,26 @@ func (rt *router) handOver(l *link, at ref) {
 			rt.idx.commit(func(error) {}, SetMeta{e.id, rt.idx.meta(at.slot)})
 		}
 	}, SetMeta{e.id, rt.idx.meta(at.slot)})
-	rt.spreadSoon()
+	rt.spraySoon()
 }
 
-// takeReplicas is the end of an invitation.
+// takeReplicas receives the replicas that complete an invitation.
 func (rt *router) takeReplicas(l *link, slot uint32, n uint8) {
 	e, at := rt.idx.entry(slot), rt.idx.ref(slot)
-	if !rt.on(l).here[at] || e.state != held || rt.idx.scope(e) != routing.Spray && e.kind != uint8(bundle.KindBlob) {
+	if !rt.on(l).accepted[at] || e.state != held || rt.idx.scope(e) != routing.Spray && e.kind != uint8(bundle.KindBlob) {
 		rt.env.drop(DropUnexpected)
 		return
 	}
-	delete(rt.on(l).here, at)
+	delete(rt.on(l).accepted, at)
 	e.budget = max(e.budget, min(min(e.budget, bundle.MaxBudget)+n, bundle.MaxBudget))
 	rt.idx.commit(func(error) {}, SetMeta{e.id, rt.idx.meta(slot)})
 	rt.querySoon()
-	rt.spreadSoon() // along a path that is known
+	rt.spraySoon() // along a path that is known
 }
 
-// carryDown forgets what a link was used for.
-func (fs *blobTable) carryDown(l *link) {
+// forgetInviter cancels the invitations that came over a link.
+func (fs *blobTable) forgetInviter(l *link) {
 	for _, st := range fs.order {
-		st.hosts = slices.DeleteFunc(st.hosts, func(h host) bool { return h.link == l.id })
+		st.inviters = slices.DeleteFunc(st.inviters, func(h host) bool { return h.link == l.id })
 	}
 }

@@ -36,9 +36,9 @@ func (channelContact) input()  {}
 func (channelBundle) input()   {}
 func (channelCustody) input()  {}
 
-// channelNews is the output to all channels.
+// channelNews tells the shared channels how the index changed in a step.
 type channelNews struct {
-	reset   bool // all replaces what they know
+	reset   bool // All replaces what the channels know
 	all     []broadcast.Item
 	changes []channelChange
 	pieces  bool // other pieces of files or kept bundles may be wanted
@@ -46,6 +46,7 @@ type channelNews struct {
 
 func (channelNews) output() {}
 
+// A channelChange is the new state of one bundle.
 type channelChange struct {
 	broadcast.Item
 	offered, purged bool
@@ -62,7 +63,7 @@ func channelClass(idx *index, slot uint32, e *entry) broadcast.Class {
 		return broadcast.Control
 	case idx.flagged(slot, bundle.FlagReceipt):
 		return broadcast.Receipt
-	case e.header >= bundle.Immediate:
+	case e.precedence >= bundle.Immediate:
 		return broadcast.Urgent
 	case idx.flagged(slot, bundle.FlagLive):
 		return broadcast.Live
@@ -141,11 +142,11 @@ func (m *Machine) fromChannel(in Input) {
 	case channelBundle:
 		m.heardBundle(in)
 	case channelDemand:
-		if in.beyond || m.channels != 1 || m.links.readyLinks() > 0 { // this node has sources that the neighbour lacks
+		if in.beyond || m.channels != 1 || m.links.numReady() > 0 { // this node has sources that the neighbour lacks
 			m.files.relay(in.key)
 		}
 	case channelPiece:
-		m.files.heardPiece(in.piece, in.from, in.sole, in.token)
+		m.files.storePiece(in.piece, in.from, in.sole, in.token)
 	case channelCustody:
 		if e := byKey(m.idx, in.key); e != nil && e.state == held && e.is(flagOwn) {
 			if e.replicas = min(e.replicas, 254) + 1; e.replicas == 1 {
@@ -163,7 +164,7 @@ func (m *Machine) wantsBundle(key broadcast.Key, class broadcast.Class) bool {
 	if e == nil {
 		return class != broadcast.Kept || m.tags.hasArchive()
 	}
-	return m.tags.lacksKept(e) || e.wanted() && m.idx.freeKiB() > uint64(e.size+RecordCost)>>10
+	return m.tags.archiveLacks(e) || e.wanted() && m.idx.freeKiB() > uint64(e.size+RecordCost)>>10
 }
 
 // heardBundle stores a bundle from a channel, charged to its sender. Each copy counts as one
@@ -173,19 +174,19 @@ func (m *Machine) heardBundle(in channelBundle) {
 	h := in.head
 	a := &arrival{head: h, token: in.token, link: noLink, peer: m.links.peerOf(in.from)}
 	a.head.Hop.Budget = 0
-	gateway := m.links.readyLinks() > 0
-	a.replica = !m.env.cfg.Opsec && (routing.ScopeOf(h.Header, h.Size, false) == routing.Spray || h.Blob != nil && (in.cheap && h.Hop.Budget > 0 || gateway))
+	gateway := m.links.numReady() > 0
+	a.replica = !m.env.config.Opsec && (routing.ScopeOf(h.Header, h.Size, false) == routing.Spray || h.Blob != nil && (in.cheap && h.Hop.Budget > 0 || gateway))
 	switch {
 	case a.peer == nil:
 		m.env.drop(DropShare)
-	case h.Hop.Age >= m.env.life(h.Header):
+	case h.Hop.Age >= m.env.lifetime(h.Header):
 		m.env.drop(DropOld)
-	case m.custody.waiting(h.ID) || !m.wantsBundle(broadcast.Key(m.idx.short(h.ID)), broadcast.Mail):
+	case m.custody.verifying(h.ID) || !m.wantsBundle(broadcast.Key(m.idx.short(h.ID)), broadcast.Mail):
 		m.env.drop(DropDuplicate)
 	default:
 		m.env.count.Payload[cla.Radio].ReceivedBytes += uint64(h.Size)
-		m.recon.answered(h.ID)
-		m.custody.proceed(a)
+		m.reconciler.arrived(h.ID)
+		m.custody.accept(a)
 		return
 	}
 	m.env.free(in.token)

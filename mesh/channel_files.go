@@ -50,18 +50,18 @@ type channelDemand struct {
 func (channelPiece) input()  {}
 func (channelDemand) input() {}
 
-// onChannel is what a blobState knows of channels.
+// onChannel is a file's state on shared channels.
 type onChannel struct {
 	relay  Time            // until when it is fetched for a neighbour
 	source identity.NodeID // of the last piece
 }
 
-// piece finds what a key names. The state is nil if that is unknown, or a rule keeps the
-// file off radios.
+// piece resolves a channel's key. The file is nil if it is unknown or its schedule forbids
+// radios.
 func (fs *blobTable) piece(key broadcast.Key) (piece, *blobState) {
 	p := piece{index: int(key & (proofBit - 1)), proof: key&proofBit != 0}
 	for _, st := range fs.order {
-		if p.root = st.desc.Root; p.key(fs.env.cfg.Salt) == key && fs.onRadio(st) && p.leaf() < st.have.Len() {
+		if p.root = st.desc.Root; p.key(fs.env.config.Salt) == key && fs.onRadio(st) && p.leaf() < st.have.Len() {
 			return p, st
 		}
 	}
@@ -107,12 +107,12 @@ func (fs *blobTable) fetchesByChannel(st *blobState, now Time) bool {
 		return false
 	}
 	asked := func(l *link) bool { return fs.on(l).subs[st.desc.Root] }
-	wanted := fs.fetches(st) || fs.links.any(asked)
-	return wanted && (st.own || fs.used+fs.leavesComing()+blob.LeafSize <= fs.env.lim.BlobBytes)
+	wanted := fs.wanted(st) || fs.links.any(asked)
+	return wanted && (st.own || fs.used+fs.pendingBytes()+blob.LeafSize <= fs.env.limits.BlobBytes)
 }
 
-// missingPieces lists what to ask a channel for. Of a file that does not move, one piece
-// is enough to find a source.
+// missingPieces lists what to request on a channel. For a file that makes no progress, one
+// piece is enough to find a source.
 func (fs *blobTable) missingPieces(now Time) (keys []broadcast.Key) {
 	for _, st := range fs.order {
 		if len(keys) >= 12*pieceWindow {
@@ -128,7 +128,7 @@ func (fs *blobTable) missingPieces(now Time) (keys []broadcast.Key) {
 		for i := st.have.NextMissing(0); i < st.have.Len() && len(keys) < most; i = st.have.NextMissing(i + 1) {
 			leaf := piece{root: st.desc.Root, index: i}
 			for _, p := range []piece{leaf.proofOf(), leaf} {
-				if key := p.key(fs.env.cfg.Salt); st.lacks(p) && !slices.Contains(keys, key) {
+				if key := p.key(fs.env.config.Salt); st.lacks(p) && !slices.Contains(keys, key) {
 					keys = append(keys, key)
 				}
 			}
@@ -143,17 +143,17 @@ func (m *Machine) missingKept() (keys []broadcast.Key) {
 		return nil
 	}
 	for _, e := range m.idx.allRouted() {
-		if m.tags.lacksKept(e) {
+		if m.tags.archiveLacks(e) {
 			keys = append(keys, broadcast.Key(m.idx.short(e.id)))
 		}
 	}
 	return keys
 }
 
-// seeksForChannel reports whether to answer a query from a link in place of the nodes on a
+// answersForChannel reports whether to answer a query from a link in place of the nodes on a
 // channel, whose tags are not known: for a file that one of them asked for, and for a large
 // bundle once its recipient was not found on the links.
-func (rt *router) seeksForChannel(f queryFrame) bool {
+func (rt *router) answersForChannel(f queryFrame) bool {
 	if !rt.links.anyOnChannel() {
 		return false
 	}
@@ -164,7 +164,9 @@ func (rt *router) seeksForChannel(f queryFrame) bool {
 	return slot == 0 && f.Query&wideQuery != 0
 }
 
-func (fs *blobTable) heardPiece(p piece, sender identity.NodeID, sole bool, t Token) {
+// storePiece writes a piece from a channel. If it came from one sender alone, that node is
+// banned should it be corrupt.
+func (fs *blobTable) storePiece(p piece, sender identity.NodeID, sole bool, t Token) {
 	st := fs.byRoot[p.root]
 	if st == nil || st.have == nil || p.leaf() >= st.have.Len() || !st.lacks(p) || !p.proof && st.lacks(p.proofOf()) {
 		fs.env.free(t)

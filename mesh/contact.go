@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	maxAsked   = 65536           // ids asked for and not answered
-	maxBackoff = time.Hour       // between comparisons that change nothing
-	wantDelay  = time.Second     // from space given back to asking for what was refused
-	wantPeriod = 5 * time.Minute // between two askings
-	maxWanted  = 64              // refused ids asked for in one contact (decisions 16)
+	maxAsked   = 65536           // open requests
+	maxBackoff = time.Hour       // between reconciliations that change nothing
+	wantDelay  = time.Second     // from freeing space to requesting refused bundles
+	wantPeriod = 5 * time.Minute // between two such requests
+	maxWanted  = 64              // refused bundles requested in one contact
 )
 
 // peerUp starts a contact. STATE must be its first frame.
@@ -26,13 +26,14 @@ func (m *Machine) peerUp(in PeerUp) {
 	m.outbox.linkUp(l)
 	m.files.linkUp(l)
 	m.router.linkUp(l)
-	m.recon.linkUp(l, in.Cursor, m.heads)
+	m.reconciler.linkUp(l, in.Cursor, m.heads)
 	m.tags.linkUp(l)
 	m.transfer.linkUp(l)
 }
 
+// freeKiB returns the space left for neighbours' bundles.
 func (x *index) freeKiB() uint64 {
-	return uint64(max(0, min(x.env.lim.Bytes-x.bytes(), x.relayLimit()-(x.bytes()-x.ownBytes()))) >> 10)
+	return uint64(max(0, min(x.env.limits.Bytes-x.bytes(), x.relayLimit()-(x.bytes()-x.ownBytes()))) >> 10)
 }
 
 // peerDown ends a contact.
@@ -42,32 +43,32 @@ func (m *Machine) peerDown(in PeerDown) {
 		return
 	}
 	m.links.remove(l)
-	m.recon.linkDown(l)
+	m.reconciler.linkDown(l)
 	m.transfer.linkDown(l)
-	m.files.blobDown(l)
+	m.files.linkDown(l)
 	m.router.linkDown(l)
 	m.outbox.linkDown(l)
 	m.tags.linkDown(l)
-	m.recon.saveCursor(l.peer)
+	m.reconciler.saveCursor(l.peer)
 	if l.remote.Max != 0 { // it had been ready
 		m.env.event(LinkDown{Peer: l.peer.id, Class: l.info.Class})
 	}
 }
 
-// unask lets other neighbours be asked for what this one did not deliver.
-func (rc *reconciler) unask(l *link) {
-	if rc.on(l).asked == 0 {
+// reassignAll moves a link's open requests to other neighbours.
+func (rc *reconciler) reassignAll(l *link) {
+	if rc.on(l).requests == 0 {
 		return
 	}
-	for _, short := range slices.Sorted(maps.Keys(rc.asked)) {
-		if rc.asked[short].link == l.id {
-			rc.askNext(short)
+	for _, short := range slices.Sorted(maps.Keys(rc.requests)) {
+		if rc.requests[short].link == l.id {
+			rc.reassign(short)
 		}
 	}
 	rc.recheckAll()
 }
 
-// received takes one frame.
+// received checks that a frame is expected on its link, and handles it.
 func (m *Machine) received(in Received) {
 	l := m.links.get(in.Link)
 	if l == nil || l.closed {
@@ -77,14 +78,14 @@ func (m *Machine) received(in Received) {
 	l.countReceived(typeOf(in.Frame), true)
 	if f, ok := in.Frame.(stateFrame); ok != !l.ready {
 		m.env.free(in.Token)
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		return
 	} else if ok {
 		m.receivedState(l, f)
 		return
 	}
-	if !l.agrees() {
-		if in.Frame = m.recon.fromBefore(l, in.Frame); in.Frame == nil {
+	if !l.sameGeneration() {
+		if in.Frame = m.reconciler.translate(l, in.Frame); in.Frame == nil {
 			return
 		}
 	}
@@ -94,7 +95,8 @@ func (m *Machine) received(in Received) {
 	}
 }
 
-func (rc *reconciler) receivedSets(l *link, f Frame) bool {
+// handle processes a reconciliation frame, and reports whether it was one.
+func (rc *reconciler) handle(l *link, f Frame) bool {
 	switch f := f.(type) {
 	case syncFrame:
 		rc.receivedSync(l, f)
@@ -105,7 +107,7 @@ func (rc *reconciler) receivedSets(l *link, f Frame) bool {
 	case sumsFrame:
 		rc.receivedSums(l, f)
 	case tagsFrame:
-		rc.tags.receivedTags(l, f)
+		rc.tags.handleTags(l, f)
 		rc.outbox.forgetKept(l, rc.on(l).offers) // what was declined may be wanted now
 		if f.All || len(f.Add) > 0 {
 			rc.router.tagsAdded(l)
@@ -138,61 +140,61 @@ func (rc *reconciler) receivedSets(l *link, f Frame) bool {
 func (m *Machine) malformed(in Malformed) {
 	if l := m.links.get(in.Link); l != nil && !l.closed {
 		l.countReceived(in.Type, false)
-		l.blame(DropMalformed)
+		l.penalize(DropMalformed)
 	}
 }
 
 // receivedState completes the handshake.
 func (m *Machine) receivedState(l *link, f stateFrame) {
-	if !l.open(f) || !m.recon.linkReady(l) {
+	if !l.open(f) || !m.reconciler.linkReady(l) {
 		return
 	}
 	if m.tags.recall(l) {
 		m.router.tagsAdded(l)
 	}
-	if !m.env.cfg.Opsec {
-		m.tags.tellTags(l)
+	if !m.env.config.Opsec {
+		m.tags.advertiseTo(l)
 	}
-	m.files.blobUp(l)
+	m.files.linkReady(l)
 	m.router.linkReady(l)
-	m.custody.freed()
+	m.custody.retrySoon()
 }
 
-// beginContact chooses how the difference is found. Both sides choose from
-// the same numbers, so they choose alike.
+// beginContact chooses how to find the difference. Both ends use the same numbers, so they
+// agree.
 func (rc *reconciler) beginContact(l *link) {
 	ls := rc.on(l)
 	f := l.remote
-	ls.turn.compared = l.agrees()
+	ls.rotation.compared = l.sameGeneration()
 	met, arrivals := rc.sinceLast(l)
 	switch {
-	case !ls.turn.compared && l.supports(featureGeneration): // it goes over soon
-		rc.checkIn(l, min(3*l.pace.settle, apartMost))
-	case !ls.turn.compared:
-		rc.tellAll(l)
-	case f.Root == ls.told:
+	case !ls.rotation.compared && l.supports(featureGeneration): // it goes over soon
+		rc.checkIn(l, min(3*l.timing.settle, apartMost))
+	case !ls.rotation.compared:
+		rc.offerAll(l)
+	case f.Root == ls.sentRoot:
 		rc.env.count.EqualContacts++
-		rc.inSync(l)
-		rc.outbox.addWalk(l, &walk{kind: walkCursor, since: ls.sentSeq}) // what came while the STATEs crossed
-	case met && rc.lists(l, arrivals):
+		rc.markInSync(l)
+		rc.outbox.addScan(l, &walk{kind: walkCursor, since: ls.sentSeq}) // what came while the STATEs crossed
+	case met && rc.usesCursor(l, arrivals):
 		rc.env.count.CursorContacts++
-		rc.outbox.addWalk(l, &walk{kind: walkCursor, since: f.KnownSeq})
-		rc.checkIn(l, 3*l.pace.settle) // both will have told their new root
-	case l.decodes() && met && l.supports(featureGather):
+		rc.outbox.addScan(l, &walk{kind: walkCursor, since: f.KnownSeq})
+		rc.checkIn(l, 3*l.timing.settle) // both will have told their new root
+	case l.isDecoder() && met && l.supports(featureGather):
 		rc.sendSums(l, 0) // most of what came since, both have from others
-	case l.decodes():
+	case l.isDecoder():
 		rc.startSession(l)
 	default:
-		rc.checkIn(l, l.pace.stall) // the peer begins
+		rc.checkIn(l, l.timing.stall) // the peer begins
 	}
 }
 
-// sinceLast reports whether both sides know of each other how far they were,
-// and how much has come to either since.
+// sinceLast reports whether both ends have valid cursors, and how many entries they have
+// gained since.
 func (rc *reconciler) sinceLast(l *link) (met bool, arrivals uint64) {
 	ls := rc.on(l)
 	f, known := l.remote, ls.sentCursor
-	if f.KnownEpoch != rc.env.cfg.Epoch || known.epoch != f.Epoch || f.KnownSeq > ls.sentSeq || known.seq > f.Seq {
+	if f.KnownEpoch != rc.env.config.Epoch || known.epoch != f.Epoch || f.KnownSeq > ls.sentSeq || known.seq > f.Seq {
 		return false, 0
 	}
 	if f.KnownSeq == 0 || known.seq == 0 {
@@ -201,44 +203,44 @@ func (rc *reconciler) sinceLast(l *link) (met bool, arrivals uint64) {
 	return true, ls.sentSeq - f.KnownSeq + f.Seq - known.seq
 }
 
-// decodes reports whether this side decodes and the peer streams: the node
-// with the smaller id streams.
-func (l *link) decodes() bool { return l.peer.id.Compare(l.env.cfg.Self) < 0 }
+// isDecoder reports whether this node has the larger id. It then decodes in a reconciliation,
+// and the neighbour streams.
+func (l *link) isDecoder() bool { return l.peer.id.Compare(l.env.config.Self) < 0 }
 
-// inSync notes that the peer's set equals ours as of what it last told.
-func (rc *reconciler) inSync(l *link) {
-	l.peer.known.seq = max(l.peer.known.seq, l.remote.Seq)
+// markInSync advances the neighbour's cursor after the roots were found equal.
+func (rc *reconciler) markInSync(l *link) {
+	l.peer.cursor.seq = max(l.peer.cursor.seq, l.remote.Seq)
 	l.resetBackoff()
-	l.endBackoffIn(l.pace.settle)
+	l.endBackoffIn(l.timing.settle)
 }
 
-// noteQuiet advances the cursor of sprayed bundles when all came.
-func (rc *reconciler) noteQuiet(l *link) {
+// advanceCursor advances the cursor of sprayed bundles once all requested ones have arrived.
+func (rc *reconciler) advanceCursor(l *link) {
 	ls := rc.on(l)
-	if ls.asked == 0 && ls.sprayUpto > 0 {
-		l.peer.known.spray = max(l.peer.known.spray, ls.sprayUpto)
+	if ls.requests == 0 && ls.sprayUpto > 0 {
+		l.peer.cursor.spray = max(l.peer.cursor.spray, ls.sprayUpto)
 		ls.sprayUpto = 0
 	}
 }
 
-// tellRoot sends a SYNC.
-func (rc *reconciler) tellRoot(l *link) {
+// sendRoot sends this node's root if the neighbour does not know it.
+func (rc *reconciler) sendRoot(l *link) {
 	ls := rc.on(l)
 	ls.syncAt = never
-	if !l.ready || !l.agrees() || ls.told == rc.idx.currentRoot() {
+	if !l.ready || !l.sameGeneration() || ls.sentRoot == rc.idx.currentRoot() {
 		return
 	}
 	if l.supports(featureGather) {
 		if !rc.quiet(l) {
-			ls.syncAt = rc.env.now.Add(l.pace.settle) // what is on its way moves the sets again
+			ls.syncAt = rc.env.now.Add(l.timing.settle) // what is on its way moves the sets again
 			return
 		}
-		rc.tellLevel(l)
+		rc.sendLevel(l)
 		return
 	}
-	ls.told = rc.idx.currentRoot()
-	l.send(syncFrame{Seq: rc.idx.settledSeq(), Root: ls.told, FreeKiB: rc.idx.freeKiB()})
-	rc.judgeRoots(l)
+	ls.sentRoot = rc.idx.currentRoot()
+	l.send(syncFrame{Seq: rc.idx.settledSeq(), Root: ls.sentRoot, FreeKiB: rc.idx.freeKiB()})
+	rc.compareRoots(l)
 }
 
 func (rc *reconciler) receivedSync(l *link, f syncFrame) {
@@ -247,55 +249,54 @@ func (rc *reconciler) receivedSync(l *link, f syncFrame) {
 		rc.receivedLevel(l, levelFrame{Seq: f.Seq, Root: levelRoot(f.Root)})
 		return
 	}
-	rc.judgeRoots(l)
+	rc.compareRoots(l)
 }
 
-func (rc *reconciler) judgeRoots(l *link) {
-	if rc.level(l) {
-		rc.inSync(l)
+func (rc *reconciler) compareRoots(l *link) {
+	if rc.rootsEqual(l) {
+		rc.markInSync(l)
 		return
 	}
 	rc.recheck(l)
 }
 
-// checkIn looks for a difference after a while, not before the back-off ends.
+// checkIn schedules a comparison after d, but not before the back-off ends.
 func (rc *reconciler) checkIn(l *link, d time.Duration) {
 	if l.closed {
 		return
 	}
-	rc.on(l).checkAt = min(rc.on(l).checkAt, max(rc.env.now.Add(d), l.backoffEnd()).Add(rc.yields(l)))
+	rc.on(l).checkAt = min(rc.on(l).checkAt, max(rc.env.now.Add(d), l.backoffEnd()).Add(rc.turnDelay(l)))
 }
 
-// compare starts a reconciliation if the sets still differ and nothing is on
-// its way that would change that.
+// compare starts a reconciliation if the sets still differ and nothing in transit would change
+// that.
 func (rc *reconciler) compare(l *link) {
 	if !l.ready {
 		return
 	}
-	if !l.agrees() {
-		rc.tellAll(l)
+	if !l.sameGeneration() {
+		rc.offerAll(l)
 		return
 	}
 	rc.outbox.offerSkipped(l)
-	rc.unaskLate()
+	rc.reassignLate()
 	switch {
-	case rc.level(l):
-		rc.inSync(l)
+	case rc.rootsEqual(l):
+		rc.markInSync(l)
 	case rc.inSession(l):
 	case !rc.quiet(l):
 		rc.recheck(l)
 	case l.supports(featureGather):
-		rc.tellLevel(l)
-	case l.decodes():
+		rc.sendLevel(l)
+	case l.isDecoder():
 		rc.startSession(l)
 	default:
-		rc.tellRoot(l)
+		rc.sendRoot(l)
 	}
 }
 
-// askWanted asks for what was refused for want of space, highest precedence
-// first.
-func (rc *reconciler) askWanted(list []*entry) {
+// requestRefused requests refused bundles in the given order, as far as there is space now.
+func (rc *reconciler) requestRefused(list []*entry) {
 	for l := range rc.links.ready() {
 		room := int64(rc.idx.freeKiB()) << 10
 		var f wantFrame
@@ -304,7 +305,7 @@ func (rc *reconciler) askWanted(list []*entry) {
 			if rc.on(l).wanted >= maxWanted || room < int64(e.size)+RecordCost {
 				break
 			}
-			if rc.links.avoided(l.peer, short) || !rc.ask(l, short) {
+			if rc.links.avoided(l.peer, short) || !rc.claim(l, short) {
 				continue
 			}
 			room -= int64(e.size) + RecordCost
@@ -317,8 +318,7 @@ func (rc *reconciler) askWanted(list []*entry) {
 	}
 }
 
-// patience bounds how long an answer may be on its way before somebody else is
-// asked.
+// patience returns how long a neighbour may take to deliver before another one is asked.
 func patience(c cla.Class) time.Duration {
 	if c == cla.Radio {
 		return 30 * time.Minute
@@ -330,18 +330,18 @@ func patience(c cla.Class) time.Duration {
 func (m *Machine) handle(l *link, f Frame, t Token) bool {
 	switch f := f.(type) { // these frames concern more than one component
 	case bundleFrame:
-		m.recon.answered(f.ID)
+		m.reconciler.arrived(f.ID)
 	case beginFrame:
-		m.recon.answered(f.ID)
+		m.reconciler.arrived(f.ID)
 	case purgeFrame:
-		m.recon.answered(f.ID)
+		m.reconciler.arrived(f.ID)
 	case ackFrame:
 		if m.transfer.receivedAck(l, f) {
-			m.recon.recheck(l)
+			m.reconciler.recheck(l)
 		}
 		return true
 	}
-	return m.transfer.handle(l, f, t) || m.recon.receivedSets(l, f) || m.router.handle(l, f) || m.files.receivedBlobs(l, f, t, m.router)
+	return m.transfer.handle(l, f, t) || m.reconciler.handle(l, f) || m.router.handle(l, f) || m.files.handle(l, f, t, m.router)
 }
 
 // notSent handles a frame that the driver could not fill: its payload was deleted after the
@@ -355,8 +355,8 @@ func (m *Machine) notSent(in Unsent) {
 	leaves := in.Head[0] == typeLeaf || in.Head[0] == typeProof
 	l.uncount(loadOf{leaves, num})
 	if leaves {
-		m.files.leafUnsent(l, num)
+		m.files.abortUpload(l, num)
 	} else if m.transfer.unsent(l, num, in.Gone) {
-		m.recon.recheck(l)
+		m.reconciler.recheck(l)
 	}
 }

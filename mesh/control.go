@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	maxJudging  = 256              // control objects with the judge at once
-	maxLater    = 256              // control objects put off
+	maxJudging  = 256              // control objects that await a verdict
+	maxLater    = 256              // control objects that await their dependencies
 	laterBytes  = 1 << 20          // and their payload bytes together
 	laterPeriod = 10 * time.Second // between two attempts
 	laterMax    = 10 * time.Minute // after which one is dropped; a neighbour will bring it again
@@ -21,14 +21,14 @@ const (
 type controlHead struct {
 	slot   uint32
 	number uint64
-	day    Time         // begin of the day that the next two count
+	day    Time         // start of the day that the next two fields count
 	today  int          // higher numbers
 	swaps  int          // other headers around the same number
 	undo   *controlHead // what it superseded, until it is stored
 	at     ref
 }
 
-// judged takes the verdict on a control object.
+// judged handles the verdict on a control object.
 func (cu *custodian) judged(t Token, v Judgement) {
 	a := cu.judging[t]
 	if a == nil {
@@ -43,18 +43,18 @@ func (cu *custodian) judged(t Token, v Judgement) {
 	delete(cu.judging, t)
 	switch v.Code {
 	case VerdictAccept:
-		cu.accept(a, v)
+		cu.admitNewest(a, v)
 	case VerdictSuperseded:
 		cu.outdated(a)
 	case VerdictLater:
-		cu.putOff(a)
+		cu.postpone(a)
 	default:
 		cu.forged(a)
 	}
 }
 
-// accept stores a control object if it is the newest of its key.
-func (cu *custodian) accept(a *arrival, v Judgement) {
+// admitNewest stores a control object if it is the newest of its key.
+func (cu *custodian) admitNewest(a *arrival, v Judgement) {
 	head, known := cu.control[v.Key]
 	if known && !cu.newer(a, v, head) {
 		cu.outdated(a)
@@ -66,20 +66,19 @@ func (cu *custodian) accept(a *arrival, v Judgement) {
 			spent = head.swaps // apart, so that re-wrapping does not stop a real update
 		}
 		if spent >= dailyNew {
-			cu.putOff(a)
+			cu.postpone(a)
 			return
 		}
 	}
 	cu.admit(a, v)
 }
 
-// newer orders the objects of a key alike at all nodes: by number, then by
-// lifetime, then by id. Any member can put a header of its own around an
-// object's payload; the order, and that control objects are never purged,
-// see to it that nobody can make one die early.
+// newer orders the objects of a key identically on all nodes: by number, lifetime, then id.
+// Any member can wrap a payload in a new header. This order and the ban on purging keep that
+// from expiring it early.
 func (cu *custodian) newer(a *arrival, v Judgement, head controlHead) bool {
 	cur := cu.idx.entry(head.slot)
-	life := cu.env.life(a.head.Header)
+	life := cu.env.lifetime(a.head.Header)
 	switch {
 	case v.Number != head.number:
 		return v.Number > head.number
@@ -92,11 +91,11 @@ func (cu *custodian) newer(a *arrival, v Judgement, head controlHead) bool {
 // dayOver reports whether the day that a head counts is over.
 func dayOver(now Time, h controlHead) bool { return now.Sub(h.day) >= 24*time.Hour }
 
-// outdated remembers an object that lost, outside the set: sets hold the
-// newest only and so become equal everywhere.
+// outdated remembers a superseded object outside the set. Sets hold only the newest, so that
+// they converge.
 func (cu *custodian) outdated(a *arrival) {
 	cu.env.drop(DropSuperseded)
-	if !a.own() && cu.idx.find(a.head.ID) == 0 && cu.idx.len() < cu.env.lim.Known && !cu.idx.collides(a.head.ID) {
+	if !a.own() && cu.idx.find(a.head.ID) == 0 && cu.idx.len() < cu.env.limits.Known && !cu.idx.collides(a.head.ID) {
 		e := cu.idx.newEntry(a.head.ID, a.head.Header, a.head.Size, a.head.Hop.Age)
 		e.ingress, e.state = a.peer.index, superseded
 		cu.addEntry(e)
@@ -106,7 +105,7 @@ func (cu *custodian) outdated(a *arrival) {
 
 func (cu *custodian) forged(a *arrival) {
 	if l := cu.links.get(a.link); l != nil {
-		l.blame(DropForged)
+		l.penalize(DropForged)
 		cu.links.avoid(l.peer, cu.idx.short(a.head.ID))
 	} else {
 		cu.env.drop(DropForged)
@@ -114,8 +113,8 @@ func (cu *custodian) forged(a *arrival) {
 	cu.refuse(a, CodeBad, ErrRefused)
 }
 
-// putOff keeps an object in memory until what it depends on may have come.
-func (cu *custodian) putOff(a *arrival) {
+// postpone keeps an object in memory until its dependencies may have arrived.
+func (cu *custodian) postpone(a *arrival) {
 	if a.own() {
 		cu.refuse(a, CodeLater, ErrLater)
 		return
@@ -126,29 +125,29 @@ func (cu *custodian) putOff(a *arrival) {
 		a.link = noLink // it is answered
 	}
 	size := a.head.Size
-	for _, other := range cu.later {
+	for _, other := range cu.deferred {
 		size += other.head.Size
 	}
-	if len(cu.later) >= maxLater || size > laterBytes || cu.env.now.Sub(a.begun) > laterMax {
+	if len(cu.deferred) >= maxLater || size > laterBytes || cu.env.now.Sub(a.begun) > laterMax {
 		cu.env.drop(DropLater)
 		cu.env.free(a.token)
 		return
 	}
-	cu.later = append(cu.later, a)
+	cu.deferred = append(cu.deferred, a)
 	cu.judgeAt = min(cu.judgeAt, cu.env.now.Add(laterPeriod))
 }
 
 // noLink marks an arrival that has been answered: no link has this number.
 const noLink = LinkID(1<<64 - 1)
 
-// rejudge asks again about everything that was put off.
-func (cu *custodian) rejudge() {
+// retryDeferred submits all deferred objects for verification again.
+func (cu *custodian) retryDeferred() {
 	cu.judgeAt = never
-	again := cu.later
-	cu.later = nil
+	again := cu.deferred
+	cu.deferred = nil
 	for _, a := range again {
 		if len(cu.judging) >= maxJudging {
-			cu.later = append(cu.later, a)
+			cu.deferred = append(cu.deferred, a)
 			cu.judgeAt = cu.env.now.Add(laterPeriod)
 			continue
 		}
@@ -157,9 +156,8 @@ func (cu *custodian) rejudge() {
 	}
 }
 
-// reconsider forgets which control objects have lost or expired, but for those that a failed
-// write would bring back, and asks the neighbours for them. Comparisons that brought
-// nothing have backed off by then, at both ends.
+// reconsider forgets superseded and expired control objects, except those that a failed write
+// would restore. It returns the short ids to request again.
 func (cu *custodian) reconsider() (lacking []uint64) {
 	var gone []uint32
 	for slot, e := range cu.idx.all() {
@@ -200,9 +198,9 @@ func (cu *custodian) supersede(slot uint32, v Judgement) (ops []Op) {
 		head.undo = &old
 		delete(cu.byEntry, old.slot)
 		cu.env.drop(DropSuperseded)
-		cu.idx.leave(old.slot)
+		cu.idx.removeFromSet(old.slot)
 		ops = append(ops, DeleteBundle{cu.idx.entry(old.slot).id})
-		cu.idx.to(old.slot, superseded)
+		cu.idx.setState(old.slot, superseded)
 	}
 	cu.control[v.Key] = head
 	cu.byEntry[slot] = v.Key
@@ -224,13 +222,13 @@ func (cu *custodian) restoreSuperseded(slot uint32) {
 	if old := cu.idx.at(undo.at); old != nil && old.state == superseded {
 		cu.control[key] = *undo
 		cu.byEntry[undo.slot] = key
-		cu.idx.to(undo.slot, held)
-		cu.idx.join(undo.slot)
+		cu.idx.setState(undo.slot, held)
+		cu.idx.addToSet(undo.slot)
 	}
 }
 
-// superseding is over: the newest is stored.
-func (cu *custodian) superseding(slot uint32) {
+// confirmSupersede drops the undo record once the newer object is stored.
+func (cu *custodian) confirmSupersede(slot uint32) {
 	if key, ok := cu.byEntry[slot]; ok {
 		head := cu.control[key]
 		head.undo = nil
@@ -238,9 +236,9 @@ func (cu *custodian) superseding(slot uint32) {
 	}
 }
 
-// waiting reports whether a bundle is with the judge or put off.
-func (cu *custodian) waiting(id bundle.ID) bool {
-	for _, a := range cu.later {
+// verifying reports whether a control object awaits a verdict or is deferred.
+func (cu *custodian) verifying(id bundle.ID) bool {
+	for _, a := range cu.deferred {
 		if a.head.ID == id {
 			return true
 		}
@@ -253,20 +251,18 @@ func (cu *custodian) waiting(id bundle.ID) bool {
 	return false
 }
 
-// giveUpControl lets a control object go that a neighbour calls superseded or
-// bad, if this agent cannot judge by itself: it would keep it for its whole
-// lifetime otherwise, and its sets would never equal those of nodes that know
-// better. Only the agent of a stick is blind; what a lying neighbour makes it
-// forget is still at the nodes that gave it.
-func (cu *custodian) giveUpControl(slot uint32) {
+// rejectedByPeer deletes a control object that a neighbour calls superseded or invalid, if
+// this agent has no keys to verify it. Its sets would otherwise never converge. If the
+// neighbour lies, the nodes that supplied the object still have it.
+func (cu *custodian) rejectedByPeer(slot uint32) {
 	e := cu.idx.entry(slot)
 	key, ok := cu.byEntry[slot]
-	if !cu.env.cfg.Blind || !ok || e.state != held {
+	if !cu.env.config.Blind || !ok || e.state != held {
 		return
 	}
 	delete(cu.byEntry, slot)
 	delete(cu.control, key)
-	cu.idx.leave(slot)
-	cu.idx.to(slot, superseded)
+	cu.idx.removeFromSet(slot)
+	cu.idx.setState(slot, superseded)
 	cu.idx.commit(func(error) {}, DeleteBundle{e.id})
 }

@@ -44,4 +44,5 @@ type Counters struct {
 	Delay                                Delays           // of mail for readers here
 }
 
+// drop counts a dropped bundle or frame.
 func (env *env) drop(r Reason) { env.count.Dropped[r]++ }

@@ -9,23 +9,22 @@ import (
 	"outrider/mesh/identity"
 )
 
-// RecordCost is what a bundle is charged besides its payload, and a tombstone,
-// in bytes.
+// RecordCost is the overhead in bytes that is charged for each bundle and tombstone.
 const RecordCost = 256
 
 // What we chose about space; other nodes may choose otherwise.
 const (
-	ownReserve   = 30        // per cent of the store that neighbours' bundles never take, if nothing is configured
-	leastShare   = 25        // per cent of the rest that any one neighbour may take
+	ownReserve   = 30        // default of Limits.Reserve
+	leastShare   = 25        // per cent of the relay space that any one neighbour may take
 	maxVictims   = 1024      // candidates for eviction found by one scan
 	forgetMost   = 256       // entries forgotten at once when the index is full
 	graceSecs    = 3600      // how long an ended lifetime is remembered, so that the bundle does not come back
 	sweepSecs    = 1         // least time between two scans for ended lifetimes
-	maxPending   = 8 << 20   // payload bytes being written at which neighbours get no more window
-	minuteTokens = 60 * 1000 // a bucket's unit: thousandths of a second of its rate
+	maxPending   = 8 << 20   // payload bytes being written at which neighbours get no more credit
+	minuteTokens = 60 * 1000 // a bucket's unit: one millisecond of its rate
 )
 
-// cost is what an entry is charged in its present state.
+// cost returns the bytes that the entry is charged in its current state.
 func (e *entry) cost() int64 {
 	switch e.state {
 	case pending, held:
@@ -39,8 +38,8 @@ func (e *entry) cost() int64 {
 	return 0
 }
 
-// to changes the state of an entry and what it is charged.
-func (x *index) to(slot uint32, s state) {
+// setState changes the state of an entry, and adjusts the space that it is charged.
+func (x *index) setState(slot uint32, s state) {
 	e := x.entry(slot)
 	before := e.cost()
 	e.state = s
@@ -49,8 +48,8 @@ func (x *index) to(slot uint32, s state) {
 	x.charge(e, e.cost()-before)
 }
 
-// keep notes whether a purged or purging bundle's payload is on disk.
-func (x *index) keep(slot uint32, on bool) {
+// setKept records whether the payload of a purged or purging bundle is on disk.
+func (x *index) setKept(slot uint32, on bool) {
 	e := x.entry(slot)
 	before := e.cost()
 	e.set(flagKept, on)
@@ -74,7 +73,7 @@ func (cu *custodian) addEntry(e entry) uint32 {
 
 // removeEntry forgets a bundle altogether.
 func (cu *custodian) removeEntry(slot uint32) {
-	cu.router.unawait(slot)
+	cu.router.forget(slot)
 	cu.series.remove(slot)
 	if key, ok := cu.byEntry[slot]; ok {
 		delete(cu.byEntry, slot)
@@ -85,73 +84,73 @@ func (cu *custodian) removeEntry(slot uint32) {
 	cu.idx.remove(slot)
 }
 
-// forgetPending takes back an entry whose write failed.
+// forgetPending removes an entry whose write failed.
 func (cu *custodian) forgetPending(slot uint32) {
-	cu.idx.landed(cu.idx.entry(slot).seq)
+	cu.idx.settle(cu.idx.entry(slot).seq)
 	cu.removeEntry(slot)
 }
 
-// ownSpace is what neighbours' bundles never take.
-func (x *index) ownSpace() int64 { return x.env.lim.Bytes * int64(x.env.lim.Reserve) / 100 }
+// ownReserve returns the bytes that are reserved for this node's own bundles.
+func (x *index) ownReserve() int64 { return x.env.limits.Bytes * int64(x.env.limits.Reserve) / 100 }
 
-func (x *index) relayLimit() int64 { return x.env.lim.Bytes - x.ownSpace() }
+// relayLimit returns the bytes that neighbours' bundles may take.
+func (x *index) relayLimit() int64 { return x.env.limits.Bytes - x.ownReserve() }
 
-// share is what one neighbour may take of a limit.
+// share returns one neighbour's quota of a limit.
 func (cu *custodian) share(limit int64) int64 {
 	n := int64(0)
 	for _, p := range cu.links.others() {
-		if p.ids > 0 || p.links > 0 {
+		if p.entries > 0 || p.links > 0 {
 			n++
 		}
 	}
 	return max(limit*leastShare/100, limit/max(n, 1))
 }
 
-// admitTomb finds room for the purge record of a bundle that takes none yet.
+// admitTomb finds room for the tombstone of a bundle that takes no space yet.
 func (cu *custodian) admitTomb() grant {
-	if cu.idx.bytes()+RecordCost <= cu.env.lim.Bytes {
+	if cu.idx.bytes()+RecordCost <= cu.env.limits.Bytes {
 		return grant{}
 	}
 	return cu.evict(RecordCost, bundle.Flash+1)
 }
 
-// A grant is what admit decided: the bundles that must go in the same
-// transaction, or why there is no room.
+// A grant is an admission decision: the bundles to evict in the same transaction, or the
+// reason for refusal.
 type grant struct {
 	victims []uint32
 	refusal Reason
 }
 
-// admitOwn finds room for a bundle submitted here. Others' bundles go only
-// while the reserve is not used up.
+// admitOwn finds room for a submitted bundle. Within the reserve it evicts relayed bundles of
+// any precedence.
 func (cu *custodian) admitOwn(need int64, served bundle.Precedence) grant {
-	if cu.idx.len() >= cu.env.lim.Known && !cu.forget() {
+	if cu.idx.len() >= cu.env.limits.Known && !cu.trimIndex() {
 		return grant{refusal: DropNoSpace}
 	}
-	if cu.idx.bytes()+need <= cu.env.lim.Bytes {
+	if cu.idx.bytes()+need <= cu.env.limits.Bytes {
 		return grant{}
 	}
-	if cu.idx.ownBytes()+need <= cu.idx.ownSpace() {
+	if cu.idx.ownBytes()+need <= cu.idx.ownReserve() {
 		return cu.evict(need, bundle.Flash+1)
 	}
 	return cu.evict(need, served)
 }
 
-// admitFrom finds room for a bundle from a neighbour. What the neighbour may
-// take is bounded by its share; what has been acknowledged gives way only to
-// higher precedence. What is read here (mine) may use the reserve.
+// admitFrom finds room within a neighbour's quota. Bundles in custody are evicted only for a
+// higher precedence. A bundle for a local recipient (mine) may use the reserve.
 func (cu *custodian) admitFrom(p *peer, need int64, served bundle.Precedence, mine bool) grant {
-	if cu.idx.len() >= cu.env.lim.Known && !cu.forget() {
+	if cu.idx.len() >= cu.env.limits.Known && !cu.trimIndex() {
 		return grant{refusal: DropNoSpace}
 	}
-	if int64(p.ids)+1 > cu.share(int64(cu.env.lim.Known)) {
+	if int64(p.entries)+1 > cu.share(int64(cu.env.limits.Known)) {
 		return grant{refusal: DropShare}
 	}
 	if p.bytes+need > cu.share(cu.idx.relayLimit()) {
 		return cu.evictOf(p, need, served)
 	}
 	relayed := cu.idx.bytes() - cu.idx.ownBytes()
-	if (mine || relayed+need <= cu.idx.relayLimit()) && cu.idx.bytes()+need <= cu.env.lim.Bytes {
+	if (mine || relayed+need <= cu.idx.relayLimit()) && cu.idx.bytes()+need <= cu.env.limits.Bytes {
 		return grant{}
 	}
 	return cu.evict(need, served)
@@ -215,10 +214,9 @@ func (cu *custodian) evictOf(p *peer, need int64, served bundle.Precedence) (g g
 
 func evictable(e *entry) bool { return e.state == held && !e.is(flagOwn) }
 
-// findVictims scans once for the next candidates. The order is that of
-// decisions 17: lowest precedence; copies that may not be the last of their
-// kind before those that may; the neighbour with the largest share; most
-// replicas; oldest.
+// findVictims lists the next candidates for eviction: lowest precedence first, then copies
+// that are not a last replica, then those of the neighbour that uses most space, with most
+// replicas, and oldest.
 func (cu *custodian) findVictims() {
 	type candidate struct {
 		ref
@@ -266,30 +264,28 @@ func (cu *custodian) evictOrder(a, b *entry) int {
 	return 0
 }
 
-// evicted turns victims into wanted ids: they stay in the set, so that they
-// are not offered in vain, and are asked for again when there is room. What
-// was handed over here is not wanted again (see wanted).
+// evicted marks victims as refused. They stay in their set, so that neighbours do not offer
+// them, and are requested again when there is room.
 func (cu *custodian) evicted(victims []uint32) {
 	for _, slot := range victims {
 		cu.env.drop(DropEvicted)
-		cu.files.unblob(slot)
-		cu.router.unback(slot)
+		cu.files.release(slot)
+		cu.router.cancelDirect(slot)
 		cu.idx.entry(slot).has = 0
-		cu.idx.to(slot, refused)
+		cu.idx.setState(slot, refused)
 	}
 }
 
-// unevict takes an eviction back that was not written.
+// unevict undoes an eviction whose commit failed.
 func (cu *custodian) unevict(victims []uint32) {
 	for _, slot := range victims {
 		if e := cu.idx.entry(slot); e.state == refused {
-			cu.idx.to(slot, held)
+			cu.idx.setState(slot, held)
 		}
 	}
 }
 
-// wanted reports whether a bundle was refused or evicted for want of space
-// and is still of use.
+// wanted reports whether a refused or evicted bundle should be requested again.
 func (e *entry) wanted() bool { return e.state == refused && !e.is(flagConsumed) }
 
 func (cu *custodian) deletions(victims []uint32) (ops []Op) {
@@ -299,11 +295,9 @@ func (cu *custodian) deletions(victims []uint32) (ops []Op) {
 	return ops
 }
 
-// forget makes room in a full index, some at a time because it has to look at
-// all: what is remembered only so as not to be asked for goes first, then what
-// was handed over here and has ended, the longest ago first. A node that is
-// told of more in an hour than it can remember takes mail all the same.
-func (cu *custodian) forget() bool {
+// trimIndex frees slots of a full index, in batches because it scans all entries. Superseded
+// and expired entries go first, then the oldest expired ones that were delivered here.
+func (cu *custodian) trimIndex() bool {
 	var gone, handed []uint32
 	for slot, e := range cu.idx.all() {
 		switch {
@@ -327,26 +321,27 @@ func (cu *custodian) forget() bool {
 		}
 		cu.removeEntry(slot)
 	}
-	cu.remove(ops)
+	cu.commitDeletions(ops)
 	return len(gone) > 0
 }
 
-// remove commits deletions that nobody waits for, in transactions that a store
-// takes. One that fails is found again at the next start.
-func (cu *custodian) remove(ops []Op) {
+// commitDeletions splits deletions into transactions that a store accepts. Nobody waits for
+// them; one that fails is repeated after the next start.
+func (cu *custodian) commitDeletions(ops []Op) {
 	for some := range slices.Chunk(ops, MaxCommitOps) {
 		cu.idx.commit(func(error) {}, some...)
 	}
 }
 
-// A bucket bounds what a neighbour gets served with a precedence.
+// A bucket is a token bucket for bundles and bytes, in integer arithmetic. The zero value is
+// full.
 type bucket struct {
 	bundles, bytes int64 // in units of 1/minuteTokens
 	at             Time
 	begun          bool
 }
 
-// take reports whether one bundle of size bytes is within the rate.
+// take charges one bundle of size bytes, and reports whether it was within the rate.
 func (b *bucket) take(now Time, r Rate, size int64) bool {
 	if !b.begun {
 		b.bundles, b.bytes, b.begun = r.Bundles*minuteTokens, r.Bytes*minuteTokens, true
@@ -365,17 +360,17 @@ func (b *bucket) take(now Time, r Rate, size int64) bool {
 	return true
 }
 
-// demote decides whether a bundle of that precedence is beyond its
-// neighbour's rate and is served as ROUTINE.
+// demote charges a neighbour's rate limit, and reports whether the bundle exceeds it and must
+// be served as ROUTINE.
 func (cu *custodian) demote(p *peer, prec bundle.Precedence, size int) bool {
 	var r Rate
 	switch prec {
 	case bundle.Flash:
-		r = cu.env.lim.Flash
+		r = cu.env.limits.Flash
 	case bundle.Immediate:
-		r = cu.env.lim.Immediate
+		r = cu.env.limits.Immediate
 	case bundle.Priority:
-		r = cu.env.lim.Priority
+		r = cu.env.limits.Priority
 	default:
 		return false
 	}
@@ -397,16 +392,16 @@ type custodian struct {
 	files  *blobTable
 	router *router
 
-	victims  []ref // candidates for eviction, the next one last
-	expiry   Time  // no lifetime ends earlier
-	wantNext Time  // when to request refused bundles again
-	series   seriesTable
+	victims []ref // candidates for eviction, the next one last
+	expiry  Time  // no lifetime ends earlier
+	retryAt Time  // when to request refused bundles again
+	series  seriesTable
 
-	control map[[16]byte]controlHead
-	byEntry map[uint32][16]byte // control keys by slot
-	judging map[Token]*arrival  // control objects that await a verdict
-	later   []*arrival          // control objects that await their dependencies
-	judgeAt Time                // when to try those again
+	control  map[[16]byte]controlHead
+	byEntry  map[uint32][16]byte // control keys by slot
+	judging  map[Token]*arrival  // control objects that await a verdict
+	deferred []*arrival          // control objects that await their dependencies
+	judgeAt  Time                // when to try those again
 
 	// What was stored before this run. Both are 0 once the downtime has been applied.
 	began  uint32 // node time at start, in seconds
@@ -417,14 +412,14 @@ type custodian struct {
 func newCustodian(e *env, links *linkTable, idx *index, tags *served, out *outbox, files *blobTable, router *router) *custodian {
 	return &custodian{
 		env: e, links: links, idx: idx, tags: tags, outbox: out, files: files, router: router,
-		expiry: never, wantNext: never, judgeAt: never,
+		expiry: never, retryAt: never, judgeAt: never,
 		series:  seriesTable{byID: map[seriesID]*series{}, bySlot: map[uint32]*position{}},
 		control: map[[16]byte]controlHead{}, byEntry: map[uint32][16]byte{}, judging: map[Token]*arrival{},
 	}
 }
 
 // nextAlarm returns when the custodian's earliest timer is due.
-func (cu *custodian) nextAlarm() Time { return min(cu.expiry, cu.judgeAt, cu.wantNext) }
+func (cu *custodian) nextAlarm() Time { return min(cu.expiry, cu.judgeAt, cu.retryAt) }
 
 // wake expires bundles and retries deferred control objects, if that is due.
 func (cu *custodian) wake() {
@@ -432,7 +427,7 @@ func (cu *custodian) wake() {
 		cu.expire()
 	}
 	if cu.env.now >= cu.judgeAt {
-		cu.rejudge()
+		cu.retryDeferred()
 	}
 }
 
@@ -475,17 +470,17 @@ func (cu *custodian) deliverKept() {
 // dueRetries returns the refused bundles, highest precedence first, if it is time to request
 // them again.
 func (cu *custodian) dueRetries() (list []*entry) {
-	if cu.env.now < cu.wantNext {
+	if cu.env.now < cu.retryAt {
 		return nil
 	}
-	cu.wantNext = never
+	cu.retryAt = never
 	for _, e := range cu.idx.all() {
 		if e.wanted() && e.left(cu.env.now) > 0 {
 			list = append(list, e)
 		}
 	}
 	if len(list) > 0 {
-		cu.wantNext = cu.env.now.Add(wantPeriod)
+		cu.retryAt = cu.env.now.Add(wantPeriod)
 	}
 	slices.SortStableFunc(list, func(a, b *entry) int { return int(b.served()) - int(a.served()) })
 	return list
@@ -500,15 +495,15 @@ func (cu *custodian) dependenciesChanged() {
 	for _, a := range cu.judging {
 		a.stale = true
 	}
-	cu.rejudge()
+	cu.retryDeferred()
 }
 
 // unverified returns how many control objects are deferred, and how many await a verdict.
-func (cu *custodian) unverified() (deferred, judging int) { return len(cu.later), len(cu.judging) }
+func (cu *custodian) unverified() (deferred, judging int) { return len(cu.deferred), len(cu.judging) }
 
 // lost forgets a bundle that the store no longer has.
 func (cu *custodian) lost(slot uint32) {
 	cu.env.drop(DropStore)
-	cu.files.unblob(slot)
+	cu.files.release(slot)
 	cu.removeEntry(slot)
 }

@@ -2,13 +2,12 @@ package mesh
 
 import "outrider/mesh/bundle"
 
-// damaged gives up a copy that the disk has changed. It leaves the set, so
-// that neighbours bring it, and is asked for; a control object is forgotten
-// altogether, as only one that is not known is judged again. What was handed
-// over here is not wanted again.
+// damaged discards a corrupt copy, and reports whether neighbours should supply another. A
+// control object is forgotten entirely, so that it is verified again. A delivered bundle is
+// not needed again.
 //
-// A copy of our own stays on disk until another is here: it may be the last,
-// and a disk that could not read it once may read it later.
+// This node's own bundle stays on disk until it is replaced: it may be the last copy, and a
+// later read may succeed.
 func (cu *custodian) damaged(id bundle.ID) (wanted bool) {
 	slot := cu.idx.find(id)
 	if slot == 0 || cu.idx.entry(slot).state != held {
@@ -16,8 +15,8 @@ func (cu *custodian) damaged(id bundle.ID) (wanted bool) {
 	}
 	e := cu.idx.entry(slot)
 	cu.env.drop(DropDamaged)
-	cu.files.unblob(slot)
-	cu.router.unback(slot)
+	cu.files.release(slot)
+	cu.router.cancelDirect(slot)
 	if !e.is(flagOwn) {
 		cu.idx.commit(func(error) {}, DeleteBundle{id}) // one that fails is found damaged again
 	}
@@ -25,13 +24,13 @@ func (cu *custodian) damaged(id bundle.ID) (wanted bool) {
 	case e.kind == uint8(bundle.KindControl):
 		cu.removeEntry(slot)
 	case e.is(flagConsumed):
-		cu.idx.to(slot, refused)
+		cu.idx.setState(slot, refused)
 		return false
 	default:
-		cu.idx.leave(slot)
+		cu.idx.removeFromSet(slot)
 		e.has = 0
-		cu.idx.to(slot, refused)
+		cu.idx.setState(slot, refused)
 	}
-	cu.freed()
+	cu.retrySoon()
 	return true
 }

@@ -11,41 +11,39 @@ import (
 	"outrider/mesh/routing"
 )
 
-// A bundle whose readers' nodes are all in reach goes straight to them and is held
-// back from everybody else: it is in no set, and nobody is offered it. Its purge
-// record goes to those who had the bundle, and to nobody else either. So a text
-// costs one delivery and one answer, whatever the number of nodes.
+// Direct delivery: if all recipients' nodes are neighbours, a bundle goes to them alone. It is
+// in no set and is offered to nobody else, and its purge record goes only to the nodes that
+// had it. A text then costs one transfer and one answer, however large the network is.
 //
-// Any doubt ends it, and the bundle or its purge record spreads like all others: a
-// node that does not answer in time, a link that ends, a neighbour that knows of it.
-// The last is what makes a crash harmless. What is held joins the sets at the next
-// start; a purge record that was held back stays out of them, and whoever still has
-// the bundle has it in a set by then, so the next comparison tells.
+// A timeout, a lost link, or another neighbour that knows the bundle makes it fall back to
+// normal forwarding. The last case makes a crash harmless. After a restart bundles join the
+// sets while direct purge records stay out, so the next reconciliation exposes any copy that
+// is left.
 
 const (
-	maxDirect  = 4096             // entries held back that somebody is still to answer for
-	lanWait    = 2 * time.Second  // for a node on the same wire to take a bundle or its purge record
+	maxDirect  = 4096             // unfinished direct deliveries
+	lanWait    = 2 * time.Second  // for a node on a LAN to acknowledge
 	farWait    = 5 * time.Second  // for one on Wi-Fi, or that is being dialled
-	readerWait = 15 * time.Second // for a reader to open what is at the node
+	readerWait = 15 * time.Second // for the recipient to decrypt a bundle that has arrived
 	// giverFirst is how much longer the reader's node waits than the author's, which
 	// says when it gives up waiting.
 	giverFirst = 2 * time.Second
 )
 
-// flagBack marks what is held back.
+// flagBack marks an entry in direct delivery: it is in no set, and only its recipients get it.
 const flagBack = 1 << 7
 
-// A direct is an entry that is held back and not yet answered for by all who are to.
+// A direct is an unfinished direct delivery.
 type direct struct {
 	at      ref
 	until   Time
-	seq     uint64 // of the bundle, which no neighbour takes for offered while it is held back
-	arrived bool   // at all readers' nodes; what is awaited now is its purge record
-	leaves  int    // of its file that were here when that was looked at last
+	seq     uint64 // the bundle's arrival number, which stays unsettled meanwhile
+	arrived bool   // all recipients' nodes have it; its purge record is awaited
+	leaves  int    // downloaded at the last check
 	ends    []directEnd
 }
 
-// A directEnd is a node that is to have the bundle, or its purge record.
+// A directEnd is a node that must get the bundle or its purge record.
 type directEnd struct {
 	node identity.NodeID
 	sent bool
@@ -59,7 +57,7 @@ type directTable struct {
 
 func newDirectTable() directTable { return directTable{bySlot: map[uint32]*direct{}, next: never} }
 
-// slots lists the table in a fixed order; what is done may change it.
+// slots returns a sorted copy of the keys, so that callers may change the table.
 func (t *directTable) slots() []uint32 { return slices.Sorted(maps.Keys(t.bySlot)) }
 
 func (d *direct) end(id identity.NodeID) *directEnd {
@@ -75,10 +73,10 @@ func (d *direct) answered() bool {
 	return !slices.ContainsFunc(d.ends, func(e directEnd) bool { return !e.has })
 }
 
-// unawait ends the waiting for answers about an entry.
-func (rt *router) unawait(slot uint32) {
+// forget drops the record of a direct delivery and settles its arrival number.
+func (rt *router) forget(slot uint32) {
 	if d := rt.direct.bySlot[slot]; d != nil {
-		rt.idx.landed(d.seq)
+		rt.idx.settle(d.seq)
 		delete(rt.direct.bySlot, slot)
 	}
 }
@@ -88,14 +86,14 @@ func (rt *router) await(d *direct, wait time.Duration) {
 	rt.direct.next = min(rt.direct.next, d.until)
 }
 
-// takesDirect tells whether the node behind a link holds back what it is sent so. On
-// radio everybody hears everything anyway, and waiting costs more than sending.
+// takesDirect reports whether a link supports direct delivery. On a radio all nodes hear
+// everything anyway, and waiting costs more than sending.
 func takesDirect(l *link) bool {
 	return l.ready && l.peerSupports(featureDirect) && l.info.Class != cla.Radio
 }
 
-// linkTo returns a link to a node, nil if there is none that is ready.
-func (t *linkTable) linkTo(id identity.NodeID) *link {
+// to returns a ready link to a node, or nil.
+func (t *linkTable) to(id identity.NodeID) *link {
 	for l := range t.ready() {
 		if l.peer.id == id {
 			return l
@@ -104,79 +102,77 @@ func (t *linkTable) linkTo(id identity.NodeID) *link {
 	return nil
 }
 
-// archivedBy tells whether a compliance reader of a bundle is here or linked. It purges
-// nothing, so nobody else would notice that it was sent to the wrong node.
-func (rt *router) archivedBy(e *entry, d *direct) bool {
+// reachesArchive reports whether the archive user is on this node or one of the ends. It sends
+// no purge, so nobody would notice a delivery to the wrong node.
+func (rt *router) reachesArchive(e *entry, d *direct) bool {
 	hash := rt.tags.hash(e.tag)
 	return rt.tags.archives(e) || slices.ContainsFunc(d.ends, func(end directEnd) bool {
-		l := rt.links.linkTo(end.node)
+		l := rt.links.to(end.node)
 		return l != nil && l.peer.archive && l.peer.serves(hash)
 	})
 }
 
-// marked tells whether a neighbour holds back from others what it sends: the replica
-// budget says so, which is 1 for what floods and 0 for what is sprayed, the other way
-// round than with all others.
-func (rt *router) marked(l *link, h transferHead) bool {
+// isDirect reports whether a neighbour marked a bundle as direct. The mark is an otherwise
+// impossible budget: 1 for a flooded bundle, 0 for a sprayed one.
+func (rt *router) isDirect(l *link, h transferHead) bool {
 	if !takesDirect(l) || h.Header.Kind == bundle.KindControl {
 		return false
 	}
-	sprayed := routing.ScopeOf(h.Header, h.Size, rt.env.cfg.Opsec) == routing.Spray
+	sprayed := routing.ScopeOf(h.Header, h.Size, rt.env.config.Opsec) == routing.Spray
 	return sprayed == (h.Hop.Budget == 0)
 }
 
-// mark is the budget that says it.
-func (rt *router) mark(e *entry) uint8 {
+// directMark returns the budget that marks a bundle as direct.
+func (rt *router) directMark(e *entry) uint8 {
 	if rt.idx.scope(e) == routing.Spray {
 		return 0
 	}
 	return 1
 }
 
-// tellDirect sends what is held back to those who are to have it and are linked.
-func (rt *router) tellDirect(slot uint32) {
+// pushDirect queues an entry for the ends that are linked and have not been sent it.
+func (rt *router) pushDirect(slot uint32) {
 	d := rt.direct.bySlot[slot]
 	if d == nil {
 		return
 	}
 	for i := range d.ends {
 		end := &d.ends[i]
-		l := rt.links.linkTo(end.node)
+		l := rt.links.to(end.node)
 		switch {
 		case end.sent || l == nil:
 		case !takesDirect(l):
-			rt.release(slot)
+			rt.fallBack(slot)
 			return
 		default:
 			end.sent = true
-			rt.outbox.queueFor(l, slot)
+			rt.outbox.push(l, slot)
 		}
 	}
 }
 
-// directUp serves a node that was dialled for what is held back.
+// directUp continues the direct deliveries that waited for a node to be dialled.
 func (rt *router) directUp(p *peer) {
 	for _, slot := range rt.direct.slots() {
 		if d := rt.direct.bySlot[slot]; d != nil && d.end(p.id) != nil && rt.idx.entry(slot).state != pending {
-			rt.tellDirect(slot)
+			rt.pushDirect(slot)
 		}
 	}
 }
 
-// directDown ends the holding back of what a node has or was sent: others carry it
-// from now on.
+// directDown falls back to normal forwarding for everything that was sent to a node.
 func (rt *router) directDown(p *peer) {
 	for _, slot := range rt.direct.slots() {
 		if d := rt.direct.bySlot[slot]; d != nil {
 			if end := d.end(p.id); end != nil && end.sent {
-				rt.release(slot)
+				rt.fallBack(slot)
 			}
 		}
 	}
 }
 
-// directAnswered takes a node's answer to what it was sent.
-func (rt *router) directAnswered(l *link, at ref, isPurge bool, code Code) {
+// acknowledged handles a neighbour's answer to a bundle or purge record.
+func (rt *router) acknowledged(l *link, at ref, isPurge bool, code Code) {
 	d := rt.direct.bySlot[at.slot]
 	if d == nil || d.at != at {
 		return
@@ -193,21 +189,21 @@ func (rt *router) directAnswered(l *link, at ref, isPurge bool, code Code) {
 		rt.closeDirect(at.slot, d)
 	case CodeRestart: // goes again
 	default:
-		rt.release(at.slot)
+		rt.fallBack(at.slot)
 	}
 }
 
-// closeDirect ends the waiting for a purge record that all have who had the bundle. It
-// stays held back for good.
+// closeDirect finishes a delivery once all ends have the purge record. The tombstone stays out
+// of the sets.
 func (rt *router) closeDirect(slot uint32, d *direct) {
 	if rt.idx.entry(slot).state == purged && d.answered() {
-		rt.unawait(slot)
+		rt.forget(slot)
 	}
 }
 
-// purgedBack goes over from a bundle that is held back to its purge record: whoever had
-// the bundle is to have that, but for who told it.
-func (rt *router) purgedBack(slot uint32, teller *peer) {
+// directPurged continues a delivery with its purge record, for all ends that had the bundle
+// except the record's sender.
+func (rt *router) directPurged(slot uint32, teller *peer) {
 	d := rt.direct.bySlot[slot]
 	if d == nil {
 		return
@@ -216,13 +212,13 @@ func (rt *router) purgedBack(slot uint32, teller *peer) {
 	for i := range d.ends {
 		d.ends[i].sent, d.ends[i].has = false, false
 	}
-	rt.idx.landed(d.seq)
+	rt.idx.settle(d.seq)
 	rt.await(d, farWait)
 	rt.closeDirect(slot, d)
 }
 
-// directDue looks after what was not answered for in time.
-func (rt *router) directDue() {
+// expireDirect extends or ends the direct deliveries that have timed out.
+func (rt *router) expireDirect() {
 	if rt.env.now < rt.direct.next {
 		return
 	}
@@ -238,7 +234,7 @@ func (rt *router) directDue() {
 			rt.direct.next = min(rt.direct.next, d.until)
 		case e.state == pending || e.state == purging: // the disk is slow
 			rt.await(d, time.Second)
-		case e.state == held && !d.arrived && rt.atReaders(e, d):
+		case e.state == held && !d.arrived && rt.atRecipients(e, d):
 			d.arrived = true
 			wait := readerWait
 			if !e.is(flagOwn) {
@@ -248,21 +244,20 @@ func (rt *router) directDue() {
 		case e.state == held && rt.fetching(slot, d):
 			rt.await(d, readerWait)
 		default:
-			rt.release(slot)
+			rt.fallBack(slot)
 		}
 	}
 }
 
-// atReaders tells whether all nodes that are to have a bundle have it and serve its
-// tag. One that does not, or not yet, may be the wrong one, or its reader's keys are
-// locked: others carry a copy then.
-func (rt *router) atReaders(e *entry, d *direct) bool {
+// atRecipients reports whether all ends have a bundle and serve its tag. If one does not, it
+// may be the wrong node or its user may be locked.
+func (rt *router) atRecipients(e *entry, d *direct) bool {
 	if !e.is(flagOwn) {
 		return rt.tags.watched(e.tag)
 	}
 	hash := rt.tags.hash(e.tag)
 	for _, end := range d.ends {
-		if l := rt.links.linkTo(end.node); !end.has || l == nil || !l.peer.serves(hash) {
+		if l := rt.links.to(end.node); !end.has || l == nil || !l.peer.serves(hash) {
 			return false
 		}
 	}
@@ -276,7 +271,7 @@ func (rt *router) fetching(slot uint32, d *direct) bool {
 		return false
 	}
 	for _, end := range d.ends {
-		if l := rt.links.linkTo(end.node); l != nil && (rt.files.uploading(l, slot) || l.leavesInFlight()) {
+		if l := rt.links.to(end.node); l != nil && (rt.files.uploading(l, slot) || l.leavesInFlight()) {
 			return true
 		}
 	}
@@ -285,30 +280,29 @@ func (rt *router) fetching(slot uint32, d *direct) bool {
 	return leaves > before
 }
 
-// heardOf ends the holding back of something that a neighbour knows otherwise than
-// straight from here.
-func (rt *router) heardOf(slot uint32) {
+// seenElsewhere ends a direct delivery, because a neighbour knows the bundle by another route.
+func (rt *router) seenElsewhere(slot uint32) {
 	if rt.idx.entry(slot).is(flagBack) {
-		rt.release(slot)
+		rt.fallBack(slot)
 	}
 }
 
-// differs takes note of a neighbour's short id for something that is held back here, and so
-// in no set: what it has as live may be purged.
-func (rt *router) differs(l *link, slot uint32, short uint64) {
+// seenInSet ends a direct delivery that reconciliation found in a neighbour's set. If the
+// bundle is purged here but not there, the purge record is sent.
+func (rt *router) seenInSet(l *link, slot uint32, short uint64) {
 	e := rt.idx.entry(slot)
 	if !e.is(flagBack) {
 		return
 	}
-	rt.release(slot)
+	rt.fallBack(slot)
 	if e.state == purged && short == rt.idx.short(e.id) {
-		rt.outbox.want(l, slot)
+		rt.outbox.pushMissing(l, slot)
 	}
 }
 
-// purgeCame takes note of a purge record for what is held back here. One from a node that
-// has the bundle goes no further than the bundle did.
-func (rt *router) purgeCame(slot uint32, from *peer) {
+// purgeReceived handles a purge record for a direct bundle. It stays direct only if it came
+// from one of the ends.
+func (rt *router) purgeReceived(slot uint32, from *peer) {
 	e := rt.idx.entry(slot)
 	if !e.is(flagBack) {
 		return
@@ -320,52 +314,52 @@ func (rt *router) purgeCame(slot uint32, from *peer) {
 	}
 	switch {
 	case end == nil && e.state == purged:
-		rt.release(slot)
+		rt.fallBack(slot)
 	case end == nil:
-		rt.unback(slot)
+		rt.cancelDirect(slot)
 	case e.state == purged: // both tell each other
 		end.has = true
 		rt.closeDirect(slot, d)
 	}
 }
 
-// unback lets an entry be as any other, without telling anybody.
-func (rt *router) unback(slot uint32) {
+// cancelDirect makes an entry an ordinary one, without forwarding it.
+func (rt *router) cancelDirect(slot uint32) {
 	e := rt.idx.entry(slot)
 	if !e.is(flagBack) {
 		return
 	}
 	e.set(flagBack, false)
 	rt.idx.touch(e)
-	rt.unawait(slot)
+	rt.forget(slot)
 	switch e.state {
 	case purged:
 		rt.idx.commit(func(error) {}, SetTombstone{ID: e.id, Stored: e.stored, Deadline: e.deadline, Spread: true})
-		rt.idx.join(slot)
+		rt.idx.addToSet(slot)
 	case held:
-		rt.idx.join(slot)
+		rt.idx.addToSet(slot)
 	}
 }
 
-// release spreads what was held back. Those who have it are offered it: they hold it
-// back too, and are to hear that it is over.
-func (rt *router) release(slot uint32) {
+// fallBack cancels a direct delivery and forwards the entry normally. The ends that have it
+// get an offer, which makes them fall back too.
+func (rt *router) fallBack(slot uint32) {
 	e := rt.idx.entry(slot)
 	d := rt.direct.bySlot[slot]
-	rt.unback(slot)
+	rt.cancelDirect(slot)
 	if e.state != held && e.state != purged {
 		return // who writes it spreads it
 	}
 	rt.env.count.Released++
-	rt.spread(slot)
+	rt.forward(slot)
 	if d == nil {
 		return
 	}
 	for _, end := range d.ends {
-		if l := rt.links.linkTo(end.node); l != nil && end.has {
+		if l := rt.links.to(end.node); l != nil && end.has {
 			e.has &^= l.bit
-			rt.outbox.offerLive(l, slot)
+			rt.outbox.offer(l, slot)
 		}
 	}
-	rt.inviteReaders(slot, d.ends)
+	rt.inviteRecipients(slot, d.ends)
 }

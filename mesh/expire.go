@@ -40,16 +40,16 @@ func (cu *custodian) expire() {
 		cu.expiry = max(fromSecs(next), cu.env.now.Add(sweepSecs*time.Second))
 	}
 	if len(ops) > 0 {
-		cu.remove(ops)
-		cu.freed()
+		cu.commitDeletions(ops)
+		cu.retrySoon()
 	}
 }
 
-// expireOne ends one lifetime. What was handed over here stays on disk for
-// the grace as well, so that not even a restart forgets that it was.
+// expireOne expires one entry. A delivered bundle stays on disk for the grace period, so that
+// a restart cannot cause a second delivery.
 func (cu *custodian) expireOne(slot uint32) (ops []Op) {
 	e := cu.idx.entry(slot)
-	cu.files.unblob(slot)
+	cu.files.release(slot)
 	switch e.state {
 	case pending, purging:
 		return nil // the answer of the store is on its way; next sweep
@@ -65,25 +65,25 @@ func (cu *custodian) expireOne(slot uint32) (ops []Op) {
 			ops = append(ops, DeleteBundle{e.id})
 		}
 	}
-	cu.idx.leave(slot)
-	cu.router.unawait(slot)
+	cu.idx.removeFromSet(slot)
+	cu.router.forget(slot)
 	e.set(flagBack, false)
 	wasHeld := e.state == held
-	cu.idx.to(slot, expired)
+	cu.idx.setState(slot, expired)
 	e.set(flagKept, wasHeld && e.is(flagConsumed))
 	return ops
 }
 
-// younger takes the smallest age any neighbour states, but never more than
-// one lifetime from when the bundle came, and never for our own.
-func (cu *custodian) younger(slot uint32, hop bundle.Hop) {
-	if e := cu.idx.entry(slot); e.takeAge(cu.env.now, hop.Age) {
+// lowerAge adopts and stores a smaller age that a neighbour states.
+func (cu *custodian) lowerAge(slot uint32, hop bundle.Hop) {
+	if e := cu.idx.entry(slot); e.lowerAge(cu.env.now, hop.Age) {
 		cu.idx.commit(func(error) {}, SetMeta{e.id, cu.meta(slot)})
 	}
 }
 
-// takeAge is younger in memory alone, and reports whether anything has changed.
-func (e *entry) takeAge(now Time, age uint32) bool {
+// lowerAge adopts a smaller age stated by a neighbour, and reports whether the deadline moved.
+// It never extends a bundle beyond one lifetime from its arrival, and never this node's own.
+func (e *entry) lowerAge(now Time, age uint32) bool {
 	if e.is(flagOwn) || e.state != held || age >= e.age(now) {
 		return false
 	}
@@ -95,6 +95,6 @@ func (e *entry) takeAge(now Time, age uint32) bool {
 	return true
 }
 
-// freed is called when space was given back: what was refused for want of it
-// can be asked for.
-func (cu *custodian) freed() { cu.wantNext = min(cu.wantNext, cu.env.now.Add(wantDelay)) }
+// retrySoon schedules a request for refused bundles, because there is new space or a new
+// neighbour.
+func (cu *custodian) retrySoon() { cu.retryAt = min(cu.retryAt, cu.env.now.Add(wantDelay)) }

@@ -83,7 +83,7 @@ func (m *Machine) Explain(now Time, id bundle.ID) Explanation {
 	}
 	e := m.idx.entry(slot)
 	x.State, x.Own, x.Consumed = State(e.state), e.is(flagOwn), e.is(flagConsumed)
-	x.Precedence, x.Served, x.Size = e.header, e.served(), int(e.size)
+	x.Precedence, x.Served, x.Size = e.precedence, e.served(), int(e.size)
 	x.Age = time.Duration(e.age(m.env.now)) * time.Second
 	x.Left = time.Duration(max(0, e.left(m.env.now))) * time.Second
 	x.Replicas, x.Budget, x.Back = int(e.replicas), int(e.budget), e.is(flagBack)
@@ -139,7 +139,7 @@ func (m *Machine) explainDirect(x *Explanation, slot uint32) {
 		return
 	}
 	x.Waits, x.Peer = WaitPeer, node
-	if l := m.links.linkTo(node); l != nil {
+	if l := m.links.to(node); l != nil {
 		if waits, sent, _ := m.explainLink(l, slot); waits == WaitSending {
 			x.Waits, x.Sent = waits, sent
 		}
@@ -154,16 +154,16 @@ func (m *Machine) explainLink(l *link, slot uint32) (waits Wait, sent int, has b
 	switch {
 	case left > 0:
 		return WaitSending, sent, false
-	case sending || m.outbox.contains(l, at) || m.recon.offered(l, at):
+	case sending || m.outbox.contains(l, at) || m.reconciler.offered(l, at):
 		return WaitPeer, sent, false
 	}
 	e := m.idx.entry(slot)
-	return WaitNothing, 0, e.has&l.bit != 0 || e.is(flagInSet) && m.recon.alike(l)
+	return WaitNothing, 0, e.has&l.bit != 0 || e.is(flagInSet) && m.reconciler.inSync(l)
 }
 
-// alike reports whether the neighbour's sets are equal to ours, as far as told.
-func (rc *reconciler) alike(l *link) bool {
-	return rc.level(l) || l.supports(featureGather) && rc.on(l).told == rc.idx.currentRoot()
+// markInSync reports whether the neighbour's sets equal ours, as far as known.
+func (rc *reconciler) inSync(l *link) bool {
+	return rc.rootsEqual(l) || l.supports(featureGather) && rc.on(l).sentRoot == rc.idx.currentRoot()
 }
 
 // A Status sums up the agent.
@@ -189,8 +189,8 @@ type Status struct {
 func (m *Machine) Status(now Time) Status {
 	m.env.advance(now)
 	s := Status{
-		Time: m.env.now, Known: m.idx.len(), Bytes: m.idx.bytes(), OwnBytes: m.idx.ownBytes(), MaxByte: m.env.lim.Bytes, MaxRelayed: m.idx.relayLimit(),
-		MaxBlobBytes: m.env.lim.BlobBytes, Links: len(m.Linked()), Partials: m.transfer.numPartials(), Root: m.idx.currentRoot(), Counters: m.env.count,
+		Time: m.env.now, Known: m.idx.len(), Bytes: m.idx.bytes(), OwnBytes: m.idx.ownBytes(), MaxByte: m.env.limits.Bytes, MaxRelayed: m.idx.relayLimit(),
+		MaxBlobBytes: m.env.limits.BlobBytes, Links: len(m.Linked()), Partials: m.transfer.numPartials(), Root: m.idx.currentRoot(), Counters: m.env.count,
 	}
 	s.Blobs, s.BlobBytes, s.LeafParts = m.files.usage()
 	s.Put, s.Judging = m.custody.unverified()
@@ -202,7 +202,7 @@ func (m *Machine) Status(now Time) Status {
 		switch e.state {
 		case held, purging:
 			s.Held++
-			s.Queue[min(int(e.header), Precedences-1)].add(e, m.env.now)
+			s.Queue[min(int(e.precedence), Precedences-1)].add(e, m.env.now)
 		case purged:
 			s.Tombstones++
 		case refused:
@@ -233,13 +233,13 @@ func (m *Machine) Neighbours() (list []Neighbour) {
 	for l := range m.links.ready() {
 		n := Neighbour{
 			Peer: l.peer.id, Class: l.info.Class, Addr: l.info.Addr, Dialled: l.info.Dialled, Rate: l.bytesPerSecond(),
-			InFlight: l.bytesInFlight(), Queued: m.outbox.len(l), InSync: m.recon.alike(l), Faults: l.faultCount(), Link: l.id,
+			InFlight: l.bytesInFlight(), Queued: m.outbox.len(l), InSync: m.reconciler.inSync(l), Faults: l.faultCount(), Link: l.id,
 		}
 		n.Sent, n.Unanswered = m.transfer.counts(l)
 		list = append(list, n)
 	}
 	for _, id := range m.links.channelNeighbours() {
-		if m.links.linkTo(id) == nil {
+		if m.links.to(id) == nil {
 			list = append(list, Neighbour{Peer: id, Class: cla.Radio})
 		}
 	}

@@ -93,7 +93,7 @@ const (
 	codes               = 11
 )
 
-// A Frame is one message between neighbours, taken apart.
+// A Frame is one parsed message between neighbours.
 type Frame interface{ kind() byte }
 
 type (

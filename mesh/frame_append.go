@@ -6,10 +6,8 @@ import (
 	"outrider/mesh/reconcile"
 )
 
-// appendFrame appends the wire form of a frame. Of frames that carry payload
-// it appends all but the payload, which the driver puts behind; BUNDLE and
-// BEGIN are made by the driver alone (see Send), since the machine keeps no
-// headers.
+// appendFrame appends the encoding of a frame, without any payload. BUNDLE and BEGIN need a
+// header from the store; see AppendTransfer.
 func appendFrame(dst []byte, f Frame) []byte {
 	dst = append(dst, f.kind())
 	switch f := f.(type) {
@@ -95,6 +93,7 @@ func appendBlobFrame(dst []byte, f Frame) []byte {
 	return dst
 }
 
+// bitIf returns bit if on is true, and 0 otherwise.
 func bitIf(on bool, bit byte) byte {
 	if on {
 		return bit

@@ -10,11 +10,9 @@ import (
 	"outrider/mesh/routing"
 )
 
-// ParseFrame takes a frame apart, strictly: every length is checked before it
-// is used, every number has a limit, nothing may follow. What it returns
-// aliases raw. A type it does not know is no error. It also computes what
-// costs time, the hashes of bundles, so that drivers can parse outside the
-// machine's goroutine.
+// ParseFrame decodes a frame strictly: it checks every length and limit, and rejects trailing
+// bytes. The result aliases raw. An unknown type is not an error. It also hashes bundles, so
+// that drivers can do that outside the machine's goroutine.
 func ParseFrame(raw []byte) (Frame, error) {
 	if len(raw) == 0 {
 		return nil, ErrMalformed

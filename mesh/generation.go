@@ -10,12 +10,12 @@ import (
 	"outrider/mesh/routing"
 )
 
-// A new generation of the network secret comes to one node after the other. Short
-// ids and hashes of tags are made with its salt, so each end of a link says when it
-// has gone over (GENERATION). Between the word of one and that of the other they
-// name bundles by full ids and compare nothing. What was under way goes on.
+// A new generation of the network secret reaches the nodes one by one. Short ids and tag
+// hashes depend on its salt, so each end of a link sends GENERATION when it switches. While
+// only one has switched, they use full ids and compare nothing. Running transfers continue.
 
-// generationFrame is an end's word.
+// generationFrame announces that the sender has switched to another generation of the network
+// secret.
 type generationFrame struct {
 	Generation uint64
 	Mark       uint32 // of the salt
@@ -27,18 +27,20 @@ type generationFrame struct {
 
 func (generationFrame) kind() byte { return typeGeneration }
 
-// terms are what short ids and hashes of tags are made under.
+// A terms identifies a version of the network secret, whose salt determines short ids and tag
+// hashes.
 type terms struct {
-	generation uint64
-	mark       uint32 // of the salt: two admins may have made a generation each
+	number uint64
+	mark   uint32 // hash of the salt: two admins may each have issued the same number
 }
 
+// termsOf returns the generation with the given number and salt.
 func termsOf(generation uint64, salt reconcile.Salt) terms {
 	return terms{generation, uint32(salt.Hash(nil))}
 }
 
-// A former generation is remembered for what was asked for under it, and its short
-// ids until all neighbours have gone over.
+// A former generation is kept for the requests made under it. Its short ids are kept until all
+// neighbours have switched.
 type former struct {
 	terms
 	salt    reconcile.Salt
@@ -46,47 +48,47 @@ type former struct {
 	until   Time
 }
 
-// apartMost is how long a neighbour at another generation may take to go over before
-// it is told everything by full ids.
+// apartMost is how long a neighbour may stay at another generation before it is offered
+// everything by full id.
 const apartMost = 30 * time.Second
 
 // maxFormer bounds the generations that are remembered.
 const maxFormer = 4
 
-// A turn is how the two ends of a link stand.
+// A turn tracks a change of generation on one link.
 type turn struct {
-	said     terms    // ours, as the neighbour knows
-	coming   []uint64 // what the neighbour has on its way here, by their short ids
-	compared bool     // the sets were compared on this link, or told in full
-	by       Time     // when the link is closed if the other end has not gone over
+	announced terms    // our generation as the neighbour knows it
+	coming    []uint64 // short ids of what the neighbour is about to send
+	compared  bool     // the sets were compared or listed on this link
+	deadline  Time     // when to hang up if the generations still differ
 }
 
-// features is what STATE tells of this node.
+// features returns the feature bits that this node announces in STATE.
 func (env *env) features() uint64 {
 	switch {
-	case env.cfg.Blind && env.cfg.ReadsAll:
+	case env.config.Blind && env.config.ReadsAll:
 		return featureRoute // it gets no network secrets
-	case env.cfg.Blind:
+	case env.config.Blind:
 		return featureSwarm // a USB drive takes what fits and is soon gone, so it is not invited
 	}
 	const all = featureDirect | featureGather | featureGeneration | featureRoute | featureRecall | featureSwarm | featureSeries
-	if env.cfg.Live {
+	if env.config.Live {
 		return all | featureLive
 	}
 	return all
 }
 
-// agrees reports whether both ends are at one generation, so that short ids and
-// roots of one mean the same to the other.
-func (l *link) agrees() bool { return l.theirs == l.env.terms }
+// sameGeneration reports whether both ends use the same network secret, so that their short
+// ids and roots are comparable.
+func (l *link) sameGeneration() bool { return l.generation == l.env.generation }
 
-// changeGeneration goes over to another generation of the network secret. Links to
-// neighbours that cannot do that in place are closed, to be made anew.
+// changeGeneration switches to another generation of the network secret. Links that cannot
+// switch in place are closed, to be dialled again.
 func (rc *reconciler) changeGeneration(number uint64, salt reconcile.Salt) {
-	if termsOf(number, salt) == rc.env.terms {
+	if termsOf(number, salt) == rc.env.generation {
 		return
 	}
-	before := former{terms: rc.env.terms, salt: rc.env.cfg.Salt, until: rc.env.now.Add(patience(cla.LAN))}
+	before := former{terms: rc.env.generation, salt: rc.env.config.Salt, until: rc.env.now.Add(patience(cla.LAN))}
 	for l := range rc.links.all() {
 		rc.stopComparing(l)
 		rc.router.forgetLeads(l)
@@ -98,34 +100,34 @@ func (rc *reconciler) changeGeneration(number uint64, salt reconcile.Salt) {
 	rc.tags.rehash(before.salt)
 	for l := range rc.links.ready() { // the others are handled when their STATE arrives
 		if l.supports(featureGeneration) {
-			rc.tellGeneration(l)
+			rc.sendGeneration(l)
 		} else {
 			l.hangup("new generation of the network secret")
 		}
 	}
 	rc.tags.readvertise()
 	for l := range rc.links.ready() {
-		if l.agrees() {
-			rc.inStep(l)
+		if l.sameGeneration() {
+			rc.resume(l)
 		}
 	}
 }
 
-// tellGeneration says that this node has gone over.
-func (rc *reconciler) tellGeneration(l *link) {
+// sendGeneration announces that this node has switched.
+func (rc *reconciler) sendGeneration(l *link) {
 	ls := rc.on(l)
-	ls.told, ls.turn.said = rc.idx.currentRoot(), rc.env.terms
+	ls.sentRoot, ls.rotation.announced = rc.idx.currentRoot(), rc.env.generation
 	l.send(generationFrame{
-		Generation: rc.env.terms.generation, Mark: rc.env.terms.mark, Seq: rc.idx.settledSeq(), Root: ls.told, FreeKiB: rc.idx.freeKiB(), Coming: rc.transfer.coming(l),
+		Generation: rc.env.generation.number, Mark: rc.env.generation.mark, Seq: rc.idx.settledSeq(), Root: ls.sentRoot, FreeKiB: rc.idx.freeKiB(), Coming: rc.transfer.upcoming(l),
 	})
-	if !l.agrees() {
-		ls.turn.by = rc.env.now.Add(l.pace.stall)
+	if !l.sameGeneration() {
+		ls.rotation.deadline = rc.env.now.Add(l.timing.stall)
 	}
 }
 
-// coming lists what waits for a neighbour, so that it asks nobody else for that. A
-// thin link has room for the first only.
-func (tr *transfers) coming(l *link) (shorts []uint64) {
+// upcoming returns the short ids of what a neighbour is about to be sent, as many as fit into
+// a frame.
+func (tr *transfers) upcoming(l *link) (shorts []uint64) {
 	add := func(at ref) {
 		if e := tr.idx.at(at); e != nil && len(shorts) < l.perFrame(8) {
 			shorts = append(shorts, tr.idx.setShort(e))
@@ -147,69 +149,69 @@ func (tr *transfers) coming(l *link) (shorts []uint64) {
 	return shorts
 }
 
-// receivedTerms takes the generation that a neighbour's STATE tells, and reports
-// whether the link goes on: ours may have changed since our own STATE.
-func (rc *reconciler) receivedTerms(l *link) bool {
+// checkGeneration reports whether the link can continue after the neighbour's STATE. Our
+// generation may have changed since we sent ours.
+func (rc *reconciler) checkGeneration(l *link) bool {
 	if l.supports(featureGeneration) {
-		if rc.on(l).turn.said != rc.env.terms {
-			rc.tellGeneration(l)
-			rc.tags.tellTags(l)
+		if rc.on(l).rotation.announced != rc.env.generation {
+			rc.sendGeneration(l)
+			rc.tags.advertiseTo(l)
 		}
 		return true
 	}
-	if l.theirs.generation == rc.env.terms.generation {
-		l.theirs = rc.env.terms
+	if l.generation.number == rc.env.generation.number {
+		l.generation = rc.env.generation
 	}
-	if rc.on(l).turn.said != rc.env.terms {
+	if rc.on(l).rotation.announced != rc.env.generation {
 		l.hangup("new generation of the network secret")
 		return false
 	}
 	return true
 }
 
-// receivedGeneration notes that a neighbour has gone over.
+// receivedGeneration records that a neighbour has switched.
 func (rc *reconciler) receivedGeneration(l *link, f generationFrame) {
 	next := terms{f.Generation, f.Mark}
-	if !l.supports(featureGeneration) || next == l.theirs || next.generation < l.theirs.generation {
-		l.blame(DropUnexpected)
+	if !l.supports(featureGeneration) || next == l.generation || next.number < l.generation.number {
+		l.penalize(DropUnexpected)
 		return
 	}
 	rc.stopComparing(l) // as the neighbour has
-	l.theirs, rc.on(l).turn.coming = next, f.Coming
+	l.generation, rc.on(l).rotation.coming = next, f.Coming
 	l.remote.Seq, l.remote.Root, l.remote.FreeKiB = f.Seq, f.Root, f.FreeKiB
-	if l.agrees() {
-		rc.inStep(l)
+	if l.sameGeneration() {
+		rc.resume(l)
 		return
 	}
-	rc.on(l).turn.by = rc.env.now.Add(l.pace.stall)
+	rc.on(l).rotation.deadline = rc.env.now.Add(l.timing.stall)
 }
 
-// stopComparing ends what tells sets by their short ids.
+// stopComparing aborts everything that depends on short ids.
 func (rc *reconciler) stopComparing(l *link) {
 	rc.dropSession(l)
-	rc.on(l).ctl, rc.on(l).gather.sums = nil, nil
+	rc.on(l).symbols, rc.on(l).gather.sums = nil, nil
 }
 
-// inStep goes on when both ends are at one generation.
-func (rc *reconciler) inStep(l *link) {
+// resume continues reconciling once both ends are at the same generation.
+func (rc *reconciler) resume(l *link) {
 	ls := rc.on(l)
-	for _, short := range ls.turn.coming {
+	for _, short := range ls.rotation.coming {
 		if rc.idx.lookup(short) == 0 {
-			rc.ask(l, short)
+			rc.claim(l, short)
 		}
 	}
-	ls.turn.by, ls.turn.coming = never, nil
+	ls.rotation.deadline, ls.rotation.coming = never, nil
 	l.resetBackoff()
 	l.endBackoffIn(0)
 	l.dirty = true
-	rc.tellRoot(l)
-	rc.judgeRoots(l)
-	rc.outbox.offerReaders(l) // what came while its tags could not be read
-	if !ls.turn.compared {
-		ls.turn.compared = true
+	rc.sendRoot(l)
+	rc.compareRoots(l)
+	rc.outbox.offerRouted(l) // what came while its tags could not be read
+	if !ls.rotation.compared {
+		ls.rotation.compared = true
 		rc.checkIn(l, 0)
 	}
-	apart := func(l *link) bool { return l.ready && !l.agrees() }
+	apart := func(l *link) bool { return l.ready && !l.sameGeneration() }
 	if !rc.links.any(apart) {
 		for i := range rc.formers {
 			rc.formers[i].byShort = nil
@@ -217,21 +219,21 @@ func (rc *reconciler) inStep(l *link) {
 	}
 }
 
-// tellAll offers everything by its full id to a neighbour that stays at another
+// offerAll offers everything by its full id to a neighbour that stays at another
 // generation, once on each link.
-func (rc *reconciler) tellAll(l *link) {
-	if rc.on(l).turn.compared {
+func (rc *reconciler) offerAll(l *link) {
+	if rc.on(l).rotation.compared {
 		return
 	}
-	rc.on(l).turn.compared, l.dirty = true, true
+	rc.on(l).rotation.compared, l.dirty = true, true
 	for s := range routing.Scopes {
-		rc.outbox.addWalk(l, &walk{kind: walkList, scope: s})
+		rc.outbox.addScan(l, &walk{kind: walkList, scope: s})
 	}
 }
 
-// fromBefore makes a frame of a neighbour that has not gone over yet, or that we do
-// not follow yet, one that can be read here; nil if there is nothing in it.
-func (rc *reconciler) fromBefore(l *link, f Frame) Frame {
+// translate converts a frame from a neighbour at another generation. It returns nil if nothing
+// in it is usable.
+func (rc *reconciler) translate(l *link, f Frame) Frame {
 	switch f := f.(type) {
 	case scopesFrame, differFrame, askFrame, symbolsFrame, listFrame, levelFrame, sumsFrame:
 		return nil // of a comparison that has ended
@@ -239,19 +241,18 @@ func (rc *reconciler) fromBefore(l *link, f Frame) Frame {
 		l.remote.FreeKiB = f.FreeKiB
 		return nil
 	case offerFrame:
-		f.Shorts = rc.renamed(l, f.Shorts)
+		f.Shorts = rc.translateShorts(l, f.Shorts)
 		return f
 	case wantFrame:
-		f.Shorts = rc.renamed(l, f.Shorts)
+		f.Shorts = rc.translateShorts(l, f.Shorts)
 		return f
 	}
 	return f
 }
 
-// renamed puts the short ids of now in the place of former ones. What is not known
-// here keeps its own.
-func (rc *reconciler) renamed(l *link, shorts []uint64) []uint64 {
-	i := slices.IndexFunc(rc.formers, func(f former) bool { return f.terms == l.theirs })
+// translateShorts replaces former short ids with current ones. Unknown ids stay as they are.
+func (rc *reconciler) translateShorts(l *link, shorts []uint64) []uint64 {
+	i := slices.IndexFunc(rc.formers, func(f former) bool { return f.terms == l.generation })
 	if i < 0 || len(shorts) == 0 {
 		return shorts
 	}
@@ -265,33 +266,32 @@ func (rc *reconciler) renamed(l *link, shorts []uint64) []uint64 {
 		case f.salt.Short(id, false):
 			out[k] = rc.idx.short(id)
 		case f.salt.Short(id, true):
-			out[k] = rc.env.cfg.Salt.Short(id, true)
+			out[k] = rc.env.config.Salt.Short(id, true)
 		}
 	}
 	return out
 }
 
-// answeredBefore notes that something came which was asked for under a former
-// generation.
-func (rc *reconciler) answeredBefore(id bundle.ID) {
+// closeFormerRequests closes the requests for a bundle that were made under former
+// generations.
+func (rc *reconciler) closeFormerRequests(id bundle.ID) {
 	for i := range rc.formers {
-		rc.unasked(rc.formers[i].salt.Short(id, false))
-		rc.unasked(rc.formers[i].salt.Short(id, true))
+		rc.closeRequest(rc.formers[i].salt.Short(id, false))
+		rc.closeRequest(rc.formers[i].salt.Short(id, true))
 	}
 }
 
-// forgetFormer ends the memory of former generations in time. What was asked for
-// then and has not come is asked for anew.
-func (rc *reconciler) forgetFormer() {
-	if rc.env.now < rc.formerEnds() {
+// wake forgets the former generations that have timed out, and reassigns late requests.
+func (rc *reconciler) wake() {
+	if rc.env.now < rc.nextAlarm() {
 		return
 	}
 	rc.formers = slices.DeleteFunc(rc.formers, func(f former) bool { return rc.env.now >= f.until })
 	rc.expireRequests()
 }
 
-// formerEnds is when forgetFormer has something to do.
-func (rc *reconciler) formerEnds() Time {
+// nextAlarm returns when the next former generation times out.
+func (rc *reconciler) nextAlarm() Time {
 	at := never
 	for i := range rc.formers {
 		at = min(at, rc.formers[i].until)
@@ -299,15 +299,15 @@ func (rc *reconciler) formerEnds() Time {
 	return at
 }
 
-// rehash makes what neighbours told of their tags readable under the new salt, as
-// far as bundles here have such tags. Those that have gone over before did so
-// themselves; those that follow will tell anew.
+// rehash converts neighbours' tag hashes to the new salt, as far as stored bundles reveal the
+// tags. A neighbour that has switched already needs no conversion; the others advertise again
+// when they do.
 func (w *served) rehash(before reconcile.Salt) {
 	readers := map[uint32][]*peer{} // by the former hash
 	for _, p := range w.links.others() {
 		old := p.tags
 		p.clearAvoided()
-		if w.atNew(p) {
+		if w.hasSwitched(p) {
 			continue
 		}
 		p.tags = nil
@@ -331,9 +331,9 @@ func (w *served) rehash(before reconcile.Salt) {
 	}
 }
 
-// atNew reports whether a neighbour was at the new generation before this node.
-func (w *served) atNew(p *peer) bool {
-	return w.links.any(func(l *link) bool { return l.peer == p && l.ready && l.agrees() })
+// hasSwitched reports whether a neighbour was at the new generation before this node.
+func (w *served) hasSwitched(p *peer) bool {
+	return w.links.any(func(l *link) bool { return l.peer == p && l.ready && l.sameGeneration() })
 }
 
 // resalt recomputes all short ids and sets after a change of generation, and returns the

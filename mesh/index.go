@@ -14,24 +14,25 @@ import (
 // maxKnown bounds the index whatever the configuration says.
 const maxKnown = 300_000
 
-// A state is how a known bundle stands here.
+// A state is the stage of a known bundle's life on this node.
 type state uint8
 
+// The states.
 const (
 	free       state = iota // slot not in use
-	pending                 // being written; not yet told to anybody
+	pending                 // being written; not offered yet
 	held                    // on disk
 	purging                 // on disk, its tombstone being written
 	purged                  // tombstone on disk
-	refused                 // no space for it: in the set, wanted back; damaged on disk: wanted back
+	refused                 // no space, or corrupt on disk; to be requested again
 	superseded              // a newer control object or live position has come; not in the set
 	expired                 // lifetime ended; remembered for a while, not in the set
 )
 
-// flags of an entry
+// The flags of an entry.
 const (
 	flagOwn      = 1 << iota // submitted here
-	flagConsumed             // handed over here
+	flagConsumed             // delivered locally
 	flagUrgent               // revocation or configuration
 	flagInSet                // its short id is in its scope's set
 	flagArchive              // FlagArchive: kept at its origin when purged
@@ -39,27 +40,29 @@ const (
 	flagDemoted              // over its neighbour's rate: served as ROUTINE
 )
 
-// An entry is what is kept in memory of a known bundle: 64 bytes.
+// An entry is the in-memory record of a known bundle. It takes 64 bytes.
 type entry struct {
-	id       bundle.ID
-	seq      uint64 // arrival order, 0 if never stored
-	has      uint64 // bit per link slot: that neighbour has it, or must not be sent it again
-	tag      identity.Tag
-	deadline uint32 // node time in seconds
-	stored   uint32 // node time in seconds
-	life     uint32 // lifetime in seconds
-	size     uint32 // of the payload
-	ingress  uint16 // index into Machine.peers; 0 is this node
-	flags    uint8
-	state    state
-	header   bundle.Precedence // precedence in its header
-	kind     uint8             // bundle.Kind, 255 for those that do not fit
-	budget   uint8             // replicas this copy may still make
-	replicas uint8             // neighbours that acknowledged custody
+	id         bundle.ID
+	seq        uint64 // arrival order, 0 if never stored
+	has        uint64 // bit per link slot: that neighbour has it, or must not be sent it again
+	tag        identity.Tag
+	deadline   uint32 // node time in seconds
+	stored     uint32 // node time in seconds
+	life       uint32 // lifetime in seconds
+	size       uint32 // of the payload
+	ingress    uint16 // index of the peer that is charged; 0 is this node
+	flags      uint8
+	state      state
+	precedence bundle.Precedence // as in its header
+	kind       uint8             // bundle.Kind, 255 for those that do not fit
+	budget     uint8             // replicas this copy may still make
+	replicas   uint8             // neighbours that acknowledged custody
 }
 
+// is reports whether any of the given flags is set.
 func (e *entry) is(flag uint8) bool { return e.flags&flag != 0 }
 
+// set sets or clears a flag.
 func (e *entry) set(flag uint8, on bool) {
 	if on {
 		e.flags |= flag
@@ -68,12 +71,12 @@ func (e *entry) set(flag uint8, on bool) {
 	}
 }
 
-// served is the precedence a bundle is treated with here.
+// served returns the precedence with which this node schedules the bundle.
 func (e *entry) served() bundle.Precedence {
 	if e.is(flagDemoted) {
 		return bundle.Routine
 	}
-	return e.header
+	return e.precedence
 }
 
 // onDisk reports whether the payload can be read.
@@ -87,6 +90,7 @@ func (e *entry) age(now Time) uint32 {
 	return uint32(min(max(int64(e.life)-left, 0), int64(e.life)))
 }
 
+// left returns the remaining lifetime in seconds, negative after expiry.
 func (e *entry) left(now Time) int64 { return int64(e.deadline) - int64(now.secs()) }
 
 // An index finds entries by short id. It holds the live short id of every known bundle,
@@ -113,7 +117,7 @@ type index struct {
 
 	total, own int64    // bytes charged for all bundles, and for this node's own
 	seq        uint64   // the last arrival number
-	young      []uint64 // arrival numbers that cannot be offered yet, ascending
+	unsettled  []uint64 // arrival numbers that cannot be offered yet, ascending
 
 	commits map[uint64]func(error)
 	commitN uint64
@@ -131,12 +135,13 @@ func newIndex(e *env, links *linkTable) *index {
 	}
 }
 
-// A ref names an entry as long as it is the same one: slots are used again.
+// A ref is a weak reference to an entry. It becomes invalid when the slot is reused.
 type ref struct {
 	slot  uint32
 	stamp uint32
 }
 
+// ref returns a reference to the entry in a slot.
 func (x *index) ref(slot uint32) ref { return ref{slot, x.entries[slot].stamp()} }
 
 // stamp differs between the bundles that use a slot one after another.
@@ -144,7 +149,7 @@ func (e *entry) stamp() uint32 {
 	return uint32(e.id[0]) | uint32(e.id[1])<<8 | uint32(e.id[2])<<16 | uint32(e.id[3])<<24
 }
 
-// at returns the entry a ref names, nil if it is gone.
+// at returns the entry that a reference names, or nil if it is gone.
 func (x *index) at(r ref) *entry {
 	e := &x.entries[r.slot]
 	if e.state == free || e.stamp() != r.stamp {
@@ -153,9 +158,11 @@ func (x *index) at(r ref) *entry {
 	return e
 }
 
+// len returns the number of known bundles.
 func (x *index) len() int { return len(x.entries) - 1 - len(x.unused) }
 
-func (x *index) short(id bundle.ID) uint64 { return x.env.cfg.Salt.Short(id, false) }
+// short returns the short id of a live bundle.
+func (x *index) short(id bundle.ID) uint64 { return x.env.config.Salt.Short(id, false) }
 
 // find returns the slot of a bundle, 0 if it is unknown.
 func (x *index) find(id bundle.ID) uint32 {
@@ -172,6 +179,7 @@ func (x *index) collides(id bundle.ID) bool {
 	return slot != 0 && x.entries[slot].id != id
 }
 
+// add inserts an entry, charges its space and returns its slot.
 func (x *index) add(e entry) uint32 {
 	slot := uint32(len(x.entries))
 	if n := len(x.unused); n > 0 {
@@ -183,7 +191,7 @@ func (x *index) add(e entry) uint32 {
 	x.byShort[x.short(e.id)] = slot
 	x.mark(slot)
 	x.charge(&e, e.cost())
-	x.links.peer(e.ingress).ids++
+	x.links.peer(e.ingress).entries++
 	return slot
 }
 
@@ -199,7 +207,8 @@ func (x *index) mark(slot uint32) {
 	}
 }
 
-// nextRouted returns the first slot after one that is marked, 0 if none is.
+// nextRouted returns the next slot with a sprayed bundle, a file or an archive's tombstone, or
+// 0.
 func (x *index) nextRouted(after uint32) uint32 {
 	for slot := after + 1; int(slot/64) < len(x.routed); slot += 64 - slot%64 {
 		if rest := x.routed[slot/64] >> (slot % 64); rest != 0 {
@@ -209,7 +218,7 @@ func (x *index) nextRouted(after uint32) uint32 {
 	return 0
 }
 
-// allRouted yields the marked entries in slot order.
+// allRouted yields the entries that NextRouted finds.
 func (x *index) allRouted() iter.Seq2[uint32, *entry] {
 	return func(yield func(uint32, *entry) bool) {
 		for slot := x.nextRouted(0); slot != 0 && yield(slot, &x.entries[slot]); slot = x.nextRouted(slot) {
@@ -217,19 +226,20 @@ func (x *index) allRouted() iter.Seq2[uint32, *entry] {
 	}
 }
 
-// alias makes the purged short id of an entry known.
+// alias also registers an entry under its purged short id.
 func (x *index) alias(slot uint32) {
-	x.byShort[x.env.cfg.Salt.Short(x.entries[slot].id, true)] = slot
+	x.byShort[x.env.config.Salt.Short(x.entries[slot].id, true)] = slot
 }
 
+// remove forgets an entry and releases its space.
 func (x *index) remove(slot uint32) {
 	e := &x.entries[slot]
-	x.leave(slot)
+	x.removeFromSet(slot)
 	x.touch(e)
 	x.charge(e, -e.cost())
-	x.links.peer(e.ingress).ids--
+	x.links.peer(e.ingress).entries--
 	delete(x.byShort, x.short(e.id))
-	if p := x.env.cfg.Salt.Short(e.id, true); x.byShort[p] == slot {
+	if p := x.env.config.Salt.Short(e.id, true); x.byShort[p] == slot {
 		delete(x.byShort, p)
 	}
 	*e = entry{}
@@ -248,19 +258,19 @@ func (x *index) all() iter.Seq2[uint32, *entry] {
 	}
 }
 
-// setShort is the short id by which an entry is in its set.
+// setShort returns the short id that represents an entry in its set.
 func (x *index) setShort(e *entry) uint64 {
-	return x.env.cfg.Salt.Short(e.id, e.state == purged)
+	return x.env.config.Salt.Short(e.id, e.state == purged)
 }
 
-// scope is that of the bundle's header, whatever happened to it since. Purge
-// records are small and flood, also those of sprayed bundles.
+// scope returns the routing scope of an entry. Purge records are small, so they flood even if
+// the bundle was sprayed.
 func (x *index) scope(e *entry) routing.Scope {
 	size := int(e.size)
 	if e.state == purged {
 		size = 0
 	}
-	return routing.ScopeOf(bundle.Header{Kind: bundle.Kind(e.kind), Precedence: e.header}, size, x.env.cfg.Opsec)
+	return routing.ScopeOf(bundle.Header{Kind: bundle.Kind(e.kind), Precedence: e.precedence}, size, x.env.config.Opsec)
 }
 
 // members yields the short ids of a scope's set.

@@ -31,7 +31,7 @@ func TestRoutedEntries(t *testing.T) {
 			idx.remove(slots[at])
 			slots = slices.Delete(slots, at, at+1)
 		default:
-			idx.to(slots[at], []state{held, purged}[r.IntN(2)])
+			idx.setState(slots[at], []state{held, purged}[r.IntN(2)])
 		}
 		var routed []uint32
 		for slot, e := range idx.allRouted() {
@@ -41,7 +41,7 @@ func TestRoutedEntries(t *testing.T) {
 		}
 		for slot, e := range idx.all() {
 			_, marked := slices.BinarySearch(routed, slot)
-			if want := rt.travels(e) || e.state == purged && e.is(flagArchive); e.state != pending && marked != want {
+			if want := rt.isRouted(e) || e.state == purged && e.is(flagArchive); e.state != pending && marked != want {
 				t.Fatalf("step %d: %+v is marked: %v", i, *e, marked)
 			}
 		}

@@ -173,8 +173,8 @@ func (RestoredTombstone) input() {}
 func (Started) input()           {}
 func (SwitchedOff) input()       {}
 
-// An Output is something to do. Outputs must be carried out in order, those
-// for one link in order on that link, commits in order, blob writes in order.
+// An Output is an action for the driver. Outputs for one link, commits and blob writes must
+// each be carried out in order.
 type Output interface{ output() }
 
 // The outputs.

@@ -12,22 +12,22 @@ import (
 type carryLink struct {
 	asked       map[uint32]Time         // when the neighbour was asked for its lead, by tag hash
 	leads       map[uint32]routing.Lead // its answers
-	here        map[ref]bool            // its invitations that were accepted and await their replicas
+	accepted    map[ref]bool            // its invitations that were accepted and await their replicas
 	invited     map[ref]invitation      // invitations sent to it
 	spare       Time                    // until when another path to the neighbour is assumed
 	queryTokens bucket
 }
 
-// An invitation to carry something is open until it is answered.
+// An invitation asks a neighbour to carry a bundle. It is open until answered.
 type invitation struct {
-	until Time // counts as long, and takes the place of one to somebody else
-	again Time // not before this; never while it is open
+	until Time // until then it counts against the number of open invitations
+	again Time // earliest time of the next one; Never while open
 	sent  bool // the bundle was sent again, as the neighbour did not know it
 }
 
-// leadTo says how near this node is to the nodes that read a tag: by how much of
-// the recent time it was linked to one of them. Who takes everything may be a
-// gateway with no reader behind it.
+// leadTo rates this node as a carrier for a tag, by its recent time in contact with a node
+// that serves it. Nodes that take everything do not count: they may be gateways without a
+// recipient.
 func (rt *router) leadTo(hash uint32) routing.Lead {
 	lead, ok := rt.near[hash]
 	if !ok {
@@ -42,7 +42,7 @@ func (rt *router) findLead(hash uint32) (best routing.Lead) {
 		if p.links > 0 {
 			continue // it answers a query, unless it is an author that has not asked yet
 		}
-		if !p.allTags && p.serves(hash) && !rt.writes(p, hash) {
+		if !p.allTags && p.serves(hash) && !rt.isAuthor(p, hash) {
 			best = max(best, p.together.Lead(rt.env.now.secs()))
 		}
 	}
@@ -52,8 +52,8 @@ func (rt *router) findLead(hash uint32) (best routing.Lead) {
 // authorLife is how long an author is remembered: by then a lead to it has faded.
 const authorLife = 8 * time.Hour
 
-// An author is the neighbour that last asked for the way to a tag which it serves
-// itself. Until a purge record comes, mail with that tag is on its way from there.
+// An author is the neighbour that last queried a tag which it serves itself. Until a purge
+// record arrives, it counts as the sender and not as a recipient.
 type author struct {
 	peer *peer
 	at   Time
@@ -71,13 +71,13 @@ func (rt *router) forgetAuthor(e *entry) {
 	}
 }
 
-func (rt *router) writes(p *peer, hash uint32) bool { return rt.queries.authors[hash].peer == p }
+func (rt *router) isAuthor(p *peer, hash uint32) bool { return rt.queries.authors[hash].peer == p }
 
-// askLeads asks neighbours how near they are to the readers of what is carried
-// here, for some at a time. Nobody is told of a tag that no copy here waits for.
+// askLeads asks neighbours for their leads, a batch at a time. It reveals only tags for which
+// a replica waits here.
 func (rt *router) askLeads(tags []identity.Tag) {
 	for l := range rt.links.ready() {
-		if !l.supports(featureRoute) || !l.agrees() {
+		if !l.supports(featureRoute) || !l.sameGeneration() {
 			continue
 		}
 		rt.on(l).forget(rt.env.now, leadLife(l.info.Class))
@@ -99,8 +99,8 @@ func (rt *router) askLeads(tags []identity.Tag) {
 	}
 }
 
-// leadLife is how long a neighbour's lead is believed. On a radio a file needs every
-// chance that there is.
+// leadLife returns how long a neighbour's lead is trusted. It is shorter on a radio, where a
+// file cannot afford to miss a carrier.
 func leadLife(c cla.Class) time.Duration {
 	if c == cla.Radio {
 		return pathLife
@@ -108,8 +108,8 @@ func leadLife(c cla.Class) time.Duration {
 	return 2 * pathLife
 }
 
-// forget ends what a neighbour told some time ago: it says nothing of a tag to whose
-// readers it is no longer nearer.
+// forget expires old leads. A neighbour does not report that it has stopped being the better
+// carrier.
 func (c *carryLink) forget(now Time, life time.Duration) {
 	for hash, at := range c.asked {
 		if now >= at.Add(life) {
@@ -119,10 +119,11 @@ func (c *carryLink) forget(now Time, life time.Duration) {
 	}
 }
 
-// receivedLeads answers where this node is nearer, or takes such an answer.
+// receivedLeads answers with the tags for which this node is the better carrier, or records
+// such an answer.
 func (rt *router) receivedLeads(l *link, f leadsFrame) {
 	ls := rt.on(l)
-	if rt.env.cfg.Opsec || !l.agrees() {
+	if rt.env.config.Opsec || !l.sameGeneration() {
 		return
 	}
 	if !f.Ask {
@@ -133,7 +134,7 @@ func (rt *router) receivedLeads(l *link, f leadsFrame) {
 				continue
 			}
 			ls.leads[x.Tag] = x.Lead
-			rt.spreadSoon()
+			rt.spraySoon()
 		}
 		return
 	}

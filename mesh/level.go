@@ -30,88 +30,85 @@ type gatherLink struct {
 	compared [2][8]byte // both roots at the last comparison
 }
 
-// levelRoot is as much of a root as LEVEL tells.
+// levelRoot returns the prefix of a root that LEVEL carries.
 func levelRoot(root [16]byte) [8]byte { return [8]byte(root[:8]) }
 
-// level reports whether the sets of both sides are equal, as far as told.
-func (rc *reconciler) level(l *link) bool {
+// rootsEqual reports whether the neighbour's last root equals ours.
+func (rc *reconciler) rootsEqual(l *link) bool {
 	return levelRoot(l.remote.Root) == levelRoot(rc.idx.currentRoot())
 }
 
-// listLimit is how many ids two nodes that met before rather list than search
-// for by sums.
+// listLimit is the number of new entries up to which listing them is cheaper than power sums.
 const listLimit = 16
 
-// lists reports whether so little has come since the last contact that both
-// sides list it.
-func (rc *reconciler) lists(l *link, arrivals uint64) bool {
+// usesCursor reports whether so little has arrived since the last contact that both ends list
+// it.
+func (rc *reconciler) usesCursor(l *link, arrivals uint64) bool {
 	if l.supports(featureGather) {
 		return arrivals <= listLimit
 	}
 	return routing.UseCursor(arrivals)
 }
 
-// yields is by how much this side lets the other go first, so that one LEVEL
-// serves both. They take turns, beginning with the smaller id: who hears one
-// learns how far it has the other's.
-func (rc *reconciler) yields(l *link) time.Duration {
-	if l.supports(featureGather) && l.decodes() != rc.on(l).gather.turned {
-		return l.pace.settle / 2
+// turnDelay returns how long this end lets the other go first, so that one LEVEL serves both.
+// They alternate, starting with the smaller id, because only the receiver can advance its
+// cursor.
+func (rc *reconciler) turnDelay(l *link) time.Duration {
+	if l.supports(featureGather) && l.isDecoder() != rc.on(l).gather.turned {
+		return l.timing.settle / 2
 	}
 	return 0
 }
 
-// rest lets the other links of a node have their turn. On a LAN comparing is what mends
-// the tree, and costs nothing that is scarce.
+// rest spaces out comparisons on a node with many wireless links. On a LAN they are cheap, and
+// they repair the spanning tree.
 func (rc *reconciler) rest(l *link) {
 	if l.info.Class != cla.LAN {
-		rc.on(l).gather.rests = rc.env.now.Add(routing.Rest(rc.links.readyLinks(), l.pace.settle))
+		rc.on(l).gather.rests = rc.env.now.Add(routing.Rest(rc.links.numReady(), l.timing.settle))
 	}
 }
 
-// tellLevel says where this side stands. Whether there is room here goes with
-// the root in a SYNC when it has changed.
-func (rc *reconciler) tellLevel(l *link) {
+// send sends this node's root, as SYNC if the store has become full or free again.
+func (rc *reconciler) sendLevel(l *link) {
 	ls := rc.on(l)
-	ls.told, ls.gather.turned = rc.idx.currentRoot(), !l.decodes()
+	ls.sentRoot, ls.gather.turned = rc.idx.currentRoot(), !l.isDecoder()
 	rc.rest(l)
 	if full := rc.idx.freeKiB() == 0; full != ls.gather.toldFull {
 		ls.gather.toldFull = full
-		l.send(syncFrame{Seq: rc.idx.settledSeq(), Root: ls.told, FreeKiB: rc.idx.freeKiB()})
+		l.send(syncFrame{Seq: rc.idx.settledSeq(), Root: ls.sentRoot, FreeKiB: rc.idx.freeKiB()})
 		return
 	}
-	l.send(levelFrame{Seq: rc.idx.settledSeq(), Root: levelRoot(ls.told)})
+	l.send(levelFrame{Seq: rc.idx.settledSeq(), Root: levelRoot(ls.sentRoot)})
 }
 
 func (rc *reconciler) receivedLevel(l *link, f levelFrame) {
 	ls := rc.on(l)
 	if !l.supports(featureGather) {
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		return
 	}
 	l.remote.Seq = f.Seq
 	l.remote.Root = [16]byte{}
 	copy(l.remote.Root[:], f.Root[:])
-	if !rc.level(l) {
-		rc.showSums(l)
+	if !rc.rootsEqual(l) {
+		rc.startSums(l)
 		return
 	}
-	crossed := ls.told == rc.idx.currentRoot() // both spoke at once: back to the first order
-	ls.told, ls.syncAt, ls.gather.turned = rc.idx.currentRoot(), never, l.decodes() && !crossed
+	crossed := ls.sentRoot == rc.idx.currentRoot() // both spoke at once: back to the first order
+	ls.sentRoot, ls.syncAt, ls.gather.turned = rc.idx.currentRoot(), never, l.isDecoder() && !crossed
 	rc.rest(l)
 	// To say nothing says that ours is the same.
-	rc.inSync(l)
+	rc.markInSync(l)
 }
 
-// showSums lets the neighbour find the difference, unless something is on its
-// way that would change it, or the last comparisons were in vain.
-func (rc *reconciler) showSums(l *link) {
+// startSums sends the first sums, unless something is in transit or the link is backing off.
+func (rc *reconciler) startSums(l *link) {
 	ls := rc.on(l)
 	if rc.inSession(l) {
 		return // its end looks again
 	}
 	if rc.roots(l) != ls.gather.compared { // there may be more now than what the last comparisons could not settle
-		l.endBackoffIn(2 * l.pace.settle)
+		l.endBackoffIn(2 * l.timing.settle)
 	}
 	if !rc.quiet(l) || rc.env.now < l.backoffEnd() {
 		rc.recheck(l)
@@ -125,20 +122,20 @@ func (rc *reconciler) showSums(l *link) {
 	rc.sendSums(l, 0)
 }
 
-// roots are where both sides stand, as far as told.
+// roots returns this node's root and the neighbour's last one.
 func (rc *reconciler) roots(l *link) [2][8]byte {
 	return [2][8]byte{levelRoot(rc.idx.currentRoot()), levelRoot(l.remote.Root)}
 }
 
-// sendSums tells the next power sums from one on.
+// sendSums sends the next batch of power sums, starting at from.
 func (rc *reconciler) sendSums(l *link, from int) {
 	sums := rc.idx.sums()
 	rc.on(l).gather.shown = routing.NextSums(from)
 	l.send(sumsFrame{From: from, Sums: sums[from:rc.on(l).gather.shown]})
 }
 
-// sums returns the power sums of all scopes together. What is just being
-// written counts as held: it need not come again.
+// sums returns the power sums of all scopes together, including bundles that are being
+// written.
 func (x *index) sums() (all reconcile.Sums) {
 	for _, sk := range x.sets.sketch {
 		one := sk.Sums()
@@ -158,7 +155,7 @@ func (x *index) sums() (all reconcile.Sums) {
 func (rc *reconciler) receivedSums(l *link, f sumsFrame) {
 	ls := rc.on(l)
 	if !l.supports(featureGather) {
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		return
 	}
 	switch {
@@ -170,19 +167,19 @@ func (rc *reconciler) receivedSums(l *link, f sumsFrame) {
 		return
 	case len(f.Sums) == 0: // it could not tell the difference
 		ls.gather.shown = 0
-		rc.searchOn(l)
+		rc.escalate(l)
 		return
 	case f.From == 0 && rc.env.now < ls.gather.solveAt:
 		rc.recheck(l) // solving takes time, which a neighbour may not have at will
 		return
 	case f.From == 0:
-		ls.gather.solveAt = rc.env.now.Add(l.pace.settle / 4)
+		ls.gather.solveAt = rc.env.now.Add(l.timing.settle / 4)
 		ls.gather.sums = nil
 	case f.From != len(ls.gather.sums):
 		rc.env.drop(DropUnexpected)
 		return
 	}
-	ls.told = [16]byte{} // it was not the neighbour's
+	ls.sentRoot = [16]byte{} // it was not the neighbour's
 	ls.gather.sums = append(ls.gather.sums, f.Sums...)
 	mine := rc.idx.sums()
 	diff := make([]uint64, len(ls.gather.sums))
@@ -195,17 +192,17 @@ func (rc *reconciler) receivedSums(l *link, f sumsFrame) {
 		rc.exchange(l, items)
 		return
 	}
-	if len(ls.gather.sums) == reconcile.MaxSums && l.decodes() {
-		rc.searchOn(l)
+	if len(ls.gather.sums) == reconcile.MaxSums && l.isDecoder() {
+		rc.escalate(l)
 		return
 	}
 	l.send(sumsFrame{From: len(ls.gather.sums)})
 }
 
-// searchOn looks for a difference that is too large for sums.
-func (rc *reconciler) searchOn(l *link) {
+// escalate starts a session for a difference that is too large for sums.
+func (rc *reconciler) escalate(l *link) {
 	rc.on(l).gather.sums = nil
-	if l.decodes() && !rc.inSession(l) {
+	if l.isDecoder() && !rc.inSession(l) {
 		rc.startSession(l)
 	}
 }
@@ -226,5 +223,5 @@ func (rc *reconciler) exchange(l *link, items []uint64) {
 		l.send(wantFrame{Shorts: want})
 	}
 	rc.backOff(l)
-	rc.checkIn(l, 3*l.pace.settle) // both will have told their new root
+	rc.checkIn(l, 3*l.timing.settle) // both will have told their new root
 }

@@ -17,60 +17,60 @@ import (
 
 // What we chose about links; other nodes may choose otherwise.
 const (
-	maxLinks     = 64              // at once
-	maxQueued    = 8192            // bundles waiting in one level of one link
-	maxUnacked   = 4096            // bundles sent on a link and not answered
-	maxReserving = 16              // replicas of one link whose budget is being written
-	maxHints     = 64              // offsets a neighbour told
-	rateKnown    = 6               // measurements after which the rate is the link's, not the profile's
-	alertFor     = 5 * time.Minute // after FLASH, in which leaves keep to the window of bundles
+	maxLinks     = 64              // links at once: an index entry has one bit for each
+	maxQueued    = 8192            // bundles per link and level, and offers per link
+	maxUnacked   = 4096            // unacknowledged transfers per link
+	maxReserving = 16              // replicas per link whose budget is being written
+	maxHints     = 64              // resume offsets per link
+	rateKnown    = 6               // samples after which the measured rate is trusted
+	alertFor     = 5 * time.Minute // after FLASH, during which files get no larger window
 	lanChunk     = 32 << 10        // payload bytes of a frame on a LAN
-	minChunk     = 512             // on the thinnest link
+	minChunk     = 512             // on the slowest link
 	maxChunk     = 64 << 10
-	smallFrame   = 256 // bytes of a frame that tells the round trip
+	smallFrame   = 256 // largest frame that is used to measure the round trip
 	minRate      = 64  // bytes per second, whatever was measured
-	frameGuess   = 64  // bytes of a frame besides its payload, for the window
+	frameGuess   = 64  // estimated bytes of a frame besides its payload
 )
 
 // A link is a connection to a neighbour. It implements flow control and acknowledgements.
 // Each component keeps its own state for the link, indexed by the link's slot.
 type link struct {
-	id     LinkID
-	slot   int    // position in the table; reused after the link ends
-	bit    uint64 // 1 << Slot
-	peer   *peer
-	info   cla.Info
-	pace   pace
-	remote stateFrame    // the neighbour's STATE, updated by later frames
-	theirs terms         // the neighbour's generation
-	worth  routing.Worth // whether recent pushes over the link were new to the receiver
-	ready  bool          // STATE has arrived, and the link is not closed
-	closed bool          // hung up; PeerDown will follow
-	dirty  bool          // there may be something to send at the end of this step
+	id         LinkID
+	slot       int    // position in the table; reused after the link ends
+	bit        uint64 // 1 << Slot
+	peer       *peer
+	info       cla.Info
+	timing     pace
+	remote     stateFrame    // the neighbour's STATE, updated by later frames
+	generation terms         // the neighbour's generation
+	worth      routing.Worth // whether recent pushes over the link were new to the receiver
+	ready      bool          // STATE has arrived, and the link is not closed
+	closed     bool          // hung up; PeerDown will follow
+	dirty      bool          // there may be something to send at the end of this step
 
 	env    *env
 	faults int
 
 	// The send window.
-	sent      uint64 // counted frames
-	credited  uint64 // of these, how many the neighbour has received
-	window    []inflight
-	inflight  int  // bytes
-	wideBytes int  // of these, leaves in the larger window for files
-	wide      bool // the link is fast enough for that window
-	hauled    bool // the transport retransmits by itself
-	alert     Time // FLASH was seen: no larger window until then
-	progress  Time // of the last credit, or when the window was last empty
-	yield     yielding
+	sent       uint64 // counted frames
+	credited   uint64 // of these, how many the neighbour has received
+	window     []inflight
+	inflight   int  // bytes
+	wideBytes  int  // of these, leaves in the larger window for files
+	wide       bool // the link is fast enough for that window
+	arq        bool // the transport retransmits by itself
+	flashUntil Time // FLASH was seen: no larger window until then
+	progress   Time // of the last credit, or when the window was last empty
+	yield      yielding
 
 	// The estimate of rate and round trip.
-	rate      uint64        // bytes per second
-	rtt       time.Duration // of a small frame on an idle link
-	measured  int           // samples so far
-	span      time.Duration // time under load since the last sample
-	spanBytes uint64        // bytes credited in that time
-	credits   Time          // of the last credit
-	fast      swarm.Fast
+	rate       uint64        // bytes per second
+	rtt        time.Duration // of a small frame on an idle link
+	measured   int           // samples so far
+	span       time.Duration // time under load since the last sample
+	spanBytes  uint64        // bytes credited in that time
+	creditedAt Time          // of the last credit
+	fast       swarm.Fast
 
 	// Acknowledgements that this node owes.
 	got, gotTold uint64 // counted frames received, and credited
@@ -84,22 +84,23 @@ type link struct {
 	notBefore Time
 }
 
+// An inflight is a counted frame that the neighbour has not credited yet.
 type inflight struct {
 	bytes int
 	at    Time
-	first bool // nothing else was on its way
+	first bool // the window was empty before it
 	wide  bool
 	load  loadOf
 }
 
-// loadOf names what a counted frame carries a part of: a transfer, or a run of
-// leaves. Control frames have none.
+// A loadOf identifies the bundle transfer or run of leaves that a counted frame belongs to. It
+// is zero for control frames.
 type loadOf struct {
 	leaves bool
 	num    uint64
 }
 
-// An outgoing is a bundle or purge record on its way over a link.
+// An outgoing is the transfer of one bundle or purge record.
 type outgoing struct {
 	num    uint64
 	at     ref
@@ -112,24 +113,24 @@ type outgoing struct {
 	purged bool
 }
 
-// pace is what differs between the classes of links.
+// pace holds the timeouts and initial estimates of a class of links.
 type pace struct {
-	settle   time.Duration // quiet time before roots are compared again
-	stall    time.Duration // without progress, after which a link is closed
-	credit   time.Duration // longest that received frames stay unacknowledged
-	spare    time.Duration // that an offer on a useless link leaves the tree to be first
-	rate     uint64        // bytes per second assumed at first
-	ackEvery uint64        // frames
+	settle     time.Duration // quiet time before roots are compared again
+	stall      time.Duration // without progress, after which a link is closed
+	credit     time.Duration // longest that received frames stay unacknowledged
+	offerDelay time.Duration // for offers on a redundant link, so that pushed copies arrive first
+	rate       uint64        // bytes per second assumed at first
+	ackEvery   uint64        // frames
 }
 
 var paces = map[cla.Class]pace{
 	cla.LAN:   {settle: time.Second, stall: 30 * time.Second, credit: 50 * time.Millisecond, rate: 12_500_000, ackEvery: 8},
-	cla.WiFi:  {settle: 5 * time.Second, stall: time.Minute, credit: 100 * time.Millisecond, spare: time.Second, rate: 25_000, ackEvery: 1},
-	cla.Radio: {settle: time.Minute, stall: 5 * time.Minute, credit: 500 * time.Millisecond, spare: 10 * time.Second, rate: 2_400, ackEvery: 1},
+	cla.WiFi:  {settle: 5 * time.Second, stall: time.Minute, credit: 100 * time.Millisecond, offerDelay: time.Second, rate: 25_000, ackEvery: 1},
+	cla.Radio: {settle: time.Minute, stall: 5 * time.Minute, credit: 500 * time.Millisecond, offerDelay: 10 * time.Second, rate: 2_400, ackEvery: 1},
 }
 
-// chunk is the most payload a frame takes: what crosses in 0.15 s
-// (decisions 21), so that FLASH never waits longer for a frame in its way.
+// chunk returns the payload limit of a frame. Outside a LAN it is 0.15 s of data, which bounds
+// how long FLASH waits behind a frame.
 func (l *link) chunk() int {
 	if l.info.Class == cla.LAN {
 		return lanChunk
@@ -137,9 +138,9 @@ func (l *link) chunk() int {
 	return int(min(max(l.rate*15/100, minChunk), maxChunk))
 }
 
-// windowBytes is what may be in flight: one chunk, so that something urgent waits for
-// no more; where the link would idle while the acknowledgement is on its way, two on
-// a shared channel and as many as fit elsewhere.
+// windowBytes returns the size of the send window. One chunk keeps the queueing delay low. If
+// that would leave the link idle during a round trip, it is two on a radio and up to eight
+// elsewhere.
 func (l *link) windowBytes() int {
 	if l.info.Class == cla.LAN {
 		return l.fast.Bytes()
@@ -154,36 +155,37 @@ func (l *link) windowBytes() int {
 	return chunk + min(gap, 7*chunk)
 }
 
-func (l *link) room() bool { return l.inflight-l.wideBytes < l.windowBytes() }
+// hasRoom reports whether the send window is open.
+func (l *link) hasRoom() bool { return l.inflight-l.wideBytes < l.windowBytes() }
 
-func (l *link) widens(now Time) bool { return l.wide && now >= l.alert && now >= l.yield.until }
+func (l *link) widens(now Time) bool { return l.wide && now >= l.flashUntil && now >= l.yield.until }
 
-// leafRoom returns the largest piece of a leaf, and whether one may go. The window of
-// bundles costs a thin link a third of its bits, so leaves have a wider one while
-// nobody is in a hurry: the first FLASH waits for it, those after it do not.
+// leafRoom returns the largest piece of a leaf, and whether one may be sent now. The small
+// window wastes a third of a slow link, so files get a larger one until FLASH appears.
 func (l *link) leafRoom(now Time) (piece int, room bool) {
 	if !l.widens(now) {
 		return l.yield.room(now, l.chunk(), l.inflight < l.windowBytes())
 	}
 	piece, window := swarm.Wide(l.rate, l.rtt)
-	if l.hauled {
+	if l.arq {
 		window += (hauledPieces - 2) * piece
 	}
 	return piece, l.inflight+piece <= window+len(l.window)*2*frameGuess
 }
 
-// lead is how many leaves of a thin link's runs may be left when the next is asked for.
-func (l *link) lead() int { return 2 + int(l.rate/8/blob.LeafSize) }
+// prefetch returns how many requested leaves may be outstanding on a slow link when the next
+// run is requested.
+func (l *link) prefetch() int { return 2 + int(l.rate/8/blob.LeafSize) }
 
-// flashRoom lets FLASH go although bulk fills the window, up to a chunk more.
-func (l *link) flashRoom() bool { return l.inflight-l.wideBytes < l.windowBytes()+l.chunk() }
+// hasFlashRoom reports whether FLASH may be sent. It may exceed the window by one chunk.
+func (l *link) hasFlashRoom() bool { return l.inflight-l.wideBytes < l.windowBytes()+l.chunk() }
 
-// send puts an uncounted frame on a link at once.
+// send sends a frame immediately, outside the send window.
 func (l *link) send(f Frame) {
 	l.env.emit(Send{Link: l.id, Head: appendFrame(nil, f)})
 }
 
-// sendCounted puts a frame on a link that uses up window.
+// sendCounted sends a frame that occupies the send window until the neighbour credits it.
 func (l *link) sendCounted(head []byte, load Load, payload int, of loadOf) {
 	n := len(head) + payload
 	if load != nil {
@@ -205,9 +207,8 @@ func (l *link) sendCounted(head []byte, load Load, payload int, of loadOf) {
 	l.env.emit(Send{Link: l.id, Head: head, Load: load})
 }
 
-// uncount takes a frame back that never went out: the peer will not count it.
-// Without this its bytes would stay in flight until the link is closed as
-// stalled.
+// uncount removes a frame that was never sent from the window. It would otherwise stay in
+// flight until the link is closed as stalled.
 func (l *link) uncount(of loadOf) {
 	at := slices.IndexFunc(l.window, func(w inflight) bool { return w.load == of })
 	if at < 0 {
@@ -216,22 +217,22 @@ func (l *link) uncount(of loadOf) {
 	if at < 0 {
 		return
 	}
-	l.landed(l.window[at])
+	l.release(l.window[at])
 	l.window = slices.Delete(l.window, at, at+1)
 	l.sent--
 	l.progress, l.dirty = l.env.now, true
 }
 
-func (l *link) landed(w inflight) {
+func (l *link) release(w inflight) {
 	if l.inflight -= w.bytes; w.wide {
 		l.wideBytes -= w.bytes
 	}
 }
 
-// credit gives back window for frames the peer has received.
+// credit reopens the window for frames that the neighbour has received. got is their total.
 func (l *link) credit(got uint64) {
 	if got > l.sent {
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		got = l.sent
 	}
 	if got <= l.credited {
@@ -245,19 +246,19 @@ func (l *link) credit(got uint64) {
 	l.measure(list, bytes)
 	l.window, l.credited = l.window[len(list):], got
 	for _, w := range list {
-		l.landed(w)
+		l.release(w)
 	}
-	l.credits, l.progress, l.dirty = l.env.now, l.env.now, true
+	l.creditedAt, l.progress, l.dirty = l.env.now, l.env.now, true
 }
 
-// measure learns the round trip from small frames on an idle link, and the
-// rate from the others: what was received since the last acknowledgement.
+// measure estimates the round trip from small frames on an idle link, and the rate from all
+// others.
 func (l *link) measure(list []inflight, bytes int) {
 	if l.info.Class == cla.LAN {
 		l.fast.Acknowledged(bytes, l.inflight, l.env.now.Sub(list[len(list)-1].at))
 		return
 	}
-	took := l.env.now.Sub(max(list[0].at, l.credits))
+	took := l.env.now.Sub(max(list[0].at, l.creditedAt))
 	if list[0].first && len(list) == 1 && bytes <= smallFrame {
 		if l.rtt == 0 || took < l.rtt {
 			l.rtt = took
@@ -287,12 +288,12 @@ const rateSpan = 100 * time.Millisecond
 func (l *link) nextAlarm() Time {
 	at := min(l.creditAt, l.yield.alarm())
 	if l.inflight > 0 || !l.ready {
-		at = min(at, l.progress.Add(l.pace.stall))
+		at = min(at, l.progress.Add(l.timing.stall))
 	}
 	return at
 }
 
-// hangup closes a link; what it was used for ends with PeerDown.
+// hangup asks the driver to close the link. Its state is released on PeerDown.
 func (l *link) hangup(why string) {
 	if l.closed {
 		return
@@ -315,7 +316,7 @@ func newLink(e *env, id LinkID, slot int, p *peer, info cla.Info) *link {
 		pc = paces[cla.WiFi]
 	}
 	l := &link{
-		env: e, id: id, slot: slot, bit: 1 << slot, peer: p, info: info, pace: pc,
+		env: e, id: id, slot: slot, bit: 1 << slot, peer: p, info: info, timing: pc,
 		rate: pc.rate, creditAt: never, progress: e.now, backoff: pc.settle,
 	}
 	if info.RateBps > 0 && info.Class != cla.LAN {
@@ -332,7 +333,7 @@ func (l *link) open(f stateFrame) bool {
 		return false
 	}
 	f.Heads = slices.Clone(f.Heads)
-	l.remote, l.theirs = f, terms{f.Generation, f.Mark}
+	l.remote, l.generation = f, terms{f.Generation, f.Mark}
 	l.ready, l.dirty, l.progress = true, true, l.env.now
 	l.env.event(LinkUp{Peer: l.peer.id, Class: l.info.Class})
 	if len(f.Heads) > 0 {
@@ -357,7 +358,7 @@ func (l *link) wake() {
 
 // closeIfStalled hangs up if STATE or credit is overdue.
 func (l *link) closeIfStalled() {
-	if (l.inflight > 0 || !l.ready) && l.env.now >= l.progress.Add(l.pace.stall) {
+	if (l.inflight > 0 || !l.ready) && l.env.now >= l.progress.Add(l.timing.stall) {
 		l.env.count.Stalls++
 		l.hangup("stalled")
 	}
@@ -376,7 +377,7 @@ func (l *link) backOff() {
 }
 
 // resetBackoff makes the next back-off the shortest.
-func (l *link) resetBackoff() { l.backoff = l.pace.settle }
+func (l *link) resetBackoff() { l.backoff = l.timing.settle }
 
 // endBackoffIn shortens the current back-off to at most d.
 func (l *link) endBackoffIn(d time.Duration) { l.notBefore = min(l.notBefore, l.env.now.Add(d)) }
@@ -385,10 +386,10 @@ func (l *link) endBackoffIn(d time.Duration) { l.notBefore = min(l.notBefore, l.
 func (l *link) backoffEnd() Time { return l.notBefore }
 
 // noteFlash suspends the larger window for files, because FLASH has crossed the link.
-func (l *link) noteFlash() { l.alert = l.env.now.Add(alertFor) }
+func (l *link) noteFlash() { l.flashUntil = l.env.now.Add(alertFor) }
 
 // setARQ records whether the transport retransmits lost packets by itself.
-func (l *link) setARQ(on bool) { l.hauled, l.dirty = on, true }
+func (l *link) setARQ(on bool) { l.arq, l.dirty = on, true }
 
 // bytesPerSecond returns the estimated rate.
 func (l *link) bytesPerSecond() uint64 { return l.rate }
@@ -464,7 +465,7 @@ type linkTable struct {
 // newLinkTable returns a table without links.
 func newLinkTable(e *env) *linkTable {
 	return &linkTable{
-		env: e, byID: map[LinkID]*link{}, peers: []*peer{{id: e.cfg.Self}}, byPeer: map[identity.NodeID]*peer{},
+		env: e, byID: map[LinkID]*link{}, peers: []*peer{{id: e.config.Self}}, byPeer: map[identity.NodeID]*peer{},
 		heard: map[identity.NodeID]int{}, overdue: never,
 	}
 }
@@ -584,4 +585,4 @@ func (t *linkTable) isGateway() bool { return t.core != 0 }
 func (t *linkTable) isCore(index uint16) bool { return t.core != 0 && index == t.core }
 
 // clearAvoided allows every id to be requested from the neighbour again.
-func (p *peer) clearAvoided() { p.shun = nil }
+func (p *peer) clearAvoided() { p.avoided = nil }

@@ -10,34 +10,34 @@ import (
 	"outrider/mesh/reconcile"
 )
 
-// Config is what a machine is told once.
+// Config configures a machine.
 type Config struct {
 	Self       identity.NodeID
 	Salt       reconcile.Salt // identity.NetworkSecret.ReconcileSalt
 	Generation uint64         // of the network secret the salt comes from
 	Epoch      [8]byte        // the store's
 	Opsec      bool           // flood everything, advertise no tag
-	Blind      bool           // has no keys to judge control objects by: see giveUpControl
-	ReadsAll   bool           // tells neighbours to hand over everything, sprayed bundles at no cost of replicas
+	Blind      bool           // has no keys to verify control objects with, as on a USB drive or core
+	ReadsAll   bool           // asks neighbours for everything; sprayed bundles then cost no replica
 	Live       bool           // tells neighbours that the shell takes live packets
 	Limits     Limits
-	Rand       rand.Source // all chance there is
+	Rand       rand.Source // the only source of randomness
 }
 
 // A Machine is the agent's deterministic state machine. It passes each input to the components
 // that it concerns, in a fixed order. Its methods are not safe for concurrent use.
 type Machine struct {
 	// Each of these uses only the ones listed before it.
-	env      *env
-	links    *linkTable
-	idx      *index
-	tags     *served
-	outbox   *outbox
-	files    *blobTable
-	router   *router
-	custody  *custodian
-	transfer *transfers
-	recon    *reconciler
+	env        *env
+	links      *linkTable
+	idx        *index
+	tags       *served
+	outbox     *outbox
+	files      *blobTable
+	router     *router
+	custody    *custodian
+	transfer   *transfers
+	reconciler *reconciler
 
 	alarm    Time   // as last requested from the driver
 	heads    []byte // revocation heads for STATE
@@ -59,7 +59,7 @@ func NewMachine(c Config) *Machine {
 	rc := newReconciler(e, links, idx, tags, out, rt, cu, tr)
 	return &Machine{
 		env: e, links: links, idx: idx, tags: tags, outbox: out,
-		files: fs, router: rt, custody: cu, transfer: tr, recon: rc, alarm: never,
+		files: fs, router: rt, custody: cu, transfer: tr, reconciler: rc, alarm: never,
 	}
 }
 
@@ -68,19 +68,19 @@ func NewMachine(c Config) *Machine {
 func (m *Machine) Step(now Time, in Input) []Output {
 	m.env.advance(now)
 	m.router.beginStep()
-	salt := m.env.cfg.Salt
-	m.take(in)
-	m.settle()
+	salt := m.env.config.Salt
+	m.dispatch(in)
+	m.flush()
 	if m.channels > 0 {
-		if update, ok := channelUpdate(m.idx, in, salt != m.env.cfg.Salt); ok {
+		if update, ok := channelUpdate(m.idx, in, salt != m.env.config.Salt); ok {
 			m.env.emit(update)
 		}
 	}
 	return m.env.outputs()
 }
 
-// take passes an input to its component. It handles the inputs from links and timers itself.
-func (m *Machine) take(in Input) {
+// dispatch passes an input to its component. It handles the inputs from links and timers itself.
+func (m *Machine) dispatch(in Input) {
 	switch in := in.(type) {
 	case Received:
 		m.received(in)
@@ -111,17 +111,17 @@ func (m *Machine) take(in Input) {
 	}
 }
 
-// settle ends every step: it sends what the links have room for, and sets the next alarm.
-func (m *Machine) settle() {
-	m.recon.scheduleRoots()
+// flush ends every step: it sends what the links have room for, and sets the next alarm.
+func (m *Machine) flush() {
+	m.reconciler.scheduleRoots()
 	for l := range m.links.all() {
 		if !l.dirty {
 			continue
 		}
 		l.dirty = false
 		if l.ready {
-			m.files.pullBlobs(l)
-			m.pump(l)
+			m.files.request(l)
+			m.fillWindow(l)
 		}
 		l.flushAcks(m.idx.backlogged())
 	}
@@ -132,10 +132,10 @@ func (m *Machine) settle() {
 }
 
 func (m *Machine) nextAlarm() Time {
-	at := min(m.links.nextAlarm(), m.files.nextAlarm(), m.router.nextAlarm(), m.custody.nextAlarm(), m.recon.formerEnds())
+	at := min(m.links.nextAlarm(), m.files.nextAlarm(), m.router.nextAlarm(), m.custody.nextAlarm(), m.reconciler.nextAlarm())
 	for l := range m.links.all() {
 		if !l.closed {
-			at = min(at, l.nextAlarm(), m.outbox.linkAlarm(l), m.recon.linkAlarm(l))
+			at = min(at, l.nextAlarm(), m.outbox.linkAlarm(l), m.reconciler.linkAlarm(l))
 		}
 	}
 	return at
@@ -146,40 +146,43 @@ func (m *Machine) wake() {
 	m.alarm = never
 	m.custody.wake()
 	if m.links.timeoutsDue() {
-		m.recon.expireRequests()
+		m.reconciler.expireRequests()
 		m.files.expireRequests()
 	}
 	if refused := m.custody.dueRetries(); len(refused) > 0 {
-		m.recon.askWanted(refused)
+		m.reconciler.requestRefused(refused)
 	}
-	m.recon.forgetFormer()
+	m.reconciler.wake()
 	m.router.wake()
-	m.files.tellBlobs()
-	m.router.directDue()
+	m.files.wake()
+	m.router.expireDirect()
 	for l := range m.links.all() {
 		if !l.closed {
 			l.wake()
 			m.outbox.wakeLink(l)
-			m.recon.wakeLink(l)
+			m.reconciler.wakeLink(l)
 			l.closeIfStalled()
 		}
 	}
 }
 
+// emit appends an output to the current step.
 func (env *env) emit(o Output) { env.out = append(env.out, o) }
 
+// event emits an event for subscribers.
 func (env *env) event(e Event) { env.emit(Emit{e}) }
 
+// free returns a payload token to the driver. Token 0 holds nothing.
 func (env *env) free(t Token) {
 	if t != 0 {
 		env.emit(Free{t})
 	}
 }
 
-// commit asks for a transaction and says what to do when it is done.
+// commit emits a store transaction. done is called with its result in a later step.
 func (x *index) commit(done func(error), ops ...Op) {
 	if loses(ops) {
-		x.links.answerAll()
+		x.links.expediteAcks()
 	}
 	x.commitN++
 	x.commits[x.commitN] = done
@@ -199,30 +202,31 @@ func (x *index) committed(commit uint64, err error) {
 	done(err)
 }
 
-// arrive gives out the next arrival number; landed must follow when the
-// entry can be offered, or has failed.
-func (x *index) arrive() uint64 {
+// nextSeq assigns an arrival number. Settle must follow when the entry can be offered or has
+// failed.
+func (x *index) nextSeq() uint64 {
 	x.seq++
-	x.young = append(x.young, x.seq)
+	x.unsettled = append(x.unsettled, x.seq)
 	return x.seq
 }
 
-func (x *index) landed(seq uint64) {
-	i, ok := slices.BinarySearch(x.young, seq)
+// settle marks an arrival number as finished.
+func (x *index) settle(seq uint64) {
+	i, ok := slices.BinarySearch(x.unsettled, seq)
 	switch {
 	case !ok:
 	case i == 0: // the usual case, in constant time
-		x.young = x.young[1:]
+		x.unsettled = x.unsettled[1:]
 	default:
-		x.young = slices.Delete(x.young, i, i+1)
+		x.unsettled = slices.Delete(x.unsettled, i, i+1)
 	}
 }
 
-// settledSeq is the highest number up to which everything that arrived can be
-// offered: what a neighbour may take as its cursor.
+// settledSeq returns the arrival number up to which everything can be offered. A neighbour may
+// use it as its cursor.
 func (x *index) settledSeq() uint64 {
-	if len(x.young) > 0 {
-		return x.young[0] - 1
+	if len(x.unsettled) > 0 {
+		return x.unsettled[0] - 1
 	}
 	return x.seq
 }
@@ -236,7 +240,8 @@ func (x *index) currentRoot() [16]byte {
 	return x.root
 }
 
-// meta is an entry as the store keeps it.
+// meta returns the stored form of an entry. For a control object the caller adds Key and
+// Number.
 func (x *index) meta(slot uint32) Meta {
 	e := x.entry(slot)
 	meta := Meta{
@@ -246,29 +251,30 @@ func (x *index) meta(slot uint32) Meta {
 	if e.ingress != 0 {
 		meta.Ingress = x.links.peer(e.ingress).id
 	}
-	if e.kind == uint8(bundle.KindBlob) && !x.env.cfg.Opsec {
+	if e.kind == uint8(bundle.KindBlob) && !x.env.config.Opsec {
 		meta.Number = replicasCounted
 	}
 	return meta
 }
 
-// life is how long a bundle counts here: its lifetime, within the network's
-// ceiling unless it is a control object.
-func (env *env) life(h bundle.Header) uint32 {
+// lifetime returns a bundle's lifetime in seconds, capped by the network's ceiling unless it
+// is a control object.
+func (env *env) lifetime(h bundle.Header) uint32 {
 	d := h.Lifetime
 	if h.Kind != bundle.KindControl {
-		d = min(d, env.lim.Ceiling)
+		d = min(d, env.limits.Ceiling)
 	}
 	return uint32(d / time.Second)
 }
 
+// kindByte narrows a bundle kind to an entry's Kind field.
 func kindByte(k bundle.Kind) uint8 { return uint8(min(k, 255)) }
 
-// newEntry is what is common to everything that becomes known.
+// newEntry returns an entry for a bundle of the given age, without adding it.
 func (x *index) newEntry(id bundle.ID, h bundle.Header, size int, age uint32) entry {
-	life, now := x.env.life(h), x.env.now.secs()
+	life, now := x.env.lifetime(h), x.env.now.secs()
 	e := entry{
-		id: id, tag: h.Tag, header: h.Precedence, kind: kindByte(h.Kind), size: uint32(size),
+		id: id, tag: h.Tag, precedence: h.Precedence, kind: kindByte(h.Kind), size: uint32(size),
 		life: life, stored: now, deadline: now + life - min(age, life),
 	}
 	e.set(flagArchive, h.Flags&bundle.FlagArchive != 0)
@@ -278,17 +284,17 @@ func (x *index) newEntry(id bundle.ID, h bundle.Header, size int, age uint32) en
 // An env is what all components share during a step: the configuration, the time, and
 // the outputs and counters that the step produces. It refers to no component.
 type env struct {
-	cfg   Config
-	lim   Limits // those of the configuration, with defaults filled in
-	terms terms
-	now   Time
-	count Counters
-	out   []Output
+	config     Config
+	limits     Limits // those of the configuration, with defaults filled in
+	generation terms
+	now        Time
+	count      Counters
+	out        []Output
 }
 
 // newEnv returns an environment at time zero.
 func newEnv(c Config) *env {
-	return &env{cfg: c, lim: c.Limits.withDefaults(), terms: termsOf(c.Generation, c.Salt), count: Counters{Dropped: map[Reason]uint64{}}}
+	return &env{config: c, limits: c.Limits.withDefaults(), generation: termsOf(c.Generation, c.Salt), count: Counters{Dropped: map[Reason]uint64{}}}
 }
 
 // advance moves the time forward. It ignores an earlier time.
@@ -303,7 +309,7 @@ func (env *env) outputs() []Output {
 
 // setGeneration switches to another generation of the network secret.
 func (env *env) setGeneration(number uint64, salt reconcile.Salt) {
-	env.cfg.Salt, env.cfg.Generation, env.terms = salt, number, termsOf(number, salt)
+	env.config.Salt, env.config.Generation, env.generation = salt, number, termsOf(number, salt)
 }
 
 // fromStore handles the store's results, and its contents at start.
@@ -314,12 +320,12 @@ func (m *Machine) fromStore(in Input) {
 			m.idx.committed(r.Commit, r.Err)
 		}
 	case BlobOpened:
-		m.files.blobOpened(in.Blob, in.Have, in.Err, m.router)
+		m.files.opened(in.Blob, in.Have, in.Err, m.router)
 	case BlobsWritten:
-		m.files.blobsWritten(in.Results, m.router)
+		m.files.written(in.Results, m.router)
 	case Damaged:
 		if m.custody.damaged(in.ID) {
-			m.recon.recheckAll()
+			m.reconciler.recheckAll()
 		}
 	case RestoredBundle:
 		m.custody.restoreBundle(in.Record)
@@ -336,14 +342,14 @@ func (m *Machine) fromStore(in Input) {
 func (m *Machine) fromNode(in Input) {
 	switch in := in.(type) {
 	case Submitted:
-		m.custody.submitted(&arrival{
+		m.custody.submit(&arrival{
 			head:  transferHead{ID: in.ID, Hop: in.Hop, Header: in.Header, PayloadHash: in.PayloadHash, Size: in.Size, Blob: in.Blob},
-			token: in.Token, req: in.Req, opts: in.Options, dialled: in.Dialled,
+			token: in.Token, req: in.Req, options: in.Options, dialled: in.Dialled,
 		})
 	case PurgeAsked:
-		m.custody.purgeAsked(in.Req, in.Record)
+		m.custody.purge(in.Req, in.Record)
 	case ConsumedAsked:
-		m.custody.consumedAsked(in.Req, in.IDs)
+		m.custody.consume(in.Req, in.IDs)
 	case Watched:
 		m.watched(in)
 	case Judged:
@@ -351,13 +357,13 @@ func (m *Machine) fromNode(in Input) {
 	case Rejudge:
 		m.custody.dependenciesChanged()
 	case Reconsider:
-		m.recon.requestAgain(m.custody.reconsider())
+		m.reconciler.requestAgain(m.custody.reconsider())
 	case SwitchedOff:
-		m.custody.countOff(in.Req, in.Off, in.Saved)
+		m.custody.applyDowntime(in.Req, in.Off, in.Saved)
 	case HeadsChanged:
 		m.heads = slices.Clone(in.Heads[:min(len(in.Heads), maxHeads)])
 	case GenerationChanged:
-		m.recon.changeGeneration(in.Generation, in.Salt)
+		m.reconciler.changeGeneration(in.Generation, in.Salt)
 	case Steered:
 		m.files.reschedule(in.Req, in.Root, in.Change, m.router)
 	case Daytime:

@@ -26,7 +26,8 @@ type Delays struct {
 	Seconds uint64                       // sum of all
 }
 
-func (d *Delays) count(age uint32) {
+// observe counts one bundle of the given age in seconds.
+func (d *Delays) observe(age uint32) {
 	d.Seconds += uint64(age)
 	for i, bound := range DelayBounds {
 		if age <= bound {
@@ -50,13 +51,13 @@ func (q *QueueLevel) add(e *entry, now Time) {
 	q.Oldest = max(q.Oldest, e.age(now))
 }
 
-// accepted counts a bundle that a neighbour gave us and that is on disk now.
-func (cu *custodian) accepted(a *arrival, e *entry) {
+// countAccepted counts a bundle that a neighbour gave us and that is on disk now.
+func (cu *custodian) countAccepted(a *arrival, e *entry) {
 	if l := cu.links.get(a.link); l != nil {
 		l.traffic().ReceivedBytes += uint64(e.size)
 	}
 	if e.kind != uint8(bundle.KindControl) && cu.tags.watched(e.tag) {
-		cu.env.count.Delay.count(e.age(cu.env.now))
+		cu.env.count.Delay.observe(e.age(cu.env.now))
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 func TestDelaysCountEachBoundOnce(t *testing.T) {
 	var d Delays
 	for _, age := range []uint32{0, 1, 2, 30 * 86400, 30*86400 + 1} {
-		d.count(age)
+		d.observe(age)
 	}
 	want := Delays{Seconds: 3 + 2*30*86400 + 1}
 	want.Buckets[0], want.Buckets[1], want.Buckets[len(DelayBounds)-1], want.Buckets[len(DelayBounds)] = 2, 1, 1, 1

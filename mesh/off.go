@@ -2,15 +2,13 @@ package mesh
 
 import "time"
 
-// agedAtOnce is how many bundles one transaction of countOff writes.
+// agedAtOnce is how many bundles one transaction of applyDowntime writes.
 const agedAtOnce = 128
 
-// countOff takes the time that the node was switched off from the lifetimes of
-// what it held before. Node time does not move, so nothing that came since the
-// start gets older. First the store learns from when the next start counts:
-// after a crash in between, some of what is old lives longer, and nothing is
-// counted twice.
-func (cu *custodian) countOff(req uint64, off time.Duration, saved PutValue) {
+// applyDowntime ages what was stored before this run by the time that the node was off. Node
+// time does not move, so newer bundles are unaffected. saved is committed first: after a crash
+// some bundles may live longer, but no downtime counts twice.
+func (cu *custodian) applyDowntime(req uint64, off time.Duration, saved PutValue) {
 	cu.idx.commit(func(err error) {
 		if err == nil {
 			cu.writeAged(cu.ageOld(uint32(min(max(off, 0)/time.Second, 1<<32-1))))
@@ -19,7 +17,8 @@ func (cu *custodian) countOff(req uint64, off time.Duration, saved PutValue) {
 	}, saved)
 }
 
-// ageOld ends what has died meanwhile and returns the rest of what got older.
+// ageOld moves the deadlines, expires what is overdue, and returns the other entries that it
+// changed.
 func (cu *custodian) ageOld(off uint32) (aged []ref) {
 	for slot, e := range cu.idx.all() {
 		if e.state == expired || !cu.unaged(e) {
@@ -38,9 +37,8 @@ func (cu *custodian) ageOld(off uint32) (aged []ref) {
 	return aged
 }
 
-// unaged reports whether an entry was here before this run, and has not been
-// made older by countOff. A purge record of this run has a new number, and the
-// time of its bundle.
+// unaged reports whether an entry predates this run and its age lacks the downtime. A
+// tombstone of this run has a new arrival number but its bundle's time.
 func (cu *custodian) unaged(e *entry) bool {
 	return e.stored < cu.began || e.seq != 0 && e.seq <= cu.before
 }

@@ -8,20 +8,21 @@ import (
 
 const maxOffers = 4 // OFFERs of one link that wait for their PICK
 
-// A walk goes through the index and offers what it finds, frame by frame, in
-// the pace the link allows.
+// A walk is a pass over the index that offers what it finds, one frame at a time.
 type walk struct {
 	kind  walkKind
 	scope routing.Scope
 	since uint64 // arrivals after this number only
-	upto  uint64 // arrival number at which the walk began
+	upto  uint64 // arrival number at which the scan began
 	slot  uint32 // the last one looked at
 	any   bool   // something was offered
 	done  bool
 }
 
+// A walkKind selects the entries that a scan offers.
 type walkKind uint8
 
+// The kinds of scan.
 const (
 	walkList    walkKind = iota // all of a scope
 	walkCursor                  // what arrived since the last contact
@@ -29,45 +30,45 @@ const (
 	walkReaders                 // sprayed bundles whose tag the peer serves
 )
 
-// addWalk starts a walk, from the beginning if the same is under way.
-func (ob *outbox) addWalk(l *link, w *walk) {
+// addScan queues a scan. One of the same kind and scope is restarted instead.
+func (ob *outbox) addScan(l *link, w *walk) {
 	ls := ob.on(l)
-	for i, old := range ls.walks {
+	for i, old := range ls.scans {
 		if old.kind == w.kind && old.scope == w.scope {
 			w.since = min(w.since, old.since)
-			ls.walks[i] = w
+			ls.scans[i] = w
 			return
 		}
 	}
-	ls.walks = append(ls.walks, w)
+	ls.scans = append(ls.scans, w)
 }
 
-func (rc *reconciler) walkSpray(l *link) {
+func (rc *reconciler) scanSprayed(l *link) {
 	since := uint64(0)
-	if l.remote.KnownEpoch == rc.env.cfg.Epoch {
+	if l.remote.KnownEpoch == rc.env.config.Epoch {
 		since = l.remote.KnownSpray
 	}
-	rc.outbox.addWalk(l, &walk{kind: walkSpray, since: since, upto: rc.idx.settledSeq()})
+	rc.outbox.addScan(l, &walk{kind: walkSpray, since: since, upto: rc.idx.settledSeq()})
 	l.dirty = true
 }
 
-// offerReaders offers, whatever the cursor says, what a neighbour has begun
-// to serve.
-func (ob *outbox) offerReaders(l *link) {
+// offerRouted queues a scan for the sprayed and kept bundles that a neighbour may get now,
+// regardless of its cursor.
+func (ob *outbox) offerRouted(l *link) {
 	if l.ready {
-		ob.addWalk(l, &walk{kind: walkReaders})
+		ob.addScan(l, &walk{kind: walkReaders})
 		l.dirty = true
 	}
 }
 
-// offerLive offers a bundle that has just arrived.
-func (ob *outbox) offerLive(l *link, slot uint32) {
+// offer queues an entry for the next OFFER.
+func (ob *outbox) offer(l *link, slot uint32) {
 	ls := ob.on(l)
-	if len(ls.live) >= maxQueued {
+	if len(ls.offers) >= maxQueued {
 		ls.respray = true
 		return
 	}
-	ls.live = append(ls.live, ob.idx.ref(slot))
+	ls.offers = append(ls.offers, ob.idx.ref(slot))
 	l.dirty = true
 }
 
@@ -76,12 +77,12 @@ func (rc *reconciler) sendOffer(l *link) bool {
 	if len(rc.on(l).offers) >= maxOffers {
 		return false
 	}
-	if refs := rc.outbox.liveBatch(l); len(refs) > 0 {
+	if refs := rc.outbox.nextOffers(l); len(refs) > 0 {
 		rc.putOffer(l, offerFrame{}, refs, false)
 		return true
 	}
 	for w := rc.outbox.currentScan(l); w != nil; w = rc.outbox.currentScan(l) {
-		refs := rc.walkOn(l, w)
+		refs := rc.continueScan(l, w)
 		if w.done {
 			rc.outbox.finishScan(l)
 		}
@@ -98,22 +99,24 @@ func (rc *reconciler) sendOffer(l *link) bool {
 	return false
 }
 
-func (ob *outbox) liveBatch(l *link) (refs []ref) {
+// nextOffers removes up to one frame of queued offers, and returns those that are still of
+// use.
+func (ob *outbox) nextOffers(l *link) (refs []ref) {
 	ls := ob.on(l)
-	n := min(len(ls.live), l.perFrame(8))
-	for _, r := range ls.live[:n] {
+	n := min(len(ls.offers), l.perFrame(8))
+	for _, r := range ls.offers[:n] {
 		if e := ob.idx.at(r); e != nil && e.has&l.bit == 0 && (e.state == held || e.state == purged) {
 			refs = append(refs, r)
 		}
 	}
-	if ls.live = ls.live[n:]; len(ls.live) == 0 {
-		ls.live = nil
+	if ls.offers = ls.offers[n:]; len(ls.offers) == 0 {
+		ls.offers = nil
 	}
 	return refs
 }
 
-// walkOn collects what goes into one OFFER.
-func (rc *reconciler) walkOn(l *link, w *walk) (refs []ref) {
+// continueScan collects what goes into one OFFER.
+func (rc *reconciler) continueScan(l *link, w *walk) (refs []ref) {
 	limit := l.perFrame(8)
 	for next := rc.nextOf(w); next != 0; next = rc.nextOf(w) {
 		if len(refs) == limit {
@@ -121,8 +124,8 @@ func (rc *reconciler) walkOn(l *link, w *walk) (refs []ref) {
 		}
 		w.slot = next
 		e := rc.idx.entry(w.slot)
-		kept := w.kind == walkReaders && e.state == purged && e.left(rc.env.now) > 0 && rc.outbox.offersKept(l, e, rc.idx.ref(w.slot))
-		if kept || rc.offers(l, w, e) {
+		kept := w.kind == walkReaders && e.state == purged && e.left(rc.env.now) > 0 && rc.outbox.offerKept(l, e, rc.idx.ref(w.slot))
+		if kept || rc.matches(l, w, e) {
 			refs = append(refs, rc.idx.ref(w.slot))
 		}
 	}
@@ -130,7 +133,7 @@ func (rc *reconciler) walkOn(l *link, w *walk) (refs []ref) {
 	return refs
 }
 
-// nextOf returns the slot that a walk looks at next, 0 at its end.
+// nextOf returns the next slot of a scan, or 0 at its end.
 func (rc *reconciler) nextOf(w *walk) uint32 {
 	if w.kind == walkSpray || w.kind == walkReaders {
 		return rc.idx.nextRouted(w.slot)
@@ -141,7 +144,7 @@ func (rc *reconciler) nextOf(w *walk) uint32 {
 	return 0
 }
 
-func (rc *reconciler) offers(l *link, w *walk, e *entry) bool {
+func (rc *reconciler) matches(l *link, w *walk, e *entry) bool {
 	if e.is(flagBack) {
 		return false
 	}
@@ -165,7 +168,8 @@ func (rc *reconciler) offers(l *link, w *walk, e *entry) bool {
 	return ok
 }
 
-// putOffer sends an offer. live offers what is purged and kept as what it was.
+// putOffer sends an OFFER. With live set, a purged but kept bundle is named by its live short
+// id.
 func (rc *reconciler) putOffer(l *link, f offerFrame, refs []ref, live bool) {
 	ls := rc.on(l)
 	ls.offerNum++
@@ -173,9 +177,9 @@ func (rc *reconciler) putOffer(l *link, f offerFrame, refs []ref, live bool) {
 	for _, r := range refs {
 		e := rc.idx.at(r)
 		switch {
-		case l.agrees() && live:
+		case l.sameGeneration() && live:
 			f.Shorts = append(f.Shorts, rc.idx.short(e.id))
-		case l.agrees():
+		case l.sameGeneration():
 			f.Shorts = append(f.Shorts, rc.idx.setShort(e))
 		default:
 			f.IDs = append(f.IDs, e.id)
@@ -197,17 +201,17 @@ func (rc *reconciler) receivedOffer(l *link, f offerFrame) {
 	pick := pickFrame{Num: f.Num, Bits: make([]byte, (len(shorts)+7)/8)}
 	for i, short := range shorts {
 		// Who offers again what it was asked for had no replica to give then.
-		again := !f.List && l.peerSupports(featureRoute) && rc.asked[short].link == l.id
+		again := !f.List && l.peerSupports(featureRoute) && rc.requests[short].link == l.id
 		rc.tags.noteOffer(l, short)
 		if rc.picks(l, short) || again {
 			pick.Bits[i/8] |= 1 << (i % 8)
 		}
 	}
-	rc.transfer.tellPartials(l) // before the PICK, so that they go on where they were cut
+	rc.transfer.sendOffsets(l) // before the PICK, so that they go on where they were cut
 	l.send(pick)
 	floods := func(short uint64) bool { return rc.floods(rc.idx.entry(rc.idx.lookup(short))) }
 	if !f.List && !f.Spray && slices.ContainsFunc(shorts, floods) {
-		l.proveOffer(pick)
+		l.notePick(pick)
 	}
 	if f.Spray && f.Upto > 0 {
 		rc.on(l).sprayUpto = f.Upto
@@ -220,21 +224,21 @@ func (rc *reconciler) receivedOffer(l *link, f offerFrame) {
 func (rc *reconciler) picks(l *link, short uint64) bool {
 	slot := rc.idx.lookup(short)
 	if slot == 0 {
-		return !rc.links.avoided(l.peer, short) && rc.ask(l, short)
+		return !rc.links.avoided(l.peer, short) && rc.claim(l, short)
 	}
-	rc.router.heardOf(slot)
-	rc.custody.stillHeld(l, slot)
+	rc.router.seenElsewhere(slot)
+	rc.custody.heldByPeer(l, slot)
 	e := rc.idx.entry(slot)
-	if rc.tags.lacksKept(e) {
-		return rc.ask(l, short)
+	if rc.tags.archiveLacks(e) {
+		return rc.claim(l, short)
 	}
 	if e.state == purged && short == rc.idx.short(e.id) {
-		rc.outbox.want(l, slot) // the neighbour has not heard that it is purged
+		rc.outbox.pushMissing(l, slot) // the neighbour has not heard that it is purged
 		return false
 	}
 	e.has |= l.bit
 	if e.wanted() && rc.idx.freeKiB() > uint64(e.size+RecordCost)>>10 {
-		return rc.ask(l, short)
+		return rc.claim(l, short)
 	}
 	return false
 }
@@ -250,12 +254,12 @@ func (rc *reconciler) beginList(l *link, s routing.Scope) {
 	}
 }
 
-// listed takes part of a neighbour's whole scope. After the last part, what
-// was not in it goes the other way.
+// listed handles part of a neighbour's list of a scope. After the last part it sends what the
+// list lacked.
 func (rc *reconciler) listed(l *link, f offerFrame) {
 	ls := rc.on(l)
 	if d := ls.decoding[f.Scope]; d != nil {
-		ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+		ls.sessionEnd = rc.env.now.Add(l.timing.stall)
 	}
 	if !f.Last {
 		return
@@ -263,10 +267,10 @@ func (rc *reconciler) listed(l *link, f offerFrame) {
 	ls.listing[f.Scope] = false
 	for slot, e := range rc.idx.all() {
 		if e.has&l.bit == 0 && e.is(flagInSet) && (e.state == held || e.state == purged) && rc.idx.scope(e) == f.Scope {
-			rc.outbox.want(l, slot)
+			rc.outbox.pushMissing(l, slot)
 		}
 	}
-	if rc.inSession(l) && l.decodes() {
+	if rc.inSession(l) && l.isDecoder() {
 		rc.closeScope(l, f.Scope)
 	}
 }
@@ -275,13 +279,13 @@ func (rc *reconciler) listed(l *link, f offerFrame) {
 func (rc *reconciler) receivedPick(l *link, f pickFrame) {
 	refs, ok := rc.on(l).offers[f.Num]
 	if !ok || len(f.Bits) != (len(refs)+7)/8 {
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		return
 	}
 	delete(rc.on(l).offers, f.Num)
 	l.dirty = true
 	if slices.ContainsFunc(refs, func(r ref) bool { return rc.floods(rc.idx.at(r)) }) {
-		l.proveOffer(f)
+		l.notePick(f)
 	}
 	for i, r := range refs {
 		e := rc.idx.at(r)
@@ -292,7 +296,7 @@ func (rc *reconciler) receivedPick(l *link, f pickFrame) {
 		case e.state == held && e.has&l.bit != 0 && rc.idx.scope(e) == routing.Spray: // on its way since it was offered
 		case f.Bits[i/8]>>(i%8)&1 == 1:
 			rc.outbox.pickKept(l, r)
-			rc.outbox.want(l, r.slot)
+			rc.outbox.pushMissing(l, r.slot)
 		case rc.outbox.keptOffered(l, r): // says nothing of its purge record
 		default:
 			e.has |= l.bit

@@ -12,8 +12,8 @@ const (
 	maxIncoming     = 8       // unfinished transfers on one link
 )
 
-// A partial is a bundle that has come in part. It outlives the link it came
-// over, and the next neighbour that has the bundle goes on where it stopped.
+// A partial is a partly received bundle. It outlives its link, so that any neighbour can
+// resume it.
 type partial struct {
 	head  transferHead
 	token Token
@@ -26,7 +26,7 @@ type partial struct {
 	told  map[LinkID]bool // neighbours that know how far it is
 }
 
-// age counts the time under way, too: on a thin radio that is minutes at each hop.
+// age includes the transfer time, which is minutes per hop on a slow radio.
 func (p *partial) age(now Time) uint32 {
 	return uint32(min(uint64(p.head.Hop.Age)+uint64(now.Sub(p.begun)/time.Second), 1<<32-1))
 }
@@ -44,7 +44,7 @@ func (tr *transfers) receivedBegin(l *link, f beginFrame, t Token) {
 	tr.links.ack(l.id, f.Num, code)
 }
 
-// begin reports a code if the transfer is refused; the token is used if not.
+// begin returns a code and true if it rejects the transfer. Otherwise it takes over the token.
 func (tr *transfers) begin(l *link, f beginFrame, t Token) (Code, bool) {
 	p := tr.partial(f.ID)
 	if p != nil {
@@ -89,7 +89,7 @@ func (tr *transfers) receivedData(l *link, f dataFrame, t Token) {
 	if f.Offset != p.have {
 		tr.env.free(t)
 		p.link = 0
-		l.blame(DropUnexpected)
+		l.penalize(DropUnexpected)
 		tr.links.ack(l.id, f.Num, CodeRestart)
 		return
 	}
@@ -102,7 +102,7 @@ func (tr *transfers) grow(l *link, p *partial, n int) {
 	p.at, p.told = tr.env.now, nil
 	switch {
 	case p.have > p.head.Size:
-		l.blame(DropHash)
+		l.penalize(DropHash)
 		tr.links.ack(l.id, p.num, CodeBad)
 		tr.forgetPartial(p)
 	case p.have == p.head.Size:
@@ -113,14 +113,14 @@ func (tr *transfers) grow(l *link, p *partial, n int) {
 func (tr *transfers) complete(l *link, p *partial) {
 	tr.env.count.Received++
 	tr.partials = slices.DeleteFunc(tr.partials, func(q *partial) bool { return q == p })
-	a := &arrival{head: p.head, token: p.token, link: l.id, peer: l.peer, pieces: true, mixed: p.mixed}
+	a := &arrival{head: p.head, token: p.token, link: l.id, peer: l.peer, reassembled: true, mixed: p.mixed}
 	a.head.Num, a.head.Hop.Age = p.num, p.age(tr.env.now)
 	if code, known := tr.custody.screen(l, a.head); known { // it came another way meanwhile, or has ended
 		tr.env.free(a.token)
 		tr.links.ack(l.id, p.num, code)
 		return
 	}
-	tr.custody.proceed(a)
+	tr.custody.accept(a)
 }
 
 func (tr *transfers) partial(id bundle.ID) *partial {
@@ -141,7 +141,7 @@ func (tr *transfers) incoming(l *link) (n int) {
 	return n
 }
 
-// partialRoom makes room by forgetting what nobody sends, oldest first.
+// partialRoom makes room by evicting idle partial bundles, oldest first.
 func (tr *transfers) partialRoom(size int) bool {
 	for {
 		total := size
@@ -170,7 +170,7 @@ func (tr *transfers) forgetPartial(p *partial) {
 	tr.partials = slices.DeleteFunc(tr.partials, func(q *partial) bool { return q == p })
 }
 
-// idlePartials keeps what a lost link had begun.
+// idlePartials detaches partial bundles from a link that has ended.
 func (tr *transfers) idlePartials(id LinkID) {
 	for _, p := range tr.partials {
 		delete(p.told, id)
@@ -189,9 +189,9 @@ func (tr *transfers) receivedAbort(l *link, f abortFrame) {
 	}
 }
 
-// tellPartials tells a neighbour where to go on, of each transfer once.
-func (tr *transfers) tellPartials(l *link) {
-	tr.endPartials()
+// sendOffsets tells a neighbour, once each, where it can resume the idle partial bundles.
+func (tr *transfers) sendOffsets(l *link) {
+	tr.prunePartials()
 	var f partialFrame
 	for _, p := range tr.partials {
 		if p.have == 0 || p.link != 0 || p.told[l.id] {
@@ -208,13 +208,13 @@ func (tr *transfers) tellPartials(l *link) {
 	}
 }
 
-// endPartials forgets what nobody sends and is of no use: it came another way, was
-// purged, or is too old by now.
-func (tr *transfers) endPartials() {
+// prunePartials drops idle partial bundles that have arrived otherwise, were purged or have
+// expired.
+func (tr *transfers) prunePartials() {
 	for _, p := range slices.Clone(tr.partials) {
 		slot := tr.idx.find(p.head.ID)
-		known := slot != 0 && !tr.idx.entry(slot).wanted() && !tr.tags.lacksKept(tr.idx.entry(slot))
-		if p.link == 0 && (known || p.age(tr.env.now) >= tr.env.life(p.head.Header)) {
+		known := slot != 0 && !tr.idx.entry(slot).wanted() && !tr.tags.archiveLacks(tr.idx.entry(slot))
+		if p.link == 0 && (known || p.age(tr.env.now) >= tr.env.lifetime(p.head.Header)) {
 			tr.forgetPartial(p)
 		}
 	}

@@ -13,37 +13,36 @@ import (
 )
 
 const (
-	pathLife    = 10 * time.Minute // that a path is believed
-	stuckLife   = 2 * pathLife     // that a bundle is taken for stuck; it is said again after half of it
-	queryEvery  = 2 * time.Minute  // between two turns of a flow to be asked for
+	pathLife    = 10 * time.Minute // for which a path is trusted
+	stuckLife   = 2 * pathLife     // for which a bundle counts as stuck; renewed after half of it
+	queryEvery  = 2 * time.Minute  // between two queries for a flow
 	wideEvery   = 3                // one query of so many for a flow is wide
-	maxQueries  = 48               // asked at once: fewer than neighbours let through in a minute
+	maxQueries  = 48               // sent at once; below the neighbours' rate limit
 	maxSeen     = 2048             // queries of others remembered
 	maxPaths    = 4096
 	queryDelay  = time.Second      // so that a contact's own tags come first
 	queryMinute = 60               // queries that one neighbour may send in a minute
 	queryAgain  = 30 * time.Second // in which a query for the same bundle is not passed on again
 
-	openLife = (routing.MaxQueryTurns + 1) * queryEvery // that a query is remembered: until the next has come
+	openLife = (routing.MaxQueryTurns + 1) * queryEvery // for which a query is remembered: until the next is due
 )
 
-// The upper half of a query's number is the mark of its errand. These are its lowest
-// bits, and the rest is chance.
+// A query's number has its target's mark in the upper half, these flags in the lowest bits,
+// and random bits between.
 const (
-	wideQuery  = 1 // off the tree too: the one way to somewhere may be one that bundles are not pushed over
+	wideQuery  = 1 // also leaves the spanning tree, which may not contain the only path
 	stuckQuery = 2 // what was sent along the path has not arrived
 )
 
-// queryWaits is how long a copy waits for an answer before it goes to others than
-// its reader.
+// queryWaits is how long a replica waits for a path before it goes to a relay.
 var queryWaits = map[cla.Class]time.Duration{cla.LAN: time.Second, cla.WiFi: 3 * time.Second, cla.Radio: 20 * time.Second}
 
-// stuckAfter is how long a reader in reach may lack a bundle, beside a millisecond for
-// each of its bytes: there may be a thin radio further along the path.
+// stuckAfter is how long a reachable recipient may lack a bundle. A millisecond per byte is
+// added, since the path may include a slow radio.
 var stuckAfter = map[cla.Class]time.Duration{cla.LAN: time.Minute, cla.WiFi: 10 * time.Minute, cla.Radio: time.Hour}
 
-// An errand is what a query looks for: a node that serves a tag and lacks a bundle. The
-// tag alone would lead back to the author, who reads the conversation too.
+// A errand is what a query looks for: a node that serves a tag and lacks a bundle. The tag
+// alone would also match the author.
 type errand struct {
 	tag  identity.Tag
 	mark uint32 // the beginning of the bundle's id
@@ -52,8 +51,8 @@ type errand struct {
 func errandOf(e *entry) errand        { return errand{e.tag, binary.BigEndian.Uint32(e.id[:])} }
 func queryErrand(f queryFrame) errand { return errand{f.Tag, uint32(f.Query >> 32)} }
 
-// A flow is what has one tag and came from one neighbour, or from this node. It goes
-// one way, so one query does for all of it.
+// A flow is all bundles with one tag from one neighbour or from this node. They take the same
+// path, so they share a query.
 type flow struct {
 	tag     identity.Tag
 	ingress uint16
@@ -61,31 +60,31 @@ type flow struct {
 
 func flowOf(e *entry) flow { return flow{e.tag, e.ingress} }
 
-// queryTable finds the way to readers inside the connected component: a query floods,
-// the answer comes back the same way and leaves a path.
+// queryTable is the state of path discovery. A query floods the partition, and its answer
+// returns along the reverse path and records the next hop.
 type queryTable struct {
 	next     Time
-	spread   Time // when copies that waited for an answer go to others
-	spreadAt Time // when they did last
-	waits    Time // when the last answer is due that some wait for
+	spread   Time // when waiting replicas are next offered to relays
+	spreadAt Time // when they last were
+	waits    Time // when the last awaited answer is due
 	asked    map[flow]flowAsked
 	heard    map[errand]heardQuery // passed on for others
-	stuck    map[errand]Time       // said to be so, here or by others
+	stuck    map[errand]Time       // reported as stuck, by this node or another
 	seen     map[uint64]*seenQuery
 	paths    map[errand]path
 	flows    map[flow]path     // the last one found for each
 	authors  map[uint32]author // by the hash of a tag
 }
 
-// flowAsked is the last turn of a flow to be asked for.
+// flowAsked records the latest queries for a flow.
 type flowAsked struct {
 	at    Time
 	sent  int  // queries
 	since Time // the last of them; 0 while others ask
 }
 
-// A heardQuery is the last that was passed on for an errand. Without an answer it stays
-// open: the reader may come by before anybody asks again.
+// A heardQuery is the last query forwarded for a target. It stays open until answered, because
+// the recipient may connect before the next one.
 type heardQuery struct {
 	number uint64
 	hash   uint32 // of the tag
@@ -94,7 +93,7 @@ type heardQuery struct {
 
 type seenQuery struct {
 	from     LinkID // 0: ours
-	errand   errand
+	target   errand
 	flow     flow
 	at       Time
 	answered bool
@@ -117,8 +116,8 @@ func newQueryTable() queryTable {
 	}
 }
 
-// way is the link that leads to a bundle's reader, 0 if none is known.
-func (q *queryTable) way(now Time, e *entry) LinkID {
+// nextHop returns the link towards a bundle's recipient, or 0 if none is known.
+func (q *queryTable) nextHop(now Time, e *entry) LinkID {
 	if p := q.paths[errandOf(e)]; p.holds(now) {
 		return p.link
 	}
@@ -128,20 +127,20 @@ func (q *queryTable) way(now Time, e *entry) LinkID {
 	return 0
 }
 
-// lately reports whether an errand was noted within d.
+// lately reports whether a target was recorded within d.
 func lately(noted map[errand]Time, x errand, now Time, d time.Duration) bool {
 	at, ok := noted[x]
 	return ok && now < at.Add(d)
 }
 
-// heardIn reports whether a query of another node for an errand was passed on within d.
+// heardIn reports whether another node's query for a target was forwarded within d.
 func (q *queryTable) heardIn(x errand, now Time, d time.Duration) bool {
 	h, ok := q.heard[x]
 	return ok && now < h.at.Add(d)
 }
 
-// linkDown ends the paths over a link. Since when their readers were in reach stays
-// known, or who drops mail could hide that by hanging up now and then.
+// linkDown invalidates the paths over a link but keeps their age. Otherwise a relay that drops
+// bundles could avoid detection by reconnecting.
 func (q *queryTable) linkDown(id LinkID) {
 	maps.DeleteFunc(q.flows, func(_ flow, p path) bool { return p.link == id })
 	for x, p := range q.paths { // order does not matter
@@ -153,7 +152,7 @@ func (q *queryTable) linkDown(id LinkID) {
 }
 
 func (rt *router) querySoon() {
-	if !rt.env.cfg.Opsec {
+	if !rt.env.config.Opsec {
 		rt.queries.next = min(rt.queries.next, rt.env.now.Add(queryDelay))
 	}
 }
@@ -177,13 +176,12 @@ func (q *queryTable) forget(now Time) {
 	}
 }
 
-// askPaths sends queries for what is carried here. Those asked for longest ago go
-// first, so that all have their turn.
-func (rt *router) askPaths() {
+// sendQueries queries the flows that this node carries, least recently queried first.
+func (rt *router) sendQueries() {
 	q := &rt.queries
 	q.forget(rt.env.now)
 	q.next = never
-	if rt.links.readyLinks() == 0 {
+	if rt.links.numReady() == 0 {
 		return
 	}
 	var tags []identity.Tag
@@ -191,10 +189,10 @@ func (rt *router) askPaths() {
 	carried := map[flow][]uint32{}
 	for slot, e := range rt.idx.allRouted() {
 		own := rt.idx.originates(e)
-		if !rt.travels(e) || rt.tags.watched(e.tag) && !own { // who writes to a conversation reads it, too
+		if !rt.isRouted(e) || rt.tags.watched(e.tag) && !own { // who writes to a conversation reads it, too
 			continue
 		}
-		if rt.readByPeer(e) { // it may have declined what somebody else then did not give
+		if rt.neighbourIsRecipient(e) { // it may have declined what somebody else then did not give
 			q.next = rt.env.now.Add(queryEvery)
 			q.spread = min(q.spread, q.next)
 		}
@@ -212,7 +210,7 @@ func (rt *router) askPaths() {
 	}
 	slices.SortStableFunc(due, func(a, b flow) int { return cmp.Compare(q.asked[a].at, q.asked[b].at) })
 	for _, f := range due[:min(len(due), maxQueries)] {
-		rt.askPath(f, carried[f])
+		rt.queryFlow(f, carried[f])
 	}
 	rt.askLeads(tags)
 	if len(carried) > 0 {
@@ -224,9 +222,9 @@ func (rt *router) askPaths() {
 	}
 }
 
-// askPath asks for one of a flow's bundles: the one that a reader lacked at the last
-// turn, else the newest or any.
-func (rt *router) askPath(f flow, slots []uint32) {
+// queryFlow queries one bundle of a flow: the one that a recipient lacked last time, otherwise
+// the newest or a random one.
+func (rt *router) queryFlow(f flow, slots []uint32) {
 	q := &rt.queries
 	last := q.asked[f]
 	q.asked[f] = flowAsked{rt.env.now, last.sent + 1, rt.env.now}
@@ -241,7 +239,7 @@ func (rt *router) askPath(f flow, slots []uint32) {
 	case last.sent < 2 || last.sent%3 == 2: // old ones may have arrived, and wait there for a login
 		i = slices.Index(slots, newest)
 	default:
-		i = int(rt.env.cfg.Rand.Uint64() % uint64(len(slots)))
+		i = int(rt.env.config.Rand.Uint64() % uint64(len(slots)))
 	}
 	e := rt.idx.entry(slots[i])
 	pause := time.Duration(routing.QueryTurns(len(q.heard))) * queryEvery
@@ -249,7 +247,7 @@ func (rt *router) askPath(f flow, slots []uint32) {
 		pause = 2 * queryEvery
 	}
 	switch {
-	case last.sent == 0 && (rt.readByPeer(e) || q.way(rt.env.now, e) != 0):
+	case last.sent == 0 && (rt.neighbourIsRecipient(e) || q.nextHop(rt.env.now, e) != 0):
 	case lacked:
 		rt.query(e, wideQuery)
 	case !e.is(flagOwn) && q.heardIn(errandOf(e), rt.env.now, pause):
@@ -265,8 +263,8 @@ func (rt *router) askPath(f flow, slots []uint32) {
 
 func (rt *router) query(e *entry, bits uint64) {
 	x := errandOf(e)
-	f := queryFrame{Query: uint64(x.mark)<<32 | rt.env.cfg.Rand.Uint64()>>34<<2 | bits, Tag: x.tag, Hops: maxQueryHops}
-	rt.queries.seen[f.Query] = &seenQuery{errand: x, flow: flowOf(e), at: rt.env.now}
+	f := queryFrame{Query: uint64(x.mark)<<32 | rt.env.config.Rand.Uint64()>>34<<2 | bits, Tag: x.tag, Hops: maxQueryHops}
+	rt.queries.seen[f.Query] = &seenQuery{target: x, flow: flowOf(e), at: rt.env.now}
 	rt.floodQuery(f, nil)
 }
 
@@ -275,7 +273,7 @@ func (q *queryTable) askedLately(now Time, f flow) bool {
 	return ok && now < last.at.Add(queryEvery)
 }
 
-// queryWait is as long as the slowest link takes.
+// queryWait returns the query timeout of the slowest link.
 func (rt *router) queryWait() (d time.Duration) {
 	for l := range rt.links.ready() {
 		d = max(d, queryWaits[l.info.Class])
@@ -283,17 +281,17 @@ func (rt *router) queryWait() (d time.Duration) {
 	return d
 }
 
-// floodQuery goes along the tree of links that bundles go along (routing.Spread), or
-// further. Its first hop is over all.
+// floodQuery sends this node's query on all links, and forwards another node's along the
+// spanning tree.
 func (rt *router) floodQuery(f queryFrame, except *link) {
 	for l := range rt.links.ready() {
-		if l != except && (except == nil || rt.carriesQuery(l, f)) {
+		if l != except && (except == nil || rt.forwardsQuery(l, f)) {
 			l.send(f)
 		}
 	}
 }
 
-// slotOf finds the bundle of an errand, 0 if it is not known here.
+// slotOf returns the slot of a target's bundle, or 0.
 func (rt *router) slotOf(x errand) uint32 {
 	for slot, e := range rt.idx.all() {
 		if errandOf(e) == x {
@@ -303,13 +301,14 @@ func (rt *router) slotOf(x errand) uint32 {
 	return 0
 }
 
-// lacks reports whether this node is who a query looks for.
-func (rt *router) lacks(x errand) bool {
+// isTarget reports whether this node serves the tag and lacks the bundle or some of its
+// leaves.
+func (rt *router) isTarget(x errand) bool {
 	if !rt.tags.public(x.tag) {
 		return false
 	}
 	slot := rt.slotOf(x)
-	return slot == 0 || rt.idx.entry(slot).state == held && !rt.files.whole(slot)
+	return slot == 0 || rt.idx.entry(slot).state == held && !rt.files.complete(slot)
 }
 
 func (rt *router) receivedQuery(l *link, f queryFrame) {
@@ -317,7 +316,7 @@ func (rt *router) receivedQuery(l *link, f queryFrame) {
 	if f.Hops == maxQueryHops {
 		rt.noteAuthor(l.peer, f.Tag)
 	}
-	if rt.env.cfg.Opsec || q.seen[f.Query] != nil {
+	if rt.env.config.Opsec || q.seen[f.Query] != nil {
 		return
 	}
 	if !rt.on(l).queryTokens.take(rt.env.now, Rate{Bundles: queryMinute, Bytes: 1}, 0) {
@@ -327,9 +326,9 @@ func (rt *router) receivedQuery(l *link, f queryFrame) {
 	if len(q.seen) >= maxSeen {
 		q.forget(rt.env.now)
 	}
-	q.seen[f.Query] = &seenQuery{from: l.id, errand: x, flow: flow{f.Tag, l.peer.index}, at: rt.env.now}
+	q.seen[f.Query] = &seenQuery{from: l.id, target: x, flow: flow{f.Tag, l.peer.index}, at: rt.env.now}
 	switch p := q.paths[x]; {
-	case rt.lacks(x) || rt.seeksForChannel(f):
+	case rt.isTarget(x) || rt.answersForChannel(f):
 		l.send(pathFrame{Query: f.Query, Tag: f.Tag})
 		return
 	case f.Query&stuckQuery != 0 && rt.noteStuck(x): // news for everybody
@@ -349,8 +348,8 @@ func (rt *router) receivedQuery(l *link, f queryFrame) {
 	rt.floodQuery(f, l)
 }
 
-// openFor lists the queries without an answer that a neighbour may be able to give. They
-// are for it alone, and fewer than it lets through.
+// openFor lists the open queries that a neighbour may be able to answer, limited to one hop
+// and to its rate limit.
 func (q *queryTable) openFor(now Time, p *peer) (list []queryFrame) {
 	for x, h := range q.heard { // sorted below
 		if p.allTags || !p.serves(h.hash) || q.authors[h.hash].peer == p || now >= h.at.Add(openLife) {
@@ -376,14 +375,14 @@ func (rt *router) receivedPath(l *link, f pathFrame) {
 	}
 	s.answered = true
 	p := path{link: l.id, since: rt.env.now, found: rt.env.now, hops: f.Hops}
-	if before, ok := q.paths[s.errand]; ok && before.fresh(rt.env.now) {
+	if before, ok := q.paths[s.target]; ok && before.fresh(rt.env.now) {
 		p.since = before.since
 	}
-	q.paths[s.errand], q.flows[s.flow] = p, p
+	q.paths[s.target], q.flows[s.flow] = p, p
 	f.Hops++
 	switch back := rt.links.get(s.from); {
 	case s.from == 0:
-		rt.judgePath(l, s.errand, p)
+		rt.detectStuck(l, s.target, p)
 	case back != nil && back.ready:
 		back.send(f)
 	default: // another neighbour that heard the query may still know the way back
@@ -393,15 +392,15 @@ func (rt *router) receivedPath(l *link, f pathFrame) {
 			}
 		}
 	}
-	rt.outbox.offerReaders(l)
+	rt.outbox.offerRouted(l)
 	rt.invite(l, rt.carriedHere())
 }
 
-// judgePath tells everybody of a bundle whose reader has been in reach for long and
-// still lacks it: somebody on the path has promised and dropped.
-func (rt *router) judgePath(l *link, x errand, p path) {
+// detectStuck reports a bundle to all nodes if its recipient has long been reachable and still
+// lacks it: a relay on the path is dropping it.
+func (rt *router) detectStuck(l *link, x errand, p path) {
 	slot := rt.slotOf(x)
-	if slot == 0 || !rt.travels(rt.idx.entry(slot)) || !l.supports(featureRoute) { // the first release answers for what it has, too
+	if slot == 0 || !rt.isRouted(rt.idx.entry(slot)) || !l.supports(featureRoute) { // the first release answers for what it has, too
 		return
 	}
 	e := rt.idx.entry(slot)
@@ -415,13 +414,13 @@ func (rt *router) judgePath(l *link, x errand, p path) {
 	}
 }
 
-// noteStuck lets a bundle go to everybody for a while, and reports whether that is new.
+// noteStuck lifts a bundle's replica budget for a while, and reports whether that is new.
 func (rt *router) noteStuck(x errand) bool {
 	q := &rt.queries
 	if lately(q.stuck, x, rt.env.now, pathLife) || len(q.stuck) >= maxSeen {
 		return false
 	}
 	q.stuck[x] = rt.env.now
-	rt.spreadSoon()
+	rt.spraySoon()
 	return true
 }

@@ -11,9 +11,9 @@ import (
 
 const (
 	maxPeers = 4096 // neighbours remembered
-	maxShun  = 4096 // ids one neighbour is not asked for
-	shunSecs = 1800 // that long: it may have been a mistake, or mended since
-	maxBlame = 64   // faults after which a link is closed
+	maxShun  = 4096 // ids that are not requested from one neighbour
+	shunSecs = 1800 // for so long: the cause may be temporary
+	maxBlame = 64   // protocol violations after which a link is closed
 )
 
 // A peer is what this node remembers of a neighbour between contacts.
@@ -25,12 +25,12 @@ type peer struct {
 
 	// Its quotas.
 	bytes   int64     // stored bytes charged to it
-	ids     int       // index entries charged to it
+	entries int       // index entries charged to it
 	buckets [4]bucket // rate limits by precedence
 
 	// How far its bundles have been offered to this node.
-	known cursor
-	saved cursor // as on disk
+	cursor      cursor
+	savedCursor cursor // as on disk
 
 	// The tags that it serves.
 	tags     []uint32 // hashes, ascending
@@ -38,22 +38,24 @@ type peer struct {
 	archive  bool     // some are an archive user's
 	toldTags uint64   // version of our tags that it remembers from its last link
 
-	sieve sieve
-	shun  map[uint64]Time // short ids not to request from it, and until when
+	sieve   sieve
+	avoided map[uint64]Time // short ids not to request from it, and until when
 }
 
-// A cursor says how far a peer's bundles are known, in its own numbers.
+// A cursor records how far a peer's bundles are known, in the peer's arrival numbers.
 type cursor struct {
 	epoch [8]byte
 	seq   uint64 // reconciled scopes: everything up to here was offered
 	spray uint64 // the same of sprayed bundles
 }
 
+// marshal returns the stored form.
 func (c cursor) marshal() []byte {
 	b := append([]byte(nil), c.epoch[:]...)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, c.seq), c.spray)
 }
 
+// parseCursor decodes the stored form. Anything else gives the zero cursor.
 func parseCursor(b []byte) (c cursor) {
 	if len(b) == 24 {
 		copy(c.epoch[:], b)
@@ -65,8 +67,8 @@ func parseCursor(b []byte) (c cursor) {
 // CursorKey is the store's key of a peer's cursor; the value goes into PeerUp.
 func CursorKey(id identity.NodeID) string { return "mesh/cursor/" + id.String() }
 
-// peerOf returns the record of a neighbour, nil if there are too many. One
-// that is charged nothing and is not linked gives way to a new one.
+// peerOf finds or creates the record of a neighbour. A full table reuses a record that has no
+// link and no bundles, or returns nil.
 func (t *linkTable) peerOf(id identity.NodeID) *peer {
 	if p := t.byPeer[id]; p != nil {
 		return p
@@ -76,7 +78,7 @@ func (t *linkTable) peerOf(id identity.NodeID) *peer {
 		p.index = uint16(len(t.peers))
 		t.peers = append(t.peers, p)
 	} else {
-		i := slices.IndexFunc(t.peers[1:], func(q *peer) bool { return q.ids == 0 && q.links == 0 && q.index != t.core })
+		i := slices.IndexFunc(t.peers[1:], func(q *peer) bool { return q.entries == 0 && q.links == 0 && q.index != t.core })
 		if i < 0 {
 			return nil
 		}
@@ -98,18 +100,19 @@ func (t *linkTable) bitsOf(p *peer) (bits uint64) {
 	return bits
 }
 
-// avoid makes sure a neighbour is not asked for an id for a while: it could
-// not or must not deliver it.
+// avoid stops requests for an id to a neighbour for a while, because it could not deliver a
+// valid copy.
 func (t *linkTable) avoid(p *peer, short uint64) {
-	if p.shun == nil || len(p.shun) >= maxShun {
-		p.shun = map[uint64]Time{} // a wrong guess costs one request
+	if p.avoided == nil || len(p.avoided) >= maxShun {
+		p.avoided = map[uint64]Time{} // a wrong guess costs one request
 	}
-	p.shun[short] = t.env.now.Add(shunSecs * time.Second)
+	p.avoided[short] = t.env.now.Add(shunSecs * time.Second)
 }
 
-func (t *linkTable) avoided(p *peer, short uint64) bool { return t.env.now < p.shun[short] }
+// avoided reports whether an id must not be requested from a neighbour now.
+func (t *linkTable) avoided(p *peer, short uint64) bool { return t.env.now < p.avoided[short] }
 
-// serves reports whether the neighbour has told that it serves the tag.
+// serves reports whether the neighbour has advertised the tag with this hash.
 func (p *peer) serves(hash uint32) bool {
 	if p.allTags {
 		return true
@@ -121,7 +124,7 @@ func (p *peer) serves(hash uint32) bool {
 	return ok
 }
 
-// setTags notes the hashes of the tags that the neighbour serves, in ascending order.
+// setTags replaces the neighbour's tag hashes, which must be ascending.
 func (p *peer) setTags(hashes []uint32) {
 	p.tags, p.sieve = hashes, sieve{}
 	for _, h := range hashes {
@@ -129,23 +132,23 @@ func (p *peer) setTags(hashes []uint32) {
 	}
 }
 
-// A sieve has a bit for each last byte among some hashes. It spares the search for
-// most tags that a neighbour does not serve.
+// A sieve is a 256-bit Bloom filter with one hash. It avoids the binary search for most tags
+// that a neighbour does not serve.
 type sieve [4]uint64
 
 func (s *sieve) passes(hash uint32) bool { return s[hash%256/64]&(1<<(hash%64)) != 0 }
 
 // saveCursor writes a peer's cursor if it moved.
 func (rc *reconciler) saveCursor(p *peer) {
-	if p.known == p.saved {
+	if p.cursor == p.savedCursor {
 		return
 	}
-	p.saved = p.known
-	rc.idx.commit(func(error) {}, PutValue{CursorKey(p.id), p.known.marshal()})
+	p.savedCursor = p.cursor
+	rc.idx.commit(func(error) {}, PutValue{CursorKey(p.id), p.cursor.marshal()})
 }
 
-// blame counts a fault of the neighbour behind a link.
-func (l *link) blame(r Reason) {
+// penalize counts a protocol violation by the neighbour, and hangs up after too many.
+func (l *link) penalize(r Reason) {
 	l.env.drop(r)
 	l.faults++
 	if l.faults == maxBlame {

@@ -2,8 +2,8 @@ package mesh
 
 import "outrider/mesh/bundle"
 
-// purgeAsked releases a purge record on this node.
-func (cu *custodian) purgeAsked(req uint64, r bundle.PurgeRecord) {
+// purge applies a purge record released on this node, and replies to req.
+func (cu *custodian) purge(req uint64, r bundle.PurgeRecord) {
 	if !r.Valid() {
 		cu.env.emit(Reply{req, ErrPurgeKey})
 		return
@@ -13,7 +13,7 @@ func (cu *custodian) purgeAsked(req uint64, r bundle.PurgeRecord) {
 		done(nil) // its successor does that
 		return
 	}
-	if code := cu.purge(r, id, nil, done); code != CodeDurable {
+	if code := cu.applyPurge(r, id, nil, done); code != CodeDurable {
 		err := error(nil) // purged already, or its lifetime is over: nothing is left to do
 		switch code {
 		case CodeNoSpace:
@@ -25,15 +25,15 @@ func (cu *custodian) purgeAsked(req uint64, r bundle.PurgeRecord) {
 	}
 }
 
-// receivedPurge takes a purge record from a neighbour.
+// receivedPurge applies a neighbour's purge record and acknowledges it.
 func (cu *custodian) receivedPurge(l *link, f purgeFrame) {
 	if !f.Valid {
-		l.blame(DropForged)
+		l.penalize(DropForged)
 		cu.links.ack(l.id, f.Num, CodeBad)
 		return
 	}
 	id, num := l.id, f.Num
-	code := cu.purge(f.Record, f.ID, l, func(err error) {
+	code := cu.applyPurge(f.Record, f.ID, l, func(err error) {
 		if err != nil {
 			cu.links.ack(id, num, CodeFailed)
 			return
@@ -45,16 +45,16 @@ func (cu *custodian) receivedPurge(l *link, f purgeFrame) {
 	}
 }
 
-// purge writes a tombstone and deletes the bundle in one transaction. Done is
+// applyPurge writes a tombstone and deletes the bundle in one transaction. Done is
 // called when the store has answered; any other code than CodeDurable means
 // that nothing is written and done is not called.
-func (cu *custodian) purge(r bundle.PurgeRecord, id bundle.ID, from *link, done func(error)) Code {
+func (cu *custodian) applyPurge(r bundle.PurgeRecord, id bundle.ID, from *link, done func(error)) Code {
 	if r.Header.Kind == bundle.KindControl {
 		return CodeBad // state, not mail: only a newer one replaces it
 	}
 	slot := cu.idx.find(id)
 	if slot == 0 {
-		if r.Hop.Age >= cu.env.life(r.Header) {
+		if r.Hop.Age >= cu.env.lifetime(r.Header) {
 			return CodeExpired
 		}
 		return cu.purgeUnknown(r, id, from, done)
@@ -62,11 +62,11 @@ func (cu *custodian) purge(r bundle.PurgeRecord, id bundle.ID, from *link, done 
 	e := cu.idx.entry(slot)
 	if from != nil {
 		e.has |= from.bit
-		cu.router.purgeCame(slot, from.peer)
+		cu.router.purgeReceived(slot, from.peer)
 	}
 	switch e.state {
 	case purged, purging:
-		cu.tags.askKept(e)
+		cu.tags.requestKept(e)
 		return CodeDuplicate
 	case expired:
 		return CodeExpired
@@ -79,14 +79,14 @@ func (cu *custodian) purge(r bundle.PurgeRecord, id bundle.ID, from *link, done 
 		}
 	}
 	if from != nil { // or who has overstated the bundle's age would end its tombstone early
-		e.takeAge(cu.env.now, r.Hop.Age)
+		e.lowerAge(cu.env.now, r.Hop.Age)
 	}
 	cu.writeTomb(slot, r, from, g, done)
 	return CodeDurable
 }
 
-// purgeUnknown keeps the record of a bundle that is not here, so that it
-// never comes.
+// purgeUnknown stores the tombstone of an unknown bundle, so that the bundle is never
+// accepted.
 func (cu *custodian) purgeUnknown(r bundle.PurgeRecord, id bundle.ID, from *link, done func(error)) Code {
 	e := cu.idx.newEntry(id, r.Header, 0, r.Hop.Age)
 	if cu.idx.collides(id) {
@@ -99,7 +99,7 @@ func (cu *custodian) purgeUnknown(r bundle.PurgeRecord, id bundle.ID, from *link
 		e.has = from.bit
 	}
 	g := cu.admitTomb()
-	if g.refusal == "" && (cu.idx.len() >= cu.env.lim.Known && !cu.forget() || from != nil && p.bytes+RecordCost > cu.share(cu.idx.relayLimit())) {
+	if g.refusal == "" && (cu.idx.len() >= cu.env.limits.Known && !cu.trimIndex() || from != nil && p.bytes+RecordCost > cu.share(cu.idx.relayLimit())) {
 		g.refusal = DropShare
 	}
 	if g.refusal != "" {
@@ -118,9 +118,9 @@ func (cu *custodian) writeTomb(slot uint32, r bundle.PurgeRecord, from *link, g 
 	e := cu.idx.entry(slot)
 	direct := e.is(flagBack) && !e.is(flagOwn) // its origin is sending it to the archive itself
 	if e.is(flagArchive) {
-		cu.router.unback(slot) // what its origin keeps for the archive is offered by way of the sets
+		cu.router.cancelDirect(slot) // what its origin keeps for the archive is offered by way of the sets
 	}
-	before, seq := e.state, cu.idx.arrive()
+	before, seq := e.state, cu.idx.nextSeq()
 	t := Tombstone{ID: e.id, Record: r, Seq: seq, Stored: e.stored, Deadline: e.deadline}
 	t.Record.Hop.Age = e.age(cu.env.now)
 	t.Kept, t.Back = cu.keeps(e, before) || cu.keepsSpare(e, r.Header, from == nil), e.is(flagBack)
@@ -136,11 +136,11 @@ func (cu *custodian) writeTomb(slot uint32, r bundle.PurgeRecord, from *link, g 
 	if from != nil {
 		teller = from.peer
 	}
-	cu.idx.to(slot, purging)
-	cu.idx.keep(slot, before == held)
+	cu.idx.setState(slot, purging)
+	cu.idx.setKept(slot, before == held)
 	at := cu.idx.ref(slot)
 	cu.idx.commit(func(err error) {
-		cu.idx.landed(seq)
+		cu.idx.settle(seq)
 		if err != nil {
 			cu.unevict(g.victims)
 			cu.purgeFailed(at.slot, before)
@@ -150,34 +150,34 @@ func (cu *custodian) writeTomb(slot uint32, r bundle.PurgeRecord, from *link, g 
 				cu.deliver(at.slot) // its own answer found it purged
 			}
 			if !direct {
-				cu.outbox.tellReaders(at.slot)
+				cu.outbox.offerToArchives(at.slot)
 			}
-			cu.tags.askKept(cu.idx.entry(at.slot))
+			cu.tags.requestKept(cu.idx.entry(at.slot))
 		}
 		done(err)
 	}, ops...)
 }
 
-// tombWritten makes a bundle purged. Whoever did not tell of it is to hear.
+// tombWritten marks a bundle as purged, and forwards the record to all but its sender.
 func (cu *custodian) tombWritten(slot uint32, seq uint64, teller *peer, t Tombstone) {
 	e := cu.idx.entry(slot)
 	if !t.Kept {
-		cu.files.unblob(slot) // a compliance reader needs the leaves too
+		cu.files.release(slot) // a compliance reader needs the leaves too
 	}
-	cu.idx.leave(slot)
-	cu.idx.keep(slot, t.Kept)
-	cu.idx.to(slot, purged)
+	cu.idx.removeFromSet(slot)
+	cu.idx.setKept(slot, t.Kept)
+	cu.idx.setState(slot, purged)
 	e.seq, e.has = seq, cu.links.bitsOf(teller)
 	cu.router.purged(slot, teller)
 	cu.idx.alias(slot)
-	cu.idx.join(slot)
+	cu.idx.addToSet(slot)
 	if t.Back && !e.is(flagBack) { // it was heard of meanwhile
 		cu.idx.commit(func(error) {}, SetTombstone{ID: e.id, Stored: e.stored, Deadline: e.deadline, Spread: true})
 	}
 	cu.env.drop(DropPurged)
 	cu.env.event(Purged{ID: e.id, Key: t.Record.Key})
-	cu.freed()
-	cu.router.spread(slot)
+	cu.retrySoon()
+	cu.router.forward(slot)
 	cu.series.remove(slot) // it joins again as a tombstone
 	cu.joinSeries(slot, t.Record)
 }
@@ -187,14 +187,14 @@ func (cu *custodian) purgeFailed(slot uint32, before state) {
 	cu.env.drop(DropStore)
 	e := cu.idx.entry(slot)
 	onDisk := e.is(flagKept)
-	cu.idx.keep(slot, false)
+	cu.idx.setKept(slot, false)
 	switch {
 	case onDisk: // held, or written while the tombstone was on its way
-		cu.idx.to(slot, held)
-		cu.idx.join(slot)
+		cu.idx.setState(slot, held)
+		cu.idx.addToSet(slot)
 	case before == pending:
 		cu.removeEntry(slot)
 	default:
-		cu.idx.to(slot, before)
+		cu.idx.setState(slot, before)
 	}
 }

@@ -13,15 +13,15 @@ type arrival struct {
 	token Token
 
 	// Of a bundle from a neighbour.
-	link    LinkID // 0 if it was submitted here
-	peer    *peer
-	replica bool // heard on a shared channel, and carried on as one replica
-	pieces  bool // reassembled, so its hash must still be checked
-	mixed   bool // reassembled from more than one source
+	link        LinkID // 0 if it was submitted here
+	peer        *peer
+	replica     bool // heard on a shared channel, and carried on as one replica
+	reassembled bool // reassembled, so its hash must still be checked
+	mixed       bool // reassembled from more than one source
 
 	// Of a submitted bundle.
 	req     uint64
-	opts    SubmitOptions
+	options SubmitOptions
 	dialled bool // the nodes of Options.Near without a link are being dialled
 
 	stale bool // its dependencies changed while it awaited a verdict
@@ -30,7 +30,7 @@ type arrival struct {
 
 func (a *arrival) own() bool { return a.link == 0 }
 
-// receivedBundle takes a whole bundle from a neighbour.
+// receivedBundle passes a bundle that fits one frame to custody.
 func (tr *transfers) receivedBundle(l *link, f bundleFrame, t Token) {
 	if f.Header.Precedence == bundle.Flash {
 		l.receivedFlash()
@@ -42,10 +42,11 @@ func (tr *transfers) receivedBundle(l *link, f bundleFrame, t Token) {
 		tr.links.ack(l.id, f.Num, code)
 		return
 	}
-	tr.custody.proceed(a)
+	tr.custody.accept(a)
 }
 
-// screen refuses cheaply what is known or too old already.
+// screen rejects a bundle by its header if it is known or expired. It returns the code for the
+// sender, and true if rejected.
 func (cu *custodian) screen(l *link, h transferHead) (Code, bool) {
 	slot := cu.idx.find(h.ID)
 	if slot == 0 {
@@ -53,11 +54,11 @@ func (cu *custodian) screen(l *link, h transferHead) (Code, bool) {
 		case cu.idx.collides(h.ID):
 			cu.env.drop(DropCollision)
 			return CodeBad, true
-		case h.Hop.Age >= cu.env.life(h.Header):
+		case h.Hop.Age >= cu.env.lifetime(h.Header):
 			cu.env.drop(DropOld)
 			cu.links.avoid(l.peer, cu.idx.short(h.ID))
 			return CodeExpired, true
-		case h.Header.Kind == bundle.KindControl && cu.waiting(h.ID):
+		case h.Header.Kind == bundle.KindControl && cu.verifying(h.ID):
 			cu.env.drop(DropDuplicate)
 			return CodeLater, true
 		}
@@ -65,21 +66,21 @@ func (cu *custodian) screen(l *link, h transferHead) (Code, bool) {
 	}
 	e := cu.idx.entry(slot)
 	e.has |= l.bit
-	if !cu.router.marked(l, h) {
-		cu.router.heardOf(slot)
+	if !cu.router.isDirect(l, h) {
+		cu.router.seenElsewhere(slot)
 	}
-	cu.stillHeld(l, slot)
+	cu.heldByPeer(l, slot)
 	switch e.state {
 	case refused:
 		if e.wanted() {
 			return 0, false // perhaps there is room now
 		}
 	case purged, purging:
-		if cu.tags.lacksKept(e) {
+		if cu.tags.archiveLacks(e) {
 			return 0, false
 		}
 		e.has &^= l.bit // it does not know
-		cu.outbox.queueFor(l, slot)
+		cu.outbox.push(l, slot)
 		cu.env.drop(DropPurged)
 		return CodePurged, true
 	case superseded:
@@ -91,12 +92,13 @@ func (cu *custodian) screen(l *link, h transferHead) (Code, bool) {
 		return CodeExpired, true
 	}
 	cu.env.drop(DropDuplicate)
-	cu.younger(slot, h.Hop)
+	cu.lowerAge(slot, h.Hop)
 	return CodeDuplicate, true
 }
 
-// proceed passes a new bundle to the judge or to the store.
-func (cu *custodian) proceed(a *arrival) {
+// accept stores a screened bundle, after verification if it is a control object. The sender is
+// answered when the outcome is known.
+func (cu *custodian) accept(a *arrival) {
 	if a.head.Header.Kind != bundle.KindControl {
 		cu.admit(a, Judgement{})
 		return
@@ -125,7 +127,7 @@ func (cu *custodian) admit(a *arrival, v Judgement) {
 		e.set(flagOwn, e.is(flagOwn) || cu.idx.entry(old).is(flagOwn)) // our own, damaged, comes home
 		cu.removeEntry(old)
 	}
-	e.state, e.seq = pending, cu.idx.arrive()
+	e.state, e.seq = pending, cu.idx.nextSeq()
 	ops := cu.deletions(g.victims)
 	cu.evicted(g.victims)
 	slot := cu.addEntry(e)
@@ -138,11 +140,11 @@ func (cu *custodian) admit(a *arrival, v Judgement) {
 	cu.idx.beginWrite(a.head.Size)
 	at := cu.idx.ref(slot)
 	if a.own() {
-		cu.router.sendDirect(slot, a.head.Blob, a.opts.Near, a.dialled)
+		cu.router.sendDirect(slot, a.head.Blob, a.options.Near, a.dialled)
 	} else if l := cu.links.get(a.link); l != nil {
 		cu.router.receiveDirect(slot, l, a.head)
 	}
-	ops = append(ops, PutBundle{Record: rec, Token: a.token, Check: a.pieces})
+	ops = append(ops, PutBundle{Record: rec, Token: a.token, Check: a.reassembled})
 	cu.idx.commit(func(err error) { cu.stored(a, at, g.victims, err) }, ops...)
 }
 
@@ -150,7 +152,7 @@ func (cu *custodian) admit(a *arrival, v Judgement) {
 // since it was screened.
 func (cu *custodian) entryFor(a *arrival, v Judgement) (entry, Code) {
 	h := a.head
-	if slot := cu.idx.find(h.ID); slot != 0 && !cu.idx.entry(slot).wanted() && !cu.tags.lacksKept(cu.idx.entry(slot)) {
+	if slot := cu.idx.find(h.ID); slot != 0 && !cu.idx.entry(slot).wanted() && !cu.tags.archiveLacks(cu.idx.entry(slot)) {
 		return entry{}, CodeDuplicate
 	}
 	if cu.idx.collides(h.ID) {
@@ -161,7 +163,7 @@ func (cu *custodian) entryFor(a *arrival, v Judgement) (entry, Code) {
 	if v.Left > 0 {
 		e.deadline = min(e.deadline, cu.env.now.Add(v.Left).secs())
 	}
-	e.set(flagUrgent, v.Urgent || a.own() && a.opts.Urgent)
+	e.set(flagUrgent, v.Urgent || a.own() && a.options.Urgent)
 	e.set(flagOwn, a.own())
 	e.budget = h.Hop.Budget
 	if a.own() {
@@ -176,15 +178,15 @@ func (cu *custodian) entryFor(a *arrival, v Judgement) (entry, Code) {
 	e.ingress = a.peer.index
 	if l := cu.links.get(a.link); l != nil {
 		e.has = l.bit
-		if cu.router.marked(l, h) {
+		if cu.router.isDirect(l, h) {
 			e.budget = 1 - min(h.Hop.Budget, 1) // the sign is no budget; a reader's copy is one replica
 		}
 		if !l.peerSupports(featureRoute) {
-			e.budget = max(e.budget, cu.router.blobCopies(h.Blob)) // nobody else was invited
+			e.budget = max(e.budget, cu.router.fileBudget(h.Blob)) // nobody else was invited
 		}
 	}
 	if cu.idx.originates(&e) {
-		e.budget = cu.router.firstBudget(h)
+		e.budget = cu.router.coreBudget(h)
 	}
 	return e, CodeDurable
 }
@@ -194,20 +196,19 @@ func (cu *custodian) grantFor(a *arrival, e *entry) grant {
 	if a.own() {
 		return cu.admitOwn(need, e.served())
 	}
-	e.set(flagDemoted, cu.demote(a.peer, e.header, int(e.size)))
+	e.set(flagDemoted, cu.demote(a.peer, e.precedence, int(e.size)))
 	return cu.admitFrom(a.peer, need, e.served(), cu.tags.watched(e.tag))
 }
 
-// refuseForSpace remembers what could not be taken, to ask for it when there
-// is room.
+// refuseForSpace rejects a bundle, and remembers to request it when there is room.
 func (cu *custodian) refuseForSpace(a *arrival, e entry, why Reason) {
 	cu.env.drop(why)
-	if !a.own() && cu.idx.find(e.id) == 0 && cu.idx.len() < cu.env.lim.Known {
+	if !a.own() && cu.idx.find(e.id) == 0 && cu.idx.len() < cu.env.limits.Known {
 		e.state = refused
 		slot := cu.addEntry(e)
-		cu.idx.join(slot)
+		cu.idx.addToSet(slot)
 		cu.joinSeries(slot, a.head.unkeyed())
-		cu.wantNext = min(cu.wantNext, cu.env.now.Add(wantPeriod))
+		cu.retryAt = min(cu.retryAt, cu.env.now.Add(wantPeriod))
 	}
 	cu.refuse(a, CodeNoSpace, ErrFull)
 }
@@ -222,8 +223,8 @@ func (cu *custodian) refuse(a *arrival, code Code, err error) {
 	cu.links.ack(a.link, a.head.Num, code)
 }
 
-// stored is the store's answer. Only now is custody accepted, and only now is
-// the bundle offered to anybody.
+// stored handles the result of a bundle's commit. Only now is custody accepted and the bundle
+// forwarded.
 func (cu *custodian) stored(a *arrival, at ref, victims []uint32, err error) {
 	cu.idx.endWrite(a.head.Size)
 	e := cu.idx.at(at)
@@ -237,14 +238,14 @@ func (cu *custodian) stored(a *arrival, at ref, victims []uint32, err error) {
 	cu.router.stored(at.slot)
 	e.has |= cu.links.bitsOf(a.peer) // the link it came over may have been replaced since
 	if len(victims) > 0 {
-		cu.freed()
+		cu.retrySoon()
 	}
 	if a.own() {
 		cu.env.count.Submitted++
 		cu.env.emit(Reply{a.req, nil})
 	} else {
 		cu.links.ack(a.link, a.head.Num, CodeDurable)
-		cu.accepted(a, e)
+		cu.countAccepted(a, e)
 		if l := cu.links.get(a.link); l != nil {
 			l.resetBackoff()                                      // comparing was of use
 			if e.budget > 1 && cu.idx.scope(e) == routing.Spray { // the giver keeps as many
@@ -253,20 +254,20 @@ func (cu *custodian) stored(a *arrival, at ref, victims []uint32, err error) {
 		}
 	}
 	if e.state != pending {
-		cu.idx.keep(at.slot, e.state == purging) // a purge record came in between and is being written
+		cu.idx.setKept(at.slot, e.state == purging) // a purge record came in between and is being written
 		return
 	}
-	cu.superseding(at.slot)
-	cu.idx.to(at.slot, held)
-	cu.idx.join(at.slot)
+	cu.confirmSupersede(at.slot)
+	cu.idx.setState(at.slot, held)
+	cu.idx.addToSet(at.slot)
 	if cu.joinSeries(at.slot, a.head.unkeyed()); e.state != held {
 		return // a later position is here
 	}
 	if a.head.Blob != nil {
-		cu.files.blobRef(at.slot, *a.head.Blob)
+		cu.files.retain(at.slot, *a.head.Blob)
 	}
 	cu.deliver(at.slot)
-	cu.router.spread(at.slot)
+	cu.router.forward(at.slot)
 }
 
 func (cu *custodian) notStored(a *arrival, at ref, victims []uint32, err error) {
@@ -275,7 +276,7 @@ func (cu *custodian) notStored(a *arrival, at ref, victims []uint32, err error) 
 	if cu.idx.entry(at.slot).state == pending {
 		cu.forgetPending(at.slot)
 	} else {
-		cu.idx.landed(cu.idx.entry(at.slot).seq) // its purge record is being written
+		cu.idx.settle(cu.idx.entry(at.slot).seq) // its purge record is being written
 	}
 	code, reply := CodeFailed, err
 	switch {
@@ -294,22 +295,21 @@ func (cu *custodian) notStored(a *arrival, at ref, victims []uint32, err error) 
 	cu.links.ack(a.link, a.head.Num, code)
 }
 
-// hashFailed decides who is to blame for bytes that are not those announced:
-// nobody, if they came from several neighbours; then they are fetched whole.
+// hashFailed penalises the sender of a payload with the wrong hash. If there were several
+// senders, the transfer restarts instead.
 func (cu *custodian) hashFailed(a *arrival) Code {
 	cu.env.drop(DropHash)
 	if a.mixed {
 		return CodeRestart
 	}
 	if l := cu.links.get(a.link); l != nil {
-		l.blame(DropHash)
+		l.penalize(DropHash)
 		cu.links.avoid(l.peer, cu.idx.short(a.head.ID))
 	}
 	return CodeBad
 }
 
-// deliver announces a bundle whose tag is watched here, and every control
-// object.
+// deliver emits Arrived for a control object, or for a bundle whose tag is watched.
 func (cu *custodian) deliver(slot uint32) {
 	e := cu.idx.entry(slot)
 	here := e.state == held || e.state == purged && e.is(flagKept) && cu.tags.archives(e)
@@ -327,32 +327,31 @@ func (cu *custodian) deliver(slot uint32) {
 	cu.env.event(arrived)
 }
 
-// spread offers or pushes a bundle or tombstone to every neighbour that does
-// not have it, or only to those it is for.
-func (rt *router) spread(slot uint32) {
+// forward passes a newly stored bundle or tombstone on: directly, by spraying or by flooding.
+func (rt *router) forward(slot uint32) {
 	e := rt.idx.entry(slot)
 	if e.is(flagBack) {
-		rt.tellDirect(slot)
+		rt.pushDirect(slot)
 		return
 	}
 	if rt.idx.scope(e) == routing.Spray && e.state != purged {
-		rt.spreadSpray(slot)
+		rt.spray(slot)
 		return
 	}
-	if rt.carries(e) {
+	if rt.hasReplicas(e) {
 		rt.querySoon()
 	}
-	ready := rt.links.readyLinks()
+	ready := rt.links.numReady()
 	for l := range rt.links.ready() {
 		if e.has&l.bit != 0 {
 			continue
 		}
-		rt.spreadOver(l, slot, ready)
+		rt.floodOver(l, slot, ready)
 	}
 }
 
-// readyLinks returns the number of links that are ready.
-func (t *linkTable) readyLinks() (n int) {
+// numReady returns the number of links that are ready.
+func (t *linkTable) numReady() (n int) {
 	for range t.ready() {
 		n++
 	}

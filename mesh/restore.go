@@ -2,10 +2,10 @@ package mesh
 
 import "outrider/mesh/bundle"
 
-// restoreBundle takes a bundle from the store at start. Times are node time,
-// which goes on after a restart; what has expired goes in started.
+// restoreBundle indexes a stored bundle at start. Node time continues across restarts, so its
+// deadline still holds.
 func (cu *custodian) restoreBundle(r Record) {
-	if cu.idx.find(r.ID) != 0 || cu.idx.collides(r.ID) || cu.idx.len() >= cu.env.lim.Known {
+	if cu.idx.find(r.ID) != 0 || cu.idx.collides(r.ID) || cu.idx.len() >= cu.env.limits.Known {
 		cu.env.drop(DropNoSpace) // stays on disk and is found again when there is room
 		return
 	}
@@ -31,25 +31,25 @@ func (cu *custodian) restoreBundle(r Record) {
 		cu.control[meta.Key] = controlHead{slot: slot, number: meta.Number, day: cu.env.now, at: cu.idx.ref(slot)}
 		cu.byEntry[slot] = meta.Key
 	}
-	cu.idx.join(slot)
+	cu.idx.addToSet(slot)
 	cu.joinSeries(slot, bundle.PurgeRecord{Hop: r.Hop, Header: r.Header, PayloadHash: r.PayloadHash})
 	if r.Blob != nil {
-		cu.files.blobRef(slot, *r.Blob)
+		cu.files.retain(slot, *r.Blob)
 		cu.restoreReplicas(slot, r)
 	}
 }
 
-// replicasCounted is the number that a stored blob bundle has whose replicas are counted.
-// The first release writes 0: there every node fetched every blob.
+// replicasCounted is the Meta.Number of a file's bundle whose budget counts replicas. Release
+// 1 wrote 0, because every node fetched every file.
 const replicasCounted = 1
 
-// restoreReplicas lets a blob that came before they were counted go on like a new one.
+// restoreReplicas gives a file stored by release 1 the budget of a new one.
 func (cu *custodian) restoreReplicas(slot uint32, r Record) {
 	e := cu.idx.entry(slot)
-	if r.Meta.Number == replicasCounted || cu.env.cfg.Opsec || cu.env.cfg.Blind {
+	if r.Meta.Number == replicasCounted || cu.env.config.Opsec || cu.env.config.Blind {
 		return
 	}
-	e.budget = max(e.budget, cu.router.blobCopies(r.Blob))
+	e.budget = max(e.budget, cu.router.fileBudget(r.Blob))
 	cu.idx.commit(func(error) {}, SetMeta{e.id, cu.meta(slot)})
 }
 
@@ -70,21 +70,22 @@ func (cu *custodian) restoreControl(e *entry, meta Meta) bool {
 	return true
 }
 
+// restoreTombstone indexes a stored tombstone at start, after all bundles.
 func (cu *custodian) restoreTombstone(t Tombstone) {
 	cu.idx.restoreSeq(t.Seq)
 	slot := cu.idx.find(t.ID)
 	if slot != 0 { // an archived bundle of ours, restored before
-		cu.idx.leave(slot)
+		cu.idx.removeFromSet(slot)
 		e := cu.idx.entry(slot)
 		e.set(flagKept, true)
 		e.set(flagBack, t.Back)
 		e.seq = t.Seq
-		cu.idx.to(slot, purged)
+		cu.idx.setState(slot, purged)
 		cu.idx.alias(slot)
-		cu.idx.join(slot)
+		cu.idx.addToSet(slot)
 		return
 	}
-	if cu.idx.collides(t.ID) || cu.idx.len() >= cu.env.lim.Known {
+	if cu.idx.collides(t.ID) || cu.idx.len() >= cu.env.limits.Known {
 		cu.env.drop(DropNoSpace)
 		return
 	}
@@ -94,7 +95,7 @@ func (cu *custodian) restoreTombstone(t Tombstone) {
 	e.set(flagBack, t.Back)
 	slot = cu.addEntry(e)
 	cu.idx.alias(slot)
-	cu.idx.join(slot)
+	cu.idx.addToSet(slot)
 	cu.joinSeries(slot, t.Record)
 }
 
@@ -110,8 +111,7 @@ func (cu *custodian) restorePeer(id [32]byte) uint16 {
 	return 0
 }
 
-// started ends the restoring. Only now is the time known, and with it what
-// died while the node was off.
+// started ends the restore. Only now is the time known, so it also expires what is overdue.
 func (cu *custodian) started() {
 	cu.began, cu.before = cu.env.now.secs(), cu.idx.lastSeq()
 	cu.series.restored = true

@@ -8,11 +8,10 @@ import (
 	"outrider/mesh/routing"
 )
 
-// A live position with a serial releases the purge keys of the earlier ones of its series.
-// So it is their tombstone: each node that stores it deletes them, and writes and sends
-// nothing else. A purge record is made from the released key only for a neighbour that
-// would not get there by itself: it knows no series, or the newest position is not here
-// to be given to it.
+// A live position with a serial reveals the purge keys of the earlier ones in its series, so
+// it acts as their tombstone: a node that stores it deletes them and sends nothing else. A
+// purge record is made only if a neighbour does not support series, or the newest position is
+// not here to send.
 
 const (
 	// maxReplaced bounds the replaced positions that are remembered, in memory only. One
@@ -117,7 +116,7 @@ func needsPurges(l *link) bool { return l.ready && !l.peerSupports(featureSeries
 func (cu *custodian) joinSeries(slot uint32, r bundle.PurgeRecord) {
 	h := r.Header
 	live := h.Kind == bundle.KindMessage && h.Flags&(bundle.FlagLive|bundle.FlagArchive) == bundle.FlagLive
-	if !live || h.Serial.Number == 0 || cu.idx.entry(slot).size > routing.FloodMax || cu.env.cfg.Blind || cu.series.bySlot[slot] != nil {
+	if !live || h.Serial.Number == 0 || cu.idx.entry(slot).size > routing.FloodMax || cu.env.config.Blind || cu.series.bySlot[slot] != nil {
 		return
 	}
 	for _, old := range cu.series.add(slot, r) {
@@ -146,40 +145,42 @@ func (cu *custodian) replace(slot uint32) {
 		return
 	}
 	if next != 0 && e.is(flagInSet) {
-		cu.router.unback(next) // it has to get to all who have this one
+		cu.router.cancelDirect(next) // it has to get to all who have this one
 	}
 	if e.state == held || e.is(flagOwn) {
-		cu.remove([]Op{DeleteBundle{e.id}})
+		cu.commitDeletions([]Op{DeleteBundle{e.id}})
 	}
-	cu.idx.leave(slot)
-	cu.router.unawait(slot)
+	cu.idx.removeFromSet(slot)
+	cu.router.forget(slot)
 	e.set(flagBack, false)
-	cu.idx.to(slot, superseded)
+	cu.idx.setState(slot, superseded)
 	cu.env.drop(DropSuperseded)
 	cu.series.replaced = append(cu.series.replaced, cu.idx.ref(slot))
-	cu.freed()
+	cu.retrySoon()
 }
 
 func (cu *custodian) purgeReplaced(slot uint32) {
 	p := cu.series.bySlot[slot]
-	if cu.purge(p.record, cu.idx.entry(slot).id, nil, func(error) {}) == CodeDurable {
+	if cu.applyPurge(p.record, cu.idx.entry(slot).id, nil, func(error) {}) == CodeDurable {
 		cu.series.remove(slot)
 	}
 }
 
-// stillHeld takes note that a neighbour has an entry, which may be a replaced position.
-func (cu *custodian) stillHeld(l *link, slot uint32) {
+// heldByPeer handles a neighbour that has an entry. If that is a replaced position, the
+// neighbour gets its successor or a purge record.
+func (cu *custodian) heldByPeer(l *link, slot uint32) {
 	p := cu.series.replacedAt(cu.idx, slot)
 	if p == nil {
 		return
 	}
 	if next := p.successor(cu.idx); next != 0 && !needsPurges(l) {
-		cu.router.heardOf(next)
+		cu.router.seenElsewhere(next)
 		return
 	}
 	cu.purgeReplaced(slot)
 }
 
+// unkeyed returns the bundle's purge record without its key.
 func (h transferHead) unkeyed() bundle.PurgeRecord {
 	return bundle.PurgeRecord{Hop: h.Hop, Header: h.Header, PayloadHash: h.PayloadHash}
 }

@@ -29,7 +29,7 @@ func (rc *reconciler) startSession(l *link) {
 	ls := rc.on(l)
 	rc.dropSession(l)
 	rc.env.count.Sessions++
-	ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+	ls.sessionEnd = rc.env.now.Add(l.timing.stall)
 	f := scopesFrame{Prints: rc.idx.prints()}
 	var snaps [routing.Scopes]*snapshot
 	for s := range ls.decoding {
@@ -40,17 +40,16 @@ func (rc *reconciler) startSession(l *link) {
 	l.send(f)
 }
 
-// endSession closes a reconciliation and says when the next may begin: later
-// each time, as long as none changes anything.
+// endSession closes a session, and backs off before the next.
 func (rc *reconciler) endSession(l *link) {
 	rc.dropSession(l)
 	rc.backOff(l)
-	if !rc.level(l) {
+	if !rc.rootsEqual(l) {
 		rc.recheck(l)
 	}
 }
 
-// backOff lets the next comparison wait: longer each time.
+// backOff postpones the next comparison, and records the roots of this one.
 func (rc *reconciler) backOff(l *link) {
 	rc.on(l).gather.compared = rc.roots(l)
 	l.backOff()
@@ -83,14 +82,14 @@ func (rc *reconciler) closeScope(l *link, s routing.Scope) {
 	rc.endSession(l)
 }
 
-// perFrame is how many things of n bytes go into one counted frame.
+// perFrame returns how many items of n bytes fit into one counted frame.
 func (l *link) perFrame(n int) int { return min(max(l.chunk()/n, 16), maxBatch) }
 
 // receivedScopes begins to stream.
 func (rc *reconciler) receivedScopes(l *link, f scopesFrame) {
 	ls := rc.on(l)
-	if l.decodes() {
-		l.blame(DropUnexpected)
+	if l.isDecoder() {
+		l.penalize(DropUnexpected)
 		return
 	}
 	rc.dropSession(l)
@@ -113,7 +112,7 @@ func (rc *reconciler) receivedScopes(l *link, f scopesFrame) {
 			rc.stream(l, routing.Scope(s), 0, routing.FirstBatch(mine[s].Count, f.Prints[s].Count, l.perFrame(13)))
 		}
 	}
-	ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+	ls.sessionEnd = rc.env.now.Add(l.timing.stall)
 	l.dirty = true
 	l.send(d)
 }
@@ -127,23 +126,23 @@ func (rc *reconciler) stream(l *link, s routing.Scope, start, count int) {
 		rc.list(l, s)
 		return
 	}
-	ls.ctl = append(ls.ctl, symbolsFrame{Scope: s, Start: start, Total: snap.count, Symbols: rc.idx.symbols(snap, start, end)})
+	ls.symbols = append(ls.symbols, symbolsFrame{Scope: s, Start: start, Total: snap.count, Symbols: rc.idx.symbols(snap, start, end)})
 	l.dirty = true
 }
 
 func (rc *reconciler) receivedAsk(l *link, f askFrame) {
 	ls := rc.on(l)
-	if ls.streaming[f.Scope] == nil || len(ls.ctl) > 2*int(routing.Scopes) {
+	if ls.streaming[f.Scope] == nil || len(ls.symbols) > 2*int(routing.Scopes) {
 		rc.env.drop(DropUnexpected)
 		return
 	}
-	ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+	ls.sessionEnd = rc.env.now.Add(l.timing.stall)
 	rc.stream(l, f.Scope, f.Start, f.Count)
 }
 
 func (rc *reconciler) receivedList(l *link, f listFrame) {
-	if l.decodes() {
-		l.blame(DropUnexpected)
+	if l.isDecoder() {
+		l.penalize(DropUnexpected)
 		return
 	}
 	rc.list(l, f.Scope)
@@ -155,12 +154,12 @@ func (rc *reconciler) list(l *link, s routing.Scope) {
 	rc.idx.release(rc.on(l).streaming[s])
 	rc.on(l).streaming[s] = nil
 	rc.env.count.Lists++
-	rc.outbox.addWalk(l, &walk{kind: walkList, scope: s})
+	rc.outbox.addScan(l, &walk{kind: walkList, scope: s})
 }
 
 // receivedDiffer closes the scopes that the streamer found equal.
 func (rc *reconciler) receivedDiffer(l *link, f differFrame) {
-	if !l.decodes() || !rc.inSession(l) {
+	if !l.isDecoder() || !rc.inSession(l) {
 		rc.env.drop(DropUnexpected)
 		return
 	}
@@ -177,21 +176,21 @@ func (rc *reconciler) receivedSymbols(l *link, f symbolsFrame) {
 		rc.env.drop(DropUnexpected)
 		return
 	}
-	rc.on(l).sessionEnd = rc.env.now.Add(l.pace.stall)
+	rc.on(l).sessionEnd = rc.env.now.Add(l.timing.stall)
 	if d.max == 0 {
 		d.max = max(1, routing.SymbolCap(f.Total, d.snap.count, reconcile.MaxSymbols))
 	}
 	if d.snap.broken {
-		rc.giveUp(l, f.Scope)
+		rc.requestList(l, f.Scope)
 		return
 	}
 	end := f.Start + len(f.Symbols)
 	switch err := d.dec.Add(f.Symbols, rc.idx.symbols(d.snap, f.Start, end)); {
 	case errors.Is(err, reconcile.ErrInconsistent):
-		l.blame(DropUnexpected)
-		rc.giveUp(l, f.Scope)
+		l.penalize(DropUnexpected)
+		rc.requestList(l, f.Scope)
 	case err != nil || !d.dec.Done() && end >= d.max:
-		rc.giveUp(l, f.Scope)
+		rc.requestList(l, f.Scope)
 	case d.dec.Done():
 		rc.decoded(l, f.Scope, d.dec)
 	default:
@@ -199,8 +198,8 @@ func (rc *reconciler) receivedSymbols(l *link, f symbolsFrame) {
 	}
 }
 
-// giveUp asks for the plain list. The scope closes with its last offer.
-func (rc *reconciler) giveUp(l *link, s routing.Scope) { l.send(listFrame{s}) }
+// requestList falls back to a plain list. The scope closes with its last OFFER.
+func (rc *reconciler) requestList(l *link, s routing.Scope) { l.send(listFrame{s}) }
 
 // decoded asks for what is only there and queues what is only here.
 func (rc *reconciler) decoded(l *link, s routing.Scope, dec *reconcile.Decoder) {
@@ -214,42 +213,42 @@ func (rc *reconciler) resolve(l *link, remote, local []uint64) (want []uint64) {
 	for _, short := range remote {
 		there[short] = true
 		if slot := rc.idx.lookup(short); slot != 0 {
-			rc.router.differs(l, slot, short)
-			rc.custody.stillHeld(l, slot)
-		} else if !rc.links.avoided(l.peer, short) && rc.ask(l, short) {
+			rc.router.seenInSet(l, slot, short)
+			rc.custody.heldByPeer(l, slot)
+		} else if !rc.links.avoided(l.peer, short) && rc.claim(l, short) {
 			want = append(want, short)
 		}
 	}
 	for _, short := range local {
 		slot := rc.idx.lookup(short)
-		if slot == 0 || rc.underway(l, slot) {
+		if slot == 0 || rc.inTransit(l, slot) {
 			continue // gone since, or there before long
 		}
 		e := rc.idx.entry(slot)
-		if e.state == purged || e.state == held && !there[rc.env.cfg.Salt.Short(e.id, true)] {
+		if e.state == purged || e.state == held && !there[rc.env.config.Salt.Short(e.id, true)] {
 			rc.supply(l, slot)
 		}
 	}
 	return want
 }
 
-// supply gives a neighbour what a comparison found lacking there. Who joins a group on
-// the air compares with all of it at once, and would get a copy from each: there it
-// is offered, unless it is in a hurry.
+// supply sends an entry that a neighbour lacks. A node that joins a wireless group reconciles
+// with all members at once and would get a copy from each, so there it is only offered, unless
+// urgent.
 func (rc *reconciler) supply(l *link, slot uint32) {
 	e := rc.idx.entry(slot)
 	hurry := e.served() >= bundle.Immediate || e.is(flagUrgent) || l.peer.serves(rc.tags.hash(e.tag))
-	if hurry || l.info.Class == cla.LAN || !l.supports(featureGather) || rc.links.readyLinks() <= 2 || rc.outbox.offersFull(l) {
-		rc.outbox.want(l, slot)
+	if hurry || l.info.Class == cla.LAN || !l.supports(featureGather) || rc.links.numReady() <= 2 || rc.outbox.offersFull(l) {
+		rc.outbox.pushMissing(l, slot)
 		return
 	}
 	e.has &^= l.bit
-	rc.outbox.offerLive(l, slot)
+	rc.outbox.offer(l, slot)
 }
 
-// underway reports whether a neighbour has been sent something and has not
+// inTransit reports whether a neighbour has been sent something and has not
 // answered yet.
-func (rc *reconciler) underway(l *link, slot uint32) bool {
+func (rc *reconciler) inTransit(l *link, slot uint32) bool {
 	if rc.idx.entry(slot).has&l.bit == 0 {
 		return false
 	}
@@ -277,7 +276,7 @@ func (rc *reconciler) receivedWant(l *link, f wantFrame) {
 		}
 		switch rc.idx.entry(slot).state {
 		case held, purged, purging:
-			rc.outbox.want(l, slot)
+			rc.outbox.pushMissing(l, slot)
 		default:
 			gone.Shorts = append(gone.Shorts, short)
 		}
@@ -288,14 +287,14 @@ func (rc *reconciler) receivedWant(l *link, f wantFrame) {
 	if f.Last && ls.streaming[f.Scope] != nil {
 		rc.idx.release(ls.streaming[f.Scope])
 		ls.streaming[f.Scope] = nil
-		ls.sessionEnd = rc.env.now.Add(l.pace.stall)
+		ls.sessionEnd = rc.env.now.Add(l.timing.stall)
 	}
 	rc.streamDone(l)
 }
 
 // streamDone ends the streamer's part when no scope is open.
 func (rc *reconciler) streamDone(l *link) {
-	if l.decodes() || !rc.inSession(l) {
+	if l.isDecoder() || !rc.inSession(l) {
 		return
 	}
 	for _, s := range rc.on(l).streaming {
@@ -318,15 +317,15 @@ type reconciler struct {
 	custody  *custodian
 	transfer *transfers
 
-	asked   map[uint64]asking // open requests by short id
-	askedAt Time              // earliest time of the next scan for timeouts
-	formers []former          // the latest first
-	perLink [maxLinks]*syncLink
+	requests map[uint64]asking // open requests by short id
+	scanAt   Time              // earliest time of the next scan for timeouts
+	formers  []former          // the latest first
+	perLink  [maxLinks]*syncLink
 }
 
 // syncLink is the reconciliation with one neighbour.
 type syncLink struct {
-	told       [16]byte // our root as the neighbour knows it
+	sentRoot   [16]byte // our root as the neighbour knows it
 	syncAt     Time     // when to send our root
 	checkAt    Time     // when to compare the roots again
 	sentCursor cursor   // as in our STATE
@@ -336,21 +335,21 @@ type syncLink struct {
 	decoding   [routing.Scopes]*decoding
 	streaming  [routing.Scopes]*snapshot
 	listing    [routing.Scopes]bool // the neighbour is offering the whole scope
-	ctl        []Frame              // SYMBOLS that wait for the send window
+	symbols    []Frame              // SYMBOLS that wait for the send window
 
 	offers    map[uint64][]ref // that await their PICK
 	offerNum  uint64
-	asked     int    // open requests
+	requests  int    // open requests
 	wanted    int    // refused bundles requested in this contact
 	sprayUpto uint64 // the spray cursor to adopt once no request is open
 
-	gather gatherLink
-	turn   turn
+	gather   gatherLink
+	rotation turn
 }
 
 // newReconciler returns a reconciler without links.
 func newReconciler(e *env, links *linkTable, idx *index, tags *served, out *outbox, r *router, c *custodian, t *transfers) *reconciler {
-	return &reconciler{env: e, links: links, idx: idx, tags: tags, outbox: out, router: r, custody: c, transfer: t, asked: map[uint64]asking{}}
+	return &reconciler{env: e, links: links, idx: idx, tags: tags, outbox: out, router: r, custody: c, transfer: t, requests: map[uint64]asking{}}
 }
 
 func (rc *reconciler) on(l *link) *syncLink { return rc.perLink[l.slot] }
@@ -359,42 +358,42 @@ func (rc *reconciler) on(l *link) *syncLink { return rc.perLink[l.slot] }
 // are this node's revocation heads.
 func (rc *reconciler) linkUp(l *link, stored, heads []byte) {
 	p := l.peer
-	if p.known == (cursor{}) {
-		p.known = parseCursor(stored)
-		p.saved = p.known
+	if p.cursor == (cursor{}) {
+		p.cursor = parseCursor(stored)
+		p.savedCursor = p.cursor
 	}
 	ls := &syncLink{
-		told: rc.idx.currentRoot(), sentCursor: p.known, sentSeq: rc.idx.settledSeq(),
+		sentRoot: rc.idx.currentRoot(), sentCursor: p.cursor, sentSeq: rc.idx.settledSeq(),
 		syncAt: never, checkAt: never, sessionEnd: never, offers: map[uint64][]ref{},
-		gather: gatherLink{toldFull: rc.idx.freeKiB() == 0}, turn: turn{said: rc.env.terms, by: never},
+		gather: gatherLink{toldFull: rc.idx.freeKiB() == 0}, rotation: turn{announced: rc.env.generation, deadline: never},
 	}
 	rc.perLink[l.slot] = ls
 	l.send(stateFrame{
 		Min: protocolMin, Max: protocolMax, Heads: heads, Features: rc.env.features(),
-		Generation: rc.env.cfg.Generation, Mark: rc.env.terms.mark,
-		Epoch: rc.env.cfg.Epoch, Seq: ls.sentSeq, Root: ls.told, FreeKiB: rc.idx.freeKiB(), AckEvery: l.pace.ackEvery,
-		KnownEpoch: p.known.epoch, KnownSeq: p.known.seq, KnownSpray: p.known.spray,
-		KnownTags: tagsDigest(rc.env.cfg.Salt, p.tags, p.allTags, p.archive),
+		Generation: rc.env.config.Generation, Mark: rc.env.generation.mark,
+		Epoch: rc.env.config.Epoch, Seq: ls.sentSeq, Root: ls.sentRoot, FreeKiB: rc.idx.freeKiB(), AckEvery: l.timing.ackEvery,
+		KnownEpoch: p.cursor.epoch, KnownSeq: p.cursor.seq, KnownSpray: p.cursor.spray,
+		KnownTags: tagsDigest(rc.env.config.Salt, p.tags, p.allTags, p.archive),
 	})
 }
 
 // linkReady starts reconciling after the neighbour's STATE. It returns false if it had to hang up.
 func (rc *reconciler) linkReady(l *link) bool {
-	if p := l.peer; p.known.epoch != l.remote.Epoch { // its store is a new one
-		p.known = cursor{epoch: l.remote.Epoch}
+	if p := l.peer; p.cursor.epoch != l.remote.Epoch { // its store is a new one
+		p.cursor = cursor{epoch: l.remote.Epoch}
 		p.clearAvoided()
 	}
-	if !rc.receivedTerms(l) {
+	if !rc.checkGeneration(l) {
 		return false
 	}
 	rc.beginContact(l)
-	rc.walkSpray(l)
+	rc.scanSprayed(l)
 	return true
 }
 
 // linkDown ends a link's session, and moves its open requests to other neighbours.
 func (rc *reconciler) linkDown(l *link) {
-	rc.unask(l)
+	rc.reassignAll(l)
 	rc.dropSession(l)
 	rc.perLink[l.slot] = nil
 }
@@ -402,7 +401,7 @@ func (rc *reconciler) linkDown(l *link) {
 // linkAlarm returns when the earliest timer of a link is due.
 func (rc *reconciler) linkAlarm(l *link) Time {
 	ls := rc.on(l)
-	return min(ls.syncAt, ls.checkAt, ls.sessionEnd, ls.turn.by)
+	return min(ls.syncAt, ls.checkAt, ls.sessionEnd, ls.rotation.deadline)
 }
 
 // wakeLink runs the timers of a link that are due.
@@ -412,13 +411,13 @@ func (rc *reconciler) wakeLink(l *link) {
 		rc.endSession(l)
 	}
 	if rc.env.now >= ls.syncAt {
-		rc.tellRoot(l)
+		rc.sendRoot(l)
 	}
 	if rc.env.now >= ls.checkAt {
 		ls.checkAt = never
 		rc.compare(l)
 	}
-	if rc.env.now >= ls.turn.by {
+	if rc.env.now >= ls.rotation.deadline {
 		l.hangup("neighbour stays at another generation of the network secret") // the next contact hands it over
 	}
 }
@@ -427,10 +426,10 @@ func (rc *reconciler) wakeLink(l *link) {
 // Open requests stop counting when the neighbour falls silent, since it may have dropped them.
 func (rc *reconciler) quiet(l *link) bool {
 	ls := rc.on(l)
-	if ls.asked > 0 && rc.env.now < l.lastHeard().Add(4*l.pace.settle) {
+	if ls.requests > 0 && rc.env.now < l.lastHeard().Add(4*l.timing.settle) {
 		return false
 	}
-	return len(ls.ctl) == 0 && len(ls.offers) == 0 && rc.outbox.empty(l) && rc.transfer.idle(l)
+	return len(ls.symbols) == 0 && len(ls.offers) == 0 && rc.outbox.empty(l) && rc.transfer.idle(l)
 }
 
 // scheduleRoots plans to send this node's root to all neighbours if the sets have changed.
@@ -439,14 +438,14 @@ func (rc *reconciler) scheduleRoots() {
 		return
 	}
 	for l := range rc.links.ready() {
-		if rc.on(l).syncAt == never && rc.idx.currentRoot() != rc.on(l).told {
-			rc.on(l).syncAt = max(rc.env.now.Add(l.pace.settle), rc.on(l).gather.rests).Add(rc.yields(l))
+		if rc.on(l).syncAt == never && rc.idx.currentRoot() != rc.on(l).sentRoot {
+			rc.on(l).syncAt = max(rc.env.now.Add(l.timing.settle), rc.on(l).gather.rests).Add(rc.turnDelay(l))
 		}
 	}
 }
 
 // recheck schedules a comparison with one neighbour.
-func (rc *reconciler) recheck(l *link) { rc.checkIn(l, l.pace.settle) }
+func (rc *reconciler) recheck(l *link) { rc.checkIn(l, l.timing.settle) }
 
 // recheckAll schedules a comparison with every neighbour.
 func (rc *reconciler) recheckAll() {
@@ -467,19 +466,19 @@ func (rc *reconciler) offered(l *link, at ref) bool {
 
 // expireRequests checks all requests for timeouts now.
 func (rc *reconciler) expireRequests() {
-	rc.askedAt = rc.env.now
-	rc.unaskLate()
+	rc.scanAt = rc.env.now
+	rc.reassignLate()
 }
 
 // requestAgain requests ids from the neighbours whose sets differ. It does not wait for a
 // comparison, because fruitless ones have made both ends back off.
 func (rc *reconciler) requestAgain(shorts []uint64) {
 	for l := range rc.links.ready() {
-		if !l.agrees() || rc.level(l) {
+		if !l.sameGeneration() || rc.rootsEqual(l) {
 			continue
 		}
 		l.peer.clearAvoided()
-		want := slices.DeleteFunc(slices.Clone(shorts), func(short uint64) bool { return !rc.ask(l, short) })
+		want := slices.DeleteFunc(slices.Clone(shorts), func(short uint64) bool { return !rc.claim(l, short) })
 		for part := range slices.Chunk(want, maxShorts) {
 			l.send(wantFrame{Shorts: part})
 		}

@@ -7,7 +7,7 @@ import (
 
 const (
 	keptSymbols = 4096 // symbols kept up to date for each scope: 96 KiB
-	maxChanges  = 4096 // changes a running reconciliation bears with
+	maxChanges  = 4096 // changes that a snapshot tolerates
 )
 
 // sets holds the reconciled scopes. The sketches are in step with the index:
@@ -49,9 +49,8 @@ func (s *sets) change(scope routing.Scope, short uint64, delta int8) {
 	}
 }
 
-// addPending makes snapshots count what is just being written as held: it is
-// here and need not come again. Should the write fail, a later comparison
-// finds it.
+// addPending adds the bundles that are being written to snapshots, so that they are not sent
+// again. If a write fails, a later reconciliation finds the gap.
 func (x *index) addPending(snaps *[routing.Scopes]*snapshot) {
 	if x.writing == 0 {
 		return
@@ -77,9 +76,8 @@ func (x *index) symbols(n *snapshot, from, to int) []reconcile.Symbol {
 	return sk.Range(from, to, n.since)
 }
 
-// join puts an entry into its scope's set, leave takes it out. They must be
-// called around every change of what the set says of it.
-func (x *index) join(slot uint32) {
+// addToSet adds an entry to its scope's set, unless it is sprayed or in direct delivery.
+func (x *index) addToSet(slot uint32) {
 	e := x.entry(slot)
 	scope := x.scope(e)
 	if scope >= routing.Scopes || e.is(flagInSet|flagBack) {
@@ -90,7 +88,9 @@ func (x *index) join(slot uint32) {
 	x.rootStale = true
 }
 
-func (x *index) leave(slot uint32) {
+// removeFromSet removes an entry from its set. Call it before any change to the entry's short
+// id or scope.
+func (x *index) removeFromSet(slot uint32) {
 	e := x.entry(slot)
 	if !e.is(flagInSet) {
 		return

@@ -56,7 +56,7 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 // Served lists the tags that are delivered here, those too that neighbours are
 // not told of.
 func (s *Shell) Served() (tags []identity.Tag) {
-	s.look(func(m *Machine, _ Time) { tags = m.tags.list() })
+	s.look(func(m *Machine, _ Time) { tags = m.tags.tags() })
 	return tags
 }
 

@@ -2,8 +2,8 @@ package mesh
 
 import "outrider/mesh/cla"
 
-// Hauled says whether a link repairs losses by itself now, and lets all else pass
-// the leaves that wait in it.
+// Hauled reports whether a link's transport now retransmits by itself and lets other frames
+// overtake queued leaves.
 type Hauled struct {
 	Link LinkID
 	On   bool
@@ -11,8 +11,8 @@ type Hauled struct {
 
 func (Hauled) input() {}
 
-// hauledPieces may be in flight on such a link: one that lacks a packet holds up
-// the answers to those after it.
+// hauledPieces may be in flight on a transport that retransmits, where one lost packet delays
+// the credit for later pieces.
 const hauledPieces = 7
 
 // hauler returns the link if it hauls now, and keeps the machine informed.

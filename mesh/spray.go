@@ -11,28 +11,28 @@ import (
 )
 
 const (
-	spreadGap = 100 * time.Millisecond // between two looks at all that is carried
-	pathTrust = 10 * time.Minute       // that a copy waits for who is said to read it or to know the way
+	spreadGap = 100 * time.Millisecond // between two scans of the carried bundles
+	pathTrust = 10 * time.Minute       // for which a replica waits for a claimed recipient or path
 )
 
-// copies is the replica budget of so many bytes that are written here now.
-func (rt *router) copies(size uint64) uint8 {
+// budget returns the initial replica budget for a payload of the given size.
+func (rt *router) budget(size uint64) uint8 {
 	around := 0
 	for _, p := range rt.links.others() {
 		around += int(p.together.Lead(rt.env.now.secs()))
 	}
-	if routing.Lonely(rt.links.readyLinks(), around) {
+	if routing.Lonely(rt.links.numReady(), around) {
 		return routing.LonelyCopies(int(min(size, 1<<30)))
 	}
 	return routing.Copies(int(min(size, 1<<30)))
 }
 
-// addReplicas raises a budget, as far as it can count.
+// addReplicas raises the replica budget, saturating at 255.
 func (e *entry) addReplicas(n uint8) { e.budget += min(n, ^e.budget) }
 
-// spreadSpray offers a large bundle to every neighbour that may get a
-// replica, and looks for its reader if none of them is it.
-func (rt *router) spreadSpray(slot uint32) {
+// spray offers a large bundle to each neighbour that may get a replica, and starts looking for
+// its recipient.
+func (rt *router) spray(slot uint32) {
 	e := rt.idx.entry(slot)
 	rt.querySoon() // first: copies wait for it
 	for l := range rt.links.ready() {
@@ -44,16 +44,15 @@ func (rt *router) spreadSpray(slot uint32) {
 			continue
 		}
 		if st.Reads && e.served() >= bundle.Immediate {
-			rt.outbox.queueFor(l, slot)
+			rt.outbox.push(l, slot)
 		} else {
-			rt.outbox.offerLive(l, slot)
+			rt.outbox.offer(l, slot)
 		}
 	}
 }
 
-// reserve takes a replica out of the budget, on disk, before it is sent:
-// after a crash there may be a replica too few or a bundle
-// twice, but never a replica too many and never none.
+// reserve lowers a bundle's budget on disk before a replica is sent. A crash can then lose a
+// replica, but never add one or lose the bundle.
 func (tr *transfers) reserve(l *link, o *outgoing, e *entry) {
 	ls := tr.on(l)
 	give, keep, ok := routing.Split(e.budget, tr.router.standing(l, e))
@@ -68,16 +67,16 @@ func (tr *transfers) reserve(l *link, o *outgoing, e *entry) {
 	}
 	e.budget = keep
 	o.spray = true
-	ls.pledged++
-	tr.idx.commit(func(err error) { tr.pledged(l, o, err) }, SetMeta{e.id, tr.idx.meta(o.at.slot)})
+	ls.reserving++
+	tr.idx.commit(func(err error) { tr.reserved(l, o, err) }, SetMeta{e.id, tr.idx.meta(o.at.slot)})
 }
 
-func (tr *transfers) pledged(l *link, o *outgoing, err error) {
+func (tr *transfers) reserved(l *link, o *outgoing, err error) {
 	if tr.links.get(l.id) != l { // the link has ended, and its slot may be in use again
 		tr.refund(o)
 		return
 	}
-	tr.on(l).pledged--
+	tr.on(l).reserving--
 	l.dirty = true
 	if err != nil {
 		if e := tr.idx.at(o.at); e != nil {
@@ -100,77 +99,77 @@ func (tr *transfers) refund(o *outgoing) {
 	tr.idx.commit(func(error) {}, SetMeta{e.id, tr.idx.meta(o.at.slot)})
 }
 
-// await lets copies go at a time, whatever else lets some go before.
+// await schedules an offer of waiting replicas that earlier offers do not cancel.
 func (q *queryTable) await(at Time) {
 	q.waits = max(q.waits, at)
 	q.spread = min(q.spread, at)
 }
 
-// carries reports whether there are replicas of a bundle here to give away.
-func (rt *router) carries(e *entry) bool { return e.budget > 0 && rt.travels(e) }
+// hasReplicas reports whether this node has replicas of a bundle to give away.
+func (rt *router) hasReplicas(e *entry) bool { return e.budget > 0 && rt.isRouted(e) }
 
-// travels reports whether a bundle, or the leaves it names, goes to a few only.
-func (rt *router) travels(e *entry) bool {
-	return e.state == held && !e.is(flagBack) && !rt.env.cfg.Opsec && (rt.idx.scope(e) == routing.Spray || e.kind == uint8(bundle.KindBlob))
+// isRouted reports whether a bundle, or its file, goes to selected neighbours only.
+func (rt *router) isRouted(e *entry) bool {
+	return e.state == held && !e.is(flagBack) && !rt.env.config.Opsec && (rt.idx.scope(e) == routing.Spray || e.kind == uint8(bundle.KindBlob))
 }
 
-// spreadSoon lets copies go that waited for an answer.
-func (rt *router) spreadSoon() {
+// spraySoon schedules an offer of the waiting replicas.
+func (rt *router) spraySoon() {
 	q := &rt.queries
 	q.spread = min(q.spread, max(rt.env.now, q.spreadAt.Add(spreadGap)))
 }
 
-// spreadCopies offers every neighbour what it may have now.
-func (rt *router) spreadCopies() {
+// sprayAll offers each neighbour the replicas that it may get now.
+func (rt *router) sprayAll() {
 	q := &rt.queries
 	q.spread, q.spreadAt = never, rt.env.now
 	if rt.env.now < q.waits {
 		q.spread = q.waits
 	}
 	for l := range rt.links.all() {
-		rt.outbox.offerReaders(l)
+		rt.outbox.offerRouted(l)
 	}
 	rt.inviteAll()
 }
 
-// standing is what is known of a neighbour that may get a copy.
+// standing rates a neighbour as the next holder of a replica.
 func (rt *router) standing(l *link, e *entry) routing.Standing {
 	hash := rt.tags.hash(e.tag)
-	s := routing.Standing{Reads: l.peer.serves(hash), OnPath: rt.queries.way(rt.env.now, e) == l.id, Stuck: rt.freeCopy(l, e)}
+	s := routing.Standing{Reads: l.peer.serves(hash), OnPath: rt.queries.nextHop(rt.env.now, e) == l.id, Stuck: rt.freeCopy(l, e)}
 	if s.Reads || s.OnPath || e.budget == 0 {
 		return s
 	}
 	if !l.supports(featureRoute) {
 		return s // as between nodes of the first release: to whoever is met
 	}
-	s.Alone = rt.alone(e)
+	s.Alone = rt.isOnlyCopy(e)
 	s.With = l.peer.together.Lead(rt.env.now.secs())
 	// What is dear to find out is left out where it would change nothing.
 	if s.Peer = rt.on(l).leads[hash]; s.Peer > 0 {
 		s.Own = rt.leadTo(hash)
 	}
 	if _, _, ok := routing.Split(e.budget, s); ok {
-		s.Wait = rt.awaits(e)
+		s.Wait = rt.shouldWait(e)
 	}
 	return s
 }
 
-// alone reports whether a bundle was written here and no other node has a copy. Of a
-// file, who has taken the bundle has no leaves yet.
-func (rt *router) alone(e *entry) bool {
+// isOnlyCopy reports whether no other node has a copy of this node's bundle. For a file only
+// the leaves count.
+func (rt *router) isOnlyCopy(e *entry) bool {
 	if !e.is(flagOwn) || e.kind != uint8(bundle.KindBlob) {
 		return e.is(flagOwn) && e.replicas == 0
 	}
 	d := rt.files.descriptor(rt.idx.find(e.id))
-	return d != nil && e.budget >= rt.blobCopies(d)
+	return d != nil && e.budget >= rt.fileBudget(d)
 }
 
-// awaits reports whether a copy should wait: for the answer to a query that was sent or
-// goes in a moment, or since a neighbour reads it or knows the way. Who only says so
-// cannot hold it up for long.
-func (rt *router) awaits(e *entry) bool {
+// shouldWait reports whether a replica should wait for a pending query, or for a neighbour
+// that claims to be its recipient or on the path. A false claim delays it by pathTrust at
+// most.
+func (rt *router) shouldWait(e *entry) bool {
 	q := &rt.queries
-	known := q.way(rt.env.now, e) != 0
+	known := q.nextHop(rt.env.now, e) != 0
 	switch {
 	case q.askedLately(rt.env.now, flowOf(e)):
 		if rt.env.now < q.asked[flowOf(e)].at.Add(rt.queryWait()) {
@@ -179,20 +178,20 @@ func (rt *router) awaits(e *entry) bool {
 	case !known && q.next <= rt.env.now.Add(queryDelay):
 		return true
 	}
-	return rt.env.now.secs()-e.stored < uint32(pathTrust/time.Second) && (known || rt.readByPeer(e))
+	return rt.env.now.secs()-e.stored < uint32(pathTrust/time.Second) && (known || rt.neighbourIsRecipient(e))
 }
 
-// stuck reports whether a bundle does not get to a reader who is in reach.
+// stuck reports whether a bundle fails to reach a reachable recipient.
 func (rt *router) stuck(e *entry) bool {
 	return lately(rt.queries.stuck, errandOf(e), rt.env.now, stuckLife)
 }
 
-func (rt *router) readByPeer(e *entry) bool {
+func (rt *router) neighbourIsRecipient(e *entry) bool {
 	hash := rt.tags.hash(e.tag)
 	for l := range rt.links.ready() {
 		// A node that takes everything may be a gateway without a recipient, and the bundle's
 		// source serves the tag as its author.
-		if !l.peer.allTags && (e.ingress == 0 || l.peer.index != e.ingress) && l.peer.serves(hash) && !rt.writes(l.peer, hash) {
+		if !l.peer.allTags && (e.ingress == 0 || l.peer.index != e.ingress) && l.peer.serves(hash) && !rt.isAuthor(l.peer, hash) {
 			return true
 		}
 	}
@@ -230,7 +229,7 @@ func (rt *router) beginStep() { clear(rt.near) }
 
 // linkUp creates the state of a new link.
 func (rt *router) linkUp(l *link) {
-	rt.perLink[l.slot] = &carryLink{asked: map[uint32]Time{}, leads: map[uint32]routing.Lead{}, invited: map[ref]invitation{}, here: map[ref]bool{}}
+	rt.perLink[l.slot] = &carryLink{asked: map[uint32]Time{}, leads: map[uint32]routing.Lead{}, invited: map[ref]invitation{}, accepted: map[ref]bool{}}
 }
 
 // linkReady sends what waited for the neighbour, and schedules path queries.
@@ -249,7 +248,7 @@ func (rt *router) linkDown(l *link) {
 // tagsAdded offers a neighbour the bundles for its tags, and forwards the open queries that
 // it may be able to answer.
 func (rt *router) tagsAdded(l *link) {
-	rt.outbox.offerReaders(l)
+	rt.outbox.offerRouted(l)
 	for _, f := range rt.queries.openFor(rt.env.now, l.peer) {
 		l.send(f)
 	}
@@ -278,10 +277,10 @@ func (rt *router) nextAlarm() Time { return min(rt.queries.next, rt.queries.spre
 // wake sends the path queries and replicas that are due.
 func (rt *router) wake() {
 	if rt.env.now >= rt.queries.next {
-		rt.askPaths()
+		rt.sendQueries()
 	}
 	if rt.env.now >= rt.queries.spread {
-		rt.spreadCopies()
+		rt.sprayAll()
 	}
 }
 
@@ -289,7 +288,7 @@ func (rt *router) wake() {
 // neighbour that sent the purge record, or nil.
 func (rt *router) purged(slot uint32, from *peer) {
 	e := rt.idx.entry(slot)
-	rt.purgedBack(slot, from)
+	rt.directPurged(slot, from)
 	rt.forgetAuthor(e)
 	delete(rt.queries.heard, errandOf(e))
 }
@@ -311,25 +310,25 @@ func (rt *router) replicasShared(l *link, at ref) {
 
 // FileFetched accepts the invitation for which a file was downloaded.
 func (rt *router) FileFetched(l *link, slot uint32) {
-	rt.on(l).here[rt.idx.ref(slot)] = true
+	rt.on(l).accepted[rt.idx.ref(slot)] = true
 	l.send(carryFrame{rt.idx.entry(slot).id, carryHere})
 }
 
 // FileComplete starts routing a file that can now be passed on.
 func (rt *router) FileComplete(slot uint32) {
 	e := rt.idx.entry(slot)
-	if rt.carries(e) {
+	if rt.hasReplicas(e) {
 		rt.querySoon()
 	}
 	if rt.stuck(e) || len(rt.upstream) > 0 {
-		rt.spreadSoon()
+		rt.spraySoon()
 	}
 }
 
 // FileRescheduled ends the direct delivery of a file that a schedule now restricts.
 func (rt *router) FileRescheduled(slot uint32, restricted bool) {
 	if restricted && rt.direct.bySlot[slot] != nil {
-		rt.release(slot)
+		rt.fallBack(slot)
 	}
 }
 
@@ -339,22 +338,22 @@ func (rt *router) ScheduleApplied() { rt.querySoon() }
 // setUpstream names the neighbours that are gateways or lead to one.
 func (rt *router) setUpstream(peers []identity.NodeID) {
 	rt.upstream = peers
-	rt.spreadSoon()
+	rt.spraySoon()
 }
 
 // sendDirect starts the direct delivery of a submitted bundle, if all of its recipients' nodes
 // are linked or being dialled.
 func (rt *router) sendDirect(slot uint32, file *blob.Descriptor, nodes []identity.NodeID, dialled bool) {
 	e := rt.idx.entry(slot)
-	if !rt.mayGoDirect(e) || len(nodes) == 0 || rt.files.ruled(file) {
+	if !rt.mayGoDirect(e) || len(nodes) == 0 || rt.files.scheduled(file) {
 		return
 	}
 	d, wait := &direct{at: rt.idx.ref(slot)}, lanWait
 	for _, id := range nodes {
-		if id == rt.env.cfg.Self {
+		if id == rt.env.config.Self {
 			continue
 		}
-		l := rt.links.linkTo(id)
+		l := rt.links.to(id)
 		if l == nil && !dialled || l != nil && !takesDirect(l) {
 			return
 		}
@@ -363,20 +362,20 @@ func (rt *router) sendDirect(slot uint32, file *blob.Descriptor, nodes []identit
 		}
 		d.ends = append(d.ends, directEnd{node: id})
 	}
-	if !e.is(flagArchive) || rt.archivedBy(e, d) {
+	if !e.is(flagArchive) || rt.reachesArchive(e, d) {
 		rt.beginDirect(d, wait)
 	}
 }
 
 // receiveDirect withholds a received bundle from other neighbours if its sender does.
 func (rt *router) receiveDirect(slot uint32, l *link, h transferHead) {
-	if rt.mayGoDirect(rt.idx.entry(slot)) && rt.marked(l, h) {
+	if rt.mayGoDirect(rt.idx.entry(slot)) && rt.isDirect(l, h) {
 		rt.beginDirect(&direct{at: rt.idx.ref(slot), ends: []directEnd{{node: l.peer.id, sent: true, has: true}}}, farWait+giverFirst)
 	}
 }
 
 func (rt *router) mayGoDirect(e *entry) bool {
-	return !rt.env.cfg.Opsec && e.kind != uint8(bundle.KindControl) && len(rt.direct.bySlot) < maxDirect
+	return !rt.env.config.Opsec && e.kind != uint8(bundle.KindControl) && len(rt.direct.bySlot) < maxDirect
 }
 
 func (rt *router) beginDirect(d *direct, wait time.Duration) {
@@ -393,7 +392,7 @@ func (rt *router) stored(slot uint32) {
 	if d := rt.direct.bySlot[slot]; d != nil && e.state == pending {
 		d.seq = e.seq
 	} else {
-		rt.idx.landed(e.seq)
+		rt.idx.settle(e.seq)
 	}
 }
 

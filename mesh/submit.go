@@ -9,34 +9,34 @@ import (
 	"outrider/mesh/routing"
 )
 
-// submitted takes a bundle made on this node.
-func (cu *custodian) submitted(a *arrival) {
+// submit stores a bundle made on this node, and replies to its request.
+func (cu *custodian) submit(a *arrival) {
 	a.peer = cu.links.peer(0)
 	if err := cu.acceptable(a); err != nil {
 		cu.env.free(a.token)
 		cu.env.emit(Reply{a.req, err})
 		return
 	}
-	if cu.idx.scope(&entry{header: a.head.Header.Precedence, kind: kindByte(a.head.Header.Kind), size: uint32(a.head.Size)}) == routing.Spray {
-		a.head.Hop.Budget = min(a.opts.Budget, bundle.MaxBudget)
+	if cu.idx.scope(&entry{precedence: a.head.Header.Precedence, kind: kindByte(a.head.Header.Kind), size: uint32(a.head.Size)}) == routing.Spray {
+		a.head.Hop.Budget = min(a.options.Budget, bundle.MaxBudget)
 		if a.head.Hop.Budget == 0 {
-			a.head.Hop.Budget = cu.router.copies(uint64(a.head.Size))
+			a.head.Hop.Budget = cu.router.budget(uint64(a.head.Size))
 		}
 	}
 	if a.head.Blob != nil {
-		if a.head.Hop.Budget = 0; !cu.env.cfg.Opsec {
-			a.head.Hop.Budget = cu.router.copies(a.head.Blob.Length)
+		if a.head.Hop.Budget = 0; !cu.env.config.Opsec {
+			a.head.Hop.Budget = cu.router.budget(a.head.Blob.Length)
 		}
 	}
-	cu.proceed(a)
+	cu.accept(a)
 }
 
 func (cu *custodian) acceptable(a *arrival) error {
 	h := a.head
 	switch {
-	case h.Header.Kind != bundle.KindControl && h.Header.Lifetime > cu.env.lim.Ceiling:
+	case h.Header.Kind != bundle.KindControl && h.Header.Lifetime > cu.env.limits.Ceiling:
 		return ErrLifetime
-	case h.Hop.Age >= cu.env.life(h.Header):
+	case h.Hop.Age >= cu.env.lifetime(h.Header):
 		return ErrLifetime
 	case cu.idx.collides(h.ID):
 		cu.env.drop(DropCollision)
@@ -48,8 +48,8 @@ func (cu *custodian) acceptable(a *arrival) error {
 	return nil
 }
 
-// consumedAsked marks bundles as handed over: they are not announced again.
-func (cu *custodian) consumedAsked(req uint64, ids []bundle.ID) {
+// consume marks bundles as delivered, so that Arrived is not repeated.
+func (cu *custodian) consume(req uint64, ids []bundle.ID) {
 	var ops []Op
 	var marked []ref
 	control := false
@@ -69,7 +69,7 @@ func (cu *custodian) consumedAsked(req uint64, ids []bundle.ID) {
 		ops = append(ops, SetMeta{id, cu.meta(slot)})
 	}
 	if control {
-		cu.rejudge() // what waited for this object may be judged now
+		cu.retryDeferred() // what waited for this object may be judged now
 	}
 	if len(ops) == 0 {
 		cu.env.emit(Reply{req, nil})
@@ -85,10 +85,11 @@ func (cu *custodian) consumedAsked(req uint64, ids []bundle.ID) {
 	}, ops...)
 }
 
+// The ways in which a tag is watched, as bits.
 const (
-	watchLoud    = 1 // told to neighbours
-	watchQuiet   = 2 // watched only here
-	watchArchive = 4 // of a compliance reader: kept although purged
+	watchLoud    = 1 // advertised to neighbours
+	watchQuiet   = 2 // not advertised
+	watchArchive = 4 // of an archive user: kept although purged
 )
 
 // A served holds the tags that this node delivers, and what each neighbour knows of them.
@@ -98,7 +99,7 @@ type served struct {
 	idx   *index
 
 	modes   map[identity.Tag]uint8
-	told    []uint32 // the advertised hashes, ascending
+	hashes  []uint32 // the advertised hashes, ascending
 	all     bool     // neighbours are asked for everything
 	archive bool     // some tags are an archive user's
 	version uint64   // of the advertisement; 0 if there never was one
@@ -109,7 +110,7 @@ type served struct {
 // newServed returns a list without tags.
 func newServed(e *env, links *linkTable, idx *index) *served {
 	w := &served{env: e, links: links, idx: idx, modes: map[identity.Tag]uint8{}}
-	if e.cfg.ReadsAll {
+	if e.config.ReadsAll {
 		w.all, w.version = true, 1
 	}
 	return w
@@ -120,25 +121,25 @@ func (w *served) watched(t identity.Tag) bool { return w.modes[t] != 0 }
 
 // hash returns a tag as it is advertised: the upper half of its SipHash-2-4 under the
 // network's salt.
-func (w *served) hash(t identity.Tag) uint32 { return uint32(w.env.cfg.Salt.Hash(t[:]) >> 32) }
+func (w *served) hash(t identity.Tag) uint32 { return uint32(w.env.config.Salt.Hash(t[:]) >> 32) }
 
 // watched changes the tags that are delivered here, and delivers what waited for them.
 func (m *Machine) watched(in Watched) {
 	if in.Archive {
-		m.tags.watchedArchive(in.Add)
+		m.tags.addArchive(in.Add)
 		m.custody.deliverKept()
 		return
 	}
 	first := m.tags.update(in.Add, in.Remove, in.Quiet)
 	m.custody.deliverTags(in.Add, first)
-	if !in.Quiet && !m.env.cfg.Opsec {
-		m.tags.retell()
+	if !in.Quiet && !m.env.config.Opsec {
+		m.tags.advertise()
 	}
 }
 
-// retell works out what neighbours are to know of the served tags. A set too
-// large to tell is told as "everything", which costs bytes and loses nothing.
-func (w *served) retell() {
+// advertise recomputes the advertisement and sends any change to all neighbours. Too many tags
+// are advertised as "everything", which costs bandwidth but loses nothing.
+func (w *served) advertise() {
 	var hashes []uint32
 	for t, kind := range w.modes { // order does not matter: sorted below
 		if kind&watchLoud != 0 {
@@ -147,32 +148,32 @@ func (w *served) retell() {
 	}
 	slices.Sort(hashes)
 	hashes = slices.Compact(hashes)
-	all := w.env.cfg.ReadsAll || len(hashes) > reconcile.MaxRice
+	all := w.env.config.ReadsAll || len(hashes) > reconcile.MaxRice
 	if all {
 		hashes = nil
 	}
-	if all == w.all && slices.Equal(hashes, w.told) {
+	if all == w.all && slices.Equal(hashes, w.hashes) {
 		return
 	}
-	w.told, w.all = hashes, all
+	w.hashes, w.all = hashes, all
 	w.version++
 	for l := range w.links.ready() {
-		w.tellTags(l)
+		w.advertiseTo(l)
 	}
 }
 
-// tellTags sends what a neighbour does not know of the served tags.
-func (w *served) tellTags(l *link) {
+// advertiseTo brings one neighbour up to date.
+func (w *served) advertiseTo(l *link) {
 	ls := w.on(l)
-	if ls.tagsVersion == w.version {
+	if ls.version == w.version {
 		return
 	}
-	add, remove := difference(ls.tagsTold, w.told)
+	add, remove := difference(ls.hashes, w.hashes)
 	f := tagsFrame{All: w.all, Archive: w.archive, Add: add, Remove: remove}
-	if ls.tagsVersion == 0 || len(add)+len(remove) > len(w.told) {
-		f.Replace, f.Add, f.Remove = true, w.told, nil
+	if ls.version == 0 || len(add)+len(remove) > len(w.hashes) {
+		f.Replace, f.Add, f.Remove = true, w.hashes, nil
 	}
-	ls.tagsTold, ls.tagsVersion = w.told, w.version
+	ls.hashes, ls.version = w.hashes, w.version
 	l.send(f)
 }
 
@@ -192,8 +193,8 @@ func difference(old, new []uint32) (add, remove []uint32) {
 	return add, remove
 }
 
-// receivedTags takes what a neighbour serves, and offers it what it reads.
-func (w *served) receivedTags(l *link, f tagsFrame) {
+// handleTags applies a neighbour's advertisement.
+func (w *served) handleTags(l *link, f tagsFrame) {
 	p := l.peer
 	if f.Replace {
 		p.tags = nil

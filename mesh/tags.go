@@ -9,11 +9,10 @@ import (
 	"outrider/mesh/reconcile"
 )
 
-// Neighbours meet again and again, and seldom serve other tags than the last time. So
-// STATE has a digest of the tags that a node remembers of its peer, and a peer that
-// finds its own in it sends no TAGS.
+// Neighbours meet repeatedly and their tags rarely change. STATE therefore carries a digest of
+// the tags that a node remembers of its peer. If it matches, the peer sends no TAGS.
 
-// tagsDigest stands for what a TAGS with bit 0 tells.
+// tagsDigest summarises a complete advertisement.
 func tagsDigest(salt reconcile.Salt, hashes []uint32, all, archive bool) uint32 {
 	b := append(make([]byte, 0, 1+4*len(hashes)), bitIf(all, 2)|bitIf(archive, 4))
 	for _, h := range hashes {
@@ -24,9 +23,9 @@ func tagsDigest(salt reconcile.Salt, hashes []uint32, all, archive bool) uint32 
 
 // tagsLink is what was advertised on one link.
 type tagsLink struct {
-	tagsTold    []uint32
-	tagsVersion uint64
-	mayKeep     bool // the neighbour offered something that the archive here may turn out to lack
+	hashes  []uint32
+	version uint64
+	mayKeep bool // the neighbour offered something that the archive here may turn out to lack
 }
 
 func (w *served) on(l *link) *tagsLink { return w.perLink[l.slot] }
@@ -54,14 +53,14 @@ func (w *served) update(add, remove []identity.Tag, quiet bool) (first bool) {
 // public reports whether neighbours may know that a tag is delivered here.
 func (w *served) public(t identity.Tag) bool { return w.modes[t]&watchLoud != 0 }
 
-// list returns all watched tags, in no order.
-func (w *served) list() []identity.Tag { return slices.Collect(maps.Keys(w.modes)) }
+// tags returns all watched tags, in no order.
+func (w *served) tags() []identity.Tag { return slices.Collect(maps.Keys(w.modes)) }
 
 // linkUp advertises the tags on a new link, unless the neighbour may remember them.
 func (w *served) linkUp(l *link) {
 	w.perLink[l.slot] = &tagsLink{}
-	if !w.env.cfg.Opsec && l.peer.toldTags != w.version {
-		w.tellTags(l)
+	if !w.env.config.Opsec && l.peer.toldTags != w.version {
+		w.advertiseTo(l)
 	}
 }
 
@@ -69,11 +68,11 @@ func (w *served) linkUp(l *link) {
 // It reports whether this node remembers tags of the neighbour.
 func (w *served) recall(l *link) bool {
 	ls := w.on(l)
-	if !l.supports(featureRecall) || !l.agrees() {
+	if !l.supports(featureRecall) || !l.sameGeneration() {
 		return false
 	}
-	if ls.tagsVersion == 0 && l.remote.KnownTags == tagsDigest(w.env.cfg.Salt, w.told, w.all, w.archive) {
-		ls.tagsTold, ls.tagsVersion = w.told, w.version
+	if ls.version == 0 && l.remote.KnownTags == tagsDigest(w.env.config.Salt, w.hashes, w.all, w.archive) {
+		ls.hashes, ls.version = w.hashes, w.version
 	}
 	return l.peer.allTags || len(l.peer.tags) > 0
 }
@@ -81,15 +80,15 @@ func (w *served) recall(l *link) bool {
 // linkDown records which version of the tags the neighbour will remember.
 func (w *served) linkDown(l *link) {
 	if l.supports(featureRecall) {
-		l.peer.toldTags = w.on(l).tagsVersion
+		l.peer.toldTags = w.on(l).version
 	}
 	w.perLink[l.slot] = nil
 }
 
 // readvertise sends the tags under a new generation's salt.
 func (w *served) readvertise() {
-	if w.begun && !w.env.cfg.Opsec {
-		w.retell()
+	if w.begun && !w.env.config.Opsec {
+		w.advertise()
 	}
 }
 

@@ -16,6 +16,8 @@ func (t Time) Sub(u Time) time.Duration { return time.Duration(t - u) }
 // secs is the resolution of ages and deadlines: whole seconds, rounded down.
 func (t Time) secs() uint32 { return uint32(t / Time(time.Second)) }
 
+// fromSecs converts whole seconds to node time.
 func fromSecs(s uint32) Time { return Time(s) * Time(time.Second) }
 
+// never is the time of a timer that is not set.
 const never = Time(1<<63 - 1)

@@ -10,9 +10,9 @@ import (
 	"outrider/mesh/routing"
 )
 
-// queueFor lets a bundle or tombstone wait for a link. A full queue forgets
-// it: the next reconciliation finds it again.
-func (ob *outbox) queueFor(l *link, slot uint32) {
+// push queues a bundle or tombstone. A full queue drops it, and the next reconciliation finds
+// it again.
+func (ob *outbox) push(l *link, slot uint32) {
 	ls := ob.on(l)
 	e := ob.idx.entry(slot)
 	level := routing.LevelOf(e.served(), e.is(flagUrgent))
@@ -30,51 +30,51 @@ func (ob *outbox) queueFor(l *link, slot uint32) {
 	l.dirty = true
 }
 
-// pump sends as long as the window is open: FLASH, then what reconciles, then
-// by precedence, then leaves.
-func (m *Machine) pump(l *link) {
+// fillWindow sends while the window is open: FLASH first, then reconciliation, other bundles
+// by precedence, and files last.
+func (m *Machine) fillWindow(l *link) {
 	before := l.framesSent()
-	for l.flashRoom() {
-		if m.transfer.sendLevel(l, routing.LevelFlash) {
+	for l.hasFlashRoom() {
+		if m.transfer.send(l, routing.LevelFlash) {
 			l.noteFlash()
 			continue
 		}
-		if !l.room() || !m.sendNext(l) {
+		if !l.hasRoom() || !m.sendNext(l) {
 			break
 		}
 	}
 	if l.framesSent() != before {
 		l.piggybackAcks()
 	}
-	m.recon.noteQuiet(l)
+	m.reconciler.advanceCursor(l)
 }
 
 func (m *Machine) sendNext(l *link) bool {
-	if m.recon.sendControl(l) {
+	if m.reconciler.send(l) {
 		return true
 	}
 	for level := routing.LevelUrgent; level < routing.Levels; level++ {
-		if m.transfer.sendLevel(l, level) {
+		if m.transfer.send(l, level) {
 			return true
 		}
 	}
 	return m.files.sendLeaf(l)
 }
 
-// sendControl sends one frame of a reconciliation.
-func (rc *reconciler) sendControl(l *link) bool {
+// send sends one SYMBOLS or OFFER, and reports whether there was any.
+func (rc *reconciler) send(l *link) bool {
 	ls := rc.on(l)
-	if len(ls.ctl) > 0 {
-		l.sendCounted(appendFrame(nil, ls.ctl[0]), nil, 0, loadOf{})
-		ls.ctl = ls.ctl[1:]
+	if len(ls.symbols) > 0 {
+		l.sendCounted(appendFrame(nil, ls.symbols[0]), nil, 0, loadOf{})
+		ls.symbols = ls.symbols[1:]
 		return true
 	}
 	return rc.sendOffer(l)
 }
 
-// sendLevel sends one frame of a level: the rest of what is begun, or the
-// next that waits.
-func (tr *transfers) sendLevel(l *link, level routing.Level) bool {
+// send sends one frame of a priority level, and reports whether there was any. A partly sent
+// bundle goes first.
+func (tr *transfers) send(l *link, level routing.Level) bool {
 	ls := tr.on(l)
 	if o := ls.active[level]; o != nil {
 		return tr.sendMore(l, o)
@@ -85,7 +85,7 @@ func (tr *transfers) sendLevel(l *link, level routing.Level) bool {
 	if tr.sendReserved(l, level) {
 		return true
 	}
-	for tr.outbox.refill(l, level) && ls.pledged < maxReserving {
+	for tr.outbox.refill(l, level) && ls.reserving < maxReserving {
 		at := tr.outbox.pop(l, level)
 		e := tr.idx.at(at)
 		if e == nil || e.has&l.bit != 0 || e.left(tr.env.now) <= 0 {
@@ -101,7 +101,7 @@ func (tr *transfers) sendLevel(l *link, level routing.Level) bool {
 			return true
 		case e.state != held:
 		case e.is(flagBack):
-			o.give = tr.router.mark(e)
+			o.give = tr.router.directMark(e)
 			tr.sendBundle(l, o, e)
 			return true
 		case tr.idx.scope(e) == routing.Spray:
@@ -117,7 +117,7 @@ func (tr *transfers) sendLevel(l *link, level routing.Level) bool {
 	return false
 }
 
-// sendReserved begins the next replica that may go.
+// sendReserved starts the next replica whose budget is on disk.
 func (tr *transfers) sendReserved(l *link, level routing.Level) bool {
 	ls := tr.on(l)
 	for len(ls.reserved[level]) > 0 {
@@ -147,8 +147,8 @@ func (tr *transfers) sendPurge(l *link, o *outgoing, e *entry) {
 	l.sendCounted(head, LoadTombstone{ID: e.id, Age: e.age(tr.env.now)}, 0, loadOf{num: o.num})
 }
 
-// sendBundle begins a transfer: in one frame if it fits, at the offset the
-// neighbour told if it has a part.
+// sendBundle starts a transfer, in one frame if it fits, or resumes it at the neighbour's
+// offset.
 func (tr *transfers) sendBundle(l *link, o *outgoing, e *entry) {
 	ls := tr.on(l)
 	tr.number(l, o, e)
@@ -190,8 +190,8 @@ func (tr *transfers) sendMore(l *link, o *outgoing) bool {
 	return true
 }
 
-// unsent handles a frame that could not be filled: what it names was deleted
-// between the decision and the read, or the store lost it.
+// unsent aborts a transfer whose payload the driver could not read; gone means that the store
+// does not have it. It reports whether a reconciliation should retry it.
 func (tr *transfers) unsent(l *link, num uint64, gone bool) (retry bool) {
 	ls := tr.on(l)
 	o := ls.unacked[num]
@@ -215,24 +215,24 @@ func (tr *transfers) unsent(l *link, num uint64, gone bool) (retry bool) {
 	return false
 }
 
-// An answer waits to be sent in an ACK.
+// An answer is the outcome of a transfer that waits for the next ACK.
 type answer struct {
 	num  uint64
 	code Code
 }
 
-// ack answers a transfer if its link is still there.
+// ack queues the outcome of a transfer, unless its link has ended.
 func (t *linkTable) ack(id LinkID, num uint64, code Code) {
 	if l := t.get(id); l != nil && !l.closed {
-		l.prove(code)
+		l.noteOutcome(code)
 		l.acks = append(l.acks, answer{num, code})
 		l.dirty = true
 	}
 }
 
-// flushAcks tells what has gathered: received frames every so many or after a
-// short while, codes with them or, to a neighbour that does not gather, at
-// once. While the store lags behind, no more window is given.
+// flushAcks sends an ACK once enough frames or time have accumulated. A neighbour without
+// FeatureGather gets outcomes immediately. While the store is backlogged no credit is given,
+// which stops the sender.
 func (l *link) flushAcks(backlogged bool) {
 	if l.closed {
 		return
@@ -244,7 +244,7 @@ func (l *link) flushAcks(backlogged bool) {
 	waits := len(l.acks) == 0 || l.supports(featureGather) && !l.ackNow && len(l.acks) < maxRuns && !backlogged
 	if !due && waits {
 		if (l.got != l.gotTold || len(l.acks) > 0) && l.creditAt == never {
-			l.creditAt = l.env.now.Add(l.pace.credit)
+			l.creditAt = l.env.now.Add(l.timing.credit)
 		}
 		return
 	}
@@ -263,8 +263,9 @@ func (l *link) flushAcks(backlogged bool) {
 	}
 }
 
-// loses reports whether a transaction deletes a purge record, or a bundle without
-// one in its place.
+// loses reports whether a transaction deletes a tombstone, or a bundle without leaving one.
+// Delayed acknowledgements must go first, or they would accept custody of something that is
+// gone.
 func loses(ops []Op) bool {
 	var purged bundle.ID
 	for _, op := range ops {
@@ -281,9 +282,8 @@ func loses(ops []Op) bool {
 	})
 }
 
-// answerAll lets no answer wait any longer: what one accepts custody of may be
-// about to go.
-func (t *linkTable) answerAll() {
+// expediteAcks sends all waiting acknowledgements in this step.
+func (t *linkTable) expediteAcks() {
 	for l := range t.all() {
 		if len(l.acks) > 0 {
 			l.ackNow, l.dirty = true, true
@@ -291,7 +291,7 @@ func (t *linkTable) answerAll() {
 	}
 }
 
-// ackRuns joins neighbouring answers of one code.
+// ackRuns merges consecutive answers with the same code.
 func ackRuns(list []answer) (runs []ackRun) {
 	slices.SortFunc(list, func(a, b answer) int { return cmp.Compare(a.num, b.num) })
 	for _, a := range list {
@@ -310,27 +310,28 @@ func ackRuns(list []answer) (runs []ackRun) {
 	return runs
 }
 
-// receivedAck takes credit and answers.
+// receivedAck applies the credit and outcomes of an ACK, and reports whether a reconciliation
+// should retry any transfer.
 func (tr *transfers) receivedAck(l *link, f ackFrame) (retry bool) {
 	ls := tr.on(l)
 	l.credit(f.Got)
 	l.dirty = true
 	for _, run := range f.Runs {
 		if run.First+run.Count > ls.num+1 {
-			l.blame(DropUnexpected)
+			l.penalize(DropUnexpected)
 			return retry
 		}
 		for num := run.First; num < run.First+run.Count; num++ {
 			if o := ls.unacked[num]; o != nil {
 				delete(ls.unacked, num)
-				retry = tr.answeredTransfer(l, o, run.Code) || retry
+				retry = tr.finish(l, o, run.Code) || retry
 			}
 		}
 	}
 	return retry
 }
 
-func (tr *transfers) answeredTransfer(l *link, o *outgoing, code Code) (retry bool) {
+func (tr *transfers) finish(l *link, o *outgoing, code Code) (retry bool) {
 	if tr.on(l).active[o.level] == o {
 		tr.on(l).active[o.level] = nil
 	}
@@ -342,9 +343,9 @@ func (tr *transfers) answeredTransfer(l *link, o *outgoing, code Code) (retry bo
 		code = CodeFailed // of a later version
 	}
 	if tr.idx.scope(e) != routing.Spray && !e.is(flagBack) {
-		l.prove(code)
+		l.noteOutcome(code)
 	}
-	tr.router.directAnswered(l, o.at, o.purged, code)
+	tr.router.acknowledged(l, o.at, o.purged, code)
 	switch code {
 	case CodeDurable:
 		if !o.purged {
@@ -356,10 +357,10 @@ func (tr *transfers) answeredTransfer(l *link, o *outgoing, code Code) (retry bo
 		return false
 	case CodeRestart:
 		tr.refund(o)
-		tr.outbox.want(l, o.at.slot)
+		tr.outbox.pushMissing(l, o.at.slot)
 		return false
 	case CodeSuperseded, CodeBad:
-		tr.custody.giveUpControl(o.at.slot)
+		tr.custody.rejectedByPeer(o.at.slot)
 	case CodeLater, CodeBusy, CodeFailed:
 		e.has &^= l.bit // a later comparison tries again
 		if o.spray {
@@ -383,8 +384,8 @@ func (tr *transfers) carried(l *link, e *entry) {
 	}
 }
 
-// receivedPartial takes a neighbour's offsets. Those of bundles that are not held here
-// make room.
+// receivedPartial records a neighbour's resume offsets. Those of bundles that are not stored
+// here are dropped first.
 func (tr *transfers) receivedPartial(l *link, f partialFrame) {
 	ls := tr.on(l)
 	if len(ls.hints)+len(f.Items) > maxHints {
@@ -417,12 +418,12 @@ type transfers struct {
 
 // transferLink holds the outgoing transfers of one link.
 type transferLink struct {
-	num      uint64                      // the last transfer number
-	active   [routing.Levels]*outgoing   // partly sent
-	reserved [routing.Levels][]*outgoing // replicas that are ready to send
-	pledged  int                         // replicas whose budget is being written
-	unacked  map[uint64]*outgoing
-	hints    map[bundle.ID]int // offsets at which the neighbour can resume
+	num       uint64                      // the last transfer number
+	active    [routing.Levels]*outgoing   // partly sent
+	reserved  [routing.Levels][]*outgoing // replicas that are ready to send
+	reserving int                         // replicas whose budget is being written
+	unacked   map[uint64]*outgoing
+	hints     map[bundle.ID]int // offsets at which the neighbour can resume
 }
 
 // newTransfers returns a manager without transfers.
@@ -435,7 +436,7 @@ func (tr *transfers) on(l *link) *transferLink { return tr.perLink[l.slot] }
 // linkUp creates the state of a new link, and tells the neighbour where it can resume.
 func (tr *transfers) linkUp(l *link) {
 	tr.perLink[l.slot] = &transferLink{unacked: map[uint64]*outgoing{}, hints: map[bundle.ID]int{}}
-	tr.tellPartials(l)
+	tr.sendOffsets(l)
 }
 
 // linkDown keeps what was partly received, and refunds the replicas that cannot have arrived
@@ -485,7 +486,7 @@ func (tr *transfers) idle(l *link) bool {
 			return false
 		}
 	}
-	return len(ls.unacked) == 0 && ls.pledged == 0
+	return len(ls.unacked) == 0 && ls.reserving == 0
 }
 
 // sending reports whether an entry has an unacknowledged transfer on a link, and how many of

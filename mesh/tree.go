@@ -9,9 +9,8 @@ import (
 	"outrider/mesh/routing"
 )
 
-// prove notes what pushing over a link is good for: the answer to a transfer,
-// given or got, says whether it was news.
-func (l *link) prove(code Code) {
+// noteOutcome updates Worth from the outcome of a transfer in either direction.
+func (l *link) noteOutcome(code Code) {
 	switch code {
 	case CodeDurable:
 		l.worth = routing.Useful
@@ -20,21 +19,19 @@ func (l *link) prove(code Code) {
 	}
 }
 
-// proveOffer notes that an offer of what floods was answered: of no use if nothing
-// was picked.
-func (l *link) proveOffer(f pickFrame) {
+// notePick marks the link as redundant if nothing was picked from an offer of flooded bundles.
+func (l *link) notePick(f pickFrame) {
 	if !slices.ContainsFunc(f.Bits, func(b byte) bool { return b != 0 }) {
 		l.worth = routing.Useless
 	}
 }
 
-// floods reports whether an entry goes to everybody. That a neighbour has one that
-// does not says nothing of the tree.
+// floods reports whether an entry goes to all nodes. Only those show whether a link is
+// redundant.
 func (rc *reconciler) floods(e *entry) bool { return e != nil && rc.idx.scope(e) != routing.Spray }
 
-// spreadOver lets a bundle or tombstone that has just arrived go to a
-// neighbour that does not have it.
-func (rt *router) spreadOver(l *link, slot uint32, neighbours int) {
+// floodOver pushes a new entry to a neighbour, offers it, or leaves it to reconciliation.
+func (rt *router) floodOver(l *link, slot uint32, neighbours int) {
 	e := rt.idx.entry(slot)
 	way := routing.WayOffer
 	reads := l.peer.serves(rt.tags.hash(e.tag))
@@ -42,19 +39,19 @@ func (rt *router) spreadOver(l *link, slot uint32, neighbours int) {
 	switch {
 	case l.supports(featureGather):
 		if reads && l.info.Class == cla.LAN && l.worth == routing.Useless && e.served() < bundle.Immediate {
-			reads = !rt.manyRead(e)
+			reads = !rt.isForRoom(e)
 		}
 		way = routing.Spread(routing.Hop{
 			Served: e.served(), Urgent: e.is(flagUrgent), Purge: e.state == purged, Reads: reads, Size: int(e.size),
-			Neighbours: neighbours, Full: full, Worth: l.worth, Compared: rt.comparesSoon(l), Fat: l.info.Class == cla.LAN,
-			Spared: l.info.Class != cla.LAN && !routing.OffersOffTree(neighbours, rt.env.cfg.Rand.Uint64),
+			Neighbours: neighbours, Full: full, Worth: l.worth, Compared: rt.reconcilesSoon(l), Fat: l.info.Class == cla.LAN,
+			Spared: l.info.Class != cla.LAN && !routing.OffersOffTree(neighbours, rt.env.config.Rand.Uint64),
 		})
 	case routing.Push(e.served(), e.state == purged, reads, int(e.size), neighbours, full):
 		way = routing.WayPush
 	}
 	switch way {
 	case routing.WayPush:
-		rt.outbox.queueFor(l, slot)
+		rt.outbox.push(l, slot)
 	case routing.WayOffer:
 		rt.outbox.offerLater(l, slot)
 	}
@@ -63,9 +60,9 @@ func (rt *router) spreadOver(l *link, slot uint32, neighbours int) {
 	}
 }
 
-// manyRead reports whether an entry is of a room: more neighbours read it than two people
-// account for. It goes by the tree then, or each node would get a copy from every neighbour.
-func (rt *router) manyRead(e *entry) bool {
+// isForRoom reports whether more than two neighbours serve an entry's tag. It then follows the
+// spanning tree, or each node would get a copy from every neighbour.
+func (rt *router) isForRoom(e *entry) bool {
 	hash, readers := rt.tags.hash(e.tag), 0
 	for l := range rt.links.ready() {
 		if l.peer.serves(hash) {
@@ -84,8 +81,8 @@ const (
 	spareOneIn = 8
 )
 
-// carriesQuery reports whether a query of another node's is passed on over a link.
-func (rt *router) carriesQuery(l *link, f queryFrame) bool {
+// forwardsQuery reports whether another node's query is forwarded over a link.
+func (rt *router) forwardsQuery(l *link, f queryFrame) bool {
 	switch {
 	case l.worth != routing.Useless:
 		return true
@@ -94,29 +91,28 @@ func (rt *router) carriesQuery(l *link, f queryFrame) bool {
 	case f.Query&stuckQuery != 0 || l.info.Class == cla.LAN || rt.env.now >= rt.on(l).spare:
 		return true
 	}
-	return rt.env.cfg.Rand.Uint64()%spareOneIn == 0
+	return rt.env.config.Rand.Uint64()%spareOneIn == 0
 }
 
-// comparesSoon reports whether the sets are compared within a settling time or two. Where
-// there is a difference that stays, comparisons come ever more seldom.
-func (rt *router) comparesSoon(l *link) bool {
-	return l.agrees() && l.backoffEnd() <= rt.env.now.Add(2*l.pace.settle)
+// reconcilesSoon reports whether the link's back-off allows a reconciliation shortly.
+func (rt *router) reconcilesSoon(l *link) bool {
+	return l.sameGeneration() && l.backoffEnd() <= rt.env.now.Add(2*l.timing.settle)
 }
 
-// offerLater offers a bundle that has just arrived, with what else arrives
-// within a short while. What is urgent does not wait.
+// offerLater delays an offer briefly, so that several share one frame. Urgent entries are not
+// delayed.
 func (ob *outbox) offerLater(l *link, slot uint32) {
 	ls := ob.on(l)
 	e := ob.idx.entry(slot)
 	if !l.supports(featureGather) || e.served() == bundle.Flash || e.is(flagUrgent) || len(ls.delayed) >= maxQueued {
-		ob.offerLive(l, slot)
+		ob.offer(l, slot)
 		return
 	}
-	wait := l.pace.credit
-	if l.worth == routing.Useless && e.served() < bundle.Immediate && l.pace.spare > 0 {
+	wait := l.timing.credit
+	if l.worth == routing.Useless && e.served() < bundle.Immediate && l.timing.offerDelay > 0 {
 		// An offer is smaller than a bundle and would overtake the tree. One end goes
 		// first, which spares the other its offer.
-		if wait = l.pace.spare; l.decodes() {
+		if wait = l.timing.offerDelay; l.isDecoder() {
 			wait += wait / 2
 		}
 	}

@@ -27,7 +27,8 @@ func (s *Shell) SetUpstream(peers []identity.NodeID) { s.post(upstreamSet{slices
 // what comes from peer.
 func (s *Shell) SetCore(peer identity.NodeID) { s.post(coreSet{peer}) }
 
-// originates reports whether a bundle entered this mesh here.
+// originates reports whether a bundle entered the mesh at this node: it was submitted here or
+// came from the core.
 func (x *index) originates(e *entry) bool {
 	return e.is(flagOwn) || x.links.isCore(e.ingress)
 }
@@ -40,16 +41,16 @@ func (rt *router) freeCopy(l *link, e *entry) bool {
 // onlyWay reports whether a neighbour is invited again soon after it has declined a file:
 // it leads to a gateway, or to a reader behind one.
 func (rt *router) onlyWay(l *link, e *entry) bool {
-	return slices.Contains(rt.upstream, l.peer.id) || (rt.links.isGateway() || len(rt.upstream) > 0) && rt.queries.way(rt.env.now, e) == l.id
+	return slices.Contains(rt.upstream, l.peer.id) || (rt.links.isGateway() || len(rt.upstream) > 0) && rt.queries.nextHop(rt.env.now, e) == l.id
 }
 
-// firstBudget is the replica budget of a bundle that comes from the core.
-func (rt *router) firstBudget(h transferHead) uint8 {
+// coreBudget is the replica budget of a bundle that comes from the core.
+func (rt *router) coreBudget(h transferHead) uint8 {
 	switch {
 	case h.Blob != nil:
-		return rt.copies(h.Blob.Length)
-	case routing.ScopeOf(h.Header, h.Size, rt.env.cfg.Opsec) == routing.Spray:
-		return rt.copies(uint64(h.Size))
+		return rt.budget(h.Blob.Length)
+	case routing.ScopeOf(h.Header, h.Size, rt.env.config.Opsec) == routing.Spray:
+		return rt.budget(uint64(h.Size))
 	}
 	return 0
 }

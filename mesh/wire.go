@@ -10,8 +10,7 @@ import (
 // form its type demands.
 var ErrMalformed = errors.New("mesh: malformed frame")
 
-// A reader takes a frame apart. The first thing that does not fit makes it
-// bad, and everything read from then on is zero.
+// A reader consumes the bytes of a frame. After the first error, every read returns zero.
 type reader struct {
 	data []byte
 	bad  bool
@@ -97,6 +96,7 @@ func (r *reader) end() error {
 	return nil
 }
 
+// appendNum appends an unsigned varint.
 func appendNum(dst []byte, v uint64) []byte { return binary.AppendUvarint(dst, v) }
 
 func appendPart(dst, b []byte) []byte { return append(appendNum(dst, uint64(len(b))), b...) }

@@ -2,7 +2,7 @@ package mesh
 
 import "time"
 
-// Yield says that voice or video crosses a link, and what it leaves for files.
+// Yield reports that a call crosses a link, and the rate that it leaves for files.
 type Yield struct {
 	Link    LinkID
 	RateBps uint64
@@ -12,11 +12,11 @@ func (Yield) input() {}
 
 const (
 	yieldFor   = 3 * time.Second
-	yieldPiece = 40 * time.Millisecond // that a piece of a leaf takes at the rate that is left
+	yieldPiece = 40 * time.Millisecond // duration of one piece of a leaf at the remaining rate
 )
 
-// yielding paces the leaves of a link, so that no queue of them stands in the way
-// of a voice. Bundles go as ever.
+// A yielding limits the rate of files during a call, so that they build no queue in front of
+// the media. Bundles are not paced.
 type yielding struct {
 	until Time
 	next  Time   // when a piece may go; 0 if none waits for it
