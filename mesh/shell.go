@@ -215,7 +215,7 @@ func (s *Shell) carryOut(outs []Output, alarm *time.Timer) {
 		case Emit:
 			s.events.emit(o.Event)
 		case channelNews:
-			s.onChannels(o.apply)
+			s.onChannels(func(d *channelDriver) { d.apply(o) })
 		}
 	}
 }

@@ -222,7 +222,7 @@ func (d *channelDriver) fail(err error) {
 func (d *channelDriver) recheck() { d.fail(d.auth.Recheck(d.now())) }
 
 // apply brings the engine up to date with the machine.
-func (n channelNews) apply(d *channelDriver) {
+func (d *channelDriver) apply(n channelNews) {
 	now := d.now()
 	if n.reset {
 		d.started = true
