@@ -5,6 +5,12 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
+	"outrider/mesh/internal/custody"
+	"outrider/mesh/internal/files"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/index"
+	"outrider/mesh/internal/link"
+	"outrider/mesh/internal/step"
 	"outrider/mesh/routing"
 )
 
@@ -21,7 +27,7 @@ type (
 	}
 	channelBundle struct {
 		from  identity.NodeID
-		head  transferHead
+		head  frame.Head
 		token Token
 		cheap bool // it names a file that takes little airtime
 	}
@@ -36,98 +42,82 @@ func (channelContact) input()  {}
 func (channelBundle) input()   {}
 func (channelCustody) input()  {}
 
-// channelNews tells the shared channels how the index changed in a step.
-type channelNews struct {
-	reset   bool // All replaces what the channels know
-	all     []broadcast.Item
-	changes []channelChange
-	pieces  bool // other pieces of files or kept bundles may be wanted
-}
-
-func (channelNews) output() {}
-
-// A channelChange is the new state of one bundle.
-type channelChange struct {
-	broadcast.Item
-	offered, purged bool
-}
-
-func channelClass(idx *index, slot uint32, e *entry) broadcast.Class {
-	control := e.kind == uint8(bundle.KindControl)
+func channelClass(idx *index.Index, slot uint32, e *index.Entry) broadcast.Class {
+	control := e.Kind == uint8(bundle.KindControl)
 	switch {
-	case e.state == purged:
+	case e.State == index.Purged:
 		return broadcast.Kept
-	case control && e.is(flagUrgent):
+	case control && e.Is(index.FlagUrgent):
 		return broadcast.Urgent
 	case control:
 		return broadcast.Control
-	case idx.flagged(slot, bundle.FlagReceipt):
+	case idx.Flagged(slot, bundle.FlagReceipt):
 		return broadcast.Receipt
-	case e.precedence >= bundle.Immediate:
+	case e.Precedence >= bundle.Immediate:
 		return broadcast.Urgent
-	case idx.flagged(slot, bundle.FlagLive):
+	case idx.Flagged(slot, bundle.FlagLive):
 		return broadcast.Live
-	case e.size > routing.FloodMax && e.kind != uint8(bundle.KindEpoch):
+	case e.Size > routing.FloodMax && e.Kind != uint8(bundle.KindEpoch):
 		return broadcast.Large
 	}
 	return broadcast.Mail
 }
 
 // channelItem describes an entry, and reports whether channels may offer it.
-func channelItem(idx *index, slot uint32) (broadcast.Item, bool) {
-	e := idx.entry(slot)
+func channelItem(idx *index.Index, slot uint32) (broadcast.Item, bool) {
+	e := idx.Entry(slot)
 	it := broadcast.Item{
-		Key: broadcast.Key(idx.short(e.id)), Size: e.size + frameGuess, Class: channelClass(idx, slot, e),
-		Rank: 2 * uint8(e.served()), Own: idx.originates(e) && e.replicas == 0,
+		Key: broadcast.Key(idx.Short(e.ID)), Size: e.Size + link.FrameOverhead, Class: channelClass(idx, slot, e),
+		Rank: 2 * uint8(e.Served()), Own: idx.Originates(e) && e.Replicas == 0,
 	}
-	if it.Queue = it.Class; e.is(flagDemoted) {
+	if it.Queue = it.Class; e.Is(index.FlagDemoted) {
 		it.Queue = max(it.Queue, broadcast.Mail)
 	}
-	if it.Class == broadcast.Control && e.size < 1024 {
+	if it.Class == broadcast.Control && e.Size < 1024 {
 		it.Rank++ // reading takes certificates; the larger prekeys are for writing
 	}
-	if e.is(flagUrgent) {
+	if e.Is(index.FlagUrgent) {
 		it.Rank = 2*uint8(bundle.Flash) - 1
 	}
-	return it, e.onDisk() && !e.is(flagBack) && (e.state != purged || e.is(flagOwn))
+	return it, e.OnDisk() && !e.Is(index.FlagDirect) && (e.State != index.Purged || e.Is(index.FlagOwn))
 }
 
 // channelUpdate sums up a step for the channels.
-func channelUpdate(idx *index, in Input, resalted bool) (n channelNews, ok bool) {
+func channelUpdate(idx *index.Index, in Input, resalted bool) (n step.ChannelUpdate, ok bool) {
 	switch in := in.(type) {
 	case channelsChanged:
 		resalted = in.by > 0
 	case BlobOpened, BlobsWritten, Watched, Steered, Daytime, PeerDown, channelDemand:
-		n.pieces = true
+		n.Pieces = true
 	case Received:
-		n.pieces = typeOf(in.Frame) == typeBlobAsk || typeOf(in.Frame) == typeCarry
+		n.Pieces = frame.TypeOf(in.Frame) == frame.TypeBlobAsk || frame.TypeOf(in.Frame) == frame.TypeCarry
 	}
-	if n.reset = resalted; n.reset {
-		for slot := range idx.all() {
+	if n.Reset = resalted; n.Reset {
+		for slot := range idx.All() {
 			if it, offered := channelItem(idx, slot); offered {
-				n.all = append(n.all, it)
+				n.All = append(n.All, it)
 			}
 		}
 	}
-	for _, id := range idx.changes() {
-		c := channelChange{Item: broadcast.Item{Key: broadcast.Key(idx.short(id))}}
-		if slot := idx.find(id); slot != 0 {
-			e := idx.entry(slot)
-			if e.state == purging {
+	for _, id := range idx.Changes() {
+		c := step.ChannelChange{Item: broadcast.Item{Key: broadcast.Key(idx.Short(id))}}
+		if slot := idx.Find(id); slot != 0 {
+			e := idx.Entry(slot)
+			if e.State == index.Purging {
 				continue
 			}
-			c.Item, c.offered = channelItem(idx, slot)
-			c.purged, n.pieces = e.state == purged, n.pieces || e.is(flagArchive) && e.state == purged
+			c.Item, c.Offered = channelItem(idx, slot)
+			c.Purged, n.Pieces = e.State == index.Purged, n.Pieces || e.Is(index.FlagArchive) && e.State == index.Purged
 		}
-		n.changes = append(n.changes, c)
+		n.Changes = append(n.Changes, c)
 	}
-	return n, n.reset || n.pieces || len(n.changes) > 0
+	return n, n.Reset || n.Pieces || len(n.Changes) > 0
 }
 
 // byKey returns the entry that a channel's key names, nil if it is unknown.
-func byKey(idx *index, key broadcast.Key) *entry {
-	if slot := idx.lookup(uint64(key)); slot != 0 {
-		return idx.entry(slot)
+func byKey(idx *index.Index, key broadcast.Key) *index.Entry {
+	if slot := idx.Lookup(uint64(key)); slot != 0 {
+		return idx.Entry(slot)
 	}
 	return nil
 }
@@ -136,24 +126,24 @@ func (m *Machine) fromChannel(in Input) {
 	switch in := in.(type) {
 	case channelsChanged:
 		m.channels += in.by
-		m.idx.trackChanges(m.channels > 0)
+		m.idx.TrackChanges(m.channels > 0)
 	case channelContact:
-		m.links.channelContact(in.peer, in.up)
+		m.links.ChannelContact(in.peer, in.up)
 	case channelBundle:
 		m.heardBundle(in)
 	case channelDemand:
-		if in.beyond || m.channels != 1 || m.links.numReady() > 0 { // this node has sources that the neighbour lacks
-			m.files.relay(in.key)
+		if in.beyond || m.channels != 1 || m.links.NumReady() > 0 { // this node has sources that the neighbour lacks
+			m.files.Relay(in.key)
 		}
 	case channelPiece:
-		m.files.storePiece(in.piece, in.from, in.sole, in.token)
+		m.files.StorePiece(in.Piece, in.from, in.sole, in.token)
 	case channelCustody:
-		if e := byKey(m.idx, in.key); e != nil && e.state == held && e.is(flagOwn) {
-			if e.replicas = min(e.replicas, 254) + 1; e.replicas == 1 {
-				m.env.count.Sent++
-				m.env.count.Payload[cla.Radio].SentBytes += uint64(e.size)
+		if e := byKey(m.idx, in.key); e != nil && e.State == index.Held && e.Is(index.FlagOwn) {
+			if e.Replicas = min(e.Replicas, 254) + 1; e.Replicas == 1 {
+				m.env.Count.Sent++
+				m.env.Count.Payload[cla.Radio].SentBytes += uint64(e.Size)
 			}
-			m.env.event(Carried{ID: e.id, Peer: in.by, Replicas: int(e.replicas)})
+			m.env.Event(Carried{ID: e.ID, Peer: in.by, Replicas: int(e.Replicas)})
 		}
 	}
 }
@@ -162,32 +152,63 @@ func (m *Machine) fromChannel(in Input) {
 func (m *Machine) wantsBundle(key broadcast.Key, class broadcast.Class) bool {
 	e := byKey(m.idx, key)
 	if e == nil {
-		return class != broadcast.Kept || m.tags.hasArchive()
+		return class != broadcast.Kept || m.tags.HasArchive()
 	}
-	return m.tags.archiveLacks(e) || e.wanted() && m.idx.freeKiB() > uint64(e.size+RecordCost)>>10
+	return m.tags.ArchiveLacks(e) || e.Wanted() && m.idx.FreeKiB() > uint64(e.Size+RecordCost)>>10
 }
 
 // heardBundle stores a bundle from a channel, charged to its sender. Each copy counts as one
 // replica at most: all hearers would multiply a larger budget.
 func (m *Machine) heardBundle(in channelBundle) {
-	m.env.count.Received++
+	m.env.Count.Received++
 	h := in.head
-	a := &arrival{head: h, token: in.token, link: noLink, peer: m.links.peerOf(in.from)}
-	a.head.Hop.Budget = 0
-	gateway := m.links.numReady() > 0
-	a.replica = !m.env.config.Opsec && (routing.ScopeOf(h.Header, h.Size, false) == routing.Spray || h.Blob != nil && (in.cheap && h.Hop.Budget > 0 || gateway))
+	a := &custody.Arrival{Head: h, Token: in.token, Link: custody.NoLink, Peer: m.links.PeerOf(in.from)}
+	a.Head.Hop.Budget = 0
+	gateway := m.links.NumReady() > 0
+	a.Replica = !m.env.Config.Opsec && (routing.ScopeOf(h.Header, h.Size, false) == routing.Spray || h.Blob != nil && (in.cheap && h.Hop.Budget > 0 || gateway))
 	switch {
-	case a.peer == nil:
-		m.env.drop(DropShare)
-	case h.Hop.Age >= m.env.lifetime(h.Header):
-		m.env.drop(DropOld)
-	case m.custody.verifying(h.ID) || !m.wantsBundle(broadcast.Key(m.idx.short(h.ID)), broadcast.Mail):
-		m.env.drop(DropDuplicate)
+	case a.Peer == nil:
+		m.env.Drop(DropShare)
+	case h.Hop.Age >= m.env.Lifetime(h.Header):
+		m.env.Drop(DropOld)
+	case m.custody.Verifying(h.ID) || !m.wantsBundle(broadcast.Key(m.idx.Short(h.ID)), broadcast.Mail):
+		m.env.Drop(DropDuplicate)
 	default:
-		m.env.count.Payload[cla.Radio].ReceivedBytes += uint64(h.Size)
-		m.reconciler.arrived(h.ID)
-		m.custody.accept(a)
+		m.env.Count.Payload[cla.Radio].ReceivedBytes += uint64(h.Size)
+		m.reconciler.Arrived(h.ID)
+		m.custody.Accept(a)
 		return
 	}
-	m.env.free(in.token)
+	m.env.Free(in.token)
+}
+
+// channelPiece is a piece heard on a channel. If sole, its sender answers for it.
+type channelPiece struct {
+	files.Piece
+	from  identity.NodeID
+	sole  bool
+	token Token
+}
+
+// channelDemand is a neighbour's request for a piece that is not here. Beyond says that we
+// hear nodes that it does not.
+type channelDemand struct {
+	key    broadcast.Key
+	beyond bool
+}
+
+func (channelPiece) input()  {}
+func (channelDemand) input() {}
+
+// missingKept lists purged bundles that the compliance archive of this node lacks.
+func (m *Machine) missingKept() (keys []broadcast.Key) {
+	if !m.tags.HasArchive() {
+		return nil
+	}
+	for _, e := range m.idx.AllRouted() {
+		if m.tags.ArchiveLacks(e) {
+			keys = append(keys, broadcast.Key(m.idx.Short(e.ID)))
+		}
+	}
+	return keys
 }

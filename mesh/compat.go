@@ -5,6 +5,7 @@ import (
 
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/mesh/internal/index"
 	"outrider/mesh/routing"
 )
 
@@ -23,8 +24,8 @@ type LinkStanding struct {
 //
 // Deprecated: use [Machine.Status] and [Machine.Explain].
 func (m *Machine) Entries(f func(id bundle.ID, state string, own bool)) {
-	for _, e := range m.idx.all() {
-		f(e.id, State(e.state).String(), e.is(flagOwn))
+	for _, e := range m.idx.All() {
+		f(e.ID, State(e.State).String(), e.Is(index.FlagOwn))
 	}
 }
 

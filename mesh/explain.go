@@ -8,6 +8,8 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/mesh/internal/index"
+	"outrider/mesh/internal/link"
 	"outrider/mesh/routing"
 )
 
@@ -39,14 +41,14 @@ type State uint8
 
 // The states.
 const (
-	StateUnknown    = State(free)
-	StateWriting    = State(pending)
-	StateHeld       = State(held)
-	StatePurging    = State(purging)
-	StatePurged     = State(purged)
-	StateRefused    = State(refused)
-	StateSuperseded = State(superseded)
-	StateExpired    = State(expired)
+	StateUnknown    = State(index.Free)
+	StateWriting    = State(index.Pending)
+	StateHeld       = State(index.Held)
+	StatePurging    = State(index.Purging)
+	StatePurged     = State(index.Purged)
+	StateRefused    = State(index.Refused)
+	StateSuperseded = State(index.Superseded)
+	StateExpired    = State(index.Expired)
 )
 
 func (s State) String() string {
@@ -75,25 +77,25 @@ func (w Wait) String() string {
 
 // Explain tells how a bundle stands.
 func (m *Machine) Explain(now Time, id bundle.ID) Explanation {
-	m.env.advance(now)
+	m.env.Advance(now)
 	x := Explanation{ID: id, Why: stateSentences[StateUnknown]}
-	slot := m.idx.find(id)
+	slot := m.idx.Find(id)
 	if slot == 0 {
 		return x
 	}
-	e := m.idx.entry(slot)
-	x.State, x.Own, x.Consumed = State(e.state), e.is(flagOwn), e.is(flagConsumed)
-	x.Precedence, x.Served, x.Size = e.precedence, e.served(), int(e.size)
-	x.Age = time.Duration(e.age(m.env.now)) * time.Second
-	x.Left = time.Duration(max(0, e.left(m.env.now))) * time.Second
-	x.Replicas, x.Budget, x.Back = int(e.replicas), int(e.budget), e.is(flagBack)
-	switch e.state {
-	case pending:
+	e := m.idx.Entry(slot)
+	x.State, x.Own, x.Consumed = State(e.State), e.Is(index.FlagOwn), e.Is(index.FlagConsumed)
+	x.Precedence, x.Served, x.Size = e.Precedence, e.Served(), int(e.Size)
+	x.Age = time.Duration(e.Age(m.env.Now)) * time.Second
+	x.Left = time.Duration(max(0, e.Left(m.env.Now))) * time.Second
+	x.Replicas, x.Budget, x.Back = int(e.Replicas), int(e.Budget), e.Is(index.FlagDirect)
+	switch e.State {
+	case index.Pending:
 		x.Waits = WaitDisk
-	case held:
+	case index.Held:
 		m.explainWait(&x, slot)
 	}
-	x.Way, x.Why = scopeWord(m.idx.scope(e)), x.sentence()
+	x.Way, x.Why = scopeWord(m.idx.Scope(e)), x.sentence()
 	return x
 }
 
@@ -105,26 +107,26 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 		return
 	}
 	links, have := 0, 0
-	for l := range m.links.ready() {
+	for l := range m.links.Ready() {
 		links++
 		waits, sent, has := m.explainLink(l, slot)
 		if waits != WaitNothing {
-			x.Waits, x.Peer, x.Sent = waits, l.peer.id, sent
+			x.Waits, x.Peer, x.Sent = waits, l.Peer.ID, sent
 			return
 		}
 		if has {
 			have++
 		}
 	}
-	e := m.idx.entry(slot)
-	switch onChannel := m.links.anyOnChannel(); {
-	case onChannel && e.is(flagOwn) && e.replicas == 0:
+	e := m.idx.Entry(slot)
+	switch onChannel := m.links.AnyOnChannel(); {
+	case onChannel && e.Is(index.FlagOwn) && e.Replicas == 0:
 		x.Waits = WaitTurn
 	case links == 0 && !onChannel:
 		x.Waits = WaitContact
 	case have == links:
 		x.Waits = WaitReceipt
-	case m.idx.scope(e) == routing.Spray && e.budget <= 1:
+	case m.idx.Scope(e) == routing.Spray && e.Budget <= 1:
 		x.Waits = WaitReader
 	default:
 		x.Waits = WaitTurn
@@ -133,13 +135,13 @@ func (m *Machine) explainWait(x *Explanation, slot uint32) {
 
 // explainDirect names the recipient's node that a direct delivery waits for.
 func (m *Machine) explainDirect(x *Explanation, slot uint32) {
-	node, ok := m.router.awaitedNode(slot)
+	node, ok := m.router.AwaitedNode(slot)
 	if !ok {
 		x.Waits = WaitOpened
 		return
 	}
 	x.Waits, x.Peer = WaitPeer, node
-	if l := m.links.to(node); l != nil {
+	if l := m.links.To(node); l != nil {
 		if waits, sent, _ := m.explainLink(l, slot); waits == WaitSending {
 			x.Waits, x.Sent = waits, sent
 		}
@@ -148,22 +150,17 @@ func (m *Machine) explainDirect(x *Explanation, slot uint32) {
 
 // explainLink says whether a bundle is on its way over a link, and if not,
 // whether the neighbour has it.
-func (m *Machine) explainLink(l *link, slot uint32) (waits Wait, sent int, has bool) {
-	at := m.idx.ref(slot)
-	sent, left, sending := m.transfer.sending(l, at)
+func (m *Machine) explainLink(l *link.Link, slot uint32) (waits Wait, sent int, has bool) {
+	at := m.idx.Ref(slot)
+	sent, left, sending := m.transfer.Sending(l, at)
 	switch {
 	case left > 0:
 		return WaitSending, sent, false
-	case sending || m.outbox.contains(l, at) || m.reconciler.offered(l, at):
+	case sending || m.outbox.Contains(l, at) || m.reconciler.Offered(l, at):
 		return WaitPeer, sent, false
 	}
-	e := m.idx.entry(slot)
-	return WaitNothing, 0, e.has&l.bit != 0 || e.is(flagInSet) && m.reconciler.inSync(l)
-}
-
-// markInSync reports whether the neighbour's sets equal ours, as far as known.
-func (rc *reconciler) inSync(l *link) bool {
-	return rc.rootsEqual(l) || l.supports(featureGather) && rc.on(l).sentRoot == rc.idx.currentRoot()
+	e := m.idx.Entry(slot)
+	return WaitNothing, 0, e.Has&l.Bit != 0 || e.Is(index.FlagInSet) && m.reconciler.InSync(l)
 }
 
 // A Status sums up the agent.
@@ -187,25 +184,25 @@ type Status struct {
 
 // Status sums up; it scans the index.
 func (m *Machine) Status(now Time) Status {
-	m.env.advance(now)
+	m.env.Advance(now)
 	s := Status{
-		Time: m.env.now, Known: m.idx.len(), Bytes: m.idx.bytes(), OwnBytes: m.idx.ownBytes(), MaxByte: m.env.limits.Bytes, MaxRelayed: m.idx.relayLimit(),
-		MaxBlobBytes: m.env.limits.BlobBytes, Links: len(m.Linked()), Partials: m.transfer.numPartials(), Root: m.idx.currentRoot(), Counters: m.env.count,
+		Time: m.env.Now, Known: m.idx.Len(), Bytes: m.idx.Bytes(), OwnBytes: m.idx.OwnBytes(), MaxByte: m.env.Limits.Bytes, MaxRelayed: m.idx.RelayLimit(),
+		MaxBlobBytes: m.env.Limits.BlobBytes, Links: len(m.Linked()), Partials: m.transfer.NumPartials(), Root: m.idx.CurrentRoot(), Counters: m.env.Count,
 	}
-	s.Blobs, s.BlobBytes, s.LeafParts = m.files.usage()
-	s.Put, s.Judging = m.custody.unverified()
-	s.Counters.Dropped = make(map[Reason]uint64, len(m.env.count.Dropped))
-	for r, n := range m.env.count.Dropped {
+	s.Blobs, s.BlobBytes, s.LeafParts = m.files.Usage()
+	s.Put, s.Judging = m.custody.Unverified()
+	s.Counters.Dropped = make(map[Reason]uint64, len(m.env.Count.Dropped))
+	for r, n := range m.env.Count.Dropped {
 		s.Counters.Dropped[r] = n
 	}
-	for _, e := range m.idx.all() {
-		switch e.state {
-		case held, purging:
+	for _, e := range m.idx.All() {
+		switch e.State {
+		case index.Held, index.Purging:
 			s.Held++
-			s.Queue[min(int(e.precedence), Precedences-1)].add(e, m.env.now)
-		case purged:
+			s.Queue[min(int(e.Precedence), Precedences-1)].add(e, m.env.Now)
+		case index.Purged:
 			s.Tombstones++
-		case refused:
+		case index.Refused:
 			s.Wanted++
 		}
 	}
@@ -230,16 +227,16 @@ type Neighbour struct {
 
 // Neighbours lists the nodes in contact.
 func (m *Machine) Neighbours() (list []Neighbour) {
-	for l := range m.links.ready() {
+	for l := range m.links.Ready() {
 		n := Neighbour{
-			Peer: l.peer.id, Class: l.info.Class, Addr: l.info.Addr, Dialled: l.info.Dialled, Rate: l.bytesPerSecond(),
-			InFlight: l.bytesInFlight(), Queued: m.outbox.len(l), InSync: m.reconciler.inSync(l), Faults: l.faultCount(), Link: l.id,
+			Peer: l.Peer.ID, Class: l.Info.Class, Addr: l.Info.Addr, Dialled: l.Info.Dialled, Rate: l.BytesPerSecond(),
+			InFlight: l.BytesInFlight(), Queued: m.outbox.Len(l), InSync: m.reconciler.InSync(l), Faults: l.FaultCount(), Link: l.ID,
 		}
-		n.Sent, n.Unanswered = m.transfer.counts(l)
+		n.Sent, n.Unanswered = m.transfer.Counts(l)
 		list = append(list, n)
 	}
-	for _, id := range m.links.channelNeighbours() {
-		if m.links.to(id) == nil {
+	for _, id := range m.links.ChannelNeighbours() {
+		if m.links.To(id) == nil {
 			list = append(list, Neighbour{Peer: id, Class: cla.Radio})
 		}
 	}
@@ -249,10 +246,10 @@ func (m *Machine) Neighbours() (list []Neighbour) {
 // Linked returns the peers of the links that are ready: Neighbours without
 // what it takes to say how they stand.
 func (m *Machine) Linked() (peers []identity.NodeID) {
-	for l := range m.links.ready() {
-		peers = append(peers, l.peer.id)
+	for l := range m.links.Ready() {
+		peers = append(peers, l.Peer.ID)
 	}
-	for _, id := range m.links.channelNeighbours() {
+	for _, id := range m.links.ChannelNeighbours() {
 		if !slices.Contains(peers, id) {
 			peers = append(peers, id)
 		}
@@ -261,4 +258,20 @@ func (m *Machine) Linked() (peers []identity.NodeID) {
 }
 
 // TransferOf describes the progress of a file in a machine.
-func TransferOf(m *Machine, now Time, root blob.Root) Transfer { return m.files.progress(now, root) }
+func TransferOf(m *Machine, now Time, root blob.Root) Transfer { return m.files.Progress(now, root) }
+
+// Precedences is how many there are, from ROUTINE to FLASH.
+const Precedences = int(bundle.Flash) + 1
+
+// A QueueLevel is what is held of one precedence.
+type QueueLevel struct {
+	Bundles int
+	Bytes   int64  // of payload
+	Oldest  uint32 // age in seconds
+}
+
+func (q *QueueLevel) add(e *index.Entry, now Time) {
+	q.Bundles++
+	q.Bytes += int64(e.Size)
+	q.Oldest = max(q.Oldest, e.Age(now))
+}

@@ -5,6 +5,7 @@ import (
 
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
+	"outrider/mesh/internal/frame"
 )
 
 // A Reader is what Fill reads.
@@ -69,18 +70,18 @@ func fillBundle(l LoadBundle, read Reader) ([]byte, error) {
 	if l.End > len(payload) {
 		return nil, ErrNotStored
 	}
-	h := transferHead{Num: l.Num, Hop: r.Hop, Header: r.Header, PayloadHash: r.PayloadHash, Size: len(payload)}
+	h := frame.Head{Num: l.Num, Hop: r.Hop, Header: r.Header, PayloadHash: r.PayloadHash, Size: len(payload)}
 	h.Hop.Age = l.Age
 	h.Hop = h.Hop.Next(l.Budget)
 	out := make([]byte, 0, bundle.MaxHeader+bundle.MaxHop+32+16+l.End-l.Offset)
-	out = appendTransfer(out, l.Begin, h, l.Offset)
+	out = frame.AppendTransfer(out, l.Begin, h, l.Offset)
 	return append(out, payload[l.Offset:l.End]...), nil
 }
 
 // UnsentHead is the Head to report in Unsent for a Send that Fill refused.
 func UnsentHead(o Send) []byte {
 	if l, ok := o.Load.(LoadBundle); ok {
-		return appendNum([]byte{typeBundle}, l.Num)
+		return frame.AppendNum([]byte{frame.TypeBundle}, l.Num)
 	}
 	return o.Head
 }

@@ -8,15 +8,8 @@ import (
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
 	"outrider/mesh/reconcile"
+	"outrider/mesh/steer"
 )
-
-// A LinkID names a link between Up and Down; it is not used twice.
-type LinkID uint64
-
-// A Token names payload bytes that the driver keeps for the machine: those of
-// a received frame, or several joined. The machine gives each back exactly
-// once, by Free, Join (From), PutBundle or WriteLeaf.
-type Token uint64
 
 // An Input is something that happened.
 type Input interface{ input() }
@@ -132,23 +125,6 @@ type CommitResult struct {
 	Err    error
 }
 
-// A BlobResult is the outcome of one WriteProof (Leaf -1) or WriteLeaf.
-type BlobResult struct {
-	Root  blob.Root
-	Group int
-	Leaf  int
-	Err   error
-}
-
-// A Judgement is a Verdict as the machine takes it: with a duration for a date.
-type Judgement struct {
-	Code   VerdictCode
-	Key    [16]byte
-	Number uint64
-	Urgent bool
-	Left   time.Duration // validity that is left, 0 for the header's lifetime
-}
-
 func (PeerUp) input()            {}
 func (PeerDown) input()          {}
 func (Received) input()          {}
@@ -173,114 +149,37 @@ func (RestoredTombstone) input() {}
 func (Started) input()           {}
 func (SwitchedOff) input()       {}
 
-// An Output is an action for the driver. Outputs for one link, commits and blob writes must
-// each be carried out in order.
-type Output interface{ output() }
-
-// The outputs.
+// The inputs that control transfer schedules.
 type (
-	// Send puts a frame on a link: Head, then what Load names.
-	Send struct {
-		Link LinkID
-		Head []byte
-		Load Load
+	// Steered changes the rule of a blob, which need not be known yet.
+	Steered struct {
+		Req    uint64
+		Root   blob.Root
+		Change steer.Change
 	}
-	// Commit asks for a durable transaction; Committed answers.
-	Commit struct {
-		Commit uint64
-		Ops    []Op
-	}
-	// JudgeControl asks for the verdict on a control object; Judged answers.
-	JudgeControl struct{ Token Token }
-	// Free gives a token back.
-	Free struct{ Token Token }
-	// Join appends the bytes of From to those of Into; From is gone.
-	Join struct{ Into, From Token }
-	// Alarm asks for a Wake at a time; the last one counts.
-	Alarm struct{ At Time }
-	// Reply ends a call.
-	Reply struct {
-		Req uint64
-		Err error
-	}
-	// Hangup closes a link; PeerDown must follow.
-	Hangup struct {
-		Link   LinkID
-		Reason string
-	}
-	// Emit passes an event on.
-	Emit struct{ Event Event }
-	// OpenBlob, WriteProof, WriteLeaf and DropBlob go to the store.
-	OpenBlob   struct{ Blob blob.Descriptor }
-	WriteProof struct {
-		Root  blob.Root
-		Group int
-		Token Token
-	}
-	WriteLeaf struct {
-		Root  blob.Root
-		Leaf  int
-		Token Token
-	}
-	DropBlob struct{ Root blob.Root }
+	// RestoredRules is what the store has under SteeringKey; it comes before any link.
+	RestoredRules struct{ Book steer.Book }
+	// Daytime tells the minute of the day in UTC.
+	Daytime struct{ Minute int }
 )
 
-func (Send) output()         {}
-func (Commit) output()       {}
-func (JudgeControl) output() {}
-func (Free) output()         {}
-func (Join) output()         {}
-func (Alarm) output()        {}
-func (Reply) output()        {}
-func (Hangup) output()       {}
-func (Emit) output()         {}
-func (OpenBlob) output()     {}
-func (WriteProof) output()   {}
-func (WriteLeaf) output()    {}
-func (DropBlob) output()     {}
+func (Steered) input()       {}
+func (RestoredRules) input() {}
+func (Daytime) input()       {}
 
-// A Load is what a driver reads from the store to complete a frame.
-type Load interface{ load() }
+// Hauled reports whether a link's transport now retransmits by itself and lets other frames
+// overtake queued leaves.
+type Hauled struct {
+	Link LinkID
+	On   bool
+}
 
-// The loads.
-type (
-	// LoadBundle makes a whole BUNDLE, or a BEGIN when it has an End: the
-	// head is empty, the record's hop part is sent with this age and
-	// budget, one link further, and payload bytes [Offset, End) follow.
-	LoadBundle struct {
-		ID     bundle.ID
-		Num    uint64
-		Age    uint32
-		Budget uint8
-		Begin  bool
-		Offset int
-		End    int
-	}
-	// LoadPayload is bytes [Offset, End) of a payload.
-	LoadPayload struct {
-		ID          bundle.ID
-		Offset, End int
-	}
-	// LoadTombstone is a purge record with this age.
-	LoadTombstone struct {
-		ID  bundle.ID
-		Age uint32
-	}
-	// LoadProof is a group's proof.
-	LoadProof struct {
-		Root  blob.Root
-		Group int
-	}
-	// LoadLeaf is bytes [Offset, End) of a leaf.
-	LoadLeaf struct {
-		Root        blob.Root
-		Leaf        int
-		Offset, End int
-	}
-)
+func (Hauled) input() {}
 
-func (LoadBundle) load()    {}
-func (LoadPayload) load()   {}
-func (LoadTombstone) load() {}
-func (LoadProof) load()     {}
-func (LoadLeaf) load()      {}
+// Yield reports that a call crosses a link, and the rate that it leaves for files.
+type Yield struct {
+	Link    LinkID
+	RateBps uint64
+}
+
+func (Yield) input() {}

@@ -14,7 +14,11 @@ import (
 // that runs inside Step: no floating point, no clock, no goroutine, no
 // channel, no lock, no source of its own.
 func TestMachineIsPure(t *testing.T) {
-	for _, dir := range []string{".", "routing", "reconcile", "swarm", "steer"} {
+	for _, dir := range []string{
+		".", "routing", "reconcile", "swarm", "steer",
+		"internal/frame", "internal/step", "internal/link", "internal/index", "internal/watch", "internal/outbox",
+		"internal/files", "internal/router", "internal/custody", "internal/transfer", "internal/reconciler",
+	} {
 		files, err := filepath.Glob(filepath.Join(dir, "*.go"))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no files in %s: %v", dir, err)

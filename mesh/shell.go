@@ -17,6 +17,8 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/step"
 	"outrider/mesh/reconcile"
 )
 
@@ -214,7 +216,7 @@ func (s *Shell) carryOut(outs []Output, alarm *time.Timer) {
 			s.hangup(o)
 		case Emit:
 			s.events.emit(o.Event)
-		case channelNews:
+		case step.ChannelUpdate:
 			s.onChannels(func(d *channelDriver) { d.apply(o) })
 		}
 	}
@@ -274,14 +276,14 @@ func (s *Shell) restoreAll(m *Machine) (latest Time, err error) {
 		if err != nil {
 			return 0, fmt.Errorf("mesh: restore bundles: %w", err)
 		}
-		latest = max(latest, fromSecs(r.Meta.Stored))
+		latest = max(latest, step.FromSecs(r.Meta.Stored))
 		s.carryOut(m.Step(0, RestoredBundle{r}), outs)
 	}
 	for t, err := range s.cfg.Store.Tombstones() {
 		if err != nil {
 			return 0, fmt.Errorf("mesh: restore purge records: %w", err)
 		}
-		latest = max(latest, fromSecs(t.Stored))
+		latest = max(latest, step.FromSecs(t.Stored))
 		s.carryOut(m.Step(0, RestoredTombstone{t}), outs)
 	}
 	return latest, nil
@@ -303,7 +305,7 @@ func (s *Shell) timeOp() PutValue {
 	}
 	b := binary.BigEndian.AppendUint64(nil, uint64(s.now()))
 	b = binary.BigEndian.AppendUint64(b, uint64(wall))
-	return PutValue{elapsedKey, b}
+	return PutValue{Key: elapsedKey, Value: b}
 }
 
 // A query looks at the machine between two steps.
@@ -336,8 +338,8 @@ func (s *Shell) Explain(id bundle.ID) (x Explanation) {
 // Arrival returns the number of a held bundle in the order of arrival, 0 if it is not held.
 func (s *Shell) Arrival(id bundle.ID) (n uint64) {
 	s.look(func(m *Machine, _ Time) {
-		if slot := m.idx.find(id); slot != 0 {
-			n = m.idx.entry(slot).seq
+		if slot := m.idx.Find(id); slot != 0 {
+			n = m.idx.Entry(slot).Seq
 		}
 	})
 	return n
@@ -346,7 +348,7 @@ func (s *Shell) Arrival(id bundle.ID) (n uint64) {
 // Arrivals returns the highest such number when the agent started, and now. Numbers above
 // the first may have been used in an earlier run. ok is false once the agent has ended.
 func (s *Shell) Arrivals() (atStart, now uint64, ok bool) {
-	ok = s.look(func(m *Machine, _ Time) { atStart, now = m.custody.seqAtStart(), m.idx.lastSeq() })
+	ok = s.look(func(m *Machine, _ Time) { atStart, now = m.custody.SeqAtStart(), m.idx.LastSeq() })
 	return atStart, now, ok
 }
 
@@ -412,7 +414,7 @@ func (s *Shell) Submit(ctx context.Context, b bundle.Bundle, o SubmitOptions) er
 	return s.call(ctx, func(req uint64) Input {
 		return Submitted{
 			Req: req, ID: bundle.HashOf(b.Header.Raw(), hash).ID(), Hop: b.Hop, Header: b.Header,
-			PayloadHash: hash, Size: len(b.Payload), Blob: descriptor(b.Header, b.Payload), Token: token, Options: o, Dialled: dialled,
+			PayloadHash: hash, Size: len(b.Payload), Blob: frame.Descriptor(b.Header, b.Payload), Token: token, Options: o, Dialled: dialled,
 		}
 	})
 }
@@ -486,7 +488,7 @@ func (s *Shell) Load(ctx context.Context, id bundle.ID) (bundle.Bundle, error) {
 	if err != nil {
 		return bundle.Bundle{}, fmt.Errorf("mesh: load bundle: %w", err)
 	}
-	left := int64(r.Meta.Deadline) - int64(s.now().secs())
+	left := int64(r.Meta.Deadline) - int64(s.now().Secs())
 	r.Hop.Age = uint32(max(0, int64(r.Header.Lifetime/time.Second)-max(left, 0)))
 	return bundle.Bundle{Hop: r.Hop, Header: r.Header, Payload: payload}, nil
 }

@@ -72,11 +72,11 @@ func (s *Shell) blobLoop() {
 			case WriteProof:
 				err := s.cfg.Store.WriteProof(ctx, o.Root, o.Group, s.payloads.get(o.Token))
 				s.payloads.free(o.Token)
-				note(written{BlobResult{o.Root, o.Group, -1, err}, faults})
+				note(written{BlobResult{Root: o.Root, Group: o.Group, Leaf: -1, Err: err}, faults})
 			case WriteLeaf:
 				err := s.cfg.Store.WriteLeaf(ctx, o.Root, o.Leaf, s.payloads.get(o.Token))
 				s.payloads.free(o.Token)
-				note(written{BlobResult{o.Root, o.Leaf / blob.GroupLeaves, o.Leaf, err}, faults})
+				note(written{BlobResult{Root: o.Root, Group: o.Leaf / blob.GroupLeaves, Leaf: o.Leaf, Err: err}, faults})
 			}
 		}
 		if far {
@@ -172,8 +172,8 @@ type LeafWork struct {
 // LeafWork tells a pause from the end, for whoever would close a link then.
 func (s *Shell) LeafWork() (w LeafWork) {
 	s.look(func(m *Machine, _ Time) {
-		w.Writing = m.files.leavesWriting() > 0
-		w.Asked = m.files.busy()
+		w.Writing = m.files.LeavesWriting() > 0
+		w.Asked = m.files.Busy()
 	})
 	return w
 }

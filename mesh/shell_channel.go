@@ -11,6 +11,7 @@ import (
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
 	"outrider/mesh/internal/frameauth"
+	"outrider/mesh/internal/step"
 )
 
 const (
@@ -222,24 +223,24 @@ func (d *channelDriver) fail(err error) {
 func (d *channelDriver) recheck() { d.fail(d.auth.Recheck(d.now())) }
 
 // apply brings the engine up to date with the machine.
-func (d *channelDriver) apply(n channelNews) {
+func (d *channelDriver) apply(n step.ChannelUpdate) {
 	now := d.now()
-	if n.reset {
+	if n.Reset {
 		d.started = true
 		d.recheck()
-		d.engine.Reset(now, n.all)
+		d.engine.Reset(now, n.All)
 	}
-	for _, c := range n.changes {
-		if c.purged {
+	for _, c := range n.Changes {
+		if c.Purged {
 			d.engine.Purged(now, c.Key)
 		}
-		if c.offered {
+		if c.Offered {
 			d.engine.Add(now, c.Item)
 		} else {
 			d.engine.Remove(now, c.Key)
 		}
 	}
-	if n.reset || n.pieces {
+	if n.Reset || n.Pieces {
 		d.refetch = min(d.refetch, now+20*time.Millisecond)
 	}
 }

@@ -10,6 +10,9 @@ import (
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
 	"outrider/mesh/internal/broadcast"
+	"outrider/mesh/internal/files"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/index"
 )
 
 // cheapFile is the airtime, in seconds, up to which every node on a channel carries a file.
@@ -77,7 +80,7 @@ func (h *channelHost) Wants(key broadcast.Key, class broadcast.Class) (wanted bo
 		if class != broadcast.File {
 			wanted = m.wantsBundle(key, class)
 		} else {
-			wanted = m.files.wantsPiece(key, now)
+			wanted = m.files.WantsPiece(key, now)
 		}
 	})
 	return wanted && !h.isEarly(key)
@@ -91,20 +94,20 @@ func (h *channelHost) missing() (pieces, kept []broadcast.Key, archive bool) {
 		h.deliverPiece(l)
 	}
 	h.shell.look(func(m *Machine, now Time) {
-		pieces, kept, archive = m.files.missingPieces(now), m.missingKept(), m.tags.hasArchive()
+		pieces, kept, archive = m.files.MissingPieces(now), m.missingKept(), m.tags.HasArchive()
 	})
 	return slices.DeleteFunc(pieces, h.isEarly), kept, archive
 }
 
 func (h *channelHost) Piece(key broadcast.Key, by broadcast.Name) (it broadcast.Item, ok bool) {
-	h.shell.look(func(m *Machine, _ Time) { it, ok = m.files.pieceRequested(key, h.node(by)) })
+	h.shell.look(func(m *Machine, _ Time) { it, ok = m.files.PieceRequested(key, h.node(by)) })
 	return it, ok
 }
 
 func (h *channelHost) Relay(key broadcast.Key, beyond bool) { h.shell.post(channelDemand{key, beyond}) }
 
 // entry returns a copy of what the index has under a key.
-func (h *channelHost) entry(key broadcast.Key) (e entry) {
+func (h *channelHost) entry(key broadcast.Key) (e index.Entry) {
 	h.shell.look(func(m *Machine, _ Time) {
 		if found := byKey(m.idx, key); found != nil {
 			e = *found
@@ -123,7 +126,7 @@ func (h *channelHost) Load(key broadcast.Key, class broadcast.Class) (broadcast.
 		return broadcast.Content{}, false
 	}
 	b.Hop = b.Hop.Next(0)
-	if e := h.entry(key); b.Header.Kind == bundle.KindBlob && (b.Hop.Age < 20 || e.is(flagOwn) && e.replicas < 2) {
+	if e := h.entry(key); b.Header.Kind == bundle.KindBlob && (b.Hop.Age < 20 || e.Is(index.FlagOwn) && e.Replicas < 2) {
 		b.Hop.Budget = 1 // asks for carriers; a latecomer would have the file sent again for itself alone
 	}
 	raw := b.Append(nil)
@@ -132,25 +135,25 @@ func (h *channelHost) Load(key broadcast.Key, class broadcast.Class) (broadcast.
 
 func (h *channelHost) bundle(key broadcast.Key) (bundle.Bundle, bool) {
 	e := h.entry(key)
-	if !e.onDisk() {
+	if !e.OnDisk() {
 		return bundle.Bundle{}, false
 	}
-	r, payload, err := h.shell.load(h.ctx, e.id)
-	r.Hop.Age = e.age(h.shell.now())
+	r, payload, err := h.shell.load(h.ctx, e.ID)
+	r.Hop.Age = e.Age(h.shell.now())
 	return bundle.Bundle{Hop: r.Hop, Header: r.Header, Payload: payload}, err == nil
 }
 
 func (h *channelHost) loadPiece(key broadcast.Key) (c broadcast.Content, ok bool) {
-	var p piece
-	h.shell.look(func(m *Machine, now Time) { p, ok = m.files.sendPiece(key, now) })
+	var p files.Piece
+	h.shell.look(func(m *Machine, now Time) { p, ok = m.files.SendPiece(key, now) })
 	if !ok {
 		return c, false
 	}
 	read := h.shell.cfg.Store.ReadLeaf
-	if p.proof {
+	if p.Proof {
 		read = h.shell.cfg.Store.ReadProof
 	}
-	body, err := read(h.ctx, p.root, p.index)
+	body, err := read(h.ctx, p.Root, p.Index)
 	return broadcast.Content{Body: body}, err == nil
 }
 
@@ -162,10 +165,10 @@ func (h *channelHost) Deliver(from broadcast.Name, sole bool, key broadcast.Key,
 	if err != nil {
 		return false
 	}
-	head := transferHead{Hop: b.Hop, Header: b.Header, PayloadHash: sha256.Sum256(b.Payload), Size: len(b.Payload), Blob: descriptor(b.Header, b.Payload)}
+	head := frame.Head{Hop: b.Hop, Header: b.Header, PayloadHash: sha256.Sum256(b.Payload), Size: len(b.Payload), Blob: frame.Descriptor(b.Header, b.Payload)}
 	head.ID = bundle.HashOf(b.Header.Raw(), head.PayloadHash).ID()
 	var matches bool
-	if h.shell.look(func(m *Machine, _ Time) { matches = m.idx.short(head.ID) == uint64(key) }); !matches {
+	if h.shell.look(func(m *Machine, _ Time) { matches = m.idx.Short(head.ID) == uint64(key) }); !matches {
 		return false
 	}
 	in := channelBundle{from: h.node(from), head: head, cheap: head.Blob != nil && head.Blob.Length <= uint64(h.rate)*cheapFile}
@@ -187,10 +190,10 @@ func (h *channelHost) intake(data []byte) (Token, error) {
 // file have failed there before.
 func (h *channelHost) deliverPiece(l earlyLeaf) (ok bool) {
 	var early bool
-	h.shell.look(func(m *Machine, now Time) { l.piece, early, ok = m.files.screenPiece(l.key, l.from, now) })
+	h.shell.look(func(m *Machine, now Time) { l.Piece, early, ok = m.files.ScreenPiece(l.key, l.from, now) })
 	var err error
 	if early {
-		h.unproven = append(h.unproven[max(0, len(h.unproven)+1-2*pieceWindow):], l)
+		h.unproven = append(h.unproven[max(0, len(h.unproven)+1-2*files.PieceWindow):], l)
 	} else if ok {
 		if l.token, err = h.intake(l.data); err == nil {
 			h.shell.post(l.channelPiece)
@@ -208,12 +211,12 @@ func (h *channelHost) Purge(key broadcast.Key, secret broadcast.Secret) {
 
 func (h *channelHost) PurgeKey(key broadcast.Key) (broadcast.Secret, bool) {
 	e := h.entry(key)
-	if e.state != purged {
+	if e.State != index.Purged {
 		var released bundle.PurgeKey
 		var ok bool
-		h.shell.look(func(m *Machine, _ Time) { released, ok = m.custody.releasedKey(m.idx.lookup(uint64(key))) })
+		h.shell.look(func(m *Machine, _ Time) { released, ok = m.custody.ReleasedKey(m.idx.Lookup(uint64(key))) })
 		return released, ok
 	}
-	t, err := h.shell.cfg.Store.Tombstone(h.ctx, e.id)
+	t, err := h.shell.cfg.Store.Tombstone(h.ctx, e.ID)
 	return t.Record.Key, err == nil
 }

@@ -4,6 +4,7 @@ import (
 	"outrider/mesh/blob"
 	"outrider/mesh/bundle"
 	"outrider/mesh/identity"
+	"outrider/mesh/internal/index"
 )
 
 // What the keeper of a gateway asks of an agent: a place that is reached now
@@ -41,9 +42,9 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 	list := make([]Standing, len(ids))
 	ok := s.look(func(m *Machine, _ Time) {
 		for i, id := range ids {
-			if slot := m.idx.find(id); slot != 0 {
-				e := m.idx.entry(slot)
-				list[i] = Standing{State: State(e.state), Own: e.is(flagOwn), From: m.links.peer(e.ingress).id}
+			if slot := m.idx.Find(id); slot != 0 {
+				e := m.idx.Entry(slot)
+				list[i] = Standing{State: State(e.State), Own: e.Is(index.FlagOwn), From: m.links.Peer(e.Ingress).ID}
 			}
 		}
 	})
@@ -56,7 +57,7 @@ func (s *Shell) Standings(ids []bundle.ID) []Standing {
 // Served lists the tags that are delivered here, those too that neighbours are
 // not told of.
 func (s *Shell) Served() (tags []identity.Tag) {
-	s.look(func(m *Machine, _ Time) { tags = m.tags.tags() })
+	s.look(func(m *Machine, _ Time) { tags = m.tags.Tags() })
 	return tags
 }
 
@@ -67,9 +68,9 @@ func (s *Shell) ServedChanged() <-chan struct{} { return s.retagged }
 // The agent waits meanwhile, so f must be quick and must not call it.
 func (s *Shell) Each(state State, f func(bundle.ID, identity.Tag)) {
 	s.look(func(m *Machine, _ Time) {
-		for _, e := range m.idx.all() {
-			if State(e.state) == state && !e.is(flagBack) {
-				f(e.id, e.tag)
+		for _, e := range m.idx.All() {
+			if State(e.State) == state && !e.Is(index.FlagDirect) {
+				f(e.ID, e.Tag)
 			}
 		}
 	})
@@ -89,6 +90,6 @@ func (s *Shell) LeavesHere(root blob.Root, leaves []int) {
 // not known for a blob that no bundle here names, or whose leaves are being looked
 // for.
 func (s *Shell) Lacks(root blob.Root) (groups []int, known bool) {
-	s.look(func(m *Machine, _ Time) { groups, known = m.files.missingGroups(root) })
+	s.look(func(m *Machine, _ Time) { groups, known = m.files.MissingGroups(root) })
 	return groups, known
 }

@@ -1,19 +1,9 @@
 package mesh
 
-import "outrider/mesh/cla"
-
-// Hauled reports whether a link's transport now retransmits by itself and lets other frames
-// overtake queued leaves.
-type Hauled struct {
-	Link LinkID
-	On   bool
-}
-
-func (Hauled) input() {}
-
-// hauledPieces may be in flight on a transport that retransmits, where one lost packet delays
-// the credit for later pieces.
-const hauledPieces = 7
+import (
+	"outrider/mesh/cla"
+	"outrider/mesh/internal/frame"
+)
 
 // hauler returns the link if it hauls now, and keeps the machine informed.
 func (s *Shell) hauler(l *shellLink) cla.Hauler {
@@ -31,7 +21,7 @@ func (s *Shell) hauler(l *shellLink) cla.Hauler {
 // servesLeaves says whether a frame must keep its place among leaves. No other does.
 func servesLeaves(kind byte) bool {
 	switch kind {
-	case typeLeaf, typeProof, typeBlobEnd, typeBlobElse, typeBlobHave, typeBlobRule:
+	case frame.TypeLeaf, frame.TypeProof, frame.TypeBlobEnd, frame.TypeBlobElse, frame.TypeBlobHave, frame.TypeBlobRule:
 		return true
 	}
 	return false

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"outrider/mesh/cla"
+	"outrider/mesh/internal/frame"
 )
 
 // A shellLink is a link being served: its reader is the goroutine that called
@@ -78,8 +79,8 @@ func (s *Shell) ServeLink(ctx context.Context, link cla.Link) (unfinished bool, 
 	writer.Wait()
 	s.unregister(l)
 	s.look(func(m *Machine, _ Time) {
-		k := m.links.get(l.id)
-		unfinished = k != nil && (k.bytesInFlight() > 0 || m.files.downloading(k))
+		k := m.links.Get(l.id)
+		unfinished = k != nil && (k.BytesInFlight() > 0 || m.files.Downloading(k))
 	})
 	s.post(PeerDown{Link: l.id})
 	l.mu.Lock()
@@ -134,7 +135,7 @@ func (s *Shell) readLoop(ctx context.Context, l *shellLink) error {
 
 // receive hands a frame to the machine, or the frames that one holds.
 func (s *Shell) receive(ctx context.Context, l *shellLink, raw []byte) error {
-	if raw[0] == typeLive && l.hear != nil {
+	if raw[0] == frame.TypeLive && l.hear != nil {
 		l.hear(raw[1:])
 		return nil
 	}
@@ -146,7 +147,7 @@ func (s *Shell) receive(ctx context.Context, l *shellLink, raw []byte) error {
 		return nil
 	}
 	switch f := f.(type) {
-	case severalFrame:
+	case frame.Several:
 		for _, one := range f.Frames {
 			// By itself: a payload that is kept would keep all the others in memory.
 			if err := s.receive(ctx, l, slices.Clone(one)); err != nil {
@@ -154,8 +155,8 @@ func (s *Shell) receive(ctx context.Context, l *shellLink, raw []byte) error {
 			}
 		}
 		return nil
-	case stateFrame:
-		l.gathers.Store(f.Features&featureGather != 0 && !s.cfg.Blind)
+	case frame.State:
+		l.gathers.Store(f.Features&frame.FeatureGather != 0 && !s.cfg.Blind)
 		defer s.lend(l, f)
 	}
 	in := Received{Link: l.id, Frame: f}
@@ -238,7 +239,7 @@ const severalMax = 1200
 
 // sendAll sends frames in order, small ones together if the peer takes them so.
 func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
-	var pack severalFrame
+	var pack frame.Several
 	size := 0
 	batcher, _ := l.cla.(cla.Batcher)
 	held, hauler := false, s.hauler(l)
@@ -251,7 +252,7 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 		case 1:
 			return l.cla.Send(ctx, frames[0]) == nil
 		}
-		return l.cla.Send(ctx, appendFrame(nil, severalFrame{frames})) == nil
+		return l.cla.Send(ctx, frame.Append(nil, frame.Several{Frames: frames})) == nil
 	}
 	for _, o := range list {
 		raw, err := s.frame(ctx, l, o)
@@ -278,8 +279,8 @@ func (s *Shell) sendAll(ctx context.Context, l *shellLink, list []Send) bool {
 		} else if leaf {
 			raw = slices.Clone(raw) // it waits in pack while the next is read
 		}
-		alone := !l.gathers.Load() || raw[0] == typeState
-		if (alone || size+len(raw) > severalMax || len(pack.Frames) == maxSeveral) && !flush() {
+		alone := !l.gathers.Load() || raw[0] == frame.TypeState
+		if (alone || size+len(raw) > severalMax || len(pack.Frames) == frame.MaxSeveral) && !flush() {
 			return false
 		}
 		pack.Frames, size = append(pack.Frames, raw), size+len(raw)

@@ -7,6 +7,8 @@ import (
 
 	"outrider/mesh/cla"
 	"outrider/mesh/identity"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/link"
 )
 
 // liveQueue is how many bytes may wait for a link before a live packet is refused.
@@ -26,7 +28,7 @@ func (d side) Send(packet []byte) bool {
 	full := d.l.bytes > liveQueue || len(d.l.queue) > linkFrames/2
 	d.l.mu.Unlock()
 	if !full {
-		d.s.sendOn(Send{Link: d.l.id, Head: append([]byte{typeLive}, packet...)})
+		d.s.sendOn(Send{Link: d.l.id, Head: append([]byte{frame.TypeLive}, packet...)})
 	}
 	return !full
 }
@@ -40,8 +42,8 @@ func (d side) Yield(rate int) {
 
 // lend attaches a link whose peer takes live packets. Our own STATE is in the
 // queue by then, so that it stays the first frame.
-func (s *Shell) lend(l *shellLink, theirs stateFrame) {
-	if s.cfg.Live == nil || l.hear != nil || theirs.Features&featureLive == 0 {
+func (s *Shell) lend(l *shellLink, theirs frame.State) {
+	if s.cfg.Live == nil || l.hear != nil || theirs.Features&frame.FeatureLive == 0 {
 		return
 	}
 	if s.look(func(*Machine, Time) {}) {
@@ -55,7 +57,7 @@ type liveSide struct{ side }
 func (d liveSide) Yield(rate int) {
 	d.s.onChannels(func(c *channelDriver) {
 		if _, shared := c.host.contacts[d.Peer()]; shared {
-			c.engine.Yield(c.now()+yieldFor, int64(rate/8))
+			c.engine.Yield(c.now()+link.YieldFor, int64(rate/8))
 		}
 	})
 }
@@ -87,7 +89,7 @@ func (s *Shell) ServeLive(ctx context.Context, link cla.Link) error {
 			return nil
 		case err != nil:
 			return err
-		case len(raw) > 0 && raw[0] == typeLive:
+		case len(raw) > 0 && raw[0] == frame.TypeLive:
 			hear(raw[1:])
 		}
 	}

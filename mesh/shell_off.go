@@ -40,8 +40,8 @@ func (s *Shell) CountOff(ctx context.Context, off time.Duration) (counted bool, 
 func (s *Shell) Unaged(id bundle.ID) (lacks bool) {
 	if s.uncertain.Load() {
 		s.look(func(m *Machine, _ Time) {
-			slot := m.idx.find(id)
-			lacks = slot != 0 && m.custody.unaged(m.idx.entry(slot))
+			slot := m.idx.Find(id)
+			lacks = slot != 0 && m.custody.Unaged(m.idx.Entry(slot))
 		})
 	}
 	return lacks

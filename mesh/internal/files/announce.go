@@ -1,0 +1,162 @@
+package files
+
+import (
+	"maps"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/cla"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/link"
+	"outrider/mesh/internal/step"
+)
+
+// findSources asks every neighbour which leaves it has of a wanted file.
+func (fs *Table) findSources(st *file) {
+	if !fs.wanted(st) {
+		return
+	}
+	for l := range fs.links.Ready() {
+		if st.have != nil {
+			fs.subscribe(l, st)
+		}
+	}
+}
+
+func (fs *Table) subscribe(l *link.Link, st *file) {
+	if !st.have.Full() {
+		l.Send(frame.BlobAsk{Roots: []blob.Root{st.desc.Root}})
+	}
+}
+
+// receivedBlobAsk subscribes a neighbour to files, and answers for those that have leaves
+// here.
+func (fs *Table) receivedBlobAsk(l *link.Link, f frame.BlobAsk) {
+	ls := fs.on(l)
+	for _, root := range f.Roots {
+		if len(ls.subs) >= maxSubs { // what is not carried here makes room
+			maps.DeleteFunc(ls.subs, func(r blob.Root, _ bool) bool { return fs.byRoot[r] == nil })
+		}
+		if len(ls.subs) < maxSubs {
+			ls.subs[root] = true
+		}
+		if st := fs.byRoot[root]; st != nil && st.have != nil && st.have.Count() > 0 {
+			delete(ls.ourSchedule, root) // who asks has forgotten
+			fs.announce(l, st)
+		}
+	}
+}
+
+func (fs *Table) receivedBlobHave(l *link.Link, f frame.BlobHave) {
+	ls := fs.on(l)
+	st := fs.byRoot[f.Root]
+	if st == nil {
+		return // not carried here, or no longer
+	}
+	if st.desc.Length != f.Length {
+		fs.contradicted(st, f.Length)
+		return
+	}
+	b := ls.have[f.Root]
+	if b == nil {
+		b = blob.NewBitmap(st.desc.Geometry().Leaves())
+		ls.have[f.Root] = b
+	}
+	before := b.Count()
+	if _, _, err := b.Merge(f.Stretch); err != nil {
+		l.Penalize(step.DropMalformed)
+		return
+	}
+	if b.Count() > before {
+		ls.activeAt, ls.idle = fs.env.Now, false
+	}
+	if !fs.allowsDownload(l, st) {
+		fs.sendSchedule(l, st)
+	}
+	l.Dirty = true
+}
+
+// NextAlarm returns when the table's timer is due.
+func (fs *Table) NextAlarm() step.Time { return fs.next }
+
+// Wake announces new leaves and ends pauses and redirects, if the timer is due.
+func (fs *Table) Wake() {
+	if fs.env.Now < fs.next {
+		return
+	}
+	fs.next = step.Never
+	for _, st := range fs.order {
+		if st.have == nil {
+			if st.paused > 0 && fs.env.Now >= st.paused {
+				st.paused = 0
+				fs.env.Emit(step.OpenBlob{Blob: st.desc})
+			} else if st.paused > 0 {
+				fs.next = min(fs.next, st.paused)
+			}
+			continue
+		}
+		fs.expireRedirects(st)
+		for _, x := range st.badSources {
+			if due := x.at.Add(banFor); due > fs.env.Now {
+				fs.next = min(fs.next, due)
+			}
+		}
+		if st.paused > fs.env.Now {
+			fs.next = min(fs.next, st.paused)
+		}
+		if due := st.changed.Add(st.doubt); st.asking && fs.env.Now >= due {
+			st.asking = false
+			fs.findSources(st)
+		} else if st.asking {
+			fs.next = min(fs.next, due)
+		}
+		if st.news {
+			st.news = false
+			fs.env.Event(step.BlobProgress{Root: st.desc.Root, Have: st.have.Count(), Total: st.have.Len()})
+			for l := range fs.links.Ready() {
+				if fs.on(l).subs[st.desc.Root] {
+					fs.on(l).stale[st.desc.Root] = true
+				}
+			}
+		}
+		for l := range fs.links.Ready() {
+			if fs.on(l).stale[st.desc.Root] {
+				fs.announceIfDue(l, st)
+			}
+		}
+	}
+	for l := range fs.links.Ready() {
+		l.Dirty = true // a pause may be over
+	}
+}
+
+func (fs *Table) announceIfDue(l *link.Link, st *file) {
+	ls := fs.on(l)
+	gap := announceSlow
+	if l.Info.Class == cla.LAN || st.have.Full() {
+		gap = announceFast
+	}
+	if due := ls.announcedAt.Add(gap); fs.env.Now < due && ls.announcedAt > 0 && !st.have.Full() {
+		fs.next = min(fs.next, due)
+		return
+	}
+	delete(ls.stale, st.desc.Root)
+	ls.announcedAt = fs.env.Now
+	fs.announce(l, st)
+}
+
+// announce sends the bitmap of stored leaves. A complete file ends the subscription.
+func (fs *Table) announce(l *link.Link, st *file) {
+	ls := fs.on(l)
+	ls.knows[st.desc.Root] = true
+	if st.have.Full() {
+		delete(ls.subs, st.desc.Root)
+	}
+	if fs.sendSchedule(l, st); ls.ourSchedule[st.desc.Root].Held {
+		return // it is told when the rule allows
+	}
+	for next := 0; next < st.have.Len(); {
+		var stretch []byte
+		stretch, next = st.have.AppendStretch(nil, next, frame.MaxStretch)
+		l.Send(frame.BlobHave{Root: st.desc.Root, Length: st.desc.Length, Stretch: stretch})
+	}
+}

@@ -1,0 +1,168 @@
+package files
+
+import (
+	"slices"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/cla"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/link"
+	"outrider/mesh/internal/step"
+	"outrider/mesh/steer"
+)
+
+// SteeringKey is the store's key of the transfer schedules.
+const SteeringKey = "mesh/steering"
+
+// StickAddr is the address in the Info of a link to a USB drive.
+const StickAddr = "carry"
+
+// Reschedule changes the transfer schedule of a file, which need not be known yet. The reply
+// to req follows when the change is on disk.
+func (fs *Table) Reschedule(req uint64, root blob.Root, change steer.Change, obs Observer) {
+	e := fs.rules[root]
+	e.Rule = change.On(e.Rule)
+	fs.saveSchedule(root, e, obs, func(err error) { fs.env.Emit(step.Reply{Req: req, Err: err}) })
+}
+
+// RestoreSchedules loads the stored schedules, before any link is up.
+func (fs *Table) RestoreSchedules(book steer.Book) { fs.rules = book }
+
+// SetDaytime sets the minute of the day in UTC, and applies the schedules that open or close.
+func (fs *Table) SetDaytime(minute int, obs Observer) {
+	before := fs.minute
+	fs.minute = minute
+	for _, st := range fs.order {
+		if h := fs.rules[st.desc.Root].Rule.Hours; h.Open(before) != h.Open(minute) {
+			fs.applySchedule(st, obs)
+		}
+	}
+}
+
+// saveSchedule applies a schedule immediately, and calls done when it is on disk.
+func (fs *Table) saveSchedule(root blob.Root, e steer.Entry, obs Observer, done func(error)) {
+	e.Until = fs.env.Now.Add(fs.env.Limits.Ceiling).Secs()
+	if err := fs.rules.Put(root, e, fs.env.Now.Secs(), func(r blob.Root) bool { return fs.byRoot[r] != nil }); err != nil {
+		done(err)
+		return
+	}
+	fs.idx.Commit(done, step.PutValue{Key: SteeringKey, Value: fs.rules.Bytes()})
+	if st := fs.byRoot[root]; st != nil {
+		fs.applySchedule(st, obs)
+	}
+}
+
+func (fs *Table) medium(l *link.Link) steer.Medium {
+	switch {
+	case l.Info.Addr == StickAddr || fs.env.Config.Blind && !fs.env.Config.ReadsAll:
+		return steer.Stick
+	case l.Info.Class == cla.LAN:
+		return steer.Cable
+	}
+	return steer.Radio
+}
+
+// allowsDownload reports whether the schedule lets leaves arrive over a link.
+func (fs *Table) allowsDownload(l *link.Link, st *file) bool {
+	return fs.rules[st.desc.Root].Rule.Allows(fs.medium(l), fs.minute)
+}
+
+// allowsUpload reports whether it lets them leave.
+func (fs *Table) allowsUpload(l *link.Link, st *file) bool {
+	return fs.allowsDownload(l, st) && fs.rules[st.desc.Root].Passed.Takes(fs.medium(l))
+}
+
+// Scheduled reports whether a file has a transfer schedule. Its bundle is then not delivered
+// directly, since a USB drive must be able to find it.
+func (fs *Table) Scheduled(d *blob.Descriptor) bool {
+	return d != nil && fs.rules[d.Root].Rule != steer.Rule{}
+}
+
+func (fs *Table) cancelled(st *file) bool {
+	return fs.rules[st.desc.Root].Rule.State == steer.Cancelled && !st.own
+}
+
+// applySchedule stops the transfers that the schedule now forbids, and resumes those that it
+// allows.
+func (fs *Table) applySchedule(st *file, obs Observer) {
+	root := st.desc.Root
+	st.meter.Stop()
+	for _, slot := range st.refs {
+		obs.FileRescheduled(slot, fs.Scheduled(&st.desc))
+	}
+	for l := range fs.links.Ready() {
+		l.Dirty = true
+		held := fs.on(l).ourSchedule[root].Held
+		if held || fs.on(l).have[root] != nil || fs.on(l).subs[root] || fs.on(l).knows[root] {
+			fs.sendSchedule(l, st)
+		}
+		for _, p := range fs.on(l).pulls {
+			if p.root == root && !fs.allowsDownload(l, st) {
+				fs.stop(l, p)
+			}
+		}
+		for _, x := range slices.Clone(fs.on(l).uploads) {
+			if x.root == root && !fs.allowsUpload(l, st) {
+				fs.AbortUpload(l, x.id)
+				st.downloader(l.Peer.ID).meter.Stop()
+			}
+		}
+		if held && fs.allowsUpload(l, st) && st.verified() {
+			fs.announce(l, st)
+		}
+	}
+	switch {
+	case fs.cancelled(st) && !st.dropped:
+		fs.abort(st)
+		next := newFile(st.desc)
+		next.refs, next.rivals, next.prec, next.badSources, next.dropped = st.refs, st.rivals, st.prec, st.badSources, true
+		*st = *next
+		fs.env.Emit(step.DropBlob{Root: root})
+	case !fs.cancelled(st) && st.dropped:
+		st.dropped = false
+		fs.env.Emit(step.OpenBlob{Blob: st.desc})
+	}
+	obs.ScheduleApplied()
+}
+
+// sendSchedule tells a neighbour a file's schedule if it has changed.
+func (fs *Table) sendSchedule(l *link.Link, st *file) {
+	root := st.desc.Root
+	e := fs.rules[root]
+	now := frame.Schedule{Way: e.Passed, Held: !fs.allowsUpload(l, st)}
+	if st.own { // a reader's way is the reader's own matter
+		now.Way = e.Rule.Way
+	}
+	if now == fs.on(l).ourSchedule[root] {
+		return
+	}
+	fs.on(l).ourSchedule[root] = now
+	if l.Supports(frame.FeatureSwarm) {
+		l.Send(frame.BlobRule{Root: root, Schedule: now})
+	}
+}
+
+func (fs *Table) receivedRule(l *link.Link, f frame.BlobRule, obs Observer) {
+	st := fs.byRoot[f.Root]
+	if st == nil {
+		return
+	}
+	if fs.on(l).theirSchedule[f.Root] = f.Schedule; f.Held {
+		delete(fs.on(l).have, f.Root)
+		fs.next = min(fs.next, fs.env.Now.Add(announceFast))
+	}
+	if e := fs.rules[f.Root]; e.Passed > f.Way && e.By == nameOf(l) {
+		e.Passed = f.Way
+		fs.saveSchedule(f.Root, e, obs, func(error) {})
+	}
+}
+
+// inheritSchedule adopts the link restriction of the neighbour that sends the first leaf.
+// Later sources are ignored, or any of them could block the file.
+func (fs *Table) inheritSchedule(l *link.Link, st *file, obs Observer) {
+	e := fs.rules[st.desc.Root]
+	if way := fs.on(l).theirSchedule[st.desc.Root].Way; way > e.Passed && !st.own {
+		e.Passed, e.By = way, nameOf(l)
+		fs.saveSchedule(st.desc.Root, e, obs, func(error) {})
+	}
+}

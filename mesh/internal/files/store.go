@@ -1,0 +1,143 @@
+package files
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"outrider/mesh/blob"
+	"outrider/mesh/internal/step"
+)
+
+// A BlobResult is the outcome of one WriteProof (Leaf -1) or WriteLeaf.
+type BlobResult struct {
+	Root  blob.Root
+	Group int
+	Leaf  int
+	Err   error
+}
+
+// Opened handles the store's answer to OpenBlob: which leaves are on disk.
+func (fs *Table) Opened(d blob.Descriptor, have *blob.Bitmap, err error, obs Observer) {
+	st := fs.byRoot[d.Root]
+	if st == nil || st.desc != d || st.have != nil {
+		return // perhaps the answer to what was believed before
+	}
+	if st.dropped = fs.cancelled(st); st.dropped {
+		return
+	}
+	if errors.Is(err, step.ErrVerify) {
+		fs.disproved(st)
+		return
+	}
+	if err != nil || have == nil || have.Len() != st.desc.Geometry().Leaves() {
+		fs.env.Drop(step.DropStore)
+		st.paused = fs.env.Now.Add(blobPause)
+		fs.next = min(fs.next, st.paused)
+		return
+	}
+	st.have = have
+	for i := st.have.Next(0); i < st.have.Len(); i = st.have.Next(i + 1) {
+		fs.charge(st, i)
+	}
+	st.news = true
+	fs.finish(st, obs)
+	fs.findSources(st)
+	for l := range fs.links.Ready() {
+		if fs.on(l).subs[st.desc.Root] {
+			fs.announce(l, st)
+		}
+	}
+}
+
+// charge counts a stored leaf against the quota.
+func (fs *Table) charge(st *file, leaf int) {
+	if !st.own {
+		n := int64(st.desc.Geometry().LeafLen(leaf))
+		st.bytes += n
+		fs.used += n
+	}
+}
+
+// finish reports a file once, when its last leaf is on disk.
+func (fs *Table) finish(st *file, obs Observer) {
+	if !st.have.Full() || st.done {
+		return
+	}
+	st.done = true
+	fs.env.Event(step.BlobComplete{Root: st.desc.Root})
+	for _, h := range st.inviters {
+		if l := fs.links.Get(h.link); l != nil && l.Ready && slices.Contains(st.refs, h.slot) {
+			obs.FileFetched(l, h.slot)
+		}
+	}
+	st.inviters = nil
+	for _, slot := range st.refs {
+		obs.FileComplete(slot)
+	}
+}
+
+// Written handles the store's results for proofs and leaves.
+func (fs *Table) Written(results []BlobResult, obs Observer) {
+	for _, r := range results {
+		st := fs.byRoot[r.Root]
+		if st == nil || st.have == nil {
+			continue
+		}
+		if r.Leaf < 0 {
+			if r.Err != nil {
+				fs.proofFailed(st, r)
+			}
+			delete(st.proving, r.Group)
+			continue
+		}
+		fs.leafWritten(st, r, obs)
+	}
+	for l := range fs.links.Ready() {
+		l.Dirty = true
+	}
+}
+
+func (fs *Table) proofFailed(st *file, r BlobResult) {
+	st.proven[r.Group] = false
+	first, end := st.desc.Geometry().GroupRange(r.Group)
+	for leaf := first; leaf < end; leaf++ {
+		delete(st.writing, leaf) // they fail for want of the proof, whoever gave them
+	}
+	if l := fs.links.Get(st.busy[r.Group]); l != nil {
+		for _, p := range slices.Clone(fs.on(l).pulls) {
+			if p.root == r.Root && p.group == r.Group {
+				fs.stop(l, p)
+				fs.endPull(l, p)
+			}
+		}
+	}
+	fs.writeFailed(st, st.proving[r.Group], r.Err)
+}
+
+func (fs *Table) pauseFor(st *file, err error) {
+	if errors.Is(err, step.ErrVerify) {
+		return
+	}
+	fs.env.Drop(step.DropStore)
+	st.paused = fs.env.Now.Add(blobPause)
+	fs.next = min(fs.next, st.paused)
+}
+
+func (fs *Table) leafWritten(st *file, r BlobResult, obs Observer) {
+	from, ok := st.writing[r.Leaf]
+	delete(st.writing, r.Leaf)
+	if r.Err == nil {
+		if st.have.Set(r.Leaf) {
+			fs.charge(st, r.Leaf)
+			st.meter.Note(time.Duration(fs.env.Now), st.storedBytes())
+			st.news = true
+			fs.next = min(fs.next, fs.env.Now.Add(announceFast))
+			fs.finish(st, obs)
+		}
+		return
+	}
+	if ok {
+		fs.writeFailed(st, from, r.Err)
+	}
+}

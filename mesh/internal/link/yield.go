@@ -1,0 +1,63 @@
+package link
+
+import (
+	"time"
+
+	"outrider/mesh/internal/step"
+)
+
+const (
+	YieldFor   = 3 * time.Second
+	yieldPiece = 40 * time.Millisecond // duration of one piece of a leaf at the remaining rate
+)
+
+// A filePacer limits the rate of files during a call, so that they build no queue in front of
+// the media. Bundles are not paced.
+type filePacer struct {
+	until step.Time
+	next  step.Time // when a piece may go; 0 if none waits for it
+	rate  uint64    // bytes per second
+}
+
+// LimitFiles caps files at a rate in bits per second for the next few seconds.
+func (l *Link) LimitFiles(rateBps uint64) {
+	l.yield.until, l.yield.rate = l.env.Now.Add(YieldFor), rateBps/8
+	if l.yield.rate < MinRate {
+		l.yield.next = l.yield.until
+	} else {
+		l.yield.next = min(l.yield.next, l.env.Now.Add(time.Second))
+	}
+	l.Dirty = true
+}
+
+// room narrows what LeafRoom allows.
+func (y *filePacer) room(now step.Time, piece int, room bool) (int, bool) {
+	if now >= y.until {
+		return piece, room
+	}
+	return min(piece, max(int(y.rate*uint64(yieldPiece.Milliseconds())/1000), minChunk)), room && now >= y.next && y.rate >= MinRate
+}
+
+func (y *filePacer) sent(now step.Time, bytes int) {
+	if now < y.until {
+		y.next = min(now.Add(time.Duration(bytes+2*FrameOverhead)*time.Second/time.Duration(max(y.rate, MinRate))), y.until)
+	}
+}
+
+func (y *filePacer) alarm() step.Time {
+	if y.next == 0 {
+		return step.Never
+	}
+	return y.next
+}
+
+// wake says whether a piece that waited may go now.
+func (y *filePacer) wake(now step.Time) bool {
+	if now < y.alarm() {
+		return false
+	}
+	if y.next = 0; now < y.until && y.rate < MinRate {
+		y.next = y.until
+	}
+	return true
+}

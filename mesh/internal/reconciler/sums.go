@@ -1,0 +1,208 @@
+package reconciler
+
+import (
+	"time"
+
+	"outrider/mesh/cla"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/index"
+	"outrider/mesh/internal/link"
+	"outrider/mesh/internal/step"
+	"outrider/mesh/reconcile"
+	"outrider/mesh/routing"
+)
+
+// How two nodes that both gather keep their sets equal:
+//
+//	one whose set moved         other
+//	LEVEL (its root)       ->                           silence: ours is the same
+//	                       <-   SUMS                    if not
+//	SUMS (asks for more)   ->                           if they do not suffice
+//	                       <-   SUMS ...
+//	what the other lacks, WANT (what this one lacks) ->
+//
+// A difference of more than the sums can tell goes on with SCOPES.
+
+// sumsState is the state of reconciliation by power sums, which needs FeatureGather.
+type sumsState struct {
+	rests    step.Time  // no new root is sent before then
+	toldFull bool       // the neighbour was told that there is no space
+	turned   bool       // the ends have swapped their order; see turnDelay
+	sums     []uint64   // received so far
+	shown    int        // number of sums sent
+	solveAt  step.Time  // no new set of sums is solved before then
+	compared [2][8]byte // both roots at the last comparison
+}
+
+// levelRoot returns the prefix of a root that LEVEL carries.
+func levelRoot(root [16]byte) [8]byte { return [8]byte(root[:8]) }
+
+// listLimit is the number of new entries up to which listing them is cheaper than power sums.
+const listLimit = 16
+
+// usesCursor reports whether so little has arrived since the last contact that both ends list
+// it.
+func (rc *Reconciler) usesCursor(l *link.Link, arrivals uint64) bool {
+	if l.Supports(frame.FeatureGather) {
+		return arrivals <= listLimit
+	}
+	return routing.UseCursor(arrivals)
+}
+
+// turnDelay returns how long this end lets the other go first, so that one LEVEL serves both.
+// They alternate, starting with the smaller id, because only the receiver can advance its
+// cursor.
+func (rc *Reconciler) turnDelay(l *link.Link) time.Duration {
+	if l.Supports(frame.FeatureGather) && l.IsDecoder() != rc.on(l).gather.turned {
+		return l.Timing.Settle / 2
+	}
+	return 0
+}
+
+// rest spaces out comparisons on a node with many wireless links. On a LAN they are cheap, and
+// they repair the spanning tree.
+func (rc *Reconciler) rest(l *link.Link) {
+	if l.Info.Class != cla.LAN {
+		rc.on(l).gather.rests = rc.env.Now.Add(routing.Rest(rc.links.NumReady(), l.Timing.Settle))
+	}
+}
+
+// send sends this node's root, as SYNC if the store has become full or free again.
+func (rc *Reconciler) sendLevel(l *link.Link) {
+	ls := rc.on(l)
+	ls.sentRoot, ls.gather.turned = rc.idx.CurrentRoot(), !l.IsDecoder()
+	rc.rest(l)
+	if full := rc.idx.FreeKiB() == 0; full != ls.gather.toldFull {
+		ls.gather.toldFull = full
+		l.Send(frame.Sync{Seq: rc.idx.SettledSeq(), Root: ls.sentRoot, FreeKiB: rc.idx.FreeKiB()})
+		return
+	}
+	l.Send(frame.Level{Seq: rc.idx.SettledSeq(), Root: levelRoot(ls.sentRoot)})
+}
+
+func (rc *Reconciler) receivedLevel(l *link.Link, f frame.Level) {
+	ls := rc.on(l)
+	if !l.Supports(frame.FeatureGather) {
+		l.Penalize(step.DropUnexpected)
+		return
+	}
+	l.Remote.Seq = f.Seq
+	l.Remote.Root = [16]byte{}
+	copy(l.Remote.Root[:], f.Root[:])
+	if !rc.rootsEqual(l) {
+		rc.startSums(l)
+		return
+	}
+	crossed := ls.sentRoot == rc.idx.CurrentRoot() // both spoke at once: back to the first order
+	ls.sentRoot, ls.syncAt, ls.gather.turned = rc.idx.CurrentRoot(), step.Never, l.IsDecoder() && !crossed
+	rc.rest(l)
+	// To say nothing says that ours is the same.
+	rc.markInSync(l)
+}
+
+// startSums sends the first sums, unless something is in transit or the link is backing off.
+func (rc *Reconciler) startSums(l *link.Link) {
+	ls := rc.on(l)
+	if rc.inSession(l) {
+		return // its end looks again
+	}
+	if rc.roots(l) != ls.gather.compared { // there may be more now than what the last comparisons could not settle
+		l.EndBackoffIn(2 * l.Timing.Settle)
+	}
+	if !rc.quiet(l) || rc.env.Now < l.BackoffEnd() {
+		rc.Recheck(l)
+		return
+	}
+	ls.syncAt = step.Never
+	if !rc.outbox.HasSkipped(l) {
+		ls.checkAt = step.Never
+	}
+	rc.backOff(l)
+	rc.sendSums(l, 0)
+}
+
+// roots returns this node's root and the neighbour's last one.
+func (rc *Reconciler) roots(l *link.Link) [2][8]byte {
+	return [2][8]byte{levelRoot(rc.idx.CurrentRoot()), levelRoot(l.Remote.Root)}
+}
+
+// sendSums sends the next batch of power sums, starting at from.
+func (rc *Reconciler) sendSums(l *link.Link, from int) {
+	sums := rc.idx.Sums()
+	rc.on(l).gather.shown = routing.NextSums(from)
+	l.Send(frame.Sums{From: from, Sums: sums[from:rc.on(l).gather.shown]})
+}
+
+func (rc *Reconciler) receivedSums(l *link.Link, f frame.Sums) {
+	ls := rc.on(l)
+	if !l.Supports(frame.FeatureGather) {
+		l.Penalize(step.DropUnexpected)
+		return
+	}
+	switch {
+	case len(f.Sums) == 0 && (f.From == 0 || f.From != ls.gather.shown):
+		rc.env.Drop(step.DropUnexpected)
+		return
+	case len(f.Sums) == 0 && f.From < reconcile.MaxSums:
+		rc.sendSums(l, f.From)
+		return
+	case len(f.Sums) == 0: // it could not tell the difference
+		ls.gather.shown = 0
+		rc.escalate(l)
+		return
+	case f.From == 0 && rc.env.Now < ls.gather.solveAt:
+		rc.Recheck(l) // solving takes time, which a neighbour may not have at will
+		return
+	case f.From == 0:
+		ls.gather.solveAt = rc.env.Now.Add(l.Timing.Settle / 4)
+		ls.gather.sums = nil
+	case f.From != len(ls.gather.sums):
+		rc.env.Drop(step.DropUnexpected)
+		return
+	}
+	ls.sentRoot = [16]byte{} // it was not the neighbour's
+	ls.gather.sums = append(ls.gather.sums, f.Sums...)
+	mine := rc.idx.Sums()
+	diff := make([]uint64, len(ls.gather.sums))
+	for i := range diff {
+		diff[i] = ls.gather.sums[i] ^ mine[i]
+	}
+	items, ok := reconcile.Solve(diff)
+	if ok {
+		ls.gather.sums = nil
+		rc.exchange(l, items)
+		return
+	}
+	if len(ls.gather.sums) == reconcile.MaxSums && l.IsDecoder() {
+		rc.escalate(l)
+		return
+	}
+	l.Send(frame.Sums{From: len(ls.gather.sums)})
+}
+
+// escalate starts a session for a difference that is too large for sums.
+func (rc *Reconciler) escalate(l *link.Link) {
+	rc.on(l).gather.sums = nil
+	if l.IsDecoder() && !rc.inSession(l) {
+		rc.startSession(l)
+	}
+}
+
+// exchange sends what only this side has and asks for the rest.
+func (rc *Reconciler) exchange(l *link.Link, items []uint64) {
+	var remote, local []uint64
+	for _, short := range items {
+		slot := rc.idx.Lookup(short)
+		e := rc.idx.Entry(slot)
+		if slot != 0 && (e.Is(index.FlagInSet) || e.State == index.Pending && !e.Is(index.FlagDirect)) && rc.idx.SetShort(e) == short {
+			local = append(local, short)
+		} else {
+			remote = append(remote, short)
+		}
+	}
+	if want := rc.resolve(l, remote, local); len(want) > 0 {
+		l.Send(frame.Want{Shorts: want})
+	}
+	rc.backOff(l)
+	rc.checkIn(l, 3*l.Timing.Settle) // both will have told their new root
+}

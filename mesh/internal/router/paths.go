@@ -1,0 +1,444 @@
+package router
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+	"time"
+
+	"outrider/mesh/cla"
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/index"
+	"outrider/mesh/internal/link"
+	"outrider/mesh/internal/step"
+	"outrider/mesh/routing"
+)
+
+const (
+	pathLife    = 10 * time.Minute // for which a path is trusted
+	stuckLife   = 2 * pathLife     // for which a bundle counts as stuck; renewed after half of it
+	queryEvery  = 2 * time.Minute  // between two queries for a flow
+	wideEvery   = 3                // one query of so many for a flow is wide
+	maxQueries  = 48               // sent at once; below the neighbours' rate limit
+	maxSeen     = 2048             // queries of others remembered
+	maxPaths    = 4096
+	queryDelay  = time.Second      // so that a contact's own tags come first
+	queryMinute = 60               // queries that one neighbour may send in a minute
+	queryAgain  = 30 * time.Second // in which a query for the same bundle is not passed on again
+
+	openLife = (routing.MaxQueryTurns + 1) * queryEvery // for which a query is remembered: until the next is due
+)
+
+// A query's number has its target's mark in the upper half, these flags in the lowest bits,
+// and random bits between.
+const (
+	wideQuery  = 1 // also leaves the spanning tree, which may not contain the only path
+	stuckQuery = 2 // what was sent along the path has not arrived
+)
+
+// queryWaits is how long a replica waits for a path before it goes to a relay.
+var queryWaits = map[cla.Class]time.Duration{cla.LAN: time.Second, cla.WiFi: 3 * time.Second, cla.Radio: 20 * time.Second}
+
+// stuckAfter is how long a reachable recipient may lack a bundle. A millisecond per byte is
+// added, since the path may include a slow radio.
+var stuckAfter = map[cla.Class]time.Duration{cla.LAN: time.Minute, cla.WiFi: 10 * time.Minute, cla.Radio: time.Hour}
+
+// A target is what a query looks for: a node that serves a tag and lacks a bundle. The tag
+// alone would also match the author.
+type target struct {
+	tag  identity.Tag
+	mark uint32 // the beginning of the bundle's id
+}
+
+func targetOf(e *index.Entry) target   { return target{e.Tag, binary.BigEndian.Uint32(e.ID[:])} }
+func queryTarget(f frame.Query) target { return target{f.Tag, uint32(f.Query >> 32)} }
+
+// A flow is all bundles with one tag from one neighbour or from this node. They take the same
+// path, so they share a query.
+type flow struct {
+	tag     identity.Tag
+	ingress uint16
+}
+
+func flowOf(e *index.Entry) flow { return flow{e.Tag, e.Ingress} }
+
+// queryTable is the state of path discovery. A query floods the partition, and its answer
+// returns along the reverse path and records the next hop.
+type queryTable struct {
+	next     step.Time
+	spread   step.Time // when waiting replicas are next offered to relays
+	spreadAt step.Time // when they last were
+	waits    step.Time // when the last awaited answer is due
+	asked    map[flow]flowAsked
+	heard    map[target]heardQuery // passed on for others
+	stuck    map[target]step.Time  // reported as stuck, by this node or another
+	seen     map[uint64]*seenQuery
+	paths    map[target]path
+	flows    map[flow]path     // the last one found for each
+	authors  map[uint32]author // by the hash of a tag
+}
+
+// flowAsked records the latest queries for a flow.
+type flowAsked struct {
+	at    step.Time
+	sent  int       // queries
+	since step.Time // the last of them; 0 while others ask
+}
+
+// A heardQuery is the last query forwarded for a target. It stays open until answered, because
+// the recipient may connect before the next one.
+type heardQuery struct {
+	number uint64
+	hash   uint32 // of the tag
+	at     step.Time
+}
+
+type seenQuery struct {
+	from     step.LinkID // 0: ours
+	target   target
+	flow     flow
+	at       step.Time
+	answered bool
+}
+
+type path struct {
+	link  step.LinkID
+	since step.Time // the first of the answers that came without a gap
+	found step.Time // the last
+	hops  uint8
+}
+
+func (p path) fresh(now step.Time) bool { return now < p.found.Add(pathLife) }
+func (p path) holds(now step.Time) bool { return p.link != 0 && p.fresh(now) }
+
+func newQueryTable() queryTable {
+	return queryTable{
+		next: step.Never, spread: step.Never, asked: map[flow]flowAsked{}, heard: map[target]heardQuery{}, stuck: map[target]step.Time{},
+		seen: map[uint64]*seenQuery{}, paths: map[target]path{}, flows: map[flow]path{}, authors: map[uint32]author{},
+	}
+}
+
+// nextHop returns the link towards a bundle's recipient, or 0 if none is known.
+func (q *queryTable) nextHop(now step.Time, e *index.Entry) step.LinkID {
+	if p := q.paths[targetOf(e)]; p.holds(now) {
+		return p.link
+	}
+	if p := q.flows[flowOf(e)]; p.holds(now) {
+		return p.link
+	}
+	return 0
+}
+
+// lately reports whether a target was recorded within d.
+func lately(noted map[target]step.Time, x target, now step.Time, d time.Duration) bool {
+	at, ok := noted[x]
+	return ok && now < at.Add(d)
+}
+
+// heardIn reports whether another node's query for a target was forwarded within d.
+func (q *queryTable) heardIn(x target, now step.Time, d time.Duration) bool {
+	h, ok := q.heard[x]
+	return ok && now < h.at.Add(d)
+}
+
+// LinkDown invalidates the paths over a link but keeps their age. Otherwise a relay that drops
+// bundles could avoid detection by reconnecting.
+func (q *queryTable) linkDown(id step.LinkID) {
+	maps.DeleteFunc(q.flows, func(_ flow, p path) bool { return p.link == id })
+	for x, p := range q.paths { // order does not matter
+		if p.link == id {
+			p.link = 0
+			q.paths[x] = p
+		}
+	}
+}
+
+func (rt *Router) querySoon() {
+	if !rt.env.Config.Opsec {
+		rt.queries.next = min(rt.queries.next, rt.env.Now.Add(queryDelay))
+	}
+}
+
+// forget drops what is too old to matter, and the older half of the queries if there
+// are too many.
+func (q *queryTable) forget(now step.Time) {
+	maps.DeleteFunc(q.asked, func(_ flow, last flowAsked) bool { return now >= last.at.Add(pathLife) })
+	maps.DeleteFunc(q.heard, func(_ target, h heardQuery) bool { return now >= h.at.Add(openLife) })
+	maps.DeleteFunc(q.stuck, func(_ target, at step.Time) bool { return now >= at.Add(stuckLife) })
+	maps.DeleteFunc(q.seen, func(_ uint64, s *seenQuery) bool { return now >= s.at.Add(openLife) })
+	maps.DeleteFunc(q.authors, func(_ uint32, a author) bool { return now >= a.at.Add(authorLife) })
+	maps.DeleteFunc(q.paths, func(_ target, p path) bool { return !p.fresh(now) })
+	maps.DeleteFunc(q.flows, func(_ flow, p path) bool { return !p.fresh(now) })
+	if len(q.seen) >= maxSeen {
+		ids := slices.Sorted(maps.Keys(q.seen))
+		slices.SortStableFunc(ids, func(a, b uint64) int { return cmp.Compare(q.seen[a].at, q.seen[b].at) })
+		for _, id := range ids[:len(ids)/2] {
+			delete(q.seen, id)
+		}
+	}
+}
+
+// sendQueries queries the flows that this node carries, least recently queried first.
+func (rt *Router) sendQueries() {
+	q := &rt.queries
+	q.forget(rt.env.Now)
+	q.next = step.Never
+	if rt.links.NumReady() == 0 {
+		return
+	}
+	var tags []identity.Tag
+	var due []flow
+	carried := map[flow][]uint32{}
+	for slot, e := range rt.idx.AllRouted() {
+		own := rt.idx.Originates(e)
+		if !rt.isRouted(e) || rt.tags.Watched(e.Tag) && !own { // who writes to a conversation reads it, too
+			continue
+		}
+		if rt.neighbourIsRecipient(e) { // it may have declined what somebody else then did not give
+			q.next = rt.env.Now.Add(queryEvery)
+			q.spread = min(q.spread, q.next)
+		}
+		if e.Budget == 0 && !own { // an author looks after what it has given away
+			continue
+		}
+		f := flowOf(e)
+		if carried[f] == nil && !q.askedLately(rt.env.Now, f) {
+			due = append(due, f)
+		}
+		carried[f] = append(carried[f], slot)
+		if e.Budget > 0 {
+			tags = append(tags, e.Tag)
+		}
+	}
+	slices.SortStableFunc(due, func(a, b flow) int { return cmp.Compare(q.asked[a].at, q.asked[b].at) })
+	for _, f := range due[:min(len(due), maxQueries)] {
+		rt.queryFlow(f, carried[f])
+	}
+	rt.askLeads(tags)
+	if len(carried) > 0 {
+		q.next = rt.env.Now.Add(queryEvery)
+		q.await(rt.env.Now.Add(rt.queryWait()))
+	}
+	if len(due) > maxQueries {
+		q.next = rt.env.Now.Add(time.Minute)
+	}
+}
+
+// queryFlow queries one bundle of a flow: the one that a recipient lacked last time, otherwise
+// the newest or a random one.
+func (rt *Router) queryFlow(f flow, slots []uint32) {
+	q := &rt.queries
+	last := q.asked[f]
+	q.asked[f] = flowAsked{rt.env.Now, last.sent + 1, rt.env.Now}
+	newest := slices.MaxFunc(slots, func(a, b uint32) int { return cmp.Compare(rt.idx.Entry(a).Seq, rt.idx.Entry(b).Seq) })
+	i := slices.IndexFunc(slots, func(slot uint32) bool {
+		p, ok := q.paths[targetOf(rt.idx.Entry(slot))]
+		return ok && p.found >= last.at
+	})
+	lacked := i >= 0
+	switch {
+	case lacked:
+	case last.sent < 2 || last.sent%3 == 2: // old ones may have arrived, and wait there for a login
+		i = slices.Index(slots, newest)
+	default:
+		i = int(rt.env.Config.Rand.Uint64() % uint64(len(slots)))
+	}
+	e := rt.idx.Entry(slots[i])
+	pause := time.Duration(routing.QueryTurns(len(q.heard))) * queryEvery
+	if rt.queryWait() == queryWaits[cla.Radio] { // there a file needs all the time that a path lasts
+		pause = 2 * queryEvery
+	}
+	switch {
+	case last.sent == 0 && (rt.neighbourIsRecipient(e) || q.nextHop(rt.env.Now, e) != 0):
+	case lacked:
+		rt.query(e, wideQuery)
+	case !e.Is(index.FlagOwn) && q.heardIn(targetOf(e), rt.env.Now, pause):
+		q.asked[f] = flowAsked{at: rt.env.Now, sent: max(last.sent, 2)} // it goes on when they stop
+	case last.sent > 1 && last.since != 0 && rt.env.Now < last.since.Add(pause) && rt.idx.Entry(newest).Stored <= last.since.Secs():
+		q.asked[f] = flowAsked{rt.env.Now, last.sent, last.since} // who was not there twice will be away for some time
+	case last.sent%wideEvery == 1:
+		rt.query(e, wideQuery)
+	default:
+		rt.query(e, 0)
+	}
+}
+
+func (rt *Router) query(e *index.Entry, bits uint64) {
+	x := targetOf(e)
+	f := frame.Query{Query: uint64(x.mark)<<32 | rt.env.Config.Rand.Uint64()>>34<<2 | bits, Tag: x.tag, Hops: frame.MaxQueryHops}
+	rt.queries.seen[f.Query] = &seenQuery{target: x, flow: flowOf(e), at: rt.env.Now}
+	rt.floodQuery(f, nil)
+}
+
+func (q *queryTable) askedLately(now step.Time, f flow) bool {
+	last, ok := q.asked[f]
+	return ok && now < last.at.Add(queryEvery)
+}
+
+// queryWait returns the query timeout of the slowest link.
+func (rt *Router) queryWait() (d time.Duration) {
+	for l := range rt.links.Ready() {
+		d = max(d, queryWaits[l.Info.Class])
+	}
+	return d
+}
+
+// floodQuery sends this node's query on all links, and forwards another node's along the
+// spanning tree.
+func (rt *Router) floodQuery(f frame.Query, except *link.Link) {
+	for l := range rt.links.Ready() {
+		if l != except && (except == nil || rt.forwardsQuery(l, f)) {
+			l.Send(f)
+		}
+	}
+}
+
+// slotOf returns the slot of a target's bundle, or 0.
+func (rt *Router) slotOf(x target) uint32 {
+	for slot, e := range rt.idx.All() {
+		if targetOf(e) == x {
+			return slot
+		}
+	}
+	return 0
+}
+
+// isTarget reports whether this node serves the tag and lacks the bundle or some of its
+// leaves.
+func (rt *Router) isTarget(x target) bool {
+	if !rt.tags.Public(x.tag) {
+		return false
+	}
+	slot := rt.slotOf(x)
+	return slot == 0 || rt.idx.Entry(slot).State == index.Held && !rt.files.Complete(slot)
+}
+
+func (rt *Router) receivedQuery(l *link.Link, f frame.Query) {
+	q, x := &rt.queries, queryTarget(f)
+	if f.Hops == frame.MaxQueryHops {
+		rt.noteAuthor(l.Peer, f.Tag)
+	}
+	if rt.env.Config.Opsec || q.seen[f.Query] != nil {
+		return
+	}
+	if !rt.on(l).queryTokens.Take(rt.env.Now, step.Rate{Bundles: queryMinute, Bytes: 1}, 0) {
+		rt.env.Drop(step.DropQuery)
+		return
+	}
+	if len(q.seen) >= maxSeen {
+		q.forget(rt.env.Now)
+	}
+	q.seen[f.Query] = &seenQuery{from: l.ID, target: x, flow: flow{f.Tag, l.Peer.Index}, at: rt.env.Now}
+	switch p := q.paths[x]; {
+	case rt.isTarget(x) || rt.answersForChannel(f):
+		l.Send(frame.Path{Query: f.Query, Tag: f.Tag})
+		return
+	case f.Query&stuckQuery != 0 && rt.noteStuck(x): // news for everybody
+	case p.link != 0 && p.link != l.ID && rt.env.Now < p.found.Add(queryAgain): // an older one might lead in a circle
+		l.Send(frame.Path{Query: f.Query, Tag: f.Tag, Hops: min(p.hops+1, frame.MaxQueryHops)})
+		return
+	case q.heardIn(x, rt.env.Now, queryAgain):
+		return // whoever asked just now will know the way
+	}
+	if f.Hops <= 1 || f.Hops > frame.MaxQueryHops {
+		return
+	}
+	if len(q.heard) < maxSeen {
+		q.heard[x] = heardQuery{f.Query, rt.tags.Hash(f.Tag), rt.env.Now}
+	}
+	f.Hops--
+	rt.floodQuery(f, l)
+}
+
+// answersForChannel reports whether to answer a query from a link in place of the nodes on a
+// channel, whose tags are not known: for a file that one of them asked for, and for a large
+// bundle once its recipient was not found on the links.
+func (rt *Router) answersForChannel(f frame.Query) bool {
+	if !rt.links.AnyOnChannel() {
+		return false
+	}
+	slot := rt.slotOf(queryTarget(f))
+	if rt.files.Relaying(slot) {
+		return true
+	}
+	return slot == 0 && f.Query&wideQuery != 0
+}
+
+// openFor lists the open queries that a neighbour may be able to answer, limited to one hop
+// and to its rate limit.
+func (q *queryTable) openFor(now step.Time, p *link.Peer) (list []frame.Query) {
+	for x, h := range q.heard { // sorted below
+		if p.AllTags || !p.Serves(h.hash) || q.authors[h.hash].peer == p || now >= h.at.Add(openLife) {
+			continue
+		}
+		if s := q.seen[h.number]; s != nil && !s.answered && s.flow.ingress != p.Index {
+			list = append(list, frame.Query{Query: h.number, Tag: x.tag, Hops: 1})
+		}
+	}
+	slices.SortFunc(list, func(a, b frame.Query) int {
+		return cmp.Or(cmp.Compare(q.seen[b.Query].at, q.seen[a.Query].at), cmp.Compare(a.Query, b.Query))
+	})
+	return list[:min(len(list), queryMinute-maxQueries)]
+}
+
+// receivedPath notes the first answer to a query and passes it back.
+func (rt *Router) receivedPath(l *link.Link, f frame.Path) {
+	q := &rt.queries
+	s := q.seen[f.Query]
+	if s == nil || s.answered || f.Hops > frame.MaxQueryHops || max(len(q.paths), len(q.flows)) >= maxPaths {
+		rt.env.Drop(step.DropUnexpected)
+		return
+	}
+	s.answered = true
+	p := path{link: l.ID, since: rt.env.Now, found: rt.env.Now, hops: f.Hops}
+	if before, ok := q.paths[s.target]; ok && before.fresh(rt.env.Now) {
+		p.since = before.since
+	}
+	q.paths[s.target], q.flows[s.flow] = p, p
+	f.Hops++
+	switch back := rt.links.Get(s.from); {
+	case s.from == 0:
+		rt.detectStuck(l, s.target, p)
+	case back != nil && back.Ready:
+		back.Send(f)
+	default: // another neighbour that heard the query may still know the way back
+		for other := range rt.links.Ready() {
+			if other != l {
+				other.Send(f)
+			}
+		}
+	}
+	rt.outbox.OfferRouted(l)
+	rt.invite(l, rt.carriedHere())
+}
+
+// detectStuck reports a bundle to all nodes if its recipient has long been reachable and still
+// lacks it: a relay on the path is dropping it.
+func (rt *Router) detectStuck(l *link.Link, x target, p path) {
+	slot := rt.slotOf(x)
+	if slot == 0 || !rt.isRouted(rt.idx.Entry(slot)) || !l.Supports(frame.FeatureRoute) { // the first release answers for what it has, too
+		return
+	}
+	e := rt.idx.Entry(slot)
+	size := uint64(e.Size)
+	if d := rt.files.Descriptor(slot); d != nil {
+		size = min(d.Length, 1<<40)
+	}
+	if rt.env.Now >= p.since.Add(stuckAfter[l.Info.Class]+time.Duration(size)*time.Millisecond) && rt.noteStuck(x) {
+		rt.env.Event(step.Stuck{ID: e.ID})
+		rt.query(e, wideQuery|stuckQuery)
+	}
+}
+
+// noteStuck lifts a bundle's replica budget for a while, and reports whether that is new.
+func (rt *Router) noteStuck(x target) bool {
+	q := &rt.queries
+	if lately(q.stuck, x, rt.env.Now, pathLife) || len(q.stuck) >= maxSeen {
+		return false
+	}
+	q.stuck[x] = rt.env.Now
+	rt.spraySoon()
+	return true
+}
