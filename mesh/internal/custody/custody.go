@@ -6,11 +6,12 @@ package custody
 import (
 	"slices"
 
-	"outrider/mesh/internal/files"
+	"outrider/mesh/blob"
+	"outrider/mesh/identity"
+	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/outbox"
-	"outrider/mesh/internal/router"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/internal/watch"
 )
@@ -23,8 +24,8 @@ type Custodian struct {
 	idx    *index.Index
 	tags   *watch.List
 	outbox *outbox.Outbox
-	files  *files.Table
-	router *router.Router
+	files  Files
+	router Router
 
 	victims []index.Ref // candidates for eviction, the next one last
 	expiry  step.Time   // no lifetime ends earlier
@@ -42,8 +43,33 @@ type Custodian struct {
 	before uint64 // the last arrival number at start
 }
 
+// Files is what this package needs of a files.Table.
+type Files interface {
+	Fetch(slot uint32)
+	Retain(slot uint32, d blob.Descriptor)
+	Release(slot uint32)
+}
+
+// Router is what this package needs of a router.Router.
+type Router interface {
+	ReplicasShared(l *link.Link, at index.Ref)
+	FileBudget(d *blob.Descriptor) uint8
+	Forget(slot uint32)
+	SendDirect(slot uint32, file *blob.Descriptor, nodes []identity.NodeID, dialled bool)
+	ReceiveDirect(slot uint32, l *link.Link, h frame.Head)
+	Stored(slot uint32)
+	IsDirect(l *link.Link, h frame.Head) bool
+	SeenElsewhere(slot uint32)
+	PurgeReceived(slot uint32, from *link.Peer)
+	CancelDirect(slot uint32)
+	CoreBudget(h frame.Head) uint8
+	Purged(slot uint32, from *link.Peer)
+	Forward(slot uint32)
+	Budget(size uint64) uint8
+}
+
 // New returns a custodian without bundles.
-func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, files *files.Table, router *router.Router) *Custodian {
+func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, files Files, router Router) *Custodian {
 	return &Custodian{
 		env: e, links: links, idx: idx, tags: tags, outbox: out, files: files, router: router,
 		expiry: step.Never, retryAt: step.Never, judgeAt: step.Never,

@@ -4,14 +4,11 @@
 package reconciler
 
 import (
-	"outrider/mesh/internal/custody"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/outbox"
-	"outrider/mesh/internal/router"
 	"outrider/mesh/internal/step"
-	"outrider/mesh/internal/transfer"
 	"outrider/mesh/internal/watch"
 	"outrider/mesh/routing"
 )
@@ -24,9 +21,9 @@ type Reconciler struct {
 	idx      *index.Index
 	tags     *watch.List
 	outbox   *outbox.Outbox
-	router   *router.Router
-	custody  *custody.Custodian
-	transfer *transfer.Manager
+	router   Router
+	custody  Custody
+	transfer Transfers
 
 	requests map[uint64]request // open requests by short id
 	scanAt   step.Time          // earliest time of the next scan for timeouts
@@ -58,8 +55,30 @@ type linkState struct {
 	rotation rotation
 }
 
+// Router is what this package needs of a router.Router.
+type Router interface {
+	SeenElsewhere(slot uint32)
+	SeenInSet(l *link.Link, slot uint32, short uint64)
+	ForgetLeads(l *link.Link)
+	TagsAdded(l *link.Link)
+	Standing(l *link.Link, e *index.Entry) routing.Standing
+}
+
+// Custody is what this package needs of a custody.Custodian.
+type Custody interface {
+	HeldByPeer(l *link.Link, slot uint32)
+}
+
+// Transfers is what this package needs of a transfer.Manager.
+type Transfers interface {
+	SendOffsets(l *link.Link)
+	Idle(l *link.Link) bool
+	Sending(l *link.Link, at index.Ref) (sent, left int, ok bool)
+	Upcoming(l *link.Link) (shorts []uint64)
+}
+
 // New returns a reconciler without links.
-func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, r *router.Router, c *custody.Custodian, t *transfer.Manager) *Reconciler {
+func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, r Router, c Custody, t Transfers) *Reconciler {
 	return &Reconciler{env: e, links: links, idx: idx, tags: tags, outbox: out, router: r, custody: c, transfer: t, requests: map[uint64]request{}}
 }
 

@@ -4,8 +4,8 @@
 package router
 
 import (
+	"outrider/mesh/blob"
 	"outrider/mesh/identity"
-	"outrider/mesh/internal/files"
 	"outrider/mesh/internal/frame"
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
@@ -22,7 +22,7 @@ type Router struct {
 	idx    *index.Index
 	tags   *watch.List
 	outbox *outbox.Outbox
-	files  *files.Table
+	files  Files
 
 	queries  queryTable
 	direct   directTable
@@ -41,8 +41,19 @@ type linkState struct {
 	queryTokens link.Bucket
 }
 
+// Files is what this package needs of a files.Table.
+type Files interface {
+	Relaying(slot uint32) bool
+	Carry(l *link.Link, slot uint32) bool
+	Complete(slot uint32) bool
+	Descriptor(slot uint32) *blob.Descriptor
+	Downloaded(slot uint32) (leaves int, open bool)
+	Uploading(l *link.Link, slot uint32) bool
+	Scheduled(d *blob.Descriptor) bool
+}
+
 // New returns a router that knows no paths.
-func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, files *files.Table) *Router {
+func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, files Files) *Router {
 	return &Router{
 		env: e, links: links, idx: idx, tags: tags, outbox: out, files: files,
 		queries: newQueryTable(), direct: newDirectTable(), near: map[uint32]routing.Lead{},

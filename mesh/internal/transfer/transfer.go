@@ -12,7 +12,6 @@ import (
 	"outrider/mesh/internal/index"
 	"outrider/mesh/internal/link"
 	"outrider/mesh/internal/outbox"
-	"outrider/mesh/internal/router"
 	"outrider/mesh/internal/step"
 	"outrider/mesh/internal/watch"
 	"outrider/mesh/routing"
@@ -31,8 +30,8 @@ type Manager struct {
 	idx     *index.Index
 	tags    *watch.List
 	outbox  *outbox.Outbox
-	router  *router.Router
-	custody *custody.Custodian
+	router  Router
+	custody Custody
 
 	partials []*partial
 	perLink  [link.Max]*linkState
@@ -48,8 +47,25 @@ type linkState struct {
 	hints     map[bundle.ID]int // offsets at which the neighbour can resume
 }
 
+// Router is what this package needs of a router.Router.
+type Router interface {
+	ReplicasShared(l *link.Link, at index.Ref)
+	DirectMark(e *index.Entry) uint8
+	Acknowledged(l *link.Link, at index.Ref, isPurge bool, code frame.Code)
+	Standing(l *link.Link, e *index.Entry) routing.Standing
+}
+
+// Custody is what this package needs of a custody.Custodian.
+type Custody interface {
+	Screen(l *link.Link, h frame.Head) (frame.Code, bool)
+	Accept(a *custody.Arrival)
+	RejectedByPeer(slot uint32)
+	Lost(slot uint32)
+	ReceivedPurge(l *link.Link, f frame.Purge)
+}
+
 // New returns a manager without transfers.
-func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, router *router.Router, c *custody.Custodian) *Manager {
+func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, router Router, c Custody) *Manager {
 	return &Manager{env: e, links: links, idx: idx, tags: tags, outbox: out, router: router, custody: c}
 }
 
