@@ -20,7 +20,7 @@ type Arrival struct {
 	Link        step.LinkID // 0 if it was submitted here
 	Peer        *link.Peer
 	Replica     bool // heard on a shared channel, and carried on as one replica
-	Reassembled bool // reassembled, so its hash must still be checked
+	Reassembled bool // from several frames, so its hash must still be checked
 	Mixed       bool // reassembled from more than one source
 
 	// Of a submitted bundle.
@@ -68,7 +68,7 @@ func (cu *Custodian) Screen(l *link.Link, h frame.Head) (frame.Code, bool) {
 		if cu.tags.ArchiveLacks(e) {
 			return 0, false
 		}
-		e.Has &^= l.Bit // it does not know
+		e.Has &^= l.Bit // the neighbour lacks the purge record
 		cu.outbox.Push(l, slot)
 		cu.env.Drop(step.DropPurged)
 		return frame.CodePurged, true
@@ -112,8 +112,8 @@ func (cu *Custodian) admit(a *Arrival, v Judgement) {
 		cu.refuseForSpace(a, e, g.refusal)
 		return
 	}
-	if old := cu.idx.Find(e.ID); old != 0 { // wanted, and here it is
-		e.Set(index.FlagOwn, e.Is(index.FlagOwn) || cu.idx.Entry(old).Is(index.FlagOwn)) // our own, damaged, comes home
+	if old := cu.idx.Find(e.ID); old != 0 { // it was refused or corrupt before
+		e.Set(index.FlagOwn, e.Is(index.FlagOwn) || cu.idx.Entry(old).Is(index.FlagOwn)) // a replaced copy stays our own
 		cu.removeEntry(old)
 	}
 	e.State, e.Seq = index.Pending, cu.idx.NextSeq()
@@ -168,7 +168,7 @@ func (cu *Custodian) entryFor(a *Arrival, v Judgement) (index.Entry, frame.Code)
 	if l := cu.links.Get(a.Link); l != nil {
 		e.Has = l.Bit
 		if cu.router.IsDirect(l, h) {
-			e.Budget = 1 - min(h.Hop.Budget, 1) // the sign is no budget; a reader's copy is one replica
+			e.Budget = 1 - min(h.Hop.Budget, 1) // the direct mark is no budget; a recipient's copy is one replica
 		}
 		if !l.PeerSupports(frame.FeatureRoute) {
 			e.Budget = max(e.Budget, cu.router.FileBudget(h.Blob)) // nobody else was invited
@@ -212,8 +212,7 @@ func (cu *Custodian) refuse(a *Arrival, code frame.Code, err error) {
 	cu.links.Ack(a.Link, a.Head.Num, code)
 }
 
-// stored handles the result of a bundle's commit. Only now is custody accepted and the bundle
-// forwarded.
+// stored handles the result of a bundle's commit. Only now is custody accepted and the bundle forwarded.
 func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []uint32, err error) {
 	cu.idx.EndWrite(a.Head.Size)
 	e := cu.idx.At(at)
@@ -236,8 +235,8 @@ func (cu *Custodian) stored(a *Arrival, at index.Ref, victims []uint32, err erro
 		cu.links.Ack(a.Link, a.Head.Num, frame.CodeDurable)
 		cu.countAccepted(a, e)
 		if l := cu.links.Get(a.Link); l != nil {
-			l.ResetBackoff()                                      // comparing was of use
-			if e.Budget > 1 && cu.idx.Scope(e) == routing.Spray { // the giver keeps as many
+			l.ResetBackoff()                                      // reconciliation made progress
+			if e.Budget > 1 && cu.idx.Scope(e) == routing.Spray { // the sender keeps as many
 				cu.router.ReplicasShared(l, at)
 			}
 		}

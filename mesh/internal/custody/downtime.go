@@ -22,15 +22,14 @@ func (cu *Custodian) ApplyDowntime(req uint64, off time.Duration, saved step.Put
 	}, saved)
 }
 
-// ageOld moves the deadlines, expires what is overdue, and returns the other entries that it
-// changed.
+// ageOld moves the deadlines, expires what is overdue, and returns the other entries that it changed.
 func (cu *Custodian) ageOld(off uint32) (aged []index.Ref) {
 	for slot, e := range cu.idx.All() {
 		if e.State == index.Expired || !cu.Unaged(e) {
 			continue
 		}
-		// Node time may be younger than the time off is long: no moment is
-		// before zero, and the bound of younger is the looser for it.
+		// The downtime may exceed node time. Times are clamped at zero,
+		// which only loosens the bound in Entry.LowerAge.
 		e.Stored -= min(e.Stored, off)
 		e.Deadline -= min(e.Deadline, off)
 		if e.Deadline > cu.env.Now.Secs() {

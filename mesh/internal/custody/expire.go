@@ -81,7 +81,7 @@ func (cu *Custodian) expireOne(slot uint32) (ops []step.Op) {
 	return ops
 }
 
-// LowerAge adopts and stores a smaller age that a neighbour states.
+// lowerAge adopts and stores a smaller age that a neighbour states.
 func (cu *Custodian) lowerAge(slot uint32, hop bundle.Hop) {
 	if e := cu.idx.Entry(slot); e.LowerAge(cu.env.Now, hop.Age) {
 		cu.idx.Commit(func(error) {}, step.SetMeta{ID: e.ID, Meta: cu.meta(slot)})

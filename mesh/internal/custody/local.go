@@ -12,8 +12,8 @@ import (
 type SubmitOptions struct {
 	Budget uint8 // replica budget of a sprayed bundle, 0 for the default of its size
 	Urgent bool  // a revocation or configuration: goes right behind FLASH
-	// Near are the nodes of all readers, this one too if any is here. If all of them are
-	// in reach the bundle goes to them only, and to others when that takes too
+	// Near are the nodes of all recipients, which may include this one. If all of them are
+	// neighbours, the bundle goes to them only, and to others when that takes too
 	// long. Nil: not known.
 	Near []identity.NodeID
 }

@@ -84,15 +84,14 @@ func (cu *Custodian) applyPurge(r bundle.PurgeRecord, id bundle.ID, from *link.L
 			return frame.CodeNoSpace
 		}
 	}
-	if from != nil { // or who has overstated the bundle's age would end its tombstone early
+	if from != nil { // otherwise an overstated age would expire its tombstone early
 		e.LowerAge(cu.env.Now, r.Hop.Age)
 	}
 	cu.writeTomb(slot, r, from, g, done)
 	return frame.CodeDurable
 }
 
-// purgeUnknown stores the tombstone of an unknown bundle, so that the bundle is never
-// accepted.
+// purgeUnknown stores the tombstone of an unknown bundle, so that the bundle is never accepted.
 func (cu *Custodian) purgeUnknown(r bundle.PurgeRecord, id bundle.ID, from *link.Link, done func(error)) frame.Code {
 	e := cu.idx.NewEntry(id, r.Header, 0, r.Hop.Age)
 	if cu.idx.Collides(id) {
@@ -153,7 +152,7 @@ func (cu *Custodian) writeTomb(slot uint32, r bundle.PurgeRecord, from *link.Lin
 		} else {
 			cu.tombWritten(at.Slot, seq, teller, t)
 			if t.Kept && before == index.Pending {
-				cu.deliver(at.Slot) // its own answer found it purged
+				cu.deliver(at.Slot) // its own commit finished after the purge began
 			}
 			if !direct {
 				cu.outbox.OfferToArchives(at.Slot)
@@ -168,7 +167,7 @@ func (cu *Custodian) writeTomb(slot uint32, r bundle.PurgeRecord, from *link.Lin
 func (cu *Custodian) tombWritten(slot uint32, seq uint64, teller *link.Peer, t step.Tombstone) {
 	e := cu.idx.Entry(slot)
 	if !t.Kept {
-		cu.files.Release(slot) // a compliance reader needs the leaves too
+		cu.files.Release(slot) // an archive user needs the leaves too
 	}
 	cu.idx.RemoveFromSet(slot)
 	cu.idx.SetKept(slot, t.Kept)
@@ -177,7 +176,7 @@ func (cu *Custodian) tombWritten(slot uint32, seq uint64, teller *link.Peer, t s
 	cu.router.Purged(slot, teller)
 	cu.idx.Alias(slot)
 	cu.idx.AddToSet(slot)
-	if t.Back && !e.Is(index.FlagDirect) { // it was heard of meanwhile
+	if t.Back && !e.Is(index.FlagDirect) { // direct delivery ended meanwhile
 		cu.idx.Commit(func(error) {}, step.SetTombstone{ID: e.ID, Stored: e.Stored, Deadline: e.Deadline, Spread: true})
 	}
 	cu.env.Drop(step.DropPurged)

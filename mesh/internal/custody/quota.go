@@ -166,7 +166,7 @@ func (cu *Custodian) evictOrder(a, b *index.Entry) int {
 		}
 		return 0
 	}
-	done := func(e *index.Entry) int64 { // what was handed over here is remembered only while it is here
+	done := func(e *index.Entry) int64 { // a local delivery is remembered only while the bundle is stored
 		if e.Is(index.FlagConsumed) {
 			return 1
 		}
@@ -266,8 +266,7 @@ func (cu *Custodian) demote(p *link.Peer, prec bundle.Precedence, size int) bool
 	return true
 }
 
-// RetrySoon schedules a request for refused bundles, because there is new space or a new
-// neighbour.
+// RetrySoon schedules a request for refused bundles, because there is new space or a new neighbour.
 func (cu *Custodian) RetrySoon() { cu.retryAt = min(cu.retryAt, cu.env.Now.Add(retryDelay)) }
 
 // DueRetries returns the refused bundles, highest precedence first, if it is time to request

@@ -28,8 +28,7 @@ func (fs *Table) subscribe(l *link.Link, st *file) {
 	}
 }
 
-// receivedBlobAsk subscribes a neighbour to files, and answers for those that have leaves
-// here.
+// receivedBlobAsk subscribes a neighbour to files, and answers for those that have leaves here.
 func (fs *Table) receivedBlobAsk(l *link.Link, f frame.BlobAsk) {
 	ls := fs.on(l)
 	for _, root := range f.Roots {
@@ -40,7 +39,7 @@ func (fs *Table) receivedBlobAsk(l *link.Link, f frame.BlobAsk) {
 			ls.subs[root] = true
 		}
 		if st := fs.byRoot[root]; st != nil && st.have != nil && st.have.Count() > 0 {
-			delete(ls.ourSchedule, root) // who asks has forgotten
+			delete(ls.ourSchedule, root) // a neighbour that asks again has lost its state
 			fs.announce(l, st)
 		}
 	}
@@ -152,7 +151,7 @@ func (fs *Table) announce(l *link.Link, st *file) {
 		delete(ls.subs, st.desc.Root)
 	}
 	if fs.sendSchedule(l, st); ls.ourSchedule[st.desc.Root].Held {
-		return // it is told when the rule allows
+		return // announced once the schedule allows it
 	}
 	for next := 0; next < st.have.Len(); {
 		var stretch []byte

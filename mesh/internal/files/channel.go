@@ -34,14 +34,13 @@ func (p Piece) key(salt reconcile.Salt) broadcast.Key {
 	return key
 }
 
-// OnChannel is a file's state on shared channels.
+// onChannel is a file's state on shared channels.
 type onChannel struct {
 	relay  step.Time       // until when it is fetched for a neighbour
 	source identity.NodeID // of the last piece
 }
 
-// piece resolves a channel's key. The file is nil if it is unknown or its schedule forbids
-// radios.
+// piece resolves a channel's key. The file is nil if it is unknown or its schedule forbids radios.
 func (fs *Table) piece(key broadcast.Key) (Piece, *file) {
 	p := Piece{Index: int(key & (proofBit - 1)), Proof: key&proofBit != 0}
 	for _, st := range fs.order {

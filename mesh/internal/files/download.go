@@ -23,7 +23,7 @@ type pull struct {
 	stopped bool
 }
 
-// Request requests leaves from a neighbour until the link's limit is reached.
+// Request asks a neighbour for leaves until the link's limit is reached.
 func (fs *Table) Request(l *link.Link) {
 	for fs.pullNext(l) {
 	}
@@ -42,7 +42,7 @@ func (fs *Table) pullNext(l *link.Link) bool {
 		return false
 	}
 	if fs.LeavesWriting() >= maxWriting {
-		return false // the store's next answer goes on; asked first, for the search passes all of them
+		return false // resumed by the store's next result; checked first, because the search is costly
 	}
 	for _, st := range fs.order {
 		there := ls.have[st.desc.Root]

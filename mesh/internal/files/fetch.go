@@ -14,7 +14,7 @@ func (fs *Table) wanted(st *file) bool {
 		return true
 	}
 	if st.desc.Length <= routing.FloodMax {
-		return true // as a text of that size
+		return true // small enough to flood
 	}
 	return slices.ContainsFunc(st.refs, func(slot uint32) bool {
 		e := fs.idx.Entry(slot)

@@ -245,8 +245,7 @@ func (fs *Table) sort() {
 	})
 }
 
-// Release ends a bundle's reference to its file. The leaves are deleted with the last
-// reference.
+// Release ends a bundle's reference to its file. The leaves are deleted with the last reference.
 func (fs *Table) Release(slot uint32) {
 	root, ok := fs.bySlot[slot]
 	if !ok {

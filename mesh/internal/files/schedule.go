@@ -82,8 +82,7 @@ func (fs *Table) cancelled(st *file) bool {
 	return fs.rules[st.desc.Root].Rule.State == steer.Cancelled && !st.own
 }
 
-// applySchedule stops the transfers that the schedule now forbids, and resumes those that it
-// allows.
+// applySchedule stops the transfers that the schedule now forbids, and resumes those that it allows.
 func (fs *Table) applySchedule(st *file, obs Observer) {
 	root := st.desc.Root
 	st.meter.Stop()
@@ -130,7 +129,7 @@ func (fs *Table) sendSchedule(l *link.Link, st *file) {
 	root := st.desc.Root
 	e := fs.rules[root]
 	now := frame.Schedule{Way: e.Passed, Held: !fs.allowsUpload(l, st)}
-	if st.own { // a reader's way is the reader's own matter
+	if st.own { // only the author's restriction is passed on
 		now.Way = e.Rule.Way
 	}
 	if now == fs.on(l).ourSchedule[root] {

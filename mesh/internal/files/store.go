@@ -21,7 +21,7 @@ type BlobResult struct {
 func (fs *Table) Opened(d blob.Descriptor, have *blob.Bitmap, err error, obs Observer) {
 	st := fs.byRoot[d.Root]
 	if st == nil || st.desc != d || st.have != nil {
-		return // perhaps the answer to what was believed before
+		return // may answer an earlier claimed length
 	}
 	if st.dropped = fs.cancelled(st); st.dropped {
 		return

@@ -31,10 +31,10 @@ const (
 const (
 	FeatureDirect     = 1 << 0 // withholds directly delivered bundles from other neighbours
 	FeatureGather     = 1 << 1 // compares by sums, spreads along useful links, takes several frames in one
-	FeatureGeneration = 1 << 2 // goes over to another generation of the network secret with its links up
+	FeatureGeneration = 1 << 2 // switches to another generation of the network secret without reconnecting
 	FeatureRoute      = 1 << 3 // carries the leaves of a blob only when it reads them or was invited
 	FeatureRecall     = 1 << 4 // remembers a neighbour's tags from one link to the next
-	FeatureSwarm      = 1 << 5 // names other takers of a group, stops runs, tells how a blob is steered
+	FeatureSwarm      = 1 << 5 // redirects downloads, cancels runs, sends transfer schedules
 	FeatureLive       = 1 << 6 // takes LIVE
 	FeatureSeries     = 1 << 7 // lets a live position replace the earlier ones of its series
 )
@@ -121,7 +121,7 @@ type (
 	}
 	Tags struct {
 		Replace, All bool
-		Archive      bool // some of the sender's tags are a compliance reader's
+		Archive      bool // some of the sender's tags are an archive user's
 		Add, Remove  []uint32
 	}
 	Scopes struct {
@@ -197,7 +197,7 @@ type (
 		Shorts            []uint64    // either these
 		IDs               []bundle.ID // or, between key generations, these
 	}
-	// transfer is what BUNDLE and BEGIN tell of a bundle.
+	// Head is the description of a bundle in BUNDLE and BEGIN.
 	Head struct {
 		Num         uint64
 		ID          bundle.ID
@@ -309,8 +309,7 @@ var names = map[byte]string{
 	TypeGeneration: "GENERATION", TypeBlobElse: "BLOBELSE", TypeBlobStop: "BLOBSTOP", TypeBlobRule: "BLOBRULE",
 }
 
-// Generation announces that the sender has switched to another generation of the network
-// secret.
+// Generation announces that the sender has switched to another generation of the network secret.
 type Generation struct {
 	Generation uint64
 	Mark       uint32 // of the salt

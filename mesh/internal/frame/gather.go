@@ -2,7 +2,7 @@ package frame
 
 import "outrider/mesh/reconcile"
 
-// Frames between two nodes that both gather.
+// Frames that need FeatureGather at both ends.
 const (
 	TypeLevel   = 0x16
 	TypeSums    = 0x17

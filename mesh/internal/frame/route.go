@@ -27,7 +27,7 @@ type (
 	}
 )
 
-// The words of CARRY; 1 to bundle.MaxBudget are so many replicas, given.
+// The values of Carry.Word. 1 to bundle.MaxBudget transfer that many replicas.
 const (
 	CarryInvite  = 0    // would you carry this?
 	CarryHere    = 0x40 // answer: all of it is here

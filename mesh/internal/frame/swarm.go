@@ -19,9 +19,9 @@ type (
 		Pull   uint64
 		Takers []swarm.Name
 	}
-	// BlobStop takes a BLOBWANT back.
+	// BlobStop cancels a BLOBWANT.
 	BlobStop struct{ Pull uint64 }
-	// BlobRule says how the sender steers a blob.
+	// BlobRule carries the sender's transfer schedule for a file.
 	BlobRule struct {
 		Root blob.Root
 		Schedule

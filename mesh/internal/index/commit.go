@@ -46,8 +46,7 @@ func (x *Index) EndWrite(size int) {
 func (x *Index) Backlogged() bool { return x.writing >= maxPending }
 
 // loses reports whether a transaction deletes a tombstone, or a bundle without leaving one.
-// Delayed acknowledgements must go first, or they would accept custody of something that is
-// gone.
+// Delayed acknowledgements must go first, or they would accept custody of something that is gone.
 func loses(ops []step.Op) bool {
 	var purged bundle.ID
 	for _, op := range ops {
@@ -64,8 +63,7 @@ func loses(ops []step.Op) bool {
 	})
 }
 
-// Meta returns the stored form of an entry. For a control object the caller adds Key and
-// Number.
+// Meta returns the stored form of an entry. For a control object the caller adds Key and Number.
 func (x *Index) Meta(slot uint32) step.Meta {
 	e := x.Entry(slot)
 	meta := step.Meta{
@@ -85,8 +83,7 @@ func (x *Index) Meta(slot uint32) step.Meta {
 // 1 wrote 0, because every node fetched every file.
 const ReplicasCounted = 1
 
-// NextSeq assigns an arrival number. Settle must follow when the entry can be offered or has
-// failed.
+// NextSeq assigns an arrival number. Settle must follow when the entry can be offered or has failed.
 func (x *Index) NextSeq() uint64 {
 	x.seq++
 	x.unsettled = append(x.unsettled, x.seq)

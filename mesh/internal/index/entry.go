@@ -27,7 +27,7 @@ const (
 	FlagConsumed             // delivered locally
 	FlagUrgent               // revocation or configuration
 	FlagInSet                // its short id is in its scope's set
-	FlagArchive              // FlagArchive: kept at its origin when purged
+	FlagArchive              // from the header: kept at its origin when purged
 	FlagKept                 // purged, yet still on disk
 	FlagDemoted              // over its neighbour's rate: served as ROUTINE
 )

@@ -136,8 +136,7 @@ func (x *Index) mark(slot uint32) {
 	}
 }
 
-// NextRouted returns the next slot with a sprayed bundle, a file or an archive's tombstone, or
-// 0.
+// NextRouted returns the next slot with a sprayed bundle, a file or an archive's tombstone, or 0.
 func (x *Index) NextRouted(after uint32) uint32 {
 	for slot := after + 1; int(slot/64) < len(x.routed); slot += 64 - slot%64 {
 		if rest := x.routed[slot/64] >> (slot % 64); rest != 0 {
@@ -187,8 +186,8 @@ func (x *Index) All() iter.Seq2[uint32, *Entry] {
 	}
 }
 
-// SetShort returns the short id that represents an entry in its set.
-func (x *Index) SetShort(e *Entry) uint64 {
+// ShortInSet returns the short id that represents an entry in its set.
+func (x *Index) ShortInSet(e *Entry) uint64 {
 	return x.env.Config.Salt.Short(e.ID, e.State == Purged)
 }
 
@@ -206,7 +205,7 @@ func (x *Index) Scope(e *Entry) routing.Scope {
 func (x *Index) members(s routing.Scope) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for _, e := range x.All() {
-			if e.Is(FlagInSet) && x.Scope(e) == s && !yield(x.SetShort(e)) {
+			if e.Is(FlagInSet) && x.Scope(e) == s && !yield(x.ShortInSet(e)) {
 				return
 			}
 		}
@@ -267,7 +266,7 @@ func (x *Index) Resalt() (previous map[uint64]uint32) {
 			x.Alias(slot)
 		}
 		if e.Is(FlagInSet) {
-			x.sets.change(x.Scope(e), x.SetShort(e), 1)
+			x.sets.change(x.Scope(e), x.ShortInSet(e), 1)
 		}
 	}
 	return previous

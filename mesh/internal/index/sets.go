@@ -105,7 +105,7 @@ func (x *Index) AddPending(snaps *[routing.Scopes]*Snapshot) {
 		if scope := x.Scope(e); scope < routing.Scopes && snaps[scope] != nil {
 			n := snaps[scope]
 			n.Count++
-			n.since = append(n.since, reconcile.Change{Short: x.SetShort(e), Delta: -1})
+			n.since = append(n.since, reconcile.Change{Short: x.ShortInSet(e), Delta: -1})
 		}
 	}
 }
@@ -119,8 +119,7 @@ func (x *Index) Symbols(n *Snapshot, from, to int) []reconcile.Symbol {
 	return sk.Range(from, to, n.since)
 }
 
-// Sums returns the power sums of all scopes together, including bundles that are being
-// written.
+// Sums returns the power sums of all scopes together, including bundles that are being written.
 func (x *Index) Sums() (all reconcile.Sums) {
 	for _, sk := range x.sets.sketch {
 		one := sk.Sums()
@@ -131,7 +130,7 @@ func (x *Index) Sums() (all reconcile.Sums) {
 	}
 	for _, e := range x.All() {
 		if e.State == Pending && !e.Is(FlagDirect) && x.Scope(e) < routing.Scopes {
-			all.Toggle(x.SetShort(e))
+			all.Toggle(x.ShortInSet(e))
 		}
 	}
 	return all
@@ -145,7 +144,7 @@ func (x *Index) AddToSet(slot uint32) {
 		return
 	}
 	e.Set(FlagInSet, true)
-	x.sets.change(scope, x.SetShort(e), 1)
+	x.sets.change(scope, x.ShortInSet(e), 1)
 	x.rootStale = true
 }
 
@@ -157,6 +156,6 @@ func (x *Index) RemoveFromSet(slot uint32) {
 		return
 	}
 	e.Set(FlagInSet, false)
-	x.sets.change(x.Scope(e), x.SetShort(e), -1)
+	x.sets.change(x.Scope(e), x.ShortInSet(e), -1)
 	x.rootStale = true
 }

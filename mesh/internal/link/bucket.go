@@ -8,8 +8,7 @@ import (
 
 const minuteTokens = 60 * 1000 // a bucket's unit: one millisecond of its rate
 
-// A Bucket is a token bucket for bundles and bytes, in integer arithmetic. The zero value is
-// full.
+// A Bucket is a token bucket for bundles and bytes, in integer arithmetic. The zero value is full.
 type Bucket struct {
 	bundles, bytes int64 // in units of 1/minuteTokens
 	at             step.Time

@@ -117,8 +117,7 @@ func (t *Table) BitsOf(p *Peer) (bits uint64) {
 	return bits
 }
 
-// ExpectReply schedules a timeout check for a request sent on l. Bundles and files share the
-// timer.
+// ExpectReply schedules a timeout check for a request sent on l. Bundles and files share the timer.
 func (t *Table) ExpectReply(l *Link) {
 	t.overdue = min(t.overdue, t.env.Now.Add(RequestTimeout(l.Info.Class)/4))
 }

@@ -55,8 +55,7 @@ func (l *Link) Chunk() int {
 func (l *Link) PerFrame(n int) int { return min(max(l.Chunk()/n, 16), frame.MaxBatch) }
 
 // windowBytes returns the size of the send window. One chunk keeps the queueing delay low. If
-// that would leave the link idle during a round trip, it is two on a radio and up to eight
-// elsewhere.
+// that would leave the link idle during a round trip, it is two on a radio and up to eight elsewhere.
 func (l *Link) windowBytes() int {
 	if l.Info.Class == cla.LAN {
 		return l.fast.Bytes()
@@ -164,8 +163,7 @@ func (l *Link) Credit(got uint64) {
 	l.creditedAt, l.progress, l.Dirty = l.env.Now, l.env.Now, true
 }
 
-// measure estimates the round trip from small frames on an idle link, and the rate from all
-// others.
+// measure estimates the round trip from small frames on an idle link, and the rate from all others.
 func (l *Link) measure(list []inflight, bytes int) {
 	if l.Info.Class == cla.LAN {
 		l.fast.Acknowledged(bytes, l.inflight, l.env.Now.Sub(list[len(list)-1].at))

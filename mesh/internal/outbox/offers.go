@@ -20,8 +20,7 @@ func (ob *Outbox) Offer(l *link.Link, slot uint32) {
 	l.Dirty = true
 }
 
-// OfferLater delays an offer briefly, so that several share one frame. Urgent entries are not
-// delayed.
+// OfferLater delays an offer briefly, so that several share one frame. Urgent entries are not delayed.
 func (ob *Outbox) OfferLater(l *link.Link, slot uint32) {
 	ls := ob.on(l)
 	e := ob.idx.Entry(slot)
@@ -41,8 +40,7 @@ func (ob *Outbox) OfferLater(l *link.Link, slot uint32) {
 	ls.delayed = append(ls.delayed, ob.idx.Ref(slot))
 }
 
-// NextOffers removes up to one frame of queued offers, and returns those that are still of
-// use.
+// NextOffers removes up to one frame of queued offers, and returns those that are still of use.
 func (ob *Outbox) NextOffers(l *link.Link) (refs []index.Ref) {
 	ls := ob.on(l)
 	n := min(len(ls.offers), l.PerFrame(8))

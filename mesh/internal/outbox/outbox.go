@@ -83,8 +83,7 @@ func (ob *Outbox) Push(l *link.Link, slot uint32) {
 	l.Dirty = true
 }
 
-// PushMissing queues an entry that the neighbour is known to lack. Unlike Push it never drops
-// it.
+// PushMissing queues an entry that the neighbour is known to lack. Unlike Push it never drops it.
 func (ob *Outbox) PushMissing(l *link.Link, slot uint32) {
 	e := ob.idx.Entry(slot)
 	e.Has &^= l.Bit
@@ -103,7 +102,7 @@ func (ob *Outbox) Refill(l *link.Link, level routing.Level) bool {
 		for i, word := range b {
 			for ; word != 0; word &= word - 1 {
 				slot := uint32(64*i + bits.TrailingZeros64(word))
-				// The slot may be another bundle's by now, which does no harm unless that is held back.
+				// The slot may be another bundle's by now, which does no harm unless that one is direct.
 				if e := ob.idx.Entry(slot); (e.State == index.Held || e.State == index.Purged) && e.Has&l.Bit == 0 && !e.Is(index.FlagDirect) {
 					ob.PushMissing(l, slot)
 				}

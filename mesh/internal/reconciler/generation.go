@@ -208,8 +208,7 @@ func (rc *Reconciler) translateShorts(l *link.Link, shorts []uint64) []uint64 {
 	return out
 }
 
-// closeFormerRequests closes the requests for a bundle that were made under former
-// generations.
+// closeFormerRequests closes the requests for a bundle that were made under former generations.
 func (rc *Reconciler) closeFormerRequests(id bundle.ID) {
 	for i := range rc.formers {
 		rc.closeRequest(rc.formers[i].salt.Short(id, false))

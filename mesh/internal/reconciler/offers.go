@@ -102,8 +102,7 @@ func (rc *Reconciler) matches(l *link.Link, w *outbox.Scan, e *index.Entry) bool
 	return ok
 }
 
-// putOffer sends an OFFER. With live set, a purged but kept bundle is named by its live short
-// id.
+// putOffer sends an OFFER. With live set, a purged but kept bundle is named by its live short id.
 func (rc *Reconciler) putOffer(l *link.Link, f frame.Offer, refs []index.Ref, live bool) {
 	ls := rc.on(l)
 	ls.offerNum++
@@ -114,7 +113,7 @@ func (rc *Reconciler) putOffer(l *link.Link, f frame.Offer, refs []index.Ref, li
 		case l.SameGeneration() && live:
 			f.Shorts = append(f.Shorts, rc.idx.Short(e.ID))
 		case l.SameGeneration():
-			f.Shorts = append(f.Shorts, rc.idx.SetShort(e))
+			f.Shorts = append(f.Shorts, rc.idx.ShortInSet(e))
 		default:
 			f.IDs = append(f.IDs, e.ID)
 		}
@@ -134,7 +133,7 @@ func (rc *Reconciler) receivedOffer(l *link.Link, f frame.Offer) {
 	}
 	pick := frame.Pick{Num: f.Num, Bits: make([]byte, (len(shorts)+7)/8)}
 	for i, short := range shorts {
-		// Who offers again what it was asked for had no replica to give then.
+		// A neighbour that repeats a requested offer had no replica to give the first time.
 		again := !f.List && l.PeerSupports(frame.FeatureRoute) && rc.requests[short].link == l.ID
 		rc.tags.NoteOffer(l, short)
 		if rc.picks(l, short) || again {
@@ -188,8 +187,7 @@ func (rc *Reconciler) beginList(l *link.Link, s routing.Scope) {
 	}
 }
 
-// floods reports whether an entry goes to all nodes. Only those show whether a link is
-// redundant.
+// floods reports whether an entry goes to all nodes. Only those show whether a link is redundant.
 func (rc *Reconciler) floods(e *index.Entry) bool {
 	return e != nil && rc.idx.Scope(e) != routing.Spray
 }

@@ -74,8 +74,7 @@ func (rc *Reconciler) reassignAll(l *link.Link) {
 	rc.RecheckAll()
 }
 
-// reassignLate moves requests that have timed out, since the neighbour may have dropped the
-// bundle.
+// reassignLate moves requests that have timed out, since the neighbour may have dropped the bundle.
 func (rc *Reconciler) reassignLate() {
 	if rc.env.Now < rc.scanAt {
 		return

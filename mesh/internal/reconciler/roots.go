@@ -9,15 +9,14 @@ import (
 	"outrider/mesh/internal/step"
 )
 
-// beginContact chooses how to find the difference. Both ends use the same numbers, so they
-// agree.
+// beginContact chooses how to find the difference. Both ends use the same numbers, so they agree.
 func (rc *Reconciler) beginContact(l *link.Link) {
 	ls := rc.on(l)
 	f := l.Remote
 	ls.rotation.compared = l.SameGeneration()
 	met, arrivals := rc.sinceLast(l)
 	switch {
-	case !ls.rotation.compared && l.Supports(frame.FeatureGeneration): // it goes over soon
+	case !ls.rotation.compared && l.Supports(frame.FeatureGeneration): // the neighbour will switch soon
 		rc.checkIn(l, min(3*l.Timing.Settle, switchWait))
 	case !ls.rotation.compared:
 		rc.offerAll(l)
@@ -30,7 +29,7 @@ func (rc *Reconciler) beginContact(l *link.Link) {
 		rc.outbox.AddScan(l, &outbox.Scan{Kind: outbox.ScanCursor, Since: f.KnownSeq})
 		rc.checkIn(l, 3*l.Timing.Settle) // both will have told their new root
 	case l.IsDecoder() && met && l.Supports(frame.FeatureGather):
-		rc.sendSums(l, 0) // most of what came since, both have from others
+		rc.sendSums(l, 0) // most new bundles have reached both by other paths
 	case l.IsDecoder():
 		rc.startSession(l)
 	default:
@@ -145,8 +144,7 @@ func (rc *Reconciler) checkIn(l *link.Link, d time.Duration) {
 	rc.on(l).checkAt = min(rc.on(l).checkAt, max(rc.env.Now.Add(d), l.BackoffEnd()).Add(rc.turnDelay(l)))
 }
 
-// compare starts a reconciliation if the sets still differ and nothing in transit would change
-// that.
+// compare starts a reconciliation if the sets still differ and nothing in transit would change that.
 func (rc *Reconciler) compare(l *link.Link) {
 	if !l.Ready {
 		return
@@ -177,7 +175,7 @@ func (rc *Reconciler) rootsEqual(l *link.Link) bool {
 	return levelRoot(l.Remote.Root) == levelRoot(rc.idx.CurrentRoot())
 }
 
-// markInSync reports whether the neighbour's sets equal ours, as far as known.
+// InSync reports whether the neighbour's sets equal ours, as far as known.
 func (rc *Reconciler) InSync(l *link.Link) bool {
 	return rc.rootsEqual(l) || l.Supports(frame.FeatureGather) && rc.on(l).sentRoot == rc.idx.CurrentRoot()
 }

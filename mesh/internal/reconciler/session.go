@@ -60,7 +60,7 @@ func (rc *Reconciler) endSession(l *link.Link) {
 	}
 }
 
-// BackOff postpones the next comparison, and records the roots of this one.
+// backOff postpones the next comparison, and records the roots of this one.
 func (rc *Reconciler) backOff(l *link.Link) {
 	rc.on(l).gather.compared = rc.roots(l)
 	l.BackOff()
@@ -230,7 +230,7 @@ func (rc *Reconciler) resolve(l *link.Link, remote, local []uint64) (want []uint
 	for _, short := range local {
 		slot := rc.idx.Lookup(short)
 		if slot == 0 || rc.inTransit(l, slot) {
-			continue // gone since, or there before long
+			continue // deleted since, or already in transit
 		}
 		e := rc.idx.Entry(slot)
 		if e.State == index.Purged || e.State == index.Held && !there[rc.env.Config.Salt.Short(e.ID, true)] {
@@ -241,8 +241,7 @@ func (rc *Reconciler) resolve(l *link.Link, remote, local []uint64) (want []uint
 }
 
 // supply sends an entry that a neighbour lacks. A node that joins a wireless group reconciles
-// with all members at once and would get a copy from each, so there it is only offered, unless
-// urgent.
+// with all members at once and would get a copy from each, so there it is only offered, unless urgent.
 func (rc *Reconciler) supply(l *link.Link, slot uint32) {
 	e := rc.idx.Entry(slot)
 	hurry := e.Served() >= bundle.Immediate || e.Is(index.FlagUrgent) || l.Peer.Serves(rc.tags.Hash(e.Tag))

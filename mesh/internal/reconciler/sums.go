@@ -12,7 +12,7 @@ import (
 	"outrider/mesh/routing"
 )
 
-// How two nodes that both gather keep their sets equal:
+// How two nodes with FeatureGather keep their sets equal:
 //
 //	one whose set moved         other
 //	LEVEL (its root)       ->                           silence: ours is the same
@@ -40,8 +40,7 @@ func levelRoot(root [16]byte) [8]byte { return [8]byte(root[:8]) }
 // listLimit is the number of new entries up to which listing them is cheaper than power sums.
 const listLimit = 16
 
-// usesCursor reports whether so little has arrived since the last contact that both ends list
-// it.
+// usesCursor reports whether so little has arrived since the last contact that both ends list it.
 func (rc *Reconciler) usesCursor(l *link.Link, arrivals uint64) bool {
 	if l.Supports(frame.FeatureGather) {
 		return arrivals <= listLimit
@@ -50,8 +49,7 @@ func (rc *Reconciler) usesCursor(l *link.Link, arrivals uint64) bool {
 }
 
 // turnDelay returns how long this end lets the other go first, so that one LEVEL serves both.
-// They alternate, starting with the smaller id, because only the receiver can advance its
-// cursor.
+// They alternate, starting with the smaller id, because only the receiver can advance its cursor.
 func (rc *Reconciler) turnDelay(l *link.Link) time.Duration {
 	if l.Supports(frame.FeatureGather) && l.IsDecoder() != rc.on(l).gather.turned {
 		return l.Timing.Settle / 2
@@ -67,7 +65,7 @@ func (rc *Reconciler) rest(l *link.Link) {
 	}
 }
 
-// send sends this node's root, as SYNC if the store has become full or free again.
+// sendLevel sends this node's root, as SYNC if the store has become full or free again.
 func (rc *Reconciler) sendLevel(l *link.Link) {
 	ls := rc.on(l)
 	ls.sentRoot, ls.gather.turned = rc.idx.CurrentRoot(), !l.IsDecoder()
@@ -96,7 +94,7 @@ func (rc *Reconciler) receivedLevel(l *link.Link, f frame.Level) {
 	crossed := ls.sentRoot == rc.idx.CurrentRoot() // both spoke at once: back to the first order
 	ls.sentRoot, ls.syncAt, ls.gather.turned = rc.idx.CurrentRoot(), step.Never, l.IsDecoder() && !crossed
 	rc.rest(l)
-	// To say nothing says that ours is the same.
+	// Silence tells the neighbour that the roots are equal.
 	rc.markInSync(l)
 }
 
@@ -104,7 +102,7 @@ func (rc *Reconciler) receivedLevel(l *link.Link, f frame.Level) {
 func (rc *Reconciler) startSums(l *link.Link) {
 	ls := rc.on(l)
 	if rc.inSession(l) {
-		return // its end looks again
+		return // the roots are compared again when it ends
 	}
 	if rc.roots(l) != ls.gather.compared { // there may be more now than what the last comparisons could not settle
 		l.EndBackoffIn(2 * l.Timing.Settle)
@@ -151,7 +149,7 @@ func (rc *Reconciler) receivedSums(l *link.Link, f frame.Sums) {
 		rc.escalate(l)
 		return
 	case f.From == 0 && rc.env.Now < ls.gather.solveAt:
-		rc.Recheck(l) // solving takes time, which a neighbour may not have at will
+		rc.Recheck(l) // solving is costly, so it is rate limited
 		return
 	case f.From == 0:
 		ls.gather.solveAt = rc.env.Now.Add(l.Timing.Settle / 4)
@@ -194,7 +192,7 @@ func (rc *Reconciler) exchange(l *link.Link, items []uint64) {
 	for _, short := range items {
 		slot := rc.idx.Lookup(short)
 		e := rc.idx.Entry(slot)
-		if slot != 0 && (e.Is(index.FlagInSet) || e.State == index.Pending && !e.Is(index.FlagDirect)) && rc.idx.SetShort(e) == short {
+		if slot != 0 && (e.Is(index.FlagInSet) || e.State == index.Pending && !e.Is(index.FlagDirect)) && rc.idx.ShortInSet(e) == short {
 			local = append(local, short)
 		} else {
 			remote = append(remote, short)

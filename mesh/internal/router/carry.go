@@ -16,7 +16,7 @@ import (
 )
 
 // The bundle that names a blob floods, its leaves do not: they are most of what a
-// network moves. Who made a blob or reads it has them, and who was invited to carry
+// network moves. Only its author, its recipients and invited carriers hold
 // a replica. The budget of the blob bundle counts the replicas.
 //
 //	holder                       carrier
@@ -26,7 +26,7 @@ import (
 //	lowers its budget on disk
 //	CARRY (replicas)         ->
 //
-// A neighbour of before this pulls every blob, and needs no invitation.
+// A neighbour without FeatureRoute pulls every blob, and needs no invitation.
 
 // How long a neighbour that has answered is not invited again.
 const (
@@ -100,7 +100,7 @@ func (rt *Router) invite(l *link.Link, list []index.Ref) {
 			continue
 		}
 		s := rt.Standing(l, e)
-		if _, _, ok := routing.Split(e.Budget, s); !ok || s.Reads && !sprayed { // a reader helps itself to leaves
+		if _, _, ok := routing.Split(e.Budget, s); !ok || s.Reads && !sprayed { // a recipient downloads without an invitation
 			continue
 		}
 		if s.Stuck || rt.openInvitations(at) < max(bits.Len8(e.Budget)-1, 1) {
@@ -203,7 +203,7 @@ func (rt *Router) answerInvitation(l *link.Link, slot uint32) {
 	answer := uint8(frame.CarryNo)
 	switch {
 	case e.State == index.Purged:
-		rt.outbox.PushMissing(l, slot) // it has not heard
+		rt.outbox.PushMissing(l, slot) // the neighbour lacks the purge record
 	case e.State != index.Held || e.Budget > 0:
 	case rt.files.Complete(slot):
 		answer = frame.CarryHere

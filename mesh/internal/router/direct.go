@@ -30,8 +30,8 @@ const (
 	lanWait       = 2 * time.Second  // for a node on a LAN to acknowledge
 	farWait       = 5 * time.Second  // for one on Wi-Fi, or that is being dialled
 	recipientWait = 15 * time.Second // for the recipient to decrypt a bundle that has arrived
-	// giverFirst is how much longer the reader's node waits than the author's, which
-	// says when it gives up waiting.
+	// giverFirst is how much longer the recipient's node waits than the author's, so that
+	// the author decides when to fall back.
 	giverFirst = 2 * time.Second
 )
 
@@ -405,7 +405,7 @@ func (rt *Router) fallBack(slot uint32) {
 	d := rt.direct.bySlot[slot]
 	rt.CancelDirect(slot)
 	if e.State != index.Held && e.State != index.Purged {
-		return // who writes it spreads it
+		return // it is forwarded when its commit is done
 	}
 	rt.env.Count.Released++
 	rt.Forward(slot)

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	// spareLife is how long a link counts as spare after news went round it. Were it
-	// the only way, that news would have made it useful.
+	// spareLife is how long a link counts as redundant after a new bundle bypassed it. If it
+	// were the only path, that bundle would have made it useful.
 	spareLife = 5 * time.Minute
-	// spareOneIn is of how many wide queries a spare link carries one all the same: a
-	// neighbour in the tree may pass bundles on and keep queries back.
+	// A redundant link still carries one wide query in spareOneIn, because a
+	// neighbour in the tree may forward bundles but drop queries.
 	spareOneIn = 8
 )
 

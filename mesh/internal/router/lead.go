@@ -13,8 +13,7 @@ import (
 )
 
 // leadTo rates this node as a carrier for a tag, by its recent time in contact with a node
-// that serves it. Nodes that take everything do not count: they may be gateways without a
-// recipient.
+// that serves it. Nodes that take everything do not count: they may be gateways without a recipient.
 func (rt *Router) leadTo(hash uint32) routing.Lead {
 	lead, ok := rt.near[hash]
 	if !ok {
@@ -95,8 +94,7 @@ func leadLife(c cla.Class) time.Duration {
 	return 2 * pathLife
 }
 
-// forget expires old leads. A neighbour does not report that it has stopped being the better
-// carrier.
+// forget expires old leads. A neighbour does not report that it has stopped being the better carrier.
 func (c *linkState) forget(now step.Time, life time.Duration) {
 	for hash, at := range c.asked {
 		if now >= at.Add(life) {

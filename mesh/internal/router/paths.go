@@ -143,7 +143,7 @@ func (q *queryTable) heardIn(x target, now step.Time, d time.Duration) bool {
 	return ok && now < h.at.Add(d)
 }
 
-// LinkDown invalidates the paths over a link but keeps their age. Otherwise a relay that drops
+// linkDown invalidates the paths over a link but keeps their age. Otherwise a relay that drops
 // bundles could avoid detection by reconnecting.
 func (q *queryTable) linkDown(id step.LinkID) {
 	maps.DeleteFunc(q.flows, func(_ flow, p path) bool { return p.link == id })
@@ -193,14 +193,14 @@ func (rt *Router) sendQueries() {
 	carried := map[flow][]uint32{}
 	for slot, e := range rt.idx.AllRouted() {
 		own := rt.idx.Originates(e)
-		if !rt.isRouted(e) || rt.tags.Watched(e.Tag) && !own { // who writes to a conversation reads it, too
+		if !rt.isRouted(e) || rt.tags.Watched(e.Tag) && !own { // an author watches the tag too
 			continue
 		}
 		if rt.neighbourIsRecipient(e) { // it may have declined what somebody else then did not give
 			q.next = rt.env.Now.Add(queryEvery)
 			q.spread = min(q.spread, q.next)
 		}
-		if e.Budget == 0 && !own { // an author looks after what it has given away
+		if e.Budget == 0 && !own { // the origin keeps querying without replicas
 			continue
 		}
 		f := flowOf(e)
@@ -255,9 +255,9 @@ func (rt *Router) queryFlow(f flow, slots []uint32) {
 	case lacked:
 		rt.query(e, wideQuery)
 	case !e.Is(index.FlagOwn) && q.heardIn(targetOf(e), rt.env.Now, pause):
-		q.asked[f] = flowAsked{at: rt.env.Now, sent: max(last.sent, 2)} // it goes on when they stop
+		q.asked[f] = flowAsked{at: rt.env.Now, sent: max(last.sent, 2)} // resumes when the others stop querying
 	case last.sent > 1 && last.since != 0 && rt.env.Now < last.since.Add(pause) && rt.idx.Entry(newest).Stored <= last.since.Secs():
-		q.asked[f] = flowAsked{rt.env.Now, last.sent, last.since} // who was not there twice will be away for some time
+		q.asked[f] = flowAsked{rt.env.Now, last.sent, last.since} // back off after two unanswered queries
 	case last.sent%wideEvery == 1:
 		rt.query(e, wideQuery)
 	default:
@@ -305,8 +305,7 @@ func (rt *Router) slotOf(x target) uint32 {
 	return 0
 }
 
-// isTarget reports whether this node serves the tag and lacks the bundle or some of its
-// leaves.
+// isTarget reports whether this node serves the tag and lacks the bundle or some of its leaves.
 func (rt *Router) isTarget(x target) bool {
 	if !rt.tags.Public(x.tag) {
 		return false
@@ -335,12 +334,12 @@ func (rt *Router) receivedQuery(l *link.Link, f frame.Query) {
 	case rt.isTarget(x) || rt.answersForChannel(f):
 		l.Send(frame.Path{Query: f.Query, Tag: f.Tag})
 		return
-	case f.Query&stuckQuery != 0 && rt.noteStuck(x): // news for everybody
+	case f.Query&stuckQuery != 0 && rt.noteStuck(x): // always forwarded
 	case p.link != 0 && p.link != l.ID && rt.env.Now < p.found.Add(queryAgain): // an older one might lead in a circle
 		l.Send(frame.Path{Query: f.Query, Tag: f.Tag, Hops: min(p.hops+1, frame.MaxQueryHops)})
 		return
 	case q.heardIn(x, rt.env.Now, queryAgain):
-		return // whoever asked just now will know the way
+		return // the recent query will find the path
 	}
 	if f.Hops <= 1 || f.Hops > frame.MaxQueryHops {
 		return
@@ -418,7 +417,7 @@ func (rt *Router) receivedPath(l *link.Link, f frame.Path) {
 // lacks it: a relay on the path is dropping it.
 func (rt *Router) detectStuck(l *link.Link, x target, p path) {
 	slot := rt.slotOf(x)
-	if slot == 0 || !rt.isRouted(rt.idx.Entry(slot)) || !l.Supports(frame.FeatureRoute) { // the first release answers for what it has, too
+	if slot == 0 || !rt.isRouted(rt.idx.Entry(slot)) || !l.Supports(frame.FeatureRoute) { // release 1 answers for what it has, too
 		return
 	}
 	e := rt.idx.Entry(slot)

@@ -90,11 +90,11 @@ func (rt *Router) Standing(l *link.Link, e *index.Entry) routing.Standing {
 		return s
 	}
 	if !l.Supports(frame.FeatureRoute) {
-		return s // as between nodes of the first release: to whoever is met
+		return s // as between nodes of release 1: to whoever is met
 	}
 	s.Alone = rt.isOnlyCopy(e)
 	s.With = l.Peer.Together.Lead(rt.env.Now.Secs())
-	// What is dear to find out is left out where it would change nothing.
+	// Costly fields are computed only if they can change the outcome.
 	if s.Peer = rt.on(l).leads[hash]; s.Peer > 0 {
 		s.Own = rt.leadTo(hash)
 	}
@@ -115,8 +115,7 @@ func (rt *Router) isOnlyCopy(e *index.Entry) bool {
 }
 
 // shouldWait reports whether a replica should wait for a pending query, or for a neighbour
-// that claims to be its recipient or on the path. A false claim delays it by pathTrust at
-// most.
+// that claims to be its recipient or on the path. A false claim delays it by pathTrust at most.
 func (rt *Router) shouldWait(e *index.Entry) bool {
 	q := &rt.queries
 	known := q.nextHop(rt.env.Now, e) != 0

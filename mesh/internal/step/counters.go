@@ -17,7 +17,7 @@ const (
 	DropEvicted    Reason = "evicted"          // made room for higher precedence
 	DropSuperseded Reason = "superseded"       // a newer control object or live position is here
 	DropForged     Reason = "forged"           // control object or purge key does not verify
-	DropLater      Reason = "later_full"       // put off, and too much was put off already
+	DropLater      Reason = "later_full"       // too many control objects are deferred
 	DropCollision  Reason = "short_collision"  // another bundle has this short id
 	DropHash       Reason = "bad_hash"         // assembled bytes are not those announced
 	DropPartial    Reason = "partial_evicted"  // a cut transfer was forgotten for lack of room
@@ -40,10 +40,10 @@ type Counters struct {
 	EqualContacts                        uint64
 	Resumed                              uint64 // transfers continued at an offset
 	Stalls                               uint64 // links closed because nothing moved
-	Direct, Released                     uint64 // held back from all but their readers; of these, spread after all
+	Direct, Released                     uint64 // direct deliveries; of these, fallbacks to normal forwarding
 	Dropped                              map[Reason]uint64
 	Payload                              [Classes]Traffic // by class of link
-	Delay                                Delays           // of mail for readers here
+	Delay                                Delays           // of bundles for local recipients
 }
 
 // Classes is one more than the highest cla.Class.
@@ -57,8 +57,8 @@ type Traffic struct{ SentBytes, ReceivedBytes uint64 }
 // a neighbour in reach to the longest lifetime.
 var DelayBounds = [...]uint32{1, 5, 15, 60, 300, 900, 3600, 4 * 3600, 12 * 3600, 86400, 3 * 86400, 7 * 86400, 30 * 86400}
 
-// Delays counts how old bundles for readers on this node were when they were
-// stored here, by node time (decisions 4), so that wrong clocks play no part.
+// Delays counts how old bundles for recipients on this node were when they were
+// stored here, by node time, so that wrong clocks play no part.
 type Delays struct {
 	Buckets [len(DelayBounds) + 1]uint64 // the last one: older than all bounds
 	Seconds uint64                       // sum of all

@@ -28,11 +28,11 @@ type (
 		Replicas int  // neighbours that did so
 		AtReader bool // the neighbour serves the bundle's tag
 	}
-	// Stuck: a reader in reach has lacked a bundle for so long that it now goes to
+	// Stuck: a reachable recipient has lacked a bundle for so long that it now goes to
 	// everybody, whatever its replica budget.
 	Stuck struct{ ID bundle.ID }
 	// Purged: a bundle was removed by its purge key, which is the
-	// delivery receipt where there is one reader.
+	// delivery receipt where there is one recipient.
 	Purged struct {
 		ID  bundle.ID
 		Key bundle.PurgeKey

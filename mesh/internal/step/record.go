@@ -29,7 +29,7 @@ type Record struct {
 type Meta struct {
 	Ingress  identity.NodeID // the neighbour that is charged for it, zero for our own
 	Own      bool            // submitted here: never evicted
-	Consumed bool            // handed over here, not to be again
+	Consumed bool            // delivered locally
 	Urgent   bool            // a revocation or configuration
 	Served   bundle.Precedence
 	Budget   uint8    // replicas this copy may still make
@@ -50,7 +50,7 @@ type Tombstone struct {
 	Stored   uint32
 	Deadline uint32
 	Kept     bool // the bundle is kept although purged (archive, own)
-	Back     bool // told to those who had the bundle, and in no set
+	Back     bool // of a direct delivery, and therefore in no set
 }
 
 // An Op is one operation of a commit.
@@ -76,7 +76,7 @@ type (
 	SetTombstone struct {
 		ID               bundle.ID
 		Stored, Deadline uint32
-		Spread           bool // Back is over
+		Spread           bool // clears Tombstone.Back
 	}
 	DropTomb struct{ ID bundle.ID }
 	PutValue struct {

@@ -227,8 +227,7 @@ func (tr *Manager) SendOffsets(l *link.Link) {
 	}
 }
 
-// prunePartials drops idle partial bundles that have arrived otherwise, were purged or have
-// expired.
+// prunePartials drops idle partial bundles that have arrived otherwise, were purged or have expired.
 func (tr *Manager) prunePartials() {
 	for _, p := range slices.Clone(tr.partials) {
 		slot := tr.idx.Find(p.head.ID)

@@ -99,8 +99,7 @@ func (tr *Manager) sendPurge(l *link.Link, o *outgoing, e *index.Entry) {
 	l.SendCounted(head, step.LoadTombstone{ID: e.ID, Age: e.Age(tr.env.Now)}, 0, link.Stream{Num: o.num})
 }
 
-// sendBundle starts a transfer, in one frame if it fits, or resumes it at the neighbour's
-// offset.
+// sendBundle starts a transfer, in one frame if it fits, or resumes it at the neighbour's offset.
 func (tr *Manager) sendBundle(l *link.Link, o *outgoing, e *index.Entry) {
 	ls := tr.on(l)
 	tr.number(l, o, e)

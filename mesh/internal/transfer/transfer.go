@@ -151,7 +151,7 @@ func (tr *Manager) NumPartials() int { return len(tr.partials) }
 func (tr *Manager) Upcoming(l *link.Link) (shorts []uint64) {
 	add := func(at index.Ref) {
 		if e := tr.idx.At(at); e != nil && len(shorts) < l.PerFrame(8) {
-			shorts = append(shorts, tr.idx.SetShort(e))
+			shorts = append(shorts, tr.idx.ShortInSet(e))
 		}
 	}
 	for level := range routing.Levels {

@@ -29,7 +29,7 @@ func (w *List) ArchiveLacks(e *index.Entry) bool {
 
 // AddArchive marks tags as an archive user's.
 func (w *List) AddArchive(tags []identity.Tag) {
-	var shared []identity.Tag // with a member who lives here: neighbours would hear of no change
+	var shared []identity.Tag // already advertised for a local member, so the hashes do not change
 	for _, t := range tags {
 		if w.modes[t]&(advertised|forArchive) == advertised {
 			shared = append(shared, t)

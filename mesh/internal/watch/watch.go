@@ -1,5 +1,4 @@
-// Package watch holds the tags that a node delivers locally, and exchanges their hashes with
-// neighbours.
+// Package watch holds the tags that a node delivers locally, and exchanges their hashes with neighbours.
 package watch
 
 import (
