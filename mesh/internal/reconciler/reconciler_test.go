@@ -1,0 +1,81 @@
+package reconciler
+
+import (
+	"slices"
+	"testing"
+
+	"outrider/mesh/cla"
+	"outrider/mesh/internal/componenttest"
+	"outrider/mesh/internal/frame"
+	"outrider/mesh/internal/link"
+	"outrider/mesh/internal/step"
+	"outrider/mesh/reconcile"
+)
+
+type noTransfers struct{ Transfers }
+
+func (noTransfers) SendOffsets(*link.Link) {}
+
+func setup(t *testing.T) (b *componenttest.Base, rc *Reconciler, first, second *link.Link) {
+	b = componenttest.New(t, step.Limits{})
+	rc = New(b.Env, b.Links, b.Index, b.Tags, b.Outbox, nil, nil, noTransfers{})
+	first, second = b.Connect(1), b.Connect(2)
+	rc.LinkUp(first, nil, nil)
+	rc.LinkUp(second, nil, nil)
+	b.Env.Outputs()
+	return b, rc, first, second
+}
+
+func TestSumsYieldBothSidesOfADifference(t *testing.T) {
+	b, rc, l, _ := setup(t)
+	common, ours, theirs := componenttest.Head(1, 10), componenttest.Head(2, 10), componenttest.Head(3, 10)
+	b.Hold(common)
+	slot := b.Hold(ours)
+	var sums reconcile.Sums
+	sums.Toggle(b.Index.Short(common.ID))
+	sums.Toggle(b.Index.Short(theirs.ID))
+
+	rc.Handle(l, frame.Sums{Sums: sums[:]})
+	b.WantSent(l, frame.Want{Shorts: []uint64{b.Index.Short(theirs.ID)}})
+	if b.Outbox.Len(l) != 1 || !b.Outbox.Contains(l, b.Index.Ref(slot)) {
+		t.Error("the outbox does not hold exactly the bundle that the neighbour lacks")
+	}
+}
+
+func TestRequestMovesToTheNextNeighbour(t *testing.T) {
+	for _, cause := range []string{"timeout", "link down", "gone"} {
+		t.Run(cause, func(t *testing.T) {
+			b, rc, first, second := setup(t)
+			shorts := []uint64{7}
+			rc.Handle(first, frame.Offer{Shorts: shorts})
+			b.WantSent(first, frame.Pick{Bits: []byte{1}})
+			rc.Handle(second, frame.Offer{Shorts: shorts})
+			b.WantSent(second, frame.Pick{Bits: []byte{0}})
+			switch cause {
+			case "timeout":
+				b.Env.Advance(b.Env.Now.Add(link.RequestTimeout(cla.LAN)))
+				rc.ExpireRequests()
+			case "link down":
+				b.Links.Remove(first)
+				rc.LinkDown(first)
+			case "gone":
+				rc.Handle(first, frame.Gone{Shorts: shorts})
+			}
+			b.WantSent(second, frame.Want{Shorts: shorts})
+		})
+	}
+}
+
+func TestOpenRequestsAreBounded(t *testing.T) {
+	_, rc, l, _ := setup(t)
+	shorts := make([]uint64, maxRequests+1)
+	for i := range shorts {
+		shorts[i] = uint64(i)
+	}
+	for part := range slices.Chunk(shorts, frame.MaxBatch) {
+		rc.Handle(l, frame.Offer{Shorts: part})
+	}
+	if len(rc.requests) != maxRequests {
+		t.Errorf("%d open requests, want %d", len(rc.requests), maxRequests)
+	}
+}
