@@ -24,7 +24,7 @@ var Table = []Metric{
 	{"outrider_mesh_bundles_received_total", Counter, nil, "Bundles that came from neighbours, also those not taken."},
 	{"outrider_mesh_delivered_total", Counter, nil, "Bundles delivered to a recipient on this node."},
 	{"outrider_mesh_duplicates_total", Counter, nil, "Bundles that came although they were known."},
-	{"outrider_mesh_dropped_total", Counter, []string{"reason"}, "Bundles and frames dropped or refused, by reason (mesh/counters.go)."},
+	{"outrider_mesh_dropped_total", Counter, []string{"reason"}, "Bundles and frames dropped or refused, by reason (mesh/internal/step/counters.go)."},
 	{"outrider_mesh_demoted_total", Counter, nil, "Bundles beyond their neighbour's rate that were served as ROUTINE."},
 	{"outrider_mesh_stalls_total", Counter, nil, "Links closed because nothing moved."},
 	{"outrider_mesh_delivery_delay_seconds", Histogram, nil, "Age of bundles for readers on this node when they were stored here, in seconds."},

@@ -10,7 +10,7 @@ import (
 
 // Certificates do not say on which node a device is. It is known of somebody for whom as
 // many nodes were issued as there are devices, and of a device whose node has handed over
-// something of it straight. A wrong guess costs some seconds: see mesh/direct.go.
+// something of it straight. A wrong guess costs some seconds: see mesh/internal/router.
 
 // Readers lists the nodes of all devices that read in an epoch, nil if one is not known.
 func (ep *Epochs) Readers(id envelope.EpochID) (nodes []identity.NodeID) {

@@ -451,7 +451,7 @@ func (n *node) accept(b bundle.Bundle, age time.Duration, hop bool) (fresh bool)
 	return true
 }
 
-// keeps tells whether a bundle stays although it is purged, as mesh/archive.go has it
+// keeps tells whether a bundle stays although it is purged, as mesh/internal/watch has it
 // for a compliance reader.
 func (n *node) keeps(b bundle.Bundle) bool {
 	return b.Header.Flags&bundle.FlagArchive != 0 && n.keepers[b.Header.Tag]
