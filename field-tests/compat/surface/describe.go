@@ -115,6 +115,16 @@ func spell(t types.Type) string {
 			parts = append(parts, spell(v.Type()))
 		}
 		return strings.Join(parts, ", ")
+	case *types.Named:
+		name, _, _ := strings.Cut(types.TypeString(t, shortPath), "[")
+		var args []string
+		for arg := range t.TypeArgs().Types() {
+			args = append(args, spell(arg))
+		}
+		if len(args) == 0 {
+			return types.TypeString(t, shortPath)
+		}
+		return name + "[" + strings.Join(args, ", ") + "]"
 	case *types.Signature:
 		params := spell(t.Params())
 		if t.Variadic() {
