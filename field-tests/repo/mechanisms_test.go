@@ -46,7 +46,6 @@ var mechanisms = []mechanism{{
 	examples: []string{`type bucket struct{`, `every*time.Duration(burst-1)`, `a.until = max(a.until, now) + cost`},
 	allowed: map[string]string{
 		"mesh/internal/":                    "deterministic code, which must not use floating point",
-		"mesh/custody.go":                   "deterministic code, which must not use floating point",
 		"media/cascade/internal/hop/":       "models the queue of a link whose rate changes",
 		"node/chat/users/internal/airtime/": "schedules receipts at random times",
 	},
