@@ -186,8 +186,10 @@ type Status struct {
 func (m *Machine) Status(now Time) Status {
 	m.env.Advance(now)
 	s := Status{
-		Time: m.env.Now, Known: m.idx.Len(), Bytes: m.idx.Bytes(), OwnBytes: m.idx.OwnBytes(), MaxByte: m.env.Limits.Bytes, MaxRelayed: m.idx.RelayLimit(),
-		MaxBlobBytes: m.env.Limits.BlobBytes, Links: len(m.Linked()), Partials: m.transfer.NumPartials(), Root: m.idx.CurrentRoot(), Counters: m.env.Count,
+		Time: m.env.Now, Known: m.idx.Len(), Bytes: m.idx.Bytes(), OwnBytes: m.idx.OwnBytes(),
+		MaxByte: m.env.Limits.Bytes, MaxRelayed: m.idx.RelayLimit(),
+		MaxBlobBytes: m.env.Limits.BlobBytes, Links: len(m.Linked()),
+		Partials: m.transfer.NumPartials(), Root: m.idx.CurrentRoot(), Counters: m.env.Count,
 	}
 	s.Blobs, s.BlobBytes, s.LeafParts = m.files.Usage()
 	s.Put, s.Judging = m.custody.Unverified()

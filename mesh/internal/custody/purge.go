@@ -104,7 +104,8 @@ func (cu *Custodian) purgeUnknown(r bundle.PurgeRecord, id bundle.ID, from *link
 		e.Has = from.Bit
 	}
 	g := cu.admitTomb()
-	if g.refusal == "" && (cu.idx.Len() >= cu.env.Limits.Known && !cu.trimIndex() || from != nil && p.Bytes+index.RecordCost > cu.share(cu.idx.RelayLimit())) {
+	if g.refusal == "" && (cu.idx.Len() >= cu.env.Limits.Known && !cu.trimIndex() ||
+		from != nil && p.Bytes+index.RecordCost > cu.share(cu.idx.RelayLimit())) {
 		g.refusal = step.DropShare
 	}
 	if g.refusal != "" {

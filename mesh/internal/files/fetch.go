@@ -10,7 +10,8 @@ import (
 
 // wanted reports whether this node should download a file.
 func (fs *Table) wanted(st *file) bool {
-	if st.own || fs.env.Config.Opsec || fs.env.Config.Blind || fs.env.Config.ReadsAll || fs.links.IsGateway() || len(st.inviters) > 0 || fs.env.Now < st.channel.relay {
+	if st.own || fs.env.Config.Opsec || fs.env.Config.Blind || fs.env.Config.ReadsAll ||
+		fs.links.IsGateway() || len(st.inviters) > 0 || fs.env.Now < st.channel.relay {
 		return true
 	}
 	if st.desc.Length <= routing.FloodMax {

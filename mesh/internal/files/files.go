@@ -109,7 +109,8 @@ func (st *file) rank() swarm.Rank {
 
 func newFile(d blob.Descriptor) *file {
 	return &file{
-		desc: d, busy: map[int]step.LinkID{}, proven: map[int]bool{}, proving: map[int]*link.Peer{}, writing: map[int]*link.Peer{}, parts: map[int]*leafPart{},
+		desc: d, busy: map[int]step.LinkID{}, proven: map[int]bool{},
+		proving: map[int]*link.Peer{}, writing: map[int]*link.Peer{}, parts: map[int]*leafPart{},
 		given: swarm.Given{}, referred: map[int]redirect{},
 	}
 }

@@ -75,7 +75,8 @@ func (fs *Table) Progress(now step.Time, root blob.Root) Transfer {
 	at := time.Duration(max(fs.env.Now, now))
 	before := fs.order[:slices.Index(fs.order, st)]
 	t.Sources = fs.sources(st)
-	t.Coming = Flow{Peer: fs.env.Config.Self, Bytes: st.storedBytes(), Rate: st.meter.Rate(), Moving: len(t.Sources) > 0 && st.meter.Moving(at)}
+	t.Coming = Flow{Peer: fs.env.Config.Self, Bytes: st.storedBytes(), Rate: st.meter.Rate(), Moving: len(t.Sources) > 0 &&
+		st.meter.Moving(at)}
 	for _, other := range before {
 		if len(fs.sources(other)) > 0 {
 			t.Coming.behind(other.desc.Length-other.storedBytes(), &other.meter, at)

@@ -42,7 +42,8 @@ func nameOf(l *link.Link) swarm.Name { return swarm.Name(l.Peer.ID[:]) }
 // acceptsRedirect reports whether a request to l should allow BLOBELSE as its answer.
 func (fs *Table) acceptsRedirect(l *link.Link, st *file, p *pull) bool {
 	r := st.referred[p.group]
-	return r.to == 0 && r.times < swarm.MaxNamed && st.have.Len() > 1 && st.parts[p.next] == nil && l.Supports(frame.FeatureSwarm) && fs.on(l).have[p.root].Full() &&
+	return r.to == 0 && r.times < swarm.MaxNamed && st.have.Len() > 1 && st.parts[p.next] == nil &&
+		l.Supports(frame.FeatureSwarm) && fs.on(l).have[p.root].Full() &&
 		fs.links.Any(func(other *link.Link) bool { return fs.isAlternative(other, l, st) })
 }
 
@@ -124,7 +125,8 @@ func (fs *Table) expireRedirects(st *file) {
 			delete(st.referred, group)
 		} else if l != nil {
 			due := max(r.at, fs.on(l).activeAt).Add(redirectTimeout[l.Info.Class])
-			if fs.on(l).idle = fs.on(l).idle || fs.env.Now >= due; fs.on(l).idle || fs.on(l).theirSchedule[st.desc.Root].Held || !fs.mayDownload(l, st) {
+			if fs.on(l).idle = fs.on(l).idle || fs.env.Now >= due; fs.on(l).idle ||
+				fs.on(l).theirSchedule[st.desc.Root].Held || !fs.mayDownload(l, st) {
 				st.referred[group] = redirect{times: swarm.MaxNamed}
 			} else {
 				fs.next = min(fs.next, due)

@@ -18,7 +18,8 @@ const (
 // user, and records the offer. It is made once per link.
 func (ob *Outbox) OfferKept(l *link.Link, e *index.Entry, at index.Ref) bool {
 	ls := ob.on(l)
-	if e.State != index.Purged || !e.Is(index.FlagKept) || !e.Is(index.FlagArchive) || !l.Peer.Archive || !l.Peer.Serves(ob.tags.Hash(e.Tag)) || ls.kept[at] != 0 {
+	if e.State != index.Purged || !e.Is(index.FlagKept) || !e.Is(index.FlagArchive) ||
+		!l.Peer.Archive || !l.Peer.Serves(ob.tags.Hash(e.Tag)) || ls.kept[at] != 0 {
 		return false
 	}
 	if ls.kept == nil {

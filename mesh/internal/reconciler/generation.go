@@ -78,7 +78,8 @@ func (rc *Reconciler) sendGeneration(l *link.Link) {
 	ls := rc.on(l)
 	ls.sentRoot, ls.rotation.announced = rc.idx.CurrentRoot(), rc.env.Generation
 	l.Send(frame.Generation{
-		Generation: rc.env.Generation.Number, Mark: rc.env.Generation.Mark, Seq: rc.idx.SettledSeq(), Root: ls.sentRoot, FreeKiB: rc.idx.FreeKiB(), Coming: rc.transfer.Upcoming(l),
+		Generation: rc.env.Generation.Number, Mark: rc.env.Generation.Mark, Seq: rc.idx.SettledSeq(),
+		Root: ls.sentRoot, FreeKiB: rc.idx.FreeKiB(), Coming: rc.transfer.Upcoming(l),
 	})
 	if !l.SameGeneration() {
 		ls.rotation.deadline = rc.env.Now.Add(l.Timing.Stall)

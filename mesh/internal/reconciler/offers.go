@@ -58,7 +58,8 @@ func (rc *Reconciler) continueScan(l *link.Link, w *outbox.Scan) (refs []index.R
 		}
 		w.Slot = next
 		e := rc.idx.Entry(w.Slot)
-		kept := w.Kind == outbox.ScanRecipients && e.State == index.Purged && e.Left(rc.env.Now) > 0 && rc.outbox.OfferKept(l, e, rc.idx.Ref(w.Slot))
+		kept := w.Kind == outbox.ScanRecipients && e.State == index.Purged &&
+			e.Left(rc.env.Now) > 0 && rc.outbox.OfferKept(l, e, rc.idx.Ref(w.Slot))
 		if kept || rc.matches(l, w, e) {
 			refs = append(refs, rc.idx.Ref(w.Slot))
 		}

@@ -78,7 +78,10 @@ type Transfers interface {
 }
 
 // New returns a reconciler without links.
-func New(e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox, r Router, c Custody, t Transfers) *Reconciler {
+func New(
+	e *step.Env, links *link.Table, idx *index.Index, tags *watch.List, out *outbox.Outbox,
+	r Router, c Custody, t Transfers,
+) *Reconciler {
 	return &Reconciler{env: e, links: links, idx: idx, tags: tags, outbox: out, router: r, custody: c, transfer: t, requests: map[uint64]request{}}
 }
 

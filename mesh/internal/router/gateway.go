@@ -27,7 +27,8 @@ func (rt *Router) freeCopy(l *link.Link, e *index.Entry) bool {
 // onlyWay reports whether a neighbour is invited again soon after it has declined a file:
 // it leads to a gateway, or to a reader behind one.
 func (rt *Router) onlyWay(l *link.Link, e *index.Entry) bool {
-	return slices.Contains(rt.upstream, l.Peer.ID) || (rt.links.IsGateway() || len(rt.upstream) > 0) && rt.queries.nextHop(rt.env.Now, e) == l.ID
+	return slices.Contains(rt.upstream, l.Peer.ID) ||
+		(rt.links.IsGateway() || len(rt.upstream) > 0) && rt.queries.nextHop(rt.env.Now, e) == l.ID
 }
 
 // CoreBudget is the replica budget of a bundle that comes from the core.

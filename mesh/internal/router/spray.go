@@ -60,7 +60,8 @@ func (rt *Router) hasReplicas(e *index.Entry) bool { return e.Budget > 0 && rt.i
 
 // isRouted reports whether a bundle, or its file, goes to selected neighbours only.
 func (rt *Router) isRouted(e *index.Entry) bool {
-	return e.State == index.Held && !e.Is(index.FlagDirect) && !rt.env.Config.Opsec && (rt.idx.Scope(e) == routing.Spray || e.Kind == uint8(bundle.KindBlob))
+	return e.State == index.Held && !e.Is(index.FlagDirect) && !rt.env.Config.Opsec &&
+		(rt.idx.Scope(e) == routing.Spray || e.Kind == uint8(bundle.KindBlob))
 }
 
 // spraySoon schedules an offer of the waiting replicas.
