@@ -9,6 +9,7 @@ import { keep, keepModules } from './ui/keeping.mjs';
 import { login } from './ui/login.mjs';
 import { announce } from './ui/parts.mjs';
 import { shell } from './ui/shell.mjs';
+import { duty, setLogin, setWatch, superviseDuty } from './watch/load.mjs';
 
 const FIRST_PAUSE_MS = 500;
 const LAST_PAUSE_MS = 8000;
@@ -23,10 +24,11 @@ let asking = false;
 async function start() {
   await setLanguage(preferredLanguage(location.search, navigator.languages ?? []));
   model.whenGone(() => ask({ again: true }));
+  superviseDuty();
   const slow = setTimeout(showAway, SILENT_MS);
   const session = await currentSession();
   clearTimeout(slow);
-  if (await outdated()) return;
+  if (await outdated() || model.state.me) return; // with the offline copy open, the model follows the node
   if (session?.reauthenticate) await lock.now();
   if (session && !session.reauthenticate) await enter(session);
   else await ask({ again: false });
@@ -38,7 +40,10 @@ async function currentSession() {
     try {
       return await api.session();
     } catch (e) {
-      if (e.status === 401) return null;
+      if (e.status === 401) {
+        if (navigator.serviceWorker?.controller) dropCopy(e.code); // a first visit has none
+        return null;
+      }
       showAway();
       await new Promise((resolve) => { setTimeout(resolve, pause); });
     }
@@ -46,11 +51,11 @@ async function currentSession() {
 }
 
 function showAway() {
-  if (document.getElementById('away')) return;
+  if (model.state.me || document.getElementById('away')) return;
   const card = h('div', { class: 'login-card', id: 'away' }, h('header', { class: 'brand' }, icon('mesh', 'brand-mark'), h('h1', t('app.name'))),
     h('p', { class: 'notice', role: 'status' }, icon('warn'), h('span', t('login.down'))));
   replace(gate, h('main', { class: 'login' }, card));
-  import('./keep/away.mjs').then((m) => m.away(card)).catch(() => {}); // only a service worker has it now
+  import('./keep/away.mjs').then((m) => m.away(card, (copy) => enter(copy.session, { copy }))).catch(() => {}); // only a service worker has it now
 }
 
 /** A page that the service worker gave gives way to the node's, if that is another by now. */
@@ -63,12 +68,29 @@ async function outdated() {
   return true;
 }
 
+/** Erases the offline copy if the node has ended the session, not just locked it. */
+function dropCopy(why) {
+  if (why === 'no_session' || (why !== 'page_locked' && LOCKED.includes(why))) keepModules().then((k) => k.recent.erase(), () => {});
+}
+
+/** Logs in at the node, or opens the offline copy if the node does not answer. */
+async function signIn(name, password) {
+  try {
+    return { session: await api.login(name, password), password };
+  } catch (e) {
+    const copy = e.code === 'unreachable' && await keep?.recent.unlock(password);
+    if (!copy) throw e;
+    return { session: copy.session, copy };
+  }
+}
+
 /** Hides the screens and asks for the password. What was typed is kept. left: nobody has touched the page. */
 async function ask({ again, left = false, code = '' }) {
   if (asking) return;
   asking = true;
   lock.unwatch();
-  keep?.pause();
+  setLogin('locked');
+  keep?.pause(Boolean(duty.user));
   document.querySelectorAll('dialog[open]').forEach((d) => d.close());
   app.hidden = true;
   gate.hidden = false;
@@ -76,6 +98,8 @@ async function ask({ again, left = false, code = '' }) {
   announce(''); // it may name a sender
   const back = again && model.state.me !== null;
   const why = !back ? '' : left ? 'page_locked' : code || await api.session().then(() => '', (e) => e.code);
+  dropCopy(why);
+  if (!['', 'page_locked', 'returned', 'unreachable'].includes(why)) setLogin('ended');
   if (LOCKED.includes(why)) { // nothing that can be read stays behind the login
     keep?.lock();
     model.lock();
@@ -83,31 +107,33 @@ async function ask({ again, left = false, code = '' }) {
     frame = null;
     replace(app);
   }
-  const session = await login(gate, { again: back, why, user: back ? model.state.me.name : '' });
+  const { session, ...how } = await login(gate, signIn, { again: back, why, user: back ? model.state.me.name : '' });
   asking = false;
-  await enter(session);
+  await enter(session, how);
 }
 
-async function enter(session) {
+async function enter(session, { password, copy } = {}) {
   const other = model.state.me && model.state.me.id !== session.user_id;
   if (other) location.hash = '#/chats';
+  if (duty.user !== session.user_id) setWatch('');
   lock.watch(session, ({ left }) => ask({ again: true, left }));
   lock.onLeaving(() => (model.state.policy ? model.state.policy.switches?.settings?.reauthenticate : session.reauthenticate), () => ask({ again: true, code: 'returned' }));
-  const begun = model.begin(session);
-  openKept();
+  const begun = model.begin(session, copy?.shown);
+  openKept({ password, keys: copy?.keys });
   frame ??= shell(app, { onlanguage, onlogout });
   frame.render();
   gate.hidden = true;
   replace(gate);
   app.hidden = false;
+  setLogin('open');
   await begun.catch(() => {}); // the stream keeps trying and the banner says so
 }
 
 /** Opens what the browser keeps for the user. */
-function openKept() {
+function openKept(how) {
   const { me } = model.state;
   const still = () => !asking && model.state.me === me;
-  keepModules().then((k) => still() && k.open(me.id), () => setTimeout(() => still() && openKept(), LAST_PAUSE_MS));
+  keepModules().then((k) => still() && k.open(me.id, how), () => setTimeout(() => still() && openKept(how), LAST_PAUSE_MS));
 }
 
 /** Changes the language, which is kept in the address. */
@@ -117,6 +143,7 @@ async function onlanguage(code) {
   history.replaceState(null, '', url);
   await setLanguage(code);
   await keepModules().catch(() => {}); // their words
+  await superviseDuty();
   frame.leave();
   frame = shell(app, { onlanguage, onlogout });
   frame.render();
@@ -125,6 +152,7 @@ async function onlanguage(code) {
 
 /** Ends the session and loads the page anew, so that nothing of the user is left in memory. */
 async function onlogout() {
+  setWatch('');
   await Promise.all([keep?.logout(), model.logout()]);
   location.hash = '';
   location.reload();

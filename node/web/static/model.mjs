@@ -25,10 +25,11 @@ let live = null;
 let poll = 0;
 let statusTimer = 0;
 
-/** Takes the session of an answer and starts to follow the node. */
-export async function begin(session) {
+/** Takes the session of an answer and starts to follow the node. An offline copy is shown until it answers. */
+export async function begin(session, copy) {
   if (state.me && state.me.id !== session.user_id) forget();
   state.me = { id: session.user_id, name: session.name };
+  if (copy) Object.assign(state, copy, { connection: 'down' });
   changed('session');
   await refresh().finally(follow); // a node that went away meanwhile is followed too: it comes back
 }
@@ -87,6 +88,7 @@ function setConnection(value) {
 function onOpen() {
   clearInterval(poll);
   poll = 0;
+  state.copiedAt = null;
   setConnection('live');
   refresh().catch(() => {}); // covers whatever the gap swallowed
   tell('reset', {});
@@ -104,6 +106,12 @@ function onDown() {
 
 /** Tries to reach the node at once. */
 export const poke = () => live?.poke();
+
+/** Replaces a stream that may have died without an error. */
+export const reconnect = () => { if (live) follow(); };
+
+/** Shows the node as down before the stream has timed out. */
+export const unreachable = () => { if (live) setConnection('down'); };
 
 const listeners = new Set();
 

@@ -8,7 +8,7 @@ import { isRoom, messageLink } from '../lib/conversation.mjs';
 import { changed, listen, on, state } from '../model.mjs';
 import { preview } from '../ui/line.mjs';
 import { aged, iconButton, nameText, styles } from '../ui/parts.mjs';
-import { followPolicy, notify, withdraw } from './notify.mjs';
+import { followPolicy, notify, WATCH_TAG, withdraw } from './notify.mjs';
 import { complete, follow, levelOf, markOpened, pending } from './pending.mjs';
 import { askForSound, repeat, signal, soundWithheld } from './signal.mjs';
 
@@ -139,7 +139,7 @@ function tell(list) {
   if (alert || call) signalOnce(alert?.level ?? 'CALL');
   const rings = calls.some((c) => Date.now() - (told.get(c.id) ?? 0) < RING_MS);
   repeat(rings ? 'CALL' : list.find((a) => !isSilenced(a))?.level);
-  if (complete() && state.conversations) withdraw((tag) => standing.has(tag) || Boolean(state.conversations?.some((c) => c.id === tag && c.unread > 0)));
+  if (complete() && state.conversations) withdraw((tag) => tag === WATCH_TAG || standing.has(tag) || Boolean(state.conversations?.some((c) => c.id === tag && c.unread > 0)));
   const alarm = list.length ? words(list[0]).what : rings ? t('alert.call') : '';
   if (alarm === (state.alarm ?? '')) return;
   state.alarm = alarm;
@@ -166,5 +166,6 @@ function signalOnce(kind) {
 function notifyOfOrdinary(type, data) {
   const m = data.message ?? data;
   if (type !== 'message' || !m.unread || m.outgoing || m.muted || levelOf(m)) return;
+  if (m.ask_ack || m.mentions?.some((/** @type {{id: string}} */ p) => p.id === state.me?.id)) signalOnce('MESSAGE');
   notify({ tag: m.conversation, what: t('alert.message'), who: sender(m), text: said(m), hash: messageLink(m) });
 }

@@ -15,6 +15,9 @@ import { rhythmOf } from './signal.mjs';
  * @property {import('./signal.mjs').Kind} [kind] of an urgent one
  */
 
+/** Of the one notification of watch mode. */
+export const WATCH_TAG = 'watch';
+
 /** Whether the device notifies: granted, or why not: insecure, unable, denied, default (not asked yet). */
 export function permission() {
   if (!isSecureContext) return 'insecure';
@@ -44,7 +47,7 @@ workersOwn().then((all) => all.forEach((n) => shown.add(n.tag)), () => {}); // t
 export async function notify({ tag, what, who, text, hash, kind }) {
   if (permission() !== 'granted' || (document.visibilityState === 'visible' && document.hasFocus())) return;
   const [preview, how] = [chosen('preview'), chosen('signal')];
-  const title = preview === 'nothing' ? what : `${what} · ${who}`;
+  const title = preview === 'nothing' || !who ? what : `${what} · ${who}`;
   const options = {
     tag, body: preview === 'text' && !previewForbidden() ? text : '', data: { hash }, renotify: true, requireInteraction: Boolean(kind),
     icon: new URL('../icon-192.png', import.meta.url).pathname,

@@ -11,6 +11,8 @@ const SIGNALS = {
   FLASH: { rhythm: [140, 70, 140, 70, 140, 70, 420], pitches: [1320], every: 10000 },
   IMMEDIATE: { rhythm: [220, 120, 220], pitches: [880, 1100], every: 60000 },
   CALL: { rhythm: [500, 200, 500], pitches: [660, 830], every: 3000 },
+  LOST: { rhythm: [300, 60, 300, 60, 600], pitches: [1040, 780, 520], every: 10000 },
+  MESSAGE: { rhythm: [160], pitches: [990], every: 0 }, // never repeated
 };
 const LOUDNESS = 0.4;
 const EDGE_S = 0.01; // a tone that begins at once clicks

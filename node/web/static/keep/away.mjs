@@ -1,20 +1,28 @@
 // @ts-check
 // The page that was opened while the node is away. It has no key, so it shows no name
-// and no mail, but it can seal a message for the chat that its address names.
+// and no mail. It offers the offline copy, or else encrypts a message for the chat that its address names.
 import { newKey } from '../lib/api.mjs';
 import { h } from '../lib/dom.mjs';
 import { icon } from '../lib/icons.mjs';
 import { t } from '../lib/i18n.mjs';
 import * as text from '../lib/text.mjs';
+import { passwordForm } from '../watch/forms.mjs';
 import { prepare } from './looks.mjs';
+import * as recent from './recent.mjs';
 import { slot } from './shelf.mjs';
 
 /**
  * Adds to the card that says that the node is away.
  * @param {HTMLElement} card
+ * @param {(copy: recent.Copy) => void} show
  */
-export async function away(card) {
-  const [last] = await Promise.all([slot(), prepare()]);
+export async function away(card, show) {
+  const [last, stored] = await Promise.all([slot(), recent.stored(), prepare()]);
+  if (stored) {
+    card.append(h('p', { class: 'away-kept' }, icon('lock'), h('span', t('keep.away.copy'))),
+      passwordForm('offline', t('keep.away.open'), (password) => recent.unlock(password).then((copy) => copy && card.isConnected && show(copy))));
+    return;
+  }
   if (!last) return;
   if (last.count) card.append(h('p', { class: 'away-kept', id: 'away-kept' }, icon('lock'), h('span', t('keep.away.kept', { n: last.count }))));
   const to = /^#\/chats\/([cu]\/[\w-]+)/.exec(location.hash)?.[1];

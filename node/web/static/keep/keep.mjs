@@ -10,31 +10,37 @@ import { chooser, folder } from '../folder/folder.mjs';
 import { choose, isPhoto } from '../photo/choose.mjs';
 import { previewed } from '../photo/preview.mjs';
 import { photo } from '../photo/show.mjs';
-import { netKey, pauseNets, resumeNets } from '../voice/nets.mjs';
+import { kept, netKey, pauseNets, resumeNets, save as saveNets } from '../voice/nets.mjs';
 import { player } from '../voice/play.mjs';
 import { endRecording, recorder } from '../voice/record.mjs';
 import * as drafts from './drafts.mjs';
 import * as files from './files.mjs';
 import { glyph } from './looks.mjs';
 import * as outbox from './outbox.mjs';
+import * as recent from './recent.mjs';
 import { rows } from './rows.mjs';
 import * as shelf from './shelf.mjs';
 
 export { prepare } from './looks.mjs';
+export { recent };
 export { addText } from './outbox.mjs';
 
 const AGAIN_MS = 3000;
 const WORKER_AFTER_MS = 2000; // the first screen has the link to itself
 
 let turn = 0; // counts logins and locks
+let listening = false; // push-to-talk went on behind the lock
 
 /**
  * Opens what the browser keeps for the user who has logged in, and sends what waits.
  * @param {string} user
+ * @param {{password?: string, keys?: recent.Keys}} [how] the password of a login, or the keys from the offline copy
  */
-export async function open(user) {
+export async function open(user, { password, keys } = {}) {
   const mine = ++turn;
   if (shelf.holder.user && shelf.holder.user !== user) {
+    pauseNets();
+    listening = false;
     files.forget(true);
     drafts.reset();
   }
@@ -42,22 +48,27 @@ export async function open(user) {
   slots.file = (m, card) => folder(m, card) ?? player(m) ?? photo(m, card) ?? previewed(m, card());
   changed('thread');
   setTimeout(install, WORKER_AFTER_MS);
+  recent.begin(password);
+  if (keys) await shelf.open(keys);
   while (mine === turn) {
     const given = await api.call('GET', '/keep', { user }).catch(() => null);
     if (mine !== turn) return;
     if (given) await shelf.open(given);
     if (mine === turn) outbox.start(); // without a key too: it is then kept in memory
+    if (given && mine === turn && listening) saveNets(true); // what was heard meanwhile
     if (given && mine === turn) resumeNets();
     if (given) return;
     await new Promise((resolve) => { setTimeout(resolve, AGAIN_MS); });
   }
 }
 
-/** The session is over: nothing goes until the next login. */
-export function pause() {
+/** The session is over: nothing goes until the next login. On watch, push-to-talk stays on. */
+export function pause(onWatch = false) {
   turn++;
   endRecording();
-  pauseNets();
+  listening = onWatch && kept.on.length > 0;
+  if (!listening) pauseNets();
+  recent.pause();
   drafts.save();
   outbox.pause();
 }
@@ -72,7 +83,7 @@ export function lock() {
 /** What is kept stays sealed for the user's next login. */
 export function logout() {
   pause();
-  return shelf.leave();
+  return Promise.all([shelf.leave(), recent.forget()]);
 }
 
 /** Has the browser keep the page's own files. It does so on https and on the node itself. */

@@ -113,6 +113,7 @@ export default {
   'banner.core': { one: 'Core reachable, in contact with {n} node', other: 'Core reachable, in contact with {n} nodes' },
   'banner.core_last': 'core seen {ago}',
   'banner.down': 'The node does not answer. Trying again automatically; what you typed is kept.',
+  'banner.copy': 'Offline. Showing chats saved {ago}.',
   'banner.connecting': 'Connecting to the node…',
   'banner.polling': 'Live updates are unavailable; checking every few seconds.',
   'banner.outdated': 'The node was updated.',

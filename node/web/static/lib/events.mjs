@@ -46,7 +46,7 @@ export function parser(emit) {
   };
 }
 
-const SILENCE_MS = 60000; // longer without a byte (heartbeats count) and the stream is taken for dead
+const SILENCE_MS = 30000; // longer without a byte (heartbeats count) and the stream is taken for dead
 const FIRST_PAUSE_MS = 500;
 const LAST_PAUSE_MS = 15000;
 

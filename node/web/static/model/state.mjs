@@ -37,6 +37,7 @@ export const blank = () => ({
   drafts: new Map(), // by what is written to, see lib/conversation.mjs
   unsent: new Map(), // the same: how many messages and files are not at the node yet
   open: null, // the conversation on the screen
+  recent: null, copiedAt: null, // gives a chat's messages from the offline copy; that copy's time, if the page was opened from it
 });
 
 export const state = blank();

@@ -19,7 +19,12 @@ const THREADS = 20;
  * @param {number} limit
  * @returns {Promise<Page>}
  */
-const page = (conversation, where, limit) => api.call('GET', `/conversations/${encodeURIComponent(conversation)}/messages?${new URLSearchParams({ ...where, limit: String(limit) })}`);
+async function page(conversation, where, limit) {
+  const copy = () => !where.before && !where.after && state.recent?.(conversation);
+  if (state.connection === 'down' && !state.threads.get(conversation)?.fresh && copy()) return { messages: copy() };
+  return api.call('GET', `/conversations/${encodeURIComponent(conversation)}/messages?${new URLSearchParams({ ...where, limit: String(limit) })}`)
+    .catch((e) => (e.code === 'unreachable' && (state.copiedAt || !state.threads.get(conversation)?.fresh) && copy() ? { messages: copy() } : Promise.reject(e)));
+}
 
 /**
  * The thread of a conversation, which is from now on the last to be dropped.

@@ -8,6 +8,7 @@ import { button, announce, onDemand, warned } from '../ui/parts.mjs';
 
 const [tak, cameras] = [onDemand('../tak/tak.mjs'), onDemand('../cameras/cameras.mjs')];
 const credentials = onDemand('../credentials/credentials.mjs');
+const [watch, apps] = [onDemand('../watch/dialog.mjs'), onDemand('../watch/apps.mjs')];
 const linking = onDemand('../linking/linking.mjs');
 /** @type {(id: string, module: () => Promise<any>, iconName: string, name: string, words: string, logout?: () => void) => HTMLElement} */
 const dialogRow = (id, module, iconName, name, words, logout) => h('li', h('a', { class: 'row', id, href: '#/more', 'aria-haspopup': 'dialog', onclick: () => module().then((/** @type {{open: (logout?: () => void) => void}} */ m) => m.open(logout), () => announce(t('error.unreachable'))) },
@@ -23,8 +24,10 @@ export function moreView({ onlogout }) {
     icon('back', 'onward')));
   paint();
   return {
-    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' }, ['settings', 'mesh', 'status'].map(row),
+    el: h('section', { class: 'page more' }, h('header', { class: 'pane-head' }, h('h1', t('nav.more'))), h('ul', { class: 'cards' },
+      dialogRow('more-watch', watch, 'shield', t('more.watch'), t('more.watch.what')), ['settings', 'mesh', 'status'].map(row),
       dialogRow('more-tak', tak, 'map', 'ATAK', t('more.tak')), dialogRow('more-cameras', cameras, 'eye', t('more.cameras'), t('more.cameras.what')),
+      dialogRow('more-apps', apps, 'position', t('more.apps'), t('more.apps.what')),
       dialogRow('more-link', linking, 'qr', t('more.link'), t('more.link.what')),
       dialogRow('more-credentials', credentials, 'key', t('more.credentials'), t('more.credentials.what'), onlogout)),
       h('p', { class: 'actions' }, h('a', { class: 'button wide', id: 'more-config', href: '/c/#config' }, icon('qr'), h('span', t('door.config')))),

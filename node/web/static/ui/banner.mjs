@@ -26,7 +26,7 @@ export function banner() {
 
 function say() {
   const b = state.banner;
-  if (state.connection === 'down') return ['down', [icon('warn'), h('span', t('banner.down'))]];
+  if (state.connection === 'down') return ['down', [icon('warn'), state.copiedAt ? aged(state.copiedAt, (time) => t('banner.copy', { ago: ago(time) })) : h('span', t('banner.down'))]];
   if (!b) return ['connecting', [icon('node'), h('span', t('banner.connecting'))]];
   const kind = ['alone', 'contact', 'core'].includes(b.state) ? b.state : 'alone';
   const n = Number(b.contacts) || 0;

@@ -13,16 +13,16 @@ const linking = onDemand('../linking/linking.mjs');
 const AGAIN = { page_locked: 'login.left', locked: 'login.locked', returned: 'login.returned', suspended: 'error.suspended', sso_required: 'error.sso_required', keys_erased: 'error.keys_erased' };
 
 /**
- * Shows the login in root and resolves with the session. again says that a
+ * Shows the login in root and resolves with the result of signIn. again says that a
  * session has ended, why, and that the same user will probably come back.
  */
-export function login(root, { again = false, why = '', user = '' } = {}) {
+export function login(root, signIn, { again = false, why = '', user = '' } = {}) {
   return new Promise((resolve) => {
     const form = build({ again, why, user });
     replace(root, form.el);
     form.el.querySelector('form').addEventListener('submit', (e) => {
       e.preventDefault(); // the form goes nowhere by itself; the policy forbids it too
-      submit(form, resolve);
+      submit(form, signIn, resolve);
     });
     (user ? form.password : form.name).focus();
     place(form.where);
@@ -77,7 +77,7 @@ async function brand({ where, submitButton }) {
   if (sso) submitButton.after(h('p', { class: 'login-door' }, h('a', { id: 'login-sso', class: 'button wide', href: '/c/#sso' }, t('login.sso'))));
 }
 
-async function submit(form, resolve) {
+async function submit(form, signIn, resolve) {
   const { name, password, error, submitButton } = form;
   replace(error);
   if (!name.value.trim() || !password.value) {
@@ -87,9 +87,9 @@ async function submit(form, resolve) {
   }
   setBusy(form, t('login.working'));
   try {
-    const session = await api.login(name.value.trim(), password.value);
+    const result = await signIn(name.value.trim(), password.value);
     password.value = '';
-    resolve(session);
+    resolve(result);
   } catch (e) {
     password.select();
     replace(error, icon('warn'), h('span', errorText(e), e.code === 'bad_password' ? ` ${t('login.elsewhere')}` : ''));

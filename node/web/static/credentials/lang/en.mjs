@@ -3,6 +3,8 @@ export default {
   'credentials.kind.session': 'Browser session',
   'credentials.kind.token': 'Command line or program',
   'credentials.kind.api_token': 'API token',
+  'credentials.kind.browser': 'Remembered browser',
+  'credentials.kind.phone_app': 'Phone app',
   'credentials.kind.tak': 'TAK certificate',
   'credentials.kind.tak_gateway': 'Certificate for TAK feeds',
   'credentials.kind.tak_enrolment': 'One-time password for TAK',

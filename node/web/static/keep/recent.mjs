@@ -1,0 +1,140 @@
+// @ts-check
+// The offline copy of recent chats in a remembered browser. It is encrypted to a key that is derived
+// from the password, so the page can update it at any time, but read it only with the password.
+import * as api from '../lib/api.mjs';
+import { now } from '../lib/i18n.mjs';
+import { forbidden, listen, on, state } from '../model.mjs';
+import { CHATS, excerpt, LIFETIME_MS, MESSAGES, withMessage } from './excerpt.mjs';
+import { ownerKeys, sealerFor } from './seal.mjs';
+import * as store from './store.mjs';
+
+const [USER, KEY, COPY] = ['remembered', 'offline-key', 'offline-copy'];
+const ITERATIONS = 600000;
+const SAVE_MS = 500;
+
+/** @typedef {import('../model/state.mjs').Message} Message */
+/** @typedef {{secret: string, stamp: string}} Keys of the drafts and the outbox */
+/** @typedef {{session: {user_id: string, name: string}, keys: Keys, shown: Record<string, any>}} Copy */
+
+/** @type {{session: Copy['session'], keys: Keys, recent: Record<string, Message[]>} | null} */
+let held = null;
+/** @type {Message[]} */
+let arrived = [];
+let turn = 0; // outdates a refresh that is under way
+let saving = 0;
+
+export const allowed = () => isSecureContext && !forbidden('offline-chats');
+
+/** @param {string} password @param {Uint8Array<ArrayBuffer>} salt */
+async function derive(password, salt) {
+  const base = await crypto.subtle.importKey('raw', new TextEncoder().encode(password.normalize('NFKC')), 'PBKDF2', false, ['deriveBits']);
+  const bits = await crypto.subtle.deriveBits({ name: 'PBKDF2', hash: 'SHA-256', salt, iterations: ITERATIONS }, base, 256);
+  return ownerKeys(Array.from(new Uint8Array(bits), (b) => b.toString(16).padStart(2, '0')).join(''));
+}
+
+/** Makes the session survive a restart of the node, and starts the copy. @param {string} password */
+export async function remember(password) {
+  const user = state.me?.id;
+  await api.call('POST', '/session/remember', { body: { password }, user, quiet: true });
+  await store.tryWrite([{ key: USER, value: user }]);
+  if (!allowed()) return;
+  const salt = crypto.getRandomValues(new Uint8Array(16));
+  await store.tryWrite([{ key: KEY, value: { salt, owner: (await derive(password, salt)).owner } }]);
+  await refresh();
+}
+
+/** A login by the remembered user is remembered too; anybody else's erases the copy. @param {string} [password] */
+export async function begin(password) {
+  const user = await store.read(USER);
+  if (user && user !== state.me?.id) await forget();
+  else if (user) await (password ? remember(password).catch(refresh) : refresh());
+}
+
+/** Drops the plaintext. */
+export function pause() {
+  turn++;
+  [held, arrived] = [null, []];
+}
+
+export function erase() {
+  pause();
+  state.recent = null;
+  return store.tryWrite([{ key: KEY, value: null }, { key: COPY, value: null }]);
+}
+
+export const forget = () => Promise.all([erase(), store.tryWrite([{ key: USER, value: null }])]);
+
+async function refresh() {
+  const mine = ++turn;
+  const user = state.me?.id;
+  if (!await store.read(KEY)) return;
+  try {
+    const session = await api.session();
+    if (mine !== turn) return;
+    if (!session.remembered || session.user_id !== user || !allowed()) {
+      await erase();
+      return;
+    }
+    const next = { session, keys: await api.call('GET', '/keep', { user }), recent: /** @type {Record<string, Message[]>} */ ({}) };
+    for (const { id } of (await api.conversations()).slice(0, CHATS)) {
+      if (mine === turn) next.recent[id] = (await api.messages(id, '', MESSAGES)).messages; // one at a time: the page is in use
+    }
+    if (mine !== turn) return;
+    held = next;
+    arrived.forEach(take);
+    await save();
+  } catch { /* the last copy stays until the node is back */ }
+}
+
+/** @param {Message} m */
+function take(m) {
+  if (held) held.recent[m.conversation] = withMessage(held.recent[m.conversation] ?? [], m);
+}
+
+async function save() {
+  saving = 0;
+  const key = await store.read(KEY);
+  const { conversations, users, policy, archive } = state;
+  if (!key || !held || !conversations || !policy || !allowed()) return;
+  const shown = { ...excerpt({ conversations, recent: held.recent }, now()), users, policy, archive };
+  const [at, skew] = [Date.now(), now() - Date.now()];
+  state.recent = (/** @type {string} */ id) => excerpt(shown, now()).recent[id];
+  const plain = new TextEncoder().encode(JSON.stringify({ session: held.session, keys: held.keys, shown, skew }));
+  await store.tryWrite([{ key: COPY, value: { at, salt: key.salt, ...sealerFor(key.owner)(COPY, plain) }, needs: KEY }]);
+}
+
+function saveSoon() {
+  if (held) saving ||= setTimeout(save, SAVE_MS);
+}
+
+/** The encrypted copy, unless there is none or it is too old. */
+export async function stored() {
+  const copy = await store.read(COPY);
+  if (!copy || Date.now() - copy.at < LIFETIME_MS) return copy;
+  await erase();
+  return null;
+}
+
+/** Null without a copy. @param {string} password @returns {Promise<Copy | null>} */
+export async function unlock(password) {
+  const copy = await stored();
+  if (!copy) return null;
+  const plain = (await derive(password, copy.salt)).open(COPY, copy);
+  if (!plain) throw new api.ApiError(401, 'bad_password');
+  const { session, keys, shown, skew } = JSON.parse(new TextDecoder().decode(plain));
+  const current = () => excerpt(shown, Date.now() + skew);
+  return { session, keys, shown: { ...shown, ...current(), recent: (/** @type {string} */ id) => current().recent[id], copiedAt: new Date(copy.at).toISOString() } };
+}
+
+listen((type, data) => {
+  if (type === 'reset' || type === 'policy' || (type === 'marks' && (data.deleted || data.emptied))) {
+    arrived = [];
+    refresh();
+  } else if (['message', 'state', 'file'].includes(type) && data.conversation && data.type && !data.location?.live) {
+    const m = { ...data, row: undefined };
+    arrived = [...arrived.filter((x) => x.id !== m.id), m].slice(-MESSAGES); // a refresh may have fetched its chat already
+    take(m);
+    if (type !== 'file') saveSoon();
+  }
+});
+on(['policy', 'users'], () => (forbidden('offline-chats') ? erase() : saveSoon()));

@@ -1,0 +1,65 @@
+// @ts-check
+// The state of the watch, above the screens or the login form. It shows no name or text.
+import { h, replace } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
+import { t } from '../lib/i18n.mjs';
+import { chosen } from '../alerts/choices.mjs';
+import { soundWithheld } from '../alerts/signal.mjs';
+import { iconButton } from '../ui/parts.mjs';
+import { refused } from './awake.mjs';
+import { duty } from './load.mjs';
+
+/** @typedef {import('./alarms.mjs').Alarm} Alarm */
+
+const alarm = h('div', { class: 'watch-alarm', id: 'watch-alarm', role: 'alert' });
+const status = h('div', { class: 'watch-status', id: 'watch-status' });
+const talk = h('div', { class: 'watch-talk' });
+const bar = h('div', { class: 'watch', id: 'watch' }, alarm, status, talk);
+
+export const titleOf = (/** @type {Alarm} */ a) => t(a.kind === 'LOST' ? `watch.lost.${a.id}` : `watch.alert.${a.kind}`);
+
+/** @type {WeakMap<Element, string>} */
+const painted = new WeakMap();
+
+/** Repaints only after a change, since a button that is replaced under a finger is not pressed. @type {(el: Element, inputs: unknown[], make: () => unknown) => void} */
+function paint(el, inputs, make) {
+  const signature = JSON.stringify(inputs);
+  if (painted.get(el) !== signature) replace(el, make());
+  painted.set(el, signature);
+}
+
+/**
+ * @param {import('./alarms.mjs').Alarms} alarms
+ * @param {{silence: () => void, endWatch: () => void}} actions
+ */
+export function showBar(alarms, { silence, endWatch }) {
+  const locked = duty.login !== 'open';
+  const list = alarms.standing.filter((a) => (locked || a.kind === 'LOST') && (duty.user || alarms.repeating()));
+  const [first] = list;
+  if (!duty.user && !first) {
+    bar.remove();
+    return;
+  }
+  const place = (first && [...document.querySelectorAll('dialog[open]')].at(-1)) || document.querySelector(locked ? '#gate .login-card' : '#shell .bars');
+  if (bar.parentElement !== place) place?.prepend(bar);
+
+  const [title, repeats] = [[...new Set(list.map(titleOf))].join(' · '), Boolean(alarms.repeating())];
+  alarm.dataset.kind = first?.kind ?? '';
+  paint(alarm, [title, repeats], () => first && [icon(first.kind === 'MESSAGE' ? 'chats' : 'warn'),
+    h('p', h('b', title), ' ', h('span', t(first.kind === 'LOST' ? `watch.todo.${first.id}` : 'watch.todo.alert'))),
+    repeats && iconButton('muted', t('watch.silence'), silence, { id: 'watch-silence' })]);
+
+  const caveats = [refused() && t('watch.may_sleep'), chosen('signal') === 'none' && t('watch.muted'), locked && soundWithheld() && t('watch.tap')].filter(Boolean);
+  paint(status, [duty.user, locked, t('watch.on'), caveats], () => duty.user && [icon('eye'), h('p', h('b', t('watch.on')), caveats.map((c) => [' · ', h('span', c)])),
+    locked && h('button', { type: 'button', class: 'button quiet', id: 'watch-leave', onclick: endWatch }, t('watch.end'))]);
+
+  const speaks = Boolean(duty.user) && locked && duty.jobs.has('ptt') && !list.some((a) => a.id === 'login');
+  paint(talk, [speaks], () => speaks && talkButton());
+}
+
+/** Speaks on the channel that was chosen before the lock. */
+function talkButton() {
+  const key = h('button', { type: 'button', class: 'button wide', id: 'watch-talk' }, t('net.hold'));
+  Promise.all([import('../ptt/keys.mjs'), import('../ptt/nets.mjs')]).then(([keys, nets]) => keys.holdable(key, nets.now.chosen), () => key.remove());
+  return key;
+}

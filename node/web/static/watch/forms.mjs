@@ -1,0 +1,30 @@
+// @ts-check
+// What the dialogs for watch mode and phone apps share.
+import { h, replace } from '../lib/dom.mjs';
+import { icon } from '../lib/icons.mjs';
+import { t } from '../lib/i18n.mjs';
+import { errorText, ruled } from '../ui/parts.mjs';
+
+export const forbiddenBy = (/** @type {string} */ group) => h('p', { class: 'notice' }, icon('lock'), h('span', ruled('watch.forbidden', group)));
+
+/**
+ * A form that is confirmed with the password.
+ * @param {string} id
+ * @param {string} label
+ * @param {(password: string) => Promise<unknown>} submit
+ */
+export function passwordForm(id, label, submit) {
+  const input = h('input', { id: `${id}-password`, type: 'password', autocomplete: 'current-password', maxlength: 1000 });
+  const error = h('p', { class: 'error', role: 'alert' });
+  const go = h('button', { type: 'submit', class: 'button wide', id: `${id}-submit` }, label);
+  const onsubmit = async (/** @type {Event} */ event) => {
+    event.preventDefault();
+    replace(error);
+    go.disabled = true;
+    if (input.value) await submit(input.value).catch((e) => replace(error, icon('warn'), h('span', e.code === 'bad_password' ? t('keep.wrong_password') : errorText(e))));
+    go.disabled = false;
+    input.focus();
+    input.select();
+  };
+  return h('form', { class: 'password-form', novalidate: true, onsubmit }, h('div', { class: 'field' }, h('label', { for: input.id }, t('login.password')), input), error, go);
+}
