@@ -1,0 +1,21 @@
+package wire
+
+// Watch answers PUT /v1/watch.
+type Watch struct {
+	Locked bool    `json:"locked"`
+	Alerts []Alert `json:"alerts"`
+}
+
+// An Alert says that something waits for the user, without its sender or content.
+type Alert struct {
+	ID   string `json:"id"`
+	Kind string `json:"kind"` // EMERGENCY, FLASH, IMMEDIATE, CALL or MESSAGE
+}
+
+// NewApp is the body of POST /v1/apps.
+type NewApp struct {
+	App      string `json:"app"`            // ntfy, owntracks or traccar
+	In       string `json:"in,omitempty"`   // where positions go; by default to everybody
+	Lang     string `json:"lang,omitempty"` // of ntfy's alerts
+	Password string `json:"password"`
+}

@@ -1,0 +1,133 @@
+// Package pocket serves phones that nobody is looking at: a web app on watch, which may be
+// locked, and the apps ntfy, OwnTracks and Traccar Client, which run with the screen off.
+//
+// None of them is given a name or a text. Each app has a token that is valid for its own
+// protocol only. The token is in the path, because an address is all that every app can be given.
+package pocket
+
+import (
+	"cmp"
+	"net/http"
+	"strings"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/wire"
+	"outrider/node/chat"
+	"outrider/node/internal/httpd"
+	"outrider/node/lang"
+)
+
+// Deps is what a Service needs of the node.
+type Deps struct {
+	Now func() time.Time
+	// OffBy returns the security group that turns a policy option off for a user, or "".
+	OffBy func(user identity.UserID, option string) string
+	// Ringing returns the ids of a user's incoming calls.
+	Ringing func(identity.UserID) []string
+	// Interval is the least time that the radio allows between two positions.
+	Interval func(identity.UserID) time.Duration
+}
+
+// A Service is safe for concurrent use.
+type Service struct {
+	offBy    func(identity.UserID, string) string
+	alerts   *alerts
+	trackers *trackers
+	streams  streams
+}
+
+// New returns the service. Pass every update of chat to Update.
+func New(d Deps) *Service {
+	return &Service{offBy: d.OffBy, alerts: newAlerts(d.Now, d.Ringing), trackers: newTrackers(d.Now, d.Interval)}
+}
+
+// Update notes what has changed for a user. It does not block.
+func (s *Service) Update(user identity.UserID, u chat.Update) { s.alerts.update(user, u) }
+
+// Routes returns the endpoints of this package.
+func (s *Service) Routes() (t httpd.Table) {
+	apps, location := httpd.PerItem("phone-apps"), httpd.PerItem("location")
+	t.Handle("PUT /v1/watch", httpd.Active, httpd.JSON(s.watch), httpd.PerItem("watch"))
+	t.Handle("DELETE /v1/watch", httpd.Users, httpd.JSON(endWatch))
+	t.Handle("POST /v1/apps", httpd.Member, s.connect, apps, location)
+	t.Handle("GET /v1/ntfy/{topics}/auth", httpd.Public, httpd.JSON(s.ntfyAuth), apps)
+	t.Handle("GET /v1/ntfy/{topics}/json", httpd.Public, s.ntfyJSON, apps)
+	t.Handle("GET /v1/ntfy/{topics}/ws", httpd.Public, s.ntfySocket, apps)
+	t.Handle("POST /v1/owntracks/{token}", httpd.Public, s.track("owntracks", parseOwnTracks), apps, location)
+	t.Handle("POST /v1/traccar/{token}", httpd.Public, s.track("traccar", parseTraccar), apps, location)
+	return t
+}
+
+func (s *Service) watch(r *httpd.Request) (any, error) {
+	out := wire.Watch{Locked: r.Logins.Watch(r, s.offBy(r.User, "watch") == ""), Alerts: []wire.Alert{}}
+	list, err := s.alerts.of(r.Context(), r.Caller)
+	for _, a := range list {
+		out.Alerts = append(out.Alerts, a.Alert)
+	}
+	return out, err
+}
+
+func endWatch(r *httpd.Request) (any, error) {
+	r.Logins.Watch(r, false)
+	return nil, nil
+}
+
+// connect issues a token. Its scope is the app and one argument: a language or a conversation.
+func (s *Service) connect(w http.ResponseWriter, r *httpd.Request) error {
+	var in wire.NewApp
+	if err := httpd.SecretBody(r, &in); err != nil {
+		return err
+	}
+	label := map[string]string{"ntfy": "ntfy", "owntracks": "OwnTracks", "traccar": "Traccar Client"}[in.App]
+	if label == "" {
+		return httpd.BadRequest("app must be ntfy, owntracks or traccar")
+	}
+	if err := s.allowed(r.Caller, in.App); err != nil {
+		return err
+	}
+	argument := cmp.Or(in.In, wire.Everybody)
+	if in.App == "ntfy" {
+		argument = lang.Of(in.Lang).Code
+	} else if argument != wire.Everybody {
+		to, err := r.Conversation("", in.In)
+		if err != nil {
+			return err
+		}
+		argument = to.String()
+	}
+	out, err := r.Logins.IssueAppToken(r, wire.NewAPIToken{Label: label, Scope: in.App + " " + argument, Password: in.Password})
+	if err == nil {
+		httpd.WriteJSON(w, http.StatusCreated, out)
+	}
+	return err
+}
+
+func (s *Service) allowed(c httpd.Caller, app string) error {
+	if group := s.offBy(c.User, "phone-apps"); group != "" {
+		return httpd.OptionOff("phone-apps", group)
+	}
+	if app == "ntfy" {
+		return c.Require(httpd.Member)
+	}
+	return c.Require(httpd.Member, httpd.Location)
+}
+
+// A client is an app that has shown its token.
+type client struct {
+	httpd.Caller
+	id, argument string
+}
+
+// admit returns the id and argument of a valid token even if its user is refused now.
+func (s *Service) admit(r *httpd.Request, app, token string) (c client, err error) {
+	c.Caller, err = r.Logins.AdmitApp(r, token, func(who httpd.Caller, id, scope string) error {
+		argument, ok := strings.CutPrefix(scope, app+" ")
+		if !ok {
+			return httpd.Fail(http.StatusForbidden, "out_of_scope", "the token is for another app", "connect this app under More, Phone apps")
+		}
+		c.id, c.argument = id, argument
+		return s.allowed(who, app)
+	})
+	return c, err
+}
