@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"time"
 
+	"outrider/media"
 	"outrider/mesh/identity"
 	"outrider/node/chat"
 	"outrider/node/chat/users"
@@ -11,6 +13,7 @@ import (
 	"outrider/node/internal/credentials"
 	"outrider/node/internal/httpd"
 	"outrider/node/internal/linking"
+	"outrider/node/internal/pocket"
 )
 
 // installGuard makes the guard of users' keys, and has the data directory apply its password rules.
@@ -52,5 +55,26 @@ func (n *member) newLinking() *linking.Service {
 	return linking.New(linking.Deps{
 		Bus: n.bus, Home: n.home, Roster: n.roster, Chat: n.chat, TAK: n.bridge, Member: n.hosted.IsMember,
 		Lock: n.unlocks.Shut, Published: n.control.PublishSoon, Now: n.clock.Now, Log: n.log,
+	})
+}
+
+func (n *member) newPocket() *pocket.Service {
+	return pocket.New(pocket.Deps{
+		Now: n.clock.Now, OffBy: n.guard.SetBy,
+		Ringing: func(user identity.UserID) (ids []string) {
+			calls, _ := n.calls.Of(user) // none if calls are off
+			for _, c := range calls {
+				if !c.Outgoing && c.State == media.StateRinging {
+					ids = append(ids, c.ID.String())
+				}
+			}
+			return ids
+		},
+		Interval: func(user identity.UserID) time.Duration {
+			if s, ok := n.chat.Session(user); ok {
+				return s.PositionInterval()
+			}
+			return 0
+		},
 	})
 }

@@ -35,6 +35,7 @@ func (n *member) chatConfig() chat.Config {
 func (n *member) notify(user identity.UserID, u chat.Update) {
 	n.hub.Update(user, u)
 	n.nets.Update(user, u)
+	n.pocket.Update(user, u)
 	n.activity.Update(user, u)
 	n.bridge.Notify(user, u)
 }

@@ -31,6 +31,7 @@ import (
 	"outrider/node/internal/gateway"
 	"outrider/node/internal/linking"
 	"outrider/node/internal/monitor"
+	"outrider/node/internal/pocket"
 	"outrider/node/internal/timekeeper"
 	"outrider/node/internal/trust"
 	"outrider/node/live"
@@ -63,6 +64,7 @@ type member struct {
 	where   *live.Shares
 	unlocks *tak.Unlocks
 	tokens  *apitoken.Store
+	pocket  *pocket.Service
 	rules   *rules.Rules
 	border  *border.Border
 	seals   *archive.Notaries // sign archives

@@ -89,7 +89,7 @@ func (n *member) routes() httpd.Table {
 		configlink.CardRoutes(n.home.ID(), n.fleet.Card),
 		configlink.Routes(n.configLinks()),
 		invitation.Routes(n.accounts.AcceptInvitation),
-		linking.Routes(n.linking),
+		linking.Routes(n.linking), n.pocket.Routes(),
 		linkpreview.Routes(n.rules.PreviewHosts),
 		mail.Routes(n.post, n.log),
 		mapfiles.Routes(maps.Within(n.home.Path("maps"), n.cfg.FreeFloor())),

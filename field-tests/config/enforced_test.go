@@ -81,6 +81,11 @@ var proofs = map[string]struct {
 	"reauthenticate":   {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},
 	"login-text":       {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},
 	"login-logo":       {list: []proof{{"own", "page", "field-tests/browser/admin TestA15A17A18TheLoginScreen"}}, oneEnd: ownLogin},
+
+	"watch":             {list: []proof{{"own", "api", "node TestLockedWatchReachesNoContent"}}, oneEnd: ownLogin},
+	"remember-browsers": {list: []proof{{"own", "api", "node TestWhatEndsARememberedBrowser"}}, oneEnd: ownLogin},
+	"offline-chats":     {list: []proof{{"own", "page", "field-tests/browser/keep TestRecentChatsAreReadableOffline"}}, oneEnd: "it rules what the user keeps"},
+	"phone-apps":        {list: []proof{{"own", "api", "node TestPhoneAppTokensAreNarrowAndRevocable"}}, oneEnd: ownLogin},
 }
 
 var inProfile = []proof{{"own", "command atak", "field-tests/atak TestAPolicyLinkConfiguresTheDevice"}}

@@ -23,6 +23,7 @@ func (t *sessions) lockPage(w http.ResponseWriter, r *httpd.Request) error {
 	t.mu.Lock()
 	sessionOf(r).left = true
 	t.mu.Unlock()
+	t.save(sessionOf(r))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }

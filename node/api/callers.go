@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"outrider/mesh/identity"
@@ -28,6 +29,7 @@ type callers struct {
 	sessions *sessions
 	standing func(identity.UserID) Standing // Config.Standing
 	tokens   *apiTokens                     // nil without ServeTokens
+	browsers *browsers                      // likewise
 }
 
 // identify looks for a session only where the route has a use for one, because finding it extends its life.
@@ -52,6 +54,9 @@ func (c callers) identify(r *http.Request, route httpd.Route) (httpd.Caller, err
 	if ses != nil {
 		user := c.user(ses)
 		user.Kind |= operator
+		if slices.Contains(watchRoutes, route.Pattern) {
+			user.Session = watchSession{user.Session.(userSession)}
+		}
 		return user, nil
 	}
 	if route.Audience.Has(visitor.Kind | httpd.Loopback) { // the login screen's routes do not say why a session ended
@@ -71,20 +76,36 @@ func (c callers) session(r *http.Request, route httpd.Route) (*session, error) {
 			return nil, err
 		}
 	}
-	return c.sessions.of(r), nil
+	if err := c.browsers.restore(r); err != nil {
+		return nil, err
+	}
+	c.browsers.save(c.sessions.ofCookie(r))
+	if ses := c.sessions.of(r); ses != nil {
+		return ses, nil
+	}
+	return c.sessions.behindLock(r, route), nil
 }
 
 // user asks for the standing each time, so that a block or revocation applies to open sessions.
 func (c callers) user(ses *session) httpd.Caller {
-	out := httpd.Caller{Kind: httpd.Member, User: ses.id, Session: userSession{ses.user, ses, c.sessions}}
+	out := c.standingOf(ses.id)
+	out.Session = userSession{ses.user, ses, c.sessions, c.browsers}
+	if out.Kind == httpd.Revoked {
+		out.RevokedAt = cmp.Or(ses.user.Self().Revoked, out.RevokedAt) // chat remembers the first date it learnt
+	}
+	return out
+}
+
+func (c callers) standingOf(user identity.UserID) httpd.Caller {
+	out := httpd.Caller{Kind: httpd.Member, User: user}
 	if c.standing == nil {
 		return out
 	}
-	s := c.standing(ses.id)
+	s := c.standing(user)
 	out.Policy = s.Policy
 	switch {
 	case s.Revoked:
-		out.Kind, out.RevokedAt = httpd.Revoked, cmp.Or(ses.user.Self().Revoked, s.RevokedAt) // chat remembers the first date it learnt
+		out.Kind, out.RevokedAt = httpd.Revoked, s.RevokedAt
 	case s.Blocked:
 		out.Kind = httpd.Blocked
 	case s.Guest:
@@ -96,8 +117,9 @@ func (c callers) user(ses *session) httpd.Caller {
 // userSession implements httpd.Session.
 type userSession struct {
 	User
-	session *session
-	table   *sessions
+	session  *session
+	table    *sessions
+	browsers *browsers
 }
 
 func (s userSession) Conversation(ctx context.Context, to, in string) (identity.Conversation, error) {
@@ -109,7 +131,11 @@ func (s userSession) Name() string             { return s.session.name }
 func (s userSession) KeepKeys(d time.Duration) { s.table.shareFor(s.session.id, d) }
 func (s userSession) Alive() bool              { return s.table.alive(s.session) }
 func (s userSession) Ended() <-chan struct{}   { return s.session.ended }
-func (s userSession) EndOthers()               { s.table.endUser(s.session.id, s.session) }
+
+func (s userSession) EndOthers() {
+	s.browsers.forgetUser(s.session.id, s.session)
+	s.table.endUser(s.session.id, s.session)
+}
 
 func (userSession) MessageView(m chat.Message) wire.Message { return messageView(m) }
 
@@ -119,6 +145,9 @@ func (userSession) ConversationView(c chat.Conversation) wire.Conversation {
 
 // sessionOf returns nil for a request without a user.
 func sessionOf(r *httpd.Request) *session {
+	if s, ok := r.Session.(watchSession); ok {
+		return s.session
+	}
 	s, _ := r.Session.(userSession)
 	return s.session
 }

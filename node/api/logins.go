@@ -12,6 +12,7 @@ import (
 	"outrider/node/chat"
 	"outrider/node/internal/access"
 	"outrider/node/internal/apierr"
+	"outrider/node/internal/credentials"
 	"outrider/node/internal/httpd"
 	"outrider/offline/typed"
 )
@@ -24,8 +25,9 @@ type logins struct {
 	guesses  *listen.Guesses
 	shut     func(identity.UserID) // Config.Shut
 
-	endTokens func(identity.UserID) error // nil without ServeTokens
-	guard     *access.Guard               // nil without ServeGuard
+	tokens   *apiTokens    // nil without ServeTokens
+	browsers *browsers     // likewise
+	guard    *access.Guard // nil without ServeGuard
 }
 
 func newLogins(cfg Config) *logins {
@@ -108,6 +110,7 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 	}
 	browser := !v.Operator && r.Header.Get("Origin") != ""
 	if browser {
+		l.sessions.endReplaced(r.Request)
 		l.sessions.atPage(ses)
 		l.sessions.give(ses, holderOf(r.Request))
 	}
@@ -128,8 +131,8 @@ func (l *logins) Start(w http.ResponseWriter, r *httpd.Request, u User) {
 // and API tokens from before end.
 func (l *logins) Enter(w http.ResponseWriter, r *httpd.Request, user identity.UserID, password string) error {
 	l.sessions.endUser(user, nil)
-	if l.endTokens != nil {
-		if err := l.endTokens(user); err != nil {
+	if l.tokens != nil {
+		if _, err := credentials.SignOut(l.tokens.store, user); err != nil {
 			return err
 		}
 	}
@@ -151,6 +154,7 @@ func (l *logins) session(w http.ResponseWriter, r *httpd.Request) error {
 
 func (l *logins) view(ses *session) wire.Session {
 	out := wire.Session{UserID: ses.id.String(), Name: ses.name, Expires: wire.At(ses.expires)}
+	out.Remembered = l.sessions.rememberedAs(ses) != ""
 	out.Reauthenticate = l.guard != nil && l.guard.Rules(ses.id).Reauthenticate
 	if left, ok := l.sessions.lockIn(ses); ok {
 		s := int64(max(0, left) / time.Second)
@@ -192,6 +196,9 @@ func (l *logins) lockFor(why error, only ...identity.UserID) []wire.Person {
 	for _, h := range l.chat.Hosted() {
 		if h.Unlocked && meant(h.User) {
 			ids, locked = append(ids, h.User), append(locked, wire.Person{ID: h.User.String(), Name: h.Name})
+		}
+		if meant(h.User) {
+			l.browsers.forgetUser(h.User, nil)
 		}
 	}
 	for _, ses := range all {

@@ -54,7 +54,7 @@ func (m *router) build() *httpd.Router {
 
 func (m *router) fail(w http.ResponseWriter, r *httpd.Request, err error) {
 	if ses := sessionOf(r); ses != nil && errors.Is(err, chat.ErrLocked) {
-		m.sessions.end(ses)
+		m.sessions.interrupt(ses) // chat may stop before the API does
 	}
 	if apierr.Classify(err).Status == http.StatusInternalServerError && r.Context().Err() == nil {
 		m.log.Error("api: a request failed", "call", r.Pattern, "err", err)

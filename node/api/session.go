@@ -12,6 +12,7 @@ import (
 
 	"outrider/mesh/identity"
 	"outrider/node/api/listen"
+	"outrider/node/internal/apitoken"
 )
 
 const (
@@ -37,6 +38,10 @@ type session struct {
 	left    bool          // the page has locked itself
 	files   int           // on their way to or from it
 	byToken bool          // an API token started it, and is listed in its place
+
+	watch      time.Time        // until when it is on watch, see watch.go
+	remembered string           // the id of its file, see browsers.go
+	saved      apitoken.Browser // what that file says
 }
 
 // sessions is the table of logins. When a user's last session ends, onEmpty
@@ -48,6 +53,8 @@ type sessions struct {
 	onEmpty func(identity.UserID)
 	old     func(*http.Request) bool // Config.OldDevice
 	tidy    func()                   // of what else ends in time; may be nil
+	erase   func(id string)          // the file of a remembered session; called under mu
+	save    func(*session)           // updates that file
 
 	mu   sync.Mutex
 	byID map[[32]byte]*session
@@ -57,7 +64,7 @@ type sessions struct {
 }
 
 func newSessions(now func() time.Time, unused, limit time.Duration, onEmpty func(identity.UserID)) *sessions {
-	return &sessions{now: now, unused: unused, limit: limit, onEmpty: onEmpty, byID: make(map[[32]byte]*session), gone: make(map[[32]byte]error), live: make(map[identity.UserID]time.Time)}
+	return &sessions{now: now, unused: unused, limit: limit, onEmpty: onEmpty, save: func(*session) {}, byID: make(map[[32]byte]*session), gone: make(map[[32]byte]error), live: make(map[identity.UserID]time.Time)}
 }
 
 // create makes a session and returns its token.
@@ -70,15 +77,19 @@ func (t *sessions) create(u User) (token string, s *session) {
 		key: sha256.Sum256([]byte(token)), user: u, id: self.ID, name: self.Name,
 		created: now, used: now, expires: now.Add(t.limit), ended: make(chan struct{}),
 	}
+	t.insert(s)
+	return token, s
+}
+
+func (t *sessions) insert(s *session) {
 	t.mu.Lock()
-	out := t.makeRoom(self.ID)
+	out := t.makeRoom(s.id)
 	t.byID[s.key] = s
 	emptied := out != nil && t.count(out.id) == 0
 	t.mu.Unlock()
 	if emptied {
 		t.onEmpty(out.id)
 	}
-	return token, s
 }
 
 // makeRoom ends the longest unused session when a limit is reached, the
@@ -109,6 +120,9 @@ func (t *sessions) makeRoom(user identity.UserID) *session {
 }
 
 func (t *sessions) drop(s *session) {
+	if s.remembered != "" {
+		t.erase(s.remembered)
+	}
 	delete(t.byID, s.key)
 	close(s.ended)
 }
@@ -170,6 +184,9 @@ func (t *sessions) sweep() {
 	now := t.now()
 	var over []*session
 	for _, s := range t.byID {
+		if t.onWatch(s, now) {
+			continue
+		}
 		if t.idle(s, now) {
 			t.remember(s, errPageLocked)
 		}
@@ -180,6 +197,9 @@ func (t *sessions) sweep() {
 	t.mu.Unlock()
 	for _, s := range over {
 		t.end(s)
+	}
+	for _, s := range t.all(func(s *session) bool { return s.remembered != "" }) {
+		t.save(s)
 	}
 }
 
@@ -242,7 +262,7 @@ func (t *sessions) keep(ctx context.Context) error {
 // endAll ends every session: a node that stops locks its users.
 func (t *sessions) endAll() {
 	for _, s := range t.all(func(*session) bool { return true }) {
-		t.end(s)
+		t.interrupt(s)
 	}
 }
 

@@ -12,61 +12,89 @@ import (
 	"outrider/node/api/wire"
 	"outrider/node/chat"
 	"outrider/node/internal/apitoken"
-	"outrider/node/internal/credentials"
 	"outrider/node/internal/httpd"
 )
 
-// ServeTokens adds users' API tokens. unlock is Chat.Login with keys in place of a password.
+// ServeTokens adds users' API tokens and remembered browsers. unlock is Chat.Login with keys in place of a password.
 func ServeTokens(store *apitoken.Store, unlock func(context.Context, identity.UserID, chat.Keys) (User, error)) Feature {
 	return func(m *router) {
-		t := &apiTokens{store: store, unlock: unlock, logins: m.logins, open: map[string]*session{}}
+		t := &apiTokens{store: store, unlock: unlock, logins: m.logins, callers: m.callers, open: map[string]*session{}}
 		store.OnRevoke(t.endSession)
-		m.callers.tokens = t
-		m.logins.endTokens = func(user identity.UserID) error {
-			_, err := credentials.SignOut(store, user)
-			return err
-		}
+		b := &browsers{tokens: t, table: m.sessions, started: m.sessions.now(), log: m.log}
+		m.callers.tokens, m.callers.browsers = t, b
+		m.logins.tokens, m.logins.browsers = t, b
+		b.add(m)
 		m.Handle("POST /v1/tokens", httpd.Member, t.create)
 	}
 }
 
 // apiTokens starts a session when a token is used, and again whenever that one has ended.
 type apiTokens struct {
-	store  *apitoken.Store
-	unlock func(context.Context, identity.UserID, chat.Keys) (User, error)
-	logins *logins
+	store   *apitoken.Store
+	unlock  func(context.Context, identity.UserID, chat.Keys) (User, error)
+	logins  *logins
+	callers callers
 
 	mu   sync.Mutex          // held from checking a token to starting its session, so that a revocation finds it
 	open map[string]*session // by token id
 }
 
-var errBadAPIToken = httpd.Fail(http.StatusUnauthorized, "bad_token", "the API token is unknown or was revoked", "create another with: outrider user token LABEL")
+var errBadAPIToken = httpd.Fail(http.StatusUnauthorized, "bad_token", "the API token is unknown or was revoked", "create another with: outrider user token LABEL; for a phone app, under More, Phone apps")
 
 func (t *apiTokens) create(w http.ResponseWriter, r *httpd.Request) (err error) {
 	var in wire.NewAPIToken
 	if err := httpd.SecretBody(r, &in); err != nil {
 		return err
 	}
-	if in.Password == "" || len(in.Password) > httpd.MaxPassword {
-		return httpd.BadRequest("password must have 1 to %d bytes", httpd.MaxPassword)
-	}
 	if in.Scope, err = httpd.UserScopes.Normalize(in.Scope); err != nil {
 		return err
 	}
 	var out wire.APIToken
-	err = t.logins.Attempt(r, r.User.String(), "too many wrong passwords", func() (err error) {
+	err = t.confirmed(r, in.Password, func() (id string, err error) {
 		out, err = t.store.Issue(r.Context(), r.User, in)
+		return out.ID, err
+	})
+	if err == nil {
+		httpd.WriteJSON(w, http.StatusCreated, out)
+	}
+	return err
+}
+
+// confirmed runs issue, which checks the password, as one attempt.
+func (t *apiTokens) confirmed(r *httpd.Request, password string, issue func() (id string, err error)) error {
+	if password == "" || len(password) > httpd.MaxPassword {
+		return httpd.BadRequest("password must have 1 to %d bytes", httpd.MaxPassword)
+	}
+	var id string
+	err := t.logins.Attempt(r, r.User.String(), "too many wrong passwords", func() (err error) {
+		id, err = issue()
 		return err
 	})
+	if err == nil && !r.Session.Alive() { // a sign-out during the password check has missed this token
+		return errors.Join(httpd.ErrNoSession, t.store.Erase(id))
+	}
+	return err
+}
+
+func (l *logins) IssueAppToken(r *httpd.Request, in wire.NewAPIToken) (out wire.APIToken, err error) {
+	err = l.tokens.confirmed(r, in.Password, func() (id string, err error) {
+		out, err = l.tokens.store.IssueApp(r.Context(), r.User, in)
+		return out.ID, err
+	})
+	return out, err
+}
+
+func (l *logins) AdmitApp(r *httpd.Request, token string, allow func(who httpd.Caller, id, scope string) error) (httpd.Caller, error) {
+	ses, err := l.tokens.admit(r.Request, token, wire.CredentialPhoneApp, func(g apitoken.Grant) error {
+		if err := allow(l.tokens.callers.standingOf(g.User), g.ID, g.Scope); err != nil || l.guard == nil {
+			return err
+		}
+		return l.guard.Admit(g.User)
+	})
 	if err != nil {
-		return err
+		return httpd.Caller{}, err
 	}
-	if !t.logins.sessions.alive(sessionOf(r)) { // a sign-out during the password check has missed this token
-		_, err = credentials.End(t.store, r.User, out.ID)
-		return errors.Join(httpd.ErrNoSession, err)
-	}
-	httpd.WriteJSON(w, http.StatusCreated, out)
-	return nil
+	return l.tokens.callers.user(ses), nil
 }
 
 // session returns nil, without an error, for a request that has no API token.
@@ -75,12 +103,16 @@ func (t *apiTokens) session(r *http.Request, route httpd.Route) (*session, error
 	if t == nil || byCookie || !strings.HasPrefix(token, apitoken.Prefix) {
 		return nil, nil
 	}
+	return t.admit(r, token, wire.CredentialAPIToken, func(g apitoken.Grant) error { return httpd.UserScopes.Require(g.Scope, route.Pattern) })
+}
+
+func (t *apiTokens) admit(r *http.Request, token, kind string, allow func(apitoken.Grant) error) (*session, error) {
 	if err := httpd.RequirePrivate(&httpd.Request{Request: r}); err != nil {
 		return nil, err
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	ses, err := t.resume(r.Context(), token, route)
+	ses, err := t.resume(r.Context(), token, kind, allow)
 	if errors.Is(err, apitoken.ErrInvalid) {
 		return nil, errBadAPIToken
 	} else if err != nil {
@@ -91,17 +123,23 @@ func (t *apiTokens) session(r *http.Request, route httpd.Route) (*session, error
 	return ses, nil
 }
 
-func (t *apiTokens) resume(ctx context.Context, token string, route httpd.Route) (*session, error) {
+func (t *apiTokens) resume(ctx context.Context, token, kind string, allow func(apitoken.Grant) error) (*session, error) {
 	grant, err := t.store.Verify(token)
 	if err != nil {
 		return nil, err
 	}
-	if err := httpd.UserScopes.Require(grant.Scope, route.Pattern); err != nil {
+	if grant.Kind != kind {
+		return nil, apitoken.ErrInvalid
+	}
+	if err := allow(grant); err != nil {
 		return nil, err
 	}
 	table := t.logins.sessions
 	if ses := t.open[grant.ID]; ses != nil && table.alive(ses) {
-		return ses, nil
+		if _, err := ses.user.Talk().Items().Everybody(ctx); !errors.Is(err, chat.ErrLocked) {
+			return ses, nil
+		}
+		table.end(ses) // the keys were locked just as it began
 	}
 	user, err := t.unlock(ctx, grant.User, grant.Keys)
 	if err != nil {
@@ -119,6 +157,9 @@ func (t *apiTokens) endSession(id string) {
 	defer t.mu.Unlock()
 	if ses := t.open[id]; ses != nil {
 		delete(t.open, id)
+		t.logins.sessions.end(ses)
+	}
+	for _, ses := range t.logins.sessions.all(func(s *session) bool { return s.remembered == id }) {
 		t.logins.sessions.end(ses)
 	}
 }

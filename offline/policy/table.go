@@ -53,6 +53,12 @@ type Switches struct {
 	Reauthenticate                  bool          // the web app locks whenever it is left
 	SSOGrace                        time.Duration // for how long a confirmation by the identity provider holds
 
+	// Phones.
+	NoWatch            bool // a locked web app has no alerts, push-to-talk or position
+	NoRememberBrowsers bool // no session survives a restart of the node
+	NoOfflineChats     bool // browsers store no received messages
+	NoPhoneApps        bool // no ntfy, OwnTracks or Traccar Client
+
 	// Of the whole network, see State.Network.
 	SSOProvider string // issuer and client id, with a space between them
 	LoginText   string // one paragraph a line
@@ -161,6 +167,14 @@ var Table = []Switch{
 		Help: "wrong passwords in a row, typed by anybody, that erase a user's keys on that node, 3 to 100; 0: never", Says: "%s wrong passwords erase the keys"},
 	{Name: "reauthenticate", key: 51, field: demands(func(c *Config) *bool { return &c.Switches.Reauthenticate }),
 		Help: "on or off: the web app asks for the password at each return", Says: "the web app asks for the password at each return", may: "return to the web app without the password"},
+	{Name: "watch", key: 56, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoWatch }),
+		Help: "on or off: in watch mode, alerts, push-to-talk and position go on while the web app is locked", Says: "a watch ends when the web app locks", may: "stay on watch while the web app is locked"},
+	{Name: "remember-browsers", key: 57, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoRememberBrowsers }),
+		Help: "on or off: members can keep a browser logged in across restarts of the node", Says: "no browser is remembered", may: "stay logged in across a restart"},
+	{Name: "offline-chats", key: 58, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoOfflineChats }),
+		Help: "on or off: a remembered browser keeps an encrypted copy of recent chats", Says: "browsers keep no chats", may: "read chats without their node"},
+	{Name: "phone-apps", key: 59, lost: Off, field: forbids(func(c *Config) *bool { return &c.Switches.NoPhoneApps }),
+		Help: "on or off: members can connect ntfy, OwnTracks and Traccar Client", Says: "phone apps are off", may: "use phone apps"},
 	{Name: "sso-provider", key: 52, NetworkWide: true, Privileged: true, field: provider(func(c *Config) *string { return &c.Switches.SSOProvider }),
 		Help: "the OpenID Connect issuer and client id, with a space between them; none (group default only)", Says: "the identity provider is %s"},
 	{Name: "sso-grace", key: 53, field: grace(func(c *Config) *time.Duration { return &c.Switches.SSOGrace }),

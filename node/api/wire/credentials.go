@@ -5,6 +5,8 @@ const (
 	CredentialSession   = "session"       // a browser's login
 	CredentialToken     = "token"         // a login of the command line or another program
 	CredentialAPIToken  = "api_token"     // a lasting token with scopes
+	CredentialBrowser   = "browser"       // a session that survives a restart
+	CredentialPhoneApp  = "phone_app"     // the token of ntfy, OwnTracks or Traccar Client
 	CredentialTAK       = "tak"           // a TAK client's certificate
 	CredentialGateway   = "tak_gateway"   // the certificate that the node keeps for feeds
 	CredentialEnrolment = "tak_enrolment" // an unused one-time password

@@ -16,6 +16,7 @@ type Session struct {
 	UserID  string `json:"user_id"`
 
 	Reauthenticate bool `json:"reauthenticate,omitempty"` // the web app must lock whenever it is left
+	Remembered     bool `json:"remembered,omitempty"`     // it survives a restart of the node
 }
 
 // Locked answers POST /v1/lock and /v1/lock/all.

@@ -88,6 +88,11 @@ func (g *Guard) Rules(user identity.UserID) policy.Switches {
 	return g.node.Policies.State().Policy(user).Switches
 }
 
+// SetBy returns the security group that changes an option from its default for a user, or "".
+func (g *Guard) SetBy(user identity.UserID, option string) string {
+	return g.node.Policies.State().By(user, option)
+}
+
 // Admit refuses a user who is suspended, or whose grace period has ended.
 func (g *Guard) Admit(user identity.UserID) error {
 	if suspended, _ := g.node.Roster.Suspended(user); suspended {

@@ -1,4 +1,5 @@
 // Package apitoken stores the API tokens of users, which work across restarts without a password.
+// Phone apps and remembered browsers have tokens of their own kinds.
 //
 // A token is a random secret that the node does not keep. Its file holds the user's id and a
 // JSON record with the user's keys, encrypted under the secret and bound to the scope. As for
@@ -7,12 +8,14 @@ package apitoken
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -35,11 +38,18 @@ import (
 const Prefix = "outrider_user_"
 
 const (
-	maxPerUser = 8 // half of a user's sessions
-	maxLabel   = 64
-	idLength   = 32       // package home knows a client's file by it
-	diskBytes  = 32 << 10 // of a token's files, at most
+	appPrefix = "outrider_app_"
+	appLength = 64 // the longest topic of ntfy
+	maxLabel  = 64
+	idLength  = 32       // package home knows a client's file by it
+	diskBytes = 32 << 10 // of a token's files, at most
 )
+
+// limits are per user. Each token in use takes one of the user's 16 sessions.
+var limits = map[string]struct {
+	most int
+	name string
+}{wire.CredentialAPIToken: {8, "API tokens"}, wire.CredentialPhoneApp: {4, "phone apps"}, wire.CredentialBrowser: {8, "remembered browsers"}}
 
 // ErrInvalid means that a token is unknown, revoked or damaged.
 var ErrInvalid = errors.New("apitoken: invalid token")
@@ -57,6 +67,7 @@ type Store struct {
 
 	mu      sync.Mutex
 	used    map[string]time.Time // since the node started
+	stuck   []string             // revoked, but the disk did not erase them
 	revoked func(id string)
 }
 
@@ -77,7 +88,11 @@ type record struct {
 	Scope   string    `json:"scope"`
 	Created time.Time `json:"created"`
 	Keys    []byte    `json:"keys"`
+	Kind    string    `json:"kind,omitempty"` // empty for an API token
+	Browser Browser   `json:"browser,omitzero"`
 }
+
+func (r record) kind() string { return cmp.Or(r.Kind, wire.CredentialAPIToken) }
 
 func parse(raw []byte) (user identity.UserID, r record, ok bool) {
 	n := copy(user[:], raw)
@@ -86,7 +101,7 @@ func parse(raw []byte) (user identity.UserID, r record, ok bool) {
 }
 
 func (r record) view(id string) wire.Credential {
-	return wire.Credential{ID: id, Kind: wire.CredentialAPIToken, Label: r.Label, Scope: r.Scope, Since: wire.At(r.Created)}
+	return wire.Credential{ID: id, Kind: r.kind(), Label: r.Label, Scope: r.Scope, Since: wire.At(r.Created), Expires: wire.At(r.Browser.Expires)}
 }
 
 func derive(token, purpose string) [32]byte {
@@ -98,31 +113,44 @@ func idOf(token string) string {
 	return hex.EncodeToString(id[:idLength/2])
 }
 
-func keyOf(token, scope string) [32]byte { return derive(token, "key "+scope) }
+func (r record) key(token string) [32]byte { return derive(token, r.Kind+"key "+r.Scope) }
 
 // Issue checks the user's password and creates a token, durably.
 func (s *Store) Issue(ctx context.Context, user identity.UserID, q wire.NewAPIToken) (out wire.APIToken, err error) {
 	if q.Label == "" || len(q.Label) > maxLabel || strings.ContainsFunc(q.Label, func(r rune) bool { return !unicode.IsGraphic(r) }) {
 		return out, &chat.Plain{Text: "label must be a line of 1 to 64 bytes", Is: chat.ErrInvalid}
 	}
-	keys, err := s.accounts.OpenKeys(ctx, user, []byte(q.Password))
+	return s.add(ctx, user, q.Password, Prefix+secret(), record{Label: q.Label, Scope: q.Scope})
+}
+
+// IssueApp is Issue for a phone app. The caller defines what the scope means.
+func (s *Store) IssueApp(ctx context.Context, user identity.UserID, q wire.NewAPIToken) (wire.APIToken, error) {
+	return s.add(ctx, user, q.Password, (appPrefix + secret())[:appLength], record{Kind: wire.CredentialPhoneApp, Label: q.Label, Scope: q.Scope})
+}
+
+func secret() string { return strings.ToLower(rand.Text() + rand.Text()) }
+
+func (s *Store) add(ctx context.Context, user identity.UserID, password, token string, r record) (out wire.APIToken, err error) {
+	keys, err := s.accounts.OpenKeys(ctx, user, []byte(password))
 	if err != nil {
 		return out, err
 	}
-	token := Prefix + strings.ToLower(rand.Text()+rand.Text())
-	id, key, r := idOf(token), keyOf(token, q.Scope), record{Label: q.Label, Scope: q.Scope, Created: time.Now()}
+	r.Created = time.Now()
+	id, key := idOf(token), r.key(token)
 	if r.Keys, err = chat.WrapKeys(user, key, keys); err != nil {
 		return out, err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch existing, err := s.list(user); {
+	existing, err := s.list(user)
+	existing = slices.DeleteFunc(existing, func(c credentials.Credential) bool { return c.Kind != r.kind() || c.ID == id })
+	switch limit := limits[r.kind()]; {
 	case err != nil:
 		return out, err
-	case slices.ContainsFunc(existing, func(c credentials.Credential) bool { return c.Label == q.Label }):
+	case r.Kind == "" && slices.ContainsFunc(existing, func(c credentials.Credential) bool { return c.Label == r.Label }):
 		return out, &chat.Plain{Text: "a token with that label exists: revoke it, or choose another label", Is: chat.ErrState}
-	case len(existing) >= maxPerUser:
-		return out, &chat.Plain{Text: "a user can have 8 API tokens: revoke one first", Is: chat.ErrState}
+	case len(existing) >= limit.most:
+		return out, &chat.Plain{Text: fmt.Sprintf("a user can have %d %s: revoke one first", limit.most, limit.name), Is: chat.ErrState}
 	case s.budget.Ask(diskBytes) != nil:
 		return out, chat.ErrFull
 	}
@@ -147,10 +175,12 @@ func (s *Store) write(id string, user identity.UserID, key [32]byte, r record) e
 
 // A Grant is what a valid token stands for.
 type Grant struct {
-	ID    string
-	User  identity.UserID
-	Scope string
-	Keys  chat.Keys
+	ID      string
+	User    identity.UserID
+	Scope   string
+	Keys    chat.Keys
+	Kind    string
+	Browser Browser
 }
 
 // Verify reads the token's file each time, so that a revocation applies at once.
@@ -163,10 +193,10 @@ func (s *Store) Verify(token string) (Grant, error) {
 		return Grant{}, err
 	}
 	user, r, ok := parse(raw)
-	if !ok {
+	if !ok || slices.Contains(s.stuck, id) {
 		return Grant{}, ErrInvalid
 	}
-	key := keyOf(token, r.Scope)
+	key := r.key(token)
 	keys, err := chat.UnwrapKeys(user, key, r.Keys)
 	if err != nil {
 		return Grant{}, ErrInvalid
@@ -176,7 +206,7 @@ func (s *Store) Verify(token string) (Grant, error) {
 		keys.KEK = later[len(later)-1]
 	}
 	s.used[id] = time.Now()
-	return Grant{id, user, r.Scope, keys}, err
+	return Grant{id, user, r.Scope, keys, r.kind(), r.Browser}, err
 }
 
 // Credentials implements credentials.Source.
@@ -198,7 +228,9 @@ func (s *Store) list(user identity.UserID) (out []credentials.Credential, err er
 		}
 		raw, failed := os.ReadFile(s.path(id))
 		err = errors.Join(err, failed)
-		if owner, r, _ := parse(raw); owner == user { // a damaged one too, so that it can be removed
+		if owner, r, _ := parse(raw); r.Kind == wire.CredentialBrowser && time.Now().After(r.Browser.Expires) {
+			err = errors.Join(err, s.erase(id))
+		} else if owner == user { // a damaged one too, so that it can be removed
 			c := r.view(id)
 			c.Used = wire.At(s.used[id])
 			out = append(out, credentials.Credential{Credential: c, End: func() error { return s.revoke(id) }})
@@ -210,10 +242,25 @@ func (s *Store) list(user identity.UserID) (out []credentials.Credential, err er
 
 func (s *Store) revoke(id string) error {
 	s.mu.Lock()
-	err := errors.Join(home.Disinherit(s.path(id)), keep.SyncDir(s.dir))
-	delete(s.used, id)
+	err := s.erase(id)
 	revoked := s.revoked
 	s.mu.Unlock()
 	revoked(id)
+	return err
+}
+
+// Erase revokes a token without calling the function of OnRevoke.
+func (s *Store) Erase(id string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.erase(id)
+}
+
+func (s *Store) erase(id string) error {
+	delete(s.used, id)
+	err := errors.Join(home.Disinherit(s.path(id)), keep.SyncDir(s.dir))
+	if err != nil && !slices.Contains(s.stuck, id) {
+		s.stuck = append(s.stuck, id)
+	}
 	return err
 }

@@ -61,6 +61,12 @@ type Logins interface {
 	MayChangePassword(identity.UserID) error
 	// ByCookie reports whether a request has its session token in a cookie.
 	ByCookie(*Request) bool
+	// Watch renews or ends the watch of the request's session, and reports whether its page is locked.
+	Watch(r *Request, on bool) (locked bool)
+	// IssueAppToken checks the password as one attempt, and creates the token of a phone app.
+	IssueAppToken(*Request, wire.NewAPIToken) (wire.APIToken, error)
+	// AdmitApp verifies such a token, and opens its user's keys unless allow refuses.
+	AdmitApp(r *Request, token string, allow func(who Caller, id, scope string) error) (Caller, error)
 }
 
 // Streams opens streams of server-sent events for the operator, within the server's limit.

@@ -1,6 +1,10 @@
 package httpd
 
-import "outrider/node/chat"
+import (
+	"net/http"
+
+	"outrider/node/chat"
+)
 
 // A Switch is a policy option that governs a route.
 type Switch struct {
@@ -37,4 +41,11 @@ func (s Switch) check(p chat.Policy) error {
 		return &chat.PolicyError{Group: group, Type: s.content, Switch: s.Name}
 	}
 	return nil
+}
+
+// OptionOff refuses a request because of an option that chat.Policy does not have.
+func OptionOff(name, group string) error {
+	f := Fail(http.StatusForbidden, "policy", "a policy does not allow this", "ask an admin about the policy option --"+name)
+	f.Group = group
+	return f
 }

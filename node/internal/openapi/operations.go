@@ -64,6 +64,8 @@ var operations = map[string]operation{
 
 	"GET /v1/alerts": {summary: "List unread urgent messages", out: wire.Messages{}},
 
+	"POST /v1/apps": {summary: "Create the token of a phone app", in: wire.NewApp{}, out: wire.APIToken{}, status: 201},
+
 	"GET /v1/archive":          {summary: "Get the state of archiving", out: wire.Archive{}},
 	"POST /v1/archive/done":    {summary: "Confirm archived records", in: wire.ArchiveDone{}, out: wire.Signature{}, also: 204},
 	"GET /v1/archive/logbook":  {summary: "List network events to archive", query: "network", out: wire.Logbook{}},
@@ -255,11 +257,17 @@ var operations = map[string]operation{
 	"GET /v1/nodes/pulse":     {summary: "Check this node's liveness", out: wire.Pulse{}},
 	"POST /v1/nodes/settings": {summary: "Push settings to nodes", in: wire.NodesCall{}, out: wire.Nodes{}},
 
+	"GET /v1/ntfy/{topics}/auth": {summary: "Check an ntfy topic", out: fields{"success": true}},
+	"GET /v1/ntfy/{topics}/json": {summary: "Stream alerts to ntfy", query: "poll since", out: media("application/x-ndjson")},
+	"GET /v1/ntfy/{topics}/ws":   {summary: "Stream alerts to ntfy by WebSocket", query: "poll since", status: 101},
+
 	"GET /v1/objects":         {summary: "List map objects", query: "kind", out: wire.Objects{}},
 	"DELETE /v1/objects/{id}": {summary: "Remove a map object"},
 	"PUT /v1/objects/{id}":    {summary: "Create or change a map object", in: wire.Object{}, out: wire.Object{}},
 
 	"GET /v1/openapi.json": {summary: "Get the OpenAPI description", out: map[string]any{}},
+
+	"POST /v1/owntracks/{token}": {summary: "Report a position from OwnTracks", in: anyMedia, out: []string{}},
 
 	"GET /v1/page":             {summary: "Get the web app's addresses", out: wire.Page{}},
 	"POST /v1/page/ca":         {summary: "Offer the web app's CA for download", in: wire.OpenCA{}, out: wire.Page{}},
@@ -311,6 +319,9 @@ var operations = map[string]operation{
 	"POST /v1/session":      {summary: "Log in", in: wire.Login{}, out: wire.Session{}, status: 201},
 	"POST /v1/session/lock": {summary: "Lock a browser's session"},
 
+	"DELETE /v1/session/remember": {summary: "Forget this browser"},
+	"POST /v1/session/remember":   {summary: "Keep a browser's session across restarts", in: wire.Password{}},
+
 	"POST /v1/sso/begin":  {summary: "Start a single sign-on", in: fields{}, out: wire.SignOn{}},
 	"POST /v1/sso/check":  {summary: "Ask whom the identity provider has confirmed", in: wire.SignOnStep{}, out: wire.SignedOn{}},
 	"POST /v1/sso/finish": {summary: "Enrol or log in after a single sign-on", in: wire.SignOnStep{}, out: wire.Session{}, status: 201},
@@ -319,6 +330,8 @@ var operations = map[string]operation{
 	"GET /v1/status":  {summary: "Get the node's status", out: wire.Status{}},
 
 	"POST /v1/tokens": {summary: "Create an API token", in: wire.NewAPIToken{}, out: wire.APIToken{}, status: 201},
+
+	"POST /v1/traccar/{token}": {summary: "Report a position from Traccar Client", in: anyMedia, out: []string{}},
 
 	"GET /v1/tracks": {summary: "List tracks", out: picture.Tracks{}, query: "since until"},
 
@@ -340,4 +353,7 @@ var operations = map[string]operation{
 	"POST /v1/users/{id}/key":     {summary: "Verify a user's key", in: wire.Trust{}, out: wire.User{}},
 	"POST /v1/users/{id}/verify":  {summary: "Send a step of key verification", in: wire.VerifyStep{}, out: wire.Message{}, status: 201, once: true},
 	"POST /v1/users/{id}/release": {summary: "Release a user's held messages", out: wire.Released{}},
+
+	"DELETE /v1/watch": {summary: "End the watch"},
+	"PUT /v1/watch":    {summary: "Stay on watch, and list alerts without content", out: wire.Watch{}},
 }

@@ -54,7 +54,7 @@ export async function open(logout) {
 
 /** @param {Credential} c */
 function describe(c) {
-  const details = [c.kind === 'device' || c.kind === 'tak' ? c.id.slice(0, 8) : c.from, c.label, c.scope,
+  const details = [c.kind === 'device' || c.kind === 'tak' ? c.id.slice(0, 8) : c.from, c.label, c.kind === 'api_token' && c.scope,
     c.since && t('credentials.since', { time: fullTime(c.since) }), c.expires && t('credentials.until', { time: fullTime(c.expires) })];
   return h('div', { id: `credential-${c.id}` }, h('div', { class: 'strong' }, t(`credentials.kind.${c.kind}`), c.current ? ` (${t('credentials.current')})` : null),
     h('div', { class: 'quiet' }, details.filter(Boolean).join(' · ')));

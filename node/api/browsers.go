@@ -1,0 +1,216 @@
+package api
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"outrider/mesh/identity"
+	"outrider/node/api/listen"
+	"outrider/node/api/wire"
+	"outrider/node/internal/apierr"
+	"outrider/node/internal/apitoken"
+	"outrider/node/internal/httpd"
+)
+
+// browsers restores remembered sessions after a restart, with the same cookie, expiry and lock.
+// Whatever else ends such a session erases its file. A nil browsers remembers nothing.
+type browsers struct {
+	tokens  *apiTokens
+	table   *sessions
+	started time.Time
+	log     *slog.Logger
+
+	saving sync.Mutex // keeps writes in order; guards session.saved
+}
+
+func (b *browsers) add(m *router) {
+	b.table.erase, b.table.save = b.erase, b.save
+	m.Handle("POST /v1/session/remember", httpd.Active, httpd.JSON(b.remember), httpd.PerItem("remember-browsers"))
+	m.Handle("DELETE /v1/session/remember", httpd.Users, httpd.JSON(func(r *httpd.Request) (any, error) {
+		b.forget(sessionOf(r))
+		return nil, nil
+	}))
+}
+
+// forbiddenBy returns a security group, or "".
+func (b *browsers) forbiddenBy(user identity.UserID) string {
+	g := b.tokens.logins.guard
+	if g == nil {
+		return ""
+	}
+	return cmp.Or(g.SetBy(user, "remember-browsers"), g.SetBy(user, "reauthenticate"))
+}
+
+func (b *browsers) remember(r *httpd.Request) (any, error) {
+	var in wire.Password
+	if err := httpd.SecretBody(r, &in); err != nil {
+		return nil, err
+	}
+	token, byCookie := tokenOf(r.Request)
+	if !byCookie {
+		return nil, httpd.BadRequest("only a browser's session can be remembered; a program uses an API token")
+	}
+	if group := b.forbiddenBy(r.User); group != "" {
+		return nil, httpd.OptionOff("remember-browsers", group)
+	}
+	s := sessionOf(r)
+	return nil, b.tokens.confirmed(r, in.Password, func() (id string, err error) {
+		state := b.table.stateOf(s)
+		if id, err = b.tokens.store.Remember(r.Context(), r.User, in.Password, token, listen.Source(r.Request), state); err == nil {
+			b.table.setRemembered(s, id)
+		}
+		return id, err
+	})
+}
+
+// restore brings back the session of a cookie from before the restart, if it was remembered.
+func (b *browsers) restore(r *http.Request) error {
+	token, byCookie := tokenOf(r)
+	if b == nil || !byCookie || b.table.has(token) || httpd.RequirePrivate(&httpd.Request{Request: r}) != nil {
+		return nil
+	}
+	b.tokens.mu.Lock()
+	defer b.tokens.mu.Unlock()
+	if b.table.has(token) { // a page returns with several requests at once
+		return nil
+	}
+	grant, err := b.tokens.store.Verify(token)
+	if err != nil || grant.Kind != wire.CredentialBrowser {
+		return nil
+	}
+	s := b.sessionOf(token, grant)
+	if s.holder.known && s.holder != holderOf(r) {
+		return nil
+	}
+	if !b.table.resumable(s) || b.forbiddenBy(s.id) != "" {
+		b.erase(grant.ID)
+		return nil
+	}
+	if s.user, err = b.tokens.unlock(r.Context(), grant.User, grant.Keys); errors.Is(err, apitoken.ErrInvalid) {
+		return nil
+	} else if err != nil && apierr.Classify(err).Status < http.StatusInternalServerError {
+		return sessionEnded(err)
+	} else if err != nil {
+		return err
+	}
+	s.name, s.from = s.user.Self().Name, listen.Source(r)
+	b.tokens.logins.hub.open(s.id)
+	b.table.insert(s)
+	return nil
+}
+
+// sessionOf counts the time without input by the wall clock, but no less than the uptime: the clock may have restarted too.
+func (b *browsers) sessionOf(token string, g apitoken.Grant) *session {
+	now, was := b.table.now(), g.Browser
+	s := &session{
+		key: sha256.Sum256([]byte(token)), id: g.User, remembered: g.ID, saved: was, page: true, left: was.Locked, ended: make(chan struct{}),
+		used: now, expires: was.Expires, created: now.Add(min(0, was.Expires.Sub(now)-b.table.limit)),
+		input: now.Add(-max(now.Sub(was.Input), now.Sub(b.started))),
+	}
+	if was.Watch {
+		s.watch = b.started.Add(watchLease)
+	}
+	if was.Account != nil {
+		s.holder = holder{true, *was.Account}
+	}
+	return s
+}
+
+// save writes a remembered session's state if it has changed enough.
+func (b *browsers) save(s *session) {
+	if b == nil || s == nil || b.table.rememberedAs(s) == "" {
+		return
+	}
+	if b.forbiddenBy(s.id) != "" {
+		b.forget(s)
+		return
+	}
+	b.saving.Lock()
+	defer b.saving.Unlock()
+	state := b.table.stateOf(s)
+	if state.Locked == s.saved.Locked && state.Watch == s.saved.Watch && state.Input.Sub(s.saved.Input).Abs() < cmp.Or(b.table.lock/10, time.Hour) {
+		return
+	}
+	if s.saved = state; b.tokens.store.Update(b.table.rememberedAs(s), state) != nil && state.Locked {
+		b.forget(s) // a restart must not unlock it
+	}
+}
+
+// forget lets a session go on until the next restart.
+func (b *browsers) forget(s *session) {
+	if id := b.table.setRemembered(s, ""); id != "" {
+		b.erase(id)
+	}
+}
+
+// forgetUser ends a user's remembered sessions, but only forgets current, which may be nil.
+func (b *browsers) forgetUser(user identity.UserID, current *session) {
+	if b == nil {
+		return
+	}
+	if current != nil {
+		b.forget(current)
+	}
+	b.report(b.tokens.store.ForgetBrowsers(user))
+}
+
+func (b *browsers) erase(id string) { b.report(b.tokens.store.Erase(id)) }
+
+func (b *browsers) report(err error) {
+	if err != nil {
+		b.log.Error("api: a remembered browser could not be erased; check the disk", "err", err)
+	}
+}
+
+func (t *sessions) has(token string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.byID[sha256.Sum256([]byte(token))] != nil
+}
+
+func (t *sessions) resumable(s *session) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.now()
+	if t.idle(s, now) && !now.Before(s.watch) {
+		t.remember(s, errPageLocked)
+		return false
+	}
+	return now.Before(s.expires)
+}
+
+func (t *sessions) stateOf(s *session) apitoken.Browser {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.now()
+	state := apitoken.Browser{Expires: s.expires, Input: now.Round(0).Add(s.input.Sub(now)), Locked: t.idle(s, now), Watch: t.onWatch(s, now)}
+	if s.holder.known {
+		state.Account = new(s.holder.account)
+	}
+	return state
+}
+
+func (t *sessions) rememberedAs(s *session) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return s.remembered
+}
+
+func (t *sessions) setRemembered(s *session, id string) (before string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before, s.remembered = s.remembered, id
+	return before
+}
+
+// interrupt ends a session because the node stops. If it is remembered, it stays so.
+func (t *sessions) interrupt(s *session) {
+	t.save(s)
+	t.setRemembered(s, "")
+	t.end(s)
+}
