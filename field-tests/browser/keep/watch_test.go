@@ -97,7 +97,7 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 	rig.Eval[bool](s, `felt.awake.released = true`)
 	s.Must(s.Wait("the wake lock again", `!felt.awake.released`))
 
-	for job, text := range map[string]string{"position": "GPS lost", "call": "Microphone lost"} {
+	for job, text := range map[string]string{"position": "Position lost", "call": "Microphone lost"} {
 		report := func(state string) {
 			rig.Eval[bool](s, `dispatchEvent(new CustomEvent('outrider:job', {detail: {job: '`+job+`', state: '`+state+`'}}))`)
 		}

@@ -78,7 +78,7 @@ function takeAlerts(list) {
 
 /** @param {number} now @returns {Alarm[]} */
 function standing(now) {
-  const jobs = duty.user || duty.login === 'open' ? [...duty.jobs] : [];
+  const jobs = (duty.user || duty.login === 'open') && !contact.lost(now) && !interrupted ? [...duty.jobs] : []; // else they fail for that reason
   const lost = new Set([contact.lost(now), interrupted ? 'login' : '',
     ...jobs.filter(([, how]) => how === 'lost').map(([job]) => (job === 'position' ? 'gps' : 'microphone'))]);
   const alerts = waiting.filter((a) => (duty.login === 'open' ? a.kind === 'MESSAGE' : !opened.includes(a.id))); // an open page has its own alert bar
