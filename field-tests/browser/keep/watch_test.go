@@ -1,6 +1,7 @@
 package keep
 
 import (
+	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -89,6 +90,7 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 		holds(alice, s, "push-to-talk", `return [...(await import(`+module("ptt/nets.mjs")+`)).nets.values()].some((n) => n.connected)`)
 	}
 	listens()
+	pageIsHeld(alice, s)
 	remember(s)
 	judge(s, "watch-dialog")
 	s.Must(s.Click("#watch-toggle"))
@@ -108,9 +110,13 @@ func TestWatchSoundsForEveryLoss(t *testing.T) {
 
 	t.Log("requests vanish, and the event stream stays open")
 	sounds(s, "Node lost", lostRhythm, func() {
-		net.with(func(_ http.ResponseWriter, r *http.Request) bool { <-r.Context().Done(); return true })
+		net.with(func(_ http.ResponseWriter, r *http.Request) bool {
+			_, _ = io.Copy(io.Discard, r.Body) // or the server would not notice the hang-up
+			<-r.Context().Done()
+			return true
+		})
 	})
-	s.Lacks("#banner", "In contact")
+	s.Must(s.Wait("the node to count as down", `document.querySelector('#banner').dataset.state === 'down'`))
 	judge(s, "watch-lost")
 	net.meddle.Store(nil)
 	net.CloseClientConnections()

@@ -107,7 +107,10 @@ async function ask({ again, left = false, code = '' }) {
     frame = null;
     replace(app);
   }
-  const { session, ...how } = await login(gate, signIn, { again: back, why, user: back ? model.state.me.name : '' });
+  const asked = login(gate, signIn, { again: back, why, user: back ? model.state.me.name : '' });
+  if (duty.user) document.activeElement?.blur(); // a phone's keyboard would hide the alarms
+  superviseDuty();
+  const { session, ...how } = await asked;
   asking = false;
   await enter(session, how);
 }

@@ -111,7 +111,11 @@ export const poke = () => live?.poke();
 export const reconnect = () => { if (live) follow(); };
 
 /** Shows the node as down before the stream has timed out. */
-export const unreachable = () => { if (live) setConnection('down'); };
+export function unreachable() {
+  if (!live || state.connection === 'down') return;
+  setConnection('down');
+  follow();
+}
 
 const listeners = new Set();
 

@@ -18,8 +18,9 @@ const SAVE_MS = 500;
 
 /** @type {{session: Copy['session'], keys: Keys, recent: Record<string, Message[]>} | null} */
 let held = null;
-/** @type {Message[]} */
-let arrived = [];
+/** @type {Message[] | null} during a refresh, which may have fetched their chats already */
+let arrived = null;
+let lockAfter = 0; // a session tells only what is left of it
 let turn = 0; // outdates a refresh that is under way
 let saving = 0;
 
@@ -36,6 +37,7 @@ async function derive(password, salt) {
 export async function remember(password) {
   const user = state.me?.id;
   await api.call('POST', '/session/remember', { body: { password }, user, quiet: true });
+  turn++;
   await store.tryWrite([{ key: USER, value: user }]);
   if (!allowed()) return;
   const salt = crypto.getRandomValues(new Uint8Array(16));
@@ -53,7 +55,7 @@ export async function begin(password) {
 /** Drops the plaintext. */
 export function pause() {
   turn++;
-  [held, arrived] = [null, []];
+  [held, arrived] = [null, null];
 }
 
 export function erase() {
@@ -75,15 +77,17 @@ async function refresh() {
       await erase();
       return;
     }
-    const next = { session, keys: await api.call('GET', '/keep', { user }), recent: /** @type {Record<string, Message[]>} */ ({}) };
+    [arrived, lockAfter] = [[], Math.max(lockAfter, session.lock_in_s ?? 0)];
+    const next = { session: { ...session, lock_in_s: lockAfter || undefined }, keys: await api.call('GET', '/keep', { user }), recent: /** @type {Record<string, Message[]>} */ ({}) };
     for (const { id } of (await api.conversations()).slice(0, CHATS)) {
       if (mine === turn) next.recent[id] = (await api.messages(id, '', MESSAGES)).messages; // one at a time: the page is in use
     }
     if (mine !== turn) return;
     held = next;
-    arrived.forEach(take);
+    arrived?.forEach(take);
     await save();
   } catch { /* the last copy stays until the node is back */ }
+  if (mine === turn) arrived = null;
 }
 
 /** @param {Message} m */
@@ -128,11 +132,10 @@ export async function unlock(password) {
 
 listen((type, data) => {
   if (type === 'reset' || type === 'policy' || (type === 'marks' && (data.deleted || data.emptied))) {
-    arrived = [];
     refresh();
-  } else if (['message', 'state', 'file'].includes(type) && data.conversation && data.type && !data.location?.live) {
+  } else if (['message', 'state', 'file'].includes(type) && data.conversation && data.type && !data.burn_s && !data.location?.live) {
     const m = { ...data, row: undefined };
-    arrived = [...arrived.filter((x) => x.id !== m.id), m].slice(-MESSAGES); // a refresh may have fetched its chat already
+    arrived?.push(m);
     take(m);
     if (type !== 'file') saveSoon();
   }

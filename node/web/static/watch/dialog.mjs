@@ -43,5 +43,5 @@ function paintDevice(el, remembered) {
   replace(el, group ? forbiddenBy(group) : [
     points([remembered ? 'delivered' : 'node', t('watch.does.resume')], recent.allowed() && [remembered ? 'delivered' : 'chats', t('watch.does.copy')]),
     remembered ? h('button', { type: 'button', class: 'button wide', id: 'remember-forget', onclick: forget }, t('watch.forget'))
-      : passwordForm('remember', t('watch.remember'), (password) => recent.remember(password).then(flip))]);
+      : passwordForm('remember', t('watch.remember'), (password) => recent.remember(password).then(flip), '')]);
 }

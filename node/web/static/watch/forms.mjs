@@ -13,10 +13,10 @@ export const forbiddenBy = (/** @type {string} */ group) => h('p', { class: 'not
  * @param {string} label
  * @param {(password: string) => Promise<unknown>} submit
  */
-export function passwordForm(id, label, submit) {
+export function passwordForm(id, label, submit, kind = 'primary') {
   const input = h('input', { id: `${id}-password`, type: 'password', autocomplete: 'current-password', maxlength: 1000 });
   const error = h('p', { class: 'error', role: 'alert' });
-  const go = h('button', { type: 'submit', class: 'button wide', id: `${id}-submit` }, label);
+  const go = h('button', { type: 'submit', class: `button wide ${kind}`, id: `${id}-submit` }, label);
   const onsubmit = async (/** @type {Event} */ event) => {
     event.preventDefault();
     replace(error);

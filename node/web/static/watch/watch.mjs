@@ -56,7 +56,7 @@ async function probe() {
   try {
     const answer = await (duty.user ? api.call('PUT', '/watch', how) : api.call('GET', '/session', how));
     if (mine !== contact) return;
-    if (mine.settle('answered')) reconnect();
+    if (mine.settle('answered') && state.connection !== 'live') reconnect();
     interrupted &&= !duty.user; // another tab has logged in
     if (answer.locked && duty.login === 'open') api.sessionGone();
     takeAlerts(answer.alerts ?? []);
